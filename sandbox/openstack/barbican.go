@@ -58,7 +58,7 @@ func (b *barbican) service() *service {
 	b.registerContainers(table)
 	return &service{
 		kind: "key-manager", name: "barbican", prefix: "/key-manager", routes: compile(table),
-		public: map[string]bool{"GET /": true}, fault: barbicanFault,
+		public: map[string]bool{"GET /": true}, fault: barbicanFault, admit: b.admit,
 		supported: supported{
 			"GET /v1/secrets": {unsimulated: "created updated expiration acl_only sort"},
 		},

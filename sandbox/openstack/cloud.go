@@ -60,6 +60,15 @@ type Options struct {
 	MaxVolumeMicroversion string
 	// VolumeZones are the availability zones of Cinder; default those of Nova.
 	VolumeZones []string
+	// LegacyPolicy gives Octavia and Barbican their default policies of 2024.2 and before, which ask for
+	// the roles load-balancer_member and creator. The plain member then has both.
+	LegacyPolicy bool
+	// Mounted makes the services see the prefix of their URLs, such as /compute, as on DevStack: access
+	// rules have to cover it. By default a proxy takes it off.
+	Mounted bool
+	// ServiceTypes replace [keystone_authtoken] service_type, by the service's type in the catalog. With ""
+	// the option is not set.
+	ServiceTypes map[string]string
 }
 
 func (o Options) withDefaults() Options {

@@ -77,6 +77,12 @@ func newKeystone(c *Cloud) *keystone {
 	k.member.project = k.addProject(o.ProjectName)
 	k.member.user = k.addUser(o.Username, o.Password)
 	k.member.user.roles[k.member.project.ID] = []string{"member", "reader"}
+	if o.LegacyPolicy {
+		for _, name := range []string{roleBalancerMember, roleCreator} {
+			k.roles[name] = newHexID()
+			k.member.user.roles[k.member.project.ID] = append(k.member.user.roles[k.member.project.ID], name)
+		}
+	}
 	k.admin.project = k.addProject("admin")
 	k.admin.user = k.addUser("admin", o.Password)
 	k.admin.user.roles[k.admin.project.ID] = []string{"admin", "member", "reader"}
@@ -177,7 +183,7 @@ func (k *keystone) admit(r *request, s *service) (*token, *response) {
 		return nil, &refused
 	}
 	t := k.live(id)
-	if t == nil || !t.allows(r, s) {
+	if t == nil || !k.cloud.allows(t, r, s) {
 		refused := unauthorized(r)
 		return nil, &refused
 	}

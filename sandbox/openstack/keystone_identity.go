@@ -341,7 +341,7 @@ func (k *keystone) rolesOf(own []string, wanted []reference) (names []string, mi
 		}
 		names = append(names, own[at])
 	}
-	return names, true
+	return withImplied(names), true
 }
 
 // parseKeystoneTime reads ISO 8601 with or without fractions and the Z.

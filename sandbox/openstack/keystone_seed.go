@@ -39,6 +39,8 @@ type ApplicationCredentialSpec struct {
 	Secret string
 	// Unrestricted lets the credential make and delete credentials.
 	Unrestricted bool
+	// Roles are the only roles of its tokens, beside those that they imply; nil gives all of the member's.
+	Roles []string
 	// AccessRules are the only calls allowed; nil allows all.
 	AccessRules []AccessRule
 	// Expires is when it ends; zero is never.
@@ -66,6 +68,9 @@ func (c *Cloud) AddApplicationCredential(spec ApplicationCredentialSpec) Applica
 		Name: spec.Name, Secret: spec.Secret, Unrestricted: spec.Unrestricted,
 		Rules: slices.Clone(spec.AccessRules), Expires: spec.Expires,
 		user: k.member.user, project: k.member.project, roles: k.member.user.roles[k.member.project.ID],
+	}
+	if spec.Roles != nil {
+		added.roles = withImplied(spec.Roles)
 	}
 	k.addCredential(added)
 	return ApplicationCredential{ID: added.ID, Name: added.Name, Secret: added.Secret}

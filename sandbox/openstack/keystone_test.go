@@ -284,7 +284,7 @@ func TestAccessRules(t *testing.T) {
 	s := c.AddServer(simulator.ServerSpec{Name: "one"})
 	credential := c.AddApplicationCredential(simulator.ApplicationCredentialSpec{AccessRules: []simulator.AccessRule{
 		{Service: "compute", Method: "GET", Path: "/v2.1/servers/{server_id}"},
-		{Service: "compute", Method: "GET", Path: "/compute/v2.1/flavors/*"},
+		{Service: "compute", Method: "GET", Path: "/**v2.1/flavors/*"},
 		{Service: "network", Method: "GET", Path: "/v2.0/**"},
 	}})
 	p, err := providerWith(t, c, gophercloud.AuthOptions{
@@ -318,6 +318,46 @@ func TestAccessRules(t *testing.T) {
 	}
 	if got := raw(t, c, "GET", "/identity/v3/auth/projects", "", "X-Auth-Token", p.Token()); got.status != 404 {
 		t.Errorf("Keystone itself, after the credential is gone: got %d, want 404", got.status)
+	}
+}
+
+// What keystonemiddleware's validate_allowed_request makes of a service's settings.
+func TestAccessRules_ServiceSettings(t *testing.T) {
+	cinderAs := func(serviceType string) simulator.Options {
+		return simulator.Options{ServiceTypes: map[string]string{"block-storage": serviceType}}
+	}
+	for name, c := range map[string]struct {
+		options       simulator.Options
+		service, path string
+		want          int
+	}{
+		"prefix removed":                  {simulator.Options{}, "block-storage", "/v3/volumes", 200},
+		"prefix removed, and in the rule": {simulator.Options{}, "block-storage", "/volume/v3/volumes", 401},
+		"prefix removed, /**/":            {simulator.Options{}, "block-storage", "/**/v3/volumes", 401},
+		"prefix removed, /**":             {simulator.Options{}, "block-storage", "/**v3/volumes", 200},
+		"mounted":                         {simulator.Options{Mounted: true}, "block-storage", "/v3/volumes", 401},
+		"mounted, prefix in the rule":     {simulator.Options{Mounted: true}, "block-storage", "/volume/v3/volumes", 200},
+		"mounted, /**":                    {simulator.Options{Mounted: true}, "block-storage", "/**v3/volumes", 200},
+		"no service_type":                 {cinderAs(""), "block-storage", "/**", 401},
+		"another service_type":            {cinderAs("volumev3"), "block-storage", "/**", 401},
+		"another service_type, its rule":  {cinderAs("volumev3"), "volumev3", "/**", 200},
+		"service_type not in the catalog": {cinderAs("volume"), "volume", "/**", 401},
+	} {
+		cloud := simulator.New(c.options)
+		for rules, want := range []int{200, c.want} { // without rules no setting matters
+			credential := cloud.AddApplicationCredential(simulator.ApplicationCredentialSpec{
+				AccessRules: []simulator.AccessRule{{Service: c.service, Method: "GET", Path: c.path}}[:rules],
+			})
+			p, err := providerWith(t, cloud, gophercloud.AuthOptions{
+				IdentityEndpoint: simulator.IdentityURL(simulator.Endpoint), ApplicationCredentialID: credential.ID, ApplicationCredentialSecret: credential.Secret,
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := raw(t, cloud, "GET", "/volume/v3/volumes", "", "X-Auth-Token", p.Token()); got.status != want {
+				t.Errorf("%s, %d rules: got %d, want %d", name, rules, got.status, want)
+			}
+		}
 	}
 }
 

@@ -42,7 +42,7 @@ func (k *keystone) tokenBody(t *token, r *request) any {
 	}
 	if c := t.credential; c != nil {
 		reference := map[string]any{"id": c.ID, "name": c.Name, "restricted": !c.Unrestricted}
-		if c.Rules != nil {
+		if len(c.Rules) > 0 {
 			reference["access_rules"] = c.Rules
 		}
 		body["application_credential"] = reference

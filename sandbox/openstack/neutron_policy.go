@@ -24,8 +24,9 @@ func callerOf(r *request) caller {
 
 // reads reports whether another service finds something of Neutron's with the caller's
 // token: the access rules of an application credential hold for that too.
-func (c caller) reads(collection, id string) bool {
-	return c.token == nil || c.token.grants("network", http.MethodGet, "/v2.0/"+collection+"/"+id)
+func (n *neutron) reads(c caller, collection, id string) bool {
+	at, _ := n.cloud.serviceFor("", "/network")
+	return c.token == nil || c.token.grants(n.cloud.gateOf(at), http.MethodGet, "/v2.0/"+collection+"/"+id)
 }
 
 // owns is the rule admin_or_owner. Without a project, as with an unscoped token,

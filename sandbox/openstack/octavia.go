@@ -72,15 +72,14 @@ func (o *octavia) service() *service {
 	}
 }
 
-// on serves a pattern below /v2/lbaas. Whoever has no role beyond reading only
-// reads (octavia/policies/base.py).
+// on serves a pattern below /v2/lbaas to those whose roles permit it.
 func (o *octavia) on(t routeTable, pattern string, since, status int, run operation) {
 	method, path, _ := strings.Cut(pattern, " ")
 	t[method+" /v2/lbaas"+path] = func(r *request) response {
 		switch {
 		case o.minor < since:
 			return octaviaNoPath()
-		case method != http.MethodGet && !mayWrite(r.Token):
+		case !o.permits(r.Token, method):
 			return octaviaResponse(errOctaviaPolicy)
 		}
 		if err := checkArguments(r, method); err != nil {
@@ -102,15 +101,6 @@ func checkArguments(r *request, method string) error {
 		}
 	}
 	return nil
-}
-
-func mayWrite(t *token) bool {
-	for _, role := range t.roles {
-		if role == "member" || role == "admin" {
-			return true
-		}
-	}
-	return false
 }
 
 // octaviaTime is a time as Octavia writes it, null if there is none.

@@ -50,7 +50,7 @@ func (o *octavia) chooseVIP(c caller, b *loadBalancer, in lbBody) error {
 // subnet finds a subnet that the caller may use.
 func (o *octavia) subnet(c caller, id string) (*subnet, error) {
 	s, found := o.cloud.neutron.subnets.rows[id]
-	if !found || !o.cloud.neutron.subnets.seenBy(c, s) || !c.reads("subnets", id) {
+	if !found || !o.cloud.neutron.subnets.seenBy(c, s) || !o.cloud.neutron.reads(c, "subnets", id) {
 		return nil, lbMissingPart("Subnet", id)
 	}
 	return s, nil
@@ -59,7 +59,7 @@ func (o *octavia) subnet(c caller, id string) (*subnet, error) {
 func (o *octavia) vipByPort(c caller, v *lbVIP) error {
 	p, found := o.cloud.neutron.ports.rows[v.portID]
 	switch {
-	case !found || !o.cloud.neutron.ports.seenBy(c, p), !c.reads("ports", v.portID):
+	case !found || !o.cloud.neutron.ports.seenBy(c, p), !o.cloud.neutron.reads(c, "ports", v.portID):
 		return lbMissingPart("Port", v.portID)
 	case p.DeviceID != "":
 		return lbInvalid("Port %s is already used by device %s ", p.ID, p.DeviceID)
@@ -101,7 +101,7 @@ func (v *lbVIP) onSubnet(p *port) error {
 // body says which.
 func (o *octavia) vipByNetwork(c caller, v *lbVIP) error {
 	on, found := o.cloud.neutron.networks.rows[v.networkID]
-	if !found || !o.cloud.neutron.networks.seenBy(c, on) || !c.reads("networks", v.networkID) {
+	if !found || !o.cloud.neutron.networks.seenBy(c, on) || !o.cloud.neutron.reads(c, "networks", v.networkID) {
 		return lbMissingPart("Network", v.networkID)
 	}
 	if v.subnetID != "" {
@@ -152,7 +152,7 @@ func (o *octavia) chooseAdditional(b *loadBalancer, wanted []lbBody) error {
 func (o *octavia) checkSecurityGroups(c caller, in lbBody) error {
 	for _, id := range in.texts("vip_sg_ids") {
 		g, found := o.cloud.neutron.groups.rows[id]
-		if !found || !c.owns(g) || !c.reads("security-groups", id) {
+		if !found || !c.owns(g) || !o.cloud.neutron.reads(c, "security-groups", id) {
 			return lbMissingPart("Security Group", id)
 		}
 	}
