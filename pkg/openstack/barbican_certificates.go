@@ -20,7 +20,7 @@ var _ loadbalancer.Certificates = (*Client)(nil)
 
 // keyManager is Barbican (https://docs.openstack.org/barbican/latest/api/).
 var keyManager = session.Service{
-	Kind: "key-manager", Version: "v1",
+	Kind: "key-manager", Version: "v1", LegacyRole: "creator",
 	Advice: "ask the cloud's operator for Barbican, or terminate TLS in your pods",
 }
 

@@ -24,7 +24,7 @@ var (
 	opBalancerCreate   = session.Operation{Name: "loadbalancer_create", Method: http.MethodPost}
 	opBalancerUpdate   = session.Operation{Name: "loadbalancer_update", Method: http.MethodPut, Idempotent: true}
 	opBalancerDelete   = session.Operation{Name: "loadbalancer_delete", Method: http.MethodDelete, Idempotent: true}
-	opBalancerFailover = session.Operation{Name: "loadbalancer_failover", Method: http.MethodPut}
+	opBalancerFailover = session.Operation{Name: "loadbalancer_failover", Method: http.MethodPut, AdminOnly: true}
 )
 
 // octaviaBalancer is a load balancer as Octavia returns it (octavia/api/v2/types/load_balancer.py): most responses have

@@ -8,7 +8,7 @@ var (
 	compute = session.Service{Kind: "compute", Version: "v2.1", Scoped: true, Minor: newestNova, Oldest: 1}
 	// Octavia serves the same under v2; v2.0 is the older name.
 	octaviaService = session.Service{
-		Kind: "load-balancer", Version: "v2.0", ClassifyError: octaviaClass,
+		Kind: "load-balancer", Version: "v2.0", ClassifyError: octaviaClass, LegacyRole: "load-balancer_member",
 		Advice: "ask the cloud's operator for Octavia, or set enabled=false in [LoadBalancer]",
 	}
 )

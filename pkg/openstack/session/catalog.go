@@ -34,6 +34,8 @@ type Service struct {
 	// ClassifyError returns the class of an error whose status means something different in this service than in
 	// others, or nil.
 	ClassifyError func(ErrorResponse) error
+	// LegacyRole is the role that the service's default policy requires instead of member up to OpenStack 2024.2, or "".
+	LegacyRole string
 }
 
 // endpoint finds the base URL of the service's resources, with a trailing slash.

@@ -153,6 +153,7 @@ func (w *connector) granted(result gophercloud.Result, token string) (*grant, er
 		IssuedAt  time.Time             `json:"issued_at"`
 		Project   *struct{ ID string }  `json:"project"`
 		Catalog   []tokens.CatalogEntry `json:"catalog"`
+		rights
 	}
 	if err := result.ExtractIntoStructPtr(&said, "token"); err != nil || token == "" {
 		return nil, fmt.Errorf("authenticate: %w", &cloud.Error{
@@ -160,7 +161,7 @@ func (w *connector) granted(result gophercloud.Result, token string) (*grant, er
 		})
 	}
 	w.session.secrets.keepToken(token)
-	made := &grant{connector: w, token: token, catalog: said.Catalog}
+	made := &grant{connector: w, token: token, catalog: said.Catalog, rights: said.rights}
 	if said.Project != nil {
 		made.project = said.Project.ID
 	}

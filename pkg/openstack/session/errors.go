@@ -128,12 +128,18 @@ func (k *Call) fromResponse(answer gophercloud.ErrUnexpectedResponseCode) *cloud
 		RequestID:  requestID(answer.ResponseHeader),
 		RetryAfter: retryAfter(answer.ResponseHeader, time.Now()),
 	}
-	if u, err := url.Parse(answer.URL); err == nil {
+	u, err := url.Parse(answer.URL)
+	if err == nil {
 		out.Request = requestName(answer.Method, u)
 	}
 	out.Class = k.classOf(answer.Actual, said, out.RetryAfter)
 	if out.Message == "" && !said.Known {
 		out.Message = "the response did not come from the service itself"
+	}
+	if err == nil && errors.Is(out.Class, cloud.ErrDenied) {
+		if cause := k.denialCause(answer.Actual, answer.Method, u.Path); cause != "" {
+			out.Message += " (" + cause + ")"
+		}
 	}
 	return out
 }
@@ -168,10 +174,10 @@ func (k *Call) ownClass(status int, said Fault) error {
 	if class, ok := kinds[said.Kind]; ok && status < http.StatusInternalServerError {
 		return class
 	}
-	if k.refine == nil {
+	if k.service.ClassifyError == nil {
 		return nil
 	}
-	return k.refine(ErrorResponse{Operation: k.Operation, Path: k.path, Status: status, Fault: said})
+	return k.service.ClassifyError(ErrorResponse{Operation: k.Operation, Path: k.path, Status: status, Fault: said})
 }
 
 // unavailable returns the class of a call that the cloud did not execute, or, for a write that it may have executed in

@@ -15,6 +15,7 @@ type grant struct {
 	token     string
 	project   string // id; "" when the token is not for a project
 	catalog   []tokens.CatalogEntry
+	rights    rights
 
 	// renewAt is when a call renews the token before it is sent, expires when the token expires; both by our own clock.
 	renewAt, expires time.Time

@@ -14,6 +14,9 @@ type Operation struct {
 	// Idempotent is true if sending the call twice has the same effect as sending it once, whatever the first response
 	// was. Reads always are. A write sets it, with the reason next to its declaration.
 	Idempotent bool
+	// AdminOnly is true if the default policy reserves the call for administrators: a 403 is then no sign of a missing
+	// role.
+	AdminOnly bool
 }
 
 // Write reports whether the call changes something.
@@ -28,10 +31,11 @@ func (o Operation) repeatable() bool { return o.Idempotent || !o.Write() }
 type Call struct {
 	Operation
 	session *Session
-	// refine is the service's own error classification; path identifies the object of the call, where the class depends
-	// on it.
-	refine func(ErrorResponse) error
-	path   []string
+	// service has its own error classification; path identifies the object of the call, where the class depends on it.
+	service Service
+	path    []string
+	// grant is the one whose token was sent last; nil for a login.
+	grant atomic.Pointer[grant]
 	// ambiguous is true if an attempt of a write may have succeeded without a response.
 	ambiguous atomic.Bool
 }

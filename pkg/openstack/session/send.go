@@ -42,7 +42,7 @@ func (r Request) bodyAt(minor int) (any, error) {
 // Send makes the call. Its errors are classified.
 func (s *Session) Send(ctx context.Context, r Request) error {
 	ctx, made := s.Begin(ctx, r.Op)
-	made.refine, made.path = r.Service.ClassifyError, append(slices.Clone(r.Path), r.Parent)
+	made.service, made.path = r.Service, append(slices.Clone(r.Path), r.Parent)
 	for _, segment := range r.Path {
 		if err := CheckID(segment); err != nil {
 			return made.Classify(err)
@@ -92,7 +92,7 @@ func (l Listing) key() string {
 // Collect reads a list. Its errors are classified.
 func Collect[T any](ctx context.Context, s *Session, l Listing) ([]T, error) {
 	ctx, made := s.Begin(ctx, l.Op)
-	made.refine, made.path = l.Service.ClassifyError, l.Path
+	made.service, made.path = l.Service, l.Path
 	for _, segment := range l.Path {
 		if err := CheckID(segment); err != nil {
 			return nil, made.Classify(err)
@@ -119,7 +119,7 @@ func Collect[T any](ctx context.Context, s *Session, l Listing) ([]T, error) {
 // continues it, nil at the end. Its errors are classified.
 func ListPage[T any](ctx context.Context, s *Session, l Listing) (page []T, next url.Values, err error) {
 	ctx, made := s.Begin(ctx, l.Op)
-	made.refine, made.path = l.Service.ClassifyError, l.Path
+	made.service, made.path = l.Service, l.Path
 	err = s.With(ctx, l.Service, func(client *gophercloud.ServiceClient) (err error) {
 		page, next, err = Page[T](ctx, client, strings.Join(l.Path, "/")+"?"+l.Query.Encode(), l.key())
 		return err

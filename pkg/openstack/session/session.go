@@ -102,7 +102,7 @@ func New(cfg config.Global, opts Options) (*Session, error) {
 	s := &Session{options: opts.withDefaults()}
 	s.rates = newRates(s.options.limit(cfg))
 	s.keys.flights = sharedread.New(s.keys.authenticate)
-	s.services = s.provider(&token{&s.keys})
+	s.services = s.provider(&token{keys: &s.keys})
 	first, err := s.newConnector(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("prepare OpenStack client: %w", err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync"
 	"time"
 
 	"underlay/internal/cloud"
@@ -11,7 +12,12 @@ import (
 
 // token adds the token to requests of services. A 401 gets a new token and one more try: 401 means that nothing was
 // done. If the service rejects the new token too, it is not replaced again immediately.
-type token struct{ keys *tokenCache }
+type token struct {
+	keys *tokenCache
+	// barred has the names of the operations that were last rejected with a new token that has access rules. The rules
+	// are the cause then, and every further token has the same.
+	barred sync.Map
+}
 
 // RoundTrip implements http.RoundTripper.
 func (t *token) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -19,8 +25,10 @@ func (t *token) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	operation := callOf(r).Name
 	response, err := send(grant, r)
-	if err != nil || response.StatusCode != http.StatusUnauthorized || grant.justReplaced(time.Now()) {
+	if err != nil || response.StatusCode != http.StatusUnauthorized || !t.mayReplace(grant, operation) {
+		t.record(grant, operation, response)
 		return response, err
 	}
 	grant.rejected.Store(true)
@@ -31,7 +39,32 @@ func (t *token) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return send(newer, r)
+	response, err = send(newer, r)
+	t.record(newer, operation, response)
+	return response, err
+}
+
+// barredReauthInterval is how old a token must be before a barred operation replaces it: the token may have been
+// revoked since.
+const barredReauthInterval = 5 * time.Minute
+
+// mayReplace reports whether a new token can help an operation that was rejected with this one.
+func (t *token) mayReplace(rejected *grant, operation string) bool {
+	if _, barred := t.barred.Load(operation); barred && rejected.rights.hasRules() {
+		return time.Since(rejected.granted) >= barredReauthInterval
+	}
+	return !rejected.justReplaced(time.Now())
+}
+
+// record notes the final response to an operation; it is nil if there was none.
+func (t *token) record(sent *grant, operation string, response *http.Response) {
+	switch {
+	case response == nil:
+	case response.StatusCode == http.StatusUnauthorized && sent.rights.hasRules():
+		t.barred.Store(operation, true)
+	default:
+		t.barred.Delete(operation)
+	}
 }
 
 // send sends a copy of the request with the grant's token, if the catalog lists the URL.
@@ -47,6 +80,7 @@ func send(s *grant, r *http.Request) (*http.Response, error) {
 		return nil, &sendError{err: err}
 	}
 	request.Header.Set("X-Auth-Token", s.token)
+	callOf(r).grant.Store(s)
 	return s.connector.transport.RoundTrip(request)
 }
 

@@ -1,0 +1,107 @@
+package session
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// rights are what a token allows, as Keystone returns it (keystone/common/render_token.py). They only explain a denial:
+// the services give no reason, and no call is held back because of them.
+type rights struct {
+	Roles []struct{ Name string } `json:"roles"`
+	// Credential is nil unless the token is that of an application credential.
+	Credential *struct {
+		Rules []accessRule `json:"access_rules"`
+	} `json:"application_credential"`
+}
+
+// accessRule allows an application credential one kind of call.
+type accessRule struct{ Service, Method, Path string }
+
+// hasRules reports whether access rules limit the token.
+func (r rights) hasRules() bool { return r.Credential != nil && len(r.Credential.Rules) > 0 }
+
+// denialCause returns what the token's rights say about a 401 or 403, and what to do; "" if they say nothing.
+func (k *Call) denialCause(status int, method, path string) string {
+	sent := k.grant.Load()
+	switch {
+	case sent == nil:
+		return ""
+	case status == http.StatusUnauthorized && sent.rights.hasRules():
+		return sent.rights.ruleCause(method, path)
+	case status == http.StatusForbidden && k.service.LegacyRole != "" && !k.AdminOnly:
+		return sent.rights.roleCause(k.service.LegacyRole)
+	}
+	return ""
+}
+
+// roleCause names the role that the service's default policy requires and the token lacks. Which policy the cloud has
+// cannot be read. oslo.policy compares roles without regard to case.
+func (r rights) roleCause(legacyRole string) string {
+	var names []string
+	for _, role := range r.Roles {
+		names = append(names, strings.ToLower(role.Name))
+	}
+	slices.Sort(names)
+	var missing []string
+	if !slices.Contains(names, legacyRole) {
+		missing = append(missing, legacyRole+" up to OpenStack 2024.2")
+	}
+	if !slices.Contains(names, "member") {
+		missing = append(missing, "member from OpenStack 2025.1")
+	}
+	if len(names) == 0 || len(missing) == 0 || slices.Contains(names, "admin") {
+		return ""
+	}
+	fix := "ask the cloud's operators for it"
+	if r.Credential != nil {
+		fix = "create the application credential again without --role, as a user who has that role"
+	}
+	return fmt.Sprintf("the default policy requires the role %s, and the credentials have only %s: %s",
+		strings.Join(missing, " and "), shorten(strings.Join(names, ", ")), fix)
+}
+
+// ruleCause explains a 401 for a valid token with access rules. keystonemiddleware returns it if the service has no
+// service_type, if the catalog or the rules do not have that type, or if no rule matches the whole path as the service
+// sees it (auth_token/__init__.py, validate_allowed_request). Whether a proxy removes a prefix cannot be read.
+func (r rights) ruleCause(method, path string) string {
+	const (
+		serviceType = "the service has no service_type in [keystone_authtoken], or one that the catalog or the rules lack"
+		current     = "create a credential with the current rules in manifests/examples, or one without access rules"
+	)
+	prefix, own := splitVersion(path)
+	switch {
+	case r.allows(method, path):
+		return "the access rules of the application credential allow this call, so " + serviceType +
+			": ask the cloud's operators to set it, or use a credential without access rules"
+	case r.allows(method, "/"+own):
+		return fmt.Sprintf("the access rules of the application credential do not cover the path prefix %s, or %s: %s",
+			strings.TrimSuffix(prefix, "/"), serviceType, current)
+	}
+	return "the access rules of the application credential do not allow this call: " + current
+}
+
+// allows reports whether a rule for any service matches the call.
+func (r rights) allows(method, path string) bool {
+	return slices.ContainsFunc(r.Credential.Rules, func(rule accessRule) bool {
+		return rule.Method == method && pathMatches(rule.Path, path)
+	})
+}
+
+// wildcards are those of a rule's path, after regexp.QuoteMeta.
+var wildcards = regexp.MustCompile(`\\\*\\\*|\\\*|\\\{[^}]*\}`)
+
+// pathMatches compares as keystonemiddleware does: ** stands for any text, * and {name} for one segment.
+func pathMatches(pattern, path string) bool {
+	expression := wildcards.ReplaceAllStringFunc(regexp.QuoteMeta(pattern), func(wildcard string) string {
+		if wildcard == `\*\*` {
+			return ".*"
+		}
+		return "[^/]+"
+	})
+	matches, err := regexp.MatchString("^"+expression+"$", path)
+	return err == nil && matches
+}
