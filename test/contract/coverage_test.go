@@ -5,12 +5,13 @@ import (
 	"flag"
 	"net/http"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
 	"testing"
+
+	simulator "underlay/sandbox/openstack"
 )
 
 // recorder notes the calls of all cases as access rules have them: "GET /v2.0/ports/*".
@@ -35,9 +36,9 @@ func (r *recorder) RoundTrip(request *http.Request) (*http.Response, error) {
 }
 
 // covers reports whether some case makes a call that the rule allows.
-func (r *recorder) covers(method, pattern string) bool {
+func (r *recorder) covers(rule simulator.AccessRule) bool {
 	for call := range r.calls {
-		if is, err := path.Match(method+" "+pattern, call); err == nil && is {
+		if method, path, _ := strings.Cut(call, " "); method == rule.Method && rule.Matches(path) {
 			return true
 		}
 	}
@@ -56,17 +57,14 @@ func (r *recorder) wantAllRules(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var rules []struct{ Method, Path string }
+		var rules []simulator.AccessRule
 		if err := json.Unmarshal(text, &rules); err != nil {
 			t.Fatal(err)
 		}
 		for _, rule := range rules {
-			// Cinder's addresses have the project in them or not; the cloud says which.
-			other := strings.Replace(rule.Path, "/v3/*/", "/v3/", 1)
-			if other == rule.Path {
-				other = strings.Replace(rule.Path, "/v3/", "/v3/*/", 1)
-			}
-			if !r.covers(rule.Method, rule.Path) && !r.covers(rule.Method, other) {
+			// Nova's addresses have the project in them or not; the cloud says which.
+			rule.Path = strings.Replace(strings.Replace(rule.Path, "v2.1/*/", "v2.1/", 1), "v2.1/", "v2.1**/", 1)
+			if !r.covers(rule) {
 				t.Errorf("no case calls %s %s, which %s allows", rule.Method, rule.Path, file)
 			}
 		}

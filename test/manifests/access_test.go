@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -23,15 +24,57 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
+// cloudSetup is how a cloud is set up, as far as access rules notice.
+type cloudSetup struct {
+	// mounted: the services see the prefix of their URLs. scoped: those of Nova and Cinder end with the project.
+	mounted, scoped bool
+}
+
+var cloudSetups = []cloudSetup{{}, {mounted: true}, {scoped: true}, {mounted: true, scoped: true}}
+
+// setupFor returns one that needs the rule.
+func setupFor(rule simulator.AccessRule) cloudSetup {
+	return cloudSetup{scoped: strings.Contains(rule.Path, "v2.1/*/")}
+}
+
+// transport leads to the cloud by the URLs of this set-up.
+func (s cloudSetup) transport(simulated *simulator.Cloud) http.RoundTripper {
+	if s.scoped {
+		return projectInURL{simulated.Transport(), simulated.ProjectID()}
+	}
+	return simulated.Transport()
+}
+
+// projectInURL makes the calls to Nova and Cinder as they are made where their URLs in the catalog end with the project.
+type projectInURL struct {
+	next    http.RoundTripper
+	project string
+}
+
+// RoundTrip implements http.RoundTripper.
+func (p projectInURL) RoundTrip(r *http.Request) (*http.Response, error) {
+	for _, root := range []string{"/compute/v2.1/", "/volume/v3/"} {
+		if rest, found := strings.CutPrefix(r.URL.Path, root); found && rest != "" {
+			r = r.Clone(r.Context())
+			r.URL.Path = root + p.project + "/" + rest
+		}
+	}
+	return p.next.RoundTrip(r)
+}
+
 // TestAccessRulesAreEnough makes every call that the product can make, once,
 // with an application credential that may do nothing but what
 // examples/access-rules.json lists; and no rule is there in vain.
 func TestAccessRulesAreEnough(t *testing.T) {
 	rules := readRules(t, "examples/access-rules.json")
-	everyCall(t, rules)
+	for _, on := range cloudSetups {
+		for name, err := range failures(t, rules, on) {
+			t.Errorf("%+v: %s: %v", on, name, err)
+		}
+	}
 	for i, rule := range rules {
 		without := slices.Delete(slices.Clone(rules), i, i+1)
-		if len(failures(t, without)) == 0 {
+		if len(failures(t, without, setupFor(rule))) == 0 {
 			t.Errorf("%s %s is allowed and not needed", rule.Method, rule.Path)
 		}
 	}
@@ -41,9 +84,9 @@ func TestAccessRulesAreEnough(t *testing.T) {
 // rules that Octavia needs: it has the calls of the product for certificates, and no rule in vain.
 func TestAccessRulesForCertificatesAreEnough(t *testing.T) {
 	rules := slices.DeleteFunc(readRules(t, "examples/access-rules-tls.json"), func(rule simulator.AccessRule) bool { return strings.HasSuffix(rule.Path, "/acl") })
-	refused := func(rules []simulator.AccessRule) (refused []string) {
-		simulated := simulator.New(simulator.Options{})
-		client := restricted(t, simulated, rules)
+	refused := func(rules []simulator.AccessRule, on cloudSetup) (refused []string) {
+		simulated := simulator.New(simulator.Options{Mounted: on.mounted})
+		client := restricted(t, simulated, rules, on)
 		for name, call := range methodCalls(client, reflect.TypeFor[loadbalancer.Certificates]()) {
 			if call(t.Context()) != nil {
 				refused = append(refused, name)
@@ -51,25 +94,64 @@ func TestAccessRulesForCertificatesAreEnough(t *testing.T) {
 		}
 		return refused
 	}
-	if names := refused(rules); len(names) > 0 {
-		t.Errorf("not allowed: %v", names)
+	for _, on := range cloudSetups {
+		if names := refused(rules, on); len(names) > 0 {
+			t.Errorf("%+v: not allowed: %v", on, names)
+		}
 	}
 	for i, rule := range rules {
-		if len(refused(slices.Delete(slices.Clone(rules), i, i+1))) == 0 {
+		if len(refused(slices.Delete(slices.Clone(rules), i, i+1), cloudSetup{})) == 0 {
 			t.Errorf("%s %s is allowed and not needed", rule.Method, rule.Path)
 		}
 	}
 }
 
+// The wildcards for prefixes and projects allow no other call, in any file, and Keystone can store every path.
+func TestAccessRules_AllowNoOtherCalls(t *testing.T) {
+	others := map[string][]string{
+		"compute": {
+			"POST /v2.1/servers", "DELETE /v2.1/servers/id", "POST /v2.1/servers/id/action", "GET /v2.1/servers/id/os-server-password",
+			"GET /v2.1/project/servers/id/metadata", "GET /v2.1/os-hypervisors/id/servers", "GET /v2.1/os-keypairs",
+		},
+		"network": {
+			"POST /v2.0/ports", "DELETE /v2.0/ports/id", "DELETE /v2.0/routers/id", "PUT /v2.0/routers/id/remove_router_interface",
+			"PUT /v2.0/networks/id", "DELETE /v2.0/floatingips/id/port_forwardings/id", "POST /v2.0/default-security-group-rules",
+		},
+		"load-balancer": {"PUT /v2.0/octavia/amphorae/id/failover", "POST /v2.0/lbaas/l7policies", "PUT /v2.0/lbaas/quotas/id"},
+		"block-storage": {
+			"POST /v3/project/manageable_volumes", "POST /v3/project/os-volume-transfer", "POST /v3/types", "GET /v3/group_types",
+			"POST /v3/backups/id/restore", "GET /v3/project/backups/id/export_record", "POST /v3/snapshots/id/action", "PUT /v3/volumes/id",
+		},
+		"key-manager": {"PUT /v1/secrets/id", "GET /v1/containers", "DELETE /v1/containers/id/secrets", "DELETE /v1/secrets/id/acl"},
+	}
+	const storedPath = 128 // keystone/application_credential/backends/sql.py, AccessRuleModel
+	for _, file := range []string{"access-rules.json", "access-rules-tls.json", "access-rules-csi.json", "access-rules-csi-encryption.json"} {
+		for _, rule := range readRules(t, "examples/"+file) {
+			if len(rule.Path) > storedPath || !strings.HasPrefix(rule.Path, "/**") {
+				t.Errorf("%s: %s is too long, or allows no prefix", file, rule.Path)
+			}
+			forbidden := others[rule.Service]
+			if !strings.Contains(file, "encryption") {
+				forbidden = append(slices.Clip(forbidden), "GET /v1/secrets/id/payload")
+			}
+			for _, call := range forbidden {
+				if method, path, _ := strings.Cut(call, " "); method == rule.Method && (rule.Matches(path) || rule.Matches("/prefix"+path)) {
+					t.Errorf("%s: %s allows %s", file, rule.Path, call)
+				}
+			}
+		}
+	}
+}
+
 // restricted is a client whose credential may do nothing but what the rules list.
-func restricted(t *testing.T, simulated *simulator.Cloud, rules []simulator.AccessRule) *openstack.Client {
+func restricted(t *testing.T, simulated *simulator.Cloud, rules []simulator.AccessRule, on cloudSetup) *openstack.Client {
 	t.Helper()
 	credential := simulated.AddApplicationCredential(simulator.ApplicationCredentialSpec{Name: "underlay", AccessRules: rules})
 	client, err := openstack.New(config.Global{
 		AuthURL:                 simulator.IdentityURL(simulator.Endpoint),
 		ApplicationCredentialID: credential.ID, ApplicationCredentialSecret: credential.Secret,
 		EndpointType: "public",
-	}, openstack.Options{Transport: simulated.Transport()})
+	}, openstack.Options{Transport: on.transport(simulated)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,23 +173,16 @@ func readRules(t *testing.T, name string) []simulator.AccessRule {
 	return rules
 }
 
-func everyCall(t *testing.T, rules []simulator.AccessRule) {
-	t.Helper()
-	for name, err := range failures(t, rules) {
-		t.Errorf("%s: %v", name, err)
-	}
-}
-
 // failures makes every call and returns those that failed, by the method's name.
-func failures(t *testing.T, rules []simulator.AccessRule) map[string]error {
+func failures(t *testing.T, rules []simulator.AccessRule, on cloudSetup) map[string]error {
 	t.Helper()
-	simulated := simulator.New(simulator.Options{MaxMicroversion: "2.79"}) // so that the version is negotiated
+	simulated := simulator.New(simulator.Options{MaxMicroversion: "2.79", Mounted: on.mounted}) // so that the version is negotiated
 	network := simulated.AddNetwork(simulator.NetworkSpec{Name: "nodes", Subnets: []string{"10.0.0.0/24"}})
 	router := simulated.AddRouter(simulator.RouterSpec{Name: "router", SubnetIDs: network.SubnetIDs})
 	nic := []simulator.NIC{{NetworkID: network.ID}}
 	server := simulated.AddServer(simulator.ServerSpec{Name: "node-1", Networks: nic})
 	simulated.AddTrunk("trunk", server.PortIDs[0], simulated.AddServer(simulator.ServerSpec{Name: "other", Networks: nic}).PortIDs[0])
-	client := restricted(t, simulated, rules)
+	client := restricted(t, simulated, rules, on)
 	calls := callsOf(client, router, network.SubnetIDs, server)
 	maps.Copy(calls, balancerCalls(client))
 	tell(t, calls)

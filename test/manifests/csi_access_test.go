@@ -2,11 +2,11 @@ package manifests_test
 
 import (
 	"context"
-	"net/http"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"underlay/pkg/config"
 	"underlay/pkg/openstack/session"
@@ -17,39 +17,54 @@ import (
 
 // TestTheDriversAccessRulesAreEnough makes every call that the CSI driver can make
 // with an application credential that may do nothing but what
-// examples/access-rules-csi.json lists, on catalogs whose URLs have the project in
-// them and on others; and no rule is there in vain.
+// examples/access-rules-csi.json lists, however the cloud is set up; and no rule is there in vain.
 func TestTheDriversAccessRulesAreEnough(t *testing.T) {
 	rules := readRules(t, "examples/access-rules-csi.json")
-	for _, scoped := range []bool{false, true} {
-		for name, err := range driverFailures(t, rules, scoped) {
-			t.Errorf("project in the URL %t: %s: %v", scoped, name, err)
+	for _, on := range cloudSetups {
+		for _, serviceType := range []string{"block-storage", "volumev3"} {
+			for name, err := range driverFailures(t, rules, on, serviceType) {
+				t.Errorf("%+v, Cinder as %s: %s: %v", on, serviceType, name, err)
+			}
 		}
 	}
+	rules = slices.DeleteFunc(rules, func(rule simulator.AccessRule) bool { return slices.Contains(cinderAliases, rule.Service) })
 	for i, rule := range rules {
 		without := slices.Delete(slices.Clone(rules), i, i+1)
-		scoped := strings.HasPrefix(rule.Path, "/v3/*/")
-		if len(driverFailures(t, without, scoped)) == 0 {
+		if len(driverFailures(t, without, setupFor(rule), "block-storage")) == 0 {
 			t.Errorf("%s %s is allowed and not needed", rule.Method, rule.Path)
+		}
+	}
+}
+
+// cinderAliases are Cinder's other service types. Only the cloud's operators see which one its configuration has.
+var cinderAliases = []string{"volumev3", "block-store", "volume"}
+
+func TestAccessRules_EveryTypeOfCinder(t *testing.T) {
+	calls := map[string][]string{}
+	for _, rule := range readRules(t, "examples/access-rules-csi.json") {
+		calls[rule.Service] = append(calls[rule.Service], rule.Method+" "+rule.Path)
+	}
+	for _, alias := range cinderAliases {
+		if diff := cmp.Diff(calls["block-storage"], calls[alias]); diff != "" {
+			t.Errorf("rules (-block-storage +%s):\n%s", alias, diff)
 		}
 	}
 }
 
 // driverFailures makes every call and returns those that are forbidden, by the
 // method's name.
-func driverFailures(t *testing.T, rules []simulator.AccessRule, scoped bool) map[string]error {
+func driverFailures(t *testing.T, rules []simulator.AccessRule, on cloudSetup, cinderType string) map[string]error {
 	t.Helper()
-	simulated := simulator.New(simulator.Options{MaxMicroversion: "2.79", MaxVolumeMicroversion: "3.60"}) // so that both are negotiated
+	simulated := simulator.New(simulator.Options{
+		MaxMicroversion: "2.79", MaxVolumeMicroversion: "3.60", // so that both are negotiated
+		Mounted: on.mounted, ServiceTypes: map[string]string{"block-storage": cinderType},
+	})
 	credential := simulated.AddApplicationCredential(simulator.ApplicationCredentialSpec{Name: "csi", AccessRules: rules})
-	transport := simulated.Transport()
-	if scoped {
-		transport = projectInURL{transport, simulated.ProjectID()}
-	}
 	connection, err := session.New(config.Global{
 		AuthURL:                 simulator.IdentityURL(simulator.Endpoint),
 		ApplicationCredentialID: credential.ID, ApplicationCredentialSecret: credential.Secret,
 		EndpointType: "public",
-	}, session.Options{Transport: transport, RequestsPerSecond: 1e6, Burst: 1e6})
+	}, session.Options{Transport: on.transport(simulated), RequestsPerSecond: 1e6, Burst: 1e6})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,20 +81,4 @@ func driverFailures(t *testing.T, rules []simulator.AccessRule, scoped bool) map
 		}
 	}
 	return failed
-}
-
-// projectInURL makes the calls to Cinder as they are made where the catalog says
-// /v3/PROJECT.
-type projectInURL struct {
-	next    http.RoundTripper
-	project string
-}
-
-// RoundTrip implements http.RoundTripper.
-func (p projectInURL) RoundTrip(r *http.Request) (*http.Response, error) {
-	if before, after, found := strings.Cut(r.URL.Path, "/volume/v3/"); found && after != "" {
-		r = r.Clone(r.Context())
-		r.URL.Path = before + "/volume/v3/" + p.project + "/" + after
-	}
-	return p.next.RoundTrip(r)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	simulator "underlay/sandbox/openstack"
 	"underlay/test/openstack/proxy"
 )
 
@@ -70,9 +70,9 @@ func (on *tenant) credential(t *testing.T, rules []accessRule) credential {
 	return made.Credential
 }
 
-// scoped begins the paths of the rules for catalogs whose addresses of Cinder
+// scoped begins the paths of the rules for catalogs whose addresses of Nova
 // have the project in them.
-const scoped = "/v3/*/"
+const scoped = "/**v2.1/*/"
 
 // projectInURL sends the calls to Cinder as they are where the catalog has
 // /v3/PROJECT.
@@ -92,28 +92,28 @@ func (p projectInURL) RoundTrip(r *http.Request) (*http.Response, error) {
 // seldom are rules that nothing of the story needs: a Cinder that knows less than
 // the driver is asked for its versions, and one that nobody has asked for a while
 // whether it still answers. TestTheDriversAccessRulesAreEnough has them.
-var seldom = []accessRule{{blocks, http.MethodGet, "/v3/"}, {blocks, http.MethodGet, "/v3/volumes"}, {blocks, http.MethodGet, scoped + "volumes"}}
+var seldom = []accessRule{{blocks, http.MethodGet, "/**v3/"}, {blocks, http.MethodGet, "/**/volumes"}}
 
 // covers reports whether the rule allows the calls.
 func (r accessRule) covers(calls proxy.Kind) bool {
-	allowed, err := path.Match(r.Path, calls.Path)
-	return err == nil && allowed && r.Service == calls.Service && r.Method == calls.Method
+	return r.Service == calls.Service && r.Method == calls.Method && simulator.AccessRule{Path: r.Path}.Matches(calls.Path)
 }
 
 // rules compares the calls of the whole story with the access rules: each call is
 // allowed, as the services have found too, and each rule was needed. Of the two
-// forms that Cinder's addresses have the catalog has chosen one.
+// forms that Nova's addresses have, and of Cinder's types, the catalog has chosen one.
 func (s *volumeStory) rules() {
 	rules, calls := driverRules(s.T), s.on.proxy.Kinds()
 	calls = slices.DeleteFunc(calls, func(k proxy.Kind) bool { return k.Service == "identity" })
-	inURL := slices.ContainsFunc(calls, func(k proxy.Kind) bool { return strings.HasPrefix(k.Path, "/v3/{id}/") })
+	inURL := slices.ContainsFunc(calls, func(k proxy.Kind) bool { return strings.HasPrefix(k.Path, "/v2.1/{id}/") })
 	for _, k := range calls {
 		if !slices.ContainsFunc(rules, func(r accessRule) bool { return r.covers(k) }) {
 			s.Errorf("no rule for %+v", k)
 		}
 	}
 	for _, r := range rules {
-		if slices.Contains(seldom, r) || r.Service == blocks && strings.HasPrefix(r.Path, scoped) != inURL {
+		chosen := r.Service == blocks || r.Service == "compute" && strings.HasPrefix(r.Path, scoped) == inURL
+		if !chosen || slices.Contains(seldom, r) {
 			continue
 		}
 		if !slices.ContainsFunc(calls, r.covers) {
