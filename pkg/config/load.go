@@ -2,10 +2,12 @@ package config
 
 import (
 	"bytes"
-	"fmt"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
+
+	"underlay/internal/smallfile"
 )
 
 // maxSize limits the size of a configuration file in bytes. A typical one has a few kilobytes.
@@ -34,7 +36,7 @@ type Env struct {
 // openstacksdk:
 // https://docs.openstack.org/openstacksdk/latest/user/config/configuration.html#config-files.
 func OSEnv() Env {
-	env := Env{LookupEnv: os.LookupEnv, ReadFile: os.ReadFile, CloudsDirs: []string{"."}}
+	env := Env{LookupEnv: os.LookupEnv, ReadFile: smallfile.Read, CloudsDirs: []string{"."}}
 	if dir, err := os.UserConfigDir(); err == nil {
 		env.CloudsDirs = append(env.CloudsDirs, filepath.Join(dir, "openstack"))
 	}
@@ -64,7 +66,7 @@ func Inspect(path string) Report {
 }
 
 func load(path string, env Env) (*Config, Report) {
-	text, err := os.ReadFile(path)
+	text, err := smallfile.ReadUpTo(path, maxSize)
 	if err != nil {
 		return unreadable(path, err)
 	}
@@ -80,12 +82,9 @@ func load(path string, env Env) (*Config, Report) {
 // Read reads a configuration from r; name identifies it in problems. The Config is never nil and
 // has defaults for invalid values. It must not be used if Report.Err returns an error.
 func Read(r io.Reader, name string, env Env) (*Config, Report) {
-	text, err := io.ReadAll(io.LimitReader(r, maxSize+1))
+	text, err := smallfile.ReadAll(r, maxSize)
 	if err != nil {
 		return unreadable(name, err)
-	}
-	if len(text) > maxSize {
-		return unreadable(name, fmt.Errorf("it is longer than %d bytes", maxSize))
 	}
 	rd := &reader{name: name, env: env, config: &Config{}}
 	rd.read(text)
@@ -96,6 +95,14 @@ func Read(r io.Reader, name string, env Env) (*Config, Report) {
 func unreadable(name string, err error) (*Config, Report) {
 	return &Config{}, Report{Problems: []Problem{{
 		Severity: Error, File: name, Message: "cannot read the file: " + cause(err),
-		Advice: "check the path and its permissions",
+		Advice: readAdvice(err, "check the path and its permissions"),
 	}}}
+}
+
+// readAdvice returns what to do about a file that cannot be read: the usual advice, unless it is no such file at all.
+func readAdvice(err error, usual string) string {
+	if errors.As(err, &smallfile.TooLargeError{}) || errors.Is(err, smallfile.ErrSilentPipe) {
+		return "check that it is the right file"
+	}
+	return usual
 }

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"k8s.io/klog/v2"
 
+	"underlay/internal/smallfile"
 	"underlay/pkg/config"
 )
 
@@ -54,7 +54,7 @@ func read(paths []string) (*config.Config, config.Report) {
 	}
 	var all bytes.Buffer
 	for _, path := range paths {
-		text, err := os.ReadFile(path)
+		text, err := smallfile.Read(path)
 		if err != nil {
 			return config.Load(path) // returns the error
 		}

@@ -64,6 +64,9 @@ cloud.conf (--cloud-config).`
 	addDeprecatedFlags(cmd.Flags())
 	runE := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := checkFiles(cmd.Flags()); err != nil {
+			return err
+		}
 		if err := runE(cmd, args); err != nil {
 			return err
 		}

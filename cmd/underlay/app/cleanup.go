@@ -265,7 +265,7 @@ func confirmed(ctx context.Context, in io.Reader, out io.Writer) bool {
 	answers := make(chan string, 1)
 	go func() {
 		var answer string
-		if _, err := fmt.Fscanln(in, &answer); err != nil {
+		if _, err := fmt.Fscanln(io.LimitReader(in, 1<<10), &answer); err != nil {
 			answer = ""
 		}
 		answers <- answer

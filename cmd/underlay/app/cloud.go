@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/component-base/version"
 
+	"underlay/internal/smallfile"
 	"underlay/pkg/config"
 	"underlay/pkg/openstack"
 )
@@ -38,15 +39,19 @@ func openCloud(path string) (*config.Config, *openstack.Client, error) {
 }
 
 // loadKubeconfig reads a kubeconfig, or without a path what kubectl would use.
-func loadKubeconfig(path string) clientcmd.ClientConfig {
+func loadKubeconfig(path string) (clientcmd.ClientConfig, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath, rules.WarnIfAllMissing = path, false
-	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, nil)
+	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, nil), smallfile.Check(rules.GetLoadingPrecedence()...)
 }
 
 // contextNamespace is the namespace of the kubeconfig's context, or "default".
 func contextNamespace(kubeconfig string) string {
-	namespace, _, err := loadKubeconfig(kubeconfig).Namespace()
+	loaded, err := loadKubeconfig(kubeconfig)
+	if err != nil {
+		return metav1.NamespaceDefault
+	}
+	namespace, _, err := loaded.Namespace()
 	if err != nil || namespace == "" {
 		return metav1.NamespaceDefault
 	}
@@ -55,7 +60,11 @@ func contextNamespace(kubeconfig string) string {
 
 // openCluster returns a client for the cluster of a kubeconfig. It makes no API call.
 func openCluster(kubeconfig string) (kubernetes.Interface, error) {
-	cfg, err := loadKubeconfig(kubeconfig).ClientConfig()
+	loaded, err := loadKubeconfig(kubeconfig)
+	if err != nil {
+		return nil, fmt.Errorf("read kubeconfig: %w", err)
+	}
+	cfg, err := loaded.ClientConfig()
 	if err != nil {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}

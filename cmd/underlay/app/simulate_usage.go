@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"underlay/internal/smallfile"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -84,7 +85,7 @@ func (i usageText) write(folder string) (clouds string, err error) {
 
 // writeGenerated replaces a file atomically, unless this program did not write it.
 func writeGenerated(path, text string) error {
-	old, err := os.ReadFile(path)
+	old, err := smallfile.Read(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:

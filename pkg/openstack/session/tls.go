@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"time"
 
+	"underlay/internal/smallfile"
 	"underlay/pkg/config"
 )
 
@@ -39,7 +39,7 @@ func newBase(g config.Global) (*http.Transport, error) {
 func tlsSettings(g config.Global) (*tls.Config, error) {
 	settings := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: g.TLSInsecure}
 	if g.CAFile != "" {
-		pem, err := os.ReadFile(g.CAFile)
+		pem, err := smallfile.Read(g.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("read ca-file: %w", err)
 		}
@@ -50,7 +50,7 @@ func tlsSettings(g config.Global) (*tls.Config, error) {
 	}
 	switch {
 	case g.CertFile != "" && g.KeyFile != "":
-		pair, err := tls.LoadX509KeyPair(g.CertFile, g.KeyFile)
+		pair, err := readKeyPair(g.CertFile, g.KeyFile)
 		if err != nil {
 			return nil, fmt.Errorf("read cert-file and key-file: %w", err)
 		}
@@ -59,4 +59,13 @@ func tlsSettings(g config.Global) (*tls.Config, error) {
 		return nil, errors.New("read client certificate: cert-file and key-file must be set together")
 	}
 	return settings, nil
+}
+
+func readKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, certErr := smallfile.Read(certFile)
+	key, keyErr := smallfile.Read(keyFile)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }

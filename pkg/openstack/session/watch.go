@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -16,14 +15,18 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/poll"
+	"underlay/internal/smallfile"
 )
 
 // digest returns a hash of the content of the files. An unreadable file has a hash too, so that becoming readable
-// counts as a change.
+// counts as a change. A pipe was emptied by the first read, and never changes.
 func digest(files []string) string {
 	sum := sha256.New()
 	for _, name := range files {
-		content, err := os.ReadFile(name)
+		if smallfile.IsPipe(name) {
+			continue
+		}
+		content, err := smallfile.Read(name)
 		if err != nil {
 			content = []byte("unreadable")
 		}

@@ -8,9 +8,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
+
+	"underlay/internal/smallfile"
 )
 
 // connection has the address of the API server and the credentials for it.
@@ -57,12 +58,12 @@ func (a connection) httpClient() *http.Client {
 func (o Options) fromPod() (connection, error) {
 	a := connection{tls: &tls.Config{MinVersion: tls.VersionTLS12}, header: http.Header{}}
 	if o.Folder != "" && !strings.HasPrefix(o.URL, "http://") {
-		token, err := os.ReadFile(filepath.Join(o.Folder, "token"))
+		token, err := smallfile.Read(filepath.Join(o.Folder, "token"))
 		if err != nil {
 			return connection{}, fmt.Errorf("read the service account's token: %w", err)
 		}
 		a.header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-		ca, err := os.ReadFile(filepath.Join(o.Folder, "ca.crt"))
+		ca, err := smallfile.Read(filepath.Join(o.Folder, "ca.crt"))
 		if err != nil {
 			return connection{}, fmt.Errorf("read the API server's CA: %w", err)
 		}

@@ -9,12 +9,13 @@ import (
 	"io/fs"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 
 	"sigs.k8s.io/yaml"
+
+	"underlay/internal/smallfile"
 )
 
 // kubeconfig has the parts of a kubeconfig that say how to reach the API server
@@ -112,7 +113,7 @@ func (o Options) current() (connection, error) {
 func load(files []string) (*kubeconfig, error) {
 	all, found := &kubeconfig{}, false
 	for _, file := range files {
-		text, err := os.ReadFile(file)
+		text, err := smallfile.Read(file)
 		if len(files) > 1 && errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -210,7 +211,7 @@ func (c *kubeconfig) named(clusterName, userName string) (cluster clusterConfig,
 // apply sets the address of the server and how it is verified.
 func (c *clusterConfig) apply(a *connection) error {
 	if len(c.CA) == 0 && c.CAFile != "" {
-		text, err := os.ReadFile(c.CAFile)
+		text, err := smallfile.Read(c.CAFile)
 		if err != nil {
 			return fmt.Errorf("read certificate-authority: %w", err)
 		}
@@ -285,7 +286,7 @@ func (u *userConfig) token() (string, error) {
 	if u.TokenFile == "" {
 		return u.Token, nil
 	}
-	text, err := os.ReadFile(u.TokenFile)
+	text, err := smallfile.Read(u.TokenFile)
 	token := strings.TrimSpace(string(text))
 	switch {
 	case token != "":
@@ -322,7 +323,7 @@ func dataOrFile(data []byte, file string) ([]byte, error) {
 	if len(data) > 0 || file == "" {
 		return data, nil
 	}
-	return os.ReadFile(file)
+	return smallfile.Read(file)
 }
 
 // impersonate sets the headers of

@@ -17,6 +17,8 @@ import (
 
 	"k8s.io/klog/v2"
 	"k8s.io/mount-utils"
+
+	"underlay/internal/smallfile"
 )
 
 // The sources for search-order in [Metadata].
@@ -194,5 +196,5 @@ func (r *Reader) drive() (text []byte, err error) {
 		return nil, fmt.Errorf("mount %s: %w", device, err)
 	}
 	defer func() { err = errors.Join(err, mounter.Unmount(where)) }()
-	return os.ReadFile(filepath.Join(where, file))
+	return smallfile.Read(filepath.Join(where, file))
 }
