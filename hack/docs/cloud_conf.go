@@ -40,7 +40,13 @@ Each setting of ` + "`[Global]`" + ` comes from the first place that has it: the
 to authenticate are never mixed: where the file has a password, an application
 credential in the environment is left alone.
 
-The file, and all files that it names in ` + "`[Global]`" + `, are read again when they change.
+Underlay logs in with an application credential, or with a password or a token of Keystone itself.
+Any other ` + "`auth_type`" + ` in ` + "`clouds.yaml`" + ` or ` + "`OS_AUTH_TYPE`" + `, such as ` + "`v3oidcpassword`" + `, is an error,
+and the password is not sent: use an application credential. The type counts only if the user or
+the password in use comes from the same place.
+
+The file, and all files that it names in ` + "`[Global]`" + `, are read again when they change. Their
+size is [limited](../explanation/scale.md#limits-of-lists-and-files).
 
 Secrets are marked with 🔒. They are masked in logs, in errors and in the output
 of ` + "`underlay config check`" + `.

@@ -35,11 +35,17 @@ func (r *reader) checkGlobal(b *block, g *Global) {
 			"write a [Global] section for the controller manager")
 		return
 	}
-	a := authChecker{r, b, g}
+	if !b.incomplete && r.checkAuthType(b) { // otherwise all that is missing only follows from that error
+		authChecker{r, b, g}.credentials()
+	}
+	r.checkTLS(b, g)
+}
+
+func (a authChecker) credentials() {
 	a.endpoint()
 	a.alternatives()
 	a.trustee()
-	switch g.Method() {
+	switch a.g.Method() {
 	case ByApplicationCredential:
 		a.applicationCredential()
 	case ByTrust:
@@ -50,7 +56,6 @@ func (r *reader) checkGlobal(b *block, g *Global) {
 		a.password()
 	}
 	a.domains()
-	r.checkTLS(b, g)
 }
 
 // isConfigured reports whether the section has settings of its own. Values from the environment do
@@ -120,7 +125,7 @@ func (a authChecker) refuse(method Method, keys ...string) {
 }
 
 func (a authChecker) missing(key, why, advice string) {
-	if !a.b.bad[key] {
+	if !a.b.bad[key] && !a.blameCloudsFile(a.b) {
 		a.addProblem(a.b, key, Error, why, advice)
 	}
 }

@@ -1,19 +1,16 @@
 package config
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"gopkg.in/gcfg.v1/types"
-	"sigs.k8s.io/yaml"
 )
 
 // entry is one cloud of a clouds.yaml with the file that it comes from. Format:
@@ -23,12 +20,24 @@ type entry struct {
 	fields map[string]any
 }
 
+// lookup returns the value at a dotted path, or nil.
+func (e entry) lookup(path string) any {
+	var found any = e.fields
+	for part := range strings.SplitSeq(path, ".") {
+		fields, _ := found.(map[string]any)
+		found = fields[part]
+	}
+	return found
+}
+
 // fillFromClouds sets missing values of a [Global] section from clouds.yaml if the section enables
 // that.
 func (r *reader) fillFromClouds(b *block) {
 	if !r.usesClouds(b) {
 		return
 	}
+	before := r.report.Count(Error)
+	defer func() { b.incomplete = r.report.Count(Error) > before }()
 	file, clouds := r.cloudsFile(b)
 	if clouds == nil {
 		return
@@ -38,6 +47,7 @@ func (r *reader) fillFromClouds(b *block) {
 		return
 	}
 	entries := r.layers(b, file, name, clouds)
+	b.authTypes[FromClouds] = authTypeOfCloud(entries)
 	var offers []fallback
 	for i := range b.section.Keys {
 		key := &b.section.Keys[i]
@@ -107,48 +117,63 @@ func (r *reader) cloudsFile(b *block) (string, map[string]map[string]any) {
 			continue
 		}
 		if err != nil {
-			r.addProblem(b, key, Error, "cannot read "+file+": "+cause(err), "check its permissions")
+			r.addProblem(b, key, Error, "cannot read "+file+": "+cause(err), readAdvice(err, "check its permissions"))
 			return "", nil
 		}
 		if !b.has("clouds-file") {
 			b.put("clouds-file", file, origin)
 		}
-		return file, r.parseClouds(b, file, text, "clouds")
+		clouds := r.parseClouds(b, file, text, "clouds")
+		if clouds != nil && len(clouds) == 0 {
+			p := structureProblem(yamlLines(text), "clouds", "clouds", "the file has no clouds")
+			p.File = file
+			r.add(*p)
+			return "", nil
+		}
+		return file, clouds
 	}
 	r.addProblem(b, key, Error, "there is no "+strings.Join(candidates, ", nor "), advice)
 	return "", nil
 }
 
-var yamlLine = regexp.MustCompile(`line (\d+)`)
-
-// parseClouds returns the entries below the top key of a YAML file. Errors of the YAML parser quote
-// the file, which has secrets, so only the line number is taken from them.
+// parseClouds returns the entries below the top key of a YAML file, or nil after it has reported why not.
 func (r *reader) parseClouds(b *block, file string, text []byte, top string) map[string]map[string]any {
 	b.watch = append(b.watch, file)
-	var all map[string]json.RawMessage
-	var clouds map[string]map[string]any
-	converted, err := yaml.YAMLToJSON(text)
-	if err == nil {
-		err = json.Unmarshal(converted, &all)
-	}
-	if err == nil && all[top] != nil {
-		decoder := json.NewDecoder(bytes.NewReader(all[top]))
-		decoder.UseNumber()
-		err = decoder.Decode(&clouds)
-	}
-	if err != nil {
-		message := "the file is not a valid clouds file"
-		if m := yamlLine.FindString(err.Error()); m != "" {
-			message += ": " + m
-		}
-		r.add(Problem{Severity: Error, File: file, Message: message, Advice: "it needs the top-level key " + top + " with the settings of each cloud under its name"})
+	clouds, p := decodeClouds(text, top)
+	if p != nil {
+		p.File = file
+		r.add(*p)
 		return nil
 	}
-	if len(clouds) == 0 && top == "clouds" {
-		r.add(Problem{Severity: Error, File: file, Message: "the file has no clouds", Advice: "it needs the top-level key clouds with the settings of each cloud under its name"})
-		return nil
+	lines := yamlLines(text)
+	if p := findMistake(lines, mistakes...); p != nil && b.suspect == nil {
+		p.File, b.suspect = file, p
+	}
+	if p := findMistake(lines, invisibleCharacter); p != nil {
+		p.File, p.Severity = file, Warning
+		r.add(*p)
 	}
 	return clouds
+}
+
+// blameCloudsFile is called when something is missing. It reports the mistake in a clouds file that is valid YAML all the
+// same, and whether there is one.
+func (r *reader) blameCloudsFile(b *block) bool {
+	if b.suspect == nil {
+		return false
+	}
+	r.report.Problems = slices.DeleteFunc(r.report.Problems, func(p Problem) bool {
+		return p.Severity == Warning && p.File == b.suspect.File && p.Line == b.suspect.Line
+	})
+	p := *b.suspect
+	p.Section, p.Subsection = b.section.Name, b.name
+	r.add(p)
+	return true
+}
+
+// blameInvisible is blameCloudsFile for the one mistake that changes the names of the clouds.
+func (r *reader) blameInvisible(b *block) bool {
+	return b.suspect != nil && b.suspect.Message == invisibleCharacter.message && r.blameCloudsFile(b)
 }
 
 // cloudName returns the name of the entry to use: that of cloud or OS_CLOUD, or the only one.
@@ -164,15 +189,19 @@ func (r *reader) cloudName(b *block, file string, clouds map[string]map[string]a
 	case len(names) == 1:
 		b.put("cloud", names[0], Origin{Kind: FromClouds, Name: file})
 		return names[0]
+	case r.blameInvisible(b):
+		return ""
 	default:
 		r.addProblem(b, "use-clouds", Error, "the file "+file+" has several clouds, and none is chosen", "write cloud=NAME; "+advice)
 		return ""
 	}
-	if _, ok := clouds[name]; !ok {
-		r.addProblem(b, "cloud", Error, fmt.Sprintf("there is no cloud %s in %s", quote(clip(name)), file), advice)
-		return ""
+	if _, ok := clouds[name]; ok {
+		return name
 	}
-	return name
+	if !r.blameInvisible(b) {
+		r.addProblem(b, "cloud", Error, fmt.Sprintf("there is no cloud %s in %s", quote(clip(name)), file), advice)
+	}
+	return ""
 }
 
 // layers returns the entries that make up a cloud, the one with the highest priority first:
@@ -184,7 +213,7 @@ func (r *reader) layers(b *block, file, name string, clouds map[string]map[strin
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && !required:
 		case err != nil:
-			r.add(Problem{Severity: Error, File: file, Message: "cannot read the file: " + cause(err), Advice: "clouds.yaml refers to it"})
+			r.add(Problem{Severity: Error, File: file, Message: "cannot read the file: " + cause(err), Advice: readAdvice(err, "clouds.yaml refers to it")})
 		default:
 			if fields, ok := r.parseClouds(b, file, text, top)[name]; ok {
 				entries = append(entries, entry{file, fields})
@@ -206,11 +235,7 @@ func (r *reader) layers(b *block, file, name string, clouds map[string]map[strin
 func (r *reader) cloudsValue(key *Key, path string, entries []entry) (fallback, bool) {
 	path, inverted := strings.CutPrefix(path, "!")
 	for _, e := range entries {
-		var found any = e.fields
-		for part := range strings.SplitSeq(path, ".") {
-			fields, _ := found.(map[string]any)
-			found = fields[part]
-		}
+		found := e.lookup(path)
 		text, ok := scalar(found)
 		if !ok || text == "" {
 			continue

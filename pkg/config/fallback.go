@@ -14,6 +14,7 @@ func (r *reader) fillFromEnvironment(b *block) {
 	if b.name != "" {
 		return
 	}
+	b.authTypes[FromEnvironment] = authTypeOfEnvironment(r.env)
 	var offers []fallback
 	for i := range b.section.Keys {
 		key := &b.section.Keys[i]

@@ -102,7 +102,6 @@ func TestACopyIsCheckedWithTheFilesBesideIt(t *testing.T) {
 	file := filepath.Join(dir, "conf", "cloud.conf")
 	report := config.Inspect(file)
 	expect(t, report, dir, []string{
-		`error DIR/conf/cloud.conf:12: [Global "four"] auth-url:`, `error DIR/conf/cloud.conf:12: [Global "four"] password:`,
 		`error DIR/conf/cloud.conf:14: [Global "four"] clouds-file: there is no /nowhere/else.yaml; check the path; if it is a path in the cluster's Pods, put the file next to this one`,
 	})
 	var got []string

@@ -212,8 +212,6 @@ func expect(t *testing.T, report config.Report, dir string, want []string) {
 
 func TestBadCloudsFiles(t *testing.T) {
 	const use = "[Global]\nuse-clouds=true\n"
-	const none = "error cloud.conf:1: [Global] auth-url: the URL of Keystone is missing"
-	const noCredentials = "error cloud.conf:1: [Global] password: there are no credentials"
 	for _, test := range []struct {
 		name, text string
 		files      map[string]string
@@ -222,8 +220,8 @@ func TestBadCloudsFiles(t *testing.T) {
 		{"none", use, nil, "error cloud.conf:2: [Global] use-clouds: there is no DIR/cwd/clouds.yaml, nor DIR/home/clouds.yaml, nor DIR/etc/clouds.yaml; write clouds-file=PATH"},
 		{"not where it should be", use + "clouds-file=DIR/no.yaml\n", nil, "error cloud.conf:3: [Global] clouds-file: there is no DIR/no.yaml"},
 		{"a folder", use + "clouds-file=DIR/cwd\n", map[string]string{"cwd/x": ""}, "error cloud.conf:3: [Global] clouds-file: cannot read DIR/cwd: is a directory"},
-		{"not YAML", use, map[string]string{"cwd/clouds.yaml": "clouds:\n  - {\"" + marker}, "error DIR/cwd/clouds.yaml: the file is not a valid clouds file: line 2; it needs the top-level key clouds"},
-		{"a list", use, map[string]string{"cwd/clouds.yaml": "clouds: [" + marker + "]"}, "error DIR/cwd/clouds.yaml: the file is not a valid clouds file; it needs the top-level key clouds"},
+		{"not YAML", use, map[string]string{"cwd/clouds.yaml": "clouds:\n  - {\"" + marker}, "error DIR/cwd/clouds.yaml:2: the file is not valid YAML at this line"},
+		{"a list", use, map[string]string{"cwd/clouds.yaml": "clouds: [" + marker + "]"}, "error DIR/cwd/clouds.yaml:1: clouds is a list or a text, not clouds by their names; it needs the top-level key clouds"},
 		{"no clouds", use, map[string]string{"cwd/clouds.yaml": "cloud: {}"}, "error DIR/cwd/clouds.yaml: the file has no clouds"},
 		{"a choice", use, map[string]string{"cwd/clouds.yaml": cloudsYAML}, "error cloud.conf:2: [Global] use-clouds: the file DIR/cwd/clouds.yaml has several clouds, and none is chosen; write cloud=NAME; the file has one, two"},
 		{"another name", use + "cloud=three\n", map[string]string{"cwd/clouds.yaml": cloudsYAML}, `error cloud.conf:3: [Global] cloud: there is no cloud "three" in DIR/cwd/clouds.yaml; the file has one, two`},
@@ -231,7 +229,7 @@ func TestBadCloudsFiles(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			env, dir := world(t, nil, test.files)
 			_, report := config.Read(strings.NewReader(strings.ReplaceAll(test.text, "DIR", dir)), "cloud.conf", env)
-			expect(t, report, dir, []string{none, noCredentials, test.want})
+			expect(t, report, dir, []string{test.want})
 		})
 	}
 }

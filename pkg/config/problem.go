@@ -120,7 +120,14 @@ func (r Report) Count(s Severity) int {
 	return n
 }
 
+// sort orders the problems and removes repetitions, which come from sections that use the same clouds.yaml.
 func (r *Report) sort() {
+	seen := map[Problem]bool{}
+	r.Problems = slices.DeleteFunc(r.Problems, func(p Problem) bool {
+		repeated := seen[p]
+		seen[p] = true
+		return repeated
+	})
 	slices.SortStableFunc(r.Problems, func(a, b Problem) int {
 		if (a.Line == 0) != (b.Line == 0) {
 			return cmp.Compare(b.Line, a.Line)

@@ -24,6 +24,11 @@ type block struct {
 	values  map[string]*value
 	bad     map[string]bool // keys whose value could not be used
 	watch   []string        // files that values came from
+
+	// Only in [Global]:
+	authTypes  map[Source]authType
+	incomplete bool     // its clouds.yaml could not be used
+	suspect    *Problem // a mistake in its clouds.yaml that may be why something is missing
 }
 
 // value is the unconverted text of a key.
@@ -44,11 +49,16 @@ func (v *value) text() string {
 }
 
 func (r *reader) read(text []byte) {
-	legible := !utf16(text)
-	if legible {
-		r.collect(split(text))
-	} else {
+	lines, legible := split(text), false
+	switch {
+	case utf16(text):
 		r.add(Problem{Severity: Error, Message: "the file is UTF-16", Advice: "save it as UTF-8"})
+	case isCloudsFile(text, lines):
+		r.add(Problem{Severity: Error, Message: "the file is a clouds.yaml, not a cloud.conf",
+			Advice: "use a cloud.conf that names it, with the three lines [Global], use-clouds=true and clouds-file=PATH"})
+	default:
+		legible = true
+		r.collect(lines)
 	}
 	r.complete()
 	for _, b := range r.blocks {
@@ -128,7 +138,8 @@ func (r *reader) block(section *Section, name string, line int) *block {
 			return b
 		}
 	}
-	b := &block{section: section, name: name, line: line, values: map[string]*value{}, bad: map[string]bool{}, target: section.holder(r.config, name)}
+	b := &block{section: section, name: name, line: line, values: map[string]*value{}, bad: map[string]bool{},
+		authTypes: map[Source]authType{}, target: section.holder(r.config, name)}
 	r.blocks = append(r.blocks, b)
 	return b
 }
@@ -236,6 +247,9 @@ func (b *block) store(key *Key, v *value, say func(Severity, string, string)) {
 }
 
 func (r *reader) unknownKey(b *block, s statement) {
+	if strings.EqualFold(hyphens(s.name), "auth-type") && !s.joined { // it selects nothing, but says whose password this is
+		b.authTypes[FromFile] = authType{name: s.value, key: s.name, origin: Origin{Kind: FromFile, Name: r.name, Line: s.number}}
+	}
 	p := Problem{Severity: Warning, Line: s.number, Section: b.section.Name, Subsection: b.name, Key: s.name,
 		Message: "there is no such key, so the line is ignored", Advice: "remove the line", Excerpt: s.excerpt(nil)}
 	meant, home := b.section.suggest(s.name), sectionWithKey(b.section, hyphens(s.name))
