@@ -17,6 +17,8 @@ import (
 type nodeEntry struct {
 	protocol string // tcp, udp or sctp
 	port     int
+	// health is true for the healthCheckNodePort, which only the health monitor asks.
+	health bool
 }
 
 // refusal is a nodeEntry that the node's port does not allow.
@@ -88,9 +90,9 @@ func (f *serviceFacts) portOf(n *v1.Node) *tree.Port {
 }
 
 func (f *serviceFacts) refusals(b *backend, port *tree.Port) []refusal {
-	entrances := []nodeEntry{{strings.ToLower(string(b.key.Transport)), b.member.Port}}
+	entrances := []nodeEntry{{protocol: strings.ToLower(string(b.key.Transport)), port: b.member.Port}}
 	if check := int(f.service.Spec.HealthCheckNodePort); f.local() && check != 0 && b.node != nil {
-		entrances = append(entrances, nodeEntry{"tcp", check})
+		entrances = append(entrances, nodeEntry{protocol: "tcp", port: check, health: true})
 	}
 	var all []refusal
 	for _, e := range entrances {
@@ -107,7 +109,7 @@ func (f *serviceFacts) admits(port *tree.Port, member string, e nodeEntry) (neti
 	if !port.PortSecurity {
 		return netip.Prefix{}, true
 	}
-	family, sources := "IPv4", f.sources(port, member)
+	family, sources := "IPv4", f.sources(port, member, e)
 	if address, err := netip.ParseAddr(member); err == nil && !address.Unmap().Is4() {
 		family = "IPv6"
 	}
@@ -148,13 +150,13 @@ func admitsSource(rule *tree.RuleMatch, sources []netip.Prefix) bool {
 }
 
 // sources are where the load balancer comes from: an address in the subnet of the member, or in its
-// own. With the provider ovn packets keep the client's address.
-func (f *serviceFacts) sources(port *tree.Port, member string) []netip.Prefix {
+// own. With the provider ovn packets keep the client's address; health checks come from the subnet there, too.
+func (f *serviceFacts) sources(port *tree.Port, member string, e nodeEntry) []netip.Prefix {
 	address, err := netip.ParseAddr(member)
 	if err != nil {
 		return nil
 	}
-	if f.balancer.value.Provider == tree.OVN {
+	if f.balancer.value.Provider == tree.OVN && !e.health {
 		for _, text := range f.service.Spec.LoadBalancerSourceRanges {
 			if prefix, err := netip.ParsePrefix(text); err == nil && prefix.Addr().Is4() == address.Is4() {
 				return []netip.Prefix{prefix.Masked()}
