@@ -49,7 +49,13 @@ func available(t *testing.T) bool {
 
 func newCommandLine(t *testing.T) *commandLine {
 	t.Helper()
-	c := cloudtest.New(simulator.Options{Name: "lab", Region: "north"}, "10.0.0.0/24", "2001:db8::/64")
+	return newCommandLineOn(t, simulator.Options{})
+}
+
+func newCommandLineOn(t *testing.T, options simulator.Options) *commandLine {
+	t.Helper()
+	options.Name, options.Region = "lab", "north"
+	c := cloudtest.New(options, "10.0.0.0/24", "2001:db8::/64")
 	web := httptest.NewServer(c)
 	t.Cleanup(web.Close)
 	w := &commandLine{cloud: c, url: web.URL, dir: t.TempDir()}
@@ -68,16 +74,19 @@ func (w *commandLine) write(t *testing.T, name, text string) {
 	}
 }
 
-// try runs the client as a cloud of clouds.yaml, with nothing of this machine's
-// own settings.
-func (w *commandLine) try(t *testing.T, cloud string, args ...string) (stdout string, err error) {
-	t.Helper()
-	command := exec.CommandContext(t.Context(), "openstack", args...)
-	command.Dir = w.dir
-	command.Env = []string{
+// environment selects a cloud of clouds.yaml, with nothing of this machine's own settings.
+func (w *commandLine) environment(cloud string) []string {
+	return []string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + w.dir, "LANG=C.UTF-8", "PYTHONWARNINGS=ignore",
 		"OS_CLIENT_CONFIG_FILE=" + filepath.Join(w.dir, "clouds.yaml"), "OS_CLOUD=" + cloud,
 	}
+}
+
+// try runs the client as a cloud of clouds.yaml.
+func (w *commandLine) try(t *testing.T, cloud string, args ...string) (stdout string, err error) {
+	t.Helper()
+	command := exec.CommandContext(t.Context(), "openstack", args...)
+	command.Dir, command.Env = w.dir, w.environment(cloud)
 	var out, problems bytes.Buffer
 	command.Stdout, command.Stderr = &out, &problems
 	if err := command.Run(); err != nil {

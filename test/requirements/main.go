@@ -50,13 +50,18 @@ type requirement struct {
 }
 
 var requirements = []requirement{
-	{"openstackclient", "the openstack command on the simulator (test/openstackclient)", program("python3-openstackclient", "openstack"), nil},
+	{"openstackclient", "the openstack command on the simulator (test/openstackclient)", openstackClient, nil},
 	{"chromium", "the live page in a browser (test/livepage)", program("chromium", "chromium", "chromium-browser", "google-chrome"), nil},
 	{"cloud-init", "cloud-init's own check of the files for nodes (hack/nodefiles)", program("cloud-init", "cloud-init"), nil},
 	{"openstack", "real OpenStack services (test/contract, test/openstack/scenario)", cloud, withoutServices},
 	{"ovn", "real packets over Neutron with OVN (test/ovn)", ovn, nil},
 	{"disks", "real block devices and filesystems (pkg/volumes/device, pkg/volumes/node, test/sanity)", func(context.Context) []string { return disk.Lacks() }, nil},
 	{"nodes", "real kubelets and real packets (test/nodes)", nodes, nil},
+}
+
+// openstackClient wants the programs of the guides' commands.
+func openstackClient(ctx context.Context) []string {
+	return slices.Concat(program("python3-openstackclient", "openstack")(ctx), program("jq", "jq")(ctx))
 }
 
 // nodes wants what test/nodes wants.
