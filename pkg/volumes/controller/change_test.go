@@ -31,8 +31,10 @@ func TestExpansion(t *testing.T) {
 		p.attach(v, w.nodes[0])
 		block := grow(v, 3)
 		block.VolumeCapability = raw(single)
-		if answer := must(w, p.ControllerExpandVolume, block); answer.GetCapacityBytes() != 3*gib || answer.GetNodeExpansionRequired() {
-			t.Errorf("a raw block volume: told %v, want no filesystem to be grown", answer)
+		for _, call := range []string{"first", "repeated"} {
+			if answer := must(w, p.ControllerExpandVolume, block); answer.GetCapacityBytes() != 3*gib || !answer.GetNodeExpansionRequired() {
+				t.Errorf("raw volume, %s call: got %v, want 3 GiB and a rescan on the node", call, answer)
+			}
 		}
 		w.want(v, "in-use")
 		limited := grow(v, 1)

@@ -37,9 +37,9 @@ func (s *Service) ControllerExpandVolume(ctx context.Context, r *csi.ControllerE
 	if err != nil {
 		return nil, err
 	}
-	// A raw block device has no filesystem to grow. If the request does not say which it is, the
-	// node service checks.
-	return &csi.ControllerExpandVolumeResponse{CapacityBytes: v.SizeGiB * gib, NodeExpansionRequired: r.GetVolumeCapability().GetBlock() == nil}, nil
+	// Also for a raw volume, and if it had its size before this call: some hypervisors do not tell
+	// the guest that a disk has grown, and only NodeExpandVolume rescans it and compares its size.
+	return &csi.ControllerExpandVolumeResponse{CapacityBytes: v.SizeGiB * gib, NodeExpansionRequired: true}, nil
 }
 
 // expansion is the state of one ControllerExpandVolume call.
