@@ -26,7 +26,9 @@ Every RPC of the controller service looks at the cloud, finds the first row that
   the other codes tell the sidecar that nothing was left half done.
 
 An empty cell means anything. ` + "`gone`" + ` means that the cloud answers 404. A server is *able* when Nova attaches and detaches in its state, *stuck* in
-ERROR and SUSPENDED, *gone* when Nova answers 404; it is looked at only where the rest does not decide.
+ERROR, SUSPENDED and RESCUE, *gone* when Nova answers 404; it is looked at only where the rest does not decide.
+
+A wait or a refusal that does not end by itself gets a [way out](#ways-out).
 `
 
 // volumeStatesPage writes the table of verdicts, question by question.
@@ -48,6 +50,7 @@ func volumeStatesPage(b *bytes.Buffer) {
 			fmt.Fprintf(b, " %s | %s |\n", stateVerdict(rows[i].Verdict), cell(rows[i].Reason))
 		}
 	}
+	waysOut(b)
 }
 
 type stateColumn struct {

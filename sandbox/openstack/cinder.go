@@ -26,6 +26,8 @@ type cinder struct {
 	clock time.Time
 	// failing are the reasons why the next works of each kind fail.
 	failing map[VolumeWork][]string
+	// linkedClones: the backend deletes nothing that a volume was created from.
+	linkedClones bool
 	// count numbers the rows.
 	count int
 

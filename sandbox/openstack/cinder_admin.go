@@ -125,6 +125,15 @@ func (c *Cloud) SetVolumeMigration(id, status string) {
 	c.changeVolume("set migration of volume "+id, id, func(v *cinderVolume) { v.migration = status })
 }
 
+// SetLinkedClones makes volumes depend on the snapshot or volume that they were created from, as on
+// a backend that does not flatten them. Cinder then accepts the deletion of such a source, and makes
+// it available again (cinder/volume/manager.py, SnapshotIsBusy and VolumeIsBusy).
+func (c *Cloud) SetLinkedClones(on bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cinder.linkedClones = on
+}
+
 // RemoveVolume takes a volume away at once, as if it had never been, with its
 // snapshots and attachments; servers do not have it any more.
 func (c *Cloud) RemoveVolume(id string) {

@@ -189,8 +189,17 @@ func (s *cinder) endVolume(v *cinderVolume) {
 		for _, snapshot := range s.snapshotsOf(v) {
 			s.dropSnapshot(snapshot)
 		}
+		if s.hasLinkedClone(v.ID) {
+			s.transitionTo(v, cinderAvailable)
+			return
+		}
 		s.dropVolume(v)
 	})
+}
+
+// hasLinkedClone reports whether the backend keeps a volume or snapshot for one that was created from it.
+func (s *cinder) hasLinkedClone(id string) bool {
+	return s.linkedClones && slices.ContainsFunc(s.volumes.rows, func(v *cinderVolume) bool { return v.sourceID == id || v.snapshotID == id })
 }
 
 // dropVolume takes a volume away, with what is attached still.

@@ -212,6 +212,11 @@ func (s *cinder) endSnapshot(n *cinderSnapshot) {
 			s.addUserMessage(n.ProjectID, "VOLUME_SNAPSHOT", n.ID, eventOther, reason, "")
 			return
 		}
+		if s.hasLinkedClone(n.ID) {
+			s.transitionTo(n, cinderAvailable)
+			s.addUserMessage(n.ProjectID, "VOLUME_SNAPSHOT", n.ID, eventOther, "delete snapshot:Snapshot is busy.", "")
+			return
+		}
 		s.dropSnapshot(n)
 	})
 }

@@ -64,6 +64,9 @@ func (n *nova) act(r *request, s *server) response {
 			return actionNotSimulated(name + " with arguments")
 		}
 		answer := n.move(s, known)
+		if name == "reboot" && answer.Status == http.StatusAccepted {
+			n.dropDanglingVolumes(s)
+		}
 		if name == "rescue" && answer.Status == http.StatusAccepted {
 			return novaOK("adminPass", newHexID()[:12])
 		}

@@ -208,9 +208,16 @@ func (n *nova) attachable(r *request, s *server, id string) (*cinderVolume, *res
 // refuseVolume returns why a server cannot have a volume.
 func (n *nova) refuseVolume(r *request, s *server, v *cinderVolume) *response {
 	id, rules := v.ID, n.volumeRules
-	inUse := slices.ContainsFunc(n.servers, func(other *server) bool { return other.volumeOf(id) != nil })
+	var mapped []string
+	for _, other := range n.servers {
+		if other.volumeOf(id) != nil {
+			mapped = append(mapped, other.ID)
+		}
+	}
 	switch {
-	case s.volumeOf(id) != nil, inUse && !v.multiattach:
+	case len(mapped) > 0 && !v.multiattach:
+		return refuse("Invalid volume: volume " + id + " is already attached to instances: " + strings.Join(mapped, " "))
+	case s.volumeOf(id) != nil:
 		return refuse("Invalid volume: volume " + id + " already attached")
 	case rules.ownZone && v.zone != s.Zone:
 		return refuse("Invalid volume: Instance " + s.ID + " and volume " + id + " are not in the same availability_zone. Instance is in " +
@@ -327,6 +334,12 @@ func (n *nova) releaseVolumes(s *server) {
 	}
 }
 
+// dropDanglingVolumes removes the mappings whose attachment Cinder does not have, as a reboot does
+// since 2023.2 (nova/compute/manager.py, _delete_dangling_bdms).
+func (n *nova) dropDanglingVolumes(s *server) {
+	s.volumes = slices.DeleteFunc(s.volumes, func(v *serverVolume) bool { return n.cloud.cinder.attachments.byID[v.attachment.ID] == nil })
+}
+
 // uses reports whether Nova knows an attachment.
 func (n *nova) uses(a *cinderAttachment) bool {
 	s := n.byID[a.serverID]
@@ -372,6 +385,26 @@ func (c *Cloud) SetCrossZoneAttach(on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.nova.volumeRules.ownZone = !on
+}
+
+// RebootServer reboots a server at once, as its owner can. One that does not exist is ignored.
+func (c *Cloud) RebootServer(serverID string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cinder.settle()
+	if s := c.nova.byID[serverID]; s != nil {
+		c.nova.setStatus(s, "ACTIVE")
+		c.nova.dropDanglingVolumes(s)
+	}
+}
+
+// SetServerLocked locks or unlocks a server. Nova refuses members' changes of a locked one.
+func (c *Cloud) SetServerLocked(serverID string, locked bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.nova.byID[serverID]; s != nil {
+		s.Locked = locked
+	}
 }
 
 // SetHostStatus sets the status of a server's compute host: "UP", "DOWN", "UNKNOWN" or

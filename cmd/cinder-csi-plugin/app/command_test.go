@@ -2,8 +2,6 @@ package app
 
 import (
 	"context"
-	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"io"
 	"net"
@@ -24,10 +22,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	logsapi "k8s.io/component-base/logs/api/v1"
 
-	"underlay/internal/telemetry"
 	"underlay/pkg/config"
 	"underlay/pkg/volumes/cluster"
-	"underlay/pkg/volumes/controller"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -282,43 +278,5 @@ func TestABrokenKubeconfigStopsNoVolumes(t *testing.T) {
 	}
 	if err := stop(); err != nil {
 		t.Error(err)
-	}
-}
-
-// TestEventsAreRecorded: each once, on the claim that is there.
-func TestEventsAreRecorded(t *testing.T) {
-	posted := make(chan string, 10)
-	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet {
-			_, _ = io.WriteString(w, `{"metadata": {"uid": "u-1", "annotations": {"a": "b"}}}`)
-			return
-		}
-		var event struct {
-			Reason   string
-			Involved struct{ Kind, Name, UID string } `json:"involvedObject"`
-		}
-		_ = json.NewDecoder(r.Body).Decode(&event)
-		posted <- event.Reason + " " + event.Involved.Kind + " " + event.Involved.Name + " " + event.Involved.UID
-	}))
-	t.Cleanup(server.Close)
-	folder := t.TempDir()
-	for name, text := range map[string][]byte{"token": []byte("t"), "ca.crt": pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})} {
-		if err := os.WriteFile(filepath.Join(folder, name), text, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	reader := cluster.New(cluster.Options{URL: server.URL, Folder: folder})
-	claim := controller.Claim{Namespace: "team", Name: "data"}
-	if got, err := (claimReader{reader}).Annotations(t.Context(), claim); err != nil || got["a"] != "b" {
-		t.Errorf("got %v, %v", got, err)
-	}
-	a := newEventRecorder(reader)
-	for _, reason := range []string{"Held", "Held", "Left"} {
-		a.Event(t.Context(), claim, telemetry.Event{Reason: reason, Type: "Warning"}, "because")
-	}
-	got := []string{<-posted, <-posted}
-	slices.Sort(got)
-	if want := []string{"Held PersistentVolumeClaim data u-1", "Left PersistentVolumeClaim data u-1"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
 	}
 }

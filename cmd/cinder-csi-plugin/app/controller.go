@@ -28,9 +28,8 @@ func newController(ctx context.Context, f *flags, cfg *config.Config) (*controll
 	if err != nil {
 		return nil, err
 	}
-	o := controller.Options{
-		Clouds: map[string]controller.Cloud{}, Default: first, Cluster: f.cluster, Topology: f.topology, IgnoreVolumeZone: cfg.BlockStorage.IgnoreVolumeAZ,
-	}
+	o := controller.Options{Topology: f.topology, IgnoreVolumeZone: cfg.BlockStorage.IgnoreVolumeAZ}
+	clients := map[string]controller.Cloud{}
 	for name, g := range clouds {
 		if len(f.cloudName) > 0 && !slices.Contains(f.cloudName, name) {
 			continue
@@ -45,15 +44,16 @@ func newController(ctx context.Context, f *flags, cfg *config.Config) (*controll
 		}
 		client := storage.New(connection, storage.Options{IgnoreMicroversion: cfg.BlockStorage.IgnoreVolumeMicroversion})
 		go client.Run(ctx)
-		o.Clouds[name] = client
+		clients[name] = client
 	}
-	if len(o.Clouds) == 1 { // with several clouds it would not apply to all
+	if len(clients) == 1 { // with several clouds it would not apply to all
 		o.AdditionalTopology = f.additionalTopology
 	}
-	if err := connectCluster(ctx, &o, f); err != nil {
+	events, err := connectCluster(ctx, &o, f)
+	if err != nil {
 		return nil, err
 	}
-	return controller.New(o)
+	return controller.New(clients, first, f.cluster, events, o)
 }
 
 // defaultCloud returns the cloud for requests whose secret selects none: the first of --cloud-name,
@@ -80,26 +80,25 @@ func defaultCloud(names []string, clouds map[string]*config.Global) (string, err
 // connectCluster configures access to the API server, if there is one, for reading claims and
 // recording events. Only --pvc-annotations needs it: otherwise a broken kubeconfig prevents events
 // and nothing else.
-func connectCluster(ctx context.Context, o *controller.Options, f *flags) error {
+func connectCluster(ctx context.Context, o *controller.Options, f *flags) (controller.EventRecorder, error) {
 	in, err := clusterOptions(f)
 	if errors.Is(err, cluster.ErrOutside) && !f.claimAnnotations {
-		return nil
+		return controller.LogOnly{}, nil
 	}
 	if err != nil {
-		return fmt.Errorf("--pvc-annotations: %w; or set --kubeconfig", err)
+		return nil, fmt.Errorf("--pvc-annotations: %w; or set --kubeconfig", err)
 	}
 	client := cluster.New(in)
 	if err := client.Check(); err != nil {
 		if f.claimAnnotations {
-			return fmt.Errorf("--pvc-annotations: %w", err)
+			return nil, fmt.Errorf("--pvc-annotations: %w", err)
 		}
 		klog.FromContext(ctx).Info("No events are recorded on claims: the API server cannot be reached", "err", err)
 	}
 	if f.claimAnnotations {
-		o.Claims = claimReader{client}
+		o.Claims = client
 	}
-	o.Events = newEventRecorder(client)
-	return nil
+	return cluster.NewRecorder(client), nil
 }
 
 // clusterOptions returns how to reach the API server: by KUBECONFIG, by --kubeconfig, or as a Pod.

@@ -56,7 +56,7 @@ func (o *cleanupOptions) volumes(ctx context.Context, store *storage.Client, ser
 	}
 	drivers := map[string]*controller.Service{}
 	for _, name := range clusters {
-		if drivers[name], err = controller.New(controller.Options{Clouds: map[string]controller.Cloud{"": store}, Cluster: name}); err != nil {
+		if drivers[name], err = controller.New(map[string]controller.Cloud{"": store}, "", name, controller.LogOnly{}, controller.Options{}); err != nil {
 			return err
 		}
 	}

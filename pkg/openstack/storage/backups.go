@@ -28,6 +28,8 @@ type cinderBackup struct {
 	FailReason  string            `json:"fail_reason"`
 	Metadata    map[string]string `json:"metadata"`
 	CreatedAt   cinderTime        `json:"created_at"`
+	UpdatedAt   cinderTime        `json:"updated_at"`
+	Incremental bool              `json:"is_incremental"`
 	DataAt      cinderTime        `json:"data_timestamp"`
 }
 
@@ -35,7 +37,7 @@ func (b cinderBackup) block() block.Backup {
 	return block.Backup{
 		ID: b.ID, Name: b.Name, Description: b.Description, VolumeID: b.Volume, SnapshotID: b.Snapshot,
 		Status: block.SnapshotStatus(b.Status), SizeGiB: b.Size, AvailabilityZone: b.Zone, FailReason: b.FailReason,
-		Metadata: b.Metadata, CreatedAt: b.CreatedAt.Time, DataAt: b.DataAt.Time,
+		Metadata: b.Metadata, CreatedAt: b.CreatedAt.Time, UpdatedAt: b.UpdatedAt.Time, Incremental: b.Incremental, DataAt: b.DataAt.Time,
 	}
 }
 

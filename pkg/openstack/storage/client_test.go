@@ -78,7 +78,7 @@ func TestLifeOfAVolume(t *testing.T) {
 			ID: made.ID, Name: "pvc-1", Description: "d", Type: "fast", AvailabilityZone: "nova", SizeGiB: 2,
 			Status: block.StatusAvailable, Metadata: wanted.Metadata,
 		}
-		if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(block.Volume{}, "CreatedAt")); diff != "" {
+		if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(block.Volume{}, "CreatedAt", "UpdatedAt")); diff != "" {
 			t.Errorf("the volume (-want +got):\n%s", diff)
 		}
 		if age := time.Since(got.CreatedAt); age < time.Minute-2*time.Second || age > 2*time.Minute {

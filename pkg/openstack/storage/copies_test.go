@@ -27,7 +27,7 @@ func TestLifeOfASnapshot(t *testing.T) {
 		want := block.Snapshot{
 			ID: made.ID, Name: "s", Description: "d", VolumeID: volume, Status: block.SnapshotAvailable, SizeGiB: 2, Metadata: wanted.Metadata,
 		}
-		ignore := cmpopts.IgnoreFields(block.Snapshot{}, "CreatedAt")
+		ignore := cmpopts.IgnoreFields(block.Snapshot{}, "CreatedAt", "UpdatedAt")
 		got := must[block.Snapshot](t)(w.Snapshot(ctx, made.ID))
 		if diff := cmp.Diff(want, got, ignore); diff != "" || got.CreatedAt.IsZero() {
 			t.Errorf("made at %v (-want +got):\n%s", got.CreatedAt, diff)
@@ -73,7 +73,7 @@ func TestLifeOfABackup(t *testing.T) {
 		want := block.Backup{
 			ID: made.ID, Name: "b", Description: "d", VolumeID: volume, Status: block.SnapshotAvailable, SizeGiB: 2, Metadata: wanted.Metadata,
 		}
-		ignore := cmpopts.IgnoreFields(block.Backup{}, "CreatedAt", "DataAt", "AvailabilityZone")
+		ignore := cmpopts.IgnoreFields(block.Backup{}, "CreatedAt", "UpdatedAt", "DataAt", "AvailabilityZone")
 		if diff := cmp.Diff(want, must[block.Backup](t)(w.Backup(ctx, made.ID)), ignore); diff != "" {
 			t.Errorf("the backup (-want +got):\n%s", diff)
 		}

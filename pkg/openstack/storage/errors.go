@@ -113,3 +113,10 @@ func refineNova(said session.ErrorResponse) error {
 	}
 	return nil
 }
+
+// mappedServers returns the servers that Nova names when it refuses to attach a volume a second time
+// (nova/compute/api.py, _check_volume_already_attached).
+func mappedServers(message string) []string {
+	_, list, _ := strings.Cut(message, " is already attached to instances: ")
+	return uuid.FindAllString(list, -1)
+}

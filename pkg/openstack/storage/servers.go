@@ -2,10 +2,12 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
 
+	"underlay/internal/cloud"
 	"underlay/pkg/openstack/session"
 	"underlay/pkg/volumes/block"
 )
@@ -31,20 +33,27 @@ func (c *Client) Server(ctx context.Context, id string) (block.Server, error) {
 		Zone       string `json:"OS-EXT-AZ:availability_zone"`
 		HostStatus string `json:"host_status"`
 		TaskState  string `json:"OS-EXT-STS:task_state"`
+		Locked     bool   `json:"locked"`
 	}
 	found, err := read[novaServer](ctx, c, session.Request{Op: opServerGet, Service: c.nova, Path: []string{"servers", id}}, "server")
 	return block.Server{
 		ID: found.ID, Name: found.Name, Status: block.ServerStatus(found.Status), AvailabilityZone: found.Zone,
-		HostStatus: found.HostStatus, TaskState: found.TaskState,
+		HostStatus: found.HostStatus, TaskState: found.TaskState, Locked: found.Locked,
 	}, err
 }
 
 // Attach implements controller.Attacher. cloud.ErrNotFound may refer to the server or to the volume.
 func (c *Client) Attach(ctx context.Context, serverID, volumeID string) error {
-	return c.session.Send(ctx, session.Request{
+	err := c.session.Send(ctx, session.Request{
 		Op: opVolumeAttach, Service: c.nova, Path: []string{"servers", serverID, "os-volume_attachments"},
 		Body: body{"volumeAttachment": body{"volumeId": volumeID}},
 	})
+	if refusal, ok := errors.AsType[*cloud.Error](err); ok {
+		if servers := mappedServers(refusal.Message); len(servers) > 0 {
+			return &block.MappedError{ServerIDs: servers, Err: err}
+		}
+	}
+	return err
 }
 
 // Detach implements controller.Attacher. cloud.ErrNotFound may refer to the server, the volume or the attachment.

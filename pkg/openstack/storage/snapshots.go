@@ -27,12 +27,13 @@ type cinderSnapshot struct {
 	GroupSnapshot string            `json:"group_snapshot_id"`
 	Metadata      map[string]string `json:"metadata"`
 	CreatedAt     cinderTime        `json:"created_at"`
+	UpdatedAt     cinderTime        `json:"updated_at"`
 }
 
 func (s cinderSnapshot) block() block.Snapshot {
 	return block.Snapshot{
 		ID: s.ID, Name: s.Name, Description: s.Description, VolumeID: s.Volume, Status: block.SnapshotStatus(s.Status),
-		SizeGiB: s.Size, GroupSnapshotID: s.GroupSnapshot, Metadata: s.Metadata, CreatedAt: s.CreatedAt.Time,
+		SizeGiB: s.Size, GroupSnapshotID: s.GroupSnapshot, Metadata: s.Metadata, CreatedAt: s.CreatedAt.Time, UpdatedAt: s.UpdatedAt.Time,
 	}
 }
 

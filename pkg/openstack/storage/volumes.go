@@ -36,6 +36,7 @@ type cinderVolume struct {
 	Group        string            `json:"group_id"`
 	Metadata     map[string]string `json:"metadata"`
 	CreatedAt    cinderTime        `json:"created_at"`
+	UpdatedAt    cinderTime        `json:"updated_at"`
 	// Both fields have the same value, and are shown only to administrators or as the policy allows.
 	Migration   string `json:"migration_status"`
 	Migstat     string `json:"os-vol-mig-status-attr:migstat"`
@@ -52,7 +53,7 @@ func (v cinderVolume) block() block.Volume {
 		ID: v.ID, Name: v.Name, Description: v.Description, Status: block.Status(v.Status), SizeGiB: v.Size, Type: v.Type,
 		AvailabilityZone: v.Zone, SourceVolumeID: v.SourceVolume, SourceSnapshotID: v.Snapshot, SourceBackupID: v.Metadata[sourceBackup],
 		Encrypted: v.Encrypted, Multiattach: v.Multiattach, GroupID: v.Group,
-		MigrationStatus: cmp.Or(v.Migration, v.Migstat), Metadata: v.Metadata, CreatedAt: v.CreatedAt.Time,
+		MigrationStatus: cmp.Or(v.Migration, v.Migstat), Metadata: v.Metadata, CreatedAt: v.CreatedAt.Time, UpdatedAt: v.UpdatedAt.Time,
 	}
 	for _, a := range v.Attachments {
 		out.Attachments = append(out.Attachments, block.Attachment{ID: a.ID, ServerID: a.Server, Device: a.Device, Host: a.Host})

@@ -33,7 +33,19 @@ type Server struct {
 	HostStatus string
 	// TaskState is the operation that is in progress, or "".
 	TaskState string
+	// Locked is true if only administrators may change the server (microversion 2.9).
+	Locked bool
 }
+
+// MappedError is Nova's refusal to attach a volume that it lists at other servers, whatever Cinder
+// says. It has the text and the class of Err.
+type MappedError struct {
+	ServerIDs []string
+	Err       error
+}
+
+func (e *MappedError) Error() string { return e.Err.Error() }
+func (e *MappedError) Unwrap() error { return e.Err }
 
 // ServerVolume is an entry of os-volume_attachments of a server.
 type ServerVolume struct {

@@ -37,6 +37,8 @@ type Snapshot struct {
 	GroupSnapshotID string
 	Metadata        map[string]string
 	CreatedAt       time.Time
+	// UpdatedAt is as for a Volume.
+	UpdatedAt time.Time
 }
 
 // SnapshotRequest describes a snapshot to create.
@@ -59,6 +61,10 @@ type Backup struct {
 	CreatedAt  time.Time
 	// DataAt is the time of the data in the backup: if it was created from a snapshot, when that was taken.
 	DataAt time.Time
+	// UpdatedAt is as for a Volume.
+	UpdatedAt time.Time
+	// Incremental is true if the backup is based on the one before it.
+	Incremental bool
 }
 
 // BackupRequest describes a backup to create. SnapshotID may be empty.

@@ -54,6 +54,8 @@ type Volume struct {
 	Metadata        map[string]string
 	Attachments     []Attachment
 	CreatedAt       time.Time
+	// UpdatedAt is the time of the last change, so the status is at least that old; zero if there was none.
+	UpdatedAt time.Time
 }
 
 // Attachment is the attachment of a volume to a server as the volume shows it. While a volume is

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"underlay/internal/cloud"
+	"underlay/pkg/volumes/controller"
 )
 
 // Options configure access to the API server. Files are read again for each request, since
@@ -101,6 +102,12 @@ func (r *Client) Claim(ctx context.Context, namespace, name string) (annotations
 		return nil, "", fmt.Errorf("read claim %s/%s: %w", namespace, name, err)
 	}
 	return claim.Metadata.Annotations, claim.Metadata.UID, nil
+}
+
+// Annotations implements controller.Claims.
+func (r *Client) Annotations(ctx context.Context, claim controller.Claim) (map[string]string, error) {
+	annotations, _, err := r.Claim(ctx, claim.Namespace, claim.Name)
+	return annotations, err
 }
 
 // do makes one request with the current credentials.

@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/klog/v2"
 
+	"underlay/internal/cloud"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/verdict"
 )
@@ -35,6 +38,9 @@ func (c *copyOperation) backup(ctx context.Context) (volumeCopy, error) {
 		if err != nil {
 			return taken, err
 		}
+		if taken.status == block.SnapshotCreating {
+			c.watchProgress(ctx, taken)
+		}
 		if err := c.p.deleteFinishedSource(ctx, taken); err != nil {
 			if _, reported := c.p.reportedBackups.Load(taken.id); reported {
 				return taken, err
@@ -51,6 +57,22 @@ func (c *copyOperation) backup(ctx context.Context) (volumeCopy, error) {
 			return taken, err
 		}
 	}
+}
+
+// watchProgress records the event for a backup that takes too long. The call still succeeds: after
+// an error that is not final, external-snapshotter would not let the VolumeSnapshot be deleted.
+func (c *copyOperation) watchProgress(ctx context.Context, backup volumeCopy) {
+	r := backup.remedy
+	r.Since = cmp.Or(r.Since, backup.created)
+	_ = c.s.report(ctx, operation{"finish " + backup.id, eventSnapshotNotCreated, c.subject()}, withRemedy(aborted("backup %s is still creating", backup.id), r))
+}
+
+// backupWriteError is writeError for a write that needs cinder-backup, which many clouds do not run.
+func backupWriteError(ctx context.Context, what string, err error) error {
+	if errors.Is(err, cloud.ErrUnavailable) {
+		return withRemedy(writeError(ctx, what, err), verdict.NoBackupService())
+	}
+	return writeError(ctx, what, err)
 }
 
 // requestBackup takes the snapshot, waits until it is ready, and sends the POST for the backup.
@@ -77,7 +99,7 @@ func (c *copyOperation) requestBackup(ctx context.Context) error {
 		})
 	})
 	if err != nil {
-		return c.cleanUpRefused(ctx, writeError(ctx, "create backup "+c.name, err))
+		return c.cleanUpRefused(ctx, backupWriteError(ctx, "create backup "+c.name, err))
 	}
 	klog.FromContext(ctx).Info("Backup is being created", "backup", b.ID, "name", b.Name, "volume", c.volumeID, "snapshot", snapshot.id)
 	return nil
@@ -90,7 +112,7 @@ func (c *copyOperation) cleanUpRefused(ctx context.Context, cause error) error {
 		return cause
 	}
 	if err := c.p.deleteBackupSource(ctx, volumeCopy{name: c.name, volumeID: c.volumeID, metadata: c.metadata}); err != nil {
-		return aborted("%s; and its source snapshot is not deleted yet: %s", status.Convert(cause).Message(), status.Convert(err).Message())
+		return abortedBy(err, "%s; and its source snapshot is not deleted yet", status.Convert(cause).Message())
 	}
 	return cause
 }
@@ -99,23 +121,36 @@ func (c *copyOperation) cleanUpRefused(ctx context.Context, cause error) error {
 // latest data before the snapshot and refuses if that one is not available (cinder/backup/api.py,
 // create). A backup that is still being created counts as available.
 func (c *copyOperation) hasBase(ctx context.Context, taken time.Time) (bool, error) {
+	if !c.incremental {
+		return false, nil
+	}
+	all, err := c.p.backupsOf(ctx, c.volumeID)
+	if err != nil {
+		return false, err
+	}
 	var latest block.Backup
-	for marker := ""; c.incremental; {
-		page, next, err := c.p.BackupPage(ctx, c.volumeID, marker, 0)
-		if err != nil {
-			return false, readError(ctx, "list backups of volume "+c.volumeID, err)
-		}
-		for _, b := range page {
-			if b.VolumeID == c.volumeID && b.DataAt.Before(taken) && (latest.ID == "" || b.DataAt.After(latest.DataAt)) {
-				latest = b
-			}
-		}
-		if marker = next; marker == "" {
-			break
+	for _, b := range all {
+		if b.DataAt.Before(taken) && (latest.ID == "" || b.DataAt.After(latest.DataAt)) {
+			latest = b
 		}
 	}
 	failed := latest.Status == block.SnapshotError || latest.Status == block.SnapshotErrorDeleting
 	return latest.ID != "" && !failed, nil
+}
+
+// backupsOf lists the backups of a volume.
+func (p *project) backupsOf(ctx context.Context, volumeID string) ([]block.Backup, error) {
+	var all []block.Backup
+	for marker := ""; ; {
+		page, next, err := p.BackupPage(ctx, volumeID, marker, 0)
+		if err != nil {
+			return nil, readError(ctx, "list backups of volume "+volumeID, err)
+		}
+		all = append(all, slices.DeleteFunc(page, func(b block.Backup) bool { return b.VolumeID != volumeID })...)
+		if marker = next; marker == "" {
+			return all, nil
+		}
+	}
 }
 
 // deleteFinishedSource deletes the snapshot that a finished backup was created from. A snapshot that Cinder cannot
@@ -146,8 +181,9 @@ func (p *project) deleteBackupSource(ctx context.Context, backup volumeCopy, exc
 			continue
 		}
 		if s.Status == block.SnapshotBackingUp && backup.status == block.SnapshotError {
-			return status.Errorf(codes.FailedPrecondition, "backup %s failed before it started, and Cinder left its snapshot %s in backing-up: "+
-				"an administrator can free it with openstack volume snapshot set --state available %s", backup.id, s.ID, s.ID)
+			never := verdict.OfSnapshot(s)
+			never.Patience = 0
+			return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s failed before it started, and Cinder left its snapshot %s in backing-up", backup.id, s.ID), never)
 		}
 		if err := p.deleteCopyAndWait(ctx, copyOfSnapshot(s)); err != nil {
 			return err

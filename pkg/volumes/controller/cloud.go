@@ -46,7 +46,7 @@ type VolumeChanger interface {
 type Attacher interface {
 	Server(ctx context.Context, id string) (block.Server, error)
 	// Attach requests the attachment; the volume is in-use some seconds later. A server that takes
-	// no more disks gives cloud.ErrQuota.
+	// no more disks gives cloud.ErrQuota, a volume that Nova lists at a server a block.MappedError.
 	Attach(ctx context.Context, serverID, volumeID string) error
 	// Detach requests the detachment and does not wait for it.
 	Detach(ctx context.Context, serverID, volumeID string) error

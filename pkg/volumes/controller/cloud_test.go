@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"slices"
@@ -88,11 +89,24 @@ type process struct {
 	events []string
 }
 
-// Event implements controller.Announcer.
-func (p *process) Event(_ context.Context, claim controller.Claim, e telemetry.Event, message string) {
+// Event implements controller.EventRecorder.
+func (p *process) Event(_ context.Context, subject controller.Subject, e telemetry.Event, _, message string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.events = append(p.events, e.Reason+" "+claim.Namespace+"/"+claim.Name+" "+message)
+	_, name, _ := strings.Cut(subject.String(), " ")
+	p.events = append(p.events, e.Reason+" "+name+" "+message)
+}
+
+// wantEvent asserts that an event of the reason has all of the words.
+func (p *process) wantEvent(reason string, words ...string) {
+	p.w.t.Helper()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !slices.ContainsFunc(p.events, func(e string) bool {
+		return strings.HasPrefix(e, reason+" ") && !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(e, word) })
+	}) {
+		p.w.t.Errorf("no event %s has %q: %q", reason, words, slices.Compact(slices.Clone(p.events)))
+	}
 }
 
 // hasEvent reports whether an event of the reason was announced.
@@ -152,17 +166,23 @@ func (l *connection) dead() bool {
 // start runs a driver with the usual options.
 func (w *testCloud) start(change ...func(*controller.Options)) *process {
 	w.t.Helper()
+	return w.startAs(cluster, nil, change...)
+}
+
+// startAs runs a driver for a cluster, with further clouds beside its default one.
+func (w *testCloud) startAs(cluster string, others map[string]controller.Cloud, change ...func(*controller.Options)) *process {
+	w.t.Helper()
 	p := &process{w: w, connection: &connection{next: w.cloud.Transport()}, claims: claims{}}
 	on := cloudtest.Client(w.t, w.cloud, session.New, session.Options{Transport: p.connection, RequestsPerSecond: 1000, Burst: 1000})
 	p.client = storage.New(on, w.storage)
-	o := controller.Options{
-		Clouds: map[string]controller.Cloud{"": p.client}, Cluster: cluster, Topology: true, Events: p, Claims: p.claims,
-	}
+	o := controller.Options{Topology: true, Claims: p.claims}
 	for _, c := range change {
 		c(&o)
 	}
+	clouds := map[string]controller.Cloud{"own": p.client}
+	maps.Copy(clouds, others)
 	var err error
-	p.Service, err = controller.New(o)
+	p.Service, err = controller.New(clouds, "own", cluster, p, o)
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -14,8 +14,8 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/keylock"
-	"underlay/internal/telemetry"
 	"underlay/pkg/volumes/block"
+	"underlay/pkg/volumes/verdict"
 )
 
 // gib is one GiB in bytes. Cinder's sizes are whole GiB.
@@ -30,19 +30,8 @@ type Claims interface {
 	Annotations(ctx context.Context, claim Claim) (map[string]string, error)
 }
 
-// EventRecorder records events on claims. It must not block, and handles its own errors.
-type EventRecorder interface {
-	Event(ctx context.Context, claim Claim, event telemetry.Event, message string)
-}
-
-// Options configure a Service.
+// Options are the settings of a Service that it can work without.
 type Options struct {
-	// Clouds are the projects by name. The key "cloud" in the secrets of a request selects one;
-	// Default is used without it.
-	Clouds  map[string]Cloud
-	Default string
-	// Cluster is written into the metadata of everything that is created (--cluster).
-	Cluster string
 	// Topology is true if volumes are bound to availability zones (--with-topology).
 	Topology bool
 	// AdditionalTopology is added to the topology of every volume.
@@ -51,8 +40,6 @@ type Options struct {
 	IgnoreVolumeZone bool
 	// Claims reads annotations of claims (--pvc-annotations); nil ignores them.
 	Claims Claims
-	// Events records events on claims; nil records none.
-	Events EventRecorder
 }
 
 // Service implements csi.ControllerServer and csi.GroupControllerServer. It is safe for concurrent
@@ -61,9 +48,14 @@ type Service struct {
 	csi.UnimplementedControllerServer
 	csi.UnimplementedGroupControllerServer
 
-	options  Options
-	projects map[string]*project
-	locks    keylock.Locks // by object, so that one RPC at a time works on it
+	options Options
+	// defaultCloud is the key in projects for requests that select no cloud.
+	defaultCloud string
+	cluster      string
+	events       EventRecorder
+	projects     map[string]*project
+	locks        keylock.Locks // by object, so that one RPC at a time works on it
+	blocked      blockedOperations
 }
 
 var (
@@ -86,12 +78,19 @@ type project struct {
 }
 
 // New returns a Service. It makes no API call.
-func New(o Options) (*Service, error) {
-	if _, ok := o.Clouds[o.Default]; !ok {
-		return nil, fmt.Errorf("create controller service: the default cloud %q is not configured", o.Default)
+//
+// clouds are the projects by name. The key "cloud" in the secrets of a request selects one;
+// defaultCloud is used without it. cluster is written into the metadata of everything that is
+// created (--cluster). events is LogOnly without an API server.
+func New(clouds map[string]Cloud, defaultCloud, cluster string, events EventRecorder, o Options) (*Service, error) {
+	if clouds[defaultCloud] == nil {
+		return nil, fmt.Errorf("create controller service: the default cloud %q is not configured", defaultCloud)
 	}
-	s := &Service{options: o, projects: map[string]*project{}}
-	for name, c := range o.Clouds {
+	if events == nil {
+		return nil, errors.New("create controller service: there is no event recorder")
+	}
+	s := &Service{options: o, defaultCloud: defaultCloud, cluster: cluster, events: events, projects: map[string]*project{}}
+	for name, c := range clouds {
 		s.projects[name] = newProject(c)
 	}
 	return s, nil
@@ -125,7 +124,7 @@ func newProject(c Cloud) *project {
 
 // project returns the cloud that the secrets of a request select.
 func (s *Service) project(secrets map[string]string) (*project, error) {
-	name := s.options.Default
+	name := s.defaultCloud
 	if named := secrets[block.SecretCloud]; named != "" {
 		name = named
 	}
@@ -170,14 +169,14 @@ func (p *project) volume(ctx context.Context, id string) (block.Volume, error) {
 }
 
 // awaitVolume waits until settled is true for the volume. A volume that no longer exists is
-// returned with StatusGone. On a timeout, the error has the last known status.
+// returned with StatusGone. On a timeout, the error has the last known status and its way out.
 func (p *project) awaitVolume(ctx context.Context, id string, settled func(block.Volume) bool) (block.Volume, error) {
 	v, err := p.volumes.await(ctx, id, settled)
 	switch {
 	case errors.Is(err, cloud.ErrNotFound):
 		return block.Volume{ID: id, Status: block.StatusGone}, nil
 	case err != nil && v.Status != "":
-		return v, readError(ctx, fmt.Sprintf("volume %s is still %s", id, v.Status), err)
+		return v, withRemedy(readError(ctx, fmt.Sprintf("volume %s is still %s", id, v.Status), err), verdict.OfVolume(v))
 	case err != nil:
 		return v, readError(ctx, "wait for volume "+id, err)
 	default:

@@ -31,7 +31,7 @@ type creation struct {
 // CreateVolume creates a volume, or finds the one that an earlier call with this name has created,
 // and waits until it is available.
 func (s *Service) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) (*csi.CreateVolumeResponse, error) {
-	o, err := s.readCreateRequest(r)
+	o, err := s.readCreateRequest(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +45,7 @@ func (s *Service) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) 
 	}
 	c := &creation{s: s, p: p, request: o}
 	v, err := c.run(ctx)
-	if err != nil {
+	if err := s.report(ctx, operation{"create " + o.name, eventNotCreated, claimSubject(o.metadata)}, err); err != nil {
 		return nil, err
 	}
 	return &csi.CreateVolumeResponse{Volume: s.describeCreated(o, v, r.GetVolumeContentSource())}, nil
@@ -74,7 +74,7 @@ func (c *creation) run(ctx context.Context) (block.Volume, error) {
 		case verdict.Clear:
 			err = c.deleteFailed(ctx, v)
 		default:
-			err = refusalError(rule, "volume "+v.ID, string(v.Status), "")
+			err = volumeRefusal(rule, v, "")
 		}
 		if err != nil {
 			return v, err
@@ -132,7 +132,7 @@ func (c *creation) deleteFailed(ctx context.Context, v block.Volume) error {
 		why = "Cinder gives no reason"
 	}
 	if err := c.p.deleteAndWait(ctx, v); err != nil {
-		return aborted("volume %s (%s) failed: %s; and it is not deleted yet: %s", v.Name, v.ID, why, status.Convert(err).Message())
+		return abortedBy(err, "volume %s (%s) failed: %s; and it is not deleted yet", v.Name, v.ID, why)
 	}
 	klog.FromContext(ctx).Info("Deleted a volume that Cinder could not create", "volume", v.ID, "name", v.Name, "reason", why)
 	if c.retryInAnyZone() {
@@ -142,7 +142,7 @@ func (c *creation) deleteFailed(ctx context.Context, v block.Volume) error {
 	if c.canReschedule(ctx, v) {
 		code = codes.ResourceExhausted
 	}
-	return status.Errorf(code, "Cinder could not create volume %s: %s", v.Name, why)
+	return withRemedy(status.Errorf(code, "Cinder could not create volume %s: %s", v.Name, why), verdict.CinderFails())
 }
 
 // retryInAnyZone reports whether the volume should be requested again without a zone, and prepares
@@ -182,10 +182,10 @@ func (p *project) deleteAndWait(ctx context.Context, v block.Volume) error {
 				return writeError(ctx, "delete volume "+v.ID, err)
 			}
 		case rule.Action == verdict.Act:
-			return aborted("Cinder did not delete volume %s: its status is %s again", v.ID, v.Status)
+			return notDeleted(v)
 		case rule.Action == verdict.Wait:
 		default:
-			return refusalError(rule, "volume "+v.ID, string(v.Status), "")
+			return volumeRefusal(rule, v, "")
 		}
 		var err error
 		if v, err = p.awaitVolume(ctx, v.ID, deletionSettled); err != nil {

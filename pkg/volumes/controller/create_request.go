@@ -1,9 +1,10 @@
 package controller
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"maps"
-	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -11,17 +12,6 @@ import (
 
 	"underlay/pkg/volumes/block"
 )
-
-// Parameters of a StorageClass. Their names are not case-sensitive, as in the in-tree driver.
-const (
-	paramType     = "type"
-	paramZone     = "availability"
-	paramMkfs     = "mkfs-options"
-	paramMetadata = "appendvolumemetadata"
-)
-
-// Prefix of the parameters that the sidecars add.
-const sidecarPrefix = "csi.storage.k8s.io/"
 
 // createRequest is a parsed CreateVolumeRequest.
 type createRequest struct {
@@ -36,7 +26,6 @@ type createRequest struct {
 	topologies  []*csi.Topology
 	mkfsOptions string
 	metadata    map[string]string
-	claim       Claim
 	// sourceVolumeID and sourceSnapshotID are IDs; at most one is set.
 	sourceVolumeID, sourceSnapshotID string
 	// multiWriter is true if several nodes write to the volume at the same time.
@@ -72,7 +61,7 @@ func readSizeRange(r *csi.CapacityRange, fallback int64) (sizeRange, error) {
 }
 
 // readCreateRequest parses and validates a request.
-func (s *Service) readCreateRequest(r *csi.CreateVolumeRequest) (*createRequest, error) {
+func (s *Service) readCreateRequest(ctx context.Context, r *csi.CreateVolumeRequest) (*createRequest, error) {
 	if r.GetName() == "" {
 		return nil, invalidArgument("the request has no name")
 	}
@@ -82,20 +71,12 @@ func (s *Service) readCreateRequest(r *csi.CreateVolumeRequest) (*createRequest,
 	if err := checkCapabilities(r.GetVolumeCapabilities()); err != nil {
 		return nil, err
 	}
-	o := &createRequest{name: r.GetName(), metadata: map[string]string{block.MetadataCluster: s.options.Cluster}}
+	o := &createRequest{name: r.GetName(), metadata: map[string]string{block.MetadataCluster: s.cluster}}
 	var err error
 	if o.sizes, err = readSizeRange(r.GetCapacityRange(), 0); err != nil {
 		return nil, err
 	}
-	parameters := maps.Clone(r.GetParameters())
-	if parameters == nil {
-		parameters = map[string]string{}
-	}
-	maps.Copy(parameters, r.GetMutableParameters())
-	if err := checkMutable(r.GetMutableParameters()); err != nil {
-		return nil, err
-	}
-	if err := o.readParameters(parameters); err != nil {
+	if err := s.readClasses(ctx, r, o); err != nil {
 		return nil, err
 	}
 	o.readTopology(r.GetAccessibilityRequirements())
@@ -105,58 +86,40 @@ func (s *Service) readCreateRequest(r *csi.CreateVolumeRequest) (*createRequest,
 	return o, o.readSource(r.GetVolumeContentSource())
 }
 
-func (o *createRequest) readParameters(parameters map[string]string) error {
-	for name, value := range parameters {
-		switch strings.ToLower(name) {
-		case paramType:
-			o.volumeType = value
-		case paramZone:
-			o.zone = value
-		case paramMkfs:
-			o.mkfsOptions = value
-		case paramMetadata:
-			extra, err := readMetadata(value)
-			if err != nil {
-				return err
-			}
-			addMetadata(o.metadata, extra)
-		default:
-			// The provisioner's parameters about the claim become metadata. Unknown parameters are
-			// ignored, as by cinder-csi-plugin.
-			if strings.HasPrefix(name, sidecarPrefix+"pv") {
-				o.metadata[name] = value
-			}
-			if text, ok := strings.CutPrefix(name, metadataPrefix); ok {
-				o.metadata[text] = value
-			}
-		}
+// readClasses reads the parameters of the StorageClass, and over them those of the
+// VolumeAttributesClass.
+func (s *Service) readClasses(ctx context.Context, r *csi.CreateVolumeRequest, o *createRequest) error {
+	unknown, err := storageClass.read(r.GetParameters(), o)
+	s.warnUnknown(ctx, claimSubject(o.metadata), unknown)
+	if err != nil {
+		return err
 	}
-	o.claim = Claim{Namespace: parameters[claimNamespace], Name: parameters[claimName]}
+	attributes := modifyRequest{metadata: map[string]string{}}
+	unknown, err = attributesClass.read(r.GetMutableParameters(), &attributes)
+	if err := cmp.Or(s.refuseUnknown(ctx, claimSubject(o.metadata), unknown), err); err != nil {
+		return err
+	}
+	o.volumeType = cmp.Or(attributes.volumeType, o.volumeType)
+	maps.Copy(o.metadata, attributes.metadata)
 	return nil
 }
 
-// readMetadata parses the JSON object of appendVolumeMetadata.
-func readMetadata(text string) (map[string]string, error) {
-	var m map[string]string
-	if err := json.Unmarshal([]byte(text), &m); err != nil {
-		return nil, invalidArgument("the parameter appendVolumeMetadata is not a JSON object of strings: %v", err)
+// appendMetadata adds the JSON object of appendVolumeMetadata. Existing keys win, except the
+// cluster: as with cinder-csi-plugin, a class may set another one.
+func appendMetadata(metadata map[string]string, object string) error {
+	var extra map[string]string
+	if err := json.Unmarshal([]byte(object), &extra); err != nil {
+		return invalidArgument("the parameter appendVolumeMetadata is not a JSON object of strings: %v", err)
 	}
-	for key, value := range m {
+	for key, value := range extra {
 		if err := checkMetadata(key, value); err != nil {
-			return nil, err
+			return err
 		}
-	}
-	return m, nil
-}
-
-// addMetadata adds the metadata of a class. Existing keys win, except the cluster: as with
-// cinder-csi-plugin, a class may set another one.
-func addMetadata(metadata, extra map[string]string) {
-	for key, text := range extra {
 		if _, taken := metadata[key]; !taken || key == block.MetadataCluster {
-			metadata[key] = text
+			metadata[key] = value
 		}
 	}
+	return nil
 }
 
 // checkMetadata returns an error for metadata that Cinder would refuse.

@@ -318,7 +318,7 @@ func TestWhatTheNodeIsTold(t *testing.T) {
 func TestABackupOfAnotherClusterIsRestoredOnceAndIsOurs(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
-		other := w.start(func(o *controller.Options) { o.Cluster = "green" })
+		other := w.startAs("green", nil)
 		backup := other.snapshot("backup-1", other.create("theirs", 1).GetVolumeId(), map[string]string{"type": "backup"}).GetSnapshotId()
 		p := w.start()
 		p.ready(backup)
@@ -457,7 +457,7 @@ func TestTheSecretNamesTheCloud(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w, other := newCloud(t, 1), newCloud(t, 1)
 		second, before := other.start(), other.left()
-		p := w.start(func(o *controller.Options) { o.Clouds["second"] = second.client })
+		p := w.startAs(cluster, map[string]controller.Cloud{"second": second.client})
 		r := createRequest("pvc-1", 1)
 		r.Secrets = map[string]string{"cloud": "second"}
 		v := must(w, p.CreateVolume, r).GetVolume().GetVolumeId()
@@ -489,9 +489,7 @@ func TestACloudThatIsDownStopsNoOther(t *testing.T) {
 		w := newCloud(t, 1)
 		down := w.start()
 		down.connection.calls, down.connection.lastCall = 1, 1
-		p := w.start(func(o *controller.Options) {
-			o.Clouds, o.Default = map[string]controller.Cloud{"a": down.client, "b": o.Clouds[""]}, "b"
-		})
+		p := w.startAs(cluster, map[string]controller.Cloud{"down": down.client})
 		v := p.create("pvc-1", 1).GetVolumeId()
 		p.attach(v, w.nodes[0])
 		p.detach(v, w.nodes[0])

@@ -1,15 +1,12 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
@@ -30,7 +27,12 @@ func (s *Service) DeleteVolume(ctx context.Context, r *csi.DeleteVolumeRequest) 
 	if p, err = s.findCloud(ctx, p, r.GetSecrets(), hasVolume(r.GetVolumeId())); err != nil {
 		return nil, err
 	}
-	if err := (&deletion{s: s, p: p}).run(ctx, r.GetVolumeId()); err != nil {
+	v, err := p.volume(ctx, r.GetVolumeId())
+	if err != nil {
+		return nil, readError(ctx, "read volume "+r.GetVolumeId(), err)
+	}
+	op := operation{"delete " + v.ID, eventVolumeNotDeleted, volumeSubject(v)}
+	if err := s.report(ctx, op, (&deletion{s: s, p: p}).run(ctx, v)); err != nil {
 		return nil, err
 	}
 	return &csi.DeleteVolumeResponse{}, nil
@@ -45,17 +47,13 @@ type deletion struct {
 	requested, cleared bool
 	// slowDetach is true if the volume is detaching for longer than usual.
 	slowDetach bool
-	// orphans are attachments in Cinder that Nova does not know. holder is the server for which the
-	// volume is reserved, if only Nova shows that.
+	// orphans are attachments in Cinder that Nova does not know.
 	orphans []block.Attachment
-	holder  string
+	// holder is the server that has the volume or that it is reserved for, if Nova was asked.
+	holder block.Server
 }
 
-func (d *deletion) run(ctx context.Context, id string) error {
-	v, err := d.p.volume(ctx, id)
-	if err != nil {
-		return readError(ctx, "read volume "+id, err)
-	}
+func (d *deletion) run(ctx context.Context, v block.Volume) error {
 	for {
 		rule, err := d.decide(ctx, v)
 		if err != nil {
@@ -67,7 +65,7 @@ func (d *deletion) run(ctx context.Context, id string) error {
 		case verdict.Act:
 			err = d.delete(ctx, v)
 		case verdict.Clear:
-			d.cleared = true
+			d.cleared, d.holder = true, block.Server{}
 			err = d.s.deleteOrphans(ctx, d.p, v, d.orphans)
 		case verdict.Wait:
 		default:
@@ -104,15 +102,16 @@ func (d *deletion) decide(ctx context.Context, v block.Volume) (verdict.Verdict,
 	}
 	var err error
 	if d.orphans = v.Attachments; len(d.orphans) > 0 {
-		facts.Holder, err = d.p.holderState(ctx, d.orphans)
+		d.holder, err = d.p.holder(ctx, d.orphans)
+		facts.Holder = verdict.Classify(d.holder)
 		return verdict.Decide(verdict.DeleteVolume, facts), err
 	}
 	all, err := d.p.Attachments(ctx, v.ID)
 	if err != nil && !errors.Is(err, cloud.ErrUnsupported) {
 		return rule, readError(ctx, "list the attachments of volume "+v.ID, err)
 	}
-	d.orphans, d.holder, facts.Holder, err = d.p.findOrphans(ctx, v.ID, all)
-	if d.holder == "" && len(d.orphans) > 0 {
+	d.orphans, d.holder, err = d.p.findOrphans(ctx, v.ID, all)
+	if facts.Holder = verdict.Classify(d.holder); d.holder.ID == "" && len(d.orphans) > 0 {
 		facts.Attachment, facts.Holder = verdict.Stale, verdict.Gone
 	}
 	return verdict.Decide(verdict.DeleteVolume, facts), err
@@ -124,7 +123,7 @@ var attachedStatuses = []block.Status{block.StatusReserved, block.StatusAttachin
 // delete removes the volume from its group and sends the DELETE.
 func (d *deletion) delete(ctx context.Context, v block.Volume) error {
 	if d.requested {
-		return aborted("Cinder did not delete volume %s: its status is %s again", v.ID, v.Status)
+		return cmp.Or(d.p.keptForVolumes(ctx, "volume", v.ID), notDeleted(v))
 	}
 	if err := d.s.leaveGroup(ctx, d.p, v); err != nil {
 		return err
@@ -151,31 +150,18 @@ func (d *deletion) explainBusy(ctx context.Context, v block.Volume, cause error)
 	if now, err := d.p.volume(ctx, v.ID); err == nil && (now.Status == block.StatusDeleting || now.Status == block.StatusGone) {
 		return nil
 	}
-	snapshots, _, err := d.p.SnapshotPage(ctx, v.ID, "", 0)
-	if err != nil || len(snapshots) == 0 {
-		return writeError(ctx, "delete volume "+v.ID, cause)
-	}
-	var names []string
-	for i, snapshot := range snapshots {
-		if i == 5 {
-			names = append(names, "…")
-			break
-		}
-		names = append(names, fmt.Sprintf("%s (%s)", snapshot.Name, snapshot.ID))
-	}
-	return status.Errorf(codes.FailedPrecondition, "volume %s has %d snapshots, which must be deleted first: %s", v.ID, len(snapshots), strings.Join(names, ", "))
+	refusal := withRemedy(writeError(ctx, "delete volume "+v.ID, cause), verdict.CinderRefuses(v.ID))
+	return cmp.Or(d.p.keptForSnapshots(ctx, v.ID), refusal)
+}
+
+// notDeleted returns the status for a volume that has come back from its deletion.
+func notDeleted(v block.Volume) error {
+	return withRemedy(aborted("Cinder did not delete volume %s: its status is %s again", v.ID, v.Status), verdict.NotDeleted("volume", v.ID))
 }
 
 func (d *deletion) refuse(ctx context.Context, rule verdict.Verdict, v block.Volume) error {
-	var detail string
-	switch {
-	case v.Status == block.StatusErrorDeleting:
-		detail = d.p.failureReason(ctx, v.ID)
-		d.s.recordEvent(ctx, v, eventVolumeNotDeleted, strings.TrimSpace("Cinder could not delete volume "+v.ID+". "+detail))
-	case len(v.Attachments) > 0:
-		detail = "attached to " + strings.Join(attachedServers(v), ", ")
-	case d.holder != "":
-		detail = "reserved for server " + d.holder
+	if v.Status == block.StatusErrorDeleting {
+		return volumeRefusal(rule, v, d.p.failureReason(ctx, v.ID))
 	}
-	return refusalError(rule, "volume "+v.ID, string(v.Status), detail)
+	return heldError(rule, v, d.holder)
 }

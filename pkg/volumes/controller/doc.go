@@ -8,6 +8,9 @@
 // request yet (ambiguousAttaches, pendingWrites, startedRetypes); the sidecars repeat their calls
 // until the state is right, also after that memory is lost.
 //
+// An error about a state that may not end by itself carries its way out (obstacle). When the state
+// has lasted too long, report adds that to the error and records an event.
+//
 // An RPC that does not know the outcome of a write returns Aborted, Unavailable or
 // DeadlineExceeded, so that the sidecar calls again. Any other code means that nothing is left half
 // done.

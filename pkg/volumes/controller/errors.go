@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"underlay/internal/cloud"
+	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/verdict"
 )
 
@@ -41,7 +42,25 @@ func writeError(ctx context.Context, what string, err error) error {
 	if code, ended := contextCode(ctx, err); ended {
 		return status.Errorf(code, "%s: %v", what, err)
 	}
-	return status.Errorf(writeErrorCode(err), "%s: %v", what, err)
+	refusal := status.Errorf(writeErrorCode(err), "%s: %v", what, err)
+	switch code := status.Code(refusal); {
+	case code == codes.ResourceExhausted:
+		return withRemedy(refusal, verdict.QuotaUsedUp())
+	case code == codes.PermissionDenied:
+		return withRemedy(refusal, verdict.Denied())
+	case isRetriable(code):
+		return withRemedy(refusal, verdict.CloudFails())
+	default: // the request is wrong, and the error says how
+		return refusal
+	}
+}
+
+// volumeWriteError is writeError for a write to Cinder that the status of the volume allows.
+func volumeWriteError(ctx context.Context, what, volumeID string, err error) error {
+	if errors.Is(err, cloud.ErrBusy) {
+		return withRemedy(writeError(ctx, what, err), verdict.CinderRefuses(volumeID))
+	}
+	return writeError(ctx, what, err)
 }
 
 // finalError turns ResourceExhausted into FailedPrecondition for snapshots and retypes that were refused. The sidecars
@@ -50,7 +69,7 @@ func writeError(ctx context.Context, what string, err error) error {
 // change to another type.
 func finalError(err error) error {
 	if final := status.Convert(err); final.Code() == codes.ResourceExhausted {
-		return status.Error(codes.FailedPrecondition, final.Message())
+		return withRemedy(status.Error(codes.FailedPrecondition, final.Message()), remedyOf(err))
 	}
 	return err
 }
@@ -102,6 +121,15 @@ func refusalError(v verdict.Verdict, object, state, detail string) error {
 		text += " (" + detail + ")"
 	}
 	return status.Error(v.Code, text)
+}
+
+// volumeRefusal is refusalError for a volume, with the way out of its status.
+func volumeRefusal(rule verdict.Verdict, v block.Volume, detail string) error {
+	refusal := refusalError(rule, "volume "+v.ID, string(v.Status), detail)
+	if rule.Code == codes.NotFound { // it is being deleted, and of no more use to this RPC
+		return refusal
+	}
+	return withRemedy(refusal, verdict.OfVolume(v))
 }
 
 // invalidArgument returns the status for a request that can never succeed as it is.

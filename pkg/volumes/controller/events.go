@@ -6,8 +6,22 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/telemetry"
-	"underlay/pkg/volumes/block"
 )
+
+// EventRecorder records events in Kubernetes. It must not block, and handles its own errors.
+type EventRecorder interface {
+	// Event may drop an event that it has recorded lately with the same subject, reason and topic.
+	Event(ctx context.Context, subject Subject, event telemetry.Event, topic, message string)
+}
+
+// LogOnly is the EventRecorder of a process without an API server. Events are always logged too.
+type LogOnly struct{}
+
+// Event does nothing.
+func (LogOnly) Event(context.Context, Subject, telemetry.Event, string, string) {}
+
+// followMessage is the advice for every event of an obstacle.
+const followMessage = "Follow the message: it has the command that gets out, and says if only the cloud operator may run it. The request is repeated and then succeeds."
 
 var (
 	eventOrphan = telemetry.Event{
@@ -17,43 +31,69 @@ var (
 	}
 	eventHeld = telemetry.Event{
 		Reason: "VolumeHeld", Type: "Warning", Object: "PersistentVolumeClaim",
-		Meaning: "The volume cannot be detached: its server is in a state in which Nova detaches no volumes, or the hypervisor does not answer. The message names the server.",
-		Advice:  "Delete the server, or have the cloud operator reset or evacuate it: the volume is released within a minute. Until then no other server may write to it.",
+		Meaning: "A server keeps the volume, so that it can neither be detached nor used elsewhere: the server is locked or in a state in which Nova detaches no volumes, " +
+			"its hypervisor does not answer, its guest does not release the disk, or Nova and Cinder disagree about the attachment.",
+		Advice: followMessage + " Until then no other server may write to the volume.",
+	}
+	eventNotAttached = telemetry.Event{
+		Reason: "VolumeNotAttached", Type: "Warning", Object: "PersistentVolumeClaim",
+		Meaning: "The volume cannot be attached to the node of its Pod, and that will not change by itself. The cause is the status of the volume or the node's server.",
+		Advice:  followMessage,
+	}
+	eventNotCreated = telemetry.Event{
+		Reason: "VolumeNotCreated", Type: "Warning", Object: "PersistentVolumeClaim",
+		Meaning: "The volume cannot be created, and that will not change by itself: a quota is used up, Cinder keeps failing, or the volume or its source stays in a status for too long.",
+		Advice:  followMessage,
 	}
 	eventVolumeNotDeleted = telemetry.Event{
-		Reason: "VolumeNotDeleted", Type: "Warning", Object: "PersistentVolumeClaim",
-		Meaning: "Cinder could not delete the volume and keeps it as error_deleting. It still incurs costs.",
-		Advice:  "Ask the cloud operator to reset the volume's state; the next attempt then deletes it.",
+		Reason: "VolumeNotDeleted", Type: "Warning", Object: "PersistentVolume",
+		Meaning: "The volume cannot be deleted, and that will not change by itself: Cinder has failed, or snapshots, clones, a group or a server need it. It still incurs costs.",
+		Advice:  followMessage,
 	}
 	eventNotGrown = telemetry.Event{
 		Reason: "VolumeNotExtended", Type: "Warning", Object: "PersistentVolumeClaim",
-		Meaning: "Cinder could not extend the volume and keeps it as error_extending. The data and the old size are unchanged.",
-		Advice:  "Ask the cloud operator to reset the volume's state; the next attempt then extends it.",
+		Meaning: "The volume cannot be extended, and that will not change by itself. The data and the old size are unchanged.",
+		Advice:  followMessage,
+	}
+	eventNotModified = telemetry.Event{
+		Reason: "VolumeNotModified", Type: "Warning", Object: "PersistentVolumeClaim",
+		Meaning: "The volume cannot get the type or the metadata of its VolumeAttributesClass, and that will not change by itself.",
+		Advice:  followMessage,
+	}
+	eventSnapshotNotCreated = telemetry.Event{
+		Reason: "SnapshotNotCreated", Type: "Warning", Object: "VolumeSnapshot or VolumeGroupSnapshotContent",
+		Meaning: "A snapshot, backup or group snapshot has failed or takes far longer than usual, or the status of a volume, a group or a quota prevents it.",
+		Advice:  followMessage,
+	}
+	eventSnapshotNotDeleted = telemetry.Event{
+		Reason: "SnapshotNotDeleted", Type: "Warning", Object: "VolumeSnapshot, VolumeSnapshotContent or VolumeGroupSnapshotContent",
+		Meaning: "A snapshot, backup or group snapshot cannot be deleted, and that will not change by itself: Cinder has failed, or restored volumes or later backups need it. It still incurs costs.",
+		Advice:  followMessage,
 	}
 	eventDuplicate = telemetry.Event{
 		Reason: "VolumeDuplicateRemoved", Type: "Normal", Object: "PersistentVolumeClaim",
 		Meaning: "The cloud executed a request to create the volume twice, for example because a response was lost. The empty duplicate is deleted.",
 		Advice:  "Nothing.",
 	}
+	eventUnknownParameter = telemetry.Event{
+		Reason: "UnknownParameter", Type: "Warning", Object: "PersistentVolumeClaim, VolumeSnapshot or VolumeGroupSnapshotContent",
+		Meaning: "The class has a parameter, or the claim an annotation of this driver, that the driver does not know. The message suggests the right name. " +
+			"The volume or snapshot is created without it; only a VolumeAttributesClass is refused.",
+		Advice: "Correct the name. The parameters of a class cannot be changed: delete the class and create it again. Existing volumes stay as they are.",
+	}
 )
 
 // Events returns all events of the controller service.
 func Events() []telemetry.Event {
-	return []telemetry.Event{eventOrphan, eventHeld, eventVolumeNotDeleted, eventNotGrown, eventDuplicate}
+	return []telemetry.Event{
+		eventOrphan, eventHeld, eventNotAttached, eventNotCreated, eventVolumeNotDeleted, eventNotGrown, eventNotModified,
+		eventSnapshotNotCreated, eventSnapshotNotDeleted, eventDuplicate, eventUnknownParameter,
+	}
 }
 
-// Metadata keys by which external-provisioner names the claim of a volume (--extra-create-metadata).
-const (
-	claimName      = "csi.storage.k8s.io/pvc/name"
-	claimNamespace = "csi.storage.k8s.io/pvc/namespace"
-)
-
-// recordEvent logs the message and records an event on the claim of the volume, if its metadata
-// name one.
-func (s *Service) recordEvent(ctx context.Context, v block.Volume, event telemetry.Event, message string) {
-	claim := Claim{Namespace: v.Metadata[claimNamespace], Name: v.Metadata[claimName]}
-	klog.FromContext(ctx).Info(message, "event", event.Reason, "volume", v.ID, "claim", klog.KRef(claim.Namespace, claim.Name))
-	if s.options.Events != nil && claim.Name != "" && claim.Namespace != "" {
-		s.options.Events.Event(ctx, claim, event, message)
-	}
+// recordEvent logs the message and records the event. The log line is all there is if the subject
+// cannot be found in Kubernetes.
+func (s *Service) recordEvent(ctx context.Context, subject Subject, event telemetry.Event, topic, message string) {
+	klog.FromContext(ctx).Info("Event", "reason", event.Reason, "on", subject.String(), "message", message)
+	s.events.Event(ctx, subject, event, topic, message)
 }

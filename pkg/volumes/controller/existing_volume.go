@@ -38,7 +38,7 @@ func (c *creation) find(ctx context.Context) (block.Volume, []block.Volume, erro
 // replaces the metadata of the volume with those of the backed-up volume (cinder/backup/driver.py,
 // _restore_vol_meta), which may name another cluster. It keeps name and description.
 func (s *Service) restoreDescription(backup string) string {
-	return owner.TruncateName("Restored from backup " + backup + " by " + block.DriverName + " for cluster " + s.options.Cluster)
+	return owner.TruncateName("Restored from backup " + backup + " by " + block.DriverName + " for cluster " + s.cluster)
 }
 
 // isRestored reports whether this cluster restored the volume from the requested backup.
@@ -85,13 +85,18 @@ func rank(v block.Volume) int {
 // one is in use and stays.
 func (c *creation) deleteDuplicates(ctx context.Context, winner block.Volume, duplicates []block.Volume) error {
 	for _, v := range duplicates {
-		if len(v.Attachments) > 0 || v.Status == block.StatusErrorDeleting {
+		if len(v.Attachments) > 0 {
+			continue
+		}
+		if v.Status == block.StatusErrorDeleting {
+			c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventVolumeNotDeleted, v.ID,
+				"Volume "+v.Name+" was created twice, and Cinder could not delete the empty duplicate. Way out: "+verdict.NotDeleted("volume", v.ID).Text)
 			continue
 		}
 		if err := c.p.deleteAndWait(ctx, v); err != nil {
-			return aborted("volume %s was created twice, and the empty duplicate %s is not deleted yet: %s", v.Name, v.ID, status.Convert(err).Message())
+			return abortedBy(err, "volume %s was created twice, and the empty duplicate %s is not deleted yet", v.Name, v.ID)
 		}
-		c.s.recordEvent(ctx, winner, eventDuplicate, "Volume "+v.Name+" was created twice: "+winner.ID+" is kept, "+v.ID+", which was empty, is deleted")
+		c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventDuplicate, v.ID, "Volume "+v.Name+" was created twice: "+winner.ID+" is kept, "+v.ID+", which was empty, is deleted")
 	}
 	return nil
 }
@@ -150,7 +155,7 @@ func (c *creation) compareType(ctx context.Context, v block.Volume, differs func
 			// Only the volume shows whether its type has multiattach. No response has named the
 			// volume yet.
 			if err := c.p.deleteAndWait(ctx, v); err != nil {
-				return aborted("%s; and volume %s is not deleted yet: %s", status.Convert(notMultiattach(t.Name)).Message(), v.ID, status.Convert(err).Message())
+				return abortedBy(err, "%s; and volume %s is not deleted yet", status.Convert(notMultiattach(t.Name)).Message(), v.ID)
 			}
 			return notMultiattach(t.Name)
 		}

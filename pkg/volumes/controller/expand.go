@@ -1,9 +1,9 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -33,8 +33,13 @@ func (s *Service) ControllerExpandVolume(ctx context.Context, r *csi.ControllerE
 		return nil, err
 	}
 	defer done()
-	v, err := (&expansion{s: s, p: p, desired: desired}).run(ctx, r.GetVolumeId())
+	v, err := p.volume(ctx, r.GetVolumeId())
 	if err != nil {
+		return nil, readError(ctx, "read volume "+r.GetVolumeId(), err)
+	}
+	op := operation{"extend " + v.ID, eventNotGrown, volumeSubject(v)}
+	v, err = (&expansion{p: p, desired: desired}).run(ctx, v)
+	if err := s.report(ctx, op, err); err != nil {
 		return nil, err
 	}
 	// Also for a raw volume, and if it had its size before this call: some hypervisors do not tell
@@ -44,7 +49,6 @@ func (s *Service) ControllerExpandVolume(ctx context.Context, r *csi.ControllerE
 
 // expansion is the state of one ControllerExpandVolume call.
 type expansion struct {
-	s       *Service
 	p       *project
 	desired sizeRange
 	// requested is true after this call has sent its POST, reset after it has asked Cinder to reset
@@ -52,15 +56,11 @@ type expansion struct {
 	requested, reset bool
 }
 
-func (g *expansion) run(ctx context.Context, id string) (block.Volume, error) {
-	v, err := g.p.volume(ctx, id)
-	if err != nil {
-		return v, readError(ctx, "read volume "+id, err)
-	}
+func (g *expansion) run(ctx context.Context, v block.Volume) (_ block.Volume, err error) {
 	for {
 		if g.isLargeEnough(v) {
 			if !g.desired.has(v.SizeGiB) {
-				return v, status.Errorf(codes.OutOfRange, "volume %s already has %d GiB, and the request allows at most %d", id, v.SizeGiB, g.desired.maxGiB)
+				return v, status.Errorf(codes.OutOfRange, "volume %s already has %d GiB, and the request allows at most %d", v.ID, v.SizeGiB, g.desired.maxGiB)
 			}
 			return v, nil
 		}
@@ -77,7 +77,7 @@ func (g *expansion) run(ctx context.Context, id string) (block.Volume, error) {
 		if err != nil {
 			return v, err
 		}
-		if v, err = g.p.awaitVolume(ctx, id, func(v block.Volume) bool {
+		if v, err = g.p.awaitVolume(ctx, v.ID, func(v block.Volume) bool {
 			return verdict.Decide(verdict.Expand, volumeFacts(v)).Action != verdict.Wait
 		}); err != nil {
 			return v, err
@@ -94,7 +94,7 @@ func (g *expansion) isLargeEnough(v block.Volume) bool {
 // extend sends the POST.
 func (g *expansion) extend(ctx context.Context, v block.Volume) error {
 	if g.requested {
-		return sizeError("Cinder began to extend volume %s and gave up at %d GiB: %s", v.ID, v.SizeGiB, g.p.failureReason(ctx, v.ID))
+		return withRemedy(sizeError("Cinder began to extend volume %s and gave up at %d GiB: %s", v.ID, v.SizeGiB, g.p.failureReason(ctx, v.ID)), verdict.CinderFails())
 	}
 	g.requested = true
 	err := g.p.ExtendVolume(ctx, v.ID, g.desired.minGiB)
@@ -103,11 +103,13 @@ func (g *expansion) extend(ctx context.Context, v block.Volume) error {
 		klog.FromContext(ctx).Info("Volume is being extended", "volume", v.ID, "fromGiB", v.SizeGiB, "toGiB", g.desired.minGiB)
 		return nil
 	case errors.Is(err, cloud.ErrQuota):
-		return sizeError("extend volume %s to %d GiB: ask for less, or have the limit raised: %v", v.ID, g.desired.minGiB, err)
+		return withRemedy(sizeError("extend volume %s to %d GiB: ask for less, or have the limit raised: %v", v.ID, g.desired.minGiB, err), verdict.QuotaUsedUp())
 	case errors.Is(err, cloud.ErrUnsupported):
-		return status.Errorf(codes.FailedPrecondition, "extend volume %s: this Cinder cannot extend an attached volume; scale the Pods down first: %v", v.ID, err)
+		return withRemedy(status.Errorf(codes.FailedPrecondition, "extend volume %s: this Cinder cannot extend an attached volume; scale the Pods down first: %v", v.ID, err), verdict.StopPods())
+	case errors.Is(err, cloud.ErrDenied) && len(v.Attachments) > 0: // the policy volume:extend_attached_volume
+		return withRemedy(writeError(ctx, "extend attached volume "+v.ID, err), verdict.StopPods())
 	default:
-		return writeError(ctx, "extend volume "+v.ID, err)
+		return volumeWriteError(ctx, "extend volume "+v.ID, v.ID, err)
 	}
 }
 
@@ -138,9 +140,8 @@ func (g *expansion) resetState(ctx context.Context, rule verdict.Verdict, v bloc
 
 func (g *expansion) refuse(ctx context.Context, rule verdict.Verdict, v block.Volume) error {
 	if v.Status != block.StatusErrorExtending {
-		return refusalError(rule, "volume "+v.ID, string(v.Status), "")
+		return volumeRefusal(rule, v, "")
 	}
-	why := g.p.failureReason(ctx, v.ID)
-	g.s.recordEvent(ctx, v, eventNotGrown, strings.TrimSpace("Cinder could not extend volume "+v.ID+". "+why))
-	return status.Errorf(codes.FailedPrecondition, "volume %s is %s: the extension failed, the data is unchanged, and the cloud operator has to reset the volume's state; %s", v.ID, v.Status, why)
+	return withRemedy(status.Errorf(codes.FailedPrecondition, "volume %s is %s: the extension failed, the data is unchanged, and the cloud operator has to reset the volume's state; %s",
+		v.ID, v.Status, cmp.Or(g.p.failureReason(ctx, v.ID), "Cinder gives no reason")), verdict.OfVolume(v))
 }

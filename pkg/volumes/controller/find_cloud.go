@@ -60,7 +60,7 @@ func (s *Service) findCloud(ctx context.Context, p *project, secrets map[string]
 func (s *Service) otherClouds() []*project {
 	var all []*project
 	for _, name := range slices.Sorted(maps.Keys(s.projects)) {
-		if name != s.options.Default {
+		if name != s.defaultCloud {
 			all = append(all, s.projects[name])
 		}
 	}

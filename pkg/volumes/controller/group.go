@@ -4,39 +4,37 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
-	"underlay/internal/poll"
 	"underlay/pkg/volumes/block"
+	"underlay/pkg/volumes/verdict"
 )
-
-// paramGroupType is the parameter of a VolumeGroupSnapshotClass for the name or ID of a group type
-// with consistent snapshots.
-const paramGroupType = "grouptype"
 
 // groupUpdating is the status of a group while volumes join or leave.
 const groupUpdating block.Status = "updating"
 
 // groupDescription marks a group that was created here for group snapshots and may be dissolved.
 func (s *Service) groupDescription() string {
-	return "Created by " + block.DriverName + " for group snapshots of cluster " + s.options.Cluster
+	return "Created by " + block.DriverName + " for group snapshots of cluster " + s.cluster
 }
 
-// pollUntil calls look with backoff until it returns true or an error.
-func pollUntil(ctx context.Context, what string, look func() (enough bool, err error)) error {
-	for gap := poll.MinInterval; ; gap = min(gap*2, poll.MaxInterval) {
-		enough, err := look()
-		if enough || err != nil {
-			return err
-		}
-		if poll.Sleep(ctx, gap) != nil {
-			return readError(ctx, "wait for "+what, context.Cause(ctx))
-		}
+func groupProgress(g block.Group, ended bool) progress {
+	return progress{ended, string(g.Status), verdict.OfGroup(g)}
+}
+
+// groupWriteError is writeError for a write that only an available group allows.
+func (p *project) groupWriteError(ctx context.Context, what, id string, err error) error {
+	refusal := writeError(ctx, what, err)
+	if !errors.Is(err, cloud.ErrBusy) {
+		return refusal
 	}
+	group, _ := p.Group(ctx, id) // without it, the way out stays the general one
+	return withRemedy(refusal, verdict.OfGroup(group))
 }
 
 // ensureGroup puts the volumes, and no others, into one group and returns its ID.
@@ -54,7 +52,8 @@ func (g *groupOperation) ensureGroup(ctx context.Context, volumes []block.Volume
 			return "", err
 		}
 		if !freed {
-			return "", status.Errorf(codes.FailedPrecondition, "the volumes are in group %s, which also contains other volumes: Cinder takes snapshots of whole groups", id)
+			return "", withRemedy(status.Errorf(codes.FailedPrecondition, "the volumes are in group %s, which also contains other volumes: Cinder takes snapshots of whole groups", id),
+				verdict.LeaveGroup(id, strings.Join(g.volumeIDs, ",")))
 		}
 	}
 	group, err := g.findOrCreateGroup(ctx, volumes)
@@ -71,7 +70,7 @@ func (g *groupOperation) ensureGroup(ctx context.Context, volumes []block.Volume
 			return "", aborted("group %s was deleted while volumes were added to it", group.ID)
 		}
 		if err != nil {
-			return "", writeError(ctx, "add volumes to group "+group.ID, err)
+			return "", g.p.groupWriteError(ctx, "add volumes to group "+group.ID, group.ID, err)
 		}
 	}
 	return group.ID, g.awaitAvailable(ctx, group.ID)
@@ -92,7 +91,8 @@ func (g *groupOperation) volumesToAdd(ctx context.Context, group string, volumes
 				return nil, err
 			}
 			if !freed {
-				return nil, status.Errorf(codes.FailedPrecondition, "volume %s is in group %s, and a volume can be in only one group", v.ID, v.GroupID)
+				return nil, withRemedy(status.Errorf(codes.FailedPrecondition, "volume %s is in group %s, and a volume can be in only one group", v.ID, v.GroupID),
+					verdict.LeaveGroup(v.GroupID, v.ID))
 			}
 		}
 		if v.GroupID == "" {
@@ -167,18 +167,18 @@ func (g *groupOperation) findOrCreateGroup(ctx context.Context, volumes []block.
 
 // awaitAvailable waits until a group is available.
 func (g *groupOperation) awaitAvailable(ctx context.Context, id string) error {
-	return pollUntil(ctx, "group "+id, func() (bool, error) {
+	return pollUntil(ctx, "group "+id, func() (progress, error) {
 		group, err := g.p.Group(ctx, id)
 		switch {
 		case err != nil:
-			return false, readError(ctx, "read group "+id, err)
+			return progress{}, readError(ctx, "read group "+id, err)
 		case group.Status == block.StatusError:
 			if err := g.s.dissolveGroup(ctx, g.p, id); err != nil {
-				return false, err
+				return progress{}, err
 			}
-			return false, status.Errorf(codes.FailedPrecondition, "Cinder could not group the volumes: %s", g.p.failureReason(ctx, id))
+			return progress{}, withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder could not group the volumes: %s", g.p.failureReason(ctx, id)), verdict.CinderFails())
 		default:
-			return group.Status == block.StatusAvailable, nil
+			return groupProgress(group, group.Status == block.StatusAvailable), nil
 		}
 	})
 }
@@ -264,17 +264,17 @@ func (p *project) deleteGroup(ctx context.Context, id string) error {
 	if err != nil && !errors.Is(err, cloud.ErrNotFound) {
 		return writeError(ctx, "delete group "+id, err)
 	}
-	return pollUntil(ctx, "group "+id, func() (bool, error) {
+	return pollUntil(ctx, "group "+id, func() (progress, error) {
 		now, err := p.Group(ctx, id)
 		switch {
 		case errors.Is(err, cloud.ErrNotFound):
-			return true, nil
+			return progress{ended: true}, nil
 		case err != nil:
-			return false, readError(ctx, "read group "+id, err)
+			return progress{}, readError(ctx, "read group "+id, err)
 		case now.Status == block.StatusError || now.Status == block.StatusErrorDeleting:
-			return false, aborted("Cinder could not delete group %s", id)
+			return progress{}, withRemedy(aborted("Cinder could not delete group %s", id), verdict.OfGroup(now))
 		default:
-			return false, nil
+			return groupProgress(now, false), nil
 		}
 	})
 }
@@ -285,14 +285,14 @@ func (p *project) emptyGroup(ctx context.Context, group block.Group) error {
 		return nil
 	}
 	if err := p.SetGroupVolumes(ctx, group.ID, nil, group.VolumeIDs); err != nil {
-		return writeError(ctx, "remove the volumes from group "+group.ID, err)
+		return p.groupWriteError(ctx, "remove the volumes from group "+group.ID, group.ID, err)
 	}
-	return pollUntil(ctx, "group "+group.ID, func() (bool, error) {
+	return pollUntil(ctx, "group "+group.ID, func() (progress, error) {
 		now, err := p.Group(ctx, group.ID)
 		if err != nil {
-			return false, readError(ctx, "read group "+group.ID, err)
+			return progress{}, readError(ctx, "read group "+group.ID, err)
 		}
-		return now.Status == block.StatusError || now.Status == block.StatusAvailable && len(now.VolumeIDs) == 0, nil
+		return groupProgress(now, now.Status == block.StatusError || now.Status == block.StatusAvailable && len(now.VolumeIDs) == 0), nil
 	})
 }
 
@@ -307,7 +307,8 @@ func (s *Service) leaveGroup(ctx context.Context, p *project, v block.Volume) er
 		return err
 	}
 	if !ours {
-		return status.Errorf(codes.FailedPrecondition, "volume %s is in group %s, which this driver did not create, and Cinder cannot delete a volume that is in a group", v.ID, group.ID)
+		return withRemedy(status.Errorf(codes.FailedPrecondition, "volume %s is in group %s, which this driver did not create, and Cinder cannot delete a volume that is in a group", v.ID, group.ID),
+			verdict.LeaveGroup(group.ID, v.ID))
 	}
 	if group.Status == groupUpdating { // other volumes are leaving it
 		if err := p.awaitUpdated(ctx, group.ID); err != nil {
@@ -323,7 +324,7 @@ func (s *Service) leaveGroup(ctx context.Context, p *project, v block.Volume) er
 		return s.leaveGroup(ctx, p, v)
 	}
 	if err != nil {
-		return writeError(ctx, "remove volume "+v.ID+" from group "+v.GroupID, err)
+		return p.groupWriteError(ctx, "remove volume "+v.ID+" from group "+v.GroupID, v.GroupID, err)
 	}
 	return s.awaitGroupRemoval(ctx, p, v)
 }
@@ -332,7 +333,7 @@ func (s *Service) leaveGroup(ctx context.Context, p *project, v block.Volume) er
 func (s *Service) awaitGroupRemoval(ctx context.Context, p *project, v block.Volume) error {
 	group := v.GroupID
 	if _, err := p.awaitVolume(ctx, v.ID, func(v block.Volume) bool { return v.GroupID == "" }); err != nil {
-		return err
+		return withRemedy(err, verdict.OfGroup(block.Group{ID: group, Status: groupUpdating}))
 	}
 	now, ours, err := s.ownGroup(ctx, p, group)
 	if err != nil || !ours || len(now.VolumeIDs) > 0 {
@@ -349,14 +350,14 @@ func (p *project) isUpdating(ctx context.Context, id string) bool {
 
 // awaitUpdated waits until no volume is joining or leaving the group.
 func (p *project) awaitUpdated(ctx context.Context, id string) error {
-	return pollUntil(ctx, "group "+id, func() (bool, error) {
+	return pollUntil(ctx, "group "+id, func() (progress, error) {
 		now, err := p.Group(ctx, id)
 		if errors.Is(err, cloud.ErrNotFound) {
-			return true, nil
+			return progress{ended: true}, nil
 		}
 		if err != nil {
-			return false, readError(ctx, "read group "+id, err)
+			return progress{}, readError(ctx, "read group "+id, err)
 		}
-		return now.Status != groupUpdating, nil
+		return groupProgress(now, now.Status != groupUpdating), nil
 	})
 }

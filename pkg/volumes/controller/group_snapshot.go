@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -18,13 +17,21 @@ import (
 	"underlay/pkg/volumes/verdict"
 )
 
+// groupRequest is a parsed CreateVolumeGroupSnapshotRequest.
+type groupRequest struct {
+	name      string
+	volumeIDs []string
+	// groupType is the name or ID of a group type with consistent snapshots.
+	groupType string
+	// content is the name of the VolumeGroupSnapshotContent, or "".
+	content string
+}
+
 // groupOperation is the state of one CreateVolumeGroupSnapshot call.
 type groupOperation struct {
-	s         *Service
-	p         *project
-	name      string
-	groupType string
-	volumeIDs []string
+	groupRequest
+	s *Service
+	p *project
 	// requested is true after this call has sent its POST, which it sends once.
 	requested bool
 }
@@ -35,11 +42,11 @@ func (s *Service) CreateVolumeGroupSnapshot(ctx context.Context, r *csi.CreateVo
 	if r.GetName() == "" || len(r.GetSourceVolumeIds()) == 0 {
 		return nil, invalidArgument("the request has no name or no source volumes")
 	}
-	g := &groupOperation{s: s, name: r.GetName(), volumeIDs: slices.Compact(slices.Sorted(slices.Values(r.GetSourceVolumeIds())))}
-	for name, value := range r.GetParameters() {
-		if strings.EqualFold(name, paramGroupType) {
-			g.groupType = value
-		}
+	g := &groupOperation{s: s, groupRequest: groupRequest{name: r.GetName(), volumeIDs: slices.Compact(slices.Sorted(slices.Values(r.GetSourceVolumeIds())))}}
+	unknown, err := groupSnapshotClass.read(r.GetParameters(), &g.groupRequest)
+	s.warnUnknown(ctx, groupSubject(g.name, g.content), unknown)
+	if err != nil {
+		return nil, err
 	}
 	ctx, p, done, err := s.begin(ctx, r.GetSecrets(), "the group snapshot name "+g.name)
 	if err != nil {
@@ -48,8 +55,8 @@ func (s *Service) CreateVolumeGroupSnapshot(ctx context.Context, r *csi.CreateVo
 	defer done()
 	g.p = p
 	taken, err := g.run(ctx)
-	if err != nil {
-		return nil, finalError(err)
+	if err := s.report(ctx, operation{"take " + g.name, eventSnapshotNotCreated, groupSubject(g.name, g.content)}, finalError(err)); err != nil {
+		return nil, err
 	}
 	answer, err := s.describeGroupSnapshot(ctx, p, taken)
 	if err != nil {
@@ -76,7 +83,7 @@ func (g *groupOperation) run(ctx context.Context) (block.GroupSnapshot, error) {
 		case verdict.Clear:
 			err = g.deleteFailed(ctx, taken)
 		default:
-			err = refusalError(rule, "group snapshot "+taken.ID, string(taken.Status), "")
+			err = withRemedy(refusalError(rule, "group snapshot "+taken.ID, string(taken.Status), ""), verdict.OfGroupSnapshot(taken))
 		}
 		if err != nil {
 			return taken, err
@@ -142,7 +149,7 @@ func (g *groupOperation) requestSnapshot(ctx context.Context) error {
 		return status.Errorf(codes.FailedPrecondition, "take group snapshot %s: %v", g.name, err)
 	}
 	if err != nil {
-		return writeError(ctx, "take group snapshot "+g.name, err)
+		return g.p.groupWriteError(ctx, "take group snapshot "+g.name, group, err)
 	}
 	klog.FromContext(ctx).Info("Group snapshot is being taken", "groupSnapshot", taken.ID, "group", group)
 	return nil
@@ -152,22 +159,23 @@ func (g *groupOperation) requestSnapshot(ctx context.Context) error {
 func (g *groupOperation) deleteFailed(ctx context.Context, taken block.GroupSnapshot) error {
 	why := g.p.failureReason(ctx, taken.ID)
 	if err := g.s.deleteGroupSnapshotAndWait(ctx, g.p, taken); err != nil {
-		return aborted("group snapshot %s (%s) failed: %s; and it is not deleted yet: %s", g.name, taken.ID, why, status.Convert(err).Message())
+		return abortedBy(err, "group snapshot %s (%s) failed: %s; and it is not deleted yet", g.name, taken.ID, why)
 	}
-	return status.Errorf(codes.FailedPrecondition, "Cinder could not take group snapshot %s: %s", g.name, why)
+	return withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder could not take group snapshot %s: %s", g.name, why), verdict.CinderFails())
 }
 
 // awaitGroupSnapshot waits while the verdict on the group snapshot is Wait.
 func (p *project) awaitGroupSnapshot(ctx context.Context, id string, q verdict.Question) error {
-	return pollUntil(ctx, "group snapshot "+id, func() (bool, error) {
+	return pollUntil(ctx, "group snapshot "+id, func() (progress, error) {
 		now, err := p.GroupSnapshot(ctx, id)
 		if errors.Is(err, cloud.ErrNotFound) {
-			return true, nil
+			return progress{ended: true}, nil
 		}
 		if err != nil {
-			return false, readError(ctx, "read group snapshot "+id, err)
+			return progress{}, readError(ctx, "read group snapshot "+id, err)
 		}
-		return verdict.Decide(q, verdict.Facts{Status: string(now.Status)}).Action != verdict.Wait, nil
+		ended := verdict.Decide(q, verdict.Facts{Status: string(now.Status)}).Action != verdict.Wait
+		return progress{ended, string(now.Status), verdict.OfGroupSnapshot(now)}, nil
 	})
 }
 
@@ -180,14 +188,14 @@ func (s *Service) deleteGroupSnapshotAndWait(ctx context.Context, p *project, ta
 		case rule.Action == verdict.Done:
 			return s.releaseGroup(ctx, p, taken.GroupID)
 		case rule.Action == verdict.Act && requested:
-			return aborted("Cinder did not delete group snapshot %s: its status is %s again", taken.ID, taken.Status)
+			return withRemedy(aborted("Cinder did not delete group snapshot %s: its status is %s again", taken.ID, taken.Status), verdict.GroupSnapshotNotDeleted(taken.ID))
 		case rule.Action == verdict.Act:
 			requested = true
 			if err := p.deleteGroupSnapshot(ctx, taken.ID); err != nil {
 				return err
 			}
 		case rule.Action == verdict.Refuse:
-			return refusalError(rule, "group snapshot "+taken.ID, string(taken.Status), p.failureReason(ctx, taken.ID))
+			return withRemedy(refusalError(rule, "group snapshot "+taken.ID, string(taken.Status), p.failureReason(ctx, taken.ID)), verdict.OfGroupSnapshot(taken))
 		}
 		if err := p.awaitGroupSnapshot(ctx, taken.ID, verdict.DeleteGroupSnapshot); err != nil {
 			return err
@@ -216,7 +224,7 @@ func (p *project) deleteGroupSnapshot(ctx context.Context, id string) error {
 		if errors.Is(unread, cloud.ErrNotFound) || unread == nil && now.Status == block.SnapshotDeleting {
 			return nil
 		}
-		return status.Errorf(codes.FailedPrecondition, "group snapshot %s cannot be deleted while something else uses it: %v", id, err)
+		return withRemedy(status.Errorf(codes.FailedPrecondition, "group snapshot %s cannot be deleted while something else uses it: %v", id, err), verdict.GroupSnapshotNotDeleted(id))
 	default:
 		return writeError(ctx, "delete group snapshot "+id, err)
 	}
@@ -287,7 +295,8 @@ func (s *Service) DeleteVolumeGroupSnapshot(ctx context.Context, r *csi.DeleteVo
 	if err := p.checkSnapshotIDs(ctx, taken.ID, r.GetSnapshotIds()); err != nil {
 		return nil, err
 	}
-	if err := s.deleteGroupSnapshotAndWait(ctx, p, taken); err != nil {
+	op := operation{"delete " + taken.ID, eventSnapshotNotDeleted, groupSubject(taken.Name, "")}
+	if err := s.report(ctx, op, s.deleteGroupSnapshotAndWait(ctx, p, taken)); err != nil {
 		return nil, err
 	}
 	s.deleteEmptyGroups(ctx, p)

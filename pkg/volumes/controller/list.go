@@ -114,7 +114,7 @@ func (p *project) existingVolume(ctx context.Context, id string) (block.Volume, 
 // GetCapacity returns the project's remaining quota. The free capacity of the storage backends is visible to
 // administrators only.
 func (s *Service) GetCapacity(ctx context.Context, r *csi.GetCapacityRequest) (*csi.GetCapacityResponse, error) {
-	p := s.projects[s.options.Default]
+	p := s.projects[s.defaultCloud]
 	answer := &csi.GetCapacityResponse{MinimumVolumeSize: wrapperspb.Int64(gib)}
 	zone := r.GetAccessibleTopology().GetSegments()[block.TopologyZone]
 	if zone != "" && s.usesCinderZones() {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -17,13 +16,6 @@ import (
 	"underlay/pkg/volumes/verdict"
 )
 
-// Parameters of a VolumeAttributesClass beside "type": whether Cinder may move the volume to
-// another backend for the new type, and metadata/KEY for metadata of the volume.
-const (
-	paramMigration = "migrationpolicy"
-	metadataPrefix = "metadata/"
-)
-
 // modifyRequest is a parsed ControllerModifyVolumeRequest.
 type modifyRequest struct {
 	volumeType string
@@ -31,68 +23,53 @@ type modifyRequest struct {
 	metadata   map[string]string
 }
 
-// readModifyRequest parses mutable parameters. An unknown one is an error: a class must not seem to
-// have an effect that it does not have.
-func readModifyRequest(parameters map[string]string) (modifyRequest, error) {
-	c := modifyRequest{metadata: map[string]string{}}
-	for name, value := range parameters {
-		key, isMetadata := strings.CutPrefix(name, metadataPrefix)
-		switch {
-		case isMetadata:
-			if err := checkMetadata(key, value); err != nil {
-				return c, err
-			}
-			if key == block.MetadataCluster {
-				return c, invalidArgument("the metadata key %s marks the cluster that owns a volume and cannot be changed", key)
-			}
-			c.metadata[key] = value
-		case strings.EqualFold(name, paramType) && value != "":
-			c.volumeType = value
-		case strings.EqualFold(name, paramMigration) && (value == "never" || value == "on-demand"):
-			c.migrate = value == "on-demand"
-		default:
-			return c, invalidArgument("unknown mutable parameter %s=%q: use type, migrationPolicy (never or on-demand) or metadata/KEY", name, value)
-		}
-	}
-	return c, nil
-}
-
-func checkMutable(parameters map[string]string) error {
-	_, err := readModifyRequest(parameters)
-	return err
-}
-
 // ControllerModifyVolume changes the type and the metadata of a volume.
 func (s *Service) ControllerModifyVolume(ctx context.Context, r *csi.ControllerModifyVolumeRequest) (*csi.ControllerModifyVolumeResponse, error) {
 	if r.GetVolumeId() == "" {
 		return nil, invalidArgument("the request has no volume id")
 	}
-	desired, err := readModifyRequest(r.GetMutableParameters())
-	if err != nil {
-		return nil, err
+	desired := modifyRequest{metadata: map[string]string{}}
+	unknown, invalid := attributesClass.read(r.GetMutableParameters(), &desired)
+	if invalid != nil {
+		return nil, invalid
 	}
 	ctx, p, done, err := s.begin(ctx, r.GetSecrets(), "volume "+r.GetVolumeId())
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	v, err := p.awaitReady(ctx, verdict.Modify, r.GetVolumeId())
+	v, err := p.volume(ctx, r.GetVolumeId())
 	if err != nil {
+		return nil, readError(ctx, "read volume "+r.GetVolumeId(), err)
+	}
+	// The claim must not show a class whose effect it does not have.
+	if err := s.refuseUnknown(ctx, volumeSubject(v), unknown); err != nil {
 		return nil, err
+	}
+	if err := s.report(ctx, operation{"modify " + v.ID, eventNotModified, volumeSubject(v)}, p.modify(ctx, v, desired)); err != nil {
+		return nil, err
+	}
+	return &csi.ControllerModifyVolumeResponse{}, nil
+}
+
+func (p *project) modify(ctx context.Context, v block.Volume, desired modifyRequest) error {
+	v, err := p.awaitActionable(ctx, verdict.Modify, v)
+	if err != nil {
+		return err
 	}
 	// The type comes first, because it can be refused: nothing must have changed then.
 	if err := p.retype(ctx, v, desired); err != nil {
-		return nil, err
+		return err
 	}
 	missing := maps.Clone(desired.metadata)
 	maps.DeleteFunc(missing, func(key, value string) bool { return v.Metadata[key] == value && value != "" })
 	if len(missing) > 0 {
 		if err := p.SetMetadata(ctx, v.ID, missing); err != nil {
-			return nil, writeError(ctx, "set metadata of volume "+v.ID, err)
+			return volumeWriteError(ctx, "set metadata of volume "+v.ID, v.ID, err)
 		}
 		klog.FromContext(ctx).Info("Set the volume metadata", "volume", v.ID, "keys", slices.Sorted(maps.Keys(missing)))
 	}
-	return &csi.ControllerModifyVolumeResponse{}, nil
+	return nil
 }
 
 // retype changes the volume type if it differs, and waits for the result.
@@ -117,7 +94,11 @@ func (p *project) retype(ctx context.Context, v block.Volume, desired modifyRequ
 		return p.retypeError(ctx, v.ID, t.Name, desired) // an earlier call requested it and did not see the result
 	}
 	if err := p.Retype(ctx, v.ID, t.Name, desired.migrate); err != nil {
-		return finalError(writeError(ctx, "retype volume "+v.ID+" to "+t.Name, err))
+		refusal := finalError(volumeWriteError(ctx, "retype volume "+v.ID+" to "+t.Name, v.ID, err))
+		if v.GroupID != "" && isAnyOf(err, cloud.ErrBusy, cloud.ErrInvalid) { // cinder/volume/api.py, retype
+			return withRemedy(refusal, verdict.LeaveGroup(v.GroupID, v.ID))
+		}
+		return refusal
 	}
 	p.startedRetypes.Store(v.ID, t.Name)
 	klog.FromContext(ctx).Info("Volume is being retyped", "volume", v.ID, "from", v.Type, "to", t.Name)
@@ -141,7 +122,8 @@ func (p *project) retypeError(ctx context.Context, id, volumeType string, desire
 	}
 	// The code must be final: after Aborted, external-resizer would keep requesting this type even
 	// if the claim names another one since.
-	return status.Errorf(codes.FailedPrecondition, "Cinder began to retype volume %s to %s and gave up%s: %s", id, volumeType, advice, p.failureReason(ctx, id))
+	return withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder began to retype volume %s to %s and gave up%s: %s", id, volumeType, advice, p.failureReason(ctx, id)),
+		verdict.ChangeClass())
 }
 
 // checkRetype returns an error if Cinder cannot retype the volume. An attached volume cannot gain
@@ -150,7 +132,7 @@ func (p *project) retypeError(ctx context.Context, id, volumeType string, desire
 // (cinder/volume/manager.py, retype; cinder/objects/snapshot.py, obj_what_changed).
 func (p *project) checkRetype(ctx context.Context, v block.Volume, t block.Type) error {
 	if len(v.Attachments) > 0 && t.Multiattach != v.Multiattach && t.ExtraSpecs != nil {
-		return status.Errorf(codes.FailedPrecondition, "volume %s is attached, and Cinder enables or disables multiattach only on detached volumes", v.ID)
+		return withRemedy(status.Errorf(codes.FailedPrecondition, "volume %s is attached, and Cinder enables or disables multiattach only on detached volumes", v.ID), verdict.StopPods())
 	}
 	id := v.ID
 	for marker := ""; ; {
@@ -160,8 +142,8 @@ func (p *project) checkRetype(ctx context.Context, v block.Volume, t block.Type)
 		}
 		for _, s := range page {
 			if len(s.Metadata) > 0 {
-				return status.Errorf(codes.FailedPrecondition,
-					"volume %s has snapshot %s (%s) with metadata, and Cinder never finishes retyping such a volume; delete the snapshot first", id, s.Name, s.ID)
+				return withRemedy(status.Errorf(codes.FailedPrecondition,
+					"volume %s has snapshot %s with metadata, and Cinder never finishes retyping such a volume; delete the snapshot first", id, snapshotLabel(s)), deleteSnapshotFirst(s))
 			}
 		}
 		if marker = next; marker == "" {

@@ -1,70 +1,114 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"underlay/internal/cloud"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/verdict"
 )
 
-// serverState returns the state of a server in Nova.
-func (p *project) serverState(ctx context.Context, id string) (verdict.Server, error) {
+// server reads a server. One that does not exist has ServerGone.
+func (p *project) server(ctx context.Context, id string) (block.Server, error) {
 	server, err := p.Server(ctx, id)
 	if errors.Is(err, cloud.ErrNotFound) {
-		return verdict.Gone, nil
+		return block.Server{ID: id, Status: block.ServerGone}, nil
 	}
 	if err != nil {
-		return verdict.ServerUnchecked, readError(ctx, "read server "+id, err)
+		return block.Server{}, readError(ctx, "read server "+id, err)
 	}
-	return verdict.Classify(server), nil
+	return server, nil
 }
 
-// holderState returns the state of the servers of the attachments: Gone if all are gone, otherwise
-// that of the first one that exists.
-func (p *project) holderState(ctx context.Context, attachments []block.Attachment) (verdict.Server, error) {
-	state := verdict.ServerUnchecked
+// holder returns the first server of the attachments that exists, or the last if all are gone. It
+// is the zero value if an attachment has no server.
+func (p *project) holder(ctx context.Context, attachments []block.Attachment) (server block.Server, err error) {
 	for _, a := range attachments {
 		if a.ServerID == "" {
-			return verdict.ServerUnchecked, nil
+			return block.Server{}, nil
 		}
-		var err error
-		if state, err = p.serverState(ctx, a.ServerID); err != nil || state != verdict.Gone {
-			return state, err
+		if server, err = p.server(ctx, a.ServerID); err != nil || verdict.Classify(server) != verdict.Gone {
+			return server, err
 		}
 	}
-	return state, nil
+	return server, nil
+}
+
+// holderRemedy returns the way out for a volume that is refused. holder is the server that has it
+// or that it is reserved for, or the zero value.
+func holderRemedy(v block.Volume, holder block.Server) verdict.Remedy {
+	switch r := verdict.OfServer(holder); {
+	case r.Text != "":
+		r.Held = true
+		return r
+	case holder.ID == "" || len(v.Attachments) > 0:
+		return verdict.OfVolume(v)
+	case verdict.Classify(holder) == verdict.Offloaded:
+		return verdict.OfHolder(v, block.Attachment{ServerID: holder.ID})
+	default:
+		return verdict.OfMapping(v, holder.ID)
+	}
+}
+
+// heldError returns the status for a volume that is refused, with the server that has it.
+func heldError(rule verdict.Verdict, v block.Volume, holder block.Server) error {
+	detail := ""
+	switch {
+	case len(v.Attachments) > 0:
+		detail = "attached to " + cmp.Or(strings.Join(attachedServers(v), ", "), "a host outside of Nova")
+	case holder.ID != "":
+		detail = "reserved for server " + holder.ID
+	}
+	return withRemedy(refusalError(rule, "volume "+v.ID, string(v.Status), detail), holderRemedy(v, holder))
+}
+
+// mappingError returns the status for a wait that ends with err while Nova lists the volume at a
+// server and Cinder shows no such attachment. The wait has seen that since began.
+func mappingError(ctx context.Context, v block.Volume, serverID string, began time.Time, err error) error {
+	if ctx.Err() == nil { // a read has failed, so the state is not known
+		return err
+	}
+	r := verdict.OfMapping(v, serverID)
+	if r.Since.IsZero() {
+		r.Since = began
+	}
+	what := fmt.Sprintf("Nova still lists volume %s as attached to server %s; its status in Cinder is %s", v.ID, serverID, v.Status)
+	return withRemedy(readError(ctx, what, context.Cause(ctx)), r)
 }
 
 // findOrphans returns the attachments that Nova does not know. Nova reserves a volume before it
 // asks the compute host and does not release it if that fails (nova/compute/api.py,
-// _attach_volume). Of the other attachments, it returns one server and its state. A server that is
-// being built does not list its volumes yet and counts as a holder.
-func (p *project) findOrphans(ctx context.Context, volumeID string, all []block.Attachment) (orphans []block.Attachment, holder string, state verdict.Server, err error) {
+// _attach_volume). Of the other attachments, it returns one server. A server that is being built
+// does not list its volumes yet and counts as a holder.
+func (p *project) findOrphans(ctx context.Context, volumeID string, all []block.Attachment) (orphans []block.Attachment, holder block.Server, err error) {
 	for _, a := range all {
 		if a.ServerID == "" {
 			continue
 		}
-		now, err := p.serverState(ctx, a.ServerID)
+		server, err := p.server(ctx, a.ServerID)
 		if err != nil {
-			return nil, "", state, err
+			return nil, block.Server{}, err
 		}
-		known := now == verdict.Building
-		if now != verdict.Gone && !known {
+		state := verdict.Classify(server)
+		known := state == verdict.Building
+		if state != verdict.Gone && !known {
 			if known, err = p.attachedInNova(ctx, a.ServerID, volumeID); err != nil {
-				return nil, "", state, err
+				return nil, block.Server{}, err
 			}
 		}
 		if known {
-			holder, state = a.ServerID, now
+			holder = server
 		} else {
 			orphans = append(orphans, a)
 		}
 	}
-	return orphans, holder, state, nil
+	return orphans, holder, nil
 }
 
 // holders returns the servers that have the volume or are about to get it. Cinder shows the latter
@@ -109,12 +153,14 @@ func (p *project) attachedInNova(ctx context.Context, serverID, volumeID string)
 func (s *Service) deleteOrphans(ctx context.Context, p *project, v block.Volume, orphans []block.Attachment) error {
 	for _, a := range orphans {
 		if a.ID == "" {
-			return aborted("volume %s is attached to server %s, which Nova does not know, and Cinder does not show the ID of the attachment", v.ID, a.ServerID)
+			return withRemedy(aborted("volume %s is attached to server %s, which Nova does not know, and Cinder does not show the ID of the attachment", v.ID, a.ServerID),
+				verdict.OrphanStays(v.ID, a.ID))
 		}
 		if err := p.DeleteAttachment(ctx, a.ID); err != nil && !errors.Is(err, cloud.ErrNotFound) {
-			return writeError(ctx, "delete the attachment of volume "+v.ID+" to server "+a.ServerID+", which Nova does not know", err)
+			return withRemedy(writeError(ctx, "delete the attachment of volume "+v.ID+" to server "+a.ServerID+", which Nova does not know", err),
+				verdict.OrphanStays(v.ID, a.ID))
 		}
-		s.recordEvent(ctx, v, eventOrphan, fmt.Sprintf("Volume %s was still attached to server %s, which Nova does not know: the attachment is removed", v.ID, a.ServerID))
+		s.recordEvent(ctx, volumeSubject(v), eventOrphan, a.ID, fmt.Sprintf("Volume %s was still attached to server %s, which Nova does not know: the attachment is removed", v.ID, a.ServerID))
 	}
 	return nil
 }

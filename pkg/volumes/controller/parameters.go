@@ -1,55 +1,208 @@
 package controller
 
-// Parameter is a parameter of a class or an annotation of a claim that affects volumes.
-type Parameter struct {
-	// On is the kind of object that has the parameter, e.g. "StorageClass".
-	On string
-	// Name as users write it. Parameters are not case-sensitive.
-	Name string
-	// Default describes the behavior without the parameter, Meaning what it does.
-	Default, Meaning string
-	// Ours is true if the driver in kubernetes/cloud-provider-openstack does not have it.
-	Ours bool
-}
+import (
+	"slices"
+	"strconv"
+
+	"underlay/pkg/volumes/block"
+)
 
 // Parameters lists all parameters by object.
-var Parameters = []Parameter{
-	{On: onClass, Name: "type", Default: "the cloud's default", Meaning: "Name or id of the volume type. `ReadWriteMany` needs one with multiattach."},
-	{On: onClass, Name: "availability", Default: "by topology", Meaning: "The availability zone of Cinder, also with `ignore-volume-az`."},
-	{On: onClass, Name: "csi.storage.k8s.io/fstype", Default: "ext4", Meaning: "The filesystem: ext3, ext4, xfs or btrfs."},
+var Parameters = slices.Concat(
+	storageClass.declared(), snapshotClass.declared(), groupSnapshotClass.declared(), attributesClass.declared(), claimAnnotations.declared(),
+)
+
+// sidecarPrefix is reserved for the sidecars. They consume most parameters with it, refuse those
+// that they do not know, and add some that name the objects of a request (--extra-create-metadata).
+const sidecarPrefix = "csi.storage.k8s.io/"
+
+// What other drivers and the OpenStack client call the parameters.
+var (
+	typeSynonyms     = []string{"volumeType", "volumeTypeID", "diskType", "storageType", "skuName", "storageAccountType", "storagePolicyName"}
+	zoneSynonyms     = []string{"availabilityZone", "availabilityZones", "zone", "zones", "az"}
+	metadataSynonyms = []string{"metadata", "volumeMetadata", "appendMetadata", "properties", "tags", "labels", "tagSpecification"}
+)
+
+var storageClass = parameterTable[createRequest]{on: "StorageClass", rows: slices.Concat([]parameterRow[createRequest]{
 	{
-		On: onClass, Name: "mkfs-options", Default: "none",
-		Meaning: "Arguments for mkfs, separated by spaces or commas: `-E nodiscard,-O ^metadata_csum`.",
+		Parameter{Name: "type", Default: "the cloud's default", Meaning: "Name or id of the volume type. `ReadWriteMany` needs one with multiattach.", synonyms: typeSynonyms},
+		storeText(func(o *createRequest) *string { return &o.volumeType }),
 	},
-	{On: onClass, Name: "appendVolumeMetadata", Default: "none", Meaning: "A JSON object of strings: Cinder metadata for the volumes, in addition to the driver's own."},
 	{
-		On: onSnapshotClass, Name: "type", Default: "snapshot",
-		Meaning: "`snapshot`, or `backup`: a copy outside the storage backend, created from a temporary snapshot of the same name.",
+		Parameter{Name: "availability", Default: "by topology", Meaning: "The availability zone of Cinder, also with `ignore-volume-az`.", synonyms: zoneSynonyms},
+		storeText(func(o *createRequest) *string { return &o.zone }),
 	},
-	{On: onSnapshotClass, Name: "availability", Default: "that of the volume", Meaning: "The availability zone of a backup."},
 	{
-		On: onSnapshotClass, Name: "incremental", Default: "false",
-		Meaning: "`true`: a backup holds what has changed since the volume's latest backup; the first is a full one. A backup that others depend on cannot be deleted before them.",
+		Parameter{
+			Name: sidecarPrefix + "fstype", Default: "ext4", Meaning: "The filesystem: ext3, ext4, xfs or btrfs.",
+			synonyms: []string{"fsType", "fs", "filesystem", "filesystemType"},
+		},
+		nil,
 	},
-	{On: onSnapshotClass, Name: "appendVolumeMetadata", Default: "none", Meaning: "A JSON object of strings: Cinder metadata for the snapshots and backups, in addition to the driver's own."},
-	{On: onSnapshotClass, Name: "force-create", Default: "", Meaning: "Accepted and ignored: snapshots of in-use volumes are always forced."},
-	{On: onSnapshotClass, Name: "backup-max-duration-seconds-per-gb", Default: "", Meaning: "Accepted and ignored: no request waits for a backup."},
-	{On: onGroupClass, Name: "groupType", Default: "", Meaning: "Required: the Cinder group type.", Ours: true},
-	{On: onAttributesClass, Name: "type", Default: "unchanged", Meaning: "Changes the volume type (retype).", Ours: true},
-	{On: onAttributesClass, Name: "migrationPolicy", Default: "never", Meaning: "`on-demand` lets Cinder move the volume to another backend for a new type.", Ours: true},
-	{On: onAttributesClass, Name: "metadata/KEY", Default: "unchanged", Meaning: "Sets a key of the volume's metadata.", Ours: true},
 	{
-		On: onClaim, Name: annotationAffinity, Default: "none",
-		Meaning: "Comma-separated names or IDs of volumes: the new volume is placed on the same storage host. Read with `--pvc-annotations`.",
+		Parameter{
+			Name: "mkfs-options", Default: "none", Meaning: "Arguments for mkfs, separated by spaces or commas: `-E nodiscard,-O ^metadata_csum`.",
+			synonyms: []string{"mkfs", "mkfsParams", "mkfsArgs", "formatOptions", "fsFormatOptions", "fsOptions"},
+		},
+		storeText(func(o *createRequest) *string { return &o.mkfsOptions }),
 	},
-	{On: onClaim, Name: annotationAntiAffinity, Default: "none", Meaning: "Likewise, but the new volume is placed on a different storage host."},
+	{
+		Parameter{
+			Name: "appendVolumeMetadata", Default: "none", synonyms: metadataSynonyms,
+			Meaning: "A JSON object of strings: Cinder metadata for the volumes, in addition to the driver's own.",
+		},
+		func(o *createRequest, _, value string) error { return appendMetadata(o.metadata, value) },
+	},
+	{
+		Parameter{Name: "metadata/" + anyKey, Default: "none", Meaning: "Sets one key of the volumes' metadata.", Ours: true},
+		func(o *createRequest, key, value string) error { o.metadata[key] = value; return nil },
+	},
+	{
+		Parameter{
+			Name: sidecarPrefix + "pv" + anyKey, Default: "none", unadvised: true,
+			Meaning: "Not for classes: with `--extra-create-metadata`, external-provisioner adds the names of claim and PersistentVolume. They become metadata of the volume.",
+		},
+		func(o *createRequest, key, value string) error {
+			o.metadata[sidecarPrefix+"pv"+key] = value
+			return nil
+		},
+	},
+	{Parameter{Name: "fsType", Meaning: "Read by external-provisioner: the deprecated name of `csi.storage.k8s.io/fstype`.", unadvised: true}, nil},
+}, deprecatedSecrets("Provisioner", "ControllerPublish", "NodeStage", "NodePublish"))}
+
+// deprecatedSecrets returns the rows of the old parameters that name a Secret. external-provisioner
+// reads them and passes them on (pkg/controller/controller.go).
+func deprecatedSecrets(uses ...string) []parameterRow[createRequest] {
+	var rows []parameterRow[createRequest]
+	for _, use := range uses {
+		for _, part := range []string{"Name", "Namespace"} {
+			rows = append(rows, parameterRow[createRequest]{Parameter: Parameter{
+				Name: "csi" + use + "Secret" + part, Meaning: "Read by external-provisioner: a deprecated way to name a Secret.", unadvised: true,
+			}})
+		}
+	}
+	return rows
 }
 
-// The objects that have parameters.
-const (
-	onClass           = "StorageClass"
-	onSnapshotClass   = "VolumeSnapshotClass"
-	onGroupClass      = "VolumeGroupSnapshotClass"
-	onAttributesClass = "VolumeAttributesClass"
-	onClaim           = "PersistentVolumeClaim (annotation)"
-)
+var snapshotClass = parameterTable[copyRequest]{on: "VolumeSnapshotClass", rows: []parameterRow[copyRequest]{
+	{
+		Parameter{
+			Name: "type", Default: "snapshot", synonyms: []string{"snapshotType", "backup"},
+			Meaning: "`snapshot`, or `backup`: a copy outside the storage backend, created from a temporary snapshot of the same name.",
+		},
+		func(o *copyRequest, _, value string) error {
+			if value != "snapshot" && value != "backup" {
+				return invalidArgument("the parameter type of a VolumeSnapshotClass is snapshot or backup, not %q", value)
+			}
+			o.isBackup = value == "backup"
+			return nil
+		},
+	},
+	{
+		Parameter{Name: "availability", Default: "that of the volume", Meaning: "The availability zone of a backup.", synonyms: zoneSynonyms},
+		storeText(func(o *copyRequest) *string { return &o.zone }),
+	},
+	{
+		Parameter{
+			Name: "incremental", Default: "false", synonyms: []string{"incrementalBackup"},
+			Meaning: "`true`: a backup holds what has changed since the volume's latest backup; the first is a full one. A backup that others depend on cannot be deleted before them.",
+		},
+		func(o *copyRequest, _, value string) (err error) {
+			if o.incremental, err = strconv.ParseBool(value); err != nil {
+				return invalidArgument("the parameter incremental of a VolumeSnapshotClass is true or false, not %q", value)
+			}
+			return nil
+		},
+	},
+	{
+		Parameter{
+			Name: "appendVolumeMetadata", Default: "none", synonyms: append([]string{"appendSnapshotMetadata"}, metadataSynonyms...),
+			Meaning: "A JSON object of strings: Cinder metadata for the snapshots and backups, in addition to the driver's own.",
+		},
+		func(o *copyRequest, _, value string) error { return appendMetadata(o.metadata, value) },
+	},
+	{Parameter{Name: "force-create", Meaning: "Accepted and ignored: snapshots of in-use volumes are always forced.", synonyms: []string{"force"}}, nil},
+	{Parameter{Name: "backup-max-duration-seconds-per-gb", Meaning: "Accepted and ignored: no request waits for a backup."}, nil},
+	{
+		Parameter{
+			Name: sidecarPrefix + "volumesnapshot" + anyKey, Default: "none", unadvised: true,
+			Meaning: "Not for classes: with `--extra-create-metadata`, external-snapshotter adds the names of the VolumeSnapshot and its content. They become metadata of the snapshot.",
+		},
+		func(o *copyRequest, key, value string) error {
+			o.metadata[sidecarPrefix+"volumesnapshot"+key] = value
+			return nil
+		},
+	},
+}}
+
+var groupSnapshotClass = parameterTable[groupRequest]{on: "VolumeGroupSnapshotClass", rows: []parameterRow[groupRequest]{
+	{
+		Parameter{Name: "groupType", Meaning: "Required: the Cinder group type.", Ours: true, synonyms: []string{"type", "group", "volumeGroupType"}},
+		storeText(func(o *groupRequest) *string { return &o.groupType }),
+	},
+	{
+		Parameter{
+			Name: sidecarPrefix + "volumegroupsnapshotcontent/name", Default: "none", Ours: true, unadvised: true,
+			Meaning: "Not for classes: with `--extra-create-metadata`, external-snapshotter adds it. Events are recorded on this object.",
+		},
+		storeText(func(o *groupRequest) *string { return &o.content }),
+	},
+}}
+
+var attributesClass = parameterTable[modifyRequest]{on: "VolumeAttributesClass", rows: []parameterRow[modifyRequest]{
+	{
+		Parameter{Name: "type", Default: "unchanged", Meaning: "Changes the volume type (retype).", Ours: true, synonyms: typeSynonyms},
+		func(o *modifyRequest, _, value string) error {
+			if o.volumeType = value; value == "" {
+				return invalidArgument("the parameter type of a VolumeAttributesClass is empty")
+			}
+			return nil
+		},
+	},
+	{
+		Parameter{
+			Name: "migrationPolicy", Default: "never", Ours: true, synonyms: []string{"retypePolicy", "migrate", "migration"},
+			Meaning: "`on-demand` lets Cinder move the volume to another backend for a new type.",
+		},
+		func(o *modifyRequest, _, value string) error {
+			if value != "never" && value != "on-demand" {
+				return invalidArgument("the parameter migrationPolicy of a VolumeAttributesClass is never or on-demand, not %q", value)
+			}
+			o.migrate = value == "on-demand"
+			return nil
+		},
+	},
+	{
+		Parameter{
+			Name: "metadata/" + anyKey, Default: "unchanged", Meaning: "Sets a key of the volume's metadata.", Ours: true,
+			synonyms: append([]string{"appendVolumeMetadata"}, metadataSynonyms...),
+		},
+		func(o *modifyRequest, key, value string) error {
+			if key == block.MetadataCluster {
+				return invalidArgument("the metadata key %s marks the cluster that owns a volume and cannot be changed", key)
+			}
+			o.metadata[key] = value
+			return checkMetadata(key, value)
+		},
+	},
+}}
+
+// annotationPrefix marks the annotations of a claim that are meant for this driver.
+const annotationPrefix = block.DriverName + "/"
+
+var claimAnnotations = parameterTable[placement]{on: "PersistentVolumeClaim (annotation)", rows: []parameterRow[placement]{
+	{
+		Parameter{
+			Name: annotationPrefix + "affinity", Default: "none", synonyms: []string{"sameHost"},
+			Meaning: "Comma-separated names or IDs of volumes: the new volume is placed on the same storage host. Read with `--pvc-annotations`.",
+		},
+		storeText(func(o *placement) *string { return &o.sameHost }),
+	},
+	{
+		Parameter{
+			Name: annotationPrefix + "anti-affinity", Default: "none", synonyms: []string{"differentHost"},
+			Meaning: "Likewise, but the new volume is placed on a different storage host.",
+		},
+		storeText(func(o *placement) *string { return &o.differentHost }),
+	},
+}}

@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/poll"
+	"underlay/pkg/volumes/verdict"
 )
 
 // resource defines how objects of one kind are read.
@@ -111,4 +112,29 @@ func (p *poller[T]) list(ctx context.Context, ids []string, tell func(string, T,
 		}
 		marker = next
 	}
+}
+
+// pollUntil calls look with backoff until the change has ended or look fails. If the deadline ends
+// it, the error has the last state and its way out.
+func pollUntil(ctx context.Context, what string, look func() (progress, error)) error {
+	last := progress{state: "not read"}
+	for gap := poll.MinInterval; ctx.Err() == nil; gap = min(gap*2, poll.MaxInterval) {
+		now, err := look()
+		if err != nil && ctx.Err() != nil {
+			break
+		}
+		if last = now; err != nil || now.ended {
+			return err
+		}
+		_ = poll.Sleep(ctx, gap) // the loop checks the context
+	}
+	return withRemedy(readError(ctx, what+" is still "+last.state, context.Cause(ctx)), last.remedy)
+}
+
+// progress is one look at an object that is changing.
+type progress struct {
+	ended bool
+	// state is the status of the object, and remedy its way out. They are needed until it has ended.
+	state  string
+	remedy verdict.Remedy
 }

@@ -3,7 +3,6 @@ package controller
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,8 +32,13 @@ func (s *Service) ControllerPublishVolume(ctx context.Context, r *csi.Controller
 	}
 	defer done()
 	a := &attachOperation{s: s, p: p, volumeID: r.GetVolumeId(), node: r.GetNodeId(), multiNode: manyNodes(r.GetVolumeCapability().GetAccessMode().GetMode())}
-	v, err := a.run(ctx)
+	v, err := p.volume(ctx, a.volumeID)
 	if err != nil {
+		return nil, readError(ctx, "read volume "+a.volumeID, err)
+	}
+	op := operation{"attach " + a.volumeID + " to " + a.node, eventNotAttached, volumeSubject(v)}
+	v, err = a.run(ctx, v)
+	if err := s.report(ctx, op, err); err != nil {
 		return nil, err
 	}
 	attachment, _ := v.AttachedTo(a.node)
@@ -63,10 +67,10 @@ type attachOperation struct {
 	// slow is true if the volume is detaching, or is being attached to an unknown server, for
 	// longer than usual.
 	slow bool
-	// orphans are attachments that Nova does not know. holder is the server for which the volume is
-	// reserved, if only Nova shows that.
+	// orphans are attachments that Nova does not know.
 	orphans []block.Attachment
-	holder  string
+	// holder is the other server that has the volume or that it is reserved for, if Nova was asked.
+	holder block.Server
 }
 
 // facts returns what the volume alone shows.
@@ -86,11 +90,7 @@ func (a *attachOperation) facts(v block.Volume) verdict.Facts {
 	return f
 }
 
-func (a *attachOperation) run(ctx context.Context) (block.Volume, error) {
-	v, err := a.p.volume(ctx, a.volumeID)
-	if err != nil {
-		return v, readError(ctx, "read volume "+a.volumeID, err)
-	}
+func (a *attachOperation) run(ctx context.Context, v block.Volume) (block.Volume, error) {
 	for {
 		rule, facts, err := a.decide(ctx, v)
 		if err != nil {
@@ -106,12 +106,15 @@ func (a *attachOperation) run(ctx context.Context) (block.Volume, error) {
 			err = a.removeBlockingAttachment(ctx, v)
 		case verdict.Wait:
 		default:
-			err = a.refuse(ctx, rule, v, facts)
+			err = a.refuse(rule, v)
 		}
 		if err != nil {
 			return v, err
 		}
 		if v, err = a.wait(ctx, v); err != nil {
+			if (a.requested || facts.Attachment == verdict.Pending) && slices.Contains(attachingStatuses, v.Status) {
+				err = withRemedy(err, verdict.OfMapping(v, a.node)) // the volume does not show that it is for this server
+			}
 			return v, err
 		}
 	}
@@ -121,13 +124,19 @@ func (a *attachOperation) run(ctx context.Context) (block.Volume, error) {
 // repeatedly: Nova drops the attachment if the server is deleted. A slow operation of another client ends the wait
 // once, so that decide looks for the reason.
 func (a *attachOperation) wait(ctx context.Context, v block.Volume) (block.Volume, error) {
-	for a.pending {
-		now, late, err := a.p.awaitVolumeFor(ctx, v, pendingRecheck, a.settled)
-		if !late {
-			return now, err
+	for began, seen := time.Now(), v; a.pending; {
+		now, late, err := a.p.awaitVolumeFor(ctx, seen, pendingRecheck, a.settled)
+		if err == nil && !late {
+			return now, nil
 		}
-		if a.pending, err = a.p.attachedInNova(ctx, a.node, a.volumeID); err != nil {
-			return now, err
+		if now.Status != "" {
+			seen = now
+		}
+		if err == nil {
+			a.pending, err = a.p.attachedInNova(ctx, a.node, a.volumeID)
+		}
+		if err != nil {
+			return seen, mappingError(ctx, seen, a.node, began, err)
 		}
 	}
 	others := v.Status == block.StatusDetaching || !a.requested && slices.Contains(attachingStatuses, v.Status)
@@ -155,10 +164,13 @@ func (a *attachOperation) decide(ctx context.Context, v block.Volume) (verdict.V
 	var err error
 	switch {
 	case facts.Attachment == verdict.AttachedHere && a.slow:
-		facts.Server, err = a.p.serverState(ctx, a.node)
+		var server block.Server
+		server, err = a.p.server(ctx, a.node)
+		facts.Server = verdict.Classify(server)
 	case facts.Attachment == verdict.AttachedElsewhere:
 		a.orphans = v.Attachments
-		facts.Holder, err = a.p.holderState(ctx, v.Attachments)
+		a.holder, err = a.p.holder(ctx, v.Attachments)
+		facts.Holder = verdict.Classify(a.holder)
 	case v.Status == block.StatusErrorAttaching || slices.Contains(attachingStatuses, v.Status):
 		err = a.findHolder(ctx, v, &facts)
 	}
@@ -180,13 +192,13 @@ func (a *attachOperation) findHolder(ctx context.Context, v block.Volume, facts 
 	if err != nil && !errors.Is(err, cloud.ErrUnsupported) {
 		return readError(ctx, "list the attachments of volume "+v.ID, err)
 	}
-	orphans, holder, state, err := a.p.findOrphans(ctx, v.ID, all)
-	switch {
+	orphans, holder, err := a.p.findOrphans(ctx, v.ID, all)
+	switch state := verdict.Classify(holder); {
 	case err != nil:
 		return err
 	case len(orphans) > 0:
 		a.orphans, facts.Attachment = orphans, verdict.Stale
-	case holder != "" && len(v.Attachments) == 0 && !a.canShare(v, state):
+	case holder.ID != "" && len(v.Attachments) == 0 && !a.canShare(v, state):
 		a.holder, facts.Attachment, facts.Holder = holder, verdict.AttachedElsewhere, state
 	}
 	return nil
@@ -217,12 +229,18 @@ func (a *attachOperation) attach(ctx context.Context, v block.Volume) error {
 		return a.explainNotFound(ctx, v, err)
 	case isAnyOf(err, cloud.ErrBusy, cloud.ErrInvalid):
 		return a.explainBusy(ctx, v, err)
-	case errors.Is(err, cloud.ErrAmbiguous):
+	case errors.Is(err, cloud.ErrQuota):
+		return withRemedy(a.attachError(ctx, err), verdict.ServerFull(a.node))
+	case errors.Is(err, cloud.ErrAmbiguous): // also if the compute host does not answer Nova's API
 		a.p.ambiguousAttaches.add(v.ID, a.node)
-		fallthrough
+		return withRemedy(a.attachError(ctx, err), verdict.AttachFails(a.node))
 	default:
-		return writeError(ctx, "attach volume "+v.ID+" to server "+a.node, err)
+		return a.attachError(ctx, err)
 	}
+}
+
+func (a *attachOperation) attachError(ctx context.Context, err error) error {
+	return writeError(ctx, "attach volume "+a.volumeID+" to server "+a.node, err)
 }
 
 // checkAttachAbandoned asks Nova about an attachment that was requested and does not show: a volume with
@@ -242,21 +260,30 @@ func (a *attachOperation) checkAttachAbandoned(ctx context.Context, v block.Volu
 	if why == "" {
 		why = "Nova gives no reason; see the log of the server's hypervisor"
 	}
-	return aborted("Nova began to attach volume %s to server %s and gave up: %s", v.ID, a.node, why)
+	return withRemedy(aborted("Nova began to attach volume %s to server %s and gave up: %s", v.ID, a.node, why), verdict.AttachFails(a.node))
+}
+
+// checkServer reads the server after Nova has refused to attach, and returns an error if its state
+// is the reason.
+func (a *attachOperation) checkServer(ctx context.Context, v block.Volume) (block.Server, error) {
+	server, err := a.p.server(ctx, a.node)
+	if err != nil {
+		return server, err
+	}
+	facts := a.facts(v)
+	facts.Server = verdict.Classify(server)
+	if rule := verdict.Decide(verdict.Publish, facts); rule.Action == verdict.Refuse {
+		return server, withRemedy(refusalError(rule, "volume "+v.ID, string(v.Status), "server "+a.node+" is "+string(facts.Server)), verdict.OfServer(server))
+	}
+	return server, nil
 }
 
 // explainNotFound returns whether the server or the volume does not exist.
 func (a *attachOperation) explainNotFound(ctx context.Context, v block.Volume, cause error) error {
-	state, err := a.p.serverState(ctx, a.node)
-	if err != nil {
+	if _, err := a.checkServer(ctx, v); err != nil {
 		return err
 	}
-	facts := a.facts(v)
-	facts.Server = state
-	if rule := verdict.Decide(verdict.Publish, facts); rule.Action == verdict.Refuse {
-		return refusalError(rule, "volume "+v.ID, string(v.Status), "server "+a.node+" is "+string(state))
-	}
-	return writeError(ctx, "attach volume "+v.ID+" to server "+a.node, cause)
+	return a.attachError(ctx, cause)
 }
 
 // explainBusy returns why Nova refuses to attach: because of the state of the server, or because
@@ -270,22 +297,26 @@ func (a *attachOperation) explainBusy(ctx context.Context, v block.Volume, cause
 		a.pending, a.requested = true, false
 		return nil
 	}
-	state, err := a.p.serverState(ctx, a.node)
+	server, err := a.checkServer(ctx, v)
 	if err != nil {
 		return err
 	}
-	facts := a.facts(v)
-	facts.Server = state
-	if rule := verdict.Decide(verdict.Publish, facts); rule.Action == verdict.Refuse {
-		return refusalError(rule, "volume "+v.ID, string(v.Status), "server "+a.node+" is "+string(state))
+	remedy := verdict.OfServer(server)
+	switch mapped, isMapped := errors.AsType[*block.MappedError](cause); {
+	case isMapped:
+		remedy = verdict.OfMapping(v, mapped.ServerIDs[0])
+	case errors.Is(cause, cloud.ErrInvalid):
+		remedy = verdict.NovaRefuses()
+	case remedy.Text == "":
+		remedy = verdict.AttachFails(a.node)
 	}
-	return aborted("attach volume %s to server %s: %v", v.ID, a.node, cause)
+	return withRemedy(aborted("attach volume %s to server %s: %v", v.ID, a.node, cause), remedy)
 }
 
 // removeBlockingAttachment removes a failed or orphaned attachment, once in a call.
 func (a *attachOperation) removeBlockingAttachment(ctx context.Context, v block.Volume) error {
 	if a.cleared {
-		return aborted("volume %s is still %s after its failed attachment was removed", v.ID, v.Status)
+		return withRemedy(aborted("volume %s is still %s after its failed attachment was removed", v.ID, v.Status), verdict.OfVolume(v))
 	}
 	a.cleared = true
 	if !a.pending {
@@ -293,30 +324,25 @@ func (a *attachOperation) removeBlockingAttachment(ctx context.Context, v block.
 	}
 	a.pending = false
 	if err := a.p.Detach(ctx, a.node, v.ID); err != nil && !errors.Is(err, cloud.ErrNotFound) {
-		return writeError(ctx, "remove the attachment of volume "+v.ID, err)
+		return withRemedy(writeError(ctx, "remove the attachment of volume "+v.ID, err), verdict.OfMapping(v, a.node))
 	}
 	return nil
 }
 
-func (a *attachOperation) refuse(ctx context.Context, rule verdict.Verdict, v block.Volume, facts verdict.Facts) error {
-	detail := ""
+func (a *attachOperation) refuse(rule verdict.Verdict, v block.Volume) error {
 	switch {
-	case len(v.Attachments) > 0:
-		detail = "attached to " + strings.Join(attachedServers(v), ", ")
-	case a.holder != "":
-		detail = "reserved for server " + a.holder
-	}
-	if facts.Holder == verdict.Down || facts.Holder == verdict.Stuck {
-		a.s.recordEvent(ctx, v, eventHeld, fmt.Sprintf("Volume %s cannot be attached to server %s: %s (%s)", v.ID, a.node, rule.Reason, detail))
-	}
-	if a.cleared && len(v.Attachments) > 0 {
-		return aborted("the attachment of volume %s to a server that is gone is being removed (%s)", v.ID, detail)
-	}
-	if v.Status == block.StatusGone && a.requested { // it existed a moment ago; the next call decides
+	case a.cleared && len(v.Attachments) > 0:
+		return withRemedy(aborted("the attachment of volume %s to a server that is gone is being removed (attached to %s)", v.ID, strings.Join(attachedServers(v), ", ")),
+			verdict.OrphanStays(v.ID, v.Attachments[0].ID))
+	case v.Status == block.StatusGone && a.requested: // it existed a moment ago; the next call decides
 		return aborted("volume %s was being attached to server %s, but no longer exists in Cinder", v.ID, a.node)
-	}
-	if v.Status == block.StatusGone {
+	case v.Status == block.StatusGone:
 		return status.Errorf(codes.NotFound, "volume %s: %s", v.ID, rule.Reason)
+	case rule.Code == codes.NotFound:
+		return volumeRefusal(rule, v, "")
+	case a.cleared:
+		return heldError(rule, v, block.Server{})
+	default:
+		return heldError(rule, v, a.holder)
 	}
-	return refusalError(rule, "volume "+v.ID, string(v.Status), detail)
 }

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -18,27 +16,22 @@ import (
 	"underlay/pkg/volumes/verdict"
 )
 
-// Parameters of a VolumeSnapshotClass. force-create is accepted and has no effect: a snapshot of a
-// volume in use is always forced. backup-max-duration-seconds-per-gb has none either: no call waits
-// for a backup.
-const (
-	paramCopy        = "type"
-	copySnapshot     = "snapshot"
-	copyBackup       = "backup"
-	paramCopyZone    = "availability"
-	paramIncremental = "incremental"
-)
-
-// copyOperation is the state of one CreateSnapshot call, for a snapshot or a backup.
-type copyOperation struct {
-	s              *Service
-	p              *project
+// copyRequest is a parsed CreateSnapshotRequest.
+type copyRequest struct {
 	name, volumeID string
+	isBackup       bool
 	// zone is the availability zone for the backup, or "".
 	zone string
 	// incremental is true if the backup should be based on the latest one of the volume.
 	incremental bool
 	metadata    map[string]string
+}
+
+// copyOperation is the state of one CreateSnapshot call, for a snapshot or a backup.
+type copyOperation struct {
+	copyRequest
+	s *Service
+	p *project
 	// question is verdict.CreateSnapshot or verdict.CreateBackup.
 	question verdict.Question
 	// requested is true after this call has sent its POST, which it sends once.
@@ -53,8 +46,11 @@ func (s *Service) CreateSnapshot(ctx context.Context, r *csi.CreateSnapshotReque
 	if r.GetName() == "" || r.GetSourceVolumeId() == "" {
 		return nil, invalidArgument("the request has no name or no source volume id")
 	}
-	c := &copyOperation{s: s, name: r.GetName(), volumeID: r.GetSourceVolumeId(), metadata: map[string]string{block.MetadataCluster: s.options.Cluster}}
-	backup, err := c.readParameters(r.GetParameters())
+	c := &copyOperation{s: s, copyRequest: copyRequest{
+		name: r.GetName(), volumeID: r.GetSourceVolumeId(), metadata: map[string]string{block.MetadataCluster: s.cluster},
+	}}
+	unknown, err := snapshotClass.read(r.GetParameters(), &c.copyRequest)
+	s.warnUnknown(ctx, c.subject(), unknown)
 	if err != nil {
 		return nil, err
 	}
@@ -65,15 +61,15 @@ func (s *Service) CreateSnapshot(ctx context.Context, r *csi.CreateSnapshotReque
 	defer done()
 	c.p = p
 	take := c.backup
-	if !backup {
+	if !c.isBackup {
 		if err := c.checkAccessibility(ctx, r.GetAccessibilityRequirements()); err != nil {
 			return nil, err
 		}
 		take = c.snapshot
 	}
 	taken, err := take(ctx)
-	if err != nil {
-		return nil, finalError(err)
+	if err := s.report(ctx, operation{"take " + c.name, eventSnapshotNotCreated, c.subject()}, finalError(err)); err != nil {
+		return nil, err
 	}
 	answer, err := s.describeCopy(ctx, p, taken)
 	if err != nil {
@@ -85,32 +81,7 @@ func (s *Service) CreateSnapshot(ctx context.Context, r *csi.CreateSnapshotReque
 	return &csi.CreateSnapshotResponse{Snapshot: answer}, nil
 }
 
-func (c *copyOperation) readParameters(parameters map[string]string) (backup bool, err error) {
-	for name, value := range parameters {
-		switch {
-		case strings.EqualFold(name, paramCopy):
-			if value != copySnapshot && value != copyBackup {
-				return false, invalidArgument("the parameter type of a VolumeSnapshotClass is snapshot or backup, not %q", value)
-			}
-			backup = value == copyBackup
-		case strings.EqualFold(name, paramCopyZone):
-			c.zone = value
-		case strings.EqualFold(name, paramIncremental):
-			if c.incremental, err = strconv.ParseBool(value); err != nil {
-				return false, invalidArgument("the parameter incremental of a VolumeSnapshotClass is true or false, not %q", value)
-			}
-		case strings.EqualFold(name, paramMetadata):
-			extra, err := readMetadata(value)
-			if err != nil {
-				return false, err
-			}
-			addMetadata(c.metadata, extra)
-		case strings.HasPrefix(name, sidecarPrefix+"volumesnapshot"):
-			c.metadata[name] = value
-		}
-	}
-	return backup, nil
-}
+func (c *copyOperation) subject() Subject { return copySubject(c.name, c.metadata) }
 
 // snapshot repeats until the snapshot is ready or has failed.
 func (c *copyOperation) snapshot(ctx context.Context) (volumeCopy, error) {
@@ -183,10 +154,12 @@ func (c *copyOperation) step(ctx context.Context, taken volumeCopy, duplicates [
 	case verdict.Done:
 		for _, x := range duplicates {
 			if x.status == block.SnapshotErrorDeleting {
+				c.s.recordEvent(ctx, c.subject(), eventSnapshotNotDeleted, x.id,
+					"The "+x.kind()+" "+x.name+" was taken twice, and Cinder could not delete the duplicate. Way out: "+verdict.NotDeleted("volume "+x.kind(), x.id).Text)
 				continue
 			}
 			if err := c.p.deleteCopyAndWait(ctx, x); err != nil {
-				return false, aborted("%s %s was taken twice, and %s is not deleted yet: %s", x.kind(), x.name, x.id, status.Convert(err).Message())
+				return false, abortedBy(err, "%s %s was taken twice, and %s is not deleted yet", x.kind(), x.name, x.id)
 			}
 		}
 		return true, nil
@@ -200,7 +173,7 @@ func (c *copyOperation) step(ctx context.Context, taken volumeCopy, duplicates [
 	case verdict.Clear:
 		return false, c.deleteFailed(ctx, taken)
 	default:
-		return false, refusalError(rule, taken.kind()+" "+taken.id, string(taken.status), c.p.copyFailureReason(ctx, taken))
+		return false, taken.refusal(rule, c.p.copyFailureReason(ctx, taken))
 	}
 }
 
@@ -218,9 +191,9 @@ func (p *project) copyFailureReason(ctx context.Context, c volumeCopy) string {
 func (c *copyOperation) deleteFailed(ctx context.Context, taken volumeCopy) error {
 	why := c.p.copyFailureReason(ctx, taken)
 	if err := c.p.deleteCopyAndWait(ctx, taken); err != nil {
-		return aborted("%s %s (%s) failed: %s; and it is not deleted yet: %s", taken.kind(), taken.name, taken.id, why, status.Convert(err).Message())
+		return abortedBy(err, "%s %s (%s) failed: %s; and it is not deleted yet", taken.kind(), taken.name, taken.id, why)
 	}
-	return status.Errorf(codes.FailedPrecondition, "Cinder could not take %s %s: %s", taken.kind(), taken.name, why)
+	return withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder could not take %s %s: %s", taken.kind(), taken.name, why), verdict.CinderFails())
 }
 
 // requestSnapshot sends the POST for a snapshot and waits until it is ready.
@@ -236,10 +209,10 @@ func (c *copyOperation) requestSnapshot(ctx context.Context) error {
 		})
 	})
 	if errors.Is(err, cloud.ErrInvalid) {
-		return status.Errorf(codes.FailedPrecondition, "take snapshot %s: %v", c.name, err)
+		return withRemedy(status.Errorf(codes.FailedPrecondition, "take snapshot %s: %v", c.name, err), verdict.CinderRefuses(v.ID))
 	}
 	if err != nil {
-		return writeError(ctx, "take snapshot "+c.name, err)
+		return volumeWriteError(ctx, "take snapshot "+c.name, v.ID, err)
 	}
 	c.p.snapshotZones.put(taken.ID, v.AvailabilityZone)
 	klog.FromContext(ctx).Info("Snapshot is being taken", "snapshot", taken.ID, "name", taken.Name, "volume", v.ID)
@@ -270,14 +243,20 @@ func (s *Service) DeleteSnapshot(ctx context.Context, r *csi.DeleteSnapshotReque
 	if c.group != "" {
 		return nil, invalidArgument("snapshot %s is part of the group snapshot %s and can only be deleted with it", c.id, c.group)
 	}
-	if c.backup { // first, because the source can be found only through the backup
-		if err := p.deleteBackupSource(ctx, c); err != nil {
-			return nil, err
-		}
-	}
-	if err := p.deleteCopyAndWait(ctx, c); err != nil {
+	op := operation{"delete " + c.id, eventSnapshotNotDeleted, copySubject(c.name, c.metadata)}
+	if err := s.report(ctx, op, p.deleteWithSource(ctx, c)); err != nil {
 		return nil, err
 	}
 	p.reportedBackups.Delete(c.id)
 	return &csi.DeleteSnapshotResponse{}, nil
+}
+
+// deleteWithSource deletes a snapshot, or a backup and the snapshot that it was created from.
+func (p *project) deleteWithSource(ctx context.Context, c volumeCopy) error {
+	if c.backup { // first, because the source can be found only through the backup
+		if err := p.deleteBackupSource(ctx, c); err != nil {
+			return err
+		}
+	}
+	return p.deleteCopyAndWait(ctx, c)
 }

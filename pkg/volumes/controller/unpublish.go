@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,7 +65,8 @@ func (s *Service) detachFrom(ctx context.Context, p *project, v block.Volume, no
 		return err
 	}
 	defer unlock()
-	return (&detachOperation{s: s, p: p, node: node}).run(ctx, v)
+	op := operation{"detach " + v.ID + " from " + node, eventHeld, volumeSubject(v)}
+	return s.report(ctx, op, (&detachOperation{s: s, p: p, node: node}).run(ctx, v))
 }
 
 // detachOperation is the detachment of one volume from one server.
@@ -75,8 +77,12 @@ type detachOperation struct {
 	// requested is true after this call has sent its DELETE, cleared after it has removed an
 	// orphaned attachment. It does each once.
 	requested, cleared bool
-	// serverChecked is true after Nova was asked about the server.
+	// server is the server as last read, or the zero value. serverChecked is true after observe has
+	// read it, which it does once.
+	server        block.Server
 	serverChecked bool
+	// pendingSince is since when only Nova shows the attachment, or zero.
+	pendingSince time.Time
 	// pause is the time before the next read.
 	pause time.Duration
 }
@@ -85,7 +91,7 @@ func (d *detachOperation) run(ctx context.Context, v block.Volume) error {
 	for {
 		facts, err := d.observe(ctx, v)
 		if err != nil {
-			return err
+			return d.explainTimeout(ctx, v, err)
 		}
 		rule := verdict.Decide(verdict.Unpublish, facts)
 		switch rule.Action {
@@ -97,7 +103,7 @@ func (d *detachOperation) run(ctx context.Context, v block.Volume) error {
 			err = d.removeOrphan(ctx, v)
 		case verdict.Wait:
 		default:
-			err = d.refuse(ctx, rule, v, facts.Server)
+			err = d.refuse(rule, v)
 		}
 		if err != nil {
 			return err
@@ -108,9 +114,24 @@ func (d *detachOperation) run(ctx context.Context, v block.Volume) error {
 			v, err = d.wait(ctx, v)
 		}
 		if err != nil {
-			return err
+			return d.explainTimeout(ctx, v, err)
 		}
 	}
+}
+
+// explainTimeout returns the error of a read or a wait. If only Nova shows the attachment, it says
+// that, whichever of them the deadline has ended.
+func (d *detachOperation) explainTimeout(ctx context.Context, v block.Volume, err error) error {
+	if d.pendingSince.IsZero() {
+		return err
+	}
+	return mappingError(ctx, v, d.node, d.pendingSince, err)
+}
+
+// serverState reads the server and returns its state.
+func (d *detachOperation) serverState(ctx context.Context) (state verdict.Server, err error) {
+	d.server, err = d.p.server(ctx, d.node)
+	return verdict.Classify(d.server), err
 }
 
 // observe returns where the volume is. If Cinder shows no attachment to the server, it also asks
@@ -119,7 +140,7 @@ func (d *detachOperation) run(ctx context.Context, v block.Volume) error {
 func (d *detachOperation) observe(ctx context.Context, v block.Volume) (verdict.Facts, error) {
 	facts := verdict.Facts{Status: string(v.Status), Attachment: verdict.NotAttached}
 	if _, here := v.AttachedTo(d.node); here {
-		facts.Attachment = verdict.AttachedHere
+		facts.Attachment, d.pendingSince = verdict.AttachedHere, time.Time{}
 		d.p.ambiguousAttaches.remove(v.ID, d.node)
 		return facts, nil
 	}
@@ -131,7 +152,7 @@ func (d *detachOperation) observe(ctx context.Context, v block.Volume) (verdict.
 	case err != nil:
 		return facts, err
 	case known:
-		facts.Attachment = verdict.Pending
+		facts.Attachment, d.pendingSince = verdict.Pending, cmp.Or(d.pendingSince, time.Now())
 		d.p.ambiguousAttaches.remove(v.ID, d.node)
 	case slices.Contains(d.p.ambiguousAttaches.servers(v.ID), d.node):
 		facts.Attachment = verdict.AttachRequested
@@ -140,7 +161,7 @@ func (d *detachOperation) observe(ctx context.Context, v block.Volume) (verdict.
 	}
 	if !d.requested && !d.serverChecked {
 		d.serverChecked = true
-		facts.Server, err = d.p.serverState(ctx, d.node)
+		facts.Server, err = d.serverState(ctx)
 	}
 	return facts, err
 }
@@ -148,7 +169,8 @@ func (d *detachOperation) observe(ctx context.Context, v block.Volume) (verdict.
 // detach sends the DELETE.
 func (d *detachOperation) detach(ctx context.Context, v block.Volume) error {
 	if d.requested {
-		return aborted("Nova began to detach volume %s from server %s and gave up; the server's guest may not be releasing the device", v.ID, d.node)
+		return withRemedy(aborted("Nova began to detach volume %s from server %s and gave up; the server's guest may not be releasing the device", v.ID, d.node),
+			verdict.GuestKeepsDisk(d.node))
 	}
 	d.requested = true
 	_, err := sendPendingWrite(ctx, d.p.writes, "detach volume "+v.ID+" from server "+d.node, func(ctx context.Context) (struct{}, error) {
@@ -175,39 +197,40 @@ func (d *detachOperation) detachNotFound(ctx context.Context, v block.Volume) er
 		return err
 	}
 	if known {
-		return aborted("Nova lists volume %s as attached to server %s, but returns 404 for the detach request", v.ID, d.node)
+		return withRemedy(aborted("Nova lists volume %s as attached to server %s, but returns 404 for the detach request", v.ID, d.node), verdict.OfMapping(v, d.node))
 	}
 	rule := verdict.Decide(verdict.Unpublish, verdict.Facts{Status: string(v.Status), Attachment: verdict.Stale})
 	if rule.Action != verdict.Clear {
-		return refusalError(rule, "volume "+v.ID, string(v.Status), "")
+		return volumeRefusal(rule, v, "")
 	}
 	return d.removeOrphan(ctx, v)
 }
 
 // removeOrphan removes the attachment to this server from Cinder, which Nova does not know.
 func (d *detachOperation) removeOrphan(ctx context.Context, v block.Volume) error {
+	here, _ := v.AttachedTo(d.node)
 	if d.cleared {
-		return aborted("the attachment of volume %s to server %s, which Nova does not know, still exists after it was deleted", v.ID, d.node)
+		return withRemedy(aborted("the attachment of volume %s to server %s, which Nova does not know, still exists after it was deleted", v.ID, d.node),
+			verdict.OrphanStays(v.ID, here.ID))
 	}
 	d.cleared = true
-	here, _ := v.AttachedTo(d.node)
 	return d.s.deleteOrphans(ctx, d.p, v, []block.Attachment{here})
 }
 
 // explainBusy returns why Nova refuses to detach.
 func (d *detachOperation) explainBusy(ctx context.Context, v block.Volume, cause error) error {
-	state, err := d.p.serverState(ctx, d.node)
+	state, err := d.serverState(ctx)
 	if err != nil {
 		return err
 	}
 	rule := verdict.Decide(verdict.Unpublish, verdict.Facts{Status: string(v.Status), Attachment: verdict.AttachedHere, Server: state})
 	switch rule.Action {
 	case verdict.Refuse:
-		return d.refuse(ctx, rule, v, state)
+		return d.refuse(rule, v)
 	case verdict.Clear:
 		return d.removeOrphan(ctx, v)
 	default:
-		return aborted("detach volume %s from server %s: %v", v.ID, d.node, cause)
+		return withRemedy(aborted("detach volume %s from server %s: %v", v.ID, d.node, cause), d.remedy(v))
 	}
 }
 
@@ -223,14 +246,14 @@ func (d *detachOperation) wait(ctx context.Context, v block.Volume) (block.Volum
 	if !late {
 		return seen, err
 	}
-	state, err := d.p.serverState(ctx, d.node)
+	state, err := d.serverState(ctx)
 	if err != nil {
 		return seen, err
 	}
 	rule := verdict.Decide(verdict.Unpublish, verdict.Facts{Status: string(seen.Status), Attachment: verdict.AttachedHere, Server: state})
 	switch rule.Action {
 	case verdict.Refuse:
-		err = d.refuse(ctx, rule, seen, state)
+		err = d.refuse(rule, seen)
 	case verdict.Clear:
 		err = d.removeOrphan(ctx, seen)
 	default: // it is only slow
@@ -246,7 +269,7 @@ func (d *detachOperation) wait(ctx context.Context, v block.Volume) (block.Volum
 func (d *detachOperation) pauseAndRead(ctx context.Context, v block.Volume) (block.Volume, error) {
 	d.pause = min(max(d.pause*2, poll.MinInterval), poll.MaxInterval)
 	if poll.Sleep(ctx, d.pause) != nil {
-		return v, readError(ctx, fmt.Sprintf("Nova still lists volume %s as attached to server %s, or may yet attach it; its status in Cinder is %s", v.ID, d.node, v.Status), context.Cause(ctx))
+		return v, readError(ctx, fmt.Sprintf("Nova may yet attach volume %s to server %s; its status in Cinder is %s", v.ID, d.node, v.Status), context.Cause(ctx))
 	}
 	seen, err := d.p.volume(ctx, v.ID)
 	if err != nil {
@@ -255,13 +278,26 @@ func (d *detachOperation) pauseAndRead(ctx context.Context, v block.Volume) (blo
 	return seen, nil
 }
 
-func (d *detachOperation) refuse(ctx context.Context, rule verdict.Verdict, v block.Volume, state verdict.Server) error {
-	if state == verdict.Stuck || state == verdict.Down {
-		d.s.recordEvent(ctx, v, eventHeld, fmt.Sprintf("Volume %s cannot be detached from server %s: %s", v.ID, d.node, rule.Reason))
-	}
+func (d *detachOperation) refuse(rule verdict.Verdict, v block.Volume) error {
 	detail := "server " + d.node
-	if state != verdict.ServerUnchecked {
+	if state := verdict.Classify(d.server); state != verdict.ServerUnchecked {
 		detail += " is " + string(state)
 	}
-	return refusalError(rule, "volume "+v.ID, string(v.Status), detail)
+	return withRemedy(refusalError(rule, "volume "+v.ID, string(v.Status), detail), d.remedy(v))
+}
+
+// remedy returns the way out of a refusal. Nova detaches only from a server that is unlocked and
+// idle, and only a volume that is in-use.
+func (d *detachOperation) remedy(v block.Volume) verdict.Remedy {
+	_, here := v.AttachedTo(d.node)
+	switch r := verdict.OfServer(d.server); {
+	case r.Text != "":
+		return r
+	case !here:
+		return verdict.OfMapping(v, d.node)
+	case v.Status == block.StatusInUse:
+		return verdict.DetachRefused(d.node, v.ID)
+	default:
+		return verdict.OfVolume(v)
+	}
 }

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -33,14 +34,16 @@ type volumeCopy struct {
 	metadata map[string]string
 	// reason is why a backup failed, if Cinder says so. source is the snapshot that the backup was created from, or "".
 	reason, source string
+	// remedy is the way out of the status.
+	remedy verdict.Remedy
 }
 
 func copyOfSnapshot(s block.Snapshot) volumeCopy {
-	return volumeCopy{id: s.ID, name: s.Name, volumeID: s.VolumeID, status: s.Status, sizeGiB: s.SizeGiB, created: s.CreatedAt, group: s.GroupSnapshotID, metadata: s.Metadata}
+	return volumeCopy{id: s.ID, name: s.Name, volumeID: s.VolumeID, status: s.Status, sizeGiB: s.SizeGiB, created: s.CreatedAt, group: s.GroupSnapshotID, metadata: s.Metadata, remedy: verdict.OfSnapshot(s)}
 }
 
 func copyOfBackup(b block.Backup) volumeCopy {
-	return volumeCopy{id: b.ID, name: b.Name, volumeID: b.VolumeID, backup: true, status: b.Status, sizeGiB: b.SizeGiB, created: b.CreatedAt, metadata: b.Metadata, reason: b.FailReason, source: b.SnapshotID}
+	return volumeCopy{id: b.ID, name: b.Name, volumeID: b.VolumeID, backup: true, status: b.Status, sizeGiB: b.SizeGiB, created: b.CreatedAt, metadata: b.Metadata, reason: b.FailReason, source: b.SnapshotID, remedy: verdict.OfBackup(b)}
 }
 
 func (c volumeCopy) kind() string {
@@ -48,6 +51,15 @@ func (c volumeCopy) kind() string {
 		return "backup"
 	}
 	return "snapshot"
+}
+
+// refusal is refusalError for a snapshot or backup, with the way out of its status.
+func (c volumeCopy) refusal(rule verdict.Verdict, detail string) error {
+	refusal := refusalError(rule, c.kind()+" "+c.id, string(c.status), detail)
+	if rule.Code == codes.NotFound {
+		return refusal
+	}
+	return withRemedy(refusal, c.remedy)
 }
 
 // describe returns the snapshot as CSI describes it, without its topology.
@@ -97,7 +109,7 @@ func (p *project) awaitCopy(ctx context.Context, c volumeCopy, settled func(bloc
 		c.status = block.SnapshotGone
 		return c, nil
 	case err != nil && now.status != "":
-		return c, readError(ctx, c.kind()+" "+c.id+" is still "+string(now.status), err)
+		return c, withRemedy(readError(ctx, c.kind()+" "+c.id+" is still "+string(now.status), err), now.remedy)
 	case err != nil:
 		return c, readError(ctx, "wait for "+c.kind()+" "+c.id, err)
 	default:
@@ -117,7 +129,7 @@ func (p *project) awaitRestorable(ctx context.Context, c volumeCopy) (volumeCopy
 		}
 	}
 	if rule := decide(c.status); rule.Action == verdict.Refuse {
-		return c, refusalError(rule, c.kind()+" "+c.id, string(c.status), c.reason)
+		return c, c.refusal(rule, c.reason)
 	}
 	return c, nil
 }
@@ -133,20 +145,31 @@ func (p *project) deleteCopyAndWait(ctx context.Context, c volumeCopy) error {
 		case rule.Action == verdict.Done:
 			return nil
 		case rule.Action == verdict.Act && requested:
-			return aborted("Cinder did not delete %s %s: its status is %s again", c.kind(), c.id, c.status)
+			return p.explainKept(ctx, c)
 		case rule.Action == verdict.Act:
 			requested = true
 			if err := p.deleteCopy(ctx, c); err != nil {
 				return err
 			}
 		case rule.Action == verdict.Refuse:
-			return refusalError(rule, c.kind()+" "+c.id, string(c.status), p.failureReason(ctx, c.id))
+			return c.refusal(rule, p.failureReason(ctx, c.id))
 		}
 		var err error
 		if c, err = p.awaitCopy(ctx, c, func(s block.SnapshotStatus) bool { return decide(s).Action != verdict.Wait }); err != nil {
 			return err
 		}
 	}
+}
+
+// explainKept returns why a snapshot or backup has come back from its deletion.
+func (p *project) explainKept(ctx context.Context, c volumeCopy) error {
+	if !c.backup && c.status == block.SnapshotAvailable {
+		if err := p.keptForVolumes(ctx, c.kind(), c.id); err != nil {
+			return err
+		}
+	}
+	return withRemedy(aborted("Cinder did not delete %s %s: its status is %s again (%s)", c.kind(), c.id, c.status, p.copyFailureReason(ctx, c)),
+		verdict.NotDeleted("volume "+c.kind(), c.id))
 }
 
 // deleteCopy sends the DELETE for a snapshot or backup.
@@ -168,7 +191,14 @@ func (p *project) deleteCopy(ctx context.Context, c volumeCopy) error {
 		if verdict.Decide(verdict.DeleteSnapshot, verdict.Facts{Status: string(now.status)}).Action != verdict.Act {
 			return nil
 		}
-		return status.Errorf(codes.FailedPrecondition, "%s %s cannot be deleted while something else uses it: %v", c.kind(), c.id, err)
+		refusal := withRemedy(status.Errorf(codes.FailedPrecondition, "%s %s cannot be deleted while something else uses it: %v", c.kind(), c.id, err),
+			verdict.NotDeleted("volume "+c.kind(), c.id))
+		if c.backup {
+			return cmp.Or(p.keptForBackups(ctx, c, err), refusal)
+		}
+		return refusal
+	case c.backup:
+		return backupWriteError(ctx, "delete backup "+c.id, err)
 	default:
 		return writeError(ctx, "delete "+c.kind()+" "+c.id, err)
 	}

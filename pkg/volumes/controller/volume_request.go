@@ -16,13 +16,6 @@ import (
 	"underlay/pkg/volumes/verdict"
 )
 
-// Annotations of a claim that place its volume on the same host as others, or on another one. The
-// value is a list of names or IDs of volumes, separated by commas.
-const (
-	annotationAffinity     = "cinder.csi.openstack.org/affinity"
-	annotationAntiAffinity = "cinder.csi.openstack.org/anti-affinity"
-)
-
 func (s sizeRange) text() string {
 	if s.maxGiB == 0 {
 		return fmt.Sprintf("%d or more", s.minGiB)
@@ -86,22 +79,28 @@ func (c *creation) source(ctx context.Context, w *block.VolumeRequest) (volumeSo
 	return volumeSource{snapshot.sizeGiB, there[0].zone}, err
 }
 
-// awaitReady waits while the verdict on the volume is Wait, and returns an error if it is Refuse.
+// awaitReady reads a volume and calls awaitActionable.
 func (p *project) awaitReady(ctx context.Context, q verdict.Question, id string) (block.Volume, error) {
-	decide := func(v block.Volume) verdict.Verdict {
-		return verdict.Decide(q, verdict.Facts{Status: string(v.Status)})
-	}
 	v, err := p.volume(ctx, id)
 	if err != nil {
 		return v, readError(ctx, "read volume "+id, err)
 	}
+	return p.awaitActionable(ctx, q, v)
+}
+
+// awaitActionable waits while the verdict on the volume is Wait, and returns an error if it is Refuse.
+func (p *project) awaitActionable(ctx context.Context, q verdict.Question, v block.Volume) (block.Volume, error) {
+	decide := func(v block.Volume) verdict.Verdict {
+		return verdict.Decide(q, verdict.Facts{Status: string(v.Status)})
+	}
 	if decide(v).Action == verdict.Wait {
-		if v, err = p.awaitVolume(ctx, id, func(v block.Volume) bool { return decide(v).Action != verdict.Wait }); err != nil {
+		var err error
+		if v, err = p.awaitVolume(ctx, v.ID, func(v block.Volume) bool { return decide(v).Action != verdict.Wait }); err != nil {
 			return v, err
 		}
 	}
 	if rule := decide(v); rule.Action == verdict.Refuse {
-		return v, refusalError(rule, "volume "+id, string(v.Status), "")
+		return v, volumeRefusal(rule, v, "")
 	}
 	return v, nil
 }
@@ -192,22 +191,34 @@ func notMultiattach(volumeType string) error {
 	return invalidArgument("ReadWriteMany needs a volume type with multiattach, which %q does not have", volumeType)
 }
 
+// placement has the volumes with which a new one must, and must not, share its storage host: names
+// or IDs, separated by commas.
+type placement struct{ sameHost, differentHost string }
+
 // setSchedulerHints sets the scheduler hints for the affinity annotations of the claim.
 func (c *creation) setSchedulerHints(ctx context.Context, w *block.VolumeRequest) error {
-	if c.s.options.Claims == nil || c.request.claim.Name == "" {
+	claim := Claim{Namespace: c.request.metadata[claimNamespace], Name: c.request.metadata[claimName]}
+	if c.s.options.Claims == nil || claim.Name == "" {
 		return nil
 	}
-	annotations, err := c.s.options.Claims.Annotations(ctx, c.request.claim)
+	annotations, err := c.s.options.Claims.Annotations(ctx, claim)
 	if errors.Is(err, cloud.ErrNotFound) {
 		return nil
 	}
 	if err != nil {
-		return readError(ctx, "read claim "+c.request.claim.Namespace+"/"+c.request.claim.Name, err)
+		return readError(ctx, "read claim "+claim.Namespace+"/"+claim.Name, err)
 	}
-	if w.SameHost, err = c.resolveVolumeIDs(ctx, annotations[annotationAffinity]); err != nil {
+	var desired placement
+	unknown, err := claimAnnotations.read(annotations, &desired)
+	if err != nil {
 		return err
 	}
-	w.DifferentHost, err = c.resolveVolumeIDs(ctx, annotations[annotationAntiAffinity])
+	unknown.names = slices.DeleteFunc(unknown.names, func(name string) bool { return !strings.HasPrefix(strings.ToLower(name), annotationPrefix) })
+	c.s.warnUnknown(ctx, claimSubject(c.request.metadata), unknown)
+	if w.SameHost, err = c.resolveVolumeIDs(ctx, desired.sameHost); err != nil {
+		return err
+	}
+	w.DifferentHost, err = c.resolveVolumeIDs(ctx, desired.differentHost)
 	return err
 }
 

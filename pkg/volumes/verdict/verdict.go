@@ -2,6 +2,8 @@
 // its attachment and of the servers decides whether to act, to wait, to remove something failed, or
 // to refuse.
 //
+// A Remedy is the way out of a state that does not end by itself.
+//
 // The table is data, and the decision is a pure function that covers every state, also a status
 // that is unknown here. docs/reference/volume-states.md is generated from it.
 package verdict
@@ -102,9 +104,11 @@ func Servers() []Server {
 }
 
 // Classify returns the state of a server (nova/compute/api.py, attach_volume and detach_volume,
-// check_instance_state).
+// check_instance_state). The zero value is ServerUnchecked.
 func Classify(s block.Server) Server {
 	switch s.Status {
+	case "":
+		return ServerUnchecked
 	case block.ServerGone, block.ServerDeleted:
 		return Gone
 	case block.ServerBuild:
@@ -114,7 +118,9 @@ func Classify(s block.Server) Server {
 	case block.ServerError, block.ServerSuspended, block.ServerRescue:
 		return Stuck
 	default:
-		if s.HostStatus == "DOWN" {
+		// A host that has stopped reporting is UNKNOWN, and DOWN only after its operator has forced
+		// it down (nova/compute/api.py, get_instance_host_status).
+		if s.HostStatus == "DOWN" || s.HostStatus == "UNKNOWN" {
 			return Down
 		}
 		return ServerReady

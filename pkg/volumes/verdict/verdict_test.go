@@ -136,7 +136,7 @@ func TestServersAreClassified(t *testing.T) {
 		verdict.Offloaded:   {{Status: block.ServerShelvedOffloaded, HostStatus: "UP"}},
 		verdict.Building:    {{Status: block.ServerBuild}},
 		verdict.Stuck:       {{Status: block.ServerError, HostStatus: "DOWN"}, {Status: block.ServerSuspended}, {Status: block.ServerRescue}},
-		verdict.Down:        {{Status: block.ServerActive, HostStatus: "DOWN"}},
+		verdict.Down:        {{Status: block.ServerActive, HostStatus: "DOWN"}, {Status: block.ServerActive, HostStatus: "UNKNOWN"}},
 		verdict.Gone:        {{Status: block.ServerGone}, {Status: block.ServerDeleted}},
 	}
 	for want, servers := range tests {

@@ -1,0 +1,114 @@
+package verdict
+
+// The ways out of refusals and failures that no status shows.
+
+// QuotaUsedUp is for a request that a quota of Cinder refuses.
+func QuotaUsedUp() Remedy {
+	return remedy(0, "compare with `openstack limits show --absolute`; delete what is not needed, or the cloud operator can raise the quota, as in `openstack quota set --gigabytes 2000 PROJECT`")
+}
+
+// Denied is for a write that the credentials do not allow.
+func Denied() Remedy {
+	return remedy(repeatedly, "give the driver credentials that allow the call, as from `openstack application credential create NAME`, or ask the cloud operator for the role")
+}
+
+// CloudFails is for a write that fails again and again for no reason that the driver knows.
+func CloudFails() Remedy {
+	return remedy(slowly, "give the cloud operator this message with its request ID; `openstack volume service list` and `openstack compute service list` show them what is down")
+}
+
+// CinderFails is for an operation that Cinder accepts and then gives up, again and again.
+func CinderFails() Remedy {
+	return remedy(repeatedly, "`openstack --os-volume-api-version 3.3 volume message list` has Cinder's reasons; choose another type or size, "+
+		"or the cloud operator can check the backends with `openstack volume service list`")
+}
+
+// CinderRefuses is for a request that Cinder refuses although the volume shows no reason. Only
+// administrators see a migration, a frozen backend, and snapshots that a transfer has left in
+// another project.
+func CinderRefuses(volumeID string) Remedy {
+	return remedy(slowly, "the cloud operator can look for a migration, a frozen backend or snapshots of other projects with `openstack volume show %s`, "+
+		"and end a failed migration with `cinder reset-state --reset-migration-status %[1]s`", volumeID)
+}
+
+// NoBackupService is for a backup that Cinder cannot start or delete because no cinder-backup answers.
+func NoBackupService() Remedy {
+	return remedy(repeatedly, "the cloud operator can check with `openstack volume service list --service cinder-backup`; a cloud without that service has only type: snapshot")
+}
+
+// NotDeleted is for an object that comes back from its deletion for no visible reason. kind is as
+// in the command: "volume", "volume snapshot" or "volume backup".
+func NotDeleted(kind, id string) Remedy {
+	return remedy(repeatedly, "something that this project does not see may depend on it; the cloud operator can remove the cause and run `openstack %s delete --force %s`", kind, id)
+}
+
+// GroupSnapshotNotDeleted is NotDeleted for a group snapshot.
+func GroupSnapshotNotDeleted(id string) Remedy {
+	return remedy(repeatedly, "volumes that were restored from it may depend on it; the cloud operator can remove the cause and run "+
+		"`openstack --os-volume-api-version 3.14 volume group snapshot delete %s`", id)
+}
+
+// DeleteVolumesFirst is for a volume or snapshot that the storage keeps for its clones.
+func DeleteVolumesFirst(id string) Remedy {
+	return remedy(0, "delete their claims, or those without a claim as in `openstack volume delete %s`; to keep them, ask the cloud operator to flatten them", id)
+}
+
+// DeleteCopiesFirst is for an object that snapshots or backups need.
+func DeleteCopiesFirst(kind, id string) Remedy {
+	return remedy(0, "delete their VolumeSnapshots (`kubectl get volumesnapshotcontents -o yaml` has the IDs), or those without one as in `openstack volume %s delete %s`", kind, id)
+}
+
+// DeleteGroupSnapshotFirst is for a volume whose snapshot is part of a group snapshot.
+func DeleteGroupSnapshotFirst(id string) Remedy {
+	return remedy(0, "delete the VolumeGroupSnapshot, or if there is none run `openstack --os-volume-api-version 3.14 volume group snapshot delete %s`", id)
+}
+
+// LeaveGroup is for a volume whose group is in the way.
+func LeaveGroup(groupID, volumeID string) Remedy {
+	return remedy(0, "if the group and its snapshots are not needed, run `cinder --os-volume-api-version 3.13 group-update --remove-volumes %s %s`", volumeID, groupID)
+}
+
+// StopPods is for a change that Cinder makes only to a detached volume.
+func StopPods() Remedy {
+	return remedy(0, "stop the Pods that use the claim until it is done, as in `kubectl -n NAMESPACE scale statefulset NAME --replicas=0`")
+}
+
+// ChangeClass is for a retype that Cinder has given up.
+func ChangeClass() Remedy {
+	return remedy(0, "give the claim another volumeAttributesClassName: `kubectl -n NAMESPACE edit pvc CLAIM`")
+}
+
+// NovaRefuses is for an attachment that Nova rejects as invalid, as between availability zones.
+func NovaRefuses() Remedy {
+	return remedy(0, "run the Pod on a node that can have the volume: `kubectl cordon NODE`, then delete the Pod")
+}
+
+// AttachFails is for an attachment that Nova gives up or does not answer, again and again.
+func AttachFails(serverID string) Remedy {
+	return remedy(repeatedly, "give the cloud operator the output of `openstack server event list %s`; to use another node, run `kubectl cordon NODE` and delete the Pod", serverID)
+}
+
+// ServerFull is for a server that takes no more disks.
+func ServerFull(serverID string) Remedy {
+	return remedy(briefly, "set node-volume-attach-limit to what `openstack server volume list %s` shows; to use another node now, run `kubectl cordon NODE` and delete the Pod", serverID)
+}
+
+// DetachRefused is for a detachment that Nova refuses although neither server nor volume shows a reason.
+func DetachRefused(serverID, volumeID string) Remedy {
+	return remedy(repeatedly, "the cloud operator can run `openstack volume set --state in-use --attached %s`; or give the server up: `openstack server delete %s`", volumeID, serverID).held()
+}
+
+// GuestKeepsDisk is for a detachment that Nova gives up again and again.
+func GuestKeepsDisk(serverID string) Remedy {
+	return remedy(repeatedly, "drain the node and run `openstack server reboot --hard %s`", serverID).held()
+}
+
+// OrphanStays is for an attachment that Nova does not know and Cinder does not delete. To ask Nova,
+// Cinder trades the token for another one, which Keystone refuses for an application credential or
+// a trust (cinder/compute/nova.py, novaclient).
+func OrphanStays(volumeID, attachmentID string) Remedy {
+	if attachmentID == "" {
+		return remedy(briefly, "find it with `%s %s`, and as a user with a password run `%s ATTACHMENT`", listAttachments, volumeID, deleteAttachment).held()
+	}
+	return remedy(briefly, "as a user with a password, run `%s %s`", deleteAttachment, attachmentID).held()
+}

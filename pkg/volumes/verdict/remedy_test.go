@@ -1,0 +1,70 @@
+package verdict_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+
+	"underlay/pkg/volumes/block"
+	"underlay/pkg/volumes/verdict"
+)
+
+// remedyOf returns the way out of a status of the object that a question is about.
+func remedyOf(q verdict.Question, status string, attachments []block.Attachment) verdict.Remedy {
+	switch q {
+	case verdict.SourceSnapshot, verdict.CreateSnapshot, verdict.DeleteSnapshot:
+		return verdict.OfSnapshot(block.Snapshot{ID: "ID", Status: block.SnapshotStatus(status)})
+	case verdict.CreateBackup:
+		return verdict.OfBackup(block.Backup{ID: "ID", Status: block.SnapshotStatus(status)})
+	case verdict.CreateGroupSnapshot, verdict.DeleteGroupSnapshot:
+		return verdict.OfGroupSnapshot(block.GroupSnapshot{ID: "ID", Status: block.SnapshotStatus(status)})
+	default:
+		return verdict.OfVolume(block.Volume{ID: "ID", Status: block.Status(status), Attachments: attachments})
+	}
+}
+
+func TestRemedy_EveryWaitAndRefusalHasACommand(t *testing.T) {
+	here := []block.Attachment{{ID: "A", ServerID: "S"}}
+	for _, q := range verdict.Questions() {
+		for _, status := range append(statuses(q), "a status of tomorrow") {
+			for where, attachments := range map[verdict.Attachment][]block.Attachment{
+				verdict.NotAttached: nil, verdict.AttachedHere: here, verdict.AttachedElsewhere: here,
+			} {
+				v := verdict.Decide(q, verdict.Facts{Status: status, Attachment: where})
+				if v.Action != verdict.Wait && (v.Action != verdict.Refuse || v.Code == codes.NotFound) {
+					continue
+				}
+				r := remedyOf(q, status, attachments)
+				if !strings.Contains(r.Text, "`") || strings.Contains(r.Text, "%!") {
+					t.Errorf("%s, %s, attached %s: the way out is %q", q, status, where, r.Text)
+				}
+				if v.Action == verdict.Wait && r.Patience == 0 {
+					t.Errorf("%s, %s, attached %s: waits for a state that is said never to end", q, status, where)
+				}
+			}
+		}
+	}
+}
+
+// A volume that is available in Cinder can be attached a second time.
+func TestRemedy_AttachedVolumeIsNeverResetToAvailable(t *testing.T) {
+	for _, status := range block.Statuses() {
+		if r := remedyOf(verdict.Publish, string(status), []block.Attachment{{ID: "A", ServerID: "S"}}); strings.Contains(r.Text, "--state available") {
+			t.Errorf("%s: %s", status, r.Text)
+		}
+	}
+}
+
+func TestRemedy_EveryBlockingServerHasACommand(t *testing.T) {
+	for _, status := range []block.ServerStatus{block.ServerActive, block.ServerBuild, block.ServerError, block.ServerSuspended, block.ServerRescue} {
+		for _, host := range []string{"", "UP", "DOWN", "UNKNOWN"} {
+			s := block.Server{ID: "ID", Status: status, HostStatus: host}
+			blocks := slices.Contains([]verdict.Server{verdict.Building, verdict.Stuck, verdict.Down}, verdict.Classify(s))
+			if text := verdict.OfServer(s).Text; strings.Contains(text, " ID`") != blocks {
+				t.Errorf("%+v: the way out is %q", s, text)
+			}
+		}
+	}
+}
