@@ -25,8 +25,7 @@ type nic struct {
 type foundAddress struct {
 	addr    netip.Addr
 	network string
-	// rank is the network's sort position: first the networks that the server lists, in its order, then those of trunk
-	// subports.
+	// rank is the sort position of its interface: first those that Nova lists, in its order, then all others.
 	rank int
 }
 
@@ -40,10 +39,12 @@ type foundAddress struct {
 //   - Hostname: the server's metadata "hostname", if set.
 //
 // Link-local, loopback and unreadable addresses are dropped, and IPv6 as a whole with ipv6-support-disabled. Spelling
-// is canonical. An address appears once in a type. The order does not depend on the order of nics: InternalIPs that the
-// Node shows already stay first, as they are; then network by network as the server lists them, IPv4 before IPv6,
-// ascending; over all that, address-sort-order. Kubernetes uses the first InternalIP as the Node's primary address, and
-// so do its clients: it must not change because a network has another name.
+// is canonical. An address appears once in a type. The order does not depend on the order of nics: addresses that the
+// Node shows already stay first in their type, as they are; then interface by interface as Nova lists them, IPv4 before
+// IPv6, ascending; over all that, address-sort-order.
+//
+// Kubernetes uses the first InternalIP as the Node's primary address, and so do its clients: it must not change
+// because a network has another name.
 func addresses(server *Server, nics []nic, choice selection, present []v1.NodeAddress) []v1.NodeAddress {
 	fixed, floating := collect(server, nics, choice)
 	var internal, external []netip.Addr
@@ -63,9 +64,7 @@ func addresses(server *Server, nics []nic, choice selection, present []v1.NodeAd
 	for _, at := range floating {
 		external = append(external, at.addr)
 	}
-	result := appendAddresses(nil, v1.NodeInternalIP, internal)
-	keepOrder(result, present)
-	result = appendAddresses(result, v1.NodeExternalIP, external)
+	result := slices.Concat(ordered(v1.NodeInternalIP, internal, present), ordered(v1.NodeExternalIP, external, present))
 	choice.sort(result)
 	if name := server.Metadata[hostnameKey]; name != "" {
 		result = append(result, v1.NodeAddress{Type: v1.NodeHostName, Address: name})
@@ -75,13 +74,15 @@ func addresses(server *Server, nics []nic, choice selection, present []v1.NodeAd
 
 // collect gathers the usable fixed and floating addresses, each once, sorted.
 func collect(server *Server, nics []nic, choice selection) (fixed, floating []foundAddress) {
-	ranks := map[string]int{}
+	type interfaceKey struct{ network, mac string }
+	ranks := map[interfaceKey]int{}
 	for _, a := range server.Addresses {
-		if _, known := ranks[a.Network]; !known {
-			ranks[a.Network] = len(ranks)
+		key := interfaceKey{a.Network, a.MAC}
+		if _, known := ranks[key]; !known {
+			ranks[key] = len(ranks)
 		}
 		if addr, ok := choice.usable(a.Address); ok {
-			at := foundAddress{addr: addr, network: a.Network, rank: ranks[a.Network]}
+			at := foundAddress{addr: addr, network: a.Network, rank: ranks[key]}
 			if a.Floating {
 				floating = append(floating, at)
 			} else {
@@ -90,13 +91,9 @@ func collect(server *Server, nics []nic, choice selection) (fixed, floating []fo
 		}
 	}
 	for _, n := range nics {
-		rank, known := ranks[n.network]
-		if !known {
-			rank = len(ranks)
-		}
 		for _, ip := range n.fixedIPs {
 			if addr, ok := choice.usable(ip); ok && n.active {
-				fixed = append(fixed, foundAddress{addr: addr, network: n.network, rank: rank})
+				fixed = append(fixed, foundAddress{addr: addr, network: n.network, rank: len(ranks)})
 			}
 		}
 	}
@@ -122,27 +119,23 @@ func (l foundAddress) compare(other foundAddress) int {
 	)
 }
 
-// keepOrder moves the addresses that are already present to the front, in their current order.
-func keepOrder(addrs, present []v1.NodeAddress) {
+// ordered returns each address once under the type: first those that are already present, in their current order.
+func ordered(kind v1.NodeAddressType, addrs []netip.Addr, present []v1.NodeAddress) []v1.NodeAddress {
+	var result []v1.NodeAddress
+	for _, addr := range addrs {
+		if entry := (v1.NodeAddress{Type: kind, Address: addr.String()}); !slices.Contains(result, entry) {
+			result = append(result, entry)
+		}
+	}
 	place := func(a v1.NodeAddress) int {
-		at := slices.IndexFunc(present, func(p v1.NodeAddress) bool { return p.Type == a.Type && sameIP(p.Address, a.Address) })
+		at := slices.IndexFunc(present, func(p v1.NodeAddress) bool { return p.Type == kind && sameIP(p.Address, a.Address) })
 		if at < 0 {
 			return len(present)
 		}
 		return at
 	}
-	slices.SortStableFunc(addrs, func(a, b v1.NodeAddress) int { return cmp.Compare(place(a), place(b)) })
-}
-
-// appendAddresses appends each address once under the type.
-func appendAddresses(to []v1.NodeAddress, kind v1.NodeAddressType, addrs []netip.Addr) []v1.NodeAddress {
-	for _, addr := range addrs {
-		entry := v1.NodeAddress{Type: kind, Address: addr.String()}
-		if !slices.Contains(to, entry) {
-			to = append(to, entry)
-		}
-	}
-	return to
+	slices.SortStableFunc(result, func(a, b v1.NodeAddress) int { return cmp.Compare(place(a), place(b)) })
+	return result
 }
 
 // hasIP reports whether any of the addresses is an IP address, not only a name.

@@ -11,6 +11,8 @@ import (
 type Address struct {
 	// Network is the name of the network, the key of Nova's "addresses" map.
 	Network string
+	// MAC tells the interfaces on one network apart; "" if the cloud does not report it.
+	MAC     string
 	Address string
 	// Floating is OS-EXT-IPS:type == "floating"; else the address is fixed.
 	Floating bool
@@ -29,8 +31,9 @@ type Server struct {
 	// HostID is Nova's hash of the project and the physical host, "" while the server is on none.
 	HostID                 string
 	AccessIPv4, AccessIPv6 string
-	Addresses              []Address
-	Metadata               map[string]string
+	// Addresses are in Nova's order, which is that of the interfaces, network by network.
+	Addresses []Address
+	Metadata  map[string]string
 }
 
 // Port is a Neutron port.

@@ -1,16 +1,16 @@
 package openstack
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
-	"maps"
+	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
-	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 
 	"underlay/internal/cloud"
 	"underlay/pkg/instances"
@@ -29,16 +29,16 @@ var (
 // novaServer has the fields of a server that we read. One in a cell that cannot be reached has only its id and the
 // status UNKNOWN.
 type novaServer struct {
-	ID         string                   `json:"id"`
-	Name       string                   `json:"name"`
-	Status     string                   `json:"status"`
-	Zone       string                   `json:"OS-EXT-AZ:availability_zone"`
-	Hostname   string                   `json:"OS-EXT-SRV-ATTR:hostname"`
-	HostID     string                   `json:"hostId"`
-	AccessIPv4 string                   `json:"accessIPv4"`
-	AccessIPv6 string                   `json:"accessIPv6"`
-	Metadata   map[string]string        `json:"metadata"`
-	Addresses  map[string][]novaAddress `json:"addresses"`
+	ID         string            `json:"id"`
+	Name       string            `json:"name"`
+	Status     string            `json:"status"`
+	Zone       string            `json:"OS-EXT-AZ:availability_zone"`
+	Hostname   string            `json:"OS-EXT-SRV-ATTR:hostname"`
+	HostID     string            `json:"hostId"`
+	AccessIPv4 string            `json:"accessIPv4"`
+	AccessIPv6 string            `json:"accessIPv6"`
+	Metadata   map[string]string `json:"metadata"`
+	Addresses  novaAddresses     `json:"addresses"`
 	Flavor     struct {
 		// Name is set from microversion 2.47 on, ID before that.
 		Name string `json:"original_name"`
@@ -46,27 +46,46 @@ type novaServer struct {
 	} `json:"flavor"`
 }
 
-type novaAddress struct {
-	Address string `json:"addr"`
-	Type    string `json:"OS-EXT-IPS:type"`
+// novaAddresses keeps the order of Nova's JSON object: networks and their addresses are listed in the order of the
+// server's interfaces (nova/api/openstack/common.py, get_networks_for_instance_from_nw_info).
+type novaAddresses []instances.Address
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (all *novaAddresses) UnmarshalJSON(text []byte) error {
+	*all = nil
+	object := json.NewDecoder(bytes.NewReader(text))
+	if first, err := object.Token(); err != nil || first != json.Delim('{') {
+		return err // null has no addresses
+	}
+	for object.More() {
+		key, err := object.Token()
+		if err != nil {
+			return err
+		}
+		network, _ := key.(string)
+		var listed []struct {
+			Address string `json:"addr"`
+			Type    string `json:"OS-EXT-IPS:type"`
+			MAC     string `json:"OS-EXT-IPS-MAC:mac_addr"`
+		}
+		if err := object.Decode(&listed); err != nil {
+			return fmt.Errorf("read the addresses on network %q: %w", network, err)
+		}
+		for _, a := range listed {
+			*all = append(*all, instances.Address{Network: network, MAC: a.MAC, Address: a.Address, Floating: a.Type == "floating"})
+		}
+	}
+	return nil
 }
 
-// toInstanceServer lists addresses by network name, and within one as Nova does. FlavorName is the flavor's id if the
-// cloud does not report the name.
+// toInstanceServer uses the flavor's id as FlavorName if the cloud does not report the name.
 func (s novaServer) toInstanceServer() instances.Server {
 	out := instances.Server{
 		ID: s.ID, Name: s.Name, Status: s.Status, Zone: s.Zone, Hostname: s.Hostname, FlavorName: s.Flavor.Name,
-		HostID: s.HostID, AccessIPv4: s.AccessIPv4, AccessIPv6: s.AccessIPv6, Metadata: s.Metadata,
+		HostID: s.HostID, AccessIPv4: s.AccessIPv4, AccessIPv6: s.AccessIPv6, Metadata: s.Metadata, Addresses: s.Addresses,
 	}
 	if out.FlavorName == "" {
 		out.FlavorName = s.Flavor.ID
-	}
-	for _, network := range slices.Sorted(maps.Keys(s.Addresses)) {
-		for _, a := range s.Addresses[network] {
-			out.Addresses = append(out.Addresses, instances.Address{
-				Network: network, Address: a.Address, Floating: a.Type == "floating",
-			})
-		}
 	}
 	return out
 }
@@ -107,14 +126,17 @@ func (c *Client) Server(ctx context.Context, id string) (instances.Server, error
 	if err := session.CheckID(id); err != nil {
 		return instances.Server{}, made.Classify(err)
 	}
-	var server novaServer
+	var body struct{ Server novaServer }
 	err := c.session.With(ctx, compute, func(nova *gophercloud.ServiceClient) error {
-		return servers.Get(ctx, nova, id).ExtractIntoStructPtr(&server, "server")
+		return session.Get(ctx, nova, nova.ServiceURL("servers", id), &body)
 	})
 	if err != nil {
 		return instances.Server{}, serverError(made.Classify(err))
 	}
-	return server.toInstanceServer(), nil
+	if body.Server.ID == "" {
+		return instances.Server{}, made.Classify(errors.New("the response has no server"))
+	}
+	return body.Server.toInstanceServer(), nil
 }
 
 // serverError distinguishes a deleted server from a path that Nova does not serve: only the former has a fault name

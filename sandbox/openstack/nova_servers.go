@@ -57,21 +57,18 @@ func (n *nova) show(r *request, s *server) response {
 }
 
 func (n *nova) listIPs(r *request, s *server) response {
-	short := map[string][]any{}
-	for network, addresses := range n.addresses(s) {
-		for _, a := range addresses {
-			full := a.(map[string]any)
-			short[network] = append(short[network], map[string]any{"version": full["version"], "addr": full["addr"]})
-		}
+	short := n.addresses(s)
+	for i := range short {
+		short[i].Type, short[i].MAC = "", ""
 	}
 	network, one := r.Vars["network"]
 	switch {
 	case !one:
 		return novaOK("addresses", short)
-	case short[network] == nil:
+	case len(short.on(network)) == 0:
 		return novaError(http.StatusNotFound, "Instance is not a member of specified network")
 	}
-	return novaOK(network, short[network])
+	return novaOK(network, short.on(network))
 }
 
 type createRequest struct {

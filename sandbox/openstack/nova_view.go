@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"net/netip"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -203,24 +206,52 @@ func (n *nova) flavorOf(r *request, s *server) any {
 
 // addresses are the server's by the networks' names: of each port the fixed
 // ones, and after each the floating one that points to it.
-func (n *nova) addresses(s *server) map[string][]any {
-	addresses := map[string][]any{}
+func (n *nova) addresses(s *server) networkAddresses {
+	var all networkAddresses
 	for _, p := range n.cloud.neutron.serverPorts(s.ID) {
 		network := n.cloud.neutron.networkName(p.NetworkID)
-		add := func(address, kind string) {
-			addresses[network] = append(addresses[network], map[string]any{
-				"version": family(address), "addr": address,
-				"OS-EXT-IPS:type": kind, "OS-EXT-IPS-MAC:mac_addr": p.MACAddress,
-			})
-		}
 		for _, ip := range p.FixedIPs {
-			add(ip.IPAddress, "fixed")
+			all = append(all, serverAddress{network, family(ip.IPAddress), ip.IPAddress, "fixed", p.MACAddress})
 			if floating := n.cloud.neutron.floatingFor(p.ID, ip.IPAddress); floating != "" {
-				add(floating, "floating")
+				all = append(all, serverAddress{network, family(floating), floating, "floating", p.MACAddress})
 			}
 		}
 	}
-	return addresses
+	return all
+}
+
+type serverAddress struct {
+	network string
+	Version int    `json:"version"`
+	Address string `json:"addr"`
+	Type    string `json:"OS-EXT-IPS:type,omitempty"`
+	MAC     string `json:"OS-EXT-IPS-MAC:mac_addr,omitempty"`
+}
+
+// networkAddresses is a JSON object by network name. Its keys are in the order of the interfaces, not sorted
+// (nova/api/openstack/common.py, get_networks_for_instance_from_nw_info).
+type networkAddresses []serverAddress
+
+func (all networkAddresses) on(network string) []serverAddress {
+	return slices.DeleteFunc(slices.Clone(all), func(a serverAddress) bool { return a.network != network })
+}
+
+// MarshalJSON implements json.Marshaler.
+func (all networkAddresses) MarshalJSON() ([]byte, error) {
+	var members []string
+	seen := map[string]bool{}
+	for _, a := range all {
+		if seen[a.network] {
+			continue
+		}
+		seen[a.network] = true
+		object, err := json.Marshal(map[string][]serverAddress{a.network: all.on(a.network)})
+		if err != nil {
+			return nil, err
+		}
+		members = append(members, string(object[1:len(object)-1]))
+	}
+	return []byte("{" + strings.Join(members, ",") + "}"), nil
 }
 
 func family(address string) int {
