@@ -78,7 +78,7 @@ func (a authChecker) endpoint() {
 		a.addProblem(a.b, "auth-url", Warning, "Keystone no longer has a v2.0 API, so its v3 API is used", "write auth-url="+a.g.AuthURL)
 	}
 	if a.g.Region == "" {
-		a.addProblem(a.b, "region", Note, "no region is chosen, which is fine where the service catalog has one region", "")
+		a.addProblem(a.b, "region", Note, "no region is chosen, so that of the nodes' servers is used", "")
 	}
 }
 

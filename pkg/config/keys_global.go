@@ -54,7 +54,7 @@ var endpointKeys = []Key{
 		Meaning: "URL of Keystone. A URL that ends in `/v2.0` is read as `/v3`: Keystone no longer has a v2.0 API.",
 		field:   at(func(g *Global) any { return &g.AuthURL })},
 	{Name: "region", Kind: Text, UsedBy: both, Env: []string{"OS_REGION_NAME"}, Clouds: []string{"region_name"},
-		Meaning: "Region whose endpoints are used. May be left out where the service catalog has one region.",
+		Meaning: "Region whose endpoints are used. Without it, the catalog's only region is used, or the one that has the nodes' servers.",
 		field:   at(func(g *Global) any { return &g.Region })},
 	{Name: "os-endpoint-type", Kind: Enum, Default: "public", UsedBy: both,
 		Values:  []string{"public", "internal", "admin"},

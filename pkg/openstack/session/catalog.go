@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -14,8 +15,12 @@ import (
 
 // place selects which of a service's endpoints to use.
 type place struct {
-	region string // "" = the only one
+	region string // "" = any
 	access string // public, internal or admin; "" = public
+}
+
+func (p place) accessOrPublic() string {
+	return cmp.Or(p.access, string(gophercloud.AvailabilityPublic))
 }
 
 // Service is one API of the cloud and how its version appears in URLs (https://service-types.openstack.org). An
@@ -38,53 +43,48 @@ type Service struct {
 	LegacyRole string
 }
 
-// endpoint finds the base URL of the service's resources, with a trailing slash.
-func (s Service) endpoint(catalog []tokens.CatalogEntry, at place) (string, error) {
-	access := at.access
-	if access == "" {
-		access = string(gophercloud.AvailabilityPublic)
-	}
-	var regions, found []string
+// endpoints returns the service's endpoints of the place's interface, in all regions.
+func (s Service) endpoints(catalog []tokens.CatalogEntry, at place) []tokens.Endpoint {
+	var found []tokens.Endpoint
 	for _, entry := range catalog {
 		if entry.Type != s.Kind && !slices.Contains(s.Aliases, entry.Type) {
 			continue
 		}
 		for _, e := range entry.Endpoints {
-			if strings.TrimSuffix(e.Interface, "URL") != strings.TrimSuffix(access, "URL") {
-				continue
-			}
-			if at.region != "" && e.Region != at.region && e.RegionID != at.region {
-				regions = append(regions, e.Region)
-				continue
-			}
-			if !slices.Contains(regions, e.Region) || at.region != "" {
-				regions, found = append(regions, e.Region), append(found, e.URL)
+			if strings.TrimSuffix(e.Interface, "URL") == strings.TrimSuffix(at.accessOrPublic(), "URL") {
+				found = append(found, e)
 			}
 		}
 	}
-	switch {
-	case len(found) == 0:
-		return "", s.missing(at.region, access, regions)
-	case len(found) > 1 && at.region == "":
-		return "", s.ambiguous(regions)
-	}
-	return s.versioned(found[0])
+	return found
 }
 
-// ambiguous returns an error rather than choose among regions: services in different regions do not share objects.
-func (s Service) ambiguous(regions []string) error {
-	slices.Sort(regions)
-	return &cloud.Error{
-		Class: cloud.ErrUnsupported, Request: "find " + s.Kind,
-		Message: fmt.Sprintf("the catalog has the service %q in the regions %q: set region in [Global] of cloud.conf to the region of the nodes", s.Kind, regions),
+// regions returns the regions that have the service, sorted. An endpoint without a region belongs to none.
+func (s Service) regions(catalog []tokens.CatalogEntry, at place) []string {
+	var regions []string
+	for _, e := range s.endpoints(catalog, at) {
+		if region := cmp.Or(e.Region, e.RegionID); region != "" {
+			regions = append(regions, region)
+		}
 	}
+	slices.Sort(regions)
+	return slices.Compact(regions)
+}
+
+// endpoint finds the base URL of the service's resources, with a trailing slash. Without a region it takes the first.
+func (s Service) endpoint(catalog []tokens.CatalogEntry, at place) (string, error) {
+	for _, e := range s.endpoints(catalog, at) {
+		if at.region == "" || e.Region == at.region || e.RegionID == at.region {
+			return s.versioned(e.URL)
+		}
+	}
+	return "", s.missing(at.region, at.accessOrPublic(), s.regions(catalog, at))
 }
 
 func (s Service) missing(region, access string, regions []string) error {
 	message := fmt.Sprintf("the catalog has no %s endpoint of the service %q", access, s.Kind)
 	if len(regions) > 0 {
-		slices.Sort(regions)
-		message += fmt.Sprintf(" in region %q; it has %q", region, slices.Compact(regions))
+		message += fmt.Sprintf(" in region %q; it has %q", region, regions)
 	}
 	if s.Advice != "" {
 		message += ": " + s.Advice

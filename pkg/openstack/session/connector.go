@@ -68,9 +68,12 @@ func (s *Session) layers(base http.RoundTripper) http.RoundTripper {
 		next: &rateLimiter{
 			rates:  s.rates,
 			pauses: &s.pauses,
-			next: &observe{
-				reachability: &s.reachability,
-				next:         &deadline{timeout: s.options.RequestTimeout, secrets: &s.secrets, next: base},
+			next: &writeGate{
+				allow: s.options.BeforeWrite,
+				next: &observe{
+					reachability: &s.reachability,
+					next:         &deadline{timeout: s.options.RequestTimeout, secrets: &s.secrets, next: base},
+				},
 			},
 		},
 	}

@@ -69,9 +69,9 @@ const catalogTTL = 5 * time.Minute
 // outdated reports whether the catalog is old enough that a missing service may have been added since.
 func (s *grant) outdated(now time.Time) bool { return now.Sub(s.granted) >= catalogTTL }
 
-// serviceClient returns a client for one service. It makes no request.
-func (s *grant) serviceClient(of Service) (*gophercloud.ServiceClient, error) {
-	endpoint, err := of.endpoint(s.catalog, s.connector.place)
+// serviceClient returns a client for one service in a region. It makes no request.
+func (s *grant) serviceClient(of Service, region string) (*gophercloud.ServiceClient, error) {
+	endpoint, err := of.endpoint(s.catalog, place{region: region, access: s.connector.place.access})
 	if err != nil {
 		return nil, err
 	}

@@ -29,6 +29,11 @@ type Options struct {
 	UserAgent string
 	// Region is used instead of the configuration's.
 	Region string
+	// Nodes reads the cluster's nodes. Their servers decide among several regions if none is configured; without it,
+	// only the project's servers do.
+	Nodes func(context.Context) (Nodes, error)
+	// BeforeWrite may delay or refuse each attempt of a request that changes something.
+	BeforeWrite func(context.Context) error
 	// Transport replaces the network; then the configuration's CA and
 	// certificates are not read.
 	Transport http.RoundTripper
@@ -89,6 +94,7 @@ type Session struct {
 	// services carries all requests but those for tokens.
 	services          *gophercloud.ProviderClient
 	microversionCache microversionCache
+	regions           *regionFinder
 
 	mu sync.Mutex
 	// changed are called when new credentials come into use.
@@ -103,6 +109,7 @@ func New(cfg config.Global, opts Options) (*Session, error) {
 	s.rates = newRates(s.options.limit(cfg))
 	s.keys.flights = sharedread.New(s.keys.authenticate)
 	s.services = s.provider(&token{keys: &s.keys})
+	s.regions = newRegionFinder(s)
 	first, err := s.newConnector(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("prepare OpenStack client: %w", err)
@@ -122,8 +129,13 @@ func (s *Session) OnChange(f func()) {
 	s.changed = append(s.changed, f)
 }
 
-// forget drops all cached cloud data, so that the next call reads it again.
+// forget drops the choice of a region and all cached cloud data, so that the next call reads them again.
 func (s *Session) forget() {
+	s.regions.choice.Invalidate()
+	s.forgetCloudData()
+}
+
+func (s *Session) forgetCloudData() {
 	s.microversionCache.forget()
 	s.mu.Lock()
 	changed := s.changed
@@ -156,7 +168,7 @@ func (s *Session) ServiceClient(ctx context.Context, of Service) (*gophercloud.S
 	if err != nil {
 		return nil, err
 	}
-	client, missing := grant.serviceClient(of)
+	client, missing := s.serviceClient(ctx, grant, of)
 	if missing == nil || !grant.outdated(time.Now()) {
 		return client, missing
 	}
@@ -164,7 +176,24 @@ func (s *Session) ServiceClient(ctx context.Context, of Service) (*gophercloud.S
 	if err != nil {
 		return nil, missing
 	}
-	return newer.serviceClient(of)
+	return s.serviceClient(ctx, newer, of)
+}
+
+// serviceClient uses the configured region. Without one it uses the service's only region, else that of the nodes.
+func (s *Session) serviceClient(ctx context.Context, grant *grant, of Service) (*gophercloud.ServiceClient, error) {
+	at := grant.connector.place
+	if at.region != "" {
+		return grant.serviceClient(of, at.region)
+	}
+	regions := of.regions(grant.catalog, at)
+	if len(regions) <= 1 {
+		return grant.serviceClient(of, "")
+	}
+	region, err := s.regions.find(ctx, of, regions)
+	if err != nil {
+		return nil, err
+	}
+	return grant.serviceClient(of, region)
 }
 
 // Project returns the ID of the project that the token is for, or "".

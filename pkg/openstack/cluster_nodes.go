@@ -1,0 +1,36 @@
+package openstack
+
+import (
+	"context"
+	"fmt"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"underlay/internal/nodeidentity"
+	"underlay/pkg/openstack/session"
+)
+
+// nodesForRegion is how many Nodes are read to find their region.
+const nodesForRegion = 500
+
+// NodesOf returns Options.Nodes for a cluster. It reads the API server, because the first call to the cloud can come
+// before any informer has synced.
+func NodesOf(cluster kubernetes.Interface) func(context.Context) (session.Nodes, error) {
+	return func(ctx context.Context) (session.Nodes, error) {
+		list, err := cluster.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: nodesForRegion})
+		if err != nil {
+			return session.Nodes{}, fmt.Errorf("list nodes: %w", err)
+		}
+		var nodes session.Nodes
+		for i := range list.Items {
+			id := nodeidentity.Of(&list.Items[i])
+			if id.FromProviderID != "" {
+				nodes.ServerIDs = append(nodes.ServerIDs, id.FromProviderID)
+			}
+			nodes.ServerIDs = append(nodes.ServerIDs, id.FromSystemUUID...)
+			nodes.Names = append(nodes.Names, list.Items[i].Name)
+		}
+		return nodes, nil
+	}
+}

@@ -1,0 +1,230 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/klog/v2"
+
+	"underlay/internal/cloud"
+	"underlay/internal/sharedread"
+)
+
+// Nodes identifies the servers of a cluster's nodes, as far as the nodes tell.
+type Nodes struct {
+	// ServerIDs are the UUIDs that the servers may have, in lower case.
+	ServerIDs []string
+	Names     []string
+}
+
+const (
+	// regionSearchTimeout bounds the wait for the cluster and for each region: one that is down must not stop the others.
+	regionSearchTimeout = 15 * time.Second
+	// regionSearchPeriod is how long a search counts that has not found a node's server.
+	regionSearchPeriod = 15 * time.Second
+	// regionGuessPeriod is the same if the search has chosen a region by the project's other servers.
+	regionGuessPeriod = 5 * time.Minute
+	// serversAskedByID is how many IDs are looked up in a region that does not allow a list.
+	serversAskedByID = 10
+)
+
+var (
+	nova = Service{Kind: "compute", Version: "v2.1", Scoped: true}
+
+	opRegionSearch = Operation{Name: "region_search", Method: http.MethodGet}
+)
+
+// regionChoice is the result of one search.
+type regionChoice struct {
+	region string
+	// reason says why the region was chosen or, without a region, why none was.
+	reason string
+	// proven: the region has a node's server, so the choice is final.
+	proven bool
+	// retry: the reason may pass.
+	retry bool
+}
+
+// regionFinder chooses among the catalog's regions when the configuration names none.
+type regionFinder struct {
+	session *Session
+	choice  *sharedread.Value[regionChoice]
+
+	mu    sync.Mutex
+	inUse string
+}
+
+func newRegionFinder(s *Session) *regionFinder {
+	f := &regionFinder{session: s}
+	f.choice = sharedread.New(f.search)
+	return f
+}
+
+// find returns the region of the nodes for a service that the catalog has in several.
+func (f *regionFinder) find(ctx context.Context, of Service, regions []string) (string, error) {
+	maxAge := regionSearchPeriod
+	if last, ok := f.choice.Peek(forever); ok && last.proven {
+		maxAge = forever
+	} else if ok && last.region != "" {
+		maxAge = regionGuessPeriod
+	}
+	choice, err := f.choice.Get(ctx, maxAge)
+	if err != nil || choice.region != "" {
+		return choice.region, err
+	}
+	class := cloud.ErrUnsupported
+	if choice.retry {
+		class = cloud.ErrUnavailable
+	}
+	return "", &cloud.Error{Class: class, Request: "find " + of.Kind, Message: fmt.Sprintf(
+		"the catalog has the service %q in the regions %q: set region in [Global] of cloud.conf to the region of the nodes, because %s",
+		of.Kind, regions, choice.reason)}
+}
+
+// search asks all regions at once for the project's servers.
+func (f *regionFinder) search(ctx context.Context) (regionChoice, error) {
+	grant, err := f.session.keys.current(ctx)
+	if err != nil {
+		return regionChoice{}, err
+	}
+	regions := nova.regions(grant.catalog, grant.connector.place)
+	choice := regionChoice{reason: "the catalog has no compute service to ask for their servers"}
+	switch {
+	case len(regions) == 1:
+		choice = regionChoice{region: regions[0], reason: "it is the only one with a compute service", proven: true}
+	case len(regions) > 1:
+		nodes := f.nodes(ctx)
+		found := make([]regionServers, len(regions))
+		var wg sync.WaitGroup
+		for i, region := range regions {
+			wg.Go(func() { found[i] = f.servers(ctx, grant, region, nodes) })
+		}
+		wg.Wait()
+		choice = chooseRegion(found, nodes)
+	}
+	if err := ctx.Err(); err != nil {
+		return regionChoice{}, err
+	}
+	return f.adopt(ctx, choice, regions), nil
+}
+
+// nodes returns none if the cluster is unknown or does not answer.
+func (f *regionFinder) nodes(ctx context.Context) Nodes {
+	if f.session.options.Nodes == nil {
+		return Nodes{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, regionSearchTimeout)
+	defer cancel()
+	nodes, err := f.session.options.Nodes(ctx)
+	if err != nil {
+		klog.FromContext(ctx).V(2).Info("Cannot read the nodes to find their region", "err", err)
+	}
+	return nodes
+}
+
+// adopt logs a region when it is first chosen, and drops what was read from another one before. A search without a
+// result keeps the region in use: an outage or a new server elsewhere is no reason to stop.
+func (f *regionFinder) adopt(ctx context.Context, choice regionChoice, regions []string) regionChoice {
+	f.mu.Lock()
+	before := f.inUse
+	if choice.region == "" && slices.Contains(regions, before) {
+		choice = regionChoice{region: before}
+	}
+	f.inUse = choice.region
+	f.mu.Unlock()
+	if choice.region == "" || choice.region == before {
+		return choice
+	}
+	klog.FromContext(ctx).Info("cloud.conf names no region, and the catalog has several; set region in [Global] to pin this choice",
+		"region", choice.region, "reason", choice.reason)
+	if before != "" {
+		f.session.forgetCloudData()
+	}
+	return choice
+}
+
+type briefServer struct{ ID, Name string }
+
+// regionServers are the project's servers in one region.
+type regionServers struct {
+	region  string
+	servers []briefServer
+	err     error // the region did not answer
+}
+
+// servers lists the project's servers. If that is denied, as by the access rules of the CSI driver or in a region that
+// is closed to the project, it asks for some of the nodes' servers by ID.
+func (f *regionFinder) servers(ctx context.Context, grant *grant, region string, nodes Nodes) regionServers {
+	ctx, cancel := context.WithTimeout(ctx, regionSearchTimeout)
+	defer cancel()
+	client, err := grant.serviceClient(nova, region)
+	if err != nil {
+		return regionServers{region: region, err: err}
+	}
+	ctx, call := f.session.Begin(ctx, opRegionSearch)
+	servers, err := List[briefServer](ctx, client, "servers", nil, "servers")
+	if err = call.Classify(err); !errors.Is(err, cloud.ErrDenied) {
+		return regionServers{region: region, servers: servers, err: err}
+	}
+	for _, id := range nodes.ServerIDs[:min(len(nodes.ServerIDs), serversAskedByID)] {
+		if CheckID(id) != nil {
+			continue
+		}
+		var body struct{ Server briefServer }
+		switch err := call.Classify(Get(ctx, client, client.ServiceURL("servers", id), &body)); {
+		case err == nil:
+			return regionServers{region: region, servers: []briefServer{body.Server}}
+		case errors.Is(err, cloud.ErrDenied):
+			return regionServers{region: region}
+		case !errors.Is(err, cloud.ErrNotFound):
+			return regionServers{region: region, err: err}
+		}
+	}
+	return regionServers{region: region}
+}
+
+// chooseRegion takes the strongest evidence that any region has: the ID of a node's server, a node's name, any server
+// of the project. Only an ID is enough while another region does not answer.
+func chooseRegion(found []regionServers, nodes Nodes) regionChoice {
+	ids, names := setOf(nodes.ServerIDs), setOf(nodes.Names)
+	silent := slices.IndexFunc(found, func(r regionServers) bool { return r.err != nil })
+	for _, evidence := range []struct {
+		what    string
+		proof   bool
+		matches func(briefServer) bool
+	}{
+		{"servers of the nodes", true, func(s briefServer) bool { return ids[strings.ToLower(s.ID)] }},
+		{"servers with the names of nodes", false, func(s briefServer) bool { return names[strings.ToLower(s.Name)] }},
+		{"servers of the project", false, func(briefServer) bool { return true }},
+	} {
+		var regions []string
+		for _, r := range found {
+			if slices.ContainsFunc(r.servers, evidence.matches) {
+				regions = append(regions, r.region)
+			}
+		}
+		switch {
+		case !evidence.proof && silent >= 0:
+			return regionChoice{reason: fmt.Sprintf("region %q does not answer: %v", found[silent].region, found[silent].err), retry: true}
+		case len(regions) == 1:
+			return regionChoice{region: regions[0], reason: "it is the only one with " + evidence.what, proven: evidence.proof}
+		case len(regions) > 1:
+			return regionChoice{reason: fmt.Sprintf("there are %s in %q", evidence.what, regions)}
+		}
+	}
+	return regionChoice{reason: "no region shows a server of the project"}
+}
+
+func setOf(texts []string) map[string]bool {
+	set := make(map[string]bool, len(texts))
+	for _, text := range texts {
+		set[strings.ToLower(text)] = true
+	}
+	return set
+}

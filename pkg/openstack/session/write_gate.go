@@ -1,0 +1,27 @@
+package session
+
+import (
+	"context"
+	"net/http"
+
+	"underlay/internal/cloud"
+)
+
+// writeGate asks Options.BeforeWrite before each attempt of a write. It lies below the layers that wait, so that the
+// permission is not old when the request is sent. A login changes nothing, and a standby needs one too.
+type writeGate struct {
+	next  http.RoundTripper
+	allow func(context.Context) error // nil allows all
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *writeGate) RoundTrip(r *http.Request) (*http.Response, error) {
+	if call := callOf(r); t.allow != nil && call.Write() && call.Operation != opTokenCreate {
+		if err := t.allow(r.Context()); err != nil {
+			return nil, &sendError{err: &cloud.Error{
+				Class: cloud.ErrUnavailable, Request: requestName(r.Method, r.URL), Message: "not sent: " + err.Error(), Cause: err,
+			}}
+		}
+	}
+	return t.next.RoundTrip(r)
+}
