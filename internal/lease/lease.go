@@ -1,5 +1,6 @@
-// Package lease releases the leader-election Lease on a clean stop, so that a successor starts at
-// once instead of waiting until it expires.
+// Package lease adds two things to leader election. Fence stops all writes of a process whose Lease
+// has run out. Holder releases the Lease on a clean stop, so that a successor starts at once instead
+// of waiting until it expires.
 //
 // k8s.io/cloud-provider runs its leader election with a context that is never cancelled, and
 // chooses the identity itself (app/controllermanager.go, leaderElectAndRun). So the process reads

@@ -19,25 +19,25 @@ import (
 // can be members only if p.endpoints is set.
 func (p *Provider) newBalancers() *loadbalancer.Controller {
 	o := p.options
-	if !o.Config.LoadBalancer.Enabled {
+	if !p.config.LoadBalancer.Enabled {
 		return nil
 	}
 	options := loadbalancer.Options{
-		Cloud:        o.Client,
-		Config:       o.Config.LoadBalancer,
-		Classes:      o.Config.LoadBalancerClasses,
+		Cloud:        p.client,
+		Config:       p.config.LoadBalancer,
+		Classes:      p.config.LoadBalancerClasses,
 		ClusterCIDRs: p.decision.CIDRs,
-		Identity:     identityOf(o.Kubernetes),
+		Identity:     identityOf(p.kubernetes),
 		ClusterName:  o.ClusterName,
 		Kubernetes:   o.As(serviceController),
 		Nodes:        p.listNodes,
 		Services:     p.listServices,
-		Events:       o.Events,
-		Certificates: o.Client,
+		Events:       p.events,
+		Certificates: p.client,
 		Secrets:      p.secrets.Of,
 	}
 	if p.endpoints != nil {
-		options.Endpoints, options.Pods = p.endpoints.Of, o.Kubernetes
+		options.Endpoints, options.Pods = p.endpoints.Of, p.kubernetes
 	}
 	return loadbalancer.New(options)
 }
@@ -45,10 +45,10 @@ func (p *Provider) newBalancers() *loadbalancer.Controller {
 // watchPods creates the watch of the pods that load balancers send traffic to. It returns nil if pods are not reachable
 // from outside the cluster.
 func (p *Provider) watchPods() (*endpoints.Watch, error) {
-	if p.routes == nil || p.options.Config.Route.AddressPairsOnly || !p.options.Config.LoadBalancer.Enabled {
+	if p.routes == nil || p.config.Route.AddressPairsOnly || !p.config.LoadBalancer.Enabled {
 		return nil, nil
 	}
-	return endpoints.New(p.options.Kubernetes, func(namespace, service string) { p.balancers.EndpointsChanged(namespace, service) })
+	return endpoints.New(p.kubernetes, func(namespace, service string) { p.balancers.EndpointsChanged(namespace, service) })
 }
 
 // identityOf reads the UID of the kube-system namespace, which is the cluster's identity.

@@ -115,7 +115,7 @@ func TestPodsOfAnOverlayAreNoMembers(t *testing.T) {
 				if members := w.cloud.LoadBalancers()[0].Pools[0].Members; len(members) > 0 {
 					t.Errorf("got members %+v", members)
 				}
-				recorder, _ := w.provider.options.Events.(*record.FakeRecorder)
+				recorder, _ := w.provider.events.(*record.FakeRecorder)
 				said := false
 				for len(recorder.Events) > 0 {
 					said = strings.Contains(<-recorder.Events, "set spec.allocateLoadBalancerNodePorts to true") || said

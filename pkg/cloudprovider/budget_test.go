@@ -3,7 +3,6 @@ package cloudprovider
 import (
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +21,6 @@ import (
 	"k8s.io/client-go/tools/record"
 	"k8s.io/cloud-provider/controllers/node"
 	"k8s.io/cloud-provider/controllers/nodelifecycle"
-	"k8s.io/cloud-provider/controllers/route"
 	"k8s.io/cloud-provider/controllers/service"
 	controllersmetrics "k8s.io/component-base/metrics/prometheus/controllers"
 	_ "k8s.io/controller-manager/pkg/features/register" // the feature gates that the route controller asks for
@@ -91,9 +89,8 @@ func (m *manager) start() (stop func()) {
 	t := m.t
 	cfg := cloudtest.Config(t, m.cloud, "[Route]")
 	client := cloudtest.Client(t, m.cloud, openstack.New, openstack.Options{})
-	p, err := New(Options{
-		Config: cfg, Client: client, Kubernetes: m.api, Events: record.NewFakeRecorder(100000), Routes: routesOn,
-		ClusterName: "kubernetes", DeletionBrake: 25, MonitorPeriod: 5 * time.Second,
+	p, err := New(cfg, client, m.api, record.NewFakeRecorder(100000), Options{
+		Routes: routesOn, ClusterName: "kubernetes", DeletionBrake: 25, MonitorPeriod: 5 * time.Second,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -111,12 +108,7 @@ func (m *manager) start() (stop func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, cidr, err := net.ParseCIDR(routesOn.ClusterCIDR)
-	if err != nil {
-		t.Fatal(err)
-	}
-	written, _ := p.Routes()
-	routes, err := route.New(written, m.api, all, "kubernetes", []*net.IPNet{cidr})
+	routes, err := p.RouteController(m.api, all)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,10 +15,12 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/informers"
+	coreinformers "k8s.io/client-go/informers/core/v1"
 	"k8s.io/client-go/kubernetes"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/record"
 	cloudprovider "k8s.io/cloud-provider"
+	routecontroller "k8s.io/cloud-provider/controllers/route"
 	"k8s.io/klog/v2"
 
 	"underlay/internal/endpoints"
@@ -44,16 +47,11 @@ const (
 	serviceController = "service-controller"
 )
 
-// Options configure a Provider.
+// Options are the settings of a Provider. The zero value is valid.
 type Options struct {
-	Config *config.Config
-	// Client is the OpenStack client. The provider runs its background work.
-	Client     *openstack.Client
-	Kubernetes kubernetes.Interface
 	// As returns the client that writes on behalf of a controller: node conditions and taints, the route ledger, the
-	// annotations and status of Services. If As is nil, Kubernetes is used for all of them.
+	// annotations and status of Services. If As is nil, one client is used for all of them.
 	As     func(controller string) kubernetes.Interface
-	Events record.EventRecorder
 	Routes RouteFlags
 	// ClusterName is --cluster-name, a part of the names of load balancers.
 	ClusterName string
@@ -64,25 +62,29 @@ type Options struct {
 	DeletionBrake int
 	// MonitorPeriod is --node-monitor-period.
 	MonitorPeriod time.Duration
-	// Lease, is this process's hold on the leader lease, if leader election is on.
+	// Lease is this process's hold on the leader lease, if leader election is on.
 	Lease *lease.Holder
 }
 
 // Provider implements cloudprovider.Interface. Create it with New on every replica; only the leader's Initialize is
 // called.
 type Provider struct {
-	options   Options
-	decision  routeDecision
-	nodes     atomic.Pointer[corelisters.NodeLister]
-	services  atomic.Pointer[corelisters.ServiceLister]
-	instances *instances.Instances
-	routes    *routes.Controller       // nil: routes are off
-	gate      *routes.Gate             // nil: routes are off
-	balancers *loadbalancer.Controller // nil: load balancers are off
-	endpoints *endpoints.Watch         // nil: no load balancer has pods as members
-	secrets   *secrets.Watch           // the Secrets that Services name
-	drain     *drain
-	running   sync.WaitGroup // background work of Initialize
+	options    Options
+	config     *config.Config
+	client     *openstack.Client
+	kubernetes kubernetes.Interface
+	events     record.EventRecorder
+	decision   routeDecision
+	nodes      atomic.Pointer[corelisters.NodeLister]
+	services   atomic.Pointer[corelisters.ServiceLister]
+	instances  *instances.Instances
+	routes     *routes.Controller       // nil: routes are off
+	gate       *routes.Gate             // nil: routes are off
+	balancers  *loadbalancer.Controller // nil: load balancers are off
+	endpoints  *endpoints.Watch         // nil: no load balancer has pods as members
+	secrets    *secrets.Watch           // the Secrets that Services name
+	drain      *drain
+	running    sync.WaitGroup // background work of Initialize
 
 	// A process may be told to stop just as it becomes the leader.
 	starting sync.Mutex
@@ -95,45 +97,38 @@ var (
 	_ cloudprovider.InformerUser = (*Provider)(nil)
 )
 
-// New returns a Provider without using the network. It fails only on invalid flags.
-func New(options Options) (*Provider, error) {
-	decision, err := decideRoutes(options.Routes, options.Config.Route)
+// New returns a Provider without using the network. It fails only on invalid flags. The provider runs the background
+// work of client.
+func New(cfg *config.Config, client *openstack.Client, kube kubernetes.Interface, events record.EventRecorder, options Options) (*Provider, error) {
+	decision, err := decideRoutes(options.Routes, cfg.Route)
 	if err != nil {
 		return nil, err
 	}
 	if options.As == nil {
-		options.As = func(string) kubernetes.Interface { return options.Kubernetes }
+		options.As = func(string) kubernetes.Interface { return kube }
 	}
-	p := &Provider{options: options, decision: decision, drain: newDrain()}
-	p.instances = instances.New(instances.Options{
-		Cloud:              options.Client,
-		Networking:         options.Config.Networking,
-		Region:             options.Config.Global.Region,
+	p := &Provider{options: options, config: cfg, client: client, kubernetes: kube, events: events, decision: decision, drain: newDrain()}
+	p.instances = instances.New(client, p.listNodes, nodeWriter{options.As(nodeController).CoreV1().Nodes()}, events, instances.Options{
+		Networking:         cfg.Networking,
+		Region:             cfg.Global.Region,
 		RegionalProviderID: options.RegionalProviderID,
 		BrakePercent:       options.DeletionBrake,
 		MonitorPeriod:      options.MonitorPeriod,
-		Events:             options.Events,
-		Nodes:              p.listNodes,
-		Writer:             nodeWriter{options.As(nodeController).CoreV1().Nodes()},
 	})
 	if len(decision.CIDRs) > 0 {
 		p.gate = routes.NewGate(options.As(nodeController))
-		p.routes = routes.New(routes.Options{
-			Router:           options.Client,
-			Ports:            options.Client,
-			RouterID:         options.Config.Route.RouterID,
-			AddressPairsOnly: options.Config.Route.AddressPairsOnly,
+		p.routes = routes.New(client, p.listNodes, routes.NewConfigMapLedger(options.As(routeController)), events, routes.Options{
+			RouterID:         cfg.Route.RouterID,
+			AddressPairsOnly: cfg.Route.AddressPairsOnly,
 			ClusterCIDRs:     decision.CIDRs,
-			Nodes:            p.listNodes,
-			Ledger:           routes.NewConfigMapLedger(options.As(routeController)),
-			Events:           options.Events,
+			Region:           cfg.Global.Region,
 			Gate:             p.gate,
 		})
 	}
 	if p.endpoints, err = p.watchPods(); err != nil {
 		return nil, err
 	}
-	p.secrets = secrets.New(options.Kubernetes, func(namespace, name string) { p.balancers.SecretChanged(namespace, name) })
+	p.secrets = secrets.New(kube, func(namespace, name string) { p.balancers.SecretChanged(namespace, name) })
 	p.balancers = p.newBalancers()
 	return p, nil
 }
@@ -152,7 +147,7 @@ func (p *Provider) Initialize(_ cloudprovider.ControllerClientBuilder, stop <-ch
 	p.disableRoutesOnOverlay(ctx)
 	p.logRouteSetup(log)
 	p.logBalancerSetup(log)
-	p.running.Go(func() { p.options.Client.Run(ctx) })
+	p.running.Go(func() { p.client.Run(ctx) })
 	p.running.Go(func() { p.instances.Run(ctx) })
 	if p.routes != nil {
 		p.running.Go(func() { p.routes.Run(ctx) })
@@ -181,7 +176,7 @@ func (p *Provider) disableRoutesOnOverlay(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, ledgerTimeout)
 	defer cancel()
-	ledger := routes.NewConfigMapLedger(p.options.Kubernetes)
+	ledger := routes.NewConfigMapLedger(p.kubernetes)
 	written, err := ledger.Load(ctx)
 	for err != nil && poll.Sleep(ctx, time.Second) == nil {
 		written, err = ledger.Load(ctx)
@@ -193,13 +188,16 @@ func (p *Provider) disableRoutesOnOverlay(ctx context.Context) {
 		klog.FromContext(ctx).Info("Cannot read the route ledger; treating it as empty", "err", err)
 	}
 	p.routes, p.gate = nil, nil
-	p.decision = routeDecision{Reason: "--allocate-node-cidrs and --configure-cloud-routes are set, which distributions do for any pod network, but cloud.conf names no router; set router-id in [Route] to turn pod routes on"}
+	p.decision = routeDecision{
+		Reason:     "--allocate-node-cidrs and --configure-cloud-routes are set, which distributions do for any pod network, but cloud.conf names no router; set router-id in [Route] to turn pod routes on",
+		Surprising: p.config.Route.Present,
+	}
 	p.endpoints = nil
 	p.balancers = p.newBalancers()
 }
 
 func (p *Provider) nodesHadRoutes(ctx context.Context) bool {
-	nodes, err := p.options.Kubernetes.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: 500})
+	nodes, err := p.kubernetes.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: 500})
 	return err == nil && slices.ContainsFunc(nodes.Items, func(node v1.Node) bool { return routes.HadRoute(&node) })
 }
 
@@ -208,17 +206,17 @@ func (p *Provider) logBalancerSetup(log klog.Logger) {
 		log.Info("Load balancers are off", "reason", "cloud.conf has enabled=false in [LoadBalancer]")
 		return
 	}
-	log.Info("Load balancers are on", "provider", p.options.Config.LoadBalancer.LBProvider)
+	log.Info("Load balancers are on", "provider", p.config.LoadBalancer.LBProvider)
 }
 
 func (p *Provider) logRouteSetup(log klog.Logger) {
 	switch {
-	case p.routes != nil && p.options.Config.Route.AddressPairsOnly:
+	case p.routes != nil && p.config.Route.AddressPairsOnly:
 		log.Info("Managing only the allowed address pairs of node ports; the network plugin routes between the nodes", "clusterCIDRs", p.decision.CIDRs)
 	case p.routes != nil:
-		log.Info("Pod routes are on", "clusterCIDRs", p.decision.CIDRs, "router", p.options.Config.Route.RouterID)
+		log.Info("Pod routes are on", "clusterCIDRs", p.decision.CIDRs, "router", p.config.Route.RouterID)
 	case p.decision.Surprising:
-		log.Error(errors.New(p.decision.Reason), "Pod routes are off")
+		klog.Warningf("Pod routes are off: %s", p.decision.Reason) // contextual logging has no warnings
 	default:
 		log.Info("Pod routes are off", "reason", p.decision.Reason)
 	}
@@ -318,6 +316,19 @@ func (p *Provider) Routes() (cloudprovider.Routes, bool) {
 		return nil, false
 	}
 	return drainedRoutes{routes: p.routes, drain: p.drain}, true
+}
+
+// RouteController returns the framework's route controller for the nodes that are ours, or nil if routes are off.
+func (p *Provider) RouteController(client kubernetes.Interface, nodes coreinformers.NodeInformer) (*routecontroller.RouteController, error) {
+	served, on := p.Routes()
+	if !on {
+		return nil, nil
+	}
+	var cidrs []*net.IPNet
+	for _, cidr := range p.decision.CIDRs {
+		cidrs = append(cidrs, &net.IPNet{IP: cidr.Addr().AsSlice(), Mask: net.CIDRMask(cidr.Bits(), cidr.Addr().BitLen())})
+	}
+	return routecontroller.New(served, client, p.routes.Informer(nodes), p.options.ClusterName, cidrs)
 }
 
 // LoadBalancer serves Services of type LoadBalancer, unless cloud.conf turns that off.

@@ -58,8 +58,8 @@ func (w *process) configure(t *testing.T, conf string, flags RouteFlags) {
 	cfg := cloudtest.Config(t, w.cloud, conf)
 	client := cloudtest.Client(t, w.cloud, openstack.New, openstack.Options{})
 	var err error
-	w.provider, err = New(Options{
-		Config: cfg, Client: client, Kubernetes: w.cluster, Events: record.NewFakeRecorder(100), Routes: flags, DeletionBrake: 25,
+	w.provider, err = New(cfg, client, w.cluster, record.NewFakeRecorder(100), Options{
+		Routes: flags, DeletionBrake: 25,
 		Lease: lease.NewHolder(w.cluster.CoordinationV1().Leases("kube-system"), "ccm", "node-1"),
 	})
 	if err != nil {
@@ -273,7 +273,7 @@ func TestWithoutRoutesNothingOfThemIsServed(t *testing.T) {
 
 func TestUnusableFlagsAreAnErrorAtStart(t *testing.T) {
 	cfg, _ := config.Read(strings.NewReader("[Route]\n"), "cloud.conf", config.Env{})
-	if _, err := New(Options{Config: cfg, Routes: RouteFlags{ConfigureCloudRoutes: true, ClusterCIDR: "x"}}); err == nil {
+	if _, err := New(cfg, nil, nil, nil, Options{Routes: RouteFlags{ConfigureCloudRoutes: true, ClusterCIDR: "x"}}); err == nil {
 		t.Error("want an error for --cluster-cidr=x")
 	}
 }

@@ -42,14 +42,13 @@ type routeDecision struct {
 // decideRoutes is the truth table of pod routes:
 //
 //	--configure-cloud-routes=false           off
-//	--controllers without the route one      off
+//	--controllers without the route one      off, with a warning if flag and [Route] are both given
 //	no [Route] section, flag not given       off: other clusters' files work unchanged
-//	wanted, --cluster-cidr missing           off, with a warning: the framework would
-//	                                         end the process otherwise
+//	wanted, --cluster-cidr missing           off, with a warning
 //	wanted, --cluster-cidr unusable          error
 //	wanted, --cluster-cidr good              on
 //	the same with --allocate-node-cidrs,     on only where nodes had routes before: the others
-//	without router-id and                    have an overlay
+//	without router-id and                    have an overlay, and get a warning for their [Route]
 //	address-pairs-only
 //
 // In all other cases, a [Route] section with an empty router-id means that the router is discovered.
@@ -58,7 +57,7 @@ func decideRoutes(flags RouteFlags, route config.Route) (routeDecision, error) {
 	case !flags.ConfigureCloudRoutes:
 		return routeDecision{Reason: "--configure-cloud-routes=false"}, nil
 	case flags.ControllerOff:
-		return routeDecision{Reason: "--controllers leaves " + names.NodeRouteController + " out"}, nil
+		return routeDecision{Reason: "--controllers leaves " + names.NodeRouteController + " out", Surprising: flags.Explicit && route.Present}, nil
 	case !route.Present && !flags.Explicit:
 		return routeDecision{Reason: "cloud.conf has no [Route] section; add one, with or without router-id, to turn pod routes on"}, nil
 	case strings.TrimSpace(flags.ClusterCIDR) == "":

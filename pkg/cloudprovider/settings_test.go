@@ -319,7 +319,7 @@ func (w *settingNetworks) addresses(t *testing.T, conf string) (shown string, er
 
 // told returns the events of the process so far.
 func (w *process) told() string {
-	recorder, _ := w.provider.options.Events.(*record.FakeRecorder)
+	recorder, _ := w.provider.events.(*record.FakeRecorder)
 	var all []string
 	for len(recorder.Events) > 0 {
 		all = append(all, <-recorder.Events)
@@ -340,7 +340,7 @@ func (w *settingNetworks) carrier(t *testing.T, conf string) (names string, err 
 		}
 		told := process.told()
 		for i, id := range w.routers {
-			if id == process.provider.options.Config.Route.RouterID {
+			if id == process.provider.config.Route.RouterID {
 				names = id
 			} else if len(w.cloud.Router(id).Routes) > 0 && !strings.Contains(told, "RouterChanged") {
 				t.Errorf("router %d keeps its routes, and nobody is told:\n%s", i, told)

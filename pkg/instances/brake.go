@@ -50,7 +50,7 @@ func (i *Instances) countServers(listed *serverIndex) serverCount {
 		return last
 	}
 	now := serverCount{of: listed, at: time.Now(), percent: i.BrakePercent}
-	nodes := i.Nodes()
+	nodes := i.nodes()
 	evidence := i.collectEvidence(nodes)
 	for _, node := range nodes {
 		ids := i.serverIDs(node, evidence)
@@ -120,7 +120,7 @@ func (i *Instances) forgetDeletedNodes() {
 		i.lastSweep = time.Now()
 	}
 	i.mu.Unlock()
-	nodes := i.Nodes()
+	nodes := i.nodes()
 	if !due || len(nodes) == 0 {
 		return
 	}

@@ -141,7 +141,7 @@ func (i *Instances) confirmReadable(ctx context.Context) error {
 		return nil
 	}
 	at := time.Now()
-	if err := i.Cloud.Readable(ctx); err != nil {
+	if err := i.cloud.Readable(ctx); err != nil {
 		return fmt.Errorf("confirm that the project can be read: %w", err)
 	}
 	i.mu.Lock()

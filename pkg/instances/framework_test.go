@@ -20,7 +20,6 @@ import (
 	"k8s.io/cloud-provider/controllers/nodelifecycle"
 	controllersmetrics "k8s.io/component-base/metrics/prometheus/controllers"
 
-	"underlay/pkg/instances"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -51,15 +50,14 @@ func startCluster(t *testing.T, w *lifecycle) *cluster {
 	api := fake.NewClientset()
 	factory := informers.NewSharedInformerFactory(api, 0)
 	nodes := factory.Core().V1().Nodes()
-	w.restart(func(o *instances.Options) {
-		o.Nodes = func() []*v1.Node {
-			list, err := nodes.Lister().List(labels.Everything())
-			if err != nil {
-				t.Errorf("list nodes: %v", err)
-			}
-			return list
+	w.informer = func() []*v1.Node {
+		list, err := nodes.Lister().List(labels.Everything())
+		if err != nil {
+			t.Errorf("list nodes: %v", err)
 		}
-	})
+		return list
+	}
+	w.restart(nil)
 	p := provider{instances: w.inst}
 	initializer, err := node.NewCloudNodeController(nodes, api, p, 5*time.Minute, 1, 1)
 	if err != nil {

@@ -58,7 +58,7 @@ func (i *Instances) candidateIDs(ctx context.Context, node *v1.Node) ([]string, 
 	if id := i.knownServer(node); id != "" {
 		return []string{id}, nil
 	}
-	return i.serverIDs(node, i.collectEvidence(i.Nodes())), nil
+	return i.serverIDs(node, i.collectEvidence(i.nodes())), nil
 }
 
 // match finds the server of a Node without a provider ID in the shared list, and in a newer one if only its name

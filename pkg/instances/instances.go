@@ -18,9 +18,8 @@ import (
 // DefaultBrakePercent is the default of --node-deletion-brake, in percent.
 const DefaultBrakePercent = 25
 
-// Options configure an Instances. Cloud is required.
+// Options are the settings of an Instances. The zero value is valid.
 type Options struct {
-	Cloud      Cloud
 	Networking config.Networking
 	// Region is the region that this process serves, "" when the cloud has
 	// one. Provider IDs that name another region are left alone.
@@ -35,14 +34,6 @@ type Options struct {
 	// (--node-monitor-period, default 5 s). Two 404s count as two only when
 	// they are about a period apart, and never less than 4 s.
 	MonitorPeriod time.Duration
-	// Nodes lists the cluster's Nodes from the informer; they are not modified.
-	// Without it the brake knows no Nodes, and nothing is ever forgotten.
-	Nodes func() []*v1.Node
-	// Events may be nil: then there are none.
-	Events telemetry.Recorder
-	// Writer puts Nodes whose servers are gone out of service, and labels Nodes. Without it, Nodes are removed with
-	// their volumes attached, and keep their initial labels.
-	Writer Writer
 }
 
 // Writer updates Nodes. Each method makes one call and fails with a Conflict if the Node was recreated.
@@ -57,6 +48,9 @@ type Writer interface {
 // Instances serves the framework's node controllers. It is safe for concurrent use.
 type Instances struct {
 	Options
+	cloud         Cloud
+	nodes         func() []*v1.Node
+	writer        Writer
 	addrSelection selection
 	// servers and ports are indexes of the client's lists, built once for all Nodes.
 	servers *sharedread.Value[*serverIndex]
@@ -81,20 +75,21 @@ type Instances struct {
 
 var _ cloudprovider.InstancesV2 = (*Instances)(nil)
 
-// New returns an Instances. It makes no API call.
-func New(opts Options) *Instances {
+// New returns an Instances. It makes no API call. nodes lists the cluster's Nodes from an informer; they are not
+// modified.
+func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.Recorder, opts Options) *Instances {
 	registerMetrics()
 	i := &Instances{
 		Options:       opts,
+		cloud:         cloud,
+		nodes:         nodes,
+		writer:        writer,
 		addrSelection: newSelection(opts.Networking),
-		events:        telemetry.NewDedupRecorder(opts.Events, telemetry.EventLifetime/2), // so there is always one
+		events:        telemetry.NewDedupRecorder(events, telemetry.EventLifetime/2), // so there is always one
 		matched:       map[string]string{},
 		notFound:      map[string]missingServer{},
 		unmanaged:     map[string]bool{},
 		lookups:       map[string]serverLookup{},
-	}
-	if i.Nodes == nil {
-		i.Nodes = func() []*v1.Node { return nil }
 	}
 	i.servers = sharedread.New(i.readServers)
 	i.ports = sharedread.New(i.readPorts)

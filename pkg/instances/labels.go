@@ -48,10 +48,10 @@ func outdatedLabels(node *v1.Node, server *Server) map[string]string {
 // Node's addresses do not wait for it.
 func (i *Instances) syncLabels(ctx context.Context, node *v1.Node, server *Server) {
 	outdated := outdatedLabels(node, server)
-	if len(outdated) == 0 || uninitialized(node) || i.Writer == nil {
+	if len(outdated) == 0 || uninitialized(node) {
 		return
 	}
-	if err := i.Writer.SetLabels(ctx, node, outdated); err != nil {
+	if err := i.writer.SetLabels(ctx, node, outdated); err != nil {
 		if i.events.Due(node, HostLabel, "") {
 			klog.FromContext(ctx).Error(err, "Cannot update the node's labels from its server", "node", node.Name, "labels", outdated)
 		}

@@ -33,6 +33,9 @@ type lifecycle struct {
 	cloud  *cloudtest.Cloud
 	client *openstack.Client
 	inst   *instances.Instances
+	// informer and writer are the cluster's side of the next Instances.
+	informer func() []*v1.Node
+	writer   instances.Writer
 
 	mu     sync.Mutex
 	nodes  []*v1.Node
@@ -59,20 +62,18 @@ func newLifecycleOn(t *testing.T, options simulator.Options, change func(*instan
 		w.log = append(w.log, args)
 	}, funcr.Options{}))
 	w.client = cloudtest.Client(t, w.cloud, openstack.New, openstack.Options{MaxAttempts: 1, RequestsPerSecond: 1e6, Burst: 1e6})
+	w.informer, w.writer = w.list, &disks{lifecycle: w}
 	w.restart(change)
 	return w
 }
 
 // restart creates a new Instances, which remembers nothing.
 func (w *lifecycle) restart(change func(*instances.Options)) {
-	options := instances.Options{
-		Cloud: w.client, Region: "RegionOne", BrakePercent: instances.DefaultBrakePercent, MonitorPeriod: period,
-		Nodes: w.list, Events: w,
-	}
+	options := instances.Options{Region: "RegionOne", BrakePercent: instances.DefaultBrakePercent, MonitorPeriod: period}
 	if change != nil {
 		change(&options)
 	}
-	w.inst = instances.New(options)
+	w.inst = instances.New(w.client, w.informer, w.writer, w, options)
 }
 
 func (w *lifecycle) list() []*v1.Node {

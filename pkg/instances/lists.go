@@ -33,7 +33,7 @@ func newerList(node *v1.Node) time.Duration {
 // readServers reads and indexes the shared server list.
 func (i *Instances) readServers(ctx context.Context) (*serverIndex, error) {
 	began := time.Now()
-	servers, err := i.Cloud.Servers(ctx, 0)
+	servers, err := i.cloud.Servers(ctx, 0)
 	if err != nil {
 		return nil, fmt.Errorf("list servers: %w", err)
 	}
@@ -47,7 +47,7 @@ func (i *Instances) readServers(ctx context.Context) (*serverIndex, error) {
 // alone: it returns an empty index and logs once. Any other failure is an error, since without its ports a Node would
 // lose addresses.
 func (i *Instances) readPorts(ctx context.Context) (*portIndex, error) {
-	ports, err := i.Cloud.Ports(ctx, 0)
+	ports, err := i.cloud.Ports(ctx, 0)
 	denied := !cloud.Unauthenticated(err) && (errors.Is(err, cloud.ErrDenied) || errors.Is(err, cloud.ErrUnsupported))
 	if err != nil && !denied {
 		return nil, fmt.Errorf("list ports: %w", err)

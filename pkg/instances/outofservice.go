@@ -55,7 +55,7 @@ func awaitingDetach(node *v1.Node) bool {
 // passed.
 func (i *Instances) releaseVolumes(ctx context.Context, node *v1.Node) (bool, error) {
 	volumes := len(node.Status.VolumesAttached)
-	if volumes == 0 || i.Writer == nil {
+	if volumes == 0 {
 		return true, nil
 	}
 	log := klog.FromContext(ctx)
@@ -64,7 +64,7 @@ func (i *Instances) releaseVolumes(ctx context.Context, node *v1.Node) (bool, er
 		return true, nil
 	}
 	now := metav1.Now()
-	err := i.Writer.SetTaints(ctx, node, append(slices.Clone(node.Spec.Taints), v1.Taint{
+	err := i.writer.SetTaints(ctx, node, append(slices.Clone(node.Spec.Taints), v1.Taint{
 		Key: v1.TaintNodeOutOfService, Value: OutOfServiceValue, Effect: v1.TaintEffectNoExecute, TimeAdded: &now,
 	}))
 	switch {
@@ -87,7 +87,7 @@ func (i *Instances) Run(ctx context.Context) {
 	defer counting.Wait()
 	counting.Go(func() { wait.UntilWithContext(ctx, i.recount, max(minGap, i.MonitorPeriod)) })
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
-		for _, node := range i.Nodes() {
+		for _, node := range i.nodes() {
 			if readiness(node) != v1.ConditionTrue {
 				continue
 			}
@@ -101,13 +101,13 @@ func (i *Instances) Run(ctx context.Context) {
 // backInService removes our taint from a Node that is running after all: Nova was wrong about its server. A taint that
 // an operator set stays.
 func (i *Instances) backInService(ctx context.Context, node *v1.Node) error {
-	if !taintedByUs(node) || i.Writer == nil {
+	if !taintedByUs(node) {
 		return nil
 	}
 	kept := slices.DeleteFunc(slices.Clone(node.Spec.Taints), func(t v1.Taint) bool {
 		return t.Key == v1.TaintNodeOutOfService && t.Value == OutOfServiceValue
 	})
-	if err := i.Writer.SetTaints(ctx, node, kept); err != nil {
+	if err := i.writer.SetTaints(ctx, node, kept); err != nil {
 		return fmt.Errorf("put node %s back into service: %w", node.Name, err)
 	}
 	i.events.Reset(node, reasonOutOfService)

@@ -34,7 +34,10 @@ func newDisks(t *testing.T) *disks {
 }
 
 // again is another process, which remembers nothing.
-func (d *disks) again() { d.restart(func(o *instances.Options) { o.Writer = d }) }
+func (d *disks) again() {
+	d.writer = d
+	d.restart(nil)
+}
 
 // SetTaints writes them into the Node.
 func (d *disks) SetTaints(_ context.Context, node *v1.Node, taints []v1.Taint) error {

@@ -6,7 +6,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"underlay/pkg/instances"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
 	"underlay/test/cloudtest"
@@ -32,8 +31,8 @@ func TestAnotherProjectRemovesNoNodeOfASmallCluster(t *testing.T) {
 				_, node := w.joined(name)
 				reporting = append(reporting, node)
 			}
-			client := w.elsewhere()
-			w.restart(func(o *instances.Options) { o.Cloud = client })
+			w.client = w.elsewhere()
+			w.restart(nil)
 			if got := w.passes(5); got != nil {
 				t.Fatalf("with %d others: reported gone: %v, want none", len(reporting), got)
 			}

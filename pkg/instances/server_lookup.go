@@ -88,7 +88,7 @@ func (i *Instances) fetch(ctx context.Context, id string) (serverLookup, error) 
 	}
 	limited, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
-	server, err := i.Cloud.Server(limited, id)
+	server, err := i.cloud.Server(limited, id)
 	switch {
 	case errors.Is(err, cloud.ErrNotFound):
 		return seen, nil
@@ -141,7 +141,7 @@ func (i *Instances) extendBurst(callBegan time.Time) {
 // manyNotReady reports whether many Nodes are not Ready: the framework asks about these every period.
 func (i *Instances) manyNotReady() bool {
 	unready := 0
-	for _, node := range i.Nodes() {
+	for _, node := range i.nodes() {
 		if readiness(node) != v1.ConditionTrue {
 			unready++
 		}

@@ -246,3 +246,30 @@ func (c *Client) subnetRanges(ctx context.Context, ids []string) (map[string]str
 	}
 	return ranges, nil
 }
+
+// ForeignSubnets implements routes.RouterAPI.
+func (c *Client) ForeignSubnets(ctx context.Context, subnetIDs []string) (map[string]string, error) {
+	project, err := c.session.Project(ctx)
+	if err != nil {
+		return nil, err
+	}
+	type ownedSubnet struct {
+		ID      string `json:"id"`
+		Project string `json:"project_id"`
+	}
+	owners := map[string]string{}
+	for some := range slices.Chunk(subnetIDs, idsPerQuery) {
+		subnets, err := session.Collect[ownedSubnet](ctx, c.session, session.Listing{
+			Op: opSubnetList, Service: network, Path: []string{"subnets"}, Query: url.Values{"id": some, "fields": {"id", "project_id"}},
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, subnet := range subnets {
+			if subnet.Project != "" && subnet.Project != project {
+				owners[subnet.ID] = subnet.Project
+			}
+		}
+	}
+	return owners, nil
+}

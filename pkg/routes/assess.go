@@ -20,7 +20,7 @@ type assessment struct {
 	// unrecorded are routes of ours that the ledger does not have, sorted: another controller wrote them. Once in the
 	// ledger they stay known as ours when their node and its instance are deleted.
 	unrecorded []pair
-	// kept counts routes for pod CIDRs without a known next hop.
+	// kept counts routes for pod CIDRs without a known next hop, except those that others wrote for foreign nodes.
 	kept int
 	// own counts the routes of ours on the router, wanted or left over.
 	own int
@@ -75,7 +75,7 @@ func assess(desired *Desired, actual *Actual) *assessment {
 			continue
 		}
 		present[p] = true
-		if desired.Unroutable[p.prefix] {
+		if desired.Unroutable[p.prefix] && (!desired.Foreign[desired.PodCIDRs[p.prefix]] || actual.Written[p]) {
 			a.kept++
 		}
 		if wanted.routes[p] {

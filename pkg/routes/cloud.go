@@ -55,6 +55,12 @@ type Features struct {
 	AddressPairs bool
 }
 
+// Cloud is the cloud API that a Controller needs.
+type Cloud interface {
+	RouterAPI
+	PortAPI
+}
+
 // RouterAPI is the cloud API that the route table needs. Errors have the classes of internal/cloud.
 type RouterAPI interface {
 	// Features reads the extension list; cached by the implementation for an hour.
@@ -67,6 +73,9 @@ type RouterAPI interface {
 	// RoutersOn finds the ids of the routers that have an interface on any of
 	// the subnets, sorted. One call for each 50 subnets.
 	RoutersOn(ctx context.Context, subnetIDs []string) ([]string, error)
+	// ForeignSubnets returns those of the subnets that another project owns, with that project.
+	// One call for each 50 subnets.
+	ForeignSubnets(ctx context.Context, subnetIDs []string) (map[string]string, error)
 	// AddRoutes is PUT …/add_extraroutes: one call; exact duplicates are harmless.
 	AddRoutes(ctx context.Context, routerID string, routes []Route) (Router, error)
 	// RemoveRoutes is PUT …/remove_extraroutes: one call; missing ones are harmless.

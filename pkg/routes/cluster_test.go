@@ -181,26 +181,24 @@ func (w *cluster) start() *process {
 	factory := informers.NewSharedInformerFactory(w.kube, 0)
 	nodes := factory.Core().V1().Nodes()
 	client := w.client()
-	p.controller = routes.New(routes.Options{
-		Router: client, Ports: client, RouterID: w.routerID, AddressPairsOnly: w.pairsOnly,
+	list := func() []*v1.Node {
+		all, err := nodes.Lister().List(labels.Everything())
+		if err != nil {
+			w.t.Error(err)
+		}
+		return all
+	}
+	p.controller = routes.New(client, list, routes.NewConfigMapLedger(w.kube), p.events, routes.Options{
+		RouterID: w.routerID, AddressPairsOnly: w.pairsOnly, Region: "RegionOne",
 		ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix(clusterCIDR4), netip.MustParsePrefix(clusterCIDR6)},
-		Nodes: func() []*v1.Node {
-			all, err := nodes.Lister().List(labels.Everything())
-			if err != nil {
-				w.t.Error(err)
-			}
-			return all
-		},
-		Ledger: routes.NewConfigMapLedger(w.kube),
-		Events: p.events,
-		Gate:   routes.NewGate(w.kube),
+		Gate:         routes.NewGate(w.kube),
 	})
 	if _, err := nodes.Informer().AddEventHandler(p.controller.NodeHandler()); err != nil {
 		w.t.Fatal(err)
 	}
 	_, range4, _ := net.ParseCIDR(clusterCIDR4)
 	_, range6, _ := net.ParseCIDR(clusterCIDR6)
-	framework, err := routecontroller.New(p.controller, w.kube, nodes, "kubernetes", []*net.IPNet{range4, range6})
+	framework, err := routecontroller.New(p.controller, w.kube, p.controller.Informer(nodes), "kubernetes", []*net.IPNet{range4, range6})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -220,10 +218,8 @@ func (w *cluster) start() *process {
 // alone is a controller that nobody drives, and that knows these nodes.
 func (w *cluster) alone(nodes ...*v1.Node) *routes.Controller {
 	w.t.Helper()
-	client := w.client()
-	return routes.New(routes.Options{
-		Router: client, Ports: client, RouterID: w.routerID, ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix(clusterCIDR4)},
-		Nodes: func() []*v1.Node { return nodes }, Ledger: routes.NewConfigMapLedger(w.kube),
+	return routes.New(w.client(), func() []*v1.Node { return nodes }, routes.NewConfigMapLedger(w.kube), nil, routes.Options{
+		RouterID: w.routerID, ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix(clusterCIDR4)},
 	})
 }
 

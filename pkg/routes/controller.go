@@ -2,6 +2,7 @@ package routes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -17,20 +18,16 @@ import (
 	"underlay/internal/telemetry"
 )
 
-// Options configure a Controller. Events may be nil.
+// Options are the settings of a Controller.
 type Options struct {
-	Router RouterAPI
-	Ports  PortAPI
 	// RouterID is [Route] router-id; "" means: find the router on the nodes' subnets.
 	RouterID string
 	// AddressPairsOnly is [Route] address-pairs-only: the network plugin routes between the nodes.
 	AddressPairsOnly bool
 	// ClusterCIDRs are --cluster-cidr. Only destinations inside are ever touched.
 	ClusterCIDRs []netip.Prefix
-	// Nodes lists all nodes from an informer's cache. They must not be modified.
-	Nodes  func() []*v1.Node
-	Ledger Ledger
-	Events telemetry.Recorder
+	// Region is region in [Global]. Nodes whose provider ID names another are left alone.
+	Region string
 	// Gate marks a node's network available as soon as its routes exist; nil leaves that to the framework.
 	Gate *Gate
 }
@@ -43,6 +40,7 @@ type Controller struct {
 	portAPI    PortAPI
 	configured string
 	pairsOnly  bool
+	region     string
 	ranges     []netip.Prefix
 	nodes      func() []*v1.Node
 
@@ -57,8 +55,10 @@ type Controller struct {
 	triggers         chan struct{} // signaled when nodes have changed
 	listed           chan struct{} // closed by the first ListRoutes
 	listedOnce       sync.Once
-	observeMu        keylock.Mutex // one observation at a time; guards found and explained
+	awaitsNodes      sync.Once     // logs that discovery waits
+	observeMu        keylock.Mutex // one observation at a time; guards found, announced and explained
 	found            string        // the router found on the nodes' subnets
+	announced        string
 	explained        map[string]bool
 	recordedRouterID atomic.Value // the id of the router that the ledger names, a string
 	portsStale       atomic.Bool  // a port in the cached list no longer exists
@@ -67,28 +67,30 @@ type Controller struct {
 
 var _ cloudprovider.Routes = (*Controller)(nil)
 
-// New returns a Controller. It makes no API call: the cloud may be down at startup.
-func New(o Options) *Controller {
+// New returns a Controller. It makes no API call: the cloud may be down at startup. nodes lists all nodes from an
+// informer's cache; they are not modified. events is nil for a Controller that only plans.
+func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Recorder, o Options) *Controller {
 	ranges := make([]netip.Prefix, len(o.ClusterCIDRs))
 	for i, prefix := range o.ClusterCIDRs {
 		ranges[i] = canonicalPrefix(prefix)
 	}
 	c := &Controller{
-		routers:     o.Router,
-		portAPI:     o.Ports,
+		routers:     api,
+		portAPI:     api,
 		configured:  o.RouterID,
 		pairsOnly:   o.AddressPairsOnly,
+		region:      o.Region,
 		ranges:      ranges,
-		nodes:       o.Nodes,
-		ledger:      newLedgerCache(o.Ledger),
-		attachments: newAttachmentCache(o.Router),
-		events:      telemetry.NewDedupRecorder(o.Events, telemetry.EventLifetime),
+		nodes:       nodes,
+		ledger:      newLedgerCache(ledger),
+		attachments: newAttachmentCache(api),
+		events:      telemetry.NewDedupRecorder(events, telemetry.EventLifetime),
 		gate:        o.Gate,
 		triggers:    make(chan struct{}, 1),
 		listed:      make(chan struct{}),
 	}
-	c.pairs = newPortPairs(o.Ports, c.recordPairLimit)
-	c.table = newTable(o.Router, c.ledger, tableHooks{
+	c.pairs = newPortPairs(api, c.recordPairLimit)
+	c.table = newTable(api, c.ledger, tableHooks{
 		plannedRoutes: c.plannedRoutes,
 		attached:      c.refreshAttachment,
 		limited:       c.recordRouteLimit,
@@ -116,6 +118,7 @@ func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider
 		v, err = c.observe(ctx, freshRouter) // writes are based on the router's current state
 	}
 	if err != nil {
+		c.recordBlocked(err)
 		return nil, fmt.Errorf("list routes: %w", err)
 	}
 	if v == nil {
@@ -140,10 +143,13 @@ func (c *Controller) updateLedger(ctx context.Context, add, remove []pair) error
 
 // CreateRoute puts a node's route on the router and the pairs of all its pod CIDRs on its port, if they are missing. It
 // needs neither name hint nor cluster name. While nodes are being initialized it waits a little, since the framework
-// asks for all nodes that have a pod CIDR.
+// asks for all nodes that have a pod CIDR. A foreign node needs nothing.
 func (c *Controller) CreateRoute(ctx context.Context, _, _ string, route *cloudprovider.Route) error {
 	c.awaitInitialized(ctx)
 	v, want, err := c.want(ctx, nodeCIDR{string(route.TargetNode), route.DestinationCIDR})
+	if errors.Is(err, errForeignNode) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -163,6 +169,9 @@ func (c *Controller) DeleteRoute(ctx context.Context, _ string, route *cloudprov
 	return nil
 }
 
+// errForeignNode is returned for a node that is not on a server of the project.
+var errForeignNode = errors.New("the node is not on a server of this project")
+
 // want returns the desired route for a node's pod CIDR. For a node that joined after the last observation it observes
 // again.
 func (c *Controller) want(ctx context.Context, key nodeCIDR) (*view, DesiredRoute, error) {
@@ -177,6 +186,9 @@ func (c *Controller) want(ctx context.Context, key nodeCIDR) (*view, DesiredRout
 	if v == nil {
 		return nil, DesiredRoute{}, fmt.Errorf("create route %s of node %s: there is no such node", key.cidr, key.node)
 	}
+	if v.desired.Foreign[key.node] {
+		return nil, DesiredRoute{}, errForeignNode
+	}
 	if err := v.problems[key]; err != nil {
 		return nil, DesiredRoute{}, err
 	}
@@ -189,7 +201,7 @@ func (c *Controller) want(ctx context.Context, key nodeCIDR) (*view, DesiredRout
 
 // outdated reports whether a problem in the view concerns a node that has changed since.
 func (c *Controller) outdated(v *view, key nodeCIDR) bool {
-	if v.problems[key] == nil {
+	if v.problems[key] == nil && !v.desired.Foreign[key.node] {
 		return false
 	}
 	current := c.node(key.node)

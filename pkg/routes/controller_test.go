@@ -227,9 +227,9 @@ func TestMetricsShowTheLatestObservation(t *testing.T) {
 		w := newCluster(t, maxRoutes(5))
 		w.cloud.SetRoutes(w.cloud.RouterID, []simulator.RouteState{route("192.168.0.0/24", "10.0.0.200")})
 		w.join(0, 6)
-		w.register(&v1.Node{
-			ObjectMeta: w.server(7).ObjectMeta, Spec: v1.NodeSpec{PodCIDRs: w.podCIDRs(7), PodCIDR: w.podCIDRs(7)[0]},
-		})
+		portless := w.server(7)
+		w.cloud.DeleteServer(w.servers[portless.Name].ID)
+		w.register(portless)
 		p := w.start()
 		defer p.end()
 		pass(25 * time.Second)

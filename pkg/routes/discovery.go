@@ -73,7 +73,7 @@ func (c *Controller) refreshAttachment(ctx context.Context) (attachment, error) 
 }
 
 // routerID returns the router that carries the routes: the configured one, else the only router on the subnets of the
-// nodes. "" without an error means that there is no node yet to find it by. Called with observing held.
+// nodes. "" without an error means that no node is known yet to be on a server. Called with observing held.
 func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) {
 	if c.configured != "" {
 		return c.configured, nil
@@ -93,8 +93,14 @@ func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) 
 		subnets = subnetsOf(s.nodes, s.ports)
 	}
 	if len(subnets) == 0 {
-		return "", fmt.Errorf("find the router of %s: none of their Neutron ports is visible to these credentials; set the router "+
-			"explicitly: [Route] router-id=…", step.Count(len(s.nodes), "node"))
+		if !slices.ContainsFunc(s.nodes, func(node *v1.Node) bool { return namesServer(node, c.region) }) {
+			c.awaitsNodes.Do(func() {
+				klog.FromContext(ctx).Info("Waiting for a node on a server of this project, to find the router")
+			})
+			return "", nil
+		}
+		return "", fmt.Errorf("find the router of %s: none of their Neutron ports is visible to these credentials; use credentials "+
+			"of the nodes' project: %w", step.Count(len(s.nodes), "node"), cloud.ErrNotFound)
 	}
 	ids, err := c.routers.RoutersOn(ctx, subnets)
 	if err != nil {
@@ -102,16 +108,17 @@ func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) 
 	}
 	switch len(ids) {
 	case 0:
+		if owner := DescribeForeignSubnets(ctx, c.routers, subnets); owner != "" {
+			return "", fmt.Errorf("find the router: %s; %s: %w", owner, ForeignRouterAdvice, cloud.ErrNotFound)
+		}
 		return "", fmt.Errorf("find the router: none has an interface on the nodes' subnets %s: attach one, or set it explicitly: [Route] router-id=…: %w",
 			strings.Join(subnets, ", "), cloud.ErrNotFound)
 	case 1:
 		c.found = ids[0]
-		klog.FromContext(ctx).Info("Found the router on the nodes' subnets", "router", c.found, "subnets", subnets)
-		c.recordRouterFound(s.nodes)
 		return c.found, nil
 	default:
-		return "", fmt.Errorf("find the router: %d have an interface on the nodes' subnets %s: choose the one for pod routes: [Route] router-id= one of %s",
-			len(ids), strings.Join(subnets, ", "), strings.Join(ids, ", "))
+		return "", fmt.Errorf("find the router: %d have an interface on the nodes' subnets %s: choose the one for pod routes: [Route] router-id= one of %s: %w",
+			len(ids), strings.Join(subnets, ", "), strings.Join(ids, ", "), cloud.ErrInvalid)
 	}
 }
 

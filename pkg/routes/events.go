@@ -2,13 +2,16 @@ package routes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
 
+	"underlay/internal/cloud"
 	"underlay/internal/step"
 	"underlay/internal/telemetry"
 )
@@ -24,6 +27,11 @@ var (
 		Reason: "RouterChanged", Type: v1.EventTypeWarning, Object: "Node",
 		Meaning: "Pod routes go to a different router now, because router-id in [Route] was changed or another router is on the nodes' subnets. Underlay leaves the routes on the former router as they are, since subnets may still have their gateway there. Recorded on the node whose name sorts first.",
 		Advice:  "When no subnet has its gateway on the former router, remove the pod routes there: `openstack router remove route ROUTER --route destination=CIDR,gateway=ADDRESS`. The message names the router.",
+	}
+	eventRoutesBlocked = telemetry.Event{
+		Reason: "RoutesBlocked", Type: v1.EventTypeWarning, Object: "Node",
+		Meaning: "No pod route can be written, for a reason that does not pass by itself: the router is missing, ambiguous or of another project, or Neutron denies access. Recorded on each node that waits for its route, else on the node whose name sorts first.",
+		Advice:  "Do what the message says. Routes that exist stay as they are.",
 	}
 	eventRouteLimit = telemetry.Event{
 		Reason: "RouteLimitReached", Type: v1.EventTypeWarning, Object: "Node",
@@ -43,7 +51,7 @@ var (
 )
 
 // Events are all events of this package.
-var Events = []telemetry.Event{eventRouterFound, eventRouterChanged, eventRouteLimit, eventPairLimit, eventForeignNextHop}
+var Events = []telemetry.Event{eventRouterFound, eventRouterChanged, eventRoutesBlocked, eventRouteLimit, eventPairLimit, eventForeignNextHop}
 
 // recordEvent records an event on a node that is known; see telemetry.DedupRecorder.
 func (c *Controller) recordEvent(node *v1.Node, e telemetry.Event, topic, message string) {
@@ -52,14 +60,18 @@ func (c *Controller) recordEvent(node *v1.Node, e telemetry.Event, topic, messag
 	}
 }
 
-func (c *Controller) recordRouterFound(nodes []*v1.Node) {
-	first := nodes[0]
-	for _, node := range nodes {
-		if node.Name < first.Name {
-			first = node
-		}
+func firstByName(nodes []*v1.Node) *v1.Node {
+	return slices.MinFunc(nodes, func(a, b *v1.Node) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// announceRouter names a discovered router once, when it has proven readable. Called with observeMu held.
+func (c *Controller) announceRouter(ctx context.Context, nodes []*v1.Node) {
+	if c.found == c.announced || c.found == "" || len(nodes) == 0 {
+		return
 	}
-	c.recordEvent(first, eventRouterFound, c.found, fmt.Sprintf(
+	c.announced = c.found
+	klog.FromContext(ctx).Info("Found the router on the nodes' subnets", "router", c.found)
+	c.recordEvent(firstByName(nodes), eventRouterFound, c.found, fmt.Sprintf(
 		"Pod routes go to router %s, the only one on the nodes' subnets", c.found))
 }
 
@@ -80,6 +92,28 @@ func (c *Controller) noteRouter(ctx context.Context, v *view) {
 		first := v.nodes[slices.Min(slices.Collect(maps.Keys(v.nodes)))]
 		c.recordEvent(first, eventRouterChanged, before, fmt.Sprintf(
 			"Pod routes go to router %s now. The routes on router %s are left in place; remove them once no subnet has its gateway there", id, before))
+	}
+}
+
+// recordBlocked records why routes cannot be listed, unless that may pass. The framework only logs it.
+func (c *Controller) recordBlocked(err error) {
+	lasting := []error{cloud.ErrNotFound, cloud.ErrDenied, cloud.ErrInvalid, cloud.ErrUnsupported}
+	class := slices.IndexFunc(lasting, func(class error) bool { return errors.Is(err, class) })
+	nodes := slices.DeleteFunc(slices.Clone(c.nodes()), func(node *v1.Node) bool {
+		return len(node.Spec.PodCIDRs) == 0 || !namesServer(node, c.region)
+	})
+	if len(nodes) == 0 {
+		nodes = c.nodes()
+	}
+	if class < 0 || len(nodes) == 0 {
+		return
+	}
+	waiting := slices.DeleteFunc(slices.Clone(nodes), func(node *v1.Node) bool { return HadRoute(node) || !namesServer(node, c.region) })
+	if len(waiting) == 0 {
+		waiting = []*v1.Node{firstByName(nodes)}
+	}
+	for _, node := range waiting {
+		c.recordEvent(node, eventRoutesBlocked, lasting[class].Error(), "Pod routes cannot be written: "+err.Error())
 	}
 }
 
@@ -105,7 +139,11 @@ func (c *Controller) recordPairLimit(_ context.Context, node string, port Port, 
 	}
 }
 
+// recordContested waits for nodes that are being initialized: a port that seems to belong to no node may be theirs.
 func (c *Controller) recordContested(v *view) {
+	if len(v.desired.early) > 0 && c.initializing.any(c.nodes()) {
+		return
+	}
 	for _, t := range v.assessment.contested {
 		c.recordEvent(v.nodes[t.node], eventForeignNextHop, fmt.Sprint(t.route), fmt.Sprintf(
 			"Router %s also routes %s to %s, an address of port %s, which belongs to no node; pods of this node lose traffic to it",

@@ -86,7 +86,7 @@ func (m *model) node(name string, addrs, podCIDRs []string) *v1.Node {
 }
 
 func (m *model) desired() Desired {
-	return spec(m.nodes, m.cluster, indexPorts(m.ports), attach(m.interfaces))
+	return spec(m.nodes, m.cluster, "", indexPorts(m.ports), attach(m.interfaces))
 }
 
 func (m *model) actual() Actual {

@@ -100,7 +100,7 @@ func TestANodeBeingInitializedIsNoFailure(t *testing.T) {
 	})
 }
 
-// A node that is never initialized is said to be so, and holds up no other.
+// A node that is never initialized holds up no other. It may be another provider's, so it gets no condition.
 func TestANodeThatIsNeverInitializedHoldsUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t)
@@ -118,8 +118,8 @@ func TestANodeThatIsNeverInitializedHoldsUpNoOther(t *testing.T) {
 		if got := networkUnavailable(w.node(nodeName(1), nil)); got != v1.ConditionFalse {
 			t.Errorf("the other node's NetworkUnavailable is %q, want False", got)
 		}
-		if got := networkUnavailable(w.node(nodeName(0), nil)); got != v1.ConditionTrue {
-			t.Errorf("the waiting node's NetworkUnavailable is %q, want True", got)
+		if got := networkUnavailable(w.node(nodeName(0), nil)); got != "" {
+			t.Errorf("the waiting node's NetworkUnavailable is %q, want none", got)
 		}
 	})
 }

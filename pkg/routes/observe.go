@@ -88,7 +88,7 @@ func (v *view) inSync() bool {
 
 func (v *view) has(key nodeCIDR) bool {
 	_, want := v.wants[key]
-	return want || v.problems[key] != nil
+	return want || v.problems[key] != nil || v.desired.Foreign[key.node]
 }
 
 // portListUnusable reports whether the port list is unusable: it has no port of any node,
@@ -132,7 +132,7 @@ func (c *Controller) observeUntil(ctx context.Context, l freshness, enough func(
 		return nil, fmt.Errorf("read the ports of %s: none is visible, but there are routes to them; check that the credentials are "+
 			"for the nodes' project. Nothing is changed in the meantime: %w", step.Count(len(s.nodes), "node"), cloud.ErrUnavailable)
 	}
-	c.latest.Store(v)
+	logForeign(ctx, c.latest.Swap(v), v)
 	record(v)
 	c.resetStaleState(s, v)
 	return v, nil
@@ -164,6 +164,7 @@ func (c *Controller) Plan(ctx context.Context) ([]step.Step, []Problem, error) {
 // snapshot is what an observation reads.
 type snapshot struct {
 	nodes     []*v1.Node
+	region    string
 	features  Features
 	written   map[pair]bool
 	ports     *portIndex
@@ -173,7 +174,7 @@ type snapshot struct {
 }
 
 func (s *snapshot) view(ranges []netip.Prefix) *view {
-	desired := spec(s.nodes, ranges, s.ports, s.attached)
+	desired := spec(s.nodes, ranges, s.region, s.ports, s.attached)
 	return newView(s.nodes, desired, Actual{
 		Router: s.router, PairsOnly: s.pairsOnly, FilterPorts: s.features.AddressPairs, Written: s.written,
 		attached: s.attached, ports: s.ports,
@@ -181,7 +182,7 @@ func (s *snapshot) view(ranges []netip.Prefix) *view {
 }
 
 func (c *Controller) readSnapshot(ctx context.Context, l freshness) (*snapshot, error) {
-	s := &snapshot{nodes: c.nodes(), pairsOnly: c.pairsOnly}
+	s := &snapshot{nodes: c.nodes(), region: c.region, pairsOnly: c.pairsOnly}
 	var err error
 	if s.features, err = c.routers.Features(ctx); err != nil {
 		return nil, fmt.Errorf("list Neutron extensions: %w", err)
@@ -203,31 +204,30 @@ func (c *Controller) readSnapshot(ctx context.Context, l freshness) (*snapshot, 
 		return nil, err
 	}
 	c.table.setRouter(id)
-	s.router, err = c.readRouter(ctx, id, l)
+	s.router, err = c.readRouter(ctx, id, s, l)
 	if errors.Is(err, cloud.ErrNotFound) {
 		record(s.view(c.ranges)) // a router that is gone has no routes
 	}
 	if err != nil {
 		return nil, err
 	}
+	c.announceRouter(ctx, s.nodes)
 	if s.attached, _, err = c.attachments.read(ctx, id, false); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-func (c *Controller) readRouter(ctx context.Context, id string, l freshness) (Router, error) {
+func (c *Controller) readRouter(ctx context.Context, id string, s *snapshot, l freshness) (Router, error) {
 	read := c.table.seen
 	if l.router {
 		read = c.table.read
 	}
 	router, err := read(ctx)
 	switch {
-	case errors.Is(err, cloud.ErrNotFound) && c.configured != "":
-		return Router{}, fmt.Errorf("read router %s, which [Route] router-id names: %w", id, err)
 	case errors.Is(err, cloud.ErrNotFound):
 		c.found = "" // discovered again next time
-		return Router{}, fmt.Errorf("read router %s, which was found on the nodes' subnets and no longer exists: %w", id, err)
+		return Router{}, c.explainMissingRouter(ctx, id, s, err)
 	case err != nil:
 		return Router{}, fmt.Errorf("read router %s: %w", id, err)
 	}

@@ -22,6 +22,7 @@ const (
 //	the exact pair is listed in the ledger, or                    → ours
 //	the next hop is an address of a current node of this cluster  → ours
 //	the destination is exactly a pod CIDR of one of our nodes,
+//	  that node identifies its server,
 //	  the next hop lies on a subnet of the router,
 //	  and no port that we can see holds it                        → ours
 //	  and a port that we can see holds it                         → contested
@@ -36,7 +37,7 @@ func (a *Actual) ownerOf(p pair, desired *Desired) ownership {
 	if _, node := desired.Addresses[p.hop]; node {
 		return ours
 	}
-	if _, podCIDR := desired.PodCIDRs[p.prefix]; !podCIDR || !a.attached.reaches(p.hop) {
+	if node, podCIDR := desired.PodCIDRs[p.prefix]; !podCIDR || desired.early[node] || !a.attached.reaches(p.hop) {
 		return others
 	}
 	if len(a.holders(p)) > 0 {

@@ -38,11 +38,14 @@ type Problem struct {
 // Desired is what the nodes need of the cloud.
 type Desired struct {
 	ClusterCIDRs []netip.Prefix
-	// Wants and Problems together have every pod CIDR of every node once,
+	// Wants and Problems together have every pod CIDR of every node that is not foreign once,
 	// each sorted by node name and then in the order of spec.podCIDRs.
 	Wants    []DesiredRoute
 	Problems []Problem
-	// Addresses are the addresses of all current nodes, with the node's name.
+	// Foreign are the nodes with pod CIDRs that are elsewhere: no port of the project belongs to them, and their
+	// provider ID names no server of the region. Whoever runs them sees to their routes.
+	Foreign map[string]bool
+	// Addresses are the addresses of all current nodes that are not foreign, with the node's name.
 	Addresses map[netip.Addr]string
 	// PodCIDRs are the pod CIDRs of all current nodes, routable or not.
 	PodCIDRs map[netip.Prefix]string
@@ -50,6 +53,8 @@ type Desired struct {
 	// in use. A route for one of them is kept, whatever its next hop: an invisible port proves nothing, there is no
 	// better next hop, and Neutron would not restore the subnet's own route.
 	Unroutable map[netip.Prefix]bool
+	// early are the nodes that are being initialized and do not identify their server yet.
+	early map[string]bool
 	// visible counts the nodes with a visible port.
 	visible int
 	// unknown holds a key for each node that the port list does not explain;
@@ -59,12 +64,14 @@ type Desired struct {
 
 // spec computes what the nodes need from the existing ports and the subnets of
 // the router. It is pure; the order of the nodes does not matter.
-func spec(nodes []*v1.Node, clusterCIDRs []netip.Prefix, ports *portIndex, attached attachment) Desired {
+func spec(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *portIndex, attached attachment) Desired {
 	desired := Desired{
 		ClusterCIDRs: clusterCIDRs,
 		Addresses:    make(map[netip.Addr]string, len(nodes)),
 		PodCIDRs:     make(map[netip.Prefix]string, len(nodes)),
 		Unroutable:   map[netip.Prefix]bool{},
+		Foreign:      map[string]bool{},
+		early:        map[string]bool{},
 		unknown:      map[string]bool{},
 	}
 	// The oldest node comes first: it keeps a pod CIDR that two nodes claim.
@@ -75,19 +82,25 @@ func spec(nodes []*v1.Node, clusterCIDRs []netip.Prefix, ports *portIndex, attac
 		return cmp.Compare(a.Name, b.Name)
 	})
 	for _, node := range nodes {
-		desired.addNode(node, ports, attached)
+		desired.addNode(node, region, ports, attached)
 	}
 	slices.SortStableFunc(desired.Wants, func(a, b DesiredRoute) int { return cmp.Compare(a.Node, b.Node) })
 	slices.SortStableFunc(desired.Problems, func(a, b Problem) int { return cmp.Compare(a.Node, b.Node) })
 	return desired
 }
 
-func (d *Desired) addNode(node *v1.Node, ports *portIndex, attached attachment) {
+func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attached attachment) {
 	internal := internalIPs(node)
 	own := portsOf(node, internal, ports, attached)
 	early := len(own) == 0 && Uninitialized(node)
-	if len(own) > 0 {
+	switch {
+	case len(own) > 0:
 		d.visible++
+	case early:
+		d.early[node.Name] = true
+	case !namesServer(node, region):
+		d.addForeign(node, internal)
+		return
 	}
 	explained := d.addAddresses(node, internal, own)
 	for _, cidr := range node.Spec.PodCIDRs {
@@ -100,7 +113,22 @@ func (d *Desired) addNode(node *v1.Node, ports *portIndex, attached attachment) 
 		d.Wants = append(d.Wants, want)
 	}
 	if !explained && !early && len(node.Spec.PodCIDRs) > 0 {
-		d.unknown[fmt.Sprint(node.Name, node.UID, node.Spec.PodCIDRs, internal)] = true
+		d.addUnknown(node, internal)
+	}
+}
+
+func (d *Desired) addUnknown(node *v1.Node, internal []netip.Addr) {
+	d.unknown[fmt.Sprint(node.Name, node.UID, node.Spec.PodCIDRs, internal)] = true
+}
+
+// addForeign protects the routes for the node's pod CIDRs. The node is unknown too: its port may be newer than the list.
+func (d *Desired) addForeign(node *v1.Node, internal []netip.Addr) {
+	for _, cidr := range node.Spec.PodCIDRs {
+		d.Foreign[node.Name] = true
+		d.addUnknown(node, internal)
+		if prefix, err := parsePrefix(cidr); err == nil && d.PodCIDRs[prefix] == "" {
+			d.PodCIDRs[prefix], d.Unroutable[prefix] = node.Name, true
+		}
 	}
 }
 

@@ -167,7 +167,7 @@ func TestNextHop(t *testing.T) {
 			if l.node != nil {
 				l.node(node)
 			}
-			desired := spec([]*v1.Node{node}, newModel().cluster, indexPorts(l.ports), attached)
+			desired := spec([]*v1.Node{node}, newModel().cluster, "", indexPorts(l.ports), attached)
 			var hops []string
 			for _, w := range desired.Wants {
 				hops = append(hops, w.NextHop.String()+"@"+w.PortID)

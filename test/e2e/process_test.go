@@ -6,11 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
+	"underlay/test/world"
 )
 
 // TestASuccessorLeadsAtOnceAfterACleanStop: by default a lease that is not
@@ -49,6 +51,36 @@ func TestASuccessorTakesOverAfterAKill(t *testing.T) {
 	w.Remove("node-1")
 	w.LedBy(second, old, time.Minute)
 	w.Settled(time.Minute)
+}
+
+// TestLeader_WritesNothingAfterAPause gives a frozen leader work to find when it is continued.
+func TestLeader_WritesNothingAfterAPause(t *testing.T) {
+	w := newCluster(t, sandbox.Options{})
+	first := w.Lead(quick...)
+	w.JoinAll(1, 1)
+	w.Settled(time.Minute)
+	if err := first.Signal(syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	w.JoinAll(2, 2)
+	w.Serve("web", nil, world.TCP(80))
+	time.Sleep(16 * time.Second) // the default lease lasts 15
+	w.Cloud.ResetCalls()
+	if err := first.Signal(syscall.SIGCONT); err != nil {
+		t.Fatal(err)
+	}
+	w.Until(30*time.Second, "the former leader has exited", func(context.Context) bool { return !first.Running() })
+	for _, call := range w.Cloud.Calls() {
+		if call.Method != http.MethodGet && !strings.HasSuffix(call.Pattern, "/auth/tokens") {
+			t.Errorf("the former leader wrote: %s %s", call.Method, call.Pattern)
+		}
+	}
+	if finalizers, id := w.Service("web").Finalizers, w.node("node-2").Spec.ProviderID; len(finalizers) > 0 || id != "" {
+		t.Errorf("the former leader wrote the finalizers %q and the provider ID %q", finalizers, id)
+	}
+	if first.ExitCode() != 1 || !strings.Contains(first.LogTail(100), "lease has run out") {
+		t.Errorf("got exit code %d, want 1 and the reason in the log", first.ExitCode())
+	}
 }
 
 func TestARestartCatchesUpAndChangesNothingElse(t *testing.T) {

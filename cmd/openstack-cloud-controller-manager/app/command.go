@@ -52,7 +52,7 @@ func NewCommand(stop <-chan struct{}) *cobra.Command {
 		running = p
 		return p
 	}
-	cmd = app.NewCloudControllerManagerCommand(defaults, initialize, app.DefaultInitFuncConstructors, names.CCMControllerAliases(), own.sets(), stop)
+	cmd = app.NewCloudControllerManagerCommand(defaults, initialize, controllers(func() *provider.Provider { return running }), names.CCMControllerAliases(), own.sets(), stop)
 	featureGates := cmd.Flags().Lookup("feature-gates")
 	featureGates.Value = gateFlag{featureGates.Value, utilfeature.DefaultMutableFeatureGate}
 	featureGates.Usage = strings.Replace(featureGates.Usage, "Options are:", "Gates of other Kubernetes components are accepted and have no effect. Options are:", 1)

@@ -14,13 +14,14 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/record"
-	"k8s.io/cloud-provider/app"
 	appconfig "k8s.io/cloud-provider/app/config"
+	"k8s.io/cloud-provider/names"
 	logsapi "k8s.io/component-base/logs/api/v1"
 	controllersmetrics "k8s.io/component-base/metrics/prometheus/controllers"
 	controllermanager "k8s.io/controller-manager/app"
 	"k8s.io/controller-manager/pkg/clientbuilder"
 
+	provider "underlay/pkg/cloudprovider"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -134,9 +135,7 @@ func TestNewProviderReadsCloudConf(t *testing.T) {
 	}
 }
 
-// TestTheFrameworkTakesTheClusterCIDRsThatWeTake: it reads the flag itself, on the
-// leader, and ends the process at what it cannot read.
-func TestTheFrameworkTakesTheClusterCIDRsThatWeTake(t *testing.T) {
+func TestRouteController_StartsWithSpacesInClusterCIDR(t *testing.T) {
 	t.Setenv("OS_AUTH_URL", "")
 	config := completed(t, simulator.New(simulator.Options{}).CloudConf("http://127.0.0.1:1")+"\n[Route]\n")
 	config.ComponentConfig.KubeCloudShared.ClusterCIDR = " 10.244.0.0/16, fd00:244::/48 "
@@ -148,7 +147,8 @@ func TestTheFrameworkTakesTheClusterCIDRsThatWeTake(t *testing.T) {
 	}
 	ended, end := context.WithCancel(t.Context())
 	end()
-	start := app.StartRouteControllerWrapper(app.ControllerInitContext{ClientName: "route-controller"}, config, p)
+	routes := controllers(func() *provider.Provider { return p })[names.NodeRouteController]
+	start := routes.Constructor(routes.InitContext, config, p)
 	_, on, err := start(ended, controllermanager.ControllerContext{ControllerManagerMetrics: controllersmetrics.NewControllerManagerMetrics("test")})
 	if err != nil || !on {
 		t.Errorf("the route controller: on %v, error %v; want it on", on, err)
@@ -222,7 +222,7 @@ func TestUserAgentNamesTheProgramFirst(t *testing.T) {
 func TestStandbyWithoutElectionHasNoLease(t *testing.T) {
 	config := completed(t, "")
 	config.ComponentConfig.Generic.LeaderElection.LeaderElect = false
-	if holder, err := leaseHolder(config); holder != nil || err != nil {
+	if holder, beforeWrite, err := watchLease(config); holder != nil || beforeWrite != nil || err != nil {
 		t.Errorf("got %v, %v; want none", holder, err)
 	}
 	if err := stopCleanly(nil); err != nil {

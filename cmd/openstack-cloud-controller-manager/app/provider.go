@@ -18,7 +18,6 @@ import (
 	"k8s.io/controller-manager/pkg/clientbuilder"
 	"k8s.io/klog/v2"
 
-	"underlay/internal/lease"
 	"underlay/internal/rights"
 	provider "underlay/pkg/cloudprovider"
 	"underlay/pkg/config"
@@ -29,7 +28,10 @@ import (
 // down while this process starts.
 func newProvider(cmd *cobra.Command, flags *flags, c *appconfig.CompletedConfig) (*provider.Provider, error) {
 	shared := &c.ComponentConfig.KubeCloudShared
-	shared.ClusterCIDR = withoutSpaces(shared.ClusterCIDR)
+	holder, beforeWrite, err := watchLease(c)
+	if err != nil {
+		return nil, err
+	}
 	if err := replaceClients(c); err != nil {
 		return nil, err
 	}
@@ -42,20 +44,14 @@ func newProvider(cmd *cobra.Command, flags *flags, c *appconfig.CompletedConfig)
 		RequestTimeout: cfg.Metadata.RequestTimeout,
 		UserAgent:      userAgent(flags.userAgent),
 		Reload:         func() (config.Global, error) { return reloadGlobal(path) },
+		Nodes:          openstack.NodesOf(c.Client),
+		BeforeWrite:    beforeWrite,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("create the OpenStack client: %w", err)
 	}
-	holder, err := leaseHolder(c)
-	if err != nil {
-		return nil, err
-	}
-	p, err := provider.New(provider.Options{
-		Config:     cfg,
-		Client:     client,
-		Kubernetes: c.Client,
-		As:         c.ClientBuilder.ClientOrDie,
-		Events:     c.EventRecorder,
+	p, err := provider.New(cfg, client, c.Client, c.EventRecorder, provider.Options{
+		As: c.ClientBuilder.ClientOrDie,
 		Routes: provider.RouteFlags{
 			ConfigureCloudRoutes: shared.ConfigureCloudRoutes,
 			Explicit:             cmd.Flags().Changed("configure-cloud-routes"),
@@ -100,16 +96,6 @@ func replaceClients(c *appconfig.CompletedConfig) error {
 	return nil
 }
 
-// withoutSpaces removes the spaces around the elements of a list. The framework parses
-// --cluster-cidr itself on the leader, and exits if it has any.
-func withoutSpaces(list string) string {
-	elements := strings.Split(list, ",")
-	for i, element := range elements {
-		elements[i] = strings.TrimSpace(element)
-	}
-	return strings.Join(elements, ",")
-}
-
 // userAgent names this program, its version, and what the operator adds.
 func userAgent(added []string) string {
 	return strings.Join(append([]string{"underlay/" + version.Get().GitVersion}, added...), " ")
@@ -148,24 +134,4 @@ func reloadGlobal(path string) (config.Global, error) {
 		return config.Global{}, err
 	}
 	return cfg.Global, nil
-}
-
-// leaseHolder returns nil if leader election is disabled.
-func leaseHolder(c *appconfig.CompletedConfig) (*lease.Holder, error) {
-	election := c.ComponentConfig.Generic.LeaderElection
-	if !election.LeaderElect || election.ResourceLock != "leases" {
-		return nil, nil
-	}
-	hostname, err := os.Hostname()
-	if err != nil {
-		return nil, fmt.Errorf("read the host name: %w", err)
-	}
-	client, err := kubernetes.NewForConfig(c.Kubeconfig)
-	if err != nil {
-		return nil, fmt.Errorf("create the client for the leader lease: %w", err)
-	}
-	holder := lease.NewHolder(client.CoordinationV1().Leases(election.ResourceNamespace), election.ResourceName, hostname)
-	// The elector's client is created from this configuration later; the holder's client already exists.
-	c.Kubeconfig.Wrap(holder.Wrap)
-	return holder, nil
 }

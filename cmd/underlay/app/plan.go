@@ -92,9 +92,8 @@ func (o *clusterOptions) planChanges(ctx context.Context, s *clusterState) (*pla
 	case len(o.ranges) == 0:
 		f.noRoutes = "--cluster-cidr is missing"
 	default:
-		controller := routes.New(routes.Options{
-			Router: s.cloud, Ports: s.cloud, RouterID: s.config.Route.RouterID, AddressPairsOnly: s.config.Route.AddressPairsOnly, ClusterCIDRs: o.ranges,
-			Nodes: nodes, Ledger: routes.NewConfigMapLedger(s.kubernetes),
+		controller := routes.New(s.cloud, nodes, routes.NewConfigMapLedger(s.kubernetes), nil, routes.Options{
+			RouterID: s.config.Route.RouterID, AddressPairsOnly: s.config.Route.AddressPairsOnly, ClusterCIDRs: o.ranges, Region: s.config.Global.Region,
 		})
 		if f.routes, f.unrouted, err = controller.Plan(ctx); err != nil {
 			return nil, fmt.Errorf("plan routes: %w", err)

@@ -1,0 +1,79 @@
+package routes
+
+import (
+	"context"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	coreinformers "k8s.io/client-go/informers/core/v1"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/klog/v2"
+
+	"underlay/internal/nodeidentity"
+)
+
+// namesServer reports whether the node's provider ID names a server of the region. Any other node is ours only if a
+// port of the project belongs to it.
+func namesServer(node *v1.Node, region string) bool {
+	id, err := nodeidentity.ParseProviderID(node.Spec.ProviderID)
+	return err == nil && (id.Region == "" || region == "" || id.Region == region)
+}
+
+// Informer returns the nodes for the framework's route controller. That sets NetworkUnavailable on every node with a
+// pod CIDR, so a node that is not known to be ours is listed without any.
+func (c *Controller) Informer(nodes coreinformers.NodeInformer) coreinformers.NodeInformer {
+	return ownNodesInformer{nodes, c}
+}
+
+type ownNodesInformer struct {
+	coreinformers.NodeInformer
+	controller *Controller
+}
+
+// Lister implements coreinformers.NodeInformer.
+func (i ownNodesInformer) Lister() corelisters.NodeLister {
+	return ownNodesLister{i.NodeInformer.Lister(), i.controller}
+}
+
+type ownNodesLister struct {
+	corelisters.NodeLister
+	controller *Controller
+}
+
+// List implements corelisters.NodeLister.
+func (l ownNodesLister) List(selector labels.Selector) ([]*v1.Node, error) {
+	nodes, err := l.NodeLister.List(selector)
+	v := l.controller.latest.Load()
+	for i, node := range nodes {
+		if !namesServer(node, l.controller.region) && !v.decidesCondition(node) {
+			hidden := *node
+			hidden.Spec.PodCIDR, hidden.Spec.PodCIDRs = "", nil
+			nodes[i] = &hidden
+		}
+	}
+	return nodes, err
+}
+
+// decidesCondition reports whether the route controller may set the condition of a node whose provider ID names no
+// server: if the node has a port, or to open a foreign node that a route controller has closed. v may be nil.
+func (v *view) decidesCondition(node *v1.Node) bool {
+	if v == nil || v.nodes[node.Name] == nil || v.nodes[node.Name].UID != node.UID {
+		return false
+	}
+	if !v.desired.Foreign[node.Name] {
+		return !v.desired.early[node.Name]
+	}
+	return v.desired.visible > 0 && slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
+		return c.Type == v1.NodeNetworkUnavailable && c.Status == v1.ConditionTrue && c.Reason == noRouteCreated
+	})
+}
+
+// logForeign logs the nodes that are foreign in v and were not before.
+func logForeign(ctx context.Context, before, v *view) {
+	for name := range v.desired.Foreign {
+		if before == nil || !before.desired.Foreign[name] {
+			klog.FromContext(ctx).Info("Leaving the pod routes of a node alone: it is not on a server of this project", "node", name)
+		}
+	}
+}
