@@ -56,6 +56,8 @@ type Error struct {
 	RequestID string
 	// RetryAfter is the pause that the cloud asks for, 0 if it does not.
 	RetryAfter time.Duration
+	// Barred is true for a 401 that the credential's access rules cause: a new token does not help.
+	Barred bool
 	// Cause is the error as the client library gave it; may be nil.
 	Cause error
 }
@@ -93,4 +95,10 @@ func (e *Error) Unwrap() []error {
 func Unauthenticated(err error) bool {
 	var told *Error
 	return errors.As(err, &told) && (told.Status == http.StatusUnauthorized || strings.HasSuffix(told.Request, "/auth/tokens"))
+}
+
+// Forbidden reports whether the roles or the access rules of the credentials do not allow the call.
+func Forbidden(err error) bool {
+	var told *Error
+	return errors.Is(err, ErrDenied) && (!Unauthenticated(err) || errors.As(err, &told) && told.Barred)
 }

@@ -118,7 +118,7 @@ func (c *Controller) storedCertificates(ctx context.Context, s *serviceInfo) ([]
 // allows listing them, there is nothing to wait for.
 func (c *Controller) formerCertificates(ctx context.Context, s *serviceInfo, seen *observation) (err error) {
 	seen.actual.Certificates, err = c.storedCertificates(ctx, s)
-	if errors.Is(err, cloud.ErrUnsupported) || errors.Is(err, cloud.ErrDenied) && !cloud.Unauthenticated(err) {
+	if errors.Is(err, cloud.ErrUnsupported) || cloud.Forbidden(err) {
 		klog.FromContext(ctx).Info("Certificates of the Service may remain in Barbican", "service", s.owner.String(), "reason", err)
 		return nil
 	}
@@ -227,7 +227,7 @@ func (a *applier) storeCertificate(ctx context.Context, s plan.StoreCertificate)
 // Barbican is unavailable.
 func (a *applier) deleteCertificate(ctx context.Context, s plan.DeleteCertificate) error {
 	err := ignoreNotFound(a.options.Certificates.DeleteCertificate(ctx, s.Ref))
-	final := errors.Is(err, cloud.ErrDenied) && !cloud.Unauthenticated(err) || errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrUnsupported)
+	final := cloud.Forbidden(err) || errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrUnsupported)
 	if err == nil || final {
 		a.certificates.remove(a.info, s.Ref)
 	}

@@ -398,13 +398,34 @@ func TestACloudWithoutBarbican(t *testing.T) {
 	})
 }
 
-// A credential with access rules may lack those for Barbican.
+// A role may not allow a call of Barbican: 403.
 func TestBarbicanRefuses(t *testing.T) {
+	testBarbicanRefuses(t, func(w *fixture, call string) {
+		w.cloud.AddFault(simulator.Fault{Match: call, Kind: simulator.FailBefore, Status: http.StatusForbidden})
+	})
+}
+
+// A credential's access rules may lack one: 401.
+func TestBarbicanRefuses_AccessRules(t *testing.T) {
+	testBarbicanRefuses(t, func(w *fixture, call string) {
+		var rules []simulator.AccessRule
+		for _, service := range []string{"compute", "network", "load-balancer", "key-manager"} {
+			for _, method := range []string{"GET", "POST", "PUT", "DELETE"} {
+				if service != "key-manager" || !strings.HasPrefix(call, method) {
+					rules = append(rules, simulator.AccessRule{Service: service, Method: method, Path: "/**"})
+				}
+			}
+		}
+		w.rules = rules
+	})
+}
+
+func testBarbicanRefuses(t *testing.T, refuse func(w *fixture, call string)) {
 	for call, want := range map[string]string{"GET /v1/secrets": "CertificateNotUsed", "POST /v1/secrets": "CertificateNotUsed", "DELETE /v1/secrets/*": "CertificateLeft"} {
 		t.Run(call, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				w := newFixture(t, 2)
-				w.cloud.AddFault(simulator.Fault{Match: call, Kind: simulator.FailBefore, Status: http.StatusForbidden})
+				refuse(w, call)
 				p := w.start()
 				w.issue("web", year)
 				w.service("shop", secured("web"), tcp(80), tcp(443))
@@ -416,7 +437,11 @@ func TestBarbicanRefuses(t *testing.T) {
 				}
 				w.cloud.ResetCalls()
 				pass(time.Hour)
-				if calls := atBarbican(w.allCalls()); len(calls) > 13 {
+				most := 13
+				if w.rules != nil {
+					most *= 2 // a 401 is repeated with a new token
+				}
+				if calls := atBarbican(w.allCalls()); len(calls) > most {
 					t.Errorf("Barbican was asked %d times in an hour", len(calls))
 				}
 				w.delete("shop")

@@ -81,6 +81,8 @@ type fixture struct {
 	admin    bool   // the credentials see other projects
 	watched  *watchedReads
 	log      *logr.Logger // nil: that of klog
+	// rules are those of an application credential that replaces the password.
+	rules []simulator.AccessRule
 }
 
 // watchedReads are the periodic reads of Controller.Run. They have their own budget (TestAtRestCallsAreFew) and count
@@ -324,6 +326,10 @@ func (w *fixture) client() (*openstack.Client, *config.Config) {
 		global = append(global, "username=operator", "password=of-the-cloud")
 	}
 	cfg := cloudtest.Config(w.t, w.cloud, append(global, w.global+"[LoadBalancer]", w.conf)...)
+	if w.rules != nil {
+		credential := w.cloud.AddApplicationCredential(simulator.ApplicationCredentialSpec{AccessRules: w.rules})
+		cfg.Global.ApplicationCredentialID, cfg.Global.ApplicationCredentialSecret = credential.ID, credential.Secret
+	}
 	transport := w.cloud.Transport()
 	if w.through != nil {
 		transport = w.through(transport)

@@ -137,9 +137,7 @@ func (k *Call) fromResponse(answer gophercloud.ErrUnexpectedResponseCode) *cloud
 		out.Message = "the response did not come from the service itself"
 	}
 	if err == nil && errors.Is(out.Class, cloud.ErrDenied) {
-		if cause := k.denialCause(answer.Actual, answer.Method, u.Path); cause != "" {
-			out.Message += " (" + cause + ")"
-		}
+		k.explainDenial(out, answer.Method, u.Path)
 	}
 	return out
 }

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"underlay/internal/cloud"
 )
 
 // rights are what a token allows, as Keystone returns it (keystone/common/render_token.py). They only explain a denial:
@@ -24,18 +26,19 @@ type accessRule struct{ Service, Method, Path string }
 // hasRules reports whether access rules limit the token.
 func (r rights) hasRules() bool { return r.Credential != nil && len(r.Credential.Rules) > 0 }
 
-// denialCause returns what the token's rights say about a 401 or 403, and what to do; "" if they say nothing.
-func (k *Call) denialCause(status int, method, path string) string {
-	sent := k.grant.Load()
-	switch {
+// explainDenial adds to a 401 or 403 what the token's rights say about it, and what to do.
+func (k *Call) explainDenial(denial *cloud.Error, method, path string) {
+	var cause string
+	switch sent := k.grant.Load(); {
 	case sent == nil:
-		return ""
-	case status == http.StatusUnauthorized && sent.rights.hasRules():
-		return sent.rights.ruleCause(method, path)
-	case status == http.StatusForbidden && k.service.LegacyRole != "" && !k.AdminOnly:
-		return sent.rights.roleCause(k.service.LegacyRole)
+	case denial.Status == http.StatusUnauthorized && sent.rights.hasRules():
+		cause, denial.Barred = sent.rights.ruleCause(method, path), true
+	case denial.Status == http.StatusForbidden && k.service.LegacyRole != "" && !k.AdminOnly:
+		cause = sent.rights.roleCause(k.service.LegacyRole)
 	}
-	return ""
+	if cause != "" {
+		denial.Message += " (" + cause + ")"
+	}
 }
 
 // roleCause names the role that the service's default policy requires and the token lacks. Which policy the cloud has
