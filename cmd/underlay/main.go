@@ -8,10 +8,14 @@ import (
 	"os/signal"
 	"syscall"
 
+	"k8s.io/klog/v2/textlogger"
+
 	cli "underlay/cmd/underlay/app"
+	"underlay/internal/logging"
 )
 
 func main() {
+	logging.Install(textlogger.NewLogger(textlogger.NewConfig())) // for what libraries log
 	end := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // as nohup has it
 		end = append(end, syscall.SIGHUP)

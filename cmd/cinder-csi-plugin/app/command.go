@@ -14,6 +14,7 @@ import (
 	logsapi "k8s.io/component-base/logs/api/v1"
 	"k8s.io/component-base/version"
 
+	"underlay/internal/logging"
 	"underlay/pkg/config"
 	"underlay/pkg/volumes"
 	"underlay/pkg/volumes/device"
@@ -23,7 +24,7 @@ import (
 
 // NewCommand returns the command. It runs until its context ends.
 func NewCommand() *cobra.Command {
-	f, logging := &flags{}, logsapi.NewLoggingConfiguration()
+	f, logs := &flags{}, logsapi.NewLoggingConfiguration()
 	cmd := &cobra.Command{
 		Use:   "cinder-csi-plugin",
 		Short: "Provide OpenStack Cinder volumes to Kubernetes",
@@ -35,14 +36,14 @@ node. The node service needs no cloud credentials.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := logsapi.ValidateAndApply(logging, nil); err != nil {
-				return fmt.Errorf("set up logging: %w", err)
+			if err := logging.Apply(logs, nil); err != nil {
+				return err
 			}
 			return run(cmd.Context(), f)
 		},
 	}
 	f.addTo(cmd.Flags())
-	logsapi.AddFlags(logging, cmd.PersistentFlags())
+	logsapi.AddFlags(logs, cmd.PersistentFlags())
 	return cmd
 }
 

@@ -62,6 +62,7 @@ writes each node's pod CIDR into the tenant router, creates a load balancer for 
 Service of type LoadBalancer, and removes nodes whose servers were deleted. It reads one
 cloud.conf (--cloud-config).`
 	addDeprecatedFlags(cmd.Flags())
+	filterLogs(cmd)
 	runE := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := checkFiles(cmd.Flags()); err != nil {

@@ -1,0 +1,42 @@
+// Package logging sets up the log of a process so that no line has a secret, a control character or an unbounded
+// value, whichever library writes it and whatever the format and the verbosity are.
+package logging
+
+import (
+	"fmt"
+	"log/slog"
+
+	"github.com/go-logr/logr"
+	"k8s.io/component-base/featuregate"
+	logsapi "k8s.io/component-base/logs/api/v1"
+	"k8s.io/klog/v2"
+	"k8s.io/klog/v2/textlogger"
+
+	"underlay/internal/text"
+)
+
+// Apply is logsapi.ValidateAndApply with the filter. Call it before anything logs. The gate ContextualLogging must be
+// on, or klog does not give out its logger; and the configuration must have no buffer, which nothing would flush.
+func Apply(c *logsapi.LoggingConfiguration, gates featuregate.FeatureGate) error {
+	if err := logsapi.ValidateAndApply(c, gates); err != nil {
+		return fmt.Errorf("set up logging: %w", err)
+	}
+	Install(klog.Background())
+	return nil
+}
+
+// Install makes klog, slog and log write through the filter to a logger, which must not itself write to klog.
+func Install(to logr.Logger) {
+	if _, installed := to.GetSink().(sink); installed {
+		return
+	}
+	options := []klog.LoggerOption{klog.ContextualLogger(true)}
+	if writer, ok := to.GetSink().(textlogger.KlogBufferWriter); ok { // gets the finished lines of klog.Infof
+		options = append(options, klog.WriteKlogBuffer(func(line []byte) {
+			writer.WriteKlogBuffer([]byte(text.Line(string(line)) + "\n"))
+		}))
+	}
+	filtered := logr.New(sink{to.WithCallDepth(1).GetSink()})
+	klog.SetLoggerWithOptions(filtered, options...)
+	slog.SetDefault(slog.New(logr.ToSlogHandler(filtered)))
+}
