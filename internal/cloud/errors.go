@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"underlay/internal/text"
 )
 
 // The classes of error. Each says what the caller may do next.
@@ -62,7 +64,7 @@ type Error struct {
 	Cause error
 }
 
-// Error returns the request, the class, the message and the request ID.
+// Error returns the request, the class, the message and the request ID, as one line without control characters.
 func (e *Error) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %v", e.Request, e.Class)
@@ -79,7 +81,7 @@ func (e *Error) Error() string {
 	if e.RequestID != "" {
 		fmt.Fprintf(&b, " [%s]", e.RequestID)
 	}
-	return b.String()
+	return text.Message(b.String())
 }
 
 // Unwrap returns the class and the cause, for errors.Is and errors.As.

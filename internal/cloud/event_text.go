@@ -3,22 +3,24 @@ package cloud
 import (
 	"regexp"
 	"strings"
+
+	"underlay/internal/text"
 )
 
 // requestIDs matches request IDs that a service includes in messages about another service.
 // python-neutronclient adds a sentence with them.
 var requestIDs = regexp.MustCompile(`(?i) ?Neutron server returns request_ids: \[[^\]]*\]| ?[(\[]?(request[- ]id:? ?)?\breq-[0-9a-f-]{36}[)\]]?`)
 
-// Text returns the text of an error without request IDs. Repeated failures then have the same text,
-// and Kubernetes counts one event instead of storing many.
+// Text returns the text.Message of an error without request IDs. Repeated failures then have the same
+// text, and Kubernetes counts one event instead of storing many.
 func Text(err error) string {
-	text := err.Error()
+	message := err.Error()
 	walk(err, func(e *Error) {
 		if e.RequestID != "" {
-			text = strings.ReplaceAll(text, " ["+e.RequestID+"]", "")
+			message = strings.ReplaceAll(message, " ["+e.RequestID+"]", "")
 		}
 	})
-	return requestIDs.ReplaceAllString(text, "")
+	return text.Message(requestIDs.ReplaceAllString(message, ""))
 }
 
 // ForEvent returns an error with the text of Text. It unwraps to err.

@@ -6,6 +6,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+
+	"underlay/internal/text"
 )
 
 // Recorder is the part of client-go's record.EventRecorder that is needed to record events.
@@ -41,11 +43,12 @@ func NewDedupRecorder(recorder Recorder, period time.Duration) *DedupRecorder {
 }
 
 // Event records e on the object unless it did so for the same topic within the period. It reports
-// whether it did. The message is not compared: it may hold a request ID.
+// whether it did. The message is not compared: it may hold a request ID. It is recorded as one line of
+// bounded length.
 func (r *DedupRecorder) Event(object Object, e Event, topic, message string) bool {
 	due := r.Due(object, e.Reason, topic)
 	if due && r.recorder != nil {
-		r.recorder.Event(object, e.Type, e.Reason, message)
+		r.recorder.Event(object, e.Type, e.Reason, text.Message(message))
 	}
 	return due
 }

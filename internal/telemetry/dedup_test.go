@@ -2,6 +2,7 @@ package telemetry_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,4 +55,13 @@ func TestEventIsRecordedOnceAnHour(t *testing.T) {
 		}
 		telemetry.NewDedupRecorder(nil, time.Hour).Event(node("a"), limit, "", "to nobody")
 	})
+}
+
+func TestEvent_OneBoundedLine(t *testing.T) {
+	var recorded notes
+	message := "server a\n\x1b[0m" + strings.Repeat("b ", 100_000) + "is gone"
+	telemetry.NewDedupRecorder(&recorded, time.Hour).Event(&v1.Node{}, telemetry.Event{Type: "Warning", Reason: "Gone"}, "", message)
+	if got := recorded[0]; len(got) > 2000 || !strings.HasPrefix(got, `Warning Gone server a \x1b[0mb`) || !strings.HasSuffix(got, "is gone") {
+		t.Errorf("got %d bytes: %.100q", len(got), got)
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/endpoints"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer"
 )
 
@@ -76,10 +77,16 @@ func (p *Provider) listServices() []*v1.Service {
 	return services
 }
 
-// drainedBalancers is cloudprovider.LoadBalancer behind a drain.
+// drainedBalancers is cloudprovider.LoadBalancer behind a drain. Its errors are fit for the framework's events.
 type drainedBalancers struct {
 	cloudprovider.LoadBalancer
 	drain *drain
+}
+
+// GetLoadBalancer only reads, so it is never refused.
+func (b drainedBalancers) GetLoadBalancer(ctx context.Context, clusterName string, service *v1.Service) (*v1.LoadBalancerStatus, bool, error) {
+	status, exists, err := b.LoadBalancer.GetLoadBalancer(ctx, clusterName, service)
+	return status, exists, text.Error(err)
 }
 
 // EnsureLoadBalancer is refused while the process stops.
@@ -88,7 +95,8 @@ func (b drainedBalancers) EnsureLoadBalancer(ctx context.Context, clusterName st
 		return nil, err
 	}
 	defer b.drain.leave()
-	return b.LoadBalancer.EnsureLoadBalancer(ctx, clusterName, service, nodes)
+	status, err := b.LoadBalancer.EnsureLoadBalancer(ctx, clusterName, service, nodes)
+	return status, text.Error(err)
 }
 
 // UpdateLoadBalancer is refused while the process stops.
@@ -97,7 +105,7 @@ func (b drainedBalancers) UpdateLoadBalancer(ctx context.Context, clusterName st
 		return err
 	}
 	defer b.drain.leave()
-	return b.LoadBalancer.UpdateLoadBalancer(ctx, clusterName, service, nodes)
+	return text.Error(b.LoadBalancer.UpdateLoadBalancer(ctx, clusterName, service, nodes))
 }
 
 // EnsureLoadBalancerDeleted is refused while the process stops.
@@ -106,5 +114,5 @@ func (b drainedBalancers) EnsureLoadBalancerDeleted(ctx context.Context, cluster
 		return err
 	}
 	defer b.drain.leave()
-	return b.LoadBalancer.EnsureLoadBalancerDeleted(ctx, clusterName, service)
+	return text.Error(b.LoadBalancer.EnsureLoadBalancerDeleted(ctx, clusterName, service))
 }

@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	cloudprovider "k8s.io/cloud-provider"
+
+	"underlay/internal/text"
 )
 
 // errStopping is returned to calls that arrive after the drain began.
@@ -77,7 +79,7 @@ func (r drainedRoutes) CreateRoute(ctx context.Context, clusterName, nameHint st
 		return err
 	}
 	defer r.drain.leave()
-	return r.routes.CreateRoute(ctx, clusterName, nameHint, route)
+	return text.Error(r.routes.CreateRoute(ctx, clusterName, nameHint, route)) // the framework makes an event of it
 }
 
 // DeleteRoute is refused while the process stops.

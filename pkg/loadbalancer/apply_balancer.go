@@ -12,6 +12,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -39,7 +40,7 @@ func (a *applier) applyBalancer(ctx context.Context, s step.Step) error {
 	case plan.FailoverLoadBalancer:
 		err := a.cloud.FailoverLoadBalancer(ctx, s.ID)
 		if a.denied = !cloud.Unauthenticated(err) && (errors.Is(err, cloud.ErrDenied) || errors.Is(err, cloud.ErrUnsupported)); a.denied {
-			err = fmt.Errorf("%w; ask the cloud's operators to fail it over, or delete it so that all its Services get new ones: openstack loadbalancer delete --cascade %s", err, s.ID)
+			err = fmt.Errorf("%w; ask the cloud's operators to fail it over, or delete it so that all its Services get new ones: openstack loadbalancer delete --cascade %s", err, text.Quote(s.ID))
 		}
 		return a.markBusy(s.ID, workFailover, err)
 	default:

@@ -13,6 +13,7 @@ import (
 	"underlay/internal/backoff"
 	"underlay/internal/cloud"
 	"underlay/internal/owner"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
@@ -235,7 +236,7 @@ func (a *applier) deleteCertificate(ctx context.Context, s plan.DeleteCertificat
 	case err == nil || ctx.Err() != nil || a.seen.desired.Gone && !final:
 		return err
 	case final:
-		a.events.Event(a.info.service, eventCertificateLeft, s.Ref, fmt.Sprintf("Cannot delete an old certificate of Secret %s from Barbican: %s. Delete it with: openstack secret delete %s", s.Secret, cloud.Text(err), s.Ref))
+		a.events.Event(a.info.service, eventCertificateLeft, s.Ref, fmt.Sprintf("Cannot delete an old certificate of Secret %s from Barbican: %s. Delete it with: %s", s.Secret, cloud.Text(err), text.Commandf("openstack secret delete %s", s.Ref)))
 	default:
 		klog.FromContext(ctx).Error(err, "Cannot delete an old certificate from Barbican; a resync will retry", "service", a.info.owner.String(), "ref", s.Ref)
 	}

@@ -19,6 +19,7 @@ import (
 	"underlay/internal/keylock"
 	"underlay/internal/owner"
 	"underlay/internal/telemetry"
+	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/spec"
@@ -203,7 +204,7 @@ func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, clusterName 
 // log.
 func forEvent(ctx context.Context, err error) error {
 	told := cloud.ForEvent(err)
-	if told.Error() != err.Error() {
+	if told.Error() != text.Message(err.Error()) {
 		klog.FromContext(ctx).Error(err, "The cloud refused a request")
 	}
 	return told

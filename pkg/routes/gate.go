@@ -16,6 +16,8 @@ import (
 	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/util/retry"
 	"k8s.io/klog/v2"
+
+	"underlay/internal/text"
 )
 
 // The reasons that the framework's route controller uses, so that it treats the condition as its own and clears it when
@@ -140,7 +142,7 @@ func conditionPatch(node *v1.Node, status v1.ConditionStatus, reason, message st
 		Type:               v1.NodeNetworkUnavailable,
 		Status:             status,
 		Reason:             reason,
-		Message:            message,
+		Message:            text.Message(message),
 		LastHeartbeatTime:  now,
 		LastTransitionTime: now,
 	}}})

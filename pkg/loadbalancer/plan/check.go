@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"underlay/pkg/loadbalancer/tree"
+	"underlay/internal/text"
 )
 
 // ConflictError means that another Service's listener has a port that this Service wants.
@@ -45,7 +46,7 @@ type ImmutableError struct{ Balancer, Field, Desired, Actual string }
 
 func (e *ImmutableError) Error() string {
 	return fmt.Sprintf("%s of load balancer %s stays %q: Octavia cannot change it to %q; delete and recreate the Service to apply the change",
-		e.Field, e.Balancer, e.Actual, e.Desired)
+		e.Field, e.Balancer, text.Short(e.Actual), text.Short(e.Desired))
 }
 
 // AddressError means that the wanted floating IP (Address "": any) is not

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -28,7 +29,7 @@ func (s DetachFloatingIP) String() string {
 }
 
 func (s DescribeFloatingIP) String() string {
-	return "mark floating IP " + s.Address + " as " + strconv.Quote(s.Description)
+	return "mark floating IP " + s.Address + " as " + strconv.Quote(text.Short(s.Description))
 }
 
 func (s DeleteFloatingIP) String() string { return "delete floating IP " + s.Address + why(s.Why) }
@@ -59,7 +60,7 @@ func (s SetPortGroups) String() string {
 func (s DeleteSecurityGroup) String() string { return "delete security group " + cmp.Or(s.Name, s.ID) }
 
 func (s DescribePort) String() string {
-	return "set the description of the VIP port to " + strconv.Quote(s.Description)
+	return "set the description of the VIP port to " + strconv.Quote(text.Short(s.Description))
 }
 
 // String is "security group 5d8c…", or what it is where it has no id yet.

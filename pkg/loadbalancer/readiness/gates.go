@@ -24,6 +24,7 @@ import (
 
 	"underlay/internal/rights"
 	"underlay/internal/telemetry"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -396,7 +397,7 @@ func (g *Gates) open(ctx context.Context, p *pod, service *v1.Service, reason, m
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"uid": p.UID}, // do not patch a new pod with the same name
 		"status": map[string]any{"conditions": []v1.PodCondition{{
-			Type: Gate, Status: v1.ConditionTrue, Reason: reason, Message: message, LastTransitionTime: metav1.Now(),
+			Type: Gate, Status: v1.ConditionTrue, Reason: reason, Message: text.Message(message), LastTransitionTime: metav1.Now(),
 		}}},
 	})
 	if err == nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -59,10 +60,10 @@ func (s scope) floating(conf config.LoadBalancer, class *config.LoadBalancerClas
 func (s selector) String() string {
 	var parts []string
 	if s.name != "" {
-		parts = append(parts, fmt.Sprintf("name %q", s.name))
+		parts = append(parts, fmt.Sprintf("name %q", text.Short(s.name)))
 	}
 	if s.tags != "" {
-		parts = append(parts, fmt.Sprintf("tags %q", s.tags))
+		parts = append(parts, fmt.Sprintf("tags %q", text.Short(s.tags)))
 	}
 	return strings.Join(parts, " and ")
 }

@@ -160,7 +160,7 @@ func (r *reader) class(in Input) *config.LoadBalancerClass {
 		known = append(known, n)
 	}
 	slices.Sort(known)
-	advice := `cloud.conf has no class; add [LoadBalancerClass "` + name.value + `"] to it`
+	advice := fmt.Sprintf("cloud.conf has no class; add [LoadBalancerClass %q] to it", truncate(name.value))
 	if len(known) > 0 {
 		advice = "use " + config.Alternatives(known) + ", or add it to cloud.conf"
 	}

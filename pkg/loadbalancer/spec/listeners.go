@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"underlay/internal/owner"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -95,7 +96,7 @@ func (r *resolver) supported(p *portIntent) bool {
 			}
 		}
 		if !asked {
-			r.reject(where, string(p.listener), "is not supported by the provider "+r.caps.Provider+", which only forwards TCP, UDP and SCTP", "choose protocol tcp, or another provider")
+			r.reject(where, string(p.listener), "is not supported by the provider "+text.Short(r.caps.Provider)+", which only forwards TCP, UDP and SCTP", "choose protocol tcp, or another provider")
 		}
 	}
 	return len(r.problems) == before
@@ -229,7 +230,7 @@ func isForeignPool(p *tree.Pool) bool { return len(p.Tags) == 0 || owner.IsLegac
 // without a pod is lost.
 func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 	if monitor == nil && p.monitor.enabled.value {
-		r.notice(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, r.caps.Provider, p.key.Transport)
+		r.notice(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
 	}
 	if p.healthCheckPort(r.checkPort) == 0 || monitor != nil && monitor.Type == "HTTP" {
 		return

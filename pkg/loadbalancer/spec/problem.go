@@ -7,6 +7,9 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/cloud"
+	"underlay/internal/text"
 )
 
 // Problem is an invalid or unsupported setting of a Service or of the configuration. Until it is corrected, the Service
@@ -93,14 +96,14 @@ func join(problems []Problem) error {
 	for _, p := range slices.Compact(problems) {
 		errs = append(errs, p)
 	}
-	return errors.Join(errs...)
+	return cloud.Join(errs...)
 }
 
 // maxValueLength is how much of a value a message shows.
 const maxValueLength = 80
 
 func truncate(value string) string {
-	if len(value) <= maxValueLength {
+	if value = text.Redact(value); len(value) <= maxValueLength {
 		return value
 	}
 	return strings.ToValidUTF8(value[:maxValueLength], "") + "…"

@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/owner"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -201,5 +202,5 @@ func needs(name string) string {
 }
 
 func (r *resolver) describeOctavia() string {
-	return fmt.Sprintf("Octavia %s with the provider %s", r.caps.Version, r.caps.Provider)
+	return fmt.Sprintf("Octavia %s with the provider %s", r.caps.Version, text.Short(r.caps.Provider))
 }

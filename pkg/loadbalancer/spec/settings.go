@@ -180,7 +180,7 @@ func (intent *Intent) ignoredSetting(p immutableSetting) string {
 	case p.wanted.value == p.actual, p.name == provider && (p.actual == "" || p.wanted.key == "" && amphoraProviders[p.wanted.value] && amphoraProviders[p.actual]):
 		return ""
 	case p.wanted.value != "":
-		return fmt.Sprintf("%s asks for %s, but the load balancer has %s, %s", p.wanted.from(p.name), p.wanted.value, cmp.Or(p.actual, "none"), adviceRecreate)
+		return fmt.Sprintf("%s asks for %s, but the load balancer has %s, %s", p.wanted.from(p.name), truncate(p.wanted.value), cmp.Or(p.actual, "none"), adviceRecreate)
 	case intent.lastApplied[p.name] == p.actual:
 		return fmt.Sprintf("%s was removed, but the load balancer still has %s, %s", p.name, p.actual, adviceRecreate)
 	default:
