@@ -114,7 +114,7 @@ func (k *Call) fromTransportError(err error) *cloud.Error {
 	if k.Write() && (sent || k.ambiguous.Load()) {
 		out.Class = cloud.ErrAmbiguous
 	}
-	out.Message = k.session.secrets.redact(shorten(out.Cause.Error()))
+	out.Message = shorten(k.session.secrets.redact(out.Cause.Error()))
 	return out
 }
 
@@ -124,7 +124,7 @@ func (k *Call) fromResponse(answer gophercloud.ErrUnexpectedResponseCode) *cloud
 	said := readFault(answer.Body)
 	out := &cloud.Error{
 		Request: answer.Method, Status: answer.Actual, Type: said.Kind,
-		Message:    k.session.secrets.redact(said.Message),
+		Message:    readFault(k.session.secrets.redactJSON(answer.Body)).Message,
 		RequestID:  requestID(answer.ResponseHeader),
 		RetryAfter: retryAfter(answer.ResponseHeader, time.Now()),
 	}

@@ -31,9 +31,9 @@ func readFault(body []byte) Fault {
 	if json.Unmarshal(body, &outer) != nil || len(outer) == 0 {
 		return Fault{}
 	}
-	flat := cmp.Or(text(outer, "faultstring"), text(outer, "message"), text(outer, "description"))
+	flat := cmp.Or(stringAt(outer, "faultstring"), stringAt(outer, "message"), stringAt(outer, "description"))
 	if flat != "" {
-		return Fault{Known: true, Kind: text(outer, "title"), Message: shorten(flat)}
+		return Fault{Known: true, Kind: stringAt(outer, "title"), Message: shorten(flat)}
 	}
 	for name, raw := range outer {
 		if seen, ok := nested(name, raw); ok && len(outer) == 1 {
@@ -53,19 +53,19 @@ func nested(name string, raw json.RawMessage) (Fault, bool) {
 	if json.Unmarshal(raw, &inner) != nil {
 		return Fault{}, false
 	}
-	seen := Fault{Known: true, Message: shorten(text(inner, "message"))}
+	seen := Fault{Known: true, Message: shorten(stringAt(inner, "message"))}
 	switch name {
 	case "NeutronError":
-		seen.Kind = text(inner, "type")
+		seen.Kind = stringAt(inner, "type")
 	case "error":
-		seen.Kind = text(inner, "title")
+		seen.Kind = stringAt(inner, "title")
 	default:
 		seen.Kind = name
 	}
 	return seen, true
 }
 
-func text(from map[string]json.RawMessage, key string) string {
+func stringAt(from map[string]json.RawMessage, key string) string {
 	var value string
 	if json.Unmarshal(from[key], &value) != nil {
 		return ""

@@ -2,10 +2,16 @@ package session
 
 import (
 	"encoding/json"
+	"html"
 	"net/url"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"unicode"
+
+	"underlay/internal/text"
 )
 
 // secrets holds the values that must never appear in an error or a log. The usual leak is a proxy that echoes requests
@@ -41,24 +47,57 @@ func (s *secrets) keep(into *[]string, limit int, values []string) {
 	s.cut = nil
 }
 
-// redact removes the secrets from a text.
-func (s *secrets) redact(text string) string {
+// redactJSON removes the secrets from the values of a response.
+func (s *secrets) redactJSON(body []byte) []byte { return text.MapJSON(body, s.redact) }
+
+// encoded matches a long run of base64, in either alphabet and with its escapes in JSON and URLs.
+var encoded = regexp.MustCompile(`[\w+/\\%-]{100,}=*`)
+
+// maskEncoded masks what looks like a key, a PKCS #12 bundle or a token that is not ours, also a part of one. Unlike
+// long names and paths, these have many capitals.
+func maskEncoded(run string) string {
+	capitals := 0
+	for _, r := range run {
+		if unicode.IsUpper(r) {
+			capitals++
+		}
+	}
+	if capitals < len(run)/5 {
+		return run
+	}
+	return text.Mask
+}
+
+// redact removes the secrets from a message. It must come before any shortening, after which a secret is not found.
+func (s *secrets) redact(message string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cut == nil {
 		s.cut = replacer(append(slices.Clone(s.credentials), s.tokens...))
 	}
-	return s.cut.Replace(text)
+	return encoded.ReplaceAllStringFunc(text.Redact(s.cut.Replace(message)), maskEncoded)
 }
 
-// replacer finds secrets in the encodings that bodies and URLs use.
+// pythonRepr escapes as the services do when they quote a value that they reject.
+var pythonRepr = strings.NewReplacer(`\`, `\\`, `'`, `\'`)
+
+// spell returns a value in the encodings that bodies, URLs and error messages use.
+func spell(value string) []string {
+	all := []string{value, url.QueryEscape(value), url.PathEscape(value), html.EscapeString(value), pythonRepr.Replace(value), strings.ReplaceAll(value, `\`, `\\`)}
+	inJSON, _ := json.Marshal(value) // a string can always be encoded
+	for _, quoted := range []string{string(inJSON), strconv.Quote(value), strconv.QuoteToASCII(value)} {
+		all = append(all, quoted[1:len(quoted)-1])
+	}
+	return all
+}
+
+// replacer finds secrets in all their spellings.
 func replacer(values []string) *strings.Replacer {
 	spellings := map[string]bool{}
 	for _, value := range values {
-		if quoted, err := json.Marshal(value); err == nil {
-			spellings[string(quoted[1:len(quoted)-1])] = true
+		for _, spelling := range spell(value) {
+			spellings[spelling] = true
 		}
-		spellings[value], spellings[url.QueryEscape(value)], spellings[url.PathEscape(value)] = true, true, true
 	}
 	longest := make([]string, 0, len(spellings))
 	for spelling := range spellings {
@@ -73,7 +112,7 @@ func replacer(values []string) *strings.Replacer {
 	})
 	var pairs []string
 	for _, spelling := range longest {
-		pairs = append(pairs, spelling, "***")
+		pairs = append(pairs, spelling, text.Mask)
 	}
 	return strings.NewReplacer(pairs...)
 }
