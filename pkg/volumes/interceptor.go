@@ -7,7 +7,6 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/kubernetes-csi/csi-lib-utils/protosanitizer"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -25,10 +24,10 @@ var frequentCalls = map[string]bool{
 func logCalls(ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	method := path.Base(info.FullMethod)
 	log := klog.FromContext(ctx).WithValues(requestValues(request)...)
-	log.V(5).Info("Called", "rpc", method, "request", protosanitizer.StripSecrets(request))
+	log.V(5).Info("Called", "rpc", method, "request", loggedRequest{request})
 	started := time.Now()
 	answer, err := recoverPanic(klog.NewContext(ctx, log), method, request, next)
-	err = withCode(err)
+	err = forEvent(withCode(err))
 	took := time.Since(started)
 	calls.WithLabelValues(method, status.Code(err).String()).Observe(took.Seconds())
 	values := []any{"rpc", method, "code", status.Code(err).String(), "took", took.Round(time.Millisecond)}

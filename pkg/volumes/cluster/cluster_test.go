@@ -134,7 +134,7 @@ func TestEvent(t *testing.T) {
 	if got.Involved.Name != "worker-1" || got.Involved.UID != "u-2" || got.Type != "Warning" || got.Reason != "NodeLost" || got.Source.Component != "driver" || got.Count != 1 {
 		t.Errorf("got %s", a.body)
 	}
-	if len(got.Message) > 1024 || !strings.HasSuffix(got.Message, "ä…") || !strings.HasPrefix(got.Metadata.Name, "worker-1.") {
+	if len(got.Message) > 1024 || !strings.Contains(got.Message, "ä…ä") || !strings.HasPrefix(got.Metadata.Name, "worker-1.") {
 		t.Errorf("got a message of %d bytes, named %s", len(got.Message), got.Metadata.Name)
 	}
 	a.code = http.StatusForbidden

@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"underlay/internal/text"
 )
 
 // Object is the object of an event.
@@ -56,7 +58,7 @@ func (r *Client) Event(ctx context.Context, on Object, component, kind, reason, 
 		APIVersion: "v1", Kind: "Event",
 		Metadata:       map[string]string{"namespace": namespace, "name": on.Name + "." + strconv.FormatInt(now.UnixNano(), 16)},
 		InvolvedObject: reference(on),
-		Type:           kind, Reason: reason, Message: truncate(message),
+		Type:           kind, Reason: reason, Message: text.Fit(message, maxEventMessage),
 		Source:         map[string]string{"component": component},
 		FirstTimestamp: at, LastTimestamp: at, Count: 1,
 	}
@@ -64,17 +66,4 @@ func (r *Client) Event(ctx context.Context, on Object, component, kind, reason, 
 		return fmt.Errorf("record event %s on %s %s: %w", reason, on.Kind, on.Name, err)
 	}
 	return nil
-}
-
-// truncate shortens a message to maxEventMessage bytes without splitting a character.
-func truncate(message string) string {
-	if len(message) <= maxEventMessage {
-		return message
-	}
-	const more = "…"
-	end := maxEventMessage - len(more)
-	for end > 0 && message[end]&0xc0 == 0x80 {
-		end--
-	}
-	return message[:end] + more
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"k8s.io/klog/v2"
 
+	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/device"
 )
 
@@ -187,8 +188,9 @@ func (s *Service) mount(ctx context.Context, d device.Disk, kind string, req sta
 		// A clone has the same UUID as its source, which may be mounted on this node too.
 		flags = append(flags, "nouuid")
 	}
-	if err := s.mounter.Mount(d.Path, req.path, kind, flags); err != nil {
-		return fmt.Errorf("mount volume %s: %w%s", req.volumeID, err, s.options.Host.HeldBy(d))
+	shown := strings.Join(block.MaskMountFlags(flags), ",")
+	if err := s.mounter.MountSensitive(d.Path, req.path, kind, nil, flags); err != nil {
+		return fmt.Errorf("mount volume %s with the options %q: %w%s", req.volumeID, shown, err, s.options.Host.HeldBy(d))
 	}
 	m, isMounted, err := mountAt(req.path)
 	if err != nil {
@@ -200,7 +202,7 @@ func (s *Service) mount(ctx context.Context, d device.Disk, kind string, req sta
 	if !req.readOnly && m.failed() { // a container that still runs keeps the old mount
 		return fmt.Errorf("mount volume %s: the kernel has stopped writing to its filesystem after an error, and something on this node still uses it", req.volumeID)
 	}
-	klog.FromContext(ctx).Info("Mounted", "volume", req.volumeID, "device", d.Path, "identity", d.IdentifiedBy, "type", kind, "path", req.path, "flags", strings.Join(flags, ","))
+	klog.FromContext(ctx).Info("Mounted", "volume", req.volumeID, "device", d.Path, "identity", d.IdentifiedBy, "type", kind, "path", req.path, "flags", shown)
 	return nil
 }
 
