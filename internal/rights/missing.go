@@ -12,6 +12,8 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	authorizationclient "k8s.io/client-go/kubernetes/typed/authorization/v1"
+
+	"underlay/internal/text"
 )
 
 // Missing returns the rights of the component that the subject does not have, according to the API
@@ -64,34 +66,24 @@ func Command(subject rbacv1.Subject, rights ...Right) string {
 	for _, right := range rights {
 		kind, where := "clusterrole", ""
 		if namespace := right.in(subject); namespace != "" {
-			kind, where = "role", " -n "+namespace
+			kind, where = "role", " -n "+text.Quote(namespace)
 		}
 		resources := strings.Join(right.Rule.Resources, ",")
 		if group := right.Rule.APIGroups[0]; group != "" {
 			resources = strings.ReplaceAll(resources, ",", "."+group+",") + "." + group
 		}
 		role := prefix + right.Name
-		create := "kubectl create " + kind + " " + role + where + " --verb=" + strings.Join(right.Rule.Verbs, ",") + " --resource=" + resources
+		create := "kubectl create " + kind + " " + text.Quote(role) + where + " --verb=" + strings.Join(right.Rule.Verbs, ",") + " --resource=" + resources
 		for _, name := range right.Rule.ResourceNames {
-			create += " --resource-name=" + name
+			create += " --resource-name=" + text.Quote(name)
 		}
-		to := "--user=" + quote(subject.Name)
+		to := "--user=" + text.Quote(subject.Name)
 		if subject.Kind == rbacv1.ServiceAccountKind {
-			to = "--serviceaccount=" + subject.Namespace + ":" + subject.Name
+			to = "--serviceaccount=" + text.Quote(subject.Namespace+":"+subject.Name)
 		}
-		commands = append(commands, create, "kubectl create "+kind+"binding "+quote(bindingName(role, subject))+where+" --"+kind+"="+role+" "+to)
+		commands = append(commands, create, "kubectl create "+kind+"binding "+text.Quote(bindingName(role, subject))+where+" --"+kind+"="+text.Quote(role)+" "+to)
 	}
 	return strings.Join(commands, "; ")
-}
-
-var shellSafe = regexp.MustCompile(`^[A-Za-z0-9_.:@/-]+$`)
-
-// quote quotes a text as one word for a shell.
-func quote(text string) string {
-	if shellSafe.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 // refused matches the user in a Forbidden error of the API server

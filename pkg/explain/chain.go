@@ -2,6 +2,8 @@ package explain
 
 import (
 	"strings"
+
+	"underlay/internal/text"
 )
 
 // State is the state of one hop.
@@ -25,7 +27,7 @@ const (
 	None State = "none"
 )
 
-// Hop is one step of a path.
+// Hop is one step of a path. Each of its texts is one line without control characters.
 type Hop struct {
 	Hop      string `json:"hop"`
 	State    State  `json:"state"`
@@ -69,6 +71,7 @@ func newChain(kind, name string, hops ...Hop) *Chain {
 	}
 	for i := range hops {
 		h := &hops[i]
+		h.Evidence, h.Cause = text.Message(h.Evidence), text.Message(h.Cause)
 		if h.State != Broken && h.State != Degraded {
 			h.Cause, h.Fix = "", nil
 		}
@@ -119,13 +122,19 @@ func unknown(hop string, err error) Hop {
 	return Hop{Hop: hop, State: Unknown, Evidence: reason(err)}
 }
 
-func broken(hop, evidence, cause string, fix ...string) Hop {
-	return Hop{Hop: hop, State: Broken, Evidence: evidence, Cause: cause, Fix: nonEmpty(fix)}
+func broken(hop, evidence, cause string, fix ...text.Command) Hop {
+	h := Hop{Hop: hop, State: Broken, Evidence: evidence, Cause: cause}
+	for _, command := range fix {
+		if command != "" {
+			h.Fix = append(h.Fix, string(command))
+		}
+	}
+	return h
 }
 
 // affected is a hop that fails because another one does. With a cause, it takes the blame where no
 // other hop does.
-func affected(hop, evidence, cause string, fix ...string) Hop {
+func affected(hop, evidence, cause string, fix ...text.Command) Hop {
 	h := broken(hop, evidence, cause, fix...)
 	h.State = Affected
 	return h
@@ -142,9 +151,9 @@ func (h Hop) degradedIf(serves bool) Hop {
 
 func nonEmpty(texts []string) []string {
 	var all []string
-	for _, text := range texts {
-		if text != "" {
-			all = append(all, text)
+	for _, s := range texts {
+		if s != "" {
+			all = append(all, s)
 		}
 	}
 	return all

@@ -12,6 +12,7 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/pkg/volumes/block"
 )
 
@@ -28,7 +29,7 @@ const (
 // Commands about the CSI driver that several hops advise.
 const (
 	driverPods = "kubectl -n kube-system get pods -l app=csi-cinder-controllerplugin"
-	driverLog  = "kubectl -n kube-system logs deployment/csi-cinder-controllerplugin --all-pods -c cinder-csi-plugin --since=1h | grep -F "
+	driverLog  = "kubectl -n kube-system logs deployment/csi-cinder-controllerplugin --all-pods -c cinder-csi-plugin --since=1h | grep -F %s"
 )
 
 // chain checks every hop. It is a pure function.
@@ -37,8 +38,8 @@ func (f *claimFacts) chain() *Chain {
 		f.classHop(), f.topologyHop(), f.volumeHop(), f.attachmentHop(), f.serverHop(), f.requestHop(), f.mountHop())
 }
 
-func (f *claimFacts) describe() string {
-	return fmt.Sprintf("kubectl -n %s describe pvc %s", f.namespace, f.name)
+func (f *claimFacts) describe() text.Command {
+	return text.Commandf("kubectl -n %s describe pvc %s", f.namespace, f.name)
 }
 
 // className returns the class that the claim requests, or "".
@@ -99,7 +100,7 @@ func (f *claimFacts) topologyHop() Hop {
 	}
 	if why := f.unschedulable(); why != "" {
 		return broken(hopTopology, "the pod cannot be scheduled", why,
-			"kubectl get nodes -L "+block.TopologyZone, "kubectl get csinodes -o yaml | grep -E 'name:|count:|topologyKeys'", f.describe())
+			text.Commandf("kubectl get nodes -L %s", block.TopologyZone), "kubectl get csinodes -o yaml | grep -E 'name:|count:|topologyKeys'", f.describe())
 	}
 	where, fits := f.fits()
 	if where == "" {
@@ -113,7 +114,7 @@ func (f *claimFacts) topologyHop() Hop {
 	}
 	if found == 0 {
 		return broken(hopTopology, "no node in "+where, "No node matches the topology of the volume, and a volume cannot change its zone.",
-			"kubectl get nodes -L "+block.TopologyZone, "# add a node there, or restore a backup in the zone of the nodes")
+			text.Commandf("kubectl get nodes -L %s", block.TopologyZone), "# add a node there, or restore a backup in the zone of the nodes")
 	}
 	return ok(hopTopology, fmt.Sprintf("%s in %s", step.Count(found, "node"), where))
 }
@@ -184,14 +185,14 @@ func (f *claimFacts) volumeHop() Hop {
 		return unknown(hopVolume, f.volume.err)
 	case f.volume.value == nil:
 		return broken(hopVolume, id+" does not exist", "The volume was deleted in Cinder, or belongs to another project. Its data is gone, unless there is a backup or a snapshot.",
-			"openstack volume show "+id, "openstack volume backup list", "# then delete the claim and its PersistentVolume, and restore:", fmt.Sprintf("kubectl -n %s delete pvc %s", f.namespace, f.name))
+			text.Commandf("openstack volume show %s", id), "openstack volume backup list", "# then delete the claim and its PersistentVolume, and restore:", text.Commandf("kubectl -n %s delete pvc %s", f.namespace, f.name))
 	}
 	v := f.volume.value
 	evidence := fmt.Sprintf("%s, %s, %d GiB", v.ID, v.Status, v.SizeGiB)
 	switch {
 	case strings.HasPrefix(string(v.Status), "error"):
 		return broken(hopVolume, evidence, "The last operation on the volume failed in Cinder. Usually only the cloud's operators can reset the state.",
-			"openstack --os-volume-api-version 3.5 volume message list --resource_uuid "+v.ID, "# operators: after inspecting the volume,", "openstack volume set --state available "+v.ID)
+			text.Commandf("openstack --os-volume-api-version 3.5 volume message list --resource_uuid %s", v.ID), "# operators: after inspecting the volume,", text.Commandf("openstack volume set --state available %s", v.ID))
 	case v.Status == block.StatusAvailable, v.Status == block.StatusInUse:
 		return ok(hopVolume, evidence)
 	}
@@ -204,11 +205,11 @@ func (f *claimFacts) noVolume() Hop {
 	switch {
 	case f.claim.Spec.VolumeName != "":
 		return broken(hopVolume, "PersistentVolume "+f.claim.Spec.VolumeName+" does not exist", "The claim's PersistentVolume was deleted. The volume may still be in Cinder.",
-			"openstack volume list --name "+f.claim.Spec.VolumeName, f.describe())
+			text.Commandf("openstack volume list --name %s", f.claim.Spec.VolumeName), f.describe())
 	case f.classHop().State == Broken || f.topologyHop().State == Broken:
 		return affected(hopVolume, "none yet", "")
 	case why != "":
-		return broken(hopVolume, "none yet", why, f.describe(), driverLog+"'"+f.name+"'")
+		return broken(hopVolume, "none yet", why, f.describe(), text.Commandf(driverLog, f.name))
 	case class != nil && class.VolumeBindingMode != nil && *class.VolumeBindingMode == storage.VolumeBindingWaitForFirstConsumer && len(f.pods.value) == 0:
 		return waiting(hopVolume, "none yet: it is created when a pod that uses the claim is scheduled")
 	case f.now.Sub(f.claim.CreationTimestamp.Time) < time.Minute:
@@ -251,8 +252,8 @@ func (f *claimFacts) attachmentHop() Hop {
 		return affected(hopAttachment, "not yet to "+node.Name, "")
 	}
 	return broken(hopAttachment, "to "+holder+", not to "+node.Name, "The volume can be attached to only one server at a time, and is attached to another one.",
-		"kubectl get volumeattachments | grep "+f.persistent.value.Name,
-		"# if no pod there uses it any more:", fmt.Sprintf("openstack server remove volume %s %s", others[0], v.ID))
+		text.Commandf("kubectl get volumeattachments | grep %s", f.persistent.value.Name),
+		"# if no pod there uses it any more:", text.Commandf("openstack server remove volume %s %s", others[0], v.ID))
 }
 
 // holder returns the name of a server's node, or describes the server if it is not a node.
@@ -265,10 +266,10 @@ func (f *claimFacts) holder(serverID string) string {
 	return "server " + serverID
 }
 
-func (f *claimFacts) deletePods() []string {
-	var all []string
+func (f *claimFacts) deletePods() []text.Command {
+	var all []text.Command
 	for i := range f.pods.value {
-		all = append(all, fmt.Sprintf("kubectl -n %s delete pod %s", f.namespace, f.pods.value[i].Name))
+		all = append(all, text.Commandf("kubectl -n %s delete pod %s", f.namespace, f.pods.value[i].Name))
 	}
 	return all
 }
@@ -286,14 +287,14 @@ func (f *claimFacts) serverHop() Hop {
 		return broken(hopServer, "node "+name+" does not exist", "The node was removed while it had the volume. Kubernetes detaches it within six minutes.", "kubectl get volumeattachments")
 	case s == nil:
 		return broken(hopServer, "the server of node "+name+" does not exist", "The server was deleted. Underlay puts the node out of service, and Kubernetes then frees the volume.",
-			"underlay explain node "+name, "kubectl get volumeattachments")
+			text.Commandf("underlay explain node %s", name), "kubectl get volumeattachments")
 	case s.Status != "ACTIVE" || !ready(node):
 		state := s.Status
 		if !ready(node) {
 			state += ", the node not Ready"
 		}
 		return broken(hopServer, name+": "+state, "The server is not running, or its kubelet is not reporting. Its pods and volumes stay there until it is back, or out of service.",
-			"underlay explain node "+name, "# if the server is down and should stay down:", "openstack server stop "+s.ID, "kubectl taint nodes "+name+" node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
+			text.Commandf("underlay explain node %s", name), "# if the server is down and should stay down:", text.Commandf("openstack server stop %s", s.ID), text.Commandf("kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute", name))
 	}
 	return ok(hopServer, name+": "+s.ID+", "+s.Status)
 }
@@ -311,8 +312,8 @@ func (f *claimFacts) requestHop() Hop {
 	case a == nil:
 		return affected(hopRequest, "none for "+f.node(), "kube-controller-manager has not requested an attachment to the pod's node.", f.describe())
 	}
-	log := driverLog + "'" + f.volume.value.ID + "'"
-	show := "kubectl describe volumeattachment " + a.Name
+	log := text.Commandf(driverLog, f.volume.value.ID)
+	show := text.Commandf("kubectl describe volumeattachment %s", a.Name)
 	switch failed := a.Status.DetachError; {
 	case a.DeletionTimestamp != nil && failed != nil:
 		return broken(hopRequest, "the volume cannot be detached from "+a.Spec.NodeName, failed.Message, show, log)
@@ -348,8 +349,8 @@ func (f *claimFacts) mountHop() Hop {
 		return ok(hopMount, joinTruncated(running)+" running")
 	}
 	first := waitingPods[0]
-	log := fmt.Sprintf("kubectl -n kube-system logs daemonset/csi-cinder-nodeplugin --all-pods -c cinder-csi-plugin --since=1h | grep -F '%s'", VolumeID(f.persistent.value))
-	describe := fmt.Sprintf("kubectl -n %s describe pod %s", f.namespace, first)
+	log := text.Commandf("kubectl -n kube-system logs daemonset/csi-cinder-nodeplugin --all-pods -c cinder-csi-plugin --since=1h | grep -F %s", VolumeID(f.persistent.value))
+	describe := text.Commandf("kubectl -n %s describe pod %s", f.namespace, first)
 	attached := f.attachment.value != nil && f.attachment.value.Status.Attached
 	failed := latestMessage(f.podEvents.value, "FailedMount", "FailedMapVolume")
 	switch {

@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/nodeidentity"
 	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/pkg/instances"
 	"underlay/pkg/routes"
 )
@@ -57,12 +58,12 @@ func (f *nodeFacts) kubeletHop() Hop {
 			}
 		}
 		return affected(hopKubelet, "not Ready", "Kubernetes reports for the node: "+why,
-			"kubectl describe node "+name, fmt.Sprintf("openstack console log show --lines 50 %s", cmp.Or(f.serverID(), name)), "ssh "+name+" journalctl -u kubelet --since -15min")
+			text.Commandf("kubectl describe node %s", name), text.Commandf("openstack console log show --lines 50 %s", cmp.Or(f.serverID(), name)), text.Commandf("ssh %s journalctl -u kubelet --since -15min", name))
 	}
 	if f.node.Spec.ProviderID == "" {
 		return broken(hopKubelet, "Ready, without a provider ID",
 			"The kubelet runs without --cloud-provider=external, so the node is not initialized: it has no instance type and zone labels, and is not removed when its server is deleted.",
-			"kubectl taint nodes "+name+" node.cloudprovider.kubernetes.io/uninitialized=true:NoSchedule").degradedIf(true)
+			text.Commandf("kubectl taint nodes %s node.cloudprovider.kubernetes.io/uninitialized=true:NoSchedule", name)).degradedIf(true)
 	}
 	return ok(hopKubelet, "Ready, initialized")
 }
@@ -89,13 +90,13 @@ func (f *nodeFacts) serverHop() Hop {
 	switch found := f.servers.value; {
 	case len(found) == 0 && named != "":
 		return broken(hopServer, named+" does not exist", "The server was deleted, or belongs to another project than that of cloud.conf. Underlay removes a node whose server is gone, unless many are gone at once.",
-			"openstack server show "+named, "# if it is deleted:", "kubectl delete node "+f.node.Name)
+			text.Commandf("openstack server show %s", named), "# if it is deleted:", text.Commandf("kubectl delete node %s", f.node.Name))
 	case len(found) == 0:
 		return broken(hopServer, "none of that name", "No server of the project has the node's system UUID or its name.",
-			"openstack server list --name "+f.node.Name, "# give server and node the same name, or correct project and region in cloud.conf")
+			text.Commandf("openstack server list --name %s", f.node.Name), "# give server and node the same name, or correct project and region in cloud.conf")
 	case len(found) > 1:
 		return broken(hopServer, step.Count(len(found), "server")+" of that name", "The name does not identify the node's server uniquely.",
-			"openstack server list --name "+f.node.Name, "# rename or delete the others, or start the kubelet with --provider-id=openstack:///UUID")
+			text.Commandf("openstack server list --name %s", f.node.Name), "# rename or delete the others, or start the kubelet with --provider-id=openstack:///UUID")
 	}
 	s := f.server()
 	evidence := s.ID + ", " + s.Status
@@ -103,12 +104,12 @@ func (f *nodeFacts) serverHop() Hop {
 	case s.Status == "UNKNOWN":
 		return Hop{Hop: hopServer, State: Unknown, Evidence: evidence + ": Nova's cell does not answer"}
 	case s.Status != "ACTIVE":
-		fix := map[string]string{"SHUTOFF": "start", "PAUSED": "unpause", "SUSPENDED": "resume", "SHELVED": "unshelve", "SHELVED_OFFLOADED": "unshelve", "RESCUE": "unrescue", "VERIFY_RESIZE": "resize confirm"}[s.Status]
-		return broken(hopServer, evidence, "The server is not running, or is in a state in which it cannot act as a node.", "openstack server "+cmp.Or(fix, "show")+" "+s.ID)
+		fix := map[string]text.Command{"SHUTOFF": "start", "PAUSED": "unpause", "SUSPENDED": "resume", "SHELVED": "unshelve", "SHELVED_OFFLOADED": "unshelve", "RESCUE": "unrescue", "VERIFY_RESIZE": "resize confirm"}[s.Status]
+		return broken(hopServer, evidence, "The server is not running, or is in a state in which it cannot act as a node.", text.Commandf("openstack server %s %s", cmp.Or(fix, "show"), s.ID))
 	case named != "" && named != s.ID:
 		return broken(hopServer, evidence+", and the provider ID names "+named,
 			"The machine was rebuilt under the name of the old node. The provider ID is immutable: the node has to register again.",
-			"kubectl drain --ignore-daemonsets --delete-emptydir-data "+f.node.Name, "kubectl delete node "+f.node.Name, "ssh "+f.node.Name+" systemctl restart kubelet").degradedIf(true)
+			text.Commandf("kubectl drain --ignore-daemonsets --delete-emptydir-data %s", f.node.Name), text.Commandf("kubectl delete node %s", f.node.Name), text.Commandf("ssh %s systemctl restart kubelet", f.node.Name)).degradedIf(true)
 	}
 	return ok(hopServer, evidence)
 }
@@ -121,7 +122,7 @@ func (f *nodeFacts) addressesHop() Hop {
 			return affected(hopAddresses, "the node shows none yet", "")
 		}
 		return broken(hopAddresses, "the node shows none", cmp.Or(latestMessage(f.warnings.value, "NodeWithoutAddress"), "The server has no address that is usable as a node address."),
-			"openstack server show -c addresses "+s.ID, "# check internal-network-name and public-network-name in [Networking] of cloud.conf")
+			text.Commandf("openstack server show -c addresses %s", s.ID), "# check internal-network-name and public-network-name in [Networking] of cloud.conf")
 	}
 	if s == nil {
 		return ok(hopAddresses, own...)
@@ -130,7 +131,7 @@ func (f *nodeFacts) addressesHop() Hop {
 		if !f.has(s, address) {
 			return broken(hopAddresses, address+" does not belong to the server",
 				"The node shows an address that its server does not have: the address has changed, or the kubelet has another --node-ip.",
-				"openstack server show -c addresses "+s.ID, "ssh "+f.node.Name+" systemctl restart kubelet", logOf(f.node.Name))
+				text.Commandf("openstack server show -c addresses %s", s.ID), text.Commandf("ssh %s systemctl restart kubelet", f.node.Name), logOf(f.node.Name))
 		}
 	}
 	return ok(hopAddresses, strings.Join(own, ", "))
@@ -166,12 +167,12 @@ func (f *nodeFacts) portHop() Hop {
 	case first == nil && len(f.ports.value) == 0:
 		return Hop{Hop: hopPort, State: Unknown, Evidence: "could not be read: no port is visible to these credentials"}
 	case first == nil:
-		return broken(hopPort, "the server has none", "The server was detached from its network.", "openstack port list --server "+s.ID, "openstack server add port "+s.ID+" PORT")
+		return broken(hopPort, "the server has none", "The server was detached from its network.", text.Commandf("openstack port list --server %s", s.ID), text.Commandf("openstack server add port %s PORT", s.ID))
 	case !first.Active && s.Status != "ACTIVE":
 		return affected(hopPort, first.ID+" is down", "")
 	case !first.Active:
 		return broken(hopPort, first.ID+" is down", "The port is disabled, or the network agent of the server's host has not connected it.",
-			"openstack port set --enable "+first.ID, "# if that does not help, this connects it again:", "openstack server reboot --hard "+s.ID)
+			text.Commandf("openstack port set --enable %s", first.ID), "# if that does not help, this connects it again:", text.Commandf("openstack server reboot --hard %s", s.ID))
 	}
 	return ok(hopPort, first.ID)
 }
@@ -235,16 +236,16 @@ func (f *nodeFacts) routeHop() Hop {
 		return affected(hopRoute, evidence, "")
 	}
 	router := f.routers.value[0].ID
-	var fix []string
+	var fix []text.Command
 	if hops[0] != "" {
-		fix = append(fix, fmt.Sprintf("openstack router remove route --route destination=%s,gateway=%s %s", missing[0], hops[0], router))
+		fix = append(fix, text.Commandf("openstack router remove route --route destination=%s,gateway=%s %s", missing[0], hops[0], router))
 	}
 	if hop := f.nextHop(missing[0]); hop != "" {
-		fix = append(fix, fmt.Sprintf("openstack router add route --route destination=%s,gateway=%s %s", missing[0], hop, router))
+		fix = append(fix, text.Commandf("openstack router add route --route destination=%s,gateway=%s %s", missing[0], hop, router))
 	}
 	why := latestMessage(f.warnings.value, "FailedToCreateRoute", "ForeignNextHop")
 	return broken(hopRoute, evidence, cmp.Or(why, "Pods on this node receive no packets from other nodes. The controller manager writes the route within a minute, if it runs and is allowed to."),
-		append([]string{logOf(f.node.Name)}, fix...)...)
+		append([]text.Command{logOf(f.node.Name)}, fix...)...)
 }
 
 // nextHop is the address of the node for a pod CIDR, or "".
@@ -309,7 +310,7 @@ func (f *nodeFacts) pairsHop() Hop {
 		return affected(hopPairs, cidr+" is not allowed on port "+port.ID, "")
 	}
 	return broken(hopPairs, cidr+" is not allowed on port "+port.ID, "Neutron drops packets from the node's pods. The controller manager writes the pair within a minute, if it runs.",
-		fmt.Sprintf("openstack port set --allowed-address ip-address=%s %s", cidr, port.ID), logOf(f.node.Name))
+		text.Commandf("openstack port set --allowed-address ip-address=%s %s", cidr, port.ID), logOf(f.node.Name))
 }
 
 func (f *nodeFacts) networkHop() Hop {
@@ -325,7 +326,7 @@ func (f *nodeFacts) networkHop() Hop {
 	if !f.config.Route.Present {
 		return affected(hopNetwork, "yes: "+evidence, "Pod routes were turned off, and without them no controller resets the condition: no pod is scheduled here.",
 			"kubectl proxy --port=8001 &",
-			fmt.Sprintf("curl -X PATCH -H 'Content-Type: application/strategic-merge-patch+json' http://127.0.0.1:8001/api/v1/nodes/%s/status -d '%s'", f.node.Name,
+			text.Commandf("curl -X PATCH -H 'Content-Type: application/strategic-merge-patch+json' http://127.0.0.1:8001/api/v1/nodes/%s/status -d %s", f.node.Name,
 				`{"status":{"conditions":[{"type":"NetworkUnavailable","status":"False","reason":"RoutesOff","message":"pod routes are off"}]}}`))
 	}
 	return affected(hopNetwork, "yes: "+evidence, "The route exists, but the condition still blocks scheduling: the controller manager is not running, or is not allowed to update it.",
@@ -355,10 +356,10 @@ func (f *nodeFacts) quotaHop() Hop {
 		router := f.routers.value[0]
 		return broken(hopQuota, fmt.Sprintf("%s on router %s, and no room for this node's", step.Count(len(router.Routes), "route"), router.ID),
 			cmp.Or(latestMessage(f.warnings.value, "RouteLimitReached"), fmt.Sprintf("Neutron allows %d routes per router, unless the cloud's operators raise that.", defaultRouteLimit)),
-			"openstack router show -c routes "+router.ID, "# remove unused routes, or ask the operators of the cloud to raise max_routes in neutron.conf")
+			text.Commandf("openstack router show -c routes %s", router.ID), "# remove unused routes, or ask the operators of the cloud to raise max_routes in neutron.conf")
 	case port != nil && pairs != "":
 		return broken(hopQuota, fmt.Sprintf("port %s has %s, and no room", port.ID, step.Count(len(port.AddressPairs), "address pair")), pairs,
-			"openstack port show -c allowed_address_pairs "+port.ID, "# remove unused pairs, or ask the operators of the cloud to raise max_allowed_address_pair")
+			text.Commandf("openstack port show -c allowed_address_pairs %s", port.ID), "# remove unused pairs, or ask the operators of the cloud to raise max_allowed_address_pair")
 	}
 	return ok(hopQuota, fmt.Sprintf("%s on the router; Neutron's default limit is %d", step.Count(len(f.routers.value[0].Routes), "route"), defaultRouteLimit))
 }

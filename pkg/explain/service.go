@@ -2,6 +2,7 @@ package explain
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/owner"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -55,7 +57,7 @@ func (f *serviceFacts) notServed() Hop {
 	case s.Spec.Type != v1.ServiceTypeLoadBalancer:
 		return broken(hopBalancer, "none: the Service is of type "+string(s.Spec.Type),
 			"Only Services of type LoadBalancer are reached from outside.",
-			fmt.Sprintf(`kubectl -n %s patch service %s --patch '{"spec":{"type":"LoadBalancer"}}'`, s.Namespace, s.Name))
+			text.Commandf(`kubectl -n %s patch service %s --patch '{"spec":{"type":"LoadBalancer"}}'`, s.Namespace, s.Name))
 	case s.Spec.LoadBalancerClass != nil:
 		return none(hopBalancer, "another controller serves the class "+*s.Spec.LoadBalancerClass)
 	default:
@@ -67,13 +69,13 @@ func (f *serviceFacts) notServed() Hop {
 // Commands that several hops advise.
 const (
 	restartController = "kubectl -n kube-system rollout restart daemonset/openstack-cloud-controller-manager"
-	controllerLog     = "kubectl -n kube-system logs daemonset/openstack-cloud-controller-manager --all-pods --since=15m | grep -F "
+	controllerLog     = "kubectl -n kube-system logs daemonset/openstack-cloud-controller-manager --all-pods --since=15m | grep -F %s"
 )
 
 // logOf returns the command that shows the controller manager's log lines about an object.
-func logOf(name string) string { return controllerLog + "'" + name + "'" }
+func logOf(name string) text.Command { return text.Commandf(controllerLog, name) }
 
-func (f *serviceFacts) log() string { return logOf(f.service.Name) }
+func (f *serviceFacts) log() text.Command { return logOf(f.service.Name) }
 
 // vips are the addresses of the load balancer, each with its port.
 func (f *serviceFacts) vips() []tree.VIP {
@@ -128,7 +130,7 @@ func (f *serviceFacts) noAddress() Hop {
 	why := latestMessage(f.warnings.value, "NoFloatingNetwork", "SyncLoadBalancerFailed")
 	return broken(hopAddress, "the Service has none, and its load balancer has "+b.value.VIP.Address,
 		cmp.Or(why, "The controller manager has not written the address to the Service: it is not running, or its requests are rejected."),
-		f.log(), fmt.Sprintf("kubectl -n %s describe service %s", f.service.Namespace, f.service.Name))
+		f.log(), text.Commandf("kubectl -n %s describe service %s", f.service.Namespace, f.service.Name))
 }
 
 // ipHop checks one address in the Service's status: a VIP, or a floating IP associated with one.
@@ -150,7 +152,7 @@ func (f *serviceFacts) ipHop(address string) Hop {
 	if at < 0 {
 		return broken(hopAddress, address+": the project has no such floating IP",
 			"The floating IP was deleted, or moved to another project. The controller manager gives the Service another one within minutes, if it runs.",
-			f.log(), fmt.Sprintf("kubectl -n %s get service %s --watch", f.service.Namespace, f.service.Name))
+			f.log(), text.Commandf("kubectl -n %s get service %s --watch", f.service.Namespace, f.service.Name))
 	}
 	ip := &f.floating.value[at]
 	if f.balancer.err != nil && ip.PortID != "" {
@@ -160,7 +162,7 @@ func (f *serviceFacts) ipHop(address string) Hop {
 		return affected(hopAddress, "floating IP "+address+" leads nowhere", "")
 	}
 	public := f.balancer.value.Public()
-	attach := fmt.Sprintf("openstack floating ip set --port %s --fixed-ip-address %s %s", public.PortID, public.Address, ip.ID)
+	attach := text.Commandf("openstack floating ip set --port %s --fixed-ip-address %s %s", public.PortID, public.Address, ip.ID)
 	switch {
 	case ip.PortID == "":
 		return broken(hopAddress, "floating IP "+address+" is not associated with a port", "The floating IP was disassociated from the load balancer.", attach)
@@ -173,21 +175,36 @@ func (f *serviceFacts) ipHop(address string) Hop {
 // nameHop checks a DNS name. A different target may be intended: a proxy, or split-horizon DNS.
 func (f *serviceFacts) nameHop(name string) Hop {
 	found, own := f.names[name], f.publicAddresses()
-	fix := fmt.Sprintf("# point %s to %s, then:", name, cmp.Or(strings.Join(own, " or "), "the address of the load balancer"))
+	fix := text.Commandf("# point %s to %s, then:", name, anyOf(own))
 	switch {
+	case errors.Is(found.err, errNoDNSName):
+		return broken(hopAddress, fmt.Sprintf("%q is not a DNS name", text.Short(name)), "The annotation "+externalDNS+" takes DNS names, separated by commas.",
+			text.Commandf("kubectl -n %s edit service %s", f.service.Namespace, f.service.Name)).degradedIf(true)
 	case found.err != nil && !noSuchName(found.err):
 		return Hop{Hop: hopAddress, State: Unknown, Evidence: name + " " + reason(found.err)}
 	case found.err != nil || len(found.value) == 0:
 		// A name of external-dns may be known elsewhere only.
-		return broken(hopAddress, name+" has no address", "The name "+name+" does not resolve from this machine.", fix, "getent ahosts "+name).
+		return broken(hopAddress, name+" has no address", "The name "+name+" does not resolve from this machine.", fix, text.Commandf("getent ahosts %s", name)).
 			degradedIf(!slices.ContainsFunc(f.service.Status.LoadBalancer.Ingress, func(i v1.LoadBalancerIngress) bool { return i.Hostname == name }))
 	case len(own) == 0:
 		return ok(hopAddress, name+" has "+joined(found.value))
 	case !slices.ContainsFunc(found.value, func(a netip.Addr) bool { return slices.Contains(own, a.Unmap().String()) }):
-		h := broken(hopAddress, name+" leads to "+joined(found.value), "The name does not lead to the load balancer, unless a proxy in front of it does.", fix, "getent ahosts "+name)
+		h := broken(hopAddress, name+" leads to "+joined(found.value), "The name does not lead to the load balancer, unless a proxy in front of it does.", fix, text.Commandf("getent ahosts %s", name))
 		return h.degradedIf(true)
 	}
 	return ok(hopAddress, name+" leads there")
+}
+
+// anyOf names the addresses of a load balancer in a comment.
+func anyOf(addresses []string) text.Command {
+	if len(addresses) == 0 {
+		return "the address of the load balancer"
+	}
+	all := text.Commandf("%s", addresses[0])
+	for _, address := range addresses[1:] {
+		all = text.Commandf("%s or %s", all, address)
+	}
+	return all
 }
 
 // hostnames are the DNS names of the Service, sorted.
@@ -240,7 +257,7 @@ func (f *serviceFacts) vipHop() Hop {
 		return f.missingHop(hopVIP)
 	}
 	port := b.VIP.PortID
-	rebuild := []string{"openstack loadbalancer failover " + b.ID, "# in most clouds only administrators may do that. This gives the Service a new one, perhaps with another address:", "openstack loadbalancer delete --cascade " + b.ID}
+	rebuild := []text.Command{text.Commandf("openstack loadbalancer failover %s", b.ID), "# in most clouds only administrators may do that. This gives the Service a new one, perhaps with another address:", text.Commandf("openstack loadbalancer delete --cascade %s", b.ID)}
 	if f.vipPortGone.value {
 		return broken(hopVIP, "port "+port+" of "+b.VIP.Address+" does not exist", "The VIP port was deleted, so nothing responds at this address.", rebuild...)
 	}
@@ -254,7 +271,7 @@ func (f *serviceFacts) vipHop() Hop {
 		return ok(hopVIP, b.VIP.Address+" on port "+port+" of another project")
 	case !slices.ContainsFunc(f.ports.value[at].FixedIPs, func(ip tree.FixedIP) bool { return sameAddress(ip.Address, b.VIP.Address) }):
 		return broken(hopVIP, "port "+port+" has lost the address "+b.VIP.Address, "The addresses of the port were changed.",
-			fmt.Sprintf("openstack port set --fixed-ip ip-address=%s %s", b.VIP.Address, port))
+			text.Commandf("openstack port set --fixed-ip ip-address=%s %s", b.VIP.Address, port))
 	}
 	return ok(hopVIP, b.VIP.Address+" on port "+port)
 }
@@ -271,26 +288,26 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 	switch {
 	case b.Provisioning == tree.Failed:
 		return broken(hopBalancer, evidence, "The last operation on it failed in Octavia. Underlay repairs it, with backoff; the logs of Octavia have the reason.",
-			"openstack loadbalancer failover "+b.ID, "# if that is denied, give the ID to the operators of the cloud", f.log())
+			text.Commandf("openstack loadbalancer failover %s", b.ID), "# if that is denied, give the ID to the operators of the cloud", f.log())
 	case b.Provisioning.Pending() && f.stuck(b.UpdatedAt):
 		return broken(hopBalancer, evidence+" since "+b.UpdatedAt, "An Octavia operation has been pending for more than ten minutes and blocks all changes. Only the cloud's operators can end that.",
-			"openstack loadbalancer show "+b.ID, "# give the ID to the operators of the cloud")
+			text.Commandf("openstack loadbalancer show %s", b.ID), "# give the ID to the operators of the cloud")
 	case b.Provisioning.Pending():
 		return waiting(hopBalancer, evidence+": an Octavia operation is in progress")
 	case b.AdminUp != nil && !*b.AdminUp:
-		return broken(hopBalancer, evidence+", disabled", "The load balancer was disabled.", "openstack loadbalancer set --enable "+b.ID)
+		return broken(hopBalancer, evidence+", disabled", "The load balancer was disabled.", text.Commandf("openstack loadbalancer set --enable %s", b.ID))
 	case m.failing() || b.Operating == tree.Unhealthy || b.Operating == tree.Degraded:
 		return affected(hopBalancer, evidence, "")
 	case b.Operating == tree.Offline:
 		return affected(hopBalancer, evidence, "Octavia's health manager receives no heartbeats from it: its amphorae are gone, or cannot reach Octavia.",
-			"openstack loadbalancer failover "+b.ID, "# if that is denied, give the ID to the operators of the cloud")
+			text.Commandf("openstack loadbalancer failover %s", b.ID), "# if that is denied, give the ID to the operators of the cloud")
 	}
 	return ok(hopBalancer, evidence)
 }
 
 // noBalancer finds the reason in the Service, else in its events.
 func (f *serviceFacts) noBalancer() Hop {
-	describe := fmt.Sprintf("kubectl -n %s describe service %s", f.service.Namespace, f.service.Name)
+	describe := text.Commandf("kubectl -n %s describe service %s", f.service.Namespace, f.service.Name)
 	evidence := "none yet"
 	if id := spec.BalancerID(f.service); id != "" {
 		evidence = id + " does not exist"
@@ -308,7 +325,7 @@ func (f *serviceFacts) noBalancer() Hop {
 		return waiting(hopBalancer, evidence+": the Service is being deleted")
 	case invalid != nil:
 		return broken(hopBalancer, evidence, "The Service's configuration is invalid: "+strings.Join(strings.Fields(invalid.Error()), " "),
-			fmt.Sprintf("kubectl -n %s edit service %s", f.service.Namespace, f.service.Name))
+			text.Commandf("kubectl -n %s edit service %s", f.service.Namespace, f.service.Name))
 	case why != "":
 		return broken(hopBalancer, evidence, why, describe, f.log())
 	case f.now.Sub(f.service.CreationTimestamp.Time) < time.Minute:

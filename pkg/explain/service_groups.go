@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/owner"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -194,7 +195,8 @@ func (f *serviceFacts) vipGroups() []string {
 }
 
 func (f *serviceFacts) refusedHop(refused []refusal, judged int) Hop {
-	var nodes, fix []string
+	var nodes []string
+	var fix []text.Command
 	for _, r := range refused {
 		nodes = append(nodes, r.node)
 		if command := f.allowCommand(r); !slices.Contains(fix, command) {
@@ -210,7 +212,7 @@ func (f *serviceFacts) refusedHop(refused []refusal, judged int) Hop {
 }
 
 // allowCommand is the command that lets the load balancer in: the managed group on the port, or a rule.
-func (f *serviceFacts) allowCommand(r refusal) string {
+func (f *serviceFacts) allowCommand(r refusal) text.Command {
 	managed := owner.SecurityGroupName(owner.Service{Namespace: f.service.Namespace, Name: f.service.Name, UID: string(f.service.UID)})
 	group := "GROUP"
 	if len(r.port.SecurityGroupIDs) > 0 {
@@ -223,13 +225,13 @@ func (f *serviceFacts) allowCommand(r refusal) string {
 		case slices.Contains(r.port.SecurityGroupIDs, g.ID):
 			group = g.ID
 		default:
-			return fmt.Sprintf("openstack port set --security-group %s %s", g.ID, r.port.ID)
+			return text.Commandf("openstack port set --security-group %s %s", g.ID, r.port.ID)
 		}
 	}
 	family := "IPv4"
 	if !r.source.Addr().Is4() {
 		family = "IPv6"
 	}
-	return fmt.Sprintf("openstack security group rule create --ingress --ethertype %s --protocol %s --dst-port %d --remote-ip %s %s",
+	return text.Commandf("openstack security group rule create --ingress --ethertype %s --protocol %s --dst-port %s --remote-ip %s %s",
 		family, r.nodeEntry.protocol, r.nodeEntry.port, r.source, group)
 }

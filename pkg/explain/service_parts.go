@@ -9,6 +9,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -48,12 +49,12 @@ func (f *serviceFacts) listenerHop(key tree.Key) Hop {
 			f.log()).degradedIf(part)
 	case f.foreign(l):
 		return broken(hopListeners, key.String()+" belongs to "+strings.Join(servicesOf(l), ", "), "Another Service that shares the load balancer has this port.",
-			"# choose another port:", fmt.Sprintf("kubectl -n %s edit service %s", f.service.Namespace, f.service.Name)).degradedIf(part)
+			"# choose another port:", text.Commandf("kubectl -n %s edit service %s", f.service.Namespace, f.service.Name)).degradedIf(part)
 	case l.Provisioning == tree.Failed || l.Provisioning == tree.PendingCreate && b.Provisioning == tree.Active:
 		return broken(hopListeners, fmt.Sprintf("%s is %s", key, l.Provisioning), "Octavia accepted the listener and did not create it. Underlay recreates it within minutes; if it stays so, delete it.",
-			"openstack loadbalancer listener delete "+l.ID, f.log()).degradedIf(part)
+			text.Commandf("openstack loadbalancer listener delete %s", l.ID), f.log()).degradedIf(part)
 	case l.Settings.AdminUp != nil && !*l.Settings.AdminUp:
-		return broken(hopListeners, key.String()+" is disabled", "The listener was disabled.", "openstack loadbalancer listener set --enable "+l.ID).degradedIf(part)
+		return broken(hopListeners, key.String()+" is disabled", "The listener was disabled.", text.Commandf("openstack loadbalancer listener set --enable %s", l.ID)).degradedIf(part)
 	}
 	return f.certificateHop(l).degradedIf(part)
 }
@@ -78,7 +79,7 @@ func (f *serviceFacts) certificateHop(l *tree.Listener) Hop {
 		return broken(hopListeners, fmt.Sprintf("%s: the certificate of %s expired on %s", name, seen.value.name, seen.value.until.Format(time.DateOnly)),
 			"Clients refuse the expired certificate.",
 			"# store the renewed certificate, and name it in the annotation loadbalancer.openstack.org/default-tls-container-ref:",
-			fmt.Sprintf("kubectl -n %s edit service %s", f.service.Namespace, f.service.Name))
+			text.Commandf("kubectl -n %s edit service %s", f.service.Namespace, f.service.Name))
 	}
 	return ok(hopListeners, fmt.Sprintf("%s, certificate of %s until %s", name, seen.value.name, seen.value.until.Format(time.DateOnly)))
 }
@@ -115,19 +116,19 @@ func (f *serviceFacts) poolsHop() Hop {
 			return broken(hopPools, key.String()+" has none", "The listener has no pool, so it refuses every connection. The controller manager creates one within minutes, if it runs.", f.log()).degradedIf(part)
 		case p.Provisioning == tree.Failed || p.Provisioning == tree.PendingCreate && f.balancer.value.Provisioning == tree.Active:
 			return broken(hopPools, fmt.Sprintf("the pool of %s is %s", key, p.Provisioning), "Octavia accepted the pool and did not create it. Underlay recreates it within minutes; if it stays so, delete it.",
-				"openstack loadbalancer pool delete "+p.ID, f.log()).degradedIf(part)
+				text.Commandf("openstack loadbalancer pool delete %s", p.ID), f.log()).degradedIf(part)
 		case p.Settings.AdminUp != nil && !*p.Settings.AdminUp:
-			return broken(hopPools, "the pool of "+key.String()+" is disabled", "The pool was disabled.", "openstack loadbalancer pool set --enable "+p.ID).degradedIf(part)
+			return broken(hopPools, "the pool of "+key.String()+" is disabled", "The pool was disabled.", text.Commandf("openstack loadbalancer pool set --enable %s", p.ID)).degradedIf(part)
 		}
 		pools++
 		monitor, described := f.monitor(p)
 		if monitor != nil && monitor.Provisioning == tree.Failed {
 			return broken(hopPools, "the health monitor of "+key.String()+" is ERROR", "Octavia could not apply the health monitor. Underlay creates another one when this one is gone.",
-				"openstack loadbalancer healthmonitor delete "+monitor.ID).degradedIf(part)
+				text.Commandf("openstack loadbalancer healthmonitor delete %s", monitor.ID)).degradedIf(part)
 		}
 		if p.MonitorID == "" && f.local() {
 			return broken(hopPools, "no health monitor for "+key.String(), "With externalTrafficPolicy Local, only nodes with a pod answer, and the load balancer needs a health monitor to find them.",
-				fmt.Sprintf("kubectl -n %s annotate service %s loadbalancer.openstack.org/enable-health-monitor=true --overwrite", f.service.Namespace, f.service.Name)).degradedIf(true)
+				text.Commandf("kubectl -n %s annotate service %s loadbalancer.openstack.org/enable-health-monitor=true --overwrite", f.service.Namespace, f.service.Name)).degradedIf(true)
 		}
 		watched = append(watched, described)
 	}
@@ -183,7 +184,7 @@ func (f *serviceFacts) membersHop(m *backends) Hop {
 	case len(m.all) == 0:
 		return broken(hopMembers, "none", refused, f.log())
 	case len(bad) > 0:
-		return broken(hopMembers, joinTruncated(bad)+" in ERROR", "Octavia could not add these members: check their subnet, or a quota.", "openstack loadbalancer member list "+m.poolOf(bad[0]), f.log()).degradedIf(m.serving())
+		return broken(hopMembers, joinTruncated(bad)+" in ERROR", "Octavia could not add these members: check their subnet, or a quota.", text.Commandf("openstack loadbalancer member list %s", m.poolOf(bad[0])), f.log()).degradedIf(m.serving())
 	case len(off) > 0 && f.balancer.value.Operating != tree.Offline:
 		return broken(hopMembers, joinTruncated(off)+" disabled", "These members were disabled.", m.enable(off)...).degradedIf(m.serving())
 	case len(silent) > 0:
@@ -210,11 +211,11 @@ func (m *backends) poolOf(name string) string {
 }
 
 // enable are the commands that turn members on.
-func (m *backends) enable(names []string) []string {
-	var all []string
+func (m *backends) enable(names []string) []text.Command {
+	var all []text.Command
 	for i := range m.all {
 		if b := &m.all[i]; slices.Contains(names, b.label()) && b.member.Operating == tree.Offline {
-			all = append(all, fmt.Sprintf("openstack loadbalancer member set --enable %s %s", b.poolID, b.member.ID))
+			all = append(all, text.Commandf("openstack loadbalancer member set --enable %s %s", b.poolID, b.member.ID))
 		}
 	}
 	return all

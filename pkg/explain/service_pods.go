@@ -10,6 +10,7 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 
 	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/spec"
 )
@@ -52,10 +53,10 @@ func (f *serviceFacts) nodePortsHop(m *backends) Hop {
 }
 
 // tryNodePort is a command for another machine of the nodes' network.
-func (m *backends) tryNodePort(name string) string {
+func (m *backends) tryNodePort(name string) text.Command {
 	for i := range m.all {
 		if m.all[i].label() == name {
-			return fmt.Sprintf("curl --max-time 3 -v telnet://%s", m.all[i].member.Target)
+			return text.Commandf("curl --max-time 3 -v %s", fmt.Sprint("telnet://", m.all[i].member.Target))
 		}
 	}
 	return ""
@@ -81,7 +82,7 @@ func (f *serviceFacts) proxyHop(m *backends) Hop {
 	}
 	if len(down) > 0 {
 		slices.Sort(down)
-		return broken(hopProxy, joinTruncated(down)+" not Ready", "The kubelet of the node is not reporting, so the state of its pods is unknown.", "underlay explain node "+down[0]).degradedIf(len(down) < len(hosts))
+		return broken(hopProxy, joinTruncated(down)+" not Ready", "The kubelet of the node is not reporting, so the state of its pods is unknown.", text.Commandf("underlay explain node %s", down[0])).degradedIf(len(down) < len(hosts))
 	}
 	var failing []string
 	seen := 0
@@ -97,7 +98,7 @@ func (f *serviceFacts) proxyHop(m *backends) Hop {
 	if len(failing) > 0 && !f.byPods() {
 		slices.Sort(failing)
 		return broken(hopProxy, joinTruncated(failing)+" not ready", "Without kube-proxy a node cannot forward traffic to the pods.",
-			"kubectl -n kube-system describe pod "+failing[0], "kubectl -n kube-system logs "+failing[0]).degradedIf(len(failing) < len(hosts))
+			text.Commandf("kubectl -n kube-system describe pod %s", failing[0]), text.Commandf("kubectl -n kube-system logs %s", failing[0])).degradedIf(len(failing) < len(hosts))
 	}
 	evidence := step.Count(len(hosts), "node") + " Ready"
 	if seen > 0 {
@@ -125,22 +126,22 @@ func (f *serviceFacts) podsHop() Hop {
 	}
 	slices.Sort(labels)
 	selector := strings.Join(labels, ",")
-	list := fmt.Sprintf("kubectl -n %s get pods -l %s -o wide", s.Namespace, selector)
+	list := text.Commandf("kubectl -n %s get pods -l %s -o wide", s.Namespace, selector)
 	if len(f.waiting.value) > 0 {
 		return f.waitingHop(found, total)
 	}
 	switch {
 	case found == 0 && selector == "":
 		return broken(hopPods, "none", "The Service has no selector and no endpoints.",
-			fmt.Sprintf("kubectl -n %s get endpointslices -l kubernetes.io/service-name=%s", s.Namespace, s.Name))
+			text.Commandf("kubectl -n %s get endpointslices -l kubernetes.io/service-name=%s", s.Namespace, s.Name))
 	case found == 0 && total == 0:
-		return broken(hopPods, "none", "No pod has the labels "+selector+".", list, fmt.Sprintf("kubectl -n %s get pods --show-labels", s.Namespace))
+		return broken(hopPods, "none", "No pod has the labels "+selector+".", list, text.Commandf("kubectl -n %s get pods --show-labels", s.Namespace))
 	case found == 0:
 		return broken(hopPods, fmt.Sprintf("0 of %d ready", total), "No pod of the Service is ready: their readiness probes fail, or they do not start.",
-			list, fmt.Sprintf("kubectl -n %s describe pods -l %s", s.Namespace, selector))
+			list, text.Commandf("kubectl -n %s describe pods -l %s", s.Namespace, selector))
 	case !f.portsServed():
 		return broken(hopPods, step.Count(found, "pod")+" ready, none with the port", "No container has the port that targetPort names.",
-			fmt.Sprintf("kubectl -n %s get service %s -o jsonpath='{.spec.ports[*].targetPort}{\"\\n\"}'", s.Namespace, s.Name), list)
+			text.Commandf("kubectl -n %s get service %s -o jsonpath='{.spec.ports[*].targetPort}{\"\\n\"}'", s.Namespace, s.Name), list)
 	}
 	return ok(hopPods, fmt.Sprintf("%d of %d ready", found, total))
 }
@@ -159,7 +160,7 @@ func (f *serviceFacts) waitingHop(found, total int) Hop {
 	}
 	return affected(hopPods, evidence,
 		"The readiness gate "+string(readiness.Gate)+" of the pods opens when the load balancer has them as members. The event PodsWaitForLoadBalancer says why it has not.",
-		fmt.Sprintf("kubectl -n %s describe service %s", f.service.Namespace, f.service.Name), f.log()).degradedIf(found > 0)
+		text.Commandf("kubectl -n %s describe service %s", f.service.Namespace, f.service.Name), f.log()).degradedIf(found > 0)
 }
 
 // portsServed reports whether some port of the Service is one of its pods.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -213,6 +214,11 @@ func (r *Reader) kubeProxies(ctx context.Context) ([]v1.Pod, error) {
 // externalDNS is the annotation by which external-dns gives a Service its names.
 const externalDNS = "external-dns.alpha.kubernetes.io/hostname"
 
+// dnsName is wider than the names of Kubernetes: DNS also has capitals, underscores, a final dot and other scripts.
+var dnsName = regexp.MustCompile(`^[\pL\pN_][\pL\pM\pN_.-]{0,253}$`)
+
+var errNoDNSName = errors.New("not a DNS name")
+
 // lookUp resolves the names by which clients know the Service.
 func (r *Reader) lookUp(ctx context.Context, service *v1.Service) map[string]*future[[]netip.Addr] {
 	names := strings.Split(service.Annotations[externalDNS], ",")
@@ -222,7 +228,12 @@ func (r *Reader) lookUp(ctx context.Context, service *v1.Service) map[string]*fu
 	all := map[string]*future[[]netip.Addr]{}
 	for _, name := range names {
 		if name = strings.TrimSpace(name); name != "" && all[name] == nil && !strings.Contains(name, "*") {
-			all[name] = begin(ctx, func(ctx context.Context) ([]netip.Addr, error) { return r.resolve(ctx, name) })
+			all[name] = begin(ctx, func(ctx context.Context) ([]netip.Addr, error) {
+				if !dnsName.MatchString(name) {
+					return nil, errNoDNSName
+				}
+				return r.resolve(ctx, name)
+			})
 		}
 	}
 	return all

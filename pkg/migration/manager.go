@@ -2,10 +2,11 @@ package migration
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/text"
 )
 
 // Manager is the tool that manages a workload and would restore its previous image.
@@ -59,7 +60,7 @@ func (w *Workload) Manager(image string) *Manager {
 		}
 		value, _, _ = strings.Cut(value, ":") // a tracking-id names the object, too
 		advice := strings.NewReplacer("IMAGE", image, "HELM", w.helm(image)).Replace(m.advice)
-		return &Manager{Name: m.name + " " + value, Reconciles: m.atOnce, Advice: advice}
+		return &Manager{Name: m.name + " " + text.Short(value), Reconciles: m.atOnce, Advice: advice}
 	}
 	if strings.HasPrefix(w.Meta.Namespace, openShift) {
 		return &Manager{Name: "operator of OpenShift", Reconciles: true, Advice: "the operator takes its images from the release: it must be set to Unmanaged first"}
@@ -79,8 +80,8 @@ func (w *Workload) helm(image string) string {
 	release := cmp.Or(w.Meta.Annotations["meta.helm.sh/release-name"], w.Meta.Labels["helm.toolkit.fluxcd.io/name"])
 	namespace := cmp.Or(w.Meta.Annotations["meta.helm.sh/release-namespace"], w.Meta.Namespace)
 	repository, tag := splitImage(image)
-	return fmt.Sprintf("helm upgrade %s charts/%s --namespace %s --reset-then-reuse-values --set %s.repository=%s --set %s.tag=%s",
-		ShellQuote(release), chart, ShellQuote(namespace), value, ShellQuote(repository), value, ShellQuote(tag))
+	return string(text.Commandf("helm upgrade %s charts/%s --namespace %s --reset-then-reuse-values --set %s.repository=%s --set %s.tag=%s",
+		release, chart, namespace, value, repository, value, tag))
 }
 
 // splitImage splits an image into the repository and the tag with its digest.
@@ -92,10 +93,5 @@ func splitImage(image string) (repository, tag string) {
 	return image, "latest"
 }
 
-// ShellQuote quotes text as one shell word.
-func ShellQuote(text string) string {
-	if text != "" && strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.:@/-") == "" {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
-}
+// ShellQuote quotes a value as one shell word.
+func ShellQuote(value string) string { return text.Quote(value) }
