@@ -9,6 +9,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/leftovers"
 )
 
@@ -35,7 +36,7 @@ func (o *cleanupOptions) listClusters(out io.Writer, clusters []leftovers.Cluste
 		showClusters(out, p, clusters)
 	}
 	for _, v := range volumes {
-		p.print(out, "%s of the CSI driver's cluster %s: see them with --volume-cluster %s.", step.Count(v.Volumes, "volume"), v.Cluster, v.Cluster)
+		p.print(out, "%s of the CSI driver's cluster %s: see them with --volume-cluster %s.", step.Count(v.Volumes, "volume"), text.Short(v.Cluster), text.Quote(v.Cluster))
 	}
 	if unread != nil {
 		p.print(out, "Volumes: %s.", listFailure(unread))

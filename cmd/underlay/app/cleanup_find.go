@@ -12,6 +12,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/openstack"
@@ -150,7 +151,7 @@ func routerLabel(r routes.Router) string {
 	if r.Name == "" {
 		return r.ID
 	}
-	return fmt.Sprintf("%s (%s)", r.Name, r.ID)
+	return fmt.Sprintf("%s (%s)", text.Fit(r.Name, text.MaxValue), r.ID)
 }
 
 // serverNames returns the names of the project's servers by ID. For servers in a cell that does not

@@ -168,7 +168,7 @@ func (w *cleanupPlan) list(out io.Writer, p *page) {
 		line(out, "Nothing is left.")
 	}
 	for _, c := range all {
-		line(out, "%s", p.wrap(fmt.Sprintf("%3d. ", c.number), c.text))
+		p.hang(out, fmt.Sprintf("%3d. ", c.number), c.text)
 		for _, detail := range c.details {
 			line(out, "       %s", p.paint(detail, color.Faint))
 		}
@@ -177,21 +177,21 @@ func (w *cleanupPlan) list(out io.Writer, p *page) {
 		line(out, "\n%s", p.paint("Left alone", color.Bold))
 	}
 	for _, kept := range w.retained {
-		line(out, "%s", p.wrap("     ", kept.What+": "+kept.Why))
+		p.hang(out, "     ", kept.What+": "+kept.Why)
 	}
 }
 
 // outcome returns the line with the result of a task.
-func (c *task) outcome(p *page) string {
+func (c *task) outcome(p *page) styled {
 	number := fmt.Sprintf("%3d. ", c.number)
 	switch c.state {
 	case failed:
-		reason := p.wrap("       ", strings.TrimPrefix(c.err.Error(), c.text+": "))
-		return p.paint("✗", color.FgRed) + p.wrap(number, c.text) + "\n" + p.paint(reason, color.FgRed)
+		reason := styled(p.wrap("       ", strings.TrimPrefix(c.err.Error(), c.text+": ")))
+		return p.paint("✗", color.FgRed) + styled(p.wrap(number, c.text)) + "\n" + p.tint(reason, color.FgRed)
 	case skipped:
-		return p.paint("-", color.FgYellow) + p.wrap(number, c.text+": skipped because an earlier step failed")
+		return p.paint("-", color.FgYellow) + styled(p.wrap(number, c.text+": skipped because an earlier step failed"))
 	default:
-		return p.paint("✓", color.FgGreen) + p.wrap(number, c.text)
+		return p.paint("✓", color.FgGreen) + styled(p.wrap(number, c.text))
 	}
 }
 

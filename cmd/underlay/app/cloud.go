@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/netip"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"k8s.io/component-base/version"
 
 	"underlay/internal/smallfile"
+	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/openstack"
 )
@@ -27,7 +27,7 @@ func openCloud(path string) (*config.Config, *openstack.Client, error) {
 	}
 	cfg, report := config.Load(path)
 	if err := report.Err(); err != nil {
-		return nil, nil, fmt.Errorf("read the cloud configuration: %w\ncheck it with: underlay config check %s", err, path)
+		return nil, nil, fmt.Errorf("read the cloud configuration: %w\ncheck it with: underlay config check %s", err, text.Quote(path))
 	}
 	client, err := openstack.New(cfg.Global, openstack.Options{
 		RequestTimeout: cfg.Metadata.RequestTimeout, UserAgent: "underlay/" + version.Get().GitVersion,
@@ -120,9 +120,4 @@ func checkFormat(output string) error {
 		return fmt.Errorf("unknown output format %q: use text or json", output)
 	}
 	return nil
-}
-
-// line prints one line. Write errors are ignored.
-func line(out io.Writer, format string, args ...any) {
-	_, _ = fmt.Fprintf(out, format+"\n", args...)
 }

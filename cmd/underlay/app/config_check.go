@@ -1,7 +1,6 @@
 package app
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/pkg/config"
 )
 
@@ -96,10 +96,7 @@ func verdict(report config.Report, strict bool) error {
 
 // writeReportJSON writes the report for programs; its keys are stable.
 func writeReportJSON(out io.Writer, file string, report config.Report) error {
-	encoder := json.NewEncoder(out)
-	encoder.SetIndent("", "  ")
-	encoder.SetEscapeHTML(false)
-	return encoder.Encode(struct {
+	return writeIndented(out, struct {
 		File     string           `json:"file"`
 		Errors   int              `json:"errors"`
 		Warnings int              `json:"warnings"`
@@ -159,9 +156,9 @@ func sentence(text string) string {
 }
 
 // paragraph writes words in lines of the page's width, after a bullet.
-func (p *page) paragraph(text, bullet string) {
+func (p *page) paragraph(words, bullet string) {
 	column := 0
-	for i, word := range strings.Fields(text) {
+	for i, word := range strings.Fields(text.Line(words)) {
 		length := len([]rune(word))
 		switch {
 		case i == 0:
@@ -187,7 +184,7 @@ func (p *page) summary(file string, report config.Report) {
 	if errs > 0 {
 		verdict, ink = "cannot be used", color.FgRed
 	}
-	fmt.Fprintf(&p.text, "%s %s: %s.\n", file, p.paint(verdict, ink, color.Bold), strings.Join(counts, ", "))
+	line(&p.text, "%s %s: %s.", file, p.paint(verdict, ink, color.Bold), strings.Join(counts, ", "))
 }
 
 // settings writes the effective settings, one aligned table for all sections.
@@ -204,9 +201,9 @@ func (p *page) settings(settings []config.Setting) {
 	for _, s := range settings {
 		if title := (config.Problem{Section: s.Section, Subsection: s.Subsection}).Place(); title != section {
 			section = title
-			fmt.Fprintf(&p.text, "\n%s\n", title)
+			line(&p.text, "\n%s", title)
 		}
 		origin := p.paint(s.Origin.String(), color.Faint)
-		fmt.Fprintf(&p.text, "  %-*s  %-*s  %s\n", keys, s.Key, values, s.Value, origin)
+		line(&p.text, "  %-*s  %-*s  %s", keys, s.Key, values, s.Value, origin)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/fatih/color"
 	"golang.org/x/term"
 
+	"underlay/internal/text"
 	sandbox "underlay/sandbox/cluster"
 )
 
@@ -102,16 +103,16 @@ func (s *screen) draw() {
 }
 
 // status sets the current step; "" is none.
-func (s *screen) status(text string) {
+func (s *screen) status(now string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.now == "" || text == "" {
+	if s.now == "" || now == "" {
 		s.since, s.lastPrinted = time.Now(), time.Time{}
 	}
-	s.now = text
+	s.now = text.Line(now)
 	switch {
 	case !s.live:
-	case text == "":
+	case now == "":
 		s.put(wipe)
 	default:
 		s.draw()
@@ -223,9 +224,9 @@ func (s *screen) failure(err error) {
 	s.status("")
 	for i, line := range strings.Split(err.Error(), "\n") {
 		if i == 0 {
-			s.line(" " + s.paint(bad, "✗ "+line))
+			s.line(" " + s.paint(bad, "✗ "+text.Line(line)))
 		} else {
-			s.line("   " + line)
+			s.line("   " + text.Line(line))
 		}
 	}
 }

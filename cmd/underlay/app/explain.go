@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"underlay/internal/text"
 	"underlay/pkg/explain"
 )
 
@@ -127,9 +128,9 @@ func (o *explainOptions) reader() (*explain.Reader, error) {
 
 // addFlags completes the commands that explain another object, so that they can be pasted.
 func (o *explainOptions) addFlags(chain *explain.Chain) {
-	flags := " --cloud-config " + shellQuoted(o.cloudConfig)
+	flags := " --cloud-config " + text.Quote(o.cloudConfig)
 	if o.kubeconfig != "" {
-		flags += " --kubeconfig " + shellQuoted(o.kubeconfig)
+		flags += " --kubeconfig " + text.Quote(o.kubeconfig)
 	}
 	for _, hop := range chain.Hops {
 		for i, text := range hop.Fix {

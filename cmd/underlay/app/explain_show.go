@@ -32,13 +32,13 @@ func showChain(out io.Writer, p *page, c *explain.Chain) {
 		}
 		lead := fmt.Sprintf("%s %-*s  %-*s  ", mark, states, hop.State, hops, hop.Hop)
 		text := strings.TrimRight(p.wrap(lead, hop.Evidence), " ")
-		line(out, "%s", strings.Replace(text, string(hop.State), p.paint(string(hop.State), stateInk[hop.State]...), 1))
+		line(out, "%s", styled(strings.Replace(text, string(hop.State), string(p.paint(string(hop.State), stateInk[hop.State]...)), 1)))
 	}
 	if at == nil {
 		return
 	}
 	line(out, "")
-	line(out, "%s", p.wrap("Cause: ", at.Cause))
+	p.hang(out, "Cause: ", at.Cause)
 	if len(at.Fix) > 0 {
 		line(out, "Fix:")
 	}

@@ -9,12 +9,13 @@ import (
 
 	"underlay/internal/poll"
 	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/pkg/migration"
 )
 
 // move moves every part that can be moved, and stops at the first that fails.
 func (o *migrateOptions) move(ctx context.Context, s *screen, m *migrationPlan) error {
-	blocked, lasting := false, []string{}
+	blocked, lasting := false, []*migrationObject{}
 	s.line("")
 	for _, part := range m.Parts {
 		switch {
@@ -34,14 +35,13 @@ func (o *migrateOptions) move(ctx context.Context, s *screen, m *migrationPlan) 
 		for _, object := range part.Objects {
 			blocked = blocked || object.Kind == migration.StaticPod && object.State != stateUnderlay
 			if object.Lasting != "" && object.State == stateOld {
-				lasting = append(lasting, object.Kind+" "+object.Object+" belongs to "+object.Manager+". To make the change permanent:\n  "+object.Lasting)
+				lasting = append(lasting, object)
 			}
 		}
 	}
-	for _, text := range lasting {
-		first, advice, _ := strings.Cut(text, "\n")
-		s.prose(" ", nil, first)
-		s.line(" " + advice)
+	for _, object := range lasting {
+		s.prose(" ", nil, object.Kind+" "+object.Object+" belongs to "+object.Manager+". To make the change permanent:")
+		s.line("   " + text.Line(object.Lasting))
 	}
 	if blocked {
 		return &ExitError{Code: exitMigrate}

@@ -107,9 +107,11 @@ func (m *migrationPlan) printNextStep(out io.Writer, p *page) {
 	switch {
 	case ready+blocked == 0:
 	case blocked > 0:
-		p.print(out, "\nNothing was changed. Correct the problems above and run the command again.")
+		line(out, "")
+		p.print(out, "Nothing was changed. Correct the problems above and run the command again.")
 	default:
-		p.print(out, "\nNothing was changed. Add --apply to move.")
+		line(out, "")
+		p.print(out, "Nothing was changed. Add --apply to move.")
 	}
 }
 
@@ -120,7 +122,7 @@ func paragraph(out io.Writer, p *page, heading string, ink color.Attribute, line
 	}
 	line(out, "  %s", p.paint(heading, ink, color.Bold))
 	for _, text := range lines {
-		line(out, "%s", p.wrap("    - ", text))
+		p.hang(out, "    - ", text)
 	}
 }
 
@@ -149,11 +151,11 @@ func (o *migrationObject) show(out io.Writer, p *page) {
 		return
 	}
 	if o.Kind == migration.StaticPod {
-		line(out, "%s", p.wrap("    ", "Its manifest is in the static Pod directory (/etc/kubernetes/manifests with kubeadm) on "+strings.Join(o.Nodes, ", ")+". Change these lines there, one node after the other:"))
+		p.hang(out, "    ", "Its manifest is in the static Pod directory (/etc/kubernetes/manifests with kubeadm) on "+strings.Join(o.Nodes, ", ")+". Change these lines there, one node after the other:")
 	}
 	for _, e := range o.Edits {
 		if e.What != "" {
-			line(out, "%s", p.paint(p.wrap("    # ", e.What), color.Faint))
+			p.hang(out, "    # ", e.What, color.Faint)
 		}
 		for _, text := range e.Old {
 			line(out, "    %s", p.paint("- "+text, color.FgRed))
@@ -163,7 +165,7 @@ func (o *migrationObject) show(out io.Writer, p *page) {
 		}
 	}
 	if o.Manager != "" {
-		line(out, "%s", p.wrap("    ", "It belongs to "+o.Manager+". To make the change permanent:"))
+		p.hang(out, "    ", "It belongs to "+o.Manager+". To make the change permanent:")
 		line(out, "      %s", o.Lasting)
 	}
 }
@@ -178,13 +180,13 @@ func (c *migrationConfig) show(out io.Writer, p *page) {
 		if problem.Severity == config.Note && problem.Advice == "" {
 			continue
 		}
-		line(out, "%s", p.paint(p.wrap("    - ", problem.Severity.String()+": "+problem.Error()), severityInk[problem.Severity]))
+		p.hang(out, "    - ", problem.Severity.String()+": "+problem.Error(), severityInk[problem.Severity])
 	}
 }
 
 func (f *migrationForecast) show(out io.Writer, p *page) {
 	if f.Unread != "" {
-		line(out, "%s", p.paint(p.wrap("  ", "Changes in the cloud could not be determined: "+f.Unread), color.FgYellow))
+		p.hang(out, "  ", "Changes in the cloud could not be determined: "+f.Unread, color.FgYellow)
 		return
 	}
 	if f.Volumes != nil {
@@ -204,15 +206,15 @@ func (f *migrationForecast) show(out io.Writer, p *page) {
 		case s.Error == "":
 			text += "no load balancer yet"
 		}
-		line(out, "%s", p.wrap("    - ", strings.TrimSuffix(text, ": ")))
+		p.hang(out, "    - ", strings.TrimSuffix(text, ": "))
 		for _, todo := range s.Steps {
-			line(out, "%s", p.wrap("        ", todo))
+			p.hang(out, "        ", todo)
 		}
 		for _, notice := range s.Notices {
-			line(out, "%s", p.paint(p.wrap("        ", "Note: "+notice), color.FgYellow))
+			p.hang(out, "        ", "Note: "+notice, color.FgYellow)
 		}
 		if s.Error != "" {
-			line(out, "%s", p.paint(p.wrap("        ", "Error: "+s.Error), color.FgRed))
+			p.hang(out, "        ", "Error: "+s.Error, color.FgRed)
 		}
 	}
 	switch {
@@ -223,7 +225,7 @@ func (f *migrationForecast) show(out io.Writer, p *page) {
 	default:
 		line(out, "    - Pod routes: %s", fmt.Sprint(step.Count(len(f.Routes), "step")))
 		for _, text := range f.Routes {
-			line(out, "%s", p.wrap("        ", text))
+			p.hang(out, "        ", text)
 		}
 	}
 }

@@ -181,7 +181,7 @@ func (f *plannedChanges) show(out io.Writer, p *page) {
 	list := func(steps []step.Step) {
 		for _, s := range steps {
 			number++
-			line(out, "%s", p.wrap(fmt.Sprintf("%3d. ", number), s.String()))
+			p.hang(out, fmt.Sprintf("%3d. ", number), s.String())
 		}
 	}
 	switch {
@@ -191,7 +191,7 @@ func (f *plannedChanges) show(out io.Writer, p *page) {
 		line(out, "%s", p.paint("Routes", color.Bold))
 		list(f.routes)
 		for _, problem := range f.unrouted {
-			line(out, "%s", p.paint(p.wrap("     ", "Error: "+problem.Err.Error()), color.FgRed))
+			p.hang(out, "     ", "Error: "+problem.Err.Error(), color.FgRed)
 		}
 	}
 	if f.noService != "" {
@@ -204,10 +204,10 @@ func (f *plannedChanges) show(out io.Writer, p *page) {
 		line(out, "%s", p.paint("Service "+s.Service.String(), color.Bold))
 		list(s.Steps)
 		for _, notice := range s.Notices {
-			line(out, "%s", p.paint(p.wrap("     ", "Note: "+notice), color.FgYellow))
+			p.hang(out, "     ", "Note: "+notice, color.FgYellow)
 		}
 		if s.Err != nil {
-			line(out, "%s", p.paint(p.wrap("     ", "Error: "+s.Err.Error()), color.FgRed))
+			p.hang(out, "     ", "Error: "+s.Err.Error(), color.FgRed)
 		}
 	}
 	line(out, "%s", f.summary())

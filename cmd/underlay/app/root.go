@@ -43,11 +43,11 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return 0
 	case errors.As(err, &exit):
 		if exit.Err != nil {
-			_, _ = fmt.Fprintln(stderr, "Error:", exit.Err)
+			printError(stderr, exit.Err)
 		}
 		return exit.Code
 	default:
-		_, _ = fmt.Fprintln(stderr, "Error:", err)
+		printError(stderr, err)
 		return 1
 	}
 }

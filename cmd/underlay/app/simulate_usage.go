@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"underlay/internal/smallfile"
+	"underlay/internal/text"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -35,25 +36,25 @@ func (i usageText) cloudConf() string {
 // print prints how to use the cloud. With a directory, it writes the two files there, readable by
 // their owner only.
 func (i usageText) print(out io.Writer, folder string) error {
-	var text strings.Builder
-	fmt.Fprintf(&text, "Simulated OpenStack on %s\nLive page:  %s/\nKeystone:   %s\n", i.url, i.url, simulator.IdentityURL(i.url))
+	var b strings.Builder
+	fmt.Fprintf(&b, "Simulated OpenStack on %s\nLive page:  %s/\nKeystone:   %s\n", i.url, i.url, simulator.IdentityURL(i.url))
 	clouds := "clouds.yaml"
 	if folder == "" {
-		fmt.Fprintf(&text, "\n--- cloud.conf ---\n%s\n--- clouds.yaml ---\n%s\n---\n", i.cloudConf(), i.cloud.CloudsYAML(i.url))
+		fmt.Fprintf(&b, "\n--- cloud.conf ---\n%s\n--- clouds.yaml ---\n%s\n---\n", i.cloudConf(), i.cloud.CloudsYAML(i.url))
 	} else {
 		written, err := i.write(folder)
 		if err != nil {
 			return err
 		}
 		clouds = written
-		fmt.Fprintf(&text, "cloud.conf: %s\nclouds.yaml: %s\n", filepath.Join(filepath.Dir(written), "cloud.conf"), written)
+		fmt.Fprintf(&b, "cloud.conf: %s\nclouds.yaml: %s\n", filepath.Join(filepath.Dir(written), "cloud.conf"), written)
 	}
-	i.devices.introduce(&text, i.url)
+	i.devices.introduce(&b, i.url)
 	hint := ""
 	if folder == "" {
 		hint = " (save the text above as clouds.yaml, or start with --write-config DIR)"
 	}
-	fmt.Fprintf(&text, `
+	fmt.Fprintf(&b, `
 With the openstack client%s:
   export OS_CLIENT_CONFIG_FILE=%s OS_CLOUD=%s
   openstack server list
@@ -61,8 +62,8 @@ With the openstack client%s:
 OS_CLOUD=%s is the administrator.
 
 Ctrl-C stops it.
-`, hint, shellQuoted(clouds), shellQuoted(i.name), shellQuoted(i.name+"-admin"))
-	if _, err := io.WriteString(out, text.String()); err != nil {
+`, hint, text.Quote(clouds), text.Quote(i.name), text.Quote(i.name+"-admin"))
+	if _, err := io.WriteString(out, b.String()); err != nil {
 		return fmt.Errorf("print how to use the cloud: %w", err)
 	}
 	return nil
@@ -104,12 +105,4 @@ func writeGenerated(path, text string) error {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil
-}
-
-// shellQuoted quotes a word for a POSIX shell.
-func shellQuoted(word string) string {
-	if word != "" && strings.Trim(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./-") == "" {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

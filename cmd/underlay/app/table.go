@@ -5,13 +5,15 @@ import (
 	"strings"
 
 	"github.com/fatih/color"
+
+	"underlay/internal/text"
 )
 
 // cell is one field of a table. ink is its color on a terminal.
 type cell struct {
 	text string
 	ink  []color.Attribute
-	// untruncated is true for text that people copy. It is never shortened.
+	// untruncated is true for text that people copy. It is not shortened to fit a terminal.
 	untruncated bool
 }
 
@@ -21,7 +23,15 @@ type table struct {
 	rows [][]cell
 }
 
-func (t *table) add(cells ...cell) { t.rows = append(t.rows, cells) }
+// maxCell bounds a cell, in bytes: every row is as wide as the widest.
+const maxCell = 512
+
+func (t *table) add(cells ...cell) {
+	for i := range cells {
+		cells[i].text = text.Fit(cells[i].text, maxCell)
+	}
+	t.rows = append(t.rows, cells)
+}
 
 // plain returns a cell without color.
 func plain(text string) cell { return cell{text: text} }
@@ -44,9 +54,9 @@ func (t *table) write(out io.Writer, p *page) {
 			} else {
 				pad += columnGap
 			}
-			b.WriteString(p.paint(text, c.ink...) + pad)
+			b.WriteString(string(p.paint(text, c.ink...)) + pad)
 		}
-		line(out, "%s", strings.TrimRight(b.String(), " "))
+		line(out, "%s", styled(strings.TrimRight(b.String(), " ")))
 	}
 }
 
