@@ -89,6 +89,6 @@ func (r *reader) checkStorage(b *block, s *BlockStorage) {
 	if s.NodeVolumeAttachLimit >= 1 && s.NodeVolumeAttachLimit <= maxAttachLimit {
 		return
 	}
-	r.addProblem(b, key, Warning, fmt.Sprintf("%d is out of range, so %d is used", s.NodeVolumeAttachLimit, maxAttachLimit), "write a number from 1 to 256")
+	r.addProblem(b, key, Warning, fmt.Sprintf("%d is out of range, so %d is used", s.NodeVolumeAttachLimit, maxAttachLimit), "write a number from 1 to 255, or remove the key to let each node count its free slots")
 	s.NodeVolumeAttachLimit = maxAttachLimit
 }

@@ -73,7 +73,7 @@ var blockStorageSection = func() Section {
 		Meaning: "Cinder volumes, for the CSI driver.",
 		Keys: []Key{
 			{Name: "node-volume-attach-limit", Kind: Int, Default: "256", UsedBy: CSI,
-				Meaning: "How many volumes a node may have attached: 1 to 256.",
+				Meaning: "How many volumes of Pods a node may have attached. A value from 1 to 255 is used as it is, also above what the machine appears to take. With 256, each node counts its free slots.",
 				field:   at(func(b *BlockStorage) any { return &b.NodeVolumeAttachLimit })},
 			{Name: "rescan-on-resize", Kind: Bool, Default: "false", UsedBy: CSI,
 				Meaning: "Rescan the device for its new size before growing the file system.",

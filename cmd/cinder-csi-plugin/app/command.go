@@ -15,11 +15,7 @@ import (
 	"k8s.io/component-base/version"
 
 	"underlay/internal/logging"
-	"underlay/pkg/config"
 	"underlay/pkg/volumes"
-	"underlay/pkg/volumes/device"
-	"underlay/pkg/volumes/metadata"
-	"underlay/pkg/volumes/node"
 )
 
 // NewCommand returns the command. It runs until its context ends.
@@ -60,7 +56,9 @@ func run(ctx context.Context, f *flags) error {
 		Endpoint: f.endpoint, Version: version.Get().GitVersion, Topology: f.topology, HTTP: f.http,
 	}
 	if f.node {
-		o.Node = node.New(nodeOptions(f, cfg))
+		if o.Node, err = newNode(f, cfg); err != nil {
+			return fmt.Errorf("create the node service: %w", err)
+		}
 		if f.register {
 			o.Register = &volumes.Registration{Folder: f.registrationFolder, Path: f.registrationPath}
 		}
@@ -73,17 +71,4 @@ func run(ctx context.Context, f *flags) error {
 		o.Controller, o.Groups = service, service
 	}
 	return volumes.Serve(ctx, o)
-}
-
-func nodeOptions(f *flags, cfg *config.Config) node.Options {
-	return node.Options{
-		Host: device.Host{Sys: f.sysfs, Dev: "/dev", Links: f.deviceLinks},
-		Identity: metadata.New(metadata.Options{
-			Order: cfg.Metadata.SearchOrder, Timeout: cfg.Metadata.RequestTimeout, URL: f.metadataURL,
-		}),
-		AttachLimit: cfg.BlockStorage.NodeVolumeAttachLimit,
-		Zone:        f.topology,
-		Segments:    f.additionalTopology,
-		Rescan:      cfg.BlockStorage.RescanOnResize,
-	}
 }

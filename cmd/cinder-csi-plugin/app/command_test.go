@@ -157,17 +157,25 @@ func TestTheFirstCloudIsChosen(t *testing.T) {
 // serve runs the command until the test ends.
 func serve(t *testing.T, args ...string) (*grpc.ClientConn, func() error) {
 	t.Helper()
-	socket := filepath.Join(t.TempDir(), "csi.sock")
+	folder, err := os.MkdirTemp("", "csi") // t.TempDir can be too long for a socket
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(folder) })
+	socket := filepath.Join(folder, "csi.sock")
 	ctx, stop := context.WithCancel(t.Context())
 	cmd, ended := NewCommand(), make(chan error, 1)
 	cmd.SetArgs(append(args, "--endpoint=unix://"+socket))
-	go func() { ended <- cmd.ExecuteContext(ctx) }()
 	soon := grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 10 * time.Millisecond, Multiplier: 1.5, MaxDelay: time.Second}, MinConnectTimeout: time.Second}
 	conn, err := grpc.NewClient("unix://"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithConnectParams(soon), grpc.WithDefaultCallOptions(grpc.WaitForReady(true)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = conn.Close(); stop() })
+	go func() {
+		ended <- cmd.ExecuteContext(ctx)
+		_ = conn.Close() // or calls would wait forever for a command that has failed
+	}()
+	t.Cleanup(stop)
 	return conn, func() error { stop(); return <-ended }
 }
 

@@ -36,7 +36,7 @@ func (f *flags) addTo(set *pflag.FlagSet) {
 	set.StringVar(&f.registrationFolder, "registration-folder", "/registration",
 		"Path of the kubelet's plugins_registry directory in this container. Used with --self-register.")
 	set.StringVar(&f.registrationPath, "kubelet-registration-path", "/var/lib/kubelet/plugins/"+block.DriverName+"/csi.sock",
-		"Path of the --endpoint socket as the kubelet sees it. Used with --self-register.")
+		"Path of the --endpoint socket as the kubelet sees it. Used with --self-register. What precedes /plugins/ is taken as the kubelet's root directory.")
 	set.StringVar(&f.sysfs, "sysfs", "/sys", "Where sysfs is mounted.")
 	set.StringVar(&f.deviceLinks, "device-links", "/dev/disk/by-id", "Directory with the by-id links to block devices.")
 	set.StringVar(&f.metadataURL, "metadata-url", "",

@@ -5,21 +5,31 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
-// Host has the paths at which a machine shows its block devices.
+// Host has the paths at which a machine shows its block devices. Begin with Local.
 type Host struct {
 	// Sys is the mount point of sysfs, Dev the directory of device nodes, Links the directory of
-	// udev's links by ID, Mounts the mount table.
-	Sys, Dev, Links, Mounts string
+	// udev's links by ID, Mounts the mount table, Kubelet the kubelet's root directory.
+	Sys, Dev, Links, Mounts, Kubelet string
 }
 
 // Local returns the paths of this machine.
 func Local() Host {
-	return Host{Sys: "/sys", Dev: "/dev", Links: "/dev/disk/by-id", Mounts: "/proc/self/mountinfo"}
+	return Host{Sys: "/sys", Dev: "/dev", Links: "/dev/disk/by-id", Mounts: "/proc/self/mountinfo", Kubelet: "/var/lib/kubelet"}
+}
+
+// Validate returns an error if a path is missing. Without one, a Host gives wrong answers instead of
+// errors. Only Links may be empty: serials are in sysfs too.
+func (h Host) Validate() error {
+	if slices.Contains([]string{h.Sys, h.Dev, h.Mounts, h.Kubelet}, "") {
+		return fmt.Errorf("a path of the machine is missing: %+v", h)
+	}
+	return nil
 }
 
 var (

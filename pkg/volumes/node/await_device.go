@@ -47,7 +47,7 @@ func (s *Service) awaitDevice(ctx context.Context, volumeID string, size int64) 
 }
 
 func (s *Service) findDevice(volumeID string, size int64) (device.Disk, error) {
-	d, err := s.options.Host.Find(volumeID)
+	d, err := s.host.Find(volumeID)
 	if err != nil || size == 0 {
 		return d, err
 	}
@@ -63,9 +63,9 @@ func (s *Service) findDevice(volumeID string, size int64) (device.Disk, error) {
 func (s *Service) rescan(ctx context.Context, d device.Disk, missing error) {
 	var err error
 	if errors.Is(missing, device.ErrNotGrown) {
-		err = s.options.Host.Rescan(d)
+		err = s.host.Rescan(d)
 	} else {
-		err = s.options.Host.Discover()
+		err = s.host.Discover()
 	}
 	if err != nil {
 		klog.FromContext(ctx).V(2).Info("The rescan for devices failed", "err", err)

@@ -63,7 +63,7 @@ func (s *Service) expand(ctx context.Context, r *csi.NodeExpandVolumeRequest, wa
 	if err != nil {
 		return 0, err
 	}
-	d, err := s.options.Host.Find(r.GetVolumeId())
+	d, err := s.host.Find(r.GetVolumeId())
 	if errors.Is(err, device.ErrAbsent) {
 		return 0, errorf(codes.NotFound, "%v", err)
 	}
@@ -76,7 +76,7 @@ func (s *Service) expand(ctx context.Context, r *csi.NodeExpandVolumeRequest, wa
 		}
 	}
 	if s.options.Rescan {
-		if err := s.options.Host.Rescan(d); err != nil {
+		if err := s.host.Rescan(d); err != nil {
 			return 0, err
 		}
 	}

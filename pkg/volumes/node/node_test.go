@@ -72,7 +72,16 @@ func release(path string) {
 
 // restart is a new process of the driver.
 func (w *attachedVolume) restart() {
-	w.service = node.New(node.Options{Host: w.host, Identity: machine{}, AttachLimit: 256, DeviceWait: 300 * time.Millisecond})
+	w.service = newService(w.T, w.host, machine{}, node.Options{DeviceWait: 300 * time.Millisecond})
+}
+
+func newService(t *testing.T, host device.Host, meta node.Metadata, o node.Options) *node.Service {
+	t.Helper()
+	s, err := node.New(host, meta, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
 }
 
 func (w *attachedVolume) command(name string, args ...string) string {
@@ -423,7 +432,7 @@ func TestALinkThatLags(t *testing.T) {
 		if w == nil {
 			return
 		}
-		w.service = node.New(node.Options{Host: w.host, Identity: machine{}, AttachLimit: 256})
+		w.service = newService(t, w.host, machine{}, node.Options{})
 		old := filepath.Join(w.host.Links, "virtio-"+volumeID)
 		if err := os.Symlink(disk.New(t, small).Path, old); err != nil {
 			t.Fatal(err)

@@ -49,7 +49,7 @@ func (s *Service) publishMount(ctx context.Context, r *csi.NodePublishVolumeRequ
 	if _, err := os.Stat(req.staging); !isMounted && err != nil {
 		return errorf(codes.FailedPrecondition, "volume %s is not staged at %s", req.volumeID, req.staging)
 	}
-	if !isMounted || !s.options.Host.HasDevice(staged.number) || !req.readOnly && staged.failed() {
+	if !isMounted || !s.host.HasDevice(staged.number) || !req.readOnly && staged.failed() {
 		if staged, err = s.restage(ctx, r); err != nil {
 			return err
 		}
@@ -104,7 +104,7 @@ func (s *Service) isMountPublished(ctx context.Context, staged mountPoint, req p
 		return false, err
 	case !isMounted:
 		return false, checkNoSymlink(req.path)
-	case there.number != staged.number && !s.options.Host.HasDevice(there.number):
+	case there.number != staged.number && !s.host.HasDevice(there.number):
 		return false, s.unmountStale(ctx, there)
 	case there.number == staged.number && req.readOnly && !there.readOnly:
 		// A bind mount becomes read-only in a second step, before which a process may have died.
@@ -119,10 +119,10 @@ func (s *Service) isMountPublished(ctx context.Context, staged mountPoint, req p
 
 // checkStagedDevice returns an error if the staged device is no longer that of the volume.
 func (s *Service) checkStagedDevice(volumeID string, staged mountPoint) error {
-	if !s.options.Host.HasDevice(staged.number) {
+	if !s.host.HasDevice(staged.number) {
 		return fmt.Errorf("the device %s of volume %s, mounted at %s, is gone", staged.number, volumeID, staged.path)
 	}
-	d, err := s.options.Host.Find(volumeID)
+	d, err := s.host.Find(volumeID)
 	switch {
 	case errors.Is(err, device.ErrAbsent):
 		return nil // the link of udev is missing; staging has checked the device
@@ -234,7 +234,7 @@ func (s *Service) isBlockPublished(ctx context.Context, d device.Disk, req publi
 	if err != nil {
 		return false, err
 	}
-	if !isMounted || s.options.Host.HasDevice(there) {
+	if !isMounted || s.host.HasDevice(there) {
 		return false, errorf(codes.FailedPrecondition, "%s is device %s, and volume %s is %s (%s)", req.path, there, req.volumeID, d.Path, d.Number)
 	}
 	m.number = there

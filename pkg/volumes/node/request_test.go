@@ -22,18 +22,17 @@ import (
 )
 
 // bare is a node without devices: what is refused before any is needed.
-func bare(t *testing.T, o node.Options) *node.Service {
+func bare(t *testing.T, meta node.Metadata, o node.Options) *node.Service {
 	t.Helper()
 	sys := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(sys, "block", "vda"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	o.Host = device.Host{Sys: sys, Dev: sys, Links: sys}
-	return node.New(o)
+	return newService(t, device.Host{Sys: sys, Dev: sys, Links: sys, Mounts: filepath.Join(sys, "mounts"), Kubelet: sys}, meta, o)
 }
 
 func TestRequestsAreChecked(t *testing.T) {
-	s, ctx := bare(t, node.Options{DeviceWait: time.Nanosecond}), t.Context()
+	s, ctx := bare(t, machine{}, node.Options{DeviceWait: time.Nanosecond}), t.Context()
 	good := mountCapability("ext4")
 	many := withMode(mountCapability(""), csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER)
 	stage := func(r *csi.NodeStageVolumeRequest) error { _, err := s.NodeStageVolume(ctx, r); return err }
@@ -65,7 +64,7 @@ func TestRequestsAreChecked(t *testing.T) {
 }
 
 func TestRequestsWithoutCapabilityAreChecked(t *testing.T) {
-	s, ctx := bare(t, node.Options{}), t.Context()
+	s, ctx := bare(t, machine{}, node.Options{}), t.Context()
 	here := t.TempDir()
 	_, err := s.NodeUnstageVolume(ctx, &csi.NodeUnstageVolumeRequest{})
 	want(t, "unstage nothing", err, codes.InvalidArgument, "volume id")
@@ -90,7 +89,7 @@ func TestRequestsWithoutCapabilityAreChecked(t *testing.T) {
 // TestUnstageLeavesWhatIsNotTheVolumes: a folder with something in it is not a mount point; a target that is not empty
 // is not removed, and that is reported.
 func TestUnstageLeavesWhatIsNotTheVolumes(t *testing.T) {
-	s, here := bare(t, node.Options{}), t.TempDir()
+	s, here := bare(t, machine{}, node.Options{}), t.TempDir()
 	file := filepath.Join(here, "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -108,7 +107,7 @@ func TestUnstageLeavesWhatIsNotTheVolumes(t *testing.T) {
 // TestTheWaitForADeviceEnds: after its own bound, or with the call; meanwhile
 // another call for the volume is told to come back, and one for another volume is not.
 func TestTheWaitForADeviceEnds(t *testing.T) {
-	s := bare(t, node.Options{})
+	s := bare(t, machine{}, node.Options{})
 	synctest.Test(t, func(t *testing.T) {
 		stage := func(ctx context.Context, id string) error {
 			_, err := s.NodeStageVolume(ctx, &csi.NodeStageVolumeRequest{VolumeId: id, StagingTargetPath: "/p", VolumeCapability: mountCapability("")})
@@ -135,7 +134,7 @@ func TestTheWaitForADeviceEnds(t *testing.T) {
 }
 
 func TestCapabilities(t *testing.T) {
-	answer, err := bare(t, node.Options{}).NodeGetCapabilities(t.Context(), nil)
+	answer, err := bare(t, machine{}, node.Options{}).NodeGetCapabilities(t.Context(), nil)
 	if err != nil || len(answer.GetCapabilities()) != 4 {
 		t.Errorf("got %v, %v", answer, err)
 	}
@@ -150,16 +149,17 @@ func (nobody) Read(context.Context) (metadata.Machine, error) {
 func TestInfo(t *testing.T) {
 	us := machine{ID: "server-1", Zone: "az-1"}
 	for name, tc := range map[string]struct {
+		machine machine
 		options node.Options
 		want    *csi.NodeGetInfoResponse
 	}{
-		"plain":                   {node.Options{Identity: us, AttachLimit: 9}, &csi.NodeGetInfoResponse{NodeId: "server-1", MaxVolumesPerNode: 9}},
-		"with zone":               {node.Options{Identity: us, AttachLimit: 9, Zone: true}, &csi.NodeGetInfoResponse{NodeId: "server-1", MaxVolumesPerNode: 9, AccessibleTopology: &csi.Topology{Segments: map[string]string{block.TopologyZone: "az-1"}}}},
-		"no zone is known":        {node.Options{Identity: machine{ID: "server-1"}, AttachLimit: 9, Zone: true}, &csi.NodeGetInfoResponse{NodeId: "server-1", MaxVolumesPerNode: 9, AccessibleTopology: &csi.Topology{Segments: map[string]string{block.TopologyZone: "nova"}}}},
-		"a zone that is no label": {node.Options{Identity: machine{ID: "server-1", Zone: "Failure domain 2"}, AttachLimit: 9, Zone: true}, &csi.NodeGetInfoResponse{NodeId: "server-1", MaxVolumesPerNode: 9, AccessibleTopology: &csi.Topology{Segments: map[string]string{block.TopologyZone: "Failure-domain-2"}}}},
-		"with more":               {node.Options{Identity: us, Segments: map[string]string{"rack": "r"}}, &csi.NodeGetInfoResponse{NodeId: "server-1", MaxVolumesPerNode: 1, AccessibleTopology: &csi.Topology{Segments: map[string]string{"rack": "r"}}}},
+		"plain":                   {us, node.Options{AttachLimit: 9}, &csi.NodeGetInfoResponse{NodeId: "server-1", MaxVolumesPerNode: 9}},
+		"with zone":               {us, node.Options{AttachLimit: 9, Zone: true}, &csi.NodeGetInfoResponse{NodeId: "server-1", MaxVolumesPerNode: 9, AccessibleTopology: &csi.Topology{Segments: map[string]string{block.TopologyZone: "az-1"}}}},
+		"no zone is known":        {machine{ID: "server-1"}, node.Options{AttachLimit: 9, Zone: true}, &csi.NodeGetInfoResponse{NodeId: "server-1", MaxVolumesPerNode: 9, AccessibleTopology: &csi.Topology{Segments: map[string]string{block.TopologyZone: "nova"}}}},
+		"a zone that is no label": {machine{ID: "server-1", Zone: "Failure domain 2"}, node.Options{AttachLimit: 9, Zone: true}, &csi.NodeGetInfoResponse{NodeId: "server-1", MaxVolumesPerNode: 9, AccessibleTopology: &csi.Topology{Segments: map[string]string{block.TopologyZone: "Failure-domain-2"}}}},
+		"with more":               {us, node.Options{Segments: map[string]string{"rack": "r"}}, &csi.NodeGetInfoResponse{NodeId: "server-1", MaxVolumesPerNode: 255, AccessibleTopology: &csi.Topology{Segments: map[string]string{"rack": "r"}}}},
 	} {
-		got, err := bare(t, tc.options).NodeGetInfo(t.Context(), nil)
+		got, err := bare(t, tc.machine, tc.options).NodeGetInfo(t.Context(), nil)
 		if err != nil {
 			t.Error(err)
 		}
@@ -167,6 +167,15 @@ func TestInfo(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
-	_, err := bare(t, node.Options{Identity: nobody{}}).NodeGetInfo(t.Context(), nil)
+	_, err := bare(t, nobody{}, node.Options{}).NodeGetInfo(t.Context(), nil)
 	want(t, "nobody", err, codes.Unavailable, "no answer")
+}
+
+func TestNew_IncompleteWiring(t *testing.T) {
+	if _, err := node.New(device.Host{Sys: "/sys", Dev: "/dev", Kubelet: "/var/lib/kubelet"}, machine{}, node.Options{}); err == nil {
+		t.Error("a host without a mount table was accepted")
+	}
+	if _, err := node.New(device.Local(), nil, node.Options{}); err == nil {
+		t.Error("a service without metadata was created")
+	}
 }

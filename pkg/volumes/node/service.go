@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"k8s.io/klog/v2"
 	"k8s.io/mount-utils"
 
 	"underlay/internal/backoff"
@@ -19,16 +21,15 @@ import (
 	"underlay/pkg/volumes/metadata"
 )
 
-// Identity returns the server ID and the availability zone of this machine.
-type Identity interface {
+// Metadata is what the cloud tells a server about itself.
+type Metadata interface {
+	// Read returns the server ID and the availability zone.
 	Read(ctx context.Context) (metadata.Machine, error)
 }
 
-// Options configure a Service.
+// Options configure a Service. The zero value works.
 type Options struct {
-	Host     device.Host
-	Identity Identity
-	// AttachLimit is the operator's limit for volumes on a node. The machine may take fewer.
+	// AttachLimit is the operator's limit for volumes on a node, see device.Host.AttachLimit.
 	AttachLimit int
 	// Zone is true if the topology of the node has its availability zone. Segments are added to the
 	// topology.
@@ -44,6 +45,8 @@ type Options struct {
 // Service implements csi.NodeServer. It is safe for concurrent use.
 type Service struct {
 	csi.UnimplementedNodeServer
+	host           device.Host
+	metadata       Metadata
 	options        Options
 	tools          device.Tools
 	mounter        mount.Interface
@@ -51,16 +54,24 @@ type Service struct {
 	resizeFailures backoff.Keyed[string] // by volume ID
 	// published has the volumes that were published since they were last expanded.
 	published sync.Map
+	// limitWarning logs once that the configured limit is above the machine's capacity.
+	limitWarning sync.Once
 }
 
 const defaultDeviceWait = 60 * time.Second
 
 // New returns a Service. It accesses nothing on the machine.
-func New(o Options) *Service {
+func New(host device.Host, meta Metadata, o Options) (*Service, error) {
+	if err := host.Validate(); err != nil {
+		return nil, err
+	}
+	if meta == nil {
+		return nil, errors.New("there is no source of metadata")
+	}
 	if o.DeviceWait == 0 {
 		o.DeviceWait = defaultDeviceWait
 	}
-	return &Service{options: o, tools: device.NewTools(), mounter: mount.NewWithoutSystemd("")}
+	return &Service{host: host, metadata: meta, options: o, tools: device.NewTools(), mounter: mount.NewWithoutSystemd("")}, nil
 }
 
 // lock locks a volume for one request. The kubelet repeats a request that it has cut off while
@@ -91,13 +102,13 @@ func (s *Service) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesR
 
 // NodeGetInfo returns the server ID, the topology and the volume limit of this node.
 func (s *Service) NodeGetInfo(ctx context.Context, _ *csi.NodeGetInfoRequest) (*csi.NodeGetInfoResponse, error) {
-	machine, err := s.options.Identity.Read(ctx)
+	machine, err := s.metadata.Read(ctx)
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "read the metadata of this server: %v", err)
 	}
 	answer := &csi.NodeGetInfoResponse{
 		NodeId:            machine.ID,
-		MaxVolumesPerNode: int64(s.options.Host.AttachLimit(s.options.AttachLimit)),
+		MaxVolumesPerNode: int64(s.attachLimit(ctx)),
 	}
 	segments := map[string]string{}
 	maps.Copy(segments, s.options.Segments)
@@ -108,4 +119,15 @@ func (s *Service) NodeGetInfo(ctx context.Context, _ *csi.NodeGetInfoRequest) (*
 		answer.AccessibleTopology = &csi.Topology{Segments: segments}
 	}
 	return answer, nil
+}
+
+func (s *Service) attachLimit(ctx context.Context) int {
+	limit := s.host.AttachLimit(s.options.AttachLimit)
+	s.limitWarning.Do(func() {
+		if capacity := s.host.Capacity(); limit > capacity {
+			klog.FromContext(ctx).Info("node-volume-attach-limit is above what this machine appears to take; if volumes fail to attach, lower it or remove it",
+				"limit", limit, "capacity", capacity)
+		}
+	})
+	return limit
 }

@@ -85,7 +85,7 @@ func (s *Service) isStaged(ctx context.Context, d device.Disk, req stageRequest)
 		return false, s.unmountFailed(ctx, m, req.volumeID)
 	case m.number == d.Number:
 		return true, nil
-	case !s.options.Host.HasDevice(m.number):
+	case !s.host.HasDevice(m.number):
 		return false, s.unmountStale(ctx, m)
 	default:
 		return false, errorf(codes.FailedPrecondition, "%s has device %s mounted, and volume %s is %s (%s)", req.path, m.number, req.volumeID, d.Path, d.Number)
@@ -168,7 +168,7 @@ func (s *Service) format(ctx context.Context, d device.Disk, req stageRequest) (
 	if kind == "" {
 		kind = device.DefaultType
 	}
-	return kind, s.tools.Format(ctx, s.options.Host, d, device.FormatRequest{Volume: req.volume(), Type: kind, Options: req.mkfs})
+	return kind, s.tools.Format(ctx, s.host, d, device.FormatRequest{Volume: req.volume(), Type: kind, Options: req.mkfs})
 }
 
 func withArticle(origin string) string {
@@ -190,7 +190,7 @@ func (s *Service) mount(ctx context.Context, d device.Disk, kind string, req sta
 	}
 	shown := strings.Join(block.MaskMountFlags(flags), ",")
 	if err := s.mounter.MountSensitive(d.Path, req.path, kind, nil, flags); err != nil {
-		return fmt.Errorf("mount volume %s with the options %q: %w%s", req.volumeID, shown, err, s.options.Host.HeldBy(d))
+		return fmt.Errorf("mount volume %s with the options %q: %w%s", req.volumeID, shown, err, s.host.HeldBy(d))
 	}
 	m, isMounted, err := mountAt(req.path)
 	if err != nil {
