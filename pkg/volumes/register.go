@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"google.golang.org/grpc"
 	"k8s.io/klog/v2"
@@ -49,8 +50,13 @@ func (r *registrar) NotifyRegistrationStatus(ctx context.Context, s *registratio
 		klog.FromContext(ctx).Info("Registered with the kubelet", "socket", r.path)
 		return &registration.RegistrationStatusResponse{}, nil
 	}
+	err := fmt.Errorf("%w: %s", errRefused, s.GetError())
+	// pkg/volume/csi/nodeinfomanager of Kubernetes.
+	if strings.Contains(s.GetError(), "topology value collision") {
+		err = fmt.Errorf("%w; if the driver's value is right, remove the old one: `kubectl label node NODE KEY-`", err)
+	}
 	select {
-	case r.refused <- fmt.Errorf("%w: %s", errRefused, s.GetError()):
+	case r.refused <- err:
 	default: // already reported
 	}
 	return &registration.RegistrationStatusResponse{}, nil

@@ -223,10 +223,10 @@ func TestRegistersWithTheKubelet(t *testing.T) {
 		t.Error(err)
 	}
 	// The server may end before its answer is read.
-	if _, err := kubelet.NotifyRegistrationStatus(t.Context(), &registration.RegistrationStatus{Error: "too old"}, grpc.WaitForReady(false)); err != nil && status.Code(err) != codes.Unavailable {
+	if _, err := kubelet.NotifyRegistrationStatus(t.Context(), &registration.RegistrationStatus{Error: "detected topology value collision"}, grpc.WaitForReady(false)); err != nil && status.Code(err) != codes.Unavailable {
 		t.Error(err)
 	}
-	if err := <-d.ended; err == nil || !strings.Contains(err.Error(), "too old") {
+	if err := <-d.ended; err == nil || !strings.Contains(err.Error(), "value collision") || !strings.Contains(err.Error(), "kubectl label node") {
 		t.Errorf("got %v: who is refused must end, to register again", err)
 	}
 	if err := volumes.Serve(t.Context(), volumes.Options{Endpoint: "unix://" + filepath.Join(t.TempDir(), "s"), Register: &volumes.Registration{Folder: "/dev/null"}}); err == nil || !strings.Contains(err.Error(), "register with the kubelet") {

@@ -68,6 +68,10 @@ func configureLoop(number int, backing *os.File) (*loopDevice, error) {
 	if err := unix.IoctlLoopConfigure(int(loop.device.Fd()), &config); err != nil {
 		return nil, errors.Join(fmt.Errorf("configure %s: %w", loop.path, err), loop.close())
 	}
+	// A new disk is writable, and a loop device keeps what its last user has set.
+	if err := unix.IoctlSetPointerInt(int(loop.device.Fd()), unix.BLKROSET, 0); err != nil {
+		return nil, errors.Join(fmt.Errorf("make %s writable: %w", loop.path, err), loop.close())
+	}
 	return loop, nil
 }
 

@@ -67,6 +67,7 @@ func (d *Disk) attach(t testing.TB) {
 		out, err := exec.CommandContext(t.Context(), "losetup", "--find", "--show", d.File).CombinedOutput()
 		if err == nil {
 			d.Path = strings.TrimSpace(string(out))
+			d.makeWritable(t)
 			return
 		}
 		t.Logf("losetup: %v: %s", err, out)
@@ -80,11 +81,21 @@ func (d *Disk) Detach(t testing.TB) {
 	if d.Path == "" {
 		return
 	}
+	d.makeWritable(t)
 	// The context of a test has ended when it is cleaned up.
 	if out, err := exec.Command("losetup", "--detach", d.Path).CombinedOutput(); err != nil { //nolint:noctx // see above
 		t.Errorf("detach %s: %v: %s", d.Path, err, out)
 	}
 	d.Path = ""
+}
+
+// makeWritable clears the kernel's read-only setting. That of a real disk ends with the disk; a loop
+// device keeps it for its next user.
+func (d *Disk) makeWritable(t testing.TB) {
+	t.Helper()
+	if out, err := exec.Command("blockdev", "--setrw", d.Path).CombinedOutput(); err != nil { //nolint:noctx // it runs in clean-ups too
+		t.Errorf("make %s writable: %v: %s", d.Path, err, out)
+	}
 }
 
 // Name is the device's name in sysfs.

@@ -40,7 +40,7 @@ func (f *flags) addTo(set *pflag.FlagSet) {
 	set.StringVar(&f.sysfs, "sysfs", "/sys", "Where sysfs is mounted.")
 	set.StringVar(&f.deviceLinks, "device-links", "/dev/disk/by-id", "Directory with the by-id links to block devices.")
 	set.StringVar(&f.metadataURL, "metadata-url", "",
-		"URL of meta_data.json at the metadata service. If empty, the standard metadata address is used.")
+		"URL of meta_data.json at the metadata service. If empty, the standard IPv4 address is used, and then the link-local IPv6 address.")
 }
 
 // addUpstream adds the flags of cinder-csi-plugin in kubernetes/cloud-provider-openstack, with the

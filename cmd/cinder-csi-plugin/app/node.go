@@ -30,7 +30,7 @@ func nodeOptions(f *flags, cfg *config.Config) nodeSettings {
 	}
 	return nodeSettings{
 		Host:     host,
-		Metadata: metadata.Options{Order: cfg.Metadata.SearchOrder, Timeout: cfg.Metadata.RequestTimeout, URL: f.metadataURL},
+		Metadata: metadata.Options{Order: cfg.Metadata.SearchOrder, Timeout: cfg.Metadata.RequestTimeout, URL: f.metadataURL, Sys: f.sysfs},
 		Service: node.Options{
 			AttachLimit: cfg.BlockStorage.NodeVolumeAttachLimit,
 			Zone:        f.topology,

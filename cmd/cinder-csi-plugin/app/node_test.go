@@ -8,9 +8,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	spec "github.com/container-storage-interface/spec/lib/go/csi"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"underlay/pkg/volumes/device"
 	"underlay/test/disk"
@@ -153,5 +156,62 @@ func TestAttachLimit_Configured(t *testing.T) {
 		if got := newTestNode(t).limit(fmt.Sprintf("node-volume-attach-limit=%d\n", value)); got != want {
 			t.Errorf("with %d: got %d, want %d", value, got, want)
 		}
+	}
+}
+
+// Hyper-V cannot give a disk a serial, and lists its address in the metadata instead.
+func TestNode_DiskWithoutSerial(t *testing.T) {
+	if !disk.Able(t) {
+		return
+	}
+	const first, second = "0aeb2c4d-5e6f-4a1b-8c2d-3e4f5a6b7c8d", "1aeb2c4d-5e6f-4a1b-8c2d-3e4f5a6b7c8d"
+	n, d := newTestNode(t), disk.New(t, 320<<20)
+	n.put(n.sys, "block/"+d.Name()+"/dev", n.number(d))
+	n.put(n.sys, "dev/block/"+n.number(d), "")
+	n.put(n.sys, "devices/host2/2:0:0:1/rescan", "")
+	n.command("ln", "-s", filepath.Join(n.sys, "devices/host2/2:0:0:1"), filepath.Join(n.sys, "block", d.Name(), "device"))
+	stage := func(id string) (spec.NodeClient, string, error) {
+		n := *n
+		n.metadata = `{"uuid": "server-1", "devices": [{"type": "disk", "bus": "scsi", "address": "0:0:0:1", "serial": "` + id + `"}]}`
+		client, path := n.start(""), filepath.Join(n.kubelet, id)
+		t.Cleanup(func() { _ = exec.Command("umount", path).Run() })
+		_, err := client.NodeStageVolume(t.Context(), &spec.NodeStageVolumeRequest{
+			VolumeId: id, StagingTargetPath: path, VolumeCapability: &spec.VolumeCapability{
+				AccessType: &spec.VolumeCapability_Mount{Mount: &spec.VolumeCapability_MountVolume{FsType: "xfs"}},
+				AccessMode: &spec.VolumeCapability_AccessMode{Mode: spec.VolumeCapability_AccessMode_SINGLE_NODE_WRITER},
+			},
+		})
+		return client, path, err
+	}
+	client, path, err := stage(first)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := client.NodeExpandVolume(t.Context(), &spec.NodeExpandVolumeRequest{VolumeId: first, VolumePath: path}); err != nil {
+		t.Error(err)
+	}
+	if _, _, err := stage(second); status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), "which is in use") {
+		t.Errorf("the address of another volume's disk: got %v", err)
+	}
+}
+
+// The firmware has the server's ID and no zone.
+func TestNode_IdentityFromFirmware(t *testing.T) {
+	const id = "0aeb2c4d-5e6f-4a1b-8c2d-3e4f5a6b7c8d"
+	for name, tc := range map[string]struct{ product, topology, id, advice string }{
+		"no zone is needed": {"OpenStack Nova", "false", id, ""},
+		"a zone is needed":  {"OpenStack Compute", "true", "", "--with-topology=false"},
+		"another machine":   {"VMware Virtual Platform", "false", "", "config drive"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newTestNode(t)
+			n.metadata = ""
+			n.put(n.sys, "class/dmi/id/product_name", tc.product)
+			n.put(n.sys, "class/dmi/id/product_uuid", strings.ToUpper(id))
+			info, err := n.start("", "--with-topology="+tc.topology).NodeGetInfo(t.Context(), &spec.NodeGetInfoRequest{})
+			if info.GetNodeId() != tc.id || !strings.Contains(status.Convert(err).Message(), tc.advice) {
+				t.Errorf("got %v, %v", info, err)
+			}
+		})
 	}
 }

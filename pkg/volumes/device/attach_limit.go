@@ -75,13 +75,13 @@ func (h Host) ownDisks(disks []string) []string {
 			return true
 		}
 		serial := h.serial(name)
-		return looksLikeVolume(serial) && (kubelet.hasRecorded(serial) || !h.inUse(name))
+		return looksLikeID(serial) && (kubelet.hasRecorded(serial) || !h.inUse(name))
 	})
 }
 
-// looksLikeVolume reports whether a serial is that of a Cinder volume: a UUID, with or without its
-// hyphens, or its first 20 characters.
-func looksLikeVolume(serial string) bool {
+// looksLikeID reports whether a serial is an ID of OpenStack: a UUID, with or without its hyphens, or
+// its first 20 characters.
+func looksLikeID(serial string) bool {
 	const digits = 32
 	hyphens := len(serial) >= serialLimit && serial[8] == '-' && serial[13] == '-' && serial[18] == '-'
 	return (hyphens || len(serial) == digits) && strings.Trim(strings.ToLower(serial), "0123456789abcdef-") == ""

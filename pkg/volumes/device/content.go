@@ -17,6 +17,8 @@ type Volume struct {
 	// Encrypted is true if the volume type encrypts the volume. Blocks that were never written then
 	// read as random data, not zeros.
 	Encrypted bool
+	// ReadOnly is true if nothing may be written to the device.
+	ReadOnly bool
 }
 
 // Kind is the kind of content of a device.
@@ -60,6 +62,9 @@ func (t Tools) Inspect(ctx context.Context, d Disk, v Volume) (Content, error) {
 	if err != nil || content.Kind != Unfinished {
 		return content, err
 	}
+	if v.ReadOnly && content.Type != "" { // looking for files would replay the journal
+		return Content{Kind: Filesystem, Type: content.Type}, nil
+	}
 	used, err := t.hasFiles(f, d, content.Type)
 	if err != nil {
 		return Content{}, fmt.Errorf("inspect %s: %w", d.Path, err)
@@ -71,20 +76,23 @@ func (t Tools) Inspect(ctx context.Context, d Disk, v Volume) (Content, error) {
 }
 
 func (t Tools) inspect(ctx context.Context, r io.ReaderAt, size int64, d Disk, v Volume) (Content, error) {
-	at, blank, err := isBlank(r, size, v)
-	if err != nil {
-		return Content{}, fmt.Errorf("inspect %s: %w", d.Path, err)
-	}
 	begun, unfinished, err := readMarker(r, size, v.ID)
 	if err != nil {
 		return Content{}, fmt.Errorf("inspect %s: %w", d.Path, err)
 	}
-	kind, err := t.probe(ctx, d.Path)
+	if unfinished {
+		r = withoutMarker{r, size}
+	}
+	at, blank, err := isBlank(r, size, v)
+	if err != nil {
+		return Content{}, fmt.Errorf("inspect %s: %w", d.Path, err)
+	}
+	kind, err := t.probe(ctx, d.Path, blank && v.Encrypted)
 	switch {
 	case err != nil:
 		return Content{}, err
-	case unfinished && kind == "":
-		if err := checkInterruptedMkfs(r, size, d, v, begun); err != nil {
+	case unfinished && kind == "" && !blank:
+		if err := checkInterruptedMkfs(r, size, d, begun, at); err != nil {
 			return Content{}, fmt.Errorf("inspect %s: %w", d.Path, err)
 		}
 		return Content{Kind: Unfinished}, nil

@@ -35,7 +35,7 @@ func (t Tools) Format(ctx context.Context, h Host, d Disk, req FormatRequest) er
 	started := time.Now()
 	out, err := t.run.CommandContext(ctx, "mkfs."+req.Type, t.mkfsArguments(ctx, req.Type, d.Path, req.Options)...).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("run mkfs.%s on %s: %w: %s", req.Type, d.Path, err, shortOutput(out))
+		return fmt.Errorf("run mkfs.%s on %s: %w: %s; if this repeats, check the filesystem type and mkfs-options of the StorageClass, and create the claim again", req.Type, d.Path, err, shortOutput(out))
 	}
 	if err := t.finishFormat(ctx, d, req); err != nil {
 		return fmt.Errorf("format %s for volume %s: %w", d.Path, req.Volume.ID, err)
@@ -60,7 +60,7 @@ func (t Tools) prepareFormat(ctx context.Context, h Host, d Disk, req FormatRequ
 	if err != nil {
 		return 0, err
 	}
-	again, err := h.Find(req.Volume.ID)
+	again, err := h.findAgain(req.Volume.ID, d)
 	if err != nil {
 		return 0, err
 	}
@@ -94,7 +94,7 @@ func mayFormat(c Content) error {
 
 // finishFormat verifies the new filesystem and removes the marker.
 func (t Tools) finishFormat(ctx context.Context, d Disk, req FormatRequest) error {
-	kind, err := t.probe(ctx, d.Path)
+	kind, err := t.probe(ctx, d.Path, false)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func (t Tools) Grow(ctx context.Context, d Disk, mountedAt string, required int6
 	if !IsLargeEnough(size, required) {
 		return size, fmt.Errorf("%w: %s has %d bytes, not %d", ErrNotGrown, d.Path, size, required)
 	}
-	kind, err := t.probe(ctx, d.Path)
+	kind, err := t.probe(ctx, d.Path, false)
 	if err != nil {
 		return 0, err
 	}

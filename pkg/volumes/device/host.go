@@ -45,8 +45,10 @@ type Disk struct {
 	Name, Path string
 	// Number identifies the device as long as it exists.
 	Number Number
-	// IdentifiedBy is the serial or link by which the device was found, for logs.
+	// IdentifiedBy is the serial, link or address by which the device was found, for logs.
 	IdentifiedBy string
+	// Address is nil unless the device was found by its address alone.
+	Address *Address
 }
 
 // Number is a device number.
@@ -104,4 +106,13 @@ func (h Host) disk(name, proof string) (Disk, error) {
 		return d, fmt.Errorf("%w: %s is not the device %s (%s) of sysfs", ErrConflict, d.Path, name, d.Number)
 	}
 	return d, nil
+}
+
+// ServerID returns the server's ID from the firmware (DMI), where Nova's libvirt driver puts it
+// (_get_guest_config_sysinfo); false if the machine is not known to be such a server. Distributions
+// call the product "OpenStack Nova" or "OpenStack Compute".
+func (h Host) ServerID() (string, bool) {
+	folder := filepath.Join(h.Sys, "class", "dmi", "id")
+	id := strings.ToLower(attribute(folder, "product_uuid"))
+	return id, strings.HasPrefix(attribute(folder, "product_name"), "OpenStack") && looksLikeID(id)
 }

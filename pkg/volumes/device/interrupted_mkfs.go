@@ -17,14 +17,10 @@ import (
 // btrfs-progs).
 var zeroPrefix = map[string]int64{"ext2": 2 * kib, "ext3": 2 * kib, "ext4": 2 * kib, "btrfs": 64 * kib}
 
-// checkInterruptedMkfs returns ErrNotBlank if a device with a marker and without a known filesystem
-// has data that an interrupted mkfs of that kind does not leave: somebody has used the volume
-// since. Accepted are a device with the marker only, and one that starts with zeroPrefix zeros.
-func checkInterruptedMkfs(r io.ReaderAt, size int64, d Disk, v Volume, kind string) error {
-	at, blank, err := isBlank(withoutMarker{r, size}, size, v)
-	if err != nil || blank {
-		return err
-	}
+// checkInterruptedMkfs is for a device with a marker, with data at an offset, and without a known
+// filesystem. It returns ErrNotBlank unless the device starts with zeroPrefix zeros, as after an
+// interrupted mkfs of that kind: somebody has used the volume since.
+func checkInterruptedMkfs(r io.ReaderAt, size int64, d Disk, kind string, at int64) error {
 	if start := min(zeroPrefix[kind], size); start > 0 {
 		head := make([]byte, start)
 		if n, err := r.ReadAt(head, 0); n < len(head) {

@@ -106,3 +106,26 @@ func TestWhatTheMessageNamesHelps(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A mkfs that was killed before its first write leaves the marker and the signature in the noise.
+func TestMarker_OnNoiseWithAWeakSignature(t *testing.T) {
+	if !disk.Able(t) {
+		return
+	}
+	for _, kind := range []string{"ext4", "xfs", "btrfs"} {
+		const size = 320 << 20
+		b := newBench(t, size)
+		b.encrypted = true
+		b.Write(t, 0, noise(t, size))
+		b.Write(t, 0, []byte("\xc9\xc2\xd4\xc1")) // aix
+		b.Write(t, size-512, []byte("JM"))
+		killed(t, b, kind, "")
+		if got := b.look(t); got.Kind != device.Unfinished {
+			t.Errorf("%s: got %+v, want unfinished", kind, got)
+		}
+		if err := b.format(t, kind); err != nil {
+			t.Error(err)
+		}
+		b.Detach(t)
+	}
+}

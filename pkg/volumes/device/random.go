@@ -1,19 +1,52 @@
 package device
 
-import "io"
+import (
+	"bytes"
+	"io"
+	"slices"
+)
 
 // IsRandom reports whether everything that FirstData reads looks like unwritten blocks of an
-// encrypted device. Those are decrypted zeros: evenly distributed bytes in every block.
-// Filesystems, databases and text are not evenly distributed everywhere.
+// encrypted device. Those are decrypted zeros: with XTS, random bytes; with CBC, one random pattern
+// over and over. Filesystems, partition tables, databases and text have order somewhere. Fewer than
+// one in a million unwritten devices fail the tests by chance.
 func IsRandom(r io.ReaderAt, size int64) (bool, error) {
-	noise := true
+	random, repeated := true, true
+	var pattern []byte
 	err := eachPart(r, size, func(_ int64, part []byte) bool {
-		for from := 0; from < len(part) && noise; from += int(4 * kib) {
-			noise = isUniform(part[from:min(from+int(4*kib), len(part))])
+		for block := range slices.Chunk(part, int(4*kib)) {
+			random = random && isUniform(block) && !hasCluster(block) && !hasText(block)
 		}
-		return noise
+		if pattern == nil {
+			pattern = cbcPattern(part)
+		}
+		for sector := range slices.Chunk(part, sectorSize) {
+			repeated = repeated && len(pattern) > 0 && bytes.HasSuffix(sector, pattern)
+		}
+		return random || repeated
 	})
-	return noise && err == nil, err
+	return (random || repeated) && err == nil, err
+}
+
+const (
+	sectorSize  = 512
+	cipherBlock = 16
+)
+
+// cbcPattern returns how every sector ends if part begins with zeros that were decrypted with CBC:
+// all blocks of the cipher are the same, but for the first of a sector, which depends on its number.
+// It returns nil for a block that is too regular for a cipher's, such as zeros or a fill byte.
+func cbcPattern(part []byte) []byte {
+	if len(part) < sectorSize {
+		return nil
+	}
+	block := part[cipherBlock : 2*cipherBlock]
+	distinct := slices.Compact(slices.Sorted(slices.Values(block)))
+	// A device that was filled with a pattern has it at the start of a sector too.
+	if len(distinct) < cipherBlock/2 || bytes.Equal(part[:cipherBlock], block) && bytes.HasPrefix(part[sectorSize:], block) {
+		return nil
+	}
+	return bytes.Repeat(block, sectorSize/cipherBlock-1)
 }
 
 // isUniform is Pearson's chi-squared test for evenly distributed bytes. The statistic has a mean of
@@ -30,4 +63,35 @@ func isUniform(block []byte) bool {
 		statistic += (float64(n) - expected) * (float64(n) - expected) / expected
 	}
 	return statistic > mean-most && statistic < mean+most
+}
+
+// hasCluster reports whether one value occurs 12 times within 64 bytes. That is the size of a DOS
+// partition table, which fdisk writes without changing the bytes around it: too little for isUniform.
+// In random bytes this happens at one in 10^14 positions.
+func hasCluster(block []byte) bool {
+	const window, most = 64, 12
+	var counts [256]uint8
+	for i, b := range block {
+		if i >= window {
+			counts[block[i-window]]--
+		}
+		if counts[b]++; counts[b] == most {
+			return true
+		}
+	}
+	return false
+}
+
+// hasText reports whether 48 bytes in a row are ASCII. In random bytes this happens at one in 10^14
+// positions.
+func hasText(block []byte) bool {
+	const length = 48
+	run := 0
+	for _, b := range block {
+		// Without a branch, which would be mispredicted for every other byte.
+		if run = (run + 1) * int(^b>>7); run == length {
+			return true
+		}
+	}
+	return false
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/aes"
 	"crypto/cipher"
+	"encoding/binary"
 	"strings"
 	"testing"
 
@@ -48,5 +49,34 @@ func TestIsRandom(t *testing.T) {
 	}
 	if is, err := device.IsRandom(sparse{size: size, data: -1, broken: 0}, size); err == nil || is {
 		t.Errorf("what cannot be read: got %v, %v", is, err)
+	}
+}
+
+// Cinder's encryption types may name a cipher in CBC mode, which turns zeros into a pattern.
+func TestIsRandom_CBC(t *testing.T) {
+	const size = 1 << 20
+	block, err := aes.NewCipher([]byte("a key of 16 byte"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	never := make([]byte, size)
+	for at := 0; at < size; at += 512 {
+		iv := binary.LittleEndian.AppendUint64(nil, uint64(at/512))
+		cipher.NewCBCDecrypter(block, append(iv, make([]byte, 8)...)).CryptBlocks(never[at:at+512], never[at:at+512])
+	}
+	written := bytes.Clone(never)
+	written[size/2+100] ^= 1
+	for name, tc := range map[string]struct {
+		content []byte
+		want    bool
+	}{
+		"never written":         {never, true},
+		"one bit differs":       {written, false},
+		"filled with a pattern": {bytes.Repeat([]byte("0123456789abcdef"), size/16), false},
+		"filled with a byte":    {bytes.Repeat([]byte{0xff}, size), false},
+	} {
+		if got, err := device.IsRandom(bytes.NewReader(tc.content), size); err != nil || got != tc.want {
+			t.Errorf("%s: got %v, %v", name, got, err)
+		}
 	}
 }

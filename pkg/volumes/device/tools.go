@@ -14,24 +14,13 @@ import (
 // Tools runs the programs for filesystems: blkid, mkfs.*, fsck, resize2fs, xfs_growfs, btrfs.
 type Tools struct {
 	run    exec.Interface
-	blkid  *mount.SafeFormatAndMount
 	resize *mount.ResizeFs
 }
 
 // NewTools returns Tools that use the programs in PATH.
 func NewTools() Tools {
 	run := exec.New()
-	return Tools{run: run, blkid: &mount.SafeFormatAndMount{Exec: run}, resize: mount.NewResizeFs(run)}
-}
-
-// probe returns the filesystem or partition table that blkid finds, or "".
-func (t Tools) probe(ctx context.Context, path string) (string, error) {
-	kind, err := t.blkid.GetDiskFormat(path)
-	if err != nil {
-		return "", fmt.Errorf("run blkid on %s: %w", path, err)
-	}
-	klog.FromContext(ctx).V(4).Info("Ran blkid", "device", path, "type", kind)
-	return kind, nil
+	return Tools{run: run, resize: mount.NewResizeFs(run)}
 }
 
 // DefaultType is the filesystem of a volume whose class names none.
@@ -90,7 +79,7 @@ func (t Tools) Check(ctx context.Context, path string) error {
 	case !errors.As(err, &exit):
 		log.Error(err, "The filesystem is mounted without a check")
 	case exit.ExitStatus()&fsckUncorrected != 0:
-		return fmt.Errorf("check %s: %w: %s", path, ErrDamaged, shortOutput(out))
+		return fmt.Errorf("check %s: %w: %s; take a snapshot, then repair it with `fsck %[1]s` on this node", path, ErrDamaged, shortOutput(out))
 	case exit.ExitStatus() == fsckCorrected:
 		log.Info("Repaired the filesystem", "output", shortOutput(out))
 	default:

@@ -1,14 +1,14 @@
-// Package metadata reads the ID and the availability zone of the server that it runs on, without
-// credentials. The config drive and the metadata service have the same meta_data.json
+// Package metadata reads the ID, the availability zone and the disks of the server that it runs on,
+// without credentials. The config drive and the metadata service have the same meta_data.json
 // (https://docs.openstack.org/nova/latest/user/metadata.html).
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -43,6 +43,8 @@ type Options struct {
 	// its possible filesystems. Empty values mean the defaults of Nova.
 	URL             string
 	Drives, Formats []string
+	// Sys is the mount point of sysfs; default /sys.
+	Sys string
 }
 
 const file = "openstack/latest/meta_data.json"
@@ -52,11 +54,6 @@ var drives = []string{"/dev/disk/by-label/config-2", "/dev/disk/by-label/CONFIG-
 
 // formats are the values of Nova's config_drive_format.
 var formats = []string{"iso9660", "vfat"}
-
-const serviceURL = "http://169.254.169.254/" + file
-
-// maxResponseBytes bounds how much of a response is read.
-const maxResponseBytes = 1 << 20
 
 // Reader reads the metadata of this server and caches them. It is safe for concurrent use.
 type Reader struct {
@@ -72,9 +69,7 @@ func New(o Options) *Reader {
 	if len(o.Order) == 0 {
 		o.Order = []string{ConfigDrive, Service}
 	}
-	if o.URL == "" {
-		o.URL = serviceURL
-	}
+	o.Sys = cmp.Or(o.Sys, "/sys")
 	if len(o.Drives) == 0 {
 		o.Drives = drives
 	}
@@ -123,50 +118,38 @@ func (r *Reader) Read(ctx context.Context) (Machine, error) {
 }
 
 func (r *Reader) readFrom(ctx context.Context, place string) (Machine, error) {
-	var text []byte
+	var doc document
 	var err error
 	switch place {
 	case ConfigDrive:
-		text, err = r.drive()
+		var text []byte
+		if text, err = r.drive(); err == nil {
+			doc, err = parse(text)
+		}
 	case Service:
-		text, err = r.service(ctx)
+		doc, err = r.service(ctx)
 	default:
-		return Machine{}, errors.New("unknown metadata source")
+		err = errors.New("unknown metadata source")
 	}
-	if err != nil {
-		return Machine{}, err
-	}
-	return parse(text)
+	return Machine{ID: doc.UUID, Zone: doc.Zone}, err
 }
 
-func parse(text []byte) (Machine, error) {
-	var answer struct {
-		UUID string `json:"uuid"`
-		Zone string `json:"availability_zone"`
-	}
-	if err := json.Unmarshal(text, &answer); err != nil {
-		return Machine{}, fmt.Errorf("read meta_data.json: %w", err)
-	}
-	if answer.UUID == "" {
-		return Machine{}, errors.New("meta_data.json has no uuid")
-	}
-	return Machine{ID: answer.UUID, Zone: answer.Zone}, nil
+// document is meta_data.json. Its devices are parsed on demand: odd ones must not cost the identity.
+type document struct {
+	UUID    string          `json:"uuid"`
+	Zone    string          `json:"availability_zone"`
+	Devices json.RawMessage `json:"devices"`
 }
 
-func (r *Reader) service(ctx context.Context) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.options.URL, nil)
-	if err != nil {
-		return nil, err
+func parse(text []byte) (document, error) {
+	var doc document
+	if err := json.Unmarshal(text, &doc); err != nil {
+		return document{}, fmt.Errorf("read meta_data.json: %w", err)
 	}
-	answer, err := r.client.Do(request)
-	if err != nil {
-		return nil, err
+	if doc.UUID == "" {
+		return document{}, errors.New("meta_data.json has no uuid")
 	}
-	defer func() { _ = answer.Body.Close() }()
-	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("GET %s: %s", r.options.URL, answer.Status)
-	}
-	return io.ReadAll(io.LimitReader(answer.Body, maxResponseBytes))
+	return doc, nil
 }
 
 // drive reads the config drive, which it mounts read-only for that.

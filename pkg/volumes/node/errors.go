@@ -29,7 +29,35 @@ func grpcError(err error) error {
 	case errors.Is(err, device.ErrConflict), errors.Is(err, device.ErrNotBlank), errors.Is(err, device.ErrDamaged), errors.Is(err, device.ErrNotResizable):
 		code = codes.FailedPrecondition
 	}
-	return status.Error(code, err.Error())
+	return status.Error(code, err.Error()+wayOut(err))
+}
+
+// wayOut returns what an operator can do about an error that may not end by itself, as a suffix. The
+// node service has no access to the API server: the kubelet puts its errors into the Pod's events.
+func wayOut(err error) string {
+	switch {
+	case errors.Is(err, device.ErrAbsent):
+		return "; if this lasts, compare `openstack server volume list SERVER` with `lsblk -o +SERIAL` on this node, and move the Pod to another node, which attaches the volume again"
+	case errors.Is(err, device.ErrConflict):
+		return "; run `udevadm trigger --subsystem-match=block` on this node, and if that does not help, drain and reboot it"
+	case errors.Is(err, device.ErrNotGrown):
+		return "; if this lasts, the server does not see the new size: stop the volume's Pods until it is detached, then start them again"
+	case errors.Is(err, device.ErrNotResizable):
+		return "; copy the data to a larger volume"
+	}
+	return ""
+}
+
+// wrongDevice is the error for a path of a volume at which another device is mounted.
+func wrongDevice(path string, mounted device.Number, volumeID string, actual device.Number) error {
+	return errorf(codes.FailedPrecondition, "%s has device %s mounted, and volume %s is %s: unmount the path if no Pod uses it, or else drain and reboot the node",
+		path, mounted, volumeID, actual)
+}
+
+// secondPath is the error for a volume with a single writer that is published already.
+func secondPath(volumeID, path string) error {
+	return errorf(codes.FailedPrecondition, "volume %s may be published at only one path on this node and is already published at %s: delete the Pod that has it there",
+		volumeID, path)
 }
 
 func errorf(code codes.Code, format string, args ...any) error {

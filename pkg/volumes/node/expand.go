@@ -48,34 +48,40 @@ func (s *Service) NodeExpandVolume(ctx context.Context, r *csi.NodeExpandVolumeR
 		if long := s.resizeStalled(r.GetVolumeId(), err); !mounting || !long || status.Code(err) != codes.Unknown {
 			return nil, grpcError(err)
 		}
-		advice := "the Pod starts with the current size of the filesystem"
-		if errors.Is(err, device.ErrNotGrown) {
-			advice = "the server does not see the new size; detach and reattach the volume"
-		}
-		return nil, errorf(codes.FailedPrecondition, "%v: %s", err, advice)
+		return nil, errorf(codes.FailedPrecondition, "the Pod starts with the current size: %v%s", err, wayOut(err))
 	}
 	s.resizeFailures.Reset(r.GetVolumeId())
 	return &csi.NodeExpandVolumeResponse{CapacityBytes: size}, nil
 }
 
 func (s *Service) expand(ctx context.Context, r *csi.NodeExpandVolumeRequest, wanted int64) (int64, error) {
-	raw, err := s.isRaw(r)
-	if err != nil {
-		return 0, err
+	there, isBlock, err := device.NumberAt(r.GetVolumePath())
+	if errors.Is(err, os.ErrNotExist) {
+		return 0, errorf(codes.NotFound, "there is no %s", r.GetVolumePath())
 	}
+	if err != nil {
+		return 0, fmt.Errorf("inspect the volume path: %w", err)
+	}
+	// The kubelet does not always say that a volume is raw; the path shows it then.
+	raw := isBlock || r.GetVolumeCapability().GetBlock() != nil
 	d, err := s.host.Find(r.GetVolumeId())
 	if errors.Is(err, device.ErrAbsent) {
-		return 0, errorf(codes.NotFound, "%v", err)
+		d, err = s.findByAddress(ctx, r.GetVolumeId(), err)
 	}
-	if err != nil {
+	switch {
+	case errors.Is(err, device.ErrAbsent):
+		return 0, errorf(codes.NotFound, "%v%s", err, wayOut(err))
+	case err != nil:
 		return 0, err
-	}
-	if !raw {
+	case isBlock && there != d.Number:
+		return 0, wrongDevice(r.GetVolumePath(), there, r.GetVolumeId(), d.Number)
+	case !raw:
 		if err := s.checkMounted(r.GetVolumePath(), r.GetVolumeId(), d); err != nil {
 			return 0, err
 		}
 	}
-	if s.options.Rescan {
+	// awaitDevice rescans a device that is too small, which it cannot tell without a size.
+	if s.options.Rescan || wanted == 0 {
 		if err := s.host.Rescan(d); err != nil {
 			return 0, err
 		}
@@ -89,19 +95,6 @@ func (s *Service) expand(ctx context.Context, r *csi.NodeExpandVolumeRequest, wa
 	return s.tools.Grow(ctx, d, r.GetVolumePath(), wanted)
 }
 
-// isRaw reports whether the volume is used without a filesystem. The kubelet does not always say
-// so; the path shows it then.
-func (s *Service) isRaw(r *csi.NodeExpandVolumeRequest) (bool, error) {
-	_, isBlock, err := device.NumberAt(r.GetVolumePath())
-	if errors.Is(err, os.ErrNotExist) {
-		return false, errorf(codes.NotFound, "there is no %s", r.GetVolumePath())
-	}
-	if err != nil {
-		return false, fmt.Errorf("inspect the volume path: %w", err)
-	}
-	return isBlock || r.GetVolumeCapability().GetBlock() != nil, nil
-}
-
 // checkMounted returns an error unless the volume is mounted at the path and writable.
 func (s *Service) checkMounted(path, volumeID string, d device.Disk) error {
 	m, isMounted, err := mountAt(path)
@@ -111,7 +104,7 @@ func (s *Service) checkMounted(path, volumeID string, d device.Disk) error {
 	case !isMounted:
 		return errorf(codes.NotFound, "nothing is mounted at %s", path)
 	case m.number != d.Number:
-		return errorf(codes.FailedPrecondition, "%s has device %s mounted, and volume %s is %s (%s)", path, m.number, volumeID, d.Path, d.Number)
+		return wrongDevice(path, m.number, volumeID, d.Number)
 	case m.readOnlyFS: // the kubelet continues to mount after this error
 		return errorf(codes.FailedPrecondition, "volume %s is mounted read-only: its filesystem grows when it is mounted writable", volumeID)
 	}

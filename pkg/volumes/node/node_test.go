@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -34,6 +35,10 @@ const (
 type machine metadata.Machine
 
 func (m machine) Read(context.Context) (metadata.Machine, error) { return metadata.Machine(m), nil }
+
+func (machine) DiskAddress(context.Context, string) (device.Address, error) {
+	return device.Address{}, errors.New("not listed")
+}
 
 // attachedVolume is a volume on a node, with the service that stages and publishes it.
 type attachedVolume struct {

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -47,7 +45,7 @@ func (s *Service) publishMount(ctx context.Context, r *csi.NodePublishVolumeRequ
 		return err
 	}
 	if _, err := os.Stat(req.staging); !isMounted && err != nil {
-		return errorf(codes.FailedPrecondition, "volume %s is not staged at %s", req.volumeID, req.staging)
+		return errorf(codes.FailedPrecondition, "volume %s is not staged at %s: delete the Pods of this node that use it, so that the kubelet stages it again", req.volumeID, req.staging)
 	}
 	if !isMounted || !s.host.HasDevice(staged.number) || !req.readOnly && staged.failed() {
 		if staged, err = s.restage(ctx, r); err != nil {
@@ -57,6 +55,7 @@ func (s *Service) publishMount(ctx context.Context, r *csi.NodePublishVolumeRequ
 	if err := s.checkStagedDevice(req.volumeID, staged); err != nil {
 		return err
 	}
+	req.readOnly = req.readOnly || staged.readOnly // what is staged read-only cannot be published writable
 	done, err := s.isMountPublished(ctx, staged, req)
 	if err != nil || done {
 		return err
@@ -81,6 +80,7 @@ func (s *Service) restage(ctx context.Context, r *csi.NodePublishVolumeRequest) 
 	if err != nil {
 		return mountPoint{}, err
 	}
+	req.forReader = r.GetReadonly()
 	d, err := s.awaitDevice(ctx, req.volumeID, req.size)
 	if err != nil {
 		return mountPoint{}, err
@@ -129,7 +129,7 @@ func (s *Service) checkStagedDevice(volumeID string, staged mountPoint) error {
 	case err != nil:
 		return err
 	case d.Number != staged.number:
-		return errorf(codes.FailedPrecondition, "%s has device %s mounted, and volume %s is %s (%s)", staged.path, staged.number, volumeID, d.Path, d.Number)
+		return wrongDevice(staged.path, staged.number, volumeID, d.Number)
 	}
 	return nil
 }
@@ -137,10 +137,9 @@ func (s *Service) checkStagedDevice(volumeID string, staged mountPoint) error {
 // checkPublished returns an error if the mount at the target path does not match the request.
 func checkPublished(there, staged mountPoint, req publishRequest) error {
 	if there.number != staged.number {
-		return errorf(codes.FailedPrecondition, "%s has device %s mounted, and volume %s is %s", req.path, there.number, req.volumeID, staged.number)
+		return wrongDevice(req.path, there.number, req.volumeID, staged.number)
 	}
-	// A volume that is staged read-only cannot be published writable.
-	if there.readOnly != (req.readOnly || staged.readOnly) {
+	if there.readOnly != req.readOnly {
 		return errorf(codes.AlreadyExists, "volume %s is published at %s with read-only %t", req.volumeID, req.path, there.readOnly)
 	}
 	return nil
@@ -163,7 +162,7 @@ func (s *Service) checkSinglePath(req publishRequest, number device.Number) erro
 			continue
 		}
 		if m.path != canonical(req.path) {
-			return errorf(codes.FailedPrecondition, "volume %s may be published at only one path on this node and is already published at %s", req.volumeID, m.path)
+			return secondPath(req.volumeID, m.path)
 		}
 	}
 	return nil
@@ -193,90 +192,6 @@ func (s *Service) bind(ctx context.Context, source string, req publishRequest) e
 	return nil
 }
 
-// publishBlock bind-mounts the device node to a file. The container runtime enforces read-only
-// access.
-func (s *Service) publishBlock(ctx context.Context, req publishRequest) error {
-	d, err := s.awaitDevice(ctx, req.volumeID, 0)
-	if err != nil {
-		return err
-	}
-	done, err := s.isBlockPublished(ctx, d, req)
-	if err != nil || done {
-		return err
-	}
-	if err := s.checkSingleBlockPath(req, d); err != nil {
-		return err
-	}
-	if err := createFile(req.path); err != nil {
-		return err
-	}
-	return s.bind(ctx, d.Path, req)
-}
-
-// isBlockPublished reports whether the target path is the device of the volume. It unmounts a stale
-// device. Any other device is an error.
-func (s *Service) isBlockPublished(ctx context.Context, d device.Disk, req publishRequest) (bool, error) {
-	if err := checkNoSymlink(req.path); err != nil {
-		return false, err
-	}
-	there, isBlock, err := device.NumberAt(req.path)
-	switch {
-	case errors.Is(err, os.ErrNotExist):
-		return false, nil
-	case err != nil:
-		return false, fmt.Errorf("inspect the target path: %w", err)
-	case !isBlock:
-		return false, nil
-	case there == d.Number:
-		return true, nil
-	}
-	m, isMounted, err := mountAt(req.path)
-	if err != nil {
-		return false, err
-	}
-	if !isMounted || s.host.HasDevice(there) {
-		return false, errorf(codes.FailedPrecondition, "%s is device %s, and volume %s is %s (%s)", req.path, there, req.volumeID, d.Path, d.Number)
-	}
-	m.number = there
-	return false, s.unmountStale(ctx, m)
-}
-
-// checkSingleBlockPath is checkSinglePath for raw volumes. The bind mount of a device node has the
-// name of the node as its root.
-func (s *Service) checkSingleBlockPath(req publishRequest, d device.Disk) error {
-	if !req.single {
-		return nil
-	}
-	all, err := listMounts()
-	if err != nil {
-		return err
-	}
-	for _, m := range all {
-		if filepath.Base(m.root) != filepath.Base(d.Path) || m.path == canonical(req.path) {
-			continue
-		}
-		if there, isBlock, err := device.NumberAt(m.path); err == nil && isBlock && there == d.Number {
-			return errorf(codes.FailedPrecondition, "volume %s may be published at only one path on this node and is already published at %s", req.volumeID, m.path)
-		}
-	}
-	return nil
-}
-
-// createFile creates an empty file with its directories.
-func createFile(path string) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
-		return fmt.Errorf("create the directory of the target path: %w", err)
-	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDONLY|syscall.O_NOFOLLOW, 0o660)
-	if err != nil {
-		return fmt.Errorf("create the target path: %w", err)
-	}
-	if err := f.Close(); err != nil {
-		return fmt.Errorf("create the target path: %w", err)
-	}
-	return nil
-}
-
 // NodeUnpublishVolume unmounts the target path and removes it.
 func (s *Service) NodeUnpublishVolume(ctx context.Context, r *csi.NodeUnpublishVolumeRequest) (*csi.NodeUnpublishVolumeResponse, error) {
 	if err := checkVolumeAndPath(r.GetVolumeId(), "the target path", r.GetTargetPath()); err != nil {
@@ -287,8 +202,12 @@ func (s *Service) NodeUnpublishVolume(ctx context.Context, r *csi.NodeUnpublishV
 		return nil, err
 	}
 	defer unlock()
+	number, raw := rawDeviceAt(r.GetTargetPath())
 	if err := s.unmountAndRemove(ctx, r.GetTargetPath()); err != nil {
 		return nil, grpcError(err)
+	}
+	if raw {
+		s.releaseProtection(ctx, number)
 	}
 	return &csi.NodeUnpublishVolumeResponse{}, nil
 }

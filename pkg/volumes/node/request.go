@@ -24,6 +24,9 @@ type stageRequest struct {
 	kind     string
 	flags    []string
 	readOnly bool
+	// forReader is true if a read-only publication has caused the request. The volume is staged as
+	// before, since writers may follow, but never formatted.
+	forReader bool
 	// origin is what the volume was created from; "" for an empty volume.
 	origin string
 	mkfs   []string
@@ -34,7 +37,7 @@ type stageRequest struct {
 }
 
 func (w *stageRequest) volume() device.Volume {
-	return device.Volume{ID: w.volumeID, Encrypted: w.encrypted}
+	return device.Volume{ID: w.volumeID, Encrypted: w.encrypted, ReadOnly: w.readOnly}
 }
 
 func parseStageRequest(r *csi.NodeStageVolumeRequest) (stageRequest, error) {
@@ -61,7 +64,7 @@ func parseStageRequest(r *csi.NodeStageVolumeRequest) (stageRequest, error) {
 	if w.kind != "" && !device.KnownType(w.kind) {
 		return w, errorf(codes.InvalidArgument, "%q is not a filesystem type", w.kind)
 	}
-	w.readOnly = w.readOnly || slices.Contains(w.flags, "ro")
+	w.readOnly = w.readOnly || hasReadOnlyFlag(w.flags)
 	if text := r.GetPublishContext()[block.PublishSize]; text != "" {
 		size, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
@@ -113,7 +116,7 @@ func parsePublishRequest(r *csi.NodePublishVolumeRequest) (publishRequest, error
 	return publishRequest{
 		volumeID: r.GetVolumeId(), staging: r.GetStagingTargetPath(), path: r.GetTargetPath(),
 		block:    r.GetVolumeCapability().GetBlock() != nil,
-		readOnly: r.GetReadonly() || isReadOnlyMode(r.GetVolumeCapability()),
+		readOnly: r.GetReadonly() || isReadOnlyMode(r.GetVolumeCapability()) || hasReadOnlyFlag(mountFlags(r.GetVolumeCapability())),
 		single:   r.GetVolumeCapability().GetAccessMode().GetMode() == csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER,
 		flags:    mountFlags(r.GetVolumeCapability()),
 	}, nil
@@ -154,6 +157,17 @@ func mountFlags(c *csi.VolumeCapability) []string {
 		}
 	}
 	return flags
+}
+
+// hasReadOnlyFlag reports whether mount options ask for a read-only mount. As in mount(8), the last
+// of "ro" and "rw" counts.
+func hasReadOnlyFlag(flags []string) bool {
+	for _, flag := range slices.Backward(flags) {
+		if flag == "ro" || flag == "rw" {
+			return flag == "ro"
+		}
+	}
+	return false
 }
 
 func isReadOnlyMode(c *csi.VolumeCapability) bool {

@@ -140,7 +140,7 @@ func TestCapabilities(t *testing.T) {
 	}
 }
 
-type nobody struct{}
+type nobody struct{ machine }
 
 func (nobody) Read(context.Context) (metadata.Machine, error) {
 	return metadata.Machine{}, errors.New("no answer")

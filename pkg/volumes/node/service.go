@@ -10,7 +10,6 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"k8s.io/klog/v2"
 	"k8s.io/mount-utils"
 
@@ -25,6 +24,8 @@ import (
 type Metadata interface {
 	// Read returns the server ID and the availability zone.
 	Read(ctx context.Context) (metadata.Machine, error)
+	// DiskAddress returns where the hypervisor has put the disk of a volume.
+	DiskAddress(ctx context.Context, volumeID string) (device.Address, error)
 }
 
 // Options configure a Service. The zero value works.
@@ -102,9 +103,9 @@ func (s *Service) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesR
 
 // NodeGetInfo returns the server ID, the topology and the volume limit of this node.
 func (s *Service) NodeGetInfo(ctx context.Context, _ *csi.NodeGetInfoRequest) (*csi.NodeGetInfoResponse, error) {
-	machine, err := s.metadata.Read(ctx)
+	machine, err := s.identify(ctx)
 	if err != nil {
-		return nil, status.Errorf(codes.Unavailable, "read the metadata of this server: %v", err)
+		return nil, err
 	}
 	answer := &csi.NodeGetInfoResponse{
 		NodeId:            machine.ID,
@@ -119,6 +120,24 @@ func (s *Service) NodeGetInfo(ctx context.Context, _ *csi.NodeGetInfoRequest) (*
 		answer.AccessibleTopology = &csi.Topology{Segments: segments}
 	}
 	return answer, nil
+}
+
+// identify returns the metadata of this server, or its ID from the firmware if no zone is needed. A
+// zone must not be guessed: the kubelet refuses to change it later.
+func (s *Service) identify(ctx context.Context) (metadata.Machine, error) {
+	machine, err := s.metadata.Read(ctx)
+	if err == nil {
+		return machine, nil
+	}
+	advice := "let the node reach the metadata service, or create the server with a config drive"
+	if id, ok := s.host.ServerID(); ok {
+		if !s.options.Zone {
+			klog.FromContext(ctx).Info("Took the ID of this server from its firmware: there are no metadata", "server", id, "err", err)
+			return metadata.Machine{ID: id}, nil
+		}
+		advice += ", or, if volumes can be attached in every zone, set --with-topology=false for both services"
+	}
+	return machine, errorf(codes.Unavailable, "read the metadata of this server: %v; %s", err, advice)
 }
 
 func (s *Service) attachLimit(ctx context.Context) int {

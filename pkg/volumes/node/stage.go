@@ -45,14 +45,8 @@ func (s *Service) stage(ctx context.Context, d device.Disk, req stageRequest) er
 		return err
 	}
 	if !done {
-		if err := os.MkdirAll(req.path, 0o750); err != nil {
-			return fmt.Errorf("create the staging path: %w", err)
-		}
-		kind, err := s.ensureFilesystem(ctx, d, req)
-		if err != nil {
-			return err
-		}
-		if err := s.mount(ctx, d, kind, req); err != nil {
+		if err := s.prepareAndMount(ctx, d, req); err != nil {
+			s.releaseProtection(ctx, d.Number)
 			return err
 		}
 	}
@@ -72,6 +66,23 @@ func (s *Service) stage(ctx context.Context, d device.Disk, req stageRequest) er
 	return nil
 }
 
+func (s *Service) prepareAndMount(ctx context.Context, d device.Disk, req stageRequest) error {
+	if err := checkUnused(d, req.volumeID); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(req.path, 0o750); err != nil {
+		return fmt.Errorf("create the staging path: %w", err)
+	}
+	if err := s.protectFilesystem(d, req); err != nil {
+		return err
+	}
+	kind, err := s.ensureFilesystem(ctx, d, req)
+	if err != nil {
+		return err
+	}
+	return s.mount(ctx, d, kind, req)
+}
+
 // isStaged reports whether the volume is mounted at the staging path and usable. It unmounts a
 // stale or failed filesystem. Any other mount is an error.
 func (s *Service) isStaged(ctx context.Context, d device.Disk, req stageRequest) (bool, error) {
@@ -88,7 +99,7 @@ func (s *Service) isStaged(ctx context.Context, d device.Disk, req stageRequest)
 	case !s.host.HasDevice(m.number):
 		return false, s.unmountStale(ctx, m)
 	default:
-		return false, errorf(codes.FailedPrecondition, "%s has device %s mounted, and volume %s is %s (%s)", req.path, m.number, req.volumeID, d.Path, d.Number)
+		return false, wrongDevice(req.path, m.number, req.volumeID, d.Number)
 	}
 }
 
@@ -125,15 +136,19 @@ func (s *Service) ensureFilesystem(ctx context.Context, d device.Disk, req stage
 		return s.format(ctx, d, req)
 	default:
 		return "", errorf(codes.FailedPrecondition,
-			"%s (volume %s) has data at byte %d and no filesystem that blkid knows: it is neither mounted nor formatted; wipe it yourself if the data is not needed",
+			"%s (volume %s) has data at byte %d and no filesystem that blkid knows: it is neither mounted nor formatted; use it with volumeMode Block, or, if the data is not needed, run `blkdiscard --zeroout %[1]s` on this node",
 			d.Path, req.volumeID, content.At)
 	}
 }
 
 func (s *Service) checkExisting(ctx context.Context, d device.Disk, found string, req stageRequest) (string, error) {
 	kind, ok := compatible(req.kind, found)
-	if !ok {
-		return "", errorf(codes.FailedPrecondition, "%s (volume %s) has %s on it, but %s was requested", d.Path, req.volumeID, found, req.kind)
+	switch {
+	case !device.KnownType(found):
+		return "", errorf(codes.FailedPrecondition, "%s (volume %s) has %s on it, which cannot be mounted: use it with volumeMode Block", d.Path, req.volumeID, found)
+	case !ok:
+		return "", errorf(codes.FailedPrecondition, "%s (volume %s) has %s on it, but %s was requested: use a StorageClass or a PersistentVolume with fsType %[3]s",
+			d.Path, req.volumeID, found, req.kind)
 	}
 	if req.readOnly || !slices.Contains(extTypes, found) {
 		return kind, nil // the others are repaired when they are mounted
@@ -147,22 +162,18 @@ var extTypes = []string{"ext2", "ext3", "ext4"}
 // compatible returns the type to mount a filesystem as, and whether it matches the requested one.
 // The ext4 driver also mounts ext2 and ext3.
 func compatible(requested, found string) (string, bool) {
-	switch {
-	case !device.KnownType(found): // a partition table
-		return "", false
-	case requested == "" || requested == found:
+	if requested == "" || requested == found {
 		return found, true
-	default:
-		return requested, slices.Contains(extTypes, requested) && slices.Contains(extTypes, found)
 	}
+	return requested, slices.Contains(extTypes, requested) && slices.Contains(extTypes, found)
 }
 
 func (s *Service) format(ctx context.Context, d device.Disk, req stageRequest) (string, error) {
 	switch {
 	case req.origin != "":
-		return "", errorf(codes.FailedPrecondition, "volume %s was created from %s and has no filesystem: it is not formatted", req.volumeID, withArticle(req.origin))
-	case req.readOnly:
-		return "", errorf(codes.FailedPrecondition, "volume %s is empty and was requested read-only: it is not formatted", req.volumeID)
+		return "", errorf(codes.FailedPrecondition, "volume %s was created from %s and has no filesystem: it is not formatted; use it with volumeMode Block, or create a claim without that source", req.volumeID, withArticle(req.origin))
+	case req.readOnly || req.forReader:
+		return "", errorf(codes.FailedPrecondition, "volume %s is empty and was requested read-only: it is not formatted; mount it writable once", req.volumeID)
 	}
 	kind := req.kind
 	if kind == "" {
@@ -181,7 +192,7 @@ func withArticle(origin string) string {
 // mount mounts the device and verifies the result.
 func (s *Service) mount(ctx context.Context, d device.Disk, kind string, req stageRequest) error {
 	flags := slices.Clone(req.flags)
-	if req.readOnly && !slices.Contains(flags, "ro") {
+	if req.readOnly && !hasReadOnlyFlag(flags) {
 		flags = append(flags, "ro")
 	}
 	if kind == "xfs" && !slices.Contains(flags, "nouuid") {
@@ -189,8 +200,10 @@ func (s *Service) mount(ctx context.Context, d device.Disk, kind string, req sta
 		flags = append(flags, "nouuid")
 	}
 	shown := strings.Join(block.MaskMountFlags(flags), ",")
-	if err := s.mounter.MountSensitive(d.Path, req.path, kind, nil, flags); err != nil {
-		return fmt.Errorf("mount volume %s with the options %q: %w%s", req.volumeID, shown, err, s.host.HeldBy(d))
+	err := s.mounter.MountSensitive(d.Path, req.path, kind, nil, flags)
+	if err != nil && (!req.readOnly || !s.mountWithoutReplay(ctx, d, kind, flags, req)) {
+		return fmt.Errorf("mount volume %s with the options %q: %w%s; `journalctl -k` on this node has the reason, such as a wrong mount option or a filesystem that needs repair",
+			req.volumeID, shown, err, s.host.HeldBy(d))
 	}
 	m, isMounted, err := mountAt(req.path)
 	if err != nil {
@@ -200,7 +213,7 @@ func (s *Service) mount(ctx context.Context, d device.Disk, kind string, req sta
 		return fmt.Errorf("mount volume %s: %s has %s now, not %s", req.volumeID, req.path, m.number, d.Number)
 	}
 	if !req.readOnly && m.failed() { // a container that still runs keeps the old mount
-		return fmt.Errorf("mount volume %s: the kernel has stopped writing to its filesystem after an error, and something on this node still uses it", req.volumeID)
+		return fmt.Errorf("mount volume %s: the kernel has stopped writing to its filesystem after an error, and something on this node still uses it: stop the containers that have it mounted, or reboot the node", req.volumeID)
 	}
 	klog.FromContext(ctx).Info("Mounted", "volume", req.volumeID, "device", d.Path, "identity", d.IdentifiedBy, "type", kind, "path", req.path, "flags", shown)
 	return nil
@@ -216,6 +229,10 @@ func (s *Service) NodeUnstageVolume(ctx context.Context, r *csi.NodeUnstageVolum
 		return nil, err
 	}
 	defer unlock()
+	staged, _, err := mountAt(r.GetStagingTargetPath())
+	if err != nil {
+		return nil, grpcError(err)
+	}
 	err = s.unmountAndRemove(ctx, r.GetStagingTargetPath())
 	if errors.Is(err, syscall.ENOTEMPTY) {
 		// Files in the directory below the mount do not belong to the volume.
@@ -224,6 +241,9 @@ func (s *Service) NodeUnstageVolume(ctx context.Context, r *csi.NodeUnstageVolum
 	}
 	if err != nil {
 		return nil, grpcError(err)
+	}
+	if staged.readOnlyFS {
+		s.releaseProtection(ctx, staged.number)
 	}
 	s.resizeFailures.Reset(r.GetVolumeId())
 	s.published.Delete(r.GetVolumeId())

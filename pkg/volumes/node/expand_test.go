@@ -1,0 +1,72 @@
+package node_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"underlay/pkg/volumes/node"
+	"underlay/test/disk"
+)
+
+// asSCSI gives the device a sysfs in which it learns its size only by a rescan.
+func (w *attachedVolume) asSCSI() {
+	w.host.Sys = w.TempDir()
+	folder := filepath.Join(w.host.Sys, "block", w.disk.Name())
+	link(w.T, "/sys/dev", filepath.Join(w.host.Sys, "dev"))
+	link(w.T, "/sys/block/"+w.disk.Name()+"/dev", filepath.Join(folder, "dev"))
+	rescan := filepath.Join(folder, "device", "rescan")
+	w.must(os.Mkdir(filepath.Dir(rescan), 0o755), syscall.Mkfifo(rescan, 0o600))
+	requests, err := os.OpenFile(rescan, os.O_RDWR, 0)
+	w.must(err)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for {
+			if _, err := requests.Read(make([]byte, 1)); err != nil {
+				return
+			}
+			_ = exec.Command("losetup", "--set-capacity", w.disk.Path).Run()
+		}
+	}()
+	w.Cleanup(func() { _ = requests.Close(); <-done })
+	w.service = newService(w.T, w.host, machine{}, node.Options{})
+}
+
+func TestExpand_RawVolumeIsRescanned(t *testing.T) {
+	for name, required := range map[string]int64{"with the size": 2 * small, "without a size": 0} {
+		t.Run(name, func(t *testing.T) {
+			w := attachVolume(t, small)
+			if w == nil {
+				return
+			}
+			w.asSCSI()
+			c := blockCapability()
+			w.must(w.stage(c), w.publish(c, w.target, true))
+			w.disk.Resize(t, 2*small)
+			got, err := w.expand(w.target, required, c)
+			// The kernel ends a rescan before the write returns; this one ends a moment later.
+			for i := 0; required == 0 && got == small && i < 100; i++ {
+				time.Sleep(100 * time.Millisecond)
+				got, err = w.expand(w.target, required, c)
+			}
+			if err != nil || got != 2*small {
+				t.Errorf("got %d, %v", got, err)
+			}
+		})
+	}
+}
+
+func TestExpand_RawPathOfAnotherDevice(t *testing.T) {
+	w := attachVolume(t, small)
+	if w == nil {
+		return
+	}
+	_, err := w.expand(disk.New(t, small).Path, small, blockCapability())
+	want(t, "expand", err, codes.FailedPrecondition, "has device")
+}

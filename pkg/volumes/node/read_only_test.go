@@ -1,0 +1,225 @@
+package node_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/container-storage-interface/spec/lib/go/csi"
+	"google.golang.org/grpc/codes"
+	"k8s.io/klog/v2"
+	"k8s.io/klog/v2/ktesting"
+
+	"underlay/test/disk"
+)
+
+// unchanged fails the test if do changes a byte of the device.
+func (w *attachedVolume) unchanged(do func()) {
+	w.Helper()
+	sum := func() string {
+		w.command("blockdev", "--flushbufs", w.disk.Path)
+		return w.command("cksum", w.disk.File)
+	}
+	before := sum()
+	do()
+	if sum() != before {
+		w.Error("the device was written to")
+	}
+}
+
+// copyFilesystem gives the volume a copy of a filesystem with the file "file". If the copy is dirty, it
+// was taken as a snapshot of a volume in use is: the file "recent" is only in the journal, and a deleted
+// file is still open.
+func (w *attachedVolume) copyFilesystem(kind string, bytes int64, dirty bool) {
+	source, at := disk.New(w.T, bytes), w.TempDir()
+	w.command("mkfs."+kind, "-q", source.Path)
+	w.command("mount", source.Path, at)
+	defer release(at)
+	w.command("sh", "-c", "cd "+at+" && printf kept > file && printf gone > orphan")
+	if dirty {
+		orphan, err := os.Open(filepath.Join(at, "orphan"))
+		if err != nil {
+			w.Fatal(err)
+		}
+		defer func() { _ = orphan.Close() }()
+		w.command("sh", "-c", "cd "+at+" && rm orphan && fsfreeze -f . && fsfreeze -u . && printf new > recent && sync recent .")
+	} else {
+		release(at)
+	}
+	w.command("cp", "--sparse=always", source.File, w.disk.File)
+	w.disk.Resize(w.T, bytes+32<<20) // a writer would grow the filesystem
+	w.disk.Rescan(w.T)
+	w.command("blockdev", "--flushbufs", w.disk.Path)
+}
+
+func (w *attachedVolume) must(errs ...error) {
+	w.Helper()
+	for _, err := range errs {
+		if err != nil {
+			w.Fatal(err)
+		}
+	}
+}
+
+func TestReadOnly_WritesNothing(t *testing.T) {
+	for kind, bytes := range map[string]int64{"ext3": 16 << 20, "ext4": 16 << 20, "xfs": xfsSize, "btrfs": 128 << 20} {
+		for state, dirty := range map[string]bool{"clean": false, "dirty": true} {
+			t.Run(kind+" "+state, func(t *testing.T) {
+				w := attachVolume(t, bytes)
+				if w == nil {
+					return
+				}
+				w.copyFilesystem(kind, bytes, dirty)
+				w.unchanged(func() {
+					for _, c := range []*csi.VolumeCapability{
+						withMode(mountCapability(kind), csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY),
+						withMode(mountCapability("", "ro", "rw"), csi.VolumeCapability_AccessMode_SINGLE_NODE_READER_ONLY),
+						mountCapability(kind, "noatime,ro"),
+					} {
+						w.twice("stage", func() error { return w.stage(c) })
+						w.twice("publish", func() error { return w.publish(c, w.target, false) })
+						if got := w.read(); got != "kept" {
+							t.Errorf("got %q", got)
+						}
+						_, err := w.expand(w.target, bytes+32<<20, c)
+						want(t, "expand", err, codes.FailedPrecondition, "read-only")
+						w.must(w.unpublish(w.target), w.unstage())
+					}
+				})
+				if got := w.command("blockdev", "--getro", w.disk.Path); got != "0" {
+					t.Error("the device is still read-only")
+				}
+				// The journal is intact, and the next writer replays it.
+				w.must(w.stage(mountCapability(kind)))
+				if _, err := os.Stat(filepath.Join(w.staging, "recent")); dirty && err != nil {
+					t.Error(err)
+				}
+			})
+		}
+	}
+}
+
+func TestReadOnly_SkippedJournalIsLogged(t *testing.T) {
+	for state, dirty := range map[string]bool{"clean": false, "dirty": true} {
+		t.Run(state, func(t *testing.T) {
+			w := attachVolume(t, small)
+			if w == nil {
+				return
+			}
+			w.copyFilesystem("ext4", small, dirty)
+			log := ktesting.NewLogger(t, ktesting.NewConfig(ktesting.BufferLogs(true)))
+			_, err := w.service.NodeStageVolume(klog.NewContext(t.Context(), log), &csi.NodeStageVolumeRequest{
+				VolumeId: volumeID, StagingTargetPath: w.staging, VolumeCapability: mountCapability("ext4", "ro"),
+			})
+			w.must(err)
+			if got := log.GetSink().(ktesting.Underlier).GetBuffer().String(); strings.Contains(got, "mount the volume writable once") != dirty {
+				t.Errorf("got the log %s", got)
+			}
+		})
+	}
+}
+
+// The process was killed after it had protected the device, or somebody unmounted the volume by hand.
+func TestReadOnly_WriterAfterLeftProtection(t *testing.T) {
+	w := attachVolume(t, small)
+	if w == nil {
+		return
+	}
+	w.command("blockdev", "--setro", w.disk.Path)
+	c := mountCapability("ext4")
+	w.must(w.stage(c), w.publish(c, w.target, false))
+	w.write("kept")
+}
+
+// A reader of a volume that is staged writable changes nothing, not even a time of access, and does
+// not hinder a writer.
+func TestReadOnly_PublishedBesideAWriter(t *testing.T) {
+	w := attachVolume(t, small)
+	if w == nil {
+		return
+	}
+	w.copyFilesystem("xfs", xfsSize, true)
+	c := mountCapability("xfs", "strictatime")
+	w.must(w.stage(c), w.publish(c, w.target, true), w.publish(c, w.target+"2", false))
+	accessed := func() string { return w.command("stat", "-c", "%x", filepath.Join(w.target, "file")) }
+	before := accessed()
+	if got := w.read(); got != "kept" || accessed() != before {
+		t.Errorf("got %q, and the time of access went from %s to %s", got, before, accessed())
+	}
+	if os.WriteFile(filepath.Join(w.target, "recent"), nil, 0o600) == nil {
+		t.Error("the reader can write")
+	}
+	w.must(os.WriteFile(filepath.Join(w.target+"2", "recent"), nil, 0o600))
+}
+
+func TestReadOnly_ReaderFormatsNothing(t *testing.T) {
+	w := attachVolume(t, small)
+	if w == nil {
+		return
+	}
+	w.command("mkdir", w.staging) // as after a lost mount
+	w.unchanged(func() {
+		want(t, "publish", w.publish(mountCapability("ext4"), w.target, true), codes.FailedPrecondition, "not formatted")
+	})
+}
+
+func TestReadOnly_DeviceInUseStaysWritable(t *testing.T) {
+	w := attachVolume(t, small)
+	if w == nil {
+		return
+	}
+	w.command("mkfs.ext4", "-q", w.disk.Path)
+	w.command("mount", "-o", "X-mount.mkdir", w.disk.Path, w.target)
+	want(t, "stage", w.stage(mountCapability("ext4", "ro")), codes.Unavailable, "is in use")
+	if got := w.command("blockdev", "--getro", w.disk.Path); got != "0" {
+		t.Error("the device became read-only under its writer")
+	}
+}
+
+func TestReadOnly_RawVolume(t *testing.T) {
+	w := attachVolume(t, small)
+	if w == nil {
+		return
+	}
+	writable := func(path string) bool {
+		f, err := os.OpenFile(path, os.O_WRONLY|os.O_SYNC, 0)
+		if err == nil {
+			_, err = f.WriteString("mine")
+			_ = f.Close()
+		}
+		return err == nil
+	}
+	c, reader, writer := blockCapability(), w.target, w.target+"2"
+	many := withMode(blockCapability(), csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY)
+	w.unchanged(func() {
+		w.must(w.stage(many))
+		w.twice("publish for readers", func() error { return w.publish(many, reader, false) })
+		if writable(reader) {
+			t.Error("written in a read-only access mode")
+		}
+		w.must(w.unpublish(reader), w.unstage(), w.stage(c), w.publish(c, reader, true))
+		// The kubelet binds the device once more, without "ro".
+		mapped := filepath.Join(t.TempDir(), "volumeDevices", "pvc-1", "dev", "pod-1")
+		w.command("install", "-D", "/dev/null", mapped)
+		w.command("mount", "--bind", w.disk.Path, mapped)
+		defer release(mapped)
+		w.must(w.publish(c, reader, true))
+		if writable(reader) {
+			t.Error("written in spite of the readonly flag")
+		}
+	})
+	want(t, "writable at the same path", w.publish(c, reader, false), codes.AlreadyExists, "read-only true")
+	w.must(w.publish(c, writer, false), w.publish(c, reader, true))
+	if !writable(writer) {
+		t.Error("a reader hinders a writer")
+	}
+	w.must(w.unpublish(writer))
+	if writable(reader) {
+		t.Error("written after the writer has left")
+	}
+	w.must(w.unpublish(reader))
+	if !writable(w.disk.Path) {
+		t.Error("the device is still read-only")
+	}
+}
