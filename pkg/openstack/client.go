@@ -61,6 +61,11 @@ func Metrics() []telemetry.Metric { return session.Metrics() }
 // Session returns the connection, for other clients of the same cloud.
 func (c *Client) Session() *session.Session { return c.session }
 
+// UnchosenRegions returns the regions that have Neutron, if there are several and none is configured.
+func (c *Client) UnchosenRegions(ctx context.Context) ([]string, error) {
+	return c.session.UnchosenRegions(ctx, network)
+}
+
 // Run runs the session's background work until ctx ends (see session.Session.Run).
 func (c *Client) Run(ctx context.Context) { c.session.Run(ctx, c.Check) }
 

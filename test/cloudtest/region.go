@@ -6,10 +6,15 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"net/url"
+	"path"
 	"regexp"
 	"strings"
 	"sync/atomic"
+	"testing"
+
+	"github.com/google/uuid"
 
 	simulator "underlay/sandbox/openstack"
 )
@@ -27,9 +32,15 @@ type OtherRegion struct {
 
 const otherRegionPath = "/another-region"
 
-// WithoutRegion removes the key region from a cloud.conf.
-func WithoutRegion(conf string) string {
-	return regexp.MustCompile(`(?m)^region=.*\n`).ReplaceAllString(conf, "")
+// Serve offers both regions on a socket until the test ends, and returns the cloud's cloud.conf without a region.
+func (o *OtherRegion) Serve(t testing.TB, cloud Simulated) string {
+	t.Helper()
+	server := httptest.NewServer(&httputil.ReverseProxy{
+		Rewrite:   func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", r.In.Host },
+		Transport: o,
+	})
+	t.Cleanup(server.Close)
+	return regexp.MustCompile(`(?m)^region=.*\n`).ReplaceAllString(cloud.CloudConf(server.URL), "")
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -84,13 +95,13 @@ func addRegion(text json.RawMessage) (json.RawMessage, error) {
 func (o *OtherRegion) answer(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", "application/json")
-	collection := strings.TrimSuffix(r.URL.Path, "/detail")
-	collection = strings.ReplaceAll(collection[strings.LastIndex(collection, "/")+1:], "-", "_")
+	last := path.Base(strings.TrimSuffix(r.URL.Path, "/detail"))
+	collection := strings.ReplaceAll(last, "-", "_")
 	listed := []map[string]string{}
 	switch {
 	case o.Status != 0:
 		w.WriteHeader(o.Status)
-	case strings.ContainsAny(collection, "0123456789"):
+	case uuid.Validate(last) == nil:
 		w.WriteHeader(http.StatusNotFound)
 		_, _ = w.WriteString(`{"itemNotFound": {"code": 404, "message": "not found"}, "NeutronError": {"type": "RouterNotFound", "message": "not found"}}`)
 		return w.Result(), nil

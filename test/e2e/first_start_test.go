@@ -2,8 +2,6 @@ package e2e
 
 import (
 	"context"
-	"net/http/httptest"
-	"net/http/httputil"
 	"os"
 	"path/filepath"
 	"strings"
@@ -36,13 +34,9 @@ func confFlag(t *testing.T, text string) string {
 func TestFirstStart_Quiet(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	twins := []simulator.Server{{ID: "11111111-1111-4111-8111-111111111111", Name: "node-1"}}
-	proxy := httptest.NewServer(&httputil.ReverseProxy{
-		Rewrite:   func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", r.In.Host },
-		Transport: &cloudtest.OtherRegion{Next: w.Cloud.Transport(), Servers: twins},
-	})
-	t.Cleanup(proxy.Close)
+	other := &cloudtest.OtherRegion{Next: w.Cloud.Transport(), Servers: twins}
 	w.JoinAll(1, 2)
-	c := w.Lead(append([]string{confFlag(t, cloudtest.WithoutRegion(w.Cloud.CloudConf(proxy.URL))+"[Route]\n")}, quick...)...)
+	c := w.Lead(append([]string{confFlag(t, other.Serve(t, w.Cloud)+"[Route]\n")}, quick...)...)
 	w.Settled(time.Minute)
 
 	edge := kubetest.NewNode("edge-1", "10.244.200.0/24")

@@ -29,6 +29,10 @@ func newController(ctx context.Context, f *flags, cfg *config.Config) (*controll
 		return nil, err
 	}
 	o := controller.Options{Topology: f.topology, IgnoreVolumeZone: cfg.BlockStorage.IgnoreVolumeAZ}
+	api, err := connectCluster(ctx, f)
+	if err != nil {
+		return nil, err
+	}
 	clients := map[string]controller.Cloud{}
 	for name, g := range clouds {
 		if len(f.cloudName) > 0 && !slices.Contains(f.cloudName, name) {
@@ -38,6 +42,7 @@ func newController(ctx context.Context, f *flags, cfg *config.Config) (*controll
 			RequestTimeout: cfg.Metadata.RequestTimeout,
 			UserAgent:      strings.Join(append([]string{"underlay-csi/" + version.Get().GitVersion}, f.userAgent...), " "),
 			Reload:         func() (config.Global, error) { return reload(f.cloudConfig, name) },
+			Nodes:          nodesOf(api),
 		})
 		if err != nil {
 			return nil, fmt.Errorf("create the client for cloud %q: %w", name, err)
@@ -49,11 +54,24 @@ func newController(ctx context.Context, f *flags, cfg *config.Config) (*controll
 	if len(clients) == 1 { // with several clouds it would not apply to all
 		o.AdditionalTopology = f.additionalTopology
 	}
-	events, err := connectCluster(ctx, &o, f)
-	if err != nil {
-		return nil, err
+	if api == nil {
+		return controller.New(clients, first, f.cluster, controller.LogOnly{}, o)
 	}
-	return controller.New(clients, first, f.cluster, events, o)
+	if f.claimAnnotations {
+		o.Claims = api
+	}
+	return controller.New(clients, first, f.cluster, cluster.NewRecorder(api), o)
+}
+
+// nodesOf returns session.Options.Nodes, which is nil without an API server.
+func nodesOf(api *cluster.Client) func(context.Context) (session.Nodes, error) {
+	if api == nil {
+		return nil
+	}
+	return func(ctx context.Context) (session.Nodes, error) {
+		ids, err := api.ServerIDs(ctx)
+		return session.Nodes{ServerIDs: ids}, err
+	}
 }
 
 // defaultCloud returns the cloud for requests whose secret selects none: the first of --cloud-name,
@@ -77,13 +95,12 @@ func defaultCloud(names []string, clouds map[string]*config.Global) (string, err
 	}
 }
 
-// connectCluster configures access to the API server, if there is one, for reading claims and
-// recording events. Only --pvc-annotations needs it: otherwise a broken kubeconfig prevents events
-// and nothing else.
-func connectCluster(ctx context.Context, o *controller.Options, f *flags) (controller.EventRecorder, error) {
+// connectCluster returns the client of the API server, or nil if there is none. Only
+// --pvc-annotations needs it: otherwise a broken kubeconfig prevents events and nothing else.
+func connectCluster(ctx context.Context, f *flags) (*cluster.Client, error) {
 	in, err := clusterOptions(f)
 	if errors.Is(err, cluster.ErrOutside) && !f.claimAnnotations {
-		return controller.LogOnly{}, nil
+		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--pvc-annotations: %w; or set --kubeconfig", err)
@@ -95,10 +112,7 @@ func connectCluster(ctx context.Context, o *controller.Options, f *flags) (contr
 		}
 		klog.FromContext(ctx).Info("No events are recorded on claims: the API server cannot be reached", "err", err)
 	}
-	if f.claimAnnotations {
-		o.Claims = client
-	}
-	return cluster.NewRecorder(client), nil
+	return client, nil
 }
 
 // clusterOptions returns how to reach the API server: by KUBECONFIG, by --kubeconfig, or as a Pod.

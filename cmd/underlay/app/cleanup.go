@@ -133,8 +133,14 @@ func (o *cleanupOptions) check() error {
 }
 
 func (o *cleanupOptions) run(ctx context.Context, in io.Reader, out io.Writer) error {
-	cfg, client, err := openCloud(o.cloudConfig)
+	cfg, client, err := openCloud(o.cloudConfig, nil)
 	if err != nil {
+		return err
+	}
+	if o.router == "" {
+		o.router = cfg.Route.RouterID
+	}
+	if client, err = o.openRegion(ctx, out, cfg, client); err != nil {
 		return err
 	}
 	project, err := leftovers.ReadProject(ctx, client)
@@ -148,9 +154,6 @@ func (o *cleanupOptions) run(ctx context.Context, in io.Reader, out io.Writer) e
 	}
 	if err := o.checkClusterGone(ctx, out); err != nil {
 		return err
-	}
-	if o.router == "" {
-		o.router = cfg.Route.RouterID
 	}
 	work, err := o.find(ctx, client, store, project)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 
 func TestCleanupDeletesTheCertificatesOfTheCluster(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	_, client, err := openCloud(w.conf)
+	_, client, err := openCloud(w.conf, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

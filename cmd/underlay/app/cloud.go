@@ -20,8 +20,8 @@ import (
 )
 
 // openCloud reads a cloud.conf and returns a client. It makes no API call. Warnings are left to
-// `underlay config check`.
-func openCloud(path string) (*config.Config, *openstack.Client, error) {
+// `underlay config check`. cluster may be nil.
+func openCloud(path string, cluster kubernetes.Interface) (*config.Config, *openstack.Client, error) {
 	if path == "" {
 		return nil, nil, errors.New("specify the cloud.conf that the cluster used: --cloud-config FILE")
 	}
@@ -29,13 +29,21 @@ func openCloud(path string) (*config.Config, *openstack.Client, error) {
 	if err := report.Err(); err != nil {
 		return nil, nil, fmt.Errorf("read the cloud configuration: %w\ncheck it with: underlay config check %s", err, text.Quote(path))
 	}
-	client, err := openstack.New(cfg.Global, openstack.Options{
-		RequestTimeout: cfg.Metadata.RequestTimeout, UserAgent: "underlay/" + version.Get().GitVersion,
-	})
+	client, err := openstack.New(cfg.Global, cloudOptions(cfg, cluster))
 	if err != nil {
 		return nil, nil, fmt.Errorf("create the OpenStack client: %w", err)
 	}
 	return cfg, client, nil
+}
+
+// cloudOptions are those of every client of this tool. The nodes of cluster, which may be nil, tell the region if
+// cloud.conf does not.
+func cloudOptions(cfg *config.Config, cluster kubernetes.Interface) openstack.Options {
+	options := openstack.Options{RequestTimeout: cfg.Metadata.RequestTimeout, UserAgent: "underlay/" + version.Get().GitVersion}
+	if cluster != nil {
+		options.Nodes = openstack.NodesOf(cluster)
+	}
+	return options
 }
 
 // loadKubeconfig reads a kubeconfig, or without a path what kubectl would use.

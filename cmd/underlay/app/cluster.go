@@ -62,10 +62,10 @@ func (o *clusterOptions) readCluster(ctx context.Context) (*clusterState, error)
 	}
 	s := &clusterState{}
 	var err error
-	if s.config, s.cloud, err = openCloud(o.cloudConfig); err != nil {
+	if s.kubernetes, err = o.openKubernetes(); err != nil {
 		return nil, err
 	}
-	if s.kubernetes, err = o.openKubernetes(); err != nil {
+	if s.config, s.cloud, err = openCloud(o.cloudConfig, s.kubernetes); err != nil {
 		return nil, err
 	}
 	return s, s.read(ctx)

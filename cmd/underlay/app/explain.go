@@ -112,11 +112,11 @@ func (o *explainOptions) explain(ctx context.Context, out io.Writer, args []stri
 }
 
 func (o *explainOptions) reader() (*explain.Reader, error) {
-	cfg, client, err := openCloud(o.cloudConfig)
+	cluster, err := o.openKubernetes()
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := o.openKubernetes()
+	cfg, client, err := openCloud(o.cloudConfig, cluster)
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/component-base/version"
 
 	"underlay/internal/rights"
 	"underlay/internal/step"
@@ -307,7 +306,7 @@ func (o *migrateOptions) planCloudChanges(ctx context.Context, s *clusterState, 
 		f.Unread = err.Error()
 		return f
 	}
-	options := openstack.Options{RequestTimeout: cfg.Metadata.RequestTimeout, UserAgent: "underlay/" + version.Get().GitVersion}
+	options := cloudOptions(cfg, s.kubernetes)
 	global := cfg.Global
 	if o.cloudConfig == "" || len(global.WatchFiles) == 0 || global.WatchFiles[0] != o.cloudConfig {
 		transport, err := r.Transport(ctx, &global)

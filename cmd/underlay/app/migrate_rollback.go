@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/component-base/version"
 
 	"underlay/internal/owner"
 	"underlay/internal/step"
@@ -36,7 +35,7 @@ func (o *migrateOptions) rollBack(ctx context.Context, out io.Writer, m *migrati
 				continue
 			}
 			moved++
-			if err := tagPorts(ctx, s, object.running); err != nil {
+			if err := tagPorts(ctx, s, m.cluster.kubernetes, object.running); err != nil {
 				problems = append(problems, fmt.Errorf("%s was not changed: %w", object.running, err))
 				continue
 			}
@@ -75,7 +74,7 @@ type taggedPort struct {
 
 // tagPorts adds the tags that openstack-cloud-controller-manager uses to find the ports of managed security groups.
 // Without them it cannot delete the Services of those groups.
-func tagPorts(ctx context.Context, s *screen, r *migration.Running) error {
+func tagPorts(ctx context.Context, s *screen, cluster kubernetes.Interface, r *migration.Running) error {
 	if r.Program != migration.ControllerManager {
 		return nil
 	}
@@ -93,7 +92,9 @@ func tagPorts(ctx context.Context, s *screen, r *migration.Running) error {
 		}
 		global := cfg.Global
 		global.CAFile, global.CertFile, global.KeyFile, global.WatchFiles = "", "", "", nil
-		client, err := openstack.New(global, openstack.Options{RequestTimeout: cfg.Metadata.RequestTimeout, UserAgent: "underlay/" + version.Get().GitVersion, Transport: transport})
+		options := cloudOptions(cfg, cluster)
+		options.Transport = transport
+		client, err := openstack.New(global, options)
 		if err != nil {
 			return "", fmt.Errorf("create the OpenStack client: %w", err)
 		}

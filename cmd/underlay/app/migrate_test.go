@@ -248,7 +248,7 @@ func TestTheWayBackTagsPorts(t *testing.T) {
 	for _, want := range []string{"2 tags written", "0 tags written"} {
 		var out bytes.Buffer
 		s := newScreen(&out, true)
-		err := tagPorts(t.Context(), s, running)
+		err := tagPorts(t.Context(), s, nil, running)
 		s.close()
 		if err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("got %v and %q, want %q", err, out.String(), want)

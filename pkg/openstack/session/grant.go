@@ -69,6 +69,16 @@ const catalogTTL = 5 * time.Minute
 // outdated reports whether the catalog is old enough that a missing service may have been added since.
 func (s *grant) outdated(now time.Time) bool { return now.Sub(s.granted) >= catalogTTL }
 
+// unchosenRegions returns the regions that have the service, if there are several and none is configured.
+func (s *grant) unchosenRegions(of Service) []string {
+	if at := s.connector.place; at.region == "" {
+		if regions := of.regions(s.catalog, at); len(regions) > 1 {
+			return regions
+		}
+	}
+	return nil
+}
+
 // serviceClient returns a client for one service in a region. It makes no request.
 func (s *grant) serviceClient(of Service, region string) (*gophercloud.ServiceClient, error) {
 	endpoint, err := of.endpoint(s.catalog, place{region: region, access: s.connector.place.access})

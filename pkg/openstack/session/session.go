@@ -181,13 +181,9 @@ func (s *Session) ServiceClient(ctx context.Context, of Service) (*gophercloud.S
 
 // serviceClient uses the configured region. Without one it uses the service's only region, else that of the nodes.
 func (s *Session) serviceClient(ctx context.Context, grant *grant, of Service) (*gophercloud.ServiceClient, error) {
-	at := grant.connector.place
-	if at.region != "" {
-		return grant.serviceClient(of, at.region)
-	}
-	regions := of.regions(grant.catalog, at)
-	if len(regions) <= 1 {
-		return grant.serviceClient(of, "")
+	regions := grant.unchosenRegions(of)
+	if len(regions) == 0 {
+		return grant.serviceClient(of, grant.connector.place.region)
 	}
 	region, err := s.regions.find(ctx, of, regions)
 	if err != nil {
@@ -203,4 +199,13 @@ func (s *Session) Project(ctx context.Context) (string, error) {
 		return "", err
 	}
 	return grant.project, nil
+}
+
+// UnchosenRegions returns the regions that have the service, if there are several and none is configured.
+func (s *Session) UnchosenRegions(ctx context.Context, of Service) ([]string, error) {
+	grant, err := s.keys.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return grant.unchosenRegions(of), nil
 }

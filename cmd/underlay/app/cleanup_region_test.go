@@ -1,0 +1,34 @@
+package app
+
+import (
+	"strings"
+	"testing"
+
+	simulator "underlay/sandbox/openstack"
+	"underlay/test/cloudtest"
+)
+
+// The project's only servers are in the other region, and are not the cluster's.
+func TestCleanup_WithoutRegion(t *testing.T) {
+	for name, args := range map[string][]string{
+		"by ID":   {"--cluster-id", blue.UID},
+		"by name": {"--cluster-name", blue.Name, "--by-name"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newTenant(t, simulator.Options{})
+			s := w.stack("blue", "192.168.11.0/24", "10.244", 1)
+			cluster := blue
+			if name == "by name" {
+				cluster.UID = ""
+			}
+			w.service(s, cluster, "web")
+			w.die(s)
+			other := &cloudtest.OtherRegion{Next: w.cloud.Transport(), Servers: []simulator.Server{{ID: green.UID, Name: "green-0"}}}
+			w.conf = w.write("cloud.conf", other.Serve(t, w.cloud))
+			code, out := w.cleanup(append(args, "--yes")...)
+			if code != 0 || len(w.balancerNames()) > 0 || !strings.Contains(out, "This is region RegionOne") {
+				t.Errorf("got exit code %d, the load balancers %q and\n%s", code, w.balancerNames(), out)
+			}
+		})
+	}
+}

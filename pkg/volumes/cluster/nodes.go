@@ -1,0 +1,32 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"underlay/pkg/volumes/block"
+)
+
+// ServerIDs returns the servers on which the driver's node service has registered, of the first 200 nodes.
+func (r *Client) ServerIDs(ctx context.Context) ([]string, error) {
+	var page struct {
+		Items []struct {
+			Spec struct {
+				Drivers []struct{ Name, NodeID string }
+			}
+		}
+	}
+	if err := r.do(ctx, http.MethodGet, "/apis/storage.k8s.io/v1/csinodes?limit=200", nil, &page); err != nil {
+		return nil, fmt.Errorf("list CSINodes: %w", err)
+	}
+	var ids []string
+	for _, node := range page.Items {
+		for _, driver := range node.Spec.Drivers {
+			if driver.Name == block.DriverName {
+				ids = append(ids, driver.NodeID)
+			}
+		}
+	}
+	return ids, nil
+}
