@@ -3,6 +3,7 @@
 package logging
 
 import (
+	"bytes"
 	"fmt"
 	"log/slog"
 
@@ -14,6 +15,10 @@ import (
 
 	"underlay/internal/text"
 )
+
+// inClusterWarning is client-go's warning for every program that uses the service account of its Pod, as it should
+// (tools/clientcmd, BuildConfigFromFlags). It is dropped. If there is no such account, another warning follows.
+const inClusterWarning = "] Neither --kubeconfig nor --master was specified."
 
 // Apply is logsapi.ValidateAndApply with the filter. Call it before anything logs. The gate ContextualLogging must be
 // on, or klog does not give out its logger; and the configuration must have no buffer, which nothing would flush.
@@ -33,7 +38,9 @@ func Install(to logr.Logger) {
 	options := []klog.LoggerOption{klog.ContextualLogger(true)}
 	if writer, ok := to.GetSink().(textlogger.KlogBufferWriter); ok { // gets the finished lines of klog.Infof
 		options = append(options, klog.WriteKlogBuffer(func(line []byte) {
-			writer.WriteKlogBuffer([]byte(text.Line(string(line)) + "\n"))
+			if !bytes.Contains(line, []byte(inClusterWarning)) {
+				writer.WriteKlogBuffer([]byte(text.Line(string(line)) + "\n"))
+			}
 		}))
 	}
 	filtered := logr.New(sink{to.WithCallDepth(1).GetSink()})

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/component-base/logs"
 	logsapi "k8s.io/component-base/logs/api/v1"
 	_ "k8s.io/component-base/logs/json/register"
@@ -117,11 +118,20 @@ func TestInstall_OneBoundedLine(t *testing.T) {
 func TestInstall_KeepsStructure(t *testing.T) {
 	out := capture(t, func(c *logsapi.LoggingConfiguration) { c.Format = "json" })
 	var missing *v1.Pod
-	klog.InfoS("m", "object", klog.KRef("shop", "web"), "nodes", []string{"a"}, "count", 3, "pod", missing, "f", capture, "stack", "a\nb")
-	for _, want := range []string{`"object":{"name":"web","namespace":"shop"},"nodes":["a"],"count":3`, `"stack":"a\nb"`} {
+	klog.InfoS("m", "object", klog.KRef("shop", "web"), "nodes", []string{"a"}, "count", 3, "pod", missing, "f", capture, "stack", "a\nb", "event", "NodeWithoutAddress")
+	for _, want := range []string{`"object":{"name":"web","namespace":"shop"},"nodes":["a"],"count":3`, `"stack":"a\nb"`, `"event":"NodeWithoutAddress"`} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("got %s, want %s in it", out, want)
 		}
+	}
+}
+
+func TestInstall_NoWarningForAPodsAccount(t *testing.T) {
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
+	out := capture(t, func(*logsapi.LoggingConfiguration) {})
+	_, _ = clientcmd.BuildConfigFromFlags("", "")
+	if got := out.String(); strings.Contains(got, "might not work") || !strings.Contains(got, "error creating inClusterConfig") {
+		t.Errorf("got %q, want only the warning that there is no account", got)
 	}
 }
 

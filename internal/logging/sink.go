@@ -66,7 +66,10 @@ func filterPairs(pairs []any) []any {
 			pairs[i] = text.Mask
 		case "object", "obj", "event", "oldDeltas":
 			// An informer logs the whole object that it cannot store (tools/cache), also a Secret.
-			if _, isName := pairs[i].(klog.ObjectRef); !isName {
+			switch pairs[i].(type) {
+			case klog.ObjectRef, string:
+				pairs[i] = filterValue(pairs[i])
+			default:
 				pairs[i] = fmt.Sprintf("%T", pairs[i])
 			}
 		case "stack", "stacktrace": // the program's own text, and of no use unless it is whole
