@@ -214,6 +214,8 @@ func (f *nodeFacts) routeHop() Hop {
 	case len(f.cidrs()) == 0:
 		return broken(hopRoute, "the node has no pod CIDR", "kube-controller-manager allocates pod CIDRs: it has none left, or runs without --allocate-node-cidrs and --cluster-cidr.",
 			"kubectl get events --all-namespaces --field-selector reason=CIDRNotAvailable", "kubectl -n kube-system get pods -l component=kube-controller-manager -o yaml | grep -E 'cidr'")
+	case f.foreignRouter != "":
+		return broken(hopRoute, "the router is not this project's", "No route can be written: "+f.foreignRouter+".", "openstack router list", "openstack subnet list --long")
 	case len(f.routers.value) == 0 && f.config.Route.RouterID != "":
 		return broken(hopRoute, "router "+f.config.Route.RouterID+" does not exist", "The project has no router with the router-id of cloud.conf.", "openstack router list", "# correct router-id in [Route] of cloud.conf, then:", restartController)
 	case len(f.routers.value) == 0 && f.server() == nil:
@@ -243,7 +245,7 @@ func (f *nodeFacts) routeHop() Hop {
 	if hop := f.nextHop(missing[0]); hop != "" {
 		fix = append(fix, text.Commandf("openstack router add route --route destination=%s,gateway=%s %s", missing[0], hop, router))
 	}
-	why := latestMessage(f.warnings.value, "FailedToCreateRoute", "ForeignNextHop")
+	why := latestMessage(f.warnings.value, "FailedToCreateRoute", "RoutesBlocked", "ForeignNextHop")
 	return broken(hopRoute, evidence, cmp.Or(why, "Pods on this node receive no packets from other nodes. The controller manager writes the route within a minute, if it runs and is allowed to."),
 		append([]text.Command{logOf(f.node.Name)}, fix...)...)
 }

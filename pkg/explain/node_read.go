@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,8 @@ type nodeFacts struct {
 	servers result[[]instances.Server]
 	ports   result[[]routes.Port]
 	routers result[[]routes.Router]
+	// foreignRouter is why there are no routers, if another project has them.
+	foreignRouter string
 }
 
 // Node follows the path of a node: from its kubelet to its route.
@@ -51,14 +54,24 @@ func (r *Reader) readNode(ctx context.Context, node *v1.Node) *nodeFacts {
 	servers := begin(ctx, func(ctx context.Context) ([]instances.Server, error) {
 		return r.serversOf(ctx, node, ports.await(ctx).value)
 	})
-	routers := begin(ctx, func(ctx context.Context) ([]routes.Router, error) {
+	routerIDs := begin(ctx, func(ctx context.Context) ([]string, error) {
 		if id := r.Config.Route.RouterID; id != "" {
-			return r.routers(ctx, []string{id})
+			return []string{id}, nil
 		}
 		return r.routersNear(ctx, node, ports.await(ctx))
 	})
+	routers := begin(ctx, func(ctx context.Context) ([]routes.Router, error) {
+		ids := routerIDs.await(ctx)
+		if ids.err != nil {
+			return nil, ids.err
+		}
+		return r.routers(ctx, ids.value)
+	})
 	f.warnings, f.ports = warnings.await(ctx), ports.await(ctx)
 	f.servers, f.routers = servers.await(ctx), routers.await(ctx)
+	if f.routers.err == nil && len(f.routers.value) == 0 {
+		f.foreignRouter = routes.DescribeForeignRouter(ctx, r.Cloud, cmp.Or(routerIDs.await(ctx).value...), subnetsOf(node, f.ports.value))
+	}
 	return f
 }
 
@@ -82,26 +95,27 @@ func serverOf(node *v1.Node, ports []routes.Port) string {
 	})
 }
 
-// routersNear reads the routers on the subnets of the node.
-func (r *Reader) routersNear(ctx context.Context, node *v1.Node, ports result[[]routes.Port]) ([]routes.Router, error) {
+// routersNear finds the routers on the subnets of the node.
+func (r *Reader) routersNear(ctx context.Context, node *v1.Node, ports result[[]routes.Port]) ([]string, error) {
 	if ports.err != nil {
 		return nil, ports.err
 	}
+	ids, err := r.Cloud.RoutersOn(ctx, subnetsOf(node, ports.value))
+	if err != nil {
+		return nil, fmt.Errorf("find the routers of the node's subnets: %w", err)
+	}
+	return ids, nil
+}
+
+func subnetsOf(node *v1.Node, ports []routes.Port) []string {
 	var subnets []string
-	for _, port := range portsOf(node, ports.value) {
+	for _, port := range portsOf(node, ports) {
 		for _, ip := range port.FixedIPs {
 			subnets = append(subnets, ip.SubnetID)
 		}
 	}
 	slices.Sort(subnets)
-	if subnets = slices.Compact(subnets); len(subnets) == 0 {
-		return nil, nil
-	}
-	ids, err := r.Cloud.RoutersOn(ctx, subnets)
-	if err != nil {
-		return nil, fmt.Errorf("find the routers of the node's subnets: %w", err)
-	}
-	return r.routers(ctx, ids)
+	return slices.Compact(subnets)
 }
 
 // routers reads routers at once, and leaves out those that do not exist.

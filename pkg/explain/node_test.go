@@ -90,6 +90,12 @@ func TestEveryHopOfANode(t *testing.T) {
 			w.changeNode(func(n *v1.Node) { n.Spec.PodCIDR, n.Spec.PodCIDRs = "", nil })
 		}, want{"route", "--allocate-node-cidrs", "CIDRNotAvailable"}},
 		"another router": {func(w *cluster) { w.conf.Route.RouterID = "11111111-1111-4111-8111-111111111111" }, want{"route", "router-id", "openstack router list"}},
+		"a router of another project": {func(w *cluster) {
+			w.conf.Route.RouterID = ""
+			w.routes()
+			w.cloud.DetachSubnet(w.cloud.RouterID, w.cloud.Nodes.SubnetIDs[0])
+			w.cloud.AddRouter(simulator.RouterSpec{Name: "theirs", SubnetIDs: w.cloud.Nodes.SubnetIDs, ProjectID: "5b84709850d341658b874b15763ae99c"})
+		}, want{"route", "belongs to another project", "openstack router list"}},
 		"no router": {func(w *cluster) {
 			w.conf.Route.RouterID = ""
 			w.routes()

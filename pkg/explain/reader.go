@@ -23,6 +23,7 @@ import (
 // Cloud is the read-only OpenStack API that this package needs.
 type Cloud interface {
 	loadbalancer.Balancers
+	routes.OwnerAPI
 	FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error)
 	SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error)
 	Subnets(ctx context.Context) ([]tree.Subnet, error)

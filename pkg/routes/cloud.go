@@ -63,19 +63,14 @@ type Cloud interface {
 
 // RouterAPI is the cloud API that the route table needs. Errors have the classes of internal/cloud.
 type RouterAPI interface {
+	OwnerAPI
 	// Features reads the extension list; cached by the implementation for an hour.
 	Features(ctx context.Context) (Features, error)
 	// Router reads one router. One call.
 	Router(ctx context.Context, id string) (Router, error)
-	// Interfaces lists the router's addresses with the subnets they are on. At most
-	// two calls, and one more for each 50 subnets beyond the first.
-	Interfaces(ctx context.Context, routerID string) ([]Interface, error)
 	// RoutersOn finds the ids of the routers that have an interface on any of
 	// the subnets, sorted. One call for each 50 subnets.
 	RoutersOn(ctx context.Context, subnetIDs []string) ([]string, error)
-	// ForeignSubnets returns those of the subnets that another project owns, with that project.
-	// One call for each 50 subnets.
-	ForeignSubnets(ctx context.Context, subnetIDs []string) (map[string]string, error)
 	// AddRoutes is PUT …/add_extraroutes: one call; exact duplicates are harmless.
 	AddRoutes(ctx context.Context, routerID string, routes []Route) (Router, error)
 	// RemoveRoutes is PUT …/remove_extraroutes: one call; missing ones are harmless.

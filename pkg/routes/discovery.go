@@ -108,8 +108,8 @@ func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) 
 	}
 	switch len(ids) {
 	case 0:
-		if owner := DescribeForeignSubnets(ctx, c.routers, subnets); owner != "" {
-			return "", fmt.Errorf("find the router: %s; %s: %w", owner, ForeignRouterAdvice, cloud.ErrNotFound)
+		if cause := DescribeForeignRouter(ctx, c.routers, "", subnets); cause != "" {
+			return "", fmt.Errorf("find the router: %s: %w", cause, cloud.ErrNotFound)
 		}
 		return "", fmt.Errorf("find the router: none has an interface on the nodes' subnets %s: attach one, or set it explicitly: [Route] router-id=…: %w",
 			strings.Join(subnets, ", "), cloud.ErrNotFound)

@@ -18,8 +18,8 @@ func TestForeignRouter_NamedInEvent(t *testing.T) {
 	}{
 		"on a shared network":        {networkOwner: owner, want: "belongs to another project, " + owner},
 		"on a shared network, named": {networkOwner: owner, named: true, want: "belongs to another project, " + owner},
-		"on our network":             {want: "it belongs to another project"},
-		"on our network, named":      {named: true, want: "it belongs to another project"},
+		"on our network":             {want: "the router belongs to another project"},
+		"on our network, named":      {named: true, want: "the router belongs to another project"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package routes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -227,7 +228,12 @@ func (c *Controller) readRouter(ctx context.Context, id string, s *snapshot, l f
 	switch {
 	case errors.Is(err, cloud.ErrNotFound):
 		c.found = "" // discovered again next time
-		return Router{}, c.explainMissingRouter(ctx, id, s, err)
+		origin := "which was found on the nodes' subnets"
+		if c.configured != "" {
+			origin = "which [Route] router-id names"
+		}
+		cause := cmp.Or(DescribeForeignRouter(ctx, c.routers, id, subnetsOf(s.nodes, s.ports)), "this project has no such router")
+		return Router{}, fmt.Errorf("read router %s, %s: %s: %w", id, origin, cause, err)
 	case err != nil:
 		return Router{}, fmt.Errorf("read router %s: %w", id, err)
 	}
