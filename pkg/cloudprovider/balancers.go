@@ -19,20 +19,14 @@ import (
 // newBalancers creates the load balancer feature, or returns nil if cloud.conf disables it. Pods
 // can be members only if p.endpoints is set.
 func (p *Provider) newBalancers() *loadbalancer.Controller {
-	o := p.options
 	if !p.config.LoadBalancer.Enabled {
 		return nil
 	}
 	options := loadbalancer.Options{
-		Cloud:        p.client,
 		Config:       p.config.LoadBalancer,
 		Classes:      p.config.LoadBalancerClasses,
 		ClusterCIDRs: p.decision.CIDRs,
-		Identity:     identityOf(p.kubernetes),
-		ClusterName:  o.ClusterName,
-		Kubernetes:   o.As(serviceController),
-		Nodes:        p.listNodes,
-		Services:     p.listServices,
+		ClusterName:  p.options.ClusterName,
 		Events:       p.events,
 		Certificates: p.client,
 		Secrets:      p.secrets.Of,
@@ -40,7 +34,7 @@ func (p *Provider) newBalancers() *loadbalancer.Controller {
 	if p.endpoints != nil {
 		options.Endpoints, options.Pods = p.endpoints.Of, p.kubernetes
 	}
-	return loadbalancer.New(options)
+	return loadbalancer.New(p.client, p.options.As(serviceController), identityOf(p.kubernetes), p.listNodes, p.listServices, options)
 }
 
 // watchPods creates the watch of the pods that load balancers send traffic to. It returns nil if pods are not reachable

@@ -182,11 +182,10 @@ func (w *cluster) serve(s *v1.Service) {
 	for i := range found.Items {
 		nodes = append(nodes, &found.Items[i])
 	}
-	controller := loadbalancer.New(loadbalancer.Options{
-		Cloud: w.client, Config: w.conf.LoadBalancer, ClusterName: "blue", Kubernetes: w.kube,
-		Identity: func(context.Context) (string, error) { return clusterUID, nil },
-		Nodes:    func() []*v1.Node { return nodes }, Services: func() []*v1.Service { return []*v1.Service{s} },
-	})
+	controller := loadbalancer.New(w.client, w.kube,
+		func(context.Context) (string, error) { return clusterUID, nil },
+		func() []*v1.Node { return nodes }, func() []*v1.Service { return []*v1.Service{s} },
+		loadbalancer.Options{Config: w.conf.LoadBalancer, ClusterName: "blue"})
 	status, err := controller.EnsureLoadBalancer(klog.NewContext(w.t.Context(), logr.Discard()), "blue", s, nodes)
 	if err != nil {
 		w.t.Fatal(err)

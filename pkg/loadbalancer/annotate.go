@@ -59,7 +59,7 @@ func (c *Controller) annotate(ctx context.Context, s *serviceInfo, actual *tree.
 // idChangedSince reports whether the annotation with the id has changed since the
 // Service was read for this reconcile.
 func (c *Controller) idChangedSince(s *serviceInfo) bool {
-	return slices.ContainsFunc(c.options.Services(), func(now *v1.Service) bool {
+	return slices.ContainsFunc(c.listServices(), func(now *v1.Service) bool {
 		return string(now.UID) == s.owner.UID && now.Annotations[annotationID] != s.service.Annotations[annotationID]
 	})
 }
@@ -90,7 +90,7 @@ func (c *Controller) patchAnnotations(ctx context.Context, s *serviceInfo, value
 	if err != nil {
 		return fmt.Errorf("write patch of annotations: %w", err)
 	}
-	services := c.options.Kubernetes.CoreV1().Services(s.owner.Namespace)
+	services := c.kubernetes.CoreV1().Services(s.owner.Namespace)
 	// Patch the way the framework writes its finalizer: the controllers' service accounts may not write elsewhere.
 	_, err = services.Patch(ctx, s.owner.Name, types.MergePatchType, patch, metav1.PatchOptions{}, "status")
 	switch {
@@ -110,7 +110,7 @@ func (c *Controller) updateStatus(ctx context.Context, s *serviceInfo, status *v
 	if shows, _ := c.states.showsStatus(s, status); shows {
 		return nil
 	}
-	all := c.options.Services()
+	all := c.listServices()
 	i := slices.IndexFunc(all, func(now *v1.Service) bool { return string(now.UID) == s.owner.UID })
 	if i < 0 {
 		return nil
@@ -133,7 +133,7 @@ func (c *Controller) patchStatus(ctx context.Context, s *serviceInfo, status *v1
 	if err != nil {
 		return err
 	}
-	_, err = c.options.Kubernetes.CoreV1().Services(s.owner.Namespace).Patch(ctx, s.owner.Name, types.MergePatchType, patch, metav1.PatchOptions{}, "status")
+	_, err = c.kubernetes.CoreV1().Services(s.owner.Namespace).Patch(ctx, s.owner.Name, types.MergePatchType, patch, metav1.PatchOptions{}, "status")
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return nil
 	}

@@ -58,7 +58,7 @@ func (i *identity) stale() bool {
 
 // readIdentity reads the identity. before is the previous result, or nil.
 func (c *Controller) readIdentity(ctx context.Context, name string, before *identity) (*identity, error) {
-	uid, err := c.options.Identity(ctx)
+	uid, err := c.readUID(ctx)
 	switch {
 	case err == nil && before != nil:
 		klog.FromContext(ctx).Info("The cluster identity is now readable; load balancers will be marked with it", "uid", uid)
@@ -80,7 +80,7 @@ func (c *Controller) readIdentity(ctx context.Context, name string, before *iden
 
 // alias is the UID of the Service default/kubernetes, which every cluster has.
 func (c *Controller) alias() string {
-	for _, service := range c.options.Services() {
+	for _, service := range c.listServices() {
 		if service.Namespace == metav1.NamespaceDefault && service.Name == "kubernetes" {
 			return string(service.UID)
 		}
@@ -96,7 +96,7 @@ func (c *Controller) identityFromBalancers(ctx context.Context, name string) (st
 	k, end := c.lists.startSharedRead()
 	defer end()
 	votes, total := map[string]int{}, 0
-	for _, service := range c.options.Services() {
+	for _, service := range c.listServices() {
 		s := newServiceInfo(owner.Cluster{Name: name}, service, nil)
 		if s.annotatedID() == "" || len(service.Status.LoadBalancer.Ingress) == 0 {
 			continue

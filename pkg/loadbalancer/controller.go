@@ -26,23 +26,14 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Options configure a Controller. Events may be nil.
+// Options are the settings of a Controller, and its optional features. Events may be nil.
 type Options struct {
-	Cloud   Cloud
 	Config  config.LoadBalancer
 	Classes map[string]*config.LoadBalancerClass
 	// ClusterCIDRs are --cluster-cidr, allowed by managed security groups.
 	ClusterCIDRs []netip.Prefix
-	// Identity returns the UID of the kube-system namespace. It is called until it
-	// succeeds once. A Forbidden error is not fatal.
-	Identity func(ctx context.Context) (string, error)
 	// ClusterName is --cluster-name, for the work that the framework does not ask for.
 	ClusterName string
-	// Kubernetes writes annotations and, after a repair, the status of Services.
-	Kubernetes kubernetes.Interface
-	// Nodes and Services list all of an informer's cache. They must not be modified.
-	Nodes    func() []*v1.Node
-	Services func() []*v1.Service
 	// Endpoints gives the EndpointSlices of a Service whose ports no node serves. nil:
 	// pods cannot be reached by their own addresses.
 	Endpoints func(context.Context, *v1.Service) ([]*discovery.EndpointSlice, error)
@@ -65,6 +56,10 @@ type Controller struct {
 	classes      map[string]*config.LoadBalancerClass
 	clusterCIDRs []netip.Prefix
 	options      Options
+	kubernetes   kubernetes.Interface
+	readUID      func(context.Context) (string, error)
+	listNodes    func() []*v1.Node
+	listServices func() []*v1.Service
 	lists        *lists
 	poolCache    *poolCache
 	waiter       *waiter
@@ -93,13 +88,20 @@ type Controller struct {
 var _ cloudprovider.LoadBalancer = (*Controller)(nil)
 
 // New returns a Controller. It makes no call: the cloud may be down at start.
-func New(o Options) *Controller {
+//
+// kube writes annotations and, after a repair, the status of Services. identity returns the UID of the kube-system
+// namespace; it is called until it succeeds once, and a Forbidden error is not fatal. nodes and services list all of an
+// informer's cache, and are not modified.
+func New(api Cloud, kube kubernetes.Interface, identity func(context.Context) (string, error),
+	nodes func() []*v1.Node, services func() []*v1.Service, o Options,
+) *Controller {
 	registerMetrics()
-	lists := newLists(o.Cloud)
+	lists := newLists(api)
 	c := &Controller{
-		cloud: o.Cloud, config: o.Config, classes: o.Classes, clusterCIDRs: o.ClusterCIDRs, options: o,
+		cloud: api, config: o.Config, classes: o.Classes, clusterCIDRs: o.ClusterCIDRs, options: o,
+		kubernetes: kube, readUID: identity, listNodes: nodes, listServices: services,
 		lists:          lists,
-		waiter:         newWaiter(o.Cloud, lists.inOtherProject),
+		waiter:         newWaiter(api, lists.inOtherProject),
 		states:         newStateCache(),
 		gateways:       newGateways(),
 		events:         telemetry.NewDedupRecorder(o.Events, telemetry.EventLifetime),
@@ -110,11 +112,14 @@ func New(o Options) *Controller {
 		repairSlots:    make(chan struct{}, maxRepairs),
 	}
 	c.gates = c.newGates()
-	c.poolCache = newPoolCache(o.Cloud, lists.clock, func(ctx context.Context) (map[string]tree.Monitor, error) {
+	c.poolCache = newPoolCache(api, lists.clock, func(ctx context.Context) (map[string]tree.Monitor, error) {
 		return c.lists.monitors.Get(ctx, monitorCacheTTL)
 	})
 	return c
 }
+
+// NewForCleanUp returns a Controller without a cluster. Only CleanUp may be called.
+func NewForCleanUp(api Cloud) *Controller { return New(api, nil, nil, nil, nil, Options{}) }
 
 // GetLoadBalancerName is the generated name.
 func (c *Controller) GetLoadBalancerName(_ context.Context, clusterName string, service *v1.Service) string {
@@ -237,9 +242,7 @@ func (c *Controller) serviceInfo(ctx context.Context, clusterName string, servic
 // refreshMembers reads the current nodes and pods: after a wait for a lock or for
 // Octavia, those of the caller are old.
 func (c *Controller) refreshMembers(ctx context.Context, s *serviceInfo) {
-	if c.options.Nodes != nil {
-		s.nodes = c.memberNodes()
-	}
+	s.nodes = c.memberNodes()
 	c.refreshPods(ctx, s)
 }
 
@@ -255,7 +258,7 @@ func (c *Controller) membersChanged(ctx context.Context, s *serviceInfo) bool {
 // framework's node sync and the resync work with a copy that may be old: they must neither recreate what has been
 // deleted since, nor revert later changes.
 func (c *Controller) stillWanted(s *serviceInfo) bool {
-	for _, service := range c.options.Services() {
+	for _, service := range c.listServices() {
 		if string(service.UID) == s.owner.UID && wantsBalancer(service) {
 			s.service = service
 			return true
@@ -267,15 +270,7 @@ func (c *Controller) stillWanted(s *serviceInfo) bool {
 // memberNodes are the nodes that can be members. The framework leaves out nodes that are being removed; here they stay
 // members, with weight 0, until they are deleted.
 func (c *Controller) memberNodes() []*v1.Node {
-	return slices.DeleteFunc(slices.Clone(c.options.Nodes()), spec.Excluded)
-}
-
-// allNodes returns all nodes of the cluster, including those that serve no load balancer.
-func (c *Controller) allNodes(s *serviceInfo) []*v1.Node {
-	if c.options.Nodes == nil {
-		return s.nodes
-	}
-	return c.options.Nodes()
+	return slices.DeleteFunc(slices.Clone(c.listNodes()), spec.Excluded)
 }
 
 const (

@@ -69,7 +69,7 @@ func (c *Controller) deletingSharers(s *serviceInfo, found foundBalancer) []stri
 		return nil
 	}
 	staying := map[string]bool{}
-	for _, service := range c.options.Services() {
+	for _, service := range c.listServices() {
 		if !found.owned || wantsBalancer(service) {
 			staying[newServiceInfo(s.cluster, service, nil).name] = true
 		}

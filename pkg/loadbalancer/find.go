@@ -135,7 +135,7 @@ func (c *Controller) alreadyShares(ctx context.Context, reader *listReader, s *s
 	if err := c.readTree(ctx, reader, &whole); err != nil {
 		return false, err
 	}
-	members, ours := s.membersOn(&whole), nodeAddresses(c.allNodes(s))
+	members, ours := s.membersOn(&whole), nodeAddresses(c.listNodes())
 	if len(members) == 0 {
 		return statusShowsAddress(ctx, reader, s, b, all)
 	}

@@ -359,24 +359,22 @@ func (w *fixture) start() *process {
 	p.done.Go(func() { watch.Run(ctx) })
 	certificates := secrets.New(w.kube, func(namespace, name string) { p.controller.SecretChanged(namespace, name) })
 	p.done.Go(func() { certificates.Run(ctx) })
-	p.controller = loadbalancer.New(loadbalancer.Options{
-		Cloud: client, Config: cfg.LoadBalancer, Classes: cfg.LoadBalancerClasses, ClusterName: clusterName,
-		Identity:   w.identity,
-		Kubernetes: w.kube,
-		Nodes: func() []*v1.Node {
-			all, err := nodes.Lister().List(labels.Everything())
-			if err != nil {
-				w.t.Error(err)
-			}
-			return all
-		},
-		Services: func() []*v1.Service {
-			all, err := services.Lister().List(labels.Everything())
-			if err != nil {
-				w.t.Error(err)
-			}
-			return all
-		},
+	listNodes := func() []*v1.Node {
+		all, err := nodes.Lister().List(labels.Everything())
+		if err != nil {
+			w.t.Error(err)
+		}
+		return all
+	}
+	listServices := func() []*v1.Service {
+		all, err := services.Lister().List(labels.Everything())
+		if err != nil {
+			w.t.Error(err)
+		}
+		return all
+	}
+	p.controller = loadbalancer.New(client, w.kube, w.identity, listNodes, listServices, loadbalancer.Options{
+		Config: cfg.LoadBalancer, Classes: cfg.LoadBalancerClasses, ClusterName: clusterName,
 		Endpoints:    watch.Of,
 		Certificates: client,
 		Secrets:      certificates.Of,

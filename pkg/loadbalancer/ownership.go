@@ -115,7 +115,7 @@ func statusShowsAddress(ctx context.Context, reader *listReader, s *serviceInfo,
 // node of this cluster. A load balancer of another cluster with the same name has other
 // nodes, which may have the same addresses in another network.
 func (c *Controller) membersAreOurNodes(ctx context.Context, s *serviceInfo, b *tree.Balancer) (bool, error) {
-	members, ours := s.membersOn(b), nodeAddresses(c.allNodes(s))
+	members, ours := s.membersOn(b), nodeAddresses(c.listNodes())
 	if slices.ContainsFunc(members, func(m tree.Member) bool { return !ours[m.Address] }) {
 		return false, nil
 	}
@@ -146,7 +146,7 @@ func (c *Controller) membersInNodeSubnets(ctx context.Context, s *serviceInfo, b
 	if err != nil {
 		return false, fmt.Errorf("list subnets: %w", err)
 	}
-	addressSubnets := spec.NodeSubnets(c.allNodes(s), ports)
+	addressSubnets := spec.NodeSubnets(c.listNodes(), ports)
 	return !slices.ContainsFunc(members, func(m tree.Member) bool { return inOtherSubnet(m, b, addressSubnets, subnets) }), nil
 }
 

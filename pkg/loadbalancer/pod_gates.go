@@ -21,7 +21,7 @@ func (c *Controller) newGates() *readiness.Gates {
 		Endpoints:  c.options.Endpoints,
 		Services: func() []*v1.Service {
 			var all []*v1.Service
-			for _, service := range c.options.Services() {
+			for _, service := range c.listServices() {
 				if wantsBalancer(service) && spec.UsesPodMembers(service) {
 					all = append(all, service)
 				}

@@ -125,7 +125,7 @@ func (c *Controller) refreshPods(ctx context.Context, s *serviceInfo) {
 	if c.options.Endpoints == nil || !spec.UsesPodMembers(s.service) {
 		return
 	}
-	s.nodes = c.allNodes(s) // a pod may run on any node
+	s.nodes = c.listNodes() // a pod may run on any node
 	if s.endpoints, s.endpointsErr = c.options.Endpoints(ctx, s.service); s.endpointsErr != nil {
 		s.endpointsErr = fmt.Errorf("find the pods, which are the members where a port has no NodePort: %w", s.endpointsErr)
 	}

@@ -206,7 +206,7 @@ func (c *Controller) loadBalancerServices() []*v1.Service { return c.services(wa
 
 // services returns the matching Services, sorted by name.
 func (c *Controller) services(fits func(*v1.Service) bool) []*v1.Service {
-	all := slices.DeleteFunc(slices.Clone(c.options.Services()), func(service *v1.Service) bool { return !fits(service) })
+	all := slices.DeleteFunc(slices.Clone(c.listServices()), func(service *v1.Service) bool { return !fits(service) })
 	slices.SortFunc(all, func(a, b *v1.Service) int {
 		return strings.Compare(a.Namespace+"/"+a.Name, b.Namespace+"/"+b.Name)
 	})

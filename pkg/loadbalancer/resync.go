@@ -196,7 +196,7 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 // selectionChanged reports whether a change of labels makes the node a member of some Service,
 // or no member any more.
 func (c *Controller) selectionChanged(was, is *v1.Node) bool {
-	return !maps.Equal(was.Labels, is.Labels) && slices.ContainsFunc(c.options.Services(), func(service *v1.Service) bool {
+	return !maps.Equal(was.Labels, is.Labels) && slices.ContainsFunc(c.listServices(), func(service *v1.Service) bool {
 		return wantsBalancer(service) && spec.Selects(service, c.config, was) != spec.Selects(service, c.config, is)
 	})
 }

@@ -162,11 +162,10 @@ func (w *commandLine) serve(t *testing.T, name string, nodePort int32, settings 
 	}
 	cluster := fake.NewSimpleClientset(node, service, pods, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: metav1.NamespaceSystem, UID: "cluster"}})
 	cfg := cloudtest.Config(t, w.cloud, settings)
-	controller := loadbalancer.New(loadbalancer.Options{
-		Cloud: cloudtest.Client(t, w.cloud, openstack.New, session.Options{}), Config: cfg.LoadBalancer, ClusterName: "kubernetes", Kubernetes: cluster,
-		Identity: func(context.Context) (string, error) { return "cluster", nil },
-		Nodes:    func() []*v1.Node { return []*v1.Node{node} }, Services: func() []*v1.Service { return []*v1.Service{service} },
-	})
+	controller := loadbalancer.New(cloudtest.Client(t, w.cloud, openstack.New, session.Options{}), cluster,
+		func(context.Context) (string, error) { return "cluster", nil },
+		func() []*v1.Node { return []*v1.Node{node} }, func() []*v1.Service { return []*v1.Service{service} },
+		loadbalancer.Options{Config: cfg.LoadBalancer, ClusterName: "kubernetes"})
 	if _, err := controller.EnsureLoadBalancer(t.Context(), "kubernetes", service, []*v1.Node{node}); err != nil {
 		t.Fatal(err)
 	}

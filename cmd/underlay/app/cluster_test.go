@@ -120,11 +120,10 @@ func (w *living) serve() {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	controller := loadbalancer.New(loadbalancer.Options{
-		Cloud: s.cloud, Config: s.config.LoadBalancer, ClusterName: blue.Name, Kubernetes: w.kube,
-		Identity: func(context.Context) (string, error) { return s.uid, nil },
-		Nodes:    func() []*v1.Node { return s.nodes }, Services: func() []*v1.Service { return s.services },
-	})
+	controller := loadbalancer.New(s.cloud, w.kube,
+		func(context.Context) (string, error) { return s.uid, nil },
+		func() []*v1.Node { return s.nodes }, func() []*v1.Service { return s.services },
+		loadbalancer.Options{Config: s.config.LoadBalancer, ClusterName: blue.Name})
 	status, err := controller.EnsureLoadBalancer(w.t.Context(), blue.Name, s.services[0], s.nodes)
 	if err != nil {
 		w.t.Fatal(err)

@@ -104,10 +104,7 @@ func (o *clusterOptions) planChanges(ctx context.Context, s *clusterState) (*pla
 		return f, nil
 	}
 	options := loadbalancer.Options{
-		Cloud: fullMembers{s.cloud}, Config: s.config.LoadBalancer, Classes: s.config.LoadBalancerClasses, ClusterCIDRs: o.ranges,
-		Identity:    func(context.Context) (string, error) { return s.uid, nil },
-		ClusterName: o.clusterName, Kubernetes: s.kubernetes, Nodes: nodes,
-		Services:     func() []*v1.Service { return s.services },
+		Config: s.config.LoadBalancer, Classes: s.config.LoadBalancerClasses, ClusterCIDRs: o.ranges, ClusterName: o.clusterName,
 		Certificates: s.cloud,
 		Secrets: func(ctx context.Context, namespace, name string) (*v1.Secret, error) {
 			return secrets.Get(ctx, s.kubernetes, namespace, name)
@@ -122,7 +119,9 @@ func (o *clusterOptions) planChanges(ctx context.Context, s *clusterState) (*pla
 			return readiness.WithGatedPodsReady(ctx, s.kubernetes, service, all)
 		}
 	}
-	if f.services, err = loadbalancer.New(options).Plan(ctx); err != nil {
+	identity := func(context.Context) (string, error) { return s.uid, nil }
+	services := func() []*v1.Service { return s.services }
+	if f.services, err = loadbalancer.New(fullMembers{s.cloud}, s.kubernetes, identity, nodes, services, options).Plan(ctx); err != nil {
 		return nil, fmt.Errorf("plan load balancers: %w", err)
 	}
 	return f, nil

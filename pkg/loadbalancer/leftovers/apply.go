@@ -57,7 +57,7 @@ type Remover struct {
 
 // NewRemover returns a Remover. It makes no call.
 func NewRemover(c Cloud) *Remover {
-	return &Remover{cloud: c, controller: loadbalancer.New(loadbalancer.Options{Cloud: c})}
+	return &Remover{cloud: c, controller: loadbalancer.NewForCleanUp(c)}
 }
 
 // Apply applies one step of a job and returns when it is done: for a load

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"underlay/pkg/loadbalancer/tree"
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // ConflictError means that another Service's listener has a port that this Service wants.
