@@ -40,7 +40,7 @@ func TestEvents_ReachTheAPIServer(t *testing.T) {
 			AccessType: &spec.VolumeCapability_Block{Block: &spec.VolumeCapability_BlockVolume{}},
 			AccessMode: &spec.VolumeCapability_AccessMode{Mode: spec.VolumeCapability_AccessMode_SINGLE_NODE_WRITER},
 		}},
-		Parameters: map[string]string{"availabilty": "nova", "csi.storage.k8s.io/pvc/namespace": "team", "csi.storage.k8s.io/pvc/name": "data"},
+		Parameters: map[string]string{"availabilty": "nova", "csi.storage.k8s.io/pvc/namespace": "team", "csi.storage.k8s.io/pvc/name": "data"}, //nolint:misspell // on purpose
 	})
 	if err != nil {
 		t.Fatal(err)
