@@ -35,7 +35,7 @@ var (
 // an opaque secret (barbican/common/validators.py, NewSecretValidator), and can filter by them. We use them for the
 // certificate's owner and description.
 type barbicanSecret struct {
-	Ref       string `json:"secret_ref,omitempty"`
+	ID        string `json:"secret_ref,omitempty"` // its URL
 	Name      string `json:"name"`
 	Type      string `json:"secret_type"`
 	Algorithm string `json:"algorithm"`
@@ -47,7 +47,7 @@ type barbicanSecret struct {
 
 const (
 	opaque = "opaque"
-	// secretPage is the largest page that Barbican returns (barbican/common/config.py, max_limit_paging).
+	// secretPage is the largest page that Barbican returns by default (barbican/common/config.py, max_limit_paging).
 	secretPage = 100
 )
 
@@ -65,7 +65,7 @@ func (s barbicanSecret) toTree() (tree.Certificate, bool) {
 	issued, errIssued := time.Parse(time.RFC3339, words[1])
 	expires, errExpires := time.Parse(time.RFC3339, words[2])
 	return tree.Certificate{
-		Ref: s.Ref, Name: s.Name, Owner: s.Algorithm, Digest: words[0], Issued: issued, Expires: expires, Secret: words[3],
+		Ref: s.ID, Name: s.Name, Owner: s.Algorithm, Digest: words[0], Issued: issued, Expires: expires, Secret: words[3],
 	}, errIssued == nil && errExpires == nil
 }
 
@@ -75,24 +75,16 @@ func (c *Client) StoredCertificates(ctx context.Context, name string) ([]tree.Ce
 	if name != "" {
 		query.Set("name", name)
 	}
+	secrets, err := session.Collect[barbicanSecret](ctx, c.session, session.Listing{
+		Op: opSecretList, Service: keyManager, Path: []string{"secrets"}, Query: query, Paging: session.ByOffsets,
+	})
 	var found []tree.Certificate
-	for offset := 0; ; offset += secretPage {
-		if offset > 0 {
-			query.Set("offset", strconv.Itoa(offset))
-		}
-		page, _, err := session.ListPage[barbicanSecret](ctx, c.session, session.Listing{Op: opSecretList, Service: keyManager, Path: []string{"secrets"}, Query: query})
-		if err != nil {
-			return nil, err
-		}
-		for _, secret := range page {
-			if one, ours := secret.toTree(); ours && (name == "" || one.Name == name) { // Barbican compares with LIKE
-				found = append(found, one)
-			}
-		}
-		if len(page) < secretPage {
-			return found, nil
+	for _, secret := range secrets {
+		if one, ours := secret.toTree(); ours && (name == "" || one.Name == name) { // Barbican compares with LIKE
+			found = append(found, one)
 		}
 	}
+	return found, err
 }
 
 // StoreCertificate implements loadbalancer.Certificates.
@@ -105,7 +97,7 @@ func (c *Client) StoreCertificate(ctx context.Context, desired tree.Certificate,
 			Payload: base64.StdEncoding.EncodeToString(pkcs12), Content: "application/octet-stream", Encoding: "base64",
 		},
 	})
-	return made.Ref, err
+	return made.ID, err
 }
 
 // DeleteCertificate implements loadbalancer.Certificates.

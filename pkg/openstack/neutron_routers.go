@@ -134,6 +134,7 @@ var interfaceOwners = []string{
 }
 
 type interfacePort struct {
+	ID          string    `json:"id"`
 	DeviceID    string    `json:"device_id"`
 	DeviceOwner string    `json:"device_owner"`
 	NetworkID   string    `json:"network_id"`
@@ -212,7 +213,7 @@ func (c *Client) interfacePorts(ctx context.Context, query url.Values) ([]interf
 	if err != nil {
 		return nil, made.Classify(err)
 	}
-	query["fields"] = []string{"device_id", "device_owner", "network_id", "fixed_ips"}
+	query["fields"] = []string{"id", "device_id", "device_owner", "network_id", "fixed_ips"}
 	ports, err := session.List[interfacePort](ctx, neutron, "ports", query, "ports")
 	if err != nil {
 		return nil, made.ListError(err)

@@ -154,7 +154,7 @@ var statusFields = []string{"id", "provisioning_status", "operating_status", "up
 // LoadBalancers implements loadbalancer.Balancers. An id that does not exist yields an empty list.
 func (c *Client) LoadBalancers(ctx context.Context, query loadbalancer.BalancerQuery) ([]tree.Balancer, error) {
 	asked := url.Values{}
-	if query.StatusOnly {
+	if query.StatusOnly && query.Name == "" && query.Tag == "" {
 		asked["fields"] = statusFields
 	}
 	if query.ID != "" {
@@ -166,9 +166,9 @@ func (c *Client) LoadBalancers(ctx context.Context, query loadbalancer.BalancerQ
 	if query.Tag != "" {
 		asked.Set("tags", query.Tag)
 	}
-	found, err := session.Collect[octaviaBalancer](ctx, c.session, session.Listing{
+	found, err := session.Select(ctx, c.session, session.Listing{
 		Op: opBalancerList, Service: octaviaService, Path: []string{"lbaas", "loadbalancers"}, Query: asked, ProjectScoped: true,
-	})
+	}, func(b *octaviaBalancer) bool { return b.matches(query) })
 	if err != nil {
 		return nil, err
 	}
@@ -180,11 +180,14 @@ func (c *Client) LoadBalancers(ctx context.Context, query loadbalancer.BalancerQ
 	return out, c.findPorts(ctx, out, time.Hour)
 }
 
+// matches compares name and tag. With allow_filtering=false Octavia ignores all filters but that for the project
+// (octavia/api/common/pagination.py, apply).
+func (b octaviaBalancer) matches(query loadbalancer.BalancerQuery) bool {
+	return (query.Name == "" || b.Name == query.Name) && (query.Tag == "" || slices.Contains(sorted(b.Tags), query.Tag))
+}
+
 // balancer reads one load balancer by its id, and omits it if it does not match the rest of the query.
 func (c *Client) balancer(ctx context.Context, query loadbalancer.BalancerQuery, asked url.Values) ([]tree.Balancer, error) {
-	if query.Name != "" || query.Tag != "" {
-		delete(asked, "fields")
-	}
 	var said struct {
 		Balancer octaviaBalancer `json:"loadbalancer"`
 	}
@@ -197,11 +200,10 @@ func (c *Client) balancer(ctx context.Context, query loadbalancer.BalancerQuery,
 	if err != nil {
 		return nil, err
 	}
-	found := said.Balancer.toTree()
-	if query.Name != "" && found.Name != query.Name || query.Tag != "" && !slices.Contains(found.Tags, query.Tag) {
+	if !said.Balancer.matches(query) {
 		return nil, nil
 	}
-	out := []tree.Balancer{found}
+	out := []tree.Balancer{said.Balancer.toTree()}
 	return out, c.findPorts(ctx, out, time.Hour)
 }
 

@@ -131,7 +131,8 @@ func newListener(desired tree.Listener) body {
 
 // Listeners implements loadbalancer.Balancers.
 func (c *Client) Listeners(ctx context.Context, balancerID string) ([]tree.Listener, error) {
-	found, err := session.Collect[octaviaListener](ctx, c.session, partListing(opListenerList, balancerID, "lbaas", "listeners"))
+	found, err := session.Select(ctx, c.session, partListing(opListenerList, balancerID, "lbaas", "listeners"),
+		func(l *octaviaListener) bool { return isPartOf(balancerID, l.Balancers) })
 	if err != nil {
 		return nil, err
 	}
@@ -154,6 +155,11 @@ func partListing(op session.Operation, balancerID string, path ...string) sessio
 		return session.Listing{Op: op, Service: octaviaService, Path: path, ProjectScoped: true}
 	}
 	return session.Listing{Op: op, Service: octaviaService, Path: path, Query: url.Values{"loadbalancer_id": {balancerID}}}
+}
+
+// isPartOf repeats the filter of partListing, which an Octavia with allow_filtering=false ignores.
+func isPartOf(balancerID string, parents []onlyID) bool {
+	return balancerID == "" || slices.Contains(parents, onlyID{ID: balancerID})
 }
 
 // CreateListener implements loadbalancer.ListenerWriter.

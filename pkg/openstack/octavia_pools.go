@@ -143,7 +143,8 @@ func newPoolWithChildren(desired tree.Pool) body {
 
 // Pools implements loadbalancer.Balancers.
 func (c *Client) Pools(ctx context.Context, balancerID string) ([]tree.Pool, error) {
-	found, err := session.Collect[octaviaPool](ctx, c.session, partListing(opPoolList, balancerID, "lbaas", "pools"))
+	found, err := session.Select(ctx, c.session, partListing(opPoolList, balancerID, "lbaas", "pools"),
+		func(p *octaviaPool) bool { return isPartOf(balancerID, p.Balancers) })
 	if err != nil {
 		return nil, err
 	}

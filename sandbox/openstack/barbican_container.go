@@ -18,8 +18,7 @@ func (b *barbican) registerContainers(t routeTable) {
 				all = append(all, c.view(r))
 			}
 		}
-		shown, total := barbicanPage(r, all)
-		return response{Status: http.StatusOK, Body: map[string]any{"containers": shown, "total": total}}
+		return b.page(r, "containers", all)
 	}
 	t["POST /v1/containers"] = b.postContainer
 	t["GET /v1/containers/{id}"] = b.containerHandler(func(r *request, c *container) response {
@@ -34,8 +33,7 @@ func (b *barbican) registerContainers(t routeTable) {
 		for _, v := range c.Consumers {
 			all = append(all, v)
 		}
-		shown, total := barbicanPage(r, all)
-		return response{Status: http.StatusOK, Body: map[string]any{"consumers": shown, "total": total}}
+		return b.page(r, "consumers", all)
 	})
 	t["POST /v1/containers/{id}/consumers"] = b.containerHandler(func(r *request, c *container) response {
 		var in consumer

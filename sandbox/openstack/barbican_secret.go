@@ -1,6 +1,7 @@
 package openstack
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -108,8 +109,7 @@ func (b *barbican) listSecrets(r *request) response {
 			all = append(all, s.view(r))
 		}
 	}
-	shown, total := barbicanPage(r, all)
-	return response{Status: http.StatusOK, Body: map[string]any{"secrets": shown, "total": total}}
+	return b.page(r, "secrets", all)
 }
 
 // matches reports whether a secret passes the query's filters.
@@ -124,15 +124,29 @@ func (s *secret) matches(r *request) bool {
 	return true
 }
 
-// barbicanPage takes the part of a list that offset and limit, 10 by default, say.
-func barbicanPage(r *request, all []any) (shown []any, total int) {
+// page answers with the part of a list that offset and limit, 10 by default, say (barbican/model/repositories.py,
+// clean_paging_values, and barbican/common/hrefs.py, add_nav_hrefs).
+func (b *barbican) page(r *request, key string, all []any) response {
 	offset, _ := strconv.Atoi(r.Query.Get("offset"))
 	limit, err := strconv.Atoi(r.Query.Get("limit"))
-	if err != nil || limit <= 0 {
+	if err != nil {
 		limit = 10
 	}
-	from := min(max(offset, 0), len(all))
-	return all[from:min(from+min(limit, 100), len(all))], len(all)
+	offset, limit = min(max(offset, 0), len(all)), min(max(limit, 1), b.cloud.options.Paging.BarbicanMaxLimit)
+	body := map[string]any{key: all[offset:min(offset+limit, len(all))], "total": len(all)}
+	link := func(offset int) string {
+		query := maps.Clone(r.Query)
+		query.Set("limit", strconv.Itoa(limit))
+		query.Set("offset", strconv.Itoa(offset))
+		return r.RootURL + r.FullPath + "?" + query.Encode()
+	}
+	if offset > 0 && offset < len(all) {
+		body["previous"] = link(max(offset-limit, 0))
+	}
+	if offset+limit < len(all) {
+		body["next"] = link(offset + limit)
+	}
+	return response{Status: http.StatusOK, Body: body}
 }
 
 func (b *barbican) postSecret(r *request) response {

@@ -12,7 +12,8 @@ import (
 
 func (s *cinder) registerAttachments(t routeTable) {
 	list := cinderList[*cinderAttachment]{
-		name: "attachments", what: "Volume attachment", table: &s.attachments, brief: attachmentBrief, detail: attachmentDetail,
+		cloud: s.cloud,
+		name:  "attachments", what: "Volume attachment", table: &s.attachments, brief: attachmentBrief, detail: attachmentDetail,
 		filters: map[string]func(*cinderAttachment) string{
 			"volume_id":     func(a *cinderAttachment) string { return a.volume.ID },
 			"instance_id":   func(a *cinderAttachment) string { return a.serverID },

@@ -13,6 +13,7 @@ import (
 
 func (s *cinder) registerBackups(t routeTable) {
 	list := cinderList[*cinderBackup]{
+		cloud: s.cloud, links: "backups_links",
 		name: "backups", what: "Backup", table: &s.backups, brief: backupBrief, detail: s.backupDetail,
 		filters: map[string]func(*cinderBackup) string{"volume_id": func(b *cinderBackup) string { return b.volumeID }},
 		keys:    map[string]func(*cinderBackup) string{"volume_id": func(b *cinderBackup) string { return b.volumeID }},

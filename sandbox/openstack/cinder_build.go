@@ -242,6 +242,7 @@ func (s *cinder) registerMessages(t routeTable) {
 		}
 	}
 	list := cinderList[*cinderMessage]{
+		cloud: s.cloud, links: "messages_links",
 		name: "messages", what: "Message", table: &s.messages, brief: view, detail: view,
 		filters: map[string]func(*cinderMessage) string{
 			"resource_uuid": func(m *cinderMessage) string { return m.resourceID },

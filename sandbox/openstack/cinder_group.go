@@ -26,6 +26,7 @@ func (c *Cloud) AddGroupType(name string) string {
 
 func (s *cinder) registerGroups(t routeTable) {
 	list := cinderList[*cinderGroup]{
+		cloud: s.cloud, links: "group_links",
 		name: "groups", what: "Group", table: &s.groups, brief: groupBrief, detail: s.groupDetail,
 		filters: map[string]func(*cinderGroup) string{"availability_zone": func(g *cinderGroup) string { return g.zone }},
 		words:   []string{"list_volume"},

@@ -7,6 +7,7 @@ import "net/http"
 
 func (s *cinder) registerGroupSnapshots(t routeTable) {
 	list := cinderList[*cinderGroupSnapshot]{
+		cloud: s.cloud, links: "group_snapshot_links",
 		name: "group_snapshots", what: "GroupSnapshot", table: &s.groupSnapshots,
 		brief: groupSnapshotBrief, detail: s.groupSnapshotDetail,
 		filters: map[string]func(*cinderGroupSnapshot) string{"group_id": func(n *cinderGroupSnapshot) string { return n.groupID }},

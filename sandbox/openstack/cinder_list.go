@@ -15,14 +15,14 @@ import (
 // get_sort_params, ViewBuilder._get_collection_links) and the resource filters of
 // etc/cinder/resource_filters.json have them.
 
-// maxCinderPage is osapi_max_limit.
-const maxCinderPage = 1000
-
 // cinderList is one kind of list.
 type cinderList[T cinderRow] struct {
 	// name is the body's key, what names a row in errors.
 	name, what string
-	table      *cinderTable[T]
+	// links is the key of the link to the next page; "" for a list that has pages, but no links.
+	links string
+	cloud *Cloud
+	table *cinderTable[T]
 	// brief is a row of GET /x, detail of GET /x/detail.
 	brief, detail func(*request, T) map[string]any
 	// filters give the value of a row that a filter compares.
@@ -51,6 +51,7 @@ func (l *cinderList[T]) serve(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	page = slices.DeleteFunc(page, func(row T) bool { return slices.Contains(l.cloud.unlisted, row.base().ID) })
 	render := l.brief
 	if strings.HasSuffix(r.Path, "/detail") {
 		render = l.detail
@@ -60,11 +61,11 @@ func (l *cinderList[T]) serve(r *request) (any, error) {
 		views = append(views, render(r, row))
 	}
 	body := map[string]any{l.name: views}
-	if len(page) > 0 && len(page) >= limit {
+	if l.links != "" && len(page) > 0 && len(page) >= limit {
 		query := url.Values{}
 		maps.Copy(query, r.Query)
 		query.Set("marker", page[len(page)-1].base().ID)
-		body[l.name+"_links"] = []map[string]string{{"rel": "next", "href": r.BaseURL + r.ServicePath + "?" + query.Encode()}}
+		body[l.links] = []map[string]string{{"rel": "next", "href": r.BaseURL + r.ServicePath + "?" + query.Encode()}}
 	}
 	if r.since(45) && isYes(r.Query.Get("with_count")) {
 		body["count"] = total
@@ -101,7 +102,7 @@ func (l *cinderList[T]) checkFilters(r *request) error {
 	var unknown []string
 	for _, key := range slices.Sorted(maps.Keys(r.Query)) {
 		_, known := l.filter(key)
-		known = known || slices.Contains(l.words, key)
+		known = known && !l.cloud.options.Paging.CinderNoFilters || slices.Contains(l.words, key)
 		if !known && key != "created_at" && key != "updated_at" && (!slices.Contains(listWords, key) || key == "all_tenants") {
 			unknown = append(unknown, key)
 		}
@@ -253,11 +254,12 @@ func (l *cinderList[T]) page(r *request, rows []T) (page []T, limit int, err err
 		}
 		return value, nil
 	}
-	limit, err = number("limit", maxCinderPage)
+	most := l.cloud.options.Paging.CinderMaxLimit
+	limit, err = number("limit", most)
 	if err != nil {
 		return nil, 0, err
 	}
-	limit = min(limit, maxCinderPage)
+	limit = min(limit, most)
 	offset, err := number("offset", 0)
 	if err != nil {
 		return nil, 0, err

@@ -13,6 +13,7 @@ import (
 
 func (s *cinder) registerSnapshots(t routeTable) {
 	list := cinderList[*cinderSnapshot]{
+		cloud: s.cloud, links: "snapshots_links",
 		name: "snapshots", what: "Snapshot", table: &s.snapshots, brief: snapshotBrief, detail: snapshotDetail,
 		filters: map[string]func(*cinderSnapshot) string{
 			"volume_id":         func(n *cinderSnapshot) string { return n.volumeID },

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"time"
 )
 
 // Volume types as cinder/api/v3/types.py and cinder/api/contrib/types_extra_specs.py
@@ -54,13 +55,17 @@ func (s *cinder) typeNamed(r *request, nameOrID string) *cinderType {
 
 func (s *cinder) registerTypes(t routeTable) {
 	s.on(t, "GET /types", 0, http.StatusOK, func(r *request) (any, error) {
-		views := []any{}
-		for _, k := range s.types {
+		list := cinderList[*cinderBase]{
+			cloud: s.cloud, links: "volume_type_links", name: "volume_types", what: "Volume type", table: &cinderTable[*cinderBase]{},
+			brief: func(r *request, row *cinderBase) map[string]any { return typeView(r, s.typeNamed(r, row.ID)) },
+			words: []string{"is_public"},
+		}
+		for i, k := range s.types {
 			if k.visible(r.Token) {
-				views = append(views, typeView(r, k))
+				list.table.add(&cinderBase{ID: k.ID, Name: k.Name, ProjectID: r.Token.ProjectID, Created: time.Unix(int64(i), 0)})
 			}
 		}
-		return map[string]any{"volume_types": views}, nil
+		return list.serve(r)
 	})
 	one := func(run func(r *request, k *cinderType) any) cinderOperation {
 		return func(r *request) (any, error) {

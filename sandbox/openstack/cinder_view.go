@@ -83,6 +83,7 @@ func (s *cinder) listVolumes(r *request) (any, error) {
 	zone := func(v *cinderVolume) string { return v.zone }
 	size := func(v *cinderVolume) string { return strconv.Itoa(v.size) }
 	list := cinderList[*cinderVolume]{
+		cloud: s.cloud, links: "volumes_links",
 		name: "volumes", what: "Volume", table: &s.volumes, brief: s.volumeBrief, detail: s.volumeDetail,
 		filters: map[string]func(*cinderVolume) string{
 			"availability_zone": zone, "size": size,

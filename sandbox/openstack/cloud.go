@@ -49,6 +49,8 @@ type Options struct {
 	MaxMicroversion string
 	// MaxPage is Nova's [api] max_limit: how many servers a page has at most; default 1000.
 	MaxPage int
+	// Paging has the other services' settings for lists.
+	Paging Paging
 	// BuildTime is how long a server created over the API stays in BUILD; default 0.
 	BuildTime time.Duration
 	// Zones are the availability zones of Nova and Neutron; default "nova".
@@ -99,6 +101,7 @@ func (o Options) withDefaults() Options {
 	if o.MaxPage == 0 {
 		o.MaxPage = defaultMaxPage
 	}
+	o.Paging = o.Paging.withDefaults()
 	if o.TokenTTL == 0 {
 		o.TokenTTL = time.Hour
 	}
@@ -117,6 +120,7 @@ type Cloud struct {
 
 	// mu guards everything below: handlers and exported methods run with it held.
 	mu       sync.Mutex
+	unlisted []string // IDs
 	services []*service
 	keystone *keystone
 	nova     *nova

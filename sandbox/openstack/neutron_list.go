@@ -35,6 +35,7 @@ func (k *kind[T]) list(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	found = slices.DeleteFunc(found, func(v T) bool { return slices.Contains(k.n.cloud.unlisted, v.base().ID) })
 	chosen := k.visible(c, r.Query["fields"])
 	items := make([]map[string]any, 0, len(found))
 	for _, v := range found {
@@ -158,6 +159,9 @@ func (k *kind[T]) page(query url.Values) (page[T], error) {
 		}
 		p.limit = limit
 	}
+	if most := k.n.cloud.options.Paging.NeutronMaxLimit; most > 0 {
+		p.limit = cmp.Or(min(p.limit, most), most)
+	}
 	keys, dirs := query["sort_key"], query["sort_dir"]
 	if len(keys) != len(dirs) {
 		return p, badRequest("The number of sort_keys and sort_dirs must be same")
@@ -186,6 +190,9 @@ func (p page[T]) cut(k *kind[T], found []T) ([]T, error) {
 	}
 	if p.marker != "" {
 		mark, exists := k.rows[p.marker]
+		if k.n.cloud.options.Paging.NeutronEmulated && !slices.ContainsFunc(found, func(v T) bool { return v.base().ID == p.marker }) {
+			return nil, nil
+		}
 		if !exists {
 			return nil, k.missing(p.marker)
 		}

@@ -72,10 +72,22 @@ func (v *serverVolume) view(r *request, s *server) map[string]any {
 	return view
 }
 
+// listVolumes takes a page of all the server's disks by offset and limit, and shows the volumes among them. There are no
+// links (nova/api/openstack/common.py, limited).
 func (n *nova) listVolumes(r *request, s *server) response {
+	offset, _ := strconv.Atoi(r.Query.Get("offset"))
+	limit, _ := strconv.Atoi(r.Query.Get("limit"))
+	if most := n.cloud.options.MaxPage; limit <= 0 || limit > most {
+		limit = most
+	}
+	if s.ImageID != "" {
+		offset-- // the root disk comes first
+	}
 	views := []any{}
-	for _, v := range s.volumes {
-		views = append(views, v.view(r, s))
+	for i, v := range s.volumes {
+		if i >= offset && i-offset < limit {
+			views = append(views, v.view(r, s))
+		}
 	}
 	return novaOK("volumeAttachments", views)
 }

@@ -11,9 +11,6 @@ import (
 
 // Lists, their filters and their pages: octavia/api/common/pagination.py.
 
-// octavia's pagination_max_limit.
-const lbMaxPage = 1000
-
 // notLBFilters are the keys of a query that do not filter.
 var notLBFilters = []string{"limit", "marker", "sort", "sort_key", "sort_dir", "fields", "page_reverse"}
 
@@ -29,7 +26,8 @@ func lbCollect[T lbRow](o *octavia, of func(*loadBalancer) []T) []T {
 // lbLister answers with a list under a key.
 func lbLister[T lbRow](o *octavia, key string, rows func(*request) ([]T, error)) operation {
 	return func(r *request) (any, error) {
-		limit, err := lbLimit(r.Query)
+		settings := o.cloud.options.Paging
+		limit, err := lbLimit(r.Query, settings.OctaviaMaxLimit)
 		if err != nil {
 			return nil, err
 		}
@@ -48,16 +46,32 @@ func lbLister[T lbRow](o *octavia, key string, rows func(*request) ([]T, error))
 		if err != nil {
 			return nil, err
 		}
-		list, err = lbPage(r.Query, list, sorts, limit)
-		if err != nil {
+		if err := lbOrder(list, sorts, settings); err != nil {
 			return nil, err
 		}
-		shown := []any{}
-		for _, v := range list {
-			shown = append(shown, lbFields(v.view, r.Query["fields"]))
-		}
-		return map[string]any{key: shown, key + "_links": lbPageLinks(r, list, limit)}, nil
+		return lbRender(r, key, list, limit, settings)
 	}
+}
+
+// lbRender returns the body with one page of a sorted list.
+func lbRender(r *request, key string, list []lbListed, limit int, settings Paging) (any, error) {
+	var links []map[string]string
+	if !settings.OctaviaNoPagination {
+		var err error
+		if list, err = lbPage(r.Query, list, limit, settings); err != nil {
+			return nil, err
+		}
+		links = lbPageLinks(r, list, limit)
+	}
+	fields := r.Query["fields"]
+	if settings.OctaviaNoFieldSelection {
+		fields = nil
+	}
+	shown := []any{}
+	for _, v := range list {
+		shown = append(shown, lbFields(v.view, fields))
+	}
+	return map[string]any{key: shown, key + "_links": links}, nil
 }
 
 // lbListed is a row of a list: what it shows, and what filters see.
@@ -83,14 +97,21 @@ func lbFields(view map[string]any, fields []string) map[string]any {
 // lbSelect shows the rows that the caller may see and that pass the filters.
 func lbSelect[T lbRow](o *octavia, r *request, rows []T) ([]lbListed, error) {
 	var all []lbListed
-	of := r.Query.Get("loadbalancer_id") + r.Query.Get("load_balancer_id")
+	filters := r.Query
+	if o.cloud.options.Paging.OctaviaNoFiltering {
+		filters = url.Values{}
+		if r.Query.Has("project_id") { // the controller applies it
+			filters["project_id"] = r.Query["project_id"]
+		}
+	}
+	of := filters.Get("loadbalancer_id") + filters.Get("load_balancer_id")
 	for _, v := range rows {
 		// What is of another load balancer need not be made into a view to be left out.
 		if owns(r, v) && (of == "" || v.balancer().ID == of) {
 			all = append(all, lbListed{v, o.view(v)})
 		}
 	}
-	for name, values := range r.Query {
+	for name, values := range filters {
 		if slices.Contains(notLBFilters, name) {
 			continue
 		}
@@ -198,10 +219,13 @@ func lbTagFilter(name string, values []string) func(lbListed) bool {
 
 // lbLimit is how long a page may be; 0 is without end, which has a next page all
 // the same. A bad one is refused before the controller runs.
-func lbLimit(query url.Values) (int, error) {
+func lbLimit(query url.Values, most int) (int, error) {
 	text := query.Get("limit")
-	if text == "" || text == "infinite" {
-		return lbMaxPage, nil
+	switch text {
+	case "":
+		return max(most, 0), nil
+	case "infinite":
+		return 0, nil
 	}
 	limit, err := strconv.Atoi(text)
 	switch {
@@ -209,8 +233,10 @@ func lbLimit(query url.Values) (int, error) {
 		return 0, &octaviaEarlyError{http.StatusBadRequest, "Supplied pagination limit '" + text + "' is not valid."}
 	case limit < 1:
 		return 0, nil
+	case most < 0: // the smaller of the two goes to the database
+		return 0, octaviaErrorf(http.StatusInternalServerError, "(pymysql.err.ProgrammingError) (1064, \"You have an error in your SQL syntax near '-1'\")")
 	}
-	return min(limit, lbMaxPage), nil
+	return min(limit, most), nil
 }
 
 // lbSort is a key by which a list is sorted.
@@ -251,12 +277,15 @@ func lbSorts(query url.Values) ([]lbSort, error) {
 	return append(sorts, lbSort{name: "created_at"}), nil
 }
 
-// lbPage sorts a list and takes one page of it.
-func lbPage(query url.Values, list []lbListed, sorts []lbSort, limit int) ([]lbListed, error) {
+// lbOrder sorts a list.
+func lbOrder(list []lbListed, sorts []lbSort, settings Paging) error {
+	if settings.OctaviaNoSorting {
+		return nil
+	}
 	for _, s := range sorts {
 		if len(list) > 0 && s.name != "created_at" {
 			if _, found := list[0].view[s.name]; !found {
-				return nil, octaviaErrorf(http.StatusBadRequest, "Supplied sort key '%s' is not valid.", s.name)
+				return octaviaErrorf(http.StatusBadRequest, "Supplied sort key '%s' is not valid.", s.name)
 			}
 		}
 	}
@@ -275,7 +304,12 @@ func lbPage(query url.Values, list []lbListed, sorts []lbSort, limit int) ([]lbL
 		}
 		return cmp.Or(cmp.Compare(a.row.base().number, b.row.base().number), strings.Compare(a.row.base().ID, b.row.base().ID))
 	})
-	if marker := query.Get("marker"); marker != "" {
+	return nil
+}
+
+// lbPage takes one page of a list. Without sorting there are no keys by which rows could follow the marker.
+func lbPage(query url.Values, list []lbListed, limit int, settings Paging) ([]lbListed, error) {
+	if marker := query.Get("marker"); marker != "" && !settings.OctaviaNoSorting {
 		at := slices.IndexFunc(list, func(v lbListed) bool { return v.row.base().ID == marker })
 		switch {
 		case at < 0:

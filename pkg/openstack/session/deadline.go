@@ -1,7 +1,6 @@
 package session
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -15,15 +14,13 @@ import (
 	"underlay/internal/cloud"
 )
 
-// maxResponseBytes bounds the body of a response: a page of a thousand servers is a few MiB.
-const maxResponseBytes = 128 << 20
-
 // deadline bounds one attempt, from the dial to the last byte of the body. It reads the body, so that a truncated one
 // counts as a failed attempt.
 type deadline struct {
 	next    http.RoundTripper
 	timeout time.Duration
 	secrets *secrets
+	bodies  bodyReader
 }
 
 // errAttemptTimeout is the cause of an attempt that took too long.
@@ -63,11 +60,11 @@ func (t *deadline) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, t.explain(ctx, r, err, !link.neverSent(err))
 	}
-	body, err := readAnswer(response.Body)
-	if err != nil {
+	body, err := t.bodies.read(r, response)
+	if err = errors.Join(err, response.Body.Close()); err != nil {
 		return nil, t.explain(ctx, r, fmt.Errorf("read response: %w", err), true)
 	}
-	response.Body = io.NopCloser(bytes.NewReader(body))
+	response.Body = io.NopCloser(body)
 	return response, nil
 }
 
@@ -77,15 +74,6 @@ func (t *deadline) explain(ctx context.Context, r *http.Request, err error, sent
 		err = fmt.Errorf("%w (%v)", errAttemptTimeout, t.timeout)
 	}
 	return &sendError{sent: sent, text: t.secrets.redact(err.Error()), err: err}
-}
-
-func readAnswer(from io.ReadCloser) ([]byte, error) {
-	body, err := io.ReadAll(io.LimitReader(from, maxResponseBytes+1))
-	err = errors.Join(err, from.Close())
-	if err == nil && len(body) > maxResponseBytes {
-		err = fmt.Errorf("longer than %d MiB", maxResponseBytes>>20)
-	}
-	return body, err
 }
 
 // connection tracks whether a request ever got a connection.

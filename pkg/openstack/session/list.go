@@ -1,60 +1,211 @@
 package session
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
-	"strings"
+	"reflect"
+	"slices"
 
 	"github.com/gophercloud/gophercloud/v2"
 
 	"underlay/internal/cloud"
 )
 
-// maxPages ends a list whose pagination loops.
-const maxPages = 1000
+// maxReadings is how often a list is read that changes between its pages.
+const maxReadings = 3
 
-// List reads all pages of a collection. It requests every page from our own endpoint and uses only the query of the
-// service's "next" link, because a service behind a proxy often does not know its own URL. Parameters that the link
-// omits keep their original values, because Octavia's links drop the filters (octavia/api/common/pagination.py,
-// _make_links).
+// List reads all pages of a collection of the controller manager by their links. T is a struct; entries with the same
+// field ID count once. The result is complete, or there is an error.
 func List[T any](ctx context.Context, client *gophercloud.ServiceClient, collection string, query url.Values, key string) ([]T, error) {
-	var all []T
-	seen := map[string]bool{}
-	for at := query.Encode(); !seen[at] && len(seen) < maxPages; {
-		path := collection
-		if at != "" {
-			path += "?" + at
-		}
-		items, next, err := Page[T](ctx, client, path, key)
-		if err != nil {
-			if len(seen) > 0 {
-				err = &laterPageError{err}
-			}
+	return list[T]{client: client, collection: collection, query: query, key: key}.read(withLimit(ctx, largeLimit))
+}
+
+// list is a collection and the way to read it.
+type list[T any] struct {
+	client          *gophercloud.ServiceClient
+	collection, key string
+	query           url.Values
+	paging          Paging
+	// keep chooses the entries of the result; nil keeps all.
+	keep func(*T) bool
+}
+
+// read reads all pages, and begins again if they do not fit together.
+func (l list[T]) read(ctx context.Context) ([]T, error) {
+	for n := 1; ; n++ {
+		r := &reading[T]{list: l, seen: map[string]bool{}}
+		err := r.run(ctx)
+		switch {
+		case err == nil:
+			return r.result(), nil
+		case errors.Is(err, errLoop) && l.client.Type == octaviaKind && !l.query.Has("limit"):
+			// With allow_sorting=false Octavia ignores markers. This limit lifts the page size, whatever it is
+			// (octavia/api/common/pagination.py, apply and _parse_limit).
+			l.query = after(l.query, url.Values{"limit": {"0"}})
+		case n < maxReadings && (errors.Is(err, errChanged) || r.pages > 0 && isMarkerGone(err)):
+		case n > 1 || r.pages > 0:
+			return nil, &laterPageError{err}
+		default:
 			return nil, err
 		}
-		seen[at] = true
-		all = append(all, items...)
-		if next == nil {
-			return all, nil
-		}
-		at = after(query, next).Encode()
-	}
-	return nil, &cloud.Error{
-		Class: cloud.ErrUnavailable, Request: "GET /" + collection, Message: "pagination does not end",
 	}
 }
 
-// after returns the query with the parameters of the "next" link applied.
-func after(query, next url.Values) url.Values {
+// isMarkerGone reports whether the error of a later page is that for a deleted marker: 400 from Nova and Octavia, 404
+// from Neutron and Cinder.
+func isMarkerGone(err error) bool {
+	return gophercloud.ResponseCodeIs(err, http.StatusBadRequest) || gophercloud.ResponseCodeIs(err, http.StatusNotFound)
+}
+
+// reading is one pass over the pages of a list.
+type reading[T any] struct {
+	list[T]
+	kept []*T // a growing slice of large structs would be copied again and again
+	// seen has the IDs of all entries, and distinct is their number, including those without an ID.
+	seen                       map[string]bool
+	distinct, pages, idlePages int
+	size                       int64
+}
+
+func (r *reading[T]) run(ctx context.Context) error {
+	var first, before page
+	visited := map[position]bool{}
+	for at := new(position); at != nil; {
+		if err := r.mayContinue(visited[*at]); err != nil {
+			return err
+		}
+		visited[*at] = true
+		p, err := r.readPage(ctx, *at)
+		if at.guessed && gophercloud.ResponseCodeIs(err, http.StatusBadRequest) {
+			return nil // the list takes no marker, so it has no pages
+		}
+		if err != nil {
+			return err
+		}
+		if at, err = r.next(ctx, p, before); err != nil {
+			return err
+		}
+		if before = p; r.pages == 1 {
+			first = p
+		}
+	}
+	if first.total != nil && r.distinct < *first.total { // Barbican promises no order
+		return errChanged
+	}
+	return nil
+}
+
+func (r *reading[T]) result() []T {
+	all := slices.Grow([]T(nil), len(r.kept))
+	for _, entry := range r.kept {
+		all = append(all, *entry)
+	}
+	return all
+}
+
+// mayContinue returns an error for a list without end.
+func (r *reading[T]) mayContinue(visited bool) error {
+	switch {
+	case visited:
+		return errLoop
+	case r.pages == maxPages:
+		return r.beyond(maxPages, "pages")
+	case r.idlePages == maxIdlePages:
+		return r.beyond(maxIdlePages, "pages in a row without a new entry")
+	}
+	return nil
+}
+
+func (r *reading[T]) beyond(limit int64, unit string) error {
+	return beyondLimit("GET /"+r.collection, "list", limit, unit)
+}
+
+func (r *reading[T]) path(query url.Values) string {
+	if len(query) == 0 {
+		return r.collection
+	}
+	return r.collection + "?" + query.Encode()
+}
+
+// readPage adds the entries of one page.
+func (r *reading[T]) readPage(ctx context.Context, at position) (p page, err error) {
+	p.at = at
+	limit, idOf := limitOf(ctx), identify[T]()
+	p.envelope, err = readPage(ctx, r.client, r.path(at.query(r.query)), r.key, func(entry *T, size int64) error {
+		p.entries, p.lastID = p.entries+1, idOf(entry)
+		switch {
+		case r.size+size > limit:
+			return r.beyond(limit>>20, "MiB")
+		case p.lastID != "" && r.seen[p.lastID]:
+			return nil
+		case r.distinct == maxEntries:
+			return r.beyond(maxEntries, "entries")
+		}
+		r.seen[p.lastID], r.distinct, p.fresh = true, r.distinct+1, p.fresh+1
+		p.firstIsFresh = p.firstIsFresh || p.entries == 1
+		if r.keep == nil || r.keep(entry) {
+			r.kept = append(r.kept, entry)
+		}
+		return nil
+	})
+	if err != nil {
+		return p, err
+	}
+	r.pages, r.idlePages, r.size = r.pages+1, r.idlePages+1, r.size+p.size
+	if p.fresh > 0 {
+		r.idlePages = 0
+	}
+	return p, nil
+}
+
+// identify returns a function for the field ID of an entry, which is "" for a type without one.
+func identify[T any]() func(*T) string {
+	field, found := reflect.TypeFor[T]().FieldByName("ID")
+	if !found {
+		return func(*T) string { return "" }
+	}
+	return func(entry *T) string { return reflect.ValueOf(entry).Elem().FieldByIndex(field.Index).String() }
+}
+
+// next returns the page after p, or nil.
+func (r *reading[T]) next(ctx context.Context, p, before page) (*position, error) {
+	// Neutron links a previous page whenever it has a page size. It removes what its policy hides before it decides that a
+	// page is short, and so the last (neutron/pecan_wsgi/hooks, PolicyHook and QueryParametersHook).
+	pagedByNeutron := r.client.Type == neutronKind && p.previous != nil
+	switch {
+	case r.paging == ByOffsets:
+		return p.atNextOffset(before)
+	case pagedByNeutron && p.next == nil && p.entries == 0 && p.at.marker != "" && !p.at.guessed:
+		return nil, r.checkMarker(ctx, p.at.marker)
+	case pagedByNeutron, r.paging == ByMarkers:
+		return cmp.Or(p.linked(), p.afterLast()), nil
+	default:
+		return p.linked(), nil
+	}
+}
+
+// checkMarker tells the end of a list from a deleted marker. For plugins that cannot page, Neutron answers both with an
+// empty page (neutron/api/api_common.py, PaginationEmulatedHelper).
+func (r *reading[T]) checkMarker(ctx context.Context, id string) error {
+	found, _, err := Page[struct{}](ctx, r.client, r.path(after(r.query, url.Values{"id": {id}})), r.key)
+	if err == nil && len(found) == 0 {
+		return errChanged
+	}
+	return err
+}
+
+// after returns a copy of the query in which the other parameters are set.
+func after(query, other url.Values) url.Values {
 	out := maps.Clone(query)
 	if out == nil {
 		out = url.Values{}
 	}
-	maps.Copy(out, next)
+	maps.Copy(out, other)
 	return out
 }
 
@@ -74,43 +225,6 @@ func Get(ctx context.Context, client *gophercloud.ServiceClient, url string, int
 		return err
 	}
 	return response.Body.Close() // gophercloud has read and closed it, although that is not documented
-}
-
-// Page reads one page and returns the query for the next one, or nil.
-func Page[T any](ctx context.Context, client *gophercloud.ServiceClient, path, key string) ([]T, url.Values, error) {
-	var body map[string]json.RawMessage
-	if err := Get(ctx, client, client.ServiceURL(path), &body); err != nil {
-		return nil, nil, err
-	}
-	var items []T
-	raw, found := body[key]
-	if !found {
-		return nil, nil, fmt.Errorf("read list of %s: the response has no %q", key, key)
-	}
-	if err := json.Unmarshal(raw, &items); err != nil {
-		return nil, nil, fmt.Errorf("read list of %s: %w", key, err)
-	}
-	var links []struct{ Rel, Href string }
-	raw, found = body[key+"_links"]
-	if !found { // Cinder's groups and group snapshots have "group_links" (cinder/api/v3/views/groups.py)
-		raw, found = body[strings.TrimSuffix(key, "s")+"_links"]
-	}
-	if found {
-		if err := json.Unmarshal(raw, &links); err != nil {
-			return nil, nil, fmt.Errorf("read links of %s: %w", key, err)
-		}
-	}
-	for _, link := range links {
-		if link.Rel != "next" {
-			continue
-		}
-		next, err := url.Parse(link.Href)
-		if err != nil {
-			return nil, nil, fmt.Errorf("read link to the next %s: %w", key, err)
-		}
-		return items, next.Query(), nil
-	}
-	return items, nil, nil
 }
 
 // ListError classifies the error of a list. If the pagination marker object is deleted in the meantime, the services

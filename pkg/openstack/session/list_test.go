@@ -62,27 +62,24 @@ func TestBadLists(t *testing.T) {
 		{"pages in a circle", func(n int, _ *http.Request) (*http.Response, error) {
 			return portsPage(fmt.Sprintf("http://cloud/ports?marker=%d", n%2), "p"), nil
 		}, 3},
-		{"pages without end", func(n int, _ *http.Request) (*http.Response, error) {
-			return portsPage(fmt.Sprintf("http://cloud/ports?marker=%d", n), "p"), nil
-		}, maxPages},
 		{"another list", func(int, *http.Request) (*http.Response, error) { return answer(200, `{"servers": []}`), nil }, 1},
 		{"not a list", func(int, *http.Request) (*http.Response, error) { return answer(200, `{"ports": {}}`), nil }, 1},
 		{"bad links", func(int, *http.Request) (*http.Response, error) {
 			return answer(200, `{"ports": [], "ports_links": 1}`), nil
 		}, 1},
 		{"bad link", func(int, *http.Request) (*http.Response, error) { return portsPage("http://a b/%zz", "p"), nil }, 1},
-		{"the marker is gone, Neutron", func(n int, _ *http.Request) (*http.Response, error) {
-			if n == 1 {
+		{"the marker is gone each time, Neutron", func(n int, _ *http.Request) (*http.Response, error) {
+			if n%2 == 1 {
 				return portsPage("http://cloud/?marker=p", "p"), nil
 			}
 			return neutronError(404, "PortNotFound"), nil
-		}, 2},
-		{"the marker is gone, Nova", func(n int, _ *http.Request) (*http.Response, error) {
-			if n == 1 {
+		}, 6},
+		{"the marker is gone each time, Nova", func(n int, _ *http.Request) (*http.Response, error) {
+			if n%2 == 1 {
 				return portsPage("http://cloud/?marker=p", "p"), nil
 			}
 			return answer(400, `{"badRequest": {"code": 400, "message": "marker [p] not found"}}`), nil
-		}, 2},
+		}, 6},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

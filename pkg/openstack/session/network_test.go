@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/pem"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -155,7 +156,7 @@ func pointedAt(t *testing.T, neutron string) client {
 		for name, values := range said.Header {
 			w.Header()[name] = values
 		}
-		body, err := readAnswer(said.Body)
+		body, err := io.ReadAll(said.Body)
 		if err != nil {
 			t.Error(err)
 		}

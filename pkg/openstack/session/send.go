@@ -41,7 +41,7 @@ func (r Request) bodyAt(minor int) (any, error) {
 
 // Send makes the call. Its errors are classified.
 func (s *Session) Send(ctx context.Context, r Request) error {
-	ctx, made := s.Begin(ctx, r.Op)
+	ctx, made := s.Begin(withLimit(ctx, r.Service.limit()), r.Op)
 	made.service, made.path = r.Service, append(slices.Clone(r.Path), r.Parent)
 	for _, segment := range r.Path {
 		if err := CheckID(segment); err != nil {
@@ -83,15 +83,21 @@ type Listing struct {
 	Key string
 	// ProjectScoped restricts the list to the token's project: an admin would see all projects.
 	ProjectScoped bool
+	Paging        Paging
 }
 
 func (l Listing) key() string {
 	return cmp.Or(l.Key, strings.ReplaceAll(l.Path[len(l.Path)-1], "-", "_"))
 }
 
-// Collect reads a list. Its errors are classified.
+// Collect reads a whole list, as List does. Its errors are classified.
 func Collect[T any](ctx context.Context, s *Session, l Listing) ([]T, error) {
-	ctx, made := s.Begin(ctx, l.Op)
+	return Select[T](ctx, s, l, nil)
+}
+
+// Select is Collect for the entries that keep accepts. The others take no memory.
+func Select[T any](ctx context.Context, s *Session, l Listing, keep func(*T) bool) ([]T, error) {
+	ctx, made := s.Begin(withLimit(ctx, l.Service.limit()), l.Op)
 	made.service, made.path = l.Service, l.Path
 	for _, segment := range l.Path {
 		if err := CheckID(segment); err != nil {
@@ -109,7 +115,9 @@ func Collect[T any](ctx context.Context, s *Session, l Listing) ([]T, error) {
 	}
 	var all []T
 	err := s.With(ctx, l.Service, func(client *gophercloud.ServiceClient) (err error) {
-		all, err = List[T](ctx, client, strings.Join(l.Path, "/"), l.Query, l.key())
+		all, err = list[T]{
+			client: client, collection: strings.Join(l.Path, "/"), key: l.key(), query: l.Query, paging: l.Paging, keep: keep,
+		}.read(ctx)
 		return err
 	})
 	return all, made.pageError(err)
@@ -118,7 +126,7 @@ func Collect[T any](ctx context.Context, s *Session, l Listing) ([]T, error) {
 // ListPage reads one page of a list, which may have more: next is the query that
 // continues it, nil at the end. Its errors are classified.
 func ListPage[T any](ctx context.Context, s *Session, l Listing) (page []T, next url.Values, err error) {
-	ctx, made := s.Begin(ctx, l.Op)
+	ctx, made := s.Begin(withLimit(ctx, l.Service.limit()), l.Op)
 	made.service, made.path = l.Service, l.Path
 	err = s.With(ctx, l.Service, func(client *gophercloud.ServiceClient) (err error) {
 		page, next, err = Page[T](ctx, client, strings.Join(l.Path, "/")+"?"+l.Query.Encode(), l.key())

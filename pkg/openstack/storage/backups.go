@@ -41,10 +41,8 @@ func (b cinderBackup) block() block.Backup {
 	}
 }
 
-func (c *Client) backupList(volumeID string) session.Listing {
-	return session.Listing{
-		Op: opBackupList, Service: c.backups, Path: []string{"backups", "detail"}, Key: "backups", Query: ofVolume(volumeID),
-	}
+func (c *Client) backupList() session.Listing {
+	return session.Listing{Op: opBackupList, Service: c.backups, Path: []string{"backups", "detail"}, Key: "backups"}
 }
 
 // Backup implements controller.Backups.
@@ -55,13 +53,13 @@ func (c *Client) Backup(ctx context.Context, id string) (block.Backup, error) {
 
 // BackupsNamed implements controller.Backups.
 func (c *Client) BackupsNamed(ctx context.Context, name string) ([]block.Backup, error) {
-	found, err := named(ctx, c, c.backupList(""), name, func(b cinderBackup) string { return b.Name })
+	found, err := named(ctx, c, c.backupList(), name, func(b cinderBackup) string { return b.Name })
 	return convert(found, err, cinderBackup.block)
 }
 
 // BackupPage implements controller.Backups.
 func (c *Client) BackupPage(ctx context.Context, volumeID, marker string, limit int) ([]block.Backup, string, error) {
-	found, next, err := page[cinderBackup](ctx, c, c.backupList(volumeID), marker, limit)
+	found, next, err := pageOfVolume(ctx, c, c.backupList(), volumeID, marker, limit, func(b cinderBackup) string { return b.Volume })
 	out, err := convert(found, err, cinderBackup.block)
 	return out, next, err
 }

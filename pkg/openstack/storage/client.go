@@ -105,42 +105,6 @@ func (c *Client) byID(ctx context.Context, r session.Request) error {
 	return c.session.Send(ctx, r)
 }
 
-// named lists the objects with exactly this name. Cinder ignores a filter that its operator does not allow, so the
-// result is filtered again.
-func named[T any](ctx context.Context, c *Client, l session.Listing, name string, of func(T) string) ([]T, error) {
-	if l.Query == nil {
-		l.Query = url.Values{}
-	}
-	l.Query.Set("name", name)
-	all, err := session.Collect[T](ctx, c.session, l)
-	if err != nil {
-		return nil, err
-	}
-	var out []T
-	for _, one := range all {
-		if of(one) == name {
-			out = append(out, one)
-		}
-	}
-	return out, nil
-}
-
-// page reads one page, oldest first, and the marker of the next.
-func page[T any](ctx context.Context, c *Client, l session.Listing, marker string, limit int) (found []T, next string, err error) {
-	if l.Query == nil {
-		l.Query = url.Values{}
-	}
-	l.Query.Set("sort", "created_at:asc")
-	if limit > 0 {
-		l.Query.Set("limit", fmt.Sprint(limit))
-	}
-	if marker != "" {
-		l.Query.Set("marker", marker)
-	}
-	found, more, err := session.ListPage[T](ctx, c.session, l)
-	return found, more.Get("marker"), err
-}
-
 // convert converts API objects to the driver's types.
 func convert[From, To any](all []From, err error, one func(From) To) ([]To, error) {
 	if err != nil {

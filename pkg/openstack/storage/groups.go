@@ -70,19 +70,23 @@ func (c *Client) Group(ctx context.Context, id string) (block.Group, error) {
 	return found.block(), err
 }
 
+// groupList does not rely on links: Cinder removes former consistency groups from a page before it decides that the page
+// is short, and so the last (cinder/api/v3/groups.py, _get_groups).
+func (c *Client) groupList() session.Listing {
+	return session.Listing{
+		Op: opGroupList, Service: c.cinder, Path: []string{"groups", "detail"}, Key: "groups", Query: withVolumes(), Paging: session.ByMarkers,
+	}
+}
+
 // AllGroups implements controller.Groups.
 func (c *Client) AllGroups(ctx context.Context) ([]block.Group, error) {
-	found, err := session.Collect[cinderGroup](ctx, c.session, session.Listing{
-		Op: opGroupList, Service: c.cinder, Path: []string{"groups", "detail"}, Key: "groups", Query: withVolumes(),
-	})
+	found, err := session.Collect[cinderGroup](ctx, c.session, c.groupList())
 	return convert(found, err, cinderGroup.block)
 }
 
 // GroupsNamed implements controller.Groups.
 func (c *Client) GroupsNamed(ctx context.Context, name string) ([]block.Group, error) {
-	found, err := named(ctx, c, session.Listing{
-		Op: opGroupList, Service: c.cinder, Path: []string{"groups", "detail"}, Key: "groups", Query: withVolumes(),
-	}, name, func(g cinderGroup) string { return g.Name })
+	found, err := named(ctx, c, c.groupList(), name, func(g cinderGroup) string { return g.Name })
 	return convert(found, err, cinderGroup.block)
 }
 
@@ -156,15 +160,6 @@ func (c *Client) DeleteGroupSnapshot(ctx context.Context, id string) error {
 // by group snapshot (etc/cinder/resource_filters.json), so all of the project's
 // snapshots are read.
 func (c *Client) SnapshotsOfGroup(ctx context.Context, groupSnapshotID string) ([]block.Snapshot, error) {
-	all, err := session.Collect[cinderSnapshot](ctx, c.session, c.snapshotList(""))
-	if err != nil {
-		return nil, err
-	}
-	var out []block.Snapshot
-	for _, one := range all {
-		if one.GroupSnapshot == groupSnapshotID {
-			out = append(out, one.block())
-		}
-	}
-	return out, nil
+	found, err := session.Select(ctx, c.session, c.snapshotList(), func(s *cinderSnapshot) bool { return s.GroupSnapshot == groupSnapshotID })
+	return convert(found, err, cinderSnapshot.block)
 }

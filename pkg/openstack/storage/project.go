@@ -43,19 +43,18 @@ func (c *Client) Limits(ctx context.Context) (block.Limits, error) {
 // Messages implements controller.Project.
 func (c *Client) Messages(ctx context.Context, resourceID string) ([]block.Message, error) {
 	type message struct {
+		ID       string `json:"id"`
 		Resource string `json:"resource_uuid"`
 		Text     string `json:"user_message"`
 		Event    string `json:"event_id"`
 	}
-	all, err := session.Collect[message](ctx, c.session, session.Listing{
+	all, err := filtered(ctx, c, session.Listing{
 		Op: opMessageList, Service: c.cinder, Path: []string{"messages"},
-		Query: url.Values{"resource_uuid": {resourceID}, "sort": {"created_at:desc"}},
-	})
+		Query: url.Values{"sort": {"created_at:desc"}},
+	}, "resource_uuid", resourceID, func(m *message) bool { return m.Resource == resourceID })
 	if isNotFoundOrUnsupported(err) {
 		return nil, nil
 	}
-	// Before 3.5 the filter does nothing.
-	all = slices.DeleteFunc(all, func(m message) bool { return m.Resource != resourceID })
 	return convert(all, err, func(m message) block.Message {
 		return block.Message{ResourceID: m.Resource, Text: m.Text, EventID: m.Event}
 	})

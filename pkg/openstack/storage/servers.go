@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"net/url"
-	"slices"
 
 	"underlay/internal/cloud"
 	"underlay/pkg/openstack/session"
@@ -66,14 +64,17 @@ func (c *Client) Detach(ctx context.Context, serverID, volumeID string) error {
 // ServerVolumes implements controller.Attacher.
 func (c *Client) ServerVolumes(ctx context.Context, serverID string) ([]block.ServerVolume, error) {
 	type attachment struct {
-		VolumeID     string `json:"volumeId"`
+		ID           string `json:"volumeId"`
 		AttachmentID string `json:"attachment_id"`
 		Device       string `json:"device"`
 	}
 	found, err := session.Collect[attachment](ctx, c.session, session.Listing{
 		Op: opAttachmentList, Service: c.nova, Path: []string{"servers", serverID, "os-volume_attachments"}, Key: "volumeAttachments",
+		Paging: session.ByOffsets,
 	})
-	return convert(found, err, func(a attachment) block.ServerVolume { return block.ServerVolume(a) })
+	return convert(found, err, func(a attachment) block.ServerVolume {
+		return block.ServerVolume{VolumeID: a.ID, AttachmentID: a.AttachmentID, Device: a.Device}
+	})
 }
 
 // Attachments implements controller.Attacher.
@@ -83,11 +84,9 @@ func (c *Client) Attachments(ctx context.Context, volumeID string) ([]block.Atta
 		VolumeID string `json:"volume_id"`
 		Server   string `json:"instance"`
 	}
-	found, err := session.Collect[attachment](ctx, c.session, session.Listing{
-		Op: opCinderAttachmentList, Service: c.cinder, Path: []string{"attachments"}, Query: url.Values{"volume_id": {volumeID}},
-	})
-	// Cinder ignores a filter that its operator does not allow.
-	found = slices.DeleteFunc(found, func(a attachment) bool { return a.VolumeID != volumeID })
+	// The list has pages, but no links (cinder/api/v3/views/attachments.py).
+	l := session.Listing{Op: opCinderAttachmentList, Service: c.cinder, Path: []string{"attachments"}, Paging: session.ByMarkers}
+	found, err := filtered(ctx, c, l, "volume_id", volumeID, func(a *attachment) bool { return a.VolumeID == volumeID })
 	return convert(found, err, func(a attachment) block.Attachment { return block.Attachment{ID: a.ID, ServerID: a.Server} })
 }
 

@@ -3,7 +3,6 @@ package storage
 import (
 	"context"
 	"net/http"
-	"net/url"
 
 	"underlay/pkg/openstack/session"
 	"underlay/pkg/volumes/block"
@@ -37,18 +36,8 @@ func (s cinderSnapshot) block() block.Snapshot {
 	}
 }
 
-func (c *Client) snapshotList(volumeID string) session.Listing {
-	return session.Listing{
-		Op: opSnapshotList, Service: c.cinder, Path: []string{"snapshots", "detail"}, Key: "snapshots", Query: ofVolume(volumeID),
-	}
-}
-
-// ofVolume filters a list by volume; "" lists all.
-func ofVolume(id string) url.Values {
-	if id == "" {
-		return url.Values{}
-	}
-	return url.Values{"volume_id": {id}}
+func (c *Client) snapshotList() session.Listing {
+	return session.Listing{Op: opSnapshotList, Service: c.cinder, Path: []string{"snapshots", "detail"}, Key: "snapshots"}
 }
 
 // Snapshot implements controller.Snapshots.
@@ -59,13 +48,13 @@ func (c *Client) Snapshot(ctx context.Context, id string) (block.Snapshot, error
 
 // SnapshotsNamed implements controller.Snapshots.
 func (c *Client) SnapshotsNamed(ctx context.Context, name string) ([]block.Snapshot, error) {
-	found, err := named(ctx, c, c.snapshotList(""), name, func(s cinderSnapshot) string { return s.Name })
+	found, err := named(ctx, c, c.snapshotList(), name, func(s cinderSnapshot) string { return s.Name })
 	return convert(found, err, cinderSnapshot.block)
 }
 
 // SnapshotPage implements controller.Snapshots.
 func (c *Client) SnapshotPage(ctx context.Context, volumeID, marker string, limit int) ([]block.Snapshot, string, error) {
-	found, next, err := page[cinderSnapshot](ctx, c, c.snapshotList(volumeID), marker, limit)
+	found, next, err := pageOfVolume(ctx, c, c.snapshotList(), volumeID, marker, limit, func(s cinderSnapshot) string { return s.Volume })
 	out, err := convert(found, err, cinderSnapshot.block)
 	return out, next, err
 }
