@@ -27,7 +27,7 @@ func TestParameters_UnknownInStorageClass(t *testing.T) {
 			"volumeTyp":                              `did you mean "type"?`,
 			"skuName":                                `did you mean "type"?`,
 			"cinder.csi.openstack.org/type":          `did you mean "type"?`,
-			"availabilty":                            `did you mean "availability"?`,
+			"availabiltz":                            `did you mean "availability"?`,
 			"availability-zone":                      `did you mean "availability"?`,
 			"topology.cinder.csi.openstack.org/zone": `did you mean "availability"?`,
 			"mkfsOptions":                            `did you mean "mkfs-options"?`,
