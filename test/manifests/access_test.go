@@ -213,6 +213,10 @@ func callsOf(client *openstack.Client, router string, subnets []string, server s
 		"Interfaces": func(ctx context.Context) error { _, err := client.Interfaces(ctx, router); return err },
 		"RoutersOn":  func(ctx context.Context) error { _, err := client.RoutersOn(ctx, subnets); return err },
 		"AddRoutes":  func(ctx context.Context) error { _, err := client.AddRoutes(ctx, router, route); return err },
+		"ForeignSubnets": func(ctx context.Context) error {
+			_, err := client.ForeignSubnets(ctx, subnets)
+			return err
+		},
 		"RemoveRoutes": func(ctx context.Context) error {
 			_, err := client.RemoveRoutes(ctx, router, route)
 			return err
