@@ -18,6 +18,8 @@ var credentials = []struct {
 	{"@", regexp.MustCompile(`://[^\s/?#"]*@`), "://" + Mask + "@"},
 	// A password with a character that had to be escaped, as in the error about such a URL. Digits alone are a port.
 	{"@", regexp.MustCompile(`://[^\s/:@"\[]+:\d*[^\s\d/",][^\s"]*@`), "://" + Mask + "@"},
+	// net/url quotes the part of such a password that it took for a port or an escape.
+	{Mask + "@", regexp.MustCompile(`(\*@\S*": invalid (?:port|URL escape) )"[^"]*"`), "${1}" + Mask},
 	// The header Authorization or Proxy-Authorization of a request that is echoed.
 	{"uthorization", regexp.MustCompile(`(uthorization\W{1,6}(?:Basic|Bearer) )[\w+/=.~-]+`), "${1}" + Mask},
 	// A key in PEM, also without its end.

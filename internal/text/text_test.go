@@ -84,13 +84,14 @@ func TestError(t *testing.T) {
 func TestRedact(t *testing.T) {
 	const begin, end = "-----BEGIN EC PRIVATE KEY-----", "-----END EC PRIVATE KEY-----"
 	for given, want := range map[string]string{
-		`Get "https://me:hunter2@api:6443/v1": EOF`:        `Get "https://***@api:6443/v1": EOF`,
-		"socks5://token@proxy and http://a:b@c@proxy/":     "socks5://***@proxy and http://***@proxy/",
-		`parse "http://me:hun/ter#2@proxy:3128"`:           `parse "http://***@proxy:3128"`,
-		"map[Proxy-Authorization:[Basic bWU6aHVudGVyMg=]]": "map[Proxy-Authorization:[Basic ***]]",
-		`{"Authorization": "Bearer ey.J-h_b"}`:             `{"Authorization": "Bearer ***"}`,
-		"key " + begin + "\nMHcC\n" + end + " is no name":  "key *** is no name",
-		`"` + begin + `\nMHcC" is no name`:                 `"***" is no name`,
+		`Get "https://me:hunter2@api:6443/v1": EOF`:                 `Get "https://***@api:6443/v1": EOF`,
+		"socks5://token@proxy and http://a:b@c@proxy/":              "socks5://***@proxy and http://***@proxy/",
+		`parse "http://me:hun/ter#2@proxy:3128"`:                    `parse "http://***@proxy:3128"`,
+		"map[Proxy-Authorization:[Basic bWU6aHVudGVyMg=]]":          "map[Proxy-Authorization:[Basic ***]]",
+		`{"Authorization": "Bearer ey.J-h_b"}`:                      `{"Authorization": "Bearer ***"}`,
+		"key " + begin + "\nMHcC\n" + end + " is no name":           "key *** is no name",
+		`"` + begin + `\nMHcC" is no name`:                          `"***" is no name`,
+		`parse "http://me:a/b@proxy": invalid port ":a" after host`: `parse "http://***@proxy": invalid port *** after host`,
 
 		"oci://registry:5000/image@sha256:0a": "oci://registry:5000/image@sha256:0a",
 		"https://[fd00::1]:5000/users/a@b":    "https://[fd00::1]:5000/users/a@b",
