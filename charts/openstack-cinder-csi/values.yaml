@@ -23,6 +23,11 @@ imagePullSecrets: []
 extraLabels: {}
 # Annotations of the workloads, their pods and the PodMonitor.
 commonAnnotations: {}
+# More rules for the ClusterRoles: a list for each of attacher, provisioner, resizer, snapshotter and nodeplugin.
+extraRules: {}
+# On the first upgrade to this chart, give each value that is not set what the installed pods have, and keep that in
+# later upgrades.
+keepInstalled: true
 
 # Where the controller gets its cloud.conf.
 secret:
@@ -41,6 +46,8 @@ secret:
   hostMount: true
   # That folder. Empty: the one that the installed release uses, else /etc/config.
   hostPath: ""
+  # The path of the file in the pods, if a volume of your own or an injector brings it. Empty: filename in /etc/config.
+  path: ""
 
 # StorageClasses. Kubernetes does not allow a change of their parameters and binding mode.
 storageClass:
@@ -66,8 +73,7 @@ storageClass:
 csi:
   # The driver.
   plugin:
-    # Its image. There is no public one: build it and push it to your registry. An image of
-    # kubernetes/cloud-provider-openstack is ignored, since it takes other arguments.
+    # Its image. There is no public one: build it and push it to your registry.
     image:
       # The name in your registry.
       repository: registry.example.org/underlay/cinder-csi-plugin
@@ -75,6 +81,9 @@ csi:
       tag:
       # Always, IfNotPresent or Never.
       pullPolicy: IfNotPresent
+      # Refuse an image that is only an example name or is one of kubernetes/cloud-provider-openstack. Off: the pods run
+      # exactly what repository and tag name.
+      check: true
     # More arguments: a list, or a string with one list item per line, which may contain templates. For the controller
     # and the nodes.
     extraArgs:
@@ -169,6 +178,8 @@ csi:
       # The sections [BlockStorage] and [Metadata] of a cloud.conf, as text. Empty: those of the controller's
       # cloud.conf. helm template and Argo CD cannot read an existing Secret; nodes then mount it.
       cloudConfig: ""
+      # Without cloudConfig: read the controller's cloud.conf itself, with its credentials, from the same source.
+      sharedCloudConfig: false
       # The DNS policy of the pods.
       dnsPolicy: Default
       # The security context of the pods.

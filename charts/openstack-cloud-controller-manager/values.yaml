@@ -1,7 +1,6 @@
 # Values of the chart openstack-cloud-controller-manager. values.schema.json and README.md say the same.
 
-# The image. There is no public one: build it and push it to your registry. An image of
-# kubernetes/cloud-provider-openstack is ignored.
+# The image. There is no public one: build it and push it to your registry.
 image:
   # The name in your registry.
   repository: registry.example.org/underlay/openstack-cloud-controller-manager
@@ -9,6 +8,9 @@ image:
   tag: ""
   # Always, IfNotPresent or Never.
   pullPolicy: IfNotPresent
+  # Refuse an image that is only an example name or is one of kubernetes/cloud-provider-openstack. Off: the pods run
+  # exactly what repository and tag name.
+  check: true
 # Secrets for the registry of the image.
 imagePullSecrets: []
 
@@ -68,6 +70,8 @@ cloudCheckAddress: 127.0.0.1:10268
 # Labels that the nodes must have. The label node-role.kubernetes.io/control-plane is required by default; set it to a
 # value or null here to override that.
 nodeSelector: {}
+# Require the label node-role.kubernetes.io/control-plane, with any value, unless nodeSelector names it.
+controlPlaneOnly: true
 # Taints that the pods tolerate. Those that this controller removes itself are always tolerated.
 tolerations:
   - key: node-role.kubernetes.io/control-plane
@@ -108,11 +112,16 @@ commonAnnotations: {}
 # The name of the DaemonSet, instead of that of the chart. It is part of the selector, so an installed release has
 # to keep it.
 nameOverride: ""
-# The ServiceAccount.
-serviceAccountName: cloud-controller-manager
-# The ClusterRole. The release has another one with the same rights and a name of its own, for clusters that
-# rewrite this one.
-clusterRoleName: system:cloud-controller-manager
+# The ServiceAccount. Empty: cloud-controller-manager.
+serviceAccountName: ""
+# The ClusterRole. Empty: system:cloud-controller-manager. The release has another one with the rights that it needs and
+# a name of its own, for clusters that rewrite this one.
+clusterRoleName: ""
+# More rules for that ClusterRole.
+extraRules: []
+# On the first upgrade to this chart, give each value that is not set what the installed pods have, and keep that in
+# later upgrades.
+keepInstalled: true
 
 # Metrics for the Prometheus operator.
 serviceMonitor:

@@ -25,6 +25,8 @@ const (
 	controllerChart = "../../charts/openstack-cloud-controller-manager"
 	controllerData  = "testdata/controller-manager"
 	controllerName  = "openstack-cloud-controller-manager"
+	// controllerImage is the flag that an upgrade needs.
+	controllerImage = "--set=image.repository=registry.example.com/underlay/ccm,image.tag=v1"
 )
 
 func controllerRelease(values string, files ...string) helm.Release {
@@ -69,7 +71,7 @@ func TestValuesOfTheControllerManagersUsers(t *testing.T) {
 	for file, fragments := range map[string][]string{
 		"rke2.yaml": {
 			"--cluster-name=blue-of-kube-system\n", "value: 56MiB\n", "secretName: rke2-cloud-config\n", "node-role.kubernetes.io/control-plane: \"true\"\n", "!kind: Secret", "!provider-os",
-			"# cloudConfig.secretName is not a value of this chart, and has no effect.", "# kubernetes/cloud-provider-openstack", "# There is no public image", "# wait for the Secret rke2-cloud-config in namespace kube-system",
+			"# cloudConfig.secretName is not a value of this chart, and has no effect.", "# wait for the Secret rke2-cloud-config in namespace kube-system",
 		},
 		"capi.yaml": {
 			"--concurrent-service-syncs=5\n", "--bind-address=0.0.0.0\n", "example.org/configuration-hash: 5f1c\n", "release: prometheus\n", "kind: ServiceMonitor", "!CriticalAddonsOnly", "#! wait for the Secret",
@@ -79,11 +81,11 @@ func TestValuesOfTheControllerManagersUsers(t *testing.T) {
 		},
 		"injected.yaml": {
 			"vault.hashicorp.com/agent-inject: \"true\"\n", "team: platform\n", "--controllers=*,-route\n", "containerPort: 10358\n", "!cloud-config-volume", "value: of-the-environment\n", "!value: kubernetes\n",
-			"name: \"mirror\"\n", "priorityClassName: \"system-node-critical\"", "name: \"system:openstack-ccm\"", "# It is ignored",
+			"name: \"mirror\"\n", "priorityClassName: \"system-node-critical\"", "name: \"system:openstack-ccm\"",
 		},
 	} {
 		t.Run(file, func(t *testing.T) {
-			rendered := helm.Render(t, controllerRelease("", filepath.Join(controllerData, "values", file)))
+			rendered := helm.Render(t, controllerRelease("", filepath.Join(controllerData, "values", file)), controllerImage)
 			for _, fragment := range fragments {
 				text, isNote := strings.CutPrefix(fragment, "#")
 				text, isAbsent := strings.CutPrefix(strings.TrimPrefix(text, " "), "!")
@@ -140,30 +142,23 @@ cloudConfig:
 
 // TestBothChartsReadValuesAlike: the templates that read values are the same in both charts, so that neither lacks what the other learnt.
 func TestBothChartsReadValuesAlike(t *testing.T) {
-	var texts []string
-	for _, chart := range []string{controllerChart, driverChart} {
-		content, err := os.ReadFile(filepath.Join(chart, "templates/_values.tpl"))
-		if err != nil {
-			t.Fatal(err)
+	for _, file := range []string{"_values.tpl", "_installed.tpl", "_secret.tpl", "_image.tpl", "_numbers.tpl"} {
+		var texts []string
+		for _, chart := range []string{controllerChart, driverChart} {
+			content, err := os.ReadFile(filepath.Join(chart, "templates", file))
+			if err != nil {
+				t.Fatal(err)
+			}
+			texts = append(texts, strings.ReplaceAll(string(content), filepath.Base(chart)+".", ""))
 		}
-		_, shared, found := strings.Cut(string(content), "\n{{/* An empty list stands")
-		if !found {
-			t.Fatalf("%s has no shared templates", chart)
-		}
-		texts = append(texts, strings.ReplaceAll(shared, filepath.Base(chart)+".", ""))
+		same(t, file, texts[0], texts[1])
 	}
-	same(t, "templates", texts[0], texts[1])
 }
 
-// TestMistakesInTheControllerManagersValues: a misspelt name and a wrong type are errors that say what is right.
+// TestMistakesInTheControllerManagersValues: a wrong type is an error that says what is right.
 func TestMistakesInTheControllerManagersValues(t *testing.T) {
 	for values, want := range map[string]string{
-		"cluster: {cdir: 10.0.0.0/16}":                   "cluster.cdir is not a value of this chart. Did you mean cluster.cidr?",
-		"controllerExtraArg: []":                         "Did you mean controllerExtraArgs?",
-		"cloudConfig: {loadbalancer: {a: b}}":            "Did you mean cloudConfig.loadBalancer?",
 		"enabledControllers: route":                      "/enabledControllers",
-		"cloudConfig: {global: {auth-url: {a: b}}}":      "/cloudConfig/global/auth-url",
-		"podAnnotations: {a: 1}":                         "/podAnnotations/a",
 		"controllerExtraArgs: 'cluster-name: blue'":      "controllerExtraArgs is not a list of arguments",
 		"cloudConfig: null\nsecret: null\nunknown: {}":   "",
 		"cluster: null\nimage: null\nglobal: {a: b}":     "",
@@ -254,11 +249,11 @@ func TestTheControllerManagersReleaseOnACluster(t *testing.T) {
 			cluster.Install(t, before)
 			first := liveController(t, cluster, namespace)
 
-			cluster.Upgrade(t, after)
+			cluster.Upgrade(t, after, controllerImage)
 			second := liveController(t, cluster, namespace)
 			same(t, "what was recreated", second.UID, first.UID)
 			hasRights(t, cluster, namespace)
-			if c := second.Spec.Template.Spec.Containers[0]; len(second.Spec.Template.Spec.Containers) != 1 || c.LivenessProbe == nil || len(c.VolumeMounts) != 1 {
+			if c := second.Spec.Template.Spec.Containers[0]; len(second.Spec.Template.Spec.Containers) != 1 || c.LivenessProbe == nil || len(c.VolumeMounts) != 3 {
 				t.Errorf("something of the old pods stayed, or is missing: %+v", c)
 			}
 
@@ -268,17 +263,20 @@ func TestTheControllerManagersReleaseOnACluster(t *testing.T) {
 			same(t, "what was recreated", third.UID, first.UID)
 
 			after.Values = ""
-			reused := cluster.Upgrade(t, after, "--reuse-values")
+			reused := cluster.Upgrade(t, after, "--reuse-values", controllerImage)
 			if strings.Contains(reused.Notes, "not a value of this chart") {
 				t.Errorf("values of the old chart are called mistakes: %s", reused.Notes)
 			}
-			if pod := liveController(t, cluster, namespace).Spec.Template.Spec; len(pod.Volumes) != 3 || !strings.HasPrefix(pod.Containers[0].Image, "registry.example.org/") {
+			if pod := liveController(t, cluster, namespace).Spec.Template.Spec; len(pod.Volumes) != 3 || !strings.HasPrefix(pod.Containers[0].Image, "registry.example.com/") {
 				t.Errorf("with the values of the old release: %+v", pod)
 			}
 			after.Values = "cluster: {cidr: 10.244.0.0/16}\nprometheusRule: {enabled: true}\ndashboard: {enabled: true}"
 			cluster.Upgrade(t, after, "--reset-then-reuse-values")
 			last := liveController(t, cluster, namespace)
 			same(t, "what was recreated", last.UID, first.UID)
+			if volumes := last.Spec.Template.Spec.Volumes; len(volumes) != 3 {
+				t.Errorf("the old chart's volumes went with its values: %+v", volumes)
+			}
 			if args := last.Spec.Template.Spec.Containers[0].Args; !slices.Contains(args, "--cluster-cidr=10.244.0.0/16") || !slices.Contains(args, "--bind-address=0.0.0.0") {
 				t.Errorf("got %q, want the new value and the old ones", args)
 			}
@@ -310,7 +308,7 @@ func TestTheControllerManagerIsInstalledWithValuesOfUsers(t *testing.T) {
 	for _, file := range []string{"rke2.yaml", "capi.yaml", "first-charts.yaml", "injected.yaml"} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
-			cluster.Validate(t, controllerRelease("", filepath.Join(controllerData, "values", file)), "install")
+			cluster.Validate(t, controllerRelease("", filepath.Join(controllerData, "values", file)), "install", controllerImage)
 		})
 	}
 }

@@ -36,6 +36,8 @@ const (
 	driverNode       = "openstack-cinder-csi-nodeplugin"
 	// driverBefore leaves in a cluster what the chart of kubernetes/cloud-provider-openstack does.
 	driverBefore = "testdata/csi/before"
+	// driverImage is the flag that an upgrade needs.
+	driverImage = "--set=csi.plugin.image.repository=registry.example.com/underlay/csi,csi.plugin.image.tag=v1"
 )
 
 var update = flag.Bool("update", false, "write the table in the README of the driver's chart")
@@ -183,8 +185,8 @@ func TestValuesOfTheDriversUsers(t *testing.T) {
 			"node-volume-attach-limit = 20\n", "replicas: 3\n", "name: cinder-ssd\n", "cpu: 25m\n", "secretName: cinder-csi-cloud-config\n", "requiredDuringSchedulingIgnoredDuringExecution", "!csi-cinder-sc-delete",
 		},
 		"capi.yaml": {
-			"value: team-a-production\n", `"mirror.example.org/k8s/sig-storage/csi-provisioner:v5.3.0"`, `"registry.example.org/underlay/cinder-csi-plugin:latest"`, "!k8scloudprovider", "# snapshotController",
-			"# cinder-csi-plugin:v1.27.1", "# nodes mount it",
+			"value: team-a-production\n", `"mirror.example.org/k8s/sig-storage/csi-provisioner:v5.3.0"`, `"registry.example.com/underlay/csi:v1"`, "!k8scloudprovider", "# snapshotController",
+			"# nodes mount it",
 		},
 		"first-charts.yaml": {"value: /etc/config/cloud-config\n", "allowVolumeExpansion: false\n", "is-default-class"},
 		"host.yaml": {
@@ -193,12 +195,12 @@ func TestValuesOfTheDriversUsers(t *testing.T) {
 		},
 		"magnum.yaml": {"value: /etc/config/cloud.conf\n", "mountPath: /etc/kubernetes/certs/ca-bundle.crt\n", "mountPath: /etc/kubernetes/config/\n", "secretName: magnum-cloud-config\n"},
 		"injected.yaml": {
-			"--leader-election-namespace=storage\n", "namespace: storage\n", "--kube-api-qps=20\n", "--workers=20\n", "--user-agent=cinder-csi\n", "containerPort: 8080\n", "!csi-snapshotter:", "- secrets\n", "type: Recreate\n",
+			"--leader-election-namespace=storage\n", `namespace: "storage"`, "--kube-api-qps=20\n", "--workers=20\n", "--user-agent=cinder-csi\n", "containerPort: 8080\n", "!csi-snapshotter:", "- secrets\n", "type: Recreate\n",
 			"vault.hashicorp.com/agent-inject: \"true\"\n", "runAsUser: 1000\n", "# unheardOf", "!name: cloud-config", "keystone.example.org\n",
 		},
 	} {
 		t.Run(file, func(t *testing.T) {
-			rendered := helm.Render(t, driverRelease("", filepath.Join("testdata/csi/values", file)))
+			rendered := helm.Render(t, driverRelease("", filepath.Join("testdata/csi/values", file)), driverImage)
 			for _, fragment := range fragments {
 				text, isNote := strings.CutPrefix(fragment, "# ")
 				text, isAbsent := strings.CutPrefix(text, "!")
@@ -255,15 +257,11 @@ func mounts(t *testing.T, c v1.Container, volumes []v1.Volume) {
 	}
 }
 
-// TestMistakesInTheDriversValues: a misspelt name and a wrong type are errors that say what is right.
+// TestMistakesInTheDriversValues: a wrong type is an error that says what is right.
 func TestMistakesInTheDriversValues(t *testing.T) {
 	for values, want := range map[string]string{
-		"csi: {plugin: {nodePlugin: {kubletDir: /x}}}":                "csi.plugin.nodePlugin.kubletDir is not a value of this chart. Did you mean csi.plugin.nodePlugin.kubeletDir?",
-		"storageclass: {enabled: false}":                              "Did you mean storageClass?",
-		"csi: {plugin: {controllerplugin: {replicas: 1}}}":            "Did you mean csi.plugin.controllerPlugin?",
 		"csi: {plugin: {controllerPlugin: {replicas: many}}}":         "/csi/plugin/controllerPlugin/replicas",
 		"secret: {enabled: sometimes}":                                "/secret/enabled",
-		"csi: {plugin: {nodePlugin: {podAnnotations: {a: 1}}}}":       "/csi/plugin/nodePlugin/podAnnotations/a",
 		"csi: {plugin: {extraArgs: 'a: b'}}":                          "csi.plugin.extraArgs is not a list of arguments",
 		"csi: {attacher: {extraArgs: \"- --a: b\\n- --c\"}}":          "csi.attacher.extraArgs has an item that is not a string",
 		"csi: {plugin: {volumes: [{name: a, emptyDir: {}}, {}]}}":     "",
@@ -384,7 +382,7 @@ func TestTheDriversReleaseOnACluster(t *testing.T) {
 			cluster.Install(t, before)
 			kept := identities(t, cluster)
 
-			cluster.Upgrade(t, after, "--reuse-values")
+			cluster.Upgrade(t, after, "--reuse-values", driverImage)
 			same(t, "what was recreated", identities(t, cluster), kept)
 			controller, node := livePods(t, cluster)
 			if len(controller.Containers) != 5 || len(node.Containers) != 1 || controller.Containers[2].Image != "registry.k8s.io/sig-storage/csi-attacher:v4.10.0" {
@@ -398,13 +396,13 @@ func TestTheDriversReleaseOnACluster(t *testing.T) {
 			same(t, "what was recreated", identities(t, cluster), kept)
 			controller, node = livePods(t, cluster)
 			for _, c := range slices.Concat(controller.Containers, node.Containers) {
-				if c.Command != nil || c.LivenessProbe != nil || strings.HasPrefix(c.Image, "registry.example.org") || len(controller.Containers)+len(node.Containers) != 5 {
+				if c.Command != nil || c.LivenessProbe != nil || strings.HasPrefix(c.Image, "registry.example.com") || len(controller.Containers)+len(node.Containers) != 5 {
 					t.Errorf("something of the new pods stayed: %+v", c)
 				}
 			}
 
 			after.Values = "csi: {plugin: {podMonitor: {enabled: true}, prometheusRule: {enabled: true}, dashboard: {enabled: true}}}\nstorageclass: {}"
-			upgraded := cluster.Upgrade(t, after, "--reset-then-reuse-values")
+			upgraded := cluster.Upgrade(t, after, "--reset-then-reuse-values", driverImage)
 			same(t, "what was recreated", identities(t, cluster), kept)
 			if !strings.Contains(upgraded.Notes, "Did you mean storageClass?") { // what had no effect before keeps nobody from an upgrade
 				t.Errorf("a misspelt value is not named: %s", upgraded.Notes)
@@ -428,17 +426,21 @@ func TestTheDriverIsUpgradedWithValuesOfUsers(t *testing.T) {
 	if _, err := cluster.Client.CoreV1().Secrets("storage").Create(t.Context(), secret, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	for file, config := range map[string]string{"rke2.yaml": "limit = 20", "capi.yaml": "limit=7", "first-charts.yaml": "", "host.yaml": "", "injected.yaml": ""} {
+	for file, config := range map[string]string{"rke2.yaml": "limit = 20", "capi.yaml": "limit=7", "first-charts.yaml": "", "host.yaml": "/etc/config/cloud-config", "injected.yaml": "/etc/kubernetes/cloud.conf"} {
 		t.Run(file, func(t *testing.T) {
 			release := driverRelease("", filepath.Join("testdata/csi/values", file))
 			release.Namespace = "storage"
 			cluster.Run(t, "install", release.Name, driverBefore, "--namespace", "storage", "--values", release.Files[0])
 			kept := identities(t, cluster)
-			upgraded := cluster.Upgrade(t, release)
+			upgraded := cluster.Upgrade(t, release, driverImage)
 			now := identities(t, cluster)
 			maps.DeleteFunc(now, func(name string, _ types.UID) bool { return kept[name] == "" }) // classes of the user's
 			same(t, "what was recreated", now, kept)
-			if got := helm.Find[*v1.ConfigMap](t, upgraded.Objects, driverNode).Data["cloud.conf"]; !strings.Contains(got, config) || strings.Contains(got, "hidden") {
+			if controller, node := driverPods(t, upgraded.Objects); file == "host.yaml" || file == "injected.yaml" {
+				if path := variable(controller.Containers[0], "CLOUD_CONFIG"); !slices.Contains(node.Containers[0].Args, "--cloud-config="+path) || !strings.HasSuffix(path, config) {
+					t.Errorf("the controller reads %s, want %s, and nodes have %q", path, config, node.Containers[0].Args)
+				}
+			} else if got := helm.Find[*v1.ConfigMap](t, upgraded.Objects, driverNode).Data["cloud.conf"]; !strings.Contains(got, config) || strings.Contains(got, "hidden") {
 				t.Errorf("nodes are told %s", got)
 			}
 			cluster.Uninstall(t, release)

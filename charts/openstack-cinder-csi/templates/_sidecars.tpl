@@ -42,3 +42,18 @@ supported: the values of an old release may still have them.
   {{- $version := regexFind "^v?[0-9]+\\.[0-9]+\\.[0-9]+" (toString (index (first .).Values.csi $name).image.tag) -}}
   {{- if $version }}{{ if semverCompare (printf "<%s" $first) $version }}{{ $version }}{{ end }}{{ end -}}
 {{- end -}}
+
+{{/* "true" for a repository of Kubernetes' own, which has every version of a sidecar or has a successor that does. */}}
+{{- define "openstack-cinder-csi.public" -}}
+  {{- if regexMatch "^(registry\\.k8s\\.io|k8s\\.gcr\\.io|quay\\.io/k8scsi)/" . }}true{{ end -}}
+{{- end -}}
+
+{{/* Stops where a sidecar from a mirror would be replaced by a public one, which the nodes may not reach. */}}
+{{- define "openstack-cinder-csi.checkSidecars" -}}
+  {{- range $name := list "provisioner" "attacher" "resizer" "snapshotter" -}}
+    {{- $image := (index $.Values.csi $name).image -}}
+    {{- if and (include "openstack-cinder-csi.tooOld" (list $ $name)) (not (include "openstack-cinder-csi.public" $image.repository)) -}}
+      {{- fail (printf "\n\n%s:%s is too old to work. Copy %s to your mirror, and set csi.%s.image.tag.\n" $image.repository $image.tag (include "openstack-cinder-csi.sidecarImage" (list $ $name)) $name) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}

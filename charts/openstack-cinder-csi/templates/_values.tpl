@@ -1,17 +1,3 @@
-{{/*
-Fills in the values that are missing or null, in place. Every template begins with it: with
---reuse-values Helm brings those of the installed release and nothing of this chart's values.yaml.
-*/}}
-{{- define "openstack-cinder-csi.defaults" -}}
-  {{- $defaults := .Files.Get "files/values.yaml" | fromYaml -}}
-  {{- /* Charts before 2.2 had no such value, and another name for the file. */ -}}
-  {{- $plugin := (.Values.csi | default dict).plugin | default dict -}}
-  {{- if not (or (hasKey (.Values.secret | default dict) "filename") (hasKey $plugin "dashboard")) -}}
-    {{- $_ := set $defaults.secret "filename" "cloud-config" -}}
-  {{- end -}}
-  {{- include "openstack-cinder-csi.fill" (list $defaults .Values) -}}
-{{- end -}}
-
 {{/* An empty list stands for an empty map, and the other way round: charts differ in that. */}}
 {{- define "openstack-cinder-csi.fill" -}}
   {{- $values := last . -}}
@@ -62,6 +48,18 @@ Of a library that other charts use, --reuse-values brings the section common.
 {{- end -}}
 
 {{/*
+Notes the values that the chart does not know. A misspelt one stops only a first installation: anywhere
+else the values may be those of working pods, whose chart ignored it.
+*/}}
+{{- define "openstack-cinder-csi.noteUnknown" -}}
+  {{- $unknown := include "openstack-cinder-csi.unknown" (list (.Files.Get "files/values.yaml" | fromYaml) .Values "") -}}
+  {{- if and .Release.IsInstall (not .Installed.blind) (not .Installed.workload) -}}
+    {{- with regexFindAll "(?m)^\\?.*$" $unknown -1 }}{{ fail (join "\n" . | replace "\n?" "\n" | trimPrefix "?" | printf "\n%s") }}{{ end -}}
+  {{- end -}}
+  {{- range splitList "\n" $unknown | compact }}{{ include "openstack-cinder-csi.note" (list $ (trimPrefix "?" .)) }}{{ end -}}
+{{- end -}}
+
+{{/*
 A name in small letters, and without each of its letters in turn: two names that have one of these in
 common differ by a letter or two.
 */}}
@@ -81,7 +79,9 @@ The arguments of an extraArgs, as a JSON list: from a text of list items, which 
   {{- $args := list -}}
   {{- if kindIs "string" $value -}}
     {{- $text := regexReplaceAll "^\\s*\n" (tpl $value $root) "" -}}
-    {{- $items := get (printf "items:\n%s" $text | fromYaml) "items" -}}
+    {{- /* Quotes keep the spelling of an item that looks like a number. */ -}}
+    {{- $quoted := regexReplaceAll "(?m)^( *- +)([-+]?[.0-9][-+.\\w]*)( +#.*| *)$" $text "${1}\"${2}\"" -}}
+    {{- $items := get (printf "items:\n%s" $quoted | fromYaml) "items" -}}
     {{- if kindIs "slice" $items -}}
       {{- $value = $items -}}
     {{- else if hasPrefix "--" (trim $text) -}}
@@ -95,7 +95,11 @@ The arguments of an extraArgs, as a JSON list: from a text of list items, which 
       {{- if or (kindIs "map" .) (kindIs "slice" .) -}}
         {{- fail (printf "%s has an item that is not a string: put it in quotes: %s" $name (toJson .)) -}}
       {{- end -}}
-      {{- $args = append $args (tpl (toString .) $root) -}}
+      {{- $text := include "openstack-cinder-csi.digits" . -}}
+      {{- if or (regexMatch "[0-9][.e]" $text) (has (last $args) (list "--cluster" "--cluster-name")) -}}
+        {{- $text = include "openstack-cinder-csi.text" (list $root . (printf "%s[%d]" $name (len $args)) (last $args | default "") false) -}}
+      {{- end -}}
+      {{- $args = append $args (tpl $text $root) -}}
     {{- end -}}
   {{- end -}}
   {{- toJson $args -}}

@@ -1,13 +1,6 @@
 {{- include "openstack-cinder-csi.defaults" . -}}
-{{- include "openstack-cinder-csi.checkImage" . -}}
-{{- if .Release.IsInstall -}}
-  {{- $unknown := include "openstack-cinder-csi.unknown" (list (.Files.Get "files/values.yaml" | fromYaml) .Values "") -}}
-  {{- with regexFindAll "(?m)^\\?.*$" $unknown -1 }}{{ fail (join "\n" . | replace "\n?" "\n" | trimPrefix "?" | printf "\n%s") }}{{ end -}}
-{{- end -}}
 {{- $own := .Values.csi.plugin.controllerPlugin -}}
 {{- $config := include "openstack-cinder-csi.cloudConfig" . | fromJson -}}
-{{- $fromSecret := eq (toString .Values.secret.enabled) "true" -}}
-{{- $fromHost := and (not $fromSecret) (eq (toString .Values.secret.hostMount) "true") -}}
 {{- $port := eq (toString .Values.csi.plugin.httpEndpoint.enabled) "true" | ternary .Values.csi.plugin.httpEndpoint.port 9808 -}}
 {{- $args := list
   "--endpoint=unix:///csi/csi.sock"
@@ -20,49 +13,24 @@
 {{- $pod := dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 "seccompProfile" (dict "type" "RuntimeDefault") -}}
 {{- $container := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
 {{- $driver := $container -}}
-{{- if $fromHost -}}
-  {{- /* A file on the host may be readable only by root. */ -}}
+{{- if include "openstack-cinder-csi.needsRoot" . -}}
   {{- $pod = dict "runAsUser" 0 "runAsGroup" 0 "seccompProfile" (dict "type" "RuntimeDefault") -}}
   {{- $driver = merge (dict "capabilities" (dict "drop" (list "ALL") "add" (list "DAC_OVERRIDE"))) $container -}}
 {{- end -}}
 {{- $pod = $own.podSecurityContext | default $pod -}}
 {{- $driver = $own.securityContext | default $driver -}}
 {{- $container = $own.securityContext | default $container -}}
-{{- /*
-cloud.conf, at /etc/config. Charts before 2.33 had it at /etc/kubernetes, which a ca-file in it may name. It is not
-there where the values mount something below: no runtime can make a folder in a volume that is read-only.
-*/ -}}
-{{- $below := false -}}
-{{- range .Values.csi.plugin.volumeMounts }}{{ if hasPrefix "/etc/kubernetes/" (toString .mountPath) }}{{ $below = true }}{{ end }}{{ end -}}
-{{- $volumes := list -}}
-{{- $mounts := list -}}
-{{- if or $fromSecret $fromHost -}}
-  {{- $mounts = append $mounts (dict "name" "cloud-config" "mountPath" "/etc/config" "readOnly" true) -}}
-  {{- $old := dict "name" "cloud-config" "mountPath" "/etc/kubernetes" "readOnly" true -}}
-  {{- if $fromSecret -}}
-    {{- $source := dict "secretName" (include "openstack-cinder-csi.secretName" .) -}}
-    {{- if $pod.fsGroup }}{{ $_ := set $source "defaultMode" 288 }}{{ end -}}
-    {{- $volumes = append $volumes (dict "name" "cloud-config" "secret" $source) -}}
-    {{- if not $below }}{{ $mounts = append $mounts $old }}{{ end -}}
-  {{- else -}}
-    {{- $path := include "openstack-cinder-csi.hostPath" . -}}
-    {{- $volumes = append $volumes (dict "name" "cloud-config" "hostPath" (dict "path" $path)) -}}
-    {{- if and (eq $path "/etc/kubernetes") (not $below) }}{{ $mounts = append $mounts $old }}{{ end -}}
-  {{- end -}}
-{{- end -}}
-{{- $volumes = include "openstack-cinder-csi.join" (list $volumes .Values.csi.plugin.volumes "name") | fromJsonArray -}}
-{{- $names := list }}{{ range $volumes }}{{ $names = append $names .name }}{{ end -}}
+{{- $files := include "openstack-cinder-csi.files" (list . $pod) | fromJson -}}
+{{- include "openstack-cinder-csi.comments" . -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ include "openstack-cinder-csi.name" . }}-controllerplugin
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels:
     {{- include "openstack-cinder-csi.labels" (list . "controllerplugin") | nindent 4 }}
-  {{- with .Values.commonAnnotations }}
   annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+    {{- include "openstack-cinder-csi.annotations" . | nindent 4 }}
 spec:
   replicas: {{ $own.replicas }}
   selector:
@@ -83,7 +51,7 @@ spec:
       {{- include "openstack-cinder-csi.podMetadata" (list . "controllerplugin" $own) | nindent 6 }}
     spec:
       serviceAccountName: csi-cinder-controller-sa
-      priorityClassName: {{ .Values.priorityClassName | default "system-cluster-critical" }}
+      priorityClassName: {{ .Values.priorityClassName | default "system-cluster-critical" | quote }}
       affinity:
         {{- with $own.affinity }}
         {{- toYaml . | nindent 8 }}
@@ -104,15 +72,15 @@ spec:
         {{- toYaml $pod | nindent 8 }}
       containers:
         - name: cinder-csi-plugin
-          image: {{ include "openstack-cinder-csi.image" . | quote }}
+          image: {{ quote .Installed.image }}
           imagePullPolicy: {{ .Values.csi.plugin.image.pullPolicy }}
           command: [/bin/cinder-csi-plugin]
           args:
             {{- toYaml $args | nindent 12 }}
           env:
             {{- $env := list
-              (dict "name" "CLOUD_CONFIG" "value" (printf "/etc/config/%s" $config.file))
-              (dict "name" "CLUSTER_NAME" "value" (toString .Values.clusterID)) }}
+              (dict "name" "CLOUD_CONFIG" "value" $config.path)
+              (dict "name" "CLUSTER_NAME" "value" .Values.clusterID) }}
             {{- include "openstack-cinder-csi.join" (list $env .Values.csi.plugin.extraEnv "name") | fromJsonArray | toYaml | nindent 12 }}
           ports:
             - name: http
@@ -138,10 +106,8 @@ spec:
           volumeMounts:
             - name: socket-dir
               mountPath: /csi
-            {{- range include "openstack-cinder-csi.join" (list $mounts .Values.csi.plugin.volumeMounts "mountPath") | fromJsonArray }}
-            {{- if has .name $names }}
+            {{- range $files.mounts }}
             - {{- toYaml . | nindent 14 }}
-            {{- end }}
             {{- end }}
         {{- range include "openstack-cinder-csi.sidecars" . | fromJsonArray }}
         {{- $sidecar := index $.Values.csi .name }}
@@ -173,7 +139,7 @@ spec:
       volumes:
         - name: socket-dir
           emptyDir: {}
-        {{- range $volumes }}
+        {{- range $files.volumes }}
         - {{- toYaml . | nindent 10 }}
         {{- end }}
 {{- if eq (toString $own.podDisruptionBudget.enabled) "true" }}
@@ -182,7 +148,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "openstack-cinder-csi.name" . }}-controllerplugin
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels:
     {{- include "openstack-cinder-csi.labels" (list . "controllerplugin") | nindent 4 }}
 spec:

@@ -1,4 +1,4 @@
-{{- /* volumeLifecycleModes is immutable, so an installed object keeps its own. The driver itself refuses inline volumes. */ -}}
+{{- /* An installed object keeps its policy and its modes, which are immutable. The driver itself refuses inline volumes. */ -}}
 {{- $installed := lookup "storage.k8s.io/v1" "CSIDriver" "" "cinder.csi.openstack.org" -}}
 apiVersion: storage.k8s.io/v1
 kind: CSIDriver
@@ -7,6 +7,6 @@ metadata:
 spec:
   attachRequired: true
   podInfoOnMount: true
-  fsGroupPolicy: ReadWriteOnceWithFSType
+  fsGroupPolicy: {{ dig "spec" "fsGroupPolicy" "ReadWriteOnceWithFSType" $installed }}
   volumeLifecycleModes:
     {{- dig "spec" "volumeLifecycleModes" (list "Persistent" "Ephemeral") $installed | toYaml | nindent 4 }}

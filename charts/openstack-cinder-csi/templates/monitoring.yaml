@@ -8,7 +8,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ $name }}-controllerplugin
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ quote $.Release.Namespace }}
   labels:
     {{- merge (dict) (.additionalLabels | default dict) $labels | toYaml | nindent 4 }}
   {{- with $.Values.commonAnnotations }}
@@ -31,8 +31,8 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ $name }}
-  namespace: {{ $.Release.Namespace }}
+  name: {{ quote $name }}
+  namespace: {{ quote $.Release.Namespace }}
   labels:
     {{- merge (dict) (.additionalLabels | default dict) $labels | toYaml | nindent 4 }}
 spec:
@@ -56,7 +56,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-dashboard
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ quote $.Release.Namespace }}
   labels:
     {{- merge (dict) (.additionalLabels | default dict) (dict "grafana_dashboard" "1") $labels | toYaml | nindent 4 }}
 data:

@@ -7,9 +7,11 @@
 {{- /* Where something of the user's own brings /etc/config, such as an injector, this stays beside it. */ -}}
 {{- $folder := or (eq (toString .Values.secret.enabled) "true") (eq (toString .Values.secret.hostMount) "true") | ternary "/etc/config" "/etc/node-config" -}}
 {{- $file := $config | empty | ternary (include "openstack-cinder-csi.cloudConfig" . | fromJson).file "cloud.conf" -}}
+{{- $shared := include "openstack-cinder-csi.nodesShare" . -}}
+{{- $path := empty $shared | ternary (printf "%s/%s" $folder $file) (include "openstack-cinder-csi.cloudConfig" . | fromJson).path -}}
 {{- $args := include "openstack-cinder-csi.args" (list . "nodePlugin" (list
   "--endpoint=unix:///csi/csi.sock"
-  (printf "--cloud-config=%s/%s" $folder $file)
+  (printf "--cloud-config=%s" $path)
   "--provide-controller-service=false"
   "--self-register"
   "--registration-folder=/registration"
@@ -21,17 +23,25 @@
   (dict "name" "registration-dir" "mountPath" "/registration")
   (dict "name" "kubelet-dir" "mountPath" $kubelet "mountPropagation" "Bidirectional")
   (dict "name" "pods-probe-dir" "mountPath" "/dev")
-  (dict "name" "config" "mountPath" $folder "readOnly" true)
   (dict "name" "temporary" "mountPath" "/tmp") -}}
-{{- $connection := list "cloud-config" "cacert" -}}
-{{- $more := list -}}
-{{- range .Values.csi.plugin.volumeMounts }}{{ if not (has .name $connection) }}{{ $more = append $more . }}{{ end }}{{ end -}}
+{{- $files := include "openstack-cinder-csi.files" (list . dict) | fromJson -}}
+{{- $more := $files.mounts -}}
+{{- $volumes := $files.volumes -}}
+{{- if not $shared -}}
+  {{- $connection := list "cloud-config" "cacert" -}}
+  {{- $source := empty $config | ternary (dict "secret" (dict "secretName" (include "openstack-cinder-csi.secretName" .))) (dict "configMap" (dict "name" $name)) -}}
+  {{- $volumes = list (set $source "name" "config") -}}
+  {{- $mounts = append $mounts (dict "name" "config" "mountPath" $folder "readOnly" true) -}}
+  {{- $more = list -}}
+  {{- range $files.mounts }}{{ if not (has .name $connection) }}{{ $more = append $more . }}{{ end }}{{ end -}}
+  {{- range $files.volumes }}{{ if not (has .name $connection) }}{{ $volumes = append $volumes . }}{{ end }}{{ end -}}
+{{- end -}}
 {{- if $config -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ quote $name }}
+  namespace: {{ quote .Release.Namespace }}
   labels:
     {{- include "openstack-cinder-csi.labels" (list . "nodeplugin") | nindent 4 }}
 data:
@@ -41,8 +51,8 @@ data:
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
-  name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ quote $name }}
+  namespace: {{ quote .Release.Namespace }}
   labels:
     {{- include "openstack-cinder-csi.labels" (list . "nodeplugin") | nindent 4 }}
   {{- with .Values.commonAnnotations }}
@@ -64,8 +74,9 @@ spec:
       {{- include "openstack-cinder-csi.podMetadata" (list . "nodeplugin" (dict "podLabels" $own.podLabels "podAnnotations" (merge $checksum ($own.podAnnotations | default dict)))) | nindent 6 }}
     spec:
       serviceAccountName: csi-cinder-node-sa
-      automountServiceAccountToken: false
-      priorityClassName: {{ .Values.priorityClassName | default "system-node-critical" }}
+      {{- /* An injector that brings cloud.conf logs in with the pod's token. */}}
+      automountServiceAccountToken: {{ and $shared (or $own.podAnnotations .Values.commonAnnotations) | empty | not }}
+      priorityClassName: {{ .Values.priorityClassName | default "system-node-critical" | quote }}
       # The metadata service answers the node, not every pod network.
       hostNetwork: true
       dnsPolicy: {{ $own.dnsPolicy }}
@@ -81,7 +92,7 @@ spec:
       {{- end }}
       containers:
         - name: cinder-csi-plugin
-          image: {{ include "openstack-cinder-csi.image" . | quote }}
+          image: {{ quote .Installed.image }}
           imagePullPolicy: {{ .Values.csi.plugin.image.pullPolicy }}
           command: [/bin/cinder-csi-plugin]
           args:
@@ -131,18 +142,8 @@ spec:
           hostPath:
             path: /dev
             type: Directory
-        - name: config
-          {{- if $config }}
-          configMap:
-            name: {{ $name }}
-          {{- else }}
-          secret:
-            secretName: {{ include "openstack-cinder-csi.secretName" . }}
-          {{- end }}
         - name: temporary
           emptyDir: {}
-        {{- range .Values.csi.plugin.volumes }}
-        {{- if not (has .name $connection) }}
+        {{- range $volumes }}
         - {{- toYaml . | nindent 10 }}
-        {{- end }}
         {{- end }}

@@ -4,14 +4,14 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: csi-cinder-controller-sa
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
 ---
 # The node service asks the API server for nothing.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: csi-cinder-node-sa
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -31,6 +31,9 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [volumeattachments/status]
     verbs: [patch]
+  {{- with .Values.extraRules.attacher }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
 ---
 # The driver reads the annotations of a claim with these, too (--pvc-annotations).
 apiVersion: rbac.authorization.k8s.io/v1
@@ -58,6 +61,9 @@ rules:
   - apiGroups: [snapshot.storage.k8s.io]
     resources: [volumesnapshotcontents]
     verbs: [get, list, watch]
+  {{- with .Values.extraRules.provisioner }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -77,7 +83,7 @@ rules:
     resources: [volumeattributesclasses]
     verbs: [get, list, watch]
   - {{- toYaml $events | nindent 4 }}
-  {{- with .Values.csi.resizer.extraRbac }}
+  {{- with concat (.Values.csi.resizer.extraRbac | default list) (.Values.extraRules.resizer | default list) }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
 ---
@@ -105,7 +111,7 @@ rules:
     resources: [volumegroupsnapshotcontents/status]
     verbs: [update, patch]
   - {{- toYaml $events | nindent 4 }}
-  {{- with .Values.csi.snapshotter.extraRbac }}
+  {{- with concat (.Values.csi.snapshotter.extraRbac | default list) (.Values.extraRules.snapshotter | default list) }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
 ---
@@ -116,6 +122,9 @@ metadata:
   name: csi-nodeplugin-role
 rules:
   - {{- toYaml $events | nindent 4 }}
+  {{- with .Values.extraRules.nodeplugin }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
 {{- range list "attacher" "provisioner" "resizer" "snapshotter" "nodeplugin" }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -129,7 +138,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ eq . "nodeplugin" | ternary "csi-cinder-node-sa" "csi-cinder-controller-sa" }}
-    namespace: {{ $.Release.Namespace }}
+    namespace: {{ quote $.Release.Namespace }}
 {{- end }}
 {{- /* The sidecars elect leaders in the release's namespace, or where their arguments say. */ -}}
 {{- $namespaces := list .Release.Namespace -}}
@@ -144,7 +153,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: csi-cinder-controller
-  namespace: {{ . }}
+  namespace: {{ quote . }}
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -154,7 +163,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: csi-cinder-controller
-  namespace: {{ . }}
+  namespace: {{ quote . }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -162,5 +171,5 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: csi-cinder-controller-sa
-    namespace: {{ $.Release.Namespace }}
+    namespace: {{ quote $.Release.Namespace }}
 {{- end }}

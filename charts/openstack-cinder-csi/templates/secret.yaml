@@ -1,13 +1,20 @@
 {{- include "openstack-cinder-csi.defaults" . -}}
-{{- if and (eq (toString .Values.secret.enabled) "true") (eq (toString .Values.secret.create) "true") -}}
+{{- with .Installed.secret }}
+{{- if .render }}
 apiVersion: v1
 kind: Secret
 metadata:
-  name: {{ include "openstack-cinder-csi.secretName" . }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ quote .name }}
+  namespace: {{ quote $.Release.Namespace }}
+  {{- if .keep }}
+  annotations:
+    helm.sh/resource-policy: keep
+  {{- end }}
 type: Opaque
-{{- with .Values.secret.data }}
+{{- /* A file that is no longer named here stays in the Secret: the API server only adds stringData to data. */}}
+{{- with .write }}
 stringData:
   {{- toYaml . | nindent 2 }}
+{{- end }}
 {{- end }}
 {{- end }}

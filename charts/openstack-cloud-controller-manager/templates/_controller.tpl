@@ -1,12 +1,12 @@
 {{- define "openstack-cloud-controller-manager.name" -}}
-  {{- .Values.nameOverride | default .Chart.Name | trunc 63 | trimSuffix "-" -}}
+  {{- .Values.nameOverride | default .Chart.Name | toString | trunc 63 | trimSuffix "-" -}}
 {{- end -}}
 
 {{/* The selector of the DaemonSet, which cannot be changed. */}}
 {{- define "openstack-cloud-controller-manager.selector" -}}
 component: controllermanager
-app: {{ include "openstack-cloud-controller-manager.name" . }}
-release: {{ .Release.Name }}
+app: {{ include "openstack-cloud-controller-manager.name" . | quote }}
+release: {{ quote .Release.Name }}
 {{- end -}}
 
 {{/* metadata of an object: its name, additional labels, and whether it has a namespace. */}}
@@ -33,59 +33,6 @@ annotations:
   {{- printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 | trimSuffix "-" -}}
 {{- end -}}
 
-{{/*
-The image. What names an image of kubernetes/cloud-provider-openstack is ignored, and so is one of its
-versions that is left over beside a repository of the user's own.
-*/}}
-{{- define "openstack-cloud-controller-manager.image" -}}
-  {{- $image := .Values.image -}}
-  {{- $repository := $image.repository -}}
-  {{- $tag := $image.tag | default .Chart.AppVersion -}}
-  {{- if include "openstack-cloud-controller-manager.otherRepository" . -}}
-    {{- $repository = (.Files.Get "files/values.yaml" | fromYaml).image.repository -}}
-  {{- end -}}
-  {{- if or (include "openstack-cloud-controller-manager.otherRepository" .) (include "openstack-cloud-controller-manager.otherTag" .) -}}
-    {{- $tag = .Chart.AppVersion -}}
-  {{- end -}}
-  {{- if regexMatch "[:@][^/]*$" $repository }}{{ $repository }}{{ else }}{{ printf "%s:%v" $repository $tag }}{{ end -}}
-{{- end -}}
-
-{{- define "openstack-cloud-controller-manager.otherRepository" -}}
-  {{- regexFind "(^|/)(provider-os|k8scloudprovider)/openstack-cloud-controller-manager([:@].*)?$" .Values.image.repository -}}
-{{- end -}}
-
-{{- define "openstack-cloud-controller-manager.otherTag" -}}
-  {{- regexFind "^v?1\\.(1[5-9]|[2-9][0-9])\\.[0-9]" (toString .Values.image.tag) -}}
-{{- end -}}
-
-{{/*
-Stops where it is certain that no pod could start: the image has the name of the example, and the nodes,
-which say what images they have, have none of that name. A kubelet names 50 at most.
-*/}}
-{{- define "openstack-cloud-controller-manager.checkImage" -}}
-  {{- $image := include "openstack-cloud-controller-manager.image" . -}}
-  {{- if hasPrefix "registry.example.org/" $image -}}
-    {{- $without := 0 -}}
-    {{- $possible := 0 -}}
-    {{- range (lookup "v1" "Node" "" "").items -}}
-      {{- $names := list -}}
-      {{- range dig "status" "images" list . }}{{ $names = concat $names (.names | default list) }}{{ end -}}
-      {{- if or (has $image $names) (ge (len (dig "status" "images" list .)) 50) -}}
-        {{- $possible = add1 $possible -}}
-      {{- else if $names -}}
-        {{- $without = add1 $without -}}
-      {{- end -}}
-    {{- end -}}
-    {{- if and $without (not $possible) -}}
-      {{- fail (include "openstack-cloud-controller-manager.buildImage" . | printf "\n\n%s\n") -}}
-    {{- end -}}
-  {{- end -}}
-{{- end -}}
-
-{{- define "openstack-cloud-controller-manager.buildImage" -}}
-There is no public image, and {{ include "openstack-cloud-controller-manager.image" . }} is only an example name. Build the image, push it to your registry, and add --set image.repository=REGISTRY/openstack-cloud-controller-manager --set image.tag=VERSION.
-{{- end -}}
-
 {{/* The arguments, as a JSON list. If one is given twice, the last one wins. */}}
 {{- define "openstack-cloud-controller-manager.args" -}}
   {{- $args := list "--cloud-config=$(CLOUD_CONFIG)" "--cluster-name=$(CLUSTER_NAME)" -}}
@@ -98,7 +45,11 @@ There is no public image, and {{ include "openstack-cloud-controller-manager.ima
   {{- $args = append $args (printf "--v=%v" .Values.logVerbosityLevel) -}}
   {{- $own := include "openstack-cloud-controller-manager.extraArgs" (list . "controllerExtraArgs" .Values.controllerExtraArgs) | fromJsonArray -}}
   {{- /* Arguments written for another image may start with the name of its program. */ -}}
-  {{- range $own }}{{ if hasPrefix "-" . }}{{ $args = append $args . }}{{ end }}{{ end -}}
+  {{- $previous := "" -}}
+  {{- range $own -}}
+    {{- if or (hasPrefix "-" .) (regexMatch "^-[^=]+$" $previous) }}{{ $args = append $args . }}{{ end -}}
+    {{- $previous = . -}}
+  {{- end -}}
   {{- toJson $args -}}
 {{- end -}}
 
@@ -106,7 +57,11 @@ There is no public image, and {{ include "openstack-cloud-controller-manager.ima
 {{- define "openstack-cloud-controller-manager.arg" -}}
   {{- $name := printf "--%s=" (last .) -}}
   {{- $value := "" -}}
-  {{- range first . }}{{ if hasPrefix $name . }}{{ $value = trimPrefix $name . }}{{ end }}{{ end -}}
+  {{- $previous := "" -}}
+  {{- range first . -}}
+    {{- if or (hasPrefix $name .) (eq (print $previous "=") $name) }}{{ $value = trimPrefix $name . }}{{ end -}}
+    {{- $previous = . -}}
+  {{- end -}}
   {{- $value -}}
 {{- end -}}
 

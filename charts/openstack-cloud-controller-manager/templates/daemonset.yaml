@@ -1,21 +1,24 @@
 {{- include "openstack-cloud-controller-manager.defaults" . -}}
-{{- include "openstack-cloud-controller-manager.checkImage" . -}}
-{{- if .Release.IsInstall -}}
-  {{- $unknown := include "openstack-cloud-controller-manager.unknown" (list (.Files.Get "files/values.yaml" | fromYaml) .Values "") -}}
-  {{- with regexFindAll "(?m)^\\?.*$" $unknown -1 }}{{ fail (join "\n" . | replace "\n?" "\n" | trimPrefix "?" | printf "\n%s") }}{{ end -}}
-{{- end -}}
 {{- $args := include "openstack-cloud-controller-manager.args" . | fromJsonArray -}}
+{{- $config := get .Installed.secret.write "cloud.conf" -}}
 {{- $port := include "openstack-cloud-controller-manager.arg" (list $args "secure-port") | default "10258" -}}
 {{- $address := include "openstack-cloud-controller-manager.arg" (list $args "bind-address") -}}
 {{- $resources := .Values.resources | default (dict "requests" (dict "cpu" "50m" "memory" "128Mi") "limits" (dict "memory" "1Gi")) -}}
 {{- $pod := .Values.podSecurityContext | default (dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 "seccompProfile" (dict "type" "RuntimeDefault")) -}}
-{{- $env := list (dict "name" "CLOUD_CONFIG" "value" "/etc/config/cloud.conf") (dict "name" "CLUSTER_NAME" "value" (toString .Values.cluster.name)) -}}
+{{- $env := list (dict "name" "CLOUD_CONFIG" "value" "/etc/config/cloud.conf") (dict "name" "CLUSTER_NAME" "value" .Values.cluster.name) -}}
 {{- if eq (toString .Values.regionalProviderIDs) "true" }}{{ $env = append $env (dict "name" "OS_CCM_REGIONAL" "value" "true") }}{{ end -}}
 {{- with include "openstack-cloud-controller-manager.heap" (($resources.limits | default dict).memory | default "") }}{{ $env = append $env (dict "name" "GOMEMLIMIT" "value" .) }}{{ end -}}
 {{- $mounts := .Values.extraVolumeMounts | default list -}}
 {{- $volumes := .Values.extraVolumes | default list -}}
 {{- /* Older charts brought these volumes, and mounts of them may be left in values. */ -}}
 {{- $known := dict "flexvolume-dir" "/usr/libexec/kubernetes/kubelet-plugins/volume/exec" "k8s-certs" "/etc/kubernetes/pki" "ca-certs" "/etc/ssl/certs" -}}
+{{- /* They mounted the certificates of the host by default, which cloud.conf or an argument may name. */ -}}
+{{- $certificates := get $known "k8s-certs" -}}
+{{- $needed := contains (print $certificates "/") (print $config (toJson $args) (toJson .Values.extraEnv)) -}}
+{{- range $mounts -}}
+  {{- if or (eq .name "k8s-certs") (hasPrefix $certificates .mountPath) (hasPrefix .mountPath $certificates) }}{{ $needed = false }}{{ end -}}
+{{- end -}}
+{{- if $needed }}{{ $mounts = append $mounts (dict "name" "k8s-certs" "mountPath" $certificates "readOnly" true) }}{{ end -}}
 {{- range $mounts -}}
   {{- $names := list }}{{ range $volumes }}{{ $names = append $names .name }}{{ end -}}
   {{- if and (hasKey $known .name) (not (has .name $names)) -}}
@@ -29,10 +32,13 @@
   {{- $volumes = prepend $volumes (dict "name" "cloud-config-volume" "secret" $secret) -}}
 {{- end -}}
 {{- $role := "node-role.kubernetes.io/control-plane" -}}
+{{- $metadata := include "openstack-cloud-controller-manager.metadata" (list . (include "openstack-cloud-controller-manager.name" .) .Release.Namespace nil) | fromYaml -}}
+{{- $_ := set $metadata "annotations" (include "openstack-cloud-controller-manager.annotations" . | fromYaml) -}}
+{{- include "openstack-cloud-controller-manager.comments" . -}}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
-  {{- include "openstack-cloud-controller-manager.metadata" (list . (include "openstack-cloud-controller-manager.name" .) .Release.Namespace nil) | nindent 2 }}
+  {{- toYaml $metadata | nindent 2 }}
 spec:
   selector:
     matchLabels:
@@ -50,15 +56,15 @@ spec:
         {{- $labels = merge $labels (dict "chart" (include "openstack-cloud-controller-manager.chart" .) "heritage" .Release.Service) (.Values.podLabels | default dict) }}
         {{- toYaml $labels | nindent 8 }}
       annotations:
-        {{- $config := dict "checksum/config" (include "openstack-cloud-controller-manager.cloudConfig" . | sha256sum) }}
-        {{- toYaml (merge (dict) (.Values.podAnnotations | default dict) (.Values.commonAnnotations | default dict) $config) | nindent 8 }}
+        {{- $checksum := dict "checksum/config" (toJson (list .Values.cloudConfig .Values.cloudConfigContents) | sha256sum) }}
+        {{- toYaml (merge (dict) (.Values.podAnnotations | default dict) (.Values.commonAnnotations | default dict) $checksum) | nindent 8 }}
     spec:
       serviceAccountName: {{ .Values.serviceAccountName | quote }}
       priorityClassName: {{ .Values.priorityClassName | default "system-cluster-critical" | quote }}
       # It must run before any pod network exists.
       hostNetwork: true
       dnsPolicy: {{ .Values.dnsPolicy }}
-      {{- if not (hasKey .Values.nodeSelector $role) }}
+      {{- if and (eq (toString .Values.controlPlaneOnly) "true") (not (hasKey .Values.nodeSelector $role)) }}
       # The label's value differs: none with kubeadm, "true" with RKE2 and k3s.
       affinity:
         nodeAffinity:
@@ -69,7 +75,7 @@ spec:
                     operator: Exists
       {{- end }}
       {{- $selector := dict }}
-      {{- range $name, $value := .Values.nodeSelector }}{{ if not (kindIs "invalid" $value) }}{{ $_ := set $selector $name (toString $value) }}{{ end }}{{ end }}
+      {{- range $name, $value := .Values.nodeSelector }}{{ if not (kindIs "invalid" $value) }}{{ $_ := set $selector $name $value }}{{ end }}{{ end }}
       {{- with $selector }}
       nodeSelector:
         {{- toYaml . | nindent 8 }}
@@ -106,7 +112,7 @@ spec:
       {{- end }}
       containers:
         - name: openstack-cloud-controller-manager
-          image: {{ include "openstack-cloud-controller-manager.image" . | quote }}
+          image: {{ quote .Installed.image }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [/bin/openstack-cloud-controller-manager]
           args:

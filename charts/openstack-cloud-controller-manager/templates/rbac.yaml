@@ -13,7 +13,7 @@ kind: ClusterRole
 metadata:
   {{- include "openstack-cloud-controller-manager.metadata" (list $ $name "" nil) | nindent 2 }}
 rules:
-  {{- toYaml $rights.cluster | nindent 2 }}
+  {{- toYaml (concat $rights.cluster (eq $name $.Values.clusterRoleName | ternary $.Values.extraRules list) | uniq) | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -104,6 +104,13 @@ func TryRender(t testing.TB, r Release, flags ...string) (Rendered, error) {
 	return read(t, out), nil
 }
 
+// Template is the output of `helm template`, which has no notes.
+func Template(t testing.TB, r Release, flags ...string) (string, error) {
+	t.Helper()
+	out, err := run(t, V4, "", append(r.args(t, "template"), flags...)...)
+	return string(out), err
+}
+
 // Find returns the object of a type and a name.
 func Find[T runtime.Object](t testing.TB, objects []runtime.Object, name string) T {
 	t.Helper()

@@ -22,8 +22,9 @@ subjects:
 apiVersion: v1
 kind: Secret
 metadata: {name: {{ .Values.secret.name }}, namespace: {{ .Release.Namespace }}, labels: {{ toJson $labels }}}
-stringData:
-  cloud.conf: "[Global]\nauth-url = {{ .Values.cloudConfig.global | toJson | b64enc }}"
+{{- $text := "[Global]\n" }}
+{{- range $key, $value := .Values.cloudConfig.global }}{{ $text = printf "%s%s = %v\n" $text $key $value }}{{ end }}
+data: {cloud.conf: {{ b64enc $text }}}
 {{- end }}
 {{- if .Values.serviceMonitor.enabled }}
 ---
@@ -68,9 +69,11 @@ spec:
       containers:
         - name: openstack-cloud-controller-manager
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          args: [/bin/openstack-cloud-controller-manager, --v=2, --cloud-config=$(CLOUD_CONFIG), --cluster-name=$(CLUSTER_NAME)]
+          args: [/bin/openstack-cloud-controller-manager, --v=2, --cloud-config=$(CLOUD_CONFIG), {{ if .Values.cluster.name }}--cluster-name=$(CLUSTER_NAME){{ end }}]
           env:
             - {name: CLOUD_CONFIG, value: /etc/config/cloud.conf}
-            - {name: CLUSTER_NAME, value: {{ .Values.cluster.name }}}
+            {{- with .Values.cluster.name }}
+            - {name: CLUSTER_NAME, value: {{ quote . }}}
+            {{- end }}
           volumeMounts: {{ toJson (prepend .Values.extraVolumeMounts (dict "name" "cloud-config-volume" "mountPath" "/etc/config" "readOnly" true)) }}
       volumes: {{ toJson (prepend .Values.extraVolumes (dict "name" "cloud-config-volume" "secret" (dict "secretName" .Values.secret.name))) }}

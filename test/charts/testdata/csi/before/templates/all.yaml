@@ -69,9 +69,22 @@ spec:
           image: {{ .Values.csi.plugin.image.repository }}:{{ .Chart.AppVersion }}
           args: [/bin/cinder-csi-plugin, --endpoint=unix://csi/csi.sock]
           ports: [{name: healthz, containerPort: 9808}]
-          volumeMounts: [{name: socket-dir, mountPath: /csi}]
+          env:
+            - {name: CLOUD_CONFIG, value: /etc/kubernetes/{{ .Values.secret.filename }}}
+            - {name: CLUSTER_NAME, value: {{ quote .Values.clusterID }}}
+          volumeMounts:
+            - {name: socket-dir, mountPath: /csi}
+            {{- range .Values.csi.plugin.volumes }}
+            - {name: {{ .name }}, mountPath: /etc/{{ .name }}, readOnly: true}
+            {{- end }}
+            {{- if or .Values.secret.enabled .Values.secret.hostMount }}
+            - {name: cloud-config, mountPath: /etc/kubernetes, readOnly: true}
+            {{- end }}
       volumes:
         - {name: socket-dir, emptyDir: {}}
+        {{- range .Values.csi.plugin.volumes }}
+        - {{ toJson . }}
+        {{- end }}
         {{- if .Values.secret.enabled }}
         - {name: cloud-config, secret: {secretName: {{ .Values.secret.name }}}}
         {{- else if .Values.secret.hostMount }}
@@ -98,3 +111,17 @@ spec:
           volumeMounts: [{name: socket-dir, mountPath: /csi}]
       volumes:
         - {name: socket-dir, hostPath: {path: /var/lib/kubelet/plugins/cinder.csi.openstack.org, type: DirectoryOrCreate}}
+        - {name: kubelet-dir, hostPath: {path: {{ .Values.csi.plugin.nodePlugin.kubeletDir }}}}
+{{- if (.Values.csi.snapshotController).enabled }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: {{ $name }}-snapshot-controller, namespace: {{ .Release.Namespace }}}
+spec:
+  selector: {matchLabels: {{ set $labels "component" "snapshot-controller" | toJson }}}
+  template:
+    metadata: {labels: {{ toJson $labels }}}
+    spec: {containers: [{name: snapshot-controller, image: "registry.k8s.io/sig-storage/snapshot-controller:v4.0.0"}]}
+{{- end }}
+---
+{{ .Values.storageClass.custom }}

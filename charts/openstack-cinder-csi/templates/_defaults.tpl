@@ -1,0 +1,33 @@
+{{/*
+Completes the values in place and looks at the cluster, once. Every template begins with it: with
+--reuse-values Helm brings the values of the installed release and nothing of this chart's values.yaml.
+*/}}
+{{- define "openstack-cinder-csi.defaults" -}}
+  {{- if not (hasKey . "Installed") -}}
+    {{- $program := "cinder-csi-plugin" -}}
+    {{- $defaults := .Files.Get "files/values.yaml" | fromYaml -}}
+    {{- $reused := not (hasKey .Values "keepInstalled") -}}
+    {{- include "openstack-cinder-csi.fill" (list (deepCopy $defaults) .Values) -}}
+    {{- /* Charts before 2.0 had a StatefulSet. */ -}}
+    {{- include "openstack-cinder-csi.observe" (list . (list "StatefulSet" "Deployment") (printf "%s-controllerplugin" (include "openstack-cinder-csi.name" .)) "controllerplugin" $program) -}}
+    {{- $_ := set .Installed "nodes" dict -}}
+    {{- with .Installed.workload -}}
+      {{- $_ = set $.Installed "nodes" (lookup "apps/v1" "DaemonSet" $.Release.Namespace (printf "%s-nodeplugin" (trimSuffix "-controllerplugin" .metadata.name))) -}}
+    {{- end -}}
+    {{- include "openstack-cinder-csi.inherit" (list . $reused) -}}
+    {{- include "openstack-cinder-csi.noteUnknown" . -}}
+
+    {{- $_ = set .Installed "text" (print (toJson .Installed.workload.spec) (toJson .Installed.nodes.spec)) -}}
+    {{- include "openstack-cinder-csi.strings" (list . .Values "" $defaults) -}}
+    {{- include "openstack-cinder-csi.planImage" (list . .Values.csi.plugin.image "csi.plugin.image" $defaults.csi.plugin.image.repository $program) -}}
+
+    {{- $name := include "openstack-cinder-csi.secretName" . -}}
+    {{- /* Charts before 2.28 created it without secret.enabled, too, for a volume of the values. */ -}}
+    {{- $used := or (eq (toString .Values.secret.enabled) "true") (contains (printf "\"secretName\":%q" $name) (toJson .Values.csi.plugin.volumes)) -}}
+    {{- $create := and $used (eq (toString .Values.secret.create) "true") -}}
+    {{- include "openstack-cinder-csi.planSecret" (list . $name (ternary .Values.secret.data dict $create) $create) -}}
+    {{- if $create }}{{ $_ = set .Installed.secret "render" true }}{{ end -}}
+    {{- if .Installed.other }}{{ include "openstack-cinder-csi.checkSidecars" . }}{{ end -}}
+    {{- include "openstack-cinder-csi.checkSnapshotController" . -}}
+  {{- end -}}
+{{- end -}}
