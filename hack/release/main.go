@@ -97,6 +97,9 @@ func (r *release) run(ctx context.Context, sources string, platforms []string) e
 	if err := r.charts("charts"); err != nil {
 		return fmt.Errorf("package the charts: %w", err)
 	}
+	if r.registry == exampleRegistry {
+		fmt.Fprintln(os.Stderr, "Warning: the charts name the example registry, so an upgrade with them needs an image in its values. REGISTRY names yours.")
+	}
 	if err := os.WriteFile(filepath.Join(r.out, "RELEASE_NOTES.md"), []byte(notes), 0o644); err != nil {
 		return err
 	}

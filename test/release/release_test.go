@@ -76,9 +76,16 @@ func TestARelease(t *testing.T) {
 			"openstack-cloud-controller-manager": "openstack-cloud-controller-manager", "openstack-cinder-csi": "cinder-csi-plugin",
 		} {
 			archive := filepath.Join(out, chart+"-"+strings.TrimPrefix(version, "v")+".tgz")
-			rendered := helm.Render(t, helm.Release{Name: "released", Namespace: "kube-system", Chart: archive})
-			if want := "registry.test/team/" + image + ":" + version; !strings.Contains(rendered.Manifest, want) {
-				t.Errorf("%s does not run %s", chart, want)
+			// As Argo CD renders it, with the image that values for the other chart name.
+			old := "image: {repository: registry.k8s.io/provider-os/" + image + ", tag: v1.33.0}"
+			if image == "cinder-csi-plugin" {
+				old = "csi: {plugin: {" + old + "}}"
+			}
+			for _, values := range []string{"", old} {
+				manifest, err := helm.Template(t, helm.Release{Name: "released", Namespace: "kube-system", Chart: archive, Values: values}, "--api-versions=apps/v1/DaemonSet")
+				if want := `image: "registry.test/team/` + image + ":" + version + `"`; err != nil || !strings.Contains(manifest, want) {
+					t.Errorf("%s with %q lacks %s: %v", chart, values, want, err)
+				}
 			}
 		}
 	})
