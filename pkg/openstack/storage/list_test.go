@@ -92,7 +92,7 @@ func checkLists(t *testing.T, w *testCloud) {
 	hasLength(w.GroupsNamed(ctx, "same"))(t, "groups", crowd)
 	hasLength(w.GroupSnapshotsNamed(ctx, "group"))(t, "group snapshots", crowd)
 	hasLength(w.SnapshotsOfGroup(ctx, taken.ID))(t, "snapshots of a group", crowd)
-	hasLength(w.Client.Attachments(ctx, shared))(t, "attachments", crowd)
+	hasLength(w.Attachments(ctx, shared))(t, "attachments", crowd)
 	hasLength(w.ServerVolumes(ctx, w.server))(t, "volumes of a server", crowd)
 	hasLength(w.Messages(ctx, other))(t, "messages", crowd)
 	hasLength(w.Zones(ctx))(t, "zones", 1)
