@@ -109,12 +109,8 @@ func (c *Client) listServers(ctx context.Context) ([]instances.Server, error) {
 		return nil, made.ListError(err)
 	}
 	out := make([]instances.Server, 0, len(all))
-	seen := make(map[string]bool, len(all))
 	for _, server := range all {
-		if !seen[server.ID] {
-			seen[server.ID] = true
-			out = append(out, server.toInstanceServer())
-		}
+		out = append(out, server.toInstanceServer())
 	}
 	return out, nil
 }
