@@ -139,7 +139,7 @@ func (c *Controller) alreadyShares(ctx context.Context, reader *listReader, s *s
 	if len(members) == 0 {
 		return statusShowsAddress(ctx, reader, s, b, all)
 	}
-	return c.membersInNodeSubnets(ctx, s, &whole, slices.DeleteFunc(members, func(m tree.Member) bool { return !ours[m.Address] }))
+	return c.membersInNodeSubnets(ctx, &whole, slices.DeleteFunc(members, func(m tree.Member) bool { return !ours[m.Address] }))
 }
 
 // findByName looks for the Service's own load balancer by its generated names.

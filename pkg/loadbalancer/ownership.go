@@ -119,7 +119,7 @@ func (c *Controller) membersAreOurNodes(ctx context.Context, s *serviceInfo, b *
 	if slices.ContainsFunc(members, func(m tree.Member) bool { return !ours[m.Address] }) {
 		return false, nil
 	}
-	return c.membersInNodeSubnets(ctx, s, b, members)
+	return c.membersInNodeSubnets(ctx, b, members)
 }
 
 // membersOn are those in the Service's pools on the load balancer.
@@ -134,7 +134,7 @@ func (s *serviceInfo) membersOn(b *tree.Balancer) []tree.Member {
 }
 
 // membersInNodeSubnets reports whether there are members, and all are in the subnets of our nodes.
-func (c *Controller) membersInNodeSubnets(ctx context.Context, s *serviceInfo, b *tree.Balancer, members []tree.Member) (bool, error) {
+func (c *Controller) membersInNodeSubnets(ctx context.Context, b *tree.Balancer, members []tree.Member) (bool, error) {
 	if len(members) == 0 {
 		return false, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -86,7 +87,7 @@ func addRegion(text json.RawMessage) (json.RawMessage, error) {
 			at.Path = otherRegionPath + at.Path
 			added = append(added, map[string]string{"interface": e["interface"], "region": "Another", "region_id": "Another", "url": at.String()})
 		}
-		catalog[i].Endpoints = append(added, service.Endpoints...)
+		catalog[i].Endpoints = slices.Concat(added, service.Endpoints)
 	}
 	return json.Marshal(catalog)
 }
