@@ -16,20 +16,17 @@ const nodesForRegion = 500
 
 // NodesOf returns Options.Nodes for a cluster. It reads the API server, because the first call to the cloud can come
 // before any informer has synced.
-func NodesOf(cluster kubernetes.Interface) func(context.Context) (session.Nodes, error) {
-	return func(ctx context.Context) (session.Nodes, error) {
+func NodesOf(cluster kubernetes.Interface) func(context.Context) ([]session.Node, error) {
+	return func(ctx context.Context) ([]session.Node, error) {
 		list, err := cluster.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: nodesForRegion})
 		if err != nil {
-			return session.Nodes{}, fmt.Errorf("list nodes: %w", err)
+			return nil, fmt.Errorf("list nodes: %w", err)
 		}
-		var nodes session.Nodes
+		nodes := make([]session.Node, len(list.Items))
 		for i := range list.Items {
 			id := nodeidentity.Of(&list.Items[i])
-			if id.FromProviderID != "" {
-				nodes.ServerIDs = append(nodes.ServerIDs, id.FromProviderID)
-			}
-			nodes.ServerIDs = append(nodes.ServerIDs, id.FromSystemUUID...)
-			nodes.Names = append(nodes.Names, list.Items[i].Name)
+			nodes[i].Name = list.Items[i].Name
+			nodes[i].ServerIDs = append([]string{id.FromProviderID}, id.FromSystemUUID...)
 		}
 		return nodes, nil
 	}

@@ -102,8 +102,33 @@ func TestRegion_SearchedAndLoggedOnce(t *testing.T) {
 			}
 			time.Sleep(24 * time.Hour)
 		}
-		if len(log) != 1 || !strings.Contains(log[0], `"region"="RegionOne"`) || other.Requests.Load() != 1 {
-			t.Errorf("got %d requests in the other region and the log %q, want one of each", other.Requests.Load(), log)
+		if len(log) != 1 || !strings.Contains(log[0], `"region"="RegionOne"`) || other.Requests.Load() > 1 {
+			t.Errorf("got %d requests in the other region and the log %q, want one line and no second request", other.Requests.Load(), log)
+		}
+	})
+}
+
+// Callers with a short timeout would never see the end of a search that waits for such a region.
+func TestRegion_NoWaitForASilentOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sim := cloudtest.New(simulator.Options{})
+		client := regionless(t, sim, &cloudtest.OtherRegion{Silent: true}, kubetest.Node(sim.Boot("node-1")))
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if _, err := client.Router(ctx, sim.RouterID); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestRegion_ServersCannotBeListed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sim := cloudtest.New(simulator.Options{})
+		sim.AddFault(simulator.Fault{Match: "GET /servers", Kind: simulator.FailBefore, Status: http.StatusUnauthorized})
+		other := &cloudtest.OtherRegion{Servers: []simulator.Server{{ID: "22222222-2222-4222-8222-222222222222", Name: "database"}}}
+		client := regionless(t, sim, other, kubetest.Node(sim.Boot("node-1")))
+		if _, err := client.Router(t.Context(), sim.RouterID); err != nil || sim.Count("GET /servers/*") != 1 {
+			t.Errorf("got %v and %d reads of a server, want one", err, sim.Count("GET /servers/*"))
 		}
 	})
 }

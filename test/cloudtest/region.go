@@ -27,6 +27,8 @@ type OtherRegion struct {
 	Servers []simulator.Server
 	// Status is the answer to every request in the region, unless it is 0.
 	Status int
+	// Silent makes requests in the region wait until they are given up.
+	Silent bool
 	// Requests counts the requests in the region.
 	Requests atomic.Int32
 }
@@ -48,6 +50,10 @@ func (o *OtherRegion) Serve(t testing.TB, cloud Simulated) string {
 func (o *OtherRegion) RoundTrip(r *http.Request) (*http.Response, error) {
 	if strings.HasPrefix(r.URL.Path, otherRegionPath) {
 		o.Requests.Add(1)
+		if o.Silent {
+			<-r.Context().Done()
+			return nil, r.Context().Err()
+		}
 		return o.answer(r)
 	}
 	response, err := o.Next.RoundTrip(r)

@@ -64,13 +64,17 @@ func newController(ctx context.Context, f *flags, cfg *config.Config) (*controll
 }
 
 // nodesOf returns session.Options.Nodes, which is nil without an API server.
-func nodesOf(api *cluster.Client) func(context.Context) (session.Nodes, error) {
+func nodesOf(api *cluster.Client) func(context.Context) ([]session.Node, error) {
 	if api == nil {
 		return nil
 	}
-	return func(ctx context.Context) (session.Nodes, error) {
+	return func(ctx context.Context) ([]session.Node, error) {
 		ids, err := api.ServerIDs(ctx)
-		return session.Nodes{ServerIDs: ids}, err
+		nodes := make([]session.Node, len(ids))
+		for i, id := range ids {
+			nodes[i].ServerIDs = []string{id}
+		}
+		return nodes, err
 	}
 }
 

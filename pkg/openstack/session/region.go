@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,11 +17,11 @@ import (
 	"underlay/internal/sharedread"
 )
 
-// Nodes identifies the servers of a cluster's nodes, as far as the nodes tell.
-type Nodes struct {
-	// ServerIDs are the UUIDs that the servers may have, in lower case.
+// Node identifies the server of a cluster's node, as far as the node tells.
+type Node struct {
+	Name string
+	// ServerIDs are the UUIDs that the server may have, the most likely first. Empty ones are ignored.
 	ServerIDs []string
-	Names     []string
 }
 
 const (
@@ -30,7 +31,7 @@ const (
 	regionSearchPeriod = 15 * time.Second
 	// regionGuessPeriod is the same if the search has chosen a region by the project's other servers.
 	regionGuessPeriod = 5 * time.Minute
-	// serversAskedByID is how many IDs are looked up in a region that does not allow a list.
+	// serversAskedByID is how many servers are looked up in a region that does not allow a list.
 	serversAskedByID = 10
 )
 
@@ -87,7 +88,7 @@ func (f *regionFinder) find(ctx context.Context, of Service, regions []string) (
 		of.Kind, regions, choice.reason)}
 }
 
-// search asks all regions at once for the project's servers.
+// search chooses by the servers that the project has in each region.
 func (f *regionFinder) search(ctx context.Context) (regionChoice, error) {
 	grant, err := f.session.keys.current(ctx)
 	if err != nil {
@@ -100,13 +101,7 @@ func (f *regionFinder) search(ctx context.Context) (regionChoice, error) {
 		choice = regionChoice{region: regions[0], reason: "it is the only one with a compute service", proven: true}
 	case len(regions) > 1:
 		nodes := f.nodes(ctx)
-		found := make([]regionServers, len(regions))
-		var wg sync.WaitGroup
-		for i, region := range regions {
-			wg.Go(func() { found[i] = f.servers(ctx, grant, region, nodes) })
-		}
-		wg.Wait()
-		choice = chooseRegion(found, nodes)
+		choice = chooseRegion(f.askRegions(ctx, grant, regions, nodes), nodes)
 	}
 	if err := ctx.Err(); err != nil {
 		return regionChoice{}, err
@@ -114,10 +109,28 @@ func (f *regionFinder) search(ctx context.Context) (regionChoice, error) {
 	return f.adopt(ctx, choice, regions), nil
 }
 
+// askRegions asks all regions at once. It stops waiting for the others when one has the servers of all nodes.
+func (f *regionFinder) askRegions(ctx context.Context, grant *grant, regions []string, nodes []Node) []regionServers {
+	ctx, cancel := context.WithTimeout(ctx, regionSearchTimeout)
+	defer cancel()
+	found := make([]regionServers, len(regions))
+	var wg sync.WaitGroup
+	for i, region := range regions {
+		wg.Go(func() {
+			found[i] = f.servers(ctx, grant, region, nodes)
+			if len(nodes) > 0 && found[i].countByID(nodes) == len(nodes) {
+				cancel()
+			}
+		})
+	}
+	wg.Wait()
+	return found
+}
+
 // nodes returns none if the cluster is unknown or does not answer.
-func (f *regionFinder) nodes(ctx context.Context) Nodes {
+func (f *regionFinder) nodes(ctx context.Context) []Node {
 	if f.session.options.Nodes == nil {
-		return Nodes{}
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, regionSearchTimeout)
 	defer cancel()
@@ -158,11 +171,32 @@ type regionServers struct {
 	err     error // the region did not answer
 }
 
+// countByID returns how many of the nodes name one of the servers by its ID.
+func (r regionServers) countByID(nodes []Node) int {
+	return r.count(nodes, func(s briefServer) string { return s.ID }, func(n Node) []string { return n.ServerIDs })
+}
+
+// countByName returns how many of the nodes have the name of one of the servers.
+func (r regionServers) countByName(nodes []Node) int {
+	return r.count(nodes, func(s briefServer) string { return s.Name }, func(n Node) []string { return []string{n.Name} })
+}
+
+func (r regionServers) count(nodes []Node, ofServer func(briefServer) string, ofNode func(Node) []string) (matches int) {
+	present := make(map[string]bool, len(r.servers))
+	for _, server := range r.servers {
+		present[strings.ToLower(ofServer(server))] = true
+	}
+	for _, node := range nodes {
+		if slices.ContainsFunc(ofNode(node), func(key string) bool { return key != "" && present[strings.ToLower(key)] }) {
+			matches++
+		}
+	}
+	return matches
+}
+
 // servers lists the project's servers. If that is denied, as by the access rules of the CSI driver or in a region that
 // is closed to the project, it asks for some of the nodes' servers by ID.
-func (f *regionFinder) servers(ctx context.Context, grant *grant, region string, nodes Nodes) regionServers {
-	ctx, cancel := context.WithTimeout(ctx, regionSearchTimeout)
-	defer cancel()
+func (f *regionFinder) servers(ctx context.Context, grant *grant, region string, nodes []Node) regionServers {
 	client, err := grant.serviceClient(nova, region)
 	if err != nil {
 		return regionServers{region: region, err: err}
@@ -172,7 +206,8 @@ func (f *regionFinder) servers(ctx context.Context, grant *grant, region string,
 	if err = call.Classify(err); !errors.Is(err, cloud.ErrDenied) {
 		return regionServers{region: region, servers: servers, err: err}
 	}
-	for _, id := range nodes.ServerIDs[:min(len(nodes.ServerIDs), serversAskedByID)] {
+	for _, node := range nodes[:min(len(nodes), serversAskedByID)] {
+		id := cmp.Or(node.ServerIDs...)
 		if CheckID(id) != nil {
 			continue
 		}
@@ -191,21 +226,20 @@ func (f *regionFinder) servers(ctx context.Context, grant *grant, region string,
 
 // chooseRegion takes the strongest evidence that any region has: the ID of a node's server, a node's name, any server
 // of the project. Only an ID is enough while another region does not answer.
-func chooseRegion(found []regionServers, nodes Nodes) regionChoice {
-	ids, names := setOf(nodes.ServerIDs), setOf(nodes.Names)
+func chooseRegion(found []regionServers, nodes []Node) regionChoice {
 	silent := slices.IndexFunc(found, func(r regionServers) bool { return r.err != nil })
 	for _, evidence := range []struct {
-		what    string
-		proof   bool
-		matches func(briefServer) bool
+		what  string
+		proof bool
+		count func(regionServers, []Node) int
 	}{
-		{"servers of the nodes", true, func(s briefServer) bool { return ids[strings.ToLower(s.ID)] }},
-		{"servers with the names of nodes", false, func(s briefServer) bool { return names[strings.ToLower(s.Name)] }},
-		{"servers of the project", false, func(briefServer) bool { return true }},
+		{"servers of the nodes", true, regionServers.countByID},
+		{"servers with the names of nodes", false, regionServers.countByName},
+		{"servers of the project", false, func(r regionServers, _ []Node) int { return len(r.servers) }},
 	} {
 		var regions []string
 		for _, r := range found {
-			if slices.ContainsFunc(r.servers, evidence.matches) {
+			if evidence.count(r, nodes) > 0 {
 				regions = append(regions, r.region)
 			}
 		}
@@ -219,12 +253,4 @@ func chooseRegion(found []regionServers, nodes Nodes) regionChoice {
 		}
 	}
 	return regionChoice{reason: "no region shows a server of the project"}
-}
-
-func setOf(texts []string) map[string]bool {
-	set := make(map[string]bool, len(texts))
-	for _, text := range texts {
-		set[strings.ToLower(text)] = true
-	}
-	return set
 }

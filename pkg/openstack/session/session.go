@@ -31,7 +31,7 @@ type Options struct {
 	Region string
 	// Nodes reads the cluster's nodes. Their servers decide among several regions if none is configured; without it,
 	// only the project's servers do.
-	Nodes func(context.Context) (Nodes, error)
+	Nodes func(context.Context) ([]Node, error)
 	// BeforeWrite may delay or refuse each attempt of a request that changes something.
 	BeforeWrite func(context.Context) error
 	// Transport replaces the network; then the configuration's CA and
