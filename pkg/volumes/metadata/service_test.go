@@ -1,6 +1,7 @@
 package metadata_test
 
 import (
+	"flag"
 	"io"
 	"net"
 	"net/http"
@@ -29,6 +30,9 @@ func inOwnNetwork(t *testing.T) bool {
 		return false
 	}
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
+	if folder := flag.Lookup("test.gocoverdir").Value.String(); folder != "" { // its coverage counts
+		child.Args = append(child.Args, "-test.gocoverdir="+folder)
+	}
 	child.Env = append(os.Environ(), variable+"="+t.Name())
 	child.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 	if out, err := child.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {

@@ -68,3 +68,31 @@ func TestRemedy_EveryBlockingServerHasACommand(t *testing.T) {
 		}
 	}
 }
+
+// A command that lacks its object, or has it in the place of another, does harm or nothing.
+func TestRemedy_CommandsNameTheirObjects(t *testing.T) {
+	for command, r := range map[string]verdict.Remedy{
+		"openstack volume show V":                         verdict.CinderRefuses("V"),
+		"openstack volume backup delete --force B":        verdict.NotDeleted("volume backup", "B"),
+		"volume group snapshot delete G":                  verdict.GroupSnapshotNotDeleted("G"),
+		"openstack volume delete V":                       verdict.DeleteVolumesFirst("V"),
+		"openstack volume snapshot delete C":              verdict.DeleteCopiesFirst("snapshot", "C"),
+		"--remove-volumes V G":                            verdict.LeaveGroup("G", "V"),
+		"openstack server event list S":                   verdict.AttachFails("S"),
+		"openstack server remove volume S V":              verdict.OfMapping(block.Volume{ID: "V", Status: block.StatusReserved}, "S"),
+		"openstack server reboot --hard S":                verdict.OfMapping(block.Volume{ID: "V", Status: block.StatusAvailable}, "S"),
+		"reset-state --type group --state available G":    verdict.OfGroup(block.Group{ID: "G", Status: block.StatusError}),
+		"reset-state --type group --state available G2":   verdict.OfGroup(block.Group{ID: "G2", Status: block.StatusCreating}),
+		"volume attachment delete A":                      verdict.OrphanStays("V", "A"),
+		"volume attachment delete outside":                verdict.OfHolder(block.Volume{ID: "V"}, block.Attachment{ID: "outside"}),
+		"volume service list --service cinder-backup":     verdict.NoBackupService(),
+		"openstack limits show --absolute":                verdict.QuotaUsedUp(),
+		"openstack application credential create NAME":    verdict.Denied(),
+		"openstack compute service list":                  verdict.CloudFails(),
+		"--os-volume-api-version 3.3 volume message list": verdict.CinderFails(),
+	} {
+		if !strings.Contains(r.Text, command+"`") || strings.Contains(r.Text, "%!") {
+			t.Errorf("got %q, want a command that ends with %q", r.Text, command)
+		}
+	}
+}
