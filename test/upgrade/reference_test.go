@@ -34,8 +34,11 @@ var (
 	prose = []string{"Meaning", "What a value calls for", "What it does", "Why"}
 )
 
-// corrected are results of the first release that were wrong: Octavia is never done at once.
+// corrected are results of the first release that were wrong.
 var corrected = []string{
+	// The claim is gone before its volume is deleted, so the event was never recorded.
+	"VolumeNotDeleted: Severity was `Warning, on the PersistentVolumeClaim` and is `Warning, on the PersistentVolume`",
+	// Octavia is never done at once.
 	"underlay simulate --load-balancer-create: Default was `0s` and is `500ms`",
 	"underlay simulate --load-balancer-update: Default was `0s` and is `100ms`",
 }
