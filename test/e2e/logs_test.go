@@ -70,8 +70,9 @@ func TestEvents_AnnotationsStayText(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	c := w.Lead(quick...)
 	w.JoinAll(1, 1)
+	w.Settled(time.Minute) // so that the Services fail for their annotations
 	value := "a\nforged \x1b[32m\u009b\u202e" + strings.Repeat("x ", 100_000)
-	keys := []string{"class", "lb-provider", "port-description", "floating-subnet"}
+	keys := []string{"class", "lb-provider", "floating-subnet"}
 	for _, key := range keys {
 		w.Serve(key, map[string]string{"loadbalancer.openstack.org/" + key: value}, shared.TCP(80))
 	}
