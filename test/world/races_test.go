@@ -14,6 +14,7 @@ const (
 
 	cloneBy = "crypto/tls.(*Config).Clone()\n      common.go:1009 +0x41b\n  "
 	certs   = "k8s.io/apiserver/pkg/server/dynamiccertificates.(*DynamicServingCertificateController).syncCerts()"
+	timing  = "k8s.io/client-go/transport.(*debuggingRoundTripper).RoundTrip"
 	serving = "k8s.io/apiserver/pkg/server.(*SecureServingInfo).tlsConfig()"
 )
 
@@ -35,6 +36,8 @@ func TestOnlyTheRacesOfTheFrameworkAreLetPass(t *testing.T) {
 		"another of the framework's": {report(reader, reader), 1},
 		"the HTTPS server's":         {report(cloneBy+certs, serving), 0},
 		"a tls.Config of ours":       {report(cloneBy+ours, ours), 1},
+		"client-go's timing":         {report(timing+"()", timing+".func6()"), 0},
+		"ours with the timing":       {report(ours, timing+".func6()"), 1},
 		"both":                       {report(reader, writer) + report(ours, ours), 1},
 	} {
 		got := world.Races(tc.log)
