@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +19,9 @@ import (
 	"underlay/test/kubetest"
 	"underlay/test/world"
 )
+
+// ourComponents are the sources of the controller manager's events. kube-controller-manager has warnings of its own.
+var ourComponents = []string{"cloud-controller-manager", "cloud-node-controller", "cloud-node-lifecycle-controller", "route_controller", "service-controller"}
 
 // confFlag writes a cloud.conf and returns the flag that names it.
 func confFlag(t *testing.T, text string) string {
@@ -67,7 +71,9 @@ func TestFirstStart_Quiet(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, e := range warnings.Items {
-		t.Errorf("got the warning %s on %s: %s", e.Reason, e.InvolvedObject.Name, e.Message)
+		if slices.Contains(ourComponents, e.Source.Component) {
+			t.Errorf("got the warning %s on %s: %s", e.Reason, e.InvolvedObject.Name, e.Message)
+		}
 	}
 }
 
