@@ -92,9 +92,8 @@ func (r *reader) read(in Input) Intent {
 		served:         len(in.Service.Status.LoadBalancer.Ingress) > 0,
 		families:       families(in.Service), knownAddresses: knownAddresses(in.Service), hostname: s.hostname(hostname).value, ipMode: s.enum(ipMode, "").value,
 	}
-	internal := s.boolean(internalLB, in.Config.InternalLB)
-	w.internal = internal.value || in.Config.InternalLB
-	if w.internal && !internal.value {
+	w.internal = Internal(in.Service, in.Config)
+	if internal := s.boolean(internalLB, in.Config.InternalLB); w.internal && !internal.value {
 		w.notice(SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.key)
 	}
 	s.uuid(balancerID, "")

@@ -34,3 +34,9 @@ func BalancerID(service *v1.Service) string {
 	}
 	return text
 }
+
+// Internal reports whether the Service must not be reachable from outside: its annotation or internal-lb says so. An
+// invalid annotation counts as unset, as in Read.
+func Internal(service *v1.Service, conf config.LoadBalancer) bool {
+	return conf.InternalLB || strings.TrimSpace(service.Annotations[internalLB]) == "true"
+}
