@@ -128,6 +128,7 @@ var badFiles = []struct {
 	{"old lb-version", sound + "[LoadBalancer]\nlb-version=v1\n", []string{`warning cloud.conf:9: [LoadBalancer] lb-version: "v1" is not a known value`}},
 	{"bad endpoint type", sound + "os-endpoint-type=private\n", []string{`error cloud.conf:8: [Global] os-endpoint-type: "private" is not a valid value for this key; write public, internal or admin`}},
 	{"bad search order", sound + "[Metadata]\nsearch-order=configDrive,cloudInit\n", []string{`error cloud.conf:9: [Metadata] search-order: "cloudInit" is not a valid value for this key; write configDrive or metadataService`}},
+	{"misspelled restriction", sound + "[LoadBalancer]\nrestrict=sharing,member\n", []string{`error cloud.conf:9: [LoadBalancer] restrict: "member" is not a valid value for this key; did you mean members? Valid values are sharing, addresses, certificates, members, cloud-ids or all`}},
 	{"bad regular expression", sound + "[LoadBalancer]\nfloating-subnet=~(a\n", []string{`error cloud.conf:9: [LoadBalancer] floating-subnet: "(a" is not a regular expression`}},
 	{"bad glob", sound + "[LoadBalancer]\nfloating-subnet=!a[\n", []string{`error cloud.conf:9: [LoadBalancer] floating-subnet: "a[" is not a glob`}},
 	{"bad label", sound + "[LoadBalancer]\nnode-selector=a=b,=c\n", []string{`error cloud.conf:9: [LoadBalancer] node-selector: "=c" is not a label; write node-selector=name=value`}},

@@ -83,6 +83,8 @@ type LoadBalancer struct {
 	// Tags, separated by commas, are put on every load balancer.
 	Tags           string
 	UseAppProtocol bool
+	// Restrict has values of Restriction, or "all". Use Restricts to read it.
+	Restrict []string
 }
 
 // LoadBalancerClass is one [LoadBalancerClass "name"].
