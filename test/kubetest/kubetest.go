@@ -1,11 +1,9 @@
-// Package kubetest makes Kubernetes objects for tests, and reads and changes them. It serves client-go's fake
-// API server as well as a real one.
+// Package kubetest has a fake API server for tests, makes Kubernetes objects, and reads and changes them on the fake
+// server as well as on a real one.
 //
+//	client := kubetest.NewAPI()
 //	node := kubetest.Create(t, client.CoreV1().Nodes(), kubetest.Node(server, "10.244.1.0/24"))
 //	kubetest.Update(t, client.CoreV1().Nodes(), "node-1", func(n *v1.Node) { n.Spec.Unschedulable = true })
-//
-// As the fake API server take fake.NewSimpleClientset: fake.NewClientset, which knows server-side apply, takes
-// most of a test's processor time.
 package kubetest
 
 import (
@@ -15,6 +13,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/retry"
 	cloudproviderapi "k8s.io/cloud-provider/api"
@@ -22,25 +21,44 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
+// Object is a pointer to an object of Kubernetes, such as *v1.Node.
+type Object interface {
+	metav1.Object
+	runtime.Object
+}
+
 // Client is the client of one kind of object, such as CoreV1().Nodes().
-type Client[T any] interface {
+type Client[T Object] interface {
 	Create(ctx context.Context, object T, options metav1.CreateOptions) (T, error)
 	Get(ctx context.Context, name string, options metav1.GetOptions) (T, error)
 	Update(ctx context.Context, object T, options metav1.UpdateOptions) (T, error)
+	Delete(ctx context.Context, name string, options metav1.DeleteOptions) error
 }
 
-// Create adds an object.
-func Create[T any](t testing.TB, client Client[T], object T) T {
+// statusClient is the client of a kind with the status subresource.
+type statusClient[T Object] interface {
+	UpdateStatus(ctx context.Context, object T, options metav1.UpdateOptions) (T, error)
+}
+
+// Create adds an object. The API server drops the status and the DeletionTimestamp of a new object: they follow as
+// in [Update], and a running controller may see the object without them.
+func Create[T Object](t testing.TB, client Client[T], object T) T {
 	t.Helper()
 	created, err := client.Create(t.Context(), object, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
+	if status := part(object, "Status"); status.IsValid() && !status.IsZero() && !samePart(object, created, "Status") {
+		created = Update(t, client, created.GetName(), func(o T) { copyPart(o, object, "Status") })
+	}
+	if at := object.GetDeletionTimestamp(); at != nil {
+		created = Update(t, client, created.GetName(), func(o T) { o.SetDeletionTimestamp(at) })
+	}
 	return created
 }
 
 // Get reads an object.
-func Get[T any](t testing.TB, client Client[T], name string) T {
+func Get[T Object](t testing.TB, client Client[T], name string) T {
 	t.Helper()
 	object, err := client.Get(t.Context(), name, metav1.GetOptions{})
 	if err != nil {
@@ -49,18 +67,35 @@ func Get[T any](t testing.TB, client Client[T], name string) T {
 	return object
 }
 
-// Update changes an object as kubectl edit does, and again after a conflict.
-func Update[T any](t testing.TB, client Client[T], name string, change func(T)) T {
+// Update changes an object, and again after a conflict. Each part of the change takes the request that the API server
+// has for it: an update, then an update of the status, then a deletion if the change sets DeletionTimestamp.
+func Update[T Object](t testing.TB, client Client[T], name string, change func(T)) T {
 	t.Helper()
-	var updated T
-	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		object, err := client.Get(t.Context(), name, metav1.GetOptions{})
-		if err == nil {
-			change(object)
-			updated, err = client.Update(t.Context(), object, metav1.UpdateOptions{})
+	var old, wanted, updated T
+	err := retry.RetryOnConflict(retry.DefaultRetry, func() (err error) {
+		if old, err = client.Get(t.Context(), name, metav1.GetOptions{}); err != nil {
+			return err
 		}
+		wanted = old.DeepCopyObject().(T)
+		change(wanted)
+		sent := wanted.DeepCopyObject().(T)
+		sent.SetDeletionTimestamp(old.GetDeletionTimestamp())
+		updated, err = client.Update(t.Context(), sent, metav1.UpdateOptions{})
 		return err
 	})
+	if status, has := client.(statusClient[T]); err == nil && has && !samePart(old, wanted, "Status") {
+		err = retry.RetryOnConflict(retry.DefaultRetry, func() (err error) {
+			if updated, err = client.Get(t.Context(), name, metav1.GetOptions{}); err != nil {
+				return err
+			}
+			copyPart(updated, wanted, "Status")
+			updated, err = status.UpdateStatus(t.Context(), updated, metav1.UpdateOptions{})
+			return err
+		})
+	}
+	if err == nil && old.GetDeletionTimestamp() == nil && wanted.GetDeletionTimestamp() != nil {
+		err = client.Delete(t.Context(), name, metav1.DeleteOptions{})
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
