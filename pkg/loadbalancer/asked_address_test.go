@@ -6,8 +6,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	clienttesting "k8s.io/client-go/testing"
 
 	simulator "underlay/sandbox/openstack"
 )
@@ -90,13 +88,6 @@ func (a askedAddress) run(t *testing.T, set func(s *v1.Service, address string))
 	w := newFixture(t, 0)
 	roomy(w)
 	address := a.address(w)
-	// Events of the same instant have the same name, because client-go derives it from the time.
-	w.kube.PrependReactor("create", "events", func(action clienttesting.Action) (bool, runtime.Object, error) {
-		if e, ok := action.(clienttesting.CreateAction).GetObject().(*v1.Event); ok {
-			e.Name += "." + e.Reason
-		}
-		return false, nil, nil
-	})
 	p := w.start()
 	defer p.end()
 	w.service("web", func(s *v1.Service) {

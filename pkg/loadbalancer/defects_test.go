@@ -10,11 +10,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes/fake"
 
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
+	"underlay/test/kubetest"
 )
 
 // Regression tests for known defects of openstack-cloud-controller-manager, one test each.
@@ -266,7 +266,7 @@ func TestSharedListenerIsNotTakenOver(t *testing.T) {
 func (w *fixture) second(uid string) *fixture {
 	other := *w
 	other.cloud = new(*w.cloud) // its nodes may be on another network
-	other.kube, other.uid = fake.NewSimpleClientset(), uidOf(uid)
+	other.kube, other.uid = kubetest.NewAPI(), uidOf(uid)
 	other.servers = map[string]simulator.Server{}
 	return &other
 }

@@ -22,7 +22,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
-	"k8s.io/apimachinery/pkg/watch"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/client-go/informers"
 	coreinformers "k8s.io/client-go/informers/core/v1"
@@ -50,9 +49,7 @@ func TestMain(m *testing.M) {
 	if !testing.Verbose() {
 		klog.SetLogger(logr.Discard())
 	}
-	// The fake API server panics where more objects change than this before anybody looks.
-	watch.DefaultChanSize = 5000
-	// Its error handler sleeps by a clock that the bubbles do not share.
+	// The framework's error handler sleeps by a clock that the bubbles do not share.
 	utilruntime.ErrorHandlers = nil
 	os.Exit(m.Run())
 }
@@ -145,7 +142,7 @@ func on(public string) fixtureOption {
 
 func newFixture(t *testing.T, nodes int, options ...fixtureOption) *fixture {
 	t.Helper()
-	w := &fixture{t: t, kube: fake.NewSimpleClientset(), servers: map[string]simulator.Server{}, uid: uidOf(clusterUID), watched: &watchedReads{seen: map[string]bool{}}}
+	w := &fixture{t: t, kube: kubetest.NewAPI(), servers: map[string]simulator.Server{}, uid: uidOf(clusterUID), watched: &watchedReads{seen: map[string]bool{}}}
 	o := simulator.Options{}
 	for _, option := range options {
 		option(w, &o)
@@ -201,6 +198,15 @@ func (w *fixture) changeNode(i int, change func(*v1.Node)) {
 	kubetest.Update(w.t, w.kube.CoreV1().Nodes(), nodeName(i), change)
 }
 
+// replaceNode registers a node anew, for a change that the API server refuses, such as of the provider ID.
+func (w *fixture) replaceNode(i int, change func(*v1.Node)) {
+	w.t.Helper()
+	node := kubetest.Node(w.servers[nodeName(i)])
+	change(node)
+	w.leave(i)
+	kubetest.Create(w.t, w.kube.CoreV1().Nodes(), node)
+}
+
 // port of a Service: TCP/80 unless said otherwise; the NodePort is 30000 more.
 func tcp(port int32) v1.ServicePort {
 	return v1.ServicePort{Name: fmt.Sprintf("tcp-%d", port), Protocol: v1.ProtocolTCP, Port: port, NodePort: 30000 + port, TargetPort: intstr.FromInt32(8080)}
@@ -232,9 +238,6 @@ func (w *fixture) service(name string, change func(*v1.Service), ports ...v1.Ser
 	if change != nil {
 		change(s)
 	}
-	if len(s.Annotations) == 0 {
-		s.Annotations = nil // as the API server has it
-	}
 	kubetest.Create(w.t, w.kube.CoreV1().Services("shop"), s)
 }
 
@@ -262,16 +265,18 @@ func (w *fixture) change(name string, change func(*v1.Service)) {
 	})
 }
 
-// delete deletes a Service as the API server does: it stays until its finalizers are gone.
+// delete deletes a Service, which stays until its finalizers are gone.
 func (w *fixture) delete(name string) {
 	w.t.Helper()
-	s := w.get(name)
-	if len(s.Finalizers) > 0 {
-		now := metav1.NewTime(time.Now())
-		w.change(name, func(s *v1.Service) { s.DeletionTimestamp = &now })
-		return
-	}
 	if err := w.kube.CoreV1().Services("shop").Delete(w.t.Context(), name, metav1.DeleteOptions{}); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// lose removes a Service in spite of its finalizers, as restoring an older etcd does.
+func (w *fixture) lose(name string) {
+	w.t.Helper()
+	if err := w.kube.Tracker().Delete(v1.SchemeGroupVersion.WithResource("services"), "shop", name); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -445,12 +450,6 @@ func (w *fixture) settle(within time.Duration) {
 		waiting := ""
 		for i := range list.Items {
 			s := &list.Items[i]
-			if s.DeletionTimestamp != nil && len(s.Finalizers) == 0 {
-				if err := w.kube.CoreV1().Services(s.Namespace).Delete(w.t.Context(), s.Name, metav1.DeleteOptions{}); err != nil {
-					w.t.Fatal(err)
-				}
-				continue
-			}
 			wants := s.Spec.Type == v1.ServiceTypeLoadBalancer && s.DeletionTimestamp == nil
 			if wants != (len(s.Status.LoadBalancer.Ingress) > 0) || !wants && len(s.Finalizers) > 0 {
 				waiting = s.Name

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	simulator "underlay/sandbox/openstack"
 )
@@ -104,9 +103,7 @@ func (w *fixture) upstreamGuestAlone(service string) (id string) {
 	w.t.Helper()
 	id, address := w.upstreamBalancer(true)
 	w.upstreamGuest(service, id, address)
-	if err := w.kube.CoreV1().Services("shop").Delete(w.t.Context(), "web", metav1.DeleteOptions{}); err != nil {
-		w.t.Fatal(err)
-	}
+	w.lose("web")
 	return id
 }
 

@@ -67,7 +67,7 @@ func TestNodesWithProviderIDsOfAnotherProvider(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				w := newFixture(t, 2, configured("manage-security-groups=true"))
 				for i := range 2 {
-					w.changeNode(i, func(n *v1.Node) {
+					w.replaceNode(i, func(n *v1.Node) {
 						n.Spec.ProviderID, n.Status.NodeInfo.SystemUUID = id.provider, id.system
 						if id.system == "" {
 							n.Status.NodeInfo.SystemUUID = w.servers[n.Name].ID
@@ -93,7 +93,7 @@ func TestNodesWithProviderIDsOfAnotherProvider(t *testing.T) {
 func TestAMemberWithoutAPortIsNamed(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2, configured("manage-security-groups=true"))
-		w.changeNode(1, func(n *v1.Node) {
+		w.replaceNode(1, func(n *v1.Node) {
 			n.Spec.ProviderID = "aws:///eu-west-1a/i-0123456789abcdef0"
 			n.Status.Addresses[0].Address = "10.0.200.7"
 		})

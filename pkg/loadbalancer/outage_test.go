@@ -16,13 +16,10 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// collecting lets time pass while the API server removes Services without finalizers.
+// collecting lets time pass in which deleted Services go.
 func (w *fixture) collecting(d time.Duration) {
 	w.t.Helper()
-	for range int(d / (5 * time.Second)) {
-		pass(5 * time.Second)
-		w.collect()
-	}
+	pass(d)
 }
 
 // TestWhatStillServesIsNotDeletedInVain: load balancers in ERROR may go on serving, and an

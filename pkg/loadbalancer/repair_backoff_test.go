@@ -192,7 +192,6 @@ func (w *fixture) until(name string, stop func() bool) string {
 	wrong := ""
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); pass(3 * time.Second) {
 		synctest.Wait()
-		w.collect()
 		if stop != nil && stop() {
 			return ""
 		}
@@ -201,21 +200,6 @@ func (w *fixture) until(name string, stop func() bool) string {
 		}
 	}
 	return wrong
-}
-
-// collect does what the API server does with deleted Services without finalizers.
-func (w *fixture) collect() {
-	list, err := w.kube.CoreV1().Services("").List(w.t.Context(), metav1.ListOptions{})
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	for _, s := range list.Items {
-		if s.DeletionTimestamp != nil && len(s.Finalizers) == 0 {
-			if err := w.kube.CoreV1().Services(s.Namespace).Delete(w.t.Context(), s.Name, metav1.DeleteOptions{}); err != nil {
-				w.t.Fatal(err)
-			}
-		}
-	}
 }
 
 // live runs the story with the process, and checks everything after each step.
