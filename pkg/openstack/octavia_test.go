@@ -52,7 +52,7 @@ func (w *testCloud) wholeTree(ref string) tree.Balancer {
 					AdminUp: new(true), ConnectionLimit: new(100), TimeoutClientData: new(1000), TimeoutMemberConnect: new(2000),
 					TimeoutMemberData: new(3000), TimeoutTCPInspect: new(10), AllowedCIDRs: []string{"10.0.0.0/8", "2001:db8::/32"},
 					InsertHeaders: map[string]string{"X-Forwarded-For": "true"}, DefaultTLSContainerRef: &ref, SNIContainerRefs: []string{ref},
-					TLSVersions: []string{"TLSv1.2", "TLSv1.3"}, TLSCiphers: new("TLS_AES_256_GCM_SHA384"), ALPNProtocols: []string{"http/1.1", "h2"},
+					TLSVersions: []string{"TLSv1.2", "TLSv1.3"}, TLSCiphers: new("ECDHE-RSA-AES256-GCM-SHA384"), ALPNProtocols: []string{"http/1.1", "h2"},
 					HSTS: &tree.HSTS{MaxAge: 60, IncludeSubdomains: true},
 				},
 				Pool: &tree.Pool{

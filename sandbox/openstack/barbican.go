@@ -1,6 +1,7 @@
 package openstack
 
 import (
+	"crypto/x509"
 	"encoding/asn1"
 	"encoding/base64"
 	"encoding/json"
@@ -30,6 +31,8 @@ type secret struct {
 	// readers are the users who may read it, too; private keeps its project from it.
 	readers []string
 	private bool
+	// chain is what bundled has decoded.
+	chain []*x509.Certificate
 }
 
 // container holds references to secrets.

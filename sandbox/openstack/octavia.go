@@ -27,6 +27,8 @@ type octavia struct {
 	gone      map[string]string
 	// rows are all objects by id.
 	rows map[string]lbRow
+	// backends are those that have failed health checks at some time.
+	backends map[lbBackend]lbAnswers
 	// count numbers the rows, for lists of things of the same instant.
 	count int
 	// quotas are the limits that differ from the defaults, by project and resource.
@@ -40,6 +42,7 @@ func newOctavia(c *Cloud) *octavia {
 	o := &octavia{
 		cloud: c, minor: octaviaNewest, pace: DefaultLoadBalancerPace(), serviceProject: newHexID(),
 		gone: map[string]string{}, rows: map[string]lbRow{}, quotas: map[string]map[string]int{},
+		backends: map[lbBackend]lbAnswers{},
 	}
 	if c.options.OctaviaVersion != "" {
 		o.setVersion(c.options.OctaviaVersion)

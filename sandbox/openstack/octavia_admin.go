@@ -44,25 +44,14 @@ func touch(v lbRow) {
 	}
 }
 
-// lbReported changes what the health manager has found. It writes to the rows alone whose operating
-// status is another one then (octavia/amphorae/drivers/health/heartbeat_udp.py, _update_status).
+// lbReported changes what the health manager has found of any object, by id.
 func lbReported[T lbRow](c *Cloud, id string, run func(v T)) {
 	adminChange(c, "report on "+id, func(o *octavia) (T, error) {
 		v, found := lbFind[T](o, id)
 		if !found {
 			return v, lbMissing("object", id)
 		}
-		parts := v.balancer().parts()
-		before := make([]string, len(parts))
-		for i, part := range parts {
-			before[i] = part.operating()
-		}
-		run(v)
-		for i, part := range parts {
-			if part.operating() != before[i] {
-				part.base().Updated = time.Now()
-			}
-		}
+		v.balancer().report(func() { run(v) })
 		return v, nil
 	})
 }
@@ -70,12 +59,15 @@ func lbReported[T lbRow](c *Cloud, id string, run func(v T)) {
 // SetLoadBalancerStatus sets the provisioning status of a load balancer, or of
 // any part of one: ACTIVE, ERROR or a PENDING one, in which it then stays.
 func (c *Cloud) SetLoadBalancerStatus(id, status string) {
-	adminChangeRow(c, id, func(_ *octavia, v lbRow) error {
+	adminChangeRow(c, id, func(o *octavia, v lbRow) error {
 		v.base().Provisioning = status
 		b, whole := v.(*loadBalancer)
 		if v.base().providerUnaware = !whole && status == lbPendingCreate; whole {
 			b.due = time.Time{}
-			b.live = b.live || status == lbActive
+			if status == lbActive && !b.live {
+				b.live = true
+				o.serve(b, time.Now())
+			}
 		}
 		return nil
 	})
@@ -99,16 +91,6 @@ func (c *Cloud) FailLoadBalancerCreates(n int) {
 	c.octavia.failing = n
 }
 
-// FailLoadBalancerChange lets the next change of a load balancer go wrong. As in
-// Octavia, what was changed is in ERROR then: a listener, pool or member, with the
-// load balancer ACTIVE, or the load balancer itself.
-func (c *Cloud) FailLoadBalancerChange(id string) {
-	adminChangeRow(c, id, func(_ *octavia, b *loadBalancer) error {
-		b.fails = true
-		return nil
-	})
-}
-
 // DeleteLoadBalancer removes a load balancer whole, with what it has in Neutron.
 func (c *Cloud) DeleteLoadBalancer(id string) {
 	adminChangeRow(c, id, func(o *octavia, b *loadBalancer) error {
@@ -125,7 +107,7 @@ func (c *Cloud) DeleteLoadBalancerPart(id string) {
 		}
 		b := v.balancer()
 		o.drop(v)
-		o.plug(b)
+		o.applyByHand(b)
 		return nil
 	})
 }
@@ -153,7 +135,7 @@ func (c *Cloud) EditLoadBalancer(id string, attributes Attributes) {
 			delete(given, "default_pool_id")
 		}
 		v.base().set(given)
-		o.plug(v.balancer())
+		o.applyByHand(v.balancer())
 		return nil
 	})
 }
@@ -284,6 +266,7 @@ func (c *Cloud) SetMembers(poolID string, members ...Attributes) {
 		for _, m := range slices.Clone(p.members) {
 			o.drop(m)
 		}
+		o.applyByHand(p.lb)
 		return nil
 	})
 	for _, m := range members {
@@ -298,5 +281,5 @@ func (o *octavia) addActiveRows(b *loadBalancer, rows ...lbRow) {
 		o.rows[v.base().ID] = v
 		touch(v)
 	}
-	o.plug(b)
+	o.applyByHand(b)
 }

@@ -109,14 +109,7 @@ func (b lbBody) kept() lbBody {
 }
 
 func (o *octavia) applyBatch(b memberBatch) error {
-	var what lbRow = b.pool
-	switch {
-	case len(b.created) > 0:
-		what = b.created[0]
-	case len(b.leaving) > 0:
-		what = b.leaving[0]
-	}
-	if err := o.changeMembers(b.pool, what); err != nil {
+	if err := o.beginChange(b.pool.lb, lbChange{what: b.pool, batch: true}, append(lbRows(b.pool.listeners()), b.pool)); err != nil {
 		return err
 	}
 	for _, m := range b.created {

@@ -1,10 +1,29 @@
 package openstack
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // States of operation, as the health manager makes them of what an amphora
 // reports (octavia/amphorae/drivers/health/heartbeat_udp.py). What is new is
 // OFFLINE until its load balancer has been ACTIVE once.
+
+// report changes what the health manager has found. It writes to the rows alone whose operating
+// status is another one then (_update_status).
+func (b *loadBalancer) report(change func()) {
+	parts := b.parts()
+	before := make([]string, len(parts))
+	for i, part := range parts {
+		before[i] = part.operating()
+	}
+	change()
+	for i, part := range parts {
+		if part.operating() != before[i] {
+			part.base().Updated = time.Now()
+		}
+	}
+}
 
 // pending reports whether nobody has reported on a row yet.
 func (b *lbObjectBase) pending() bool { return b.Provisioning == lbPendingCreate }
@@ -29,15 +48,18 @@ func (b *loadBalancer) operating() string {
 }
 
 func (l *lbListener) operating() string {
-	if !l.lb.live || l.pending() || l.values["admin_state_up"] != true {
+	switch {
+	case !l.lb.live || l.pending() || l.values["admin_state_up"] != true, l.served == nil && l.lb.dead:
 		return lbOffline
+	case l.served == nil: // the heartbeat lacks it
+		return lbError
 	}
 	return lbOnline
 }
 
 // operating: a pool without members works; one that no listener uses is not there.
 func (p *lbPool) operating() string {
-	if !p.lb.live || p.pending() || p.values["admin_state_up"] != true || !p.used() {
+	if !p.lb.live || p.pending() || p.served == nil || p.values["admin_state_up"] != true || !p.used() {
 		return lbOffline
 	}
 	failed, serving := 0, 0
@@ -71,8 +93,10 @@ func (m *lbMember) operating() string {
 		return m.reported
 	case !monitored && m.values["admin_state_up"] == true:
 		return lbNoMonitor
-	case !m.pool.lb.live || m.pending() || m.values["admin_state_up"] != true || !m.pool.used():
+	case !m.pool.lb.live || m.pending() || m.served == nil || m.values["admin_state_up"] != true || !m.pool.used():
 		return lbOffline
+	case m.down:
+		return lbError
 	case m.values.number("weight") == 0:
 		return lbDraining
 	}

@@ -128,6 +128,9 @@ func (o *octavia) newListener(b *loadBalancer, in lbBody) (*lbListener, error) {
 	if protocol == "TERMINATED_HTTPS" {
 		o.fillTLS(in)
 	}
+	if err := o.loadListenerCertificates(in); err != nil {
+		return nil, err
+	}
 	if err := b.checkListener(in, protocol); err != nil {
 		return nil, err
 	}
@@ -158,6 +161,9 @@ func (o *octavia) putListener(r *request) (any, error) {
 	}
 	if l.lb.Provisioning != lbActive {
 		return nil, lbImmutable("Load Balancer", l.lb.ID)
+	}
+	if err := o.loadListenerCertificates(in); err != nil {
+		return nil, err
 	}
 	if err := l.lb.checkListener(in, protocol); err != nil {
 		return nil, err

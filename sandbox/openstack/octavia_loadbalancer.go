@@ -135,14 +135,8 @@ func (o *octavia) createLoadBalancer(c caller, project string, in lbBody) (*load
 	for _, v := range b.parts() {
 		o.rows[v.base().ID] = v
 	}
-	o.wait(b, o.pace.Create, b)
-	if o.failing > 0 {
-		o.failing--
-		b.failed = b
-	}
-	if b.provider != providerOVN && o.lostSubnet(b) {
-		b.failed = b
-	}
+	o.wait(b, o.pace.Create, lbChange{what: b, fails: o.failing > 0 || b.provider != providerOVN && o.lostSubnet(b)})
+	o.failing = max(o.failing-1, 0)
 	return b, nil
 }
 
@@ -180,7 +174,7 @@ func (o *octavia) putLoadBalancer(r *request) (any, error) {
 	}
 	b.set(in)
 	b.Provisioning = lbPendingUpdate
-	o.wait(b, o.pace.Update, b)
+	o.wait(b, o.pace.Update, lbChange{what: b})
 	return map[string]any{"loadbalancer": o.view(b)}, nil
 }
 
@@ -202,7 +196,7 @@ func (o *octavia) deleteLoadBalancer(r *request) (any, error) {
 		return nil, lbPendingState(b)
 	}
 	b.Provisioning = lbPendingDelete
-	o.wait(b, o.pace.Delete, b)
+	o.wait(b, o.pace.Delete, lbChange{what: b})
 	return nil, nil
 }
 
@@ -220,9 +214,7 @@ func (o *octavia) failover(r *request) (any, error) {
 	case b.provider == providerOVN:
 		return nil, lbUnsupported(b.provider, "OVN provider does not support loadbalancer failover")
 	}
-	for _, v := range b.parts() {
-		v.base().Provisioning = lbPendingUpdate
-	}
-	o.wait(b, o.pace.Create, b)
+	b.Provisioning = lbPendingUpdate
+	o.wait(b, o.pace.Create, lbChange{what: b, failover: true})
 	return nil, nil
 }

@@ -179,6 +179,9 @@ func (o *octavia) checkPoolRefs(in lbBody) error {
 		if err := o.checkBundles([]string{ref}); err != nil {
 			return err
 		}
+		if err := o.loadCertificates(ref); err != nil {
+			return err
+		}
 	}
 	return o.checkSecrets(in.text("ca_tls_container_ref"), in.text("crl_container_ref"))
 }

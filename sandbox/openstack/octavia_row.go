@@ -32,6 +32,8 @@ type lbObjectBase struct {
 	Provisioning     string
 	values           lbBody
 	Created, Updated time.Time
+	// served are the values that are in effect; nil if the row is not.
+	served lbBody
 	// number is the row's place in order of creation.
 	number int
 	// providerUnaware: the provider never heard of it, and it stays PENDING_CREATE.
@@ -66,14 +68,16 @@ type loadBalancer struct {
 	reported  string
 	listeners []*lbListener
 	pools     []*lbPool
-	// due is when what it is pending for will be done; failed is what that will
-	// leave in ERROR, nil if nothing.
+	// due is when the change that it is pending for will be done.
 	due    time.Time
-	failed lbRow
-	// selfPending: it is pending for a change of itself, not of a part.
-	selfPending bool
-	// fails makes the next change go wrong.
-	fails bool
+	change lbChange
+	// failing is the row whose next change goes wrong; the load balancer stands for any.
+	failing lbRow
+	// dead: its amphora does not answer.
+	dead bool
+	// servedListeners and servedPools are those in effect; see serve.
+	servedListeners []*lbListener
+	servedPools     []*lbPool
 	// group is the security group that the amphora driver made, plugged its amphora's port.
 	group, plugged string
 }
@@ -90,6 +94,8 @@ type lbListener struct {
 	lb       *loadBalancer
 	pool     *lbPool
 	policies []*lbPolicy
+
+	servedPool *lbPool
 }
 
 type lbPool struct {
@@ -97,13 +103,19 @@ type lbPool struct {
 	lb      *loadBalancer
 	members []*lbMember
 	monitor *lbMonitor
+
+	servedMembers []*lbMember
+	servedMonitor *lbMonitor
 }
 
 type lbMember struct {
 	lbObjectBase
 	pool *lbPool
-	// reported is what the health monitor found, or whoever set it by hand; "" is well.
+	// reported is the state of operation that was set by hand; "" is none.
 	reported string
+	// checkedSince is when a health monitor began to check it; down is what that has found.
+	checkedSince time.Time
+	down         bool
 }
 
 type lbMonitor struct {
@@ -198,8 +210,11 @@ func lbFind[T lbRow](o *octavia, id string) (T, bool) {
 	return v, found
 }
 
-// set takes over what a PUT gives.
-func (b *lbObjectBase) set(given lbBody) { maps.Copy(b.values, given) }
+// set takes over what a PUT gives. The old values stay as they are: they may be served.
+func (b *lbObjectBase) set(given lbBody) {
+	b.values = maps.Clone(b.values)
+	maps.Copy(b.values, given)
+}
 
 // view shows a row in the words of an API version.
 func (o *octavia) view(v lbRow) map[string]any {

@@ -31,7 +31,7 @@ func (o *octavia) plug(b *loadBalancer) {
 	o.syncRules(b, group)
 	if p, found := n.ports.rows[b.vip.portID]; found {
 		groups := append([]string{b.group}, b.values.texts("vip_sg_ids")...)
-		if !slices.Equal(p.SecurityGroups, groups) && (b.selfPending || !slices.Contains(p.SecurityGroups, b.group)) {
+		if !slices.Equal(p.SecurityGroups, groups) && (b.change.what == lbRow(b) || !slices.Contains(p.SecurityGroups, b.group)) {
 			p.SecurityGroups = groups
 			p.touch()
 		}

@@ -15,6 +15,8 @@ type LoadBalancerPace struct {
 	// Parts is how long after a new load balancer of the provider ovn its listeners, pools and
 	// members are done: its driver reports each by itself.
 	Parts time.Duration
+	// Unreachable is how much longer a change takes whose amphora is dead: ten minutes in a stock Octavia.
+	Unreachable time.Duration
 }
 
 // DefaultLoadBalancerPace is the pace of a new cloud: short, and long enough for
@@ -31,14 +33,16 @@ func (c *Cloud) SetLoadBalancerPace(pace LoadBalancerPace) {
 	c.octavia.pace = pace
 }
 
-// wait lets a change take its time; what names what the worker works on, which
-// is what ends in ERROR if the change is to go wrong.
-func (o *octavia) wait(b *loadBalancer, pace time.Duration, what lbRow) {
+// wait lets a change take its time.
+func (o *octavia) wait(b *loadBalancer, pace time.Duration, change lbChange) {
 	now := time.Now()
-	b.due, b.failed, b.selfPending = now.Add(pace), nil, what == lbRow(b)
-	if b.fails {
-		b.fails, b.failed = false, what
+	if b.failing != nil && (b.failing == lbRow(b) || change.writes(b.failing)) {
+		b.failing, change.fails = nil, true
 	}
+	if b.dead && !change.failover && b.Provisioning != lbPendingDelete {
+		pace += o.pace.Unreachable
+	}
+	b.due, b.change = now.Add(pace), change
 	if b.Provisioning != lbPendingCreate {
 		b.Updated = now
 	}
@@ -52,32 +56,38 @@ func (o *octavia) settle() {
 		for !b.due.IsZero() && !now.Before(b.due) {
 			o.finish(b)
 		}
+		if len(o.backends) > 0 {
+			o.check(b, now)
+		}
 	}
 }
 
 // finish ends what a load balancer is pending for.
 func (o *octavia) finish(b *loadBalancer) {
-	at, failed := b.due, b.failed
-	b.due, b.failed = time.Time{}, nil
+	at, change := b.due, b.change
+	b.due = time.Time{}
 	switch {
-	case failed == lbRow(b):
-		// Of a load balancer that fails its children stay as they are
-		// (octavia/controller/worker/v2/tasks/lifecycle_tasks.py).
-		b.Provisioning, b.Updated = lbError, at
-		return
+	case change.fails:
+		o.revert(b, change, at)
 	case b.Provisioning == lbPendingDelete:
 		o.remove(b)
-		return
-	}
-	if b.Provisioning == lbPendingCreate && b.provider == providerOVN && failed == nil && o.pace.Parts > 0 {
+	case change.failover:
+		o.finishFailover(b, at)
+	case !o.takes(b):
+		o.revert(b, change, at)
+	case b.Provisioning == lbPendingCreate && b.provider == providerOVN && o.pace.Parts > 0:
 		b.Provisioning, b.Updated, b.live = lbActive, at, true
 		b.due = at.Add(o.pace.Parts) // its parts follow
-		return
+	default:
+		o.activate(b, at)
+		o.serve(b, at)
 	}
+}
+
+// activate ends a change that has succeeded. What it has not written stays in ERROR.
+func (o *octavia) activate(b *loadBalancer, at time.Time) {
 	for _, v := range b.parts() {
 		switch base := v.base(); {
-		case v == failed:
-			base.Provisioning, base.Updated = lbError, at
 		case base.Provisioning == lbPendingDelete:
 			o.drop(v)
 		case base.Provisioning == lbPendingCreate && base.providerUnaware:
@@ -87,6 +97,21 @@ func (o *octavia) finish(b *loadBalancer) {
 	}
 	b.live = true
 	o.plug(b)
+}
+
+// finishFailover gives a load balancer a new amphora. All parts become ACTIVE even if that refuses
+// the configuration, and serves nothing (AmpListenersUpdate in tasks/amphora_driver_tasks.py).
+func (o *octavia) finishFailover(b *loadBalancer, at time.Time) {
+	for _, v := range b.parts() {
+		v.base().Provisioning = lbPendingUpdate
+	}
+	b.dead = false
+	o.activate(b, at)
+	if o.takes(b) {
+		o.serve(b, at)
+	} else {
+		b.serveNothing()
+	}
 }
 
 // drop takes one object away, with what belongs to it.
@@ -140,6 +165,10 @@ func (o *octavia) remove(b *loadBalancer) {
 // change begins a change of a part of a load balancer, which must be ACTIVE. The
 // others are those whose configuration it changes as well.
 func (o *octavia) change(b *loadBalancer, what lbRow, others ...lbRow) error {
+	return o.beginChange(b, lbChange{what: what}, others)
+}
+
+func (o *octavia) beginChange(b *loadBalancer, change lbChange, others []lbRow) error {
 	if b.Provisioning != lbActive {
 		return lbImmutable("Load Balancer", b.ID)
 	}
@@ -147,6 +176,6 @@ func (o *octavia) change(b *loadBalancer, what lbRow, others ...lbRow) error {
 	for _, v := range others {
 		v.base().Provisioning, v.base().Updated = lbPendingUpdate, time.Now()
 	}
-	o.wait(b, o.pace.Update, what)
+	o.wait(b, o.pace.Update, change)
 	return nil
 }

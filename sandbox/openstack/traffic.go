@@ -86,7 +86,7 @@ func (p *trafficProxy) follow(ctx context.Context) {
 func (p *trafficProxy) wanted() map[trafficKey]bool {
 	wanted := map[trafficKey]bool{}
 	for _, b := range p.cloud.LoadBalancers() {
-		for _, l := range b.Listeners {
+		for _, l := range p.cloud.ServedLoadBalancer(b.ID).Listeners {
 			network := map[string]string{"TCP": "tcp", "UDP": "udp"}[lbL4[l.Protocol]]
 			if network == "" || l.Protocol == "TERMINATED_HTTPS" || l.OperatingStatus != lbOnline || !b.AdminStateUp {
 				continue
@@ -136,7 +136,7 @@ var errNoMember = errors.New("no member serves")
 // choose takes the member for a client: the next one, or with SOURCE_IP always
 // the same one.
 func (p *trafficProxy) choose(key trafficKey, client netip.Addr) (string, error) {
-	b := p.cloud.LoadBalancer(key.balancer)
+	b := p.cloud.ServedLoadBalancer(key.balancer)
 	at := slices.IndexFunc(b.Listeners, func(l ListenerState) bool { return l.ID == key.listener })
 	if at < 0 || !allowed(b.Listeners[at], client) {
 		return "", errNoMember
