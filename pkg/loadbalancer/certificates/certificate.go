@@ -5,6 +5,10 @@
 package certificates
 
 import (
+	"bytes"
+	"cmp"
+	"crypto/ecdsa"
+	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -16,6 +20,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	pkcs12 "software.sslmate.com/src/go-pkcs12"
+
+	"underlay/internal/text"
 )
 
 // Certificate is a certificate with its chain and its private key.
@@ -32,7 +38,7 @@ type Certificate struct {
 	key func() any
 }
 
-// Read reads a Secret of the type kubernetes.io/tls.
+// Read reads a Secret of the type kubernetes.io/tls. It refuses a certificate that Octavia or HAProxy would refuse.
 func Read(secret *v1.Secret) (*Certificate, error) {
 	if secret.Type != v1.SecretTypeTLS {
 		return nil, fmt.Errorf("its type is %q, not %q", secret.Type, v1.SecretTypeTLS)
@@ -56,10 +62,54 @@ func Read(secret *v1.Secret) (*Certificate, error) {
 		sum.Write(der)
 		c.chain = append(c.chain, one)
 	}
+	if err := cmp.Or(checkLeaf(c.chain[0]), checkStrength(c.chain)); err != nil {
+		return nil, err
+	}
 	c.leaf, c.chain = c.chain[0], c.chain[1:]
 	c.Issued, c.Expires = c.leaf.NotBefore.UTC(), c.leaf.NotAfter.UTC()
 	c.Digest = hex.EncodeToString(sum.Sum(nil)[:16])
 	return c, nil
+}
+
+// checkLeaf returns an error if Octavia cannot load the certificate, or if no handshake succeeds with its key.
+// Source: octavia/certificates/common/pkcs12.py, get_private_key; octavia/common/tls_utils/cert_parser.py,
+// get_host_names.
+func checkLeaf(leaf *x509.Certificate) error {
+	const advice = "issue it with an RSA key of 2048 bits or more, or an ECDSA key on P-256 or P-384"
+	switch key := leaf.PublicKey.(type) {
+	case *rsa.PublicKey:
+	case *ecdsa.PublicKey:
+		if key.Params().BitSize < 256 {
+			return fmt.Errorf("its key is on the curve %s, which TLS clients do not accept; %s", key.Params().Name, advice)
+		}
+	default:
+		return fmt.Errorf("its key is of the type %s, which Octavia cannot load; %s", leaf.PublicKeyAlgorithm, advice)
+	}
+	if leaf.Subject.CommonName == "" && len(leaf.DNSNames) == 0 {
+		return errors.New("it has neither a common name nor a DNS name, and Octavia needs one; issue it with a common name, which may be its IP address")
+	}
+	return nil
+}
+
+var weakSignatures = []x509.SignatureAlgorithm{x509.MD5WithRSA, x509.SHA1WithRSA, x509.DSAWithSHA1, x509.ECDSAWithSHA1}
+
+// checkStrength returns an error if OpenSSL refuses a certificate of the chain at security level 2, the default of the
+// amphora's distributions. HAProxy would then refuse the configuration of all listeners. The signature of a self-signed
+// certificate does not count.
+// Source: openssl/ssl/t1_lib.c, ssl_security_cert.
+func checkStrength(chain []*x509.Certificate) error {
+	for i, c := range chain {
+		var fault, remedy string
+		if key, ok := c.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() < 2048 {
+			fault, remedy = fmt.Sprintf("has an RSA key of %d bits", key.N.BitLen()), "has 2048 bits or more"
+		} else if slices.Contains(weakSignatures, c.SignatureAlgorithm) && !bytes.Equal(c.RawSubject, c.RawIssuer) {
+			fault, remedy = "is signed with "+c.SignatureAlgorithm.String(), "is signed with SHA-256 or better"
+		}
+		if fault != "" {
+			return fmt.Errorf("certificate %d in %s (%q) %s, which HAProxy refuses; replace it with one that %s", i+1, v1.TLSCertKey, text.Short(c.Subject.String()), fault, remedy)
+		}
+	}
+	return nil
 }
 
 // Check returns an error if no client would accept the certificate at that time.

@@ -3,7 +3,6 @@ package certificates_test
 import (
 	"crypto"
 	"crypto/ecdsa"
-	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
@@ -48,11 +47,10 @@ func keys(t *testing.T) map[string]crypto.Signer {
 	t.Helper()
 	ecdsaKey, err1 := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	rsaKey, err2 := rsa.GenerateKey(rand.Reader, 2048)
-	_, ed25519Key, err3 := ed25519.GenerateKey(rand.Reader)
-	if err1 != nil || err2 != nil || err3 != nil {
-		t.Fatal(err1, err2, err3)
+	if err1 != nil || err2 != nil {
+		t.Fatal(err1, err2)
 	}
-	return map[string]crypto.Signer{"ECDSA": ecdsaKey, "RSA": rsaKey, "Ed25519": ed25519Key}
+	return map[string]crypto.Signer{"ECDSA": ecdsaKey, "RSA": rsaKey}
 }
 
 func TestAFileHasCertificateChainAndKey(t *testing.T) {
