@@ -25,6 +25,7 @@ import (
 	"underlay/internal/rights"
 	"underlay/internal/telemetry"
 	"underlay/internal/text"
+	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -54,8 +55,10 @@ type Options struct {
 	Endpoints func(context.Context, *v1.Service) ([]*discovery.EndpointSlice, error)
 	// Services are those whose members are pods.
 	Services func() []*v1.Service
-	// Members are those of a Service's load balancer by pool, with their statuses.
+	// Members are those of a Service's load balancer by pool, with their statuses; nil without a load balancer.
 	Members func(context.Context, *v1.Service) (map[string][]tree.Member, error)
+	// Config has the timing of health monitors. If it is empty, the defaults of cloud.conf apply.
+	Config config.LoadBalancer
 	// Changed is called for a Service whose members have to change. It must not block.
 	Changed func(namespace, service string)
 	Events  *telemetry.DedupRecorder
@@ -76,16 +79,26 @@ type Gates struct {
 	due map[string]time.Time
 	// failures are why the members of a Service are not as they should be.
 	failures map[string]string
-	// joined has the Services that have a pod, by the UIDs of both, while it waits.
-	joined map[types.UID]map[types.UID]bool
+	// members has the Services that have a pod, by the UIDs of both, while it waits.
+	members map[types.UID]map[types.UID]membership
+}
+
+// membership is a pod in the load balancer of one Service.
+type membership struct {
+	// since is when this process first saw it there. A new process waits again, and so never opens a gate too early.
+	since  time.Time
+	joined bool
 }
 
 // New returns Gates, without a call.
 func New(o Options) *Gates {
 	registerMetrics()
+	if o.Config.MonitorDelay == 0 {
+		o.Config.MonitorDelay, o.Config.MonitorTimeout, o.Config.MonitorMaxRetriesDown = 5*time.Second, 3*time.Second, 3
+	}
 	g := &Gates{
 		options: o, started: make(chan struct{}), wake: make(chan struct{}, 1),
-		due: map[string]time.Time{}, failures: map[string]string{}, joined: map[types.UID]map[types.UID]bool{},
+		due: map[string]time.Time{}, failures: map[string]string{}, members: map[types.UID]map[types.UID]membership{},
 	}
 	g.start = sync.OnceFunc(func() { close(g.started) })
 	g.informer = informers.NewPodInformer(o.Kubernetes, metav1.NamespaceAll, 0, cache.Indexers{waiting: func(object any) ([]string, error) {
@@ -160,7 +173,7 @@ func (g *Gates) podChanged(before, after any) {
 	}
 	if was.waits() && !is.waits() {
 		g.mu.Lock()
-		delete(g.joined, was.UID)
+		delete(g.members, was.UID)
 		g.mu.Unlock()
 		g.schedule(is.Namespace+"/", 0) // for the metric
 	}
@@ -319,7 +332,7 @@ func (g *Gates) check(ctx context.Context, key string) {
 func (g *Gates) hasAll(p *pod, services []*v1.Service) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return !slices.ContainsFunc(services, func(s *v1.Service) bool { return !g.joined[p.UID][s.UID] })
+	return !slices.ContainsFunc(services, func(s *v1.Service) bool { return !g.members[p.UID][s.UID].joined })
 }
 
 // checkMembers compares pods with the members of a Service's load balancer, and returns those that have to
@@ -329,46 +342,60 @@ func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*p
 		return nil
 	}
 	pools, err := g.options.Members(ctx, service)
-	var slices []*discovery.EndpointSlice
+	var endpoints []*discovery.EndpointSlice
 	if err == nil {
-		slices, err = g.Endpoints(ctx, service)
+		endpoints, err = g.Endpoints(ctx, service)
 	}
 	if ctx.Err() != nil {
 		return pods
 	}
-	targets := spec.PodTargets(service, slices)
+	ports := spec.PodPorts(spec.Input{Service: service, Config: g.options.Config, Endpoints: endpoints})
 	var late []*pod
-	worst, longest := joined, time.Duration(0)
-	g.mu.Lock()
+	worst, pause, overdue := joined, recheckInterval, false
 	for _, p := range pods {
-		waited := time.Since(p.since)
-		found := missing
+		found, age := missing, time.Duration(0)
 		if err == nil {
-			found = evaluateMembers(targets[p.Name], pools, waited)
+			found, age = g.observe(p, service, ports, pools)
 		}
-		if found == joined {
-			if g.joined[p.UID] == nil {
-				g.joined[p.UID] = map[types.UID]bool{}
-			}
-			g.joined[p.UID][service.UID] = true
+		switch {
+		case found == joined:
 			continue
+		case found == unproven:
+			pause = min(pause, proofTime(ports)-age)
+		case found < missing && age < 2*monitorTimeout:
+			pause = min(pause, monitorPollInterval)
 		}
-		late = append(late, p)
-		worst, longest = max(worst, found), max(longest, waited)
+		late, worst = append(late, p), max(worst, found)
+		overdue = overdue || found >= failing && time.Since(p.since) >= waitingEventDelay
 	}
-	g.mu.Unlock()
-	if len(late) == 0 {
-		return nil
+	if len(late) > 0 {
+		g.schedule(service.Namespace+"/"+service.Name, pause)
 	}
-	pause := recheckInterval
-	if worst < missing && longest < 2*monitorTimeout {
-		pause = monitorPollInterval
-	}
-	g.schedule(service.Namespace+"/"+service.Name, pause)
-	if longest >= waitingEventDelay {
+	if overdue {
 		g.recordWaiting(service, late, worst, err)
 	}
 	return late
+}
+
+// observe notes the state of a pod in a Service's load balancer, and returns it with the age of the pod's members.
+func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools map[string][]tree.Member) (verdict, time.Duration) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.members[p.UID] == nil {
+		g.members[p.UID] = map[types.UID]membership{}
+	}
+	m, known := g.members[p.UID][service.UID]
+	if !known {
+		m.since = time.Now()
+	}
+	age := time.Since(m.since)
+	found := evaluateMembers(p.Name, ports, pools, age)
+	if found == missing {
+		delete(g.members[p.UID], service.UID)
+	} else {
+		g.members[p.UID][service.UID] = membership{since: m.since, joined: found == joined}
+	}
+	return found, age
 }
 
 // recordWaiting records an event on a Service whose pods have waited a long time.

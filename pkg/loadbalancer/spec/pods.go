@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
@@ -180,23 +181,36 @@ func (r *resolver) servesPods() bool {
 	return r.reachesPods() && slices.ContainsFunc(r.ports, func(p portIntent) bool { return p.servedByPods })
 }
 
-// PodTargets returns, by pod and for each port that the pod serves directly, the targets of which one has to be a
-// member: one for each IP family. Terminating pods are omitted.
-func PodTargets(service *v1.Service, all []*discovery.EndpointSlice) map[string][][]tree.Target {
-	found := map[string][][]tree.Target{}
-	for _, port := range service.Spec.Ports {
-		if byNode(port) {
+// PodPort is a port of a Service whose members are pods.
+type PodPort struct {
+	// Targets has, by pod, the targets of which one has to be a member: one for each IP family. Terminating pods are
+	// omitted.
+	Targets map[string][]tree.Target
+	// NeedsSecret: the port gets no listener and no pool until a Secret has a certificate.
+	NeedsSecret bool
+	// Detection is how long a health monitor of the port takes to fail a member that never answers.
+	Detection time.Duration
+}
+
+// PodPorts returns the ports that pods serve directly. It uses the input's Service, Config and Endpoints.
+func PodPorts(in Input) []PodPort {
+	intent, _ := Read(in) // the pods are members in spite of an invalid setting
+	var all []PodPort
+	for i := range intent.ports {
+		p := &intent.ports[i]
+		if !p.servedByPods {
 			continue
 		}
-		targets := map[string][]tree.Target{}
-		for _, p := range podsOf(all, port) {
-			if p.weight > 0 {
-				targets[p.name] = append(targets[p.name], p.Target)
+		port := PodPort{
+			Targets: map[string][]tree.Target{}, NeedsSecret: len(p.secrets) > 0,
+			Detection: time.Duration(p.monitor.retriesDown*p.monitor.delay+p.monitor.timeout) * time.Second,
+		}
+		for _, pod := range p.pods {
+			if pod.weight > 0 {
+				port.Targets[pod.name] = append(port.Targets[pod.name], pod.Target)
 			}
 		}
-		for name, of := range targets {
-			found[name] = append(found[name], of)
-		}
+		all = append(all, port)
 	}
-	return found
+	return all
 }
