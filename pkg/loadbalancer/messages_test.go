@@ -15,7 +15,7 @@ func TestEnsure_AnnotationInError(t *testing.T) {
 		"a provider with a color":         {"lb-provider", "\x1b[32mamphora", `\x1b[32mamphora`},
 		"a class of 200 kB":               {"class", long, "is not a class"},
 		"a provider of 200 kB":            {"lb-provider", long, "provider"},
-		"a port description of 200 kB":    {"port-description", long, "set the description"},
+		"a port description of 200 kB":    {"port-description", long, "is too long"},
 		"a pattern for subnets of 200 kB": {"floating-subnet", long, "correct the subnet selection"},
 		"tags of subnets of 200 kB":       {"floating-subnet-tags", long, "correct the subnet selection"},
 	} {

@@ -45,6 +45,8 @@ type Annotation struct {
 	Exact  bool
 	// Min and Max bound an Int; Max 0 is no bound.
 	Min, Max int
+	// MaxLength is the number of characters that the cloud accepts; 0 is no bound.
+	MaxLength int
 	// Default describes what applies without the annotation: a value, or where it comes from, such as "`lb-method`" for
 	// the key of cloud.conf.
 	Default string

@@ -59,27 +59,27 @@ var listenerAnnotations = []Annotation{
 	{Name: connLimit, Kind: Int, Min: -1, PerPort: true, Default: "-1", Upstream: true,
 		Meaning: "Maximum concurrent connections of a listener; -1 means no limit."},
 	{Name: clientData, Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
-		Meaning: "Milliseconds without data from the client after which a connection is closed."},
+		Meaning: "Milliseconds without data from the client after which a connection is closed. 0 does not mean never: an amphora then uses the cloud's default, usually 50000."},
 	{Name: memberConnect, Kind: Int, Max: maxTimeout, PerPort: true, Default: "5000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
-		Meaning: "Milliseconds to connect to a member."},
+		Meaning: "Milliseconds to connect to a member. With 0 an amphora uses the cloud's default, usually 5000."},
 	{Name: memberData, Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
-		Meaning: "Milliseconds without data from the member after which a connection is closed."},
+		Meaning: "Milliseconds without data from the member after which a connection is closed. 0 does not mean never: an amphora then uses the cloud's default, usually 50000."},
 	{Name: tcpInspect, Kind: Int, Max: maxTimeout, PerPort: true, Default: "0", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
 		Meaning: "Milliseconds to wait for more packets when content is inspected."},
 }
 
 var tlsAnnotations = []Annotation{
-	{Name: tlsContainer, Kind: Text, PerPort: true, Default: "`default-tls-container-ref`", Upstream: true, Needs: "not `ovn`",
+	{Name: tlsContainer, Kind: Text, MaxLength: maxText, PerPort: true, Default: "`default-tls-container-ref`", Upstream: true, Needs: "not `ovn`",
 		Meaning: "The certificate: the reference of a Barbican container or secret. TCP ports without a protocol of their own become `terminated-https`. An empty value means no certificate and overrides cloud.conf."},
 	{Name: sniContainers, Kind: List, PerPort: true, Needs: "not `ovn`",
-		Meaning: "Additional certificates, selected by the client's SNI: references like the one above."},
+		Meaning: "Additional certificates, selected by the client's SNI: references like the one above. Without that annotation the first one is the default certificate."},
 	{Name: tlsSecrets, Kind: List, PerPort: true, Needs: "Barbican, not `ovn`",
 		Meaning: "The certificates: names of Secrets of the type `kubernetes.io/tls` in the Service's namespace. The first one is for clients that ask for no name or an unknown one; the others are selected by SNI. " +
 			"The load balancer is updated when the Secrets change. TCP ports without a protocol of their own become `terminated-https`. Cannot be combined with the two annotations above on one port."},
 	{Name: tlsVersions, Kind: List, Values: []string{"SSLv3", "TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"}, PerPort: true, Default: "Octavia's", Needs: "Octavia 2.17, not `ovn`",
 		Meaning: "TLS versions that clients may use."},
-	{Name: tlsCiphers, Kind: Text, PerPort: true, Default: "Octavia's", Needs: "Octavia 2.15, not `ovn`",
-		Meaning: "Ciphers in OpenSSL's notation, separated by colons."},
+	{Name: tlsCiphers, Kind: Text, MaxLength: 2048, PerPort: true, Default: "Octavia's", Needs: "Octavia 2.15, not `ovn`",
+		Meaning: "Ciphers in OpenSSL's notation, separated by colons; at most 2048 characters. In an amphora they apply up to TLS 1.2, and the list must select one of those."},
 	{Name: alpnProtocols, Kind: List, Values: []string{"h2", "http/1.1", "http/1.0"}, PerPort: true, Default: "Octavia's", Needs: "Octavia 2.20, not `ovn`",
 		Meaning: "Protocols that ALPN offers, the preferred one first."},
 	{Name: hstsMaxAge, Kind: Int, PerPort: true, Default: "0", Needs: "Octavia 2.27, not `ovn`",
@@ -94,7 +94,10 @@ var tlsAnnotations = []Annotation{
 
 var poolAnnotations = []Annotation{
 	{Name: method, Kind: Enum, Values: methods, PerPort: true, Default: "class, `lb-method`", Upstream: true,
-		Meaning: "How the pool chooses a member. `ovn` supports only `SOURCE_IP_PORT`, which is then used automatically."},
+		Meaning: "How the pool chooses a member. `ovn` supports only `SOURCE_IP_PORT`, which is then used automatically. " +
+			"With `sessionAffinity: ClientIP`, a TCP port of an amphora gets `SOURCE_IP` in place of the default `ROUND_ROBIN`, unless its pool has affinity already: " +
+			"with any other method, a single amphora forgets its clients at every change of the load balancer. Clients can still move when members come or go. " +
+			"The affinity's `timeoutSeconds` applies only to UDP and SCTP ports of an amphora, where the default means 360 seconds."},
 	{Name: nodeSelector, Kind: Labels, Default: "`node-selector`", Upstream: true,
 		Meaning: "Labels that a node must have, all of them, to become a member: `name=value`, or a name alone. Empty: all nodes."},
 }
@@ -111,5 +114,7 @@ var monitorAnnotations = []Annotation{
 	{Name: monitorRetries, Kind: Int, Min: 1, Max: 10, PerPort: true, Default: "`monitor-max-retries`", Upstream: true,
 		Meaning: "Consecutive successful checks that mark a member healthy."},
 	{Name: monitorDown, Kind: Int, Min: 1, Max: 10, PerPort: true, Default: "`monitor-max-retries-down`", Upstream: true,
-		Meaning: "Consecutive failed checks that mark a member unhealthy."},
+		Meaning: "Consecutive failed checks that mark a member unhealthy. An amphora counts a member as healthy until then, and starts counting again at every change of the load balancer. " +
+			"So with `externalTrafficPolicy: Local`, nodes without a pod get requests for up to a minute after the policy is turned on or a pool is replaced; these requests are slow, because the amphora tries another node. " +
+			"With 1 that ends at the first check, but a restart of kube-proxy also takes its node out until the next one."},
 }

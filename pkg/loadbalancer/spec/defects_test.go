@@ -284,8 +284,8 @@ func TestACertificateThatWasTakenOffIsTakenOff(t *testing.T) {
 	}), n)
 	_, d, _ := resolve(t, in, cloud(n))
 	for _, l := range d.Balancer.Listeners {
-		if got := l.Settings.DefaultTLSContainerRef; l.Port == 80 && (got == nil || *got != "") {
-			t.Errorf("the default certificate is %s, want none", at(got))
+		if got := l.Settings.DefaultTLSContainerRef; l.Port == 80 && at(got) != "https://barbican/v1/secrets/"+id("5") {
+			t.Errorf("the default certificate is %s, want the one for SNI in its place", at(got))
 		}
 	}
 }

@@ -14,6 +14,8 @@ const (
 	NodesShutOut        = "NodesShutOut"
 	SecurityGroupStays  = "SecurityGroupStays"
 	CertificateNotUsed  = "CertificateNotUsed"
+	OnExternalNetwork   = "OnExternalNetwork"
+	SubnetNotFound      = "SubnetNotFound"
 )
 
 // Events declares the events about the settings of a Service.
@@ -33,6 +35,12 @@ var Events = []telemetry.Event{
 	{Reason: NoFloatingNetwork, Type: "Warning", Object: "Service",
 		Meaning: "No external network with an IPv4 subnet is visible to the project, or no router connects the load balancer's subnet to one, so no floating IP can be created. A Service without a floating IP shows its internal address.",
 		Advice:  "Connect the subnet that the message names to a router with an external gateway; the Service gets a floating IP within half an hour. If no network is visible, set `floating-network-id`. Otherwise make the Service internal."},
+	{Reason: OnExternalNetwork, Type: "Warning", Object: "Service",
+		Meaning: "The Service is internal, but the address of its load balancer is on an external network. Whoever reaches that network reaches the Service, without a floating IP.",
+		Advice:  "Restrict the clients with `spec.loadBalancerSourceRanges`, or delete the Service and create it again with the `subnet-id` of a private network. If the network is meant, remove the annotation that makes the Service internal: it gets no floating IP there anyway."},
+	{Reason: SubnetNotFound, Type: "Warning", Object: "Service",
+		Meaning: "The annotation in the message names a subnet that the project does not see. Octavia usually refuses the load balancer or its members then, or the load balancer ends in `ERROR`.",
+		Advice:  "Compare the ID with `openstack subnet list`."},
 	{Reason: SingleStack, Type: "Warning", Object: "Service",
 		Meaning: "The Service is dual-stack, but its load balancer has an address of one IP family only.",
 		Advice:  "The message says why. A second address needs Octavia 2.26 (2.28 with the provider `ovn`) and a subnet of the other family in the same network, and can only be chosen when the load balancer is created."},
@@ -44,9 +52,9 @@ var Events = []telemetry.Event{
 		Advice: "Allow the load balancer's subnet to reach the NodePorts in the nodes' own groups. Then remove the group from the nodes' ports with `openstack port unset --security-group GROUP PORT`, and delete it with `openstack security group delete GROUP`. " +
 			"Or turn `manage-security-groups` on again."},
 	{Reason: CertificateNotUsed, Type: "Warning", Object: "Service",
-		Meaning: "The certificate in a Secret that `tls-secrets` names is not used, for the reason in the message: the controller may not read the Secret, it does not exist, its certificate has expired or does not match its key, or the cloud has no Barbican. The load balancer keeps its current certificate.",
+		Meaning: "The certificate in a Secret that `tls-secrets` names is not used, for the reason in the message: the controller may not read the Secret, it does not exist, its certificate has expired, does not match its key or is one that Octavia or HAProxy refuses, or the cloud has no Barbican. The load balancer keeps its current certificate.",
 		Advice:  "Run the commands in the message, which grant the right to read this one Secret, or correct the Secret. The load balancer is then updated automatically."},
 	{Reason: NoMembers, Type: "Warning", Object: "Service",
-		Meaning: "No node can serve the Service, or the port that the message names: there are no nodes, none has the labels of `node-selector`, none has an address of the IP family, or the port has no NodePort and no load balancer reaches its pods.",
+		Meaning: "No node can serve the Service, or the port that the message names: there are no nodes, all have the label `node.kubernetes.io/exclude-from-external-load-balancers`, none has the labels of `node-selector`, none has an address of the IP family, or the port has no NodePort and no load balancer reaches its pods.",
 		Advice:  "Check the selector and `kubectl get nodes -o wide`, and leave `allocateLoadBalancerNodePorts` at `true` where pod routes are off or the provider is `ovn`."},
 }

@@ -50,10 +50,11 @@ func (intent Intent) Needs() Needs {
 	search := public && intent.floating.network == ""
 	asked := len(intent.vip.addresses) > 0 && intent.vip.port.value == ""
 	choose := public && intent.floating.address == "" && (intent.floating.subnets.matches() || intent.floating.subnets.id != "")
+	named := intent.vip.subnet.key != "" || intent.vip.memberSubnetKey != ""
 	return Needs{
-		ExternalNetworks: search,
-		Subnets:          search || choose || asked || intent.choosesSubnets() || intent.choosesAddresses() || intent.config.ManageSecurityGroups,
-		Ports:            intent.needsPorts(),
+		ExternalNetworks: search || intent.checksInternal(),
+		Subnets:          search || choose || asked || named || intent.choosesSubnets() || intent.choosesAddresses() || intent.config.ManageSecurityGroups,
+		Ports:            intent.needsPorts() || intent.config.InternalLB && intent.checksInternal(),
 		Port:             intent.vip.port.value,
 	}
 }

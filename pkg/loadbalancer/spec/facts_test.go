@@ -37,7 +37,7 @@ func TestNeedsOnlyWhatIsUsed(t *testing.T) {
 		{"a port of the user's", func(in *spec.Input) {
 			in.Config.SubnetID, in.Config.InternalLB = nodesV4, true
 			in.Service.Annotations[spec.Prefix+"port-id"] = id("7")
-		}, spec.Needs{Ports: true, Port: id("7")}},
+		}, spec.Needs{ExternalNetworks: true, Ports: true, Port: id("7")}},
 		{"IPv6 in a network", func(in *spec.Input) {
 			in.Config.NetworkID, in.Config.MemberSubnetID, in.Config.InternalLB = nodesNet, nodesV6, true
 			in.Service.Spec.IPFamilies = []v1.IPFamily{v1.IPv6Protocol}
@@ -53,6 +53,7 @@ func TestNeedsOnlyWhatIsUsed(t *testing.T) {
 			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
 		}
 		full := cloud(in.Nodes...)
+		full.Ports = append(full.Ports, tree.Port{ID: id("7")})
 		less := full
 		if !c.want.Ports {
 			less.Ports = nil

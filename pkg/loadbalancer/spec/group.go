@@ -60,7 +60,7 @@ func (r *resolver) memberPorts(families []v1.IPFamily) []*tree.Port {
 		case !slices.Contains(families, m.family):
 		case m.port != nil:
 			ports = append(ports, m.port)
-		case !m.draining:
+		case !m.leaving:
 			unknown = append(unknown, m.name)
 		}
 	}

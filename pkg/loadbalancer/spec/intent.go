@@ -17,13 +17,14 @@ import (
 // Input is everything that Read depends on. It is not modified.
 type Input struct {
 	Service *v1.Service
-	// Nodes are those that may become members, in any order.
+	// Nodes are the cluster's, in any order, those that are Excluded too.
 	Nodes        []*v1.Node
 	Config       config.LoadBalancer
 	Classes      map[string]*config.LoadBalancerClass
 	Cluster      owner.Cluster
 	ClusterCIDRs []netip.Prefix
-	// Endpoints are the Service's, needed where UsesPodMembers.
+	// Endpoints are the Service's, needed where UsesPodMembers. With externalTrafficPolicy=Local they are optional, and
+	// show which of the nodes that are Draining have no pod left.
 	Endpoints []*discovery.EndpointSlice
 	// Settings is what Intent.Settings gave last, for a Service that has lost the annotation.
 	Settings string
@@ -57,6 +58,10 @@ type Intent struct {
 	prometheus prometheusIntent
 	// nodes are the future members; allNodes are used to locate the cluster's subnets.
 	nodes, allNodes []node
+	// whyNoNodes is the cause if nodes is empty.
+	whyNoNodes string
+	// affinitySeconds is 0 without session affinity.
+	affinitySeconds int
 	// checkPort is healthCheckNodePort of a Service with
 	// externalTrafficPolicy=Local, else 0.
 	checkPort int
@@ -66,11 +71,17 @@ type Intent struct {
 	notices []Notice
 }
 
+// reservedPrefix begins the tags that the controller itself writes. A Service that is served keeps such a tag of its
+// own if its load balancer has it, and gets no new one.
+const reservedPrefix = "underlay_"
+
 // creationIntent has the settings that are fixed when a load balancer is created, and its tags.
 type creationIntent struct {
 	provider, flavor, zone setting[string]
 	tags                   []string // sorted
 	vipGroups              setting[[]string]
+	// reservedTags are those of the annotation that begin with reservedPrefix.
+	reservedTags []string
 }
 
 // Read parses a Service. The error joins a Problem for each invalid setting, which the Intent treats as unset. After an
@@ -85,6 +96,7 @@ func Read(in Input) (Intent, error) {
 }
 
 func (r *reader) read(in Input) Intent {
+	r.dropOversized()
 	s := r.service()
 	w := Intent{
 		cluster: in.Cluster, service: serviceOf(in.Service), lastApplied: r.lastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
@@ -98,16 +110,17 @@ func (r *reader) read(in Input) Intent {
 	}
 	s.uuid(balancerID, "")
 	class := r.class(in)
-	w.creation = s.creation(in.Config, class)
+	w.creation = s.creation(in.Config, class, w.served)
 	w.vip = s.vip(in.Config, class, !w.internal)
 	w.floating = s.floating(in.Config, class)
 	r.addresses(in.Service, &w)
 	w.ranges = s.ranges(in.Service)
 	w.readPorts(r, in, class)
 	w.prometheus = s.prometheus(in.Service)
-	w.nodes, w.allNodes = s.nodes(in)
+	w.readNodes(s, in)
+	w.affinitySeconds = affinitySeconds(in.Service)
 	r.unknown(in.Service, &w)
-	w.applied = w.asked(in.Service.Annotations)
+	w.applied = w.asked(r.texts)
 	w.noticeUnmanagedGroup()
 	return w
 }
@@ -167,7 +180,7 @@ func (r *reader) class(in Input) *config.LoadBalancerClass {
 	return &config.LoadBalancerClass{}
 }
 
-func (s scope) creation(conf config.LoadBalancer, class *config.LoadBalancerClass) creationIntent {
+func (s scope) creation(conf config.LoadBalancer, class *config.LoadBalancerClass, served bool) creationIntent {
 	k := creationIntent{
 		provider:  s.textOrDefault(provider, cmp.Or(class.LBProvider, conf.LBProvider)),
 		flavor:    s.uuid(flavorID, cmp.Or(class.FlavorID, conf.FlavorID)),
@@ -183,9 +196,10 @@ func (s scope) creation(conf config.LoadBalancer, class *config.LoadBalancerClas
 	}
 	if own := s.list(tags); own.key != "" {
 		k.tags = own.value
+		k.reservedTags = slices.DeleteFunc(slices.Clone(own.value), func(tag string) bool { return !strings.HasPrefix(tag, reservedPrefix) })
 	}
 	for _, tag := range k.tags {
-		if strings.HasPrefix(tag, owner.ServicePrefix) || owner.TaggedCluster([]string{tag}) != "" {
+		if strings.HasPrefix(tag, owner.ServicePrefix) || owner.TaggedCluster([]string{tag}) != "" || !served && slices.Contains(k.reservedTags, tag) {
 			s.reject(Prefix+tags, tag, "has a prefix that is reserved for ownership tags", "choose another prefix")
 		}
 		if len(tag) > owner.MaxName {

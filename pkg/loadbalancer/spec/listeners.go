@@ -44,6 +44,14 @@ func (r *resolver) listeners() {
 	r.desired.Balancer.Listeners = all
 }
 
+// actualListener is the existing listener of a port, or nil.
+func (r *resolver) actualListener(p *portIntent) *tree.Listener {
+	if r.facts.Balancer == nil {
+		return nil
+	}
+	return r.facts.Balancer.Listener(p.key)
+}
+
 // keepNames keeps the existing names of the Service's parts, and leaves an untagged pool untagged: the names carry the
 // same information, and each change would be a call that blocks other changes in Octavia. A pool that neither its name
 // nor a tag identifies is not adopted, so its replacement needs both.
@@ -133,6 +141,7 @@ func (r *resolver) settings(p *portIntent) tree.ListenerSettings {
 			r.ignoreUnsupported(l.name, key)
 		}
 	}
+	r.checkCiphers(p)
 	s.AllowedCIDRs = r.allowed()
 	return s
 }
@@ -165,11 +174,8 @@ func (r *resolver) groupEnforces() bool {
 }
 
 func (r *resolver) poolSettings(p *portIntent) tree.PoolSettings {
-	method, persistence := r.method(p), p.persistence
-	s := tree.PoolSettings{Method: &method, Persistence: &persistence}
-	if persistence.Type != "" && !r.caps.SessionPersistence() {
-		r.notice(SettingNotSupported, "spec.sessionAffinity has no effect on port %s: the provider ovn ignores it before Octavia 2.27, and this is %s", p.key, r.describeOctavia())
-	}
+	s := tree.PoolSettings{Method: new(r.method(p)), Persistence: &tree.Persistence{}}
+	r.affinity(p, &s)
 	if p.tlsToMembers == nil {
 		return s
 	}

@@ -19,8 +19,9 @@ type backend struct {
 	// subnet is "" where none is known.
 	subnet string
 	// port is the node's port that has the address, nil where it is not visible.
-	port     *tree.Port
-	draining bool
+	port *tree.Port
+	// leaving and draining are the node's.
+	leaving, draining bool
 }
 
 // backends are the future members, by address.
@@ -43,7 +44,7 @@ func (r *resolver) backends() backends {
 		}
 	}
 	if len(b.all) == 0 && slices.ContainsFunc(r.ports, func(p portIntent) bool { return !p.servedByPods }) {
-		r.notice(NoMembers, "no node can serve the Service: check node-selector, and the nodes' addresses")
+		r.notice(NoMembers, "no node can serve the Service: %s", cmp.Or(r.whyNoNodes, "no node has an address of its IP families"))
 	}
 	if at := r.facts.Balancer; at != nil && at.Provisioning != tree.Failed && !r.vip.memberSubnetAsked {
 		for _, l := range r.facts.Balancer.Listeners {
@@ -58,7 +59,7 @@ func (r *resolver) backends() backends {
 	return b
 }
 
-// backendsOf finds the addresses of one family; of nodes with the same address the first that is not draining is used.
+// backendsOf finds the addresses of one family; of nodes with the same address the first that is not leaving is used.
 func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 	chosen := r.facts.subnet(r.chosenSubnet())
 	var within netip.Prefix
@@ -67,7 +68,7 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 	}
 	var all []backend
 	for _, n := range r.nodes {
-		m := backend{name: n.name, address: n.address(family, within), family: family, draining: n.draining}
+		m := backend{name: n.name, address: n.address(family, within), family: family, leaving: n.leaving, draining: n.draining}
 		if m.address == "" {
 			continue
 		}
@@ -78,7 +79,7 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 		switch {
 		case i < 0:
 			all = append(all, m)
-		case all[i].draining && !m.draining:
+		case all[i].leaving && !m.leaving, all[i].draining && !m.draining:
 			all[i] = m
 		}
 	}

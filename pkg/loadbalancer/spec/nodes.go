@@ -2,10 +2,13 @@ package spec
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
+	discovery "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"underlay/internal/nodeidentity"
 	"underlay/pkg/config"
@@ -17,23 +20,62 @@ type node struct {
 	identity nodeidentity.Identity
 	// addresses by family, as Kubernetes has them: internal ones first.
 	addresses map[v1.IPFamily][]string
-	draining  bool
+	// leaving: the node is being removed. draining: it gets no new connections of this Service.
+	leaving, draining bool
 }
 
 // drainTaints mark a node that is being removed.
-var drainTaints = []string{"ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted", "node.kubernetes.io/out-of-service"}
+var drainTaints = []string{"ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted", v1.TaintNodeOutOfService}
 
-// nodes are those that the selector leaves, and all of them, by name.
-func (s scope) nodes(in Input) (members, all []node) {
-	selector := s.labels(nodeSelector, in.Config.NodeSelector).value
-	sorted := slices.SortedFunc(slices.Values(in.Nodes), func(a, b *v1.Node) int { return cmp.Compare(a.Name, b.Name) })
-	for _, n := range sorted {
-		all = append(all, newNode(n))
-		if !Excluded(n) && selected(n, selector) {
-			members = append(members, all[len(all)-1])
+// readNodes finds the future members and all nodes, by name. An excluded node counts only where pods are members: a pod
+// may run on any node.
+func (intent *Intent) readNodes(s scope, in Input) {
+	selector, usesPods := s.labels(nodeSelector, in.Config.NodeSelector), in.PodRoutes && UsesPodMembers(in.Service)
+	for _, n := range slices.SortedFunc(slices.Values(in.Nodes), func(a, b *v1.Node) int { return cmp.Compare(a.Name, b.Name) }) {
+		if Excluded(n) && !usesPods {
+			continue
+		}
+		member := newNode(n)
+		member.draining = member.leaving && !servesLocalPods(in, n)
+		intent.allNodes = append(intent.allNodes, member)
+		if !Excluded(n) && selected(n, selector.value) {
+			intent.nodes = append(intent.nodes, member)
 		}
 	}
-	return members, all
+	if len(intent.nodes) == 0 {
+		intent.whyNoNodes = whyNoNodes(in.Nodes, selector)
+	}
+}
+
+// servesLocalPods reports whether a node that is being removed may still have pods of a Service with
+// externalTrafficPolicy=Local. No other node forwards to these, and autoscalers taint a node long before they evict.
+// The health monitor, or the Service's endpoints where they are known, tell when the pods are gone.
+// Source: KEP-3836, which drains nodes only for externalTrafficPolicy=Cluster.
+func servesLocalPods(in Input, n *v1.Node) bool {
+	if in.Service.Spec.ExternalTrafficPolicy != v1.ServiceExternalTrafficPolicyLocal || OutOfService(n) {
+		return false
+	}
+	return len(in.Endpoints) == 0 || slices.ContainsFunc(in.Endpoints, func(s *discovery.EndpointSlice) bool {
+		return slices.ContainsFunc(s.Endpoints, func(e discovery.Endpoint) bool {
+			_, serves := newPod(&e, 0)
+			return serves && valueOf(e.NodeName) == n.Name
+		})
+	})
+}
+
+// whyNoNodes names the cause for which none of the nodes is a member.
+func whyNoNodes(all []*v1.Node, selector setting[map[string]string]) string {
+	wanted := fmt.Sprintf("the labels %q of %s", truncate(labels.Set(selector.value).String()), selector.from(nodeSelector))
+	switch {
+	case len(all) == 0:
+		return "the cluster has no node"
+	case !slices.ContainsFunc(all, func(n *v1.Node) bool { return !Excluded(n) }):
+		return "every node has the label " + v1.LabelNodeExcludeBalancers
+	case slices.ContainsFunc(all, func(n *v1.Node) bool { return selected(n, selector.value) }):
+		return "every node with " + wanted + " also has the label " + v1.LabelNodeExcludeBalancers
+	default:
+		return "no node has " + wanted
+	}
 }
 
 // Selects reports whether the Service's node selector matches the node.
@@ -54,10 +96,10 @@ func selected(n *v1.Node, selector map[string]string) bool {
 func newNode(n *v1.Node) node {
 	out := node{
 		name: n.Name, identity: nodeidentity.Of(n),
-		addresses: map[v1.IPFamily][]string{}, draining: n.DeletionTimestamp != nil,
+		addresses: map[v1.IPFamily][]string{}, leaving: n.DeletionTimestamp != nil,
 	}
 	for _, taint := range n.Spec.Taints {
-		out.draining = out.draining || slices.Contains(drainTaints, taint.Key)
+		out.leaving = out.leaving || slices.Contains(drainTaints, taint.Key)
 	}
 	for _, kind := range []v1.NodeAddressType{v1.NodeInternalIP, v1.NodeExternalIP} {
 		for _, a := range n.Status.Addresses {

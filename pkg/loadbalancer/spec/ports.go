@@ -25,7 +25,6 @@ type portIntent struct {
 	// secrets are the Secrets with the certificates, the default one first; none where settings have the references.
 	secrets      []string
 	method       setting[string]
-	persistence  tree.Persistence
 	tlsToMembers *bool
 	monitor      monitorIntent
 	// servedByPods: the port has no NodePort, and pods are its members.
@@ -47,9 +46,6 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 			listenerName: owner.PartName("listener", i, name), poolName: owner.PartName("pool", i, name), monitorName: owner.PartName("monitor", i, name),
 			method:  s.enum(method, cmp.Or(class.LBMethod, in.Config.LBMethod)),
 			monitor: s.monitor(in.Config),
-		}
-		if in.Service.Spec.SessionAffinity == v1.ServiceAffinityClientIP {
-			p.persistence.Type = "SOURCE_IP"
 		}
 		alone := s.withoutTCP(in.Service, port)
 		p.chooseProtocols(alone, in.Config)

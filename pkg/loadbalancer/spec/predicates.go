@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -9,9 +10,14 @@ import (
 	"underlay/pkg/config"
 )
 
-// Draining reports whether a node is being removed: it gets no new connections,
-// and stays a member until it is deleted.
-func Draining(n *v1.Node) bool { return newNode(n).draining }
+// Draining reports whether a node is being removed: it stays a member until it is deleted, and gets new connections
+// only for its own pods of a Service with externalTrafficPolicy=Local.
+func Draining(n *v1.Node) bool { return newNode(n).leaving }
+
+// OutOfService reports whether a node is declared dead: it is Draining, and its own pods get no connections either.
+func OutOfService(n *v1.Node) bool {
+	return slices.ContainsFunc(n.Spec.Taints, func(t v1.Taint) bool { return t.Key == v1.TaintNodeOutOfService })
+}
 
 // Excluded reports whether a label keeps the node out of all load balancers, as
 // the framework reads it (cloud-provider, controllers/service,

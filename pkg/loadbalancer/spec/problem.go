@@ -66,7 +66,7 @@ func MembersUndetermined(in Input, err error) bool {
 		case Prefix + nodeSelector:
 			return true
 		case Prefix + class, Prefix + subnetID, Prefix + memberSubnetID:
-			return slices.ContainsFunc(in.Nodes, manyAddresses)
+			return slices.ContainsFunc(in.Nodes, func(n *v1.Node) bool { return !Excluded(n) && manyAddresses(n) })
 		default:
 			return false
 		}

@@ -37,6 +37,8 @@ type resolver struct {
 func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r := intent.resolver(f)
 	r.balancer()
+	r.checkInternal()
+	r.noticeUnknownSubnets()
 	r.vipSecurityGroups()
 	r.members = r.backends()
 	r.listeners()
@@ -82,7 +84,7 @@ func (r *resolver) balancer() {
 	b := &r.desired.Balancer
 	b.Name, b.Description = r.name, r.cluster.BalancerDescription(r.service)
 	if r.caps.Tags() {
-		b.Tags = append([]string{r.cluster.Tag(), r.name}, r.creation.tags...)
+		b.Tags = append([]string{r.cluster.Tag(), r.name}, slices.DeleteFunc(slices.Clone(r.creation.tags), r.ignoresTag)...)
 		slices.Sort(b.Tags)
 	} else if len(r.creation.tags) > 0 {
 		r.ignoreUnsupported(tags, Prefix+tags)
@@ -101,6 +103,15 @@ func (r *resolver) balancer() {
 		r.ignoreUnsupported(zone, cmp.Or(r.creation.zone.key, "[LoadBalancer] "+zone))
 	}
 	r.newVIPs()
+}
+
+// ignoresTag reports whether a tag is reserved and new to the load balancer, and adds a notice if so.
+func (r *resolver) ignoresTag(tag string) bool {
+	if !slices.Contains(r.creation.reservedTags, tag) || r.facts.Balancer != nil && slices.Contains(r.facts.Balancer.Tags, tag) {
+		return false
+	}
+	r.notice(SettingNotSupported, "%s: tag %q is not added, because the prefix %s is reserved; choose another prefix", Prefix+tags, truncate(tag), reservedPrefix)
+	return true
 }
 
 // vipSecurityGroups sets the user's own groups on the VIP port. Without the annotation, or on a load balancer that the

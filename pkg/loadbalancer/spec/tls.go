@@ -57,30 +57,58 @@ func (p *portIntent) tls(s scope, conf config.LoadBalancer) {
 
 var cipherList = regexp.MustCompile(`^[A-Za-z0-9_+!@=.:-]+$`)
 
+// noCipher matches a list from which OpenSSL selects no cipher, so that HAProxy refuses it: every item removes or
+// reorders ciphers, or is a suite of TLS 1.3, which has a list of its own.
+// Source: https://docs.openssl.org/3.0/man1/openssl-ciphers/
+var noCipher = regexp.MustCompile(`^((([!+@-][^:]*)|TLS_(AES|CHACHA20)_\w+)?(:|$))*$`)
+
+// checkCiphers rejects a list of ciphers that is certain to fail in an amphora.
+func (r *resolver) checkCiphers(p *portIntent) {
+	if ciphers := valueOf(p.settings.TLSCiphers); ciphers != "" && amphoraProviders[r.caps.Provider] && noCipher.MatchString(ciphers) {
+		r.reject(p.requestedBy[tlsCiphers], ciphers, "selects no cipher of TLS 1.2 or older",
+			"add one such as ECDHE-RSA-AES256-GCM-SHA384; to allow only TLS 1.3, remove it and set tls-versions")
+	}
+}
+
 // certificates sets the references; at least one is needed.
 func (p *portIntent) certificates(s scope, conf config.LoadBalancer, cert setting[string], sni setting[[]string]) {
 	const advice = "use the form https://barbican.example.com/v1/containers/UUID, or with /secrets/"
-	p.settings.DefaultTLSContainerRef = &cert.value // "" removes an existing one
-	if cert.value != "" && !validRef(cert.value, conf.ContainerStore) {
-		s.reject(cmp.Or(cert.key, "[LoadBalancer] "+tlsContainer), cert.value, "is not the reference of a Barbican container or secret", advice)
+	refs := sni.value
+	if cert.value != "" {
+		refs = append([]string{cert.value}, refs...)
+		if !validRef(cert.value, conf.ContainerStore) {
+			s.reject(cmp.Or(cert.key, "[LoadBalancer] "+tlsContainer), cert.value, "is not the reference of a Barbican container or secret", advice)
+		}
 	}
-	p.settings.SNIContainerRefs = []string{}
 	for _, ref := range sni.value {
-		p.settings.SNIContainerRefs = append(p.settings.SNIContainerRefs, ref)
 		if !validRef(ref, conf.ContainerStore) {
 			s.reject(sni.key, ref, "is not the reference of a Barbican container or secret", advice)
 		}
 	}
-	slices.Sort(p.settings.SNIContainerRefs)
-	p.settings.SNIContainerRefs = slices.Compact(p.settings.SNIContainerRefs)
+	p.setRefs(refs)
 	p.requestedBy[tlsContainer] = cmp.Or(cert.key, sni.key, "[LoadBalancer] "+tlsContainer)
-	if cert.value == "" && len(sni.value) == 0 {
+	if len(refs) == 0 {
 		key := s.enum(protocol, "").key
 		if key == "" {
 			key = "appProtocol"
 		}
 		s.reject(key, "terminated-https", "needs a certificate", "name it with tls-secrets or default-tls-container-ref")
 	}
+}
+
+// setRefs makes the first certificate the default one, and the others those for SNI. Octavia accepts a listener with
+// SNI certificates alone, but the amphora does not turn TLS on for it.
+// Source: octavia/common/jinja/haproxy/combined_listeners/jinja_cfg.py, _transform_listener.
+func (p *portIntent) setRefs(refs []string) {
+	if len(refs) > 0 {
+		p.settings.DefaultTLSContainerRef, refs = new(refs[0]), refs[1:]
+	}
+	p.setSNI(refs)
+}
+
+// setSNI sets the certificates for SNI; an empty list removes the existing ones.
+func (p *portIntent) setSNI(refs []string) {
+	p.settings.SNIContainerRefs = append([]string{}, slices.Compact(slices.Sorted(slices.Values(refs)))...)
 }
 
 func (p *portIntent) hsts(s scope) {
@@ -101,6 +129,9 @@ func (p *portIntent) hsts(s scope) {
 // validRef checks the reference of a certificate in Barbican: its last two parts
 // are "containers" or "secrets" and an id.
 func validRef(ref string, store string) bool {
+	if len(ref) > maxText {
+		return false
+	}
 	if store != "barbican" {
 		return true
 	}

@@ -106,41 +106,41 @@ type Certificate struct {
 //	none has, a listener is there            → it stays as it is, whatever it speaks
 //	none has, no listener is there           → the port waits, and others do not
 //
-// While a Secret has none, certificates that were stored by others stay on a listener that terminates TLS.
+// While a Secret has none, certificates that were stored by others stay on a listener that terminates TLS. While the
+// first has none, the listener keeps its default certificate, or the next usable one stands in.
 func (r *resolver) setCertificates(p *portIntent) bool {
-	var actual *tree.Listener
-	if r.facts.Balancer != nil {
-		actual = r.facts.Balancer.Listener(p.key)
-	}
-	first, rest, missing := "", []string{}, false
-	for i, name := range p.secrets {
-		switch ref := r.facts.Certificates[name].Ref; {
-		case ref == "":
-			missing = true
-		case i == 0:
-			first = ref
-		default:
-			rest = append(rest, ref)
+	actual := r.actualListener(p)
+	var refs []string
+	for _, name := range p.secrets {
+		if ref := r.facts.Certificates[name].Ref; ref != "" {
+			refs = append(refs, ref)
 		}
 	}
-	none := first == "" && len(rest) == 0
-	r.noticeCertificates(p, none && actual == nil)
+	r.noticeCertificates(p, len(refs) == 0 && actual == nil)
 	secured := actual != nil && actual.Protocol == tree.TerminatedHTTPS
 	switch {
-	case none && actual == nil:
+	case len(refs) == 0 && actual == nil:
 		return false
-	case none && !secured:
+	case len(refs) == 0 && !secured:
 		p.keepProtocol(actual)
 		return true
-	case missing && secured:
-		rest = append(rest, r.foreignCertificateRefs(actual.Settings.SNIContainerRefs)...)
+	case len(refs) < len(p.secrets) && secured:
+		refs = append(refs, r.foreignCertificateRefs(actual.Settings.SNIContainerRefs)...)
 	}
-	if first != "" || !secured {
-		p.settings.DefaultTLSContainerRef = &first
+	if secured && r.facts.Certificates[p.secrets[0]].Ref == "" && r.keepsDefault(p, valueOf(actual.Settings.DefaultTLSContainerRef)) {
+		p.setSNI(refs)
+	} else {
+		p.setRefs(refs)
 	}
-	slices.Sort(rest)
-	p.settings.SNIContainerRefs = slices.Compact(rest)
 	return true
+}
+
+// keepsDefault reports whether a listener's default certificate stays while the port's first Secret has none. One that
+// stands in for it does not: it follows its own Secret.
+func (r *resolver) keepsDefault(p *portIntent, ref string) bool {
+	return ref != "" && !slices.ContainsFunc(r.facts.StoredCertificates, func(c tree.Certificate) bool {
+		return c.Ref == ref && slices.ContainsFunc(p.secrets[1:], func(name string) bool { return tree.SecretLabel(name) == c.Secret })
+	})
 }
 
 // keepProtocol makes the port want the listener that is there.

@@ -59,20 +59,25 @@ func TestCertificatesOfAPort(t *testing.T) {
 		want   string // protocol, default, SNI
 	}{
 		"new":                          {"1", "2", nil, "TERMINATED_HTTPS 1 [2]"},
-		"new, without the default one": {"", "2", nil, "TERMINATED_HTTPS  [2]"},
+		"new, without the default one": {"", "2", nil, "TERMINATED_HTTPS 2 []"},
 		"new, without the other one":   {"1", "", nil, "TERMINATED_HTTPS 1 []"},
 		"new, without any":             {"", "", nil, "none"},
 		"it is renewed":                {"1", "2", ends("old", "old"), "TERMINATED_HTTPS 1 [2]"},
 		"it had others":                {"1", "2", ends(foreign, foreign), "TERMINATED_HTTPS 1 [2]"},
-		"without the default one, it had another": {"", "2", ends(foreign, foreign, "old"), "TERMINATED_HTTPS - [2 by-hand]"},
-		"without any, it had another":             {"", "", ends(foreign, foreign), "TERMINATED_HTTPS - [by-hand]"},
-		"it passed TLS on":                        {"1", "2", passes, "TERMINATED_HTTPS 1 [2]"},
-		"without any, it passes TLS on":           {"", "", passes, "HTTPS - []"},
+		"without the default one, it had another":         {"", "2", ends(foreign, foreign, "old"), "TERMINATED_HTTPS - [2 by-hand]"},
+		"without any, it had another":                     {"", "", ends(foreign, foreign), "TERMINATED_HTTPS - [by-hand]"},
+		"without the default one, it passed TLS on":       {"", "2", passes, "TERMINATED_HTTPS 2 []"},
+		"without the default one, it had none":            {"", "2", ends("", "2"), "TERMINATED_HTTPS 2 []"},
+		"without any, it had no default one":              {"", "", ends("", foreign), "TERMINATED_HTTPS by-hand []"},
+		"the one that stands in is renewed":               {"", "2", ends("of-b"), "TERMINATED_HTTPS 2 []"},
+		"it had that of a Secret that is no longer named": {"", "2", ends("old"), "TERMINATED_HTTPS - [2]"},
+		"it passed TLS on":                                {"1", "2", passes, "TERMINATED_HTTPS 1 [2]"},
+		"without any, it passes TLS on":                   {"", "", passes, "HTTPS - []"},
 	} {
 		n := worker("n1", "10.0.0.11")
 		f := cloud(n)
 		f.Certificates = map[string]spec.Certificate{"a": {Ref: tt.a}, "b": {Ref: tt.b}}
-		f.StoredCertificates = []tree.Certificate{stored}
+		f.StoredCertificates = []tree.Certificate{stored, {Ref: "of-b", Secret: "b"}, {Ref: "2", Secret: "b"}}
 		for secret, c := range f.Certificates {
 			if c.Ref == "" {
 				f.Certificates[secret] = spec.Certificate{Problem: "it is empty"}

@@ -23,6 +23,10 @@ type vipIntent struct {
 	memberSubnetChosen string
 	// memberSubnetAsked: the Service itself names it, or another one was chosen before, so existing members move, too.
 	memberSubnetAsked bool
+	// memberSubnetKey is the annotation that names it, or "".
+	memberSubnetKey string
+	// byClass: the Service's class has a subnet or a network.
+	byClass bool
 }
 
 // vip chooses the networks: for an external Service the class comes first, else
@@ -34,6 +38,7 @@ func (s scope) vip(conf config.LoadBalancer, class *config.LoadBalancerClass, ex
 		port:             s.uuid(portID, ""),
 		additionalSubnet: s.uuid(additionalID, ""),
 		addresses:        map[v1.IPFamily]setting[string]{},
+		byClass:          class.SubnetID != "" || class.NetworkID != "",
 	}
 	if external && class.SubnetID != "" {
 		v.subnet = setting[string]{value: class.SubnetID}
@@ -43,6 +48,7 @@ func (s scope) vip(conf config.LoadBalancer, class *config.LoadBalancerClass, ex
 	}
 	member := s.uuid(memberSubnetID, cmp.Or(class.MemberSubnetID, conf.MemberSubnetID))
 	v.memberSubnet, v.memberSubnetChosen = cmp.Or(member.value, conf.SubnetID), member.value
+	v.memberSubnetKey = member.key
 	v.memberSubnetAsked = member.key != "" || s.lastApplied.differ(memberSubnetID, member.value)
 	return v
 }

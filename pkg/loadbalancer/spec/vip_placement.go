@@ -110,12 +110,21 @@ func (r *resolver) portVIP(id string) (tree.VIP, v1.IPFamily) {
 // member if there is one.
 func (r *resolver) nodeSubnet() string {
 	for _, n := range slices.Concat(r.nodes, r.allNodes) {
-		if held := r.nodePorts.portOf(n, n.address(r.families[0], noPrefix)); held.subnet != "" {
-			return held.subnet
+		if subnet := r.subnetOf(n); subnet != "" {
+			return subnet
 		}
 	}
-	r.reject("subnet-id", "", "is not set, and cannot be derived from a node, because no port has a node's address", "set subnet-id in cloud.conf, in a class or in an annotation, or wait for nodes")
+	why := "no port has a node's address"
+	if len(r.allNodes) == 0 {
+		why = r.whyNoNodes
+	}
+	r.reject("subnet-id", "", "is not set, and cannot be derived from a node, because "+why, "set subnet-id in cloud.conf, in a class or in an annotation, or wait for nodes")
 	return ""
+}
+
+// subnetOf is the subnet of a node's first address, or "".
+func (r *resolver) subnetOf(n node) string {
+	return r.nodePorts.portOf(n, n.address(r.families[0], noPrefix)).subnet
 }
 
 // subnetIn is a subnet of the network in the family: one that nodes are in if

@@ -1,0 +1,83 @@
+package spec
+
+import (
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/pkg/loadbalancer/tree"
+)
+
+const (
+	// sourceIP is both a type of session persistence and a method.
+	sourceIP = "SOURCE_IP"
+	// defaultAffinity is what the API server fills in, so it is not taken for a request.
+	defaultAffinity = int(v1.DefaultClientIPServiceAffinitySeconds)
+	affinityKey     = "spec.sessionAffinityConfig.clientIP.timeoutSeconds"
+)
+
+// affinitySeconds is how long a client is to keep its member; 0 without session affinity.
+func affinitySeconds(service *v1.Service) int {
+	if service.Spec.SessionAffinity != v1.ServiceAffinityClientIP {
+		return 0
+	}
+	if c := service.Spec.SessionAffinityConfig; c != nil && c.ClientIP != nil && c.ClientIP.TimeoutSeconds != nil {
+		return max(int(*c.ClientIP.TimeoutSeconds), 1)
+	}
+	return defaultAffinity
+}
+
+// affinity applies session affinity to the settings of a pool.
+func (r *resolver) affinity(p *portIntent, s *tree.PoolSettings) {
+	if r.affinitySeconds == 0 {
+		return
+	}
+	s.Persistence.Type = sourceIP
+	if !r.caps.SessionPersistence() {
+		r.notice(SettingNotSupported, "spec.sessionAffinity has no effect on port %s: the provider ovn ignores it before Octavia 2.27, and this is %s", p.key, r.describeOctavia())
+		return
+	}
+	var sticky *tree.PoolSettings // of an existing pool that has affinity already
+	if l := r.actualListener(p); l != nil && l.Pool != nil && l.Pool.Settings.Persistence != nil && l.Pool.Settings.Persistence.Type == sourceIP {
+		sticky = &l.Pool.Settings
+	}
+	amphora := amphoraProviders[r.caps.Provider]
+	switch {
+	case amphora && p.key.Transport != tree.TCP:
+		s.Persistence.Timeout = r.affinityTimeout(p, sticky)
+		return
+	case amphora:
+		s.Method = new(r.affinityMethod(p, *s.Method, sticky))
+	}
+	if r.affinitySeconds != defaultAffinity {
+		r.notice(SettingNotSupported, "%s has no effect on port %s: only UDP and SCTP ports of an amphora have such a timeout", affinityKey, p.key)
+	}
+}
+
+// affinityMethod is the method of a TCP pool of an amphora. HAProxy forgets its table of clients at every reload, and a
+// hash of the client's address finds the same member again. It replaces the default method, except in a pool that has
+// affinity already: the change would move its clients.
+func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.PoolSettings) string {
+	byDefault := p.method.key == "" && chosen == "ROUND_ROBIN"
+	if chosen == sourceIP || byDefault && (sticky == nil || valueOf(sticky.Method) != chosen) {
+		return sourceIP
+	}
+	r.notice(SettingNotSupported, "port %s: with the method %s, a single amphora forgets session affinity at every change of the load balancer; "+
+		"to keep it, set annotation %s: %s, which moves clients once", p.key, chosen, Prefix+method, sourceIP)
+	return chosen
+}
+
+// affinityTimeout is the timeout of a UDP or SCTP pool of an amphora; 0 is Octavia's 360 seconds. An update cannot take
+// a timeout away. So a pool that has affinity without one gets none: older releases want none, and could not take the
+// pool back.
+// Source: octavia/common/jinja/lvs/templates/macros.j2.
+func (r *resolver) affinityTimeout(p *portIntent, sticky *tree.PoolSettings) int {
+	switch {
+	case sticky != nil && sticky.Persistence.Timeout != 0:
+		return r.affinitySeconds
+	case r.affinitySeconds == defaultAffinity:
+		return 0
+	case sticky == nil:
+		return r.affinitySeconds
+	}
+	r.notice(SettingNotSupported, "%s is not applied to port %s, whose pool got its affinity without a timeout; set spec.sessionAffinity to None and back", affinityKey, p.key)
+	return 0
+}
