@@ -21,6 +21,8 @@ type Call struct {
 	// Status is what the caller was answered; 0 while in flight, and when the
 	// connection was dropped.
 	Status int
+	// Bytes is the length of the answer's body.
+	Bytes int
 	// Fault names the fault that struck, e.g. "DropAfter"; empty if none.
 	Fault string
 	// RequestID is the answer's x-openstack-request-id.

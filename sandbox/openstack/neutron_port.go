@@ -76,7 +76,9 @@ func (n *neutron) portExtensions() []attribute[*port] {
 			name: "security_groups", use: set | mayBeNull | unsorted, extension: "security-group",
 			value: func(v *port) any { return list(v.SecurityGroups) },
 			matches: func(v *port, wanted []string) bool {
-				return slices.ContainsFunc(wanted, func(id string) bool { return slices.Contains(v.SecurityGroups, id) })
+				// The attribute is always a valid filter, but only a plugin with the extension applies it.
+				return !n.has("port-security-groups-filtering") ||
+					slices.ContainsFunc(wanted, func(id string) bool { return slices.Contains(v.SecurityGroups, id) })
 			},
 		},
 		{

@@ -25,6 +25,9 @@ type outcome struct {
 	dropped bool
 }
 
+// maxRequestLine is the default of LimitRequestLine in Apache, which runs Neutron.
+const maxRequestLine = 8190
+
 // serve carries out one call. An error means that the caller gave up; whoever
 // does so while the call takes its time has asked for nothing.
 func (c *Cloud) serve(ctx context.Context, x *exchange) (outcome, error) {
@@ -42,6 +45,9 @@ func (c *Cloud) serve(ctx context.Context, x *exchange) (outcome, error) {
 	retryAfter, admitted := c.limit.admit(time.Now())
 	c.mu.Unlock()
 
+	if s.kind == "network" && len(x.url.RequestURI()) > maxRequestLine {
+		return c.finish(at, r, marshalled(response{Status: http.StatusRequestURITooLong, Body: html("<h1>Request-URI Too Long</h1>")}), "")
+	}
 	if !admitted {
 		return c.finish(at, r, tooMany(retryAfter), "")
 	}
@@ -174,7 +180,7 @@ func (c *Cloud) strike(call *Call, fault *Fault) {
 // finish notes the answer in the log and gives it the headers that every answer has.
 func (c *Cloud) finish(call *Call, r *request, answer outcome, fault string) (outcome, error) {
 	c.mu.Lock()
-	call.Status, call.Fault = answer.status, fault
+	call.Status, call.Bytes, call.Fault = answer.status, len(answer.body), fault
 	c.mu.Unlock()
 	answer.header.Set("X-Openstack-Request-Id", r.RequestID)
 	return answer, nil
