@@ -119,6 +119,15 @@ func (s *Value[V]) Invalidate() {
 	s.valid = s.started + 1
 }
 
+// Release drops the value if it is older than maxAge, so that it takes no memory.
+func (s *Value[V]) Release(maxAge time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.current != nil && time.Since(s.current.begun) > maxAge {
+		s.current = nil
+	}
+}
+
 // Update applies a change that the caller knows to be true, usually the response to its own write.
 // edit must return a new value and not modify its argument. It runs with a lock held, on the
 // current value and again on the result of a read in flight, so it must compare revisions to see

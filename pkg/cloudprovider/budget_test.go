@@ -35,6 +35,7 @@ import (
 // their default periods.
 type manager struct {
 	t     *testing.T
+	setup setup
 	cloud *cloudtest.Cloud
 	api   *fake.Clientset
 }
@@ -63,9 +64,23 @@ func (s slowInformer) AddEventHandlerWithResyncPeriod(handler cache.ResourceEven
 // runManager runs a test beside a controller manager with nodes and Services of two ports, at rest.
 func runManager(t *testing.T, nodes, services int, test func(m *manager)) {
 	t.Helper()
+	setup{}.run(t, nodes, services, test)
+}
+
+// setup is what others have in the project, and more sections of cloud.conf.
+type setup struct {
+	crowd  cloudtest.Crowd
+	config string
+}
+
+func (s setup) run(t *testing.T, nodes, services int, test func(m *manager)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		sim := cloudtest.New(simulator.Options{})
-		m := &manager{t: t, cloud: sim, api: fake.NewSimpleClientset(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: "0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11"}})}
+		if s.crowd != (cloudtest.Crowd{}) {
+			s.crowd.Add(sim.Cloud)
+		}
+		m := &manager{t: t, setup: s, cloud: sim, api: fake.NewSimpleClientset(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: "0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11"}})}
 		for _, resource := range []string{"floatingip", "port"} {
 			sim.SetQuota(sim.ProjectID(), resource, -1)
 		}
@@ -87,7 +102,7 @@ func runManager(t *testing.T, nodes, services int, test func(m *manager)) {
 
 func (m *manager) start() (stop func()) {
 	t := m.t
-	cfg := cloudtest.Config(t, m.cloud, "[Route]")
+	cfg := cloudtest.Config(t, m.cloud, "[Route]", m.setup.config)
 	client := cloudtest.Client(t, m.cloud, openstack.New, openstack.Options{})
 	p, err := New(cfg, client, m.api, record.NewFakeRecorder(100000), Options{
 		Routes: routesOn, ClusterName: "kubernetes", DeletionBrake: 25, MonitorPeriod: 5 * time.Second,
@@ -141,6 +156,10 @@ func (m *manager) join(i int) {
 
 func (m *manager) serve(i int) {
 	m.t.Helper()
+	kubetest.Create(m.t, m.api.CoreV1().Services("shop"), service2Ports(i))
+}
+
+func service2Ports(i int) *v1.Service {
 	s := &v1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: fmt.Sprintf("web-%d", i), UID: types.UID(fmt.Sprintf("5d8c5c1e-8f1e-4a39-9a56-%012d", i))},
 		Spec: v1.ServiceSpec{
@@ -151,7 +170,7 @@ func (m *manager) serve(i int) {
 	for _, port := range []int32{80, 443} {
 		s.Spec.Ports = append(s.Spec.Ports, v1.ServicePort{Name: fmt.Sprint("p", port), Protocol: v1.ProtocolTCP, Port: port, NodePort: 30000 + port, TargetPort: intstr.FromInt32(8080)})
 	}
-	kubetest.Create(m.t, m.api.CoreV1().Services("shop"), s)
+	return s
 }
 
 // calls are all since the last reset, one a line, without their queries.

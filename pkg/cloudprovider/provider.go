@@ -108,7 +108,7 @@ func New(cfg *config.Config, client *openstack.Client, kube kubernetes.Interface
 		options.As = func(string) kubernetes.Interface { return kube }
 	}
 	p := &Provider{options: options, config: cfg, client: client, kubernetes: kube, events: events, decision: decision, drain: newDrain()}
-	p.instances = instances.New(client, p.listNodes, nodeWriter{options.As(nodeController).CoreV1().Nodes()}, events, instances.Options{
+	p.instances = instances.New(nodesClient{client}, p.listNodes, nodeWriter{options.As(nodeController).CoreV1().Nodes()}, events, instances.Options{
 		Networking:         cfg.Networking,
 		Region:             cfg.Global.Region,
 		RegionalProviderID: options.RegionalProviderID,
@@ -117,7 +117,7 @@ func New(cfg *config.Config, client *openstack.Client, kube kubernetes.Interface
 	})
 	if len(decision.CIDRs) > 0 {
 		p.gate = routes.NewGate(options.As(nodeController))
-		p.routes = routes.New(client, p.listNodes, routes.NewConfigMapLedger(options.As(routeController)), events, routes.Options{
+		p.routes = routes.New(nodesClient{client}, p.listNodes, routes.NewConfigMapLedger(options.As(routeController)), events, routes.Options{
 			RouterID:         cfg.Route.RouterID,
 			AddressPairsOnly: cfg.Route.AddressPairsOnly,
 			ClusterCIDRs:     decision.CIDRs,
@@ -130,6 +130,7 @@ func New(cfg *config.Config, client *openstack.Client, kube kubernetes.Interface
 	}
 	p.secrets = secrets.New(kube, func(namespace, name string) { p.balancers.SecretChanged(namespace, name) })
 	p.balancers = p.newBalancers()
+	client.SetPortScope(p.portScope)
 	return p, nil
 }
 

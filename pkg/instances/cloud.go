@@ -47,7 +47,7 @@ type Cloud interface {
 	Servers(ctx context.Context, maxAge time.Duration) ([]Server, error)
 	// Server reads one server; cloud.ErrNotFound when GET says 404. One call.
 	Server(ctx context.Context, id string) (Server, error)
-	// Ports lists the project's ports from the same shared list that
+	// Ports lists at least the ports of Instances.ServerIDs, from the same shared list that
 	// serves routes, at most maxAge old.
 	Ports(ctx context.Context, maxAge time.Duration) ([]Port, error)
 	// Readable checks with one small request that the project can be read: nil

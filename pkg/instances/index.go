@@ -74,6 +74,8 @@ type portIndex struct {
 	byDevice  map[string][]Port // a server's own ports
 	byTrunk   map[string][]Port // subports by their parent port's id
 	byNetwork map[string][]Port // servers' own ports by network id
+	// known are the ServerIDs from before the list was read. It may lack the ports of other servers.
+	known []string
 }
 
 func indexPorts(ports []Port) *portIndex {
@@ -91,7 +93,7 @@ func indexPorts(ports []Port) *portIndex {
 }
 
 // nics returns the interfaces of a server: its ports, each followed by the subports of its trunk. servers is used to
-// look up network names.
+// look up network names of subports.
 func (x *portIndex) nics(server *Server, servers *serverIndex) []nic {
 	var result []nic
 	for _, own := range x.byDevice[server.ID] {
@@ -101,6 +103,11 @@ func (x *portIndex) nics(server *Server, servers *serverIndex) []nic {
 		}
 	}
 	return result
+}
+
+// hasSubports reports whether the server has a trunk with subports.
+func (x *portIndex) hasSubports(server *Server) bool {
+	return slices.ContainsFunc(x.byDevice[server.ID], func(own Port) bool { return len(x.byTrunk[own.ID]) > 0 })
 }
 
 // networkName names a subport's network. Neutron's port shows only the id and

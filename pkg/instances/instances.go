@@ -60,15 +60,16 @@ type Instances struct {
 	mu sync.Mutex
 	// matched is, by Node key, the server that a Node without a provider ID
 	// was last matched with.
-	matched   map[string]string
-	notFound  map[string]missingServer // by Node key
-	unmanaged map[string]bool          // Nodes that are not ours, by Node key
-	lookups   map[string]serverLookup  // by server id
-	burst     lookupBurst
-	listTime  time.Duration // how long the last list of servers took
-	readable  time.Time     // when the project was last seen to be readable
-	lastCount serverCount
-	lastSweep time.Time
+	matched    map[string]string
+	notFound   map[string]missingServer // by Node key
+	unmanaged  map[string]bool          // Nodes that are not ours, by Node key
+	lookups    map[string]serverLookup  // by server id
+	burst      lookupBurst
+	listTime   time.Duration // how long the last list of servers took
+	listLength int           // how many servers it had
+	readable   time.Time     // when the project was last seen to be readable
+	lastCount  serverCount
+	lastSweep  time.Time
 	// portsDenied is true while Neutron refuses to list ports.
 	portsDenied bool
 }

@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
+	"underlay/internal/nodeidentity"
 )
 
 const (
@@ -19,6 +22,10 @@ const (
 	// older list, or not ready there: however many Nodes have no server, the
 	// lists are not read more often.
 	recheckAge = 2 * time.Second
+	// crowd is how many servers a project may have, and serversPerCall more for each Node, before the periodic update of
+	// Nodes reads their servers one by one.
+	crowd          = 200
+	serversPerCall = 5
 )
 
 // newerList returns the maximum age of a list for a second search for the Node's server. A server exists before its
@@ -38,7 +45,7 @@ func (i *Instances) readServers(ctx context.Context) (*serverIndex, error) {
 		return nil, fmt.Errorf("list servers: %w", err)
 	}
 	i.mu.Lock()
-	i.listTime = time.Since(began)
+	i.listTime, i.listLength = time.Since(began), len(servers)
 	i.mu.Unlock()
 	return indexServers(servers), nil
 }
@@ -47,6 +54,7 @@ func (i *Instances) readServers(ctx context.Context) (*serverIndex, error) {
 // alone: it returns an empty index and logs once. Any other failure is an error, since without its ports a Node would
 // lose addresses.
 func (i *Instances) readPorts(ctx context.Context) (*portIndex, error) {
+	known := i.ServerIDs()
 	ports, err := i.cloud.Ports(ctx, 0)
 	denied := !cloud.Unauthenticated(err) && (errors.Is(err, cloud.ErrDenied) || errors.Is(err, cloud.ErrUnsupported))
 	if err != nil && !denied {
@@ -59,5 +67,27 @@ func (i *Instances) readPorts(ctx context.Context) (*portIndex, error) {
 	if news {
 		klog.FromContext(ctx).Error(err, "Cannot list ports; nodes get only the addresses that Nova reports, without trunk subports")
 	}
-	return indexPorts(ports), nil
+	index := indexPorts(ports)
+	index.known = known
+	return index, nil
+}
+
+// ServerIDs returns the IDs that the Nodes' servers may have. It makes no call.
+func (i *Instances) ServerIDs() []string {
+	var ids []string
+	for _, node := range i.nodes() {
+		id := nodeidentity.Of(node)
+		ids = append(append(ids, id.FromProviderID), id.FromSystemUUID...)
+	}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return slices.AppendSeq(ids, maps.Values(i.matched))
+}
+
+// serversAreCrowded reports whether the last list had so many servers of others that one GET for each Node costs less.
+func (i *Instances) serversAreCrowded() bool {
+	i.mu.Lock()
+	listed := i.listLength
+	i.mu.Unlock()
+	return listed > crowd && listed > crowd+serversPerCall*len(i.nodes())
 }

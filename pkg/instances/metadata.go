@@ -74,9 +74,36 @@ func (i *Instances) readMetadata(ctx context.Context, node *v1.Node) (*cloudprov
 	return i.buildMetadata(ctx, node, server, nics)
 }
 
-// findServer returns the server: from the shared list; if it is not there or not ready, in a newer one; finally, by
-// provider ID, with a GET, since a list may lack what exists. It also returns how old the port list may be.
+// findServer returns the server, and how old the port list may be.
 func (i *Instances) findServer(ctx context.Context, node *v1.Node) (*Server, time.Duration, error) {
+	if server := i.getKnownServer(ctx, node); server != nil {
+		return server, listCacheTTL, nil
+	}
+	return i.searchServer(ctx, node)
+}
+
+// getKnownServer reads the server of an initialized Node with a GET, where the project has many servers of others. It
+// returns nil if anything is unusual, which is for the list to decide.
+func (i *Instances) getKnownServer(ctx context.Context, node *v1.Node) *Server {
+	id := nodeidentity.Of(node).FromProviderID
+	if id == "" || uninitialized(node) || systemUUIDDiffers(node, []string{id}) || !i.serversAreCrowded() {
+		return nil
+	}
+	if _, recent := i.servers.Peek(listCacheTTL); recent {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
+	defer cancel()
+	server, err := i.cloud.Server(ctx, id)
+	if err != nil || !isComplete(&server) {
+		return nil
+	}
+	return &server
+}
+
+// searchServer finds the server in the shared list; if it is not there or not ready, in a newer one; finally, by
+// provider ID, with a GET, since a list may lack what exists.
+func (i *Instances) searchServer(ctx context.Context, node *v1.Node) (*Server, time.Duration, error) {
 	var found *Server
 	var unclear error
 	for attempt, age := range []time.Duration{listCacheTTL, newerList(node)} {
@@ -148,8 +175,14 @@ func (i *Instances) metadataOfUnreachable(node *v1.Node, server *Server) (*cloud
 // nics returns the server's interfaces from a port list at most maxAge old.
 func (i *Instances) nics(ctx context.Context, server *Server, maxAge time.Duration) ([]nic, error) {
 	ports, err := i.ports.Get(ctx, maxAge)
+	if err == nil && len(ports.byDevice[server.ID]) == 0 && !slices.Contains(ports.known, server.ID) {
+		ports, err = i.ports.Get(ctx, 0)
+	}
 	if err != nil {
 		return nil, err
+	}
+	if !ports.hasSubports(server) {
+		return ports.nics(server, nil), nil
 	}
 	servers, err := i.servers.Get(ctx, listCacheTTL)
 	if err != nil {

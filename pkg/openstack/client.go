@@ -29,8 +29,13 @@ type Client struct {
 	features *sharedread.Value[routes.Features]
 	// noAtomicRoutes: the cloud has denied the calls of extraroute-atomic.
 	noAtomicRoutes atomic.Bool
-	ports          *sharedread.Value[portList]
-	servers        *sharedread.Value[[]instances.Server]
+	// ports are all of the project, ownPorts those of the scope.
+	ports       *sharedread.Value[portList]
+	ownPorts    *sharedread.Value[clusterPorts]
+	scope       portScope
+	floatingIPs revisedList[neutronFloatingIP]
+	groups      revisedList[neutronGroup]
+	servers     *sharedread.Value[[]instances.Server]
 	// octaviaVersion is the newest version of the load balancer API.
 	octaviaVersion *sharedread.Value[tree.Version]
 	externals      *sharedread.Value[[]tree.Network]
@@ -44,9 +49,10 @@ func New(cfg config.Global, opts Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{session: made}
+	c := &Client{session: made, scope: portScope{vips: map[string]vipPorts{}, groups: map[string]bool{}}}
 	c.features = sharedread.New(c.readFeatures)
 	c.ports = sharedread.New(c.listPorts)
+	c.ownPorts = sharedread.New(c.listClusterPorts)
 	c.servers = sharedread.New(c.listServers)
 	c.octaviaVersion = sharedread.New(c.readOctaviaVersion)
 	c.externals = sharedread.New(c.listExternalNetworks)
@@ -72,7 +78,7 @@ func (c *Client) Run(ctx context.Context) { c.session.Run(ctx, c.Check) }
 // invalidateCaches drops all cached reads: new credentials may belong to a different cloud.
 func (c *Client) invalidateCaches() {
 	c.features.Invalidate()
-	c.ports.Invalidate()
+	c.invalidatePorts()
 	c.servers.Invalidate()
 	c.octaviaVersion.Invalidate()
 	c.externals.Invalidate()

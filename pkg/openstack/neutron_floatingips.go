@@ -40,6 +40,8 @@ var floatingIPFields = []string{
 	"id", "floating_ip_address", "floating_network_id", "port_id", "fixed_ip_address", "description", "tags", "revision_number",
 }
 
+func (f neutronFloatingIP) version() (string, int) { return f.ID, f.Revision }
+
 func (f neutronFloatingIP) toTree() tree.FloatingIP {
 	return tree.FloatingIP{
 		ID: f.ID, Address: canonicalAddress(f.Address), NetworkID: f.NetworkID, PortID: f.PortID,
@@ -50,15 +52,15 @@ func (f neutronFloatingIP) toTree() tree.FloatingIP {
 // FloatingIPs implements loadbalancer.Addresses.
 func (c *Client) FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error) {
 	if portID == "" {
-		return c.floatingIPs(ctx, url.Values{})
+		return c.listFloatingIPs(ctx, url.Values{})
 	}
-	return c.floatingIPs(ctx, url.Values{"port_id": {portID}})
+	return c.listFloatingIPs(ctx, url.Values{"port_id": {portID}})
 }
 
 // FloatingIPAt implements loadbalancer.Addresses. If two external networks have the same address, it returns the first
 // by ID.
 func (c *Client) FloatingIPAt(ctx context.Context, address string) (tree.FloatingIP, error) {
-	found, err := c.floatingIPs(ctx, url.Values{"floating_ip_address": {canonicalAddress(address)}})
+	found, err := c.listFloatingIPs(ctx, url.Values{"floating_ip_address": {canonicalAddress(address)}})
 	if err != nil {
 		return tree.FloatingIP{}, err
 	}
@@ -70,9 +72,13 @@ func (c *Client) FloatingIPAt(ctx context.Context, address string) (tree.Floatin
 	return found[0], nil
 }
 
-func (c *Client) floatingIPs(ctx context.Context, query url.Values) ([]tree.FloatingIP, error) {
+func (c *Client) listFloatingIPs(ctx context.Context, query url.Values) ([]tree.FloatingIP, error) {
+	read := session.Collect[neutronFloatingIP]
+	if len(query) == 0 {
+		read = c.floatingIPs.read
+	}
 	query["fields"] = floatingIPFields
-	found, err := session.Collect[neutronFloatingIP](ctx, c.session, session.Listing{
+	found, err := read(ctx, c.session, session.Listing{
 		Op: opFloatingIPList, Service: network, Path: []string{"floatingips"}, Query: query, ProjectScoped: true,
 	})
 	if err != nil {

@@ -63,6 +63,8 @@ func (r neutronRule) toTree() tree.Rule {
 	return out
 }
 
+func (g neutronGroup) version() (string, int) { return g.ID, g.Revision }
+
 func (g neutronGroup) toTree() tree.SecurityGroup {
 	out := tree.SecurityGroup{
 		ID: g.ID, Name: g.Name, Description: g.Description, Tags: sorted(g.Tags), Revision: g.Revision,
@@ -77,11 +79,12 @@ func (g neutronGroup) toTree() tree.SecurityGroup {
 
 // SecurityGroups implements loadbalancer.Groups.
 func (c *Client) SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error) {
-	query := url.Values{"fields": groupFields}
+	query, read := url.Values{"fields": groupFields}, c.groups.read
 	if name != "" {
 		query.Set("name", name)
+		read = session.Collect[neutronGroup]
 	}
-	found, err := session.Collect[neutronGroup](ctx, c.session, session.Listing{
+	found, err := read(ctx, c.session, session.Listing{
 		Op: opGroupList, Service: network, Path: []string{"security-groups"}, Query: query, ProjectScoped: true,
 	})
 	if err != nil {
@@ -92,6 +95,9 @@ func (c *Client) SecurityGroups(ctx context.Context, name string) ([]tree.Securi
 		out = append(out, group.toTree())
 	}
 	slices.SortFunc(out, func(a, b tree.SecurityGroup) int { return cmp.Compare(a.ID, b.ID) })
+	if c.scope.noteGroups(out, name == "") {
+		c.ownPorts.Invalidate()
+	}
 	return out, nil
 }
 
@@ -110,12 +116,19 @@ func (c *Client) CreateSecurityGroup(ctx context.Context, name, description stri
 	if err != nil {
 		return tree.SecurityGroup{}, err
 	}
-	return said.Group.toTree(), nil
+	made := said.Group.toTree()
+	c.scope.noteGroups([]tree.SecurityGroup{made}, false)
+	return made, nil
 }
 
 // DeleteSecurityGroup implements loadbalancer.Groups.
 func (c *Client) DeleteSecurityGroup(ctx context.Context, id string) error {
-	return c.session.Send(ctx, session.Request{Op: opGroupDelete, Service: network, Path: []string{"security-groups", id}})
+	err := c.session.Send(ctx, session.Request{Op: opGroupDelete, Service: network, Path: []string{"security-groups", id}})
+	if err != nil {
+		c.scope.noteLeaving(id)
+		c.ownPorts.Invalidate()
+	}
+	return err
 }
 
 // CreateRules implements loadbalancer.Groups. It makes no call for an empty list.

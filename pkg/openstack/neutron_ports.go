@@ -79,8 +79,25 @@ func (p *neutronPort) port() neutron.Port {
 	return out
 }
 
-// Ports implements routes.PortAPI, instances.Cloud and loadbalancer.Groups.
+// urgentAge separates two kinds of callers of Ports. One that accepts no list of this age is about to act, or misses a
+// port.
+const urgentAge = 10 * time.Second
+
+// Ports implements routes.PortAPI, instances.Cloud and loadbalancer.Groups. It returns all ports of the project, with
+// one exception. If the client has a scope (SetPortScope), the project has many ports outside it, and maxAge is
+// urgentAge or more, it returns only
+//
+//   - the ports of the scope,
+//   - the VIP ports of load balancers that the client has created, or read by ID, name or tag, within an hour,
+//   - the ports that share a managed security group with one of these, or carry one that could not be deleted.
 func (c *Client) Ports(ctx context.Context, maxAge time.Duration) ([]neutron.Port, error) {
+	if maxAge < urgentAge {
+		return c.projectPorts(ctx, maxAge)
+	}
+	return c.ClusterPorts(ctx, maxAge)
+}
+
+func (c *Client) projectPorts(ctx context.Context, maxAge time.Duration) ([]neutron.Port, error) {
 	all, err := c.ports.Get(ctx, maxAge)
 	return all.table().ports, err
 }
@@ -88,26 +105,41 @@ func (c *Client) Ports(ctx context.Context, maxAge time.Duration) ([]neutron.Por
 // Project returns the ID of the project that the token is for, or "".
 func (c *Client) Project(ctx context.Context) (string, error) { return c.session.Project(ctx) }
 
-// listPorts reads the ports of the token's project: an admin would see those of all projects.
+// listPorts reads all ports of the project.
 func (c *Client) listPorts(ctx context.Context) (portList, error) {
-	ctx, made := c.session.Begin(ctx, opPortList)
-	project, err := c.session.Project(ctx)
+	if c.scope.crowded() {
+		c.ports.Release(0) // there is never a second long list in memory
+	}
+	parents := trunkParents{}
+	all, err := c.readPorts(ctx, url.Values{}, parents)
 	if err != nil {
-		return portList{}, made.Classify(err)
+		return portList{}, err
 	}
-	service, err := c.session.ServiceClient(ctx, network)
-	if err != nil {
-		return portList{}, made.Classify(err)
-	}
-	query := url.Values{"fields": portFields}
-	if project != "" {
-		query.Set("project_id", project)
-	}
-	all, err := session.List[neutronPort](ctx, service, "ports", query, "ports")
-	if err != nil {
-		return portList{}, made.ListError(err)
-	}
-	return newPortList(all), nil
+	c.scope.countAll(len(all))
+	c.ownPorts.Invalidate() // no caller sees an older state after this one
+	return newPortList(all, parents), nil
+}
+
+// readPorts lists the ports that pass the filters, and adds their subports to parents.
+func (c *Client) readPorts(ctx context.Context, filters url.Values, parents trunkParents) ([]neutron.Port, error) {
+	filters["fields"] = portFields
+	texts := interner{}
+	return session.Convert(ctx, c.session, portListing(filters), func(listed *neutronPort) *neutron.Port {
+		parents.add(listed)
+		port := listed.port()
+		texts.compact(&port)
+		return &port
+	})
+}
+
+// portListing is restricted to the token's project: an admin would see the ports of all projects.
+func portListing(query url.Values) session.Listing {
+	return session.Listing{Op: opPortList, Service: network, Path: []string{"ports"}, Query: query, ProjectScoped: true}
+}
+
+func (c *Client) invalidatePorts() {
+	c.ports.Invalidate()
+	c.ownPorts.Invalidate()
 }
 
 // Port implements routes.PortAPI. It updates the shared list with the result.
@@ -143,7 +175,7 @@ func (c *Client) DescribePort(ctx context.Context, portID, description string) e
 func (c *Client) updatePort(ctx context.Context, op session.Operation, id string, revision *int, change body) (neutron.Port, error) {
 	port, err := c.port(ctx, session.Request{Op: op, Path: []string{"ports", id}, Revision: revision, Body: body{"port": change}})
 	if errors.Is(err, cloud.ErrAmbiguous) || errors.Is(err, cloud.ErrBusy) || errors.Is(err, cloud.ErrNotFound) {
-		c.ports.Invalidate()
+		c.invalidatePorts()
 	}
 	return port, err
 }
@@ -159,5 +191,6 @@ func (c *Client) port(ctx context.Context, r session.Request) (neutron.Port, err
 	}
 	port := said.Port.port()
 	c.ports.Update(func(all portList) portList { return all.with(port) })
+	c.ownPorts.Update(func(own clusterPorts) clusterPorts { return clusterPorts{own.with(port), own.scope} })
 	return port, nil
 }

@@ -40,7 +40,7 @@ func (c *Client) PortAge(ctx context.Context, id string) (time.Duration, error) 
 func (c *Client) DeletePort(ctx context.Context, id string) error {
 	err := c.session.Send(ctx, session.Request{Op: opPortDelete, Service: network, Path: []string{"ports", id}})
 	if err == nil || errors.Is(err, cloud.ErrAmbiguous) {
-		c.ports.Invalidate()
+		c.invalidatePorts()
 	}
 	return err
 }

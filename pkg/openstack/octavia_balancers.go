@@ -177,7 +177,7 @@ func (c *Client) LoadBalancers(ctx context.Context, query loadbalancer.BalancerQ
 		out = append(out, balancer.toTree())
 	}
 	slices.SortFunc(out, func(a, b tree.Balancer) int { return cmp.Compare(a.ID, b.ID) })
-	return out, c.findPorts(ctx, out, time.Hour)
+	return out, c.findPorts(ctx, out, time.Hour, query.Name != "" || query.Tag != "")
 }
 
 // matches compares name and tag. With allow_filtering=false Octavia ignores all filters but that for the project
@@ -204,13 +204,15 @@ func (c *Client) balancer(ctx context.Context, query loadbalancer.BalancerQuery,
 		return nil, nil
 	}
 	out := []tree.Balancer{said.Balancer.toTree()}
-	return out, c.findPorts(ctx, out, time.Hour)
+	return out, c.findPorts(ctx, out, time.Hour, true)
 }
 
 // findPorts fills in the ports of additional VIPs, which the ovn provider creates and Octavia does not report: they are
 // named after the load balancer and have its address (ovn_octavia_provider/helper.py, create_vip_port). They last as
-// long as it does, so an old list is good enough if it has them.
-func (c *Client) findPorts(ctx context.Context, balancers []tree.Balancer, maxAge time.Duration) error {
+// long as it does, so an old list is good enough if it has them. It adds all VIP ports to the scope, at once if the
+// load balancers were asked for in particular.
+func (c *Client) findPorts(ctx context.Context, balancers []tree.Balancer, maxAge time.Duration, asked bool) error {
+	defer c.scope.noteBalancers(balancers, asked)
 	for i := range balancers {
 		b := &balancers[i]
 		public := b.Public()
@@ -218,8 +220,12 @@ func (c *Client) findPorts(ctx context.Context, balancers []tree.Balancer, maxAg
 		if b.Provider != tree.OVN || at < 0 {
 			continue
 		}
+		if id := c.scope.vipPort(b.ID, public.Address); id != "" && c.scope.crowded() {
+			b.AdditionalVIPs[at].PortID = id
+			continue
+		}
 		for _, age := range []time.Duration{maxAge, time.Minute} {
-			ports, err := c.Ports(ctx, min(age, maxAge))
+			ports, err := c.projectPorts(ctx, min(age, maxAge))
 			if err != nil {
 				return fmt.Errorf("find the port of address %s: %w", public.Address, err)
 			}
@@ -257,7 +263,7 @@ func (c *Client) CreateLoadBalancer(ctx context.Context, desired tree.Balancer) 
 		return tree.Balancer{}, explainRefusal(err)
 	}
 	made := []tree.Balancer{said.Balancer.toFullTree()}
-	_ = c.findPorts(ctx, made, 0) // the load balancer exists; the next list looks for the ports again
+	_ = c.findPorts(ctx, made, 0, true) // the load balancer exists; the next list looks for the ports again
 	return made[0], nil
 }
 

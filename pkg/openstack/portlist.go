@@ -7,7 +7,7 @@ import (
 	"underlay/internal/neutron"
 )
 
-// portList is one read of the project's ports plus the updates since then. It is immutable; the zero value is empty.
+// portList is one read of ports plus the updates since then. It is immutable; the zero value is empty.
 //
 // Updates are applied lazily, on the next access: a thousand writes between two reads cost a thousand small records and
 // one copy, not a thousand copies.
@@ -28,28 +28,52 @@ type portTable struct {
 	index map[string]int // by port id
 }
 
-func newPortList(all []neutronPort) portList {
-	parents := map[string]*neutronPort{}
-	for i := range all {
-		if all[i].TrunkDetails != nil {
-			for _, sub := range all[i].TrunkDetails.SubPorts {
-				parents[sub.PortID] = &all[i]
-			}
+// newPortList takes ownership of the ports, which are distinct.
+func newPortList(ports []neutron.Port, parents trunkParents) portList {
+	made := &portTable{ports: ports, index: make(map[string]int, len(ports))}
+	for i := range ports {
+		if parent, found := parents[ports[i].ID]; found {
+			ports[i].TrunkParent, ports[i].DeviceID = parent.id, parent.deviceID
 		}
-	}
-	made := &portTable{ports: make([]neutron.Port, 0, len(all)), index: make(map[string]int, len(all))}
-	for i := range all {
-		if _, twice := made.index[all[i].ID]; twice {
-			continue // it moved to the next page between two calls
-		}
-		port := all[i].port()
-		if parent := parents[port.ID]; parent != nil {
-			port.TrunkParent, port.DeviceID = parent.ID, parent.DeviceID
-		}
-		made.index[port.ID] = len(made.ports)
-		made.ports = append(made.ports, port)
+		made.index[ports[i].ID] = i
 	}
 	return portList{&portVersion{lock: &sync.Mutex{}, table: made}}
+}
+
+// trunkParents are the parent ports of trunks, by the ID of a subport.
+type trunkParents map[string]trunkParent
+
+type trunkParent struct{ id, deviceID string }
+
+func (parents trunkParents) add(port *neutronPort) {
+	if port.TrunkDetails == nil {
+		return
+	}
+	for _, sub := range port.TrunkDetails.SubPorts {
+		parents[sub.PortID] = trunkParent{port.ID, port.DeviceID}
+	}
+}
+
+// interner lets the ports of a list share the texts that most of them repeat.
+type interner map[string]string
+
+func (known interner) compact(port *neutron.Port) {
+	known.intern(&port.NetworkID)
+	known.intern(&port.DeviceOwner)
+	for i := range port.FixedIPs {
+		known.intern(&port.FixedIPs[i].SubnetID)
+	}
+	for i := range port.SecurityGroupIDs {
+		known.intern(&port.SecurityGroupIDs[i])
+	}
+}
+
+func (known interner) intern(text *string) {
+	if first, found := known[*text]; found {
+		*text = first
+		return
+	}
+	known[*text] = *text
 }
 
 // with returns the list with one port updated, unless the list has a later revision of it or does not have the port

@@ -14,10 +14,7 @@ func TestPortListNeverGoesBack(t *testing.T) {
 	at := func(revision int, active bool) neutron.Port {
 		return neutron.Port{ID: "p1", Revision: revision, Active: active}
 	}
-	list := newPortList([]neutronPort{{ID: "p0"}, {ID: "p1", Revision: 5, Status: "ACTIVE"}, {ID: "p1", Revision: 4, Status: "DOWN"}})
-	if len(list.table().ports) != 2 || list.table().ports[1].Revision != 5 {
-		t.Errorf("got %+v, want a port that two pages have once", list.table().ports)
-	}
+	list := newPortList([]neutron.Port{{ID: "p0"}, at(5, true)}, nil)
 	if older := list.with(at(4, false)); older.table().ports[1].Revision != 5 || !older.table().ports[1].Active {
 		t.Errorf("got %+v, want the later revision kept", older)
 	}
@@ -33,11 +30,11 @@ func TestPortListNeverGoesBack(t *testing.T) {
 // no list that was given out changes.
 func TestPortListLearnsInAnyOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var all []neutronPort
+		var all []neutron.Port
 		for n := range 5 {
-			all = append(all, neutronPort{ID: fmt.Sprint("p", n)})
+			all = append(all, neutron.Port{ID: fmt.Sprint("p", n)})
 		}
-		list := newPortList(all)
+		list := newPortList(all, nil)
 		want := map[string]int{}
 		for _, answer := range rapid.SliceOf(rapid.Custom(func(t *rapid.T) neutron.Port {
 			return neutron.Port{ID: fmt.Sprint("p", rapid.IntRange(0, 4).Draw(t, "port")), Revision: rapid.IntRange(1, 20).Draw(t, "revision")}
@@ -61,7 +58,7 @@ func TestPortListLearnsInAnyOrder(t *testing.T) {
 // A write costs a note and not a copy: a thousand writes between two readings
 // make one new list, and older lists stay as they were.
 func TestPortListCopiesOnlyForReaders(t *testing.T) {
-	list := newPortList([]neutronPort{{ID: "p0"}, {ID: "p1"}})
+	list := newPortList([]neutron.Port{{ID: "p0"}, {ID: "p1"}}, nil)
 	first := list.table()
 	allocated := testing.AllocsPerRun(1000, func() { list = list.with(neutron.Port{ID: "p1", Revision: list.at.learned.Revision + 1}) })
 	if allocated > 1 {

@@ -82,7 +82,7 @@ type RouterAPI interface {
 
 // PortAPI is the cloud API for managing address pairs.
 type PortAPI interface {
-	// Ports lists the project's ports, from a shared list at most maxAge old
+	// Ports lists at least the ports of the nodes and of Controller.PortScope, from a shared list at most maxAge old
 	// (0 = read now). One call when it reads. The caller must not modify it.
 	Ports(ctx context.Context, maxAge time.Duration) ([]Port, error)
 	// SetAddressPairs replaces the port's pairs if it still has this revision (If-Match), else cloud.ErrBusy. One call.

@@ -15,6 +15,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/keylock"
+	"underlay/internal/neutron"
 	"underlay/internal/telemetry"
 )
 
@@ -62,6 +63,7 @@ type Controller struct {
 	explained        map[string]bool
 	recordedRouterID atomic.Value // the id of the router that the ledger names, a string
 	portsStale       atomic.Bool  // a port in the cached list no longer exists
+	scope            atomic.Pointer[neutron.Scope]
 	latest           atomic.Pointer[view]
 }
 

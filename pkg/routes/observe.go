@@ -122,10 +122,16 @@ func (c *Controller) observeUntil(ctx context.Context, l freshness, enough func(
 	if err != nil || s == nil {
 		return nil, err
 	}
+	if err := c.widenPorts(ctx, s); err != nil {
+		return nil, err
+	}
 	v := s.view(c.ranges)
 	if refreshed, err := c.refresh(ctx, s, v); err != nil {
 		return nil, err
 	} else if refreshed {
+		if err := c.widenPorts(ctx, s); err != nil {
+			return nil, err
+		}
 		v = s.view(c.ranges)
 	}
 	c.explained = v.unexplained()

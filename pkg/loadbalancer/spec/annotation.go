@@ -13,6 +13,9 @@ const (
 	LoadBalancerSettings = Prefix + "load-balancer-settings"
 )
 
+// PortID is the annotation that names a user's VIP port.
+const PortID = Prefix + portID
+
 // Kind is the type of an annotation's value.
 type Kind string
 

@@ -22,23 +22,25 @@ const maxReadings = 3
 // List reads all pages of a collection of the controller manager by their links. T is a struct; entries with the same
 // field ID count once. The result is complete, or there is an error.
 func List[T any](ctx context.Context, client *gophercloud.ServiceClient, collection string, query url.Values, key string) ([]T, error) {
-	return list[T]{client: client, collection: collection, query: query, key: key}.read(withLimit(ctx, largeLimit))
+	return list[T, T]{client: client, collection: collection, query: query, key: key, convert: whole[T]}.read(withLimit(ctx, largeLimit))
 }
 
-// list is a collection and the way to read it.
-type list[T any] struct {
+func whole[T any](entry *T) *T { return entry }
+
+// list is a collection of T, and the way to read it into a slice of U.
+type list[T, U any] struct {
 	client          *gophercloud.ServiceClient
 	collection, key string
 	query           url.Values
 	paging          Paging
-	// keep chooses the entries of the result; nil keeps all.
-	keep func(*T) bool
+	// convert returns what the result has for an entry, or nil.
+	convert func(*T) *U
 }
 
 // read reads all pages, and begins again if they do not fit together.
-func (l list[T]) read(ctx context.Context) ([]T, error) {
+func (l list[T, U]) read(ctx context.Context) ([]U, error) {
 	for n := 1; ; n++ {
-		r := &reading[T]{list: l, seen: map[string]bool{}}
+		r := &reading[T, U]{list: l, seen: map[string]bool{}}
 		err := r.run(ctx)
 		switch {
 		case err == nil:
@@ -63,16 +65,16 @@ func isMarkerGone(err error) bool {
 }
 
 // reading is one pass over the pages of a list.
-type reading[T any] struct {
-	list[T]
-	kept []*T // a growing slice of large structs would be copied again and again
+type reading[T, U any] struct {
+	list[T, U]
+	kept []*U // a growing slice of large structs would be copied again and again
 	// seen has the IDs of all entries, and distinct is their number, including those without an ID.
 	seen                       map[string]bool
 	distinct, pages, idlePages int
 	size                       int64
 }
 
-func (r *reading[T]) run(ctx context.Context) error {
+func (r *reading[T, U]) run(ctx context.Context) error {
 	var first, before page
 	visited := map[position]bool{}
 	for at := new(position); at != nil; {
@@ -100,8 +102,8 @@ func (r *reading[T]) run(ctx context.Context) error {
 	return nil
 }
 
-func (r *reading[T]) result() []T {
-	all := slices.Grow([]T(nil), len(r.kept))
+func (r *reading[T, U]) result() []U {
+	all := slices.Grow([]U(nil), len(r.kept))
 	for _, entry := range r.kept {
 		all = append(all, *entry)
 	}
@@ -109,7 +111,7 @@ func (r *reading[T]) result() []T {
 }
 
 // mayContinue returns an error for a list without end.
-func (r *reading[T]) mayContinue(visited bool) error {
+func (r *reading[T, U]) mayContinue(visited bool) error {
 	switch {
 	case visited:
 		return errLoop
@@ -121,11 +123,11 @@ func (r *reading[T]) mayContinue(visited bool) error {
 	return nil
 }
 
-func (r *reading[T]) beyond(limit int64, unit string) error {
+func (r *reading[T, U]) beyond(limit int64, unit string) error {
 	return beyondLimit("GET /"+r.collection, "list", limit, unit)
 }
 
-func (r *reading[T]) path(query url.Values) string {
+func (r *reading[T, U]) path(query url.Values) string {
 	if len(query) == 0 {
 		return r.collection
 	}
@@ -133,7 +135,7 @@ func (r *reading[T]) path(query url.Values) string {
 }
 
 // readPage adds the entries of one page.
-func (r *reading[T]) readPage(ctx context.Context, at position) (p page, err error) {
+func (r *reading[T, U]) readPage(ctx context.Context, at position) (p page, err error) {
 	p.at = at
 	limit, idOf := limitOf(ctx), identify[T]()
 	p.envelope, err = readPage(ctx, r.client, r.path(at.query(r.query)), r.key, func(entry *T, size int64) error {
@@ -148,8 +150,8 @@ func (r *reading[T]) readPage(ctx context.Context, at position) (p page, err err
 		}
 		r.seen[p.lastID], r.distinct, p.fresh = true, r.distinct+1, p.fresh+1
 		p.firstIsFresh = p.firstIsFresh || p.entries == 1
-		if r.keep == nil || r.keep(entry) {
-			r.kept = append(r.kept, entry)
+		if kept := r.convert(entry); kept != nil {
+			r.kept = append(r.kept, kept)
 		}
 		return nil
 	})
@@ -173,7 +175,7 @@ func identify[T any]() func(*T) string {
 }
 
 // next returns the page after p, or nil.
-func (r *reading[T]) next(ctx context.Context, p, before page) (*position, error) {
+func (r *reading[T, U]) next(ctx context.Context, p, before page) (*position, error) {
 	// Neutron links a previous page whenever it has a page size. It removes what its policy hides before it decides that a
 	// page is short, and so the last (neutron/pecan_wsgi/hooks, PolicyHook and QueryParametersHook).
 	pagedByNeutron := r.client.Type == neutronKind && p.previous != nil
@@ -191,7 +193,7 @@ func (r *reading[T]) next(ctx context.Context, p, before page) (*position, error
 
 // checkMarker tells the end of a list from a deleted marker. For plugins that cannot page, Neutron answers both with an
 // empty page (neutron/api/api_common.py, PaginationEmulatedHelper).
-func (r *reading[T]) checkMarker(ctx context.Context, id string) error {
+func (r *reading[T, U]) checkMarker(ctx context.Context, id string) error {
 	found, _, err := Page[struct{}](ctx, r.client, r.path(after(r.query, url.Values{"id": {id}})), r.key)
 	if err == nil && len(found) == 0 {
 		return errChanged

@@ -92,11 +92,22 @@ func (l Listing) key() string {
 
 // Collect reads a whole list, as List does. Its errors are classified.
 func Collect[T any](ctx context.Context, s *Session, l Listing) ([]T, error) {
-	return Select[T](ctx, s, l, nil)
+	return Convert(ctx, s, l, whole[T])
 }
 
 // Select is Collect for the entries that keep accepts. The others take no memory.
 func Select[T any](ctx context.Context, s *Session, l Listing, keep func(*T) bool) ([]T, error) {
+	return Convert(ctx, s, l, func(entry *T) *T {
+		if keep(entry) {
+			return entry
+		}
+		return nil
+	})
+}
+
+// Convert is Collect that keeps of each entry only what convert returns, unless that is nil. convert sees an entry
+// again if the list changes between its pages.
+func Convert[T, U any](ctx context.Context, s *Session, l Listing, convert func(*T) *U) ([]U, error) {
 	ctx, made := s.Begin(withLimit(ctx, l.Service.limit()), l.Op)
 	made.service, made.path = l.Service, l.Path
 	for _, segment := range l.Path {
@@ -113,10 +124,10 @@ func Select[T any](ctx context.Context, s *Session, l Listing, keep func(*T) boo
 			l.Query = after(l.Query, url.Values{"project_id": {project}})
 		}
 	}
-	var all []T
+	var all []U
 	err := s.With(ctx, l.Service, func(client *gophercloud.ServiceClient) (err error) {
-		all, err = list[T]{
-			client: client, collection: strings.Join(l.Path, "/"), key: l.key(), query: l.Query, paging: l.Paging, keep: keep,
+		all, err = list[T, U]{
+			client: client, collection: strings.Join(l.Path, "/"), key: l.key(), query: l.Query, paging: l.Paging, convert: convert,
 		}.read(ctx)
 		return err
 	})

@@ -1,0 +1,120 @@
+package cloudprovider
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/pkg/loadbalancer/spec"
+	simulator "underlay/sandbox/openstack"
+	"underlay/test/cloudtest"
+	"underlay/test/kubetest"
+)
+
+// crowded has enough of others for the lists of ports and servers to be narrowed.
+var crowded = setup{crowd: cloudtest.Crowd{Ports: 500, Servers: 250, Balancers: 3, FloatingIPs: 3}, config: "[LoadBalancer]\nmanage-security-groups=true"}
+
+// bytesAMinute rests for an hour and returns the size of the answers to calls with a part of a path.
+func (m *manager) bytesAMinute(path string) (bytes int) {
+	m.cloud.ResetCalls()
+	time.Sleep(time.Hour)
+	for _, call := range m.cloud.Calls() {
+		if strings.Contains(call.Path, path) {
+			bytes += call.Bytes
+		}
+	}
+	return bytes / 60
+}
+
+func TestCrowdedProject_BytesAtRest(t *testing.T) {
+	crowded.run(t, 3, 5, func(m *manager) {
+		if got := m.bytesAMinute("/"); got > 70_000 {
+			m.t.Errorf("got %d bytes a minute, want at most 70,000: one list of the others' ports has 450,000", got)
+		}
+	})
+}
+
+func (m *manager) server(name string) simulator.ServerState {
+	all := m.cloud.Servers()
+	return all[slices.IndexFunc(all, func(s simulator.ServerState) bool { return s.Name == name })]
+}
+
+func (m *manager) portOf(name string) simulator.PortState {
+	id, all := m.server(name).ID, m.cloud.Ports()
+	return all[slices.IndexFunc(all, func(p simulator.PortState) bool { return p.DeviceID == id })]
+}
+
+func (m *manager) node(name string) *v1.Node {
+	m.t.Helper()
+	node, err := m.api.CoreV1().Nodes().Get(m.t.Context(), name, metav1.GetOptions{})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return node
+}
+
+func TestCrowdedProject_NodeJoinsAndLeaves(t *testing.T) {
+	crowded.run(t, 2, 1, func(m *manager) {
+		m.join(2)
+		time.Sleep(time.Minute)
+		if port := m.portOf("node-2"); len(port.AllowedAddressPairs) != 1 || len(port.SecurityGroups) != 2 {
+			m.t.Errorf("got %+v, want the pod CIDR and the Service's group", port)
+		}
+		m.cloud.SetAddressPairs(m.portOf("node-0").ID)
+		if err := m.api.CoreV1().Nodes().Delete(m.t.Context(), "node-2", metav1.DeleteOptions{}); err != nil {
+			m.t.Fatal(err)
+		}
+		time.Sleep(2 * time.Minute)
+		if port := m.portOf("node-2"); len(port.AllowedAddressPairs) != 0 || len(port.SecurityGroups) != 1 {
+			m.t.Errorf("got %+v, want nothing of the cluster at the server that has left", port)
+		}
+		if port := m.portOf("node-0"); len(port.AllowedAddressPairs) != 1 {
+			m.t.Errorf("got %+v, want the address pair restored", port)
+		}
+	})
+}
+
+// The second Node is matched by its name only, while the list for the first one is still cached.
+func TestCrowdedProject_SubportOfANewNode(t *testing.T) {
+	crowded.run(t, 1, 0, func(m *manager) {
+		server := m.cloud.Boot("trunked")
+		m.cloud.AddTrunk("trunk", server.PortIDs[0], m.cloud.AddPort(simulator.PortSpec{NetworkID: m.cloud.Nodes.ID, FixedIPs: []string{"10.0.9.9"}}))
+		m.join(1)
+		time.Sleep(5 * time.Second)
+		kubetest.Create(m.t, m.api.CoreV1().Nodes(), kubetest.NewNode("trunked", "10.244.9.0/24"))
+		time.Sleep(5 * time.Second)
+		if got := m.node("trunked").Status.Addresses; !slices.Contains(got, v1.NodeAddress{Type: v1.NodeInternalIP, Address: "10.0.9.9"}) {
+			m.t.Errorf("got %v, want the subport's address too", got)
+		}
+	})
+}
+
+func TestCrowdedProject_ContestedRouteStays(t *testing.T) {
+	crowded.run(t, 1, 0, func(m *manager) {
+		m.cloud.AddPort(simulator.PortSpec{NetworkID: m.cloud.Nodes.ID, FixedIPs: []string{"10.0.9.9"}})
+		foreign := simulator.RouteState{Destination: "10.244.0.0/24", NextHop: "10.0.9.9"}
+		m.cloud.SetRoutes(m.cloud.RouterID, append(m.cloud.Router(m.cloud.RouterID).Routes, foreign))
+		time.Sleep(5 * time.Minute)
+		if got := m.cloud.Router(m.cloud.RouterID).Routes; !slices.Contains(got, foreign) {
+			m.t.Errorf("got %v, want the route to a port of somebody else kept", got)
+		}
+	})
+}
+
+func TestCrowdedProject_UsersPort(t *testing.T) {
+	crowded.run(t, 1, 0, func(m *manager) {
+		port := m.cloud.AddPort(simulator.PortSpec{NetworkID: m.cloud.Nodes.ID})
+		time.Sleep(time.Minute)
+		s := service2Ports(0)
+		s.Annotations = map[string]string{spec.PortID: strings.ToUpper(port)}
+		kubetest.Create(m.t, m.api.CoreV1().Services("shop"), s)
+		time.Sleep(2 * time.Minute)
+		if !slices.ContainsFunc(m.cloud.LoadBalancers(), func(b simulator.LoadBalancerState) bool { return b.VIPPortID == port }) {
+			m.t.Errorf("got no load balancer on port %s", port)
+		}
+	})
+}

@@ -1,0 +1,52 @@
+package routes
+
+import (
+	"context"
+	"net/netip"
+
+	"underlay/internal/neutron"
+)
+
+// PortScope returns the ports that the Controller needs beside those of the nodes, as of its last observation.
+func (c *Controller) PortScope() neutron.Scope {
+	if scope := c.scope.Load(); scope != nil {
+		return *scope
+	}
+	return neutron.Scope{}
+}
+
+// widenPorts publishes the scope of the snapshot, and gets the ports again if it has grown. That needs no call unless
+// the list has only the cluster's ports.
+func (c *Controller) widenPorts(ctx context.Context, s *snapshot) (err error) {
+	before, scope := c.PortScope(), s.portScope(c.ranges)
+	c.scope.Store(&scope)
+	if !before.Covers(scope) {
+		s.ports, err = c.listPorts(ctx, portCacheTTL)
+	}
+	return err
+}
+
+// portScope returns the ports that ownerOf and inUse look at: those of next hops, and all on a subnet of the router
+// that a pod CIDR is a part of.
+func (s *snapshot) portScope(ranges []netip.Prefix) neutron.Scope {
+	var scope neutron.Scope
+	for _, route := range s.router.Routes {
+		if p, ok := route.canonical(); ok && inside(p.prefix, ranges) {
+			scope.Addresses = append(scope.Addresses, p.hop.String())
+		}
+	}
+	for p := range s.written {
+		scope.Addresses = append(scope.Addresses, p.hop.String())
+	}
+	for _, node := range s.nodes {
+		for _, cidr := range node.Spec.PodCIDRs {
+			prefix, err := parsePrefix(cidr)
+			for id, subnet := range s.attached.subnets {
+				if err == nil && subnet.Overlaps(prefix) && subnet.Bits() < prefix.Bits() {
+					scope.Subnets = append(scope.Subnets, id)
+				}
+			}
+		}
+	}
+	return scope.With(neutron.Scope{})
+}
