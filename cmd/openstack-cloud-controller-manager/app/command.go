@@ -35,6 +35,7 @@ const exitBadConfig = 2
 
 // NewCommand returns the command. Closing stop starts a graceful shutdown.
 func NewCommand(stop <-chan struct{}) *cobra.Command {
+	tuneCollector()
 	emulateKubernetes(utilfeature.DefaultMutableFeatureGate)
 	logForbiddenOnce()
 	defaults := frameworkDefaults()
@@ -50,6 +51,7 @@ func NewCommand(stop <-chan struct{}) *cobra.Command {
 			klog.FlushAndExit(klog.ExitFlushTimeout, exitBadConfig)
 		}
 		running = p
+		releaseStartPages()
 		return p
 	}
 	cmd = app.NewCloudControllerManagerCommand(defaults, initialize, controllers(func() *provider.Provider { return running }), names.CCMControllerAliases(), own.sets(), stop)

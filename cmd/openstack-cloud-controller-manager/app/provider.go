@@ -82,7 +82,8 @@ func replaceClients(c *appconfig.CompletedConfig) error {
 		return fmt.Errorf("create the Kubernetes client: %w", err)
 	}
 	c.Client, c.VersionedClient = client, client
-	c.SharedInformers = informers.NewSharedInformerFactory(client, wait.Jitter(c.ComponentConfig.Generic.MinResyncPeriod.Duration, 1))
+	c.SharedInformers = informers.NewSharedInformerFactoryWithOptions(
+		client, wait.Jitter(c.ComponentConfig.Generic.MinResyncPeriod.Duration, 1), informers.WithTransform(trim))
 	c.ClientBuilder = clientbuilder.SimpleControllerClientBuilder{ClientConfig: c.Kubeconfig}
 	if c.ComponentConfig.KubeCloudShared.UseServiceAccountCredentials {
 		if c.ClientBuilder, err = newAccounts(c.Kubeconfig); err != nil {

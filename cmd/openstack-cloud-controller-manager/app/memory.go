@@ -1,0 +1,43 @@
+package app
+
+import (
+	"os"
+	"runtime/debug"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/klog/v2"
+
+	"underlay/internal/resident"
+)
+
+// gcPercent lets the heap grow by half between two collections instead of doubling. The process is idle most of the
+// time, so memory costs more than collections.
+const gcPercent = 50
+
+// tuneCollector applies gcPercent unless the environment has GOGC.
+func tuneCollector() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(gcPercent)
+	}
+}
+
+// releaseStartPages takes the code that has run so far out of the resident memory. Most of it never runs again: it has
+// registered Kubernetes' API types, read the flags or started a controller.
+func releaseStartPages() {
+	if err := resident.Release(); err != nil {
+		klog.Background().V(2).Info("The process keeps the pages of its start in memory", "err", err)
+	}
+}
+
+// trim drops what is large and read by nobody from an object for the informers' cache. The API server keeps both: an
+// update without managedFields leaves them as they are, and the status of a Node is only patched.
+func trim(object any) (any, error) {
+	if accessor, err := meta.Accessor(object); err == nil {
+		accessor.SetManagedFields(nil)
+	}
+	if node, ok := object.(*v1.Node); ok {
+		node.Status.Images = nil
+	}
+	return object, nil
+}
