@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -18,6 +17,7 @@ import (
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 	simulator "underlay/sandbox/openstack"
+	"underlay/test/cloudtest"
 )
 
 // patience bounds every wait.
@@ -45,9 +45,11 @@ func open(ctx context.Context, s settings, dir string) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	controller, err := sandbox.BuildController(ctx, dir)
-	if err != nil {
-		return nil, err
+	controller := s.controller
+	if controller == "" {
+		if controller, err = sandbox.BuildController(ctx, dir, "-ldflags=-s -w"); err != nil {
+			return nil, err
+		}
 	}
 	p, err := sandbox.OpenCloud(ctx, sandbox.Options{
 		Dir: dir, Binaries: binaries, Controller: controller, Heartbeat: 20 * time.Second, NodeGrace: 2 * time.Minute,
@@ -67,6 +69,12 @@ func (w *cluster) start(ctx context.Context) error {
 	for _, resource := range []string{"floatingip", "security_group", "security_group_rule", "port"} {
 		w.Cloud.SetQuota("", resource, -1)
 	}
+	if w.settings.others != (cloudtest.Crowd{}) {
+		w.settings.others.Add(w.Cloud)
+	}
+	if err := w.configure(); err != nil {
+		return err
+	}
 	w.Cloud.SetLatency(simulator.LatencyProfile{Read: 20 * time.Millisecond, Write: 50 * time.Millisecond})
 	w.Cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: w.settings.create, Update: 2 * time.Second, Delete: 5 * time.Second})
 	if err := w.StartCluster(ctx); err != nil {
@@ -85,6 +93,15 @@ func (w *cluster) start(ctx context.Context) error {
 		}
 	}
 	return w.settle(ctx)
+}
+
+// configure adds the settings to cloud.conf.
+func (w *cluster) configure() error {
+	text, err := os.ReadFile(w.CloudConfPath())
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(w.CloudConfPath(), fmt.Appendf(text, "\n[LoadBalancer]\nmanage-security-groups=%t\n", w.settings.groups), 0o600)
 }
 
 // administrate makes the client that may read the controller's pages.
@@ -206,7 +223,7 @@ func (w *cluster) members(ctx context.Context) error {
 	})
 }
 
-// restart restarts the controller manager and waits until it is quiet.
+// restart restarts the controller manager and waits until it has asked Octavia.
 func (w *cluster) restart(ctx context.Context) error {
 	if err := w.ccm.Stop(sandbox.StopGrace); err != nil {
 		return err
@@ -215,14 +232,15 @@ func (w *cluster) restart(ctx context.Context) error {
 	if err := w.lead(ctx); err != nil {
 		return err
 	}
-	return until(ctx, "nothing is looked at any more", func(context.Context) (bool, error) {
-		var last time.Time
-		for _, call := range w.Cloud.Calls() {
-			if strings.Contains(call.Path, "/lbaas/") {
-				last = call.At
-			}
-		}
-		return !last.IsZero() && time.Since(last) > 15*time.Second, nil
+	return until(ctx, "the load balancers are read", func(context.Context) (bool, error) {
+		return w.Cloud.Count("GET */lbaas/*") > 0, nil
+	})
+}
+
+// awaitQuiet waits until the cloud has had no work for a while.
+func (w *cluster) awaitQuiet(ctx context.Context, began time.Time) error {
+	return until(ctx, "the cloud is quiet", func(context.Context) (bool, error) {
+		return time.Since(began)-ended(w.Cloud.Calls(), began) >= w.settings.quiet, nil
 	})
 }
 

@@ -14,13 +14,17 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"underlay/test/cloudtest"
 )
 
 // settings are the flags.
 type settings struct {
 	services, nodes, ports int
-	rest, create           time.Duration
-	profiles               string
+	others                 cloudtest.Crowd
+	groups                 bool
+	rest, create, quiet    time.Duration
+	controller, profiles   string
 	json                   bool
 }
 
@@ -39,9 +43,16 @@ func run(ctx context.Context) error {
 	flag.IntVar(&s.services, "services", 500, "How many Services of type LoadBalancer.")
 	flag.IntVar(&s.nodes, "nodes", 50, "How many nodes.")
 	flag.IntVar(&s.ports, "ports", 2, "How many ports a Service has.")
+	flag.BoolVar(&s.groups, "security-groups", false, "Turn manage-security-groups on.")
+	flag.IntVar(&s.others.Ports, "other-ports", 0, "How many ports of others the project has.")
+	flag.IntVar(&s.others.Servers, "other-servers", 0, "How many servers of others it has.")
+	flag.IntVar(&s.others.Balancers, "other-balancers", 0, "How many load balancers of others it has.")
+	flag.IntVar(&s.others.FloatingIPs, "other-floating-ips", 0, "How many floating IPs of others it has.")
+	flag.DurationVar(&s.quiet, "quiet", time.Minute, "A phase ends when the cloud has received only the lists of the rest for so long.")
+	flag.StringVar(&s.controller, "controller", "", "The controller manager's binary; by default it is built from the source tree.")
 	flag.DurationVar(&s.rest, "rest", 10*time.Minute, "How long nothing happens.")
 	flag.DurationVar(&s.create, "create", 30*time.Second, "How long the cloud takes for a new load balancer.")
-	flag.StringVar(&s.profiles, "profiles", "", "A folder for a profile of the memory after each phase and of the CPU in each.")
+	flag.StringVar(&s.profiles, "profiles", "", "A folder for a profile of the memory after each phase, and of the CPU in its first 30 seconds.")
 	flag.BoolVar(&s.json, "json", false, "Write the figures as JSON instead of a table.")
 	flag.Parse()
 	if s.services < 1 || s.nodes < 2 || s.nodes > 200 || s.ports < 1 || s.services*s.ports > 2500 || flag.NArg() > 0 {
@@ -79,10 +90,10 @@ func bench(ctx context.Context, s settings, dir string) (phases []phase, err err
 		run  func(context.Context) error
 	}{
 		{fmt.Sprintf("%d Services are made", s.services), w.serveAll},
-		{fmt.Sprintf("%s at rest", s.rest), w.rest},
 		{"a node joins", w.join},
 		{"a node leaves", w.leave},
 		{"the process restarts", w.restart},
+		{fmt.Sprintf("%s at rest", s.rest), w.rest},
 	} {
 		done, err := w.measure(ctx, part.name, part.run)
 		if err != nil {

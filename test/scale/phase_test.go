@@ -18,17 +18,18 @@ func TestCallsAreToldApart(t *testing.T) {
 	address := simulator.Call{Method: "POST", Service: "network", Path: "/v2.0/floatingips", At: began.Add(3 * time.Second)}
 	calls := []simulator.Call{
 		poll, poll, list, address,
-		{Method: "PUT", Service: "load-balancer", Path: "/v2/lbaas/pools/p/members", At: began.Add(5 * time.Second)},
-		{Method: "GET", Service: "network", Path: "/v2.0/ports", At: began.Add(9 * time.Second)},
+		{Method: "PUT", Service: "load-balancer", Path: "/v2/lbaas/pools/p/members", At: began.Add(5 * time.Second), Status: 409},
+		{Method: "GET", Service: "network", Path: "/v2.0/ports", At: began.Add(9 * time.Second), Bytes: 700},
 	}
-	if diff := cmp.Diff(counts{Reads: 1, Writes: 2, Polls: 2, Other: 1}, count(calls)); diff != "" {
+	if diff := cmp.Diff(counts{Reads: 1, Writes: 2, Polls: 2, Other: 1, Refused: 1, Bytes: 700}, count(calls)); diff != "" {
 		t.Error(diff)
 	}
 	if got := ended(calls, began); got != 5*time.Second {
 		t.Errorf("changes ended after %s, want 5 s", got)
 	}
-	if got := ended(calls[5:], began); got != 9*time.Second {
-		t.Errorf("without a change: got %s, want 9 s", got)
+	members := simulator.Call{Method: "GET", Service: "load-balancer", Pattern: "GET /v2/lbaas/pools/{id}/members", At: began.Add(time.Minute)}
+	if got := ended(append(calls, members), began); got != time.Minute {
+		t.Errorf("with a read in the background: got %s, want a minute", got)
 	}
 }
 
