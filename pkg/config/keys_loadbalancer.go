@@ -128,10 +128,10 @@ var serviceKeys = []Key{
 	{Name: "container-store", Kind: Enum, Default: "barbican", Values: []string{"barbican", "external"}, UsedBy: Controller,
 		Meaning: "Where TLS containers are stored. With `external`, the reference is passed to Octavia without validation.",
 		field:   at(func(l *LoadBalancer) any { return &l.ContainerStore })},
-	{Name: "restrict", Kind: Words, Values: restrictValues, UsedBy: Controller,
+	{Name: "restrict", Kind: Words, Values: restrictValues, Adds: true, UsedBy: Controller,
 		Meaning: "Confine Services in a cluster that teams share. `sharing`: join only load balancers of the same namespace. " +
 			"`addresses`: take no floating IP that was created or kept for another namespace or cluster. `certificates`: only from `tls-secrets`. " +
-			"`members`: only addresses of the cluster's pods and nodes. `cloud-ids`: no annotations that name objects of the cloud. `all`: all of these.",
+			"`members`: only addresses of the cluster's pods and nodes. `cloud-ids`: no annotations that name objects of the cloud. `all`: all of these. May be repeated.",
 		field: at(func(l *LoadBalancer) any { return &l.Restrict })},
 }
 

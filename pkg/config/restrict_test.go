@@ -12,11 +12,12 @@ func TestRestricts(t *testing.T) {
 		config.RestrictSharing, config.RestrictAddresses, config.RestrictCertificates, config.RestrictMembers, config.RestrictCloudIDs,
 	}
 	for line, want := range map[string][]config.Restriction{
-		"":                             nil,
-		"restrict=":                    nil,
-		"restrict=all":                 all,
-		"restrict=members,ALL":         all,
-		"restrict=Cloud-IDs , sharing": {config.RestrictSharing, config.RestrictCloudIDs},
+		"":                                     nil,
+		"restrict=":                            nil,
+		"restrict=addresses\nrestrict=members": {config.RestrictAddresses, config.RestrictMembers},
+		"restrict=all":                         all,
+		"restrict=members,ALL":                 all,
+		"restrict=Cloud-IDs , sharing":         {config.RestrictSharing, config.RestrictCloudIDs},
 	} {
 		conf, report := read(sound + "[LoadBalancer]\n" + line + "\n")
 		got := slices.DeleteFunc(slices.Clone(all), func(r config.Restriction) bool { return !conf.LoadBalancer.Restricts(r) })

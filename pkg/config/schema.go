@@ -98,8 +98,10 @@ type Key struct {
 	WholeSeconds bool
 	// ZeroUnset is true if 0 means the default, as in other programs.
 	ZeroUnset bool
-	Secret    bool
-	UsedBy    Program
+	// Adds is true if writing a Words key again adds to it, as with CIDRs.
+	Adds   bool
+	Secret bool
+	UsedBy Program
 	// Since is the first release with the key; "" is the first of all.
 	Since string
 	// Needs names the API that the key depends on.
@@ -127,7 +129,7 @@ func (k *Key) SinceRelease() string {
 }
 
 // repeats reports whether writing the key again adds to it.
-func (k *Key) repeats() bool { return k.Kind == Names || k.Kind == CIDRs }
+func (k *Key) repeats() bool { return k.Kind == Names || k.Kind == CIDRs || k.Adds }
 
 // at converts the accessor of a field: at(func(r *Route) any { return &r.RouterID }).
 func at[T any](field func(*T) any) func(any) any {
