@@ -27,24 +27,41 @@ func ServiceOfDescription(description string) string {
 	return ""
 }
 
-// ClusterNames returns the --cluster-name values that mean one cluster on a load balancer with its mark: the known
-// ones, and those under which a tag repeats the namespace and name of one of the cluster's Services. A start with
-// another --cluster-name writes such tags. name is that of the load balancer.
-func ClusterNames(name string, tags []string, known ...string) []string {
-	names := slices.DeleteFunc(slices.Clone(known), func(n string) bool { return n == "" })
-	services, all := map[string]bool{}, append([]string{name}, tags...)
-	for size := -1; size != len(names)+len(services); {
-		size = len(names) + len(services)
-		for _, tag := range all {
-			cluster, service := ClusterOfBalancerName(tag), ServiceOfBalancerName(tag)
-			if slices.Contains(names, cluster) {
-				services[service] = true
-			} else if services[service] {
-				names = append(names, cluster)
-			}
+// RepeatedTags returns the tags of a load balancer with a cluster's mark that repeat the namespace and name of one of
+// that cluster's Services under another cluster name. A start with another --cluster-name writes such tags.
+//
+// name and tags are the load balancer's, names those of the cluster. parts are the ServicesOfPart of each listener and
+// pool, where they were read: they tell apart another cluster's Service with the same namespace and name.
+func RepeatedTags(name string, tags []string, parts [][]string, names []string) []string {
+	services := map[string]bool{}
+	for _, tag := range append([]string{name}, tags...) {
+		if cluster := ClusterOfBalancerName(tag); cluster != "" && slices.Contains(names, cluster) {
+			services[ServiceOfBalancerName(tag)] = true
 		}
 	}
-	return names
+	tagged := slices.ContainsFunc(tags, func(tag string) bool {
+		return strings.HasPrefix(tag, clusterTagPrefix) || strings.HasPrefix(tag, aliasTagPrefix)
+	})
+	return slices.DeleteFunc(slices.Clone(tags), func(tag string) bool {
+		return !services[ServiceOfBalancerName(tag)] || slices.Contains(names, ClusterOfBalancerName(tag)) || isNamesake(tag, parts, names, tagged)
+	})
+}
+
+// isNamesake reports whether the tag has parts, none of which it shares with the same Service under one of the names,
+// while that Service has other parts, or the cluster has left the load balancer and removed its tag.
+func isNamesake(tag string, parts [][]string, names []string, tagged bool) bool {
+	var own, others bool
+	for _, services := range parts {
+		has := slices.Contains(services, tag)
+		ours := slices.ContainsFunc(services, func(s string) bool {
+			return slices.Contains(names, ClusterOfBalancerName(s)) && ServiceOfBalancerName(s) == ServiceOfBalancerName(tag)
+		})
+		if has && ours {
+			return false
+		}
+		own, others = own || has, others || ours
+	}
+	return own && (others || !tagged)
 }
 
 // Services is a set of Services in which to look up what cloud objects record of them.

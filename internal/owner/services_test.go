@@ -32,9 +32,28 @@ func TestServices_FindsWhatObjectsRecord(t *testing.T) {
 	}
 }
 
-func TestClusterNames(t *testing.T) {
+func TestRepeatedTags(t *testing.T) {
 	tags := []string{"kube_service_red_a_api", "kube_service_green_a_api", "kube_service_green_a_web", "kube_service_other_a_shop", "mine"}
-	if got, want := owner.ClusterNames("kube_service_blue_a_web", tags, "blue", ""), []string{"blue", "green", "red"}; !slices.Equal(got, want) {
+	if got, want := owner.RepeatedTags("kube_service_blue_a_web", tags, nil, []string{"blue", ""}), tags[2:3]; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestRepeatedTags_Namesake(t *testing.T) {
+	const ours, other, mark = "kube_service_blue_a_web", "kube_service_green_a_web", "underlay_cluster_1"
+	for name, c := range map[string]struct {
+		tags  []string
+		parts [][]string
+		same  bool
+	}{
+		"a tag without parts":       {[]string{mark, ours, other}, [][]string{{ours}}, true},
+		"a part with both names":    {[]string{mark, ours, other}, [][]string{{ours, other}, {ours}, {other}}, true},
+		"renamed for good":          {[]string{mark, other}, [][]string{{other}}, true},
+		"each has its own parts":    {[]string{mark, ours, other}, [][]string{{ours}, {other}}, false},
+		"after the cluster cleaned": {[]string{other}, [][]string{{other}}, false},
+	} {
+		if got := owner.RepeatedTags(ours, c.tags, c.parts, []string{"blue"}); slices.Contains(got, other) != c.same {
+			t.Errorf("%s: got %v", name, got)
+		}
 	}
 }

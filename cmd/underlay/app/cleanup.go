@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 	"k8s.io/client-go/kubernetes"
 
+	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/leftovers"
 )
 
@@ -30,7 +31,7 @@ type cleanupOptions struct {
 	clusterID, clusterName  string
 	byName, yes, force      bool
 	keepAddresses           bool
-	strayPorts              bool
+	strayPorts, orphans     bool
 	volumeCluster           string
 	deleteVolumes           bool
 	clusterCIDR             []string
@@ -64,17 +65,23 @@ Volumes, snapshots and backups hold data. Those whose metadata names the cluster
 CSI driver's --cluster) are listed, and deleted only with --delete-volumes. A volume is
 kept if it is attached or has a snapshot that does not belong to the cluster.
 
+--orphans is for a cluster that still runs, and needs its --kubeconfig. It removes only
+the objects whose Service is gone, and reads the Services again before each step.
+
 Octavia leaves a port behind for each load balancer whose creation it refused.
 Such a port carries no owner; it is only listed, unless --stray-ports is given.
 
-Without --cluster-id, --by-name, --volume-cluster, --cluster-cidr and --stray-ports it
-lists the clusters that have objects in the project. It is safe to run repeatedly.
+Without --cluster-id, --by-name, --orphans, --volume-cluster, --cluster-cidr and
+--stray-ports it lists the clusters that have objects in the project. It is safe to run
+repeatedly.
 
-Exit code: 0 nothing is left; 1 something could not be read or removed; 2 objects remain
-that were not selected for removal (including volumes), or the arguments are invalid.`,
+Exit code: 0 nothing is left, except what is kept on request; 1 something could not be
+read or removed; 2 objects remain that were not selected for removal (including volumes),
+or the arguments are invalid.`,
 		Example: `  underlay cleanup --cloud-config cloud.conf
   underlay cleanup --cloud-config cloud.conf --cluster-id 0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11 --cluster-cidr 10.244.0.0/16
-  underlay cleanup --cloud-config cloud.conf --cluster-name blue --by-name --yes`,
+  underlay cleanup --cloud-config cloud.conf --cluster-name blue --by-name --yes
+  underlay cleanup --cloud-config cloud.conf --orphans --kubeconfig ~/.kube/config`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.check(); err != nil {
@@ -94,15 +101,16 @@ func (o *cleanupOptions) flags(cmd *cobra.Command) {
 	flags.SortFlags = false
 	flags.StringVar(&o.cloudConfig, "cloud-config", "", "The cloud.conf that the cluster used.")
 	flags.StringVar(&o.clusterID, "cluster-id", "", "The cluster's ID: the UID of its kube-system namespace.")
-	flags.StringVar(&o.clusterName, "cluster-name", "", "The cluster's --cluster-name. Requires --by-name.")
+	flags.StringVar(&o.clusterName, "cluster-name", "", "The cluster's --cluster-name. Requires --by-name or --orphans.")
 	flags.BoolVar(&o.byName, "by-name", false, "Also select objects that have no cluster ID but are named after the cluster.")
+	flags.BoolVar(&o.orphans, "orphans", false, "Remove only the objects whose Service is gone, from the running cluster of --kubeconfig.")
 	flags.StringSliceVar(&o.clusterCIDR, "cluster-cidr", nil, "Also remove routes and address pairs inside this CIDR. May be repeated.")
 	flags.StringVar(&o.router, "router", "", "ID of the router with the routes. Default: the router in cloud.conf, else the only router with entries inside --cluster-cidr that no server uses.")
 	flags.BoolVar(&o.keepAddresses, "keep-floating-ips", false, "Keep the floating IPs in the project.")
 	flags.BoolVar(&o.strayPorts, "stray-ports", false, "Also remove ports that Octavia created at least ten minutes ago for load balancers that do not exist.")
 	flags.StringVar(&o.volumeCluster, "volume-cluster", "", "The CSI driver's --cluster. Default: the values of --cluster-id and --cluster-name.")
 	flags.BoolVar(&o.deleteVolumes, "delete-volumes", false, "Also delete the volumes, snapshots and backups of --volume-cluster, with all data. Another cluster of the project may have the same name.")
-	flags.StringVar(&o.kubeconfig, "kubeconfig", "", "Refuse to run unless the cluster in this kubeconfig is gone or is certainly a different cluster.")
+	flags.StringVar(&o.kubeconfig, "kubeconfig", "", "Refuse to run unless the cluster in this kubeconfig is gone or is certainly a different cluster. With --orphans: the cluster.")
 	flags.BoolVar(&o.force, "force", false, "Continue even if the cluster is still running.")
 	flags.BoolVarP(&o.yes, "yes", "y", false, "Remove without asking.")
 	flags.DurationVar(&o.timeout, "timeout", time.Hour, "Give up after this time, and on any one step after a quarter of it.")
@@ -119,20 +127,33 @@ func (o *cleanupOptions) check() error {
 		}
 	}
 	problem(o.byName && o.clusterName == "", "--by-name needs --cluster-name")
-	problem(o.clusterName != "" && !o.byName, "--cluster-name is not unique: add --by-name if no other cluster of the project has it")
+	problem(o.clusterName != "" && !o.byName && !o.orphans, "--cluster-name is not unique: add --by-name if no other cluster of the project has it")
 	problem(o.router != "" && len(o.clusterCIDR) == 0, "--router needs --cluster-cidr")
 	problem(o.deleteVolumes && o.clusterID == "" && !o.byName && o.volumeCluster == "", "--delete-volumes needs --cluster-id, --by-name or --volume-cluster to select the volumes")
 	problem(o.clusterID != "" && uuid.Validate(o.clusterID) != nil,
 		"--cluster-id must be the UID of the cluster's kube-system namespace, such as 0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11; pass a name with --cluster-name")
+	problem(o.orphans && o.kubeconfig == "", "--orphans needs the --kubeconfig of the running cluster")
+	problem(o.orphans && (len(o.clusterCIDR) > 0 || o.deleteVolumes || o.volumeCluster != "" || o.force),
+		"--orphans cannot be combined with --cluster-cidr, --volume-cluster, --delete-volumes or --force")
 	problem(o.timeout <= 0, "--timeout: must be more than 0")
 	var err error
 	o.ranges, err = parseCIDRs(o.clusterCIDR)
 	problems = append(problems, err, checkFormat(o.output))
+	if id, ok := config.ParseUUID(o.clusterID); ok {
+		o.clusterID = id
+	}
 	o.ownerSelector = leftovers.Selector{UID: o.clusterID, Name: o.clusterName}
 	return errors.Join(problems...)
 }
 
 func (o *cleanupOptions) run(ctx context.Context, in io.Reader, out io.Writer) error {
+	if o.orphans {
+		work, err := o.findOrphans(ctx)
+		if err != nil {
+			return err
+		}
+		return o.execute(ctx, in, out, work)
+	}
 	cfg, client, err := openCloud(o.cloudConfig, nil)
 	if err != nil {
 		return err
@@ -164,6 +185,9 @@ func (o *cleanupOptions) run(ctx context.Context, in io.Reader, out io.Writer) e
 
 // execute prints the plan, asks for confirmation, executes it and prints the result.
 func (o *cleanupOptions) execute(ctx context.Context, in io.Reader, out io.Writer, work *cleanupPlan) error {
+	for i, c := range work.all() {
+		c.number = i + 1
+	}
 	if o.output == "json" {
 		if o.yes {
 			work.run(ctx, func(*task) {})
@@ -199,11 +223,7 @@ func (o *cleanupOptions) checkClusterGone(ctx context.Context, out io.Writer) er
 	if o.kubeconfig == "" {
 		return nil
 	}
-	connect := o.connect
-	if connect == nil {
-		connect = openCluster
-	}
-	cluster, err := connect(o.kubeconfig)
+	cluster, err := o.cluster().openKubernetes()
 	if err != nil {
 		return err
 	}
@@ -218,8 +238,13 @@ func (o *cleanupOptions) checkClusterGone(ctx context.Context, out io.Writer) er
 		return nil
 	default:
 		return &ExitError{Code: exitRemaining, Err: fmt.Errorf("cluster %s is still running and may be using these objects: "+
-			"delete its Services and stop its controllers first, or add --force", uid)}
+			"delete its Services and stop its controllers first, or add --force; --orphans removes only what has no Service", uid)}
 	}
+}
+
+// cluster returns the options with which to read the cluster of --kubeconfig.
+func (o *cleanupOptions) cluster() *clusterOptions {
+	return &clusterOptions{cloudConfig: o.cloudConfig, kubeconfig: o.kubeconfig, output: o.output, connect: o.connect}
 }
 
 // onlyByIdentity reports whether only objects with the ID of the cluster are removed. A name or a

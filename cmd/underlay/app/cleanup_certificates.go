@@ -7,37 +7,44 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 )
 
 // certificates adds the certificates that the cluster stored in Barbican, which are deleted after the
-// load balancers that use them. A credential that may not list them has not stored any.
+// load balancers that use them.
 func (o *cleanupOptions) certificates(ctx context.Context, client *openstack.Client, work *cleanupPlan) error {
 	if o.clusterID == "" {
 		return nil
 	}
-	all, err := client.StoredCertificates(ctx, "")
-	switch {
-	case errors.Is(err, cloud.ErrUnsupported), errors.Is(err, cloud.ErrDenied):
-		return nil
-	case err != nil:
-		return fmt.Errorf("list certificates: %w", err)
-	}
+	all, err := storedCertificates(ctx, client)
 	var phase []chain
 	for _, c := range all {
-		if c.Owner != (owner.Cluster{UID: o.clusterID}).Tag() {
-			continue
+		if c.Owner == (owner.Cluster{UID: o.clusterID}).Tag() {
+			phase = append(phase, chain{deleteCertificate(client, c.Ref, owner.ServiceOfCertificate(c.Name), c.Secret)})
 		}
-		phase = append(phase, chain{{
-			text: fmt.Sprintf("delete the certificate of Service %s, from Secret %s, in Barbican", owner.ServiceOfCertificate(c.Name), c.Secret),
-			do: func(ctx context.Context) error {
-				if err := client.DeleteCertificate(ctx, c.Ref); !errors.Is(err, cloud.ErrNotFound) {
-					return err
-				}
-				return nil
-			},
-		}})
 	}
 	work.phases = append(work.phases, phase)
-	return nil
+	return err
+}
+
+// storedCertificates lists those of all clusters. A credential that may not list them has not stored any.
+func storedCertificates(ctx context.Context, client *openstack.Client) ([]tree.Certificate, error) {
+	all, err := client.StoredCertificates(ctx, "")
+	if err != nil && !errors.Is(err, cloud.ErrUnsupported) && !errors.Is(err, cloud.ErrDenied) {
+		return nil, fmt.Errorf("list certificates: %w", err)
+	}
+	return all, nil
+}
+
+func deleteCertificate(client *openstack.Client, ref, service, secret string) *task {
+	return &task{
+		text: fmt.Sprintf("delete the certificate of Service %s, from Secret %s, in Barbican", service, secret),
+		do: func(ctx context.Context) error {
+			if err := client.DeleteCertificate(ctx, ref); !errors.Is(err, cloud.ErrNotFound) {
+				return err
+			}
+			return nil
+		},
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/step"
 	"underlay/internal/text"
+	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/openstack"
@@ -34,23 +35,7 @@ func (o *cleanupOptions) find(ctx context.Context, client *openstack.Client, sto
 	}
 	devices, remover := portOwners(project, names), leftovers.NewRemover(client)
 	if o.ownerSelector != (leftovers.Selector{}) {
-		found := leftovers.Find(project, o.ownerSelector)
-		for _, jobs := range [][]leftovers.Job{found.Ports, found.Groups, found.Balancers, found.Addresses} {
-			var phase []chain
-			for _, job := range jobs {
-				if c := o.chain(remover, job, devices); len(c) > 0 {
-					phase = append(phase, c)
-				}
-			}
-			work.phases = append(work.phases, phase)
-		}
-		for _, kept := range found.Kept {
-			thing := retained{What: kept.What, Why: kept.Why}
-			if kept.Left {
-				thing.Exit = exitRemaining
-			}
-			work.retained = append(work.retained, thing)
-		}
+		o.addFound(remover, leftovers.Find(project, o.ownerSelector), devices, work)
 	}
 	if err := o.certificates(ctx, client, work); err != nil {
 		return nil, err
@@ -66,10 +51,47 @@ func (o *cleanupOptions) find(ctx context.Context, client *openstack.Client, sto
 	if err := o.volumes(ctx, store, names, work); err != nil {
 		return nil, err
 	}
-	for i, c := range work.all() {
-		c.number = i + 1
-	}
+	o.noteUnknownID(leftovers.Clusters(project), work)
 	return work, nil
+}
+
+// addFound adds the jobs on load balancers and what belongs to them, and the objects that stay.
+func (o *cleanupOptions) addFound(remover *leftovers.Remover, found leftovers.Found, devices map[string]string, work *cleanupPlan) {
+	for _, jobs := range found.Phases() {
+		var phase []chain
+		for _, job := range jobs {
+			if c := o.chain(remover, job, devices, work); len(c) > 0 {
+				phase = append(phase, c)
+			}
+		}
+		work.phases = append(work.phases, phase)
+	}
+	for _, kept := range found.Kept {
+		thing := retained{What: kept.What, Why: kept.Why}
+		if kept.Left && (!o.keepAddresses || !strings.HasPrefix(kept.What, "floating IP ")) {
+			thing.Exit = exitRemaining
+		}
+		work.retained = append(work.retained, thing)
+	}
+}
+
+// noteUnknownID names the clusters that have objects, if --cluster-id is none of them and there is nothing to remove. A
+// wrong ID looks like that of a cluster that is cleaned up, so only one that resembles another is an error.
+func (o *cleanupOptions) noteUnknownID(clusters []leftovers.Cluster, work *cleanupPlan) {
+	if o.clusterID == "" || len(work.all()) > 0 || slices.ContainsFunc(clusters, func(c leftovers.Cluster) bool { return c.UID == o.clusterID }) {
+		return
+	}
+	for _, c := range clusters {
+		work.unknownID = o.clusterID
+		other := retained{
+			What: fmt.Sprintf("cluster %s (%s)", cmp.Or(c.UID, "without an ID"), strings.Join(c.Names, ", ")),
+			Why:  fmt.Sprintf("it has %s, %s and %s", step.Count(c.Balancers, "load balancer"), step.Count(c.FloatingIPs, "floating IP"), step.Count(c.Groups, "security group")),
+		}
+		if config.Nearest(o.clusterID, []string{c.UID}) != "" {
+			other.Why, other.Exit = other.Why+"; did you mean this ID?", exitRemaining
+		}
+		work.retained = append(work.retained, other)
+	}
 }
 
 // addStrayPorts adds ports that Octavia left behind. They come last, since they may have a security
@@ -78,23 +100,30 @@ func (o *cleanupOptions) addStrayPorts(remover *leftovers.Remover, project lefto
 	var all []chain
 	for _, s := range leftovers.StrayPorts(project) {
 		if !o.strayPorts {
-			work.retained = append(work.retained, retained{
-				What: "port " + s.PortID + " at " + s.Address, Why: "Octavia created it for a load balancer that does not exist; --stray-ports removes it",
-			})
+			port := retained{What: "port " + s.PortID + " at " + s.Address, Why: "Octavia created it for a load balancer that does not exist; --stray-ports removes it"}
+			if !o.orphans && s.MayBeOf(project, o.ownerSelector) {
+				port.Exit = exitRemaining
+			}
+			work.retained = append(work.retained, port)
 			continue
 		}
-		all = append(all, o.chain(remover, leftovers.Job{Steps: []step.Step{s}}, nil))
+		all = append(all, o.chain(remover, leftovers.Job{Steps: []step.Step{s}}, nil, work))
 	}
 	work.phases = append(work.phases, all)
 }
 
 // chain returns the tasks for a job on load balancers. devices has the owner of each port.
-func (o *cleanupOptions) chain(remover *leftovers.Remover, job leftovers.Job, devices map[string]string) chain {
+func (o *cleanupOptions) chain(remover *leftovers.Remover, job leftovers.Job, devices map[string]string, work *cleanupPlan) chain {
 	var c chain
 	for _, s := range job.Steps {
 		one := &task{text: s.String(), do: func(ctx context.Context) error { return remover.Apply(ctx, job, s) }}
 		switch s := s.(type) {
-		case plan.DeleteFloatingIP, plan.DescribeFloatingIP:
+		case plan.DeleteFloatingIP:
+			if o.keepAddresses {
+				work.retained = append(work.retained, retained{What: "floating IP " + s.Address, Why: "kept on request: --keep-floating-ips"})
+				continue
+			}
+		case plan.DescribeFloatingIP:
 			if o.keepAddresses {
 				continue
 			}

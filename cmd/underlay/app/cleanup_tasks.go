@@ -38,7 +38,7 @@ type task struct {
 type chain []*task
 
 // retained is an object that is not removed, and why. Exit is the exit code for it: 0 if the
-// cluster no longer has a part in it.
+// cluster no longer has a part in it, or it is kept on request.
 type retained struct {
 	What, Why string
 	Exit      int
@@ -51,6 +51,10 @@ type cleanupPlan struct {
 	retained []retained
 	// stepTimeout bounds one step.
 	stepTimeout time.Duration
+	// unknownID is a --cluster-id that no object has, in a project where other clusters have some.
+	unknownID string
+	// orphans: the plan is only about those.
+	orphans bool
 }
 
 func (w *cleanupPlan) all() []*task {
@@ -162,8 +166,14 @@ func (w *cleanupPlan) list(out io.Writer, p *page) {
 	all := w.all()
 	switch {
 	case len(all) > 0:
+	case w.unknownID != "":
+		p.print(out, "No such cluster: no load balancer, floating IP or security group has the ID %s. It is cleaned up already, or the ID is wrong.", w.unknownID)
 	case w.retainedExitCode() != 0:
 		line(out, "Nothing will be removed, but some objects remain.")
+	case len(w.retained) > 0:
+		line(out, "Nothing will be removed.")
+	case w.orphans:
+		line(out, "The cluster has no orphans.")
 	default:
 		line(out, "Nothing is left.")
 	}

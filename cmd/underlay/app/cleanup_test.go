@@ -527,7 +527,7 @@ func TestCleanupLeavesASharedLoadBalancer(t *testing.T) {
 	w.cloud.EditLoadBalancer(b.ID, simulator.Attributes{"tags": append(b.Tags, theirs)})
 	w.cloud.AddListener(b.ID, simulator.Attributes{"name": owner.PartName("listener", 0, theirs), "protocol": "TCP", "protocol_port": 81, "tags": []string{theirs}})
 	code, out := w.cleanup("--cluster-id", blue.UID, "--yes")
-	if code != 0 || !strings.Contains(out, "it serves "+theirs) {
+	if code != exitRemaining || !strings.Contains(out, "it serves "+theirs) {
 		t.Fatalf("got exit code %d and\n%s", code, out)
 	}
 	now := w.cloud.LoadBalancer(b.ID)
@@ -672,7 +672,8 @@ func TestWhoEndsTheProgramHasNotAgreed(t *testing.T) {
 func TestCleanupRefusesFlagsThatMeanNothing(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	for _, args := range [][]string{
-		{"--by-name"}, {"--router", "r"}, {"--cluster-cidr", "10.244.0.0"}, {"--cluster-cidr", "0.0.0.0/0"}, {"-o", "yaml"}, {"--nonsense"}, {"--timeout", "0s"}, {"--cluster-id", "blue"},
+		{"--by-name"}, {"--router", "r"}, {"--cluster-cidr", "10.244.0.0"}, {"--cluster-cidr", "0.0.0.0/0"}, {"-o", "yaml"}, {"--nonsense"}, {"--timeout", "0s"}, {"--cluster-id", "blue"}, {"--orphans"},
+		{"--orphans", "--kubeconfig", "k", "--cluster-cidr", "10.244.0.0/16"},
 	} {
 		if code, out := w.cleanup(args...); code != exitRemaining || !strings.Contains(out, "Error: ") {
 			t.Errorf("%v: got exit code %d and\n%s", args, code, out)

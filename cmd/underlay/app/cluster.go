@@ -90,14 +90,21 @@ func (s *clusterState) read(ctx context.Context) (err error) {
 	for i := range nodes.Items {
 		s.nodes = append(s.nodes, &nodes.Items[i])
 	}
-	services, err := s.kubernetes.CoreV1().Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
+	s.services, err = listServices(ctx, s.kubernetes)
+	return err
+}
+
+// listServices returns the Services of all namespaces. Without a resource version the answer is never an old one.
+func listServices(ctx context.Context, client kubernetes.Interface) ([]*v1.Service, error) {
+	list, err := client.CoreV1().Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return fmt.Errorf("list Services: %w", err)
+		return nil, fmt.Errorf("list Services: %w", err)
 	}
-	for i := range services.Items {
-		s.services = append(s.services, &services.Items[i])
+	var services []*v1.Service
+	for i := range list.Items {
+		services = append(services, &list.Items[i])
 	}
-	return nil
+	return services, nil
 }
 
 // withoutLogs disables log output, which does not belong into the output of a command.

@@ -109,14 +109,14 @@ func TestCleanupLeavesALoadBalancerThatIsUsedByNow(t *testing.T) {
 			b := w.service(w.stack("blue", "192.168.11.0/24", "10.244", 0), blue, "web")
 			tags := b.Tags
 			if shared {
-				tags = append(tags, "kube_service_green_shop_web")
+				tags = append(tags, "kube_service_green_shop_mail")
 				w.cloud.EditLoadBalancer(b.ID, simulator.Attributes{"tags": tags})
 			}
 			w.late(func() { w.cloud.EditLoadBalancer(b.ID, simulator.Attributes{"tags": append(tags, theirs)}) })
 			if now := w.cloud.LoadBalancer(b.ID); !slices.Contains(now.Tags, theirs) {
 				t.Errorf("got %q with tags %v, want that of the other cluster among them", now.ID, now.Tags)
 			}
-			if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != 0 {
+			if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != exitRemaining {
 				t.Errorf("at the next run: got exit code %d and\n%s", code, out)
 			}
 			if now := w.cloud.LoadBalancer(b.ID); !slices.Contains(now.Tags, theirs) || len(now.Listeners) != 0 {

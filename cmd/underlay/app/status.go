@@ -22,7 +22,8 @@ func NewStatusCommand() *cobra.Command {
 		Long: `Shows the Services of type LoadBalancer with their addresses, listeners, healthy and
 total members, and load balancer status in Octavia; the nodes with their pod CIDRs and
 routes; and the Cinder PersistentVolumes with their volume status and the nodes they are
-attached to. The command is read-only.
+attached to. It also names orphans: load balancers, listeners, floating IPs, security
+groups and certificates of the cluster whose Service is gone. The command is read-only.
 
 A member is healthy if Octavia reports ONLINE, or NO_MONITOR when there is no health
 monitor. A route is "ok" if its next hop is an address of the node. A volume that does
@@ -69,19 +70,23 @@ func (o *clusterOptions) status(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	// Each part is shown even if others could not be read: this command is used during outages.
-	services, noBalancers := o.serviceStatuses(ctx, s)
+	balancers, noBalancers := readBalancerState(ctx, s)
+	services, noMembers := o.serviceStatusesOn(ctx, s, balancers)
+	orphans, noOrphans := o.orphanStatuses(ctx, s, balancers)
 	nodes, noRoutes := nodeStatuses(ctx, s)
 	volumes, noVolumes := volumeStatuses(ctx, s)
-	unread := errors.Join(noBalancers, noRoutes, noVolumes)
+	unread := errors.Join(noBalancers, noMembers, noOrphans, noRoutes, noVolumes)
 	if o.output == "json" {
 		return errors.Join(writeIndented(out, struct {
 			Services []serviceStatus `json:"services"`
 			Nodes    []nodeStatus    `json:"nodes"`
 			Volumes  []volumeStatus  `json:"volumes"`
-		}{services, nodes, volumes}), unread)
+			Orphans  []orphanStatus  `json:"orphans"`
+		}{services, nodes, volumes, orphans}), unread)
 	}
 	p := newPage(out)
 	showServices(out, p, services)
+	showOrphans(out, p, orphans)
 	line(out, "")
 	showNodes(out, p, nodes)
 	showVolumes(out, p, volumes)

@@ -27,18 +27,21 @@ type balancerState struct {
 	members   map[string]map[string][]tree.Member // by load balancer, then pool
 }
 
-// serviceStatuses returns the status of all Services with load balancers. It makes two list calls
-// and one for each load balancer. With an error, it returns what could be read.
+// serviceStatuses returns the status of all Services with load balancers.
 func (o *clusterOptions) serviceStatuses(ctx context.Context, s *clusterState) ([]serviceStatus, error) {
-	services := slices.DeleteFunc(slices.Clone(s.services), func(service *v1.Service) bool {
-		return service.Spec.Type != v1.ServiceTypeLoadBalancer || service.Spec.LoadBalancerClass != nil
-	})
-	all := []serviceStatus{}
-	if len(services) == 0 || !s.config.LoadBalancer.Enabled {
-		return all, nil
+	if len(s.balancedServices()) == 0 {
+		return []serviceStatus{}, nil
 	}
-	b, err := readBalancerState(ctx, s.cloud)
-	for _, service := range services {
+	b, unlisted := readBalancerState(ctx, s)
+	all, err := o.serviceStatusesOn(ctx, s, b)
+	return all, errors.Join(unlisted, err)
+}
+
+// serviceStatusesOn is serviceStatuses with the lists already read. It makes one call
+// for each load balancer; b is nil if they could not be listed. With an error, it returns what could be read.
+func (o *clusterOptions) serviceStatusesOn(ctx context.Context, s *clusterState, b *balancerState) (all []serviceStatus, err error) {
+	all = []serviceStatus{}
+	for _, service := range s.balancedServices() {
 		one := serviceStatus{Service: service.Namespace + "/" + service.Name, Addresses: addressesOf(service), Listeners: []string{}}
 		who := owner.Service{Namespace: service.Namespace, Name: service.Name, UID: string(service.UID)}
 		if b == nil {
@@ -56,10 +59,24 @@ func (o *clusterOptions) serviceStatuses(ctx context.Context, s *clusterState) (
 	return all, err
 }
 
-func readBalancerState(ctx context.Context, c loadbalancer.Balancers) (*balancerState, error) {
-	b := &balancerState{members: map[string]map[string][]tree.Member{}}
+// balancedServices are the Services that want a load balancer of the controller manager.
+func (s *clusterState) balancedServices() []*v1.Service {
+	return slices.DeleteFunc(slices.Clone(s.services), func(service *v1.Service) bool {
+		return service.Spec.Type != v1.ServiceTypeLoadBalancer || service.Spec.LoadBalancerClass != nil || !s.config.LoadBalancer.Enabled
+	})
+}
+
+// readBalancerState makes two list calls. It returns nil for a cluster that does not use Octavia.
+func readBalancerState(ctx context.Context, s *clusterState) (*balancerState, error) {
+	if !s.config.LoadBalancer.Enabled {
+		return nil, nil
+	}
+	c, b := s.cloud, &balancerState{members: map[string]map[string][]tree.Member{}}
 	var err error
 	if b.balancers, err = c.LoadBalancers(ctx, loadbalancer.BalancerQuery{}); err != nil {
+		if unlessAbsent(err) == nil && len(s.balancedServices()) == 0 {
+			return nil, nil
+		}
 		return nil, fmt.Errorf("list load balancers: %w", err)
 	}
 	if b.listeners, err = c.Listeners(ctx, ""); err != nil {

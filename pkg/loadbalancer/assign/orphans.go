@@ -14,7 +14,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Objects are the objects of a project; any list may be nil. Balancers need not have their parts.
+// Objects are the objects of a project; any list may be nil. Balancers need not have their parts; with
+// them, Services whose tag was lost are seen too.
 type Objects struct {
 	Balancers    []tree.Balancer
 	FloatingIPs  []tree.FloatingIP
@@ -105,6 +106,11 @@ type orphanSearch struct {
 	vanished map[string]bool
 }
 
+// Alive returns the Services that want a load balancer of this controller, or are still being cleaned up.
+func Alive(cluster owner.Cluster, services []*v1.Service) owner.Services {
+	return newOrphanSearch(cluster, services).services
+}
+
 func newOrphanSearch(cluster owner.Cluster, services []*v1.Service) *orphanSearch {
 	o := &orphanSearch{cluster: cluster, named: map[string]bool{}, shown: map[string]bool{}, vanished: map[string]bool{}}
 	var alive []owner.Service
@@ -176,23 +182,40 @@ func (o *orphanSearch) balancerStays(b *tree.Balancer, shown bool) bool {
 // the cluster's mark a tag may be that of another cluster with the same name, so it counts only if a marked object
 // names the same Service.
 func (o *orphanSearch) vanishedTags(b *tree.Balancer, marked bool) (gone []string, used bool) {
-	names := []string{o.cluster.Name}
+	parts := ServicesOfParts(b)
+	names, tags := []string{o.cluster.Name}, append(slices.Concat(parts...), b.Tags...)
+	slices.Sort(tags)
+	tags = slices.Compact(tags)
+	var repeated []string
 	if marked {
 		described, _ := owner.ParseDescription(b.Description)
-		names = owner.ClusterNames(b.Name, b.Tags, o.cluster.Name, owner.ClusterOfBalancerName(b.Name), described)
+		names = append(names, owner.ClusterOfBalancerName(b.Name), described)
+		repeated = owner.RepeatedTags(b.Name, tags, parts, names)
 	}
-	for _, tag := range b.Tags {
-		ours := slices.Contains(names, owner.ClusterOfBalancerName(tag)) && (marked || o.vanished[owner.ServiceOfBalancerName(tag)])
+	for _, tag := range tags {
+		name := owner.ClusterOfBalancerName(tag)
+		ours := name != "" && slices.Contains(names, name) && (marked || o.vanished[owner.ServiceOfBalancerName(tag)])
 		switch {
 		case !strings.HasPrefix(tag, owner.ServicePrefix):
 			used = used || owner.TaggedCluster([]string{tag}) != "" && !o.cluster.IsTag(tag)
 		case o.services.HasBalancerName(tag):
 			used = true
-		case ours:
+		case ours || slices.Contains(repeated, tag):
 			gone = append(gone, tag)
 		default: // another cluster's, or truncated
 			used = used || tag != b.Name
 		}
 	}
 	return gone, used
+}
+
+// ServicesOfParts returns owner.ServicesOfPart for each of b.Listeners and b.Pools.
+func ServicesOfParts(b *tree.Balancer) (parts [][]string) {
+	for i := range b.Listeners {
+		parts = append(parts, owner.ServicesOfPart(b.Listeners[i].Tags, b.Listeners[i].Name))
+	}
+	for i := range b.Pools {
+		parts = append(parts, owner.ServicesOfPart(b.Pools[i].Tags, b.Pools[i].Name))
+	}
+	return parts
 }

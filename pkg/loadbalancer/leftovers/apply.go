@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/plan"
@@ -51,6 +53,9 @@ func ReadProject(ctx context.Context, c Cloud) (p Project, err error) {
 // Remover applies the steps of jobs through the applier and the poller of a loadbalancer.Controller.
 // It is safe for concurrent use.
 type Remover struct {
+	// Allow, if set, is called last before each attempt at a step; an error ends the step.
+	Allow func(context.Context, step.Step) error
+
 	cloud      Cloud
 	controller *loadbalancer.Controller
 }
@@ -69,6 +74,9 @@ func (r *Remover) Apply(ctx context.Context, job Job, s step.Step) error {
 	}
 	return r.controller.CleanUp(ctx, job.BalancerID, func(b *tree.Balancer) (step.Step, error) {
 		now, err := r.recheck(ctx, job, s, b)
+		if err == nil && now != nil && r.Allow != nil {
+			err = r.Allow(ctx, s)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s, err)
 		}
@@ -111,6 +119,9 @@ func checkUnattached(ctx context.Context, c Cloud, id, vipPortID string) error {
 	for i := range all {
 		if port := all[i].PortID; all[i].ID == id && port != "" && port != vipPortID {
 			return fmt.Errorf("it is now attached to port %s", port)
+		}
+		if all[i].ID == id && strings.HasPrefix(all[i].Description, owner.KeptPrefix) {
+			return errors.New("it is now kept on request")
 		}
 	}
 	return nil

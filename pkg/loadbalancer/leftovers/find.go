@@ -22,6 +22,25 @@ type Project struct {
 	Ports       []tree.Port
 }
 
+// balancersWithParts returns the load balancers by name, each with its listeners and all its pools.
+func (p Project) balancersWithParts() []tree.Balancer {
+	listeners, pools := map[string][]tree.Listener{}, map[string][]tree.Pool{}
+	for _, l := range p.Listeners {
+		listeners[l.BalancerID] = append(listeners[l.BalancerID], l)
+	}
+	for _, pool := range p.Pools {
+		pools[pool.BalancerID] = append(pools[pool.BalancerID], pool)
+	}
+	all := slices.Clone(p.Balancers)
+	for i := range all {
+		all[i].Listeners, all[i].Pools = listeners[all[i].ID], pools[all[i].ID]
+	}
+	slices.SortFunc(all, func(a, b tree.Balancer) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
+	})
+	return all
+}
+
 // Job is a chain of steps. If one fails, the rest of the job is skipped and other jobs continue.
 type Job struct {
 	// BalancerID is the load balancer that the steps change or delete, "" for none;
@@ -40,11 +59,18 @@ type Kept struct {
 // Found is what is to be done, and what is left alone. The jobs of one kind are
 // independent; each kind is to wait for those before it.
 type Found struct {
+	// Shared remove orphans from load balancers that stay. A group may be the only evidence of who owns them.
+	Shared []Job
 	// Ports remove groups from ports, with one write per port; Groups delete the groups. The load balancers may be the
 	// only evidence of who owns them.
 	Ports, Groups        []Job
 	Balancers, Addresses []Job
 	Kept                 []Kept
+}
+
+// Phases returns the jobs by kind, in order.
+func (f Found) Phases() [][]Job {
+	return [][]Job{f.Shared, f.Ports, f.Groups, f.Balancers, f.Addresses}
 }
 
 // finder collects what is found.
@@ -53,30 +79,35 @@ type finder struct {
 	selector     Selector
 	found        Found
 	deletedPorts map[string]bool // ports that are deleted with their load balancer
-	stayingPorts map[string]string
 	adopters     adopters
 	// clusterNames are the --cluster-names of the cluster that is known by its identity.
 	clusterNames []string
 }
 
-// Find lists what that cluster left. It is pure and sorted: the same project
-// gives the same list.
-func Find(project Project, selector Selector) Found {
-	f := &finder{Project: project, selector: selector, deletedPorts: map[string]bool{}, stayingPorts: map[string]string{}, adopters: findAdopters(project.Balancers)}
+func newFinder(project Project, selector Selector) *finder {
+	f := &finder{Project: project, selector: selector, deletedPorts: map[string]bool{}, adopters: findAdopters(project.Balancers)}
 	for i := range project.Balancers {
 		if m := markOfBalancer(&project.Balancers[i]); len(m.uids) > 0 && m.belongsTo(selector) {
 			f.clusterNames = append(f.clusterNames, m.name)
 		}
 	}
-	balancers := slices.Clone(project.Balancers)
-	slices.SortFunc(balancers, func(a, b tree.Balancer) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
-	})
+	return f
+}
+
+// Find lists what that cluster left. It is pure and sorted: the same project
+// gives the same list.
+func Find(project Project, selector Selector) Found {
+	f, balancers := newFinder(project, selector), project.balancersWithParts()
 	for i := range balancers {
 		f.balancer(&balancers[i])
 	}
-	f.unattachedFloatingIPs()
-	f.groups()
+	for _, address := range project.FloatingIPs {
+		if markOfKeptFloatingIP(&address).belongsTo(selector) {
+			f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, Why: "kept on request: its Service had keep-floatingip"})
+		}
+	}
+	f.floatingIPs(func(a *tree.FloatingIP) bool { return f.adopters.withAdopter(markOfFloatingIP(a)).belongsTo(selector) })
+	f.groups(func(g *tree.SecurityGroup) bool { return f.adopters.withAdopter(markOfGroup(g)).belongsTo(selector) })
 	return f.found
 }
 
@@ -86,21 +117,21 @@ func (f *finder) balancer(b *tree.Balancer) {
 	switch {
 	case b.Provisioning == tree.Deleted:
 	case !m.belongsTo(f.selector):
-		f.stayingPorts[b.VIP.PortID] = b.Name
 		if parts.hasOurs() {
 			f.removeFromShared(b, parts)
 		} else if name := f.sharedClusterName(m, parts); name != "" && !generated(b) {
 			f.found.Kept = append(f.found.Kept, Kept{What: "load balancer " + label(b), Left: true,
 				Why: "it serves " + strings.Join(parts.others, ", ") + " of a cluster with that name: if no other cluster has the name, --cluster-name " + name + " --by-name removes those Services from it"})
 		}
-	case len(parts.others) > 0 || len(m.uids) > 1:
-		f.stayingPorts[b.VIP.PortID] = b.Name
-		f.removeFromShared(b, parts)
-	case !generated(b):
-		f.stayingPorts[b.VIP.PortID] = b.Name
+	case len(parts.others) > 0 || len(m.uids) > 1 || !generated(b):
 		f.removeFromShared(b, parts)
 	default:
-		f.delete(b)
+		// One without identity on a load balancer that has it was created by openstack-cloud-controller-manager, for
+		// the same Service.
+		f.delete(b, func(a *tree.FloatingIP) bool {
+			of := f.adopters.withAdopter(markOfFloatingIP(a))
+			return of.belongsTo(f.selector) || len(of.uids) == 0 && of.name != "" && of.name == m.name
+		})
 	}
 }
 
@@ -114,53 +145,45 @@ func describesCluster(b *tree.Balancer) bool {
 	return name != ""
 }
 
-// delete removes a whole load balancer, then its floating IPs, so that a refused deletion loses no address.
-func (f *finder) delete(b *tree.Balancer) {
-	job := Job{BalancerID: b.ID, VIPPortID: b.VIP.PortID, Tags: b.Tags, Steps: []step.Step{
+// delete removes a whole load balancer, then those of its floating IPs that are selected, so that a refused deletion
+// loses no address.
+func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) {
+	job := Job{BalancerID: b.ID, VIPPortID: b.Public().PortID, Tags: b.Tags, Steps: []step.Step{
 		plan.DeleteLoadBalancer{ID: b.ID, Label: label(b), Cascade: true},
 	}}
-	f.deletedPorts[b.VIP.PortID] = true
+	f.deletedPorts[job.VIPPortID] = true
 	for _, address := range f.FloatingIPs {
-		if address.PortID == "" || address.PortID != b.VIP.PortID {
+		if address.PortID == "" || address.PortID != job.VIPPortID || !selected(&address) {
 			continue
 		}
-		m := markOfFloatingIP(&address)
-		// One without identity on a load balancer that has it was created by openstack-cloud-controller-manager, for
-		// the same Service.
-		orphan := len(m.uids) == 0 && m.name != "" && m.name == markOfBalancer(b).name
-		if orphan && len(markOfBalancer(b).uids) > 0 { // otherwise it cannot be identified after an interruption
+		// Without a mark it cannot be identified after an interruption.
+		if m := markOfFloatingIP(&address); len(m.uids) == 0 && len(markOfBalancer(b).uids) > 0 {
 			description := owner.Cluster{Name: m.name, UID: f.selector.UID}.FloatingIPDescription(serviceOf(m.service))
 			job.Steps = slices.Insert(job.Steps, 0, step.Step(plan.DescribeFloatingIP{ID: address.ID, Address: address.Address, Description: description}))
 		}
-		if m.belongsTo(f.selector) || orphan {
-			job.Steps = append(job.Steps, plan.DeleteFloatingIP{ID: address.ID, Address: address.Address})
-		}
+		job.Steps = append(job.Steps, plan.DeleteFloatingIP{ID: address.ID, Address: address.Address})
 	}
 	f.found.Balancers = append(f.found.Balancers, job)
 }
 
-// unattachedFloatingIPs are floating IPs of the cluster that are no longer attached to one of its load balancers.
-func (f *finder) unattachedFloatingIPs() {
+// floatingIPs deletes the selected floating IPs that are attached to nothing.
+func (f *finder) floatingIPs(selected func(*tree.FloatingIP) bool) {
 	addresses := slices.Clone(f.FloatingIPs)
 	slices.SortFunc(addresses, func(a, b tree.FloatingIP) int { return strings.Compare(a.Address, b.Address) })
 	for _, address := range addresses {
-		if markOfKeptFloatingIP(&address).belongsTo(f.selector) {
-			f.keep("floating IP "+address.Address, "a Service was configured to keep it")
+		switch {
+		case !selected(&address):
+		case address.PortID == "":
+			f.found.Addresses = append(f.found.Addresses, Job{Steps: []step.Step{plan.DeleteFloatingIP{ID: address.ID, Address: address.Address}}})
+		case !f.deletedPorts[address.PortID]:
+			f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, Why: "it is attached to " + f.describePort(address.PortID), Left: true})
 		}
-		if !f.adopters.withAdopter(markOfFloatingIP(&address)).belongsTo(f.selector) || f.deletedPorts[address.PortID] && address.PortID != "" {
-			continue
-		}
-		if address.PortID != "" {
-			f.keep("floating IP "+address.Address, "it is attached to "+f.describePort(address.PortID))
-			continue
-		}
-		f.found.Addresses = append(f.found.Addresses, Job{Steps: []step.Step{plan.DeleteFloatingIP{ID: address.ID, Address: address.Address}}})
 	}
 }
 
-// groups removes security groups from the ports that carry them, and deletes them.
-func (f *finder) groups() {
-	groups := slices.DeleteFunc(slices.Clone(f.Groups), func(g tree.SecurityGroup) bool { return !f.adopters.withAdopter(markOfGroup(&g)).belongsTo(f.selector) })
+// groups removes the selected security groups from the ports that carry them, and deletes them.
+func (f *finder) groups(selected func(*tree.SecurityGroup) bool) {
+	groups := slices.DeleteFunc(slices.Clone(f.Groups), func(g tree.SecurityGroup) bool { return !selected(&g) })
 	slices.SortFunc(groups, func(a, b tree.SecurityGroup) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
 	})
@@ -182,13 +205,11 @@ func (f *finder) groups() {
 	}
 }
 
-func (f *finder) keep(what, why string) {
-	f.found.Kept = append(f.found.Kept, Kept{What: what, Why: why})
-}
-
 func (f *finder) describePort(id string) string {
-	if name := f.stayingPorts[id]; name != "" {
-		return "load balancer " + name + ", which is kept"
+	for i := range f.Balancers {
+		if b := &f.Balancers[i]; b.Public().PortID == id {
+			return "load balancer " + label(b) + ", which is kept"
+		}
 	}
 	for _, port := range f.Ports {
 		if port.ID == id && port.DeviceOwner != "" {

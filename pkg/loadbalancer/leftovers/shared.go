@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"underlay/internal/owner"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -22,12 +24,23 @@ func (p parts) hasOurs() bool { return len(p.services) > 0 }
 // partsOf returns the Services on a load balancer, with their listeners and pools. Their names contain only the
 // cluster's name; if the selector has none, it is taken from a load balancer that the cluster owns.
 func (f *finder) partsOf(b *tree.Balancer) parts {
+	names, own := f.names(b), markOfBalancer(b).belongsTo(f.selector)
+	var repeated []string
+	if own && len(markOfBalancer(b).uids) == 1 {
+		repeated = owner.RepeatedTags(b.Name, b.Tags, assign.ServicesOfParts(b), names)
+	}
+	return groupParts(b, func(service string) bool {
+		return slices.Contains(names, owner.ClusterOfBalancerName(service)) || service == b.Name && own || slices.Contains(repeated, service)
+	})
+}
+
+// groupParts sorts the parts of a load balancer by whether all their Services are ours.
+func groupParts(b *tree.Balancer, ours func(service string) bool) parts {
 	var p parts
-	ours := f.names(b)
 	note := func(names []string) (all bool) {
 		all = len(names) > 0
 		for _, name := range names {
-			if slices.Contains(ours, owner.ClusterOfBalancerName(name)) || name == b.Name && markOfBalancer(b).belongsTo(f.selector) {
+			if ours(name) {
 				p.services = append(p.services, name)
 				continue
 			}
@@ -36,13 +49,13 @@ func (f *finder) partsOf(b *tree.Balancer) parts {
 		return all
 	}
 	note(servicesOf(b.Tags, ""))
-	for _, l := range f.Listeners {
-		if l.BalancerID == b.ID && note(servicesOf(l.Tags, l.Name)) {
+	for _, l := range b.Listeners {
+		if note(servicesOf(l.Tags, l.Name)) {
 			p.listeners = append(p.listeners, l)
 		}
 	}
-	for _, pool := range f.Pools {
-		if pool.BalancerID == b.ID && note(servicesOf(pool.Tags, pool.Name)) {
+	for _, pool := range b.Pools {
+		if note(servicesOf(pool.Tags, pool.Name)) {
 			p.pools = append(p.pools, pool)
 		}
 	}
@@ -80,12 +93,23 @@ func soleName(name string, tags []string) []string {
 }
 
 // removeFromShared removes the cluster's listeners, pools and tags from a load balancer
-// that others use, too.
+// that others use, too. One that the cluster created is still a leftover.
 func (f *finder) removeFromShared(b *tree.Balancer, p parts) {
-	why := "others use it"
+	kept := Kept{What: "load balancer " + label(b), Why: "others use it", Left: generated(b) && markOfBalancer(b).belongsTo(f.selector)}
 	if len(p.others) > 0 {
-		why = "it serves " + strings.Join(p.others, ", ")
+		kept.Why = "it serves " + strings.Join(p.others, ", ")
+		if name := owner.ClusterOfBalancerName(p.others[0]); kept.Left && name != "" {
+			kept.Why += ": if that was this cluster under another name, add --cluster-name " + text.Quote(name) + " --by-name"
+		}
 	}
+	f.found.Kept = append(f.found.Kept, kept)
+	if job := p.removal(b, owner.Cluster{UID: f.selector.UID}.Tag()); len(job.Steps) > 0 {
+		f.found.Balancers = append(f.found.Balancers, job)
+	}
+}
+
+// removal returns the job that removes our parts, then the tags of their Services and moreTags.
+func (p parts) removal(b *tree.Balancer, moreTags ...string) Job {
 	job := Job{BalancerID: b.ID, Tags: b.Tags}
 	for _, l := range p.listeners {
 		job.Steps = append(job.Steps, plan.DeleteListener{ID: l.ID, Key: l.Key(), Why: "on the shared load balancer " + label(b)})
@@ -93,16 +117,11 @@ func (f *finder) removeFromShared(b *tree.Balancer, p parts) {
 	for _, pool := range p.pools {
 		job.Steps = append(job.Steps, plan.DeletePool{ID: pool.ID, Name: pool.Name, Why: "on the shared load balancer " + label(b)})
 	}
-	tags := slices.DeleteFunc(slices.Clone(b.Tags), func(tag string) bool {
-		return slices.Contains(p.services, tag) || f.selector.UID != "" && tag == (owner.Cluster{UID: f.selector.UID}).Tag()
-	})
+	tags := slices.DeleteFunc(slices.Clone(b.Tags), func(tag string) bool { return slices.Contains(p.services, tag) || slices.Contains(moreTags, tag) })
 	if len(tags) < len(b.Tags) {
 		job.Steps = append(job.Steps, plan.UpdateLoadBalancer{ID: b.ID, Label: label(b), Tags: tags, Why: "the cluster no longer uses it"})
 	}
-	f.keep("load balancer "+label(b), why)
-	if len(job.Steps) > 0 {
-		f.found.Balancers = append(f.found.Balancers, job)
-	}
+	return job
 }
 
 func unique(names []string) []string {

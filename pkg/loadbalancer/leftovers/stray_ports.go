@@ -21,7 +21,7 @@ const strayAge = 10 * time.Minute
 
 // DeleteStrayPort deletes a VIP port whose load balancer was never created: Octavia leaves one behind for each creation
 // that it refuses, and the port keeps its subnet from being deleted. It carries no owner but the project.
-type DeleteStrayPort struct{ PortID, Address, BalancerID string }
+type DeleteStrayPort struct{ PortID, NetworkID, Address, BalancerID string }
 
 func (s DeleteStrayPort) String() string {
 	return fmt.Sprintf("delete port %s at %s, which Octavia created for a load balancer that does not exist", s.PortID, s.Address)
@@ -35,7 +35,7 @@ func StrayPorts(p Project) []DeleteStrayPort {
 		if !vip || port.DeviceOwner != "Octavia" || slices.ContainsFunc(p.Balancers, func(b tree.Balancer) bool { return b.ID == id }) {
 			continue
 		}
-		stray := DeleteStrayPort{PortID: port.ID, BalancerID: id}
+		stray := DeleteStrayPort{PortID: port.ID, NetworkID: port.NetworkID, BalancerID: id}
 		if len(port.FixedIPs) > 0 {
 			stray.Address = port.FixedIPs[0].Address
 		}
@@ -43,6 +43,13 @@ func StrayPorts(p Project) []DeleteStrayPort {
 	}
 	slices.SortFunc(strays, func(a, b DeleteStrayPort) int { return strings.Compare(a.Address+a.PortID, b.Address+b.PortID) })
 	return strays
+}
+
+// MayBeOf reports whether the port may come from that cluster: no other cluster has a load balancer on its network.
+func (s DeleteStrayPort) MayBeOf(p Project, cluster Selector) bool {
+	return cluster != Selector{} && !slices.ContainsFunc(p.Balancers, func(b tree.Balancer) bool {
+		return b.VIP.NetworkID == s.NetworkID && generated(&b) && !markOfBalancer(&b).belongsTo(cluster)
+	})
 }
 
 // deleteStray checks again first, since the load balancer may not be fully created yet.

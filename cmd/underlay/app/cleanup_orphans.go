@@ -1,0 +1,121 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/owner"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+var errNoOrphan = errors.New("the Services have changed, and one may use it now; run the clean-up again")
+
+// orphanSearch is one reading of the project, in which to look for the orphans of a running cluster.
+type orphanSearch struct {
+	state        *clusterState
+	clusterName  string
+	byName       bool
+	project      leftovers.Project
+	certificates []tree.Certificate
+}
+
+// find compares the project with the Services as they are now. A Service is created before its objects, so whatever the
+// project had for one that exists is recognized.
+func (s *orphanSearch) find(ctx context.Context) ([]assign.Orphan, leftovers.Found, error) {
+	services, err := listServices(ctx, s.state.kubernetes)
+	if err != nil {
+		return nil, leftovers.Found{}, err
+	}
+	running := leftovers.Running{Cluster: owner.Cluster{Name: s.clusterName, UID: s.state.uid}, Services: services, ByName: s.byName}
+	for _, service := range services {
+		if service.Namespace == metav1.NamespaceDefault && service.Name == "kubernetes" {
+			running.Alias = string(service.UID)
+		}
+	}
+	orphans, found := leftovers.FindOrphans(s.project, s.certificates, running)
+	return orphans, found, nil
+}
+
+// allowStep returns an error unless the step still removes only orphans.
+func (s *orphanSearch) allowStep(ctx context.Context, wanted step.Step) error {
+	_, found, err := s.find(ctx)
+	if err != nil {
+		return err
+	}
+	for _, job := range slices.Concat(found.Phases()...) {
+		if slices.ContainsFunc(job.Steps, func(one step.Step) bool { return reflect.DeepEqual(one, wanted) }) {
+			return nil
+		}
+	}
+	return errNoOrphan
+}
+
+// deleteCertificate returns the task that deletes a certificate if no listener has it and it is still an orphan.
+func (s *orphanSearch) deleteCertificate(o assign.Orphan) *task {
+	t := deleteCertificate(s.state.cloud, o.ID, o.Service, o.Name)
+	remove := t.do
+	t.do = func(ctx context.Context) error {
+		listeners, err := s.state.cloud.Listeners(ctx, "")
+		if err != nil {
+			return fmt.Errorf("list listeners: %w", err)
+		}
+		if i := slices.IndexFunc(listeners, func(l tree.Listener) bool { return slices.Contains(l.Settings.Refs(), o.ID) }); i >= 0 {
+			return fmt.Errorf("listener %s still has it", listeners[i].ID)
+		}
+		orphans, _, err := s.find(ctx)
+		if err != nil {
+			return err
+		}
+		if !slices.Contains(orphans, o) {
+			return errNoOrphan
+		}
+		return remove(ctx)
+	}
+	return t
+}
+
+// findOrphans returns the plan of --orphans.
+func (o *cleanupOptions) findOrphans(ctx context.Context) (*cleanupPlan, error) {
+	state, err := o.cluster().readCluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if o.clusterID != "" && o.clusterID != state.uid {
+		return nil, &ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster of --kubeconfig has the ID %s, not that of --cluster-id", state.uid)}
+	}
+	search := &orphanSearch{state: state, clusterName: o.clusterName, byName: o.byName}
+	if search.project, err = leftovers.ReadProject(ctx, state.cloud); err != nil {
+		return nil, err
+	}
+	if search.certificates, err = storedCertificates(ctx, state.cloud); err != nil {
+		return nil, err
+	}
+	names, err := serverNames(ctx, state.cloud)
+	if err != nil {
+		return nil, err
+	}
+	orphans, found, err := search.find(ctx)
+	if err != nil {
+		return nil, err
+	}
+	work, remover := &cleanupPlan{stepTimeout: o.timeout / stepsPerTimeout, orphans: true}, leftovers.NewRemover(state.cloud)
+	remover.Allow = search.allowStep
+	o.addFound(remover, found, portOwners(search.project, names), work)
+	var certificates []chain
+	for _, orphan := range orphans {
+		if orphan.Kind == assign.OrphanCertificate {
+			certificates = append(certificates, chain{search.deleteCertificate(orphan)})
+		}
+	}
+	work.phases = append(work.phases, certificates)
+	o.addStrayPorts(remover, search.project, work)
+	return work, nil
+}
