@@ -16,6 +16,7 @@ const (
 	CertificateNotUsed  = "CertificateNotUsed"
 	OnExternalNetwork   = "OnExternalNetwork"
 	SubnetNotFound      = "SubnetNotFound"
+	EndpointsLeftOut    = "EndpointsLeftOut"
 )
 
 // Events declares the events about the settings of a Service.
@@ -54,6 +55,9 @@ var Events = []telemetry.Event{
 	{Reason: CertificateNotUsed, Type: "Warning", Object: "Service",
 		Meaning: "The certificate in a Secret that `tls-secrets` names is not used, for the reason in the message: the controller may not read the Secret, it does not exist, its certificate has expired, does not match its key or is one that Octavia or HAProxy refuses, or the cloud has no Barbican. The load balancer keeps its current certificate.",
 		Advice:  "Run the commands in the message, which grant the right to read this one Secret, or correct the Secret. The load balancer is then updated automatically."},
+	{Reason: EndpointsLeftOut, Type: "Warning", Object: "Service",
+		Meaning: "`restrict` in cloud.conf has `members`, and the Service has endpoints that are neither in `--cluster-cidr` nor addresses of nodes. They get no traffic from the load balancer.",
+		Advice:  "Remove them from the Service's EndpointSlices. To publish a server outside the cluster, give it a load balancer of its own."},
 	{Reason: NoMembers, Type: "Warning", Object: "Service",
 		Meaning: "No node can serve the Service, or the port that the message names: there are no nodes, all have the label `node.kubernetes.io/exclude-from-external-load-balancers`, none has the labels of `node-selector`, none has an address of the IP family, or the port has no NodePort and no load balancer reaches its pods.",
 		Advice:  "Check the selector and `kubectl get nodes -o wide`, and leave `allocateLoadBalancerNodePorts` at `true` where pod routes are off or the provider is `ovn`."},

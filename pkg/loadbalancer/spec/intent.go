@@ -97,6 +97,7 @@ func Read(in Input) (Intent, error) {
 
 func (r *reader) read(in Input) Intent {
 	r.dropOversized()
+	r.restrict(in.Config)
 	s := r.service()
 	w := Intent{
 		cluster: in.Cluster, service: serviceOf(in.Service), lastApplied: r.lastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
@@ -115,6 +116,7 @@ func (r *reader) read(in Input) Intent {
 	w.floating = s.floating(in.Config, class)
 	r.addresses(in.Service, &w)
 	w.ranges = s.ranges(in.Service)
+	in.Endpoints = w.endpoints(in)
 	w.readPorts(r, in, class)
 	w.prometheus = s.prometheus(in.Service)
 	w.readNodes(s, in)
