@@ -123,6 +123,17 @@ extraRules: []
 # later upgrades.
 keepInstalled: true
 
+# A ValidatingAdmissionPolicy for clusters that teams share: docs/how-to/share-a-cluster.md.
+admissionPolicy:
+  # Create it. It needs Kubernetes 1.30.
+  enabled: false
+  # What it refuses: all, or some of sharing, addresses, certificates and cloud-ids.
+  restrict: [all]
+  # The namespaces to which it does not apply.
+  exemptNamespaces: [kube-system]
+  # Deny, or Warn and Audit to refuse nothing.
+  actions: [Deny]
+
 # Metrics for the Prometheus operator.
 serviceMonitor:
   # Create a ServiceMonitor, and serve /metrics on all addresses of the node. Clients need a token.

@@ -1,0 +1,105 @@
+package e2e
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	typed "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"underlay/pkg/loadbalancer/spec"
+	sandbox "underlay/sandbox/cluster"
+	"underlay/test/kubetest"
+	shared "underlay/test/world"
+)
+
+// team returns the Services of a namespace as a user who may do everything in that namespace, and nothing elsewhere.
+func (w *cluster) team(namespace string) typed.ServiceInterface {
+	w.t.Helper()
+	meta := metav1.ObjectMeta{Name: "team"}
+	all := []string{"*"}
+	kubetest.Create(w.t, w.Client.RbacV1().Roles(namespace), &rbacv1.Role{ObjectMeta: meta, Rules: []rbacv1.PolicyRule{{APIGroups: all, Resources: all, Verbs: all}}})
+	kubetest.Create(w.t, w.Client.RbacV1().RoleBindings(namespace), &rbacv1.RoleBinding{
+		ObjectMeta: meta, RoleRef: rbacv1.RoleRef{Kind: "Role", Name: meta.Name}, Subjects: []rbacv1.Subject{{Kind: "User", Name: "team"}},
+	})
+	config, err := clientcmd.BuildConfigFromFlags("", w.Kubeconfig())
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	config.Impersonate.UserName, config.QPS = "team", -1
+	return kubernetes.NewForConfigOrDie(config).CoreV1().Services(namespace)
+}
+
+// TestAdmissionPolicy: a team cannot write what the shipped policy refuses, while the controller manager and Services
+// from before the policy go on.
+func TestAdmissionPolicy(t *testing.T) {
+	w := newCluster(t, sandbox.Options{})
+	team, exempt := w.team(metav1.NamespaceDefault), w.team(metav1.NamespaceSystem)
+	try := func(services typed.ServiceInterface, key, value string) error {
+		_, err := services.Create(t.Context(), &corev1.Service{
+			ObjectMeta: metav1.ObjectMeta{Name: "try", Annotations: map[string]string{key: value}}, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{shared.TCP(80)}},
+		}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		return err
+	}
+	refused := func(err error, by string) bool {
+		return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "denied request: "+by+": ")
+	}
+	w.Serve("before", map[string]string{spec.Prefix + "floating-subnet": "*"}, shared.TCP(80))
+	w.Apply("../../manifests/admission-policy")
+	w.Until(time.Minute, "the policy applies", func(context.Context) bool {
+		return refused(try(team, spec.LoadBalancerID, "x"), "sharing") && try(exempt, spec.LoadBalancerID, "x") == nil
+	})
+
+	others := map[string]string{spec.LoadBalancerID: "sharing", spec.LoadBalancerAddress: "addresses"}
+	for _, a := range spec.Annotations {
+		if a.FullKey {
+			continue // Kubernetes validates one of these itself
+		}
+		keys, by := []string{a.Key()}, string(a.Restriction())+others[a.Key()]
+		if a.PerPort {
+			keys = append(keys, spec.Prefix+"port.80."+a.Name)
+		}
+		for _, key := range keys {
+			if err := try(team, key, "x"); by == "" && err != nil || by != "" && !refused(err, by) {
+				t.Errorf("%s: got %v, want the restriction %q", key, err, by)
+			}
+		}
+	}
+	if err := try(team, spec.Prefix+"subnet-id", " "); err != nil {
+		t.Errorf("an empty value: %v", err)
+	}
+
+	w.Lead(quick...)
+	w.JoinAll(1, 1)
+	w.Serve("after", nil, shared.TCP(80))
+	patch := func(name, annotations string, subresources ...string) error {
+		_, err := team.Patch(t.Context(), name, types.MergePatchType, []byte(`{"metadata":{"annotations":{`+annotations+`}}}`), metav1.PatchOptions{}, subresources...)
+		return err
+	}
+	for _, name := range []string{"before", "after"} {
+		w.Address(name)
+		w.Until(time.Minute, "the controller manager annotates "+name, func(context.Context) bool { return w.Service(name).Annotations[spec.LoadBalancerID] != "" })
+		if err := patch(name, `"owner":"team"`); err != nil {
+			t.Errorf("another change of %s: %v", name, err)
+		}
+	}
+	if err := patch("before", `"`+spec.Prefix+`floating-subnet":"other"`); !refused(err, "cloud-ids") {
+		t.Errorf("a changed value: got %v", err)
+	}
+	if err := patch("after", `"`+spec.LoadBalancerID+`":"other"`, "status"); !refused(err, "sharing") {
+		t.Errorf("a write through the status: got %v", err)
+	}
+	w.Forget("before")
+	policy := kubetest.Get(t, w.Client.AdmissionregistrationV1().ValidatingAdmissionPolicies(), "underlay-services")
+	if checked := policy.Status.TypeChecking; checked != nil && len(checked.ExpressionWarnings) > 0 {
+		t.Errorf("the policy has type errors: %v", checked.ExpressionWarnings)
+	}
+}
