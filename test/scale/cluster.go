@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -213,6 +214,9 @@ func (w *cluster) members(ctx context.Context) error {
 	w.say("the routes are right")
 	return until(ctx, "every pool has the nodes", func(context.Context) (bool, error) {
 		for _, b := range w.Cloud.LoadBalancers() {
+			if !strings.HasPrefix(b.Name, "kube_service_") {
+				continue
+			}
 			for _, pool := range b.Pools {
 				if b.ProvisioningStatus != "ACTIVE" || len(pool.Members) != w.joined-w.left {
 					return false, nil
