@@ -19,7 +19,7 @@ import (
 
 // NewAPI returns a fake API server that has the objects as they are given, with their status. It answers as the real
 // one does in UIDs, times, resource versions, conflicts, finalizers, the status subresource, selectors and watches, and
-// in the defaults and the validation that the product can meet. [Contract] holds both to the same cases.
+// in the defaults and the validation that the product can meet. Package contract holds both to the same cases.
 //
 // Its Tracker is etcd: what is written there passes no check and no finalizer, and watches see it.
 //
@@ -27,7 +27,8 @@ import (
 //   - A new object keeps the UID and the creation time that it is given.
 //   - An Event whose name is taken gets another: recorders name events by the time, which stands still in a bubble.
 //   - Namespaces need not exist, most of a spec is not validated, Services may share a node port and get no cluster IP.
-//   - There is no admission, no garbage collection, no paging and no server-side apply.
+//   - There is no admission, no garbage collection, and no paging.
+//   - Server-side apply knows no owners of fields: it creates an object, or patches it.
 func NewAPI(objects ...runtime.Object) *fake.Clientset {
 	a := api{newStore()}
 	for _, o := range objects {
@@ -75,15 +76,11 @@ func (a api) answer(action clienttesting.Action) (runtime.Object, error) {
 	case clienttesting.UpdateActionImpl:
 		return t.update(namespace, action.Object.(object), subresource, action.UpdateOptions.DryRun)
 	case clienttesting.PatchActionImpl:
-		old, err := t.get(namespace, action.Name)
-		if err != nil {
-			return nil, err
+		return t.patch(action)
+	case clienttesting.GenericActionImpl:
+		if subresource == "log" {
+			return &runtime.Unknown{Raw: []byte("fake logs")}, nil
 		}
-		next, err := patched(old, action.PatchType, action.Patch)
-		if err != nil {
-			return nil, err
-		}
-		return t.replace(old, next, subresource, action.PatchOptions.DryRun)
 	case clienttesting.DeleteActionImpl:
 		old, err := t.get(namespace, action.Name)
 		if err != nil {

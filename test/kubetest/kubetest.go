@@ -102,6 +102,19 @@ func Update[T Object](t testing.TB, client Client[T], name string, change func(T
 	return updated
 }
 
+// Recreate deletes an object that has no finalizer and creates it again, for a change that the API server refuses,
+// such as of a Node's provider ID.
+func Recreate[T Object](t testing.TB, client Client[T], name string, change func(T)) T {
+	t.Helper()
+	object := Get(t, client, name)
+	if err := client.Delete(t.Context(), name, metav1.DeleteOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	object.SetResourceVersion("")
+	change(object)
+	return Create(t, client, object)
+}
+
 // NewNode is what a kubelet registers: a Node that waits for the controller manager.
 func NewNode(name string, podCIDRs ...string) *v1.Node {
 	node := &v1.Node{

@@ -89,13 +89,13 @@ func (t *table) allocate(old, next *v1.Service) {
 	}
 	for i := range spec.Ports {
 		port := &spec.Ports[i]
-		if port.NodePort != 0 || !hasNodePorts(next) {
+		if port.NodePort != 0 || !hasNodePorts(next) || !ptr.Deref(spec.AllocateLoadBalancerNodePorts, true) {
 			continue
 		}
 		at := slices.IndexFunc(old.Spec.Ports, func(p v1.ServicePort) bool { return p.Name == port.Name })
-		if at >= 0 && !usesNodePort(next, old.Spec.Ports[at].NodePort) {
+		if at >= 0 && old.Spec.Ports[at].NodePort != 0 && !usesNodePort(next, old.Spec.Ports[at].NodePort) {
 			port.NodePort = old.Spec.Ports[at].NodePort
-		} else if ptr.Deref(spec.AllocateLoadBalancerNodePorts, true) {
+		} else {
 			port.NodePort = t.freeNodePort(next)
 		}
 	}

@@ -1,0 +1,16 @@
+package e2e
+
+import (
+	"testing"
+
+	sandbox "underlay/sandbox/cluster"
+	"underlay/test/kubetest/contract"
+)
+
+// The real API server answers as the fake one on which the tests of packages run.
+func TestKubernetesContract_Real(t *testing.T) {
+	w := newCluster(t, sandbox.Options{})
+	for name, run := range contract.Cases {
+		t.Run(name, func(t *testing.T) { run(contract.New(t, w.Client)) })
+	}
+}
