@@ -431,10 +431,11 @@ func (g *Gates) open(ctx context.Context, p *pod, service *v1.Service, reason, m
 		_, err = g.options.Kubernetes.CoreV1().Pods(p.Namespace).Patch(ctx, p.Name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}, "status")
 	}
 	log := klog.FromContext(ctx).WithValues("pod", p.Namespace+"/"+p.Name)
+	invalid, _ := apierrors.StatusCause(err, metav1.CauseTypeFieldValueInvalid)
 	switch {
 	case err == nil:
 		log.Info("The pod counts as ready", "reason", message)
-	case apierrors.IsNotFound(err), apierrors.IsConflict(err), ctx.Err() != nil: // it is gone
+	case apierrors.IsNotFound(err), invalid.Field == "metadata.uid", ctx.Err() != nil: // it is gone, or another has its name
 	default:
 		key := p.Namespace + "/"
 		if service != nil {

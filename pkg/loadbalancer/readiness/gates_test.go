@@ -23,6 +23,7 @@ import (
 
 	"underlay/internal/telemetry"
 	"underlay/pkg/loadbalancer/tree"
+	"underlay/test/kubetest"
 )
 
 // cluster has Services in front of the pod "web-a", and what their load balancers have.
@@ -50,7 +51,7 @@ func web(name string) *v1.Service {
 func inCluster(t *testing.T, test func(c *cluster), services ...*v1.Service) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{t: t, client: fake.NewClientset(), events: record.NewFakeRecorder(100), services: services, members: map[string][]tree.Member{}}
+		c := &cluster{t: t, client: kubetest.NewAPI(), events: record.NewFakeRecorder(100), services: services, members: map[string][]tree.Member{}}
 		c.gates = New(Options{
 			Kubernetes: c.client, Events: telemetry.NewDedupRecorder(c.events, time.Hour),
 			Endpoints: func(context.Context, *v1.Service) ([]*discovery.EndpointSlice, error) {
@@ -99,9 +100,7 @@ func (c *cluster) addPod() {
 	p := gatedPod("web-a", v1.PodCondition{Status: v1.ConditionFalse, Reason: "ReadinessGatesNotReady"}, func(p *v1.Pod) {
 		p.Status.Conditions[0].LastTransitionTime = metav1.Now()
 	})
-	if _, err := c.client.CoreV1().Pods("shop").Create(c.t.Context(), p, metav1.CreateOptions{}); err != nil {
-		c.t.Fatal(err)
-	}
+	kubetest.Create(c.t, c.client.CoreV1().Pods("shop"), p)
 }
 
 // watch has somebody ask for the pods of a Service, and returns whether they are ready.
@@ -213,6 +212,20 @@ func TestGateWithoutRights(t *testing.T) {
 			c.wantEvent("web-a", "Allow it with: kubectl create clusterrole underlay:gated-pods", "underlay:pod-status")
 		}, web("web"))
 	})
+}
+
+// A pod is replaced under its name while its gate is opened. That is no error, and the new pod stays closed.
+func TestGate_ReplacedPod(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.addPod()
+		old := &pod{}
+		old.Namespace, old.Name, old.UID = "shop", "web-a", "uid-of-the-old-pod"
+		c.gates.open(t.Context(), old, web("web"), "Member", "it is a member")
+		c.want("the old pod was a member", 0, "")
+		if len(c.events.Events) > 0 {
+			c.t.Errorf("got the event %q", <-c.events.Events)
+		}
+	}, web("web"))
 }
 
 func TestNoGates(t *testing.T) {

@@ -8,7 +8,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes/fake"
+
+	"underlay/test/kubetest"
 )
 
 // gatedPod is one whose containers are ready.
@@ -66,7 +67,7 @@ func TestAmend(t *testing.T) {
 		}
 	}
 	gates := v1.PodCondition{Status: v1.ConditionFalse, Reason: "ReadinessGatesNotReady"}
-	client := fake.NewClientset(gatedPod("waits", gates, nil), gatedPod("plain", gates, func(p *v1.Pod) { p.Spec.ReadinessGates = nil }))
+	client := kubetest.NewAPI(gatedPod("waits", gates, nil), gatedPod("plain", gates, func(p *v1.Pod) { p.Spec.ReadinessGates = nil }))
 	web := &v1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop"}, Spec: v1.ServiceSpec{Selector: map[string]string{"app": "web"}}}
 	given := []*discovery.EndpointSlice{
 		{Endpoints: []discovery.Endpoint{endpoint("ready", "10.244.0.9", true, false)}},
