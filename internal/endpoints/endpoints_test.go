@@ -19,6 +19,7 @@ import (
 	kubetesting "k8s.io/client-go/testing"
 
 	"underlay/internal/endpoints"
+	"underlay/test/kubetest"
 )
 
 func service(name string) *v1.Service {
@@ -86,7 +87,7 @@ func watching(t *testing.T, client *fake.Clientset, then func(t *testing.T, w *e
 }
 
 func TestWatch(t *testing.T) {
-	client := fake.NewClientset(slice("web-2", "web", "10.244.0.2"), slice("web-1", "web", "10.244.0.1"), slice("other-1", "other", "10.244.0.9"))
+	client := kubetest.NewAPI(slice("web-2", "web", "10.244.0.2"), slice("web-1", "web", "10.244.0.1"), slice("other-1", "other", "10.244.0.9"))
 	watching(t, client, func(t *testing.T, w *endpoints.Watch, said *told) {
 		time.Sleep(time.Hour)
 		if calls := client.Actions(); len(calls) > 0 {
@@ -128,7 +129,7 @@ func wantTold(t *testing.T, said *told, want ...string) {
 
 // TestRefused: who asks hears why there is no answer, and has one when there is.
 func TestRefused(t *testing.T) {
-	client := fake.NewClientset(slice("web-1", "web", "10.244.0.1"))
+	client := kubetest.NewAPI(slice("web-1", "web", "10.244.0.1"))
 	var mu sync.Mutex
 	refuse := true
 	client.PrependReactor("list", "endpointslices", func(kubetesting.Action) (bool, runtime.Object, error) {
@@ -156,7 +157,7 @@ func TestRefused(t *testing.T) {
 // TestNobodyAnswers: a question does not wait forever.
 func TestNobodyAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, err := endpoints.New(fake.NewClientset(), func(string, string) {})
+		w, err := endpoints.New(kubetest.NewAPI(), func(string, string) {})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -167,7 +168,7 @@ func TestNobodyAnswers(t *testing.T) {
 }
 
 func TestList(t *testing.T) {
-	client := fake.NewClientset(slice("web-1", "web", "10.244.0.1"), slice("other-1", "other", "10.244.0.9"))
+	client := kubetest.NewAPI(slice("web-1", "web", "10.244.0.1"), slice("other-1", "other", "10.244.0.9"))
 	all, err := endpoints.List(t.Context(), client, service("web"))
 	if got, want := addresses(all), "web-1=10.244.0.1"; err != nil || got != want {
 		t.Errorf("got %q, %v, want %q", got, err, want)

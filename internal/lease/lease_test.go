@@ -15,10 +15,11 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"underlay/internal/lease"
+	"underlay/test/kubetest"
 )
 
 func seeded(holder string) *fake.Clientset {
-	return fake.NewClientset(&coordinationv1.Lease{
+	return kubetest.NewAPI(&coordinationv1.Lease{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "ccm"},
 		Spec:       coordinationv1.LeaseSpec{HolderIdentity: &holder},
 	})
@@ -140,7 +141,7 @@ type transportFunc func(*http.Request) (*http.Response, error)
 func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 func TestErrorsNameTheLease(t *testing.T) {
-	c := fake.NewClientset()
+	c := kubetest.NewAPI()
 	h := lease.NewHolder(c.CoordinationV1().Leases("kube-system"), "ccm", "node-1")
 	if err := h.Observe(context.Background()); !apierrors.IsNotFound(err) {
 		t.Errorf("Observe of a missing lease: got %v, want NotFound", err)

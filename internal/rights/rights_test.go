@@ -13,8 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
+
+	"underlay/test/kubetest"
 )
 
 // Each account has bindings of its own: to apply them for one takes nothing from another.
@@ -145,7 +146,7 @@ func TestMissingAsksAsTheSubject(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			asked := false
-			client := fake.NewClientset()
+			client := kubetest.NewAPI()
 			client.PrependReactor("create", "subjectaccessreviews", func(action clienttesting.Action) (bool, runtime.Object, error) {
 				review := action.(clienttesting.CreateAction).GetObject().(*authorizationv1.SubjectAccessReview).DeepCopy()
 				if review.Spec.User != tc.user || !slices.Equal(review.Spec.Groups, tc.groups) {
@@ -164,7 +165,7 @@ func TestMissingAsksAsTheSubject(t *testing.T) {
 }
 
 func TestMissingIsNotKnownWithoutAnswers(t *testing.T) {
-	client := fake.NewClientset()
+	client := kubetest.NewAPI()
 	client.PrependReactor("create", "subjectaccessreviews", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(schema.GroupResource{Group: "authorization.k8s.io", Resource: "subjectaccessreviews"}, "", errors.New("no"))
 	})
@@ -175,7 +176,7 @@ func TestMissingIsNotKnownWithoutAnswers(t *testing.T) {
 }
 
 func TestMissingAsksForEveryVerb(t *testing.T) {
-	client := fake.NewClientset()
+	client := kubetest.NewAPI()
 	client.PrependReactor("create", "subjectaccessreviews", func(action clienttesting.Action) (bool, runtime.Object, error) {
 		review := action.(clienttesting.CreateAction).GetObject().(*authorizationv1.SubjectAccessReview).DeepCopy()
 		asked := review.Spec.ResourceAttributes

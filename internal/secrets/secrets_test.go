@@ -18,6 +18,7 @@ import (
 	k8stesting "k8s.io/client-go/testing"
 
 	"underlay/internal/secrets"
+	"underlay/test/kubetest"
 )
 
 func secret(name, content string) *v1.Secret {
@@ -73,7 +74,7 @@ func read(t *testing.T, w *secrets.Watch, name string) string {
 }
 
 func TestOneSecretIsWatchedByItsName(t *testing.T) {
-	client := fake.NewClientset(secret("web", "1"), secret("other", "x"))
+	client := kubetest.NewAPI(secret("web", "1"), secret("other", "x"))
 	watching(t, client, func(t *testing.T, w *secrets.Watch, said func() []string) {
 		if got := read(t, w, "web"); got != "1" {
 			t.Errorf("got %q, want 1", got)
@@ -123,7 +124,7 @@ func TestOneSecretIsWatchedByItsName(t *testing.T) {
 }
 
 func TestWhoWasRefusedHearsOfTheRight(t *testing.T) {
-	client := fake.NewClientset(secret("web", "1"))
+	client := kubetest.NewAPI(secret("web", "1"))
 	var allowed atomic.Bool
 	client.PrependReactor("list", "secrets", func(k8stesting.Action) (bool, runtime.Object, error) {
 		return !allowed.Load(), nil, apierrors.NewForbidden(v1.Resource("secrets"), "web", errorText(`User "system:serviceaccount:cloud:ccm" cannot list resource "secrets"`))
@@ -146,7 +147,7 @@ type errorText string
 func (e errorText) Error() string { return string(e) }
 
 func TestNobodyAnswers(t *testing.T) {
-	client := fake.NewClientset()
+	client := kubetest.NewAPI()
 	client.PrependReactor("list", "secrets", func(k8stesting.Action) (bool, runtime.Object, error) {
 		time.Sleep(time.Minute)
 		return true, &v1.SecretList{}, nil
@@ -160,7 +161,7 @@ func TestNobodyAnswers(t *testing.T) {
 }
 
 func TestGet(t *testing.T) {
-	client := fake.NewClientset(secret("web", "1"))
+	client := kubetest.NewAPI(secret("web", "1"))
 	if got, err := secrets.Get(t.Context(), client, "shop", "web"); err != nil || got == nil {
 		t.Errorf("got %v, %v", got, err)
 	}

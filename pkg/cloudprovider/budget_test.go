@@ -80,7 +80,7 @@ func (s setup) run(t *testing.T, nodes, services int, test func(m *manager)) {
 		if s.crowd != (cloudtest.Crowd{}) {
 			s.crowd.Add(sim.Cloud)
 		}
-		m := &manager{t: t, setup: s, cloud: sim, api: fake.NewSimpleClientset(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: "0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11"}})}
+		m := &manager{t: t, setup: s, cloud: sim, api: kubetest.NewAPI(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: "0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11"}})}
 		for _, resource := range []string{"floatingip", "port"} {
 			sim.SetQuota(sim.ProjectID(), resource, -1)
 		}

@@ -1,64 +1,52 @@
 package cloudprovider
 
 import (
-	"encoding/json"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes/fake"
-	clienttesting "k8s.io/client-go/testing"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"underlay/test/kubetest"
 )
 
-// TestTaintsAreWrittenToTheNodeThatWasRead: the API server refuses the patch where
-// the node has changed, or is another one.
-func TestTaintsAreWrittenToTheNodeThatWasRead(t *testing.T) {
-	node := &v1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: "n1", UID: "uid-1", ResourceVersion: "7"},
-		Spec:       v1.NodeSpec{Taints: []v1.Taint{{Key: "a", Effect: v1.TaintEffectNoSchedule}}},
-	}
-	for name, tt := range map[string]struct {
-		taints []v1.Taint
-		want   any
-	}{
-		"one more": {append(node.Spec.Taints, v1.Taint{Key: "b", Effect: v1.TaintEffectNoExecute}), []any{
-			map[string]any{"key": "a", "effect": "NoSchedule"}, map[string]any{"key": "b", "effect": "NoExecute"},
-		}},
-		"none": {nil, nil},
+// Taints are written only to the Node as it was read.
+func TestSetTaints(t *testing.T) {
+	for name, taints := range map[string][]v1.Taint{
+		"one more": append(kubetest.NewNode("n1").Spec.Taints, v1.Taint{Key: "b", Effect: v1.TaintEffectNoExecute}),
+		"none":     nil,
 	} {
 		t.Run(name, func(t *testing.T) {
-			cluster := fake.NewSimpleClientset(node)
-			if err := (nodeWriter{cluster.CoreV1().Nodes()}).SetTaints(t.Context(), node, tt.taints); err != nil {
-				t.Fatal(err)
+			cluster := kubetest.NewAPI(kubetest.NewNode("n1"))
+			nodes := cluster.CoreV1().Nodes()
+			read := kubetest.Get(t, nodes, "n1")
+			cluster.ClearActions()
+			if err := (nodeWriter{nodes}).SetTaints(t.Context(), read, taints); err != nil || len(cluster.Actions()) != 1 {
+				t.Fatalf("got %v and the calls %v, want one call", err, cluster.Actions())
 			}
-			calls := cluster.Actions()
-			if len(calls) != 1 {
-				t.Fatalf("calls %v, want one", calls)
-			}
-			var got any
-			if err := json.Unmarshal(calls[0].(clienttesting.PatchAction).GetPatch(), &got); err != nil {
-				t.Fatal(err)
-			}
-			want := map[string]any{
-				"metadata": map[string]any{"uid": "uid-1", "resourceVersion": "7"}, "spec": map[string]any{"taints": tt.want},
-			}
-			if diff := cmp.Diff(want, got); diff != "" {
+			if diff := cmp.Diff(taints, kubetest.Get(t, nodes, "n1").Spec.Taints); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
+			}
+			if err := (nodeWriter{nodes}).SetTaints(t.Context(), read, nil); !apierrors.IsConflict(err) {
+				t.Errorf("the Node has changed: got %v, want a conflict", err)
 			}
 		})
 	}
 }
 
-// TestALabelIsAdded: the others stay, and so does the Node's successor as it is.
-func TestALabelIsAdded(t *testing.T) {
-	node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", UID: "uid-1", ResourceVersion: "7", Labels: map[string]string{"a": "1"}}}
-	cluster := fake.NewSimpleClientset(node)
-	if err := (nodeWriter{cluster.CoreV1().Nodes()}).SetLabels(t.Context(), node, map[string]string{"b": "2"}); err != nil {
+// Other labels stay, also those that were set meanwhile. A Node that was created again gets none.
+func TestSetLabels(t *testing.T) {
+	nodes := kubetest.NewAPI(kubetest.NewNode("n1")).CoreV1().Nodes()
+	read := kubetest.Get(t, nodes, "n1")
+	kubetest.Update(t, nodes, "n1", func(n *v1.Node) { n.Labels = map[string]string{"a": "1"} })
+	if err := (nodeWriter{nodes}).SetLabels(t.Context(), read, map[string]string{"b": "2"}); err != nil {
 		t.Fatal(err)
 	}
-	want := `{"metadata":{"labels":{"b":"2"},"uid":"uid-1"}}`
-	if got := string(cluster.Actions()[0].(clienttesting.PatchAction).GetPatch()); got != want {
-		t.Errorf("got %s, want %s", got, want)
+	kubetest.Recreate(t, nodes, "n1", func(n *v1.Node) { n.UID = "" })
+	if err := (nodeWriter{nodes}).SetLabels(t.Context(), read, map[string]string{"c": "3"}); err == nil {
+		t.Error("the successor of the Node took its labels")
+	}
+	if diff := cmp.Diff(map[string]string{"a": "1", "b": "2"}, kubetest.Get(t, nodes, "n1").Labels); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
 	}
 }

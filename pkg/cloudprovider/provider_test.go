@@ -44,7 +44,7 @@ func newProcess(t *testing.T, conf string, flags RouteFlags) *process {
 	t.Helper()
 	w := &process{cloud: cloudtest.New(simulator.Options{}), stop: make(chan struct{})}
 	w.server = w.cloud.Boot("node-1")
-	w.cluster = fake.NewSimpleClientset(kubetest.NewNode("node-1", "10.244.1.0/24"), &coordinationv1.Lease{
+	w.cluster = kubetest.NewAPI(kubetest.NewNode("node-1", "10.244.1.0/24"), &coordinationv1.Lease{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "ccm"},
 		Spec:       coordinationv1.LeaseSpec{HolderIdentity: new(leaderIdentity)},
 	})

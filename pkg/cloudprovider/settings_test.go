@@ -18,7 +18,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/record"
 	cloudprovider "k8s.io/cloud-provider"
 
@@ -291,7 +290,7 @@ func (w *settingNetworks) run(t *testing.T, conf string, use func(t *testing.T, 
 		if w.ledger != nil {
 			objects = append(objects, w.ledger.DeepCopy())
 		}
-		process := &process{cloud: &cloudtest.Cloud{Cloud: w.cloud}, cluster: fake.NewSimpleClientset(objects...), stop: make(chan struct{})}
+		process := &process{cloud: &cloudtest.Cloud{Cloud: w.cloud}, cluster: kubetest.NewAPI(objects...), stop: make(chan struct{})}
 		process.configure(t, conf[strings.Index(conf, "\n[")+1:], routesOn)
 		process.lead(t)
 		use(t, process)

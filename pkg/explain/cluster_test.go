@@ -61,7 +61,7 @@ type cluster struct {
 
 func newCluster(t *testing.T, nodes int) *cluster {
 	t.Helper()
-	w := &cluster{t: t, cloud: cloudtest.New(simulator.Options{}, "192.168.8.0/21"), kube: fake.NewSimpleClientset(), names: map[string]string{}}
+	w := &cluster{t: t, cloud: cloudtest.New(simulator.Options{}, "192.168.8.0/21"), kube: kubetest.NewAPI(), names: map[string]string{}}
 	w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{})
 	w.cloud.SetVolumePace(simulator.VolumePace{})
 	for _, resource := range []string{"floatingip", "security_group", "security_group_rule", "port"} {
@@ -199,10 +199,10 @@ func (w *cluster) change(name string, change func(*v1.Service)) {
 	kubetest.Update(w.t, w.kube.CoreV1().Services("shop"), name, change)
 }
 
-// changeNode edits the first node.
+// changeNode registers the first node anew, so that any field may change.
 func (w *cluster) changeNode(change func(*v1.Node)) {
 	w.t.Helper()
-	kubetest.Update(w.t, w.kube.CoreV1().Nodes(), "worker-0", change)
+	kubetest.Recreate(w.t, w.kube.CoreV1().Nodes(), "worker-0", change)
 }
 
 // warn adds a warning event about an object.

@@ -20,6 +20,7 @@ import (
 	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
+	"underlay/test/kubetest"
 )
 
 // A healthy Service: each hop with its evidence, nothing written, few calls.
@@ -83,6 +84,7 @@ func unready(slice *discovery.EndpointSlice) {
 // servesPods has the Service lead to pods that are not ready.
 func (w *cluster) servesPods() {
 	w.change("web", func(s *v1.Service) {
+		s.Spec.AllocateLoadBalancerNodePorts = new(false)
 		for i := range s.Spec.Ports {
 			s.Spec.Ports[i].NodePort = 0
 		}
@@ -246,11 +248,15 @@ func TestEveryHopOfAService(t *testing.T) {
 		"the type is ClusterIP":  {func(w *cluster) { w.change("web", func(s *v1.Service) { s.Spec.Type = v1.ServiceTypeClusterIP }) }, want{"load balancer", "LoadBalancer", "kubectl -n shop patch service web"}},
 		"load balancers are off": {func(w *cluster) { w.configure("enabled=false") }, want{"load balancer", "enabled=false", "rollout restart"}},
 		"nothing":                {func(*cluster) {}, want{}},
-		"another controller's":   {func(w *cluster) { w.change("web", func(s *v1.Service) { s.Spec.LoadBalancerClass = new("metallb") }) }, want{}},
-		"it is being changed":    {func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().ID, "PENDING_UPDATE") }, want{}},
+		"another controller's": {func(w *cluster) {
+			kubetest.Recreate(w.t, w.kube.CoreV1().Services("shop"), "web", func(s *v1.Service) { s.Spec.LoadBalancerClass = new("metallb") })
+		}, want{}},
+		"it is being changed": {func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().ID, "PENDING_UPDATE") }, want{}},
 		"it is being deleted": {func(w *cluster) {
 			w.cloud.DeleteLoadBalancer(w.balancer().ID)
-			w.change("web", func(s *v1.Service) { s.DeletionTimestamp = new(metav1.Now()) })
+			w.change("web", func(s *v1.Service) {
+				s.Finalizers, s.DeletionTimestamp = []string{"example.org/hold"}, new(metav1.Now())
+			})
 		}, want{}},
 		"port security is off": {func(w *cluster) {
 			for _, server := range w.servers {

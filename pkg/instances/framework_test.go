@@ -21,6 +21,7 @@ import (
 	controllersmetrics "k8s.io/component-base/metrics/prometheus/controllers"
 
 	simulator "underlay/sandbox/openstack"
+	"underlay/test/kubetest"
 )
 
 // provider is a cloud provider that has instances and nothing else.
@@ -47,7 +48,7 @@ func startCluster(t *testing.T, w *lifecycle) *cluster {
 	handlers := utilruntime.ErrorHandlers
 	utilruntime.ErrorHandlers = handlers[:1]
 	t.Cleanup(func() { utilruntime.ErrorHandlers = handlers })
-	api := fake.NewClientset()
+	api := kubetest.NewAPI()
 	factory := informers.NewSharedInformerFactory(api, 0)
 	nodes := factory.Core().V1().Nodes()
 	w.informer = func() []*v1.Node {

@@ -36,9 +36,9 @@ type Options struct {
 	MonitorPeriod time.Duration
 }
 
-// Writer updates Nodes. Each method makes one call and fails with a Conflict if the Node was recreated.
+// Writer updates Nodes. Each method makes one call and fails if the Node was recreated.
 type Writer interface {
-	// SetTaints replaces all taints of the Node. It fails with a Conflict, too, when
+	// SetTaints replaces all taints of the Node. It fails with a Conflict when
 	// the Node has changed since it was read.
 	SetTaints(ctx context.Context, node *v1.Node, taints []v1.Taint) error
 	// SetLabels sets some labels; the others stay.

@@ -10,9 +10,9 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/kubernetes/fake"
 
 	"underlay/pkg/migration"
+	"underlay/test/kubetest"
 )
 
 const cinder = "cinder.csi.openstack.org"
@@ -39,7 +39,7 @@ func TestWhatAMoveLoses(t *testing.T) {
 	attached := &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "v"}, Spec: storagev1.VolumeAttachmentSpec{Attacher: cinder}, Status: storagev1.VolumeAttachmentStatus{Attached: true}}
 	fresh := node("fresh", "", v1.ConditionTrue)
 	fresh.Spec.Taints = []v1.Taint{{Key: "node.cloudprovider.kubernetes.io/uninitialized"}}
-	before := fake.NewClientset(
+	before := kubetest.NewAPI(
 		node("a", "openstack:///1", v1.ConditionTrue), node("b", "openstack:///2", v1.ConditionTrue), node("gone", "openstack:///3", v1.ConditionTrue), fresh,
 		service("web", "192.0.2.1"), service("api", "192.0.2.2"), service("gone", "192.0.2.3"), service("same", "192.0.2.4"), service("new", ""),
 		csiNode("a", registered), csiNode("b", registered), csiNode("gone", registered), attached,
@@ -60,7 +60,7 @@ func TestWhatAMoveLoses(t *testing.T) {
 			[]string{"the driver is not registered on node a"},
 		},
 	} {
-		client := fake.NewClientset(tc.now...)
+		client := kubetest.NewAPI(tc.now...)
 		for program, want := range map[migration.Program][]string{migration.ControllerManager: tc.manager, migration.Driver: tc.driver} {
 			if got, err := order.Regressions(t.Context(), client, program); err != nil || !slices.Equal(got, want) {
 				t.Errorf("%s, %s: got %q, %v; want %q", name, program, got, err, want)
@@ -80,7 +80,7 @@ func TestWhichServicesFail(t *testing.T) {
 	}
 	repeated := event("7", "series", "SyncLoadBalancerFailed", -time.Minute)
 	repeated.Series = &v1.EventSeries{LastObservedTime: metav1.NewMicroTime(began.Add(time.Second))}
-	client := fake.NewClientset(
+	client := kubetest.NewAPI(
 		service("bad", "192.0.2.1"), service("healed", "192.0.2.2"), service("early", "192.0.2.3"), service("never", ""), service("series", "192.0.2.4"),
 		event("1", "bad", "EnsuredLoadBalancer", time.Second), event("2", "bad", "SyncLoadBalancerFailed", time.Minute),
 		event("3", "healed", "EnsuredLoadBalancer", time.Minute), event("4", "healed", "SyncLoadBalancerFailed", time.Second),
@@ -109,7 +109,7 @@ func TestWhoLeads(t *testing.T) {
 		"one without":    {"--leader-elect-resource-name=none", "", true},
 		"nobody elected": {"--leader-elect=false", "", false},
 	} {
-		client := fake.NewClientset(lease("cloud-controller-manager", time.Second), lease("stale", time.Hour), ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: []string{program, provider, tc.flag}}))
+		client := kubetest.NewAPI(lease("cloud-controller-manager", time.Second), lease("stale", time.Hour), ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: []string{program, provider, tc.flag}}))
 		found := only(t, client).Lease()
 		if (found != nil) != tc.elects {
 			t.Errorf("%s: got %+v", name, found)

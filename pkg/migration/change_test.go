@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"underlay/pkg/migration"
+	"underlay/test/kubetest"
 )
 
 const (
@@ -135,7 +136,7 @@ exec ` + program + ` ` + provider + ` 2>&1 \
 	} {
 		t.Run(name, func(t *testing.T) {
 			tc.before.Name, tc.before.Image = "it", "registry.example.org/it@sha256:12"
-			client := fake.NewClientset(ofKind(migration.DaemonSet, tc.before, secret))
+			client := kubetest.NewAPI(ofKind(migration.DaemonSet, tc.before, secret))
 			sets := client.AppsV1().DaemonSets("cloud")
 			old, err := sets.Get(t.Context(), "it", metav1.GetOptions{})
 			must(t, err)
@@ -184,7 +185,7 @@ func TestWhatKeepsUnderlayFromStarting(t *testing.T) {
 		"a wrong value":            {[]string{program, "--leader-elect=perhaps"}, "does not accept the flags"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			client := fake.NewClientset(ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: tc.command}))
+			client := kubetest.NewAPI(ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: tc.command}))
 			r, err := find(t.Context(), t, client).Workloads[0].Open(t.Context(), client)
 			if problems := r.Change(newImage).Problems; len(problems) == 0 && err == nil || len(problems) > 0 && !strings.Contains(problems[0], tc.want) {
 				t.Errorf("got %q, %v; want %q", problems, err, tc.want)
@@ -199,7 +200,7 @@ func TestAWordIsReadBackAsItIs(t *testing.T) {
 		"", "0", "1e3", "true", "no", "null", "~", "-", "--", "a: b", "a #b", "a:", "*", "&a", "{a}", "[a]", "!a", "%a", "@a", "`a`", "'a'", `"a"`, `a\b`, "a\nb", " a ", "\ta", "ü", "🙂", "\u007f", "<<", "=",
 		"--controllers=*,-route", "$(NAME)", "2026-01-02", "12:30:45", "0x1f", "? a", "| a", "> a",
 	}
-	client := fake.NewClientset(ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: []string{program, provider}}))
+	client := kubetest.NewAPI(ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: []string{program, provider}}))
 	edits := only(t, client).Change(newImage, words...).Edits
 	if got := shown(t, edits[len(edits)-1].New); !slices.Equal(got, words) {
 		t.Errorf("got  %q\nwant %q", got, words)
@@ -217,7 +218,7 @@ func TestWhoTurnsPodRoutesOff(t *testing.T) {
 		"--controllers=*,-service":               false,
 	} {
 		command := append([]string{program, provider, "--cluster-cidr=10.1.2.3/16, fd00::/64"}, strings.Fields(flags)...)
-		r := only(t, fake.NewClientset(ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: command})))
+		r := only(t, kubetest.NewAPI(ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: command})))
 		if got := r.Settings.RoutesOff(); got != want {
 			t.Errorf("%s: off: %t, want %t", flags, got, want)
 		}

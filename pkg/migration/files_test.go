@@ -12,11 +12,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
 	"underlay/pkg/config"
 	"underlay/pkg/migration"
+	"underlay/test/kubetest"
 )
 
 const conf = "[Global]\nauth-url=https://keystone.example.org/v3\nregion=%s\napplication-credential-id=x\napplication-credential-secret=y\n"
@@ -58,7 +58,7 @@ func TestCloudConfIsReadAsTheContainerSeesIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tc.mount.Name = "conf"
-			client := fake.NewClientset(secretOf("s", "secret"), configMapOf("c", "map"), ofKind(migration.DaemonSet, v1.Container{
+			client := kubetest.NewAPI(secretOf("s", "secret"), configMapOf("c", "map"), ofKind(migration.DaemonSet, v1.Container{
 				Name: "it", Image: oldImage, Command: []string{program, provider, "--cloud-config=$(FILE)"}, Env: []v1.EnvVar{{Name: "FILE", Value: tc.file}},
 				VolumeMounts: []v1.VolumeMount{{Name: "x", MountPath: "/"}, tc.mount},
 			}, v1.Volume{Name: "conf", VolumeSource: tc.volume}))
@@ -95,7 +95,7 @@ func TestVariablesOfTheContainer(t *testing.T) {
 			{Name: "NODE", ValueFrom: from(v1.EnvVarSource{FieldRef: &v1.ObjectFieldSelector{FieldPath: "spec.nodeName"}})},
 		},
 	}
-	client := fake.NewClientset(secretOf("s", "x"), configMapOf("c", "x"), ofKind(migration.DaemonSet, container))
+	client := kubetest.NewAPI(secretOf("s", "x"), configMapOf("c", "x"), ofKind(migration.DaemonSet, container))
 	r := only(t, client)
 	for name, want := range map[string]string{"BOTH": "red-blue-$(UNKNOWN)-$(NAME)", "SECRET": "red", "MAP": "blue", "SPACE": "cloud", "NODE": "", "S_NAME": "red"} {
 		if got := r.Variable(name); got != want {
@@ -116,7 +116,7 @@ func TestVariablesOfTheContainer(t *testing.T) {
 // TestTheCertificatesOfTheContainerAreUsed, and two that do not belong together are refused.
 func TestTheCertificatesOfTheContainerAreUsed(t *testing.T) {
 	ca := certificate(t, "cloud")
-	client := fake.NewClientset(
+	client := kubetest.NewAPI(
 		&v1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "cloud", Name: "s"}, Data: map[string][]byte{"ca": ca}},
 		ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: []string{program, provider}, VolumeMounts: []v1.VolumeMount{{Name: "c", MountPath: "/c"}}},
 			v1.Volume{Name: "c", VolumeSource: v1.VolumeSource{Secret: &v1.SecretVolumeSource{SecretName: "s"}}}),

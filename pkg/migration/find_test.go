@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"underlay/pkg/migration"
+	"underlay/test/kubetest"
 )
 
 // cluster has the objects of a file of testdata.
@@ -31,7 +32,7 @@ func cluster(t *testing.T, name string) *fake.Clientset {
 		}
 		objects = append(objects, object)
 	}
-	return fake.NewClientset(objects...)
+	return kubetest.NewAPI(objects...)
 }
 
 func find(ctx context.Context, t *testing.T, client *fake.Clientset) *migration.Found {

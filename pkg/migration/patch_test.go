@@ -10,10 +10,10 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
 	"underlay/pkg/migration"
+	"underlay/test/kubetest"
 )
 
 // TestAMoveIsKnownAfterACrash: whoever looks next sees that it is underway, and has the way back.
@@ -21,7 +21,7 @@ func TestAMoveIsKnownAfterACrash(t *testing.T) {
 	for _, kind := range []string{migration.DaemonSet, migration.Deployment, migration.StatefulSet} {
 		t.Run(kind, func(t *testing.T) {
 			ctx := t.Context()
-			client := fake.NewClientset(ofKind(kind, v1.Container{Name: "it", Image: oldImage, Command: []string{program, provider}}))
+			client := kubetest.NewAPI(ofKind(kind, v1.Container{Name: "it", Image: oldImage, Command: []string{program, provider}}))
 			first := only(t, client)
 			if err := first.Restore(ctx, client); err == nil || first.Previous() != nil {
 				t.Errorf("it goes back without a move: %v", err)
@@ -52,7 +52,7 @@ func TestAMoveIsKnownAfterACrash(t *testing.T) {
 
 // TestSomebodyElseWroteTheOldImage: then there is nothing to go back from.
 func TestSomebodyElseWroteTheOldImage(t *testing.T) {
-	client := fake.NewClientset(ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: []string{program, provider}}))
+	client := kubetest.NewAPI(ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: []string{program, provider}}))
 	r := only(t, client)
 	must(t, r.Move(t.Context(), client, r.Change(newImage)))
 	r.Pod.Containers[1].Image = oldImage
@@ -77,7 +77,7 @@ func TestWhatRunsUnderlayAlready(t *testing.T) {
 		"a flag of Underlay's":   {"mirror.example.org/x:1", []string{program, provider, "--node-deletion-brake=20"}, true},
 		"a flag of the driver's": {"mirror.example.org/x:1", []string{driver, "--endpoint=unix:///x", "--sysfs=/host/sys"}, true},
 	} {
-		r := only(t, fake.NewClientset(ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: tc.image, Args: tc.args})))
+		r := only(t, kubetest.NewAPI(ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: tc.image, Args: tc.args})))
 		if got := r.IsUnderlay(newImage); got != tc.want {
 			t.Errorf("%s: got %t, want %t", name, got, tc.want)
 		}
@@ -86,7 +86,7 @@ func TestWhatRunsUnderlayAlready(t *testing.T) {
 
 // TestRightsAreGivenTwice: the second time changes nothing.
 func TestRightsAreGivenTwice(t *testing.T) {
-	client := fake.NewClientset()
+	client := kubetest.NewAPI()
 	subject := rbacv1.Subject{Kind: "ServiceAccount", Namespace: "cloud", Name: "ccm"}
 	for range 2 {
 		must(t, migration.ControllerManager.Grant(t.Context(), client, subject))
@@ -100,7 +100,7 @@ func TestRightsAreGivenTwice(t *testing.T) {
 
 // TestWhichRightsAreMissing: those that the API server refuses, and no others.
 func TestWhichRightsAreMissing(t *testing.T) {
-	client := fake.NewClientset()
+	client := kubetest.NewAPI()
 	client.PrependReactor("create", "subjectaccessreviews", func(action clienttesting.Action) (bool, runtime.Object, error) {
 		create, _ := action.(clienttesting.CreateAction)
 		review, isReview := create.GetObject().(*authorizationv1.SubjectAccessReview)

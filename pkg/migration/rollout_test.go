@@ -11,9 +11,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/kubernetes/fake"
 
 	"underlay/pkg/migration"
+	"underlay/test/kubetest"
 )
 
 // nodes are a, which reports, and lost, which does not.
@@ -113,7 +113,7 @@ func TestWhenAWorkloadHasMoved(t *testing.T) {
 				for _, pod := range tc.pods {
 					objects = append(objects, pod.DeepCopy())
 				}
-				client := fake.NewClientset(objects...)
+				client := kubetest.NewAPI(objects...)
 				got, err := only(t, client).Rollout(t.Context(), client)
 				must(t, err)
 				if got.Total != 2 || got.Ready != tc.ready || got.Old != tc.old || got.Done != tc.done || !slices.Equal(got.Absent, tc.absent) || got.WaitingReason != tc.waits {
@@ -137,7 +137,7 @@ func TestATemplateThatNobodyHasSeen(t *testing.T) {
 		t.Fatal("no DaemonSet")
 	}
 	set.Generation = 3
-	client := fake.NewClientset(append(revisions(migration.DaemonSet), set, podOf("one", "new", "a", v1.ContainerStatus{}, v1.ConditionTrue))...)
+	client := kubetest.NewAPI(append(revisions(migration.DaemonSet), set, podOf("one", "new", "a", v1.ContainerStatus{}, v1.ConditionTrue))...)
 	if got, err := only(t, client).Rollout(t.Context(), client); err != nil || got.Done || got.Old != 1 {
 		t.Errorf("got %+v, %v", got, err)
 	}
@@ -162,7 +162,7 @@ func TestWhatHoldsARolloutUp(t *testing.T) {
 		s, _ := ofKind(migration.StatefulSet, c).(*appsv1.StatefulSet)
 		change(d, p, s)
 		var held []string
-		for _, w := range find(t.Context(), t, fake.NewClientset(d, p, s)).Workloads {
+		for _, w := range find(t.Context(), t, kubetest.NewAPI(d, p, s)).Workloads {
 			if w.RolloutBlockedReason != "" {
 				held = append(held, w.RolloutBlockedReason)
 			}

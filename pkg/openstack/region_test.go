@@ -11,7 +11,6 @@ import (
 
 	"github.com/go-logr/logr/funcr"
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
@@ -24,7 +23,7 @@ import (
 // regionless is a client without a configured region, of a cloud with a second one, for a cluster with these nodes.
 func regionless(t *testing.T, sim *cloudtest.Cloud, other *cloudtest.OtherRegion, nodes ...*v1.Node) *openstack.Client {
 	t.Helper()
-	cluster := fake.NewSimpleClientset()
+	cluster := kubetest.NewAPI()
 	for _, node := range nodes {
 		kubetest.Create(t, cluster.CoreV1().Nodes(), node)
 	}

@@ -65,7 +65,7 @@ func maxRoutes(n int) clusterOption {
 
 func newCluster(t *testing.T, options ...clusterOption) *cluster {
 	t.Helper()
-	w := &cluster{t: t, kube: fake.NewSimpleClientset(), servers: map[string]simulator.Server{}}
+	w := &cluster{t: t, kube: kubetest.NewAPI(), servers: map[string]simulator.Server{}}
 	o := simulator.Options{MaxRoutes: 1000}
 	for _, option := range options {
 		option(w, &o)
@@ -106,9 +106,6 @@ func (w *cluster) server(i int) *v1.Node {
 func (w *cluster) join(from, to int) {
 	w.t.Helper()
 	for i := from; i < to; i++ {
-		if i%50 == 0 {
-			synctest.Wait() // the fake clientset's watch holds 100 events
-		}
 		w.register(w.server(i))
 	}
 }
@@ -122,9 +119,6 @@ func (w *cluster) register(node *v1.Node) {
 func (w *cluster) leave(from, to int, gone bool) {
 	w.t.Helper()
 	for i := from; i < to; i++ {
-		if i%50 == 0 {
-			synctest.Wait() // the fake clientset's watch holds 100 events
-		}
 		name := nodeName(i)
 		if gone {
 			w.cloud.DeleteServer(w.servers[name].ID)

@@ -20,6 +20,7 @@ import (
 
 	"underlay/internal/cloud"
 	simulator "underlay/sandbox/openstack"
+	"underlay/test/kubetest"
 )
 
 // lifeline carries so many calls to the cloud and no more: the process dies.
@@ -368,7 +369,7 @@ func TestAFullPortChangesItsPair(t *testing.T) {
 		p := w.start()
 		w.settle(time.Minute)
 		p.end()
-		node := w.node(nodeName(0), func(n *v1.Node) {
+		node := kubetest.Recreate(t, w.kube.CoreV1().Nodes(), nodeName(0), func(n *v1.Node) {
 			n.Spec.PodCIDRs = w.podCIDRs(100)
 			n.Spec.PodCIDR = n.Spec.PodCIDRs[0]
 		})

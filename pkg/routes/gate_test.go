@@ -55,7 +55,7 @@ func condition(node *v1.Node, kind v1.NodeConditionType) v1.NodeCondition {
 var held = []string{"node.cloudprovider.kubernetes.io/uninitialized:NoSchedule", "node.kubernetes.io/network-unavailable:NoSchedule"}
 
 func TestTheGateHoldsANewNode(t *testing.T) {
-	kube := fake.NewSimpleClientset(newNode())
+	kube := kubetest.NewAPI(newNode())
 	gate := routes.NewGate(kube)
 	for range 3 { // it may be repeated
 		if err := gate.Close(t.Context(), get(t, kube)); err != nil {
@@ -85,7 +85,7 @@ func TestTheGateHoldsANewNode(t *testing.T) {
 }
 
 func TestTheGateLeavesANodeWithRoutesAlone(t *testing.T) {
-	kube := fake.NewSimpleClientset(newNode(v1.NodeCondition{Type: v1.NodeNetworkUnavailable, Status: v1.ConditionFalse, Reason: "RouteCreated"}))
+	kube := kubetest.NewAPI(newNode(v1.NodeCondition{Type: v1.NodeNetworkUnavailable, Status: v1.ConditionFalse, Reason: "RouteCreated"}))
 	if err := routes.NewGate(kube).Close(t.Context(), get(t, kube)); err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func TestTheGateLeavesANodeWithRoutesAlone(t *testing.T) {
 
 // A crash between condition and taint is finished the next time.
 func TestTheGateFinishesWhatACrashLeft(t *testing.T) {
-	kube := fake.NewSimpleClientset(newNode(v1.NodeCondition{Type: v1.NodeNetworkUnavailable, Status: v1.ConditionTrue, Reason: "NoRouteCreated"}))
+	kube := kubetest.NewAPI(newNode(v1.NodeCondition{Type: v1.NodeNetworkUnavailable, Status: v1.ConditionTrue, Reason: "NoRouteCreated"}))
 	if err := routes.NewGate(kube).Close(t.Context(), get(t, kube)); err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func TestTheGateFinishesWhatACrashLeft(t *testing.T) {
 // The route controller was faster: the node that the gate was given is old.
 func TestTheGateSeesThatTheNodeChanged(t *testing.T) {
 	old := newNode()
-	kube := fake.NewSimpleClientset(newNode(v1.NodeCondition{Type: v1.NodeNetworkUnavailable, Status: v1.ConditionFalse, Reason: "RouteCreated"}))
+	kube := kubetest.NewAPI(newNode(v1.NodeCondition{Type: v1.NodeNetworkUnavailable, Status: v1.ConditionFalse, Reason: "RouteCreated"}))
 	refused := conflicts(kube, 1)
 	if err := routes.NewGate(kube).Close(t.Context(), old); err != nil {
 		t.Fatal(err)
@@ -127,14 +127,14 @@ func TestTheGateSeesThatTheNodeChanged(t *testing.T) {
 
 func TestTheGateSaysWhenItCannotHold(t *testing.T) {
 	t.Run("conflicts without end", func(t *testing.T) {
-		kube := fake.NewSimpleClientset(newNode())
+		kube := kubetest.NewAPI(newNode())
 		conflicts(kube, 1000)
 		if err := routes.NewGate(kube).Close(t.Context(), get(t, kube)); !apierrors.IsConflict(errors.Unwrap(err)) {
 			t.Errorf("got %v, want the conflict", err)
 		}
 	})
 	t.Run("the node is gone", func(t *testing.T) {
-		kube := fake.NewSimpleClientset()
+		kube := kubetest.NewAPI()
 		if err := routes.NewGate(kube).Close(t.Context(), newNode()); !apierrors.IsNotFound(errors.Unwrap(err)) {
 			t.Errorf("got %v, want not found", err)
 		}

@@ -3,7 +3,6 @@ package routes
 import (
 	"errors"
 	"net/netip"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -23,32 +22,8 @@ import (
 
 var configMaps = schema.GroupResource{Resource: "configmaps"}
 
-// versioned is a fake clientset that guards ConfigMaps by resourceVersion, as
-// the API server does and client-go's tracker does not.
-func versioned() *fake.Clientset {
-	kube := fake.NewSimpleClientset()
-	version := 0
-	kube.PrependReactor("*", "configmaps", func(action clienttesting.Action) (bool, runtime.Object, error) {
-		written, ok := action.(interface{ GetObject() runtime.Object })
-		if !ok {
-			return false, nil, nil
-		}
-		object := written.GetObject().(*v1.ConfigMap)
-		if action.GetVerb() == "update" && object.ResourceVersion != strconv.Itoa(version) {
-			return true, nil, apierrors.NewConflict(configMaps, object.Name, errors.New("the object has been modified"))
-		}
-		if action.GetVerb() == "create" && version > 0 {
-			return false, nil, nil // the tracker says that it exists
-		}
-		version++
-		object.ResourceVersion = strconv.Itoa(version)
-		return false, nil, nil
-	})
-	return kube
-}
-
 func forbidding(verbs ...string) *fake.Clientset {
-	kube := fake.NewSimpleClientset()
+	kube := kubetest.NewAPI()
 	for _, verb := range verbs {
 		kube.PrependReactor(verb, "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) {
 			return true, nil, apierrors.NewForbidden(configMaps, LedgerName, errors.New("RBAC"))
@@ -89,7 +64,7 @@ func texts(pairs ...pair) []string {
 }
 
 func TestTheLedgerOutlivesTheProcess(t *testing.T) {
-	kube := versioned()
+	kube := kubetest.NewAPI()
 	first := newLedgerCache(NewConfigMapLedger(kube))
 	if err := first.update(t.Context(), []pair{routeC, routeA, routeB}, nil); err != nil {
 		t.Fatal(err)
@@ -110,7 +85,7 @@ func TestTheLedgerOutlivesTheProcess(t *testing.T) {
 }
 
 func TestTheLedgerIsSavedOnlyWhenItChanges(t *testing.T) {
-	kube := versioned()
+	kube := kubetest.NewAPI()
 	book := newLedgerCache(NewConfigMapLedger(kube))
 	for range 5 {
 		if err := book.update(t.Context(), []pair{routeA, routeB}, []pair{routeC}); err != nil {
@@ -129,7 +104,7 @@ func TestTheLedgerIsSavedOnlyWhenItChanges(t *testing.T) {
 }
 
 func TestTwoLeadersLoseNoEntry(t *testing.T) {
-	kube := versioned()
+	kube := kubetest.NewAPI()
 	old, next := newLedgerCache(NewConfigMapLedger(kube)), newLedgerCache(NewConfigMapLedger(kube))
 	for _, b := range []*ledgerCache{old, next} {
 		if _, err := b.read(t.Context()); err != nil {
@@ -151,7 +126,7 @@ func TestTwoLeadersLoseNoEntry(t *testing.T) {
 }
 
 func TestALedgerDeletedByHandComesBackWhole(t *testing.T) {
-	kube := fake.NewSimpleClientset()
+	kube := kubetest.NewAPI()
 	book := newLedgerCache(NewConfigMapLedger(kube))
 	if err := book.update(t.Context(), []pair{routeA}, nil); err != nil {
 		t.Fatal(err)
@@ -194,7 +169,7 @@ func TestALedgerThatIsAllowedLaterReachesItsConfigMap(t *testing.T) {
 	for name, theirs := range map[string][]pair{"a new one": nil, "one that is there": {routeC}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				kube := versioned()
+				kube := kubetest.NewAPI()
 				if err := newLedgerCache(NewConfigMapLedger(kube)).update(t.Context(), theirs, nil); err != nil {
 					t.Fatal(err)
 				}
@@ -221,7 +196,7 @@ func TestALedgerThatIsAllowedLaterReachesItsConfigMap(t *testing.T) {
 }
 
 func TestAnUnreadableLedgerStopsWriting(t *testing.T) {
-	kube := fake.NewSimpleClientset()
+	kube := kubetest.NewAPI()
 	kube.PrependReactor("get", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewInternalError(errors.New("etcd is down"))
 	})
@@ -232,7 +207,7 @@ func TestAnUnreadableLedgerStopsWriting(t *testing.T) {
 }
 
 func TestLinesThatAreNoRoutesAreIgnored(t *testing.T) {
-	kube := fake.NewSimpleClientset(&v1.ConfigMap{
+	kube := kubetest.NewAPI(&v1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: LedgerNamespace, Name: LedgerName},
 		Data:       map[string]string{"routes": "# a note\n\n10.244.1.0/24 10.0.0.1\nnonsense\nten.ten 1.2.3.4\n"},
 	})
@@ -255,7 +230,7 @@ func names(pairs map[pair]bool) map[string]bool {
 
 // TestTheLedgerNamesTheRouter: what another process wrote meanwhile stays, and so does the name when routes change.
 func TestTheLedgerNamesTheRouter(t *testing.T) {
-	kube := versioned()
+	kube := kubetest.NewAPI()
 	first := newLedgerCache(NewConfigMapLedger(kube))
 	note := func(book *ledgerCache, id, want string) {
 		t.Helper()

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/go-logr/logr"
-	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/klog/v2"
 )
 
@@ -17,7 +16,5 @@ func TestMain(m *testing.M) {
 	if !testing.Verbose() {
 		klog.SetLogger(logr.Discard())
 	}
-	// The fake API server panics where more objects change than this before anybody looks.
-	watch.DefaultChanSize = 5000
 	os.Exit(m.Run())
 }

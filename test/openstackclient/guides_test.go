@@ -14,7 +14,6 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes/fake"
 
 	"underlay/pkg/config"
 	"underlay/pkg/explain"
@@ -160,7 +159,7 @@ func (w *commandLine) serve(t *testing.T, name string, nodePort int32, settings 
 		AddressType: discoveryv1.AddressTypeIPv4, Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"10.244.1.5"}, NodeName: &node.Name}},
 		Ports: []discoveryv1.EndpointPort{{Name: new("web"), Port: new(int32(80))}, {Name: new("dns"), Port: new(int32(53))}},
 	}
-	cluster := fake.NewSimpleClientset(node, service, pods, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: metav1.NamespaceSystem, UID: "cluster"}})
+	cluster := kubetest.NewAPI(node, service, pods, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: metav1.NamespaceSystem, UID: "cluster"}})
 	cfg := cloudtest.Config(t, w.cloud, settings)
 	controller := loadbalancer.New(cloudtest.Client(t, w.cloud, openstack.New, session.Options{}), cluster,
 		func(context.Context) (string, error) { return "cluster", nil },

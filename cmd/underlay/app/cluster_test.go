@@ -22,6 +22,7 @@ import (
 
 	"underlay/pkg/loadbalancer"
 	simulator "underlay/sandbox/openstack"
+	"underlay/test/kubetest"
 )
 
 // living is a cluster of two nodes that lives in a tenant, with one Service.
@@ -33,7 +34,7 @@ type living struct {
 
 func newLiving(t *testing.T) *living {
 	t.Helper()
-	w := &living{tenant: newTenant(t, simulator.Options{}), kube: fake.NewClientset()}
+	w := &living{tenant: newTenant(t, simulator.Options{}), kube: kubetest.NewAPI()}
 	w.stack = w.tenant.stack("blue", "192.168.11.0/24", "10.244", 2)
 	create := func(err error) {
 		if err != nil {
@@ -273,7 +274,7 @@ func TestStatusKnowsANodeByItsServerToo(t *testing.T) {
 		t.Fatal(err)
 	}
 	node.Status.Addresses = []v1.NodeAddress{{Type: v1.NodeInternalIP, Address: "172.16.0.9"}, {Type: v1.NodeInternalIP, Address: "fd00:10::5"}}
-	if _, err := w.kube.CoreV1().Nodes().Update(t.Context(), node, metav1.UpdateOptions{}); err != nil {
+	if _, err := w.kube.CoreV1().Nodes().UpdateStatus(t.Context(), node, metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, hop := range []string{w.stack.servers[0].Addresses[0], "FD00:10:0::5"} {
@@ -355,14 +356,9 @@ func TestPlanTellsWhatGoesAndWhatCannotBeRouted(t *testing.T) {
 	if code, out := w.plan(); code != exitChanges || !strings.Contains(out, "delete load balancer kube_service_blue_shop_web") {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
-	node, err := w.kube.CoreV1().Nodes().Get(t.Context(), "blue-0", metav1.GetOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	node.Spec.PodCIDR, node.Spec.PodCIDRs = "10.9.0.0/24", []string{"10.9.0.0/24"}
-	if _, err := w.kube.CoreV1().Nodes().Update(t.Context(), node, metav1.UpdateOptions{}); err != nil {
-		t.Fatal(err)
-	}
+	kubetest.Recreate(t, w.kube.CoreV1().Nodes(), "blue-0", func(node *v1.Node) {
+		node.Spec.PodCIDR, node.Spec.PodCIDRs = "10.9.0.0/24", []string{"10.9.0.0/24"}
+	})
 	if code, out := w.plan(); code != 1 || !strings.Contains(out, "10.9.0.0/24 of node blue-0") {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}

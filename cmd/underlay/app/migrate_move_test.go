@@ -32,6 +32,12 @@ func (w *living) daemonSet() *appsv1.DaemonSet {
 
 // runPods answers as a cluster in which the DaemonSet of deployOld has its Pod at once, which leads.
 func (w *living) runPods() {
+	w.kube.PrependReactor("*", "daemonsets", func(action k8stesting.Action) (bool, runtime.Object, error) {
+		set := w.daemonSet()
+		set.Status.ObservedGeneration, set.Status.DesiredNumberScheduled = set.Generation, 1
+		err := w.kube.Tracker().Update(action.GetResource(), set, set.Namespace)
+		return err != nil, nil, err
+	})
 	w.kube.PrependReactor("list", "pods", func(action k8stesting.Action) (bool, runtime.Object, error) {
 		if action.GetNamespace() != "cloud" {
 			return false, nil, nil
@@ -167,12 +173,12 @@ func TestMigrateSaysWhereAChangeLasts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newLiving(t)
 			w.deployOld(w.conffile())
-			w.runPods()
 			set := w.daemonSet().DeepCopy()
 			set.Annotations = tc.annotations
 			if _, err := w.kube.AppsV1().DaemonSets("cloud").Update(t.Context(), set, metav1.UpdateOptions{}); err != nil {
 				t.Fatal(err)
 			}
+			w.runPods()
 			code, out := w.migrate()
 			w.wants(code, out, exitMigrate, tc.want...)
 			code, out = w.runMigrate(apply)
