@@ -177,10 +177,13 @@ func ServicesOfPart(tags []string, name string, otherNames ...string) []string {
 			services = append(services, tag)
 		}
 	}
-	if balancer := BalancerOfPartName(name); len(services) == 0 && balancer != "" {
+	if len(services) > 0 {
+		return services
+	}
+	if balancer := BalancerOfPartName(name); balancer != "" {
 		return []string{balancer}
 	}
-	return services
+	return nil
 }
 
 var oldPoolName = regexp.MustCompile(`^(?:TCP|UDP|SCTP|HTTP|HTTPS|TERMINATED_HTTPS)_\d+_pool$`)

@@ -40,13 +40,13 @@ func (v *view) withCertificates(steps []step.Step) []step.Step {
 		note(v.desired.Balancer.Listeners[i].Settings.Refs()) // including those needed later
 	}
 	var store, drop []step.Step
+	stored, updates := map[string]bool{}, map[string]tree.ListenerSettings{} // by reference; by the id of the listener
 	for _, s := range steps {
 		refs := Refs(s)
 		note(refs)
 		for _, ref := range refs {
-			upload := StoreCertificate{PendingRef: ref}
-			if tree.IsPendingRef(ref) && !slices.Contains(store, step.Step(upload)) {
-				store = append(store, upload)
+			if tree.IsPendingRef(ref) && !stored[ref] {
+				store, stored[ref] = append(store, StoreCertificate{PendingRef: ref}), true
 			}
 		}
 		switch s := s.(type) {
@@ -54,6 +54,8 @@ func (v *view) withCertificates(steps []step.Step) []step.Step {
 			changed[s.ID] = true
 		case DeleteListener:
 			changed[s.ID] = true
+		case UpdateListener:
+			updates[s.ID] = s.Settings
 		}
 	}
 	for _, b := range append([]*tree.Balancer{v.actual.Balancer}, pointers(v.actual.Former)...) {
@@ -62,7 +64,7 @@ func (v *view) withCertificates(steps []step.Step) []step.Step {
 		}
 		for i := range b.Listeners {
 			if l := &b.Listeners[i]; !changed[l.ID] {
-				note(refsAfter(l, steps))
+				note(refsAfter(l.Settings, updates[l.ID]))
 			}
 		}
 	}
@@ -92,18 +94,13 @@ func Refs(s step.Step) []string {
 	}
 }
 
-// refsAfter are the references of a listener once the steps are done.
-func refsAfter(l *tree.Listener, steps []step.Step) []string {
-	settings := l.Settings
-	for _, s := range steps {
-		if update, ok := s.(UpdateListener); ok && update.ID == l.ID {
-			if update.Settings.DefaultTLSContainerRef != nil {
-				settings.DefaultTLSContainerRef = update.Settings.DefaultTLSContainerRef
-			}
-			if update.Settings.SNIContainerRefs != nil {
-				settings.SNIContainerRefs = update.Settings.SNIContainerRefs
-			}
-		}
+// refsAfter are the references of a listener once it is updated.
+func refsAfter(settings, update tree.ListenerSettings) []string {
+	if update.DefaultTLSContainerRef != nil {
+		settings.DefaultTLSContainerRef = update.DefaultTLSContainerRef
+	}
+	if update.SNIContainerRefs != nil {
+		settings.SNIContainerRefs = update.SNIContainerRefs
 	}
 	return settings.Refs()
 }

@@ -217,6 +217,7 @@ func (w *cloudModel) applyListener(s step.Step) (bool, error) {
 			return true, refuse("there is a listener at %s", l.Key())
 		}
 		b.Listeners = append(slices.Clone(b.Listeners), l)
+		slices.SortFunc(b.Listeners, func(x, y tree.Listener) int { return x.Key().Compare(y.Key()) })
 		return true, w.point(b, l.ID, s.Pool)
 	case plan.UpdateListener:
 		b, l := w.listener(s.ID)

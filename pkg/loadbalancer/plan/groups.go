@@ -3,10 +3,30 @@ package plan
 import (
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
 )
+
+// managedGroups are the security groups of one Service.
+type managedGroups struct {
+	own []*tree.SecurityGroup
+	// keep is the one to keep using, or nil.
+	keep *tree.SecurityGroup
+	// ports are the IDs of the ports that are to carry it.
+	ports sets.Set[string]
+}
+
+func (v *view) managedGroups() managedGroups {
+	m := managedGroups{keep: v.keptGroup()}
+	m.own = slices.DeleteFunc(pointers(v.actual.SecurityGroups), func(g *tree.SecurityGroup) bool { return !v.ownGroup(g) })
+	if intent := v.desired.SecurityGroup; intent != nil {
+		m.ports = sets.New(intent.PortIDs...)
+	}
+	return m
+}
 
 // ensureSecurityGroup lets the load balancer reach the nodes: it creates the group and
 // its rules, and adds it to the ports.
@@ -16,42 +36,35 @@ func (v *view) ensureSecurityGroup() []step.Step {
 		return nil
 	}
 	var steps []step.Step
-	keep := v.keptGroup()
-	ref, have := GroupRef{}, []tree.Rule(nil)
-	if keep == nil {
+	groups := v.managedGroups()
+	ref, lacking := GroupRef{}, sets.New(intent.Rules...)
+	if groups.keep == nil {
 		stateless := intent.Stateless != nil && *intent.Stateless
 		steps = append(steps, CreateSecurityGroup{Name: intent.Name, Description: intent.Description, Stateless: stateless})
 	} else {
-		ref.ID, have = keep.ID, keep.Rules
-	}
-	var missing []tree.RuleMatch
-	for _, match := range intent.Rules {
-		if !slices.ContainsFunc(have, func(r tree.Rule) bool { return r.RuleMatch == match }) && !slices.Contains(missing, match) {
-			missing = append(missing, match)
+		ref.ID = groups.keep.ID
+		for i := range groups.keep.Rules {
+			lacking.Delete(groups.keep.Rules[i].RuleMatch)
 		}
 	}
-	if len(missing) > 0 {
+	if missing := lacking.UnsortedList(); len(missing) > 0 {
 		slices.SortFunc(missing, compareMatches)
 		steps = append(steps, CreateRules{Group: ref, Description: v.desired.Cluster.Tag(), Rules: missing})
 	}
 	for i := range v.actual.Ports {
 		p := &v.actual.Ports[i]
-		if v.needsGroup(p) {
+		if groups.missingOn(p) {
 			steps = append(steps, SetPortGroups{PortID: p.ID, Revision: p.Revision, GroupIDs: p.SecurityGroupIDs,
-				Add: &ref, Remove: v.unwantedGroups(p)})
+				Add: &ref, Remove: groups.unwantedOn(p)})
 		}
 	}
 	return steps
 }
 
-// needsGroup reports whether the group is missing on the port. Without port
+// missingOn reports whether the group is missing on the port. Without port
 // security nothing is filtered, and Neutron refuses groups.
-func (v *view) needsGroup(p *tree.Port) bool {
-	intent, keep := v.desired.SecurityGroup, v.keptGroup()
-	if intent == nil || !p.PortSecurity || !slices.Contains(intent.PortIDs, p.ID) {
-		return false
-	}
-	return keep == nil || !slices.Contains(p.SecurityGroupIDs, keep.ID)
+func (m managedGroups) missingOn(p *tree.Port) bool {
+	return p.PortSecurity && m.ports.Has(p.ID) && (m.keep == nil || !slices.Contains(p.SecurityGroupIDs, m.keep.ID))
 }
 
 // pruneSecurityGroups removes what is not wanted any more: the group from ports, its
@@ -61,33 +74,30 @@ func (v *view) pruneSecurityGroups() []step.Step {
 		return nil
 	}
 	var steps []step.Step
+	groups := v.managedGroups()
 	for i := range v.actual.Ports {
 		p := &v.actual.Ports[i]
-		if remove := v.unwantedGroups(p); len(remove) > 0 && !v.needsGroup(p) {
+		if remove := groups.unwantedOn(p); len(remove) > 0 && !groups.missingOn(p) {
 			steps = append(steps, SetPortGroups{PortID: p.ID, Revision: p.Revision, GroupIDs: p.SecurityGroupIDs, Remove: remove})
 		}
 	}
-	keep := v.keptGroup()
-	if keep != nil {
-		steps = append(steps, v.dropRules(keep)...)
+	if groups.keep != nil {
+		steps = append(steps, v.dropRules(groups.keep)...)
 	}
-	for i := range v.actual.SecurityGroups {
-		g := &v.actual.SecurityGroups[i]
-		if v.ownGroup(g) && g != keep {
+	for _, g := range groups.own {
+		if g != groups.keep {
 			steps = append(steps, DeleteSecurityGroup{ID: g.ID, Name: g.Name})
 		}
 	}
 	return steps
 }
 
-// unwantedGroups are the groups of this Service that the port carries and should not.
-func (v *view) unwantedGroups(p *tree.Port) []string {
-	keep, intent := v.keptGroup(), v.desired.SecurityGroup
+// unwantedOn are the groups that the port carries and should not.
+func (m managedGroups) unwantedOn(p *tree.Port) []string {
 	var remove []string
-	for i := range v.actual.SecurityGroups {
-		g := &v.actual.SecurityGroups[i]
-		stays := keep != nil && g.ID == keep.ID && slices.Contains(intent.PortIDs, p.ID)
-		if v.ownGroup(g) && !stays && slices.Contains(p.SecurityGroupIDs, g.ID) {
+	for _, g := range m.own {
+		stays := m.keep != nil && g.ID == m.keep.ID && m.ports.Has(p.ID)
+		if !stays && slices.Contains(p.SecurityGroupIDs, g.ID) {
 			remove = append(remove, g.ID)
 		}
 	}
@@ -98,14 +108,15 @@ func (v *view) unwantedGroups(p *tree.Port) []string {
 // in a group of openstack-cloud-controller-manager, the unmarked ingress rules
 // of one port. Rules that people added stay.
 func (v *view) dropRules(group *tree.SecurityGroup) []step.Step {
-	rules := slices.Clone(group.Rules)
+	wanted := sets.New(v.desired.SecurityGroup.Rules...)
+	rules := slices.DeleteFunc(slices.Clone(group.Rules), func(r tree.Rule) bool { return wanted.Has(r.RuleMatch) })
 	slices.SortFunc(rules, compareRules)
 	adopted := !owner.HasClusterMark(group.Description)
 	var steps []step.Step
 	for _, r := range rules {
 		ours := v.desired.Cluster.IsTag(r.Description) ||
 			adopted && r.Description == "" && r.Direction == "ingress" && r.PortMin != 0 && r.PortMin == r.PortMax
-		if ours && !slices.Contains(v.desired.SecurityGroup.Rules, r.RuleMatch) {
+		if ours {
 			steps = append(steps, DeleteRule{ID: r.ID, Rule: r.RuleMatch})
 		}
 	}

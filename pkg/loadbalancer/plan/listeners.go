@@ -3,7 +3,6 @@ package plan
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
@@ -81,7 +80,7 @@ func (v *view) mark(d *differences, name string, wanted []string, actualName str
 	}
 }
 
-func (v *view) neverCreated(id string) bool { return slices.Contains(v.actual.NeverCreated, id) }
+func (v *view) neverCreated(id string) bool { return v.unfinished.Has(id) }
 
 // NeverCreated lists the parts of the Service that Octavia has accepted and not created, as texts.
 func NeverCreated(desired tree.Desired, actual tree.Actual) []string {

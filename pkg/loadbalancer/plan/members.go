@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"slices"
+	"sort"
 	"strings"
 
 	"underlay/internal/step"
@@ -10,7 +11,7 @@ import (
 )
 
 // setMembers replaces the members of a pool if any is wrong. If the members were not read, only their number is known.
-// A member without a subnet is in home, the VIP's subnet.
+// want is sorted. A member without a subnet is in home, the VIP's subnet.
 // Source: https://docs.openstack.org/api-ref/load-balancer/v2/#create-member
 func setMembers(ref PoolRef, want []tree.Member, at *tree.Pool, home string) []step.Step {
 	if want == nil {
@@ -22,7 +23,8 @@ func setMembers(ref PoolRef, want []tree.Member, at *tree.Pool, home string) []s
 		}
 		return []step.Step{SetMembers{Pool: ref, Members: want}}
 	}
-	set, moved := compareAll(want, at.Members, home)
+	have := sortedMembers(at.Members)
+	set, moved := compareAll(want, have, home)
 	set.Pool = ref
 	switch {
 	case len(set.Added)+len(set.Changed)+len(set.Removed) == 0:
@@ -30,20 +32,19 @@ func setMembers(ref PoolRef, want []tree.Member, at *tree.Pool, home string) []s
 	case len(moved) == 0:
 		return []step.Step{set}
 	}
-	return append(removeMovedMembers(ref, want, moved, at), set)
+	return append(removeMovedMembers(ref, want, have, moved), set)
 }
 
 // removeMovedMembers removes members that have to be recreated in another subnet, which is immutable. If that would
 // empty the pool, they move in two halves.
-func removeMovedMembers(ref PoolRef, want []tree.Member, moved []tree.Target, at *tree.Pool) []step.Step {
+func removeMovedMembers(ref PoolRef, want, have []tree.Member, moved []tree.Target) []step.Step {
 	without := func(gone, still []tree.Target) step.Step {
 		var members []tree.Member
 		for _, m := range want {
-			if slices.Contains(still, m.Target) { // in its old subnet
-				i := slices.IndexFunc(at.Members, func(old tree.Member) bool { return old.Target == m.Target })
-				m.SubnetID = at.Members[i].SubnetID
+			if _, stays := slices.BinarySearchFunc(still, m.Target, tree.Target.Compare); stays { // in its old subnet
+				m.SubnetID = memberAt(have, m.Target).SubnetID
 			}
-			if !slices.Contains(gone, m.Target) {
+			if _, goes := slices.BinarySearchFunc(gone, m.Target, tree.Target.Compare); !goes {
 				members = append(members, m)
 			}
 		}
@@ -56,31 +57,35 @@ func removeMovedMembers(ref PoolRef, want []tree.Member, moved []tree.Target, at
 	return []step.Step{without(first, second), without(second, nil)}
 }
 
-// compareAll returns the differences; moved are the changed members in the wrong subnet.
-func compareAll(want, actual []tree.Member, home string) (set SetMembers, moved []tree.Target) {
-	set.Members = want
-	have := map[tree.Target]*tree.Member{}
-	for i := range actual {
-		have[actual[i].Target] = &actual[i]
+// memberAt finds a member in a sorted list, or nil.
+func memberAt(members []tree.Member, target tree.Target) *tree.Member {
+	i, found := sort.Find(len(members), func(i int) int { return target.Compare(members[i].Target) })
+	if !found {
+		return nil
 	}
-	for i := range want {
-		target := want[i].Target
-		old := have[target]
-		delete(have, target)
+	return &members[i]
+}
+
+// compareAll returns the differences of two sorted lists; moved are the changed members in the wrong subnet.
+func compareAll(want, have []tree.Member, home string) (set SetMembers, moved []tree.Target) {
+	set.Members = want
+	for len(want) > 0 || len(have) > 0 {
 		switch {
-		case old == nil:
-			set.Added = append(set.Added, target)
-		case subnetDiffers(&want[i], old, home):
-			moved = append(moved, target)
-			set.Changed = append(set.Changed, target)
-		case differs(&want[i], old):
-			set.Changed = append(set.Changed, target)
+		case len(want) > 0 && len(have) > 0 && want[0].Target == have[0].Target:
+			moves := subnetDiffers(&want[0], &have[0], home)
+			if moves {
+				moved = append(moved, want[0].Target)
+			}
+			if moves || differs(&want[0], &have[0]) {
+				set.Changed = append(set.Changed, want[0].Target)
+			}
+			want, have = want[1:], have[1:]
+		case len(have) == 0 || len(want) > 0 && want[0].Compare(have[0].Target) < 0:
+			set.Added, want = append(set.Added, want[0].Target), want[1:]
+		default:
+			set.Removed, have = append(set.Removed, have[0].Target), have[1:]
 		}
 	}
-	for target := range have {
-		set.Removed = append(set.Removed, target)
-	}
-	slices.SortFunc(set.Removed, tree.Target.Compare)
 	return set, moved
 }
 

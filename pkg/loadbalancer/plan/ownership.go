@@ -28,18 +28,7 @@ func (v *view) ownsListener(l *tree.Listener) bool {
 		return true
 	}
 	return v.actual.Owned && len(v.servicesOf(l.Tags, l.Name)) == 0 &&
-		l.Pool != nil && v.markedOurs(l.Pool.Tags, l.Pool.Name) && v.listenersOf(l.Pool) == 1
-}
-
-func (v *view) listenersOf(p *tree.Pool) int {
-	n := 0
-	for i := range v.balancer.Listeners {
-		l := &v.balancer.Listeners[i]
-		if l.Pool != nil && l.Pool.ID == p.ID || slices.Contains(p.ListenerIDs, l.ID) {
-			n++
-		}
-	}
-	return n
+		l.Pool != nil && v.markedOurs(l.Pool.Tags, l.Pool.Name) && len(v.users[l.Pool.ID]) == 1
 }
 
 // usable reports whether the listener may serve this Service at its key: the Service owns it, or it has no owner and
@@ -54,28 +43,17 @@ func (v *view) ownsPool(p *tree.Pool) bool {
 	if held := v.servicesOf(p.Tags, p.Name); len(held) > 0 {
 		return slices.ContainsFunc(held, v.isName)
 	}
-	return owner.IsLegacyPoolName(p.Name) && slices.ContainsFunc(v.balancer.Listeners, func(l tree.Listener) bool {
-		return v.ownsListener(&l) && l.Pool != nil && l.Pool.ID == p.ID
-	})
+	return owner.IsLegacyPoolName(p.Name) && slices.ContainsFunc(v.users[p.ID], func(l *tree.Listener) bool { return isDefault(l, p) && v.ownsListener(l) })
 }
 
 // usedByOthers reports whether a listener which stays as it is, not being this
 // Service's, uses the pool.
 func (v *view) usedByOthers(p *tree.Pool) bool {
-	for i := range v.balancer.Listeners {
-		l := &v.balancer.Listeners[i]
-		uses := l.Pool != nil && l.Pool.ID == p.ID || slices.Contains(p.ListenerIDs, l.ID)
-		if uses && !v.ownsListener(l) && (!v.wanted(l) || !v.usable(l)) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(v.users[p.ID], func(l *tree.Listener) bool { return !v.ownsListener(l) && (!v.wanted(l) || !v.usable(l)) })
 }
 
 // wanted reports whether the Service wants a listener where this one is.
-func (v *view) wanted(l *tree.Listener) bool {
-	return slices.ContainsFunc(v.desired.Balancer.Listeners, func(want tree.Listener) bool { return want.Key() == l.Key() })
-}
+func (v *view) wanted(l *tree.Listener) bool { return v.desired.Balancer.Listener(l.Key()) != nil }
 
 // findOthers lists the other Services that use the load balancer, by its own tags and by those of its parts: one whose
 // tag was lost is still there.

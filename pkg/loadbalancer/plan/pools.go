@@ -99,10 +99,10 @@ func (v *view) updateMonitor(ref PoolRef, want, at *tree.Monitor) []step.Step {
 
 // withCurrentSubnets are the wanted members, each in the subnet that it has.
 func withCurrentSubnets(want, have []tree.Member) []tree.Member {
-	want = slices.Clone(want)
+	want, have = slices.Clone(want), sortedMembers(have)
 	for i := range want {
-		if at := slices.IndexFunc(have, func(m tree.Member) bool { return m.Target == want[i].Target }); at >= 0 {
-			want[i].SubnetID = have[at].SubnetID
+		if at := memberAt(have, want[i].Target); at != nil {
+			want[i].SubnetID = at.SubnetID
 		}
 	}
 	return want
@@ -126,12 +126,10 @@ func (v *view) markAbandonedPools() []step.Step {
 	return steps
 }
 
-// keyOf is the key of the listener in front of the pool.
+// keyOf is the key of the listener in front of the pool; the zero key for an idle pool.
 func (v *view) keyOf(p *tree.Pool) tree.Key {
-	for i := range v.balancer.Listeners {
-		if l := &v.balancer.Listeners[i]; l.Pool != nil && l.Pool.ID == p.ID {
-			return l.Key()
-		}
+	if users := v.users[p.ID]; len(users) > 0 && isDefault(users[0], p) {
+		return users[0].Key()
 	}
 	return tree.Key{}
 }
@@ -146,13 +144,14 @@ func (v *view) assignPools() {
 			v.assign(want, at.Pool)
 		}
 	}
+	idle := v.idlePools()
 	for i := range v.desired.Balancer.Listeners {
 		want := &v.desired.Balancer.Listeners[i]
-		if at := v.balancer.Listener(want.Key()); at != nil && !v.usable(at) {
+		if want.Pool == nil {
 			continue
 		}
-		for _, p := range v.idlePools() {
-			if want.Pool != nil && p.Name == want.Pool.Name {
+		for _, p := range idle[want.Pool.Name] {
+			if at := v.balancer.Listener(want.Key()); at == nil || v.usable(at) {
 				v.assign(want, p)
 			}
 		}
@@ -171,14 +170,16 @@ func (v *view) assign(want *tree.Listener, p *tree.Pool) {
 	}
 }
 
-// idlePools are those that are no listener's default pool, the fullest first.
-func (v *view) idlePools() []*tree.Pool {
-	var idle []*tree.Pool
+// idlePools are those that are no listener's default pool, by name, the fullest first.
+func (v *view) idlePools() map[string][]*tree.Pool {
+	idle := map[string][]*tree.Pool{}
 	for _, p := range v.pools {
-		if !slices.ContainsFunc(v.balancer.Listeners, func(l tree.Listener) bool { return l.Pool != nil && l.Pool.ID == p.ID }) {
-			idle = append(idle, p)
+		if v.keyOf(p) == (tree.Key{}) {
+			idle[p.Name] = append(idle[p.Name], p)
 		}
 	}
-	slices.SortStableFunc(idle, func(x, y *tree.Pool) int { return len(y.MemberIDs) - len(x.MemberIDs) })
+	for _, pools := range idle {
+		slices.SortStableFunc(pools, func(x, y *tree.Pool) int { return len(y.MemberIDs) - len(x.MemberIDs) })
+	}
 	return idle
 }

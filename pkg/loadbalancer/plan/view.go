@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -22,13 +24,17 @@ type view struct {
 	others []string
 	// pools are all of the load balancer, listeners' and idle ones, sorted by ID.
 	pools []*tree.Pool
+	// users are the listeners that use a pool, by its ID: first those that have it as their default pool, by key.
+	users map[string][]*tree.Listener
+	// unfinished are actual.NeverCreated.
+	unfinished sets.Set[string]
 	// assigned are the existing pools by the listener that keeps them; assignedIDs are their ids.
 	assigned    map[tree.Key]*tree.Pool
 	assignedIDs map[string]bool
 }
 
 func newView(desired tree.Desired, actual tree.Actual) *view {
-	v := &view{desired: desired, actual: actual, assigned: map[tree.Key]*tree.Pool{}, assignedIDs: map[string]bool{}}
+	v := &view{desired: desired, actual: actual, assigned: map[tree.Key]*tree.Pool{}, assignedIDs: map[string]bool{}, unfinished: sets.New(actual.NeverCreated...)}
 	v.sort()
 	v.names = []string{desired.BalancerName, owner.LegacyBalancerName(desired.Service)}
 	b := actual.Balancer
@@ -67,17 +73,28 @@ func (v *view) sort() {
 	slices.SortFunc(d.Balancer.Listeners, compareListeners)
 	a.FloatingIPs = slices.SortedFunc(slices.Values(a.FloatingIPs), func(x, y tree.FloatingIP) int { return cmp.Compare(x.ID, y.ID) })
 	a.SecurityGroups = slices.SortedFunc(slices.Values(a.SecurityGroups), func(x, y tree.SecurityGroup) int { return cmp.Compare(x.ID, y.ID) })
-	a.Ports = slices.SortedFunc(slices.Values(a.Ports), func(x, y tree.Port) int { return cmp.Compare(x.ID, y.ID) })
+	a.Ports = slices.Clone(a.Ports)
+	slices.SortFunc(a.Ports, func(x, y tree.Port) int { return cmp.Compare(x.ID, y.ID) })
 	a.Former = slices.SortedFunc(slices.Values(a.Former), func(x, y tree.Balancer) int { return cmp.Compare(x.ID, y.ID) })
 }
 
 // sendable sorts members and drops what the provider cannot do.
 func (v *view) sendable(members []tree.Member) []tree.Member {
-	members = slices.Clone(members)
-	slices.SortFunc(members, compareMembers)
+	members = sortedMembers(members)
 	if !v.desired.Capabilities.MonitorPort() {
+		members = slices.Clone(members)
 		for i := range members {
 			members[i].MonitorPort = nil
+		}
+	}
+	return members
+}
+
+// sortedMembers returns the list itself if it is sorted, else a sorted copy.
+func sortedMembers(members []tree.Member) []tree.Member {
+	for i := 1; i < len(members); i++ {
+		if members[i].Compare(members[i-1].Target) < 0 {
+			return slices.SortedFunc(slices.Values(members), func(x, y tree.Member) int { return x.Compare(y.Target) })
 		}
 	}
 	return members
@@ -94,23 +111,30 @@ func compareListeners(x, y tree.Listener) int {
 	return cmp.Or(x.Key().Compare(y.Key()), cmp.Compare(x.ID, y.ID))
 }
 
-func compareMembers(x, y tree.Member) int { return x.Compare(y.Target) }
-
-// collectPools gathers every pool once.
+// collectPools gathers every pool once, and the listeners that use it.
 func (v *view) collectPools() {
-	add := func(p *tree.Pool) {
-		if p != nil && !slices.ContainsFunc(v.pools, func(q *tree.Pool) bool { return q.ID == p.ID }) {
-			v.pools = append(v.pools, p)
+	b := v.balancer
+	byID := make(map[string]*tree.Listener, len(b.Listeners))
+	v.users = make(map[string][]*tree.Listener, len(b.Listeners))
+	for i := range b.Listeners {
+		l := &b.Listeners[i]
+		if byID[l.ID] = l; l.Pool != nil {
+			v.pools, v.users[l.Pool.ID] = append(v.pools, l.Pool), append(v.users[l.Pool.ID], l)
 		}
 	}
-	for i := range v.balancer.Listeners {
-		add(v.balancer.Listeners[i].Pool)
+	v.pools = append(v.pools, pointers(b.Pools)...)
+	slices.SortStableFunc(v.pools, func(x, y *tree.Pool) int { return cmp.Compare(x.ID, y.ID) })
+	v.pools = slices.CompactFunc(v.pools, func(x, y *tree.Pool) bool { return x.ID == y.ID })
+	for _, p := range v.pools {
+		for _, id := range p.ListenerIDs {
+			if l := byID[id]; l != nil && !isDefault(l, p) {
+				v.users[p.ID] = append(v.users[p.ID], l)
+			}
+		}
 	}
-	for i := range v.balancer.Pools {
-		add(&v.balancer.Pools[i])
-	}
-	slices.SortFunc(v.pools, func(x, y *tree.Pool) int { return cmp.Compare(x.ID, y.ID) })
 }
+
+func isDefault(l *tree.Listener, p *tree.Pool) bool { return l.Pool != nil && l.Pool.ID == p.ID }
 
 // needsCreate reports whether the load balancer has to be created or recreated.
 func (v *view) needsCreate() bool { return v.balancer == nil || v.recreate() }

@@ -18,6 +18,7 @@ import (
 type reader struct {
 	texts    map[string]string
 	problems []Problem
+	ports    portIndex
 	// asked are the names that were looked for.
 	asked map[string]bool
 	// lastApplied is the record of the last reconcile.

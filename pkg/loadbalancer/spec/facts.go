@@ -82,7 +82,7 @@ func (intent Intent) choosesSubnets() bool {
 // choosesAddresses reports whether a node has several addresses, so that the one in the members' subnet has to be
 // found.
 func (intent Intent) choosesAddresses() bool {
-	return intent.subnetChosen() && slices.ContainsFunc(intent.nodes, func(n node) bool { return len(n.addresses[intent.families[0]]) > 1 })
+	return intent.subnetChosen() && slices.ContainsFunc(intent.nodes, func(n node) bool { return len(n.addressesOf(intent.families[0])) > 1 })
 }
 
 // subnet finds a subnet by id, nil where it is not visible.

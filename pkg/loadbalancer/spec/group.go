@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/tree"
@@ -85,20 +86,18 @@ func (r *resolver) groupFamilies() []v1.IPFamily {
 // memberSubnets returns the members' subnets, which may differ from the nodes' own, and the subnets from which the load
 // balancer reaches pods, whose members have none.
 func (r *resolver) memberSubnets(family v1.IPFamily) []string {
-	ids := r.podSources(family)
+	ids, home, pods := sets.New(r.podSources(family)...), r.vipSubnet(family), r.servesPods()
 	for _, l := range r.desired.Balancer.Listeners {
 		if l.Pool == nil {
 			continue
 		}
 		for _, m := range l.Pool.Members {
-			if familyOfText(m.Address) != family || m.SubnetID == nil && r.servesPods() {
-				continue
+			if id := cmp.Or(valueOf(m.SubnetID), home); !ids.Has(id) && (m.SubnetID != nil || !pods) && familyOfText(m.Address) == family {
+				ids.Insert(id)
 			}
-			ids = append(ids, cmp.Or(valueOf(m.SubnetID), r.vipSubnet(family)))
 		}
 	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
+	return sets.List(ids)
 }
 
 func valueOf(text *string) string {

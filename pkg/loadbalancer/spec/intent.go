@@ -12,6 +12,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // Input is everything that Read depends on. It is not modified.
@@ -56,6 +57,8 @@ type Intent struct {
 	ranges     rangesIntent
 	ports      []portIntent
 	prometheus prometheusIntent
+	// poolKeys are the ports by the generated names of their pools.
+	poolKeys map[string]tree.Key
 	// nodes are the future members; allNodes are used to locate the cluster's subnets.
 	nodes, allNodes []node
 	// whyNoNodes is the cause if nodes is empty.
@@ -228,7 +231,7 @@ func (r *reader) unknown(service *v1.Service, w *Intent) {
 	for key, value := range service.Annotations {
 		token, name, ok := splitPort(key)
 		if ok {
-			r.checkToken(service, key, token)
+			r.checkToken(key, token)
 			if !declared[name].PerPort {
 				r.reject(key, value, "is not a per-port annotation", suggest(name, perPort))
 			}

@@ -70,8 +70,7 @@ func (r *resolver) keepNames(l *tree.Listener) {
 }
 
 func (r *resolver) keepPoolNames(l *tree.Listener, actual *tree.Pool) {
-	others := func(p portIntent) bool { return p.key != l.Key() && p.poolName == actual.Name }
-	if actual.Name != "" && !slices.ContainsFunc(r.ports, others) { // no two pools of a tree have one name
+	if key, taken := r.poolKeys[actual.Name]; actual.Name != "" && (!taken || key == l.Key()) { // no two pools of a tree have one name
 		l.Pool.Name = actual.Name
 	}
 	if len(actual.Tags) == 0 && actual.Protocol == l.Pool.Protocol {

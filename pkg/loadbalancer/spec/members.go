@@ -22,6 +22,7 @@ type backend struct {
 	port *tree.Port
 	// leaving and draining are the node's.
 	leaving, draining bool
+	weight            int
 }
 
 // backends are the future members, by address.
@@ -38,9 +39,11 @@ func (r *resolver) backends() backends {
 	for _, family := range r.families {
 		b.all = append(b.all, r.backendsOf(family)...)
 	}
-	if !slices.ContainsFunc(b.all, func(m backend) bool { return !m.draining }) {
-		for i := range b.all {
-			b.all[i].draining = false // a draining node is better than none
+	slices.SortFunc(b.all, func(x, y backend) int { return cmp.Compare(x.address, y.address) })
+	allDrain := !slices.ContainsFunc(b.all, func(m backend) bool { return !m.draining })
+	for i := range b.all {
+		if m := &b.all[i]; allDrain || !m.draining { // a draining node is better than none
+			m.draining, m.weight = false, 1
 		}
 	}
 	if len(b.all) == 0 && slices.ContainsFunc(r.ports, func(p portIntent) bool { return !p.servedByPods }) {
@@ -66,7 +69,8 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 	if chosen != nil {
 		within, _ = netip.ParsePrefix(chosen.CIDR)
 	}
-	var all []backend
+	all, index := make([]backend, 0, len(r.nodes)), make(map[string]int, len(r.nodes))
+	configured, home := r.memberSubnet(family, chosen), r.vipSubnet(family)
 	for _, n := range r.nodes {
 		m := backend{name: n.name, address: n.address(family, within), family: family, leaving: n.leaving, draining: n.draining}
 		if m.address == "" {
@@ -74,11 +78,10 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 		}
 		held := r.nodePorts.portOf(n, m.address)
 		m.port = held.port
-		m.subnet = cmp.Or(r.memberSubnet(family, chosen), held.subnet, r.vipSubnet(family))
-		i := slices.IndexFunc(all, func(other backend) bool { return other.address == m.address })
-		switch {
-		case i < 0:
-			all = append(all, m)
+		m.subnet = cmp.Or(configured, held.subnet, home)
+		switch i, taken := index[m.address]; {
+		case !taken:
+			all, index[m.address] = append(all, m), len(all)
 		case all[i].leaving && !m.leaving, all[i].draining && !m.draining:
 			all[i] = m
 		}
@@ -128,32 +131,29 @@ func (b backends) of(p *portIntent, monitor *tree.Monitor) []tree.Member {
 	if p.servedByPods {
 		return b.podMembers(p)
 	}
-	members := []tree.Member{}
-	for _, m := range b.all {
-		if !slices.Contains(b.memberFamilies(p), m.family) || m.draining && !b.caps.Weights() {
-			continue
+	var monitorPort *int
+	if b.caps.MonitorPort() {
+		monitorPort = pointer(0)
+		if monitor != nil && monitor.Type == "HTTP" {
+			monitorPort = pointer(b.checkPort)
 		}
-		member := b.member(&m, int(p.port.NodePort))
-		if b.caps.MonitorPort() {
-			member.MonitorPort = pointer(0)
-			if monitor != nil && monitor.Type == "HTTP" {
-				member.MonitorPort = pointer(b.checkPort)
-			}
-		}
-		members = append(members, member)
 	}
-	slices.SortFunc(members, func(x, y tree.Member) int { return x.Compare(y.Target) })
+	members, families := make([]tree.Member, 0, len(b.all)), b.memberFamilies(p)
+	for i := range b.all {
+		if m := &b.all[i]; slices.Contains(families, m.family) && (!m.draining || b.caps.Weights()) {
+			member := b.member(m, int(p.port.NodePort))
+			member.MonitorPort = monitorPort
+			members = append(members, member)
+		}
+	}
 	return members
 }
 
 // member returns the member for a node and port. An existing member keeps its subnet.
 func (b backends) member(m *backend, port int) tree.Member {
-	member := tree.Member{Target: tree.Target{Address: m.address, Port: port}, Name: m.name, Weight: pointer(1)}
-	if m.draining {
-		member.Weight = pointer(0)
-	}
+	member := tree.Member{Target: tree.Target{Address: m.address, Port: port}, Name: m.name, Weight: &m.weight}
 	if m.subnet != "" {
-		member.SubnetID = pointer(m.subnet)
+		member.SubnetID = &m.subnet
 	}
 	if kept, ok := b.kept[member.Target]; ok {
 		b.unsure = b.unsure || kept == nil && m.subnet != b.vipSubnet(m.family)

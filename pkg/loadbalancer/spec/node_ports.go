@@ -23,15 +23,13 @@ type addressPort struct {
 // portsOf finds what the ports show of the nodes, in one pass: a project may have thousands of
 // ports, and a cluster hundreds of Services.
 func portsOf(nodes []node, ports []tree.Port) nodePorts {
-	found := nodePorts{byAddress: map[string][]addressPort{}, servers: map[string]bool{}}
+	found := nodePorts{byAddress: make(map[string][]addressPort, len(nodes)), servers: make(map[string]bool, 2*len(nodes))}
 	for _, n := range nodes {
 		for _, id := range n.identity.FromSystemUUID {
 			found.servers[id] = false
 		}
-		for _, addresses := range n.addresses {
-			for _, address := range addresses {
-				found.byAddress[address] = nil
-			}
+		for _, address := range n.addresses {
+			found.byAddress[address] = nil
 		}
 	}
 	for i := range ports {
@@ -72,11 +70,9 @@ func NodeSubnets(all []*v1.Node, ports []tree.Port) map[string][]string {
 	}
 	seen, homes := portsOf(nodes, ports), map[string][]string{}
 	for _, n := range nodes {
-		for _, addresses := range n.addresses {
-			for _, address := range addresses {
-				if held := seen.portOf(n, address); held.port != nil {
-					homes[address] = append(homes[address], held.subnet)
-				}
+		for _, address := range n.addresses {
+			if held := seen.portOf(n, address); held.port != nil {
+				homes[address] = append(homes[address], held.subnet)
 			}
 		}
 	}

@@ -31,21 +31,32 @@ func UsesPodMembers(service *v1.Service) bool {
 
 func byNode(port v1.ServicePort) bool { return port.NodePort != 0 }
 
+// portEndpoints are endpoints that serve a port of the Service at one port of their own.
+type portEndpoints struct {
+	endpoints []discovery.Endpoint
+	port      int
+}
+
+// endpointsByPort returns the endpoints with IP addresses, by the name of the Service's port.
+func endpointsByPort(all []*discovery.EndpointSlice) map[string][]portEndpoints {
+	found := map[string][]portEndpoints{}
+	for _, s := range all {
+		for _, p := range s.Ports {
+			if p.Port != nil && (s.AddressType == discovery.AddressTypeIPv4 || s.AddressType == discovery.AddressTypeIPv6) {
+				found[valueOf(p.Name)] = append(found[valueOf(p.Name)], portEndpoints{s.Endpoints, int(*p.Port)})
+			}
+		}
+	}
+	return found
+}
+
 // podsOf are the pods that serve a port, each once, by their addresses.
-func podsOf(all []*discovery.EndpointSlice, port v1.ServicePort) []pod {
+func podsOf(all []portEndpoints) []pod {
 	var pods []pod
 	for _, s := range all {
-		if s.AddressType != discovery.AddressTypeIPv4 && s.AddressType != discovery.AddressTypeIPv6 {
-			continue
-		}
-		for _, p := range s.Ports {
-			if p.Port == nil || valueOf(p.Name) != port.Name {
-				continue
-			}
-			for i := range s.Endpoints {
-				if pod, serves := newPod(&s.Endpoints[i], int(*p.Port)); serves {
-					pods = append(pods, pod)
-				}
+		for i := range s.endpoints {
+			if pod, serves := newPod(&s.endpoints[i], s.port); serves {
+				pods = append(pods, pod)
 			}
 		}
 	}
@@ -148,7 +159,7 @@ func (r *resolver) podPorts(families []v1.IPFamily) []*tree.Port {
 	var all []*tree.Port
 	for _, n := range r.allNodes {
 		for _, family := range families {
-			for _, address := range n.addresses[family] {
+			for _, address := range n.addressesOf(family) {
 				if port := r.nodePorts.portOf(n, address).port; port != nil {
 					all = append(all, port)
 				}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/owner"
 	"underlay/pkg/config"
@@ -39,23 +40,26 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 	if len(in.Service.Spec.Ports) == 0 {
 		r.reject("spec.ports", "", "the Service has no port", "add at least one")
 	}
+	r.ports = indexPorts(in.Service)
+	endpoints := endpointsByPort(in.Endpoints)
+	intent.ports, intent.poolKeys = make([]portIntent, 0, len(in.Service.Spec.Ports)), map[string]tree.Key{}
 	for i, port := range in.Service.Spec.Ports {
-		s := scope{r, tokens(in.Service, port)}
+		s := scope{r, r.ports.tokens(port)}
 		p := portIntent{
 			port: port, requestedBy: map[string]string{},
 			listenerName: owner.PartName("listener", i, name), poolName: owner.PartName("pool", i, name), monitorName: owner.PartName("monitor", i, name),
 			method:  s.enum(method, cmp.Or(class.LBMethod, in.Config.LBMethod)),
 			monitor: s.monitor(in.Config),
 		}
-		alone := s.withoutTCP(in.Service, port)
+		alone := s.withoutTCP(port)
 		p.chooseProtocols(alone, in.Config)
 		p.timeouts(s)
 		p.tls(alone, in.Config)
 		p.key = tree.Key{Transport: p.listener.Transport(), Port: int(port.Port)}
 		if !byNode(port) {
-			p.servedByPods, p.pods = true, podsOf(in.Endpoints, port)
+			p.servedByPods, p.pods = true, podsOf(endpoints[port.Name])
 		}
-		intent.ports = append(intent.ports, p)
+		intent.ports, intent.poolKeys[p.poolName] = append(intent.ports, p), p.key
 	}
 	intent.checkTLSUsed(r)
 	if in.Service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal && slices.ContainsFunc(in.Service.Spec.Ports, byNode) {
@@ -72,16 +76,34 @@ func (p *portIntent) healthCheckPort(checkPort int) int {
 	return checkPort
 }
 
+// portIndex has the names and numbers of a Service's ports, as annotations spell them.
+type portIndex struct{ names, numbers, tcpNumbers sets.Set[string] }
+
+func indexPorts(service *v1.Service) portIndex {
+	x := portIndex{sets.New[string](), sets.New[string](), sets.New[string]()}
+	for _, port := range service.Spec.Ports {
+		number := strconv.Itoa(int(port.Port))
+		x.numbers.Insert(number)
+		if port.Name != "" {
+			x.names.Insert(port.Name)
+		}
+		if isTCP(port) {
+			x.tcpNumbers.Insert(number)
+		}
+	}
+	return x
+}
+
+func isTCP(port v1.ServicePort) bool { return port.Protocol == v1.ProtocolTCP || port.Protocol == "" }
+
 // tokens are how annotations may name a port: its name, and its number unless
 // another port has that for a name.
-func tokens(service *v1.Service, port v1.ServicePort) []string {
+func (x portIndex) tokens(port v1.ServicePort) []string {
 	var all []string
 	if port.Name != "" {
 		all = append(all, port.Name)
 	}
-	number := strconv.Itoa(int(port.Port))
-	named := slices.ContainsFunc(service.Spec.Ports, func(p v1.ServicePort) bool { return p.Name == number })
-	if !named {
+	if number := strconv.Itoa(int(port.Port)); !x.names.Has(number) {
 		all = append(all, number)
 	}
 	return all
@@ -89,24 +111,18 @@ func tokens(service *v1.Service, port v1.ServicePort) []string {
 
 // withoutTCP returns the scope in which a port looks up TCP-only settings. A number that a TCP port also has refers to
 // the TCP port: HTTP/3 uses the same number as HTTPS.
-func (s scope) withoutTCP(service *v1.Service, port v1.ServicePort) scope {
-	isTCP := func(p v1.ServicePort) bool { return p.Protocol == v1.ProtocolTCP || p.Protocol == "" }
-	if isTCP(port) || !slices.ContainsFunc(service.Spec.Ports, func(p v1.ServicePort) bool { return isTCP(p) && p.Port == port.Port }) {
+func (s scope) withoutTCP(port v1.ServicePort) scope {
+	number := strconv.Itoa(int(port.Port))
+	if isTCP(port) || !s.ports.tcpNumbers.Has(number) {
 		return s
 	}
-	number := strconv.Itoa(int(port.Port))
 	return scope{s.reader, slices.DeleteFunc(slices.Clone(s.tokens), func(token string) bool { return token == number && token != port.Name })}
 }
 
 // checkToken rejects an annotation for a port that the Service does not have.
-func (r *reader) checkToken(service *v1.Service, key, token string) {
-	var known []string
-	for _, port := range service.Spec.Ports {
-		known = append(known, tokens(service, port)...)
-	}
-	if !slices.Contains(known, token) && len(known) > 0 {
-		slices.Sort(known)
-		r.reject(key, "", "the Service has no port "+strconv.Quote(truncate(token)), "use "+config.Alternatives(slices.Compact(known)))
+func (r *reader) checkToken(key, token string) {
+	if x := r.ports; !x.names.Has(token) && !x.numbers.Has(token) && len(x.numbers) > 0 {
+		r.reject(key, "", "the Service has no port "+strconv.Quote(truncate(token)), "use "+config.Alternatives(sets.List(x.names.Union(x.numbers))))
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/pkg/config"
 )
@@ -81,13 +81,19 @@ func insideCluster(in Input) func(address string) bool {
 		if own, err := parsePrefixes(n.Spec.PodCIDRs); err == nil && len(in.ClusterCIDRs) == 0 {
 			cidrs = append(cidrs, own...)
 		}
-		addresses := newNode(n).addresses
-		for _, address := range slices.Concat(addresses[v1.IPv4Protocol], addresses[v1.IPv6Protocol]) {
+		for _, address := range newNode(n).addresses {
 			ofNodes[address] = true
+		}
+	}
+	known, lengths := sets.New[netip.Prefix](), []int{}
+	for _, cidr := range cidrs {
+		if known.Insert(cidr.Masked()); !slices.Contains(lengths, cidr.Bits()) {
+			lengths = append(lengths, cidr.Bits())
 		}
 	}
 	return func(text string) bool {
 		address, err := netip.ParseAddr(text)
-		return ofNodes[text] || err == nil && slices.ContainsFunc(cidrs, func(p netip.Prefix) bool { return p.Contains(address) })
+		within := func(bits int) bool { return known.Has(netip.PrefixFrom(address, bits).Masked()) }
+		return ofNodes[text] || err == nil && address.Zone() == "" && slices.ContainsFunc(lengths, within)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"sort"
 )
 
 // Balancer is an Octavia load balancer with all its parts.
@@ -117,12 +118,11 @@ const (
 	NoMonitor Operating = "NO_MONITOR"
 )
 
-// Listener finds the listener at a key, or nil.
+// Listener finds the listener at a key, or nil. It relies on the order of Listeners.
 func (b *Balancer) Listener(key Key) *Listener {
-	for i := range b.Listeners {
-		if b.Listeners[i].Key() == key {
-			return &b.Listeners[i]
-		}
+	i, found := sort.Find(len(b.Listeners), func(i int) int { return key.Compare(b.Listeners[i].Key()) })
+	if !found {
+		return nil
 	}
-	return nil
+	return &b.Listeners[i]
 }

@@ -20,7 +20,7 @@ func TestKeysOrderByPortAndTellTransportsApart(t *testing.T) {
 
 func TestEveryListenerHasTheKeyOfItsTransport(t *testing.T) {
 	b := tree.Balancer{Listeners: []tree.Listener{
-		{ID: "a", Protocol: tree.UDP, Port: 53}, {ID: "b", Protocol: tree.TerminatedHTTPS, Port: 443}, {ID: "c", Protocol: tree.SCTP, Port: 443},
+		{ID: "a", Protocol: tree.UDP, Port: 53}, {ID: "c", Protocol: tree.SCTP, Port: 443}, {ID: "b", Protocol: tree.TerminatedHTTPS, Port: 443},
 	}}
 	for key, want := range map[tree.Key]string{
 		{tree.UDP, 53}: "a", {tree.TCP, 443}: "b", {tree.SCTP, 443}: "c", {tree.TCP, 53}: "",
