@@ -1,6 +1,8 @@
 package spec
 
 import (
+	"slices"
+
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/pkg/loadbalancer/tree"
@@ -20,8 +22,8 @@ type addressPort struct {
 	subnet string
 }
 
-// portsOf finds what the ports show of the nodes, in one pass: a project may have thousands of
-// ports, and a cluster hundreds of Services.
+// portsOf finds what the ports show of the nodes, with one look-up for each address: a project may have
+// thousands of ports, and a cluster hundreds of Services.
 func portsOf(nodes []node, ports []tree.Port) nodePorts {
 	found := nodePorts{byAddress: make(map[string][]addressPort, len(nodes)), servers: make(map[string]bool, 2*len(nodes))}
 	for _, n := range nodes {
@@ -33,12 +35,20 @@ func portsOf(nodes []node, ports []tree.Port) nodePorts {
 		}
 	}
 	for i := range ports {
-		if _, asked := found.servers[ports[i].DeviceID]; asked {
-			found.servers[ports[i].DeviceID] = true
-		}
-		for _, ip := range ports[i].FixedIPs {
+		for j := range ports[i].FixedIPs {
+			ip := &ports[i].FixedIPs[j]
 			if holders, ok := found.byAddress[ip.Address]; ok {
-				found.byAddress[ip.Address] = append(holders, addressPort{&ports[i], ip.SubnetID})
+				found.byAddress[ip.Address], found.servers[ports[i].DeviceID] = append(holders, addressPort{&ports[i], ip.SubnetID}), true
+			}
+		}
+	}
+	// As a rule these ports show each node's server. If not, any other port may.
+	if slices.ContainsFunc(nodes, func(n node) bool {
+		return len(n.identity.FromSystemUUID) > 0 && !found.servers[n.identity.FromSystemUUID[0]]
+	}) {
+		for i := range ports {
+			if _, asked := found.servers[ports[i].DeviceID]; asked {
+				found.servers[ports[i].DeviceID] = true
 			}
 		}
 	}
