@@ -285,7 +285,10 @@ func (p *Provider) SetInformers(factory informers.SharedInformerFactory) {
 	services := factory.Core().V1().Services().Lister()
 	p.services.Store(&services)
 	if _, err := nodes.AddEventHandler(p.balancers.NodeHandler()); err != nil {
-		klog.Background().Error(err, "Cannot watch nodes; load balancers notice draining nodes at the next periodic check")
+		klog.Background().Error(err, "Cannot watch nodes; load balancers notice their changes at the next periodic check")
+	}
+	if _, err := factory.Core().V1().Services().Informer().AddEventHandler(p.balancers.ServiceHandler()); err != nil {
+		klog.Background().Error(err, "Cannot watch Services; those without a finalizer are cleaned up at the next periodic check")
 	}
 }
 

@@ -156,8 +156,8 @@ func TestARenewedCertificateReplacesTheOldOne(t *testing.T) {
 		w.issue("web", year)
 		pass(8 * time.Second)
 		calls := w.allCalls()
-		if len(calls) > 6 {
-			t.Errorf("a renewal took %d calls, want at most 6:\n%s", len(calls), strings.Join(calls, "\n"))
+		if len(calls) > 7 {
+			t.Errorf("a renewal took %d calls, want at most 7:\n%s", len(calls), strings.Join(calls, "\n"))
 		}
 		var writes []string
 		for _, call := range w.writes() {

@@ -3,6 +3,7 @@ package loadbalancer
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -12,16 +13,20 @@ import (
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
 	cloudprovider "k8s.io/cloud-provider"
-	"k8s.io/klog/v2"
+	"k8s.io/cloud-provider/service/helpers"
 
 	"underlay/internal/cloud"
 	"underlay/internal/keylock"
 	"underlay/internal/owner"
 	"underlay/internal/telemetry"
-	"underlay/internal/text"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/readiness"
+	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -32,7 +37,7 @@ type Options struct {
 	Classes map[string]*config.LoadBalancerClass
 	// ClusterCIDRs are --cluster-cidr, allowed by managed security groups.
 	ClusterCIDRs []netip.Prefix
-	// ClusterName is --cluster-name, for the work that the framework does not ask for.
+	// ClusterName is --cluster-name.
 	ClusterName string
 	// Endpoints gives the EndpointSlices of a Service whose ports no node serves. nil:
 	// pods cannot be reached by their own addresses.
@@ -46,238 +51,236 @@ type Options struct {
 	Events       telemetry.Recorder
 }
 
-// Controller keeps one load balancer for each Service of type LoadBalancer, or
-// the Service's part of a shared one. It is the cloudprovider.LoadBalancer of
-// the framework's service controller, which calls it from many goroutines. It
-// also repairs load balancers that changed in the cloud.
+// Controller keeps one load balancer for each Service of type LoadBalancer, or the Service's part of a shared one. It
+// is the cloudprovider.LoadBalancer of the framework's service controller. Whatever asks for work only adds a Service to
+// the queue; the framework's calls then wait for the result.
 type Controller struct {
-	cloud        Cloud
-	config       config.LoadBalancer
-	classes      map[string]*config.LoadBalancerClass
-	clusterCIDRs []netip.Prefix
 	options      Options
 	kubernetes   kubernetes.Interface
 	readUID      func(context.Context) (string, error)
 	listNodes    func() []*v1.Node
 	listServices func() []*v1.Service
-	lists        *lists
-	poolCache    *poolCache
-	waiter       *waiter
-	// locks are keyed by Service, by load balancer, and by other things that only one caller may read or write at a
-	// time. The holder of a load balancer's lock must not lock a Service.
-	locks          keylock.Locks
-	states         *stateCache
-	gateways       *gateways
-	events         *telemetry.DedupRecorder
-	changedPods    *changedPods
-	gates          *readiness.Gates
-	certificates   *certificateCache
-	changedSecrets *changedSecrets
-	resyncRequests chan struct{} // holds one while a resync is requested
-	repairSlots    chan struct{} // holds one for each load balancer that is being repaired
-	// lastState is the cloud's at the last resync, nil: unknown. Only Run uses it.
-	lastState *cloudState
-	// repairing waits for the goroutines that hold a slot.
-	repairing sync.WaitGroup
-	identity  atomic.Pointer[identity]
-	// firstCall is the time of the framework's first call: from then on its service
-	// controller runs, and the Services are ours to serve.
-	firstCall atomic.Pointer[time.Time]
+
+	queue     *queue
+	inventory *inventory.Inventory
+	applier   *apply.Applier
+	repairs   retry.Repairs
+	// locks are held while a Service asks for an address or writes a load balancer, in this order.
+	locks    keylock.Locks
+	records  records
+	gates    *readiness.Gates
+	events   *telemetry.DedupRecorder
+	identity atomic.Pointer[identity]
+	// started is the time of the framework's first call: from then on its service controller runs, and the Services
+	// are ours to serve.
+	started      atomic.Pointer[time.Time]
+	nodesChanged chan struct{} // holds one while a change of nodes waits
 }
 
 var _ cloudprovider.LoadBalancer = (*Controller)(nil)
 
 // New returns a Controller. It makes no call: the cloud may be down at start.
 //
-// kube writes annotations and, after a repair, the status of Services. identity returns the UID of the kube-system
-// namespace; it is called until it succeeds once, and a Forbidden error is not fatal. nodes and services list all of an
-// informer's cache, and are not modified.
+// kube writes the annotations and the status of Services. identity returns the UID of the kube-system namespace; it is
+// called until it succeeds once, and a Forbidden error is not fatal. nodes and services list all of an informer's cache,
+// and are not modified.
 func New(api Cloud, kube kubernetes.Interface, identity func(context.Context) (string, error),
 	nodes func() []*v1.Node, services func() []*v1.Service, o Options,
 ) *Controller {
 	registerMetrics()
-	lists := newLists(api)
 	c := &Controller{
-		cloud: api, config: o.Config, classes: o.Classes, clusterCIDRs: o.ClusterCIDRs, options: o,
-		kubernetes: kube, readUID: identity, listNodes: nodes, listServices: services,
-		lists:          lists,
-		waiter:         newWaiter(api, lists.inOtherProject),
-		states:         newStateCache(),
-		gateways:       newGateways(),
-		events:         telemetry.NewDedupRecorder(o.Events, telemetry.EventLifetime),
-		changedPods:    newChangedPods(),
-		certificates:   newCertificateCache(),
-		changedSecrets: newChangedSecrets(),
-		resyncRequests: make(chan struct{}, 1),
-		repairSlots:    make(chan struct{}, maxRepairs),
+		options: o, kubernetes: kube, readUID: identity, listNodes: nodes, listServices: services,
+		inventory:    inventory.New(api),
+		events:       telemetry.NewDedupRecorder(o.Events, telemetry.EventLifetime),
+		nodesChanged: make(chan struct{}, 1),
 	}
-	c.gates = c.newGates()
-	c.poolCache = newPoolCache(api, lists.clock, func(ctx context.Context) (map[string]tree.Monitor, error) {
-		return c.lists.monitors.Get(ctx, monitorCacheTTL)
-	})
+	c.applier = &apply.Applier{Cloud: api, Inventory: c.inventory, Serial: o.Config.ProviderRequiresSerialAPICalls}
+	c.queue = newQueue(c.sync)
+	if o.Endpoints != nil && o.Pods != nil {
+		c.gates = c.newGates(api)
+		c.options.Endpoints = c.gates.Endpoints // pods that wait only for their load balancers count as ready
+	}
 	return c
 }
 
-// NewForCleanUp returns a Controller without a cluster. Only CleanUp may be called.
-func NewForCleanUp(api Cloud) *Controller { return New(api, nil, nil, nil, nil, Options{}) }
-
-// GetLoadBalancerName is the generated name.
-func (c *Controller) GetLoadBalancerName(_ context.Context, clusterName string, service *v1.Service) string {
-	return newServiceInfo(owner.Cluster{Name: clusterName}, service, nil).name
+// Run reconciles the Services in the queue until ctx ends.
+func (c *Controller) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	running.Go(func() { c.gates.Run(ctx) })
+	running.Go(func() { c.resyncPeriodically(ctx) })
+	c.queue.run(ctx)
+	running.Wait()
 }
 
-// GetLoadBalancer reports whether the cloud still has anything of the Service:
-// the load balancer, or a floating IP or a security group that it left. The
-// framework calls it before it deletes, and treats false as deleted.
-func (c *Controller) GetLoadBalancer(ctx context.Context, clusterName string, service *v1.Service) (*v1.LoadBalancerStatus, bool, error) {
-	s, err := c.serviceInfo(ctx, clusterName, service, nil)
-	if err != nil {
-		return nil, false, err
+// EnsureLoadBalancer returns when the cloud has applied everything that the Service asks for, or with what it has not.
+func (c *Controller) EnsureLoadBalancer(ctx context.Context, _ string, service *v1.Service, _ []*v1.Node) (_ *v1.LoadBalancerStatus, err error) {
+	if service.Spec.LoadBalancerClass != nil {
+		return nil, cloudprovider.ImplementedElsewhere
 	}
-	if err := c.checkPendingCreate(ctx, s); err != nil {
-		return nil, false, err
+	defer measure("loadbalancer_ensure")(&err)
+	result := c.await(ctx, service, request{admitted: true})
+	switch {
+	case result.err != nil:
+		return nil, cloud.ForEvent(fmt.Errorf("ensure load balancer of Service %s: %w", keyOf(service), result.err))
+	case result.status == nil || result.service.UID != service.UID:
+		return nil, cloudprovider.ImplementedElsewhere // it was deleted meanwhile: the framework's next call is for that
 	}
-	reader, end := c.lists.startRead(s.key())
-	defer end()
-	found, err := c.find(ctx, reader, s, forDeletion)
-	if err != nil {
-		return nil, false, fmt.Errorf("find the load balancer of Service %s: %w", s.owner, err)
+	return result.status, nil
+}
+
+// UpdateLoadBalancer returns when the members follow the nodes. Other changes of nodes do not wait for that, although
+// the framework has one worker for all: NodeHandler sees them.
+func (c *Controller) UpdateLoadBalancer(ctx context.Context, _ string, service *v1.Service, _ []*v1.Node) (err error) {
+	if service.Spec.LoadBalancerClass != nil {
+		return cloudprovider.ImplementedElsewhere
 	}
-	exists := found.balancer != nil || len(found.former) > 0
-	if !exists {
-		if exists, err = c.hasLeftovers(ctx, reader, s); err != nil {
-			return nil, false, fmt.Errorf("find leftovers of Service %s: %w", s.owner, err)
-		}
+	defer measure("loadbalancer_update")(&err)
+	if result := c.await(ctx, service, request{}); result.err != nil {
+		return cloud.ForEvent(fmt.Errorf("update load balancer of Service %s: %w", keyOf(service), result.err))
 	}
-	if !exists {
+	return nil
+}
+
+// EnsureLoadBalancerDeleted returns nil when all cloud objects of the Service are deleted, except those that it is
+// configured to keep.
+func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, _ string, service *v1.Service) (err error) {
+	if service.Spec.LoadBalancerClass != nil && !c.mayHaveBalancer(service) {
+		return cloudprovider.ImplementedElsewhere
+	}
+	defer measure("loadbalancer_delete")(&err)
+	if result := c.await(ctx, service, request{leaving: service}); result.err != nil && !result.serving {
+		return cloud.ForEvent(fmt.Errorf("delete load balancer of Service %s: %w", keyOf(service), result.err))
+	}
+	return nil
+}
+
+// GetLoadBalancer reports whether the cloud may have anything of the Service, without a call. The framework asks before
+// it deletes, and EnsureLoadBalancerDeleted finds out.
+func (c *Controller) GetLoadBalancer(_ context.Context, _ string, service *v1.Service) (*v1.LoadBalancerStatus, bool, error) {
+	if !c.mayHaveBalancer(service) {
 		return nil, false, nil
 	}
 	return service.Status.LoadBalancer.DeepCopy(), true, nil
 }
 
-// EnsureLoadBalancer reconciles the load balancer with the Service, and returns when it is ACTIVE.
-func (c *Controller) EnsureLoadBalancer(ctx context.Context, clusterName string, service *v1.Service, nodes []*v1.Node) (*v1.LoadBalancerStatus, error) {
-	if hasLoadBalancerClass(service) {
-		return nil, cloudprovider.ImplementedElsewhere
+// mayHaveBalancer reports whether this controller may have served the Service. Controllers of other classes use the
+// finalizer, too, but not our record of settings.
+func (c *Controller) mayHaveBalancer(service *v1.Service) bool {
+	if c.records.summary(keyOf(service)).service != nil || service.Annotations[spec.LoadBalancerSettings] != "" {
+		return true
 	}
-	s, err := c.serviceInfo(ctx, clusterName, service, nodes)
-	if err != nil {
-		return nil, err
-	}
-	if status := c.states.statusForOwnUpdate(s); status != nil {
-		return status, nil
-	}
-	defer measure("loadbalancer_ensure")(&err)
-	release, err := c.locks.Lock(ctx, s.key())
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	s.lastBalancerID = c.states.balancer(s)
-	status, err := c.converge(ctx, s)
-	c.states.recordEnsure(s, status, err)
-	if err != nil {
-		c.gates.Synced(s.owner.Namespace, s.owner.Name, err)
-		return nil, forEvent(ctx, fmt.Errorf("ensure load balancer of Service %s: %w", s.owner, err))
-	}
-	return status, nil
+	return service.Spec.LoadBalancerClass == nil && (helpers.HasLBFinalizer(service) || assign.Served(service))
 }
 
-// EnsureLoadBalancerDeleted returns nil when all cloud objects of the Service are deleted, except those that it is
-// configured to keep.
-func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, clusterName string, service *v1.Service) error {
-	if hasLoadBalancerClass(service) {
-		return cloudprovider.ImplementedElsewhere
+// GetLoadBalancerName is the generated name.
+func (c *Controller) GetLoadBalancerName(_ context.Context, clusterName string, service *v1.Service) string {
+	return owner.Cluster{Name: clusterName}.BalancerName(ownerOf(service))
+}
+
+// await is a call of the framework: it adds the Service, and waits for a reconcile that begins after that.
+func (c *Controller) await(ctx context.Context, service *v1.Service, r request) result {
+	c.started.CompareAndSwap(nil, new(time.Now()))
+	return c.queue.await(ctx, keyOf(service), r)
+}
+
+// debounce is how long changes of pods, Secrets and nodes are batched: Octavia applies one change to a load balancer
+// at a time, and each takes seconds.
+const debounce = 500 * time.Millisecond
+
+// EndpointsChanged schedules an update of a Service's members, if they depend on its pods. It does not block.
+func (c *Controller) EndpointsChanged(namespace, name string) {
+	if service := c.records.summary(namespace + "/" + name).service; service != nil && c.needsEndpoints(service) {
+		c.queue.add(keyOf(service), debounce)
 	}
-	s, err := c.serviceInfo(ctx, clusterName, service, nil)
-	if err != nil {
-		return err
+}
+
+// needsEndpoints reports whether pods are the Service's members, or keep a node that is being removed one.
+func (c *Controller) needsEndpoints(service *v1.Service) bool {
+	return spec.UsesPodMembers(service) ||
+		service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal && slices.ContainsFunc(c.listNodes(), spec.Draining)
+}
+
+// SecretChanged schedules an update of the load balancers that serve the Secret's certificate. It does not block.
+func (c *Controller) SecretChanged(namespace, name string) {
+	for _, s := range c.records.summaries() {
+		if s.service.Namespace == namespace && spec.NamesSecret(s.service, name) {
+			c.queue.add(keyOf(s.service), debounce)
+		}
 	}
-	defer measure("loadbalancer_delete")(&err)
-	release, err := c.locks.Lock(ctx, s.key())
-	if err != nil {
-		return err
+}
+
+// ServiceHandler schedules what the framework does not see: a Service that is deleted without the finalizer, or whose
+// status somebody has changed. Without it, the next resync does.
+func (c *Controller) ServiceHandler() cache.ResourceEventHandler {
+	changed := func(object any) {
+		if key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(object); err == nil && c.records.summary(key).service != nil {
+			c.queue.add(key, debounce)
+		}
 	}
-	defer release()
-	if err = c.remove(ctx, s); err != nil {
-		return forEvent(ctx, fmt.Errorf("delete load balancer of Service %s: %w", s.owner, err))
+	return cache.ResourceEventHandlerFuncs{DeleteFunc: changed, UpdateFunc: func(before, after any) {
+		was, ok := before.(*v1.Service)
+		is, also := after.(*v1.Service)
+		if ok && also && assign.Wants(is) && len(was.Status.LoadBalancer.Ingress) > 0 && !helpers.LoadBalancerStatusEqual(&was.Status.LoadBalancer, &is.Status.LoadBalancer) {
+			changed(is)
+		}
+	}}
+}
+
+// NodeHandler schedules an update of all members when a node comes or goes, or changes in something that they depend on.
+func (c *Controller) NodeHandler() cache.ResourceEventHandler {
+	changed := func(any) {
+		select {
+		case c.nodesChanged <- struct{}{}:
+		default: // a change is already waiting
+		}
+	}
+	return cache.ResourceEventHandlerFuncs{AddFunc: changed, DeleteFunc: changed, UpdateFunc: func(before, after any) {
+		was, ok := before.(*v1.Node)
+		is, also := after.(*v1.Node)
+		if ok && also && (spec.Excluded(was) != spec.Excluded(is) || spec.Draining(was) != spec.Draining(is) || spec.OutOfService(was) != spec.OutOfService(is) ||
+			was.Spec.ProviderID != is.Spec.ProviderID ||
+			!slices.Equal(was.Status.Addresses, is.Status.Addresses) || c.selectionChanged(was, is)) {
+			changed(is)
+		}
+	}}
+}
+
+// selectionChanged reports whether a change of labels makes the node a member of some Service, or no member any more.
+func (c *Controller) selectionChanged(was, is *v1.Node) bool {
+	return !maps.Equal(was.Labels, is.Labels) && slices.ContainsFunc(c.records.summaries(), func(s summary) bool {
+		return spec.Selects(s.service, c.options.Config, was) != spec.Selects(s.service, c.options.Config, is)
+	})
+}
+
+// newGates connects the readiness gates of pods.
+func (c *Controller) newGates(api Cloud) *readiness.Gates {
+	return readiness.New(readiness.Options{
+		Kubernetes: c.options.Pods, Endpoints: c.options.Endpoints, Changed: c.EndpointsChanged, Events: c.events, Config: c.options.Config,
+		Services: func() []*v1.Service {
+			return slices.DeleteFunc(slices.Clone(c.listServices()), func(s *v1.Service) bool { return !assign.Wants(s) || !spec.UsesPodMembers(s) })
+		},
+		Members: func(ctx context.Context, service *v1.Service) (map[string][]tree.Member, error) {
+			if id := c.records.summary(keyOf(service)).balancerID; id != "" {
+				return api.StatusMembers(ctx, id)
+			}
+			return nil, nil
+		},
+	})
+}
+
+func keyOf(service *v1.Service) string { return service.Namespace + "/" + service.Name }
+
+func ownerOf(service *v1.Service) owner.Service {
+	return owner.Service{Namespace: service.Namespace, Name: service.Name, UID: string(service.UID)}
+}
+
+// lookUp returns the Service with this key as the informer has it, or nil.
+func (c *Controller) lookUp(key string) *v1.Service {
+	namespace, name, _ := cache.SplitMetaNamespaceKey(key)
+	for _, service := range c.listServices() {
+		if service.Name == name && service.Namespace == namespace {
+			return service
+		}
 	}
 	return nil
 }
-
-// forEvent formats an error for the framework's event. The request ids, which the cloud's operators need, go to the
-// log.
-func forEvent(ctx context.Context, err error) error {
-	told := cloud.ForEvent(err)
-	if told.Error() != text.Message(err.Error()) {
-		klog.FromContext(ctx).Error(err, "The cloud refused a request")
-	}
-	return told
-}
-
-// wantsBalancer reports whether this controller has to serve the Service.
-func wantsBalancer(service *v1.Service) bool {
-	return service.Spec.Type == v1.ServiceTypeLoadBalancer && !hasLoadBalancerClass(service) && service.DeletionTimestamp == nil
-}
-
-// hasLoadBalancerClass reports whether another controller serves the Service. Today the
-// framework does not pass such Services.
-func hasLoadBalancerClass(service *v1.Service) bool {
-	return service.Spec.Type == v1.ServiceTypeLoadBalancer && service.Spec.LoadBalancerClass != nil
-}
-
-func (c *Controller) serviceInfo(ctx context.Context, clusterName string, service *v1.Service, nodes []*v1.Node) (*serviceInfo, error) {
-	if c.firstCall.Load() == nil {
-		c.firstCall.CompareAndSwap(nil, new(time.Now()))
-	}
-	cluster, err := c.cluster(ctx, clusterName)
-	if err != nil {
-		return nil, err
-	}
-	s := newServiceInfo(cluster, service, nodes)
-	c.refreshMembers(ctx, s)
-	return s, nil
-}
-
-// refreshMembers reads the current nodes and pods: after a wait for a lock or for
-// Octavia, those of the caller are old.
-func (c *Controller) refreshMembers(ctx context.Context, s *serviceInfo) {
-	s.nodes = c.memberNodes()
-	c.refreshPods(ctx, s)
-}
-
-// membersChanged calls refreshMembers and reports whether the nodes or pods differ from those
-// before.
-func (c *Controller) membersChanged(ctx context.Context, s *serviceInfo) bool {
-	before := fingerprint(s)
-	c.refreshMembers(ctx, s)
-	return fingerprint(s) != before
-}
-
-// stillWanted reports whether the Service still wants a load balancer, and replaces s.service by the current one. The
-// framework's node sync and the resync work with a copy that may be old: they must neither recreate what has been
-// deleted since, nor revert later changes.
-func (c *Controller) stillWanted(s *serviceInfo) bool {
-	for _, service := range c.listServices() {
-		if string(service.UID) == s.owner.UID && wantsBalancer(service) {
-			s.service = service
-			return true
-		}
-	}
-	return false
-}
-
-// memberNodes are the nodes that can be members. The framework leaves out nodes that are being removed; here they stay
-// members, with weight 0, until they are deleted.
-func (c *Controller) memberNodes() []*v1.Node {
-	return slices.DeleteFunc(slices.Clone(c.listNodes()), spec.Excluded)
-}
-
-const (
-	// rounds bounds how often one reconcile observes and plans.
-	rounds = 8
-	// waitLimit bounds one wait for a load balancer.
-	waitLimit = 20 * time.Minute
-	// forDeletion makes find look up a Service that no longer wants a load balancer.
-	forDeletion = true
-)

@@ -22,7 +22,10 @@ func TestARefusedCreateIsNotRepeatedInALoop(t *testing.T) {
 		}
 		w.service("web", container("http://openstack.simulator/key-manager/v1/secrets/00000000-0000-4000-8000-000000000000"), tcp(443))
 		pass(2 * time.Hour)
-		if got := w.cloud.Count("POST /v2/lbaas/loadbalancers"); got < 3 || got > 9 {
+		if got := w.cloud.Count("POST /v2/lbaas/loadbalancers"); got != 1 {
+			t.Errorf("got %d requests for a load balancer, want one without the listener", got)
+		}
+		if got := w.cloud.Count("POST /v2/lbaas/listeners"); got < 3 || got > 9 {
 			t.Errorf("asked %d times in two hours", got)
 		}
 		w.change("web", func(s *v1.Service) { s.Annotations = nil })
@@ -42,8 +45,8 @@ func TestARefusalEndsWithItsReason(t *testing.T) {
 		w.cloud.AddFault(simulator.Fault{Match: "POST /v2/lbaas/loadbalancers", Times: 3, Kind: simulator.FailBefore, Status: 400, Message: "no"})
 		w.service("web", nil)
 		pass(2 * time.Minute)
-		if got := w.cloud.Count("POST /v2/lbaas/loadbalancers"); got != 2 {
-			t.Errorf("asked %d times in two minutes, want twice", got)
+		if got := w.cloud.Count("POST /v2/lbaas/loadbalancers"); got != 3 {
+			t.Errorf("asked %d times in two minutes, want once with listeners and twice without", got)
 		}
 		w.settle(30 * time.Minute)
 		if flaw := w.flaw("web"); flaw != "" {
@@ -88,7 +91,7 @@ func TestAFullQuotaIsNotAskedInALoop(t *testing.T) {
 		defer p.end()
 		w.service("web", nil)
 		pass(2 * time.Hour)
-		if got := w.cloud.Count("POST /v2/lbaas/loadbalancers"); got < 20 || got > 30 {
+		if got := w.cloud.Count("POST /v2/lbaas/listeners"); got < 20 || got > 30 {
 			t.Errorf("asked %d times in two hours, want every five minutes", got)
 		}
 		w.cloud.SetLoadBalancerQuota("", "listener", -1)

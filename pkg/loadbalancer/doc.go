@@ -1,18 +1,23 @@
 // Package loadbalancer serves Services of type LoadBalancer with Octavia.
 //
-// Package spec computes the desired state from a Service, its annotations and
-// cloud.conf. The controller reads the actual state, for many Services in few
-// calls. Package plan compares the two and returns steps, each of them one API
-// call. One poller waits for Octavia. Package tree has the types of both states.
+// Three files lead from the framework's call to a Service's status:
 //
-//	controller.go, members.go, pod_members.go                calls of the framework, changes of nodes and pods
-//	ownership.go, find.go                                    who owns a load balancer, and which one serves a Service
-//	lists.go, part_cache.go, pool_cache.go                   reads, shared by many Services
-//	member_estimates.go                                      members whose weights are not read yet
-//	desired.go, observe.go                                   the desired and the actual state
-//	converge.go, balancer_lock.go                            rounds of observe, plan, apply
-//	apply*.go, waiter.go                                     one step, one call; one poller for all
-//	cleanup.go                                               the same for package leftovers, without a Service
-//	drift.go, resync.go, preview.go, health.go               changes by others, the resync, and the dry run
-//	repair_backoff.go, create_backoff.go, pending_create.go  load balancers in ERROR, refused or unanswered
+//	controller.go   the framework's calls, pods, Secrets and nodes add keys to one queue
+//	reconcile.go    observe, plan, apply, and observe again until nothing is left to do
+//	report.go       the result becomes status, annotations, events and metrics
+//
+// The work is in the packages below:
+//
+//	inventory       what the cloud has
+//	assign          what belongs to whom (pure)
+//	spec            what a Service wants (pure)
+//	plan            the steps from the one to the other (pure)
+//	apply           one API call for each step
+//	retry           when something that failed is tried again
+//	certificates    TLS Secrets in Barbican
+//	readiness       the readiness gates of pods
+//	leftovers       what a deleted cluster left behind
+//	tree, cloudapi  the values, and the calls of the cloud
+//
+// docs/explanation/load-balancers.md has the promises that they keep.
 package loadbalancer

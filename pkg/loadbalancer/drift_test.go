@@ -143,11 +143,7 @@ func TestDriftIsRepairedInTime(t *testing.T) {
 // been quiet for half a second.
 func (w *fixture) awaitDriftCheck() {
 	w.t.Helper()
-	reads := func() int {
-		w.watched.mu.Lock()
-		defer w.watched.mu.Unlock()
-		return len(w.watched.seen)
-	}
+	reads := func() int { return w.cloud.Count("GET *") }
 	first := reads()
 	for began := time.Now(); time.Since(began) < 10*time.Minute; {
 		before := reads()

@@ -1,18 +1,13 @@
 package loadbalancer
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	v1 "k8s.io/api/core/v1"
 
-	"underlay/internal/step"
 	"underlay/internal/telemetry"
-	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/spec"
-	"underlay/pkg/loadbalancer/tree"
 )
 
 var (
@@ -28,7 +23,7 @@ var (
 	}
 	eventFailed = telemetry.Event{
 		Reason: "LoadBalancerFailed", Type: v1.EventTypeWarning, Object: "Service",
-		Meaning: "Octavia reports the load balancer in ERROR. It is failed over where the cloud allows that, else recreated with the same addresses. The message says which, or that neither is possible now. A second attempt waits five minutes, and each further one twice as long, up to two hours.",
+		Meaning: "Octavia reports the load balancer in ERROR, or its amphora has taken no change for minutes. It is failed over where the cloud allows that, else recreated with the same addresses. The message says which, or that neither is possible now. A second attempt waits five minutes, and each further one twice as long, up to two hours.",
 		Advice:  "Ask the cloud's operators for the cause. Use the ID in the message with `openstack loadbalancer show`.",
 	}
 	eventIncomplete = telemetry.Event{
@@ -44,62 +39,42 @@ var (
 	eventUnhealthy = telemetry.Event{
 		Reason: "LoadBalancerUnhealthy", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "The operating status of the load balancer changed to the one in the message. DEGRADED: some members fail their health check. ERROR: all members of a pool fail it. OFFLINE: it serves no traffic.",
-		Advice:  "Look at the Service's endpoints and at the nodes; with `externalTrafficPolicy: Local` nodes without a pod of the Service count as failed.",
+		Advice:  "Look at the Service's endpoints and at the nodes; with `externalTrafficPolicy: Local` nodes without a pod fail their check, so DEGRADED is not reported.",
 	}
 	eventRepaired = telemetry.Event{
 		Reason: "LoadBalancerRepaired", Type: v1.EventTypeNormal, Object: "Service",
 		Meaning: "Somebody else changed the load balancer in the cloud, and the change was reverted. The message lists the steps.",
 		Advice:  "Change the Service instead of its load balancer.",
 	}
+	eventNotSynced = telemetry.Event{
+		Reason: "SyncLoadBalancerFailed", Type: v1.EventTypeWarning, Object: "Service",
+		Meaning: "Something is not as the Service asks; the message has each cause. Kubernetes' service controller records this after a change of the Service, and Underlay after any other, such as one of pods, Secrets or the cloud. The parts that work are served, and follow the nodes and pods.",
+		Advice:  "Correct what the message names. Underlay retries by itself, and at once when the Service changes.",
+	}
+	eventExposed = telemetry.Event{
+		Reason: "InternalServiceBesideFloatingIP", Type: v1.EventTypeWarning, Object: "Service",
+		Meaning: "The Service is internal, and its load balancer has a floating IP for other Services. Where the provider can, its listeners admit only clients in the project's own subnets, the cluster's pods, and those of its source ranges that are private. Otherwise the message says that it can be reached from outside.",
+		Advice:  "Give it a load balancer of its own: remove the annotation `loadbalancer.openstack.org/load-balancer-id` from it or, if it is the owner, from the others. Until then, name clients in other private networks in `loadBalancerSourceRanges`.",
+	}
+	eventCertificateReplaced = telemetry.Event{
+		Reason: "CertificateReplaced", Type: v1.EventTypeNormal, Object: "Service",
+		Meaning: "The certificate in a Secret named by `tls-secrets` changed, and the load balancer now serves the new one. The message lists the steps.",
+		Advice:  "None.",
+	}
+	eventCertificateExpires = telemetry.Event{
+		Reason: "CertificateExpires", Type: v1.EventTypeWarning, Object: "Service",
+		Meaning: "The certificate that the load balancer serves expires soon, or has expired, and its Secret has no newer one that can be used. The event is recorded once per certificate, when a fifth of its lifetime or two weeks remain, whichever is less.",
+		Advice:  "Renew the certificate in the Secret; with cert-manager, `kubectl describe certificate` says why it was not renewed. Where the Secret has a newer one, the event `CertificateNotUsed` says why it is not served.",
+	}
+	eventCertificateLeft = telemetry.Event{
+		Reason: "CertificateLeft", Type: v1.EventTypeWarning, Object: "Service",
+		Meaning: "Barbican does not let the controller delete a certificate that no listener uses any more. The Service works.",
+		Advice:  "Run the command in the message, and allow the credentials in cloud.conf to delete secrets: see `manifests/examples/access-rules-tls.json`.",
+	}
 )
 
 // Events are all events of this package and of what Services ask for.
-var Events = append([]telemetry.Event{eventGone, eventNameTaken, eventFailed, eventIncomplete, eventMembersRefused, eventUnhealthy, eventRepaired, eventCertificateReplaced, eventCertificateExpires, eventCertificateLeft}, slices.Concat(readiness.Events, spec.Events)...)
-
-// recordNotices records an event for each setting that has no effect.
-func (c *Controller) recordNotices(s *serviceInfo, notices []spec.Notice) {
-	for _, n := range notices {
-		i := slices.IndexFunc(spec.Events, func(e telemetry.Event) bool { return e.Reason == n.Reason })
-		if i >= 0 {
-			c.events.Event(s.service, spec.Events[i], n.Message, n.Message)
-		}
-	}
-}
-
-// recordBalancerEvents records events about a load balancer that is gone or has our name.
-func (c *Controller) recordBalancerEvents(s *serviceInfo, found *foundBalancer) {
-	if found.missingID != "" && found.balancer == nil {
-		c.events.Event(s.service, eventGone, found.missingID, fmt.Sprintf("Load balancer %s does not exist any more; Underlay recreates it", found.missingID))
-	}
-	for i := range found.unproven {
-		other := &found.unproven[i]
-		c.events.Event(s.service, eventNameTaken, other.ID, fmt.Sprintf(
-			"Load balancer %s (%s) has this Service's name, but nothing proves that it belongs to this cluster; it is left alone", other.Name, other.ID))
-	}
-}
-
-// recordFailed records an event for a load balancer in ERROR, with the repair that steps hold.
-// Each kind of repair has its own event: a recreation follows a denied failover at once.
-func (c *Controller) recordFailed(s *serviceInfo, b *tree.Balancer, steps []step.Step) {
-	if b == nil || b.Provisioning != tree.Failed {
-		return
-	}
-	repair := "Underlay cannot repair it now"
-	switch {
-	case slices.ContainsFunc(steps, deletes(b.ID)):
-		repair = "Underlay deletes and recreates it"
-	case slices.ContainsFunc(steps, failsOver(b.ID)):
-		repair = "Underlay fails it over"
-	}
-	c.events.Event(s.service, eventFailed, b.ID+" "+repair, fmt.Sprintf("Load balancer %s (%s) is in ERROR; %s", b.Name, b.ID, repair))
-}
-
-// recordNeverCreated records an event with the parts of the load balancer that Octavia has
-// accepted and not created.
-func (c *Controller) recordNeverCreated(s *serviceInfo, seen *observation) {
-	if parts := strings.Join(plan.NeverCreated(seen.desired, seen.actual), ", "); parts != "" {
-		b := seen.actual.Balancer
-		c.events.Event(s.service, eventIncomplete, parts, fmt.Sprintf(
-			"Load balancer %s (%s) is ACTIVE, but Octavia has not created %s. Underlay recreates them", b.Name, b.ID, parts))
-	}
-}
+var Events = slices.Concat([]telemetry.Event{
+	eventNotSynced, eventGone, eventNameTaken, eventFailed, eventIncomplete, eventMembersRefused, eventUnhealthy, eventRepaired, eventExposed,
+	eventCertificateReplaced, eventCertificateExpires, eventCertificateLeft,
+}, readiness.Events, spec.Events)

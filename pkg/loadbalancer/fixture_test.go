@@ -74,50 +74,11 @@ type fixture struct {
 	uid      *atomic.Value // a string, which tests change while the process runs
 	services int
 	through  func(http.RoundTripper) http.RoundTripper
-	public   string // another external subnet than that of cloudtest
-	admin    bool   // the credentials see other projects
-	watched  *watchedReads
+	public   string       // another external subnet than that of cloudtest
+	admin    bool         // the credentials see other projects
 	log      *logr.Logger // nil: that of klog
 	// rules are those of an application credential that replaces the password.
 	rules []simulator.AccessRule
-}
-
-// watchedReads are the periodic reads of Controller.Run. They have their own budget (TestAtRestCallsAreFew) and count
-// toward no other.
-type watchedReads struct {
-	mu   sync.Mutex
-	seen map[string]bool
-}
-
-// byWatch marks the context of Controller.Run.
-type byWatch struct{}
-
-// noting notes the reads of Controller.Run.
-type noting struct {
-	http.RoundTripper
-	reads *watchedReads
-}
-
-func readKey(at time.Time, path, query string) string {
-	return fmt.Sprint(at.UnixNano(), " ", path[strings.LastIndex(path, "/"):], "?", query)
-}
-
-func (n noting) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Context().Value(byWatch{}) != nil && r.Method == http.MethodGet {
-		n.reads.mu.Lock()
-		n.reads.seen[readKey(time.Now(), r.URL.Path, r.URL.Query().Encode())] = true
-		n.reads.mu.Unlock()
-	}
-	return n.RoundTripper.RoundTrip(r)
-}
-
-// foreground are the calls since the last reset without the reads of Controller.Run.
-func (w *fixture) foreground() []simulator.Call {
-	w.watched.mu.Lock()
-	defer w.watched.mu.Unlock()
-	return slices.DeleteFunc(w.cloud.Calls(), func(call simulator.Call) bool {
-		return call.Method == http.MethodGet && w.watched.seen[readKey(call.At, call.Path, call.Query.Encode())]
-	})
 }
 
 func uidOf(text string) *atomic.Value {
@@ -142,7 +103,7 @@ func on(public string) fixtureOption {
 
 func newFixture(t *testing.T, nodes int, options ...fixtureOption) *fixture {
 	t.Helper()
-	w := &fixture{t: t, kube: kubetest.NewAPI(), servers: map[string]simulator.Server{}, uid: uidOf(clusterUID), watched: &watchedReads{seen: map[string]bool{}}}
+	w := &fixture{t: t, kube: kubetest.NewAPI(), servers: map[string]simulator.Server{}, uid: uidOf(clusterUID)}
 	o := simulator.Options{}
 	for _, option := range options {
 		option(w, &o)
@@ -339,7 +300,7 @@ func (w *fixture) client() (*openstack.Client, *config.Config) {
 	if w.through != nil {
 		transport = w.through(transport)
 	}
-	client, err := openstack.New(cfg.Global, openstack.Options{Transport: noting{transport, w.watched}})
+	client, err := openstack.New(cfg.Global, openstack.Options{Transport: transport})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -389,13 +350,16 @@ func (w *fixture) start() *process {
 	if _, err := nodes.Informer().AddEventHandler(p.controller.NodeHandler()); err != nil {
 		w.t.Fatal(err)
 	}
+	if _, err := services.Informer().AddEventHandler(p.controller.ServiceHandler()); err != nil {
+		w.t.Fatal(err)
+	}
 	framework, err := servicecontroller.New(provider{balancers: p.controller}, w.kube, nodesFirst{services}, nodes, clusterName, utilfeature.DefaultFeatureGate)
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	factory.Start(ctx.Done())
 	factory.WaitForCacheSync(ctx.Done())
-	p.done.Go(func() { p.controller.Run(context.WithValue(ctx, byWatch{}, true)) })
+	p.done.Go(func() { p.controller.Run(ctx) })
 	p.done.Go(func() { framework.Run(ctx, 128, controllersmetrics.NewControllerManagerMetrics("test")) })
 	p.done.Go(func() {
 		<-ctx.Done()
@@ -479,11 +443,10 @@ func (w *fixture) balancer(name string) simulator.LoadBalancerState {
 	return found[0]
 }
 
-// calls are the calls since the last reset but those for tokens and the reads of Controller.Run,
-// one a line.
+// calls are the calls since the last reset but those for tokens, one a line.
 func (w *fixture) calls() []string {
 	var all []string
-	for _, call := range w.foreground() {
+	for _, call := range w.cloud.Calls() {
 		if call.Service != "identity" {
 			all = append(all, call.Method+" "+call.Path+"?"+call.Query.Encode())
 		}

@@ -72,9 +72,7 @@ func TestARefusedServiceThatIsNewCostsNothing(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.service("api", annotate("connection-limit", "1k"))
 		pass(2 * time.Minute)
-		if got := slices.DeleteFunc(w.calls(), isPoll); len(got) > 0 {
-			t.Errorf("got calls:\n%s", strings.Join(got, "\n"))
-		}
+		w.budget(2 * resync)
 	})
 }
 

@@ -159,7 +159,7 @@ func TestGateOpensOnceTheLoadBalancerHasThePod(t *testing.T) {
 		if writes := w.writes(); len(writes) != 1 {
 			t.Errorf("got writes %v, want that of the members", writes)
 		}
-		w.budget(3)
+		w.budget(7 + resync)
 		w.wantPods("both are ready", "web", "10.244.0.2=1", "10.244.0.3=1")
 
 		w.changePod("web-b", func(p *v1.Pod) {

@@ -29,6 +29,7 @@ func TestANodeThatJoinsStepByStep(t *testing.T) {
 		if wrong := w.flaw("web"); wrong != "" {
 			t.Error(wrong)
 		}
+		w.awaitDriftCheck()
 		w.cloud.ResetCalls()
 		for range 3 {
 			w.changeNode(2, func(n *v1.Node) { n.Spec.Taints = n.Spec.Taints[1:] })

@@ -7,7 +7,9 @@ import (
 	"k8s.io/component-base/metrics/legacyregistry"
 
 	"underlay/internal/telemetry"
+	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/readiness"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // The first three have the names that openstack-cloud-controller-manager gives them.
@@ -40,6 +42,11 @@ var (
 		Meaning: "Load balancers that the resync found changed by somebody else and repaired.",
 		Advice:  "If it grows, something else is modifying the load balancers of this cluster.",
 	}
+	metricOrphans = telemetry.Metric{
+		Name: "underlay_load_balancer_orphans", Type: "gauge", Labels: []string{"kind"},
+		Meaning: "Objects of this cluster whose Service is gone, as of the last resync, by kind: load_balancer, listeners, floating_ip or security_group. They are kept in case the Service returns.",
+		Advice:  "Above 0 for long: `underlay status` names them, and `underlay cleanup --orphans` removes them.",
+	}
 	metricCertificateExpiry = telemetry.Metric{
 		Name: "underlay_certificate_expiration_timestamp_seconds", Type: "gauge", Labels: []string{"namespace", "service", "secret"},
 		Meaning: "When the certificate that a load balancer serves from a Secret expires, in seconds since 1970, as of the last resync.",
@@ -49,7 +56,7 @@ var (
 
 // Metrics lists all metrics of this package.
 func Metrics() []telemetry.Metric {
-	return append([]telemetry.Metric{metricDuration, metricTotal, metricErrors, metricBalancers, metricFailed, metricRepaired, metricCertificateExpiry}, readiness.Metrics()...)
+	return append([]telemetry.Metric{metricDuration, metricTotal, metricErrors, metricBalancers, metricFailed, metricRepaired, metricOrphans, metricCertificateExpiry}, readiness.Metrics()...)
 }
 
 var (
@@ -59,12 +66,13 @@ var (
 	balancersByHealth = metricBalancers.GaugeVec()
 	balancersFailed   = metricFailed.Gauge()
 	balancersRepaired = metricRepaired.Counter()
+	orphansByKind     = metricOrphans.GaugeVec()
 	certificateExpiry = metricCertificateExpiry.GaugeVec()
 )
 
 // registerMetrics makes the metrics visible to the process's /metrics.
 var registerMetrics = sync.OnceFunc(func() {
-	legacyregistry.MustRegister(reconcileDuration, reconcileTotal, reconcileErrors, balancersByHealth, balancersFailed, balancersRepaired, certificateExpiry)
+	legacyregistry.MustRegister(reconcileDuration, reconcileTotal, reconcileErrors, balancersByHealth, balancersFailed, balancersRepaired, orphansByKind, certificateExpiry)
 })
 
 // measure counts an operation; the function that it gives is called at its end.
@@ -76,5 +84,35 @@ func measure(operation string) func(err *error) {
 		if *err != nil {
 			reconcileErrors.WithLabelValues(operation).Inc()
 		}
+	}
+}
+
+// updateGauges sets the gauges from the load balancers of the project, the Services and the orphans.
+func updateGauges(balancers []*tree.Balancer, services []summary, orphans []assign.Orphan) {
+	used := map[string]bool{}
+	certificateExpiry.Reset()
+	for _, s := range services {
+		used[s.balancerID] = true
+		for _, c := range s.certificates {
+			certificateExpiry.WithLabelValues(s.service.Namespace, s.service.Name, c.Secret).Set(float64(c.Expires.Unix()))
+		}
+	}
+	byHealth, byKind, failed := map[tree.Operating]float64{}, map[string]float64{}, 0.0
+	for _, b := range balancers {
+		if used[b.ID] {
+			if byHealth[b.Operating]++; b.Provisioning == tree.Failed {
+				failed++
+			}
+		}
+	}
+	for _, state := range []tree.Operating{tree.Online, tree.Offline, tree.Degraded, tree.Unhealthy, tree.Draining, tree.NoMonitor} {
+		balancersByHealth.WithLabelValues(string(state)).Set(byHealth[state])
+	}
+	balancersFailed.Set(failed)
+	for _, orphan := range orphans {
+		byKind[orphan.Kind]++
+	}
+	for _, kind := range []string{assign.OrphanBalancer, assign.OrphanListeners, assign.OrphanFloatingIP, assign.OrphanGroup} {
+		orphansByKind.WithLabelValues(kind).Set(byKind[kind])
 	}
 }

@@ -1,243 +1,251 @@
 package loadbalancer
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"underlay/internal/owner"
+	"k8s.io/klog/v2"
+
+	"underlay/internal/cloud"
 	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
 
+// portListAge is how old the list of ports may be that shows who carries a security group.
+const portListAge = 30 * time.Second
+
 // observation is the actual and the desired state of one Service.
 type observation struct {
-	found foundBalancer
-	// stale: the lists are too old to change anything.
-	stale bool
-	// since is when its oldest list began to be read, at the earliest; asked is when the facts
-	// of the cloud that the intent needs were.
-	since, asked time.Time
-
-	desired tree.Desired
-	notices []spec.Notice
+	grant   assign.Grant
+	intent  spec.Intent
 	actual  tree.Actual
-	subnets []tree.Subnet
-	// refused is why the Service cannot have what it asks for. Meanwhile only its
-	// members are updated, unless it is unclear which they are.
-	refused        error
-	membersUnknown bool
+	desired tree.Desired
+	parts   retry.Parts
+	notices []spec.Notice
+	// invalid is why the Service cannot have what it asks for; certain is what is known of that all the same.
+	invalid error
+	certain plan.Certain
+	// denied is what it asks for and others have a claim to.
+	denied error
 }
 
-// steps are the plan from the actual to the desired state, as far as that is possible.
-func (seen *observation) steps() []step.Step {
+func (seen *observation) balancerID() string {
+	if seen.actual.Balancer == nil {
+		return ""
+	}
+	return seen.actual.Balancer.ID
+}
+
+// plannable reports whether more than the essentials may be changed: the Service is valid, and does not wait for the
+// load balancer that it shares to be recreated.
+func (seen *observation) plannable() bool {
+	return (seen.invalid == nil || seen.desired.Gone) && (!seen.grant.Awaited || seen.actual.Balancer != nil)
+}
+
+// problem is everything that no step can bring about.
+func (seen *observation) problem() error {
 	switch {
-	case seen.refused == nil:
-		return plan.Plan(seen.desired, seen.actual)
-	case seen.membersUnknown:
-		return nil
+	case seen.desired.Gone:
+		return cloud.Join(seen.invalid, seen.grant.Refused, plan.CheckDeletion(seen.desired, seen.actual))
+	case seen.invalid != nil:
+		return cloud.Join(seen.invalid, seen.grant.Refused)
 	default:
-		return plan.MembersOnly(seen.desired, seen.actual)
+		return cloud.Join(seen.grant.Refused, seen.denied, plan.Check(seen.desired, seen.actual))
 	}
 }
 
-// guessedSource reports whether a load balancer was created in a subnet that was unknown at planning time, and from
-// which traffic to pods has to be allowed.
-func (seen *observation) guessedSource(s *serviceInfo) bool {
-	return seen.actual.Balancer == nil && seen.desired.SecurityGroup != nil && seen.desired.Balancer.VIP.SubnetID == "" && spec.UsesPodMembers(s.service)
+// essentials are plan.Essentials on the load balancer that serves the Service: until its new one exists, a former one.
+func (seen *observation) essentials() []step.Step {
+	actual := seen.actual
+	if actual.Balancer == nil && len(actual.Former) > 0 {
+		actual.Balancer = &actual.Former[0]
+	}
+	return plan.Essentials(seen.desired, actual, seen.certain)
 }
 
-// observeOptions says what observe has to read.
-type observeOptions struct {
-	// intent is the Service's; nil if it no longer wants a load balancer.
-	intent *intent
-	// freshPorts asks for ports as they are now.
-	freshPorts bool
+// observe reads what the cloud has for the Service, and computes what it should have. It writes nothing.
+func (r *reconcile) observe(ctx context.Context) (*observation, error) {
+	if oldest := time.Now().Add(-maxListAge); r.since.Before(oldest) {
+		r.since = oldest
+	}
+	in := r.input()
+	world, err := r.readWorld(ctx)
+	if err != nil {
+		return nil, err
+	}
+	seen := &observation{grant: assign.Of(world, r.service, r.leaving)}
+	seen.actual = seen.grant.Actual
+	seen.parts = r.memory.Watch(seen.actual.Balancer)
+	seen.actual.NeverCreated = seen.parts.NeverCreated
+	if b := seen.actual.Balancer; b != nil && b.Provisioning == tree.Failed {
+		r.certificates.Forget() // somebody may have deleted one that Octavia needs
+	}
+	r.verify(seen)
+	var listErr error
+	seen.actual.Certificates, listErr = r.certificates.Stored(ctx, r.cluster, spec.HasCertificates(in))
+	if !r.leaving {
+		seen.intent, seen.invalid = spec.Read(in)
+		seen.invalid = cloud.Join(seen.invalid, r.endpointsErr)
+	}
+
+	switch {
+	case !r.leaving && (seen.actual.Balancer != nil || seen.grant.Refused == nil):
+		err = r.resolve(ctx, seen, in, listErr)
+	case r.leaving && listErr != nil && !errors.Is(listErr, cloud.ErrUnsupported) && !cloud.Forbidden(listErr):
+		err = listErr
+	default: // one that is refused holds nothing, like one that is deleted
+		if r.leaving && listErr != nil {
+			klog.FromContext(ctx).Info("Certificates of the Service may remain in Barbican", "reason", listErr)
+		}
+		seen.desired = spec.DesiredForDeletion(in)
+		seen.desired.DepartingServices = seen.grant.Departing
+	}
+	if err != nil {
+		return nil, err
+	}
+	seen.desired.KeepFloatingIP = seen.desired.KeepFloatingIP || seen.grant.Keep
+	return seen, r.readPorts(ctx, seen, world)
 }
 
-func (e *observeOptions) deleting() bool { return e.intent == nil }
+func (r *reconcile) input() spec.Input {
+	return spec.Input{
+		Service: r.service, Nodes: r.nodes, Config: r.options.Config, Classes: r.options.Classes, Cluster: r.cluster, ClusterCIDRs: r.options.ClusterCIDRs,
+		Endpoints: r.endpoints, PodRoutes: r.options.Endpoints != nil, Settings: r.settings,
+	}
+}
 
-// observe reads the actual state of a Service. If nothing has changed it takes four calls, for any number of ports.
-func (c *Controller) observe(ctx context.Context, reader *listReader, s *serviceInfo, found foundBalancer, e observeOptions) (*observation, error) {
-	seen := &observation{found: found, stale: reader.stale, since: reader.since}
-	b := found.balancer
-	if b != nil && !c.deletesWholeTree(s, found, e) {
-		if err := c.readTree(ctx, reader, b); err != nil {
+// readWorld reads what package assign needs to decide about the Service.
+func (r *reconcile) readWorld(ctx context.Context) (in *assign.Input, err error) {
+	in = &assign.Input{Cluster: r.cluster, Config: r.options.Config, Classes: r.options.Classes, Nodes: r.nodes, Trees: map[string]*tree.Balancer{}}
+	in.Balancers, err = r.inventory.Balancers(ctx, r.since, r.cluster.Tag(), spec.BalancerID(r.service))
+	if errors.Is(err, inventory.ErrUnreadable) {
+		return nil, fmt.Errorf("%w; use the credentials of its project in cloud.conf, or remove the annotation %s to get a new load balancer", err, spec.LoadBalancerID)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range assign.Candidates(in, r.service) {
+		if in.Trees[b.ID], err = r.inventory.WithParts(ctx, b); err != nil {
 			return nil, err
 		}
-		var err error
-		if seen.actual.NeverCreated, err = c.neverCreated(ctx, s, b); err != nil {
-			return nil, fmt.Errorf("read health monitors: %w", err)
+	}
+	if in.FloatingIPs, err = r.inventory.FloatingIPs.Since(ctx, r.since); err != nil {
+		return nil, fmt.Errorf("list floating IPs: %w", err)
+	}
+	if r.leaving || r.options.Config.ManageSecurityGroups {
+		if in.Groups, err = r.inventory.Groups.Since(ctx, r.since); err != nil {
+			return nil, fmt.Errorf("list security groups: %w", err)
 		}
 	}
-	seen.actual.Balancer, seen.actual.Owned, seen.actual.Former = b, found.owned, found.former
-	seen.actual.MissingID = found.missingID
-	err := c.computeDesired(ctx, s, seen, e)
-	if err != nil {
-		return nil, err
+	if assign.NeedsProof(in) {
+		facts, err := r.inventory.Facts(ctx, nil, spec.Needs{Subnets: true, Ports: true}, r.nodes, nil)
+		if err != nil {
+			return nil, err
+		}
+		in.Ports, in.Subnets = facts.Ports, facts.Subnets
 	}
-	if seen.actual.FloatingIPs, err = c.floatingIPs(ctx, reader, s, &found, &seen.desired); err != nil {
-		return nil, fmt.Errorf("read floating IPs: %w", err)
-	}
-	if !e.deleting() {
-		seen.notices = append(seen.notices, e.intent.AddressNotices(seen.desired, seen.actual, seen.subnets)...)
-	}
-	if seen.actual.SecurityGroups, err = c.securityGroups(ctx, reader, s, &seen.desired); err != nil {
-		return nil, fmt.Errorf("read security groups: %w", err)
-	}
-	if seen.actual.Ports, err = c.ports(ctx, reader, seen, e); err != nil {
-		return nil, fmt.Errorf("read ports: %w", err)
-	}
-	if err := c.matchGroups(ctx, reader, seen); err != nil {
-		return nil, fmt.Errorf("read security groups: %w", err)
-	}
-	return seen, nil
+	in.Services = r.listServices()
+	return in, nil
 }
 
-// deletesWholeTree reports whether the load balancer serves no other Service and is
-// deleted with all its parts, so that these need not be read. Where our own tags are
-// missing, those of others may be missing, too, and the parts have to be checked.
-func (c *Controller) deletesWholeTree(s *serviceInfo, found foundBalancer, e observeOptions) bool {
-	if !e.deleting() || !found.owned || !c.config.CascadeDelete {
-		return false
+// resolve computes the desired state of a Service that is to be served, within its grant.
+func (r *reconcile) resolve(ctx context.Context, seen *observation, in spec.Input, listErr error) error {
+	g, b := &seen.grant, seen.actual.Balancer
+	if g.Lost {
+		seen.intent = seen.intent.WithoutKnownAddresses()
 	}
-	tags := found.balancer.Tags
-	if !slices.Contains(tags, s.name) || !slices.Contains(tags, s.cluster.Tag()) {
-		return false
+	needs := seen.intent.Needs()
+	needs.Subnets, needs.ExternalNetworks = needs.Subnets || g.Exposed, needs.ExternalNetworks || g.Exposed
+	facts, err := r.inventory.Facts(ctx, &seen.intent, needs, r.nodes, b)
+	if err != nil {
+		return cloud.Join(seen.invalid, err)
 	}
-	return !slices.ContainsFunc(tags, func(tag string) bool {
-		return strings.HasPrefix(tag, owner.ServicePrefix) && tag != s.name
+	facts.Shared, facts.StoredCertificates = b != nil && !g.Owned, seen.actual.Certificates
+	facts.Certificates = r.certificates.Choose(ctx, r.cluster, seen.intent.Secrets(), b, listErr)
+
+	confined := false
+	if g.Exposed {
+		seen.intent, confined = seen.intent.Confined(facts)
+	}
+	var problems error
+	seen.desired, seen.notices, problems = seen.intent.Resolve(facts)
+	seen.certain = plan.Certain{Members: !spec.MembersUndetermined(in, seen.invalid) && r.endpointsErr == nil, Ranges: !spec.RangesUndetermined(cloud.Join(seen.invalid, problems))}
+	if seen.invalid == nil {
+		seen.invalid = cloud.Join(problems, r.certificates.CheckForeign(ctx, seen.desired.Balancer.Listeners, b))
+	}
+	if facts.Shared {
+		seen.desired.Shared = b.ID
+	}
+	seen.restrict(confined, spec.ShownAddress(r.service))
+	seen.notices = append(seen.notices, seen.intent.AddressNotices(seen.desired, seen.actual, facts.Subnets)...)
+	return nil
+}
+
+// restrict takes out of the desired state what the grant denies. confined: the listeners of an exposed Service shut
+// outside clients out. shown is the address by which it is known.
+func (seen *observation) restrict(confined bool, shown string) {
+	g, b, want := &seen.grant, seen.actual.Balancer, &seen.desired.Balancer
+	if ip := seen.desired.FloatingIP; ip != nil {
+		if ip.Withheld = g.Withheld; g.Taken != "" {
+			ip.BlockedReason = g.Taken
+		}
+	}
+	want.Listeners = slices.DeleteFunc(want.Listeners, func(l tree.Listener) bool {
+		if holder := g.Reserved[l.Key()]; holder != "" {
+			seen.denied = cloud.Join(seen.denied, &plan.ConflictError{Key: l.Key(), Balancer: b.Name, Holders: []string{holder}})
+		}
+		return g.Reserved[l.Key()] != ""
 	})
+	notice := func(reason, format string) {
+		seen.notices = append(seen.notices, spec.Notice{Reason: reason, Message: fmt.Sprintf(format, b.ID)})
+	}
+	const exposed = "the Service is internal, but shares load balancer %s, which has a floating IP"
+	switch {
+	case g.Awaited:
+		seen.denied = cloud.Join(seen.denied, fmt.Errorf("the owner of load balancer %s has not attached its floating IP yet", b.ID))
+	case g.Exposed && confined:
+		notice(eventExposed.Reason, exposed+". Only clients in the project's own subnets, or in private source ranges, can connect")
+	case g.Exposed && b.HasVIP(shown):
+		notice(eventExposed.Reason, exposed+". It can be reached from outside: this load balancer cannot limit its clients")
+	case g.Exposed:
+		want.Listeners = []tree.Listener{}
+		seen.denied = cloud.Join(seen.denied, fmt.Errorf(exposed+" and cannot limit its clients; the Service is not served until the others have left", b.ID))
+	}
+	if g.Outside {
+		notice(spec.SettingNotSupported, "restrict=sharing in cloud.conf does not allow load balancer %s for this namespace; the Service stays on it, and could not return")
+	}
 }
 
-// floatingIPs are those on the VIP port, those that the Service left behind, and the one that it asks for. If the port
-// has the wanted one, and a single Service that is not being deleted is read, no others are looked up.
-func (c *Controller) floatingIPs(ctx context.Context, reader *listReader, s *serviceInfo, on *foundBalancer, desired *tree.Desired) ([]tree.FloatingIP, error) {
-	wanted := []string{desired.KnownAddress} // no floating IP has an empty address
-	if desired.FloatingIP != nil {
-		wanted = append(wanted, desired.FloatingIP.Address)
+// readPorts reads the ports that carry the Service's groups or are to, and the VIP port where that is to be written.
+func (r *reconcile) readPorts(ctx context.Context, seen *observation, world *assign.Input) (err error) {
+	var ids []string
+	group, vip := seen.desired.SecurityGroup, ""
+	if group != nil {
+		ids = slices.Clone(group.PortIDs)
 	}
-	if b := on.balancer; reader.filtered && b != nil && !desired.Gone {
-		found, err := reader.cloud.FloatingIPs(ctx, b.Public().PortID)
-		if err != nil || coversFloatingIPs(found, desired) {
-			return found, err
-		}
+	if b := seen.actual.Balancer; b != nil && seen.desired.PortDescription != nil && b.Provisioning != tree.PendingDelete {
+		vip = b.Public().PortID
+		ids = append(ids, vip)
 	}
-	all, err := reader.addresses.Get(ctx, reader.maxAge(true))
-	if err != nil {
-		return nil, err
+	seen.actual.Ports, err = r.inventory.Ports(ctx, portListAge, ids, seen.actual.SecurityGroups)
+	if err == nil && vip != "" && !slices.ContainsFunc(seen.actual.Ports, func(p tree.Port) bool { return p.ID == vip }) {
+		seen.actual.Ports, err = r.inventory.Ports(ctx, 0, ids, seen.actual.SecurityGroups) // it is newer than the list
 	}
-	ports := on.ports()
-	found := filter(all, func(ip *tree.FloatingIP) bool {
-		return ip.PortID != "" && slices.Contains(ports, ip.PortID) || slices.Contains(wanted, ip.Address) || s.ownsFloatingIP(ip)
-	})
-	slices.SortFunc(found, func(a, b tree.FloatingIP) int { return strings.Compare(a.ID, b.ID) })
-	return found, nil
-}
-
-// ports are the VIP ports of the load balancers on which the Service is or was.
-func (c *foundBalancer) ports() []string {
-	var ports []string
-	if c.balancer != nil {
-		ports = append(ports, c.balancer.Public().PortID)
+	if err != nil || group == nil {
+		return err
 	}
-	for i := range c.former {
-		ports = append(ports, c.former[i].Public().PortID)
+	if leftOut := plan.MatchGroups(group, &seen.actual, world.Groups); len(leftOut) > 0 {
+		seen.notices = append(seen.notices, spec.Notice{Reason: spec.NodesShutOut, Message: fmt.Sprintf(
+			"the managed security group cannot be added to %d of %d node ports, because some ports have stateful groups and others stateless ones: %s, …",
+			len(leftOut), len(leftOut)+len(group.PortIDs), leftOut[0])})
 	}
-	return ports
-}
-
-// ownsFloatingIP reports whether the floating IP was created or kept for the Service.
-func (s *serviceInfo) ownsFloatingIP(ip *tree.FloatingIP) bool {
-	return s.cluster.CreatedFloatingIP(s.owner, ip.Description) || s.cluster.KeptFloatingIP(s.owner, ip.Description)
-}
-
-// filter copies the matching items into a slice of their own size. The result is remembered for
-// each Service, so it must not hold room for the whole project's list.
-func filter[T any](all []T, which func(*T) bool) []T {
-	var few []T
-	for i := range all {
-		if which(&all[i]) {
-			few = append(few, all[i])
-		}
-	}
-	return few
-}
-
-// coversFloatingIPs reports whether those on the VIP port are all that the Service can need: one
-// is at the address that it wants, and at the one that it shows.
-func coversFloatingIPs(onPort []tree.FloatingIP, desired *tree.Desired) bool {
-	return desired.FloatingIP == nil || slices.ContainsFunc(onPort, func(ip tree.FloatingIP) bool {
-		wanted := cmp.Or(desired.FloatingIP.Address, ip.Address) == ip.Address
-		return wanted && cmp.Or(desired.KnownAddress, ip.Address) == ip.Address
-	})
-}
-
-// securityGroups are those of the Service's generated name, if groups are managed or the Service is being deleted.
-func (c *Controller) securityGroups(ctx context.Context, reader *listReader, s *serviceInfo, desired *tree.Desired) ([]tree.SecurityGroup, error) {
-	if desired.SecurityGroup == nil && !desired.Gone {
-		return nil, nil
-	}
-	name := owner.SecurityGroupName(s.owner)
-	if reader.filtered {
-		return reader.cloud.SecurityGroups(ctx, name)
-	}
-	all, err := reader.groups.Get(ctx, reader.maxAge(false))
-	if err != nil {
-		return nil, err
-	}
-	var found []tree.SecurityGroup
-	for _, group := range all {
-		if group.Name == name {
-			found = append(found, group)
-		}
-	}
-	return found, nil
-}
-
-// ports are those that carry the Service's groups or are to carry them, and the
-// VIP port where something is to be written on it.
-func (c *Controller) ports(ctx context.Context, reader *listReader, seen *observation, e observeOptions) ([]tree.Port, error) {
-	wanted, groups := portsWanted(seen), map[string]bool{}
-	for i := range seen.actual.SecurityGroups {
-		groups[seen.actual.SecurityGroups[i].ID] = true
-	}
-	if len(wanted) == 0 && len(groups) == 0 {
-		return nil, nil
-	}
-	age := portCacheTTL
-	if e.freshPorts {
-		age = 0
-	}
-	all, err := reader.cloud.Ports(ctx, age)
-	if err != nil {
-		return nil, err
-	}
-	var found []tree.Port
-	for i := range all {
-		carries := slices.ContainsFunc(all[i].SecurityGroupIDs, func(id string) bool { return groups[id] })
-		if carries || wanted[all[i].ID] {
-			found = append(found, all[i])
-		}
-	}
-	slices.SortFunc(found, func(a, b tree.Port) int { return strings.Compare(a.ID, b.ID) })
-	return found, nil
-}
-
-func portsWanted(seen *observation) map[string]bool {
-	wanted := map[string]bool{}
-	if group := seen.desired.SecurityGroup; group != nil {
-		for _, id := range group.PortIDs {
-			wanted[id] = true
-		}
-	}
-	if seen.desired.PortDescription != nil && seen.actual.Balancer != nil {
-		wanted[seen.actual.Balancer.Public().PortID] = true
-	}
-	return wanted
+	return nil
 }

@@ -29,6 +29,7 @@ var withoutEffect = map[string]string{
 	"cascade-delete":                     "it says how things are deleted",
 	"max-shared-lb":                      "it counts when a Service joins others",
 	"manage-security-groups":             "a group that was made stays: TestSecurityGroupsStay",
+	"restrict":                           "it only refuses: TestRestrict_*",
 	"container-store":                    "it says how references are checked",
 	"use-octavia":                        "retired",
 	"node-security-group":                "retired",

@@ -27,8 +27,7 @@ func (w *fixture) wantMembers(when, what string, want int, of func(simulator.Mem
 
 func monitorPort(m simulator.MemberState) int { return m.MonitorPort }
 
-// A new leader learns the members of Services with several ports from the status
-// tree, which tells neither their weights nor where they are watched.
+// A new leader corrects weights and monitor ports that changed while no process ran.
 func TestMembersAfterARestart(t *testing.T) {
 	cluster := func(s *v1.Service) {
 		s.Spec.ExternalTrafficPolicy, s.Spec.HealthCheckNodePort = v1.ServiceExternalTrafficPolicyCluster, 0

@@ -95,8 +95,8 @@ func TestASharedLoadBalancerInErrorIsDeletedByHand(t *testing.T) {
 		pass(7 * time.Minute)
 		w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
 		pass(7 * time.Minute)
-		if wrong := w.flaw("web") + w.flaw("api"); wrong != "" {
-			t.Error(wrong)
+		if b := w.balancer("web"); len(b.Listeners) != 2 || w.get("api").Annotations[idKey] != b.ID || w.shows("api") != w.shows("web") {
+			t.Errorf("both are to be on the owner's new load balancer: %d listeners, api has %v", len(b.Listeners), w.get("api").Annotations)
 		}
 	})
 }

@@ -132,10 +132,9 @@ func TestNodesJoinBesideALoadBalancerThatIsBusy(t *testing.T) {
 func TestAStuckLoadBalancerIsSaid(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.cloud.SetLoadBalancerStatus(w.balancer("web").ID, "PENDING_UPDATE")
-		changed := w.get("web")
-		changed.Spec.Ports = []v1.ServicePort{tcp(8080)}
+		pass(10 * time.Second)
 		began := time.Now()
-		_, err := p.controller.EnsureLoadBalancer(t.Context(), clusterName, changed, nil)
+		_, err := p.controller.EnsureLoadBalancer(t.Context(), clusterName, w.get("web"), nil)
 		if err == nil || strings.Count(err.Error(), "it is still being changed after") != 1 {
 			t.Errorf("got %v, want it said once that the load balancer is being changed", err)
 		}

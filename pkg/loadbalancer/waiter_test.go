@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
@@ -30,7 +31,7 @@ func TestOneWaiterPollsForAll(t *testing.T) {
 		w := newFixture(t, 0)
 		w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: 75 * time.Second, Delete: 5 * time.Second})
 		client, _ := w.client()
-		waiter := loadbalancer.NewWaiter(client, func(string) bool { return false })
+		waiter := inventory.New(client)
 		var ids []string
 		for i := range 20 {
 			ids = append(ids, w.create(client, fmt.Sprint(i)))
@@ -41,8 +42,8 @@ func TestOneWaiterPollsForAll(t *testing.T) {
 			var all sync.WaitGroup
 			for _, id := range ids {
 				all.Go(func() {
-					b, err := loadbalancer.Await(t.Context(), waiter, id, loadbalancer.WorkCreate)
-					if err != nil || b.Provisioning != tree.Active {
+					b, err := waiter.Await(t.Context(), id, inventory.Create)
+					if err != nil || b != tree.Active {
 						t.Errorf("got %+v, %v", b, err)
 					}
 				})
@@ -63,17 +64,17 @@ func TestWaitEnds(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 0)
 		client, _ := w.client()
-		waiter := loadbalancer.NewWaiter(client, func(string) bool { return false })
+		waiter := inventory.New(client)
 
 		gone := w.create(client, "gone")
 		w.cloud.DeleteLoadBalancer(gone)
-		if _, err := loadbalancer.Await(t.Context(), waiter, gone, loadbalancer.WorkDelete); !errors.Is(err, cloud.ErrNotFound) {
+		if b, err := waiter.Await(t.Context(), gone, inventory.Delete); err != nil || b != tree.Deleted {
 			t.Errorf("a load balancer that is gone: got %v", err)
 		}
 
 		failed := w.create(client, "failed")
 		w.cloud.SetLoadBalancerStatus(failed, "ERROR")
-		if b, err := loadbalancer.Await(t.Context(), waiter, failed, loadbalancer.WorkCreate); err != nil || b.Provisioning != tree.Failed {
+		if b, err := waiter.Await(t.Context(), failed, inventory.Create); err != nil || b != tree.Failed {
 			t.Errorf("one in ERROR: got %+v, %v", b, err)
 		}
 
@@ -81,12 +82,12 @@ func TestWaitEnds(t *testing.T) {
 		w.cloud.SetLoadBalancerStatus(stuck, "PENDING_UPDATE")
 		w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/loadbalancers*", Status: 503, Times: 12})
 		slow := w.create(client, "slow")
-		if b, err := loadbalancer.Await(t.Context(), waiter, slow, loadbalancer.WorkCreate); err != nil || b.Provisioning != tree.Active {
+		if b, err := waiter.Await(t.Context(), slow, inventory.Create); err != nil || b != tree.Active {
 			t.Errorf("polls that fail for a while: got %+v, %v", b, err)
 		}
 
 		w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/loadbalancers*", Status: 403, Times: 1})
-		if _, err := loadbalancer.Await(t.Context(), waiter, stuck, loadbalancer.WorkCreate); !errors.Is(err, cloud.ErrDenied) {
+		if _, err := waiter.Await(t.Context(), stuck, inventory.Create); !errors.Is(err, cloud.ErrDenied) {
 			t.Errorf("polls that are denied: got %v", err)
 		}
 	})

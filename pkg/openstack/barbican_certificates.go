@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"underlay/internal/owner"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack/session"
 )
 
-var _ loadbalancer.Certificates = (*Client)(nil)
+var _ cloudapi.Certificates = (*Client)(nil)
 
 // keyManager is Barbican (https://docs.openstack.org/barbican/latest/api/).
 var keyManager = session.Service{
@@ -69,7 +69,7 @@ func (s barbicanSecret) toTree() (tree.Certificate, bool) {
 	}, errIssued == nil && errExpires == nil
 }
 
-// StoredCertificates implements loadbalancer.Certificates.
+// StoredCertificates implements cloudapi.Certificates.
 func (c *Client) StoredCertificates(ctx context.Context, name string) ([]tree.Certificate, error) {
 	query := url.Values{"secret_type": {opaque}, "limit": {strconv.Itoa(secretPage)}}
 	if name != "" {
@@ -87,7 +87,7 @@ func (c *Client) StoredCertificates(ctx context.Context, name string) ([]tree.Ce
 	return found, err
 }
 
-// StoreCertificate implements loadbalancer.Certificates.
+// StoreCertificate implements cloudapi.Certificates.
 func (c *Client) StoreCertificate(ctx context.Context, desired tree.Certificate, pkcs12 []byte) (ref string, err error) {
 	var made barbicanSecret
 	err = c.session.Send(ctx, session.Request{
@@ -100,7 +100,7 @@ func (c *Client) StoreCertificate(ctx context.Context, desired tree.Certificate,
 	return made.ID, err
 }
 
-// DeleteCertificate implements loadbalancer.Certificates.
+// DeleteCertificate implements cloudapi.Certificates.
 func (c *Client) DeleteCertificate(ctx context.Context, ref string) error {
 	return c.session.Send(ctx, session.Request{Op: opSecretDelete, Service: keyManager, Path: []string{"secrets", path.Base(ref)}})
 }

@@ -10,13 +10,13 @@ import (
 	"underlay/internal/telemetry"
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack/session"
 	"underlay/pkg/routes"
 )
 
-var _ loadbalancer.Cloud = (*Client)(nil)
+var _ cloudapi.Cloud = (*Client)(nil)
 
 // Options tune a Client. The zero value is right for production.
 type Options = session.Options

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"underlay/internal/cloud"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack/session"
 )
@@ -49,7 +49,7 @@ func (f neutronFloatingIP) toTree() tree.FloatingIP {
 	}
 }
 
-// FloatingIPs implements loadbalancer.Addresses.
+// FloatingIPs implements cloudapi.Addresses.
 func (c *Client) FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error) {
 	if portID == "" {
 		return c.listFloatingIPs(ctx, url.Values{})
@@ -57,7 +57,7 @@ func (c *Client) FloatingIPs(ctx context.Context, portID string) ([]tree.Floatin
 	return c.listFloatingIPs(ctx, url.Values{"port_id": {portID}})
 }
 
-// FloatingIPAt implements loadbalancer.Addresses. If two external networks have the same address, it returns the first
+// FloatingIPAt implements cloudapi.Addresses. If two external networks have the same address, it returns the first
 // by ID.
 func (c *Client) FloatingIPAt(ctx context.Context, address string) (tree.FloatingIP, error) {
 	found, err := c.listFloatingIPs(ctx, url.Values{"floating_ip_address": {canonicalAddress(address)}})
@@ -92,8 +92,8 @@ func (c *Client) listFloatingIPs(ctx context.Context, query url.Values) ([]tree.
 	return out, nil
 }
 
-// CreateFloatingIP implements loadbalancer.Addresses.
-func (c *Client) CreateFloatingIP(ctx context.Context, wanted loadbalancer.FloatingIPRequest) (tree.FloatingIP, error) {
+// CreateFloatingIP implements cloudapi.Addresses.
+func (c *Client) CreateFloatingIP(ctx context.Context, wanted cloudapi.FloatingIPRequest) (tree.FloatingIP, error) {
 	made := body{"floating_network_id": wanted.NetworkID}
 	setText(made, "subnet_id", wanted.SubnetID)
 	setText(made, "floating_ip_address", wanted.Address)
@@ -112,7 +112,7 @@ func (c *Client) CreateFloatingIP(ctx context.Context, wanted loadbalancer.Float
 	return out, err
 }
 
-// UpdateFloatingIP implements loadbalancer.Addresses.
+// UpdateFloatingIP implements cloudapi.Addresses.
 func (c *Client) UpdateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) (tree.FloatingIP, error) {
 	wanted := body{}
 	if to != nil {
@@ -125,7 +125,7 @@ func (c *Client) UpdateFloatingIP(ctx context.Context, id string, to *tree.VIP, 
 	return c.floatingIP(ctx, session.Request{Op: opFloatingIPUpdate, Path: []string{"floatingips", id}, Body: body{"floatingip": wanted}})
 }
 
-// DeleteFloatingIP implements loadbalancer.Addresses.
+// DeleteFloatingIP implements cloudapi.Addresses.
 func (c *Client) DeleteFloatingIP(ctx context.Context, id string) error {
 	return c.session.Send(ctx, session.Request{Op: opFloatingIPDelete, Service: network, Path: []string{"floatingips", id}})
 }
@@ -139,7 +139,7 @@ func (c *Client) floatingIP(ctx context.Context, r session.Request) (tree.Floati
 	err := c.session.Send(ctx, r)
 	var cloudErr *cloud.Error
 	if errors.As(err, &cloudErr) && cloudErr.Type == "ExternalGatewayForFloatingIPNotFound" {
-		cloudErr.Class = loadbalancer.ErrNoGateway
+		cloudErr.Class = cloudapi.ErrNoGateway
 	}
 	if err != nil {
 		return tree.FloatingIP{}, err

@@ -77,7 +77,7 @@ func (g neutronGroup) toTree() tree.SecurityGroup {
 	return out
 }
 
-// SecurityGroups implements loadbalancer.Groups.
+// SecurityGroups implements cloudapi.Groups.
 func (c *Client) SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error) {
 	query, read := url.Values{"fields": groupFields}, c.groups.read
 	if name != "" {
@@ -101,7 +101,7 @@ func (c *Client) SecurityGroups(ctx context.Context, name string) ([]tree.Securi
 	return out, nil
 }
 
-// CreateSecurityGroup implements loadbalancer.Groups. Neutron adds rules that allow all egress.
+// CreateSecurityGroup implements cloudapi.Groups. Neutron adds rules that allow all egress.
 func (c *Client) CreateSecurityGroup(ctx context.Context, name, description string, stateless bool) (tree.SecurityGroup, error) {
 	var said struct {
 		Group neutronGroup `json:"security_group"`
@@ -121,7 +121,7 @@ func (c *Client) CreateSecurityGroup(ctx context.Context, name, description stri
 	return made, nil
 }
 
-// DeleteSecurityGroup implements loadbalancer.Groups.
+// DeleteSecurityGroup implements cloudapi.Groups.
 func (c *Client) DeleteSecurityGroup(ctx context.Context, id string) error {
 	err := c.session.Send(ctx, session.Request{Op: opGroupDelete, Service: network, Path: []string{"security-groups", id}})
 	if err != nil {
@@ -131,7 +131,7 @@ func (c *Client) DeleteSecurityGroup(ctx context.Context, id string) error {
 	return err
 }
 
-// CreateRules implements loadbalancer.Groups. It makes no call for an empty list.
+// CreateRules implements cloudapi.Groups. It makes no call for an empty list.
 func (c *Client) CreateRules(ctx context.Context, groupID, description string, rules []tree.RuleMatch) error {
 	if len(rules) == 0 {
 		return nil
@@ -158,7 +158,7 @@ func newRule(groupID, description string, rule tree.RuleMatch) body {
 	return out
 }
 
-// DeleteRule implements loadbalancer.Groups.
+// DeleteRule implements cloudapi.Groups.
 func (c *Client) DeleteRule(ctx context.Context, id string) error {
 	return c.session.Send(ctx, session.Request{Op: opRuleDelete, Service: network, Path: []string{"security-group-rules", id}})
 }

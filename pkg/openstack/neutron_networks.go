@@ -33,7 +33,7 @@ type neutronSubnet struct {
 	AddressMode string `json:"ipv6_address_mode"`
 }
 
-// ExternalNetworks implements loadbalancer.Addresses. The networks
+// ExternalNetworks implements cloudapi.Addresses. The networks
 // are sorted by id.
 func (c *Client) ExternalNetworks(ctx context.Context) ([]tree.Network, error) {
 	found, err := c.externals.Get(ctx, networksAge)
@@ -44,7 +44,7 @@ func (c *Client) ExternalNetworks(ctx context.Context) ([]tree.Network, error) {
 	return out, err
 }
 
-// Subnets implements loadbalancer.Addresses. The subnets are sorted by id.
+// Subnets implements cloudapi.Addresses. The subnets are sorted by id.
 func (c *Client) Subnets(ctx context.Context) ([]tree.Subnet, error) {
 	found, err := c.subnets.Get(ctx, networksAge)
 	out := slices.Clone(found)

@@ -83,7 +83,7 @@ func (p *neutronPort) port() neutron.Port {
 // port.
 const urgentAge = 10 * time.Second
 
-// Ports implements routes.PortAPI, instances.Cloud and loadbalancer.Groups. It returns all ports of the project, with
+// Ports implements routes.PortAPI, instances.Cloud and cloudapi.Groups. It returns all ports of the project, with
 // one exception. If the client has a scope (SetPortScope), the project has many ports outside it, and maxAge is
 // urgentAge or more, it returns only
 //
@@ -158,13 +158,13 @@ func (c *Client) SetAddressPairs(ctx context.Context, portID string, revision in
 	return c.updatePort(ctx, opPortUpdate, portID, &revision, body{"allowed_address_pairs": desired})
 }
 
-// SetPortGroups implements loadbalancer.Groups.
+// SetPortGroups implements cloudapi.Groups.
 func (c *Client) SetPortGroups(ctx context.Context, portID string, revision int, groupIDs []string) error {
 	_, err := c.updatePort(ctx, opPortUpdate, portID, &revision, body{"security_groups": append([]string{}, groupIDs...)})
 	return err
 }
 
-// DescribePort implements loadbalancer.Groups.
+// DescribePort implements cloudapi.Groups.
 func (c *Client) DescribePort(ctx context.Context, portID, description string) error {
 	_, err := c.updatePort(ctx, opPortDescribe, portID, nil, body{"description": description})
 	return err

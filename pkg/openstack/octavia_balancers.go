@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack/session"
 )
@@ -151,8 +151,8 @@ func (c *Client) sendOctavia(ctx context.Context, r session.Request) error {
 // statusFields are what a waiter polls.
 var statusFields = []string{"id", "provisioning_status", "operating_status", "updated_at"}
 
-// LoadBalancers implements loadbalancer.Balancers. An id that does not exist yields an empty list.
-func (c *Client) LoadBalancers(ctx context.Context, query loadbalancer.BalancerQuery) ([]tree.Balancer, error) {
+// LoadBalancers implements cloudapi.Balancers. An id that does not exist yields an empty list.
+func (c *Client) LoadBalancers(ctx context.Context, query cloudapi.BalancerQuery) ([]tree.Balancer, error) {
 	asked := url.Values{}
 	if query.StatusOnly && query.Name == "" && query.Tag == "" {
 		asked["fields"] = statusFields
@@ -182,12 +182,12 @@ func (c *Client) LoadBalancers(ctx context.Context, query loadbalancer.BalancerQ
 
 // matches compares name and tag. With allow_filtering=false Octavia ignores all filters but that for the project
 // (octavia/api/common/pagination.py, apply).
-func (b octaviaBalancer) matches(query loadbalancer.BalancerQuery) bool {
+func (b octaviaBalancer) matches(query cloudapi.BalancerQuery) bool {
 	return (query.Name == "" || b.Name == query.Name) && (query.Tag == "" || slices.Contains(sorted(b.Tags), query.Tag))
 }
 
 // balancer reads one load balancer by its id, and omits it if it does not match the rest of the query.
-func (c *Client) balancer(ctx context.Context, query loadbalancer.BalancerQuery, asked url.Values) ([]tree.Balancer, error) {
+func (c *Client) balancer(ctx context.Context, query cloudapi.BalancerQuery, asked url.Values) ([]tree.Balancer, error) {
 	var said struct {
 		Balancer octaviaBalancer `json:"loadbalancer"`
 	}
@@ -250,7 +250,7 @@ func additionalPort(ports []tree.Port, balancerID, address string) string {
 	return ""
 }
 
-// CreateLoadBalancer implements loadbalancer.BalancerWriter.
+// CreateLoadBalancer implements cloudapi.BalancerWriter.
 func (c *Client) CreateLoadBalancer(ctx context.Context, desired tree.Balancer) (tree.Balancer, error) {
 	var said struct {
 		Balancer octaviaBalancer `json:"loadbalancer"`
@@ -267,8 +267,8 @@ func (c *Client) CreateLoadBalancer(ctx context.Context, desired tree.Balancer) 
 	return made[0], nil
 }
 
-// UpdateLoadBalancer implements loadbalancer.BalancerWriter.
-func (c *Client) UpdateLoadBalancer(ctx context.Context, id string, change loadbalancer.BalancerChange) error {
+// UpdateLoadBalancer implements cloudapi.BalancerWriter.
+func (c *Client) UpdateLoadBalancer(ctx context.Context, id string, change cloudapi.BalancerChange) error {
 	wanted := body{}
 	setTo(wanted, "name", change.Name)
 	setTo(wanted, "description", change.Description)
@@ -280,7 +280,7 @@ func (c *Client) UpdateLoadBalancer(ctx context.Context, id string, change loadb
 	})
 }
 
-// DeleteLoadBalancer implements loadbalancer.BalancerWriter.
+// DeleteLoadBalancer implements cloudapi.BalancerWriter.
 func (c *Client) DeleteLoadBalancer(ctx context.Context, id string, cascade bool) error {
 	var query url.Values
 	if cascade {
@@ -289,7 +289,7 @@ func (c *Client) DeleteLoadBalancer(ctx context.Context, id string, cascade bool
 	return c.sendOctavia(ctx, session.Request{Op: opBalancerDelete, Path: []string{"lbaas", "loadbalancers", id}, Query: query})
 }
 
-// FailoverLoadBalancer implements loadbalancer.BalancerWriter.
+// FailoverLoadBalancer implements cloudapi.BalancerWriter.
 func (c *Client) FailoverLoadBalancer(ctx context.Context, id string) error {
 	return c.sendOctavia(ctx, session.Request{Op: opBalancerFailover, Path: []string{"lbaas", "loadbalancers", id, "failover"}})
 }

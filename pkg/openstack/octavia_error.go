@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"underlay/internal/cloud"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/openstack/session"
 )
 
@@ -59,9 +59,9 @@ var vipErrorClasses = []struct {
 	part  string
 	class error
 }{
-	{"already allocated", loadbalancer.ErrAddressTaken},
-	{"The IP address", loadbalancer.ErrAddressTaken}, // … is in use
-	{neutronConflictText, loadbalancer.ErrAddressTaken},
+	{"already allocated", cloudapi.ErrAddressTaken},
+	{"The IP address", cloudapi.ErrAddressTaken}, // … is in use
+	{neutronConflictText, cloudapi.ErrAddressTaken},
 	{"No more IP addresses", cloud.ErrQuota},
 	{"Quota exceeded", cloud.ErrQuota},
 	{"cannot be directly assigned", cloud.ErrInvalid}, // the subnet assigns addresses automatically
@@ -80,7 +80,7 @@ func classifyCreateError(said session.ErrorResponse) error {
 	provider := strings.HasPrefix(said.Message, "Provider '") && strings.Contains(said.Message, "reports error")
 	switch {
 	case said.Status == http.StatusForbidden && said.IsQuota() && strings.HasSuffix(said.Message, "Member"):
-		return loadbalancer.ErrMemberQuota
+		return cloudapi.ErrMemberQuota
 	case said.Status != http.StatusConflict && (said.Status != http.StatusInternalServerError || !provider):
 		return nil
 	}
@@ -90,7 +90,7 @@ func classifyCreateError(said session.ErrorResponse) error {
 		}
 	}
 	if provider {
-		return loadbalancer.ErrProvider
+		return cloudapi.ErrProvider
 	}
 	return nil
 }

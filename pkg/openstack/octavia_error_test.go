@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"underlay/internal/cloud"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/test/scripted"
 )
@@ -75,13 +75,13 @@ func TestOctaviaErrors(t *testing.T) {
 		{"create", 403, octaviaFault("Policy does not allow this request to be performed."), cloud.ErrDenied},
 		{"create", 400, octaviaFault("Subnet " + otherID + " not found."), cloud.ErrInvalid},
 		{"create", 501, octaviaFault("Provider 'ovn' does not support a requested option: x"), cloud.ErrUnsupported},
-		{"create", 403, octaviaFault("Quota has been met for resources: Member"), loadbalancer.ErrMemberQuota},
-		{"create", 409, octaviaFault("IP address 192.0.2.5 already allocated in subnet " + otherID), loadbalancer.ErrAddressTaken},
+		{"create", 403, octaviaFault("Quota has been met for resources: Member"), cloudapi.ErrMemberQuota},
+		{"create", 409, octaviaFault("IP address 192.0.2.5 already allocated in subnet " + otherID), cloudapi.ErrAddressTaken},
 		{"create", 500, octaviaFault("Internal error"), cloud.ErrAmbiguous},
-		{"create", 500, octaviaFault("Provider 'amphora' reports error: x"), loadbalancer.ErrProvider},
+		{"create", 500, octaviaFault("Provider 'amphora' reports error: x"), cloudapi.ErrProvider},
 		{"create", 500, octaviaFault("Provider 'amphora' reports error: x"), cloud.ErrUnavailable},
 		{"create", 500, octaviaFault("Provider 'amphora' reports error: Port security must be enabled on the VIP network."), cloud.ErrInvalid},
-		{"create", 500, octaviaFault("Provider 'ovn' reports error: IP address 192.0.2.5 already allocated in subnet " + otherID), loadbalancer.ErrAddressTaken},
+		{"create", 500, octaviaFault("Provider 'ovn' reports error: IP address 192.0.2.5 already allocated in subnet " + otherID), cloudapi.ErrAddressTaken},
 		{"create", 500, octaviaFault("Provider 'ovn' reports error: IPv6 address fd00::5 cannot be directly assigned to a port on subnet " + otherID + " as the subnet is configured for automatic addresses"), cloud.ErrInvalid},
 		{"create", 500, octaviaFault("Provider 'ovn' reports error: IP address 192.0.2.5 is not a valid IP for the specified subnet."), cloud.ErrInvalid},
 		{"create", 500, octaviaFault("Provider 'ovn' reports error: No more IP addresses available on network " + otherID + "."), cloud.ErrQuota},
@@ -170,7 +170,7 @@ func TestOctaviaEndpoints(t *testing.T) {
 			if got, err := client.APIVersion(t.Context()); err != nil || got != (tree.Version{Major: 2, Minor: 26}) {
 				t.Errorf("%s: got %v, %v; want 2.26", url, got, err)
 			}
-			if _, err := client.LoadBalancers(t.Context(), loadbalancer.BalancerQuery{}); err != nil {
+			if _, err := client.LoadBalancers(t.Context(), cloudapi.BalancerQuery{}); err != nil {
 				t.Error(err)
 			}
 			if got := cloudy.Calls[0].URL.String(); got != want {
@@ -187,7 +187,7 @@ func TestNoOctavia(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := newTestClient(t, &scripted.Cloud{})
 		_, one := client.APIVersion(t.Context())
-		_, two := client.LoadBalancers(t.Context(), loadbalancer.BalancerQuery{})
+		_, two := client.LoadBalancers(t.Context(), cloudapi.BalancerQuery{})
 		three := client.DeletePool(t.Context(), poolID)
 		for i, err := range []error{one, two, three} {
 			if !errors.Is(err, cloud.ErrUnsupported) || !strings.Contains(err.Error(), "[LoadBalancer]") {
@@ -216,7 +216,7 @@ func TestOctaviaRefusesWhatIsNoID(t *testing.T) {
 	ctx := t.Context()
 	for name, call := range map[string]func() error{
 		"balancer": func() error {
-			_, err := client.LoadBalancers(ctx, loadbalancer.BalancerQuery{ID: "../pools"})
+			_, err := client.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: "../pools"})
 			return err
 		},
 		"members": func() error { _, err := client.Members(ctx, ""); return err },

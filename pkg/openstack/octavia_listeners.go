@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack/session"
 )
@@ -129,7 +129,7 @@ func newListener(desired tree.Listener) body {
 	return out.withoutNone()
 }
 
-// Listeners implements loadbalancer.Balancers.
+// Listeners implements cloudapi.Balancers.
 func (c *Client) Listeners(ctx context.Context, balancerID string) ([]tree.Listener, error) {
 	found, err := session.Select(ctx, c.session, partListing(opListenerList, balancerID, "lbaas", "listeners"),
 		func(l *octaviaListener) bool { return isPartOf(balancerID, l.Balancers) })
@@ -162,7 +162,7 @@ func isPartOf(balancerID string, parents []onlyID) bool {
 	return balancerID == "" || slices.Contains(parents, onlyID{ID: balancerID})
 }
 
-// CreateListener implements loadbalancer.ListenerWriter.
+// CreateListener implements cloudapi.ListenerWriter.
 func (c *Client) CreateListener(ctx context.Context, balancerID, poolID string, desired tree.Listener) (tree.Listener, error) {
 	wanted := newListener(desired)
 	wanted["loadbalancer_id"] = balancerID
@@ -179,8 +179,8 @@ func (c *Client) CreateListener(ctx context.Context, balancerID, poolID string, 
 	return said.Listener.toTree(balancerID), nil
 }
 
-// UpdateListener implements loadbalancer.ListenerWriter.
-func (c *Client) UpdateListener(ctx context.Context, id string, change loadbalancer.ListenerChange) error {
+// UpdateListener implements cloudapi.ListenerWriter.
+func (c *Client) UpdateListener(ctx context.Context, id string, change cloudapi.ListenerChange) error {
 	wanted := body{}
 	setTo(wanted, "name", change.Name)
 	setList(wanted, "tags", change.Tags)
@@ -191,7 +191,7 @@ func (c *Client) UpdateListener(ctx context.Context, id string, change loadbalan
 	})
 }
 
-// DeleteListener implements loadbalancer.ListenerWriter.
+// DeleteListener implements cloudapi.ListenerWriter.
 func (c *Client) DeleteListener(ctx context.Context, id string) error {
 	return c.sendOctavia(ctx, session.Request{Op: opListenerDelete, Path: []string{"lbaas", "listeners", id}})
 }

@@ -64,7 +64,7 @@ func newMonitor(desired tree.Monitor) body {
 	return out
 }
 
-// Monitors implements loadbalancer.Balancers.
+// Monitors implements cloudapi.Balancers.
 func (c *Client) Monitors(ctx context.Context) ([]tree.Monitor, error) {
 	found, err := session.Collect[octaviaMonitor](ctx, c.session, partListing(opMonitorList, "", "lbaas", "healthmonitors"))
 	if err != nil {
@@ -78,12 +78,12 @@ func (c *Client) Monitors(ctx context.Context) ([]tree.Monitor, error) {
 	return out, nil
 }
 
-// Monitor implements loadbalancer.Balancers.
+// Monitor implements cloudapi.Balancers.
 func (c *Client) Monitor(ctx context.Context, id string) (tree.Monitor, error) {
 	return c.monitor(ctx, session.Request{Op: opMonitorGet, Path: []string{"lbaas", "healthmonitors", id}})
 }
 
-// CreateMonitor implements loadbalancer.PoolWriter.
+// CreateMonitor implements cloudapi.PoolWriter.
 func (c *Client) CreateMonitor(ctx context.Context, poolID string, desired tree.Monitor) (tree.Monitor, error) {
 	wanted := newMonitor(desired)
 	wanted["pool_id"] = poolID
@@ -92,7 +92,7 @@ func (c *Client) CreateMonitor(ctx context.Context, poolID string, desired tree.
 	})
 }
 
-// UpdateMonitor implements loadbalancer.PoolWriter. The type is never
+// UpdateMonitor implements cloudapi.PoolWriter. The type is never
 // written: it cannot change.
 func (c *Client) UpdateMonitor(ctx context.Context, id string, change tree.Monitor) error {
 	wanted := body{}
@@ -102,7 +102,7 @@ func (c *Client) UpdateMonitor(ctx context.Context, id string, change tree.Monit
 	})
 }
 
-// DeleteMonitor implements loadbalancer.PoolWriter.
+// DeleteMonitor implements cloudapi.PoolWriter.
 func (c *Client) DeleteMonitor(ctx context.Context, id string) error {
 	return c.sendOctavia(ctx, session.Request{Op: opMonitorDelete, Path: []string{"lbaas", "healthmonitors", id}})
 }

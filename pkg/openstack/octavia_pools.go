@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack/session"
 )
@@ -141,7 +141,7 @@ func newPoolWithChildren(desired tree.Pool) body {
 	return out
 }
 
-// Pools implements loadbalancer.Balancers.
+// Pools implements cloudapi.Balancers.
 func (c *Client) Pools(ctx context.Context, balancerID string) ([]tree.Pool, error) {
 	found, err := session.Select(ctx, c.session, partListing(opPoolList, balancerID, "lbaas", "pools"),
 		func(p *octaviaPool) bool { return isPartOf(balancerID, p.Balancers) })
@@ -156,7 +156,7 @@ func (c *Client) Pools(ctx context.Context, balancerID string) ([]tree.Pool, err
 	return out, nil
 }
 
-// CreatePool implements loadbalancer.PoolWriter.
+// CreatePool implements cloudapi.PoolWriter.
 func (c *Client) CreatePool(ctx context.Context, balancerID string, desired tree.Pool) (tree.Pool, error) {
 	wanted := newPool(desired)
 	wanted["loadbalancer_id"] = balancerID
@@ -172,8 +172,8 @@ func (c *Client) CreatePool(ctx context.Context, balancerID string, desired tree
 	return said.Pool.toTree(balancerID), nil
 }
 
-// UpdatePool implements loadbalancer.PoolWriter.
-func (c *Client) UpdatePool(ctx context.Context, id string, change loadbalancer.PoolChange) error {
+// UpdatePool implements cloudapi.PoolWriter.
+func (c *Client) UpdatePool(ctx context.Context, id string, change cloudapi.PoolChange) error {
 	wanted := body{}
 	setTo(wanted, "name", change.Name)
 	setList(wanted, "tags", change.Tags)
@@ -202,7 +202,7 @@ func (c *Client) setTLSDefaults(ctx context.Context, wanted body) error {
 	return nil
 }
 
-// DeletePool implements loadbalancer.PoolWriter.
+// DeletePool implements cloudapi.PoolWriter.
 func (c *Client) DeletePool(ctx context.Context, id string) error {
 	return c.sendOctavia(ctx, session.Request{Op: opPoolDelete, Path: []string{"lbaas", "pools", id}})
 }

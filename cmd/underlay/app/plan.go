@@ -15,7 +15,6 @@ import (
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/readiness"
-	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/routes"
 )
 
@@ -121,28 +120,10 @@ func (o *clusterOptions) planChanges(ctx context.Context, s *clusterState) (*pla
 	}
 	identity := func(context.Context) (string, error) { return s.uid, nil }
 	services := func() []*v1.Service { return s.services }
-	if f.services, err = loadbalancer.New(fullMembers{s.cloud}, s.kubernetes, identity, nodes, services, options).Plan(ctx); err != nil {
+	if f.services, err = loadbalancer.New(s.cloud, s.kubernetes, identity, nodes, services, options).Plan(ctx); err != nil {
 		return nil, fmt.Errorf("plan load balancers: %w", err)
 	}
 	return f, nil
-}
-
-// fullMembers reads complete members. A running controller uses those in the status tree and reads
-// the rest later.
-type fullMembers struct{ loadbalancer.Cloud }
-
-// StatusMembers returns members with all their fields, with one more call for each pool.
-func (c fullMembers) StatusMembers(ctx context.Context, balancerID string) (map[string][]tree.Member, error) {
-	all, err := c.Cloud.StatusMembers(ctx, balancerID)
-	if err != nil {
-		return nil, err
-	}
-	for pool := range all {
-		if all[pool], err = c.Members(ctx, pool); err != nil {
-			return nil, err
-		}
-	}
-	return all, nil
 }
 
 // stepCount returns the number of steps, errorCount that of Services with an error.

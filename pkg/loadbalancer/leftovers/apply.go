@@ -12,6 +12,8 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -50,19 +52,18 @@ func ReadProject(ctx context.Context, c Cloud) (p Project, err error) {
 	return p, nil
 }
 
-// Remover applies the steps of jobs through the applier and the poller of a loadbalancer.Controller.
-// It is safe for concurrent use.
+// Remover applies the steps of jobs. It is safe for concurrent use.
 type Remover struct {
 	// Allow, if set, is called last before each attempt at a step; an error ends the step.
 	Allow func(context.Context, step.Step) error
 
-	cloud      Cloud
-	controller *loadbalancer.Controller
+	cloud   Cloud
+	applier *apply.Applier
 }
 
 // NewRemover returns a Remover. It makes no call.
 func NewRemover(c Cloud) *Remover {
-	return &Remover{cloud: c, controller: loadbalancer.NewForCleanUp(c)}
+	return &Remover{cloud: c, applier: &apply.Applier{Cloud: c, Inventory: inventory.New(c)}}
 }
 
 // Apply applies one step of a job and returns when it is done: for a load
@@ -72,7 +73,7 @@ func (r *Remover) Apply(ctx context.Context, job Job, s step.Step) error {
 	if _, ok := s.(plan.DeleteFloatingIP); ok {
 		job.BalancerID = "" // an earlier step has deleted it
 	}
-	return r.controller.CleanUp(ctx, job.BalancerID, func(b *tree.Balancer) (step.Step, error) {
+	return r.applier.CleanUp(ctx, job.BalancerID, func(b *tree.Balancer) (step.Step, error) {
 		now, err := r.recheck(ctx, job, s, b)
 		if err == nil && now != nil && r.Allow != nil {
 			err = r.Allow(ctx, s)

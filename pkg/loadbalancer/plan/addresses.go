@@ -17,15 +17,15 @@ func (v *view) planFloatingIP() []step.Step {
 	intent, current := v.desired.FloatingIP, v.currentAddress()
 	switch {
 	case intent == nil && current == nil:
-		return append(v.describePort(), v.dropIdleAddresses()...)
+		return v.dropIdleAddresses()
 	case intent == nil:
-		return slices.Concat(v.removeFloatingIP(current), v.describePort(), v.dropIdleAddresses(current.ID))
+		return slices.Concat(v.removeFloatingIP(current), v.dropIdleAddresses(current.ID))
 	}
 	steps, used := v.attachWanted(intent, current)
 	if old := v.manuallyReplacedIP(intent, current); old != nil {
 		steps, used = append(steps, v.keepAddress(old)...), append(used, old.ID)
 	}
-	return slices.Concat(steps, v.describePort(), v.dropIdleAddresses(used...))
+	return slices.Concat(steps, v.dropIdleAddresses(used...))
 }
 
 // attachWanted returns the steps to the wanted floating IP, and the ids of
@@ -34,7 +34,7 @@ func (v *view) attachWanted(intent *tree.DesiredFloatingIP, current *tree.Floati
 	found := v.candidate(intent)
 	used := idsOf(current, found)
 	switch {
-	case current == nil && intent.Unusable, found == nil && (intent.NetworkID == "" || intent.BlockedReason != ""):
+	case current == nil && (intent.Unusable || intent.Withheld != ""), found == nil && (intent.NetworkID == "" || intent.BlockedReason != ""):
 		return nil, used
 	case current == nil && !v.ownsBalancer():
 		return nil, nil
@@ -298,8 +298,18 @@ func (v *view) deletable(f *tree.FloatingIP) bool {
 	if b := cmp.Or(v.balancer, v.deleting); b != nil {
 		port = b.Public().PortID
 	}
-	other := owner.DescribedCluster(f.Description)
-	return v.madeForService(f) || v.desired.Gone && v.knownAddress(f) || f.PortID != "" && f.PortID == port && (other == "" || other == v.desired.Cluster.UID)
+	return v.madeForService(f) || v.madeInCluster(f) && (v.desired.Gone && v.knownAddress(f) || f.PortID != "" && f.PortID == port)
+}
+
+// madeInCluster reports whether the description of a floating IP names no other cluster: by its mark or, without one,
+// by a name that is neither today's nor that in the load balancer's.
+func (v *view) madeInCluster(f *tree.FloatingIP) bool {
+	if uid := owner.DescribedCluster(f.Description); uid != "" {
+		return uid == v.desired.Cluster.UID
+	}
+	name, _ := owner.ParseDescription(f.Description)
+	b := cmp.Or(v.balancer, v.deleting)
+	return name == "" || name == v.desired.Cluster.Name || b != nil && name == owner.ClusterOfBalancerName(b.Name)
 }
 
 // movable reports whether the floating IP may be moved or deleted: it is detached, or on the VIP port of a load

@@ -49,9 +49,16 @@ func (v *view) whyCreate() string {
 	}
 }
 
-// serial reports whether listeners and pools are created one by one.
+// serial reports whether listeners and pools are created one by one. So they are with TLS settings that nobody has
+// checked, or that may be why the load balancer is recreated: in one request, one refused port would stop all, and each
+// refusal would leave a VIP port behind.
 func (v *view) serial() bool {
-	return v.desired.Serial || !v.desired.Capabilities.FullyPopulatedCreate()
+	unchecked := func(ref string) bool {
+		return !tree.IsPendingRef(ref) && !slices.ContainsFunc(v.actual.Certificates, func(c tree.Certificate) bool { return c.Ref == ref })
+	}
+	return v.desired.Serial || !v.desired.Capabilities.FullyPopulatedCreate() || slices.ContainsFunc(v.desired.Balancer.Listeners, func(l tree.Listener) bool {
+		return l.Protocol == tree.TerminatedHTTPS && (v.recreate() || l.Settings.TLSCiphers != nil || slices.ContainsFunc(l.Settings.Refs(), unchecked))
+	})
 }
 
 // makeParts adds to the new load balancer, one by one, the parts that its provider does not accept in the same request:

@@ -112,30 +112,3 @@ func pointers[T any](all []T) []*T {
 	}
 	return out
 }
-
-// WithRefs returns the step with some certificate references replaced.
-func WithRefs(s step.Step, others map[string]string) step.Step {
-	switch s := s.(type) {
-	case CreateLoadBalancer:
-		s.Desired.Listeners = slices.Clone(s.Desired.Listeners)
-		for i := range s.Desired.Listeners {
-			s.Desired.Listeners[i].Settings = s.Desired.Listeners[i].Settings.WithRefs(others)
-		}
-		return s
-	case CreateListener:
-		s.Desired.Settings = s.Desired.Settings.WithRefs(others)
-		return s
-	case UpdateListener:
-		s.Settings = s.Settings.WithRefs(others)
-		return s
-	case DeleteListener:
-		if s.For != nil {
-			create := *s.For
-			create.Desired.Settings = create.Desired.Settings.WithRefs(others)
-			s.For = &create
-		}
-		return s
-	default:
-		return s
-	}
-}

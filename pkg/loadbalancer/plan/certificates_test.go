@@ -2,11 +2,9 @@ package plan_test
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
-	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -58,28 +56,5 @@ func TestCertificatesComeBeforeAndGoAfterTheirListeners(t *testing.T) {
 		if text := strings.Join(got, " "); text != tt.steps {
 			t.Errorf("%s: got %s, want %s", name, text, tt.steps)
 		}
-		if tt.gone && !plan.HasLeftovers(desired, tt.actual) {
-			t.Errorf("%s: nothing seems to remain", name)
-		}
-	}
-}
-
-func TestStepsGetTheReferencesOfStoredCertificates(t *testing.T) {
-	settings := tree.ListenerSettings{DefaultTLSContainerRef: new("pending:b/1"), SNIContainerRefs: []string{"a", "pending:c/1"}}
-	l := tree.Listener{Settings: settings}
-	create := plan.CreateListener{Desired: l}
-	for _, s := range []step.Step{
-		plan.CreateLoadBalancer{Desired: tree.Balancer{Listeners: []tree.Listener{l}}}, create, plan.UpdateListener{Settings: settings}, plan.DeleteListener{For: &create},
-	} {
-		now := plan.WithRefs(s, map[string]string{"pending:b/1": "2", "pending:c/1": "1"})
-		if d, ok := now.(plan.DeleteListener); ok {
-			now = *d.For
-		}
-		if refs := plan.Refs(now); !slices.Equal(refs, []string{"2", "1", "a"}) {
-			t.Errorf("%T: got %v", s, refs)
-		}
-	}
-	if !slices.Equal(settings.Refs(), []string{"pending:b/1", "a", "pending:c/1"}) {
-		t.Errorf("the plan itself has changed: %v", settings.Refs())
 	}
 }

@@ -1,12 +1,11 @@
 package plan
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	"underlay/internal/text"
+	"underlay/internal/cloud"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -26,27 +25,11 @@ func (e *ConflictError) Error() string {
 	return fmt.Sprintf("port %s of load balancer %s belongs to %s: give this Service another port", e.Key, e.Balancer, holder)
 }
 
-// SharingError means that the load balancer cannot serve this Service, too.
-type SharingError struct{ Balancer, Why string }
-
-func (e *SharingError) Error() string {
-	return fmt.Sprintf("load balancer %s cannot be shared: %s", e.Balancer, e.Why)
-}
-
 // BrokenError means that a load balancer which is not ours is in ERROR.
 type BrokenError struct{ Balancer string }
 
 func (e *BrokenError) Error() string {
 	return fmt.Sprintf("load balancer %s is in ERROR; only its owner can repair it", e.Balancer)
-}
-
-// ImmutableError means that Octavia cannot change this field of an existing
-// load balancer. Everything else is applied.
-type ImmutableError struct{ Balancer, Field, Desired, Actual string }
-
-func (e *ImmutableError) Error() string {
-	return fmt.Sprintf("%s of load balancer %s stays %q: Octavia cannot change it to %q; delete and recreate the Service to apply the change",
-		e.Field, e.Balancer, text.Short(e.Actual), text.Short(e.Desired))
 }
 
 // AddressError means that the wanted floating IP (Address "": any) is not
@@ -58,7 +41,7 @@ func (e *AddressError) Error() string {
 }
 
 // Check reports everything that Plan leaves undone, because it must not be done or cannot be: the errors above, joined;
-// nil if the plan reaches the desired state. With any of them the plan stays safe to apply; with a SharingError or
+// nil if the plan reaches the desired state. With any of them the plan stays safe to apply; with a
 // BrokenError it is empty.
 func Check(desired tree.Desired, actual tree.Actual) error {
 	v := newView(desired, actual)
@@ -66,21 +49,16 @@ func Check(desired tree.Desired, actual tree.Actual) error {
 		return nil
 	}
 	if v.balancer == nil {
-		return errors.Join(v.checkAddress()...)
+		return cloud.Join(v.checkAddress()...)
 	}
 	name := v.label()
 	switch {
-	case v.unshareable():
-		return &SharingError{name, "sharing requires tags, which need Octavia API 2.5"}
-	case v.full():
-		return &SharingError{name, fmt.Sprintf("it already serves %s, and max-shared-lb is %d", strings.Join(v.others, ", "), v.desired.MaxShared)}
 	case v.broken():
 		return &BrokenError{name}
 	case v.recreate():
-		return errors.Join(v.checkAddress()...)
+		return cloud.Join(v.checkAddress()...)
 	}
-	problems := append(v.checkKeys(), v.checkImmutable()...)
-	return errors.Join(append(problems, v.checkAddress()...)...)
+	return cloud.Join(append(v.checkKeys(), v.checkAddress()...)...)
 }
 
 func (v *view) checkKeys() []error {
@@ -94,36 +72,14 @@ func (v *view) checkKeys() []error {
 	return problems
 }
 
-// checkImmutable compares the explicitly requested settings. It skips the subnet, which is often discovered and not
-// requested.
-func (v *view) checkImmutable() []error {
-	if !v.actual.Owned {
-		return nil
-	}
-	want, have := &v.desired.Balancer, v.balancer
-	var problems []error
-	compare := func(field, desired, actual string) {
-		if desired != "" && actual != "" && desired != actual {
-			problems = append(problems, &ImmutableError{v.label(), field, desired, actual})
-		}
-	}
-	compare("the provider", want.Provider, have.Provider)
-	compare("the flavor", want.FlavorID, have.FlavorID)
-	compare("the availability zone", want.AvailabilityZone, have.AvailabilityZone)
-	compare("the VIP address", want.VIP.Address, have.VIP.Address)
-	compare("the VIP port", want.VIP.PortID, have.VIP.PortID)
-	if want.AdditionalVIPs != nil && have.AdditionalVIPs != nil {
-		compare("the number of VIPs", fmt.Sprint(1+len(want.AdditionalVIPs)), fmt.Sprint(1+len(have.AdditionalVIPs)))
-	}
-	return problems
-}
-
 func (v *view) checkAddress() []error {
 	intent, current := v.desired.FloatingIP, v.currentAddress()
 	var problem *AddressError
 	switch {
 	case intent == nil:
 		problem = v.checkInternal(current)
+	case current == nil && intent.Withheld != "":
+		problem = &AddressError{intent.Address, "it is not attached: " + intent.Withheld}
 	case current == nil && !v.ownsBalancer():
 		if intent.Address != "" {
 			problem = &AddressError{intent.Address, "it is not attached: " + reasonNotOwner}
@@ -167,23 +123,6 @@ func (v *view) keepAddressReason() string {
 		return reasonNotOwner
 	}
 	return "the load balancer serves other Services, too: " + strings.Join(v.others, ", ")
-}
-
-// HasLeftovers reports whether the cloud still has anything of a deleted Service.
-// While it does, the finalizer must stay.
-func HasLeftovers(desired tree.Desired, actual tree.Actual) bool {
-	desired.Gone = true
-	v := newView(desired, actual)
-	if len(actual.Certificates) > 0 {
-		return true
-	}
-	switch {
-	case v.deleting != nil:
-		return v.deleting.Provisioning != tree.Deleted || len(v.deleteService()) > 0
-	case v.balancer != nil && (v.deletesBalancer() || v.broken() && v.usesBalancer()):
-		return true
-	}
-	return len(v.deleteService()) > 0
 }
 
 // Recreates reports whether the plan deletes and recreates the load balancer.

@@ -2,7 +2,6 @@ package plan_test
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	gocmp "github.com/google/go-cmp/cmp"
@@ -11,43 +10,6 @@ import (
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )
-
-func TestCheckNamesWhatNeverChanges(t *testing.T) {
-	w, s := shop(t)
-	w.first().FlavorID, w.first().Provider = "small", "amphora"
-	w.first().AdditionalVIPs = []tree.VIP{}
-	d := s.desired()
-	d.Balancer.FlavorID, d.Balancer.Provider = "large", "ovn"
-	d.Balancer.VIP.Address = "10.0.1.77"
-	d.Balancer.AdditionalVIPs = []tree.VIP{{SubnetID: "v6"}}
-	actual := w.observe(d)
-	err := plan.Check(d, actual)
-	var immutable *plan.ImmutableError
-	if !errors.As(err, &immutable) || strings.Count(err.Error(), "\n") != 3 {
-		t.Errorf("got %v, want four ImmutableErrors", err)
-	}
-	for _, part := range []string{`"small"`, `"large"`, "10.0.1.77", "number of VIPs", "provider"} {
-		if !strings.Contains(err.Error(), part) {
-			t.Errorf("%q is not in %v", part, err)
-		}
-	}
-	if steps := plan.Plan(d, actual); len(steps) > 0 {
-		t.Errorf("got %v, want nothing: it cannot be changed", lines(steps))
-	}
-}
-
-func TestSharingTakesTags(t *testing.T) {
-	w, _ := shop(t)
-	w.first().Tags = nil
-	d := (&intent{service: api, shared: w.first().ID, ports: []wantedPort{{port: 443, nodePort: 30443, listener: tree.TCP, pool: tree.TCP}}}).desired()
-	var sharing *plan.SharingError
-	if err := plan.Check(d, w.observe(d)); !errors.As(err, &sharing) {
-		t.Errorf("got %v, want a SharingError", err)
-	}
-	if steps := plan.Plan(d, w.observe(d)); len(steps) > 0 {
-		t.Errorf("got %v, want nothing", lines(steps))
-	}
-}
 
 // A named load balancer that does not exist is not created: it would be a different one.
 func TestNamedBalancerIsNotMade(t *testing.T) {
@@ -112,14 +74,6 @@ func TestBalancerOnItsWayOutIsReplaced(t *testing.T) {
 		"attach floating IP "+address+" to the VIP")
 	s.gone = true
 	w.wants(t, s, "delete floating IP "+address+": the Service is gone")
-	w.addresses = nil
-	if d := s.desired(); !plan.HasLeftovers(d, w.observe(d)) {
-		t.Error("it is not gone yet")
-	}
-	b.Provisioning = tree.Deleted
-	if d := s.desired(); plan.HasLeftovers(d, w.observe(d)) {
-		t.Error("it is gone")
-	}
 }
 
 // The owner of a load balancer in ERROR has to repair it before we can leave it.
@@ -131,12 +85,12 @@ func TestServiceRemainsOnABrokenBalancerOfOthers(t *testing.T) {
 	second.gone = true
 	w.balancer("lb-green").Provisioning = tree.Failed
 	w.wants(t, second)
-	if d := second.desired(); !plan.HasLeftovers(d, w.observe(d)) {
+	if d := second.desired(); plan.CheckDeletion(d, w.observe(d)) == nil {
 		t.Error("its listener is still there")
 	}
 	w.balancer("lb-green").Provisioning = tree.Active
 	w.reach(t, second.desired())
-	if d := second.desired(); plan.HasLeftovers(d, w.observe(d)) {
+	if d := second.desired(); plan.CheckDeletion(d, w.observe(d)) != nil || len(plan.Plan(d, w.observe(d))) > 0 {
 		t.Error("nothing of it is there any more")
 	}
 }

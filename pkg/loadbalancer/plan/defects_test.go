@@ -137,7 +137,7 @@ func TestNothingLeaksWhenTheBalancerIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.gone = true
-	if d := s.desired(); !plan.HasLeftovers(d, w.observe(d)) {
+	if d := s.desired(); len(plan.Plan(d, w.observe(d))) == 0 {
 		t.Error("address and group are there: the Service must not be forgotten")
 	}
 	w.reach(t, s.desired())
@@ -321,7 +321,7 @@ func TestNamesOfBalancers(t *testing.T) {
 		t.Errorf("another --cluster-name (-want +got):\n%s", diff)
 	}
 	s.gone = true
-	if !plan.HasLeftovers(s.desired(), actual) {
+	if len(plan.Plan(s.desired(), actual)) == 0 {
 		t.Error("the load balancer is the Service's own: it has to go with it")
 	}
 }

@@ -12,7 +12,7 @@ import (
 // deleteService removes everything of the Service, the load balancer first: if
 // Octavia refuses the deletion, the Service keeps its address.
 func (v *view) deleteService() []step.Step {
-	return slices.Concat(v.removeFromBalancer("no Service uses it any more"), v.dropAddresses(), v.pruneSecurityGroups(), v.removeFromFormer())
+	return slices.Concat(v.removeFromBalancer("no Service uses it any more"), v.dropAddresses(), v.pruneSecurityGroups(), v.removeFromFormer(func(*tree.Balancer) bool { return true }))
 }
 
 // removeFromBalancer deletes the load balancer or, where other Services use it, only
@@ -62,14 +62,13 @@ func (v *view) failover() []step.Step {
 	return []step.Step{FailoverLoadBalancer{ID: v.balancer.ID, Label: v.label(), Why: "it is in ERROR"}}
 }
 
-// removeFromFormer removes the Service from load balancers that it no longer uses,
-// after the new one is ready. From one in ERROR with other Services on it, it is
-// removed after the repair.
-func (v *view) removeFromFormer() []step.Step {
+// removeFromFormer removes the Service from some of the load balancers that it no longer uses. From one in ERROR with
+// other Services on it, it is removed after the repair.
+func (v *view) removeFromFormer(which func(*tree.Balancer) bool) []step.Step {
 	var steps []step.Step
 	for i := range v.actual.Former {
 		former := v.formerView(i)
-		if b := former.balancer; !v.desired.Gone && b != nil && b.Provisioning == tree.Failed && !former.deletesBalancer() {
+		if b := former.balancer; !which(&v.actual.Former[i]) || !v.desired.Gone && b != nil && b.Provisioning == tree.Failed && !former.deletesBalancer() {
 			continue
 		}
 		orphans := v.orphans(former)
@@ -106,8 +105,7 @@ func (v *view) orphans(former *view) []*tree.FloatingIP {
 // madeForOther reports whether the description of the floating IP names another Service of this
 // cluster.
 func (v *view) madeForOther(f *tree.FloatingIP) bool {
-	cluster := owner.DescribedCluster(f.Description)
-	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) && (cluster == "" || cluster == v.desired.Cluster.UID) && !v.madeForService(f)
+	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) && v.madeInCluster(f) && !v.madeForService(f)
 }
 
 // formerView returns the view in which the Service leaves a former load balancer. The Service owns it only if this
@@ -120,5 +118,5 @@ func (v *view) formerView(i int) *view {
 		KeepFloatingIP: v.desired.KeepFloatingIP, CascadeDelete: v.desired.CascadeDelete,
 	}
 	own := v.madeByCluster(former) && (v.isName(former.Name) || v.desired.Service.MatchesBalancerName(former.Name))
-	return newView(gone, tree.Actual{Balancer: former, Owned: own})
+	return newView(gone, tree.Actual{Balancer: former, Owned: own, Aliases: v.actual.Aliases})
 }

@@ -15,23 +15,22 @@ var (
 
 // intent is a Service in a few words.
 type intent struct {
-	service   owner.Service
-	ports     []wantedPort
-	nodes     []string // addresses; weight 0 after a "-"
-	external  bool
-	address   string
-	groups    bool
-	keep      bool
-	stepwise  bool
-	serial    bool
-	recreate  bool
-	gone      bool
-	provider  string
-	shared    string
-	maxShared int
-	vipPort   string
-	portText  *string
-	old       bool // an API without tags
+	service  owner.Service
+	ports    []wantedPort
+	nodes    []string // addresses; weight 0 after a "-"
+	external bool
+	address  string
+	groups   bool
+	keep     bool
+	stepwise bool
+	serial   bool
+	recreate bool
+	gone     bool
+	provider string
+	shared   string
+	vipPort  string
+	portText *string
+	old      bool // an API without tags
 }
 
 type wantedPort struct {
@@ -49,7 +48,7 @@ func (w *intent) desired() tree.Desired {
 	d := tree.Desired{
 		Cluster: blue, Service: w.service, BalancerName: name, Gone: w.gone, Recreate: w.recreate,
 		Capabilities: tree.Capabilities{Version: tree.Version{Major: 2, Minor: 27}, Provider: w.provider},
-		Shared:       w.shared, MaxShared: w.maxShared, KeepFloatingIP: w.keep, CascadeDelete: !w.stepwise, Serial: w.serial,
+		Shared:       w.shared, KeepFloatingIP: w.keep, CascadeDelete: !w.stepwise, Serial: w.serial,
 	}
 	if w.old {
 		d.Capabilities.Version.Minor = 0

@@ -7,9 +7,10 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Plan lists the steps from actual to desired, in an order that keeps traffic flowing: rules that allow traffic before
-// whatever sends it, members before their listeners, and nothing is deleted before its replacement is ready. A new load
-// balancer is requested first, because it takes longest.
+// Plan lists the steps from actual to desired. Their order opens nothing too early and keeps traffic flowing: a floating
+// IP is removed first and attached last, rules that allow traffic come before whatever sends it, members before their
+// listeners, and nothing is deleted before its replacement. A new load balancer is requested first, because it takes
+// longest.
 //
 // What Check objects to is left alone; the rest of the plan stands. A nil
 // desired value is left as it is; a nil actual value is taken as equal.
@@ -24,31 +25,35 @@ func (v *view) steps() []step.Step {
 		return v.deleteService()
 	case v.unusable():
 		return nil
-	case v.needsCreate():
-		return slices.Concat(v.makeBalancer(), v.planFloatingIP(), v.ensureSecurityGroup(), v.makeParts(), v.pruneSecurityGroups(), v.removeFromFormer())
-	default:
-		return slices.Concat(v.ensureSecurityGroup(), v.changeBalancer(), v.ensureListeners(),
-			v.planFloatingIP(), v.dropParts(), v.pruneSecurityGroups(), v.removeFromFormer())
 	}
+	first, last := v.removeFromFormer(v.exposes), v.removeFromFormer(func(b *tree.Balancer) bool { return !v.exposes(b) })
+	var closing, opening []step.Step
+	if v.desired.FloatingIP == nil && !v.recreate() {
+		closing = v.planFloatingIP()
+	} else {
+		opening = v.planFloatingIP()
+	}
+	if v.needsCreate() {
+		return slices.Concat(first, closing, v.makeBalancer(), opening, v.describePort(), v.ensureSecurityGroup(), v.makeParts(), v.pruneSecurityGroups(), last)
+	}
+	return slices.Concat(first, closing, v.ensureSecurityGroup(), v.changeBalancer(), v.ensureListeners(),
+		v.dropParts(), v.pruneSecurityGroups(), opening, v.describePort(), last)
 }
 
-// unusable reports whether the Service cannot use the load balancer: the named one does
-// not exist, cannot be shared, is full, or is in ERROR and only its owner can repair it.
+// exposes reports whether a Service that has become internal is still known by a floating IP of the load balancer.
+func (v *view) exposes(b *tree.Balancer) bool {
+	return v.desired.FloatingIP == nil && slices.ContainsFunc(v.actual.FloatingIPs, func(f tree.FloatingIP) bool {
+		return f.PortID == b.Public().PortID && f.Address == v.desired.KnownAddress
+	})
+}
+
+// unusable reports whether the Service cannot use the load balancer: the named one does not exist, or is in ERROR and
+// only its owner can repair it.
 func (v *view) unusable() bool {
 	if v.balancer == nil {
 		return v.desired.Shared != ""
 	}
-	return v.unshareable() || v.full() || v.broken()
-}
-
-// unshareable reports whether a second Service cannot be marked on the load
-// balancer, since the API has no tags.
-func (v *view) unshareable() bool { return !v.actual.Owned && v.balancer.Tags == nil }
-
-// full reports whether the load balancer serves as many other Services as it may.
-func (v *view) full() bool {
-	return !v.actual.Owned && v.desired.MaxShared > 0 && len(v.others) >= v.desired.MaxShared &&
-		!slices.ContainsFunc(v.balancer.Tags, v.isName)
+	return v.broken()
 }
 
 // broken reports whether the load balancer is in ERROR and not ours.

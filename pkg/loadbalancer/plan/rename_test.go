@@ -22,7 +22,7 @@ func TestASharerKnowsItsPartsUnderTheFormerClusterName(t *testing.T) {
 	}
 	b := tree.Balancer{ID: "lb", Name: before.BalancerName(web), Provisioning: tree.Active, VIP: tree.VIP{PortID: "vip", Address: "10.0.0.9"},
 		Tags: []string{before.BalancerName(api), before.BalancerName(web), now.Tag()}, Listeners: []tree.Listener{part(web, 80), part(api, 443)}}
-	d := tree.Desired{Cluster: now, Service: api, BalancerName: now.BalancerName(api), Shared: b.ID, MaxShared: 2,
+	d := tree.Desired{Cluster: now, Service: api, BalancerName: now.BalancerName(api), Shared: b.ID,
 		Capabilities: tree.Capabilities{Version: tree.Version{Major: 2, Minor: 29}, Provider: "amphora"}}
 	want := part(api, 443)
 	want.Tags, want.Pool.Tags = []string{d.BalancerName}, []string{d.BalancerName}

@@ -130,8 +130,6 @@ func (w *intent) is(t *testing.T, word string) {
 		w.address = value
 	case "shares":
 		w.shared = value
-	case "at-most":
-		w.maxShared, _ = strconv.Atoi(value)
 	case "ovn":
 		w.provider = tree.OVN
 	default:

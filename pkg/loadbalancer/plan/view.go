@@ -52,6 +52,7 @@ func newView(desired tree.Desired, actual tree.Actual) *view {
 	if former := v.formerCluster(b); former != "" {
 		v.names = append(v.names, owner.Cluster{Name: former}.BalancerName(desired.Service))
 	}
+	v.names = append(v.names, actual.Aliases[b.ID]...)
 	v.collectPools()
 	v.findOthers()
 	v.assignPools()

@@ -38,7 +38,7 @@ func TestLength_SettingsAnnotation(t *testing.T) {
 			s := annotated(map[string]string{"default-tls-container-ref": cert})
 			s.Annotations[a.Key()] = "h2" + strings.Repeat(unit, 200_000/len(unit))
 			intent, _ := spec.Read(input(s))
-			if got := len(intent.Settings(tree.Actual{})); got > 1000 {
+			if got := len(intent.Settings(tree.Actual{}, true)); got > 1000 {
 				t.Errorf("%s of 200 kB of %q: the settings have %d bytes", a.Name, unit, got)
 			}
 		}

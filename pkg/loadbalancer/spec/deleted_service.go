@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -15,11 +16,12 @@ import (
 func DesiredForDeletion(in Input) tree.Desired {
 	service := serviceOf(in.Service)
 	keep := strings.TrimSpace(in.Service.Annotations[Prefix+keepFloatingIP])
-	port, _ := config.ParseUUID(strings.TrimSpace(in.Service.Annotations[Prefix+portID]))
+	applied := readLastApplied(cmp.Or(in.Service.Annotations[LoadBalancerSettings], in.Settings))
+	port, _ := config.ParseUUID(cmp.Or(applied[portID], strings.TrimSpace(in.Service.Annotations[Prefix+portID])))
 	return tree.Desired{
 		Balancer: tree.Balancer{VIP: tree.VIP{PortID: port}},
 		Cluster:  in.Cluster, Service: service, BalancerName: in.Cluster.BalancerName(service), Gone: true,
-		MaxShared: in.Config.MaxSharedLB, CascadeDelete: in.Config.CascadeDelete,
+		CascadeDelete:  in.Config.CascadeDelete,
 		KeepFloatingIP: keep != "" && keep != "false",
 		Serial:         in.Config.ProviderRequiresSerialAPICalls,
 		KnownAddress:   knownAddresses(in.Service)[v1.IPv4Protocol],

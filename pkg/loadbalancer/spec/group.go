@@ -49,7 +49,6 @@ func (r *resolver) securityGroup() {
 	}
 	slices.Sort(intent.PortIDs)
 	intent.PortIDs = slices.Compact(intent.PortIDs)
-	intent.SubnetsUnknown = r.unsure
 }
 
 // memberPorts are the ports of the members. A notice names members whose port is not known.

@@ -88,7 +88,7 @@ type creationIntent struct {
 }
 
 // Read parses a Service. The error joins a Problem for each invalid setting, which the Intent treats as unset. After an
-// error only the steps of plan.MembersOnly may be applied.
+// error only the steps of plan.Essentials may be applied.
 func Read(in Input) (Intent, error) {
 	r := &reader{
 		texts: in.Service.Annotations, asked: map[string]bool{},

@@ -156,7 +156,6 @@ func (b backends) member(m *backend, port int) tree.Member {
 		member.SubnetID = &m.subnet
 	}
 	if kept, ok := b.kept[member.Target]; ok {
-		b.unsure = b.unsure || kept == nil && m.subnet != b.vipSubnet(m.family)
 		member.SubnetID = kept
 	}
 	return member

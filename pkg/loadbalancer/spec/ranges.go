@@ -13,18 +13,19 @@ type rangesIntent struct {
 	key      string
 }
 
+const sourceRangesField = "spec.loadBalancerSourceRanges"
+
 // ranges reads the field, or the annotation while the field is empty.
 func (s scope) ranges(service *v1.Service) rangesIntent {
 	own := s.cidrs(sourceRanges)
 	if len(service.Spec.LoadBalancerSourceRanges) == 0 {
 		return rangesIntent{own.value, own.key}
 	}
-	const key = "spec.loadBalancerSourceRanges"
 	prefixes, err := parsePrefixes(service.Spec.LoadBalancerSourceRanges)
 	if err != nil {
-		s.reject(key, "", err.Error(), "use address/length, such as 192.0.2.0/24")
+		s.reject(sourceRangesField, "", err.Error(), "use address/length, such as 192.0.2.0/24")
 	}
-	return rangesIntent{prefixes, key}
+	return rangesIntent{prefixes, sourceRangesField}
 }
 
 var anyAddressPrefix = map[v1.IPFamily]netip.Prefix{
@@ -63,4 +64,57 @@ func texts(prefixes []netip.Prefix) []string {
 		all[i] = p.String()
 	}
 	return all
+}
+
+// Confined returns the intent of an internal Service whose load balancer has a floating IP: it allows only clients in
+// the project's inner subnets and the cluster's pods or, if it has source ranges, those of them that are private. ok is
+// false, and the intent unchanged, where the load balancer cannot enforce that. f must have all subnets and external
+// networks.
+func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
+	r := intent.resolver(f)
+	if (!r.caps.AllowedCIDRs() || r.hasVIPGroups()) && !r.groupEnforces() {
+		return intent, false
+	}
+	inner, outer := slices.Clone(intent.clusterCIDRs), []netip.Prefix(nil)
+	for _, s := range f.Subnets {
+		if prefix, err := netip.ParsePrefix(s.CIDR); err == nil && f.external(s.ID) {
+			outer = append(outer, prefix)
+		} else if err == nil && !s.IPv6 {
+			inner = append(inner, prefix)
+		}
+	}
+	allowed := intent.ranges.of([]v1.IPFamily{v1.IPv6Protocol}) // a floating IP does not lead there
+	for _, asked := range intent.ranges.of([]v1.IPFamily{v1.IPv4Protocol}) {
+		if isPrivate(asked) && !slices.ContainsFunc(outer, asked.Overlaps) {
+			allowed = append(allowed, asked)
+			continue
+		}
+		for _, p := range inner {
+			if p.Overlaps(asked) && p.Bits() >= asked.Bits() {
+				allowed = append(allowed, p.Masked())
+			} else if p.Overlaps(asked) {
+				allowed = append(allowed, asked)
+			}
+		}
+	}
+	if !slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Addr().Is4() }) {
+		allowed = append(allowed, netip.MustParsePrefix("127.0.0.1/32")) // no range at all would allow every client
+	}
+	intent.ranges.prefixes = sortPrefixes(allowed)
+	return intent, true
+}
+
+// isPrivate reports whether the whole IPv4 prefix is one of private addresses (RFC 1918).
+func isPrivate(p netip.Prefix) bool {
+	return slices.ContainsFunc([]string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"}, func(block string) bool {
+		private := netip.MustParsePrefix(block)
+		return private.Overlaps(p) && p.Bits() >= private.Bits()
+	})
+}
+
+// RangesUndetermined reports whether an error of Read or Resolve leaves open who may reach the Service and its members.
+func RangesUndetermined(err error) bool {
+	return slices.ContainsFunc(Problems(err), func(p Problem) bool {
+		return slices.Contains([]string{sourceRanges, sourceRangesField, memberSubnetID, Prefix + memberSubnetID, Prefix + promRanges, Prefix + vipGroups}, p.Key)
+	})
 }

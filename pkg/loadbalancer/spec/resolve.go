@@ -25,12 +25,10 @@ type resolver struct {
 	members     backends
 	nodePorts   nodePorts
 	desired     tree.Desired
-	// unsure is DesiredSecurityGroup.Unsure.
-	unsure bool
 }
 
 // Resolve returns the Service's desired state in this cloud. Each notice should become a warning event. The error joins
-// a Problem for each setting that can be neither applied nor omitted; then only the steps of plan.MembersOnly may be
+// a Problem for each setting that can be neither applied nor omitted; then only the steps of plan.Essentials may be
 // applied.
 //
 // Shared and Recreate are the controller's to set.
@@ -60,7 +58,7 @@ func (intent Intent) resolver(f Facts) *resolver {
 	}
 	r.desired = tree.Desired{
 		Cluster: intent.cluster, Service: intent.service, BalancerName: r.name, Capabilities: r.caps,
-		MaxShared: intent.config.MaxSharedLB, KeepFloatingIP: intent.keepFloatingIP, CascadeDelete: intent.config.CascadeDelete,
+		KeepFloatingIP: intent.keepFloatingIP, CascadeDelete: intent.config.CascadeDelete,
 		Serial: intent.config.ProviderRequiresSerialAPICalls, KnownAddress: intent.knownAddresses[v1.IPv4Protocol],
 		ObsoleteTags: intent.obsoleteTags(), PortDescription: intent.floating.portDescription,
 	}

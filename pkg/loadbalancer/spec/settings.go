@@ -87,17 +87,22 @@ func (intent *Intent) obsoleteTags() []string {
 	})
 }
 
-// MovesMembers reports whether the members are to be in another subnet than after the last reconcile.
-func (intent Intent) MovesMembers() bool {
-	return intent.lastApplied.differ(memberSubnetID, intent.vip.memberSubnetChosen)
-}
-
 // differ reports whether the last reconcile is known to have had another value, "" for none.
 func (s lastApplied) differ(name, value string) bool { return s != nil && s[name] != value }
 
-// Settings is what the annotation LoadBalancerSettings is to say after a reconcile.
-func (intent Intent) Settings(actual tree.Actual) string {
+// sharedWith records the name of the load balancer that a Service shares.
+const sharedWith = "shared-with"
+
+// Settings is what the annotation LoadBalancerSettings is to say after a reconcile. Unless that was complete, the
+// settings that are still to be reset stay in it.
+func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	all := maps.Clone(intent.applied)
+	if !complete {
+		maps.Copy(all, intent.lastApplied)
+	}
+	if delete(all, sharedWith); actual.Balancer != nil && !actual.Owned {
+		all[sharedWith] = cmp.Or(actual.Balancer.Name, actual.Balancer.ID)
+	}
 	if actual.Balancer != nil && actual.Owned {
 		for _, p := range intent.immutableSettings(actual) {
 			if p.actual != "" && (p.wanted.value == p.actual || intent.lastApplied[p.name] == p.actual) {

@@ -64,7 +64,7 @@ func TestWhatGoesIsNeverInTheWay(t *testing.T) {
 		got := spec.DesiredForDeletion(in)
 		wanted := tree.Desired{
 			Cluster: in.Cluster, Service: owner.Service{Namespace: "shop", Name: "web", UID: string(in.Service.UID)}, BalancerName: "kube_service_blue_shop_web",
-			Gone: true, KeepFloatingIP: want, CascadeDelete: true, MaxShared: 2, Balancer: tree.Balancer{VIP: tree.VIP{PortID: id("7")}},
+			Gone: true, KeepFloatingIP: want, CascadeDelete: true, Balancer: tree.Balancer{VIP: tree.VIP{PortID: id("7")}},
 		}
 		if diff := cmp.Diff(wanted, got); diff != "" {
 			t.Errorf("keep-floatingip %q (-want +got):\n%s", value, diff)

@@ -97,7 +97,7 @@ func (r *resolver) noticeUnknownSubnets() {
 		check(r.vip.subnet.key, r.vip.subnet.value)
 		check(r.vip.additionalSubnet.key, r.vip.additionalSubnet.value)
 	}
-	if creates || r.MovesMembers() {
+	if creates || r.lastApplied.differ(memberSubnetID, r.vip.memberSubnetChosen) {
 		check(r.vip.memberSubnetKey, r.vip.memberSubnetChosen)
 	}
 }

@@ -73,18 +73,6 @@ func (b Balancer) WithoutKeptAddresses() (Balancer, bool) {
 	return b, kept
 }
 
-// WithoutMembers returns the load balancer with empty pools.
-func (b Balancer) WithoutMembers() Balancer {
-	b.Listeners = slices.Clone(b.Listeners)
-	for i := range b.Listeners {
-		if l := &b.Listeners[i]; l.Pool != nil {
-			l.Pool = new(*l.Pool)
-			l.Pool.Members = []Member{}
-		}
-	}
-	return b
-}
-
 // Provisioning is Octavia's provisioning_status.
 type Provisioning string
 

@@ -24,18 +24,6 @@ func TestPublicIsTheIPv4Address(t *testing.T) {
 	}
 }
 
-func TestWithoutMembersLeavesTheOriginal(t *testing.T) {
-	member := tree.Member{Target: tree.Target{Address: "10.0.0.7", Port: 30080}}
-	full := tree.Balancer{Listeners: []tree.Listener{{Port: 80, Pool: &tree.Pool{Members: []tree.Member{member}}}, {Port: 81}}}
-	empty := full.WithoutMembers()
-	if got := empty.Listeners[0].Pool.Members; got == nil || len(got) > 0 {
-		t.Errorf("got members %v, want an empty list", got)
-	}
-	if got := full.Listeners[0].Pool.Members; len(got) != 1 || got[0].String() != "10.0.0.7:30080" {
-		t.Errorf("the original has members %v, want it unchanged", got)
-	}
-}
-
 // Before 2.25 the provider ovn ignores the listeners of a load balancer that is created with them.
 func TestTreesNeedANewOVN(t *testing.T) {
 	for _, tt := range []struct {

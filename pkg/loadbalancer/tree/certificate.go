@@ -1,7 +1,6 @@
 package tree
 
 import (
-	"slices"
 	"strings"
 	"time"
 )
@@ -38,26 +37,4 @@ func (s *ListenerSettings) Refs() []string {
 		refs = append(refs, *s.DefaultTLSContainerRef)
 	}
 	return append(refs, s.SNIContainerRefs...)
-}
-
-// WithRefs returns the settings with some references replaced.
-func (s ListenerSettings) WithRefs(others map[string]string) ListenerSettings {
-	replace := func(ref string) string {
-		if other, ok := others[ref]; ok {
-			return other
-		}
-		return ref
-	}
-	if s.DefaultTLSContainerRef != nil {
-		s.DefaultTLSContainerRef = new(replace(*s.DefaultTLSContainerRef))
-	}
-	if s.SNIContainerRefs != nil {
-		refs := make([]string, 0, len(s.SNIContainerRefs))
-		for _, ref := range s.SNIContainerRefs {
-			refs = append(refs, replace(ref))
-		}
-		slices.Sort(refs)
-		s.SNIContainerRefs = slices.Compact(refs)
-	}
-	return s
 }

@@ -14,16 +14,12 @@ func TestReferencesOfAListener(t *testing.T) {
 		t.Errorf("%q is not told from a reference of Barbican", pending)
 	}
 	settings := tree.ListenerSettings{DefaultTLSContainerRef: &pending, SNIContainerRefs: []string{"b", pending}}
-	now := settings.WithRefs(map[string]string{pending: "a"})
-	if got := now.Refs(); !slices.Equal(got, []string{"a", "a", "b"}) {
+	if got := settings.Refs(); !slices.Equal(got, []string{pending, "b", pending}) {
 		t.Errorf("got %v", got)
 	}
-	if got := settings.Refs(); !slices.Equal(got, []string{pending, "b", pending}) {
-		t.Errorf("the original has changed: %v", got)
-	}
 	none := tree.ListenerSettings{DefaultTLSContainerRef: new("")}
-	if now := none.WithRefs(nil); len(now.Refs()) > 0 || now.SNIContainerRefs != nil {
-		t.Errorf("got %+v, want nothing", now)
+	if got := none.Refs(); len(got) > 0 {
+		t.Errorf("got %v, want nothing", got)
 	}
 }
 

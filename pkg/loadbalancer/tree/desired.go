@@ -26,8 +26,6 @@ type Desired struct {
 	Recreate bool
 	// Shared is the id of a load balancer that the user named to share; "": own.
 	Shared string
-	// MaxShared is how many Services one load balancer may serve.
-	MaxShared int
 
 	// ObsoleteTags are removed from the Service's own load balancer.
 	ObsoleteTags []string
@@ -57,6 +55,8 @@ type DesiredFloatingIP struct {
 	NetworkID string
 	// BlockedReason says why none can be created; "" where one can.
 	BlockedReason string
+	// Withheld says why none may be attached; "" where one may.
+	Withheld string
 	// Unusable: no floating IP can reach the load balancer, so none is attached. An existing one stays.
 	Unusable bool
 	// Unreachable are networks whose floating IPs cannot lead to the load balancer.
@@ -77,8 +77,6 @@ type DesiredSecurityGroup struct {
 	PortIDs []string
 	// Stateless is the kind of group that the ports accept; nil: any existing group will do.
 	Stateless *bool
-	// SubnetsUnknown: the rules depend on member subnets, which Octavia's status tree does not report.
-	SubnetsUnknown bool
 }
 
 // Actual is what the cloud has for one Service.
@@ -93,12 +91,14 @@ type Actual struct {
 	// Owned: the Service owns the load balancer, and may change and delete it as a whole. Otherwise it owns only the
 	// listeners that carry its name.
 	Owned bool
+	// Aliases are the names that the Service has on a load balancer from other values of --cluster-name, by its id.
+	Aliases map[string][]string
 	// Former are load balancers other than Balancer on which this Service still has parts: a duplicate of its own,
 	// caused by a lost response, or one that it shared before. They are read like Balancer, with all their listeners
 	// and pools.
 	Former []Balancer
 	// FloatingIPs are those attached to the VIP port (without a load balancer, to the port that the user created for
-	// it), those of this Service by their description, attached or not, and those at the wanted address and at Had.
+	// it), those of this Service by their description, attached or not, and those at the wanted address and at KnownAddress.
 	FloatingIPs []FloatingIP
 	// SecurityGroups are the groups of this Service, sorted by id: usually one.
 	SecurityGroups []SecurityGroup

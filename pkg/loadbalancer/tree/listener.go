@@ -92,3 +92,11 @@ type HSTS struct {
 	MaxAge                     int
 	IncludeSubdomains, Preload bool
 }
+
+// TLS returns the settings of TLS alone.
+func (s *ListenerSettings) TLS() ListenerSettings {
+	return ListenerSettings{
+		DefaultTLSContainerRef: s.DefaultTLSContainerRef, SNIContainerRefs: s.SNIContainerRefs,
+		TLSVersions: s.TLSVersions, TLSCiphers: s.TLSCiphers, ALPNProtocols: s.ALPNProtocols,
+	}
+}

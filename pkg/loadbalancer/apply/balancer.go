@@ -1,0 +1,210 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"k8s.io/klog/v2"
+
+	"underlay/internal/cloud"
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/inventory"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// ErrFailoverDenied means that the cloud does not let us fail load balancers over.
+var ErrFailoverDenied = errors.New("ask the cloud's operators to fail it over, or delete it so that its Services get a new one")
+
+// applyOctavia makes the call of a step on a load balancer. pool is the id of plan.PoolOf.
+func (r *run) applyOctavia(ctx context.Context, s step.Step, pool string) error {
+	switch s := s.(type) {
+	case plan.CreateLoadBalancer:
+		return r.createBalancer(ctx, s.Desired)
+	case plan.UpdateLoadBalancer:
+		err := r.changed(r.Cloud.UpdateLoadBalancer(ctx, s.ID, cloudapi.BalancerChange{
+			Name: s.Name, Description: s.Description, Tags: s.Tags, VIPSecurityGroupIDs: s.VIPSecurityGroupIDs, AdminUp: s.AdminUp,
+		}))
+		if err == nil { // its provider may write the fields
+			err = r.await(ctx)
+			r.Inventory.Invalidate()
+		}
+		return err
+	case plan.DeleteLoadBalancer:
+		if err := r.checkReplacement(ctx, s); err != nil {
+			return err
+		}
+		return r.started(inventory.Delete, ignoreNotFound(r.Cloud.DeleteLoadBalancer(ctx, s.ID, s.Cascade)))
+	case plan.FailoverLoadBalancer:
+		err := r.Cloud.FailoverLoadBalancer(ctx, s.ID)
+		if !cloud.Unauthenticated(err) && (errors.Is(err, cloud.ErrDenied) || errors.Is(err, cloud.ErrUnsupported)) {
+			return fmt.Errorf("%w; %w: %s", err, ErrFailoverDenied, text.Commandf("openstack loadbalancer delete --cascade %s", s.ID))
+		}
+		r.ended = true // it changes the statuses of all parts
+		return r.started(inventory.Failover, err)
+	case plan.CreateListener:
+		return r.createListener(ctx, s)
+	case plan.UpdateListener:
+		change := cloudapi.ListenerChange{Settings: s.Settings, Name: s.Name, Tags: s.Tags}
+		if s.Pool != nil {
+			change.PoolID = new(r.poolID(s.Pool))
+		}
+		return r.changed(r.Cloud.UpdateListener(ctx, s.ID, change))
+	case plan.DeleteListener:
+		if err := r.checkListenerReplacement(ctx, s.For); err != nil {
+			return err
+		}
+		return r.started(inventory.Change, ignoreNotFound(r.Cloud.DeleteListener(ctx, s.ID)))
+	default:
+		return r.applyPool(ctx, s, pool)
+	}
+}
+
+func (r *run) applyPool(ctx context.Context, s step.Step, pool string) error {
+	switch s := s.(type) {
+	case plan.CreatePool:
+		created, err := r.Cloud.CreatePool(ctx, r.target, s.Desired)
+		r.pools[s.Key] = created.ID
+		return r.changed(err)
+	case plan.UpdatePool:
+		return r.changed(r.Cloud.UpdatePool(ctx, pool, cloudapi.PoolChange{Settings: s.Settings, Name: s.Name, Tags: s.Tags}))
+	case plan.DeletePool:
+		return r.started(inventory.Change, ignoreNotFound(r.Cloud.DeletePool(ctx, s.ID)))
+	case plan.SetMembers:
+		return r.setMembers(ctx, pool, &s)
+	case plan.CreateMonitor:
+		_, err := r.Cloud.CreateMonitor(ctx, pool, s.Desired)
+		return r.changed(err)
+	case plan.UpdateMonitor:
+		return r.changed(r.Cloud.UpdateMonitor(ctx, s.ID, s.Change))
+	case plan.DeleteMonitor:
+		return r.started(inventory.Change, ignoreNotFound(r.Cloud.DeleteMonitor(ctx, s.ID)))
+	default:
+		return fmt.Errorf("apply step %v: unknown step type", s)
+	}
+}
+
+// poolID resolves a reference; "" for nil.
+func (r *run) poolID(ref *plan.PoolRef) string {
+	if ref == nil {
+		return ""
+	}
+	return cmp.Or(ref.ID, r.pools[ref.Key])
+}
+
+// createBalancer creates the load balancer. If Octavia refuses it, it asks for less: without listeners, which the next
+// plan adds as far as they are accepted; then without the Service's previous addresses. Octavia creates the VIP port
+// before it validates listeners, and leaves it behind if they are refused (octavia/api/v2/controllers/load_balancer.py,
+// post): so Bare is for every further attempt.
+func (r *run) createBalancer(ctx context.Context, desired tree.Balancer) error {
+	log, populated := klog.FromContext(ctx), len(desired.Listeners) > 0
+	desired = r.withoutAutomatic(ctx, desired)
+	if r.Bare {
+		desired.Listeners = nil
+	}
+	if r.AnyAddress {
+		desired, _ = desired.WithoutKeptAddresses()
+	}
+	created, err := r.Cloud.CreateLoadBalancer(ctx, desired)
+	refused := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrQuota) || errors.Is(err, cloud.ErrUnsupported)
+	if refused && len(desired.Listeners) > 0 && !errors.Is(err, cloudapi.ErrAddressTaken) {
+		log.Info("Octavia refused the load balancer; creating it without listeners", "err", err)
+		desired.Listeners = nil
+		created, err = r.Cloud.CreateLoadBalancer(ctx, desired)
+	}
+	if free, kept := desired.WithoutKeptAddresses(); kept && errors.Is(err, cloud.ErrInvalid) {
+		log.Info("The cloud refused the Service's previous address; creating the load balancer with any address", "address", desired.VIP.Address, "err", err)
+		created, err = r.Cloud.CreateLoadBalancer(ctx, free)
+	}
+	if err != nil {
+		return err
+	}
+	r.Inventory.Put(created)
+	r.balancer, r.target, r.added = &created, created.ID, true
+	r.ended = populated && len(desired.Listeners) == 0
+	for i := range created.Listeners {
+		if l := &created.Listeners[i]; l.Pool != nil {
+			r.pools[l.Key()] = l.Pool.ID
+		}
+	}
+	return r.started(inventory.Create, nil)
+}
+
+// withoutAutomatic drops the kept addresses in subnets that assign addresses automatically: there Neutron refuses every
+// requested address, free or not (neutron/db/ipam_pluggable_backend.py, _test_fixed_ips_for_port).
+func (r *run) withoutAutomatic(ctx context.Context, b tree.Balancer) tree.Balancer {
+	if _, kept := b.WithoutKeptAddresses(); !kept {
+		return b
+	}
+	subnets, err := r.Cloud.Subnets(ctx)
+	if err != nil {
+		klog.FromContext(ctx).Error(err, "Cannot check whether the previous address can be requested again")
+		return b
+	}
+	release := func(vip *tree.VIP) {
+		if vip.Kept && slices.ContainsFunc(subnets, func(s tree.Subnet) bool { return s.ID == vip.SubnetID && s.Automatic }) {
+			vip.Address, vip.Kept = "", false
+		}
+	}
+	release(&b.VIP)
+	b.AdditionalVIPs = slices.Clone(b.AdditionalVIPs)
+	for i := range b.AdditionalVIPs {
+		release(&b.AdditionalVIPs[i])
+	}
+	return b
+}
+
+// checkReplacement tries to create the replacement of a load balancer in ERROR that still serves traffic. Octavia
+// validates the address, which is still in use, last. So a request that it refuses for another reason would also fail
+// after the deletion, and leave the Service without a load balancer.
+func (r *run) checkReplacement(ctx context.Context, s plan.DeleteLoadBalancer) error {
+	if s.For == nil || !r.balancer.Serves() {
+		return nil
+	}
+	successor := r.withoutAutomatic(ctx, s.For.Desired)
+	if successor.VIP.PortID != "" || successor.VIP.Address == "" || successor.VIP.Address != r.balancer.VIP.Address {
+		return nil
+	}
+	successor.Listeners = nil
+	created, err := r.Cloud.CreateLoadBalancer(ctx, successor)
+	switch {
+	case err == nil:
+		return fmt.Errorf("load balancer %s was created while %s still exists: %w", created.ID, s.ID, ErrOutdated)
+	case errors.Is(err, cloudapi.ErrAddressTaken), errors.Is(err, cloud.ErrQuota): // deleting the old one frees the address and the quota
+		return nil
+	default:
+		return fmt.Errorf("the load balancer is kept because it still serves traffic and a replacement cannot be created: %w", err)
+	}
+}
+
+func (r *run) createListener(ctx context.Context, s plan.CreateListener) error {
+	_, err := r.Cloud.CreateListener(ctx, r.target, r.poolID(s.Pool), s.Desired)
+	return r.changed(err)
+}
+
+// checkListenerReplacement tries to create a listener (nil: none) while the old one still has its port. Octavia reads
+// its certificates before it checks the port (octavia/api/v2/controllers/listener.py, post), so a request that it
+// refuses for another reason would also fail after the deletion, and leave the port without a listener.
+func (r *run) checkListenerReplacement(ctx context.Context, s *plan.CreateListener) error {
+	if s == nil {
+		return nil
+	}
+	err := r.createListener(ctx, *s)
+	var answer *cloud.Error
+	switch {
+	case err == nil:
+		return fmt.Errorf("a second listener was created for %s: %w", s.Desired.Key(), ErrOutdated)
+	case errors.Is(err, cloud.ErrBusy):
+		return err // it has not read the certificate yet
+	case errors.As(err, &answer) && (answer.Status == http.StatusConflict || errors.Is(err, cloud.ErrQuota)):
+		return nil
+	default:
+		return fmt.Errorf("the existing listener is kept: %w", err)
+	}
+}

@@ -1,0 +1,178 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"underlay/internal/cloud"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/inventory"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// vip returns the VIP that a floating IP maps to; zero if there is none yet.
+func (r *run) vip() tree.VIP {
+	if r.balancer == nil {
+		return tree.VIP{}
+	}
+	return r.balancer.Public()
+}
+
+func (r *run) applyAddress(ctx context.Context, s step.Step) error {
+	switch s := s.(type) {
+	case plan.CreateFloatingIP:
+		return r.unreachable(r.createFloatingIP(ctx, s), s.Intent.NetworkID)
+	case plan.AttachFloatingIP:
+		id, vip := cmp.Or(s.ID, r.floatingIP), r.vip()
+		if vip.PortID == "" || id == "" {
+			return ErrOutdated
+		}
+		return r.unreachable(r.updateFloatingIP(ctx, id, &vip, s.Description), s.NetworkID)
+	case plan.DetachFloatingIP:
+		return r.updateFloatingIP(ctx, s.ID, &tree.VIP{}, nil)
+	case plan.DescribeFloatingIP:
+		return r.updateFloatingIP(ctx, s.ID, nil, &s.Description)
+	case plan.DeleteFloatingIP:
+		err := ignoreNotFound(r.Cloud.DeleteFloatingIP(ctx, s.ID))
+		if err == nil {
+			r.Inventory.FloatingIPs.Remove(s.ID)
+		}
+		return err
+	default:
+		return fmt.Errorf("apply step %v: not a floating IP step", s)
+	}
+}
+
+// createFloatingIP tries the subnets in turn until one has an address.
+func (r *run) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) error {
+	intent, on := s.Intent, r.vip()
+	if s.Unattached {
+		on = tree.VIP{}
+	} else if on.PortID == "" {
+		return ErrOutdated
+	}
+	subnets := intent.SubnetIDs
+	if len(subnets) == 0 {
+		subnets = []string{""}
+	}
+	var failures []error
+	for _, subnet := range subnets {
+		created, err := r.Cloud.CreateFloatingIP(ctx, cloudapi.FloatingIPRequest{
+			NetworkID: intent.NetworkID, SubnetID: subnet, Address: intent.Address, PortID: on.PortID, FixedIP: on.Address, Description: intent.Description,
+		})
+		if err == nil {
+			r.floatingIP = created.ID
+			r.Inventory.FloatingIPs.Put(created)
+			return nil
+		}
+		failures = append(failures, err)
+		if errors.Is(err, cloudapi.ErrNoGateway) || !errors.Is(err, cloud.ErrQuota) && !errors.Is(err, cloud.ErrInvalid) {
+			break
+		}
+	}
+	return cloud.Join(failures...)
+}
+
+// unreachable tells the inventory if err says that no router connects the load balancer to the network. It returns err.
+func (r *run) unreachable(err error, networkID string) error {
+	if errors.Is(err, cloudapi.ErrNoGateway) {
+		r.Inventory.Unreachable(r.vip().SubnetID, networkID)
+	}
+	return err
+}
+
+func (r *run) updateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) error {
+	now, err := r.Cloud.UpdateFloatingIP(ctx, id, to, description)
+	if err == nil {
+		r.Inventory.FloatingIPs.Put(now)
+	}
+	return err
+}
+
+func (r *run) applyGroup(ctx context.Context, s step.Step) error {
+	switch s := s.(type) {
+	case plan.CreateSecurityGroup:
+		created, err := r.Cloud.CreateSecurityGroup(ctx, s.Name, s.Description, s.Stateless)
+		if err == nil {
+			r.group = &created
+			r.Inventory.Groups.Put(created)
+		}
+		return err
+	case plan.CreateRules:
+		r.wroteRules = true
+		return r.Cloud.CreateRules(ctx, r.groupID(s.Group), s.Description, s.Rules)
+	case plan.DeleteRule:
+		r.wroteRules = true
+		return ignoreNotFound(r.Cloud.DeleteRule(ctx, s.ID))
+	case plan.SetPortGroups:
+		return r.setPortGroups(ctx, s)
+	case plan.DeleteSecurityGroup:
+		err := ignoreNotFound(r.Cloud.DeleteSecurityGroup(ctx, s.ID))
+		if err == nil {
+			r.Inventory.Groups.Remove(s.ID)
+		}
+		return err
+	case plan.DescribePort:
+		return r.Cloud.DescribePort(ctx, cmp.Or(s.PortID, r.vip().PortID), s.Description)
+	default:
+		return fmt.Errorf("apply step %v: unknown step type", s)
+	}
+}
+
+// groupID resolves a reference.
+func (r *run) groupID(ref plan.GroupRef) string {
+	if ref.ID == "" && r.group != nil {
+		return r.group.ID
+	}
+	return ref.ID
+}
+
+// rereadGroup gives the inventory the Service's group after its rules were written.
+func (r *run) rereadGroup(ctx context.Context) {
+	if !r.wroteRules {
+		return
+	}
+	if groups := r.Actual.SecurityGroups; r.group == nil && len(groups) == 1 {
+		r.group = &groups[0]
+	}
+	if r.group != nil {
+		found, _ := r.Cloud.SecurityGroups(ctx, r.group.Name) // without it, the next reader lists all
+		if at := slices.IndexFunc(found, func(g tree.SecurityGroup) bool { return g.ID == r.group.ID }); at >= 0 {
+			r.Inventory.Groups.Put(found[at])
+			return
+		}
+	}
+	r.Inventory.Groups.Invalidate()
+}
+
+// setPortGroups removes groups from a port and adds one, based on the port's latest state. A 404 means that either the
+// port or another group in the list is gone, since Neutron looks up the groups first; reading the ports again shows
+// which (neutron/db/securitygroups_db.py, _get_security_groups_on_port).
+func (r *run) setPortGroups(ctx context.Context, s plan.SetPortGroups) error {
+	release, err := r.ports.Lock(ctx, s.PortID)
+	if err != nil {
+		return err
+	}
+	defer release()
+	latest, err := r.Inventory.Ports(ctx, inventory.AnyAge, []string{s.PortID}, nil)
+	if err != nil {
+		return err
+	}
+	if len(latest) > 0 && latest[0].Revision > s.Revision {
+		s.GroupIDs, s.Revision = latest[0].SecurityGroupIDs, latest[0].Revision
+	}
+	added := ""
+	if s.Add != nil {
+		added = r.groupID(*s.Add)
+	}
+	err = r.Cloud.SetPortGroups(ctx, s.PortID, s.Revision, s.Groups(added))
+	if errors.Is(err, cloud.ErrNotFound) {
+		return fmt.Errorf("port %s or one of its groups is gone: %w", s.PortID, ErrOutdated)
+	}
+	return err
+}

@@ -1,0 +1,193 @@
+package assign
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/owner"
+	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// grantAddresses gives the Service the floating IPs on its load balancers and, of those that it created, shows or asks
+// for, all but the idle ones to which another Service has a better claim.
+func (a *assigner) grantAddresses() {
+	g := &a.grant
+	var ports []string
+	if g.Balancer != nil {
+		ports = append(ports, g.Balancer.Public().PortID)
+	} else if a.claim.PortID != "" && g.Refused == nil {
+		ports = append(ports, a.claim.PortID)
+	}
+	for i := range g.Former {
+		ports = append(ports, g.Former[i].Public().PortID)
+	}
+	for _, f := range a.FloatingIPs {
+		attached := f.PortID != "" && slices.Contains(ports, f.PortID)
+		switch {
+		case attached:
+			g.FloatingIPs = append(g.FloatingIPs, *f)
+			askers := a.askers(f)
+			g.Keep, g.Others = g.Keep || len(askers) > 0, append(g.Others, askers...)
+		case g.Balancer == nil && g.Refused != nil:
+		case f.Address == a.claim.FloatingIP || f.Address == a.claim.Shown || a.described(a.who, f):
+			a.grantFloatingIP(f)
+		}
+	}
+	slices.SortFunc(g.FloatingIPs, func(x, y tree.FloatingIP) int { return strings.Compare(x.ID, y.ID) })
+	g.Lost = a.lost(ports)
+}
+
+// grantFloatingIP decides about one that is on none of the Service's load balancers.
+func (a *assigner) grantFloatingIP(f *tree.FloatingIP) {
+	g, granted := &a.grant, *f
+	if f.PortID == "" {
+		why := ""
+		if holder := a.holder(f.Address, f); holder != nil && holder != a.service {
+			why = fmt.Sprintf("it belongs to Service %s", identify(holder))
+			g.Others = append(g.Others, holder)
+		} else if f.Address != a.claim.Shown && !a.mayTake(a.service, f) {
+			why = "it was created for a Service of another namespace or cluster, and cloud.conf has restrict=addresses"
+		}
+		if why != "" {
+			if f.Address == a.claim.FloatingIP {
+				g.Taken = why
+			}
+			return
+		}
+		// The last Service that shows the address of a deleted one inherits it.
+		if _, service := owner.ParseDescription(f.Description); f.Address == a.claim.Shown && a.claim.SharedWith != "" && service != "" && a.Cluster.Marked(nil, f.Description) {
+			granted.Description = a.Cluster.FloatingIPDescription(a.who)
+		}
+	}
+	g.FloatingIPs = append(g.FloatingIPs, granted)
+}
+
+// described reports whether a floating IP was created or kept for a Service.
+func (a *assigner) described(who owner.Service, f *tree.FloatingIP) bool {
+	return a.Cluster.CreatedFloatingIP(who, f.Description) || a.Cluster.KeptFloatingIP(who, f.Description)
+}
+
+// mayTake reports whether restrict=addresses lets a Service have a floating IP.
+func (a *assigner) mayTake(s *v1.Service, f *tree.FloatingIP) bool {
+	for _, prefix := range []string{owner.FloatingIPPrefix, owner.KeptPrefix} {
+		if rest, ok := strings.CutPrefix(f.Description, prefix); ok && a.Config.Restricts(config.RestrictAddresses) {
+			cluster, _ := owner.ParseDescription(f.Description)
+			ours := a.Cluster.Marked(nil, rest) || !owner.HasClusterMark(rest) && cluster == a.Cluster.Name
+			return a.described(identify(s), f) || ours && strings.HasPrefix(rest, s.Namespace+"/")
+		}
+	}
+	return true
+}
+
+// mentions reports quickly whether a Service may ask for an address.
+func mentions(s *v1.Service, address string) bool {
+	return strings.Contains(spec.AskedAddress(s), address)
+}
+
+// askers returns the other Services that ask for a floating IP and could attach it.
+func (a *assigner) askers(f *tree.FloatingIP) []*v1.Service {
+	return a.others(func(s *v1.Service) bool { return mentions(s, f.Address) && a.rank(s, f.Address, f) <= asks })
+}
+
+// The claims to an address that leads nowhere, the best first.
+const (
+	showsAndAsks = iota
+	showsAsOwner
+	showsAsGuest
+	asks
+	created
+	noClaim
+)
+
+// rank returns the claim of a Service to an address. f is its floating IP; nil for an internal address.
+func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
+	claim := a.claimOf(s)
+	asked := claim.VIP
+	if f != nil {
+		asked = claim.FloatingIP
+	}
+	named := a.balancer(spec.BalancerID(s))
+	guest := named != nil && named.Name != owner.LegacyBalancerName(identify(s)) && !identify(s).MatchesBalancerName(named.Name)
+	shows := claim.Shown == address
+	switch {
+	case guest, f != nil && claim.Internal:
+	case shows && asked == address && claim.SharedWith == "":
+		return showsAndAsks
+	case shows && claim.SharedWith == "" && (f == nil || !a.Cluster.IsForeignFloatingIP(identify(s), f.Description)):
+		return showsAsOwner
+	case shows:
+		return showsAsGuest
+	case asked == address && claim.Valid && (named != nil || spec.BalancerID(s) == "" || Served(s)) && (f == nil || a.mayTake(s, f)):
+		return asks
+	}
+	if f != nil && a.described(identify(s), f) {
+		return created
+	}
+	return noClaim
+}
+
+// holder returns the Service with the best claim to an address that leads nowhere, or nil.
+func (a *assigner) holder(address string, f *tree.FloatingIP) *v1.Service {
+	rivals := a.others(func(s *v1.Service) bool {
+		return mentions(s, address) || spec.ShownAddress(s) == address || f != nil && a.Cluster.CreatedFloatingIP(identify(s), f.Description)
+	})
+	if !a.leaving {
+		rivals = append(rivals, a.service)
+	}
+	var best *v1.Service
+	bestRank := noClaim
+	for _, s := range rivals {
+		if rank := a.rank(s, address, f); rank < bestRank || rank == bestRank && best != nil && older(s, best) {
+			best, bestRank = s, rank
+		}
+	}
+	return best
+}
+
+// lost reports whether the address that the Service shows leads elsewhere, or never will to it again. ports are the VIP
+// ports of its load balancers.
+func (a *assigner) lost(ports []string) bool {
+	g, shown := &a.grant, a.claim.Shown
+	f := a.floatingIP(shown)
+	switch {
+	case shown == "" || g.Balancer != nil && g.Balancer.HasVIP(shown):
+		return false
+	case f != nil && f.PortID != "":
+		return !slices.Contains(ports, f.PortID)
+	case g.Awaited:
+		return false
+	case f != nil:
+		return a.claim.Internal || g.Refused == nil && !slices.ContainsFunc(g.FloatingIPs, func(granted tree.FloatingIP) bool { return granted.ID == f.ID })
+	case g.Balancer != nil:
+		return !slices.ContainsFunc(g.Former, func(b tree.Balancer) bool { return b.HasVIP(shown) })
+	case slices.ContainsFunc(a.Balancers, func(b *tree.Balancer) bool { return b.HasVIP(shown) && (a.marked(b) || b.ID == a.named) }):
+		return !slices.ContainsFunc(g.Former, func(b tree.Balancer) bool { return b.HasVIP(shown) })
+	}
+	holder := a.holder(shown, nil)
+	return holder != nil && holder != a.service
+}
+
+// floatingIP returns the one with this address, or nil.
+func (a *assigner) floatingIP(address string) *tree.FloatingIP {
+	if at := slices.IndexFunc(a.FloatingIPs, func(f *tree.FloatingIP) bool { return f.Address == address }); at >= 0 {
+		return a.FloatingIPs[at]
+	}
+	return nil
+}
+
+// floatingIPsOf returns those that lead to a load balancer.
+func (a *assigner) floatingIPsOf(b *tree.Balancer) []*tree.FloatingIP {
+	var found []*tree.FloatingIP
+	port := b.Public().PortID
+	for _, f := range a.FloatingIPs {
+		if f.PortID == port && port != "" && (f.FixedIP == "" || b.HasVIP(f.FixedIP)) {
+			found = append(found, f)
+		}
+	}
+	return found
+}

@@ -1,0 +1,284 @@
+package assign
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/owner"
+	"underlay/internal/text"
+	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// chooseBalancer decides which load balancer serves the Service:
+//
+//	its annotation names one that is
+//	  its own                             → that
+//	  unrelated                           → that, if it may share it; a copy of a Service there gets its own
+//	  foreign                             → that, if it shares it already; else it is refused, or gets its own as a copy
+//	  missing, and it shared that         → the one that its owner has now
+//	  missing, and it never had an address → it is refused
+//	otherwise
+//	  its own by name, or a new one
+//
+// All others on which it has something are former ones.
+func (a *assigner) chooseBalancer() {
+	g := &a.grant
+	var used []*tree.Balancer // its own first
+	g.Aliases = map[string][]string{}
+	for _, b := range slices.SortedFunc(maps.Values(a.Trees), preferred) {
+		who := a.ownerOf(b)
+		g.Aliases[b.ID], _ = a.namesOn(b)
+		switch {
+		case who == own && g.Balancer == nil, who == own && b.ID == a.named:
+			g.Balancer, g.Owned, used = b, true, slices.Insert(used, 0, b)
+		case who == own, who == unrelated && len(g.Aliases[b.ID]) > 0, who == foreign && a.alreadyShares(b):
+			used = append(used, b)
+		}
+	}
+	for _, b := range a.Balancers {
+		if whole := a.Trees[b.ID]; (b.Name == a.name || b.ID == a.named && a.mayBeName(b.Name)) && (a.foreign(b) || whole != nil && a.ownerOf(whole) == unproven) {
+			g.Unproven = append(g.Unproven, b)
+		}
+	}
+
+	if wanted := a.wantedBalancer(used); wanted != nil && wanted != g.Balancer {
+		if err := a.admit(wanted); err == nil {
+			g.Balancer, g.Owned = wanted, false
+		} else {
+			g.Refused = fmt.Errorf("load balancer %s cannot be shared: %w", text.Short(label(wanted)), err)
+		}
+	}
+	for _, b := range used {
+		if _, hasParts := a.namesOn(b); g.Balancer == nil && g.Refused != nil && hasParts && a.admit(b) == nil {
+			g.Balancer = b // it stays where it is
+		}
+		if b != g.Balancer {
+			g.Former = append(g.Former, *b)
+		}
+	}
+	if g.Balancer == nil && g.Refused == nil && !a.leaving && a.claim.PortID != "" {
+		if at := slices.IndexFunc(a.Balancers, func(b *tree.Balancer) bool {
+			return b.VIP.PortID == a.claim.PortID && !slices.Contains(used, a.Trees[b.ID])
+		}); at >= 0 {
+			g.Refused = fmt.Errorf("port %s is the VIP port of load balancer %s; name a free port", a.claim.PortID, text.Short(label(a.Balancers[at])))
+		}
+	}
+}
+
+// wantedBalancer returns the load balancer of others that the Service asks to share; nil for none. It refuses a Service
+// that names one which it cannot have. used are those on which the Service has something.
+func (a *assigner) wantedBalancer(used []*tree.Balancer) *tree.Balancer {
+	g, b := &a.grant, a.Trees[a.named]
+	switch {
+	case a.named == "":
+		return nil
+	case b == nil:
+		g.MissingID = a.named
+		return a.successor()
+	}
+	switch who := a.ownerOf(b); {
+	case who == own || who == unproven || who == foreign && a.mayBeName(b.Name):
+		return nil
+	case who == foreign && !slices.Contains(used, b):
+		if !a.leaving {
+			g.Refused = fmt.Errorf("annotation %s names load balancer %s (%s), which belongs to another cluster", spec.LoadBalancerID, b.ID, text.Short(b.Name))
+		}
+		return nil
+	case a.leaving && !slices.Contains(used, b), a.isCopy(b):
+		return nil
+	}
+	return b
+}
+
+// successor returns the load balancer that replaces a missing one which the Service shared, or nil.
+func (a *assigner) successor() *tree.Balancer {
+	g := &a.grant
+	shared := a.claim.SharedWith != "" && len(a.service.Status.LoadBalancer.Ingress) > 0
+	for _, b := range slices.SortedFunc(maps.Values(a.Trees), preferred) {
+		if shared && g.Balancer == nil && b.Name == a.claim.SharedWith && a.marked(b) && b.Provisioning != tree.PendingDelete {
+			return b
+		}
+	}
+	former := a.serviceNamed(a.claim.SharedWith)
+	switch {
+	case a.leaving || g.Balancer != nil && Served(a.service):
+	case !Served(a.service) && g.Balancer == nil:
+		g.Refused = fmt.Errorf("annotation %s names load balancer %s, which does not exist; specify an existing one, or remove the annotation", spec.LoadBalancerID, text.Short(a.named))
+	case shared && former != nil && spec.BalancerID(former) == a.named && a.claimOf(former).Valid:
+		g.Refused, g.Awaited = fmt.Errorf("the shared load balancer %s does not exist any more; its owner, Service %s, has to recreate it first", a.named, identify(former)), true
+	case shared && !a.claim.Internal && a.claim.Shown != "" && a.floatingIP(a.claim.Shown) == nil:
+		g.Refused = fmt.Errorf("the shared load balancer %s does not exist any more, and a new one would make the Service public; name another one, or remove the annotation %s", a.named, spec.LoadBalancerID)
+	}
+	return nil
+}
+
+// isCopy reports whether the Service is a copy of one on the load balancer. It has the annotations that the controller
+// wrote for that, without the status, and that one's name or one of its ports. Nobody asked it to share.
+func (a *assigner) isCopy(b *tree.Balancer) bool {
+	if _, hasParts := a.namesOn(b); hasParts || !Served(a.service) || len(a.service.Status.LoadBalancer.Ingress) > 0 {
+		return false
+	}
+	sameName := strings.HasPrefix(b.Name, owner.ServicePrefix) && strings.HasSuffix(b.Name, "_"+a.who.Name)
+	return sameName || slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(a.claim.Keys, l.Key()) })
+}
+
+// admit returns why the Service may not use a load balancer that it does not own. One that is on it stays, unless it
+// has become internal beside a floating IP.
+func (a *assigner) admit(b *tree.Balancer) error {
+	names, hasParts := a.namesOn(b)
+	others := a.othersOn(b)
+	switch {
+	case a.leaving:
+		return nil
+	case a.claim.Internal && a.public(b) && (!hasParts || !b.HasVIP(a.claim.Shown) && (len(others) > 0 || !a.marked(b))):
+		return errExposed
+	case hasParts:
+		return nil
+	case b.Provisioning == tree.PendingDelete:
+		return errDeleting
+	case b.Tags == nil:
+		return errNoTags
+	case a.outside(b):
+		return errOutside
+	case len(names) == 0 && a.Config.MaxSharedLB > 0 && len(others) >= a.Config.MaxSharedLB:
+		return fmt.Errorf("it already serves %s, and max-shared-lb is %d", strings.Join(others, ", "), a.Config.MaxSharedLB)
+	}
+	reserved := a.reserved(b)
+	for _, key := range a.claim.Keys {
+		if b.Listener(key) == nil && reserved[key] == "" {
+			return nil
+		}
+	}
+	if len(a.claim.Keys) == 0 {
+		return nil
+	}
+	holder := reserved[a.claim.Keys[0]]
+	if l := b.Listener(a.claim.Keys[0]); l != nil {
+		holder = strings.Join(owner.ServicesOfPart(l.Tags, l.Name), ", ")
+	}
+	return fmt.Errorf("port %s belongs to %s: give this Service another port", a.claim.Keys[0], cmp.Or(holder, "a listener that no Service owns"))
+}
+
+var (
+	errExposed  = errors.New("its floating IP would make this internal Service public; remove the annotation " + spec.LoadBalancerID + " to get an internal load balancer")
+	errDeleting = errors.New("it is being deleted")
+	errNoTags   = errors.New("sharing requires tags, which need Octavia API 2.5")
+	errOutside  = errors.New("restrict=sharing in cloud.conf allows only load balancers of Services in this namespace")
+)
+
+// outside reports whether restrict=sharing forbids the Service to join the load balancer.
+func (a *assigner) outside(b *tree.Balancer) bool {
+	name := b.Name[:max(strings.LastIndex(b.Name, "_"), 0)]
+	return a.Config.Restricts(config.RestrictSharing) && (!a.marked(b) || !strings.HasPrefix(name, owner.ServicePrefix) || !strings.HasSuffix(name, "_"+a.who.Namespace))
+}
+
+// othersOn returns the names of the other Services on a load balancer, sorted; of each only one.
+func (a *assigner) othersOn(b *tree.Balancer) []string {
+	mine, _ := a.namesOn(b)
+	seen := map[string]bool{}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(usersOf(b))), func(name string) bool {
+		service := name
+		if a.marked(b) {
+			service = strings.TrimPrefix(name, owner.ServicePrefix+owner.ClusterOfBalancerName(name))
+		}
+		skip := seen[service] || slices.Contains(mine, name) || !strings.HasPrefix(name, owner.ServicePrefix)
+		seen[service] = true
+		return skip
+	})
+}
+
+// ownerService returns the other Service that a load balancer was created for, if it still uses that; else nil.
+func (a *assigner) ownerService(b *tree.Balancer) *v1.Service {
+	s := a.serviceNamed(b.Name)
+	if s == nil || a.foreign(b) || !slices.Contains(b.Tags, b.Name) {
+		return nil
+	}
+	return s
+}
+
+// public reports whether a load balancer has a floating IP, or its owner is about to attach one.
+func (a *assigner) public(b *tree.Balancer) bool {
+	if len(a.floatingIPsOf(b)) > 0 {
+		return true
+	}
+	s := a.ownerService(b)
+	return s != nil && !spec.Internal(s, a.Config) && familyIPv4(b) && !b.HasVIP(spec.ShownAddress(s))
+}
+
+func familyIPv4(b *tree.Balancer) bool { return !strings.Contains(b.Public().Address, ":") }
+
+// reserved returns the ports of the Service that have no listener, and that another Service on the load balancer wants
+// with a better claim.
+func (a *assigner) reserved(b *tree.Balancer) map[tree.Key]string {
+	if a.ownerOf(b) == own {
+		return nil
+	}
+	_, hasParts := a.namesOn(b)
+	reserved := map[tree.Key]string{}
+	for _, name := range a.othersOn(b) {
+		s := a.serviceNamed(name)
+		if s == nil || hasParts && s != a.ownerService(b) && older(a.service, s) {
+			continue
+		}
+		if id := spec.BalancerID(s); id != b.ID && a.balancer(id) != nil {
+			continue // it is leaving
+		}
+		for _, key := range a.claimOf(s).Keys {
+			if slices.Contains(a.claim.Keys, key) && b.Listener(key) == nil {
+				reserved[key] = name
+			}
+		}
+	}
+	return reserved
+}
+
+// shareBalancer decides what the Service may have on its load balancer beside the others there.
+func (a *assigner) shareBalancer(b *tree.Balancer) {
+	g, others := &a.grant, a.othersOn(b)
+	g.Reserved = a.reserved(b)
+	g.Outside = !g.Owned && a.outside(b)
+	if g.Owned {
+		g.Exposed = a.claim.Internal && len(others) > 0 && len(a.floatingIPsOf(b)) > 0
+	} else {
+		g.Exposed = a.claim.Internal && a.public(b)
+		g.Awaited = !a.claim.Internal && a.public(b) && len(a.floatingIPsOf(b)) == 0
+	}
+	// An owner that was internal until now waits for internal Services to leave. One that has lost its floating IP only
+	// waits for them to shut outside clients out.
+	for i := range b.Listeners {
+		l := &b.Listeners[i]
+		for _, name := range owner.ServicesOfPart(l.Tags, l.Name) {
+			if !g.Owned || a.claim.Internal || !slices.Contains(others, name) {
+				continue
+			}
+			open := len(l.Settings.AllowedCIDRs) == 0 || slices.Contains(l.Settings.AllowedCIDRs, "0.0.0.0/0")
+			if s := a.serviceNamed(name); s != nil && spec.Internal(s, a.Config) && (open || b.HasVIP(a.claim.Shown)) {
+				g.Withheld = fmt.Sprintf("it would make the internal Service %s public, which shares the load balancer", identify(s))
+			}
+		}
+	}
+}
+
+// departing returns the Services that share a load balancer in ERROR and are being deleted like this one, or are gone.
+// If it cannot be repaired, no Service can remove its own part: the load balancer is deleted once no Service needs it.
+// If another Service owns it, that Service must be gone, since it may want to keep the address.
+func (a *assigner) departing(b *tree.Balancer) []string {
+	if b.Provisioning != tree.Failed {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(usersOf(b))), func(name string) bool {
+		return !a.Cluster.MatchesBalancerName(name) || slices.ContainsFunc(a.Services, func(s *v1.Service) bool {
+			return (!a.grant.Owned || Wants(s)) && identify(s).MatchesBalancerName(name)
+		})
+	})
+}
+
+func label(b *tree.Balancer) string { return cmp.Or(b.Name, b.ID) }

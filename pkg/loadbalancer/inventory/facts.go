@@ -1,0 +1,149 @@
+package inventory
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/poll"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+const (
+	// AnyAge is the age of a list of ports for callers that need only what never changes of a port, such as its
+	// subnet, or what this process has written to it.
+	AnyAge = time.Hour
+	// Recent is the age of a list that is as good as a new one.
+	Recent = 5 * time.Second
+)
+
+// Facts reads what an intent (nil: none) needs to be resolved, most of it from caches. b is the Service's load balancer, or nil.
+func (i *Inventory) Facts(ctx context.Context, intent *spec.Intent, needs spec.Needs, nodes []*v1.Node, b *tree.Balancer) (facts spec.Facts, err error) {
+	if facts.Balancer = b; b != nil {
+		needs.Port = "" // it has its address
+	}
+	if facts.Version, err = i.cloud.APIVersion(ctx); err != nil {
+		return facts, fmt.Errorf("read the API version of Octavia: %w", err)
+	}
+	if needs.ExternalNetworks {
+		if facts.ExternalNetworks, err = i.cloud.ExternalNetworks(ctx); err != nil {
+			return facts, fmt.Errorf("list external networks: %w", err)
+		}
+	}
+	if needs.Subnets {
+		if facts.Subnets, err = i.cloud.Subnets(ctx); err != nil {
+			return facts, fmt.Errorf("list subnets: %w", err)
+		}
+	}
+	if needs.Ports {
+		if facts.Ports, err = i.nodePorts(ctx, nodes, needs.Port); err != nil {
+			return facts, fmt.Errorf("list ports: %w", err)
+		}
+	}
+	if intent != nil {
+		facts.Gateways, err = i.gatewaysOf(ctx, intent, &facts)
+	}
+	return facts, err
+}
+
+// nodePorts lists the ports, which show each node's subnet. That does not change while the node exists, so an old list
+// is enough if it has all nodes and any user-created port that the Service names. A port without a device may have been
+// listed before its server was created, or before it joined the server's trunk.
+func (i *Inventory) nodePorts(ctx context.Context, nodes []*v1.Node, users string) ([]tree.Port, error) {
+	ports, err := i.cloud.Ports(ctx, AnyAge)
+	if err != nil {
+		return nil, err
+	}
+	// A floating IP is never a port's fixed address.
+	missing, found := spec.NodeAddresses(slices.DeleteFunc(slices.Clone(nodes), spec.Excluded), v1.NodeInternalIP), users == ""
+	for j := range ports {
+		found = found || ports[j].ID == users
+		for _, fixed := range ports[j].FixedIPs {
+			if ports[j].DeviceID != "" {
+				delete(missing, fixed.Address)
+			}
+		}
+	}
+	if len(missing) > 0 || !found {
+		return i.cloud.Ports(ctx, Recent)
+	}
+	return ports, nil
+}
+
+// Ports returns the ports with these ids and those that carry one of the groups, from a list at most maxAge old.
+func (i *Inventory) Ports(ctx context.Context, maxAge time.Duration, ids []string, groups []tree.SecurityGroup) ([]tree.Port, error) {
+	if len(ids)+len(groups) == 0 {
+		return nil, nil
+	}
+	all, err := i.cloud.Ports(ctx, maxAge)
+	if err != nil {
+		return nil, fmt.Errorf("list ports: %w", err)
+	}
+	wanted := make(map[string]bool, len(ids))
+	for _, id := range ids {
+		wanted[id] = true
+	}
+	var found []tree.Port
+	for j := range all {
+		carries := slices.ContainsFunc(groups, func(g tree.SecurityGroup) bool { return slices.Contains(all[j].SecurityGroupIDs, g.ID) })
+		if carries || wanted[all[j].ID] {
+			found = append(found, all[j])
+		}
+	}
+	return found, nil
+}
+
+// CreateTimeout is how long Octavia may work on a request to create a load balancer.
+const CreateTimeout = 3 * time.Minute
+
+// AwaitCreate waits, until the deadline at most, for a request to create a load balancer with this name that may still
+// be running. Octavia creates the VIP port first, and shows the load balancer only when the whole request is done, which
+// may be long after its client gave up (octavia/api/v2/controllers/load_balancer.py, post). So it returns when the load
+// balancer exists, or when no VIP port is without one.
+func (i *Inventory) AwaitCreate(ctx context.Context, name string, deadline time.Time) error {
+	for began := time.Now(); time.Now().Before(deadline); {
+		ports, err := i.cloud.Ports(ctx, min(time.Since(began), Recent))
+		if err != nil {
+			return fmt.Errorf("look for an unfinished load balancer: %w", err)
+		}
+		all, err := i.balancers.Since(ctx, time.Now().Add(-min(time.Since(began), Recent)))
+		if err != nil {
+			return fmt.Errorf("look for an unfinished load balancer: %w", err)
+		}
+		i.mu.Lock()
+		tag := i.tag
+		i.mu.Unlock()
+		known := map[string]bool{"": true}
+		for _, b := range all {
+			if known[b.ID] = true; b.Name == name && strings.Contains(b.Description, tag) {
+				return nil
+			}
+		}
+		if !slices.ContainsFunc(ports, func(p tree.Port) bool { return !known[balancerOfVIPPort(&p)] }) {
+			return nil
+		}
+		if err := poll.Sleep(ctx, Recent); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// balancerOfVIPPort is the load balancer whose VIP port was created with it, by the port's name; "" for any other port.
+// The ports of amphorae and of second addresses are named alike, and are no sign of a create.
+// Source: octavia/network/drivers/neutron/allowed_address_pairs.py, allocate_vip;
+// ovn_octavia_provider/helper.py, create_vip_port.
+func balancerOfVIPPort(p *tree.Port) string {
+	if id, ok := strings.CutPrefix(p.Name, "octavia-lb-"); ok && p.DeviceOwner == "Octavia" && !strings.HasPrefix(id, "vrrp-") {
+		return id
+	}
+	if id, ok := strings.CutPrefix(p.Name, "ovn-lb-vip-"); ok && !strings.HasPrefix(id, "additional-") {
+		return id
+	}
+	return ""
+}

@@ -1,0 +1,74 @@
+package inventory
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"underlay/internal/sharedread"
+)
+
+// List has all objects of one kind in the project. Callers at the same time share one read.
+type List[T any] struct {
+	value *sharedread.Value[[]*T]
+	id    func(*T) string
+}
+
+func newList[T any](read func(context.Context) ([]T, error), id func(*T) string) *List[T] {
+	return &List[T]{id: id, value: sharedread.New(func(ctx context.Context) ([]*T, error) {
+		all, err := read(ctx)
+		pointers := make([]*T, len(all))
+		for i := range all {
+			pointers[i] = &all[i]
+		}
+		return pointers, err
+	})}
+}
+
+// Since returns the objects as of that time or later. They must not be modified.
+func (l *List[T]) Since(ctx context.Context, since time.Time) ([]*T, error) {
+	return l.value.Get(ctx, age(since))
+}
+
+// age is the age that admits a read which began at since.
+func age(since time.Time) time.Duration { return time.Since(since) + time.Nanosecond }
+
+// Put adds or replaces an object as the cloud has just returned it.
+func (l *List[T]) Put(object T) {
+	l.value.Update(func(all []*T) []*T { return append(l.without(all, l.id(&object)), &object) })
+}
+
+// Remove drops an object that was deleted.
+func (l *List[T]) Remove(id string) {
+	l.value.Update(func(all []*T) []*T { return l.without(all, id) })
+}
+
+// Invalidate makes the next caller read again: the outcome of a write is unknown, or the list was wrong.
+func (l *List[T]) Invalidate() { l.value.Invalidate() }
+
+func (l *List[T]) without(all []*T, id string) []*T {
+	return slices.DeleteFunc(slices.Clone(all), func(object *T) bool { return l.id(object) == id })
+}
+
+func (l *List[T]) edit(id string, change func(*T)) {
+	l.value.Update(func(all []*T) []*T {
+		if at := slices.IndexFunc(all, func(object *T) bool { return l.id(object) == id }); at >= 0 {
+			all = slices.Clone(all)
+			all[at] = new(*all[at])
+			change(all[at])
+		}
+		return all
+	})
+}
+
+// grouped shares a list whose objects are looked up by a key.
+func grouped[T any](read func(context.Context) ([]T, error), key func(*T) string) *sharedread.Value[map[string][]T] {
+	return sharedread.New(func(ctx context.Context) (map[string][]T, error) {
+		all, err := read(ctx)
+		groups := map[string][]T{}
+		for i := range all {
+			groups[key(&all[i])] = append(groups[key(&all[i])], all[i])
+		}
+		return groups, err
+	})
+}

@@ -1,0 +1,196 @@
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"underlay/internal/poll"
+	"underlay/internal/sharedread"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Octavia moves updated_at of a load balancer with every write to it or to a part of it, when the write begins and when
+// it ends (octavia/db/repositories.py, test_and_set_provisioning_status), and that of a pool with its members and its
+// monitor.
+
+// stampStep is the resolution of updated_at. A write that ends this long after a stamp was first seen gets another one,
+// whatever the cloud's clock says. So parts are read no earlier.
+const stampStep = time.Second
+
+// listPage is the smallest page size to expect where Octavia paginates.
+const listPage = 500
+
+// parts are those of one load balancer. They are never modified.
+type parts struct {
+	listeners []tree.Listener
+	pools     map[string]*tree.Pool // by id, with members and monitor
+}
+
+// saw notes the stamp that the cloud shows for a load balancer now.
+func (i *Inventory) saw(b *tree.Balancer) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if e := i.entry(b.ID); e.validFrom.IsZero() || b.UpdatedAt > e.updatedAt {
+		e.updatedAt, e.validFrom, e.valid = b.UpdatedAt, time.Now().Add(stampStep), false
+	}
+}
+
+// Wrote drops what is known of the parts of a load balancer, and of the members and the monitor of one pool ("": none).
+func (i *Inventory) Wrote(balancerID, poolID string) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	e := i.entry(balancerID)
+	e.validFrom, e.valid = time.Now().Add(stampStep), false
+	if e.parts != nil && e.parts.pools[poolID] != nil {
+		e.written = append(e.written, poolID)
+	}
+}
+
+// WithParts returns a copy of a load balancer with its listeners, pools, members and monitors, which must not be
+// modified. It makes calls only for what has changed, is being changed, or is in ERROR.
+func (i *Inventory) WithParts(ctx context.Context, b *tree.Balancer) (*tree.Balancer, error) {
+	whole := *b
+	if b.Provisioning == tree.PendingDelete {
+		return &whole, nil
+	}
+	i.mu.Lock()
+	i.entry(b.ID).used = true
+	before := *i.entry(b.ID)
+	i.mu.Unlock()
+
+	now := before.parts
+	if !before.valid {
+		var err error
+		if now, err = i.readParts(ctx, b.ID, &before); err != nil {
+			return nil, fmt.Errorf("read load balancer %s: %w", b.ID, err)
+		}
+	}
+	whole.Listeners, whole.Pools = now.join()
+	if !before.valid {
+		settled := !b.Provisioning.Pending() && len(whole.Unsettled()) == 0
+		i.mu.Lock()
+		if e := i.entry(b.ID); e.validFrom.Equal(before.validFrom) {
+			if e.parts, e.valid, e.written = now, settled, nil; !settled {
+				e.validFrom = time.Now().Add(stampStep) // a part may finish while the stamp stays
+			}
+		}
+		i.mu.Unlock()
+	}
+	return &whole, nil
+}
+
+// readParts reads the parts of a load balancer by themselves or, if many callers are waiting, with those of all others.
+// Either way the reads begin at validFrom or later.
+func (i *Inventory) readParts(ctx context.Context, id string, e *entry) (*parts, error) {
+	i.addReader(1)
+	defer i.addReader(-1)
+	if err := poll.Sleep(ctx, time.Until(e.validFrom)); err != nil {
+		return nil, err
+	}
+	r := partReader{since: e.validFrom, shared: !e.otherProject, many: i.addReader(0)}
+	listeners, err := readShared(ctx, r, i.listeners, id, func() ([]tree.Listener, error) { return i.cloud.Listeners(ctx, id) })
+	if err != nil {
+		return nil, err
+	}
+	pools, err := readShared(ctx, r, i.pools, id, func() ([]tree.Pool, error) { return i.cloud.Pools(ctx, id) })
+	if err != nil {
+		return nil, err
+	}
+	written := make(map[string]bool, len(e.written))
+	for _, id := range e.written {
+		written[id] = true
+	}
+	now := &parts{listeners: listeners, pools: make(map[string]*tree.Pool, len(pools))}
+	for _, pool := range pools {
+		if known := e.parts.unchanged(&pool); known != nil && !written[pool.ID] {
+			pool.Members, pool.Monitor = known.Members, known.Monitor
+		} else if err := i.readPool(ctx, r, &pool); err != nil {
+			return nil, err
+		}
+		now.pools[pool.ID] = &pool
+	}
+	return now, nil
+}
+
+// addReader changes the number of readers, and reports whether whole lists are cheaper than their single reads.
+func (i *Inventory) addReader(n int) (many bool) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.readers += n
+	return i.readers > 1+len(i.entries)/listPage
+}
+
+// partReader says which lists may serve the read of one load balancer.
+type partReader struct {
+	since        time.Time
+	shared, many bool
+}
+
+// readShared takes objects from a list of the whole project if that is new enough or worth reading, else from single.
+func readShared[T any](ctx context.Context, r partReader, list *sharedread.Value[map[string][]T], key string, single func() ([]T, error)) ([]T, error) {
+	if _, there := list.Peek(age(r.since)); !r.shared || !there && !r.many {
+		return single()
+	}
+	all, err := list.Get(ctx, age(r.since))
+	return all[key], err
+}
+
+// readPool reads the members and the monitor of a pool.
+func (i *Inventory) readPool(ctx context.Context, r partReader, pool *tree.Pool) (err error) {
+	if pool.MonitorID != "" {
+		found, err := readShared(ctx, r, i.monitors, pool.MonitorID, func() ([]tree.Monitor, error) {
+			monitor, err := i.cloud.Monitor(ctx, pool.MonitorID)
+			return []tree.Monitor{monitor}, err
+		})
+		if err != nil {
+			return err
+		}
+		if len(found) > 0 {
+			pool.Monitor = &found[0]
+		}
+	}
+	pool.Members = []tree.Member{}
+	if len(pool.MemberIDs) == 0 {
+		return nil
+	}
+	members, err := i.cloud.Members(ctx, pool.ID)
+	pool.Members = append(pool.Members, members...)
+	slices.SortFunc(pool.Members, func(a, b tree.Member) int { return a.Compare(b.Target) })
+	return err
+}
+
+// unchanged returns the pool as it was read before, if its members and monitor still hold; else nil.
+func (p *parts) unchanged(pool *tree.Pool) *tree.Pool {
+	if p == nil || p.pools[pool.ID] == nil {
+		return nil
+	}
+	known := p.pools[pool.ID]
+	if known.UpdatedAt != pool.UpdatedAt || known.Provisioning != pool.Provisioning || known.MonitorID != pool.MonitorID ||
+		(known.Monitor != nil) != (pool.MonitorID != "") || !slices.Equal(known.MemberIDs, pool.MemberIDs) || len(known.Unsettled()) > 0 {
+		return nil
+	}
+	return known
+}
+
+// join returns each listener with its default pool, and the pools that are no listener's.
+func (p *parts) join() (listeners []tree.Listener, idle []tree.Pool) {
+	used := make(map[string]bool, len(p.pools))
+	listeners = slices.Clone(p.listeners)
+	for j := range listeners {
+		if l := &listeners[j]; l.Pool != nil {
+			used[l.Pool.ID] = true
+			l.Pool = p.pools[l.Pool.ID]
+		}
+	}
+	for id, pool := range p.pools {
+		if !used[id] {
+			idle = append(idle, *pool)
+		}
+	}
+	slices.SortFunc(listeners, func(a, b tree.Listener) int { return a.Key().Compare(b.Key()) })
+	slices.SortFunc(idle, func(a, b tree.Pool) int { return cmp.Compare(a.ID, b.ID) })
+	return listeners, idle
+}

@@ -1,0 +1,99 @@
+package inventory
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"k8s.io/klog/v2"
+
+	"underlay/internal/cloud"
+	"underlay/internal/poll"
+	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Work is the kind of operation that a load balancer is busy with. The poller learns how long each kind takes in this
+// cloud.
+type Work = poll.OperationKind
+
+// The kinds of work.
+const (
+	Create   Work = "create"
+	Change   Work = "change"
+	Delete   Work = "delete"
+	Failover Work = "failover"
+	// Unknown work was started by somebody else, or has been waited for before.
+	Unknown Work = ""
+)
+
+func (i *Inventory) newPoller() *poll.Poller[tree.Balancer] {
+	return poll.New(poll.Source[tree.Balancer]{
+		Name:   "load balancer",
+		Read:   i.readStatuses,
+		Queued: Change,
+		Retried: func(ctx context.Context, err error) {
+			klog.FromContext(ctx).V(2).Info("Polling load balancers failed; will retry", "err", err)
+		},
+		Typical: func(kind Work, b tree.Balancer, gone bool) bool {
+			if kind == Delete {
+				return gone
+			}
+			return b.Provisioning == tree.Active
+		},
+	})
+}
+
+// Await returns the provisioning status of a load balancer as soon as it is not PENDING; tree.Deleted if it is gone.
+// One poller serves all callers.
+func (i *Inventory) Await(ctx context.Context, id string, kind Work) (tree.Provisioning, error) {
+	now, err := i.poller.Await(ctx, id, kind, func(b tree.Balancer) bool { return !b.Provisioning.Pending() })
+	if errors.Is(err, cloud.ErrNotFound) {
+		i.balancers.Remove(id)
+		i.FloatingIPs.Invalidate() // Neutron detaches those of its port
+		return tree.Deleted, nil
+	}
+	if err != nil {
+		i.balancers.Invalidate()
+		return now.Provisioning, err
+	}
+	i.saw(&now)
+	i.balancers.edit(id, func(b *tree.Balancer) {
+		if b.UpdatedAt <= now.UpdatedAt {
+			b.Provisioning, b.Operating, b.UpdatedAt = now.Provisioning, now.Operating, now.UpdatedAt
+		}
+	})
+	return now.Provisioning, nil
+}
+
+// readStatuses makes one call for the load balancers of the project: a list, or a read by id if there is only one.
+func (i *Inventory) readStatuses(ctx context.Context, ids []string, tell func(string, tree.Balancer, error)) error {
+	listed := map[string]tree.Balancer{}
+	if len(ids) > 1 {
+		all, err := i.cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{StatusOnly: true})
+		if err != nil {
+			return err
+		}
+		for _, b := range all {
+			listed[b.ID] = b
+		}
+	}
+	for _, id := range ids {
+		b, found := listed[id]
+		if !found && (len(ids) == 1 || i.inOtherProject(id)) {
+			one, err := i.cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id, StatusOnly: true})
+			if err != nil {
+				return err
+			}
+			if found = len(one) > 0; found {
+				b = one[0]
+			}
+		}
+		if !found || b.Provisioning == tree.Deleted {
+			tell(id, tree.Balancer{}, fmt.Errorf("load balancer %s: %w", id, cloud.ErrNotFound))
+			continue
+		}
+		tell(id, b, nil)
+	}
+	return nil
+}

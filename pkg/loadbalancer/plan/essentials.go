@@ -1,0 +1,122 @@
+package plan
+
+import (
+	"slices"
+
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Certain says what is known of the intent of a Service that has invalid settings.
+type Certain struct{ Members, Ranges bool }
+
+// Essentials lists the steps that must not wait for a setting that is invalid, or that the cloud refuses: the members
+// follow the nodes and pods, and what the Service no longer wants open is closed. Everything else stays as it is.
+func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) []step.Step {
+	v := newView(desired, actual)
+	if v.balancer == nil || desired.Gone {
+		return nil
+	}
+	var members, address, ranges []step.Step
+	if current := v.currentAddress(); desired.FloatingIP == nil && current != nil {
+		address = v.removeFloatingIP(current)
+	}
+	if certain.Members && v.balancer.Provisioning != tree.Failed {
+		members = v.followNodes()
+	}
+	if certain.Ranges && v.balancer.Provisioning != tree.Failed {
+		ranges = slices.Concat(v.closeListeners(), v.closeRules())
+	}
+	return slices.Concat(members, address, ranges)
+}
+
+// followNodes adds, removes and drains members, and gives the nodes' ports the security group.
+func (v *view) followNodes() []step.Step {
+	var members []step.Step
+	for i := range v.balancer.Listeners {
+		l := &v.balancer.Listeners[i]
+		want := v.desired.Balancer.Listener(l.Key())
+		if want == nil || want.Pool == nil || len(want.Pool.Members) == 0 || l.Pool == nil || !v.ownsListener(l) {
+			continue
+		}
+		ref := PoolRef{ID: l.Pool.ID, Key: l.Key()}
+		members = append(members, setMembers(ref, keepSettings(want.Pool.Members, l.Pool.Members), l.Pool, v.balancer.VIP.SubnetID)...)
+	}
+	if group := v.desired.SecurityGroup; group == nil || len(group.PortIDs) == 0 {
+		return members
+	}
+	return slices.Concat(portGroups(v.ensureSecurityGroup()), members, portGroups(v.pruneSecurityGroups()))
+}
+
+// keepSettings returns the wanted members with the monitor port, name and subnet of
+// the existing ones: only the weight of a member may change.
+func keepSettings(want, have []tree.Member) []tree.Member {
+	want = slices.Clone(want)
+	for i := range want {
+		if len(have) > 0 && want[i].MonitorPort != nil {
+			want[i].MonitorPort = have[0].MonitorPort
+		}
+		if at := slices.IndexFunc(have, func(m tree.Member) bool { return m.Target == want[i].Target }); at >= 0 {
+			want[i].Name, want[i].SubnetID = have[at].Name, have[at].SubnetID
+		}
+	}
+	return want
+}
+
+// portGroups returns the steps that add an existing group to ports or remove it.
+func portGroups(steps []step.Step) []step.Step {
+	return slices.DeleteFunc(steps, func(s step.Step) bool {
+		set, ok := s.(SetPortGroups)
+		return !ok || set.Add != nil && set.Add.ID == ""
+	})
+}
+
+// closeListeners writes the allowed CIDRs. A listener of a port that the Service no longer has stays until its
+// replacement works, but only while it leads to the Service.
+func (v *view) closeListeners() []step.Step {
+	wanted, targets := map[tree.Key]*tree.Listener{}, map[int]bool{}
+	var ranges []string // all ports have the same
+	for i := range v.desired.Balancer.Listeners {
+		l := &v.desired.Balancer.Listeners[i]
+		if wanted[l.Key()] = l; l.Pool != nil {
+			ranges = l.Settings.AllowedCIDRs
+			for _, m := range l.Pool.Members {
+				targets[m.Port] = true
+			}
+		}
+	}
+	var steps []step.Step
+	for i := range v.balancer.Listeners {
+		l, d := &v.balancer.Listeners[i], differences{}
+		want, allowed := wanted[l.Key()], ranges
+		if want != nil {
+			allowed = want.Settings.AllowedCIDRs
+		}
+		switch {
+		case !v.ownsListener(l) || want == nil && l.Pool == nil:
+		case want == nil && len(targets) > 0 && !slices.ContainsFunc(l.Pool.Members, func(m tree.Member) bool { return targets[m.Port] }):
+			steps = append(steps, DeleteListener{ID: l.ID, Key: l.Key(), Why: "the Service has no such port"})
+		case len(allowed) > 0 && changedSet(&d, "allowed CIDRs", allowed, l.Settings.AllowedCIDRs) != nil: // an empty list allows all clients
+			steps = append(steps, UpdateListener{ID: l.ID, Key: l.Key(), Settings: tree.ListenerSettings{AllowedCIDRs: allowed}, Why: d.why()})
+		}
+	}
+	return steps
+}
+
+// closeRules writes the rules of the managed group, which are the source ranges where the provider keeps the clients'
+// addresses. Those of ports that the Service no longer has stay.
+func (v *view) closeRules() []step.Step {
+	group := v.keptGroup()
+	if group == nil {
+		return nil
+	}
+	ports := map[int]bool{}
+	for _, rule := range v.desired.SecurityGroup.Rules {
+		ports[rule.PortMin] = true
+	}
+	return slices.DeleteFunc(slices.Concat(v.ensureSecurityGroup(), v.dropRules(group)), func(s step.Step) bool {
+		_, adds := s.(CreateRules)
+		drop, drops := s.(DeleteRule)
+		return !adds && (!drops || !ports[drop.Rule.PortMin])
+	})
+}

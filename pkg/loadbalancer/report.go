@@ -1,0 +1,317 @@
+package loadbalancer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/cloud-provider/service/helpers"
+	"k8s.io/klog/v2"
+
+	"underlay/internal/cloud"
+	"underlay/internal/owner"
+	"underlay/internal/step"
+	"underlay/internal/telemetry"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/certificates"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// report turns the outcome of a reconcile into the Service's status, annotations and events, whatever asked for it.
+// seen is nil if the state of the cloud is unknown.
+func (r *reconcile) report(ctx context.Context, seen *observation, err error) result {
+	res := result{service: r.service, serving: !r.leaving, err: err, again: r.memory.End(seen != nil)}
+	switch {
+	case ctx.Err() != nil:
+		res.err = errStopping
+		return res
+	case errors.Is(err, errUnwanted):
+		r.queue.add(keyOf(r.service), 0)
+		return result{service: r.service, serving: true}
+	case seen != nil && r.leaving && err == nil:
+		r.repairs.Healthy(&r.memory, false)
+		res.err = r.removeAnnotations(ctx, seen)
+	case seen != nil && !r.leaving:
+		res.status = r.publish(ctx, seen, err)
+		r.recordState(seen, err)
+	}
+	if !r.leaving {
+		if r.gates.Synced(r.service.Namespace, r.service.Name, nil); err != nil {
+			r.gates.Synced(r.service.Namespace, r.service.Name, err)
+		}
+	}
+	if seen != nil && len(r.done) > 0 {
+		for _, other := range seen.grant.Others {
+			r.queue.add(keyOf(other), debounce)
+		}
+	}
+	if err != nil && len(r.request.waiters) == 0 { // else the framework says it
+		message := "Error syncing load balancer: " + cloud.Text(err)
+		known := seen != nil || r.request.changed || len(r.done) > 0 // else nothing shows that the Service lacks anything
+		if known && r.events.Event(r.service, eventNotSynced, message, message) || !known && r.events.Due(r.service, "", message) {
+			klog.FromContext(ctx).Error(err, "The load balancer is not as the Service asks, or cannot be checked; will retry")
+		}
+	}
+	r.failed = err != nil
+	return res
+}
+
+// publish writes the status and the annotations where they differ, and returns the status. failure is what is not as
+// asked.
+func (r *reconcile) publish(ctx context.Context, seen *observation, failure error) *v1.LoadBalancerStatus {
+	status, address := seen.status(&r.service.Status.LoadBalancer, failure)
+	var patch servicePatch
+	if !helpers.LoadBalancerStatusEqual(status, &r.service.Status.LoadBalancer) {
+		patch.Status = &statusPatch{}
+		patch.Status.LoadBalancer.Ingress = status.Ingress
+	}
+	if b := seen.actual.Balancer; b != nil && address != "" {
+		patch.annotate(r.service, spec.LoadBalancerAddress, &address) // even if the status shows a host name
+		if seen.grant.Refused == nil && spec.BalancerID(r.service) != b.ID {
+			patch.annotate(r.service, spec.LoadBalancerID, &b.ID)
+			patch.Metadata.ResourceVersion = r.service.ResourceVersion // the user may be naming one to share right now
+		}
+		if seen.invalid == nil {
+			stale := len(seen.actual.Certificates) > len(certificates.Served(seen.actual.Certificates, b))
+			r.settings = seen.intent.Settings(seen.actual, failure == nil && !stale)
+			patch.annotate(r.service, spec.LoadBalancerSettings, &r.settings)
+		}
+	}
+	switch err := r.patch(ctx, &patch); {
+	case apierrors.IsConflict(err):
+		r.queue.add(keyOf(r.service), debounce)
+	case err != nil && ctx.Err() == nil:
+		klog.FromContext(ctx).Error(err, "Cannot write the load balancer's address to the Service; will retry")
+	}
+	return status
+}
+
+// status returns what the Service is to show, and the address behind that; "" if it keeps what it shows. A Service that
+// is served in part shows its address. One that is not served keeps the old one, which is the only record of it, unless
+// that has become another's.
+func (seen *observation) status(shown *v1.LoadBalancerStatus, failure error) (*v1.LoadBalancerStatus, string) {
+	address := seen.intent.Address(seen.desired, seen.actual)
+	certain := seen.invalid == nil || seen.grant.Lost || len(shown.Ingress) == 0
+	switch {
+	case failure == nil, address != "" && certain && !seen.grant.Awaited && plan.Serves(seen.desired, seen.actual):
+		return seen.intent.Status(seen.desired, seen.actual), address
+	case seen.grant.Lost, seen.grant.Exposed:
+		return &v1.LoadBalancerStatus{}, ""
+	default:
+		return shown.DeepCopy(), ""
+	}
+}
+
+// removeAnnotations removes ours from a Service that stays without a load balancer: a stale id would later be mistaken
+// for a request to share. The id of a shared load balancer is the user's, and so is one without our address.
+func (r *reconcile) removeAnnotations(ctx context.Context, seen *observation) error {
+	if listed := r.lookUp(keyOf(r.service)); listed == nil || listed.UID != r.service.UID || listed.DeletionTimestamp != nil || !assign.Served(r.service) {
+		return nil
+	}
+	var patch servicePatch
+	patch.annotate(r.service, spec.LoadBalancerAddress, nil)
+	patch.annotate(r.service, spec.LoadBalancerSettings, nil)
+	if seen.actual.Owned || seen.actual.MissingID != "" {
+		patch.annotate(r.service, spec.LoadBalancerID, nil)
+	}
+	return r.patch(ctx, &patch)
+}
+
+// servicePatch is a merge patch of a Service; a nil annotation is removed.
+type servicePatch struct {
+	Metadata struct {
+		UID             types.UID          `json:"uid"`
+		ResourceVersion string             `json:"resourceVersion,omitempty"`
+		Annotations     map[string]*string `json:"annotations,omitempty"`
+	} `json:"metadata"`
+	Status *statusPatch `json:"status,omitempty"`
+}
+
+type statusPatch struct {
+	LoadBalancer struct {
+		Ingress []v1.LoadBalancerIngress `json:"ingress"`
+	} `json:"loadBalancer"`
+}
+
+// annotate adds an annotation to the patch, unless the Service has it.
+func (p *servicePatch) annotate(service *v1.Service, key string, value *string) {
+	if now, there := service.Annotations[key]; value == nil && !there || value != nil && there && now == *value {
+		return
+	}
+	if p.Metadata.Annotations == nil {
+		p.Metadata.Annotations = map[string]*string{}
+	}
+	p.Metadata.Annotations[key] = value
+}
+
+// patch writes to the Service, unless that was deleted or recreated. It goes the way of the framework's finalizer: the
+// controllers' service accounts may not write elsewhere.
+func (r *reconcile) patch(ctx context.Context, p *servicePatch) error {
+	if p.Status == nil && len(p.Metadata.Annotations) == 0 {
+		return nil
+	}
+	p.Metadata.UID = r.service.UID
+	body, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	now, err := r.kubernetes.CoreV1().Services(r.service.Namespace).Patch(ctx, r.service.Name, types.MergePatchType, body, metav1.PatchOptions{}, "status")
+	switch {
+	case err == nil && assign.Wants(now):
+		r.service = now
+	case err != nil && !apierrors.IsNotFound(err) && (!apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "metadata.uid")):
+		return fmt.Errorf("write Service %s: %w", keyOf(r.service), err)
+	}
+	return nil
+}
+
+// recordFindings records the events about what an observation shows, before anything is done about it.
+func (r *reconcile) recordFindings(ctx context.Context, seen *observation) {
+	if r.leaving {
+		return
+	}
+	for _, n := range seen.notices {
+		if i := slices.IndexFunc(Events, func(e telemetry.Event) bool { return e.Reason == n.Reason }); i >= 0 {
+			r.events.Event(r.service, Events[i], n.Message, n.Message)
+		}
+	}
+	b := seen.actual.Balancer
+	if id := seen.actual.MissingID; id != "" && !seen.actual.Owned && assign.Served(r.service) {
+		r.events.Event(r.service, eventGone, id, fmt.Sprintf("Load balancer %s does not exist any more; Underlay recreates it", id))
+	}
+	for _, other := range seen.grant.Unproven {
+		r.events.Event(r.service, eventNameTaken, other.ID, fmt.Sprintf(
+			"Load balancer %s (%s) has this Service's name, but nothing proves that it belongs to this cluster; it is left alone", other.Name, other.ID))
+	}
+	if b == nil {
+		return
+	}
+	if len(seen.actual.NeverCreated) > 0 {
+		if parts := strings.Join(plan.NeverCreated(seen.desired, seen.actual), ", "); parts != "" {
+			r.events.Event(r.service, eventIncomplete, parts, fmt.Sprintf(
+				"Load balancer %s (%s) is ACTIVE, but Octavia has not created %s. Underlay recreates them", b.Name, b.ID, parts))
+		}
+	}
+	if !r.request.changed && seen.actual.Owned && b.Name != seen.desired.BalancerName && r.renamed != b.Name {
+		if name := owner.ClusterOfBalancerName(b.Name); name != "" {
+			r.renamed = b.Name
+			klog.FromContext(ctx).Info("The load balancer was created under another --cluster-name; it keeps its name, and stays the Service's", "then", name, "now", r.cluster.Name)
+		}
+	}
+}
+
+// recordRepair records an event for a load balancer in ERROR, with the repair that steps hold. Each kind of repair has
+// its own event: a recreation follows a denied failover at once.
+func (r *reconcile) recordRepair(seen *observation, steps []step.Step) {
+	b := seen.actual.Balancer
+	if b == nil || b.Provisioning != tree.Failed || seen.desired.Gone {
+		return
+	}
+	repair := "Underlay cannot repair it now"
+	switch {
+	case slices.ContainsFunc(steps, is[plan.CreateLoadBalancer]):
+		repair = "Underlay deletes and recreates it"
+	case slices.ContainsFunc(steps, is[plan.FailoverLoadBalancer]):
+		repair = "Underlay fails it over"
+	}
+	state := "is in ERROR"
+	if r.dead {
+		state = "takes no change any more"
+	}
+	r.events.Event(r.service, eventFailed, b.ID+" "+repair, fmt.Sprintf("Load balancer %s (%s) %s; %s", b.Name, b.ID, state, repair))
+}
+
+func (r *reconcile) recordCertificateLeft(s plan.DeleteCertificate, err error) {
+	r.events.Event(r.service, eventCertificateLeft, s.Ref, fmt.Sprintf("Cannot delete an old certificate of Secret %s from Barbican: %s. Delete it with: %s",
+		s.Secret, cloud.Text(err), text.Commandf("openstack secret delete %s", s.Ref)))
+}
+
+// recordState records the events about what a reconcile has done and verified, and updates the summary.
+func (r *reconcile) recordState(seen *observation, failure error) {
+	b := seen.actual.Balancer
+	served := certificates.Served(seen.actual.Certificates, b)
+	r.records.put(r.record, summary{service: r.service, balancerID: seen.balancerID(), certificates: served})
+	if b == nil {
+		return
+	}
+	if b.Provisioning == tree.Failed && len(r.done) == 0 {
+		r.recordRepair(seen, nil)
+	} else if b.Provisioning == tree.Active && !r.partsFailed {
+		r.repairs.Healthy(&r.memory, slices.ContainsFunc(r.done, is[plan.CreateLoadBalancer]))
+	}
+	renewed := slices.ContainsFunc(r.done, func(s step.Step) bool {
+		return !is[plan.CreateLoadBalancer](s) && slices.ContainsFunc(served, func(c tree.Certificate) bool {
+			return slices.Contains(plan.Refs(s), c.Ref) && slices.ContainsFunc(r.done, func(s step.Step) bool { return s == step.Step(plan.StoreCertificate{PendingRef: c.PendingRef()}) })
+		})
+	})
+	switch steps := describeSteps(r.done); {
+	case len(r.done) == 0 || r.partsFailed:
+	case renewed && len(r.request.waiters) == 0:
+		r.events.Event(r.service, eventCertificateReplaced, steps+served[0].Digest, steps)
+	case failure == nil && !r.request.changed && !r.failed && !slices.ContainsFunc(r.done, is[plan.StoreCertificate]):
+		balancersRepaired.Inc()
+		r.events.Event(r.service, eventRepaired, steps, "Repaired: "+steps)
+	}
+	if !r.request.changed {
+		r.recordHealth(b)
+	}
+	r.recordExpiries(served)
+}
+
+// recordHealth records an event if the operating status has become bad. A new load balancer is OFFLINE until its first
+// heartbeat, so that is bad only after a better one. With externalTrafficPolicy: Local, nodes without a pod fail their
+// check, and DEGRADED is normal.
+func (r *reconcile) recordHealth(b *tree.Balancer) {
+	before := r.operating
+	r.operating = b.Operating
+	local := r.service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal && !spec.UsesPodMembers(r.service)
+	if before != b.Operating && (b.Operating == tree.Unhealthy || b.Operating == tree.Degraded && !local || b.Operating == tree.Offline && before != "") {
+		r.events.Event(r.service, eventUnhealthy, string(b.Operating), fmt.Sprintf("The operating status of load balancer %s (%s) is %s", b.Name, b.ID, b.Operating))
+	}
+}
+
+// expiryWarning is the earliest that a certificate's expiry is reported in advance.
+const expiryWarning = 14 * 24 * time.Hour
+
+// recordExpiries records one event for each served certificate that expires soon, and one when it has.
+func (r *reconcile) recordExpiries(served []tree.Certificate) {
+	reported := map[string]bool{}
+	for _, c := range served {
+		left := time.Until(c.Expires)
+		if left > min(expiryWarning, c.Expires.Sub(c.Issued)/5) { // cert-manager renews when a third is left
+			continue
+		}
+		verb := "expires on"
+		if left <= 0 {
+			verb = "expired on"
+		}
+		if reported[verb+c.Ref] = true; !r.expiries[verb+c.Ref] {
+			r.events.Event(r.service, eventCertificateExpires, verb+c.Ref, fmt.Sprintf(
+				"The certificate that the load balancer serves from Secret %s %s %s, and the Secret has no newer one that can be used", c.Secret, verb, c.Expires.Format(time.DateTime+" MST")))
+		}
+	}
+	r.expiries = reported
+}
+
+// describeSteps is the steps on one line, the first few of them.
+func describeSteps(steps []step.Step) string {
+	var texts []string
+	for _, s := range steps[:min(len(steps), 5)] {
+		texts = append(texts, s.String())
+	}
+	if len(steps) > len(texts) {
+		texts = append(texts, "…")
+	}
+	return strings.Join(texts, "; ")
+}

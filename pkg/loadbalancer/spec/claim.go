@@ -1,0 +1,68 @@
+package spec
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Claim is what a Service asks for, or has had, of the things that other Services may want as well.
+type Claim struct {
+	// Valid: Read finds no problem.
+	Valid    bool
+	Internal bool
+	// Keys are those of its ports.
+	Keys []tree.Key
+	// FloatingIP is the address of the one that it asks for, VIP the internal IPv4 address, PortID the port; or "".
+	FloatingIP, VIP, PortID string
+	// Shown is the IPv4 address by which it is known, or "".
+	Shown string
+	// SharedWith is the name of the load balancer that it shared at its last reconcile, or "".
+	SharedWith string
+}
+
+// ClaimOf reads the claim of in.Service. It needs neither nodes nor pods.
+func ClaimOf(in Input) Claim {
+	in.Nodes, in.Endpoints, in.PodRoutes = nil, nil, true
+	intent, err := Read(in)
+	c := Claim{
+		Valid: err == nil, Internal: intent.internal, FloatingIP: intent.floating.address, VIP: intent.vip.addresses[v1.IPv4Protocol].value,
+		PortID: intent.vip.port.value, Shown: intent.knownAddresses[v1.IPv4Protocol], SharedWith: intent.lastApplied[sharedWith],
+	}
+	for i := range intent.ports {
+		c.Keys = append(c.Keys, intent.ports[i].key)
+	}
+	return c
+}
+
+// ShownAddress is Claim.Shown alone.
+func ShownAddress(service *v1.Service) string { return knownAddresses(service)[v1.IPv4Protocol] }
+
+// AskedAddress is the text by which a Service asks for addresses, or "".
+func AskedAddress(service *v1.Service) string {
+	return cmp.Or(strings.TrimSpace(service.Annotations[Prefix+balancerIP]), strings.TrimSpace(service.Spec.LoadBalancerIP))
+}
+
+// WithoutKnownAddresses returns the intent of a Service whose status shows addresses that are another's now.
+func (intent Intent) WithoutKnownAddresses() Intent {
+	intent.knownAddresses = nil
+	return intent
+}
+
+// NodeAddresses are the addresses of nodes, canonical: all, or those of some kinds.
+func NodeAddresses(nodes []*v1.Node, kinds ...v1.NodeAddressType) map[string]bool {
+	addresses := map[string]bool{}
+	for _, node := range nodes {
+		for _, a := range node.Status.Addresses {
+			if ip, err := netip.ParseAddr(a.Address); err == nil && (len(kinds) == 0 || slices.Contains(kinds, a.Type)) {
+				addresses[ip.Unmap().String()] = true
+			}
+		}
+	}
+	return addresses
+}

@@ -1,0 +1,78 @@
+package tree
+
+// Part is a listener, pool, member or health monitor with its provisioning status.
+type Part struct {
+	Kind         PartKind
+	ID           string
+	Provisioning Provisioning
+}
+
+// PartKind is the kind of a Part, as messages name it.
+type PartKind string
+
+// The kinds of parts.
+const (
+	ListenerPart PartKind = "listener"
+	PoolPart     PartKind = "pool"
+	MemberPart   PartKind = "member"
+	MonitorPart  PartKind = "health monitor"
+)
+
+// AllPools returns the default pools of the listeners, then the others.
+func (b *Balancer) AllPools() []*Pool {
+	var pools []*Pool
+	for i := range b.Listeners {
+		if b.Listeners[i].Pool != nil {
+			pools = append(pools, b.Listeners[i].Pool)
+		}
+	}
+	for i := range b.Pools {
+		pools = append(pools, &b.Pools[i])
+	}
+	return pools
+}
+
+// Unsettled returns the parts that Octavia is still changing or has failed to change.
+func (b *Balancer) Unsettled() []Part {
+	var parts []Part
+	for i := range b.Listeners {
+		parts = appendUnsettled(parts, Part{ListenerPart, b.Listeners[i].ID, b.Listeners[i].Provisioning})
+	}
+	for _, pool := range b.AllPools() {
+		parts = append(parts, pool.Unsettled()...)
+	}
+	return parts
+}
+
+// Unsettled is Balancer.Unsettled for a pool with its members and monitor.
+func (p *Pool) Unsettled() []Part {
+	parts := appendUnsettled(nil, Part{PoolPart, p.ID, p.Provisioning})
+	if p.Monitor != nil {
+		parts = appendUnsettled(parts, Part{MonitorPart, p.Monitor.ID, p.Monitor.Provisioning})
+	}
+	for i := range p.Members {
+		parts = appendUnsettled(parts, Part{MemberPart, p.Members[i].ID, p.Members[i].Provisioning})
+	}
+	return parts
+}
+
+func appendUnsettled(parts []Part, p Part) []Part {
+	if p.Provisioning.Pending() || p.Provisioning == Failed {
+		return append(parts, p)
+	}
+	return parts
+}
+
+// Serves reports whether the load balancer still passes traffic, even if Octavia's last operation failed.
+func (b *Balancer) Serves() bool {
+	return b.Operating == Online || b.Operating == Degraded || b.Operating == NoMonitor
+}
+
+// HasVIP reports whether the address is one of the load balancer's own.
+func (b *Balancer) HasVIP(address string) bool {
+	found := b.VIP.Address == address
+	for _, vip := range b.AdditionalVIPs {
+		found = found || vip.Address == address
+	}
+	return found && address != ""
+}
