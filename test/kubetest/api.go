@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
@@ -32,9 +33,7 @@ import (
 func NewAPI(objects ...runtime.Object) *fake.Clientset {
 	a := api{newStore()}
 	for _, o := range objects {
-		if err := a.store.Add(o); err != nil {
-			panic(err)
-		}
+		utilruntime.Must(a.store.Add(o))
 	}
 	client := fake.NewSimpleClientset()
 	client.ReactionChain, client.WatchReactionChain = nil, nil

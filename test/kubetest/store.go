@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 	clienttesting "k8s.io/client-go/testing"
 )
@@ -135,9 +136,7 @@ func (t *table) put(o object) object {
 		return old
 	}
 	stored := empty(o)
-	if err := stored.Unmarshal(data); err != nil {
-		panic(err)
-	}
+	utilruntime.Must(stored.Unmarshal(data))
 	t.store.version++
 	stored.SetResourceVersion(strconv.Itoa(t.store.version))
 	t.objects[keyOf(o)] = stored
@@ -153,12 +152,11 @@ func (t *table) remove(old object) {
 
 func encode(o object) []byte {
 	data, err := o.Marshal()
-	if err != nil {
-		panic(err)
-	}
+	utilruntime.Must(err)
 	return data
 }
 
+// Add stores a new object under the resource of its kind.
 func (s *store) Add(o runtime.Object) error {
 	kinds, _, err := scheme.Scheme.ObjectKinds(o)
 	if err != nil {
@@ -168,18 +166,22 @@ func (s *store) Add(o runtime.Object) error {
 	return s.Create(gvr, o, o.(object).GetNamespace())
 }
 
+// Create stores a new object with its status.
 func (s *store) Create(gvr schema.GroupVersionResource, o runtime.Object, namespace string, _ ...metav1.CreateOptions) error {
 	return s.write(gvr, clone(o.(object)), namespace, false)
 }
 
+// Update replaces an object, whatever its resource version.
 func (s *store) Update(gvr schema.GroupVersionResource, o runtime.Object, namespace string, _ ...metav1.UpdateOptions) error {
 	return s.write(gvr, clone(o.(object)), namespace, true)
 }
 
+// Patch replaces an object with the patched one.
 func (s *store) Patch(gvr schema.GroupVersionResource, o runtime.Object, namespace string, _ ...metav1.PatchOptions) error {
 	return s.Update(gvr, o, namespace)
 }
 
+// Apply is not supported.
 func (s *store) Apply(schema.GroupVersionResource, runtime.Object, string, ...metav1.PatchOptions) error {
 	return errors.ErrUnsupported
 }
@@ -203,6 +205,7 @@ func (s *store) write(gvr schema.GroupVersionResource, o object, namespace strin
 	return nil
 }
 
+// Get returns a copy of an object.
 func (s *store) Get(gvr schema.GroupVersionResource, namespace, name string, _ ...metav1.GetOptions) (runtime.Object, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -213,6 +216,7 @@ func (s *store) Get(gvr schema.GroupVersionResource, namespace, name string, _ .
 	return clone(o), nil
 }
 
+// List returns copies of the selected objects.
 func (s *store) List(gvr schema.GroupVersionResource, kind schema.GroupVersionKind, namespace string, options ...metav1.ListOptions) (runtime.Object, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -223,6 +227,7 @@ func (s *store) List(gvr schema.GroupVersionResource, kind schema.GroupVersionKi
 	return list.DeepCopyObject(), nil
 }
 
+// Delete removes an object, whatever its finalizers.
 func (s *store) Delete(gvr schema.GroupVersionResource, namespace, name string, _ ...metav1.DeleteOptions) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

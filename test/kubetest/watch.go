@@ -134,8 +134,10 @@ func (w *watcher) isStopped() bool {
 	}
 }
 
+// ResultChan delivers the events, and is closed after Stop.
 func (w *watcher) ResultChan() <-chan watch.Event { return w.result }
 
+// Stop ends the watch and drops the events that wait.
 func (w *watcher) Stop() {
 	w.table.store.mu.Lock()
 	defer w.table.store.mu.Unlock()
