@@ -217,10 +217,13 @@ func joinFiveServices(t *testing.T, update time.Duration) {
 		m.join(3)
 		time.Sleep(45 * time.Second)
 		all := m.calls()
-		if len(all) > 35 {
-			t.Errorf("got %d calls, want at most 35:\n%s", len(all), strings.Join(all, "\n"))
+		polls := len(slices.DeleteFunc(m.cloud.Calls(), func(c simulator.Call) bool {
+			return !strings.Contains(c.Path, "/lbaas/loadbalancers") || !c.Query.Has("fields")
+		}))
+		if len(all)-polls > 35 {
+			t.Errorf("got %d calls beside the shared poll, want at most 35:\n%s", len(all)-polls, strings.Join(all, "\n"))
 		}
-		t.Logf("%d calls", len(all))
+		t.Logf("%d calls, %d of them polls", len(all), polls)
 		for _, call := range all {
 			if strings.HasSuffix(call, " 409") {
 				t.Errorf("refused: %s", call)

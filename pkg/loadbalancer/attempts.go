@@ -18,6 +18,7 @@ import (
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/retry"
+	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -232,7 +233,7 @@ func (r *reconcile) stepFailed(ctx context.Context, s step.Step, err error) erro
 		}
 	case plan.SetMembers:
 		if errors.As(err, &partial) {
-			r.events.Event(r.service, eventMembersRefused, partial.Error(), partial.Error())
+			r.events.Event(r.service, signals.MembersRefused, partial.Error(), partial.Error())
 		}
 	}
 	if refs := plan.Refs(s); len(refs) > 0 && errors.Is(err, cloud.ErrInvalid) {

@@ -24,9 +24,11 @@ import (
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/identity"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/retry"
+	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -57,7 +59,6 @@ type Options struct {
 type Controller struct {
 	options      Options
 	kubernetes   kubernetes.Interface
-	readUID      func(context.Context) (string, error)
 	listNodes    func() []*v1.Node
 	listServices func() []*v1.Service
 
@@ -70,7 +71,7 @@ type Controller struct {
 	records  records
 	gates    *readiness.Gates
 	events   *telemetry.DedupRecorder
-	identity atomic.Pointer[identity]
+	identity *identity.Source
 	// started is the time of the framework's first call: from then on its service controller runs, and the Services
 	// are ours to serve.
 	started      atomic.Pointer[time.Time]
@@ -81,19 +82,20 @@ var _ cloudprovider.LoadBalancer = (*Controller)(nil)
 
 // New returns a Controller. It makes no call: the cloud may be down at start.
 //
-// kube writes the annotations and the status of Services. identity returns the UID of the kube-system namespace; it is
+// kube writes the annotations and the status of Services. readUID returns the UID of the kube-system namespace; it is
 // called until it succeeds once, and a Forbidden error is not fatal. nodes and services list all of an informer's cache,
 // and are not modified.
-func New(api Cloud, kube kubernetes.Interface, identity func(context.Context) (string, error),
+func New(api Cloud, kube kubernetes.Interface, readUID func(context.Context) (string, error),
 	nodes func() []*v1.Node, services func() []*v1.Service, o Options,
 ) *Controller {
-	registerMetrics()
+	signals.Register()
 	c := &Controller{
-		options: o, kubernetes: kube, readUID: identity, listNodes: nodes, listServices: services,
+		options: o, kubernetes: kube, listNodes: nodes, listServices: services,
 		inventory:    inventory.New(api),
 		events:       telemetry.NewDedupRecorder(o.Events, telemetry.EventLifetime),
 		nodesChanged: make(chan struct{}, 1),
 	}
+	c.identity = &identity.Source{Name: o.ClusterName, ReadUID: readUID, Services: services, Inventory: c.inventory}
 	c.applier = &apply.Applier{Cloud: api, Inventory: c.inventory, Serial: o.Config.ProviderRequiresSerialAPICalls}
 	c.queue = newQueue(c.sync)
 	if o.Endpoints != nil && o.Pods != nil {
@@ -117,7 +119,7 @@ func (c *Controller) EnsureLoadBalancer(ctx context.Context, _ string, service *
 	if service.Spec.LoadBalancerClass != nil {
 		return nil, cloudprovider.ImplementedElsewhere
 	}
-	defer measure("loadbalancer_ensure")(&err)
+	defer signals.Measure("loadbalancer_ensure")(&err)
 	result := c.await(ctx, service, request{admitted: true})
 	switch {
 	case result.err != nil:
@@ -134,7 +136,7 @@ func (c *Controller) UpdateLoadBalancer(ctx context.Context, _ string, service *
 	if service.Spec.LoadBalancerClass != nil {
 		return cloudprovider.ImplementedElsewhere
 	}
-	defer measure("loadbalancer_update")(&err)
+	defer signals.Measure("loadbalancer_update")(&err)
 	if result := c.await(ctx, service, request{}); result.err != nil {
 		return cloud.ForEvent(fmt.Errorf("update load balancer of Service %s: %w", keyOf(service), result.err))
 	}
@@ -147,7 +149,7 @@ func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, _ string, se
 	if service.Spec.LoadBalancerClass != nil && !c.mayHaveBalancer(service) {
 		return cloudprovider.ImplementedElsewhere
 	}
-	defer measure("loadbalancer_delete")(&err)
+	defer signals.Measure("loadbalancer_delete")(&err)
 	if result := c.await(ctx, service, request{leaving: service}); result.err != nil && !result.serving {
 		return cloud.ForEvent(fmt.Errorf("delete load balancer of Service %s: %w", keyOf(service), result.err))
 	}

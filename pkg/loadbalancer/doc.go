@@ -17,6 +17,8 @@
 //	certificates    TLS Secrets in Barbican
 //	readiness       the readiness gates of pods
 //	leftovers       what a deleted cluster left behind
+//	identity        the mark of this cluster
+//	signals         events and metrics
 //	tree, cloudapi  the values, and the calls of the cloud
 //
 // docs/explanation/load-balancers.md has the promises that they keep.

@@ -15,6 +15,7 @@ import (
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/retry"
+	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -212,9 +213,9 @@ func (seen *observation) restrict(confined bool, shown string) {
 	case g.Awaited:
 		seen.denied = cloud.Join(seen.denied, fmt.Errorf("the owner of load balancer %s has not attached its floating IP yet", b.ID))
 	case g.Exposed && confined:
-		notice(eventExposed.Reason, exposed+". Only clients in the project's own subnets, or in private source ranges, can connect")
+		notice(signals.Exposed.Reason, exposed+". Only clients in the project's own subnets, or in private source ranges, can connect")
 	case g.Exposed && b.HasVIP(shown):
-		notice(eventExposed.Reason, exposed+". It can be reached from outside: this load balancer cannot limit its clients")
+		notice(signals.Exposed.Reason, exposed+". It can be reached from outside: this load balancer cannot limit its clients")
 	case g.Exposed:
 		want.Listeners = []tree.Listener{}
 		seen.denied = cloud.Join(seen.denied, fmt.Errorf(exposed+" and cannot limit its clients; the Service is not served until the others have left", b.ID))

@@ -29,7 +29,7 @@ type Preview struct {
 // done now. It changes nothing, and costs a few lists and a call for each pool.
 func (c *Controller) Plan(ctx context.Context) ([]Preview, error) {
 	began := time.Now()
-	cluster, err := c.identify(ctx)
+	cluster, err := c.identity.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}

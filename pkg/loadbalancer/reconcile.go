@@ -93,11 +93,7 @@ type reconcile struct {
 }
 
 func (c *Controller) newReconcile(rec *record, req request, leaving bool) *reconcile {
-	r := &reconcile{Controller: c, record: rec, request: req, leaving: leaving, since: time.Now().Add(-inventory.Recent), unlock: func() {}}
-	if req.since.Before(r.since) {
-		r.since = req.since
-	}
-	return r
+	return &reconcile{Controller: c, record: rec, request: req, leaving: leaving, since: req.since.Add(-inventory.Recent), unlock: func() {}}
 }
 
 // run converges, and reports the outcome.
@@ -153,7 +149,7 @@ func (r *reconcile) begin(ctx context.Context) (release func(), err error) {
 		r.unlock()
 		releaseAddress()
 	}
-	if r.cluster, err = r.identify(ctx); err != nil {
+	if r.cluster, err = r.identity.Cluster(ctx); err != nil {
 		return release, err
 	}
 	if r.leaving && !assign.Served(r.service) {

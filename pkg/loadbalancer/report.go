@@ -24,6 +24,7 @@ import (
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -59,7 +60,7 @@ func (r *reconcile) report(ctx context.Context, seen *observation, err error) re
 	if err != nil && len(r.request.waiters) == 0 { // else the framework says it
 		message := "Error syncing load balancer: " + cloud.Text(err)
 		known := seen != nil || r.request.changed || len(r.done) > 0 // else nothing shows that the Service lacks anything
-		if known && r.events.Event(r.service, eventNotSynced, message, message) || !known && r.events.Due(r.service, "", message) {
+		if known && r.events.Event(r.service, signals.NotSynced, message, message) || !known && r.events.Due(r.service, "", message) {
 			klog.FromContext(ctx).Error(err, "The load balancer is not as the Service asks, or cannot be checked; will retry")
 		}
 	}
@@ -182,16 +183,16 @@ func (r *reconcile) recordFindings(ctx context.Context, seen *observation) {
 		return
 	}
 	for _, n := range seen.notices {
-		if i := slices.IndexFunc(Events, func(e telemetry.Event) bool { return e.Reason == n.Reason }); i >= 0 {
-			r.events.Event(r.service, Events[i], n.Message, n.Message)
+		if i := slices.IndexFunc(signals.Events, func(e telemetry.Event) bool { return e.Reason == n.Reason }); i >= 0 {
+			r.events.Event(r.service, signals.Events[i], n.Message, n.Message)
 		}
 	}
 	b := seen.actual.Balancer
 	if id := seen.actual.MissingID; id != "" && !seen.actual.Owned && assign.Served(r.service) {
-		r.events.Event(r.service, eventGone, id, fmt.Sprintf("Load balancer %s does not exist any more; Underlay recreates it", id))
+		r.events.Event(r.service, signals.Gone, id, fmt.Sprintf("Load balancer %s does not exist any more; Underlay recreates it", id))
 	}
 	for _, other := range seen.grant.Unproven {
-		r.events.Event(r.service, eventNameTaken, other.ID, fmt.Sprintf(
+		r.events.Event(r.service, signals.NameTaken, other.ID, fmt.Sprintf(
 			"Load balancer %s (%s) has this Service's name, but nothing proves that it belongs to this cluster; it is left alone", other.Name, other.ID))
 	}
 	if b == nil {
@@ -199,7 +200,7 @@ func (r *reconcile) recordFindings(ctx context.Context, seen *observation) {
 	}
 	if len(seen.actual.NeverCreated) > 0 {
 		if parts := strings.Join(plan.NeverCreated(seen.desired, seen.actual), ", "); parts != "" {
-			r.events.Event(r.service, eventIncomplete, parts, fmt.Sprintf(
+			r.events.Event(r.service, signals.Incomplete, parts, fmt.Sprintf(
 				"Load balancer %s (%s) is ACTIVE, but Octavia has not created %s. Underlay recreates them", b.Name, b.ID, parts))
 		}
 	}
@@ -229,11 +230,11 @@ func (r *reconcile) recordRepair(seen *observation, steps []step.Step) {
 	if r.dead {
 		state = "takes no change any more"
 	}
-	r.events.Event(r.service, eventFailed, b.ID+" "+repair, fmt.Sprintf("Load balancer %s (%s) %s; %s", b.Name, b.ID, state, repair))
+	r.events.Event(r.service, signals.Failed, b.ID+" "+repair, fmt.Sprintf("Load balancer %s (%s) %s; %s", b.Name, b.ID, state, repair))
 }
 
 func (r *reconcile) recordCertificateLeft(s plan.DeleteCertificate, err error) {
-	r.events.Event(r.service, eventCertificateLeft, s.Ref, fmt.Sprintf("Cannot delete an old certificate of Secret %s from Barbican: %s. Delete it with: %s",
+	r.events.Event(r.service, signals.CertificateLeft, s.Ref, fmt.Sprintf("Cannot delete an old certificate of Secret %s from Barbican: %s. Delete it with: %s",
 		s.Secret, cloud.Text(err), text.Commandf("openstack secret delete %s", s.Ref)))
 }
 
@@ -258,10 +259,10 @@ func (r *reconcile) recordState(seen *observation, failure error) {
 	switch steps := describeSteps(r.done); {
 	case len(r.done) == 0 || r.partsFailed:
 	case renewed && len(r.request.waiters) == 0:
-		r.events.Event(r.service, eventCertificateReplaced, steps+served[0].Digest, steps)
+		r.events.Event(r.service, signals.CertificateReplaced, steps+served[0].Digest, steps)
 	case failure == nil && !r.request.changed && !r.failed && !slices.ContainsFunc(r.done, is[plan.StoreCertificate]):
-		balancersRepaired.Inc()
-		r.events.Event(r.service, eventRepaired, steps, "Repaired: "+steps)
+		signals.CountRepair()
+		r.events.Event(r.service, signals.Repaired, steps, "Repaired: "+steps)
 	}
 	if !r.request.changed {
 		r.recordHealth(b)
@@ -277,7 +278,7 @@ func (r *reconcile) recordHealth(b *tree.Balancer) {
 	r.operating = b.Operating
 	local := r.service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal && !spec.UsesPodMembers(r.service)
 	if before != b.Operating && (b.Operating == tree.Unhealthy || b.Operating == tree.Degraded && !local || b.Operating == tree.Offline && before != "") {
-		r.events.Event(r.service, eventUnhealthy, string(b.Operating), fmt.Sprintf("The operating status of load balancer %s (%s) is %s", b.Name, b.ID, b.Operating))
+		r.events.Event(r.service, signals.Unhealthy, string(b.Operating), fmt.Sprintf("The operating status of load balancer %s (%s) is %s", b.Name, b.ID, b.Operating))
 	}
 }
 
@@ -297,7 +298,7 @@ func (r *reconcile) recordExpiries(served []tree.Certificate) {
 			verb = "expired on"
 		}
 		if reported[verb+c.Ref] = true; !r.expiries[verb+c.Ref] {
-			r.events.Event(r.service, eventCertificateExpires, verb+c.Ref, fmt.Sprintf(
+			r.events.Event(r.service, signals.CertificateExpires, verb+c.Ref, fmt.Sprintf(
 				"The certificate that the load balancer serves from Secret %s %s %s, and the Secret has no newer one that can be used", c.Secret, verb, c.Expires.Format(time.DateTime+" MST")))
 		}
 	}

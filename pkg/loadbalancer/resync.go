@@ -12,6 +12,7 @@ import (
 	"underlay/internal/backoff"
 	"underlay/internal/poll"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -87,7 +88,7 @@ func (c *Controller) addAll(r request) {
 // objects have not changed then needs no call of its own. It logs the orphans that are not among reported, and returns all.
 func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool) (map[assign.Orphan]bool, error) {
 	began := time.Now()
-	cluster, err := c.identify(ctx)
+	cluster, err := c.identity.Cluster(ctx)
 	if err != nil {
 		return reported, err
 	}
@@ -105,10 +106,11 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 			return reported, fmt.Errorf("list security groups: %w", err)
 		}
 	}
-	summaries := c.records.summaries()
 	services := slices.Clone(c.listServices())
-	for _, s := range summaries { // those that have just gone are being cleaned up
-		services = append(services, s.service)
+	var served []signals.Served
+	for _, s := range c.records.summaries() {
+		services = append(services, s.service) // one that has just gone is being cleaned up
+		served = append(served, signals.Served{Service: ownerOf(s.service), BalancerID: s.balancerID, Certificates: s.certificates})
 	}
 	orphans := assign.Orphans(cluster, services, assign.Objects{Balancers: values(balancers), FloatingIPs: values(addresses), Groups: values(groups)})
 	all := map[assign.Orphan]bool{}
@@ -117,7 +119,7 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 			klog.FromContext(ctx).Info("An object of this cluster has no Service. It is kept in case that returns; remove it with: underlay cleanup --orphans", "orphan", orphan.String())
 		}
 	}
-	updateGauges(balancers, summaries, orphans)
+	signals.UpdateGauges(balancers, served, orphans)
 	c.addAll(request{since: began})
 	return all, nil
 }

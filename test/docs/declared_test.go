@@ -14,7 +14,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/telemetry"
 	"underlay/pkg/instances"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/openstack"
 	"underlay/pkg/routes"
 	"underlay/pkg/volumes"
@@ -29,7 +29,7 @@ var runbooks = []struct {
 	others []string
 }{
 	{"docs/how-to/routes-do-not-work.md", slices.Concat(instances.Events, routes.Events), []string{"FailedToCreateRoute"}},
-	{"docs/how-to/load-balancers-do-not-work.md", loadbalancer.Events, nil},
+	{"docs/how-to/load-balancers-do-not-work.md", signals.Events, nil},
 	{"docs/how-to/volumes-do-not-work.md", controller.Events(), nil},
 }
 
@@ -70,7 +70,7 @@ func declaredMetrics(t *testing.T) map[string]bool {
 	for _, m := range instances.Metrics() {
 		declared[m.Name] = true
 	}
-	for _, m := range slices.Concat(openstack.Metrics(), loadbalancer.Metrics(), volumes.Metrics()) {
+	for _, m := range slices.Concat(openstack.Metrics(), signals.Metrics(), volumes.Metrics()) {
 		declared[m.Name] = true
 	}
 	routes.RegisterMetrics()

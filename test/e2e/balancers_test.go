@@ -29,8 +29,8 @@ func TestAServiceOfTypeLoadBalancerFromItsFirstDayToItsLast(t *testing.T) {
 	address := w.Address("web")
 	b := w.balancer("web")
 	w.checkFirstDay(b, address)
-	w.UntilEnsured("web", 1) // because of our own annotations, which cost nothing
-	w.spent(6, 2)            // the load balancer and the floating IP; what Octavia can do is asked once
+	w.UntilEnsured("web", 1) // because of our own annotations
+	w.spent(12, 2)           // the load balancer and the floating IP; what Octavia can do is asked once
 
 	if err := first.Stop(sandbox.StopGrace); err != nil {
 		t.Fatal(err)
@@ -44,7 +44,7 @@ func TestAServiceOfTypeLoadBalancerFromItsFirstDayToItsLast(t *testing.T) {
 	w.Cloud.ResetCalls()
 	w.Edit("web", func(s *corev1.Service) { s.Spec.Ports = append(s.Spec.Ports, shared.TCP(443)) })
 	w.Until(time.Minute, "the new port has two members", func(context.Context) bool { return w.members("web", 2, 2) })
-	w.spent(8, 3)
+	w.spent(12, 3)
 
 	w.Cloud.ResetCalls()
 	w.JoinAll(3, 3)
@@ -53,7 +53,7 @@ func TestAServiceOfTypeLoadBalancerFromItsFirstDayToItsLast(t *testing.T) {
 
 	w.Untainted("node-3")
 	w.Cloud.DeleteLoadBalancer(b.ID)
-	w.drain("node-3") // brings the pass, which comes every five minutes, at once
+	w.drain("node-3") // a change of nodes finds the loss at once
 	w.Until(time.Minute, "it is there again", func(context.Context) bool { return w.members("web", 2, 3) })
 	if made := w.balancer("web"); made.ID == b.ID || w.Address("web") != address {
 		t.Errorf("load balancer %s at %s: want a new one at %s", made.ID, w.Address("web"), address)

@@ -20,10 +20,8 @@ func (v *view) makeBalancer() []step.Step {
 	if old := cmp.Or(v.balancer, v.deleting); old != nil {
 		desired.VIP, desired.AdditionalVIPs = sameAddresses(&desired, old)
 	}
-	switch {
-	case v.serial():
-		desired.Listeners = nil
-	case !v.desired.Capabilities.MonitorsInFullyPopulatedCreate():
+	desired.Listeners = slices.DeleteFunc(slices.Clone(desired.Listeners), v.addedLater)
+	if !v.desired.Capabilities.MonitorsInFullyPopulatedCreate() {
 		desired.Listeners = withoutMonitors(desired.Listeners)
 	}
 	create := CreateLoadBalancer{Desired: desired, Why: v.whyCreate()}
@@ -49,38 +47,31 @@ func (v *view) whyCreate() string {
 	}
 }
 
-// serial reports whether listeners and pools are created one by one. So they are with TLS settings that nobody has
-// checked, or that may be why the load balancer is recreated: in one request, one refused port would stop all, and each
-// refusal would leave a VIP port behind.
-func (v *view) serial() bool {
+// addedLater reports whether a listener of a new load balancer is created by itself: the provider needs that, or it has
+// TLS settings that nobody has checked, or that may be why the load balancer is recreated. In one request, one refused
+// port would stop all, and each refusal would leave a VIP port behind.
+func (v *view) addedLater(l tree.Listener) bool {
 	unchecked := func(ref string) bool {
 		return !tree.IsPendingRef(ref) && !slices.ContainsFunc(v.actual.Certificates, func(c tree.Certificate) bool { return c.Ref == ref })
 	}
-	return v.desired.Serial || !v.desired.Capabilities.FullyPopulatedCreate() || slices.ContainsFunc(v.desired.Balancer.Listeners, func(l tree.Listener) bool {
-		return l.Protocol == tree.TerminatedHTTPS && (v.recreate() || l.Settings.TLSCiphers != nil || slices.ContainsFunc(l.Settings.Refs(), unchecked))
-	})
+	return v.desired.Serial || !v.desired.Capabilities.FullyPopulatedCreate() ||
+		l.Protocol == tree.TerminatedHTTPS && (v.recreate() || l.Settings.TLSCiphers != nil || slices.ContainsFunc(l.Settings.Refs(), unchecked))
 }
 
-// makeParts adds to the new load balancer, one by one, the parts that its provider does not accept in the same request:
-// listeners and pools, or health monitors.
+// makeParts adds to the new load balancer the parts that were not in its request: health monitors, listeners and pools.
 func (v *view) makeParts() []step.Step {
-	if !v.serial() {
-		return v.makeMonitors()
-	}
-	made := v.actual
-	made.Balancer, made.Owned = &tree.Balancer{Name: v.desired.Balancer.Name, Provisioning: tree.Active}, true
-	return newView(v.desired, made).ensureListeners()
-}
-
-func (v *view) makeMonitors() []step.Step {
 	var steps []step.Step
-	for i := range v.desired.Balancer.Listeners {
-		l := &v.desired.Balancer.Listeners[i]
-		if l.Pool != nil && l.Pool.Monitor != nil && !v.desired.Capabilities.MonitorsInFullyPopulatedCreate() {
+	later := v.desired
+	later.Balancer.Listeners = nil
+	for _, l := range v.desired.Balancer.Listeners {
+		if v.addedLater(l) {
+			later.Balancer.Listeners = append(later.Balancer.Listeners, l)
+		} else if l.Pool != nil && l.Pool.Monitor != nil && !v.desired.Capabilities.MonitorsInFullyPopulatedCreate() {
 			steps = append(steps, CreateMonitor{Pool: PoolRef{Key: l.Key()}, Desired: *l.Pool.Monitor})
 		}
 	}
-	return steps
+	created := tree.Actual{Balancer: &tree.Balancer{Name: v.desired.Balancer.Name, Provisioning: tree.Active}, Owned: true}
+	return append(steps, newView(later, created).ensureListeners()...)
 }
 
 func withoutMonitors(listeners []tree.Listener) []tree.Listener {

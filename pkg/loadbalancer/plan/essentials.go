@@ -51,13 +51,13 @@ func (v *view) followNodes() []step.Step {
 // keepSettings returns the wanted members with the monitor port, name and subnet of
 // the existing ones: only the weight of a member may change.
 func keepSettings(want, have []tree.Member) []tree.Member {
-	want = slices.Clone(want)
+	want, have = slices.Clone(want), sortedMembers(have)
 	for i := range want {
 		if len(have) > 0 && want[i].MonitorPort != nil {
 			want[i].MonitorPort = have[0].MonitorPort
 		}
-		if at := slices.IndexFunc(have, func(m tree.Member) bool { return m.Target == want[i].Target }); at >= 0 {
-			want[i].Name, want[i].SubnetID = have[at].Name, have[at].SubnetID
+		if at := memberAt(have, want[i].Target); at != nil {
+			want[i].Name, want[i].SubnetID = at.Name, at.SubnetID
 		}
 	}
 	return want

@@ -7,7 +7,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// partLimit is how long a part may be pending or in ERROR on a load balancer that is ACTIVE.
+// partLimit is how long a part may be in ERROR, or pending while no other finishes, on an ACTIVE load balancer.
 //
 // It is not shorter because the provider ovn reports a load balancer as ACTIVE while its parts still wait in the
 // driver's queue (ovn_octavia_provider/helper.py, request_handler). A part that is deleted before its turn is created in
@@ -37,12 +37,14 @@ func (m *Memory) Watch(b *tree.Balancer) (p Parts) {
 	if b == nil || b.Provisioning != tree.Active {
 		return p
 	}
-	since := map[tree.Part]time.Time{}
-	for _, part := range b.Unsettled() {
-		if since[part] = m.parts.since[part]; since[part].IsZero() {
+	since, unsettled := map[tree.Part]time.Time{}, b.Unsettled()
+	progress := len(unsettled) < len(m.parts.since) // the driver's queue moves
+	for _, part := range unsettled {
+		failed := part.Provisioning == tree.Failed
+		if since[part] = m.parts.since[part]; since[part].IsZero() || progress && !failed {
 			since[part] = time.Now()
 		}
-		age, failed := time.Since(since[part]), part.Provisioning == tree.Failed
+		age := time.Since(since[part])
 		p.Failed = p.Failed || failed
 		switch {
 		case age < partLimit && !failed:

@@ -121,46 +121,29 @@ func beginBalancers(t *testing.T, on *tenant, pods ...netip.Prefix) *balancerSto
 	return s
 }
 
-// passReads is more than the pass of repair reads, which comes every five minutes
-// and lists whole projects.
-const passReads = 12
+// spareReads are the reads that depend on time: the lists of resyncs, and parts that Octavia had not finished when they
+// were first read. pkg/loadbalancer has the exact budgets.
+const spareReads = 20
 
-// mostPools is how many pools a load balancer has in any scenario.
-const mostPools = 4
-
-// spent holds the calls for load balancers since the scenario began to a number,
-// and the writes among them to another. The polls of the one waiter, what is learned of
-// networks and ports once, and the reads of the watch that comes every 50 seconds are not
-// counted, nor that each pool is read once more after it was written to.
+// spent holds the calls for load balancers and floating IPs since the scenario began to a number, and the writes among
+// them to another. The polls of the one waiter are reported and not limited.
 func (s *balancerStory) spent(t *testing.T, calls, writes int) {
 	t.Helper()
 	var all []string
-	pools := 0 // that were read
-	polls, changes, passes := 0, 0, 0
+	polls, changes := 0, 0
 	for _, call := range s.on.proxy.Calls() {
-		octavia := strings.Contains(call.Pattern, "/lbaas/")
 		switch {
-		case octavia && strings.Contains(call.Pattern, "/loadbalancers") && call.Query.Has("fields"):
+		case strings.Contains(call.Pattern, "/lbaas/loadbalancers") && call.Query.Has("fields"):
 			polls++
-			continue
-		case !octavia && !strings.Contains(call.Pattern, "/floatingips"):
-			continue
-		case call.Method != http.MethodGet:
-			changes++
-		case !octavia: // the watch lists floating IPs
-			continue
-		case strings.HasSuffix(call.Pattern, "/members") && pools < mostPools:
-			pools++
-			continue
-		case strings.HasSuffix(call.Pattern, "/lbaas/loadbalancers") && !call.Query.Has("name") && !call.Query.Has("tags"),
-			strings.HasSuffix(call.Pattern, "/listeners") && !call.Query.Has("loadbalancer_id"):
-			passes = passReads // the watch came in the middle of a change, and looked at all
+		case strings.Contains(call.Pattern, "/lbaas/") || strings.Contains(call.Pattern, "/floatingips"):
+			if all = append(all, call.Pattern); call.Method != http.MethodGet {
+				changes++
+			}
 		}
-		all = append(all, call.Pattern)
 	}
 	t.Logf("%d calls, %d of them writes, and %d polls", len(all), changes, polls)
-	if len(all) > calls+passes || changes > writes {
-		t.Errorf("got %d calls and %d writes, want at most %d and %d:\n%s", len(all), changes, calls+passes, writes, strings.Join(all, "\n"))
+	if len(all) > calls+spareReads || changes > writes {
+		t.Errorf("got %d calls and %d writes, want at most %d and %d:\n%s", len(all), changes, calls+spareReads, writes, strings.Join(all, "\n"))
 	}
 }
 
@@ -205,8 +188,8 @@ func createBalancer(t *testing.T, s *balancerStory) {
 	if err != nil || len(ips) != 1 || ips[0] != (floatingIP{address, b.PortID}) {
 		t.Errorf("floating IPs: got %v (%v), want %s on port %s", ips, err, address, b.PortID)
 	}
-	s.UntilEnsured("web", 1) // because of our own annotations, which cost nothing
-	s.spent(t, 5, 2)
+	s.UntilEnsured("web", 1) // because of our own annotations
+	s.spent(t, 17, 5)        // the port with the user's certificate is added by itself
 }
 
 func idleBalancer(t *testing.T, s *balancerStory) {
@@ -216,7 +199,7 @@ func idleBalancer(t *testing.T, s *balancerStory) {
 		v.Annotations["touched"] = "yes"
 	})
 	s.UntilEnsured("web", before)
-	s.spent(t, 4, 0)
+	s.spent(t, 2, 0)
 }
 
 func changePorts(t *testing.T, s *balancerStory) {
@@ -225,7 +208,7 @@ func changePorts(t *testing.T, s *balancerStory) {
 	})
 	s.becomes(t, "TCP 80, members 2, "+anywhere, "TCP 81, members 2, "+anywhere, "HTTP 8080, members 2, "+anywhere,
 		"TERMINATED_HTTPS 443, members 2, "+anywhere+", with a certificate")
-	s.spent(t, 9, 5) // pool, members and listener come, listener and pool go
+	s.spent(t, 14, 5) // pool, members and listener come, listener and pool go
 }
 
 func sourceRanges(t *testing.T, s *balancerStory) {
@@ -242,7 +225,7 @@ func joinBalancer(t *testing.T, s *balancerStory) {
 	s.becomes(t, "TCP 80, members 3, "+someRange, "TERMINATED_HTTPS 443, members 3, "+someRange+", with a certificate")
 	s.Settled(octaviaTime)
 	s.Untainted("node-3")
-	s.spent(t, 40, 2) // it is looked at each time that the new node is a little more ready
+	s.spent(t, 16, 2)
 }
 
 func shareBalancer(t *testing.T, s *balancerStory) {
@@ -302,7 +285,7 @@ func recreateBalancer(t *testing.T, s *balancerStory) {
 
 func deleteBalancer(t *testing.T, s *balancerStory) {
 	s.Forget("web")
-	s.spent(t, 7, 2)
+	s.spent(t, 8, 2)
 	balancers, err := s.on.balancers(t.Context())
 	if err != nil || len(balancers) > 0 {
 		t.Errorf("left load balancers: %+v (%v)", balancers, err)

@@ -1,4 +1,4 @@
-package loadbalancer
+package signals
 
 import (
 	"sync"
@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/component-base/metrics/legacyregistry"
 
+	"underlay/internal/owner"
 	"underlay/internal/telemetry"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/readiness"
@@ -54,7 +55,7 @@ var (
 	}
 )
 
-// Metrics lists all metrics of this package.
+// Metrics lists all metrics of load balancers.
 func Metrics() []telemetry.Metric {
 	return append([]telemetry.Metric{metricDuration, metricTotal, metricErrors, metricBalancers, metricFailed, metricRepaired, metricOrphans, metricCertificateExpiry}, readiness.Metrics()...)
 }
@@ -70,13 +71,13 @@ var (
 	certificateExpiry = metricCertificateExpiry.GaugeVec()
 )
 
-// registerMetrics makes the metrics visible to the process's /metrics.
-var registerMetrics = sync.OnceFunc(func() {
+// Register makes the metrics visible to the process's /metrics.
+var Register = sync.OnceFunc(func() {
 	legacyregistry.MustRegister(reconcileDuration, reconcileTotal, reconcileErrors, balancersByHealth, balancersFailed, balancersRepaired, orphansByKind, certificateExpiry)
 })
 
-// measure counts an operation; the function that it gives is called at its end.
-func measure(operation string) func(err *error) {
+// Measure counts an operation; the function that it gives is called at its end.
+func Measure(operation string) func(err *error) {
 	began := time.Now()
 	return func(err *error) {
 		reconcileDuration.WithLabelValues(operation).Observe(time.Since(began).Seconds())
@@ -87,14 +88,24 @@ func measure(operation string) func(err *error) {
 	}
 }
 
-// updateGauges sets the gauges from the load balancers of the project, the Services and the orphans.
-func updateGauges(balancers []*tree.Balancer, services []summary, orphans []assign.Orphan) {
+// CountRepair counts a load balancer that was changed by somebody else and repaired.
+func CountRepair() { balancersRepaired.Inc() }
+
+// Served is a Service with its load balancer ("": none) and the certificates that it serves from Secrets.
+type Served struct {
+	Service      owner.Service
+	BalancerID   string
+	Certificates []tree.Certificate
+}
+
+// UpdateGauges sets the gauges from the load balancers of the project, the Services and the orphans.
+func UpdateGauges(balancers []*tree.Balancer, services []Served, orphans []assign.Orphan) {
 	used := map[string]bool{}
 	certificateExpiry.Reset()
 	for _, s := range services {
-		used[s.balancerID] = true
-		for _, c := range s.certificates {
-			certificateExpiry.WithLabelValues(s.service.Namespace, s.service.Name, c.Secret).Set(float64(c.Expires.Unix()))
+		used[s.BalancerID] = true
+		for _, c := range s.Certificates {
+			certificateExpiry.WithLabelValues(s.Service.Namespace, s.Service.Name, c.Secret).Set(float64(c.Expires.Unix()))
 		}
 	}
 	byHealth, byKind, failed := map[tree.Operating]float64{}, map[string]float64{}, 0.0

@@ -1,4 +1,5 @@
-package loadbalancer
+// Package signals declares the events and metrics of load balancers.
+package signals
 
 import (
 	"slices"
@@ -10,71 +11,72 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
+// The events of the controller; each says what it means.
 var (
-	eventGone = telemetry.Event{
+	Gone = telemetry.Event{
 		Reason: "LoadBalancerGone", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "The load balancer of the Service was deleted by somebody else. It is recreated, and its floating IP is reused if it still exists.",
 		Advice:  "Find out who deleted it. An internal address may have changed: see the status of the Service.",
 	}
-	eventNameTaken = telemetry.Event{
+	NameTaken = telemetry.Event{
 		Reason: "LoadBalancerNameTaken", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "Another load balancer has the name that this Service's would have, and it belongs to another cluster or to an unknown owner. It is left alone, and the Service gets its own.",
 		Advice:  "Give each cluster of a project its own `--cluster-name`. If the load balancer is this cluster's, stop the controller manager, mark it with `openstack loadbalancer set --tag underlay_cluster_UID --tag underlay_unwatched ID`, with the UID of the namespace `kube-system`, write its id into the annotation `loadbalancer.openstack.org/load-balancer-id`, and start the controller manager again: the load balancer that was created for the Service in the meantime is then deleted.",
 	}
-	eventFailed = telemetry.Event{
+	Failed = telemetry.Event{
 		Reason: "LoadBalancerFailed", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "Octavia reports the load balancer in ERROR, or its amphora has taken no change for minutes. It is failed over where the cloud allows that, else recreated with the same addresses. The message says which, or that neither is possible now. A second attempt waits five minutes, and each further one twice as long, up to two hours.",
 		Advice:  "Ask the cloud's operators for the cause. Use the ID in the message with `openstack loadbalancer show`.",
 	}
-	eventIncomplete = telemetry.Event{
+	Incomplete = telemetry.Event{
 		Reason: "LoadBalancerIncomplete", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "Octavia reports the load balancer as ACTIVE, but has left the parts named in the message in PENDING_CREATE for more than two minutes, so they serve no traffic or run no health checks. They are deleted and created again, a health monitor together with its pool. The provider `ovn` of Wallaby and Xena does this to all parts that are created together with a load balancer; its first Yoga and Zed releases do it to health monitors.",
 		Advice:  "None, unless it recurs: then ask the cloud's operators to check the provider's log for this load balancer.",
 	}
-	eventMembersRefused = telemetry.Event{
+	MembersRefused = telemetry.Event{
 		Reason: "LoadBalancerMembersRefused", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "Octavia accepts only some of the nodes or pods that should serve the Service. The message has the counts and Octavia's reason. The accepted members serve traffic, and obsolete members are still removed.",
 		Advice:  "If the reason is a quota, request a higher member quota (`openstack loadbalancer quota show`), or select fewer nodes with `node-selector`. If it is a subnet, correct `member-subnet-id`.",
 	}
-	eventUnhealthy = telemetry.Event{
+	Unhealthy = telemetry.Event{
 		Reason: "LoadBalancerUnhealthy", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "The operating status of the load balancer changed to the one in the message. DEGRADED: some members fail their health check. ERROR: all members of a pool fail it. OFFLINE: it serves no traffic.",
 		Advice:  "Look at the Service's endpoints and at the nodes; with `externalTrafficPolicy: Local` nodes without a pod fail their check, so DEGRADED is not reported.",
 	}
-	eventRepaired = telemetry.Event{
+	Repaired = telemetry.Event{
 		Reason: "LoadBalancerRepaired", Type: v1.EventTypeNormal, Object: "Service",
 		Meaning: "Somebody else changed the load balancer in the cloud, and the change was reverted. The message lists the steps.",
 		Advice:  "Change the Service instead of its load balancer.",
 	}
-	eventNotSynced = telemetry.Event{
+	NotSynced = telemetry.Event{
 		Reason: "SyncLoadBalancerFailed", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "Something is not as the Service asks; the message has each cause. Kubernetes' service controller records this after a change of the Service, and Underlay after any other, such as one of pods, Secrets or the cloud. The parts that work are served, and follow the nodes and pods.",
 		Advice:  "Correct what the message names. Underlay retries by itself, and at once when the Service changes.",
 	}
-	eventExposed = telemetry.Event{
+	Exposed = telemetry.Event{
 		Reason: "InternalServiceBesideFloatingIP", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "The Service is internal, and its load balancer has a floating IP for other Services. Where the provider can, its listeners admit only clients in the project's own subnets, the cluster's pods, and those of its source ranges that are private. Otherwise the message says that it can be reached from outside.",
 		Advice:  "Give it a load balancer of its own: remove the annotation `loadbalancer.openstack.org/load-balancer-id` from it or, if it is the owner, from the others. Until then, name clients in other private networks in `loadBalancerSourceRanges`.",
 	}
-	eventCertificateReplaced = telemetry.Event{
+	CertificateReplaced = telemetry.Event{
 		Reason: "CertificateReplaced", Type: v1.EventTypeNormal, Object: "Service",
 		Meaning: "The certificate in a Secret named by `tls-secrets` changed, and the load balancer now serves the new one. The message lists the steps.",
 		Advice:  "None.",
 	}
-	eventCertificateExpires = telemetry.Event{
+	CertificateExpires = telemetry.Event{
 		Reason: "CertificateExpires", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "The certificate that the load balancer serves expires soon, or has expired, and its Secret has no newer one that can be used. The event is recorded once per certificate, when a fifth of its lifetime or two weeks remain, whichever is less.",
 		Advice:  "Renew the certificate in the Secret; with cert-manager, `kubectl describe certificate` says why it was not renewed. Where the Secret has a newer one, the event `CertificateNotUsed` says why it is not served.",
 	}
-	eventCertificateLeft = telemetry.Event{
+	CertificateLeft = telemetry.Event{
 		Reason: "CertificateLeft", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "Barbican does not let the controller delete a certificate that no listener uses any more. The Service works.",
 		Advice:  "Run the command in the message, and allow the credentials in cloud.conf to delete secrets: see `manifests/examples/access-rules-tls.json`.",
 	}
 )
 
-// Events are all events of this package and of what Services ask for.
+// Events are all events about load balancers.
 var Events = slices.Concat([]telemetry.Event{
-	eventNotSynced, eventGone, eventNameTaken, eventFailed, eventIncomplete, eventMembersRefused, eventUnhealthy, eventRepaired, eventExposed,
-	eventCertificateReplaced, eventCertificateExpires, eventCertificateLeft,
+	NotSynced, Gone, NameTaken, Failed, Incomplete, MembersRefused, Unhealthy, Repaired, Exposed,
+	CertificateReplaced, CertificateExpires, CertificateLeft,
 }, readiness.Events, spec.Events)

@@ -1,0 +1,101 @@
+// Package identity finds the identity with which a cluster marks its load balancers:
+//
+//	the UID of kube-system can be read              → that
+//	it is forbidden, and load balancers that are
+//	provably those of our Services carry a UID      → that: it could be read when they were made
+//	it is forbidden                                 → the UID of the Service default/kubernetes
+//
+// Objects with another mark of ours get the right one when the UID can be read again.
+package identity
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/klog/v2"
+
+	"underlay/internal/keylock"
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/inventory"
+	"underlay/pkg/loadbalancer/spec"
+)
+
+// retryPeriod is the time to the next attempt after a Forbidden error.
+const retryPeriod = 5 * time.Minute
+
+// Source is safe for concurrent use.
+type Source struct {
+	// Name is --cluster-name. ReadUID reads that of kube-system, Services lists all.
+	Name      string
+	ReadUID   func(context.Context) (string, error)
+	Services  func() []*v1.Service
+	Inventory *inventory.Inventory
+
+	mu    keylock.Mutex
+	known *owner.Cluster
+	// retryAt is when to read the UID again; zero: never.
+	retryAt time.Time
+}
+
+// Cluster returns the identity.
+func (s *Source) Cluster(ctx context.Context) (owner.Cluster, error) {
+	unlock, err := s.mu.Lock(ctx)
+	if err != nil {
+		return owner.Cluster{}, err
+	}
+	defer unlock()
+	if s.known == nil || !s.retryAt.IsZero() && time.Now().After(s.retryAt) {
+		if err := s.read(ctx); err != nil {
+			return owner.Cluster{}, fmt.Errorf("read the identity of this cluster: %w", err)
+		}
+	}
+	return *s.known, nil
+}
+
+func (s *Source) read(ctx context.Context) error {
+	uid, err := s.ReadUID(ctx)
+	if s.retryAt = (time.Time{}); err != nil {
+		s.retryAt = time.Now().Add(retryPeriod)
+	}
+	if s.known != nil {
+		if err == nil {
+			klog.FromContext(ctx).Info("The cluster identity is now readable; load balancers will be marked with it", "uid", uid)
+			s.known.UID = uid
+		}
+		return nil //nolint:nilerr // the other mark stays in use
+	}
+	cluster := owner.Cluster{Name: s.Name, UID: uid}
+	for _, service := range s.Services() {
+		if service.Namespace == metav1.NamespaceDefault && service.Name == "kubernetes" {
+			cluster.Alias = string(service.UID)
+		}
+	}
+	if apierrors.IsForbidden(err) && cluster.Alias != "" {
+		cluster.UID, err = s.fromBalancers(ctx)
+	}
+	if err == nil {
+		s.known = &cluster
+	}
+	return err
+}
+
+// fromBalancers returns the cluster UID in the marks of this cluster's load balancers, "" where none has one.
+func (s *Source) fromBalancers(ctx context.Context) (uid string, err error) {
+	in, now := &assign.Input{Cluster: owner.Cluster{Name: s.Name}, Services: s.Services()}, time.Now()
+	if !slices.ContainsFunc(in.Services, func(s *v1.Service) bool { return spec.BalancerID(s) != "" }) {
+		return "", nil
+	}
+	if in.Balancers, err = s.Inventory.Balancers(ctx, now, "", ""); err != nil {
+		return "", err
+	}
+	if in.FloatingIPs, err = s.Inventory.FloatingIPs.Since(ctx, now); err != nil {
+		return "", fmt.Errorf("list floating IPs: %w", err)
+	}
+	return assign.ClusterUID(in), nil
+}
