@@ -3,25 +3,16 @@ package e2e
 import (
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
 	"encoding/base64"
 	"encoding/hex"
-	"encoding/pem"
-	"errors"
-	"math/big"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	sandbox "underlay/sandbox/cluster"
-	"underlay/test/kubetest"
 	shared "underlay/test/world"
 )
 
@@ -30,7 +21,7 @@ func TestLog_NoSecret(t *testing.T) {
 	const lists = "KUBE_FEATURE_WatchListClient=false"
 	w := newCluster(t, sandbox.Options{})
 	w.JoinAll(1, 1)
-	key := w.tlsSecret("web")
+	key := w.TLSSecret("web")
 	for name, spec := range map[string]sandbox.ControllerSpec{
 		"streams": {Args: []string{"-v=99"}},
 		"lists":   {Args: []string{"-v=10"}, Env: []string{lists}},
@@ -94,29 +85,6 @@ func TestEvents_AnnotationsStayText(t *testing.T) {
 			t.Fatalf("got a line of %d bytes: %.300q", len(line), line)
 		}
 	}
-}
-
-// tlsSecret creates a Secret with a new certificate, and returns its key in PEM.
-func (w *cluster) tlsSecret(name string) []byte {
-	w.t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), DNSNames: []string{name + ".example"}, NotAfter: time.Now().AddDate(0, 3, 0)}
-	public, errPublic := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	private, errPrivate := x509.MarshalPKCS8PrivateKey(key)
-	if err := errors.Join(errPublic, errPrivate); err != nil {
-		w.t.Fatal(err)
-	}
-	secret := kubetest.Create(w.t, w.Client.CoreV1().Secrets(metav1.NamespaceDefault), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: name}, Type: corev1.SecretTypeTLS,
-		Data: map[string][]byte{
-			corev1.TLSCertKey:       pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: public}),
-			corev1.TLSPrivateKeyKey: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
-		},
-	})
-	return secret.Data[corev1.TLSPrivateKeyKey]
 }
 
 var dumpLine = regexp.MustCompile(`[0-9a-f]{8}  ((?:[0-9a-f]{2} +)+)\|`)

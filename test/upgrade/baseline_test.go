@@ -1,5 +1,5 @@
-// Package upgrade holds this build to the first release: what that has documented is still there,
-// and a cluster that it has served is taken over, and given back, without a change of its traffic.
+// Package upgrade holds this build to the releases: what the first has documented is still there,
+// and a cluster that one of them has served is taken over, and given back, without a change of its traffic.
 package upgrade_test
 
 import (
@@ -17,25 +17,28 @@ import (
 // baseline is the commit that was released first. What it can, clusters rely on.
 const baseline = "27f3a706c8c8551901e902d9b2ec67e0f82477d8"
 
-// archive reads files of the baseline, or folders with all that is in them, out of the repository's history.
-func archive(t *testing.T, paths ...string) *tar.Reader {
+// second is the commit that was released next.
+const second = "0ab5aaf6fcd189ee4ea79a536b37705d757d9a8a"
+
+// archive reads files of a release, or folders with all that is in them, out of the repository's history.
+func archive(t *testing.T, commit string, paths ...string) *tar.Reader {
 	t.Helper()
-	git := exec.CommandContext(t.Context(), "git", append([]string{"-C", "../..", "archive", "--format=tar", baseline}, paths...)...)
+	git := exec.CommandContext(t.Context(), "git", append([]string{"-C", "../..", "archive", "--format=tar", commit}, paths...)...)
 	var said bytes.Buffer
 	git.Stderr = &said
 	out, err := git.Output()
 	if err != nil {
-		t.Fatalf("The first release, commit %.7s, cannot be read from the history of this repository (%v): %s\n"+
+		t.Fatalf("A release, commit %.7s, cannot be read from the history of this repository (%v): %s\n"+
 			"These tests compare with it. In a shallow clone, run: git fetch --unshallow\n"+
-			"In an unpacked archive there is no history: clone the repository instead.", baseline, err, strings.TrimSpace(said.String()))
+			"In an unpacked archive there is no history: clone the repository instead.", commit, err, strings.TrimSpace(said.String()))
 	}
 	return tar.NewReader(bytes.NewReader(out))
 }
 
-// released writes files of the baseline below a folder.
-func released(t *testing.T, into string, paths ...string) {
+// released writes files of a release below a folder.
+func released(t *testing.T, commit, into string, paths ...string) {
 	t.Helper()
-	files := archive(t, paths...)
+	files := archive(t, commit, paths...)
 	for {
 		header, err := files.Next()
 		if errors.Is(err, io.EOF) {

@@ -5,20 +5,22 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	sandbox "underlay/sandbox/cluster"
 )
 
-// build is one set of the three programs, by the folder that they are in, and the manifests beside it.
-type build struct{ programs, tree string }
+// build is one set of the three programs, by the folder that they are in, and the manifests beside it. commit
+// is "" for this build.
+type build struct{ programs, tree, commit string }
 
 func (b build) program(name string) string { return filepath.Join(b.programs, name) }
 
-// builds are the first release and one program of this build.
-func builds(t *testing.T, name string) (old, current build) {
+// builds are a release and one program of this build.
+func builds(t *testing.T, commit, name string) (old, current build) {
 	t.Helper()
-	old = oldBuild(t)
+	old = oldBuild(t, commit)
 	current = build{programs: filepath.Join(t.TempDir(), "bin"), tree: filepath.Join("..", "..")}
 	if _, err := sandbox.BuildCommand(t.Context(), current.programs, name); err != nil {
 		t.Fatal(err)
@@ -26,16 +28,21 @@ func builds(t *testing.T, name string) (old, current build) {
 	return old, current
 }
 
-// oldBuild is the first release, which is built once and kept, as Kubernetes is.
-func oldBuild(t *testing.T) build {
+// compiling lets tests that run in parallel build a release once.
+var compiling sync.Mutex
+
+// oldBuild is a release, which is built once and kept, as Kubernetes is.
+func oldBuild(t *testing.T, commit string) build {
 	t.Helper()
-	old := build{tree: t.TempDir()}
-	released(t, old.tree)
+	old := build{tree: t.TempDir(), commit: commit}
+	released(t, commit, old.tree)
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		t.Fatal(err)
 	}
-	old.programs = filepath.Join(cache, "underlay", "released-"+baseline[:7])
+	old.programs = filepath.Join(cache, "underlay", "released-"+commit[:7])
+	compiling.Lock()
+	defer compiling.Unlock()
 	if _, err := os.Stat(old.programs); err != nil {
 		compile(t, old.tree, old.programs)
 	}

@@ -35,8 +35,8 @@ type cluster struct {
 	running *sandbox.Controller
 }
 
-// open starts a cluster with the rights that the manifests of a build give.
-func open(t *testing.T, b build) *cluster {
+// open starts a cluster with the rights that the manifests of a build give, and a line in [LoadBalancer].
+func open(t *testing.T, b build, setting string) *cluster {
 	t.Helper()
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr))
 	if err != nil {
@@ -46,8 +46,12 @@ func open(t *testing.T, b build) *cluster {
 	w.World = shared.New(t, b.tree, sandbox.Options{
 		Binaries: binaries, Controller: w.link, NodeGrace: 10 * time.Second, Heartbeat: time.Second,
 	})
-	conf := strings.Replace(w.CloudConf(), "router-id="+w.RouterID, "", 1) // the first release finds it
-	if err := w.WriteCloudConf(conf + "\n[LoadBalancer]\nmanage-security-groups=true\n"); err != nil {
+	w.Cloud.SetQuota(w.Cloud.ProjectID(), "security_group", -1)
+	conf := w.CloudConf()
+	if b.commit == baseline { // it finds the router, even with the flags of a distribution
+		conf = strings.Replace(conf, "router-id="+w.RouterID, "", 1)
+	}
+	if err := w.WriteCloudConf(conf + "\n[LoadBalancer]\n" + setting + "\n"); err != nil {
 		t.Fatal(err)
 	}
 	return w

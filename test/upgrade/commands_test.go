@@ -21,7 +21,7 @@ func TestConfigCheckAnswersAsBefore(t *testing.T) {
 			t.Setenv(name, "")
 		}
 	}
-	old := oldBuild(t)
+	old := oldBuild(t, baseline)
 	var files []string
 	for _, pattern := range []string{"manifests/examples/*.conf", "internal/cli/testdata/config/*.conf", "pkg/config/testdata/*.conf"} {
 		found, err := filepath.Glob(filepath.Join(old.tree, filepath.FromSlash(pattern)))

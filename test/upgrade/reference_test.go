@@ -47,7 +47,7 @@ var corrected = []string{
 // its default, type and labels, and the values that it takes.
 func TestAllThatTheFirstReleaseDocumentsIsStillThere(t *testing.T) {
 	old := t.TempDir()
-	released(t, old, "docs/reference")
+	released(t, baseline, old, "docs/reference")
 	for _, page := range pages {
 		t.Run(page.file, func(t *testing.T) {
 			was := names(read(t, filepath.Join(old, "docs", "reference", page.file)), page.sections)

@@ -6,24 +6,41 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
+	"underlay/test/kubetest"
 	shared "underlay/test/world"
 )
 
-// TestAClusterIsTakenOverAndGivenBack: this build goes on with what the first release has made, and the first
+// TestAClusterIsTakenOverAndGivenBack: this build goes on with what a release has made, and that
 // release with what this build has, without a write where nothing has changed.
 func TestAClusterIsTakenOverAndGivenBack(t *testing.T) {
-	old, current := builds(t, sandbox.ControllerName)
-	w := open(t, old)
+	t.Parallel()
+	for _, commit := range []string{baseline, second} {
+		t.Run(commit[:7], func(t *testing.T) {
+			t.Parallel()
+			takeOverAndGiveBack(t, commit)
+		})
+	}
+}
+
+func takeOverAndGiveBack(t *testing.T, commit string) {
+	old, current := builds(t, commit, sandbox.ControllerName)
+	w := open(t, old, "manage-security-groups=true")
 	w.lead(old)
 	w.JoinAll(1, 2)
 	w.Settled(time.Minute)
 	w.Untainted("node-1", "node-2")
+	if commit != baseline {
+		w.serveSecret("secret")
+	}
 	kept := w.serveAll()
 
-	w.unchanged("the first release hands over", func() { w.takeOver(current) })
+	w.unchanged("the release hands over", func() { w.takeOver(current) })
 	for _, command := range []string{"status", "plan", "cleanup"} {
 		args := []string{command, "--output=json", "--cloud-config", w.CloudConfPath()}
 		if command != "cleanup" {
@@ -60,11 +77,15 @@ func (w *cluster) serveAll() map[string]string {
 	}
 	certificate := simulator.Endpoint + w.Cloud.AddSecret("web", []byte{0x30, 0x05, 0x02, 0x01, 0x03, 0x30, 0x00}) // as PKCS #12 begins
 	w.Serve("web", nil, shared.TCP(80), shared.UDP(53))
-	w.Serve("internal", map[string]string{"service.beta.kubernetes.io/openstack-internal-load-balancer": "true"}, shared.TCP(80))
+	w.Serve("internal", map[string]string{internal: "true"}, shared.TCP(80))
 	w.Serve("tls", with("default-tls-container-ref", certificate), shared.TCP(443))
 	w.Serve("kept", with("keep-floatingip", "true"), shared.TCP(80))
 	w.Serve("once", with("keep-floatingip", "true"), shared.TCP(80))
 	w.Serve("proxy", with("proxy-protocol", "true", "enable-health-monitor", "true", "timeout-client-data", "70000"), shared.TCP(80))
+	w.serveWith("ranges", nil, func(s *corev1.ServiceSpec) {
+		s.LoadBalancerSourceRanges, s.SessionAffinity = []string{"198.51.100.0/24", "192.0.2.7/32"}, corev1.ServiceAffinityClientIP
+	})
+	w.serveWith("local", with("proxy-protocol", "v2"), func(s *corev1.ServiceSpec) { s.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal })
 	addresses := map[string]string{}
 	for _, name := range w.services() {
 		addresses[name] = w.Address(name)
@@ -73,6 +94,34 @@ func (w *cluster) serveAll() map[string]string {
 	addresses["shared"] = w.Address("shared")
 	w.Forget("once")
 	return addresses
+}
+
+const internal = "service.beta.kubernetes.io/openstack-internal-load-balancer"
+
+// serveWith creates a Service with the port 80 and more in its spec.
+func (w *cluster) serveWith(name string, annotations map[string]string, change func(*corev1.ServiceSpec)) {
+	w.t.Helper()
+	s := &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: annotations},
+		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{shared.TCP(80)}},
+	}
+	change(&s.Spec)
+	kubetest.Create(w.t, w.Client.CoreV1().Services(metav1.NamespaceDefault), s)
+}
+
+// serveSecret creates a Service whose certificate is in a Secret, which the controller manager may read.
+func (w *cluster) serveSecret(name string) {
+	w.t.Helper()
+	w.TLSSecret(name)
+	meta := metav1.ObjectMeta{Name: name}
+	kubetest.Create(w.t, w.Client.RbacV1().Roles(metav1.NamespaceDefault), &rbacv1.Role{ObjectMeta: meta, Rules: []rbacv1.PolicyRule{
+		{APIGroups: []string{""}, Resources: []string{"secrets"}, ResourceNames: []string{name}, Verbs: []string{"get", "list", "watch"}},
+	}})
+	kubetest.Create(w.t, w.Client.RbacV1().RoleBindings(metav1.NamespaceDefault), &rbacv1.RoleBinding{
+		ObjectMeta: meta, RoleRef: rbacv1.RoleRef{Kind: "Role", Name: name},
+		Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: metav1.NamespaceSystem, Name: "cloud-controller-manager"}},
+	})
+	w.Serve(name, map[string]string{shared.Annotation + "tls-secrets": name}, shared.TCP(443))
 }
 
 // unchanged holds what a change of builds does to nothing.

@@ -37,7 +37,7 @@ type storage struct {
 // TestVolumesAreTakenOverAndGivenBack: what the sidecars ask again after a change of the driver is
 // answered as before, and nothing is made, attached or changed again.
 func TestVolumesAreTakenOverAndGivenBack(t *testing.T) {
-	old, current := builds(t, driverName)
+	old, current := builds(t, baseline, driverName)
 	s := newStorage(t)
 	var first, second []proto.Message
 	s.by(old, func() { first = s.use("first", "once") })
