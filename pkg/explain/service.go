@@ -11,7 +11,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"underlay/internal/owner"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -137,7 +136,7 @@ func (f *serviceFacts) noAddress() Hop {
 func (f *serviceFacts) ipHop(address string) Hop {
 	vips := f.vips()
 	if slices.ContainsFunc(vips, func(v tree.VIP) bool { return sameAddress(v.Address, address) }) {
-		return ok(hopAddress, address+", the VIP itself")
+		return f.vipAddressHop(address)
 	}
 	if f.floating.err != nil {
 		return unknown(hopAddress, f.floating.err)
@@ -170,6 +169,21 @@ func (f *serviceFacts) ipHop(address string) Hop {
 		return broken(hopAddress, "floating IP "+address+" is on port "+ip.PortID, "That port does not belong to the load balancer.", attach)
 	}
 	return ok(hopAddress, "floating IP "+address+" on "+cmp.Or(ip.FixedIP, public.Address))
+}
+
+// vipAddressHop checks a VIP in the Service's status. That of an internal Service may have a floating IP all the same.
+func (f *serviceFacts) vipAddressHop(address string) Hop {
+	h := f.holding
+	if h.FloatingIP == "" {
+		return ok(hopAddress, address+", the VIP itself")
+	}
+	evidence := address + ", internal, but behind floating IP " + h.FloatingIP
+	if !h.Open {
+		return ok(hopAddress, evidence+" and limited to some clients")
+	}
+	return broken(hopAddress, evidence, "The Service is internal, but can be reached from outside at "+h.FloatingIP+".",
+		"# if it shares its load balancer, give it one of its own. Its events say how:",
+		text.Commandf("kubectl -n %s describe service %s", f.service.Namespace, f.service.Name)).degradedIf(true)
 }
 
 // nameHop checks a DNS name. A different target may be intended: a proxy, or split-horizon DNS.
@@ -309,7 +323,7 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 func (f *serviceFacts) noBalancer() Hop {
 	describe := text.Commandf("kubectl -n %s describe service %s", f.service.Namespace, f.service.Name)
 	evidence := "none yet"
-	if id := spec.BalancerID(f.service); id != "" {
+	if id := f.holding.MissingID; id != "" {
 		evidence = id + " does not exist"
 	}
 	var nodes []*v1.Node
@@ -326,6 +340,8 @@ func (f *serviceFacts) noBalancer() Hop {
 	case invalid != nil:
 		return broken(hopBalancer, evidence, "The Service's configuration is invalid: "+strings.Join(strings.Fields(invalid.Error()), " "),
 			text.Commandf("kubectl -n %s edit service %s", f.service.Namespace, f.service.Name))
+	case f.holding.Refused != nil:
+		return broken(hopBalancer, evidence, "The Service is refused: "+f.holding.Refused.Error(), text.Commandf("kubectl -n %s edit service %s", f.service.Namespace, f.service.Name))
 	case why != "":
 		return broken(hopBalancer, evidence, why, describe, f.log())
 	case f.now.Sub(f.service.CreationTimestamp.Time) < time.Minute:
@@ -343,9 +359,4 @@ func (f *serviceFacts) stuck(since string) bool {
 		}
 	}
 	return false
-}
-
-// balancerName is the name by which the load balancer refers to the Service.
-func (f *serviceFacts) balancerName() string {
-	return f.cluster.BalancerName(owner.Service{Namespace: f.service.Namespace, Name: f.service.Name, UID: string(f.service.UID)})
 }

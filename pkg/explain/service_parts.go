@@ -48,7 +48,7 @@ func (f *serviceFacts) listenerHop(key tree.Key) Hop {
 		return broken(hopListeners, "none for "+key.String(), cmp.Or(why, "The load balancer has no listener for this port of the Service. The controller manager creates it within minutes, if it runs."),
 			f.log()).degradedIf(part)
 	case f.foreign(l):
-		return broken(hopListeners, key.String()+" belongs to "+strings.Join(servicesOf(l), ", "), "Another Service that shares the load balancer has this port.",
+		return broken(hopListeners, key.String()+" belongs to "+cmp.Or(strings.Join(servicesOf(l), ", "), "no Service"), "Another Service that shares the load balancer has this port.",
 			"# choose another port:", text.Commandf("kubectl -n %s edit service %s", f.service.Namespace, f.service.Name)).degradedIf(part)
 	case l.Provisioning == tree.Failed || l.Provisioning == tree.PendingCreate && b.Provisioning == tree.Active:
 		return broken(hopListeners, fmt.Sprintf("%s is %s", key, l.Provisioning), "Octavia accepted the listener and did not create it. Underlay recreates it within minutes; if it stays so, delete it.",
@@ -84,16 +84,14 @@ func (f *serviceFacts) certificateHop(l *tree.Listener) Hop {
 	return ok(hopListeners, fmt.Sprintf("%s, certificate of %s until %s", name, seen.value.name, seen.value.until.Format(time.DateOnly)))
 }
 
-// foreign reports whether the listener belongs to another Service.
+// foreign reports whether the listener is not the Service's.
 func (f *serviceFacts) foreign(l *tree.Listener) bool {
-	holders := servicesOf(l)
-	own := "_" + f.service.Namespace + "_" + f.service.Name
-	return len(holders) > 0 && !slices.ContainsFunc(holders, func(name string) bool { return name == f.balancerName() || strings.HasSuffix(name, own) })
+	return !slices.ContainsFunc(f.holding.Listeners, func(own tree.Listener) bool { return own.ID == l.ID })
 }
 
 // servicesOf are the Services to which a listener belongs, by the names of their load balancers.
 func servicesOf(l *tree.Listener) []string {
-	return slices.DeleteFunc(append(slices.Clone(l.Tags), owner.BalancerOfPartName(l.Name)), func(tag string) bool { return !strings.HasPrefix(tag, owner.ServicePrefix) })
+	return owner.ServicesOfPart(l.Tags, l.Name)
 }
 
 // poolsHop checks the pools and their health monitors.

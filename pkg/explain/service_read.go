@@ -1,7 +1,6 @@
 package explain
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,9 +18,7 @@ import (
 	"underlay/internal/endpoints"
 	"underlay/internal/owner"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/readiness"
-	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -39,6 +36,7 @@ type serviceFacts struct {
 	// waiting are the pods that are ready except for the load balancer's readiness gate.
 	waiting result[[]readiness.WaitingPod]
 
+	holding   Holding
 	balancer  result[*tree.Balancer]
 	listeners result[[]tree.Listener]
 	pools     result[[]tree.Pool]
@@ -98,31 +96,24 @@ func (r *Reader) readService(ctx context.Context, service *v1.Service) *serviceF
 	subnets := begin(ctx, c.Subnets)
 	monitors := begin(ctx, c.Monitors)
 	uid := begin(ctx, r.clusterUID)
-	balancer := begin(ctx, func(ctx context.Context) (*tree.Balancer, error) {
-		return r.findBalancer(ctx, service, func() owner.Cluster { return owner.Cluster{Name: r.ClusterName, UID: uid.await(ctx).value} })
-	})
-	// The Service usually says which load balancer it has, so that its parts are read along with it.
-	id := func(ctx context.Context) (string, error) {
-		if id := spec.BalancerID(service); id != "" {
-			return id, nil
-		}
-		found := balancer.await(ctx)
-		if found.value == nil {
-			return "", found.err
-		}
-		return found.value.ID, nil
+	search := &balancerSearch{Reader: r, service: service, uid: uid, nodes: nodes, floating: floating, ports: ports, groups: groups, subnets: subnets, parts: map[string]partReads{}}
+	f.holding, f.balancer.err = search.find(ctx)
+	f.balancer.value = f.holding.Balancer
+	parts := search.partsOf(ctx, "")
+	if b := f.balancer.value; b != nil {
+		parts = search.partsOf(ctx, b.ID)
 	}
-	listeners := begin(ctx, partsOf(id, c.Listeners))
-	pools := begin(ctx, partsOf(id, c.Pools))
-	members := begin(ctx, partsOf(id, c.StatusMembers))
 	gone := begin(ctx, func(ctx context.Context) (bool, error) {
-		return portGone(ctx, c, balancer.await(ctx).value, ports.await(ctx))
+		return portGone(ctx, c, f.holding.Balancer, ports.await(ctx))
 	})
-	f.balancer, f.listeners = balancer.await(ctx), listeners.await(ctx)
+	f.listeners = parts.listeners.await(ctx)
 	certificates := r.certificates(ctx, f)
 	f.nodes, f.endpoints, f.warnings, f.proxies = nodes.await(ctx), pods.await(ctx), warnings.await(ctx), proxies.await(ctx)
 	f.waiting = waiting.await(ctx)
-	f.pools, f.monitors, f.members = pools.await(ctx), monitors.await(ctx), members.await(ctx)
+	f.pools, f.monitors, f.members = parts.pools.await(ctx), monitors.await(ctx), parts.members.await(ctx)
+	if err := f.balancer.err; err != nil {
+		f.listeners.err, f.pools.err, f.members.err = err, err, err
+	}
 	f.floating, f.ports, f.groups, f.subnets = floating.await(ctx), ports.await(ctx), groups.await(ctx), subnets.await(ctx)
 	f.vipPortGone, f.cluster.UID = gone.await(ctx), uid.await(ctx).value
 	f.names = map[string]result[[]netip.Addr]{}
@@ -134,59 +125,6 @@ func (r *Reader) readService(ctx context.Context, service *v1.Service) *serviceF
 		f.certificates[port] = found.await(ctx)
 	}
 	return f
-}
-
-// partsOf reads the parts of a load balancer, as soon as its ID is known.
-func partsOf[T any](id func(context.Context) (string, error), read func(context.Context, string) (T, error)) func(context.Context) (T, error) {
-	return func(ctx context.Context) (none T, err error) {
-		of, err := id(ctx)
-		if err != nil || of == "" {
-			return none, err
-		}
-		found, err := read(ctx, of)
-		if errors.Is(err, cloud.ErrNotFound) {
-			return none, nil
-		}
-		return found, err
-	}
-}
-
-// findBalancer reads the load balancer that the Service names, or looks for its own among all.
-func (r *Reader) findBalancer(ctx context.Context, service *v1.Service, cluster func() owner.Cluster) (*tree.Balancer, error) {
-	all, err := r.Cloud.LoadBalancers(ctx, loadbalancer.BalancerQuery{ID: spec.BalancerID(service)})
-	if errors.Is(err, cloud.ErrNotFound) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("list load balancers: %w", err)
-	}
-	return FindBalancer(all, service, cluster()), nil
-}
-
-// FindBalancer returns the load balancer of a Service, or nil: the one in its annotation, else the
-// one with its name as a tag, else the one with that name. One that is another cluster's is found
-// only by the annotation.
-func FindBalancer(all []tree.Balancer, service *v1.Service, c owner.Cluster) *tree.Balancer {
-	who := owner.Service{Namespace: service.Namespace, Name: service.Name, UID: string(service.UID)}
-	id, name := spec.BalancerID(service), c.BalancerName(who)
-	ours := func(b *tree.Balancer) bool {
-		uid := cmp.Or(owner.TaggedCluster(b.Tags), owner.DescribedCluster(b.Description))
-		return uid == "" || uid == c.UID
-	}
-	for _, fits := range []func(*tree.Balancer) bool{
-		func(b *tree.Balancer) bool { return id != "" && b.ID == id },
-		func(b *tree.Balancer) bool { return slices.Contains(b.Tags, name) && ours(b) },
-		func(b *tree.Balancer) bool {
-			return (b.Name == name || b.Name == owner.LegacyBalancerName(who)) && ours(b)
-		},
-	} {
-		for i := range all {
-			if fits(&all[i]) {
-				return &all[i]
-			}
-		}
-	}
-	return nil
 }
 
 // portGone reports whether the VIP port does not exist. The list has only the project's ports, so a port that is

@@ -7,10 +7,9 @@ import (
 	"reflect"
 	"slices"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"underlay/internal/owner"
 	"underlay/internal/step"
+	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/loadbalancer/tree"
@@ -34,12 +33,7 @@ func (s *orphanSearch) find(ctx context.Context) ([]assign.Orphan, leftovers.Fou
 	if err != nil {
 		return nil, leftovers.Found{}, err
 	}
-	running := leftovers.Running{Cluster: owner.Cluster{Name: s.clusterName, UID: s.state.uid}, Services: services, ByName: s.byName}
-	for _, service := range services {
-		if service.Namespace == metav1.NamespaceDefault && service.Name == "kubernetes" {
-			running.Alias = string(service.UID)
-		}
-	}
+	running := leftovers.Running{Cluster: owner.Cluster{Name: s.clusterName, UID: s.state.uid, Alias: explain.Alias(services)}, Services: services, ByName: s.byName}
 	orphans, found := leftovers.FindOrphans(s.project, s.certificates, running)
 	return orphans, found, nil
 }

@@ -1,11 +1,17 @@
 package app
 
 import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -49,5 +55,63 @@ func TestStatusFindsTheListenersWhateverTheClustersName(t *testing.T) {
 	}
 	if diff := cmp.Diff([]string{"TCP/80", "TCP/443"}, got[0].Listeners); diff != "" || got[0].Members != 4 {
 		t.Errorf("got %d members; listeners (-want +got):\n%s", got[0].Members, diff)
+	}
+}
+
+// statusOf returns the status of one Service, and the text of the command.
+func (w *living) statusOf(service string) (serviceStatus, string) {
+	w.t.Helper()
+	var text bytes.Buffer
+	s, err := w.options().readCluster(w.t.Context())
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	all, err := w.options().serviceStatuses(w.t.Context(), s)
+	if err := errors.Join(err, w.options().status(withoutLogs(w.t.Context()), &text)); err != nil {
+		w.t.Fatal(err)
+	}
+	return all[slices.IndexFunc(all, func(s serviceStatus) bool { return s.Service == service })], text.String()
+}
+
+func TestStatus_RefusedService(t *testing.T) {
+	w := newLiving(t)
+	b := w.service(w.stack, blue, "web")
+	w.createService("other", func(s *v1.Service) {
+		s.Annotations, s.Spec.Ports = map[string]string{spec.LoadBalancerID: b.ID}, []v1.ServicePort{{Protocol: v1.ProtocolTCP, Port: 80, NodePort: 30081}}
+	})
+	if got, text := w.statusOf("shop/other"); got.Balancer != "" || !strings.Contains(got.Refused, "TCP/80 belongs to") || !strings.Contains(text, got.Refused) {
+		t.Errorf("got %+v and\n%s", got, text)
+	}
+}
+
+func TestStatus_InternalBehindFloatingIP(t *testing.T) {
+	w := newLiving(t)
+	b := w.service(w.stack, blue, "web")
+	w.share(b.ID, "kube_service_blue_shop_db", 5432)
+	w.createService("db", func(s *v1.Service) {
+		s.Annotations = map[string]string{spec.LoadBalancerID: b.ID, "service.beta.kubernetes.io/openstack-internal-load-balancer": "true"}
+		s.Spec.Ports = []v1.ServicePort{{Protocol: v1.ProtocolTCP, Port: 5432, NodePort: 30081}}
+	})
+	got, text := w.statusOf("shop/db")
+	if address := w.cloud.FloatingIPs()[0].Address; got.FloatingIP != address || !got.Exposed || !strings.Contains(text, "from outside at "+address) {
+		t.Errorf("got %+v and\n%s", got, text)
+	}
+	if web, _ := w.statusOf("shop/web"); web.FloatingIP != "" {
+		t.Errorf("the external Service: got %+v", web)
+	}
+}
+
+func TestStatus_PartsInError(t *testing.T) {
+	w := newLiving(t)
+	w.conf = w.write("cloud.conf", w.read(w.conf)+"\n[LoadBalancer]\ncreate-monitor=true\n")
+	w.serve()
+	b := w.cloud.LoadBalancers()[0]
+	for _, id := range []string{b.Listeners[0].ID, b.Pools[0].ID, b.Pools[0].Monitor.ID, b.Pools[0].Members[0].ID} {
+		w.cloud.SetLoadBalancerStatus(id, "ERROR")
+	}
+	got, text := w.statusOf("shop/web")
+	want := []string{"listener TCP/80", "pool of TCP/80", "health monitor of TCP/80", "1 member of TCP/80"}
+	if !slices.Equal(got.Failed, want) || got.Provisioning != "ACTIVE" || got.Healthy != 3 || !strings.Contains(text, "parts in ERROR") || strings.Contains(text, "ONLINE") {
+		t.Errorf("got %+v and\n%s", got, text)
 	}
 }

@@ -25,9 +25,13 @@ routes; and the Cinder PersistentVolumes with their volume status and the nodes 
 attached to. It also names orphans: load balancers, listeners, floating IPs, security
 groups and certificates of the cluster whose Service is gone. The command is read-only.
 
-A member is healthy if Octavia reports ONLINE, or NO_MONITOR when there is no health
-monitor. A route is "ok" if its next hop is an address of the node. A volume that does
-not exist in Cinder is "gone". Anything that could not be read is "unknown".
+Lines below the Services name those that are refused, those that are internal behind a
+floating IP, and listeners, pools, health monitors and members that are in ERROR.
+
+A member is healthy if it is not in ERROR and Octavia reports ONLINE, or NO_MONITOR when
+there is no health monitor. A route is "ok" if its next hop is an address of the node. A
+volume that does not exist in Cinder is "gone". Anything that could not be read is
+"unknown".
 
 Exit code: 0 everything could be read; 1 something could not be read.`,
 		Example: "  underlay status --cloud-config cloud.conf --kubeconfig ~/.kube/config",
@@ -51,6 +55,13 @@ type serviceStatus struct {
 	Listeners    []string `json:"listeners"`
 	Healthy      int      `json:"healthyMembers"`
 	Members      int      `json:"members"`
+	// Failed are the parts in ERROR.
+	Failed []string `json:"partsInError,omitempty"`
+	// Refused is why the Service cannot have the load balancer that it names.
+	Refused string `json:"refused,omitempty"`
+	// FloatingIP is one on the load balancer of an internal Service. Exposed: every client can connect there.
+	FloatingIP string `json:"behindFloatingIP,omitempty"`
+	Exposed    bool   `json:"exposed,omitempty"`
 }
 
 // nodeStatus is the status of one pod CIDR of a node; CIDR is "" for a node without one.
@@ -109,6 +120,25 @@ func showServices(out io.Writer, p *page, all []serviceStatus) {
 		t.add(plain(s.Service), plain(orDash(s.Addresses)), plain(orDash(s.Listeners)), s.membersCell(), s.statusCell())
 	}
 	t.write(out, p)
+	for _, s := range all {
+		s.showRemarks(out, p)
+	}
+}
+
+// showRemarks prints what does not fit into the table.
+func (s *serviceStatus) showRemarks(out io.Writer, p *page) {
+	lead := s.Service + ": "
+	if s.Refused != "" {
+		p.hang(out, lead, s.Refused, inkError...)
+	}
+	if len(s.Failed) > 0 {
+		p.hang(out, lead, "in ERROR: "+strings.Join(s.Failed, ", "), inkError...)
+	}
+	if s.Exposed {
+		p.hang(out, lead, "internal, but can be reached from outside at "+s.FloatingIP, inkError...)
+	} else if s.FloatingIP != "" {
+		p.hang(out, lead, "internal, behind floating IP "+s.FloatingIP+" and limited to some clients", inkWarning...)
+	}
 }
 
 // membersCell returns "2/3", in red if no member is healthy.
@@ -133,12 +163,16 @@ func (s *serviceStatus) statusCell() cell {
 	switch {
 	case s.Provisioning == statusUnknown:
 		return cell{text: statusUnknown, ink: inkWarning}
+	case s.Balancer == "" && s.Refused != "":
+		return cell{text: "refused", ink: inkError}
 	case s.Balancer == "":
 		return cell{text: "none yet", ink: inkWarning}
 	case s.Provisioning == "ERROR":
 		return cell{text: "ERROR", ink: inkError}
 	case s.Provisioning != "ACTIVE":
 		return cell{text: s.Provisioning + ", " + s.Operating, ink: inkWarning}
+	case len(s.Failed) > 0:
+		return cell{text: "parts in ERROR", ink: inkError}
 	case s.Operating == "ERROR":
 		return cell{text: "members fail", ink: inkError}
 	case s.Operating == "ONLINE", s.Operating == "NO_MONITOR":

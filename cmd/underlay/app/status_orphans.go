@@ -26,17 +26,14 @@ func (o *clusterOptions) orphanStatuses(ctx context.Context, s *clusterState, b 
 	if b == nil {
 		return all, nil
 	}
-	search := &orphanSearch{state: s, clusterName: o.clusterName}
-	search.project.Balancers, search.project.Listeners = b.balancers, b.listeners
-	var noAddresses, noGroups, noCertificates error
-	search.project.FloatingIPs, noAddresses = s.cloud.FloatingIPs(ctx, "")
-	search.project.Groups, noGroups = s.cloud.SecurityGroups(ctx, "")
+	search := &orphanSearch{state: s, clusterName: o.clusterName, project: b.Project}
+	var noCertificates error
 	search.certificates, noCertificates = storedCertificates(ctx, s.cloud)
 	orphans, _, err := search.find(ctx)
 	for _, orphan := range orphans {
 		all = append(all, orphanStatus(orphan))
 	}
-	if err = errors.Join(err, unlessAbsent(noAddresses), unlessAbsent(noGroups), noCertificates); err != nil {
+	if err = errors.Join(err, noCertificates); err != nil {
 		return all, fmt.Errorf("look for orphans: %w", err)
 	}
 	return all, nil
