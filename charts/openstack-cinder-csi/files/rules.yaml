@@ -82,6 +82,14 @@ groups:
         annotations:
           summary: "Load balancers with a port that has no healthy member: {{ $value }}."
           runbook: docs/how-to/load-balancers-do-not-work.md#no-member-is-healthy
+      # An hour: a Service that is restored from a backup gets its objects back.
+      - alert: UnderlayOrphans
+        expr: max by (kind) (underlay_load_balancer_orphans) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Objects of the kind {{ $labels.kind }} whose Service is gone: {{ $value }}. They use quota, and may still serve traffic."
+          runbook: docs/how-to/clean-up-after-a-cluster.md#orphans-of-a-running-cluster
       # A day: cert-manager renews even certificates of six days earlier than that.
       - alert: UnderlayCertificateExpires
         expr: min by (namespace, service, secret) (underlay_certificate_expiration_timestamp_seconds) - time() < 86400
