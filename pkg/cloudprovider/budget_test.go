@@ -97,6 +97,7 @@ func (s setup) run(t *testing.T, nodes, services int, test func(m *manager)) {
 		synctest.Wait()
 		test(m)
 		stop()
+		time.Sleep(2 * time.Second) // a poll may be on its way, and the framework does not wait for its workers
 	})
 }
 
@@ -215,7 +216,12 @@ func joinFiveServices(t *testing.T, update time.Duration) {
 		m.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Update: update})
 		m.cloud.ResetCalls()
 		m.join(3)
-		time.Sleep(45 * time.Second)
+		for began := time.Now(); m.cloud.Count("GET /v2/lbaas/pools/*/members") < 10; time.Sleep(time.Second) {
+			if time.Since(began) > 2*time.Minute {
+				t.Fatal("the members of the ten pools were not verified")
+			}
+		}
+		time.Sleep(5 * time.Second)
 		all := m.calls()
 		polls := len(slices.DeleteFunc(m.cloud.Calls(), func(c simulator.Call) bool {
 			return !strings.Contains(c.Path, "/lbaas/loadbalancers") || !c.Query.Has("fields")
