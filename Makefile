@@ -82,6 +82,7 @@ KUBERNETES = $(if $(READY),,kubernetes)
 
 TESTBED  = go run ./test/openstack/cmd $(OPENSTACK_FLAGS)
 WITH_OVN = $(TESTBED) -with ovn,octavia run
+WITH_AMPHORAE = $(TESTBED) -with ovn,octavia,barbican,amphora run
 
 REGISTRY ?= registry.example.org/underlay
 IMAGE    ?= $(REGISTRY)/openstack-cloud-controller-manager:latest
@@ -162,6 +163,11 @@ test: ## Run every part of the tests that this machine can, and say what it cann
 	UNDERLAY_WITHOUT=$$without MAKE="$(MAKE)" hack/parts "kubernetes $${nodes:-}" \
 		"$(call targets,$(STAGE_1))" "$(call targets,$(STAGE_2))" "$(call targets,$(STAGE_3))" "$(call targets,$(STAGE_4))"
 
+.PHONY: test-full
+test-full: ## All tests, each on a real OpenStack where it can, then those with real amphorae; starts and ends that OpenStack (root)
+	$(TESTBED) -with ovn,octavia,barbican,cinder -loop-devices run $(MAKE) test FULL=yes
+	$(MAKE) test-amphora
+
 # Processes of one thread, one more than there are cores, cost less than processes of many threads.
 .PHONY: test-unit
 test-unit: ## Packages by themselves; fails below 80 % coverage
@@ -206,6 +212,10 @@ test-dataplane: $(KUBERNETES) ## A cluster that moves from flannel to routes, po
 .PHONY: test-ovn
 test-ovn: $(KUBERNETES) ## Packets and load balancers over OVN; starts an OpenStack for them unless one is up (root)
 	$(if $(READY)$(UNDERLAY_OPENSTACK_NAMESPACES),,$(WITH_OVN)) $(OUTSIDE) -p 1 -run '^Test(ThePathOfPods|Cluster|DualStack|NodesOnOVN)$$' $(PACKAGES_ovn)
+
+.PHONY: test-amphora
+test-amphora: $(KUBERNETES) ## Requests through real amphorae and HAProxy; starts an OpenStack for them unless one is up (root)
+	$(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(WITH_AMPHORAE)) $(OUTSIDE) -timeout 90m -run '^TestAmphora_' ./test/ovn
 
 .PHONY: test-neutron
 test-neutron: $(KUBERNETES) ## Only what depends on Neutron's plugin: its cases, and pod routes of real nodes (root)

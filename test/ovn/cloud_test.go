@@ -65,7 +65,7 @@ func openCloud(t *testing.T) (*cloud, bool) {
 
 // clean removes what a test has made, as far as it came.
 func (c *cloud) clean(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
 	check := func(err error) {
 		if err != nil {

@@ -86,7 +86,13 @@ func TestCluster(t *testing.T) {
 // newStory is a cluster without nodes, whose Services have load balancers of the provider ovn.
 func newStory(t *testing.T, on *cloud, pods ...netip.Prefix) *story {
 	t.Helper()
-	on.conf = fmt.Sprintf("\n[LoadBalancer]\nlb-provider=ovn\nmanage-security-groups=true\nfloating-network-id=%s\n", on.external)
+	return newStoryWith(t, on, "lb-provider=ovn\nmanage-security-groups=true", pods...)
+}
+
+// newStoryWith is that with other keys in [LoadBalancer].
+func newStoryWith(t *testing.T, on *cloud, keys string, pods ...netip.Prefix) *story {
+	t.Helper()
+	on.conf = fmt.Sprintf("\n[LoadBalancer]\n%s\nfloating-network-id=%s\n", keys, on.external)
 	return &story{
 		World: newWorld(t, on, pods...), whole: t, cloud: on,
 		nodes: map[string]pod{}, stops: map[string][]func(){}, away: newHost(t, outside, outside),
