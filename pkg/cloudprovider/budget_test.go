@@ -226,8 +226,8 @@ func joinFiveServices(t *testing.T, update time.Duration) {
 		polls := len(slices.DeleteFunc(m.cloud.Calls(), func(c simulator.Call) bool {
 			return !strings.Contains(c.Path, "/lbaas/loadbalancers") || !c.Query.Has("fields")
 		}))
-		if len(all)-polls > 35 {
-			t.Errorf("got %d calls beside the shared poll, want at most 35:\n%s", len(all)-polls, strings.Join(all, "\n"))
+		if most := 35 + int(update/(4*time.Second)); len(all)-polls > most { // the calls at rest go on while Octavia is slow
+			t.Errorf("got %d calls beside the shared poll, want at most %d:\n%s", len(all)-polls, most, strings.Join(all, "\n"))
 		}
 		t.Logf("%d calls, %d of them polls", len(all), polls)
 		for _, call := range all {
