@@ -20,7 +20,7 @@ func (a *assigner) grantAddresses() {
 	var ports []string
 	if g.Balancer != nil {
 		ports = append(ports, g.Balancer.Public().PortID)
-	} else if a.claim.PortID != "" && g.Refused == nil {
+	} else if a.claim.PortID != "" && g.Refused == nil && a.balancerOnPort(a.claim.PortID) == nil {
 		ports = append(ports, a.claim.PortID)
 	}
 	for i := range g.Former {
@@ -34,6 +34,7 @@ func (a *assigner) grantAddresses() {
 			askers := a.askers(f)
 			g.Keep, g.Others = g.Keep || len(askers) > 0, append(g.Others, askers...)
 		case g.Balancer == nil && g.Refused != nil:
+		case a.leaving && a.balancerOnPort(f.PortID) != nil: // it serves others, even if the Service names that port
 		case f.Address == a.claim.FloatingIP || f.Address == a.claim.Shown || a.described(a.who, f):
 			a.grantFloatingIP(f)
 		}

@@ -161,6 +161,14 @@ func (a *assigner) balancer(id string) *tree.Balancer {
 	return nil
 }
 
+// balancerOnPort returns the load balancer with this VIP port, or nil.
+func (a *assigner) balancerOnPort(id string) *tree.Balancer {
+	if at := slices.IndexFunc(a.Balancers, func(b *tree.Balancer) bool { return id != "" && b.VIP.PortID == id }); at >= 0 {
+		return a.Balancers[at]
+	}
+	return nil
+}
+
 // others returns the other Services that want a load balancer and match.
 func (a *assigner) others(matches func(*v1.Service) bool) []*v1.Service {
 	var found []*v1.Service

@@ -65,10 +65,8 @@ func (a *assigner) chooseBalancer() {
 		}
 	}
 	if g.Balancer == nil && g.Refused == nil && !a.leaving && a.claim.PortID != "" {
-		if at := slices.IndexFunc(a.Balancers, func(b *tree.Balancer) bool {
-			return b.VIP.PortID == a.claim.PortID && !slices.Contains(used, a.Trees[b.ID])
-		}); at >= 0 {
-			g.Refused = fmt.Errorf("port %s is the VIP port of load balancer %s; name a free port", a.claim.PortID, text.Short(label(a.Balancers[at])))
+		if b := a.balancerOnPort(a.claim.PortID); b != nil && !slices.Contains(used, a.Trees[b.ID]) {
+			g.Refused = fmt.Errorf("port %s is the VIP port of load balancer %s; name a free port", a.claim.PortID, text.Short(label(b)))
 		}
 	}
 }
