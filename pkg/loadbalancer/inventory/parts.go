@@ -27,6 +27,8 @@ const listPage = 500
 type parts struct {
 	listeners []tree.Listener
 	pools     map[string]*tree.Pool // by id, with members and monitor
+	// stamp is the load balancer's, stampStep before they were read. A pool with a later one may get that again.
+	stamp string
 }
 
 // saw notes the stamp that the cloud shows for a load balancer now.
@@ -103,7 +105,7 @@ func (i *Inventory) readParts(ctx context.Context, id string, e *entry) (*parts,
 	for _, id := range e.written {
 		written[id] = true
 	}
-	now := &parts{listeners: listeners, pools: make(map[string]*tree.Pool, len(pools))}
+	now := &parts{listeners: listeners, pools: make(map[string]*tree.Pool, len(pools)), stamp: e.updatedAt}
 	for _, pool := range pools {
 		if known := e.parts.unchanged(&pool); known != nil && !written[pool.ID] {
 			pool.Members, pool.Monitor = known.Members, known.Monitor
@@ -168,7 +170,7 @@ func (p *parts) unchanged(pool *tree.Pool) *tree.Pool {
 		return nil
 	}
 	known := p.pools[pool.ID]
-	if known.UpdatedAt != pool.UpdatedAt || known.Provisioning != pool.Provisioning || known.MonitorID != pool.MonitorID ||
+	if known.UpdatedAt != pool.UpdatedAt || known.UpdatedAt > p.stamp || known.Provisioning != pool.Provisioning || known.MonitorID != pool.MonitorID ||
 		(known.Monitor != nil) != (pool.MonitorID != "") || !slices.Equal(known.MemberIDs, pool.MemberIDs) || len(known.Unsettled()) > 0 {
 		return nil
 	}

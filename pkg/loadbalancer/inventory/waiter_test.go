@@ -1,7 +1,6 @@
-package loadbalancer_test
+package inventory_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -10,31 +9,27 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
-	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
 
 // create makes a load balancer over the API, which is PENDING_CREATE then.
-func (w *fixture) create(client loadbalancer.Cloud, name string) string {
+func (w *fixture) create(name string) string {
 	w.t.Helper()
-	made, err := client.CreateLoadBalancer(context.Background(), tree.Balancer{Name: name, VIP: tree.VIP{SubnetID: w.cloud.Nodes.SubnetIDs[0]}})
+	created, err := w.client.CreateLoadBalancer(w.t.Context(), tree.Balancer{Name: name, VIP: tree.VIP{SubnetID: w.cloud.Nodes.SubnetIDs[0]}})
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	return made.ID
+	return created.ID
 }
 
-func TestOneWaiterPollsForAll(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		w := newFixture(t, 0)
+func TestAwait_OnePollerForAll(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
 		w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: 75 * time.Second, Delete: 5 * time.Second})
-		client, _ := w.client()
-		waiter := inventory.New(client)
 		var ids []string
 		for i := range 20 {
-			ids = append(ids, w.create(client, fmt.Sprint(i)))
+			ids = append(ids, w.create(fmt.Sprint(i)))
 		}
 		w.cloud.ResetCalls()
 		polls := []int{}
@@ -42,7 +37,7 @@ func TestOneWaiterPollsForAll(t *testing.T) {
 			var all sync.WaitGroup
 			for _, id := range ids {
 				all.Go(func() {
-					b, err := waiter.Await(t.Context(), id, inventory.Create)
+					b, err := w.Await(t.Context(), id, inventory.Create)
 					if err != nil || b != tree.Active {
 						t.Errorf("got %+v, %v", b, err)
 					}
@@ -50,7 +45,7 @@ func TestOneWaiterPollsForAll(t *testing.T) {
 			}
 			all.Wait()
 			polls = append(polls, len(w.cloud.Calls()))
-			ids = []string{w.create(client, "late")}
+			ids = []string{w.create("late")}
 			w.cloud.ResetCalls()
 		}
 		if polls[0] > 20 || polls[1] > 10 {
@@ -60,34 +55,30 @@ func TestOneWaiterPollsForAll(t *testing.T) {
 	})
 }
 
-func TestWaitEnds(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		w := newFixture(t, 0)
-		client, _ := w.client()
-		waiter := inventory.New(client)
-
-		gone := w.create(client, "gone")
+func TestAwait_Ends(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		gone := w.create("gone")
 		w.cloud.DeleteLoadBalancer(gone)
-		if b, err := waiter.Await(t.Context(), gone, inventory.Delete); err != nil || b != tree.Deleted {
+		if b, err := w.Await(t.Context(), gone, inventory.Delete); err != nil || b != tree.Deleted {
 			t.Errorf("a load balancer that is gone: got %v", err)
 		}
 
-		failed := w.create(client, "failed")
+		failed := w.create("failed")
 		w.cloud.SetLoadBalancerStatus(failed, "ERROR")
-		if b, err := waiter.Await(t.Context(), failed, inventory.Create); err != nil || b != tree.Failed {
+		if b, err := w.Await(t.Context(), failed, inventory.Create); err != nil || b != tree.Failed {
 			t.Errorf("one in ERROR: got %+v, %v", b, err)
 		}
 
-		stuck := w.create(client, "stuck")
+		stuck := w.create("stuck")
 		w.cloud.SetLoadBalancerStatus(stuck, "PENDING_UPDATE")
 		w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/loadbalancers*", Status: 503, Times: 12})
-		slow := w.create(client, "slow")
-		if b, err := waiter.Await(t.Context(), slow, inventory.Create); err != nil || b != tree.Active {
+		slow := w.create("slow")
+		if b, err := w.Await(t.Context(), slow, inventory.Create); err != nil || b != tree.Active {
 			t.Errorf("polls that fail for a while: got %+v, %v", b, err)
 		}
 
 		w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/loadbalancers*", Status: 403, Times: 1})
-		if _, err := waiter.Await(t.Context(), stuck, inventory.Create); !errors.Is(err, cloud.ErrDenied) {
+		if _, err := w.Await(t.Context(), stuck, inventory.Create); !errors.Is(err, cloud.ErrDenied) {
 			t.Errorf("polls that are denied: got %v", err)
 		}
 	})
