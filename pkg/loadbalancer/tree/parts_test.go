@@ -1,0 +1,57 @@
+package tree_test
+
+import (
+	"slices"
+	"testing"
+
+	"underlay/pkg/loadbalancer/tree"
+)
+
+func TestBalancer_Unsettled(t *testing.T) {
+	b := tree.Balancer{
+		Listeners: []tree.Listener{
+			{ID: "prometheus", Port: 70, Provisioning: tree.PendingCreate},
+			{ID: "good", Port: 80, Provisioning: tree.Active, Pool: &tree.Pool{
+				ID: "default", Provisioning: tree.Active, Monitor: &tree.Monitor{ID: "monitor", Provisioning: tree.PendingUpdate},
+				Members: []tree.Member{{ID: "offline", Provisioning: tree.Active, Operating: tree.Unhealthy}, {ID: "failed", Provisioning: tree.Failed}},
+			}},
+		},
+		Pools: []tree.Pool{{ID: "idle", Provisioning: tree.PendingDelete}},
+	}
+	want := []tree.Part{
+		{Kind: tree.ListenerPart, ID: "prometheus", Provisioning: tree.PendingCreate}, {Kind: tree.MonitorPart, ID: "monitor", Provisioning: tree.PendingUpdate},
+		{Kind: tree.MemberPart, ID: "failed", Provisioning: tree.Failed}, {Kind: tree.PoolPart, ID: "idle", Provisioning: tree.PendingDelete},
+	}
+	if got := b.Unsettled(); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if l := b.Listener(tree.Key{Transport: tree.TCP, Port: 80}); l != &b.Listeners[1] || b.Listener(tree.Key{Transport: tree.UDP, Port: 80}) != nil {
+		t.Errorf("at TCP/80 is %v; want the second listener, and none at UDP/80", l)
+	}
+}
+
+func TestBalancer_Serves(t *testing.T) {
+	for status, want := range map[tree.Operating]bool{tree.Online: true, tree.Degraded: true, tree.NoMonitor: true, tree.Offline: false, tree.Unhealthy: false} {
+		if b := (tree.Balancer{Provisioning: tree.Failed, Operating: status}); b.Serves() != want {
+			t.Errorf("%s: want %t", status, want)
+		}
+	}
+}
+
+func TestBalancer_HasVIP(t *testing.T) {
+	b := tree.Balancer{VIP: tree.VIP{Address: "10.0.0.9"}, AdditionalVIPs: []tree.VIP{{Address: "fd00::9"}, {}}}
+	for address, want := range map[string]bool{"10.0.0.9": true, "fd00::9": true, "10.0.0.90": false, "": false} {
+		if b.HasVIP(address) != want {
+			t.Errorf("%q: want %t", address, want)
+		}
+	}
+}
+
+func TestSubnet_Contains(t *testing.T) {
+	s := tree.Subnet{CIDR: "10.0.0.0/24"}
+	for address, want := range map[string]bool{"10.0.0.9": true, "::ffff:10.0.0.9": true, "10.0.1.9": false, "node": false} {
+		if s.Contains(address) != want {
+			t.Errorf("%q: want %t", address, want)
+		}
+	}
+}
