@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 	"underlay/test/kubetest"
 )
@@ -158,5 +159,28 @@ func TestIsolation_RefusedListenerLeavesNoPorts(t *testing.T) {
 		if _, public, _ := w.listenerAt(80); public == "" || public != w.shows("web") || !strings.Contains(strings.Join(w.told(), "\n"), "TCP/443") {
 			t.Errorf("port 80 is at %q, the Service shows %q; warnings: %q", public, w.shows("web"), w.told())
 		}
+	})
+}
+
+// kubernetes/cloud-provider-openstack lets a cluster share the load balancer of another. Its Service may have the name of
+// ours.
+func TestIsolation_NamesakeOfAnotherCluster(t *testing.T) {
+	life(t, 1, nil, nil, func(t *testing.T, w *fixture, _ *process) {
+		const theirs = "kube_service_green_shop_web"
+		client, _ := w.client()
+		id := w.balancer("web").ID
+		pool, err := client.CreatePool(t.Context(), id, tree.Pool{Name: "pool_0_" + theirs, Protocol: tree.TCP, Settings: tree.PoolSettings{Method: new("ROUND_ROBIN")}})
+		if pass(3 * time.Second); err == nil {
+			err = client.SetMembers(t.Context(), pool.ID, []tree.Member{{Target: tree.Target{Address: "10.0.7.7", Port: 30081}}})
+		}
+		if pass(3 * time.Second); err == nil {
+			_, err = client.CreateListener(t.Context(), id, pool.ID, tree.Listener{Name: "listener_0_" + theirs, Tags: []string{theirs}, Protocol: tree.TCP, Port: 81})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.cloud.ResetCalls()
+		pass(2 * time.Minute)
+		w.readOnly()
 	})
 }

@@ -99,12 +99,20 @@ func usersOf(b *tree.Balancer) map[string]bool {
 func (a *assigner) namesOn(b *tree.Balancer) (names []string, hasParts bool) {
 	users := usersOf(b)
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		mine := name == a.legacy || a.mayBeName(name) && (a.marked(b) || name == a.name && b.ID == a.named || a.membersAreNodes(b, name))
+		mine := name == a.legacy || a.mayBeName(name) && (a.marked(b) && !a.ofAnotherCluster(b, name) || name == a.name && b.ID == a.named || a.membersAreNodes(b, name))
 		if mine {
 			names, hasParts = append(names, name), hasParts || users[name]
 		}
 	}
 	return names, hasParts
+}
+
+// ofAnotherCluster reports whether a name on one of our load balancers is that of a Service like this one in a cluster
+// that shares it: it is not of a cluster name that we are known to have had, and none of its members is our node.
+func (a *assigner) ofAnotherCluster(b *tree.Balancer, name string) bool {
+	members := membersOf(b, name)
+	return name != a.name && owner.ClusterOfBalancerName(name) != owner.ClusterOfBalancerName(b.Name) &&
+		len(members) > 0 && !spec.UsesPodMembers(a.service) && len(a.nodesAmong(b, members)) == 0
 }
 
 // showsAddressOf reports whether the Service's status shows an address of the load balancer. A copy of a Service brings
