@@ -329,7 +329,9 @@ func (v *view) movable(f *tree.FloatingIP) bool {
 // deletedVIPPorts are the VIP ports of the load balancers that are being deleted.
 func (v *view) deletedVIPPorts() []string {
 	var ports []string
-	if users := v.desired.Balancer.VIP.PortID; v.desired.Gone && (v.balancer == nil || v.balancer.Public().PortID != users) {
+	users := v.desired.Balancer.VIP.PortID
+	onFormer := slices.ContainsFunc(v.actual.Former, func(b tree.Balancer) bool { return b.Public().PortID == users })
+	if v.desired.Gone && !onFormer && (v.balancer == nil || v.balancer.Public().PortID != users) {
 		ports = append(ports, users)
 	}
 	if v.deleting != nil {
