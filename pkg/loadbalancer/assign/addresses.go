@@ -113,10 +113,9 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 		asked = claim.FloatingIP
 	}
 	named := a.balancer(spec.BalancerID(s))
-	guest := named != nil && named.Name != owner.LegacyBalancerName(identify(s)) && !identify(s).MatchesBalancerName(named.Name)
 	shows := claim.Shown == address
 	switch {
-	case guest, f != nil && claim.Internal:
+	case isGuest(identify(s), named), f != nil && claim.Internal:
 	case shows && asked == address && claim.SharedWith == "":
 		return showsAndAsks
 	case shows && claim.SharedWith == "" && (f == nil || !a.Cluster.IsForeignFloatingIP(identify(s), f.Description)):
@@ -130,6 +129,11 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 		return created
 	}
 	return noClaim
+}
+
+// isGuest reports whether the load balancer that a Service names (nil: none) was created for another.
+func isGuest(who owner.Service, named *tree.Balancer) bool {
+	return named != nil && named.Name != owner.LegacyBalancerName(who) && !who.MatchesBalancerName(named.Name)
 }
 
 // holder returns the Service with the best claim to an address that leads nowhere, or nil.

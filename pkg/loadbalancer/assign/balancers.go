@@ -30,25 +30,7 @@ import (
 //
 // All others on which it has something are former ones.
 func (a *assigner) chooseBalancer() {
-	g := &a.grant
-	var used []*tree.Balancer // its own first
-	g.Aliases = map[string][]string{}
-	for _, b := range slices.SortedFunc(maps.Values(a.Trees), preferred) {
-		who := a.ownerOf(b)
-		g.Aliases[b.ID], _ = a.namesOn(b)
-		switch {
-		case who == own && g.Balancer == nil, who == own && b.ID == a.named:
-			g.Balancer, g.Owned, used = b, true, slices.Insert(used, 0, b)
-		case who == own, who == unrelated && len(g.Aliases[b.ID]) > 0, who == foreign && a.alreadyShares(b):
-			used = append(used, b)
-		}
-	}
-	for _, b := range a.Balancers {
-		if whole := a.Trees[b.ID]; (b.Name == a.name || b.ID == a.named && a.mayBeName(b.Name)) && (a.foreign(b) || whole != nil && a.ownerOf(whole) == unproven) {
-			g.Unproven = append(g.Unproven, b)
-		}
-	}
-
+	g, used := &a.grant, a.findUsed()
 	if wanted := a.wantedBalancer(used); wanted != nil && wanted != g.Balancer {
 		if err := a.admit(wanted); err == nil {
 			g.Balancer, g.Owned = wanted, false
@@ -69,6 +51,29 @@ func (a *assigner) chooseBalancer() {
 			g.Refused = fmt.Errorf("port %s is the VIP port of load balancer %s; name a free port", a.claim.PortID, text.Short(label(b)))
 		}
 	}
+}
+
+// findUsed returns the load balancers on which the Service has something, its own first, and grants it that one. It
+// notes its names on each, and those that only have its name.
+func (a *assigner) findUsed() (used []*tree.Balancer) {
+	g := &a.grant
+	g.Aliases = map[string][]string{}
+	for _, b := range slices.SortedFunc(maps.Values(a.Trees), preferred) {
+		who := a.ownerOf(b)
+		g.Aliases[b.ID], _ = a.namesOn(b)
+		switch {
+		case who == own && g.Balancer == nil, who == own && b.ID == a.named:
+			g.Balancer, g.Owned, used = b, true, slices.Insert(used, 0, b)
+		case who == own, who == unrelated && len(g.Aliases[b.ID]) > 0, who == foreign && a.alreadyShares(b):
+			used = append(used, b)
+		}
+	}
+	for _, b := range a.Balancers {
+		if whole := a.Trees[b.ID]; (b.Name == a.name || b.ID == a.named && a.mayBeName(b.Name)) && (a.foreign(b) || whole != nil && a.ownerOf(whole) == unproven) {
+			g.Unproven = append(g.Unproven, b)
+		}
+	}
+	return used
 }
 
 // wantedBalancer returns the load balancer of others that the Service asks to share; nil for none. It refuses a Service

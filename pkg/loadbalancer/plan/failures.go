@@ -110,18 +110,26 @@ func (b *blockers) blocks(s step.Step) bool {
 		return b.some && b.targets.defaultPools[s.ID]
 	case CreateFloatingIP, AttachFloatingIP, DetachFloatingIP, DeleteFloatingIP:
 		return b.address || b.open
-	case CreateRules:
-		return b.group
+	case CreateRules, SetPortGroups, DeleteRule, DeleteSecurityGroup:
+		return b.blocksGroup(s)
+	case DeleteCertificate:
+		return len(b.ports) > 0
+	default:
+		return b.ports[key]
+	}
+}
+
+// blocksGroup is blocks for the steps on security groups.
+func (b *blockers) blocksGroup(s step.Step) bool {
+	switch s := s.(type) {
 	case SetPortGroups:
 		return b.group || len(s.Remove) > 0 && (b.rules || s.Add == nil && len(b.ports) > 0)
 	case DeleteRule:
 		return !b.ruleQuota && (b.rules || len(b.ports) > 0)
 	case DeleteSecurityGroup:
 		return b.some || b.postponed
-	case DeleteCertificate:
-		return len(b.ports) > 0
 	default:
-		return b.ports[key]
+		return b.group
 	}
 }
 
