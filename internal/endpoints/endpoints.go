@@ -155,7 +155,7 @@ func trim(object any) (any, error) {
 		AddressType: slice.AddressType, Ports: slice.Ports,
 	}
 	for _, e := range slice.Endpoints {
-		one := discovery.Endpoint{Addresses: e.Addresses, Conditions: e.Conditions}
+		one := discovery.Endpoint{Addresses: e.Addresses, Conditions: e.Conditions, NodeName: e.NodeName}
 		if e.TargetRef != nil {
 			one.TargetRef = &v1.ObjectReference{Name: e.TargetRef.Name}
 		}

@@ -97,7 +97,7 @@ func TestWatch(t *testing.T) {
 		if got, want := addresses(all), "web-1=10.244.0.1 web-2=10.244.0.2"; err != nil || got != want {
 			t.Errorf("got %q, %v, want %q", got, err, want)
 		}
-		if e := all[0].Endpoints[0]; all[0].Annotations != nil || e.NodeName != nil || e.TargetRef.Name != "pod-of-web-1" {
+		if e := all[0].Endpoints[0]; all[0].Annotations != nil || e.NodeName == nil || e.TargetRef.Name != "pod-of-web-1" {
 			t.Errorf("got %+v, want what members need and no more", all[0])
 		}
 		if services := said.take(); services != nil {
