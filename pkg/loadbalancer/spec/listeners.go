@@ -16,7 +16,10 @@ func (r *resolver) listeners() {
 	var all []tree.Listener
 	for i := range r.ports {
 		p := new(r.ports[i])
-		if !r.supported(p) || len(p.secrets) > 0 && !r.setCertificates(p) {
+		if !r.supported(p) { // the Service is refused, and the port's members still follow the nodes
+			p.listener, p.pool, p.secrets = p.key.Transport, p.key.Transport, nil
+		}
+		if len(p.secrets) > 0 && !r.setCertificates(p) {
 			continue
 		}
 		l := tree.Listener{Name: p.listenerName, Protocol: p.listener, Port: p.key.Port, Settings: r.settings(p)}

@@ -169,7 +169,7 @@ func (r *resolver) keepExisting(actual *tree.Balancer) {
 	if len(r.vipFamilies) == 0 {
 		r.vipFamilies = r.families[:1]
 	}
-	if actual.Name == r.name {
+	if actual.Name == r.name || !r.facts.Shared && r.service.MatchesBalancerName(actual.Name) { // also after another --cluster-name
 		r.noticeFixedSettings(actual)
 	}
 }
