@@ -195,7 +195,7 @@ func (r *reconcile) resolve(ctx context.Context, seen *observation, in spec.Inpu
 func (seen *observation) restrict(confined bool, shown string) {
 	g, b, want := &seen.grant, seen.actual.Balancer, &seen.desired.Balancer
 	if ip := seen.desired.FloatingIP; ip != nil {
-		if ip.Withheld = g.Withheld; g.Taken != "" {
+		if ip.Withheld, ip.Restores = g.Withheld, g.Restores; g.Taken != "" {
 			ip.BlockedReason = g.Taken
 		}
 	}

@@ -142,12 +142,13 @@ func (r *reconcile) converge(ctx context.Context) (*observation, error) {
 	return nil, err
 }
 
-// begin reads the cluster's identity, and locks the address and the load balancer that the Service names.
+// begin reads the cluster's identity, and locks the address, the port and the load balancer that the Service names.
 func (r *reconcile) begin(ctx context.Context) (release func(), err error) {
-	releaseAddress := func() {}
+	var unlocks []func()
 	release = func() {
-		r.unlock()
-		releaseAddress()
+		for _, unlock := range append(unlocks, r.unlock) {
+			unlock()
+		}
 	}
 	if r.cluster, err = r.identity.Cluster(ctx); err != nil {
 		return release, err
@@ -158,12 +159,12 @@ func (r *reconcile) begin(ctx context.Context) (release func(), err error) {
 			return release, err
 		}
 	}
-	if address := spec.AskedAddress(r.service); address != "" && !r.leaving {
-		unlock, err := r.locks.Lock(ctx, "address "+address)
+	for _, asked := range spec.AskedFor(r.service) {
+		unlock, err := r.locks.Lock(ctx, asked)
 		if err != nil {
 			return release, err
 		}
-		releaseAddress = unlock
+		unlocks = append(unlocks, unlock)
 	}
 	return release, r.lock(ctx, spec.BalancerID(r.service))
 }

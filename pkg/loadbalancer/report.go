@@ -89,6 +89,9 @@ func (r *reconcile) publish(ctx context.Context, seen *observation, failure erro
 			patch.annotate(r.service, spec.LoadBalancerSettings, &r.settings)
 		}
 	}
+	if seen.grant.Refused != nil && len(status.Ingress) == 0 && len(r.service.Status.LoadBalancer.Ingress) > 0 {
+		patch.annotate(r.service, spec.LoadBalancerAddress, nil) // with it and without a status, it would pass for a copy
+	}
 	switch err := r.patch(ctx, &patch); {
 	case apierrors.IsConflict(err):
 		r.queue.add(keyOf(r.service), debounce)

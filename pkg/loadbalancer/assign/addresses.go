@@ -1,6 +1,7 @@
 package assign
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -31,8 +32,7 @@ func (a *assigner) grantAddresses() {
 		switch {
 		case attached:
 			g.FloatingIPs = append(g.FloatingIPs, *f)
-			askers := a.askers(f)
-			g.Keep, g.Others = g.Keep || len(askers) > 0, append(g.Others, askers...)
+			a.noteAskers(f)
 		case g.Balancer == nil && g.Refused != nil:
 		case a.leaving && a.balancerOnPort(f.PortID) != nil: // it serves others, even if the Service names that port
 		case f.Address == a.claim.FloatingIP || f.Address == a.claim.Shown || a.described(a.who, f):
@@ -51,6 +51,7 @@ func (a *assigner) grantFloatingIP(f *tree.FloatingIP) {
 		if holder := a.holder(f.Address, f); holder != nil && holder != a.service {
 			why = fmt.Sprintf("it belongs to Service %s", identify(holder))
 			g.Others = append(g.Others, holder)
+			g.Awaited = g.Awaited || g.Restores && f.Address == a.claim.Shown && spec.BalancerID(holder) == a.named
 		} else if f.Address != a.claim.Shown && !a.mayTake(a.service, f) {
 			why = "it was created for a Service of another namespace or cluster, and cloud.conf has restrict=addresses"
 		}
@@ -59,6 +60,9 @@ func (a *assigner) grantFloatingIP(f *tree.FloatingIP) {
 				g.Taken = why
 			}
 			return
+		}
+		if a.leaving || f.Address != cmp.Or(a.claim.FloatingIP, a.claim.Shown) {
+			a.noteAskers(f)
 		}
 		// The last Service that shows the address of a deleted one inherits it.
 		if _, service := owner.ParseDescription(f.Description); f.Address == a.claim.Shown && a.claim.SharedWith != "" && service != "" && a.Cluster.Marked(nil, f.Description) {
@@ -90,9 +94,15 @@ func mentions(s *v1.Service, address string) bool {
 	return strings.Contains(spec.AskedAddress(s), address)
 }
 
-// askers returns the other Services that ask for a floating IP and could attach it.
-func (a *assigner) askers(f *tree.FloatingIP) []*v1.Service {
-	return a.others(func(s *v1.Service) bool { return mentions(s, f.Address) && a.rank(s, f.Address, f) <= asks })
+// noteAskers keeps a floating IP for the other Services that ask for it and do not have it, even if they cannot attach
+// it now.
+func (a *assigner) noteAskers(f *tree.FloatingIP) {
+	askers := a.others(func(s *v1.Service) bool {
+		has := f.PortID != "" && len(s.Status.LoadBalancer.Ingress) > 0 && spec.ShownAddress(s) == f.Address
+		return mentions(s, f.Address) && !has && a.claimOf(s).FloatingIP == f.Address && a.mayTake(s, f)
+	})
+	a.grant.Keep = a.grant.Keep || len(askers) > 0 && strings.HasPrefix(f.Description, owner.FloatingIPPrefix)
+	a.grant.Others = append(a.grant.Others, askers...)
 }
 
 // The claims to an address that leads nowhere, the best first.
@@ -115,7 +125,7 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 	named := a.balancer(spec.BalancerID(s))
 	shows := claim.Shown == address
 	switch {
-	case isGuest(identify(s), named), f != nil && claim.Internal:
+	case isGuest(identify(s), named) && (!shows || claim.SharedWith == ""), f != nil && claim.Internal:
 	case shows && asked == address && claim.SharedWith == "":
 		return showsAndAsks
 	case shows && claim.SharedWith == "" && (f == nil || !a.Cluster.IsForeignFloatingIP(identify(s), f.Description)):
@@ -165,7 +175,7 @@ func (a *assigner) lost(ports []string) bool {
 	case f != nil && f.PortID != "":
 		return !slices.Contains(ports, f.PortID)
 	case g.Awaited:
-		return false
+		return f == nil && g.Balancer != nil // a floating IP that was released may be anybody's
 	case f != nil:
 		return a.claim.Internal || g.Refused == nil && !slices.ContainsFunc(g.FloatingIPs, func(granted tree.FloatingIP) bool { return granted.ID == f.ID })
 	case g.Balancer != nil:

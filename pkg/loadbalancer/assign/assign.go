@@ -60,6 +60,8 @@ type Grant struct {
 	Keep bool
 	// Lost: the address that it shows is not its own any more. Awaited: it is, but another Service has to restore it.
 	Lost, Awaited bool
+	// Restores: its load balancer has no owner any more, so it may attach the floating IP that it shows again.
+	Restores bool
 	// Departing are the names of Services on a load balancer in ERROR that no longer need it.
 	Departing []string
 	// Others are the Services that may be waiting for what this one has or gives up.

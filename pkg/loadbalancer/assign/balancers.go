@@ -130,7 +130,7 @@ func (a *assigner) isCopy(b *tree.Balancer) bool {
 		return false
 	}
 	sameName := strings.HasPrefix(b.Name, owner.ServicePrefix) && strings.HasSuffix(b.Name, "_"+a.who.Name)
-	return sameName || slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(a.claim.Keys, l.Key()) })
+	return sameName || len(a.reserved(b)) > 0 || slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(a.claim.Keys, l.Key()) })
 }
 
 // admit returns why the Service may not use a load balancer that it does not own. One that is on it stays, unless it
@@ -252,14 +252,16 @@ func (a *assigner) shareBalancer(b *tree.Balancer) {
 		g.Exposed = a.claim.Internal && len(others) > 0 && len(a.floatingIPsOf(b)) > 0
 	} else {
 		g.Exposed = a.claim.Internal && a.public(b)
-		g.Awaited = !a.claim.Internal && a.public(b) && len(a.floatingIPsOf(b)) == 0
+		bare := !a.claim.Internal && len(a.floatingIPsOf(b)) == 0
+		g.Awaited = bare && a.public(b)
+		g.Restores = bare && a.marked(b) && a.ownerService(b) == nil && a.claim.SharedWith == b.Name && a.floatingIP(a.claim.Shown) != nil
 	}
 	// An owner that was internal until now waits for internal Services to leave. One that has lost its floating IP only
 	// waits for them to shut outside clients out.
 	for i := range b.Listeners {
 		l := &b.Listeners[i]
 		for _, name := range owner.ServicesOfPart(l.Tags, l.Name) {
-			if !g.Owned || a.claim.Internal || !slices.Contains(others, name) {
+			if !g.Owned && !g.Restores || a.claim.Internal || !slices.Contains(others, name) {
 				continue
 			}
 			open := len(l.Settings.AllowedCIDRs) == 0 || slices.Contains(l.Settings.AllowedCIDRs, "0.0.0.0/0")

@@ -36,7 +36,7 @@ func (v *view) attachWanted(intent *tree.DesiredFloatingIP, current *tree.Floati
 	switch {
 	case current == nil && (intent.Unusable || intent.Withheld != ""), found == nil && (intent.NetworkID == "" || intent.BlockedReason != ""):
 		return nil, used
-	case current == nil && !v.ownsBalancer():
+	case current == nil && !v.ownsBalancer() && (!intent.Restores || found == nil || !v.knownAddress(found)):
 		return nil, nil
 	case current == nil:
 		return v.attachFloatingIP(intent, found), used

@@ -48,6 +48,17 @@ func AskedAddress(service *v1.Service) string {
 	return cmp.Or(strings.TrimSpace(service.Annotations[Prefix+balancerIP]), strings.TrimSpace(service.Spec.LoadBalancerIP))
 }
 
+// AskedFor names the addresses and the VIP port that a Service asks for, in this order.
+func AskedFor(service *v1.Service) (all []string) {
+	if address := AskedAddress(service); address != "" {
+		all = append(all, "address "+address)
+	}
+	if port := strings.TrimSpace(service.Annotations[Prefix+portID]); port != "" {
+		all = append(all, "port "+strings.ToLower(port))
+	}
+	return all
+}
+
 // WithoutKnownAddresses returns the intent of a Service whose status shows addresses that are another's now.
 func (intent Intent) WithoutKnownAddresses() Intent {
 	intent.knownAddresses = nil

@@ -57,6 +57,8 @@ type DesiredFloatingIP struct {
 	BlockedReason string
 	// Withheld says why none may be attached; "" where one may.
 	Withheld string
+	// Restores lets a Service that does not own the load balancer attach the floating IP by which it is known.
+	Restores bool
 	// Unusable: no floating IP can reach the load balancer, so none is attached. An existing one stays.
 	Unusable bool
 	// Unreachable are networks whose floating IPs cannot lead to the load balancer.
