@@ -221,6 +221,10 @@ test-amphora: $(KUBERNETES) ## Requests through real amphorae and HAProxy; start
 test-neutron: $(KUBERNETES) ## Only what depends on Neutron's plugin: its cases, and pod routes of real nodes (root)
 	$(OUTSIDE) -run 'TestRealOpenStack|TestStaticPod' -skip 'TestRealOpenStack/^($(NOT_NEUTRON))$$' $(PACKAGES_contract) ./test/nodes
 
+.PHONY: explore
+explore: ## Search for histories in which load balancers or routes break a promise (TIME=30m; SEED= repeats a run)
+	$(NO_CLOUD) $(TEST) -timeout 0 -count=1 -v -run '^TestExplore$$' ./test/explore -time $(or $(TIME),5m) -seed $(or $(SEED),0) $(EXPLORE_FLAGS)
+
 .PHONY: cover
 cover: ## Unit tests alone, with coverage: quicker than test
 	go test -cover ./cmd/*/app ./pkg/... ./internal/... ./sandbox/... | go run ./hack/coverage -min 80

@@ -1,0 +1,219 @@
+package explore
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"math/big"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	discovery "k8s.io/api/discovery/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/test/explore/packet"
+	"underlay/test/kubetest"
+)
+
+const (
+	gate       v1.PodConditionType = prefix + "member"
+	drainTaint                     = "karpenter.sh/disrupted"
+	scaleTaint                     = "ToBeDeletedByClusterAutoscaler"
+)
+
+// node NAME join|leave|vanish|replace|drain|scale-down|exclude|restore. A node that leaves keeps its server.
+func (w *world) node(args []string) {
+	name, what := args[0], args[1]
+	if _, exists := w.servers[name]; !exists {
+		if what == "join" || what == "replace" {
+			w.joinNode(name)
+		}
+		return
+	}
+	change := func(do func(n *v1.Node)) func() {
+		return func() { kubetest.Update(w.t, w.api.CoreV1().Nodes(), name, do) }
+	}
+	untaint := func(n *v1.Node) {
+		n.Spec.Taints = slices.DeleteFunc(n.Spec.Taints, func(t v1.Taint) bool { return t.Key == drainTaint || t.Key == scaleTaint })
+	}
+	taint := func(key string) func() {
+		return change(func(n *v1.Node) {
+			untaint(n)
+			n.Spec.Taints = append(n.Spec.Taints, v1.Taint{Key: key, Effect: v1.TaintEffectNoSchedule})
+		})
+	}
+	known(w, map[string]func(){
+		"join":       func() {},
+		"leave":      func() { w.removeNode(name, false) },
+		"vanish":     func() { w.removeNode(name, true) },
+		"replace":    func() { w.removeNode(name, true); w.joinNode(name) },
+		"drain":      taint(drainTaint),
+		"scale-down": taint(scaleTaint),
+		"exclude":    change(func(n *v1.Node) { n.Labels[v1.LabelNodeExcludeBalancers] = "true" }),
+		"restore":    change(func(n *v1.Node) { untaint(n); delete(n.Labels, v1.LabelNodeExcludeBalancers) }),
+	}, what)()
+	w.unsteady[name] = true
+}
+
+// joinNode boots a server, whose kubelet registers. Even nodes have the label pool=even.
+func (w *world) joinNode(name string) {
+	server, i := w.cloud.Boot(name+"-"+fmt.Sprint(len(w.cloud.Servers()), "-", w.serial)), number(strings.TrimPrefix(name, "node-"))
+	w.serial++
+	w.servers[name] = server
+	node := kubetest.NewNode(name, fmt.Sprintf("10.244.%d.0/24", i))
+	node.UID, node.Spec.ProviderID, node.Status.NodeInfo.SystemUUID = "", "openstack:///"+server.ID, server.ID
+	node.Labels = map[string]string{"pool": []string{"even", "odd"}[i%2]}
+	kubetest.Create(w.t, w.api.CoreV1().Nodes(), node)
+	w.cached = nil
+}
+
+func (w *world) removeNode(name string, withServer bool) {
+	for _, pod := range w.cluster().Pods {
+		if pod.Spec.NodeName == name {
+			w.removePod(&pod)
+		}
+	}
+	if withServer {
+		w.cloud.DeleteServer(w.servers[name].ID)
+	}
+	delete(w.servers, name)
+	check(w.api.CoreV1().Nodes().Delete(w.t.Context(), name, metav1.DeleteOptions{}))
+}
+
+// pod SERVICE add|remove|replace [NODE]
+func (w *world) pod(args []string) {
+	old := w.podsOf(args[0])
+	if args[1] != "remove" {
+		w.addPod(args[0], strings.Join(args[2:], ""))
+	}
+	if args[1] != "add" && len(old) > 0 {
+		w.removePod(&old[0])
+	}
+}
+
+func (w *world) podsOf(service string) []v1.Pod {
+	w.cached = nil
+	return slices.DeleteFunc(slices.Clone(w.cluster().Pods), func(p v1.Pod) bool { return !packet.Selects(newService(service), &p) })
+}
+
+// addPod starts a pod of a Service on a node, or on the first one.
+func (w *world) addPod(service, node string) {
+	s := w.service(service)
+	on := find(w.cluster().Nodes, func(n *v1.Node) bool { return node == "" || n.Name == node })
+	if s == nil || on == nil {
+		return
+	}
+	w.serial++
+	pod := &v1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: fmt.Sprintf("%s-%03d", s.Name, w.serial), Labels: s.Spec.Selector},
+		Spec:       v1.PodSpec{NodeName: on.Name, Containers: []v1.Container{{Name: "app", Image: "app"}}},
+	}
+	if w.gates && wishOf(s).pods {
+		pod.Spec.ReadinessGates = []v1.PodReadinessGate{{ConditionType: gate}}
+	}
+	pods := w.api.CoreV1().Pods(s.Namespace)
+	pod = kubetest.Create(w.t, pods, pod)
+	pod.Status.PodIP = strings.TrimSuffix(on.Spec.PodCIDR, "0/24") + fmt.Sprint(2+w.serial%250)
+	pod.Status.PodIPs = []v1.PodIP{{IP: pod.Status.PodIP}}
+	pod.Status.Conditions = []v1.PodCondition{
+		{Type: v1.PodReady, Status: v1.ConditionFalse, Reason: "ReadinessGatesNotReady"},
+		{Type: v1.ContainersReady, Status: v1.ConditionTrue, LastTransitionTime: metav1.Now()},
+	}
+	must(pods.UpdateStatus(w.t.Context(), pod, metav1.UpdateOptions{}))
+}
+
+func (w *world) removePod(pod *v1.Pod) {
+	check(w.api.CoreV1().Pods(pod.Namespace).Delete(w.t.Context(), pod.Name, metav1.DeleteOptions{GracePeriodSeconds: new(int64(0))}))
+}
+
+// syncPods does the work of the kubelets and of the controller of EndpointSlices.
+func (w *world) syncPods() {
+	ctx := w.t.Context()
+	w.cached = nil
+	for _, pod := range w.cluster().Pods {
+		if !packet.Has(&pod, v1.PodReady) && (len(pod.Spec.ReadinessGates) == 0 || packet.Has(&pod, gate)) {
+			pod := pod.DeepCopy()
+			*find(pod.Status.Conditions, func(c *v1.PodCondition) bool { return c.Type == v1.PodReady }) = v1.PodCondition{Type: v1.PodReady, Status: v1.ConditionTrue}
+			must(w.api.CoreV1().Pods(pod.Namespace).UpdateStatus(ctx, pod, metav1.UpdateOptions{}))
+			w.cached = nil
+		}
+	}
+	cluster := w.cluster()
+	for _, s := range cluster.Services {
+		want, client := endpointSlice(&s, cluster.Pods), w.api.DiscoveryV1().EndpointSlices(s.Namespace)
+		got, err := client.Get(ctx, s.Name, metav1.GetOptions{})
+		if apierrors.IsNotFound(err) {
+			kubetest.Create(w.t, client, want)
+		} else if !reflect.DeepEqual(got.Ports, want.Ports) || !reflect.DeepEqual(got.Endpoints, want.Endpoints) {
+			got.Ports, got.Endpoints = want.Ports, want.Endpoints
+			must(client.Update(ctx, got, metav1.UpdateOptions{}))
+		}
+	}
+}
+
+func endpointSlice(s *v1.Service, pods []v1.Pod) *discovery.EndpointSlice {
+	slice := &discovery.EndpointSlice{
+		ObjectMeta:  metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name, Labels: map[string]string{discovery.LabelServiceName: s.Name}},
+		AddressType: discovery.AddressTypeIPv4,
+	}
+	for _, p := range s.Spec.Ports {
+		slice.Ports = append(slice.Ports, discovery.EndpointPort{Name: &p.Name, Protocol: &p.Protocol, Port: &p.TargetPort.IntVal})
+	}
+	for _, pod := range pods {
+		if ready := packet.Has(&pod, v1.PodReady); packet.Selects(s, &pod) {
+			slice.Endpoints = append(slice.Endpoints, discovery.Endpoint{
+				Addresses: []string{pod.Status.PodIP}, NodeName: &pod.Spec.NodeName, Conditions: discovery.EndpointConditions{Ready: &ready, Serving: &ready},
+				TargetRef: &v1.ObjectReference{Kind: "Pod", Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID},
+			})
+		}
+	}
+	return slice
+}
+
+var weakKey = sync.OnceValue(func() *rsa.PrivateKey { return must(rsa.GenerateKey(rand.Reader, 1024)) })
+
+// secretName is the one Secret of each namespace.
+const secretName = "site-cert"
+
+// secret NAMESPACE renew|spoil|weaken|delete. A spoilt certificate does not match its key, and HAProxy refuses a weak one.
+func (w *world) secret(args []string) {
+	namespace, what := args[0], args[1]
+	secrets := w.api.CoreV1().Secrets(namespace)
+	delete(w.certificates, namespace)
+	if what == "delete" {
+		secrets.Delete(w.t.Context(), secretName, metav1.DeleteOptions{})
+		return
+	}
+	w.serial++
+	var key crypto.Signer = must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	if what == "weaken" {
+		key = weakKey()
+	}
+	template := &x509.Certificate{
+		SerialNumber: big.NewInt(int64(w.serial)), DNSNames: []string{namespace + ".example"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
+	}
+	template.Subject.CommonName = template.DNSNames[0]
+	public := must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
+	known(w, map[string]func(){
+		"renew":  func() { w.certificates[namespace] = w.serial },
+		"spoil":  func() { key = must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)) },
+		"weaken": func() {},
+	}, what)()
+	secret := &v1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: secretName}, Type: v1.SecretTypeTLS, Data: map[string][]byte{
+		v1.TLSCertKey:       pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: public}),
+		v1.TLSPrivateKeyKey: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}),
+	}}
+	if _, err := secrets.Update(w.t.Context(), secret, metav1.UpdateOptions{}); err != nil {
+		kubetest.Create(w.t, secrets, secret)
+	}
+}

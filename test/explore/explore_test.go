@@ -1,0 +1,163 @@
+package explore
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/go-logr/logr/funcr"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/klog/v2"
+)
+
+var (
+	seed     = flag.Int("seed", 1, "the number of the first history; 0 takes one from the clock")
+	duration = flag.Duration("time", 0, "how long to explore; without it, a fixed number of histories")
+	findings = flag.Int("findings", 1, "how many different breaches end the run")
+	file     = flag.String("history", "", "a file with one history, which is played and shown instead")
+)
+
+// shortRun is how many histories a plain go test plays.
+const shortRun = 180
+
+// logTo is the journal of the history that is played. Histories run one after the other.
+var logTo atomic.Pointer[journal]
+
+func TestMain(m *testing.M) {
+	klog.SetLogger(funcr.New(func(_, line string) { logTo.Load().add("log", "%s", line) }, funcr.Options{LogInfoLevel: new("")}))
+	// The fake API server panics where more objects change than this before anybody looks.
+	watch.DefaultChanSize = 500
+	// Its error handler sleeps by a clock that the bubbles do not share.
+	utilruntime.ErrorHandlers = nil
+	// Virtual time needs one processor, and a small heap would be collected all the time.
+	runtime.GOMAXPROCS(1)
+	debug.SetGCPercent(800)
+	os.Exit(m.Run())
+}
+
+// TestExplore plays random histories, and shrinks each one that breaks a promise.
+func TestExplore(t *testing.T) {
+	if *file != "" {
+		h := parse(string(must(os.ReadFile(*file))))
+		o := play(t, h)
+		if t.Log(describe(h, o)); o.breach != nil {
+			t.Fail()
+		}
+		return
+	}
+	first, count, began := *seed, shortRun, time.Now()
+	if first == 0 {
+		first = int(began.Unix()%1e6) * 1e6
+	}
+	if raceDetector() || testing.Short() {
+		count /= 15
+	}
+	var played, steps, writes int
+	found := map[string]int{}
+	for ; len(found) < *findings && (time.Since(began) < *duration || *duration == 0 && played < count); played++ {
+		h := histories.Example(first + played)
+		o := play(t, h)
+		steps, writes = steps+o.steps, writes+o.writes
+		if o.breach == nil {
+			continue
+		}
+		if found[o.breach.kind]++; found[o.breach.kind] == 1 {
+			t.Errorf("history %d breaks a promise\n%s", first+played, describe(shrink(t, h, o)))
+		} else {
+			t.Errorf("history %d, too: %s: %s", first+played, o.breach.promise, brief(o.breach.text))
+		}
+	}
+	fmt.Printf("explored %d histories from seed %d: %d steps, %d writes judged, %s\n", played, first, steps, writes, time.Since(began).Round(time.Second))
+}
+
+// TestReplay plays the histories that once broke a promise.
+func TestReplay(t *testing.T) {
+	for _, one := range strings.Split(string(must(os.ReadFile("testdata/found.txt"))), "\n== ")[1:] {
+		name, text, _ := strings.Cut(one, "\n")
+		t.Run(name, func(t *testing.T) { replay(t, text) })
+	}
+}
+
+// replay plays one history.
+func replay(t *testing.T, text string) {
+	t.Helper()
+	h := parse(text)
+	if o := play(t, h); o.breach != nil {
+		t.Error(describe(h, o))
+	}
+}
+
+// shrink removes steps and words from a history, and turns its pauses into rests, while it breaks the same promise in
+// the same way. It works on the history and not on rapid's random bits, whose shrinker needs every run to end alike:
+// here the order of goroutines can differ.
+func shrink(t *testing.T, h history, o outcome) (history, outcome) {
+	deadline := time.Now().Add(time.Minute)
+	try := func(candidate history) bool {
+		if time.Now().After(deadline) {
+			return false
+		}
+		got := play(t, candidate)
+		if got.breach == nil || got.breach.kind != o.breach.kind {
+			return false
+		}
+		h, o = candidate[:min(len(candidate), got.steps+1)], got
+		return true
+	}
+	h = h[:min(len(h), o.steps+1)]
+	for before := ""; before != fmt.Sprint(h); {
+		before = fmt.Sprint(h)
+		for _, size := range []int{8, 4, 2, 1} {
+			for i := len(h) - size; i > 0; i -= size {
+				if i+size <= len(h) {
+					try(slices.Delete(slices.Clone(h), i, i+size))
+				}
+			}
+		}
+		for i := 0; i < len(h); i++ {
+			for j := len(strings.Fields(h[i])) - 1; i < len(h) && j >= optional(i, h[i]); j-- {
+				try(slices.Replace(slices.Clone(h), i, i+1, strings.Join(slices.Delete(strings.Fields(h[i]), j, j+1), " ")))
+			}
+		}
+	}
+	return h, o
+}
+
+// optional is the index of the first word that a step can do without.
+func optional(index int, step string) int {
+	words := strings.Fields(step)
+	switch {
+	case index == 0, words[0] == "restart":
+		return 1
+	case slices.Contains([]string{"create", "edit", "recreate", "delete", "status"}, words[0]):
+		return 2
+	case words[0] == "copy":
+		return 3
+	}
+	return len(words)
+}
+
+// describe writes a history as a test, with its journal. The log is shown only for -history.
+func describe(h history, o outcome) string {
+	var b strings.Builder
+	if o.breach != nil {
+		fmt.Fprintf(&b, "%s: %s\n\n", o.breach.promise, brief(o.breach.text))
+	}
+	fmt.Fprintf(&b, "func TestReplay_Found(t *testing.T) {\n\treplay(t, `\n\t\t%s`)\n}\n\n", strings.Join(h, "\n\t\t"))
+	lines := slices.DeleteFunc(o.journal, func(line string) bool { return *file == "" && strings.Contains(line, "s log ") })
+	const most = 150
+	if len(lines) > most && *file == "" {
+		lines = slices.Concat(lines[:most-30], []string{"…"}, lines[len(lines)-30:])
+	}
+	for _, line := range lines {
+		fmt.Fprintln(&b, brief(line))
+	}
+	return b.String()
+}

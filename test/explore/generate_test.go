@@ -1,0 +1,258 @@
+package explore
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"pgregory.net/rapid"
+)
+
+var names = []string{"shop/web", "shop/api", "staging/web", "staging/db"}
+
+// histories makes random histories.
+var histories = rapid.Custom(func(t *rapid.T) history {
+	g := &generator{t: t}
+	g.setUp()
+	for range 6 + g.below(14) {
+		g.choose(g.moves)
+		if pause := g.one("", "", "", "wait 100ms", "wait 3s", "wait 12s", "writes 1", "writes 2", "writes 3", "wait 30s", "wait 30s", "wait 30s", "rest", "rest"); pause != "" {
+			g.add(pause)
+		}
+	}
+	if g.below(8) == 0 {
+		g.add("idle")
+	}
+	return g.history
+})
+
+// generator writes one history. It knows only which Services should exist, so that most moves are possible.
+type generator struct {
+	t       *rapid.T
+	history history
+	// moves and edits have the weights of this history.
+	moves, edits []choice
+	alive, dead  []string
+	// last is the Service of the last move.
+	last string
+}
+
+type choice struct {
+	weight int
+	do     func()
+}
+
+// below draws evenly: rapid's own integers prefer small and extreme values, which would distort the weights.
+func (g *generator) below(n int) int {
+	bits := 0
+	for range 12 {
+		if bits *= 2; rapid.Bool().Draw(g.t, "bit") {
+			bits++
+		}
+	}
+	return bits % n
+}
+
+func (g *generator) one(words ...string) string { return words[g.below(len(words))] }
+
+func (g *generator) choose(choices []choice) {
+	total := 0
+	for _, c := range choices {
+		total += c.weight
+	}
+	n := g.below(total)
+	for _, c := range choices {
+		if n -= c.weight; n < 0 {
+			c.do()
+			return
+		}
+	}
+}
+
+func (g *generator) add(words ...string) {
+	g.history = append(g.history, strings.Join(strings.Fields(strings.Join(words, " ")), " "))
+}
+
+// more adds words to the last step.
+func (g *generator) more(words ...string) {
+	last := g.history[len(g.history)-1]
+	g.history = g.history[:len(g.history)-1]
+	g.add(append([]string{last}, words...)...)
+}
+
+// setUp chooses the world and the weights. Each history leaves many kinds of moves out and stresses others, so that
+// the few that remain meet each other.
+func (g *generator) setUp() {
+	g.dead = slices.Clone(names)
+	g.add(g.one("amphora", "amphora", "ovn"), g.one("groups", ""), g.one("monitors", "", ""), g.one("neighbour", "", "", ""), g.one("gates", ""), g.one("lag", "", ""))
+	g.moves, g.edits = g.stress(g.allMoves()), g.stress(g.allEdits())
+	g.moves = append(g.moves, choice{6, g.create}, choice{10, g.edit}, choice{3, g.delete})
+	g.edits = append(g.edits, choice{1, g.ports})
+	if g.below(3) > 0 {
+		g.add("secret shop renew")
+	}
+	g.create()
+	g.add(g.one("wait 30s", "wait 30s", "wait 30s", "writes 1"))
+}
+
+func (g *generator) stress(choices []choice) []choice {
+	for i := range choices {
+		choices[i].weight *= []int{0, 0, 1, 1, 4}[g.below(5)]
+	}
+	return choices
+}
+
+func (g *generator) allMoves() []choice {
+	node := func() string { return g.one("node-0", "node-0", "node-1", "node-1", "node-2") }
+	nth := func() string { return fmt.Sprint(1 + g.below(4)) }
+	return []choice{
+		{4, g.copy},
+		{3, func() { g.add("recreate", g.service()); g.maybeEdit() }},
+		{1, func() { g.add("edit", g.service(), "type="+g.one("ClusterIP", "class", "class")) }},
+		{1, func() { g.add("edit", g.service(), "type=LoadBalancer") }},
+		{1, func() { g.add("status", g.service(), g.one("", g.other())) }},
+		{2, func() {
+			g.add("secret", g.one("shop", "shop", "staging"), g.one("renew", "renew", "spoil", "weaken", "delete"))
+		}},
+		{3, func() { g.add("pod", g.service(), g.one("add", "replace", "remove"), node()) }},
+		{5, func() {
+			g.add("node", node(), g.one("join", "leave", "vanish", "replace", "drain", "drain", "scale-down", "exclude", "exclude", "restore"))
+		}},
+		{3, func() { g.add("hand", g.service(), g.one(sorted(handChanges)...)) }},
+		{2, func() {
+			g.add("hand", g.service(), g.one("delete-balancer", "delete-balancer", "detach-ip", "attach-ip"))
+		}},
+		{1, func() { g.add("router", node(), g.one("delete-route", "misroute", "delete-pairs", "add-pair")) }},
+		{1, func() {
+			g.add("break", g.service(), g.one("balancer", "listener", "pool", "member", "amphora", "next-change", "next-change", "next-create"))
+		}},
+		{2, g.quota},
+		{3, func() {
+			g.add("fail", g.one("write", "write", "read", "kubernetes"), nth(), g.one(sorted(faultKinds)...))
+			g.edit()
+		}},
+		{1, func() {
+			g.add("outage", g.one("network", "load-balancer", "key-manager", "kubernetes"), g.one("10s", "90s"))
+		}},
+		{2, func() { g.add("crash", nth()); g.choose([]choice{{2, g.edit}, {1, g.create}, {1, g.delete}}) }},
+		{3, func() { g.add(g.one("restart", "restart", "stop", "stop", "restart green", "restart blue")) }},
+	}
+}
+
+func (g *generator) allEdits() []choice {
+	word := func(weight int, words ...string) choice { return choice{weight, func() { g.more(g.one(words...)) }} }
+	return []choice{
+		{3, g.ports},
+		{5, g.share},
+		{4, g.pin},
+		word(4, "internal=true", "internal=true", "internal"),
+		word(3, "ranges=a", "ranges=b", "ranges=a,inside", "ranges=a,b", "ranges"),
+		word(2, "policy=Local", "policy=Local", "policy=Cluster"),
+		word(2, "members=pods", "members=pods", "members=nodes"),
+		word(2, "tls="+secretName+" ports=80,443", "tls="+secretName+" ports=443", "tls"),
+		word(1, "ciphers=NONE-KNOWN tls="+secretName+" ports=80,443", "ciphers=NONE-KNOWN", "ciphers"),
+		word(2, "timeout=soon", "timeout=soon", "timeout=9000", "timeout"),
+		word(1, "keep=true", "keep=true", "keep"),
+		word(1, "port=reserved", "port=reserved", "port"),
+		word(1, "selector=pool=even", "selector=pool=odd", "selector"),
+		word(2, "http=true", "http", "proxy=v2", "proxy", "monitor=true", "monitor=false", "affinity=ClientIP", "affinity=None", "tags=team", "renumber"),
+		word(1, "unannotate", "unfinalize"),
+	}
+}
+
+// service picks a Service that should exist, and often the last one.
+func (g *generator) service() string {
+	if len(g.alive) > 0 && (!slices.Contains(g.alive, g.last) || g.below(3) > 0) {
+		g.last = g.one(g.alive...)
+	}
+	return g.last
+}
+
+// other picks another Service than the last one, if there is one.
+func (g *generator) other() string {
+	rest := slices.DeleteFunc(slices.Clone(g.alive), func(name string) bool { return name == g.last })
+	if len(rest) == 0 {
+		return g.one(names...)
+	}
+	return g.one(rest[0], g.one(rest...))
+}
+
+// born takes a name that is free, and prefers the one that became free last. It returns false if there is none.
+func (g *generator) born() bool {
+	if len(g.dead) == 0 {
+		return false
+	}
+	g.last = g.one(g.dead[0], g.one(g.dead...))
+	g.dead = slices.DeleteFunc(g.dead, func(name string) bool { return name == g.last })
+	g.alive = append(g.alive, g.last)
+	return true
+}
+
+func (g *generator) create() {
+	if !g.born() {
+		g.delete()
+		return
+	}
+	g.add("create", g.last)
+	if len(g.alive) > 1 {
+		g.choose([]choice{{4, g.share}, {1, g.pin}, {3, func() {}}})
+	}
+	g.maybeEdit()
+	g.maybeEdit()
+}
+
+func (g *generator) copy() {
+	from := g.one(g.service(), g.service(), g.service(), g.service(), "neighbour")
+	if g.born() {
+		g.add("copy", g.last, from)
+		g.maybeEdit()
+	}
+}
+
+func (g *generator) edit() {
+	g.add("edit", g.service())
+	g.choose(g.edits)
+	if g.below(4) == 0 {
+		g.choose(g.edits)
+	}
+}
+
+func (g *generator) maybeEdit() {
+	if g.below(2) == 0 {
+		g.choose(g.edits)
+	}
+}
+
+func (g *generator) delete() {
+	name := g.service()
+	g.add("delete", name, g.one("", "", "force"))
+	if slices.Contains(g.alive, name) {
+		g.alive = slices.DeleteFunc(g.alive, func(other string) bool { return other == name })
+		g.dead = append([]string{name}, g.dead...)
+	}
+}
+
+func (g *generator) ports() {
+	g.more("ports=" + g.one("80", "443", "8080", "53", "80,443", "80,53", "443,8080"))
+}
+
+// share mostly takes a port that no other Service has.
+func (g *generator) share() {
+	g.more("share=" + g.one(g.other(), g.other(), g.other(), g.other(), g.other(), g.other(), g.one("hand", "hand", "neighbour", "")))
+	if g.below(4) > 0 {
+		g.more(fmt.Sprint("ports=", 8001+slices.Index(names, g.last)))
+	}
+}
+
+func (g *generator) pin() {
+	g.more("pin=" + g.one(g.last, g.last, g.other(), g.one(names...), "spare", "spare", g.one("private", "neighbour", ""), ""))
+}
+
+// quota fills one, and mostly changes a Service then.
+func (g *generator) quota() {
+	resource := g.one("lift", "security_group_rule", g.one(neutronQuotas...), g.one(octaviaQuotas...))
+	g.add("quota", resource)
+	if resource == "security_group_rule" {
+		g.add("edit", g.service(), g.one("ranges=a", "ranges=b"))
+	}
+}

@@ -1,0 +1,174 @@
+package explore
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	pkcs12 "software.sslmate.com/src/go-pkcs12"
+
+	simulator "underlay/sandbox/openstack"
+	"underlay/test/explore/packet"
+)
+
+// judgeLeaks: each object of the cluster belongs to a Service, is kept on request, or is named as an orphan.
+func (w *world) judgeLeaks(n network) *breach {
+	for i := range n.Balancers {
+		if b := w.judgeBalancerLeaks(n, &n.Balancers[i]); b != nil {
+			return b
+		}
+	}
+	return cmp.Or(w.judgeNeutronLeaks(n), w.judgeCertificateLeaks(n))
+}
+
+// wants reports whether a Service wants a load balancer, or still waits for the deletion of one.
+func (n network) wants(name string) bool {
+	s := n.service(name)
+	return wishOf(s).served || s != nil && s.DeletionTimestamp != nil
+}
+
+// orphan judges an object whose Service does not want it.
+func (w *world) orphan(service, kind, id string) *breach {
+	if !w.unwatched[service] {
+		return newBreach("No leak", "the "+kind+" %s of %s is left", id, service)
+	}
+	names := func(line string) bool {
+		return strings.Contains(line, " log ") && strings.Contains(strings.ToLower(line), "orphan") && (strings.Contains(line, id) || strings.Contains(line, service))
+	}
+	if !slices.ContainsFunc(w.journal.all(), names) {
+		return newBreach("No leak", "no log line names the orphaned "+kind+" %s of %s", id, service)
+	}
+	return nil
+}
+
+func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *breach {
+	owner := serviceIn(b.Name)
+	for _, l := range b.Listeners {
+		name := holder(&l)
+		s := n.service(name)
+		switch {
+		case w.foreign[l.ID]:
+		case !n.wants(name):
+			if fault := w.orphan(name, "listener", l.ID); fault != nil {
+				return fault
+			}
+		case len(w.obstacles(n, s)) > 0 || s.DeletionTimestamp != nil:
+		case !wishOf(s).has(packet.Transport(l.Protocol), l.Port) || n.balancerAt(shown(s)) != b:
+			return newBreach("No leak", "%s does not use its listener %s", name, l.ID)
+		}
+	}
+	if b.ProvisioningStatus == "ERROR" || w.limited {
+		return nil
+	}
+	// On a hand-made load balancer, only members or the annotation prove that something is of this cluster.
+	provable := func(name string) bool {
+		s, hasMembers := n.service(name), func(p simulator.PoolState) bool { return len(p.Members) > 0 }
+		return !w.foreign[b.ID] || s != nil && s.Annotations[idKey] == b.ID || slices.ContainsFunc(partsOf(name, b).Pools, hasMembers)
+	}
+	for _, p := range b.Pools {
+		used := slices.ContainsFunc(b.Listeners, func(l simulator.ListenerState) bool { return l.DefaultPoolID == p.ID })
+		if name := serviceIn(p.Name); !used && provable(name) && !w.unwatched[name] && (!n.wants(name) || len(w.obstacles(n, n.service(name))) == 0) {
+			return newBreach("No leak", "no listener uses the pool %s", p.Name)
+		}
+	}
+	for _, tag := range b.Tags {
+		name := serviceIn(tag)
+		// A Service that became invalid while it joined stays where it was then.
+		if name != "" && name != owner && provable(name) && len(partsOf(name, b).Listeners) == 0 && !w.invalid(n.service(name)) && !w.unwatched[name] && !w.waitsOn(n, name, b) {
+			return newBreach("Isolation", "%s has no listener on %s, and has tagged it", name, b.Name)
+		}
+	}
+	if w.foreign[b.ID] || len(b.Listeners) > 0 || slices.ContainsFunc(w.family(owner), func(name string) bool { return w.waitsOn(n, name, b) }) {
+		return nil
+	}
+	return w.orphan(owner, "load balancer", b.ID)
+}
+
+// waitsOn reports whether a Service has a load balancer although it has no listener there.
+func (w *world) waitsOn(n network, name string, b *simulator.LoadBalancerState) bool {
+	s := n.service(name)
+	return wishOf(s).served && (serviceIn(b.Name) == name || n.balancerAt(shown(s)) == b)
+}
+
+// describedService returns the Service in a description or a name that the product wrote, or "".
+func describedService(text string) string {
+	for word := range strings.FieldsSeq(text) {
+		if strings.Contains(word, "/") {
+			return word
+		}
+	}
+	return ""
+}
+
+func (w *world) judgeNeutronLeaks(n network) *breach {
+	for _, ip := range n.FloatingIPs {
+		name := describedService(ip.Description)
+		asked := slices.ContainsFunc(n.Services, func(s v1.Service) bool { return s.Spec.LoadBalancerIP == ip.Address && wishOf(&s).served })
+		s := n.service(name)
+		waits := wishOf(s).served && (s.Annotations[keepKey] == "true" || len(w.obstacles(n, s)) > 0)
+		if w.foreign[ip.ID] || n.balancerAt(ip.Address) != nil || strings.Contains(ip.Description, " kept ") || asked || waits {
+			continue
+		}
+		if fault := w.orphan(name, "floating IP", ip.ID); fault != nil {
+			return fault
+		}
+	}
+	groups := map[string]int{}
+	for _, g := range n.Groups {
+		name := describedService(g.Description)
+		if w.foreign[g.ID] || g.ProjectID != w.cloud.ProjectID() {
+			continue
+		}
+		if groups[name]++; n.wants(name) && groups[name] == 1 {
+			continue
+		}
+		if fault := w.orphan(name, "security group", g.ID); fault != nil {
+			return fault
+		}
+	}
+	return nil
+}
+
+func (w *world) judgeCertificateLeaks(n network) *breach {
+	var list struct {
+		Secrets []struct {
+			Name string `json:"name"`
+			Ref  string `json:"secret_ref"`
+		} `json:"secrets"`
+	}
+	check(json.Unmarshal(w.call(http.MethodGet, "/key-manager/v1/secrets?limit=100", ""), &list))
+	spare := map[string]int{}
+	for _, secret := range list.Secrets {
+		name := describedService(secret.Name)
+		used := slices.ContainsFunc(n.Balancers, func(b simulator.LoadBalancerState) bool {
+			return slices.ContainsFunc(b.Listeners, func(l simulator.ListenerState) bool { return l.TLSContainerRef == secret.Ref })
+		})
+		if name == "" || used {
+			continue
+		}
+		// A Service that waits may have its certificate ready.
+		if spare[name]++; n.wants(name) && spare[name] <= 2 && len(w.obstacles(n, n.service(name))) > 0 {
+			continue
+		}
+		if fault := w.orphan(name, "certificate", path.Base(secret.Ref)); fault != nil {
+			return fault
+		}
+	}
+	return nil
+}
+
+// serialOf returns the serial number of a certificate in Barbican, or -1 if there is none.
+func (w *world) serialOf(ref string) int {
+	if w.stored[ref] == 0 {
+		_, leaf, _, err := pkcs12.DecodeChain(w.call(http.MethodGet, "/key-manager/v1/secrets/"+path.Base(ref)+"/payload", ""), "")
+		if err != nil {
+			return -1
+		}
+		w.stored[ref] = int(leaf.SerialNumber.Int64())
+	}
+	return w.stored[ref]
+}

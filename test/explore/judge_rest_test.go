@@ -1,0 +1,217 @@
+package explore
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	simulator "underlay/sandbox/openstack"
+)
+
+// calm is how long neither a move nor a write has happened at a rest: drift is found within 55 seconds, and a security
+// group leaves a node 45 seconds after its member.
+const calm = 65 * time.Second
+
+// patience is how long the product may take to keep all promises after the last fault.
+func (w *world) patience() time.Duration {
+	switch {
+	case w.failures > 0:
+		return time.Duration(w.failures)*2*time.Hour + 35*time.Minute // the longest pause between repairs
+	case len(w.refusals) > 0:
+		return 35 * time.Minute // the longest pause after a refusal
+	}
+	return 12 * time.Minute // twice the framework's longest pause
+}
+
+// rest ends all trouble but full quotas, and waits until the product is calm and all promises hold.
+func (w *world) rest() {
+	w.locked(func() {
+		w.trouble = trouble{}
+		if w.process == nil {
+			w.start()
+			w.lastMove = time.Now()
+		}
+	})
+	began := time.Now()
+	for {
+		var wait time.Duration
+		w.locked(func() { wait = w.judgeIfCalm(time.Since(began)) })
+		if wait == 0 {
+			return
+		}
+		w.pass(wait)
+	}
+}
+
+// judgeIfCalm returns how long to wait before the next look, or 0 if the rest is over.
+func (w *world) judgeIfCalm(waited time.Duration) time.Duration {
+	late := waited > w.patience()
+	wait := max(calm-min(time.Since(w.lastMove), time.Since(w.lastWrite)), time.Until(w.due))
+	switch {
+	case w.breach != nil:
+		return 0
+	case wait > 0 && waited > w.patience()+10*time.Minute:
+		w.report(newBreach("Quiet", "the product keeps writing: %s", w.lastRequest))
+		return 0
+	case wait > 0:
+		return wait
+	}
+	n := w.network()
+	w.noteCopies(n)
+	if b := w.judgeRest(n); b != nil && !late {
+		return max(30*time.Second, waited/4)
+	} else if b != nil {
+		w.report(b)
+		return 0
+	}
+	w.noteRest(n)
+	return 0
+}
+
+// noteRest forgets what excused the product until now.
+func (w *world) noteRest(n network) {
+	clear(w.unsteady)
+	clear(w.left)
+	w.cloud.ResetCalls()
+	for _, s := range n.Services {
+		r := w.record(key(&s))
+		r.address, r.forged = shown(&s), false
+		if len(w.obstacles(n, &s)) == 0 {
+			r.mayMove, r.disturbed = false, false
+		}
+	}
+}
+
+// idle lets ten minutes pass after a rest.
+func (w *world) idle() {
+	w.rest()
+	w.expectQuiet("Quiet", "at rest", func() {}, 10*time.Minute)
+}
+
+// finish ends a history: quotas are lifted, and a restart at rest has to change nothing.
+func (w *world) finish() {
+	w.rest()
+	if w.limited {
+		w.locked(w.liftQuotas)
+		w.rest()
+	}
+	w.expectQuiet("No memory", "after a restart at rest", func() { w.restart(nil) }, 20*time.Second)
+}
+
+// mostRefusals is how often the same invalid request may be sent in ten minutes, at growing intervals.
+const mostRefusals = 4
+
+// expectQuiet does something, and expects that nothing is written for a while and that all promises still hold.
+func (w *world) expectQuiet(promise, when string, do func(), d time.Duration) {
+	if w.broken() {
+		return
+	}
+	var writes int
+	w.locked(func() {
+		writes = w.writes
+		for request := range w.refusals {
+			w.refusals[request] = 0
+		}
+		do()
+	})
+	w.pass(d)
+	w.locked(func() {
+		// At a full quota, what one Service frees is taken by the next attempt of another.
+		if w.limited {
+			return
+		}
+		// What Octavia accepts and HAProxy refuses is written, and taken back, at each attempt.
+		tries := slices.ContainsFunc(w.cluster().Services, func(s v1.Service) bool { return wishOf(&s).badCiphers })
+		if tries {
+			return
+		}
+		if w.writes > writes {
+			w.report(newBreach(promise, "the product writes "+when+": %s", w.lastRequest))
+		}
+		for _, request := range sorted(w.refusals) {
+			if w.refusals[request] > mostRefusals {
+				w.report(newBreach("Quiet", "an invalid request is sent %d times in %s: %s", w.refusals[request], d, request))
+			}
+		}
+		w.report(w.judgeRest(w.network()))
+	})
+}
+
+// judgeRest returns the first promise that does not hold.
+func (w *world) judgeRest(n network) *breach {
+	if b := cmp.Or(w.judgeServices(n), w.judgeRoutes(n), w.judgeLeaks(n)); b != nil {
+		return b
+	}
+	// Nothing shows that an amphora is dead until a change fails.
+	served := network{n.Served(w.cloud.Cloud)}
+	for i, b := range served.Balancers {
+		if w.dead[b.ID] && len(b.Listeners) == 0 {
+			served.Balancers[i] = n.Balancers[i]
+		}
+	}
+	if b := w.judgeServices(served); b != nil {
+		return &breach{"Truth", "in effect " + b.kind, "Octavia shows a configuration that is not in effect: " + b.text}
+	}
+	return nil
+}
+
+func (w *world) judgeServices(n network) *breach {
+	for _, s := range n.Services {
+		if b := w.judgeService(n, &s); b != nil {
+			return cmp.Or(w.judgeOpen(n), b)
+		}
+	}
+	return w.judgeOpen(n)
+}
+
+// judgeOpen: what is open to the outside is wanted, and an address leads only to those who show it.
+func (w *world) judgeOpen(n network) *breach {
+	for _, f := range missing(n.flows(w.foreign), nil) {
+		s := n.service(f.service)
+		if f.service == others || !wishOf(s).served && w.unwatched[f.service] {
+			continue
+		}
+		if f.From != insider && !wishOf(s).admits(f.Packet) {
+			if !w.cannotClose(n, f) && n.balancerAt(f.To).ProvisioningStatus != "ERROR" {
+				return newBreach("Exposure", "at rest, %s is open", f)
+			}
+			if len(w.warnings[s.UID]) == 0 {
+				return newBreach("Truth", "%s cannot be closed, and there is no Warning", f)
+			}
+		}
+		for _, other := range n.Services {
+			if shown(&other) == f.To && wishOf(&other).served && !w.related(key(&other), f.service) {
+				return newBreach("Address", "at rest, the address of %s leads elsewhere: %s", key(&other), f)
+			}
+		}
+	}
+	return nil
+}
+
+// judgeRoutes: the pods of each node are reached, and no route or pair outlives its node.
+func (w *world) judgeRoutes(n network) *breach {
+	for _, node := range n.Nodes {
+		if ok, lost := n.routed(&node); !ok {
+			return newBreach("Progress", "the pods of %s are not reached: %s", node.Name, lost)
+		}
+	}
+	for _, r := range n.Routers[0].Routes {
+		node := find(n.Nodes, func(node *v1.Node) bool { return node.Spec.PodCIDR == r.Destination })
+		if node == nil && !w.foreign[r.Destination] && r.NextHop != strayHop {
+			return newBreach("No leak", "the route to %s has no node", r.Destination)
+		}
+	}
+	for _, port := range n.Ports {
+		stale := find(port.AllowedAddressPairs, func(pair *simulator.AddressPairState) bool {
+			node := find(n.Nodes, func(node *v1.Node) bool { return node.Spec.PodCIDR == pair.IPAddress })
+			return strings.HasPrefix(pair.IPAddress, "10.244.") && (node == nil || node.Status.NodeInfo.SystemUUID != port.DeviceID)
+		})
+		if stale != nil {
+			return newBreach("No leak", "the address pair %s has no node", stale.IPAddress)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,228 @@
+package explore
+
+import (
+	"cmp"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	simulator "underlay/sandbox/openstack"
+	"underlay/test/explore/packet"
+)
+
+// judgeWrite compares the states before and after one write of the product to the cloud. Nothing else happens between
+// the two, so every difference is the product's doing.
+func (w *world) judgeWrite(before, after network, r *http.Request) *breach {
+	w.noteCopies(before)
+	return cmp.Or(
+		w.judgeForeign(before, after),
+		w.judgeOpened(before, after),
+		w.judgeClosed(before.finished(), after.finished()),
+		w.judgeReleased(before, after),
+		w.judgeCertificate(after, r),
+		w.judgeRoutesKept(before, after),
+	)
+}
+
+// judgeRefused: Octavia leaves a port when it refuses a create. That may happen once, but not again at each retry.
+func (w *world) judgeRefused(before, after network, request string) *breach {
+	if len(after.Ports) == len(before.Ports) {
+		return nil
+	}
+	if last, again := w.strays[request]; again && last.After(w.lastMove) && last.After(w.process.started) {
+		return newBreach("Quiet", "each retry leaves a port behind: %s", request)
+	}
+	w.strays[request] = time.Now()
+	return nil
+}
+
+// judgeForeign: the objects of others stay as they are.
+func (w *world) judgeForeign(before, after network) *breach {
+	foreign := func(id string) bool { return w.foreign[id] }
+	is := after.facts(foreign)
+	for _, fact := range sorted(before.facts(foreign)) {
+		if !is[fact] {
+			return newBreach("Isolation", "an object of others is changed or deleted: %s", fact)
+		}
+	}
+	return nil
+}
+
+// judgeOpened: a packet that did not arrive before arrives only where it is wanted.
+func (w *world) judgeOpened(before, after network) *breach {
+	for _, f := range missing(after.flows(w.foreign), before.flows(w.foreign)) {
+		if f.service == others {
+			return newBreach("Isolation", "a listener of others is opened: %s", f)
+		}
+		wanted := slices.ContainsFunc(w.recent(f.service), func(wish wish) bool { return wish.admits(f.Packet) })
+		if f.From != insider && !wanted && !w.cannotClose(before, f) {
+			return newBreach("Exposure", "a write opens %s", f)
+		}
+		for _, s := range after.Services {
+			if r := w.record(key(&s)); w.keeps(after, key(&s)) && r.address == f.To && !w.related(key(&s), f.service) {
+				return newBreach("Address", "a write leads the address of %s elsewhere: %s", key(&s), f)
+			}
+		}
+	}
+	return nil
+}
+
+// cannotClose reports whether the flow is one of a Service that is served already, by a provider that cannot restrict
+// clients. Such a Service stays in service, with a Warning.
+func (w *world) cannotClose(n network, f flow) bool {
+	return w.ovn && !w.groups && wishOf(n.service(f.service)).served && (len(n.Send(f.Packet).Listeners) > 0 || w.record(f.service).address != "")
+}
+
+// keeps reports whether a Service is entitled to the address that the product last showed for it.
+func (w *world) keeps(n network, name string) bool {
+	r, wish := w.record(name), wishOf(n.service(name))
+	if !wish.served || r.address == "" || r.mayMove || wish.internal == public(r.address) || wish.address != "" && wish.address != r.address {
+		return false
+	}
+	if r.disturbed && wish.port != "" { // it applies to the next load balancer
+		return false
+	}
+	// Whoever asks for an address that a hand has set free may get it.
+	asked := slices.ContainsFunc(n.Services, func(s v1.Service) bool { return key(&s) != name && s.Spec.LoadBalancerIP == r.address })
+	return !r.disturbed || wish.address != "" && !asked || !asked && !r.forged
+}
+
+// judgeClosed: a packet that arrived at the address of a Service still does, if the Service has wanted it all along.
+func (w *world) judgeClosed(before, after network) *breach {
+	was := before.flows(w.foreign)
+	for _, f := range missing(was, after.flows(w.foreign)) {
+		if f.service == others {
+			if f.From == insider && public(f.To) {
+				continue
+			}
+			return newBreach("Isolation", "a listener of others is closed: %s", f)
+		}
+		r, b := w.record(f.service), before.balancerAt(f.To)
+		if r.address != f.To || !w.keeps(before, f.service) || r.disturbed || w.limited || failed(b) != "" {
+			continue
+		}
+		l, now := listenerAt(b, f.Protocol, f.Port), wishOf(before.service(f.service))
+		unchanged := func(wish wish) bool {
+			return wish.uid == now.uid && wish.admits(f.Packet) && wish.selector == now.selector && wish.listener(f.Protocol, f.Port, w.ovn) == l.Protocol
+		}
+		// The Service must have something else to be served by.
+		steady := func(p packet.Path) bool {
+			return !w.unsteady[p.Node] && slices.Contains(w.backends(before, before.service(f.service)).must, cmp.Or(p.Pod, p.Node))
+		}
+		if all(w.recent(f.service), unchanged) && slices.ContainsFunc(was[f], steady) {
+			return newBreach("Continuity", "a write closes %s", f)
+		}
+	}
+	return nil
+}
+
+// noticeTime is how long the product may take to learn of a change in Kubernetes and to finish the step that it is at.
+const noticeTime = 30 * time.Second
+
+// judgeReleased: no floating IP is deleted that a Service shows or asks for.
+func (w *world) judgeReleased(before, after network) *breach {
+	for _, ip := range before.FloatingIPs {
+		if after.floatingIP(ip.Address) != nil {
+			continue
+		}
+		for _, s := range after.Services {
+			asks := func(wish wish) bool {
+				return !wish.until.IsZero() && time.Since(wish.until) > noticeTime || wish.served && !wish.internal && wish.address == ip.Address
+			}
+			if wishes := w.recent(key(&s)); all(wishes, asks) && time.Since(s.CreationTimestamp.Time) > noticeTime {
+				return newBreach("Address", "floating IP %s is released, although %s asks for it", ip.Address, key(&s))
+			}
+			if w.keeps(after, key(&s)) && w.record(key(&s)).address == ip.Address {
+				return newBreach("Address", "floating IP %s is released, although %s shows it", ip.Address, key(&s))
+			}
+		}
+	}
+	return nil
+}
+
+// judgeCertificate: no certificate is deleted that a listener uses.
+func (w *world) judgeCertificate(after network, r *http.Request) *breach {
+	if r.Method != http.MethodDelete || !strings.Contains(r.URL.Path, "/secrets/") {
+		return nil
+	}
+	for _, b := range after.finished().Balancers {
+		for _, l := range b.Listeners {
+			if strings.HasSuffix(l.TLSContainerRef, path.Base(r.URL.Path)) {
+				return newBreach("Continuity", "the certificate of listener %s is deleted", l.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// judgeRoutesKept: the pods of a node that has not changed stay reachable.
+func (w *world) judgeRoutesKept(before, after network) *breach {
+	for _, node := range before.Nodes {
+		was, _ := before.routed(&node)
+		if is, lost := after.routed(&node); was && !is && !w.unsteady[node.Name] {
+			return newBreach("Continuity", "a write cuts off the pods of %s: %s", node.Name, lost)
+		}
+	}
+	return nil
+}
+
+// judgeStatus judges a write of the product to a Service.
+func (w *world) judgeStatus(before packet.Cluster, after network) *breach {
+	for _, s := range after.Services {
+		name, address := key(&s), shown(&s)
+		if address == "" || address == shown(network{&packet.Network{Cluster: before}}.service(name)) {
+			continue
+		}
+		r := w.record(name)
+		if w.keeps(after, name) && address != r.address {
+			return newBreach("Address", "%s shows %s, and has not given up %s", name, address, r.address)
+		}
+		for _, other := range after.Services {
+			if !w.related(name, key(&other)) && w.keeps(after, key(&other)) && w.record(key(&other)).address == address && !w.replaced(name) {
+				return newBreach("Address", "%s shows %s, which is the address of %s", name, address, key(&other))
+			}
+		}
+		// The framework writes the status of a Service to its successor of the same name, too.
+		if w.lastShown[name] = address; !w.replaced(name) {
+			r.address = address
+		}
+	}
+	return nil
+}
+
+// replaced reports whether another Service had the name a moment ago.
+func (w *world) replaced(name string) bool {
+	wishes := w.recent(name)
+	return slices.ContainsFunc(wishes, func(wish wish) bool { return wish.uid != "" && wish.uid != wishes[len(wishes)-1].uid })
+}
+
+// failed returns the ID of something in ERROR on a load balancer, or "".
+func failed(b *simulator.LoadBalancerState) (id string) {
+	note := func(of, status string) {
+		if status == "ERROR" {
+			id = of
+		}
+	}
+	for _, l := range b.Listeners {
+		note(l.ID, l.ProvisioningStatus)
+	}
+	for _, p := range b.Pools {
+		note(p.ID, p.ProvisioningStatus)
+		for _, m := range p.Members {
+			note(m.ID, m.ProvisioningStatus)
+		}
+		if p.Monitor != nil {
+			note(p.Monitor.ID, p.Monitor.ProvisioningStatus)
+		}
+	}
+	note(b.ID, b.ProvisioningStatus)
+	return id
+}
+
+func all[T any](list []T, is func(T) bool) bool {
+	return !slices.ContainsFunc(list, func(v T) bool { return !is(v) })
+}

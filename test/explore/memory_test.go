@@ -1,0 +1,231 @@
+package explore
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"underlay/test/explore/packet"
+)
+
+// wish is what a Service asks for.
+type wish struct {
+	uid types.UID
+	// served is false for a Service that is deleted, or has another type or class.
+	served                bool
+	internal, pods, local bool
+	tls, http             bool
+	// invalid: the product refuses an annotation. badCiphers: HAProxy refuses one.
+	invalid, badCiphers     bool
+	address, port, selector string
+	ranges                  []string
+	ports                   []v1.ServicePort
+	// until is when the next wish replaced this one; zero for the present one.
+	until time.Time
+}
+
+func wishOf(s *v1.Service) wish {
+	if s == nil {
+		return wish{}
+	}
+	return wish{
+		uid: s.UID, served: s.Spec.Type == v1.ServiceTypeLoadBalancer && s.Spec.LoadBalancerClass == nil && s.DeletionTimestamp == nil,
+		internal: s.Annotations[internalKey] == "true", pods: s.Spec.Ports[0].NodePort == 0,
+		local: s.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal,
+		tls:   s.Annotations[secretsKey] != "", http: s.Annotations[httpKey] == "true", invalid: s.Annotations[timeoutKey] == "soon",
+		badCiphers: s.Annotations[ciphersKey] != "",
+		address:    s.Spec.LoadBalancerIP, port: s.Annotations[portKey], selector: s.Annotations[selectorKey],
+		ranges: s.Spec.LoadBalancerSourceRanges, ports: s.Spec.Ports,
+	}
+}
+
+// admits reports whether the Service wants a client's packets at some address.
+func (wish wish) admits(p packet.Packet) bool {
+	return wish.served && (p.From == insider || !wish.internal) && wish.has(p.Protocol, p.Port) &&
+		(len(wish.ranges) == 0 || slices.ContainsFunc(wish.ranges, func(cidr string) bool { return packet.Within(cidr, p.From) }))
+}
+
+func (wish wish) has(protocol v1.Protocol, port int) bool {
+	return slices.ContainsFunc(wish.ports, func(p v1.ServicePort) bool { return p.Protocol == protocol && int(p.Port) == port })
+}
+
+// listener is the protocol that the listener of a port should have.
+func (wish wish) listener(protocol v1.Protocol, port int, ovn bool) string {
+	switch {
+	case protocol != v1.ProtocolTCP || ovn:
+		return string(protocol)
+	case wish.tls && port == 443:
+		return "TERMINATED_HTTPS"
+	case wish.http:
+		return "HTTP"
+	}
+	return "TCP"
+}
+
+// record is what the judge remembers of one Service. Its flags last until a rest.
+type record struct {
+	// address is the last one that the product put into the status.
+	address string
+	// shares is the load balancer that the user named.
+	shares string
+	// original is the Service that this one is a copy of, until it has an address.
+	original string
+	// mayMove: the Service has asked for another address, or lost its own by a hand.
+	mayMove bool
+	// disturbed: a hand or a failure has changed its objects.
+	disturbed bool
+	// forged: its status or the controller's annotations were overwritten.
+	forged bool
+}
+
+// memory is what the judge remembers. Services are known by namespace/name.
+type memory struct {
+	records   map[string]*record
+	wishes    map[string][]wish
+	lastShown map[string]string
+	// relatives are Services that have been asked to share a load balancer, directly or through others.
+	relatives map[string][]string
+	// left are Services that have stopped wanting a load balancer since the last rest, without a finalizer that holds
+	// them. They become unwatched if no process sees that through: their objects may stay, as orphans.
+	left, unwatched map[string]bool
+	// unsteady are the nodes that have changed since the last rest.
+	unsteady map[string]bool
+	// foreign are the IDs and routes of others.
+	foreign map[string]bool
+	// certificates are the serial numbers in the valid Secrets, by namespace; stored are those in Barbican, by reference.
+	certificates, stored map[string]int
+	warnings             map[types.UID][]string
+	events               map[string]*v1.Event
+	// limited: a quota is full. failures counts what Octavia was told to let fail.
+	limited  bool
+	failures int
+	// dead are the load balancers whose amphora was killed.
+	dead map[string]bool
+
+	lastMove, lastWrite time.Time
+	// due is when the product has retried all that a quota refused, or a call that hangs.
+	due         time.Time
+	lastRequest string
+	writes      int
+	// refusals counts the requests that were refused as invalid, by their text.
+	refusals map[string]int
+	// strays says when a request last left a port behind.
+	strays map[string]time.Time
+}
+
+func newMemory() memory {
+	return memory{
+		records: map[string]*record{}, wishes: map[string][]wish{}, lastShown: map[string]string{}, relatives: map[string][]string{},
+		left: map[string]bool{}, unwatched: map[string]bool{}, unsteady: map[string]bool{}, foreign: map[string]bool{},
+		certificates: map[string]int{}, stored: map[string]int{}, warnings: map[types.UID][]string{}, events: map[string]*v1.Event{},
+		refusals: map[string]int{}, strays: map[string]time.Time{}, dead: map[string]bool{},
+	}
+}
+
+func (m *memory) record(name string) *record {
+	if m.records[name] == nil {
+		m.records[name] = &record{}
+	}
+	return m.records[name]
+}
+
+// family returns a Service and its relatives.
+func (m *memory) family(name string) []string {
+	if all := m.relatives[name]; all != nil {
+		return all
+	}
+	return []string{name}
+}
+
+func (m *memory) related(a, b string) bool { return slices.Contains(m.family(a), b) }
+
+func (m *memory) relate(a, b string) {
+	if m.related(a, b) {
+		return
+	}
+	all := slices.Concat(m.family(a), m.family(b))
+	disturbed := slices.ContainsFunc(all, func(name string) bool { return m.record(name).disturbed })
+	for _, name := range all {
+		m.relatives[name], m.record(name).disturbed = all, disturbed
+	}
+}
+
+// moment is how long the product may still act on a wish that has been replaced: a change takes time to apply, and a
+// call may hang.
+const moment = 3 * time.Minute
+
+// recent returns the present wish of a Service and those of a moment ago.
+func (m *memory) recent(name string) []wish {
+	all := m.wishes[name]
+	for len(all) > 1 && time.Since(all[0].until) > moment {
+		all = all[1:]
+	}
+	return all
+}
+
+// noteWishes follows each change of a Service.
+func (w *world) noteWishes() {
+	w.cached = nil
+	for name := range w.records {
+		s := network{&packet.Network{Cluster: w.cluster()}}.service(name)
+		all, now := w.wishes[name], wishOf(s)
+		if len(all) > 0 {
+			last := &all[len(all)-1]
+			last.until = time.Now()
+			ended := last.uid != now.uid || last.served && !now.served
+			if ended && last.uid != "" && (s == nil || len(s.Finalizers) == 0 || s.Spec.LoadBalancerClass != nil) {
+				w.left[name] = true
+			}
+		}
+		w.wishes[name] = append(all, now)
+	}
+	if w.process == nil || time.Since(w.process.started) < 3*time.Second { // it has not listed the Services yet
+		w.noteUnwatched()
+	}
+}
+
+// noteCopies takes a copy for a request to share if it has another name and other ports than the load balancer that it
+// names: nothing tells it from one that was written for that.
+func (w *world) noteCopies(n network) {
+	for _, s := range n.Services {
+		r, b := w.record(key(&s)), n.finished().balancer(s.Annotations[idKey])
+		if r.original == "" || r.address != "" || b == nil || w.foreign[b.ID] && r.shares != b.ID || strings.HasSuffix(b.Name, "_"+s.Name) {
+			continue
+		}
+		if all(s.Spec.Ports, func(p v1.ServicePort) bool { return listenerAt(b, p.Protocol, int(p.Port)) == nil }) {
+			r.shares = b.ID
+			w.relate(key(&s), r.original)
+			w.relate(key(&s), cmp.Or(serviceIn(b.Name), "hand"))
+		}
+	}
+}
+
+func (m *memory) noteUnwatched() {
+	for name := range m.left {
+		m.unwatched[name] = true
+	}
+}
+
+func (m *memory) noteWrite(request string) {
+	m.writes++
+	m.lastWrite, m.lastRequest = time.Now(), request
+}
+
+func (m *memory) noteRefusal(request string, status int) {
+	if status == http.StatusBadRequest || status == http.StatusNotImplemented {
+		m.refusals[request]++
+	}
+}
+
+// noteForeign takes everything that exists for the property of others.
+func (w *world) noteForeign() {
+	for fact := range w.network().facts(func(string) bool { return true }) {
+		id, _, _ := strings.Cut(fact, " ")
+		w.foreign[id] = true
+	}
+}

@@ -1,0 +1,194 @@
+// Package packet is a small model of where a packet ends up: from a floating IP to a VIP, a listener and its members,
+// and from there past security groups, routes and address pairs to a NodePort or a pod.
+//
+// It reads the state of the simulated cloud and of Kubernetes, and shares no code with the product, so that tests can
+// hold the product against it. It knows IPv4 only.
+package packet
+
+import (
+	"net/netip"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+
+	simulator "underlay/sandbox/openstack"
+)
+
+// Cluster is what Kubernetes has.
+type Cluster struct {
+	Services []v1.Service
+	Nodes    []v1.Node
+	Pods     []v1.Pod
+}
+
+// Network is a cloud and a cluster at one instant. What Octavia is creating counts as there, and so does what it is
+// deleting.
+type Network struct {
+	Cluster
+	Balancers   []simulator.LoadBalancerState
+	FloatingIPs []simulator.FloatingIPState
+	Ports       []simulator.PortState
+	Groups      []simulator.SecurityGroupState
+	Routers     []simulator.RouterState
+}
+
+// Read returns the present state of a cloud, with a cluster in it.
+func Read(cloud *simulator.Cloud, cluster Cluster) *Network {
+	return &Network{
+		Cluster: cluster, Balancers: cloud.LoadBalancers(), FloatingIPs: cloud.FloatingIPs(),
+		Ports: cloud.Ports(), Groups: cloud.SecurityGroups(), Routers: cloud.Routers(),
+	}
+}
+
+// Served returns the network with the configurations that are in effect. They differ from those that Octavia shows
+// while a change is pending, after one has failed, and without a working amphora.
+func (n *Network) Served(cloud *simulator.Cloud) *Network {
+	served := *n
+	served.Balancers = nil
+	for _, b := range n.Balancers {
+		served.Balancers = append(served.Balancers, cloud.ServedLoadBalancer(b.ID))
+	}
+	return &served
+}
+
+// Finished returns the network as it is once Octavia has finished its deletions.
+func (n *Network) Finished() *Network {
+	const deleting = "PENDING_DELETE"
+	done := *n
+	done.Balancers = without(n.Balancers, func(b simulator.LoadBalancerState) bool { return b.ProvisioningStatus == deleting })
+	for i := range done.Balancers {
+		b := &done.Balancers[i]
+		b.Listeners = without(b.Listeners, func(l simulator.ListenerState) bool { return l.ProvisioningStatus == deleting })
+		b.Pools = without(b.Pools, func(p simulator.PoolState) bool { return p.ProvisioningStatus == deleting })
+		for j := range b.Pools {
+			p := &b.Pools[j]
+			p.Members = without(p.Members, func(m simulator.MemberState) bool { return m.ProvisioningStatus == deleting })
+			if p.Monitor != nil && p.Monitor.ProvisioningStatus == deleting {
+				p.Monitor = nil
+			}
+		}
+	}
+	return &done
+}
+
+// Packet is the first packet of a connection.
+type Packet struct {
+	From, To string
+	Protocol v1.Protocol
+	Port     int
+}
+
+// Fate is where a packet can end up.
+type Fate struct {
+	// Dropped says why the packet reaches no member; "" if it has Paths.
+	Dropped string
+	// Listeners are the IDs of the listeners that accept the packet.
+	Listeners []string
+	// Paths has one entry for each member that takes new connections.
+	Paths []Path
+}
+
+// Path is the way of a packet through one member.
+type Path struct {
+	// Member is the member's address.
+	Member string
+	// Node and Pod are names, as far as the packet gets. Pod is "" for a NodePort.
+	Node, Pod string
+	// Service is the namespace/name of the Service that the member leads to.
+	Service string
+	// Lost says why the packet does not arrive; "" if it does.
+	Lost string
+	// Down reports that the member fails its health check, so that no packet takes this path.
+	Down bool
+}
+
+// Arrives reports whether packets take the path and reach its Service.
+func (p Path) Arrives() bool { return p.Lost == "" && !p.Down }
+
+// Send follows a packet. A client is inside if its address is in a subnet of a router's interface, and only such a
+// client reaches a VIP by its own address.
+func (n *Network) Send(p Packet) Fate {
+	vip := p.To
+	if ip := find(n.FloatingIPs, func(ip *simulator.FloatingIPState) bool { return ip.Address == p.To }); ip != nil {
+		if ip.PortID == "" {
+			return Fate{Dropped: "the floating IP is not attached"}
+		}
+		vip = ip.FixedIP
+	} else if !n.inside(p.From) {
+		return Fate{Dropped: "the address is not public"}
+	}
+	fate := Fate{Dropped: "no load balancer has the address"}
+	for i := range n.Balancers {
+		if b := &n.Balancers[i]; b.VIPAddress == vip {
+			fate.Dropped = n.balance(b, p, &fate)
+		}
+	}
+	if len(fate.Paths) > 0 {
+		fate.Dropped = ""
+	}
+	return fate
+}
+
+// balance adds the paths through one load balancer to the fate, and returns what drops the packet if there are none.
+func (n *Network) balance(b *simulator.LoadBalancerState, p Packet, fate *Fate) string {
+	l := find(b.Listeners, func(l *simulator.ListenerState) bool { return l.Port == p.Port && Transport(l.Protocol) == p.Protocol })
+	switch {
+	case l == nil:
+		return "no listener has the port"
+	case !b.AdminStateUp || !l.AdminStateUp:
+		return "the listener is disabled"
+	case len(l.AllowedCIDRs) > 0 && !slices.ContainsFunc(l.AllowedCIDRs, func(cidr string) bool { return Within(cidr, p.From) }):
+		return "the listener does not allow the client"
+	}
+	fate.Listeners = append(fate.Listeners, l.ID)
+	pool := find(b.Pools, func(pool *simulator.PoolState) bool { return pool.ID == l.DefaultPoolID })
+	if pool == nil || !pool.AdminStateUp {
+		return "the listener has no pool"
+	}
+	// An amphora connects from the VIP's subnet. OVN keeps the client's address.
+	source := b.VIPAddress
+	if b.Provider == "ovn" {
+		source = p.From
+	}
+	for _, m := range pool.Members {
+		if m.Weight == 0 || !m.AdminStateUp {
+			continue
+		}
+		path := n.Deliver(Packet{From: source, To: m.Address, Protocol: p.Protocol, Port: m.Port})
+		path.Down = pool.Monitor != nil && !n.healthy(b.VIPAddress, m, p.Protocol)
+		fate.Paths = append(fate.Paths, path)
+	}
+	return "the pool has no members"
+}
+
+// Transport is the protocol of the packets that a listener of this protocol accepts.
+func Transport(listener string) v1.Protocol {
+	if listener == "UDP" || listener == "SCTP" {
+		return v1.Protocol(listener)
+	}
+	return v1.ProtocolTCP
+}
+
+// Within reports whether the address is in the CIDR, or is the address that stands for one.
+func Within(cidr, address string) bool {
+	prefix, errPrefix := netip.ParsePrefix(cidr)
+	ip, errAddress := netip.ParseAddr(address)
+	return cidr == address || errPrefix == nil && errAddress == nil && prefix.Contains(ip)
+}
+
+func (n *Network) inside(address string) bool {
+	return slices.ContainsFunc(n.Routers, func(r simulator.RouterState) bool {
+		return slices.ContainsFunc(r.Interfaces, func(i simulator.InterfaceState) bool { return Within(i.CIDR, address) })
+	})
+}
+
+func find[T any](all []T, is func(*T) bool) *T {
+	for i := range all {
+		if is(&all[i]) {
+			return &all[i]
+		}
+	}
+	return nil
+}
+
+func without[T any](all []T, is func(T) bool) []T { return slices.DeleteFunc(slices.Clone(all), is) }
