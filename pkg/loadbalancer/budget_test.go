@@ -2,6 +2,7 @@ package loadbalancer_test
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -87,7 +88,7 @@ func TestNodesComeAndGoWithinBudget(t *testing.T) {
 					change()
 					pass(time.Minute)
 					w.budget(2*c.services*c.ports + 9 + resync)
-					all := slices.DeleteFunc(w.cloud.Calls(), func(c simulator.Call) bool { return c.Method == "GET" })
+					all := slices.DeleteFunc(w.cloud.Calls(), func(c simulator.Call) bool { return c.Method == http.MethodGet })
 					last := all[len(all)-1].At.Sub(began)
 					if most := time.Duration(c.ports)*5*time.Second + 5*time.Second; last > most {
 						t.Errorf("took %v, want at most %v: Services are not served side by side", last, most)

@@ -68,7 +68,7 @@ func (s *Source) read(ctx context.Context) error {
 			klog.FromContext(ctx).Info("The cluster identity is now readable; load balancers will be marked with it", "uid", uid)
 			s.known.UID = uid
 		}
-		return nil //nolint:nilerr // the other mark stays in use
+		return nil // on an error, the other mark stays in use
 	}
 	cluster := owner.Cluster{Name: s.Name, UID: uid}
 	for _, service := range s.Services() {
