@@ -77,7 +77,7 @@ func (w *cluster) start(ctx context.Context) error {
 		return err
 	}
 	w.Cloud.SetLatency(simulator.LatencyProfile{Read: 20 * time.Millisecond, Write: 50 * time.Millisecond})
-	w.Cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: w.settings.create, Update: 2 * time.Second, Delete: 5 * time.Second})
+	w.Cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: w.settings.create, Update: w.settings.update, Delete: 5 * time.Second})
 	if err := w.StartCluster(ctx); err != nil {
 		return err
 	}
@@ -102,7 +102,8 @@ func (w *cluster) configure() error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(w.CloudConfPath(), fmt.Appendf(text, "\n[LoadBalancer]\nmanage-security-groups=%t\n", w.settings.groups), 0o600)
+	text = fmt.Appendf(text, "\n[LoadBalancer]\nmanage-security-groups=%t\ncreate-monitor=%t\n", w.settings.groups, w.settings.monitors)
+	return os.WriteFile(w.CloudConfPath(), text, 0o600)
 }
 
 // administrate makes the client that may read the controller's pages.

@@ -20,12 +20,12 @@ import (
 
 // settings are the flags.
 type settings struct {
-	services, nodes, ports int
-	others                 cloudtest.Crowd
-	groups                 bool
-	rest, create, quiet    time.Duration
-	controller, profiles   string
-	json                   bool
+	services, nodes, ports      int
+	others                      cloudtest.Crowd
+	groups, monitors            bool
+	rest, create, update, quiet time.Duration
+	controller, profiles        string
+	json                        bool
 }
 
 func main() {
@@ -44,6 +44,7 @@ func run(ctx context.Context) error {
 	flag.IntVar(&s.nodes, "nodes", 50, "How many nodes.")
 	flag.IntVar(&s.ports, "ports", 2, "How many ports a Service has.")
 	flag.BoolVar(&s.groups, "security-groups", false, "Turn manage-security-groups on.")
+	flag.BoolVar(&s.monitors, "monitors", false, "Turn create-monitor on.")
 	flag.IntVar(&s.others.Ports, "other-ports", 0, "How many ports of others the project has.")
 	flag.IntVar(&s.others.Servers, "other-servers", 0, "How many servers of others it has.")
 	flag.IntVar(&s.others.Balancers, "other-balancers", 0, "How many load balancers of others it has.")
@@ -52,6 +53,7 @@ func run(ctx context.Context) error {
 	flag.StringVar(&s.controller, "controller", "", "The controller manager's binary; by default it is built from the source tree.")
 	flag.DurationVar(&s.rest, "rest", 10*time.Minute, "How long nothing happens.")
 	flag.DurationVar(&s.create, "create", 30*time.Second, "How long the cloud takes for a new load balancer.")
+	flag.DurationVar(&s.update, "update", 2*time.Second, "How long the cloud takes to change a load balancer.")
 	flag.StringVar(&s.profiles, "profiles", "", "A folder for a profile of the memory after each phase, and of the CPU in its first 30 seconds.")
 	flag.BoolVar(&s.json, "json", false, "Write the figures as JSON instead of a table.")
 	flag.Parse()
