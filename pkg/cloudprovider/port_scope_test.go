@@ -18,22 +18,29 @@ import (
 // crowded has enough of others for the lists of ports and servers to be narrowed.
 var crowded = setup{crowd: cloudtest.Crowd{Ports: 500, Servers: 250, Balancers: 3, FloatingIPs: 3}, config: "[LoadBalancer]\nmanage-security-groups=true"}
 
-// bytesAMinute rests for an hour and returns the size of the answers to calls with a part of a path.
-func (m *manager) bytesAMinute(path string) (bytes int) {
-	m.cloud.ResetCalls()
-	time.Sleep(time.Hour)
-	for _, call := range m.cloud.Calls() {
-		if strings.Contains(call.Path, path) {
-			bytes += call.Bytes
-		}
-	}
-	return bytes / 60
-}
-
+// Each limit is less than half of what whole lists of that kind would cost.
 func TestCrowdedProject_BytesAtRest(t *testing.T) {
-	crowded.run(t, 3, 5, func(m *manager) {
-		if got := m.bytesAMinute("/"); got > 70_000 {
-			m.t.Errorf("got %d bytes a minute, want at most 70,000: one list of the others' ports has 450,000", got)
+	s := crowded
+	s.crowd.Balancers = 210
+	s.run(t, 3, 5, func(m *manager) {
+		elsewhere := kubetest.Node(simulator.Server{Name: "elsewhere", Addresses: []string{"10.0.9.9"}})
+		elsewhere.Spec.ProviderID = "other://elsewhere" // no list will ever have its port
+		kubetest.Create(m.t, m.api.CoreV1().Nodes(), elsewhere)
+		time.Sleep(5 * time.Minute)
+
+		const minutes = 30
+		m.cloud.ResetCalls()
+		time.Sleep(minutes * time.Minute)
+		for path, most := range map[string]int{"/ports": 20_000, "/servers": 10_000, "/lbaas/": 50_000, "/": 100_000} {
+			got := 0
+			for _, call := range m.cloud.Calls() {
+				if strings.Contains(call.Path, path) {
+					got += call.Bytes
+				}
+			}
+			if got /= minutes; got > most || got == 0 {
+				m.t.Errorf("%s: got %d bytes a minute, want some, and at most %d", path, got, most)
+			}
 		}
 	})
 }

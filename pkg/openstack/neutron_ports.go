@@ -79,9 +79,9 @@ func (p *neutronPort) port() neutron.Port {
 	return out
 }
 
-// urgentAge separates two kinds of callers of Ports. One that accepts no list of this age is about to act, or misses a
-// port.
-const urgentAge = 10 * time.Second
+// urgentAge separates two kinds of callers of Ports. One that accepts no list of this age may be looking for a port
+// that nothing names yet.
+const urgentAge = 5 * time.Second
 
 // Ports implements routes.PortAPI, instances.Cloud and cloudapi.Groups. It returns all ports of the project, with
 // one exception. If the client has a scope (SetPortScope), the project has many ports outside it, and maxAge is

@@ -107,7 +107,7 @@ const CreateTimeout = 3 * time.Minute
 // balancer exists, or when no VIP port is without one.
 func (i *Inventory) AwaitCreate(ctx context.Context, name string, deadline time.Time) error {
 	for began := time.Now(); time.Now().Before(deadline); {
-		ports, err := i.cloud.Ports(ctx, min(time.Since(began), Recent))
+		ports, err := i.cloud.Ports(ctx, min(time.Since(began), Recent/2)) // only so young a list has all ports
 		if err != nil {
 			return fmt.Errorf("look for an unfinished load balancer: %w", err)
 		}
