@@ -201,6 +201,10 @@ func (r *reconcile) recordFindings(ctx context.Context, seen *observation) {
 	if b == nil {
 		return
 	}
+	if seen.parts.Failed && len(r.done) > 0 && r.undo == nil { // at once: with a dead amphora each further attempt takes ten minutes
+		r.events.Event(r.service, signals.Incomplete, b.ID, fmt.Sprintf(
+			"Load balancer %s (%s) is ACTIVE, but Octavia could not apply a change, and has left parts of it in ERROR", b.Name, b.ID))
+	}
 	if len(seen.actual.NeverCreated) > 0 {
 		if parts := strings.Join(plan.NeverCreated(seen.desired, seen.actual), ", "); parts != "" {
 			r.events.Event(r.service, signals.Incomplete, parts, fmt.Sprintf(

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/pkg/loadbalancer/readiness"
+	simulator "underlay/sandbox/openstack"
 )
 
 // servedMembers counts those to which the amphora really sends the traffic of a port.
@@ -66,6 +67,18 @@ func TestTruth_DeadAmphora(t *testing.T) {
 		pass(45 * time.Minute)
 		if wrong := w.flaw("web"); wrong != "" || w.balancer("web").ID == dead || w.shows("web") != address || !p.heard("LoadBalancerFailed") {
 			t.Errorf("want a warning, and a new load balancer at %s: %s", address, wrong)
+		}
+	})
+}
+
+// A stock Octavia tries for ten minutes to reach an amphora, for each change. The Service hears of the first that fails.
+func TestTruth_FirstFailedChangeIsReported(t *testing.T) {
+	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
+		w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Update: 2 * time.Second, Unreachable: 10 * time.Minute})
+		w.cloud.KillAmphora(w.balancer("web").ID)
+		w.join(2)
+		if pass(12 * time.Minute); !p.heard("LoadBalancerIncomplete") {
+			t.Error("want a warning that the change has failed")
 		}
 	})
 }
