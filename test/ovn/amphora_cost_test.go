@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 	"time"
 
@@ -33,8 +34,12 @@ func (c *cloud) counted(t *testing.T) *proxy.Proxy {
 	return between
 }
 
+// periodic are the reads that recur at rest, too.
+var periodic = []string{"GET /v2.0/lbaas/loadbalancers", "GET /v2.0/floatingips", "GET /v2.0/ports", "GET /v2.0/routers/{id}"}
+
 // TestAmphora_JoinCost counts all calls from the moment that the 30th node joins five Services of two
-// ports until the product is quiet. How many polls there are depends on how fast Octavia is.
+// ports until the product is quiet. How many polls and periodic reads fall into that time depends on how
+// fast Octavia is, so they are reported and not limited.
 func TestAmphora_JoinCost(t *testing.T) {
 	const nodes, services, budget = 30, 5, 35
 	c := openAmphoraCloud(t)
@@ -71,16 +76,19 @@ func TestAmphora_JoinCost(t *testing.T) {
 	before := checks()
 	quiet("the next check for drift has ended", func() bool { return checks() > before })
 
-	seen, polls, others := map[string]int{}, 0, 0
+	seen, polls, recurring, others := map[string]int{}, 0, 0, 0
 	for _, call := range between.Calls() {
-		if call.Is("GET /v2.0/lbaas/loadbalancers") && call.Query.Has("fields") {
-			polls++
-			continue
-		}
-		others++
 		seen[fmt.Sprint(call.Pattern, " ", call.Status)]++
+		switch {
+		case call.Is("GET /v2.0/lbaas/loadbalancers") && call.Query.Has("fields"):
+			polls++
+		case slices.Contains(periodic, call.Pattern):
+			recurring++
+		default:
+			others++
+		}
 	}
-	t.Logf("%d calls and %d polls: %v", others, polls, seen)
+	t.Logf("%d calls, %d periodic reads and %d polls: %v", others, recurring, polls, seen)
 	if got := between.Count(write); others > budget || got != 2*services || seen[write+" 202"] != got {
 		t.Errorf("got %d calls and %d writes of members, want at most %d, and %d writes that are accepted", others, got, budget, 2*services)
 	}
