@@ -186,9 +186,7 @@ func (r *reconcile) recordFindings(ctx context.Context, seen *observation) {
 		return
 	}
 	for _, n := range seen.notices {
-		if i := slices.IndexFunc(signals.Events, func(e telemetry.Event) bool { return e.Reason == n.Reason }); i >= 0 {
-			r.events.Event(r.service, signals.Events[i], n.Message, n.Message)
-		}
+		r.recordNotice(n.Reason, n.Message)
 	}
 	b := seen.actual.Balancer
 	if id := seen.actual.MissingID; id != "" && !seen.actual.Owned && assign.Served(r.service) {
@@ -216,6 +214,12 @@ func (r *reconcile) recordFindings(ctx context.Context, seen *observation) {
 			r.renamed = b.Name
 			klog.FromContext(ctx).Info("The load balancer was created under another --cluster-name; it keeps its name, and stays the Service's", "then", name, "now", r.cluster.Name)
 		}
+	}
+}
+
+func (r *reconcile) recordNotice(reason, message string) {
+	if i := slices.IndexFunc(signals.Events, func(e telemetry.Event) bool { return e.Reason == reason }); i >= 0 {
+		r.events.Event(r.service, signals.Events[i], message, message)
 	}
 }
 
@@ -271,10 +275,18 @@ func (r *reconcile) recordState(seen *observation, failure error) {
 		signals.CountRepair()
 		r.events.Event(r.service, signals.Repaired, steps, "Repaired: "+steps)
 	}
+	if r.localNodes() && b.Provider != tree.OVN && slices.ContainsFunc(r.done, is[plan.CreateMonitor]) && !slices.ContainsFunc(r.done, is[plan.CreateLoadBalancer]) {
+		r.recordNotice(spec.UnwatchedTraffic, "a pool has a new health monitor: until its first checks have failed, about a minute, nodes without a pod get requests, which are slow")
+	}
 	if !r.request.changed {
 		r.recordHealth(b)
 	}
 	r.recordExpiries(served)
+}
+
+// localNodes reports whether the members are nodes, of which only those with a pod answer.
+func (r *reconcile) localNodes() bool {
+	return r.service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal && !spec.UsesPodMembers(r.service)
 }
 
 // recordHealth records an event if the operating status has become bad. A new load balancer is OFFLINE until its first
@@ -283,8 +295,7 @@ func (r *reconcile) recordState(seen *observation, failure error) {
 func (r *reconcile) recordHealth(b *tree.Balancer) {
 	before := r.operating
 	r.operating = b.Operating
-	local := r.service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal && !spec.UsesPodMembers(r.service)
-	if before != b.Operating && (b.Operating == tree.Unhealthy || b.Operating == tree.Degraded && !local || b.Operating == tree.Offline && before != "") {
+	if before != b.Operating && (b.Operating == tree.Unhealthy || b.Operating == tree.Degraded && !r.localNodes() || b.Operating == tree.Offline && before != "") {
 		r.events.Event(r.service, signals.Unhealthy, string(b.Operating), fmt.Sprintf("The operating status of load balancer %s (%s) is %s", b.Name, b.ID, b.Operating))
 	}
 }

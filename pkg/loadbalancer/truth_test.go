@@ -83,6 +83,19 @@ func TestTruth_FirstFailedChangeIsReported(t *testing.T) {
 	})
 }
 
+// HAProxy counts the servers of a pool as up until it has checked them, and checks no pool that is not in use.
+func TestTruth_NewMonitorOfLocalService(t *testing.T) {
+	life(t, 2, nil, local, func(t *testing.T, w *fixture, p *process) {
+		if p.heard("UnwatchedTraffic") {
+			t.Error("got a warning for a new load balancer")
+		}
+		w.change("web", annotate("proxy-protocol", "v1"))
+		if pass(2 * time.Minute); !p.heard("UnwatchedTraffic") {
+			t.Error("want a warning that nodes without a pod get requests")
+		}
+	})
+}
+
 func TestTruth_OverwrittenStatus(t *testing.T) {
 	life(t, 1, nil, nil, func(t *testing.T, w *fixture, _ *process) {
 		s, address := w.get("web"), w.shows("web")

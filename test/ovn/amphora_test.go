@@ -27,7 +27,7 @@ var amphoraScenarios = []scenario{
 	{"a node that is excluded loses no request", excludedNode},
 	{"the readiness gate stays closed for a pod that never answers", gateOfSilentPod},
 	{"affinity outlasts a reload of HAProxy", affinityAcrossChanges},
-	{"with the Local policy nodes without a pod get no requests", localAcrossChanges},
+	{"with the Local policy nodes without a pod soon get no requests", localAcrossChanges},
 }
 
 func TestAmphora_Scenarios(t *testing.T) { runScenarios(t, amphoraScenarios) }
@@ -213,7 +213,8 @@ func affinityAcrossChanges(l *lab) {
 	}
 }
 
-// localAcrossChanges: HAProxy counts the servers of a new pool as up until it has checked them.
+// localAcrossChanges: HAProxy counts the servers of a new pool as up until it has checked them, and checks
+// no pool that is not in use. So other nodes get requests for a while, and a Warning says so.
 func localAcrossChanges(l *lab) {
 	l.addPod("local", "local", "node-2", l.nodes["node-2"].address.String())
 	l.create("local", nil, 80, 81)
@@ -227,7 +228,8 @@ func localAcrossChanges(l *lab) {
 	l.t.Logf("only the pod's node answers after %.0f s", time.Since(began).Seconds())
 	l.settled()
 
-	proxied := "node-2 for " + outsideAddress.String()
+	suffix := " for " + outsideAddress.String()
+	proxied := "node-2" + suffix
 	var watches []func(...string)
 	for _, port := range ports {
 		watches = append(watches, l.watch("while the pool of "+port.to+" is replaced", port.request))
@@ -238,9 +240,9 @@ func localAcrossChanges(l *lab) {
 	}
 	l.settled()
 	for _, only := range watches {
-		only("node-2", proxied)
+		only("node-2", proxied, "node-1"+suffix, "node-3"+suffix)
 	}
-	if got := l.events("local", corev1.EventTypeWarning); len(got) > 0 {
-		l.t.Errorf("got %q, want no Warning", got)
+	if got := l.events("local", corev1.EventTypeWarning); len(got) == 0 || !slices.Equal(got, l.events("local", "Warning UnwatchedTraffic")) {
+		l.t.Errorf("got %q, want UnwatchedTraffic and no other Warning", got)
 	}
 }
