@@ -86,6 +86,13 @@ func (w *world) keeps(n network, name string) bool {
 	if r.disturbed && wish.port != "" { // it applies to the next load balancer
 		return false
 	}
+	// The owner decides which floating IP replaces one that is off the load balancer.
+	if r.disturbed && r.shares != "" && slices.ContainsFunc(w.family(name), func(other string) bool {
+		asked := wishOf(n.service(other)).address
+		return asked != r.address && n.floatingIP(asked) != nil
+	}) {
+		return false
+	}
 	// Whoever asks for an address that a hand has set free may get it.
 	asked := slices.ContainsFunc(n.Services, func(s v1.Service) bool { return key(&s) != name && s.Spec.LoadBalancerIP == r.address })
 	return !r.disturbed || wish.address != "" && !asked || !asked && !r.forged

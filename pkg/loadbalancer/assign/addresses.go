@@ -94,12 +94,14 @@ func mentions(s *v1.Service, address string) bool {
 	return strings.Contains(spec.AskedAddress(s), address)
 }
 
-// noteAskers keeps a floating IP for the other Services that ask for it and do not have it, even if they cannot attach
-// it now.
+// noteAskers keeps a floating IP for the other Services that ask for it, or show it as guests while it is detached, even
+// if they cannot attach it now.
 func (a *assigner) noteAskers(f *tree.FloatingIP) {
 	askers := a.others(func(s *v1.Service) bool {
-		has := f.PortID != "" && len(s.Status.LoadBalancer.Ingress) > 0 && spec.ShownAddress(s) == f.Address
-		return mentions(s, f.Address) && !has && a.claimOf(s).FloatingIP == f.Address && a.mayTake(s, f)
+		if len(s.Status.LoadBalancer.Ingress) > 0 && spec.ShownAddress(s) == f.Address {
+			return f.PortID == "" && a.claimOf(s).SharedWith != ""
+		}
+		return mentions(s, f.Address) && a.claimOf(s).FloatingIP == f.Address && a.mayTake(s, f)
 	})
 	a.grant.Keep = a.grant.Keep || len(askers) > 0 && strings.HasPrefix(f.Description, owner.FloatingIPPrefix)
 	a.grant.Others = append(a.grant.Others, askers...)
@@ -125,10 +127,13 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 	named := a.balancer(spec.BalancerID(s))
 	shows := claim.Shown == address
 	switch {
-	case isGuest(identify(s), named) && (!shows || claim.SharedWith == ""), f != nil && claim.Internal:
-	case shows && asked == address && claim.SharedWith == "":
+	case f != nil && claim.Internal:
+	case shows && claim.SharedWith != "":
+		return showsAsGuest
+	case isGuest(identify(s), named):
+	case shows && asked == address:
 		return showsAndAsks
-	case shows && claim.SharedWith == "" && (f == nil || !a.Cluster.IsForeignFloatingIP(identify(s), f.Description)):
+	case shows && (f == nil || !a.Cluster.IsForeignFloatingIP(identify(s), f.Description)):
 		return showsAsOwner
 	case shows:
 		return showsAsGuest

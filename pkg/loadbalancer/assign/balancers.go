@@ -252,9 +252,9 @@ func (a *assigner) shareBalancer(b *tree.Balancer) {
 		g.Exposed = a.claim.Internal && len(others) > 0 && len(a.floatingIPsOf(b)) > 0
 	} else {
 		g.Exposed = a.claim.Internal && a.public(b)
-		bare := !a.claim.Internal && len(a.floatingIPsOf(b)) == 0
-		g.Awaited = bare && a.public(b)
-		g.Restores = bare && a.marked(b) && a.ownerService(b) == nil && a.claim.SharedWith == b.Name && a.floatingIP(a.claim.Shown) != nil
+		if !a.claim.Internal && len(a.floatingIPsOf(b)) == 0 {
+			g.Awaited, g.Restores = a.public(b), a.inherits(b)
+		}
 	}
 	// An owner that was internal until now waits for internal Services to leave. One that has lost its floating IP only
 	// waits for them to shut outside clients out.
@@ -270,6 +270,11 @@ func (a *assigner) shareBalancer(b *tree.Balancer) {
 			}
 		}
 	}
+}
+
+// inherits reports whether the Service shows a floating IP that it got as a guest of an owner that has left.
+func (a *assigner) inherits(b *tree.Balancer) bool {
+	return a.marked(b) && a.ownerService(b) == nil && a.claim.SharedWith == b.Name && a.floatingIP(a.claim.Shown) != nil
 }
 
 // departing returns the Services that share a load balancer in ERROR and are being deleted like this one, or are gone.
