@@ -267,7 +267,7 @@ func (r *reconcile) recordState(seen *observation, failure error) {
 			return slices.Contains(plan.Refs(s), c.Ref) && slices.ContainsFunc(r.done, func(s step.Step) bool { return s == step.Step(plan.StoreCertificate{PendingRef: c.PendingRef()}) })
 		})
 	})
-	switch steps := describeSteps(r.done); {
+	switch steps := plan.Describe(r.done); {
 	case len(r.done) == 0 || r.partsFailed:
 	case renewed && len(r.request.waiters) == 0:
 		r.events.Event(r.service, signals.CertificateReplaced, steps+served[0].Digest, steps)
@@ -321,16 +321,4 @@ func (r *reconcile) recordExpiries(served []tree.Certificate) {
 		}
 	}
 	r.expiries = reported
-}
-
-// describeSteps is the steps on one line, the first few of them.
-func describeSteps(steps []step.Step) string {
-	var texts []string
-	for _, s := range steps[:min(len(steps), 5)] {
-		texts = append(texts, s.String())
-	}
-	if len(steps) > len(texts) {
-		texts = append(texts, "…")
-	}
-	return strings.Join(texts, "; ")
 }

@@ -130,3 +130,15 @@ func joinTruncated(items []string, separator string) string {
 	}
 	return strings.Join(items, separator)
 }
+
+// Describe returns the steps on one line, the first few of them.
+func Describe(steps []step.Step) string {
+	var texts []string
+	for _, s := range steps[:min(len(steps), 5)] {
+		texts = append(texts, s.String())
+	}
+	if len(steps) > len(texts) {
+		texts = append(texts, "…")
+	}
+	return strings.Join(texts, "; ")
+}
