@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"underlay/test/kubetest"
@@ -167,6 +168,10 @@ func gateOfSilentPod(l *lab) {
 		s.Spec.AllocateLoadBalancerNodePorts, s.Spec.Ports[0].TargetPort = new(false), intstr.FromInt32(8081)
 	}, 80)
 	l.Until(balancerTime, "the gate of the pod that answers is open", func(context.Context) bool { return open("good") })
+	pods, ready := l.Client.CoreV1().Pods(metav1.NamespaceDefault), `{"status":{"conditions":[{"type":"Ready","status":"True","reason":""}]}}`
+	if _, err := pods.Patch(l.t.Context(), "good", types.StrategicMergePatchType, []byte(ready), metav1.PatchOptions{}, "status"); err != nil {
+		l.t.Fatal(err) // as its kubelet does
+	}
 	l.answers(l.client("direct", 80), "node-1")
 
 	const silent = 8
