@@ -240,7 +240,7 @@ func TestGateAndHealthMonitor(t *testing.T) {
 		w.start()
 		w.addPod("web-a", "10.244.0.2", readiness.Gate)
 		w.service("web", servesWeb)
-		w.untilReady("web-a", "10.244.0.2", time.Minute)
+		w.untilReady("web-a", "10.244.0.2", 90*time.Second)
 
 		w.addPod("web-b", "10.244.0.3", readiness.Gate)
 		member := ""

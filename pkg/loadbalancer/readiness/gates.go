@@ -41,6 +41,8 @@ const (
 	recheckInterval = 30 * time.Second
 	// waitingEventDelay is how long pods wait before an event says so.
 	waitingEventDelay = time.Minute
+	// maxReloadWait is for how long changes of other members make a new one wait again, so that no gate waits for ever.
+	maxReloadWait = 3 * time.Minute
 	// maxChecks bounds how many load balancers are read at the same time.
 	maxChecks = 8
 	// waiting is the index of the pods that wait, by namespace.
@@ -85,9 +87,11 @@ type Gates struct {
 
 // membership is a pod in the load balancer of one Service.
 type membership struct {
-	// since is when this process first saw it there. A new process waits again, and so never opens a gate too early.
-	since  time.Time
-	joined bool
+	// first is when this process first saw it there. A new process waits again, and so never opens a gate too early.
+	// since is the same for it among these others, the ids of all members.
+	first, since time.Time
+	others       string
+	joined       bool
 }
 
 // New returns Gates, without a call.
@@ -350,12 +354,20 @@ func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*p
 		return pods
 	}
 	ports := spec.PodPorts(spec.Input{Service: service, Config: g.options.Config, Endpoints: endpoints})
+	var ids []string
+	for _, members := range pools {
+		for _, m := range members {
+			ids = append(ids, m.ID)
+		}
+	}
+	slices.Sort(ids)
+	others := strings.Join(ids, " ")
 	var late []*pod
 	worst, pause, overdue := joined, recheckInterval, false
 	for _, p := range pods {
 		found, age := missing, time.Duration(0)
 		if err == nil {
-			found, age = g.observe(p, service, ports, pools)
+			found, age = g.observe(p, service, ports, pools, others)
 		}
 		switch {
 		case found == joined:
@@ -378,7 +390,7 @@ func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*p
 }
 
 // observe notes the state of a pod in a Service's load balancer, and returns it with the age of the pod's members.
-func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools map[string][]tree.Member) (verdict, time.Duration) {
+func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools map[string][]tree.Member, others string) (verdict, time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.members[p.UID] == nil {
@@ -386,14 +398,19 @@ func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools
 	}
 	m, known := g.members[p.UID][service.UID]
 	if !known {
-		m.since = time.Now()
+		m.first, m.since = time.Now(), time.Now()
+	}
+	// Each change reloads HAProxy, which counts a server as up again whose first check has not ended.
+	if m.others != others && !m.joined && time.Since(m.first) < maxReloadWait {
+		m.since, m.others = time.Now(), others
 	}
 	age := time.Since(m.since)
 	found := evaluateMembers(p.Name, ports, pools, age)
 	if found == missing {
 		delete(g.members[p.UID], service.UID)
 	} else {
-		g.members[p.UID][service.UID] = membership{since: m.since, joined: found == joined}
+		m.joined = found == joined
+		g.members[p.UID][service.UID] = m
 	}
 	return found, age
 }

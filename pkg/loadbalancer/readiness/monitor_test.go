@@ -1,6 +1,7 @@
 package readiness
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -27,7 +28,7 @@ func TestGate_OnlineBeforeTheFirstCheck(t *testing.T) {
 		c.addPod()
 		c.reports(tree.Online)
 		c.gates.Synced("shop", "web", nil)
-		c.want("before the monitor's result", 27*time.Second, "")
+		c.want("before the monitor's result", 38*time.Second, "")
 		c.reports(tree.Unhealthy)
 		c.want("the monitor fails", 5*time.Minute, "")
 		c.reports(tree.Online)
@@ -35,9 +36,24 @@ func TestGate_OnlineBeforeTheFirstCheck(t *testing.T) {
 	}, web("web"))
 }
 
+// A reload during a server's first check counts it as up again.
+func TestGate_ReloadsRestartTheWait(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.watch()
+		c.addPod()
+		for i := range 8 {
+			c.reports(tree.Online)
+			c.set(func() { c.members["web"][1].ID = fmt.Sprint(i) })
+			c.gates.Synced("shop", "web", nil)
+			c.want("while other members change", 20*time.Second, "")
+		}
+		c.want("once they stay", 25*time.Second, "Member")
+	}, web("web"))
+}
+
 // The pod's own age says nothing about that of its member, which a new process does not know.
 func TestGate_MonitorAfterARestart(t *testing.T) {
-	for status, wait := range map[tree.Operating]time.Duration{tree.Online: 28 * time.Second, tree.Offline: monitorTimeout} {
+	for status, wait := range map[tree.Operating]time.Duration{tree.Online: 39 * time.Second, tree.Offline: monitorTimeout} {
 		inCluster(t, func(c *cluster) {
 			c.addPod()
 			time.Sleep(time.Hour)
@@ -58,7 +74,7 @@ func TestGate_SlowMonitor(t *testing.T) {
 		c.addPod()
 		c.reports(tree.Online)
 		c.want("before three checks", 3*time.Minute, "")
-		c.want("after them", time.Minute, "Member")
+		c.want("after them", 2*time.Minute, "Member")
 		if len(c.events.Events) > 0 {
 			t.Errorf("got the event %q about a healthy pod", <-c.events.Events)
 		}

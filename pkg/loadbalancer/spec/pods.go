@@ -214,7 +214,7 @@ func PodPorts(in Input) []PodPort {
 		}
 		port := PodPort{
 			Targets: map[string][]tree.Target{}, NeedsSecret: len(p.secrets) > 0,
-			Detection: time.Duration(p.monitor.retriesDown*p.monitor.delay+p.monitor.timeout) * time.Second,
+			Detection: time.Duration(p.monitor.retriesDown*(p.monitor.delay+p.monitor.timeout)+p.monitor.delay) * time.Second,
 		}
 		for _, pod := range p.pods {
 			if pod.weight > 0 {
