@@ -49,7 +49,9 @@ func (c *Controller) sync(ctx context.Context, key string, req request) result {
 		rec = c.newRecord(listed)
 	}
 	if rec != nil && (!wanted || listed.UID != rec.service.UID) {
-		if result := c.newReconcile(rec, req, true).run(ctx); result.err != nil {
+		rec.memory.Release(func(err error) bool { return errors.Is(err, plan.ErrPostponed) }) // nobody would return to them
+		// What cannot be removed goes to a new Service of the same name, as it would after a restart.
+		if result := c.newReconcile(rec, req, true).run(ctx); result.err != nil && !wanted {
 			return result
 		}
 		c.records.forget(key)

@@ -99,7 +99,7 @@ func usersOf(b *tree.Balancer) map[string]bool {
 func (a *assigner) namesOn(b *tree.Balancer) (names []string, hasParts bool) {
 	users := usersOf(b)
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		mine := name == a.legacy || a.mayBeName(name) && (a.marked(b) && !a.ofAnotherCluster(b, name) || name == a.name && b.ID == a.named || a.membersAreNodes(b, name))
+		mine := name == a.legacy || a.mayBeName(name) && (a.marked(b) && !a.ofAnotherCluster(b, name) || name == a.name && b.ID == a.named || a.membersAreNodes(b, name) || a.membersArePods(b, name))
 		if mine {
 			names, hasParts = append(names, name), hasParts || users[name]
 		}
@@ -143,6 +143,19 @@ func membersOf(b *tree.Balancer, name string) []tree.Member {
 func (a *assigner) membersAreNodes(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
 	return len(members) > 0 && len(a.nodesAmong(b, members)) == len(members)
+}
+
+// membersArePods is membersAreNodes for pods. Clusters in other networks have the same pod CIDRs, so the load balancer
+// has to be in the subnet of the pod's node.
+func (a *assigner) membersArePods(b *tree.Balancer, name string) bool {
+	members, subnetsOf := membersOf(b, name), spec.NodeSubnets(a.Nodes, a.Ports)
+	near := func(at v1.NodeAddress) bool { return slices.Contains(subnetsOf[at.Address], b.VIP.SubnetID) }
+	return len(members) > 0 && !slices.ContainsFunc(members, func(m tree.Member) bool {
+		has := func(cidr string) bool { return (&tree.Subnet{CIDR: cidr}).Contains(m.Address) }
+		return !slices.ContainsFunc(a.Nodes, func(n *v1.Node) bool {
+			return slices.ContainsFunc(n.Spec.PodCIDRs, has) && slices.ContainsFunc(n.Status.Addresses, near)
+		})
+	})
 }
 
 // nodesAmong returns the members that are nodes of this cluster. Those of another cluster may have the same addresses
