@@ -62,7 +62,12 @@ func (w *world) node(args []string) {
 		"exclude":    change(func(n *v1.Node) { n.Labels[v1.LabelNodeExcludeBalancers] = "true" }),
 		"restore":    change(func(n *v1.Node) { untaint(n); delete(n.Labels, v1.LabelNodeExcludeBalancers) }),
 	}, what)()
-	w.unsteady[name] = true
+	// A node that drains still serves its own pods.
+	w.unsteady[name] = w.unsteady[name] || what != "drain" && what != "scale-down"
+}
+
+func draining(node *v1.Node) bool {
+	return slices.ContainsFunc(node.Spec.Taints, func(t v1.Taint) bool { return t.Key == drainTaint || t.Key == scaleTaint })
 }
 
 // joinNode boots a server, whose kubelet registers. Even nodes have the label pool=even.
@@ -113,6 +118,7 @@ func (w *world) addPod(service, node string) {
 	if s == nil || on == nil {
 		return
 	}
+	w.unsteady[on.Name] = w.unsteady[on.Name] || draining(on)
 	w.serial++
 	pod := &v1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: fmt.Sprintf("%s-%03d", s.Name, w.serial), Labels: s.Spec.Selector},

@@ -26,7 +26,7 @@ var (
 )
 
 // shortRun is how many histories a plain go test plays.
-const shortRun = 180
+const shortRun = 250
 
 // logTo is the journal of the history that is played. Histories run one after the other.
 var logTo atomic.Pointer[journal]

@@ -33,6 +33,8 @@ type generator struct {
 	// moves and edits have the weights of this history.
 	moves, edits []choice
 	alive, dead  []string
+	// style is an edit that every new Service has.
+	style string
 	// last is the Service of the last move.
 	last string
 }
@@ -86,12 +88,17 @@ func (g *generator) setUp() {
 	g.dead = slices.Clone(names)
 	g.add(g.one("amphora", "amphora", "ovn"), g.one("groups", ""), g.one("monitors", "", ""), g.one("neighbour", "", "", ""), g.one("gates", ""), g.one("lag", "", ""))
 	g.moves, g.edits = g.stress(g.allMoves()), g.stress(g.allEdits())
-	g.moves = append(g.moves, choice{6, g.create}, choice{10, g.edit}, choice{3, g.delete})
+	g.moves = append(g.moves, choice{5, g.create}, choice{9, g.edit}, choice{3, g.delete}, choice{2, g.node}, choice{2, g.loseBalancer})
 	g.edits = append(g.edits, choice{1, g.ports})
 	if g.below(3) > 0 {
 		g.add("secret shop renew")
 	}
+	g.style = g.one("", "", "", "policy=Local", "policy=Local", "members=pods", "ranges=a")
 	g.create()
+	if g.below(5) < 2 && g.born() { // a guest from the start
+		g.add("wait 30s")
+		g.add("create", g.last, g.style, "share="+g.other(), g.freePort())
+	}
 	g.add(g.one("wait 30s", "wait 30s", "wait 30s", "writes 1"))
 }
 
@@ -115,13 +122,8 @@ func (g *generator) allMoves() []choice {
 			g.add("secret", g.one("shop", "shop", "staging"), g.one("renew", "renew", "spoil", "weaken", "delete"))
 		}},
 		{3, func() { g.add("pod", g.service(), g.one("add", "replace", "remove"), node()) }},
-		{5, func() {
-			g.add("node", node(), g.one("join", "leave", "vanish", "replace", "drain", "drain", "scale-down", "exclude", "exclude", "restore"))
-		}},
+		{4, g.node},
 		{3, func() { g.add("hand", g.service(), g.one(sorted(handChanges)...)) }},
-		{2, func() {
-			g.add("hand", g.service(), g.one("delete-balancer", "delete-balancer", "detach-ip", "attach-ip"))
-		}},
 		{1, func() { g.add("router", node(), g.one("delete-route", "misroute", "delete-pairs", "add-pair")) }},
 		{1, func() {
 			g.add("break", g.service(), g.one("balancer", "listener", "pool", "member", "amphora", "next-change", "next-change", "next-create"))
@@ -160,6 +162,17 @@ func (g *generator) allEdits() []choice {
 	}
 }
 
+func (g *generator) node() {
+	what := g.one("join", "leave", "vanish", "replace", "drain", "drain", "scale-down", "exclude", "exclude", "restore")
+	g.add("node", g.one("node-0", "node-0", "node-0", "node-1", "node-2"), what) // new pods are on node-0
+}
+
+// loseBalancer takes away what several Services may depend on.
+func (g *generator) loseBalancer() {
+	g.add("hand", g.service(), g.one("delete-balancer", "delete-balancer", "detach-ip", "attach-ip"))
+	g.add(g.one("rest", "wait 1m", "wait 100ms")) // drift is found within a minute
+}
+
 // service picks a Service that should exist, and often the last one.
 func (g *generator) service() string {
 	if len(g.alive) > 0 && (!slices.Contains(g.alive, g.last) || g.below(3) > 0) {
@@ -193,11 +206,10 @@ func (g *generator) create() {
 		g.delete()
 		return
 	}
-	g.add("create", g.last)
+	g.add("create", g.last, g.style)
 	if len(g.alive) > 1 {
 		g.choose([]choice{{4, g.share}, {1, g.pin}, {3, func() {}}})
 	}
-	g.maybeEdit()
 	g.maybeEdit()
 }
 
@@ -240,9 +252,11 @@ func (g *generator) ports() {
 func (g *generator) share() {
 	g.more("share=" + g.one(g.other(), g.other(), g.other(), g.other(), g.other(), g.other(), g.one("hand", "hand", "neighbour", "")))
 	if g.below(4) > 0 {
-		g.more(fmt.Sprint("ports=", 8001+slices.Index(names, g.last)))
+		g.more(g.freePort())
 	}
 }
+
+func (g *generator) freePort() string { return fmt.Sprint("ports=", 8001+slices.Index(names, g.last)) }
 
 func (g *generator) pin() {
 	g.more("pin=" + g.one(g.last, g.last, g.other(), g.one(names...), "spare", "spare", g.one("private", "neighbour", ""), ""))

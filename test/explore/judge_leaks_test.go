@@ -47,11 +47,17 @@ func (w *world) orphan(service, kind, id string) *breach {
 
 func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *breach {
 	owner := serviceIn(b.Name)
+	// On a hand-made load balancer, only a Service proves that something is of this cluster, by its members or its
+	// annotation.
+	provable := func(name string) bool {
+		s, hasMembers := n.service(name), func(p simulator.PoolState) bool { return len(p.Members) > 0 }
+		return !w.foreign[b.ID] || wishOf(s).served && s.Annotations[idKey] == b.ID || !w.unwatched[name] && slices.ContainsFunc(partsOf(name, b).Pools, hasMembers)
+	}
 	for _, l := range b.Listeners {
 		name := holder(&l)
 		s := n.service(name)
 		switch {
-		case w.foreign[l.ID]:
+		case w.foreign[l.ID] || !provable(name):
 		case !n.wants(name):
 			if fault := w.orphan(name, "listener", l.ID); fault != nil {
 				return fault
@@ -63,11 +69,6 @@ func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *b
 	}
 	if b.ProvisioningStatus == "ERROR" || w.limited {
 		return nil
-	}
-	// On a hand-made load balancer, only members or the annotation prove that something is of this cluster.
-	provable := func(name string) bool {
-		s, hasMembers := n.service(name), func(p simulator.PoolState) bool { return len(p.Members) > 0 }
-		return !w.foreign[b.ID] || s != nil && s.Annotations[idKey] == b.ID || slices.ContainsFunc(partsOf(name, b).Pools, hasMembers)
 	}
 	for _, p := range b.Pools {
 		used := slices.ContainsFunc(b.Listeners, func(l simulator.ListenerState) bool { return l.DefaultPoolID == p.ID })
@@ -150,8 +151,8 @@ func (w *world) judgeCertificateLeaks(n network) *breach {
 		if name == "" || used {
 			continue
 		}
-		// A Service that waits may have its certificate ready.
-		if spare[name]++; n.wants(name) && spare[name] <= 2 && len(w.obstacles(n, n.service(name))) > 0 {
+		// A Service that waits may have its certificate ready. One whose ciphers are refused keeps each until one is served.
+		if spare[name]++; n.wants(name) && (spare[name] <= 2 || wishOf(n.service(name)).badCiphers) && len(w.obstacles(n, n.service(name))) > 0 {
 			continue
 		}
 		if fault := w.orphan(name, "certificate", path.Base(secret.Ref)); fault != nil {

@@ -56,7 +56,7 @@ func (w *world) judgeServed(n network, s *v1.Service, obstacles obstacles) *brea
 		return newBreach("Progress", "%s shows no address", name)
 	case b == nil:
 		return newBreach("Address", "%s shows %s, where no load balancer is", name, address)
-	case failed(partsOf(name, b)) != "" && !obstacles.block(changes):
+	case failed(partsOf(name, b)) != "" && !all(wish.ports, obstacles.freeze):
 		return newBreach("Progress", "%s of %s stays in ERROR", failed(partsOf(name, b)), name)
 	}
 	if fault := w.judgeAddress(n, s, b); fault != nil && !obstacles.block(placement, changes) {
@@ -196,12 +196,12 @@ func (w *world) backends(n network, s *v1.Service) backends {
 		b.may = b.must
 		return b
 	}
-	var draining []string
+	var drained []string
 	for _, node := range w.eligible(n, s) {
 		serves := !wish.local || n.HasPod(node.Name, s)
 		b.some = b.some || serves
-		if slices.ContainsFunc(node.Spec.Taints, func(t v1.Taint) bool { return t.Key == drainTaint || t.Key == scaleTaint }) {
-			draining = append(draining, node.Name)
+		if draining(&node) && (!wish.local || !serves) {
+			drained = append(drained, node.Name)
 			continue
 		}
 		if b.may = append(b.may, node.Name); serves {
@@ -209,7 +209,7 @@ func (w *world) backends(n network, s *v1.Service) backends {
 		}
 	}
 	if wish.local || len(b.may) == 0 {
-		b.may = append(b.may, draining...)
+		b.may = append(b.may, drained...)
 	}
 	return b
 }

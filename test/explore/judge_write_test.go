@@ -86,15 +86,17 @@ func (w *world) keeps(n network, name string) bool {
 	if r.disturbed && wish.port != "" { // it applies to the next load balancer
 		return false
 	}
-	// The owner decides which floating IP replaces one that is off the load balancer.
+	// The owner decides which floating IP, if any, replaces one that is off the load balancer.
 	if r.disturbed && r.shares != "" && slices.ContainsFunc(w.family(name), func(other string) bool {
-		asked := wishOf(n.service(other)).address
-		return asked != r.address && n.floatingIP(asked) != nil
+		wish := wishOf(n.service(other))
+		return wish.internal && public(r.address) || wish.address != r.address && n.floatingIP(wish.address) != nil
 	}) {
 		return false
 	}
 	// Whoever asks for an address that a hand has set free may get it.
-	asked := slices.ContainsFunc(n.Services, func(s v1.Service) bool { return key(&s) != name && s.Spec.LoadBalancerIP == r.address })
+	asked := slices.ContainsFunc(n.Services, func(s v1.Service) bool {
+		return key(&s) != name && s.Spec.LoadBalancerIP == r.address && (!w.related(name, key(&s)) || shown(&s) != r.address && r.shares != "")
+	})
 	return !r.disturbed || wish.address != "" && !asked || !asked && !r.forged
 }
 
@@ -114,7 +116,7 @@ func (w *world) judgeClosed(before, after network) *breach {
 		}
 		l, now := listenerAt(b, f.Protocol, f.Port), wishOf(before.service(f.service))
 		unchanged := func(wish wish) bool {
-			return wish.uid == now.uid && wish.admits(f.Packet) && wish.selector == now.selector && wish.listener(f.Protocol, f.Port, w.ovn) == l.Protocol
+			return wish.uid == now.uid && wish.admits(f.Packet) && wish.selector == now.selector && (wish.local == now.local || find(before.Nodes, draining) == nil) && wish.listener(f.Protocol, f.Port, w.ovn) == l.Protocol
 		}
 		// The Service must have something else to be served by.
 		steady := func(p packet.Path) bool {

@@ -72,7 +72,11 @@ func (w *world) mistakes(s *v1.Service) obstacles {
 	return all
 }
 
-func (w *world) invalid(s *v1.Service) bool { return wishOf(s).served && len(w.mistakes(s)) > 0 }
+// invalid reports whether a Service has a mistake, or is new and has source ranges that the provider cannot enforce.
+func (w *world) invalid(s *v1.Service) bool {
+	wish := wishOf(s)
+	return wish.served && (len(w.mistakes(s)) > 0 || w.ovn && !w.groups && len(wish.ranges) > 0 && shown(s) == "")
+}
 
 // obstacles returns all that stands in the way of a Service now.
 func (w *world) obstacles(n network, s *v1.Service) obstacles {
@@ -141,7 +145,11 @@ func (w *world) sharingObstacles(n network, s *v1.Service, b *simulator.LoadBala
 	internal := slices.ContainsFunc(others, func(other string) bool { return wishOf(n.service(other)).internal })
 	all.add(internal && !wish.internal && n.floatingIPOf(b) == nil, placement, "internal")
 	for _, port := range wish.ports {
-		if l := listenerAt(b, port.Protocol, int(port.Port)); l != nil && !holds(name, l) {
+		l := listenerAt(b, port.Protocol, int(port.Port))
+		wanted := func(other string) bool {
+			return other != name && wishOf(n.service(other)).served && wishOf(n.service(other)).has(port.Protocol, int(port.Port))
+		}
+		if l != nil && !holds(name, l) || l == nil && !owner && slices.ContainsFunc(w.family(name), wanted) {
 			// Who cannot have one of its ports need not move to the load balancer.
 			*all = append(*all, obstacle{onePort, port.Port, []string{fmt.Sprint(port.Port)}})
 			all.add(len(partsOf(name, b).Listeners) == 0, changes, fmt.Sprint(port.Port))
@@ -153,7 +161,7 @@ func (w *world) sharingObstacles(n network, s *v1.Service, b *simulator.LoadBala
 func (w *world) addressObstacles(n network, s *v1.Service, b *simulator.LoadBalancerState, all *obstacles) {
 	name, wish := key(s), wishOf(s)
 	user := find(n.Balancers, func(other *simulator.LoadBalancerState) bool { return other.VIPPortID == w.made.port })
-	all.add(wish.port != "" && user != nil && user != b, changes, "port")
+	all.add(wish.port != "" && user != nil && (user != b || len(partsOf(name, user).Listeners) == 0 && serviceIn(user.Name) != name), changes, "port")
 	all.add(w.ovn && !wish.internal && (wish.port != "" || user != nil && user == b), placement, "port")
 	all.add(wish.port != "" && wish.internal && wish.address != "", changes, "port", wish.address)
 	if wish.address == "" || wish.address == shown(s) || wish.internal == public(wish.address) {
@@ -168,6 +176,11 @@ func (w *world) addressObstacles(n network, s *v1.Service, b *simulator.LoadBala
 	default:
 		shared := b != nil && (serviceIn(b.Name) != name || len(tenants(b, name)) > 0)
 		theirs := wish.address == shown(&w.made.neighbour)
+		rival := find(n.Services, func(other *v1.Service) bool {
+			return key(other) != name && wishOf(other).served && other.Spec.LoadBalancerIP == wish.address && !s.CreationTimestamp.Before(&other.CreationTimestamp)
+		})
+		// A rival that could attach the address has done so at a rest.
+		all.add(rival != nil && len(w.family(key(rival))) > 1, placement, wish.address)
 		all.add(ip == nil || ip.PortID != "" && (b == nil || ip.PortID != b.VIPPortID) || shared || theirs, placement, wish.address)
 	}
 }
