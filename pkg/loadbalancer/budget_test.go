@@ -40,7 +40,7 @@ func TestBudgets(t *testing.T) {
 				w.service("web", nil, ports(p)...)
 				w.settle(time.Minute)
 				pass(20 * time.Second)
-				w.budget(8 + p + resync) // with the call that our own annotations cause
+				w.budget(8 + resync) // with the call that our own annotations cause
 
 				for range 3 {
 					w.cloud.ResetCalls()
@@ -140,7 +140,7 @@ func TestRestartWithinBudget(t *testing.T) {
 				w.cloud.ResetCalls()
 				process = w.start()
 				pass(time.Minute)
-				w.budget(8 + 2*services + resync)
+				w.budget(8 + 2*services + resync + census)
 				w.readOnly()
 				process.end()
 			})
@@ -208,3 +208,6 @@ func (w *fixture) readOnly() {
 func (w *fixture) writes() []string {
 	return slices.DeleteFunc(w.calls(), func(call string) bool { return strings.HasPrefix(call, "GET ") })
 }
+
+// census is the list of certificates that the first resync of a process makes.
+const census = 1

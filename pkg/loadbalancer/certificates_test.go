@@ -195,6 +195,8 @@ func TestTheOldCertificateStaysUntilOctaviaIsDone(t *testing.T) {
 
 func TestCertificatesCostNothingAtRest(t *testing.T) {
 	tlsLife(t, func(t *testing.T, w *fixture, p *process) {
+		pass(time.Minute)
+		w.cloud.ResetCalls()
 		pass(time.Hour)
 		if calls := atBarbican(w.allCalls()); len(calls) > 0 {
 			t.Errorf("at rest: got %v, want nothing", calls)
@@ -203,8 +205,8 @@ func TestCertificatesCostNothingAtRest(t *testing.T) {
 		w.cloud.ResetCalls()
 		p = w.start()
 		pass(time.Hour)
-		if calls := atBarbican(w.allCalls()); len(calls) != 1 || !strings.HasPrefix(calls[0], "GET ") {
-			t.Errorf("after a restart: got %v, want one list", calls)
+		if calls := atBarbican(w.allCalls()); len(calls) != 1+census {
+			t.Errorf("after a restart: got %v, want the Service's list and the cluster's", calls)
 		}
 		w.readOnly()
 		p.end()

@@ -24,6 +24,7 @@ import (
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/identity"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/readiness"
@@ -69,6 +70,7 @@ type Controller struct {
 	// locks are held while a Service asks for an address or writes a load balancer, in this order.
 	locks    keylock.Locks
 	records  records
+	census   certificates.Census
 	gates    *readiness.Gates
 	events   *telemetry.DedupRecorder
 	identity *identity.Source
@@ -93,6 +95,7 @@ func New(api Cloud, kube kubernetes.Interface, readUID func(context.Context) (st
 		options: o, kubernetes: kube, listNodes: nodes, listServices: services,
 		inventory:    inventory.New(api),
 		events:       telemetry.NewDedupRecorder(o.Events, telemetry.EventLifetime),
+		census:       certificates.Census{Barbican: o.Certificates},
 		nodesChanged: make(chan struct{}, 1),
 	}
 	c.identity = &identity.Source{Name: o.ClusterName, ReadUID: readUID, Services: services, Inventory: c.inventory}

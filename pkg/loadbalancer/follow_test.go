@@ -72,7 +72,7 @@ func TestARefusedServiceThatIsNewCostsNothing(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.service("api", annotate("connection-limit", "1k"))
 		pass(2 * time.Minute)
-		w.budget(2 * resync)
+		w.budget(2*resync + census)
 	})
 }
 

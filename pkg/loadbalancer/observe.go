@@ -1,6 +1,7 @@
 package loadbalancer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -199,6 +200,7 @@ func (seen *observation) restrict(confined bool, shown string) {
 			ip.BlockedReason = g.Taken
 		}
 	}
+	seen.desired.KnownAddress = cmp.Or(seen.desired.KnownAddress, g.GuestAddress)
 	want.Listeners = slices.DeleteFunc(want.Listeners, func(l tree.Listener) bool {
 		if holder := g.Reserved[l.Key()]; holder != "" {
 			seen.denied = cloud.Join(seen.denied, &plan.ConflictError{Key: l.Key(), Balancer: b.Name, Holders: []string{holder}})

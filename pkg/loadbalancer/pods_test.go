@@ -97,7 +97,7 @@ func TestPodsServeWithoutNodePorts(t *testing.T) {
 			if writes := w.writes(); len(writes) > 1 {
 				t.Errorf("%s: got %d writes, want one: %v", step.what, len(writes), writes)
 			}
-			w.budget(6 + resync)
+			w.budget(6 + resync + census)
 		}
 
 		p.end()

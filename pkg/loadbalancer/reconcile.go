@@ -131,7 +131,7 @@ func (r *reconcile) converge(ctx context.Context) (*observation, error) {
 		steps, failure := r.decide(ctx, seen)
 		pending, partsPending := seen.pending(steps)
 		switch {
-		case r.since.Before(r.request.since) && (failure != nil || !plan.Routine(steps)):
+		case r.since.Before(r.request.since) && (failure != nil || r.leaving || !plan.Routine(steps)):
 			r.since = r.request.since // somebody may just have made what the Service names
 		case pending != "" || partsPending:
 			err, round = r.wait(ctx, seen, pending), round-1
@@ -323,7 +323,7 @@ func (r *reconcile) apply(ctx context.Context, seen *observation, steps []step.S
 	r.recordRepair(seen, steps)
 	job := apply.Job{Actual: &seen.actual, Steps: steps, Certificates: &r.certificates, Obsolete: func() bool {
 		listed := r.lookUp(keyOf(r.service))
-		return !r.leaving && listed != r.listed && (listed == nil || differs(r.service, listed))
+		return !r.leaving && listed != r.listed && (listed == nil || spec.Differs(r.service, listed))
 	}}
 	r.prepareCreate(&job)
 	return r.note(ctx, seen, steps, r.applier.Run(ctx, job))

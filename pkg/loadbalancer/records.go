@@ -2,7 +2,6 @@ package loadbalancer
 
 import (
 	"maps"
-	"reflect"
 	"slices"
 	"sync"
 
@@ -83,7 +82,7 @@ func (r *records) summaries() []summary {
 
 func (c *Controller) newRecord(service *v1.Service) *record {
 	rec := &record{service: service, listed: service}
-	rec.certificates = certificates.Set{Barbican: c.options.Certificates, Secrets: c.options.Secrets, Service: ownerOf(service), Memory: &rec.memory}
+	rec.certificates = certificates.Set{Barbican: c.options.Certificates, Secrets: c.options.Secrets, Census: &c.census, Service: ownerOf(service), Memory: &rec.memory}
 	return rec
 }
 
@@ -93,21 +92,9 @@ func (rec *record) follow(listed *v1.Service) (changed bool) {
 	if listed == rec.listed {
 		return false
 	}
-	if changed = differs(rec.service, listed); changed {
+	if changed = spec.Differs(rec.service, listed); changed {
 		rec.memory.Release(func(error) bool { return true })
 	}
 	rec.service, rec.listed = listed, listed
 	return changed
-}
-
-// differs reports whether two versions of a Service ask for different things.
-func differs(a, b *v1.Service) bool {
-	asked := func(s *v1.Service) map[string]string {
-		all := map[string]string{}
-		maps.Copy(all, s.Annotations)
-		delete(all, spec.LoadBalancerAddress)
-		delete(all, spec.LoadBalancerSettings)
-		return all
-	}
-	return a.UID != b.UID || (a.DeletionTimestamp == nil) != (b.DeletionTimestamp == nil) || !reflect.DeepEqual(a.Spec, b.Spec) || !maps.Equal(asked(a), asked(b))
 }

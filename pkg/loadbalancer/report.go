@@ -91,6 +91,9 @@ func (r *reconcile) publish(ctx context.Context, seen *observation, failure erro
 	}
 	if seen.grant.Refused != nil && len(status.Ingress) == 0 && len(r.service.Status.LoadBalancer.Ingress) > 0 {
 		patch.annotate(r.service, spec.LoadBalancerAddress, nil) // with it and without a status, it would pass for a copy
+		if seen.actual.MissingID != "" && !seen.grant.Guest {
+			patch.annotate(r.service, spec.LoadBalancerID, nil) // and with this alone, for a request to share
+		}
 	}
 	switch err := r.patch(ctx, &patch); {
 	case apierrors.IsConflict(err):
@@ -126,7 +129,7 @@ func (r *reconcile) removeAnnotations(ctx context.Context, seen *observation) er
 	var patch servicePatch
 	patch.annotate(r.service, spec.LoadBalancerAddress, nil)
 	patch.annotate(r.service, spec.LoadBalancerSettings, nil)
-	if seen.actual.Owned || seen.actual.MissingID != "" {
+	if seen.actual.Owned || seen.actual.MissingID != "" || seen.grant.Copied {
 		patch.annotate(r.service, spec.LoadBalancerID, nil)
 	}
 	return r.patch(ctx, &patch)

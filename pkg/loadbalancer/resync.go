@@ -3,6 +3,7 @@ package loadbalancer
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -106,13 +107,14 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 			return reported, fmt.Errorf("list security groups: %w", err)
 		}
 	}
+	stored := c.census.Take(ctx, cluster, slices.ContainsFunc(slices.Collect(maps.Keys(reported)), func(o assign.Orphan) bool { return o.Kind == assign.OrphanCertificate }))
 	services := slices.Clone(c.listServices())
 	var served []signals.Served
 	for _, s := range c.records.summaries() {
 		services = append(services, s.service) // one that has just gone is being cleaned up
 		served = append(served, signals.Served{Service: ownerOf(s.service), BalancerID: s.balancerID, Certificates: s.certificates})
 	}
-	orphans := assign.Orphans(cluster, services, assign.Objects{Balancers: values(balancers), FloatingIPs: values(addresses), Groups: values(groups)})
+	orphans := assign.Orphans(cluster, services, assign.Objects{Balancers: values(balancers), FloatingIPs: values(addresses), Groups: values(groups), Certificates: stored})
 	all := map[assign.Orphan]bool{}
 	for _, orphan := range orphans {
 		if all[orphan] = true; !reported[orphan] {

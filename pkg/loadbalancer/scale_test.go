@@ -28,7 +28,7 @@ func TestFiveHundredServicesOnFiftyNodes(t *testing.T) {
 		}
 		w.settle(5 * time.Minute)
 		pass(30 * time.Second)
-		w.spent("all made", 2*services+services*ports+lists, 2*services) // the load balancer and its floating IP
+		w.spent("all made", 2*services+lists, 2*services) // the load balancer and its floating IP
 
 		w.cloud.ResetCalls()
 		pass(4 * time.Minute)

@@ -67,7 +67,7 @@ func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *b
 			return newBreach("No leak", "%s does not use its listener %s", name, l.ID)
 		}
 	}
-	if b.ProvisioningStatus == "ERROR" || w.limited {
+	if w.stuck(b) || w.limited {
 		return nil
 	}
 	for _, p := range b.Pools {
@@ -78,8 +78,8 @@ func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *b
 	}
 	for _, tag := range b.Tags {
 		name := serviceIn(tag)
-		// A Service that became invalid while it joined stays where it was then.
-		if name != "" && name != owner && provable(name) && len(partsOf(name, b).Listeners) == 0 && !w.invalid(n.service(name)) && !w.unwatched[name] && !w.waitsOn(n, name, b) {
+		// A Service that became invalid while it joined stays where it was then. One whose ciphers are refused tries on.
+		if wish := wishOf(n.service(name)); name != "" && !(wish.served && wish.badCiphers) && name != owner && provable(name) && len(partsOf(name, b).Listeners) == 0 && !w.invalid(n.service(name)) && !w.unwatched[name] && !w.waitsOn(n, name, b) {
 			return newBreach("Isolation", "%s has no listener on %s, and has tagged it", name, b.Name)
 		}
 	}
@@ -108,7 +108,9 @@ func describedService(text string) string {
 func (w *world) judgeNeutronLeaks(n network) *breach {
 	for _, ip := range n.FloatingIPs {
 		name := describedService(ip.Description)
-		asked := slices.ContainsFunc(n.Services, func(s v1.Service) bool { return s.Spec.LoadBalancerIP == ip.Address && wishOf(&s).served })
+		asked := slices.ContainsFunc(n.Services, func(s v1.Service) bool {
+			return wishOf(&s).served && (s.Spec.LoadBalancerIP == ip.Address || shown(&s) == ip.Address && len(w.obstacles(n, &s)) > 0)
+		})
 		s := n.service(name)
 		waits := wishOf(s).served && (s.Annotations[keepKey] == "true" || len(w.obstacles(n, s)) > 0)
 		if w.foreign[ip.ID] || n.balancerAt(ip.Address) != nil || strings.Contains(ip.Description, " kept ") || asked || waits {

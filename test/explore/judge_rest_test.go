@@ -124,8 +124,9 @@ func (w *world) expectQuiet(promise, when string, do func(), d time.Duration) {
 			return
 		}
 		// What Octavia accepts and HAProxy refuses is written, and taken back, at each attempt.
+		// So is what a dead amphora does not take, where nobody may replace it.
 		tries := slices.ContainsFunc(w.cluster().Services, func(s v1.Service) bool { return wishOf(&s).badCiphers })
-		if tries {
+		if tries || slices.ContainsFunc(w.network().Balancers, func(b simulator.LoadBalancerState) bool { return w.dead[b.ID] && w.stuck(&b) }) {
 			return
 		}
 		if w.writes > writes {
@@ -175,7 +176,7 @@ func (w *world) judgeOpen(n network) *breach {
 			continue
 		}
 		if f.From != insider && !wishOf(s).admits(f.Packet) {
-			if !w.cannotClose(n, f) && n.balancerAt(f.To).ProvisioningStatus != "ERROR" {
+			if !w.cannotClose(n, f) && !w.stuck(n.balancerAt(f.To)) {
 				return newBreach("Exposure", "at rest, %s is open", f)
 			}
 			if len(w.warnings[s.UID]) == 0 {
@@ -191,8 +192,12 @@ func (w *world) judgeOpen(n network) *breach {
 	return nil
 }
 
-// judgeRoutes: the pods of each node are reached, and no route or pair outlives its node.
+// judgeRoutes: the pods of each node are reached, and no route or pair outlives its node. Without any node, nothing
+// tells which router is the cluster's.
 func (w *world) judgeRoutes(n network) *breach {
+	if len(n.Nodes) == 0 {
+		return nil
+	}
 	for _, node := range n.Nodes {
 		if ok, lost := n.routed(&node); !ok {
 			return newBreach("Progress", "the pods of %s are not reached: %s", node.Name, lost)

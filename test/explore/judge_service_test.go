@@ -16,7 +16,7 @@ func (w *world) judgeService(n network, s *v1.Service) *breach {
 	name, wish := key(s), wishOf(s)
 	if !wish.served {
 		b := n.balancer(s.Annotations[idKey])
-		if s.DeletionTimestamp != nil && (b == nil || b.ProvisioningStatus != "ERROR" || len(w.warnings[s.UID]) == 0) {
+		if s.DeletionTimestamp != nil && (!w.stuck(b) || len(w.warnings[s.UID]) == 0) {
 			return newBreach("Progress", "%s is not deleted", name)
 		}
 		return nil

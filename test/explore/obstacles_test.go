@@ -120,6 +120,11 @@ func (w *world) obstacles(n network, s *v1.Service) obstacles {
 	return all
 }
 
+// stuck reports whether a load balancer (nil: none) shows that it takes no change until it is failed over or replaced.
+func (w *world) stuck(b *simulator.LoadBalancerState) bool {
+	return b != nil && (b.ProvisioningStatus == "ERROR" || w.dead[b.ID] && failed(b) != "")
+}
+
 // tenants returns the other Services that have listeners on a load balancer.
 func tenants(b *simulator.LoadBalancerState, except string) []string {
 	var names []string
@@ -135,8 +140,8 @@ func (w *world) sharingObstacles(n network, s *v1.Service, b *simulator.LoadBala
 	name, wish := key(s), wishOf(s)
 	owner, others := serviceIn(b.Name) == name, tenants(b, name)
 	// A member of the project may not fail a load balancer over, and one that others use is not deleted for a repair.
-	shared := slices.ContainsFunc(b.Tags, func(tag string) bool { return serviceIn(tag) != "" && serviceIn(tag) != name })
-	all.add(b.ProvisioningStatus == "ERROR" && (!owner || shared), everything, "ERROR")
+	shared := slices.ContainsFunc(b.Tags, func(tag string) bool { return serviceIn(tag) != "" && serviceIn(tag) != name }) || len(others) > 0
+	all.add(w.stuck(b) && (!owner || shared), everything, "ERROR")
 	all.add(len(others) >= maxShared-1 && len(partsOf(name, b).Listeners) == 0, changes, "max-shared-lb")
 	all.add(wish.internal && n.floatingIPOf(b) != nil, changes, "internal")
 	if o := n.service(serviceIn(b.Name)); !owner && wishOf(o).served && !wishOf(o).internal && n.floatingIPOf(b) == nil {
@@ -174,8 +179,12 @@ func (w *world) addressObstacles(n network, s *v1.Service, b *simulator.LoadBala
 		all.add(b != nil, placement, wish.address)
 		all.add(taken != nil, changes, wish.address, "409")
 	default:
-		shared := b != nil && (serviceIn(b.Name) != name || len(tenants(b, name)) > 0)
-		theirs := wish.address == shown(&w.made.neighbour)
+		shared := b != nil && (serviceIn(b.Name) != name || len(tenants(b, name)) > 0 || slices.ContainsFunc(w.family(name), func(other string) bool {
+			return other != name && w.waitsOn(n, other, b)
+		}))
+		theirs := wish.address == shown(&w.made.neighbour) || slices.ContainsFunc(n.Services, func(other v1.Service) bool {
+			return shown(&other) == wish.address && wishOf(&other).served
+		})
 		rival := find(n.Services, func(other *v1.Service) bool {
 			return key(other) != name && wishOf(other).served && other.Spec.LoadBalancerIP == wish.address && !s.CreationTimestamp.Before(&other.CreationTimestamp)
 		})

@@ -135,6 +135,8 @@ func (r *run) needsVerification(last, next step.Step) bool {
 	switch s := next.(type) {
 	case plan.DeleteListener, plan.DeletePool, plan.DeleteLoadBalancer:
 		return r.added
+	case plan.UpdateLoadBalancer:
+		return r.wrote
 	case plan.UpdateListener:
 		return r.added && s.Pool != nil
 	case plan.SetPortGroups:

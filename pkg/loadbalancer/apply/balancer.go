@@ -125,7 +125,7 @@ func (r *run) createBalancer(ctx context.Context, desired tree.Balancer) error {
 	if err != nil {
 		return err
 	}
-	r.Inventory.Put(created)
+	r.Inventory.Created(created)
 	r.balancer, r.target, r.added = &created, created.ID, true
 	r.ended = populated && len(desired.Listeners) == 0
 	for i := range created.Listeners {

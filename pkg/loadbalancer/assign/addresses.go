@@ -27,6 +27,13 @@ func (a *assigner) grantAddresses() {
 	for i := range g.Former {
 		ports = append(ports, g.Former[i].Public().PortID)
 	}
+	if g.Owned && !a.leaving && a.claim.Shown == "" && !a.claim.Internal {
+		for _, s := range a.others(func(s *v1.Service) bool {
+			return spec.BalancerID(s) == g.Balancer.ID && a.floatingIP(spec.ShownAddress(s)) != nil
+		}) {
+			g.GuestAddress = spec.ShownAddress(s)
+		}
+	}
 	for _, f := range a.FloatingIPs {
 		attached := f.PortID != "" && slices.Contains(ports, f.PortID)
 		switch {
@@ -35,6 +42,8 @@ func (a *assigner) grantAddresses() {
 			a.noteAskers(f)
 		case g.Balancer == nil && g.Refused != nil:
 		case a.leaving && a.balancerOnPort(f.PortID) != nil: // it serves others, even if the Service names that port
+		case f.Address == g.GuestAddress && f.PortID == "" && spec.BalancerID(cmp.Or(a.holder(f.Address, f), a.service)) == g.Balancer.ID:
+			g.FloatingIPs, g.Keep = append(g.FloatingIPs, *f), true
 		case f.Address == a.claim.FloatingIP || f.Address == a.claim.Shown || a.described(a.who, f):
 			a.grantFloatingIP(f)
 		}

@@ -48,6 +48,8 @@ type Grant struct {
 	Refused error
 	// Unproven have its name, but nothing proves that they are this cluster's. They are left alone.
 	Unproven []*tree.Balancer
+	// Guest: it shared a load balancer at its last reconcile. Copied: the one that it names came with another's manifest.
+	Guest, Copied bool
 	// Outside: it stays on a load balancer that restrict=sharing would not let it join.
 	Outside bool
 	// Exposed: it is internal, and its load balancer has a floating IP that it may not remove.
@@ -56,6 +58,8 @@ type Grant struct {
 	Reserved map[tree.Key]string
 	// Withheld is why no floating IP may be attached, Taken why the one that it asks for is not its to have; or "".
 	Withheld, Taken string
+	// GuestAddress is the floating IP that the guests of its load balancer show, while it shows none itself; or "".
+	GuestAddress string
 	// Keep: another Service asks for its floating IP, which is therefore not released.
 	Keep bool
 	// Lost: the address that it shows is not its own any more. Awaited: it is, but another Service has to restore it.
@@ -135,6 +139,7 @@ func NeedsProof(in *Input) bool {
 func Of(in *Input, service *v1.Service, leaving bool) Grant {
 	a := newAssigner(in, service)
 	a.claim, a.leaving = a.claimOf(service), leaving
+	a.grant.Guest = a.claim.SharedWith != ""
 	a.chooseBalancer()
 	if b := a.grant.Balancer; b != nil && leaving {
 		a.grant.Departing = a.departing(b)

@@ -265,7 +265,8 @@ func TestOf_Admission(t *testing.T) {
 		"copy with a port of it":   {"api", changes{apiIsCopy, apiAt80}, "", ""},
 		"copy with its name":       {"api", changes{apiIsCopy, apiElsewhere, func(s *scene) { s.api.Name = "web" }}, "", ""},
 		"VIP port of another":      {"api", changes{apiNamesPort}, "", "is the VIP port of"},
-		"VIP port that is free":    {"api", changes{apiNamesPort, func(s *scene) { s.Balancers = nil }}, "ip", ""},
+		"VIP port that is free":    {"api", changes{apiNamesPort, webNoStatus, func(s *scene) { s.Balancers = nil }}, "ip", ""},
+		"VIP port with an address": {"api", changes{apiNamesPort, func(s *scene) { s.Balancers = nil }}, "", "has the address of Service shop/web"},
 	})
 }
 

@@ -32,14 +32,14 @@ import (
 func (a *assigner) chooseBalancer() {
 	g, used := &a.grant, a.findUsed()
 	if wanted := a.wantedBalancer(used); wanted != nil && wanted != g.Balancer {
-		if err := a.admit(wanted); err == nil {
+		if err := a.admit(wanted, used); err == nil {
 			g.Balancer, g.Owned = wanted, false
 		} else {
 			g.Refused = fmt.Errorf("load balancer %s cannot be shared: %w", text.Short(label(wanted)), err)
 		}
 	}
 	for _, b := range used {
-		if _, hasParts := a.namesOn(b); g.Balancer == nil && g.Refused != nil && hasParts && a.admit(b) == nil {
+		if _, hasParts := a.namesOn(b); g.Balancer == nil && g.Refused != nil && hasParts && a.admit(b, nil) == nil {
 			g.Balancer = b // it stays where it is
 		}
 		if b != g.Balancer {
@@ -47,10 +47,28 @@ func (a *assigner) chooseBalancer() {
 		}
 	}
 	if g.Balancer == nil && g.Refused == nil && !a.leaving && a.claim.PortID != "" {
-		if b := a.balancerOnPort(a.claim.PortID); b != nil && !slices.Contains(used, a.Trees[b.ID]) {
-			g.Refused = fmt.Errorf("port %s is the VIP port of load balancer %s; name a free port", a.claim.PortID, text.Short(label(b)))
-		}
+		g.Refused = a.admitToPort(used)
 	}
+}
+
+// admitToPort returns why the Service may not create its load balancer on the port that it names. One that has lost its
+// load balancer is still the port of those who show its address.
+func (a *assigner) admitToPort(used []*tree.Balancer) error {
+	port := a.claim.PortID
+	if b := a.balancerOnPort(port); b != nil && !slices.Contains(used, a.Trees[b.ID]) {
+		return fmt.Errorf("port %s is the VIP port of load balancer %s; name a free port", port, text.Short(label(b)))
+	}
+	holders := a.others(func(s *v1.Service) bool {
+		if len(s.Status.LoadBalancer.Ingress) == 0 || spec.ShownAddress(s) == a.claim.Shown || a.balancer(spec.BalancerID(s)) != nil {
+			return false
+		}
+		f := a.floatingIP(spec.ShownAddress(s))
+		return f != nil && f.PortID == port || a.claimOf(s).HadPortID == port && a.claimOf(s).PortID == port && a.claim.HadPortID != port
+	})
+	if len(holders) > 0 {
+		return fmt.Errorf("port %s has the address of Service %s; name a free port", port, identify(holders[0]))
+	}
+	return nil
 }
 
 // findUsed returns the load balancers on which the Service has something, its own first, and grants it that one. It
@@ -95,7 +113,10 @@ func (a *assigner) wantedBalancer(used []*tree.Balancer) *tree.Balancer {
 			g.Refused = fmt.Errorf("annotation %s names load balancer %s (%s), which belongs to another cluster", spec.LoadBalancerID, b.ID, text.Short(b.Name))
 		}
 		return nil
-	case a.leaving && !slices.Contains(used, b), a.isCopy(b):
+	case a.isCopy(b):
+		g.Copied = !g.Guest
+		return nil
+	case a.leaving && !slices.Contains(used, b):
 		return nil
 	}
 	return b
@@ -134,8 +155,8 @@ func (a *assigner) isCopy(b *tree.Balancer) bool {
 }
 
 // admit returns why the Service may not use a load balancer that it does not own. One that is on it stays, unless it
-// has become internal beside a floating IP.
-func (a *assigner) admit(b *tree.Balancer) error {
+// has become internal beside a floating IP. It needs one of its ports there, and all that it would give up on used.
+func (a *assigner) admit(b *tree.Balancer, used []*tree.Balancer) error {
 	names, hasParts := a.namesOn(b)
 	others := a.othersOn(b)
 	switch {
@@ -155,19 +176,17 @@ func (a *assigner) admit(b *tree.Balancer) error {
 		return fmt.Errorf("it already serves %s, and max-shared-lb is %d", strings.Join(others, ", "), a.Config.MaxSharedLB)
 	}
 	reserved := a.reserved(b)
-	for _, key := range a.claim.Keys {
-		if b.Listener(key) == nil && reserved[key] == "" {
-			return nil
+	taken := slices.DeleteFunc(slices.Clone(a.claim.Keys), func(key tree.Key) bool { return b.Listener(key) == nil && reserved[key] == "" })
+	for _, key := range taken {
+		if len(taken) == len(a.claim.Keys) || slices.ContainsFunc(used, func(other *tree.Balancer) bool { return other != b && other.Listener(key) != nil }) {
+			holder := reserved[key]
+			if l := b.Listener(key); l != nil {
+				holder = strings.Join(owner.ServicesOfPart(l.Tags, l.Name), ", ")
+			}
+			return fmt.Errorf("port %s belongs to %s: give this Service another port", key, cmp.Or(holder, "a listener that no Service owns"))
 		}
 	}
-	if len(a.claim.Keys) == 0 {
-		return nil
-	}
-	holder := reserved[a.claim.Keys[0]]
-	if l := b.Listener(a.claim.Keys[0]); l != nil {
-		holder = strings.Join(owner.ServicesOfPart(l.Tags, l.Name), ", ")
-	}
-	return fmt.Errorf("port %s belongs to %s: give this Service another port", a.claim.Keys[0], cmp.Or(holder, "a listener that no Service owns"))
+	return nil
 }
 
 var (

@@ -24,9 +24,10 @@ type Secrets func(ctx context.Context, namespace, name string) (*v1.Secret, erro
 // Set has the certificates of one Service in Barbican. It lists them once, so that a Service at rest makes no calls.
 // It is not safe for concurrent use.
 type Set struct {
-	// Barbican and Secrets may be nil.
+	// Barbican, Secrets and Census may be nil.
 	Barbican cloudapi.Certificates
 	Secrets  Secrets
+	Census   *Census
 	Service  owner.Service
 	// Memory has what Barbican, Octavia or HAProxy has refused.
 	Memory *retry.Memory
@@ -51,7 +52,7 @@ const listKey = "list certificates"
 // no call.
 func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) ([]tree.Certificate, error) {
 	switch {
-	case s.listed || !expected && len(s.stored) == 0:
+	case s.listed || !expected && len(s.stored) == 0 && !s.Census.found(s.Service):
 		return slices.Clone(s.stored), nil
 	case s.Barbican == nil:
 		return nil, fmt.Errorf("find certificates: %w", cloud.ErrUnsupported)

@@ -71,6 +71,10 @@ type entry struct {
 	valid bool
 	// written are the pools that this process has changed since.
 	written []string
+	// created has the members of a new load balancer by pool, until its parts are read. createdAt is its stamp when it
+	// was first seen ACTIVE.
+	created   map[string][]tree.Member
+	createdAt string
 }
 
 // New returns an Inventory, without a call.
@@ -215,7 +219,9 @@ func (i *Inventory) remember(all []tree.Balancer, listed map[string]bool, began 
 	}
 	for id, e := range i.entries {
 		if e.otherProject = e.otherProject && !listed[id]; !exists[id] && e.validFrom.Before(began) {
-			delete(i.entries, id)
+			if delete(i.entries, id); e.used {
+				i.FloatingIPs.Invalidate()
+			}
 		}
 	}
 	if whole {

@@ -96,6 +96,32 @@ func TestWithParts_NoCallAtRest(t *testing.T) {
 	})
 }
 
+func TestWithParts_MembersOfANewAmphora(t *testing.T) {
+	for name, c := range map[string]struct {
+		provider, method string
+		weight, reads    int
+	}{
+		"as created":   {"amphora", "ROUND_ROBIN", 1, 0},
+		"changed":      {"amphora", "ROUND_ROBIN", 7, 1},
+		"provider ovn": {"ovn", "SOURCE_IP_PORT", 1, 1},
+	} {
+		withFixture(t, func(t *testing.T, w *fixture) {
+			pool := &tree.Pool{Name: "pool", Protocol: tree.TCP, Settings: tree.PoolSettings{Method: &c.method}, Members: []tree.Member{{Target: tree.Target{Address: "10.0.9.1", Port: 30080}}}}
+			b := must(w.client.CreateLoadBalancer(t.Context(), tree.Balancer{
+				Provider: c.provider, VIP: tree.VIP{SubnetID: w.cloud.Nodes.SubnetIDs[0]}, Listeners: []tree.Listener{{Protocol: tree.TCP, Port: 80, Pool: pool}},
+			}))
+			w.Created(b)
+			must(w.Await(t.Context(), b.ID, inventory.Create))
+			if time.Sleep(time.Second); c.weight != 1 {
+				w.cloud.EditLoadBalancer(b.Listeners[0].Pool.Members[0].ID, attributes{"weight": c.weight})
+			}
+			if got, reads := w.weight(b.ID), w.cloud.Count("*/members"); got != c.weight || reads != c.reads {
+				t.Errorf("%s: got the weight %d with %d reads of members, want %d with %d", name, got, reads, c.weight, c.reads)
+			}
+		})
+	}
+}
+
 // updated_at has whole seconds, so two writes may have the same.
 func TestWithParts_ChangesInOneSecond(t *testing.T) {
 	for name, during := range map[string]func(*fixture, string) func(){

@@ -40,13 +40,42 @@ func (i *Inventory) saw(b *tree.Balancer) {
 	}
 }
 
+// Created adds a load balancer as Octavia has accepted it. An amphora is built in one flow, which ends with all parts
+// ACTIVE or the load balancer in ERROR (octavia/controller/worker/v2/tasks/database_tasks.py, MarkLBActiveInDB): its
+// members need no read.
+func (i *Inventory) Created(b tree.Balancer) {
+	i.Put(b)
+	members := map[string][]tree.Member{}
+	for _, pool := range b.AllPools() {
+		members[pool.ID] = slices.Clone(pool.Members)
+		for j := range pool.Members {
+			members[pool.ID][j].Provisioning = tree.Active
+		}
+	}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if tree.IsAmphora(b.Provider) {
+		i.entry(b.ID).created = members
+	}
+}
+
+// asCreated returns the members of a pool that has not changed since its load balancer was created; else nil.
+func (e *entry) asCreated(pool *tree.Pool) []tree.Member {
+	members := e.created[pool.ID]
+	if pool.Provisioning != tree.Active || pool.UpdatedAt > e.createdAt || slices.Contains(e.written, pool.ID) || len(members) != len(pool.MemberIDs) ||
+		slices.ContainsFunc(members, func(m tree.Member) bool { return !slices.Contains(pool.MemberIDs, m.ID) }) {
+		return nil
+	}
+	return members
+}
+
 // Wrote drops what is known of the parts of a load balancer, and of the members and the monitor of one pool ("": none).
 func (i *Inventory) Wrote(balancerID, poolID string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	e := i.entry(balancerID)
 	e.validFrom, e.valid = time.Now().Add(stampStep), false
-	if e.parts != nil && e.parts.pools[poolID] != nil {
+	if e.parts != nil && e.parts.pools[poolID] != nil || e.created[poolID] != nil {
 		e.written = append(e.written, poolID)
 	}
 }
@@ -75,7 +104,7 @@ func (i *Inventory) WithParts(ctx context.Context, b *tree.Balancer) (*tree.Bala
 		settled := !b.Provisioning.Pending() && len(whole.Unsettled()) == 0
 		i.mu.Lock()
 		if e := i.entry(b.ID); e.validFrom.Equal(before.validFrom) {
-			if e.parts, e.valid, e.written = now, settled, nil; !settled {
+			if e.parts, e.valid, e.written, e.created = now, settled, nil, nil; !settled {
 				e.validFrom = time.Now().Add(stampStep) // a part may finish while the stamp stays
 			}
 		}
@@ -109,7 +138,7 @@ func (i *Inventory) readParts(ctx context.Context, id string, e *entry) (*parts,
 	for _, pool := range pools {
 		if known := e.parts.unchanged(&pool); known != nil && !written[pool.ID] {
 			pool.Members, pool.Monitor = known.Members, known.Monitor
-		} else if err := i.readPool(ctx, r, &pool); err != nil {
+		} else if err := i.readPool(ctx, r, &pool, e.asCreated(&pool)); err != nil {
 			return nil, err
 		}
 		now.pools[pool.ID] = &pool
@@ -140,8 +169,8 @@ func readShared[T any](ctx context.Context, r partReader, list *sharedread.Value
 	return all[key], err
 }
 
-// readPool reads the members and the monitor of a pool.
-func (i *Inventory) readPool(ctx context.Context, r partReader, pool *tree.Pool) (err error) {
+// readPool reads the monitor of a pool, and its members unless they are known.
+func (i *Inventory) readPool(ctx context.Context, r partReader, pool *tree.Pool, members []tree.Member) (err error) {
 	if pool.MonitorID != "" {
 		found, err := readShared(ctx, r, i.monitors, pool.MonitorID, func() ([]tree.Monitor, error) {
 			monitor, err := i.cloud.Monitor(ctx, pool.MonitorID)
@@ -154,12 +183,10 @@ func (i *Inventory) readPool(ctx context.Context, r partReader, pool *tree.Pool)
 			pool.Monitor = &found[0]
 		}
 	}
-	pool.Members = []tree.Member{}
-	if len(pool.MemberIDs) == 0 {
-		return nil
+	if members == nil && len(pool.MemberIDs) > 0 {
+		members, err = i.cloud.Members(ctx, pool.ID)
 	}
-	members, err := i.cloud.Members(ctx, pool.ID)
-	pool.Members = append(pool.Members, members...)
+	pool.Members = append([]tree.Member{}, members...)
 	slices.SortFunc(pool.Members, func(a, b tree.Member) int { return a.Compare(b.Target) })
 	return err
 }

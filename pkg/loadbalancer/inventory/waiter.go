@@ -58,6 +58,11 @@ func (i *Inventory) Await(ctx context.Context, id string, kind Work) (tree.Provi
 		return now.Provisioning, err
 	}
 	i.saw(&now)
+	if kind == Create && now.Provisioning == tree.Active {
+		i.mu.Lock()
+		i.entry(id).createdAt = now.UpdatedAt
+		i.mu.Unlock()
+	}
 	i.balancers.edit(id, func(b *tree.Balancer) {
 		if b.UpdatedAt <= now.UpdatedAt {
 			b.Provisioning, b.Operating, b.UpdatedAt = now.Provisioning, now.Operating, now.UpdatedAt

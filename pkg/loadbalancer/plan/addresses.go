@@ -215,7 +215,8 @@ func (v *view) onReplaced(f *tree.FloatingIP) bool {
 	return v.needsCreate() && old != nil && old.Public().PortID != "" && f.PortID == old.Public().PortID && reachesVIP(old, f)
 }
 
-// dropIdleAddresses deletes floating IPs of this Service that it does not use.
+// dropIdleAddresses deletes floating IPs of this Service that it neither uses nor asks for. Those of a former load
+// balancer go with that.
 func (v *view) dropIdleAddresses(used ...string) []step.Step {
 	if v.desired.KeepFloatingIP {
 		return nil
@@ -223,11 +224,16 @@ func (v *view) dropIdleAddresses(used ...string) []step.Step {
 	var steps []step.Step
 	for i := range v.actual.FloatingIPs {
 		f := &v.actual.FloatingIPs[i]
-		if !slices.Contains(used, f.ID) && v.deletable(f) && v.movable(f) {
+		onFormer := slices.ContainsFunc(v.actual.Former, func(b tree.Balancer) bool { return f.PortID != "" && f.PortID == b.Public().PortID })
+		if !slices.Contains(used, f.ID) && v.deletable(f) && v.movable(f) && !onFormer && !v.asksFor(f) {
 			steps = append(steps, DeleteFloatingIP{ID: f.ID, Address: f.Address, Why: "the Service does not use it"})
 		}
 	}
 	return steps
+}
+
+func (v *view) asksFor(f *tree.FloatingIP) bool {
+	return v.desired.FloatingIP != nil && v.desired.FloatingIP.Address == f.Address
 }
 
 // markAddresses marks floating IPs before their load balancer is deleted, if they could not be identified as this

@@ -108,6 +108,9 @@ func sameAddresses(desired, old *tree.Balancer) (tree.VIP, []tree.VIP) {
 // Only the Service that owns it changes more than its tags.
 func (v *view) changeBalancer() []step.Step {
 	b, steps := v.balancer, v.failover()
+	if taken := len(v.checkKeys()); !v.actual.Owned && taken > 0 && taken == len(v.desired.Balancer.Listeners) {
+		return steps // a guest that gets no port holds nothing
+	}
 	update, d := UpdateLoadBalancer{ID: b.ID, Label: v.label()}, differences{}
 	if tags := v.tagsAfter(); b.Tags != nil && (!containsAll(b.Tags, tags) || !containsAll(tags, b.Tags)) {
 		update.Tags = tags

@@ -71,31 +71,31 @@ func (v *view) removeFromFormer(which func(*tree.Balancer) bool) []step.Step {
 		if b := former.balancer; !which(&v.actual.Former[i]) || !v.desired.Gone && b != nil && b.Provisioning == tree.Failed && !former.deletesBalancer() {
 			continue
 		}
-		orphans := v.orphans(former)
-		for _, f := range orphans { // otherwise it cannot be identified after an interruption
-			steps = append(steps, DescribeFloatingIP{ID: f.ID, Address: f.Address, Description: v.desired.Cluster.FloatingIPDescription(v.desired.Service)})
+		released := v.released(former)
+		for _, f := range released { // otherwise it cannot be identified after an interruption
+			steps = append(steps, v.markAddress(f)...)
 		}
 		steps = append(steps, former.removeFromBalancer("the Service uses another load balancer")...)
-		for _, f := range orphans {
+		for _, f := range released {
 			steps = append(steps, DeleteFloatingIP{ID: f.ID, Address: f.Address, Why: "its load balancer is gone"})
 		}
 	}
 	return steps
 }
 
-// orphans are the floating IPs of a former load balancer that is deleted entirely. They were created for its previous
-// Service, which no longer exists.
-func (v *view) orphans(former *view) []*tree.FloatingIP {
-	if former.balancer == nil || !former.deletesBalancer() || former.actual.Owned || v.desired.KeepFloatingIP {
+// released are the floating IPs that go with a former load balancer which is deleted entirely: those created for the
+// Service, and for a previous one that no longer exists.
+func (v *view) released(former *view) []*tree.FloatingIP {
+	if former.balancer == nil || !former.deletesBalancer() || v.desired.KeepFloatingIP {
 		return nil
 	}
 	var found []*tree.FloatingIP
 	for i := range v.actual.FloatingIPs {
 		f := &v.actual.FloatingIPs[i]
-		if intent := v.desired.FloatingIP; intent != nil && v.candidate(intent) == f {
-			continue // it moves to the new load balancer
+		if intent := v.desired.FloatingIP; intent != nil && v.candidate(intent) == f && (v.ownsBalancer() && v.currentAddress() == nil || v.asksFor(f)) {
+			continue // it moves to the new load balancer, or waits for that
 		}
-		if f.PortID != "" && f.PortID == former.balancer.Public().PortID && v.madeForOther(f) {
+		if f.PortID != "" && f.PortID == former.balancer.Public().PortID && (v.madeForService(f) && !v.desired.Gone || v.madeForOther(f) && !former.actual.Owned) {
 			found = append(found, f)
 		}
 	}

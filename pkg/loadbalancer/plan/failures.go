@@ -106,6 +106,8 @@ func (b *blockers) blocks(s step.Step) bool {
 		return s.Pool != nil && b.ports[key]
 	case DeleteListener:
 		return b.ports[key] || !b.replaced[key] && len(b.ports) > 0 && !b.portQuota
+	case UpdateLoadBalancer:
+		return b.some // the tag of a Service that leaves
 	case DeletePool:
 		return b.some && b.targets.defaultPools[s.ID]
 	case CreateFloatingIP, AttachFloatingIP, DetachFloatingIP, DeleteFloatingIP:

@@ -39,7 +39,7 @@ func (r *resolver) affinity(p *portIntent, s *tree.PoolSettings) {
 	if l := r.actualListener(p); l != nil && l.Pool != nil && l.Pool.Settings.Persistence != nil && l.Pool.Settings.Persistence.Type == sourceIP {
 		sticky = &l.Pool.Settings
 	}
-	amphora := amphoraProviders[r.caps.Provider]
+	amphora := tree.IsAmphora(r.caps.Provider)
 	switch {
 	case amphora && p.key.Transport != tree.TCP:
 		s.Persistence.Timeout = r.affinityTimeout(p, sticky)

@@ -2,7 +2,9 @@ package spec
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -20,6 +22,8 @@ type Claim struct {
 	Keys []tree.Key
 	// FloatingIP is the address of the one that it asks for, VIP the internal IPv4 address, PortID the port; or "".
 	FloatingIP, VIP, PortID string
+	// HadPortID is the port that it named and had at its last reconcile, or "".
+	HadPortID string
 	// Shown is the IPv4 address by which it is known, or "".
 	Shown string
 	// SharedWith is the name of the load balancer that it shared at its last reconcile, or "".
@@ -33,6 +37,9 @@ func ClaimOf(in Input) Claim {
 	c := Claim{
 		Valid: err == nil, Internal: intent.internal, FloatingIP: intent.floating.address, VIP: intent.vip.addresses[v1.IPv4Protocol].value,
 		PortID: intent.vip.port.value, Shown: intent.knownAddresses[v1.IPv4Protocol], SharedWith: intent.lastApplied[sharedWith],
+	}
+	if len(in.Service.Status.LoadBalancer.Ingress) > 0 { // a copy has the annotations, too
+		c.HadPortID = intent.lastApplied[portID]
 	}
 	for i := range intent.ports {
 		c.Keys = append(c.Keys, intent.ports[i].key)
@@ -76,4 +83,16 @@ func NodeAddresses(nodes []*v1.Node, kinds ...v1.NodeAddressType) map[string]boo
 		}
 	}
 	return addresses
+}
+
+// Differs reports whether two versions of a Service ask for different things.
+func Differs(a, b *v1.Service) bool {
+	asked := func(s *v1.Service) map[string]string {
+		all := map[string]string{}
+		maps.Copy(all, s.Annotations)
+		delete(all, LoadBalancerAddress)
+		delete(all, LoadBalancerSettings)
+		return all
+	}
+	return a.UID != b.UID || (a.DeletionTimestamp == nil) != (b.DeletionTimestamp == nil) || !reflect.DeepEqual(a.Spec, b.Spec) || !maps.Equal(asked(a), asked(b))
 }

@@ -174,15 +174,11 @@ func (s setting[T]) from(name string) string {
 	return name + " in cloud.conf"
 }
 
-// amphoraProviders are the names of one provider.
-// Source: octavia/setup.cfg, octavia.api.drivers.
-var amphoraProviders = map[string]bool{"amphora": true, "amphorav2": true, "octavia": true}
-
 // ignoredSetting describes how the load balancer differs from an immutable setting; "" if it matches or nothing is
 // requested.
 func (intent *Intent) ignoredSetting(p immutableSetting) string {
 	switch {
-	case p.wanted.value == p.actual, p.name == provider && (p.actual == "" || p.wanted.key == "" && amphoraProviders[p.wanted.value] && amphoraProviders[p.actual]):
+	case p.wanted.value == p.actual, p.name == provider && (p.actual == "" || p.wanted.key == "" && tree.IsAmphora(p.wanted.value) && tree.IsAmphora(p.actual)):
 		return ""
 	case p.wanted.value != "":
 		return fmt.Sprintf("%s asks for %s, but the load balancer has %s, %s", p.wanted.from(p.name), truncate(p.wanted.value), cmp.Or(p.actual, "none"), adviceRecreate)

@@ -64,7 +64,7 @@ var noCipher = regexp.MustCompile(`^((([!+@-][^:]*)|TLS_(AES|CHACHA20)_\w+)?(:|$
 
 // checkCiphers rejects a list of ciphers that is certain to fail in an amphora.
 func (r *resolver) checkCiphers(p *portIntent) {
-	if ciphers := valueOf(p.settings.TLSCiphers); ciphers != "" && amphoraProviders[r.caps.Provider] && noCipher.MatchString(ciphers) {
+	if ciphers := valueOf(p.settings.TLSCiphers); ciphers != "" && tree.IsAmphora(r.caps.Provider) && noCipher.MatchString(ciphers) {
 		r.reject(p.requestedBy[tlsCiphers], ciphers, "selects no cipher of TLS 1.2 or older",
 			"add one such as ECDHE-RSA-AES256-GCM-SHA384; to allow only TLS 1.3, remove it and set tls-versions")
 	}

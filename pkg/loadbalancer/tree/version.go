@@ -61,13 +61,7 @@ func (c Capabilities) AllowedCIDRs() bool { return c.Version.AtLeast(12) && c.Pr
 // SourceIPPort is the algorithm SOURCE_IP_PORT (2.13), the only one of ovn, which
 // amphorae refuse.
 // Source: octavia/api/drivers/amphora_driver/v2/driver.py, _validate_pool_algorithm.
-func (c Capabilities) SourceIPPort() bool {
-	switch c.Provider {
-	case "amphora", "amphorav2", "octavia":
-		return false
-	}
-	return c.Version.AtLeast(13)
-}
+func (c Capabilities) SourceIPPort() bool { return !IsAmphora(c.Provider) && c.Version.AtLeast(13) }
 
 // AvailabilityZones (2.14).
 func (c Capabilities) AvailabilityZones() bool { return c.Version.AtLeast(14) && c.Provider != OVN }
@@ -118,3 +112,8 @@ func (c Capabilities) MonitorPort() bool { return c.Provider != OVN }
 // Weights reports whether members have weights. Open vSwitch does not support them, so a member with weight 0 would get
 // traffic like the others (ovn_octavia_provider/driver.py, member_create).
 func (c Capabilities) Weights() bool { return c.Provider != OVN }
+
+// IsAmphora reports whether a provider is Octavia's own, by any of its names.
+func IsAmphora(provider string) bool {
+	return provider == "amphora" || provider == "amphorav2" || provider == "octavia"
+}

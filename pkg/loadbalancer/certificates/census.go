@@ -1,0 +1,59 @@
+package certificates
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"k8s.io/klog/v2"
+
+	"underlay/internal/cloud"
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Census finds the certificates that earlier processes have left. It is safe for concurrent use.
+type Census struct {
+	// Barbican may be nil.
+	Barbican cloudapi.Certificates
+
+	mu    sync.Mutex
+	taken bool
+	// names are those of the cluster's certificates.
+	names []string
+}
+
+// Take returns the certificates of the cluster the first time, and again if asked to: this process knows what it stores
+// and deletes itself. Without Barbican, or the right to use it, there are none.
+func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []tree.Certificate {
+	c.mu.Lock()
+	taken := c.taken
+	c.mu.Unlock()
+	if c.Barbican == nil || taken && !again {
+		return nil
+	}
+	all, err := c.Barbican.StoredCertificates(ctx, "")
+	if err != nil {
+		klog.FromContext(ctx).V(2).Info("Cannot look for certificates without a Service", "err", err)
+	}
+	all = slices.DeleteFunc(all, func(one tree.Certificate) bool { return !cluster.IsTag(one.Owner) })
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.taken, c.names = !errors.Is(err, cloud.ErrUnavailable), nil
+	for _, one := range all {
+		c.names = append(c.names, one.Name)
+	}
+	return all
+}
+
+// found reports whether a Service of this name had certificates when the census (nil: none) was taken.
+func (c *Census) found(service owner.Service) bool {
+	if c == nil {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Contains(c.names, owner.CertificateName(service))
+}
