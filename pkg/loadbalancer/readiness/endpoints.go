@@ -12,43 +12,34 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/utils/ptr"
 )
 
 // unready reports whether an endpoint is one that may wait for its gate.
-func unready(e *discovery.Endpoint) bool {
-	ready := e.Conditions.Ready == nil || *e.Conditions.Ready
-	ending := e.Conditions.Terminating != nil && *e.Conditions.Terminating
-	return !ready && !ending && e.TargetRef != nil && len(e.Addresses) > 0
+func unready(e discovery.Endpoint) bool {
+	return !ptr.Deref(e.Conditions.Ready, true) && !ptr.Deref(e.Conditions.Terminating, false) && e.TargetRef != nil && len(e.Addresses) > 0
 }
 
 func anyUnready(all []*discovery.EndpointSlice) bool {
-	return slices.ContainsFunc(all, func(s *discovery.EndpointSlice) bool {
-		return slices.ContainsFunc(s.Endpoints, func(e discovery.Endpoint) bool { return unready(&e) })
-	})
+	return slices.ContainsFunc(all, func(s *discovery.EndpointSlice) bool { return slices.ContainsFunc(s.Endpoints, unready) })
 }
 
 // amend returns the EndpointSlices as they will be when the gates of their pods are open, so that the members need no
 // change then. It does not modify its input.
 func amend(all []*discovery.EndpointSlice, find func(name string) *pod) []*discovery.EndpointSlice {
-	amended := slices.Clone(all)
-	for i, slice := range all {
-		for j := range slice.Endpoints {
-			e := &slice.Endpoints[j]
+	var amended []*discovery.EndpointSlice
+	for _, original := range all {
+		slice := *original
+		slice.Endpoints = slices.Clone(slice.Endpoints)
+		for i, e := range slice.Endpoints {
 			if !unready(e) {
 				continue
 			}
-			p := find(e.TargetRef.Name)
-			if p == nil || !p.serves() || !slices.Contains(p.addresses, e.Addresses[0]) {
-				continue
+			if p := find(e.TargetRef.Name); p != nil && p.serves() && slices.Contains(p.addresses, e.Addresses[0]) {
+				slice.Endpoints[i].Conditions.Ready, slice.Endpoints[i].Conditions.Serving = new(true), new(true)
 			}
-			if amended[i] == slice {
-				changed := *slice
-				changed.Endpoints = slices.Clone(slice.Endpoints)
-				amended[i] = &changed
-			}
-			now := &amended[i].Endpoints[j].Conditions
-			now.Ready, now.Serving = new(true), new(true)
 		}
+		amended = append(amended, &slice)
 	}
 	return amended
 }

@@ -20,6 +20,7 @@ import (
 	informers "k8s.io/client-go/informers/core/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/workqueue"
 	"k8s.io/klog/v2"
 
 	"underlay/internal/rights"
@@ -72,13 +73,13 @@ type Gates struct {
 	informer cache.SharedIndexInformer
 	start    func()
 	started  chan struct{}
-	// lastError is the error of the last attempt to list or watch pods.
-	lastError atomic.Pointer[error]
-	wake      chan struct{}
+	// watchFailed: an attempt to list or watch pods has failed.
+	watchFailed atomic.Bool
+	// checks has the Services to check, by "namespace/name"; "namespace/" stands for no Service. It is nil until pods
+	// are watched.
+	checks workqueue.TypedDelayingInterface[string]
 
 	mu sync.Mutex
-	// due has the time of each Service's next check, by "namespace/name"; "namespace/" stands for no Service.
-	due map[string]time.Time
 	// failures are why the members of a Service are not as they should be.
 	failures map[string]string
 	// members has the Services that have a pod, by the UIDs of both, while it waits.
@@ -88,7 +89,7 @@ type Gates struct {
 // membership is a pod in the load balancer of one Service.
 type membership struct {
 	// first is when this process first saw it there. A new process waits again, and so never opens a gate too early.
-	// since is the same for it among these others, the ids of all members.
+	// since is when it first saw it beside others, the ids of all members.
 	first, since time.Time
 	others       string
 	joined       bool
@@ -100,10 +101,7 @@ func New(o Options) *Gates {
 	if o.Config.MonitorDelay == 0 {
 		o.Config.MonitorDelay, o.Config.MonitorTimeout, o.Config.MonitorMaxRetriesDown = 5*time.Second, 3*time.Second, 3
 	}
-	g := &Gates{
-		options: o, started: make(chan struct{}), wake: make(chan struct{}, 1),
-		due: map[string]time.Time{}, failures: map[string]string{}, members: map[types.UID]map[types.UID]membership{},
-	}
+	g := &Gates{options: o, started: make(chan struct{}), failures: map[string]string{}, members: map[types.UID]map[types.UID]membership{}}
 	g.start = sync.OnceFunc(func() { close(g.started) })
 	g.informer = informers.NewPodInformer(o.Kubernetes, metav1.NamespaceAll, 0, cache.Indexers{waiting: func(object any) ([]string, error) {
 		if p, ok := object.(*pod); ok && p.waits() {
@@ -127,8 +125,8 @@ func New(o Options) *Gates {
 		}
 		return object, nil
 	})
-	errTrouble := g.informer.SetWatchErrorHandlerWithContext(func(_ context.Context, _ *cache.Reflector, err error) { g.lastError.Store(&err) })
-	if err := errors.Join(errHandler, errTransform, errTrouble); err != nil {
+	errWatch := g.informer.SetWatchErrorHandlerWithContext(func(context.Context, *cache.Reflector, error) { g.watchFailed.Store(true) })
+	if err := errors.Join(errHandler, errTransform, errWatch); err != nil {
 		klog.Background().Error(err, "Pods with a readiness gate cannot be watched") // fails only if the informer is already running
 	}
 	return g
@@ -148,11 +146,9 @@ func (g *Gates) Endpoints(ctx context.Context, service *v1.Service) ([]*discover
 // synced waits for the initial list of pods. It returns false if the API server does not provide it: pods with the gate
 // then stay unready, as in their EndpointSlices.
 func (g *Gates) synced(ctx context.Context) bool {
-	if !g.informer.HasSynced() {
-		_ = wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, syncTimeout, true, func(context.Context) (bool, error) {
-			return g.informer.HasSynced() || g.lastError.Load() != nil, nil
-		})
-	}
+	_ = wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, syncTimeout, true, func(context.Context) (bool, error) {
+		return g.informer.HasSynced() || g.watchFailed.Load(), nil
+	})
 	return g.informer.HasSynced()
 }
 
@@ -179,7 +175,7 @@ func (g *Gates) podChanged(before, after any) {
 		g.mu.Lock()
 		delete(g.members, was.UID)
 		g.mu.Unlock()
-		g.schedule(is.Namespace+"/", 0) // for the metric
+		g.checks.Add(is.Namespace + "/") // for the metric
 	}
 	if was.complete == is.complete || is.ready {
 		return // its EndpointSlices say that it is ready
@@ -189,11 +185,11 @@ func (g *Gates) podChanged(before, after any) {
 		if is.selectedBy(service) {
 			alone = false
 			g.options.Changed(service.Namespace, service.Name)
-			g.schedule(service.Namespace+"/"+service.Name, recheckInterval)
+			g.checks.AddAfter(service.Namespace+"/"+service.Name, recheckInterval)
 		}
 	}
 	if alone && is.waits() {
-		g.schedule(is.Namespace+"/", serviceGracePeriod)
+		g.checks.AddAfter(is.Namespace+"/", serviceGracePeriod)
 	}
 }
 
@@ -212,16 +208,13 @@ func (g *Gates) Synced(namespace, name string, err error) {
 	delete(g.failures, key)
 	g.mu.Unlock()
 	if len(g.waiting(namespace)) > 0 {
-		g.schedule(key, 0)
+		g.checks.Add(key)
 	}
 }
 
 // waiting are the pods of a namespace that wait.
 func (g *Gates) waiting(namespace string) []*pod {
-	objects, err := g.informer.GetIndexer().ByIndex(waiting, namespace)
-	if err != nil {
-		return nil // cannot happen: the index exists
-	}
+	objects, _ := g.informer.GetIndexer().ByIndex(waiting, namespace) // the index exists
 	pods := make([]*pod, 0, len(objects))
 	for _, object := range objects {
 		if p, ok := object.(*pod); ok {
@@ -229,37 +222,6 @@ func (g *Gates) waiting(namespace string) []*pod {
 		}
 	}
 	return pods
-}
-
-// schedule schedules a check of a Service after a delay, unless an earlier one is scheduled.
-func (g *Gates) schedule(key string, after time.Duration) {
-	g.mu.Lock()
-	at := time.Now().Add(after)
-	if planned, ok := g.due[key]; !ok || at.Before(planned) {
-		g.due[key] = at
-	}
-	g.mu.Unlock()
-	select {
-	case g.wake <- struct{}{}:
-	default: // a wake-up is already pending
-	}
-}
-
-// takeDue returns the Services to check now, and the time until the next one.
-func (g *Gates) takeDue() (keys []string, next time.Duration) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	next = time.Hour
-	for key, at := range g.due {
-		if left := time.Until(at); left > 0 {
-			next = min(next, left)
-			continue
-		}
-		delete(g.due, key)
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
-	return keys, next
 }
 
 // Run opens gates from the first call of Endpoints until ctx ends.
@@ -272,36 +234,20 @@ func (g *Gates) Run(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	var running sync.WaitGroup
-	defer running.Wait()
-	running.Go(func() { g.informer.RunWithContext(ctx) })
-	slots := make(chan struct{}, maxChecks)
-	for {
-		keys, next := g.takeDue()
-		var checks sync.WaitGroup
-		for _, key := range keys {
-			slots <- struct{}{}
-			checks.Go(func() {
-				defer func() { <-slots }()
+	g.checks = workqueue.NewTypedDelayingQueue[string]()
+	context.AfterFunc(ctx, g.checks.ShutDown)
+	var workers sync.WaitGroup
+	for range maxChecks {
+		workers.Go(func() {
+			for key, stop := g.checks.Get(); !stop && ctx.Err() == nil; key, stop = g.checks.Get() {
 				g.check(ctx, key)
-			})
-		}
-		checks.Wait()
-		if len(keys) > 0 {
-			g.count()
-			continue
-		}
-		timer := time.NewTimer(next)
-		select {
-		case <-timer.C:
-		case <-g.wake:
-		case <-ctx.Done():
-		}
-		timer.Stop()
-		if ctx.Err() != nil {
-			return
-		}
+				g.count()
+				g.checks.Done(key)
+			}
+		})
 	}
+	g.informer.RunWithContext(ctx)
+	workers.Wait()
 }
 
 // check looks at the pods that wait for one Service, and opens the gates of those that wait for no
@@ -324,7 +270,7 @@ func (g *Gates) check(ctx context.Context, key string) {
 		wanted := slices.DeleteFunc(slices.Clone(services), func(s *v1.Service) bool { return !p.selectedBy(s) })
 		switch {
 		case len(wanted) == 0 && time.Since(p.since) < serviceGracePeriod:
-			g.schedule(namespace+"/", serviceGracePeriod-time.Since(p.since))
+			g.checks.AddAfter(namespace+"/", serviceGracePeriod-time.Since(p.since))
 		case len(wanted) == 0:
 			g.open(ctx, p, nil, "NoLoadBalancer", "No load balancer has pods with these labels as members")
 		case g.hasAll(p, wanted):
@@ -381,7 +327,7 @@ func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*p
 		overdue = overdue || found >= failing && time.Since(p.since) >= waitingEventDelay
 	}
 	if len(late) > 0 {
-		g.schedule(service.Namespace+"/"+service.Name, pause)
+		g.checks.AddAfter(service.Namespace+"/"+service.Name, pause)
 	}
 	if overdue {
 		g.recordWaiting(service, late, worst, err)
@@ -420,20 +366,13 @@ func (g *Gates) recordWaiting(service *v1.Service, pods []*pod, worst verdict, e
 	g.mu.Lock()
 	reason := g.failures[service.Namespace+"/"+service.Name]
 	g.mu.Unlock()
-	switch {
-	case worst != missing:
-		reason = worst.String()
-	case err != nil:
+	if err != nil {
 		reason = err.Error()
-	case reason == "":
+	} else if worst != missing || reason == "" {
 		reason = worst.String()
 	}
-	names := make([]string, len(pods))
-	for i, p := range pods {
-		names[i] = p.Name
-	}
-	slices.Sort(names)
-	g.options.Events.Event(service, eventWaiting, reason, fmt.Sprintf("%d pods wait for the load balancer, including %s: %s", len(pods), names[0], reason))
+	first := slices.MinFunc(pods, func(a, b *pod) int { return strings.Compare(a.Name, b.Name) })
+	g.options.Events.Event(service, eventWaiting, reason, fmt.Sprintf("%d pods wait for the load balancer, including %s: %s", len(pods), first.Name, reason))
 }
 
 // open sets the condition of a pod. service is one that it waited for, nil: there is none.
@@ -461,12 +400,14 @@ func (g *Gates) open(ctx context.Context, p *pod, service *v1.Service, reason, m
 			g.options.Events.Event(service, eventWaiting, "patch", fmt.Sprintf("Pod %s is a member of the load balancer, but its readiness gate cannot be opened: %s", p.Name, err))
 		}
 		log.Error(err, "The readiness gate of a pod cannot be opened")
-		g.schedule(key, recheckInterval)
+		g.checks.AddAfter(key, recheckInterval)
 	}
 }
 
 // count updates the metric of the pods that wait.
 func (g *Gates) count() {
+	g.mu.Lock() // an older count must not be set last
+	defer g.mu.Unlock()
 	all := 0
 	for _, namespace := range g.informer.GetIndexer().ListIndexFuncValues(waiting) {
 		all += len(g.waiting(namespace))

@@ -122,11 +122,7 @@ func (c *cluster) want(when string, after time.Duration, reason string) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	got := ""
-	if opened := conditionOf(p, Gate); opened != nil {
-		got = opened.Reason
-	}
-	if got != reason {
+	if got := conditionOf(p, Gate).Reason; got != reason {
 		c.t.Errorf("%s: the gate is open because of %q, want %q", when, got, reason)
 	}
 }

@@ -43,32 +43,32 @@ func newPod(p *v1.Pod) *pod {
 	for _, ip := range p.Status.PodIPs {
 		few.addresses = append(few.addresses, ip.IP)
 	}
-	if c := conditionOf(p, Gate); c != nil && c.Status == v1.ConditionTrue {
+	if c := conditionOf(p, Gate); c.Status == v1.ConditionTrue {
 		few.openedAt = c.LastTransitionTime.Time
 		if few.openedAt.IsZero() {
 			few.openedAt = time.Unix(0, 0)
 		}
 	}
 	containers, ready := conditionOf(p, v1.ContainersReady), conditionOf(p, v1.PodReady)
-	if p.DeletionTimestamp != nil || containers == nil || ready == nil || containers.Status != v1.ConditionTrue {
+	if p.DeletionTimestamp != nil || ready.Type == "" || containers.Status != v1.ConditionTrue {
 		return few
 	}
 	few.since = containers.LastTransitionTime.Time
 	few.ready = ready.Status == v1.ConditionTrue
 	few.complete = few.ready || ready.Reason == gatesNotReady && !slices.ContainsFunc(p.Spec.ReadinessGates, func(g v1.PodReadinessGate) bool {
-		c := conditionOf(p, g.ConditionType)
-		return g.ConditionType != Gate && (c == nil || c.Status != v1.ConditionTrue)
+		return g.ConditionType != Gate && conditionOf(p, g.ConditionType).Status != v1.ConditionTrue
 	})
 	return few
 }
 
-func conditionOf(p *v1.Pod, kind v1.PodConditionType) *v1.PodCondition {
-	for i := range p.Status.Conditions {
-		if p.Status.Conditions[i].Type == kind {
-			return &p.Status.Conditions[i]
+// conditionOf returns a condition of the pod, or the zero value.
+func conditionOf(p *v1.Pod, kind v1.PodConditionType) v1.PodCondition {
+	for _, c := range p.Status.Conditions {
+		if c.Type == kind {
+			return c
 		}
 	}
-	return nil
+	return v1.PodCondition{}
 }
 
 // waits reports whether the pod waits only for its load balancers.

@@ -87,7 +87,7 @@ func TestAmend(t *testing.T) {
 	if want := []bool{true, false, false, false, false}; !slices.Equal(ready, want) {
 		t.Errorf("ready are %v, want %v", ready, want)
 	}
-	if got[0] != given[0] || *given[1].Endpoints[0].Conditions.Ready {
+	if *given[1].Endpoints[0].Conditions.Ready {
 		t.Error("what the informer has was changed")
 	}
 	client.ClearActions()

@@ -117,20 +117,14 @@ func hasPool(pools map[string][]tree.Member, port spec.PodPort) bool {
 // health evaluates the result of the health monitor for a member.
 func health(members []tree.Member, at int, age, proof time.Duration) verdict {
 	patient := age < max(monitorTimeout, proof)
-	switch members[at].Operating {
-	case tree.Online:
-		if age < proof {
-			return unproven
-		}
-	case tree.Offline:
-		if patient {
-			return unchecked
-		}
-	case tree.Unhealthy:
-		if patient || slices.ContainsFunc(members, func(m tree.Member) bool { return m.Operating == tree.Online }) {
-			return failing
-		}
-	case tree.NoMonitor, tree.Degraded, tree.Draining:
+	switch status := members[at].Operating; {
+	case status == tree.Online && age < proof:
+		return unproven
+	case status == tree.Offline && patient:
+		return unchecked
+	case status == tree.Unhealthy && (patient || slices.ContainsFunc(members, func(m tree.Member) bool { return m.Operating == tree.Online })):
+		return failing
+	default:
+		return joined
 	}
-	return joined
 }
