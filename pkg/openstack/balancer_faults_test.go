@@ -67,7 +67,6 @@ func balancerCalls() []balancerCall {
 		{"PUT /v2/lbaas/healthmonitors/{id}", true, func(x ctx, c client) error { return c.UpdateMonitor(x, missing, tree.Monitor{}) }},
 		{"DELETE /v2/lbaas/healthmonitors/{id}", true, func(x ctx, c client) error { return c.DeleteMonitor(x, missing) }},
 		{"GET /v2.0/floatingips", true, func(x ctx, c client) error { _, err := c.FloatingIPs(x, ""); return err }},
-		{"GET /v2.0/floatingips", true, func(x ctx, c client) error { _, err := c.FloatingIPAt(x, "203.0.113.1"); return err }},
 		{"POST /v2.0/floatingips", false, func(x ctx, c client) error {
 			_, err := c.CreateFloatingIP(x, loadbalancer.FloatingIPRequest{})
 			return err

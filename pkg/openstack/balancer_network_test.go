@@ -39,7 +39,7 @@ func TestFloatingIPs(t *testing.T) {
 		NetworkID: external.ID, SubnetID: external.SubnetIDs[0], Address: "203.0.113.9", PortID: port, Description: "d",
 	})
 	want := tree.FloatingIP{Address: "203.0.113.9", NetworkID: external.ID, PortID: port, Description: "d"}
-	ignore := cmpopts.IgnoreFields(tree.FloatingIP{}, "ID", "FixedIP", "Tags", "Revision")
+	ignore := cmpopts.IgnoreFields(tree.FloatingIP{}, "ID", "FixedIP")
 	if diff := gocmp.Diff(want, made, ignore); err != nil || diff != "" || made.ID == "" || made.FixedIP == "" {
 		t.Fatalf("%v: %+v (-want +got):\n%s", err, made, diff)
 	}
@@ -58,14 +58,7 @@ func TestFloatingIPs(t *testing.T) {
 	if diff := gocmp.Diff([]tree.FloatingIP{made}, of); err != nil || diff != "" {
 		t.Errorf("of the port: %v (-want +got):\n%s", err, diff)
 	}
-	at, err := w.client.FloatingIPAt(ctx, other.Address)
-	if diff := gocmp.Diff(other, at); err != nil || diff != "" {
-		t.Errorf("by address: %v (-want +got):\n%s", err, diff)
-	}
-	if _, err := w.client.FloatingIPAt(ctx, "203.0.113.200"); !errors.Is(err, cloud.ErrNotFound) {
-		t.Errorf("got %v, want cloud.ErrNotFound", err)
-	}
-	w.calls(t, map[string]int{"GET /v2.0/floatingips": 4})
+	w.calls(t, map[string]int{"GET /v2.0/floatingips": 2})
 
 	described, err := w.client.UpdateFloatingIP(ctx, made.ID, nil, new("e"))
 	if err != nil || described.Description != "e" || described.PortID != port {
@@ -150,16 +143,16 @@ func TestSecurityGroups(t *testing.T) {
 		t.Errorf("a rule twice: got %v, want cloud.ErrInvalid", err)
 	}
 	found, err := w.client.SecurityGroups(ctx, "lb-sg")
-	if err != nil || len(found) != 1 || found[0].ID != made.ID || found[0].Revision <= made.Revision {
-		t.Fatalf("got %+v, %v; want one with a later revision", found, err)
+	if err != nil || len(found) != 1 || found[0].ID != made.ID {
+		t.Fatalf("got %+v, %v; want the created one", found, err)
 	}
 	var got []tree.RuleMatch
 	for _, rule := range found[0].Rules {
 		if rule.Direction == "ingress" {
 			got = append(got, rule.RuleMatch)
 		}
-		if rule.GroupID != made.ID || rule.Direction == "ingress" && rule.Description != "mark" {
-			t.Errorf("got %+v, want its group and our mark", rule)
+		if rule.Direction == "ingress" && rule.Description != "mark" {
+			t.Errorf("got %+v, want our mark", rule)
 		}
 	}
 	anyOrder := cmpopts.SortSlices(func(a, b tree.RuleMatch) bool { return a.EtherType+a.Protocol < b.EtherType+b.Protocol })

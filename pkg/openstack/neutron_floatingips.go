@@ -26,18 +26,17 @@ var (
 
 // neutronFloatingIP has the fields of a floating IP that we read.
 type neutronFloatingIP struct {
-	ID          string             `json:"id"`
-	Address     string             `json:"floating_ip_address"`
-	NetworkID   string             `json:"floating_network_id"`
-	PortID      string             `json:"port_id"`
-	FixedIP     string             `json:"fixed_ip_address"`
-	Description string             `json:"description"`
-	Tags        optional[[]string] `json:"tags"`
-	Revision    int                `json:"revision_number"`
+	ID          string `json:"id"`
+	Address     string `json:"floating_ip_address"`
+	NetworkID   string `json:"floating_network_id"`
+	PortID      string `json:"port_id"`
+	FixedIP     string `json:"fixed_ip_address"`
+	Description string `json:"description"`
+	Revision    int    `json:"revision_number"`
 }
 
 var floatingIPFields = []string{
-	"id", "floating_ip_address", "floating_network_id", "port_id", "fixed_ip_address", "description", "tags", "revision_number",
+	"id", "floating_ip_address", "floating_network_id", "port_id", "fixed_ip_address", "description", "revision_number",
 }
 
 func (f neutronFloatingIP) version() (string, int) { return f.ID, f.Revision }
@@ -45,7 +44,7 @@ func (f neutronFloatingIP) version() (string, int) { return f.ID, f.Revision }
 func (f neutronFloatingIP) toTree() tree.FloatingIP {
 	return tree.FloatingIP{
 		ID: f.ID, Address: canonicalAddress(f.Address), NetworkID: f.NetworkID, PortID: f.PortID,
-		FixedIP: canonicalAddress(f.FixedIP), Description: f.Description, Tags: sorted(f.Tags), Revision: f.Revision,
+		FixedIP: canonicalAddress(f.FixedIP), Description: f.Description,
 	}
 }
 
@@ -55,21 +54,6 @@ func (c *Client) FloatingIPs(ctx context.Context, portID string) ([]tree.Floatin
 		return c.listFloatingIPs(ctx, url.Values{})
 	}
 	return c.listFloatingIPs(ctx, url.Values{"port_id": {portID}})
-}
-
-// FloatingIPAt implements cloudapi.Addresses. If two external networks have the same address, it returns the first
-// by ID.
-func (c *Client) FloatingIPAt(ctx context.Context, address string) (tree.FloatingIP, error) {
-	found, err := c.listFloatingIPs(ctx, url.Values{"floating_ip_address": {canonicalAddress(address)}})
-	if err != nil {
-		return tree.FloatingIP{}, err
-	}
-	if len(found) == 0 {
-		return tree.FloatingIP{}, &cloud.Error{
-			Class: cloud.ErrNotFound, Request: "GET /v2.0/floatingips", Message: "the project has no floating IP " + address,
-		}
-	}
-	return found[0], nil
 }
 
 func (c *Client) listFloatingIPs(ctx context.Context, query url.Values) ([]tree.FloatingIP, error) {

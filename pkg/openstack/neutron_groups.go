@@ -23,21 +23,19 @@ var (
 
 // neutronGroup has the fields of a security group that we read.
 type neutronGroup struct {
-	ID          string             `json:"id"`
-	Name        string             `json:"name"`
-	Description string             `json:"description"`
-	Tags        optional[[]string] `json:"tags"`
-	Rules       []neutronRule      `json:"security_group_rules"`
+	ID          string        `json:"id"`
+	Name        string        `json:"name"`
+	Description string        `json:"description"`
+	Rules       []neutronRule `json:"security_group_rules"`
 	// Stateful is absent without the extension stateful-security-group.
 	Stateful *bool `json:"stateful"`
 	Revision int   `json:"revision_number"`
 }
 
-var groupFields = []string{"id", "name", "description", "tags", "security_group_rules", "stateful", "revision_number"}
+var groupFields = []string{"id", "name", "description", "security_group_rules", "stateful", "revision_number"}
 
 type neutronRule struct {
 	ID           string `json:"id"`
-	GroupID      string `json:"security_group_id"`
 	Direction    string `json:"direction"`
 	EtherType    string `json:"ethertype"`
 	Protocol     string `json:"protocol"`
@@ -53,7 +51,7 @@ type neutronRule struct {
 var protocolNames = map[string]string{"6": "tcp", "17": "udp", "132": "sctp"}
 
 func (r neutronRule) toTree() tree.Rule {
-	out := tree.Rule{ID: r.ID, GroupID: r.GroupID, Description: r.Description, RuleMatch: tree.RuleMatch{
+	out := tree.Rule{ID: r.ID, Description: r.Description, RuleMatch: tree.RuleMatch{
 		Direction: r.Direction, EtherType: r.EtherType, Protocol: r.Protocol, PortMin: r.PortMin, PortMax: r.PortMax,
 		RemotePrefix: canonicalPrefix(r.RemotePrefix), RemoteGroupID: r.RemoteGroup,
 	}}
@@ -67,7 +65,7 @@ func (g neutronGroup) version() (string, int) { return g.ID, g.Revision }
 
 func (g neutronGroup) toTree() tree.SecurityGroup {
 	out := tree.SecurityGroup{
-		ID: g.ID, Name: g.Name, Description: g.Description, Tags: sorted(g.Tags), Revision: g.Revision,
+		ID: g.ID, Name: g.Name, Description: g.Description,
 		Rules: make([]tree.Rule, 0, len(g.Rules)), Stateless: g.Stateful != nil && !*g.Stateful,
 	}
 	for _, rule := range g.Rules {

@@ -30,7 +30,6 @@ type octaviaListener struct {
 	Protocol             tree.Protocol               `json:"protocol"`
 	Port                 int                         `json:"protocol_port"`
 	Provisioning         tree.Provisioning           `json:"provisioning_status"`
-	Operating            tree.Operating              `json:"operating_status"`
 	AdminUp              *bool                       `json:"admin_state_up"`
 	ConnectionLimit      *int                        `json:"connection_limit"`
 	TimeoutClientData    *int                        `json:"timeout_client_data"`
@@ -54,7 +53,7 @@ type octaviaListener struct {
 func (l octaviaListener) toTree(balancerID string) tree.Listener {
 	out := tree.Listener{
 		ID: l.ID, BalancerID: balancerID, Name: l.Name, Tags: sorted(l.Tags), Protocol: l.Protocol, Port: l.Port,
-		Settings: l.settings(), Provisioning: l.Provisioning, Operating: l.Operating,
+		Settings: l.settings(), Provisioning: l.Provisioning,
 	}
 	if out.BalancerID == "" {
 		out.BalancerID = firstID(l.Balancers)

@@ -28,7 +28,6 @@ type octaviaPool struct {
 	Tags         optional[[]string]     `json:"tags"`
 	Protocol     tree.Protocol          `json:"protocol"`
 	Provisioning tree.Provisioning      `json:"provisioning_status"`
-	Operating    tree.Operating         `json:"operating_status"`
 	AdminUp      *bool                  `json:"admin_state_up"`
 	Method       *string                `json:"lb_algorithm"`
 	Persistence  optional[*persistence] `json:"session_persistence"`
@@ -73,8 +72,8 @@ func (p octaviaPool) toTree(balancerID string) tree.Pool {
 		ID: p.ID, BalancerID: balancerID, Name: p.Name, Tags: sorted(p.Tags), Protocol: p.Protocol,
 		Settings:  tree.PoolSettings{AdminUp: p.AdminUp, Method: p.Method, TLSEnabled: p.TLSEnabled},
 		MonitorID: p.MonitorID, ListenerIDs: idsOf(p.Listeners), UpdatedAt: cmp.Or(p.UpdatedAt, p.CreatedAt),
-		Provisioning: p.Provisioning, Operating: p.Operating,
-		MemberIDs: make([]string, 0, len(p.Members)),
+		Provisioning: p.Provisioning,
+		MemberIDs:    make([]string, 0, len(p.Members)),
 	}
 	if out.BalancerID == "" {
 		out.BalancerID = firstID(p.Balancers)

@@ -92,7 +92,7 @@ func asDesired(made, desired tree.Balancer) tree.Balancer {
 	}
 	for i := range made.Listeners {
 		l, want := &made.Listeners[i], desired.Listener(made.Listeners[i].Key())
-		l.ID, l.BalancerID, l.Provisioning, l.Operating = "", "", "", ""
+		l.ID, l.BalancerID, l.Provisioning = "", "", ""
 		l.Tags = keepIf(want.Tags != nil, l.Tags)
 		if want.Settings.AdminUp == nil {
 			l.Settings = tree.ListenerSettings{}
@@ -101,7 +101,7 @@ func asDesired(made, desired tree.Balancer) tree.Balancer {
 			continue
 		}
 		p, wanted := l.Pool, want.Pool
-		p.ID, p.BalancerID, p.Provisioning, p.Operating, p.UpdatedAt = "", "", "", "", ""
+		p.ID, p.BalancerID, p.Provisioning, p.UpdatedAt = "", "", "", ""
 		p.MemberIDs, p.ListenerIDs, p.MonitorID = nil, nil, ""
 		p.Tags, p.Members = keepIf(wanted.Tags != nil, p.Tags), keepIf(wanted.Members != nil, p.Members)
 		if wanted.Settings.AdminUp == nil {

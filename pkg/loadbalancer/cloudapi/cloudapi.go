@@ -121,8 +121,6 @@ type PoolChange struct {
 type Addresses interface {
 	// FloatingIPs lists those attached to a port, or all of the project ("").
 	FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error)
-	// FloatingIPAt finds the one with this address; cloud.ErrNotFound if none.
-	FloatingIPAt(ctx context.Context, address string) (tree.FloatingIP, error)
 	// CreateFloatingIP creates it on the port; subnetID "" and address "" mean any.
 	CreateFloatingIP(ctx context.Context, intent FloatingIPRequest) (tree.FloatingIP, error)
 	// UpdateFloatingIP attaches it to the port and address of a VIP, detaches it (no port)

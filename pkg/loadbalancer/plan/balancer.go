@@ -14,14 +14,14 @@ import (
 // one by one: see makeParts. A replacement gets the addresses of the old load balancer.
 func (v *view) makeBalancer() []step.Step {
 	desired := v.desired.Balancer
-	if v.desired.Capabilities.Tags() {
+	if v.desired.Capabilities.Has(tree.Tags) {
 		desired.Tags = union(desired.Tags, v.desired.BalancerName, v.desired.Cluster.Tag())
 	}
 	if old := cmp.Or(v.balancer, v.deleting); old != nil {
 		desired.VIP, desired.AdditionalVIPs = sameAddresses(&desired, old)
 	}
 	desired.Listeners = slices.DeleteFunc(slices.Clone(desired.Listeners), v.addedLater)
-	if !v.desired.Capabilities.MonitorsInFullyPopulatedCreate() {
+	if !v.desired.Capabilities.Has(tree.MonitorsInFullyPopulatedCreate) {
 		desired.Listeners = withoutMonitors(desired.Listeners)
 	}
 	create := CreateLoadBalancer{Desired: desired, Why: v.whyCreate()}
@@ -54,7 +54,7 @@ func (v *view) addedLater(l tree.Listener) bool {
 	unchecked := func(ref string) bool {
 		return !tree.IsPendingRef(ref) && !slices.ContainsFunc(v.actual.Certificates, func(c tree.Certificate) bool { return c.Ref == ref })
 	}
-	return v.desired.Serial || !v.desired.Capabilities.FullyPopulatedCreate() ||
+	return v.desired.Serial || !v.desired.Capabilities.Has(tree.FullyPopulatedCreate) ||
 		l.Protocol == tree.TerminatedHTTPS && (v.recreate() || l.Settings.TLSCiphers != nil || slices.ContainsFunc(l.Settings.Refs(), unchecked))
 }
 
@@ -66,7 +66,7 @@ func (v *view) makeParts() []step.Step {
 	for _, l := range v.desired.Balancer.Listeners {
 		if v.addedLater(l) {
 			later.Balancer.Listeners = append(later.Balancer.Listeners, l)
-		} else if l.Pool != nil && l.Pool.Monitor != nil && !v.desired.Capabilities.MonitorsInFullyPopulatedCreate() {
+		} else if l.Pool != nil && l.Pool.Monitor != nil && !v.desired.Capabilities.Has(tree.MonitorsInFullyPopulatedCreate) {
 			steps = append(steps, CreateMonitor{Pool: PoolRef{Key: l.Key()}, Desired: *l.Pool.Monitor})
 		}
 	}

@@ -174,7 +174,7 @@ func (w *cloudModel) createRules(s plan.CreateRules) error {
 		if slices.ContainsFunc(g.Rules, func(r tree.Rule) bool { return r.RuleMatch == match }) {
 			return refuse("rule exists")
 		}
-		g.Rules = append(slices.Clone(g.Rules), tree.Rule{ID: w.id("rule"), GroupID: g.ID, RuleMatch: match, Description: s.Description})
+		g.Rules = append(slices.Clone(g.Rules), tree.Rule{ID: w.id("rule"), RuleMatch: match, Description: s.Description})
 	}
 	return nil
 }

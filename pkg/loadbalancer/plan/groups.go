@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -48,7 +49,7 @@ func (v *view) ensureSecurityGroup() []step.Step {
 		}
 	}
 	if missing := lacking.UnsortedList(); len(missing) > 0 {
-		slices.SortFunc(missing, compareMatches)
+		slices.SortFunc(missing, tree.RuleMatch.Compare)
 		steps = append(steps, CreateRules{Group: ref, Description: v.desired.Cluster.Tag(), Rules: missing})
 	}
 	for i := range v.actual.Ports {
@@ -110,7 +111,7 @@ func (m managedGroups) unwantedOn(p *tree.Port) []string {
 func (v *view) dropRules(group *tree.SecurityGroup) []step.Step {
 	wanted := sets.New(v.desired.SecurityGroup.Rules...)
 	rules := slices.DeleteFunc(slices.Clone(group.Rules), func(r tree.Rule) bool { return wanted.Has(r.RuleMatch) })
-	slices.SortFunc(rules, compareRules)
+	slices.SortFunc(rules, func(x, y tree.Rule) int { return cmp.Or(x.Compare(y.RuleMatch), cmp.Compare(x.ID, y.ID)) })
 	adopted := !owner.HasClusterMark(group.Description)
 	var steps []step.Step
 	for _, r := range rules {

@@ -82,7 +82,7 @@ func (v *view) sort() {
 // sendable sorts members and drops what the provider cannot do.
 func (v *view) sendable(members []tree.Member) []tree.Member {
 	members = sortedMembers(members)
-	if !v.desired.Capabilities.MonitorPort() {
+	if !v.desired.Capabilities.Has(tree.MonitorPort) {
 		members = slices.Clone(members)
 		for i := range members {
 			members[i].MonitorPort = nil

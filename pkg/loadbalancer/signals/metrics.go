@@ -1,6 +1,7 @@
 package signals
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -15,61 +16,55 @@ import (
 
 // The first three have the names that openstack-cloud-controller-manager gives them.
 var (
-	metricDuration = telemetry.Metric{
+	reconcileDuration = declare(telemetry.Metric{
 		Name: "cloudprovider_openstack_reconcile_duration_seconds", Type: "histogram", Labels: []string{"operation"},
 		Meaning: "Time that one call of the service controller took, waiting for Octavia included, by operation: loadbalancer_ensure, loadbalancer_update or loadbalancer_delete.",
-	}
-	metricTotal = telemetry.Metric{
+	}).HistogramVec([]float64{0.1, 0.5, 1, 5, 10, 30, 60, 120, 300, 600})
+	reconcileTotal = declare(telemetry.Metric{
 		Name: "cloudprovider_openstack_reconcile_total", Type: "counter", Labels: []string{"operation"},
 		Meaning: "Calls of the service controller, by operation.",
-	}
-	metricErrors = telemetry.Metric{
+	}).CounterVec()
+	reconcileErrors = declare(telemetry.Metric{
 		Name: "cloudprovider_openstack_reconcile_errors_total", Type: "counter", Labels: []string{"operation"},
 		Meaning: "Calls of the service controller that failed, by operation.",
 		Advice:  "If it grows, see the events of the Services.",
-	}
-	metricBalancers = telemetry.Metric{
+	}).CounterVec()
+	balancersByHealth = declare(telemetry.Metric{
 		Name: "underlay_load_balancers", Type: "gauge", Labels: []string{"operating_status"},
 		Meaning: "Load balancers of this cluster by Octavia's operating status, as of the last resync.",
 		Advice:  "ERROR, DEGRADED or OFFLINE above 0: see the event LoadBalancerUnhealthy.",
-	}
-	metricFailed = telemetry.Metric{
+	}).GaugeVec()
+	balancersFailed = declare(telemetry.Metric{
 		Name: "underlay_load_balancers_failed", Type: "gauge",
 		Meaning: "Load balancers of this cluster whose provisioning status is ERROR, as of the last resync.",
 		Advice:  "Above 0 for a long time: see the event LoadBalancerFailed.",
-	}
-	metricRepaired = telemetry.Metric{
+	}).Gauge()
+	balancersRepaired = declare(telemetry.Metric{
 		Name: "underlay_load_balancers_repaired_total", Type: "counter",
 		Meaning: "Load balancers that the resync found changed by somebody else and repaired.",
 		Advice:  "If it grows, something else is modifying the load balancers of this cluster.",
-	}
-	metricOrphans = telemetry.Metric{
+	}).Counter()
+	orphansByKind = declare(telemetry.Metric{
 		Name: "underlay_load_balancer_orphans", Type: "gauge", Labels: []string{"kind"},
 		Meaning: "Objects of this cluster whose Service is gone, as of the last resync, by kind: load_balancer, listeners, floating_ip or security_group. They are kept in case the Service returns.",
 		Advice:  "Above 0 for long: `underlay status` names them, and `underlay cleanup --orphans` removes them.",
-	}
-	metricCertificateExpiry = telemetry.Metric{
+	}).GaugeVec()
+	certificateExpiry = declare(telemetry.Metric{
 		Name: "underlay_certificate_expiration_timestamp_seconds", Type: "gauge", Labels: []string{"namespace", "service", "secret"},
 		Meaning: "When the certificate that a load balancer serves from a Secret expires, in seconds since 1970, as of the last resync.",
 		Advice:  "Less than two weeks ahead: see the event CertificateExpires.",
-	}
+	}).GaugeVec()
 )
 
-// Metrics lists all metrics of load balancers.
-func Metrics() []telemetry.Metric {
-	return append([]telemetry.Metric{metricDuration, metricTotal, metricErrors, metricBalancers, metricFailed, metricRepaired, metricOrphans, metricCertificateExpiry}, readiness.Metrics()...)
+var declared []telemetry.Metric
+
+func declare(m telemetry.Metric) telemetry.Metric {
+	declared = append(declared, m)
+	return m
 }
 
-var (
-	reconcileDuration = metricDuration.HistogramVec([]float64{0.1, 0.5, 1, 5, 10, 30, 60, 120, 300, 600})
-	reconcileTotal    = metricTotal.CounterVec()
-	reconcileErrors   = metricErrors.CounterVec()
-	balancersByHealth = metricBalancers.GaugeVec()
-	balancersFailed   = metricFailed.Gauge()
-	balancersRepaired = metricRepaired.Counter()
-	orphansByKind     = metricOrphans.GaugeVec()
-	certificateExpiry = metricCertificateExpiry.GaugeVec()
-)
+// Metrics lists all metrics of load balancers.
+func Metrics() []telemetry.Metric { return slices.Concat(declared, readiness.Metrics()) }
 
 // Register makes the metrics visible to the process's /metrics.
 var Register = sync.OnceFunc(func() {

@@ -31,7 +31,7 @@ func (r *resolver) affinity(p *portIntent, s *tree.PoolSettings) {
 		return
 	}
 	s.Persistence.Type = sourceIP
-	if !r.caps.SessionPersistence() {
+	if !r.caps.Has(tree.SessionPersistence) {
 		r.notice(SettingNotSupported, "spec.sessionAffinity has no effect on port %s: the provider ovn ignores it before Octavia 2.27, and this is %s", p.key, r.describeOctavia())
 		return
 	}

@@ -14,7 +14,7 @@ const (
 )
 
 // PortID is the annotation that names a user's VIP port.
-const PortID = Prefix + portID
+var PortID = Prefix + portID
 
 // Kind is the type of an annotation's value.
 type Kind string
@@ -75,35 +75,32 @@ func (a Annotation) Key() string {
 	return Prefix + a.Name
 }
 
-// Groups are the annotations by what they are about, in reference order.
-var Groups = []Group{
-	{"Addresses and networks", addressAnnotations}, {"The load balancer as a whole", sharingAnnotations},
-	{"Listeners", listenerAnnotations}, {"TLS", tlsAnnotations}, {"Pools and members", poolAnnotations},
-	{"Health monitors", monitorAnnotations},
-}
-
-// Annotations declares every annotation.
-var Annotations = func() []Annotation {
-	var all []Annotation
-	for _, g := range Groups {
-		all = append(all, g.Annotations...)
-	}
-	return all
-}()
-
 // Group is a part of the reference page.
 type Group struct {
 	Title       string
 	Annotations []Annotation
 }
 
-var declared = func() map[string]Annotation {
-	all := map[string]Annotation{}
-	for _, a := range Annotations {
-		all[a.Name] = a
-	}
-	return all
-}()
+var (
+	addressGroup  = &Group{Title: "Addresses and networks"}
+	balancerGroup = &Group{Title: "The load balancer as a whole"}
+	listenerGroup = &Group{Title: "Listeners"}
+	tlsGroup      = &Group{Title: "TLS"}
+	poolGroup     = &Group{Title: "Pools and members"}
+	monitorGroup  = &Group{Title: "Health monitors"}
+
+	// Groups are the annotations by what they are about, in reference order.
+	Groups = []*Group{addressGroup, balancerGroup, listenerGroup, tlsGroup, poolGroup, monitorGroup}
+	// Annotations are those of all groups.
+	Annotations []Annotation
+	declared    = map[string]Annotation{}
+)
+
+// declare adds an annotation to the group, and returns the name by which it is read.
+func (g *Group) declare(a Annotation) string {
+	g.Annotations, Annotations, declared[a.Name] = append(g.Annotations, a), append(Annotations, a), a
+	return a.Name
+}
 
 const portPrefix = Prefix + "port."
 

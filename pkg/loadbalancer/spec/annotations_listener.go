@@ -1,120 +1,83 @@
 package spec
 
-// The annotations on listeners, TLS, pools and monitors. All of them may be
-// written for one port.
-
-const (
-	protocol       = "protocol"
-	useAppProtocol = "use-app-protocol"
-	forwardedFor   = "x-forwarded-for"
-	forwardedPort  = "x-forwarded-port"
-	forwardedProto = "x-forwarded-proto"
-	proxyProtocol  = "proxy-protocol"
-	connLimit      = "connection-limit"
-	clientData     = "timeout-client-data"
-	memberConnect  = "timeout-member-connect"
-	memberData     = "timeout-member-data"
-	tcpInspect     = "timeout-tcp-inspect"
-	tlsContainer   = "default-tls-container-ref"
-	sniContainers  = "sni-container-refs"
-	tlsSecrets     = "tls-secrets"
-	tlsVersions    = "tls-versions"
-	tlsCiphers     = "tls-ciphers"
-	alpnProtocols  = "alpn-protocols"
-	hstsMaxAge     = "hsts-max-age"
-	hstsSubdomains = "hsts-include-subdomains"
-	hstsPreload    = "hsts-preload"
-	tlsToMembers   = "tls-to-members"
-	method         = "lb-method"
-	nodeSelector   = "node-selector"
-	enableMonitor  = "enable-health-monitor"
-	monitorDelay   = "health-monitor-delay"
-	monitorTimeout = "health-monitor-timeout"
-	monitorRetries = "health-monitor-max-retries"
-	monitorDown    = "health-monitor-max-retries-down"
-)
+// The annotations on listeners, TLS, pools and monitors. Most of them may be written for one port.
 
 // maxTimeout is the longest timeout that Octavia accepts, in milliseconds: 24 days.
 // Source: octavia/common/constants.py, MAX_TIMEOUT.
 const maxTimeout = 24 * 24 * 60 * 60 * 1000
 
-// The protocols as annotations spell them.
-var protocolValues = []string{"tcp", "udp", "sctp", "http", "https", "terminated-https"}
-
-var listenerAnnotations = []Annotation{
-	{Name: protocol, Kind: Enum, Values: protocolValues, PerPort: true, OnlyPort: true, Default: "what the other annotations ask for, else the port's own",
+var (
+	protocol = listenerGroup.declare(Annotation{Name: "protocol", Kind: Enum, Values: []string{"tcp", "udp", "sctp", "http", "https", "terminated-https"}, PerPort: true, OnlyPort: true, Default: "what the other annotations ask for, else the port's own",
 		Meaning: "The listener's protocol. `http` parses requests, `terminated-https` terminates TLS with the port's certificate and forwards HTTP, `https` passes TLS through, " +
-			"`tcp`, `udp` and `sctp` forward traffic unchanged. It must match the port's `protocol`."},
-	{Name: useAppProtocol, Kind: Bool, Default: "`use-app-protocol`",
+			"`tcp`, `udp` and `sctp` forward traffic unchanged. It must match the port's `protocol`."})
+	useAppProtocol = listenerGroup.declare(Annotation{Name: "use-app-protocol", Kind: Bool, Default: "`use-app-protocol`",
 		Meaning: "Choose the listener's protocol by the port's `appProtocol`, unless an annotation of the port sets it: `http` and `kubernetes.io/ws` are `http`; `https` and `kubernetes.io/wss` are `terminated-https` " +
-			"with a certificate and `https` without; `tcp`, `tls`, `ssl`, `grpc`, `grpcs` and `kubernetes.io/h2c` are `tcp`. Other values have no effect."},
-	{Name: forwardedFor, Kind: Bool, PerPort: true, Default: "`false`", Upstream: true, Needs: "not `ovn`",
-		Meaning: "Add the client's address to requests as `X-Forwarded-For`. TCP ports without a protocol of their own become `http`."},
-	{Name: forwardedPort, Kind: Bool, PerPort: true, Default: "`false`", Needs: "not `ovn`",
-		Meaning: "Add the listener's port as `X-Forwarded-Port`. TCP ports without a protocol of their own become `http`."},
-	{Name: forwardedProto, Kind: Bool, PerPort: true, Default: "`false`", Needs: "not `ovn`",
-		Meaning: "Add `http` or `https` as `X-Forwarded-Proto`. TCP ports without a protocol of their own become `http`."},
-	{Name: proxyProtocol, Kind: Enum, Values: []string{"true", "false", "v1", "v2"}, Exact: true, PerPort: true, Default: "`false`", Upstream: true, Needs: "not `ovn`; `v2`: Octavia 2.22",
-		Meaning: "Send the client's address to the members with the PROXY protocol, version 1 (`true`, `v1`) or 2 (`v2`). UDP and SCTP ports are left as they are. Cannot be combined with `x-forwarded-…` on one port."},
-	{Name: connLimit, Kind: Int, Min: -1, PerPort: true, Default: "-1", Upstream: true,
-		Meaning: "Maximum concurrent connections of a listener; -1 means no limit."},
-	{Name: clientData, Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
-		Meaning: "Milliseconds without data from the client after which a connection is closed. 0 does not mean never: an amphora then uses the cloud's default, usually 50000."},
-	{Name: memberConnect, Kind: Int, Max: maxTimeout, PerPort: true, Default: "5000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
-		Meaning: "Milliseconds to connect to a member. With 0 an amphora uses the cloud's default, usually 5000."},
-	{Name: memberData, Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
-		Meaning: "Milliseconds without data from the member after which a connection is closed. 0 does not mean never: an amphora then uses the cloud's default, usually 50000."},
-	{Name: tcpInspect, Kind: Int, Max: maxTimeout, PerPort: true, Default: "0", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
-		Meaning: "Milliseconds to wait for more packets when content is inspected."},
-}
+			"with a certificate and `https` without; `tcp`, `tls`, `ssl`, `grpc`, `grpcs` and `kubernetes.io/h2c` are `tcp`. Other values have no effect."})
+	forwardedFor = listenerGroup.declare(Annotation{Name: "x-forwarded-for", Kind: Bool, PerPort: true, Default: "`false`", Upstream: true, Needs: "not `ovn`",
+		Meaning: "Add the client's address to requests as `X-Forwarded-For`. TCP ports without a protocol of their own become `http`."})
+	forwardedPort = listenerGroup.declare(Annotation{Name: "x-forwarded-port", Kind: Bool, PerPort: true, Default: "`false`", Needs: "not `ovn`",
+		Meaning: "Add the listener's port as `X-Forwarded-Port`. TCP ports without a protocol of their own become `http`."})
+	forwardedProto = listenerGroup.declare(Annotation{Name: "x-forwarded-proto", Kind: Bool, PerPort: true, Default: "`false`", Needs: "not `ovn`",
+		Meaning: "Add `http` or `https` as `X-Forwarded-Proto`. TCP ports without a protocol of their own become `http`."})
+	proxyProtocol = listenerGroup.declare(Annotation{Name: "proxy-protocol", Kind: Enum, Values: []string{"true", "false", "v1", "v2"}, Exact: true, PerPort: true, Default: "`false`", Upstream: true, Needs: "not `ovn`; `v2`: Octavia 2.22",
+		Meaning: "Send the client's address to the members with the PROXY protocol, version 1 (`true`, `v1`) or 2 (`v2`). UDP and SCTP ports are left as they are. Cannot be combined with `x-forwarded-…` on one port."})
+	connLimit = listenerGroup.declare(Annotation{Name: "connection-limit", Kind: Int, Min: -1, PerPort: true, Default: "-1", Upstream: true,
+		Meaning: "Maximum concurrent connections of a listener; -1 means no limit."})
+	clientData = listenerGroup.declare(Annotation{Name: "timeout-client-data", Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
+		Meaning: "Milliseconds without data from the client after which a connection is closed. 0 does not mean never: an amphora then uses the cloud's default, usually 50000."})
+	memberConnect = listenerGroup.declare(Annotation{Name: "timeout-member-connect", Kind: Int, Max: maxTimeout, PerPort: true, Default: "5000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
+		Meaning: "Milliseconds to connect to a member. With 0 an amphora uses the cloud's default, usually 5000."})
+	memberData = listenerGroup.declare(Annotation{Name: "timeout-member-data", Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
+		Meaning: "Milliseconds without data from the member after which a connection is closed. 0 does not mean never: an amphora then uses the cloud's default, usually 50000."})
+	tcpInspect = listenerGroup.declare(Annotation{Name: "timeout-tcp-inspect", Kind: Int, Max: maxTimeout, PerPort: true, Default: "0", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
+		Meaning: "Milliseconds to wait for more packets when content is inspected."})
+)
 
-var tlsAnnotations = []Annotation{
-	{Name: tlsContainer, Kind: Text, MaxLength: maxText, PerPort: true, Default: "`default-tls-container-ref`", Upstream: true, Needs: "not `ovn`",
-		Meaning: "The certificate: the reference of a Barbican container or secret. TCP ports without a protocol of their own become `terminated-https`. An empty value means no certificate and overrides cloud.conf."},
-	{Name: sniContainers, Kind: List, PerPort: true, Needs: "not `ovn`",
-		Meaning: "Additional certificates, selected by the client's SNI: references like the one above. Without that annotation the first one is the default certificate."},
-	{Name: tlsSecrets, Kind: List, PerPort: true, Needs: "Barbican, not `ovn`",
+var (
+	tlsContainer = tlsGroup.declare(Annotation{Name: "default-tls-container-ref", Kind: Text, MaxLength: maxText, PerPort: true, Default: "`default-tls-container-ref`", Upstream: true, Needs: "not `ovn`",
+		Meaning: "The certificate: the reference of a Barbican container or secret. TCP ports without a protocol of their own become `terminated-https`. An empty value means no certificate and overrides cloud.conf."})
+	sniContainers = tlsGroup.declare(Annotation{Name: "sni-container-refs", Kind: List, PerPort: true, Needs: "not `ovn`",
+		Meaning: "Additional certificates, selected by the client's SNI: references like the one above. Without that annotation the first one is the default certificate."})
+	tlsSecrets = tlsGroup.declare(Annotation{Name: "tls-secrets", Kind: List, PerPort: true, Needs: "Barbican, not `ovn`",
 		Meaning: "The certificates: names of Secrets of the type `kubernetes.io/tls` in the Service's namespace. The first one is for clients that ask for no name or an unknown one; the others are selected by SNI. " +
-			"The load balancer is updated when the Secrets change. TCP ports without a protocol of their own become `terminated-https`. Cannot be combined with the two annotations above on one port."},
-	{Name: tlsVersions, Kind: List, Values: []string{"SSLv3", "TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"}, PerPort: true, Default: "Octavia's", Needs: "Octavia 2.17, not `ovn`",
-		Meaning: "TLS versions that clients may use."},
-	{Name: tlsCiphers, Kind: Text, MaxLength: 2048, PerPort: true, Default: "Octavia's", Needs: "Octavia 2.15, not `ovn`",
-		Meaning: "Ciphers in OpenSSL's notation, separated by colons; at most 2048 characters. In an amphora they apply up to TLS 1.2, and the list must select one of those."},
-	{Name: alpnProtocols, Kind: List, Values: []string{"h2", "http/1.1", "http/1.0"}, PerPort: true, Default: "Octavia's", Needs: "Octavia 2.20, not `ovn`",
-		Meaning: "Protocols that ALPN offers, the preferred one first."},
-	{Name: hstsMaxAge, Kind: Int, PerPort: true, Default: "0", Needs: "Octavia 2.27, not `ovn`",
-		Meaning: "Seconds for which browsers are told to use HTTPS only (HTTP Strict Transport Security); 0 disables it."},
-	{Name: hstsSubdomains, Kind: Bool, PerPort: true, Default: "`false`", Needs: "Octavia 2.27, not `ovn`",
-		Meaning: "Apply HSTS to all subdomains too. Needs `hsts-max-age`."},
-	{Name: hstsPreload, Kind: Bool, PerPort: true, Default: "`false`", Needs: "Octavia 2.27, not `ovn`",
-		Meaning: "Allow browsers to include the domain in their HSTS preload lists. Needs `hsts-max-age`."},
-	{Name: tlsToMembers, Kind: Bool, PerPort: true, Default: "`false`", Needs: "Octavia 2.8, not `ovn`",
-		Meaning: "Use TLS to the members too, on ports that are `http` or `terminated-https`."},
-}
+			"The load balancer is updated when the Secrets change. TCP ports without a protocol of their own become `terminated-https`. Cannot be combined with the two annotations above on one port."})
+	tlsVersions = tlsGroup.declare(Annotation{Name: "tls-versions", Kind: List, Values: []string{"SSLv3", "TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"}, PerPort: true, Default: "Octavia's", Needs: "Octavia 2.17, not `ovn`",
+		Meaning: "TLS versions that clients may use."})
+	tlsCiphers = tlsGroup.declare(Annotation{Name: "tls-ciphers", Kind: Text, MaxLength: 2048, PerPort: true, Default: "Octavia's", Needs: "Octavia 2.15, not `ovn`",
+		Meaning: "Ciphers in OpenSSL's notation, separated by colons; at most 2048 characters. In an amphora they apply up to TLS 1.2, and the list must select one of those."})
+	alpnProtocols = tlsGroup.declare(Annotation{Name: "alpn-protocols", Kind: List, Values: []string{"h2", "http/1.1", "http/1.0"}, PerPort: true, Default: "Octavia's", Needs: "Octavia 2.20, not `ovn`",
+		Meaning: "Protocols that ALPN offers, the preferred one first."})
+	hstsMaxAge = tlsGroup.declare(Annotation{Name: "hsts-max-age", Kind: Int, PerPort: true, Default: "0", Needs: "Octavia 2.27, not `ovn`",
+		Meaning: "Seconds for which browsers are told to use HTTPS only (HTTP Strict Transport Security); 0 disables it."})
+	hstsSubdomains = tlsGroup.declare(Annotation{Name: "hsts-include-subdomains", Kind: Bool, PerPort: true, Default: "`false`", Needs: "Octavia 2.27, not `ovn`",
+		Meaning: "Apply HSTS to all subdomains too. Needs `hsts-max-age`."})
+	hstsPreload = tlsGroup.declare(Annotation{Name: "hsts-preload", Kind: Bool, PerPort: true, Default: "`false`", Needs: "Octavia 2.27, not `ovn`",
+		Meaning: "Allow browsers to include the domain in their HSTS preload lists. Needs `hsts-max-age`."})
+	tlsToMembers = tlsGroup.declare(Annotation{Name: "tls-to-members", Kind: Bool, PerPort: true, Default: "`false`", Needs: "Octavia 2.8, not `ovn`",
+		Meaning: "Use TLS to the members too, on ports that are `http` or `terminated-https`."})
+)
 
-var poolAnnotations = []Annotation{
-	{Name: method, Kind: Enum, Values: methods, PerPort: true, Default: "class, `lb-method`", Upstream: true,
+var (
+	method = poolGroup.declare(Annotation{Name: "lb-method", Kind: Enum, Values: []string{"ROUND_ROBIN", "LEAST_CONNECTIONS", "SOURCE_IP", "SOURCE_IP_PORT"}, PerPort: true, Default: "class, `lb-method`", Upstream: true,
 		Meaning: "How the pool chooses a member. `ovn` supports only `SOURCE_IP_PORT`, which is then used automatically. " +
 			"With `sessionAffinity: ClientIP`, a TCP port of an amphora gets `SOURCE_IP` in place of the default `ROUND_ROBIN`, unless its pool has affinity already: " +
 			"with any other method, a single amphora forgets its clients at every change of the load balancer. Clients can still move when members come or go. " +
-			"The affinity's `timeoutSeconds` applies only to UDP and SCTP ports of an amphora, where the default means 360 seconds."},
-	{Name: nodeSelector, Kind: Labels, Default: "`node-selector`", Upstream: true,
-		Meaning: "Labels that a node must have, all of them, to become a member: `name=value`, or a name alone. Empty: all nodes."},
-}
+			"The affinity's `timeoutSeconds` applies only to UDP and SCTP ports of an amphora, where the default means 360 seconds."})
+	nodeSelector = poolGroup.declare(Annotation{Name: "node-selector", Kind: Labels, Default: "`node-selector`", Upstream: true,
+		Meaning: "Labels that a node must have, all of them, to become a member: `name=value`, or a name alone. Empty: all nodes."})
+)
 
-var methods = []string{"ROUND_ROBIN", "LEAST_CONNECTIONS", "SOURCE_IP", "SOURCE_IP_PORT"}
-
-var monitorAnnotations = []Annotation{
-	{Name: enableMonitor, Kind: Bool, PerPort: true, Default: "`create-monitor`; `true` with `externalTrafficPolicy: Local`", Upstream: true,
-		Meaning: "Let Octavia check the health of the members. With `externalTrafficPolicy: Local` the check asks kube-proxy whether the node has a pod of the Service."},
-	{Name: monitorDelay, Kind: Int, Min: 1, PerPort: true, Default: "`monitor-delay`", Upstream: true,
-		Meaning: "Seconds between two checks of a member."},
-	{Name: monitorTimeout, Kind: Int, Min: 1, PerPort: true, Default: "`monitor-timeout`", Upstream: true,
-		Meaning: "Seconds after which a check times out."},
-	{Name: monitorRetries, Kind: Int, Min: 1, Max: 10, PerPort: true, Default: "`monitor-max-retries`", Upstream: true,
-		Meaning: "Consecutive successful checks that mark a member healthy."},
-	{Name: monitorDown, Kind: Int, Min: 1, Max: 10, PerPort: true, Default: "`monitor-max-retries-down`", Upstream: true,
+var (
+	enableMonitor = monitorGroup.declare(Annotation{Name: "enable-health-monitor", Kind: Bool, PerPort: true, Default: "`create-monitor`; `true` with `externalTrafficPolicy: Local`", Upstream: true,
+		Meaning: "Let Octavia check the health of the members. With `externalTrafficPolicy: Local` the check asks kube-proxy whether the node has a pod of the Service."})
+	monitorDelay = monitorGroup.declare(Annotation{Name: "health-monitor-delay", Kind: Int, Min: 1, PerPort: true, Default: "`monitor-delay`", Upstream: true,
+		Meaning: "Seconds between two checks of a member."})
+	monitorTimeout = monitorGroup.declare(Annotation{Name: "health-monitor-timeout", Kind: Int, Min: 1, PerPort: true, Default: "`monitor-timeout`", Upstream: true,
+		Meaning: "Seconds after which a check times out."})
+	monitorRetries = monitorGroup.declare(Annotation{Name: "health-monitor-max-retries", Kind: Int, Min: 1, Max: 10, PerPort: true, Default: "`monitor-max-retries`", Upstream: true,
+		Meaning: "Consecutive successful checks that mark a member healthy."})
+	monitorDown = monitorGroup.declare(Annotation{Name: "health-monitor-max-retries-down", Kind: Int, Min: 1, Max: 10, PerPort: true, Default: "`monitor-max-retries-down`", Upstream: true,
 		Meaning: "Consecutive failed checks that mark a member unhealthy. An amphora counts a member as healthy until then, and starts counting again at every change of the load balancer. " +
 			"So with `externalTrafficPolicy: Local`, nodes without a pod get requests for up to a minute after the policy is turned on or a pool is replaced; these requests are slow, because the amphora tries another node. " +
-			"With 1 that ends at the first check, but a restart of kube-proxy also takes its node out until the next one."},
-}
+			"With 1 that ends at the first check, but a restart of kube-proxy also takes its node out until the next one."})
+)

@@ -2,63 +2,56 @@ package spec
 
 import "underlay/internal/telemetry"
 
-// The reasons of notices.
-const (
-	UnknownAnnotation   = "UnknownAnnotation"
-	SettingNotSupported = "SettingNotSupported"
-	SettingIsFixed      = "SettingIsFixed"
-	UnwatchedTraffic    = "UnwatchedTraffic"
-	NoFloatingNetwork   = "NoFloatingNetwork"
-	SingleStack         = "SingleStack"
-	NoMembers           = "NoMembers"
-	NodesShutOut        = "NodesShutOut"
-	SecurityGroupStays  = "SecurityGroupStays"
-	CertificateNotUsed  = "CertificateNotUsed"
-	OnExternalNetwork   = "OnExternalNetwork"
-	SubnetNotFound      = "SubnetNotFound"
-	EndpointsLeftOut    = "EndpointsLeftOut"
-)
+// Events are those about the settings of a Service.
+var Events []telemetry.Event
 
-// Events declares the events about the settings of a Service.
-var Events = []telemetry.Event{
-	{Reason: UnknownAnnotation, Type: "Warning", Object: "Service",
+// warning declares an event, and returns its reason.
+func warning(e telemetry.Event) string {
+	e.Type, e.Object = "Warning", "Service"
+	Events = append(Events, e)
+	return e.Reason
+}
+
+// The reasons of notices.
+var (
+	UnknownAnnotation = warning(telemetry.Event{Reason: "UnknownAnnotation",
 		Meaning: "The Service has an annotation that begins with `loadbalancer.openstack.org/` and is not known. It has no effect.",
-		Advice:  "Correct its spelling, or remove it. The message suggests the closest known annotation."},
-	{Reason: SettingNotSupported, Type: "Warning", Object: "Service",
+		Advice:  "Correct its spelling, or remove it. The message suggests the closest known annotation."})
+	SettingNotSupported = warning(telemetry.Event{Reason: "SettingNotSupported",
 		Meaning: "The Service asks for something that this cloud's Octavia, or the provider of the load balancer, cannot do. The Service works without it.",
-		Advice:  "Remove the setting, or choose another provider with `lb-provider`. An unsupported security setting is an error instead, and a Service that has no address yet gets none."},
-	{Reason: SettingIsFixed, Type: "Warning", Object: "Service",
+		Advice:  "Remove the setting, or choose another provider with `lb-provider`. An unsupported security setting is an error instead, and a Service that has no address yet gets none."})
+	SettingIsFixed = warning(telemetry.Event{Reason: "SettingIsFixed",
 		Meaning: "An annotation differs from the load balancer in a setting that can only be chosen when a load balancer is created.",
-		Advice:  "Remove the annotation, or delete the Service and create it again. Its address may change."},
-	{Reason: UnwatchedTraffic, Type: "Warning", Object: "Service",
+		Advice:  "Remove the annotation, or delete the Service and create it again. Its address may change."})
+	UnwatchedTraffic = warning(telemetry.Event{Reason: "UnwatchedTraffic",
 		Meaning: "The Service has `externalTrafficPolicy: Local`, but no health monitor asks the nodes whether they have a pod of it. Traffic to nodes without one is lost. Or its monitor is new: an amphora counts all nodes as healthy until their checks have failed.",
-		Advice:  "With the provider `ovn`, set `enable-health-monitor: \"true\"`, so that at least the NodePort is checked, or use `externalTrafficPolicy: Cluster`. Else remove the annotation that turns the monitor off. With a new monitor it ends by itself."},
-	{Reason: NoFloatingNetwork, Type: "Warning", Object: "Service",
+		Advice:  "With the provider `ovn`, set `enable-health-monitor: \"true\"`, so that at least the NodePort is checked, or use `externalTrafficPolicy: Cluster`. Else remove the annotation that turns the monitor off. With a new monitor it ends by itself."})
+	NoFloatingNetwork = warning(telemetry.Event{Reason: "NoFloatingNetwork",
 		Meaning: "No external network with an IPv4 subnet is visible to the project, or no router connects the load balancer's subnet to one, so no floating IP can be created. A Service without a floating IP shows its internal address.",
-		Advice:  "Connect the subnet that the message names to a router with an external gateway; the Service gets a floating IP within half an hour. If no network is visible, set `floating-network-id`. Otherwise make the Service internal."},
-	{Reason: OnExternalNetwork, Type: "Warning", Object: "Service",
+		Advice:  "Connect the subnet that the message names to a router with an external gateway; the Service gets a floating IP within half an hour. If no network is visible, set `floating-network-id`. Otherwise make the Service internal."})
+	OnExternalNetwork = warning(telemetry.Event{Reason: "OnExternalNetwork",
 		Meaning: "The Service is internal, but the address of its load balancer is on an external network. Whoever reaches that network reaches the Service, without a floating IP.",
-		Advice:  "Restrict the clients with `spec.loadBalancerSourceRanges`, or delete the Service and create it again with the `subnet-id` of a private network. If the network is meant, remove the annotation that makes the Service internal: it gets no floating IP there anyway."},
-	{Reason: SubnetNotFound, Type: "Warning", Object: "Service",
+		Advice:  "Restrict the clients with `spec.loadBalancerSourceRanges`, or delete the Service and create it again with the `subnet-id` of a private network. If the network is meant, remove the annotation that makes the Service internal: it gets no floating IP there anyway."})
+	SubnetNotFound = warning(telemetry.Event{Reason: "SubnetNotFound",
 		Meaning: "The annotation in the message names a subnet that the project does not see. Octavia usually refuses the load balancer or its members then, or the load balancer ends in `ERROR`.",
-		Advice:  "Compare the ID with `openstack subnet list`."},
-	{Reason: SingleStack, Type: "Warning", Object: "Service",
+		Advice:  "Compare the ID with `openstack subnet list`."})
+	SingleStack = warning(telemetry.Event{Reason: "SingleStack",
 		Meaning: "The Service is dual-stack, but its load balancer has an address of one IP family only.",
-		Advice:  "The message says why. A second address needs Octavia 2.26 (2.28 with the provider `ovn`) and a subnet of the other family in the same network, and can only be chosen when the load balancer is created."},
-	{Reason: NodesShutOut, Type: "Warning", Object: "Service",
+		Advice:  "The message says why. A second address needs Octavia 2.26 (2.28 with the provider `ovn`) and a subnet of the other family in the same network, and can only be chosen when the load balancer is created."})
+	NodesShutOut = warning(telemetry.Event{Reason: "NodesShutOut",
 		Meaning: "Security groups are managed, but the Service's group cannot be added to some nodes. Their own groups decide whether the load balancer reaches them.",
-		Advice:  "Give the ports of all nodes groups of one kind, stateful or stateless, or allow the load balancer's subnet to reach the NodePorts in the nodes' own groups."},
-	{Reason: SecurityGroupStays, Type: "Warning", Object: "Service",
+		Advice:  "Give the ports of all nodes groups of one kind, stateful or stateless, or allow the load balancer's subnet to reach the NodePorts in the nodes' own groups."})
+	SecurityGroupStays = warning(telemetry.Event{Reason: "SecurityGroupStays",
 		Meaning: "`manage-security-groups` was turned off. The Service's security group stays on the nodes that have it, because the load balancer may depend on it to reach them. It is no longer updated for new nodes or changed ports, and is deleted with the Service.",
 		Advice: "Allow the load balancer's subnet to reach the NodePorts in the nodes' own groups. Then remove the group from the nodes' ports with `openstack port unset --security-group GROUP PORT`, and delete it with `openstack security group delete GROUP`. " +
-			"Or turn `manage-security-groups` on again."},
-	{Reason: CertificateNotUsed, Type: "Warning", Object: "Service",
+			"Or turn `manage-security-groups` on again."})
+	CertificateNotUsed = warning(telemetry.Event{Reason: "CertificateNotUsed",
 		Meaning: "The certificate in a Secret that `tls-secrets` names is not used, for the reason in the message: the controller may not read the Secret, it does not exist, its certificate has expired, does not match its key or is one that Octavia or HAProxy refuses, or the cloud has no Barbican. The load balancer keeps its current certificate.",
-		Advice:  "Run the commands in the message, which grant the right to read this one Secret, or correct the Secret. The load balancer is then updated automatically."},
-	{Reason: EndpointsLeftOut, Type: "Warning", Object: "Service",
+		Advice:  "Run the commands in the message, which grant the right to read this one Secret, or correct the Secret. The load balancer is then updated automatically."})
+	EndpointsLeftOut = warning(telemetry.Event{Reason: "EndpointsLeftOut",
 		Meaning: "`restrict` in cloud.conf has `members`, and the Service has endpoints that are neither in `--cluster-cidr` nor addresses of nodes. They get no traffic from the load balancer.",
-		Advice:  "Remove them from the Service's EndpointSlices. To publish a server outside the cluster, give it a load balancer of its own."},
-	{Reason: NoMembers, Type: "Warning", Object: "Service",
+		Advice:  "Remove them from the Service's EndpointSlices. To publish a server outside the cluster, give it a load balancer of its own."})
+	NoMembers = warning(telemetry.Event{Reason: "NoMembers",
 		Meaning: "No node can serve the Service, or the port that the message names: there are no nodes, all have the label `node.kubernetes.io/exclude-from-external-load-balancers`, none has the labels of `node-selector`, none has an address of the IP family, or the port has no NodePort and no load balancer reaches its pods.",
-		Advice:  "Check the selector and `kubectl get nodes -o wide`, and leave `allocateLoadBalancerNodePorts` at `true` where pod routes are off or the provider is `ovn`."},
-}
+		Advice:  "Check the selector and `kubectl get nodes -o wide`, and leave `allocateLoadBalancerNodePorts` at `true` where pod routes are off or the provider is `ovn`."})
+)

@@ -40,7 +40,7 @@ func (r *resolver) securityGroup() {
 			intent.Rules = append(intent.Rules, rules(family, tree.TCP, r.checkPort, subnets)...)
 		}
 	}
-	slices.SortFunc(intent.Rules, compareRules)
+	slices.SortFunc(intent.Rules, tree.RuleMatch.Compare)
 	intent.Rules = slices.Compact(intent.Rules)
 	for _, port := range append(r.podPorts(families), r.memberPorts(families)...) {
 		if port.PortSecurity {
@@ -145,8 +145,4 @@ func rules(family v1.IPFamily, transport tree.Protocol, port int, sources []neti
 		})
 	}
 	return all
-}
-
-func compareRules(a, b tree.RuleMatch) int {
-	return cmp.Or(cmp.Compare(a.EtherType, b.EtherType), cmp.Compare(a.PortMin, b.PortMin), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.RemotePrefix, b.RemotePrefix))
 }

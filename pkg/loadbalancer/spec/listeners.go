@@ -31,7 +31,7 @@ func (r *resolver) listeners() {
 		}
 		r.noticeMonitor(p, l.Pool.Monitor)
 		l.Pool.Members = r.members.of(p, l.Pool.Monitor)
-		if r.caps.Tags() {
+		if r.caps.Has(tree.Tags) {
 			l.Tags, l.Pool.Tags = []string{r.name}, []string{r.name}
 		}
 		r.keepNames(&l)
@@ -91,13 +91,13 @@ func (r *resolver) namesService(name string) bool {
 func (r *resolver) supported(p *portIntent) bool {
 	before := len(r.problems)
 	where := "port " + cmp.Or(p.port.Name, p.key.String())
-	if p.key.Transport == tree.SCTP && !r.caps.SCTP() {
+	if p.key.Transport == tree.SCTP && !r.caps.Has(tree.SCTPListeners) {
 		r.reject(where, "SCTP", "needs Octavia 2.23, but this is "+r.describeOctavia(), "remove the port")
 	}
-	if p.pool == tree.ProxyV2 && r.caps.Layer7() && !r.caps.ProxyV2() {
+	if p.pool == tree.ProxyV2 && r.caps.Has(tree.Layer7) && !r.caps.Has(tree.ProxyV2Pools) {
 		r.rejectUnsupported(proxyProtocol, p.requestedBy[proxyProtocol])
 	}
-	if !r.caps.Layer7() && (p.listener != p.key.Transport || p.pool != p.key.Transport) {
+	if !r.caps.Has(tree.Layer7) && (p.listener != p.key.Transport || p.pool != p.key.Transport) {
 		asked := false
 		for _, name := range []string{tlsContainer, forwardedFor, proxyProtocol} {
 			if key := p.requestedBy[name]; key != "" {
@@ -116,24 +116,24 @@ func (r *resolver) supported(p *portIntent) bool {
 // others are omitted.
 var limits = []struct {
 	name  string
-	able  func(tree.Capabilities) bool
+	needs tree.Feature
 	guard bool
 	clear func(*tree.ListenerSettings)
 }{
-	{clientData, tree.Capabilities.Timeouts, false, func(s *tree.ListenerSettings) { s.TimeoutClientData = nil }},
-	{memberConnect, tree.Capabilities.Timeouts, false, func(s *tree.ListenerSettings) { s.TimeoutMemberConnect = nil }},
-	{memberData, tree.Capabilities.Timeouts, false, func(s *tree.ListenerSettings) { s.TimeoutMemberData = nil }},
-	{tcpInspect, tree.Capabilities.Timeouts, false, func(s *tree.ListenerSettings) { s.TimeoutTCPInspect = nil }},
-	{alpnProtocols, tree.Capabilities.ALPN, false, func(s *tree.ListenerSettings) { s.ALPNProtocols = nil }},
-	{tlsVersions, tree.Capabilities.TLSVersions, true, func(s *tree.ListenerSettings) { s.TLSVersions = nil }},
-	{tlsCiphers, tree.Capabilities.TLSCiphers, true, func(s *tree.ListenerSettings) { s.TLSCiphers = nil }},
-	{hstsMaxAge, tree.Capabilities.HSTS, true, func(s *tree.ListenerSettings) { s.HSTS = nil }},
+	{clientData, tree.Timeouts, false, func(s *tree.ListenerSettings) { s.TimeoutClientData = nil }},
+	{memberConnect, tree.Timeouts, false, func(s *tree.ListenerSettings) { s.TimeoutMemberConnect = nil }},
+	{memberData, tree.Timeouts, false, func(s *tree.ListenerSettings) { s.TimeoutMemberData = nil }},
+	{tcpInspect, tree.Timeouts, false, func(s *tree.ListenerSettings) { s.TimeoutTCPInspect = nil }},
+	{alpnProtocols, tree.ALPN, false, func(s *tree.ListenerSettings) { s.ALPNProtocols = nil }},
+	{tlsVersions, tree.TLSVersions, true, func(s *tree.ListenerSettings) { s.TLSVersions = nil }},
+	{tlsCiphers, tree.TLSCiphers, true, func(s *tree.ListenerSettings) { s.TLSCiphers = nil }},
+	{hstsMaxAge, tree.HSTSHeader, true, func(s *tree.ListenerSettings) { s.HSTS = nil }},
 }
 
 func (r *resolver) settings(p *portIntent) tree.ListenerSettings {
 	s := p.settings
 	for _, l := range limits {
-		if l.able(r.caps) {
+		if r.caps.Has(l.needs) {
 			continue
 		}
 		l.clear(&s)
@@ -153,9 +153,9 @@ func (r *resolver) settings(p *portIntent) tree.ListenerSettings {
 // rejected.
 func (r *resolver) allowed() []string {
 	switch {
-	case r.hasVIPGroups() && r.caps.AllowedCIDRs():
+	case r.hasVIPGroups() && r.caps.Has(tree.AllowedCIDRs):
 		return []string{}
-	case r.caps.AllowedCIDRs():
+	case r.caps.Has(tree.AllowedCIDRs):
 		ranges := r.ranges.of(r.vipFamilies)
 		if len(ranges) == 0 {
 			r.reject(r.ranges.key, "", "has no range in an IP family of the load balancer, so no client could connect", "add a range of such a family")
@@ -181,7 +181,7 @@ func (r *resolver) poolSettings(p *portIntent) tree.PoolSettings {
 	if p.tlsToMembers == nil {
 		return s
 	}
-	if r.caps.MemberTLS() {
+	if r.caps.Has(tree.MemberTLS) {
 		s.TLSEnabled = p.tlsToMembers
 	} else if *p.tlsToMembers {
 		r.rejectUnsupported(tlsToMembers, p.requestedBy[tlsToMembers])
@@ -216,7 +216,7 @@ func (r *resolver) method(p *portIntent) string {
 // the NodePorts, a monitor would mark every member as down.
 func (r *resolver) keepsUnmonitored(p *portIntent) bool {
 	asked := p.monitor.enabled.value || p.monitor.enabled.key != ""
-	if r.facts.Balancer == nil || !r.caps.Tags() || r.config.ManageSecurityGroups || asked {
+	if r.facts.Balancer == nil || !r.caps.Has(tree.Tags) || r.config.ManageSecurityGroups || asked {
 		return false
 	}
 	if !r.facts.Shared && r.isAdopted(r.facts.Balancer.Tags) {
@@ -259,7 +259,7 @@ func (r *resolver) metricsListener() []tree.Listener {
 	if r.prometheus.port.value == 0 {
 		return nil
 	}
-	if !r.caps.PrometheusListener() {
+	if !r.caps.Has(tree.PrometheusListeners) {
 		r.ignoreUnsupported(promPort, r.prometheus.port.key)
 		return nil
 	}

@@ -114,7 +114,7 @@ func (r *resolver) chosenSubnet() string {
 // vipSubnet is the subnet of the VIP of a family, or "".
 func (r *resolver) vipSubnet(family v1.IPFamily) string {
 	b := &r.desired.Balancer
-	for i, vip := range append([]tree.VIP{b.VIP}, b.AdditionalVIPs...) {
+	for i, vip := range b.VIPs() {
 		own := familyOfText(vip.Address)
 		if own == "" && i < len(r.vipFamilies) {
 			own = r.vipFamilies[i]
@@ -132,7 +132,7 @@ func (b backends) of(p *portIntent, monitor *tree.Monitor) []tree.Member {
 		return b.podMembers(p)
 	}
 	var monitorPort *int
-	if b.caps.MonitorPort() {
+	if b.caps.Has(tree.MonitorPort) {
 		monitorPort = pointer(0)
 		if monitor != nil && monitor.Type == "HTTP" {
 			monitorPort = pointer(b.checkPort)
@@ -140,7 +140,7 @@ func (b backends) of(p *portIntent, monitor *tree.Monitor) []tree.Member {
 	}
 	members, families := make([]tree.Member, 0, len(b.all)), b.memberFamilies(p)
 	for i := range b.all {
-		if m := &b.all[i]; slices.Contains(families, m.family) && (!m.draining || b.caps.Weights()) {
+		if m := &b.all[i]; slices.Contains(families, m.family) && (!m.draining || b.caps.Has(tree.Weights)) {
 			member := b.member(m, int(p.port.NodePort))
 			member.MonitorPort = monitorPort
 			members = append(members, member)

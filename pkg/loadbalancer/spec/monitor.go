@@ -27,10 +27,10 @@ func (s scope) monitor(conf config.LoadBalancer) monitorIntent {
 
 // canProbeKubeProxy reports whether the monitor can probe kube-proxy, by HTTP on a separate port.
 func canProbeKubeProxy(transport tree.Protocol, can tree.Capabilities) bool {
-	if !can.MonitorPort() || !can.Layer7() {
+	if !can.Has(tree.MonitorPort) || !can.Has(tree.Layer7) {
 		return false
 	}
-	return transport != tree.UDP || can.UDPWithHTTPMonitor()
+	return transport != tree.UDP || can.Has(tree.UDPWithHTTPMonitor)
 }
 
 // monitor returns the health monitor, or nil. checkPort is 0 except for a Service with externalTrafficPolicy=Local:

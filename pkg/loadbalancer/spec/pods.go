@@ -110,7 +110,7 @@ func (b backends) podMembers(p *portIntent) []tree.Member {
 			continue
 		}
 		member := tree.Member{Target: pod.Target, Name: pod.name, Weight: pointer(pod.weight)}
-		if b.caps.MonitorPort() {
+		if b.caps.Has(tree.MonitorPort) {
 			member.MonitorPort = pointer(0)
 		}
 		members = append(members, member)

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
+
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // rangesIntent has the allowed source ranges.
@@ -72,7 +74,7 @@ func texts(prefixes []netip.Prefix) []string {
 // networks.
 func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 	r := intent.resolver(f)
-	if (!r.caps.AllowedCIDRs() || r.hasVIPGroups()) && !r.groupEnforces() {
+	if (!r.caps.Has(tree.AllowedCIDRs) || r.hasVIPGroups()) && !r.groupEnforces() {
 		return intent, false
 	}
 	inner, outer := slices.Clone(intent.clusterCIDRs), []netip.Prefix(nil)

@@ -81,7 +81,7 @@ func (r *resolver) reject(key, value, message, advice string) {
 func (r *resolver) balancer() {
 	b := &r.desired.Balancer
 	b.Name, b.Description = r.name, r.cluster.BalancerDescription(r.service)
-	if r.caps.Tags() {
+	if r.caps.Has(tree.Tags) {
 		b.Tags = append([]string{r.cluster.Tag(), r.name}, slices.DeleteFunc(slices.Clone(r.creation.tags), r.ignoresTag)...)
 		slices.Sort(b.Tags)
 	} else if len(r.creation.tags) > 0 {
@@ -92,11 +92,11 @@ func (r *resolver) balancer() {
 		return
 	}
 	b.Provider = r.creation.provider.value
-	if b.FlavorID = r.creation.flavor.value; b.FlavorID != "" && !r.caps.Flavors() {
+	if b.FlavorID = r.creation.flavor.value; b.FlavorID != "" && !r.caps.Has(tree.Flavors) {
 		b.FlavorID = ""
 		r.ignoreUnsupported(flavorID, r.creation.flavor.key)
 	}
-	if b.AvailabilityZone = r.creation.zone.value; b.AvailabilityZone != "" && !r.caps.AvailabilityZones() {
+	if b.AvailabilityZone = r.creation.zone.value; b.AvailabilityZone != "" && !r.caps.Has(tree.AvailabilityZones) {
 		b.AvailabilityZone = ""
 		r.ignoreUnsupported(zone, cmp.Or(r.creation.zone.key, "[LoadBalancer] "+zone))
 	}
@@ -123,10 +123,10 @@ func (r *resolver) vipSecurityGroups() {
 		}
 		groups = setting[[]string]{}
 	}
-	if groups.key != "" && (r.caps.VIPSecurityGroups() || len(groups.value) > 0) {
+	if groups.key != "" && (r.caps.Has(tree.VIPSecurityGroups) || len(groups.value) > 0) {
 		r.desired.Balancer.VIPSecurityGroupIDs = groups.value
 	}
-	if len(groups.value) > 0 && !r.caps.VIPSecurityGroups() {
+	if len(groups.value) > 0 && !r.caps.Has(tree.VIPSecurityGroups) {
 		r.rejectUnsupported(vipGroups, groups.key)
 	}
 	if r.hasVIPGroups() && r.ranges.restricted(r.vipFamilies) {
@@ -148,7 +148,7 @@ func (r *resolver) keepExisting(actual *tree.Balancer) {
 	if actual.Name == owner.LegacyBalancerName(r.service) {
 		b.Name = actual.Name
 	}
-	if r.caps.Tags() && actual.Description != "" {
+	if r.caps.Has(tree.Tags) && actual.Description != "" {
 		b.Description = actual.Description // the tags identify the owner
 	}
 	b.Provider, b.FlavorID, b.AvailabilityZone = actual.Provider, actual.FlavorID, actual.AvailabilityZone
@@ -161,7 +161,7 @@ func (r *resolver) keepExisting(actual *tree.Balancer) {
 	for _, vip := range actual.AdditionalVIPs {
 		b.AdditionalVIPs = append(b.AdditionalVIPs, as(vip))
 	}
-	for _, vip := range append([]tree.VIP{actual.VIP}, actual.AdditionalVIPs...) {
+	for _, vip := range actual.VIPs() {
 		if family := familyOfText(vip.Address); family != "" && !slices.Contains(r.vipFamilies, family) {
 			r.vipFamilies = append(r.vipFamilies, family)
 		}
@@ -185,7 +185,7 @@ func (r *resolver) noticeFixedSettings(actual *tree.Balancer) {
 			r.notice(SettingIsFixed, "%s", text)
 		}
 	}
-	for _, vip := range append([]tree.VIP{actual.VIP}, actual.AdditionalVIPs...) {
+	for _, vip := range actual.VIPs() {
 		wanted := r.vip.addresses[familyOfText(vip.Address)]
 		if wanted.value != "" && wanted.value != vip.Address {
 			r.notice(SettingIsFixed, "%s asks for address %s, but the load balancer has %s, %s", wanted.key, wanted.value, vip.Address, adviceRecreate)

@@ -43,7 +43,7 @@ func (intent Intent) Address(desired tree.Desired, actual tree.Actual) string {
 // shown are the addresses: a floating IP in place of the IPv4 address it is for.
 func (intent Intent) shown(desired tree.Desired, actual tree.Actual) []string {
 	var all []string
-	for _, vip := range append([]tree.VIP{actual.Balancer.VIP}, actual.Balancer.AdditionalVIPs...) {
+	for _, vip := range actual.Balancer.VIPs() {
 		if vip.Address == "" {
 			continue
 		}

@@ -36,7 +36,7 @@ func (r *resolver) checkInternal() {
 	if refuses && b.VIP.PortID != "" && r.usersPort(b.VIP.PortID) == nil {
 		r.reject(r.vip.port.key, b.VIP.PortID, "is not a port of the project, so internal-lb in cloud.conf cannot be enforced", "correct the ID, or remove it")
 	}
-	for i, vip := range append([]tree.VIP{b.VIP}, b.AdditionalVIPs...) {
+	for i, vip := range b.VIPs() {
 		key := r.vip.placedBy()
 		if i > 0 && r.vip.additionalSubnet.value != "" {
 			key = r.vip.additionalSubnet.key

@@ -331,8 +331,8 @@ func (r *resolver) rejectFloatingIP(intent *tree.DesiredFloatingIP, p Problem) {
 
 // canHaveAdditionalVIP reports whether this Octavia gives a second address, and adds a notice if not.
 func (r *resolver) canHaveAdditionalVIP(family v1.IPFamily) bool {
-	if !r.caps.AdditionalVIPs() {
+	if !r.caps.Has(tree.AdditionalVIPs) {
 		r.notice(SingleStack, "there is no %s address: it needs %s, but this is %s", family, needs(additionalID), r.describeOctavia())
 	}
-	return r.caps.AdditionalVIPs()
+	return r.caps.Has(tree.AdditionalVIPs)
 }

@@ -46,10 +46,18 @@ type VIP struct {
 	Kept bool
 }
 
+// VIPs returns all addresses, VIP first.
+func (b *Balancer) VIPs() []VIP { return append([]VIP{b.VIP}, b.AdditionalVIPs...) }
+
+// HasVIP reports whether the address is one of the load balancer's own.
+func (b *Balancer) HasVIP(address string) bool {
+	return address != "" && slices.ContainsFunc(b.VIPs(), func(vip VIP) bool { return vip.Address == address })
+}
+
 // Public is the address that a floating IP maps to, with its port: the first IPv4 VIP. The provider ovn gives each
 // address a port of its own (ovn_octavia_provider/helper.py, create_vip_port), others have one port for all.
 func (b *Balancer) Public() VIP {
-	for _, vip := range append([]VIP{b.VIP}, b.AdditionalVIPs...) {
+	for _, vip := range b.VIPs() {
 		if address, err := netip.ParseAddr(vip.Address); err == nil && address.Unmap().Is4() {
 			vip.PortID = cmp.Or(vip.PortID, b.VIP.PortID)
 			return vip
@@ -113,4 +121,9 @@ func (b *Balancer) Listener(key Key) *Listener {
 		return nil
 	}
 	return &b.Listeners[i]
+}
+
+// Serves reports whether the load balancer still passes traffic, even if Octavia's last operation failed.
+func (b *Balancer) Serves() bool {
+	return b.Operating == Online || b.Operating == Degraded || b.Operating == NoMonitor
 }

@@ -31,7 +31,7 @@ func TestTreesNeedANewOVN(t *testing.T) {
 		minor    int
 		want     bool
 	}{{"amphora", 0, true}, {tree.OVN, 24, false}, {tree.OVN, 25, true}} {
-		if got := (tree.Capabilities{Version: tree.Version{Major: 2, Minor: tt.minor}, Provider: tt.provider}).FullyPopulatedCreate(); got != tt.want {
+		if got := (tree.Capabilities{Version: tree.Version{Major: 2, Minor: tt.minor}, Provider: tt.provider}).Has(tree.FullyPopulatedCreate); got != tt.want {
 			t.Errorf("%s at 2.%d: got %v, want %v", tt.provider, tt.minor, got, tt.want)
 		}
 	}

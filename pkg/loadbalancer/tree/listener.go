@@ -61,7 +61,6 @@ type Listener struct {
 	Pool *Pool
 
 	Provisioning Provisioning
-	Operating    Operating
 }
 
 // Key identifies the listener within its load balancer.

@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"cmp"
 	"net/netip"
 
 	"underlay/internal/neutron"
@@ -13,24 +14,20 @@ type FloatingIP struct {
 	// PortID and FixedIP are "" while it is attached to nothing.
 	PortID, FixedIP string
 	Description     string
-	Tags            []string
-	Revision        int
 }
 
 // SecurityGroup is a Neutron security group with its rules.
 type SecurityGroup struct {
 	ID, Name, Description string
-	Tags                  []string
 	Rules                 []Rule
 	// Stateless: Neutron does not track its connections, and lets no port carry both kinds.
 	Stateless bool
-	Revision  int
 }
 
 // Rule is one security group rule. Two rules with equal Match are the same to
 // Neutron: it refuses the second (409 SecurityGroupRuleExists).
 type Rule struct {
-	ID, GroupID string
+	ID string
 	RuleMatch
 	Description string
 }
@@ -43,6 +40,14 @@ type RuleMatch struct {
 	PortMin, PortMax int    // 0: any
 	RemotePrefix     string // canonical CIDR, or ""
 	RemoteGroupID    string
+}
+
+// Compare orders rules by all their fields.
+func (r RuleMatch) Compare(other RuleMatch) int {
+	return cmp.Or(
+		cmp.Compare(r.Direction, other.Direction), cmp.Compare(r.EtherType, other.EtherType), cmp.Compare(r.Protocol, other.Protocol),
+		cmp.Compare(r.PortMin, other.PortMin), cmp.Compare(r.PortMax, other.PortMax),
+		cmp.Compare(r.RemotePrefix, other.RemotePrefix), cmp.Compare(r.RemoteGroupID, other.RemoteGroupID))
 }
 
 // Port is a Neutron port.

@@ -62,17 +62,3 @@ func appendUnsettled(parts []Part, p Part) []Part {
 	}
 	return parts
 }
-
-// Serves reports whether the load balancer still passes traffic, even if Octavia's last operation failed.
-func (b *Balancer) Serves() bool {
-	return b.Operating == Online || b.Operating == Degraded || b.Operating == NoMonitor
-}
-
-// HasVIP reports whether the address is one of the load balancer's own.
-func (b *Balancer) HasVIP(address string) bool {
-	found := b.VIP.Address == address
-	for _, vip := range b.AdditionalVIPs {
-		found = found || vip.Address == address
-	}
-	return found && address != ""
-}

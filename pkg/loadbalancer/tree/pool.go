@@ -13,9 +13,7 @@ type Pool struct {
 	Tags                 []string
 	Protocol             Protocol
 	Settings             PoolSettings
-	// Members are sorted by Target. In an actual pool, MemberIDs always is
-	// complete; Members is nil while it was not read, and its entries have nil
-	// fields where only the status tree was read.
+	// Members are sorted by Target. A pool from a list has only MemberIDs.
 	Members   []Member
 	MemberIDs []string
 	// MonitorID is "" without a monitor. In an actual pool Monitor is nil while
@@ -29,7 +27,6 @@ type Pool struct {
 	UpdatedAt string
 
 	Provisioning Provisioning
-	Operating    Operating
 }
 
 // PoolSettings is what may change on a pool.
@@ -65,7 +62,7 @@ func (t Target) Compare(other Target) int {
 	return cmp.Or(cmp.Compare(t.Address, other.Address), cmp.Compare(t.Port, other.Port))
 }
 
-// Member is one backend: a node at a NodePort. SubnetID is immutable.
+// Member is one backend: a node at a NodePort, or a pod. SubnetID is immutable.
 // API: https://docs.openstack.org/api-ref/load-balancer/v2/#members
 type Member struct {
 	Target

@@ -57,30 +57,30 @@ func TestPendingIsWhatRefusesChanges(t *testing.T) {
 // version, and those of layer 7 never with ovn.
 func TestCapabilitiesNeedVersionAndProvider(t *testing.T) {
 	for name, tc := range map[string]struct {
-		can   func(tree.Capabilities) bool
-		since int
-		ovn   bool
+		feature tree.Feature
+		since   int
+		ovn     bool
 	}{
-		"timeouts":           {tree.Capabilities.Timeouts, 1, false},
-		"tags":               {tree.Capabilities.Tags, 5, true},
-		"flavors":            {tree.Capabilities.Flavors, 6, false},
-		"allowed CIDRs":      {tree.Capabilities.AllowedCIDRs, 12, false},
-		"zones":              {tree.Capabilities.AvailabilityZones, 14, false},
-		"ciphers":            {tree.Capabilities.TLSCiphers, 15, false},
-		"UDP with HTTP":      {tree.Capabilities.UDPWithHTTPMonitor, 16, false},
-		"TLS versions":       {tree.Capabilities.TLSVersions, 17, false},
-		"ALPN":               {tree.Capabilities.ALPN, 20, false},
-		"PROXYV2":            {tree.Capabilities.ProxyV2, 22, false},
-		"SCTP":               {tree.Capabilities.SCTP, 23, true},
-		"PROMETHEUS":         {tree.Capabilities.PrometheusListener, 25, false},
-		"additional VIPs":    {tree.Capabilities.AdditionalVIPs, 26, true},
-		"HSTS":               {tree.Capabilities.HSTS, 27, false},
-		"VIP groups":         {tree.Capabilities.VIPSecurityGroups, 29, false},
-		"layer 7":            {tree.Capabilities.Layer7, 0, false},
-		"the monitor's port": {tree.Capabilities.MonitorPort, 0, false},
+		"timeouts":           {tree.Timeouts, 1, false},
+		"tags":               {tree.Tags, 5, true},
+		"flavors":            {tree.Flavors, 6, false},
+		"allowed CIDRs":      {tree.AllowedCIDRs, 12, false},
+		"zones":              {tree.AvailabilityZones, 14, false},
+		"ciphers":            {tree.TLSCiphers, 15, false},
+		"UDP with HTTP":      {tree.UDPWithHTTPMonitor, 16, false},
+		"TLS versions":       {tree.TLSVersions, 17, false},
+		"ALPN":               {tree.ALPN, 20, false},
+		"PROXYV2":            {tree.ProxyV2Pools, 22, false},
+		"SCTP":               {tree.SCTPListeners, 23, true},
+		"PROMETHEUS":         {tree.PrometheusListeners, 25, false},
+		"additional VIPs":    {tree.AdditionalVIPs, 26, true},
+		"HSTS":               {tree.HSTSHeader, 27, false},
+		"VIP groups":         {tree.VIPSecurityGroups, 29, false},
+		"layer 7":            {tree.Layer7, 0, false},
+		"the monitor's port": {tree.MonitorPort, 0, false},
 	} {
 		at := func(minor int, provider string) bool {
-			return tc.can(tree.Capabilities{Version: tree.Version{Major: 2, Minor: minor}, Provider: provider})
+			return tree.Capabilities{Version: tree.Version{Major: 2, Minor: minor}, Provider: provider}.Has(tc.feature)
 		}
 		if !at(tc.since, "amphora") || tc.since > 0 && at(tc.since-1, "amphora") {
 			t.Errorf("%s: want it with amphora from 2.%d on", name, tc.since)
