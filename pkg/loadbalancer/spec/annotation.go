@@ -114,3 +114,14 @@ func splitPort(key string) (token, name string, ok bool) {
 	token, name, _ = strings.Cut(rest, ".")
 	return token, name, true
 }
+
+// nameOf returns the name of the annotation at a key, for the Service or for a port; "" for a key without Prefix.
+func nameOf(key string) string {
+	if _, name, ok := splitPort(key); ok {
+		return name
+	}
+	if name, ok := strings.CutPrefix(key, Prefix); ok {
+		return name
+	}
+	return ""
+}

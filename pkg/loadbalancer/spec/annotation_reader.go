@@ -1,17 +1,30 @@
 package spec
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"net/netip"
 	"path"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"underlay/pkg/config"
+)
+
+const (
+	// maxText is the length of names, descriptions and references in Octavia and Neutron.
+	// Source: octavia/api/v2/types; neutron_lib/db/constants.py.
+	maxText = 255
+	// maxRecorded bounds the annotations that LoadBalancerSettings repeats, in bytes. Kubernetes allows 256 KiB for all
+	// annotations of an object.
+	maxRecorded = 96 << 10
 )
 
 // reader reads the annotations of one Service and collects what is wrong with them.
@@ -32,14 +45,6 @@ type scope struct {
 	tokens []string
 }
 
-// found is an annotation that is there.
-type found struct {
-	key, text string
-	// own: it is set for this specific port.
-	own bool
-	Annotation
-}
-
 // setting is a value and where it comes from.
 type setting[T any] struct {
 	value T
@@ -54,137 +59,133 @@ func (r *reader) reject(key, value, message, advice string) {
 	r.problems = append(r.problems, Problem{Key: key, Value: value, Message: message, Advice: advice})
 }
 
-// find looks for an annotation. Surrounding whitespace is ignored.
-func (s scope) find(name string) (found, bool) {
-	s.asked[name] = true
-	a := declared[name]
-	for _, token := range s.tokens {
-		key := portPrefix + token + "." + name
-		if text, ok := s.textAt(a, key); ok && a.PerPort {
-			return found{key: key, text: text, own: true, Annotation: a}, true
+// screen trims the annotations, and rejects those that are too long for the cloud or for LoadBalancerSettings, or that
+// cloud.conf forbids. They count as unset from here on: not even the members of an existing load balancer may follow
+// them.
+func (r *reader) screen(conf config.LoadBalancer) {
+	texts, room := make(map[string]string, len(r.texts)), maxRecorded
+	for _, key := range slices.Sorted(maps.Keys(r.texts)) {
+		a, text, size := declared[nameOf(key)], strings.TrimSpace(r.texts[key]), 0
+		if a.Name == tags || slices.Contains(resetOnRemoval, a.Name) {
+			encoded, _ := json.Marshal(text) // strings always marshal
+			size = len(key) + len(encoded)
+		}
+		switch by := a.Restriction(); {
+		case a.MaxLength > 0 && utf8.RuneCountInString(text) > a.MaxLength:
+			r.reject(key, text, "is too long", fmt.Sprintf("the cloud accepts at most %d characters", a.MaxLength))
+		case size > room:
+			r.reject(key, text, "is too long", fmt.Sprintf("the annotations that %s records may have %d KiB together", LoadBalancerSettings, maxRecorded>>10))
+		case by != "" && conf.Restricts(by) && text != "": // an empty value names nothing
+			r.reject(key, text, "is not allowed in this cluster (restrict="+string(by)+" in cloud.conf)", restrictionAdvice[by])
+		default:
+			texts[key], room = text, room-size
 		}
 	}
-	if text, ok := s.textAt(a, a.Key()); ok && !a.OnlyPort {
-		return found{key: a.Key(), text: text, Annotation: a}, true
-	}
-	return found{}, false
+	r.texts = texts
 }
 
-// textAt returns the text at a key. An empty bool or number counts as unset: charts write such values, and
-// kubernetes/cloud-provider-openstack uses the default for them.
-func (s scope) textAt(a Annotation, key string) (string, bool) {
-	text, ok := s.texts[key]
-	text = strings.TrimSpace(text)
-	return text, ok && (text != "" || a.Kind != Bool && a.Kind != Int)
+// has reports whether an annotation is set at a key. An empty bool or number counts as unset: charts write such values,
+// and kubernetes/cloud-provider-openstack uses the default for them.
+func (r *reader) has(a Annotation, key string) bool {
+	text, ok := r.texts[key]
+	return ok && (text != "" || a.Kind != Bool && a.Kind != Int)
 }
 
 // text reads free text; an empty value counts as set, and means none.
 func (s scope) text(name, defaultValue string) setting[string] {
-	f, ok := s.find(name)
-	if !ok {
-		return setting[string]{value: defaultValue}
+	s.asked[name] = true
+	a := declared[name]
+	for _, token := range s.tokens {
+		if key := portPrefix + token + "." + name; a.PerPort && s.has(a, key) {
+			return setting[string]{s.texts[key], key, true}
+		}
 	}
-	return setting[string]{f.text, f.key, f.own}
-}
-
-// textOrDefault is free text where an empty one is the same as no annotation at all.
-func (s scope) textOrDefault(name, defaultValue string) setting[string] {
-	got := s.text(name, defaultValue)
-	if got.value == "" {
-		got.value = defaultValue
+	if !a.OnlyPort && s.has(a, a.Key()) {
+		return setting[string]{s.texts[a.Key()], a.Key(), false}
 	}
-	return got
+	return setting[string]{value: defaultValue}
 }
 
 // read converts an annotation if it is set; convert returns advice for an invalid value.
-func read[T any](s scope, name string, defaultValue T, convert func(found) (T, string)) setting[T] {
-	f, ok := s.find(name)
-	if !ok {
+func read[T any](s scope, name string, defaultValue T, convert func(text string) (T, string)) setting[T] {
+	found := s.text(name, "")
+	if found.key == "" {
 		return setting[T]{value: defaultValue}
 	}
-	got, advice := convert(f)
+	got, advice := convert(found.value)
 	if advice != "" {
-		s.reject(f.key, f.text, "is not "+expected(f.Annotation), advice)
+		kind := declared[name].Kind
+		s.reject(found.key, found.value, "is not a "+cmp.Or(expected[kind], string(kind)), advice)
 		got = defaultValue
 	}
-	return setting[T]{got, f.key, f.own}
+	return setting[T]{got, found.key, found.own}
 }
 
-// expected describes a valid value.
-func expected(a Annotation) string {
-	switch a.Kind {
-	case Bool:
-		return "a bool"
-	case Int:
-		return "a valid number for this annotation"
-	case Enum, List:
-		return "a valid value for this annotation"
-	case Hostname:
-		return "a DNS name"
-	default:
-		return "a " + string(a.Kind)
-	}
+// expected describes a valid value in messages, where the name of its kind does not.
+var expected = map[Kind]string{
+	Bool: "bool", Int: "valid number for this annotation", Enum: "valid value for this annotation", List: "valid value for this annotation",
 }
 
 func (s scope) boolean(name string, defaultValue bool) setting[bool] {
-	return read(s, name, defaultValue, func(f found) (bool, string) {
-		if f.text != "true" && f.text != "false" {
+	return read(s, name, defaultValue, func(text string) (bool, string) {
+		if text != "true" && text != "false" {
 			return false, "use true or false"
 		}
-		return f.text == "true", ""
+		return text == "true", ""
 	})
 }
 
 func (s scope) integer(name string, defaultValue int) setting[int] {
-	return read(s, name, defaultValue, func(f found) (int, string) {
-		got, err := strconv.Atoi(f.text)
-		switch {
-		case err == nil && got >= f.Min && (f.Max == 0 || got <= f.Max):
+	return read(s, name, defaultValue, func(text string) (int, string) {
+		got, err := strconv.Atoi(text)
+		switch a := declared[name]; {
+		case err == nil && got >= a.Min && (a.Max == 0 || got <= a.Max):
 			return got, ""
-		case f.Max > 0:
-			return 0, fmt.Sprintf("use a whole number from %d to %d", f.Min, f.Max)
+		case a.Max > 0:
+			return 0, fmt.Sprintf("use a whole number from %d to %d", a.Min, a.Max)
 		default:
-			return 0, fmt.Sprintf("use a whole number, %d or more", f.Min)
+			return 0, fmt.Sprintf("use a whole number, %d or more", a.Min)
 		}
 	})
 }
 
-// enum gives one of the declared values in their own spelling; an empty text is
-// the same as no annotation at all.
+// enum gives one of the declared values in their own spelling; an empty text is the same as no annotation at all.
 func (s scope) enum(name, defaultValue string) setting[string] {
-	return read(s, name, defaultValue, func(f found) (string, string) {
-		if f.text == "" {
-			return defaultValue, ""
+	return read(s, name, defaultValue, func(text string) (string, string) {
+		if got, ok := declared[name].value(text); ok || text == "" {
+			return cmp.Or(got, defaultValue), ""
 		}
-		if got := canonical(f.text, f.Values); got != "" && (got == f.text || !f.Exact) {
-			return got, ""
-		}
-		return "", "use " + config.Alternatives(f.Values)
+		return "", "use " + config.Alternatives(declared[name].Values)
 	})
 }
 
-func canonical(text string, values []string) string {
-	i := slices.IndexFunc(values, func(v string) bool { return strings.EqualFold(v, text) })
-	if i < 0 {
-		return ""
+// value returns the declared value that a text means. An annotation that declares none takes any.
+func (a Annotation) value(text string) (string, bool) {
+	if got := first(a.Values, func(v string) bool { return v == text || !a.Exact && strings.EqualFold(v, text) }); got != nil {
+		return *got, true
 	}
-	return values[i]
+	return text, len(a.Values) == 0
 }
 
 // list splits a text at its commas. Where values are declared, each must be one.
 func (s scope) list(name string) setting[[]string] {
-	return read(s, name, nil, func(f found) ([]string, string) {
-		items := split(f.text)
-		if len(f.Values) == 0 {
+	return read(s, name, nil, func(text string) ([]string, string) {
+		if items, ok := parseList(text, declared[name].value); ok {
 			return items, ""
 		}
-		for i, item := range items {
-			if items[i] = canonical(item, f.Values); items[i] == "" {
-				return nil, "use " + config.Alternatives(f.Values) + ", separated by commas"
-			}
-		}
-		return items, ""
+		return nil, "use " + config.Alternatives(declared[name].Values) + ", separated by commas"
 	})
+}
+
+// parseList splits a text, and returns the canonical form of each item; false if one has none.
+func parseList(text string, parse func(string) (string, bool)) (items []string, ok bool) {
+	items = split(text)
+	for i := range items {
+		if items[i], ok = parse(items[i]); !ok {
+			return nil, false
+		}
+	}
+	return items, true
 }
 
 // split splits at commas and drops empty items; the result is never nil.
@@ -200,37 +201,27 @@ func split(text string) []string {
 
 // uuid is an OpenStack id; an empty text is the same as no annotation at all.
 func (s scope) uuid(name, defaultValue string) setting[string] {
-	return read(s, name, defaultValue, func(f found) (string, string) {
-		if f.text == "" {
-			return defaultValue, ""
+	return read(s, name, defaultValue, func(text string) (string, string) {
+		if id, ok := config.ParseUUID(text); ok || text == "" {
+			return cmp.Or(id, defaultValue), ""
 		}
-		got, ok := config.ParseUUID(f.text)
-		if !ok {
-			return "", "use the ID, not the name: 8-4-4-4-12 hexadecimal digits"
-		}
-		return got, ""
+		return "", "use the ID, not the name: 8-4-4-4-12 hexadecimal digits"
 	})
 }
 
 func (s scope) uuids(name string) setting[[]string] {
-	return read(s, name, nil, func(f found) ([]string, string) {
-		items := split(f.text)
-		for i, item := range items {
-			got, ok := config.ParseUUID(item)
-			if !ok {
-				return nil, "use IDs, not names, separated by commas"
-			}
-			items[i] = got
+	return read(s, name, nil, func(text string) ([]string, string) {
+		if ids, ok := parseList(text, config.ParseUUID); ok {
+			return unique(ids), ""
 		}
-		slices.Sort(items)
-		return slices.Compact(items), ""
+		return nil, "use IDs, not names, separated by commas"
 	})
 }
 
 // cidrs are canonical and sorted.
 func (s scope) cidrs(name string) setting[[]netip.Prefix] {
-	return read(s, name, nil, func(f found) ([]netip.Prefix, string) {
-		got, err := parsePrefixes(split(f.text))
+	return read(s, name, nil, func(text string) ([]netip.Prefix, string) {
+		got, err := parsePrefixes(split(text))
 		if err != nil {
 			return nil, "use address/length, such as 192.0.2.0/24, separated by commas"
 		}
@@ -257,26 +248,23 @@ func sortPrefixes(all []netip.Prefix) []netip.Prefix {
 
 // pattern is what selects subnets by name, checked as cloud.conf's is.
 func (s scope) pattern(name string) setting[string] {
-	return read(s, name, "", func(f found) (string, string) {
-		text := strings.TrimPrefix(f.text, "!")
-		if expression, ok := strings.CutPrefix(text, "~"); ok {
-			if _, err := regexp.Compile(expression); err != nil {
-				return "", "use a valid regular expression after ~, see https://pkg.go.dev/regexp/syntax"
-			}
-			return f.text, ""
+	return read(s, name, "", func(text string) (string, string) {
+		pattern, isExpression := strings.CutPrefix(strings.TrimPrefix(text, "!"), "~")
+		if _, err := regexp.Compile(pattern); isExpression && err != nil {
+			return "", "use a valid regular expression after ~, see https://pkg.go.dev/regexp/syntax"
 		}
-		if _, err := path.Match(text, ""); err != nil {
+		if _, err := path.Match(pattern, ""); !isExpression && err != nil {
 			return "", "close the bracket, or use ~ and a regular expression"
 		}
-		return f.text, ""
+		return text, ""
 	})
 }
 
 // labels are names of labels with a value, or with "" for any.
 func (s scope) labels(name, defaultValue string) setting[map[string]string] {
 	fallback, _ := parseLabels(defaultValue)
-	return read(s, name, fallback, func(f found) (map[string]string, string) {
-		got, ok := parseLabels(f.text)
+	return read(s, name, fallback, func(text string) (map[string]string, string) {
+		got, ok := parseLabels(text)
 		if !ok {
 			return nil, "use name=value or name, separated by commas"
 		}
@@ -298,13 +286,13 @@ func parseLabels(text string) (map[string]string, bool) {
 }
 
 func (s scope) hostname(name string) setting[string] {
-	return read(s, name, "", func(f found) (string, string) {
-		if _, err := netip.ParseAddr(f.text); err == nil {
+	return read(s, name, "", func(text string) (string, string) {
+		if _, err := netip.ParseAddr(text); err == nil {
 			return "", "use a DNS name: the Service shows its IP address by default"
 		}
-		if f.text != "" && len(validation.IsDNS1123Subdomain(f.text)) > 0 {
+		if text != "" && len(validation.IsDNS1123Subdomain(text)) > 0 {
 			return "", "use lower case letters, digits, hyphens and dots, such as www.example.com"
 		}
-		return f.text, ""
+		return text, ""
 	})
 }

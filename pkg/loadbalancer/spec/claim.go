@@ -3,13 +3,12 @@ package spec
 import (
 	"cmp"
 	"maps"
-	"net/netip"
 	"reflect"
-	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -35,7 +34,7 @@ func ClaimOf(in Input) Claim {
 	in.Nodes, in.Endpoints, in.PodRoutes = nil, nil, true
 	intent, err := Read(in)
 	c := Claim{
-		Valid: err == nil, Internal: intent.internal, FloatingIP: intent.floating.address, VIP: intent.vip.addresses[v1.IPv4Protocol].value,
+		Valid: err == nil, Internal: intent.internal, FloatingIP: intent.floating.address.value, VIP: intent.vip.addresses[v1.IPv4Protocol].value,
 		PortID: intent.vip.port.value, Shown: intent.knownAddresses[v1.IPv4Protocol], SharedWith: intent.lastApplied[sharedWith],
 	}
 	if len(in.Service.Status.LoadBalancer.Ingress) > 0 { // a copy has the annotations, too
@@ -60,7 +59,7 @@ func AskedFor(service *v1.Service) (all []string) {
 	if address := AskedAddress(service); address != "" {
 		all = append(all, "address "+address)
 	}
-	if port := strings.TrimSpace(service.Annotations[Prefix+portID]); port != "" {
+	if port := strings.TrimSpace(service.Annotations[PortID]); port != "" {
 		all = append(all, "port "+strings.ToLower(port))
 	}
 	return all
@@ -72,17 +71,20 @@ func (intent Intent) WithoutKnownAddresses() Intent {
 	return intent
 }
 
-// NodeAddresses are the addresses of nodes, canonical: all, or those of some kinds.
-func NodeAddresses(nodes []*v1.Node, kinds ...v1.NodeAddressType) map[string]bool {
-	addresses := map[string]bool{}
-	for _, node := range nodes {
-		for _, a := range node.Status.Addresses {
-			if ip, err := netip.ParseAddr(a.Address); err == nil && (len(kinds) == 0 || slices.Contains(kinds, a.Type)) {
-				addresses[ip.Unmap().String()] = true
-			}
-		}
+// BalancerID is the id of the load balancer that the Service names, as the APIs write ids; a value that is not an id is
+// returned unchanged, and "" where there is none.
+func BalancerID(service *v1.Service) string {
+	text := strings.TrimSpace(service.Annotations[LoadBalancerID])
+	if id, ok := config.ParseUUID(text); ok {
+		return id
 	}
-	return addresses
+	return text
+}
+
+// Internal reports whether the Service must not be reachable from outside: its annotation or internal-lb says so. An
+// invalid annotation counts as unset, as in Read.
+func Internal(service *v1.Service, conf config.LoadBalancer) bool {
+	return conf.InternalLB || strings.TrimSpace(service.Annotations[internalLB]) == "true"
 }
 
 // Differs reports whether two versions of a Service ask for different things.

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
@@ -47,10 +48,10 @@ type Needs struct {
 // Needs returns the lists that Resolve will use.
 func (intent Intent) Needs() Needs {
 	public := !intent.internal && slices.Contains(intent.families, v1.IPv4Protocol)
-	search := public && intent.floating.network == ""
+	search := public && intent.floating.network.value == ""
 	asked := len(intent.vip.addresses) > 0 && intent.vip.port.value == ""
-	choose := public && intent.floating.address == "" && (intent.floating.subnets.matches() || intent.floating.subnets.id != "")
-	named := intent.vip.subnet.key != "" || intent.vip.memberSubnetKey != ""
+	choose := public && intent.floating.address.value == "" && (intent.floating.subnets.matches() || intent.floating.subnets.id != "")
+	named := intent.vip.subnet.key != "" || intent.vip.memberSetting.key != ""
 	return Needs{
 		ExternalNetworks: search || intent.checksInternal(),
 		Subnets:          search || choose || asked || named || intent.choosesSubnets() || intent.choosesAddresses() || intent.config.ManageSecurityGroups,
@@ -87,43 +88,52 @@ func (intent Intent) choosesAddresses() bool {
 
 // subnet finds a subnet by id, nil where it is not visible.
 func (f Facts) subnet(id string) *tree.Subnet {
-	for i := range f.Subnets {
-		if f.Subnets[i].ID == id {
-			return &f.Subnets[i]
-		}
-	}
-	return nil
+	return first(f.Subnets, func(s tree.Subnet) bool { return s.ID == id })
 }
 
-// floatingNetworks are the external networks that may have floating IPs: by id as Neutron lists
-// them those with an IPv4 subnet, then those whose subnets the project may not see.
+// port finds a port by id, nil where it is not visible.
+func (f Facts) port(id string) *tree.Port {
+	return first(f.Ports, func(p tree.Port) bool { return p.ID == id })
+}
+
+// subnetsIn returns the visible subnets of a network and family, by id.
+func (f Facts) subnetsIn(networkID string, family v1.IPFamily) []tree.Subnet {
+	all := filter(f.Subnets, func(s tree.Subnet) bool { return s.NetworkID == networkID && s.IPv6 == (family == v1.IPv6Protocol) })
+	slices.SortFunc(all, func(a, b tree.Subnet) int { return cmp.Compare(a.ID, b.ID) })
+	return all
+}
+
+// networkOf returns the network of a VIP as far as it is known, or "".
+func (f Facts) networkOf(vip tree.VIP) string {
+	if s := f.subnet(vip.SubnetID); s != nil {
+		return s.NetworkID
+	}
+	return vip.NetworkID
+}
+
+// floatingNetworks are the external networks that may have floating IPs, by id: those with an IPv4 subnet, then those
+// whose subnets the project may not see.
 func (f Facts) floatingNetworks() []string {
 	var seen, unseen []string
 	for _, n := range f.ExternalNetworks {
-		if !n.External {
-			continue
-		}
-		visible := slices.ContainsFunc(f.Subnets, func(s tree.Subnet) bool { return s.NetworkID == n.ID })
-		ipv4 := slices.ContainsFunc(f.Subnets, func(s tree.Subnet) bool { return s.NetworkID == n.ID && !s.IPv6 })
 		switch {
-		case ipv4:
+		case !n.External:
+		case len(f.subnetsIn(n.ID, v1.IPv4Protocol)) > 0:
 			seen = append(seen, n.ID)
-		case !visible && len(n.SubnetIDs) > 0:
+		case len(f.subnetsIn(n.ID, v1.IPv6Protocol)) == 0 && len(n.SubnetIDs) > 0:
 			unseen = append(unseen, n.ID)
 		}
 	}
-	slices.Sort(seen)
-	slices.Sort(unseen)
-	return append(seen, unseen...)
+	return append(unique(seen), unique(unseen)...)
 }
 
 // reachable returns the networks whose floating IPs can reach the load balancer, as far as is known, best first.
 // Visible routers decide; without them, every network counts that Neutron has not reported as unreachable.
 func (g Gateways) reachable(networks []string) []string {
 	if g.Complete || len(g.NetworkIDs) > 0 {
-		return slices.DeleteFunc(slices.Clone(g.NetworkIDs), func(id string) bool { return !slices.Contains(networks, id) })
+		return filter(g.NetworkIDs, func(id string) bool { return slices.Contains(networks, id) })
 	}
-	return slices.DeleteFunc(slices.Clone(networks), func(id string) bool { return slices.Contains(g.Refused, id) })
+	return filter(networks, func(id string) bool { return !slices.Contains(g.Refused, id) })
 }
 
 // external reports whether the subnet is one of an external network, whose addresses are public.

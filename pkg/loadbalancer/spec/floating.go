@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
@@ -15,14 +17,10 @@ import (
 
 // floatingIntent is the floating IP that an external Service wants.
 type floatingIntent struct {
-	network string // "": look for one
-	// networkKey is the annotation that names it, "" where cloud.conf does.
-	networkKey string
-	subnets    selector
-	// address is the wanted one, "" for any; addressKey is the setting that requests it.
-	address, addressKey string
-
-	portDescription *string
+	// Without a network one is looked for; without an address any will do.
+	network, address setting[string]
+	subnets          selector
+	portDescription  *string
 }
 
 // selector chooses subnets: by id, else by name and tags.
@@ -33,27 +31,30 @@ func (s selector) matches() bool { return s.id == "" && (s.name != "" || s.tags 
 // floating chooses network and subnets: the class comes first, then the annotations, then cloud.conf; the first that
 // has any subnet setting overrides all subnet settings of the others.
 func (s scope) floating(conf config.LoadBalancer, class *config.LoadBalancerClass) floatingIntent {
-	network := s.uuid(floatNetworkID, conf.FloatingNetworkID)
+	w := floatingIntent{network: s.uuid(floatNetworkID, conf.FloatingNetworkID)}
 	if class.FloatingNetworkID != "" {
-		network = setting[string]{value: class.FloatingNetworkID}
+		w.network = setting[string]{value: class.FloatingNetworkID}
 	}
-	w := floatingIntent{
-		network: network.value, networkKey: network.key,
-		subnets: selector{conf.FloatingSubnetID, conf.FloatingSubnet, conf.FloatingSubnetTags},
-	}
-	own := selector{s.uuid(floatSubnetID, "").value, s.pattern(floatSubnet).value, s.text(floatSubnetTags, "").value}
-	if own != (selector{}) {
-		w.subnets = own
-	}
-	if c := (selector{class.FloatingSubnetID, class.FloatingSubnet, class.FloatingSubnetTags}); c != (selector{}) {
-		w.subnets = c
-	}
-	if text := s.text(portDescription, ""); text.key != "" {
+	w.subnets = cmp.Or(
+		selector{class.FloatingSubnetID, class.FloatingSubnet, class.FloatingSubnetTags},
+		selector{s.uuid(floatSubnetID, "").value, s.pattern(floatSubnet).value, s.text(floatSubnetTags, "").value},
+		selector{conf.FloatingSubnetID, conf.FloatingSubnet, conf.FloatingSubnetTags})
+	if text := s.text(portDescription, ""); text.key != "" || s.wasApplied(portDescription) {
 		w.portDescription = &text.value
-	} else if s.wasApplied(portDescription) {
-		w.portDescription = new("")
 	}
 	return w
+}
+
+// from names the settings that choose the subnets.
+func (s selector) from() string {
+	switch {
+	case s.id != "":
+		return floatSubnetID
+	case s.name != "":
+		return floatSubnet
+	default:
+		return floatSubnetTags
+	}
 }
 
 // String names the choice in messages.
@@ -68,18 +69,13 @@ func (s selector) String() string {
 	return strings.Join(parts, " and ")
 }
 
-// matchSubnets returns the ids of the IPv4 subnets of a network that match, by name.
-func (s selector) matchSubnets(networkID string, subnets []tree.Subnet) []string {
-	var found []tree.Subnet
+// match returns the ids of the subnets that match, by name.
+func (s selector) match(subnets []tree.Subnet) (ids []string) {
+	slices.SortStableFunc(subnets, func(a, b tree.Subnet) int { return cmp.Compare(a.Name, b.Name) })
 	for _, subnet := range subnets {
-		if subnet.NetworkID == networkID && !subnet.IPv6 && matchName(s.name, subnet.Name) && matchTags(s.tags, subnet.Tags) {
-			found = append(found, subnet)
+		if matchName(s.name, subnet.Name) && matchTags(s.tags, subnet.Tags) {
+			ids = append(ids, subnet.ID)
 		}
-	}
-	slices.SortFunc(found, func(a, b tree.Subnet) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
-	var ids []string
-	for _, subnet := range found {
-		ids = append(ids, subnet.ID)
 	}
 	return ids
 }
@@ -93,7 +89,7 @@ func matchName(pattern, name string) bool {
 	text, negated := strings.CutPrefix(pattern, "!")
 	expression, ok := strings.CutPrefix(text, "~")
 	if !ok {
-		expression = globExpression(text)
+		expression = "^" + globExpression(text) + "$"
 	}
 	compiled, err := regexp.Compile(expression)
 	if err != nil {
@@ -108,7 +104,6 @@ func matchName(pattern, name string) bool {
 // slash, ** does; [a-z] is a class, {a,b} a choice.
 func globExpression(glob string) string {
 	var b strings.Builder
-	b.WriteString("^")
 	for rest := glob; rest != ""; {
 		_, size := utf8.DecodeRuneInString(rest)
 		switch {
@@ -123,7 +118,7 @@ func globExpression(glob string) string {
 			choice, _, _ := strings.Cut(rest[1:], "}")
 			quoted := strings.Split(choice, ",")
 			for i := range quoted {
-				quoted[i] = strings.TrimSuffix(strings.TrimPrefix(globExpression(quoted[i]), "^"), "$")
+				quoted[i] = globExpression(quoted[i])
 			}
 			b.WriteString("(?:" + strings.Join(quoted, "|") + ")")
 			rest = rest[len(choice)+1:]
@@ -136,7 +131,6 @@ func globExpression(glob string) string {
 		}
 		rest = rest[size:]
 	}
-	b.WriteString("$")
 	return b.String()
 }
 
@@ -147,12 +141,8 @@ func matchTags(choice string, tags []string) bool {
 		return true
 	}
 	text, negated := strings.CutPrefix(choice, "!")
-	text, all := strings.CutPrefix(text, "&")
-	wanted := split(text)
-	has := func(tag string) bool { return slices.Contains(tags, tag) }
-	matched := slices.ContainsFunc(wanted, has)
-	if all {
-		matched = !slices.ContainsFunc(wanted, func(tag string) bool { return !has(tag) })
+	if all, ok := strings.CutPrefix(text, "&"); ok {
+		return sets.New(tags...).HasAll(split(all)...) != negated
 	}
-	return matched != negated
+	return sets.New(tags...).HasAny(split(text)...) != negated
 }

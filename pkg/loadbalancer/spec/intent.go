@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -45,7 +46,7 @@ type Intent struct {
 	// families are the Service's, the preferred one first; never empty.
 	families []v1.IPFamily
 	hostname string
-	// served: the Service shows an address already. had are those in its status, by family.
+	// served: the Service shows an address already. knownAddresses are those in its status, by family.
 	served         bool
 	knownAddresses map[v1.IPFamily]string
 	// ipMode is the configured mode, or "".
@@ -90,17 +91,13 @@ type creationIntent struct {
 // Read parses a Service. The error joins a Problem for each invalid setting, which the Intent treats as unset. After an
 // error only the steps of plan.Essentials may be applied.
 func Read(in Input) (Intent, error) {
-	r := &reader{
-		texts: in.Service.Annotations, asked: map[string]bool{},
-		lastApplied: readLastApplied(cmp.Or(in.Service.Annotations[LoadBalancerSettings], in.Settings)),
-	}
+	r := &reader{texts: in.Service.Annotations, asked: map[string]bool{}, lastApplied: in.lastApplied()}
 	w := r.read(in)
 	return w, join(r.problems)
 }
 
 func (r *reader) read(in Input) Intent {
-	r.dropOversized()
-	r.restrict(in.Config)
+	r.screen(in.Config)
 	s := r.service()
 	w := Intent{
 		cluster: in.Cluster, service: serviceOf(in.Service), lastApplied: r.lastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
@@ -148,16 +145,9 @@ func families(service *v1.Service) []v1.IPFamily {
 func knownAddresses(service *v1.Service) map[v1.IPFamily]string {
 	all := map[v1.IPFamily]string{}
 	for _, ingress := range service.Status.LoadBalancer.Ingress {
-		address, err := netip.ParseAddr(ingress.IP)
-		if err != nil {
-			address, err = netip.ParseAddr(service.Annotations[LoadBalancerAddress])
-		}
-		if err != nil {
-			continue
-		}
-		address = address.Unmap()
-		if family := familyOf(address); all[family] == "" {
-			all[family] = address.String()
+		address := cmp.Or(canonicalIP(ingress.IP), canonicalIP(service.Annotations[LoadBalancerAddress]))
+		if family := familyOfText(address); family != "" && all[family] == "" {
+			all[family] = address
 		}
 	}
 	return all
@@ -172,13 +162,8 @@ func (r *reader) class(in Input) *config.LoadBalancerClass {
 	if found := in.Classes[name.value]; found != nil {
 		return found
 	}
-	var known []string
-	for n := range in.Classes {
-		known = append(known, n)
-	}
-	slices.Sort(known)
 	advice := fmt.Sprintf("cloud.conf has no class; add [LoadBalancerClass %q] to it", truncate(name.value))
-	if len(known) > 0 {
+	if known := slices.Sorted(maps.Keys(in.Classes)); len(known) > 0 {
 		advice = "use " + config.Alternatives(known) + ", or add it to cloud.conf"
 	}
 	r.reject(name.key, name.value, "is not a class in cloud.conf", advice)
@@ -187,13 +172,14 @@ func (r *reader) class(in Input) *config.LoadBalancerClass {
 
 func (s scope) creation(conf config.LoadBalancer, class *config.LoadBalancerClass, served bool) creationIntent {
 	k := creationIntent{
-		provider:  s.textOrDefault(provider, cmp.Or(class.LBProvider, conf.LBProvider)),
+		provider:  s.text(provider, ""),
 		flavor:    s.uuid(flavorID, cmp.Or(class.FlavorID, conf.FlavorID)),
 		zone:      s.text(zone, cmp.Or(class.AvailabilityZone, conf.AvailabilityZone)),
 		tags:      split(cmp.Or(class.Tags, conf.Tags)),
 		vipGroups: s.uuids(vipGroups),
 	}
-	if f, ok := s.find(flavorID); ok && f.text == "" {
+	k.provider.value = cmp.Or(k.provider.value, class.LBProvider, conf.LBProvider)
+	if f := s.text(flavorID, ""); f.key != "" && f.value == "" {
 		k.flavor.value = "" // none, whatever cloud.conf says
 	}
 	if k.vipGroups.key == "" && s.wasApplied(vipGroups) {
@@ -201,19 +187,23 @@ func (s scope) creation(conf config.LoadBalancer, class *config.LoadBalancerClas
 	}
 	if own := s.list(tags); own.key != "" {
 		k.tags = own.value
-		k.reservedTags = slices.DeleteFunc(slices.Clone(own.value), func(tag string) bool { return !strings.HasPrefix(tag, reservedPrefix) })
+		k.reservedTags = filter(own.value, func(tag string) bool { return strings.HasPrefix(tag, reservedPrefix) })
 	}
 	for _, tag := range k.tags {
-		if strings.HasPrefix(tag, owner.ServicePrefix) || owner.TaggedCluster([]string{tag}) != "" || !served && slices.Contains(k.reservedTags, tag) {
+		if isOwnershipTag(tag) || !served && slices.Contains(k.reservedTags, tag) {
 			s.reject(Prefix+tags, tag, "has a prefix that is reserved for ownership tags", "choose another prefix")
 		}
 		if len(tag) > owner.MaxName {
 			s.reject(Prefix+tags, tag, "is too long", fmt.Sprintf("a tag has at most %d characters", owner.MaxName))
 		}
 	}
-	slices.Sort(k.tags)
-	k.tags = slices.Compact(k.tags)
+	k.tags = unique(k.tags)
 	return k
+}
+
+// isOwnershipTag reports whether a tag names a Service or a cluster.
+func isOwnershipTag(tag string) bool {
+	return strings.HasPrefix(tag, owner.ServicePrefix) || owner.TaggedCluster([]string{tag}) != ""
 }
 
 // unknown reports unknown keys with our prefix, since a typo would otherwise go unnoticed. For a whole Service that is
@@ -229,15 +219,12 @@ func (r *reader) unknown(service *v1.Service, w *Intent) {
 		}
 	}
 	for key, value := range service.Annotations {
-		token, name, ok := splitPort(key)
-		if ok {
+		if token, name, ok := splitPort(key); ok {
 			r.checkToken(key, token)
 			if !declared[name].PerPort {
 				r.reject(key, value, "is not a per-port annotation", suggest(name, perPort))
 			}
-			continue
-		}
-		if name, ok := strings.CutPrefix(key, Prefix); ok && !slices.Contains(names, name) {
+		} else if name, ok := strings.CutPrefix(key, Prefix); ok && !slices.Contains(names, name) {
 			w.notice(UnknownAnnotation, "annotation %s is unknown and has no effect; %s", key, suggest(name, names))
 		}
 	}

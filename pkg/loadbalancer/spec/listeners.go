@@ -2,7 +2,6 @@ package spec
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -30,7 +29,7 @@ func (r *resolver) listeners() {
 			r.desired.Balancer.Tags = append(r.desired.Balancer.Tags, owner.UnwatchedTag)
 		}
 		r.noticeMonitor(p, l.Pool.Monitor)
-		l.Pool.Members = r.members.of(p, l.Pool.Monitor)
+		l.Pool.Members = r.members(p, l.Pool.Monitor)
 		if r.caps.Has(tree.Tags) {
 			l.Tags, l.Pool.Tags = []string{r.name}, []string{r.name}
 		}
@@ -47,36 +46,31 @@ func (r *resolver) listeners() {
 	r.desired.Balancer.Listeners = all
 }
 
-// actualListener is the existing listener of a port, or nil.
-func (r *resolver) actualListener(p *portIntent) *tree.Listener {
+// actualListener is the existing listener at a key, or nil.
+func (r *resolver) actualListener(key tree.Key) *tree.Listener {
 	if r.facts.Balancer == nil {
 		return nil
 	}
-	return r.facts.Balancer.Listener(p.key)
+	return r.facts.Balancer.Listener(key)
 }
 
 // keepNames keeps the existing names of the Service's parts, and leaves an untagged pool untagged: the names carry the
 // same information, and each change would be a call that blocks other changes in Octavia. A pool that neither its name
 // nor a tag identifies is not adopted, so its replacement needs both.
 func (r *resolver) keepNames(l *tree.Listener) {
-	if r.facts.Balancer == nil {
-		return
-	}
-	actual := r.facts.Balancer.Listener(l.Key())
+	actual := r.actualListener(l.Key())
 	if actual == nil || !slices.Contains(actual.Tags, r.name) && !strings.HasSuffix(actual.Name, "_"+r.name) {
 		return
 	}
 	l.Name = cmp.Or(actual.Name, l.Name)
-	if l.Pool != nil && actual.Pool != nil && (len(actual.Pool.Tags) > 0 || r.namesService(actual.Pool.Name)) {
-		r.keepPoolNames(l, actual.Pool)
+	pool := actual.Pool
+	if l.Pool == nil || pool == nil || len(pool.Tags) == 0 && !r.namesService(pool.Name) {
+		return
 	}
-}
-
-func (r *resolver) keepPoolNames(l *tree.Listener, actual *tree.Pool) {
-	if key, taken := r.poolKeys[actual.Name]; actual.Name != "" && (!taken || key == l.Key()) { // no two pools of a tree have one name
-		l.Pool.Name = actual.Name
+	if key, taken := r.poolKeys[pool.Name]; pool.Name != "" && (!taken || key == l.Key()) { // no two pools of a tree have one name
+		l.Pool.Name = pool.Name
 	}
-	if len(actual.Tags) == 0 && actual.Protocol == l.Pool.Protocol {
+	if len(pool.Tags) == 0 && pool.Protocol == l.Pool.Protocol {
 		l.Pool.Tags = nil
 	}
 }
@@ -98,14 +92,11 @@ func (r *resolver) supported(p *portIntent) bool {
 		r.rejectUnsupported(proxyProtocol, p.requestedBy[proxyProtocol])
 	}
 	if !r.caps.Has(tree.Layer7) && (p.listener != p.key.Transport || p.pool != p.key.Transport) {
-		asked := false
-		for _, name := range []string{tlsContainer, forwardedFor, proxyProtocol} {
-			if key := p.requestedBy[name]; key != "" {
-				r.rejectUnsupported(name, key)
-				asked = true
-			}
+		asked := filter([]string{tlsContainer, forwardedFor, proxyProtocol}, func(name string) bool { return p.requestedBy[name] != "" })
+		for _, name := range asked {
+			r.rejectUnsupported(name, p.requestedBy[name])
 		}
-		if !asked {
+		if len(asked) == 0 {
 			r.reject(where, string(p.listener), "is not supported by the provider "+text.Short(r.caps.Provider)+", which only forwards TCP, UDP and SCTP", "choose protocol tcp, or another provider")
 		}
 	}
@@ -156,12 +147,12 @@ func (r *resolver) allowed() []string {
 	case r.hasVIPGroups() && r.caps.Has(tree.AllowedCIDRs):
 		return []string{}
 	case r.caps.Has(tree.AllowedCIDRs):
-		ranges := r.ranges.of(r.vipFamilies)
+		ranges := r.ranges.of(r.vipFamilies...)
 		if len(ranges) == 0 {
 			r.reject(r.ranges.key, "", "has no range in an IP family of the load balancer, so no client could connect", "add a range of such a family")
 		}
 		return texts(ranges)
-	case !r.ranges.restricted(r.vipFamilies) || r.groupEnforces():
+	case !r.ranges.restricted(r.vipFamilies...) || r.groupEnforces():
 	case r.served:
 		r.notice(SettingNotSupported, "%s is not enforced, so any client can connect: it needs %s, but this is %s", r.ranges.key, needs(sourceRanges), r.describeOctavia())
 	default:
@@ -173,110 +164,4 @@ func (r *resolver) allowed() []string {
 // groupEnforces reports whether the nodes' managed security group sees client addresses, and so enforces the ranges.
 func (r *resolver) groupEnforces() bool {
 	return r.caps.Provider == tree.OVN && r.config.ManageSecurityGroups
-}
-
-func (r *resolver) poolSettings(p *portIntent) tree.PoolSettings {
-	s := tree.PoolSettings{Method: new(r.method(p)), Persistence: &tree.Persistence{}}
-	r.affinity(p, &s)
-	if p.tlsToMembers == nil {
-		return s
-	}
-	if r.caps.Has(tree.MemberTLS) {
-		s.TLSEnabled = p.tlsToMembers
-	} else if *p.tlsToMembers {
-		r.rejectUnsupported(tlsToMembers, p.requestedBy[tlsToMembers])
-	}
-	return s
-}
-
-// method returns the requested algorithm, or one that the provider supports: a Service may use another provider than
-// cloud.conf, and a load balancer one that was configured earlier.
-func (r *resolver) method(p *portIntent) string {
-	const ovns, usual = "SOURCE_IP_PORT", "ROUND_ROBIN"
-	wanted := p.method.value
-	others := p.method.key == "" && r.config.LBProvider == tree.OVN && r.caps.Provider != tree.OVN
-	switch {
-	case r.caps.Provider == tree.OVN && wanted != ovns:
-		if p.method.key != "" {
-			r.notice(SettingNotSupported, "%s has no effect: the provider ovn supports only SOURCE_IP_PORT", p.method.key)
-		}
-		return ovns
-	case wanted == ovns && (others || !r.caps.SourceIPPort()):
-		if p.method.key != "" {
-			r.notice(SettingNotSupported, "%s has no effect: SOURCE_IP_PORT is not supported by %s, so ROUND_ROBIN is used", p.method.key, r.describeOctavia())
-		}
-		return usual
-	default:
-		return wanted
-	}
-}
-
-// keepsUnmonitored reports whether the port's pool came from another controller without a health monitor, for a Service
-// that would have needed one then, and none is requested. If the nodes' security groups allow the load balancer only on
-// the NodePorts, a monitor would mark every member as down.
-func (r *resolver) keepsUnmonitored(p *portIntent) bool {
-	asked := p.monitor.enabled.value || p.monitor.enabled.key != ""
-	if r.facts.Balancer == nil || !r.caps.Has(tree.Tags) || r.config.ManageSecurityGroups || asked {
-		return false
-	}
-	if !r.facts.Shared && r.isAdopted(r.facts.Balancer.Tags) {
-		return false // it was not needed when the load balancer was taken over
-	}
-	l := r.facts.Balancer.Listener(p.key)
-	return l != nil && l.Pool != nil && l.Pool.Protocol == p.pool && l.Pool.MonitorID == "" && isForeignPool(l.Pool)
-}
-
-// isAdopted reports whether this controller took the load balancer over, and left no pool unwatched.
-func (r *resolver) isAdopted(tags []string) bool {
-	return slices.ContainsFunc(tags, r.cluster.IsTag) && !slices.Contains(tags, owner.UnwatchedTag)
-}
-
-// isForeignPool reports whether another controller created the pool.
-func isForeignPool(p *tree.Pool) bool { return len(p.Tags) == 0 || owner.IsLegacyPoolName(p.Name) }
-
-// noticeMonitor adds a notice where no monitor is possible, and where traffic to nodes
-// without a pod is lost.
-func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
-	if monitor == nil && p.monitor.enabled.value {
-		r.notice(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
-	}
-	if p.healthCheckPort(r.checkPort) == 0 || monitor != nil && monitor.Type == "HTTP" {
-		return
-	}
-	why := "annotation " + p.monitor.enabled.key + " turns the health monitor off"
-	switch {
-	case !canProbeKubeProxy(p.key.Transport, r.caps):
-		why = "health monitors of " + r.describeOctavia() + " cannot probe healthCheckNodePort"
-	case r.keepsUnmonitored(p):
-		why = fmt.Sprintf("another controller created its pool without a health monitor, and none is added; allow the load balancer to reach the nodes' TCP port %d "+
-			"(healthCheckNodePort), then set annotation %s: \"true\"", r.checkPort, Prefix+enableMonitor)
-	}
-	r.notice(UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)
-}
-
-// metricsListener serves the load balancer's metrics.
-func (r *resolver) metricsListener() []tree.Listener {
-	if r.prometheus.port.value == 0 {
-		return nil
-	}
-	if !r.caps.Has(tree.PrometheusListeners) {
-		r.ignoreUnsupported(promPort, r.prometheus.port.key)
-		return nil
-	}
-	l := tree.Listener{
-		Name: owner.PartName("listener", len(r.ports), r.name), Tags: []string{r.name},
-		Protocol: tree.Prometheus, Port: r.prometheus.port.value,
-	}
-	ranges := rangesIntent{prefixes: r.prometheus.ranges}
-	l.Settings.AllowedCIDRs = texts(ranges.of(r.vipFamilies))
-	switch {
-	case len(l.Settings.AllowedCIDRs) == 0:
-		r.reject(Prefix+promRanges, "", "has no range in an IP family of the load balancer", "add a range of such a family")
-	case r.hasVIPGroups() && ranges.restricted(r.vipFamilies):
-		r.reject(Prefix+promRanges, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups and use 0.0.0.0/0 (and ::/0) here, or remove them with an empty "+vipGroups)
-	case r.hasVIPGroups():
-		l.Settings.AllowedCIDRs = []string{}
-	}
-	r.keepNames(&l)
-	return []tree.Listener{l}
 }

@@ -1,8 +1,12 @@
 package spec
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
+	"underlay/internal/owner"
+	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -27,13 +31,10 @@ func (s scope) monitor(conf config.LoadBalancer) monitorIntent {
 
 // canProbeKubeProxy reports whether the monitor can probe kube-proxy, by HTTP on a separate port.
 func canProbeKubeProxy(transport tree.Protocol, can tree.Capabilities) bool {
-	if !can.Has(tree.MonitorPort) || !can.Has(tree.Layer7) {
-		return false
-	}
-	return transport != tree.UDP || can.Has(tree.UDPWithHTTPMonitor)
+	return can.Has(tree.MonitorPort) && can.Has(tree.Layer7) && (transport != tree.UDP || can.Has(tree.UDPWithHTTPMonitor))
 }
 
-// monitor returns the health monitor, or nil. checkPort is 0 except for a Service with externalTrafficPolicy=Local:
+// healthMonitor returns the health monitor, or nil. checkPort is 0 except for a Service with externalTrafficPolicy=Local:
 // such a Service is always checked if kube-proxy can be probed, since nodes without one of its pods drop its traffic,
 // unless an annotation disables the monitor. Open vSwitch monitors TCP and UDP only.
 // Source: ovn_octavia_provider/driver.py, _validate_hm_support.
@@ -50,11 +51,44 @@ func (p *portIntent) healthMonitor(checkPort int, can tree.Capabilities) *tree.M
 	switch {
 	case local:
 		desired.Type = "HTTP"
-		desired.HTTPMethod, desired.URLPath, desired.ExpectedCodes = pointer("GET"), pointer("/healthz"), pointer("200")
+		desired.HTTPMethod, desired.URLPath, desired.ExpectedCodes = new("GET"), new("/healthz"), new("200")
 	case p.key.Transport == tree.UDP:
 		desired.Type = "UDP-CONNECT"
 	}
 	return desired
 }
 
-func pointer[T any](value T) *T { return &value }
+// keepsUnmonitored reports whether the port's pool came from another controller without a health monitor, for a Service
+// that would have needed one then, and none is requested. If the nodes' security groups allow the load balancer only on
+// the NodePorts, a monitor would mark every member as down.
+func (r *resolver) keepsUnmonitored(p *portIntent) bool {
+	l, asked := r.actualListener(p.key), p.monitor.enabled.value || p.monitor.enabled.key != ""
+	if l == nil || l.Pool == nil || !r.caps.Has(tree.Tags) || r.config.ManageSecurityGroups || asked {
+		return false
+	}
+	if tags := r.facts.Balancer.Tags; !r.facts.Shared && slices.ContainsFunc(tags, r.cluster.IsTag) && !slices.Contains(tags, owner.UnwatchedTag) {
+		return false // it was not needed when this controller took the load balancer over
+	}
+	foreign := len(l.Pool.Tags) == 0 || owner.IsLegacyPoolName(l.Pool.Name)
+	return foreign && l.Pool.Protocol == p.pool && l.Pool.MonitorID == ""
+}
+
+// noticeMonitor adds a notice where no monitor is possible, and where traffic to nodes
+// without a pod is lost.
+func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
+	if monitor == nil && p.monitor.enabled.value {
+		r.notice(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
+	}
+	if p.healthCheckPort(r.checkPort) == 0 || monitor != nil && monitor.Type == "HTTP" {
+		return
+	}
+	why := "annotation " + p.monitor.enabled.key + " turns the health monitor off"
+	switch {
+	case !canProbeKubeProxy(p.key.Transport, r.caps):
+		why = "health monitors of " + r.describeOctavia() + " cannot probe healthCheckNodePort"
+	case r.keepsUnmonitored(p):
+		why = fmt.Sprintf("another controller created its pool without a health monitor, and none is added; allow the load balancer to reach the nodes' TCP port %d "+
+			"(healthCheckNodePort), then set annotation %s: \"true\"", r.checkPort, Prefix+enableMonitor)
+	}
+	r.notice(UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)
+}

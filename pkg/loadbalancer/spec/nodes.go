@@ -3,23 +3,24 @@ package spec
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
+	"strconv"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
 
 	"underlay/internal/nodeidentity"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // node is a future member.
 type node struct {
 	name     string
 	identity nodeidentity.Identity
-	// addresses are those of IPv4, which are ipv4 in number, then those of IPv6; in each family the internal ones first.
+	// addresses are canonical, the internal ones first.
 	addresses []string
-	ipv4      int
 	// leaving: the node is being removed. draining: it gets no new connections of this Service.
 	leaving, draining bool
 }
@@ -66,7 +67,7 @@ func nodesWithPods(in Input) map[string]bool {
 	for _, s := range in.Endpoints {
 		for i := range s.Endpoints {
 			if _, serves := newPod(&s.Endpoints[i], 0); serves {
-				found[valueOf(s.Endpoints[i].NodeName)] = true
+				found[ptr.Deref(s.Endpoints[i].NodeName, "")] = true
 			}
 		}
 	}
@@ -104,20 +105,11 @@ func selected(n *v1.Node, selector map[string]string) bool {
 }
 
 func newNode(n *v1.Node) node {
-	out := node{name: n.Name, identity: nodeidentity.Of(n), leaving: n.DeletionTimestamp != nil}
-	for _, taint := range n.Spec.Taints {
-		out.leaving = out.leaving || slices.Contains(drainTaints, taint.Key)
-	}
+	out := node{name: n.Name, identity: nodeidentity.Of(n), leaving: Draining(n)}
 	for _, kind := range []v1.NodeAddressType{v1.NodeInternalIP, v1.NodeExternalIP} {
 		for _, a := range n.Status.Addresses {
-			if a.Type != kind {
-				continue
-			}
-			switch address, err := netip.ParseAddr(a.Address); {
-			case address.Unmap().Is4():
-				out.addresses, out.ipv4 = slices.Insert(out.addresses, out.ipv4, address.Unmap().String()), out.ipv4+1
-			case err == nil:
-				out.addresses = append(out.addresses, address.String())
+			if a.Type == kind && familyOfText(a.Address) != "" {
+				out.addresses = append(out.addresses, canonicalIP(a.Address))
 			}
 		}
 	}
@@ -125,23 +117,47 @@ func newNode(n *v1.Node) node {
 }
 
 func (n node) addressesOf(family v1.IPFamily) []string {
-	if family == v1.IPv4Protocol {
-		return n.addresses[:n.ipv4]
-	}
-	return n.addresses[n.ipv4:]
+	return filter(n.addresses, func(address string) bool { return familyOfText(address) == family })
 }
 
-// address is the node's in a family: one within the subnet if there is one,
-// else the first; "" if there is none.
-func (n node) address(family v1.IPFamily, subnet netip.Prefix) string {
+// address is the node's in a family: one within the subnet (nil: none) if there is one, else the first; or "".
+func (n node) address(family v1.IPFamily, subnet *tree.Subnet) string {
 	all := n.addressesOf(family)
-	for _, text := range all {
-		if address, err := netip.ParseAddr(text); err == nil && subnet.IsValid() && subnet.Contains(address) {
-			return text
+	if len(all) > 1 && subnet != nil && slices.ContainsFunc(all, subnet.Contains) {
+		return *first(all, subnet.Contains)
+	}
+	return cmp.Or(all...)
+}
+
+// Draining reports whether a node is being removed: it stays a member until it is deleted, and gets new connections
+// only for its own pods of a Service with externalTrafficPolicy=Local.
+func Draining(n *v1.Node) bool {
+	return n.DeletionTimestamp != nil || slices.ContainsFunc(n.Spec.Taints, func(t v1.Taint) bool { return slices.Contains(drainTaints, t.Key) })
+}
+
+// OutOfService reports whether a node is declared dead: it is Draining, and its own pods get no connections either.
+func OutOfService(n *v1.Node) bool {
+	return slices.ContainsFunc(n.Spec.Taints, func(t v1.Taint) bool { return t.Key == v1.TaintNodeOutOfService })
+}
+
+// Excluded reports whether a label keeps the node out of all load balancers, as
+// the framework reads it (cloud-provider, controllers/service,
+// nodeIncludedPredicate): "false" does not.
+func Excluded(n *v1.Node) bool {
+	value, labelled := n.Labels[v1.LabelNodeExcludeBalancers]
+	excluded, err := strconv.ParseBool(value)
+	return labelled && (err != nil || excluded)
+}
+
+// NodeAddresses are the addresses of nodes, canonical: all, or those of some kinds.
+func NodeAddresses(nodes []*v1.Node, kinds ...v1.NodeAddressType) map[string]bool {
+	addresses := map[string]bool{}
+	for _, node := range nodes {
+		for _, a := range node.Status.Addresses {
+			if ip := canonicalIP(a.Address); ip != "" && (len(kinds) == 0 || slices.Contains(kinds, a.Type)) {
+				addresses[ip] = true
+			}
 		}
 	}
-	if len(all) == 0 {
-		return ""
-	}
-	return all[0]
+	return addresses
 }

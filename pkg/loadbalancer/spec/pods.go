@@ -2,12 +2,12 @@ package spec
 
 import (
 	"cmp"
-	"net/netip"
 	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
+	"k8s.io/utils/ptr"
 
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -43,7 +43,7 @@ func endpointsByPort(all []*discovery.EndpointSlice) map[string][]portEndpoints 
 	for _, s := range all {
 		for _, p := range s.Ports {
 			if p.Port != nil && (s.AddressType == discovery.AddressTypeIPv4 || s.AddressType == discovery.AddressTypeIPv6) {
-				found[valueOf(p.Name)] = append(found[valueOf(p.Name)], portEndpoints{s.Endpoints, int(*p.Port)})
+				found[ptr.Deref(p.Name, "")] = append(found[ptr.Deref(p.Name, "")], portEndpoints{s.Endpoints, int(*p.Port)})
 			}
 		}
 	}
@@ -75,45 +75,37 @@ func podsOf(all []portEndpoints) []pod {
 // first counts.
 // Source: https://kubernetes.io/docs/reference/kubernetes-api/service-resources/endpoint-slice-v1/
 func newPod(e *discovery.Endpoint, port int) (pod, bool) {
-	ready := e.Conditions.Ready == nil || *e.Conditions.Ready
-	ending := isTrue(e.Conditions.Serving) && isTrue(e.Conditions.Terminating)
+	ready := ptr.Deref(e.Conditions.Ready, true)
+	ending := ptr.Deref(e.Conditions.Serving, false) && ptr.Deref(e.Conditions.Terminating, false)
 	if !ready && !ending || len(e.Addresses) == 0 {
 		return pod{}, false
 	}
-	address, err := netip.ParseAddr(e.Addresses[0])
-	if err != nil {
-		return pod{}, false
-	}
-	address = address.Unmap()
-	p := pod{Target: tree.Target{Address: address.String(), Port: port}, family: familyOf(address)}
+	p := pod{Target: tree.Target{Address: canonicalIP(e.Addresses[0]), Port: port}, family: familyOfText(e.Addresses[0])}
 	if ready {
 		p.weight = 1
 	}
 	if e.TargetRef != nil {
 		p.name = e.TargetRef.Name
 	}
-	return p, true
+	return p, p.Address != ""
 }
-
-func isTrue(b *bool) bool { return b != nil && *b }
 
 // podMembers are the pods as members. A load balancer reaches them from its own subnet through the router, which has a
 // route to each node's pods.
-func (b backends) podMembers(p *portIntent) []tree.Member {
-	members := []tree.Member{}
-	if !b.reachesPods() {
-		b.noticeUnreachable(p)
+func (r *resolver) podMembers(p *portIntent, monitorPort *int) []tree.Member {
+	members, families := []tree.Member{}, r.memberFamilies(p)
+	if !r.reachesPods() {
+		why := "a load balancer cannot reach pods without pod routes"
+		if r.podRoutes {
+			why = "the provider " + r.caps.Provider + " cannot reach pods"
+		}
+		r.notice(NoMembers, "port %s has no NodePort, and %s: set spec.allocateLoadBalancerNodePorts to true", p.key, why)
 		return members
 	}
 	for _, pod := range p.pods {
-		if !slices.Contains(b.memberFamilies(p), pod.family) {
-			continue
+		if slices.Contains(families, pod.family) {
+			members = append(members, tree.Member{Target: pod.Target, Name: pod.name, Weight: new(pod.weight), MonitorPort: monitorPort})
 		}
-		member := tree.Member{Target: pod.Target, Name: pod.name, Weight: pointer(pod.weight)}
-		if b.caps.Has(tree.MonitorPort) {
-			member.MonitorPort = pointer(0)
-		}
-		members = append(members, member)
 	}
 	return members
 }
@@ -121,15 +113,6 @@ func (b backends) podMembers(p *portIntent) []tree.Member {
 // reachesPods reports whether load balancers reach pods by their own addresses. Open vSwitch preserves the client's
 // address, so replies take another path.
 func (r *resolver) reachesPods() bool { return r.podRoutes && r.caps.Provider != tree.OVN }
-
-// noticeUnreachable adds a notice that a port has no members.
-func (r *resolver) noticeUnreachable(p *portIntent) {
-	why := "a load balancer cannot reach pods without pod routes"
-	if r.podRoutes {
-		why = "the provider " + r.caps.Provider + " cannot reach pods"
-	}
-	r.notice(NoMembers, "port %s has no NodePort, and %s: set spec.allocateLoadBalancerNodePorts to true", p.key, why)
-}
 
 // targetPorts returns the ports at which the load balancer connects to nodes for a Service port: the NodePort, or the
 // pods' ports. A numeric targetPort is known before any pod exists.
@@ -147,44 +130,7 @@ func (r *resolver) targetPorts(p *portIntent) []int {
 	for _, pod := range p.pods {
 		all = append(all, pod.Port)
 	}
-	slices.Sort(all)
-	return slices.Compact(all)
-}
-
-// podPorts are the ports of all nodes, where pods are members: those may be on any.
-func (r *resolver) podPorts(families []v1.IPFamily) []*tree.Port {
-	if !r.servesPods() {
-		return nil
-	}
-	var all []*tree.Port
-	for _, n := range r.allNodes {
-		for _, family := range families {
-			for _, address := range n.addressesOf(family) {
-				if port := r.nodePorts.portOf(n, address).port; port != nil {
-					all = append(all, port)
-				}
-			}
-		}
-	}
-	return all
-}
-
-// podSources are the subnets from which a load balancer reaches pods: its own. While that is not known, the nodes'
-// subnet is used.
-func (r *resolver) podSources(family v1.IPFamily) []string {
-	if !r.servesPods() {
-		return nil
-	}
-	if own := r.vipSubnet(family); own != "" {
-		return []string{own}
-	}
-	var all []string
-	for _, m := range r.members.all {
-		if m.family == family && m.subnet != "" {
-			all = append(all, m.subnet)
-		}
-	}
-	return all
+	return unique(all)
 }
 
 // servesPods reports whether the members of any port are pods.

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -25,13 +26,10 @@ type Problem struct {
 
 // Error is key, value, message and advice on one line.
 func (p Problem) Error() string {
-	text := p.Key
+	text := p.Key + ": " + p.Message
 	if p.Value != "" {
-		text += fmt.Sprintf(": %q", truncate(p.Value))
-	} else {
-		text += ":"
+		text = fmt.Sprintf("%s: %q %s", p.Key, truncate(p.Value), p.Message)
 	}
-	text += " " + p.Message
 	if p.Advice != "" {
 		text += "; " + p.Advice
 	}
@@ -43,55 +41,49 @@ func (p Problem) Error() string {
 type Notice struct{ Reason, Message string }
 
 // Problems returns the problems in an error of Read or Resolve.
-func Problems(err error) []Problem {
-	var one Problem
+func Problems(err error) (all []Problem) {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		var all []Problem
 		for _, e := range joined.Unwrap() {
 			all = append(all, Problems(e)...)
 		}
-		return all
+	} else if one, ok := errors.AsType[Problem](err); ok {
+		all = append(all, one)
 	}
-	if errors.As(err, &one) {
-		return []Problem{one}
-	}
-	return nil
+	return all
 }
 
 // MembersUndetermined reports whether an error of Read leaves open which nodes serve the Service,
 // or at which of several addresses.
 func MembersUndetermined(in Input, err error) bool {
-	return slices.ContainsFunc(in.Service.Spec.Ports, byNode) && slices.ContainsFunc(Problems(err), func(p Problem) bool {
-		switch p.Key {
-		case Prefix + nodeSelector:
-			return true
-		case Prefix + class, Prefix + subnetID, Prefix + memberSubnetID:
-			return slices.ContainsFunc(in.Nodes, func(n *v1.Node) bool { return !Excluded(n) && manyAddresses(n) })
-		default:
-			return false
-		}
-	})
+	ambiguous := func(n *v1.Node) bool { return !Excluded(n) && manyAddresses(n) }
+	subnetUnknown := concerns(err, Prefix+class, Prefix+subnetID, Prefix+memberSubnetID)
+	return slices.ContainsFunc(in.Service.Spec.Ports, byNode) && (concerns(err, Prefix+nodeSelector) || subnetUnknown && slices.ContainsFunc(in.Nodes, ambiguous))
+}
+
+// RangesUndetermined reports whether an error of Read or Resolve leaves open who may reach the Service and its members.
+func RangesUndetermined(err error) bool {
+	return concerns(err, sourceRanges, sourceRangesField, memberSubnetID, Prefix+memberSubnetID, Prefix+promRanges, Prefix+vipGroups)
+}
+
+// concerns reports whether an error has a problem with one of these keys.
+func concerns(err error, keys ...string) bool {
+	return slices.ContainsFunc(Problems(err), func(p Problem) bool { return slices.Contains(keys, p.Key) })
 }
 
 // manyAddresses reports whether a node has several internal addresses of one family.
 func manyAddresses(n *v1.Node) bool {
-	seen := map[v1.IPFamily]bool{}
+	count := map[v1.IPFamily]int{}
 	for _, a := range n.Status.Addresses {
-		if family := familyOfText(a.Address); a.Type == v1.NodeInternalIP && family != "" {
-			if seen[family] {
-				return true
-			}
-			seen[family] = true
+		if a.Type == v1.NodeInternalIP {
+			count[familyOfText(a.Address)]++
 		}
 	}
-	return false
+	return count[v1.IPv4Protocol] > 1 || count[v1.IPv6Protocol] > 1
 }
 
 // join makes one error of problems: sorted, each once.
 func join(problems []Problem) error {
-	slices.SortFunc(problems, func(a, b Problem) int {
-		return strings.Compare(a.Key+"\x00"+a.Message, b.Key+"\x00"+b.Message)
-	})
+	slices.SortFunc(problems, func(a, b Problem) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Message, b.Message)) })
 	var errs []error
 	for _, p := range slices.Compact(problems) {
 		errs = append(errs, p)

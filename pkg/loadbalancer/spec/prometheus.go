@@ -5,28 +5,56 @@ import (
 	"strconv"
 
 	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // prometheusIntent is the listener that serves the load balancer's metrics.
 type prometheusIntent struct {
 	port   setting[int] // 0: none
-	ranges []netip.Prefix
+	ranges setting[[]netip.Prefix]
 }
 
 func (s scope) prometheus(service *v1.Service) prometheusIntent {
-	w := prometheusIntent{port: s.integer(promPort, 0)}
-	ranges := s.cidrs(promRanges)
-	w.ranges = ranges.value
+	w := prometheusIntent{port: s.integer(promPort, 0), ranges: s.cidrs(promRanges)}
 	switch {
-	case w.port.key == "" && ranges.key != "":
-		s.reject(ranges.key, "", "has no effect without prometheus-port", "set prometheus-port too, or remove it")
-	case w.port.value > 0 && len(w.ranges) == 0:
+	case w.port.key == "" && w.ranges.key != "":
+		s.reject(w.ranges.key, "", "has no effect without prometheus-port", "set prometheus-port too, or remove it")
+	case w.port.value > 0 && len(w.ranges.value) == 0:
 		s.reject(w.port.key, strconv.Itoa(w.port.value), "needs prometheus-source-ranges: metrics are not public by default", "list the ranges that may read them, such as 10.0.0.0/8; 0.0.0.0/0 allows all")
 	}
 	for _, p := range service.Spec.Ports {
-		if int(p.Port) == w.port.value && (p.Protocol == v1.ProtocolTCP || p.Protocol == "") {
+		if int(p.Port) == w.port.value && isTCP(p) {
 			s.reject(w.port.key, strconv.Itoa(w.port.value), "is a port of the Service", "choose another one")
 		}
 	}
 	return w
+}
+
+// metricsListener serves the load balancer's metrics.
+func (r *resolver) metricsListener() []tree.Listener {
+	if r.prometheus.port.value == 0 {
+		return nil
+	}
+	if !r.caps.Has(tree.PrometheusListeners) {
+		r.ignoreUnsupported(promPort, r.prometheus.port.key)
+		return nil
+	}
+	l := tree.Listener{
+		Name: owner.PartName("listener", len(r.ports), r.name), Tags: []string{r.name},
+		Protocol: tree.Prometheus, Port: r.prometheus.port.value,
+	}
+	ranges := rangesIntent{prefixes: r.prometheus.ranges.value}
+	l.Settings.AllowedCIDRs = texts(ranges.of(r.vipFamilies...))
+	switch {
+	case len(l.Settings.AllowedCIDRs) == 0:
+		r.reject(Prefix+promRanges, "", "has no range in an IP family of the load balancer", "add a range of such a family")
+	case r.hasVIPGroups() && ranges.restricted(r.vipFamilies...):
+		r.reject(Prefix+promRanges, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups and use 0.0.0.0/0 (and ::/0) here, or remove them with an empty "+vipGroups)
+	case r.hasVIPGroups():
+		l.Settings.AllowedCIDRs = []string{}
+	}
+	r.keepNames(&l)
+	return []tree.Listener{l}
 }

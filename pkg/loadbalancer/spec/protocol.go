@@ -1,7 +1,11 @@
 package spec
 
 import (
+	"cmp"
+	"slices"
 	"strings"
+
+	"k8s.io/utils/ptr"
 
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
@@ -37,11 +41,11 @@ type layer7 struct {
 //
 // UDP and SCTP ports are always what they are.
 func (p *portIntent) chooseProtocols(s scope, conf config.LoadBalancer) {
-	transport := tree.Protocol(p.port.Protocol)
-	if transport == "" {
-		transport = tree.TCP
+	transport := cmp.Or(tree.Protocol(p.port.Protocol), tree.TCP)
+	var app tree.Protocol
+	if s.boolean(useAppProtocol, conf.UseAppProtocol).value {
+		app = appProtocols[strings.ToLower(ptr.Deref(p.port.AppProtocol, ""))]
 	}
-	app := s.boolean(useAppProtocol, conf.UseAppProtocol).value
 	ask := s.layer7(conf)
 	if wanted, ok := protocols[ask.explicit.value]; ok && wanted.Transport() != transport {
 		s.reject(ask.explicit.key, ask.explicit.value, "does not match a port whose protocol is "+string(transport), "choose one that runs over "+string(transport)+", or change the port")
@@ -52,7 +56,7 @@ func (p *portIntent) chooseProtocols(s scope, conf config.LoadBalancer) {
 		s.rejectLayer7(ask, "is only for TCP ports")
 		return
 	}
-	p.listener = ask.protocol(p.appProtocol(app, ask.cert.value != ""))
+	p.listener = ask.protocol(app)
 	p.pool = p.listener
 	if p.listener == tree.HTTP || p.listener == tree.TerminatedHTTPS {
 		p.pool = tree.HTTP
@@ -83,23 +87,14 @@ func (s scope) layer7(conf config.LoadBalancer) layer7 {
 	return ask
 }
 
-func (l layer7) ownHeader() bool {
-	for _, h := range l.headers {
-		if h.own {
-			return true
-		}
-	}
-	return false
-}
-
 // protocol returns the listener protocol of a TCP port; app is the one derived from appProtocol, or "".
 func (l layer7) protocol(app tree.Protocol) tree.Protocol {
 	switch {
 	case l.explicit.value != "":
 		return protocols[l.explicit.value]
-	case l.cert.own && l.cert.value != "":
+	case l.cert.value != "" && (l.cert.own || app == tree.HTTPS):
 		return tree.TerminatedHTTPS
-	case l.ownHeader() && l.cert.value == "":
+	case l.cert.value == "" && slices.ContainsFunc(l.headers, func(h setting[string]) bool { return h.own }):
 		return tree.HTTP
 	case app != "":
 		return app
@@ -112,25 +107,12 @@ func (l layer7) protocol(app tree.Protocol) tree.Protocol {
 	}
 }
 
-// appProtocol understands the standard names; "" for all others.
+// appProtocols are the listener protocols for the standard values of appProtocol.
 // Source: k8s.io/api/core/v1, ServicePort.AppProtocol.
-func (p *portIntent) appProtocol(heard, cert bool) tree.Protocol {
-	if !heard || p.port.AppProtocol == nil {
-		return ""
-	}
-	switch strings.ToLower(*p.port.AppProtocol) {
-	case "http", "kubernetes.io/ws":
-		return tree.HTTP
-	case "https", "kubernetes.io/wss":
-		if cert {
-			return tree.TerminatedHTTPS
-		}
-		return tree.HTTPS
-	case "tcp", "tls", "ssl", "grpc", "grpcs", "kubernetes.io/h2c":
-		return tree.TCP
-	default:
-		return ""
-	}
+var appProtocols = map[string]tree.Protocol{
+	"http": tree.HTTP, "kubernetes.io/ws": tree.HTTP,
+	"https": tree.HTTPS, "kubernetes.io/wss": tree.HTTPS,
+	"tcp": tree.TCP, "tls": tree.TCP, "ssl": tree.TCP, "grpc": tree.TCP, "grpcs": tree.TCP, "kubernetes.io/h2c": tree.TCP,
 }
 
 // insertHeaders sets the headers of a listener that reads requests.
@@ -169,9 +151,7 @@ func (p *portIntent) tlsToPool(s scope) {
 		if on.value {
 			p.requestedBy[tlsToMembers] = on.key
 		}
-		return
-	}
-	if on.own && on.value {
+	} else if on.own && on.value {
 		s.reject(on.key, "true", "is only for ports that are http or terminated-https", "set the port's protocol, or remove it")
 	}
 }

@@ -37,27 +37,18 @@ var anyAddressPrefix = map[v1.IPFamily]netip.Prefix{
 
 // restricted reports whether some addresses of these families are not allowed. A range of all addresses of one family
 // allows nothing in another.
-func (w rangesIntent) restricted(families []v1.IPFamily) bool {
-	return slices.ContainsFunc(families, func(family v1.IPFamily) bool {
-		return !slices.Contains(w.of([]v1.IPFamily{family}), anyAddressPrefix[family])
-	})
+func (w rangesIntent) restricted(families ...v1.IPFamily) bool {
+	return slices.ContainsFunc(families, func(family v1.IPFamily) bool { return !slices.Contains(w.of(family), anyAddressPrefix[family]) })
 }
 
 // of returns the prefixes of these families, or all addresses if no range is requested. It returns none if the user
 // names only prefixes of other families: that allows no client, and must never be mistaken for allowing all.
-func (w rangesIntent) of(families []v1.IPFamily) []netip.Prefix {
-	var all []netip.Prefix
-	for _, family := range families {
-		if len(w.prefixes) == 0 {
-			all = append(all, anyAddressPrefix[family])
-		}
+func (w rangesIntent) of(families ...v1.IPFamily) []netip.Prefix {
+	all := w.prefixes
+	if len(all) == 0 {
+		all = []netip.Prefix{anyAddressPrefix[v1.IPv4Protocol], anyAddressPrefix[v1.IPv6Protocol]}
 	}
-	for _, p := range w.prefixes {
-		if slices.Contains(families, familyOf(p.Addr())) {
-			all = append(all, p)
-		}
-	}
-	return sortPrefixes(all)
+	return filter(all, func(p netip.Prefix) bool { return slices.Contains(families, familyOf(p.Addr())) })
 }
 
 func texts(prefixes []netip.Prefix) []string {
@@ -85,8 +76,8 @@ func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 			inner = append(inner, prefix)
 		}
 	}
-	allowed := intent.ranges.of([]v1.IPFamily{v1.IPv6Protocol}) // a floating IP does not lead there
-	for _, asked := range intent.ranges.of([]v1.IPFamily{v1.IPv4Protocol}) {
+	allowed := intent.ranges.of(v1.IPv6Protocol) // a floating IP does not lead there
+	for _, asked := range intent.ranges.of(v1.IPv4Protocol) {
 		if isPrivate(asked) && !slices.ContainsFunc(outer, asked.Overlaps) {
 			allowed = append(allowed, asked)
 			continue
@@ -111,12 +102,5 @@ func isPrivate(p netip.Prefix) bool {
 	return slices.ContainsFunc([]string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"}, func(block string) bool {
 		private := netip.MustParsePrefix(block)
 		return private.Overlaps(p) && p.Bits() >= private.Bits()
-	})
-}
-
-// RangesUndetermined reports whether an error of Read or Resolve leaves open who may reach the Service and its members.
-func RangesUndetermined(err error) bool {
-	return slices.ContainsFunc(Problems(err), func(p Problem) bool {
-		return slices.Contains([]string{sourceRanges, sourceRangesField, memberSubnetID, Prefix + memberSubnetID, Prefix + promRanges, Prefix + vipGroups}, p.Key)
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/text"
+	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -22,8 +23,10 @@ type resolver struct {
 	problems []Problem
 	// vipFamilies are the IP families of the load balancer's addresses.
 	vipFamilies []v1.IPFamily
-	members     backends
 	nodePorts   nodePorts
+	// backends are sorted by address. keptSubnets are those of the existing members that stay where they are.
+	backends    []backend
+	keptSubnets map[tree.Target]*string
 	desired     tree.Desired
 }
 
@@ -38,14 +41,31 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r.checkInternal()
 	r.noticeUnknownSubnets()
 	r.vipSecurityGroups()
-	r.members = r.backends()
+	r.findBackends()
 	r.listeners()
 	r.floatingIP()
 	r.securityGroup()
-	if err := join(r.problems); err != nil {
-		return r.desired, r.sortedNotices(), err
+	slices.SortFunc(r.notices, func(a, b Notice) int {
+		return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.Message, b.Message))
+	})
+	return r.desired, slices.Compact(r.notices), join(r.problems)
+}
+
+// DesiredForDeletion returns the desired state of a Service that is deleted or no longer of type LoadBalancer: nothing,
+// except that a user-created port is kept. It never fails, because invalid annotations must not block the deletion. If
+// keep-floatingip is invalid the address is kept: a released address may be lost forever.
+func DesiredForDeletion(in Input) tree.Desired {
+	service := serviceOf(in.Service)
+	keep := strings.TrimSpace(in.Service.Annotations[Prefix+keepFloatingIP])
+	port, _ := config.ParseUUID(cmp.Or(in.lastApplied()[portID], strings.TrimSpace(in.Service.Annotations[PortID])))
+	return tree.Desired{
+		Balancer: tree.Balancer{VIP: tree.VIP{PortID: port}},
+		Cluster:  in.Cluster, Service: service, BalancerName: in.Cluster.BalancerName(service), Gone: true,
+		CascadeDelete:  in.Config.CascadeDelete,
+		KeepFloatingIP: keep != "" && keep != "false",
+		Serial:         in.Config.ProviderRequiresSerialAPICalls,
+		KnownAddress:   ShownAddress(in.Service),
 	}
-	return r.desired, r.sortedNotices(), nil
 }
 
 // resolver returns a resolver for the facts, with an empty desired state.
@@ -64,13 +84,6 @@ func (intent Intent) resolver(f Facts) *resolver {
 	}
 	r.nodePorts = portsOf(intent.allNodes, f.Ports)
 	return r
-}
-
-func (r *resolver) sortedNotices() []Notice {
-	slices.SortFunc(r.notices, func(a, b Notice) int {
-		return cmp.Or(strings.Compare(a.Reason, b.Reason), strings.Compare(a.Message, b.Message))
-	})
-	return slices.Compact(r.notices)
 }
 
 func (r *resolver) reject(key, value, message, advice string) {
@@ -129,7 +142,7 @@ func (r *resolver) vipSecurityGroups() {
 	if len(groups.value) > 0 && !r.caps.Has(tree.VIPSecurityGroups) {
 		r.rejectUnsupported(vipGroups, groups.key)
 	}
-	if r.hasVIPGroups() && r.ranges.restricted(r.vipFamilies) {
+	if r.hasVIPGroups() && r.ranges.restricted(r.vipFamilies...) {
 		r.reject(r.ranges.key, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups, or remove them with an empty "+vipGroups)
 	}
 }
@@ -186,8 +199,7 @@ func (r *resolver) noticeFixedSettings(actual *tree.Balancer) {
 		}
 	}
 	for _, vip := range actual.VIPs() {
-		wanted := r.vip.addresses[familyOfText(vip.Address)]
-		if wanted.value != "" && wanted.value != vip.Address {
+		if wanted := r.vip.addresses[familyOfText(vip.Address)]; wanted.value != "" && wanted.value != vip.Address {
 			r.notice(SettingIsFixed, "%s asks for address %s, but the load balancer has %s, %s", wanted.key, wanted.value, vip.Address, adviceRecreate)
 		}
 	}

@@ -1,11 +1,11 @@
 package spec
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 
+	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
@@ -24,26 +24,10 @@ func (a Annotation) Restriction() config.Restriction {
 	return ""
 }
 
-// restrict rejects the annotations that cloud.conf forbids, and hides them from the reader: not even the members of an
-// existing load balancer may follow them. An empty value names nothing.
-func (r *reader) restrict(conf config.LoadBalancer) {
-	if len(conf.Restrict) == 0 {
-		return
-	}
-	advice := map[config.Restriction]string{
-		config.RestrictCertificates: "name a Secret with tls-secrets", config.RestrictCloudIDs: "remove it, or choose a class of cloud.conf with the annotation class",
-	}
-	r.texts = maps.Clone(r.texts)
-	for key, value := range r.texts {
-		_, name, perPort := splitPort(key)
-		if !perPort {
-			name = strings.TrimPrefix(key, Prefix)
-		}
-		if by := declared[name].Restriction(); by != "" && name != key && conf.Restricts(by) && strings.TrimSpace(value) != "" {
-			r.reject(key, value, "is not allowed in this cluster (restrict="+string(by)+" in cloud.conf)", advice[by])
-			delete(r.texts, key)
-		}
-	}
+// restrictionAdvice says what to write in place of an annotation that restrict refuses.
+var restrictionAdvice = map[config.Restriction]string{
+	config.RestrictCertificates: "name a Secret with tls-secrets",
+	config.RestrictCloudIDs:     "remove it, or choose a class of cloud.conf with the annotation class",
 }
 
 // endpoints returns the Service's endpoints. With restrict=members, those whose address is neither in a pod CIDR nor
@@ -58,8 +42,7 @@ func (intent *Intent) endpoints(in Input) []*discovery.EndpointSlice {
 	for _, original := range in.Endpoints {
 		s := *original
 		s.Endpoints = slices.DeleteFunc(slices.Clone(s.Endpoints), func(e discovery.Endpoint) bool {
-			p, serves := newPod(&e, 0)
-			if serves && !inside(p.Address) {
+			if p, serves := newPod(&e, 0); serves && !inside(p.Address) {
 				outside = append(outside, p.Address)
 				return true
 			}
@@ -67,22 +50,19 @@ func (intent *Intent) endpoints(in Input) []*discovery.EndpointSlice {
 		})
 		all = append(all, &s)
 	}
-	if slices.Sort(outside); len(outside) > 0 {
+	if len(outside) > 0 {
 		intent.notice(EndpointsLeftOut, "endpoints that are neither in a pod CIDR nor addresses of nodes are not members (restrict=members in cloud.conf): %s",
-			truncate(strings.Join(slices.Compact(outside), ", ")))
+			truncate(strings.Join(unique(outside), ", ")))
 	}
 	return all
 }
 
 // insideCluster returns the test for a canonical address. The pod CIDRs are --cluster-cidr, else those of the nodes.
 func insideCluster(in Input) func(address string) bool {
-	ofNodes, cidrs := map[string]bool{}, slices.Clone(in.ClusterCIDRs)
+	ofNodes, cidrs := NodeAddresses(in.Nodes, v1.NodeInternalIP, v1.NodeExternalIP), slices.Clone(in.ClusterCIDRs)
 	for _, n := range in.Nodes {
 		if own, err := parsePrefixes(n.Spec.PodCIDRs); err == nil && len(in.ClusterCIDRs) == 0 {
 			cidrs = append(cidrs, own...)
-		}
-		for _, address := range newNode(n).addresses {
-			ofNodes[address] = true
 		}
 	}
 	known, lengths := sets.New[netip.Prefix](), []int{}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -29,6 +28,11 @@ func readLastApplied(text string) lastApplied {
 	return s
 }
 
+// lastApplied is the Service's record or, if it has lost that, the one that was written last.
+func (in Input) lastApplied() lastApplied {
+	return readLastApplied(cmp.Or(in.Service.Annotations[LoadBalancerSettings], in.Settings))
+}
+
 // resetOnRemoval are the annotations without a default. The cloud keeps their values until others
 // are written, so they are recorded in lastApplied and reset when the annotation is removed.
 var resetOnRemoval = []string{portDescription, vipGroups, tlsVersions, tlsCiphers, alpnProtocols, tlsSecrets}
@@ -47,20 +51,15 @@ func (s scope) wasApplied(name string) bool {
 func (intent *Intent) asked(annotations map[string]string) lastApplied {
 	all := lastApplied{}
 	for key, text := range annotations {
-		name, ours := strings.CutPrefix(key, Prefix)
-		short := name
-		if _, of, ok := splitPort(key); ok {
-			short = of
-		}
-		if ours && slices.Contains(resetOnRemoval, short) && strings.TrimSpace(text) != "" {
-			all[name] = text
+		if slices.Contains(resetOnRemoval, nameOf(key)) && text != "" {
+			all[strings.TrimPrefix(key, Prefix)] = text
 		}
 	}
 	if len(intent.creation.tags) > 0 {
 		all[tags] = strings.Join(intent.creation.tags, ",")
 	}
-	if intent.vip.memberSubnetChosen != "" {
-		all[memberSubnetID] = intent.vip.memberSubnetChosen
+	if intent.vip.memberSetting.value != "" {
+		all[memberSubnetID] = intent.vip.memberSetting.value
 	}
 	if intent.config.ManageSecurityGroups {
 		all[manageGroups] = "true"
@@ -82,13 +81,13 @@ func (intent *Intent) noticeUnmanagedGroup() {
 
 // obsoleteTags are tags that were applied to the load balancer and are no longer requested.
 func (intent *Intent) obsoleteTags() []string {
-	return slices.DeleteFunc(split(intent.lastApplied[tags]), func(tag string) bool {
-		return slices.Contains(intent.creation.tags, tag) || strings.HasPrefix(tag, owner.ServicePrefix) || owner.TaggedCluster([]string{tag}) != ""
-	})
+	return slices.DeleteFunc(split(intent.lastApplied[tags]), func(tag string) bool { return slices.Contains(intent.creation.tags, tag) || isOwnershipTag(tag) })
 }
 
-// differ reports whether the last reconcile is known to have had another value, "" for none.
-func (s lastApplied) differ(name, value string) bool { return s != nil && s[name] != value }
+// memberSubnetChanged reports whether the last reconcile is known to have had another member-subnet-id.
+func (intent *Intent) memberSubnetChanged() bool {
+	return intent.lastApplied != nil && intent.lastApplied[memberSubnetID] != intent.vip.memberSetting.value
+}
 
 // sharedWith records the name of the load balancer that a Service shares.
 const sharedWith = "shared-with"
@@ -110,10 +109,7 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 			}
 		}
 	}
-	text, err := json.Marshal(all)
-	if err != nil {
-		return "" // cannot happen: strings always marshal
-	}
+	text, _ := json.Marshal(all) // strings always marshal
 	return string(text)
 }
 
@@ -142,29 +138,20 @@ func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 		all = append(all, immutableSetting{additionalID, intent.vip.additionalSubnet, b.AdditionalVIPs[0].SubnetID})
 	}
 	if ip := publicIP(actual); ip != nil {
-		all = append(all, immutableSetting{floatNetworkID, intent.floating.chosenNetwork(), ip.NetworkID})
+		all = append(all, immutableSetting{floatNetworkID, intent.floating.network, ip.NetworkID})
 	}
 	return all
 }
 
 // publicIP is the floating IP on the load balancer, nil for none.
 func publicIP(actual tree.Actual) *tree.FloatingIP {
-	for i := range actual.FloatingIPs {
-		if ip := &actual.FloatingIPs[i]; ip.PortID != "" && ip.PortID == actual.Balancer.Public().PortID {
-			return ip
-		}
-	}
-	return nil
+	return first(actual.FloatingIPs, func(ip tree.FloatingIP) bool { return ip.PortID != "" && ip.PortID == actual.Balancer.Public().PortID })
 }
 
 const (
 	adviceRecreate   = "which can only be chosen at creation; delete and recreate the Service to apply the change"
 	adviceNewAddress = "an attached floating IP is not replaced; make the Service internal and then external again to get a new one"
 )
-
-func (w *floatingIntent) chosenNetwork() setting[string] {
-	return setting[string]{value: w.network, key: w.networkKey}
-}
 
 // from names the place where a setting is written.
 func (s setting[T]) from(name string) string {
@@ -199,52 +186,22 @@ func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, su
 	if ip == nil {
 		return nil
 	}
+	mayContain := func(id string) bool { // nothing is known about a subnet that is not visible
+		s := Facts{Subnets: subnets}.subnet(id)
+		return s == nil || s.Contains(ip.Address)
+	}
 	say := func(format string, args ...any) []Notice {
 		return []Notice{{SettingIsFixed, fmt.Sprintf(format, args...) + "; " + adviceNewAddress}}
 	}
-	network := intent.floating.chosenNetwork()
-	switch {
-	case ip.NetworkID == "":
-	case network.value != "" && network.value != ip.NetworkID:
+	switch network := intent.floating.network; {
+	case ip.NetworkID != "" && network.value != "" && network.value != ip.NetworkID:
 		return say("%s asks for %s, but floating IP %s is in network %s", network.from(floatNetworkID), network.value, ip.Address, ip.NetworkID)
-	case network.value == "" && floating.NetworkID != ip.NetworkID && intent.lastApplied[floatNetworkID] == ip.NetworkID:
+	case ip.NetworkID != "" && network.value == "" && floating.NetworkID != ip.NetworkID && intent.lastApplied[floatNetworkID] == ip.NetworkID:
 		return say("%s was removed, but floating IP %s is still in network %s", floatNetworkID, ip.Address, ip.NetworkID)
-	}
-	if floating.BlockedReason != "" {
+	case floating.BlockedReason != "":
 		return say("%s", floating.BlockedReason)
-	}
-	if choice := intent.floating.subnets; len(floating.SubnetIDs) > 0 && outside(ip.Address, floating.SubnetIDs, subnets) {
-		return say("%s asks for a subnet other than that of floating IP %s", choice.from(), ip.Address)
+	case len(floating.SubnetIDs) > 0 && !slices.ContainsFunc(floating.SubnetIDs, mayContain):
+		return say("%s asks for a subnet other than that of floating IP %s", intent.floating.subnets.from(), ip.Address)
 	}
 	return nil
-}
-
-// from names the settings that choose the subnets.
-func (s selector) from() string {
-	switch {
-	case s.id != "":
-		return floatSubnetID
-	case s.name != "":
-		return floatSubnet
-	default:
-		return floatSubnetTags
-	}
-}
-
-// outside reports whether an address is in none of the subnets. Nothing is known about a subnet that is not visible.
-func outside(text string, ids []string, subnets []tree.Subnet) bool {
-	address, err := netip.ParseAddr(text)
-	if err != nil {
-		return false
-	}
-	for _, id := range ids {
-		at := slices.IndexFunc(subnets, func(s tree.Subnet) bool { return s.ID == id })
-		if at < 0 {
-			return false
-		}
-		if within, err := netip.ParsePrefix(subnets[at].CIDR); err != nil || within.Contains(address) {
-			return false
-		}
-	}
-	return true
 }

@@ -15,10 +15,7 @@ import (
 // empty while the Service has no address that it wants to show; in particular an external Service does not show the
 // private address that a floating IP will map to.
 func (intent Intent) Status(desired tree.Desired, actual tree.Actual) *v1.LoadBalancerStatus {
-	if actual.Balancer == nil {
-		return &v1.LoadBalancerStatus{}
-	}
-	if intent.hostname != "" {
+	if actual.Balancer != nil && intent.hostname != "" {
 		return &v1.LoadBalancerStatus{Ingress: []v1.LoadBalancerIngress{{Hostname: intent.hostname}}}
 	}
 	status := &v1.LoadBalancerStatus{}
@@ -31,33 +28,26 @@ func (intent Intent) Status(desired tree.Desired, actual tree.Actual) *v1.LoadBa
 // Address is the first address at which the Service can be reached, whatever name
 // its status shows in its place; "" while there is none.
 func (intent Intent) Address(desired tree.Desired, actual tree.Actual) string {
-	if actual.Balancer == nil {
-		return ""
-	}
-	if all := intent.shown(desired, actual); len(all) > 0 {
-		return all[0]
-	}
-	return ""
+	return cmp.Or(intent.shown(desired, actual)...)
 }
 
 // shown are the addresses: a floating IP in place of the IPv4 address it is for.
 func (intent Intent) shown(desired tree.Desired, actual tree.Actual) []string {
+	if actual.Balancer == nil {
+		return nil
+	}
 	var all []string
+	public := floatingAddress(desired, actual)
 	for _, vip := range actual.Balancer.VIPs() {
-		if vip.Address == "" {
-			continue
+		switch {
+		case vip.Address == "":
+		case intent.internal || familyOfText(vip.Address) != v1.IPv4Protocol:
+			all = append(all, vip.Address)
+		case public == "" && desired.FloatingIP != nil && desired.FloatingIP.NetworkID != "" && actual.Owned:
+			return nil
+		default:
+			all = append(all, cmp.Or(public, vip.Address))
 		}
-		address := vip.Address
-		if familyOfText(address) == v1.IPv4Protocol && !intent.internal {
-			public := floatingAddress(desired, actual)
-			if public == "" && desired.FloatingIP != nil && desired.FloatingIP.NetworkID != "" && actual.Owned {
-				return nil
-			}
-			if public != "" {
-				address = public
-			}
-		}
-		all = append(all, address)
 	}
 	slices.SortStableFunc(all, func(a, b string) int { return intent.rank(a) - intent.rank(b) })
 	// The members of a family that the Service gave up are gone.
@@ -97,12 +87,11 @@ func floatingAddress(desired tree.Desired, actual tree.Actual) string {
 // So the entry sets the IP mode for kube-proxy, or has a host name, which kube-proxy cannot bypass.
 func (intent Intent) ingress(address string) v1.LoadBalancerIngress {
 	proxied := slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.pool == tree.Proxy || p.pool == tree.ProxyV2 })
-	decrypts := slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.listener == tree.TerminatedHTTPS })
 	if proxied && intent.config.EnableIngressHostname && intent.ipMode == "" {
 		return v1.LoadBalancerIngress{Hostname: dnsLabel(address) + "." + strings.TrimPrefix(intent.config.IngressHostnameSuffix, ".")}
 	}
 	mode := v1.LoadBalancerIPModeVIP
-	if intent.ipMode == "proxy" || (proxied || decrypts) && intent.ipMode == "" {
+	if intent.ipMode == "proxy" || (proxied || intent.terminatesTLS()) && intent.ipMode == "" {
 		mode = v1.LoadBalancerIPModeProxy
 	}
 	return v1.LoadBalancerIngress{IP: address, IPMode: &mode}

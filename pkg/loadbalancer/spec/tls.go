@@ -2,9 +2,12 @@ package spec
 
 import (
 	"cmp"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
+
+	"k8s.io/utils/ptr"
 
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
@@ -22,8 +25,8 @@ func (p *portIntent) tls(s scope, conf config.LoadBalancer) {
 			s.reject(cert.key, cert.value, "needs a port that is terminated-https", "set the port's protocol, or remove it")
 		}
 		for _, name := range tlsNames {
-			if f, ok := s.find(name); ok && f.own {
-				s.reject(f.key, f.text, "needs a port that is terminated-https", "set the port's protocol, or remove it")
+			if f := s.text(name, ""); f.own {
+				s.reject(f.key, f.value, "needs a port that is terminated-https", "set the port's protocol, or remove it")
 			}
 		}
 		return
@@ -34,8 +37,7 @@ func (p *portIntent) tls(s scope, conf config.LoadBalancer) {
 		p.certificates(s, conf, from.ref, from.sni)
 	}
 	if versions := s.list(tlsVersions); len(versions.value) > 0 {
-		slices.Sort(versions.value)
-		p.settings.TLSVersions, p.requestedBy[tlsVersions] = slices.Compact(versions.value), versions.key
+		p.settings.TLSVersions, p.requestedBy[tlsVersions] = unique(versions.value), versions.key
 	} else if s.wasApplied(tlsVersions) {
 		p.settings.TLSVersions = []string{} // Octavia's own
 	}
@@ -64,7 +66,7 @@ var noCipher = regexp.MustCompile(`^((([!+@-][^:]*)|TLS_(AES|CHACHA20)_\w+)?(:|$
 
 // checkCiphers rejects a list of ciphers that is certain to fail in an amphora.
 func (r *resolver) checkCiphers(p *portIntent) {
-	if ciphers := valueOf(p.settings.TLSCiphers); ciphers != "" && tree.IsAmphora(r.caps.Provider) && noCipher.MatchString(ciphers) {
+	if ciphers := ptr.Deref(p.settings.TLSCiphers, ""); ciphers != "" && tree.IsAmphora(r.caps.Provider) && noCipher.MatchString(ciphers) {
 		r.reject(p.requestedBy[tlsCiphers], ciphers, "selects no cipher of TLS 1.2 or older",
 			"add one such as ECDHE-RSA-AES256-GCM-SHA384; to allow only TLS 1.3, remove it and set tls-versions")
 	}
@@ -72,27 +74,22 @@ func (r *resolver) checkCiphers(p *portIntent) {
 
 // certificates sets the references; at least one is needed.
 func (p *portIntent) certificates(s scope, conf config.LoadBalancer, cert setting[string], sni setting[[]string]) {
-	const advice = "use the form https://barbican.example.com/v1/containers/UUID, or with /secrets/"
-	refs := sni.value
-	if cert.value != "" {
-		refs = append([]string{cert.value}, refs...)
-		if !validRef(cert.value, conf.ContainerStore) {
-			s.reject(cmp.Or(cert.key, "[LoadBalancer] "+tlsContainer), cert.value, "is not the reference of a Barbican container or secret", advice)
+	var refs []string
+	add := func(key, ref string) {
+		if refs = append(refs, ref); !validRef(ref, conf.ContainerStore) {
+			s.reject(key, ref, "is not the reference of a Barbican container or secret", "use the form https://barbican.example.com/v1/containers/UUID, or with /secrets/")
 		}
 	}
+	if cert.value != "" {
+		add(cmp.Or(cert.key, "[LoadBalancer] "+tlsContainer), cert.value)
+	}
 	for _, ref := range sni.value {
-		if !validRef(ref, conf.ContainerStore) {
-			s.reject(sni.key, ref, "is not the reference of a Barbican container or secret", advice)
-		}
+		add(sni.key, ref)
 	}
 	p.setRefs(refs)
 	p.requestedBy[tlsContainer] = cmp.Or(cert.key, sni.key, "[LoadBalancer] "+tlsContainer)
 	if len(refs) == 0 {
-		key := s.enum(protocol, "").key
-		if key == "" {
-			key = "appProtocol"
-		}
-		s.reject(key, "terminated-https", "needs a certificate", "name it with tls-secrets or default-tls-container-ref")
+		s.reject(cmp.Or(s.enum(protocol, "").key, "appProtocol"), "terminated-https", "needs a certificate", "name it with tls-secrets or default-tls-container-ref")
 	}
 }
 
@@ -108,7 +105,7 @@ func (p *portIntent) setRefs(refs []string) {
 
 // setSNI sets the certificates for SNI; an empty list removes the existing ones.
 func (p *portIntent) setSNI(refs []string) {
-	p.settings.SNIContainerRefs = append([]string{}, slices.Compact(slices.Sorted(slices.Values(refs)))...)
+	p.settings.SNIContainerRefs = unique(append([]string{}, refs...))
 }
 
 func (p *portIntent) hsts(s scope) {
@@ -129,29 +126,25 @@ func (p *portIntent) hsts(s scope) {
 // validRef checks the reference of a certificate in Barbican: its last two parts
 // are "containers" or "secrets" and an id.
 func validRef(ref string, store string) bool {
-	if len(ref) > maxText {
-		return false
-	}
-	if store != "barbican" {
-		return true
-	}
-	parts := strings.Split(ref, "/")
-	if len(parts) < 2 {
-		return false
-	}
-	_, ok := config.ParseUUID(parts[len(parts)-1])
-	kind := parts[len(parts)-2]
-	return ok && (kind == "containers" || kind == "secrets")
+	rest, id := path.Split(ref)
+	_, kind := path.Split(strings.TrimSuffix(rest, "/"))
+	_, isID := config.ParseUUID(id)
+	return len(ref) <= maxText && (store != "barbican" || isID && (kind == "containers" || kind == "secrets"))
+}
+
+// terminatesTLS reports whether any port does.
+func (intent *Intent) terminatesTLS() bool {
+	return slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.listener == tree.TerminatedHTTPS })
 }
 
 // checkTLSUsed rejects TLS settings if no port of the Service terminates TLS: their author expects that one does.
 func (intent *Intent) checkTLSUsed(r *reader) {
-	if slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.listener == tree.TerminatedHTTPS }) {
+	if intent.terminatesTLS() {
 		return
 	}
 	for _, name := range tlsNames {
-		if f, ok := r.service().find(name); ok && f.text != "" {
-			r.reject(f.key, f.text, "has no effect: no port of the Service is terminated-https", "name a certificate with tls-secrets or default-tls-container-ref, or remove it")
+		if f := r.service().text(name, ""); f.value != "" {
+			r.reject(f.key, f.value, "has no effect: no port of the Service is terminated-https", "name a certificate with tls-secrets or default-tls-container-ref, or remove it")
 		}
 	}
 }

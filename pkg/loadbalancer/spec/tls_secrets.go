@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
 
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
@@ -61,8 +62,7 @@ func (intent Intent) Secrets() []string {
 	for i := range intent.ports {
 		all = append(all, intent.ports[i].secrets...)
 	}
-	slices.Sort(all)
-	return slices.Compact(all)
+	return unique(all)
 }
 
 // HasCertificates reports whether the Service names Secrets with certificates or did so at its last reconcile: some of
@@ -70,20 +70,19 @@ func (intent Intent) Secrets() []string {
 func HasCertificates(in Input) bool {
 	names := func(all map[string]string, prefix string) bool {
 		for key, text := range all {
-			name, ours := strings.CutPrefix(key, prefix)
-			if ours && strings.TrimSpace(text) != "" && (name == tlsSecrets || strings.HasPrefix(name, "port.") && strings.HasSuffix(name, "."+tlsSecrets)) {
+			if nameOf(prefix+key) == tlsSecrets && strings.TrimSpace(text) != "" {
 				return true
 			}
 		}
 		return false
 	}
-	return names(in.Service.Annotations, Prefix) || names(readLastApplied(in.Service.Annotations[LoadBalancerSettings]), "") || names(readLastApplied(in.Settings), "")
+	return names(in.Service.Annotations, "") || names(readLastApplied(in.Service.Annotations[LoadBalancerSettings]), Prefix) || names(readLastApplied(in.Settings), Prefix)
 }
 
 // NamesSecret reports whether the Service asks for the certificate in a Secret of its namespace.
 func NamesSecret(service *v1.Service, secret string) bool {
 	for key, text := range service.Annotations {
-		if strings.HasPrefix(key, Prefix) && strings.HasSuffix(key, tlsSecrets) && slices.Contains(split(text), secret) {
+		if nameOf(key) == tlsSecrets && slices.Contains(split(text), secret) {
 			return true
 		}
 	}
@@ -109,7 +108,7 @@ type Certificate struct {
 // While a Secret has none, certificates that were stored by others stay on a listener that terminates TLS. While the
 // first has none, the listener keeps its default certificate, or the next usable one stands in.
 func (r *resolver) setCertificates(p *portIntent) bool {
-	actual := r.actualListener(p)
+	actual := r.actualListener(p.key)
 	var refs []string
 	for _, name := range p.secrets {
 		if ref := r.facts.Certificates[name].Ref; ref != "" {
@@ -125,9 +124,9 @@ func (r *resolver) setCertificates(p *portIntent) bool {
 		p.keepProtocol(actual)
 		return true
 	case len(refs) < len(p.secrets) && secured:
-		refs = append(refs, r.foreignCertificateRefs(actual.Settings.SNIContainerRefs)...)
+		refs = append(refs, filter(actual.Settings.SNIContainerRefs, func(ref string) bool { return r.stored(ref) == nil })...)
 	}
-	if secured && r.facts.Certificates[p.secrets[0]].Ref == "" && r.keepsDefault(p, valueOf(actual.Settings.DefaultTLSContainerRef)) {
+	if secured && r.facts.Certificates[p.secrets[0]].Ref == "" && r.keepsDefault(p, ptr.Deref(actual.Settings.DefaultTLSContainerRef, "")) {
 		p.setSNI(refs)
 	} else {
 		p.setRefs(refs)
@@ -138,9 +137,13 @@ func (r *resolver) setCertificates(p *portIntent) bool {
 // keepsDefault reports whether a listener's default certificate stays while the port's first Secret has none. One that
 // stands in for it does not: it follows its own Secret.
 func (r *resolver) keepsDefault(p *portIntent, ref string) bool {
-	return ref != "" && !slices.ContainsFunc(r.facts.StoredCertificates, func(c tree.Certificate) bool {
-		return c.Ref == ref && slices.ContainsFunc(p.secrets[1:], func(name string) bool { return tree.SecretLabel(name) == c.Secret })
-	})
+	c := r.stored(ref)
+	return ref != "" && (c == nil || !slices.ContainsFunc(p.secrets[1:], func(name string) bool { return tree.SecretLabel(name) == c.Secret }))
+}
+
+// stored returns the certificate that the controller has stored for the Service under a reference, or nil.
+func (r *resolver) stored(ref string) *tree.Certificate {
+	return first(r.facts.StoredCertificates, func(c tree.Certificate) bool { return c.Ref == ref })
 }
 
 // keepProtocol makes the port want the listener that is there.
@@ -154,12 +157,6 @@ func (p *portIntent) keepProtocol(actual *tree.Listener) {
 	if actual.Pool != nil && actual.Pool.Protocol != "" {
 		p.pool = actual.Pool.Protocol
 	}
-}
-
-func (r *resolver) foreignCertificateRefs(refs []string) []string {
-	return slices.DeleteFunc(slices.Clone(refs), func(ref string) bool {
-		return slices.ContainsFunc(r.facts.StoredCertificates, func(c tree.Certificate) bool { return c.Ref == ref })
-	})
 }
 
 // noticeCertificates adds a notice for each Secret whose certificate is not used.

@@ -19,12 +19,8 @@ type vipIntent struct {
 	// memberSubnet is the members' subnet if one is configured; otherwise they are in the VIP's subnet, if that is
 	// configured.
 	memberSubnet string
-	// memberSubnetChosen is what is written as member-subnet-id, for the Service or in cloud.conf.
-	memberSubnetChosen string
-	// memberSubnetAsked: the Service itself names it, or another one was chosen before, so existing members move, too.
-	memberSubnetAsked bool
-	// memberSubnetKey is the annotation that names it, or "".
-	memberSubnetKey string
+	// memberSetting is member-subnet-id, of the Service or of cloud.conf.
+	memberSetting setting[string]
 	// byClass: the Service's class has a subnet or a network.
 	byClass bool
 }
@@ -46,18 +42,16 @@ func (s scope) vip(conf config.LoadBalancer, class *config.LoadBalancerClass, ex
 	if external && class.NetworkID != "" {
 		v.network = setting[string]{value: class.NetworkID}
 	}
-	member := s.uuid(memberSubnetID, cmp.Or(class.MemberSubnetID, conf.MemberSubnetID))
-	v.memberSubnet, v.memberSubnetChosen = cmp.Or(member.value, conf.SubnetID), member.value
-	v.memberSubnetKey = member.key
-	v.memberSubnetAsked = member.key != "" || s.lastApplied.differ(memberSubnetID, member.value)
+	v.memberSetting = s.uuid(memberSubnetID, cmp.Or(class.MemberSubnetID, conf.MemberSubnetID))
+	v.memberSubnet = cmp.Or(v.memberSetting.value, conf.SubnetID)
 	return v
 }
 
 // addresses assigns the requested addresses to the floating IP or to the VIPs.
 func (r *reader) addresses(service *v1.Service, w *Intent) {
 	key, texts := "spec.loadBalancerIP", split(service.Spec.LoadBalancerIP)
-	if f, ok := r.service().find(balancerIP); ok && f.text != "" {
-		key, texts = f.key, split(f.text)
+	if own := r.service().text(balancerIP, ""); own.value != "" {
+		key, texts = own.key, split(own.value)
 	}
 	seen := map[v1.IPFamily]bool{}
 	for _, text := range texts {
@@ -66,8 +60,7 @@ func (r *reader) addresses(service *v1.Service, w *Intent) {
 			r.reject(key, text, "is not an IP address", "use an address such as 192.0.2.10")
 			continue
 		}
-		address = address.Unmap()
-		family := familyOf(address)
+		family, wanted := familyOf(address.Unmap()), setting[string]{value: canonicalIP(text), key: key}
 		if seen[family] {
 			r.reject(key, text, "is the second address of its IP family", "use at most one per family")
 		}
@@ -76,9 +69,9 @@ func (r *reader) addresses(service *v1.Service, w *Intent) {
 		}
 		seen[family] = true
 		if family == v1.IPv4Protocol && !w.internal {
-			w.floating.address, w.floating.addressKey = address.String(), key
+			w.floating.address = wanted
 		} else {
-			w.vip.addresses[family] = setting[string]{value: address.String(), key: key}
+			w.vip.addresses[family] = wanted
 		}
 	}
 }
@@ -90,12 +83,20 @@ func familyOf(address netip.Addr) v1.IPFamily {
 	return v1.IPv6Protocol
 }
 
-// familyOfText is the family of an address as OpenStack writes it; "" where it
-// is none.
+// familyOfText is the family of an IP address; "" for any other text.
 func familyOfText(text string) v1.IPFamily {
 	address, err := netip.ParseAddr(text)
 	if err != nil {
 		return ""
 	}
 	return familyOf(address.Unmap())
+}
+
+// canonicalIP returns an IP address as OpenStack writes it; "" for any other text.
+func canonicalIP(text string) string {
+	address, err := netip.ParseAddr(text)
+	if err != nil {
+		return ""
+	}
+	return address.Unmap().String()
 }

@@ -33,7 +33,7 @@ func (r *resolver) checkInternal() {
 		return
 	}
 	b, refuses := &r.desired.Balancer, r.config.InternalLB && r.facts.Balancer == nil
-	if refuses && b.VIP.PortID != "" && r.usersPort(b.VIP.PortID) == nil {
+	if refuses && b.VIP.PortID != "" && r.facts.port(b.VIP.PortID) == nil {
 		r.reject(r.vip.port.key, b.VIP.PortID, "is not a port of the project, so internal-lb in cloud.conf cannot be enforced", "correct the ID, or remove it")
 	}
 	for i, vip := range b.VIPs() {
@@ -58,7 +58,7 @@ func (r *resolver) checkInternal() {
 // the operator has chosen do not count.
 func (r *resolver) externalNetworkOf(vip tree.VIP) string {
 	subnets := []string{vip.SubnetID}
-	if port := r.usersPort(vip.PortID); port != nil && vip.SubnetID == "" {
+	if port := r.facts.port(vip.PortID); port != nil && vip.SubnetID == "" {
 		for _, ip := range port.FixedIPs {
 			subnets = append(subnets, ip.SubnetID)
 		}
@@ -88,16 +88,16 @@ func (r *resolver) isOperatorsSubnet(network, subnet string) bool {
 // is no problem, because some clouds let a project use subnets that it does not see.
 func (r *resolver) noticeUnknownSubnets() {
 	creates := r.facts.Balancer == nil || r.facts.Balancer.Provisioning == tree.Failed
-	check := func(key, id string) {
-		if key != "" && id != "" && len(r.facts.Subnets) > 0 && r.facts.subnet(id) == nil && !r.facts.external(id) {
-			r.notice(SubnetNotFound, "annotation %s names subnet %s, which does not exist or is not visible to the project; correct the ID", key, id)
+	check := func(named setting[string]) {
+		if id := named.value; named.key != "" && id != "" && len(r.facts.Subnets) > 0 && r.facts.subnet(id) == nil && !r.facts.external(id) {
+			r.notice(SubnetNotFound, "annotation %s names subnet %s, which does not exist or is not visible to the project; correct the ID", named.key, id)
 		}
 	}
 	if creates && r.vip.port.value == "" {
-		check(r.vip.subnet.key, r.vip.subnet.value)
-		check(r.vip.additionalSubnet.key, r.vip.additionalSubnet.value)
+		check(r.vip.subnet)
+		check(r.vip.additionalSubnet)
 	}
-	if creates || r.lastApplied.differ(memberSubnetID, r.vip.memberSubnetChosen) {
-		check(r.vip.memberSubnetKey, r.vip.memberSubnetChosen)
+	if creates || r.memberSubnetChanged() {
+		check(r.vip.memberSetting)
 	}
 }

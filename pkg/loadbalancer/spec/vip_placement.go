@@ -12,23 +12,21 @@ import (
 
 // newVIPs chooses the addresses of a load balancer that will be created.
 func (r *resolver) newVIPs() {
-	b := &r.desired.Balancer
-	first := r.families[0]
-	r.vipFamilies = []v1.IPFamily{first}
 	if r.vip.port.value != "" {
-		b.VIP, first = r.portVIP(r.vip.port.value)
-		r.vipFamilies = []v1.IPFamily{first}
+		r.portVIP()
 		return
 	}
-	b.VIP.SubnetID, b.VIP.NetworkID = r.vip.subnet.value, r.vip.network.value
+	vip, family := &r.desired.Balancer.VIP, r.families[0]
+	r.vipFamilies = []v1.IPFamily{family}
+	vip.SubnetID, vip.NetworkID = r.vip.subnet.value, r.vip.network.value
 	switch {
-	case b.VIP.SubnetID == "" && b.VIP.NetworkID == "":
-		b.VIP.SubnetID = r.nodeSubnet()
-	case b.VIP.SubnetID == "" && (first == v1.IPv6Protocol || len(r.families) > 1):
-		b.VIP.SubnetID = r.subnetIn(b.VIP.NetworkID, first)
+	case vip.SubnetID == "" && vip.NetworkID == "":
+		vip.SubnetID = r.nodeSubnet()
+	case vip.SubnetID == "" && (family == v1.IPv6Protocol || len(r.families) > 1):
+		vip.SubnetID = r.subnetIn(vip.NetworkID, family)
 	}
-	r.assignVIPAddress(&b.VIP, first)
-	if len(r.families) > 1 {
+	r.assignVIPAddress(vip, family)
+	if len(r.families) > 1 && r.canHaveAdditionalVIP(r.families[1]) {
 		r.additionalVIP(r.families[1])
 	}
 }
@@ -41,7 +39,7 @@ func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 	public := family == v1.IPv4Protocol && !r.internal
 	subnet := r.facts.subnet(vip.SubnetID)
 	if public && r.facts.external(cmp.Or(vip.SubnetID, r.subnetIn(vip.NetworkID, family))) {
-		wanted = setting[string]{value: r.floating.address, key: r.floating.addressKey}
+		wanted = r.floating.address
 	}
 	if vip.Address = wanted.value; vip.Address == "" {
 		if had := r.knownAddresses[family]; !public || subnet != nil && subnet.Contains(had) {
@@ -49,13 +47,7 @@ func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 		}
 		return
 	}
-	network := vip.NetworkID
-	if subnet != nil {
-		network = subnet.NetworkID
-	}
-	all := slices.DeleteFunc(slices.Clone(r.facts.Subnets), func(s tree.Subnet) bool {
-		return s.NetworkID != network || s.IPv6 != (family == v1.IPv6Protocol)
-	})
+	all := r.facts.subnetsIn(r.facts.networkOf(*vip), family)
 	if chosen := vip.SubnetID; chosen != "" && (chosen == r.vip.subnet.value || chosen == r.vip.additionalSubnet.value) {
 		all = slices.DeleteFunc(all, func(s tree.Subnet) bool { return s.ID != chosen })
 	}
@@ -82,28 +74,21 @@ func ranges(subnets []tree.Subnet) string {
 	return strings.Join(all, ", ")
 }
 
-// portVIP is the VIP on a user-created port. A load balancer uses one of the port's addresses: the requested one; else
+// portVIP sets the VIP on a user-created port. A load balancer uses one of the port's addresses: the requested one; else
 // the port's only one; else, since Octavia refuses to choose, the first of the Service's preferred family. Nothing is
 // known about a port that is not visible.
 // Source: octavia/api/v2/controllers/load_balancer.py, _validate_port_and_fill_or_validate_subnet.
-func (r *resolver) portVIP(id string) (tree.VIP, v1.IPFamily) {
-	first := r.families[0]
-	vip := tree.VIP{PortID: id, Address: r.vip.addresses[first].value}
-	port := r.usersPort(id)
-	if port == nil || vip.Address != "" {
-		return vip, first
-	}
-	all := port.FixedIPs
-	if len(all) == 1 {
-		return vip, familyOfText(all[0].Address)
-	}
-	for _, ip := range all {
-		if familyOfText(ip.Address) == first {
+func (r *resolver) portVIP() {
+	family := r.families[0]
+	vip := tree.VIP{PortID: r.vip.port.value, Address: r.vip.addresses[family].value}
+	if port := r.facts.port(vip.PortID); port != nil && vip.Address == "" {
+		if len(port.FixedIPs) == 1 {
+			family = familyOfText(port.FixedIPs[0].Address)
+		} else if ip := first(port.FixedIPs, func(ip tree.FixedIP) bool { return familyOfText(ip.Address) == family }); ip != nil {
 			vip.Address = ip.Address
-			break
 		}
 	}
-	return vip, first
+	r.desired.Balancer.VIP, r.vipFamilies = vip, []v1.IPFamily{family}
 }
 
 // nodeSubnet is the subnet of the first node, by name, that has a port: of a
@@ -124,52 +109,44 @@ func (r *resolver) nodeSubnet() string {
 
 // subnetOf is the subnet of a node's first address, or "".
 func (r *resolver) subnetOf(n node) string {
-	return r.nodePorts.portOf(n, n.address(r.families[0], noPrefix)).subnet
+	return r.nodePorts.portOf(n, n.address(r.families[0], nil)).subnet
 }
 
 // subnetIn is a subnet of the network in the family: one that nodes are in if
 // there is one, else the first by id; "" if none is seen.
 func (r *resolver) subnetIn(networkID string, family v1.IPFamily) string {
-	var best, inUse string
-	for _, s := range r.facts.Subnets {
-		if s.NetworkID != networkID || s.IPv6 != (family == v1.IPv6Protocol) {
-			continue
-		}
-		if best == "" || s.ID < best {
-			best = s.ID
-		}
-		if r.hasNodes(s.ID) && (inUse == "" || s.ID < inUse) {
-			inUse = s.ID
-		}
+	all := r.facts.subnetsIn(networkID, family)
+	if len(all) == 0 {
+		return ""
 	}
-	return cmp.Or(inUse, best)
+	return cmp.Or(first(all, r.hasNodes), &all[0]).ID
 }
 
-func (r *resolver) hasNodes(subnetID string) bool {
+func (r *resolver) hasNodes(subnet tree.Subnet) bool {
 	return slices.ContainsFunc(r.facts.Ports, func(p tree.Port) bool {
-		return p.OfServer() && slices.ContainsFunc(p.FixedIPs, func(ip tree.FixedIP) bool { return ip.SubnetID == subnetID })
+		return p.OfServer() && slices.ContainsFunc(p.FixedIPs, func(ip tree.FixedIP) bool { return ip.SubnetID == subnet.ID })
 	})
 }
 
 // additionalVIP adds the address of the second family, or a notice why there is none.
 func (r *resolver) additionalVIP(family v1.IPFamily) {
 	b := &r.desired.Balancer
-	if !r.canHaveAdditionalVIP(family) {
-		return
-	}
-	network := b.VIP.NetworkID
-	if s := r.facts.subnet(b.VIP.SubnetID); s != nil {
-		network = s.NetworkID
-	}
-	subnet := cmp.Or(r.vip.additionalSubnet.value, r.subnetIn(network, family))
-	if subnet == "" {
+	vip := tree.VIP{SubnetID: cmp.Or(r.vip.additionalSubnet.value, r.subnetIn(r.facts.networkOf(b.VIP), family))}
+	if vip.SubnetID == "" {
 		r.notice(SingleStack, "there is no %s address: the VIP's network has no subnet of that family", family)
 		return
 	}
-	vip := tree.VIP{SubnetID: subnet}
 	r.assignVIPAddress(&vip, family)
 	b.AdditionalVIPs = []tree.VIP{vip}
 	r.vipFamilies = append(r.vipFamilies, family)
+}
+
+// canHaveAdditionalVIP reports whether this Octavia gives a second address, and adds a notice if not.
+func (r *resolver) canHaveAdditionalVIP(family v1.IPFamily) bool {
+	if !r.caps.Has(tree.AdditionalVIPs) {
+		r.notice(SingleStack, "there is no %s address: it needs %s, but this is %s", family, needs(additionalID), r.describeOctavia())
+	}
+	return r.caps.Has(tree.AdditionalVIPs)
 }
 
 // FloatingSubnet is the subnet of the address that the Service's floating IP will map to; "" where it wants none, or
@@ -197,7 +174,7 @@ func (r *resolver) floatingSubnet() string {
 	if vip.PortID == "" {
 		return cmp.Or(r.vipSubnet(v1.IPv4Protocol), r.subnetIn(vip.NetworkID, v1.IPv4Protocol))
 	}
-	if p := r.usersPort(vip.PortID); p != nil {
+	if p := r.facts.port(vip.PortID); p != nil {
 		for _, ip := range p.FixedIPs {
 			if vip.Address == ip.Address || vip.Address == "" && familyOfText(ip.Address) == v1.IPv4Protocol {
 				return ip.SubnetID
@@ -207,22 +184,13 @@ func (r *resolver) floatingSubnet() string {
 	return ""
 }
 
-// usersPort finds a port, nil where it is not visible.
-func (r *resolver) usersPort(id string) *tree.Port {
-	at := slices.IndexFunc(r.facts.Ports, func(p tree.Port) bool { return p.ID == id })
-	if at < 0 {
-		return nil
-	}
-	return &r.facts.Ports[at]
-}
-
 // floatingIP sets the desired floating IP if there is an IPv4 VIP for it.
 func (r *resolver) floatingIP() {
 	if !r.public() {
 		return
 	}
 	intent := &tree.DesiredFloatingIP{
-		Address: r.floating.address, Unreachable: r.facts.Gateways.Refused,
+		Address: r.floating.address.value, Unreachable: r.facts.Gateways.Refused,
 		Description: r.cluster.FloatingIPDescription(r.service),
 	}
 	r.desired.FloatingIP = intent
@@ -230,7 +198,7 @@ func (r *resolver) floatingIP() {
 		return
 	}
 	if r.inVIPNetwork(intent.Address) {
-		r.rejectFloatingIP(intent, Problem{r.floating.addressKey, intent.Address, "is in the load balancer's network, which has no floating IPs",
+		r.rejectFloatingIP(intent, Problem{r.floating.address.key, intent.Address, "is in the load balancer's network, which has no floating IPs",
 			"make the Service internal with " + internalLB + ", or use the address of a floating IP"})
 	}
 	networks := r.facts.floatingNetworks()
@@ -256,35 +224,29 @@ func (r *resolver) inVIPNetwork(address string) bool {
 // floatingNetwork is the network that the floating IP comes from: the configured one, else the one that has the wanted
 // address or the chosen subnet, else the first to which a router leads from the load balancer.
 func (r *resolver) floatingNetwork(networks []string) string {
-	if r.floating.network != "" {
-		return r.floating.network
+	if r.floating.network.value != "" {
+		return r.floating.network.value
 	}
 	for _, s := range r.facts.Subnets {
-		asked := r.floating.address != "" && s.Contains(r.floating.address) || s.ID == r.floating.subnets.id
+		asked := r.floating.address.value != "" && s.Contains(r.floating.address.value) || s.ID == r.floating.subnets.id
 		if asked && slices.Contains(networks, s.NetworkID) {
 			return s.NetworkID
 		}
 	}
 	reachable := r.facts.Gateways.reachable(networks)
-	if len(reachable) == 0 && r.floating.address != "" {
+	if len(reachable) == 0 && r.floating.address.value != "" {
 		reachable = networks // let Neutron report why it fails
 	}
-	if len(reachable) == 0 {
-		return ""
-	}
-	return reachable[0]
+	return cmp.Or(reachable...)
 }
 
 // floatingIPIsUnusable reports whether no floating IP can lead to the load balancer: it is on an external
 // network itself, or on a port where its provider ignores them.
 func (r *resolver) floatingIPIsUnusable(intent *tree.DesiredFloatingIP) bool {
-	subnet, vip := r.floatingSubnet(), r.desired.Balancer.VIP
-	if b := r.facts.Balancer; b != nil {
-		vip = b.VIP
-	}
-	if r.facts.external(subnet) || r.floating.network != "" && vip.NetworkID == r.floating.network {
+	vip := cmp.Or(r.facts.Balancer, &r.desired.Balancer).VIP
+	if r.facts.external(r.floatingSubnet()) || r.floating.network.value != "" && vip.NetworkID == r.floating.network.value {
 		if b := r.facts.Balancer; b != nil && intent.Address != "" && intent.Address != b.Public().Address {
-			r.notice(SettingIsFixed, "%s asks for address %s, but the load balancer has %s, which can only be chosen at creation", r.floating.addressKey, intent.Address, b.Public().Address)
+			r.notice(SettingIsFixed, "%s asks for address %s, but the load balancer has %s, which can only be chosen at creation", r.floating.address.key, intent.Address, b.Public().Address)
 		}
 		intent.Unusable, intent.Address = true, ""
 		return true
@@ -292,7 +254,7 @@ func (r *resolver) floatingIPIsUnusable(intent *tree.DesiredFloatingIP) bool {
 	if r.caps.Provider != tree.OVN || r.vip.port.value == "" || vip.PortID != r.vip.port.value {
 		return false
 	}
-	if p := r.usersPort(vip.PortID); p != nil && strings.HasPrefix(p.Name, tree.OVNPort) {
+	if p := r.facts.port(vip.PortID); p != nil && strings.HasPrefix(p.Name, tree.OVNPort) {
 		return false
 	}
 	intent.Unusable = true
@@ -315,7 +277,7 @@ func (r *resolver) floatingSubnets(intent *tree.DesiredFloatingIP) {
 			r.rejectFloatingIP(intent, Problem{floatSubnetID, choice.id, "is not a subnet of network " + network, "choose a subnet of that network, or set floating-network-id"})
 		}
 	case choice.matches() && intent.Address == "":
-		if intent.SubnetIDs = choice.matchSubnets(network, r.facts.Subnets); len(intent.SubnetIDs) == 0 {
+		if intent.SubnetIDs = choice.match(r.facts.subnetsIn(network, v1.IPv4Protocol)); len(intent.SubnetIDs) == 0 {
 			r.rejectFloatingIP(intent, Problem{choice.from(), "", "no IPv4 subnet of network " + network + " has " + choice.String(), "correct the subnet selection in the class, the annotations or cloud.conf"})
 		}
 	}
@@ -327,12 +289,4 @@ func (r *resolver) rejectFloatingIP(intent *tree.DesiredFloatingIP, p Problem) {
 	if intent.BlockedReason = p.Error(); !r.served {
 		r.problems = append(r.problems, p)
 	}
-}
-
-// canHaveAdditionalVIP reports whether this Octavia gives a second address, and adds a notice if not.
-func (r *resolver) canHaveAdditionalVIP(family v1.IPFamily) bool {
-	if !r.caps.Has(tree.AdditionalVIPs) {
-		r.notice(SingleStack, "there is no %s address: it needs %s, but this is %s", family, needs(additionalID), r.describeOctavia())
-	}
-	return r.caps.Has(tree.AdditionalVIPs)
 }

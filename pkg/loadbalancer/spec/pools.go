@@ -2,6 +2,7 @@ package spec
 
 import (
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -13,6 +14,39 @@ const (
 	defaultAffinity = int(v1.DefaultClientIPServiceAffinitySeconds)
 	affinityKey     = "spec.sessionAffinityConfig.clientIP.timeoutSeconds"
 )
+
+func (r *resolver) poolSettings(p *portIntent) tree.PoolSettings {
+	s := tree.PoolSettings{Method: new(r.method(p)), Persistence: &tree.Persistence{}}
+	r.affinity(p, &s)
+	if r.caps.Has(tree.MemberTLS) {
+		s.TLSEnabled = p.tlsToMembers
+	} else if ptr.Deref(p.tlsToMembers, false) {
+		r.rejectUnsupported(tlsToMembers, p.requestedBy[tlsToMembers])
+	}
+	return s
+}
+
+// method returns the requested algorithm, or one that the provider supports: a Service may use another provider than
+// cloud.conf, and a load balancer one that was configured earlier.
+func (r *resolver) method(p *portIntent) string {
+	const ovns, usual = "SOURCE_IP_PORT", "ROUND_ROBIN"
+	wanted := p.method.value
+	others := p.method.key == "" && r.config.LBProvider == tree.OVN && r.caps.Provider != tree.OVN
+	switch {
+	case r.caps.Provider == tree.OVN && wanted != ovns:
+		if p.method.key != "" {
+			r.notice(SettingNotSupported, "%s has no effect: the provider ovn supports only SOURCE_IP_PORT", p.method.key)
+		}
+		return ovns
+	case wanted == ovns && (others || !r.caps.SourceIPPort()):
+		if p.method.key != "" {
+			r.notice(SettingNotSupported, "%s has no effect: SOURCE_IP_PORT is not supported by %s, so ROUND_ROBIN is used", p.method.key, r.describeOctavia())
+		}
+		return usual
+	default:
+		return wanted
+	}
+}
 
 // affinitySeconds is how long a client is to keep its member; 0 without session affinity.
 func affinitySeconds(service *v1.Service) int {
@@ -36,11 +70,10 @@ func (r *resolver) affinity(p *portIntent, s *tree.PoolSettings) {
 		return
 	}
 	var sticky *tree.PoolSettings // of an existing pool that has affinity already
-	if l := r.actualListener(p); l != nil && l.Pool != nil && l.Pool.Settings.Persistence != nil && l.Pool.Settings.Persistence.Type == sourceIP {
+	if l := r.actualListener(p.key); l != nil && l.Pool != nil && l.Pool.Settings.Persistence != nil && l.Pool.Settings.Persistence.Type == sourceIP {
 		sticky = &l.Pool.Settings
 	}
-	amphora := tree.IsAmphora(r.caps.Provider)
-	switch {
+	switch amphora := tree.IsAmphora(r.caps.Provider); {
 	case amphora && p.key.Transport != tree.TCP:
 		s.Persistence.Timeout = r.affinityTimeout(p, sticky)
 		return
@@ -57,7 +90,7 @@ func (r *resolver) affinity(p *portIntent, s *tree.PoolSettings) {
 // affinity already: the change would move its clients.
 func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.PoolSettings) string {
 	byDefault := p.method.key == "" && chosen == "ROUND_ROBIN"
-	if chosen == sourceIP || byDefault && (sticky == nil || valueOf(sticky.Method) != chosen) {
+	if chosen == sourceIP || byDefault && (sticky == nil || ptr.Deref(sticky.Method, "") != chosen) {
 		return sourceIP
 	}
 	r.notice(SettingNotSupported, "port %s: with the method %s, a single amphora forgets session affinity at every change of the load balancer; "+
