@@ -105,7 +105,7 @@ func (r *reconcile) escalate(seen *observation) []step.Step {
 	if r.leaving || seen.invalid != nil || b == nil || b.Provisioning != tree.Active || seen.parts.Pending > 0 {
 		return nil
 	}
-	r.dead = r.probed && seen.parts.TLSProven && slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.Provisioning == tree.Failed })
+	r.dead = r.probed && (seen.parts.TLSProven || certificates.AllStored(seen.actual.Certificates, b)) && slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.Provisioning == tree.Failed })
 	if r.dead {
 		dead := *b
 		dead.Provisioning, seen.actual.Balancer = tree.Failed, &dead

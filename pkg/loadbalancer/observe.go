@@ -134,13 +134,13 @@ func (r *reconcile) readWorld(ctx context.Context) (in *assign.Input, err error)
 	if err != nil {
 		return nil, err
 	}
+	if in.FloatingIPs, err = r.inventory.FloatingIPs.Since(ctx, r.since); err != nil {
+		return nil, fmt.Errorf("list floating IPs: %w", err)
+	}
 	for _, b := range assign.Candidates(in, r.service) {
 		if in.Trees[b.ID], err = r.inventory.WithParts(ctx, b); err != nil {
 			return nil, err
 		}
-	}
-	if in.FloatingIPs, err = r.inventory.FloatingIPs.Since(ctx, r.since); err != nil {
-		return nil, fmt.Errorf("list floating IPs: %w", err)
 	}
 	if r.leaving || r.options.Config.ManageSecurityGroups {
 		if in.Groups, err = r.inventory.Groups.Since(ctx, r.since); err != nil {

@@ -109,7 +109,7 @@ func (r *reconcile) publish(ctx context.Context, seen *observation, failure erro
 // that has become another's.
 func (seen *observation) status(shown *v1.LoadBalancerStatus, failure error) (*v1.LoadBalancerStatus, string) {
 	address := seen.intent.Address(seen.desired, seen.actual)
-	certain := seen.invalid == nil || seen.grant.Lost || len(shown.Ingress) == 0
+	certain := seen.invalid == nil || (seen.grant.Lost || seen.grant.Exposed || len(shown.Ingress) == 0) && seen.certain.Ranges
 	switch {
 	case failure == nil, address != "" && certain && !seen.grant.Awaited && plan.Serves(seen.desired, seen.actual):
 		return seen.intent.Status(seen.desired, seen.actual), address

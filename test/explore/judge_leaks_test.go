@@ -32,12 +32,13 @@ func (n network) wants(name string) bool {
 }
 
 // orphan judges an object whose Service does not want it.
-func (w *world) orphan(service, kind, id string) *breach {
+func (w *world) orphan(service, kind, id string, parents ...string) *breach {
 	if !w.unwatched[service] {
 		return newBreach("No leak", "the "+kind+" %s of %s is left", id, service)
 	}
 	names := func(line string) bool {
-		return strings.Contains(line, " log ") && strings.Contains(strings.ToLower(line), "orphan") && (strings.Contains(line, id) || strings.Contains(line, service))
+		return strings.Contains(line, " log ") && strings.Contains(strings.ToLower(line), "orphan") &&
+			slices.ContainsFunc(append(parents, id, service), func(word string) bool { return strings.Contains(line, word) })
 	}
 	if !slices.ContainsFunc(w.journal.all(), names) {
 		return newBreach("No leak", "no log line names the orphaned "+kind+" %s of %s", id, service)
@@ -46,6 +47,9 @@ func (w *world) orphan(service, kind, id string) *breach {
 }
 
 func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *breach {
+	if w.stuck(b) && len(w.family(serviceIn(b.Name))) > 1 {
+		return nil // nothing can be removed from it
+	}
 	owner := serviceIn(b.Name)
 	// On a hand-made load balancer, only a Service proves that something is of this cluster, by its members or its
 	// annotation.
@@ -59,7 +63,7 @@ func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *b
 		switch {
 		case w.foreign[l.ID] || !provable(name):
 		case !n.wants(name):
-			if fault := w.orphan(name, "listener", l.ID); fault != nil {
+			if fault := w.orphan(name, "listener", l.ID, b.ID); fault != nil {
 				return fault
 			}
 		case len(w.obstacles(n, s)) > 0 || s.DeletionTimestamp != nil:
@@ -85,6 +89,9 @@ func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *b
 	}
 	if w.foreign[b.ID] || len(b.Listeners) > 0 || slices.ContainsFunc(w.family(owner), func(name string) bool { return w.waitsOn(n, name, b) }) {
 		return nil
+	}
+	if last := find(w.family(owner), func(name *string) bool { return w.unwatched[*name] && tagged(b, *name) }); last != nil {
+		owner = *last
 	}
 	return w.orphan(owner, "load balancer", b.ID)
 }

@@ -15,8 +15,8 @@ import (
 func (w *world) judgeService(n network, s *v1.Service) *breach {
 	name, wish := key(s), wishOf(s)
 	if !wish.served {
-		b := n.balancer(s.Annotations[idKey])
-		if s.DeletionTimestamp != nil && (!w.stuck(b) || len(w.warnings[s.UID]) == 0) {
+		b := find(n.Balancers, func(b *simulator.LoadBalancerState) bool { return w.stuck(b) && tagged(b, name) })
+		if s.DeletionTimestamp != nil && (b == nil || len(w.warnings[s.UID]) == 0) {
 			return newBreach("Progress", "%s is not deleted", name)
 		}
 		return nil
@@ -155,7 +155,7 @@ func (w *world) judgeMembers(n network, s *v1.Service, port v1.ServicePort, obst
 			case path.Arrives():
 				got = append(got, end)
 			}
-			if pod := find(n.Pods, func(pod *v1.Pod) bool { return pod.Name == path.Pod }); pod != nil && path.Arrives() && !packet.Has(pod, v1.PodReady) {
+			if pod := find(n.Pods, func(pod *v1.Pod) bool { return pod.Name == path.Pod }); pod != nil && path.Arrives() && !packet.Has(pod, v1.PodReady) && !obstacles.holdGates() {
 				return newBreach("Progress", "pod %s is a member, and its gate stays closed", pod.Name)
 			}
 		}

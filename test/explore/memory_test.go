@@ -17,7 +17,7 @@ import (
 type wish struct {
 	uid types.UID
 	// served is false for a Service that is deleted, or has another type or class.
-	served                bool
+	served, classed       bool
 	internal, pods, local bool
 	tls, http             bool
 	// invalid: the product refuses an annotation. badCiphers: HAProxy refuses one.
@@ -35,7 +35,7 @@ func wishOf(s *v1.Service) wish {
 	}
 	return wish{
 		uid: s.UID, served: s.Spec.Type == v1.ServiceTypeLoadBalancer && s.Spec.LoadBalancerClass == nil && s.DeletionTimestamp == nil,
-		internal: s.Annotations[internalKey] == "true", pods: s.Spec.Ports[0].NodePort == 0,
+		classed: s.Spec.LoadBalancerClass != nil, internal: s.Annotations[internalKey] == "true", pods: s.Spec.Ports[0].NodePort == 0,
 		local: s.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal,
 		tls:   s.Annotations[secretsKey] != "", http: s.Annotations[httpKey] == "true", invalid: s.Annotations[timeoutKey] == "soon",
 		badCiphers: s.Annotations[ciphersKey] != "",
@@ -177,7 +177,7 @@ func (w *world) noteWishes() {
 		if len(all) > 0 {
 			last := &all[len(all)-1]
 			last.until = time.Now()
-			ended := last.uid != now.uid || last.served && !now.served
+			ended := last.uid != now.uid || last.served && !now.served || !last.classed && now.classed
 			if ended && last.uid != "" && (s == nil || len(s.Finalizers) == 0 || s.Spec.LoadBalancerClass != nil) {
 				w.left[name] = true
 			}

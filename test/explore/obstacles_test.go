@@ -58,6 +58,11 @@ func (all obstacles) freeze(port v1.ServicePort) bool {
 	return slices.ContainsFunc(all, func(o obstacle) bool { return o.scope == changes || o.scope == onePort && o.port == port.Port })
 }
 
+// holdGates reports whether pods cannot become members of all ports. A port that waits for its Secret does not count.
+func (all obstacles) holdGates() bool {
+	return slices.ContainsFunc(all, func(o obstacle) bool { return o.scope == changes || o.scope == onePort && o.words[0] != secretName })
+}
+
 // mistakes returns the settings of a Service that are invalid.
 func (w *world) mistakes(s *v1.Service) obstacles {
 	var all obstacles
@@ -123,6 +128,11 @@ func (w *world) obstacles(n network, s *v1.Service) obstacles {
 // stuck reports whether a load balancer (nil: none) shows that it takes no change until it is failed over or replaced.
 func (w *world) stuck(b *simulator.LoadBalancerState) bool {
 	return b != nil && (b.ProvisioningStatus == "ERROR" || w.dead[b.ID] && failed(b) != "")
+}
+
+// tagged reports whether a Service has its tag or a listener on a load balancer.
+func tagged(b *simulator.LoadBalancerState, name string) bool {
+	return slices.ContainsFunc(b.Tags, func(tag string) bool { return serviceIn(tag) == name }) || len(partsOf(name, b).Listeners) > 0
 }
 
 // tenants returns the other Services that have listeners on a load balancer.

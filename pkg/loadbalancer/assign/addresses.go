@@ -27,10 +27,8 @@ func (a *assigner) grantAddresses() {
 	for i := range g.Former {
 		ports = append(ports, g.Former[i].Public().PortID)
 	}
-	if g.Owned && !a.leaving && a.claim.Shown == "" && !a.claim.Internal {
-		for _, s := range a.others(func(s *v1.Service) bool {
-			return spec.BalancerID(s) == g.Balancer.ID && a.floatingIP(spec.ShownAddress(s)) != nil
-		}) {
+	if (g.Owned || g.Balancer == nil) && !a.leaving && a.claim.Shown == "" && !a.claim.Internal {
+		for _, s := range a.others(a.isOwnGuest) {
 			g.GuestAddress = spec.ShownAddress(s)
 		}
 	}
@@ -42,7 +40,7 @@ func (a *assigner) grantAddresses() {
 			a.noteAskers(f)
 		case g.Balancer == nil && g.Refused != nil:
 		case a.leaving && a.balancerOnPort(f.PortID) != nil: // it serves others, even if the Service names that port
-		case f.Address == g.GuestAddress && f.PortID == "" && spec.BalancerID(cmp.Or(a.holder(f.Address, f), a.service)) == g.Balancer.ID:
+		case f.Address == g.GuestAddress && f.PortID == "" && a.isOwnGuest(cmp.Or(a.holder(f.Address, f), a.service)):
 			g.FloatingIPs, g.Keep = append(g.FloatingIPs, *f), true
 		case f.Address == a.claim.FloatingIP || f.Address == a.claim.Shown || a.described(a.who, f):
 			a.grantFloatingIP(f)
@@ -50,6 +48,15 @@ func (a *assigner) grantAddresses() {
 	}
 	slices.SortFunc(g.FloatingIPs, func(x, y tree.FloatingIP) int { return strings.Compare(x.ID, y.ID) })
 	g.Lost = a.lost(ports)
+}
+
+// isOwnGuest reports whether another Service shows a floating IP as a guest of this one's load balancer, or of a lost one.
+func (a *assigner) isOwnGuest(s *v1.Service) bool {
+	if !strings.Contains(s.Annotations[spec.LoadBalancerSettings], a.suffix) || a.floatingIP(spec.ShownAddress(s)) == nil {
+		return false
+	}
+	named := a.balancer(spec.BalancerID(s))
+	return a.mayBeName(a.claimOf(s).SharedWith) && spec.BalancerID(s) != "" && (named == nil || a.hasName(named))
 }
 
 // grantFloatingIP decides about one that is on none of the Service's load balancers.
@@ -74,8 +81,10 @@ func (a *assigner) grantFloatingIP(f *tree.FloatingIP) {
 			a.noteAskers(f)
 		}
 		// The last Service that shows the address of a deleted one inherits it.
-		if _, service := owner.ParseDescription(f.Description); f.Address == a.claim.Shown && a.claim.SharedWith != "" && service != "" && a.Cluster.Marked(nil, f.Description) {
-			granted.Description = a.Cluster.FloatingIPDescription(a.who)
+		if _, service := owner.ParseDescription(f.Description); f.Address == a.claim.Shown && (g.Guest || a.claim.Recorded) && service != "" && a.Cluster.Marked(nil, f.Description) {
+			if granted.Description = a.Cluster.FloatingIPDescription(a.who); strings.HasPrefix(f.Description, owner.KeptPrefix) {
+				granted.Description = a.Cluster.KeptFloatingIPDescription(a.who)
+			}
 		}
 	}
 	g.FloatingIPs = append(g.FloatingIPs, granted)
@@ -103,12 +112,12 @@ func mentions(s *v1.Service, address string) bool {
 	return strings.Contains(spec.AskedAddress(s), address)
 }
 
-// noteAskers keeps a floating IP for the other Services that ask for it, or show it as guests while it is detached, even
+// noteAskers keeps a floating IP for the other Services that ask for it, or show it as guests while it is off their load balancer, even
 // if they cannot attach it now.
 func (a *assigner) noteAskers(f *tree.FloatingIP) {
 	askers := a.others(func(s *v1.Service) bool {
 		if len(s.Status.LoadBalancer.Ingress) > 0 && spec.ShownAddress(s) == f.Address {
-			return f.PortID == "" && a.claimOf(s).SharedWith != ""
+			return (f.PortID == "" || a.balancer(spec.BalancerID(s)) == nil) && a.claimOf(s).SharedWith != ""
 		}
 		return mentions(s, f.Address) && a.claimOf(s).FloatingIP == f.Address && a.mayTake(s, f)
 	})
@@ -121,6 +130,7 @@ const (
 	showsAndAsks = iota
 	showsAsOwner
 	showsAsGuest
+	showsAndCannotRestore
 	asks
 	created
 	noClaim
@@ -137,6 +147,8 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 	shows := claim.Shown == address
 	switch {
 	case f != nil && claim.Internal:
+	case shows && claim.SharedWith != "" && (!claim.Valid || f == nil && !claim.Internal):
+		return showsAndCannotRestore
 	case shows && claim.SharedWith != "":
 		return showsAsGuest
 	case isGuest(identify(s), named):
@@ -219,4 +231,9 @@ func (a *assigner) floatingIPsOf(b *tree.Balancer) []*tree.FloatingIP {
 		}
 	}
 	return found
+}
+
+// hasAddress reports whether an address leads to a load balancer.
+func (a *assigner) hasAddress(b *tree.Balancer, address string) bool {
+	return b.HasVIP(address) || slices.ContainsFunc(a.floatingIPsOf(b), func(f *tree.FloatingIP) bool { return f.Address == address })
 }

@@ -111,13 +111,13 @@ func Served(service *v1.Service) bool {
 // Candidates returns the load balancers whose parts Of needs for the Service.
 func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
 	a := newAssigner(in, service)
-	successor := ""
-	if a.named != "" && a.balancer(a.named) == nil {
-		successor = a.claimOf(service).SharedWith
+	lost := a.named != "" && a.balancer(a.named) == nil
+	if lost {
+		a.claim = a.claimOf(service)
 	}
 	var found []*tree.Balancer
 	for _, b := range in.Balancers {
-		concerns := a.hasName(b) || slices.ContainsFunc(b.Tags, a.mayBeName) || successor != "" && b.Name == successor
+		concerns := a.hasName(b) || slices.ContainsFunc(b.Tags, a.mayBeName) || lost && a.succeeds(b)
 		if b.ID == a.named || concerns && !a.foreign(b) {
 			found = append(found, b)
 		}

@@ -289,12 +289,12 @@ func TestOf_Exposure(t *testing.T) {
 func TestOf_FollowsOwner(t *testing.T) {
 	recreated := func(s *scene) { s.ip.PortID = s.create(otherID, s.web).VIP.PortID }
 	check(t, map[string]row{
-		"waits for it":            {"api", changes{apiShares, lbGone}, "missing awaited", "shop/web, has to recreate it"},
+		"waits for it":            {"api", changes{apiShares, lbGone}, "missing awaited", "shop/web has to recreate it"},
 		"joins the new one":       {"api", changes{apiShares, lbGone, recreated}, "shares:other ip missing", ""},
 		"waits for the address":   {"api", changes{apiShares, ipIdle}, "shares:lb awaited", ""},
 		"inherits the address":    {"api", changes{apiShares, lbGone, webGone}, "ip missing", ""},
 		"does not become public":  {"api", changes{allPrivate, apiShares, lbGone, webGone}, "missing", "would make the Service public"},
-		"only the older inherits": {"db", changes{apiShares, dbShares, lbGone, webGone}, "missing lost", ""},
+		"only the older inherits": {"db", changes{apiShares, dbShares, lbGone, webGone}, "missing awaited", "shop/api has to recreate"},
 	})
 }
 

@@ -122,32 +122,60 @@ func (a *assigner) wantedBalancer(used []*tree.Balancer) *tree.Balancer {
 	return b
 }
 
-// successor returns the load balancer that replaces a missing one which the Service shared, or nil.
+// successor returns the load balancer that replaces a missing one which the Service shared, or nil. Those who shared one
+// stay together: its owner creates the next, or else the guest with the best claim to the address, and the others follow.
 func (a *assigner) successor() *tree.Balancer {
 	g := &a.grant
-	shared := a.claim.SharedWith != "" && len(a.service.Status.LoadBalancer.Ingress) > 0
 	for _, b := range slices.SortedFunc(maps.Values(a.Trees), preferred) {
-		if shared && g.Balancer == nil && b.Name == a.claim.SharedWith && a.marked(b) && b.Provisioning != tree.PendingDelete {
+		if g.Balancer == nil && a.succeeds(b) {
 			return b
 		}
 	}
-	former := a.serviceNamed(a.claim.SharedWith)
-	switch {
-	case a.leaving || g.Balancer != nil && Served(a.service):
-	case !Served(a.service) && g.Balancer == nil:
+	switch shared := g.Guest && a.claim.Shown != ""; {
+	case a.leaving || g.Balancer != nil:
+	case !Served(a.service):
 		g.Refused = fmt.Errorf("annotation %s names load balancer %s, which does not exist; specify an existing one, or remove the annotation", spec.LoadBalancerID, text.Short(a.named))
-	case shared && former != nil && spec.BalancerID(former) == a.named && a.claimOf(former).Valid:
-		g.Refused, g.Awaited = fmt.Errorf("the shared load balancer %s does not exist any more; its owner, Service %s, has to recreate it first", a.named, identify(former)), true
-	case shared && !a.claim.Internal && a.claim.Shown != "" && a.floatingIP(a.claim.Shown) == nil:
+	case !shared:
+	case a.leader() != a.service:
+		g.Refused, g.Awaited = fmt.Errorf("the shared load balancer %s does not exist any more; Service %s has to recreate it first", a.named, identify(a.leader())), true
+	case !a.claim.Internal && a.floatingIP(a.claim.Shown) == nil:
 		g.Refused = fmt.Errorf("the shared load balancer %s does not exist any more, and a new one would make the Service public; name another one, or remove the annotation %s", a.named, spec.LoadBalancerID)
 	}
 	return nil
 }
 
+// succeeds reports whether a load balancer replaces one that the Service shared: it was created for the same Service,
+// or has the address.
+func (a *assigner) succeeds(b *tree.Balancer) bool {
+	if a.claim.SharedWith == "" || len(a.service.Status.LoadBalancer.Ingress) == 0 || !a.marked(b) || b.Provisioning == tree.PendingDelete {
+		return false
+	}
+	service := owner.ServiceOfBalancerName(b.Name)
+	return b.Name == a.claim.SharedWith || service != "" && service == owner.ServiceOfBalancerName(a.claim.SharedWith) || a.claim.Recorded && a.hasAddress(b, a.claim.Shown)
+}
+
+// leader returns the Service that is to recreate a missing load balancer which this one shared.
+func (a *assigner) leader() *v1.Service {
+	if s := a.serviceNamed(a.claim.SharedWith); s != nil {
+		if id := spec.BalancerID(s); id == a.named && Served(s) || id == "" && a.claimOf(s).Valid {
+			return s
+		}
+	}
+	if s := a.holder(a.claim.Shown, a.floatingIP(a.claim.Shown)); s != nil && spec.BalancerID(s) == a.named {
+		return s
+	}
+	return a.service
+}
+
 // isCopy reports whether the Service is a copy of one on the load balancer. It has the annotations that the controller
 // wrote for that, without the status, and that one's name or one of its ports. Nobody asked it to share.
 func (a *assigner) isCopy(b *tree.Balancer) bool {
-	if _, hasParts := a.namesOn(b); hasParts || !Served(a.service) || len(a.service.Status.LoadBalancer.Ingress) > 0 {
+	switch _, hasParts := a.namesOn(b); {
+	case hasParts || !Served(a.service):
+		return false
+	case a.grant.Owned && a.hasAddress(b, a.service.Annotations[spec.LoadBalancerAddress]):
+		return true // it was taken for one before, and the annotations are still to be replaced
+	case len(a.service.Status.LoadBalancer.Ingress) > 0:
 		return false
 	}
 	sameName := strings.HasPrefix(b.Name, owner.ServicePrefix) && strings.HasSuffix(b.Name, "_"+a.who.Name)

@@ -115,7 +115,7 @@ func newOrphanSearch(cluster owner.Cluster, services []*v1.Service) *orphanSearc
 	o := &orphanSearch{cluster: cluster, named: map[string]bool{}, shown: map[string]bool{}, vanished: map[string]bool{}}
 	var alive []owner.Service
 	for _, s := range services {
-		if wants := s.Spec.Type == v1.ServiceTypeLoadBalancer && s.Spec.LoadBalancerClass == nil; !wants && !helpers.HasLBFinalizer(s) {
+		if s.Spec.LoadBalancerClass != nil || s.Spec.Type != v1.ServiceTypeLoadBalancer && !helpers.HasLBFinalizer(s) {
 			continue
 		}
 		alive = append(alive, owner.Service{Namespace: s.Namespace, Name: s.Name, UID: string(s.UID)})

@@ -123,9 +123,7 @@ func (a *assigner) showsAddressOf(b *tree.Balancer) bool {
 	if !slices.ContainsFunc(ingress, func(i v1.LoadBalancerIngress) bool { return i.IP != "" }) {
 		return len(ingress) > 0 && !slices.ContainsFunc(a.Balancers, func(b *tree.Balancer) bool { return a.hasName(b) && a.marked(b) })
 	}
-	return slices.ContainsFunc(ingress, func(i v1.LoadBalancerIngress) bool {
-		return b.HasVIP(i.IP) || slices.ContainsFunc(a.floatingIPsOf(b), func(f *tree.FloatingIP) bool { return f.Address == i.IP })
-	})
+	return slices.ContainsFunc(ingress, func(i v1.LoadBalancerIngress) bool { return a.hasAddress(b, i.IP) })
 }
 
 // membersOf returns those in the pools with this Service name.

@@ -14,15 +14,15 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Census finds the certificates that earlier processes have left. It is safe for concurrent use.
+// Census finds the certificates that earlier processes, and earlier Services of the same name, have left. It is safe for concurrent use.
 type Census struct {
 	// Barbican may be nil.
 	Barbican cloudapi.Certificates
 
 	mu    sync.Mutex
 	taken bool
-	// names are those of the cluster's certificates.
-	names []string
+	// names are those under which the cluster may have certificates.
+	names map[string]bool
 }
 
 // Take returns the certificates of the cluster the first time, and again if asked to: this process knows what it stores
@@ -39,21 +39,36 @@ func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []
 		klog.FromContext(ctx).V(2).Info("Cannot look for certificates without a Service", "err", err)
 	}
 	all = slices.DeleteFunc(all, func(one tree.Certificate) bool { return !cluster.IsTag(one.Owner) })
+	for _, one := range all {
+		c.note(one.Name, true)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.taken, c.names = !errors.Is(err, cloud.ErrUnavailable), nil
-	for _, one := range all {
-		c.names = append(c.names, one.Name)
-	}
+	c.taken = !errors.Is(err, cloud.ErrUnavailable)
 	return all
 }
 
-// found reports whether a Service of this name had certificates when the census (nil: none) was taken.
+// note records whether there may be certificates of a name. It does nothing without a census.
+func (c *Census) note(name string, some bool) {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.names == nil {
+		c.names = map[string]bool{}
+	}
+	if c.names[name] = true; !some {
+		delete(c.names, name)
+	}
+}
+
+// found reports whether a Service of this name may have certificates.
 func (c *Census) found(service owner.Service) bool {
 	if c == nil {
 		return false
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Contains(c.names, owner.CertificateName(service))
+	return c.names[owner.CertificateName(service)]
 }

@@ -67,6 +67,7 @@ func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) 
 		return nil, err
 	}
 	s.stored, s.listed = slices.DeleteFunc(all, func(c tree.Certificate) bool { return !cluster.IsTag(c.Owner) }), true
+	s.Census.note(owner.CertificateName(s.Service), len(s.stored) > 0)
 	return slices.Clone(s.stored), nil
 }
 
@@ -151,6 +152,16 @@ func Served(stored []tree.Certificate, b *tree.Balancer) []tree.Certificate {
 	})
 }
 
+// AllStored reports whether the load balancer has no other certificates than these. A new one then gets the last good
+// ones, even if it was a certificate that this one refused.
+func AllStored(stored []tree.Certificate, b *tree.Balancer) bool {
+	return !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool {
+		return slices.ContainsFunc(l.Settings.Refs(), func(ref string) bool {
+			return !slices.ContainsFunc(stored, func(c tree.Certificate) bool { return c.Ref == ref })
+		})
+	})
+}
+
 // Blame takes the failure of a request with these references for a refusal of the certificates among them that the
 // error names, or that replace another of their Secret. It reports whether there are any; Choose then passes them over.
 func (s *Set) Blame(refs []string, err error, schedule retry.Schedule) (blamed bool) {
@@ -169,6 +180,7 @@ func (s *Set) Blame(refs []string, err error, schedule retry.Schedule) (blamed b
 // Store stores a pending certificate. If Barbican refuses it, Choose passes it over for a while.
 func (s *Set) Store(ctx context.Context, pendingRef string) error {
 	next := s.pending[pendingRef]
+	s.Census.note(next.Name, true)
 	file, err := next.content.PKCS12()
 	if err == nil {
 		next.Ref, err = s.Barbican.StoreCertificate(ctx, next.Certificate, file)

@@ -71,14 +71,10 @@ func (v *view) removeFromFormer(which func(*tree.Balancer) bool) []step.Step {
 		if b := former.balancer; !which(&v.actual.Former[i]) || !v.desired.Gone && b != nil && b.Provisioning == tree.Failed && !former.deletesBalancer() {
 			continue
 		}
-		released := v.released(former)
-		for _, f := range released { // otherwise it cannot be identified after an interruption
-			steps = append(steps, v.markAddress(f)...)
+		for _, f := range v.released(former) { // first: a user's port would keep it, and nothing would show whose it was
+			steps = append(steps, DeleteFloatingIP{ID: f.ID, Address: f.Address, Why: "its load balancer is deleted"})
 		}
 		steps = append(steps, former.removeFromBalancer("the Service uses another load balancer")...)
-		for _, f := range released {
-			steps = append(steps, DeleteFloatingIP{ID: f.ID, Address: f.Address, Why: "its load balancer is gone"})
-		}
 	}
 	return steps
 }

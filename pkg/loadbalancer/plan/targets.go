@@ -11,7 +11,7 @@ import (
 type Targets struct {
 	// current is the id of the Service's load balancer, or "".
 	current string
-	// parents are the load balancers by the ids of their listeners and pools.
+	// parents are the load balancers by the ids of their listeners, pools and floating IPs.
 	parents      map[string]string
 	listeners    map[string]*tree.Listener
 	defaultPools map[string]bool
@@ -31,6 +31,11 @@ func NewTargets(actual *tree.Actual) Targets {
 				t.defaultPools[l.Pool.ID] = true
 			}
 		}
+		for _, f := range actual.FloatingIPs {
+			if f.PortID != "" && f.PortID == b.Public().PortID {
+				t.parents[f.ID] = b.ID
+			}
+		}
 		for _, pool := range b.AllPools() {
 			t.parents[pool.ID] = b.ID
 		}
@@ -39,7 +44,7 @@ func NewTargets(actual *tree.Actual) Targets {
 }
 
 // Of returns the id of the load balancer that a step writes, and octavia. For a step of Neutron or Barbican it returns
-// that of the Service's own or shared one. It is "" for a load balancer that is yet to be created.
+// that of the Service's own or shared one, or of the one whose floating IP is released. It is "" for a load balancer that is yet to be created.
 func (t Targets) Of(s step.Step) (id string, octavia bool) {
 	if pool, ok := PoolOf(s); ok {
 		return cmp.Or(t.parents[pool.ID], t.current), true
@@ -57,6 +62,8 @@ func (t Targets) Of(s step.Step) (id string, octavia bool) {
 		id = t.parents[s.ID]
 	case DeletePool:
 		id = t.parents[s.ID]
+	case DeleteFloatingIP:
+		return cmp.Or(t.parents[s.ID], t.current), false
 	case CreateLoadBalancer, CreateListener, CreatePool:
 	default:
 		return t.current, false

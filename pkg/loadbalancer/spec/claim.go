@@ -25,6 +25,8 @@ type Claim struct {
 	HadPortID string
 	// Shown is the IPv4 address by which it is known, or "".
 	Shown string
+	// Recorded: the controller's annotation has Shown, too.
+	Recorded bool
 	// SharedWith is the name of the load balancer that it shared at its last reconcile, or "".
 	SharedWith string
 }
@@ -38,7 +40,7 @@ func ClaimOf(in Input) Claim {
 		PortID: intent.vip.port.value, Shown: intent.knownAddresses[v1.IPv4Protocol], SharedWith: intent.lastApplied[sharedWith],
 	}
 	if len(in.Service.Status.LoadBalancer.Ingress) > 0 { // a copy has the annotations, too
-		c.HadPortID = intent.lastApplied[portID]
+		c.HadPortID, c.Recorded = intent.lastApplied[portID], c.Shown == in.Service.Annotations[LoadBalancerAddress]
 	}
 	for i := range intent.ports {
 		c.Keys = append(c.Keys, intent.ports[i].key)
