@@ -11,8 +11,8 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/owner"
 	"underlay/internal/step"
-	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
@@ -20,7 +20,7 @@ import (
 
 // Cloud is what a clean-up needs of the cloud.
 type Cloud interface {
-	loadbalancer.Cloud
+	cloudapi.Cloud
 	// PortAge returns the time since the port was created; cloud.ErrUnsupported if Neutron does not report it.
 	PortAge(ctx context.Context, id string) (time.Duration, error)
 	DeletePort(ctx context.Context, id string) error
@@ -29,7 +29,7 @@ type Cloud interface {
 // ReadProject reads the project: six list calls. A cloud without Octavia has no load
 // balancers.
 func ReadProject(ctx context.Context, c Cloud) (p Project, err error) {
-	p.Balancers, err = c.LoadBalancers(ctx, loadbalancer.BalancerQuery{})
+	p.Balancers, err = c.LoadBalancers(ctx, cloudapi.BalancerQuery{})
 	without := errors.Is(err, cloud.ErrUnsupported)
 	if err == nil {
 		p.Listeners, err = c.Listeners(ctx, "")
@@ -117,13 +117,11 @@ func checkUnattached(ctx context.Context, c Cloud, id, vipPortID string) error {
 	if err != nil {
 		return err
 	}
-	for i := range all {
-		if port := all[i].PortID; all[i].ID == id && port != "" && port != vipPortID {
-			return fmt.Errorf("it is now attached to port %s", port)
-		}
-		if all[i].ID == id && strings.HasPrefix(all[i].Description, owner.KeptPrefix) {
-			return errors.New("it is now kept on request")
-		}
+	switch i := slices.IndexFunc(all, func(f tree.FloatingIP) bool { return f.ID == id }); {
+	case i >= 0 && all[i].PortID != "" && all[i].PortID != vipPortID:
+		return fmt.Errorf("it is now attached to port %s", all[i].PortID)
+	case i >= 0 && strings.HasPrefix(all[i].Description, owner.KeptPrefix):
+		return errors.New("it is now kept on request")
 	}
 	return nil
 }

@@ -19,28 +19,15 @@ type Cluster struct {
 // Clusters lists the clusters that have something in the project: those with an
 // identity first, each by name.
 func Clusters(p Project) []Cluster {
-	found, adopters := map[Selector]*Cluster{}, findAdopters(p.Balancers)
+	found, adopters := map[Selector]Cluster{}, findAdopters(p.Balancers)
 	note := func(m mark, count func(*Cluster)) {
-		keys := []Selector{m.key()}
-		if len(m.uids) > 1 {
-			keys = nil
-			for _, uid := range m.uids {
-				keys = append(keys, Selector{UID: uid})
-			}
-		}
-		for _, key := range keys {
-			if key == (Selector{}) {
-				continue
-			}
+		for _, key := range m.clusters() {
 			c := found[key]
-			if c == nil {
-				c = &Cluster{UID: key.UID}
-				found[key] = c
+			if c.UID = key.UID; m.name != "" && len(m.uids) <= 1 {
+				c.Names = unique(append(c.Names, m.name))
 			}
-			if m.name != "" && len(keys) == 1 {
-				c.Names = append(c.Names, m.name)
-			}
-			count(c)
+			count(&c)
+			found[key] = c
 		}
 	}
 	for i := range p.Balancers {
@@ -52,20 +39,21 @@ func Clusters(p Project) []Cluster {
 	for i := range p.Groups {
 		note(adopters.withAdopter(markOfGroup(&p.Groups[i])), func(c *Cluster) { c.Groups++ })
 	}
-	var all []Cluster
-	for c := range maps.Values(found) {
-		c.Names = unique(c.Names)
-		all = append(all, *c)
-	}
-	slices.SortFunc(all, func(a, b Cluster) int {
-		return cmp.Or(cmp.Compare(anonymous(a), anonymous(b)), slices.Compare(a.Names, b.Names), strings.Compare(a.UID, b.UID))
+	return slices.SortedFunc(maps.Values(found), func(a, b Cluster) int {
+		if (a.UID == "") != (b.UID == "") {
+			return strings.Compare(b.UID, a.UID)
+		}
+		return cmp.Or(slices.Compare(a.Names, b.Names), strings.Compare(a.UID, b.UID))
 	})
-	return all
 }
 
-func anonymous(c Cluster) int {
-	if c.UID == "" {
-		return 1
+// clusters are those that the mark names: by their identities where it has any.
+func (m mark) clusters() (all []Selector) {
+	for _, uid := range m.uids {
+		all = append(all, Selector{UID: uid})
 	}
-	return 0
+	if len(all) == 0 && m.name != "" {
+		all = append(all, Selector{Name: m.name})
+	}
+	return all
 }

@@ -102,7 +102,7 @@ func Find(project Project, selector Selector) Found {
 		f.balancer(&balancers[i])
 	}
 	for _, address := range project.FloatingIPs {
-		if markOfKeptFloatingIP(&address).belongsTo(selector) {
+		if strings.HasPrefix(address.Description, owner.KeptPrefix) && describedMark(address.Description).belongsTo(Selector{UID: selector.UID}) {
 			f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, Why: "kept on request: its Service had keep-floatingip"})
 		}
 	}
@@ -137,12 +137,7 @@ func (f *finder) balancer(b *tree.Balancer) {
 
 // generated reports whether a cluster created the load balancer, as opposed to a user who shared it with a Service.
 func generated(b *tree.Balancer) bool {
-	return strings.HasPrefix(b.Name, owner.ServicePrefix) || owner.IsLegacyBalancerName(b.Name) || describesCluster(b)
-}
-
-func describesCluster(b *tree.Balancer) bool {
-	name, _ := owner.ParseDescription(b.Description)
-	return name != ""
+	return strings.HasPrefix(b.Name, owner.ServicePrefix) || owner.IsLegacyBalancerName(b.Name) || describedMark(b.Description).name != ""
 }
 
 // delete removes a whole load balancer, then those of its floating IPs that are selected, so that a refused deletion
@@ -168,8 +163,7 @@ func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) 
 
 // floatingIPs deletes the selected floating IPs that are attached to nothing.
 func (f *finder) floatingIPs(selected func(*tree.FloatingIP) bool) {
-	addresses := slices.Clone(f.FloatingIPs)
-	slices.SortFunc(addresses, func(a, b tree.FloatingIP) int { return strings.Compare(a.Address, b.Address) })
+	addresses := slices.SortedFunc(slices.Values(f.FloatingIPs), func(a, b tree.FloatingIP) int { return strings.Compare(a.Address, b.Address) })
 	for _, address := range addresses {
 		switch {
 		case !selected(&address):
@@ -192,8 +186,7 @@ func (f *finder) groups(selected func(*tree.SecurityGroup) bool) {
 		ids[group.ID] = true
 		f.found.Groups = append(f.found.Groups, Job{Steps: []step.Step{plan.DeleteSecurityGroup{ID: group.ID, Name: group.Name}}})
 	}
-	ports := slices.Clone(f.Ports)
-	slices.SortFunc(ports, func(a, b tree.Port) int { return strings.Compare(a.ID, b.ID) })
+	ports := slices.SortedFunc(slices.Values(f.Ports), func(a, b tree.Port) int { return strings.Compare(a.ID, b.ID) })
 	for _, port := range ports {
 		remove := slices.DeleteFunc(slices.Clone(port.SecurityGroupIDs), func(id string) bool { return !ids[id] })
 		if len(remove) == 0 {

@@ -1,6 +1,7 @@
 package leftovers
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -31,20 +32,6 @@ func (m mark) belongsTo(cluster Selector) bool {
 	return cluster.Name != "" && m.name == cluster.Name
 }
 
-// key names the cluster in lists: the identity where there is one.
-func (m mark) key() Selector {
-	if len(m.uids) == 1 {
-		return Selector{UID: m.uids[0]}
-	}
-	return Selector{Name: m.name}
-}
-
-// named returns the mark in a description.
-func named(uids []string, description string) mark {
-	name, service := owner.ParseDescription(description)
-	return mark{uids: uids, name: name, service: service}
-}
-
 // identities are the clusters in tags, else in the description.
 func identities(tags []string, description string) []string {
 	var uids []string
@@ -56,41 +43,71 @@ func identities(tags []string, description string) []string {
 	if uid := owner.DescribedCluster(description); uid != "" && len(uids) == 0 {
 		uids = append(uids, uid)
 	}
-	slices.Sort(uids)
-	return slices.Compact(uids)
+	return unique(uids)
 }
 
 func markOfBalancer(b *tree.Balancer) mark {
-	name := owner.ClusterOfBalancerName(b.Name)
-	if name == "" {
-		name, _ = owner.ParseDescription(b.Description)
-	}
-	return mark{uids: identities(b.Tags, b.Description), name: name}
+	return mark{uids: identities(b.Tags, b.Description), name: cmp.Or(owner.ClusterOfBalancerName(b.Name), describedMark(b.Description).name)}
+}
+
+// describedMark returns the mark in a description.
+func describedMark(description string) mark {
+	name, service := owner.ParseDescription(description)
+	return mark{uids: identities(nil, description), name: name, service: service}
 }
 
 func markOfFloatingIP(f *tree.FloatingIP) mark {
 	if !strings.HasPrefix(f.Description, owner.FloatingIPPrefix) {
 		return mark{}
 	}
-	return named(identities(nil, f.Description), f.Description)
-}
-
-// markOfKeptFloatingIP is the mark of a floating IP that a Service left to the project.
-func markOfKeptFloatingIP(f *tree.FloatingIP) mark {
-	if !strings.HasPrefix(f.Description, owner.KeptPrefix) {
-		return mark{}
-	}
-	return mark{uids: identities(nil, f.Description)}
+	return describedMark(f.Description)
 }
 
 func markOfGroup(g *tree.SecurityGroup) mark {
 	if !strings.HasPrefix(g.Name, owner.SecurityGroupPrefix) {
 		return mark{}
 	}
-	return named(identities(nil, g.Description), g.Description)
+	return describedMark(g.Description)
 }
 
 // servicesOf is owner.ServicesOfPart without legacy names, which name no cluster.
 func servicesOf(tags []string, name string) []string {
 	return slices.DeleteFunc(owner.ServicesOfPart(tags, name), func(service string) bool { return !strings.HasPrefix(service, owner.ServicePrefix) })
+}
+
+// adopters are the clusters that adopted load balancers, by Service name; a name that two load balancers or two
+// clusters have maps to none. The related objects that kubernetes/cloud-provider-openstack created carry no identity,
+// and belong to the adopter.
+type adopters map[string][]string
+
+func findAdopters(balancers []tree.Balancer) adopters {
+	h := adopters{}
+	for i := range balancers {
+		b := &balancers[i]
+		if b.Provisioning == tree.Deleted {
+			continue
+		}
+		uids := markOfBalancer(b).uids
+		for _, name := range unique(append(servicesOf(b.Tags, ""), b.Name)) {
+			if _, twice := h[name]; twice || len(uids) > 1 {
+				h[name] = nil
+			} else {
+				h[name] = uids
+			}
+		}
+	}
+	return h
+}
+
+// withAdopter adds to a mark without identity the identity of the cluster that owns the Service's load balancer.
+func (h adopters) withAdopter(m mark) mark {
+	if len(m.uids) == 0 && m.name != "" && m.service != "" {
+		m.uids = h[owner.Cluster{Name: m.name}.BalancerName(serviceOf(m.service))]
+	}
+	return m
+}
+
+func serviceOf(text string) owner.Service {
+	namespace, name, _ := strings.Cut(text, "/")
+	return owner.Service{Namespace: namespace, Name: name}
 }

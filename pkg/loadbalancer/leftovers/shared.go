@@ -1,6 +1,7 @@
 package leftovers
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -42,9 +43,9 @@ func groupParts(b *tree.Balancer, ours func(service string) bool) parts {
 		for _, name := range names {
 			if ours(name) {
 				p.services = append(p.services, name)
-				continue
+			} else {
+				p.others, all = append(p.others, name), false
 			}
-			p.others, all = append(p.others, name), false
 		}
 		return all
 	}
@@ -67,29 +68,25 @@ func groupParts(b *tree.Balancer, ours func(service string) bool) parts {
 func (f *finder) names(b *tree.Balancer) []string {
 	m := markOfBalancer(b)
 	var names []string
-	if f.selector.Name != "" && (len(m.uids) == 0 || m.belongsTo(f.selector)) {
+	if len(m.uids) == 0 || m.belongsTo(f.selector) {
 		names = append(names, f.selector.Name)
 	}
 	if m.belongsTo(f.selector) && len(m.uids) <= 1 {
-		names = append(names, soleName(m.name, b.Tags)...)
+		names = append(names, cmp.Or(m.name, soleName(b.Tags)))
 	}
-	return names
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
-// soleName is the cluster's name or, where the load balancer does not say it,
-// the only one in its tags.
-func soleName(name string, tags []string) []string {
-	if name != "" {
-		return []string{name}
-	}
+// soleName is the cluster name that all Services in the tags have, or "".
+func soleName(tags []string) string {
 	var names []string
 	for _, tag := range servicesOf(tags, "") {
 		names = append(names, owner.ClusterOfBalancerName(tag))
 	}
-	if names = unique(names); len(names) != 1 || names[0] == "" {
-		return nil
+	if len(unique(names)) != 1 {
+		return ""
 	}
-	return names
+	return names[0]
 }
 
 // removeFromShared removes the cluster's listeners, pools and tags from a load balancer
@@ -127,4 +124,18 @@ func (p parts) removal(b *tree.Balancer, moreTags ...string) Job {
 func unique(names []string) []string {
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// sharedClusterName returns the cluster name if the load balancer is user-created and serves Services of a cluster with
+// that name. Nothing on it identifies the cluster.
+func (f *finder) sharedClusterName(m mark, p parts) string {
+	if len(m.uids) > 0 {
+		return ""
+	}
+	for _, service := range p.others {
+		if name := owner.ClusterOfBalancerName(service); name != "" && slices.Contains(f.clusterNames, name) {
+			return name
+		}
+	}
+	return ""
 }

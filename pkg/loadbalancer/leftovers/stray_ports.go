@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -62,7 +62,7 @@ func deleteStray(ctx context.Context, c Cloud, s DeleteStrayPort) error {
 		return fmt.Errorf("the port is only %s old, and its load balancer may not be fully created yet: wait until it is older than %s: %w",
 			age.Round(time.Second), strayAge, cloud.ErrUnavailable)
 	}
-	found, err := c.LoadBalancers(ctx, loadbalancer.BalancerQuery{ID: s.BalancerID, StatusOnly: true})
+	found, err := c.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: s.BalancerID, StatusOnly: true})
 	if err != nil {
 		return err
 	}
