@@ -27,6 +27,7 @@ import (
 	"underlay/internal/telemetry"
 	"underlay/internal/text"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -60,7 +61,7 @@ type Options struct {
 	Services func() []*v1.Service
 	// Members are those of a Service's load balancer by pool, with their statuses; nil without a load balancer.
 	Members func(context.Context, *v1.Service) (map[string][]tree.Member, error)
-	// Config has the timing of health monitors. If it is empty, the defaults of cloud.conf apply.
+	// Config has the timing of health monitors.
 	Config config.LoadBalancer
 	// Changed is called for a Service whose members have to change. It must not block.
 	Changed func(namespace, service string)
@@ -97,10 +98,6 @@ type membership struct {
 
 // New returns Gates, without a call.
 func New(o Options) *Gates {
-	registerMetrics()
-	if o.Config.MonitorDelay == 0 {
-		o.Config.MonitorDelay, o.Config.MonitorTimeout, o.Config.MonitorMaxRetriesDown = 5*time.Second, 3*time.Second, 3
-	}
 	g := &Gates{options: o, started: make(chan struct{}), failures: map[string]string{}, members: map[types.UID]map[types.UID]membership{}}
 	g.start = sync.OnceFunc(func() { close(g.started) })
 	g.informer = informers.NewPodInformer(o.Kubernetes, metav1.NamespaceAll, 0, cache.Indexers{waiting: func(object any) ([]string, error) {
@@ -140,7 +137,11 @@ func (g *Gates) Endpoints(ctx context.Context, service *v1.Service) ([]*discover
 	if err != nil || !anyUnready(all) || !g.synced(ctx) {
 		return all, err
 	}
-	return amend(all, func(name string) *pod { return g.pod(service.Namespace + "/" + name) }), nil
+	return amend(all, func(name string) *pod {
+		object, _, _ := g.informer.GetIndexer().GetByKey(service.Namespace + "/" + name)
+		p, _ := object.(*pod)
+		return p
+	}), nil
 }
 
 // synced waits for the initial list of pods. It returns false if the API server does not provide it: pods with the gate
@@ -150,12 +151,6 @@ func (g *Gates) synced(ctx context.Context) bool {
 		return g.informer.HasSynced() || g.watchFailed.Load(), nil
 	})
 	return g.informer.HasSynced()
-}
-
-func (g *Gates) pod(key string) *pod {
-	object, _, _ := g.informer.GetIndexer().GetByKey(key)
-	p, _ := object.(*pod)
-	return p
 }
 
 // podChanged triggers an update of the members of a pod's Services.
@@ -200,13 +195,12 @@ func (g *Gates) Synced(namespace, name string, err error) {
 	}
 	key := namespace + "/" + name
 	g.mu.Lock()
+	defer g.mu.Unlock()
 	if err != nil {
 		g.failures[key] = err.Error()
-		g.mu.Unlock()
 		return
 	}
 	delete(g.failures, key)
-	g.mu.Unlock()
 	if len(g.waiting(namespace)) > 0 {
 		g.checks.Add(key)
 	}
@@ -372,20 +366,18 @@ func (g *Gates) recordWaiting(service *v1.Service, pods []*pod, worst verdict, e
 		reason = worst.String()
 	}
 	first := slices.MinFunc(pods, func(a, b *pod) int { return strings.Compare(a.Name, b.Name) })
-	g.options.Events.Event(service, eventWaiting, reason, fmt.Sprintf("%d pods wait for the load balancer, including %s: %s", len(pods), first.Name, reason))
+	g.options.Events.Event(service, signals.PodsWait, reason, fmt.Sprintf("%d pods wait for the load balancer, including %s: %s", len(pods), first.Name, reason))
 }
 
 // open sets the condition of a pod. service is one that it waited for, nil: there is none.
 func (g *Gates) open(ctx context.Context, p *pod, service *v1.Service, reason, message string) {
-	patch, err := json.Marshal(map[string]any{
+	patch, _ := json.Marshal(map[string]any{ // plain values
 		"metadata": map[string]any{"uid": p.UID}, // do not patch a new pod with the same name
 		"status": map[string]any{"conditions": []v1.PodCondition{{
 			Type: Gate, Status: v1.ConditionTrue, Reason: reason, Message: text.Message(message), LastTransitionTime: metav1.Now(),
 		}}},
 	})
-	if err == nil {
-		_, err = g.options.Kubernetes.CoreV1().Pods(p.Namespace).Patch(ctx, p.Name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}, "status")
-	}
+	_, err := g.options.Kubernetes.CoreV1().Pods(p.Namespace).Patch(ctx, p.Name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}, "status")
 	log := klog.FromContext(ctx).WithValues("pod", p.Namespace+"/"+p.Name)
 	invalid, _ := apierrors.StatusCause(err, metav1.CauseTypeFieldValueInvalid)
 	switch {
@@ -397,7 +389,7 @@ func (g *Gates) open(ctx context.Context, p *pod, service *v1.Service, reason, m
 		if service != nil {
 			key += service.Name
 			err = rights.Explain(err, rights.GatedPods, rights.PodStatus)
-			g.options.Events.Event(service, eventWaiting, "patch", fmt.Sprintf("Pod %s is a member of the load balancer, but its readiness gate cannot be opened: %s", p.Name, err))
+			g.options.Events.Event(service, signals.PodsWait, "patch", fmt.Sprintf("Pod %s is a member of the load balancer, but its readiness gate cannot be opened: %s", p.Name, err))
 		}
 		log.Error(err, "The readiness gate of a pod cannot be opened")
 		g.checks.AddAfter(key, recheckInterval)
@@ -412,5 +404,5 @@ func (g *Gates) count() {
 	for _, namespace := range g.informer.GetIndexer().ListIndexFuncValues(waiting) {
 		all += len(g.waiting(namespace))
 	}
-	podsWaiting.Set(float64(all))
+	signals.SetWaitingPods(all)
 }

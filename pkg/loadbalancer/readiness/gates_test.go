@@ -22,6 +22,7 @@ import (
 	"k8s.io/client-go/tools/record"
 
 	"underlay/internal/telemetry"
+	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/test/kubetest"
 )
@@ -53,6 +54,7 @@ func inCluster(t *testing.T, test func(c *cluster), services ...*v1.Service) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{t: t, client: kubetest.NewAPI(), events: record.NewFakeRecorder(100), services: services, members: map[string][]tree.Member{}}
 		c.gates = New(Options{
+			Config:     config.LoadBalancer{MonitorDelay: 5 * time.Second, MonitorTimeout: 3 * time.Second, MonitorMaxRetriesDown: 3},
 			Kubernetes: c.client, Events: telemetry.NewDedupRecorder(c.events, time.Hour),
 			Endpoints: func(context.Context, *v1.Service) ([]*discovery.EndpointSlice, error) {
 				return []*discovery.EndpointSlice{{

@@ -74,8 +74,7 @@ func evaluateMembers(pod string, ports []spec.PodPort, pools map[string][]tree.M
 			if port.NeedsSecret != needsSecret {
 				continue
 			}
-			id, at := findMember(free, port.Targets[pod])
-			switch {
+			switch id, at := findMember(free, port.Targets[pod]); {
 			case at >= 0:
 				worst = max(worst, health(free[id], at, age, proofTime(ports)))
 				delete(free, id)

@@ -7,7 +7,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/telemetry"
-	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/spec"
 )
 
@@ -73,10 +72,15 @@ var (
 		Meaning: "Barbican does not let the controller delete a certificate that no listener uses any more. The Service works.",
 		Advice:  "Run the command in the message, and allow the credentials in cloud.conf to delete secrets: see `manifests/examples/access-rules-tls.json`.",
 	}
+	PodsWait = telemetry.Event{
+		Reason: "PodsWaitForLoadBalancer", Type: v1.EventTypeWarning, Object: "Service",
+		Meaning: "Pods with the readiness gate `loadbalancer.openstack.org/member` have been ready for more than a minute, except for the load balancer; the message says why. They count as unready until then, and a rolling update keeps the old pods.",
+		Advice:  "Follow the reason in the message; `underlay explain service` shows the path. Do not use the gate on pods that must become ready regardless of the load balancer.",
+	}
 )
 
 // Events are all events about load balancers.
 var Events = slices.Concat([]telemetry.Event{
 	NotSynced, Gone, NameTaken, Failed, Incomplete, MembersRefused, Unhealthy, Repaired, Exposed,
-	CertificateReplaced, CertificateExpires, CertificateLeft,
-}, readiness.Events, spec.Events)
+	CertificateReplaced, CertificateExpires, CertificateLeft, PodsWait,
+}, spec.Events)

@@ -10,7 +10,6 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/telemetry"
 	"underlay/pkg/loadbalancer/assign"
-	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -54,6 +53,11 @@ var (
 		Meaning: "When the certificate that a load balancer serves from a Secret expires, in seconds since 1970, as of the last resync.",
 		Advice:  "Less than two weeks ahead: see the event CertificateExpires.",
 	}).GaugeVec()
+	podsWaiting = declare(telemetry.Metric{
+		Name: "underlay_load_balancer_waiting_pods", Type: "gauge",
+		Meaning: "Pods with the readiness gate loadbalancer.openstack.org/member that are waiting only for their load balancers.",
+		Advice:  "Above 0 for minutes: see the event PodsWaitForLoadBalancer.",
+	}).Gauge()
 )
 
 var declared []telemetry.Metric
@@ -64,11 +68,11 @@ func declare(m telemetry.Metric) telemetry.Metric {
 }
 
 // Metrics lists all metrics of load balancers.
-func Metrics() []telemetry.Metric { return slices.Concat(declared, readiness.Metrics()) }
+func Metrics() []telemetry.Metric { return slices.Clone(declared) }
 
 // Register makes the metrics visible to the process's /metrics.
 var Register = sync.OnceFunc(func() {
-	legacyregistry.MustRegister(reconcileDuration, reconcileTotal, reconcileErrors, balancersByHealth, balancersFailed, balancersRepaired, orphansByKind, certificateExpiry)
+	legacyregistry.MustRegister(reconcileDuration, reconcileTotal, reconcileErrors, balancersByHealth, balancersFailed, balancersRepaired, orphansByKind, certificateExpiry, podsWaiting)
 })
 
 // Measure counts an operation; the function that it gives is called at its end.
@@ -85,6 +89,9 @@ func Measure(operation string) func(err *error) {
 
 // CountRepair counts a load balancer that was changed by somebody else and repaired.
 func CountRepair() { balancersRepaired.Inc() }
+
+// SetWaitingPods sets the number of pods that wait for their readiness gate.
+func SetWaitingPods(n int) { podsWaiting.Set(float64(n)) }
 
 // Served is a Service with its load balancer ("": none) and the certificates that it serves from Secrets.
 type Served struct {
