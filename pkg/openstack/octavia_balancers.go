@@ -274,7 +274,6 @@ func (c *Client) UpdateLoadBalancer(ctx context.Context, id string, change cloud
 	setTo(wanted, "description", change.Description)
 	setList(wanted, "tags", change.Tags)
 	setList(wanted, "vip_sg_ids", change.VIPSecurityGroupIDs)
-	setTo(wanted, "admin_state_up", change.AdminUp)
 	return c.sendOctavia(ctx, session.Request{
 		Op: opBalancerUpdate, Path: []string{"lbaas", "loadbalancers", id}, Body: body{"loadbalancer": wanted},
 	})

@@ -38,7 +38,7 @@ func TestChangesOfALoadBalancer(t *testing.T) {
 	}
 
 	do(t, w.client.UpdateLoadBalancer(ctx, made.ID, loadbalancer.BalancerChange{
-		Name: new("n"), Description: new(""), Tags: []string{}, AdminUp: new(false),
+		Name: new("n"), Description: new(""), Tags: []string{},
 	}))
 	do(t, w.client.UpdateListener(ctx, listener.ID, loadbalancer.ListenerChange{
 		Name: new("l"), Tags: []string{"z", "y"}, PoolID: new(""), Settings: tree.ListenerSettings{
@@ -95,7 +95,7 @@ func (w *testCloud) checkChanged(t *testing.T, id string, listener tree.Listener
 	if err != nil || len(found) != 1 {
 		t.Fatal(found, err)
 	}
-	if b := found[0]; b.Name != "n" || b.Description != "" || len(b.Tags) != 0 || b.Tags == nil || *b.AdminUp {
+	if b := found[0]; b.Name != "n" || b.Description != "" || len(b.Tags) != 0 || b.Tags == nil {
 		t.Errorf("got %+v, want name n and nothing else", b)
 	}
 	listeners, err := w.client.Listeners(ctx, id)

@@ -161,7 +161,7 @@ func isPartOf(balancerID string, parents []onlyID) bool {
 	return balancerID == "" || slices.Contains(parents, onlyID{ID: balancerID})
 }
 
-// CreateListener implements cloudapi.ListenerWriter.
+// CreateListener implements cloudapi.BalancerWriter.
 func (c *Client) CreateListener(ctx context.Context, balancerID, poolID string, desired tree.Listener) (tree.Listener, error) {
 	wanted := newListener(desired)
 	wanted["loadbalancer_id"] = balancerID
@@ -178,7 +178,7 @@ func (c *Client) CreateListener(ctx context.Context, balancerID, poolID string, 
 	return said.Listener.toTree(balancerID), nil
 }
 
-// UpdateListener implements cloudapi.ListenerWriter.
+// UpdateListener implements cloudapi.BalancerWriter.
 func (c *Client) UpdateListener(ctx context.Context, id string, change cloudapi.ListenerChange) error {
 	wanted := body{}
 	setTo(wanted, "name", change.Name)
@@ -190,7 +190,7 @@ func (c *Client) UpdateListener(ctx context.Context, id string, change cloudapi.
 	})
 }
 
-// DeleteListener implements cloudapi.ListenerWriter.
+// DeleteListener implements cloudapi.BalancerWriter.
 func (c *Client) DeleteListener(ctx context.Context, id string) error {
 	return c.sendOctavia(ctx, session.Request{Op: opListenerDelete, Path: []string{"lbaas", "listeners", id}})
 }

@@ -28,8 +28,6 @@ type octaviaMember struct {
 	SubnetID     optional[string]  `json:"subnet_id"`
 	Weight       *int              `json:"weight"`
 	MonitorPort  optional[int]     `json:"monitor_port"`
-	Backup       *bool             `json:"backup"`
-	AdminUp      *bool             `json:"admin_state_up"`
 	Provisioning tree.Provisioning `json:"provisioning_status"`
 	Operating    tree.Operating    `json:"operating_status"`
 }
@@ -41,7 +39,7 @@ func membersToTree(members []octaviaMember) []tree.Member {
 		out = append(out, tree.Member{
 			Target: tree.Target{Address: canonicalAddress(m.Address), Port: m.Port},
 			ID:     m.ID, Name: m.Name, SubnetID: m.SubnetID.pointer(), Weight: m.Weight, MonitorPort: m.MonitorPort.pointer(),
-			Backup: m.Backup, AdminUp: m.AdminUp, Provisioning: m.Provisioning, Operating: m.Operating,
+			Provisioning: m.Provisioning, Operating: m.Operating,
 		})
 	}
 	slices.SortFunc(out, func(a, b tree.Member) int { return a.Compare(b.Target) })
@@ -90,7 +88,7 @@ func (c *Client) StatusMembers(ctx context.Context, balancerID string) (map[stri
 	return out, nil
 }
 
-// SetMembers implements cloudapi.PoolWriter. A nil field gets Octavia's default, also in existing members: weight
+// SetMembers implements cloudapi.BalancerWriter. A nil field gets Octavia's default, also in existing members: weight
 // 1, its own port for the monitor (octavia/api/v2/types/member.py, MemberPOST). The name stays when it is "".
 func (c *Client) SetMembers(ctx context.Context, poolID string, members []tree.Member) error {
 	wanted := make([]body, 0, len(members))
@@ -102,14 +100,14 @@ func (c *Client) SetMembers(ctx context.Context, poolID string, members []tree.M
 	})
 }
 
-// CreateMember implements cloudapi.PoolWriter.
+// CreateMember implements cloudapi.BalancerWriter.
 func (c *Client) CreateMember(ctx context.Context, poolID string, member tree.Member) error {
 	return c.sendOctavia(ctx, session.Request{
 		Op: opMemberCreate, Path: []string{"lbaas", "pools", poolID, "members"}, Body: body{"member": newMember(member)},
 	})
 }
 
-// UpdateMember implements cloudapi.PoolWriter. Address, port and
+// UpdateMember implements cloudapi.BalancerWriter. Address, port and
 // subnet are never written: they cannot change.
 func (c *Client) UpdateMember(ctx context.Context, poolID, id string, member tree.Member) error {
 	wanted := changedMember(member)
@@ -121,7 +119,7 @@ func (c *Client) UpdateMember(ctx context.Context, poolID, id string, member tre
 	})
 }
 
-// DeleteMember implements cloudapi.PoolWriter.
+// DeleteMember implements cloudapi.BalancerWriter.
 func (c *Client) DeleteMember(ctx context.Context, poolID, id string) error {
 	return c.sendOctavia(ctx, session.Request{Op: opMemberDelete, Path: []string{"lbaas", "pools", poolID, "members", id}})
 }
@@ -144,8 +142,6 @@ func newMember(m tree.Member) body {
 	if m.MonitorPort != nil && *m.MonitorPort != 0 {
 		out["monitor_port"] = *m.MonitorPort
 	}
-	setTo(out, "backup", m.Backup)
-	setTo(out, "admin_state_up", m.AdminUp)
 	return out
 }
 

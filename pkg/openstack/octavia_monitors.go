@@ -83,7 +83,7 @@ func (c *Client) Monitor(ctx context.Context, id string) (tree.Monitor, error) {
 	return c.monitor(ctx, session.Request{Op: opMonitorGet, Path: []string{"lbaas", "healthmonitors", id}})
 }
 
-// CreateMonitor implements cloudapi.PoolWriter.
+// CreateMonitor implements cloudapi.BalancerWriter.
 func (c *Client) CreateMonitor(ctx context.Context, poolID string, desired tree.Monitor) (tree.Monitor, error) {
 	wanted := newMonitor(desired)
 	wanted["pool_id"] = poolID
@@ -92,7 +92,7 @@ func (c *Client) CreateMonitor(ctx context.Context, poolID string, desired tree.
 	})
 }
 
-// UpdateMonitor implements cloudapi.PoolWriter. The type is never
+// UpdateMonitor implements cloudapi.BalancerWriter. The type is never
 // written: it cannot change.
 func (c *Client) UpdateMonitor(ctx context.Context, id string, change tree.Monitor) error {
 	wanted := body{}
@@ -102,7 +102,7 @@ func (c *Client) UpdateMonitor(ctx context.Context, id string, change tree.Monit
 	})
 }
 
-// DeleteMonitor implements cloudapi.PoolWriter.
+// DeleteMonitor implements cloudapi.BalancerWriter.
 func (c *Client) DeleteMonitor(ctx context.Context, id string) error {
 	return c.sendOctavia(ctx, session.Request{Op: opMonitorDelete, Path: []string{"lbaas", "healthmonitors", id}})
 }

@@ -155,7 +155,7 @@ func (c *Client) Pools(ctx context.Context, balancerID string) ([]tree.Pool, err
 	return out, nil
 }
 
-// CreatePool implements cloudapi.PoolWriter.
+// CreatePool implements cloudapi.BalancerWriter.
 func (c *Client) CreatePool(ctx context.Context, balancerID string, desired tree.Pool) (tree.Pool, error) {
 	wanted := newPool(desired)
 	wanted["loadbalancer_id"] = balancerID
@@ -171,7 +171,7 @@ func (c *Client) CreatePool(ctx context.Context, balancerID string, desired tree
 	return said.Pool.toTree(balancerID), nil
 }
 
-// UpdatePool implements cloudapi.PoolWriter.
+// UpdatePool implements cloudapi.BalancerWriter.
 func (c *Client) UpdatePool(ctx context.Context, id string, change cloudapi.PoolChange) error {
 	wanted := body{}
 	setTo(wanted, "name", change.Name)
@@ -201,7 +201,7 @@ func (c *Client) setTLSDefaults(ctx context.Context, wanted body) error {
 	return nil
 }
 
-// DeletePool implements cloudapi.PoolWriter.
+// DeletePool implements cloudapi.BalancerWriter.
 func (c *Client) DeletePool(ctx context.Context, id string) error {
 	return c.sendOctavia(ctx, session.Request{Op: opPoolDelete, Path: []string{"lbaas", "pools", id}})
 }

@@ -38,7 +38,7 @@ func (w *testCloud) wholeTree(ref string) tree.Balancer {
 	member := func(address string, weight int) tree.Member {
 		return tree.Member{
 			Target: tree.Target{Address: address, Port: 30080}, Name: "node-" + address, SubnetID: &subnet,
-			Weight: &weight, MonitorPort: new(30999), Backup: new(false), AdminUp: new(true),
+			Weight: &weight, MonitorPort: new(30999),
 		}
 	}
 	return tree.Balancer{

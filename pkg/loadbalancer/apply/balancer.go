@@ -29,7 +29,7 @@ func (r *run) applyOctavia(ctx context.Context, s step.Step, pool string) error 
 		return r.createBalancer(ctx, s.Desired)
 	case plan.UpdateLoadBalancer:
 		err := r.changed(r.Cloud.UpdateLoadBalancer(ctx, s.ID, cloudapi.BalancerChange{
-			Name: s.Name, Description: s.Description, Tags: s.Tags, VIPSecurityGroupIDs: s.VIPSecurityGroupIDs, AdminUp: s.AdminUp,
+			Name: s.Name, Description: s.Description, Tags: s.Tags, VIPSecurityGroupIDs: s.VIPSecurityGroupIDs,
 		}))
 		if err == nil { // its provider may write the fields
 			err = r.await(ctx)

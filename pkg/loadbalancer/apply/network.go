@@ -32,7 +32,7 @@ func (r *run) applyAddress(ctx context.Context, s step.Step) error {
 		if vip.PortID == "" || id == "" {
 			return ErrOutdated
 		}
-		return r.unreachable(r.updateFloatingIP(ctx, id, &vip, s.Description), s.NetworkID)
+		return r.unreachable(r.updateFloatingIP(ctx, id, &vip, nil), s.NetworkID)
 	case plan.DetachFloatingIP:
 		return r.updateFloatingIP(ctx, s.ID, &tree.VIP{}, nil)
 	case plan.DescribeFloatingIP:

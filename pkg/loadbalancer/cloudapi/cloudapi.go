@@ -55,7 +55,7 @@ type BalancerQuery struct {
 	StatusOnly bool
 }
 
-// BalancerWriter creates, changes and deletes whole load balancers.
+// BalancerWriter creates, changes and deletes load balancers and their parts.
 type BalancerWriter interface {
 	// CreateLoadBalancer creates the whole tree in one call. The result has the ids that Octavia returns, including the
 	// VIP's port and address.
@@ -65,35 +65,13 @@ type BalancerWriter interface {
 	DeleteLoadBalancer(ctx context.Context, id string, cascade bool) error
 	// FailoverLoadBalancer replaces its backing resources, such as amphorae; usually admin only.
 	FailoverLoadBalancer(ctx context.Context, id string) error
-}
 
-// BalancerChange is an update of a load balancer; nil leaves a field.
-type BalancerChange struct {
-	Name, Description   *string
-	Tags                []string
-	VIPSecurityGroupIDs []string
-	AdminUp             *bool
-}
-
-// ListenerWriter changes listeners.
-type ListenerWriter interface {
 	// CreateListener creates a listener over an existing pool ("": none).
 	CreateListener(ctx context.Context, balancerID, poolID string, desired tree.Listener) (tree.Listener, error)
 	// UpdateListener writes settings, tags and default pool where not nil.
 	UpdateListener(ctx context.Context, id string, change ListenerChange) error
 	DeleteListener(ctx context.Context, id string) error
-}
 
-// ListenerChange is an update of a listener; nil leaves a field.
-type ListenerChange struct {
-	Settings tree.ListenerSettings
-	Name     *string
-	Tags     []string
-	PoolID   *string
-}
-
-// PoolWriter changes pools, their members and monitors.
-type PoolWriter interface {
 	// CreatePool creates an empty pool on the load balancer.
 	CreatePool(ctx context.Context, balancerID string, desired tree.Pool) (tree.Pool, error)
 	UpdatePool(ctx context.Context, id string, change PoolChange) error
@@ -108,6 +86,21 @@ type PoolWriter interface {
 	CreateMonitor(ctx context.Context, poolID string, desired tree.Monitor) (tree.Monitor, error)
 	UpdateMonitor(ctx context.Context, id string, change tree.Monitor) error
 	DeleteMonitor(ctx context.Context, id string) error
+}
+
+// BalancerChange is an update of a load balancer; nil leaves a field.
+type BalancerChange struct {
+	Name, Description   *string
+	Tags                []string
+	VIPSecurityGroupIDs []string
+}
+
+// ListenerChange is an update of a listener; nil leaves a field.
+type ListenerChange struct {
+	Settings tree.ListenerSettings
+	Name     *string
+	Tags     []string
+	PoolID   *string
 }
 
 // PoolChange is an update of a pool; nil leaves a field.
@@ -162,8 +155,6 @@ type Groups interface {
 type Cloud interface {
 	Balancers
 	BalancerWriter
-	ListenerWriter
-	PoolWriter
 	Addresses
 	Groups
 }

@@ -126,7 +126,6 @@ func (v *view) changeBalancer() []step.Step {
 			update.Name = &want.Name
 			d.add("name")
 		}
-		update.AdminUp = changed(&d, "admin_state_up", want.AdminUp, b.AdminUp)
 		update.VIPSecurityGroupIDs = changedSet(&d, "security groups of the VIP", want.VIPSecurityGroupIDs, b.VIPSecurityGroupIDs)
 	}
 	if d.none() {

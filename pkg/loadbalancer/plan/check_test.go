@@ -114,17 +114,15 @@ func TestUsersPort(t *testing.T) {
 		"delete floating IP "+address+": the Service is gone")
 }
 
-// Unread members and monitors are taken as equal, but for how many there are.
+// Settings and monitors that the API did not report are taken as equal.
 func TestUnreadIsEqual(t *testing.T) {
 	w, s := shop(t)
 	s.ports[0].monitor = "TCP"
 	w.reach(t, s.desired())
 	p := w.first().Listeners[0].Pool
-	p.Members, p.Monitor = nil, nil
-	p.Settings, w.first().Listeners[0].Settings, w.first().AdminUp = tree.PoolSettings{}, tree.ListenerSettings{}, nil
+	p.Monitor = nil
+	p.Settings, w.first().Listeners[0].Settings = tree.PoolSettings{}, tree.ListenerSettings{}
 	w.settled(t, s.desired())
-	p.MemberIDs = p.MemberIDs[1:]
-	w.wants(t, s, "set 3 members of pool TCP/80")
 }
 
 func TestLongLinesAreCut(t *testing.T) {

@@ -54,7 +54,7 @@ func (w *cloudModel) applyAddress(s step.Step) (bool, error) {
 		if id == "" {
 			id = w.made.address
 		}
-		return true, w.attach(id, s.Description)
+		return true, w.attach(id)
 	case plan.DetachFloatingIP:
 		f := w.address(s.ID)
 		if f == nil || f.PortID == "" {
@@ -92,10 +92,10 @@ func (w *cloudModel) createAddress(s plan.CreateFloatingIP) error {
 	if s.Unattached {
 		return nil
 	}
-	return w.attach(f.ID, nil)
+	return w.attach(f.ID)
 }
 
-func (w *cloudModel) attach(id string, description *string) error {
+func (w *cloudModel) attach(id string) error {
 	vip, err := w.vip()
 	f := w.address(id)
 	if err != nil || f == nil {
@@ -107,7 +107,6 @@ func (w *cloudModel) attach(id string, description *string) error {
 		}
 	}
 	f.PortID, f.FixedIP = vip.PortID, vip.Address
-	set(&f.Description, description)
 	return nil
 }
 

@@ -1,7 +1,6 @@
 package plan_test
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -101,9 +100,6 @@ func (w *cloudModel) applyBalancer(s step.Step) (bool, error) {
 		}
 		if s.VIPSecurityGroupIDs != nil {
 			b.VIPSecurityGroupIDs = s.VIPSecurityGroupIDs
-		}
-		if s.AdminUp != nil {
-			b.AdminUp = s.AdminUp
 		}
 		return true, nil
 	case plan.FailoverLoadBalancer:
@@ -206,7 +202,7 @@ var takes = map[tree.Protocol][]tree.Protocol{
 func (w *cloudModel) applyListener(s step.Step) (bool, error) {
 	switch s := s.(type) {
 	case plan.CreateListener:
-		b, err := w.mutable(cmp.Or(s.Balancer, w.made.balancer))
+		b, err := w.mutable(w.made.balancer)
 		if err != nil {
 			return true, err
 		}
@@ -310,7 +306,7 @@ func (w *cloudModel) pool(ref plan.PoolRef) (*tree.Balancer, *tree.Pool) {
 func (w *cloudModel) applyPool(s step.Step) (bool, error) {
 	switch s := s.(type) {
 	case plan.CreatePool:
-		b, err := w.mutable(cmp.Or(s.Balancer, w.made.balancer))
+		b, err := w.mutable(w.made.balancer)
 		if err != nil {
 			return true, err
 		}

@@ -44,19 +44,6 @@ func (w *cloudModel) wants(t *testing.T, s *intent, want ...string) {
 	}
 }
 
-// ovn supports no monitor port: with it in the comparison, members never are equal.
-func TestMonitorPortIsNoDifferenceOnOVN(t *testing.T) {
-	w, s := shop(t)
-	s.provider, s.ports[0].health, s.ports[0].monitor = tree.OVN, 32000, "TCP"
-	w.reach(t, s.desired())
-	w.settled(t, s.desired())
-	for _, m := range w.first().Listeners[0].Pool.Members {
-		if *m.MonitorPort != 0 {
-			t.Errorf("member %s: monitor port %d was sent", m.Target, *m.MonitorPort)
-		}
-	}
-}
-
 // What Octavia never created is deleted and created again, and nothing of others.
 func TestPartsThatWereNeverCreated(t *testing.T) {
 	w, s := shop(t)

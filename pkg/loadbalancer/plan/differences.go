@@ -17,9 +17,14 @@ func (d *differences) none() bool { return len(d.names) == 0 }
 
 func (d *differences) why() string { return strings.Join(d.names, ", ") }
 
+// differ reports whether both values are known and differ.
+func differ[T comparable](desired, actual *T) bool {
+	return desired != nil && actual != nil && *desired != *actual
+}
+
 // changed is the desired value if both are known and differ, else nil.
 func changed[T comparable](d *differences, name string, desired, actual *T) *T {
-	if desired == nil || actual == nil || *desired == *actual {
+	if !differ(desired, actual) {
 		return nil
 	}
 	d.add(name)
@@ -46,7 +51,6 @@ func changedSet(d *differences, name string, desired, actual []string) []string 
 // listenerChange is what to write so that actual becomes desired.
 func listenerChange(d *differences, desired, actual *tree.ListenerSettings) tree.ListenerSettings {
 	c := tree.ListenerSettings{
-		AdminUp:                changed(d, "admin_state_up", desired.AdminUp, actual.AdminUp),
 		ConnectionLimit:        changed(d, "connection limit", desired.ConnectionLimit, actual.ConnectionLimit),
 		TimeoutClientData:      changed(d, "client timeout", desired.TimeoutClientData, actual.TimeoutClientData),
 		TimeoutMemberConnect:   changed(d, "member connect timeout", desired.TimeoutMemberConnect, actual.TimeoutMemberConnect),
@@ -70,7 +74,6 @@ func listenerChange(d *differences, desired, actual *tree.ListenerSettings) tree
 // poolChange is what to write so that actual becomes desired.
 func poolChange(d *differences, desired, actual *tree.PoolSettings) tree.PoolSettings {
 	return tree.PoolSettings{
-		AdminUp:     changed(d, "admin_state_up", desired.AdminUp, actual.AdminUp),
 		Method:      changed(d, "method", desired.Method, actual.Method),
 		Persistence: changed(d, "session persistence", desired.Persistence, actual.Persistence),
 		TLSEnabled:  changed(d, "TLS to members", desired.TLSEnabled, actual.TLSEnabled),

@@ -14,7 +14,6 @@ import (
 var disturbances = map[string]func(*cloudModel, *tree.Balancer, int){
 	"balancer to ERROR":  func(_ *cloudModel, b *tree.Balancer, _ int) { b.Provisioning = tree.Failed },
 	"balancer tags gone": func(_ *cloudModel, b *tree.Balancer, _ int) { b.Tags = []string{blue.Tag()} },
-	"balancer off":       func(_ *cloudModel, b *tree.Balancer, _ int) { b.AdminUp = new(false) },
 	"balancer deleted out of band": func(w *cloudModel, b *tree.Balancer, _ int) {
 		// An address of openstack-cloud-controller-manager would lose its only proof
 		// with its load balancer.

@@ -51,7 +51,7 @@ func (v *view) followNodes() []step.Step {
 // keepSettings returns the wanted members with the monitor port, name and subnet of
 // the existing ones: only the weight of a member may change.
 func keepSettings(want, have []tree.Member) []tree.Member {
-	want, have = slices.Clone(want), sortedMembers(have)
+	want = slices.Clone(want)
 	for i := range want {
 		if len(have) > 0 && want[i].MonitorPort != nil {
 			want[i].MonitorPort = have[0].MonitorPort
@@ -106,7 +106,7 @@ func (v *view) closeListeners() []step.Step {
 // closeRules writes the rules of the managed group, which are the source ranges where the provider keeps the clients'
 // addresses. Those of ports that the Service no longer has stay.
 func (v *view) closeRules() []step.Step {
-	group := v.keptGroup()
+	group := v.managedGroups().keep
 	if group == nil {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
 
 	"underlay/internal/owner"
 	"underlay/internal/step"
@@ -14,17 +15,24 @@ import (
 // managedGroups are the security groups of one Service.
 type managedGroups struct {
 	own []*tree.SecurityGroup
-	// keep is the one to keep using, or nil.
+	// keep is the one to keep using; nil if none exists, none is wanted, or all are of a kind (stateful or stateless)
+	// that their ports do not accept.
 	keep *tree.SecurityGroup
 	// ports are the IDs of the ports that are to carry it.
 	ports sets.Set[string]
 }
 
 func (v *view) managedGroups() managedGroups {
-	m := managedGroups{keep: v.keptGroup()}
-	m.own = slices.DeleteFunc(pointers(v.actual.SecurityGroups), func(g *tree.SecurityGroup) bool { return !v.ownGroup(g) })
-	if intent := v.desired.SecurityGroup; intent != nil {
-		m.ports = sets.New(intent.PortIDs...)
+	m := managedGroups{own: slices.DeleteFunc(pointers(v.actual.SecurityGroups), func(g *tree.SecurityGroup) bool { return !v.ownGroup(g) })}
+	intent := v.desired.SecurityGroup
+	if intent == nil {
+		return m
+	}
+	m.ports = sets.New(intent.PortIDs...)
+	for _, g := range m.own {
+		if !differ(intent.Stateless, &g.Stateless) && (m.keep == nil || v.groupRank(g) > v.groupRank(m.keep)) {
+			m.keep = g
+		}
 	}
 	return m
 }
@@ -40,8 +48,7 @@ func (v *view) ensureSecurityGroup() []step.Step {
 	groups := v.managedGroups()
 	ref, lacking := GroupRef{}, sets.New(intent.Rules...)
 	if groups.keep == nil {
-		stateless := intent.Stateless != nil && *intent.Stateless
-		steps = append(steps, CreateSecurityGroup{Name: intent.Name, Description: intent.Description, Stateless: stateless})
+		steps = append(steps, CreateSecurityGroup{Name: intent.Name, Description: intent.Description, Stateless: ptr.Deref(intent.Stateless, false)})
 	} else {
 		ref.ID = groups.keep.ID
 		for i := range groups.keep.Rules {
@@ -124,23 +131,7 @@ func (v *view) dropRules(group *tree.SecurityGroup) []step.Step {
 	return steps
 }
 
-// keptGroup returns the group to keep using; nil if none exists, none is wanted, or all are of a kind (stateful or
-// stateless) that their ports do not accept. Of several, it picks the one on most ports, then the one with most rules.
-func (v *view) keptGroup() *tree.SecurityGroup {
-	if v.desired.SecurityGroup == nil {
-		return nil
-	}
-	var keep *tree.SecurityGroup
-	for i := range v.actual.SecurityGroups {
-		g := &v.actual.SecurityGroups[i]
-		fits := v.desired.SecurityGroup.Stateless == nil || *v.desired.SecurityGroup.Stateless == g.Stateless
-		if fits && v.ownGroup(g) && (keep == nil || v.groupRank(g) > v.groupRank(keep)) {
-			keep = g
-		}
-	}
-	return keep
-}
-
+// groupRank is highest for the group on most ports, then for the one with most rules.
 func (v *view) groupRank(g *tree.SecurityGroup) int {
 	worth := len(g.Rules)
 	for i := range v.actual.Ports {
@@ -157,4 +148,42 @@ func (v *view) ownGroup(g *tree.SecurityGroup) bool {
 	uid := owner.DescribedCluster(g.Description)
 	return (uid == "" || uid == v.desired.Cluster.UID) && g.Name == owner.SecurityGroupName(v.desired.Service) ||
 		v.desired.Cluster.CreatedSecurityGroup(v.desired.Service, g.Description)
+}
+
+// MatchGroups makes the managed group stateful or stateless to match the groups on its ports: Neutron allows no port to
+// have both kinds (neutron/db/securitygroups_db.py, _validate_sgs_for_port). If the ports differ, the group follows the
+// majority; the others are taken out of intent, and returned. all are the groups of the project.
+func MatchGroups(intent *tree.DesiredSecurityGroup, actual *tree.Actual, all []*tree.SecurityGroup) (leftOut []string) {
+	ours := func(id string) bool {
+		return slices.ContainsFunc(actual.SecurityGroups, func(g tree.SecurityGroup) bool { return g.ID == id })
+	}
+	ports := slices.DeleteFunc(slices.Clone(actual.Ports), func(p tree.Port) bool { // those that are to carry it
+		_, wanted := slices.BinarySearch(intent.PortIDs, p.ID)
+		return !wanted || !p.PortSecurity
+	})
+	if !slices.ContainsFunc(ports, func(p tree.Port) bool { return !slices.ContainsFunc(p.SecurityGroupIDs, ours) }) {
+		return nil
+	}
+	kinds := make(map[string]bool, len(all))
+	for _, g := range all {
+		if !ours(g.ID) {
+			kinds[g.ID] = g.Stateless
+		}
+	}
+	of := map[bool][]string{} // ports by whether their groups are stateless
+	for _, p := range ports {
+		for _, id := range p.SecurityGroupIDs {
+			if stateless, known := kinds[id]; known {
+				of[stateless] = append(of[stateless], p.ID)
+				break
+			}
+		}
+	}
+	if len(of) == 0 {
+		return nil
+	}
+	stateless := len(of[true]) > len(of[false])
+	intent.Stateless, leftOut = &stateless, of[!stateless]
+	intent.PortIDs = slices.DeleteFunc(slices.Clone(intent.PortIDs), func(id string) bool { return slices.Contains(leftOut, id) })
+	return leftOut
 }

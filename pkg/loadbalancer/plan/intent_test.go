@@ -59,11 +59,12 @@ func (w *intent) desired() tree.Desired {
 	}
 	d.Balancer = tree.Balancer{
 		Name: name, Description: blue.BalancerDescription(w.service), VIP: tree.VIP{SubnetID: "subnet", PortID: w.vipPort},
-		Listeners: []tree.Listener{}, AdminUp: new(true),
+		Listeners: []tree.Listener{},
 	}
 	for i, p := range w.ports {
 		d.Balancer.Listeners = append(d.Balancer.Listeners, w.listener(i, p))
 	}
+	sortParts(&d.Balancer)
 	d.PortDescription = w.portText
 	if w.external {
 		d.FloatingIP = &tree.DesiredFloatingIP{NetworkID: "public", Address: w.address,
@@ -79,7 +80,7 @@ func (w *intent) listener(i int, p wantedPort) tree.Listener {
 	name := blue.BalancerName(w.service)
 	l := tree.Listener{
 		Name: owner.PartName("listener", i, name), Protocol: p.listener, Port: p.port,
-		Settings: tree.ListenerSettings{AdminUp: new(true), ConnectionLimit: new(-1), AllowedCIDRs: p.cidrs, InsertHeaders: p.headers},
+		Settings: tree.ListenerSettings{ConnectionLimit: new(-1), AllowedCIDRs: p.cidrs, InsertHeaders: p.headers},
 	}
 	var tags []string
 	if !w.old {
@@ -90,7 +91,7 @@ func (w *intent) listener(i int, p wantedPort) tree.Listener {
 		return l
 	}
 	pool := &tree.Pool{Name: owner.PartName("pool", i, name), Tags: tags, Protocol: p.pool,
-		Settings: tree.PoolSettings{AdminUp: new(true), Method: new("ROUND_ROBIN"), Persistence: &tree.Persistence{}}, Members: []tree.Member{}}
+		Settings: tree.PoolSettings{Method: new("ROUND_ROBIN"), Persistence: &tree.Persistence{}}, Members: []tree.Member{}}
 	if p.sticky {
 		pool.Settings.Persistence = &tree.Persistence{Type: "SOURCE_IP"}
 	}
@@ -103,7 +104,9 @@ func (w *intent) listener(i int, p wantedPort) tree.Listener {
 		if p.nodePort == 0 {
 			continue // a Service without NodePorts has empty pools
 		}
-		m.MonitorPort = new(p.health)
+		if w.provider != tree.OVN {
+			m.MonitorPort = new(p.health)
+		}
 		pool.Members = append(pool.Members, m)
 	}
 	if p.monitor != "" {

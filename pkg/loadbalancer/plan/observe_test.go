@@ -34,6 +34,7 @@ func (w *cloudModel) observe(d tree.Desired) tree.Actual {
 	now := w.copied()
 	for i := range now.balancers {
 		b := &now.balancers[i]
+		sortParts(b)
 		switch uid := markOf(b); {
 		case d.Shared != "" && b.ID == d.Shared:
 			a.Balancer, a.Owned = b, b.Name == d.BalancerName && uid == d.Cluster.UID
@@ -62,6 +63,14 @@ func (w *cloudModel) observe(d tree.Desired) tree.Actual {
 	}
 	a.Ports = now.ports
 	return a
+}
+
+// sortParts sorts listeners and members, as the packages spec and inventory do.
+func sortParts(b *tree.Balancer) {
+	slices.SortFunc(b.Listeners, func(x, y tree.Listener) int { return x.Key().Compare(y.Key()) })
+	for _, p := range b.AllPools() {
+		slices.SortFunc(p.Members, func(x, y tree.Member) int { return x.Compare(y.Target) })
+	}
 }
 
 func markOf(b *tree.Balancer) string {

@@ -23,8 +23,8 @@ func (v *view) ensurePool(want *tree.Listener) ([]step.Step, *PoolRef) {
 	ref := PoolRef{Key: key}
 	empty := *want.Pool
 	empty.Members, empty.Monitor = nil, nil
-	steps := []step.Step{CreatePool{Balancer: v.balancer.ID, Label: v.label(), Key: key, Desired: empty}}
-	steps = append(steps, setMembers(ref, want.Pool.Members, &tree.Pool{Members: []tree.Member{}}, "")...)
+	steps := []step.Step{CreatePool{Label: v.label(), Key: key, Desired: empty}}
+	steps = append(steps, setMembers(ref, want.Pool.Members, &tree.Pool{}, "")...)
 	if want.Pool.Monitor != nil {
 		steps = append(steps, CreateMonitor{Pool: ref, Desired: *want.Pool.Monitor})
 	}
@@ -99,7 +99,7 @@ func (v *view) updateMonitor(ref PoolRef, want, at *tree.Monitor) []step.Step {
 
 // withCurrentSubnets are the wanted members, each in the subnet that it has.
 func withCurrentSubnets(want, have []tree.Member) []tree.Member {
-	want, have = slices.Clone(want), sortedMembers(have)
+	want = slices.Clone(want)
 	for i := range want {
 		if at := memberAt(have, want[i].Target); at != nil {
 			want[i].SubnetID = at.SubnetID
@@ -138,36 +138,28 @@ func (v *view) keyOf(p *tree.Pool) tree.Key {
 // unused one from an interrupted change. Protocols never change in place, so
 // only a pool of the right one will do.
 func (v *view) assignPools() {
-	for i := range v.desired.Balancer.Listeners {
-		want := &v.desired.Balancer.Listeners[i]
-		if at := v.balancer.Listener(want.Key()); at != nil && v.usable(at) {
-			v.assign(want, at.Pool)
-		}
-	}
 	idle := v.idlePools()
 	for i := range v.desired.Balancer.Listeners {
 		want := &v.desired.Balancer.Listeners[i]
-		if want.Pool == nil {
+		at := v.balancer.Listener(want.Key())
+		if want.Pool == nil || at != nil && !v.usable(at) {
 			continue
 		}
-		for _, p := range idle[want.Pool.Name] {
-			if at := v.balancer.Listener(want.Key()); at == nil || v.usable(at) {
-				v.assign(want, p)
-			}
+		candidates := idle[want.Pool.Name]
+		if at != nil && at.Pool != nil {
+			candidates = append([]*tree.Pool{at.Pool}, candidates...)
+		}
+		if i := slices.IndexFunc(candidates, func(p *tree.Pool) bool { return v.assignable(p, want) }); i >= 0 && v.assigned[want.Key()] == nil {
+			v.assigned[want.Key()], v.assignedIDs[candidates[i].ID] = candidates[i], true
 		}
 	}
 }
 
-// assign lets a listener keep a pool. One whose health monitor was never created is replaced with
-// it: to delete that monitor alone leaves the load balancer in PENDING_UPDATE forever
+// assignable reports whether a listener may keep or get a pool. One whose health monitor was never created is replaced
+// with it: to delete that monitor alone leaves the load balancer in PENDING_UPDATE forever
 // (ovn_octavia_provider/helper.py, hm_delete).
-func (v *view) assign(want *tree.Listener, p *tree.Pool) {
-	if want.Pool == nil || p == nil || v.assigned[want.Key()] != nil || v.assignedIDs[p.ID] || v.neverCreated(p.ID) || v.neverCreated(p.MonitorID) {
-		return
-	}
-	if p.Protocol == want.Pool.Protocol && v.ownsPool(p) {
-		v.assigned[want.Key()], v.assignedIDs[p.ID] = p, true
-	}
+func (v *view) assignable(p *tree.Pool, want *tree.Listener) bool {
+	return p.Protocol == want.Pool.Protocol && v.ownsPool(p) && !v.assignedIDs[p.ID] && !v.neverCreated(p.ID) && !v.neverCreated(p.MonitorID)
 }
 
 // idlePools are those that are no listener's default pool, by name, the fullest first.

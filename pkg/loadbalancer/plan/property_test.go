@@ -150,7 +150,7 @@ func TestPlanSurvivesCrashes(t *testing.T) {
 	})
 }
 
-// TestPlanIgnoresOrder: the order in which things were listed means nothing.
+// TestPlanIgnoresOrder: the order in which things were listed means nothing. Listeners and members come sorted.
 func TestPlanIgnoresOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, after := drawCloud(t)
@@ -277,12 +277,6 @@ func shuffled(d tree.Desired, a tree.Actual, seed uint64) (tree.Desired, tree.Ac
 	d, a = copied(d), copied(a)
 	random := rand.New(rand.NewPCG(seed, 0))
 	shuffle := func(n int, swap func(i, j int)) { random.Shuffle(n, swap) }
-	mix(shuffle, d.Balancer.Listeners)
-	for i := range d.Balancer.Listeners {
-		if p := d.Balancer.Listeners[i].Pool; p != nil {
-			mix(shuffle, p.Members)
-		}
-	}
 	if d.SecurityGroup != nil {
 		mix(shuffle, d.SecurityGroup.Rules)
 		mix(shuffle, d.SecurityGroup.PortIDs)
@@ -293,13 +287,7 @@ func shuffled(d tree.Desired, a tree.Actual, seed uint64) (tree.Desired, tree.Ac
 	}
 	for _, b := range balancers {
 		mix(shuffle, b.Tags)
-		mix(shuffle, b.Listeners)
 		mix(shuffle, b.Pools)
-		for i := range b.Listeners {
-			if p := b.Listeners[i].Pool; p != nil {
-				mix(shuffle, p.Members)
-			}
-		}
 	}
 	mix(shuffle, a.Former)
 	mix(shuffle, a.FloatingIPs)

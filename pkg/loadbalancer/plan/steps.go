@@ -1,6 +1,10 @@
 package plan
 
-import "underlay/pkg/loadbalancer/tree"
+import (
+	"slices"
+
+	"underlay/pkg/loadbalancer/tree"
+)
 
 // The steps, each one API call. They refer to what does not exist yet by key or name, never by a future id: PoolRef and
 // GroupRef.
@@ -18,8 +22,7 @@ type GroupRef struct{ ID string }
 
 // Steps on load balancers.
 type (
-	// CreateLoadBalancer creates the load balancer with what is in Desired. Parts that follow in the same plan have
-	// Balancer "".
+	// CreateLoadBalancer creates the load balancer with what is in Desired.
 	CreateLoadBalancer struct {
 		Desired tree.Balancer
 		// Why names the load balancer that it replaces; "" for none.
@@ -31,7 +34,6 @@ type (
 		Name, Description   *string
 		Tags                []string
 		VIPSecurityGroupIDs []string
-		AdminUp             *bool
 		Why                 string
 	}
 	// DeleteLoadBalancer deletes it, with everything on it when Cascade.
@@ -52,10 +54,9 @@ type (
 type (
 	// CreateListener creates a listener over Pool (nil: none).
 	CreateListener struct {
-		// Balancer is the load balancer's id, Label its name.
-		Balancer, Label string
-		Desired         tree.Listener
-		Pool            *PoolRef
+		Label   string // of the load balancer
+		Desired tree.Listener
+		Pool    *PoolRef
 	}
 	// UpdateListener writes what is not nil.
 	UpdateListener struct {
@@ -82,10 +83,9 @@ type (
 type (
 	// CreatePool creates an empty pool for the listener at Key.
 	CreatePool struct {
-		// Balancer is the load balancer's id, Label its name.
-		Balancer, Label string
-		Key             tree.Key
-		Desired         tree.Pool
+		Label   string // of the load balancer
+		Key     tree.Key
+		Desired tree.Pool
 	}
 	// UpdatePool writes what is not nil.
 	UpdatePool struct {
@@ -134,13 +134,8 @@ type (
 		Intent     tree.DesiredFloatingIP
 		Unattached bool
 	}
-	// AttachFloatingIP attaches an existing floating IP to the VIP port, and writes Description if not nil. ID is ""
-	// for the one that this plan creates.
-	AttachFloatingIP struct {
-		ID, Address, NetworkID string
-
-		Description *string
-	}
+	// AttachFloatingIP attaches an existing floating IP to the VIP port. ID is "" for the one that this plan creates.
+	AttachFloatingIP struct{ ID, Address, NetworkID string }
 	// DetachFloatingIP detaches it from its port.
 	DetachFloatingIP struct{ ID, Address, Why string }
 	// DescribeFloatingIP writes its description.
@@ -181,3 +176,13 @@ type (
 	// DescribePort writes the description of the VIP port; PortID is "" for the load balancer that this plan creates.
 	DescribePort struct{ PortID, Description string }
 )
+
+// Groups is the list of groups that the port is to carry, id being the one that
+// Add stands for: the observed ones in their order, without Remove.
+func (s SetPortGroups) Groups(id string) []string {
+	groups := slices.DeleteFunc(slices.Clone(s.GroupIDs), func(g string) bool { return slices.Contains(s.Remove, g) })
+	if s.Add != nil && !slices.Contains(groups, id) {
+		groups = append(groups, id)
+	}
+	return groups
+}

@@ -10,12 +10,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// view combines the desired and the actual state of one Service, sorted, and
-// knows the owner of each part.
+// view combines the desired and the actual state of one Service, and knows the owner of each part.
 type view struct {
 	desired tree.Desired
 	actual  tree.Actual
-	// balancer is nil where there is none to work with; going is one that is being deleted, whose VIP port may still
+	// balancer is nil where there is none to work with; deleting is one that is being deleted, whose VIP port may still
 	// exist.
 	balancer, deleting *tree.Balancer
 	// names are those under which parts of the load balancer are this Service's.
@@ -45,7 +44,7 @@ func newView(desired tree.Desired, actual tree.Actual) *view {
 		v.deleting = b
 		return v
 	}
-	v.balancer = sortedBalancer(b)
+	v.balancer = b
 	if actual.Owned && v.desired.Service.MatchesBalancerName(b.Name) {
 		v.names = append(v.names, b.Name)
 	}
@@ -59,57 +58,14 @@ func newView(desired tree.Desired, actual tree.Actual) *view {
 	return v
 }
 
-// sort sorts copies of the lists; the input is not changed.
+// sort sorts copies of the lists whose order is the cloud's. Listeners and members are sorted already.
 func (v *view) sort() {
-	d, a := &v.desired, &v.actual
-	d.Balancer.Listeners = slices.Clone(d.Balancer.Listeners)
-	for i := range d.Balancer.Listeners {
-		l := &d.Balancer.Listeners[i]
-		if l.Pool != nil {
-			pool := *l.Pool
-			pool.Members = v.sendable(pool.Members)
-			l.Pool = &pool
-		}
-	}
-	slices.SortFunc(d.Balancer.Listeners, compareListeners)
+	a := &v.actual
 	a.FloatingIPs = slices.SortedFunc(slices.Values(a.FloatingIPs), func(x, y tree.FloatingIP) int { return cmp.Compare(x.ID, y.ID) })
 	a.SecurityGroups = slices.SortedFunc(slices.Values(a.SecurityGroups), func(x, y tree.SecurityGroup) int { return cmp.Compare(x.ID, y.ID) })
 	a.Ports = slices.Clone(a.Ports)
 	slices.SortFunc(a.Ports, func(x, y tree.Port) int { return cmp.Compare(x.ID, y.ID) })
 	a.Former = slices.SortedFunc(slices.Values(a.Former), func(x, y tree.Balancer) int { return cmp.Compare(x.ID, y.ID) })
-}
-
-// sendable sorts members and drops what the provider cannot do.
-func (v *view) sendable(members []tree.Member) []tree.Member {
-	members = sortedMembers(members)
-	if !v.desired.Capabilities.Has(tree.MonitorPort) {
-		members = slices.Clone(members)
-		for i := range members {
-			members[i].MonitorPort = nil
-		}
-	}
-	return members
-}
-
-// sortedMembers returns the list itself if it is sorted, else a sorted copy.
-func sortedMembers(members []tree.Member) []tree.Member {
-	for i := 1; i < len(members); i++ {
-		if members[i].Compare(members[i-1].Target) < 0 {
-			return slices.SortedFunc(slices.Values(members), func(x, y tree.Member) int { return x.Compare(y.Target) })
-		}
-	}
-	return members
-}
-
-func sortedBalancer(b *tree.Balancer) *tree.Balancer {
-	sorted := *b
-	sorted.Listeners = slices.Clone(b.Listeners)
-	slices.SortFunc(sorted.Listeners, compareListeners)
-	return &sorted
-}
-
-func compareListeners(x, y tree.Listener) int {
-	return cmp.Or(x.Key().Compare(y.Key()), cmp.Compare(x.ID, y.ID))
 }
 
 // collectPools gathers every pool once, and the listeners that use it.
@@ -157,6 +113,4 @@ func (v *view) vipPort() string {
 }
 
 // label is the name of the load balancer in texts.
-func (v *view) label() string { return label(v.balancer) }
-
-func label(b *tree.Balancer) string { return cmp.Or(b.Name, b.ID) }
+func (v *view) label() string { return cmp.Or(v.balancer.Name, v.balancer.ID) }

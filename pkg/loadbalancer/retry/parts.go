@@ -52,7 +52,7 @@ func (m *Memory) Watch(b *tree.Balancer) (p Parts) {
 		case age < partLimit:
 		case failed:
 			p.Suspect = b.Provider != tree.OVN
-		case part.Provisioning == tree.PendingCreate && part.Kind != tree.MemberPart:
+		case part.Provisioning == tree.PendingCreate && !part.IsMember:
 			p.NeverCreated = append(p.NeverCreated, part.ID)
 		}
 	}

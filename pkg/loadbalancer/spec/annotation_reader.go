@@ -29,11 +29,9 @@ const (
 
 // reader reads the annotations of one Service and collects what is wrong with them.
 type reader struct {
-	texts    map[string]string
-	problems []Problem
-	ports    portIndex
-	// asked are the names that were looked for.
-	asked map[string]bool
+	problems
+	texts map[string]string
+	ports portIndex
 	// lastApplied is the record of the last reconcile.
 	lastApplied lastApplied
 }
@@ -54,10 +52,6 @@ type setting[T any] struct {
 }
 
 func (r *reader) service() scope { return scope{reader: r} }
-
-func (r *reader) reject(key, value, message, advice string) {
-	r.problems = append(r.problems, Problem{Key: key, Value: value, Message: message, Advice: advice})
-}
 
 // screen trims the annotations, and rejects those that are too long for the cloud or for LoadBalancerSettings, or that
 // cloud.conf forbids. They count as unset from here on: not even the members of an existing load balancer may follow
@@ -93,7 +87,6 @@ func (r *reader) has(a Annotation, key string) bool {
 
 // text reads free text; an empty value counts as set, and means none.
 func (s scope) text(name, defaultValue string) setting[string] {
-	s.asked[name] = true
 	a := declared[name]
 	for _, token := range s.tokens {
 		if key := portPrefix + token + "." + name; a.PerPort && s.has(a, key) {

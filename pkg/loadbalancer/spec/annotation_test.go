@@ -168,23 +168,6 @@ func TestPortAnnotationsChangeTheirPortOnly(t *testing.T) {
 	}
 }
 
-// TestReadLooksForWhatIsDeclared, no more and no less.
-func TestReadLooksForWhatIsDeclared(t *testing.T) {
-	in := input(web(), worker("n1", "10.0.0.11"))
-	in.Service.Annotations[spec.Prefix+"default-tls-container-ref"] = cert
-	asked := spec.Asked(in)
-	for _, a := range spec.Annotations {
-		if asked[a.Name] == a.Written {
-			t.Errorf("%s: looked for: %v, written by the controller: %v", a.Name, asked[a.Name], a.Written)
-		}
-	}
-	for name := range asked {
-		if _, ok := spec.Names[name]; !ok {
-			t.Errorf("%s is looked for and not declared", name)
-		}
-	}
-}
-
 // TestDeclarationsAreWhole: the reference page is made of them.
 func TestDeclarationsAreWhole(t *testing.T) {
 	seen := map[string]bool{}

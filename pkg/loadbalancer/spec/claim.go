@@ -77,10 +77,8 @@ func (intent Intent) WithoutKnownAddresses() Intent {
 // returned unchanged, and "" where there is none.
 func BalancerID(service *v1.Service) string {
 	text := strings.TrimSpace(service.Annotations[LoadBalancerID])
-	if id, ok := config.ParseUUID(text); ok {
-		return id
-	}
-	return text
+	id, _ := config.ParseUUID(text)
+	return cmp.Or(id, text)
 }
 
 // Internal reports whether the Service must not be reachable from outside: its annotation or internal-lb says so. An

@@ -50,7 +50,7 @@ func (intent Intent) Needs() Needs {
 	public := !intent.internal && slices.Contains(intent.families, v1.IPv4Protocol)
 	search := public && intent.floating.network.value == ""
 	asked := len(intent.vip.addresses) > 0 && intent.vip.port.value == ""
-	choose := public && intent.floating.address.value == "" && (intent.floating.subnets.matches() || intent.floating.subnets.id != "")
+	choose := public && intent.floating.address.value == "" && intent.floating.subnets != selector{}
 	named := intent.vip.subnet.key != "" || intent.vip.memberSetting.key != ""
 	return Needs{
 		ExternalNetworks: search || intent.checksInternal(),

@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/text"
@@ -22,11 +22,6 @@ type floatingIntent struct {
 	subnets          selector
 	portDescription  *string
 }
-
-// selector chooses subnets: by id, else by name and tags.
-type selector struct{ id, name, tags string }
-
-func (s selector) matches() bool { return s.id == "" && (s.name != "" || s.tags != "") }
 
 // floating chooses network and subnets: the class comes first, then the annotations, then cloud.conf; the first that
 // has any subnet setting overrides all subnet settings of the others.
@@ -44,6 +39,151 @@ func (s scope) floating(conf config.LoadBalancer, class *config.LoadBalancerClas
 	}
 	return w
 }
+
+// FloatingSubnet is the subnet of the address that the Service's floating IP will map to; "" where it wants none, or
+// where that is not known.
+func (intent Intent) FloatingSubnet(f Facts) string {
+	r := intent.resolver(f)
+	r.balancer()
+	if !r.public() || f.external(r.floatingSubnet()) {
+		return ""
+	}
+	return r.floatingSubnet()
+}
+
+// public reports whether the Service wants a floating IP and has an IPv4 VIP for it.
+func (r *resolver) public() bool {
+	return !r.internal && slices.Contains(r.vipFamilies, v1.IPv4Protocol)
+}
+
+// floatingSubnet is the subnet of the load balancer's IPv4 address, or "".
+func (r *resolver) floatingSubnet() string {
+	if r.facts.Balancer != nil {
+		return r.facts.Balancer.Public().SubnetID
+	}
+	vip := r.desired.Balancer.VIP
+	if vip.PortID == "" {
+		return cmp.Or(r.vipSubnet(v1.IPv4Protocol), r.subnetIn(vip.NetworkID, v1.IPv4Protocol))
+	}
+	if p := r.facts.port(vip.PortID); p != nil {
+		for _, ip := range p.FixedIPs {
+			if vip.Address == ip.Address || vip.Address == "" && familyOfText(ip.Address) == v1.IPv4Protocol {
+				return ip.SubnetID
+			}
+		}
+	}
+	return ""
+}
+
+// floatingIP sets the desired floating IP if there is an IPv4 VIP for it.
+func (r *resolver) floatingIP() {
+	if !r.public() {
+		return
+	}
+	intent := &tree.DesiredFloatingIP{
+		Address: r.floating.address.value, Unreachable: r.facts.Gateways.Refused,
+		Description: r.cluster.FloatingIPDescription(r.service),
+	}
+	r.desired.FloatingIP = intent
+	if r.floatingIPIsUnusable(intent) {
+		return
+	}
+	if r.inVIPNetwork(intent.Address) {
+		r.rejectFloatingIP(intent, Problem{r.floating.address.key, intent.Address, "is in the load balancer's network, which has no floating IPs",
+			"make the Service internal with " + internalLB + ", or use the address of a floating IP"})
+	}
+	networks := r.facts.floatingNetworks()
+	intent.NetworkID = r.floatingNetwork(networks)
+	switch {
+	case intent.NetworkID != "":
+		r.floatingSubnets(intent)
+	case len(networks) == 0:
+		r.notice(NoFloatingNetwork, "no external network with an IPv4 subnet is visible to the project, so no floating IP can be created; set floating-network-id")
+	default:
+		intent.Unusable = true
+		r.notice(NoFloatingNetwork, "no router connects subnet %s to an external network, so there is no floating IP, and the Service shows its address in that subnet; "+
+			"to get one, connect the subnet to a router with an external gateway", r.floatingSubnet())
+	}
+}
+
+// inVIPNetwork reports whether an address is in the network of the load balancer's IPv4 address.
+func (r *resolver) inVIPNetwork(address string) bool {
+	own := r.facts.subnet(r.floatingSubnet())
+	return own != nil && slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == own.NetworkID && s.Contains(address) })
+}
+
+// floatingNetwork is the network that the floating IP comes from: the configured one, else the one that has the wanted
+// address or the chosen subnet, else the first to which a router leads from the load balancer.
+func (r *resolver) floatingNetwork(networks []string) string {
+	if r.floating.network.value != "" {
+		return r.floating.network.value
+	}
+	for _, s := range r.facts.Subnets {
+		asked := r.floating.address.value != "" && s.Contains(r.floating.address.value) || s.ID == r.floating.subnets.id
+		if asked && slices.Contains(networks, s.NetworkID) {
+			return s.NetworkID
+		}
+	}
+	reachable := r.facts.Gateways.reachable(networks)
+	if len(reachable) == 0 && r.floating.address.value != "" {
+		reachable = networks // let Neutron report why it fails
+	}
+	return cmp.Or(reachable...)
+}
+
+// floatingIPIsUnusable reports whether no floating IP can lead to the load balancer: it is on an external
+// network itself, or on a port where its provider ignores them.
+func (r *resolver) floatingIPIsUnusable(intent *tree.DesiredFloatingIP) bool {
+	vip := cmp.Or(r.facts.Balancer, &r.desired.Balancer).VIP
+	if r.facts.external(r.floatingSubnet()) || r.floating.network.value != "" && vip.NetworkID == r.floating.network.value {
+		if b := r.facts.Balancer; b != nil && intent.Address != "" && intent.Address != b.Public().Address {
+			r.notice(SettingIsFixed, "%s asks for address %s, but the load balancer has %s, which can only be chosen at creation", r.floating.address.key, intent.Address, b.Public().Address)
+		}
+		intent.Unusable, intent.Address = true, ""
+		return true
+	}
+	if r.caps.Provider != tree.OVN || r.vip.port.value == "" || vip.PortID != r.vip.port.value {
+		return false
+	}
+	if p := r.facts.port(vip.PortID); p != nil && strings.HasPrefix(p.Name, tree.OVNPort) {
+		return false
+	}
+	intent.Unusable = true
+	const why = "names a user-created port, on which the provider ovn ignores floating IPs"
+	if intent.Address != "" {
+		r.rejectFloatingIP(intent, Problem{r.vip.port.key, "", why, "remove it, or make the Service internal"})
+	} else {
+		r.notice(SettingNotSupported, "%s %s, so none is attached; remove it to get one", r.vip.port.key, why)
+	}
+	return true
+}
+
+// floatingSubnets chooses the subnets of the network that the floating IP may come from.
+func (r *resolver) floatingSubnets(intent *tree.DesiredFloatingIP) {
+	choice, network := r.floating.subnets, intent.NetworkID
+	switch {
+	case choice.id != "":
+		intent.SubnetIDs = []string{choice.id}
+		if s := r.facts.subnet(choice.id); s != nil && s.NetworkID != network {
+			r.rejectFloatingIP(intent, Problem{floatSubnetID, choice.id, "is not a subnet of network " + network, "choose a subnet of that network, or set floating-network-id"})
+		}
+	case choice != selector{} && intent.Address == "":
+		if intent.SubnetIDs = choice.match(r.facts.subnetsIn(network, v1.IPv4Protocol)); len(intent.SubnetIDs) == 0 {
+			r.rejectFloatingIP(intent, Problem{choice.from(), "", "no IPv4 subnet of network " + network + " has " + choice.String(), "correct the subnet selection in the class, the annotations or cloud.conf"})
+		}
+	}
+}
+
+// rejectFloatingIP records why no floating IP can be created. That is a problem only while
+// the Service shows no address.
+func (r *resolver) rejectFloatingIP(intent *tree.DesiredFloatingIP, p Problem) {
+	if intent.BlockedReason = p.Error(); !r.served {
+		r.problems = append(r.problems, p)
+	}
+}
+
+// selector chooses subnets: by id, else by name and tags.
+type selector struct{ id, name, tags string }
 
 // from names the settings that choose the subnets.
 func (s selector) from() string {
@@ -100,38 +240,27 @@ func matchName(pattern, name string) bool {
 	return whole != negated
 }
 
-// globExpression writes a glob as a regular expression: * and ? do not match a
-// slash, ** does; [a-z] is a class, {a,b} a choice.
+// globToken matches a wildcard, a choice, a class or a character.
+var globToken = regexp.MustCompile(`(?s)\*\*|\{[^}]*}|\[[^]]*]|.`)
+
+// globExpression writes a glob as a regular expression: * and ? do not match a slash, ** does; [a-z] is a class, {a,b}
+// a choice.
 func globExpression(glob string) string {
-	var b strings.Builder
-	for rest := glob; rest != ""; {
-		_, size := utf8.DecodeRuneInString(rest)
+	wildcards := map[string]string{"**": ".*", "*": "[^/]*", "?": "[^/]"}
+	return globToken.ReplaceAllStringFunc(glob, func(token string) string {
 		switch {
-		case strings.HasPrefix(rest, "**"):
-			b.WriteString(".*")
-			rest = rest[1:]
-		case rest[0] == '*':
-			b.WriteString("[^/]*")
-		case rest[0] == '?':
-			b.WriteString("[^/]")
-		case rest[0] == '{' && strings.Contains(rest, "}"):
-			choice, _, _ := strings.Cut(rest[1:], "}")
-			quoted := strings.Split(choice, ",")
-			for i := range quoted {
-				quoted[i] = globExpression(quoted[i])
+		case len(token) > 1 && token[0] == '[':
+			return token
+		case len(token) > 1 && token[0] == '{':
+			choices := strings.Split(token[1:len(token)-1], ",")
+			for i := range choices {
+				choices[i] = globExpression(choices[i])
 			}
-			b.WriteString("(?:" + strings.Join(quoted, "|") + ")")
-			rest = rest[len(choice)+1:]
-		case rest[0] == '[' && strings.Contains(rest, "]"):
-			class, _, _ := strings.Cut(rest, "]")
-			b.WriteString(class + "]")
-			rest = rest[len(class):]
+			return "(?:" + strings.Join(choices, "|") + ")"
 		default:
-			b.WriteString(regexp.QuoteMeta(rest[:size]))
+			return cmp.Or(wildcards[token], regexp.QuoteMeta(token))
 		}
-		rest = rest[size:]
-	}
-	return b.String()
+	})
 }
 
 // matchTags matches any of the tags, all of them after &; ! in front negates. An

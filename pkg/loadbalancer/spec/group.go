@@ -47,9 +47,9 @@ func (r *resolver) securityGroup() {
 			for _, port := range r.targetPorts(&r.ports[i]) {
 				allow(p.key.Transport, port, sources)
 			}
-		}
-		if r.checkPort != 0 {
-			allow(tree.TCP, r.checkPort, subnets)
+			if p.checkPort != 0 {
+				allow(tree.TCP, p.checkPort, subnets)
+			}
 		}
 	}
 	slices.SortFunc(intent.Rules, tree.RuleMatch.Compare)

@@ -66,9 +66,6 @@ type Intent struct {
 	whyNoNodes string
 	// affinitySeconds is 0 without session affinity.
 	affinitySeconds int
-	// checkPort is healthCheckNodePort of a Service with
-	// externalTrafficPolicy=Local, else 0.
-	checkPort int
 	// lastApplied is the record of the last reconcile, applied that of this one.
 	lastApplied, applied lastApplied
 
@@ -91,12 +88,7 @@ type creationIntent struct {
 // Read parses a Service. The error joins a Problem for each invalid setting, which the Intent treats as unset. After an
 // error only the steps of plan.Essentials may be applied.
 func Read(in Input) (Intent, error) {
-	r := &reader{texts: in.Service.Annotations, asked: map[string]bool{}, lastApplied: in.lastApplied()}
-	w := r.read(in)
-	return w, join(r.problems)
-}
-
-func (r *reader) read(in Input) Intent {
+	r := &reader{texts: in.Service.Annotations, lastApplied: in.lastApplied()}
 	r.screen(in.Config)
 	s := r.service()
 	w := Intent{
@@ -124,7 +116,7 @@ func (r *reader) read(in Input) Intent {
 	r.unknown(in.Service, &w)
 	w.applied = w.asked(r.texts)
 	w.noticeUnmanagedGroup()
-	return w
+	return w, r.problems.join()
 }
 
 func serviceOf(service *v1.Service) owner.Service {

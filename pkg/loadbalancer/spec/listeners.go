@@ -24,8 +24,8 @@ func (r *resolver) listeners() {
 		l := tree.Listener{Name: p.listenerName, Protocol: p.listener, Port: p.key.Port, Settings: r.settings(p)}
 		l.Pool = &tree.Pool{Name: p.poolName, Protocol: p.pool, Settings: r.poolSettings(p)}
 		if !r.keepsUnmonitored(p) {
-			l.Pool.Monitor = p.healthMonitor(p.healthCheckPort(r.checkPort), r.caps)
-		} else if p.healthCheckPort(r.checkPort) != 0 {
+			l.Pool.Monitor = p.healthMonitor(r.caps)
+		} else if p.checkPort != 0 {
 			r.desired.Balancer.Tags = append(r.desired.Balancer.Tags, owner.UnwatchedTag)
 		}
 		r.noticeMonitor(p, l.Pool.Monitor)

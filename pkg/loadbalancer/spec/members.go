@@ -55,7 +55,7 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 	all, index := make([]backend, 0, len(r.nodes)), make(map[string]int, len(r.nodes))
 	configured, home := r.memberSubnet(family, chosen), r.vipSubnet(family)
 	for i, n := range r.nodes {
-		m := backend{node: &r.nodes[i], address: n.address(family, chosen), family: family}
+		m := backend{node: &r.nodes[i], address: n.addressIn(family, chosen), family: family}
 		if m.address == "" {
 			continue
 		}
@@ -110,7 +110,7 @@ func (r *resolver) members(p *portIntent, monitor *tree.Monitor) []tree.Member {
 	if r.caps.Has(tree.MonitorPort) {
 		monitorPort = new(0)
 		if monitor != nil && monitor.Type == "HTTP" {
-			monitorPort = new(r.checkPort)
+			monitorPort = new(p.checkPort)
 		}
 	}
 	if p.servedByPods {

@@ -34,12 +34,12 @@ func canProbeKubeProxy(transport tree.Protocol, can tree.Capabilities) bool {
 	return can.Has(tree.MonitorPort) && can.Has(tree.Layer7) && (transport != tree.UDP || can.Has(tree.UDPWithHTTPMonitor))
 }
 
-// healthMonitor returns the health monitor, or nil. checkPort is 0 except for a Service with externalTrafficPolicy=Local:
-// such a Service is always checked if kube-proxy can be probed, since nodes without one of its pods drop its traffic,
-// unless an annotation disables the monitor. Open vSwitch monitors TCP and UDP only.
+// healthMonitor returns the health monitor, or nil. A Service with externalTrafficPolicy=Local is always checked if
+// kube-proxy can be probed, since nodes without one of its pods drop its traffic, unless an annotation disables the
+// monitor. Open vSwitch monitors TCP and UDP only.
 // Source: ovn_octavia_provider/driver.py, _validate_hm_support.
-func (p *portIntent) healthMonitor(checkPort int, can tree.Capabilities) *tree.Monitor {
-	local := checkPort > 0 && canProbeKubeProxy(p.key.Transport, can)
+func (p *portIntent) healthMonitor(can tree.Capabilities) *tree.Monitor {
+	local := p.checkPort > 0 && canProbeKubeProxy(p.key.Transport, can)
 	m := p.monitor
 	if !m.enabled.value && (!local || m.enabled.key != "") || can.Provider == tree.OVN && p.key.Transport == tree.SCTP {
 		return nil
@@ -79,7 +79,7 @@ func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 	if monitor == nil && p.monitor.enabled.value {
 		r.notice(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
 	}
-	if p.healthCheckPort(r.checkPort) == 0 || monitor != nil && monitor.Type == "HTTP" {
+	if p.checkPort == 0 || monitor != nil && monitor.Type == "HTTP" {
 		return
 	}
 	why := "annotation " + p.monitor.enabled.key + " turns the health monitor off"
@@ -88,7 +88,7 @@ func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 		why = "health monitors of " + r.describeOctavia() + " cannot probe healthCheckNodePort"
 	case r.keepsUnmonitored(p):
 		why = fmt.Sprintf("another controller created its pool without a health monitor, and none is added; allow the load balancer to reach the nodes' TCP port %d "+
-			"(healthCheckNodePort), then set annotation %s: \"true\"", r.checkPort, Prefix+enableMonitor)
+			"(healthCheckNodePort), then set annotation %s: \"true\"", p.checkPort, Prefix+enableMonitor)
 	}
 	r.notice(UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)
 }

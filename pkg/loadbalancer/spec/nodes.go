@@ -91,7 +91,7 @@ func whyNoNodes(all []*v1.Node, selector setting[map[string]string]) string {
 
 // Selects reports whether the Service's node selector matches the node.
 func Selects(service *v1.Service, conf config.LoadBalancer, n *v1.Node) bool {
-	r := &reader{texts: service.Annotations, asked: map[string]bool{}}
+	r := &reader{texts: service.Annotations}
 	return selected(n, r.service().labels(nodeSelector, conf.NodeSelector).value)
 }
 
@@ -120,8 +120,8 @@ func (n node) addressesOf(family v1.IPFamily) []string {
 	return filter(n.addresses, func(address string) bool { return familyOfText(address) == family })
 }
 
-// address is the node's in a family: one within the subnet (nil: none) if there is one, else the first; or "".
-func (n node) address(family v1.IPFamily, subnet *tree.Subnet) string {
+// addressIn is the node's in a family: one within the subnet (nil: none) if there is one, else the first; or "".
+func (n node) addressIn(family v1.IPFamily, subnet *tree.Subnet) string {
 	all := n.addressesOf(family)
 	if len(all) > 1 && subnet != nil && slices.ContainsFunc(all, subnet.Contains) {
 		return *first(all, subnet.Contains)

@@ -2,7 +2,6 @@ package spec
 
 import (
 	"cmp"
-	"slices"
 	"strconv"
 
 	v1 "k8s.io/api/core/v1"
@@ -31,6 +30,8 @@ type portIntent struct {
 	// servedByPods: the port has no NodePort, and pods are its members.
 	servedByPods bool
 	pods         []pod
+	// checkPort is where kube-proxy says whether a node has a pod; 0 where that does not matter.
+	checkPort int
 	// requestedBy maps each explicitly requested setting to the key that requests it.
 	requestedBy map[string]string
 }
@@ -58,22 +59,12 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 		p.key = tree.Key{Transport: p.listener.Transport(), Port: int(port.Port)}
 		if !byNode(port) {
 			p.servedByPods, p.pods = true, podsOf(endpoints[port.Name])
+		} else if in.Service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
+			p.checkPort = int(in.Service.Spec.HealthCheckNodePort)
 		}
 		intent.ports, intent.poolKeys[p.poolName] = append(intent.ports, p), p.key
 	}
 	intent.checkTLSUsed(r)
-	if in.Service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal && slices.ContainsFunc(in.Service.Spec.Ports, byNode) {
-		intent.checkPort = int(in.Service.Spec.HealthCheckNodePort)
-	}
-}
-
-// healthCheckPort is the port of kube-proxy's health check for nodes without a pod, 0
-// where none is needed.
-func (p *portIntent) healthCheckPort(checkPort int) int {
-	if p.servedByPods {
-		return 0
-	}
-	return checkPort
 }
 
 // portIndex has the names and numbers of a Service's ports, as annotations spell them.
@@ -116,7 +107,7 @@ func (s scope) withoutTCP(port v1.ServicePort) scope {
 	if isTCP(port) || !s.ports.tcpNumbers.Has(number) {
 		return s
 	}
-	return scope{s.reader, slices.DeleteFunc(slices.Clone(s.tokens), func(token string) bool { return token == number && token != port.Name })}
+	return scope{s.reader, filter(s.tokens, func(token string) bool { return token != number || token == port.Name })}
 }
 
 // checkToken rejects an annotation for a port that the Service does not have.

@@ -81,11 +81,18 @@ func manyAddresses(n *v1.Node) bool {
 	return count[v1.IPv4Protocol] > 1 || count[v1.IPv6Protocol] > 1
 }
 
-// join makes one error of problems: sorted, each once.
-func join(problems []Problem) error {
-	slices.SortFunc(problems, func(a, b Problem) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Message, b.Message)) })
+// problems are those found so far.
+type problems []Problem
+
+func (all *problems) reject(key, value, message, advice string) {
+	*all = append(*all, Problem{key, value, message, advice})
+}
+
+// join makes one error of them: sorted, each once.
+func (all *problems) join() error {
+	slices.SortFunc(*all, func(a, b Problem) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Message, b.Message)) })
 	var errs []error
-	for _, p := range slices.Compact(problems) {
+	for _, p := range slices.Compact(*all) {
 		errs = append(errs, p)
 	}
 	return cloud.Join(errs...)

@@ -45,7 +45,7 @@ func (r *resolver) metricsListener() []tree.Listener {
 		Name: owner.PartName("listener", len(r.ports), r.name), Tags: []string{r.name},
 		Protocol: tree.Prometheus, Port: r.prometheus.port.value,
 	}
-	ranges := rangesIntent{prefixes: r.prometheus.ranges.value}
+	ranges := rangesIntent(r.prometheus.ranges)
 	l.Settings.AllowedCIDRs = texts(ranges.of(r.vipFamilies...))
 	switch {
 	case len(l.Settings.AllowedCIDRs) == 0:

@@ -11,10 +11,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// protocols are the listener protocols by their spelling in annotations.
-var protocols = map[string]tree.Protocol{
-	"tcp": tree.TCP, "udp": tree.UDP, "sctp": tree.SCTP, "http": tree.HTTP, "https": tree.HTTPS,
-	"terminated-https": tree.TerminatedHTTPS,
+// protocolOf returns the listener protocol that a value of the annotation means.
+func protocolOf(value string) tree.Protocol {
+	return tree.Protocol(strings.ToUpper(strings.ReplaceAll(value, "-", "_")))
 }
 
 // headers are the annotations that insert a header.
@@ -47,7 +46,7 @@ func (p *portIntent) chooseProtocols(s scope, conf config.LoadBalancer) {
 		app = appProtocols[strings.ToLower(ptr.Deref(p.port.AppProtocol, ""))]
 	}
 	ask := s.layer7(conf)
-	if wanted, ok := protocols[ask.explicit.value]; ok && wanted.Transport() != transport {
+	if ask.explicit.value != "" && protocolOf(ask.explicit.value).Transport() != transport {
 		s.reject(ask.explicit.key, ask.explicit.value, "does not match a port whose protocol is "+string(transport), "choose one that runs over "+string(transport)+", or change the port")
 		ask.explicit.value = ""
 	}
@@ -91,7 +90,7 @@ func (s scope) layer7(conf config.LoadBalancer) layer7 {
 func (l layer7) protocol(app tree.Protocol) tree.Protocol {
 	switch {
 	case l.explicit.value != "":
-		return protocols[l.explicit.value]
+		return protocolOf(l.explicit.value)
 	case l.cert.value != "" && (l.cert.own || app == tree.HTTPS):
 		return tree.TerminatedHTTPS
 	case l.cert.value == "" && slices.ContainsFunc(l.headers, func(h setting[string]) bool { return h.own }):

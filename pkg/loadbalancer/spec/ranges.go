@@ -9,11 +9,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// rangesIntent has the allowed source ranges.
-type rangesIntent struct {
-	prefixes []netip.Prefix // sorted; none: everywhere
-	key      string
-}
+// rangesIntent has the allowed source ranges, sorted; none: everywhere.
+type rangesIntent setting[[]netip.Prefix]
 
 const sourceRangesField = "spec.loadBalancerSourceRanges"
 
@@ -21,13 +18,13 @@ const sourceRangesField = "spec.loadBalancerSourceRanges"
 func (s scope) ranges(service *v1.Service) rangesIntent {
 	own := s.cidrs(sourceRanges)
 	if len(service.Spec.LoadBalancerSourceRanges) == 0 {
-		return rangesIntent{own.value, own.key}
+		return rangesIntent(own)
 	}
 	prefixes, err := parsePrefixes(service.Spec.LoadBalancerSourceRanges)
 	if err != nil {
 		s.reject(sourceRangesField, "", err.Error(), "use address/length, such as 192.0.2.0/24")
 	}
-	return rangesIntent{prefixes, sourceRangesField}
+	return rangesIntent{value: prefixes, key: sourceRangesField}
 }
 
 var anyAddressPrefix = map[v1.IPFamily]netip.Prefix{
@@ -44,7 +41,7 @@ func (w rangesIntent) restricted(families ...v1.IPFamily) bool {
 // of returns the prefixes of these families, or all addresses if no range is requested. It returns none if the user
 // names only prefixes of other families: that allows no client, and must never be mistaken for allowing all.
 func (w rangesIntent) of(families ...v1.IPFamily) []netip.Prefix {
-	all := w.prefixes
+	all := w.value
 	if len(all) == 0 {
 		all = []netip.Prefix{anyAddressPrefix[v1.IPv4Protocol], anyAddressPrefix[v1.IPv6Protocol]}
 	}
@@ -93,7 +90,7 @@ func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 	if !slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Addr().Is4() }) {
 		allowed = append(allowed, netip.MustParsePrefix("127.0.0.1/32")) // no range at all would allow every client
 	}
-	intent.ranges.prefixes = sortPrefixes(allowed)
+	intent.ranges.value = sortPrefixes(allowed)
 	return intent, true
 }
 

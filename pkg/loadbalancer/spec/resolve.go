@@ -17,10 +17,10 @@ import (
 // resolver brings an intent and the facts together.
 type resolver struct {
 	Intent
-	facts    Facts
-	caps     tree.Capabilities
-	name     string
-	problems []Problem
+	problems
+	facts Facts
+	caps  tree.Capabilities
+	name  string
 	// vipFamilies are the IP families of the load balancer's addresses.
 	vipFamilies []v1.IPFamily
 	nodePorts   nodePorts
@@ -48,7 +48,7 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	slices.SortFunc(r.notices, func(a, b Notice) int {
 		return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.Message, b.Message))
 	})
-	return r.desired, slices.Compact(r.notices), join(r.problems)
+	return r.desired, slices.Compact(r.notices), r.problems.join()
 }
 
 // DesiredForDeletion returns the desired state of a Service that is deleted or no longer of type LoadBalancer: nothing,
@@ -84,10 +84,6 @@ func (intent Intent) resolver(f Facts) *resolver {
 	}
 	r.nodePorts = portsOf(intent.allNodes, f.Ports)
 	return r
-}
-
-func (r *resolver) reject(key, value, message, advice string) {
-	r.problems = append(r.problems, Problem{key, value, message, advice})
 }
 
 // balancer sets all of the load balancer but its listeners.

@@ -67,9 +67,8 @@ func insideCluster(in Input) func(address string) bool {
 	}
 	known, lengths := sets.New[netip.Prefix](), []int{}
 	for _, cidr := range cidrs {
-		if known.Insert(cidr.Masked()); !slices.Contains(lengths, cidr.Bits()) {
-			lengths = append(lengths, cidr.Bits())
-		}
+		known.Insert(cidr.Masked())
+		lengths = unique(append(lengths, cidr.Bits()))
 	}
 	return func(text string) bool {
 		address, err := netip.ParseAddr(text)

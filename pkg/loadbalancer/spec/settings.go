@@ -129,11 +129,8 @@ func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 		network.value = ""
 	}
 	all := []immutableSetting{{flavorID, intent.creation.flavor, b.FlavorID}, {zone, intent.creation.zone, b.AvailabilityZone}}
-	for _, p := range []immutableSetting{{subnetID, subnet, b.VIP.SubnetID}, {networkID, network, b.VIP.NetworkID}, {portID, intent.vip.port, b.VIP.PortID}} {
-		if p.actual != "" {
-			all = append(all, p)
-		}
-	}
+	ofVIP := []immutableSetting{{subnetID, subnet, b.VIP.SubnetID}, {networkID, network, b.VIP.NetworkID}, {portID, intent.vip.port, b.VIP.PortID}}
+	all = append(all, filter(ofVIP, func(p immutableSetting) bool { return p.actual != "" })...)
 	if len(b.AdditionalVIPs) > 0 {
 		all = append(all, immutableSetting{additionalID, intent.vip.additionalSubnet, b.AdditionalVIPs[0].SubnetID})
 	}

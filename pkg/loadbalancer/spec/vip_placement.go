@@ -109,7 +109,7 @@ func (r *resolver) nodeSubnet() string {
 
 // subnetOf is the subnet of a node's first address, or "".
 func (r *resolver) subnetOf(n node) string {
-	return r.nodePorts.portOf(n, n.address(r.families[0], nil)).subnet
+	return r.nodePorts.portOf(n, n.addressIn(r.families[0], nil)).subnet
 }
 
 // subnetIn is a subnet of the network in the family: one that nodes are in if
@@ -149,144 +149,98 @@ func (r *resolver) canHaveAdditionalVIP(family v1.IPFamily) bool {
 	return r.caps.Has(tree.AdditionalVIPs)
 }
 
-// FloatingSubnet is the subnet of the address that the Service's floating IP will map to; "" where it wants none, or
-// where that is not known.
-func (intent Intent) FloatingSubnet(f Facts) string {
-	r := intent.resolver(f)
-	r.balancer()
-	if !r.public() || f.external(r.floatingSubnet()) {
-		return ""
+// placedBy returns the annotation with which the Service chooses where its VIP is, or "".
+func (v *vipIntent) placedBy() string {
+	for _, s := range []setting[string]{v.port, v.subnet, v.network} {
+		if s.key != "" && s.value != "" {
+			return s.key
+		}
 	}
-	return r.floatingSubnet()
+	if v.byClass {
+		return Prefix + class
+	}
+	return ""
 }
 
-// public reports whether the Service wants a floating IP and has an IPv4 VIP for it.
-func (r *resolver) public() bool {
-	return !r.internal && slices.Contains(r.vipFamilies, v1.IPv4Protocol)
+// checksInternal reports whether the VIP could be on an external network against somebody's will. With internal-lb, the
+// place that a Service gets without asking is the operator's own choice.
+func (intent Intent) checksInternal() bool {
+	return intent.internal && (!intent.config.InternalLB || intent.vip.placedBy() != "" || intent.vip.additionalSubnet.value != "")
 }
 
-// floatingSubnet is the subnet of the load balancer's IPv4 address, or "".
-func (r *resolver) floatingSubnet() string {
-	if r.facts.Balancer != nil {
-		return r.facts.Balancer.Public().SubnetID
+// checkInternal looks for a VIP of an internal Service on an external network, where it is reachable without a floating
+// IP. With internal-lb no such load balancer is created; one that exists, or a Service that is internal by its own
+// choice, gets a notice.
+func (r *resolver) checkInternal() {
+	if !r.checksInternal() {
+		return
 	}
-	vip := r.desired.Balancer.VIP
-	if vip.PortID == "" {
-		return cmp.Or(r.vipSubnet(v1.IPv4Protocol), r.subnetIn(vip.NetworkID, v1.IPv4Protocol))
+	b, refuses := &r.desired.Balancer, r.config.InternalLB && r.facts.Balancer == nil
+	if refuses && b.VIP.PortID != "" && r.facts.port(b.VIP.PortID) == nil {
+		r.reject(r.vip.port.key, b.VIP.PortID, "is not a port of the project, so internal-lb in cloud.conf cannot be enforced", "correct the ID, or remove it")
 	}
-	if p := r.facts.port(vip.PortID); p != nil {
-		for _, ip := range p.FixedIPs {
-			if vip.Address == ip.Address || vip.Address == "" && familyOfText(ip.Address) == v1.IPv4Protocol {
-				return ip.SubnetID
-			}
+	for i, vip := range b.VIPs() {
+		key := r.vip.placedBy()
+		if i > 0 && r.vip.additionalSubnet.value != "" {
+			key = r.vip.additionalSubnet.key
+		} else if i > 0 && r.config.InternalLB {
+			continue // it is in the network of the first
+		}
+		switch network := r.externalNetworkOf(vip); {
+		case network == "", key == "" && r.config.InternalLB:
+		case refuses:
+			r.reject(key, "", "puts the load balancer on external network "+network+", but internal-lb in cloud.conf makes all Services internal", "choose a private network, or remove it")
+		default:
+			r.notice(OnExternalNetwork, "the Service is internal, but its load balancer is on external network %s, where clients outside reach it without a floating IP; "+
+				"set spec.loadBalancerSourceRanges, or recreate the Service with the %s of a private network", network, subnetID)
+		}
+	}
+}
+
+// externalNetworkOf returns the external network that a VIP is or may get in, or "". With internal-lb, the subnets that
+// the operator has chosen do not count.
+func (r *resolver) externalNetworkOf(vip tree.VIP) string {
+	subnets := []string{vip.SubnetID}
+	if port := r.facts.port(vip.PortID); port != nil && vip.SubnetID == "" {
+		for _, ip := range port.FixedIPs {
+			subnets = append(subnets, ip.SubnetID)
+		}
+	}
+	for _, n := range r.facts.ExternalNetworks {
+		forbidden := func(id string) bool {
+			possible := slices.Contains(subnets, id) || vip.SubnetID == "" && vip.NetworkID == n.ID
+			return possible && (!r.config.InternalLB || !r.isOperatorsSubnet(n.ID, id))
+		}
+		if n.External && slices.ContainsFunc(n.SubnetIDs, forbidden) {
+			return n.ID
 		}
 	}
 	return ""
 }
 
-// floatingIP sets the desired floating IP if there is an IPv4 VIP for it.
-func (r *resolver) floatingIP() {
-	if !r.public() {
-		return
+// isOperatorsSubnet reports whether a Service without annotations may get its VIP in the subnet.
+func (r *resolver) isOperatorsSubnet(network, subnet string) bool {
+	if r.config.SubnetID != "" || r.config.NetworkID != "" {
+		return subnet == r.config.SubnetID || network == r.config.NetworkID
 	}
-	intent := &tree.DesiredFloatingIP{
-		Address: r.floating.address.value, Unreachable: r.facts.Gateways.Refused,
-		Description: r.cluster.FloatingIPDescription(r.service),
-	}
-	r.desired.FloatingIP = intent
-	if r.floatingIPIsUnusable(intent) {
-		return
-	}
-	if r.inVIPNetwork(intent.Address) {
-		r.rejectFloatingIP(intent, Problem{r.floating.address.key, intent.Address, "is in the load balancer's network, which has no floating IPs",
-			"make the Service internal with " + internalLB + ", or use the address of a floating IP"})
-	}
-	networks := r.facts.floatingNetworks()
-	intent.NetworkID = r.floatingNetwork(networks)
-	switch {
-	case intent.NetworkID != "":
-		r.floatingSubnets(intent)
-	case len(networks) == 0:
-		r.notice(NoFloatingNetwork, "no external network with an IPv4 subnet is visible to the project, so no floating IP can be created; set floating-network-id")
-	default:
-		intent.Unusable = true
-		r.notice(NoFloatingNetwork, "no router connects subnet %s to an external network, so there is no floating IP, and the Service shows its address in that subnet; "+
-			"to get one, connect the subnet to a router with an external gateway", r.floatingSubnet())
-	}
+	return slices.ContainsFunc(r.allNodes, func(n node) bool { return r.subnetOf(n) == subnet })
 }
 
-// inVIPNetwork reports whether an address is in the network of the load balancer's IPv4 address.
-func (r *resolver) inVIPNetwork(address string) bool {
-	own := r.facts.subnet(r.floatingSubnet())
-	return own != nil && slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == own.NetworkID && s.Contains(address) })
-}
-
-// floatingNetwork is the network that the floating IP comes from: the configured one, else the one that has the wanted
-// address or the chosen subnet, else the first to which a router leads from the load balancer.
-func (r *resolver) floatingNetwork(networks []string) string {
-	if r.floating.network.value != "" {
-		return r.floating.network.value
-	}
-	for _, s := range r.facts.Subnets {
-		asked := r.floating.address.value != "" && s.Contains(r.floating.address.value) || s.ID == r.floating.subnets.id
-		if asked && slices.Contains(networks, s.NetworkID) {
-			return s.NetworkID
+// noticeUnknownSubnets names an annotation whose subnet the project does not see, at a time when the subnet is about to
+// be used. Octavia's own answer names no annotation, and for the members' subnet it is a load balancer in ERROR. This
+// is no problem, because some clouds let a project use subnets that it does not see.
+func (r *resolver) noticeUnknownSubnets() {
+	creates := r.facts.Balancer == nil || r.facts.Balancer.Provisioning == tree.Failed
+	check := func(named setting[string]) {
+		if id := named.value; named.key != "" && id != "" && len(r.facts.Subnets) > 0 && r.facts.subnet(id) == nil && !r.facts.external(id) {
+			r.notice(SubnetNotFound, "annotation %s names subnet %s, which does not exist or is not visible to the project; correct the ID", named.key, id)
 		}
 	}
-	reachable := r.facts.Gateways.reachable(networks)
-	if len(reachable) == 0 && r.floating.address.value != "" {
-		reachable = networks // let Neutron report why it fails
+	if creates && r.vip.port.value == "" {
+		check(r.vip.subnet)
+		check(r.vip.additionalSubnet)
 	}
-	return cmp.Or(reachable...)
-}
-
-// floatingIPIsUnusable reports whether no floating IP can lead to the load balancer: it is on an external
-// network itself, or on a port where its provider ignores them.
-func (r *resolver) floatingIPIsUnusable(intent *tree.DesiredFloatingIP) bool {
-	vip := cmp.Or(r.facts.Balancer, &r.desired.Balancer).VIP
-	if r.facts.external(r.floatingSubnet()) || r.floating.network.value != "" && vip.NetworkID == r.floating.network.value {
-		if b := r.facts.Balancer; b != nil && intent.Address != "" && intent.Address != b.Public().Address {
-			r.notice(SettingIsFixed, "%s asks for address %s, but the load balancer has %s, which can only be chosen at creation", r.floating.address.key, intent.Address, b.Public().Address)
-		}
-		intent.Unusable, intent.Address = true, ""
-		return true
-	}
-	if r.caps.Provider != tree.OVN || r.vip.port.value == "" || vip.PortID != r.vip.port.value {
-		return false
-	}
-	if p := r.facts.port(vip.PortID); p != nil && strings.HasPrefix(p.Name, tree.OVNPort) {
-		return false
-	}
-	intent.Unusable = true
-	const why = "names a user-created port, on which the provider ovn ignores floating IPs"
-	if intent.Address != "" {
-		r.rejectFloatingIP(intent, Problem{r.vip.port.key, "", why, "remove it, or make the Service internal"})
-	} else {
-		r.notice(SettingNotSupported, "%s %s, so none is attached; remove it to get one", r.vip.port.key, why)
-	}
-	return true
-}
-
-// floatingSubnets chooses the subnets of the network that the floating IP may come from.
-func (r *resolver) floatingSubnets(intent *tree.DesiredFloatingIP) {
-	choice, network := r.floating.subnets, intent.NetworkID
-	switch {
-	case choice.id != "":
-		intent.SubnetIDs = []string{choice.id}
-		if s := r.facts.subnet(choice.id); s != nil && s.NetworkID != network {
-			r.rejectFloatingIP(intent, Problem{floatSubnetID, choice.id, "is not a subnet of network " + network, "choose a subnet of that network, or set floating-network-id"})
-		}
-	case choice.matches() && intent.Address == "":
-		if intent.SubnetIDs = choice.match(r.facts.subnetsIn(network, v1.IPv4Protocol)); len(intent.SubnetIDs) == 0 {
-			r.rejectFloatingIP(intent, Problem{choice.from(), "", "no IPv4 subnet of network " + network + " has " + choice.String(), "correct the subnet selection in the class, the annotations or cloud.conf"})
-		}
-	}
-}
-
-// rejectFloatingIP records why no floating IP can be created. That is a problem only while
-// the Service shows no address.
-func (r *resolver) rejectFloatingIP(intent *tree.DesiredFloatingIP, p Problem) {
-	if intent.BlockedReason = p.Error(); !r.served {
-		r.problems = append(r.problems, p)
+	if creates || r.memberSubnetChanged() {
+		check(r.vip.memberSetting)
 	}
 }

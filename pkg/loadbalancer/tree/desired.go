@@ -16,7 +16,7 @@ type Desired struct {
 	// may be there too).
 	Balancer Balancer
 	// Gone: the Service no longer wants a load balancer. In Balancer only VIP.PortID is set, if the user created that
-	// port: it outlives the load balancer, with the floating IP on it. The fields below are empty.
+	// port: it outlives the load balancer, with the floating IP on it.
 	Gone bool
 	// DepartingServices are the names (BalancerName) of other Services that have parts on the load balancer but no
 	// longer need it.
@@ -24,7 +24,7 @@ type Desired struct {
 	// Recreate allows the plan to delete the Service's own load balancer in ERROR and to
 	// recreate it with the same VIP and floating IP. Without it the plan uses a failover.
 	Recreate bool
-	// Shared is the id of a load balancer that the user named to share; "": own.
+	// Shared is the id of the load balancer that the Service uses without owning it; "": own.
 	Shared string
 
 	// ObsoleteTags are removed from the Service's own load balancer.
@@ -102,11 +102,10 @@ type Actual struct {
 	// FloatingIPs are those attached to the VIP port (without a load balancer, to the port that the user created for
 	// it), those of this Service by their description, attached or not, and those at the wanted address and at KnownAddress.
 	FloatingIPs []FloatingIP
-	// SecurityGroups are the groups of this Service, sorted by id: usually one.
+	// SecurityGroups are the groups of this Service: usually one.
 	SecurityGroups []SecurityGroup
 	// Certificates are those that the controller stored for the Service.
 	Certificates []Certificate
-	// Ports are the ports that carry one of those groups or are wanted to, and
-	// the VIP port; sorted by id.
+	// Ports are those that carry one of SecurityGroups or are to, and the VIP port where that is to be written.
 	Ports []Port
 }

@@ -86,10 +86,7 @@ type Subnet struct {
 
 // Contains reports whether the address is in the subnet.
 func (s *Subnet) Contains(address string) bool {
-	cidr, err := netip.ParsePrefix(s.CIDR)
-	if err != nil {
-		return false
-	}
+	cidr, _ := netip.ParsePrefix(s.CIDR) // an invalid one contains nothing
 	at, err := netip.ParseAddr(address)
 	return err == nil && cidr.Contains(at.Unmap())
 }

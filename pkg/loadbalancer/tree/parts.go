@@ -2,21 +2,10 @@ package tree
 
 // Part is a listener, pool, member or health monitor with its provisioning status.
 type Part struct {
-	Kind         PartKind
 	ID           string
 	Provisioning Provisioning
+	IsMember     bool
 }
-
-// PartKind is the kind of a Part, as messages name it.
-type PartKind string
-
-// The kinds of parts.
-const (
-	ListenerPart PartKind = "listener"
-	PoolPart     PartKind = "pool"
-	MemberPart   PartKind = "member"
-	MonitorPart  PartKind = "health monitor"
-)
 
 // AllPools returns the default pools of the listeners, then the others.
 func (b *Balancer) AllPools() []*Pool {
@@ -36,7 +25,7 @@ func (b *Balancer) AllPools() []*Pool {
 func (b *Balancer) Unsettled() []Part {
 	var parts []Part
 	for i := range b.Listeners {
-		parts = appendUnsettled(parts, Part{ListenerPart, b.Listeners[i].ID, b.Listeners[i].Provisioning})
+		parts = appendUnsettled(parts, Part{ID: b.Listeners[i].ID, Provisioning: b.Listeners[i].Provisioning})
 	}
 	for _, pool := range b.AllPools() {
 		parts = append(parts, pool.Unsettled()...)
@@ -46,12 +35,12 @@ func (b *Balancer) Unsettled() []Part {
 
 // Unsettled is Balancer.Unsettled for a pool with its members and monitor.
 func (p *Pool) Unsettled() []Part {
-	parts := appendUnsettled(nil, Part{PoolPart, p.ID, p.Provisioning})
+	parts := appendUnsettled(nil, Part{ID: p.ID, Provisioning: p.Provisioning})
 	if p.Monitor != nil {
-		parts = appendUnsettled(parts, Part{MonitorPart, p.Monitor.ID, p.Monitor.Provisioning})
+		parts = appendUnsettled(parts, Part{ID: p.Monitor.ID, Provisioning: p.Monitor.Provisioning})
 	}
 	for i := range p.Members {
-		parts = appendUnsettled(parts, Part{MemberPart, p.Members[i].ID, p.Members[i].Provisioning})
+		parts = appendUnsettled(parts, Part{ID: p.Members[i].ID, Provisioning: p.Members[i].Provisioning, IsMember: true})
 	}
 	return parts
 }

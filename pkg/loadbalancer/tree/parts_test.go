@@ -19,8 +19,8 @@ func TestBalancer_Unsettled(t *testing.T) {
 		Pools: []tree.Pool{{ID: "idle", Provisioning: tree.PendingDelete}},
 	}
 	want := []tree.Part{
-		{Kind: tree.ListenerPart, ID: "prometheus", Provisioning: tree.PendingCreate}, {Kind: tree.MonitorPart, ID: "monitor", Provisioning: tree.PendingUpdate},
-		{Kind: tree.MemberPart, ID: "failed", Provisioning: tree.Failed}, {Kind: tree.PoolPart, ID: "idle", Provisioning: tree.PendingDelete},
+		{ID: "prometheus", Provisioning: tree.PendingCreate}, {ID: "monitor", Provisioning: tree.PendingUpdate},
+		{IsMember: true, ID: "failed", Provisioning: tree.Failed}, {ID: "idle", Provisioning: tree.PendingDelete},
 	}
 	if got := b.Unsettled(); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)

@@ -73,8 +73,6 @@ type Member struct {
 	Weight *int
 	// MonitorPort: 0 means the member's own port.
 	MonitorPort *int
-	Backup      *bool
-	AdminUp     *bool
 
 	Provisioning Provisioning
 	Operating    Operating
