@@ -116,7 +116,7 @@ func Read(in Input) (Intent, error) {
 	r.unknown(in.Service, &w)
 	w.applied = w.asked(r.texts)
 	w.noticeUnmanagedGroup()
-	return w, r.problems.join()
+	return w, r.join()
 }
 
 func serviceOf(service *v1.Service) owner.Service {

@@ -48,7 +48,7 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	slices.SortFunc(r.notices, func(a, b Notice) int {
 		return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.Message, b.Message))
 	})
-	return r.desired, slices.Compact(r.notices), r.problems.join()
+	return r.desired, slices.Compact(r.notices), r.join()
 }
 
 // DesiredForDeletion returns the desired state of a Service that is deleted or no longer of type LoadBalancer: nothing,
