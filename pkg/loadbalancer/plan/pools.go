@@ -165,13 +165,10 @@ func (v *view) assignable(p *tree.Pool, want *tree.Listener) bool {
 // idlePools are those that are no listener's default pool, by name, the fullest first.
 func (v *view) idlePools() map[string][]*tree.Pool {
 	idle := map[string][]*tree.Pool{}
-	for _, p := range v.pools {
+	for _, p := range slices.SortedStableFunc(slices.Values(v.pools), func(x, y *tree.Pool) int { return len(y.MemberIDs) - len(x.MemberIDs) }) {
 		if v.keyOf(p) == (tree.Key{}) {
 			idle[p.Name] = append(idle[p.Name], p)
 		}
-	}
-	for _, pools := range idle {
-		slices.SortStableFunc(pools, func(x, y *tree.Pool) int { return len(y.MemberIDs) - len(x.MemberIDs) })
 	}
 	return idle
 }

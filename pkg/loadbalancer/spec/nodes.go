@@ -123,8 +123,8 @@ func (n node) addressesOf(family v1.IPFamily) []string {
 // addressIn is the node's in a family: one within the subnet (nil: none) if there is one, else the first; or "".
 func (n node) addressIn(family v1.IPFamily, subnet *tree.Subnet) string {
 	all := n.addressesOf(family)
-	if len(all) > 1 && subnet != nil && slices.ContainsFunc(all, subnet.Contains) {
-		return *first(all, subnet.Contains)
+	if len(all) > 1 && subnet != nil {
+		all = append(filter(all, subnet.Contains), all...)
 	}
 	return cmp.Or(all...)
 }

@@ -30,22 +30,18 @@ func (r *resolver) poolSettings(p *portIntent) tree.PoolSettings {
 // cloud.conf, and a load balancer one that was configured earlier.
 func (r *resolver) method(p *portIntent) string {
 	const ovns, usual = "SOURCE_IP_PORT", "ROUND_ROBIN"
-	wanted := p.method.value
+	chosen, why := p.method.value, ""
 	others := p.method.key == "" && r.config.LBProvider == tree.OVN && r.caps.Provider != tree.OVN
 	switch {
-	case r.caps.Provider == tree.OVN && wanted != ovns:
-		if p.method.key != "" {
-			r.notice(SettingNotSupported, "%s has no effect: the provider ovn supports only SOURCE_IP_PORT", p.method.key)
-		}
-		return ovns
-	case wanted == ovns && (others || !r.caps.SourceIPPort()):
-		if p.method.key != "" {
-			r.notice(SettingNotSupported, "%s has no effect: SOURCE_IP_PORT is not supported by %s, so ROUND_ROBIN is used", p.method.key, r.describeOctavia())
-		}
-		return usual
-	default:
-		return wanted
+	case r.caps.Provider == tree.OVN && chosen != ovns:
+		chosen, why = ovns, "the provider ovn supports only SOURCE_IP_PORT"
+	case chosen == ovns && (others || !r.caps.SourceIPPort()):
+		chosen, why = usual, "SOURCE_IP_PORT is not supported by "+r.describeOctavia()+", so ROUND_ROBIN is used"
 	}
+	if why != "" && p.method.key != "" {
+		r.notice(SettingNotSupported, "%s has no effect: %s", p.method.key, why)
+	}
+	return chosen
 }
 
 // affinitySeconds is how long a client is to keep its member; 0 without session affinity.

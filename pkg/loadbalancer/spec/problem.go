@@ -26,14 +26,10 @@ type Problem struct {
 
 // Error is key, value, message and advice on one line.
 func (p Problem) Error() string {
-	text := p.Key + ": " + p.Message
-	if p.Value != "" {
-		text = fmt.Sprintf("%s: %q %s", p.Key, truncate(p.Value), p.Message)
+	if p.Value == "" {
+		return fmt.Sprintf("%s: %s; %s", p.Key, p.Message, p.Advice)
 	}
-	if p.Advice != "" {
-		text += "; " + p.Advice
-	}
-	return text
+	return fmt.Sprintf("%s: %q %s; %s", p.Key, truncate(p.Value), p.Message, p.Advice)
 }
 
 // Notice is a warning event about a setting that is not applied as requested, or about something else that the user

@@ -190,9 +190,7 @@ func (r *resolver) noticeFixedSettings(actual *tree.Balancer) {
 		r.notice(SingleStack, "the load balancer was created with one address, and a second one cannot be added later")
 	}
 	for _, p := range append(r.immutableSettings(tree.Actual{Balancer: actual}), immutableSetting{provider, r.creation.provider, actual.Provider}) {
-		if text := r.ignoredSetting(p); text != "" {
-			r.notice(SettingIsFixed, "%s", text)
-		}
+		r.noticeIgnored(p)
 	}
 	for _, vip := range actual.VIPs() {
 		if wanted := r.vip.addresses[familyOfText(vip.Address)]; wanted.value != "" && wanted.value != vip.Address {

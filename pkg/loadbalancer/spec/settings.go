@@ -158,18 +158,14 @@ func (s setting[T]) from(name string) string {
 	return name + " in cloud.conf"
 }
 
-// ignoredSetting describes how the load balancer differs from an immutable setting; "" if it matches or nothing is
-// requested.
-func (intent *Intent) ignoredSetting(p immutableSetting) string {
+// noticeIgnored adds a notice if the load balancer differs from an immutable setting that is or was requested.
+func (intent *Intent) noticeIgnored(p immutableSetting) {
 	switch {
 	case p.wanted.value == p.actual, p.name == provider && (p.actual == "" || p.wanted.key == "" && tree.IsAmphora(p.wanted.value) && tree.IsAmphora(p.actual)):
-		return ""
 	case p.wanted.value != "":
-		return fmt.Sprintf("%s asks for %s, but the load balancer has %s, %s", p.wanted.from(p.name), truncate(p.wanted.value), cmp.Or(p.actual, "none"), adviceRecreate)
+		intent.notice(SettingIsFixed, "%s asks for %s, but the load balancer has %s, %s", p.wanted.from(p.name), truncate(p.wanted.value), cmp.Or(p.actual, "none"), adviceRecreate)
 	case intent.lastApplied[p.name] == p.actual:
-		return fmt.Sprintf("%s was removed, but the load balancer still has %s, %s", p.name, p.actual, adviceRecreate)
-	default:
-		return ""
+		intent.notice(SettingIsFixed, "%s was removed, but the load balancer still has %s, %s", p.name, p.actual, adviceRecreate)
 	}
 }
 
