@@ -161,6 +161,7 @@ func (r *reconcile) note(ctx context.Context, seen *observation, steps []step.St
 	membersLeft := false
 	for _, s := range result.Done {
 		r.applied[retry.Key(s)]++
+		r.memory.Applied(s)
 		r.probed = false
 		if plan.WritesTLS(s) && !undone {
 			r.unverified, r.before = s, seen.actual.Balancer

@@ -179,6 +179,7 @@ func (r *reconcile) resolve(ctx context.Context, seen *observation, in spec.Inpu
 	}
 	var problems error
 	seen.desired, seen.notices, problems = seen.intent.Resolve(facts)
+	r.memory.DropResets(seen.desired.Balancer.Listeners)
 	seen.certain = plan.Certain{Members: !spec.MembersUndetermined(in, seen.invalid) && r.endpointsErr == nil, Ranges: !spec.RangesUndetermined(cloud.Join(seen.invalid, problems))}
 	if seen.invalid == nil {
 		seen.invalid = cloud.Join(problems, r.certificates.CheckForeign(ctx, seen.desired.Balancer.Listeners, b))

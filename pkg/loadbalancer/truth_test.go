@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/pkg/loadbalancer/readiness"
+	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -151,5 +152,27 @@ func TestProgress_GateOfAServiceWithAnErrorOpensAfterARestart(t *testing.T) {
 		pass(time.Minute)
 		w.addPod("web-b", "10.244.0.3", readiness.Gate)
 		w.untilReady("web-b", "10.244.0.3", time.Minute)
+	})
+}
+
+// Octavia shows its defaults after a reset, which differ from the empty lists that ask for them.
+func TestTruth_RemovedTLSSettingsAreResetOnce(t *testing.T) {
+	tlsLife(t, func(t *testing.T, w *fixture, p *process) {
+		settings := map[string]string{"tls-ciphers": "ECDHE-RSA-AES256-GCM-SHA384", "tls-versions": "TLSv1.2", "alpn-protocols": "h2"}
+		for name, value := range settings {
+			w.change("shop", annotate(name, value))
+		}
+		pass(time.Minute)
+		w.cloud.ResetCalls()
+		w.change("shop", func(s *v1.Service) {
+			for name := range settings {
+				delete(s.Annotations, spec.Prefix+name)
+			}
+		})
+		pass(10 * time.Minute)
+		if writes := w.writes(); len(writes) != 1 {
+			t.Errorf("got the writes %v, want one", writes)
+		}
+		p.end()
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // Schedule is the time from a first failure to the next attempt, which doubles up to Limit. With the zero value the
@@ -45,8 +46,9 @@ func ScheduleOf(err error) Schedule {
 
 // Memory has the failures of one Service. The zero value has none. It is not safe for concurrent use.
 type Memory struct {
-	holds map[string]*hold
-	parts partWatch
+	holds  map[string]*hold
+	parts  partWatch
+	resets map[tree.Key]resets
 	// repair has the attempts to repair the load balancer; failedSince is when it was first seen in ERROR.
 	repair      backoff.Entry
 	failedSince time.Time
