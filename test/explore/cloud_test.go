@@ -149,7 +149,8 @@ var handChanges = map[string]func(w *world, t target){
 	},
 	"attach-ip": func(w *world, t target) {
 		if t.ip == nil && w.cloud.Port(t.balancer.VIPPortID).ID != "" {
-			w.foreign[w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID, PortID: t.balancer.VIPPortID}).ID] = true
+			ip := w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID, PortID: t.balancer.VIPPortID})
+			w.foreign[ip.ID], w.attached[ip.Address] = true, time.Now()
 			for _, s := range w.cluster().Services {
 				r := w.record(key(&s))
 				r.mayMove = r.mayMove || r.disturbed

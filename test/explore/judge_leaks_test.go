@@ -82,8 +82,8 @@ func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *b
 	}
 	for _, tag := range b.Tags {
 		name := serviceIn(tag)
-		// A Service that became invalid while it joined stays where it was then. One whose ciphers are refused tries on.
-		if wish := wishOf(n.service(name)); name != "" && !(wish.served && wish.badCiphers) && name != owner && provable(name) && len(partsOf(name, b).Listeners) == 0 && !w.invalid(n.service(name)) && !w.unwatched[name] && !w.waitsOn(n, name, b) {
+		// A Service that became invalid while it joined stays where it was then. One whose only free port waits for TLS tries on.
+		if wish := wishOf(n.service(name)); name != "" && !(wish.served && (wish.badCiphers || wish.tls && len(wish.ports) == 1)) && name != owner && provable(name) && len(partsOf(name, b).Listeners) == 0 && !w.invalid(n.service(name)) && !w.unwatched[name] && !w.waitsOn(n, name, b) {
 			return newBreach("Isolation", "%s has no listener on %s, and has tagged it", name, b.Name)
 		}
 	}
@@ -94,6 +94,11 @@ func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *b
 		owner = *last
 	}
 	return w.orphan(owner, "load balancer", b.ID)
+}
+
+// cannotLeave reports whether a Service is on a shared load balancer that takes no change.
+func (w *world) cannotLeave(n network, name string) bool {
+	return len(w.family(name)) > 1 && slices.ContainsFunc(n.Balancers, func(b simulator.LoadBalancerState) bool { return w.stuck(&b) && tagged(&b, name) })
 }
 
 // waitsOn reports whether a Service has a load balancer although it has no listener there.
@@ -120,7 +125,7 @@ func (w *world) judgeNeutronLeaks(n network) *breach {
 		})
 		s := n.service(name)
 		waits := wishOf(s).served && (s.Annotations[keepKey] == "true" || len(w.obstacles(n, s)) > 0)
-		if w.foreign[ip.ID] || n.balancerAt(ip.Address) != nil || strings.Contains(ip.Description, " kept ") || asked || waits {
+		if w.foreign[ip.ID] || n.balancerAt(ip.Address) != nil || strings.Contains(ip.Description, " kept ") || asked || waits || w.cannotLeave(n, name) {
 			continue
 		}
 		if fault := w.orphan(name, "floating IP", ip.ID); fault != nil {
@@ -133,7 +138,7 @@ func (w *world) judgeNeutronLeaks(n network) *breach {
 		if w.foreign[g.ID] || g.ProjectID != w.cloud.ProjectID() {
 			continue
 		}
-		if groups[name]++; n.wants(name) && groups[name] == 1 {
+		if groups[name]++; (n.wants(name) || w.cannotLeave(n, name)) && groups[name] == 1 {
 			continue
 		}
 		if fault := w.orphan(name, "security group", g.ID); fault != nil {
@@ -157,7 +162,7 @@ func (w *world) judgeCertificateLeaks(n network) *breach {
 		used := slices.ContainsFunc(n.Balancers, func(b simulator.LoadBalancerState) bool {
 			return slices.ContainsFunc(b.Listeners, func(l simulator.ListenerState) bool { return l.TLSContainerRef == secret.Ref })
 		})
-		if name == "" || used {
+		if name == "" || used || w.cannotLeave(n, name) {
 			continue
 		}
 		// A Service that waits may have its certificate ready. One whose ciphers are refused keeps each until one is served.

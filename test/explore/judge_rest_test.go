@@ -124,9 +124,9 @@ func (w *world) expectQuiet(promise, when string, do func(), d time.Duration) {
 			return
 		}
 		// What Octavia accepts and HAProxy refuses is written, and taken back, at each attempt.
-		// So is what a dead amphora does not take, where nobody may replace it.
+		// So is the repair of a load balancer that nobody may replace.
 		tries := slices.ContainsFunc(w.cluster().Services, func(s v1.Service) bool { return wishOf(&s).badCiphers })
-		if tries || slices.ContainsFunc(w.network().Balancers, func(b simulator.LoadBalancerState) bool { return w.dead[b.ID] && w.stuck(&b) }) {
+		if tries || slices.ContainsFunc(w.network().Balancers, func(b simulator.LoadBalancerState) bool { return w.stuck(&b) }) {
 			return
 		}
 		if w.writes > writes {

@@ -15,8 +15,7 @@ import (
 func (w *world) judgeService(n network, s *v1.Service) *breach {
 	name, wish := key(s), wishOf(s)
 	if !wish.served {
-		b := find(n.Balancers, func(b *simulator.LoadBalancerState) bool { return w.stuck(b) && tagged(b, name) })
-		if s.DeletionTimestamp != nil && (b == nil || len(w.warnings[s.UID]) == 0) {
+		if s.DeletionTimestamp != nil && (!w.cannotLeave(n, name) || len(w.warnings[s.UID]) == 0) {
 			return newBreach("Progress", "%s is not deleted", name)
 		}
 		return nil

@@ -59,7 +59,7 @@ func (w *world) judgeOpened(before, after network) *breach {
 			return newBreach("Isolation", "a listener of others is opened: %s", f)
 		}
 		wanted := slices.ContainsFunc(w.recent(f.service), func(wish wish) bool { return wish.admits(f.Packet) })
-		if f.From != insider && !wanted && !w.cannotClose(before, f) {
+		if f.From != insider && !wanted && !w.cannotClose(before, f) && time.Since(w.attached[f.To]) > noticeTime {
 			return newBreach("Exposure", "a write opens %s", f)
 		}
 		for _, s := range after.Services {
@@ -74,7 +74,7 @@ func (w *world) judgeOpened(before, after network) *breach {
 // cannotClose reports whether the flow is one of a Service that is served already, by a provider that cannot restrict
 // clients. Such a Service stays in service, with a Warning.
 func (w *world) cannotClose(n network, f flow) bool {
-	return w.ovn && !w.groups && wishOf(n.service(f.service)).served && (len(n.Send(f.Packet).Listeners) > 0 || w.record(f.service).address != "")
+	return w.ovn && !w.groups && wishOf(n.service(f.service)).served && (len(n.Send(f.Packet).Listeners) > 0 || w.record(f.service).address != "" || w.record(f.service).wasOpen)
 }
 
 // keeps reports whether a Service is entitled to the address that the product last showed for it.
@@ -145,7 +145,7 @@ func (w *world) judgeReleased(before, after network) *breach {
 			if wishes := w.recent(key(&s)); all(wishes, asks) && time.Since(s.CreationTimestamp.Time) > noticeTime {
 				return newBreach("Address", "floating IP %s is released, although %s asks for it", ip.Address, key(&s))
 			}
-			if w.keeps(after, key(&s)) && w.record(key(&s)).address == ip.Address {
+			if r := w.record(key(&s)); w.keeps(after, key(&s)) && r.address == ip.Address && (shown(&s) != "" || r.shares == "" || r.forged) {
 				return newBreach("Address", "floating IP %s is released, although %s shows it", ip.Address, key(&s))
 			}
 		}
@@ -195,6 +195,7 @@ func (w *world) judgeStatus(before packet.Cluster, after network) *breach {
 				return newBreach("Address", "%s shows %s, which is the address of %s", name, address, key(&other))
 			}
 		}
+		r.wasOpen = r.wasOpen || len(s.Spec.LoadBalancerSourceRanges) == 0
 		// The framework writes the status of a Service to its successor of the same name, too.
 		if w.lastShown[name] = address; !w.replaced(name) {
 			r.address = address

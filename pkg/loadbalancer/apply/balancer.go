@@ -22,6 +22,9 @@ import (
 // ErrFailoverDenied means that the cloud does not let us fail load balancers over.
 var ErrFailoverDenied = errors.New("ask the cloud's operators to fail it over, or delete it so that its Services get a new one")
 
+// ErrAfterRefusal means that a request failed which replaced one that Octavia had refused.
+var ErrAfterRefusal = errors.New("without its listeners, which were refused")
+
 // applyOctavia makes the call of a step on a load balancer. pool is the id of plan.PoolOf.
 func (r *run) applyOctavia(ctx context.Context, s step.Step, pool string) error {
 	switch s := s.(type) {
@@ -116,7 +119,9 @@ func (r *run) createBalancer(ctx context.Context, desired tree.Balancer) error {
 	if refused && len(desired.Listeners) > 0 && !errors.Is(err, cloudapi.ErrAddressTaken) {
 		log.Info("Octavia refused the load balancer; creating it without listeners", "err", err)
 		desired.Listeners = nil
-		created, err = r.Cloud.CreateLoadBalancer(ctx, desired)
+		if created, err = r.Cloud.CreateLoadBalancer(ctx, desired); Stale(err) {
+			err = fmt.Errorf("%w: %w", ErrAfterRefusal, err)
+		}
 	}
 	if free, kept := desired.WithoutKeptAddresses(); kept && errors.Is(err, cloud.ErrInvalid) {
 		log.Info("The cloud refused the Service's previous address; creating the load balancer with any address", "address", desired.VIP.Address, "err", err)

@@ -84,6 +84,8 @@ func (a *assigner) grantFloatingIP(f *tree.FloatingIP) {
 		if _, service := owner.ParseDescription(f.Description); f.Address == a.claim.Shown && (g.Guest || a.claim.Recorded) && service != "" && a.Cluster.Marked(nil, f.Description) {
 			if granted.Description = a.Cluster.FloatingIPDescription(a.who); strings.HasPrefix(f.Description, owner.KeptPrefix) {
 				granted.Description = a.Cluster.KeptFloatingIPDescription(a.who)
+			} else if service != a.who.String() && len(a.others(func(s *v1.Service) bool { return identify(s).String() == service })) == 0 {
+				g.Inherited = f.ID
 			}
 		}
 	}
@@ -116,10 +118,8 @@ func mentions(s *v1.Service, address string) bool {
 // if they cannot attach it now.
 func (a *assigner) noteAskers(f *tree.FloatingIP) {
 	askers := a.others(func(s *v1.Service) bool {
-		if len(s.Status.LoadBalancer.Ingress) > 0 && spec.ShownAddress(s) == f.Address {
-			return (f.PortID == "" || a.balancer(spec.BalancerID(s)) == nil) && a.claimOf(s).SharedWith != ""
-		}
-		return mentions(s, f.Address) && a.claimOf(s).FloatingIP == f.Address && a.mayTake(s, f)
+		guest := len(s.Status.LoadBalancer.Ingress) > 0 && spec.ShownAddress(s) == f.Address && a.claimOf(s).SharedWith != ""
+		return guest && (f.PortID == "" || a.balancer(spec.BalancerID(s)) == nil) || mentions(s, f.Address) && a.claimOf(s).FloatingIP == f.Address && a.mayTake(s, f)
 	})
 	a.grant.Keep = a.grant.Keep || len(askers) > 0 && strings.HasPrefix(f.Description, owner.FloatingIPPrefix)
 	a.grant.Others = append(a.grant.Others, askers...)

@@ -108,11 +108,11 @@ func (a *assigner) namesOn(b *tree.Balancer) (names []string, hasParts bool) {
 }
 
 // ofAnotherCluster reports whether a name on one of our load balancers is that of a Service like this one in a cluster
-// that shares it: it is not of a cluster name that we are known to have had, and none of its members is our node.
+// that shares it: it is not of a cluster name that we are known to have had, and its members are not our nodes or pods.
 func (a *assigner) ofAnotherCluster(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
 	return name != a.name && owner.ClusterOfBalancerName(name) != owner.ClusterOfBalancerName(b.Name) &&
-		len(members) > 0 && !spec.UsesPodMembers(a.service) && len(a.nodesAmong(b, members)) == 0
+		len(members) > 0 && !spec.UsesPodMembers(a.service) && a.nodeOfPod(members[0]) == nil && len(a.nodesAmong(b, members)) == 0
 }
 
 // showsAddressOf reports whether the Service's status shows an address of the load balancer. A copy of a Service brings
@@ -149,11 +149,19 @@ func (a *assigner) membersArePods(b *tree.Balancer, name string) bool {
 	members, subnetsOf := membersOf(b, name), spec.NodeSubnets(a.Nodes, a.Ports)
 	near := func(at v1.NodeAddress) bool { return slices.Contains(subnetsOf[at.Address], b.VIP.SubnetID) }
 	return len(members) > 0 && !slices.ContainsFunc(members, func(m tree.Member) bool {
-		has := func(cidr string) bool { return (&tree.Subnet{CIDR: cidr}).Contains(m.Address) }
-		return !slices.ContainsFunc(a.Nodes, func(n *v1.Node) bool {
-			return slices.ContainsFunc(n.Spec.PodCIDRs, has) && slices.ContainsFunc(n.Status.Addresses, near)
-		})
+		node := a.nodeOfPod(m)
+		return node == nil || !slices.ContainsFunc(node.Status.Addresses, near)
 	})
+}
+
+// nodeOfPod returns the node that has the member in a pod CIDR, or nil.
+func (a *assigner) nodeOfPod(m tree.Member) *v1.Node {
+	for _, node := range a.Nodes {
+		if slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool { return (&tree.Subnet{CIDR: cidr}).Contains(m.Address) }) {
+			return node
+		}
+	}
+	return nil
 }
 
 // nodesAmong returns the members that are nodes of this cluster. Those of another cluster may have the same addresses

@@ -71,31 +71,30 @@ func (v *view) removeFromFormer(which func(*tree.Balancer) bool) []step.Step {
 		if b := former.balancer; !which(&v.actual.Former[i]) || !v.desired.Gone && b != nil && b.Provisioning == tree.Failed && !former.deletesBalancer() {
 			continue
 		}
-		for _, f := range v.released(former) { // first: a user's port would keep it, and nothing would show whose it was
-			steps = append(steps, DeleteFloatingIP{ID: f.ID, Address: f.Address, Why: "its load balancer is deleted"})
-		}
+		steps = append(steps, v.releaseAddresses(former)...)
 		steps = append(steps, former.removeFromBalancer("the Service uses another load balancer")...)
 	}
 	return steps
 }
 
-// released are the floating IPs that go with a former load balancer which is deleted entirely: those created for the
-// Service, and for a previous one that no longer exists.
-func (v *view) released(former *view) []*tree.FloatingIP {
-	if former.balancer == nil || !former.deletesBalancer() || v.desired.KeepFloatingIP {
+// releaseAddresses deletes the floating IPs of a former load balancer that is deleted entirely: those created for the
+// Service, and for a previous one that no longer exists. They go first, since a user's port would keep them.
+func (v *view) releaseAddresses(former *view) (steps []step.Step) {
+	if former.balancer == nil || !former.deletesBalancer() {
 		return nil
 	}
-	var found []*tree.FloatingIP
 	for i := range v.actual.FloatingIPs {
-		f := &v.actual.FloatingIPs[i]
-		if intent := v.desired.FloatingIP; intent != nil && v.candidate(intent) == f && (v.ownsBalancer() && v.currentAddress() == nil || v.asksFor(f)) {
-			continue // it moves to the new load balancer, or waits for that
-		}
-		if f.PortID != "" && f.PortID == former.balancer.Public().PortID && (v.madeForService(f) && !v.desired.Gone || v.madeForOther(f) && !former.actual.Owned) {
-			found = append(found, f)
+		f, intent := &v.actual.FloatingIPs[i], v.desired.FloatingIP
+		switch {
+		case f.PortID == "" || f.PortID != former.balancer.Public().PortID:
+		case (!v.madeForService(f) || v.desired.Gone) && (!v.madeForOther(f) || former.actual.Owned):
+		case v.desired.KeepFloatingIP || v.asksFor(f) || intent != nil && v.candidate(intent) == f && v.ownsBalancer() && v.currentAddress() == nil:
+			steps = append(steps, v.markAddress(f)...) // it stays the Service's
+		default:
+			steps = append(steps, DeleteFloatingIP{ID: f.ID, Address: f.Address, Why: "its load balancer is deleted"})
 		}
 	}
-	return found
+	return steps
 }
 
 // madeForOther reports whether the description of the floating IP names another Service of this

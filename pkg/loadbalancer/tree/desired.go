@@ -102,6 +102,10 @@ type Actual struct {
 	// FloatingIPs are those attached to the VIP port (without a load balancer, to the port that the user created for
 	// it), those of this Service by their description, attached or not, and those at the wanted address and at KnownAddress.
 	FloatingIPs []FloatingIP
+	// Inherited is the id of one among them whose description is yet to be written; "" for none.
+	Inherited string
+	// Spared are the ids of those that other Services ask for or show, and that are therefore not released.
+	Spared []string
 	// SecurityGroups are the groups of this Service: usually one.
 	SecurityGroups []SecurityGroup
 	// Certificates are those that the controller stored for the Service.
