@@ -216,7 +216,7 @@ func (r *reconcile) stepFailed(ctx context.Context, s step.Step, err error) erro
 				klog.FromContext(ctx).Error(err, "A request to create the load balancer got no response; cannot check whether it is still running")
 			}
 		}
-		if schedule == retry.Lacking || errors.Is(err, apply.ErrAfterRefusal) || errors.Is(err, cloud.ErrAmbiguous) && failures+r.replans[key] > 0 {
+		if schedule == retry.Lacking || errors.Is(err, apply.ErrAfterRefusal) || errors.Is(err, cloudapi.ErrAddressTaken) || errors.Is(err, cloud.ErrAmbiguous) && failures+r.replans[key] > 0 {
 			schedule = lostCreates
 		}
 	case plan.StoreCertificate:

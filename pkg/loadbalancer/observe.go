@@ -113,7 +113,6 @@ func (r *reconcile) observe(ctx context.Context) (*observation, error) {
 	if err != nil {
 		return nil, err
 	}
-	seen.desired.KeepFloatingIP = seen.desired.KeepFloatingIP || seen.grant.Keep
 	return seen, r.readPorts(ctx, seen, world)
 }
 

@@ -104,7 +104,7 @@ func (w *world) cannotLeave(n network, name string) bool {
 // waitsOn reports whether a Service has a load balancer although it has no listener there.
 func (w *world) waitsOn(n network, name string, b *simulator.LoadBalancerState) bool {
 	s := n.service(name)
-	return wishOf(s).served && (serviceIn(b.Name) == name || n.balancerAt(shown(s)) == b)
+	return wishOf(s).served && (serviceIn(b.Name) == name || n.balancerAt(shown(s)) == b || w.invalid(s) && tagged(b, name))
 }
 
 // describedService returns the Service in a description or a name that the product wrote, or "".

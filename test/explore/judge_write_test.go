@@ -59,7 +59,7 @@ func (w *world) judgeOpened(before, after network) *breach {
 			return newBreach("Isolation", "a listener of others is opened: %s", f)
 		}
 		wanted := slices.ContainsFunc(w.recent(f.service), func(wish wish) bool { return wish.admits(f.Packet) })
-		if f.From != insider && !wanted && !w.cannotClose(before, f) && time.Since(w.attached[f.To]) > noticeTime {
+		if f.From != insider && !wanted && !w.cannotClose(before, f) && time.Since(w.attached[f.To]) > calm+noticeTime {
 			return newBreach("Exposure", "a write opens %s", f)
 		}
 		for _, s := range after.Services {
@@ -74,7 +74,7 @@ func (w *world) judgeOpened(before, after network) *breach {
 // cannotClose reports whether the flow is one of a Service that is served already, by a provider that cannot restrict
 // clients. Such a Service stays in service, with a Warning.
 func (w *world) cannotClose(n network, f flow) bool {
-	return w.ovn && !w.groups && wishOf(n.service(f.service)).served && (len(n.Send(f.Packet).Listeners) > 0 || w.record(f.service).address != "" || w.record(f.service).wasOpen)
+	return w.ovn && !w.groups && wishOf(n.service(f.service)).served && (len(n.Send(f.Packet).Listeners) > 0 || w.record(f.service).address != "" || w.record(f.service).wasOpen || w.record(f.service).forged)
 }
 
 // keeps reports whether a Service is entitled to the address that the product last showed for it.
@@ -89,13 +89,13 @@ func (w *world) keeps(n network, name string) bool {
 	// The owner decides which floating IP, if any, replaces one that is off the load balancer.
 	if r.disturbed && r.shares != "" && slices.ContainsFunc(w.family(name), func(other string) bool {
 		wish := wishOf(n.service(other))
-		return wish.internal && public(r.address) || wish.address != r.address && n.floatingIP(wish.address) != nil
+		return wish.internal && public(r.address) || wish.port != "" || wish.address != r.address && n.floatingIP(wish.address) != nil
 	}) {
 		return false
 	}
 	// Whoever asks for an address that a hand has set free may get it.
 	asked := slices.ContainsFunc(n.Services, func(s v1.Service) bool {
-		return key(&s) != name && s.Spec.LoadBalancerIP == r.address && (!w.related(name, key(&s)) || shown(&s) != r.address && r.shares != "")
+		return key(&s) != name && s.Spec.LoadBalancerIP == r.address && (!w.related(name, key(&s)) || shown(&s) != r.address && r.shares != "" || w.record(key(&s)).forged)
 	})
 	return !r.disturbed || wish.address != "" && !asked || !asked && !r.forged
 }

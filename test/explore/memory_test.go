@@ -192,14 +192,14 @@ func (w *world) noteWishes() {
 }
 
 // noteCopies takes a copy for a request to share if it has another name and other ports than the load balancer that it
-// names: nothing tells it from one that was written for that.
+// names: nothing tells it from one that was written for that. Nor does anything, once a hand has given it a status.
 func (w *world) noteCopies(n network) {
 	for _, s := range n.Services {
 		r, b := w.record(key(&s)), n.finished().balancer(s.Annotations[idKey])
-		if r.original == "" || r.address != "" || b == nil || w.foreign[b.ID] && r.shares != b.ID || strings.HasSuffix(b.Name, "_"+s.Name) {
+		if r.original == "" || r.address != "" || b == nil || w.foreign[b.ID] && r.shares != b.ID || strings.HasSuffix(b.Name, "_"+s.Name) && !r.forged {
 			continue
 		}
-		if all(s.Spec.Ports, func(p v1.ServicePort) bool { return listenerAt(b, p.Protocol, int(p.Port)) == nil }) {
+		if r.forged || all(s.Spec.Ports, func(p v1.ServicePort) bool { return listenerAt(b, p.Protocol, int(p.Port)) == nil }) {
 			r.shares = b.ID
 			w.relate(key(&s), r.original)
 			w.relate(key(&s), cmp.Or(serviceIn(b.Name), "hand"))

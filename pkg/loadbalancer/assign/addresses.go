@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/cloud-provider/service/helpers"
 
 	"underlay/internal/owner"
 	"underlay/pkg/config"
@@ -36,12 +37,12 @@ func (a *assigner) grantAddresses() {
 		attached := f.PortID != "" && slices.Contains(ports, f.PortID)
 		switch {
 		case attached:
-			g.FloatingIPs = append(g.FloatingIPs, *f)
+			g.FloatingIPs = append(g.FloatingIPs, a.inherit(f, !a.leaving && !g.Owned && g.Balancer != nil && f.PortID == ports[0] && a.ofDeletedService(f)))
 			a.noteAskers(f)
 		case g.Balancer == nil && g.Refused != nil:
 		case a.leaving && a.balancerOnPort(f.PortID) != nil: // it serves others, even if the Service names that port
 		case f.Address == g.GuestAddress && f.PortID == "" && a.isOwnGuest(cmp.Or(a.holder(f.Address, f), a.service)):
-			g.FloatingIPs, g.Keep = append(g.FloatingIPs, *f), true
+			g.FloatingIPs, g.Spared = append(g.FloatingIPs, *f), append(g.Spared, f.ID)
 		case f.Address == a.claim.FloatingIP || f.Address == a.claim.Shown || a.described(a.who, f):
 			a.grantFloatingIP(f)
 		}
@@ -61,7 +62,7 @@ func (a *assigner) isOwnGuest(s *v1.Service) bool {
 
 // grantFloatingIP decides about one that is on none of the Service's load balancers.
 func (a *assigner) grantFloatingIP(f *tree.FloatingIP) {
-	g, granted := &a.grant, *f
+	g := &a.grant
 	if f.PortID == "" {
 		why := ""
 		if holder := a.holder(f.Address, f); holder != nil && holder != a.service {
@@ -80,16 +81,31 @@ func (a *assigner) grantFloatingIP(f *tree.FloatingIP) {
 		if a.leaving || f.Address != cmp.Or(a.claim.FloatingIP, a.claim.Shown) {
 			a.noteAskers(f)
 		}
-		// The last Service that shows the address of a deleted one inherits it.
-		if _, service := owner.ParseDescription(f.Description); f.Address == a.claim.Shown && (g.Guest || a.claim.Recorded) && service != "" && a.Cluster.Marked(nil, f.Description) {
-			if granted.Description = a.Cluster.FloatingIPDescription(a.who); strings.HasPrefix(f.Description, owner.KeptPrefix) {
-				granted.Description = a.Cluster.KeptFloatingIPDescription(a.who)
-			} else if service != a.who.String() && len(a.others(func(s *v1.Service) bool { return identify(s).String() == service })) == 0 {
-				g.Inherited = f.ID
-			}
+	}
+	g.FloatingIPs = append(g.FloatingIPs, a.inherit(f, f.PortID == "" && f.Address == a.claim.Shown && (g.Guest || a.claim.Recorded)))
+}
+
+// inherit returns a floating IP as the Service's own, if it is entitled and that was created or kept for a Service of
+// this cluster. The description is written where that Service no longer wants a load balancer.
+func (a *assigner) inherit(f *tree.FloatingIP, entitled bool) tree.FloatingIP {
+	granted := *f
+	switch {
+	case !entitled || owner.ServiceOfDescription(f.Description) == "" || !a.Cluster.Marked(nil, f.Description):
+	case strings.HasPrefix(f.Description, owner.KeptPrefix):
+		granted.Description = a.Cluster.KeptFloatingIPDescription(a.who)
+	default:
+		if granted.Description = a.Cluster.FloatingIPDescription(a.who); a.ofDeletedService(f) {
+			a.grant.Inherited = f.ID
 		}
 	}
-	g.FloatingIPs = append(g.FloatingIPs, granted)
+	return granted
+}
+
+// ofDeletedService reports whether a floating IP was created for another Service, which wants no load balancer any more.
+func (a *assigner) ofDeletedService(f *tree.FloatingIP) bool {
+	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) && !a.described(a.who, f) && !slices.ContainsFunc(a.Services, func(s *v1.Service) bool {
+		return (Wants(s) || helpers.HasLBFinalizer(s)) && a.described(identify(s), f)
+	})
 }
 
 // described reports whether a floating IP was created or kept for a Service.
@@ -121,7 +137,9 @@ func (a *assigner) noteAskers(f *tree.FloatingIP) {
 		guest := len(s.Status.LoadBalancer.Ingress) > 0 && spec.ShownAddress(s) == f.Address && a.claimOf(s).SharedWith != ""
 		return guest && (f.PortID == "" || a.balancer(spec.BalancerID(s)) == nil) || mentions(s, f.Address) && a.claimOf(s).FloatingIP == f.Address && a.mayTake(s, f)
 	})
-	a.grant.Keep = a.grant.Keep || len(askers) > 0 && strings.HasPrefix(f.Description, owner.FloatingIPPrefix)
+	if len(askers) > 0 && strings.HasPrefix(f.Description, owner.FloatingIPPrefix) {
+		a.grant.Spared = append(a.grant.Spared, f.ID)
+	}
 	a.grant.Others = append(a.grant.Others, askers...)
 }
 

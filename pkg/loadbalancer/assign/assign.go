@@ -60,8 +60,6 @@ type Grant struct {
 	Withheld, Taken string
 	// GuestAddress is the floating IP that the guests of its load balancer show, while it shows none itself; or "".
 	GuestAddress string
-	// Keep: another Service asks for its floating IP, which is therefore not released.
-	Keep bool
 	// Lost: the address that it shows is not its own any more. Awaited: it is, but another Service has to restore it.
 	Lost, Awaited bool
 	// Restores: its load balancer has no owner any more, so it may attach the floating IP that it shows again.

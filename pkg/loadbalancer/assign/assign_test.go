@@ -174,7 +174,7 @@ func summary(g assign.Grant) string {
 	add(g.Outside, "outside")
 	add(g.Exposed, "exposed")
 	add(g.Withheld != "", "withheld")
-	add(g.Keep, "keep")
+	add(len(g.Spared) > 0, "keep")
 	add(g.Lost, "lost")
 	add(g.Awaited, "awaited")
 	return strings.NewReplacer(lbID, "lb", otherID, "other", "kube_service_blue_shop_", "").Replace(strings.Join(words, " "))

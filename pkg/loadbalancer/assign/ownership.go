@@ -99,12 +99,21 @@ func usersOf(b *tree.Balancer) map[string]bool {
 func (a *assigner) namesOn(b *tree.Balancer) (names []string, hasParts bool) {
 	users := usersOf(b)
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		mine := name == a.legacy || a.mayBeName(name) && (a.marked(b) && !a.ofAnotherCluster(b, name) || name == a.name && b.ID == a.named || a.membersAreNodes(b, name) || a.membersArePods(b, name))
+		mine := name == a.legacy || a.mayBeName(name) && (a.marked(b) && !a.ofAnotherCluster(b, name) || name == a.name && b.ID == a.named || a.membersAreNodes(b, name) || a.membersArePods(b, name) || a.servedUnder(b, name))
 		if mine {
 			names, hasParts = append(names, name), hasParts || users[name]
 		}
 	}
 	return names, hasParts
+}
+
+// servedUnder reports whether the Service names and shows a load balancer on which this name has one of its ports,
+// without members that could tell more.
+func (a *assigner) servedUnder(b *tree.Balancer, name string) bool {
+	return b.ID == a.named && a.claim.Recorded && a.hasAddress(b, a.claim.Shown) && len(membersOf(b, name)) == 0 &&
+		slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool {
+			return slices.Contains(l.Tags, name) && slices.Contains(a.claim.Keys, l.Key())
+		})
 }
 
 // ofAnotherCluster reports whether a name on one of our load balancers is that of a Service like this one in a cluster

@@ -113,7 +113,7 @@ func (v *view) removeFloatingIP(current *tree.FloatingIP) []step.Step {
 	switch {
 	case !v.mayRemoveFloatingIP():
 		return nil
-	case v.deletable(current) && !v.desired.KeepFloatingIP:
+	case v.deletable(current) && !v.keeps(current):
 		return []step.Step{DeleteFloatingIP{ID: current.ID, Address: current.Address, Why: why}}
 	default:
 		return append(v.keepAddress(current), DetachFloatingIP{ID: current.ID, Address: current.Address, Why: why})
@@ -146,7 +146,7 @@ func (v *view) replaceFloatingIP(intent *tree.DesiredFloatingIP, current, found 
 	case !v.movable(found):
 		return nil
 	}
-	drop := v.madeForService(current) && !v.desired.KeepFloatingIP
+	drop := v.madeForService(current) && !v.keeps(current)
 	if !drop {
 		steps = append(steps, v.keepAddress(current)...)
 	}
@@ -171,7 +171,7 @@ func (v *view) dropReplaced(current *tree.FloatingIP) []step.Step {
 		why := "the Service wants " + current.Address
 		switch {
 		case f.ID == current.ID:
-		case v.madeForService(f) && !v.desired.KeepFloatingIP:
+		case v.madeForService(f) && !v.keeps(f):
 			steps = append(steps, DeleteFloatingIP{ID: f.ID, Address: f.Address, Why: why})
 		case v.madeForService(f), v.keptForService(f), f.Address == v.desired.KnownAddress:
 			steps = append(steps, v.keepAddress(f)...)
@@ -218,14 +218,11 @@ func (v *view) onReplaced(f *tree.FloatingIP) bool {
 // dropIdleAddresses deletes floating IPs of this Service that it neither uses nor asks for. Those of a former load
 // balancer go with that.
 func (v *view) dropIdleAddresses(used ...string) []step.Step {
-	if v.desired.KeepFloatingIP {
-		return nil
-	}
 	var steps []step.Step
 	for i := range v.actual.FloatingIPs {
 		f := &v.actual.FloatingIPs[i]
 		onFormer := slices.ContainsFunc(v.actual.Former, func(b tree.Balancer) bool { return f.PortID != "" && f.PortID == b.Public().PortID })
-		if !slices.Contains(used, f.ID) && v.deletable(f) && v.movable(f) && !onFormer && !v.asksFor(f) {
+		if !slices.Contains(used, f.ID) && v.deletable(f) && v.movable(f) && !onFormer && !v.asksFor(f) && !v.keeps(f) {
 			steps = append(steps, DeleteFloatingIP{ID: f.ID, Address: f.Address, Why: "the Service does not use it"})
 		}
 	}
@@ -243,7 +240,7 @@ func (v *view) markAddresses() []step.Step {
 	var steps []step.Step
 	for i := range v.actual.FloatingIPs {
 		f := &v.actual.FloatingIPs[i]
-		if !v.deletable(f) || v.desired.KeepFloatingIP && v.desired.Gone {
+		if !v.deletable(f) || v.keeps(f) && v.desired.Gone {
 			continue
 		}
 		steps = append(steps, v.markAddress(f)...)
@@ -272,17 +269,18 @@ func (v *view) markAddress(f *tree.FloatingIP) []step.Step {
 		Description: v.desired.Cluster.FloatingIPDescription(v.desired.Service)}}
 }
 
-// dropAddresses releases the floating IPs of a deleted Service. One on a load balancer that is kept stays for the
+// dropAddresses releases the floating IPs of a deleted Service, or hands those that it keeps over to the project.
+// One on a load balancer that is kept stays for the
 // remaining Services.
 func (v *view) dropAddresses() []step.Step {
-	if v.desired.KeepFloatingIP {
-		return v.keepAddresses()
-	}
 	var steps []step.Step
 	for i := range v.actual.FloatingIPs {
 		f := &v.actual.FloatingIPs[i]
 		left := v.balancer != nil && f.PortID == v.balancer.Public().PortID && !v.deletesBalancer() && len(v.others) == 0
-		if v.deletable(f) && v.movable(f) || v.madeForService(f) && left {
+		switch {
+		case v.keeps(f) && v.movable(f):
+			steps = append(steps, v.keepAddress(f)...)
+		case !v.keeps(f) && (v.deletable(f) && v.movable(f) || v.madeForService(f) && left):
 			steps = append(steps, DeleteFloatingIP{ID: f.ID, Address: f.Address, Why: "the Service is gone"})
 		}
 	}

@@ -88,7 +88,7 @@ func (v *view) releaseAddresses(former *view) (steps []step.Step) {
 		switch {
 		case f.PortID == "" || f.PortID != former.balancer.Public().PortID:
 		case (!v.madeForService(f) || v.desired.Gone) && (!v.madeForOther(f) || former.actual.Owned):
-		case v.desired.KeepFloatingIP || v.asksFor(f) || intent != nil && v.candidate(intent) == f && v.ownsBalancer() && v.currentAddress() == nil:
+		case v.keeps(f) || v.asksFor(f) || intent != nil && v.candidate(intent) == f && v.ownsBalancer() && v.currentAddress() == nil:
 			steps = append(steps, v.markAddress(f)...) // it stays the Service's
 		default:
 			steps = append(steps, DeleteFloatingIP{ID: f.ID, Address: f.Address, Why: "its load balancer is deleted"})

@@ -1,20 +1,15 @@
 package plan
 
 import (
+	"slices"
+
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// keepAddresses hands the floating IPs of a deleted Service that keeps them
-// over to the project.
-func (v *view) keepAddresses() []step.Step {
-	var steps []step.Step
-	for i := range v.actual.FloatingIPs {
-		if f := &v.actual.FloatingIPs[i]; v.movable(f) {
-			steps = append(steps, v.keepAddress(f)...)
-		}
-	}
-	return steps
+// keeps reports whether a floating IP must not be released.
+func (v *view) keeps(f *tree.FloatingIP) bool {
+	return v.desired.KeepFloatingIP || slices.Contains(v.actual.Spared, f.ID)
 }
 
 // keepAddress marks a floating IP as kept: while it is marked as created for the Service, the next Service with the
