@@ -14,7 +14,7 @@ import (
 
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/routes"
 	"underlay/pkg/volumes/block"
@@ -22,7 +22,7 @@ import (
 
 // Cloud is the read-only OpenStack API that this package needs.
 type Cloud interface {
-	loadbalancer.Balancers
+	cloudapi.Balancers
 	routes.OwnerAPI
 	FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error)
 	SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error)

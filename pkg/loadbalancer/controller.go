@@ -179,7 +179,7 @@ func (c *Controller) mayHaveBalancer(service *v1.Service) bool {
 
 // GetLoadBalancerName is the generated name.
 func (c *Controller) GetLoadBalancerName(_ context.Context, clusterName string, service *v1.Service) string {
-	return owner.Cluster{Name: clusterName}.BalancerName(ownerOf(service))
+	return owner.Cluster{Name: clusterName}.BalancerName(spec.ServiceOf(service))
 }
 
 // await is a call of the framework: it adds the Service, and waits for a reconcile that begins after that.
@@ -274,10 +274,6 @@ func (c *Controller) newGates(api Cloud) *readiness.Gates {
 }
 
 func keyOf(service *v1.Service) string { return service.Namespace + "/" + service.Name }
-
-func ownerOf(service *v1.Service) owner.Service {
-	return owner.Service{Namespace: service.Namespace, Name: service.Name, UID: string(service.UID)}
-}
 
 // lookUp returns the Service with this key as the informer has it, or nil.
 func (c *Controller) lookUp(key string) *v1.Service {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
@@ -28,13 +28,13 @@ var drifts = []struct {
 		return c.DeleteLoadBalancer(ctx, w.balancer("web").ID, true)
 	}},
 	{"load balancer changed", func(ctx context.Context, w *fixture, c *openstack.Client) error {
-		return c.UpdateLoadBalancer(ctx, w.balancer("web").ID, loadbalancer.BalancerChange{Tags: []string{}})
+		return c.UpdateLoadBalancer(ctx, w.balancer("web").ID, cloudapi.BalancerChange{Tags: []string{}})
 	}},
 	{"listener deleted", func(ctx context.Context, w *fixture, c *openstack.Client) error {
 		return c.DeleteListener(ctx, w.balancer("web").Listeners[0].ID)
 	}},
 	{"listener changed", func(ctx context.Context, w *fixture, c *openstack.Client) error {
-		return c.UpdateListener(ctx, w.balancer("web").Listeners[0].ID, loadbalancer.ListenerChange{
+		return c.UpdateListener(ctx, w.balancer("web").Listeners[0].ID, cloudapi.ListenerChange{
 			Settings: tree.ListenerSettings{ConnectionLimit: new(3)},
 		})
 	}},
@@ -42,7 +42,7 @@ var drifts = []struct {
 		return c.DeletePool(ctx, w.balancer("web").Pools[0].ID)
 	}},
 	{"pool changed", func(ctx context.Context, w *fixture, c *openstack.Client) error {
-		return c.UpdatePool(ctx, w.balancer("web").Pools[0].ID, loadbalancer.PoolChange{Settings: tree.PoolSettings{Method: new("SOURCE_IP")}})
+		return c.UpdatePool(ctx, w.balancer("web").Pools[0].ID, cloudapi.PoolChange{Settings: tree.PoolSettings{Method: new("SOURCE_IP")}})
 	}},
 	{"member deleted", func(ctx context.Context, w *fixture, c *openstack.Client) error {
 		pool := w.balancer("web").Pools[1]

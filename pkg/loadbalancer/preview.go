@@ -14,6 +14,7 @@ import (
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/spec"
 )
 
 // Preview is what would be done for one Service.
@@ -47,7 +48,7 @@ func (c *Controller) Plan(ctx context.Context) ([]Preview, error) {
 }
 
 func (r *reconcile) preview(ctx context.Context) Preview {
-	p := Preview{Service: ownerOf(r.service)}
+	p := Preview{Service: spec.ServiceOf(r.service)}
 	r.readMembers(ctx)
 	if p.Err = r.invalidAndNew(); p.Err != nil {
 		return p

@@ -157,7 +157,7 @@ func (r *reconcile) begin(ctx context.Context) (release func(), err error) {
 	}
 	if r.leaving && !assign.Served(r.service) {
 		// A request of the previous leader may still be running, and nobody would delete its load balancer.
-		if err := r.inventory.AwaitCreate(ctx, r.cluster.BalancerName(ownerOf(r.service)), r.started.Load().Add(inventory.CreateTimeout)); err != nil {
+		if err := r.inventory.AwaitCreate(ctx, r.cluster.BalancerName(spec.ServiceOf(r.service)), r.started.Load().Add(inventory.CreateTimeout)); err != nil {
 			return release, err
 		}
 	}

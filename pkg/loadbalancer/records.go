@@ -82,7 +82,7 @@ func (r *records) summaries() []summary {
 
 func (c *Controller) newRecord(service *v1.Service) *record {
 	rec := &record{service: service, listed: service}
-	rec.certificates = certificates.Set{Barbican: c.options.Certificates, Secrets: c.options.Secrets, Census: &c.census, Service: ownerOf(service), Memory: &rec.memory}
+	rec.certificates = certificates.Set{Barbican: c.options.Certificates, Secrets: c.options.Secrets, Census: &c.census, Service: spec.ServiceOf(service), Memory: &rec.memory}
 	return rec
 }
 

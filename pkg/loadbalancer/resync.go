@@ -14,6 +14,7 @@ import (
 	"underlay/internal/poll"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -112,7 +113,7 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 	var served []signals.Served
 	for _, s := range c.records.summaries() {
 		services = append(services, s.service) // one that has just gone is being cleaned up
-		served = append(served, signals.Served{Service: ownerOf(s.service), BalancerID: s.balancerID, Certificates: s.certificates})
+		served = append(served, signals.Served{Service: spec.ServiceOf(s.service), BalancerID: s.balancerID, Certificates: s.certificates})
 	}
 	orphans := assign.Orphans(cluster, services, assign.Objects{Balancers: values(balancers), FloatingIPs: values(addresses), Groups: values(groups), Certificates: stored})
 	all := map[assign.Orphan]bool{}

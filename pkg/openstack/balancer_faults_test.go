@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
@@ -29,11 +29,11 @@ func balancerCalls() []balancerCall {
 	return []balancerCall{
 		{"GET /", true, func(x ctx, c client) error { _, err := c.APIVersion(x); return err }},
 		{"GET /v2/lbaas/loadbalancers", true, func(x ctx, c client) error {
-			_, err := c.LoadBalancers(x, loadbalancer.BalancerQuery{})
+			_, err := c.LoadBalancers(x, cloudapi.BalancerQuery{})
 			return err
 		}},
 		{"GET /v2/lbaas/loadbalancers/{id}", true, func(x ctx, c client) error {
-			_, err := c.LoadBalancers(x, loadbalancer.BalancerQuery{ID: missing})
+			_, err := c.LoadBalancers(x, cloudapi.BalancerQuery{ID: missing})
 			return err
 		}},
 		{"GET /v2/lbaas/listeners", true, func(x ctx, c client) error { _, err := c.Listeners(x, missing); return err }},
@@ -44,7 +44,7 @@ func balancerCalls() []balancerCall {
 		{"GET /v2/lbaas/loadbalancers/{id}/status", true, func(x ctx, c client) error { _, err := c.StatusMembers(x, missing); return err }},
 		{"POST /v2/lbaas/loadbalancers", false, func(x ctx, c client) error { _, err := c.CreateLoadBalancer(x, tree.Balancer{}); return err }},
 		{"PUT /v2/lbaas/loadbalancers/{id}", true, func(x ctx, c client) error {
-			return c.UpdateLoadBalancer(x, missing, loadbalancer.BalancerChange{})
+			return c.UpdateLoadBalancer(x, missing, cloudapi.BalancerChange{})
 		}},
 		{"DELETE /v2/lbaas/loadbalancers/{id}", true, func(x ctx, c client) error { return c.DeleteLoadBalancer(x, missing, true) }},
 		{"PUT /v2/lbaas/loadbalancers/{id}/failover", false, func(x ctx, c client) error { return c.FailoverLoadBalancer(x, missing) }},
@@ -53,11 +53,11 @@ func balancerCalls() []balancerCall {
 			return err
 		}},
 		{"PUT /v2/lbaas/listeners/{id}", true, func(x ctx, c client) error {
-			return c.UpdateListener(x, missing, loadbalancer.ListenerChange{})
+			return c.UpdateListener(x, missing, cloudapi.ListenerChange{})
 		}},
 		{"DELETE /v2/lbaas/listeners/{id}", true, func(x ctx, c client) error { return c.DeleteListener(x, missing) }},
 		{"POST /v2/lbaas/pools", false, func(x ctx, c client) error { _, err := c.CreatePool(x, missing, tree.Pool{}); return err }},
-		{"PUT /v2/lbaas/pools/{id}", true, func(x ctx, c client) error { return c.UpdatePool(x, missing, loadbalancer.PoolChange{}) }},
+		{"PUT /v2/lbaas/pools/{id}", true, func(x ctx, c client) error { return c.UpdatePool(x, missing, cloudapi.PoolChange{}) }},
 		{"DELETE /v2/lbaas/pools/{id}", true, func(x ctx, c client) error { return c.DeletePool(x, missing) }},
 		{"PUT /v2/lbaas/pools/{pool}/members", true, func(x ctx, c client) error { return c.SetMembers(x, missing, nil) }},
 		{"POST /v2/lbaas/healthmonitors", false, func(x ctx, c client) error {
@@ -68,7 +68,7 @@ func balancerCalls() []balancerCall {
 		{"DELETE /v2/lbaas/healthmonitors/{id}", true, func(x ctx, c client) error { return c.DeleteMonitor(x, missing) }},
 		{"GET /v2.0/floatingips", true, func(x ctx, c client) error { _, err := c.FloatingIPs(x, ""); return err }},
 		{"POST /v2.0/floatingips", false, func(x ctx, c client) error {
-			_, err := c.CreateFloatingIP(x, loadbalancer.FloatingIPRequest{})
+			_, err := c.CreateFloatingIP(x, cloudapi.FloatingIPRequest{})
 			return err
 		}},
 		{"PUT /v2.0/floatingips/{id}", true, func(x ctx, c client) error { _, err := c.UpdateFloatingIP(x, missing, nil, nil); return err }},

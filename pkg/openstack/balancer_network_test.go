@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"underlay/internal/cloud"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
@@ -35,7 +35,7 @@ func TestFloatingIPs(t *testing.T) {
 	ctx := t.Context()
 	external, port := w.outside()
 	w.client = w.ownerClient(t)
-	made, err := w.client.CreateFloatingIP(ctx, loadbalancer.FloatingIPRequest{
+	made, err := w.client.CreateFloatingIP(ctx, cloudapi.FloatingIPRequest{
 		NetworkID: external.ID, SubnetID: external.SubnetIDs[0], Address: "203.0.113.9", PortID: port, Description: "d",
 	})
 	want := tree.FloatingIP{Address: "203.0.113.9", NetworkID: external.ID, PortID: port, Description: "d"}
@@ -43,7 +43,7 @@ func TestFloatingIPs(t *testing.T) {
 	if diff := gocmp.Diff(want, made, ignore); err != nil || diff != "" || made.ID == "" || made.FixedIP == "" {
 		t.Fatalf("%v: %+v (-want +got):\n%s", err, made, diff)
 	}
-	other, err := w.client.CreateFloatingIP(ctx, loadbalancer.FloatingIPRequest{NetworkID: external.ID})
+	other, err := w.client.CreateFloatingIP(ctx, cloudapi.FloatingIPRequest{NetworkID: external.ID})
 	if err != nil || other.PortID != "" || other.FixedIP != "" {
 		t.Fatalf("got %+v, %v; want one that leads nowhere", other, err)
 	}
@@ -84,27 +84,27 @@ func TestFloatingIPErrors(t *testing.T) {
 	external, port := w.outside()
 	unreachable := w.AddPort(simulator.PortSpec{NetworkID: w.Nodes.ID})
 	// Whoever is no admin may not choose an address (neutron/conf/policies/floatingip.py).
-	chosen := loadbalancer.FloatingIPRequest{NetworkID: external.ID, Address: "203.0.113.5"}
+	chosen := cloudapi.FloatingIPRequest{NetworkID: external.ID, Address: "203.0.113.5"}
 	if _, err := w.client.CreateFloatingIP(ctx, chosen); !errors.Is(err, cloud.ErrDenied) {
 		t.Errorf("an address chosen by a member: got %v, want cloud.ErrDenied", err)
 	}
 	w.client = w.ownerClient(t)
-	create := func(wanted loadbalancer.FloatingIPRequest) error {
+	create := func(wanted cloudapi.FloatingIPRequest) error {
 		_, err := w.client.CreateFloatingIP(ctx, wanted)
 		return err
 	}
 	do(t, create(chosen))
 	for name, test := range map[string]struct {
-		wanted loadbalancer.FloatingIPRequest
+		wanted cloudapi.FloatingIPRequest
 		want   error
 	}{
-		"no route to the port":      {loadbalancer.FloatingIPRequest{NetworkID: external.ID, PortID: unreachable}, cloud.ErrInvalid},
-		"not an external network":   {loadbalancer.FloatingIPRequest{NetworkID: w.Nodes.ID, PortID: port}, cloud.ErrInvalid},
-		"an address that is taken":  {loadbalancer.FloatingIPRequest{NetworkID: external.ID, Address: "203.0.113.5"}, cloud.ErrInvalid},
-		"an address of elsewhere":   {loadbalancer.FloatingIPRequest{NetworkID: external.ID, Address: "8.8.8.8"}, cloud.ErrInvalid},
-		"a network that is nowhere": {loadbalancer.FloatingIPRequest{NetworkID: missing}, cloud.ErrInvalid},
-		"a subnet that is nowhere":  {loadbalancer.FloatingIPRequest{NetworkID: external.ID, SubnetID: missing}, cloud.ErrInvalid},
-		"a port that is gone":       {loadbalancer.FloatingIPRequest{NetworkID: external.ID, PortID: missing}, cloud.ErrNotFound},
+		"no route to the port":      {cloudapi.FloatingIPRequest{NetworkID: external.ID, PortID: unreachable}, cloud.ErrInvalid},
+		"not an external network":   {cloudapi.FloatingIPRequest{NetworkID: w.Nodes.ID, PortID: port}, cloud.ErrInvalid},
+		"an address that is taken":  {cloudapi.FloatingIPRequest{NetworkID: external.ID, Address: "203.0.113.5"}, cloud.ErrInvalid},
+		"an address of elsewhere":   {cloudapi.FloatingIPRequest{NetworkID: external.ID, Address: "8.8.8.8"}, cloud.ErrInvalid},
+		"a network that is nowhere": {cloudapi.FloatingIPRequest{NetworkID: missing}, cloud.ErrInvalid},
+		"a subnet that is nowhere":  {cloudapi.FloatingIPRequest{NetworkID: external.ID, SubnetID: missing}, cloud.ErrInvalid},
+		"a port that is gone":       {cloudapi.FloatingIPRequest{NetworkID: external.ID, PortID: missing}, cloud.ErrNotFound},
 	} {
 		if err := create(test.wanted); !errors.Is(err, test.want) {
 			t.Errorf("%s: got %v, want %v", name, err, test.want)
@@ -112,7 +112,7 @@ func TestFloatingIPErrors(t *testing.T) {
 	}
 	var err error
 	for range 20 {
-		if err = create(loadbalancer.FloatingIPRequest{NetworkID: external.ID}); err != nil {
+		if err = create(cloudapi.FloatingIPRequest{NetworkID: external.ID}); err != nil {
 			break
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"underlay/internal/cloud"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
@@ -26,9 +26,9 @@ func TestChangesOfALoadBalancer(t *testing.T) {
 	key := tree.Key{Transport: tree.TCP, Port: 443}
 	listener := *made.Listener(key)
 	empty := func() {
-		do(t, w.client.UpdateLoadBalancer(ctx, made.ID, loadbalancer.BalancerChange{}))
-		do(t, w.client.UpdateListener(ctx, listener.ID, loadbalancer.ListenerChange{}))
-		do(t, w.client.UpdatePool(ctx, listener.Pool.ID, loadbalancer.PoolChange{}))
+		do(t, w.client.UpdateLoadBalancer(ctx, made.ID, cloudapi.BalancerChange{}))
+		do(t, w.client.UpdateListener(ctx, listener.ID, cloudapi.ListenerChange{}))
+		do(t, w.client.UpdatePool(ctx, listener.Pool.ID, cloudapi.PoolChange{}))
 		do(t, w.client.UpdateMonitor(ctx, listener.Pool.MonitorID, tree.Monitor{}))
 	}
 	empty()
@@ -37,16 +37,16 @@ func TestChangesOfALoadBalancer(t *testing.T) {
 		t.Errorf("nothing written (-want +got):\n%s", diff)
 	}
 
-	do(t, w.client.UpdateLoadBalancer(ctx, made.ID, loadbalancer.BalancerChange{
+	do(t, w.client.UpdateLoadBalancer(ctx, made.ID, cloudapi.BalancerChange{
 		Name: new("n"), Description: new(""), Tags: []string{},
 	}))
-	do(t, w.client.UpdateListener(ctx, listener.ID, loadbalancer.ListenerChange{
+	do(t, w.client.UpdateListener(ctx, listener.ID, cloudapi.ListenerChange{
 		Name: new("l"), Tags: []string{"z", "y"}, PoolID: new(""), Settings: tree.ListenerSettings{
 			ConnectionLimit: new(-1), AllowedCIDRs: []string{}, InsertHeaders: map[string]string{}, SNIContainerRefs: []string{},
 			TLSVersions: []string{}, TLSCiphers: new(""), ALPNProtocols: []string{}, HSTS: &tree.HSTS{},
 		},
 	}))
-	do(t, w.client.UpdatePool(ctx, listener.Pool.ID, loadbalancer.PoolChange{
+	do(t, w.client.UpdatePool(ctx, listener.Pool.ID, cloudapi.PoolChange{
 		Name: new("p"), Tags: []string{}, Settings: tree.PoolSettings{Method: new("SOURCE_IP"), Persistence: &tree.Persistence{}},
 	}))
 	do(t, w.client.UpdateMonitor(ctx, listener.Pool.MonitorID, tree.Monitor{Type: "HTTP", Delay: new(9), URLPath: new("/z")}))
@@ -91,7 +91,7 @@ func TestMembersOneByOne(t *testing.T) {
 func (w *testCloud) checkChanged(t *testing.T, id string, listener tree.Listener) {
 	t.Helper()
 	ctx := t.Context()
-	found, err := w.client.LoadBalancers(ctx, loadbalancer.BalancerQuery{ID: id})
+	found, err := w.client.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
 	if err != nil || len(found) != 1 {
 		t.Fatal(found, err)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"underlay/internal/cloud"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
@@ -158,7 +158,7 @@ func TestWholeTreeOfALoadBalancer(t *testing.T) {
 func (w *testCloud) readTree(t *testing.T, id string) tree.Balancer {
 	t.Helper()
 	ctx := t.Context()
-	found, err := w.client.LoadBalancers(ctx, loadbalancer.BalancerQuery{ID: id})
+	found, err := w.client.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
 	if err != nil || len(found) != 1 {
 		t.Fatalf("got %v, %v; want one", found, err)
 	}
@@ -283,7 +283,7 @@ func TestGroupsOfTheVIP(t *testing.T) {
 	if err != nil || !slices.Equal(made.VIPSecurityGroupIDs, []string{group.ID}) {
 		t.Errorf("got %v, %v; want %s", made.VIPSecurityGroupIDs, err, group.ID)
 	}
-	do(t, w.client.UpdateLoadBalancer(ctx, made.ID, loadbalancer.BalancerChange{VIPSecurityGroupIDs: []string{}}))
+	do(t, w.client.UpdateLoadBalancer(ctx, made.ID, cloudapi.BalancerChange{VIPSecurityGroupIDs: []string{}}))
 	if got := w.LoadBalancer(made.ID); len(got.VIPSecurityGroups) != 0 {
 		t.Errorf("got %v, want none", got.VIPSecurityGroups)
 	}

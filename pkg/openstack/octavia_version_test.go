@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
@@ -38,14 +38,14 @@ func TestOctaviaThatIsOlderAgain(t *testing.T) {
 		t.Errorf("got %v, %v; want 2.30", got, err)
 	}
 	w.SetOctaviaVersion("2.4")
-	err := w.client.UpdateLoadBalancer(ctx, id, loadbalancer.BalancerChange{Tags: []string{"a"}})
+	err := w.client.UpdateLoadBalancer(ctx, id, cloudapi.BalancerChange{Tags: []string{"a"}})
 	if !errors.Is(err, cloud.ErrInvalid) {
 		t.Errorf("got %v, want cloud.ErrInvalid", err)
 	}
 	if got, err := w.client.APIVersion(ctx); err != nil || got.Minor != 4 {
 		t.Errorf("got %v, %v; want 2.4 at once", got, err)
 	}
-	found, err := w.client.LoadBalancers(ctx, loadbalancer.BalancerQuery{ID: id})
+	found, err := w.client.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
 	if err != nil || found[0].Tags != nil || found[0].VIPSecurityGroupIDs != nil {
 		t.Errorf("got %+v, %v; want tags and groups that nobody tells to be nil", found, err)
 	}

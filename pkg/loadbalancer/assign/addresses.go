@@ -66,7 +66,7 @@ func (a *assigner) grantFloatingIP(f *tree.FloatingIP) {
 	if f.PortID == "" {
 		why := ""
 		if holder := a.holder(f.Address, f); holder != nil && holder != a.service {
-			why = fmt.Sprintf("it belongs to Service %s", identify(holder))
+			why = fmt.Sprintf("it belongs to Service %s", spec.ServiceOf(holder))
 			g.Others = append(g.Others, holder)
 			g.Awaited = g.Awaited || g.Restores && f.Address == a.claim.Shown && spec.BalancerID(holder) == a.named
 		} else if f.Address != a.claim.Shown && !a.mayTake(a.service, f) {
@@ -104,7 +104,7 @@ func (a *assigner) inherit(f *tree.FloatingIP, entitled bool) tree.FloatingIP {
 // ofDeletedService reports whether a floating IP was created for another Service, which wants no load balancer any more.
 func (a *assigner) ofDeletedService(f *tree.FloatingIP) bool {
 	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) && !a.described(a.who, f) && !slices.ContainsFunc(a.Services, func(s *v1.Service) bool {
-		return (Wants(s) || helpers.HasLBFinalizer(s)) && a.described(identify(s), f)
+		return (Wants(s) || helpers.HasLBFinalizer(s)) && a.described(spec.ServiceOf(s), f)
 	})
 }
 
@@ -119,7 +119,7 @@ func (a *assigner) mayTake(s *v1.Service, f *tree.FloatingIP) bool {
 		if rest, ok := strings.CutPrefix(f.Description, prefix); ok && a.Config.Restricts(config.RestrictAddresses) {
 			cluster, _ := owner.ParseDescription(f.Description)
 			ours := a.Cluster.Marked(nil, rest) || !owner.HasClusterMark(rest) && cluster == a.Cluster.Name
-			return a.described(identify(s), f) || ours && strings.HasPrefix(rest, s.Namespace+"/")
+			return a.described(spec.ServiceOf(s), f) || ours && strings.HasPrefix(rest, s.Namespace+"/")
 		}
 	}
 	return true
@@ -169,17 +169,17 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 		return showsAndCannotRestore
 	case shows && claim.SharedWith != "":
 		return showsAsGuest
-	case isGuest(identify(s), named):
+	case isGuest(spec.ServiceOf(s), named):
 	case shows && asked == address:
 		return showsAndAsks
-	case shows && (f == nil || !a.Cluster.IsForeignFloatingIP(identify(s), f.Description)):
+	case shows && (f == nil || !a.Cluster.IsForeignFloatingIP(spec.ServiceOf(s), f.Description)):
 		return showsAsOwner
 	case shows:
 		return showsAsGuest
 	case asked == address && claim.Valid && (named != nil || spec.BalancerID(s) == "" || Served(s)) && (f == nil || a.mayTake(s, f)):
 		return asks
 	}
-	if f != nil && a.described(identify(s), f) {
+	if f != nil && a.described(spec.ServiceOf(s), f) {
 		return created
 	}
 	return noClaim
@@ -193,7 +193,7 @@ func isGuest(who owner.Service, named *tree.Balancer) bool {
 // holder returns the Service with the best claim to an address that leads nowhere, or nil.
 func (a *assigner) holder(address string, f *tree.FloatingIP) *v1.Service {
 	rivals := a.others(func(s *v1.Service) bool {
-		return mentions(s, address) || spec.ShownAddress(s) == address || f != nil && a.Cluster.CreatedFloatingIP(identify(s), f.Description)
+		return mentions(s, address) || spec.ShownAddress(s) == address || f != nil && a.Cluster.CreatedFloatingIP(spec.ServiceOf(s), f.Description)
 	})
 	if !a.leaving {
 		rivals = append(rivals, a.service)

@@ -85,15 +85,11 @@ type assigner struct {
 }
 
 func newAssigner(in *Input, service *v1.Service) *assigner {
-	who := identify(service)
+	who := spec.ServiceOf(service)
 	return &assigner{
 		Input: in, service: service, who: who, named: spec.BalancerID(service),
 		name: in.Cluster.BalancerName(who), legacy: owner.LegacyBalancerName(who), suffix: "_" + who.Namespace + "_" + who.Name,
 	}
-}
-
-func identify(service *v1.Service) owner.Service {
-	return owner.Service{Namespace: service.Namespace, Name: service.Name, UID: string(service.UID)}
 }
 
 // Wants reports whether a Service is to have a load balancer of this controller.
@@ -188,7 +184,7 @@ func (a *assigner) others(matches func(*v1.Service) bool) []*v1.Service {
 // serviceNamed returns the other Service that wants a load balancer and has this generated name, or nil.
 func (a *assigner) serviceNamed(name string) *v1.Service {
 	found := a.others(func(s *v1.Service) bool {
-		return strings.HasSuffix(name, s.Name) && identify(s).MatchesBalancerName(name)
+		return strings.HasSuffix(name, s.Name) && spec.ServiceOf(s).MatchesBalancerName(name)
 	})
 	if len(found) == 0 {
 		return nil

@@ -35,7 +35,7 @@ func (a *assigner) chooseBalancer() {
 		if err := a.admit(wanted, used); err == nil {
 			g.Balancer, g.Owned = wanted, false
 		} else {
-			g.Refused = fmt.Errorf("load balancer %s cannot be shared: %w", text.Short(label(wanted)), err)
+			g.Refused = fmt.Errorf("load balancer %s cannot be shared: %w", text.Short(wanted.Label()), err)
 		}
 	}
 	for _, b := range used {
@@ -56,7 +56,7 @@ func (a *assigner) chooseBalancer() {
 func (a *assigner) admitToPort(used []*tree.Balancer) error {
 	port := a.claim.PortID
 	if b := a.balancerOnPort(port); b != nil && !slices.Contains(used, a.Trees[b.ID]) {
-		return fmt.Errorf("port %s is the VIP port of load balancer %s; name a free port", port, text.Short(label(b)))
+		return fmt.Errorf("port %s is the VIP port of load balancer %s; name a free port", port, text.Short(b.Label()))
 	}
 	holders := a.others(func(s *v1.Service) bool {
 		if len(s.Status.LoadBalancer.Ingress) == 0 || spec.ShownAddress(s) == a.claim.Shown || a.balancer(spec.BalancerID(s)) != nil {
@@ -66,7 +66,7 @@ func (a *assigner) admitToPort(used []*tree.Balancer) error {
 		return f != nil && f.PortID == port || a.claimOf(s).HadPortID == port && a.claimOf(s).PortID == port && a.claim.HadPortID != port
 	})
 	if len(holders) > 0 {
-		return fmt.Errorf("port %s has the address of Service %s; name a free port", port, identify(holders[0]))
+		return fmt.Errorf("port %s has the address of Service %s; name a free port", port, spec.ServiceOf(holders[0]))
 	}
 	return nil
 }
@@ -137,7 +137,7 @@ func (a *assigner) successor() *tree.Balancer {
 		g.Refused = fmt.Errorf("annotation %s names load balancer %s, which does not exist; specify an existing one, or remove the annotation", spec.LoadBalancerID, text.Short(a.named))
 	case !shared:
 	case a.leader() != a.service:
-		g.Refused, g.Awaited = fmt.Errorf("the shared load balancer %s does not exist any more; Service %s has to recreate it first", a.named, identify(a.leader())), true
+		g.Refused, g.Awaited = fmt.Errorf("the shared load balancer %s does not exist any more; Service %s has to recreate it first", a.named, spec.ServiceOf(a.leader())), true
 	case !a.claim.Internal && a.floatingIP(a.claim.Shown) == nil:
 		g.Refused = fmt.Errorf("the shared load balancer %s does not exist any more, and a new one would make the Service public; name another one, or remove the annotation %s", a.named, spec.LoadBalancerID)
 	}
@@ -313,7 +313,7 @@ func (a *assigner) shareBalancer(b *tree.Balancer) {
 			}
 			open := len(l.Settings.AllowedCIDRs) == 0 || slices.Contains(l.Settings.AllowedCIDRs, "0.0.0.0/0")
 			if s := a.serviceNamed(name); s != nil && spec.Internal(s, a.Config) && (open || b.HasVIP(a.claim.Shown)) {
-				g.Withheld = fmt.Sprintf("it would make the internal Service %s public, which shares the load balancer", identify(s))
+				g.Withheld = fmt.Sprintf("it would make the internal Service %s public, which shares the load balancer", spec.ServiceOf(s))
 			}
 		}
 	}
@@ -333,9 +333,7 @@ func (a *assigner) departing(b *tree.Balancer) []string {
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(usersOf(b))), func(name string) bool {
 		return !a.Cluster.MatchesBalancerName(name) || slices.ContainsFunc(a.Services, func(s *v1.Service) bool {
-			return (!a.grant.Owned || Wants(s)) && identify(s).MatchesBalancerName(name)
+			return (!a.grant.Owned || Wants(s)) && spec.ServiceOf(s).MatchesBalancerName(name)
 		})
 	})
 }
-
-func label(b *tree.Balancer) string { return cmp.Or(b.Name, b.ID) }

@@ -118,7 +118,7 @@ func newOrphanSearch(cluster owner.Cluster, services []*v1.Service) *orphanSearc
 		if s.Spec.LoadBalancerClass != nil || s.Spec.Type != v1.ServiceTypeLoadBalancer && !helpers.HasLBFinalizer(s) {
 			continue
 		}
-		alive = append(alive, owner.Service{Namespace: s.Namespace, Name: s.Name, UID: string(s.UID)})
+		alive = append(alive, spec.ServiceOf(s))
 		o.named[spec.BalancerID(s)] = true
 		noteValues(o.named, s.Spec.LoadBalancerIP)
 		for key, value := range s.Annotations {

@@ -120,7 +120,7 @@ func (f *finder) balancer(b *tree.Balancer) {
 		if parts.hasOurs() {
 			f.removeFromShared(b, parts)
 		} else if name := f.sharedClusterName(m, parts); name != "" && !generated(b) {
-			f.found.Kept = append(f.found.Kept, Kept{What: "load balancer " + label(b), Left: true,
+			f.found.Kept = append(f.found.Kept, Kept{What: "load balancer " + b.Label(), Left: true,
 				Why: "it serves " + strings.Join(parts.others, ", ") + " of a cluster with that name: if no other cluster has the name, --cluster-name " + name + " --by-name removes those Services from it"})
 		}
 	case len(parts.others) > 0 || len(m.uids) > 1 || !generated(b):
@@ -144,7 +144,7 @@ func generated(b *tree.Balancer) bool {
 // loses no address.
 func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) {
 	job := Job{BalancerID: b.ID, VIPPortID: b.Public().PortID, Tags: b.Tags, Steps: []step.Step{
-		plan.DeleteLoadBalancer{ID: b.ID, Label: label(b), Cascade: true},
+		plan.DeleteLoadBalancer{ID: b.ID, Label: b.Label(), Cascade: true},
 	}}
 	f.deletedPorts[job.VIPPortID] = true
 	for _, address := range f.FloatingIPs {
@@ -201,7 +201,7 @@ func (f *finder) groups(selected func(*tree.SecurityGroup) bool) {
 func (f *finder) describePort(id string) string {
 	for i := range f.Balancers {
 		if b := &f.Balancers[i]; b.Public().PortID == id {
-			return "load balancer " + label(b) + ", which is kept"
+			return "load balancer " + b.Label() + ", which is kept"
 		}
 	}
 	for _, port := range f.Ports {
@@ -211,5 +211,3 @@ func (f *finder) describePort(id string) string {
 	}
 	return "port " + id
 }
-
-func label(b *tree.Balancer) string { return cmp.Or(b.Name, b.ID) }

@@ -92,7 +92,7 @@ func soleName(tags []string) string {
 // removeFromShared removes the cluster's listeners, pools and tags from a load balancer
 // that others use, too. One that the cluster created is still a leftover.
 func (f *finder) removeFromShared(b *tree.Balancer, p parts) {
-	kept := Kept{What: "load balancer " + label(b), Why: "others use it", Left: generated(b) && markOfBalancer(b).belongsTo(f.selector)}
+	kept := Kept{What: "load balancer " + b.Label(), Why: "others use it", Left: generated(b) && markOfBalancer(b).belongsTo(f.selector)}
 	if len(p.others) > 0 {
 		kept.Why = "it serves " + strings.Join(p.others, ", ")
 		if name := owner.ClusterOfBalancerName(p.others[0]); kept.Left && name != "" {
@@ -109,14 +109,14 @@ func (f *finder) removeFromShared(b *tree.Balancer, p parts) {
 func (p parts) removal(b *tree.Balancer, moreTags ...string) Job {
 	job := Job{BalancerID: b.ID, Tags: b.Tags}
 	for _, l := range p.listeners {
-		job.Steps = append(job.Steps, plan.DeleteListener{ID: l.ID, Key: l.Key(), Why: "on the shared load balancer " + label(b)})
+		job.Steps = append(job.Steps, plan.DeleteListener{ID: l.ID, Key: l.Key(), Why: "on the shared load balancer " + b.Label()})
 	}
 	for _, pool := range p.pools {
-		job.Steps = append(job.Steps, plan.DeletePool{ID: pool.ID, Name: pool.Name, Why: "on the shared load balancer " + label(b)})
+		job.Steps = append(job.Steps, plan.DeletePool{ID: pool.ID, Name: pool.Name, Why: "on the shared load balancer " + b.Label()})
 	}
 	tags := slices.DeleteFunc(slices.Clone(b.Tags), func(tag string) bool { return slices.Contains(p.services, tag) || slices.Contains(moreTags, tag) })
 	if len(tags) < len(b.Tags) {
-		job.Steps = append(job.Steps, plan.UpdateLoadBalancer{ID: b.ID, Label: label(b), Tags: tags, Why: "the cluster no longer uses it"})
+		job.Steps = append(job.Steps, plan.UpdateLoadBalancer{ID: b.ID, Label: b.Label(), Tags: tags, Why: "the cluster no longer uses it"})
 	}
 	return job
 }

@@ -28,7 +28,7 @@ func (v *view) makeBalancer() []step.Step {
 	if !v.recreate() {
 		return []step.Step{create}
 	}
-	drop := DeleteLoadBalancer{ID: v.balancer.ID, Label: v.label(), Cascade: true, For: &create,
+	drop := DeleteLoadBalancer{ID: v.balancer.ID, Label: v.balancer.Label(), Cascade: true, For: &create,
 		Why: "it is in ERROR and is recreated with the same addresses"}
 	return append(v.markAddresses(), drop, create)
 }
@@ -111,7 +111,7 @@ func (v *view) changeBalancer() []step.Step {
 	if taken := len(v.checkKeys()); !v.actual.Owned && taken > 0 && taken == len(v.desired.Balancer.Listeners) {
 		return steps // a guest that gets no port holds nothing
 	}
-	update, d := UpdateLoadBalancer{ID: b.ID, Label: v.label()}, differences{}
+	update, d := UpdateLoadBalancer{ID: b.ID, Label: v.balancer.Label()}, differences{}
 	if tags := v.tagsAfter(); b.Tags != nil && (!containsAll(b.Tags, tags) || !containsAll(tags, b.Tags)) {
 		update.Tags = tags
 		d.add("tags")

@@ -51,7 +51,7 @@ func Check(desired tree.Desired, actual tree.Actual) error {
 	if v.balancer == nil {
 		return cloud.Join(v.checkAddress()...)
 	}
-	name := v.label()
+	name := v.balancer.Label()
 	switch {
 	case v.broken():
 		return &BrokenError{name}
@@ -66,7 +66,7 @@ func (v *view) checkKeys() []error {
 	for i := range v.desired.Balancer.Listeners {
 		key := v.desired.Balancer.Listeners[i].Key()
 		if at := v.balancer.Listener(key); at != nil && !v.usable(at) {
-			problems = append(problems, &ConflictError{Key: key, Balancer: v.label(), Holders: v.servicesOf(at.Tags, at.Name)})
+			problems = append(problems, &ConflictError{Key: key, Balancer: v.balancer.Label(), Holders: v.servicesOf(at.Tags, at.Name)})
 		}
 	}
 	return problems
@@ -140,7 +140,7 @@ func CheckDeletion(desired tree.Desired, actual tree.Actual) error {
 	}
 	for _, on := range views {
 		if on.balancer != nil && !on.deletesBalancer() && on.broken() && on.usesBalancer() {
-			return &BrokenError{on.label()}
+			return &BrokenError{on.balancer.Label()}
 		}
 	}
 	return nil

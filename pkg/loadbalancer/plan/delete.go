@@ -30,7 +30,7 @@ func (v *view) removeFromBalancer(why string) []step.Step {
 	tags := slices.DeleteFunc(slices.Clone(v.balancer.Tags), v.isName)
 	if len(tags) < len(v.balancer.Tags) {
 		slices.Sort(tags)
-		steps = append(steps, UpdateLoadBalancer{ID: v.balancer.ID, Label: v.label(), Tags: tags, Why: "the Service no longer uses it"})
+		steps = append(steps, UpdateLoadBalancer{ID: v.balancer.ID, Label: v.balancer.Label(), Tags: tags, Why: "the Service no longer uses it"})
 	}
 	return steps
 }
@@ -39,7 +39,7 @@ func (v *view) removeFromBalancer(why string) []step.Step {
 // every change of a part.
 func (v *view) deleteBalancer(why string) []step.Step {
 	b := v.balancer
-	whole := DeleteLoadBalancer{ID: b.ID, Label: v.label(), Cascade: true, Why: why}
+	whole := DeleteLoadBalancer{ID: b.ID, Label: v.balancer.Label(), Cascade: true, Why: why}
 	if v.desired.CascadeDelete || b.Provisioning == tree.Failed {
 		return []step.Step{whole}
 	}
@@ -59,7 +59,7 @@ func (v *view) failover() []step.Step {
 	if v.balancer.Provisioning != tree.Failed {
 		return nil
 	}
-	return []step.Step{FailoverLoadBalancer{ID: v.balancer.ID, Label: v.label(), Why: "it is in ERROR"}}
+	return []step.Step{FailoverLoadBalancer{ID: v.balancer.ID, Label: v.balancer.Label(), Why: "it is in ERROR"}}
 }
 
 // removeFromFormer removes the Service from some of the load balancers that it no longer uses. From one in ERROR with

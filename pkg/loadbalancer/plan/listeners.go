@@ -26,7 +26,7 @@ func (v *view) ensureListeners() []step.Step {
 
 // ensureListener creates or updates the listener of an existing pool.
 func (v *view) ensureListener(want, at *tree.Listener, ref *PoolRef) []step.Step {
-	create := CreateListener{Label: v.label(), Desired: *want, Pool: ref}
+	create := CreateListener{Label: v.balancer.Label(), Desired: *want, Pool: ref}
 	create.Desired.Pool = nil
 	switch {
 	case at == nil:

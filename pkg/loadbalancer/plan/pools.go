@@ -23,7 +23,7 @@ func (v *view) ensurePool(want *tree.Listener) ([]step.Step, *PoolRef) {
 	ref := PoolRef{Key: key}
 	empty := *want.Pool
 	empty.Members, empty.Monitor = nil, nil
-	steps := []step.Step{CreatePool{Label: v.label(), Key: key, Desired: empty}}
+	steps := []step.Step{CreatePool{Label: v.balancer.Label(), Key: key, Desired: empty}}
 	steps = append(steps, setMembers(ref, want.Pool.Members, &tree.Pool{}, "")...)
 	if want.Pool.Monitor != nil {
 		steps = append(steps, CreateMonitor{Pool: ref, Desired: *want.Pool.Monitor})

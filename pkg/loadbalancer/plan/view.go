@@ -111,6 +111,3 @@ func (v *view) vipPort() string {
 	}
 	return v.balancer.Public().PortID
 }
-
-// label is the name of the load balancer in texts.
-func (v *view) label() string { return cmp.Or(v.balancer.Name, v.balancer.ID) }

@@ -92,7 +92,7 @@ func Read(in Input) (Intent, error) {
 	r.screen(in.Config)
 	s := r.service()
 	w := Intent{
-		cluster: in.Cluster, service: serviceOf(in.Service), lastApplied: r.lastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
+		cluster: in.Cluster, service: ServiceOf(in.Service), lastApplied: r.lastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
 		keepFloatingIP: s.boolean(keepFloatingIP, false).value,
 		served:         len(in.Service.Status.LoadBalancer.Ingress) > 0,
 		families:       families(in.Service), knownAddresses: knownAddresses(in.Service), hostname: s.hostname(hostname).value, ipMode: s.enum(ipMode, "").value,
@@ -119,7 +119,8 @@ func Read(in Input) (Intent, error) {
 	return w, r.join()
 }
 
-func serviceOf(service *v1.Service) owner.Service {
+// ServiceOf returns the fields of a Service that names and marks are built from.
+func ServiceOf(service *v1.Service) owner.Service {
 	return owner.Service{Namespace: service.Namespace, Name: service.Name, UID: string(service.UID)}
 }
 

@@ -55,7 +55,7 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 // except that a user-created port is kept. It never fails, because invalid annotations must not block the deletion. If
 // keep-floatingip is invalid the address is kept: a released address may be lost forever.
 func DesiredForDeletion(in Input) tree.Desired {
-	service := serviceOf(in.Service)
+	service := ServiceOf(in.Service)
 	keep := strings.TrimSpace(in.Service.Annotations[Prefix+keepFloatingIP])
 	port, _ := config.ParseUUID(cmp.Or(in.lastApplied()[portID], strings.TrimSpace(in.Service.Annotations[PortID])))
 	return tree.Desired{

@@ -100,7 +100,7 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 		maps.Copy(all, intent.lastApplied)
 	}
 	if delete(all, sharedWith); actual.Balancer != nil && !actual.Owned {
-		all[sharedWith] = cmp.Or(actual.Balancer.Name, actual.Balancer.ID)
+		all[sharedWith] = actual.Balancer.Label()
 	}
 	if actual.Balancer != nil && actual.Owned {
 		for _, p := range intent.immutableSettings(actual) {

@@ -46,6 +46,9 @@ type VIP struct {
 	Kept bool
 }
 
+// Label is its name or, without one, its id.
+func (b *Balancer) Label() string { return cmp.Or(b.Name, b.ID) }
+
 // VIPs returns all addresses, VIP first.
 func (b *Balancer) VIPs() []VIP { return append([]VIP{b.VIP}, b.AdditionalVIPs...) }
 
