@@ -200,6 +200,9 @@ func (seen *observation) restrict(confined bool, shown string) {
 			ip.BlockedReason = g.Taken
 		}
 	}
+	if g.PortTaken {
+		want.VIP.PortID = ""
+	}
 	seen.desired.KnownAddress = cmp.Or(seen.desired.KnownAddress, g.GuestAddress)
 	want.Listeners = slices.DeleteFunc(want.Listeners, func(l tree.Listener) bool {
 		if holder := g.Reserved[l.Key()]; holder != "" {

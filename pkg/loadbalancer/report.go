@@ -71,7 +71,7 @@ func (r *reconcile) report(ctx context.Context, seen *observation, err error) re
 // publish writes the status and the annotations where they differ, and returns the status. failure is what is not as
 // asked.
 func (r *reconcile) publish(ctx context.Context, seen *observation, failure error) *v1.LoadBalancerStatus {
-	status, address := seen.status(&r.service.Status.LoadBalancer, failure)
+	status, address := seen.status(r.service, failure)
 	var patch servicePatch
 	if !helpers.LoadBalancerStatusEqual(status, &r.service.Status.LoadBalancer) {
 		patch.Status = &statusPatch{}
@@ -107,9 +107,10 @@ func (r *reconcile) publish(ctx context.Context, seen *observation, failure erro
 // status returns what the Service is to show, and the address behind that; "" if it keeps what it shows. A Service that
 // is served in part shows its address. One that is not served keeps the old one, which is the only record of it, unless
 // that has become another's.
-func (seen *observation) status(shown *v1.LoadBalancerStatus, failure error) (*v1.LoadBalancerStatus, string) {
-	address := seen.intent.Address(seen.desired, seen.actual)
-	certain := seen.invalid == nil || (seen.grant.Lost || seen.grant.Exposed || len(shown.Ingress) == 0) && seen.certain.Ranges
+func (seen *observation) status(service *v1.Service, failure error) (*v1.LoadBalancerStatus, string) {
+	shown, address := &service.Status.LoadBalancer, seen.intent.Address(seen.desired, seen.actual)
+	certain := seen.invalid == nil || (seen.grant.Lost || seen.grant.Exposed || len(shown.Ingress) == 0) &&
+		(seen.certain.Ranges || service.Annotations[spec.LoadBalancerAddress] == address)
 	switch {
 	case failure == nil, address != "" && certain && !seen.grant.Awaited && plan.Serves(seen.desired, seen.actual):
 		return seen.intent.Status(seen.desired, seen.actual), address

@@ -71,7 +71,11 @@ var edits = map[string]func(w *world, s *v1.Service, value string){
 			s.Spec.Ports[i].NodePort = 0
 		}
 	},
-	"unfinalize": func(_ *world, s *v1.Service, _ string) { s.Finalizers = nil },
+	"unfinalize": func(w *world, s *v1.Service, _ string) {
+		if s.Finalizers = nil; !wishOf(s).served {
+			w.left[key(s)] = true
+		}
+	},
 	// As kubectl replace does with the manifest that the user wrote.
 	"unannotate": func(w *world, s *v1.Service, _ string) {
 		r := w.record(key(s))

@@ -46,8 +46,13 @@ func (a *assigner) chooseBalancer() {
 			g.Former = append(g.Former, *b)
 		}
 	}
-	if g.Balancer == nil && g.Refused == nil && !a.leaving && a.claim.PortID != "" {
-		g.Refused = a.admitToPort(used)
+	if a.leaving || a.claim.PortID == "" {
+		return
+	}
+	if err := a.admitToPort(used); g.Balancer != nil {
+		g.PortTaken = err != nil && g.Balancer.VIP.PortID != a.claim.PortID
+	} else if g.Refused == nil {
+		g.Refused = err
 	}
 }
 

@@ -181,6 +181,15 @@ func (r *resolver) keepExisting(actual *tree.Balancer) {
 	if actual.Name == r.name || !r.facts.Shared && r.service.MatchesBalancerName(actual.Name) { // also after another --cluster-name
 		r.noticeFixedSettings(actual)
 	}
+	advice := adviceRecreate
+	if r.facts.Shared {
+		advice = "and is shared; remove the request, or stop sharing"
+	}
+	for _, vip := range actual.VIPs() {
+		if wanted := r.vip.addresses[familyOfText(vip.Address)]; wanted.value != "" && wanted.value != vip.Address {
+			r.notice(SettingIsFixed, "%s asks for address %s, but the load balancer has %s, %s", wanted.key, wanted.value, vip.Address, advice)
+		}
+	}
 }
 
 // noticeFixedSettings adds a notice for each annotation that an existing load
@@ -191,11 +200,6 @@ func (r *resolver) noticeFixedSettings(actual *tree.Balancer) {
 	}
 	for _, p := range append(r.immutableSettings(tree.Actual{Balancer: actual}), immutableSetting{provider, r.creation.provider, actual.Provider}) {
 		r.noticeIgnored(p)
-	}
-	for _, vip := range actual.VIPs() {
-		if wanted := r.vip.addresses[familyOfText(vip.Address)]; wanted.value != "" && wanted.value != vip.Address {
-			r.notice(SettingIsFixed, "%s asks for address %s, but the load balancer has %s, %s", wanted.key, wanted.value, vip.Address, adviceRecreate)
-		}
 	}
 }
 
