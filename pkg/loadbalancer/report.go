@@ -112,7 +112,7 @@ func (seen *observation) status(service *v1.Service, failure error) (*v1.LoadBal
 	certain := seen.invalid == nil || (seen.grant.Lost || seen.grant.Exposed || len(shown.Ingress) == 0) &&
 		(seen.certain.Ranges || service.Annotations[spec.LoadBalancerAddress] == address)
 	switch {
-	case failure == nil, address != "" && certain && !seen.grant.Awaited && plan.Serves(seen.desired, seen.actual):
+	case failure == nil, address != "" && certain && !seen.grant.Awaited && !seen.grant.Restores && plan.Serves(seen.desired, seen.actual):
 		return seen.intent.Status(seen.desired, seen.actual), address
 	case seen.grant.Lost, seen.grant.Exposed:
 		return &v1.LoadBalancerStatus{}, ""

@@ -130,6 +130,7 @@ var handChanges = map[string]func(w *world, t target){
 	},
 	"open": func(w *world, t target) {
 		if !w.ovn {
+			w.opened[holder(t.listener)] = time.Now()
 			w.cloud.EditLoadBalancer(t.listener.ID, simulator.Attributes{"allowed_cidrs": []string{"0.0.0.0/0"}})
 		}
 	},
@@ -150,7 +151,7 @@ var handChanges = map[string]func(w *world, t target){
 	"attach-ip": func(w *world, t target) {
 		if t.ip == nil && w.cloud.Port(t.balancer.VIPPortID).ID != "" {
 			ip := w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID, PortID: t.balancer.VIPPortID})
-			w.foreign[ip.ID], w.attached[ip.Address] = true, time.Now()
+			w.foreign[ip.ID], w.opened[ip.Address] = true, time.Now()
 			for _, s := range w.cluster().Services {
 				r := w.record(key(&s))
 				r.mayMove = r.mayMove || r.disturbed

@@ -59,7 +59,8 @@ func (w *world) judgeOpened(before, after network) *breach {
 			return newBreach("Isolation", "a listener of others is opened: %s", f)
 		}
 		wanted := slices.ContainsFunc(w.recent(f.service), func(wish wish) bool { return wish.admits(f.Packet) })
-		if f.From != insider && !wanted && !w.cannotClose(before, f) && time.Since(w.attached[f.To]) > calm+noticeTime {
+		byHand := min(time.Since(w.opened[f.To]), time.Since(w.opened[f.service])) < calm+noticeTime // drift is not found at once
+		if f.From != insider && !wanted && !w.cannotClose(before, f) && !byHand {
 			return newBreach("Exposure", "a write opens %s", f)
 		}
 		for _, s := range after.Services {

@@ -116,8 +116,9 @@ type memory struct {
 	writes      int
 	// refusals counts the requests that were refused as invalid, by their text.
 	refusals map[string]int
-	// strays says when a request last left a port behind, attached when a hand attached a floating IP.
-	strays, attached map[string]time.Time
+	// strays says when a request last left a port behind, and opened when a hand attached a floating IP, by its
+	// address, or opened a listener, by its Service.
+	strays, opened map[string]time.Time
 }
 
 func newMemory() memory {
@@ -125,7 +126,7 @@ func newMemory() memory {
 		records: map[string]*record{}, wishes: map[string][]wish{}, lastShown: map[string]string{}, relatives: map[string][]string{},
 		left: map[string]bool{}, unwatched: map[string]bool{}, unsteady: map[string]bool{}, foreign: map[string]bool{},
 		certificates: map[string]int{}, stored: map[string]int{}, warnings: map[types.UID][]string{}, events: map[string]*v1.Event{},
-		refusals: map[string]int{}, strays: map[string]time.Time{}, attached: map[string]time.Time{}, dead: map[string]bool{},
+		refusals: map[string]int{}, strays: map[string]time.Time{}, opened: map[string]time.Time{}, dead: map[string]bool{},
 	}
 }
 

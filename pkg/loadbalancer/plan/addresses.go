@@ -36,8 +36,10 @@ func (v *view) attachWanted(intent *tree.DesiredFloatingIP, current *tree.Floati
 	switch {
 	case current == nil && (intent.Unusable || intent.Withheld != ""), found == nil && (intent.NetworkID == "" || intent.BlockedReason != ""):
 		return nil, used
-	case current == nil && !v.ownsBalancer() && (!intent.Restores || found == nil || !v.knownAddress(found)):
+	case current == nil && !v.ownsBalancer() && (found == nil || !v.knownAddress(found)):
 		return nil, nil
+	case current == nil && !v.ownsBalancer() && !intent.Restores:
+		return nil, used // the owner attaches it
 	case current == nil:
 		return v.attachFloatingIP(intent, found), used
 	case intent.Address == "" || !v.mayRemoveFloatingIP():

@@ -41,3 +41,13 @@ func (v *view) manuallyReplacedIP(intent *tree.DesiredFloatingIP, current *tree.
 func (v *view) keptForService(f *tree.FloatingIP) bool {
 	return v.desired.Cluster.KeptFloatingIP(v.desired.Service, f.Description)
 }
+
+// inherit marks the floating IP of a deleted Service as this one's, which will release it.
+func (v *view) inherit() []step.Step {
+	for _, f := range v.actual.FloatingIPs {
+		if f.ID == v.actual.Inherited && f.ID != "" {
+			return []step.Step{DescribeFloatingIP{ID: f.ID, Address: f.Address, Description: f.Description}}
+		}
+	}
+	return nil
+}

@@ -16,13 +16,7 @@ import (
 // desired value is left as it is; a nil actual value is taken as equal.
 func Plan(desired tree.Desired, actual tree.Actual) []step.Step {
 	v := newView(desired, actual)
-	var inherit []step.Step
-	for _, f := range actual.FloatingIPs {
-		if f.ID == actual.Inherited && f.ID != "" {
-			inherit = append(inherit, DescribeFloatingIP{ID: f.ID, Address: f.Address, Description: f.Description})
-		}
-	}
-	return v.withCertificates(append(inherit, v.steps()...))
+	return v.withCertificates(append(v.inherit(), v.steps()...))
 }
 
 func (v *view) steps() []step.Step {
