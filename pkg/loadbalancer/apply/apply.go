@@ -193,7 +193,7 @@ func (r *run) apply(ctx context.Context, s step.Step, octavia bool) error {
 		return err
 	}
 	ref, _ := plan.PoolOf(s)
-	pool := cmp.Or(ref.ID, r.pools[ref.Key])
+	pool := r.poolID(&ref)
 	err := r.applyOctavia(ctx, s, pool)
 	if Stale(err) || errors.Is(err, cloud.ErrInvalid) && r.target != "" {
 		r.Inventory.Invalidate()

@@ -115,8 +115,7 @@ func (r *run) createBalancer(ctx context.Context, desired tree.Balancer) error {
 		desired, _ = desired.WithoutKeptAddresses()
 	}
 	created, err := r.Cloud.CreateLoadBalancer(ctx, desired)
-	refused := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrQuota) || errors.Is(err, cloud.ErrUnsupported)
-	if refused && len(desired.Listeners) > 0 && !errors.Is(err, cloudapi.ErrAddressTaken) {
+	if refused(err) && len(desired.Listeners) > 0 && !errors.Is(err, cloudapi.ErrAddressTaken) {
 		log.Info("Octavia refused the load balancer; creating it without listeners", "err", err)
 		desired.Listeners = nil
 		if created, err = r.Cloud.CreateLoadBalancer(ctx, desired); Stale(err) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"underlay/internal/cloud"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -20,8 +21,6 @@ type memberChange struct {
 	*run
 	pool string
 	step *plan.SetMembers
-	// current are the members that the pool has, read once something is refused.
-	current []tree.Member
 	// refused is why Octavia refuses some of them.
 	refused error
 }
@@ -61,8 +60,8 @@ func has(members []tree.Member, target tree.Target) bool {
 	return slices.ContainsFunc(members, func(m tree.Member) bool { return m.Target == target })
 }
 
-// refusesMember reports whether the error may be specific to a member, so that others may still be accepted.
-func refusesMember(err error) bool {
+// refused reports whether the error may be specific to a part of the request, so that a smaller one may be accepted.
+func refused(err error) bool {
 	return errors.Is(err, cloud.ErrQuota) || errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrUnsupported)
 }
 
@@ -83,21 +82,15 @@ func (c *memberChange) replaceAll(ctx context.Context) ([]tree.Member, error) {
 		return c.call(ctx, func() error { return c.Cloud.SetMembers(ctx, c.pool, members) })
 	}
 	why := send(c.step.Members)
-	if !refusesMember(why) {
+	if !refused(why) {
 		return c.step.Members, why
 	}
-	var err error
-	if c.current, err = c.Cloud.Members(ctx, c.pool); err != nil {
+	current, err := c.Cloud.Members(ctx, c.pool)
+	if err != nil {
 		return nil, err
 	}
-	var stay, join []tree.Member
-	for _, m := range c.step.Members {
-		if has(c.current, m.Target) {
-			stay = append(stay, m)
-		} else {
-			join = append(join, m)
-		}
-	}
+	stay := lists.Filter(c.step.Members, func(m tree.Member) bool { return has(current, m.Target) })
+	join := lists.Filter(c.step.Members, func(m tree.Member) bool { return !has(current, m.Target) })
 	if len(join) == 0 {
 		return nil, why
 	}
@@ -106,7 +99,7 @@ func (c *memberChange) replaceAll(ctx context.Context) ([]tree.Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(taken) == len(stay) && len(stay) > 0 && (len(stay) < len(c.current) || len(c.step.Changed) > 0) {
+	if len(taken) == len(stay) && len(stay) > 0 && (len(stay) < len(current) || len(c.step.Changed) > 0) {
 		return taken, send(taken)
 	}
 	return taken, nil // none accepted: the previous members stay
@@ -134,7 +127,7 @@ func (c *memberChange) addInChunks(stay, join []tree.Member, send func([]tree.Me
 		switch err := send(with); {
 		case err == nil:
 			taken = with
-		case !refusesMember(err):
+		case !refused(err):
 			return nil, err
 		default:
 			c.refused = err
@@ -166,30 +159,26 @@ func halves(members []tree.Member) [][]tree.Member {
 // oneByOne updates each differing member in its own call, for providers without batch updates. It adds members first,
 // so that the pool is never empty, unless the quota leaves no room.
 func (c *memberChange) oneByOne(ctx context.Context) ([]tree.Member, error) {
-	var err error
-	if c.current, err = c.Cloud.Members(ctx, c.pool); err != nil {
+	current, err := c.Cloud.Members(ctx, c.pool)
+	if err != nil {
 		return nil, err
 	}
-	var members, leave []tree.Member
-	for _, old := range c.current {
-		if !has(c.step.Members, old.Target) {
-			leave = append(leave, old)
-		}
-	}
+	var members []tree.Member
+	leave := lists.Filter(current, func(old tree.Member) bool { return !has(c.step.Members, old.Target) })
 	drop := func() error {
 		old := leave[0]
 		leave = leave[1:]
 		return c.call(ctx, func() error { return ignoreNotFound(c.Cloud.DeleteMember(ctx, c.pool, old.ID)) })
 	}
 	for _, m := range c.step.Members {
-		at := slices.IndexFunc(c.current, func(old tree.Member) bool { return old.Target == m.Target })
+		at := slices.IndexFunc(current, func(old tree.Member) bool { return old.Target == m.Target })
 		if at >= 0 && !slices.Contains(c.step.Changed, m.Target) {
 			members = append(members, m)
 			continue
 		}
 		change := func() error { return c.Cloud.CreateMember(ctx, c.pool, m) }
 		if at >= 0 {
-			change = func() error { return c.Cloud.UpdateMember(ctx, c.pool, c.current[at].ID, m) }
+			change = func() error { return c.Cloud.UpdateMember(ctx, c.pool, current[at].ID, m) }
 		}
 		err := c.call(ctx, change)
 		for errors.Is(err, cloud.ErrQuota) && len(leave) > 0 {
@@ -201,7 +190,7 @@ func (c *memberChange) oneByOne(ctx context.Context) ([]tree.Member, error) {
 		switch {
 		case err == nil:
 			members = append(members, m)
-		case at < 0 && refusesMember(err):
+		case at < 0 && refused(err):
 			c.refused = err
 		default:
 			return nil, err

@@ -10,6 +10,7 @@ import (
 	"k8s.io/cloud-provider/service/helpers"
 
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -183,9 +184,7 @@ func (o *orphanSearch) balancerStays(b *tree.Balancer, shown bool) bool {
 // names the same Service.
 func (o *orphanSearch) vanishedTags(b *tree.Balancer, marked bool) (gone []string, used bool) {
 	parts := ServicesOfParts(b)
-	names, tags := []string{o.cluster.Name}, append(slices.Concat(parts...), b.Tags...)
-	slices.Sort(tags)
-	tags = slices.Compact(tags)
+	names, tags := []string{o.cluster.Name}, lists.Unique(append(slices.Concat(parts...), b.Tags...))
 	var repeated []string
 	if marked {
 		described, _ := owner.ParseDescription(b.Description)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/poll"
 	"underlay/pkg/loadbalancer/spec"
@@ -84,14 +85,11 @@ func (i *Inventory) Ports(ctx context.Context, maxAge time.Duration, ids []strin
 	if err != nil {
 		return nil, fmt.Errorf("list ports: %w", err)
 	}
-	wanted := make(map[string]bool, len(ids))
-	for _, id := range ids {
-		wanted[id] = true
-	}
+	wanted := sets.New(ids...)
 	var found []tree.Port
 	for j := range all {
 		carries := slices.ContainsFunc(groups, func(g tree.SecurityGroup) bool { return slices.Contains(all[j].SecurityGroupIDs, g.ID) })
-		if carries || wanted[all[j].ID] {
+		if carries || wanted.Has(all[j].ID) {
 			found = append(found, all[j])
 		}
 	}

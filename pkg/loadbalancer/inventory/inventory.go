@@ -18,6 +18,7 @@ import (
 	"underlay/internal/poll"
 	"underlay/internal/sharedread"
 	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -41,7 +42,6 @@ type Inventory struct {
 	cloud     cloudapi.Cloud
 	balancers *List[tree.Balancer]
 	poller    *poll.Poller[tree.Balancer]
-	gateways  gateways
 	// The parts of all load balancers, for many callers at once.
 	listeners *sharedread.Value[map[string][]tree.Listener] // by load balancer
 	pools     *sharedread.Value[map[string][]tree.Pool]     // by load balancer
@@ -57,6 +57,8 @@ type Inventory struct {
 	wholeListAt time.Time
 	// readers counts the callers that are reading parts.
 	readers int
+	// gateways has one for each subnet that was asked about.
+	gateways map[string]*gateways
 }
 
 // entry is what is known of one load balancer beside its own fields.
@@ -79,7 +81,7 @@ type entry struct {
 
 // New returns an Inventory, without a call.
 func New(api cloudapi.Cloud) *Inventory {
-	i := &Inventory{cloud: api, entries: map[string]*entry{}, gateways: gateways{bySubnet: map[string]*subnetGateways{}}}
+	i := &Inventory{cloud: api, entries: map[string]*entry{}, gateways: map[string]*gateways{}}
 	i.poller = i.newPoller()
 	i.balancers = newList(i.readBalancers, func(b *tree.Balancer) string { return b.ID })
 	i.FloatingIPs = newList(func(ctx context.Context) ([]tree.FloatingIP, error) { return api.FloatingIPs(ctx, "") },
@@ -167,7 +169,7 @@ func (i *Inventory) readBalancers(ctx context.Context) ([]tree.Balancer, error) 
 		}
 	}
 	whole := len(others) < crowded || others[0].Tags == nil || time.Since(i.wholeListAt) > wholeListPeriod ||
-		count(others, func(b *tree.Balancer) bool { return used[b.ID] }) > maxSingleReads
+		len(lists.Filter(others, func(b tree.Balancer) bool { return used[b.ID] })) > maxSingleReads
 	i.mu.Unlock()
 
 	query, began := cloudapi.BalancerQuery{Tag: tag}, time.Now()
@@ -211,12 +213,7 @@ func (i *Inventory) remember(all []tree.Balancer, listed map[string]bool, began 
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.others = nil
-	for j := range all {
-		if !slices.Contains(all[j].Tags, i.tag) {
-			i.others = append(i.others, all[j])
-		}
-	}
+	i.others = lists.Filter(all, func(b tree.Balancer) bool { return !slices.Contains(b.Tags, i.tag) })
 	for id, e := range i.entries {
 		if e.otherProject = e.otherProject && !listed[id]; !exists[id] && e.validFrom.Before(began) {
 			if delete(i.entries, id); e.used {
@@ -241,13 +238,4 @@ func (i *Inventory) inOtherProject(id string) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.entries[id] != nil && i.entries[id].otherProject
-}
-
-func count[T any](all []T, matches func(*T) bool) (n int) {
-	for j := range all {
-		if matches(&all[j]) {
-			n++
-		}
-	}
-	return n
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"underlay/internal/poll"
 	"underlay/internal/sharedread"
 	"underlay/pkg/loadbalancer/tree"
@@ -130,13 +132,10 @@ func (i *Inventory) readParts(ctx context.Context, id string, e *entry) (*parts,
 	if err != nil {
 		return nil, err
 	}
-	written := make(map[string]bool, len(e.written))
-	for _, id := range e.written {
-		written[id] = true
-	}
+	written := sets.New(e.written...)
 	now := &parts{listeners: listeners, pools: make(map[string]*tree.Pool, len(pools)), stamp: e.updatedAt}
 	for _, pool := range pools {
-		if known := e.parts.unchanged(&pool); known != nil && !written[pool.ID] {
+		if known := e.parts.unchanged(&pool); known != nil && !written.Has(pool.ID) {
 			pool.Members, pool.Monitor = known.Members, known.Monitor
 		} else if err := i.readPool(ctx, r, &pool, e.asCreated(&pool)); err != nil {
 			return nil, err

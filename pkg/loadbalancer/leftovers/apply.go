@@ -13,6 +13,7 @@ import (
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
@@ -117,10 +118,10 @@ func checkUnattached(ctx context.Context, c Cloud, id, vipPortID string) error {
 	if err != nil {
 		return err
 	}
-	switch i := slices.IndexFunc(all, func(f tree.FloatingIP) bool { return f.ID == id }); {
-	case i >= 0 && all[i].PortID != "" && all[i].PortID != vipPortID:
-		return fmt.Errorf("it is now attached to port %s", all[i].PortID)
-	case i >= 0 && strings.HasPrefix(all[i].Description, owner.KeptPrefix):
+	switch f := lists.First(all, func(f tree.FloatingIP) bool { return f.ID == id }); {
+	case f != nil && f.PortID != "" && f.PortID != vipPortID:
+		return fmt.Errorf("it is now attached to port %s", f.PortID)
+	case f != nil && strings.HasPrefix(f.Description, owner.KeptPrefix):
 		return errors.New("it is now kept on request")
 	}
 	return nil

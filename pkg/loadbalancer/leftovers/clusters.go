@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"underlay/pkg/loadbalancer/internal/lists"
 )
 
 // Cluster is one cluster that has something in a project.
@@ -24,7 +26,7 @@ func Clusters(p Project) []Cluster {
 		for _, key := range m.clusters() {
 			c := found[key]
 			if c.UID = key.UID; m.name != "" && len(m.uids) <= 1 {
-				c.Names = unique(append(c.Names, m.name))
+				c.Names = lists.Unique(append(c.Names, m.name))
 			}
 			count(&c)
 			found[key] = c
@@ -48,12 +50,9 @@ func Clusters(p Project) []Cluster {
 }
 
 // clusters are those that the mark names: by their identities where it has any.
-func (m mark) clusters() (all []Selector) {
-	for _, uid := range m.uids {
-		all = append(all, Selector{UID: uid})
+func (m mark) clusters() []Selector {
+	if len(m.uids) == 0 && m.name != "" {
+		return []Selector{{Name: m.name}}
 	}
-	if len(all) == 0 && m.name != "" {
-		all = append(all, Selector{Name: m.name})
-	}
-	return all
+	return lists.Map(m.uids, func(uid string) Selector { return Selector{UID: uid} })
 }

@@ -7,6 +7,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -199,15 +200,11 @@ func (f *finder) groups(selected func(*tree.SecurityGroup) bool) {
 }
 
 func (f *finder) describePort(id string) string {
-	for i := range f.Balancers {
-		if b := &f.Balancers[i]; b.Public().PortID == id {
-			return "load balancer " + b.Label() + ", which is kept"
-		}
+	if b := lists.First(f.Balancers, func(b tree.Balancer) bool { return b.Public().PortID == id }); b != nil {
+		return "load balancer " + b.Label() + ", which is kept"
 	}
-	for _, port := range f.Ports {
-		if port.ID == id && port.DeviceOwner != "" {
-			return "port " + id + " of " + port.DeviceOwner
-		}
+	if port := lists.First(f.Ports, func(p tree.Port) bool { return p.ID == id && p.DeviceOwner != "" }); port != nil {
+		return "port " + id + " of " + port.DeviceOwner
 	}
 	return "port " + id
 }

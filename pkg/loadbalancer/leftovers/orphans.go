@@ -9,6 +9,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -25,7 +26,7 @@ type Running struct {
 // assign.Orphans it sees what the cluster adopted without marking it. It is pure.
 func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([]assign.Orphan, Found) {
 	f := newFinder(project, Selector{UID: r.UID})
-	if names := unique(f.clusterNames); len(names) == 1 {
+	if names := lists.Unique(f.clusterNames); len(names) == 1 {
 		r.Name = cmp.Or(r.Name, names[0])
 	}
 	if r.ByName {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -43,7 +44,7 @@ func identities(tags []string, description string) []string {
 	if uid := owner.DescribedCluster(description); uid != "" && len(uids) == 0 {
 		uids = append(uids, uid)
 	}
-	return unique(uids)
+	return lists.Unique(uids)
 }
 
 func markOfBalancer(b *tree.Balancer) mark {
@@ -88,7 +89,7 @@ func findAdopters(balancers []tree.Balancer) adopters {
 			continue
 		}
 		uids := markOfBalancer(b).uids
-		for _, name := range unique(append(servicesOf(b.Tags, ""), b.Name)) {
+		for _, name := range lists.Unique(append(servicesOf(b.Tags, ""), b.Name)) {
 			if _, twice := h[name]; twice || len(uids) > 1 {
 				h[name] = nil
 			} else {

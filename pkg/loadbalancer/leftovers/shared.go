@@ -8,6 +8,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -60,7 +61,7 @@ func groupParts(b *tree.Balancer, ours func(service string) bool) parts {
 			p.pools = append(p.pools, pool)
 		}
 	}
-	p.services, p.others = unique(p.services), unique(p.others)
+	p.services, p.others = lists.Unique(p.services), lists.Unique(p.others)
 	return p
 }
 
@@ -79,14 +80,10 @@ func (f *finder) names(b *tree.Balancer) []string {
 
 // soleName is the cluster name that all Services in the tags have, or "".
 func soleName(tags []string) string {
-	var names []string
-	for _, tag := range servicesOf(tags, "") {
-		names = append(names, owner.ClusterOfBalancerName(tag))
+	if names := lists.Unique(lists.Map(servicesOf(tags, ""), owner.ClusterOfBalancerName)); len(names) == 1 {
+		return names[0]
 	}
-	if len(unique(names)) != 1 {
-		return ""
-	}
-	return names[0]
+	return ""
 }
 
 // removeFromShared removes the cluster's listeners, pools and tags from a load balancer
@@ -119,11 +116,6 @@ func (p parts) removal(b *tree.Balancer, moreTags ...string) Job {
 		job.Steps = append(job.Steps, plan.UpdateLoadBalancer{ID: b.ID, Label: b.Label(), Tags: tags, Why: "the cluster no longer uses it"})
 	}
 	return job
-}
-
-func unique(names []string) []string {
-	slices.Sort(names)
-	return slices.Compact(names)
 }
 
 // sharedClusterName returns the cluster name if the load balancer is user-created and serves Services of a cluster with

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -30,46 +32,40 @@ func (s DeleteCertificate) String() string {
 // those which no listener uses afterwards. Octavia reads the certificates of a listener at every later change, so a
 // referenced one is never deleted.
 func (v *view) withCertificates(steps []step.Step) []step.Step {
-	used, changed := map[string]bool{}, map[string]bool{} // by reference; by the id of the listener or load balancer
-	note := func(refs []string) {
-		for _, ref := range refs {
-			used[ref] = true
-		}
-	}
-	for i := range v.desired.Balancer.Listeners {
-		note(v.desired.Balancer.Listeners[i].Settings.Refs()) // including those needed later
-	}
-	var store, drop []step.Step
-	stored, updates := map[string]bool{}, map[string]tree.ListenerSettings{} // by reference; by the id of the listener
+	var written []string
+	deleted, updates := sets.New[string](), map[string]tree.ListenerSettings{} // by the id of the listener or load balancer
 	for _, s := range steps {
-		refs := Refs(s)
-		note(refs)
-		for _, ref := range refs {
-			if tree.IsPendingRef(ref) && !stored[ref] {
-				store, stored[ref] = append(store, StoreCertificate{PendingRef: ref}), true
-			}
-		}
+		written = append(written, Refs(s)...)
 		switch s := s.(type) {
 		case DeleteLoadBalancer:
-			changed[s.ID] = true
+			deleted.Insert(s.ID)
 		case DeleteListener:
-			changed[s.ID] = true
+			deleted.Insert(s.ID)
 		case UpdateListener:
 			updates[s.ID] = s.Settings
 		}
 	}
-	for _, b := range append([]*tree.Balancer{v.actual.Balancer}, pointers(v.actual.Former)...) {
-		if b == nil || changed[b.ID] || b.Provisioning == tree.Deleted {
+	var store, drop []step.Step
+	used := sets.New[string]()
+	for _, ref := range written {
+		if tree.IsPendingRef(ref) && !used.Has(ref) {
+			store = append(store, StoreCertificate{PendingRef: ref})
+		}
+		used.Insert(ref)
+	}
+	used.Insert(Refs(CreateLoadBalancer{Desired: v.desired.Balancer})...) // including those needed later
+	for _, b := range append(pointers(v.actual.Former), v.actual.Balancer) {
+		if b == nil || deleted.Has(b.ID) || b.Provisioning == tree.Deleted {
 			continue
 		}
 		for i := range b.Listeners {
-			if l := &b.Listeners[i]; !changed[l.ID] {
-				note(refsAfter(l.Settings, updates[l.ID]))
+			if l := &b.Listeners[i]; !deleted.Has(l.ID) {
+				used.Insert(refsAfter(l.Settings, updates[l.ID])...)
 			}
 		}
 	}
 	for _, c := range v.actual.Certificates {
-		if !used[c.Ref] {
+		if !used.Has(c.Ref) {
 			drop = append(drop, DeleteCertificate{Ref: c.Ref, Secret: c.Secret})
 		}
 	}

@@ -44,21 +44,16 @@ func (e *AddressError) Error() string {
 // nil if the plan reaches the desired state. With any of them the plan stays safe to apply; with a
 // BrokenError it is empty.
 func Check(desired tree.Desired, actual tree.Actual) error {
-	v := newView(desired, actual)
-	if desired.Gone {
+	switch v := newView(desired, actual); {
+	case desired.Gone:
 		return nil
-	}
-	if v.balancer == nil {
-		return cloud.Join(v.checkAddress()...)
-	}
-	name := v.balancer.Label()
-	switch {
+	case v.needsCreate():
+		return v.checkAddress()
 	case v.broken():
-		return &BrokenError{name}
-	case v.recreate():
-		return cloud.Join(v.checkAddress()...)
+		return &BrokenError{v.balancer.Label()}
+	default:
+		return cloud.Join(append(v.checkKeys(), v.checkAddress())...)
 	}
-	return cloud.Join(append(v.checkKeys(), v.checkAddress()...)...)
 }
 
 func (v *view) checkKeys() []error {
@@ -72,42 +67,23 @@ func (v *view) checkKeys() []error {
 	return problems
 }
 
-func (v *view) checkAddress() []error {
+func (v *view) checkAddress() error {
 	intent, current := v.desired.FloatingIP, v.currentAddress()
-	var problem *AddressError
 	switch {
-	case intent == nil:
-		problem = v.checkInternal(current)
-	case current == nil && intent.Withheld != "":
-		problem = &AddressError{intent.Address, "it is not attached: " + intent.Withheld}
-	case current == nil && !v.ownsBalancer():
-		if intent.Address != "" {
-			problem = &AddressError{intent.Address, "it is not attached: " + reasonNotOwner}
-		}
-	case current == nil || intent.Address != "" && intent.Address != current.Address:
-		problem = v.checkWanted(intent, current)
-	}
-	if problem == nil {
+	case intent == nil && current != nil && v.actual.Owned && !v.mayRemoveFloatingIP():
+		return &AddressError{current.Address, "it stays attached although the Service is internal: " + v.keepAddressReason()}
+	case intent == nil, current != nil && (intent.Address == "" || intent.Address == current.Address):
 		return nil
-	}
-	return []error{problem}
-}
-
-// checkInternal checks a floating IP that is attached although the Service wants none.
-func (v *view) checkInternal(current *tree.FloatingIP) *AddressError {
-	if current == nil || !v.actual.Owned || v.mayRemoveFloatingIP() {
-		return nil
-	}
-	return &AddressError{current.Address, "it stays attached although the Service is internal: " + v.keepAddressReason()}
-}
-
-// checkWanted checks a wanted address that is not on the VIP.
-func (v *view) checkWanted(intent *tree.DesiredFloatingIP, current *tree.FloatingIP) *AddressError {
-	if current != nil && !v.mayRemoveFloatingIP() {
+	case current != nil && !v.mayRemoveFloatingIP():
 		return &AddressError{intent.Address, fmt.Sprintf("%s stays attached: %s", current.Address, v.keepAddressReason())}
+	case current == nil && intent.Withheld != "":
+		return &AddressError{intent.Address, "it is not attached: " + intent.Withheld}
+	case !v.ownsBalancer() && intent.Address != "":
+		return &AddressError{intent.Address, "it is not attached: " + reasonNotOwner}
+	case !v.ownsBalancer():
+		return nil
 	}
-	found := v.candidate(intent)
-	switch {
+	switch found := v.candidate(intent); {
 	case found == nil && intent.BlockedReason != "":
 		return &AddressError{intent.Address, intent.BlockedReason}
 	case found != nil && !v.movable(found):

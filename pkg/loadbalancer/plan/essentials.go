@@ -74,11 +74,10 @@ func portGroups(steps []step.Step) []step.Step {
 // closeListeners writes the allowed CIDRs. A listener of a port that the Service no longer has stays until its
 // replacement works, but only while it leads to the Service.
 func (v *view) closeListeners() []step.Step {
-	wanted, targets := map[tree.Key]*tree.Listener{}, map[int]bool{}
+	targets := map[int]bool{}
 	var ranges []string // all ports have the same
 	for i := range v.desired.Balancer.Listeners {
-		l := &v.desired.Balancer.Listeners[i]
-		if wanted[l.Key()] = l; l.Pool != nil {
+		if l := &v.desired.Balancer.Listeners[i]; l.Pool != nil {
 			ranges = l.Settings.AllowedCIDRs
 			for _, m := range l.Pool.Members {
 				targets[m.Port] = true
@@ -88,7 +87,7 @@ func (v *view) closeListeners() []step.Step {
 	var steps []step.Step
 	for i := range v.balancer.Listeners {
 		l, d := &v.balancer.Listeners[i], differences{}
-		want, allowed := wanted[l.Key()], ranges
+		want, allowed := v.desired.Balancer.Listener(l.Key()), ranges
 		if want != nil {
 			allowed = want.Settings.AllowedCIDRs
 		}

@@ -38,7 +38,7 @@ func (v *view) ensureListener(want, at *tree.Listener, ref *PoolRef) []step.Step
 			drop.For = &create
 		}
 		return []step.Step{drop, create}
-	case v.neverCreated(at.ID):
+	case v.neverCreated.Has(at.ID):
 		return []step.Step{DeleteListener{ID: at.ID, Key: at.Key(), Why: "Octavia never finished creating it"}, create}
 	default:
 		return v.updateListener(want, at, ref)
@@ -80,8 +80,6 @@ func (v *view) mark(d *differences, name string, wanted []string, actualName str
 	}
 }
 
-func (v *view) neverCreated(id string) bool { return v.unfinished.Has(id) }
-
 // NeverCreated lists the parts of the Service that Octavia has accepted and not created, as texts.
 func NeverCreated(desired tree.Desired, actual tree.Actual) []string {
 	v := newView(desired, actual)
@@ -90,16 +88,16 @@ func NeverCreated(desired tree.Desired, actual tree.Actual) []string {
 	}
 	var names []string
 	for i := range v.balancer.Listeners {
-		if l := &v.balancer.Listeners[i]; v.neverCreated(l.ID) && v.ownsListener(l) {
+		if l := &v.balancer.Listeners[i]; v.neverCreated.Has(l.ID) && v.ownsListener(l) {
 			names = append(names, "listener "+l.Key().String())
 		}
 	}
 	for _, p := range v.pools {
 		switch {
 		case !v.ownsPool(p):
-		case v.neverCreated(p.ID):
+		case v.neverCreated.Has(p.ID):
 			names = append(names, "pool "+cmp.Or(p.Name, p.ID))
-		case v.neverCreated(p.MonitorID):
+		case v.neverCreated.Has(p.MonitorID):
 			names = append(names, "the health monitor of pool "+cmp.Or(p.Name, p.ID))
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -58,31 +59,16 @@ func (v *view) wanted(l *tree.Listener) bool { return v.desired.Balancer.Listene
 // findOthers lists the other Services that use the load balancer, by its own tags and by those of its parts: one whose
 // tag was lost is still there.
 func (v *view) findOthers() {
-	add := func(names []string) {
-		for _, name := range names {
-			if strings.HasPrefix(name, owner.ServicePrefix) && !v.isName(name) && !slices.Contains(v.desired.DepartingServices, name) {
-				v.others = append(v.others, name)
-			}
-		}
-	}
-	add(v.balancer.Tags)
+	names := slices.Clone(v.balancer.Tags)
 	for i := range v.balancer.Listeners {
-		add(v.servicesOf(v.balancer.Listeners[i].Tags, v.balancer.Listeners[i].Name))
+		names = append(names, v.servicesOf(v.balancer.Listeners[i].Tags, v.balancer.Listeners[i].Name)...)
 	}
 	for _, p := range v.pools {
-		add(v.servicesOf(p.Tags, p.Name))
+		names = append(names, v.servicesOf(p.Tags, p.Name)...)
 	}
-	slices.Sort(v.others)
-	v.others = slices.Compact(v.others)
-}
-
-// formerCluster returns the --cluster-name under which this cluster created the load balancer, "" if unknown. Parts
-// created at that time carry that name, including those of Services that only share the load balancer.
-func (v *view) formerCluster(b *tree.Balancer) string {
-	if !v.madeByCluster(b) {
-		return ""
-	}
-	return owner.ClusterOfBalancerName(b.Name)
+	v.others = lists.Filter(lists.Unique(names), func(name string) bool {
+		return strings.HasPrefix(name, owner.ServicePrefix) && !v.isName(name) && !slices.Contains(v.desired.DepartingServices, name)
+	})
 }
 
 // madeByCluster reports whether this cluster created the load balancer, by its tag or, where the API has no tags, by

@@ -15,27 +15,20 @@ func (v *view) ensurePool(want *tree.Listener) ([]step.Step, *PoolRef) {
 	if want.Pool == nil {
 		return nil, nil
 	}
-	key := want.Key()
-	if at := v.assigned[key]; at != nil {
-		ref := PoolRef{ID: at.ID, Key: key}
-		return v.changePool(ref, want.Pool, at), &ref
+	ref := PoolRef{Key: want.Key()}
+	// The pool itself comes first, because Octavia accepts neither members nor a monitor in a pool in ERROR.
+	if at := v.assigned[ref.Key]; at != nil {
+		ref.ID = at.ID
+		return append(v.updatePool(ref, want.Pool, at), v.fillPool(ref, want.Pool, at)...), &ref
 	}
-	ref := PoolRef{Key: key}
-	empty := *want.Pool
-	empty.Members, empty.Monitor = nil, nil
-	steps := []step.Step{CreatePool{Label: v.balancer.Label(), Key: key, Desired: empty}}
-	steps = append(steps, setMembers(ref, want.Pool.Members, &tree.Pool{}, "")...)
-	if want.Pool.Monitor != nil {
-		steps = append(steps, CreateMonitor{Pool: ref, Desired: *want.Pool.Monitor})
-	}
-	return steps, &ref
+	create := CreatePool{Label: v.balancer.Label(), Key: ref.Key, Desired: *want.Pool}
+	create.Desired.Members, create.Desired.Monitor = nil, nil
+	return append([]step.Step{create}, v.fillPool(ref, want.Pool, &tree.Pool{})...), &ref
 }
 
-// changePool updates a pool. The pool itself comes first, because Octavia accepts neither members nor a monitor in a
-// pool in ERROR. A misconfigured monitor is handled before the members that it would mark as down; a new monitor comes
-// after them.
-func (v *view) changePool(ref PoolRef, want, at *tree.Pool) []step.Step {
-	steps := v.updatePool(ref, want, at)
+// fillPool gives a pool its members and its monitor. A misconfigured monitor is handled before the members that it
+// would mark as down; a new monitor comes after them.
+func (v *view) fillPool(ref PoolRef, want, at *tree.Pool) (steps []step.Step) {
 	replace := at.MonitorID != "" && (want.Monitor == nil || at.Monitor != nil && at.Monitor.Type != want.Monitor.Type)
 	if replace {
 		why := "none is wanted"
@@ -159,7 +152,7 @@ func (v *view) assignPools() {
 // with it: to delete that monitor alone leaves the load balancer in PENDING_UPDATE forever
 // (ovn_octavia_provider/helper.py, hm_delete).
 func (v *view) assignable(p *tree.Pool, want *tree.Listener) bool {
-	return p.Protocol == want.Pool.Protocol && v.ownsPool(p) && !v.assignedIDs[p.ID] && !v.neverCreated(p.ID) && !v.neverCreated(p.MonitorID)
+	return p.Protocol == want.Pool.Protocol && v.ownsPool(p) && !v.assignedIDs[p.ID] && !v.neverCreated.Has(p.ID) && !v.neverCreated.Has(p.MonitorID)
 }
 
 // idlePools are those that are no listener's default pool, by name, the fullest first.

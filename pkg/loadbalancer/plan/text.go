@@ -9,6 +9,7 @@ import (
 
 	"underlay/internal/step"
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -17,15 +18,12 @@ const maxListed = 10
 
 func (s CreateLoadBalancer) String() string {
 	b := &s.Desired
-	var listeners []string
-	for i := range b.Listeners {
-		l := &b.Listeners[i]
-		text := fmt.Sprintf("%s/%d", l.Protocol, l.Port)
-		if l.Pool != nil {
-			text += " with " + step.Count(len(l.Pool.Members), "member")
+	listeners := lists.Map(b.Listeners, func(l tree.Listener) string {
+		if l.Pool == nil {
+			return fmt.Sprintf("%s/%d", l.Protocol, l.Port)
 		}
-		listeners = append(listeners, text)
-	}
+		return fmt.Sprintf("%s/%d with %s", l.Protocol, l.Port, step.Count(len(l.Pool.Members), "member"))
+	})
 	text := "create load balancer " + b.Name
 	if b.VIP.Address != "" {
 		text += " at " + b.VIP.Address
@@ -108,11 +106,7 @@ func (r PoolRef) String() string {
 }
 
 func prefixTargets(sign string, targets []tree.Target) []string {
-	var texts []string
-	for _, t := range targets {
-		texts = append(texts, sign+t.String())
-	}
-	return texts
+	return lists.Map(targets, func(t tree.Target) string { return sign + t.String() })
 }
 
 func why(reason string) string {
@@ -134,10 +128,7 @@ func joinTruncated(items []string, separator string) string {
 
 // Describe returns the steps on one line, the first few of them.
 func Describe(steps []step.Step) string {
-	var texts []string
-	for _, s := range steps[:min(len(steps), 5)] {
-		texts = append(texts, s.String())
-	}
+	texts := lists.Map(steps[:min(len(steps), 5)], step.Step.String)
 	if len(steps) > len(texts) {
 		texts = append(texts, "…")
 	}
@@ -170,11 +161,7 @@ func (s DeleteFloatingIP) String() string { return "delete floating IP " + s.Add
 func (s CreateSecurityGroup) String() string { return "create security group " + s.Name }
 
 func (s CreateRules) String() string {
-	var rules []string
-	for _, r := range s.Rules {
-		rules = append(rules, rule(r))
-	}
-	return fmt.Sprintf("add %s to %s: %s", step.Count(len(s.Rules), "rule"), s.Group, list(rules))
+	return fmt.Sprintf("add %s to %s: %s", step.Count(len(s.Rules), "rule"), s.Group, list(lists.Map(s.Rules, rule)))
 }
 
 func (s DeleteRule) String() string { return "delete rule " + rule(s.Rule) }

@@ -25,15 +25,15 @@ type view struct {
 	pools []*tree.Pool
 	// users are the listeners that use a pool, by its ID: first those that have it as their default pool, by key.
 	users map[string][]*tree.Listener
-	// unfinished are actual.NeverCreated.
-	unfinished sets.Set[string]
+	// neverCreated are actual.NeverCreated.
+	neverCreated sets.Set[string]
 	// assigned are the existing pools by the listener that keeps them; assignedIDs are their ids.
 	assigned    map[tree.Key]*tree.Pool
 	assignedIDs map[string]bool
 }
 
 func newView(desired tree.Desired, actual tree.Actual) *view {
-	v := &view{desired: desired, actual: actual, assigned: map[tree.Key]*tree.Pool{}, assignedIDs: map[string]bool{}, unfinished: sets.New(actual.NeverCreated...)}
+	v := &view{desired: desired, actual: actual, assigned: map[tree.Key]*tree.Pool{}, assignedIDs: map[string]bool{}, neverCreated: sets.New(actual.NeverCreated...)}
 	v.sort()
 	v.names = []string{desired.BalancerName, owner.LegacyBalancerName(desired.Service)}
 	b := actual.Balancer
@@ -48,7 +48,8 @@ func newView(desired tree.Desired, actual tree.Actual) *view {
 	if actual.Owned && v.desired.Service.MatchesBalancerName(b.Name) {
 		v.names = append(v.names, b.Name)
 	}
-	if former := v.formerCluster(b); former != "" {
+	// Parts have the --cluster-name of their time, including those of Services that only share the load balancer.
+	if former := owner.ClusterOfBalancerName(b.Name); former != "" && v.madeByCluster(b) {
 		v.names = append(v.names, owner.Cluster{Name: former}.BalancerName(desired.Service))
 	}
 	v.names = append(v.names, actual.Aliases[b.ID]...)

@@ -27,6 +27,7 @@ import (
 	"underlay/internal/telemetry"
 	"underlay/internal/text"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -252,16 +253,16 @@ func (g *Gates) check(ctx context.Context, key string) {
 	if len(pods) == 0 {
 		return
 	}
-	services := slices.DeleteFunc(slices.Clone(g.options.Services()), func(s *v1.Service) bool { return s.Namespace != namespace })
+	services := lists.Filter(g.options.Services(), func(s *v1.Service) bool { return s.Namespace == namespace })
 	var late []*pod
 	if at := slices.IndexFunc(services, func(s *v1.Service) bool { return s.Name == name }); at >= 0 {
-		late = g.checkMembers(ctx, services[at], slices.DeleteFunc(slices.Clone(pods), func(p *pod) bool { return !p.selectedBy(services[at]) }))
+		late = g.checkMembers(ctx, services[at], lists.Filter(pods, func(p *pod) bool { return p.selectedBy(services[at]) }))
 	}
 	for _, p := range pods {
 		if slices.Contains(late, p) {
 			continue
 		}
-		wanted := slices.DeleteFunc(slices.Clone(services), func(s *v1.Service) bool { return !p.selectedBy(s) })
+		wanted := lists.Filter(services, func(s *v1.Service) bool { return p.selectedBy(s) })
 		switch {
 		case len(wanted) == 0 && time.Since(p.since) < serviceGracePeriod:
 			g.checks.AddAfter(namespace+"/", serviceGracePeriod-time.Since(p.since))

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/lists"
 )
 
 const (
@@ -154,7 +155,7 @@ func (s scope) enum(name, defaultValue string) setting[string] {
 
 // value returns the declared value that a text means. An annotation that declares none takes any.
 func (a Annotation) value(text string) (string, bool) {
-	if got := first(a.Values, func(v string) bool { return v == text || !a.Exact && strings.EqualFold(v, text) }); got != nil {
+	if got := lists.First(a.Values, func(v string) bool { return v == text || !a.Exact && strings.EqualFold(v, text) }); got != nil {
 		return *got, true
 	}
 	return text, len(a.Values) == 0
@@ -205,7 +206,7 @@ func (s scope) uuid(name, defaultValue string) setting[string] {
 func (s scope) uuids(name string) setting[[]string] {
 	return read(s, name, nil, func(text string) ([]string, string) {
 		if ids, ok := parseList(text, config.ParseUUID); ok {
-			return unique(ids), ""
+			return lists.Unique(ids), ""
 		}
 		return nil, "use IDs, not names, separated by commas"
 	})

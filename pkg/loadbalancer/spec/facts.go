@@ -6,6 +6,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -88,17 +89,17 @@ func (intent Intent) choosesAddresses() bool {
 
 // subnet finds a subnet by id, nil where it is not visible.
 func (f Facts) subnet(id string) *tree.Subnet {
-	return first(f.Subnets, func(s tree.Subnet) bool { return s.ID == id })
+	return lists.First(f.Subnets, func(s tree.Subnet) bool { return s.ID == id })
 }
 
 // port finds a port by id, nil where it is not visible.
 func (f Facts) port(id string) *tree.Port {
-	return first(f.Ports, func(p tree.Port) bool { return p.ID == id })
+	return lists.First(f.Ports, func(p tree.Port) bool { return p.ID == id })
 }
 
 // subnetsIn returns the visible subnets of a network and family, by id.
 func (f Facts) subnetsIn(networkID string, family v1.IPFamily) []tree.Subnet {
-	all := filter(f.Subnets, func(s tree.Subnet) bool { return s.NetworkID == networkID && s.IPv6 == (family == v1.IPv6Protocol) })
+	all := lists.Filter(f.Subnets, func(s tree.Subnet) bool { return s.NetworkID == networkID && s.IPv6 == (family == v1.IPv6Protocol) })
 	slices.SortFunc(all, func(a, b tree.Subnet) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
@@ -124,16 +125,16 @@ func (f Facts) floatingNetworks() []string {
 			unseen = append(unseen, n.ID)
 		}
 	}
-	return append(unique(seen), unique(unseen)...)
+	return append(lists.Unique(seen), lists.Unique(unseen)...)
 }
 
 // reachable returns the networks whose floating IPs can reach the load balancer, as far as is known, best first.
 // Visible routers decide; without them, every network counts that Neutron has not reported as unreachable.
 func (g Gateways) reachable(networks []string) []string {
 	if g.Complete || len(g.NetworkIDs) > 0 {
-		return filter(g.NetworkIDs, func(id string) bool { return slices.Contains(networks, id) })
+		return lists.Filter(g.NetworkIDs, func(id string) bool { return slices.Contains(networks, id) })
 	}
-	return filter(networks, func(id string) bool { return !slices.Contains(g.Refused, id) })
+	return lists.Filter(networks, func(id string) bool { return !slices.Contains(g.Refused, id) })
 }
 
 // external reports whether the subnet is one of an external network, whose addresses are public.

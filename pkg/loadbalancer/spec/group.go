@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -27,7 +28,7 @@ func (r *resolver) securityGroup() {
 	r.desired.SecurityGroup = intent
 	var families []v1.IPFamily // of all pools' members
 	for i := range r.ports {
-		families = unique(append(families, r.memberFamilies(&r.ports[i])...))
+		families = lists.Unique(append(families, r.memberFamilies(&r.ports[i])...))
 	}
 	for _, family := range families {
 		allow := func(transport tree.Protocol, port int, sources []netip.Prefix) {
@@ -59,7 +60,7 @@ func (r *resolver) securityGroup() {
 			intent.PortIDs = append(intent.PortIDs, port.ID)
 		}
 	}
-	intent.PortIDs = unique(intent.PortIDs)
+	intent.PortIDs = lists.Unique(intent.PortIDs)
 }
 
 // memberPorts are the ports of the members, nil for each that is not known; a notice names those. Pods may be on any
@@ -83,7 +84,7 @@ func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
 			}
 		}
 	}
-	if unknown = unique(unknown); len(unknown) > 0 {
+	if unknown = lists.Unique(unknown); len(unknown) > 0 {
 		r.notice(NodesShutOut, "the managed security group cannot be added to %d of %d nodes, because their address is on no port or on several: %s, …",
 			len(unknown), len(r.nodes), unknown[0])
 	}
@@ -131,10 +132,6 @@ func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []net
 	if !r.ranges.restricted(family) {
 		return all
 	}
-	for _, p := range r.clusterCIDRs {
-		if familyOf(p.Addr()) == family {
-			all = append(all, p.Masked())
-		}
-	}
-	return sortPrefixes(append(all, subnets...))
+	pods := lists.Filter(r.clusterCIDRs, func(p netip.Prefix) bool { return familyOf(p.Addr()) == family })
+	return sortPrefixes(slices.Concat(all, lists.Map(pods, netip.Prefix.Masked), subnets))
 }

@@ -13,6 +13,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -180,7 +181,7 @@ func (s scope) creation(conf config.LoadBalancer, class *config.LoadBalancerClas
 	}
 	if own := s.list(tags); own.key != "" {
 		k.tags = own.value
-		k.reservedTags = filter(own.value, func(tag string) bool { return strings.HasPrefix(tag, reservedPrefix) })
+		k.reservedTags = lists.Filter(own.value, func(tag string) bool { return strings.HasPrefix(tag, reservedPrefix) })
 	}
 	for _, tag := range k.tags {
 		if isOwnershipTag(tag) || !served && slices.Contains(k.reservedTags, tag) {
@@ -190,7 +191,7 @@ func (s scope) creation(conf config.LoadBalancer, class *config.LoadBalancerClas
 			s.reject(Prefix+tags, tag, "is too long", fmt.Sprintf("a tag has at most %d characters", owner.MaxName))
 		}
 	}
-	k.tags = unique(k.tags)
+	k.tags = lists.Unique(k.tags)
 	return k
 }
 

@@ -2,11 +2,13 @@ package spec
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"underlay/internal/owner"
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -92,7 +94,7 @@ func (r *resolver) supported(p *portIntent) bool {
 		r.rejectUnsupported(proxyProtocol, p.requestedBy[proxyProtocol])
 	}
 	if !r.caps.Has(tree.Layer7) && (p.listener != p.key.Transport || p.pool != p.key.Transport) {
-		asked := filter([]string{tlsContainer, forwardedFor, proxyProtocol}, func(name string) bool { return p.requestedBy[name] != "" })
+		asked := lists.Filter([]string{tlsContainer, forwardedFor, proxyProtocol}, func(name string) bool { return p.requestedBy[name] != "" })
 		for _, name := range asked {
 			r.rejectUnsupported(name, p.requestedBy[name])
 		}
@@ -151,7 +153,7 @@ func (r *resolver) allowed() []string {
 		if len(ranges) == 0 {
 			r.reject(r.ranges.key, "", "has no range in an IP family of the load balancer, so no client could connect", "add a range of such a family")
 		}
-		return texts(ranges)
+		return lists.Map(ranges, netip.Prefix.String)
 	case !r.ranges.restricted(r.vipFamilies...) || r.groupEnforces():
 	case r.served:
 		r.notice(SettingNotSupported, "%s is not enforced, so any client can connect: it needs %s, but this is %s", r.ranges.key, needs(sourceRanges), r.describeOctavia())

@@ -7,6 +7,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -137,7 +138,7 @@ func (r *resolver) members(p *portIntent, monitor *tree.Monitor) []tree.Member {
 // of one family from clients of both; LVS, which carries UDP and SCTP, and Open
 // vSwitch need members of the client's own family.
 func (r *resolver) memberFamilies(p *portIntent) []v1.IPFamily {
-	served := filter(r.families, func(family v1.IPFamily) bool { return slices.Contains(r.vipFamilies, family) })
+	served := lists.Filter(r.families, func(family v1.IPFamily) bool { return slices.Contains(r.vipFamilies, family) })
 	if p.key.Transport == tree.TCP && r.caps.Provider != tree.OVN || len(served) == 0 {
 		return r.families[:1]
 	}

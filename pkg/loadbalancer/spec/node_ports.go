@@ -5,6 +5,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -74,10 +75,7 @@ func (p nodePorts) portOf(n node, address string) addressPort {
 
 // NodeSubnets are the subnets of the nodes' addresses, as far as the nodes' ports are seen.
 func NodeSubnets(all []*v1.Node, ports []tree.Port) map[string][]string {
-	nodes := make([]node, 0, len(all))
-	for _, n := range all {
-		nodes = append(nodes, newNode(n))
-	}
+	nodes := lists.Map(all, newNode)
 	seen, homes := portsOf(nodes, ports), map[string][]string{}
 	for _, n := range nodes {
 		for _, address := range n.addresses {

@@ -12,6 +12,7 @@ import (
 
 	"underlay/internal/nodeidentity"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -117,14 +118,14 @@ func newNode(n *v1.Node) node {
 }
 
 func (n node) addressesOf(family v1.IPFamily) []string {
-	return filter(n.addresses, func(address string) bool { return familyOfText(address) == family })
+	return lists.Filter(n.addresses, func(address string) bool { return familyOfText(address) == family })
 }
 
 // addressIn is the node's in a family: one within the subnet (nil: none) if there is one, else the first; or "".
 func (n node) addressIn(family v1.IPFamily, subnet *tree.Subnet) string {
 	all := n.addressesOf(family)
 	if len(all) > 1 && subnet != nil {
-		all = append(filter(all, subnet.Contains), all...)
+		all = append(lists.Filter(all, subnet.Contains), all...)
 	}
 	return cmp.Or(all...)
 }

@@ -9,6 +9,7 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 	"k8s.io/utils/ptr"
 
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -31,37 +32,29 @@ func UsesPodMembers(service *v1.Service) bool {
 
 func byNode(port v1.ServicePort) bool { return port.NodePort != 0 }
 
-// portEndpoints are endpoints that serve a port of the Service at one port of their own.
-type portEndpoints struct {
-	endpoints []discovery.Endpoint
-	port      int
-}
-
-// endpointsByPort returns the endpoints with IP addresses, by the name of the Service's port.
-func endpointsByPort(all []*discovery.EndpointSlice) map[string][]portEndpoints {
-	found := map[string][]portEndpoints{}
+// podsByPort returns the pods that serve, by the name of the Service's port.
+func podsByPort(all []*discovery.EndpointSlice) map[string][]pod {
+	found := map[string][]pod{}
 	for _, s := range all {
 		for _, p := range s.Ports {
-			if p.Port != nil && (s.AddressType == discovery.AddressTypeIPv4 || s.AddressType == discovery.AddressTypeIPv6) {
-				found[ptr.Deref(p.Name, "")] = append(found[ptr.Deref(p.Name, "")], portEndpoints{s.Endpoints, int(*p.Port)})
+			if p.Port == nil || s.AddressType != discovery.AddressTypeIPv4 && s.AddressType != discovery.AddressTypeIPv6 {
+				continue
+			}
+			name := ptr.Deref(p.Name, "")
+			for i := range s.Endpoints {
+				if pod, serves := newPod(&s.Endpoints[i], int(*p.Port)); serves {
+					found[name] = append(found[name], pod)
+				}
 			}
 		}
 	}
 	return found
 }
 
-// podsOf are the pods that serve a port, each once, by their addresses.
-func podsOf(all []portEndpoints) []pod {
-	var pods []pod
-	for _, s := range all {
-		for i := range s.endpoints {
-			if pod, serves := newPod(&s.endpoints[i], s.port); serves {
-				pods = append(pods, pod)
-			}
-		}
-	}
+// distinctPods returns the pods of a port, each once, by their addresses.
+func distinctPods(pods []pod) []pod {
 	// A pod may be in two slices for a while, of which one is old.
-	slices.SortFunc(pods, func(a, b pod) int { return cmp.Or(a.Compare(b.Target), b.weight-a.weight) })
+	pods = slices.SortedFunc(slices.Values(pods), func(a, b pod) int { return cmp.Or(a.Compare(b.Target), b.weight-a.weight) })
 	pods = slices.CompactFunc(pods, func(a, b pod) bool { return a.Target == b.Target })
 	if !slices.ContainsFunc(pods, func(p pod) bool { return p.weight > 0 }) {
 		for i := range pods {
@@ -130,7 +123,7 @@ func (r *resolver) targetPorts(p *portIntent) []int {
 	for _, pod := range p.pods {
 		all = append(all, pod.Port)
 	}
-	return unique(all)
+	return lists.Unique(all)
 }
 
 // servesPods reports whether the members of any port are pods.

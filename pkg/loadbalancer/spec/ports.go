@@ -9,6 +9,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -42,7 +43,7 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 		r.reject("spec.ports", "", "the Service has no port", "add at least one")
 	}
 	r.ports = indexPorts(in.Service)
-	endpoints := endpointsByPort(in.Endpoints)
+	pods := podsByPort(in.Endpoints)
 	intent.ports, intent.poolKeys = make([]portIntent, 0, len(in.Service.Spec.Ports)), map[string]tree.Key{}
 	for i, port := range in.Service.Spec.Ports {
 		s := scope{r, r.ports.tokens(port)}
@@ -58,7 +59,7 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 		p.tls(alone, in.Config)
 		p.key = tree.Key{Transport: p.listener.Transport(), Port: int(port.Port)}
 		if !byNode(port) {
-			p.servedByPods, p.pods = true, podsOf(endpoints[port.Name])
+			p.servedByPods, p.pods = true, distinctPods(pods[port.Name])
 		} else if in.Service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
 			p.checkPort = int(in.Service.Spec.HealthCheckNodePort)
 		}
@@ -107,7 +108,7 @@ func (s scope) withoutTCP(port v1.ServicePort) scope {
 	if isTCP(port) || !s.ports.tcpNumbers.Has(number) {
 		return s
 	}
-	return scope{s.reader, filter(s.tokens, func(token string) bool { return token != number || token == port.Name })}
+	return scope{s.reader, lists.Filter(s.tokens, func(token string) bool { return token != number || token == port.Name })}
 }
 
 // checkToken rejects an annotation for a port that the Service does not have.

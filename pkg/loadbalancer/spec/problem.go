@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/internal/lists"
 )
 
 // Problem is an invalid or unsupported setting of a Service or of the configuration. Until it is corrected, the Service
@@ -87,11 +88,7 @@ func (all *problems) reject(key, value, message, advice string) {
 // join makes one error of them: sorted, each once.
 func (all *problems) join() error {
 	slices.SortFunc(*all, func(a, b Problem) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Message, b.Message)) })
-	var errs []error
-	for _, p := range slices.Compact(*all) {
-		errs = append(errs, p)
-	}
-	return cloud.Join(errs...)
+	return cloud.Join(lists.Map(slices.Compact(*all), func(p Problem) error { return p })...)
 }
 
 // maxValueLength is how much of a value a message shows.

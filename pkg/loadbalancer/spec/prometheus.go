@@ -7,6 +7,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -46,7 +47,7 @@ func (r *resolver) metricsListener() []tree.Listener {
 		Protocol: tree.Prometheus, Port: r.prometheus.port.value,
 	}
 	ranges := rangesIntent(r.prometheus.ranges)
-	l.Settings.AllowedCIDRs = texts(ranges.of(r.vipFamilies...))
+	l.Settings.AllowedCIDRs = lists.Map(ranges.of(r.vipFamilies...), netip.Prefix.String)
 	switch {
 	case len(l.Settings.AllowedCIDRs) == 0:
 		r.reject(Prefix+promRanges, "", "has no range in an IP family of the load balancer", "add a range of such a family")

@@ -6,6 +6,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -45,15 +46,7 @@ func (w rangesIntent) of(families ...v1.IPFamily) []netip.Prefix {
 	if len(all) == 0 {
 		all = []netip.Prefix{anyAddressPrefix[v1.IPv4Protocol], anyAddressPrefix[v1.IPv6Protocol]}
 	}
-	return filter(all, func(p netip.Prefix) bool { return slices.Contains(families, familyOf(p.Addr())) })
-}
-
-func texts(prefixes []netip.Prefix) []string {
-	all := make([]string, len(prefixes))
-	for i, p := range prefixes {
-		all[i] = p.String()
-	}
-	return all
+	return lists.Filter(all, func(p netip.Prefix) bool { return slices.Contains(families, familyOf(p.Addr())) })
 }
 
 // Confined returns the intent of an internal Service whose load balancer has a floating IP: it allows only clients in

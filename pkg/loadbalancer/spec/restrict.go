@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/lists"
 )
 
 // Restriction returns the value of restrict that refuses the annotation, or "". load-balancer-id has none: the
@@ -52,7 +53,7 @@ func (intent *Intent) endpoints(in Input) []*discovery.EndpointSlice {
 	}
 	if len(outside) > 0 {
 		intent.notice(EndpointsLeftOut, "endpoints that are neither in a pod CIDR nor addresses of nodes are not members (restrict=members in cloud.conf): %s",
-			truncate(strings.Join(unique(outside), ", ")))
+			truncate(strings.Join(lists.Unique(outside), ", ")))
 	}
 	return all
 }
@@ -68,7 +69,7 @@ func insideCluster(in Input) func(address string) bool {
 	known, lengths := sets.New[netip.Prefix](), []int{}
 	for _, cidr := range cidrs {
 		known.Insert(cidr.Masked())
-		lengths = unique(append(lengths, cidr.Bits()))
+		lengths = lists.Unique(append(lengths, cidr.Bits()))
 	}
 	return func(text string) bool {
 		address, err := netip.ParseAddr(text)

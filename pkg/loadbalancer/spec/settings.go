@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -130,7 +131,7 @@ func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 	}
 	all := []immutableSetting{{flavorID, intent.creation.flavor, b.FlavorID}, {zone, intent.creation.zone, b.AvailabilityZone}}
 	ofVIP := []immutableSetting{{subnetID, subnet, b.VIP.SubnetID}, {networkID, network, b.VIP.NetworkID}, {portID, intent.vip.port, b.VIP.PortID}}
-	all = append(all, filter(ofVIP, func(p immutableSetting) bool { return p.actual != "" })...)
+	all = append(all, lists.Filter(ofVIP, func(p immutableSetting) bool { return p.actual != "" })...)
 	if len(b.AdditionalVIPs) > 0 {
 		all = append(all, immutableSetting{additionalID, intent.vip.additionalSubnet, b.AdditionalVIPs[0].SubnetID})
 	}
@@ -142,7 +143,7 @@ func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 
 // publicIP is the floating IP on the load balancer, nil for none.
 func publicIP(actual tree.Actual) *tree.FloatingIP {
-	return first(actual.FloatingIPs, func(ip tree.FloatingIP) bool { return ip.PortID != "" && ip.PortID == actual.Balancer.Public().PortID })
+	return lists.First(actual.FloatingIPs, func(ip tree.FloatingIP) bool { return ip.PortID != "" && ip.PortID == actual.Balancer.Public().PortID })
 }
 
 const (

@@ -10,6 +10,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -37,7 +38,7 @@ func (p *portIntent) tls(s scope, conf config.LoadBalancer) {
 		p.certificates(s, conf, from.ref, from.sni)
 	}
 	if versions := s.list(tlsVersions); len(versions.value) > 0 {
-		p.settings.TLSVersions, p.requestedBy[tlsVersions] = unique(versions.value), versions.key
+		p.settings.TLSVersions, p.requestedBy[tlsVersions] = lists.Unique(versions.value), versions.key
 	} else if s.wasApplied(tlsVersions) {
 		p.settings.TLSVersions = []string{} // Octavia's own
 	}
@@ -105,7 +106,7 @@ func (p *portIntent) setRefs(refs []string) {
 
 // setSNI sets the certificates for SNI; an empty list removes the existing ones.
 func (p *portIntent) setSNI(refs []string) {
-	p.settings.SNIContainerRefs = unique(append([]string{}, refs...))
+	p.settings.SNIContainerRefs = lists.Unique(append([]string{}, refs...))
 }
 
 func (p *portIntent) hsts(s scope) {

@@ -10,6 +10,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -62,7 +63,7 @@ func (intent Intent) Secrets() []string {
 	for i := range intent.ports {
 		all = append(all, intent.ports[i].secrets...)
 	}
-	return unique(all)
+	return lists.Unique(all)
 }
 
 // HasCertificates reports whether the Service names Secrets with certificates or did so at its last reconcile: some of
@@ -124,7 +125,7 @@ func (r *resolver) setCertificates(p *portIntent) bool {
 		p.keepProtocol(actual)
 		return true
 	case len(refs) < len(p.secrets) && secured:
-		refs = append(refs, filter(actual.Settings.SNIContainerRefs, func(ref string) bool { return r.stored(ref) == nil })...)
+		refs = append(refs, lists.Filter(actual.Settings.SNIContainerRefs, func(ref string) bool { return r.stored(ref) == nil })...)
 	}
 	if secured && r.facts.Certificates[p.secrets[0]].Ref == "" && r.keepsDefault(p, ptr.Deref(actual.Settings.DefaultTLSContainerRef, "")) {
 		p.setSNI(refs)
@@ -143,7 +144,7 @@ func (r *resolver) keepsDefault(p *portIntent, ref string) bool {
 
 // stored returns the certificate that the controller has stored for the Service under a reference, or nil.
 func (r *resolver) stored(ref string) *tree.Certificate {
-	return first(r.facts.StoredCertificates, func(c tree.Certificate) bool { return c.Ref == ref })
+	return lists.First(r.facts.StoredCertificates, func(c tree.Certificate) bool { return c.Ref == ref })
 }
 
 // keepProtocol makes the port want the listener that is there.

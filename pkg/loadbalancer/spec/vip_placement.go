@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -66,12 +67,9 @@ func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 
 // ranges lists subnets by their CIDRs.
 func ranges(subnets []tree.Subnet) string {
-	var all []string
-	for _, s := range subnets {
-		all = append(all, s.CIDR)
-	}
-	slices.Sort(all)
-	return strings.Join(all, ", ")
+	cidrs := lists.Map(subnets, func(s tree.Subnet) string { return s.CIDR })
+	slices.Sort(cidrs)
+	return strings.Join(cidrs, ", ")
 }
 
 // portVIP sets the VIP on a user-created port. A load balancer uses one of the port's addresses: the requested one; else
@@ -84,7 +82,7 @@ func (r *resolver) portVIP() {
 	if port := r.facts.port(vip.PortID); port != nil && vip.Address == "" {
 		if len(port.FixedIPs) == 1 {
 			family = familyOfText(port.FixedIPs[0].Address)
-		} else if ip := first(port.FixedIPs, func(ip tree.FixedIP) bool { return familyOfText(ip.Address) == family }); ip != nil {
+		} else if ip := lists.First(port.FixedIPs, func(ip tree.FixedIP) bool { return familyOfText(ip.Address) == family }); ip != nil {
 			vip.Address = ip.Address
 		}
 	}
@@ -119,7 +117,7 @@ func (r *resolver) subnetIn(networkID string, family v1.IPFamily) string {
 	if len(all) == 0 {
 		return ""
 	}
-	return cmp.Or(first(all, r.hasNodes), &all[0]).ID
+	return cmp.Or(lists.First(all, r.hasNodes), &all[0]).ID
 }
 
 func (r *resolver) hasNodes(subnet tree.Subnet) bool {

@@ -1,0 +1,36 @@
+// Package lists has the functions on slices that package slices lacks. None modifies its argument.
+package lists
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Unique returns the items sorted and without duplicates. Only nil gives nil.
+func Unique[T cmp.Ordered](all []T) []T {
+	all = slices.Clone(all)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// Filter returns the items that match. Only nil gives nil.
+func Filter[T any](all []T, matches func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(item T) bool { return !matches(item) })
+}
+
+// First returns the first item that matches, or nil.
+func First[T any](all []T, matches func(T) bool) *T {
+	if i := slices.IndexFunc(all, matches); i >= 0 {
+		return &all[i]
+	}
+	return nil
+}
+
+// Map returns what convert gives for each item; never nil.
+func Map[T, U any](all []T, convert func(T) U) []U {
+	converted := make([]U, len(all))
+	for i := range all {
+		converted[i] = convert(all[i])
+	}
+	return converted
+}

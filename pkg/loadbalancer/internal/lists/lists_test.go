@@ -1,0 +1,48 @@
+package lists_test
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"underlay/pkg/loadbalancer/internal/lists"
+)
+
+func odd(n int) bool { return n%2 == 1 }
+
+// A nil list means "unmanaged" in a desired tree, and an empty one "none".
+func TestLists_KeepNilAndEmptyApart(t *testing.T) {
+	for _, tc := range []struct {
+		name             string
+		all, unique, odd []int
+		texts            []string
+	}{
+		{"nil", nil, nil, nil, []string{}},
+		{"empty", []int{}, []int{}, []int{}, []string{}},
+		{"no match", []int{2}, []int{2}, []int{}, []string{"2"}},
+		{"duplicates", []int{3, 2, 1, 3}, []int{1, 2, 3}, []int{3, 1, 3}, []string{"3", "2", "1", "3"}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			if diff := cmp.Diff(tc.unique, lists.Unique(tc.all)); diff != "" {
+				t.Errorf("Unique (-want +got):\n%s", diff)
+			}
+			if diff := cmp.Diff(tc.odd, lists.Filter(tc.all, odd)); diff != "" {
+				t.Errorf("Filter (-want +got):\n%s", diff)
+			}
+			if diff := cmp.Diff(tc.texts, lists.Map(tc.all, strconv.Itoa)); diff != "" {
+				t.Errorf("Map after both (-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestFirst_PointsIntoTheList(t *testing.T) {
+	all := []int{2, 3, 5}
+	if got := lists.First(all, odd); got != &all[1] {
+		t.Errorf("got %v, want the second item", got)
+	}
+	if got := lists.First(all[:1], odd); got != nil {
+		t.Errorf("got %d, want nil", *got)
+	}
+}
