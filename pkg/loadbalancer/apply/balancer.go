@@ -151,16 +151,9 @@ func (r *run) withoutAutomatic(ctx context.Context, b tree.Balancer) tree.Balanc
 		klog.FromContext(ctx).Error(err, "Cannot check whether the previous address can be requested again")
 		return b
 	}
-	release := func(vip *tree.VIP) {
-		if vip.Kept && slices.ContainsFunc(subnets, func(s tree.Subnet) bool { return s.ID == vip.SubnetID && s.Automatic }) {
-			vip.Address, vip.Kept = "", false
-		}
-	}
-	release(&b.VIP)
-	b.AdditionalVIPs = slices.Clone(b.AdditionalVIPs)
-	for i := range b.AdditionalVIPs {
-		release(&b.AdditionalVIPs[i])
-	}
+	b, _ = b.WithoutKeptAddressesIn(func(id string) bool {
+		return slices.ContainsFunc(subnets, func(s tree.Subnet) bool { return s.ID == id && s.Automatic })
+	})
 	return b
 }
 

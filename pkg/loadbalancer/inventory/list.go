@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"underlay/internal/sharedread"
+	"underlay/pkg/loadbalancer/internal/lists"
 )
 
 // List has all objects of one kind in the project. Callers at the same time share one read.
@@ -17,11 +18,7 @@ type List[T any] struct {
 func newList[T any](read func(context.Context) ([]T, error), id func(*T) string) *List[T] {
 	return &List[T]{id: id, value: sharedread.New(func(ctx context.Context) ([]*T, error) {
 		all, err := read(ctx)
-		pointers := make([]*T, len(all))
-		for i := range all {
-			pointers[i] = &all[i]
-		}
-		return pointers, err
+		return lists.Pointers(all), err
 	})}
 }
 

@@ -118,7 +118,7 @@ func (f *finder) balancer(b *tree.Balancer) {
 	switch {
 	case b.Provisioning == tree.Deleted:
 	case !m.belongsTo(f.selector):
-		if parts.hasOurs() {
+		if len(parts.services) > 0 {
 			f.removeFromShared(b, parts)
 		} else if name := f.sharedClusterName(m, parts); name != "" && !generated(b) {
 			f.found.Kept = append(f.found.Kept, Kept{What: "load balancer " + b.Label(), Left: true,
@@ -178,7 +178,7 @@ func (f *finder) floatingIPs(selected func(*tree.FloatingIP) bool) {
 
 // groups removes the selected security groups from the ports that carry them, and deletes them.
 func (f *finder) groups(selected func(*tree.SecurityGroup) bool) {
-	groups := slices.DeleteFunc(slices.Clone(f.Groups), func(g tree.SecurityGroup) bool { return !selected(&g) })
+	groups := lists.Filter(f.Groups, func(g tree.SecurityGroup) bool { return selected(&g) })
 	slices.SortFunc(groups, func(a, b tree.SecurityGroup) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
 	})
@@ -189,7 +189,7 @@ func (f *finder) groups(selected func(*tree.SecurityGroup) bool) {
 	}
 	ports := slices.SortedFunc(slices.Values(f.Ports), func(a, b tree.Port) int { return strings.Compare(a.ID, b.ID) })
 	for _, port := range ports {
-		remove := slices.DeleteFunc(slices.Clone(port.SecurityGroupIDs), func(id string) bool { return !ids[id] })
+		remove := lists.Filter(port.SecurityGroupIDs, func(id string) bool { return ids[id] })
 		if len(remove) == 0 {
 			continue
 		}

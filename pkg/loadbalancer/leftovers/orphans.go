@@ -43,7 +43,7 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 		p := groupParts(&b, func(service string) bool { return is[[2]string{b.ID, service}] })
 		if is[[2]string{assign.OrphanBalancer, b.ID}] {
 			f.delete(&b, address)
-		} else if p.hasOurs() {
+		} else if len(p.services) > 0 {
 			f.found.Shared = append(f.found.Shared, p.removal(&b))
 		}
 		for _, tag := range p.others {

@@ -21,8 +21,6 @@ type parts struct {
 	others    []string // Services of other clusters
 }
 
-func (p parts) hasOurs() bool { return len(p.services) > 0 }
-
 // partsOf returns the Services on a load balancer, with their listeners and pools. Their names contain only the
 // cluster's name; if the selector has none, it is taken from a load balancer that the cluster owns.
 func (f *finder) partsOf(b *tree.Balancer) parts {

@@ -1,12 +1,14 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -54,7 +56,7 @@ func (v *view) withCertificates(steps []step.Step) []step.Step {
 		used.Insert(ref)
 	}
 	used.Insert(Refs(CreateLoadBalancer{Desired: v.desired.Balancer})...) // including those needed later
-	for _, b := range append(pointers(v.actual.Former), v.actual.Balancer) {
+	for _, b := range append(lists.Pointers(v.actual.Former), v.actual.Balancer) {
 		if b == nil || deleted.Has(b.ID) || b.Provisioning == tree.Deleted {
 			continue
 		}
@@ -92,19 +94,9 @@ func Refs(s step.Step) []string {
 
 // refsAfter are the references of a listener once it is updated.
 func refsAfter(settings, update tree.ListenerSettings) []string {
-	if update.DefaultTLSContainerRef != nil {
-		settings.DefaultTLSContainerRef = update.DefaultTLSContainerRef
-	}
+	settings.DefaultTLSContainerRef = cmp.Or(update.DefaultTLSContainerRef, settings.DefaultTLSContainerRef)
 	if update.SNIContainerRefs != nil {
 		settings.SNIContainerRefs = update.SNIContainerRefs
 	}
 	return settings.Refs()
-}
-
-func pointers[T any](all []T) []*T {
-	out := make([]*T, 0, len(all))
-	for i := range all {
-		out = append(out, &all[i])
-	}
-	return out
 }

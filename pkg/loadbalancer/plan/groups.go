@@ -9,6 +9,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -23,7 +24,7 @@ type managedGroups struct {
 }
 
 func (v *view) managedGroups() managedGroups {
-	m := managedGroups{own: slices.DeleteFunc(pointers(v.actual.SecurityGroups), func(g *tree.SecurityGroup) bool { return !v.ownGroup(g) })}
+	m := managedGroups{own: slices.DeleteFunc(lists.Pointers(v.actual.SecurityGroups), func(g *tree.SecurityGroup) bool { return !v.ownGroup(g) })}
 	intent := v.desired.SecurityGroup
 	if intent == nil {
 		return m

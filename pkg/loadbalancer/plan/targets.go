@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -20,7 +21,7 @@ type Targets struct {
 // NewTargets indexes the load balancers that a plan for actual can write.
 func NewTargets(actual *tree.Actual) Targets {
 	t := Targets{parents: map[string]string{}, listeners: map[string]*tree.Listener{}, defaultPools: map[string]bool{}}
-	all := pointers(actual.Former)
+	all := lists.Pointers(actual.Former)
 	if actual.Balancer != nil {
 		t.current, all = actual.Balancer.ID, append(all, actual.Balancer)
 	}

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -74,13 +75,12 @@ func (v *view) collectPools() {
 	b := v.balancer
 	byID := make(map[string]*tree.Listener, len(b.Listeners))
 	v.users = make(map[string][]*tree.Listener, len(b.Listeners))
-	for i := range b.Listeners {
-		l := &b.Listeners[i]
+	for _, l := range lists.Pointers(b.Listeners) {
 		if byID[l.ID] = l; l.Pool != nil {
-			v.pools, v.users[l.Pool.ID] = append(v.pools, l.Pool), append(v.users[l.Pool.ID], l)
+			v.users[l.Pool.ID] = append(v.users[l.Pool.ID], l)
 		}
 	}
-	v.pools = append(v.pools, pointers(b.Pools)...)
+	v.pools = b.AllPools()
 	slices.SortStableFunc(v.pools, func(x, y *tree.Pool) int { return cmp.Compare(x.ID, y.ID) })
 	v.pools = slices.CompactFunc(v.pools, func(x, y *tree.Pool) bool { return x.ID == y.ID })
 	for _, p := range v.pools {

@@ -69,25 +69,23 @@ func (intent Intent) Secrets() []string {
 // HasCertificates reports whether the Service names Secrets with certificates or did so at its last reconcile: some of
 // them may be in Barbican.
 func HasCertificates(in Input) bool {
-	names := func(all map[string]string, prefix string) bool {
-		for key, text := range all {
-			if nameOf(prefix+key) == tlsSecrets && strings.TrimSpace(text) != "" {
-				return true
-			}
-		}
-		return false
-	}
-	return names(in.Service.Annotations, "") || names(readLastApplied(in.Service.Annotations[LoadBalancerSettings]), Prefix) || names(readLastApplied(in.Settings), Prefix)
+	had := func(record string) bool { return len(secretsIn(readLastApplied(record), Prefix)) > 0 }
+	return len(secretsIn(in.Service.Annotations, "")) > 0 || had(in.Service.Annotations[LoadBalancerSettings]) || had(in.Settings)
 }
 
 // NamesSecret reports whether the Service asks for the certificate in a Secret of its namespace.
 func NamesSecret(service *v1.Service, secret string) bool {
-	for key, text := range service.Annotations {
-		if nameOf(key) == tlsSecrets && slices.Contains(split(text), secret) {
-			return true
+	return slices.Contains(secretsIn(service.Annotations, ""), secret)
+}
+
+// secretsIn returns the Secrets that annotations name, whose keys lack a prefix.
+func secretsIn(annotations map[string]string, prefix string) (names []string) {
+	for key, text := range annotations {
+		if nameOf(prefix+key) == tlsSecrets {
+			names = append(names, split(text)...)
 		}
 	}
-	return false
+	return names
 }
 
 // Certificate is what a Secret gives to listeners.

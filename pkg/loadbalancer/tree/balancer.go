@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"sort"
+
+	"underlay/pkg/loadbalancer/internal/lists"
 )
 
 // Balancer is an Octavia load balancer with all its parts.
@@ -71,17 +73,18 @@ func (b *Balancer) Public() VIP {
 
 // WithoutKeptAddresses drops the addresses that are only kept; false when there are none.
 func (b Balancer) WithoutKeptAddresses() (Balancer, bool) {
-	kept := b.VIP.Kept
-	if kept {
-		b.VIP.Address, b.VIP.Kept = "", false
-	}
+	return b.WithoutKeptAddressesIn(func(string) bool { return true })
+}
+
+// WithoutKeptAddressesIn is WithoutKeptAddresses for the subnets that match, by id.
+func (b Balancer) WithoutKeptAddressesIn(subnet func(id string) bool) (_ Balancer, dropped bool) {
 	b.AdditionalVIPs = slices.Clone(b.AdditionalVIPs)
-	for i := range b.AdditionalVIPs {
-		if vip := &b.AdditionalVIPs[i]; vip.Kept {
-			kept, vip.Address, vip.Kept = true, "", false
+	for _, vip := range append(lists.Pointers(b.AdditionalVIPs), &b.VIP) {
+		if vip.Kept && subnet(vip.SubnetID) {
+			vip.Address, vip.Kept, dropped = "", false, true
 		}
 	}
-	return b, kept
+	return b, dropped
 }
 
 // Provisioning is Octavia's provisioning_status.

@@ -34,3 +34,12 @@ func Map[T, U any](all []T, convert func(T) U) []U {
 	}
 	return converted
 }
+
+// Pointers returns the address of each item.
+func Pointers[T any](all []T) []*T {
+	pointers := make([]*T, len(all))
+	for i := range all {
+		pointers[i] = &all[i]
+	}
+	return pointers
+}

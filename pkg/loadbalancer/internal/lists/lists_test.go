@@ -46,3 +46,10 @@ func TestFirst_PointsIntoTheList(t *testing.T) {
 		t.Errorf("got %d, want nil", *got)
 	}
 }
+
+func TestPointers_PointIntoTheList(t *testing.T) {
+	all := []int{2, 3}
+	if got := lists.Pointers(all); len(got) != 2 || got[0] != &all[0] || got[1] != &all[1] {
+		t.Errorf("got %v, want the addresses of both items", got)
+	}
+}
