@@ -207,16 +207,10 @@ func (r *reconcile) note(ctx context.Context, seen *observation, steps []step.St
 func (r *reconcile) stepFailed(ctx context.Context, s step.Step, err error) error {
 	klog.FromContext(ctx).V(2).Info("A step failed", "err", err)
 	key, schedule := retry.Key(s), retry.ScheduleOf(err)
-	failures, _ := r.memory.Failures(key)
 	var partial *apply.PartialError
 	switch s := s.(type) {
 	case plan.CreateLoadBalancer:
-		if errors.Is(err, cloud.ErrAmbiguous) {
-			if err := r.inventory.AwaitCreate(ctx, s.Desired.Name, time.Now().Add(inventory.CreateTimeout)); err != nil {
-				klog.FromContext(ctx).Error(err, "A request to create the load balancer got no response; cannot check whether it is still running")
-			}
-		}
-		if schedule == retry.Lacking || errors.Is(err, apply.ErrAfterRefusal) || errors.Is(err, cloudapi.ErrAddressTaken) || errors.Is(err, cloud.ErrAmbiguous) && failures+r.replans[key] > 0 {
+		if r.createLost(ctx, s, err) || schedule == retry.Lacking {
 			schedule = lostCreates
 		}
 	case plan.StoreCertificate:
@@ -255,6 +249,18 @@ func (r *reconcile) stepFailed(ctx context.Context, s step.Step, err error) erro
 		}
 	}
 	return nil
+}
+
+// createLost reports whether repeating a failed create at once could leave more behind. It awaits one without an answer.
+func (r *reconcile) createLost(ctx context.Context, s plan.CreateLoadBalancer, err error) bool {
+	unanswered := errors.Is(err, cloud.ErrAmbiguous)
+	if unanswered {
+		if err := r.inventory.AwaitCreate(ctx, s.Desired.Name, time.Now().Add(inventory.CreateTimeout)); err != nil {
+			klog.FromContext(ctx).Error(err, "A request to create the load balancer got no response; cannot check whether it is still running")
+		}
+	}
+	failures, _ := r.memory.Failures(retry.Key(s))
+	return errors.Is(err, apply.ErrAfterRefusal) || errors.Is(err, cloudapi.ErrAddressTaken) || unanswered && failures+r.replans[retry.Key(s)] > 0
 }
 
 // readFailed returns nil if another observation may succeed.

@@ -83,7 +83,9 @@ func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *b
 	for _, tag := range b.Tags {
 		name := serviceIn(tag)
 		// A Service that became invalid while it joined stays where it was then. One whose only free port waits for TLS tries on.
-		if wish := wishOf(n.service(name)); name != "" && !(wish.served && (wish.badCiphers || wish.tls && len(wish.ports) == 1)) && name != owner && provable(name) && len(partsOf(name, b).Listeners) == 0 && !w.invalid(n.service(name)) && !w.unwatched[name] && !w.waitsOn(n, name, b) {
+		wish := wishOf(n.service(name))
+		awaitsTLS := wish.served && (wish.badCiphers || wish.tls && len(wish.ports) == 1)
+		if name != "" && !awaitsTLS && name != owner && provable(name) && len(partsOf(name, b).Listeners) == 0 && !w.invalid(n.service(name)) && !w.unwatched[name] && !w.waitsOn(n, name, b) {
 			return newBreach("Isolation", "%s has no listener on %s, and has tagged it", name, b.Name)
 		}
 	}

@@ -18,21 +18,8 @@ import (
 // grantAddresses gives the Service the floating IPs on its load balancers and, of those that it created, shows or asks
 // for, all but the idle ones to which another Service has a better claim.
 func (a *assigner) grantAddresses() {
-	g := &a.grant
-	var ports []string
-	if g.Balancer != nil {
-		ports = append(ports, g.Balancer.Public().PortID)
-	} else if a.claim.PortID != "" && g.Refused == nil && a.balancerOnPort(a.claim.PortID) == nil {
-		ports = append(ports, a.claim.PortID)
-	}
-	for i := range g.Former {
-		ports = append(ports, g.Former[i].Public().PortID)
-	}
-	if (g.Owned || g.Balancer == nil) && !a.leaving && a.claim.Shown == "" && !a.claim.Internal {
-		for _, s := range a.others(a.isOwnGuest) {
-			g.GuestAddress = spec.ShownAddress(s)
-		}
-	}
+	g, ports := &a.grant, a.vipPorts()
+	g.GuestAddress = a.guestAddress()
 	for _, f := range a.FloatingIPs {
 		attached := f.PortID != "" && slices.Contains(ports, f.PortID)
 		switch {
@@ -49,6 +36,30 @@ func (a *assigner) grantAddresses() {
 	}
 	slices.SortFunc(g.FloatingIPs, func(x, y tree.FloatingIP) int { return strings.Compare(x.ID, y.ID) })
 	g.Lost = a.lost(ports)
+}
+
+// vipPorts returns the VIP ports of the Service's load balancers, the current one first.
+func (a *assigner) vipPorts() (ports []string) {
+	g := &a.grant
+	if g.Balancer != nil {
+		ports = append(ports, g.Balancer.Public().PortID)
+	} else if a.claim.PortID != "" && g.Refused == nil && a.balancerOnPort(a.claim.PortID) == nil {
+		ports = append(ports, a.claim.PortID)
+	}
+	for i := range g.Former {
+		ports = append(ports, g.Former[i].Public().PortID)
+	}
+	return ports
+}
+
+// guestAddress returns the floating IP that the guests of an owner without an address show, or "".
+func (a *assigner) guestAddress() (address string) {
+	if (a.grant.Owned || a.grant.Balancer == nil) && !a.leaving && a.claim.Shown == "" && !a.claim.Internal {
+		for _, s := range a.others(a.isOwnGuest) {
+			address = spec.ShownAddress(s)
+		}
+	}
+	return address
 }
 
 // isOwnGuest reports whether another Service shows a floating IP as a guest of this one's load balancer, or of a lost one.
@@ -161,28 +172,35 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 	if f != nil {
 		asked = claim.FloatingIP
 	}
-	named := a.balancer(spec.BalancerID(s))
 	shows := claim.Shown == address
 	switch {
 	case f != nil && claim.Internal:
-	case shows && claim.SharedWith != "" && (!claim.Valid || f == nil && !claim.Internal):
-		return showsAndCannotRestore
-	case shows && claim.SharedWith != "":
+	case claim.SharedWith != "" && shows:
+		if !claim.Valid || f == nil && !claim.Internal {
+			return showsAndCannotRestore
+		}
 		return showsAsGuest
-	case isGuest(spec.ServiceOf(s), named):
+	case isGuest(spec.ServiceOf(s), a.balancer(spec.BalancerID(s))):
 	case shows && asked == address:
 		return showsAndAsks
-	case shows && (f == nil || !a.Cluster.IsForeignFloatingIP(spec.ServiceOf(s), f.Description)):
-		return showsAsOwner
 	case shows:
-		return showsAsGuest
-	case asked == address && claim.Valid && (named != nil || spec.BalancerID(s) == "" || Served(s)) && (f == nil || a.mayTake(s, f)):
+		if f != nil && a.Cluster.IsForeignFloatingIP(spec.ServiceOf(s), f.Description) {
+			return showsAsGuest
+		}
+		return showsAsOwner
+	case asked == address && a.canAsk(s, f):
 		return asks
 	}
 	if f != nil && a.described(spec.ServiceOf(s), f) {
 		return created
 	}
 	return noClaim
+}
+
+// canAsk reports whether a Service could be given the address that it asks for.
+func (a *assigner) canAsk(s *v1.Service, f *tree.FloatingIP) bool {
+	id := spec.BalancerID(s)
+	return a.claimOf(s).Valid && (id == "" || a.balancer(id) != nil || Served(s)) && (f == nil || a.mayTake(s, f))
 }
 
 // isGuest reports whether the load balancer that a Service names (nil: none) was created for another.
