@@ -47,7 +47,7 @@ func TestFiveHundredServicesOnFiftyNodes(t *testing.T) {
 		w.cloud.ResetCalls()
 		process = w.start()
 		pass(90 * time.Second)
-		w.spent("restart", services*ports+20, 0)
+		w.spent("restart", services*ports+20+census, 0)
 		process.end()
 	})
 }
