@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
@@ -153,7 +154,7 @@ func (r *reconcile) readWorld(ctx context.Context) (in *assign.Input, err error)
 		}
 		in.Ports, in.Subnets = facts.Ports, facts.Subnets
 	}
-	in.Services = r.listServices()
+	in.Services, in.Unserved = r.listServices(), func(s *v1.Service) bool { return r.records.summary(keyOf(s)).unserved }
 	return in, nil
 }
 

@@ -33,6 +33,8 @@ type record struct {
 type summary struct {
 	service    *v1.Service
 	balancerID string
+	// unserved: it has no load balancer, and is invalid.
+	unserved bool
 	// certificates are those that it serves from Secrets.
 	certificates []tree.Certificate
 }

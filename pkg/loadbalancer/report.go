@@ -257,7 +257,7 @@ func (r *reconcile) recordCertificateLeft(s plan.DeleteCertificate, err error) {
 func (r *reconcile) recordState(seen *observation, failure error) {
 	b := seen.actual.Balancer
 	served := certificates.Served(seen.actual.Certificates, b)
-	r.records.put(r.record, summary{service: r.service, balancerID: seen.balancerID(), certificates: served})
+	r.records.put(r.record, summary{service: r.service, balancerID: seen.balancerID(), unserved: b == nil && seen.invalid != nil, certificates: served})
 	if b == nil {
 		return
 	}

@@ -75,7 +75,7 @@ func (w *world) judgeOpened(before, after network) *breach {
 // cannotClose reports whether the flow is one of a Service that is served already, by a provider that cannot restrict
 // clients. Such a Service stays in service, with a Warning.
 func (w *world) cannotClose(n network, f flow) bool {
-	return w.ovn && !w.groups && wishOf(n.service(f.service)).served && (len(n.Send(f.Packet).Listeners) > 0 || w.record(f.service).address != "" || w.record(f.service).wasOpen || w.record(f.service).forged)
+	return w.ovn && !w.groups && wishOf(n.service(f.service)).served && (len(n.Send(f.Packet).Listeners) > 0 || w.lastShown[f.service] == f.To || w.record(f.service).address != "" || w.record(f.service).wasOpen || w.record(f.service).forged)
 }
 
 // keeps reports whether a Service is entitled to the address that the product last showed for it.

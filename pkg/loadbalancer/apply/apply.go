@@ -23,8 +23,12 @@ import (
 // ErrOutdated means that the cloud is no longer as the plan has it.
 var ErrOutdated = errors.New("the plan is out of date")
 
-// waitLimit bounds one wait for Octavia. The caller then sees whether the Service has changed, and waits on.
-const waitLimit = 3 * time.Minute
+const (
+	// waitLimit bounds one wait for Octavia. The caller then sees whether the Service has changed, and waits on.
+	waitLimit = 3 * time.Minute
+	// releaseAge is the age of a plan at which it releases no floating IP: another Service may have asked for that since.
+	releaseAge = 20 * time.Second
+)
 
 // Applier is safe for concurrent use.
 type Applier struct {
@@ -89,6 +93,7 @@ func (a *Applier) Run(ctx context.Context, job Job) (result Result) {
 	r := &run{Applier: a, Job: job, targets: plan.NewTargets(job.Actual), balancer: job.Actual.Balancer, pools: map[tree.Key]string{}}
 	locked, _ := r.targets.Of(job.Steps[0])
 	r.target = locked
+	began := time.Now()
 	for i, s := range job.Steps {
 		id, octavia := r.targets.Of(s)
 		if i > 0 && (r.ended || id != locked || r.needsVerification(job.Steps[i-1], s) || octavia && r.pending()) {
@@ -99,7 +104,7 @@ func (a *Applier) Run(ctx context.Context, job Job) (result Result) {
 				break
 			}
 		}
-		if i > 0 && job.Obsolete != nil && job.Obsolete() {
+		if _, releases := s.(plan.DeleteFloatingIP); i > 0 && (job.Obsolete != nil && job.Obsolete() || releases && time.Since(began) > releaseAge) {
 			break
 		}
 		if err := r.apply(ctx, s, octavia); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -29,7 +30,7 @@ func (a *assigner) grantAddresses() {
 		case g.Balancer == nil && g.Refused != nil:
 		case a.leaving && a.balancerOnPort(f.PortID) != nil: // it serves others, even if the Service names that port
 		case f.Address == g.GuestAddress && f.PortID == "" && a.isOwnGuest(cmp.Or(a.holder(f.Address, f), a.service)):
-			g.FloatingIPs, g.Spared = append(g.FloatingIPs, *f), append(g.Spared, f.ID)
+			g.FloatingIPs, g.Spared = append(g.FloatingIPs, a.inherit(f, true)), append(g.Spared, f.ID)
 		case f.Address == a.claim.FloatingIP || f.Address == a.claim.Shown || a.described(a.who, f):
 			a.grantFloatingIP(f)
 		}
@@ -52,11 +53,13 @@ func (a *assigner) vipPorts() (ports []string) {
 	return ports
 }
 
-// guestAddress returns the floating IP that the guests of an owner without an address show, or "".
+// guestAddress returns the floating IP that the guests of an owner show, unless that shows another; or "".
 func (a *assigner) guestAddress() (address string) {
-	if (a.grant.Owned || a.grant.Balancer == nil) && !a.leaving && a.claim.Shown == "" && !a.claim.Internal {
+	if (a.grant.Owned || a.grant.Balancer == nil) && !a.leaving && !a.claim.Internal {
 		for _, s := range a.others(a.isOwnGuest) {
-			address = spec.ShownAddress(s)
+			if a.claim.Shown == "" || a.claim.Shown == spec.ShownAddress(s) {
+				address = spec.ShownAddress(s)
+			}
 		}
 	}
 	return address
@@ -144,7 +147,10 @@ func mentions(s *v1.Service, address string) bool {
 // noteAskers keeps a floating IP for the other Services that ask for it, or show it as guests while it is off their load balancer, even
 // if they cannot attach it now.
 func (a *assigner) noteAskers(f *tree.FloatingIP) {
-	askers := a.others(func(s *v1.Service) bool {
+	askers := lists.Filter(a.Services, func(s *v1.Service) bool {
+		if !Wants(s) || spec.ServiceOf(s) == a.who { // by UID: a successor of the same name may ask
+			return false
+		}
 		guest := len(s.Status.LoadBalancer.Ingress) > 0 && spec.ShownAddress(s) == f.Address && a.claimOf(s).SharedWith != ""
 		return guest && (f.PortID == "" || a.balancer(spec.BalancerID(s)) == nil) || mentions(s, f.Address) && a.claimOf(s).FloatingIP == f.Address && a.mayTake(s, f)
 	})
@@ -200,7 +206,7 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 // canAsk reports whether a Service could be given the address that it asks for.
 func (a *assigner) canAsk(s *v1.Service, f *tree.FloatingIP) bool {
 	id := spec.BalancerID(s)
-	return a.claimOf(s).Valid && (id == "" || a.balancer(id) != nil || Served(s)) && (f == nil || a.mayTake(s, f))
+	return a.claimOf(s).Valid && (s == a.service || a.Unserved == nil || !a.Unserved(s)) && (id == "" || a.balancer(id) != nil || Served(s)) && (f == nil || a.mayTake(s, f))
 }
 
 // isGuest reports whether the load balancer that a Service names (nil: none) was created for another.
@@ -259,14 +265,10 @@ func (a *assigner) floatingIP(address string) *tree.FloatingIP {
 
 // floatingIPsOf returns those that lead to a load balancer.
 func (a *assigner) floatingIPsOf(b *tree.Balancer) []*tree.FloatingIP {
-	var found []*tree.FloatingIP
 	port := b.Public().PortID
-	for _, f := range a.FloatingIPs {
-		if f.PortID == port && port != "" && (f.FixedIP == "" || b.HasVIP(f.FixedIP)) {
-			found = append(found, f)
-		}
-	}
-	return found
+	return lists.Filter(a.FloatingIPs, func(f *tree.FloatingIP) bool {
+		return f.PortID == port && port != "" && (f.FixedIP == "" || b.HasVIP(f.FixedIP))
+	})
 }
 
 // hasAddress reports whether an address leads to a load balancer.

@@ -16,6 +16,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -28,6 +29,8 @@ type Input struct {
 	// Services and Nodes are all of the cluster.
 	Services []*v1.Service
 	Nodes    []*v1.Node
+	// Unserved reports whether a Service has no load balancer because it asks for something that the cloud lacks. It may be nil.
+	Unserved func(*v1.Service) bool
 	// Balancers are all of the project, and any other that a Service names. Trees has those of Candidates with their
 	// parts, by id.
 	Balancers   []*tree.Balancer
@@ -60,7 +63,7 @@ type Grant struct {
 	Reserved map[tree.Key]string
 	// Withheld is why no floating IP may be attached, Taken why the one that it asks for is not its to have; or "".
 	Withheld, Taken string
-	// GuestAddress is the floating IP that the guests of its load balancer show, while it shows none itself; or "".
+	// GuestAddress is the floating IP that the guests of its load balancer show, unless it shows another; or "".
 	GuestAddress string
 	// Lost: the address that it shows is not its own any more. Awaited: it is, but another Service has to restore it.
 	Lost, Awaited bool
@@ -174,13 +177,9 @@ func (a *assigner) balancerOnPort(id string) *tree.Balancer {
 
 // others returns the other Services that want a load balancer and match.
 func (a *assigner) others(matches func(*v1.Service) bool) []*v1.Service {
-	var found []*v1.Service
-	for _, s := range a.Services {
-		if Wants(s) && (s.Name != a.who.Name || s.Namespace != a.who.Namespace) && matches(s) {
-			found = append(found, s)
-		}
-	}
-	return found
+	return lists.Filter(a.Services, func(s *v1.Service) bool {
+		return Wants(s) && (s.Name != a.who.Name || s.Namespace != a.who.Namespace) && matches(s)
+	})
 }
 
 // serviceNamed returns the other Service that wants a load balancer and has this generated name, or nil.

@@ -191,7 +191,9 @@ func (a *assigner) isCopy(b *tree.Balancer) bool {
 // has become internal beside a floating IP. It needs one of its ports there, and all that it would give up on used.
 func (a *assigner) admit(b *tree.Balancer, used []*tree.Balancer) error {
 	names, hasParts := a.namesOn(b)
-	others := a.othersOn(b)
+	others := slices.DeleteFunc(a.othersOn(b), func(name string) bool { // a tag alone may be all that is left of one
+		return a.serviceNamed(name) == nil && !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(owner.ServicesOfPart(l.Tags, l.Name), name) })
+	})
 	switch {
 	case a.leaving:
 		return nil

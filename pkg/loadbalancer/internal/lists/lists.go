@@ -15,7 +15,13 @@ func Unique[T cmp.Ordered](all []T) []T {
 
 // Filter returns the items that match. Only nil gives nil.
 func Filter[T any](all []T, matches func(T) bool) []T {
-	return slices.DeleteFunc(slices.Clone(all), func(item T) bool { return !matches(item) })
+	found := all[:0:0]
+	for _, item := range all {
+		if matches(item) {
+			found = append(found, item)
+		}
+	}
+	return found
 }
 
 // First returns the first item that matches, or nil.
