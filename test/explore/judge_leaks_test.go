@@ -84,7 +84,7 @@ func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *b
 		name := serviceIn(tag)
 		// A Service that became invalid while it joined stays where it was then. One whose only free port waits for TLS tries on.
 		wish := wishOf(n.service(name))
-		awaitsTLS := wish.served && (wish.badCiphers || wish.tls && len(wish.ports) == 1)
+		awaitsTLS := wish.served && (wish.badCiphers || wish.tls && listenerAt(b, v1.ProtocolTCP, 443) == nil)
 		if name != "" && !awaitsTLS && name != owner && provable(name) && len(partsOf(name, b).Listeners) == 0 && !w.invalid(n.service(name)) && !w.unwatched[name] && !w.waitsOn(n, name, b) {
 			return newBreach("Isolation", "%s has no listener on %s, and has tagged it", name, b.Name)
 		}

@@ -162,7 +162,8 @@ func (a *assigner) succeeds(b *tree.Balancer) bool {
 // leader returns the Service that is to recreate a missing load balancer which this one shared.
 func (a *assigner) leader() *v1.Service {
 	if s := a.serviceNamed(a.claim.SharedWith); s != nil {
-		if id := spec.BalancerID(s); id == a.named && Served(s) || id == "" && a.claimOf(s).Valid {
+		id, claim := spec.BalancerID(s), a.claimOf(s)
+		if id == "" && claim.Valid || id != "" && Served(s) && (id == a.named || claim.SharedWith == "" && a.balancer(id) == nil) {
 			return s
 		}
 	}
