@@ -118,10 +118,11 @@ func (a *assigner) wantedBalancer(used []*tree.Balancer) *tree.Balancer {
 			g.Refused = fmt.Errorf("annotation %s names load balancer %s (%s), which belongs to another cluster", spec.LoadBalancerID, b.ID, text.Short(b.Name))
 		}
 		return nil
-	case a.isCopy(b), a.leaving && b.Provisioning == tree.PendingDelete && !slices.Contains(used, b):
+	case a.isCopy(b):
 		g.Copied = !g.Guest
 		return nil
 	case a.leaving && !slices.Contains(used, b):
+		g.Copied = !g.Guest && len(a.service.Status.LoadBalancer.Ingress) == 0 // the original may be going, too
 		return nil
 	}
 	return b
