@@ -168,13 +168,15 @@ func try[Q, A any](s *volumeStory, method func(context.Context, Q, ...grpc.CallO
 }
 
 // spent holds the calls since the scenario began, without the reads of volumes
-// and snapshots and without logins, to a number.
+// and snapshots and without logins, to a number. A read that is repeated counts once:
+// how often depends on the speed of the cloud.
 func (s *volumeStory) spent(most int) {
 	s.Helper()
 	var rest []string
 	for _, call := range s.on.proxy.Calls() {
 		read := strings.HasPrefix(call.Pattern, "GET /v3/") || call.Pattern == "GET /v3" || call.Pattern == "GET /"
-		if !read && !strings.Contains(call.Pattern, "/auth/tokens") {
+		poll := call.Method == http.MethodGet && slices.Contains(rest, call.Pattern)
+		if !read && !poll && !strings.Contains(call.Pattern, "/auth/tokens") {
 			rest = append(rest, call.Pattern)
 		}
 	}
