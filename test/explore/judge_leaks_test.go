@@ -76,7 +76,7 @@ func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *b
 	}
 	for _, p := range b.Pools {
 		used := slices.ContainsFunc(b.Listeners, func(l simulator.ListenerState) bool { return l.DefaultPoolID == p.ID })
-		if name := serviceIn(p.Name); !used && provable(name) && !w.unwatched[name] && (!n.wants(name) || len(w.obstacles(n, n.service(name))) == 0) {
+		if name := serviceIn(p.Name); !used && provable(name) && (!w.foreign[b.ID] || len(p.Members) > 0 || strings.Contains(p.Name, "_"+w.name+"_")) && !w.unwatched[name] && (!n.wants(name) || len(w.obstacles(n, n.service(name))) == 0) {
 			return newBreach("No leak", "no listener uses the pool %s", p.Name)
 		}
 	}
@@ -91,6 +91,9 @@ func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *b
 	}
 	if w.foreign[b.ID] || len(b.Listeners) > 0 || slices.ContainsFunc(w.family(owner), func(name string) bool { return w.waitsOn(n, name, b) }) {
 		return nil
+	}
+	if len(b.Tags) == 0 && len(w.family(owner)) > 1 && !n.wants(owner) {
+		return nil // a hand has removed the cluster's mark, and no owner could restore it
 	}
 	if last := find(w.family(owner), func(name *string) bool { return w.unwatched[*name] && tagged(b, *name) }); last != nil {
 		owner = *last
@@ -127,6 +130,10 @@ func (w *world) judgeNeutronLeaks(n network) *breach {
 		})
 		s := n.service(name)
 		waits := wishOf(s).served && (s.Annotations[keepKey] == "true" || len(w.obstacles(n, s)) > 0)
+		if b := n.balancerAt(ip.Address); b != nil && s == nil && !w.foreign[ip.ID] && !w.foreign[b.ID] && strings.HasPrefix(ip.Description, "Floating IP for ") && !w.limited &&
+			slices.ContainsFunc(n.Services, func(s v1.Service) bool { return wishOf(&s).served && shown(&s) == ip.Address && tagged(b, key(&s)) }) {
+			return newBreach("No leak", "no guest has taken over the floating IP %s of %s", ip.Address, name)
+		}
 		if w.foreign[ip.ID] || n.balancerAt(ip.Address) != nil || strings.Contains(ip.Description, " kept ") || asked || waits || w.cannotLeave(n, name) {
 			continue
 		}

@@ -146,10 +146,11 @@ func (w *world) judgeRest(n network) *breach {
 	if b := cmp.Or(w.judgeServices(n), w.judgeRoutes(n), w.judgeLeaks(n)); b != nil {
 		return b
 	}
-	// Nothing shows that an amphora is dead until a change fails.
+	// Nothing shows that an amphora is dead until a change fails, or that the removal of a pool's last member has failed.
 	served := network{n.Served(w.cloud.Cloud)}
 	for i, b := range served.Balancers {
-		if w.dead[b.ID] && len(b.Listeners) == 0 {
+		emptied := slices.ContainsFunc(n.Balancers[i].Pools, func(p simulator.PoolState) bool { return len(p.Members) == 0 })
+		if w.dead[b.ID] && len(b.Listeners) == 0 || emptied && w.failures > 0 {
 			served.Balancers[i] = n.Balancers[i]
 		}
 	}

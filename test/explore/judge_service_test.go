@@ -55,7 +55,7 @@ func (w *world) judgeServed(n network, s *v1.Service, obstacles obstacles) *brea
 		return newBreach("Progress", "%s shows no address", name)
 	case b == nil:
 		return newBreach("Address", "%s shows %s, where no load balancer is", name, address)
-	case failed(partsOf(name, b)) != "" && !all(wish.ports, obstacles.freeze):
+	case failed(partsOf(name, b)) != "" && (!all(wish.ports, obstacles.freeze) || b.ProvisioningStatus == "ERROR" && !w.invalid(s) && w.record(name).shares == ""):
 		return newBreach("Progress", "%s of %s stays in ERROR", failed(partsOf(name, b)), name)
 	}
 	if fault := w.judgeAddress(n, s, b); fault != nil && !obstacles.block(placement, changes) {

@@ -84,7 +84,8 @@ func (w *world) keeps(n network, name string) bool {
 	if !wish.served || r.address == "" || r.mayMove || wish.internal == public(r.address) || wish.address != "" && wish.address != r.address {
 		return false
 	}
-	if r.disturbed && wish.port != "" { // it applies to the next load balancer
+	// A VIP port applies to the next load balancer. That of a user outlives the last, and keeps the floating IP.
+	if ip := n.floatingIP(r.address); r.disturbed && (wish.port != "" || r.shares != "" && ip != nil && ip.PortID == w.made.port && n.balancerAt(r.address) == nil) {
 		return false
 	}
 	// The owner decides which floating IP, if any, replaces one that is off the load balancer.
@@ -146,12 +147,17 @@ func (w *world) judgeReleased(before, after network) *breach {
 			if wishes := w.recent(key(&s)); all(wishes, asks) && time.Since(s.CreationTimestamp.Time) > noticeTime {
 				return newBreach("Address", "floating IP %s is released, although %s asks for it", ip.Address, key(&s))
 			}
-			if r := w.record(key(&s)); w.keeps(after, key(&s)) && r.address == ip.Address && (shown(&s) != "" || r.shares == "" || r.forged) {
+			if r := w.record(key(&s)); w.keeps(after, key(&s)) && r.address == ip.Address && (shown(&s) != "" || r.shares == "" || r.forged) && !w.neverJoined(&s) {
 				return newBreach("Address", "floating IP %s is released, although %s shows it", ip.Address, key(&s))
 			}
 		}
 	}
 	return nil
+}
+
+// neverJoined reports whether a Service came with the status of a shared load balancer, and has been invalid since.
+func (w *world) neverJoined(s *v1.Service) bool {
+	return len(w.family(key(s))) > 1 && w.invalid(s) && !w.record(key(s)).disturbed
 }
 
 // judgeCertificate: no certificate is deleted that a listener uses.

@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	simulator "underlay/sandbox/openstack"
 	"underlay/test/explore/packet"
 )
 
@@ -106,8 +107,9 @@ type memory struct {
 	// limited: a quota is full. failures counts what Octavia was told to let fail.
 	limited  bool
 	failures int
-	// dead are the load balancers whose amphora was killed.
-	dead map[string]bool
+	// dead are the load balancers whose amphora was killed. poisoned had ciphers that HAProxy refuses when a process
+	// started: only its predecessor knew those to go back to.
+	dead, poisoned map[string]bool
 
 	lastMove, lastWrite time.Time
 	// due is when the product has retried all that a quota refused, or a call that hangs.
@@ -126,7 +128,7 @@ func newMemory() memory {
 		records: map[string]*record{}, wishes: map[string][]wish{}, lastShown: map[string]string{}, relatives: map[string][]string{},
 		left: map[string]bool{}, unwatched: map[string]bool{}, unsteady: map[string]bool{}, foreign: map[string]bool{},
 		certificates: map[string]int{}, stored: map[string]int{}, warnings: map[types.UID][]string{}, events: map[string]*v1.Event{},
-		refusals: map[string]int{}, strays: map[string]time.Time{}, opened: map[string]time.Time{}, dead: map[string]bool{},
+		refusals: map[string]int{}, strays: map[string]time.Time{}, opened: map[string]time.Time{}, dead: map[string]bool{}, poisoned: map[string]bool{},
 	}
 }
 
@@ -230,5 +232,13 @@ func (w *world) noteForeign() {
 	for fact := range w.network().facts(func(string) bool { return true }) {
 		id, _, _ := strings.Cut(fact, " ")
 		w.foreign[id] = true
+	}
+}
+
+func (w *world) notePoisoned() {
+	for _, b := range w.network().finished().Balancers {
+		if slices.ContainsFunc(b.Listeners, func(l simulator.ListenerState) bool { return l.Attributes["tls_ciphers"] == "NONE-KNOWN" }) {
+			w.poisoned[b.ID] = true
+		}
 	}
 }

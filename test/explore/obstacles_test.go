@@ -127,7 +127,7 @@ func (w *world) obstacles(n network, s *v1.Service) obstacles {
 
 // stuck reports whether a load balancer (nil: none) shows that it takes no change until it is failed over or replaced.
 func (w *world) stuck(b *simulator.LoadBalancerState) bool {
-	return b != nil && (b.ProvisioningStatus == "ERROR" || w.dead[b.ID] && failed(b) != "")
+	return b != nil && (b.ProvisioningStatus == "ERROR" || (w.dead[b.ID] || w.poisoned[b.ID]) && failed(b) != "")
 }
 
 // tagged reports whether a Service has its tag or a listener on a load balancer.
@@ -152,7 +152,8 @@ func (w *world) sharingObstacles(n network, s *v1.Service, b *simulator.LoadBala
 	// A member of the project may not fail a load balancer over, and one that others use is not deleted for a repair.
 	shared := slices.ContainsFunc(b.Tags, func(tag string) bool { return serviceIn(tag) != "" && serviceIn(tag) != name }) || len(others) > 0
 	all.add(w.stuck(b) && (!owner || shared), everything, "ERROR")
-	all.add(len(others) >= maxShared-1 && len(partsOf(name, b).Listeners) == 0, changes, "max-shared-lb")
+	joined := slices.DeleteFunc(slices.Clone(w.family(name)), func(other string) bool { return other == name || !tagged(b, other) })
+	all.add(max(len(others), len(joined)) >= maxShared-1 && len(partsOf(name, b).Listeners) == 0, changes, "max-shared-lb")
 	all.add(wish.internal && n.floatingIPOf(b) != nil, changes, "internal")
 	if o := n.service(serviceIn(b.Name)); !owner && wishOf(o).served && !wishOf(o).internal && n.floatingIPOf(b) == nil {
 		all.add(true, placement, "owner", "internal")

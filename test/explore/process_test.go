@@ -47,6 +47,7 @@ var errKilled = errors.New("the process was killed")
 func (w *world) start() {
 	if w.process == nil {
 		w.journal.add("start", "--cluster-name=%s", w.name)
+		w.notePoisoned()
 		w.process = w.run(w.api, w.name, "10.244.0.0/16")
 	}
 }

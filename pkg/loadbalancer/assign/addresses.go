@@ -39,6 +39,16 @@ func (a *assigner) grantAddresses() {
 	g.Lost = a.lost(ports)
 }
 
+// freeAddress counts the Service's floating IP as detached if a lost load balancer has left it on a port that the Service
+// no longer names.
+func (a *assigner) freeAddress() {
+	if f := a.floatingIP(a.claim.Shown); f != nil && f.PortID == a.claim.HadPortID && f.PortID != a.claim.PortID && a.balancerOnPort(f.PortID) == nil {
+		in, idle := *a.Input, *f
+		idle.PortID, in.FloatingIPs, a.Input = "", slices.Clone(a.FloatingIPs), &in
+		in.FloatingIPs[slices.Index(in.FloatingIPs, f)] = &idle
+	}
+}
+
 // vipPorts returns the VIP ports of the Service's load balancers, the current one first.
 func (a *assigner) vipPorts() (ports []string) {
 	g := &a.grant
@@ -140,9 +150,7 @@ func (a *assigner) mayTake(s *v1.Service, f *tree.FloatingIP) bool {
 }
 
 // mentions reports quickly whether a Service may ask for an address.
-func mentions(s *v1.Service, address string) bool {
-	return strings.Contains(spec.AskedAddress(s), address)
-}
+func mentions(s *v1.Service, ip string) bool { return strings.Contains(spec.AskedAddress(s), ip) }
 
 // noteAskers keeps a floating IP for the other Services that ask for it, or show it as guests while it is off their load balancer, even
 // if they cannot attach it now.
@@ -186,7 +194,7 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 			return showsAndCannotRestore
 		}
 		return showsAsGuest
-	case isGuest(spec.ServiceOf(s), a.balancer(spec.BalancerID(s))):
+	case isGuest(spec.ServiceOf(s), a.balancer(spec.BalancerID(s))) && (s != a.service || !a.grant.Owned):
 	case shows && asked == address:
 		return showsAndAsks
 	case shows:
@@ -246,9 +254,7 @@ func (a *assigner) lost(ports []string) bool {
 		return f == nil && g.Balancer != nil // a floating IP that was released may be anybody's
 	case f != nil:
 		return a.claim.Internal || g.Refused == nil && !slices.ContainsFunc(g.FloatingIPs, func(granted tree.FloatingIP) bool { return granted.ID == f.ID })
-	case g.Balancer != nil:
-		return !slices.ContainsFunc(g.Former, func(b tree.Balancer) bool { return b.HasVIP(shown) })
-	case slices.ContainsFunc(a.Balancers, func(b *tree.Balancer) bool { return b.HasVIP(shown) && (a.marked(b) || b.ID == a.named) }):
+	case g.Balancer != nil, slices.ContainsFunc(a.Balancers, func(b *tree.Balancer) bool { return b.HasVIP(shown) && (a.marked(b) || b.ID == a.named) }):
 		return !slices.ContainsFunc(g.Former, func(b tree.Balancer) bool { return b.HasVIP(shown) })
 	}
 	holder := a.holder(shown, nil)
@@ -257,10 +263,7 @@ func (a *assigner) lost(ports []string) bool {
 
 // floatingIP returns the one with this address, or nil.
 func (a *assigner) floatingIP(address string) *tree.FloatingIP {
-	if at := slices.IndexFunc(a.FloatingIPs, func(f *tree.FloatingIP) bool { return f.Address == address }); at >= 0 {
-		return a.FloatingIPs[at]
-	}
-	return nil
+	return lists.Find(a.FloatingIPs, func(f *tree.FloatingIP) bool { return f.Address == address })
 }
 
 // floatingIPsOf returns those that lead to a load balancer.

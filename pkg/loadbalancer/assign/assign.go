@@ -9,6 +9,7 @@
 package assign
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -114,14 +115,10 @@ func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
 	if lost {
 		a.claim = a.claimOf(service)
 	}
-	var found []*tree.Balancer
-	for _, b := range in.Balancers {
+	return lists.Filter(in.Balancers, func(b *tree.Balancer) bool {
 		concerns := a.hasName(b) || slices.ContainsFunc(b.Tags, a.mayBeName) || lost && a.succeeds(b)
-		if b.ID == a.named || concerns && !a.foreign(b) {
-			found = append(found, b)
-		}
-	}
-	return found
+		return b.ID == a.named || concerns && !a.foreign(b)
+	})
 }
 
 // NeedsProof reports whether Of needs Input.Ports and Input.Subnets.
@@ -140,6 +137,7 @@ func Of(in *Input, service *v1.Service, leaving bool) Grant {
 	a.claim, a.leaving = a.claimOf(service), leaving
 	a.grant.Guest = a.claim.SharedWith != ""
 	a.chooseBalancer()
+	a.freeAddress()
 	if b := a.grant.Balancer; b != nil && leaving {
 		a.grant.Departing = a.departing(b)
 	} else if b != nil {
@@ -161,18 +159,12 @@ func (a *assigner) claimOf(service *v1.Service) spec.Claim {
 }
 
 func (a *assigner) balancer(id string) *tree.Balancer {
-	if at := slices.IndexFunc(a.Balancers, func(b *tree.Balancer) bool { return b.ID == id }); at >= 0 {
-		return a.Balancers[at]
-	}
-	return nil
+	return lists.Find(a.Balancers, func(b *tree.Balancer) bool { return b.ID == id })
 }
 
 // balancerOnPort returns the load balancer with this VIP port, or nil.
 func (a *assigner) balancerOnPort(id string) *tree.Balancer {
-	if at := slices.IndexFunc(a.Balancers, func(b *tree.Balancer) bool { return id != "" && b.VIP.PortID == id }); at >= 0 {
-		return a.Balancers[at]
-	}
-	return nil
+	return lists.Find(a.Balancers, func(b *tree.Balancer) bool { return id != "" && b.VIP.PortID == id })
 }
 
 // others returns the other Services that want a load balancer and match.
@@ -184,13 +176,9 @@ func (a *assigner) others(matches func(*v1.Service) bool) []*v1.Service {
 
 // serviceNamed returns the other Service that wants a load balancer and has this generated name, or nil.
 func (a *assigner) serviceNamed(name string) *v1.Service {
-	found := a.others(func(s *v1.Service) bool {
+	return cmp.Or(a.others(func(s *v1.Service) bool {
 		return strings.HasSuffix(name, s.Name) && spec.ServiceOf(s).MatchesBalancerName(name)
-	})
-	if len(found) == 0 {
-		return nil
-	}
-	return found[0]
+	})...)
 }
 
 // findOthers sets Grant.Others: the Services that name one of its load balancers.

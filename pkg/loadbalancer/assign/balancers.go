@@ -177,12 +177,13 @@ func (a *assigner) leader() *v1.Service {
 // isCopy reports whether the Service is a copy of one on the load balancer. It has the annotations that the controller
 // wrote for that, without the status, and that one's name or one of its ports. Nobody asked it to share.
 func (a *assigner) isCopy(b *tree.Balancer) bool {
+	recorded := a.hasAddress(b, a.service.Annotations[spec.LoadBalancerAddress])
 	switch _, hasParts := a.namesOn(b); {
 	case hasParts || !Served(a.service):
 		return false
-	case a.grant.Owned && a.hasAddress(b, a.service.Annotations[spec.LoadBalancerAddress]):
+	case a.grant.Owned && recorded:
 		return true // it was taken for one before, and the annotations are still to be replaced
-	case len(a.service.Status.LoadBalancer.Ingress) > 0:
+	case len(a.service.Status.LoadBalancer.Ingress) > 0 && (!recorded || a.hasAddress(b, a.claim.Shown) || a.claim.Shown == ""):
 		return false
 	}
 	sameName := strings.HasPrefix(b.Name, owner.ServicePrefix) && strings.HasSuffix(b.Name, "_"+a.who.Name)

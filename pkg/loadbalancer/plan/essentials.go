@@ -27,7 +27,7 @@ func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) []ste
 	if certain.Ranges && v.balancer.Provisioning != tree.Failed {
 		ranges = slices.Concat(v.closeListeners(), v.closeRules())
 	}
-	return slices.Concat(members, v.inherit(), address, ranges)
+	return slices.Concat(members, v.inherit(), address, v.removeFromFormer(v.exposes), ranges)
 }
 
 // followNodes adds, removes and drains members, and gives the nodes' ports the security group.

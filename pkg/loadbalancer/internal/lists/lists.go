@@ -4,6 +4,8 @@ package lists
 import (
 	"cmp"
 	"slices"
+
+	"k8s.io/utils/ptr"
 )
 
 // Unique returns the items sorted and without duplicates. Only nil gives nil.
@@ -48,4 +50,9 @@ func Pointers[T any](all []T) []*T {
 		pointers[i] = &all[i]
 	}
 	return pointers
+}
+
+// Find is First for a list of pointers.
+func Find[T any](all []*T, matches func(*T) bool) *T {
+	return ptr.Deref(First(all, matches), nil)
 }

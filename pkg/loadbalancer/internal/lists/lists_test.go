@@ -53,3 +53,12 @@ func TestPointers_PointIntoTheList(t *testing.T) {
 		t.Errorf("got %v, want the addresses of both items", got)
 	}
 }
+
+func TestFind(t *testing.T) {
+	one, two := 1, 2
+	for want, value := range map[*int]int{&two: 2, nil: 3} {
+		if got := lists.Find([]*int{&one, &two}, func(n *int) bool { return *n == value }); got != want {
+			t.Errorf("%d: got %v, want %v", value, got, want)
+		}
+	}
+}
