@@ -29,6 +29,9 @@ func (w *world) patience() time.Duration {
 // rest ends all trouble but full quotas, and waits until the product is calm and all promises hold.
 func (w *world) rest() {
 	w.locked(func() {
+		if w.trouble.outages != nil { // what failed is still to be retried
+			w.lastMove = time.Now()
+		}
 		w.trouble = trouble{}
 		if w.process == nil {
 			w.start()

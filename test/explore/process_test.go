@@ -171,7 +171,9 @@ func (p *process) carry(r *http.Request, writes bool) (resp *http.Response, faul
 		resp.Body = io.NopCloser(bytes.NewReader(answer))
 		w.journal.add("cloud", "%d %s: %s", resp.StatusCode, compact(answer), request)
 		w.noteRefusal(request, resp.StatusCode)
-		w.report(w.judgeRefused(before, w.network(), request))
+		if fault == "" { // else the product does not learn of the refusal
+			w.report(w.judgeRefused(before, w.network(), request))
+		}
 		return resp, fault, nil
 	}
 	w.journal.add("cloud", "%s", request)

@@ -25,7 +25,7 @@ func (a *assigner) grantAddresses() {
 		attached := f.PortID != "" && slices.Contains(ports, f.PortID)
 		switch {
 		case attached:
-			g.FloatingIPs = append(g.FloatingIPs, a.inherit(f, !a.leaving && !g.Owned && g.Balancer != nil && f.PortID == ports[0] && a.ofDeletedService(f)))
+			g.FloatingIPs = append(g.FloatingIPs, a.inherit(f, !a.leaving && g.Balancer != nil && f.PortID == ports[0] && a.ofDeletedService(f)))
 			a.noteAskers(f)
 		case g.Balancer == nil && g.Refused != nil:
 		case a.leaving && a.balancerOnPort(f.PortID) != nil: // it serves others, even if the Service names that port

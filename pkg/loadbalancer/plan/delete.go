@@ -26,13 +26,16 @@ func (v *view) removeFromBalancer(why string) []step.Step {
 	case v.broken():
 		return nil
 	}
-	steps := slices.Concat(v.failover(), v.markAbandonedPools(), v.dropParts())
+	steps := slices.Concat(v.markAbandonedPools(), v.dropParts())
 	tags := slices.DeleteFunc(slices.Clone(v.balancer.Tags), v.isName)
 	if len(tags) < len(v.balancer.Tags) {
 		slices.Sort(tags)
 		steps = append(steps, UpdateLoadBalancer{ID: v.balancer.ID, Label: v.balancer.Label(), Tags: tags, Why: "the Service no longer uses it"})
 	}
-	return steps
+	if len(steps) == 0 {
+		return nil
+	}
+	return append(v.failover(), steps...)
 }
 
 // deleteBalancer deletes it in one call or part by part. One in ERROR refuses

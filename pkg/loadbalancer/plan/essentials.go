@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"underlay/internal/step"
@@ -15,7 +16,7 @@ type Certain struct{ Members, Ranges bool }
 func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) []step.Step {
 	v := newView(desired, actual)
 	if v.balancer == nil || desired.Gone {
-		return nil
+		return v.inherit()
 	}
 	var members, address, ranges []step.Step
 	if current := v.currentAddress(); desired.FloatingIP == nil && current != nil {
@@ -95,8 +96,8 @@ func (v *view) closeListeners() []step.Step {
 		case !v.ownsListener(l) || want == nil && l.Pool == nil:
 		case want == nil && len(targets) > 0 && !slices.ContainsFunc(l.Pool.Members, func(m tree.Member) bool { return targets[m.Port] }):
 			steps = append(steps, DeleteListener{ID: l.ID, Key: l.Key(), Why: "the Service has no such port"})
-		case len(allowed) > 0 && changedSet(&d, "allowed CIDRs", allowed, l.Settings.AllowedCIDRs) != nil: // an empty list allows all clients
-			steps = append(steps, UpdateListener{ID: l.ID, Key: l.Key(), Settings: tree.ListenerSettings{AllowedCIDRs: allowed}, Why: d.why()})
+		case len(allowed) > 0 && (changedSet(&d, "allowed CIDRs", allowed, l.Settings.AllowedCIDRs) != nil || l.Provisioning == tree.Failed): // an empty list allows all clients
+			steps = append(steps, UpdateListener{ID: l.ID, Key: l.Key(), Settings: tree.ListenerSettings{AllowedCIDRs: allowed}, Why: cmp.Or(d.why(), "it is in ERROR")})
 		}
 	}
 	return steps
