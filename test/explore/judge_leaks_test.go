@@ -131,7 +131,7 @@ func (w *world) judgeNeutronLeaks(n network) *breach {
 		s := n.service(name)
 		waits := wishOf(s).served && (s.Annotations[keepKey] == "true" || len(w.obstacles(n, s)) > 0)
 		if b := n.balancerAt(ip.Address); b != nil && s == nil && !w.foreign[ip.ID] && !w.foreign[b.ID] && strings.HasPrefix(ip.Description, "Floating IP for ") && !w.limited &&
-			slices.ContainsFunc(n.Services, func(s v1.Service) bool { return wishOf(&s).served && shown(&s) == ip.Address && tagged(b, key(&s)) }) {
+			slices.ContainsFunc(n.Services, func(s v1.Service) bool { return wishOf(&s).served && shown(&s) == ip.Address && s.Annotations[idKey] == b.ID && tagged(b, key(&s)) }) {
 			return newBreach("No leak", "no guest has taken over the floating IP %s of %s", ip.Address, name)
 		}
 		if w.foreign[ip.ID] || n.balancerAt(ip.Address) != nil || strings.Contains(ip.Description, " kept ") || asked || waits || w.cannotLeave(n, name) {
