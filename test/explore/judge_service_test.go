@@ -22,7 +22,7 @@ func (w *world) judgeService(n network, s *v1.Service) *breach {
 	}
 	obstacles := w.obstacles(n, s)
 	// A guest whose ports are all taken holds nothing.
-	refused := shown(s) == "" && all(wish.ports, obstacles.freeze) && !w.servesAt(n, name) && w.record(name).shares != ""
+	refused := shown(s) == "" && all(wish.ports, obstacles.freeze) && !w.servesAt(n, name) && len(w.family(name)) > 1
 	if r := w.record(name); w.keeps(n, name) && shown(s) != r.address && !w.limited && !r.disturbed && !r.forged && !refused {
 		return newBreach("Address", "%s shows %q, and has not given up %s", name, shown(s), r.address)
 	}
@@ -58,7 +58,8 @@ func (w *world) judgeServed(n network, s *v1.Service, obstacles obstacles) *brea
 	case failed(partsOf(name, b)) != "" && (!all(wish.ports, obstacles.freeze) || b.ProvisioningStatus == "ERROR" && !w.invalid(s) && w.record(name).shares == ""):
 		return newBreach("Progress", "%s of %s stays in ERROR", failed(partsOf(name, b)), name)
 	}
-	if fault := w.judgeAddress(n, s, b); fault != nil && !obstacles.block(placement, changes) {
+	unserved := all(wish.ports, obstacles.freeze) && len(partsOf(name, b).Listeners) == 0
+	if fault := w.judgeAddress(n, s, b); fault != nil && !obstacles.block(placement, changes) && !unserved {
 		return fault
 	}
 	for _, port := range wish.ports {

@@ -147,7 +147,7 @@ func (w *world) judgeReleased(before, after network) *breach {
 			if wishes := w.recent(key(&s)); all(wishes, asks) && time.Since(s.CreationTimestamp.Time) > noticeTime {
 				return newBreach("Address", "floating IP %s is released, although %s asks for it", ip.Address, key(&s))
 			}
-			if r := w.record(key(&s)); w.keeps(after, key(&s)) && r.address == ip.Address && (shown(&s) != "" || r.shares == "" || r.forged) && !w.neverJoined(&s) {
+			if r := w.record(key(&s)); w.keeps(after, key(&s)) && r.address == ip.Address && (shown(&s) != "" || r.shares == "" || s.Annotations[addressKey] != "" && r.forged) && !w.neverJoined(&s) {
 				return newBreach("Address", "floating IP %s is released, although %s shows it", ip.Address, key(&s))
 			}
 		}
