@@ -2,6 +2,7 @@ package loadbalancer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/backoff"
+	"underlay/internal/cloud"
 	"underlay/internal/poll"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/signals"
@@ -49,8 +51,9 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 		idle := c.started.Load() == nil
 		var err error
 		if !idle || time.Since(idleCheck) > idlePeriod && len(c.listNodes()) > 0 {
-			idleCheck = time.Now()
-			reported, err = c.resync(ctx, reported)
+			if reported, err = c.resync(ctx, reported); !errors.Is(err, cloud.ErrUnavailable) {
+				idleCheck = time.Now()
+			}
 		}
 		pause := resyncPeriod
 		switch {

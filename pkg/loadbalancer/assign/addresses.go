@@ -190,7 +190,7 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 	switch {
 	case f != nil && claim.Internal:
 	case claim.SharedWith != "" && shows:
-		if !claim.Valid || f == nil && !claim.Internal {
+		if !claim.Valid || f == nil && !claim.Internal || cmp.Or(asked, address) != address {
 			return showsAndCannotRestore
 		}
 		return showsAsGuest

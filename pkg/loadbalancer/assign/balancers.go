@@ -151,13 +151,14 @@ func (a *assigner) successor() *tree.Balancer {
 }
 
 // succeeds reports whether a load balancer replaces one that the Service shared: it was created for the same Service,
-// or has the address.
+// or has the address while no owner is left to recreate that. A private address may have gone to a stranger.
 func (a *assigner) succeeds(b *tree.Balancer) bool {
 	if a.claim.SharedWith == "" || len(a.service.Status.LoadBalancer.Ingress) == 0 || !a.marked(b) || b.Provisioning == tree.PendingDelete {
 		return false
 	}
 	service := owner.ServiceOfBalancerName(b.Name)
-	return b.Name == a.claim.SharedWith || service != "" && service == owner.ServiceOfBalancerName(a.claim.SharedWith) || a.claim.Recorded && a.hasAddress(b, a.claim.Shown)
+	return b.Name == a.claim.SharedWith || service != "" && service == owner.ServiceOfBalancerName(a.claim.SharedWith) ||
+		a.claim.Recorded && a.hasAddress(b, a.claim.Shown) && (!b.HasVIP(a.claim.Shown) || !a.public(b)) && a.leader() != a.serviceNamed(a.claim.SharedWith)
 }
 
 // leader returns the Service that is to recreate a missing load balancer which this one shared.
