@@ -122,6 +122,17 @@ func describedService(text string) string {
 	return ""
 }
 
+// awaitsHeir reports whether the product has created a floating IP, and a Service that stays on its load balancer shows it.
+func (w *world) awaitsHeir(n network, ip *simulator.FloatingIPState) bool {
+	b := n.balancerAt(ip.Address)
+	if b == nil || w.foreign[ip.ID] || w.foreign[b.ID] || w.limited || !strings.HasPrefix(ip.Description, "Floating IP for ") {
+		return false
+	}
+	return slices.ContainsFunc(n.Services, func(s v1.Service) bool {
+		return wishOf(&s).served && shown(&s) == ip.Address && s.Annotations[idKey] == b.ID && tagged(b, key(&s))
+	})
+}
+
 func (w *world) judgeNeutronLeaks(n network) *breach {
 	for _, ip := range n.FloatingIPs {
 		name := describedService(ip.Description)
@@ -130,8 +141,7 @@ func (w *world) judgeNeutronLeaks(n network) *breach {
 		})
 		s := n.service(name)
 		waits := wishOf(s).served && (s.Annotations[keepKey] == "true" || len(w.obstacles(n, s)) > 0)
-		if b := n.balancerAt(ip.Address); b != nil && s == nil && !w.foreign[ip.ID] && !w.foreign[b.ID] && strings.HasPrefix(ip.Description, "Floating IP for ") && !w.limited &&
-			slices.ContainsFunc(n.Services, func(s v1.Service) bool { return wishOf(&s).served && shown(&s) == ip.Address && s.Annotations[idKey] == b.ID && tagged(b, key(&s)) }) {
+		if s == nil && w.awaitsHeir(n, &ip) {
 			return newBreach("No leak", "no guest has taken over the floating IP %s of %s", ip.Address, name)
 		}
 		if w.foreign[ip.ID] || n.balancerAt(ip.Address) != nil || strings.Contains(ip.Description, " kept ") || asked || waits || w.cannotLeave(n, name) {
