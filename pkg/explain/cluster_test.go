@@ -199,7 +199,7 @@ func (w *cluster) change(name string, change func(*v1.Service)) {
 	kubetest.Update(w.t, w.kube.CoreV1().Services("shop"), name, change)
 }
 
-// changeNode registers the first node anew, so that any field may change.
+// changeNode registers the first node again, so that any field may change.
 func (w *cluster) changeNode(change func(*v1.Node)) {
 	w.t.Helper()
 	kubetest.Recreate(w.t, w.kube.CoreV1().Nodes(), "worker-0", change)

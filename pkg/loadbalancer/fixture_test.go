@@ -159,7 +159,7 @@ func (w *fixture) changeNode(i int, change func(*v1.Node)) {
 	kubetest.Update(w.t, w.kube.CoreV1().Nodes(), nodeName(i), change)
 }
 
-// replaceNode registers a node anew, for a change that the API server refuses, such as of the provider ID.
+// replaceNode registers a node again, for a change that the API server refuses, such as of the provider ID.
 func (w *fixture) replaceNode(i int, change func(*v1.Node)) {
 	w.t.Helper()
 	node := kubetest.Node(w.servers[nodeName(i)])

@@ -23,7 +23,7 @@ type lbAnswers struct {
 	since   time.Time
 }
 
-// SetBackendAnswers says whether an address passes health checks at a port, with 0 at any, for the
+// SetBackendAnswers sets whether an address passes health checks at a port, with 0 at any, for the
 // members that there are and those to come. The API shows it as late as it can with a real amphora,
 // a heartbeat of 10 s after the checks: a new member is ONLINE for the monitor's delay and timeout,
 // an older one for max_retries_down checks, and max_retries checks bring it back.

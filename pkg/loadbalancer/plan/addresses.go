@@ -242,11 +242,11 @@ func (v *view) markAddresses() []step.Step {
 	var steps []step.Step
 	for i := range v.actual.FloatingIPs {
 		f := &v.actual.FloatingIPs[i]
-		if !v.deletable(f) {
+		if !v.deletable(f) || v.keeps(f) && v.desired.Gone {
 			continue
 		}
 		steps = append(steps, v.markAddress(f)...)
-		if v.desired.Gone && !v.keeps(f) && f.PortID != "" && f.PortID == v.balancer.Public().PortID && v.usersPort(f.PortID) {
+		if v.desired.Gone && f.PortID != "" && f.PortID == v.balancer.Public().PortID && v.usersPort(f.PortID) {
 			steps = append(steps, DetachFloatingIP{ID: f.ID, Address: f.Address, Why: "its port is not deleted"})
 		}
 	}

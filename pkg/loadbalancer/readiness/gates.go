@@ -44,7 +44,7 @@ const (
 	recheckInterval = 30 * time.Second
 	// waitingEventDelay is how long pods wait before an event says so.
 	waitingEventDelay = time.Minute
-	// maxReloadWait is for how long changes of other members make a new one wait again, so that no gate waits for ever.
+	// maxReloadWait is for how long changes of other members make a new one wait again, so that no gate waits forever.
 	maxReloadWait = 3 * time.Minute
 	// maxChecks bounds how many load balancers are read at the same time.
 	maxChecks = 8

@@ -31,7 +31,7 @@ type portIntent struct {
 	// servedByPods: the port has no NodePort, and pods are its members.
 	servedByPods bool
 	pods         []pod
-	// checkPort is where kube-proxy says whether a node has a pod; 0 where that does not matter.
+	// checkPort is where kube-proxy reports whether a node has a pod; 0 where that does not matter.
 	checkPort int
 	// requestedBy maps each explicitly requested setting to the key that requests it.
 	requestedBy map[string]string
