@@ -39,15 +39,15 @@ ONCE            = $(if $(FULL),,$(READY))
 EACH_STORY_ONCE := -short -skip 'TestSettingsOfBalancersOnRealServices|(Balancers|Volumes|Client)OnTheSimulator'
 
 # The packages of the parts. unit is all that no other part names.
-PACKAGES_simulator := ./sandbox/openstack/... ./test/openstackclient ./test/livepage
-PACKAGES_sanity    := ./test/sanity/...
+PACKAGES_simulator := ./sandbox/openstack/... ./test/contract/openstackclient ./test/e2e/livepage
+PACKAGES_sanity    := ./test/conformance/sanity/...
 PACKAGES_e2e       := ./test/e2e
-PACKAGES_install   := ./test/charts/... ./test/distributions ./test/manifests ./test/migrate ./test/release ./test/upgrade
+PACKAGES_install   := ./test/install/charts/... ./test/install/distributions ./test/install/manifests ./test/install/migrate ./test/install/release ./test/install/upgrade
 PACKAGES_contract  := ./test/contract
 PACKAGES_openstack := ./test/openstack/scenario
-PACKAGES_nodes     := ./test/nodes ./test/nodes/nodesctl
+PACKAGES_nodes     := ./test/nodes ./test/internal/cmd/nodesctl
 PACKAGES_dataplane := ./test/nodes
-PACKAGES_ovn       := ./test/ovn ./test/nodes
+PACKAGES_ovn       := ./test/openstack/ovn ./test/nodes
 NOT_NEUTRON        := attachments|auth|barbican|cinder|keystone|nova|octavia|servers?|tls
 OTHER_PACKAGES      = $(foreach part,$(filter-out unit race,$(PARTS)),$(PACKAGES_$(part)))
 NOT_UNIT            = $(or $(shell go list $(OTHER_PACKAGES)),$(error the packages of the tests are not found))
@@ -66,12 +66,12 @@ PACKAGES_race = $(sort $(shell go list -f '{{range .Imports}}{{if or (eq . "sync
 # Tests of size, of whole tables and of whole demos: the race detector looks at the same code in all the others.
 # ARefusedService…: the framework's node sync reads, without a lock, what its workers write of Services that fail.
 LARGE    := ^Test(ARefusedServiceFollowsItsNodes|FiveHundredServices|HundredServices|RestartWithinBudget|AnnotationsThatAreChanged|KeysThatAreChanged|AnAddressThatIsAskedFor|AtRestAPass|ManyServicesWrite|CrashAfterEveryCallOfAColdStart|EveryCall|KilledAfterEveryCall|BudgetColdStart|Budget200Nodes|BudgetOf200Nodes|RouteLimit$$|AddressPairsOnlyForA|DemoOnceFails|DemoOnACluster|SimulateMakesDisks|ALifeInAGroupSurvives|AtRest$$|ACertificateThatExpires|AProcessIsKilled|ThousandNodes|BudgetIdle)
-WITHOUT   = $(if $(filter undefined,$(origin UNDERLAY_WITHOUT)),$(shell go run ./test/requirements 2>/dev/null),$(UNDERLAY_WITHOUT))
+WITHOUT   = $(if $(filter undefined,$(origin UNDERLAY_WITHOUT)),$(shell go run ./test/internal/cmd/requirements 2>/dev/null),$(UNDERLAY_WITHOUT))
 REAL_CLOUD = $(if $(filter openstack,$(subst $(COMMA), ,$(WITHOUT))),,yes)
 # Without disks, the packages whose tests use them are exempt from the minimum of coverage.
 NEED_DISKS = $(shell go list -f '{{.ImportPath}} {{join .TestImports " "}} {{join .XTestImports " "}} ' ./cmd/... ./internal/... ./pkg/... ./sandbox/... | \
-	grep ' underlay/test/disk ' | cut -d' ' -f1 | paste -sd'|' -)
-COVERED   = go run ./hack/coverage -min 80 -only '^underlay/(pkg|internal|sandbox|cmd/[^/]*/app)' $(if $(findstring disks,$(WITHOUT)),-except '^($(NEED_DISKS))$$')
+	grep ' underlay/internal/testing/disk ' | cut -d' ' -f1 | paste -sd'|' -)
+COVERED   = go run ./hack/coverage -min 80 -only '^underlay/(pkg|internal|sandbox|cmd/[^/]*/app)' -except '^underlay/internal/testing/$(if $(findstring disks,$(WITHOUT)),|^($(NEED_DISKS))$$)'
 # What a shell knows of a cloud is not for tests that have a simulated one.
 NO_CLOUD := env $(foreach name,$(filter OS_% UNDERLAY_OPENSTACK%,$(.VARIABLES)),-u $(name))
 # Those that judge from outside say what they see, and are never taken from the cache.
@@ -80,7 +80,7 @@ OUTSIDE  := $(TEST) -v -count=1
 # What one part needs by itself; READY says that it is there.
 KUBERNETES = $(if $(READY),,kubernetes)
 
-TESTBED  = go run ./test/openstack/cmd $(OPENSTACK_FLAGS)
+TESTBED  = go run ./test/internal/cmd/testbed $(OPENSTACK_FLAGS)
 WITH_OVN = $(TESTBED) -with ovn,octavia run
 WITH_AMPHORAE = $(TESTBED) -with ovn,octavia,barbican,amphora run
 
@@ -143,23 +143,23 @@ kubernetes: build ## Build the real Kubernetes for demo and tests (once; cached 
 
 .PHONY: nodes-build
 nodes-build: $(KUBERNETES) ## Build what real nodes run beside the product: kubelets, CSI sidecars, flannel (once; cached)
-	$(GO) build -o $(BIN)/nodesctl ./test/nodes/nodesctl
+	$(GO) build -o $(BIN)/nodesctl ./test/internal/cmd/nodesctl
 	$(BIN)/nodesctl build
 
 .PHONY: nodes-up
 nodes-up: ## Three real kubelets, their pods and a simulated OpenStack, in namespaces of their own (root; NODES_FLAGS=-volumes adds volumes)
-	$(GO) build -o $(BIN)/nodesctl ./test/nodes/nodesctl
+	$(GO) build -o $(BIN)/nodesctl ./test/internal/cmd/nodesctl
 	$(BIN)/nodesctl up $(NODES_FLAGS)
 
 .PHONY: nodes-down
 nodes-down: ## End what nodes-up started and remove all of it
-	$(GO) build -o $(BIN)/nodesctl ./test/nodes/nodesctl
+	$(GO) build -o $(BIN)/nodesctl ./test/internal/cmd/nodesctl
 	$(BIN)/nodesctl down
 
 .PHONY: test
 test: ## Run every part of the tests that this machine can, and say what it cannot (FULL=yes: all on the real OpenStack)
 	@set -- $${CC:-gcc}; command -v "$$1" >/dev/null || { echo 'The race detector needs a C compiler (on Debian: apt-get install gcc libc6-dev).' >&2; exit 1; }
-	@without=$$(go run ./test/requirements); case ",$$without," in *,nodes,*) ;; *) nodes=nodes-build ;; esac; \
+	@without=$$(go run ./test/internal/cmd/requirements); case ",$$without," in *,nodes,*) ;; *) nodes=nodes-build ;; esac; \
 	UNDERLAY_WITHOUT=$$without MAKE="$(MAKE)" hack/parts "kubernetes $${nodes:-}" \
 		"$(call targets,$(STAGE_1))" "$(call targets,$(STAGE_2))" "$(call targets,$(STAGE_3))" "$(call targets,$(STAGE_4))"
 
@@ -215,7 +215,7 @@ test-ovn: $(KUBERNETES) ## Packets and load balancers over OVN; starts an OpenSt
 
 .PHONY: test-amphora
 test-amphora: $(KUBERNETES) ## Requests through real amphorae and HAProxy; starts an OpenStack for them unless one is up (root)
-	$(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(WITH_AMPHORAE)) $(OUTSIDE) -timeout 90m -run '^TestAmphora_' ./test/ovn
+	$(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(WITH_AMPHORAE)) $(OUTSIDE) -timeout 90m -run '^TestAmphora_' ./test/openstack/ovn
 
 .PHONY: test-neutron
 test-neutron: $(KUBERNETES) ## Only what depends on Neutron's plugin: its cases, and pod routes of real nodes (root)
@@ -235,16 +235,16 @@ bench: ## Run the benchmarks
 
 .PHONY: bench-scale
 bench-scale: kubernetes ## Measure 500 Services on 50 nodes: calls, memory, processor time (15 minutes)
-	go run ./test/scale $(BENCH_FLAGS)
+	go run ./test/bench/scale $(BENCH_FLAGS)
 
 .PHONY: bench-dataplane
 bench-dataplane: ## Measure pod routes against flannel's tunnel on real nodes (root; about 10 minutes)
-	$(GO) build -o $(BIN)/bench-dataplane ./test/dataplane/bench
+	$(GO) build -o $(BIN)/bench-dataplane ./test/bench/dataplane
 	$(BIN)/bench-dataplane $(BENCH_FLAGS)
 
 .PHONY: bench-volumes
 bench-volumes: build ## Measure the CSI driver: memory and CPU at rest, calls and time of what it does (7 minutes)
-	go run ./test/volumecost $(BENCH_FLAGS)
+	go run ./test/bench/volumes $(BENCH_FLAGS)
 
 .PHONY: lint
 lint: $(GOLANGCI) ## Check style, size and correctness by linter

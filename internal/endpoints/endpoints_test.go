@@ -19,7 +19,7 @@ import (
 	kubetesting "k8s.io/client-go/testing"
 
 	"underlay/internal/endpoints"
-	"underlay/test/kubetest"
+	"underlay/internal/testing/kubetest"
 )
 
 func service(name string) *v1.Service {

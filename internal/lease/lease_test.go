@@ -15,7 +15,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"underlay/internal/lease"
-	"underlay/test/kubetest"
+	"underlay/internal/testing/kubetest"
 )
 
 func seeded(holder string) *fake.Clientset {

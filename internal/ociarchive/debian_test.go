@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"underlay/test/debian"
-	"underlay/test/disk"
+	"underlay/internal/testing/debian"
+	"underlay/internal/testing/disk"
 )
 
 // TestTheDriversImageOfPackagesRuns: a repository of packages, with what this machine

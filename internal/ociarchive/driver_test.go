@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"underlay/test/disk"
+	"underlay/internal/testing/disk"
 )
 
 // driverRef is the name that the manifests ship with.

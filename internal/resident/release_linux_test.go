@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"underlay/internal/resident"
-	"underlay/test/process"
+	"underlay/internal/testing/process"
 )
 
 func TestRelease_FewerPagesOfTheProgram(t *testing.T) {

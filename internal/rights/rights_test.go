@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	clienttesting "k8s.io/client-go/testing"
 
-	"underlay/test/kubetest"
+	"underlay/internal/testing/kubetest"
 )
 
 // Each account has bindings of its own: to apply them for one takes nothing from another.

@@ -18,7 +18,7 @@ import (
 	k8stesting "k8s.io/client-go/testing"
 
 	"underlay/internal/secrets"
-	"underlay/test/kubetest"
+	"underlay/internal/testing/kubetest"
 )
 
 func secret(name, content string) *v1.Secret {

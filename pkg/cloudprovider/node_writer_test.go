@@ -7,7 +7,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"underlay/test/kubetest"
+	"underlay/internal/testing/kubetest"
 )
 
 // Taints are written only to the Node as it was read.

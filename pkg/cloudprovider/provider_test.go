@@ -21,12 +21,12 @@ import (
 	cloudprovider "k8s.io/cloud-provider"
 
 	"underlay/internal/lease"
+	"underlay/internal/testing/cloudtest"
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/config"
 	"underlay/pkg/openstack"
 	"underlay/pkg/routes"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
-	"underlay/test/kubetest"
 )
 
 // process is the provider of a controller manager, between a simulated cloud with one server and a cluster with its Node.

@@ -21,13 +21,13 @@ import (
 	"k8s.io/client-go/tools/record"
 	cloudprovider "k8s.io/cloud-provider"
 
+	"underlay/internal/testing/cloudtest"
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/openstack"
 	"underlay/pkg/routes"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
-	"underlay/test/kubetest"
 )
 
 // settingRow is one key of cloud.conf: set, changed and removed, each time with a new process.

@@ -17,10 +17,10 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/kubetest"
 )
 
 // A healthy Service: each hop with its evidence, nothing written, few calls.

@@ -20,8 +20,8 @@ import (
 	"k8s.io/cloud-provider/controllers/nodelifecycle"
 	controllersmetrics "k8s.io/component-base/metrics/prometheus/controllers"
 
+	"underlay/internal/testing/kubetest"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/kubetest"
 )
 
 // provider is a cloud provider that has instances and nothing else.

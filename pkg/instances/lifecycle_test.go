@@ -16,11 +16,11 @@ import (
 	cloudproviderapi "k8s.io/cloud-provider/api"
 	"k8s.io/klog/v2"
 
+	"underlay/internal/testing/cloudtest"
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/instances"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
-	"underlay/test/kubetest"
 )
 
 // period is that of the framework's node lifecycle controller.

@@ -11,10 +11,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/kubetest"
 )
 
 // Regression tests for known defects of openstack-cloud-controller-manager, one test each.

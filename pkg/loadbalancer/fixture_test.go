@@ -35,12 +35,12 @@ import (
 
 	"underlay/internal/endpoints"
 	"underlay/internal/secrets"
+	"underlay/internal/testing/cloudtest"
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
-	"underlay/test/kubetest"
 )
 
 // TestMain keeps the framework's log out of the way unless the tests run with -v.

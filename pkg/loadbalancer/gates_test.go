@@ -15,9 +15,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	kubetesting "k8s.io/client-go/testing"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/loadbalancer/readiness"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/kubetest"
 )
 
 // addPod adds a pod "web-…" with ready containers and these readiness gates.

@@ -10,9 +10,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/kubetest"
 )
 
 // applyInStaging applies the manifest of shop/web in the namespace staging, as `kubectl get -o yaml` prints it: with its

@@ -6,7 +6,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"underlay/test/kubetest"
+	"underlay/internal/testing/kubetest"
 )
 
 // TestANodeThatJoinsStepByStep: the framework calls for each taint that is removed. Load balancers are read only once

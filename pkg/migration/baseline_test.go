@@ -11,8 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/migration"
-	"underlay/test/kubetest"
 )
 
 const cinder = "cinder.csi.openstack.org"

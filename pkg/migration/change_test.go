@@ -13,8 +13,8 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"sigs.k8s.io/yaml"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/migration"
-	"underlay/test/kubetest"
 )
 
 const (

@@ -14,9 +14,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	clienttesting "k8s.io/client-go/testing"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/config"
 	"underlay/pkg/migration"
-	"underlay/test/kubetest"
 )
 
 const conf = "[Global]\nauth-url=https://keystone.example.org/v3\nregion=%s\napplication-credential-id=x\napplication-credential-secret=y\n"

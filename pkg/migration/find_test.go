@@ -13,8 +13,8 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/migration"
-	"underlay/test/kubetest"
 )
 
 // cluster has the objects of a file of testdata.

@@ -12,8 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	clienttesting "k8s.io/client-go/testing"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/migration"
-	"underlay/test/kubetest"
 )
 
 // TestAMoveIsKnownAfterACrash: whoever looks next sees that it is underway, and has the way back.

@@ -12,8 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/migration"
-	"underlay/test/kubetest"
 )
 
 // nodes are a, which reports, and lost, which does not.

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 // balancerCall is one call that load balancers need. again is true if it is retried after a lost response.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/testing/scripted"
 	"underlay/pkg/config"
-	"underlay/test/scripted"
 )
 
 func newTestClient(t *testing.T, from http.RoundTripper) *Client {

@@ -12,11 +12,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"underlay/internal/neutron"
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 // scopedCloud is a project with 700 ports of others, and a client whose scope is one server.

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"underlay/internal/cloud"
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 // gateway knows no route to Neutron, and says so in JSON as some gateways do.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"testing"
 
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 // shortURLs is a server that takes request lines of 4 KiB, as uWSGI does by

@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 
 	"underlay/internal/cloud"
+	"underlay/internal/testing/scripted"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
-	"underlay/test/scripted"
 )
 
 const (

@@ -7,11 +7,11 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 func TestLoadBalancersAreFound(t *testing.T) {

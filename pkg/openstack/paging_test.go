@@ -8,11 +8,11 @@ import (
 	"testing"
 
 	"underlay/internal/owner"
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 // crowd is how many objects of each kind a crowded cloud has: pages of 2 and 3 end with it, those of 4 do not.

@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 // While hundreds of load balancers get a new member, the route of the next node

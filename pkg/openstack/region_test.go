@@ -14,10 +14,10 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
+	"underlay/internal/testing/cloudtest"
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
-	"underlay/test/kubetest"
 )
 
 // regionless is a client without a configured region, of a cloud with a second one, for a cluster with these nodes.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 // sameAsNew checks that the client reads what a new one does, and returns the bytes that each needed.

@@ -16,12 +16,12 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"underlay/internal/cloud"
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
 	"underlay/pkg/openstack"
 	"underlay/pkg/routes"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 // testCloud is a cloud with a client of it.

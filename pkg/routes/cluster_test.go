@@ -24,11 +24,11 @@ import (
 	controllersmetrics "k8s.io/component-base/metrics/prometheus/controllers"
 	_ "k8s.io/controller-manager/pkg/features/register" // the route controller asks its gates
 
+	"underlay/internal/testing/cloudtest"
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/openstack"
 	"underlay/pkg/routes"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
-	"underlay/test/kubetest"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	cloudproviderapi "k8s.io/cloud-provider/api"
 
+	"underlay/internal/testing/kubetest"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/kubetest"
 )
 
 // The names of these tests point to what users of kubernetes/cloud-provider-openstack

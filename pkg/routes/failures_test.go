@@ -19,8 +19,8 @@ import (
 	cloudprovider "k8s.io/cloud-provider"
 
 	"underlay/internal/cloud"
+	"underlay/internal/testing/kubetest"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/kubetest"
 )
 
 // lifeline carries so many calls to the cloud and no more: the process dies.

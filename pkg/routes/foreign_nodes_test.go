@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/kubetest"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/kubetest"
 )
 
 // edge is a machine outside the cloud whose network plugin has set its condition.

@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
-	"underlay/test/kubetest"
+	"underlay/internal/testing/kubetest"
 )
 
 var configMaps = schema.GroupResource{Resource: "configmaps"}

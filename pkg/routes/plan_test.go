@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"underlay/test/dialogue"
+	"underlay/internal/testing/transcript"
 )
 
 // drawModel generates a cloud in any condition: nodes with and without ports, on and off the router's subnets, routes
@@ -80,7 +80,7 @@ func TestAPlanConvergesInOneGo(t *testing.T) {
 		m := drawModel(t)
 		m.reconcile()
 		if again := m.plan(); len(again) > 0 {
-			t.Fatalf("after the plan there is still to do:\n%s", dialogue.Steps(again))
+			t.Fatalf("after the plan there is still to do:\n%s", transcript.Steps(again))
 		}
 		m.observe()
 		wants := m.desired().Wants
@@ -113,7 +113,7 @@ func TestAPlanIsEmptyWhenAllIsRight(t *testing.T) {
 func TestAPlanDoesNotDependOnOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := drawModel(t)
-		want := dialogue.Steps(m.plan())
+		want := transcript.Steps(m.plan())
 		shuffle := rand.New(rand.NewSource(rapid.Int64().Draw(t, "seed"))) //nolint:gosec // a test's order
 		other := m.clone()
 		other.nodes = slices.Clone(m.nodes)
@@ -121,7 +121,7 @@ func TestAPlanDoesNotDependOnOrder(t *testing.T) {
 		shuffle.Shuffle(len(other.ports), func(i, j int) { other.ports[i], other.ports[j] = other.ports[j], other.ports[i] })
 		routes := other.router.Routes
 		shuffle.Shuffle(len(routes), func(i, j int) { routes[i], routes[j] = routes[j], routes[i] })
-		if diff := cmp.Diff(want, dialogue.Steps(other.plan())); diff != "" {
+		if diff := cmp.Diff(want, transcript.Steps(other.plan())); diff != "" {
 			t.Fatalf("another order, another plan:\n%s", diff)
 		}
 	})

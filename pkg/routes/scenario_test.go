@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"underlay/test/dialogue"
+	"underlay/internal/testing/transcript"
 )
 
 // TestScenarios plays the dialogues in testdata:
@@ -23,7 +23,7 @@ import (
 //	> forget                           the ledger is lost
 //	> plan, > apply, > routes, > pairs  what is to do; do it; what is there
 func TestScenarios(t *testing.T) {
-	dialogue.PlayAll(t, func() dialogue.Stage { return newModel().answer })
+	transcript.PlayAll(t, func() transcript.Stage { return newModel().answer })
 }
 
 func (m *model) answer(t *testing.T, words []string, _ string) string {
@@ -74,7 +74,7 @@ func (m *model) show(t *testing.T, what string) string {
 	switch what {
 	case "plan":
 		m.observe()
-		b.WriteString(dialogue.Steps(m.plan()))
+		b.WriteString(transcript.Steps(m.plan()))
 		for _, p := range m.desired().Problems {
 			fmt.Fprintf(&b, "! %v\n", p.Err)
 		}

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/omission"
 )
 
 // realCloud is the environment variable with Keystone's v3 URL of a real
@@ -102,8 +102,8 @@ func TestSimulatorOverHTTP(t *testing.T) {
 
 func TestRealOpenStack(t *testing.T) {
 	url := os.Getenv(realCloud)
-	if url == "" || omission.Meant("openstack") {
-		omission.Note(t, "openstack", "real services, which "+realCloud+" names (docs/developing/simulator-fidelity.md)")
+	if url == "" || skip.Meant("openstack") {
+		skip.Note(t, "openstack", "real services, which "+realCloud+" names (docs/developing/simulator-fidelity.md)")
 		return
 	}
 	runAll(t, &cloud{
@@ -112,7 +112,7 @@ func TestRealOpenStack(t *testing.T) {
 			Username: os.Getenv("OS_USERNAME"), Password: os.Getenv("OS_PASSWORD"),
 			Project: os.Getenv("OS_PROJECT_NAME"), Region: os.Getenv("OS_REGION_NAME"),
 		},
-		partial: omission.Allowed("openstack"),
+		partial: skip.Allowed("openstack"),
 	})
 }
 

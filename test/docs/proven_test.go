@@ -35,7 +35,7 @@ func TestProvenScenariosAreAllOfThem(t *testing.T) {
 			"TestTheStoryOfVolumesOnTheSimulator": true,
 		})},
 		{"real OpenStack", union(literals(t, "test/openstack/scenario", "Run"), scenarioNames(t, "test/openstack/scenario"))},
-		{"OVN", union(literals(t, "test/ovn", "Run"), scenarioNames(t, "test/ovn"))},
+		{"OVN", union(literals(t, "test/openstack/ovn", "Run"), scenarioNames(t, "test/openstack/ovn"))},
 		{"real nodes", union(testsIn(t, "test/nodes"), literals(t, "test/nodes", "step"))},
 	}
 	named := make([]map[string]bool, len(worlds))

@@ -12,7 +12,7 @@ import (
 
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
-	shared "underlay/test/world"
+	shared "underlay/test/internal/testcluster"
 )
 
 // TestAServiceOfTypeLoadBalancerFromItsFirstDayToItsLast goes through what

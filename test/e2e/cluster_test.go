@@ -8,9 +8,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/kubetest"
 	sandbox "underlay/sandbox/cluster"
-	"underlay/test/kubetest"
-	shared "underlay/test/world"
+	shared "underlay/test/internal/testcluster"
 )
 
 // quick are flags that shorten what tests would wait for, where the waiting is

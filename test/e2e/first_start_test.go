@@ -13,11 +13,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/cloudtest"
+	"underlay/internal/testing/kubetest"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
-	"underlay/test/kubetest"
-	"underlay/test/world"
+	"underlay/test/internal/testcluster"
 )
 
 // ourComponents are the sources of the controller manager's events. kube-controller-manager has warnings of its own.
@@ -57,13 +57,13 @@ func TestFirstStart_Quiet(t *testing.T) {
 			t.Errorf("condition of the foreign node (-want +got):\n%s", diff)
 		}
 	}
-	w.Serve("web", nil, world.TCP(80))
+	w.Serve("web", nil, testcluster.TCP(80))
 	w.Address("web")
 
 	if got := strings.Count(c.LogTail(100_000), "cloud.conf names no region"); got != 1 {
 		t.Errorf("the choice of a region is logged %d times, want once", got)
 	}
-	if got := world.Complaints(c.LogTail(100_000)); len(got) > 0 {
+	if got := testcluster.Complaints(c.LogTail(100_000)); len(got) > 0 {
 		t.Errorf("the log has errors or warnings:\n%s", strings.Join(got, ""))
 	}
 	warnings, err := w.Client.CoreV1().Events("").List(t.Context(), metav1.ListOptions{FieldSelector: "type=Warning"})
@@ -88,7 +88,7 @@ func TestFirstStart_RoutesOff(t *testing.T) {
 		c := w.Start(confFlag(t, conf), "--allocate-node-cidrs", "--configure-cloud-routes")
 		w.UntilLogged(c, time.Minute, "Load balancers are")
 		w.Untainted("node-1")
-		got := world.Complaints(c.LogTail(100_000))
+		got := testcluster.Complaints(c.LogTail(100_000))
 		if len(got) != want || want > 0 && (got[0][0] != 'W' || !strings.Contains(got[0], "set router-id in [Route]")) {
 			t.Errorf("got errors and warnings %q, want %d about router-id", got, want)
 		}

@@ -3,8 +3,8 @@ package e2e
 import (
 	"testing"
 
+	"underlay/internal/testing/kubetest/contract"
 	sandbox "underlay/sandbox/cluster"
-	"underlay/test/kubetest/contract"
 )
 
 // The real API server answers as the fake one on which the tests of packages run.

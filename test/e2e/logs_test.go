@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	sandbox "underlay/sandbox/cluster"
-	shared "underlay/test/world"
+	shared "underlay/test/internal/testcluster"
 )
 
 // TestLog_NoSecret has a controller read a TLS Secret, store it in Barbican and request tokens, at full verbosity.

@@ -11,9 +11,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/kubetest"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/kubetest"
 )
 
 func TestNodesJoinAndLeave(t *testing.T) {

@@ -15,10 +15,10 @@ import (
 	typed "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/loadbalancer/spec"
 	sandbox "underlay/sandbox/cluster"
-	"underlay/test/kubetest"
-	shared "underlay/test/world"
+	shared "underlay/test/internal/testcluster"
 )
 
 // team returns the Services of a namespace as a user who may do everything in that namespace, and nothing elsewhere.

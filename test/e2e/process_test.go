@@ -12,7 +12,7 @@ import (
 
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
-	"underlay/test/world"
+	"underlay/test/internal/testcluster"
 )
 
 // TestASuccessorLeadsAtOnceAfterACleanStop: by default a lease that is not
@@ -63,7 +63,7 @@ func TestLeader_WritesNothingAfterAPause(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.JoinAll(2, 2)
-	w.Serve("web", nil, world.TCP(80))
+	w.Serve("web", nil, testcluster.TCP(80))
 	time.Sleep(16 * time.Second) // the default lease lasts 15
 	w.Cloud.ResetCalls()
 	if err := first.Signal(syscall.SIGCONT); err != nil {

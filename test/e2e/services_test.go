@@ -7,9 +7,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/kubetest"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/kubetest"
-	"underlay/test/openstack/api"
+	"underlay/test/internal/api"
 )
 
 // balancer is the only one that has the name of a Service; the zero value when there is none.

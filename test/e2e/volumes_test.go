@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"underlay/internal/testing/kubetest"
 	sandbox "underlay/sandbox/cluster"
-	"underlay/test/kubetest"
 )
 
 const (

@@ -25,9 +25,9 @@ import (
 	controllersmetrics "k8s.io/component-base/metrics/prometheus/controllers"
 	_ "k8s.io/controller-manager/pkg/features/register" // the feature gates that the route controller asks for
 
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/cloudprovider"
 	"underlay/pkg/openstack"
-	"underlay/test/cloudtest"
 )
 
 // process is one controller manager. All its calls and events pass through it, so that the judge sees each write, and

@@ -18,10 +18,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"underlay/internal/testing/cloudtest"
+	"underlay/internal/testing/kubetest"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 	"underlay/test/explore/packet"
-	"underlay/test/kubetest"
 )
 
 // A history is a list of steps, one a line. The first one sets the world up. Words after the first are its arguments.

@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 
-	"underlay/test/nodes/tenant"
+	"underlay/test/internal/tenant"
 )
 
 // everyNodeAnswers: kube-proxy of any node leads to the pod, in its own name.

@@ -12,8 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"underlay/test/nodes/lab"
-	"underlay/test/omission"
+	"underlay/internal/testing/skip"
+	"underlay/test/internal/lab"
 )
 
 // annotation begins those of load balancers.
@@ -38,7 +38,7 @@ const balancerTime = 6 * time.Minute
 // says, NodePorts, kube-proxy, and security groups that let in what Neutron's API says.
 func TestLoadBalancer(t *testing.T) {
 	if !built.CanBalance() {
-		omission.Note(t, "openstack", "this OpenStack has no Octavia")
+		skip.Note(t, "openstack", "this OpenStack has no Octavia")
 		return
 	}
 	options := built.WithAmphorae()

@@ -12,7 +12,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"underlay/test/nodes/lab"
+	"underlay/test/internal/lab"
 )
 
 // TestDaemonSet runs the controller manager from manifests/daemonset with its

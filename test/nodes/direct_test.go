@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"underlay/test/dataplane/flannel"
-	"underlay/test/dataplane/kuberouter"
+	"underlay/test/internal/flannel"
+	"underlay/test/internal/kuberouter"
 )
 
 // TestDirectRouting has flannel route between the nodes without a tunnel, as Cilium and Calico can:

@@ -15,9 +15,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	kube "underlay/sandbox/kubernetes"
-	"underlay/test/dataplane/flannel"
-	"underlay/test/nodes/lab"
-	"underlay/test/nodes/machine"
+	"underlay/test/internal/flannel"
+	"underlay/test/internal/lab"
+	"underlay/test/internal/machine"
 )
 
 // TestMoveFromFlannel moves three nodes from flannel to routes by the commands of

@@ -15,8 +15,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/sandbox/pace"
-	"underlay/test/nodes/lab"
-	"underlay/test/nodes/tenant"
+	"underlay/test/internal/lab"
+	"underlay/test/internal/tenant"
 )
 
 // testLab is a lab within a test.

@@ -20,11 +20,11 @@ import (
 	"syscall"
 	"testing"
 
-	"underlay/test/dataplane/flannel"
-	"underlay/test/dataplane/kuberouter"
-	"underlay/test/nodes/lab"
-	"underlay/test/nodes/reexec"
-	"underlay/test/omission"
+	"underlay/internal/testing/skip"
+	"underlay/test/internal/flannel"
+	"underlay/test/internal/kuberouter"
+	"underlay/test/internal/lab"
+	"underlay/test/internal/reexec"
 )
 
 // built is what the tests run; TestMain fills it in. flannelImage is an archive.
@@ -65,8 +65,8 @@ func run(ctx context.Context, m *testing.M) int {
 // outside prepares what needs the network, has the tests run enclosed, and checks
 // that nothing of them stays on this computer.
 func outside(ctx context.Context) int {
-	if omission.Meant("nodes") {
-		fmt.Printf("left out: %s says so\n", omission.Variable)
+	if skip.Meant("nodes") {
+		fmt.Printf("left out: %s says so\n", skip.Variable)
 		return 0
 	}
 	lacks := lab.Lacks(ctx)
@@ -81,7 +81,7 @@ func outside(ctx context.Context) int {
 	}
 	if len(lacks) > 0 {
 		fmt.Printf("left out: this computer lacks %s\n", strings.Join(lacks, "; "))
-		if !omission.Allowed("nodes") {
+		if !skip.Allowed("nodes") {
 			return 1
 		}
 		return 0

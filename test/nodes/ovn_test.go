@@ -12,16 +12,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"underlay/test/nodes/lab"
-	"underlay/test/omission"
+	"underlay/internal/testing/skip"
+	"underlay/test/internal/lab"
 )
 
 // TestNodesOnOVN plugs the nodes into ports of a Neutron with ML2/OVN: its router has the
 // pods' routes, its port security and SNAT see their packets, and Octavia's provider ovn
 // leads to kube-proxy. Nothing between the nodes is ours.
 func TestNodesOnOVN(t *testing.T) {
-	if !built.OnOVN() || omission.Meant("ovn") {
-		omission.Note(t, "ovn", "nodes on OVN; `make test-ovn` starts an OpenStack for them")
+	if !built.OnOVN() || skip.Meant("ovn") {
+		skip.Note(t, "ovn", "nodes on OVN; `make test-ovn` starts an OpenStack for them")
 		return
 	}
 	options := built

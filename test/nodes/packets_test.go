@@ -15,9 +15,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"underlay/test/nodes/lab"
-	"underlay/test/nodes/machine"
-	"underlay/test/nodes/tenant"
+	"underlay/test/internal/lab"
+	"underlay/test/internal/machine"
+	"underlay/test/internal/tenant"
 )
 
 // wholePacket is the ICMP payload of the largest IPv4 packet that the nodes' network

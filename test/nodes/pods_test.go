@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"underlay/test/nodes/lab"
+	"underlay/test/internal/lab"
 )
 
 // deployWeb runs a pod on every node that answers who asked.

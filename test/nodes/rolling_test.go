@@ -13,9 +13,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"underlay/internal/testing/skip"
 	"underlay/pkg/loadbalancer/readiness"
-	"underlay/test/nodes/lab"
-	"underlay/test/omission"
+	"underlay/test/internal/lab"
 )
 
 const (
@@ -33,7 +33,7 @@ const (
 // while. The same without the gate loses some, so that the clients are known to notice.
 func TestRollingUpdate(t *testing.T) {
 	if !built.CanBalance() {
-		omission.Note(t, "openstack", "this OpenStack has no Octavia")
+		skip.Note(t, "openstack", "this OpenStack has no Octavia")
 		return
 	}
 	options := built.WithAmphorae()

@@ -17,12 +17,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"underlay/internal/testing/skip"
 	kube "underlay/sandbox/kubernetes"
-	"underlay/test/dataplane/flannel"
-	"underlay/test/dataplane/kuberouter"
-	"underlay/test/nodes/lab"
-	"underlay/test/omission"
-	"underlay/test/openstack/project"
+	"underlay/test/internal/flannel"
+	"underlay/test/internal/kuberouter"
+	"underlay/test/internal/lab"
+	"underlay/test/internal/project"
 )
 
 // atOnce is how many tests run at a time on the simulator: they mostly wait. On a real cloud they
@@ -50,7 +50,7 @@ func runChosen(ctx context.Context) (err error) {
 	}
 
 	limit := min(atOnce, len(tests))
-	if os.Getenv("UNDERLAY_OPENSTACK") != "" && !omission.Meant("openstack") {
+	if os.Getenv("UNDERLAY_OPENSTACK") != "" && !skip.Meant("openstack") {
 		limit = 1
 	}
 	var group errgroup.Group

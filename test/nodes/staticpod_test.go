@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"underlay/test/nodes/lab"
+	"underlay/test/internal/lab"
 )
 
 // TestStaticPod runs the controller manager as a static pod of the control-plane

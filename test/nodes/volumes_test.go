@@ -15,9 +15,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"underlay/test/nodes/lab"
-	"underlay/test/nodes/tenant"
-	"underlay/test/omission"
+	"underlay/internal/testing/skip"
+	"underlay/test/internal/lab"
+	"underlay/test/internal/tenant"
 )
 
 // volumeTime is more than a volume takes from the claim to the running pod on a busy machine.
@@ -31,7 +31,7 @@ var diskNodes = []string{"node-1", "node-2", "node-3", "node-4"}
 // are block devices of this computer, and each node sees its own by their links.
 func TestVolumes(t *testing.T) {
 	if !built.CanAttach() {
-		omission.Note(t, "openstack", "this OpenStack makes no block devices of volumes")
+		skip.Note(t, "openstack", "this OpenStack makes no block devices of volumes")
 		return
 	}
 	options := built

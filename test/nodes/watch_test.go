@@ -17,7 +17,7 @@ import (
 const watchLimit = 5
 
 // watch is a program in each pod that asks all other pods all the time
-// (test/nodes/probe).
+// (test/internal/probe).
 type watch struct {
 	w        *testLab
 	watchers map[string]*watcher // by pod

@@ -1,4 +1,4 @@
-# Written from internal/rights by a test of test/charts.
+# Written from internal/rights by a test of test/install/charts.
 cluster:
 - apiGroups:
   - ""

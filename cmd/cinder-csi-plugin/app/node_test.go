@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"underlay/internal/testing/disk"
 	"underlay/pkg/volumes/device"
-	"underlay/test/disk"
 )
 
 // testNode is a machine for the command: a sysfs, links, a kubelet's directory and a metadata

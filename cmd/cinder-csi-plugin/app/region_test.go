@@ -8,8 +8,8 @@ import (
 
 	spec "github.com/container-storage-interface/spec/lib/go/csi"
 
+	"underlay/internal/testing/cloudtest"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 func TestRegion_OfTheCSINodes(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 )
 
 // gateList has the names of all feature gates that any Kubernetes component has or had, one in each
-// line. test/manifests compares it with the Kubernetes version of the tests, and writes it with
+// line. test/install/manifests compares it with the Kubernetes version of the tests, and writes it with
 // -update.
 //
 //go:embed gates.txt

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"underlay/internal/testing/cloudtest"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 // The project's only servers are in the other region, and are not the cluster's.

@@ -20,9 +20,9 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/cloud-provider/service/helpers"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/loadbalancer"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/kubetest"
 )
 
 // living is a cluster of two nodes that lives in a tenant, with one Service.

@@ -6,9 +6,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/kubetest"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/kubetest"
 )
 
 // On a cluster of the user's own a Service of that name may be there. It is not the

@@ -12,11 +12,11 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/layer3/floatingips"
 
 	"underlay/internal/owner"
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 // client speaks to the cloud as the commands do, without a socket.

@@ -10,7 +10,7 @@ import (
 	"github.com/fatih/color"
 	v1 "k8s.io/api/core/v1"
 
-	"underlay/test/kubetest"
+	"underlay/internal/testing/kubetest"
 )
 
 // unruly has all that output must not have.

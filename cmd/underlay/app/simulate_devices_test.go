@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	cli "underlay/cmd/underlay/app"
+	"underlay/internal/testing/disk"
 	sandbox "underlay/sandbox/cluster"
-	"underlay/test/disk"
 )
 
 // text is what a program prints, as far as it has.

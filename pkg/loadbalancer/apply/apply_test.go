@@ -12,13 +12,13 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/step"
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 type steps = []step.Step

@@ -11,13 +11,13 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 const tag = "underlay_cluster_blue"

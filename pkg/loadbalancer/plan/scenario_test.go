@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"underlay/internal/owner"
+	"underlay/internal/testing/transcript"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
-	"underlay/test/dialogue"
 )
 
 // TestScenarios plays the dialogues in testdata:
@@ -29,7 +29,7 @@ import (
 //	> hand WHAT[, N]            one of the disturbances, to the N-th part
 //	> show                     what is there
 func TestScenarios(t *testing.T) {
-	dialogue.PlayAll(t, func() dialogue.Stage { return (&stage{cloud: newCloudModel(), intents: map[string]*intent{}}).answer })
+	transcript.PlayAll(t, func() transcript.Stage { return (&stage{cloud: newCloudModel(), intents: map[string]*intent{}}).answer })
 }
 
 // stage is a cloud and the Services in it.
@@ -79,7 +79,7 @@ func (s *stage) said(t *testing.T, w *intent, words []string) string {
 		}
 		return ""
 	case "plan":
-		return dialogue.Steps(steps)
+		return transcript.Steps(steps)
 	case "check":
 		return checked(plan.Check(desired, actual))
 	case "apply":

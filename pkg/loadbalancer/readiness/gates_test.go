@@ -22,9 +22,9 @@ import (
 	"k8s.io/client-go/tools/record"
 
 	"underlay/internal/telemetry"
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
-	"underlay/test/kubetest"
 )
 
 // cluster has Services in front of the pod "web-a", and what their load balancers have.

@@ -9,7 +9,7 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"underlay/test/kubetest"
+	"underlay/internal/testing/kubetest"
 )
 
 // gatedPod is one whose containers are ready.

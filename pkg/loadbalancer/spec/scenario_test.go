@@ -8,10 +8,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"underlay/internal/testing/transcript"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
-	"underlay/test/dialogue"
 )
 
 // TestScenarios plays the dialogues in testdata:
@@ -26,7 +26,7 @@ import (
 //	> made              the cloud makes what is wanted, as it is wanted now
 //	> status            what the Service shows once it is made
 func TestScenarios(t *testing.T) {
-	dialogue.PlayAll(t, func() dialogue.Stage {
+	transcript.PlayAll(t, func() transcript.Stage {
 		return (&stage{in: input(web()), version: tree.Version{Major: 2, Minor: 29}}).answer
 	})
 }

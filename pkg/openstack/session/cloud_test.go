@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"underlay/internal/testing/scripted"
 	"underlay/pkg/config"
-	"underlay/test/scripted"
 )
 
 // Secrets that the tests look for wherever text comes out.

@@ -13,12 +13,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"underlay/internal/cloud"
+	"underlay/internal/testing/scripted"
 	"underlay/pkg/config"
 	"underlay/pkg/openstack/session"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/controller"
-	"underlay/test/scripted"
 )
 
 var _ controller.Cloud = (*storage.Client)(nil)

@@ -14,11 +14,11 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"underlay/internal/cloud"
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/openstack/session"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 // testCloud is a cloud with one server, and a client of it.

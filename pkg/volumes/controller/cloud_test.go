@@ -23,12 +23,12 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/telemetry"
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/openstack/session"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/controller"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/cloudtest"
 )
 
 // TestMain keeps the log out of the way unless the tests run with -v.

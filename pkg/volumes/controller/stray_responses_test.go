@@ -10,8 +10,8 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/status"
 
+	"underlay/internal/testing/scripted"
 	"underlay/pkg/openstack/storage"
-	"underlay/test/scripted"
 )
 
 // strayResponse answers in the place of the services that match, and lets Keystone answer.

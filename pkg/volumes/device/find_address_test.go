@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"underlay/internal/testing/disk"
 	"underlay/pkg/volumes/device"
-	"underlay/test/disk"
 )
 
 func TestFindAt(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"underlay/internal/testing/disk"
 	"underlay/pkg/volumes/device"
-	"underlay/test/disk"
 )
 
 const volumeID = "0aeb2c4d-5e6f-4a1b-8c2d-3e4f5a6b7c8d"

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"underlay/internal/testing/disk"
 	"underlay/pkg/volumes/device"
-	"underlay/test/disk"
 )
 
 func command(t *testing.T, name string, args ...string) string {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"underlay/internal/testing/disk"
 	"underlay/pkg/volumes/device"
-	"underlay/test/disk"
 )
 
 // leavings are the most that a mkfs leaves on a device of which blkid names nothing: all

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"underlay/test/disk"
+	"underlay/internal/testing/disk"
 )
 
 // TestAnXFSIsMadeForOlderKernels: what a new mkfs.xfs turns on by itself, an older kernel

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"underlay/internal/testing/disk"
 	"underlay/pkg/volumes/metadata"
-	"underlay/test/disk"
 )
 
 const answer = `{"uuid": "server-1", "availability_zone": "az-1", "name": "worker", "devices": []}`

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"underlay/internal/testing/skip"
 	"underlay/pkg/volumes/metadata"
-	"underlay/test/omission"
 )
 
 // inOwnNetwork reports whether this is the test's run in a new network namespace, which has no way
@@ -26,7 +26,7 @@ func inOwnNetwork(t *testing.T) bool {
 		return true
 	}
 	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
-		omission.Note(t, "nodes", "a network namespace needs root and the program ip (on Debian: apt-get install iproute2)")
+		skip.Note(t, "nodes", "a network namespace needs root and the program ip (on Debian: apt-get install iproute2)")
 		return false
 	}
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")

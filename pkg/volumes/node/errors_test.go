@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"underlay/internal/testing/disk"
 	"underlay/pkg/volumes/block"
-	"underlay/test/disk"
 )
 
 // The kubelet repeats these calls forever, and shows their errors as events of the Pod.

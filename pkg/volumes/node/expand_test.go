@@ -10,8 +10,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"underlay/internal/testing/disk"
 	"underlay/pkg/volumes/node"
-	"underlay/test/disk"
 )
 
 // asSCSI gives the device a sysfs in which it learns its size only by a rescan.

@@ -18,11 +18,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"underlay/internal/testing/disk"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/device"
 	"underlay/pkg/volumes/metadata"
 	"underlay/pkg/volumes/node"
-	"underlay/test/disk"
 )
 
 const (

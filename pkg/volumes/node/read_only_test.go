@@ -11,7 +11,7 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/ktesting"
 
-	"underlay/test/disk"
+	"underlay/internal/testing/disk"
 )
 
 // unchanged fails the test if do changes a byte of the device.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/openstack/proxy"
+	"underlay/test/internal/proxy"
 )
 
 // accessRule is one call that an application credential may make.

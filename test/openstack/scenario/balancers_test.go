@@ -18,8 +18,8 @@ import (
 
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/openstack/api"
-	"underlay/test/world"
+	"underlay/test/internal/api"
+	"underlay/test/internal/testcluster"
 )
 
 // octaviaTime is more than real services on a busy machine take for a few changes.
@@ -58,7 +58,7 @@ func TestTheStoryOfBalancersOnTheSimulator(t *testing.T) {
 
 // balancerStory is a world whose calls for load balancers are counted.
 type balancerStory struct {
-	*world.World
+	*testcluster.World
 	on *tenant
 	// cluster is the identity that all has which the product makes.
 	cluster     string
@@ -173,10 +173,10 @@ const (
 
 func createBalancer(t *testing.T, s *balancerStory) {
 	s.Serve("web", map[string]string{
-		world.Annotation + "port.8080.protocol":                 "http",
-		world.Annotation + "port.8080.x-forwarded-for":          "true",
-		world.Annotation + "port.443.default-tls-container-ref": s.certificate,
-	}, world.TCP(80), world.UDP(53), world.TCP(8080), world.TCP(443))
+		testcluster.Annotation + "port.8080.protocol":                 "http",
+		testcluster.Annotation + "port.8080.x-forwarded-for":          "true",
+		testcluster.Annotation + "port.443.default-tls-container-ref": s.certificate,
+	}, testcluster.TCP(80), testcluster.UDP(53), testcluster.TCP(8080), testcluster.TCP(443))
 	address := s.Address("web")
 	s.becomes(t, "TCP 80, members 2, "+anywhere, "UDP 53, members 2, "+anywhere, "HTTP 8080, members 2, "+anywhere,
 		"TERMINATED_HTTPS 443, members 2, "+anywhere+", with a certificate")
@@ -204,7 +204,7 @@ func idleBalancer(t *testing.T, s *balancerStory) {
 
 func changePorts(t *testing.T, s *balancerStory) {
 	s.Edit("web", func(v *corev1.Service) {
-		v.Spec.Ports = append(slices.DeleteFunc(v.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == 53 }), world.TCP(81))
+		v.Spec.Ports = append(slices.DeleteFunc(v.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == 53 }), testcluster.TCP(81))
 	})
 	s.becomes(t, "TCP 80, members 2, "+anywhere, "TCP 81, members 2, "+anywhere, "HTTP 8080, members 2, "+anywhere,
 		"TERMINATED_HTTPS 443, members 2, "+anywhere+", with a certificate")
@@ -229,7 +229,7 @@ func joinBalancer(t *testing.T, s *balancerStory) {
 }
 
 func shareBalancer(t *testing.T, s *balancerStory) {
-	s.Serve("api", map[string]string{world.Annotation + "load-balancer-id": s.on.only(t).ID}, world.TCP(6443))
+	s.Serve("api", map[string]string{testcluster.Annotation + "load-balancer-id": s.on.only(t).ID}, testcluster.TCP(6443))
 	if got, want := s.Address("api"), s.Address("web"); got != want {
 		t.Errorf("address: got %s, want that of web, %s", got, want)
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/openstack/api"
-	"underlay/test/world"
+	"underlay/test/internal/api"
+	"underlay/test/internal/testcluster"
 )
 
 // sweep removes what a story of load balancers that ended early has left: floating IPs,
@@ -92,7 +92,7 @@ func TestAStoryThatEndsEarlyLeavesNothing(t *testing.T) {
 		on := newTenant(t, server.Client(), who)
 		on.conf = "\n[LoadBalancer]\nmanage-security-groups=true\n"
 		s := beginBalancers(t, on)
-		s.Serve("web", nil, world.TCP(80))
+		s.Serve("web", nil, testcluster.TCP(80))
 		s.Address("web")
 		during = inventory(t, client)
 	})

@@ -11,7 +11,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"underlay/test/world"
+	"underlay/test/internal/testcluster"
 )
 
 // joinFiveServices counts the calls for a node that joins five Services of two ports each. The number
@@ -19,7 +19,7 @@ import (
 func joinFiveServices(t *testing.T, s *balancerStory) {
 	const services, pools = 5, 10
 	for i := range services {
-		s.Serve(fmt.Sprint("web-", i), nil, world.TCP(80), world.TCP(443))
+		s.Serve(fmt.Sprint("web-", i), nil, testcluster.TCP(80), testcluster.TCP(443))
 	}
 	for i := range services {
 		s.Address(fmt.Sprint("web-", i))

@@ -16,7 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	sandbox "underlay/sandbox/cluster"
-	"underlay/test/world"
+	"underlay/test/internal/testcluster"
 )
 
 // tool is the command underlay, built by the first test that needs it.
@@ -70,7 +70,7 @@ type forecast struct {
 // planAndStatus: what somebody changes in the cloud shows in the plan, until it
 // has been repaired.
 func planAndStatus(t *testing.T, s *balancerStory) {
-	s.Serve("web", nil, world.TCP(80), world.TCP(443))
+	s.Serve("web", nil, testcluster.TCP(80), testcluster.TCP(443))
 	address := s.Address("web")
 	s.UntilEnsured("web", 1)
 	if f, code := s.plan(t); code != 0 || f.Changes != 0 {
@@ -144,7 +144,7 @@ func (s *balancerStory) explainsWeb(t *testing.T, address string) {
 
 // cleanUp: the cluster is gone, and its project can be emptied all the same.
 func cleanUp(t *testing.T, s *balancerStory) {
-	s.Serve("web", nil, world.TCP(80))
+	s.Serve("web", nil, testcluster.TCP(80))
 	s.Address("web")
 	for _, c := range s.Controllers() {
 		if c.Running() {

@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"underlay/test/world"
+	"underlay/test/internal/testcluster"
 )
 
 // managedGroups are the ids and rules of the groups that this cluster's Services
@@ -82,7 +82,7 @@ func (s *balancerStory) guards(t *testing.T, ports int, want ...string) {
 // followGroups: the group has a rule a NodePort and address family, and goes
 // with ports, nodes and the Service.
 func followGroups(t *testing.T, s *balancerStory) {
-	s.Serve("web", nil, world.TCP(80), world.UDP(53))
+	s.Serve("web", nil, testcluster.TCP(80), testcluster.UDP(53))
 	s.Address("web")
 	from := func(protocol string, index int) string {
 		return fmt.Sprintf("IPv4 %s %d from %s", protocol, s.Service("web").Spec.Ports[index].NodePort, nodesCIDR)

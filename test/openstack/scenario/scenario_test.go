@@ -14,12 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
-	"underlay/test/omission"
-	"underlay/test/openstack/api"
-	"underlay/test/openstack/project"
-	"underlay/test/world"
+	"underlay/test/internal/api"
+	"underlay/test/internal/project"
+	"underlay/test/internal/testcluster"
 )
 
 // realCloud is the environment variable with Keystone's v3 address, which make
@@ -35,7 +35,7 @@ const top = "../../.."
 func account(t *testing.T) (api.Account, bool) {
 	t.Helper()
 	url := os.Getenv(realCloud)
-	if url == "" || omission.Meant("openstack") {
+	if url == "" || skip.Meant("openstack") {
 		leftOut(t, "real services; `make openstack-up` starts them and says how to name them in "+realCloud)
 		return api.Account{}, false
 	}
@@ -52,9 +52,9 @@ func account(t *testing.T) (api.Account, bool) {
 
 // leftOut says what the real cloud cannot show. One that continuous integration has
 // can show everything.
-func leftOut(t omission.Test, what string) {
+func leftOut(t skip.Test, what string) {
 	t.Helper()
-	omission.Note(t, "openstack", what)
+	skip.Note(t, "openstack", what)
 }
 
 // folder is where programs are built: not bin/, where they could be replaced while
@@ -110,12 +110,12 @@ const (
 
 // newWorld is a cluster on the tenant's network, whose pods have addresses from
 // these ranges. The product runs with the periods of production.
-func newWorld(t *testing.T, on *tenant, pods ...netip.Prefix) *world.World {
+func newWorld(t *testing.T, on *tenant, pods ...netip.Prefix) *testcluster.World {
 	t.Helper()
 	opts, err := programs()
 	if err != nil {
 		t.Fatal(err)
 	}
 	opts.OpenStack, opts.NodeGrace, opts.Heartbeat, opts.ClusterCIDRs = on, graceOfNodes, heartbeat, pods
-	return world.New(t, top, opts)
+	return testcluster.New(t, top, opts)
 }

@@ -22,7 +22,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	kube "underlay/sandbox/kubernetes"
-	"underlay/test/world"
+	"underlay/test/internal/testcluster"
 )
 
 // issue writes a new certificate into a Secret, as cert-manager does.
@@ -130,7 +130,7 @@ func followSecrets(t *testing.T, s *balancerStory) {
 	s.ExpectRefusals()
 	s.issue(t, "web-tls")
 	s.issue(t, "api-tls")
-	s.Serve("web", map[string]string{world.Annotation + "port.443.tls-secrets": "web-tls,api-tls"}, world.TCP(80), world.TCP(443))
+	s.Serve("web", map[string]string{testcluster.Annotation + "port.443.tls-secrets": "web-tls,api-tls"}, testcluster.TCP(80), testcluster.TCP(443))
 	s.Address("web")
 	s.becomes(t, "TCP 80, members 2, "+anywhere)
 	for _, secret := range []string{"web-tls", "api-tls"} {

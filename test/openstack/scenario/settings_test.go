@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/openstack/api"
-	"underlay/test/world"
+	"underlay/test/internal/api"
+	"underlay/test/internal/testcluster"
 )
 
 // Of a cluster of both address families. No other cluster has its pods there:
@@ -112,13 +112,13 @@ func (on *tenant) security(t *testing.T) security {
 func settleTLS(t *testing.T, s *balancerStory) {
 	serving := "TERMINATED_HTTPS 443, members 2, " + anywhere + ", with a certificate"
 	s.Serve("web", map[string]string{
-		world.Annotation + "default-tls-container-ref": s.certificate,
-		world.Annotation + "tls-versions":              "TLSv1.2,TLSv1.3",
-		world.Annotation + "alpn-protocols":            "http/1.1,http/1.0",
-		world.Annotation + "hsts-max-age":              "31536000",
-		world.Annotation + "hsts-include-subdomains":   "true",
-		world.Annotation + "hsts-preload":              "true",
-	}, world.TCP(443))
+		testcluster.Annotation + "default-tls-container-ref": s.certificate,
+		testcluster.Annotation + "tls-versions":              "TLSv1.2,TLSv1.3",
+		testcluster.Annotation + "alpn-protocols":            "http/1.1,http/1.0",
+		testcluster.Annotation + "hsts-max-age":              "31536000",
+		testcluster.Annotation + "hsts-include-subdomains":   "true",
+		testcluster.Annotation + "hsts-preload":              "true",
+	}, testcluster.TCP(443))
 	s.Address("web")
 	s.becomes(t, serving)
 	want := security{Versions: []string{"TLSv1.2", "TLSv1.3"}, ALPN: []string{"http/1.1", "http/1.0"}, MaxAge: new(31536000), Subdomains: true, Preload: true}
@@ -127,9 +127,9 @@ func settleTLS(t *testing.T, s *balancerStory) {
 	}
 	s.UntilEnsured("web", 1)
 	s.Edit("web", func(v *corev1.Service) {
-		v.Annotations[world.Annotation+"tls-versions"] = "TLSv1.3"
-		v.Annotations[world.Annotation+"hsts-max-age"] = "600"
-		delete(v.Annotations, world.Annotation+"hsts-preload")
+		v.Annotations[testcluster.Annotation+"tls-versions"] = "TLSv1.3"
+		v.Annotations[testcluster.Annotation+"hsts-max-age"] = "600"
+		delete(v.Annotations, testcluster.Annotation+"hsts-preload")
 	})
 	want.Versions, want.MaxAge, want.Preload = []string{"TLSv1.3"}, new(600), false
 	s.Until(octaviaTime, "the listener has changed", func(context.Context) bool { return cmp.Equal(want, s.on.security(t)) })
@@ -138,8 +138,8 @@ func settleTLS(t *testing.T, s *balancerStory) {
 		t.Errorf("then nothing is to do: got exit code %d and %+v", code, f)
 	}
 	s.Edit("web", func(v *corev1.Service) {
-		delete(v.Annotations, world.Annotation+"hsts-max-age")
-		delete(v.Annotations, world.Annotation+"hsts-include-subdomains")
+		delete(v.Annotations, testcluster.Annotation+"hsts-max-age")
+		delete(v.Annotations, testcluster.Annotation+"hsts-include-subdomains")
 	})
 	s.Until(octaviaTime, "HSTS is off", func(context.Context) bool {
 		now := s.on.security(t)
@@ -154,7 +154,7 @@ func settleTLS(t *testing.T, s *balancerStory) {
 
 // bothOnOnePort as DNS has it.
 func bothOnOnePort(t *testing.T, s *balancerStory) {
-	s.Serve("dns", nil, world.TCP(53), world.UDP(53))
+	s.Serve("dns", nil, testcluster.TCP(53), testcluster.UDP(53))
 	s.Address("dns")
 	s.becomes(t, "TCP 53, members 2, "+anywhere, "UDP 53, members 2, "+anywhere)
 	s.Edit("dns", func(v *corev1.Service) { v.Spec.Ports = v.Spec.Ports[1:] })
@@ -169,7 +169,7 @@ func bothFamilies(t *testing.T, s *balancerStory) {
 		ObjectMeta: metav1.ObjectMeta{Name: "dual"},
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, IPFamilyPolicy: &dual, Selector: map[string]string{"app": "dual"},
-			Ports: []corev1.ServicePort{world.TCP(80)},
+			Ports: []corev1.ServicePort{testcluster.TCP(80)},
 		},
 	}, metav1.CreateOptions{})
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/openstack/api"
+	"underlay/test/internal/api"
 )
 
 // store is the CSI driver's client on the real services, and what it has made.

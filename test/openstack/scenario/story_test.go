@@ -12,9 +12,9 @@ import (
 
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/openstack/api"
-	"underlay/test/openstack/proxy"
-	"underlay/test/world"
+	"underlay/test/internal/api"
+	"underlay/test/internal/proxy"
+	"underlay/test/internal/testcluster"
 )
 
 // Nodes of the cold start on real services.
@@ -131,7 +131,7 @@ func tell(t *testing.T, on *tenant, nodes int, pace pace) {
 
 // story is a world whose calls are counted.
 type story struct {
-	*world.World
+	*testcluster.World
 	on    *tenant
 	nodes int
 	pace  pace

@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	sandbox "underlay/sandbox/cluster"
-	"underlay/test/world"
+	"underlay/test/internal/testcluster"
 )
 
 // layout makes on Octavia what kubernetes/cloud-provider-openstack makes for a
@@ -123,11 +123,11 @@ func takeOver(t *testing.T, s *balancerStory, annotated bool) {
 			}
 		}
 	}
-	s.Serve("peer", nil, world.TCP(80), world.TCP(443))
+	s.Serve("peer", nil, testcluster.TCP(80), testcluster.TCP(443))
 	id := s.layout(t, s.Service("peer"))
 	if annotated {
 		s.Edit("peer", func(v *corev1.Service) {
-			v.Annotations = map[string]string{world.Annotation + "load-balancer-id": id}
+			v.Annotations = map[string]string{testcluster.Annotation + "load-balancer-id": id}
 		})
 	}
 	before := s.on.parts(t, id)

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	sandbox "underlay/sandbox/cluster"
-	"underlay/test/openstack/api"
-	"underlay/test/openstack/proxy"
+	"underlay/test/internal/api"
+	"underlay/test/internal/proxy"
 )
 
 // tenant is a project's network, router and servers on an OpenStack. It looks at

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/openstack/api"
+	"underlay/test/internal/api"
 )
 
 // blocks is the type of Cinder in a catalog.

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"underlay/internal/testing/process"
+	simulator "underlay/sandbox/openstack"
+)
+
+// phase is what a part of the life of the cluster cost the controller manager.
+type phase struct {
+	Name string `json:"name"`
+	// Seconds is the time until the last work (see isWork).
+	Seconds float64 `json:"seconds"`
+	// CPU is the processor time of the process, in seconds; Memory and Peak are
+	// its resident memory in MiB, at the end and at most since its start. Own is
+	// the part of Memory that is no page of the binary.
+	CPU    float64 `json:"cpu_seconds"`
+	Memory float64 `json:"memory_mib"`
+	Own    float64 `json:"own_mib"`
+	Peak   float64 `json:"peak_mib"`
+	counts
+}
+
+// counts are all calls that the cloud has received in a phase, until it was quiet.
+type counts struct {
+	// Reads and Writes are for load balancers and what belongs to them, Polls
+	// those of the one waiter, Other for nodes, routes and tokens.
+	Reads  int `json:"reads"`
+	Writes int `json:"writes"`
+	Polls  int `json:"polls"`
+	Other  int `json:"other"`
+	// Refused are those of them that got the status 409.
+	Refused int `json:"refused"`
+	// Bytes is the length of all answers.
+	Bytes int `json:"bytes"`
+}
+
+// measure lives through a phase.
+func (w *cluster) measure(ctx context.Context, name string, run func(context.Context) error) (phase, error) {
+	w.say(name)
+	w.Cloud.ResetCalls()
+	before, err := process.Usage(w.ccm.PID())
+	if err != nil {
+		return phase{}, err
+	}
+	pid, began := w.ccm.PID(), time.Now()
+	var profiling sync.WaitGroup
+	defer profiling.Wait()
+	profiling.Go(func() { _ = w.profile(ctx, name, "profile", ".cpu") }) // a restart ends it
+	if err := run(ctx); err != nil {
+		return phase{}, err
+	}
+	if err := w.awaitQuiet(ctx, began); err != nil {
+		return phase{}, err
+	}
+	after, err := process.Usage(w.ccm.PID())
+	if err != nil {
+		return phase{}, err
+	}
+	if w.ccm.PID() != pid {
+		before = process.Use{}
+	}
+	calls := w.Cloud.Calls()
+	done := phase{
+		Name: name, Seconds: ended(calls, began).Seconds(),
+		CPU: after.CPU - before.CPU, Memory: after.Memory, Own: after.Own, Peak: after.Peak, counts: count(calls),
+	}
+	w.say(fmt.Sprintf("%.0f s, CPU %.1f s, %.0f MiB, %+v", done.Seconds, done.CPU, done.Memory, done.counts))
+	return done, w.profile(ctx, name, "heap", ".heap")
+}
+
+// profile keeps one of the controller's profiles, if profiles are asked for.
+func (w *cluster) profile(ctx context.Context, name, kind, suffix string) error {
+	if w.settings.profiles == "" {
+		return nil
+	}
+	if err := os.MkdirAll(w.settings.profiles, 0o755); err != nil {
+		return err
+	}
+	return w.page(ctx, "/debug/pprof/"+kind, strings.ReplaceAll(name, " ", "-")+suffix)
+}
+
+// ended is when the last work was asked for.
+func ended(calls []simulator.Call, began time.Time) time.Duration {
+	var last time.Duration
+	for _, call := range calls {
+		if isWork(call) {
+			last = max(last, call.At.Sub(began))
+		}
+	}
+	return last
+}
+
+// isWork reports whether a call is a write, a poll, or about one object of Octavia. None of these occurs at rest.
+func isWork(call simulator.Call) bool {
+	if call.Service == "load-balancer" && (isPoll(call) || strings.Contains(call.Pattern, "{")) {
+		return true
+	}
+	return call.Method != http.MethodGet && call.Service != "identity"
+}
+
+func isPoll(call simulator.Call) bool {
+	return strings.Contains(call.Path, "/loadbalancers") && call.Query.Has("fields")
+}
+
+// count tells the calls for load balancers from others.
+func count(calls []simulator.Call) counts {
+	var c counts
+	for _, call := range calls {
+		octavia := call.Service == "load-balancer"
+		c.Bytes += call.Bytes
+		if call.Status == http.StatusConflict {
+			c.Refused++
+		}
+		switch {
+		case octavia && isPoll(call):
+			c.Polls++
+		case !octavia && !strings.Contains(call.Path, "/floatingips") && !strings.Contains(call.Path, "/security-group"):
+			c.Other++
+		case call.Method == http.MethodGet:
+			c.Reads++
+		default:
+			c.Writes++
+		}
+	}
+	return c
+}
+
+// table is the phases as text for people.
+func table(phases []phase) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%-26s %8s %7s %6s %8s %8s %7s %7s %6s %6s %6s %8s\n",
+		"", "seconds", "CPU, s", "MiB", "its own", "peak MiB", "reads", "writes", "polls", "other", "409", "MB read")
+	for _, p := range phases {
+		fmt.Fprintf(&b, "%-26s %8.0f %7.2f %6.1f %8.1f %8.1f %7d %7d %6d %6d %6d %8.2f\n",
+			p.Name, p.Seconds, p.CPU, p.Memory, p.Own, p.Peak, p.Reads, p.Writes, p.Polls, p.Other, p.Refused, float64(p.Bytes)/1e6)
+	}
+	return b.String()
+}

@@ -1,0 +1,162 @@
+// Package release_test makes a release for this machine and uses it as its user does.
+package release_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"underlay/internal/ociarchive"
+	"underlay/internal/testing/debian"
+	"underlay/internal/testing/skip"
+	"underlay/test/internal/helm"
+)
+
+const version = "v0.1.0"
+
+// TestARelease goes the way of a user: checksums, archive, programs, completions, images.
+func TestARelease(t *testing.T) {
+	out, driver := makeRelease(t)
+	t.Run("its checksums verify", func(t *testing.T) {
+		if said := run(t, out, "sha256sum", "--check", "--strict", "SHA256SUMS"); strings.Count(said, ": OK") < 4 {
+			t.Errorf("got %s", said)
+		}
+	})
+	name := "underlay-" + version + "-linux-" + runtime.GOARCH
+	home := t.TempDir() // outside of the source tree
+	run(t, home, "tar", "-xzf", filepath.Join(out, name+".tar.gz"))
+	unpacked := filepath.Join(home, name)
+	for command, want := range map[string]string{
+		"./underlay --version": version, "./openstack-cloud-controller-manager --version": version, "./cinder-csi-plugin --help": "--endpoint",
+	} {
+		t.Run(command, func(t *testing.T) {
+			if said := run(t, unpacked, "bash", "-c", command); !strings.Contains(said, want) {
+				t.Errorf("got %s", said)
+			}
+		})
+	}
+	t.Run("bash completes", func(t *testing.T) {
+		// What bash calls for `underlay con` and Tab, with nothing else installed.
+		said := run(t, unpacked, "bash", "--norc", "-ec", `PATH=$PWD:$PATH; . completions/underlay.bash
+			_get_comp_words_by_ref() { cur=con prev=underlay words=(underlay con) cword=1; }
+			compopt() { :; }
+			COMP_WORDS=(underlay con) COMP_CWORD=1 COMP_TYPE=9
+			__start_underlay; echo "${COMPREPLY[@]}"`)
+		if !strings.Contains(said, "config") {
+			t.Errorf("got %q", said)
+		}
+	})
+	for _, shell := range []string{"zsh", "fish"} {
+		file := map[string]string{"zsh": "completions/_underlay", "fish": "completions/underlay.fish"}[shell]
+		t.Run(shell+" has completions", func(t *testing.T) {
+			if text := read(t, filepath.Join(unpacked, file)); !strings.Contains(text, "underlay") {
+				t.Errorf("got %q", text)
+			}
+			if _, err := exec.LookPath(shell); err == nil {
+				run(t, unpacked, shell, "-n", file)
+			}
+		})
+	}
+	t.Run("its images are well-formed", func(t *testing.T) {
+		images := []string{"openstack-cloud-controller-manager"}
+		if driver {
+			images = append(images, "cinder-csi-plugin")
+		}
+		for _, image := range images {
+			for _, suffix := range []string{"-image.tar", "-image-linux-" + runtime.GOARCH + ".tar"} {
+				checkImage(t, filepath.Join(out, image+"-"+version+suffix), "registry.test/team/"+image+":"+version)
+			}
+		}
+	})
+	t.Run("helm takes its charts", func(t *testing.T) {
+		for chart, image := range map[string]string{
+			"openstack-cloud-controller-manager": "openstack-cloud-controller-manager", "openstack-cinder-csi": "cinder-csi-plugin",
+		} {
+			archive := filepath.Join(out, chart+"-"+strings.TrimPrefix(version, "v")+".tgz")
+			// As Argo CD renders it, with the image that values for the other chart name.
+			old := "image: {repository: registry.k8s.io/provider-os/" + image + ", tag: v1.33.0}"
+			if image == "cinder-csi-plugin" {
+				old = "csi: {plugin: {" + old + "}}"
+			}
+			for _, values := range []string{"", old} {
+				manifest, err := helm.Template(t, helm.Release{Name: "released", Namespace: "kube-system", Chart: archive, Values: values}, "--api-versions=apps/v1/DaemonSet")
+				if want := `image: "registry.test/team/` + image + ":" + version + `"`; err != nil || !strings.Contains(manifest, want) {
+					t.Errorf("%s with %q lacks %s: %v", chart, values, want, err)
+				}
+			}
+		}
+	})
+	t.Run("its notes are those of the version", func(t *testing.T) {
+		if notes := read(t, filepath.Join(out, "RELEASE_NOTES.md")); !strings.HasPrefix(notes, "# Underlay "+version+"\n") || strings.Contains(notes, "## [") {
+			t.Errorf("got %q", notes)
+		}
+	})
+}
+
+// makeRelease makes the release; driver reports whether it has the driver's image, for which
+// the machine needs Debian's tools and the filesystems' programs.
+func makeRelease(t *testing.T) (out string, driver bool) {
+	t.Helper()
+	out = t.TempDir()
+	sources := filepath.Join(t.TempDir(), "sources.list")
+	text, err := repository(t)
+	if err != nil {
+		skip.Note(t, "disks", err.Error())
+	}
+	if err := os.WriteFile(sources, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	flags := "-trimpath=false -platforms linux/" + runtime.GOARCH + " -out " + out + " -sources " + sources
+	cmd := exec.CommandContext(t.Context(), "make", "release", "VERSION="+version, "REGISTRY=registry.test/team", "RELEASE_FLAGS="+flags)
+	cmd.Dir = "../../.."
+	// The caller may be a make with settings of its own, and test with cgo.
+	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MAKEOVERRIDES=", "CGO_ENABLED=0")
+	said, failed := cmd.CombinedOutput()
+	if (failed != nil) != (err != nil) {
+		t.Fatalf("make release: %v\n%s", failed, said)
+	}
+	return out, err == nil
+}
+
+// repository has this machine's programs in place of Debian's packages.
+func repository(t *testing.T) (string, error) {
+	t.Helper()
+	if _, err := exec.LookPath("dpkg-deb"); err != nil {
+		return "", err
+	}
+	machine, err := ociarchive.Driver("machine", "/dev/null")
+	if err != nil {
+		return "", err
+	}
+	files := map[string][]byte{}
+	for _, file := range machine.Files {
+		files[file.Path] = []byte(read(t, file.Source))
+	}
+	return debian.Repository(t, map[string]map[string][]byte{
+		"base-files": nil, "ca-certificates": {"usr/share/ca-certificates/mozilla/1.crt": []byte("certificate")},
+		"e2fsprogs": files, "btrfs-progs": nil, "mount": nil, "util-linux": nil, "xfsprogs": nil,
+	}), nil
+}
+
+func run(t *testing.T, dir, name string, args ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), name, args...)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", name, err, out)
+	}
+	return string(out)
+}
+
+func read(t *testing.T, name string) string {
+	t.Helper()
+	content, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}

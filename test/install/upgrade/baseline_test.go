@@ -1,0 +1,64 @@
+// Package upgrade holds this build to the releases: what the first has documented is still there,
+// and a cluster that one of them has served is taken over, and given back, without a change of its traffic.
+package upgrade_test
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// baseline is the commit that was released first. What it can, clusters rely on.
+const baseline = "27f3a706c8c8551901e902d9b2ec67e0f82477d8"
+
+// second is the commit that was released next.
+const second = "0ab5aaf6fcd189ee4ea79a536b37705d757d9a8a"
+
+// archive reads files of a release, or folders with all that is in them, out of the repository's history.
+func archive(t *testing.T, commit string, paths ...string) *tar.Reader {
+	t.Helper()
+	git := exec.CommandContext(t.Context(), "git", append([]string{"-C", "../../..", "archive", "--format=tar", commit}, paths...)...)
+	var said bytes.Buffer
+	git.Stderr = &said
+	out, err := git.Output()
+	if err != nil {
+		t.Fatalf("A release, commit %.7s, cannot be read from the history of this repository (%v): %s\n"+
+			"These tests compare with it. In a shallow clone, run: git fetch --unshallow\n"+
+			"In an unpacked archive there is no history: clone the repository instead.", commit, err, strings.TrimSpace(said.String()))
+	}
+	return tar.NewReader(bytes.NewReader(out))
+}
+
+// released writes files of a release below a folder.
+func released(t *testing.T, commit, into string, paths ...string) {
+	t.Helper()
+	files := archive(t, commit, paths...)
+	for {
+		header, err := files.Next()
+		if errors.Is(err, io.EOF) {
+			return
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		path := filepath.Join(into, filepath.FromSlash(header.Name))
+		switch header.Typeflag {
+		case tar.TypeDir:
+			err = os.MkdirAll(path, 0o755)
+		case tar.TypeReg:
+			var content []byte
+			if content, err = io.ReadAll(files); err == nil {
+				err = errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, content, header.FileInfo().Mode().Perm()))
+			}
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package upgrade_test
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	sandbox "underlay/sandbox/cluster"
+)
+
+// build is one set of the three programs, by the folder that they are in, and the manifests beside it. commit
+// is "" for this build.
+type build struct{ programs, tree, commit string }
+
+func (b build) program(name string) string { return filepath.Join(b.programs, name) }
+
+// builds are a release and one program of this build.
+func builds(t *testing.T, commit, name string) (old, current build) {
+	t.Helper()
+	old = oldBuild(t, commit)
+	current = build{programs: filepath.Join(t.TempDir(), "bin"), tree: filepath.Join("..", "..", "..")}
+	if _, err := sandbox.BuildCommand(t.Context(), current.programs, name); err != nil {
+		t.Fatal(err)
+	}
+	return old, current
+}
+
+// compiling lets tests that run in parallel build a release once.
+var compiling sync.Mutex
+
+// oldBuild is a release, which is built once and kept, as Kubernetes is.
+func oldBuild(t *testing.T, commit string) build {
+	t.Helper()
+	old := build{tree: t.TempDir(), commit: commit}
+	released(t, commit, old.tree)
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		t.Fatal(err)
+	}
+	old.programs = filepath.Join(cache, "underlay", "released-"+commit[:7])
+	compiling.Lock()
+	defer compiling.Unlock()
+	if _, err := os.Stat(old.programs); err != nil {
+		compile(t, old.tree, old.programs)
+	}
+	return old
+}
+
+// compile builds the programs of a source tree. Their folder is there whole or not at all.
+func compile(t *testing.T, tree, into string) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(into), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	made, err := os.MkdirTemp(filepath.Dir(into), ".build-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = os.RemoveAll(made) }() // gone, when all went well
+	compiler := exec.CommandContext(context.WithoutCancel(t.Context()), "go", "build", "-o", made+string(filepath.Separator), "./cmd/...")
+	compiler.Dir, compiler.Env = tree, append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	if out, err := compiler.CombinedOutput(); err != nil {
+		t.Fatalf("build %s: %v\n%s", tree, err, out)
+	}
+	if err := os.Rename(made, into); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,186 @@
+package upgrade_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// pages are those of docs/reference that list names which users write down or programs read, with the
+// number of names that the baseline has at least. Where sections is true, a name counts within its section.
+// hack/docs holds the pages of this build to its code.
+var pages = []struct {
+	file     string
+	sections bool
+	least    int
+}{
+	{"annotations.md", false, 50},
+	{"cloud-conf.md", true, 100},
+	{"commands.md", true, 40},
+	{"csi-flags.md", false, 15},
+	{"events.md", true, 25},
+	{"flags.md", false, 60},
+	{"metrics.md", false, 25},
+	{"volume-parameters.md", true, 15},
+}
+
+// fixed are the columns in which a word of code may be neither taken away nor added; in others, but for prose,
+// none may be taken away.
+var (
+	fixed = []string{"Default", "Type", "Labels"}
+	prose = []string{"Meaning", "What a value calls for", "What it does", "Why"}
+)
+
+// corrected are results of the first release that were wrong.
+var corrected = []string{
+	// The claim is gone before its volume is deleted, so the event was never recorded.
+	"VolumeNotDeleted: Severity was `Warning, on the PersistentVolumeClaim` and is `Warning, on the PersistentVolume`",
+	// Octavia is never done at once.
+	"underlay simulate --load-balancer-create: Default was `0s` and is `500ms`",
+	"underlay simulate --load-balancer-update: Default was `0s` and is `100ms`",
+}
+
+// TestAllThatTheFirstReleaseDocumentsIsStillThere: each flag, key, annotation, parameter, event and metric, with
+// its default, type and labels, and the values that it takes.
+func TestAllThatTheFirstReleaseDocumentsIsStillThere(t *testing.T) {
+	old := t.TempDir()
+	released(t, baseline, old, "docs/reference")
+	for _, page := range pages {
+		t.Run(page.file, func(t *testing.T) {
+			was := names(read(t, filepath.Join(old, "docs", "reference", page.file)), page.sections)
+			is := names(read(t, filepath.Join("..", "..", "..", "docs", "reference", page.file)), page.sections)
+			if len(was) < page.least {
+				t.Errorf("the page of the first release has only %d names, want %d: it is not understood", len(was), page.least)
+			}
+			for _, broken := range missing(was, is) {
+				if !slices.Contains(corrected, broken) {
+					t.Error(broken)
+				}
+			}
+		})
+	}
+}
+
+func TestWhatIsMissingIsFound(t *testing.T) {
+	const page = "## [A]\n\n| Key | Value | Default | Meaning |\n|---|---|---|---|\n| `one` | one of `x`, `y` | `x` | A \\| b. |\n\n## Event\n\nWarning, on the Node.\n"
+	for name, test := range map[string]struct {
+		from, to string
+		want     int
+	}{
+		"the same":               {"", "", 0},
+		"another meaning":        {"A \\| b.", "C.", 0},
+		"one more value":         {"`y`", "`y`, `z`", 0},
+		"one value less":         {", `y`", "", 1},
+		"another default":        {"| `x` |", "| `y` |", 1},
+		"another name":           {"`one`", "`two`", 1},
+		"another section":        {"[A]", "[B]", 2},
+		"another event":          {"## Event", "## Other", 1},
+		"another kind of object": {"the Node", "the Service", 1},
+	} {
+		got := missing(names(page, true), names(strings.Replace(page, test.from, test.to, 1), true))
+		if len(got) != test.want {
+			t.Errorf("%s: got %q, want %d", name, got, test.want)
+		}
+	}
+}
+
+// says is what a page says of a name, by column.
+type says map[string]string
+
+var (
+	code     = regexp.MustCompile("`([^`]+)`")
+	heading  = regexp.MustCompile(`^## (underlay .+|\[.+\]|[A-Z]\w+)$`)
+	severity = regexp.MustCompile(`^(Normal|Warning), on the \w+`)
+	border   = regexp.MustCompile(`(?:^|[^\\])\|`)
+)
+
+// names are those that a reference page has: the first cell of each row of its tables, and headings that are names.
+func names(page string, sections bool) map[string]says {
+	found := map[string]says{}
+	section := ""
+	var columns []string
+	for line := range strings.Lines(page) {
+		line = strings.TrimSpace(line)
+		switch {
+		case strings.HasPrefix(line, "## "):
+			section = ""
+			if match := heading.FindStringSubmatch(line); match != nil && sections {
+				section = match[1]
+				found[section] = says{}
+			}
+		case severity.MatchString(line) && found[section] != nil:
+			found[section]["Severity"] = "`" + severity.FindString(line) + "`"
+		case !strings.HasPrefix(line, "|"):
+			columns = nil
+		case columns == nil:
+			columns = cells(line)
+		case !strings.HasPrefix(line, "|---"):
+			row := cells(line)
+			about, within := says{}, section
+			if columns[0] == "Section" { // of keys without effect
+				within, row, about["Key"] = strings.Trim(row[0], "`"), row[1:], row[1]
+			} else {
+				for i, column := range columns[1:] {
+					about[column] = row[i+1]
+				}
+			}
+			for _, name := range words(row[0]) {
+				found[strings.TrimSpace(within+" "+name)] = about
+			}
+		}
+	}
+	return found
+}
+
+func cells(row string) []string {
+	row = border.ReplaceAllStringFunc(row, func(match string) string { return strings.TrimSuffix(match, "|") + "\x00" })
+	all := strings.Split(strings.Trim(row, "\x00"), "\x00")
+	for i := range all {
+		all[i] = strings.TrimSpace(all[i])
+	}
+	return all
+}
+
+func words(text string) []string {
+	var all []string
+	for _, match := range code.FindAllStringSubmatch(text, -1) {
+		all = append(all, match[1])
+	}
+	return all
+}
+
+// missing says what is no longer there, or is no longer the same.
+func missing(was, is map[string]says) []string {
+	var all []string
+	for name, before := range was {
+		now, found := is[name]
+		if !found {
+			all = append(all, name+" is gone")
+			continue
+		}
+		for column, text := range before {
+			if slices.Contains(prose, column) {
+				continue
+			}
+			old, current := words(text), words(now[column])
+			lost := slices.ContainsFunc(old, func(word string) bool { return !slices.Contains(current, word) })
+			if lost || slices.Contains(fixed, column) && len(old) != len(current) {
+				all = append(all, name+": "+column+" was "+text+" and is "+now[column])
+			}
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}

@@ -1,0 +1,155 @@
+package upgrade_test
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/testing/kubetest"
+	sandbox "underlay/sandbox/cluster"
+	simulator "underlay/sandbox/openstack"
+	shared "underlay/test/internal/testcluster"
+)
+
+// TestAClusterIsTakenOverAndGivenBack: this build goes on with what a release has made, and that
+// release with what this build has, without a write where nothing has changed.
+func TestAClusterIsTakenOverAndGivenBack(t *testing.T) {
+	t.Parallel()
+	for _, commit := range []string{baseline, second} {
+		t.Run(commit[:7], func(t *testing.T) {
+			t.Parallel()
+			takeOverAndGiveBack(t, commit)
+		})
+	}
+}
+
+func takeOverAndGiveBack(t *testing.T, commit string) {
+	old, current := builds(t, commit, sandbox.ControllerName)
+	w := open(t, old, "manage-security-groups=true")
+	w.lead(old)
+	w.JoinAll(1, 2)
+	w.Settled(time.Minute)
+	w.Untainted("node-1", "node-2")
+	if commit != baseline {
+		w.serveSecret("secret")
+	}
+	kept := w.serveAll()
+
+	w.unchanged("the release hands over", func() { w.takeOver(current) })
+	for _, command := range []string{"status", "plan", "cleanup"} {
+		args := []string{command, "--output=json", "--cloud-config", w.CloudConfPath()}
+		if command != "cleanup" {
+			args = append(args, "--kubeconfig", w.Kubeconfig())
+		}
+		sameAnswers(t, old, args...)
+	}
+	w.Apply(filepath.Join(current.tree, "manifests", "rbac"))
+	w.change("node-3", "once", kept)
+	w.unchanged("this build hands back", func() { w.takeOver(old) })
+	w.Apply(filepath.Join(old.tree, "manifests", "rbac"))
+	w.change("node-4", "last", kept)
+
+	w.forgetAll()
+	if left := w.Cloud.LoadBalancers(); len(left) > 0 {
+		t.Errorf("left load balancers: %+v", left)
+	}
+	for _, ip := range w.Cloud.FloatingIPs() {
+		if ip.Address != kept["kept"] && ip.Address != kept["once"] {
+			t.Errorf("left floating IP %+v", ip)
+		}
+	}
+}
+
+// serveAll makes a Service of each kind, and gives their addresses. That of once is kept without its Service.
+func (w *cluster) serveAll() map[string]string {
+	w.t.Helper()
+	with := func(pairs ...string) map[string]string {
+		all := map[string]string{}
+		for i := 0; i < len(pairs); i += 2 {
+			all[shared.Annotation+pairs[i]] = pairs[i+1]
+		}
+		return all
+	}
+	certificate := simulator.Endpoint + w.Cloud.AddSecret("web", []byte{0x30, 0x05, 0x02, 0x01, 0x03, 0x30, 0x00}) // as PKCS #12 begins
+	w.Serve("web", nil, shared.TCP(80), shared.UDP(53))
+	w.Serve("internal", map[string]string{internal: "true"}, shared.TCP(80))
+	w.Serve("tls", with("default-tls-container-ref", certificate), shared.TCP(443))
+	w.Serve("kept", with("keep-floatingip", "true"), shared.TCP(80))
+	w.Serve("once", with("keep-floatingip", "true"), shared.TCP(80))
+	w.Serve("proxy", with("proxy-protocol", "true", "enable-health-monitor", "true", "timeout-client-data", "70000"), shared.TCP(80))
+	w.serveWith("ranges", nil, func(s *corev1.ServiceSpec) {
+		s.LoadBalancerSourceRanges, s.SessionAffinity = []string{"198.51.100.0/24", "192.0.2.7/32"}, corev1.ServiceAffinityClientIP
+	})
+	w.serveWith("local", with("proxy-protocol", "v2"), func(s *corev1.ServiceSpec) { s.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal })
+	addresses := map[string]string{}
+	for _, name := range w.services() {
+		addresses[name] = w.Address(name)
+	}
+	w.Serve("shared", with("load-balancer-id", w.Service("web").Annotations[shared.Annotation+"load-balancer-id"]), shared.TCP(8080))
+	addresses["shared"] = w.Address("shared")
+	w.Forget("once")
+	return addresses
+}
+
+const internal = "service.beta.kubernetes.io/openstack-internal-load-balancer"
+
+// serveWith creates a Service with the port 80 and more in its spec.
+func (w *cluster) serveWith(name string, annotations map[string]string, change func(*corev1.ServiceSpec)) {
+	w.t.Helper()
+	s := &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: annotations},
+		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{shared.TCP(80)}},
+	}
+	change(&s.Spec)
+	kubetest.Create(w.t, w.Client.CoreV1().Services(metav1.NamespaceDefault), s)
+}
+
+// serveSecret creates a Service whose certificate is in a Secret, which the controller manager may read.
+func (w *cluster) serveSecret(name string) {
+	w.t.Helper()
+	w.TLSSecret(name)
+	meta := metav1.ObjectMeta{Name: name}
+	kubetest.Create(w.t, w.Client.RbacV1().Roles(metav1.NamespaceDefault), &rbacv1.Role{ObjectMeta: meta, Rules: []rbacv1.PolicyRule{
+		{APIGroups: []string{""}, Resources: []string{"secrets"}, ResourceNames: []string{name}, Verbs: []string{"get", "list", "watch"}},
+	}})
+	kubetest.Create(w.t, w.Client.RbacV1().RoleBindings(metav1.NamespaceDefault), &rbacv1.RoleBinding{
+		ObjectMeta: meta, RoleRef: rbacv1.RoleRef{Kind: "Role", Name: name},
+		Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: metav1.NamespaceSystem, Name: "cloud-controller-manager"}},
+	})
+	w.Serve(name, map[string]string{shared.Annotation + "tls-secrets": name}, shared.TCP(443))
+}
+
+// unchanged holds what a change of builds does to nothing.
+func (w *cluster) unchanged(what string, change func()) {
+	w.t.Helper()
+	w.calm()
+	before := w.look()
+	change()
+	if writes := w.writes(); len(writes) > 0 {
+		w.t.Errorf("%s: it wrote %q", what, writes)
+	}
+	if diff := cmp.Diff(before, w.look()); diff != "" {
+		w.t.Errorf("%s: it changed (-before +after):\n%s", what, diff)
+	}
+}
+
+// change has the build that leads serve one more node and Service. A Service whose name had an address gets that.
+func (w *cluster) change(node, service string, kept map[string]string) {
+	w.t.Helper()
+	if _, err := w.Join(w.t.Context(), node); err != nil {
+		w.t.Fatal(err)
+	}
+	w.Serve(service, nil, shared.TCP(80))
+	w.Settled(time.Minute)
+	w.Address(service)
+	for _, name := range w.services() {
+		if want := kept[name]; want != "" && w.Address(name) != want {
+			w.t.Errorf("%s has the address %s instead of %s", name, w.Address(name), want)
+		}
+	}
+}

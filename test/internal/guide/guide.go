@@ -1,0 +1,53 @@
+// Package guide reads the code blocks of the pages in docs/how-to, so that tests run what users copy. Its own tests run
+// the steps that concern a node.
+package guide
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// Root is the top of the source tree, from a package directly below test.
+const Root = "../../.."
+
+// Blocks returns the code blocks between a heading of a page and the next heading, each as its commands: lines without
+// indentation, with continued lines joined. It ends the test if there is none.
+func Blocks(t testing.TB, page, heading string) [][]string {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(Root, "docs/how-to", page))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var blocks [][]string
+	inSection, inBlock := false, false
+	for line := range strings.Lines(strings.ReplaceAll(string(content), "\\\n", "")) {
+		switch text := strings.TrimSpace(line); {
+		case strings.HasPrefix(text, "```"):
+			if inBlock = !inBlock; inBlock && inSection {
+				blocks = append(blocks, nil)
+			}
+		case inBlock && inSection:
+			blocks[len(blocks)-1] = append(blocks[len(blocks)-1], text)
+		case !inBlock && strings.HasPrefix(line, "#"):
+			inSection = strings.TrimLeft(text, "# ") == heading
+		}
+	}
+	if len(blocks) == 0 {
+		t.Fatalf("%s has no code under %q", page, heading)
+	}
+	return blocks
+}
+
+// Block returns the first of Blocks that contains a text.
+func Block(t testing.TB, page, heading, containing string) string {
+	t.Helper()
+	for _, block := range Blocks(t, page, heading) {
+		if text := strings.Join(block, "\n") + "\n"; strings.Contains(text, containing) {
+			return text
+		}
+	}
+	t.Fatalf("%s has no code with %q under %q", page, containing, heading)
+	return ""
+}

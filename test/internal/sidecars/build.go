@@ -1,0 +1,50 @@
+// Package sidecars is what Kubernetes has beside a CSI driver: the provisioner, the
+// attacher, the resizer, the snapshotter and the snapshot controller, built from
+// their source, as images under the names by which manifests ask for them.
+package sidecars
+
+import (
+	_ "embed" // the build module
+
+	"underlay/test/internal/pinned"
+)
+
+var (
+	//go:embed build/sidecars.mod
+	sidecarsMod []byte
+	//go:embed build/sidecars.sum
+	sidecarsSum []byte
+	//go:embed build/provisioner.mod
+	provisionerMod []byte
+	//go:embed build/provisioner.sum
+	provisionerSum []byte
+)
+
+// Names are those of the programs, which their images have as well.
+var Names = []string{"csi-provisioner", "csi-attacher", "csi-resizer", "csi-snapshotter", SnapshotController}
+
+// SnapshotController is the one that a cluster has once, for all drivers.
+const SnapshotController = "snapshot-controller"
+
+var (
+	sidecars    = pinned.Module{Name: "csi-sidecars", Mod: sidecarsMod, Sum: sidecarsSum}
+	provisioner = pinned.Module{Name: "csi-provisioner", Mod: provisionerMod, Sum: provisionerSum}
+)
+
+// sources has for each of Names the module that pins it, and the one with the package cmd/NAME.
+var sources = map[string]struct {
+	pinned.Module
+	upstream string
+}{
+	"csi-provisioner":  {provisioner, "github.com/kubernetes-csi/external-provisioner/v6"},
+	"csi-attacher":     {sidecars, "github.com/kubernetes-csi/external-attacher/v4"},
+	"csi-resizer":      {sidecars, "github.com/kubernetes-csi/external-resizer/v2"},
+	"csi-snapshotter":  {sidecars, snapshotterModule},
+	SnapshotController: {sidecars, snapshotterModule},
+}
+
+// Modules with the manifests of the snapshot controller.
+const (
+	snapshotterModule = "github.com/kubernetes-csi/external-snapshotter/v8"
+	clientModule      = "github.com/kubernetes-csi/external-snapshotter/client/v8"
+)

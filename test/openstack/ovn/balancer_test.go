@@ -1,0 +1,292 @@
+package ovn_test
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	sandbox "underlay/sandbox/cluster"
+	"underlay/test/internal/tenant"
+	"underlay/test/internal/testcluster"
+)
+
+// balancerTime is more than Octavia takes for a few changes on a busy machine.
+const balancerTime = 5 * time.Minute
+
+// answer has nodes answer at the NodePorts of a Service, as kube-proxy has them do it
+// for a Service with a pod on each of these nodes.
+func (s *story) answer(service string, nodes ...string) {
+	for _, name := range nodes {
+		for _, port := range s.Service(service).Spec.Ports {
+			s.stops[name] = append(s.stops[name], s.nodes[name].serve(s.whole, port.NodePort))
+		}
+	}
+}
+
+// silence ends what answer began on a node.
+func (s *story) silence(name string) {
+	for _, stop := range s.stops[name] {
+		stop()
+	}
+	delete(s.stops, name)
+}
+
+// served waits until exactly these nodes serve a client outside, and see its address.
+// Twenty connections reach each of three nodes, but once in a thousand times.
+func (s *story) served(t *testing.T, network string, from netip.Addr, to string, nodes ...string) {
+	t.Helper()
+	var want []string
+	for _, name := range nodes {
+		want = append(want, from.String()+" asked "+name)
+	}
+	slices.Sort(want)
+	var got []string
+	for until := time.Now().Add(balancerTime); time.Now().Before(until); time.Sleep(200 * time.Millisecond) {
+		seen := map[string]bool{}
+		for range 20 {
+			answer, err := s.away.ask(network, from, to)
+			if err != nil {
+				answer = err.Error()
+			}
+			seen[answer] = true
+			if err != nil {
+				break
+			}
+		}
+		if got = slices.Sorted(maps.Keys(seen)); slices.Equal(got, want) {
+			return
+		}
+	}
+	t.Fatalf("%s %s after %s (-want +got):\n%s", network, to, balancerTime, cmp.Diff(want, got))
+}
+
+func throughFloatingIP(t *testing.T, s *story) {
+	begun := time.Now()
+	s.Serve("web", nil, testcluster.TCP(80), testcluster.UDP(53))
+	s.answer("web", "node-1", "node-2", "node-3")
+	address := s.Address("web")
+	t.Logf("the Service has its address after %.0f s", time.Since(begun).Seconds())
+	s.served(t, "tcp", outsideAddress, address+":80", "node-1", "node-2", "node-3")
+	s.served(t, "udp", outsideAddress, address+":53", "node-1", "node-2", "node-3")
+	t.Logf("and all nodes answer after %.0f s", time.Since(begun).Seconds())
+}
+
+// elsewhere is an address behind the router's gateway.
+var elsewhere = netip.MustParseAddr("198.51.100.9")
+
+func sourceRanges(t *testing.T, s *story) {
+	s.away.ip(t, "addr replace "+elsewhere.String()+"/32 dev lo")
+	address := s.Address("web")
+	s.Edit("web", func(v *corev1.Service) { v.Spec.LoadBalancerSourceRanges = []string{"198.51.100.0/24"} })
+	becomes(t, balancerTime, "", func() (string, error) { return s.away.ask("tcp", outsideAddress, address+":80") })
+	s.served(t, "tcp", elsewhere, address+":80", "node-1", "node-2", "node-3")
+	s.Edit("web", func(v *corev1.Service) { v.Spec.LoadBalancerSourceRanges = nil })
+	s.served(t, "tcp", outsideAddress, address+":80", "node-1", "node-2", "node-3")
+}
+
+// localPolicy: OVN cannot ask kube-proxy where a pod is. It tries the NodePorts, which
+// nodes without a pod do not answer.
+func localPolicy(t *testing.T, s *story) {
+	s.Serve("local", map[string]string{testcluster.Annotation + "enable-health-monitor": "true"}, testcluster.TCP(80), testcluster.UDP(53))
+	s.Edit("local", func(v *corev1.Service) { v.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal })
+	address := s.Address("local")
+	s.answer("local", "node-1")
+	s.served(t, "tcp", outsideAddress, address+":80", "node-1")
+	s.served(t, "udp", outsideAddress, address+":53", "node-1")
+	s.silence("node-1")
+	s.answer("local", "node-2")
+	s.served(t, "tcp", outsideAddress, address+":80", "node-2")
+	s.served(t, "udp", outsideAddress, address+":53", "node-2")
+	s.Forget("local")
+}
+
+// listenerDrift: nobody touches the Service, and its other port serves on.
+func listenerDrift(t *testing.T, s *story) {
+	address := s.Address("web")
+	web := s.onlyBalancer(t)
+	at := slices.IndexFunc(web.Listeners, func(l tenant.Listener) bool { return l.Protocol == "UDP" })
+	if at < 0 {
+		t.Fatalf("got listeners %+v, want one for UDP", web.Listeners)
+	}
+	watched, stop := context.WithCancel(t.Context())
+	lost := make(chan []string, 1)
+	go func() { lost <- s.watch(watched, address+":80") }()
+	if err := s.cloud.DeleteListener(t.Context(), web.Listeners[at].ID); err != nil {
+		t.Fatal(err)
+	}
+	becomes(t, soon, "", func() (string, error) { return s.away.ask("udp", outsideAddress, address+":53") })
+	begun := time.Now()
+	s.served(t, "udp", outsideAddress, address+":53", "node-1", "node-2", "node-3")
+	t.Logf("UDP is back after %.0f s", time.Since(begun).Seconds())
+	stop()
+	if failed := <-lost; len(failed) > 0 {
+		t.Errorf("%d requests over TCP were not answered: %s", len(failed), strings.Join(failed, "\n"))
+	}
+}
+
+// onlyBalancer is the one load balancer of the network, with what is in it.
+func (s *story) onlyBalancer(t *testing.T) tenant.Balancer {
+	t.Helper()
+	all, err := s.cloud.Balancers(t.Context(), s.cloud.net.ID)
+	if err != nil || len(all) != 1 {
+		t.Fatalf("got load balancers %+v (%v), want one", all, err)
+	}
+	if err := s.cloud.ReadBalancer(t.Context(), &all[0]); err != nil {
+		t.Fatal(err)
+	}
+	return all[0]
+}
+
+// inError: Octavia's database alone can say so. What OVN forwards does not end with it.
+func inError(t *testing.T, s *story) {
+	address, old := s.Address("web"), s.onlyBalancer(t)
+	statement := "UPDATE load_balancer SET provisioning_status = 'ERROR' WHERE id = '" + old.ID + "'"
+	client := exec.CommandContext(t.Context(), "chroot", os.Getenv("UNDERLAY_OPENSTACK_ROOT"), "/usr/bin/mariadb", "--no-defaults", "-uroot",
+		"-S", "/srv/underlay/run/mysqld.sock", "octavia", "-e", statement)
+	if out, err := client.CombinedOutput(); err != nil {
+		t.Fatalf("write ERROR into Octavia's database: %v\n%s", err, out)
+	}
+	s.touch("web")
+	s.Until(balancerTime, "there is another load balancer", func(ctx context.Context) bool {
+		all, err := s.cloud.Balancers(ctx, s.cloud.net.ID)
+		return err == nil && len(all) == 1 && all[0].ID != old.ID
+	})
+	s.served(t, "tcp", outsideAddress, address+":80", "node-1", "node-2", "node-3")
+	s.served(t, "udp", outsideAddress, address+":53", "node-1", "node-2", "node-3")
+}
+
+func deletedByHand(t *testing.T, s *story) {
+	address := s.Address("web")
+	if err := s.cloud.RemoveBalancers(t.Context(), s.cloud.net.ID); err != nil {
+		t.Fatal(err)
+	}
+	becomes(t, soon, "", func() (string, error) { return s.away.ask("tcp", outsideAddress, address+":80") })
+	s.touch("web")
+	s.served(t, "tcp", outsideAddress, address+":80", "node-1", "node-2", "node-3")
+}
+
+// touch has the controller look at a Service at once, and not when it next looks for drift.
+func (s *story) touch(service string) {
+	s.Edit(service, func(v *corev1.Service) { metav1.SetMetaDataAnnotation(&v.ObjectMeta, "touched", time.Now().String()) })
+}
+
+func nodeLeaves(t *testing.T, s *story) {
+	address := s.Address("web")
+	s.Remove("node-3")
+	delete(s.nodes, "node-3")
+	s.served(t, "tcp", outsideAddress, address+":80", "node-1", "node-2")
+	s.served(t, "udp", outsideAddress, address+":53", "node-1", "node-2")
+	s.Settled(settleTime)
+	s.Forget("web")
+	left, err := s.cloud.Balancers(t.Context(), s.cloud.net.ID)
+	if err != nil || len(left) > 0 {
+		t.Errorf("left load balancers: %+v (%v)", left, err)
+	}
+	floating, err := s.cloud.FloatingIPs(t.Context(), s.cloud.net.RouterID)
+	if err != nil || len(floating) > 0 {
+		t.Errorf("left floating IPs: %+v (%v)", floating, err)
+	}
+}
+
+// takeOver: what openstack-cloud-controller-manager has made with lb-provider=ovn is
+// neither recreated nor interrupted.
+func takeOver(t *testing.T, s *story) {
+	for _, c := range s.Controllers() {
+		if err := c.Stop(sandbox.StopGrace); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.Serve("peer", nil, testcluster.TCP(80))
+	s.answer("peer", "node-1", "node-2")
+	port := s.Service("peer").Spec.Ports[0].NodePort
+	rule := tenant.Rule{
+		GroupID: s.cloud.group, Direction: "ingress", EtherType: "IPv4", Protocol: "tcp",
+		PortMin: int(port), PortMax: int(port), RemoteCIDR: "0.0.0.0/0",
+	}
+	if err := s.cloud.AddRule(t.Context(), rule); err != nil { // its operator has done so
+		t.Fatal(err)
+	}
+	before, address := s.layout(t, port)
+	s.served(t, "tcp", outsideAddress, address+":80", "node-1", "node-2")
+
+	watched, stop := context.WithCancel(t.Context())
+	lost := make(chan []string, 1)
+	go func() { lost <- s.watch(watched, address+":80") }()
+	s.Lead()
+	if got := s.Address("peer"); got != address {
+		t.Errorf("address: got %s, want %s as before", got, address)
+	}
+	s.UntilEnsured("peer", 0)
+	s.served(t, "tcp", outsideAddress, address+":80", "node-1", "node-2")
+	stop()
+	if failed := <-lost; len(failed) > 0 {
+		t.Errorf("%d requests were not answered: %s", len(failed), strings.Join(failed, "\n"))
+	}
+	after := before
+	if err := s.cloud.ReadBalancer(t.Context(), &after); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(before, after); diff != "" {
+		t.Errorf("-before +after:\n%s", diff)
+	}
+	s.Forget("peer")
+}
+
+// watch asks until the context ends, and gives what was not answered.
+func (s *story) watch(ctx context.Context, to string) (lost []string) {
+	for ctx.Err() == nil {
+		if _, err := s.away.ask("tcp", outsideAddress, to); err != nil {
+			lost = append(lost, time.Now().Format(time.TimeOnly)+" "+err.Error())
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	return lost
+}
+
+// layout makes what kubernetes/cloud-provider-openstack makes for the Service "peer",
+// with its floating IP.
+func (s *story) layout(t *testing.T, nodePort int32) (tenant.Balancer, string) {
+	t.Helper()
+	const name = "kube_service_kubernetes_default_peer"
+	type object = map[string]any
+	ports, err := s.cloud.Ports(t.Context(), s.cloud.net.ID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var members []object
+	for _, node := range []string{"node-1", "node-2"} {
+		for _, port := range ports {
+			if port.ID == s.Member(node).PortID {
+				members = append(members, object{
+					"name": node, "address": port.FixedIPs[0].Address, "protocol_port": nodePort, "subnet_id": s.cloud.net.SubnetID,
+				})
+			}
+		}
+	}
+	made, err := s.cloud.MakeBalancer(t.Context(), object{
+		"name": name, "description": "Kubernetes external service default/peer from cluster kubernetes", "provider": "ovn",
+		"vip_subnet_id": s.cloud.net.SubnetID, "tags": []string{name}, "listeners": []object{{
+			"name": "listener_0_" + name, "protocol": "TCP", "protocol_port": 80, "tags": []string{name},
+			"default_pool": object{"name": "pool_0_" + name, "protocol": "TCP", "lb_algorithm": "SOURCE_IP_PORT", "members": members},
+		}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	floating, err := s.cloud.MakeFloatingIP(t.Context(), s.cloud.external, made.PortID,
+		"Floating IP for Kubernetes external service default/peer from cluster kubernetes")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return made, floating.Address
+}

@@ -1,0 +1,203 @@
+package ovn_test
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	sandbox "underlay/sandbox/cluster"
+	kube "underlay/sandbox/kubernetes"
+	"underlay/test/internal/tenant"
+	"underlay/test/internal/testcluster"
+)
+
+// top of the source tree, from here.
+const top = "../../.."
+
+// settleTime is more than a cluster of three nodes needs on a busy machine, and
+// repairTime a minute and what such a machine takes to show it.
+const (
+	settleTime = 8 * time.Minute
+	repairTime = 2 * time.Minute
+)
+
+// story is a cluster whose nodes are servers of the cloud, with the product between them.
+type story struct {
+	*testcluster.World
+	// whole is the test with all scenarios, by whose end what answers ends.
+	whole *testing.T
+	cloud *cloud
+	nodes map[string]pod // by the name of the node; each has one pod
+	away  host
+	// stops end what answers at NodePorts, by the name of the node.
+	stops map[string][]func()
+}
+
+// scenarios of the story. Each begins with the world as the last one left it.
+var scenarios = []struct {
+	name string
+	run  func(*testing.T, *story)
+}{
+	{"pods reach pods, and see who asked", podsToPods},
+	{"pods reach the outside by the router's address", podsToOutside},
+	{"a route removed by hand is back, and its packets", routeDrift},
+	{"an address pair removed by hand is back, and its packets", pairDrift},
+	{"TCP and UDP through the floating IP, to every node", throughFloatingIP},
+	{"clients of the source ranges, and no others", sourceRanges},
+	{"a port of a load balancer removed by hand is back, and the others serve on", listenerDrift},
+	{"a load balancer deleted by hand is back at its address", deletedByHand},
+	{"a load balancer in ERROR is recreated, with its address, and serves", inError},
+	{"a node that leaves gets no requests", nodeLeaves},
+	{"a load balancer of openstack-cloud-controller-manager serves on when it is taken over", takeOver},
+	// The last one: when a load balancer with monitors is deleted, the provider's agent may report its members
+	// in vain for eleven minutes, and sees to no floating IP meanwhile
+	// (ovn_octavia_provider/helper.py, _update_status_to_octavia).
+	{"with the Local policy only the pod's node answers, and the next one when the pod moves", localPolicy},
+}
+
+func TestCluster(t *testing.T) {
+	c, there := openCloud(t)
+	if !there {
+		return
+	}
+	s := newStory(t, c, podsCIDR)
+	s.away.serve(t, podPort)
+	s.Lead()
+	s.join(t, 1, 3)
+	for _, scenario := range scenarios {
+		if !t.Run(scenario.name, func(t *testing.T) {
+			within := *s
+			within.World = s.In(t)
+			scenario.run(t, &within)
+		}) {
+			t.Fatalf("the scenarios after %q need what it leaves", scenario.name)
+		}
+	}
+}
+
+// newStory is a cluster without nodes, whose Services have load balancers of the provider ovn.
+func newStory(t *testing.T, on *cloud, pods ...netip.Prefix) *story {
+	t.Helper()
+	return newStoryWith(t, on, "lb-provider=ovn\nmanage-security-groups=true", pods...)
+}
+
+// newStoryWith is that with other keys in [LoadBalancer].
+func newStoryWith(t *testing.T, on *cloud, keys string, pods ...netip.Prefix) *story {
+	t.Helper()
+	on.conf = fmt.Sprintf("\n[LoadBalancer]\n%s\nfloating-network-id=%s\n", keys, on.external)
+	return &story{
+		World: newWorld(t, on, pods...), whole: t, cloud: on,
+		nodes: map[string]pod{}, stops: map[string][]func(){}, away: newHost(t, outside, outside),
+	}
+}
+
+// newWorld is a cluster on the tenant's network, with programs that are built for it.
+func newWorld(t *testing.T, on *cloud, pods ...netip.Prefix) *testcluster.World {
+	t.Helper()
+	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	controller, err := sandbox.BuildController(t.Context(), t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return testcluster.New(t, top, sandbox.Options{
+		Binaries: binaries, Controller: controller, OpenStack: on, ClusterCIDRs: pods,
+		NodeGrace: 2 * time.Minute, Heartbeat: 20 * time.Second,
+	})
+}
+
+// join has nodes join, and gives each a pod with an address of its pod CIDR.
+func (s *story) join(t *testing.T, from, to int) {
+	t.Helper()
+	s.JoinAll(from, to)
+	s.Settled(settleTime)
+	for n := from; n <= to; n++ {
+		name := fmt.Sprintf("node-%d", n)
+		on := newHost(t, name, s.Member(name).ServerID)
+		on.serve(t, podPort)
+		s.nodes[name] = newPod(t, on, netip.MustParsePrefix(s.node(t, name).Spec.PodCIDR))
+	}
+}
+
+func (s *story) node(t *testing.T, name string) *corev1.Node {
+	t.Helper()
+	node, err := s.Client.CoreV1().Nodes().Get(t.Context(), name, metav1.GetOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return node
+}
+
+func podsToPods(t *testing.T, s *story) {
+	for _, from := range s.nodes {
+		for _, to := range s.nodes {
+			becomes(t, soon, from.address.String()+" asked "+to.name, func() (string, error) { return from.asks(to.address) })
+		}
+	}
+}
+
+func podsToOutside(t *testing.T, s *story) {
+	from := s.nodes["node-1"]
+	var got string
+	s.Until(soon, "the outside answers", func(context.Context) bool {
+		var err error
+		got, err = from.ask("tcp", from.address, fmt.Sprintf("%s:%d", outsideAddress, podPort))
+		return err == nil
+	})
+	client, _, _ := strings.Cut(got, " ")
+	if address, err := netip.ParseAddr(client); err != nil || !externalCIDR.Contains(address) {
+		t.Errorf("the outside says %q, want the router's address of %s", got, externalCIDR)
+	}
+}
+
+// The external network, and the computer on it that all routers take for their gateway.
+var (
+	externalCIDR   = netip.MustParsePrefix("203.0.113.0/24")
+	outsideAddress = netip.MustParseAddr("203.0.113.1")
+)
+
+func routeDrift(t *testing.T, s *story) {
+	from, to := s.nodes["node-1"], s.nodes["node-2"]
+	routes, err := s.cloud.Routes(t.Context(), s.cloud.net.RouterID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rest := slices.DeleteFunc(slices.Clone(routes), func(r tenant.Route) bool {
+		return netip.MustParsePrefix(r.Destination).Contains(to.address)
+	})
+	if len(rest) != len(routes)-1 {
+		t.Fatalf("got routes %v, want one to %s", routes, to.address)
+	}
+	comesBack(t, from, to, func() error { return s.cloud.SetRoutes(t.Context(), s.cloud.net.RouterID, rest) })
+}
+
+func pairDrift(t *testing.T, s *story) {
+	from, to := s.nodes["node-1"], s.nodes["node-2"]
+	comesBack(t, from, to, func() error { return s.cloud.SetPairs(t.Context(), s.Member(to.name).PortID, nil) })
+}
+
+// comesBack does damage until packets are dropped, and waits until they arrive again. Once may not
+// be enough: the repair can be quicker than the next packet.
+func comesBack(t *testing.T, from, to pod, damage func() error) {
+	t.Helper()
+	ask := func() (string, error) { return from.asks(to.address) }
+	becomes(t, soon, "", func() (string, error) {
+		if err := damage(); err != nil {
+			t.Fatal(err)
+		}
+		return ask()
+	})
+	begun := time.Now()
+	becomes(t, repairTime, from.address.String()+" asked "+to.name, ask)
+	t.Logf("nothing arrived for %.0f s", time.Since(begun).Seconds())
+}

@@ -1,9 +1,0 @@
-package block_test
-
-import (
-	"testing"
-
-	"underlay/test/sanity"
-)
-
-func TestSanity(t *testing.T) { sanity.Run(t, "block") }
