@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-func TestThePageIsServedDuringTheBuildAndItsAddressIsFreeAfterwards(t *testing.T) {
+func TestPage_ServedDuringBuild(t *testing.T) {
 	build := exec.CommandContext(t.Context(), "sh", "-c", "echo net/http >&2; read line || true")
 	finish, err := build.StdinPipe()
 	if err != nil {
@@ -52,7 +52,7 @@ func TestThePageIsServedDuringTheBuildAndItsAddressIsFreeAfterwards(t *testing.T
 	listener.Close()
 }
 
-func TestOnlyErrorsOfTheBuildAreShown(t *testing.T) {
+func TestBuild_ShowsOnlyErrors(t *testing.T) {
 	for script, want := range map[string]string{"true": "", "echo 'main.go:1: undefined: x' >&2; exit 1": "main.go:1: undefined: x\n"} {
 		var out strings.Builder
 		_, err := buildBehindPage(t.Context(), "127.0.0.1:0", exec.CommandContext(t.Context(), "sh", "-c", script), &out)

@@ -11,14 +11,14 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// TestPagesAreUpToDate holds the pages in the tree to the code.
-func TestPagesAreUpToDate(t *testing.T) {
+// TestPages_UpToDate holds the pages in the tree to the code.
+func TestPages_UpToDate(t *testing.T) {
 	if err := run(filepath.Join("..", ".."), true); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestWrittenPagesPassTheCheckAndChangedOnesFail(t *testing.T) {
+func TestPages_Check(t *testing.T) {
 	root := t.TempDir()
 	if err := run(root, true); err == nil {
 		t.Error("the check passes although no page is there")
@@ -38,7 +38,7 @@ func TestWrittenPagesPassTheCheckAndChangedOnesFail(t *testing.T) {
 	}
 }
 
-func TestAnnotationsPageHasEveryAnnotation(t *testing.T) {
+func TestPages_AllAnnotations(t *testing.T) {
 	var page bytes.Buffer
 	annotationsPage(&page)
 	for _, a := range spec.Annotations {
@@ -48,7 +48,7 @@ func TestAnnotationsPageHasEveryAnnotation(t *testing.T) {
 	}
 }
 
-func TestCloudConfPageHasEveryKey(t *testing.T) {
+func TestPages_AllKeys(t *testing.T) {
 	var page bytes.Buffer
 	cloudConf(&page)
 	for _, section := range config.Sections() {

@@ -47,7 +47,7 @@ func parse(t *testing.T, name string) types.Config {
 	return config
 }
 
-func TestTheFilesAreUpToDate(t *testing.T) {
+func TestNodeFiles_UpToDate(t *testing.T) {
 	if err := run(manifests, true); err != nil {
 		t.Error(err)
 	}
@@ -123,8 +123,8 @@ func TestPartsAddUp(t *testing.T) {
 	}
 }
 
-// TestBothFormsPutTheSameThere compares what the two forms write, path by path.
-func TestBothFormsPutTheSameThere(t *testing.T) {
+// TestNodeFiles_FormatsAgree compares what the two forms write, path by path.
+func TestNodeFiles_FormatsAgree(t *testing.T) {
 	for _, name := range append(nodes, credentials) {
 		want := map[string]string{}
 		config := parse(t, name)
@@ -165,9 +165,9 @@ func content(t *testing.T, f types.File) string {
 	return string(text)
 }
 
-// TestUserDataHasNoCredentials: the metadata service tells it to every pod. Only the
+// TestNodeFiles_NoCredentials: the metadata service tells it to every pod. Only the
 // control plane has the folder for them, closed to all but the static pod's user.
-func TestUserDataHasNoCredentials(t *testing.T) {
+func TestNodeFiles_NoCredentials(t *testing.T) {
 	const folder, uid = "/etc/kubernetes/openstack-cloud-controller-manager", 65532
 	for _, name := range nodes {
 		config := parse(t, name)
@@ -206,7 +206,7 @@ func TestCredentialsComeByThemselves(t *testing.T) {
 	}
 }
 
-func TestOwnersAreSet(t *testing.T) {
+func TestNodeFiles_Owners(t *testing.T) {
 	dir := t.TempDir()
 	source := filepath.Join(dir, "node", "x.bu")
 	text := "variant: flatcar\nversion: 1.1.0\nstorage:\n" +
@@ -231,7 +231,7 @@ func TestOwnersAreSet(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotKnownIsRefused(t *testing.T) {
+func TestNodeFiles_UnknownFieldRefused(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "node"), 0o755); err != nil {
 		t.Fatal(err)
@@ -253,7 +253,7 @@ func TestWhatIsNotKnownIsRefused(t *testing.T) {
 	}
 }
 
-func TestAnOldFileIsNoticed(t *testing.T) {
+func TestNodeFiles_StaleDetected(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "worker.ign")
 	if err := put(name, []byte("new"), true); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("missing: got %v", err)

@@ -12,7 +12,7 @@ import (
 
 var errFull = errors.New("full")
 
-func TestDelaysDoubleUpToTheLimit(t *testing.T) {
+func TestBackoff_DoublesToLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var k backoff.Keyed[string]
 		var waits []time.Duration
@@ -34,7 +34,7 @@ func TestDelaysDoubleUpToTheLimit(t *testing.T) {
 	})
 }
 
-func TestKeysAreForgotten(t *testing.T) {
+func TestBackoff_ForgetsKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var k backoff.Keyed[int]
 		k.Fail(1, errFull, time.Minute, time.Hour)

@@ -33,7 +33,7 @@ func (r *recorder) do(_ context.Context, items []int) []error {
 	return nil
 }
 
-func TestWhatArrivesDuringACallFormsTheNext(t *testing.T) {
+func TestBatch_ArrivalsFormNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r recorder
 		group := batch.New(r.do)
@@ -57,7 +57,7 @@ func TestWhatArrivesDuringACallFormsTheNext(t *testing.T) {
 	})
 }
 
-func TestTwoHundredCallersNeedTwoCalls(t *testing.T) {
+func TestBatch_TwoHundredCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r recorder
 		group := batch.New(r.do)
@@ -76,7 +76,7 @@ func TestTwoHundredCallersNeedTwoCalls(t *testing.T) {
 	})
 }
 
-func TestEachItemGetsItsOwnError(t *testing.T) {
+func TestBatch_ErrorPerItem(t *testing.T) {
 	odd := errors.New("odd")
 	group := batch.New(func(_ context.Context, items []int) []error {
 		errs := make([]error, len(items))
@@ -99,7 +99,7 @@ func TestEachItemGetsItsOwnError(t *testing.T) {
 	wg.Wait()
 }
 
-func TestACancelledCallerBreaksNobody(t *testing.T) {
+func TestBatch_CancelledCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r recorder
 		group := batch.New(r.do)
@@ -133,7 +133,7 @@ func TestACancelledCallerBreaksNobody(t *testing.T) {
 
 type contextKey struct{}
 
-func TestTheBatchContextIsBoundedAndKeepsValues(t *testing.T) {
+func TestBatch_Context(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		group := batch.New(func(ctx context.Context, _ []int) []error {
 			if ctx.Value(contextKey{}) != "kept" {
@@ -153,7 +153,7 @@ func TestTheBatchContextIsBoundedAndKeepsValues(t *testing.T) {
 	})
 }
 
-func TestAPanicIsAnErrorOfItsBatchOnly(t *testing.T) {
+func TestBatch_Panic(t *testing.T) {
 	group := batch.New(func(_ context.Context, items []int) []error {
 		if slices.Contains(items, 13) {
 			panic("unlucky")
@@ -169,7 +169,7 @@ func TestAPanicIsAnErrorOfItsBatchOnly(t *testing.T) {
 	}
 }
 
-func TestAWrongNumberOfAnswersIsAnError(t *testing.T) {
+func TestBatch_WrongResultCount(t *testing.T) {
 	group := batch.New(func(context.Context, []int) []error { return make([]error, 7) })
 	if err := group.Do(t.Context(), 1); err == nil {
 		t.Error("got no error")
@@ -207,7 +207,7 @@ func TestCloseDrains(t *testing.T) {
 	})
 }
 
-func TestKeysRunSideBySideWithinTheBound(t *testing.T) {
+func TestBatch_ConcurrencyLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		busy := map[int]bool{}
@@ -243,7 +243,7 @@ func TestKeysRunSideBySideWithinTheBound(t *testing.T) {
 	})
 }
 
-func TestEveryItemIsCarriedOutExactlyOnce(t *testing.T) {
+func TestBatch_ExactlyOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		keys := rapid.IntRange(1, 5).Draw(t, "keys")
 		items := rapid.IntRange(0, 60).Draw(t, "items")

@@ -9,7 +9,7 @@ import (
 	"underlay/internal/cloud"
 )
 
-func TestErrorSaysWhatWhereAndByWhichRequest(t *testing.T) {
+func TestError_Message(t *testing.T) {
 	for want, err := range map[string]*cloud.Error{
 		"PUT /v2.0/routers/r: limit reached (400 RoutesExhausted): Too many. [req-1]": {
 			Class: cloud.ErrQuota, Request: "PUT /v2.0/routers/r", Status: 400, Type: "RoutesExhausted", Message: "Too many.", RequestID: "req-1",
@@ -24,7 +24,7 @@ func TestErrorSaysWhatWhereAndByWhichRequest(t *testing.T) {
 	}
 }
 
-func TestErrorIsItsClassAndItsCause(t *testing.T) {
+func TestError_Is(t *testing.T) {
 	err := fmt.Errorf("write pairs: %w", &cloud.Error{Class: cloud.ErrAmbiguous, Cause: io.ErrUnexpectedEOF})
 	if !errors.Is(err, cloud.ErrAmbiguous) || !errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, cloud.ErrBusy) {
 		t.Errorf("%v: want its class and its cause, and no other class", err)

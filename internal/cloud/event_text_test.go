@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestTextHasNoRequestIDs(t *testing.T) {
+func TestEventText_NoRequestIDs(t *testing.T) {
 	const id = "req-5d8c5c1e-8f1e-4a39-9a56-0f6ad4c7f1b2"
 	refusal := func(requestID, message string) error {
 		return &Error{Class: ErrQuota, Request: "POST /v2.0/floatingips", Status: 409, Message: message, RequestID: requestID}

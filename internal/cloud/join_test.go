@@ -7,7 +7,7 @@ import (
 	"underlay/internal/cloud"
 )
 
-func TestJoinIsOneLineAndKeepsEach(t *testing.T) {
+func TestJoin_OneLine(t *testing.T) {
 	other := errors.New("b")
 	for name, tc := range map[string]struct {
 		errs []error

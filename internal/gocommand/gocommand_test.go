@@ -10,7 +10,7 @@ import (
 	"underlay/internal/gocommand"
 )
 
-func TestAnInterruptedBuildLeavesNothing(t *testing.T) {
+func TestRun_InterruptLeavesNothing(t *testing.T) {
 	temporary := t.TempDir()
 	t.Setenv("GOTMPDIR", temporary)
 	ctx, interrupt := context.WithCancel(t.Context())
@@ -36,7 +36,7 @@ func TestAnInterruptedBuildLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestNoFolderForTemporaryFiles(t *testing.T) {
+func TestRun_NoTempDir(t *testing.T) {
 	t.Setenv("GOTMPDIR", filepath.Join(t.TempDir(), "missing"))
 	cmd, clear := gocommand.New(t.Context(), nil, "version")
 	defer clear()

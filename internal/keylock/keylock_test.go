@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestTryLockLocksEachKeyByItself(t *testing.T) {
+func TestTryLock_PerKey(t *testing.T) {
 	var locks Locks
 	unlock, ok := locks.TryLock("a")
 	if !ok {
@@ -32,7 +32,7 @@ func TestTryLockLocksEachKeyByItself(t *testing.T) {
 	unlock()
 }
 
-func TestLockWaitsUntilTheKeyIsFree(t *testing.T) {
+func TestLock_Waits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var locks Locks
 		first, err := locks.Lock(t.Context(), "a")
@@ -66,7 +66,7 @@ func TestLockWaitsUntilTheKeyIsFree(t *testing.T) {
 	})
 }
 
-func TestLockGivesUpWithItsContext(t *testing.T) {
+func TestLock_Cancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var locks Locks
 		unlock, err := locks.Lock(t.Context(), "a")

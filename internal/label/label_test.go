@@ -33,8 +33,8 @@ func TestValue(t *testing.T) {
 	}
 }
 
-// TestValueIsLegal asks Kubernetes itself.
-func TestValueIsLegal(t *testing.T) {
+// TestValue_ValidLabel asks Kubernetes itself.
+func TestValue_ValidLabel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name := rapid.String().Draw(t, "name")
 		got := label.Value(name)

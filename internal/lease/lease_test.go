@@ -34,7 +34,7 @@ func holder(t *testing.T, c *fake.Clientset) string {
 	return *l.Spec.HolderIdentity
 }
 
-func TestReleaseGivesUpOnlyOurOwnHold(t *testing.T) {
+func TestRelease_OnlyOwnLease(t *testing.T) {
 	const ours, other = "node-1_a", "node-1_b"
 	for name, tc := range map[string]struct {
 		atStart, atStop string
@@ -71,7 +71,7 @@ func TestReleaseGivesUpOnlyOurOwnHold(t *testing.T) {
 	}
 }
 
-func TestReleaseTriesAgainWhenTheElectorRenewsMeanwhile(t *testing.T) {
+func TestRelease_RetriesConflict(t *testing.T) {
 	c := seeded("node-1_a")
 	h := lease.NewHolder(c.CoordinationV1().Leases("kube-system"), "ccm", "node-1")
 	if err := h.Observe(t.Context()); err != nil {
@@ -94,7 +94,7 @@ func TestReleaseTriesAgainWhenTheElectorRenewsMeanwhile(t *testing.T) {
 }
 
 // The elector goes on until the process has ended, which may take a second.
-func TestTheElectorCannotTakeBackWhatWasReleased(t *testing.T) {
+func TestRelease_NotReacquired(t *testing.T) {
 	c := seeded("node-1_a")
 	h := lease.NewHolder(c.CoordinationV1().Leases("kube-system"), "ccm", "node-1")
 	if err := h.Observe(t.Context()); err != nil {
@@ -140,7 +140,7 @@ type transportFunc func(*http.Request) (*http.Response, error)
 
 func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-func TestErrorsNameTheLease(t *testing.T) {
+func TestRelease_ErrorsNameLease(t *testing.T) {
 	c := kubetest.NewAPI()
 	h := lease.NewHolder(c.CoordinationV1().Leases("kube-system"), "ccm", "node-1")
 	if err := h.Observe(context.Background()); !apierrors.IsNotFound(err) {

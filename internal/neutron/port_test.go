@@ -15,7 +15,7 @@ func TestPortsOfServers(t *testing.T) {
 	}
 }
 
-func TestAddressesOfAPort(t *testing.T) {
+func TestPort_Addresses(t *testing.T) {
 	port := neutron.Port{FixedIPs: []neutron.FixedIP{{SubnetID: "v4", Address: "10.0.0.7"}, {SubnetID: "v6", Address: "fd00::7"}}}
 	if got := port.Addresses(); !slices.Equal(got, []string{"10.0.0.7", "fd00::7"}) {
 		t.Errorf("got %v", got)

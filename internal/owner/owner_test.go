@@ -29,7 +29,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-func TestIdentityIsReadBack(t *testing.T) {
+func TestIdentity_RoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := owner.Cluster{Name: rapid.StringMatching(`[a-z0-9-]{1,300}`).Draw(t, "cluster"), UID: cluster.UID}
 		s := owner.Service{
@@ -47,7 +47,7 @@ func TestIdentityIsReadBack(t *testing.T) {
 	})
 }
 
-func TestTextsOfOthersCarryNoIdentity(t *testing.T) {
+func TestIdentity_ForeignText(t *testing.T) {
 	for _, text := range []string{"", "web server", "[underlay_cluster_", owner.FloatingIPPrefix + "a/b from cluster blue"} {
 		if got := owner.DescribedCluster(text); got != "" {
 			t.Errorf("%q: got %q, want none", text, got)
@@ -73,7 +73,7 @@ func TestFloatingIPsOfOthers(t *testing.T) {
 	}
 }
 
-func TestCutKeepsCharactersWhole(t *testing.T) {
+func TestCut_WholeRunes(t *testing.T) {
 	got := owner.TruncateName(strings.Repeat("x", 254) + "é")
 	if got != strings.Repeat("x", 254) {
 		t.Errorf("got %d bytes ending in %q", len(got), got[250:])
@@ -81,7 +81,7 @@ func TestCutKeepsCharactersWhole(t *testing.T) {
 }
 
 // The cloud stores an invalid UTF-8 description differently, so every comparison would find it changed.
-func TestALongClusterNameIsCutBetweenCharacters(t *testing.T) {
+func TestCut_LongClusterName(t *testing.T) {
 	for _, name := range []string{strings.Repeat("é", 200), strings.Repeat("日", 200), strings.Repeat("x", 300), "x" + strings.Repeat("é", 200)} {
 		c := owner.Cluster{Name: name, UID: cluster.UID}
 		for _, text := range []string{c.BalancerDescription(web), c.FloatingIPDescription(web), c.SecurityGroupDescription(web)} {
@@ -94,7 +94,7 @@ func TestALongClusterNameIsCutBetweenCharacters(t *testing.T) {
 
 // A floating IP is recognized by its Service, whatever the cluster's name was when it was created. A kept one no longer
 // counts as created, and vice versa.
-func TestAFloatingIPIsKnownAgain(t *testing.T) {
+func TestDescription_FloatingIP(t *testing.T) {
 	renamed, other := owner.Cluster{Name: "green", UID: cluster.UID}, owner.Cluster{Name: cluster.Name, UID: web.UID}
 	api := owner.Service{Namespace: web.Namespace, Name: "api", UID: web.UID}
 	made, kept := cluster.FloatingIPDescription(web), cluster.KeptFloatingIPDescription(web)
@@ -111,7 +111,7 @@ func TestAFloatingIPIsKnownAgain(t *testing.T) {
 
 // OpenStack Magnum and cluster-api-janitor-openstack find what a cluster left by these prefixes and suffixes. Kept
 // floating IPs must not match.
-func TestToolsThatDeleteAClusterKnowItsDescriptions(t *testing.T) {
+func TestDescription_DeletionToolsMatch(t *testing.T) {
 	for text, ends := range map[string][2]string{
 		cluster.BalancerDescription(web):       {"Kubernetes external service shop/web ", " from cluster blue"},
 		cluster.FloatingIPDescription(web):     {"Floating IP for Kubernetes external service shop/web ", " from cluster blue"},
@@ -125,7 +125,7 @@ func TestToolsThatDeleteAClusterKnowItsDescriptions(t *testing.T) {
 }
 
 // The names of Magnum's clusters are UUIDs, which it looks for at the end: the Service's name is cut.
-func TestALongServiceNameLeavesRoomForTheCluster(t *testing.T) {
+func TestDescription_LongServiceName(t *testing.T) {
 	magnum := owner.Cluster{Name: "7d0f1c9e-6d3a-4f0e-8f5e-2f1f5b7c9a10", UID: cluster.UID}
 	long := owner.Service{Namespace: strings.Repeat("n", 63), Name: strings.Repeat("s", 62) + "1"}
 	next := owner.Service{Namespace: long.Namespace, Name: strings.Repeat("s", 62) + "2"}
@@ -148,7 +148,7 @@ func TestALongServiceNameLeavesRoomForTheCluster(t *testing.T) {
 }
 
 // Release 0.1.0 wrote the identity after the cluster's name, and had other words for groups.
-func TestDescriptionsOfTheFirstReleaseAreKnown(t *testing.T) {
+func TestDescription_Format1(t *testing.T) {
 	end := "Kubernetes external service shop/web from cluster green [" + cluster.Tag() + "]"
 	api, other := owner.Service{Namespace: "shop", Name: "api"}, owner.Cluster{Name: "green", UID: web.UID}
 	for text, known := range map[string]func(owner.Cluster, owner.Service, string) bool{
@@ -179,7 +179,7 @@ func TestNamesOfThisCluster(t *testing.T) {
 	}
 }
 
-func TestAPartSaysWhoseItIs(t *testing.T) {
+func TestTags_PartOwner(t *testing.T) {
 	legacy := owner.LegacyBalancerName(web)
 	for name, want := range map[string]string{
 		owner.PartName("listener", 1, "kube_service_blue_shop_web"): "kube_service_blue_shop_web",
@@ -195,7 +195,7 @@ func TestAPartSaysWhoseItIs(t *testing.T) {
 	}
 }
 
-func TestNamesHoldTheServiceAndTheCluster(t *testing.T) {
+func TestNames_ServiceAndCluster(t *testing.T) {
 	s := owner.Service{Namespace: "shop", Name: "web"}
 	name := owner.Cluster{Name: "blue_green"}.BalancerName(s)
 	if got := owner.ClusterOfBalancerName(name); got != "blue_green" || !s.MatchesBalancerName(name) {

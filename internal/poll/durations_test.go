@@ -27,7 +27,7 @@ func learned(t *testing.T, kind poll.OperationKind, takes ...time.Duration) []st
 	return s.at()
 }
 
-func TestTheFirstReadComesWhenTheWorkIsAboutDone(t *testing.T) {
+func TestDurations_FirstRead(t *testing.T) {
 	times := func(d time.Duration, n int) (all []time.Duration) {
 		for range n {
 			all = append(all, d)
@@ -57,7 +57,7 @@ func TestTheFirstReadComesWhenTheWorkIsAboutDone(t *testing.T) {
 	}
 }
 
-func TestWhatIsLongAgoIsForgotten(t *testing.T) {
+func TestDurations_OldSamplesDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const long = 10 * time.Second
 		first := learned(t, build, 0, long, long, long, long, long, long, long, long)

@@ -83,7 +83,7 @@ func (s *site) open() *poll.Poller[bool] {
 // ready is what most tests wait for.
 func ready(object bool) bool { return object }
 
-func TestOneReadServesAllWhoWait(t *testing.T) {
+func TestPoll_SharedRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{ready: map[string]time.Duration{"a": time.Second, "b": 2 * time.Second}}
 		p := s.open()
@@ -104,7 +104,7 @@ func TestOneReadServesAllWhoWait(t *testing.T) {
 }
 
 // An answer that was on its way already may be older than the caller's own write.
-func TestAReadThatBeganBeforeAnswersNobody(t *testing.T) {
+func TestPoll_EarlierReadIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{takes: 5 * time.Second}
 		p := s.open()
@@ -124,7 +124,7 @@ func TestAReadThatBeganBeforeAnswersNobody(t *testing.T) {
 	})
 }
 
-func TestTheGapGrowsWithTheYoungestWait(t *testing.T) {
+func TestPoll_IntervalGrows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{ready: map[string]time.Duration{"old": time.Minute, "young": 42 * time.Second}}
 		p := s.open()
@@ -162,7 +162,7 @@ func TestTheGapGrowsWithTheYoungestWait(t *testing.T) {
 	})
 }
 
-func TestAPollThatFailsInPassingIsTriedAgainMoreSeldom(t *testing.T) {
+func TestPoll_TransientErrorBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{ready: map[string]time.Duration{"a": 150 * time.Second}}
 		s.err = func(nth int) error {
@@ -185,7 +185,7 @@ func TestAPollThatFailsInPassingIsTriedAgainMoreSeldom(t *testing.T) {
 	})
 }
 
-func TestALongOutageIsNotHammered(t *testing.T) {
+func TestPoll_LongOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{err: func(int) error { return cloud.ErrUnavailable }}
 		p := s.open()
@@ -200,7 +200,7 @@ func TestALongOutageIsNotHammered(t *testing.T) {
 	})
 }
 
-func TestAnErrorThatStaysEndsTheWaits(t *testing.T) {
+func TestPoll_PermanentError(t *testing.T) {
 	for _, final := range []error{cloud.ErrDenied, cloud.ErrUnsupported, cloud.ErrInvalid} {
 		synctest.Test(t, func(t *testing.T) {
 			reads := 0
@@ -234,7 +234,7 @@ func TestAnErrorThatStaysEndsTheWaits(t *testing.T) {
 	}
 }
 
-func TestWhatIsGoneEndsTheWait(t *testing.T) {
+func TestPoll_Gone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{ready: map[string]time.Duration{"a": time.Hour}, gone: map[string]time.Duration{"a": time.Second}}
 		p := s.open()
@@ -244,7 +244,7 @@ func TestWhatIsGoneEndsTheWait(t *testing.T) {
 	})
 }
 
-func TestACallerMayLeave(t *testing.T) {
+func TestPoll_CallerCancels(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{ready: map[string]time.Duration{"a": time.Hour}}
 		p := poll.New(poll.Source[string]{Name: "thing", Read: func(ctx context.Context, ids []string, tell func(string, string, error)) error {
@@ -275,7 +275,7 @@ func TestACallerMayLeave(t *testing.T) {
 }
 
 // The caller who came first is not the others' master.
-func TestAReadGoesOnWhenACallerLeaves(t *testing.T) {
+func TestPoll_ReadOutlivesCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		learned := 0
 		p := poll.New(poll.Source[bool]{
@@ -316,7 +316,7 @@ func TestAReadGoesOnWhenACallerLeaves(t *testing.T) {
 	})
 }
 
-func TestAReadThatHangsIsEnded(t *testing.T) {
+func TestPoll_ReadTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hung := 0
 		p := poll.New(poll.Source[bool]{
@@ -337,7 +337,7 @@ func TestAReadThatHangsIsEnded(t *testing.T) {
 	})
 }
 
-func TestCloseEndsAllWaits(t *testing.T) {
+func TestPoll_Close(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{ready: map[string]time.Duration{"a": time.Hour, "b": time.Hour}}
 		p := s.open()
@@ -368,7 +368,7 @@ func TestCloseEndsAllWaits(t *testing.T) {
 }
 
 // Each wait ends soon after its object is ready, however many others there are.
-func TestNobodyWaitsMuchLongerThanTheWorkTakes(t *testing.T) {
+func TestPoll_BoundedDelay(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		begins := rapid.SliceOfN(rapid.IntRange(0, 300), 1, 30).Draw(r, "begins, s")
 		lasts := rapid.SliceOfN(rapid.IntRange(0, 300), len(begins), len(begins)).Draw(r, "lasts, s")

@@ -62,7 +62,7 @@ func logged(t *testing.T) (context.Context, func() []string) {
 	}
 }
 
-func TestDenialLoggerLogsEachMissingRightOnce(t *testing.T) {
+func TestDenialLogger_OncePerRight(t *testing.T) {
 	server := forbid(t, "system:serviceaccount:cloud:ccm")
 	for name, tc := range map[string]struct {
 		call func(context.Context, kubernetes.Interface) error
@@ -131,8 +131,8 @@ func TestDenialLoggerLogsEachMissingRightOnce(t *testing.T) {
 	}
 }
 
-// TestDenialLoggerLogsForEachAccount: with --use-service-account-credentials the controllers have some of their own.
-func TestDenialLoggerLogsForEachAccount(t *testing.T) {
+// TestDenialLogger_PerAccount: with --use-service-account-credentials the controllers have some of their own.
+func TestDenialLogger_PerAccount(t *testing.T) {
 	logger := new(DenialLogger)
 	ctx, lines := logged(t)
 	for _, account := range []string{"node-controller", "service-controller", "node-controller"} {
@@ -153,7 +153,7 @@ func TestDenialLoggerLogsForEachAccount(t *testing.T) {
 }
 
 // A proxy on the way refuses, too: its page arrives as it is, whatever its size.
-func TestDenialLoggerKeepsOtherResponses(t *testing.T) {
+func TestDenialLogger_OtherResponses(t *testing.T) {
 	page := strings.Repeat("<p>Ask your administrator.</p>", 10_000)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/cut" {

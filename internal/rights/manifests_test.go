@@ -48,7 +48,7 @@ func read(t *testing.T, files ...string) []runtime.Object {
 	return objects
 }
 
-func TestTheManifestsAreTheseObjects(t *testing.T) {
+func TestManifests_ControllerManager(t *testing.T) {
 	want := Objects(CloudControllerManager, ServiceAccount("kube-system", "cloud-controller-manager"))
 	if diff := cmp.Diff(want, read(t, "rbac/cluster-role.yaml", "rbac/role.yaml")); diff != "" {
 		t.Errorf("manifests/rbac (-want +got):\n%s", diff)
@@ -56,7 +56,7 @@ func TestTheManifestsAreTheseObjects(t *testing.T) {
 }
 
 // The roles of manifests/csi have names of their own.
-func TestTheDriversManifestsHaveTheseRules(t *testing.T) {
+func TestManifests_Driver(t *testing.T) {
 	rules := func(objects []runtime.Object) [][]rbacv1.PolicyRule {
 		var all [][]rbacv1.PolicyRule
 		for _, object := range objects {

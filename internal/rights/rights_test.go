@@ -19,7 +19,7 @@ import (
 )
 
 // Each account has bindings of its own: to apply them for one takes nothing from another.
-func TestObjectsOfTwoAccountsShareNoBinding(t *testing.T) {
+func TestObjects_SeparateBindings(t *testing.T) {
 	seen := map[string]rbacv1.Subject{}
 	for _, c := range []Component{CloudControllerManager, CinderCSI} {
 		for _, subject := range []rbacv1.Subject{
@@ -56,7 +56,7 @@ func TestObjectsOfTwoAccountsShareNoBinding(t *testing.T) {
 	}
 }
 
-func TestLeasesOfTheSidecarsAreWhereTheDriverRuns(t *testing.T) {
+func TestObjects_SidecarLeases(t *testing.T) {
 	for _, object := range Objects(CinderCSI, ServiceAccount("storage", "driver")) {
 		if role, ok := object.(*rbacv1.Role); ok && role.Namespace != "storage" {
 			t.Errorf("got a Role in %s, want one in storage", role.Namespace)
@@ -87,7 +87,7 @@ func TestCommand(t *testing.T) {
 	}
 }
 
-func TestRefusedNamesWhoAsked(t *testing.T) {
+func TestRefused_NamesSubject(t *testing.T) {
 	refuse := func(who string) error {
 		return apierrors.NewForbidden(schema.GroupResource{Resource: "namespaces"}, "kube-system",
 			errors.New(`User `+who+` cannot get resource "namespaces" in API group "" in the namespace "kube-system"`))
@@ -105,7 +105,7 @@ func TestRefusedNamesWhoAsked(t *testing.T) {
 	}
 }
 
-func TestExplainSaysHowToAllowIt(t *testing.T) {
+func TestExplain_HowToGrant(t *testing.T) {
 	refusal := apierrors.NewForbidden(schema.GroupResource{Resource: "configmaps"}, "underlay-routes",
 		errors.New(`User "ccm" cannot get resource "configmaps" in API group "" in the namespace "kube-system"`))
 	got := Explain(refusal, RouteLedger, NewRouteLedger)
@@ -119,9 +119,9 @@ func TestExplainSaysHowToAllowIt(t *testing.T) {
 	}
 }
 
-// TestMissingAsksAsTheSubject: an authorizer sees the name, the groups, the namespace and the object
+// TestMissing_AsksAsSubject: an authorizer sees the name, the groups, the namespace and the object
 // that a call of the subject has.
-func TestMissingAsksAsTheSubject(t *testing.T) {
+func TestMissing_AsksAsSubject(t *testing.T) {
 	for name, tc := range map[string]struct {
 		subject   rbacv1.Subject
 		component Component
@@ -164,7 +164,7 @@ func TestMissingAsksAsTheSubject(t *testing.T) {
 	}
 }
 
-func TestMissingIsNotKnownWithoutAnswers(t *testing.T) {
+func TestMissing_NoAnswer(t *testing.T) {
 	client := kubetest.NewAPI()
 	client.PrependReactor("create", "subjectaccessreviews", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(schema.GroupResource{Group: "authorization.k8s.io", Resource: "subjectaccessreviews"}, "", errors.New("no"))
@@ -175,7 +175,7 @@ func TestMissingIsNotKnownWithoutAnswers(t *testing.T) {
 	}
 }
 
-func TestMissingAsksForEveryVerb(t *testing.T) {
+func TestMissing_EveryVerb(t *testing.T) {
 	client := kubetest.NewAPI()
 	client.PrependReactor("create", "subjectaccessreviews", func(action clienttesting.Action) (bool, runtime.Object, error) {
 		review := action.(clienttesting.CreateAction).GetObject().(*authorizationv1.SubjectAccessReview).DeepCopy()

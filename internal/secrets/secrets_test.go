@@ -73,7 +73,7 @@ func read(t *testing.T, w *secrets.Watch, name string) string {
 	return string(got.Data[v1.TLSCertKey])
 }
 
-func TestOneSecretIsWatchedByItsName(t *testing.T) {
+func TestWatch_ByName(t *testing.T) {
 	client := kubetest.NewAPI(secret("web", "1"), secret("other", "x"))
 	watching(t, client, func(t *testing.T, w *secrets.Watch, said func() []string) {
 		if got := read(t, w, "web"); got != "1" {
@@ -123,7 +123,7 @@ func TestOneSecretIsWatchedByItsName(t *testing.T) {
 	})
 }
 
-func TestWhoWasRefusedHearsOfTheRight(t *testing.T) {
+func TestWatch_Forbidden(t *testing.T) {
 	client := kubetest.NewAPI(secret("web", "1"))
 	var allowed atomic.Bool
 	client.PrependReactor("list", "secrets", func(k8stesting.Action) (bool, runtime.Object, error) {

@@ -94,7 +94,7 @@ func TestAgeDecides(t *testing.T) {
 	})
 }
 
-func TestPeekNeverReads(t *testing.T) {
+func TestPeek_NeverReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reads := 0
 		s := sharedread.New(func(context.Context) (int, error) { reads++; return reads, nil })
@@ -121,7 +121,7 @@ func TestPeekNeverReads(t *testing.T) {
 	})
 }
 
-func TestZeroAgeReadsAfterTheCall(t *testing.T) {
+func TestGet_ZeroAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &source{items: []string{"before"}}
 		s := sharedread.New(w.read)
@@ -181,7 +181,7 @@ func TestInvalidate(t *testing.T) {
 	})
 }
 
-func TestUpdateIsNotLost(t *testing.T) {
+func TestUpdate_NotLost(t *testing.T) {
 	add := func(items []string) []string {
 		if slices.Contains(items, "mine") {
 			return items
@@ -214,7 +214,7 @@ func TestUpdateIsNotLost(t *testing.T) {
 	})
 }
 
-func TestUpdateDoesNotMakeYounger(t *testing.T) {
+func TestUpdate_KeepsAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &source{items: []string{"a"}}
 		s := sharedread.New(w.read)
@@ -280,7 +280,7 @@ func TestWaitersLeave(t *testing.T) {
 	})
 }
 
-func TestErrorsAreSharedAndForgotten(t *testing.T) {
+func TestGet_ErrorsNotCached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		down := errors.New("down")
 		w := &source{items: []string{"a"}}
@@ -310,7 +310,7 @@ func TestErrorsAreSharedAndForgotten(t *testing.T) {
 
 // Whatever callers do in whatever order, no caller sees a value older than it accepts, and a caller's own write is
 // never missing from a later read.
-func TestNeverTooOldNeverLost(t *testing.T) {
+func TestGet_Property(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		type action struct {
 			wait   time.Duration

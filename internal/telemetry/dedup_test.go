@@ -22,7 +22,7 @@ func (n *notes) Event(_ runtime.Object, kind, reason, message string) {
 	*n = append(*n, kind+" "+reason+" "+message)
 }
 
-func TestEventIsRecordedOnceAnHour(t *testing.T) {
+func TestEvent_OncePerHour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var recorded notes
 		recorder := telemetry.NewDedupRecorder(&recorded, telemetry.EventLifetime)

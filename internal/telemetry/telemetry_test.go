@@ -8,8 +8,8 @@ import (
 	"underlay/internal/telemetry"
 )
 
-// TestDeclaredMetricsAreServed registers one of each type and reads it back.
-func TestDeclaredMetricsAreServed(t *testing.T) {
+// TestMetrics_Served registers one of each type and reads it back.
+func TestMetrics_Served(t *testing.T) {
 	registry := metrics.NewKubeRegistry()
 	declared := map[string]telemetry.Metric{
 		"a": {Name: "a", Type: "gauge", Meaning: "A."},

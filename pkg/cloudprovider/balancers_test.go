@@ -27,7 +27,7 @@ func (w *process) initialized(t *testing.T) {
 	})
 }
 
-func TestServicesAreServedUntilTheProcessStops(t *testing.T) {
+func TestLoadBalancers_ServedUntilStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newProcess(t, "\n[LoadBalancer]\ninternal-lb=true\n", RouteFlags{})
 		w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: time.Minute, Update: time.Second, Delete: time.Second})
@@ -73,7 +73,7 @@ func TestServicesAreServedUntilTheProcessStops(t *testing.T) {
 	})
 }
 
-func TestLoadBalancersCanBeTurnedOff(t *testing.T) {
+func TestLoadBalancers_Disabled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newProcess(t, "\n[LoadBalancer]\nenabled=false\n", RouteFlags{})
 		if _, ok := w.provider.LoadBalancer(); ok {
@@ -87,7 +87,7 @@ func TestLoadBalancersCanBeTurnedOff(t *testing.T) {
 
 // Where the pods have an overlay, no load balancer reaches them: a Service without NodePorts gets
 // no members, and an event that says what to do.
-func TestPodsOfAnOverlayAreNoMembers(t *testing.T) {
+func TestLoadBalancers_OverlayPodsNoMembers(t *testing.T) {
 	for name, flags := range map[string]RouteFlags{"routes are off": {}, "an overlay is found": aDistributions} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

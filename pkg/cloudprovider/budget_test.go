@@ -204,8 +204,8 @@ func TestAtRest(t *testing.T) {
 	}
 }
 
-// TestANodeJoinsFiveServices: its route, its labels and addresses, and ten pools.
-func TestANodeJoinsFiveServices(t *testing.T) {
+// TestBudget_NodeJoinsFiveServices: its route, its labels and addresses, and ten pools.
+func TestBudget_NodeJoinsFiveServices(t *testing.T) {
 	for _, update := range []time.Duration{3 * time.Second, 18 * time.Second} {
 		t.Run(fmt.Sprint("Octavia takes ", update), func(t *testing.T) { joinFiveServices(t, update) })
 	}

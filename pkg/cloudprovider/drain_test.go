@@ -30,7 +30,7 @@ func (s slowRoutes) DeleteRoute(ctx context.Context, c string, r *cloudprovider.
 	return s.CreateRoute(ctx, c, "", r)
 }
 
-func TestDrainWaitsForWritesUnderWayAndRefusesNewOnes(t *testing.T) {
+func TestDrain_WaitsForWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDrain()
 		routes := drainedRoutes{routes: slowRoutes{delay: 5 * time.Second}, drain: d}

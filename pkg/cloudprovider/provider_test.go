@@ -91,7 +91,7 @@ const routeSection = "\n[Route]\n"
 
 var routesOn = RouteFlags{ConfigureCloudRoutes: true, ClusterCIDR: "10.244.0.0/16"}
 
-func TestANewNodeIsClosedBeforeItIsInitializedAndRoutedAfter(t *testing.T) {
+func TestNewNode_UnavailableUntilRouted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newProcess(t, routeSection, routesOn)
 		w.lead(t)
@@ -132,7 +132,7 @@ func TestANewNodeIsClosedBeforeItIsInitializedAndRoutedAfter(t *testing.T) {
 	})
 }
 
-func TestANodeThatIsInitializedIsNotClosedAgain(t *testing.T) {
+func TestNewNode_InitializedStaysAvailable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newProcess(t, routeSection, routesOn)
 		w.lead(t)
@@ -151,7 +151,7 @@ func TestANodeThatIsInitializedIsNotClosedAgain(t *testing.T) {
 	})
 }
 
-func TestStopReleasesTheLeaseOfTheLeaderOnly(t *testing.T) {
+func TestStop_ReleasesLeaderLease(t *testing.T) {
 	for name, tc := range map[string]struct {
 		leads bool
 		want  string
@@ -177,7 +177,7 @@ func TestStopReleasesTheLeaseOfTheLeaderOnly(t *testing.T) {
 }
 
 // Background work that does not end in time holds up the end no longer, and keeps the lease.
-func TestStopEndsInTime(t *testing.T) {
+func TestStop_Timeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newProcess(t, "", RouteFlags{})
 		w.lead(t)
@@ -198,7 +198,7 @@ func TestStopEndsInTime(t *testing.T) {
 // aDistributions are flags that distributions give for every network. Our section names no router.
 var aDistributions = RouteFlags{ConfigureCloudRoutes: true, Explicit: true, ClusterCIDR: "10.244.0.0/16", AllocateNodeCIDRs: true}
 
-func TestRoutesThatAreThereAreKeptWithTheFlagsOfADistribution(t *testing.T) {
+func TestRoutes_KeptWithDistributionFlags(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newProcess(t, routeSection, aDistributions)
 		ledger := routes.NewConfigMapLedger(w.cluster)
@@ -220,9 +220,9 @@ func TestRoutesThatAreThereAreKeptWithTheFlagsOfADistribution(t *testing.T) {
 	})
 }
 
-// TestRoutesWithoutALedgerAreKeptWithTheFlagsOfADistribution: if the API server forbids the ledger, the nodes'
+// TestRoutes_KeptWithoutLedger: if the API server forbids the ledger, the nodes'
 // conditions decide.
-func TestRoutesWithoutALedgerAreKeptWithTheFlagsOfADistribution(t *testing.T) {
+func TestRoutes_KeptWithoutLedger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newProcess(t, routeSection, aDistributions)
 		w.cluster.PrependReactor("*", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) {
@@ -243,7 +243,7 @@ func TestRoutesWithoutALedgerAreKeptWithTheFlagsOfADistribution(t *testing.T) {
 	})
 }
 
-func TestWithoutRoutesNothingOfThemIsServed(t *testing.T) {
+func TestRoutes_Disabled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for name, flags := range map[string]RouteFlags{
 			"not wanted":           {ConfigureCloudRoutes: false},
@@ -271,14 +271,14 @@ func TestWithoutRoutesNothingOfThemIsServed(t *testing.T) {
 	})
 }
 
-func TestUnusableFlagsAreAnErrorAtStart(t *testing.T) {
+func TestStart_InvalidFlags(t *testing.T) {
 	cfg, _ := config.Read(strings.NewReader("[Route]\n"), "cloud.conf", config.Env{})
 	if _, err := New(cfg, nil, nil, nil, Options{Routes: RouteFlags{ConfigureCloudRoutes: true, ClusterCIDR: "x"}}); err == nil {
 		t.Error("want an error for --cluster-cidr=x")
 	}
 }
 
-func TestWhatOpenStackHasNot(t *testing.T) {
+func TestProvider_UnsupportedInterfaces(t *testing.T) {
 	p := &Provider{}
 	_, lb := p.LoadBalancer()
 	_, v1instances := p.Instances()

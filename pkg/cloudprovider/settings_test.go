@@ -53,9 +53,9 @@ var notHere = map[string]string{
 	"Metadata search-order":    "only the CSI driver reads it: settings_test.go of cmd/cinder-csi-plugin/app",
 }
 
-// TestEveryKeyTakesEffect covers all sections that the controller manager reads but those of load balancers, which
+// TestConfig_EveryKeyTakesEffect covers all sections that the controller manager reads but those of load balancers, which
 // have reconfigured_test.go in pkg/loadbalancer.
-func TestEveryKeyTakesEffect(t *testing.T) {
+func TestConfig_EveryKeyTakesEffect(t *testing.T) {
 	t.Setenv("OS_CLOUD", "")
 	rows := settingRows(t)
 	for _, section := range config.Sections() {

@@ -64,7 +64,7 @@ func TestTLSFiles(t *testing.T) {
 
 // On the operator's machine the paths of the cluster's Pods lead nowhere. The files
 // lie beside the cloud.conf there.
-func TestFilesBesideTheConfigurationAreFound(t *testing.T) {
+func TestFiles_BesideConfig(t *testing.T) {
 	cert, key := pair(t)
 	_, dir := world(t, nil, map[string]string{
 		"cloud.conf": sound + "ca-file=/nowhere/ca.crt\ncert-file=/nowhere/tls.crt\nkey-file=DIR/elsewhere/tls.key\n",
@@ -84,9 +84,9 @@ func TestFilesBesideTheConfigurationAreFound(t *testing.T) {
 	}
 }
 
-// TestACopyIsCheckedWithTheFilesBesideIt: clouds.yaml and what it names are found, for
+// TestFiles_BesideCopy: clouds.yaml and what it names are found, for
 // each cloud; a program that uses the configuration takes clouds-file as it is written.
-func TestACopyIsCheckedWithTheFilesBesideIt(t *testing.T) {
+func TestFiles_BesideCopy(t *testing.T) {
 	cert, _ := pair(t)
 	const entry = `{auth: {auth_url: "https://k/v3", user_id: u, password: p, project_id: p}, region_name: R, cacert: /etc/`
 	_, dir := world(t, nil, map[string]string{
@@ -123,7 +123,7 @@ func TestACopyIsCheckedWithTheFilesBesideIt(t *testing.T) {
 	}
 }
 
-func TestEveryFileThatMattersIsWatched(t *testing.T) {
+func TestFiles_Watched(t *testing.T) {
 	cert, key := pair(t)
 	env, dir := world(t, nil, map[string]string{
 		"ca": cert, "cert": cert, "key": key,

@@ -180,7 +180,7 @@ var layerTests = []struct {
 	},
 }
 
-func TestWhatStandsInForGlobal(t *testing.T) {
+func TestGlobal_Fallbacks(t *testing.T) {
 	for _, test := range layerTests {
 		t.Run(test.name, func(t *testing.T) {
 			env, dir := world(t, test.variables, test.files)
@@ -234,13 +234,13 @@ func TestBadCloudsFiles(t *testing.T) {
 	}
 }
 
-func TestMissingProfileIsAnError(t *testing.T) {
+func TestGlobal_MissingProfile(t *testing.T) {
 	env, dir := world(t, nil, map[string]string{"cwd/clouds.yaml": `clouds: {it: {cloud: vendor, auth: {auth_url: "https://k/v3", user_id: u, password: p, project_id: p}}}`})
 	_, report := config.Read(strings.NewReader("[Global]\nuse-clouds\n"), "cloud.conf", env)
 	expect(t, report, dir, []string{"error DIR/cwd/clouds-public.yaml: cannot read the file: no such file or directory; clouds.yaml refers to it"})
 }
 
-func TestNamedCloudsTakeNothingFromTheEnvironment(t *testing.T) {
+func TestNamedClouds_IgnoreEnvironment(t *testing.T) {
 	env, dir := world(t, map[string]string{"OS_AUTH_URL": "https://env/v3", "OS_CLOUD": "one"}, nil)
 	_, report := config.Read(strings.NewReader(sound+"[Global \"two\"]\nregion=R\nusername=u\npassword=p\ntenant-id=t\ndomain-id=d\n"), "cloud.conf", env)
 	expect(t, report, dir, []string{`error cloud.conf:8: [Global "two"] auth-url: the URL of Keystone is missing`})
@@ -275,7 +275,7 @@ func TestProcessEnvironment(t *testing.T) {
 }
 
 // What a shell happens to export does not make a section of which nobody wrote.
-func TestEnvironmentMakesNoGlobalBesideNamedClouds(t *testing.T) {
+func TestNamedClouds_NoImplicitGlobal(t *testing.T) {
 	env, _ := world(t, map[string]string{"OS_REGION_NAME": "R9", "OS_USERNAME": "somebody"}, nil)
 	text := strings.Replace(sound, "[Global]", `[Global "one"]`, 1)
 	cfg, report := config.Read(strings.NewReader(text), "cloud.conf", env)

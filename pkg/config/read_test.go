@@ -64,7 +64,7 @@ func TestFileOf2016(t *testing.T) {
 	}
 }
 
-func TestUpstreamFileIsReadUnchanged(t *testing.T) {
+func TestRead_UpstreamFile(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join("testdata", "upstream.conf"))
 	if err != nil {
 		t.Fatal(err)
@@ -141,8 +141,8 @@ func upstreamFeatures() *config.Config {
 	}
 }
 
-// TestDefaultsAreThoseOfUpstream, but for request-timeout: Nova waits a minute for a silent cell.
-func TestDefaultsAreThoseOfUpstream(t *testing.T) {
+// TestRead_UpstreamDefaults, but for request-timeout: Nova waits a minute for a silent cell.
+func TestRead_UpstreamDefaults(t *testing.T) {
 	got, report := read(sound)
 	if problems := lines(report, config.Note); len(problems) > 0 {
 		t.Errorf("problems:\n%s", strings.Join(problems, "\n"))
@@ -165,9 +165,9 @@ func TestDefaultsAreThoseOfUpstream(t *testing.T) {
 	}
 }
 
-// TestEveryDeclaredKeyIsRead writes each key alone and looks for it among the
+// TestRead_EveryKey writes each key alone and looks for it among the
 // effective settings.
-func TestEveryDeclaredKeyIsRead(t *testing.T) {
+func TestRead_EveryKey(t *testing.T) {
 	samples := map[config.Kind]string{
 		config.Text: "text", config.Bool: "true", config.Int: "7", config.Duration: "9s", config.URL: "https://example.com/v3",
 		config.UUID: "6ce06bce-a359-4ec1-a0d0-1636d0721afb", config.File: "/nowhere", config.Names: "name",
@@ -205,9 +205,9 @@ func TestEveryDeclaredKeyIsRead(t *testing.T) {
 	}
 }
 
-// TestValuesAreThoseOfGcfg holds the reading of single lines to that of the
+// TestRead_MatchesGcfg holds the reading of single lines to that of the
 // whole file by gcfg, which openstack-cloud-controller-manager uses.
-func TestValuesAreThoseOfGcfg(t *testing.T) {
+func TestRead_MatchesGcfg(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		piece := rapid.SampledFrom([]string{"a", "b c", " ", "\t", `"`, `\`, `\\`, `\"`, `\n`, "#", ";", "=", "[", "]", "ä", "\\\n", "\r", "'", "0"})
 		value := strings.Join(rapid.SliceOfN(piece, 0, 8).Draw(t, "pieces"), "")
@@ -233,7 +233,7 @@ func TestValuesAreThoseOfGcfg(t *testing.T) {
 }
 
 // Neither openstack-cloud-controller-manager nor what reads the text here (pkg/loadbalancer/spec) minds them.
-func TestNodeSelectorMayHaveBlanksAndEmptyItems(t *testing.T) {
+func TestRead_NodeSelectorBlanks(t *testing.T) {
 	for _, selector := range []string{"a=b,", "a = b", " a=b , ,c,", "a=", ","} {
 		got, report := read(sound + "[LoadBalancer]\nnode-selector=\"" + selector + "\"\n")
 		if err := report.Err(); err != nil || got.LoadBalancer.NodeSelector != selector {
@@ -247,7 +247,7 @@ func TestNodeSelectorMayHaveBlanksAndEmptyItems(t *testing.T) {
 	}
 }
 
-func TestLoadSaysWhyAFileCannotBeRead(t *testing.T) {
+func TestLoad_Unreadable(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing.conf")
 	_, report := config.Load(missing)
 	if err := report.Err(); err == nil || !strings.Contains(err.Error(), missing+": cannot read the file: no such file or directory") {
@@ -259,7 +259,7 @@ func TestLoadSaysWhyAFileCannotBeRead(t *testing.T) {
 	}
 }
 
-func TestLoadWatchesTheFileItself(t *testing.T) {
+func TestLoad_WatchesFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "cloud.conf")
 	if err := os.WriteFile(file, []byte(sound+"[Global \"two\"]\n"+strings.TrimPrefix(sound, "[Global]\n")), 0o600); err != nil {
 		t.Fatal(err)

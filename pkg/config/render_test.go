@@ -89,7 +89,7 @@ func TestRenderedSettingsReadAsThemselves(t *testing.T) {
 	})
 }
 
-func TestRenderedSettingsHaveNoSecretByDefault(t *testing.T) {
+func TestRender_MasksSecrets(t *testing.T) {
 	got, _ := read(strings.Replace(sound, "password=p", `password="hunter2"`, 1))
 	rendered := config.Render(got, false)
 	if strings.Contains(rendered, "hunter2") || !strings.Contains(rendered, "password=***\n") {

@@ -24,7 +24,7 @@ func secretive() config.Global {
 	}
 }
 
-func TestNoWayOfPrintingShowsASecret(t *testing.T) {
+func TestSecret_NeverPrinted(t *testing.T) {
 	g := secretive()
 	whole := config.Config{Global: g, Clouds: map[string]*config.Global{"two": &g}}
 	printed := map[string]string{}
@@ -61,7 +61,7 @@ func TestNoWayOfPrintingShowsASecret(t *testing.T) {
 	}
 }
 
-func TestGlobalReadsAsItsKeys(t *testing.T) {
+func TestGlobal_PrintsKeys(t *testing.T) {
 	got := config.Global{AuthURL: "https://k/v3", Username: "me and you", Password: "x", TLSInsecure: true, RequestsPerSecond: 5}.String()
 	want := `[auth-url=https://k/v3 requests-per-second=5 username="me and you" password=*** tls-insecure=true]`
 	if got != want {
@@ -88,8 +88,8 @@ func everything(report config.Report) string {
 	return out
 }
 
-// TestReportsShowNoSecret puts a secret where people put them by mistake too.
-func TestReportsShowNoSecret(t *testing.T) {
+// TestReport_MasksSecrets puts a secret where people put them by mistake too.
+func TestReport_MasksSecrets(t *testing.T) {
 	for name, text := range map[string]string{
 		"as a password":                   strings.Replace(sound, "password=p", "password="+marker, 1),
 		"cut by #":                        strings.Replace(sound, "password=p", "password="+marker+"#"+marker, 1),

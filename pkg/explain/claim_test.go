@@ -85,7 +85,7 @@ func (d *disk) unbound() {
 // waiting has a pod that is scheduled, and not started.
 func (d *disk) waiting() { d.pod.Status.Phase = v1.PodPending }
 
-func TestAHealthyClaim(t *testing.T) {
+func TestClaim_Healthy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, 2)
 		w.add(w.disk())
@@ -102,7 +102,7 @@ func TestAHealthyClaim(t *testing.T) {
 }
 
 // Every hop is broken in turn, and named with a cause and a fix that fit.
-func TestEveryHopOfAClaim(t *testing.T) {
+func TestClaim_EveryHop(t *testing.T) {
 	for name, tt := range map[string]struct {
 		damage func(w *cluster, d *disk)
 		want   want

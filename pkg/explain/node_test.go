@@ -12,7 +12,7 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-func TestAHealthyNode(t *testing.T) {
+func TestNode_Healthy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, 2)
 		w.cloud.ResetCalls()
@@ -39,7 +39,7 @@ func condition(n *v1.Node, kind v1.NodeConditionType, status v1.ConditionStatus,
 }
 
 // Every hop is broken in turn, and named with a cause and a fix that fit.
-func TestEveryHopOfANode(t *testing.T) {
+func TestNode_EveryHop(t *testing.T) {
 	taint := func(n *v1.Node) {
 		n.Spec.Taints = []v1.Taint{{Key: "node.cloudprovider.kubernetes.io/uninitialized", Value: "true", Effect: v1.TaintEffectNoSchedule}}
 	}

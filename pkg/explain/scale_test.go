@@ -15,7 +15,7 @@ import (
 
 // 500 Services on 50 nodes, and a cloud that takes 300 ms for each answer: the reads are made at
 // once, so that the command answers within 3 seconds. The last Service is also found by its name.
-func TestAnAnswerWithinThreeSeconds(t *testing.T) {
+func TestScale_ThreeSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, 50)
 		w.service()

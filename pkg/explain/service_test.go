@@ -24,7 +24,7 @@ import (
 )
 
 // A healthy Service: each hop with its evidence, nothing written, few calls.
-func TestAHealthyService(t *testing.T) {
+func TestService_Healthy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, 2)
 		w.service()
@@ -112,7 +112,7 @@ func (w *cluster) kubeProxy(name, node string) {
 }
 
 // Every hop is broken in turn, and named with a cause and a fix that fit.
-func TestEveryHopOfAService(t *testing.T) {
+func TestService_EveryHop(t *testing.T) {
 	edit := func(w *cluster, id string, attributes simulator.Attributes) { w.cloud.EditLoadBalancer(id, attributes) }
 	off := simulator.Attributes{"admin_state_up": false}
 	for name, tt := range map[string]struct {
@@ -288,7 +288,7 @@ func (w *cluster) revision(portID string) int {
 }
 
 // With externalTrafficPolicy Local only nodes with a pod answer: that is no fault.
-func TestNodesWithoutAPodMayBeSilent(t *testing.T) {
+func TestService_NodesWithoutPods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, 2)
 		w.service(func(s *v1.Service) {
@@ -311,7 +311,7 @@ func TestNodesWithoutAPodMayBeSilent(t *testing.T) {
 }
 
 // Where TLS ends at the load balancer, the certificate is what clients see.
-func TestACertificateThatExpired(t *testing.T) {
+func TestService_ExpiredCertificate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, 2)
 		w.service()

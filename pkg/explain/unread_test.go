@@ -29,7 +29,7 @@ func (w *cluster) forbid(resources ...string) {
 
 // What does not answer is unknown, and what is known of the rest is told: nothing of it is called
 // broken or missing.
-func TestWhatCannotBeSeenStopsNothing(t *testing.T) {
+func TestUnreadable_OtherHopsChecked(t *testing.T) {
 	refuse := func(paths ...string) func(*cluster) {
 		return func(w *cluster) {
 			for _, path := range paths {

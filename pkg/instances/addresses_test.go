@@ -221,7 +221,7 @@ func TestAddressesProperties(t *testing.T) {
 	})
 }
 
-func TestWithHostnameKeepsTheKubelets(t *testing.T) {
+func TestWithHostname_KeepsKubelets(t *testing.T) {
 	ip := []v1.NodeAddress{internalIP("10.0.0.7")}
 	fromKubelet := &v1.Node{Status: v1.NodeStatus{Addresses: []v1.NodeAddress{hostname("kubelet")}}}
 	tests := []struct {

@@ -28,9 +28,9 @@ func missing(t *testing.T) float64 {
 	return 0
 }
 
-// TestTheAlertOfMissingServersEnds: the framework does not ask about Nodes that are Ready again, so only Run can
+// TestBrake_AlertResolves: the framework does not ask about Nodes that are Ready again, so only Run can
 // recount.
-func TestTheAlertOfMissingServersEnds(t *testing.T) {
+func TestBrake_AlertResolves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycleOn(t, hiding, nil)
 		for n := range 8 {

@@ -28,7 +28,7 @@ var (
 	gone   = answer{}
 )
 
-func TestServerDeletedIsGoneAfterTwo404s(t *testing.T) {
+func TestExistence_GoneAfterTwo404s(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		s, node := w.joined("n1", ready(v1.ConditionUnknown))
@@ -76,7 +76,7 @@ func TestLongMonitorPeriod(t *testing.T) {
 	})
 }
 
-func TestExistenceAndShutdownShareOneCall(t *testing.T) {
+func TestExistence_SharesCallWithShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		s, node := w.joined("n1", ready(v1.ConditionFalse))
@@ -99,7 +99,7 @@ func TestExistenceAndShutdownShareOneCall(t *testing.T) {
 }
 
 // A node that was described a moment ago, and is not ready yet, needs no call of its own.
-func TestAListJustReadProvesExistence(t *testing.T) {
+func TestExistence_FromRecentList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		_, node := w.joined("n1", ready(v1.ConditionFalse))
@@ -123,7 +123,7 @@ func TestAListJustReadProvesExistence(t *testing.T) {
 }
 
 // Nodes are not mass-deleted on a transient 404 from Nova.
-func TestTransient404RemovesNoNode(t *testing.T) {
+func TestExistence_Transient404(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		for n := range 3 {
@@ -196,9 +196,9 @@ func TestListContradicts404(t *testing.T) {
 	})
 }
 
-// TestErrorsNeverMeanGone: every other answer leaves the question open, also
+// TestExistence_ErrorIsNotGone: every other answer leaves the question open, also
 // when the server really is gone.
-func TestErrorsNeverMeanGone(t *testing.T) {
+func TestExistence_ErrorIsNotGone(t *testing.T) {
 	for _, status := range []int{400, 401, 403, 409, 429, 500, 502, 503, 504} {
 		t.Run(fmt.Sprint(status), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -378,7 +378,7 @@ func TestManyNodesShutDown(t *testing.T) {
 }
 
 // A Nova that is slow, as an overloaded one is, gets no more calls than a fast one.
-func TestASlowNovaGetsNoMoreCalls(t *testing.T) {
+func TestExistence_SlowNova(t *testing.T) {
 	for _, latency := range []time.Duration{500 * time.Millisecond, 3 * time.Second, 10 * time.Second} {
 		for status, most := range map[v1.ConditionStatus]int{v1.ConditionTrue: 11, v1.ConditionUnknown: 1} {
 			synctest.Test(t, func(t *testing.T) {
@@ -403,7 +403,7 @@ func TestASlowNovaGetsNoMoreCalls(t *testing.T) {
 
 // Many Nodes that have become Ready since the framework began to ask about them
 // are asked for by one list, but for the first few.
-func TestManyQuestionsAtOnceBecomeOneList(t *testing.T) {
+func TestExistence_Batched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		for n := range 50 {
@@ -424,7 +424,7 @@ func TestManyQuestionsAtOnceBecomeOneList(t *testing.T) {
 	})
 }
 
-func TestForeignNodesAreLeftAlone(t *testing.T) {
+func TestExistence_ForeignNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, func(o *instances.Options) { o.RegionalProviderID = true })
 		s := w.cloud.Boot("ours")
@@ -521,9 +521,9 @@ func TestRemovedNodeWithoutProviderID(t *testing.T) {
 	}
 }
 
-// TestNodeWithoutProviderIDWhoseServerWasReplaced: the machine was built again
+// TestExistence_ReplacedServerNoProviderID: the machine was built again
 // under its name; the Node stays.
-func TestNodeWithoutProviderIDWhoseServerWasReplaced(t *testing.T) {
+func TestExistence_ReplacedServerNoProviderID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		s := w.cloud.Boot("n1")
@@ -539,9 +539,9 @@ func TestNodeWithoutProviderIDWhoseServerWasReplaced(t *testing.T) {
 	})
 }
 
-// TestNodesOfOneNameDoNotStorm: several servers of one name are one event, no
+// TestExistence_SameNameNodes: several servers of one name are one event, no
 // error, and no removal.
-func TestNodesOfOneNameDoNotStorm(t *testing.T) {
+func TestExistence_SameNameNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		ids := []string{w.cloud.Boot("twin").ID, w.cloud.Boot("twin").ID}
@@ -562,8 +562,8 @@ func TestNodesOfOneNameDoNotStorm(t *testing.T) {
 	})
 }
 
-// TestDeletedNodesAreForgotten: memory does not grow with the Nodes of the past.
-func TestDeletedNodesAreForgotten(t *testing.T) {
+// TestExistence_DeletedNodesForgotten: memory does not grow with the Nodes of the past.
+func TestExistence_DeletedNodesForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		w.joined("stays")
@@ -591,8 +591,8 @@ func TestDeletedNodesAreForgotten(t *testing.T) {
 	})
 }
 
-// TestSoftDeletedIsNotGone: it may be restored; lists hide it, GET does not.
-func TestSoftDeletedIsNotGone(t *testing.T) {
+// TestExistence_SoftDeleted: it may be restored; lists hide it, GET does not.
+func TestExistence_SoftDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		s, node := w.joined("n1", ready(v1.ConditionUnknown))

@@ -231,10 +231,10 @@ func TestFrameworkMassLoss(t *testing.T) {
 	})
 }
 
-// TestFrameworkRemovesNodeThatNobodyInitialized runs
+// TestFramework_UninitializedNodeRemoved runs
 // under the real controllers: the server is gone before the controller
 // manager ever saw its Node.
-func TestFrameworkRemovesNodeThatNobodyInitialized(t *testing.T) {
+func TestFramework_UninitializedNodeRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		s := w.cloud.Boot("n1")
@@ -249,8 +249,8 @@ func TestFrameworkRemovesNodeThatNobodyInitialized(t *testing.T) {
 	})
 }
 
-// TestNewNodesFollowTheEndOfAnOutage: the framework's own pauses would have grown to minutes.
-func TestNewNodesFollowTheEndOfAnOutage(t *testing.T) {
+// TestFramework_JoinAfterOutage: the framework's own pauses would have grown to minutes.
+func TestFramework_JoinAfterOutage(t *testing.T) {
 	for _, of := range []string{"GET /servers*", "GET /v2.0/ports"} {
 		t.Run(of, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -274,8 +274,8 @@ func TestNewNodesFollowTheEndOfAnOutage(t *testing.T) {
 	}
 }
 
-// TestAServerThatHangsKeepsNoOtherNode: the lifecycle controller asks for one after the other.
-func TestAServerThatHangsKeepsNoOtherNode(t *testing.T) {
+// TestFramework_StuckServer: the lifecycle controller asks for one after the other.
+func TestFramework_StuckServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		c := startCluster(t, w)

@@ -13,9 +13,9 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// TestAServerIsFoundByItsHostName: Nova derives a host name from the server's name, by which the kubelet registers.
+// TestJoin_ByHostname: Nova derives a host name from the server's name, by which the kubelet registers.
 // Nova before 2.90 does not report it, and a machine's system UUID may differ.
-func TestAServerIsFoundByItsHostName(t *testing.T) {
+func TestJoin_ByHostname(t *testing.T) {
 	for server, node := range map[string]string{"Worker Pool_1": "worker-pool-1", "pool-v1.26-a": "pool-v1-26-a", "Pool_v1.26": "pool-v1.26", "nœud-été 1": "nud-t-1"} {
 		t.Run(server, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -32,9 +32,9 @@ func TestAServerIsFoundByItsHostName(t *testing.T) {
 	}
 }
 
-// TestANodeWithoutTheTaintHearsWhy: its kubelet runs without --cloud-provider=external, and Kubernetes
+// TestJoin_NoTaint: its kubelet runs without --cloud-provider=external, and Kubernetes
 // never asks for its provider ID.
-func TestANodeWithoutTheTaintHearsWhy(t *testing.T) {
+func TestJoin_NoTaint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		c := startCluster(t, w)

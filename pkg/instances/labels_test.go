@@ -12,8 +12,8 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// TestLabelsFollowAResize: type and zone are those of the server as it is now.
-func TestLabelsFollowAResize(t *testing.T) {
+// TestLabels_Resize: type and zone are those of the server as it is now.
+func TestLabels_Resize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisks(t)
 		s, node := d.joined("n1", func(n *v1.Node) {
@@ -42,9 +42,9 @@ func TestLabelsFollowAResize(t *testing.T) {
 	})
 }
 
-// TestTheHostLabelFollowsTheServer: a new Node gets it from the framework; one that is
+// TestLabels_HostChanges: a new Node gets it from the framework; one that is
 // there gets it with a refresh, when it has none and when the server was migrated.
-func TestTheHostLabelFollowsTheServer(t *testing.T) {
+func TestLabels_HostChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisks(t)
 		s, node := d.joined("n1")

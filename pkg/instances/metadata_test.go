@@ -131,9 +131,9 @@ func TestWaveOfNewNodes(t *testing.T) {
 	})
 }
 
-// TestUnmatchedNodesAreCheap: however many Nodes have no server, and however
+// TestMetadata_UnmatchedNodesBudget: however many Nodes have no server, and however
 // often they are asked for, the lists are read once in a while.
-func TestUnmatchedNodesAreCheap(t *testing.T) {
+func TestMetadata_UnmatchedNodesBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		for n := range 100 {
@@ -164,8 +164,8 @@ func TestUnmatchedNodesAreCheap(t *testing.T) {
 	})
 }
 
-// TestOneBadNodeHarmsNoOther: a Node without a provider ID does not fail the others.
-func TestOneBadNodeHarmsNoOther(t *testing.T) {
+// TestMetadata_OneBadNode: a Node without a provider ID does not fail the others.
+func TestMetadata_OneBadNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		w.node("stray")
@@ -241,9 +241,9 @@ func TestServerMissingFromList(t *testing.T) {
 	})
 }
 
-// TestMetadataInACellThatIsDown: an initialized Node keeps what it shows, a
+// TestMetadata_CellDown: an initialized Node keeps what it shows, a
 // new one waits.
-func TestMetadataInACellThatIsDown(t *testing.T) {
+func TestMetadata_CellDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		s, node := w.joined("n1")
@@ -264,9 +264,9 @@ func TestMetadataInACellThatIsDown(t *testing.T) {
 	})
 }
 
-// TestNewNodeWaitsForItsAddress: a server without an address that may be shown
+// TestMetadata_WaitsForAddress: a server without an address that may be shown
 // does not become a Node without one.
-func TestNewNodeWaitsForItsAddress(t *testing.T) {
+func TestMetadata_WaitsForAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, func(o *instances.Options) {
 			o.Networking = config.Networking{InternalNetworkNames: []string{"node"}}
@@ -288,7 +288,7 @@ func TestNewNodeWaitsForItsAddress(t *testing.T) {
 	})
 }
 
-func TestNodeIPThatTheServerHasNot(t *testing.T) {
+func TestMetadata_UnknownNodeIP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		s := w.cloud.Boot("n1")
@@ -321,9 +321,9 @@ func TestAddressChange(t *testing.T) {
 	})
 }
 
-// TestTheFirstAddressStays: a new interface, on whatever network, does not change
+// TestMetadata_StableFirstAddress: a new interface, on whatever network, does not change
 // the address by which a running Node is reached.
-func TestTheFirstAddressStays(t *testing.T) {
+func TestMetadata_StableFirstAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		backup := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "backup", Subnets: []string{"10.9.0.0/24"}})

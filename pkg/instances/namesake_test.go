@@ -8,7 +8,7 @@ import (
 
 // Two clusters in one project name their nodes alike. A new node is not taken for
 // the other cluster's server because its own is too new for the shared list.
-func TestANewNodeIsNotAnotherClustersNamesake(t *testing.T) {
+func TestNamesake_OtherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		_, first := w.joined("node-1")
@@ -28,7 +28,7 @@ func TestANewNodeIsNotAnotherClustersNamesake(t *testing.T) {
 }
 
 // Where no server has the system UUID, as with some bare metal, the name counts.
-func TestANameCountsWhereNoServerHasTheSystemUUID(t *testing.T) {
+func TestNamesake_NoSystemUUIDMatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		s := w.cloud.Boot("metal-1")

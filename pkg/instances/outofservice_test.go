@@ -92,9 +92,9 @@ func outOfService(node *v1.Node) string {
 	return ""
 }
 
-// TestVolumesLeaveBeforeTheNode: the Node of a deleted server is put out of service,
+// TestOutOfService_VolumesFirst: the Node of a deleted server is put out of service,
 // and goes once nothing is attached to it.
-func TestVolumesLeaveBeforeTheNode(t *testing.T) {
+func TestOutOfService_VolumesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisks(t)
 		_, node := d.lost(2, tainted)
@@ -121,8 +121,8 @@ func TestVolumesLeaveBeforeTheNode(t *testing.T) {
 	})
 }
 
-// TestANodeIsKeptForItsVolumesTwoMinutes: who should detach them may be gone too.
-func TestANodeIsKeptForItsVolumesTwoMinutes(t *testing.T) {
+// TestOutOfService_TwoMinuteLimit: who should detach them may be gone too.
+func TestOutOfService_TwoMinuteLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisks(t)
 		_, node := d.lost(1)
@@ -141,9 +141,9 @@ func TestANodeIsKeptForItsVolumesTwoMinutes(t *testing.T) {
 	})
 }
 
-// TestOutOfServiceIsKeptByTheNodeItself: another process goes on where the last
+// TestOutOfService_StoredOnNode: another process goes on where the last
 // one ended, and proves again what it does not know.
-func TestOutOfServiceIsKeptByTheNodeItself(t *testing.T) {
+func TestOutOfService_StoredOnNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisks(t)
 		_, node := d.lost(1)
@@ -163,9 +163,9 @@ func TestOutOfServiceIsKeptByTheNodeItself(t *testing.T) {
 	})
 }
 
-// TestNodeThatCannotBePutOutOfService: without the right it goes as ever; after
+// TestOutOfService_TaintRefused: without the right it goes as ever; after
 // any other answer it is tried again.
-func TestNodeThatCannotBePutOutOfService(t *testing.T) {
+func TestOutOfService_TaintRefused(t *testing.T) {
 	nodes := schema.GroupResource{Resource: "nodes"}
 	for name, tt := range map[string]struct {
 		refuse error
@@ -194,9 +194,9 @@ func TestNodeThatCannotBePutOutOfService(t *testing.T) {
 	}
 }
 
-// TestWhoIsNeverPutOutOfService: only a server that is proven to be gone makes a
+// TestOutOfService_Exemptions: only a server that is proven to be gone makes a
 // Node lose its pods and volumes.
-func TestWhoIsNeverPutOutOfService(t *testing.T) {
+func TestOutOfService_Exemptions(t *testing.T) {
 	for name, happen := range map[string]func(d *disks, s simulator.Server, node *v1.Node){
 		"runs":         func(*disks, simulator.Server, *v1.Node) {},
 		"shut down":    func(d *disks, s simulator.Server, _ *v1.Node) { d.cloud.SetServerStatus(s.ID, "SHUTOFF") },

@@ -21,7 +21,7 @@ func (w *lifecycle) elsewhere() *openstack.Client {
 
 // Credentials of another project show none of the servers, and that project can be
 // read well. A cluster too small for the brake loses no node, as long as one reports.
-func TestAnotherProjectRemovesNoNodeOfASmallCluster(t *testing.T) {
+func TestProject_OtherProjectKeepsNodes(t *testing.T) {
 	for _, others := range []int{1, 2} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newLifecycle(t, nil)

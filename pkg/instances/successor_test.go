@@ -20,9 +20,9 @@ func (d *disks) takenOver() (before, now simulator.Server, node *v1.Node) {
 	return before, now, node
 }
 
-// TestAReplacedServerKeepsItsVolumes: the machine that runs the Node is not the one
+// TestReplacedServer_KeepsVolumes: the machine that runs the Node is not the one
 // that its provider ID names, and loses nothing when that one is gone.
-func TestAReplacedServerKeepsItsVolumes(t *testing.T) {
+func TestReplacedServer_KeepsVolumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisks(t)
 		before, now, node := d.takenOver()
@@ -41,9 +41,9 @@ func TestAReplacedServerKeepsItsVolumes(t *testing.T) {
 	})
 }
 
-// TestAReplacedServerIsDescribed: the Node shows the machine that runs it, and a
+// TestReplacedServer_Metadata: the Node shows the machine that runs it, and a
 // person learns what to do before anything breaks.
-func TestAReplacedServerIsDescribed(t *testing.T) {
+func TestReplacedServer_Metadata(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisks(t)
 		before, now, node := d.takenOver()
@@ -60,9 +60,9 @@ func TestAReplacedServerIsDescribed(t *testing.T) {
 	})
 }
 
-// TestAServerKeptForAWhileDoesNotShutItsSuccessorDown: the old server was stopped, and a new one was created with its
+// TestReplacedServer_OldOneShutOff: the old server was stopped, and a new one was created with its
 // name.
-func TestAServerKeptForAWhileDoesNotShutItsSuccessorDown(t *testing.T) {
+func TestReplacedServer_OldOneShutOff(t *testing.T) {
 	for _, status := range []string{"SHUTOFF", "SOFT_DELETED"} {
 		t.Run(status, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -82,9 +82,9 @@ func TestAServerKeptForAWhileDoesNotShutItsSuccessorDown(t *testing.T) {
 	}
 }
 
-// TestAReplacedServerThatIsOff: the Node is reported as shut down according to the machine that runs it, and costs a
+// TestReplacedServer_ShutOff: the Node is reported as shut down according to the machine that runs it, and costs a
 // list every half minute at most while it is silent.
-func TestAReplacedServerThatIsOff(t *testing.T) {
+func TestReplacedServer_ShutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisks(t)
 		before, now, node := d.takenOver()
@@ -102,9 +102,9 @@ func TestAReplacedServerThatIsOff(t *testing.T) {
 	})
 }
 
-// TestAServerKeptForAWhileDoesNotLendItsAddress: the old server exists, stopped. Its address
+// TestReplacedServer_OldAddressUnused: the old server exists, stopped. Its address
 // would lead pods and members of load balancers to a machine that is off.
-func TestAServerKeptForAWhileDoesNotLendItsAddress(t *testing.T) {
+func TestReplacedServer_OldAddressUnused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisks(t)
 		before, now, node := d.takenOver()

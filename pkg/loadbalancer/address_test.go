@@ -15,7 +15,7 @@ import (
 
 // A Service that shares an internal load balancer, and does not say that it is
 // internal too, makes nothing public.
-func TestASharingServiceMakesNoLoadBalancerPublic(t *testing.T) {
+func TestAddress_GuestKeepsInternal(t *testing.T) {
 	life(t, 2, nil, internal, func(t *testing.T, w *fixture, p *process) {
 		w.share("api", nil, tcp(81))
 		w.settle(time.Minute)
@@ -51,7 +51,7 @@ func takenOver(t *testing.T, text string, test func(t *testing.T, w *fixture, ad
 }
 
 // The description of an adopted Service's floating IP proves no ownership, but it is still the Service's address.
-func TestTheAddressOfBeforeTheMoveSurvives(t *testing.T) {
+func TestAddress_SurvivesMove(t *testing.T) {
 	for name, text := range map[string]string{"made by openstack-cloud-controller-manager": "", "put on by hand": "mine"} {
 		for event, spoil := range map[string]func(t *testing.T, w *fixture){
 			"the load balancer is deleted": func(_ *testing.T, w *fixture) { w.cloud.DeleteLoadBalancer(w.balancer("web").ID) },
@@ -80,7 +80,7 @@ func TestTheAddressOfBeforeTheMoveSurvives(t *testing.T) {
 }
 
 // A Service that is deleted after its load balancer leaves no floating IP that was created for it.
-func TestTheAddressOfBeforeTheMoveGoesWithItsService(t *testing.T) {
+func TestAddress_DeletedAfterMove(t *testing.T) {
 	for text, want := range map[string]int{"": 0, "mine": 1} {
 		takenOver(t, text, func(t *testing.T, w *fixture, _ string) {
 			w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
@@ -95,7 +95,7 @@ func TestTheAddressOfBeforeTheMoveGoesWithItsService(t *testing.T) {
 
 // openstack-cloud-controller-manager ignored a change of loadBalancerIP, so that the address in use may differ from the
 // one that the Service names.
-func TestTheMoveGivesNoAddressBack(t *testing.T) {
+func TestAddress_MoveReleasesNone(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		_, address := w.upstreamBalancer(true)
@@ -118,7 +118,7 @@ func TestTheMoveGivesNoAddressBack(t *testing.T) {
 }
 
 // A setting that only a new address needs does not block a Service that already has one.
-func TestAServedServiceIsServedOn(t *testing.T) {
+func TestAddress_KeepsServing(t *testing.T) {
 	for name, change := range map[string]func(w *fixture){
 		"the choice of floating subnets fits none": func(w *fixture) { w.conf += "floating-subnet=nowhere\n" },
 		"no external network is seen":              func(w *fixture) { w.through = withoutNetworks },
@@ -148,7 +148,7 @@ func TestAServedServiceIsServedOn(t *testing.T) {
 }
 
 // A Service that has lost its address is told why it gets no other.
-func TestALostAddressThatCannotBeReplaced(t *testing.T) {
+func TestAddress_LostAndIrreplaceable(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		p.end()
 		client, _ := w.client()
@@ -166,7 +166,7 @@ func TestALostAddressThatCannotBeReplaced(t *testing.T) {
 	})
 }
 
-func TestWithoutAnExternalNetworkTheInternalAddressIsShown(t *testing.T) {
+func TestAddress_NoExternalNetwork(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		w.through = withoutNetworks

@@ -54,7 +54,7 @@ func (w *fixture) upstreamBalancer(annotated bool) (id, address string) {
 
 // A cluster comes from openstack-cloud-controller-manager: its load balancer is
 // taken over where it is, and nothing but tags is written.
-func TestAdoptionWritesTagsOnly(t *testing.T) {
+func TestAdoption_WritesTagsOnly(t *testing.T) {
 	for name, annotated := range map[string]bool{"by the annotation": true, "by name and members": false} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -92,7 +92,7 @@ func TestAdoptionWritesTagsOnly(t *testing.T) {
 
 // openstack-cloud-controller-manager makes members without a subnet where it needs none: they are in that of
 // the VIP, and serve on as they are.
-func TestAdoptionLeavesMembersWithoutSubnet(t *testing.T) {
+func TestAdoption_MembersWithoutSubnet(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		w.conf = "subnet-id=" + w.cloud.Nodes.SubnetIDs[0] + "\n"
@@ -114,7 +114,7 @@ func TestAdoptionLeavesMembersWithoutSubnet(t *testing.T) {
 }
 
 // One of the same name that leads to other nodes is not taken.
-func TestNoAdoptionWithoutProof(t *testing.T) {
+func TestAdoption_NeedsProof(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		id, _ := w.upstreamBalancer(false)
@@ -138,7 +138,7 @@ func TestNoAdoptionWithoutProof(t *testing.T) {
 }
 
 // A cluster restored from a backup has the annotations of another: each gets its own.
-func TestCopiedServiceGetsItsOwn(t *testing.T) {
+func TestAdoption_CopiedService(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		first := w.balancer("web")
 		w2 := w.second("99999999-5f0a-4f0b-9f52-3f4a6f6f2f11")
@@ -159,7 +159,7 @@ func TestCopiedServiceGetsItsOwn(t *testing.T) {
 
 // Two overlapping controllers, one of which has not noticed that it lost the lease, create one load balancer or remove
 // the duplicates.
-func TestTwoLeadersDoNoHarm(t *testing.T) {
+func TestAdoption_TwoLeaders(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2, configured("manage-security-groups=true"))
 		w.addForeign()
@@ -191,7 +191,7 @@ func TestTwoLeadersDoNoHarm(t *testing.T) {
 }
 
 // A draining node gets no new connections, and stays a member.
-func TestDrainingNodesHaveNoWeight(t *testing.T) {
+func TestDrain_ZeroWeight(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		for _, key := range []string{"ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted", "node.kubernetes.io/out-of-service"} {
 			w.changeNode(0, func(n *v1.Node) { n.Spec.Taints = []v1.Taint{{Key: key, Effect: v1.TaintEffectNoSchedule}} })
@@ -221,7 +221,7 @@ func (w *fixture) wantWeights(when string, want ...int) {
 }
 
 // The dry run says what would be done, and does nothing.
-func TestPlanIsADryRun(t *testing.T) {
+func TestPlan_DryRun(t *testing.T) {
 	life(t, 2, nil, annotate("no-such-thing", "x"), func(t *testing.T, w *fixture, p *process) {
 		plan := func() string {
 			previews, err := p.controller.Plan(t.Context())

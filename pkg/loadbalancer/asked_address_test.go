@@ -72,7 +72,7 @@ var askedAddresses = map[string]askedAddress{
 }
 
 // Whatever address a Service asks for, it gets it, or an event says why not.
-func TestAnAddressThatIsAskedForIsServedOrRefused(t *testing.T) {
+func TestRequestedAddress_ServedOrRefused(t *testing.T) {
 	for name, test := range askedAddresses {
 		for field, set := range map[string]func(s *v1.Service, address string){
 			"field":      func(s *v1.Service, address string) { s.Spec.LoadBalancerIP = address },

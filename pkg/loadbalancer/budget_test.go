@@ -69,8 +69,8 @@ func TestBudgets(t *testing.T) {
 	}
 }
 
-// TestNodesComeAndGoWithinBudget: a write and a read per pool; lists and polls are shared.
-func TestNodesComeAndGoWithinBudget(t *testing.T) {
+// TestBudget_NodeChurn: a write and a read per pool; lists and polls are shared.
+func TestBudget_NodeChurn(t *testing.T) {
 	for _, c := range []struct{ services, ports int }{{1, 1}, {1, 4}, {5, 2}, {10, 1}, {10, 3}} {
 		t.Run(fmt.Sprintf("%d Services of %d ports", c.services, c.ports), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -103,8 +103,8 @@ func TestNodesComeAndGoWithinBudget(t *testing.T) {
 	}
 }
 
-// TestFloatingIPsOfNodesCostNothing: they are not fixed addresses of any port, so a list of ports does not lack them.
-func TestFloatingIPsOfNodesCostNothing(t *testing.T) {
+// TestBudget_NodeFloatingIPs: they are not fixed addresses of any port, so a list of ports does not lack them.
+func TestBudget_NodeFloatingIPs(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		process := w.start()
@@ -148,9 +148,9 @@ func TestRestartWithinBudget(t *testing.T) {
 	}
 }
 
-// TestAtRestCallsAreFew, whatever the number of Services. Those of the whole controller manager
+// TestBudget_Idle, whatever the number of Services. Those of the whole controller manager
 // are counted in pkg/cloudprovider.
-func TestAtRestCallsAreFew(t *testing.T) {
+func TestBudget_Idle(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 3)
 		process := w.start()

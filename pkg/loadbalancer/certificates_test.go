@@ -147,7 +147,7 @@ func atBarbican(calls []string) []string {
 	return slices.DeleteFunc(slices.Clone(calls), func(call string) bool { return !strings.Contains(call, " /v1/secrets") })
 }
 
-func TestARenewedCertificateReplacesTheOldOne(t *testing.T) {
+func TestCertificates_Renewal(t *testing.T) {
 	tlsLife(t, func(t *testing.T, w *fixture, p *process) {
 		w.consistent("shop")
 		before := w.refs("shop")
@@ -179,7 +179,7 @@ func TestARenewedCertificateReplacesTheOldOne(t *testing.T) {
 }
 
 // A certificate that Octavia may still read is never deleted: it reads all of a load balancer at every change.
-func TestTheOldCertificateStaysUntilOctaviaIsDone(t *testing.T) {
+func TestCertificates_OldKeptUntilActive(t *testing.T) {
 	tlsLife(t, func(t *testing.T, w *fixture, p *process) {
 		w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Update: 30 * time.Second})
 		w.issue("web", year)
@@ -193,7 +193,7 @@ func TestTheOldCertificateStaysUntilOctaviaIsDone(t *testing.T) {
 	})
 }
 
-func TestCertificatesCostNothingAtRest(t *testing.T) {
+func TestCertificates_IdleBudget(t *testing.T) {
 	tlsLife(t, func(t *testing.T, w *fixture, p *process) {
 		pass(time.Minute)
 		w.cloud.ResetCalls()
@@ -237,7 +237,7 @@ func TestRenewalsConverge(t *testing.T) {
 	}
 }
 
-func TestNothingIsLeftOfCertificates(t *testing.T) {
+func TestCertificates_Deleted(t *testing.T) {
 	for name, change := range map[string]func(*fixture){
 		"the Service is deleted":          func(w *fixture) { w.delete("shop") },
 		"it is no load balancer any more": func(w *fixture) { w.change("shop", func(s *v1.Service) { s.Spec.Type = v1.ServiceTypeClusterIP }) },
@@ -273,8 +273,8 @@ func TestNothingIsLeftOfCertificates(t *testing.T) {
 	}
 }
 
-// TestWhatServesStays: the served certificate is kept whatever happens to the Secret, and is updated once it is valid.
-func TestWhatServesStays(t *testing.T) {
+// TestCertificates_LastGoodKept: the served certificate is kept whatever happens to the Secret, and is updated once it is valid.
+func TestCertificates_LastGoodKept(t *testing.T) {
 	for name, tt := range map[string]struct {
 		spoil func(*v1.Secret)
 		want  string
@@ -334,7 +334,7 @@ func (w *fixture) refuseSecrets() (allow func()) {
 
 // Without the right to read a Secret everything else of the Service works, and an event has the command.
 // cert-manager may need the address before there is a certificate.
-func TestOtherPortsDoNotWaitForACertificate(t *testing.T) {
+func TestCertificates_OtherPortsServed(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		allow := w.refuseSecrets()
@@ -379,7 +379,7 @@ func (r renamed) RoundTrip(request *http.Request) (*http.Response, error) {
 	return answer, err
 }
 
-func TestACloudWithoutBarbican(t *testing.T) {
+func TestCertificates_NoBarbican(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		w.through = func(next http.RoundTripper) http.RoundTripper { return renamed{next} }
@@ -454,7 +454,7 @@ func testBarbicanRefuses(t *testing.T, refuse func(w *fixture, call string)) {
 	}
 }
 
-func TestACertificateThatExpiresIsToldOfOnce(t *testing.T) {
+func TestCertificates_ExpiryWarnedOnce(t *testing.T) {
 	tlsLife(t, func(t *testing.T, w *fixture, p *process) {
 		w.issue("api", 50*time.Hour)
 		pass(38 * time.Hour)
@@ -477,7 +477,7 @@ func TestACertificateThatExpiresIsToldOfOnce(t *testing.T) {
 }
 
 // Somebody deletes a certificate that is in use: the load balancer goes to ERROR when Octavia reads it next.
-func TestADeletedCertificateIsStoredAgain(t *testing.T) {
+func TestCertificates_StoredAgain(t *testing.T) {
 	tlsLife(t, func(t *testing.T, w *fixture, p *process) {
 		w.cloud.DeleteSecret(w.refs("shop")[1])
 		w.cloud.SetLoadBalancerStatus(w.balancer("shop").ID, "ERROR")

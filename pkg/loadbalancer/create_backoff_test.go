@@ -9,10 +9,10 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// TestARefusedCreateIsNotRepeatedInALoop: Octavia leaves the VIP port of every
+// TestCreateBackoff_Refused: Octavia leaves the VIP port of every
 // refused create behind, so a Service that names a secret which does not exist
 // would fill the project with ports.
-func TestARefusedCreateIsNotRepeatedInALoop(t *testing.T) {
+func TestCreateBackoff_Refused(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		p := w.start()
@@ -36,8 +36,8 @@ func TestARefusedCreateIsNotRepeatedInALoop(t *testing.T) {
 	})
 }
 
-// TestARefusalEndsWithItsReason: a refused request is retried automatically.
-func TestARefusalEndsWithItsReason(t *testing.T) {
+// TestCreateBackoff_EndsWithCause: a refused request is retried automatically.
+func TestCreateBackoff_EndsWithCause(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		p := w.start()
@@ -58,9 +58,9 @@ func TestARefusalEndsWithItsReason(t *testing.T) {
 	})
 }
 
-// TestAnAddressThatCannotBeIsNotAskedForInALoop: a network or subnet that the user names and that does not exist will
+// TestCreateBackoff_ImpossibleAddress: a network or subnet that the user names and that does not exist will
 // not exist at the next attempt either.
-func TestAnAddressThatCannotBeIsNotAskedForInALoop(t *testing.T) {
+func TestCreateBackoff_ImpossibleAddress(t *testing.T) {
 	for _, annotation := range []string{"floating-network-id", "floating-subnet-id"} {
 		t.Run(annotation, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -82,8 +82,8 @@ func TestAnAddressThatCannotBeIsNotAskedForInALoop(t *testing.T) {
 	}
 }
 
-// TestAFullQuotaIsNotAskedInALoop: Octavia leaves the VIP port behind here, too.
-func TestAFullQuotaIsNotAskedInALoop(t *testing.T) {
+// TestCreateBackoff_FullQuota: Octavia leaves the VIP port behind here, too.
+func TestCreateBackoff_FullQuota(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		w.cloud.SetLoadBalancerQuota("", "listener", 0)

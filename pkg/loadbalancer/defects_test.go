@@ -65,7 +65,7 @@ func TestOVNMembersCompareEqual(t *testing.T) {
 }
 
 // Guards against: a change of sessionAffinity had no effect.
-func TestSessionAffinityIsApplied(t *testing.T) {
+func TestSessionAffinity_Applied(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		for _, affinity := range []v1.ServiceAffinity{v1.ServiceAffinityClientIP, v1.ServiceAffinityNone} {
 			w.change("web", func(s *v1.Service) { s.Spec.SessionAffinity = affinity })
@@ -79,7 +79,7 @@ func TestSessionAffinityIsApplied(t *testing.T) {
 }
 
 // Guards against: PROXY was put on pools of UDP.
-func TestProxyProtocolIsNotForUDP(t *testing.T) {
+func TestProxyProtocol_NotForUDP(t *testing.T) {
 	life(t, 2, nil, annotate("proxy-protocol", "true"), func(t *testing.T, w *fixture, p *process) {
 		protocols := map[string]bool{}
 		for _, pool := range w.balancer("web").Pools {
@@ -169,7 +169,7 @@ func TestDeletedOutOfBand(t *testing.T) {
 }
 
 // Guards against: a load balancer that went to ERROR stayed there.
-func TestErrorIsRepaired(t *testing.T) {
+func TestErrorStatus_Repaired(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		old := w.balancer("web")
 		address := w.get("web").Status.LoadBalancer.Ingress[0].IP
@@ -189,7 +189,7 @@ func TestErrorIsRepaired(t *testing.T) {
 }
 
 // A load balancer that can never be created is not asked for in a loop.
-func TestErrorIsNotALoop(t *testing.T) {
+func TestErrorStatus_BacksOff(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		w.cloud.FailLoadBalancerCreates(1000)
@@ -209,7 +209,7 @@ func TestErrorIsNotALoop(t *testing.T) {
 }
 
 // Guards against: a node that is excluded kept the group on its port.
-func TestExcludedNodeLosesTheGroup(t *testing.T) {
+func TestSecurityGroup_ExcludedNode(t *testing.T) {
 	life(t, 3, []string{"manage-security-groups=true"}, nil, func(t *testing.T, w *fixture, p *process) {
 		port := w.servers[nodeName(1)].PortIDs[0]
 		before := len(w.cloud.Port(port).SecurityGroups)
@@ -237,7 +237,7 @@ func (w *fixture) share(name string, change func(*v1.Service), ports ...v1.Servi
 }
 
 // Guards against: the second Service on a load balancer took over the HTTP listener of the first.
-func TestSharedListenerIsNotTakenOver(t *testing.T) {
+func TestSharing_ListenerNotTakenOver(t *testing.T) {
 	life(t, 2, nil, annotate("x-forwarded-for", "true"), func(t *testing.T, w *fixture, p *process) {
 		before := w.balancer("web").Listeners[0]
 		w.share("api", nil, tcp(80))
@@ -325,7 +325,7 @@ func TestManyPortsOnSlowAmphorae(t *testing.T) {
 }
 
 // Guards against: what somebody changed in the cloud stayed changed.
-func TestDriftIsRepaired(t *testing.T) {
+func TestDrift_Repaired(t *testing.T) {
 	conf := []string{"manage-security-groups=true", "create-monitor=true"}
 	for name, spoil := range map[string]func(w *fixture, client loadbalancer.Cloud, b simulator.LoadBalancerState) error{
 		"a member is gone": func(w *fixture, client loadbalancer.Cloud, b simulator.LoadBalancerState) error {
@@ -437,7 +437,7 @@ func (w *fixture) picture() map[string]any {
 }
 
 // Guards against: with externalTrafficPolicy=Local and no monitor traffic was lost silently.
-func TestLocalPolicyIsWatched(t *testing.T) {
+func TestLocalPolicy_Monitored(t *testing.T) {
 	life(t, 2, []string{"create-monitor=false"}, local, func(t *testing.T, w *fixture, p *process) {
 		monitor := w.balancer("web").Pools[0].Monitor
 		if monitor == nil || monitor.Type != "HTTP" || monitor.Path != "/healthz" || w.balancer("web").Pools[0].Members[0].MonitorPort != 32000 {
@@ -512,7 +512,7 @@ func TestRulesOfOthersStay(t *testing.T) {
 }
 
 // Guards against: internal load balancers could not be shared.
-func TestInternalOnesAreShared(t *testing.T) {
+func TestSharing_Internal(t *testing.T) {
 	life(t, 2, nil, internal, func(t *testing.T, w *fixture, p *process) {
 		w.share("api", internal, tcp(81))
 		w.settle(time.Minute)
@@ -535,7 +535,7 @@ func TestInternalOnesAreShared(t *testing.T) {
 }
 
 // Guards against: TLS and X-Forwarded-For applied to all ports.
-func TestTLSIsForOnePort(t *testing.T) {
+func TestTLS_OnePort(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		ref := simulator.Endpoint + w.cloud.AddSecret("web", []byte{0x30, 0x05, 0x02, 0x01, 0x03, 0x30, 0x00}) // as PKCS #12 begins
@@ -554,7 +554,7 @@ func TestTLSIsForOnePort(t *testing.T) {
 }
 
 // Guards against: the provider was one for all Services.
-func TestProviderOfAService(t *testing.T) {
+func TestProvider_PerService(t *testing.T) {
 	life(t, 2, nil, annotate("lb-provider", "ovn"), func(t *testing.T, w *fixture, p *process) {
 		if got := w.balancer("web").Provider; got != "ovn" {
 			t.Errorf("got provider %s", got)
@@ -563,7 +563,7 @@ func TestProviderOfAService(t *testing.T) {
 }
 
 // Guards against: members got an address or a subnet of another network.
-func TestMembersAreInTheNodesSubnet(t *testing.T) {
+func TestMembers_NodeSubnet(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 0)
 		storage := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "storage", Subnets: []string{"192.168.7.0/24"}})
@@ -588,7 +588,7 @@ func TestMembersAreInTheNodesSubnet(t *testing.T) {
 }
 
 // Guards against: no hostname or tags of a Service, and none without NodePorts.
-func TestHostnameTagsAndNoNodePorts(t *testing.T) {
+func TestAnnotations_HostnameTagsNoNodePorts(t *testing.T) {
 	life(t, 2, nil, func(s *v1.Service) {
 		annotate("hostname", "web.example.org", "tags", "team-a")(s)
 		s.Spec.AllocateLoadBalancerNodePorts = new(bool)
@@ -605,7 +605,7 @@ func TestHostnameTagsAndNoNodePorts(t *testing.T) {
 }
 
 // Guards against: a value that could not be read silently became the default.
-func TestBadValuesAreErrors(t *testing.T) {
+func TestAnnotations_InvalidValues(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 1)
 		p := w.start()
@@ -623,7 +623,7 @@ func TestBadValuesAreErrors(t *testing.T) {
 }
 
 // Guards against: the floating IP went before the load balancer's deletion was accepted.
-func TestAddressGoesLast(t *testing.T) {
+func TestDeletion_AddressLast(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.cloud.AddFault(simulator.Fault{Match: "DELETE /v2/lbaas/loadbalancers/*", Status: 403})
 		w.delete("web")
@@ -641,7 +641,7 @@ func TestAddressGoesLast(t *testing.T) {
 
 // The framework syncs nodes beside everything else: what waited for the lock of a
 // Service while it was deleted must not recreate its load balancer.
-func TestNodeSyncDoesNotBringBackWhatWasDeleted(t *testing.T) {
+func TestDeletion_NodeSyncDoesNotRecreate(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		before := w.get("web")
 		w.delete("web")

@@ -32,7 +32,7 @@ func (a *answering) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // A deletion counts as done when the load balancer is gone, whatever was answered.
-func TestADeletionThatWasNotDoneIsDoneAgain(t *testing.T) {
+func TestDeletion_Retried(t *testing.T) {
 	for name, fault := range map[string]answering{
 		"an API node that is behind": {status: 404, body: func(id string) string {
 			return `{"faultcode": "Client", "faultstring": "Load Balancer ` + id + ` not found.", "debuginfo": null}`
@@ -63,7 +63,7 @@ func TestADeletionThatWasNotDoneIsDoneAgain(t *testing.T) {
 }
 
 // Somebody removed all tags: the load balancer's parts still show which other Services it serves.
-func TestAWipedLoadBalancerTakesNoOtherServiceWithIt(t *testing.T) {
+func TestDeletion_OtherServicesKept(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.share("api", nil, tcp(81))
 		w.settle(time.Minute)

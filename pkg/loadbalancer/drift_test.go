@@ -87,10 +87,10 @@ var drifts = []struct {
 	}},
 }
 
-// TestDriftIsRepairedInTime: at rest, and where somebody changes things in the seconds after
+// TestDrift_RepairedInTime: at rest, and where somebody changes things in the seconds after
 // this controller has written the same ones, as soon as Octavia lets them. The change comes right
 // after a check, so that it waits longest for the next.
-func TestDriftIsRepairedInTime(t *testing.T) {
+func TestDrift_RepairedInTime(t *testing.T) {
 	for _, d := range drifts {
 		for _, when := range []string{"at rest", "after our own write"} {
 			t.Run(d.what+" "+when, func(t *testing.T) {

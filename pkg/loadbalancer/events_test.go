@@ -29,7 +29,7 @@ func (w *fixture) told() []string {
 }
 
 // One failure, tried again and again, is one event with a count.
-func TestOneFailureIsOneEvent(t *testing.T) {
+func TestEvents_OnePerFailure(t *testing.T) {
 	for name, spoil := range map[string]func(w *fixture){
 		"no floating IP is left":   func(w *fixture) { w.cloud.SetQuota(w.cloud.ProjectID(), "floatingip", 0) },
 		"no listener is left":      func(w *fixture) { w.cloud.SetLoadBalancerQuota("", "listener", 0) },

@@ -14,7 +14,7 @@ import (
 )
 
 // A floating IP is recognized under another --cluster-name.
-func TestFloatingIPOfAnotherClusterName(t *testing.T) {
+func TestFloatingIP_OtherClusterName(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		ip := w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID, Description: "Floating IP for Kubernetes external service shop/web from cluster green [underlay_cluster_" + clusterUID + "]"})
@@ -35,7 +35,7 @@ func TestFloatingIPOfAnotherClusterName(t *testing.T) {
 
 // Tools that delete a cluster know its floating IPs and security groups by how their descriptions
 // begin and end.
-func TestDescriptionsAreThoseThatToolsLookFor(t *testing.T) {
+func TestFloatingIP_Description(t *testing.T) {
 	life(t, 2, []string{"manage-security-groups=true"}, nil, func(t *testing.T, w *fixture, _ *process) {
 		got := []string{w.cloud.FloatingIPs()[0].Description}
 		for _, g := range w.groupsOfServices() {
@@ -52,7 +52,7 @@ func TestDescriptionsAreThoseThatToolsLookFor(t *testing.T) {
 }
 
 // What release 0.1.0 described in other words is used, left as it is, and deleted with the Service.
-func TestDescriptionsOfTheFirstReleaseStay(t *testing.T) {
+func TestFloatingIP_Format1Description(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2, configured("manage-security-groups=true"))
 		end := "Kubernetes external service shop/web from cluster " + clusterName + " [" + ownTag + "]"
@@ -88,7 +88,7 @@ func (w *fixture) groupsOfServices() []simulator.SecurityGroupState {
 
 // Somebody puts another floating IP in the place of the Service's own, which is not released: it may be lost forever,
 // and somebody may still ask for it.
-func TestAFloatingIPThatIsSwappedByHand(t *testing.T) {
+func TestFloatingIP_SwappedManually(t *testing.T) {
 	for name, touched := range map[string]bool{"seen by the resync": false, "seen when the Service changes": true} {
 		t.Run(name, func(t *testing.T) {
 			life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
@@ -117,9 +117,9 @@ func TestAFloatingIPThatIsSwappedByHand(t *testing.T) {
 	}
 }
 
-// TestAnAddressOfAnotherExternalNetwork: Neutron puts it on the VIP only where the VIP's
+// TestFloatingIP_OtherExternalNetwork: Neutron puts it on the VIP only where the VIP's
 // router leads to its network. Until then the Service keeps the address that it has.
-func TestAnAddressOfAnotherExternalNetwork(t *testing.T) {
+func TestFloatingIP_OtherExternalNetwork(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		before := w.get("web").Status.LoadBalancer.Ingress[0].IP
 		other := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "other", External: true, Subnets: []string{"198.51.100.0/24"}})

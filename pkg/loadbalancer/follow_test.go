@@ -11,7 +11,7 @@ import (
 
 // A served Service with invalid settings stays as it is, except that its members follow the nodes: otherwise replacing
 // the nodes one by one would leave it without members.
-func TestARefusedServiceFollowsItsNodes(t *testing.T) {
+func TestInvalidService_FollowsNodes(t *testing.T) {
 	for name, spoil := range map[string]func(*v1.Service){
 		"a number that is none":   annotate("connection-limit", "1k"),
 		"a class that is gone":    annotate("class", "gold"),
@@ -55,7 +55,7 @@ func TestARefusedServiceFollowsItsNodes(t *testing.T) {
 }
 
 // If the selector is invalid, it is unknown which nodes serve the Service.
-func TestWithoutAReadableSelectorTheMembersStay(t *testing.T) {
+func TestInvalidService_BadSelectorKeepsMembers(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.change("web", annotate("node-selector", "zone=a=b"))
 		pass(time.Second)
@@ -68,7 +68,7 @@ func TestWithoutAReadableSelectorTheMembersStay(t *testing.T) {
 }
 
 // Nothing is asked of the cloud for a Service that was never served and cannot be.
-func TestARefusedServiceThatIsNewCostsNothing(t *testing.T) {
+func TestInvalidService_NewMakesNoCalls(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.service("api", annotate("connection-limit", "1k"))
 		pass(2 * time.Minute)
@@ -77,7 +77,7 @@ func TestARefusedServiceThatIsNewCostsNothing(t *testing.T) {
 }
 
 // A full quota blocks a new port, but not member updates of the existing one.
-func TestARefusedPortLeavesTheOthersTheirNodes(t *testing.T) {
+func TestInvalidService_OtherPortsFollowNodes(t *testing.T) {
 	for resource, conf := range map[string][]string{"security_group_rule": {"manage-security-groups=true"}, "listener": nil} {
 		t.Run(resource, func(t *testing.T) {
 			life(t, 2, conf, nil, func(t *testing.T, w *fixture, p *process) {
@@ -118,7 +118,7 @@ func TestARefusedPortLeavesTheOthersTheirNodes(t *testing.T) {
 }
 
 // Nodes that are given another role serve a Service that asks for it, or not any more.
-func TestRelabelledNodesAreFollowedAtOnce(t *testing.T) {
+func TestNodes_Relabelled(t *testing.T) {
 	label := func(n *v1.Node) { n.Labels = map[string]string{"role": "edge"} }
 	life(t, 3, nil, annotate("node-selector", "role=edge"), func(t *testing.T, w *fixture, p *process) {
 		w.changeNode(0, label)

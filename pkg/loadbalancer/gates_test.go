@@ -140,9 +140,9 @@ func servesWeb(s *v1.Service) {
 	s.Spec.Selector = map[string]string{"app": "web"}
 }
 
-// TestGateOpensOnceTheLoadBalancerHasThePod: a pod with the gate becomes a member first and ready
+// TestReadinessGate_OpensWhenMember: a pod with the gate becomes a member first and ready
 // then, for one write of the members and one read of the result.
-func TestGateOpensOnceTheLoadBalancerHasThePod(t *testing.T) {
+func TestReadinessGate_OpensWhenMember(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 1)
 		p := w.start()
@@ -207,9 +207,9 @@ func TestGateWithoutLoadBalancer(t *testing.T) {
 	})
 }
 
-// TestGateDuringAnOutage: while Octavia does not answer, no pod counts as ready that is no member,
+// TestReadinessGate_Outage: while Octavia does not answer, no pod counts as ready that is no member,
 // and an event says why.
-func TestGateDuringAnOutage(t *testing.T) {
+func TestReadinessGate_Outage(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 1)
 		p := w.start()

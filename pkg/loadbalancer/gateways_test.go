@@ -28,7 +28,7 @@ func (w *fixture) shows(name string) string {
 }
 
 // Of several external networks, the one that a router connects to the load balancer is used.
-func TestAFloatingIPComesFromTheNetworkOfTheRouter(t *testing.T) {
+func TestFloatingIP_RouterGatewayNetwork(t *testing.T) {
 	for name, test := range map[string]struct {
 		arrange func(w *fixture)
 		change  func(*v1.Service)
@@ -78,7 +78,7 @@ func TestAFloatingIPComesFromTheNetworkOfTheRouter(t *testing.T) {
 
 // Without a router that leads out, a Service shows the address that it has, and one event says
 // how it gets a floating IP. It gets one as soon as there is a router.
-func TestWithoutARouterTheInternalAddressIsShown(t *testing.T) {
+func TestFloatingIP_NoRouter(t *testing.T) {
 	for name, arrange := range map[string]func(w *fixture){
 		"one external network":      func(*fixture) {},
 		"several external networks": func(w *fixture) { w.lowest() },
@@ -125,7 +125,7 @@ func (w *fixture) onExternal() {
 
 // On an external network every address is public: the load balancer has the one that the Service
 // asks for, and no floating IP.
-func TestNodesOnTheExternalNetwork(t *testing.T) {
+func TestFloatingIP_NodesOnExternalNetwork(t *testing.T) {
 	for name, conf := range map[string]bool{"found": false, "named in cloud.conf": true} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -155,7 +155,7 @@ func TestNodesOnTheExternalNetwork(t *testing.T) {
 }
 
 // A floating IP stands for one address of a port that has several.
-func TestAFloatingIPOnAPortWithTwoAddresses(t *testing.T) {
+func TestFloatingIP_PortWithTwoAddresses(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		p := w.start()
@@ -171,7 +171,7 @@ func TestAFloatingIPOnAPortWithTwoAddresses(t *testing.T) {
 }
 
 // ovn ignores floating IPs on ports of the user's: the Service says so, and gets none.
-func TestAPortOfTheUsersOnOVN(t *testing.T) {
+func TestFloatingIP_UserPortOnOVN(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2, configured("lb-provider=ovn"))
 		p := w.start()

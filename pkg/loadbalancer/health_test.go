@@ -37,7 +37,7 @@ func (w *fixture) wantGauges(when string, all, failed int) {
 	}
 }
 
-func TestGaugesShowWhatWasSeenLast(t *testing.T) {
+func TestGauges_LastObservation(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.service("api", nil)
 		w.settle(time.Minute)

@@ -80,7 +80,7 @@ func (w *fixture) wantTag(when, id, tag string) {
 
 // The right to read kube-system is missing from the start, comes while the process runs, and goes again: the Service
 // keeps its load balancer, and all its objects are deleted with it.
-func TestTheIdentityComesAndGoes(t *testing.T) {
+func TestIdentity_Intermittent(t *testing.T) {
 	for name, until := range map[string]func(w *fixture, p *process) *process{
 		"missing": func(w *fixture, p *process) *process { return p },
 		"missing, after a restart": func(w *fixture, p *process) *process {
@@ -146,7 +146,7 @@ func TestTheIdentityComesAndGoes(t *testing.T) {
 
 // Load balancers carry the UID of kube-system, and a distribution takes the right to read it away:
 // they are known by the Services that have them, and so is what has no annotation.
-func TestTheIdentityIsReadFromLoadBalancers(t *testing.T) {
+func TestIdentity_FromLoadBalancers(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		w.kubernetes(aliasUID)
@@ -225,7 +225,7 @@ func TestClustersWithoutIdentityKeepApart(t *testing.T) {
 
 // A crash between the create and the annotation causes no second load balancer, even if its members no longer identify
 // its owner.
-func TestACrashWithoutIdentityOrphansNothing(t *testing.T) {
+func TestIdentity_CrashWithout(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 1)
 		w.uid.Store(forbidden)

@@ -9,9 +9,9 @@ import (
 	"underlay/internal/testing/kubetest"
 )
 
-// TestANodeThatJoinsStepByStep: the framework calls for each taint that is removed. Load balancers are read only once
+// TestNodes_GradualJoin: the framework calls for each taint that is removed. Load balancers are read only once
 // the node can be a member.
-func TestANodeThatJoinsStepByStep(t *testing.T) {
+func TestNodes_GradualJoin(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		node := w.node(2)
 		addresses := node.Status.Addresses
@@ -41,7 +41,7 @@ func TestANodeThatJoinsStepByStep(t *testing.T) {
 	})
 }
 
-func TestChangesOfANodeInQuickSuccessionShareOneResync(t *testing.T) {
+func TestNodes_ChangesCoalesce(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		defer w.start().end()

@@ -39,7 +39,7 @@ func (w *fixture) internalFlaw(name string) string {
 }
 
 // Somebody took the address of a load balancer that was deleted: the Service gets another one.
-func TestAnAddressThatSomebodyTook(t *testing.T) {
+func TestKeptVIP_Taken(t *testing.T) {
 	for name, driver := range drivers {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -94,7 +94,7 @@ func (w *fixture) automatic(nodes int) {
 }
 
 // Where a subnet gives addresses by itself, none is asked for, and the IPv4 address is kept all the same.
-func TestALoadBalancerOnAnAutomaticSubnetIsRecreated(t *testing.T) {
+func TestKeptVIP_AutomaticSubnet(t *testing.T) {
 	for name, driver := range drivers {
 		for event, spoil := range map[string]func(w *fixture, id string){
 			"it is deleted":     func(w *fixture, id string) { w.cloud.DeleteLoadBalancer(id) },
@@ -145,7 +145,7 @@ func refusing(status int, message string, which func(body string) bool) func(htt
 }
 
 // A load balancer in ERROR that still serves is not given up for one that cannot be created.
-func TestWhatServesIsNotDeletedForWhatCannotBeMade(t *testing.T) {
+func TestKeptVIP_NoDeleteWithoutReplacement(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		var refuse atomic.Bool
@@ -170,7 +170,7 @@ func TestWhatServesIsNotDeletedForWhatCannotBeMade(t *testing.T) {
 }
 
 // If a provider keeps failing without giving a reason, the requested address may be the cause.
-func TestAKeptAddressIsGivenUpWhereCreatesKeepFailing(t *testing.T) {
+func TestKeptVIP_GivenUp(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		var address atomic.Value
@@ -190,7 +190,7 @@ func TestAKeptAddressIsGivenUpWhereCreatesKeepFailing(t *testing.T) {
 }
 
 // One that fails a few times for another reason costs the Service nothing.
-func TestAKeptAddressSurvivesAFailingProvider(t *testing.T) {
+func TestKeptVIP_FailingProvider(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		var failing atomic.Int32

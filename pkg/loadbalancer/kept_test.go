@@ -8,7 +8,7 @@ import (
 )
 
 // A kept address is not released by the next Service with the same name.
-func TestAKeptAddressOutlivesTheNextServiceOfTheName(t *testing.T) {
+func TestKeptFloatingIP_OutlivesNextService(t *testing.T) {
 	for name, next := range map[string]func(*v1.Service){
 		"an internal one": internal,
 		"an external one": nil,
@@ -36,7 +36,7 @@ func TestAKeptAddressOutlivesTheNextServiceOfTheName(t *testing.T) {
 }
 
 // A Service that becomes internal keeps its address, and gets it back.
-func TestAKeptAddressComesBack(t *testing.T) {
+func TestKeptFloatingIP_Reused(t *testing.T) {
 	life(t, 2, nil, annotate("keep-floatingip", "true"), func(t *testing.T, w *fixture, p *process) {
 		kept := w.cloud.FloatingIPs()[0]
 		w.change("web", internal)

@@ -10,7 +10,7 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-func TestServiceComesAndGoes(t *testing.T) {
+func TestLifecycle_CreateAndDelete(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 3)
 		p := w.start()
@@ -39,7 +39,7 @@ func TestServiceComesAndGoes(t *testing.T) {
 
 // A provider that takes one thing at a time gets a load balancer without listeners,
 // and then listener after listener.
-func TestSerialProviderGetsOneThingACall(t *testing.T) {
+func TestLifecycle_SerialProvider(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2, configured("provider-requires-serial-api-calls=true"))
 		w.cloud.AddFault(simulator.Fault{Match: "PUT *members", Status: 501})

@@ -25,7 +25,7 @@ func (w *fixture) serving(name string) (live, dead int) {
 
 // All four nodes are replaced while the cloud allows four members: the load balancer ends with
 // live nodes, as many as are allowed.
-func TestAFullQuotaKeepsNoDeadMembers(t *testing.T) {
+func TestMemberQuota_DeadMembersRemoved(t *testing.T) {
 	for name, c := range map[string]struct {
 		after  int  // nodes that there are in the end
 		surge  int  // how many more nodes there are meanwhile
@@ -82,7 +82,7 @@ func TestAFullQuotaKeepsNoDeadMembers(t *testing.T) {
 }
 
 // A new Service is served by as many nodes as the quota allows; if it allows none, the Service is not served.
-func TestANewServiceGetsWhatTheMemberQuotaLeaves(t *testing.T) {
+func TestMemberQuota_NewService(t *testing.T) {
 	for quota, want := range map[int]int{2: 2, 0: 0} {
 		inBubble(t, func(t *testing.T) {
 			w := newFixture(t, 5)
@@ -107,7 +107,7 @@ func TestANewServiceGetsWhatTheMemberQuotaLeaves(t *testing.T) {
 }
 
 // A node in a deleted subnet blocks neither adding the other nodes nor removing dead ones.
-func TestAMemberWhoseSubnetIsGone(t *testing.T) {
+func TestMembers_SubnetGone(t *testing.T) {
 	life(t, 3, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		const nowhere = "00000000-0000-4000-8000-000000000000"
 		w.change("web", annotate("member-subnet-id", nowhere))

@@ -46,9 +46,9 @@ func TestPoolsOfOtherNames(t *testing.T) {
 	}
 }
 
-// TestAPoolThatWasNotWatchedStaysSo: the nodes' security groups may let the load balancer in at
+// TestMigration_PoolWithoutMonitor: the nodes' security groups may let the load balancer in at
 // the NodePorts alone. A monitor at another port would take every member out at the move.
-func TestAPoolThatWasNotWatchedStaysSo(t *testing.T) {
+func TestMigration_PoolWithoutMonitor(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 3, configured("create-monitor=false"))
 		id, address := w.upstreamBalancer(true)
@@ -107,9 +107,9 @@ func (w *fixture) upstreamGuestAlone(service string) (id string) {
 	return id
 }
 
-// TestACertificateThatCannotBeReadClosesNoPort: a listener's protocol never changes in place,
+// TestMigration_UnreadableCertificate: a listener's protocol never changes in place,
 // and only Octavia can say whether it may read a certificate.
-func TestACertificateThatCannotBeReadClosesNoPort(t *testing.T) {
+func TestMigration_UnreadableCertificate(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		protocol := func() string { return w.balancer("web").Listeners[0].Protocol }
 		ends := func(ref string) func(*v1.Service) {
@@ -130,9 +130,9 @@ func TestACertificateThatCannotBeReadClosesNoPort(t *testing.T) {
 	})
 }
 
-// TestTheLastGuestTakesTheLoadBalancerAlong: the Service that it was created for left before the move, so that nothing
+// TestMigration_LastGuestDeletes: the Service that it was created for left before the move, so that nothing
 // carries this cluster's mark.
-func TestTheLastGuestTakesTheLoadBalancerAlong(t *testing.T) {
+func TestMigration_LastGuestDeletes(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 3)
 		id := w.upstreamGuestAlone("api")
@@ -159,9 +159,9 @@ func TestTheLastGuestTakesTheLoadBalancerAlong(t *testing.T) {
 	})
 }
 
-// TestALoadBalancerThatTwoClustersShare: kubernetes/cloud-provider-openstack lets Services of
+// TestMigration_SharedByTwoClusters: kubernetes/cloud-provider-openstack lets Services of
 // several clusters use one. That the other cluster has moved, too, changes nothing.
-func TestALoadBalancerThatTwoClustersShare(t *testing.T) {
+func TestMigration_SharedByTwoClusters(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 3)
 		id := w.upstreamGuestAlone("api")
@@ -192,9 +192,9 @@ func TestALoadBalancerThatTwoClustersShare(t *testing.T) {
 	})
 }
 
-// TestASharedLoadBalancerOfAnotherClusterStays: the Service that owns it is unknown in this cluster, which does not
+// TestMigration_OtherClusterKept: the Service that owns it is unknown in this cluster, which does not
 // mean that it was deleted.
-func TestASharedLoadBalancerOfAnotherClusterStays(t *testing.T) {
+func TestMigration_OtherClusterKept(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 3)
 		id := w.upstreamGuestAlone("api")
@@ -210,8 +210,8 @@ func TestASharedLoadBalancerOfAnotherClusterStays(t *testing.T) {
 	})
 }
 
-// TestALoadBalancerOfAnotherProject: it does not count as deleted, since an admin may use it.
-func TestALoadBalancerOfAnotherProject(t *testing.T) {
+// TestMigration_OtherProject: it does not count as deleted, since an admin may use it.
+func TestMigration_OtherProject(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 3, asAdmin)
 		id := w.cloud.AddLoadBalancer(simulator.Attributes{"name": "mine", "vip_subnet_id": w.cloud.Nodes.SubnetIDs[0], "project_id": "00000000000000000000000000000abc"}).ID

@@ -9,7 +9,7 @@ import (
 )
 
 // A load balancer to share may be named in any spelling of its id.
-func TestSharedByAnIDInCapitals(t *testing.T) {
+func TestLoadBalancerID_UpperCase(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		id := w.balancer("web").ID
 		w.service("api", func(s *v1.Service) { s.Annotations[idKey] = " " + strings.ToUpper(id) }, tcp(81))
@@ -22,7 +22,7 @@ func TestSharedByAnIDInCapitals(t *testing.T) {
 }
 
 // The user names a load balancer while the Service's own is being created.
-func TestALoadBalancerIsNamedWhileTheServiceIsWorkedOn(t *testing.T) {
+func TestLoadBalancerID_SetDuringReconcile(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		shared := w.balancer("web").ID
 		w.service("api", nil, tcp(81))

@@ -31,7 +31,7 @@ func (w *fixture) unmadeFlaw(ports int) string {
 }
 
 // The provider ovn of Wallaby and Xena ignores what is created with a load balancer.
-func TestListenersOnAnOldOVNAreCreatedOneByOne(t *testing.T) {
+func TestOldOVN_ListenersOneByOne(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2, configured("lb-provider=ovn"))
 		w.cloud.SetOctaviaVersion("2.24")
@@ -49,7 +49,7 @@ func TestListenersOnAnOldOVNAreCreatedOneByOne(t *testing.T) {
 }
 
 // Release 0.1.0 created all at once there: an address with nothing behind it.
-func TestPartsThatOctaviaNeverCreatedAreCreatedAgain(t *testing.T) {
+func TestNeverCreated_PartsRecreated(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2, configured("lb-provider=ovn"))
 		w.cloud.SetOctaviaVersion("2.24")
@@ -98,7 +98,7 @@ func TestPartsThatOctaviaNeverCreatedAreCreatedAgain(t *testing.T) {
 // The first releases of the provider ovn for Yoga and Zed ignore health monitors that are created with a load balancer.
 // A monitor that stays in PENDING_CREATE, as release 0.1.0 left it there, is replaced together with its pool: to delete
 // it alone would leave the load balancer in PENDING_UPDATE.
-func TestHealthMonitorsOnAnOVNThatIgnoresThem(t *testing.T) {
+func TestOldOVN_MonitorsIgnored(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2, configured("lb-provider=ovn", "create-monitor=true"))
 		w.cloud.SetOctaviaVersion("2.26")

@@ -55,7 +55,7 @@ func TestNodesOnTrunkSubports(t *testing.T) {
 
 // Nobody can change a provider ID that a distribution's own controller gave a node: it names no
 // server of OpenStack, and the node's ports are found without it.
-func TestNodesWithProviderIDsOfAnotherProvider(t *testing.T) {
+func TestNodes_ForeignProviderID(t *testing.T) {
 	const board = "4c4c4544-0000-2010-8020-80c04f202020" // of bare metal: no server has it
 	for name, id := range map[string]struct{ provider, system string }{
 		"on KVM":                {"rke2://node", ""},
@@ -90,7 +90,7 @@ func TestNodesWithProviderIDsOfAnotherProvider(t *testing.T) {
 }
 
 // A member that runs in another cloud has no port that could carry the managed group.
-func TestAMemberWithoutAPortIsNamed(t *testing.T) {
+func TestNodes_NoPort(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2, configured("manage-security-groups=true"))
 		w.replaceNode(1, func(n *v1.Node) {

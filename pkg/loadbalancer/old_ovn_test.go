@@ -9,7 +9,7 @@ import (
 )
 
 // Octavia accepts these settings in releases whose ovn provider ignores them.
-func TestWhatAnOldOVNIgnoresIsReported(t *testing.T) {
+func TestOldOVN_IgnoredReported(t *testing.T) {
 	affinity := func(s *v1.Service) { s.Spec.SessionAffinity = v1.ServiceAffinityClientIP }
 	dualStack := func(s *v1.Service) { s.Spec.IPFamilies = []v1.IPFamily{v1.IPv4Protocol, v1.IPv6Protocol} }
 	for _, c := range []struct {

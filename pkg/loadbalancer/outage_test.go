@@ -22,9 +22,9 @@ func (w *fixture) collecting(d time.Duration) {
 	pass(d)
 }
 
-// TestWhatStillServesIsNotDeletedInVain: load balancers in ERROR may go on serving, and an
+// TestOutage_ServingNotDeleted: load balancers in ERROR may go on serving, and an
 // Octavia that cannot build any is no reason to delete them.
-func TestWhatStillServesIsNotDeletedInVain(t *testing.T) {
+func TestOutage_ServingNotDeleted(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		var old []string
 		for i := range 4 {
@@ -57,9 +57,9 @@ func TestWhatStillServesIsNotDeletedInVain(t *testing.T) {
 	})
 }
 
-// TestACreateOfTheProcessBeforeIsNotForgotten: its Service is deleted before Octavia shows the
+// TestOutage_CreateBeforeRestart: its Service is deleted before Octavia shows the
 // load balancer.
-func TestACreateOfTheProcessBeforeIsNotForgotten(t *testing.T) {
+func TestOutage_CreateBeforeRestart(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		slow := &slowOctavia{w: w, took: 100 * time.Second, port: simulator.PortSpec{
@@ -83,9 +83,9 @@ func TestACreateOfTheProcessBeforeIsNotForgotten(t *testing.T) {
 	})
 }
 
-// TestAServiceGoesWithItsPartsOnAUsersLoadBalancer, or not before them: one in ERROR refuses
+// TestDeletion_PartsOnUserLoadBalancer, or not before them: one in ERROR refuses
 // every change.
-func TestAServiceGoesWithItsPartsOnAUsersLoadBalancer(t *testing.T) {
+func TestDeletion_PartsOnUserLoadBalancer(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		shared := w.cloud.AddLoadBalancer(simulator.Attributes{"name": "mine", "vip_subnet_id": w.cloud.Nodes.SubnetIDs[0]}).ID
 		w.service("api", func(s *v1.Service) { s.Annotations[idKey] = shared }, tcp(81))
@@ -104,8 +104,8 @@ func TestAServiceGoesWithItsPartsOnAUsersLoadBalancer(t *testing.T) {
 	})
 }
 
-// TestAGuestTakesTheAddressAlong: it asks for the one by which its users know it.
-func TestAGuestTakesTheAddressAlong(t *testing.T) {
+// TestDeletion_LastGuestReleasesAddress: it asks for the one by which its users know it.
+func TestDeletion_LastGuestReleasesAddress(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.share("api", nil, tcp(81))
 		w.settle(time.Minute)
@@ -123,8 +123,8 @@ func TestAGuestTakesTheAddressAlong(t *testing.T) {
 	})
 }
 
-// TestTheAddressOfAnOwnerThatIsGone serves those who share its load balancer, and goes with it.
-func TestTheAddressOfAnOwnerThatIsGone(t *testing.T) {
+// TestDeletion_OwnerGone serves those who share its load balancer, and goes with it.
+func TestDeletion_OwnerGone(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.share("api", nil, tcp(81))
 		w.settle(time.Minute)
@@ -141,8 +141,8 @@ func TestTheAddressOfAnOwnerThatIsGone(t *testing.T) {
 	})
 }
 
-// TestARefusedCreateIsNotRepeatedForEachNode: each leaves a VIP port behind.
-func TestARefusedCreateIsNotRepeatedForEachNode(t *testing.T) {
+// TestCreateBackoff_NotPerNode: each leaves a VIP port behind.
+func TestCreateBackoff_NotPerNode(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		p := w.start()
@@ -164,8 +164,8 @@ func TestARefusedCreateIsNotRepeatedForEachNode(t *testing.T) {
 	})
 }
 
-// TestAnOutageIsAskedAboutSeldom, and its end is seen soon.
-func TestAnOutageIsAskedAboutSeldom(t *testing.T) {
+// TestOutage_BacksOff, and its end is seen soon.
+func TestOutage_BacksOff(t *testing.T) {
 	life(t, 3, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		for i := range 30 {
 			w.service(fmt.Sprintf("web-%02d", i), nil)
@@ -189,9 +189,9 @@ func TestAnOutageIsAskedAboutSeldom(t *testing.T) {
 	})
 }
 
-// TestWhatNobodyWantsAnyMoreIsNotMadeAgain: the framework reports a deletion only after the running reconcile has
+// TestOutage_UnwantedNotRecreated: the framework reports a deletion only after the running reconcile has
 // ended.
-func TestWhatNobodyWantsAnyMoreIsNotMadeAgain(t *testing.T) {
+func TestOutage_UnwantedNotRecreated(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: 8 * time.Minute, Update: time.Second, Delete: time.Second})
@@ -216,8 +216,8 @@ func TestWhatNobodyWantsAnyMoreIsNotMadeAgain(t *testing.T) {
 	})
 }
 
-// TestAFailoverThatOneProviderLacks says nothing of the others.
-func TestAFailoverThatOneProviderLacks(t *testing.T) {
+// TestFailover_Unsupported says nothing of the others.
+func TestFailover_Unsupported(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		w.cloud.AddFault(simulator.Fault{Match: "PUT /v2/lbaas/loadbalancers/*/failover", Times: 1, Kind: simulator.FailBefore, Status: 501})

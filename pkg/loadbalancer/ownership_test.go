@@ -13,7 +13,7 @@ import (
 
 // A Service that was copied with its annotations out of a cluster of openstack-cloud-controller-manager, which marks
 // nothing, does not take its load balancer: the other cluster is still running.
-func TestACopyTakesNothingOfAnUpstreamCluster(t *testing.T) {
+func TestOwnership_CopyOfUpstreamService(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		id, _ := w.upstreamBalancer(true)
@@ -41,7 +41,7 @@ func TestACopyTakesNothingOfAnUpstreamCluster(t *testing.T) {
 }
 
 // The same before anything was created: a copy that is deleted takes nothing along.
-func TestADeletedCopyTakesNothingAlong(t *testing.T) {
+func TestOwnership_DeletedCopy(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		id, _ := w.upstreamBalancer(true)
@@ -81,7 +81,7 @@ func TestAdoptionWithOtherNodes(t *testing.T) {
 
 // What the event LoadBalancerNameTaken advises: with the mark and the annotation
 // the Service has the load balancer that was left alone, and the other one goes.
-func TestOneThatWasLeftAloneIsTakenWithTheMark(t *testing.T) {
+func TestOwnership_AdoptedWithAnnotation(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		id, address := w.upstreamBalancer(true)
@@ -109,7 +109,7 @@ func TestOneThatWasLeftAloneIsTakenWithTheMark(t *testing.T) {
 
 // Two clusters were created alike, in networks with the same addresses, and neither has a --cluster-name: the members
 // have the addresses of our nodes, but are not our nodes.
-func TestAddressesOfAnotherNetworkAreNotOurs(t *testing.T) {
+func TestOwnership_OtherNetwork(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		id, _ := w.upstreamBalancer(false)

@@ -11,7 +11,7 @@ import (
 
 // A port that the user created has several addresses, of which one is chosen: also when the subnet is in cloud.conf,
 // and when the port is younger than the list of ports that this process has.
-func TestANewPortWithTwoAddresses(t *testing.T) {
+func TestOwnPort_TwoAddresses(t *testing.T) {
 	for name, subnet := range map[string]bool{"subnet of the nodes": false, "subnet in cloud.conf": true} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

@@ -51,10 +51,10 @@ func (s *slowOctavia) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, r.Context().Err()
 }
 
-// TestACreateThatOutlivesItsClientIsNotRepeated: Octavia was seen to take 72
+// TestPendingCreate_OutlivesClient: Octavia was seen to take 72
 // seconds over a create on a busy machine, while its client gave up after 60 and
 // no list showed the load balancer yet.
-func TestACreateThatOutlivesItsClientIsNotRepeated(t *testing.T) {
+func TestPendingCreate_OutlivesClient(t *testing.T) {
 	for provider, port := range map[string]simulator.PortSpec{
 		"amphora": {Name: "octavia-lb-7e8adc77-0000-4000-8000-000000000001", DeviceID: "lb-7e8adc77-0000-4000-8000-000000000001", DeviceOwner: "Octavia"},
 		"ovn":     {Name: "ovn-lb-vip-7e8adc77-0000-4000-8000-000000000001"},
@@ -81,9 +81,9 @@ func TestACreateThatOutlivesItsClientIsNotRepeated(t *testing.T) {
 	}
 }
 
-// TestAnOldVIPPortDoesNotStopTheNextCreate: Octavia leaves the VIP port of a
+// TestPendingCreate_OldVIPPort: Octavia leaves the VIP port of a
 // refused create behind; it is no sign of one under way forever.
-func TestAnOldVIPPortDoesNotStopTheNextCreate(t *testing.T) {
+func TestPendingCreate_OldVIPPort(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		w.cloud.AddPort(simulator.PortSpec{
@@ -101,9 +101,9 @@ func TestAnOldVIPPortDoesNotStopTheNextCreate(t *testing.T) {
 	})
 }
 
-// TestManyLostCreatesAreWaitedForTogether: where Octavia fails for all Services at
+// TestPendingCreate_ManyShareWait: where Octavia fails for all Services at
 // once, they look for what became of their creates in the same lists.
-func TestManyLostCreatesAreWaitedForTogether(t *testing.T) {
+func TestPendingCreate_ManyShareWait(t *testing.T) {
 	const services = 30
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
@@ -132,9 +132,9 @@ func TestManyLostCreatesAreWaitedForTogether(t *testing.T) {
 	})
 }
 
-// TestACreateThatAlwaysFailsIsNotRepeatedInALoop: the outcome of a create that returns 500 is unknown, so it is looked
+// TestPendingCreate_AlwaysFails: the outcome of a create that returns 500 is unknown, so it is looked
 // up and retried, with backoff in case Octavia fails for hours.
-func TestACreateThatAlwaysFailsIsNotRepeatedInALoop(t *testing.T) {
+func TestPendingCreate_AlwaysFails(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.cloud.AddFault(simulator.Fault{Match: "POST /v2/lbaas/loadbalancers", Kind: simulator.FailBefore, Status: 500})
 		w.cloud.DeleteLoadBalancer(w.balancer("web").ID)

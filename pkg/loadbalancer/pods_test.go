@@ -112,9 +112,9 @@ func TestPodsServeWithoutNodePorts(t *testing.T) {
 	})
 }
 
-// TestPodsThatNobodyMayList: a Service that needs the right to list EndpointSlices
+// TestPods_Forbidden: a Service that needs the right to list EndpointSlices
 // says so; the others do not need it.
-func TestPodsThatNobodyMayList(t *testing.T) {
+func TestPods_Forbidden(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 1)
 		asked := 0
@@ -140,9 +140,9 @@ func TestPodsThatNobodyMayList(t *testing.T) {
 	})
 }
 
-// TestPodsOfARefusedService: a Service that asks for what it cannot have keeps its
+// TestPods_InvalidService: a Service that asks for what it cannot have keeps its
 // pods, also with a process that has never served it.
-func TestPodsOfARefusedService(t *testing.T) {
+func TestPods_InvalidService(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 1)
 		w.pods("web", "10.244.0.2")
@@ -163,9 +163,9 @@ func TestPodsOfARefusedService(t *testing.T) {
 	})
 }
 
-// TestPodsThatNeverRest: a new Service gets its address while pods come and go all
+// TestPods_ConstantChurn: a new Service gets its address while pods come and go all
 // the time.
-func TestPodsThatNeverRest(t *testing.T) {
+func TestPods_ConstantChurn(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 1)
 		w.start()

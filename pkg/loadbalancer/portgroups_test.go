@@ -32,7 +32,7 @@ func (i *intruder) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // Neutron answers 404 to the write of a port's groups in two cases: the port is
 // gone, and one of the other groups in the list is.
-func TestAnotherGroupThatVanishesIsNotThePort(t *testing.T) {
+func TestPortGroups_OtherGroupVanishes(t *testing.T) {
 	for name, end := range map[string]func(w *fixture){
 		"the Service goes": func(w *fixture) { w.delete("web") },
 		"the node is excluded": func(w *fixture) {
@@ -90,7 +90,7 @@ func TestAnotherGroupThatVanishesIsNotThePort(t *testing.T) {
 
 // The groups of many Services go on the same ports: each write is made once, and
 // none of them undoes another.
-func TestManyServicesWriteTheSamePorts(t *testing.T) {
+func TestPortGroups_ManyServices(t *testing.T) {
 	const services, nodes = 50, 3
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, nodes, configured("manage-security-groups=true"))
@@ -119,9 +119,9 @@ func (w *fixture) putApart() {
 	w.conf += "network-id=" + apart.ID + "\n"
 }
 
-// TestARestartKeepsTheWayIn: Octavia's status tree, from which a new process learns the
+// TestPortGroups_Restart: Octavia's status tree, from which a new process learns the
 // members, does not tell the subnets from which they are reached.
-func TestARestartKeepsTheWayIn(t *testing.T) {
+func TestPortGroups_Restart(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2, configured("manage-security-groups=true"))
 		w.putApart()

@@ -12,7 +12,7 @@ import (
 
 // The credentials are exchanged for those of another project, which shares the network. The load balancer exists,
 // though they may not read it: a second one would orphan it.
-func TestCredentialsOfAnotherProjectMakeNoSecondLoadBalancer(t *testing.T) {
+func TestProject_OtherCredentials(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 0)
 		w.cloud.Nodes = w.cloud.AddNetwork(simulator.NetworkSpec{Name: "shared", Subnets: []string{"10.8.0.0/16"}, Shared: true})

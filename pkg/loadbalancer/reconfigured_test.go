@@ -68,9 +68,9 @@ func (w *settingFixture) keyRows() map[string]keyRow {
 	}
 }
 
-// TestKeysThatAreChangedOrTakenAway: after a restart with another cloud.conf a Service that is
+// TestReconfigure_KeysChangedOrRemoved: after a restart with another cloud.conf a Service that is
 // served has what a new one gets, or an event names the key and the way out.
-func TestKeysThatAreChangedOrTakenAway(t *testing.T) {
+func TestReconfigure_KeysChangedOrRemoved(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newSettingFixture(t)
 		rows := w.keyRows()
@@ -142,9 +142,9 @@ func (w *settingFixture) reconfigure(key string, r keyRow, section string, joins
 	}
 }
 
-// TestAServiceWithoutARecordOfItsSettings: an earlier release served the Service, and left its members where they
+// TestReconfigure_NoRecordedSettings: an earlier release served the Service, and left its members where they
 // were when cloud.conf changed. Taking it over moves nothing; what changes from then on takes effect.
-func TestAServiceWithoutARecordOfItsSettings(t *testing.T) {
+func TestReconfigure_NoRecordedSettings(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newSettingFixture(t)
 		in := func(i int) string {

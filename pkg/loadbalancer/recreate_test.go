@@ -31,7 +31,7 @@ func containing(lines []string, text string) []string {
 	return slices.DeleteFunc(lines, func(line string) bool { return !strings.Contains(line, text) })
 }
 
-func TestTheLogNamesWhyALoadBalancerIsRecreated(t *testing.T) {
+func TestRecreate_ReasonLogged(t *testing.T) {
 	for name, spoil := range map[string]func(w *fixture, id string) (want string){
 		"deleted": func(w *fixture, id string) string {
 			client, _ := w.client()
@@ -65,7 +65,7 @@ func TestTheLogNamesWhyALoadBalancerIsRecreated(t *testing.T) {
 	}
 }
 
-func TestLoadBalancerFailedNamesTheRepair(t *testing.T) {
+func TestRecreate_EventNamesRepair(t *testing.T) {
 	const (
 		failover = "Underlay fails it over"
 		recreate = "Underlay deletes and recreates it"

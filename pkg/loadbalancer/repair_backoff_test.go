@@ -246,7 +246,7 @@ func patterns(t *testing.T) map[string]int {
 	return counts
 }
 
-func TestEveryCallMayFailOnceInEachWay(t *testing.T) {
+func TestFaults_EveryCall(t *testing.T) {
 	faults := map[string]simulator.Fault{
 		"refused with 500":      {Kind: simulator.FailBefore, Status: 500},
 		"done, answered 500":    {Kind: simulator.FailAfter, Status: 500},
@@ -326,9 +326,9 @@ func (k *killer) isDead() bool {
 	}
 }
 
-// TestKilledAfterEveryCall: a successor finishes what the process began, and
+// TestFaults_KilledAfterEveryCall: a successor finishes what the process began, and
 // never makes a second load balancer, floating IP or group.
-func TestKilledAfterEveryCall(t *testing.T) {
+func TestFaults_KilledAfterEveryCall(t *testing.T) {
 	calls := 0
 	for _, n := range patterns(t) {
 		calls += n

@@ -28,7 +28,7 @@ func (w *fixture) wantMembers(when, what string, want int, of func(simulator.Mem
 func monitorPort(m simulator.MemberState) int { return m.MonitorPort }
 
 // A new leader corrects weights and monitor ports that changed while no process ran.
-func TestMembersAfterARestart(t *testing.T) {
+func TestRestart_Members(t *testing.T) {
 	cluster := func(s *v1.Service) {
 		s.Spec.ExternalTrafficPolicy, s.Spec.HealthCheckNodePort = v1.ServiceExternalTrafficPolicyCluster, 0
 	}
@@ -82,7 +82,7 @@ func TestMembersAfterARestart(t *testing.T) {
 }
 
 // What a change of the monitors leaves as it was is known still.
-func TestADrainAfterAChangeOfTheMonitors(t *testing.T) {
+func TestRestart_DrainAfterMonitorChange(t *testing.T) {
 	life(t, 2, []string{"create-monitor=true"}, nil, func(t *testing.T, w *fixture, p *process) {
 		w.change("web", annotate("health-monitor-delay", "20", "health-monitor-timeout", "7"))
 		pass(30 * time.Second)

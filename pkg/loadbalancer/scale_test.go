@@ -10,9 +10,9 @@ import (
 	kubetesting "k8s.io/client-go/testing"
 )
 
-// TestFiveHundredServicesOnFiftyNodes holds the calls of a large cluster, phase by
+// TestScale_FiveHundredServices holds the calls of a large cluster, phase by
 // phase. docs/explanation/scale.md has what the same costs the whole process.
-func TestFiveHundredServicesOnFiftyNodes(t *testing.T) {
+func TestScale_FiveHundredServices(t *testing.T) {
 	const services, nodes, ports = 500, 50, 2
 	// lists is more than what many Services share while they wait for their turn at
 	// 20 calls a second: a list is at most five seconds old, and one of 1,000 pools

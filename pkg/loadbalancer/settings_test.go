@@ -175,10 +175,10 @@ func settingKey(name string) string {
 	return spec.Annotations[i].Key()
 }
 
-// TestAnnotationsThatAreChangedOrTakenAway: after each step a Service that is served has what a
+// TestAnnotations_ChangedOrRemoved: after each step a Service that is served has what a
 // new one with the same annotations gets, or an event names the annotation and the way out. What
 // is served differs between the two values, so that an annotation without effect fails.
-func TestAnnotationsThatAreChangedOrTakenAway(t *testing.T) {
+func TestAnnotations_ChangedOrRemoved(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newSettingFixture(t, configured(
 			`[LoadBalancerClass "gold"]`, "lb-method=SOURCE_IP", "tags=gold",
@@ -377,7 +377,7 @@ func (w *settingFixture) served(name string, anyAddress bool) string {
 }
 
 // A Service that was never served, because it asks for what it cannot have, goes when it is deleted.
-func TestARefusedServiceGoesAtOnce(t *testing.T) {
+func TestInvalidService_DeletedAtOnce(t *testing.T) {
 	for name, asks := range map[string]func(*v1.Service){
 		"a port without ranges":     annotate("prometheus-port", "9090"),
 		"ranges without a port":     annotate("prometheus-source-ranges", "10.0.0.0/8"),

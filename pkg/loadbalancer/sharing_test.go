@@ -14,7 +14,7 @@ import (
 
 // A Service leaves a shared load balancer, which serves it until its own one is created, and another joins meanwhile.
 // The tag of the new Service stays: it shows, when the owner is deleted, that the load balancer is still in use.
-func TestOneLeavesWhileAnotherJoins(t *testing.T) {
+func TestSharing_LeaveWhileJoining(t *testing.T) {
 	for _, tt := range []struct{ create, later time.Duration }{
 		{20 * time.Second, time.Second}, {20 * time.Second, 10 * time.Second}, {3 * time.Minute, 10 * time.Second},
 	} {
@@ -58,7 +58,7 @@ func TestOneLeavesWhileAnotherJoins(t *testing.T) {
 
 // A shared load balancer in ERROR can only be repaired by the operators of the
 // cloud, where only they may fail it over: the Services say so, and go when all go.
-func TestASharedLoadBalancerInError(t *testing.T) {
+func TestSharing_ErrorStatus(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.share("api", nil, tcp(81))
 		w.settle(time.Minute)
@@ -87,7 +87,7 @@ func TestASharedLoadBalancerInError(t *testing.T) {
 }
 
 // The way out that the Services name.
-func TestASharedLoadBalancerInErrorIsDeletedByHand(t *testing.T) {
+func TestSharing_ErrorDeletedManually(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.share("api", nil, tcp(81))
 		w.settle(time.Minute)
@@ -103,7 +103,7 @@ func TestASharedLoadBalancerInErrorIsDeletedByHand(t *testing.T) {
 
 // A Service moves off a shared load balancer in ERROR: the others get it repaired, and its parts there are removed
 // after that.
-func TestAServiceLeavesASharedLoadBalancerInError(t *testing.T) {
+func TestSharing_LeaveInError(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.share("api", nil, tcp(81))
 		w.settle(time.Minute)
@@ -124,7 +124,7 @@ func TestAServiceLeavesASharedLoadBalancerInError(t *testing.T) {
 
 // A Service that shares an internal load balancer stays internal after it has temporarily had another type: the id is
 // the user's intent.
-func TestASharedLoadBalancerIsFoundAgain(t *testing.T) {
+func TestSharing_FoundAgain(t *testing.T) {
 	life(t, 2, nil, internal, func(t *testing.T, w *fixture, p *process) {
 		shared := w.balancer("web").ID
 		w.share("api", nil, tcp(81))

@@ -13,7 +13,7 @@ import (
 
 // The framework's node sync collects its Services before it begins with the first, and comes to the last one with an
 // outdated copy.
-func TestAnOldCopyOfTheServiceTakesNothingBack(t *testing.T) {
+func TestStaleService_OldCopy(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		before := w.get("web")
 		w.change("web", func(s *v1.Service) { s.Spec.Ports = []v1.ServicePort{tcp(8080)} })
@@ -28,7 +28,7 @@ func TestAnOldCopyOfTheServiceTakesNothingBack(t *testing.T) {
 }
 
 // A queued repair uses the Service's current state.
-func TestALateRepairTakesNothingBack(t *testing.T) {
+func TestStaleService_LateRepair(t *testing.T) {
 	const stuck = 16 // as many as are repaired at the same time
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
@@ -62,7 +62,7 @@ func TestALateRepairTakesNothingBack(t *testing.T) {
 }
 
 // A node begins to drain while its load balancers are changed because another came.
-func TestADrainBesideAnotherChangeIsNotForgotten(t *testing.T) {
+func TestDrain_BesideOtherChange(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: 75 * time.Second, Update: 30 * time.Second, Delete: 5 * time.Second})
 		w.join(2)
@@ -76,7 +76,7 @@ func TestADrainBesideAnotherChangeIsNotForgotten(t *testing.T) {
 }
 
 // A load balancer that is stuck in Octavia does not block the repair of others.
-func TestOneStuckLoadBalancerHoldsUpNoOther(t *testing.T) {
+func TestStuck_OthersProceed(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.service("api", nil)
 		w.settle(time.Minute)
@@ -94,7 +94,7 @@ func TestOneStuckLoadBalancerHoldsUpNoOther(t *testing.T) {
 
 // The framework has one worker for the changes of all nodes, which waits for the
 // slowest load balancer.
-func TestNodesJoinBesideALoadBalancerThatIsBusy(t *testing.T) {
+func TestStuck_NodesJoin(t *testing.T) {
 	for name, busy := range map[string]func(w *fixture){
 		"stuck": func(w *fixture) {
 			w.service("api", nil)
@@ -129,7 +129,7 @@ func TestNodesJoinBesideALoadBalancerThatIsBusy(t *testing.T) {
 }
 
 // A load balancer that is stuck is waited for once, then the Service says so.
-func TestAStuckLoadBalancerIsSaid(t *testing.T) {
+func TestStuck_Reported(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.cloud.SetLoadBalancerStatus(w.balancer("web").ID, "PENDING_UPDATE")
 		pass(10 * time.Second)

@@ -20,7 +20,7 @@ func (w *fixture) carryStateless(node int) {
 }
 
 // Neutron allows no port to have both stateful and stateless groups, so the managed group matches those of the nodes.
-func TestTheManagedGroupIsAsStatelessAsTheNodesGroups(t *testing.T) {
+func TestStatelessGroup_MatchesNodes(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2, configured("manage-security-groups=true"))
 		for i := range 2 {
@@ -45,7 +45,7 @@ func TestTheManagedGroupIsAsStatelessAsTheNodesGroups(t *testing.T) {
 }
 
 // The nodes' groups are exchanged for stateless ones: the managed group follows.
-func TestTheManagedGroupFollowsTheNodesGroups(t *testing.T) {
+func TestStatelessGroup_FollowsNodes(t *testing.T) {
 	life(t, 2, []string{"manage-security-groups=true"}, nil, func(t *testing.T, w *fixture, p *process) {
 		for i := range 2 {
 			w.carryStateless(i)
@@ -58,7 +58,7 @@ func TestTheManagedGroupFollowsTheNodesGroups(t *testing.T) {
 }
 
 // If the nodes differ, the majority gets the group, and an event names the rest.
-func TestNodesWithGroupsOfBothKinds(t *testing.T) {
+func TestStatelessGroup_MixedNodes(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 3, configured("manage-security-groups=true"))
 		w.carryStateless(1)

@@ -22,7 +22,7 @@ func pendingParts(b simulator.LoadBalancerState) int {
 }
 
 // The provider ovn omits a floating IP from ports that it creates later, so all parts have to exist first.
-func TestAFloatingIPComesAfterAllPartsOfAnOVNLoadBalancer(t *testing.T) {
+func TestFloatingIP_AfterOVNParts(t *testing.T) {
 	for _, recreated := range []bool{false, true} {
 		inBubble(t, func(t *testing.T) {
 			w := newFixture(t, 2, configured("lb-provider=ovn"))

@@ -35,8 +35,8 @@ func certificate(t *testing.T, name string) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-// TestWhoAsksWhichCluster: a kubeconfig of its own says so, by a certificate or by a token.
-func TestWhoAsksWhichCluster(t *testing.T) {
+// TestAccount_Lookup: a kubeconfig of its own says so, by a certificate or by a token.
+func TestAccount_Lookup(t *testing.T) {
 	here, there := certificate(t, "here"), certificate(t, "there")
 	token := "x." + base64.RawURLEncoding.EncodeToString([]byte(`{"sub": "system:serviceaccount:cloud:ccm"}`)) + ".x"
 	for name, tc := range map[string]struct {

@@ -33,8 +33,8 @@ func csiNode(name string, drivers ...storagev1.CSINodeDriver) *storagev1.CSINode
 	return &storagev1.CSINode{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: storagev1.CSINodeSpec{Drivers: drivers}}
 }
 
-// TestWhatAMoveLoses: what changed under it counts, what somebody deleted meanwhile does not.
-func TestWhatAMoveLoses(t *testing.T) {
+// TestBaseline_Losses: what changed under it counts, what somebody deleted meanwhile does not.
+func TestBaseline_Losses(t *testing.T) {
 	registered := storagev1.CSINodeDriver{Name: cinder}
 	attached := &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "v"}, Spec: storagev1.VolumeAttachmentSpec{Attacher: cinder}, Status: storagev1.VolumeAttachmentStatus{Attached: true}}
 	fresh := node("fresh", "", v1.ConditionTrue)
@@ -69,8 +69,8 @@ func TestWhatAMoveLoses(t *testing.T) {
 	}
 }
 
-// TestWhichServicesFail: the last word counts, and only of Services that had an address.
-func TestWhichServicesFail(t *testing.T) {
+// TestBaseline_FailingServices: the last word counts, and only of Services that had an address.
+func TestBaseline_FailingServices(t *testing.T) {
 	began := time.Unix(1000, 0)
 	event := func(id, name, reason string, after time.Duration) *v1.Event {
 		return &v1.Event{

@@ -80,9 +80,9 @@ func shown(t *testing.T, lines []string) []string {
 	return all
 }
 
-// TestEachEditIsWrittenAsShownAndGoesBack: what the operator reads is what the container gets, and
+// TestChange_ApplyAndRollback: what the operator reads is what the container gets, and
 // the way back leaves the object as it was.
-func TestEachEditIsWrittenAsShownAndGoesBack(t *testing.T) {
+func TestChange_ApplyAndRollback(t *testing.T) {
 	yes, mode, root := true, int32(0o400), int64(0)
 	secret := v1.Volume{Name: "conf", VolumeSource: v1.VolumeSource{Secret: &v1.SecretVolumeSource{SecretName: "openstack", DefaultMode: &mode}}}
 	mounts := []v1.VolumeMount{{Name: "conf", MountPath: "/conf"}}
@@ -175,7 +175,7 @@ exec ` + program + ` ` + provider + ` 2>&1 \
 	}
 }
 
-func TestWhatKeepsUnderlayFromStarting(t *testing.T) {
+func TestChange_Blockers(t *testing.T) {
 	for name, tc := range map[string]struct {
 		command []string
 		want    string
@@ -194,8 +194,8 @@ func TestWhatKeepsUnderlayFromStarting(t *testing.T) {
 	}
 }
 
-// TestAWordIsReadBackAsItIs: whatever an argument is, the YAML that people copy has the same text.
-func TestAWordIsReadBackAsItIs(t *testing.T) {
+// TestQuote_RoundTrip: whatever an argument is, the YAML that people copy has the same text.
+func TestQuote_RoundTrip(t *testing.T) {
 	words := []string{
 		"", "0", "1e3", "true", "no", "null", "~", "-", "--", "a: b", "a #b", "a:", "*", "&a", "{a}", "[a]", "!a", "%a", "@a", "`a`", "'a'", `"a"`, `a\b`, "a\nb", " a ", "\ta", "ü", "🙂", "\u007f", "<<", "=",
 		"--controllers=*,-route", "$(NAME)", "2026-01-02", "12:30:45", "0x1f", "? a", "| a", "> a",
@@ -207,7 +207,7 @@ func TestAWordIsReadBackAsItIs(t *testing.T) {
 	}
 }
 
-func TestWhoTurnsPodRoutesOff(t *testing.T) {
+func TestChange_RoutesDisabled(t *testing.T) {
 	for flags, want := range map[string]bool{
 		"":                                       false,
 		"--configure-cloud-routes=false":         true,
@@ -228,7 +228,7 @@ func TestWhoTurnsPodRoutesOff(t *testing.T) {
 	}
 }
 
-func TestWhoWouldWriteTheOldImageAgain(t *testing.T) {
+func TestChange_ManagedByOthers(t *testing.T) {
 	object := func(key, value string) metav1.ObjectMeta {
 		return metav1.ObjectMeta{Namespace: "cloud", Name: "it", Annotations: map[string]string{key: value}}
 	}

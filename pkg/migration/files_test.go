@@ -31,8 +31,8 @@ func configMapOf(name, region string) *v1.ConfigMap {
 
 func ref(name string) v1.LocalObjectReference { return v1.LocalObjectReference{Name: name} }
 
-// TestCloudConfIsReadAsTheContainerSeesIt wherever it comes from.
-func TestCloudConfIsReadAsTheContainerSeesIt(t *testing.T) {
+// TestFiles_CloudConf wherever it comes from.
+func TestFiles_CloudConf(t *testing.T) {
 	items := []v1.KeyToPath{{Key: "cloud.conf", Path: "deep/conf"}}
 	secret := v1.VolumeSource{Secret: &v1.SecretVolumeSource{SecretName: "s"}}
 	for name, tc := range map[string]struct {
@@ -81,8 +81,8 @@ func TestCloudConfIsReadAsTheContainerSeesIt(t *testing.T) {
 	}
 }
 
-// TestVariablesOfTheContainer come from all that Kubernetes takes them from.
-func TestVariablesOfTheContainer(t *testing.T) {
+// TestFiles_Environment come from all that Kubernetes takes them from.
+func TestFiles_Environment(t *testing.T) {
 	from := func(source v1.EnvVarSource) *v1.EnvVarSource { return &source }
 	container := v1.Container{
 		Name: "it", Image: oldImage, Command: []string{program, provider, "--cluster-name=$(BOTH)"},
@@ -113,8 +113,8 @@ func TestVariablesOfTheContainer(t *testing.T) {
 	}
 }
 
-// TestTheCertificatesOfTheContainerAreUsed, and two that do not belong together are refused.
-func TestTheCertificatesOfTheContainerAreUsed(t *testing.T) {
+// TestFiles_Certificates, and two that do not belong together are refused.
+func TestFiles_Certificates(t *testing.T) {
 	ca := certificate(t, "cloud")
 	client := kubetest.NewAPI(
 		&v1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "cloud", Name: "s"}, Data: map[string][]byte{"ca": ca}},

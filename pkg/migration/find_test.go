@@ -49,8 +49,8 @@ const (
 	program  = "/bin/openstack-cloud-controller-manager"
 )
 
-// TestWhatDistributionsDeploy: each is found, whatever it is called, and gets no more than its image needs.
-func TestWhatDistributionsDeploy(t *testing.T) {
+// TestFind_Distributions: each is found, whatever it is called, and gets no more than its image needs.
+func TestFind_Distributions(t *testing.T) {
 	for name, want := range map[string]struct {
 		workload, config, cluster string
 		unreadable                bool     // cloud.conf is stored on the nodes
@@ -124,14 +124,14 @@ func TestWhatDistributionsDeploy(t *testing.T) {
 	}
 }
 
-func TestStaticPodsAreOneWorkload(t *testing.T) {
+func TestFind_StaticPods(t *testing.T) {
 	found := find(t.Context(), t, cluster(t, "static")).Of(migration.ControllerManager)
 	if len(found) != 1 || found[0].String() != "static Pod kube-system/openstack-cloud-controller-manager" || !slices.Equal(found[0].Nodes, []string{"cp-1", "cp-2"}) || found[0].Movable() {
 		t.Errorf("got %+v", found)
 	}
 }
 
-func TestTheDriverIsFoundWithWhatItRefuses(t *testing.T) {
+func TestFind_Driver(t *testing.T) {
 	client := cluster(t, "driver")
 	found := find(t.Context(), t, client)
 	var got []string

@@ -16,8 +16,8 @@ import (
 	"underlay/pkg/migration"
 )
 
-// TestAMoveIsKnownAfterACrash: whoever looks next sees that it is underway, and has the way back.
-func TestAMoveIsKnownAfterACrash(t *testing.T) {
+// TestPatch_AfterCrash: whoever looks next sees that it is underway, and has the way back.
+func TestPatch_AfterCrash(t *testing.T) {
 	for _, kind := range []string{migration.DaemonSet, migration.Deployment, migration.StatefulSet} {
 		t.Run(kind, func(t *testing.T) {
 			ctx := t.Context()
@@ -50,8 +50,8 @@ func TestAMoveIsKnownAfterACrash(t *testing.T) {
 	}
 }
 
-// TestSomebodyElseWroteTheOldImage: then there is nothing to go back from.
-func TestSomebodyElseWroteTheOldImage(t *testing.T) {
+// TestPatch_ImageReverted: then there is nothing to go back from.
+func TestPatch_ImageReverted(t *testing.T) {
 	client := kubetest.NewAPI(ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: []string{program, provider}}))
 	r := only(t, client)
 	must(t, r.Move(t.Context(), client, r.Change(newImage)))
@@ -65,7 +65,7 @@ func TestSomebodyElseWroteTheOldImage(t *testing.T) {
 	}
 }
 
-func TestWhatRunsUnderlayAlready(t *testing.T) {
+func TestPatch_AlreadyMigrated(t *testing.T) {
 	for name, tc := range map[string]struct {
 		image string
 		args  []string
@@ -84,8 +84,8 @@ func TestWhatRunsUnderlayAlready(t *testing.T) {
 	}
 }
 
-// TestRightsAreGivenTwice: the second time changes nothing.
-func TestRightsAreGivenTwice(t *testing.T) {
+// TestRights_GrantIdempotent: the second time changes nothing.
+func TestRights_GrantIdempotent(t *testing.T) {
 	client := kubetest.NewAPI()
 	subject := rbacv1.Subject{Kind: "ServiceAccount", Namespace: "cloud", Name: "ccm"}
 	for range 2 {
@@ -98,8 +98,8 @@ func TestRightsAreGivenTwice(t *testing.T) {
 	}
 }
 
-// TestWhichRightsAreMissing: those that the API server refuses, and no others.
-func TestWhichRightsAreMissing(t *testing.T) {
+// TestRights_Missing: those that the API server refuses, and no others.
+func TestRights_Missing(t *testing.T) {
 	client := kubetest.NewAPI()
 	client.PrependReactor("create", "subjectaccessreviews", func(action clienttesting.Action) (bool, runtime.Object, error) {
 		create, _ := action.(clienttesting.CreateAction)

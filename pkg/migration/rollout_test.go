@@ -72,9 +72,9 @@ func waits(reason, message string) v1.ContainerStatus {
 	return v1.ContainerStatus{State: v1.ContainerState{Waiting: &v1.ContainerStateWaiting{Reason: reason, Message: message}}}
 }
 
-// TestWhenAWorkloadHasMoved: all Pods are of the present template and ready, but for those on nodes that
+// TestRollout_Complete: all Pods are of the present template and ready, but for those on nodes that
 // do not report.
-func TestWhenAWorkloadHasMoved(t *testing.T) {
+func TestRollout_Complete(t *testing.T) {
 	works, good := v1.ContainerStatus{State: v1.ContainerState{Running: &v1.ContainerStateRunning{}}}, v1.ConditionTrue
 	crashed := waits("CrashLoopBackOff", "back-off 10s")
 	crashed.RestartCount = 1
@@ -130,8 +130,8 @@ func TestWhenAWorkloadHasMoved(t *testing.T) {
 	}
 }
 
-// TestATemplateThatNobodyHasSeen: its Pods are old, whatever their revision is.
-func TestATemplateThatNobodyHasSeen(t *testing.T) {
+// TestRollout_UnobservedTemplate: its Pods are old, whatever their revision is.
+func TestRollout_UnobservedTemplate(t *testing.T) {
 	set, isSet := ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: []string{program, provider}}).(*appsv1.DaemonSet)
 	if !isSet {
 		t.Fatal("no DaemonSet")
@@ -143,8 +143,8 @@ func TestATemplateThatNobodyHasSeen(t *testing.T) {
 	}
 }
 
-// TestWhatHoldsARolloutUp: the operator hears of it before the move.
-func TestWhatHoldsARolloutUp(t *testing.T) {
+// TestRollout_Blockers: the operator hears of it before the move.
+func TestRollout_Blockers(t *testing.T) {
 	one := int32(1)
 	for want, change := range map[string]func(*appsv1.DaemonSet, *appsv1.Deployment, *appsv1.StatefulSet){
 		"": func(*appsv1.DaemonSet, *appsv1.Deployment, *appsv1.StatefulSet) {},

@@ -91,7 +91,7 @@ func balancerCalls() []balancerCall {
 
 // Whatever goes wrong with a call, the class of its error shows whether it may
 // have been done, and it is sent again only where that is harmless.
-func TestEveryBalancerCallFailsClearly(t *testing.T) {
+func TestBalancers_EveryCallFails(t *testing.T) {
 	read := func(c balancerCall) bool { return c.pattern[:4] == "GET " }
 	for _, fault := range []struct {
 		name       string

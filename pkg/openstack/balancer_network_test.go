@@ -224,7 +224,7 @@ func (w *testCloud) balancerPort(t *testing.T, id string) tree.Port {
 	return ports[at]
 }
 
-func TestNetworksAreRemembered(t *testing.T) {
+func TestNetworks_Cached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCloud(t, simulator.Options{}, 0)
 		ctx := t.Context()

@@ -15,7 +15,7 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-func TestCertificatesAreReadAsTheyWereStored(t *testing.T) {
+func TestCertificates_RoundTrip(t *testing.T) {
 	w := newCloud(t, simulator.Options{}, 0)
 	client := w.client
 	service := owner.Service{Namespace: strings.Repeat("n", 63), Name: strings.Repeat("s", 63)}

@@ -24,7 +24,7 @@ func newTestClient(t *testing.T, from http.RoundTripper) *Client {
 }
 
 // A 404 that is not about the server must never cost a Node.
-func TestOnlyTheServiceSaysThatAServerIsGone(t *testing.T) {
+func TestNotFound_OnlyFromNova(t *testing.T) {
 	for name, body := range map[string]string{
 		"a path that Nova does not have": `{"code": "404 Not Found", "title": "Not Found", "message": "The resource could not be found."}`,
 		"a proxy":                        "<html>no backend</html>",

@@ -32,7 +32,7 @@ func (g gateway) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // A gateway's 404 says nothing about an object of Neutron, which names its own.
-func TestOnlyNeutronSaysThatItsObjectsAreGone(t *testing.T) {
+func TestNotFound_OnlyFromNeutron(t *testing.T) {
 	const id = "11111111-1111-4111-8111-111111111111"
 	calls := map[string]func(context.Context, *openstack.Client) error{
 		"delete floating IP":    func(ctx context.Context, c *openstack.Client) error { return c.DeleteFloatingIP(ctx, id) },

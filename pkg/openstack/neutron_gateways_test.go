@@ -42,7 +42,7 @@ func TestGateways(t *testing.T) {
 }
 
 // The ovn provider gives an additional VIP its own port, which Octavia does not report.
-func TestThePortOfAnAdditionalAddress(t *testing.T) {
+func TestPort_AdditionalAddress(t *testing.T) {
 	w := newCloud(t, simulator.Options{}, 0)
 	ctx := t.Context()
 	made, err := w.client.CreateLoadBalancer(ctx, tree.Balancer{

@@ -15,7 +15,7 @@ import (
 )
 
 // What is nil stays; what is empty goes.
-func TestChangesOfALoadBalancer(t *testing.T) {
+func TestOctavia_Updates(t *testing.T) {
 	w := newBalancerCloud(t, simulator.Options{})
 	ctx := t.Context()
 	desired := w.wholeTree(w.secret())
@@ -87,7 +87,7 @@ func TestMembersOneByOne(t *testing.T) {
 	}
 }
 
-// checkChanged looks at what TestChangesOfALoadBalancer wrote.
+// checkChanged looks at what TestOctavia_Updates wrote.
 func (w *testCloud) checkChanged(t *testing.T, id string, listener tree.Listener) {
 	t.Helper()
 	ctx := t.Context()

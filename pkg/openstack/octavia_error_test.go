@@ -211,7 +211,7 @@ func TestNoOctavia(t *testing.T) {
 }
 
 // Ids come from annotations too.
-func TestOctaviaRefusesWhatIsNoID(t *testing.T) {
+func TestOctavia_InvalidID(t *testing.T) {
 	client := newTestClient(t, &scripted.Cloud{Keystone: withBalancing("http://cloud/load-balancer")})
 	ctx := t.Context()
 	for name, call := range map[string]func() error{

@@ -14,7 +14,7 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-func TestLoadBalancersAreFound(t *testing.T) {
+func TestOctavia_List(t *testing.T) {
 	w := newBalancerCloud(t, simulator.Options{})
 	ctx := t.Context()
 	one := w.plain("one")
@@ -59,7 +59,7 @@ func TestLoadBalancersAreFound(t *testing.T) {
 }
 
 // An administrator's token shows everyone's load balancers: only the project's own are wanted.
-func TestOnlyOwnLoadBalancersForAnAdmin(t *testing.T) {
+func TestOctavia_AdminListsOwn(t *testing.T) {
 	w := newBalancerCloud(t, simulator.Options{})
 	w.AddLoadBalancer(w.plain("ours"))
 	client := w.adminClient(t)
@@ -100,7 +100,7 @@ func (w *testCloud) clientIn(t *testing.T, project string) *openstack.Client {
 }
 
 // Octavia's link to the next page forgets the filter.
-func TestPagesOfListenersKeepTheirFilter(t *testing.T) {
+func TestOctavia_PagingKeepsFilter(t *testing.T) {
 	w := newBalancerCloud(t, simulator.Options{})
 	const many, others = 1003, 20
 	with := func(name string, n int) simulator.LoadBalancerState {

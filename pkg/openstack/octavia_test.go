@@ -125,7 +125,7 @@ func keepIf[T any](keep bool, list []T) []T {
 }
 
 // What is written in one call is what is read in several.
-func TestWholeTreeOfALoadBalancer(t *testing.T) {
+func TestOctavia_TreeCreate(t *testing.T) {
 	w := newBalancerCloud(t, simulator.Options{})
 	ctx, ref := t.Context(), w.secret()
 	desired := w.wholeTree(ref)
@@ -226,7 +226,7 @@ func TestStatusOfMembers(t *testing.T) {
 	}
 }
 
-func TestPartsOfALoadBalancerComeAndGo(t *testing.T) {
+func TestOctavia_Parts(t *testing.T) {
 	w := newBalancerCloud(t, simulator.Options{})
 	ctx := t.Context()
 	id := w.AddLoadBalancer(w.plain("one")).ID
@@ -270,7 +270,7 @@ func TestPartsOfALoadBalancerComeAndGo(t *testing.T) {
 	}
 }
 
-func TestGroupsOfTheVIP(t *testing.T) {
+func TestOctavia_VIPGroups(t *testing.T) {
 	w := newBalancerCloud(t, simulator.Options{})
 	ctx := t.Context()
 	group, err := w.client.CreateSecurityGroup(ctx, "g", "d", false)

@@ -31,7 +31,7 @@ func TestOctaviaVersions(t *testing.T) {
 }
 
 // A field that Octavia does not know means another version than the one known.
-func TestOctaviaThatIsOlderAgain(t *testing.T) {
+func TestOctavia_Downgrade(t *testing.T) {
 	w := newBalancerCloud(t, simulator.Options{})
 	ctx, id := t.Context(), w.AddLoadBalancer(w.plain("one")).ID
 	if got, err := w.client.APIVersion(ctx); err != nil || got.Minor != 30 {

@@ -10,7 +10,7 @@ import (
 	"underlay/internal/neutron"
 )
 
-func TestPortListNeverGoesBack(t *testing.T) {
+func TestPortList_Monotonic(t *testing.T) {
 	at := func(revision int, active bool) neutron.Port {
 		return neutron.Port{ID: "p1", Revision: revision, Active: active}
 	}
@@ -28,7 +28,7 @@ func TestPortListNeverGoesBack(t *testing.T) {
 
 // In whatever order answers come, the list ends with the latest of each port, and
 // no list that was given out changes.
-func TestPortListLearnsInAnyOrder(t *testing.T) {
+func TestPortList_AnyOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var all []neutron.Port
 		for n := range 5 {
@@ -57,7 +57,7 @@ func TestPortListLearnsInAnyOrder(t *testing.T) {
 
 // A write costs a note and not a copy: a thousand writes between two readings
 // make one new list, and older lists stay as they were.
-func TestPortListCopiesOnlyForReaders(t *testing.T) {
+func TestPortList_CopyOnRead(t *testing.T) {
 	list := newPortList([]neutron.Port{{ID: "p0"}, {ID: "p1"}}, nil)
 	first := list.table()
 	allocated := testing.AllocsPerRun(1000, func() { list = list.with(neutron.Port{ID: "p1", Revision: list.at.learned.Revision + 1}) })

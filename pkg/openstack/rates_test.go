@@ -13,7 +13,7 @@ import (
 
 // While hundreds of load balancers get a new member, the route of the next node
 // does not wait for its turn behind them.
-func TestOneServiceDoesNotWaitForAnother(t *testing.T) {
+func TestRates_PerService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCloud(t, simulator.Options{}, 0)
 		client := cloudtest.Client(t, w, openstack.New, openstack.Options{MaxAttempts: 1})

@@ -68,7 +68,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func TestRouterAndItsInterfaces(t *testing.T) {
+func TestRouter_Interfaces(t *testing.T) {
 	w := newCloud(t, simulator.Options{}, 0)
 	other := w.AddRouter(simulator.RouterSpec{Name: "other", ExternalNetworkID: w.External.ID, SubnetIDs: []string{
 		w.AddNetwork(simulator.NetworkSpec{Name: "b", Subnets: []string{"198.51.100.0/24"}}).SubnetIDs[0],
@@ -216,7 +216,7 @@ func TestFeatures(t *testing.T) {
 
 // ML2/OVN supports the calls of extraroute-atomic but does not list it. Only a failed call shows that a cloud lacks
 // them, and it is not repeated.
-func TestAtomicRoutesThatAreNotListed(t *testing.T) {
+func TestAtomicRoutes_Unlisted(t *testing.T) {
 	for name, has := range map[string]bool{"there": true, "missing": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -240,7 +240,7 @@ func TestAtomicRoutesThatAreNotListed(t *testing.T) {
 }
 
 // A router that is gone is not a Neutron without the extension.
-func TestAtomicRoutesOfAMissingRouter(t *testing.T) {
+func TestAtomicRoutes_MissingRouter(t *testing.T) {
 	w := newCloud(t, simulator.Options{}, 0)
 	for _, call := range []func() error{
 		func() error { _, err := w.client.AddRoutes(t.Context(), missing, manyRoutes(1)); return err },
@@ -255,7 +255,7 @@ func TestAtomicRoutesOfAMissingRouter(t *testing.T) {
 const missing = "11111111-1111-4111-8111-111111111111"
 
 // One list of ports serves routes and instances, for many callers.
-func TestPortsAreReadOnceForAll(t *testing.T) {
+func TestPorts_SharedRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCloud(t, simulator.Options{}, 30)
 		w.SetLatency(simulator.LatencyProfile{Read: time.Second, Write: time.Second})
@@ -278,7 +278,7 @@ func TestPortsAreReadOnceForAll(t *testing.T) {
 }
 
 // Only the project's own ports are listed, even for an admin.
-func TestPortsOfTheProject(t *testing.T) {
+func TestPorts_OwnProject(t *testing.T) {
 	w := newCloud(t, simulator.Options{}, 2)
 	stranger := w.AddUser(simulator.UserSpec{Name: "stranger", Password: "x", ProjectName: "elsewhere"})
 	shared := w.AddNetwork(simulator.NetworkSpec{Name: "shared", Subnets: []string{"198.51.100.0/24"}, Shared: true})
@@ -507,7 +507,7 @@ func TestServers(t *testing.T) {
 }
 
 // A server whose cell is down stays in the list, with status UNKNOWN (2.69).
-func TestServersOfACellThatIsDown(t *testing.T) {
+func TestServers_CellDown(t *testing.T) {
 	w := newCloud(t, simulator.Options{}, 2)
 	down := w.Servers()[0].ID
 	w.SetCellDown(true, down)
@@ -566,7 +566,7 @@ func TestPages(t *testing.T) {
 
 // Every fault of every call, once, against the simulator: what may be sent twice is,
 // and in the end the cloud is as it should be.
-func TestFaultsAgainstTheSimulator(t *testing.T) {
+func TestClient_Faults(t *testing.T) {
 	kinds := map[string]simulator.Fault{
 		"500 before": {Kind: simulator.FailBefore, Status: 500}, "500 after": {Kind: simulator.FailAfter, Status: 500},
 		"503": {Kind: simulator.FailBefore, Status: 503}, "429": {Kind: simulator.FailBefore, Status: 429, RetryAfter: 2 * time.Second},
@@ -601,7 +601,7 @@ func TestFaultsAgainstTheSimulator(t *testing.T) {
 }
 
 // Tokens that end, or are taken away, are nothing that a caller sees.
-func TestTokensOfTheSimulator(t *testing.T) {
+func TestClient_Tokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCloud(t, simulator.Options{TokenTTL: 10 * time.Minute}, 0)
 		for range 4 {

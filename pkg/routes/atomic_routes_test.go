@@ -8,9 +8,9 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// TestAtomicCallsThatAreNotListed: ML2/OVN has the calls of extraroute-atomic and does not
+// TestAtomicRoutes_Unlisted: ML2/OVN has the calls of extraroute-atomic and does not
 // list the extension. They are used there; where they are missing, that is found out once.
-func TestAtomicCallsThatAreNotListed(t *testing.T) {
+func TestAtomicRoutes_Unlisted(t *testing.T) {
 	const atomic, whole = "PUT /v2.0/routers/*/*_extraroutes", "PUT /v2.0/routers/{id}"
 	for _, test := range []struct {
 		name    string

@@ -106,7 +106,7 @@ func TestBudgetIdle(t *testing.T) {
 	})
 }
 
-func TestRemovedByHandIsBackWithinAMinute(t *testing.T) {
+func TestDrift_RepairedWithinMinute(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron, dualStack)
 		w.join(0, 10)

@@ -22,7 +22,7 @@ import (
 )
 
 // A node that came after the last ListRoutes is looked at when its route is asked for.
-func TestCreateRouteOfANodeThatCameJustNow(t *testing.T) {
+func TestCreateRoute_NewNode(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 1)
@@ -63,7 +63,7 @@ func TestCreateRouteOfNobody(t *testing.T) {
 }
 
 // What a node wants is not deleted, whoever asks: the question may be old.
-func TestDeleteRouteKeepsWhatANodeWants(t *testing.T) {
+func TestDeleteRoute_KeepsDesired(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 2)
@@ -97,7 +97,7 @@ func TestDeleteRouteOfNonsense(t *testing.T) {
 }
 
 // The router that was found is deleted and another one takes its subnet.
-func TestAnotherRouterTakesOver(t *testing.T) {
+func TestRouter_Changed(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron, findsRouter)
 		w.join(0, 3)
@@ -137,7 +137,7 @@ func (w *cluster) deleteRouter() {
 	}
 }
 
-func TestAConfiguredRouterThatIsNotThereIsNamed(t *testing.T) {
+func TestRouter_NotFound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t)
 		w.routerID = "aaaaaaaa-bbbb-cccc-dddd-eeeeeeeeeeee"
@@ -149,7 +149,7 @@ func TestAConfiguredRouterThatIsNotThereIsNamed(t *testing.T) {
 	})
 }
 
-func TestANeutronWithoutStaticRoutesIsNamed(t *testing.T) {
+func TestRouter_NoExtraRoutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t)
 		w.cloud.SetExtension("extraroute", false)
@@ -165,7 +165,7 @@ func TestANeutronWithoutStaticRoutesIsNamed(t *testing.T) {
 }
 
 // The cloud is down when we start, and comes back.
-func TestTheCloudMayBeDownAtStart(t *testing.T) {
+func TestStart_CloudDown(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 3)
@@ -180,7 +180,7 @@ func TestTheCloudMayBeDownAtStart(t *testing.T) {
 	})
 }
 
-func TestPlanSaysAndDoesNot(t *testing.T) {
+func TestPlan_DryRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t)
 		w.join(0, 2)
@@ -201,7 +201,7 @@ func TestPlanSaysAndDoesNot(t *testing.T) {
 }
 
 // After its end a controller writes nothing more.
-func TestAStoppedControllerRefusesToWrite(t *testing.T) {
+func TestStop_RefusesWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t)
 		w.join(0, 1)
@@ -221,7 +221,7 @@ func TestAStoppedControllerRefusesToWrite(t *testing.T) {
 	})
 }
 
-func TestMetricsShowTheLatestObservation(t *testing.T) {
+func TestMetrics_LatestObservation(t *testing.T) {
 	routes.RegisterMetrics()
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, maxRoutes(5))
@@ -274,7 +274,7 @@ func TestTheReferenceTablesAreComplete(t *testing.T) {
 }
 
 // The gauges that alerts use show a deleted router, and a full one only while a node is waiting for a route.
-func TestTheGaugesFollowTheRouter(t *testing.T) {
+func TestMetrics_FollowRouter(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron, maxRoutes(3))
 		w.join(0, 4)

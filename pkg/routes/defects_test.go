@@ -22,7 +22,7 @@ import (
 // met: issues of that repository by number, or defects seen when it was run.
 
 // Two concurrent CreateRoutes of one node must not overwrite each other's pair.
-func TestDualStackPairsNeverLost(t *testing.T) {
+func TestPairs_DualStack(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron, dualStack)
 		w.join(0, 20)
@@ -35,7 +35,7 @@ func TestDualStackPairsNeverLost(t *testing.T) {
 }
 
 // A pair that is lost while its route stays is put back, whoever lost it.
-func TestLostPairIsRepaired(t *testing.T) {
+func TestPairs_Repaired(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron, dualStack)
 		w.join(0, 2)
@@ -78,7 +78,7 @@ func TestRoutesOfOthersSurvive(t *testing.T) {
 }
 
 // Many writers of one router are one write.
-func TestParallelWritersAreOneCall(t *testing.T) {
+func TestBatch_ParallelWriters(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 100)
@@ -92,7 +92,7 @@ func TestParallelWritersAreOneCall(t *testing.T) {
 }
 
 // If ports are not filtered, or do not support address pairs, the route is kept and nothing is written to ports.
-func TestNoPairsWhereNoneAreNeeded(t *testing.T) {
+func TestPairs_NotNeeded(t *testing.T) {
 	t.Run("no extension", func(t *testing.T) {
 		onBoth(t, func(t *testing.T, neutron clusterOption) {
 			w := newCluster(t, neutron, func(_ *cluster, o *simulator.Options) { o.AddressPairs = new(bool) })
@@ -135,7 +135,7 @@ func TestNoPairsWhereNoneAreNeeded(t *testing.T) {
 }
 
 // A route whose node and instance are gone is removed, also when both were deleted while no controller was running.
-func TestOrphanOfAGoneInstanceIsRemoved(t *testing.T) {
+func TestRoutes_OrphanRemoved(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 3)
@@ -154,7 +154,7 @@ func TestOrphanOfAGoneInstanceIsRemoved(t *testing.T) {
 }
 
 // A pod CIDR given to another node must not keep the old next hop beside the new one.
-func TestReusedPodCIDRHasOneNextHop(t *testing.T) {
+func TestRoutes_ReusedPodCIDR(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 2)
@@ -173,7 +173,7 @@ func TestReusedPodCIDRHasOneNextHop(t *testing.T) {
 }
 
 // openstack-cloud-controller-manager wrote these routes and pairs; we come later, and the node goes after that.
-func TestRoutesOfThePreviousControllerAreAdopted(t *testing.T) {
+func TestRoutes_Adopted(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 3)
@@ -194,7 +194,7 @@ func TestRoutesOfThePreviousControllerAreAdopted(t *testing.T) {
 	})
 }
 
-func TestChangedNodeAddressReplacesTheNextHop(t *testing.T) {
+func TestRoutes_NodeAddressChanged(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 3)
@@ -212,7 +212,7 @@ func TestChangedNodeAddressReplacesTheNextHop(t *testing.T) {
 }
 
 // The Node need not say so: the port does.
-func TestChangedPortAddressReplacesTheNextHop(t *testing.T) {
+func TestRoutes_PortAddressChanged(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 3)
@@ -226,7 +226,7 @@ func TestChangedPortAddressReplacesTheNextHop(t *testing.T) {
 }
 
 // A foreign port as a second next hop of a node's pod CIDR is reported, not removed.
-func TestContestedPodCIDRIsSaidNotRemoved(t *testing.T) {
+func TestRoutes_ContestedPodCIDR(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 2)
@@ -246,7 +246,7 @@ func TestContestedPodCIDRIsSaidNotRemoved(t *testing.T) {
 }
 
 // A route for one of our pod CIDRs whose next hop no longer exists has no other owner, and is removed.
-func TestStaleNextHopOfOurPodCIDRIsRemoved(t *testing.T) {
+func TestRoutes_StaleNextHop(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 2)
@@ -259,7 +259,7 @@ func TestStaleNextHopOfOurPodCIDRIsRemoved(t *testing.T) {
 }
 
 // Pod CIDRs are compared by string: the node's own spelling must come back.
-func TestOddlySpelledPodCIDRsDoNotLoop(t *testing.T) {
+func TestRoutes_NonCanonicalCIDR(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron, dualStack)
 		node := w.server(0)
@@ -297,7 +297,7 @@ func (w *cluster) forgetLedger() {
 
 // A node whose server is gone, while its Node is still there, stops
 // nothing for the others. Its own route is kept.
-func TestANodeWithoutPortsHarmsNoOther(t *testing.T) {
+func TestRoutes_NodeWithoutPorts(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 3)
@@ -321,7 +321,7 @@ func TestANodeWithoutPortsHarmsNoOther(t *testing.T) {
 }
 
 // Credentials for another project show no port at all. Nothing may follow from that.
-func TestAnEmptyPortListRemovesNothing(t *testing.T) {
+func TestEmptyPortList_RemovesNothing(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 5)
@@ -342,7 +342,7 @@ func TestAnEmptyPortListRemovesNothing(t *testing.T) {
 }
 
 // An uninitialized node is no evidence about the port list: it does not make an empty list trusted.
-func TestAnEmptyPortListIsNotBelievedForANewNode(t *testing.T) {
+func TestEmptyPortList_NewNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t)
 		w.join(0, 3)
@@ -377,7 +377,7 @@ func (n noPorts) RoundTrip(request *http.Request) (*http.Response, error) {
 }
 
 // Another client creates a port and routes a pod CIDR of ours to it at once, before any list of ports shows it.
-func TestARouteToABrandNewPortStays(t *testing.T) {
+func TestRoutes_NewPortKept(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 2)

@@ -66,7 +66,7 @@ func coldCalls(t *testing.T, nodes int, options ...clusterOption) int {
 
 // A process that dies after any call leaves nothing that the next one does not
 // correct: every route and pair is there once, and nothing else is.
-func TestCrashAfterEveryCallOfAColdStart(t *testing.T) {
+func TestFaults_CrashAfterEveryCall(t *testing.T) {
 	bothNeutrons(t, func(t *testing.T, neutron clusterOption) {
 		const nodes = 20
 		calls := coldCalls(t, nodes, neutron, dualStack)
@@ -98,7 +98,7 @@ func TestCrashAfterEveryCallOfAColdStart(t *testing.T) {
 }
 
 // Every call of a cold start fails once, in each way that calls fail.
-func TestEveryCallFailsOnceInEachWay(t *testing.T) {
+func TestFaults_EveryCall(t *testing.T) {
 	ways := map[string]simulator.Fault{
 		"500":                 {Status: 500},
 		"503":                 {Status: 503},
@@ -183,9 +183,9 @@ func TestRouteLimit(t *testing.T) {
 	}
 }
 
-// TestThePairOfANodeWithoutARouteGoesWithIt: it was written before the router turned out to be
+// TestPairs_UnroutedNodeRemoved: it was written before the router turned out to be
 // full, and the machine may come again.
-func TestThePairOfANodeWithoutARouteGoesWithIt(t *testing.T) {
+func TestPairs_UnroutedNodeRemoved(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron, maxRoutes(3))
 		w.join(0, 3)
@@ -208,7 +208,7 @@ func TestThePairOfANodeWithoutARouteGoesWithIt(t *testing.T) {
 
 // A limit that was lowered below what the router has refuses removals too (Neutron
 // counts what would be left). To remove fewer at a time cannot help, and is not tried.
-func TestRemovalsBeyondALoweredLimitAreNotTriedInParts(t *testing.T) {
+func TestLimit_LoweredRemovals(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 12)
@@ -227,9 +227,9 @@ func TestRemovalsBeyondALoweredLimitAreNotTriedInParts(t *testing.T) {
 	})
 }
 
-// TestARouterThatTakesNoChange: the external network was changed, and a foreign route has an unreachable next hop.
+// TestRouter_RefusesAll: the external network was changed, and a foreign route has an unreachable next hop.
 // Neutron rejects every change because of it, and smaller batches do not help.
-func TestARouterThatTakesNoChange(t *testing.T) {
+func TestRouter_RefusesAll(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 12)
@@ -257,7 +257,7 @@ func TestARouterThatTakesNoChange(t *testing.T) {
 }
 
 // One bad next hop does not keep the other routes out.
-func TestOneInvalidRouteDoesNotFailTheRest(t *testing.T) {
+func TestBatch_OneInvalidRoute(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		other := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "other", Subnets: []string{"10.1.0.0/24"}})
@@ -286,7 +286,7 @@ func TestOneInvalidRouteDoesNotFailTheRest(t *testing.T) {
 }
 
 // Where the reason cannot be seen from here, halves find the bad one, and it rests.
-func TestAnUnexplainedRefusalIsFoundByHalves(t *testing.T) {
+func TestBatch_Bisects(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.through = func(next http.RoundTripper) http.RoundTripper { return refuser{next, "10.244.7.0/24"} }
@@ -329,7 +329,7 @@ func (r refuser) RoundTrip(request *http.Request) (*http.Response, error) {
 	return refusal.Result(), err
 }
 
-func TestExhaustedAddressPairsAreSaid(t *testing.T) {
+func TestPairs_Exhausted(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 2)
@@ -355,7 +355,7 @@ func TestExhaustedAddressPairsAreSaid(t *testing.T) {
 
 // That a pair was refused for lack of room does not keep an old one of ours there:
 // a full port changes its pair in whatever order the two changes are asked for.
-func TestAFullPortChangesItsPair(t *testing.T) {
+func TestPairs_FullPort(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 1)
@@ -396,7 +396,7 @@ func TestAFullPortChangesItsPair(t *testing.T) {
 }
 
 // Ports that others change all the time still get their pair, and keep theirs.
-func TestPairsMergeWithThoseOfOthers(t *testing.T) {
+func TestPairs_MergeWithForeign(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 3)
@@ -416,7 +416,7 @@ func TestPairsMergeWithThoseOfOthers(t *testing.T) {
 }
 
 // A pair that covers the pod CIDR, set by hand for the whole cluster, is enough.
-func TestACoveringPairIsEnough(t *testing.T) {
+func TestPairs_Covered(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 3)
@@ -431,7 +431,7 @@ func TestACoveringPairIsEnough(t *testing.T) {
 	})
 }
 
-func TestTheRouterIsFound(t *testing.T) {
+func TestRouter_Discovered(t *testing.T) {
 	t.Run("one", func(t *testing.T) {
 		onBoth(t, func(t *testing.T, neutron clusterOption) {
 			w := newCluster(t, neutron, findsRouter)

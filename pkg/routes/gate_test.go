@@ -54,7 +54,7 @@ func condition(node *v1.Node, kind v1.NodeConditionType) v1.NodeCondition {
 
 var held = []string{"node.cloudprovider.kubernetes.io/uninitialized:NoSchedule", "node.kubernetes.io/network-unavailable:NoSchedule"}
 
-func TestTheGateHoldsANewNode(t *testing.T) {
+func TestGate_HoldsNewNode(t *testing.T) {
 	kube := kubetest.NewAPI(newNode())
 	gate := routes.NewGate(kube)
 	for range 3 { // it may be repeated
@@ -84,7 +84,7 @@ func TestTheGateHoldsANewNode(t *testing.T) {
 	}
 }
 
-func TestTheGateLeavesANodeWithRoutesAlone(t *testing.T) {
+func TestGate_RoutedNodeUntouched(t *testing.T) {
 	kube := kubetest.NewAPI(newNode(v1.NodeCondition{Type: v1.NodeNetworkUnavailable, Status: v1.ConditionFalse, Reason: "RouteCreated"}))
 	if err := routes.NewGate(kube).Close(t.Context(), get(t, kube)); err != nil {
 		t.Fatal(err)
@@ -95,7 +95,7 @@ func TestTheGateLeavesANodeWithRoutesAlone(t *testing.T) {
 }
 
 // A crash between condition and taint is finished the next time.
-func TestTheGateFinishesWhatACrashLeft(t *testing.T) {
+func TestGate_AfterCrash(t *testing.T) {
 	kube := kubetest.NewAPI(newNode(v1.NodeCondition{Type: v1.NodeNetworkUnavailable, Status: v1.ConditionTrue, Reason: "NoRouteCreated"}))
 	if err := routes.NewGate(kube).Close(t.Context(), get(t, kube)); err != nil {
 		t.Fatal(err)
@@ -106,7 +106,7 @@ func TestTheGateFinishesWhatACrashLeft(t *testing.T) {
 }
 
 // The route controller was faster: the node that the gate was given is old.
-func TestTheGateSeesThatTheNodeChanged(t *testing.T) {
+func TestGate_NodeChanged(t *testing.T) {
 	old := newNode()
 	kube := kubetest.NewAPI(newNode(v1.NodeCondition{Type: v1.NodeNetworkUnavailable, Status: v1.ConditionFalse, Reason: "RouteCreated"}))
 	refused := conflicts(kube, 1)
@@ -125,7 +125,7 @@ func TestTheGateSeesThatTheNodeChanged(t *testing.T) {
 	}
 }
 
-func TestTheGateSaysWhenItCannotHold(t *testing.T) {
+func TestGate_Forbidden(t *testing.T) {
 	t.Run("conflicts without end", func(t *testing.T) {
 		kube := kubetest.NewAPI(newNode())
 		conflicts(kube, 1000)
@@ -142,7 +142,7 @@ func TestTheGateSaysWhenItCannotHold(t *testing.T) {
 }
 
 // The framework takes the condition for its own and lifts it.
-func TestTheFrameworkOpensTheGate(t *testing.T) {
+func TestGate_OpenedByFramework(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t)
 		node := w.server(0)

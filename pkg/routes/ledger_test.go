@@ -63,7 +63,7 @@ func texts(pairs ...pair) []string {
 	return all
 }
 
-func TestTheLedgerOutlivesTheProcess(t *testing.T) {
+func TestLedger_Persists(t *testing.T) {
 	kube := kubetest.NewAPI()
 	first := newLedgerCache(NewConfigMapLedger(kube))
 	if err := first.update(t.Context(), []pair{routeC, routeA, routeB}, nil); err != nil {
@@ -84,7 +84,7 @@ func TestTheLedgerOutlivesTheProcess(t *testing.T) {
 	}
 }
 
-func TestTheLedgerIsSavedOnlyWhenItChanges(t *testing.T) {
+func TestLedger_SavedOnChange(t *testing.T) {
 	kube := kubetest.NewAPI()
 	book := newLedgerCache(NewConfigMapLedger(kube))
 	for range 5 {
@@ -103,7 +103,7 @@ func TestTheLedgerIsSavedOnlyWhenItChanges(t *testing.T) {
 	}
 }
 
-func TestTwoLeadersLoseNoEntry(t *testing.T) {
+func TestLedger_TwoLeaders(t *testing.T) {
 	kube := kubetest.NewAPI()
 	old, next := newLedgerCache(NewConfigMapLedger(kube)), newLedgerCache(NewConfigMapLedger(kube))
 	for _, b := range []*ledgerCache{old, next} {
@@ -125,7 +125,7 @@ func TestTwoLeadersLoseNoEntry(t *testing.T) {
 	}
 }
 
-func TestALedgerDeletedByHandComesBackWhole(t *testing.T) {
+func TestLedger_Recreated(t *testing.T) {
 	kube := kubetest.NewAPI()
 	book := newLedgerCache(NewConfigMapLedger(kube))
 	if err := book.update(t.Context(), []pair{routeA}, nil); err != nil {
@@ -142,7 +142,7 @@ func TestALedgerDeletedByHandComesBackWhole(t *testing.T) {
 	}
 }
 
-func TestAForbiddenLedgerLivesInMemory(t *testing.T) {
+func TestLedger_Forbidden(t *testing.T) {
 	for name, kube := range map[string]*fake.Clientset{"read": forbidding("get"), "write": forbidding("create", "update")} {
 		t.Run(name, func(t *testing.T) {
 			ledger := NewConfigMapLedger(kube)
@@ -163,9 +163,9 @@ func TestAForbiddenLedgerLivesInMemory(t *testing.T) {
 	}
 }
 
-// TestALedgerThatIsAllowedLaterReachesItsConfigMap: the rights came after the
+// TestLedger_AllowedLater: the rights came after the
 // controller manager, and so did another's entry.
-func TestALedgerThatIsAllowedLaterReachesItsConfigMap(t *testing.T) {
+func TestLedger_AllowedLater(t *testing.T) {
 	for name, theirs := range map[string][]pair{"a new one": nil, "one that is there": {routeC}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -195,7 +195,7 @@ func TestALedgerThatIsAllowedLaterReachesItsConfigMap(t *testing.T) {
 	}
 }
 
-func TestAnUnreadableLedgerStopsWriting(t *testing.T) {
+func TestLedger_Unreadable(t *testing.T) {
 	kube := kubetest.NewAPI()
 	kube.PrependReactor("get", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewInternalError(errors.New("etcd is down"))
@@ -206,7 +206,7 @@ func TestAnUnreadableLedgerStopsWriting(t *testing.T) {
 	}
 }
 
-func TestLinesThatAreNoRoutesAreIgnored(t *testing.T) {
+func TestLedger_InvalidLines(t *testing.T) {
 	kube := kubetest.NewAPI(&v1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: LedgerNamespace, Name: LedgerName},
 		Data:       map[string]string{"routes": "# a note\n\n10.244.1.0/24 10.0.0.1\nnonsense\nten.ten 1.2.3.4\n"},
@@ -228,8 +228,8 @@ func names(pairs map[pair]bool) map[string]bool {
 	return all
 }
 
-// TestTheLedgerNamesTheRouter: what another process wrote meanwhile stays, and so does the name when routes change.
-func TestTheLedgerNamesTheRouter(t *testing.T) {
+// TestLedger_NamesRouter: what another process wrote meanwhile stays, and so does the name when routes change.
+func TestLedger_NamesRouter(t *testing.T) {
 	kube := kubetest.NewAPI()
 	first := newLedgerCache(NewConfigMapLedger(kube))
 	note := func(book *ledgerCache, id, want string) {

@@ -9,7 +9,7 @@ import (
 
 // Only what lies inside the ranges is found: on the router, and on ports on its subnets. A pair with a MAC address of
 // its own is a VIP of another owner.
-func TestLeftoversLieInsideTheRanges(t *testing.T) {
+func TestLeftovers_WithinRanges(t *testing.T) {
 	router := Router{ID: "r", Routes: []Route{
 		{"10.244.1.0/24", "10.0.0.6"}, {"10.244.000.0/24", "10.0.0.5"}, {"10.245.0.0/24", "10.0.0.5"}, {"0.0.0.0/0", "10.0.0.5"},
 		{"10.0.0.0/8", "10.0.0.5"}, {"fd00:244:0::/64", "fd00::5"}, {"10.244.9.0/24", "not an address"},

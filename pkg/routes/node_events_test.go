@@ -20,7 +20,7 @@ import (
 // writes.
 const soon = time.Second
 
-func TestANodeThatJoinsIsRoutedAndOpenWithinASecond(t *testing.T) {
+func TestNodeEvents_Join(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron, dualStack)
 		w.join(0, 3)
@@ -42,7 +42,7 @@ func TestANodeThatJoinsIsRoutedAndOpenWithinASecond(t *testing.T) {
 	})
 }
 
-func TestANodeThatLeavesLosesItsRouteWithinASecond(t *testing.T) {
+func TestNodeEvents_Leave(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 3)
@@ -58,7 +58,7 @@ func TestANodeThatLeavesLosesItsRouteWithinASecond(t *testing.T) {
 }
 
 // Nodes that come one after the other are routed in batches.
-func TestBudgetOf200NodesThatTrickleIn(t *testing.T) {
+func TestBudget_GradualJoins(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		p := w.start()
@@ -77,7 +77,7 @@ func TestBudgetOf200NodesThatTrickleIn(t *testing.T) {
 
 // A node that is being initialized when the framework asks for its route is no
 // reason for a warning.
-func TestANodeBeingInitializedIsNoFailure(t *testing.T) {
+func TestNodeEvents_Initializing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t)
 		node := w.server(0)
@@ -101,7 +101,7 @@ func TestANodeBeingInitializedIsNoFailure(t *testing.T) {
 }
 
 // A node that is never initialized holds up no other. It may be another provider's, so it gets no condition.
-func TestANodeThatIsNeverInitializedHoldsUpNoOther(t *testing.T) {
+func TestNodeEvents_NeverInitialized(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t)
 		w.register(func() *v1.Node {
@@ -125,7 +125,7 @@ func TestANodeThatIsNeverInitializedHoldsUpNoOther(t *testing.T) {
 }
 
 // While the informer delivers its first list, it shows some of the nodes: the others' routes stay.
-func TestRoutesOfNodesThatAreStillBeingListedStay(t *testing.T) {
+func TestNodeEvents_CacheSyncing(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 3)
@@ -147,7 +147,7 @@ func TestRoutesOfNodesThatAreStillBeingListedStay(t *testing.T) {
 }
 
 // What fails in the quick way is tried again by the reconcile, which says why.
-func TestAFailedQuickWriteIsTakenUpByTheReconcile(t *testing.T) {
+func TestNodeEvents_FailedWriteRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t)
 		w.join(0, 2)

@@ -22,7 +22,7 @@ func (w *cluster) wantNoRoutes() {
 	}
 }
 
-func TestAddressPairsOnly(t *testing.T) {
+func TestPairsOnly_Lifecycle(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, pairsOnly, dualStack, maxRoutes(1))
@@ -54,7 +54,7 @@ func TestAddressPairsOnly(t *testing.T) {
 	})
 }
 
-func TestAddressPairsOnlyForAThousandNodes(t *testing.T) {
+func TestPairsOnly_ThousandNodes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, pairsOnly, maxRoutes(30))
@@ -76,7 +76,7 @@ func TestAddressPairsOnlyForAThousandNodes(t *testing.T) {
 	})
 }
 
-func TestRoutesGoWhenOnlyAddressPairsAreWanted(t *testing.T) {
+func TestPairsOnly_RemovesRoutes(t *testing.T) {
 	t.Parallel()
 	for _, options := range [][]clusterOption{nil, {withoutAtomic}, {findsRouter}} {
 		synctest.Test(t, func(t *testing.T) {
@@ -108,7 +108,7 @@ func TestRoutesGoWhenOnlyAddressPairsAreWanted(t *testing.T) {
 	}
 }
 
-func TestPortsThatCannotBeSeenAreNotForgotten(t *testing.T) {
+func TestPairsOnly_InvisiblePorts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, pairsOnly)

@@ -75,7 +75,7 @@ func drawNode(t *rapid.T, m *model, i int) {
 	port.PortSecurity = rapid.IntRange(0, 3).Draw(t, "port security") > 0
 }
 
-func TestAPlanConvergesInOneGo(t *testing.T) {
+func TestPlan_Converges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := drawModel(t)
 		m.reconcile()
@@ -92,7 +92,7 @@ func TestAPlanConvergesInOneGo(t *testing.T) {
 	})
 }
 
-func TestAPlanIsEmptyWhenAllIsRight(t *testing.T) {
+func TestPlan_EmptyWhenEqual(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := drawModel(t)
 		m.reconcile()
@@ -110,7 +110,7 @@ func TestAPlanIsEmptyWhenAllIsRight(t *testing.T) {
 	})
 }
 
-func TestAPlanDoesNotDependOnOrder(t *testing.T) {
+func TestPlan_OrderIndependent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := drawModel(t)
 		want := transcript.Steps(m.plan())
@@ -127,7 +127,7 @@ func TestAPlanDoesNotDependOnOrder(t *testing.T) {
 	})
 }
 
-func TestACrashAfterAnyStepLeaksNothing(t *testing.T) {
+func TestPlan_CrashLeaksNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := drawModel(t)
 		steps := m.plan()
@@ -147,7 +147,7 @@ func TestACrashAfterAnyStepLeaksNothing(t *testing.T) {
 	})
 }
 
-func TestAPlanNeverTouchesWhatIsNotOurs(t *testing.T) {
+func TestPlan_ForeignUntouched(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := drawModel(t)
 		desired, actual := m.desired(), m.actual()

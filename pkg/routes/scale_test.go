@@ -55,7 +55,7 @@ func BenchmarkListRoutes(b *testing.B) {
 
 // Twice the nodes are twice the work, not four times. Work is counted in
 // allocations, which no slow machine changes.
-func TestListRoutesIsLinear(t *testing.T) {
+func TestListRoutes_Linear(t *testing.T) {
 	work := func(n int) float64 {
 		s, ranges := settledSight(n), newModel().cluster
 		return testing.AllocsPerRun(3, func() {
@@ -72,7 +72,7 @@ func TestListRoutesIsLinear(t *testing.T) {
 }
 
 // The order of anything that comes from maps must not show.
-func TestListedRoutesAreSorted(t *testing.T) {
+func TestListRoutes_Sorted(t *testing.T) {
 	s, ranges := settledSight(50), newModel().cluster
 	first := s.view(ranges).list()
 	for range 5 {

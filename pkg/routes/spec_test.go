@@ -207,7 +207,7 @@ func TestWhichServer(t *testing.T) {
 	}
 }
 
-func TestTheOlderNodeKeepsAPodCIDRThatTwoClaim(t *testing.T) {
+func TestSpec_OlderNodeWins(t *testing.T) {
 	m := newModel()
 	m.attach("10.0.0.0/24")
 	for i, name := range []string{"young", "old"} {
@@ -229,9 +229,9 @@ func TestTheOlderNodeKeepsAPodCIDRThatTwoClaim(t *testing.T) {
 	}
 }
 
-// TestNoRouteCutsASubnetOff: a newly attached subnet overlaps the node's pod CIDR. Neutron accepts such a route, and
+// TestSpec_NoSubnetShadowed: a newly attached subnet overlaps the node's pod CIDR. Neutron accepts such a route, and
 // the subnet does not get its own back.
-func TestNoRouteCutsASubnetOff(t *testing.T) {
+func TestSpec_NoSubnetShadowed(t *testing.T) {
 	m := newModel()
 	m.attach("10.0.0.0/24")
 	m.attach("10.244.1.128/25")
@@ -247,8 +247,8 @@ func TestNoRouteCutsASubnetOff(t *testing.T) {
 	}
 }
 
-// TestAPodCIDRInALargerSubnet gets its route while nobody has an address there.
-func TestAPodCIDRInALargerSubnet(t *testing.T) {
+// TestSpec_CIDRInsideSubnet gets its route while nobody has an address there.
+func TestSpec_CIDRInsideSubnet(t *testing.T) {
 	m := newModel()
 	m.attach("10.0.0.0/24")
 	m.attach("10.244.0.0/16")

@@ -112,7 +112,7 @@ func stage(t *testing.T, conn *grpc.ClientConn, volume string) error {
 	return err
 }
 
-func TestEveryErrorHasACodeThatEndsNothing(t *testing.T) {
+func TestErrors_NonFinalCodes(t *testing.T) {
 	d := start(t, volumes.Options{Node: &fickle{}})
 	conn := connect(t, d.path())
 	for volume, want := range map[string]codes.Code{
@@ -134,7 +134,7 @@ func TestEveryErrorHasACodeThatEndsNothing(t *testing.T) {
 	}
 }
 
-func TestIdentitySaysWhatThereIs(t *testing.T) {
+func TestIdentity_Capabilities(t *testing.T) {
 	for name, tc := range map[string]struct {
 		options volumes.Options
 		want    string
@@ -169,7 +169,7 @@ func TestIdentitySaysWhatThereIs(t *testing.T) {
 	}
 }
 
-func TestEndpointsOfOldAreTheSame(t *testing.T) {
+func TestEndpoint_LegacyForms(t *testing.T) {
 	for endpoint, want := range map[string]string{
 		"unix://csi/csi.sock": "/csi/csi.sock", "unix:///csi/csi.sock": "/csi/csi.sock", "unix:/csi/csi.sock": "/csi/csi.sock",
 		"tcp://127.0.0.1:1": "", "/csi/csi.sock": "", "unix://": "", "": "",
@@ -210,7 +210,7 @@ func TestSocketsOfOthers(t *testing.T) {
 	}
 }
 
-func TestRegistersWithTheKubelet(t *testing.T) {
+func TestRegistration_Kubelet(t *testing.T) {
 	folder := t.TempDir()
 	d := start(t, volumes.Options{Node: &fickle{}, Register: &volumes.Registration{Folder: folder, Path: "/var/lib/kubelet/plugins/cinder.csi.openstack.org/csi.sock"}})
 	kubelet := registration.NewRegistrationClient(connect(t, filepath.Join(folder, "cinder.csi.openstack.org-reg.sock")))

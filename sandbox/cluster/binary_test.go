@@ -44,7 +44,7 @@ func TestTwoBuildsAtOnce(t *testing.T) {
 }
 
 // A build gets the last binary, which the go command leaves as it is where nothing has changed.
-func TestABuildBeginsWithTheLastBinary(t *testing.T) {
+func TestBuild_ReusesLastBinary(t *testing.T) {
 	tools := t.TempDir()
 	// It stands for go build, and adds a letter to what is there.
 	const builder = "#!/bin/sh\nwhile [ \"$1\" != -o ]; do shift; done\nprintf x >> \"$2\"\n"
@@ -69,7 +69,7 @@ func TestABuildBeginsWithTheLastBinary(t *testing.T) {
 
 // Away from the source tree the program is the one that is installed, and where there is
 // none the error says where it has to be.
-func TestFindControllerOutsideOfTheSourceTree(t *testing.T) {
+func TestFindController_OutsideSourceTree(t *testing.T) {
 	t.Chdir(t.TempDir())
 	path := t.TempDir()
 	t.Setenv("PATH", path)

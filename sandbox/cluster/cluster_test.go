@@ -55,7 +55,7 @@ func settle(t *testing.T, p *sandbox.Cluster) {
 	}
 }
 
-func TestAWorldWorks(t *testing.T) {
+func TestCluster_Lifecycle(t *testing.T) {
 	t.Parallel()
 	p := open(t, sandbox.Options{NodeGrace: 6 * time.Second, Heartbeat: time.Second})
 	if err := p.StartCluster(t.Context()); err != nil {
@@ -137,7 +137,7 @@ func visit(t *testing.T, p *sandbox.Cluster, name string) {
 	p.Cloud.DeleteLoadBalancer(b.ID)
 }
 
-func TestAControllerThatEndsIsNotWaitedFor(t *testing.T) {
+func TestCluster_ControllerExits(t *testing.T) {
 	t.Parallel()
 	p := open(t, sandbox.Options{})
 	if err := p.StartCluster(t.Context()); err != nil {
@@ -152,7 +152,7 @@ func TestAControllerThatEndsIsNotWaitedFor(t *testing.T) {
 	}
 }
 
-func TestTheCloudGoesAndComesBackAtItsAddress(t *testing.T) {
+func TestCluster_CloudRestarts(t *testing.T) {
 	t.Parallel()
 	p := open(t, sandbox.Options{})
 	get := func() (string, error) {
@@ -185,7 +185,7 @@ func TestTheCloudGoesAndComesBackAtItsAddress(t *testing.T) {
 	}
 }
 
-func TestAClusterOfTheUsersOwnIsUsedOnlyWhileItHasNoNodes(t *testing.T) {
+func TestCluster_ExistingMustBeEmpty(t *testing.T) {
 	t.Parallel()
 	host := open(t, sandbox.Options{})
 	if err := host.StartCluster(t.Context()); err != nil {

@@ -31,7 +31,7 @@ func rightWorld() Observation {
 	}
 }
 
-func TestARightWorldHasNoProblems(t *testing.T) {
+func TestProblems_None(t *testing.T) {
 	if got := rightWorld().Problems(2); len(got) > 0 {
 		t.Errorf("got %v", got)
 	}
@@ -40,7 +40,7 @@ func TestARightWorldHasNoProblems(t *testing.T) {
 	}
 }
 
-func TestEveryFlawIsAProblem(t *testing.T) {
+func TestProblems_EachKind(t *testing.T) {
 	for name, test := range map[string]struct {
 		flaw func(*Observation)
 		want string
@@ -76,7 +76,7 @@ func TestEveryFlawIsAProblem(t *testing.T) {
 	}
 }
 
-func TestAnUnsettledWorldSaysAllThatIsWrong(t *testing.T) {
+func TestProblems_AllReported(t *testing.T) {
 	cause := errors.New("time is over")
 	err := error(&UnsettledError{Problems: []string{"node-1: not ready", "node-2: has no Node"}, Cause: cause})
 	want := "not as it should be: time is over\n  node-1: not ready\n  node-2: has no Node"
@@ -88,7 +88,7 @@ func TestAnUnsettledWorldSaysAllThatIsWrong(t *testing.T) {
 	}
 }
 
-func TestPrefixesAreOrderedByFamilyAndNumber(t *testing.T) {
+func TestPrefixes_Order(t *testing.T) {
 	ordered := []string{"10.244.2.0/24", "10.244.10.0/24", "fd10::/64"}
 	for i := range ordered[1:] {
 		if ComparePrefixes(ordered[i], ordered[i+1]) >= 0 || ComparePrefixes(ordered[i+1], ordered[i]) <= 0 {

@@ -41,7 +41,7 @@ func phases(heard []Progress) []Phase {
 	return phases
 }
 
-func TestAMissingProgramIsBuiltOnce(t *testing.T) {
+func TestBuild_Once(t *testing.T) {
 	b, heard := newBuilder(t)
 	path, err := b.program(t.Context(), small)
 	if err != nil {
@@ -74,7 +74,7 @@ func TestAMissingProgramIsBuiltOnce(t *testing.T) {
 	}
 }
 
-func TestABuildWaitsForAnotherProcessAndUsesItsResult(t *testing.T) {
+func TestBuild_SharedBetweenProcesses(t *testing.T) {
 	b, heard := newBuilder(t)
 	home := filepath.Join(b.Cache, "small", "v1.0.0")
 	unlock, err := b.lock(t.Context(), home, small)
@@ -97,7 +97,7 @@ func TestABuildWaitsForAnotherProcessAndUsesItsResult(t *testing.T) {
 	}
 }
 
-func TestWaitingForAnotherBuildEndsWithTheContext(t *testing.T) {
+func TestBuild_WaitCancelled(t *testing.T) {
 	b, _ := newBuilder(t)
 	unlock, err := b.lock(t.Context(), filepath.Join(b.Cache, "small", "v1.0.0"), small)
 	if err != nil {
@@ -111,7 +111,7 @@ func TestWaitingForAnotherBuildEndsWithTheContext(t *testing.T) {
 	}
 }
 
-func TestACancelledBuildLeavesNothing(t *testing.T) {
+func TestBuild_CancelLeavesNothing(t *testing.T) {
 	b, _ := newBuilder(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	b.Progress = func(p Progress) {
@@ -127,7 +127,7 @@ func TestACancelledBuildLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestABuildThatFailsSaysWhatTheGoCommandSaid(t *testing.T) {
+func TestBuild_FailureShowsOutput(t *testing.T) {
 	b, _ := newBuilder(t)
 	_, err := b.program(t.Context(), program{name: "nothing", pkg: "example.test/nothing", module: small.module})
 	if err == nil || !strings.Contains(err.Error(), "build nothing: ") || !strings.Contains(err.Error(), "example.test/nothing") {
@@ -135,7 +135,7 @@ func TestABuildThatFailsSaysWhatTheGoCommandSaid(t *testing.T) {
 	}
 }
 
-func TestAssetsAreUsedBeforeAnythingIsBuilt(t *testing.T) {
+func TestBuild_PrefersAssets(t *testing.T) {
 	assets := t.TempDir()
 	var want = Binaries{}
 	for _, name := range DefaultPrograms {
@@ -152,7 +152,7 @@ func TestAssetsAreUsedBeforeAnythingIsBuilt(t *testing.T) {
 	}
 }
 
-func TestWithoutTheGoCommandTheWayOutIsSaid(t *testing.T) {
+func TestBuild_NoGoCommand(t *testing.T) {
 	b, _ := newBuilder(t)
 	t.Setenv("PATH", t.TempDir())
 	_, err := b.program(t.Context(), small)
@@ -161,13 +161,13 @@ func TestWithoutTheGoCommandTheWayOutIsSaid(t *testing.T) {
 	}
 }
 
-func TestAnUnknownProgramIsAnError(t *testing.T) {
+func TestBuild_UnknownProgram(t *testing.T) {
 	if _, err := Build(t.Context(), nil, "kube-dns"); err == nil || !strings.Contains(err.Error(), "kube-dns") {
 		t.Errorf("got %v, want an error that names it", err)
 	}
 }
 
-func TestBuildModulesPinTheVersionsThatAreNamed(t *testing.T) {
+func TestBuild_PinnedVersions(t *testing.T) {
 	for _, test := range []struct{ mod, want string }{
 		{string(kubernetesModule.mod), `k8s.io/kubernetes ` + KubernetesVersion},
 		{string(kubernetesModule.mod), `go.etcd.io/etcd/server/v3 ` + EtcdVersion},
@@ -183,7 +183,7 @@ func TestBuildModulesPinTheVersionsThatAreNamed(t *testing.T) {
 	}
 }
 
-func TestLogProgressIsQuietWhenNothingIsBuilt(t *testing.T) {
+func TestLogProgress_Quiet(t *testing.T) {
 	var out bytes.Buffer
 	LogProgress(&out)(Progress{Phase: Found, Program: Etcd})
 	if out.Len() > 0 {
@@ -191,7 +191,7 @@ func TestLogProgressIsQuietWhenNothingIsBuilt(t *testing.T) {
 	}
 }
 
-func TestLogProgressWritesALineAPhaseAndEveryTenthSecond(t *testing.T) {
+func TestLogProgress_Lines(t *testing.T) {
 	var out bytes.Buffer
 	tell := LogProgress(&out)
 	for second := range 25 {
@@ -211,7 +211,7 @@ func TestLogProgressWritesALineAPhaseAndEveryTenthSecond(t *testing.T) {
 	}
 }
 
-func TestWatchTellsEverySecondAndKeepsTheLastWords(t *testing.T) {
+func TestWatch_TicksAndTail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var told []time.Duration
 		began := time.Now()
@@ -252,7 +252,7 @@ func writeExecutable(t *testing.T, path string) {
 }
 
 // A bar that counts packages of Go's build cache ends far from full.
-func TestOnlyPackagesThatNeedCompilingAreCounted(t *testing.T) {
+func TestBuild_CountsStalePackages(t *testing.T) {
 	dir := t.TempDir()
 	for name, content := range map[string]string{
 		"go.mod":  "module counted\n\ngo 1.26.0\n",

@@ -93,7 +93,7 @@ func ready(want corev1.ConditionStatus) func(*corev1.Node) bool {
 	}
 }
 
-func TestAHollowNodeJoinsAsAKubeletWithAnExternalCloudDoes(t *testing.T) {
+func TestControlPlane_HollowNode(t *testing.T) {
 	t.Parallel()
 	_, client := startCluster(t, kube.Options{
 		NodeGrace:    4 * time.Second,
@@ -144,7 +144,7 @@ func TestAHollowNodeJoinsAsAKubeletWithAnExternalCloudDoes(t *testing.T) {
 	eventually(t, client, "node-2", "not ready after the grace period", ready(corev1.ConditionUnknown))
 }
 
-func TestWithASchedulerPodsGetNodes(t *testing.T) {
+func TestControlPlane_Scheduler(t *testing.T) {
 	t.Parallel()
 	_, client := startCluster(t, kube.Options{Scheduler: true})
 	node, err := kube.JoinNode(t.Context(), client, kube.NodeSpec{Name: "node-1", Heartbeat: time.Second})
@@ -174,7 +174,7 @@ func TestWithASchedulerPodsGetNodes(t *testing.T) {
 	}
 }
 
-func TestAComponentRestartsWithItsState(t *testing.T) {
+func TestControlPlane_RestartKeepsState(t *testing.T) {
 	t.Parallel()
 	cluster, client := startCluster(t, kube.Options{})
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kept"}}
@@ -196,7 +196,7 @@ func TestAComponentRestartsWithItsState(t *testing.T) {
 	}
 }
 
-func TestUsersAreWhatTheirCertificateSays(t *testing.T) {
+func TestControlPlane_Users(t *testing.T) {
 	t.Parallel()
 	cluster, _ := startCluster(t, kube.Options{})
 	path, err := cluster.KubeconfigFor("system:node:node-1", "system:nodes")
@@ -216,7 +216,7 @@ func TestUsersAreWhatTheirCertificateSays(t *testing.T) {
 	}
 }
 
-func TestStopEndsEveryProcess(t *testing.T) {
+func TestControlPlane_Stop(t *testing.T) {
 	t.Parallel()
 	cluster, err := kube.Start(t.Context(), kube.Options{Dir: t.TempDir(), Binaries: build(t)})
 	if err != nil {
@@ -240,7 +240,7 @@ func TestStopEndsEveryProcess(t *testing.T) {
 	}
 }
 
-func TestAControlPlaneThatCannotStartSaysWhyAndLeavesNothing(t *testing.T) {
+func TestControlPlane_StartFails(t *testing.T) {
 	t.Parallel()
 	binaries := build(t)
 	broken := filepath.Join(t.TempDir(), kube.APIServer)
@@ -255,7 +255,7 @@ func TestAControlPlaneThatCannotStartSaysWhyAndLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestWaitingForAnAnswerEndsWithTheContext(t *testing.T) {
+func TestControlPlane_WaitCancelled(t *testing.T) {
 	t.Parallel()
 	process, err := kube.StartProcess(t.Context(), kube.ProcessSpec{
 		Name: "mute", Path: "sleep", Args: []string{"600"}, LogFile: filepath.Join(t.TempDir(), "log"),
@@ -276,8 +276,8 @@ func TestWaitingForAnAnswerEndsWithTheContext(t *testing.T) {
 	}
 }
 
-// TestNodesGetPodCIDRsWithoutTheControllerManager: of one program that has that controller alone.
-func TestNodesGetPodCIDRsWithoutTheControllerManager(t *testing.T) {
+// TestControlPlane_PodCIDRs: of one program that has that controller alone.
+func TestControlPlane_PodCIDRs(t *testing.T) {
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr), kube.Etcd, kube.APIServer, kube.NodeIPAM)
 	if err != nil {
 		t.Fatal(err)

@@ -19,7 +19,7 @@ func start(t *testing.T, path string, args ...string) *Process {
 	return p
 }
 
-func TestAProcessIsStoppedByASignal(t *testing.T) {
+func TestProcess_Stop(t *testing.T) {
 	p := start(t, "sleep", "600")
 	if !p.Running() {
 		t.Fatalf("not running: %v", p.Err())
@@ -38,7 +38,7 @@ func TestAProcessIsStoppedByASignal(t *testing.T) {
 	}
 }
 
-func TestAProcessThatDoesNotStopIsKilled(t *testing.T) {
+func TestProcess_Kill(t *testing.T) {
 	p := start(t, "sh", "-c", "trap '' TERM; echo ready; while :; do sleep 0.05; done")
 	for !strings.Contains(p.LogTail(1), "ready") {
 		time.Sleep(5 * time.Millisecond)
@@ -51,7 +51,7 @@ func TestAProcessThatDoesNotStopIsKilled(t *testing.T) {
 	}
 }
 
-func TestAProcessThatFailsIsExplainedByItsLog(t *testing.T) {
+func TestProcess_FailureShowsLog(t *testing.T) {
 	p := start(t, "sh", "-c", "echo no such cloud >&2; exit 3")
 	err := p.Err()
 	if err == nil || !strings.Contains(err.Error(), "exit status 3") || !strings.Contains(err.Error(), "no such cloud") {
@@ -62,13 +62,13 @@ func TestAProcessThatFailsIsExplainedByItsLog(t *testing.T) {
 	}
 }
 
-func TestAProcessThatEndsWellIsNoError(t *testing.T) {
+func TestProcess_CleanExit(t *testing.T) {
 	if err := start(t, "true").Err(); err != nil {
 		t.Errorf("got %v", err)
 	}
 }
 
-func TestAMissingProgramIsAnError(t *testing.T) {
+func TestProcess_MissingProgram(t *testing.T) {
 	_, err := StartProcess(t.Context(), ProcessSpec{Name: "etcd", Path: filepath.Join(t.TempDir(), "etcd"), LogFile: filepath.Join(t.TempDir(), "log")})
 	if err == nil || !strings.Contains(err.Error(), "start etcd") {
 		t.Errorf("got %v, want the program's name", err)

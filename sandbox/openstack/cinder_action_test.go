@@ -120,7 +120,7 @@ func TestVolumesByHand(t *testing.T) {
 }
 
 // Names, descriptions and metadata of what is no volume.
-func TestCopiesAreRenamed(t *testing.T) {
+func TestCinder_RenameCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStorage(t, simulator.Options{})
 		volume := s.create(`{"size":1,"metadata":{"k":"v"}}`)

@@ -143,7 +143,7 @@ func TestNoV2(t *testing.T) {
 }
 
 // A file of 2016 names Keystone by its own port.
-func TestKeystoneOnItsOldPort(t *testing.T) {
+func TestKeystone_LegacyPort(t *testing.T) {
 	c := simulator.New(simulator.Options{})
 	opts := options(c)
 	opts.IdentityEndpoint = "http://192.168.11.197:5000/v3"

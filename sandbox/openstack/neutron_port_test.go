@@ -169,7 +169,7 @@ func TestAddressesRunOut(t *testing.T) {
 
 // Neutron's own DHCP ports keep neither subnet nor network; a port that only
 // claims to be a router's can be deleted.
-func TestPortsThatHoldNothing(t *testing.T) {
+func TestPorts_WithoutAddresses(t *testing.T) {
 	b := newBench(t, simulator.Options{})
 	lan := b.cloud.AddNetwork(simulator.NetworkSpec{Name: "lan", Subnets: []string{"10.7.0.0/24", "10.8.0.0/24"}})
 	for range 20 {
@@ -399,7 +399,7 @@ func TestBulkPorts(t *testing.T) {
 }
 
 // Whatever happens to ports, no address is on two of them, and all are free in the end.
-func TestAddressesAreNeverShared(t *testing.T) {
+func TestPorts_UniqueAddresses(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		c := simulator.New(simulator.Options{})
 		lan := c.AddNetwork(simulator.NetworkSpec{Name: "n", Subnets: []string{"10.0.0.0/28", "fd00::/124"}})

@@ -11,7 +11,7 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-func TestRevisionRisesWithEveryChange(t *testing.T) {
+func TestRevision_Increments(t *testing.T) {
 	b := newBench(t, simulator.Options{})
 	p := b.port(ports.CreateOpts{})
 	extra := b.cloud.AddNetwork(simulator.NetworkSpec{Name: "extra", Subnets: []string{"10.7.0.0/24"}})

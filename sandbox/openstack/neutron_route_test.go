@@ -78,7 +78,7 @@ func TestAddExtraRoutes(t *testing.T) {
 }
 
 // The caller's spelling is kept, and only that spelling removes a route.
-func TestRoutesKeepTheirSpelling(t *testing.T) {
+func TestRoutes_KeepSpelling(t *testing.T) {
 	b := newBench(t, simulator.Options{})
 	odd := via("10.244.0.7/24", "10.0.0.11")
 	got, err := b.add(odd)
@@ -98,7 +98,7 @@ func TestRoutesKeepTheirSpelling(t *testing.T) {
 	b.wantRoutes(got.Routes, odd, six)
 }
 
-func TestRoutesAreValidated(t *testing.T) {
+func TestRoutes_Validated(t *testing.T) {
 	b := newBench(t, simulator.Options{})
 	good := via("10.244.0.0/24", "10.0.0.11")
 	const notConnected = "Invalid format for routes: [{'destination': '10.244.1.0/24', 'nexthop': '192.168.7.7'}], " +
@@ -138,7 +138,7 @@ func TestRoutesAreValidated(t *testing.T) {
 }
 
 // Every call validates all routes: one that has gone bad fails every other.
-func TestOneBadRouteFailsEveryCall(t *testing.T) {
+func TestRoutes_OneBadFailsCall(t *testing.T) {
 	b := newBench(t, simulator.Options{})
 	other := b.cloud.AddNetwork(simulator.NetworkSpec{Name: "storage", Subnets: []string{"10.9.0.0/24"}})
 	b.cloud.AttachSubnet(b.router, other.SubnetIDs[0])
@@ -282,7 +282,7 @@ func TestRouterInterfaces(t *testing.T) {
 }
 
 // A second IPv6 subnet of a network goes onto the port of the first.
-func TestIPv6InterfacesShareAPort(t *testing.T) {
+func TestRouter_IPv6InterfacesSharePort(t *testing.T) {
 	b := newBench(t, simulator.Options{})
 	lan := b.cloud.AddNetwork(simulator.NetworkSpec{Name: "six", Subnets: []string{"fd00:a::/64", "fd00:b::/64"}})
 	for _, id := range lan.SubnetIDs {
@@ -364,7 +364,7 @@ func TestRouterGateway(t *testing.T) {
 
 // add_extraroutes and remove_extraroutes are set union and set difference, or
 // change nothing at all.
-func TestExtraRoutesAreSets(t *testing.T) {
+func TestRoutes_SetSemantics(t *testing.T) {
 	b := newBench(t, simulator.Options{MaxRoutes: 12})
 	rapid.Check(t, func(t *rapid.T) {
 		b.cloud.SetRoutes(b.router, nil)

@@ -137,7 +137,7 @@ func TestWrongSeedPanics(t *testing.T) {
 }
 
 // Calls and changes by hand may come from anywhere at once.
-func TestNeutronIsSafeForConcurrentUse(t *testing.T) {
+func TestNeutron_Concurrent(t *testing.T) {
 	b := newBench(t, simulator.Options{})
 	var all sync.WaitGroup
 	for i := range 8 {

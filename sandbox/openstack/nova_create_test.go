@@ -33,7 +33,7 @@ func (a asker) ask(call, body string, want int, headers ...string) answer {
 const publicKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGNvbnRlbnQgb2YgYSBrZXkgdGhhdCBpcyBub25l me"
 
 // What a new server names must exist, and is what it gets.
-func TestServerIsMadeOfWhatIsThere(t *testing.T) {
+func TestServerCreate_References(t *testing.T) {
 	c := simulator.New(simulator.Options{})
 	net := c.AddNetwork(simulator.NetworkSpec{Name: "net", Subnets: []string{"10.0.0.0/24"}})
 	a := newAsker(t, c)

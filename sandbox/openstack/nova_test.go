@@ -551,7 +551,7 @@ func TestFlavorsAndZones(t *testing.T) {
 	}
 }
 
-func TestProjectsDoNotSeeEachOther(t *testing.T) {
+func TestProjects_Isolated(t *testing.T) {
 	c := simulator.New(simulator.Options{})
 	made := c.AddServer(simulator.ServerSpec{Name: "mine"})
 	c.AddUser(simulator.UserSpec{Name: "other", Password: "x", ProjectName: "others"})
@@ -703,7 +703,7 @@ func TestAttachAndDetach(t *testing.T) {
 }
 
 // A port that was there before the server outlives it.
-func TestServerOnAPortThatIsThere(t *testing.T) {
+func TestServerCreate_ExistingPort(t *testing.T) {
 	c := simulator.New(simulator.Options{})
 	net := c.AddNetwork(simulator.NetworkSpec{Name: "net", Subnets: []string{"10.0.0.0/24"}})
 	token := bearer(t, c)

@@ -10,7 +10,7 @@ import (
 
 // The ovn driver says of each part by itself when it is done, of the load balancer first. Until
 // then a pool takes no change, although the load balancer is ACTIVE.
-func TestAnOVNLoadBalancerIsActiveBeforeItsParts(t *testing.T) {
+func TestOctavia_OVNActiveBeforeParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBalancing(t, simulator.Options{})
 		b.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: time.Second, Parts: 5 * time.Second})

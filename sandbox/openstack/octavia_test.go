@@ -163,7 +163,7 @@ func TestOctaviaTreeInOnePost(t *testing.T) {
 	})
 }
 
-func TestOctaviaRefusesWhilePending(t *testing.T) {
+func TestOctavia_ConflictWhilePending(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBalancing(t, simulator.Options{})
 		lb := b.AddLoadBalancer(b.tree("web"))
@@ -272,7 +272,7 @@ func (b *balancing) listenerOn(lb, protocol string, port int, more object) objec
 
 // The ovn driver of Wallaby and Xena makes the load balancer alone. Its parts can be deleted, and
 // those that are made one by one come into being.
-func TestTheOVNDriverIgnoredTrees(t *testing.T) {
+func TestOctavia_OldOVNIgnoresTree(t *testing.T) {
 	tree := simulator.Attributes{
 		"name": "web", "provider": "ovn", "listeners": []simulator.Attributes{{
 			"protocol": "TCP", "protocol_port": 80,
@@ -298,7 +298,7 @@ func TestTheOVNDriverIgnoredTrees(t *testing.T) {
 	}
 }
 
-func TestOctaviaKnowsOnlyWhatItsVersionHas(t *testing.T) {
+func TestOctavia_Versions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBalancing(t, simulator.Options{OctaviaVersion: "2.4"})
 		b.SetLoadBalancerPace(simulator.LoadBalancerPace{})
@@ -389,7 +389,7 @@ func TestOctaviaProviderOVN(t *testing.T) {
 	})
 }
 
-func TestOctaviaThatFails(t *testing.T) {
+func TestOctavia_Failures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBalancing(t, simulator.Options{})
 		b.FailLoadBalancerCreates(1)

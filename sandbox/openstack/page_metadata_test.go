@@ -7,7 +7,7 @@ import (
 )
 
 // A server's metadata is found by its id and its name, and is no call to the cloud.
-func TestMetadataOfAServer(t *testing.T) {
+func TestPage_ServerMetadata(t *testing.T) {
 	c := simulator.New(simulator.Options{Zones: []string{"north", "south"}})
 	c.AddServer(simulator.ServerSpec{Name: "node-1"})
 	node := c.AddServer(simulator.ServerSpec{Name: "node-2", Zone: "south"})

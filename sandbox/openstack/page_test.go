@@ -189,7 +189,7 @@ func TestPictureOfDetachedSubnet(t *testing.T) {
 }
 
 // Looking is no call, whatever is looked at and however it is asked for.
-func TestLookingIsNoCall(t *testing.T) {
+func TestPage_NotCounted(t *testing.T) {
 	c, _, _ := lab()
 	page(t, c)
 	look(t, c)

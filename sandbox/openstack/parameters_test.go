@@ -15,7 +15,7 @@ func newAdminAsker(t *testing.T, c *simulator.Cloud) asker {
 }
 
 // Nobody is told yes for a filter or an attribute that is then ignored.
-func TestNothingIsIgnored(t *testing.T) {
+func TestParameters_NoneIgnored(t *testing.T) {
 	a := newAdminAsker(t, simulator.New(simulator.Options{}))
 	for call, body := range map[string]string{
 		"GET /identity/v3/projects?tags=x":                   "",
@@ -56,7 +56,7 @@ func TestIdentityFilters(t *testing.T) {
 	}
 }
 
-func TestApplicationCredentialIsAsAsked(t *testing.T) {
+func TestParameters_ApplicationCredential(t *testing.T) {
 	c := simulator.New(simulator.Options{})
 	a := newAsker(t, c)
 	user := at(a.ask("GET /identity/v3/auth/tokens", "", http.StatusOK, "X-Subject-Token", a.token).body, "token", "user", "id").(string)
@@ -68,7 +68,7 @@ func TestApplicationCredentialIsAsAsked(t *testing.T) {
 	a.ask("POST "+path, `{"application_credential":{"name":"b","roles":[{"name":"admin"}]}}`, http.StatusBadRequest)
 }
 
-func TestNetworkIsAsAsked(t *testing.T) {
+func TestParameters_Network(t *testing.T) {
 	c := simulator.New(simulator.Options{})
 	a := newAdminAsker(t, c)
 	post := func(body string, want int) any {
@@ -145,7 +145,7 @@ func TestImageFilters(t *testing.T) {
 	a.ask("GET /image/v2/images?marker=x", "", http.StatusBadRequest)
 }
 
-func TestSecretIsAsAsked(t *testing.T) {
+func TestParameters_Secret(t *testing.T) {
 	c := simulator.New(simulator.Options{})
 	a := newAsker(t, c)
 	end := time.Now().Add(time.Hour).UTC().Format("2006-01-02T15:04:05")

@@ -197,7 +197,7 @@ func TestHangOverHTTP(t *testing.T) {
 	web.Close()
 }
 
-func TestHangEndsWithTheCaller(t *testing.T) {
+func TestServe_HangCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := simulator.New(simulator.Options{})
 		client := compute(t, provider(t, c), "2.60")
@@ -244,7 +244,7 @@ func TestLatency(t *testing.T) {
 	})
 }
 
-func TestWorkersMakeALine(t *testing.T) {
+func TestServe_WorkerQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := simulator.New(simulator.Options{})
 		token := bearer(t, c)

@@ -185,7 +185,7 @@ func TestTrafficUDP(t *testing.T) {
 	})
 }
 
-func TestTrafficReportsWhatIsTaken(t *testing.T) {
+func TestTraffic_Usage(t *testing.T) {
 	b := newBalancing(t, simulator.Options{})
 	b.AddLoadBalancer(b.tree("web"))
 	taken := tcpMember(t, "somebody")

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestSlowAnswersArePolledLessOften(t *testing.T) {
+func TestPace_SlowAnswers(t *testing.T) {
 	for answer, want := range map[time.Duration]int{0: 100, 100 * time.Millisecond: 15, time.Second: 4, time.Minute: 1} {
 		synctest.Test(t, func(t *testing.T) {
 			got := 0

@@ -33,8 +33,8 @@ var runbooks = []struct {
 	{"docs/how-to/volumes-do-not-work.md", controller.Events(), nil},
 }
 
-// TestRunbookHasEveryWarning: a warning without a row leaves its reader alone.
-func TestRunbookHasEveryWarning(t *testing.T) {
+// TestRunbook_EveryWarning: a warning without a row leaves its reader alone.
+func TestRunbook_EveryWarning(t *testing.T) {
 	for _, book := range runbooks {
 		content, err := os.ReadFile(filepath.Join(root, book.page))
 		if err != nil {

@@ -274,8 +274,8 @@ func TestExamplesOfCloudConf(t *testing.T) {
 	}
 }
 
-// TestIndexesAreWhole: every page of a folder is linked from its index.
-func TestIndexesAreWhole(t *testing.T) {
+// TestIndexes_Complete: every page of a folder is linked from its index.
+func TestIndexes_Complete(t *testing.T) {
 	for _, index := range []string{"docs/README.md", "docs/adr/README.md", "docs/reference/README.md"} {
 		content, err := os.ReadFile(filepath.Join(root, index))
 		if err != nil {

@@ -19,7 +19,7 @@ func TestNamedTestsExist(t *testing.T) {
 	if err != nil {
 		t.Fatalf("list the tests: %v", err)
 	}
-	named := regexp.MustCompile("`(Test[A-Za-z0-9]+)`").FindAllStringSubmatch(string(page), -1)
+	named := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(string(page), -1)
 	if len(named) < 15 {
 		t.Fatalf("found only %d names of tests", len(named))
 	}

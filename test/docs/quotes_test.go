@@ -36,9 +36,9 @@ var filledIn = map[string]string{
 	"The operating status of load balancer … is DEGRADED": "The operating status of load balancer … is …",
 }
 
-// TestQuotedMessagesAreSaid: who searches a runbook for what a message says finds
+// TestQuotes_ExistInCode: who searches a runbook for what a message says finds
 // it only if the runbook has it word for word. "…" stands for what varies.
-func TestQuotedMessagesAreSaid(t *testing.T) {
+func TestQuotes_ExistInCode(t *testing.T) {
 	said := spoken(t)
 	if said.has("nobody ever said this") {
 		t.Fatal("what nobody says is found")

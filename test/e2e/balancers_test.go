@@ -15,9 +15,9 @@ import (
 	shared "underlay/test/internal/testcluster"
 )
 
-// TestAServiceOfTypeLoadBalancerFromItsFirstDayToItsLast goes through what
+// TestLoadBalancer_Lifecycle goes through what
 // happens to one in its life. What each step costs is counted.
-func TestAServiceOfTypeLoadBalancerFromItsFirstDayToItsLast(t *testing.T) {
+func TestLoadBalancer_Lifecycle(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	first := w.Lead(quick...)
 	w.JoinAll(1, 2)
@@ -90,7 +90,7 @@ func (w *cluster) checkFirstDay(b simulator.LoadBalancerState, address string) {
 	}
 }
 
-func TestTwoServicesShareALoadBalancerAndItGoesWithTheLast(t *testing.T) {
+func TestLoadBalancer_Shared(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	if err := w.WriteCloudConf(w.CloudConf() + "\n[LoadBalancer]\nmanage-security-groups=true\n"); err != nil {
 		t.Fatal(err)
@@ -124,9 +124,9 @@ func TestTwoServicesShareALoadBalancerAndItGoesWithTheLast(t *testing.T) {
 	}
 }
 
-// TestAnUpstreamLoadBalancerIsAdoptedAsItIs: in the layout of openstack-cloud-controller-manager, with
+// TestLoadBalancer_AdoptedFromUpstream: in the layout of openstack-cloud-controller-manager, with
 // nothing changed but the tag that says whose it is.
-func TestAnUpstreamLoadBalancerIsAdoptedAsItIs(t *testing.T) {
+func TestLoadBalancer_AdoptedFromUpstream(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	if err := w.WriteCloudConf(w.CloudConf() + "\n[LoadBalancer]\nenabled=false\n"); err != nil {
 		t.Fatal(err)

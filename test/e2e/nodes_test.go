@@ -33,7 +33,7 @@ func TestNodesJoinAndLeave(t *testing.T) {
 	}
 }
 
-func TestAMachineThatLosesPowerAndItsServerIsRemoved(t *testing.T) {
+func TestNode_ServerDeleted(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	w.Lead(quick...)
 	w.JoinAll(1, 2)
@@ -43,7 +43,7 @@ func TestAMachineThatLosesPowerAndItsServerIsRemoved(t *testing.T) {
 	w.Settled(time.Minute)
 }
 
-func TestANodeDeletedByHandLosesItsRouteAndItsPair(t *testing.T) {
+func TestNode_DeletedManually(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	w.Lead(quick...)
 	w.JoinAll(1, 2)
@@ -57,7 +57,7 @@ func TestANodeDeletedByHandLosesItsRouteAndItsPair(t *testing.T) {
 	})
 }
 
-func TestAServerThatIsOnlyShutOffKeepsItsNodeAndRoute(t *testing.T) {
+func TestNode_ServerShutOff(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	w.Lead(quick...)
 	w.JoinAll(1, 2)
@@ -80,7 +80,7 @@ func TestAServerThatIsOnlyShutOffKeepsItsNodeAndRoute(t *testing.T) {
 	}
 }
 
-func TestDualStackNodesHaveRoutesAndPairsOfBothFamilies(t *testing.T) {
+func TestNode_DualStack(t *testing.T) {
 	w := newCluster(t, sandbox.Options{
 		Subnets:      []string{"192.168.11.0/24", "fd00:11::/64"},
 		ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("fd00:10:244::/56")},
@@ -93,7 +93,7 @@ func TestDualStackNodesHaveRoutesAndPairsOfBothFamilies(t *testing.T) {
 	}
 }
 
-func TestANodeIsUnavailableUntilItsRouteExists(t *testing.T) {
+func TestNode_UnavailableUntilRouted(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	w.Lead(quick...)
 	w.Cloud.AddFault(simulator.Fault{Match: "PUT /v2.0/routers/*", Kind: simulator.FailBefore, Status: http.StatusServiceUnavailable})
@@ -117,8 +117,8 @@ func TestANodeIsUnavailableUntilItsRouteExists(t *testing.T) {
 	w.Settled(2 * time.Minute)
 }
 
-// TestTheConditionNeverRunsAheadOfTheRoute looks at every state on the way.
-func TestTheConditionNeverRunsAheadOfTheRoute(t *testing.T) {
+// TestNode_ConditionAfterRoute looks at every state on the way.
+func TestNode_ConditionAfterRoute(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	w.Lead(quick...)
 	w.JoinAll(1, 5)
@@ -141,7 +141,7 @@ func TestTheConditionNeverRunsAheadOfTheRoute(t *testing.T) {
 	}
 }
 
-func TestAChangedNodeAddressReplacesTheStaleNextHop(t *testing.T) {
+func TestNode_AddressChanged(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	w.Lead(quick...)
 	w.JoinAll(1, 2)
@@ -162,7 +162,7 @@ func TestAChangedNodeAddressReplacesTheStaleNextHop(t *testing.T) {
 	}
 }
 
-func TestManyNodesAtOnceCostFewCalls(t *testing.T) {
+func TestNode_ManyAtOnce(t *testing.T) {
 	const nodes = 40
 	w := newCluster(t, sandbox.Options{Cloud: simulator.Options{MaxRoutes: 100}, NodeGrace: time.Minute, Heartbeat: 20 * time.Second})
 	w.Lead() // with the periods of production

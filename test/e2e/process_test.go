@@ -15,9 +15,9 @@ import (
 	"underlay/test/internal/testcluster"
 )
 
-// TestASuccessorLeadsAtOnceAfterACleanStop: by default a lease that is not
+// TestLeader_CleanStop: by default a lease that is not
 // given up blocks the successor for 15 s.
-func TestASuccessorLeadsAtOnceAfterACleanStop(t *testing.T) {
+func TestLeader_CleanStop(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	first := w.Lead(quick...)
 	old := w.Holder()
@@ -39,7 +39,7 @@ func TestASuccessorLeadsAtOnceAfterACleanStop(t *testing.T) {
 	w.Settled(time.Minute)
 }
 
-func TestASuccessorTakesOverAfterAKill(t *testing.T) {
+func TestLeader_Killed(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	first := w.Lead(quick...)
 	old := w.Holder()
@@ -83,7 +83,7 @@ func TestLeader_WritesNothingAfterAPause(t *testing.T) {
 	}
 }
 
-func TestARestartCatchesUpAndChangesNothingElse(t *testing.T) {
+func TestRestart_CatchesUp(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	first := w.Lead(quick...)
 	w.JoinAll(1, 3)
@@ -106,7 +106,7 @@ func TestARestartCatchesUpAndChangesNothingElse(t *testing.T) {
 	w.Settled(time.Minute)
 }
 
-func TestTheAPIServerRestarts(t *testing.T) {
+func TestRestart_APIServer(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	// A leader exits when it cannot renew its lease in time, and nothing here would start it again.
 	w.Lead(append([]string{"--leader-elect-lease-duration=2m", "--leader-elect-renew-deadline=90s"}, quick...)...)
@@ -120,7 +120,7 @@ func TestTheAPIServerRestarts(t *testing.T) {
 	w.Settled(time.Minute)
 }
 
-func TestACloudThatIsDownAtStartRestartsNothing(t *testing.T) {
+func TestStart_CloudDown(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	address, err := w.CloseAPI()
 	if err != nil {
@@ -138,7 +138,7 @@ func TestACloudThatIsDownAtStartRestartsNothing(t *testing.T) {
 	w.Settled(2 * time.Minute)
 }
 
-func TestRotatedCredentialsAreReadWithoutARestart(t *testing.T) {
+func TestCredentials_Rotated(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	c := w.Lead(quick...)
 	w.JoinAll(1, 1)
@@ -156,7 +156,7 @@ func TestRotatedCredentialsAreReadWithoutARestart(t *testing.T) {
 	}
 }
 
-func TestABadCloudConfIsAClearErrorAndAnExitCode(t *testing.T) {
+func TestStart_BadCloudConf(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	good := w.CloudConf()
 	for name, test := range map[string]struct{ conf, want string }{
@@ -187,7 +187,7 @@ func TestABadCloudConfIsAClearErrorAndAnExitCode(t *testing.T) {
 	}
 }
 
-func TestAMissingCloudConfIsAClearErrorAndAnExitCode(t *testing.T) {
+func TestStart_MissingCloudConf(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	if err := os.Remove(w.CloudConfPath()); err != nil {
 		t.Fatal(err)
@@ -199,7 +199,7 @@ func TestAMissingCloudConfIsAClearErrorAndAnExitCode(t *testing.T) {
 	}
 }
 
-func TestTheMetricsAreThereForWhomTheAPIServerAllows(t *testing.T) {
+func TestMetrics_Authorized(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	c := w.Lead(quick...)
 	status, _, err := c.Get(t.Context(), "/metrics")

@@ -10,7 +10,7 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-func TestRoutesOfOthersOnTheRouterSurvive(t *testing.T) {
+func TestRoutes_ForeignKept(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	w.Foreign("203.0.113.0/24", "192.168.11.250")
 	w.Foreign("10.244.200.0/24", "192.168.11.251") // within the cluster CIDR, and not of a node
@@ -25,7 +25,7 @@ func TestRoutesOfOthersOnTheRouterSurvive(t *testing.T) {
 	}
 }
 
-func TestARouteRemovedByHandIsBackWithinAMinute(t *testing.T) {
+func TestRoutes_Drift(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	w.Lead() // with the periods of production
 	w.JoinAll(1, 3)
@@ -35,7 +35,7 @@ func TestARouteRemovedByHandIsBackWithinAMinute(t *testing.T) {
 	w.Settled(time.Minute)
 }
 
-func TestAnAddressPairRemovedByHandIsBackWithinAMinute(t *testing.T) {
+func TestRoutes_PairDrift(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	w.Lead() // with the periods of production
 	w.JoinAll(1, 3)
@@ -44,7 +44,7 @@ func TestAnAddressPairRemovedByHandIsBackWithinAMinute(t *testing.T) {
 	w.Settled(time.Minute)
 }
 
-func TestWithoutTheAtomicExtensionItWorksTheSame(t *testing.T) {
+func TestRoutes_NoAtomicExtension(t *testing.T) {
 	off := false
 	w := newCluster(t, sandbox.Options{Cloud: simulator.Options{AtomicRoutes: &off}})
 	w.Foreign("203.0.113.0/24", "192.168.11.250")
@@ -55,7 +55,7 @@ func TestWithoutTheAtomicExtensionItWorksTheSame(t *testing.T) {
 	w.Settled(time.Minute)
 }
 
-func TestAMissingClusterCIDRIsSaidAndIsNoCrash(t *testing.T) {
+func TestRoutes_NoClusterCIDR(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	c := w.StartWithout([]string{"cluster-cidr"}, quick...)
 	w.LedBy(c, "", time.Minute)

@@ -24,10 +24,10 @@ const (
 	finalizer = "external-attacher/cinder-csi-openstack-org"
 )
 
-// TestTheVolumeOfADeletedServerIsAttachedElsewhere: between the real attach-detach
+// TestVolume_DeletedServer: between the real attach-detach
 // controller, the real garbage collection of pods, and an attacher as Kubernetes
 // has it. Without us the volume would be free six minutes after the pod.
-func TestTheVolumeOfADeletedServerIsAttachedElsewhere(t *testing.T) {
+func TestVolume_DeletedServer(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	w.Lead(quick...)
 	w.JoinAll(1, 3)

@@ -33,9 +33,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestArgumentsOfOthersAreTaken parses what the manifests and charts of
+// TestFlags_UpstreamArguments parses what the manifests and charts of
 // kubernetes/cloud-provider-openstack pass.
-func TestArgumentsOfOthersAreTaken(t *testing.T) {
+func TestFlags_UpstreamArguments(t *testing.T) {
 	for name, args := range map[string][]string{
 		"controller": {"--endpoint=unix://csi/csi.sock", "--cloud-config=/etc/config/cloud.conf", "--cluster=kubernetes", "--pvc-annotations",
 			"--provide-node-service=false", "--with-topology=true", "--additional-topology=a=b,c=d", "--http-endpoint=:8080", "--user-agent=x",
@@ -69,7 +69,7 @@ const (
 	limits = "[BlockStorage]\nnode-volume-attach-limit=7\n[Metadata]\nsearch-order=metadataService\n"
 )
 
-func TestConfigurationIsRead(t *testing.T) {
+func TestConfig_Read(t *testing.T) {
 	t.Setenv("OS_AUTH_URL", "")
 	one, two, three := write(t, first), write(t, second), write(t, limits)
 	for name, tc := range map[string]struct {
@@ -117,7 +117,7 @@ func TestConfigurationIsRead(t *testing.T) {
 	}
 }
 
-func TestCredentialsAreReadAgain(t *testing.T) {
+func TestConfig_CredentialsReloaded(t *testing.T) {
 	path := write(t, second)
 	if g, err := reload([]string{path}, "second"); err != nil || g.AuthURL != "http://127.0.0.1:2/v3" {
 		t.Errorf("got %v, %v", g, err)
@@ -133,7 +133,7 @@ func TestCredentialsAreReadAgain(t *testing.T) {
 	}
 }
 
-func TestTheFirstCloudIsChosen(t *testing.T) {
+func TestConfig_FirstCloudChosen(t *testing.T) {
 	g := &config.Global{}
 	for name, tc := range map[string]struct {
 		names  []string
@@ -209,7 +209,7 @@ func TestServesBothServices(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeServed(t *testing.T) {
+func TestStart_InvalidSettings(t *testing.T) {
 	t.Setenv("OS_AUTH_URL", "")
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	t.Setenv("KUBECONFIG", "")
@@ -229,9 +229,9 @@ func TestWhatCannotBeServed(t *testing.T) {
 	}
 }
 
-// TestWhereTheAPIServerIs: the kubeconfig of the environment comes first, as in
+// TestKubeconfig_Lookup: the kubeconfig of the environment comes first, as in
 // kubernetes/cloud-provider-openstack.
-func TestWhereTheAPIServerIs(t *testing.T) {
+func TestKubeconfig_Lookup(t *testing.T) {
 	pod := cluster.Options{URL: "https://10.96.0.1:443", Folder: "/var/run/secrets/kubernetes.io/serviceaccount"}
 	for name, tc := range map[string]struct {
 		environment, host string
@@ -267,9 +267,9 @@ func TestWhereTheAPIServerIs(t *testing.T) {
 	}
 }
 
-// TestABrokenKubeconfigStopsNoVolumes where no annotations are asked for: not the
+// TestKubeconfig_BrokenKeepsServing where no annotations are asked for: not the
 // controller, and not a node.
-func TestABrokenKubeconfigStopsNoVolumes(t *testing.T) {
+func TestKubeconfig_BrokenKeepsServing(t *testing.T) {
 	cloud := simulator.New(simulator.Options{})
 	server := httptest.NewServer(cloud)
 	t.Cleanup(server.Close)

@@ -10,9 +10,9 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// TestAChangedCredentialServesTheNextCall: the process stays, the one password is
+// TestCredentials_Rotated: the process stays, the one password is
 // over, and the other stands in the second of its files.
-func TestAChangedCredentialServesTheNextCall(t *testing.T) {
+func TestCredentials_Rotated(t *testing.T) {
 	cloud := simulator.New(simulator.Options{})
 	server := httptest.NewServer(cloud)
 	t.Cleanup(server.Close)

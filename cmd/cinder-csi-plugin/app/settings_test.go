@@ -36,9 +36,9 @@ var settingRows = map[string]settingRow{
 	"BlockStorage ignore-volume-microversion": {[]string{"true"}, newVolume},
 }
 
-// TestEveryKeyTakesEffect covers the sections that only the CSI driver reads. [Global] is in
+// TestConfig_EveryKeyTakesEffect covers the sections that only the CSI driver reads. [Global] is in
 // pkg/cloudprovider: both programs connect in the same way.
-func TestEveryKeyTakesEffect(t *testing.T) {
+func TestConfig_EveryKeyTakesEffect(t *testing.T) {
 	for _, section := range config.Sections() {
 		if section.Name != "Metadata" && section.Name != "BlockStorage" {
 			continue

@@ -29,7 +29,7 @@ func ask(c *cloudCheck) (int, string) {
 	return w.Code, w.Body.String()
 }
 
-func TestCloudCheckTurnsWithTheCloud(t *testing.T) {
+func TestCloudCheck_FollowsCloud(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloud := &counted{answer: func(_ context.Context, call int) error {
 			if call == 2 {
@@ -70,7 +70,7 @@ func TestCloudCheckSharesOneCall(t *testing.T) {
 	})
 }
 
-func TestCloudCheckEndsWhenTheCloudHangs(t *testing.T) {
+func TestCloudCheck_Timeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloud := &counted{answer: func(ctx context.Context, _ int) error { <-ctx.Done(); return ctx.Err() }}
 		started := time.Now()

@@ -25,9 +25,9 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// TestArgumentsOfOthersAreTaken parses what the manifests and charts of
+// TestFlags_UpstreamArguments parses what the manifests and charts of
 // kubernetes/cloud-provider-openstack pass, and have passed.
-func TestArgumentsOfOthersAreTaken(t *testing.T) {
+func TestFlags_UpstreamArguments(t *testing.T) {
 	cmd := NewCommand(nil)
 	err := cmd.ParseFlags([]string{
 		"--v=1", "--cluster-name=kubernetes", "--cloud-config=/etc/config/cloud.conf", "--cloud-provider=openstack",
@@ -41,7 +41,7 @@ func TestArgumentsOfOthersAreTaken(t *testing.T) {
 	}
 }
 
-func TestDefaultsFitTheProvider(t *testing.T) {
+func TestFlags_Defaults(t *testing.T) {
 	got := map[string]string{}
 	flags := NewCommand(nil).Flags()
 	for name := range ChangedDefaults() {
@@ -155,7 +155,7 @@ func TestRouteController_StartsWithSpacesInClusterCIDR(t *testing.T) {
 	}
 }
 
-func TestReloadReadsTheFileAgain(t *testing.T) {
+func TestReload_RereadsFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "cloud.conf")
 	write := func(password string) {
 		conf := "[Global]\nauth-url=http://127.0.0.1:1/v3\nusername=u\ntenant-name=t\npassword=" + password + "\n"
@@ -181,9 +181,9 @@ func TestReloadReadsTheFileAgain(t *testing.T) {
 	}
 }
 
-// TestAReleaseHasTheFeaturesOfItsKubernetes: gates take their version from the program's,
+// TestVersion_KubernetesFeatures: gates take their version from the program's,
 // which is 0.1 for its first release.
-func TestAReleaseHasTheFeaturesOfItsKubernetes(t *testing.T) {
+func TestVersion_KubernetesFeatures(t *testing.T) {
 	gates := utilfeature.DefaultMutableFeatureGate
 	if err := gates.SetEmulationVersion(utilversion.MustParse("0.1")); err != nil {
 		t.Fatal(err)
@@ -198,7 +198,7 @@ func TestAReleaseHasTheFeaturesOfItsKubernetes(t *testing.T) {
 }
 
 // Only the flag makes the controllers act as accounts of their own.
-func TestTheAccountsOfTheControllers(t *testing.T) {
+func TestServiceAccounts_PerController(t *testing.T) {
 	t.Setenv("OS_AUTH_URL", "")
 	for _, wanted := range []bool{false, true} {
 		config := completed(t, simulator.New(simulator.Options{}).CloudConf("http://127.0.0.1:1"))
@@ -213,13 +213,13 @@ func TestTheAccountsOfTheControllers(t *testing.T) {
 	}
 }
 
-func TestUserAgentNamesTheProgramFirst(t *testing.T) {
+func TestUserAgent_ProgramFirst(t *testing.T) {
 	if got := userAgent([]string{"one", "two"}); !strings.HasPrefix(got, "underlay/") || !strings.HasSuffix(got, " one two") {
 		t.Errorf("got %q", got)
 	}
 }
 
-func TestStandbyWithoutElectionHasNoLease(t *testing.T) {
+func TestStandby_NoElectionNoLease(t *testing.T) {
 	config := completed(t, "")
 	config.ComponentConfig.Generic.LeaderElection.LeaderElect = false
 	if holder, beforeWrite, err := watchLease(config); holder != nil || beforeWrite != nil || err != nil {

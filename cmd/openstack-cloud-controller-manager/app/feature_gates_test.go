@@ -7,7 +7,7 @@ import (
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 )
 
-func TestFeatureGatesOfOtherComponentsAreTaken(t *testing.T) {
+func TestFeatureGates_OtherComponents(t *testing.T) {
 	if err := NewCommand(nil).ParseFlags([]string{"--feature-gates=RotateKubeletServerCertificate=true"}); err != nil {
 		t.Error(err)
 	}

@@ -68,7 +68,7 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // Each controller writes as its account, and as the process's own where that one has the rights
 // or the other cannot be had.
-func TestControllersUseTheAccountThatMay(t *testing.T) {
+func TestServiceAccounts_AuthorizedOneUsed(t *testing.T) {
 	for name, tc := range map[string]struct {
 		server *apiServer
 		want   []string

@@ -10,7 +10,7 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-func TestCleanupDeletesTheCertificatesOfTheCluster(t *testing.T) {
+func TestCleanup_Certificates(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	_, client, err := openCloud(w.conf, nil)
 	if err != nil {

@@ -236,7 +236,7 @@ func (w *tenant) balancerNames() []string {
 
 // A cluster's machines are gone, its load balancer, address and routes are not:
 // Neutron refuses to delete the network. After the cleanup it goes whole.
-func TestAStackThatCannotBeDeletedCanAfterACleanup(t *testing.T) {
+func TestCleanup_UnblocksStackDeletion(t *testing.T) {
 	for _, neutron := range []struct{ atomic, asOVN bool }{{true, false}, {false, false}, {true, true}, {false, true}} {
 		w := newTenant(t, simulator.Options{AtomicRoutes: &neutron.atomic})
 		if neutron.asOVN {
@@ -277,7 +277,7 @@ func TestAStackThatCannotBeDeletedCanAfterACleanup(t *testing.T) {
 
 // Of two clusters with the same pod CIDR and servers that go on running, one is
 // removed; nothing of the other changes, nor what a user made.
-func TestCleanupTouchesNothingOfAnotherCluster(t *testing.T) {
+func TestCleanup_OtherClusterUntouched(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	old, other := w.stack("blue", "192.168.11.0/24", "10.244", 2), w.stack("green", "192.168.12.0/24", "10.244", 2)
 	w.service(old, blue, "web")
@@ -319,7 +319,7 @@ func TestCleanupTouchesNothingOfAnotherCluster(t *testing.T) {
 
 // The old cluster's routes are gone already, and the only router with such routes is
 // its neighbour's.
-func TestCleanupTakesNoRouterThatServersUseForGranted(t *testing.T) {
+func TestCleanup_RouterInUse(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	old, other := w.stack("blue", "192.168.11.0/24", "10.244", 0), w.stack("green", "192.168.12.0/24", "10.244", 2)
 	w.service(old, blue, "web")
@@ -341,7 +341,7 @@ func TestCleanupTakesNoRouterThatServersUseForGranted(t *testing.T) {
 
 // The router is gone with the cluster. Address pairs stay where another cluster is:
 // on the subnets of a router that lives.
-func TestCleanupAfterTheRouterIsGoneTakesNoPairOfAnotherCluster(t *testing.T) {
+func TestCleanup_RouterGoneKeepsForeignPairs(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	old, other := w.stack("blue", "192.168.11.0/24", "10.244", 2), w.stack("green", "192.168.12.0/24", "10.244", 2)
 	w.cloud.SetRoutes(old.router, nil)
@@ -359,7 +359,7 @@ func TestCleanupAfterTheRouterIsGoneTakesNoPairOfAnotherCluster(t *testing.T) {
 }
 
 // An admin sees the routers of all projects. Those of others are left alone.
-func TestCleanupByAnAdminStaysInTheProject(t *testing.T) {
+func TestCleanup_AdminStaysInProject(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	foreign := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "foreign", Subnets: []string{"192.168.13.0/24"}, ProjectID: "other"})
 	router := w.cloud.AddRouter(simulator.RouterSpec{Name: "foreign", SubnetIDs: foreign.SubnetIDs, ProjectID: "other"})
@@ -399,7 +399,7 @@ func setting(text, key string) string {
 
 // What openstack-cloud-controller-manager left has a name but no identity: it goes only when asked for by
 // name, and a cluster whose name begins alike is another.
-func TestCleanupByNameTakesWhatHasNoIdentity(t *testing.T) {
+func TestCleanup_ByNameWithoutIdentity(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	s := w.stack("blue", "192.168.11.0/24", "10.244", 1)
 	w.service(s, owner.Cluster{Name: "blue"}, "web")
@@ -419,9 +419,9 @@ func TestCleanupByNameTakesWhatHasNoIdentity(t *testing.T) {
 	}
 }
 
-// TestCleanupAfterAClusterThatMoved: its load balancers carry its identity since it left
+// TestCleanup_MigratedCluster: its load balancers carry its identity since it left
 // openstack-cloud-controller-manager, and what that made beside them does not.
-func TestCleanupAfterAClusterThatMoved(t *testing.T) {
+func TestCleanup_MigratedCluster(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	s := w.stack("blue", "192.168.11.0/24", "10.244", 1)
 	for _, name := range []string{"web", "mail"} {
@@ -445,8 +445,8 @@ func TestCleanupAfterAClusterThatMoved(t *testing.T) {
 	}
 }
 
-// TestCleanupTellsOfWhatIsOnAUsersLoadBalancer: nothing there says which cluster it was.
-func TestCleanupTellsOfWhatIsOnAUsersLoadBalancer(t *testing.T) {
+// TestCleanup_UserLoadBalancerReported: nothing there says which cluster it was.
+func TestCleanup_UserLoadBalancerReported(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	s := w.stack("blue", "192.168.11.0/24", "10.244", 1)
 	w.service(s, blue, "web")
@@ -462,7 +462,7 @@ func TestCleanupTellsOfWhatIsOnAUsersLoadBalancer(t *testing.T) {
 	}
 }
 
-func TestCleanupWithoutACluster(t *testing.T) {
+func TestCleanup_NoCluster(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	if code, out := w.cleanup(); code != 0 || !strings.Contains(out, "No cluster has") {
 		t.Errorf("an empty project: got exit code %d and\n%s", code, out)
@@ -488,7 +488,7 @@ func TestCleanupWithoutACluster(t *testing.T) {
 }
 
 // A load balancer that cannot be deleted keeps its address; all else goes.
-func TestAFailedStepStopsOnlyWhatNeedsIt(t *testing.T) {
+func TestCleanup_FailedStepStopsDependents(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	s := w.stack("blue", "192.168.11.0/24", "10.244", 1)
 	stuck := w.service(s, blue, "web")
@@ -519,7 +519,7 @@ func TestAFailedStepStopsOnlyWhatNeedsIt(t *testing.T) {
 
 // On a load balancer that another cluster uses as well, only what is the
 // cluster's goes, and the address stays.
-func TestCleanupLeavesASharedLoadBalancer(t *testing.T) {
+func TestCleanup_SharedLoadBalancerKept(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	s := w.stack("blue", "192.168.11.0/24", "10.244", 0)
 	b := w.service(s, blue, "web")
@@ -562,7 +562,7 @@ func TestStrayPortsGoOnRequest(t *testing.T) {
 }
 
 // A cluster that lives is left alone: it would make everything again.
-func TestCleanupRefusesALivingCluster(t *testing.T) {
+func TestCleanup_RunningClusterRefused(t *testing.T) {
 	w := newLiving(t)
 	w.service(w.stack, blue, "web")
 	if out := w.cleanedOnlyByForce(t); !strings.Contains(out, "Warning") {
@@ -594,7 +594,7 @@ func (w *living) cleanedOnlyByForce(t *testing.T) string {
 
 // An API server that answers with a refusal belongs to a cluster that lives. One
 // that was never asked, for want of credentials, may live too.
-func TestCleanupRefusesAClusterThatDoesNotSayWhichItIs(t *testing.T) {
+func TestCleanup_UnidentifiedClusterRefused(t *testing.T) {
 	resource := schema.GroupResource{Resource: "namespaces"}
 	for name, refusal := range map[string]error{
 		"forbidden":    apierrors.NewForbidden(resource, "kube-system", errors.New("no")),
@@ -618,7 +618,7 @@ func TestCleanupRefusesAClusterThatDoesNotSayWhichItIs(t *testing.T) {
 }
 
 // Nobody listens where the cluster was: it is gone.
-func TestCleanupGoesOnWhereTheClusterIsGone(t *testing.T) {
+func TestCleanup_ClusterGone(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	w.service(w.stack("blue", "192.168.11.0/24", "10.244", 0), blue, "web")
 	was := httptest.NewServer(nil)
@@ -632,7 +632,7 @@ func TestCleanupGoesOnWhereTheClusterIsGone(t *testing.T) {
 
 // The name that the CSI driver writes proves nothing: the cluster that lives may
 // have the same as the one that is gone.
-func TestCleanupKeepsTheVolumesOfALivingCluster(t *testing.T) {
+func TestCleanup_RunningClusterKeepsVolumes(t *testing.T) {
 	w := newLiving(t)
 	w.volume("pvc-1", "kubernetes")
 	o := &cleanupOptions{
@@ -649,7 +649,7 @@ func TestCleanupKeepsTheVolumesOfALivingCluster(t *testing.T) {
 }
 
 // Nothing but the whole word is a yes.
-func TestOnlyYesIsYes(t *testing.T) {
+func TestConfirm_OnlyYes(t *testing.T) {
 	for answer, want := range map[string]bool{"yes\n": true, "y\n": false, "\n": false, "": false, "no\n": false, "yes please\n": false} {
 		var out bytes.Buffer
 		if got := confirmed(t.Context(), strings.NewReader(answer), &out); got != want {
@@ -659,7 +659,7 @@ func TestOnlyYesIsYes(t *testing.T) {
 }
 
 // Ctrl-C at the question is a no, at once.
-func TestWhoEndsTheProgramHasNotAgreed(t *testing.T) {
+func TestConfirm_InterruptIsNo(t *testing.T) {
 	in, keyboard := io.Pipe()
 	defer func() { _ = keyboard.Close() }()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -669,7 +669,7 @@ func TestWhoEndsTheProgramHasNotAgreed(t *testing.T) {
 	}
 }
 
-func TestCleanupRefusesFlagsThatMeanNothing(t *testing.T) {
+func TestCleanup_InvalidFlags(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	for _, args := range [][]string{
 		{"--by-name"}, {"--router", "r"}, {"--cluster-cidr", "10.244.0.0"}, {"--cluster-cidr", "0.0.0.0/0"}, {"-o", "yaml"}, {"--nonsense"}, {"--timeout", "0s"}, {"--cluster-id", "blue"}, {"--orphans"},

@@ -142,7 +142,7 @@ func (w *living) serve() {
 // A dry run tells what is missing, writes nothing, and has nothing to tell once
 // the controller manager has done its work. What somebody changes is told again,
 // weights too, which a controller reads only in time.
-func TestPlanTellsAndWritesNothing(t *testing.T) {
+func TestPlan_DryRun(t *testing.T) {
 	w := newLiving(t)
 	w.cloud.SetRoutes(w.stack.router, w.cloud.Router(w.stack.router).Routes[:1])
 	code, out := w.plan()
@@ -174,7 +174,7 @@ func TestPlanTellsAndWritesNothing(t *testing.T) {
 	}
 }
 
-func TestPlanSaysWhatItLeavesOutAndWhatCannotBe(t *testing.T) {
+func TestPlan_OmissionsAndProblems(t *testing.T) {
 	w := newLiving(t)
 	if _, out := w.plan(func(o *clusterOptions) { o.clusterCIDR = nil }); !strings.Contains(out, "Routes were left out") {
 		t.Errorf("without --cluster-cidr: got\n%s", out)
@@ -246,7 +246,7 @@ func TestStatusShowsServicesAndNodes(t *testing.T) {
 }
 
 // Where the network plugin routes, a node is well when its port lets the pods through.
-func TestStatusWithAddressPairsOnly(t *testing.T) {
+func TestStatus_AddressPairsOnly(t *testing.T) {
 	w := newLiving(t)
 	s, err := w.options().readCluster(t.Context())
 	if err != nil {
@@ -267,7 +267,7 @@ func TestStatusWithAddressPairsOnly(t *testing.T) {
 
 // A route leads to its node also where the Node shows another of the server's
 // addresses ([Networking] internal-network-name), and however the address is spelled.
-func TestStatusKnowsANodeByItsServerToo(t *testing.T) {
+func TestStatus_NodeByServer(t *testing.T) {
 	w := newLiving(t)
 	node, err := w.kube.CoreV1().Nodes().Get(t.Context(), "blue-0", metav1.GetOptions{})
 	if err != nil {
@@ -294,7 +294,7 @@ func TestStatusKnowsANodeByItsServerToo(t *testing.T) {
 }
 
 // A table gives up width where it has most, and keeps both ends of a name.
-func TestATableFitsItsWidth(t *testing.T) {
+func TestTable_FitsWidth(t *testing.T) {
 	table := &table{head: []string{"SERVICE", "STATE"}}
 	table.add(plain("a-namespace-with-a-long-name/a-service-with-a-long-name-too"), plain("ACTIVE"))
 	var out bytes.Buffer
@@ -310,7 +310,7 @@ func TestATableFitsItsWidth(t *testing.T) {
 }
 
 // What people copy and what programs read is never shortened.
-func TestAnIDIsNeverCut(t *testing.T) {
+func TestTable_KeepsIDsWhole(t *testing.T) {
 	table := &table{head: []string{"CLUSTER ID", "NAME"}}
 	table.add(cell{text: blue.UID, untruncated: true}, plain("production-of-the-northern-region"))
 	for _, width := range []int{0, 60, 20} {
@@ -334,7 +334,7 @@ func TestStatusWithoutOctavia(t *testing.T) {
 }
 
 // One load balancer's status cannot be read: its members are not told as failed.
-func TestStatusTellsWhatItDoesNotKnow(t *testing.T) {
+func TestStatus_Unknowns(t *testing.T) {
 	w := newLiving(t)
 	w.serve()
 	w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/loadbalancers/*/status", Kind: simulator.FailBefore, Status: 403})
@@ -347,7 +347,7 @@ func TestStatusTellsWhatItDoesNotKnow(t *testing.T) {
 
 // While no controller manager runs, a deleted Service waits for its finalizer, and a node for
 // a route that cannot be.
-func TestPlanTellsWhatGoesAndWhatCannotBeRouted(t *testing.T) {
+func TestPlan_RemovalsAndUnroutable(t *testing.T) {
 	w := newLiving(t)
 	w.serve()
 	w.edit(func(s *v1.Service) {
@@ -365,7 +365,7 @@ func TestPlanTellsWhatGoesAndWhatCannotBeRouted(t *testing.T) {
 }
 
 // A long line goes on below where its text began, within the width.
-func TestALongLineHangs(t *testing.T) {
+func TestOutput_HangingIndent(t *testing.T) {
 	got := (&page{width: 30}).wrap("  1. ", "delete load balancer kube_service_x with all its parts")
 	want := "  1. delete load balancer\n     kube_service_x with all\n     its parts"
 	if got != want {
@@ -374,7 +374,7 @@ func TestALongLineHangs(t *testing.T) {
 }
 
 // What the controller manager itself makes is what the cleanup finds: all of it.
-func TestCleanupFindsAllThatTheControllerManagerMakes(t *testing.T) {
+func TestCleanup_FindsAllCreated(t *testing.T) {
 	w := newLiving(t)
 	conf, err := os.ReadFile(w.conf)
 	if err != nil {

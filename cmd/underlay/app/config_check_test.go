@@ -94,7 +94,7 @@ func TestConfigCheckExitCodes(t *testing.T) {
 	}
 }
 
-func TestConfigCheckReadsTheStandardInput(t *testing.T) {
+func TestConfigCheck_Stdin(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join("testdata", "config", "clean.conf"))
 	if err != nil {
 		t.Fatal(err)

@@ -38,7 +38,7 @@ func (w *tenant) restrict() {
 
 // Without the right to read volumes all else is cleaned up, and it is said that
 // nobody looked for them.
-func TestCleanupWithoutTheRightToReadVolumes(t *testing.T) {
+func TestCleanup_VolumesForbidden(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	w.service(w.stack("blue", "192.168.11.0/24", "10.244", 0), blue, "web")
 	w.volume("pvc-1", "prod")
@@ -59,7 +59,7 @@ func TestCleanupWithoutTheRightToReadVolumes(t *testing.T) {
 
 // The same of status: Services and nodes are shown, and volumes as far as
 // Kubernetes knows them.
-func TestStatusWithoutTheRightToReadVolumes(t *testing.T) {
+func TestStatus_VolumesForbidden(t *testing.T) {
 	w := newLiving(t)
 	pv := &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pvc-1"}, Spec: v1.PersistentVolumeSpec{PersistentVolumeSource: v1.PersistentVolumeSource{
 		CSI: &v1.CSIPersistentVolumeSource{Driver: block.DriverName, VolumeHandle: w.volume("pvc-1", "prod")},

@@ -35,7 +35,7 @@ func (w *cleanupPlan) failures() string {
 
 // Ceph refuses to delete what somebody still reads, and Cinder calls the volume
 // available again. It is deleted once nobody does.
-func TestAVolumeThatCinderPutsBackIsDeletedAgain(t *testing.T) {
+func TestCleanupVolumes_RetriesRevertedDelete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBubbleTenant(t, simulator.Options{})
 		w.cloud.SetVolumePace(simulator.VolumePace{Delete: time.Minute})
@@ -51,7 +51,7 @@ func TestAVolumeThatCinderPutsBackIsDeletedAgain(t *testing.T) {
 }
 
 // Where that does not end, the step fails and says so.
-func TestAVolumeThatCinderAlwaysPutsBackIsGivenUp(t *testing.T) {
+func TestCleanupVolumes_GivesUpRevertedDelete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBubbleTenant(t, simulator.Options{})
 		w.cloud.SetVolumePace(simulator.VolumePace{Delete: time.Minute})
@@ -91,7 +91,7 @@ func TestIncrementalBackupsGoNewestFirst(t *testing.T) {
 }
 
 // The server is gone, and Cinder has the volume attached to it still.
-func TestAVolumeOfAServerThatIsGoneGoes(t *testing.T) {
+func TestCleanupVolumes_DeletedServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBubbleTenant(t, simulator.Options{})
 		s := w.stack("blue", "192.168.11.0/24", "10.244", 1)
@@ -107,7 +107,7 @@ func TestAVolumeOfAServerThatIsGoneGoes(t *testing.T) {
 
 // Cinder deletes no volume of a group. The CSI driver's own groups are taken apart;
 // a group snapshot stays, with the volumes that it was taken of.
-func TestVolumesOfTheDriversGroupsGo(t *testing.T) {
+func TestCleanupVolumes_Groups(t *testing.T) {
 	for name, taken := range map[string]bool{"a group": false, "with a group snapshot": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

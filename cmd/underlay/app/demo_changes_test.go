@@ -46,7 +46,7 @@ func told(t *testing.T, show func(s *screen)) string {
 	return "\n" + out.String()
 }
 
-func TestANodeThatJoinsIsToldInTheOrderOfThings(t *testing.T) {
+func TestDemoChanges_NodeJoins(t *testing.T) {
 	booted := sandbox.Observation{Nodes: []sandbox.Node{{Name: "node-1", ServerID: "uuid-node-1", Booted: true, ServerAddresses: []string{"192.168.11.11"}}}}
 	all := sandbox.Observation{Nodes: []sandbox.Node{one}, Routes: []sandbox.Route{toOne}}
 	got := told(t, func(s *screen) {
@@ -69,7 +69,7 @@ func TestANodeThatJoinsIsToldInTheOrderOfThings(t *testing.T) {
 	}
 }
 
-func TestANodeThatLeavesIsToldWithoutWhatGoesWithoutSaying(t *testing.T) {
+func TestDemoChanges_NodeLeaves(t *testing.T) {
 	deleted, removed := one, sandbox.Observation{Nodes: []sandbox.Node{two}, Routes: both.Routes}
 	deleted.Booted, deleted.ServerAddresses, deleted.Pairs, deleted.Ready = false, nil, nil, false
 	shutDown := sandbox.Observation{Nodes: []sandbox.Node{deleted, two}, Routes: both.Routes}
@@ -89,7 +89,7 @@ func TestANodeThatLeavesIsToldWithoutWhatGoesWithoutSaying(t *testing.T) {
 	}
 }
 
-func TestWhatAHandRemovesIsToldAndSoIsItsReturn(t *testing.T) {
+func TestDemoChanges_DriftRepaired(t *testing.T) {
 	without := sandbox.Observation{Nodes: []sandbox.Node{one, two}, Routes: []sandbox.Route{toTwo}}
 	without.Nodes[1].Pairs = nil
 	got := told(t, func(s *screen) {
@@ -107,7 +107,7 @@ func TestWhatAHandRemovesIsToldAndSoIsItsReturn(t *testing.T) {
 	}
 }
 
-func TestTheRouteTableMarksWhatCameAndWent(t *testing.T) {
+func TestDemoChanges_RouteTableMarks(t *testing.T) {
 	three := member("node-3", "192.168.11.13", "10.244.10.0/24")
 	after := sandbox.Observation{
 		Nodes: []sandbox.Node{one, three},
@@ -137,7 +137,7 @@ func TestTheRouteTableMarksWhatCameAndWent(t *testing.T) {
 	}
 }
 
-func TestTheBarGrowsWithTheCompilation(t *testing.T) {
+func TestProgress_BuildBar(t *testing.T) {
 	for want, p := range map[string]kube.Progress{
 		"": {Phase: kube.Downloading, Done: 3},
 		"░░░░░░░░░░░░░░░░░░░░ ": {Phase: kube.Compiling, Total: 2000},
@@ -150,7 +150,7 @@ func TestTheBarGrowsWithTheCompilation(t *testing.T) {
 	}
 }
 
-func TestAStepIsOneLine(t *testing.T) {
+func TestProgress_OneLinePerStep(t *testing.T) {
 	broken := errors.New("no such file\nlast words")
 	got := told(t, func(s *screen) {
 		if err := s.step("Kubernetes", func(say func(string)) (string, error) {
@@ -175,7 +175,7 @@ func TestAStepIsOneLine(t *testing.T) {
 	}
 }
 
-func TestOnATerminalTheLastLineMovesAndIsWipedOut(t *testing.T) {
+func TestProgress_Terminal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		s := newScreen(&out, false)
@@ -199,7 +199,7 @@ func TestOnATerminalTheLastLineMovesAndIsWipedOut(t *testing.T) {
 	})
 }
 
-func TestWithoutATerminalALongStepSaysThatItLives(t *testing.T) {
+func TestProgress_NoTerminal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		s := newScreen(&out, false)

@@ -9,7 +9,7 @@ import (
 
 // What the demo says fits a terminal of 80 columns, and is whole where nobody
 // knows how wide the reader's is.
-func TestTheDemoFitsItsTerminal(t *testing.T) {
+func TestDemo_FitsTerminal(t *testing.T) {
 	const sum = "4 nodes, 4 routes, 4 address pairs: all right. OpenStack calls: 6 reads, 1 router write, 3 port writes"
 	const id = "openstack:///b7dea9d0-04f4-4d1c-b640-df954e278a2e"
 	write := func(s *screen) []string {

@@ -13,7 +13,7 @@ import (
 
 // On a cluster of the user's own a Service of that name may be there. It is not the
 // demo's, which therefore never deletes it.
-func TestDemoTakesNoServiceOfTheUsersForItsOwn(t *testing.T) {
+func TestDemo_UserServiceUntouched(t *testing.T) {
 	users := &v1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: serviceName}}
 	d := &demo{cluster: &sandbox.Cluster{Client: kubetest.NewAPI(users), Cloud: simulator.New(simulator.Options{})}}
 	if err := d.serve(t.Context()); err == nil || d.serving {

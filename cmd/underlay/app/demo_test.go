@@ -60,7 +60,7 @@ func demonstrate(ctx context.Context, in io.Reader, args ...string) (*transcript
 	return out, func() error { return <-ended }
 }
 
-func TestDemoOnceShowsEveryStageAndSucceeds(t *testing.T) {
+func TestDemo_Once(t *testing.T) {
 	t.Parallel()
 	out, ended := demonstrate(t.Context(), strings.NewReader(""), "--once", "--nodes=2")
 	if err := ended(); err != nil {
@@ -80,7 +80,7 @@ func TestDemoOnceShowsEveryStageAndSucceeds(t *testing.T) {
 	}
 }
 
-func TestDemoOnceFailsWithWhatIsWrongAndKeepsTheLogs(t *testing.T) {
+func TestDemo_OnceFailureKeepsLogs(t *testing.T) {
 	t.Parallel()
 	out, ended := demonstrate(t.Context(), strings.NewReader(""), "--once", "--nodes=1", "--stage-timeout=300ms")
 	var exit *ExitError
@@ -106,7 +106,7 @@ func removeState(t *testing.T, out *transcript) {
 	}
 }
 
-func TestDemoOnAClusterOfTheUsersOwnObeysAndLeavesItClean(t *testing.T) {
+func TestDemo_UserCluster(t *testing.T) {
 	t.Parallel()
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr))
 	if err != nil {
@@ -149,7 +149,7 @@ func TestDemoOnAClusterOfTheUsersOwnObeysAndLeavesItClean(t *testing.T) {
 	}
 }
 
-func TestDemoInterruptedOnTheWayIsNoSuccess(t *testing.T) {
+func TestDemo_Interrupted(t *testing.T) {
 	t.Parallel()
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
@@ -164,7 +164,7 @@ func TestDemoInterruptedOnTheWayIsNoSuccess(t *testing.T) {
 	}
 }
 
-func TestDemoRefusesWhatCannotBe(t *testing.T) {
+func TestDemo_InvalidFlags(t *testing.T) {
 	t.Parallel()
 	for want, args := range map[string][]string{
 		"1 to 25":                       {"--nodes=0"},
@@ -188,7 +188,7 @@ func TestDemoRefusesWhatCannotBe(t *testing.T) {
 	}
 }
 
-func TestDemoBuildOnlyBuildsAndStops(t *testing.T) {
+func TestDemo_BuildOnly(t *testing.T) {
 	t.Parallel()
 	out, ended := demonstrate(t.Context(), strings.NewReader(""), "--build-only")
 	if err := ended(); err != nil {

@@ -46,7 +46,7 @@ func (w *living) explain(output string, args ...string) (code int, out string) {
 	return codeOf(err), text.String()
 }
 
-func TestExplainTakesNamesAsPeopleTypeThem(t *testing.T) {
+func TestExplain_Arguments(t *testing.T) {
 	w := newLiving(t)
 	for _, args := range [][]string{
 		{"service", "shop/web"}, {"svc/web", "-n", "shop"}, {"service", "web", "-n", "shop"}, {"web", "-n", "shop"}, {"shop/web"}, {"svc/shop/web"}, {"Services", "shop/web"},
@@ -79,7 +79,7 @@ func TestExplainTakesNamesAsPeopleTypeThem(t *testing.T) {
 }
 
 // The first line names the hop, its line is marked, and cause and fix are below.
-func TestExplainMarksTheBrokenHop(t *testing.T) {
+func TestExplain_MarksBrokenHop(t *testing.T) {
 	w := newLiving(t)
 	w.serve()
 	w.kube.PrependReactor("list", "endpointslices", func(kubetesting.Action) (bool, runtime.Object, error) {
@@ -106,7 +106,7 @@ func TestExplainMarksTheBrokenHop(t *testing.T) {
 
 // With the rights of status, and the credential of the controller manager, a healthy Service and node
 // are known to be healthy: nothing more may be needed.
-func TestExplainNeedsNoMoreRightsThanStatus(t *testing.T) {
+func TestExplain_Rights(t *testing.T) {
 	w := newLiving(t)
 	conf := w.conf
 	w.monitored()
@@ -156,7 +156,7 @@ func (w *living) allowOnly(calls ...string) {
 }
 
 // A service that does not answer is a hop that says so, within the time.
-func TestExplainDoesNotWaitForASilentCloud(t *testing.T) {
+func TestExplain_CloudTimeout(t *testing.T) {
 	w := newLiving(t)
 	w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/*", Kind: simulator.Hang})
 	o := &explainOptions{clusterOptions: *w.options(), timeout: time.Second}

@@ -59,7 +59,7 @@ func (w *tenant) move(floatingIP, port string) {
 
 // Between the list and the word to remove it, somebody begins to use a floating
 // IP that nothing used.
-func TestCleanupLeavesAnAddressThatIsUsedByNow(t *testing.T) {
+func TestCleanup_AddressNowInUse(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	s := w.stack("blue", "192.168.11.0/24", "10.244", 1)
 	ip := w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.external.ID, Description: blue.FloatingIPDescription(owner.Service{Namespace: "shop", Name: "web"})})
@@ -70,7 +70,7 @@ func TestCleanupLeavesAnAddressThatIsUsedByNow(t *testing.T) {
 }
 
 // The same, and the address led to a load balancer that goes: it has moved on.
-func TestCleanupLeavesAnAddressThatHasMoved(t *testing.T) {
+func TestCleanup_AddressMoved(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	s := w.stack("blue", "192.168.11.0/24", "10.244", 1)
 	w.service(s, blue, "web")
@@ -82,7 +82,7 @@ func TestCleanupLeavesAnAddressThatHasMoved(t *testing.T) {
 }
 
 // Octavia works on one load balancer forever: everything else goes all the same.
-func TestCleanupPassesALoadBalancerThatHangs(t *testing.T) {
+func TestCleanup_StuckLoadBalancer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBubbleTenant(t, simulator.Options{})
 		s := w.stack("blue", "192.168.11.0/24", "10.244", 1)
@@ -101,7 +101,7 @@ func TestCleanupPassesALoadBalancerThatHangs(t *testing.T) {
 }
 
 // The same, and another cluster begins to use a load balancer.
-func TestCleanupLeavesALoadBalancerThatIsUsedByNow(t *testing.T) {
+func TestCleanup_LoadBalancerNowInUse(t *testing.T) {
 	theirs := "kube_service_green_shop_api"
 	for name, shared := range map[string]bool{"one that nobody used beside it": false, "one that is shared already": true} {
 		t.Run(name, func(t *testing.T) {
@@ -127,7 +127,7 @@ func TestCleanupLeavesALoadBalancerThatIsUsedByNow(t *testing.T) {
 }
 
 // Without the listeners nobody knows whom a load balancer serves.
-func TestCleanupWithoutListenersRemovesNothing(t *testing.T) {
+func TestCleanup_ListenersUnreadable(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	w.service(w.stack("blue", "192.168.11.0/24", "10.244", 0), blue, "web")
 	w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/listeners", Status: 501})

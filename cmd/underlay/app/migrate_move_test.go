@@ -73,7 +73,7 @@ func (w *living) wants(code int, out string, want int, parts ...string) {
 
 func apply(o *migrateOptions) { o.apply, o.only = true, []string{"ccm"} }
 
-func TestMigrateMovesAndGoesBack(t *testing.T) {
+func TestMigrate_ApplyAndRollback(t *testing.T) {
 	w := newLiving(t)
 	w.serve()
 	w.deployOld(w.conffile(), "--experimental=1")
@@ -100,7 +100,7 @@ func TestMigrateMovesAndGoesBack(t *testing.T) {
 	w.wants(code, out, 1, "nothing here was moved by underlay migrate")
 }
 
-func TestMigrateTakesBackWhatFails(t *testing.T) {
+func TestMigrate_FailureRollsBack(t *testing.T) {
 	w := newLiving(t)
 	w.deployOld(w.conffile())
 	w.runPods()
@@ -132,7 +132,7 @@ func TestMigrateAppliesForPrograms(t *testing.T) {
 }
 
 // The change of a static Pod is for hands: with --apply, too.
-func TestMigratePrintsTheLinesOfStaticPods(t *testing.T) {
+func TestMigrate_StaticPods(t *testing.T) {
 	w := newLiving(t)
 	for _, node := range []string{"cp-1", "cp-2"} {
 		if _, err := w.kube.CoreV1().Pods("kube-system").Create(t.Context(), &v1.Pod{
@@ -155,7 +155,7 @@ func TestMigratePrintsTheLinesOfStaticPods(t *testing.T) {
 }
 
 // What changes an object back at once keeps it from moving; what does so with its next release does not.
-func TestMigrateSaysWhereAChangeLasts(t *testing.T) {
+func TestMigrate_ManagedWorkload(t *testing.T) {
 	for name, tc := range map[string]struct {
 		annotations map[string]string
 		want        []string

@@ -108,7 +108,7 @@ func (w *living) migrate(change ...func(*migrateOptions)) (code int, out string)
 	return code, out
 }
 
-func TestMigrateTellsWhatWouldChange(t *testing.T) {
+func TestMigrate_Preview(t *testing.T) {
 	w := newLiving(t)
 	w.serve()
 	conf := w.conffile()
@@ -145,7 +145,7 @@ func TestMigrateTellsWhatWouldChange(t *testing.T) {
 	}
 }
 
-func TestMigrateTellsWhatHasToBeCorrected(t *testing.T) {
+func TestMigrate_Corrections(t *testing.T) {
 	for name, tc := range map[string]struct {
 		conf   func(string) string
 		args   []string
@@ -176,7 +176,7 @@ func TestMigrateTellsWhatHasToBeCorrected(t *testing.T) {
 	}
 }
 
-func TestMigrateFindsUnderlayAndNothing(t *testing.T) {
+func TestMigrate_NothingToMigrate(t *testing.T) {
 	w := newLiving(t)
 	if code, out := w.migrate(); code != 1 || strings.Count(out, "not found") != 2 {
 		t.Errorf("an empty cluster: got exit code %d and\n%s", code, out)
@@ -187,7 +187,7 @@ func TestMigrateFindsUnderlayAndNothing(t *testing.T) {
 	}
 }
 
-func TestMigrateFindsVolumesThatAreRefused(t *testing.T) {
+func TestMigrate_RefusedVolumes(t *testing.T) {
 	w := newLiving(t)
 	create := func(err error) {
 		if err != nil {
@@ -231,8 +231,8 @@ func TestMigrateFindsVolumesThatAreRefused(t *testing.T) {
 	}
 }
 
-// TestTheWayBackTagsPorts: openstack-cloud-controller-manager finds the ports of a group by them.
-func TestTheWayBackTagsPorts(t *testing.T) {
+// TestMigrate_RollbackTagsPorts: openstack-cloud-controller-manager finds the ports of a group by them.
+func TestMigrate_RollbackTagsPorts(t *testing.T) {
 	w := newLiving(t)
 	w.conf = w.write("cloud.conf", w.conffile()+"\n[LoadBalancer]\nmanage-security-groups=true\n")
 	w.serve()

@@ -11,7 +11,7 @@ import (
 )
 
 // What can only be chosen for a new load balancer keeps no Service from being served.
-func TestPlanCallsAServiceServedThatIs(t *testing.T) {
+func TestPlan_ServedService(t *testing.T) {
 	w := newLiving(t)
 	w.cloud.SetRoutes(w.stack.router, []simulator.RouteState{
 		{Destination: "10.244.0.0/24", NextHop: w.stack.servers[0].Addresses[0]},

@@ -17,7 +17,7 @@ import (
 
 // A Service has the listeners that carry its name; those of others on its load
 // balancer are theirs.
-func TestStatusTellsTheListenersOfSharingServicesApart(t *testing.T) {
+func TestStatus_SharedListeners(t *testing.T) {
 	w := newLiving(t)
 	w.serve()
 	theirs := "kube_service_blue_shop_api"
@@ -40,7 +40,7 @@ func TestStatusTellsTheListenersOfSharingServicesApart(t *testing.T) {
 
 // The listeners carry the name that the cluster had when they were made; another
 // --cluster-name hides none.
-func TestStatusFindsTheListenersWhateverTheClustersName(t *testing.T) {
+func TestStatus_OtherClusterName(t *testing.T) {
 	w := newLiving(t)
 	w.serve()
 	o := w.options()

@@ -127,7 +127,7 @@ func newestVersion(t *testing.T, client *gophercloud.ServiceClient) string {
 
 // Without flags load balancers are busy for as long as those of a cloud in a process:
 // whoever does not wait for them is refused, as everywhere.
-func TestSimulateTakesTheDefaultPace(t *testing.T) {
+func TestSimulate_DefaultPace(t *testing.T) {
 	cmd := NewSimulateCommand()
 	want := simulator.DefaultLoadBalancerPace()
 	for flag, pace := range map[string]time.Duration{"load-balancer-create": want.Create, "load-balancer-update": want.Update} {

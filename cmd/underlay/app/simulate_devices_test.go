@@ -185,7 +185,7 @@ func (l *laboratory) nothingIsLeft() {
 // A volume of `underlay simulate` is a disk for the real driver: what is written to it
 // is there when it comes back. Whichever way the command ends, it leaves nothing, or
 // says so.
-func TestSimulateMakesDisks(t *testing.T) {
+func TestSimulate_Disks(t *testing.T) {
 	if !disk.Able(t) {
 		return
 	}
@@ -234,7 +234,7 @@ func TestSimulateMakesDisks(t *testing.T) {
 }
 
 // A folder that is somebody's, or another run's, is left alone.
-func TestSimulateTakesNoFolderOfOthers(t *testing.T) {
+func TestSimulate_ForeignFolderRefused(t *testing.T) {
 	if !disk.Able(t) {
 		return
 	}

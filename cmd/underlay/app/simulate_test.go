@@ -96,7 +96,7 @@ func (s simulation) printed(t *testing.T, file string) string {
 
 // The printed cloud.conf holds no problem, and by it a client that we did not
 // write finds the seeded servers and the router that it names.
-func TestSimulatePrintsCloudConfThatWorks(t *testing.T) {
+func TestSimulate_CloudConfWorks(t *testing.T) {
 	s := startSimulation(t, "--servers", "4", "--max-routes", "3")
 	conf, report := underlay.Read(strings.NewReader(s.printed(t, "cloud.conf")), "cloud.conf", underlay.Env{})
 	if len(report.Problems) != 0 {

@@ -49,7 +49,7 @@ func (w *tenant) snapshot(name, volumeID, cluster string) {
 
 // Volumes are data: a cleanup lists them, and deletes them only when it is told
 // to, with their snapshots, and never another cluster's.
-func TestCleanupLeavesVolumesUnlessTold(t *testing.T) {
+func TestCleanupVolumes_KeptByDefault(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	w.cloud.SetVolumePace(simulator.VolumePace{})
 	s := w.stack("blue", "192.168.11.0/24", "10.244", 1)
@@ -99,7 +99,7 @@ func TestCleanupLeavesVolumesUnlessTold(t *testing.T) {
 
 // The identity of the cluster may be the driver's --cluster too; a volume that
 // Cinder cannot delete is an error that says why.
-func TestCleanupOfVolumesThatFails(t *testing.T) {
+func TestCleanupVolumes_Failure(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	w.cloud.SetVolumePace(simulator.VolumePace{})
 	w.volume("pvc-1", blue.UID)
@@ -165,7 +165,7 @@ func TestStatusShowsVolumes(t *testing.T) {
 
 // What is said of volumes fits a terminal of 80 columns, and a volume that is gone
 // has no size.
-func TestVolumesFitTheTerminal(t *testing.T) {
+func TestCleanupVolumes_FitsTerminal(t *testing.T) {
 	var out bytes.Buffer
 	terminal := &page{width: 80}
 	showVolumes(&out, terminal, []volumeStatus{
@@ -185,7 +185,7 @@ func TestVolumesFitTheTerminal(t *testing.T) {
 }
 
 // A server in a cell that does not answer has no name for now, and its volume all the same.
-func TestCleanupKeepsTheVolumeOfAServerWithoutAName(t *testing.T) {
+func TestCleanupVolumes_UnnamedServer(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	server := w.stack("blue", "192.168.11.0/24", "10.244", 1).servers[0]
 	v := w.volume("pvc-1", "prod")
@@ -197,7 +197,7 @@ func TestCleanupKeepsTheVolumeOfAServerWithoutAName(t *testing.T) {
 }
 
 // Where Cinder fails, nobody knows whether volumes are left.
-func TestCleanupFailsWhereVolumesCannotBeRead(t *testing.T) {
+func TestCleanupVolumes_Unreadable(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	w.service(w.stack("blue", "192.168.11.0/24", "10.244", 0), blue, "web")
 	w.cloud.AddFault(simulator.Fault{Match: "GET /volumes*", Kind: simulator.FailBefore, Status: 400})

@@ -53,7 +53,7 @@ func keys(t *testing.T) map[string]crypto.Signer {
 	return map[string]crypto.Signer{"ECDSA": ecdsaKey, "RSA": rsaKey}
 }
 
-func TestAFileHasCertificateChainAndKey(t *testing.T) {
+func TestCertificate_Bundle(t *testing.T) {
 	for name, key := range keys(t) {
 		secret := issue(t, key)
 		c, err := certificates.Read(secret)
@@ -90,7 +90,7 @@ func openssl(t *testing.T, name string, file []byte) {
 	}
 }
 
-func TestNoTextHasTheKey(t *testing.T) {
+func TestCertificate_KeyNeverPrinted(t *testing.T) {
 	key := keys(t)["ECDSA"].(*ecdsa.PrivateKey)
 	c, err := certificates.Read(issue(t, key))
 	if err != nil {
@@ -111,7 +111,7 @@ func TestNoTextHasTheKey(t *testing.T) {
 	}
 }
 
-func TestWhenACertificateIsValid(t *testing.T) {
+func TestCertificate_Validity(t *testing.T) {
 	c, err := certificates.Read(issue(t, keys(t)["ECDSA"]))
 	if err != nil {
 		t.Fatal(err)

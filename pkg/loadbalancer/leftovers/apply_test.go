@@ -34,7 +34,7 @@ func connect(t *testing.T, c *simulator.Cloud) *openstack.Client {
 
 // Octavia takes its time to finish a change and to delete: each step waits for it,
 // so that the next one finds the load balancer gone.
-func TestAStepEndsWhenOctaviaIsDone(t *testing.T) {
+func TestApply_WaitsForOctavia(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := simulator.New(simulator.Options{})
 		c.SetLoadBalancerPace(simulator.LoadBalancerPace{Update: 10 * time.Second, Delete: 30 * time.Second})
@@ -60,7 +60,7 @@ func TestAStepEndsWhenOctaviaIsDone(t *testing.T) {
 
 // Somebody deletes another group of the port meanwhile: Neutron refuses the list
 // that still names it, which does not mean that the port is gone.
-func TestGroupsComeOffAPortThatChanges(t *testing.T) {
+func TestApply_ChangingPort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := simulator.New(simulator.Options{})
 		net := c.AddNetwork(simulator.NetworkSpec{Name: "nodes", Subnets: []string{"10.0.0.0/24"}})
@@ -95,7 +95,7 @@ func TestGroupsComeOffAPortThatChanges(t *testing.T) {
 	})
 }
 
-func TestAStrayPortGoesOnceItIsOld(t *testing.T) {
+func TestApply_OldStrayPort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := simulator.New(simulator.Options{})
 		net := c.AddNetwork(simulator.NetworkSpec{Name: "nodes", Subnets: []string{"10.0.0.0/24"}})
@@ -155,7 +155,7 @@ func TestDeletionsShareOnePoller(t *testing.T) {
 	})
 }
 
-func TestADeletionThatEndsInErrorIsNotRepeated(t *testing.T) {
+func TestApply_DeleteEndsInError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := simulator.New(simulator.Options{})
 		job := addBalancers(c, 1)[0]
@@ -167,7 +167,7 @@ func TestADeletionThatEndsInErrorIsNotRepeated(t *testing.T) {
 	})
 }
 
-func TestAPortThatIsDeletedMeanwhileIsDone(t *testing.T) {
+func TestApply_PortAlreadyGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := simulator.New(simulator.Options{})
 		net := c.AddNetwork(simulator.NetworkSpec{Name: "nodes", Subnets: []string{"10.0.0.0/24"}})

@@ -83,7 +83,7 @@ func idOf(s step.Step) string {
 
 // Whatever clusters share a project: what is found is all of one, and nothing of
 // another, with tags or without, and by identity or by name.
-func TestOnlyWhatIsTheClustersIsFound(t *testing.T) {
+func TestFind_OwnOnly(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var p leftovers.Project
 		clusters := rapid.SliceOfN(rapid.SampledFrom([]owner.Cluster{blue, green, twin, upstream}), 0, 12).Draw(t, "clusters")
@@ -129,7 +129,7 @@ func shares(p *leftovers.Project, c owner.Cluster, name string, b *tree.Balancer
 
 // Objects that a cluster adopted when it migrated are its own, even for a Service that only shares a load balancer: its
 // id finds them, and selecting by name does not remove them.
-func TestAGuestsLeftoversAreItsClusters(t *testing.T) {
+func TestFind_GuestLeftovers(t *testing.T) {
 	var p leftovers.Project
 	made(&p, blue, "web", true)
 	shares(&p, blue, "api", &p.Balancers[0])
@@ -188,7 +188,7 @@ func TestLoadBalancersOfOthersStay(t *testing.T) {
 
 // One port carries the groups of two Services: they are removed in one write, because a list that names a group which
 // is deleted meanwhile is refused.
-func TestAPortLosesItsGroupsInOneWrite(t *testing.T) {
+func TestFind_OneWritePerPort(t *testing.T) {
 	var p leftovers.Project
 	made(&p, blue, "web", true)
 	made(&p, blue, "mail", true)
@@ -202,7 +202,7 @@ func TestAPortLosesItsGroupsInOneWrite(t *testing.T) {
 	}
 }
 
-func TestClustersAreTold(t *testing.T) {
+func TestFind_Clusters(t *testing.T) {
 	var p leftovers.Project
 	for _, c := range []owner.Cluster{upstream, green, blue, blue, twin} {
 		made(&p, c, "web", true)
@@ -220,7 +220,7 @@ func TestClustersAreTold(t *testing.T) {
 
 // Release 0.1.0 described things in other words. Where the API has no tags, a load balancer is
 // known by them, too.
-func TestDescriptionsOfTheFirstReleaseAreFound(t *testing.T) {
+func TestFind_Format1Descriptions(t *testing.T) {
 	for _, tag := range []string{blue.Tag(), "underlay_kubernetes_" + green.UID} { // the second tells nothing but the cluster's name
 		var p leftovers.Project
 		made(&p, upstream, "web", false)

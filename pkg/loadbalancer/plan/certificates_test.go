@@ -9,8 +9,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// TestCertificatesComeBeforeAndGoAfterTheirListeners: one that a listener may still have is never deleted.
-func TestCertificatesComeBeforeAndGoAfterTheirListeners(t *testing.T) {
+// TestCertificates_StepOrder: one that a listener may still have is never deleted.
+func TestCertificates_StepOrder(t *testing.T) {
 	next := tree.Certificate{Secret: "web", Digest: "2"}.PendingRef()
 	listener := func(port int, refs ...string) tree.Listener {
 		return tree.Listener{

@@ -12,12 +12,12 @@ import (
 )
 
 // A named load balancer that does not exist is not created: it would be a different one.
-func TestNamedBalancerIsNotMade(t *testing.T) {
+func TestPlan_NamedBalancerNotCreated(t *testing.T) {
 	w := newCloudModel()
 	w.wants(t, &intent{service: api, shared: "lb-nowhere", external: true})
 }
 
-func TestSharerDoesNotChangeTheAddress(t *testing.T) {
+func TestPlan_GuestKeepsAddress(t *testing.T) {
 	w, _ := shop(t)
 	second := &intent{service: api, shared: w.first().ID, external: true, address: "203.0.113.9"}
 	d := second.desired()
@@ -64,7 +64,7 @@ func TestWithoutTags(t *testing.T) {
 }
 
 // What is being deleted serves nobody: its address moves to the next one.
-func TestBalancerOnItsWayOutIsReplaced(t *testing.T) {
+func TestPlan_DeletingBalancerReplaced(t *testing.T) {
 	w, s := shop(t)
 	b := w.first()
 	b.Provisioning = tree.PendingDelete
@@ -77,7 +77,7 @@ func TestBalancerOnItsWayOutIsReplaced(t *testing.T) {
 }
 
 // The owner of a load balancer in ERROR has to repair it before we can leave it.
-func TestServiceRemainsOnABrokenBalancerOfOthers(t *testing.T) {
+func TestPlan_BrokenForeignBalancer(t *testing.T) {
 	w, _ := shop(t)
 	second := &intent{service: api, shared: "lb-green", nodes: nodes,
 		ports: []wantedPort{{port: 443, nodePort: 30443, listener: tree.TCP, pool: tree.TCP}}}
@@ -115,7 +115,7 @@ func TestUsersPort(t *testing.T) {
 }
 
 // Settings and monitors that the API did not report are taken as equal.
-func TestUnreadIsEqual(t *testing.T) {
+func TestPlan_UnreadIsEqual(t *testing.T) {
 	w, s := shop(t)
 	s.ports[0].monitor = "TCP"
 	w.reach(t, s.desired())
@@ -125,7 +125,7 @@ func TestUnreadIsEqual(t *testing.T) {
 	w.settled(t, s.desired())
 }
 
-func TestLongLinesAreCut(t *testing.T) {
+func TestDescribe_LongLinesCut(t *testing.T) {
 	var targets []tree.Target
 	for i := range 12 {
 		targets = append(targets, tree.Target{Address: "fd00::1", Port: i})
@@ -143,7 +143,7 @@ func TestLongLinesAreCut(t *testing.T) {
 	}
 }
 
-func TestGroupsOfAPort(t *testing.T) {
+func TestPortGroups_Steps(t *testing.T) {
 	s := plan.SetPortGroups{GroupIDs: []string{"default", "old", "more"}, Add: &plan.GroupRef{}, Remove: []string{"old"}}
 	if diff := gocmp.Diff([]string{"default", "more", "new"}, s.Groups("new")); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

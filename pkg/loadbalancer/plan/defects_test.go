@@ -45,7 +45,7 @@ func (w *cloudModel) wants(t *testing.T, s *intent, want ...string) {
 }
 
 // What Octavia never created is deleted and created again, and nothing of others.
-func TestPartsThatWereNeverCreated(t *testing.T) {
+func TestNeverCreated_Parts(t *testing.T) {
 	w, s := shop(t)
 	d := s.desired()
 	actual := w.observe(d)
@@ -71,7 +71,7 @@ func TestPartsThatWereNeverCreated(t *testing.T) {
 
 // To delete a monitor that the provider ovn never heard of leaves the load balancer immutable, so its
 // pool is replaced.
-func TestAMonitorThatWasNeverCreated(t *testing.T) {
+func TestNeverCreated_Monitor(t *testing.T) {
 	w, s := shop(t)
 	s.ports[0].monitor = "TCP"
 	w.reach(t, s.desired())
@@ -94,7 +94,7 @@ func TestAMonitorThatWasNeverCreated(t *testing.T) {
 }
 
 // The provider ovn ignored listeners that are created with their load balancer before Yoga.
-func TestAnOldOVNGetsNoTree(t *testing.T) {
+func TestOldOVN_NoTreeCreate(t *testing.T) {
 	for minor, listeners := range map[int]int{24: 0, 25: 1} {
 		s := &intent{service: web, nodes: nodes, provider: tree.OVN, ports: []wantedPort{{port: 80, nodePort: 30080, listener: tree.TCP, pool: tree.TCP}}}
 		d := s.desired()
@@ -106,7 +106,7 @@ func TestAnOldOVNGetsNoTree(t *testing.T) {
 	}
 }
 
-func TestSessionAffinityIsApplied(t *testing.T) {
+func TestSessionAffinity_Applied(t *testing.T) {
 	w, s := shop(t)
 	s.ports[0].sticky = true
 	w.wants(t, s, "change pool TCP/80: session persistence")
@@ -116,7 +116,7 @@ func TestSessionAffinityIsApplied(t *testing.T) {
 }
 
 // A load balancer that is gone neither blocks its Service nor hides what it left.
-func TestNothingLeaksWhenTheBalancerIsGone(t *testing.T) {
+func TestDeletion_BalancerGone(t *testing.T) {
 	w, s := shop(t)
 	s.groups = true
 	w.reach(t, s.desired())
@@ -133,7 +133,7 @@ func TestNothingLeaksWhenTheBalancerIsGone(t *testing.T) {
 	}
 }
 
-func TestBalancerInErrorIsRepaired(t *testing.T) {
+func TestErrorStatus_Repaired(t *testing.T) {
 	w, s := shop(t)
 	w.first().Provisioning = tree.Failed
 	w.wants(t, s, "fail load balancer kube_service_blue_shop_web over: it is in ERROR")
@@ -153,7 +153,7 @@ func TestBalancerInErrorIsRepaired(t *testing.T) {
 }
 
 // Recreating it would take the listeners of others along.
-func TestSharedBalancerInErrorIsNotRecreated(t *testing.T) {
+func TestErrorStatus_SharedNotRecreated(t *testing.T) {
 	w, s := shop(t)
 	w.reach(t, (&intent{service: api, shared: w.first().ID}).desired())
 	w.first().Provisioning = tree.Failed
@@ -162,7 +162,7 @@ func TestSharedBalancerInErrorIsNotRecreated(t *testing.T) {
 }
 
 // What is neither the Service's nor this cluster's is not ours to fail over.
-func TestBalancerOfOthersInErrorIsLeftAlone(t *testing.T) {
+func TestErrorStatus_ForeignUntouched(t *testing.T) {
 	w, s := shop(t)
 	s.shared = "lb-green"
 	w.balancer("lb-green").Provisioning = tree.Failed
@@ -177,7 +177,7 @@ func TestBalancerOfOthersInErrorIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestGroupLeavesThePortsOfExcludedNodes(t *testing.T) {
+func TestPortGroups_ExcludedNodes(t *testing.T) {
 	w, s := shop(t)
 	s.groups = true
 	w.reach(t, s.desired())
@@ -186,7 +186,7 @@ func TestGroupLeavesThePortsOfExcludedNodes(t *testing.T) {
 }
 
 // Listeners conflict by port, not by protocol.
-func TestConflictsAreOfPortsNotProtocols(t *testing.T) {
+func TestConflicts_ByPort(t *testing.T) {
 	w, s := shop(t)
 	second := &intent{service: api, shared: w.first().ID, nodes: nodes, ports: []wantedPort{
 		{port: 80, nodePort: 30180, listener: tree.TerminatedHTTPS, pool: tree.HTTP},
@@ -201,7 +201,7 @@ func TestConflictsAreOfPortsNotProtocols(t *testing.T) {
 }
 
 // A listener of a Service of the same name in another cluster.
-func TestAnotherClustersThingsAreNotTouched(t *testing.T) {
+func TestOwnership_OtherClusterUntouched(t *testing.T) {
 	w, s := shop(t)
 	before := othersOf(w)
 	s.gone = true
@@ -211,7 +211,7 @@ func TestAnotherClustersThingsAreNotTouched(t *testing.T) {
 	}
 }
 
-func TestMemberDriftIsRepaired(t *testing.T) {
+func TestMembers_Drift(t *testing.T) {
 	w, s := shop(t)
 	p := w.first().Listeners[0].Pool
 	p.Members = append(p.Members[:1], stranger())
@@ -219,7 +219,7 @@ func TestMemberDriftIsRepaired(t *testing.T) {
 	w.wants(t, s, "set 3 members of pool TCP/80 (+10.0.0.2:30080 +10.0.0.3:30080 -10.9.9.9:1 ~10.0.0.1:30080)")
 }
 
-func TestLoadBalancerIPCanChange(t *testing.T) {
+func TestLoadBalancerIP_Changed(t *testing.T) {
 	w, s := shop(t)
 	s.address = "203.0.113.9"
 	w.reach(t, s.desired())
@@ -230,7 +230,7 @@ func TestLoadBalancerIPCanChange(t *testing.T) {
 }
 
 // The Service has its own load balancer now, and still parts on another.
-func TestFormerBalancerIsLeft(t *testing.T) {
+func TestSharing_LeavesPrevious(t *testing.T) {
 	w, s := shop(t)
 	second := &intent{service: api, shared: w.first().ID, nodes: nodes,
 		ports: []wantedPort{{port: 443, nodePort: 30443, listener: tree.TCP, pool: tree.TCP}}}
@@ -262,7 +262,7 @@ func TestRulesOfOthersStay(t *testing.T) {
 	w.settled(t, s.desired())
 }
 
-func TestInternalBalancersCanBeShared(t *testing.T) {
+func TestSharing_Internal(t *testing.T) {
 	w, s := shop(t)
 	s.external = false
 	w.reach(t, s.desired())
@@ -314,7 +314,7 @@ func TestNamesOfBalancers(t *testing.T) {
 }
 
 // Octavia never changes the subnet of a member that stays.
-func TestMembersOfTheWrongSubnetAreReplaced(t *testing.T) {
+func TestMembers_WrongSubnet(t *testing.T) {
 	w, s := shop(t)
 	w.first().Listeners[0].Pool.Members[1].SubnetID = new("wrong")
 	w.wants(t, s,
@@ -325,7 +325,7 @@ func TestMembersOfTheWrongSubnetAreReplaced(t *testing.T) {
 }
 
 // Octavia reaches a member without a subnet from that of the VIP.
-func TestMembersWithoutSubnetAreInThatOfTheVIP(t *testing.T) {
+func TestMembers_DefaultSubnet(t *testing.T) {
 	w, s := shop(t)
 	w.first().Listeners[0].Pool.Members[1].SubnetID = new("")
 	w.settled(t, s.desired())
@@ -335,7 +335,7 @@ func TestMembersWithoutSubnetAreInThatOfTheVIP(t *testing.T) {
 		"set 3 members of pool TCP/80 (~10.0.0.2:30080)")
 }
 
-func TestServicesWithoutNodePortsHaveEmptyPools(t *testing.T) {
+func TestMembers_NoNodePorts(t *testing.T) {
 	w, s := shop(t)
 	s.ports[0].nodePort = 0
 	w.wants(t, s, "set 0 members of pool TCP/80 (-10.0.0.1:30080 -10.0.0.2:30080 -10.0.0.3:30080)")
@@ -343,7 +343,7 @@ func TestServicesWithoutNodePortsHaveEmptyPools(t *testing.T) {
 	w.settled(t, s.desired())
 }
 
-func TestAddressGoesAfterItsBalancer(t *testing.T) {
+func TestDeletion_AddressLast(t *testing.T) {
 	w, s := shop(t)
 	s.gone = true
 	d := s.desired()
@@ -358,7 +358,7 @@ func TestAddressGoesAfterItsBalancer(t *testing.T) {
 
 // Marks that somebody took off a listener do not keep it, nor the load balancer
 // once another Service is the last on it. A listener that somebody made stays.
-func TestListenerWithoutMarksIsKnownByItsPool(t *testing.T) {
+func TestOwnership_ListenerByPool(t *testing.T) {
 	w, s := shop(t)
 	second := sharer(w.first().ID)
 	w.reach(t, second)
@@ -376,7 +376,7 @@ func TestListenerWithoutMarksIsKnownByItsPool(t *testing.T) {
 	}
 }
 
-func TestListenerOfPeopleStays(t *testing.T) {
+func TestOwnership_UserListenerKept(t *testing.T) {
 	w, s := shop(t)
 	b := w.first()
 	b.Listeners = append(b.Listeners, tree.Listener{ID: "by-hand", Name: "mine", Tags: []string{}, Protocol: tree.TCP, Port: 8080, Pool: b.Listeners[0].Pool})
@@ -388,7 +388,7 @@ func TestListenerOfPeopleStays(t *testing.T) {
 }
 
 // The subnet of a member never changes: it leaves and comes again, and others serve meanwhile.
-func TestMembersThatMoveLeaveNoPoolEmpty(t *testing.T) {
+func TestMembers_PoolNeverEmpty(t *testing.T) {
 	w, s := shop(t)
 	d := s.desired()
 	actual := w.observe(d)

@@ -10,7 +10,7 @@ import (
 
 // On a shared load balancer only the owning Service describes the port: two that disagree would overwrite each other
 // forever.
-func TestASharerDoesNotDescribeThePort(t *testing.T) {
+func TestSharing_GuestKeepsPortDescription(t *testing.T) {
 	c, web, api := owner.Cluster{Name: "blue", UID: "u"}, owner.Service{Namespace: "shop", Name: "web", UID: "1"}, owner.Service{Namespace: "shop", Name: "api", UID: "2"}
 	text := "the door of api"
 	b := tree.Balancer{ID: "lb", Name: c.BalancerName(web), Provisioning: tree.Active, VIP: tree.VIP{PortID: "vip", Address: "10.0.0.9"},

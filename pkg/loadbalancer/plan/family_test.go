@@ -10,7 +10,7 @@ import (
 
 // The floating IP of a Service whose first family is IPv6 is on the second address
 // of its load balancer.
-func TestFloatingIPOnASecondAddressIsSeen(t *testing.T) {
+func TestFloatingIP_SecondAddress(t *testing.T) {
 	c, s := owner.Cluster{Name: "blue", UID: "u"}, owner.Service{Namespace: "shop", Name: "web", UID: "1"}
 	d := tree.Desired{Cluster: c, Service: s, BalancerName: c.BalancerName(s), Capabilities: tree.Capabilities{Version: tree.Version{Major: 2, Minor: 29}, Provider: "amphora"},
 		FloatingIP: &tree.DesiredFloatingIP{NetworkID: "public", Description: c.FloatingIPDescription(s)},

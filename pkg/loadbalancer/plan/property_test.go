@@ -165,8 +165,8 @@ func TestPlanIgnoresOrder(t *testing.T) {
 	})
 }
 
-// TestPlanLeavesInputAlone: a plan is made of values and changes none.
-func TestPlanLeavesInputAlone(t *testing.T) {
+// TestPlan_InputUnchanged: a plan is made of values and changes none.
+func TestPlan_InputUnchanged(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, after := drawCloud(t)
 		desired := after.desired()
@@ -179,9 +179,9 @@ func TestPlanLeavesInputAlone(t *testing.T) {
 	})
 }
 
-// TestPlanKeepsTrafficFlowing: a port that served before and is to serve with
+// TestPlan_KeepsTraffic: a port that served before and is to serve with
 // the same protocol after has members at every moment between.
-func TestPlanKeepsTrafficFlowing(t *testing.T) {
+func TestPlan_KeepsTraffic(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newCloudModel()
 		before, after := drawIntent(t, "before"), drawIntent(t, "after")

@@ -12,7 +12,7 @@ import (
 
 // With another --cluster-name a Service knows what it has on a load balancer that
 // another Service of the cluster was given under the former name.
-func TestASharerKnowsItsPartsUnderTheFormerClusterName(t *testing.T) {
+func TestSharing_PreviousClusterName(t *testing.T) {
 	before, now := owner.Cluster{Name: "green", UID: "u"}, owner.Cluster{Name: "blue", UID: "u"}
 	web, api := owner.Service{Namespace: "shop", Name: "web", UID: "1"}, owner.Service{Namespace: "shop", Name: "api", UID: "2"}
 	part := func(s owner.Service, port int) tree.Listener {

@@ -169,8 +169,8 @@ func TestGateOfTwoServices(t *testing.T) {
 	}, web("web"), web("api"))
 }
 
-// TestGateAfterTheService: the pod does not wait for one that is gone.
-func TestGateAfterTheService(t *testing.T) {
+// TestGate_ServiceDeleted: the pod does not wait for one that is gone.
+func TestGate_ServiceDeleted(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.addPod() // before anybody watches
 		c.watch()

@@ -118,9 +118,9 @@ func outcomeOf(t *testing.T, name, port string, with map[string]string, value *s
 	return outcome{desired, *w.Status(desired, *made(desired))}
 }
 
-// TestEveryAnnotationMakesADifference gives each declared annotation a value and
+// TestAnnotations_EachHasEffect gives each declared annotation a value and
 // looks for what it changes.
-func TestEveryAnnotationMakesADifference(t *testing.T) {
+func TestAnnotations_EachHasEffect(t *testing.T) {
 	for _, a := range spec.Annotations {
 		if a.Written || a.Name == "load-balancer-id" { // the controller looks for that one
 			continue
@@ -152,8 +152,8 @@ func TestEveryAnnotationMakesADifference(t *testing.T) {
 	}
 }
 
-// TestPortAnnotationsChangeTheirPortOnly: the other listener stays as it is.
-func TestPortAnnotationsChangeTheirPortOnly(t *testing.T) {
+// TestAnnotations_PerPort: the other listener stays as it is.
+func TestAnnotations_PerPort(t *testing.T) {
 	for _, a := range spec.Annotations {
 		if !a.PerPort {
 			continue
@@ -168,8 +168,8 @@ func TestPortAnnotationsChangeTheirPortOnly(t *testing.T) {
 	}
 }
 
-// TestDeclarationsAreWhole: the reference page is made of them.
-func TestDeclarationsAreWhole(t *testing.T) {
+// TestAnnotations_Declarations: the reference page is made of them.
+func TestAnnotations_Declarations(t *testing.T) {
 	seen := map[string]bool{}
 	for _, a := range spec.Annotations {
 		if seen[a.Name] || a.Name == "" || a.Kind == "" || !strings.HasSuffix(a.Meaning, ".") && !strings.HasSuffix(a.Meaning, "`.") {
@@ -191,8 +191,8 @@ func TestDeclarationsAreWhole(t *testing.T) {
 	}
 }
 
-// TestBadValuesAreNamed: no value that is not understood becomes a default.
-func TestBadValuesAreNamed(t *testing.T) {
+// TestAnnotations_InvalidValues: no value that is not understood becomes a default.
+func TestAnnotations_InvalidValues(t *testing.T) {
 	bad := map[spec.Kind][]string{
 		spec.Bool: {"yes", "1", "True"}, spec.Int: {"many", "1.5", "99999999999999999999", "-2"},
 		spec.Enum: {"nonsense"}, spec.UUID: {"a-name", "1234"}, spec.UUIDs: {"a-name", id("7") + ",x"},

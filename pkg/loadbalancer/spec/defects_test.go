@@ -31,7 +31,7 @@ func local(s *v1.Service) *v1.Service {
 	return s
 }
 
-func TestOVNMembersHaveNoMonitorPort(t *testing.T) {
+func TestOVN_NoMonitorPort(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	in := input(local(annotated(map[string]string{"enable-health-monitor": "true"})), n)
 	in.Config.LBProvider = "ovn"
@@ -42,7 +42,7 @@ func TestOVNMembersHaveNoMonitorPort(t *testing.T) {
 	}
 }
 
-func TestSessionAffinityIsAlwaysSaid(t *testing.T) {
+func TestSessionAffinity_AlwaysSet(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	in := input(web(), n)
 	for affinity, want := range map[v1.ServiceAffinity]string{v1.ServiceAffinityNone: "", v1.ServiceAffinityClientIP: "SOURCE_IP"} {
@@ -54,7 +54,7 @@ func TestSessionAffinityIsAlwaysSaid(t *testing.T) {
 	}
 }
 
-func TestNoPROXYProtocolOnUDP(t *testing.T) {
+func TestProxyProtocol_NotForUDP(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	in := input(annotated(map[string]string{"proxy-protocol": "true"}), n)
 	in.Service.Spec.Ports[1].Protocol = v1.ProtocolUDP
@@ -68,7 +68,7 @@ func TestNoPROXYProtocolOnUDP(t *testing.T) {
 	}
 }
 
-func TestExcludedNodesCarryNoGroup(t *testing.T) {
+func TestGroup_ExcludedNodes(t *testing.T) {
 	stays, goes := worker("n1", "10.0.0.11"), worker("n2", "10.0.0.12")
 	goes.Labels[v1.LabelNodeExcludeBalancers] = ""
 	in := input(web(), stays, goes)
@@ -82,7 +82,7 @@ func TestExcludedNodesCarryNoGroup(t *testing.T) {
 	}
 }
 
-func TestClassWithoutSubnetAndManagedGroups(t *testing.T) {
+func TestGroup_ClassWithoutSubnet(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	in := input(annotated(map[string]string{"class": "gold"}), n)
 	in.Config.ManageSecurityGroups = true
@@ -116,7 +116,7 @@ func TestNodeWithoutProviderID(t *testing.T) {
 	}
 }
 
-func TestLocalPolicyIsWatched(t *testing.T) {
+func TestLocalPolicy_Monitored(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	in := input(local(web()), n)
 	_, d, notices := resolve(t, in, cloud(n))
@@ -131,7 +131,7 @@ func TestLocalPolicyIsWatched(t *testing.T) {
 	}
 }
 
-func TestTLSAndHeadersForOnePort(t *testing.T) {
+func TestTLS_HeadersForOnePort(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	in := input(annotated(map[string]string{"port.https.default-tls-container-ref": cert, "port.https.x-forwarded-port": "true", "port.https.x-forwarded-proto": "true"}), n)
 	_, d, _ := resolve(t, in, cloud(n))
@@ -144,10 +144,10 @@ func TestTLSAndHeadersForOnePort(t *testing.T) {
 	}
 }
 
-// TestAddressInTheMembersSubnet: a node with several addresses is
+// TestMembers_AddressInSubnet: a node with several addresses is
 // reached at the one in the subnet that was chosen for members, and a node in
 // another subnet by its own one where none was.
-func TestAddressInTheMembersSubnet(t *testing.T) {
+func TestMembers_AddressInSubnet(t *testing.T) {
 	n := worker("n1", "10.0.0.11", "10.9.0.11")
 	in := input(annotated(map[string]string{"member-subnet-id": otherV4}), n)
 	w, d, _ := resolve(t, in, cloud(n))
@@ -199,8 +199,8 @@ func TestServicesWithoutNodePorts(t *testing.T) {
 	}
 }
 
-// TestNodesThatGoTakeNoNewConnections covers each way in which a node is drained.
-func TestNodesThatGoTakeNoNewConnections(t *testing.T) {
+// TestMembers_LeavingNodesDrain covers each way in which a node is drained.
+func TestMembers_LeavingNodesDrain(t *testing.T) {
 	deleted := worker("deleted", "10.0.0.21")
 	deleted.DeletionTimestamp = &metav1.Time{Time: time.Unix(1, 0)}
 	nodes := []*v1.Node{worker("stays", "10.0.0.20"), deleted}
@@ -231,8 +231,8 @@ func TestNodesThatGoTakeNoNewConnections(t *testing.T) {
 	}
 }
 
-// TestTwoNodesWithOneAddressAreOneMember: an old Node object may outlive its server.
-func TestTwoNodesWithOneAddressAreOneMember(t *testing.T) {
+// TestMembers_DuplicateAddress: an old Node object may outlive its server.
+func TestMembers_DuplicateAddress(t *testing.T) {
 	old, fresh := worker("a-old", "10.0.0.11"), worker("b-fresh", "10.0.0.11")
 	old.Spec.Taints = []v1.Taint{{Key: "node.kubernetes.io/out-of-service"}}
 	_, d, _ := resolve(t, input(web(), old, fresh), cloud(fresh))
@@ -241,8 +241,8 @@ func TestTwoNodesWithOneAddressAreOneMember(t *testing.T) {
 	}
 }
 
-// TestOpenVSwitchHasNoWeights: a member of weight 0 would get new connections there.
-func TestOpenVSwitchHasNoWeights(t *testing.T) {
+// TestOVN_NoWeights: a member of weight 0 would get new connections there.
+func TestOVN_NoWeights(t *testing.T) {
 	going := worker("going", "10.0.0.21")
 	going.Spec.Taints = []v1.Taint{{Key: "node.kubernetes.io/out-of-service"}}
 	nodes := []*v1.Node{worker("stays", "10.0.0.20"), going}
@@ -254,8 +254,8 @@ func TestOpenVSwitchHasNoWeights(t *testing.T) {
 	}
 }
 
-// TestHTTP3HasTheNumberOfHTTPS: what only a TCP port can have is not the UDP port's.
-func TestHTTP3HasTheNumberOfHTTPS(t *testing.T) {
+// TestPorts_HTTP3BesideHTTPS: what only a TCP port can have is not the UDP port's.
+func TestPorts_HTTP3BesideHTTPS(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	service := annotated(map[string]string{
 		"port.443.protocol":                  "terminated-https",
@@ -275,9 +275,9 @@ func TestHTTP3HasTheNumberOfHTTPS(t *testing.T) {
 	}
 }
 
-// TestACertificateThatWasTakenOffIsTakenOff: Octavia drops a listener one of whose
+// TestTLS_CertificateRemoved: Octavia drops a listener one of whose
 // certificates is gone, whether it is still wanted or not.
-func TestACertificateThatWasTakenOffIsTakenOff(t *testing.T) {
+func TestTLS_CertificateRemoved(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	in := input(annotated(map[string]string{
 		"port.80.protocol": "terminated-https", "sni-container-refs": "https://barbican/v1/secrets/" + id("5"), "default-tls-container-ref": "",

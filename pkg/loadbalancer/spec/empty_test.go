@@ -11,7 +11,7 @@ import (
 
 // Charts write annotations without a value, and kubernetes/cloud-provider-openstack treats them as unset. So does
 // Underlay, except where the empty value has a meaning: no certificate, zone, class, flavor or selector.
-func TestAnEmptyAnnotationIsNone(t *testing.T) {
+func TestAnnotations_EmptyIsUnset(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	in := input(web(), n)
 	_, plain, _ := resolve(t, in, cloud(n))

@@ -10,8 +10,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// TestNeedsOnlyWhatIsUsed: a list that is not needed is not read.
-func TestNeedsOnlyWhatIsUsed(t *testing.T) {
+// TestNeeds_OnlyUsed: a list that is not needed is not read.
+func TestNeeds_OnlyUsed(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		arrange func(*spec.Input)
@@ -107,8 +107,8 @@ func TestExternalNetwork(t *testing.T) {
 	}
 }
 
-// TestWhatCannotBeFoundIsAProblem that says what to write.
-func TestWhatCannotBeFoundIsAProblem(t *testing.T) {
+// TestNeeds_NotFound that says what to write.
+func TestNeeds_NotFound(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	for _, c := range []struct {
 		name, want string

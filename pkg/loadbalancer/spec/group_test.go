@@ -11,7 +11,7 @@ import (
 
 // A member keeps its subnet, and the load balancer connects from that one: rules for the node's own subnet would block
 // it.
-func TestGroupLetsInTheSubnetsOfTheMembers(t *testing.T) {
+func TestGroup_MemberSubnets(t *testing.T) {
 	n := worker("n1", "10.9.0.11")
 	in := input(web(), n)
 	in.Config.ManageSecurityGroups = true
@@ -41,7 +41,7 @@ func TestGroupLetsInTheSubnetsOfTheMembers(t *testing.T) {
 
 // A machine that was recreated under its Node carries the group, though the provider id
 // names the one before.
-func TestTheGroupIsOnAReplacedMachine(t *testing.T) {
+func TestGroup_ReplacedServer(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	in, f := input(web(), n), cloud(n)
 	in.Config.ManageSecurityGroups = true

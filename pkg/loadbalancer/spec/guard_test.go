@@ -7,7 +7,7 @@ import (
 
 // Octavia refuses ranges of a listener beside groups on the VIP, those of the metrics too: the Service could never be
 // created.
-func TestMetricsBehindGroupsOfTheUsers(t *testing.T) {
+func TestMetrics_UserGroups(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	in := input(annotated(map[string]string{"vip-security-group-ids": id("7"), "prometheus-port": "9090", "prometheus-source-ranges": "0.0.0.0/0"}), n)
 	_, d, _ := resolve(t, in, cloud(n))

@@ -12,8 +12,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// TestTheHowToWorks resolves the Services that the how-to on TLS shows.
-func TestTheHowToWorks(t *testing.T) {
+// TestDocs_HowTo resolves the Services that the how-to on TLS shows.
+func TestDocs_HowTo(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "how-to", "end-tls-at-the-load-balancer.md"))
 	if err != nil {
 		t.Fatal(err)

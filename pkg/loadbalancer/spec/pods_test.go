@@ -49,7 +49,7 @@ func byPods(slices ...*discovery.EndpointSlice) (spec.Input, spec.Facts) {
 }
 
 // Where no node takes connections for a port, its pods are the members.
-func TestPodsAreMembersWhereThereIsNoNodePort(t *testing.T) {
+func TestPods_MembersWithoutNodePort(t *testing.T) {
 	v4, v6 := discovery.AddressTypeIPv4, discovery.AddressTypeIPv6
 	for name, tt := range map[string]struct {
 		slices []*discovery.EndpointSlice
@@ -84,7 +84,7 @@ func TestPodsAreMembersWhereThereIsNoNodePort(t *testing.T) {
 }
 
 // A pod tells by itself whether it is ready: nobody asks kube-proxy for its node.
-func TestPodsAreNotWatchedThroughTheirNodes(t *testing.T) {
+func TestPods_MonitoredDirectly(t *testing.T) {
 	in, f := byPods(slice(discovery.AddressTypeIPv4, "http", 8080, "10.244.0.2"))
 	in.Service.Spec.ExternalTrafficPolicy, in.Service.Spec.HealthCheckNodePort = v1.ServiceExternalTrafficPolicyLocal, 32000
 	_, d, notices := resolve(t, in, f)
@@ -121,7 +121,7 @@ func TestGroupLetsInToPods(t *testing.T) {
 }
 
 // A Service that pods cannot serve gets advice, and no port is opened for it.
-func TestPodsOutOfReachAreSaid(t *testing.T) {
+func TestPods_Unreachable(t *testing.T) {
 	for name, change := range map[string]func(*spec.Input){
 		"without pod routes": func(in *spec.Input) { in.PodRoutes = false },
 		"provider ovn":       func(in *spec.Input) { in.Config.LBProvider = "ovn" },

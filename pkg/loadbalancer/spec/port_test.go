@@ -11,7 +11,7 @@ import (
 
 // A load balancer has one address of a user-created port, and Octavia refuses ranges of the other family: a dual-stack
 // Service could not be created on such a port.
-func TestAPortOfTheUsersGivesOneAddress(t *testing.T) {
+func TestUserPort_OneAddress(t *testing.T) {
 	for name, tt := range map[string]struct {
 		port    []tree.FixedIP
 		address string

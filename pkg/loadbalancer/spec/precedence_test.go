@@ -13,8 +13,8 @@ import (
 
 var byAnnotation, byClass, byConfig, byMember = id("a"), id("b"), id("c"), id("d")
 
-// TestWhichSubnetWins: the order is that of openstack-cloud-controller-manager.
-func TestWhichSubnetWins(t *testing.T) {
+// TestPrecedence_Subnet: the order is that of openstack-cloud-controller-manager.
+func TestPrecedence_Subnet(t *testing.T) {
 	type chosen struct{ VIP, Members string }
 	for _, c := range []struct {
 		name                      string
@@ -49,7 +49,7 @@ func TestWhichSubnetWins(t *testing.T) {
 	}
 }
 
-func TestWhichMemberSubnetWins(t *testing.T) {
+func TestPrecedence_MemberSubnet(t *testing.T) {
 	for _, c := range []struct{ annotation, class, config, subnet, want string }{
 		{"", "", "", "", nodesV4},
 		{"", "", "", byConfig, byConfig},
@@ -70,7 +70,7 @@ func TestWhichMemberSubnetWins(t *testing.T) {
 	}
 }
 
-func TestWhichFloatingNetworkAndSubnetsWin(t *testing.T) {
+func TestPrecedence_FloatingNetwork(t *testing.T) {
 	type from struct{ network, id, name, tags string }
 	public := []tree.Subnet{
 		{ID: id("7"), Name: "pub-a", NetworkID: publicNet, CIDR: "192.0.2.0/25", Tags: []string{"x"}},
@@ -117,8 +117,8 @@ func TestWhichFloatingNetworkAndSubnetsWin(t *testing.T) {
 	}
 }
 
-// TestWhatClassesChoose beyond networks: the annotation wins, then the class.
-func TestWhatClassesChoose(t *testing.T) {
+// TestPrecedence_Classes beyond networks: the annotation wins, then the class.
+func TestPrecedence_Classes(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	in := input(web(), n)
 	in.Config.LBProvider, in.Config.FlavorID, in.Config.AvailabilityZone, in.Config.Tags = "amphora", byConfig, "az-config", "config"
@@ -148,7 +148,7 @@ func TestWhatClassesChoose(t *testing.T) {
 	}
 }
 
-func TestSourceRangesComeFromTheFieldFirst(t *testing.T) {
+func TestPrecedence_SourceRanges(t *testing.T) {
 	const key = "service.beta.kubernetes.io/load-balancer-source-ranges"
 	in := input(web())
 	in.Config.SubnetID = nodesV4
@@ -176,9 +176,9 @@ func TestSourceRangesComeFromTheFieldFirst(t *testing.T) {
 	}
 }
 
-// TestWhichAddressIsWanted: the annotation wins over the field, and the family
+// TestPrecedence_Address: the annotation wins over the field, and the family
 // and the Service's being internal say what an address is for.
-func TestWhichAddressIsWanted(t *testing.T) {
+func TestPrecedence_Address(t *testing.T) {
 	type wanted struct{ Floating, VIP, Second string }
 	v4, v6 := v1.IPv4Protocol, v1.IPv6Protocol
 	for _, c := range []struct {

@@ -71,9 +71,9 @@ func worlds(t *rapid.T) (spec.Input, spec.Facts) {
 	return in, f
 }
 
-// TestAnyAnnotationsAreUnderstoodOrNamed: whatever a Service says, it is resolved
+// TestProperty_AnyAnnotations: whatever a Service says, it is resolved
 // or there is a problem that names where; nothing panics, nothing is modified.
-func TestAnyAnnotationsAreUnderstoodOrNamed(t *testing.T) {
+func TestProperty_AnyAnnotations(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in, f := worlds(t)
 		before := in.Service.DeepCopy()
@@ -103,8 +103,8 @@ func TestAnyAnnotationsAreUnderstoodOrNamed(t *testing.T) {
 	})
 }
 
-// TestOrderDoesNotMatter: neither that of nodes nor that of lists.
-func TestOrderDoesNotMatter(t *testing.T) {
+// TestProperty_OrderIndependent: neither that of nodes nor that of lists.
+func TestProperty_OrderIndependent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in, f := worlds(t)
 		show := func() string {
@@ -130,9 +130,9 @@ func TestOrderDoesNotMatter(t *testing.T) {
 	})
 }
 
-// TestWhatWasMadeIsWantedAgain: once a load balancer is there as it was wanted,
+// TestProperty_Idempotent: once a load balancer is there as it was wanted,
 // the same Service wants nothing else of it, whatever the cloud learned since.
-func TestWhatWasMadeIsWantedAgain(t *testing.T) {
+func TestProperty_Idempotent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in, f := worlds(t)
 		w, err := spec.Read(in)
@@ -162,9 +162,9 @@ func prefersIPv6(in spec.Input) bool {
 	return len(in.Service.Spec.IPFamilies) > 0 && in.Service.Spec.IPFamilies[0] == v1.IPv6Protocol
 }
 
-// TestRangesAreNeverLost: where a Service restricts its clients, a listener or a
+// TestProperty_RangesKept: where a Service restricts its clients, a listener or a
 // security group does, or the Service waits.
-func TestRangesAreNeverLost(t *testing.T) {
+func TestProperty_RangesKept(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in, f := worlds(t)
 		in.Service.Spec.LoadBalancerSourceRanges = []string{"192.0.2.0/24"}

@@ -45,7 +45,7 @@ func TestMethodOfAnotherProvider(t *testing.T) {
 
 // The ovn driver watches TCP and UDP only; with a monitor that it refuses, the whole load balancer would not be
 // created.
-func TestNoMonitorForSCTPOnOVN(t *testing.T) {
+func TestOVN_NoSCTPMonitor(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	in := input(web(), n)
 	in.Config.LBProvider, in.Config.CreateMonitor = "ovn", true

@@ -9,7 +9,7 @@ import (
 )
 
 // A range of all addresses of one family opens nothing of the other.
-func TestRangesOfOneFamilyDoNotOpenTheOther(t *testing.T) {
+func TestRanges_OtherFamilyClosed(t *testing.T) {
 	n := worker("n1", "10.0.0.11", "fd00::11")
 	for name, tt := range map[string]struct {
 		families []v1.IPFamily

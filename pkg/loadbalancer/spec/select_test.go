@@ -42,7 +42,7 @@ func TestSubnetTagsMatch(t *testing.T) {
 
 // An error hides the members where it leaves open which nodes serve, or at which of their
 // addresses.
-func TestErrorsThatHideTheMembers(t *testing.T) {
+func TestMembers_SelectionErrors(t *testing.T) {
 	one, two := worker("n1", "10.0.0.11"), worker("n1", "10.0.0.11", "10.1.0.11")
 	one.Status.Addresses = append(one.Status.Addresses, v1.NodeAddress{Type: v1.NodeExternalIP, Address: "203.0.113.11"}) // its floating IP
 	for _, tt := range []struct {

@@ -10,7 +10,7 @@ import (
 // Only its own Service puts groups on a load balancer: one that shares it and asks
 // for groups would be open to everybody, and one that asks for none would write
 // ranges that Octavia refuses.
-func TestGroupsOfTheAddressAreItsOwners(t *testing.T) {
+func TestSharing_VIPGroupsOfOwner(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	f := cloud(n)
 	f.Shared = true

@@ -57,8 +57,8 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// TestWhatGoesIsNeverInTheWay: a deleted Service is not validated, and keeps what may be lost forever.
-func TestWhatGoesIsNeverInTheWay(t *testing.T) {
+// TestDeletion_NeverRefused: a deleted Service is not validated, and keeps what may be lost forever.
+func TestDeletion_NeverRefused(t *testing.T) {
 	for value, want := range map[string]bool{"true": true, "false": false, " false": false, "yes": true} {
 		in := input(annotated(map[string]string{"keep-floatingip": value, "connection-limit": "x", "port-id": id("7")}))
 		got := spec.DesiredForDeletion(in)

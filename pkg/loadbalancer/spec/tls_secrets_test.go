@@ -10,7 +10,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-func TestWhereCertificatesComeFrom(t *testing.T) {
+func TestCertificates_Sources(t *testing.T) {
 	const refs, secrets, sni = "default-tls-container-ref", "tls-secrets", "sni-container-refs"
 	for name, tt := range map[string]struct {
 		annotations map[string]string
@@ -46,8 +46,8 @@ func TestWhereCertificatesComeFrom(t *testing.T) {
 	}
 }
 
-// TestCertificatesOfAPort is the table of certify.
-func TestCertificatesOfAPort(t *testing.T) {
+// TestCertificates_PerPort is the table of certify.
+func TestCertificates_PerPort(t *testing.T) {
 	foreign, stored := "by-hand", tree.Certificate{Ref: "old"}
 	ends := func(def string, sni ...string) *tree.Listener {
 		return &tree.Listener{Protocol: tree.TerminatedHTTPS, Port: 443, Settings: tree.ListenerSettings{DefaultTLSContainerRef: &def, SNIContainerRefs: sni}}
@@ -105,7 +105,7 @@ func TestCertificatesOfAPort(t *testing.T) {
 	}
 }
 
-func TestWhoMayHaveCertificates(t *testing.T) {
+func TestCertificates_Permissions(t *testing.T) {
 	for name, tt := range map[string]struct {
 		annotations map[string]string
 		settings    string

@@ -7,7 +7,7 @@ import (
 )
 
 // A floating IP stands for an IPv4 address, which need not be the first one.
-func TestPublicIsTheIPv4Address(t *testing.T) {
+func TestPublic_IPv4(t *testing.T) {
 	four, six := tree.VIP{Address: "10.0.0.9"}, tree.VIP{Address: "fd00::9", PortID: "first"}
 	own := tree.VIP{Address: "10.0.0.9", PortID: "second"}
 	for name, tt := range map[string]struct {
@@ -25,7 +25,7 @@ func TestPublicIsTheIPv4Address(t *testing.T) {
 }
 
 // Before 2.25 the provider ovn ignores the listeners of a load balancer that is created with them.
-func TestTreesNeedANewOVN(t *testing.T) {
+func TestTreeCreate_NeedsNewOVN(t *testing.T) {
 	for _, tt := range []struct {
 		provider string
 		minor    int

@@ -8,7 +8,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-func TestReferencesOfAListener(t *testing.T) {
+func TestCertificate_References(t *testing.T) {
 	pending := tree.Certificate{Secret: "web", Digest: "1"}.PendingRef()
 	if !tree.IsPendingRef(pending) || tree.IsPendingRef("https://barbican/v1/secrets/1") {
 		t.Errorf("%q is not told from a reference of Barbican", pending)
@@ -23,7 +23,7 @@ func TestReferencesOfAListener(t *testing.T) {
 	}
 }
 
-func TestALongNameOfASecretIsCut(t *testing.T) {
+func TestCertificate_LongSecretName(t *testing.T) {
 	if got := tree.SecretLabel(strings.Repeat("x", 253)); len(got) != 175 || tree.SecretLabel("web") != "web" {
 		t.Errorf("got %d characters", len(got))
 	}

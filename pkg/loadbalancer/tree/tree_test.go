@@ -7,7 +7,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-func TestKeysOrderByPortAndTellTransportsApart(t *testing.T) {
+func TestKey_Order(t *testing.T) {
 	keys := []tree.Key{{tree.UDP, 53}, {tree.TCP, 443}, {tree.TCP, 53}, {tree.SCTP, 53}}
 	slices.SortFunc(keys, tree.Key.Compare)
 	want := []string{"SCTP/53", "TCP/53", "UDP/53", "TCP/443"}
@@ -18,7 +18,7 @@ func TestKeysOrderByPortAndTellTransportsApart(t *testing.T) {
 	}
 }
 
-func TestEveryListenerHasTheKeyOfItsTransport(t *testing.T) {
+func TestKey_Transport(t *testing.T) {
 	b := tree.Balancer{Listeners: []tree.Listener{
 		{ID: "a", Protocol: tree.UDP, Port: 53}, {ID: "c", Protocol: tree.SCTP, Port: 443}, {ID: "b", Protocol: tree.TerminatedHTTPS, Port: 443},
 	}}
@@ -35,14 +35,14 @@ func TestEveryListenerHasTheKeyOfItsTransport(t *testing.T) {
 	}
 }
 
-func TestTargetsOrderByAddressThenPort(t *testing.T) {
+func TestTarget_Order(t *testing.T) {
 	a, b, c := tree.Target{Address: "10.0.0.1", Port: 80}, tree.Target{Address: "10.0.0.1", Port: 81}, tree.Target{Address: "10.0.0.2", Port: 1}
 	if a.Compare(b) >= 0 || b.Compare(c) >= 0 || a.Compare(a) != 0 {
 		t.Errorf("%s, %s, %s are not in order", a, b, c)
 	}
 }
 
-func TestPendingIsWhatRefusesChanges(t *testing.T) {
+func TestPending_Statuses(t *testing.T) {
 	for status, want := range map[tree.Provisioning]bool{
 		tree.Active: false, tree.Failed: false, tree.Deleted: false,
 		tree.PendingCreate: true, tree.PendingUpdate: true, tree.PendingDelete: true,

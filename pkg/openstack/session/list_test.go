@@ -29,7 +29,7 @@ func portsPage(next string, ids ...string) *http.Response {
 // Of the link to the next page only the query counts: the service need not know
 // under which URL it is reached, and the token goes to no other host. What the
 // link forgets of the first query is asked again.
-func TestNextPageIsAskedForAtOurEndpoint(t *testing.T) {
+func TestList_NextPageAtOwnEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloudy := &script{Service: func(n int, _ *http.Request) (*http.Response, error) {
 			if n == 1 {
@@ -119,7 +119,7 @@ func TestPagesOfGroups(t *testing.T) {
 
 // A catalog without the service fails every call in the same clear way, and a
 // write is certain not to have happened.
-func TestServiceMissingFromTheCatalog(t *testing.T) {
+func TestCatalog_ServiceMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloudy := &script{Keystone: func(int, *http.Request) (*http.Response, error) {
 			return answer(201, `{"token": {"catalog": []}}`, "X-Subject-Token: "+testToken), nil
@@ -139,7 +139,7 @@ func TestServiceMissingFromTheCatalog(t *testing.T) {
 }
 
 // A service that comes later is found, at the price of one token in five minutes.
-func TestServiceThatComesIntoTheCatalog(t *testing.T) {
+func TestCatalog_ServiceAppears(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		there := false
 		cloudy := &script{
@@ -168,7 +168,7 @@ func TestServiceThatComesIntoTheCatalog(t *testing.T) {
 }
 
 // A version document that says nothing of use means the oldest version.
-func TestNegotiationWithoutAnAnswer(t *testing.T) {
+func TestNegotiation_NoAnswer(t *testing.T) {
 	for body, want := range map[string]error{
 		`{"version": {"version": ""}}`:       nil,
 		`{"version": {"version": "2.53"}}`:   nil,

@@ -56,7 +56,7 @@ func check(t *testing.T, g config.Global) error {
 	return client.Check(t.Context())
 }
 
-func TestTLSIsVerified(t *testing.T) {
+func TestTLS_Verified(t *testing.T) {
 	server, g := served(t, nil)
 	err := check(t, g)
 	var untrusted *tls.CertificateVerificationError
@@ -73,7 +73,7 @@ func TestTLSIsVerified(t *testing.T) {
 	}
 }
 
-func TestOldTLSIsRefused(t *testing.T) {
+func TestTLS_OldVersionRefused(t *testing.T) {
 	_, g := served(t, &tls.Config{MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11})
 	g.TLSInsecure = true
 	if err := check(t, g); !errors.Is(err, cloud.ErrUnavailable) {
@@ -209,7 +209,7 @@ func TestBrokenConnection(t *testing.T) {
 }
 
 // Cancelling reaches the connection itself.
-func TestCancelOverTheWire(t *testing.T) {
+func TestConnection_Cancel(t *testing.T) {
 	arrived, gone := make(chan struct{}), make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		close(arrived)
@@ -250,7 +250,7 @@ func (endless) Read(p []byte) (int, error) { return len(p), nil }
 func (endless) Close() error               { return nil }
 
 // A certificate that is not trusted stops a write before it is sent, and once.
-func TestUntrustedCertificateIsNeverSentTo(t *testing.T) {
+func TestTLS_UntrustedGetsNothing(t *testing.T) {
 	var calls atomic.Int64
 	server := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { calls.Add(1) }))
 	t.Cleanup(server.Close)
@@ -261,9 +261,9 @@ func TestUntrustedCertificateIsNeverSentTo(t *testing.T) {
 	}
 }
 
-// TestADeadConnectionIsNoticed: a firewall silently drops a connection. HTTP/2 would send everything into it until TCP
+// TestConnection_DeadDetected: a firewall silently drops a connection. HTTP/2 would send everything into it until TCP
 // gives up, after a quarter of an hour.
-func TestADeadConnectionIsNoticed(t *testing.T) {
+func TestConnection_DeadDetected(t *testing.T) {
 	server := httptest.NewUnstartedServer(simulator.New(simulator.Options{}))
 	server.EnableHTTP2 = true
 	server.StartTLS()

@@ -277,7 +277,7 @@ func TestRedact(t *testing.T) {
 	}
 }
 
-func TestRedactLeavesNoSecret(t *testing.T) {
+func TestRedact_NoSecret(t *testing.T) {
 	text := rapid.StringMatching(`[a-c"/ %]{0,12}`)
 	rapid.Check(t, func(t *rapid.T) {
 		var s secrets

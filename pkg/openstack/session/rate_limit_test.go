@@ -12,8 +12,8 @@ import (
 	"underlay/pkg/config"
 )
 
-// TestTheRateLimitIsThatOfTheConfiguration, also after the file has changed.
-func TestTheRateLimitIsThatOfTheConfiguration(t *testing.T) {
+// TestRateLimit_Configured, also after the file has changed.
+func TestRateLimit_Configured(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "cloud.conf")
 		write := func(text string) {

@@ -87,7 +87,7 @@ func fails(err error) func(*http.Request) (*http.Response, error) {
 	return func(*http.Request) (*http.Response, error) { return nil, err }
 }
 
-func TestEveryFaultOfEveryKindOfCall(t *testing.T) {
+func TestRetry_EveryFault(t *testing.T) {
 	for _, f := range faults {
 		for i, kind := range kindsOfCall {
 			t.Run(f.name+"/"+kind.name, func(t *testing.T) {
@@ -112,7 +112,7 @@ func TestEveryFaultOfEveryKindOfCall(t *testing.T) {
 
 // What goes wrong once and may be sent twice is not seen by the caller at all;
 // the body is the same each time.
-func TestOneFaultIsOvercome(t *testing.T) {
+func TestRetry_OneFault(t *testing.T) {
 	for _, f := range faults {
 		for i, kind := range kindsOfCall {
 			if f.want[i].attempts < 2 {
@@ -143,7 +143,7 @@ func TestOneFaultIsOvercome(t *testing.T) {
 
 // An attempt that may have happened makes the whole call unsure, even when the
 // last one certainly did not happen.
-func TestAmbiguousStaysAmbiguous(t *testing.T) {
+func TestRetry_Ambiguous(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloudy := &script{Service: func(n int, r *http.Request) (*http.Response, error) {
 			if n == 1 {
@@ -159,7 +159,7 @@ func TestAmbiguousStaysAmbiguous(t *testing.T) {
 }
 
 // So it is when the last one did not even go out.
-func TestAmbiguousStaysAmbiguousWhenTheRestIsNotSent(t *testing.T) {
+func TestRetry_AmbiguousThenUnsent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloudy := &script{Service: func(_ int, r *http.Request) (*http.Response, error) {
 			if r.Method == http.MethodPut {
@@ -223,7 +223,7 @@ func TestPauses(t *testing.T) {
 	}
 }
 
-func TestFullJitterStaysBelowItsCeiling(t *testing.T) {
+func TestRetry_JitterCeiling(t *testing.T) {
 	seen := map[time.Duration]bool{}
 	for range 1000 {
 		pause := fullJitter(time.Second)
@@ -238,7 +238,7 @@ func TestFullJitterStaysBelowItsCeiling(t *testing.T) {
 }
 
 // The caller's context ends everything at once, at whatever point it is.
-func TestContextIsRespected(t *testing.T) {
+func TestRetry_Cancelled(t *testing.T) {
 	points := []struct {
 		name string
 		set  func(*script)
@@ -278,7 +278,7 @@ func TestContextIsRespected(t *testing.T) {
 }
 
 // A deadline that a pause would miss is not slept up to.
-func TestNoPauseBeyondTheDeadline(t *testing.T) {
+func TestRetry_Deadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloudy := &script{Service: func(int, *http.Request) (*http.Response, error) {
 			return neutronError(429, "", "Retry-After: 30"), nil
@@ -308,7 +308,7 @@ func TestNoPauseBeyondTheDeadline(t *testing.T) {
 }
 
 // A 429 silences the service for everyone, and only that service.
-func TestPauseIsShared(t *testing.T) {
+func TestRetry_SharedPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloudy := &script{Service: func(n int, r *http.Request) (*http.Response, error) {
 			switch {

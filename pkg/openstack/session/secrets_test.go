@@ -70,7 +70,7 @@ var gossip = map[string]func(r *http.Request) (*http.Response, error){
 
 // However the cloud, a proxy or the transport fails, no password, token or secret
 // is in any error or log line.
-func TestNoSecretIsEverShown(t *testing.T) {
+func TestSecrets_NeverPrinted(t *testing.T) {
 	identities := map[string]func(*config.Global){
 		"password": func(*config.Global) {},
 		"application credential": func(g *config.Global) {

@@ -27,7 +27,7 @@ func lively(good func(token string) bool) *script {
 
 func everyToken(string) bool { return true }
 
-func TestNewTouchesNothing(t *testing.T) {
+func TestNew_NoCalls(t *testing.T) {
 	cloudy := lively(everyToken)
 	newTestClient(t, cloudy)
 	if logins, calls := cloudy.Counts(); logins+calls != 0 {
@@ -66,7 +66,7 @@ func callAll(t *testing.T, client client, n int) {
 }
 
 // A token that the cloud forgot is replaced once, however many calls find out.
-func TestRejectedTokenIsRenewedOnce(t *testing.T) {
+func TestToken_RejectedRenewedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		current := testToken + "1"
 		cloudy := lively(func(token string) bool {
@@ -103,7 +103,7 @@ func TestRejectedForever(t *testing.T) {
 
 // One service that rejects every token does not have Keystone asked for a new one
 // at each call, which would end in Keystone's own limit, and so in no token for anybody.
-func TestOneServiceThatRejectsEveryToken(t *testing.T) {
+func TestToken_RejectedByOneService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloudy := &script{Service: func(_ int, r *http.Request) (*http.Response, error) {
 			if strings.HasPrefix(r.URL.Path, "/compute") {
@@ -127,7 +127,7 @@ func TestOneServiceThatRejectsEveryToken(t *testing.T) {
 	})
 }
 
-func TestRenewedAheadByACall(t *testing.T) {
+func TestToken_RenewedEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloudy := lively(everyToken)
 		client := newTestClient(t, cloudy)
@@ -157,7 +157,7 @@ func keystoneUnless(down *bool) func(int, *http.Request) (*http.Response, error)
 
 // While Keystone is down an old token is used to its end, and Keystone is asked
 // once in a while only.
-func TestOldTokenWhileKeystoneIsDown(t *testing.T) {
+func TestToken_KeystoneDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		down := false
 		cloudy := lively(everyToken)
@@ -182,8 +182,8 @@ func TestOldTokenWhileKeystoneIsDown(t *testing.T) {
 	})
 }
 
-// TestOne401WhileKeystoneIsDown: there is no better token, and the next call may be answered.
-func TestOne401WhileKeystoneIsDown(t *testing.T) {
+// TestToken_One401KeystoneDown: there is no better token, and the next call may be answered.
+func TestToken_One401KeystoneDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		down, refuse := false, false
 		cloudy := lively(func(string) bool {
@@ -266,7 +266,7 @@ func TestRefusedCredentials(t *testing.T) {
 
 // Whatever is wrong with Keystone, it never looks as if the caller's object were
 // gone, busy, over its limit or wrong.
-func TestKeystoneErrorsAreTheirOwn(t *testing.T) {
+func TestToken_KeystoneErrors(t *testing.T) {
 	tests := []struct {
 		name  string
 		fault func(*http.Request) (*http.Response, error)
@@ -319,7 +319,7 @@ func TestKeystoneErrorsAreTheirOwn(t *testing.T) {
 }
 
 // A caller that leaves while a token is on its way takes nothing from the others.
-func TestLeavingTheLogin(t *testing.T) {
+func TestToken_LoginCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloudy := lively(everyToken)
 		cloudy.Keystone = func(n int, _ *http.Request) (*http.Response, error) {
@@ -373,7 +373,7 @@ func TestBearerToken(t *testing.T) {
 }
 
 // The token is sent only to the hosts in the catalog.
-func TestTokenStaysInTheCatalog(t *testing.T) {
+func TestToken_OnlyToCatalog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloudy := &script{Service: func(n int, r *http.Request) (*http.Response, error) {
 			if n == 1 {
@@ -402,7 +402,7 @@ func TestTokenStaysInTheCatalog(t *testing.T) {
 }
 
 // A redirected write is not followed: net/http would turn it into a read.
-func TestRedirectedWriteIsAnError(t *testing.T) {
+func TestRedirect_WriteFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloudy := &script{Service: func(int, *http.Request) (*http.Response, error) {
 			return answer(301, "", "Location: http://cloud/network/v2.0/routers/r1/"), nil
@@ -419,7 +419,7 @@ func TestRedirectedWriteIsAnError(t *testing.T) {
 
 // New credentials may belong to another cloud, so caches are notified. A new token for the same credentials causes no
 // notification.
-func TestChangeIsTold(t *testing.T) {
+func TestToken_ChangeNotified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := newTestClient(t, lively(everyToken))
 		callAll(t, client, 1)

@@ -111,7 +111,7 @@ func running(t *testing.T, client client) (stop func()) {
 	return func() { cancel(); <-done }
 }
 
-func TestChangedCredentialsAreUsed(t *testing.T) {
+func TestCredentials_Changed(t *testing.T) {
 	v := newVault(t)
 	synctest.Test(t, func(t *testing.T) {
 		client := v.client(t)
@@ -148,7 +148,7 @@ func TestStandbyLeadsWithRotatedCredentials(t *testing.T) {
 
 // New credentials that Keystone refuses do not end those that work, and are tried
 // again ever more seldom; when Keystone knows them, they are used.
-func TestRefusedChangeKeepsTheOld(t *testing.T) {
+func TestCredentials_RefusedKeepsOld(t *testing.T) {
 	v := newVault(t)
 	synctest.Test(t, func(t *testing.T) {
 		client := v.client(t)
@@ -173,7 +173,7 @@ func TestRefusedChangeKeepsTheOld(t *testing.T) {
 	})
 }
 
-func TestBrokenFileKeepsTheOld(t *testing.T) {
+func TestCredentials_BrokenFileKeepsOld(t *testing.T) {
 	v := newVault(t)
 	synctest.Test(t, func(t *testing.T) {
 		client := v.client(t)
@@ -197,7 +197,7 @@ func TestBrokenFileKeepsTheOld(t *testing.T) {
 
 // A password that Keystone changed is read from the file the moment that it is
 // needed, without waiting for anybody to notice the file.
-func TestRotationIsFoundByTheRefusal(t *testing.T) {
+func TestCredentials_RotationFoundOn401(t *testing.T) {
 	v := newVault(t)
 	synctest.Test(t, func(t *testing.T) {
 		client := v.client(t) // Run is not running
@@ -219,7 +219,7 @@ func TestRotationIsFoundByTheRefusal(t *testing.T) {
 }
 
 // Credentials that never worked are replaced by newer ones whatever those do.
-func TestNewerGuessAtTheStart(t *testing.T) {
+func TestCredentials_NewerAtStart(t *testing.T) {
 	v := newVault(t)
 	v.password.Store("third-password")
 	synctest.Test(t, func(t *testing.T) {
@@ -236,7 +236,7 @@ func TestNewerGuessAtTheStart(t *testing.T) {
 	})
 }
 
-func TestRunRenewsBeforeAnyCallMust(t *testing.T) {
+func TestRun_RenewsEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloudy := lively(everyToken)
 		cloudy.Keystone = func(n int, _ *http.Request) (*http.Response, error) {
@@ -289,7 +289,7 @@ func TestProbe(t *testing.T) {
 	})
 }
 
-func TestRunWithACloudThatIsDown(t *testing.T) {
+func TestRun_CloudDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		up := atomic.Bool{}
 		cloudy := lively(everyToken)

@@ -164,7 +164,7 @@ func TestClasses(t *testing.T) {
 }
 
 // An answer that is not about the object must never cost a volume.
-func TestOnlyTheServiceSaysThatSomethingIsGone(t *testing.T) {
+func TestNotFound_OnlyFromService(t *testing.T) {
 	for _, said := range []struct {
 		who    string
 		status int
@@ -194,7 +194,7 @@ func TestOnlyTheServiceSaysThatSomethingIsGone(t *testing.T) {
 
 // The service's own 404 about something else than what was asked for says nothing
 // of that.
-func TestAnotherThingThatIsGone(t *testing.T) {
+func TestNotFound_OtherResource(t *testing.T) {
 	const other = "99999999-9999-4999-8999-999999999999"
 	for name, call := range calls() {
 		synctest.Test(t, func(t *testing.T) {
@@ -211,7 +211,7 @@ func TestAnotherThingThatIsGone(t *testing.T) {
 
 // A Keystone that knows the credentials no more, or is somewhere else, says
 // nothing of any volume.
-func TestKeystoneKnowsNoVolumes(t *testing.T) {
+func TestNotFound_FromKeystone(t *testing.T) {
 	for _, body := range []string{
 		`{"error": {"code": 404, "title": "Not Found", "message": "Could not find Application Credential: ` + volumeID + `."}}`,
 		`<html>no backend</html>`,
@@ -250,7 +250,7 @@ func TestLostAnswers(t *testing.T) {
 
 // What cannot be an id is not there, and is not asked for: ids come from
 // PersistentVolumes that people write.
-func TestNoIDs(t *testing.T) {
+func TestClient_EmptyIDs(t *testing.T) {
 	from := &scripted.Cloud{}
 	client := newClient(t, from, storage.Options{})
 	ctx := t.Context()
@@ -342,7 +342,7 @@ func TestNoMessages(t *testing.T) {
 }
 
 // What administrators see of a volume, and what Cinder notes in its metadata.
-func TestFieldsOfAVolume(t *testing.T) {
+func TestVolume_Fields(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		from := &scripted.Cloud{Service: func(int, *http.Request) (*http.Response, error) {
 			return scripted.Answer(200, `{"volume": {"id": "v", "name": null, "created_at": "2026-01-02T03:04:05.000000", "group_id": null,

@@ -60,7 +60,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func TestLifeOfAVolume(t *testing.T) {
+func TestVolume_Lifecycle(t *testing.T) {
 	onCloud(t, simulator.Options{}, func(t *testing.T, w *testCloud) {
 		ctx := t.Context()
 		w.AddVolumeType(simulator.VolumeTypeSpec{Name: "fast"})
@@ -102,7 +102,7 @@ func TestLifeOfAVolume(t *testing.T) {
 	})
 }
 
-func TestVolumesByNameAndByPage(t *testing.T) {
+func TestVolume_ListByNameAndPage(t *testing.T) {
 	onCloud(t, simulator.Options{}, func(t *testing.T, w *testCloud) {
 		ctx := t.Context()
 		var ids []string

@@ -12,7 +12,7 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-func TestLifeOfASnapshot(t *testing.T) {
+func TestSnapshot_Lifecycle(t *testing.T) {
 	onCloud(t, simulator.Options{}, func(t *testing.T, w *testCloud) {
 		ctx := t.Context()
 		volume := w.AddVolume(simulator.VolumeSpec{Name: "v", SizeGiB: 2})
@@ -60,7 +60,7 @@ func TestLifeOfASnapshot(t *testing.T) {
 	})
 }
 
-func TestLifeOfABackup(t *testing.T) {
+func TestBackup_Lifecycle(t *testing.T) {
 	onCloud(t, simulator.Options{}, func(t *testing.T, w *testCloud) {
 		ctx := t.Context()
 		volume := w.AddVolume(simulator.VolumeSpec{Name: "v", SizeGiB: 2})
@@ -107,7 +107,7 @@ func TestLifeOfABackup(t *testing.T) {
 	})
 }
 
-func TestLifeOfAGroup(t *testing.T) {
+func TestGroup_Lifecycle(t *testing.T) {
 	onCloud(t, simulator.Options{}, func(t *testing.T, w *testCloud) {
 		ctx := t.Context()
 		w.AddGroupType("together")

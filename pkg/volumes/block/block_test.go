@@ -21,7 +21,7 @@ func TestAttachedTo(t *testing.T) {
 }
 
 // Every status that is declared is listed, so that tables over all of them miss none.
-func TestStatusesAreAll(t *testing.T) {
+func TestStatuses_Complete(t *testing.T) {
 	var told []string
 	for _, s := range block.Statuses() {
 		told = append(told, string(s))

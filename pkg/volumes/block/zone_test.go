@@ -8,8 +8,8 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// TestZonesSurviveTheirLabels: each name becomes a legal label, from which it is found again.
-func TestZonesSurviveTheirLabels(t *testing.T) {
+// TestZone_LabelRoundTrip: each name becomes a legal label, from which it is found again.
+func TestZone_LabelRoundTrip(t *testing.T) {
 	names := []string{"nova", "az-1", "Failure domain 2", "zürich", "dc1:rack2", "東京", "大阪"}
 	for _, name := range names {
 		segment := block.ZoneLabel(name)

@@ -11,10 +11,10 @@ import (
 
 const attachPOST = "POST /servers/*/os-volume_attachments"
 
-// TestAnAttachmentThatNovaBeginsLateIsDetached: Nova's POST waits until the compute host has time for the server, which
+// TestDetach_LateAttachment: Nova's POST waits until the compute host has time for the server, which
 // may be longer than anybody waits for the answer. Until then neither Cinder nor Nova shows it. The Pod is gone by
 // then, and nothing would detach the volume.
-func TestAnAttachmentThatNovaBeginsLateIsDetached(t *testing.T) {
+func TestDetach_LateAttachment(t *testing.T) {
 	for name, node := range map[string]func(w *testCloud) string{
 		"from the node": func(w *testCloud) string { return w.nodes[0] }, "from all": func(*testCloud) string { return "" },
 	} {
@@ -35,9 +35,9 @@ func TestAnAttachmentThatNovaBeginsLateIsDetached(t *testing.T) {
 	}
 }
 
-// TestAnAttachmentThatNeverBeginsIsNotWaitedForLong: the answer was lost, and so was the
+// TestDetach_AttachmentNeverStarts: the answer was lost, and so was the
 // request, or the server.
-func TestAnAttachmentThatNeverBeginsIsNotWaitedForLong(t *testing.T) {
+func TestDetach_AttachmentNeverStarts(t *testing.T) {
 	for name, test := range map[string]struct {
 		then func(w *testCloud)
 		most time.Duration

@@ -11,11 +11,11 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// TestAnAttachmentThatNovaForgetsIsNotWaitedFor: a server is being deleted. Cinder has
+// TestDetach_ForgottenByNova: a server is being deleted. Cinder has
 // its volume free, Nova lists it still and attaches nothing, and external-attacher,
 // which sees it free, asks for it again. Who waits for Nova to attach it keeps the
 // attacher from detaching, and the volume from other servers.
-func TestAnAttachmentThatNovaForgetsIsNotWaitedFor(t *testing.T) {
+func TestDetach_ForgottenByNova(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()

@@ -17,7 +17,7 @@ import (
 // posts counts the requests to attach.
 func (w *testCloud) posts() int { return w.cloud.Count("POST /servers/*/os-volume_attachments") }
 
-func TestTheNodeIsToldWhatTheVolumeIs(t *testing.T) {
+func TestAttach_PublishContext(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -36,7 +36,7 @@ func TestTheNodeIsToldWhatTheVolumeIs(t *testing.T) {
 	})
 }
 
-func TestAVolumeThatIsBeingAttachedIsNotAskedForAgain(t *testing.T) {
+func TestAttach_InProgress(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -57,7 +57,7 @@ func TestAVolumeThatIsBeingAttachedIsNotAskedForAgain(t *testing.T) {
 	})
 }
 
-func TestAnAttachmentThatFailsIsAskedForAgain(t *testing.T) {
+func TestAttach_Retried(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -87,7 +87,7 @@ func failAttaching(w *testCloud, p *process, status string) string {
 	return v
 }
 
-func TestAnAttachmentThatFailedIsClearedAway(t *testing.T) {
+func TestAttach_FailedCleanedUp(t *testing.T) {
 	for _, left := range []string{"error_attaching", "reserved", "attaching"} {
 		t.Run(left, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -110,9 +110,9 @@ func TestAnAttachmentThatFailedIsClearedAway(t *testing.T) {
 	}
 }
 
-// TestAnAttachmentThatWorksIsNotClearedAway: of several, the one that failed is
+// TestAttach_WorkingKept: of several, the one that failed is
 // another server's.
-func TestAnAttachmentThatWorksIsNotClearedAway(t *testing.T) {
+func TestAttach_WorkingKept(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 2)
 		p := w.start()
@@ -134,7 +134,7 @@ func TestAnAttachmentThatWorksIsNotClearedAway(t *testing.T) {
 	})
 }
 
-func TestAVolumeOnAnotherNodeIsRefusedByName(t *testing.T) {
+func TestAttach_OtherNode(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 2)
 		p := w.start()
@@ -147,7 +147,7 @@ func TestAVolumeOnAnotherNodeIsRefusedByName(t *testing.T) {
 	})
 }
 
-func TestASharedTypeStillKeepsReadWriteOnceOnOneNode(t *testing.T) {
+func TestAttach_MultiattachTypeReadWriteOnce(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 2)
 		p := w.start()
@@ -202,7 +202,7 @@ func TestTwoNodesAtOnce(t *testing.T) {
 	})
 }
 
-func TestNoNodeMeansAllNodes(t *testing.T) {
+func TestDetach_AllNodes(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 2)
 		p := w.start()
@@ -217,7 +217,7 @@ func TestNoNodeMeansAllNodes(t *testing.T) {
 	})
 }
 
-func TestANodeWithoutRoomIsExhausted(t *testing.T) {
+func TestAttach_NodeFull(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -227,7 +227,7 @@ func TestANodeWithoutRoomIsExhausted(t *testing.T) {
 	})
 }
 
-func TestAttachingWhatDoesNotExist(t *testing.T) {
+func TestAttach_NotFound(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -242,7 +242,7 @@ func TestAttachingWhatDoesNotExist(t *testing.T) {
 	})
 }
 
-func TestAServerInErrorIsSaid(t *testing.T) {
+func TestAttach_ServerInError(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 2)
 		p := w.start()
@@ -266,9 +266,9 @@ func TestAServerInErrorIsSaid(t *testing.T) {
 	})
 }
 
-// TestAServerThatHoldsOnIsSaid: in these states Nova detaches nothing, and the next
+// TestDetach_ServerRefuses: in these states Nova detaches nothing, and the next
 // request does when the server is back.
-func TestAServerThatHoldsOnIsSaid(t *testing.T) {
+func TestDetach_ServerRefuses(t *testing.T) {
 	for _, state := range []string{"SUSPENDED", "RESCUE"} {
 		inBubble(t, func(t *testing.T) {
 			w := newCloud(t, 1)
@@ -285,9 +285,9 @@ func TestAServerThatHoldsOnIsSaid(t *testing.T) {
 	}
 }
 
-// TestAShelvedNodeGivesItsVolumes: Cinder has them reserved and does not say for
+// TestDetach_ShelvedServer: Cinder has them reserved and does not say for
 // whom, and without a DELETE they stay so.
-func TestAShelvedNodeGivesItsVolumes(t *testing.T) {
+func TestDetach_ShelvedServer(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 2)
 		p := w.start()
@@ -305,9 +305,9 @@ func TestAShelvedNodeGivesItsVolumes(t *testing.T) {
 	})
 }
 
-// TestAServerThatIsGoneLeavesNoAttachment: the volume is as it was, or its detachment had
+// TestDetach_DeletedServer: the volume is as it was, or its detachment had
 // begun, which nobody ends where the hypervisor died.
-func TestAServerThatIsGoneLeavesNoAttachment(t *testing.T) {
+func TestDetach_DeletedServer(t *testing.T) {
 	for name, next := range map[string]func(w *testCloud, p *process, v string){
 		"unpublished":        func(w *testCloud, p *process, v string) { p.detach(v, w.nodes[0]); w.want(v, "available") },
 		"unpublished of all": func(w *testCloud, p *process, v string) { p.detach(v, ""); w.want(v, "available") },
@@ -339,7 +339,7 @@ func TestAServerThatIsGoneLeavesNoAttachment(t *testing.T) {
 	}
 }
 
-func TestAHypervisorThatIsDownIsSaid(t *testing.T) {
+func TestDetach_HypervisorDown(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 2)
 		p := w.start()
@@ -358,7 +358,7 @@ func TestAHypervisorThatIsDownIsSaid(t *testing.T) {
 	})
 }
 
-func TestADetachmentThatFailsIsAskedForAgain(t *testing.T) {
+func TestDetach_Retried(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -371,7 +371,7 @@ func TestADetachmentThatFailsIsAskedForAgain(t *testing.T) {
 	})
 }
 
-func TestAVolumeIsFreeOnlyWhenNovaHasForgottenItToo(t *testing.T) {
+func TestDetach_WaitsForNova(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -383,7 +383,7 @@ func TestAVolumeIsFreeOnlyWhenNovaHasForgottenItToo(t *testing.T) {
 	})
 }
 
-func TestDetachingWaitsForAnAttachmentThatIsBeginning(t *testing.T) {
+func TestDetach_WaitsForAttach(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -401,7 +401,7 @@ func TestDetachingWaitsForAnAttachmentThatIsBeginning(t *testing.T) {
 	})
 }
 
-func TestAVolumeThatIsRemovedByHandIsDetached(t *testing.T) {
+func TestDetach_VolumeDeleted(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -413,7 +413,7 @@ func TestAVolumeThatIsRemovedByHandIsDetached(t *testing.T) {
 	})
 }
 
-func TestAnAttachedVolumeIsNotDeleted(t *testing.T) {
+func TestDelete_Attached(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -426,7 +426,7 @@ func TestAnAttachedVolumeIsNotDeleted(t *testing.T) {
 	})
 }
 
-func TestAVolumeThatCannotBeDeletedIsSaid(t *testing.T) {
+func TestDelete_Fails(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -444,7 +444,7 @@ func TestAVolumeThatCannotBeDeletedIsSaid(t *testing.T) {
 	})
 }
 
-func TestAVolumeWithSnapshotsIsNotDeletedAndTheyAreNamed(t *testing.T) {
+func TestDelete_HasSnapshots(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -457,8 +457,8 @@ func TestAVolumeWithSnapshotsIsNotDeletedAndTheyAreNamed(t *testing.T) {
 	})
 }
 
-// TestAnAttachmentThatHasBegunIsDetachedEverywhereToo: a volume does not show yet where it is being attached.
-func TestAnAttachmentThatHasBegunIsDetachedEverywhereToo(t *testing.T) {
+// TestDetach_AllNodesWhileAttaching: a volume does not show yet where it is being attached.
+func TestDetach_AllNodesWhileAttaching(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()

@@ -60,7 +60,7 @@ func each(n int, do func(i int)) {
 	all.Wait()
 }
 
-func TestFiftyAttachesShareTheirPolls(t *testing.T) {
+func TestBudget_FiftyAttaches(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const n = 50
 		w := newCloud(t, n)
@@ -85,7 +85,7 @@ func TestFiftyAttachesShareTheirPolls(t *testing.T) {
 	})
 }
 
-func TestAThousandVolumesAreListedAPageAtATime(t *testing.T) {
+func TestBudget_ThousandVolumesPaged(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		for i := range 1000 {
@@ -122,7 +122,7 @@ func TestAThousandVolumesAreListedAPageAtATime(t *testing.T) {
 	})
 }
 
-func TestRequestsAtTheSameTimeAreOneAtATime(t *testing.T) {
+func TestConcurrency_SameVolumeSerialized(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -142,7 +142,7 @@ func TestRequestsAtTheSameTimeAreOneAtATime(t *testing.T) {
 	})
 }
 
-func TestTwoProcessesAtTheSameTimeMakeOneVolume(t *testing.T) {
+func TestConcurrency_TwoProcesses(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		ids := make([]string, 4)

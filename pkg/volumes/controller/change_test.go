@@ -48,7 +48,7 @@ func TestExpansion(t *testing.T) {
 	})
 }
 
-func TestAnExtensionThatFailsIsSaidAndGoesOnAfterTheOperator(t *testing.T) {
+func TestExpand_FailsThenResumes(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -65,7 +65,7 @@ func TestAnExtensionThatFailsIsSaidAndGoesOnAfterTheOperator(t *testing.T) {
 	})
 }
 
-func TestAnOldCinderExtendsNoVolumeInUse(t *testing.T) {
+func TestExpand_InUseOnOldCinder(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1, func(o *simulator.Options) { o.MaxVolumeMicroversion = "3.41" })
 		p := w.start()
@@ -112,7 +112,7 @@ func TestModification(t *testing.T) {
 	})
 }
 
-func TestARetypeThatFailsIsNotTakenForDone(t *testing.T) {
+func TestRetype_Fails(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -124,9 +124,9 @@ func TestARetypeThatFailsIsNotTakenForDone(t *testing.T) {
 	})
 }
 
-// TestSnapshotsAreToldWhenTheyCanBeUsed: external-snapshotter keeps the first id that it gets for a VolumeSnapshot, so
+// TestSnapshot_ReadyToUse: external-snapshotter keeps the first id that it gets for a VolumeSnapshot, so
 // a failed snapshot could not be replaced. A backup is reported as soon as its source can no longer be lost.
-func TestSnapshotsAreToldWhenTheyCanBeUsed(t *testing.T) {
+func TestSnapshot_ReadyToUse(t *testing.T) {
 	for _, minor := range []string{"3.65", "3.71"} {
 		t.Run(minor, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -153,8 +153,8 @@ func TestSnapshotsAreToldWhenTheyCanBeUsed(t *testing.T) {
 	}
 }
 
-// TestAVolumeWithSnapshotsIsNotRetyped: Cinder would never end to.
-func TestAVolumeWithSnapshotsIsNotRetyped(t *testing.T) {
+// TestRetype_HasSnapshots: Cinder would never end to.
+func TestRetype_HasSnapshots(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 0)
 		w.cloud.AddVolumeType(simulator.VolumeTypeSpec{Name: "fast"})
@@ -169,7 +169,7 @@ func TestAVolumeWithSnapshotsIsNotRetyped(t *testing.T) {
 	})
 }
 
-func TestABackupHoldsUpNothing(t *testing.T) {
+func TestBackup_DoesNotBlock(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 2)
 		w.cloud.SetVolumePace(simulator.VolumePace{Create: time.Second, Attach: time.Second, Detach: time.Second, Snapshot: time.Second, Backup: 3 * time.Hour})
@@ -198,7 +198,7 @@ func TestABackupHoldsUpNothing(t *testing.T) {
 	})
 }
 
-func TestASnapshotOfAVolumeThatIsNotThere(t *testing.T) {
+func TestSnapshot_VolumeNotFound(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -210,7 +210,7 @@ func TestASnapshotOfAVolumeThatIsNotThere(t *testing.T) {
 	})
 }
 
-func TestSnapshotsAndBackupsAreListedAPageAtATime(t *testing.T) {
+func TestListSnapshots_Paged(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -280,7 +280,7 @@ func TestHealth(t *testing.T) {
 	})
 }
 
-func TestCapabilitiesAreConfirmed(t *testing.T) {
+func TestCapabilities_Validated(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -339,7 +339,7 @@ func TestGroupSnapshots(t *testing.T) {
 	})
 }
 
-func TestAVolumeOfAGroupIsDeletedWithIt(t *testing.T) {
+func TestDelete_VolumeInGroup(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -355,7 +355,7 @@ func TestAVolumeOfAGroupIsDeletedWithIt(t *testing.T) {
 	})
 }
 
-func TestASidecarThatGivesUpIsAnsweredCanceled(t *testing.T) {
+func TestRequest_Canceled(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()

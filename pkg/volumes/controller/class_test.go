@@ -12,7 +12,7 @@ import (
 )
 
 // A class may name a cluster of its own, as with the reference driver: its volumes are found again by that name.
-func TestAClassNamesACluster(t *testing.T) {
+func TestClass_NamesCluster(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -63,8 +63,8 @@ func TestIncrementalBackups(t *testing.T) {
 	})
 }
 
-// TestAnIncrementalBackupAfterOneThatFailed: Cinder builds upon the latest or not at all.
-func TestAnIncrementalBackupAfterOneThatFailed(t *testing.T) {
+// TestIncrementalBackup_AfterFailure: Cinder builds upon the latest or not at all.
+func TestIncrementalBackup_AfterFailure(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -79,9 +79,9 @@ func TestAnIncrementalBackupAfterOneThatFailed(t *testing.T) {
 	})
 }
 
-// TestAnIncrementalBackupThatWasOvertaken: a later backup is none for an earlier snapshot to
+// TestIncrementalBackup_Overtaken: a later backup is none for an earlier snapshot to
 // build upon.
-func TestAnIncrementalBackupThatWasOvertaken(t *testing.T) {
+func TestIncrementalBackup_Overtaken(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()

@@ -18,7 +18,7 @@ import (
 
 const scheduling = "schedule allocate volume: Could not find any available weighted backend."
 
-func TestAVolumeIsToldWhenItIsAvailable(t *testing.T) {
+func TestCreate_WaitsForAvailable(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		began := time.Now()
@@ -39,7 +39,7 @@ func TestAVolumeIsToldWhenItIsAvailable(t *testing.T) {
 	})
 }
 
-func TestAVolumeThatFailsIsDeletedAndTheReasonIsTold(t *testing.T) {
+func TestCreate_FailedVolumeDeleted(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -52,7 +52,7 @@ func TestAVolumeThatFailsIsDeletedAndTheReasonIsTold(t *testing.T) {
 	})
 }
 
-func TestAFailedVolumeThatCannotBeDeletedYetIsNotFinal(t *testing.T) {
+func TestCreate_UndeletableNotFinal(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -62,7 +62,7 @@ func TestAFailedVolumeThatCannotBeDeletedYetIsNotFinal(t *testing.T) {
 	})
 }
 
-func TestAnErrorVolumeThatIsThereAlreadyIsNotToldAsMade(t *testing.T) {
+func TestCreate_ExistingInError(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		w.cloud.AddVolume(simulator.VolumeSpec{Name: "pvc-1", Status: "error", Metadata: map[string]string{block.MetadataCluster: cluster}})
@@ -73,7 +73,7 @@ func TestAnErrorVolumeThatIsThereAlreadyIsNotToldAsMade(t *testing.T) {
 	})
 }
 
-func TestAVolumeThatIsBeingDeletedIsNotToldAsMade(t *testing.T) {
+func TestCreate_ExistingDeleting(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -92,7 +92,7 @@ func TestAVolumeThatIsBeingDeletedIsNotToldAsMade(t *testing.T) {
 	})
 }
 
-func TestANamesakeOfAnotherClusterIsLeftAlone(t *testing.T) {
+func TestCreate_OtherClusterNamesake(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		other := w.cloud.AddVolume(simulator.VolumeSpec{Name: "pvc-1", Status: "error", Metadata: map[string]string{block.MetadataCluster: "green"}})
@@ -106,7 +106,7 @@ func TestANamesakeOfAnotherClusterIsLeftAlone(t *testing.T) {
 	})
 }
 
-func TestOfTwoVolumesOfANameTheOldestStays(t *testing.T) {
+func TestCreate_DuplicateOldestWins(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -125,7 +125,7 @@ func TestOfTwoVolumesOfANameTheOldestStays(t *testing.T) {
 	})
 }
 
-func TestAnExistingVolumeMustBeWhatIsAskedFor(t *testing.T) {
+func TestCreate_ExistingMustMatch(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1, func(o *simulator.Options) { o.Zones = []string{"a", "b"} })
 		p := w.start()
@@ -167,8 +167,8 @@ func topology(zones ...string) *csi.TopologyRequirement {
 	return r
 }
 
-// TestZonesThatAreNoLabels: Kubernetes has such a zone as the label that the node makes of it, and Cinder by its name.
-func TestZonesThatAreNoLabels(t *testing.T) {
+// TestCreate_ZoneNotALabel: Kubernetes has such a zone as the label that the node makes of it, and Cinder by its name.
+func TestCreate_ZoneNotALabel(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		zones := []string{"nova", "Failure domain 2"}
 		w := newCloud(t, 1, func(o *simulator.Options) { o.Zones, o.VolumeZones = zones, zones })
@@ -278,7 +278,7 @@ func TestSizes(t *testing.T) {
 	})
 }
 
-func TestWhatTheNodeIsTold(t *testing.T) {
+func TestCreate_VolumeContext(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -315,7 +315,7 @@ func TestWhatTheNodeIsTold(t *testing.T) {
 }
 
 // A restore replaces the volume's metadata with those of the backup's volume.
-func TestABackupOfAnotherClusterIsRestoredOnceAndIsOurs(t *testing.T) {
+func TestCreate_OtherClusterBackup(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		other := w.startAs("green", nil)
@@ -342,7 +342,7 @@ func TestABackupOfAnotherClusterIsRestoredOnceAndIsOurs(t *testing.T) {
 	})
 }
 
-func TestSourcesThatCannotBeUsed(t *testing.T) {
+func TestCreate_UnusableSources(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -357,9 +357,9 @@ func TestSourcesThatCannotBeUsed(t *testing.T) {
 	})
 }
 
-// TestReadWriteManyWhereCinderHidesWhatTypesCan: only the volume shows multiattach, and one that cannot be shared is
+// TestCreate_MultiattachHidden: only the volume shows multiattach, and one that cannot be shared is
 // deleted.
-func TestReadWriteManyWhereCinderHidesWhatTypesCan(t *testing.T) {
+func TestCreate_MultiattachHidden(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 2)
 		p := w.start()
@@ -376,7 +376,7 @@ func TestReadWriteManyWhereCinderHidesWhatTypesCan(t *testing.T) {
 	})
 }
 
-func TestReadWriteManyIsForRawBlockOnly(t *testing.T) {
+func TestCreate_ReadWriteManyBlockOnly(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 2)
 		p := w.start()
@@ -400,7 +400,7 @@ func TestReadWriteManyIsForRawBlockOnly(t *testing.T) {
 	})
 }
 
-func TestAQuotaIsSaid(t *testing.T) {
+func TestCreate_Quota(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -436,7 +436,7 @@ func TestAffinity(t *testing.T) {
 	})
 }
 
-func TestAWaitEndsWithTheRequest(t *testing.T) {
+func TestCreate_Cancelled(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -453,7 +453,7 @@ func TestAWaitEndsWithTheRequest(t *testing.T) {
 	})
 }
 
-func TestTheSecretNamesTheCloud(t *testing.T) {
+func TestClouds_ChosenBySecret(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w, other := newCloud(t, 1), newCloud(t, 1)
 		second, before := other.start(), other.left()
@@ -483,8 +483,8 @@ func TestTheSecretNamesTheCloud(t *testing.T) {
 	})
 }
 
-// TestACloudThatIsDownStopsNoOther: a request without secrets is for the default cloud first.
-func TestACloudThatIsDownStopsNoOther(t *testing.T) {
+// TestClouds_OneDown: a request without secrets is for the default cloud first.
+func TestClouds_OneDown(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		down := w.start()
@@ -498,7 +498,7 @@ func TestACloudThatIsDownStopsNoOther(t *testing.T) {
 	})
 }
 
-func TestTokensThatExpireAreRenewed(t *testing.T) {
+func TestToken_Renewed(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 2, func(o *simulator.Options) { o.TokenTTL = 2 * time.Second })
 		quick(w)

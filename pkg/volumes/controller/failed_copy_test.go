@@ -28,10 +28,10 @@ func (w *testCloud) wantLeft(before []string) {
 	}
 }
 
-// TestASnapshotThatFailsIsNeverTold: the VolumeSnapshot can be deleted, which
+// TestSnapshot_Fails: the VolumeSnapshot can be deleted, which
 // external-snapshotter allows only after an answer that it takes for final, and the next
 // attempt takes another snapshot.
-func TestASnapshotThatFailsIsNeverTold(t *testing.T) {
+func TestSnapshot_Fails(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -47,8 +47,8 @@ func TestASnapshotThatFailsIsNeverTold(t *testing.T) {
 	})
 }
 
-// TestABackupThatFailsStaysUntilItIsDeleted: its id was reported, and no other can take its place.
-func TestABackupThatFailsStaysUntilItIsDeleted(t *testing.T) {
+// TestBackup_FailedKeptUntilDeleted: its id was reported, and no other can take its place.
+func TestBackup_FailedKeptUntilDeleted(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -73,8 +73,8 @@ func TestABackupThatFailsStaysUntilItIsDeleted(t *testing.T) {
 	})
 }
 
-// TestAQuotaOfSnapshotsIsFinal: a VolumeSnapshot that has no room can be deleted.
-func TestAQuotaOfSnapshotsIsFinal(t *testing.T) {
+// TestSnapshot_QuotaFinal: a VolumeSnapshot that has no room can be deleted.
+func TestSnapshot_QuotaFinal(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		w.cloud.AddGroupType("consistent")
@@ -91,9 +91,9 @@ func TestAQuotaOfSnapshotsIsFinal(t *testing.T) {
 	})
 }
 
-// TestABackupThatIsRefusedLeavesNoSnapshot: nothing would delete its source snapshot, and then the volume could not be
+// TestBackup_RefusedLeavesNoSnapshot: nothing would delete its source snapshot, and then the volume could not be
 // deleted either.
-func TestABackupThatIsRefusedLeavesNoSnapshot(t *testing.T) {
+func TestBackup_RefusedLeavesNoSnapshot(t *testing.T) {
 	for _, code := range []int{400, 403, 413} {
 		inBubble(t, func(t *testing.T) {
 			w := newCloud(t, 1)
@@ -116,9 +116,9 @@ func TestABackupThatIsRefusedLeavesNoSnapshot(t *testing.T) {
 	}
 }
 
-// TestABackupIsMadeOnce: it is identified by its metadata, which Cinder keeps since 3.43, also for a driver that is
+// TestBackup_CreatedOnce: it is identified by its metadata, which Cinder keeps since 3.43, also for a driver that is
 // configured to send no microversion.
-func TestABackupIsMadeOnce(t *testing.T) {
+func TestBackup_CreatedOnce(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		w.storage = storage.Options{IgnoreMicroversion: true}
@@ -141,8 +141,8 @@ func TestABackupIsMadeOnce(t *testing.T) {
 	})
 }
 
-// TestABackupThatFailsBeforeItIsTold: its id is reported anyway, since the caller needs it to delete the backup.
-func TestABackupThatFailsBeforeItIsTold(t *testing.T) {
+// TestBackup_FailsEarly: its id is reported anyway, since the caller needs it to delete the backup.
+func TestBackup_FailsEarly(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -165,9 +165,9 @@ func TestABackupThatFailsBeforeItIsTold(t *testing.T) {
 	})
 }
 
-// TestABackupThatAnotherDriverBegan: the one in kubernetes/cloud-provider-openstack creates it from a snapshot of the
+// TestBackup_StartedByOtherDriver: the one in kubernetes/cloud-provider-openstack creates it from a snapshot of the
 // same name, too, which it does not mark.
-func TestABackupThatAnotherDriverBegan(t *testing.T) {
+func TestBackup_StartedByOtherDriver(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -188,9 +188,9 @@ func TestABackupThatAnotherDriverBegan(t *testing.T) {
 	})
 }
 
-// TestABackupIsReadyWhateverBecomesOfItsSource: that Cinder cannot delete the snapshot is
+// TestBackup_SourceIrrelevant: that Cinder cannot delete the snapshot is
 // the operator's to repair, and no reason to wait for the backup.
-func TestABackupIsReadyWhateverBecomesOfItsSource(t *testing.T) {
+func TestBackup_SourceIrrelevant(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -204,9 +204,9 @@ func TestABackupIsReadyWhateverBecomesOfItsSource(t *testing.T) {
 	})
 }
 
-// TestASnapshotThatCannotBeDeletedIsFinal: external-snapshotter blocks the deletion of a VolumeSnapshot while a
+// TestSnapshot_UndeletableFinal: external-snapshotter blocks the deletion of a VolumeSnapshot while a
 // response says that it may still be taken.
-func TestASnapshotThatCannotBeDeletedIsFinal(t *testing.T) {
+func TestSnapshot_UndeletableFinal(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()

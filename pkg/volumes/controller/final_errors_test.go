@@ -27,9 +27,9 @@ func insist[A any](w *testCloud, call func(ctx context.Context) (A, error)) erro
 	return fmt.Errorf("no answer after 40 attempts: %w", err)
 }
 
-// TestAFinalAnswerLeavesNothing lets every call of creating and of attaching a volume be refused once, in every way: a
+// TestFinalError_LeavesNothing lets every call of creating and of attaching a volume be refused once, in every way: a
 // final error must leave nothing behind.
-func TestAFinalAnswerLeavesNothing(t *testing.T) {
+func TestFinalError_LeavesNothing(t *testing.T) {
 	for _, code := range refusals {
 		finals := 0
 		for nth := 1; nth <= 14; nth++ {

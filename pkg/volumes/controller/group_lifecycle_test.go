@@ -55,9 +55,9 @@ func newGroupLife(t *testing.T) *life {
 	return l
 }
 
-// TestALifeInAGroupSurvivesEveryFault goes through the calls of group snapshots as
+// TestGroupLifecycle_EveryFault goes through the calls of group snapshots as
 // its neighbours go through the others.
-func TestALifeInAGroupSurvivesEveryFault(t *testing.T) {
+func TestGroupLifecycle_EveryFault(t *testing.T) {
 	calls := 0
 	inBubble(t, func(t *testing.T) {
 		l := newGroupLife(t)

@@ -6,10 +6,10 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 )
 
-// TestAGroupSnapshotIsToldWhenItCanBeUsed: external-snapshotter keeps the first status that it gets for each snapshot
+// TestGroupSnapshot_ReadyToUse: external-snapshotter keeps the first status that it gets for each snapshot
 // in a group, and writes that over later ones (pkg/sidecar-controller/groupsnapshot_helper.go,
 // updateGroupSnapshotContentStatus). A snapshot that was reported as not ready can then never be restored.
-func TestAGroupSnapshotIsToldWhenItCanBeUsed(t *testing.T) {
+func TestGroupSnapshot_ReadyToUse(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()

@@ -40,10 +40,10 @@ func (p *process) groups(names ...string) int {
 	return count
 }
 
-// TestAGroupIsNotTakenApartWhileItsVolumesLeaveTheirServers: a namespace is deleted,
+// TestGroup_KeptWhileDetaching: a namespace is deleted,
 // and its pods, group snapshots and claims go at once. Cinder leaves a group
 // "updating" forever whose volume is detached just as it is to leave.
-func TestAGroupIsNotTakenApartWhileItsVolumesLeaveTheirServers(t *testing.T) {
+func TestGroup_KeptWhileDetaching(t *testing.T) {
 	for _, delay := range []time.Duration{0, 300 * time.Millisecond, time.Second, 2 * time.Second, 4 * time.Second} {
 		inBubble(t, func(t *testing.T) {
 			w := newCloud(t, 1)
@@ -74,10 +74,10 @@ func TestAGroupIsNotTakenApartWhileItsVolumesLeaveTheirServers(t *testing.T) {
 	}
 }
 
-// TestAGroupThatWasLeftServesAgain: the group that volumes in use have kept is used
+// TestGroup_LeftoverReused: the group that volumes in use have kept is used
 // for the same volumes, and makes way for another choice; not while a group
 // snapshot needs it.
-func TestAGroupThatWasLeftServesAgain(t *testing.T) {
+func TestGroup_LeftoverReused(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -109,9 +109,9 @@ func TestAGroupThatWasLeftServesAgain(t *testing.T) {
 	})
 }
 
-// TestAGroupThatCannotBeDeletedHoldsUpNothing: it was left by a process that died, and has
+// TestGroup_Undeletable: it was left by a process that died, and has
 // nothing to do with the group snapshot that is to go.
-func TestAGroupThatCannotBeDeletedHoldsUpNothing(t *testing.T) {
+func TestGroup_Undeletable(t *testing.T) {
 	for _, code := range []int{403, 500} {
 		inBubble(t, func(t *testing.T) {
 			w := newCloud(t, 1)

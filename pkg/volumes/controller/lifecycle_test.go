@@ -174,16 +174,16 @@ func callsOfALife(t *testing.T) int {
 	return n
 }
 
-func TestALifeInWhichNothingFails(t *testing.T) {
+func TestLifecycle_NoFaults(t *testing.T) {
 	if n := callsOfALife(t); n < 50 {
 		t.Errorf("a life has %d calls, which is hard to believe", n)
 	}
 }
 
-// TestEveryCallFailsOnceInEveryWay holds that no fault of the cloud leaks or
+// TestLifecycle_EveryFault holds that no fault of the cloud leaks or
 // doubles anything, and that none is answered with a code that ends a sidecar's
 // patience.
-func TestEveryCallFailsOnceInEveryWay(t *testing.T) {
+func TestLifecycle_EveryFault(t *testing.T) {
 	calls := callsOfALife(t)
 	kinds := []simulator.FaultKind{
 		simulator.FailBefore, simulator.FailAfter, simulator.DropBefore, simulator.DropAfter, simulator.Hang, simulator.HangAfter,
@@ -216,9 +216,9 @@ func struck(w *testCloud) string {
 	return "none"
 }
 
-// TestAProcessIsKilledAfterEveryCall holds that the next process goes on from what
+// TestLifecycle_KilledAfterEveryCall holds that the next process goes on from what
 // the cloud has.
-func TestAProcessIsKilledAfterEveryCall(t *testing.T) {
+func TestLifecycle_KilledAfterEveryCall(t *testing.T) {
 	calls := callsOfALife(t)
 	for last := 1; last <= calls; last++ {
 		inBubble(t, func(t *testing.T) {

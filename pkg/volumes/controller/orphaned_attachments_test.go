@@ -10,9 +10,9 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// TestAReservationThatNovaForgotIsRemoved: Nova's API reserves the volume in Cinder, and fails before it reaches the
+// TestReservation_OrphanRemoved: Nova's API reserves the volume in Cinder, and fails before it reaches the
 // compute host. The server exists, and does not list the volume.
-func TestAReservationThatNovaForgotIsRemoved(t *testing.T) {
+func TestReservation_OrphanRemoved(t *testing.T) {
 	for name, then := range map[string]func(w *testCloud, p *process, v string){
 		"attach to the same server": func(w *testCloud, p *process, v string) { p.attach(v, w.nodes[0]) },
 		"attach to another":         func(w *testCloud, p *process, v string) { p.attach(v, w.nodes[1]) },
@@ -31,9 +31,9 @@ func TestAReservationThatNovaForgotIsRemoved(t *testing.T) {
 	}
 }
 
-// TestAVolumeThatIsKeptForAnotherServerIsRefusedByName: Cinder does not show for which server a volume is reserved,
+// TestReservation_OtherServer: Cinder does not show for which server a volume is reserved,
 // Nova does. The reservation is kept, however long that takes.
-func TestAVolumeThatIsKeptForAnotherServerIsRefusedByName(t *testing.T) {
+func TestReservation_OtherServer(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 2)
 		p := w.start()

@@ -69,8 +69,8 @@ func retryUntilDone[Q, A any](w *testCloud, call func(context.Context, Q) (A, er
 	panic("unreachable")
 }
 
-// TestAWriteThatComesLate is not forgotten when its caller has given up, and not sent twice.
-func TestAWriteThatComesLate(t *testing.T) {
+// TestPendingWrite_Late is not forgotten when its caller has given up, and not sent twice.
+func TestPendingWrite_Late(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
@@ -85,8 +85,8 @@ func TestAWriteThatComesLate(t *testing.T) {
 	})
 }
 
-// TestADetachmentThatComesLate takes no volume from a Pod that has it again.
-func TestADetachmentThatComesLate(t *testing.T) {
+// TestPendingWrite_LateDetach takes no volume from a Pod that has it again.
+func TestPendingWrite_LateDetach(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()

@@ -9,9 +9,9 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// TestAListThatIsNotReadInTimeKeepsNobodyWaiting: of a large project, whose newest volumes
+// TestPoll_SlowList: of a large project, whose newest volumes
 // come last, many calls may wait at once.
-func TestAListThatIsNotReadInTimeKeepsNobodyWaiting(t *testing.T) {
+func TestPoll_SlowList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		made := time.Now().Add(10 * time.Second)
 		pages := 0

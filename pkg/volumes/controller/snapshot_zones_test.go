@@ -54,7 +54,7 @@ func (p *process) places(snapshot string) map[string][]*csi.Topology {
 	return all
 }
 
-func TestASnapshotIsUsableWhereItsVolumeIs(t *testing.T) {
+func TestSnapshotZones_OfVolume(t *testing.T) {
 	rack := func(o *controller.Options) { o.AdditionalTopology = map[string]string{"example.org/rack": "r1"} }
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1, twoZones)
@@ -92,7 +92,7 @@ func TestASnapshotIsUsableWhereItsVolumeIs(t *testing.T) {
 	})
 }
 
-func TestTheSnapshotsOfAGroupAreUsableWhereTheirVolumesAre(t *testing.T) {
+func TestSnapshotZones_OfGroup(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1, twoZones)
 		w.cloud.AddGroupType("consistent")
@@ -115,7 +115,7 @@ func TestTheSnapshotsOfAGroupAreUsableWhereTheirVolumesAre(t *testing.T) {
 
 // A snapshot that could not be used where it has to be is refused before anything
 // is done, whether there is one of its name or not.
-func TestASnapshotThatIsWantedElsewhereIsRefused(t *testing.T) {
+func TestSnapshotZones_OtherZoneRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1, twoZones)
 		p := w.start()
@@ -146,7 +146,7 @@ func TestASnapshotThatIsWantedElsewhereIsRefused(t *testing.T) {
 
 // A snapshot's zone costs no call where the process has taken it, and else one for
 // all snapshots of a page, once.
-func TestWhereSnapshotsAreUsableIsReadOnce(t *testing.T) {
+func TestSnapshotZones_Cached(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1, twoZones)
 		p := w.start()

@@ -43,7 +43,7 @@ var strayResponses = map[string]strayResponse{
 // final reports whether an RPC got a response that is not retried: with success, or that there is no such object.
 func final(err error) bool { return err == nil || status.Code(err).String() == "NotFound" }
 
-func TestAStrayAnswerCostsNothing(t *testing.T) {
+func TestStrayResponse_Harmless(t *testing.T) {
 	for name, said := range strayResponses {
 		inBubble(t, func(t *testing.T) {
 			w := newCloud(t, 1)
@@ -102,7 +102,7 @@ func TestAStrayAnswerCostsNothing(t *testing.T) {
 
 // A driver that names no microversion, or an older Cinder, has no groups: it must
 // not take a group snapshot for gone because it cannot see it.
-func TestACinderWithoutGroupsForgetsNoGroupSnapshot(t *testing.T) {
+func TestStrayResponse_GroupSnapshotKept(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		w.cloud.AddGroupType("consistent")

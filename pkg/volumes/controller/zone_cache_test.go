@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestPlacesAreBounded(t *testing.T) {
+func TestZoneCache_Bounded(t *testing.T) {
 	p := newZoneCache()
 	for i := range 3 * maxCachedZones {
 		p.put(strconv.Itoa(i), "a")

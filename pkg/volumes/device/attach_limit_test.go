@@ -44,7 +44,7 @@ func with(sys map[string]string, more map[string]string) map[string]string {
 	return sys
 }
 
-func TestRoomIsThatOfTheMachine(t *testing.T) {
+func TestAttachLimit_FromMachine(t *testing.T) {
 	i440 := map[string]string{"block/vda/serial": ""}
 	pci(i440, "0000:00:00.0", "0x060000", "0x8086", "0x1237")
 	pci(i440, "0000:00:01.0", "0x060100", "0x8086", "0x7000")

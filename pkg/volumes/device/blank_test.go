@@ -32,9 +32,9 @@ func (s sparse) ReadAt(p []byte, at int64) (int, error) {
 	return int(n), nil
 }
 
-// TestSignaturesAreSeen names the places where something known begins, on
+// TestBlank_Signatures names the places where something known begins, on
 // devices of several sizes.
-func TestSignaturesAreSeen(t *testing.T) {
+func TestBlank_Signatures(t *testing.T) {
 	for _, size := range []int64{16 << 20, 1 << 30, 10<<30 + 512, 1 << 40} {
 		for name, at := range map[string]int64{
 			"xfs, LUKS, ceph": 0, "GPT, LVM": 512, "partition table": 510, "ext4, f2fs": 1024 + 56, "mdraid 1.2, bcache": 4096,
@@ -58,8 +58,8 @@ func TestSignaturesAreSeen(t *testing.T) {
 	}
 }
 
-// TestWhatCannotBeReadIsNotBlank is the reason why this check exists.
-func TestWhatCannotBeReadIsNotBlank(t *testing.T) {
+// TestBlank_Unreadable is the reason why this check exists.
+func TestBlank_Unreadable(t *testing.T) {
 	const size = 1 << 30
 	for _, at := range []int64{0, 1024, 4<<20 - 1, 64 << 20, size - 1} {
 		if _, found, err := device.FirstData(sparse{size, -1, at}, size); err == nil || found {
@@ -76,9 +76,9 @@ func TestWhatCannotBeReadIsNotBlank(t *testing.T) {
 	}
 }
 
-// TestSmallDevicesAreReadWhole: every byte counts up to 8 MiB, and every byte of
+// TestBlank_SmallDevice: every byte counts up to 8 MiB, and every byte of
 // the first and the last 4 MiB on any.
-func TestSmallDevicesAreReadWhole(t *testing.T) {
+func TestBlank_SmallDevice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		size := rapid.Int64Range(1, 1<<40).Draw(t, "size")
 		edge := min(size, 4<<20)

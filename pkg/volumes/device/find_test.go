@@ -35,9 +35,9 @@ func page80(serial string) string {
 	return "\x00\x80" + string([]byte{byte(len(serial) >> 8), byte(len(serial))}) + serial
 }
 
-// TestFindKnowsADeviceByWhatItSays lists the ways in which hypervisors expose the ID of a volume. The nodes are no
+// TestFind_BySerial lists the ways in which hypervisors expose the ID of a volume. The nodes are no
 // devices here, so the best answer is the doubt about the node of exactly the right device.
-func TestFindKnowsADeviceByWhatItSays(t *testing.T) {
+func TestFind_BySerial(t *testing.T) {
 	for name, tc := range map[string]struct {
 		files map[string]string
 		links map[string]string
@@ -84,9 +84,9 @@ func TestFindKnowsADeviceByWhatItSays(t *testing.T) {
 	}
 }
 
-// TestFindDoesNotAskADiskThatHangs: where a link and the serial of its device agree,
+// TestFind_HangingDisk: where a link and the serial of its device agree,
 // no other disk is asked, since one whose storage hangs may never answer.
-func TestFindDoesNotAskADiskThatHangs(t *testing.T) {
+func TestFind_HangingDisk(t *testing.T) {
 	root := t.TempDir()
 	h := device.Host{Sys: filepath.Join(root, "sys"), Dev: filepath.Join(root, "dev"), Links: filepath.Join(root, "by-id")}
 	files(t, root, map[string]string{
@@ -118,8 +118,8 @@ func TestFindDoesNotAskADiskThatHangs(t *testing.T) {
 	}
 }
 
-// TestFindTakesAnyID: short ids and ids that are paths are no device, and no panic.
-func TestFindTakesAnyID(t *testing.T) {
+// TestFind_AnyID: short ids and ids that are paths are no device, and no panic.
+func TestFind_AnyID(t *testing.T) {
 	for _, id := range []string{"", "a", "../../etc/passwd", "vol 1", strings.Repeat("a", 300)} {
 		root := t.TempDir()
 		files(t, root, map[string]string{"block/vda/dev": "254:0"})
@@ -163,8 +163,8 @@ func TestFindRealDevice(t *testing.T) {
 	}
 }
 
-// TestFindRefusesAWrongNode: sysfs says one thing and /dev another.
-func TestFindRefusesAWrongNode(t *testing.T) {
+// TestFind_WrongDeviceNode: sysfs says one thing and /dev another.
+func TestFind_WrongDeviceNode(t *testing.T) {
 	if !disk.Able(t) {
 		return
 	}
@@ -177,7 +177,7 @@ func TestFindRefusesAWrongNode(t *testing.T) {
 	}
 }
 
-func TestRescanAndDiscoverAskTheKernel(t *testing.T) {
+func TestRescan_AsksKernel(t *testing.T) {
 	sys := t.TempDir()
 	files(t, sys, map[string]string{"block/sdb/device/rescan": "", "class/scsi_host/host0/scan": "", "class/scsi_host/host1/scan": "", "block/vdb/dev": "1:1"})
 	h := device.Host{Sys: sys}

@@ -61,7 +61,7 @@ func (b bench) look(t *testing.T) device.Content {
 	return content
 }
 
-func TestFormatEveryFilesystem(t *testing.T) {
+func TestFormat_EveryFilesystem(t *testing.T) {
 	if !disk.Able(t) {
 		return
 	}
@@ -90,8 +90,8 @@ func TestFormatEveryFilesystem(t *testing.T) {
 	}
 }
 
-// TestFormatTouchesNothingThatIsThere tries each thing that a device may hold.
-func TestFormatTouchesNothingThatIsThere(t *testing.T) {
+// TestFormat_ExistingUntouched tries each thing that a device may hold.
+func TestFormat_ExistingUntouched(t *testing.T) {
 	if !disk.Able(t) {
 		return
 	}
@@ -122,10 +122,10 @@ func TestFormatTouchesNothingThatIsThere(t *testing.T) {
 	}
 }
 
-// TestFormatRefusesWhatItCannotRead: the file behind the device is shorter than
+// TestFormat_Unreadable: the file behind the device is shorter than
 // the device, so that the kernel gives an input/output error for the rest. blkid
 // answers to that as to an empty device, which must not count.
-func TestFormatRefusesWhatItCannotRead(t *testing.T) {
+func TestFormat_Unreadable(t *testing.T) {
 	if !disk.Able(t) {
 		return
 	}
@@ -143,9 +143,9 @@ func TestFormatRefusesWhatItCannotRead(t *testing.T) {
 	}
 }
 
-// TestFormatAgainAfterItWasKilled: a mkfs that ends half-way, or just before
+// TestFormat_AfterKill: a mkfs that ends half-way, or just before
 // anybody hears of it, leaves a device that is formatted by the next call.
-func TestFormatAgainAfterItWasKilled(t *testing.T) {
+func TestFormat_AfterKill(t *testing.T) {
 	real, err := exec.LookPath("mkfs.ext4")
 	if !disk.Able(t) || err != nil {
 		return
@@ -189,9 +189,9 @@ func formatAgain(t *testing.T, work string) {
 	command(t, "fsck.ext4", "-fn", b.Path)
 }
 
-// TestFormatLooksForTheDeviceAgain: between the first look and mkfs the name went
+// TestFormat_DeviceFoundAgain: between the first look and mkfs the name went
 // to another volume.
-func TestFormatLooksForTheDeviceAgain(t *testing.T) {
+func TestFormat_DeviceFoundAgain(t *testing.T) {
 	if !disk.Able(t) {
 		return
 	}
@@ -285,9 +285,9 @@ func TestCheckRepairsOrRefuses(t *testing.T) {
 	}
 }
 
-// TestAMarkerIsNotBelievedOverFiles: a mkfs was killed, another driver without marker support took the volume, created
+// TestMarker_FilesWin: a mkfs was killed, another driver without marker support took the volume, created
 // its filesystem and wrote files; then the volume came back.
-func TestAMarkerIsNotBelievedOverFiles(t *testing.T) {
+func TestMarker_FilesWin(t *testing.T) {
 	if !disk.Able(t) {
 		return
 	}
@@ -316,8 +316,8 @@ func TestAMarkerIsNotBelievedOverFiles(t *testing.T) {
 	}
 }
 
-// TestAnXFSThatWasBegun says so itself, and blkid calls it finished.
-func TestAnXFSThatWasBegun(t *testing.T) {
+// TestFormat_PartialXFS says so itself, and blkid calls it finished.
+func TestFormat_PartialXFS(t *testing.T) {
 	if !disk.Able(t) {
 		return
 	}

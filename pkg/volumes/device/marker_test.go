@@ -20,8 +20,8 @@ var leavings = map[string]string{
 	"vfat":  ": #",
 }
 
-// TestWhatAMkfsLeftIsFormattedAgain needs nobody's help, whatever was killed.
-func TestWhatAMkfsLeftIsFormattedAgain(t *testing.T) {
+// TestMarker_PartialFormatRepeated needs nobody's help, whatever was killed.
+func TestMarker_PartialFormatRepeated(t *testing.T) {
 	if !disk.Able(t) {
 		return
 	}
@@ -51,9 +51,9 @@ func TestWhatAMkfsLeftIsFormattedAgain(t *testing.T) {
 	}
 }
 
-// TestAMarkerIsNotBelievedOverData: a mkfs was killed, and then the volume was used
+// TestMarker_DataWins: a mkfs was killed, and then the volume was used
 // raw, with data that blkid does not name.
-func TestAMarkerIsNotBelievedOverData(t *testing.T) {
+func TestMarker_DataWins(t *testing.T) {
 	if !disk.Able(t) {
 		return
 	}
@@ -84,8 +84,8 @@ func (b bench) lookError(t *testing.T) error {
 	return err
 }
 
-// TestWhatTheMessageNamesHelps: the command makes the volume blank for good.
-func TestWhatTheMessageNamesHelps(t *testing.T) {
+// TestMarker_AdviceWorks: the command makes the volume blank for good.
+func TestMarker_AdviceWorks(t *testing.T) {
 	if !disk.Able(t) {
 		return
 	}

@@ -9,9 +9,9 @@ import (
 	"underlay/internal/testing/disk"
 )
 
-// TestAnXFSIsMadeForOlderKernels: what a new mkfs.xfs turns on by itself, an older kernel
+// TestFormat_XFSForOlderKernels: what a new mkfs.xfs turns on by itself, an older kernel
 // does not mount; and an older mkfs.xfs refuses what it does not know.
-func TestAnXFSIsMadeForOlderKernels(t *testing.T) {
+func TestFormat_XFSForOlderKernels(t *testing.T) {
 	if !disk.Able(t) {
 		return
 	}

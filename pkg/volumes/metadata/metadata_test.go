@@ -33,7 +33,7 @@ func serve(t *testing.T, texts ...string) (string, *atomic.Int64) {
 	return server.URL, calls
 }
 
-func TestServiceIsAskedOnceItAnswers(t *testing.T) {
+func TestMetadata_Cached(t *testing.T) {
 	url, calls := serve(t, "", "{", "{}", answer)
 	r := metadata.New(metadata.Options{Order: []string{metadata.Service}, URL: url, Timeout: time.Minute})
 	for _, part := range []string{"404", "read meta_data.json", "no uuid"} {
@@ -51,8 +51,8 @@ func TestServiceIsAskedOnceItAnswers(t *testing.T) {
 	}
 }
 
-// TestAZoneIsAskedForUntilItIsKnown: the next place may have it, or the same one later.
-func TestAZoneIsAskedForUntilItIsKnown(t *testing.T) {
+// TestMetadata_ZoneRetried: the next place may have it, or the same one later.
+func TestMetadata_ZoneRetried(t *testing.T) {
 	url, _ := serve(t, `{"uuid": "server-1", "availability_zone": null}`, `{"uuid": "server-1"}`, `{"uuid": "server-1"}`, answer)
 	r := metadata.New(metadata.Options{Order: []string{metadata.Service, metadata.Service}, URL: url, Timeout: time.Minute})
 	for _, zone := range []string{"", "az-1"} {
@@ -62,7 +62,7 @@ func TestAZoneIsAskedForUntilItIsKnown(t *testing.T) {
 	}
 }
 
-func TestEveryPlaceIsNamedInTheError(t *testing.T) {
+func TestMetadata_ErrorNamesSources(t *testing.T) {
 	r := metadata.New(metadata.Options{Drives: []string{filepath.Join(t.TempDir(), "none")}, URL: "http://127.0.0.1:1/"})
 	_, err := r.Read(t.Context())
 	for _, part := range []string{"configDrive: there is none", "metadataService: ", "refused"} {

@@ -22,10 +22,10 @@ func (w *attachedVolume) fail() {
 	}
 }
 
-// TestAFilesystemThatFailedIsMountedAgain: the kernel stopped writing to it after an error. The next
+// TestStage_FailedFilesystemRemounted: the kernel stopped writing to it after an error. The next
 // Pod gets it checked and writable, whether the kubelet stages the volume again or not, but not while
 // another Pod has it.
-func TestAFilesystemThatFailedIsMountedAgain(t *testing.T) {
+func TestStage_FailedFilesystemRemounted(t *testing.T) {
 	for name, tc := range map[string]struct {
 		kind  string
 		bytes int64
@@ -70,8 +70,8 @@ func TestAFilesystemThatFailedIsMountedAgain(t *testing.T) {
 	}
 }
 
-// TestStagingThatWasUnmounted by hand, or by systemd while the device was away, is staged again.
-func TestStagingThatWasUnmounted(t *testing.T) {
+// TestStage_Unmounted by hand, or by systemd while the device was away, is staged again.
+func TestStage_Unmounted(t *testing.T) {
 	w := attachVolume(t, small)
 	if w == nil {
 		return
@@ -83,9 +83,9 @@ func TestStagingThatWasUnmounted(t *testing.T) {
 	w.write("kept")
 }
 
-// TestAPodStartsThoughItsFilesystemDoesNotGrow: the kernel grows no ext4 that it knows to be faulty. The kubelet starts
+// TestStage_GrowFails: the kernel grows no ext4 that it knows to be faulty. The kubelet starts
 // the Pod with the old size after FailedPrecondition alone; a copy is staged anyway.
-func TestAPodStartsThoughItsFilesystemDoesNotGrow(t *testing.T) {
+func TestStage_GrowFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := attachVolume(t, small)
 		if w == nil {
@@ -125,8 +125,8 @@ func TestAPodStartsThoughItsFilesystemDoesNotGrow(t *testing.T) {
 	})
 }
 
-// TestTheHolderOfADiskIsNamed: multipathd took the disk of the volume.
-func TestTheHolderOfADiskIsNamed(t *testing.T) {
+// TestStage_BusyDiskHolderNamed: multipathd took the disk of the volume.
+func TestStage_BusyDiskHolderNamed(t *testing.T) {
 	w := attachVolume(t, small)
 	if w == nil {
 		return

@@ -185,9 +185,9 @@ func (w *attachedVolume) read() string {
 	return string(text)
 }
 
-// TestLifeOfAFilesystem is a Pod that writes and one that reads it back, each
+// TestLifecycle_Filesystem is a Pod that writes and one that reads it back, each
 // call made twice, and nothing left at the end.
-func TestLifeOfAFilesystem(t *testing.T) {
+func TestLifecycle_Filesystem(t *testing.T) {
 	for kind, bytes := range map[string]int64{"": small, "ext3": small, "ext4": small, "xfs": xfsSize, "btrfs": xfsSize} {
 		t.Run("type "+kind, func(t *testing.T) {
 			w := attachVolume(t, bytes)
@@ -218,7 +218,7 @@ func TestLifeOfAFilesystem(t *testing.T) {
 	}
 }
 
-func TestLifeOfARawVolume(t *testing.T) {
+func TestLifecycle_Block(t *testing.T) {
 	w := attachVolume(t, small)
 	if w == nil {
 		return
@@ -290,8 +290,8 @@ func TestReadOnly(t *testing.T) {
 	want(t, "a read-only filesystem does not grow", err, codes.FailedPrecondition, "read-only")
 }
 
-// TestAReadOnlyPublicationGoesOn: its process ended between the two calls of a read-only bind.
-func TestAReadOnlyPublicationGoesOn(t *testing.T) {
+// TestPublish_ReadOnlyResumes: its process ended between the two calls of a read-only bind.
+func TestPublish_ReadOnlyResumes(t *testing.T) {
 	w := attachVolume(t, small)
 	if w == nil {
 		return
@@ -306,8 +306,8 @@ func TestAReadOnlyPublicationGoesOn(t *testing.T) {
 	}
 }
 
-// TestWhatIsNeverFormatted: copies that are empty, and devices with something on them.
-func TestWhatIsNeverFormatted(t *testing.T) {
+// TestStage_NeverFormats: copies that are empty, and devices with something on them.
+func TestStage_NeverFormats(t *testing.T) {
 	for name, tc := range map[string]struct {
 		prepare func(w *attachedVolume)
 		kind    string
@@ -358,9 +358,9 @@ func TestInTreeVolume(t *testing.T) {
 	}
 }
 
-// TestAFilesystemThatDoesNotGrowIsUsed: no expansion is requested when a volume that was created empty is staged; the
+// TestStage_UngrownFilesystem: no expansion is requested when a volume that was created empty is staged; the
 // kubelet does when it wants it. A copy that is larger than its origin is wanted with its own size.
-func TestAFilesystemThatDoesNotGrowIsUsed(t *testing.T) {
+func TestStage_UngrownFilesystem(t *testing.T) {
 	w := attachVolume(t, small)
 	if w == nil {
 		return
@@ -377,9 +377,9 @@ func TestAFilesystemThatDoesNotGrowIsUsed(t *testing.T) {
 	want(t, "stage a copy", w.stage(c, block.ContextResize, "true"), codes.Unavailable, "the old interface is wanted")
 }
 
-// TestAnEncryptedVolumeShowsLess: of a volume whose type encrypts it the machine
+// TestEncrypted_SmallerDevice: of a volume whose type encrypts it the machine
 // sees what the header of LUKS leaves.
-func TestAnEncryptedVolumeShowsLess(t *testing.T) {
+func TestEncrypted_SmallerDevice(t *testing.T) {
 	const gib, header = int64(1 << 30), int64(16 << 20)
 	w := attachVolume(t, gib-header)
 	if w == nil {
@@ -400,9 +400,9 @@ func TestAnEncryptedVolumeShowsLess(t *testing.T) {
 	}
 }
 
-// TestAnEncryptedVolumeThatWasNeverWritten shows noise; one that is not encrypted,
+// TestEncrypted_NeverWritten shows noise; one that is not encrypted,
 // or that shows anything else, is not formatted.
-func TestAnEncryptedVolumeThatWasNeverWritten(t *testing.T) {
+func TestEncrypted_NeverWritten(t *testing.T) {
 	w := attachVolume(t, small)
 	if w == nil {
 		return
@@ -429,9 +429,9 @@ func TestAnEncryptedVolumeThatWasNeverWritten(t *testing.T) {
 	}
 }
 
-// TestALinkThatLags: a link still leads to what had the volume's name before; udev
+// TestStage_StaleLink: a link still leads to what had the volume's name before; udev
 // puts it right a moment later.
-func TestALinkThatLags(t *testing.T) {
+func TestStage_StaleLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := attachVolume(t, small)
 		if w == nil {
@@ -454,9 +454,9 @@ func TestALinkThatLags(t *testing.T) {
 	})
 }
 
-// TestAFilesystemThatCannotGrow is used with the size that it has: one that the
+// TestExpand_CannotGrow is used with the size that it has: one that the
 // volume was brought along with, or that a class asks for.
-func TestAFilesystemThatCannotGrow(t *testing.T) {
+func TestExpand_CannotGrow(t *testing.T) {
 	for name, c := range map[string]*csi.VolumeCapability{"brought along": mountCapability(""), "asked for": mountCapability("ext2")} {
 		t.Run(name, func(t *testing.T) {
 			w := attachVolume(t, small)
@@ -491,8 +491,8 @@ func TestMkfsOptions(t *testing.T) {
 	}
 }
 
-// TestMountedDeviceIsCompared: what is at the paths is another volume's.
-func TestMountedDeviceIsCompared(t *testing.T) {
+// TestStage_MountedDeviceCompared: what is at the paths is another volume's.
+func TestStage_MountedDeviceCompared(t *testing.T) {
 	w := attachVolume(t, small)
 	if w == nil {
 		return
@@ -515,9 +515,9 @@ func TestMountedDeviceIsCompared(t *testing.T) {
 	want(t, "publish over another", w.publish(c, w.target, false), codes.FailedPrecondition, "has device")
 }
 
-// TestWhatADeviceLeftIsTakenAway: the volume was detached under its mounts and came
+// TestUnstage_DeviceGone: the volume was detached under its mounts and came
 // back as another device. sysfs shows what there is now, and not the old one.
-func TestWhatADeviceLeftIsTakenAway(t *testing.T) {
+func TestUnstage_DeviceGone(t *testing.T) {
 	w := attachVolume(t, small)
 	if w == nil {
 		return
@@ -553,7 +553,7 @@ func TestWhatADeviceLeftIsTakenAway(t *testing.T) {
 	}
 }
 
-func TestOneWriterHasOnePath(t *testing.T) {
+func TestPublish_SingleWriter(t *testing.T) {
 	for name, c := range map[string]*csi.VolumeCapability{"mount": mountCapability(""), "block": blockCapability()} {
 		t.Run(name, func(t *testing.T) {
 			w := attachVolume(t, small)
@@ -612,9 +612,9 @@ func TestExpandAndStats(t *testing.T) {
 	}
 }
 
-// TestStageGoesOnFromAnyPoint: the process was killed after a step of staging, and
+// TestStage_Resumes: the process was killed after a step of staging, and
 // the next one finds what the step left.
-func TestStageGoesOnFromAnyPoint(t *testing.T) {
+func TestStage_Resumes(t *testing.T) {
 	for name, left := range map[string]func(w *attachedVolume){
 		"the folder":   func(w *attachedVolume) { w.command("mkdir", "-p", w.staging) },
 		"a filesystem": func(w *attachedVolume) { w.command("mkfs.xfs", "-q", w.disk.Path) },

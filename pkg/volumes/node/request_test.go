@@ -31,7 +31,7 @@ func bare(t *testing.T, meta node.Metadata, o node.Options) *node.Service {
 	return newService(t, device.Host{Sys: sys, Dev: sys, Links: sys, Mounts: filepath.Join(sys, "mounts"), Kubelet: sys}, meta, o)
 }
 
-func TestRequestsAreChecked(t *testing.T) {
+func TestRequests_Validated(t *testing.T) {
 	s, ctx := bare(t, machine{}, node.Options{DeviceWait: time.Nanosecond}), t.Context()
 	good := mountCapability("ext4")
 	many := withMode(mountCapability(""), csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER)
@@ -63,7 +63,7 @@ func TestRequestsAreChecked(t *testing.T) {
 	}
 }
 
-func TestRequestsWithoutCapabilityAreChecked(t *testing.T) {
+func TestRequests_NoCapability(t *testing.T) {
 	s, ctx := bare(t, machine{}, node.Options{}), t.Context()
 	here := t.TempDir()
 	_, err := s.NodeUnstageVolume(ctx, &csi.NodeUnstageVolumeRequest{})
@@ -86,9 +86,9 @@ func TestRequestsWithoutCapabilityAreChecked(t *testing.T) {
 	want(t, "expand beyond the limit", err, codes.OutOfRange, "limit")
 }
 
-// TestUnstageLeavesWhatIsNotTheVolumes: a folder with something in it is not a mount point; a target that is not empty
+// TestUnstage_ForeignFilesKept: a folder with something in it is not a mount point; a target that is not empty
 // is not removed, and that is reported.
-func TestUnstageLeavesWhatIsNotTheVolumes(t *testing.T) {
+func TestUnstage_ForeignFilesKept(t *testing.T) {
 	s, here := bare(t, machine{}, node.Options{}), t.TempDir()
 	file := filepath.Join(here, "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
@@ -104,9 +104,9 @@ func TestUnstageLeavesWhatIsNotTheVolumes(t *testing.T) {
 	}
 }
 
-// TestTheWaitForADeviceEnds: after its own bound, or with the call; meanwhile
+// TestStage_DeviceTimeout: after its own bound, or with the call; meanwhile
 // another call for the volume is told to come back, and one for another volume is not.
-func TestTheWaitForADeviceEnds(t *testing.T) {
+func TestStage_DeviceTimeout(t *testing.T) {
 	s := bare(t, machine{}, node.Options{})
 	synctest.Test(t, func(t *testing.T) {
 		stage := func(ctx context.Context, id string) error {

@@ -28,9 +28,9 @@ func (w *attachedVolume) untouched(path, to, mounted string) {
 	}
 }
 
-// TestNothingIsMountedThroughALink: it would lie over a folder of the host, wherever
+// TestSymlink_Mount: it would lie over a folder of the host, wherever
 // the link leads.
-func TestNothingIsMountedThroughALink(t *testing.T) {
+func TestSymlink_Mount(t *testing.T) {
 	w := attachVolume(t, small)
 	if w == nil {
 		return
@@ -55,8 +55,8 @@ func TestNothingIsMountedThroughALink(t *testing.T) {
 	w.twice("publish", func() error { return w.publish(c, w.target, false) })
 }
 
-// TestNothingIsUnmountedThroughALink: neither what it leads to is ours, nor the link.
-func TestNothingIsUnmountedThroughALink(t *testing.T) {
+// TestSymlink_Unmount: neither what it leads to is ours, nor the link.
+func TestSymlink_Unmount(t *testing.T) {
 	w := attachVolume(t, small)
 	if w == nil {
 		return
@@ -71,8 +71,8 @@ func TestNothingIsUnmountedThroughALink(t *testing.T) {
 	w.twice("unpublish", func() error { return w.unpublish(w.target) })
 }
 
-// TestARawVolumeIsNotPublishedThroughALink, not even through one to its own device.
-func TestARawVolumeIsNotPublishedThroughALink(t *testing.T) {
+// TestSymlink_PublishBlock, not even through one to its own device.
+func TestSymlink_PublishBlock(t *testing.T) {
 	w := attachVolume(t, small)
 	if w == nil {
 		return
@@ -90,8 +90,8 @@ func TestARawVolumeIsNotPublishedThroughALink(t *testing.T) {
 	w.twice("publish", func() error { return w.publish(c, w.target, false) })
 }
 
-// TestTheKubeletsFolderMayBeALink: /var/lib/kubelet often leads to another disk.
-func TestTheKubeletsFolderMayBeALink(t *testing.T) {
+// TestSymlink_KubeletDir: /var/lib/kubelet often leads to another disk.
+func TestSymlink_KubeletDir(t *testing.T) {
 	w := attachVolume(t, small)
 	if w == nil {
 		return

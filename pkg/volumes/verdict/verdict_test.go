@@ -44,7 +44,7 @@ func each(q verdict.Question, f func(verdict.Facts)) {
 	}
 }
 
-func TestEveryStateHasAVerdictThatCanBeActedUpon(t *testing.T) {
+func TestVerdict_EveryState(t *testing.T) {
 	for _, q := range verdict.Questions() {
 		each(q, func(f verdict.Facts) {
 			v := verdict.Decide(q, f)
@@ -62,7 +62,7 @@ func TestEveryStateHasAVerdictThatCanBeActedUpon(t *testing.T) {
 	}
 }
 
-func TestEveryKnownStatusHasARowOfItsOwn(t *testing.T) {
+func TestVerdict_EveryStatusHasRow(t *testing.T) {
 	for _, q := range verdict.Questions() {
 		rows := verdict.Rows(q)
 		last := rows[len(rows)-1]
@@ -81,7 +81,7 @@ func TestEveryKnownStatusHasARowOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestEveryRowIsReached(t *testing.T) {
+func TestVerdict_EveryRowReached(t *testing.T) {
 	for _, q := range verdict.Questions() {
 		reached := map[string]bool{}
 		each(q, func(f verdict.Facts) { reached[verdict.Decide(q, f).Reason] = true })
@@ -93,7 +93,7 @@ func TestEveryRowIsReached(t *testing.T) {
 	}
 }
 
-func TestAVolumeThatIsAttachedIsNeverDeleted(t *testing.T) {
+func TestVerdict_AttachedNeverDeleted(t *testing.T) {
 	each(verdict.DeleteVolume, func(f verdict.Facts) {
 		attached := slices.Contains([]verdict.Attachment{verdict.AttachedHere, verdict.AttachedElsewhere, verdict.Shared, verdict.Stale}, f.Attachment)
 		if attached && verdict.Decide(verdict.DeleteVolume, f).Action == verdict.Act {
@@ -102,7 +102,7 @@ func TestAVolumeThatIsAttachedIsNeverDeleted(t *testing.T) {
 	})
 }
 
-func TestAVolumeOfOneServerIsNeverAttachedToASecond(t *testing.T) {
+func TestVerdict_NoSecondAttachment(t *testing.T) {
 	each(verdict.Publish, func(f verdict.Facts) {
 		v := verdict.Decide(verdict.Publish, f)
 		if f.Attachment == verdict.AttachedElsewhere && (v.Action == verdict.Act || v.Action == verdict.Done) {
@@ -116,7 +116,7 @@ func TestAVolumeOfOneServerIsNeverAttachedToASecond(t *testing.T) {
 	})
 }
 
-func TestNothingIsClearedAwayOfAServerThatIsThere(t *testing.T) {
+func TestVerdict_LiveServerUntouched(t *testing.T) {
 	for _, q := range []verdict.Question{verdict.Publish, verdict.Unpublish, verdict.DeleteVolume} {
 		each(q, func(f verdict.Facts) {
 			v := verdict.Decide(q, f)
@@ -130,7 +130,7 @@ func TestNothingIsClearedAwayOfAServerThatIsThere(t *testing.T) {
 	}
 }
 
-func TestServersAreClassified(t *testing.T) {
+func TestServers_Classified(t *testing.T) {
 	tests := map[verdict.Server][]block.Server{
 		verdict.ServerReady: {{Status: block.ServerActive, HostStatus: "UP"}, {Status: block.ServerPaused}, {Status: block.ServerStopped}, {Status: block.ServerShelved}},
 		verdict.Offloaded:   {{Status: block.ServerShelvedOffloaded, HostStatus: "UP"}},

@@ -29,7 +29,7 @@ func rounds(cloud lab.Options) result {
 	return r
 }
 
-func TestTheTableFitsAHundredColumns(t *testing.T) {
+func TestTable_Width(t *testing.T) {
 	text := rounds(lab.Options{}).table() + rounds(lab.Options{Servers: "on OVN"}).table()
 	for line := range strings.Lines(text) {
 		if got := len([]rune(strings.TrimSuffix(line, "\n"))); got > 100 {
@@ -45,7 +45,7 @@ func TestTheTableFitsAHundredColumns(t *testing.T) {
 	}
 }
 
-func TestTheMiddleOfAnEvenNumberIsBetweenTheTwo(t *testing.T) {
+func TestMedian_EvenCount(t *testing.T) {
 	r := result{}
 	for _, value := range []float64{4, 1, 2, 3} {
 		r.Rounds = append(r.Rounds, round{"routes", map[string]float64{throughput.name: value}}, round{"flannel", map[string]float64{throughput.name: 100}})
@@ -55,7 +55,7 @@ func TestTheMiddleOfAnEvenNumberIsBetweenTheTwo(t *testing.T) {
 	}
 }
 
-func TestProcessorTimeIsReadAsTheKernelMeansIt(t *testing.T) {
+func TestCPUTime_Parse(t *testing.T) {
 	got, err := parseMachineTime("cpu  100 20 30 4000 50 6 7 8 9 10")
 	if err != nil {
 		t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-func TestCallsAreToldApart(t *testing.T) {
+func TestCalls_Classified(t *testing.T) {
 	poll := simulator.Call{Method: "GET", Service: "load-balancer", Path: "/v2/lbaas/loadbalancers", Query: url.Values{"fields": {"id"}}}
 	list, began := poll, time.Now()
 	list.Query = url.Values{"project_id": {"p"}}
@@ -33,7 +33,7 @@ func TestCallsAreToldApart(t *testing.T) {
 	}
 }
 
-func TestTableHasThePhases(t *testing.T) {
+func TestTable_Phases(t *testing.T) {
 	if text := table([]phase{{Name: "a node joins", counts: counts{Writes: 1000}}}); !strings.Contains(text, "a node joins") || !strings.Contains(text, " 1000 ") {
 		t.Errorf("got %q", text)
 	}

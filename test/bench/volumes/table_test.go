@@ -21,7 +21,7 @@ var sample = figures{
 	},
 }
 
-func TestTablesHaveTheFigures(t *testing.T) {
+func TestTables_Figures(t *testing.T) {
 	for _, want := range []string{
 		"| node service | at rest | 20 | 4 | 21 | 0.01 |\n", "| node service | after ten scrapes of its metrics | 26 | 0 | 0 |  |\n",
 		"| attach | 2, 1 | 0.7 | 6, 1 | 4.8 |\n",
@@ -47,7 +47,7 @@ func TestTablesWithoutTimes(t *testing.T) {
 	}
 }
 
-func TestTablesAreWrittenIntoThePage(t *testing.T) {
+func TestTables_WrittenToPage(t *testing.T) {
 	page := filepath.Join(t.TempDir(), "page.md")
 	if err := os.WriteFile(page, []byte("before\n"+tablesBegin+"old\n"+tablesEnd+"after\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -70,14 +70,14 @@ func TestTablesAreWrittenIntoThePage(t *testing.T) {
 }
 
 // The page of the documentation has the marks.
-func TestThePageHasTheMarks(t *testing.T) {
+func TestTables_PageMarkers(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/explanation/volumes-cost.md")
 	if err != nil || !strings.Contains(string(text), tablesBegin) || !strings.Contains(string(text), tablesEnd) {
 		t.Errorf("got %v and\n%s", err, text)
 	}
 }
 
-func TestArgumentsAreThoseOfTheManifests(t *testing.T) {
+func TestArguments_MatchManifests(t *testing.T) {
 	const manifests = "../../../manifests/csi"
 	replaced := map[string]string{"endpoint": "unix:///tmp/s", "cloud-config": "/tmp/c", "cluster": "cost", "http-endpoint": "127.0.0.1:1", "registration-folder": "/tmp"}
 	node, err := argsOf(manifests, []string{"node.yaml"}, replaced)
@@ -98,7 +98,7 @@ func TestArgumentsAreThoseOfTheManifests(t *testing.T) {
 	}
 }
 
-func TestEachWaitsForAll(t *testing.T) {
+func TestEach_WaitsForAll(t *testing.T) {
 	odd := errors.New("odd")
 	done := make([]bool, 4)
 	err := each(4, func(i int) error {

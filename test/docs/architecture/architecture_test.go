@@ -108,8 +108,8 @@ func TestDependenciesPointOneWay(t *testing.T) {
 	}
 }
 
-// TestRulesCanFail shows each rule a package that breaks it.
-func TestRulesCanFail(t *testing.T) {
+// TestRules_CanFail shows each rule a package that breaks it.
+func TestRules_CanFail(t *testing.T) {
 	for from, imported := range map[string]string{
 		"underlay/pkg/routes":                "github.com/gophercloud/gophercloud/v2",
 		"underlay/pkg/instances":             "underlay/pkg/routes",

@@ -61,7 +61,7 @@ func dom(t *testing.T, chromium, url string) string {
 }
 
 // The page is painted in both colour schemes on a phone and a desktop.
-func TestPageIsPainted(t *testing.T) {
+func TestPage_Painted(t *testing.T) {
 	chromium := browser(t)
 	if chromium == "" {
 		return

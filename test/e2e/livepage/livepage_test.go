@@ -109,7 +109,7 @@ func (s *script) stream(w http.ResponseWriter, r *http.Request) {
 
 // What changes in the cloud appears on a page that is open, in the table, in
 // the picture and in words, and again after the stream has been cut.
-func TestPageFollowsTheCloud(t *testing.T) {
+func TestPage_FollowsCloud(t *testing.T) {
 	chromium := browser(t)
 	if chromium == "" {
 		return
@@ -180,7 +180,7 @@ const timer = setInterval(() => {
 }, 100);
 </script></body>`
 
-func TestPageFitsEveryScreen(t *testing.T) {
+func TestPage_FitsScreens(t *testing.T) {
 	chromium := browser(t)
 	if chromium == "" {
 		return

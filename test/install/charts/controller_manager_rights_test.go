@@ -12,8 +12,8 @@ import (
 	"underlay/test/internal/helm"
 )
 
-// TestTheControllerManagersRights: the chart gives those of internal/rights.
-func TestTheControllerManagersRights(t *testing.T) {
+// TestControllerChart_Rights: the chart gives those of internal/rights.
+func TestControllerChart_Rights(t *testing.T) {
 	file := filepath.Join(controllerChart, "files/rights.yaml")
 	if *update {
 		if err := os.WriteFile(file, []byte(rightsFile(t)), 0o644); err != nil {
@@ -21,7 +21,7 @@ func TestTheControllerManagersRights(t *testing.T) {
 		}
 	}
 	if content, err := os.ReadFile(file); err != nil || string(content) != rightsFile(t) {
-		t.Errorf("%s is old (%v): go test ./test/install/charts -run TestTheControllerManagersRights -update", file, err)
+		t.Errorf("%s is old (%v): go test ./test/install/charts -run TestControllerChart_Rights -update", file, err)
 	}
 }
 

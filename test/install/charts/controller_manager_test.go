@@ -33,8 +33,8 @@ func controllerRelease(values string, files ...string) helm.Release {
 	return helm.Release{Name: "openstack-ccm", Namespace: "kube-system", Chart: controllerChart, Files: files, Values: values}
 }
 
-// TestTheControllerManagersChartAgreesWithItsManifests: who installs it in the one way or the other gets the same pods.
-func TestTheControllerManagersChartAgreesWithItsManifests(t *testing.T) {
+// TestControllerChart_MatchesManifests: who installs it in the one way or the other gets the same pods.
+func TestControllerChart_MatchesManifests(t *testing.T) {
 	content, err := os.ReadFile("../../../manifests/daemonset/daemonset.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -66,8 +66,8 @@ func variable(c v1.Container, name string) string {
 	return ""
 }
 
-// TestValuesOfTheControllerManagersUsers: values files as people have them make pods that can run, and mean what they meant.
-func TestValuesOfTheControllerManagersUsers(t *testing.T) {
+// TestControllerChart_UserValues: values files as people have them make pods that can run, and mean what they meant.
+func TestControllerChart_UserValues(t *testing.T) {
 	for file, fragments := range map[string][]string{
 		"rke2.yaml": {
 			"--cluster-name=blue-of-kube-system\n", "value: 56MiB\n", "secretName: rke2-cloud-config\n", "node-role.kubernetes.io/control-plane: \"true\"\n", "!kind: Secret", "!provider-os",
@@ -155,8 +155,8 @@ func TestBothChartsReadValuesAlike(t *testing.T) {
 	}
 }
 
-// TestMistakesInTheControllerManagersValues: a wrong type is an error that says what is right.
-func TestMistakesInTheControllerManagersValues(t *testing.T) {
+// TestControllerChart_InvalidValues: a wrong type is an error that says what is right.
+func TestControllerChart_InvalidValues(t *testing.T) {
 	for values, want := range map[string]string{
 		"enabledControllers: route":                      "/enabledControllers",
 		"controllerExtraArgs: 'cluster-name: blue'":      "controllerExtraArgs is not a list of arguments",
@@ -172,9 +172,9 @@ func TestMistakesInTheControllerManagersValues(t *testing.T) {
 	}
 }
 
-// TestTheControllerManagersValuesAreExplained: values.yaml, the schema and the README have the same values in the same words, and the
+// TestControllerChart_ValuesDocumented: values.yaml, the schema and the README have the same values in the same words, and the
 // files of the chart are those of the tree.
-func TestTheControllerManagersValuesAreExplained(t *testing.T) {
+func TestControllerChart_ValuesDocumented(t *testing.T) {
 	read := func(name string) string {
 		content, err := os.ReadFile(filepath.Join(controllerChart, name))
 		if err != nil {
@@ -210,13 +210,13 @@ func TestTheControllerManagersValuesAreExplained(t *testing.T) {
 			}
 		}
 		if read(name) != want {
-			t.Errorf("%s is old: go test ./test/install/charts -run TestTheControllerManagersValuesAreExplained -update", name)
+			t.Errorf("%s is old: go test ./test/install/charts -run TestControllerChart_ValuesDocumented -update", name)
 		}
 	}
 }
 
-// TestTheControllerManagersDashboard: each figure is one that the controller manager has.
-func TestTheControllerManagersDashboard(t *testing.T) {
+// TestControllerChart_Dashboard: each figure is one that the controller manager has.
+func TestControllerChart_Dashboard(t *testing.T) {
 	rendered := helm.Render(t, controllerRelease("prometheusRule: {enabled: true}\ndashboard: {enabled: true, additionalLabels: {folder: cloud}}"))
 	content := helm.Find[*v1.ConfigMap](t, rendered.Objects, controllerName+"-dashboard").Data["underlay.json"]
 	if !json.Valid([]byte(content)) {
@@ -238,8 +238,8 @@ func TestTheControllerManagersDashboard(t *testing.T) {
 	}
 }
 
-// TestTheControllerManagersReleaseOnACluster: a release of the other chart becomes this one, goes back, comes again and leaves, with either helm.
-func TestTheControllerManagersReleaseOnACluster(t *testing.T) {
+// TestControllerChart_Release: a release of the other chart becomes this one, goes back, comes again and leaves, with either helm.
+func TestControllerChart_Release(t *testing.T) {
 	for version, namespace := range map[helm.Version]string{helm.V3: "kube-system", helm.V4: "openstack-system"} {
 		t.Run(string(version), func(t *testing.T) {
 			cluster := helm.Start(t, version)
@@ -303,8 +303,8 @@ func liveController(t *testing.T, cluster helm.Cluster, namespace string) *appsv
 	return daemon
 }
 
-// TestTheControllerManagerIsInstalledWithValuesOfUsers: the API server takes all that their values make.
-func TestTheControllerManagerIsInstalledWithValuesOfUsers(t *testing.T) {
+// TestControllerChart_InstallUserValues: the API server takes all that their values make.
+func TestControllerChart_InstallUserValues(t *testing.T) {
 	cluster := helm.Start(t, helm.V4)
 	for _, file := range []string{"rke2.yaml", "capi.yaml", "first-charts.yaml", "injected.yaml"} {
 		t.Run(file, func(t *testing.T) {
@@ -314,8 +314,8 @@ func TestTheControllerManagerIsInstalledWithValuesOfUsers(t *testing.T) {
 	}
 }
 
-// TestAnImageThatNoNodeCanHaveStopsAnUpgrade: the release that runs stays as it is.
-func TestAnImageThatNoNodeCanHaveStopsAnUpgrade(t *testing.T) {
+// TestControllerChart_PlaceholderImageRefused: the release that runs stays as it is.
+func TestControllerChart_PlaceholderImageRefused(t *testing.T) {
 	cluster := helm.Start(t, helm.V4)
 	node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "with-images"}}
 	node.Status.Images = []v1.ContainerImage{{Names: []string{"registry.k8s.io/pause:3.10"}}}

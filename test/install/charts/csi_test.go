@@ -66,8 +66,8 @@ func manifest[T any](t *testing.T, file string, n int) T {
 	return object
 }
 
-// TestTheDriversChartAgreesWithItsManifests: who installs the driver in the one way or the other gets the same pods and rights.
-func TestTheDriversChartAgreesWithItsManifests(t *testing.T) {
+// TestDriverChart_MatchesManifests: who installs the driver in the one way or the other gets the same pods and rights.
+func TestDriverChart_MatchesManifests(t *testing.T) {
 	values := "secret: {enabled: true}\ncsi: {plugin: {volumes: [], nodePlugin: {cloudConfig: '# none'}}}"
 	objects := helm.Render(t, driverRelease(values)).Objects
 	deployment, wantDeployment := helm.Find[*appsv1.Deployment](t, objects, driverController), manifest[appsv1.Deployment](t, "controller.yaml", 0)
@@ -178,8 +178,8 @@ func port(c v1.Container) int {
 	return c.LivenessProbe.HTTPGet.Port.IntValue()
 }
 
-// TestValuesOfTheDriversUsers: values files as people have them make pods that can run, and mean what they meant.
-func TestValuesOfTheDriversUsers(t *testing.T) {
+// TestDriverChart_UserValues: values files as people have them make pods that can run, and mean what they meant.
+func TestDriverChart_UserValues(t *testing.T) {
 	for file, fragments := range map[string][]string{
 		"rke2.yaml": {
 			"node-volume-attach-limit = 20\n", "replicas: 3\n", "name: cinder-ssd\n", "cpu: 25m\n", "secretName: cinder-csi-cloud-config\n", "requiredDuringSchedulingIgnoredDuringExecution", "!csi-cinder-sc-delete",
@@ -257,8 +257,8 @@ func mounts(t *testing.T, c v1.Container, volumes []v1.Volume) {
 	}
 }
 
-// TestMistakesInTheDriversValues: a wrong type is an error that says what is right.
-func TestMistakesInTheDriversValues(t *testing.T) {
+// TestDriverChart_InvalidValues: a wrong type is an error that says what is right.
+func TestDriverChart_InvalidValues(t *testing.T) {
 	for values, want := range map[string]string{
 		"csi: {plugin: {controllerPlugin: {replicas: many}}}":         "/csi/plugin/controllerPlugin/replicas",
 		"secret: {enabled: sometimes}":                                "/secret/enabled",
@@ -274,8 +274,8 @@ func TestMistakesInTheDriversValues(t *testing.T) {
 	}
 }
 
-// TestTheDriversValuesAreExplained: values.yaml, its copy for --reuse-values, the schema and the README have the same values in the same words.
-func TestTheDriversValuesAreExplained(t *testing.T) {
+// TestDriverChart_ValuesDocumented: values.yaml, its copy for --reuse-values, the schema and the README have the same values in the same words.
+func TestDriverChart_ValuesDocumented(t *testing.T) {
 	read := func(name string) string {
 		content, err := os.ReadFile(filepath.Join(driverChart, name))
 		if err != nil {
@@ -311,7 +311,7 @@ func TestTheDriversValuesAreExplained(t *testing.T) {
 	before, after, _ := strings.Cut(page, mark)
 	if want := "\n" + table.String(); after != want {
 		if !*update {
-			t.Fatal("the table in the README is old: go test ./test/install/charts -run TestTheDriversValuesAreExplained -update")
+			t.Fatal("the table in the README is old: go test ./test/install/charts -run TestDriverChart_ValuesDocumented -update")
 		}
 		if err := os.WriteFile(filepath.Join(driverChart, "README.md"), []byte(before+mark+want), 0o644); err != nil {
 			t.Fatal(err)
@@ -349,8 +349,8 @@ func (p property) explain(t *testing.T, table *strings.Builder, path string, val
 	}
 }
 
-// TestTheDriversDashboard: each figure is one that the driver has.
-func TestTheDriversDashboard(t *testing.T) {
+// TestDriverChart_Dashboard: each figure is one that the driver has.
+func TestDriverChart_Dashboard(t *testing.T) {
 	values := "csi: {plugin: {podMonitor: {enabled: true}, prometheusRule: {enabled: true, additionalLabels: {release: prometheus}}, dashboard: {enabled: true}}}"
 	rendered := helm.Render(t, driverRelease(values))
 	content := helm.Find[*v1.ConfigMap](t, rendered.Objects, "openstack-cinder-csi-dashboard").Data["underlay-volumes.json"]
@@ -372,8 +372,8 @@ func TestTheDriversDashboard(t *testing.T) {
 	}
 }
 
-// TestTheDriversReleaseOnACluster: a release of the other chart becomes this one, goes back, comes again and leaves, with either helm.
-func TestTheDriversReleaseOnACluster(t *testing.T) {
+// TestDriverChart_Release: a release of the other chart becomes this one, goes back, comes again and leaves, with either helm.
+func TestDriverChart_Release(t *testing.T) {
 	for _, version := range []helm.Version{helm.V3, helm.V4} {
 		t.Run(string(version), func(t *testing.T) {
 			cluster := helm.Start(t, version)
@@ -415,8 +415,8 @@ func TestTheDriversReleaseOnACluster(t *testing.T) {
 	}
 }
 
-// TestTheDriverIsUpgradedWithValuesOfUsers: their release of the other chart, in a namespace of its own, becomes this one with the same file.
-func TestTheDriverIsUpgradedWithValuesOfUsers(t *testing.T) {
+// TestDriverChart_UpgradeUserValues: their release of the other chart, in a namespace of its own, becomes this one with the same file.
+func TestDriverChart_UpgradeUserValues(t *testing.T) {
 	cluster := helm.Start(t, helm.V4)
 	namespace := &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "storage"}}
 	if _, err := cluster.Client.CoreV1().Namespaces().Create(t.Context(), namespace, metav1.CreateOptions{}); err != nil {

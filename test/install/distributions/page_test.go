@@ -73,7 +73,7 @@ func render(all []distribution) (string, error) {
 	return introduction + results.String() + places.String() + openshift + sources.String(), nil
 }
 
-func TestThePageIsThatOfTheTable(t *testing.T) {
+func TestPage_UpToDate(t *testing.T) {
 	all, err := readDistributions()
 	if err != nil {
 		t.Fatal(err)

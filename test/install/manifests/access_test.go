@@ -62,10 +62,10 @@ func (p projectInURL) RoundTrip(r *http.Request) (*http.Response, error) {
 	return p.next.RoundTrip(r)
 }
 
-// TestAccessRulesAreEnough makes every call that the product can make, once,
+// TestAccessRules_ControllerManager makes every call that the product can make, once,
 // with an application credential that may do nothing but what
 // examples/access-rules.json lists; and no rule is there in vain.
-func TestAccessRulesAreEnough(t *testing.T) {
+func TestAccessRules_ControllerManager(t *testing.T) {
 	rules := readRules(t, "examples/access-rules.json")
 	for _, on := range cloudSetups {
 		for name, err := range failures(t, rules, on) {
@@ -80,9 +80,9 @@ func TestAccessRulesAreEnough(t *testing.T) {
 	}
 }
 
-// TestAccessRulesForCertificatesAreEnough does the same for examples/access-rules-tls.json, but for the
+// TestAccessRules_Certificates does the same for examples/access-rules-tls.json, but for the
 // rules that Octavia needs: it has the calls of the product for certificates, and no rule in vain.
-func TestAccessRulesForCertificatesAreEnough(t *testing.T) {
+func TestAccessRules_Certificates(t *testing.T) {
 	rules := slices.DeleteFunc(readRules(t, "examples/access-rules-tls.json"), func(rule simulator.AccessRule) bool { return strings.HasSuffix(rule.Path, "/acl") })
 	refused := func(rules []simulator.AccessRule, on cloudSetup) (refused []string) {
 		simulated := simulator.New(simulator.Options{Mounted: on.mounted})

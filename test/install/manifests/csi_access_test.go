@@ -15,10 +15,10 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// TestTheDriversAccessRulesAreEnough makes every call that the CSI driver can make
+// TestAccessRules_Driver makes every call that the CSI driver can make
 // with an application credential that may do nothing but what
 // examples/access-rules-csi.json lists, however the cloud is set up; and no rule is there in vain.
-func TestTheDriversAccessRulesAreEnough(t *testing.T) {
+func TestAccessRules_Driver(t *testing.T) {
 	rules := readRules(t, "examples/access-rules-csi.json")
 	for _, on := range cloudSetups {
 		for _, serviceType := range []string{"block-storage", "volumev3"} {

@@ -57,8 +57,8 @@ func renderDriver(t *testing.T) driver {
 	return d
 }
 
-// TestTheDriversFlagsExist: a flag that the command does not know ends it at once.
-func TestTheDriversFlagsExist(t *testing.T) {
+// TestDriver_FlagsExist: a flag that the command does not know ends it at once.
+func TestDriver_FlagsExist(t *testing.T) {
 	d := renderDriver(t)
 	for name, spec := range map[string]v1.PodSpec{"controller": d.controller.Spec.Template.Spec, "node": d.node.Spec.Template.Spec} {
 		args := spec.Containers[0].Args
@@ -74,8 +74,8 @@ func TestTheDriversFlagsExist(t *testing.T) {
 	}
 }
 
-// TestTheControllerIsClosed holds its pods to the "restricted" Pod Security Standard.
-func TestTheControllerIsClosed(t *testing.T) {
+// TestDriver_ControllerHardened holds its pods to the "restricted" Pod Security Standard.
+func TestDriver_ControllerHardened(t *testing.T) {
 	d := renderDriver(t)
 	spec := d.controller.Spec.Template.Spec
 	s := spec.SecurityContext
@@ -104,9 +104,9 @@ func TestTheControllerIsClosed(t *testing.T) {
 	}
 }
 
-// TestTheControllerOutlivesANode: two replicas, one of which stays, each sidecar
+// TestDriver_ControllerSurvivesNodeLoss: two replicas, one of which stays, each sidecar
 // elects, and each has a time that a slow cloud needs.
-func TestTheControllerOutlivesANode(t *testing.T) {
+func TestDriver_ControllerSurvivesNodeLoss(t *testing.T) {
 	d := renderDriver(t)
 	if *d.controller.Spec.Replicas != 2 || d.budget.Spec.MaxUnavailable.IntValue() != 1 || d.budget.Spec.Selector.MatchLabels["app"] != d.controller.Spec.Template.Labels["app"] {
 		t.Errorf("got %d replicas and the budget %+v", *d.controller.Spec.Replicas, d.budget.Spec)
@@ -129,9 +129,9 @@ func TestTheControllerOutlivesANode(t *testing.T) {
 	}
 }
 
-// TestTheNodeRunsEverywhere: on tainted nodes too, with what it mounts seen by the
+// TestDriver_NodeTolerations: on tainted nodes too, with what it mounts seen by the
 // kubelet, and without a token of the API server.
-func TestTheNodeRunsEverywhere(t *testing.T) {
+func TestDriver_NodeTolerations(t *testing.T) {
 	spec := renderDriver(t).node.Spec.Template.Spec
 	if len(spec.Containers) != 1 || spec.AutomountServiceAccountToken == nil || *spec.AutomountServiceAccountToken || spec.PriorityClassName != "system-node-critical" {
 		t.Errorf("got %d containers, token %v, priority %s", len(spec.Containers), spec.AutomountServiceAccountToken, spec.PriorityClassName)
@@ -159,9 +159,9 @@ func TestTheNodeRunsEverywhere(t *testing.T) {
 	}
 }
 
-// TestTheNodeIsConfigured: its limit of volumes, and where it looks for its metadata,
+// TestDriver_NodeConfig: its limit of volumes, and where it looks for its metadata,
 // are an operator's to say.
-func TestTheNodeIsConfigured(t *testing.T) {
+func TestDriver_NodeConfig(t *testing.T) {
 	d := renderDriver(t)
 	spec := d.node.Spec.Template.Spec
 	if !slices.Contains(spec.Containers[0].Args, "--cloud-config=/etc/config/cloud.conf") {
@@ -196,9 +196,9 @@ func TestTheNodeIsConfigured(t *testing.T) {
 	}
 }
 
-// TestWhatSELinuxNeedsIsThere: the kubelet then leaves the labels of files to a mount option,
+// TestDriver_SELinux: the kubelet then leaves the labels of files to a mount option,
 // which mount(8) drops without a word where it does not see that SELinux is on.
-func TestWhatSELinuxNeedsIsThere(t *testing.T) {
+func TestDriver_SELinux(t *testing.T) {
 	d := renderDriver(t)
 	if on := d.object.Spec.SELinuxMount; on == nil || !*on {
 		return
@@ -210,7 +210,7 @@ func TestWhatSELinuxNeedsIsThere(t *testing.T) {
 	}
 }
 
-func TestTheDriverIsDescribed(t *testing.T) {
+func TestDriver_CSIDriverObject(t *testing.T) {
 	d := renderDriver(t)
 	spec := d.object.Spec
 	if d.object.Name != block.DriverName || !*spec.AttachRequired || *spec.FSGroupPolicy != storagev1.ReadWriteOnceWithFSTypeFSGroupPolicy ||
@@ -224,10 +224,10 @@ func TestTheDriverIsDescribed(t *testing.T) {
 	}
 }
 
-// TestTheSidecarsAreToldWhatTheDriverCountsOn: the attacher lists the volumes of the whole
+// TestDriver_SidecarFlags: the attacher lists the volumes of the whole
 // project seldom, and the provisioner lets a restore go where its snapshot is, whatever
 // node was chosen (docs/explanation/volumes.md, Snapshots and backups).
-func TestTheSidecarsAreToldWhatTheDriverCountsOn(t *testing.T) {
+func TestDriver_SidecarFlags(t *testing.T) {
 	for _, c := range renderDriver(t).controller.Spec.Template.Spec.Containers {
 		args := strings.Join(c.Args, " ")
 		if c.Name == "csi-attacher" && !strings.Contains(args, "--reconcile-sync=10m") {

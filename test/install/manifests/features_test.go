@@ -26,10 +26,10 @@ import (
 // ownAccount is whom manifests/rbac gives its rights.
 const ownAccount = "system:serviceaccount:kube-system:cloud-controller-manager"
 
-// TestFeaturesWorkWithTheRightsThatAreThere runs every feature on a real API server: with the
+// TestRights_FeaturesDegrade runs every feature on a real API server: with the
 // rights of manifests/rbac, and with those that distributions grant. The first case makes calls
 // of every kind that the controller manager makes, and its rights are those calls and no more.
-func TestFeaturesWorkWithTheRightsThatAreThere(t *testing.T) {
+func TestRights_FeaturesDegrade(t *testing.T) {
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr))
 	if err != nil {
 		t.Fatal(err)
@@ -194,7 +194,7 @@ func refusals(t *testing.T, log, account string) {
 }
 
 // rare are rights for what happens seldom: a write that another one overtook, a first start, and
-// readers of metrics, whom TestRightsAreEnough has.
+// readers of metrics, whom TestRights_Sufficient has.
 var rare = map[string]bool{
 	"get nodes": true, "update events": true, "patch events": true, "create tokenreviews": true, "create subjectaccessreviews": true,
 }

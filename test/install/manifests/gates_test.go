@@ -17,9 +17,9 @@ import (
 
 var update = flag.Bool("update", false, "write the list of feature gates")
 
-// TestEveryFeatureGateIsKnown compares the feature gates that the controller manager takes with
+// TestFeatureGates_Known compares the feature gates that the controller manager takes with
 // those of the Kubernetes that the tests run. Gates of former releases stay in the list.
-func TestEveryFeatureGateIsKnown(t *testing.T) {
+func TestFeatureGates_Known(t *testing.T) {
 	const list = "../../../cmd/openstack-cloud-controller-manager/app/gates.txt"
 	content, err := os.ReadFile(list)
 	if err != nil {

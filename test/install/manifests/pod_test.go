@@ -35,7 +35,7 @@ func TestFlagsExist(t *testing.T) {
 					continue
 				}
 				if strings.Contains(value, "$(") {
-					continue // from the environment; TestRightsAreEnough runs it
+					continue // from the environment; TestRights_Sufficient runs it
 				}
 				if err := flag.Value.Set(value); err != nil {
 					t.Errorf("%s: %v", arg, err)
@@ -45,9 +45,9 @@ func TestFlagsExist(t *testing.T) {
 	}
 }
 
-// TestPodsAreClosed holds the pods to the "restricted" Pod Security Standard,
+// TestPods_Hardened holds the pods to the "restricted" Pod Security Standard,
 // except for the network and the one folder of a static pod.
-func TestPodsAreClosed(t *testing.T) {
+func TestPods_Hardened(t *testing.T) {
 	for _, base := range podBases {
 		t.Run(base, func(t *testing.T) {
 			spec := pod(t, base)
@@ -121,9 +121,9 @@ func TestPodsStartFirst(t *testing.T) {
 	}
 }
 
-// TestDaemonSetFindsTheControlPlane: it runs on control-plane nodes as distributions
+// TestDaemonSet_ControlPlane: it runs on control-plane nodes as distributions
 // label and taint them, while they are new, and nowhere else.
-func TestDaemonSetFindsTheControlPlane(t *testing.T) {
+func TestDaemonSet_ControlPlane(t *testing.T) {
 	const label = "node-role.kubernetes.io/control-plane"
 	spec := pod(t, "daemonset")
 	fresh := []v1.Taint{

@@ -109,8 +109,8 @@ func pod(t *testing.T, base string) v1.PodSpec {
 	return v1.PodSpec{}
 }
 
-// TestEveryFileIsReadStrictly: a misspelt field would be dropped in silence.
-func TestEveryFileIsReadStrictly(t *testing.T) {
+// TestManifests_Strict: a misspelt field would be dropped in silence.
+func TestManifests_Strict(t *testing.T) {
 	kustomizations, others := 0, 0
 	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || filepath.Ext(path) != ".yaml" {
@@ -118,7 +118,7 @@ func TestEveryFileIsReadStrictly(t *testing.T) {
 		}
 		if entry.Name() == "kustomization.yaml" {
 			kustomizations++
-			return nil // read by kubectl, which is strict about it, in TestEveryBaseRenders
+			return nil // read by kubectl, which is strict about it, in TestManifests_Render
 		}
 		if filepath.Base(filepath.Dir(path)) == "monitoring" {
 			return nil // Prometheus' own, read in test/docs
@@ -141,7 +141,7 @@ func TestEveryFileIsReadStrictly(t *testing.T) {
 	}
 }
 
-func TestEveryBaseRenders(t *testing.T) {
+func TestManifests_Render(t *testing.T) {
 	for _, base := range bases {
 		t.Run(base, func(t *testing.T) {
 			if len(render(t, base)) == 0 {
@@ -151,8 +151,8 @@ func TestEveryBaseRenders(t *testing.T) {
 	}
 }
 
-// TestOnePlaceSetsTheImage: the component's image reaches every pod.
-func TestOnePlaceSetsTheImage(t *testing.T) {
+// TestManifests_OneImageSetting: the component's image reaches every pod.
+func TestManifests_OneImageSetting(t *testing.T) {
 	copied := t.TempDir()
 	if err := os.CopyFS(copied, os.DirFS(root)); err != nil {
 		t.Fatal(err)

@@ -26,10 +26,10 @@ import (
 // deadline bounds each wait; a machine that builds at the same time is slow.
 const deadline = 3 * time.Minute
 
-// TestRightsAreEnough runs the real binary on a real API server, with the flags
+// TestRights_Sufficient runs the real binary on a real API server, with the flags
 // of the manifests and no more rights than they give, through the whole life of a
 // node: nothing is forbidden to it, and it forbids its metrics to strangers.
-func TestRightsAreEnough(t *testing.T) {
+func TestRights_Sufficient(t *testing.T) {
 	world := open(t)
 	t.Run("in the place of another", func(t *testing.T) { replace(t, world) })
 	for _, c := range []deployment{

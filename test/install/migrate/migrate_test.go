@@ -148,8 +148,8 @@ func (w *cluster) isOld() {
 	}
 }
 
-// TestAControllerManagerMovesAndGoesBack through all that may happen to it on the way.
-func TestAControllerManagerMovesAndGoesBack(t *testing.T) {
+// TestMigrate_ControllerManager through all that may happen to it on the way.
+func TestMigrate_ControllerManager(t *testing.T) {
 	w := open(t)
 	w.deploy()
 	address := w.Address("web")
@@ -202,8 +202,8 @@ func TestAControllerManagerMovesAndGoesBack(t *testing.T) {
 	w.isOld()
 }
 
-// TestADriverMoves: its controller and its nodes, one after the other, and both back where the nodes fail.
-func TestADriverMoves(t *testing.T) {
+// TestMigrate_Driver: its controller and its nodes, one after the other, and both back where the nodes fail.
+func TestMigrate_Driver(t *testing.T) {
 	w := open(t)
 	w.deploy()
 	ctx := t.Context()

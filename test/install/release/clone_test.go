@@ -9,8 +9,8 @@ import (
 	kube "underlay/sandbox/kubernetes"
 )
 
-// TestManifestsFromAGitURL: kubectl takes them from a tag, and what an overlay changes counts.
-func TestManifestsFromAGitURL(t *testing.T) {
+// TestManifests_GitURL: kubectl takes them from a tag, and what an overlay changes counts.
+func TestManifests_GitURL(t *testing.T) {
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr), kube.Kubectl)
 	if err != nil {
 		t.Fatal(err)

@@ -8,9 +8,9 @@ import (
 	kube "underlay/sandbox/kubernetes"
 )
 
-// TestTheReadmeNamesTheVersionsThatAreTested: Kubernetes' is what tests build, and
+// TestReadme_Versions: Kubernetes' is what tests build, and
 // OpenStack's what Debian's release has that they install.
-func TestTheReadmeNamesTheVersionsThatAreTested(t *testing.T) {
+func TestReadme_Versions(t *testing.T) {
 	openstack := regexp.MustCompile(`Debian release that has (OpenStack \d+\.\d)`).FindStringSubmatch(read(t, "../../internal/testbed/packages.go"))
 	if openstack == nil {
 		t.Fatal("test/openstack does not say which OpenStack it installs")

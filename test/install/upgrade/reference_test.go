@@ -43,9 +43,9 @@ var corrected = []string{
 	"underlay simulate --load-balancer-update: Default was `0s` and is `100ms`",
 }
 
-// TestAllThatTheFirstReleaseDocumentsIsStillThere: each flag, key, annotation, parameter, event and metric, with
+// TestReference_ReleasedNamesKept: each flag, key, annotation, parameter, event and metric, with
 // its default, type and labels, and the values that it takes.
-func TestAllThatTheFirstReleaseDocumentsIsStillThere(t *testing.T) {
+func TestReference_ReleasedNamesKept(t *testing.T) {
 	old := t.TempDir()
 	released(t, baseline, old, "docs/reference")
 	for _, page := range pages {
@@ -64,7 +64,7 @@ func TestAllThatTheFirstReleaseDocumentsIsStillThere(t *testing.T) {
 	}
 }
 
-func TestWhatIsMissingIsFound(t *testing.T) {
+func TestReference_MissingDetected(t *testing.T) {
 	const page = "## [A]\n\n| Key | Value | Default | Meaning |\n|---|---|---|---|\n| `one` | one of `x`, `y` | `x` | A \\| b. |\n\n## Event\n\nWarning, on the Node.\n"
 	for name, test := range map[string]struct {
 		from, to string

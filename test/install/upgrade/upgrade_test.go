@@ -16,9 +16,9 @@ import (
 	shared "underlay/test/internal/testcluster"
 )
 
-// TestAClusterIsTakenOverAndGivenBack: this build goes on with what a release has made, and that
+// TestUpgrade_Cluster: this build goes on with what a release has made, and that
 // release with what this build has, without a write where nothing has changed.
-func TestAClusterIsTakenOverAndGivenBack(t *testing.T) {
+func TestUpgrade_Cluster(t *testing.T) {
 	t.Parallel()
 	for _, commit := range []string{baseline, second} {
 		t.Run(commit[:7], func(t *testing.T) {

@@ -34,9 +34,9 @@ type storage struct {
 	csi.ControllerClient
 }
 
-// TestVolumesAreTakenOverAndGivenBack: what the sidecars ask again after a change of the driver is
+// TestUpgrade_Volumes: what the sidecars ask again after a change of the driver is
 // answered as before, and nothing is made, attached or changed again.
-func TestVolumesAreTakenOverAndGivenBack(t *testing.T) {
+func TestUpgrade_Volumes(t *testing.T) {
 	old, current := builds(t, baseline, driverName)
 	s := newStorage(t)
 	var first, second []proto.Message

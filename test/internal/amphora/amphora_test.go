@@ -49,7 +49,7 @@ func TestMembersTakeTurnsByWeight(t *testing.T) {
 	}
 }
 
-func TestAClientStaysWithItsMember(t *testing.T) {
+func TestAmphora_Persistence(t *testing.T) {
 	p, three := newPool(), []tenant.Member{member("1", 1), member("2", 1), member("3", 1)}
 	sticky := tenant.Pool{Serving: three, Persistence: &struct {
 		Type string `json:"type"`
@@ -73,7 +73,7 @@ func TestAClientStaysWithItsMember(t *testing.T) {
 	}
 }
 
-func TestHealthTurnsAfterAnswersInARow(t *testing.T) {
+func TestAmphora_HealthThresholds(t *testing.T) {
 	for _, c := range []struct{ answers, want string }{
 		{"-", "-"},                  // a new member: the first answer is enough
 		{"+--+---", "+++++" + "+-"}, // three bad ones in a row
@@ -90,7 +90,7 @@ func TestHealthTurnsAfterAnswersInARow(t *testing.T) {
 	}
 }
 
-func TestChecksAskWhatTheMonitorSays(t *testing.T) {
+func TestAmphora_MonitorSettings(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/healthz" {
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -116,7 +116,7 @@ func TestChecksAskWhatTheMonitorSays(t *testing.T) {
 	}
 }
 
-func TestAMemberThatFailsItsCheckIsNotChosen(t *testing.T) {
+func TestAmphora_UnhealthySkipped(t *testing.T) {
 	p, monitor := newPool(), tenant.Monitor{AdminUp: true}
 	spec := tenant.Pool{Serving: []tenant.Member{member("1", 1), member("2", 1)}, Monitor: &monitor}
 	for _, m := range spec.Serving {
@@ -134,7 +134,7 @@ func TestAMemberThatFailsItsCheckIsNotChosen(t *testing.T) {
 	}
 }
 
-func TestTheFilterLetsInWhoMay(t *testing.T) {
+func TestAmphora_Filter(t *testing.T) {
 	want := `add table ip listeners
 delete table ip listeners
 table ip listeners {
@@ -174,7 +174,7 @@ func freePort(t *testing.T) int {
 	return listener.Addr().(*net.TCPAddr).Port
 }
 
-func TestAConnectionReachesAMemberThatLearnsWhoAsks(t *testing.T) {
+func TestAmphora_TCP(t *testing.T) {
 	behind, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -220,7 +220,7 @@ func TestAConnectionReachesAMemberThatLearnsWhoAsks(t *testing.T) {
 	}
 }
 
-func TestARequestReachesAMemberWithTheHeadersAskedFor(t *testing.T) {
+func TestAmphora_HTTPHeaders(t *testing.T) {
 	behind := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = fmt.Fprintf(w, "%s for=%s port=%s proto=%s", r.Host, r.Header["X-Forwarded-For"], r.Header["X-Forwarded-Port"], r.Header["X-Forwarded-Proto"])
 	}))
@@ -258,7 +258,7 @@ func TestARequestReachesAMemberWithTheHeadersAskedFor(t *testing.T) {
 	}
 }
 
-func TestADatagramAndItsAnswerAreCarried(t *testing.T) {
+func TestAmphora_UDP(t *testing.T) {
 	behind, err := (&net.ListenConfig{}).ListenPacket(t.Context(), "udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -300,7 +300,7 @@ func TestADatagramAndItsAnswerAreCarried(t *testing.T) {
 	}
 }
 
-func TestTheHeaderOfThePROXYProtocol(t *testing.T) {
+func TestAmphora_ProxyHeader(t *testing.T) {
 	client, asked := netip.MustParseAddrPort("192.0.2.7:50000"), netip.MustParseAddrPort("10.0.0.9:80")
 	for version, want := range map[int]string{
 		1: "PROXY TCP4 192.0.2.7 10.0.0.9 50000 80\r\n",

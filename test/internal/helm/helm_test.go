@@ -35,7 +35,7 @@ func TestRenderGivesTypedObjects(t *testing.T) {
 	}
 }
 
-func TestAReleaseLives(t *testing.T) {
+func TestRelease_Lifecycle(t *testing.T) {
 	for _, version := range []helm.Version{helm.V3, helm.V4} {
 		t.Run(string(version), func(t *testing.T) {
 			cluster := helm.Start(t, version)

@@ -8,7 +8,7 @@ import (
 	"underlay/test/internal/tenant"
 )
 
-func TestRoutesAreMadeMovedAndRemoved(t *testing.T) {
+func TestAgent_Routes(t *testing.T) {
 	actual := []tenant.Route{{Destination: "10.244.0.0/24", NextHop: "10.0.0.1"}, {Destination: "10.244.1.0/24", NextHop: "10.0.0.2"}, {Destination: "10.244.2.0/24", NextHop: "10.0.0.3"}}
 	desired := []tenant.Route{actual[0], {Destination: "10.244.1.0/24", NextHop: "10.0.0.9"}, {Destination: "10.244.3.0/24", NextHop: "10.0.0.4"}, {Destination: "fd00::/64", NextHop: "fd01::1"}}
 	want := []string{
@@ -24,7 +24,7 @@ func TestRoutesAreMadeMovedAndRemoved(t *testing.T) {
 	}
 }
 
-func TestAPortMaySendFromItsAddressesAndPairsOnly(t *testing.T) {
+func TestAgent_AddressPairs(t *testing.T) {
 	guarded := tenant.Port{
 		ID: "1b2c3d4e-5f60-4711-8f00-000000000001", MAC: "fa:16:3e:00:00:01", PortSecurity: true,
 		Pairs: []tenant.Pair{{Address: "10.244.1.0/24", MAC: "fa:16:3e:00:00:01"}, {Address: "10.0.0.77", MAC: "fa:16:3e:ff:ff:ff"}, {Address: "fd00::/64"}},
@@ -56,7 +56,7 @@ table bridge port_security {
 	}
 }
 
-func TestAPortTakesInWhatItsGroupsLetIn(t *testing.T) {
+func TestAgent_SecurityGroups(t *testing.T) {
 	node := tenant.Port{
 		ID: "1b2c3d4e-5f60-4711-8f00-000000000001", MAC: "fa:16:3e:00:00:01", PortSecurity: true, Groups: []string{"nodes", "managed"},
 		Pairs: []tenant.Pair{{Address: "10.244.1.0/24"}},
@@ -95,7 +95,7 @@ table bridge security_groups {
 	}
 }
 
-func TestAFloatingIPLeadsToItsAddressAndNothingElseIsReached(t *testing.T) {
+func TestAgent_FloatingIP(t *testing.T) {
 	want := `add table ip floating
 delete table ip floating
 table ip floating {

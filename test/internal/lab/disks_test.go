@@ -11,7 +11,7 @@ import (
 
 // A machine must not see the disk of another, nor by an old link the one that got
 // its device since.
-func TestLinksAreThoseOfTheServer(t *testing.T) {
+func TestDisks_Links(t *testing.T) {
 	folder := t.TempDir()
 	for _, desired := range []map[string]string{
 		{"virtio-a": "/dev/loop1", "virtio-b": "/dev/loop2"},

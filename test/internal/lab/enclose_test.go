@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestNothingEnclosedKnowsAProxy(t *testing.T) {
+func TestEnclose_NoProxy(t *testing.T) {
 	for _, name := range []string{"http_proxy", "HTTPS_PROXY", "no_proxy"} {
 		t.Setenv(name, "http://proxy.example:3128")
 	}
@@ -19,7 +19,7 @@ func TestNothingEnclosedKnowsAProxy(t *testing.T) {
 	}
 }
 
-func TestAFolderIsInUseUntilNothingElseIsInIt(t *testing.T) {
+func TestEnclose_FolderInUse(t *testing.T) {
 	dir := t.TempDir()
 	held, err := lock(dir)
 	if err != nil {

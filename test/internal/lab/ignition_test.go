@@ -7,7 +7,7 @@ import (
 
 // A kubelet without --cloud-provider=external brings up a node that no cloud
 // controller manager ever looks at.
-func TestTheKubeletGetsItsFlags(t *testing.T) {
+func TestIgnition_KubeletFlags(t *testing.T) {
 	l := &Lab{opts: Options{Root: "../../.."}}
 	for _, controlPlane := range []bool{false, true} {
 		_, flags, err := l.provisioned(controlPlane)

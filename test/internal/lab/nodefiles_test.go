@@ -7,7 +7,7 @@ import (
 )
 
 // Nodes have the containerd configuration that is shipped, but for what cannot be.
-func TestContainerdIsConfiguredAsShipped(t *testing.T) {
+func TestContainerd_ShippedConfig(t *testing.T) {
 	shipped, err := os.ReadFile("../../../manifests/node/containerd.toml")
 	if err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 )
 
 // Docker's package containerd.io has containerd and runc, and Debian's would remove it.
-func TestOnlyThePackagesThatAreMissingAreNamed(t *testing.T) {
+func TestRequirements_MissingPackages(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"containerd", "containerd-shim-runc-v2", "ctr", "runc", "nsenter", "sysctl"} {
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o755); err != nil {

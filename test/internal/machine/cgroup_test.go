@@ -8,7 +8,7 @@ import (
 
 // In cgroup v2 a kubelet refuses a root group to which a controller was not handed
 // down at every step.
-func TestControllersAreHandedDown(t *testing.T) {
+func TestCgroup_Delegation(t *testing.T) {
 	top := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(top, "lab", "node-1"), 0o755); err != nil {
 		t.Fatal(err)

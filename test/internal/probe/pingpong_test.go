@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestAQuantileIsTheTimeWithinWhichSoManyWereDone(t *testing.T) {
+func TestQuantile_Values(t *testing.T) {
 	var sorted []time.Duration
 	for n := range 200 {
 		sorted = append(sorted, time.Duration(n+1)*time.Microsecond)

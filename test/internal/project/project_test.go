@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestNoTwoTestsHaveTheSameProject(t *testing.T) {
+func TestProject_Exclusive(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_CACHE_HOME", "")
 	t.Setenv("OS_PROJECT_NAME", "team/main")

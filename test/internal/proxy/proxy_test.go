@@ -52,7 +52,7 @@ func newProxied(t *testing.T) *proxied {
 	return w
 }
 
-func TestTheCatalogLeadsThroughTheProxy(t *testing.T) {
+func TestProxy_Catalog(t *testing.T) {
 	w := newProxied(t)
 	for _, kind := range []string{"network", "compute"} {
 		if got := w.client.Endpoint(kind); !strings.HasPrefix(got, w.url+"/"+kind) {
@@ -61,7 +61,7 @@ func TestTheCatalogLeadsThroughTheProxy(t *testing.T) {
 	}
 }
 
-func TestEveryCallIsCountedWithoutItsIDs(t *testing.T) {
+func TestProxy_CountsCalls(t *testing.T) {
 	w := newProxied(t)
 	w.proxy.Reset()
 	network := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "n", Subnets: []string{"192.168.11.0/24"}})
@@ -111,7 +111,7 @@ func TestEveryCallIsCountedWithoutItsIDs(t *testing.T) {
 	}
 }
 
-func TestAHiddenExtensionIsNowhere(t *testing.T) {
+func TestProxy_HidesExtension(t *testing.T) {
 	w := newProxied(t)
 	router := w.cloud.AddRouter(simulator.RouterSpec{Name: "r"})
 	add := func() error {
@@ -147,7 +147,7 @@ func TestAHiddenExtensionIsNowhere(t *testing.T) {
 	}
 }
 
-func TestOnlyWholeAddressesAreRewritten(t *testing.T) {
+func TestProxy_RewritesWholeAddresses(t *testing.T) {
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		self := "http://" + r.Host
@@ -179,8 +179,8 @@ func TestOnlyWholeAddressesAreRewritten(t *testing.T) {
 	}
 }
 
-// TestACallIsCountedBeforeItsEffect holds the service in the middle of a call.
-func TestACallIsCountedBeforeItsEffect(t *testing.T) {
+// TestProxy_CountsBeforeForwarding holds the service in the middle of a call.
+func TestProxy_CountsBeforeForwarding(t *testing.T) {
 	var p *proxy.Proxy
 	var during []proxy.Call
 	service := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { during = p.Calls() }))
@@ -212,7 +212,7 @@ func TestACallIsCountedBeforeItsEffect(t *testing.T) {
 	}
 }
 
-func TestAnUnknownServiceIsNotFound(t *testing.T) {
+func TestProxy_UnknownService(t *testing.T) {
 	w := newProxied(t)
 	response, err := http.Get(w.url + "/volume/v3")
 	if err != nil {
@@ -227,8 +227,8 @@ func TestAnUnknownServiceIsNotFound(t *testing.T) {
 	}
 }
 
-// TestHeldCallsNeverArrive: what a client had under way when it was killed.
-func TestHeldCallsNeverArrive(t *testing.T) {
+// TestProxy_HoldsCalls: what a client had under way when it was killed.
+func TestProxy_HoldsCalls(t *testing.T) {
 	w := newProxied(t)
 	network := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "before", Subnets: []string{"192.168.11.0/24"}})
 	rename := func(name string) error {

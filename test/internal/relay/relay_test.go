@@ -49,7 +49,7 @@ func say(t *testing.T, address net.Addr, text string) (string, error) {
 	return string(answer), err
 }
 
-func TestBothDirectionsAndTheirEndsAreRelayed(t *testing.T) {
+func TestRelay_BothDirections(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	socket := filepath.Join(t.TempDir(), "s")
@@ -67,7 +67,7 @@ func TestBothDirectionsAndTheirEndsAreRelayed(t *testing.T) {
 	}
 }
 
-func TestWhereNobodyListensTheConnectionEnds(t *testing.T) {
+func TestRelay_NoListener(t *testing.T) {
 	entrance, err := Open(t.Context(), "tcp", "127.0.0.1:0", "unix", filepath.Join(t.TempDir(), "nobody"))
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +77,7 @@ func TestWhereNobodyListensTheConnectionEnds(t *testing.T) {
 	}
 }
 
-func TestARelayEndsWithItsContext(t *testing.T) {
+func TestRelay_Cancelled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	entrance, err := Open(ctx, "tcp", "127.0.0.1:0", "tcp", echo(t))
 	if err != nil {
@@ -91,7 +91,7 @@ func TestARelayEndsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestATakenAddressIsAnError(t *testing.T) {
+func TestRelay_AddressInUse(t *testing.T) {
 	if _, err := Open(t.Context(), "tcp", echo(t), "tcp", "127.0.0.1:1"); err == nil {
 		t.Error("no error")
 	}

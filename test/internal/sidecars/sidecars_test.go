@@ -19,7 +19,7 @@ const manifests = `
           image: registry.example.org/team/not-csi-provisioner:v1
 `
 
-func TestImagesHaveTheNamesThatManifestsAskFor(t *testing.T) {
+func TestImages_Names(t *testing.T) {
 	for name, want := range map[string]string{
 		"csi-attacher": "registry.example.org/team/csi-attacher:v4",
 		"csi-resizer":  "registry.example.org/team/csi-resizer:v2",
@@ -33,15 +33,15 @@ func TestImagesHaveTheNamesThatManifestsAskFor(t *testing.T) {
 	}
 }
 
-func TestEveryProgramIsBuilt(t *testing.T) {
+func TestPrograms_Built(t *testing.T) {
 	if built := slices.Sorted(maps.Keys(sources)); !slices.Equal(built, slices.Sorted(slices.Values(Names))) {
 		t.Errorf("the modules build %v, the names are %v", built, Names)
 	}
 }
 
-// TestTheManifestsNameTheVersionsThatAreBuilt: what is shown on real nodes is what
+// TestVersions_MatchManifests: what is shown on real nodes is what
 // the manifests run.
-func TestTheManifestsNameTheVersionsThatAreBuilt(t *testing.T) {
+func TestVersions_MatchManifests(t *testing.T) {
 	shipped, err := os.ReadFile("../../../manifests/csi/controller.yaml")
 	if err != nil {
 		t.Fatal(err)

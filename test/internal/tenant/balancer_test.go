@@ -9,7 +9,7 @@ import (
 
 // A network can be removed although Octavia has left a port of an amphora in it;
 // ports of anybody else stay.
-func TestPortsThatOctaviaLeavesGoWithTheLoadBalancers(t *testing.T) {
+func TestBalancers_StrayPortsDeleted(t *testing.T) {
 	cloud, client, _ := login(t)
 	made, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"underlay/test/internal/tenant"
 )
 
-func TestASecurityGroupIsMadeChangedAndRemoved(t *testing.T) {
+func TestSecurityGroup_Lifecycle(t *testing.T) {
 	_, client, _ := login(t)
 	made, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
 	if err != nil {
@@ -61,7 +61,7 @@ func TestASecurityGroupIsMadeChangedAndRemoved(t *testing.T) {
 	}
 }
 
-func TestARouterWithADoorHasFloatingIPs(t *testing.T) {
+func TestRouter_FloatingIPs(t *testing.T) {
 	cloud, client, _ := login(t)
 	made, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
 	if err != nil {

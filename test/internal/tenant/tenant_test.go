@@ -26,7 +26,7 @@ func login(t *testing.T) (*simulator.Cloud, *tenant.Client, tenant.Account) {
 	return cloud, client, account
 }
 
-func TestANetworkWithAServerComesAndGoes(t *testing.T) {
+func TestNetwork_Lifecycle(t *testing.T) {
 	cloud, client, _ := login(t)
 	made, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
 	if err != nil {
@@ -71,7 +71,7 @@ func TestANetworkWithAServerComesAndGoes(t *testing.T) {
 	}
 }
 
-func TestATokenThatExpiredIsRenewed(t *testing.T) {
+func TestToken_Renewed(t *testing.T) {
 	cloud, client, _ := login(t)
 	cloud.ExpireTokens()
 	if _, err := client.Ports(t.Context(), "none"); err != nil {
@@ -79,7 +79,7 @@ func TestATokenThatExpiredIsRenewed(t *testing.T) {
 	}
 }
 
-func TestAWrongPasswordIsSaid(t *testing.T) {
+func TestToken_WrongPassword(t *testing.T) {
 	_, _, account := login(t)
 	account.Password = "wrong"
 	if _, err := tenant.Login(t.Context(), account); err == nil || !strings.Contains(err.Error(), "401") {
@@ -87,7 +87,7 @@ func TestAWrongPasswordIsSaid(t *testing.T) {
 	}
 }
 
-func TestTheCloudConfIsReadAsMeant(t *testing.T) {
+func TestCloudConf_Parsed(t *testing.T) {
 	_, _, account := login(t)
 	account.Password = `quo"ted \ # and ; more`
 	read, report := config.Read(strings.NewReader(account.CloudConf("6ce06bce-a359-4ec1-a0d0-1636d0721afb")), "cloud.conf", config.Env{})
@@ -102,7 +102,7 @@ func TestTheCloudConfIsReadAsMeant(t *testing.T) {
 	}
 }
 
-func TestANetworkOfBothAddressFamilies(t *testing.T) {
+func TestNetwork_DualStack(t *testing.T) {
 	_, client, _ := login(t)
 	made, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
 	if err != nil {

@@ -31,7 +31,7 @@ func newTestbed(t *testing.T, opts Options) *Testbed {
 	return b
 }
 
-func TestEveryServiceIsWhole(t *testing.T) {
+func TestServices_Complete(t *testing.T) {
 	b := newTestbed(t, Options{})
 	for i, s := range b.services {
 		if s.kind == "" || len(s.packages) == 0 || len(s.databases) == 0 || len(s.setup) == 0 || len(s.apis) == 0 {
@@ -52,9 +52,9 @@ func TestEveryServiceIsWhole(t *testing.T) {
 	}
 }
 
-// TestEveryConfigurationFileRenders also finds a section that is there twice: of
+// TestServices_ConfigRenders also finds a section that is there twice: of
 // such, oslo.config reads only what the last one of a key says.
-func TestEveryConfigurationFileRenders(t *testing.T) {
+func TestServices_ConfigRenders(t *testing.T) {
 	b := newTestbed(t, Options{PortOffset: 10000})
 	files := 0
 	for _, s := range b.services {
@@ -93,7 +93,7 @@ func TestEveryConfigurationFileRenders(t *testing.T) {
 	}
 }
 
-func TestAServiceOnRequestIsThereOnRequest(t *testing.T) {
+func TestServices_Optional(t *testing.T) {
 	plain, err := services()
 	if err != nil {
 		t.Fatal(err)
@@ -107,8 +107,8 @@ func TestAServiceOnRequestIsThereOnRequest(t *testing.T) {
 	}
 }
 
-// TestLoopDevicesAreOnRequest: without them Nova's driver is its own.
-func TestLoopDevicesAreOnRequest(t *testing.T) {
+// TestLoopDevices_Optional: without them Nova's driver is its own.
+func TestLoopDevices_Optional(t *testing.T) {
 	for asked, want := range map[bool]string{false: "compute_driver = fake.FakeDriver\n", true: "compute_driver = underlay.LoopDevices\n"} {
 		b := newTestbed(t, Options{LoopDevices: asked})
 		if err := b.configure(t.Context()); err != nil {
@@ -166,9 +166,9 @@ func TestOVNChangesServicesOnRequest(t *testing.T) {
 	}
 }
 
-// TestSocketsBeyondLoopbackAreFound: Up fails with them. One line each is that of a
+// TestSockets_BeyondLoopback: Up fails with them. One line each is that of a
 // socket of somebody else, of a connection, and of loopback in all its forms.
-func TestSocketsBeyondLoopbackAreFound(t *testing.T) {
+func TestSockets_BeyondLoopback(t *testing.T) {
 	const table = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0100007F:1388 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1 1 0 100 0 0 10 0
    1: 00000000:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 2 1 0 100 0 0 10 0
@@ -184,7 +184,7 @@ func TestSocketsBeyondLoopbackAreFound(t *testing.T) {
 	}
 }
 
-func TestACloudThatIsUpMustHaveWhatIsAskedFor(t *testing.T) {
+func TestUp_RunningCloudMustMatch(t *testing.T) {
 	recorded := map[string]int{"mariadb": 1}
 	for _, s := range newTestbed(t, Options{}).services {
 		if s.name != "cinder" {
@@ -201,9 +201,9 @@ func TestACloudThatIsUpMustHaveWhatIsAskedFor(t *testing.T) {
 	}
 }
 
-// TestPackagesThatWereInterruptedAreInstalledAgain: the root counts as none until the
+// TestPackages_InterruptedInstall: the root counts as none until the
 // installation has succeeded.
-func TestPackagesThatWereInterruptedAreInstalledAgain(t *testing.T) {
+func TestPackages_InterruptedInstall(t *testing.T) {
 	b := newTestbed(t, Options{})
 	if err := b.write(baseNote, suite, 0o644); err != nil {
 		t.Fatal(err)
@@ -222,8 +222,8 @@ func TestPackagesThatWereInterruptedAreInstalledAgain(t *testing.T) {
 	}
 }
 
-// TestACommandEndsWithItsChildren: dpkg would work on without apt-get.
-func TestACommandEndsWithItsChildren(t *testing.T) {
+// TestCommand_EndsChildren: dpkg would work on without apt-get.
+func TestCommand_EndsChildren(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cmd := exec.CommandContext(ctx, "sh", "-c", "sleep 600 & echo $!; wait")
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
@@ -255,7 +255,7 @@ func TestACommandEndsWithItsChildren(t *testing.T) {
 	}
 }
 
-func TestServicesAskEachOtherWithoutAProxy(t *testing.T) {
+func TestServices_NoProxy(t *testing.T) {
 	t.Setenv("http_proxy", "http://proxy.example:3128")
 	t.Setenv("https_proxy", "")
 	for own, want := range map[string]string{"": "no_proxy=127.0.0.1,localhost", "mirror.example": "no_proxy=mirror.example,127.0.0.1,localhost"} {
@@ -266,7 +266,7 @@ func TestServicesAskEachOtherWithoutAProxy(t *testing.T) {
 	}
 }
 
-func TestPortsAreOverridden(t *testing.T) {
+func TestPorts_Override(t *testing.T) {
 	b := newTestbed(t, Options{PortOffset: 10000, Ports: map[string]int{"nova": 18000}})
 	for name, want := range map[string]int{"nova": 18000, "keystone": 15000} {
 		if got := b.port(name); got != want {
@@ -279,7 +279,7 @@ func TestPortsAreOverridden(t *testing.T) {
 	}
 }
 
-func TestAPortThatIsTakenIsSaid(t *testing.T) {
+func TestPorts_InUse(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -296,9 +296,9 @@ func TestAPortThatIsTakenIsSaid(t *testing.T) {
 	}
 }
 
-// TestOnlyTheRecordedProcessIsOurs records this process under a root that it
+// TestProcesses_OnlyRecorded records this process under a root that it
 // does not live in, and as one that began at another time.
-func TestOnlyTheRecordedProcessIsOurs(t *testing.T) {
+func TestProcesses_OnlyRecorded(t *testing.T) {
 	b := newTestbed(t, Options{})
 	if err := os.MkdirAll(b.path(runDir), 0o755); err != nil {
 		t.Fatal(err)
@@ -324,7 +324,7 @@ func TestOnlyTheRecordedProcessIsOurs(t *testing.T) {
 	}
 }
 
-func TestADaemonOfAServiceIsOurs(t *testing.T) {
+func TestProcesses_Daemon(t *testing.T) {
 	b := newTestbed(t, Options{})
 	b.root = "/" // where these processes live
 	for variable, want := range map[string]bool{"PYTHONPATH=" + driversDir: true, "TERM=xterm": false} {
@@ -345,7 +345,7 @@ func TestADaemonOfAServiceIsOurs(t *testing.T) {
 }
 
 // Processes end at any moment while stop looks at them; none of them may be waited for afterwards.
-func TestAProcessThatEndsWhileItIsReadIsLeftOut(t *testing.T) {
+func TestProcesses_ExitWhileRead(t *testing.T) {
 	b := newTestbed(t, Options{})
 	b.root = "/"
 	if err := os.MkdirAll(b.path(runDir), 0o755); err != nil {
@@ -376,7 +376,7 @@ func TestAProcessThatEndsWhileItIsReadIsLeftOut(t *testing.T) {
 	t.Fatal("the processes still count as running")
 }
 
-func TestSweepRemovesWhatAKilledCloudLeft(t *testing.T) {
+func TestSweep_KilledCloud(t *testing.T) {
 	b := newTestbed(t, Options{})
 	if err := errors.Join(os.MkdirAll(b.path(runDir), 0o755), os.WriteFile(b.EnvFile(), nil, 0o600)); err != nil {
 		t.Fatal(err)
@@ -401,7 +401,7 @@ func TestSweepRemovesWhatAKilledCloudLeft(t *testing.T) {
 	}
 }
 
-func TestTheRootIsKeptWhileSomethingIsMountedInIt(t *testing.T) {
+func TestRoot_KeptWhileMounted(t *testing.T) {
 	b := newTestbed(t, Options{})
 	b.root = "/proc" // something is mounted there
 	if err := b.removeRoot(); err == nil || !strings.Contains(err.Error(), "mounted") {

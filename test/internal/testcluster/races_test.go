@@ -24,7 +24,7 @@ func report(read, write string) string {
 		"\n      controller.go:339 +0x1a8\n==================\nI1120 another line\n"
 }
 
-func TestOnlyTheRacesOfTheFrameworkAreLetPass(t *testing.T) {
+func TestRaces_OnlyFrameworkIgnored(t *testing.T) {
 	for name, tc := range map[string]struct {
 		log  string
 		want int

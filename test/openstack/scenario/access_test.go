@@ -91,7 +91,7 @@ func (p projectInURL) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // seldom are rules that nothing of the story needs: a Cinder that knows less than
 // the driver is asked for its versions, and one that nobody has asked for a while
-// whether it still answers. TestTheDriversAccessRulesAreEnough has them.
+// whether it still answers. TestAccessRules_Driver has them.
 var seldom = []accessRule{{blocks, http.MethodGet, "/**v3/"}, {blocks, http.MethodGet, "/**/volumes"}}
 
 // covers reports whether the rule allows the calls.

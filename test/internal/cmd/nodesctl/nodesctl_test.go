@@ -140,8 +140,8 @@ func upAndLook(t *testing.T, nodes int) string {
 	return guide
 }
 
-// TestTheLastWordOfAKilledLabIsNotBelieved: its folder has what up waits for.
-func TestTheLastWordOfAKilledLabIsNotBelieved(t *testing.T) {
+// TestStatus_KilledLab: its folder has what up waits for.
+func TestStatus_KilledLab(t *testing.T) {
 	ownPlace(t)
 	if err := os.MkdirAll(home(), 0o755); err != nil {
 		t.Fatal(err)
@@ -171,7 +171,7 @@ func TestTheLastWordOfAKilledLabIsNotBelieved(t *testing.T) {
 	}
 }
 
-func TestDownSaysWhereItHasLooked(t *testing.T) {
+func TestDown_NamesFolder(t *testing.T) {
 	ownPlace(t)
 	var out strings.Builder
 	if err := down(t.Context(), &out); err != nil || !strings.Contains(out.String(), lab.Place()) {

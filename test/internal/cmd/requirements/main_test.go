@@ -52,7 +52,7 @@ func TestProgram(t *testing.T) {
 }
 
 // A cloud without Octavia proves nothing of load balancers.
-func TestServicesThatTheCloudLacks(t *testing.T) {
+func TestCloud_MissingServices(t *testing.T) {
 	types := "identity network compute load-balancer key-manager block-storage"
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		var entries []string
@@ -74,7 +74,7 @@ func TestServicesThatTheCloudLacks(t *testing.T) {
 }
 
 // A shell that has read openstack.env names the cloud for longer than that lasts.
-func TestACloudThatIsNamedMustAnswer(t *testing.T) {
+func TestCloud_MustAnswer(t *testing.T) {
 	server := httptest.NewServer(nil)
 	t.Setenv(realCloud, server.URL+"/v3")
 	if got := cloud(t.Context()); got != nil {

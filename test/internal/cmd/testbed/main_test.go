@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestDownSaysHowTheShellForgetsTheCloud(t *testing.T) {
+func TestDown_PrintsUnset(t *testing.T) {
 	for address, want := range map[string]string{"": "", "http://127.0.0.1:5000/v3": "unset UNDERLAY_OPENSTACK"} {
 		t.Setenv("UNDERLAY_OPENSTACK", address)
 		var out strings.Builder
