@@ -63,6 +63,9 @@ func (f facts) Region() string { return Region }
 // OVN reports whether the network is OVN, which forwards packets.
 func (f facts) OVN() bool { return f.testbed.hasOVN() }
 
+// Agents reports whether the network is ML2/OVS with its agents, which forward packets.
+func (f facts) Agents() bool { return f.testbed.hasAgents() }
+
 // Amphorae reports whether they are real.
 func (f facts) Amphorae() bool { return f.testbed.hasAmphorae() }
 

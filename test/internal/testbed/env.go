@@ -14,8 +14,9 @@ import (
 // OS_PROJECT_NAME, and UNDERLAY_OPENSTACK_ROOT to write into a database what
 // no request can, and UNDERLAY_OPENSTACK_DEVICES to find the devices of each
 // server's volumes ("" without LoopDevices), and UNDERLAY_OPENSTACK_NAMESPACES to send
-// packets from servers and from outside ("" without OVN), and UNDERLAY_OPENSTACK_AMPHORAE to
-// kill an amphora ("" without real ones); every OpenStack client takes the rest.
+// packets from servers and from outside ("" without a data plane), and UNDERLAY_OPENSTACK_AMPHORAE to
+// kill an amphora ("" without real ones), and UNDERLAY_OPENSTACK_HOSTS to look into routers and
+// stop agents ("" without them); every OpenStack client takes the rest.
 func (b *Testbed) writeEnv(context.Context) error {
 	authURL := b.url("keystone") + "/v3"
 	var text strings.Builder
@@ -26,6 +27,7 @@ func (b *Testbed) writeEnv(context.Context) error {
 		{"UNDERLAY_OPENSTACK_DEVICES", b.devices()},
 		{"UNDERLAY_OPENSTACK_NAMESPACES", b.namespaces()},
 		{"UNDERLAY_OPENSTACK_AMPHORAE", b.amphorae()},
+		{"UNDERLAY_OPENSTACK_HOSTS", b.hosts()},
 		{"OS_AUTH_URL", authURL},
 		{"OS_IDENTITY_API_VERSION", "3"},
 		{"OS_USERNAME", User},

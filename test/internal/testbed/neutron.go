@@ -10,7 +10,8 @@ import (
 )
 
 // neutron is the API server only: no agents, so packets go nowhere. Our ML2
-// driver takes the place of the L2 agents, and binds every port.
+// driver takes the place of the L2 agents, and binds every port. See moveOntoOVN and
+// moveOntoAgents for a data plane.
 // https://docs.openstack.org/neutron/2025.1/install/
 func neutron() service {
 	api := uwsgi("neutron", 2, "neutron.wsgi.api:application")

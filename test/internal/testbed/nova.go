@@ -40,7 +40,7 @@ func nova() service {
 			if err := addFlavor(ctx, admin); err != nil {
 				return err
 			}
-			return awaitHypervisor(ctx, admin)
+			return awaitHypervisors(ctx, admin, 1)
 		},
 	}
 }
@@ -51,20 +51,20 @@ func addFlavor(ctx context.Context, admin *api.Client) error {
 	}}, nil)
 }
 
-// awaitHypervisor waits until the scheduler can place servers: a host is listed
+// awaitHypervisors waits until the scheduler can place servers on so many hosts: one is listed
 // once it is mapped to its cell, which the scheduler does every few seconds.
-func awaitHypervisor(ctx context.Context, admin *api.Client) error {
+func awaitHypervisors(ctx context.Context, admin *api.Client, hosts int) error {
 	for {
 		var seen struct {
 			Hypervisors []struct{ State, Status string }
 		}
 		err := admin.Do(ctx, http.MethodGet, "compute", "/os-hypervisors", nil, &seen)
-		if err == nil && len(seen.Hypervisors) > 0 && seen.Hypervisors[0].State == "up" {
+		if err == nil && len(seen.Hypervisors) >= hosts && seen.Hypervisors[0].State == "up" {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("no hypervisor is up: %w", ctx.Err()), err)
+			return errors.Join(fmt.Errorf("not all of %d hypervisors are up: %w", hosts, ctx.Err()), err)
 		case <-time.After(time.Second):
 		}
 	}
@@ -79,11 +79,11 @@ const (
 // novaDriver is what servers are made by: see drivers/underlay_testbed/nova.py.
 func (b *Testbed) novaDriver() string {
 	switch {
-	case b.opts.LoopDevices && b.hasOVN():
+	case b.opts.LoopDevices && b.movesPackets():
 		return "underlay.NamespacesWithLoopDevices"
 	case b.opts.LoopDevices:
 		return "underlay.LoopDevices"
-	case b.hasOVN():
+	case b.movesPackets():
 		return "underlay.Namespaces"
 	default: // Nova's own: nothing boots, and all that is above the hypervisor is real
 		return "fake.FakeDriver"

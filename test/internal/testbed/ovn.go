@@ -38,13 +38,16 @@ const namespacesDir = stateDir + "/namespaces"
 
 // namespaces is where they are on this machine, "" when there are none.
 func (b *Testbed) namespaces() string {
-	if !b.hasOVN() {
+	if !b.movesPackets() {
 		return ""
 	}
 	return b.path(namespacesDir)
 }
 
-// hasOVN reports whether the cloud moves packets.
+// movesPackets reports whether the cloud has a data plane.
+func (b *Testbed) movesPackets() bool { return b.hasOVN() || b.hasAgents() }
+
+// hasOVN reports whether its data plane is OVN.
 func (b *Testbed) hasOVN() bool { return slices.Contains(b.opts.With, withOVN) }
 
 // moveOntoOVN changes services to what they are with OVN.

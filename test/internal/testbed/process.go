@@ -29,6 +29,8 @@ type process struct {
 	env     []string
 	// ownMounts keeps what it and its children mount from this machine.
 	ownMounts bool
+	// namespaces are flags of clone(2): what else it has of its own.
+	namespaces uintptr
 	// port is the name of the port where it is ready when it accepts
 	// connections, or answers HTTP if it is a service's; "" = ready at once.
 	port string
@@ -123,6 +125,7 @@ func (b *Testbed) start(ctx context.Context, p *process) error {
 	defer func() { _ = log.Close() }() // the process has a descriptor of its own
 	cmd := b.command(context.WithoutCancel(ctx), argv...)
 	cmd.Env = append(cmd.Env, env...)
+	cmd.SysProcAttr.Cloneflags = p.namespaces
 	if p.ownMounts {
 		cmd.SysProcAttr.Unshareflags = syscall.CLONE_NEWNS // and Go makes all mounts there private
 	}

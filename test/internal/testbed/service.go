@@ -43,7 +43,7 @@ type service struct {
 func services(with ...string) ([]service, error) {
 	all := []service{keystone(), placement(), glance(), neutron(), nova()}
 	for _, name := range with {
-		if name == withOVN || name == withAmphora {
+		if name == withOVN || name == withAmphora || name == withAgents {
 			continue
 		}
 		i := slices.IndexFunc(onRequest(), func(s service) bool { return s.name == name })
@@ -54,6 +54,12 @@ func services(with ...string) ([]service, error) {
 	}
 	if slices.Contains(with, withOVN) {
 		moveOntoOVN(all)
+	}
+	if slices.Contains(with, withAgents) {
+		if slices.Contains(with, withOVN) {
+			return nil, errors.New("ovn and l3agent are two data planes: choose one")
+		}
+		moveOntoAgents(all)
 	}
 	if slices.Contains(with, withAmphora) {
 		if !slices.Contains(with, withOVN) || !slices.Contains(with, "octavia") {
@@ -66,9 +72,9 @@ func services(with ...string) ([]service, error) {
 
 func onRequest() []service { return []service{barbican(), octavia(), cinder()} }
 
-// RequestNames are all that Options.With may name: services, OVN and amphorae.
+// RequestNames are all that Options.With may name: services, data planes and amphorae.
 func RequestNames() []string {
-	names := []string{withOVN, withAmphora}
+	names := []string{withOVN, withAgents, withAmphora}
 	for _, s := range onRequest() {
 		names = append(names, s.name)
 	}

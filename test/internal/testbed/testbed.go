@@ -116,22 +116,32 @@ func (b *Testbed) Up(ctx context.Context) error {
 	if up, err := b.alreadyUp(); up || err != nil {
 		return err
 	}
-	if err := b.take(ctx, append(b.groundwork(), []stage{
+	if err := b.take(ctx, b.stages()); err != nil {
+		return err
+	}
+	b.progress.say("OpenStack is up")
+	return nil
+}
+
+// stages are those of Up.
+func (b *Testbed) stages() []stage {
+	all := append(b.groundwork(), []stage{
 		{"configuration", time.Minute, b.configure},
 		{"MariaDB, RabbitMQ, memcached", 3 * time.Minute, b.startInfrastructure},
 		{"Open vSwitch and OVN, if they are asked for", time.Minute, b.startOVN},
 		{"Keystone", 5 * time.Minute, b.startKeystone},
 		{"tables, users and the service catalog", 15 * time.Minute, b.prepareServices},
 		{"APIs", 5 * time.Minute, b.startAPIs},
+	}...)
+	if b.hasAgents() {
+		all = append(all, stage{"two hosts with Open vSwitch and Neutron's agents", 5 * time.Minute, b.startHosts})
+	}
+	return append(all, []stage{
 		{"workers", 5 * time.Minute, b.startWorkers},
 		{"nothing listens beyond this machine", time.Minute, b.checkSockets},
-		{"external network, flavor, image; the hypervisor comes up", 3 * time.Minute, b.furnish},
+		{"external network, flavor, image; the hypervisor comes up", 5 * time.Minute, b.furnish},
 		{"openstack.env", time.Minute, b.writeEnv},
-	}...)); err != nil {
-		return err
-	}
-	b.progress.say("OpenStack is up")
-	return nil
+	}...)
 }
 
 // Fetch does of Up what needs the network, and starts nothing.
@@ -179,6 +189,9 @@ func (b *Testbed) lacks(recorded map[string]int, env string) []string {
 	}
 	if _, there := recorded[switchProcess]; b.hasOVN() && !there {
 		missing = append(missing, withOVN)
+	}
+	if _, there := recorded[novaHost]; b.hasAgents() && !there {
+		missing = append(missing, withAgents)
 	}
 	if _, there := recorded[healthManager]; b.hasAmphorae() && !there {
 		missing = append(missing, withAmphora)

@@ -7,7 +7,7 @@ of its own, as a guest of KVM would find virtio disks:
     DEVICES/<server>/by-id/virtio-<first 20 of the volume's id>   a link to /dev/loopN
     DEVICES/<server>/sys/block/loopN/serial                       these 20
 
-With Namespaces a server is a network namespace, plugged into OVN with its port of
+With Namespaces a server is a network namespace, plugged into Open vSwitch with its port of
 Neutron, and has the port's addresses:
 
     NAMESPACES/<server>     the id of a process in that namespace
@@ -24,7 +24,8 @@ from oslo_concurrency import processutils
 
 DEVICES = "/srv/underlay/devices"
 NAMESPACES = "/srv/underlay/namespaces"
-SWITCH = "/srv/underlay/run/ovs-vswitchd.pid"
+HOST = os.environ.get("UNDERLAY_HOST")  # the folder of a host with Neutron's agents; none with OVN
+SWITCH = HOST + "/pid" if HOST else "/srv/underlay/run/ovs-vswitchd.pid"
 SERIAL_LENGTH = 20  # that of virtio-blk
 LOOP_MAJOR, CONTROL = 7, (10, 237)
 LOOP_CTL_GET_FREE = 0x4C82
@@ -136,6 +137,9 @@ class Namespaces(fake.FakeDriver):
             ovs-vsctl --if-exists del-port "$1" -- add-port br-int "$1" -- set interface "$1" external_ids:iface-id="$6"
             """, link, mtu, name, pid, vif["address"], vif["id"])
         lines = ["ip link set %s up" % name]
+        if HOST:  # its agent knows a port by the MAC address too, and its switch computes no checksums
+            processutils.execute("ovs-vsctl", "set", "interface", link, 'external_ids:attached-mac="%s"' % vif["address"])
+            lines.append("ethtool --offload %s tx off" % name)
         for subnet in vif["network"]["subnets"]:
             for address in subnet["ips"]:
                 lines.append("ip addr add %s/%s dev %s%s" % (
