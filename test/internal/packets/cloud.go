@@ -1,4 +1,7 @@
-package ovn_test
+// Package packets is what tests need to send packets through a real OpenStack with a data plane.
+// Servers are network namespaces, and pods are addresses in them; all that is between them is
+// the cloud's.
+package packets
 
 import (
 	"context"
@@ -7,64 +10,100 @@ import (
 	"testing"
 	"time"
 
-	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
+	kube "underlay/sandbox/kubernetes"
+	"underlay/test/internal/hosts"
 	"underlay/test/internal/project"
 	"underlay/test/internal/tenant"
+	"underlay/test/internal/testcluster"
 )
 
-// nodesCIDR is the network of the nodes, and podsCIDR that of all pods.
+// NodesCIDR is the network of the nodes, and PodsCIDR that of all pods.
 var (
-	nodesCIDR = netip.MustParsePrefix("192.168.11.0/24")
-	podsCIDR  = netip.MustParsePrefix("10.244.0.0/16")
+	NodesCIDR = netip.MustParsePrefix("192.168.11.0/24")
+	PodsCIDR  = netip.MustParsePrefix("10.244.0.0/16")
 )
 
-// cloud is a tenant's network, router and servers on an OpenStack that moves packets.
-type cloud struct {
+// The external network, and the computer on it that all routers take for their gateway.
+var (
+	ExternalCIDR   = netip.MustParsePrefix("203.0.113.0/24")
+	OutsideAddress = netip.MustParseAddr("203.0.113.1")
+)
+
+// Cloud is a tenant's network, router and servers on an OpenStack that moves packets.
+type Cloud struct {
 	*tenant.Client
-	account  tenant.Account
-	net      tenant.Network
-	external string // the external network
-	group    string // the security group of the servers
-	conf     string // what cloud.conf has at its end
+	Account  tenant.Account
+	Net      tenant.Network
+	External string // the external network
+	Group    string // the security group of the servers
+	Conf     string // what cloud.conf has at its end
+	// Addresses are those that servers get, by their names; Neutron chooses the others.
+	Addresses map[string]string
+	// Hosts is nil but on a cloud with Neutron's own agents.
+	Hosts *hosts.Hosts
 }
 
-// openCloud makes the network. Nothing of it is left after the test. false: there is
-// no such OpenStack.
-func openCloud(t *testing.T) (*cloud, bool) {
+// OpenCloud makes the network. Nothing of it is left after the test. The kind of the router counts
+// on a cloud with Neutron's own agents only.
+func OpenCloud(t *testing.T, kind hosts.Kind) *Cloud {
 	t.Helper()
-	if os.Getenv(namespaces) == "" || skip.Meant("ovn") {
-		skip.Note(t, "ovn", "packets over OVN; `make test-ovn` starts an OpenStack for them")
-		return nil, false
-	}
 	name, release, err := project.Take(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(release)
-	c := &cloud{account: tenant.Account{
+	c := &Cloud{Addresses: map[string]string{}, Account: tenant.Account{
 		AuthURL: os.Getenv("UNDERLAY_OPENSTACK"), Region: os.Getenv("OS_REGION_NAME"),
 		Username: os.Getenv("OS_USERNAME"), Password: os.Getenv("OS_PASSWORD"), Project: name,
 	}}
-	if c.Client, err = tenant.Login(t.Context(), c.account); err != nil {
+	if c.Client, err = tenant.Login(t.Context(), c.Account); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.clean(t) })
-	if c.net, err = c.MakeNetwork(t.Context(), "kubernetes", nodesCIDR); err != nil {
+	if place := hosts.FromEnvironment(); place.Dir != "" {
+		if c.Hosts, err = hosts.Open(t.Context(), place, c.Account); err != nil {
+			t.Fatal(err)
+		}
+		if c.Net.RouterID, err = c.Hosts.MakeRouter(t.Context(), "kubernetes", kind); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if c.Net, err = c.MakeNetworkOn(t.Context(), "kubernetes", NodesCIDR, c.Net.RouterID); err != nil {
 		t.Fatal(err)
 	}
-	if c.external, err = c.OpenDoor(t.Context(), c.net); err != nil {
+	if c.External, err = c.OpenDoor(t.Context(), c.Net); err != nil {
 		t.Fatal(err)
 	}
 	// As docs/how-to/deploy.md says it: its own members, and the pods by their range.
-	if c.group, err = c.MakeGroup(t.Context(), "kubernetes-nodes", podsCIDR.String()); err != nil {
+	if c.Group, err = c.MakeGroup(t.Context(), "kubernetes-nodes", PodsCIDR.String()); err != nil {
 		t.Fatal(err)
 	}
-	return c, true
+	return c
+}
+
+// top of the source tree, from the suites below test/openstack.
+const top = "../../.."
+
+// NewWorld is a cluster on the tenant's network, with programs that are built for it.
+func (c *Cloud) NewWorld(t *testing.T, pods ...netip.Prefix) *testcluster.World {
+	t.Helper()
+	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	controller, err := sandbox.BuildController(t.Context(), t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return testcluster.New(t, top, sandbox.Options{
+		Binaries: binaries, Controller: controller, OpenStack: c, ClusterCIDRs: pods,
+		NodeGrace: 2 * time.Minute, Heartbeat: 20 * time.Second,
+	})
 }
 
 // clean removes what a test has made, as far as it came.
-func (c *cloud) clean(t *testing.T) {
+func (c *Cloud) clean(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
 	check := func(err error) {
@@ -72,54 +111,54 @@ func (c *cloud) clean(t *testing.T) {
 			t.Errorf("clean up: %v", err)
 		}
 	}
-	if c.net.RouterID != "" {
-		floating, err := c.FloatingIPs(ctx, c.net.RouterID)
+	if c.Net.RouterID != "" {
+		floating, err := c.FloatingIPs(ctx, c.Net.RouterID)
 		check(err)
 		for _, ip := range floating {
 			check(c.DeleteFloatingIP(ctx, ip.ID))
 		}
 	}
-	if c.net.ID != "" {
+	if c.Net.ID != "" {
 		if c.Has(tenant.Balancing) {
-			check(c.RemoveBalancers(ctx, c.net.ID))
+			check(c.RemoveBalancers(ctx, c.Net.ID))
 		}
-		ports, err := c.Ports(ctx, c.net.ID)
+		ports, err := c.Ports(ctx, c.Net.ID)
 		check(err)
 		for _, port := range ports {
-			if port.DeviceID != "" && port.DeviceID != c.net.RouterID {
+			if port.DeviceID != "" && port.DeviceID != c.Net.RouterID {
 				if err := c.DeleteServer(ctx, port.DeviceID); !tenant.IsNotFound(err) {
 					check(err)
 				}
 			}
 		}
-		check(c.RemoveNetwork(ctx, c.net))
+		check(c.RemoveNetwork(ctx, c.Net))
 	}
-	if c.group != "" {
-		check(c.DeleteGroup(ctx, c.group))
+	if c.Group != "" {
+		check(c.DeleteGroup(ctx, c.Group))
 	}
 }
 
 // CloudConf implements cluster.OpenStack, as the methods below do.
-func (c *cloud) CloudConf() string { return c.account.CloudConf(c.net.RouterID) + c.conf }
+func (c *Cloud) CloudConf() string { return c.Account.CloudConf(c.Net.RouterID) + c.Conf }
 
 // Boot makes a server in the nodes' security group.
-func (c *cloud) Boot(ctx context.Context, name string) (sandbox.Machine, error) {
-	server, err := c.Client.Boot(ctx, name, c.net.ID)
+func (c *Cloud) Boot(ctx context.Context, name string) (sandbox.Machine, error) {
+	server, err := c.BootAt(ctx, name, c.Net.ID, c.Addresses[name])
 	if err != nil {
 		return sandbox.Machine{}, err
 	}
-	return sandbox.Machine{ServerID: server.ID, PortID: server.Port.ID}, c.SetGroups(ctx, server.Port.ID, c.group)
+	return sandbox.Machine{ServerID: server.ID, PortID: server.Port.ID}, c.SetGroups(ctx, server.Port.ID, c.Group)
 }
 
 // Delete removes a server, with its namespace.
-func (c *cloud) Delete(ctx context.Context, machine sandbox.Machine) error {
+func (c *Cloud) Delete(ctx context.Context, machine sandbox.Machine) error {
 	return c.DeleteServer(ctx, machine.ServerID)
 }
 
 // Observe reads ports and routes.
-func (c *cloud) Observe(ctx context.Context) (sandbox.CloudState, error) {
+func (c *Cloud) Observe(ctx context.Context) (sandbox.CloudState, error) {
 	seen := sandbox.CloudState{Ports: map[string]sandbox.Port{}}
-	ports, err := c.Ports(ctx, c.net.ID)
+	ports, err := c.Ports(ctx, c.Net.ID)
 	if err != nil {
 		return seen, err
 	}
@@ -133,7 +172,7 @@ func (c *cloud) Observe(ctx context.Context) (sandbox.CloudState, error) {
 		}
 		seen.Ports[port.ID] = p
 	}
-	routes, err := c.Routes(ctx, c.net.RouterID)
+	routes, err := c.Routes(ctx, c.Net.RouterID)
 	for _, route := range routes {
 		seen.Routes = append(seen.Routes, sandbox.Route{Destination: route.Destination, NextHop: route.NextHop})
 	}
@@ -141,6 +180,6 @@ func (c *cloud) Observe(ctx context.Context) (sandbox.CloudState, error) {
 }
 
 // AddRoute adds one by hand.
-func (c *cloud) AddRoute(ctx context.Context, destination, nexthop string) error {
-	return c.AddRoutes(ctx, c.net.RouterID, tenant.Route{Destination: destination, NextHop: nexthop})
+func (c *Cloud) AddRoute(ctx context.Context, destination, nexthop string) error {
+	return c.AddRoutes(ctx, c.Net.RouterID, tenant.Route{Destination: destination, NextHop: nexthop})
 }

@@ -1,7 +1,8 @@
-package ovn_test
+package packets
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -18,32 +19,33 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// namespaces is the environment variable with the folder that has a file for each server
+// Namespaces is the environment variable with the folder that has a file for each server
 // of the cloud, with the id of a process in its network namespace. make openstack-up
 // writes it.
-const namespaces = "UNDERLAY_OPENSTACK_NAMESPACES"
+const Namespaces = "UNDERLAY_OPENSTACK_NAMESPACES"
 
-// host is a network namespace: a server of the cloud, or the computer outside.
-type host struct {
-	name string
+// Host is a network namespace: a server of the cloud, or the computer outside.
+type Host struct {
+	Name string
 	pid  string
 }
 
-// outside is a computer on the external network, and whatever is behind it.
-const outside = "outside"
+// Outside is a computer on the external network, and whatever is behind it.
+const Outside = "outside"
 
-func newHost(t *testing.T, name, file string) host {
+// NewHost finds a server by its id, or Outside. name is what it answers with.
+func NewHost(t *testing.T, name, file string) Host {
 	t.Helper()
-	pid, err := os.ReadFile(filepath.Join(os.Getenv(namespaces), file))
+	pid, err := os.ReadFile(filepath.Join(os.Getenv(Namespaces), file))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return host{name: name, pid: strings.TrimSpace(string(pid))}
+	return Host{Name: name, pid: strings.TrimSpace(string(pid))}
 }
 
-// within runs a function in the namespace. Sockets that it opens belong there, whoever
+// Within runs a function in the namespace. Sockets that it opens belong there, whoever
 // uses them later. It must not leave the opening to other goroutines.
-func (h host) within(run func() error) error {
+func (h Host) Within(run func() error) error {
 	ended := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
@@ -54,7 +56,7 @@ func (h host) within(run func() error) error {
 			}
 			defer func() { _ = namespace.Close() }() // it was only read
 			if err := unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err != nil {
-				return fmt.Errorf("enter the network of %s: %w", h.name, err)
+				return fmt.Errorf("enter the network of %s: %w", h.Name, err)
 			}
 			return run()
 		}()
@@ -62,23 +64,23 @@ func (h host) within(run func() error) error {
 	return <-ended
 }
 
-// ip runs one of ip's commands there.
-func (h host) ip(t *testing.T, command string) {
+// IP runs one of ip's commands there.
+func (h Host) IP(t *testing.T, command string) {
 	t.Helper()
 	args := append([]string{"--net=/proc/" + h.pid + "/ns/net", "ip"}, strings.Fields(command)...)
 	if out, err := exec.CommandContext(t.Context(), "nsenter", args...).CombinedOutput(); err != nil {
-		t.Fatalf("ip %s on %s: %v\n%s", command, h.name, err, out)
+		t.Fatalf("ip %s on %s: %v\n%s", command, h.Name, err, out)
 	}
 }
 
-// serve answers over TCP (HTTP) and UDP at a port who asked whom, until the returned
+// Serve answers over TCP (HTTP) and UDP at a port who asked whom, until the returned
 // function is called, or the test ends.
-func (h host) serve(t *testing.T, port int32) (stop func()) {
+func (h Host) Serve(t *testing.T, port int32) (stop func()) {
 	t.Helper()
 	address := fmt.Sprintf(":%d", port)
 	var stream net.Listener
 	var packets net.PacketConn
-	err := h.within(func() (err error) {
+	err := h.Within(func() (err error) {
 		if stream, err = net.Listen("tcp", address); err != nil {
 			return err
 		}
@@ -90,9 +92,9 @@ func (h host) serve(t *testing.T, port int32) (stop func()) {
 	}
 	answer := func(from string) string {
 		client, _, _ := net.SplitHostPort(from) // both kinds of sockets say host and port
-		return client + " asked " + h.name
+		return client + " asked " + h.Name
 	}
-	server := &http.Server{ReadHeaderTimeout: patience, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := &http.Server{ReadHeaderTimeout: Patience, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, answer(r.RemoteAddr)) // the client says if it comes
 	})}
 	server.SetKeepAlivesEnabled(false)
@@ -112,13 +114,13 @@ func (h host) serve(t *testing.T, port int32) (stop func()) {
 	return stop
 }
 
-// patience is how long one question may take; a packet that is dropped costs it.
-const patience = 2 * time.Second
+// Patience is how long one question may take; a packet that is dropped costs it.
+const Patience = 2 * time.Second
 
-// ask gives what answers at an address and port. from is the address to ask from; the
+// Ask gives what answers at an address and port. from is the address to ask from; the
 // zero value leaves that to the kernel.
-func (h host) ask(network string, from netip.Addr, to string) (string, error) {
-	dialer := net.Dialer{Timeout: patience}
+func (h Host) Ask(network string, from netip.Addr, to string) (string, error) {
+	dialer := net.Dialer{Timeout: Patience}
 	switch {
 	case !from.IsValid():
 	case network == "tcp":
@@ -127,14 +129,14 @@ func (h host) ask(network string, from netip.Addr, to string) (string, error) {
 		dialer.LocalAddr = &net.UDPAddr{IP: from.AsSlice()}
 	}
 	var conn net.Conn
-	if err := h.within(func() (err error) {
+	if err := h.Within(func() (err error) {
 		conn, err = dialer.DialContext(context.Background(), network, to)
 		return err
 	}); err != nil {
 		return "", err
 	}
 	defer func() { _ = conn.Close() }()
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(Patience)); err != nil {
 		return "", err
 	}
 	if _, err := io.WriteString(conn, "GET / HTTP/1.0\r\n\r\n"); err != nil {
@@ -148,4 +150,10 @@ func (h host) ask(network string, from netip.Addr, to string) (string, error) {
 	text, err := io.ReadAll(conn)
 	_, body, _ := strings.Cut(string(text), "\r\n\r\n")
 	return body, err
+}
+
+// Lost reports whether an error of Ask means that packets did not arrive, and not that asking failed.
+func Lost(err error) bool {
+	var network net.Error
+	return errors.As(err, &network) && network.Timeout() || errors.Is(err, unix.EHOSTUNREACH) || errors.Is(err, unix.ENETUNREACH)
 }

@@ -45,7 +45,13 @@ const network = "network" // the service type
 
 // MakeNetwork makes a network, its subnet and a router between it and nothing.
 func (c *Client) MakeNetwork(ctx context.Context, name string, subnet netip.Prefix) (Network, error) {
-	made := Network{Subnet: subnet}
+	return c.MakeNetworkOn(ctx, name, subnet, "")
+}
+
+// MakeNetworkOn is MakeNetwork with a router that is there already, and that RemoveNetwork removes
+// as well; "" makes one.
+func (c *Client) MakeNetworkOn(ctx context.Context, name string, subnet netip.Prefix, routerID string) (Network, error) {
+	made := Network{Subnet: subnet, RouterID: routerID}
 	var lan, sub, router struct {
 		Network, Subnet, Router struct{ ID, GatewayIP string }
 	}
@@ -60,10 +66,12 @@ func (c *Client) MakeNetwork(ctx context.Context, name string, subnet netip.Pref
 		return made, fmt.Errorf("make subnet %s: %w", name, err)
 	}
 	made.SubnetID = sub.Subnet.ID
-	if err := c.call(ctx, http.MethodPost, network, "/v2.0/routers", object{"router": object{"name": name}}, &router); err != nil {
-		return made, fmt.Errorf("make router %s: %w", name, err)
+	if made.RouterID == "" {
+		if err := c.call(ctx, http.MethodPost, network, "/v2.0/routers", object{"router": object{"name": name}}, &router); err != nil {
+			return made, fmt.Errorf("make router %s: %w", name, err)
+		}
+		made.RouterID = router.Router.ID
 	}
-	made.RouterID = router.Router.ID
 	attach := "/v2.0/routers/" + made.RouterID + "/add_router_interface"
 	if err := c.call(ctx, http.MethodPut, network, attach, object{"subnet_id": made.SubnetID}, nil); err != nil {
 		return made, fmt.Errorf("attach subnet %s: %w", name, err)
@@ -143,6 +151,15 @@ func (c *Client) AddRoutes(ctx context.Context, routerID string, routes ...Route
 	body := object{"router": object{"routes": routes}}
 	if err := c.call(ctx, http.MethodPut, network, "/v2.0/routers/"+routerID+"/add_extraroutes", body, nil); err != nil {
 		return fmt.Errorf("add routes: %w", err)
+	}
+	return nil
+}
+
+// EnableRouter sets a router's administrative state. While it is disabled, it forwards nothing.
+func (c *Client) EnableRouter(ctx context.Context, routerID string, enabled bool) error {
+	body := object{"router": object{"admin_state_up": enabled}}
+	if err := c.call(ctx, http.MethodPut, network, "/v2.0/routers/"+routerID, body, nil); err != nil {
+		return fmt.Errorf("set the router's state: %w", err)
 	}
 	return nil
 }

@@ -25,7 +25,15 @@ const bootTimeout = 3 * time.Minute
 // Boot makes a server on a network and waits until it is ACTIVE. The flavor and
 // the image are the first ones that the cloud lists.
 func (c *Client) Boot(ctx context.Context, name, networkID string) (Server, error) {
-	server := Server{Name: name}
+	return c.BootAt(ctx, name, networkID, "")
+}
+
+// BootAt is Boot with a fixed address; "" leaves that to Neutron.
+func (c *Client) BootAt(ctx context.Context, name, networkID, address string) (Server, error) {
+	server, port := Server{Name: name}, object{"uuid": networkID}
+	if address != "" {
+		port["fixed_ip"] = address
+	}
 	flavor, err := c.first(ctx, compute, "/flavors", "flavors")
 	if err != nil {
 		return server, err
@@ -36,7 +44,7 @@ func (c *Client) Boot(ctx context.Context, name, networkID string) (Server, erro
 	}
 	var made struct{ Server struct{ ID, Status string } }
 	err = c.call(ctx, http.MethodPost, compute, "/servers", object{"server": object{
-		"name": name, "flavorRef": flavor, "imageRef": image, "networks": []object{{"uuid": networkID}},
+		"name": name, "flavorRef": flavor, "imageRef": image, "networks": []object{port},
 	}}, &made)
 	if err != nil {
 		return server, fmt.Errorf("boot server %s: %w", name, err)

@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"underlay/test/internal/api"
+	"underlay/test/internal/packets"
 	"underlay/test/internal/proxy"
 )
 
 // counted puts a proxy between the product and the cloud. Call it before the product starts.
-func (c *cloud) counted(t *testing.T) *proxy.Proxy {
+func counted(t *testing.T, c *packets.Cloud) *proxy.Proxy {
 	t.Helper()
-	direct, err := api.Login(t.Context(), http.DefaultClient, api.Account(c.account))
+	direct, err := api.Login(t.Context(), http.DefaultClient, api.Account(c.Account))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +31,7 @@ func (c *cloud) counted(t *testing.T) *proxy.Proxy {
 	}
 	server := httptest.NewServer(between)
 	t.Cleanup(server.Close)
-	c.account.AuthURL = server.URL + "/identity/v3"
+	c.Account.AuthURL = server.URL + "/identity/v3"
 	return between
 }
 
@@ -43,8 +44,8 @@ var periodic = []string{"GET /v2.0/lbaas/loadbalancers", "GET /v2.0/floatingips"
 func TestAmphora_JoinCost(t *testing.T) {
 	const nodes, services, budget = 30, 5, 35
 	c := openAmphoraCloud(t)
-	between := c.counted(t)
-	l := &lab{story: newStoryWith(t, c, "", podsCIDR), t: t, proxies: map[int32]bool{}}
+	between := counted(t, c)
+	l := &lab{story: newStoryWith(t, c, "", packets.PodsCIDR), t: t, proxies: map[int32]bool{}}
 	l.Lead()
 	l.JoinAll(1, nodes-1)
 	l.Settled(settleTime)

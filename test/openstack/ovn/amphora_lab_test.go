@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/test/internal/packets"
 	"underlay/test/internal/testcluster"
 )
 
@@ -35,7 +36,7 @@ type lab struct {
 }
 
 // openAmphoraCloud is openCloud for tests that need real amphorae, and skips them elsewhere.
-func openAmphoraCloud(t *testing.T) *cloud {
+func openAmphoraCloud(t *testing.T) *packets.Cloud {
 	t.Helper()
 	if os.Getenv(amphorae) == "" {
 		t.Skip("no real amphorae; `make test-amphora` starts an OpenStack with them")
@@ -55,7 +56,7 @@ type scenario struct {
 
 func runScenarios(t *testing.T, all []scenario) {
 	t.Parallel()
-	s := newStoryWith(t, openAmphoraCloud(t), "manage-security-groups=true", podsCIDR)
+	s := newStoryWith(t, openAmphoraCloud(t), "manage-security-groups=true", packets.PodsCIDR)
 	s.Lead()
 	s.join(t, 1, len(allNodes))
 	for _, scenario := range all {
@@ -129,7 +130,7 @@ func (l *lab) followService(s *corev1.Service) {
 		}
 		l.proxies[port] = true
 		for name, node := range l.nodes {
-			node.backend(l.t, fmt.Sprint(":", port), func() bool { return healthy(name) })
+			backend(l.t, node.Host, fmt.Sprint(":", port), func() bool { return healthy(name) })
 		}
 	}
 	for _, port := range s.Spec.Ports {
@@ -206,7 +207,7 @@ func (l *lab) settled() {
 	last, since := "", time.Now()
 	l.Until(balancerTime, "the load balancers are at rest", func(ctx context.Context) bool {
 		time.Sleep(time.Second) // Octavia has other things to do
-		all, err := l.cloud.Balancers(ctx, l.cloud.net.ID)
+		all, err := l.cloud.Balancers(ctx, l.cloud.Net.ID)
 		if now := fmt.Sprint(all); err != nil || now != last || strings.Contains(now, "PENDING") {
 			last, since = now, time.Now()
 		}

@@ -15,14 +15,15 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"underlay/test/internal/packets"
 )
 
 // backend answers HTTP at an address with the host's name, until the test ends. It keeps connections
 // open, and takes a header of the PROXY protocol's first version, whose client it adds to the answer.
-func (h host) backend(t *testing.T, address string, healthy func() bool) {
+func backend(t *testing.T, h packets.Host, address string, healthy func() bool) {
 	t.Helper()
 	var listener net.Listener
-	if err := h.within(func() (err error) {
+	if err := h.Within(func() (err error) {
 		listener, err = net.Listen("tcp", address)
 		return err
 	}); err != nil {
@@ -31,7 +32,7 @@ func (h host) backend(t *testing.T, address string, healthy func() bool) {
 	t.Cleanup(func() { _ = listener.Close() })
 	serve := func(conn net.Conn) {
 		defer conn.Close()
-		in, answer := bufio.NewReader(conn), h.name
+		in, answer := bufio.NewReader(conn), h.Name
 		if begin, _ := in.Peek(len("PROXY")); string(begin) == "PROXY" {
 			var family, client string
 			header, _ := in.ReadString('\n')
@@ -55,7 +56,7 @@ func (h host) backend(t *testing.T, address string, healthy func() bool) {
 
 // client sends requests from a host to an address and port.
 type client struct {
-	on host
+	on packets.Host
 	to string
 	// from is its own address; the zero value leaves that to the kernel.
 	from netip.Addr
@@ -82,7 +83,7 @@ func (c client) connect() (request func() string, hangUp func()) {
 		dialer.LocalAddr = &net.TCPAddr{IP: c.from.AsSlice()}
 	}
 	var conn net.Conn
-	if err := c.on.within(func() (err error) {
+	if err := c.on.Within(func() (err error) {
 		conn, err = dialer.Dial("tcp", c.to)
 		return err
 	}); err != nil {

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/test/internal/packets"
 	"underlay/test/internal/testcluster"
 )
 
@@ -63,7 +64,7 @@ func plainTCP(l *lab) {
 func (l *lab) otherClient(c client, n int) client {
 	l.t.Helper()
 	c.from = netip.AddrFrom4([4]byte{198, 51, 100, byte(n)})
-	l.away.ip(l.t, "addr replace "+c.from.String()+"/32 dev lo")
+	l.away.IP(l.t, "addr replace "+c.from.String()+"/32 dev lo")
 	return c
 }
 
@@ -99,7 +100,7 @@ func internalBesideFloatingIP(l *lab) {
 	l.settled()
 	if len(l.Service("private").Status.LoadBalancer.Ingress) > 0 {
 		inside := l.client("private", 81)
-		inside.on = l.nodes["node-1"].host
+		inside.on = l.nodes["node-1"].Host
 		l.answers(inside, allNodes...)
 	}
 	served(allNodes...)
@@ -111,7 +112,7 @@ func excludedNode(l *lab) {
 	web := l.client("leaving", 80)
 	l.answers(web, allNodes...)
 	var request func() string
-	l.Until(soon, "a connection leads to node-3", func(context.Context) bool {
+	l.Until(packets.Soon, "a connection leads to node-3", func(context.Context) bool {
 		var hangUp func()
 		request, hangUp = web.connect()
 		l.t.Cleanup(hangUp)
@@ -125,7 +126,7 @@ func excludedNode(l *lab) {
 	l.Until(balancerTime, "the node has lost the security group", func(ctx context.Context) bool {
 		time.Sleep(time.Second)
 		port, err := l.cloud.Port(ctx, l.Member("node-3").PortID)
-		return err == nil && slices.Equal(port.Groups, []string{l.cloud.group})
+		return err == nil && slices.Equal(port.Groups, []string{l.cloud.Group})
 	})
 	fresh(allNodes...)
 }
@@ -161,8 +162,8 @@ func gateOfSilentPod(l *lab) {
 		})
 	}
 	good := l.nodes["node-1"]
-	good.backend(l.t, good.address.String()+":8081", func() bool { return true })
-	l.addPod("direct", "good", "node-1", good.address.String(), gate)
+	backend(l.t, good.Host, good.Address.String()+":8081", func() bool { return true })
+	l.addPod("direct", "good", "node-1", good.Address.String(), gate)
 	l.create("direct", func(s *corev1.Service) {
 		annotated("enable-health-monitor", "true")(s)
 		s.Spec.AllocateLoadBalancerNodePorts, s.Spec.Ports[0].TargetPort = new(false), intstr.FromInt32(8081)
@@ -175,7 +176,7 @@ func gateOfSilentPod(l *lab) {
 	l.answers(l.client("direct", 80), "node-1")
 
 	const silent = 8
-	address := l.nodes["node-2"].address
+	address := l.nodes["node-2"].Address
 	for i := range silent {
 		address = address.Next()
 		l.addPod("direct", fmt.Sprint("silent-", i), "node-2", address.String(), gate)
@@ -221,7 +222,7 @@ func affinityAcrossChanges(l *lab) {
 // localAcrossChanges: HAProxy counts the servers of a new pool as up until it has checked them, and checks
 // no pool that is not in use. So other nodes get requests for a while, and a Warning says so.
 func localAcrossChanges(l *lab) {
-	l.addPod("local", "local", "node-2", l.nodes["node-2"].address.String())
+	l.addPod("local", "local", "node-2", l.nodes["node-2"].Address.String())
 	l.create("local", nil, 80, 81)
 	ports := []client{l.client("local", 80), l.client("local", 81)}
 	l.answers(ports[0], allNodes...)
@@ -233,7 +234,7 @@ func localAcrossChanges(l *lab) {
 	l.t.Logf("only the pod's node answers after %.0f s", time.Since(began).Seconds())
 	l.settled()
 
-	suffix := " for " + outsideAddress.String()
+	suffix := " for " + packets.OutsideAddress.String()
 	proxied := "node-2" + suffix
 	var watches []func(...string)
 	for _, port := range ports {

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	sandbox "underlay/sandbox/cluster"
+	"underlay/test/internal/packets"
 	"underlay/test/internal/tenant"
 	"underlay/test/internal/testcluster"
 )
@@ -28,7 +29,7 @@ const balancerTime = 5 * time.Minute
 func (s *story) answer(service string, nodes ...string) {
 	for _, name := range nodes {
 		for _, port := range s.Service(service).Spec.Ports {
-			s.stops[name] = append(s.stops[name], s.nodes[name].serve(s.whole, port.NodePort))
+			s.stops[name] = append(s.stops[name], s.nodes[name].Serve(s.whole, port.NodePort))
 		}
 	}
 }
@@ -54,7 +55,7 @@ func (s *story) served(t *testing.T, network string, from netip.Addr, to string,
 	for until := time.Now().Add(balancerTime); time.Now().Before(until); time.Sleep(200 * time.Millisecond) {
 		seen := map[string]bool{}
 		for range 20 {
-			answer, err := s.away.ask(network, from, to)
+			answer, err := s.away.Ask(network, from, to)
 			if err != nil {
 				answer = err.Error()
 			}
@@ -76,8 +77,8 @@ func throughFloatingIP(t *testing.T, s *story) {
 	s.answer("web", "node-1", "node-2", "node-3")
 	address := s.Address("web")
 	t.Logf("the Service has its address after %.0f s", time.Since(begun).Seconds())
-	s.served(t, "tcp", outsideAddress, address+":80", "node-1", "node-2", "node-3")
-	s.served(t, "udp", outsideAddress, address+":53", "node-1", "node-2", "node-3")
+	s.served(t, "tcp", packets.OutsideAddress, address+":80", "node-1", "node-2", "node-3")
+	s.served(t, "udp", packets.OutsideAddress, address+":53", "node-1", "node-2", "node-3")
 	t.Logf("and all nodes answer after %.0f s", time.Since(begun).Seconds())
 }
 
@@ -85,13 +86,13 @@ func throughFloatingIP(t *testing.T, s *story) {
 var elsewhere = netip.MustParseAddr("198.51.100.9")
 
 func sourceRanges(t *testing.T, s *story) {
-	s.away.ip(t, "addr replace "+elsewhere.String()+"/32 dev lo")
+	s.away.IP(t, "addr replace "+elsewhere.String()+"/32 dev lo")
 	address := s.Address("web")
 	s.Edit("web", func(v *corev1.Service) { v.Spec.LoadBalancerSourceRanges = []string{"198.51.100.0/24"} })
-	becomes(t, balancerTime, "", func() (string, error) { return s.away.ask("tcp", outsideAddress, address+":80") })
+	packets.Becomes(t, balancerTime, "", func() (string, error) { return s.away.Ask("tcp", packets.OutsideAddress, address+":80") })
 	s.served(t, "tcp", elsewhere, address+":80", "node-1", "node-2", "node-3")
 	s.Edit("web", func(v *corev1.Service) { v.Spec.LoadBalancerSourceRanges = nil })
-	s.served(t, "tcp", outsideAddress, address+":80", "node-1", "node-2", "node-3")
+	s.served(t, "tcp", packets.OutsideAddress, address+":80", "node-1", "node-2", "node-3")
 }
 
 // localPolicy: OVN cannot ask kube-proxy where a pod is. It tries the NodePorts, which
@@ -101,12 +102,12 @@ func localPolicy(t *testing.T, s *story) {
 	s.Edit("local", func(v *corev1.Service) { v.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal })
 	address := s.Address("local")
 	s.answer("local", "node-1")
-	s.served(t, "tcp", outsideAddress, address+":80", "node-1")
-	s.served(t, "udp", outsideAddress, address+":53", "node-1")
+	s.served(t, "tcp", packets.OutsideAddress, address+":80", "node-1")
+	s.served(t, "udp", packets.OutsideAddress, address+":53", "node-1")
 	s.silence("node-1")
 	s.answer("local", "node-2")
-	s.served(t, "tcp", outsideAddress, address+":80", "node-2")
-	s.served(t, "udp", outsideAddress, address+":53", "node-2")
+	s.served(t, "tcp", packets.OutsideAddress, address+":80", "node-2")
+	s.served(t, "udp", packets.OutsideAddress, address+":53", "node-2")
 	s.Forget("local")
 }
 
@@ -124,9 +125,9 @@ func listenerDrift(t *testing.T, s *story) {
 	if err := s.cloud.DeleteListener(t.Context(), web.Listeners[at].ID); err != nil {
 		t.Fatal(err)
 	}
-	becomes(t, soon, "", func() (string, error) { return s.away.ask("udp", outsideAddress, address+":53") })
+	packets.Becomes(t, packets.Soon, "", func() (string, error) { return s.away.Ask("udp", packets.OutsideAddress, address+":53") })
 	begun := time.Now()
-	s.served(t, "udp", outsideAddress, address+":53", "node-1", "node-2", "node-3")
+	s.served(t, "udp", packets.OutsideAddress, address+":53", "node-1", "node-2", "node-3")
 	t.Logf("UDP is back after %.0f s", time.Since(begun).Seconds())
 	stop()
 	if failed := <-lost; len(failed) > 0 {
@@ -137,7 +138,7 @@ func listenerDrift(t *testing.T, s *story) {
 // onlyBalancer is the one load balancer of the network, with what is in it.
 func (s *story) onlyBalancer(t *testing.T) tenant.Balancer {
 	t.Helper()
-	all, err := s.cloud.Balancers(t.Context(), s.cloud.net.ID)
+	all, err := s.cloud.Balancers(t.Context(), s.cloud.Net.ID)
 	if err != nil || len(all) != 1 {
 		t.Fatalf("got load balancers %+v (%v), want one", all, err)
 	}
@@ -158,21 +159,21 @@ func inError(t *testing.T, s *story) {
 	}
 	s.touch("web")
 	s.Until(balancerTime, "there is another load balancer", func(ctx context.Context) bool {
-		all, err := s.cloud.Balancers(ctx, s.cloud.net.ID)
+		all, err := s.cloud.Balancers(ctx, s.cloud.Net.ID)
 		return err == nil && len(all) == 1 && all[0].ID != old.ID
 	})
-	s.served(t, "tcp", outsideAddress, address+":80", "node-1", "node-2", "node-3")
-	s.served(t, "udp", outsideAddress, address+":53", "node-1", "node-2", "node-3")
+	s.served(t, "tcp", packets.OutsideAddress, address+":80", "node-1", "node-2", "node-3")
+	s.served(t, "udp", packets.OutsideAddress, address+":53", "node-1", "node-2", "node-3")
 }
 
 func deletedByHand(t *testing.T, s *story) {
 	address := s.Address("web")
-	if err := s.cloud.RemoveBalancers(t.Context(), s.cloud.net.ID); err != nil {
+	if err := s.cloud.RemoveBalancers(t.Context(), s.cloud.Net.ID); err != nil {
 		t.Fatal(err)
 	}
-	becomes(t, soon, "", func() (string, error) { return s.away.ask("tcp", outsideAddress, address+":80") })
+	packets.Becomes(t, packets.Soon, "", func() (string, error) { return s.away.Ask("tcp", packets.OutsideAddress, address+":80") })
 	s.touch("web")
-	s.served(t, "tcp", outsideAddress, address+":80", "node-1", "node-2", "node-3")
+	s.served(t, "tcp", packets.OutsideAddress, address+":80", "node-1", "node-2", "node-3")
 }
 
 // touch has the controller look at a Service at once, and not when it next looks for drift.
@@ -184,15 +185,15 @@ func nodeLeaves(t *testing.T, s *story) {
 	address := s.Address("web")
 	s.Remove("node-3")
 	delete(s.nodes, "node-3")
-	s.served(t, "tcp", outsideAddress, address+":80", "node-1", "node-2")
-	s.served(t, "udp", outsideAddress, address+":53", "node-1", "node-2")
+	s.served(t, "tcp", packets.OutsideAddress, address+":80", "node-1", "node-2")
+	s.served(t, "udp", packets.OutsideAddress, address+":53", "node-1", "node-2")
 	s.Settled(settleTime)
 	s.Forget("web")
-	left, err := s.cloud.Balancers(t.Context(), s.cloud.net.ID)
+	left, err := s.cloud.Balancers(t.Context(), s.cloud.Net.ID)
 	if err != nil || len(left) > 0 {
 		t.Errorf("left load balancers: %+v (%v)", left, err)
 	}
-	floating, err := s.cloud.FloatingIPs(t.Context(), s.cloud.net.RouterID)
+	floating, err := s.cloud.FloatingIPs(t.Context(), s.cloud.Net.RouterID)
 	if err != nil || len(floating) > 0 {
 		t.Errorf("left floating IPs: %+v (%v)", floating, err)
 	}
@@ -210,14 +211,14 @@ func takeOver(t *testing.T, s *story) {
 	s.answer("peer", "node-1", "node-2")
 	port := s.Service("peer").Spec.Ports[0].NodePort
 	rule := tenant.Rule{
-		GroupID: s.cloud.group, Direction: "ingress", EtherType: "IPv4", Protocol: "tcp",
+		GroupID: s.cloud.Group, Direction: "ingress", EtherType: "IPv4", Protocol: "tcp",
 		PortMin: int(port), PortMax: int(port), RemoteCIDR: "0.0.0.0/0",
 	}
 	if err := s.cloud.AddRule(t.Context(), rule); err != nil { // its operator has done so
 		t.Fatal(err)
 	}
 	before, address := s.layout(t, port)
-	s.served(t, "tcp", outsideAddress, address+":80", "node-1", "node-2")
+	s.served(t, "tcp", packets.OutsideAddress, address+":80", "node-1", "node-2")
 
 	watched, stop := context.WithCancel(t.Context())
 	lost := make(chan []string, 1)
@@ -227,7 +228,7 @@ func takeOver(t *testing.T, s *story) {
 		t.Errorf("address: got %s, want %s as before", got, address)
 	}
 	s.UntilEnsured("peer", 0)
-	s.served(t, "tcp", outsideAddress, address+":80", "node-1", "node-2")
+	s.served(t, "tcp", packets.OutsideAddress, address+":80", "node-1", "node-2")
 	stop()
 	if failed := <-lost; len(failed) > 0 {
 		t.Errorf("%d requests were not answered: %s", len(failed), strings.Join(failed, "\n"))
@@ -245,7 +246,7 @@ func takeOver(t *testing.T, s *story) {
 // watch asks until the context ends, and gives what was not answered.
 func (s *story) watch(ctx context.Context, to string) (lost []string) {
 	for ctx.Err() == nil {
-		if _, err := s.away.ask("tcp", outsideAddress, to); err != nil {
+		if _, err := s.away.Ask("tcp", packets.OutsideAddress, to); err != nil {
 			lost = append(lost, time.Now().Format(time.TimeOnly)+" "+err.Error())
 		}
 		time.Sleep(100 * time.Millisecond)
@@ -259,7 +260,7 @@ func (s *story) layout(t *testing.T, nodePort int32) (tenant.Balancer, string) {
 	t.Helper()
 	const name = "kube_service_kubernetes_default_peer"
 	type object = map[string]any
-	ports, err := s.cloud.Ports(t.Context(), s.cloud.net.ID)
+	ports, err := s.cloud.Ports(t.Context(), s.cloud.Net.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -268,14 +269,14 @@ func (s *story) layout(t *testing.T, nodePort int32) (tenant.Balancer, string) {
 		for _, port := range ports {
 			if port.ID == s.Member(node).PortID {
 				members = append(members, object{
-					"name": node, "address": port.FixedIPs[0].Address, "protocol_port": nodePort, "subnet_id": s.cloud.net.SubnetID,
+					"name": node, "address": port.FixedIPs[0].Address, "protocol_port": nodePort, "subnet_id": s.cloud.Net.SubnetID,
 				})
 			}
 		}
 	}
 	made, err := s.cloud.MakeBalancer(t.Context(), object{
 		"name": name, "description": "Kubernetes external service default/peer from cluster kubernetes", "provider": "ovn",
-		"vip_subnet_id": s.cloud.net.SubnetID, "tags": []string{name}, "listeners": []object{{
+		"vip_subnet_id": s.cloud.Net.SubnetID, "tags": []string{name}, "listeners": []object{{
 			"name": "listener_0_" + name, "protocol": "TCP", "protocol_port": 80, "tags": []string{name},
 			"default_pool": object{"name": "pool_0_" + name, "protocol": "TCP", "lb_algorithm": "SOURCE_IP_PORT", "members": members},
 		}},
@@ -283,7 +284,7 @@ func (s *story) layout(t *testing.T, nodePort int32) (tenant.Balancer, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	floating, err := s.cloud.MakeFloatingIP(t.Context(), s.cloud.external, made.PortID,
+	floating, err := s.cloud.MakeFloatingIP(t.Context(), s.cloud.External, made.PortID,
 		"Floating IP for Kubernetes external service default/peer from cluster kubernetes")
 	if err != nil {
 		t.Fatal(err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,14 +12,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	sandbox "underlay/sandbox/cluster"
-	kube "underlay/sandbox/kubernetes"
+	"underlay/test/internal/packets"
 	"underlay/test/internal/tenant"
 	"underlay/test/internal/testcluster"
 )
-
-// top of the source tree, from here.
-const top = "../../.."
 
 // settleTime is more than a cluster of three nodes needs on a busy machine, and
 // repairTime a minute and what such a machine takes to show it.
@@ -34,9 +29,9 @@ type story struct {
 	*testcluster.World
 	// whole is the test with all scenarios, by whose end what answers ends.
 	whole *testing.T
-	cloud *cloud
-	nodes map[string]pod // by the name of the node; each has one pod
-	away  host
+	cloud *packets.Cloud
+	nodes map[string]packets.Pod // by the name of the node; each has one pod
+	away  packets.Host
 	// stops end what answers at NodePorts, by the name of the node.
 	stops map[string][]func()
 }
@@ -68,8 +63,8 @@ func TestCluster(t *testing.T) {
 	if !there {
 		return
 	}
-	s := newStory(t, c, podsCIDR)
-	s.away.serve(t, podPort)
+	s := newStory(t, c, packets.PodsCIDR)
+	s.away.Serve(t, packets.PodPort)
 	s.Lead()
 	s.join(t, 1, 3)
 	for _, scenario := range scenarios {
@@ -84,36 +79,19 @@ func TestCluster(t *testing.T) {
 }
 
 // newStory is a cluster without nodes, whose Services have load balancers of the provider ovn.
-func newStory(t *testing.T, on *cloud, pods ...netip.Prefix) *story {
+func newStory(t *testing.T, on *packets.Cloud, pods ...netip.Prefix) *story {
 	t.Helper()
 	return newStoryWith(t, on, "lb-provider=ovn\nmanage-security-groups=true", pods...)
 }
 
 // newStoryWith is that with other keys in [LoadBalancer].
-func newStoryWith(t *testing.T, on *cloud, keys string, pods ...netip.Prefix) *story {
+func newStoryWith(t *testing.T, on *packets.Cloud, keys string, pods ...netip.Prefix) *story {
 	t.Helper()
-	on.conf = fmt.Sprintf("\n[LoadBalancer]\n%s\nfloating-network-id=%s\n", keys, on.external)
+	on.Conf = fmt.Sprintf("\n[LoadBalancer]\n%s\nfloating-network-id=%s\n", keys, on.External)
 	return &story{
-		World: newWorld(t, on, pods...), whole: t, cloud: on,
-		nodes: map[string]pod{}, stops: map[string][]func(){}, away: newHost(t, outside, outside),
+		World: on.NewWorld(t, pods...), whole: t, cloud: on,
+		nodes: map[string]packets.Pod{}, stops: map[string][]func(){}, away: packets.NewHost(t, packets.Outside, packets.Outside),
 	}
-}
-
-// newWorld is a cluster on the tenant's network, with programs that are built for it.
-func newWorld(t *testing.T, on *cloud, pods ...netip.Prefix) *testcluster.World {
-	t.Helper()
-	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr))
-	if err != nil {
-		t.Fatal(err)
-	}
-	controller, err := sandbox.BuildController(t.Context(), t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return testcluster.New(t, top, sandbox.Options{
-		Binaries: binaries, Controller: controller, OpenStack: on, ClusterCIDRs: pods,
-		NodeGrace: 2 * time.Minute, Heartbeat: 20 * time.Second,
-	})
 }
 
 // join has nodes join, and gives each a pod with an address of its pod CIDR.
@@ -123,9 +101,9 @@ func (s *story) join(t *testing.T, from, to int) {
 	s.Settled(settleTime)
 	for n := from; n <= to; n++ {
 		name := fmt.Sprintf("node-%d", n)
-		on := newHost(t, name, s.Member(name).ServerID)
-		on.serve(t, podPort)
-		s.nodes[name] = newPod(t, on, netip.MustParsePrefix(s.node(t, name).Spec.PodCIDR))
+		on := packets.NewHost(t, name, s.Member(name).ServerID)
+		on.Serve(t, packets.PodPort)
+		s.nodes[name] = packets.NewPod(t, on, netip.MustParsePrefix(s.node(t, name).Spec.PodCIDR))
 	}
 }
 
@@ -141,7 +119,7 @@ func (s *story) node(t *testing.T, name string) *corev1.Node {
 func podsToPods(t *testing.T, s *story) {
 	for _, from := range s.nodes {
 		for _, to := range s.nodes {
-			becomes(t, soon, from.address.String()+" asked "+to.name, func() (string, error) { return from.asks(to.address) })
+			packets.Becomes(t, packets.Soon, from.Address.String()+" asked "+to.Name, func() (string, error) { return from.Asks(to.Address) })
 		}
 	}
 }
@@ -149,55 +127,49 @@ func podsToPods(t *testing.T, s *story) {
 func podsToOutside(t *testing.T, s *story) {
 	from := s.nodes["node-1"]
 	var got string
-	s.Until(soon, "the outside answers", func(context.Context) bool {
+	s.Until(packets.Soon, "the outside answers", func(context.Context) bool {
 		var err error
-		got, err = from.ask("tcp", from.address, fmt.Sprintf("%s:%d", outsideAddress, podPort))
+		got, err = from.Ask("tcp", from.Address, fmt.Sprintf("%s:%d", packets.OutsideAddress, packets.PodPort))
 		return err == nil
 	})
 	client, _, _ := strings.Cut(got, " ")
-	if address, err := netip.ParseAddr(client); err != nil || !externalCIDR.Contains(address) {
-		t.Errorf("the outside says %q, want the router's address of %s", got, externalCIDR)
+	if address, err := netip.ParseAddr(client); err != nil || !packets.ExternalCIDR.Contains(address) {
+		t.Errorf("the outside says %q, want the router's address of %s", got, packets.ExternalCIDR)
 	}
 }
 
-// The external network, and the computer on it that all routers take for their gateway.
-var (
-	externalCIDR   = netip.MustParsePrefix("203.0.113.0/24")
-	outsideAddress = netip.MustParseAddr("203.0.113.1")
-)
-
 func routeDrift(t *testing.T, s *story) {
 	from, to := s.nodes["node-1"], s.nodes["node-2"]
-	routes, err := s.cloud.Routes(t.Context(), s.cloud.net.RouterID)
+	routes, err := s.cloud.Routes(t.Context(), s.cloud.Net.RouterID)
 	if err != nil {
 		t.Fatal(err)
 	}
 	rest := slices.DeleteFunc(slices.Clone(routes), func(r tenant.Route) bool {
-		return netip.MustParsePrefix(r.Destination).Contains(to.address)
+		return netip.MustParsePrefix(r.Destination).Contains(to.Address)
 	})
 	if len(rest) != len(routes)-1 {
-		t.Fatalf("got routes %v, want one to %s", routes, to.address)
+		t.Fatalf("got routes %v, want one to %s", routes, to.Address)
 	}
-	comesBack(t, from, to, func() error { return s.cloud.SetRoutes(t.Context(), s.cloud.net.RouterID, rest) })
+	comesBack(t, from, to, func() error { return s.cloud.SetRoutes(t.Context(), s.cloud.Net.RouterID, rest) })
 }
 
 func pairDrift(t *testing.T, s *story) {
 	from, to := s.nodes["node-1"], s.nodes["node-2"]
-	comesBack(t, from, to, func() error { return s.cloud.SetPairs(t.Context(), s.Member(to.name).PortID, nil) })
+	comesBack(t, from, to, func() error { return s.cloud.SetPairs(t.Context(), s.Member(to.Name).PortID, nil) })
 }
 
 // comesBack does damage until packets are dropped, and waits until they arrive again. Once may not
 // be enough: the repair can be quicker than the next packet.
-func comesBack(t *testing.T, from, to pod, damage func() error) {
+func comesBack(t *testing.T, from, to packets.Pod, damage func() error) {
 	t.Helper()
-	ask := func() (string, error) { return from.asks(to.address) }
-	becomes(t, soon, "", func() (string, error) {
+	ask := func() (string, error) { return from.Asks(to.Address) }
+	packets.Becomes(t, packets.Soon, "", func() (string, error) {
 		if err := damage(); err != nil {
 			t.Fatal(err)
 		}
 		return ask()
 	})
 	begun := time.Now()
-	becomes(t, repairTime, from.address.String()+" asked "+to.name, ask)
+	packets.Becomes(t, repairTime, from.Address.String()+" asked "+to.Name, ask)
 	t.Logf("nothing arrived for %.0f s", time.Since(begun).Seconds())
 }

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/test/internal/packets"
 	"underlay/test/internal/tenant"
 	"underlay/test/internal/testcluster"
 )
@@ -24,23 +25,23 @@ func TestDualStack(t *testing.T) {
 	if !there {
 		return
 	}
-	if err := c.AddIPv6(t.Context(), &c.net, nodesCIDRv6); err != nil {
+	if err := c.AddIPv6(t.Context(), &c.Net, nodesCIDRv6); err != nil {
 		t.Fatal(err)
 	}
-	for _, rule := range []tenant.Rule{{RemoteGroup: c.group}, {RemoteCIDR: podsCIDRv6.String()}} {
-		rule.GroupID, rule.Direction, rule.EtherType = c.group, "ingress", "IPv6"
+	for _, rule := range []tenant.Rule{{RemoteGroup: c.Group}, {RemoteCIDR: podsCIDRv6.String()}} {
+		rule.GroupID, rule.Direction, rule.EtherType = c.Group, "ingress", "IPv6"
 		if err := c.AddRule(t.Context(), rule); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s := newStory(t, c, podsCIDR, podsCIDRv6)
+	s := newStory(t, c, packets.PodsCIDR, podsCIDRv6)
 	s.Lead()
 	s.join(t, 1, 2)
 	t.Run("pods reach pods over both address families", func(t *testing.T) {
 		podsToPods(t, s)
-		six := &story{nodes: map[string]pod{}}
+		six := &story{nodes: map[string]packets.Pod{}}
 		for name, four := range s.nodes {
-			six.nodes[name] = newPod(t, four.host, netip.MustParsePrefix(s.node(t, name).Spec.PodCIDRs[1]))
+			six.nodes[name] = packets.NewPod(t, four.Host, netip.MustParsePrefix(s.node(t, name).Spec.PodCIDRs[1]))
 		}
 		podsToPods(t, six)
 	})
@@ -69,10 +70,10 @@ func servesBoth(t *testing.T, s *story) {
 	if len(addresses) != 2 {
 		t.Fatalf("got addresses %v, want one of each family", addresses)
 	}
-	s.served(t, "tcp", outsideAddress, fmt.Sprintf("%s:80", addresses[false]), "node-1", "node-2")
-	client := s.nodes["node-1"].host
-	becomes(t, balancerTime, "node-2", func() (string, error) {
-		answer, err := client.ask("tcp", netip.Addr{}, fmt.Sprintf("[%s]:80", addresses[true]))
+	s.served(t, "tcp", packets.OutsideAddress, fmt.Sprintf("%s:80", addresses[false]), "node-1", "node-2")
+	client := s.nodes["node-1"].Host
+	packets.Becomes(t, balancerTime, "node-2", func() (string, error) {
+		answer, err := client.Ask("tcp", netip.Addr{}, fmt.Sprintf("[%s]:80", addresses[true]))
 		var from, by string
 		if _, errScan := fmt.Sscanf(answer, "%s asked %s", &from, &by); err == nil {
 			err = errScan

@@ -7,48 +7,24 @@ package ovn_test
 import (
 	"fmt"
 	"net/netip"
+	"os"
 	"testing"
 	"time"
 
+	"underlay/internal/testing/skip"
+	"underlay/test/internal/hosts"
+	"underlay/test/internal/packets"
 	"underlay/test/internal/tenant"
 )
 
-// podPort is where everything that stands for a pod answers.
-const podPort = 8080
-
-// soon is more than a change takes until packets follow it, on a busy machine.
-const soon = time.Minute
-
-// pod is an address on a server that no subnet of the cloud has.
-type pod struct {
-	host
-	address netip.Addr
-}
-
-// newPod gives a server the address of a pod.
-func newPod(t *testing.T, on host, cidr netip.Prefix) pod {
+// openCloud makes the tenant's network. false: there is no OpenStack with OVN.
+func openCloud(t *testing.T) (*packets.Cloud, bool) {
 	t.Helper()
-	p := pod{host: on, address: cidr.Masked().Addr().Next()}
-	on.ip(t, fmt.Sprintf("addr replace %s/%d dev lo", p.address, p.address.BitLen()))
-	return p
-}
-
-// asks is a question of a pod to another address, at the port of pods.
-func (p pod) asks(to netip.Addr) (string, error) {
-	return p.ask("tcp", p.address, netip.AddrPortFrom(to, podPort).String())
-}
-
-// becomes waits until an answer is what is wanted; "" is that none comes.
-func becomes(t *testing.T, within time.Duration, want string, ask func() (string, error)) {
-	t.Helper()
-	var got string
-	var err error
-	for until := time.Now().Add(within); time.Now().Before(until); time.Sleep(100 * time.Millisecond) {
-		if got, err = ask(); got == want && (err == nil) == (want != "") {
-			return
-		}
+	if os.Getenv(packets.Namespaces) == "" || os.Getenv(hosts.Variable) != "" || skip.Meant("ovn") {
+		skip.Note(t, "ovn", "packets over OVN; `make test-ovn` starts an OpenStack for them")
+		return nil, false
 	}
-	t.Fatalf("after %s: got %q (%v), want %q", within, got, err, want)
+	return packets.OpenCloud(t, ""), true
 }
 
 // TestThePathOfPods needs nothing of ours: it shows that this cloud drops what clouds drop.
@@ -57,23 +33,23 @@ func TestThePathOfPods(t *testing.T) {
 	if !there {
 		return
 	}
-	var pods []pod
+	var pods []packets.Pod
 	var servers []tenant.Server
 	for i, name := range []string{"server-1", "server-2"} {
-		server, err := c.Client.Boot(t.Context(), name, c.net.ID)
+		server, err := c.Client.Boot(t.Context(), name, c.Net.ID)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := c.SetGroups(t.Context(), server.Port.ID, c.group); err != nil {
+		if err := c.SetGroups(t.Context(), server.Port.ID, c.Group); err != nil {
 			t.Fatal(err)
 		}
-		on := newHost(t, name, server.ID)
-		on.serve(t, podPort)
-		pods = append(pods, newPod(t, on, netip.MustParsePrefix(fmt.Sprintf("10.244.%d.0/24", i+1))))
+		on := packets.NewHost(t, name, server.ID)
+		on.Serve(t, packets.PodPort)
+		pods = append(pods, packets.NewPod(t, on, netip.MustParsePrefix(fmt.Sprintf("10.244.%d.0/24", i+1))))
 		servers = append(servers, server)
 	}
 	route := func(i int) tenant.Route {
-		return tenant.Route{Destination: pods[i].address.String() + "/32", NextHop: servers[i].Address}
+		return tenant.Route{Destination: pods[i].Address.String() + "/32", NextHop: servers[i].Address}
 	}
 	pair := func(i int, pairs ...tenant.Pair) {
 		t.Helper()
@@ -82,46 +58,46 @@ func TestThePathOfPods(t *testing.T) {
 		}
 	}
 	first, second := pods[0], pods[1]
-	answer := first.address.String() + " asked server-2"
-	ask := func() (string, error) { return first.asks(second.address) }
+	answer := first.Address.String() + " asked server-2"
+	ask := func() (string, error) { return first.Asks(second.Address) }
 
-	becomes(t, soon, servers[0].Address+" asked server-2", func() (string, error) {
-		return first.ask("tcp", netip.Addr{}, fmt.Sprintf("%s:%d", servers[1].Address, podPort))
+	packets.Becomes(t, packets.Soon, servers[0].Address+" asked server-2", func() (string, error) {
+		return first.Ask("tcp", netip.Addr{}, fmt.Sprintf("%s:%d", servers[1].Address, packets.PodPort))
 	})
-	t.Run("without routes and address pairs no packet of a pod arrives", func(t *testing.T) { becomes(t, soon, "", ask) })
+	t.Run("without routes and address pairs no packet of a pod arrives", func(t *testing.T) { packets.Becomes(t, packets.Soon, "", ask) })
 	t.Run("port security drops what has a route and no address pair", func(t *testing.T) {
-		if err := c.AddRoutes(t.Context(), c.net.RouterID, route(0), route(1)); err != nil {
+		if err := c.AddRoutes(t.Context(), c.Net.RouterID, route(0), route(1)); err != nil {
 			t.Fatal(err)
 		}
-		becomes(t, soon, "", ask)
-		pair(0, tenant.Pair{Address: first.address.String()})
-		becomes(t, soon, "", ask) // the other port drops it
+		packets.Becomes(t, packets.Soon, "", ask)
+		pair(0, tenant.Pair{Address: first.Address.String()})
+		packets.Becomes(t, packets.Soon, "", ask) // the other port drops it
 	})
 	t.Run("with both it arrives", func(t *testing.T) {
-		pair(1, tenant.Pair{Address: second.address.String()})
-		becomes(t, soon, answer, ask)
-		if err := c.SetRoutes(t.Context(), c.net.RouterID, nil); err != nil {
+		pair(1, tenant.Pair{Address: second.Address.String()})
+		packets.Becomes(t, packets.Soon, answer, ask)
+		if err := c.SetRoutes(t.Context(), c.Net.RouterID, nil); err != nil {
 			t.Fatal(err)
 		}
-		becomes(t, soon, "", ask)
+		packets.Becomes(t, packets.Soon, "", ask)
 		begun := time.Now()
-		if err := c.AddRoutes(t.Context(), c.net.RouterID, route(0), route(1)); err != nil {
+		if err := c.AddRoutes(t.Context(), c.Net.RouterID, route(0), route(1)); err != nil {
 			t.Fatal(err)
 		}
-		becomes(t, soon, answer, ask)
+		packets.Becomes(t, packets.Soon, answer, ask)
 		t.Logf("%.1f s from the request for the routes to an answer", time.Since(begun).Seconds())
 	})
 	t.Run("a rule with a remote group lets servers in, and no pods", func(t *testing.T) {
-		c.forbidPods(t)
-		becomes(t, soon, "", ask)
-		becomes(t, soon, servers[0].Address+" asked server-2", func() (string, error) {
-			return first.ask("tcp", netip.Addr{}, fmt.Sprintf("%s:%d", servers[1].Address, podPort))
+		forbidPods(t, c)
+		packets.Becomes(t, packets.Soon, "", ask)
+		packets.Becomes(t, packets.Soon, servers[0].Address+" asked server-2", func() (string, error) {
+			return first.Ask("tcp", netip.Addr{}, fmt.Sprintf("%s:%d", servers[1].Address, packets.PodPort))
 		})
 	})
 }
 
 // forbidPods removes the rule that lets pods in by their range.
-func (c *cloud) forbidPods(t *testing.T) {
+func forbidPods(t *testing.T, c *packets.Cloud) {
 	t.Helper()
 	groups, err := c.Groups(t.Context())
 	if err != nil {
@@ -129,7 +105,7 @@ func (c *cloud) forbidPods(t *testing.T) {
 	}
 	for _, group := range groups {
 		for _, rule := range group.Rules {
-			if group.ID != c.group || rule.RemoteCIDR != podsCIDR.String() {
+			if group.ID != c.Group || rule.RemoteCIDR != packets.PodsCIDR.String() {
 				continue
 			}
 			if err := c.DeleteRule(t.Context(), rule.ID); err != nil {
@@ -138,5 +114,5 @@ func (c *cloud) forbidPods(t *testing.T) {
 			return
 		}
 	}
-	t.Fatalf("no rule lets %s in", podsCIDR)
+	t.Fatalf("no rule lets %s in", packets.PodsCIDR)
 }
