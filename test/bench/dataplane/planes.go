@@ -31,7 +31,7 @@ var (
 // planesOf returns those that are measured in a cloud. What it saves to bypass the router is of
 // interest only where the router is a real one.
 func planesOf(options lab.Options) []plane {
-	if options.OnOVN() {
+	if options.MovesPackets() {
 		return []plane{routed, direct, tunnel}
 	}
 	return []plane{routed, tunnel}

@@ -15,6 +15,7 @@ import (
 	"underlay/internal/testing/skip"
 	kube "underlay/sandbox/kubernetes"
 	simulator "underlay/sandbox/openstack"
+	"underlay/test/internal/hosts"
 	"underlay/test/internal/relay"
 	"underlay/test/internal/tenant"
 )
@@ -79,7 +80,7 @@ func (o *Options) OpenRealCloud(ctx context.Context) error {
 	if client.Has(tenant.Storage) {
 		o.Devices = os.Getenv(realDevices)
 	}
-	o.Servers, o.CloudRoot = os.Getenv(RealServers), os.Getenv(realRoot)
+	o.Servers, o.CloudRoot, o.Hosts = os.Getenv(RealServers), os.Getenv(realRoot), os.Getenv(hosts.Variable)
 	for _, endpoint := range client.Endpoints() {
 		parsed, err := url.Parse(endpoint)
 		if err != nil {

@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	kube "underlay/sandbox/kubernetes"
+	"underlay/test/internal/hosts"
 	"underlay/test/internal/machine"
 	"underlay/test/internal/reexec"
 	"underlay/test/internal/tenant"
@@ -57,6 +58,10 @@ type Options struct {
 	Servers string
 	// CloudRoot is the folder that the services of such a cloud see as /.
 	CloudRoot string
+	// Hosts is where such a cloud has its hosts, if it moves packets with Neutron's own agents.
+	// Router is then the kind of the tenant's router; "" is a legacy one.
+	Hosts  string
+	Router hosts.Kind
 	// Balancers gives the lab an outside, floating IPs, load balancers and security
 	// groups that are enforced. The cloud must have Octavia.
 	Balancers bool
@@ -84,6 +89,8 @@ type Lab struct {
 	Cloud   *tenant.Client
 	Account tenant.Account
 	Network tenant.Network
+	// Hosts is the cloud as its operator sees it; nil but with Options.OnAgents.
+	Hosts *hosts.Hosts
 
 	server      *http.Server  // of the simulated cloud
 	loopbackURL string        // its Keystone, from here
@@ -114,7 +121,7 @@ func (l *Lab) start(ctx context.Context) error {
 		return err
 	}
 	connect := l.startRouter
-	if l.opts.OnOVN() {
+	if l.opts.MovesPackets() {
 		connect = l.joinTenant
 	}
 	if err := connect(ctx); err != nil {
@@ -134,8 +141,11 @@ func (l *Lab) openNetwork(ctx context.Context) error {
 	if err := l.openCloud(ctx); err != nil {
 		return err
 	}
-	var err error
-	if l.Network, err = l.Cloud.MakeNetwork(ctx, "kubernetes", nodeSubnet); err != nil {
+	routerID, err := l.openHosts(ctx)
+	if err != nil {
+		return err
+	}
+	if l.Network, err = l.Cloud.MakeNetworkOn(ctx, "kubernetes", nodeSubnet, routerID); err != nil {
 		return err
 	}
 	return l.openDoor(ctx)

@@ -106,7 +106,7 @@ func (l *Lab) Add(ctx context.Context, spec MachineSpec) (*Machine, error) {
 	if err := os.WriteFile(filepath.Join(m.Dir, MachinePID), []byte(strconv.Itoa(m.process.PID())), 0o644); err != nil {
 		return nil, err
 	}
-	if l.opts.OnOVN() {
+	if l.opts.MovesPackets() {
 		if spec.OtherNetwork {
 			if err := l.disableOffloads(ctx, server.ID); err != nil {
 				return nil, err

@@ -105,6 +105,9 @@ func plug(ctx context.Context, router, pid int, port tenant.Port, name string) e
 
 // PodRoutes are the ways to pods that the router knows, as "CIDR via ADDRESS", sorted.
 func (l *Lab) PodRoutes(ctx context.Context) ([]string, error) {
+	if l.opts.OnAgents() {
+		return l.Hosts.Routes(ctx, l.Network.RouterID, ClusterCIDR)
+	}
 	if l.opts.OnOVN() {
 		return l.podRoutesOfOVN(ctx)
 	}

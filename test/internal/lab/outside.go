@@ -29,7 +29,7 @@ var (
 
 // OutsideAddress is that of the computer outside, with the length of its network.
 func (l *Lab) OutsideAddress() netip.Prefix {
-	if l.opts.OnOVN() {
+	if l.opts.MovesPackets() {
 		return outsideOfCloud
 	}
 	return outsideAddress
@@ -55,14 +55,17 @@ func (o Options) Probe() string { return filepath.Join(o.Dir, "probe") }
 // openDoor gives the router its gateway, and makes the nodes' security group: they
 // let each other in, and those who run the cluster.
 func (l *Lab) openDoor(ctx context.Context) error {
-	if !l.opts.Balancers && !l.opts.OnOVN() {
+	if !l.opts.Balancers && !l.opts.MovesPackets() {
 		return nil
 	}
 	if l.opts.Balancers && !l.Cloud.Has(tenant.Balancing) {
 		return errors.New("the cloud has no Octavia")
 	}
+	if l.opts.Balancers && l.opts.OnAgents() {
+		return errors.New("no load balancer serves on a cloud with Neutron's agents")
+	}
 	others := apiAddress.Masked()
-	if l.opts.OnOVN() {
+	if l.opts.MovesPackets() {
 		others = ClusterCIDR // those who run the cluster are among the members
 	}
 	l.balancing = &balancing{}
@@ -74,7 +77,7 @@ func (l *Lab) openDoor(ctx context.Context) error {
 
 // startBalancing starts the computer outside and the one who makes amphorae.
 func (l *Lab) startBalancing(ctx context.Context) error {
-	if l.balancing == nil || l.opts.OnOVN() {
+	if l.balancing == nil || l.opts.MovesPackets() {
 		return nil
 	}
 	var err error
@@ -153,7 +156,7 @@ func (l *Lab) ServeOutside(ctx context.Context) (stop func(), err error) {
 }
 
 func (l *Lab) outsideNamespace() (string, error) {
-	if l.opts.OnOVN() {
+	if l.opts.MovesPackets() {
 		return l.opts.namespaceOf(outsideTask)
 	}
 	return "/proc/" + strconv.Itoa(l.balancing.outside.PID()) + "/ns/net", nil

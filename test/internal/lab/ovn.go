@@ -21,7 +21,8 @@ import (
 // floating IPs and load balancers are the real ones, and nothing here imitates Neutron's
 // agents or Octavia's amphorae. A server there is a network namespace with an interface
 // that is plugged into its port; a machine takes that interface over. So does the control
-// plane, which is a server of the tenant network as well.
+// plane, which is a server of the tenant network as well. The same holds for a cloud with
+// Neutron's own agents, but for load balancers: see agents.go.
 
 // The variables by which make openstack-up tells of such a cloud; see Options.Servers
 // and Options.CloudRoot.
@@ -36,8 +37,11 @@ const controlPlane = "control-plane"
 // outsideOfCloud is the computer on the external network, and the gateway of all routers.
 var outsideOfCloud = netip.MustParsePrefix("203.0.113.1/24")
 
-// OnOVN reports whether the cloud moves packets itself.
-func (o Options) OnOVN() bool { return o.Servers != "" }
+// MovesPackets reports whether the cloud does so itself.
+func (o Options) MovesPackets() bool { return o.Servers != "" }
+
+// OnOVN reports whether it moves them with OVN.
+func (o Options) OnOVN() bool { return o.MovesPackets() && o.Hosts == "" }
 
 // WithAmphorae returns the options for a lab that moves the packets itself, whatever the cloud can:
 // the stand-ins for Octavia's amphorae are plugged into the lab's own router.
@@ -51,7 +55,7 @@ func (o Options) processes() string { return filepath.Join(o.Dir, "proc") }
 
 // keepProcesses makes that folder, before the enclosed process has a /proc of its own.
 func (o Options) keepProcesses() error {
-	if !o.OnOVN() {
+	if !o.MovesPackets() {
 		return nil
 	}
 	if err := os.MkdirAll(o.processes(), 0o755); err != nil {
