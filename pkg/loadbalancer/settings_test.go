@@ -153,6 +153,10 @@ func (w *settingFixture) rows() map[string]settingRow {
 		"node-selector": {set: "rack=0", change: "rack=1"},
 
 		"enable-health-monitor":           {set: "true", change: "false"},
+		"health-monitor-http-path":        {set: "/ready", change: "/live"},
+		"health-monitor-expected-codes":   {set: "200-299", change: "200, 204", with: []string{"health-monitor-http-path", "/ready"}},
+		"health-monitor-http-method":      {set: "HEAD", change: "OPTIONS", with: monitored},
+		"health-monitor-protocol":         {set: "https", change: "http", with: monitored},
 		"health-monitor-delay":            {set: "10", change: "20", with: monitored},
 		"health-monitor-timeout":          {set: "2", change: "1", with: monitored},
 		"health-monitor-max-retries":      {set: "2", change: "4", with: monitored},

@@ -33,6 +33,8 @@ const (
 	Pattern   Kind = "pattern"
 	Labels    Kind = "label list"
 	Hostname  Kind = "DNS name"
+	Path      Kind = "URL path"
+	Codes     Kind = "list or range of status codes"
 )
 
 // Annotation declares one annotation of a Service. The reader enforces these declarations, and the reference page is

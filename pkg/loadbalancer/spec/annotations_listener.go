@@ -70,6 +70,18 @@ var (
 var (
 	enableMonitor = monitorGroup.declare(Annotation{Name: "enable-health-monitor", Kind: Bool, PerPort: true, Default: "`create-monitor`; `true` with `externalTrafficPolicy: Local`", Upstream: true,
 		Meaning: "Let Octavia check the health of the members. With `externalTrafficPolicy: Local` the check asks kube-proxy whether the node has a pod of the Service."})
+	monitorPath = monitorGroup.declare(Annotation{Name: "health-monitor-http-path", Kind: Path, MaxLength: 2048, PerPort: true, Needs: "not `ovn`",
+		Meaning: "Check the members of TCP ports by a request for this path, such as `/healthz`, in place of a bare connection. The request is HTTP/1.0 without a `Host` header, after the PROXY header if the port has one. " +
+			"It turns the health monitor on, as do the three annotations below, unless `enable-health-monitor` is `false`. An empty value for a port exempts that port. " +
+			"With `externalTrafficPolicy: Local` it has no effect on nodes: kube-proxy is asked, which knows whether a pod is ready."})
+	monitorCodes = monitorGroup.declare(Annotation{Name: "health-monitor-expected-codes", Kind: Codes, MaxLength: 64, PerPort: true, Default: "`200`", Needs: "not `ovn`",
+		Meaning: "The status codes of a healthy member: one, a list such as `200,204`, or a range such as `200-299`. Without a path, `/` is requested."})
+	monitorMethod = monitorGroup.declare(Annotation{Name: "health-monitor-http-method", Kind: Enum, Values: []string{"GET", "HEAD", "OPTIONS", "POST"}, PerPort: true, Default: "`GET`", Needs: "not `ovn`",
+		Meaning: "The method of that request."})
+	monitorProtocol = monitorGroup.declare(Annotation{Name: "health-monitor-protocol", Kind: Enum, Values: []string{"tcp", "http", "https"}, PerPort: true, Needs: "not `ovn`",
+		Default: "`tcp`; with one of the three above, what the members speak",
+		Meaning: "How the members of a TCP port are checked. `https` does not verify their certificates. They are taken to speak it with `tls-to-members`, on a port whose `protocol` annotation is `https`, " +
+			"and on a plain TCP port whose `appProtocol` is `https` or, without one, whose number is 443."})
 	monitorDelay = monitorGroup.declare(Annotation{Name: "health-monitor-delay", Kind: Int, Min: 1, PerPort: true, Default: "`monitor-delay`", Upstream: true,
 		Meaning: "Seconds between two checks of a member."})
 	monitorTimeout = monitorGroup.declare(Annotation{Name: "health-monitor-timeout", Kind: Int, Min: 1, PerPort: true, Default: "`monitor-timeout`", Upstream: true,

@@ -17,6 +17,8 @@ type monitorIntent struct {
 	enabled setting[bool]
 	// The times are in seconds.
 	delay, timeout, retries, retriesDown int
+	// http is nil unless annotations ask for a check by HTTP.
+	http *httpCheck
 }
 
 func (s scope) monitor(conf config.LoadBalancer) monitorIntent {
@@ -52,6 +54,9 @@ func (p *portIntent) healthMonitor(can tree.Capabilities) *tree.Monitor {
 	case local:
 		desired.Type = "HTTP"
 		desired.HTTPMethod, desired.URLPath, desired.ExpectedCodes = new("GET"), new("/healthz"), new("200")
+	case m.http != nil && can.Has(tree.Layer7):
+		desired.Type = m.http.protocol
+		desired.HTTPMethod, desired.URLPath, desired.ExpectedCodes = &m.http.method, &m.http.path, &m.http.codes
 	case p.key.Transport == tree.UDP:
 		desired.Type = "UDP-CONNECT"
 	}
@@ -79,6 +84,7 @@ func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 	if monitor == nil && p.monitor.enabled.value {
 		r.notice(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
 	}
+	r.noticeHTTPCheck(p, monitor)
 	if p.checkPort == 0 || monitor != nil && monitor.Type == "HTTP" {
 		return
 	}

@@ -57,6 +57,7 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 		p.chooseProtocols(alone, in.Config)
 		p.timeouts(s)
 		p.tls(alone, in.Config)
+		p.readHTTPCheck(alone)
 		p.key = tree.Key{Transport: p.listener.Transport(), Port: int(port.Port)}
 		if !byNode(port) {
 			p.servedByPods, p.pods = true, distinctPods(pods[port.Name])
