@@ -42,7 +42,7 @@ func (i *Instances) gone(ctx context.Context, node *v1.Node, ids []string) (bool
 	}
 	if seen.server != nil {
 		i.clearNotFound(key)
-		i.events.Reset(node, reasonHeld)
+		i.events.Reset(node, eventHeld.Reason)
 		return false, i.backInService(ctx, node)
 	}
 	if seen.held != nil {
@@ -102,7 +102,7 @@ func (i *Instances) keepReplaced(ctx context.Context, node *v1.Node, server *Ser
 // recordReplaced records an event if the provider ID names another server than the Node's.
 func (i *Instances) recordReplaced(ctx context.Context, node *v1.Node, server *Server) {
 	if named := i.knownServer(node); node.Spec.ProviderID != "" && named != server.ID {
-		i.event(ctx, node, reasonReplaced,
+		i.event(ctx, node, eventReplaced,
 			"This node runs on server %s, but its provider ID names its previous server %s. Drain the node, run kubectl delete node %s, remove /etc/cni/net.d/10-containerd-net.conflist on the machine, then restart its kubelet.",
 			server.ID, named, node.Name)
 	}

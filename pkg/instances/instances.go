@@ -182,10 +182,10 @@ func (i *Instances) logForeign(ctx context.Context, node *v1.Node, why error) {
 }
 
 // event sends an event about a Node, and then again every half hour for as long as its cause persists.
-func (i *Instances) event(ctx context.Context, node *v1.Node, reason, format string, args ...any) {
+func (i *Instances) event(ctx context.Context, node *v1.Node, e event, format string, args ...any) {
 	message := fmt.Sprintf(format, args...)
-	if i.events.Event(node, telemetry.Event{Reason: reason, Type: v1.EventTypeWarning}, "", message) {
-		klog.FromContext(ctx).Info(message, "node", node.Name, "event", reason)
+	if i.events.Event(node, e.Event, "", message) {
+		klog.FromContext(ctx).Info(message, "node", node.Name, "event", e.Reason)
 	}
 }
 

@@ -56,11 +56,11 @@ func (i *Instances) readMetadata(ctx context.Context, node *v1.Node) (*cloudprov
 	if err != nil {
 		return nil, fmt.Errorf("find the server of node %s: %w", node.Name, err)
 	}
-	i.events.Reset(node, reasonUnmatched, reasonAmbiguous)
+	i.events.Reset(node, eventUnmatched.Reason, eventAmbiguous.Reason)
 	i.rememberMatch(node, server)
 	i.recordReplaced(ctx, node, server)
 	if node.Spec.ProviderID == "" && !uninitialized(node) {
-		i.event(ctx, node, reasonUntainted,
+		i.event(ctx, node, eventUntainted,
 			"The kubelet runs without --cloud-provider=external, so the node gets no provider ID, type and zone, and is not removed with its server %s.", server.ID)
 	}
 	if server.Status == statusUnknown {
@@ -128,7 +128,7 @@ func (i *Instances) searchServer(ctx context.Context, node *v1.Node) (*Server, t
 		return found, recheckAge, nil
 	}
 	if node.Spec.ProviderID == "" {
-		i.event(ctx, node, reasonUnmatched,
+		i.event(ctx, node, eventUnmatched,
 			"No server of the project has system UUID %q or the name %q. The node is kept.",
 			node.Status.NodeInfo.SystemUUID, node.Name)
 		return nil, 0, fmt.Errorf("by system UUID %q and by name: %w", node.Status.NodeInfo.SystemUUID, cloudprovider.InstanceNotFound)
@@ -157,7 +157,7 @@ func (i *Instances) getServer(ctx context.Context, node *v1.Node) (*Server, erro
 func (i *Instances) recordAmbiguous(ctx context.Context, node *v1.Node, err error) error {
 	var ambiguous *ambiguousError
 	if errors.As(err, &ambiguous) {
-		i.event(ctx, node, reasonAmbiguous, "%d servers have this node's name: %s. None is chosen.",
+		i.event(ctx, node, eventAmbiguous, "%d servers have this node's name: %s. None is chosen.",
 			len(ambiguous.ids), strings.Join(ambiguous.ids, ", "))
 	}
 	return err
@@ -196,13 +196,13 @@ func (i *Instances) nics(ctx context.Context, server *Server, maxAge time.Durati
 func (i *Instances) buildMetadata(ctx context.Context, node *v1.Node, server *Server, nics []nic) (*cloudprovider.InstanceMetadata, error) {
 	shown := addresses(server, nics, i.addrSelection, node.Status.Addresses)
 	if !hasIP(shown) {
-		i.event(ctx, node, reasonNoAddress, "Server %s (%s, %s) has no address that is usable as a node address.", server.Name, server.ID, server.Status)
+		i.event(ctx, node, eventNoAddress, "Server %s (%s, %s) has no address that is usable as a node address.", server.Name, server.ID, server.Status)
 		if uninitialized(node) {
 			return nil, fmt.Errorf("initialize node %s: server %s has no usable address (status %s)", node.Name, server.ID, server.Status)
 		}
 		shown = nil
 	} else {
-		i.events.Reset(node, reasonNoAddress)
+		i.events.Reset(node, eventNoAddress.Reason)
 		i.checkNodeIP(ctx, node, shown)
 		shown = withHostname(shown, node, server)
 	}
@@ -249,9 +249,9 @@ func (i *Instances) checkNodeIP(ctx context.Context, node *v1.Node, shown []v1.N
 	for _, ip := range splitList([]string{provided}) {
 		has := slices.ContainsFunc(shown, func(a v1.NodeAddress) bool { return sameIP(a.Address, ip) })
 		if !has {
-			i.event(ctx, node, reasonForeignNodeIP, "The kubelet's --node-ip %s is not one of the server's addresses: %s.", ip, ipList(shown))
+			i.event(ctx, node, eventForeignNodeIP, "The kubelet's --node-ip %s is not one of the server's addresses: %s.", ip, ipList(shown))
 			return
 		}
 	}
-	i.events.Reset(node, reasonForeignNodeIP)
+	i.events.Reset(node, eventForeignNodeIP.Reason)
 }

@@ -74,7 +74,7 @@ func (i *Instances) releaseVolumes(ctx context.Context, node *v1.Node) (bool, er
 	case err != nil:
 		return false, fmt.Errorf("put node %s out of service: %w", node.Name, err)
 	}
-	i.event(ctx, node, reasonOutOfService,
+	i.event(ctx, node, eventOutOfService,
 		"The server no longer exists. The node is out of service so that its volumes (%d) can be attached elsewhere immediately; it is removed once they are detached, in %s at the latest.",
 		volumes, detachTimeout)
 	return false, nil
@@ -110,7 +110,7 @@ func (i *Instances) backInService(ctx context.Context, node *v1.Node) error {
 	if err := i.writer.SetTaints(ctx, node, kept); err != nil {
 		return fmt.Errorf("put node %s back into service: %w", node.Name, err)
 	}
-	i.events.Reset(node, reasonOutOfService)
-	i.event(ctx, node, reasonBackInService, "The machine is running after all, so the node is back in service. Its pods were terminated and its volumes may have been detached.")
+	i.events.Reset(node, eventOutOfService.Reason)
+	i.event(ctx, node, eventBackInService, "The machine is running after all, so the node is back in service. Its pods were terminated and its volumes may have been detached.")
 	return nil
 }

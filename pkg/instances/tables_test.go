@@ -14,11 +14,6 @@ func TestTablesAreComplete(t *testing.T) {
 		}
 		declared[e.Reason] = true
 	}
-	for _, reason := range []string{reasonHeld, reasonUnmatched, reasonAmbiguous, reasonReplaced, reasonNoAddress, reasonForeignNodeIP} {
-		if !declared[reason] {
-			t.Errorf("event %s is sent but not declared", reason)
-		}
-	}
 	for _, m := range Metrics() {
 		if !strings.HasPrefix(m.Name, "underlay_node_") || m.Type == "" || m.Meaning == "" {
 			t.Errorf("metric %+v is incomplete", m)
