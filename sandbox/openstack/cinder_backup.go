@@ -58,6 +58,9 @@ func (s *cinder) backupDetail(r *request, b *cinderBackup) map[string]any {
 	if r.since(56) {
 		view["user_id"] = b.UserID
 	}
+	if r.since(64) && b.encrypted {
+		view["encryption_key_id"] = b.ID // any UUID
+	}
 	if r.Token.Admin {
 		view["os-backup-project-attr:project_id"] = b.ProjectID
 	}
@@ -105,7 +108,7 @@ func (s *cinder) createBackup(r *request) (any, error) {
 	}
 	b := &cinderBackup{
 		cinderBase: s.newBase(v.ProjectID, r.Token.UserID, cinderCreating), volumeID: v.ID, snapshotID: given(wanted.SnapshotID),
-		zone: given(wanted.Zone), container: given(wanted.Container), size: v.size,
+		zone: given(wanted.Zone), container: given(wanted.Container), size: v.size, encrypted: v.encrypted,
 	}
 	b.Name, b.Description = given(wanted.Name), given(wanted.Description)
 	maps.Copy(b.Metadata, wanted.Metadata)

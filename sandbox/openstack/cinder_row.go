@@ -146,6 +146,7 @@ type cinderBackup struct {
 	volumeID, snapshotID, zone, failReason, container string
 	parent                                            string
 	size                                              int
+	encrypted                                         bool
 	// dataAt is when the data were as they are in the backup.
 	dataAt time.Time
 	// volumeMetadata is what the volume had when the backup was made.

@@ -31,6 +31,7 @@ type cinderBackup struct {
 	UpdatedAt   cinderTime        `json:"updated_at"`
 	Incremental bool              `json:"is_incremental"`
 	DataAt      cinderTime        `json:"data_timestamp"`
+	KeyID       string            `json:"encryption_key_id"`
 }
 
 func (b cinderBackup) block() block.Backup {
@@ -38,6 +39,7 @@ func (b cinderBackup) block() block.Backup {
 		ID: b.ID, Name: b.Name, Description: b.Description, VolumeID: b.Volume, SnapshotID: b.Snapshot,
 		Status: block.SnapshotStatus(b.Status), SizeGiB: b.Size, AvailabilityZone: b.Zone, FailReason: b.FailReason,
 		Metadata: b.Metadata, CreatedAt: b.CreatedAt.Time, UpdatedAt: b.UpdatedAt.Time, Incremental: b.Incremental, DataAt: b.DataAt.Time,
+		HasKey: b.KeyID != "",
 	}
 }
 

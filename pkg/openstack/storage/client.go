@@ -22,6 +22,7 @@ import (
 //	3.42  a volume in use can grow
 //	3.43  metadata of backups; 3.51 their zone
 //	3.47  a volume can be created from a backup
+//	3.64  a backup shows whether it is encrypted
 //	3.66  snapshots of volumes in use need no force
 //
 // For Nova: 2.16 the state of the host, 2.20 attachments of shelved servers, 2.60 multiattach, 2.89 Cinder's attachment

@@ -65,6 +65,9 @@ type Backup struct {
 	UpdatedAt time.Time
 	// Incremental is true if the backup is based on the one before it.
 	Incremental bool
+	// HasKey is true if the backup is of an encrypted volume, and Cinder shows that: from microversion 3.64, and not
+	// with one fixed key for the whole cloud (cinder/api/v3/views/backups.py).
+	HasKey bool
 }
 
 // BackupRequest describes a backup to create. SnapshotID may be empty.

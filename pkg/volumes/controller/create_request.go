@@ -30,6 +30,8 @@ type createRequest struct {
 	sourceVolumeID, sourceSnapshotID string
 	// multiWriter is true if several nodes write to the volume at the same time.
 	multiWriter bool
+	// encrypted is true if the volume must be.
+	encrypted bool
 }
 
 // sizeRange is a range in GiB; a maxGiB of 0 is no limit.
@@ -101,6 +103,9 @@ func (s *Service) readClasses(ctx context.Context, r *csi.CreateVolumeRequest, o
 	}
 	o.volumeType = cmp.Or(attributes.volumeType, o.volumeType)
 	maps.Copy(o.metadata, attributes.metadata)
+	if o.encrypted {
+		o.metadata[metadataEncryption] = encryptionRequired
+	}
 	return nil
 }
 

@@ -119,6 +119,9 @@ func (c *creation) compare(ctx context.Context, v block.Volume) error {
 	if err := c.compareType(ctx, v, differs); err != nil {
 		return err
 	}
+	if err := c.compareEncryption(ctx, v, differs); err != nil {
+		return err
+	}
 	if zones := c.allowedZones(); len(zones) > 0 && !inZones(v.AvailabilityZone, zones) && !c.zoneFallsBack(ctx) {
 		return differs("availability zone", quote(v.AvailabilityZone), zones)
 	}

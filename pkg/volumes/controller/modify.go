@@ -87,6 +87,9 @@ func (p *project) retype(ctx context.Context, v block.Volume, desired modifyRequ
 	if t.Name == v.Type {
 		return nil
 	}
+	if err := checkStaysEncrypted(v, desired); err != nil {
+		return err
+	}
 	if err := p.checkRetype(ctx, v, t); err != nil {
 		return err
 	}

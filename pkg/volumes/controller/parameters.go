@@ -29,6 +29,18 @@ var storageClass = parameterTable[createRequest]{on: "StorageClass", rows: slice
 		storeText(func(o *createRequest) *string { return &o.volumeType }),
 	},
 	{
+		Parameter{
+			Name: "encrypted", Default: "false", Ours: true, synonyms: []string{"encryption", "encrypt", "requireEncryption", "luks"},
+			Meaning: "`true`: a claim gets an encrypted volume or none. It encrypts nothing: the volume type must, and the source of a clone or a restore must be encrypted too.",
+		},
+		func(o *createRequest, _, value string) (err error) {
+			if o.encrypted, err = strconv.ParseBool(value); err != nil {
+				return invalidArgument("the parameter encrypted of a StorageClass is true or false, not %q", value)
+			}
+			return nil
+		},
+	},
+	{
 		Parameter{Name: "availability", Default: "by topology", Meaning: "The availability zone of Cinder, also with `ignore-volume-az`.", synonyms: zoneSynonyms},
 		storeText(func(o *createRequest) *string { return &o.zone }),
 	},

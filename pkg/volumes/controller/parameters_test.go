@@ -40,7 +40,7 @@ func TestParameters_UnknownInStorageClass(t *testing.T) {
 			"allowVolumeExpansion":                   "a field of the class",
 			"multiattach":                            "property of the volume type",
 			"migrationPolicy":                        "belongs in a VolumeAttributesClass",
-			"size":                                   "known are type, availability,",
+			"size":                                   "known are type, encrypted, availability,",
 			"line\nbreak":                            "known are",
 		} {
 			p.events = nil

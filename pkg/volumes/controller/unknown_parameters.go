@@ -59,7 +59,7 @@ var notParameters = []struct {
 		"it is a field of the class, beside parameters",
 	},
 	{
-		[]string{"multiattach", "encrypted", "encryption", "kmskeyid", "iops", "iopspergb", "throughput", "qos", "replicationtype"},
+		[]string{"multiattach", "kmskeyid", "iops", "iopspergb", "throughput", "qos", "replicationtype"},
 		"in Cinder this is a property of the volume type, which the parameter type selects",
 	},
 	{[]string{"cloud", "cloudname", "region"}, "the key cloud in the Secret of the class selects a cloud"},

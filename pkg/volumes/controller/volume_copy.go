@@ -23,7 +23,9 @@ const metadataTemporary = "cinder.csi.openstack.org/backup-source"
 type volumeCopy struct {
 	id, name, volumeID string
 	// backup is true for a backup, false for a snapshot.
-	backup  bool
+	backup bool
+	// hasKey is true for a backup that shows its encryption key.
+	hasKey  bool
 	status  block.SnapshotStatus
 	sizeGiB int64
 	created time.Time
@@ -43,7 +45,7 @@ func copyOfSnapshot(s block.Snapshot) volumeCopy {
 }
 
 func copyOfBackup(b block.Backup) volumeCopy {
-	return volumeCopy{id: b.ID, name: b.Name, volumeID: b.VolumeID, backup: true, status: b.Status, sizeGiB: b.SizeGiB, created: b.CreatedAt, metadata: b.Metadata, reason: b.FailReason, source: b.SnapshotID, remedy: verdict.OfBackup(b)}
+	return volumeCopy{id: b.ID, name: b.Name, volumeID: b.VolumeID, backup: true, hasKey: b.HasKey, status: b.Status, sizeGiB: b.SizeGiB, created: b.CreatedAt, metadata: b.Metadata, reason: b.FailReason, source: b.SnapshotID, remedy: verdict.OfBackup(b)}
 }
 
 func (c volumeCopy) kind() string {

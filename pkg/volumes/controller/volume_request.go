@@ -56,6 +56,9 @@ func (c *creation) source(ctx context.Context, w *block.VolumeRequest) (volumeSo
 	if c.request.sourceVolumeID != "" {
 		v, err := c.p.awaitReady(ctx, verdict.SourceVolume, c.request.sourceVolumeID)
 		w.SourceVolumeID = v.ID
+		if err == nil && c.request.encrypted && !v.Encrypted {
+			err = sourceNotEncrypted("volume " + v.ID + " is not")
+		}
 		return volumeSource{v.SizeGiB, v.AvailabilityZone}, err
 	}
 	if c.request.sourceSnapshotID == "" {
@@ -66,6 +69,9 @@ func (c *creation) source(ctx context.Context, w *block.VolumeRequest) (volumeSo
 		return volumeSource{}, err
 	}
 	if snapshot, err = c.p.awaitRestorable(ctx, snapshot); err != nil {
+		return volumeSource{}, err
+	}
+	if err := c.checkCopyEncrypted(ctx, snapshot); err != nil {
 		return volumeSource{}, err
 	}
 	if snapshot.backup {

@@ -1,0 +1,68 @@
+package controller
+
+import (
+	"context"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"underlay/internal/text"
+	"underlay/pkg/volumes/block"
+)
+
+// The parameter "encrypted". Only administrators may read whether a volume type encrypts
+// (cinder/policies/volume_type.py), so the driver judges by the volumes, which show it to everybody.
+
+// metadataEncryption is encryptionRequired on a volume whose class has the parameter.
+const (
+	metadataEncryption = "cinder.csi.openstack.org/encryption"
+	encryptionRequired = "required"
+)
+
+// compareEncryption returns an error for a volume that must be encrypted and is not. It deletes one that was created
+// with the parameter: no response has named that.
+func (c *creation) compareEncryption(ctx context.Context, v block.Volume, differs func(string, any, any) error) error {
+	if !c.request.encrypted || v.Encrypted {
+		return nil
+	}
+	if v.Metadata[metadataEncryption] != encryptionRequired && !c.s.isRestored(c.request, v) || len(v.Attachments) > 0 {
+		return differs("encryption", "none", "an encrypted volume")
+	}
+	refusal := invalidArgument(`the StorageClass has encrypted: "true", but volume type %q does not encrypt; name one that does in the parameter type`, v.Type)
+	if err := c.p.deleteAndWait(ctx, v); err != nil {
+		return abortedBy(err, "%s; and volume %s is not deleted yet", status.Convert(refusal).Message(), v.ID)
+	}
+	return refusal
+}
+
+// checkCopyEncrypted returns an error if the volume must be encrypted and its snapshot or backup is not known to be.
+// Cinder restores a plain backup into a volume of an encrypting type as it is, and calls the result encrypted
+// (cinder/backup/driver.py, _restore_vol_base_meta).
+func (c *creation) checkCopyEncrypted(ctx context.Context, source volumeCopy) error {
+	if !c.request.encrypted || source.hasKey {
+		return nil
+	}
+	switch v, err := c.p.volume(ctx, source.volumeID); {
+	case err != nil:
+		return readError(ctx, "read volume "+source.volumeID, err)
+	case v.Status == block.StatusGone:
+		return sourceNotEncrypted(source.kind() + " " + source.id + " shows no encryption key")
+	case !v.Encrypted:
+		return sourceNotEncrypted(source.kind() + " " + source.id + " is of a volume that is not")
+	}
+	return nil
+}
+
+func sourceNotEncrypted(why string) error {
+	return invalidArgument(`the StorageClass has encrypted: "true", so the source must be encrypted, but %s; use another class, and copy the files to an encrypted volume`, why)
+}
+
+// checkStaysEncrypted returns an error for a retype that could decrypt a volume which must be encrypted. Only a
+// migration can (cinder/volume/manager.py, retype).
+func checkStaysEncrypted(v block.Volume, desired modifyRequest) error {
+	if !desired.migrate || v.Metadata[metadataEncryption] != encryptionRequired {
+		return nil
+	}
+	return status.Errorf(codes.FailedPrecondition, "volume %s must stay encrypted, and Cinder does not show whether type %q is; if it is, allow the migration with: %s",
+		v.ID, desired.volumeType, text.Commandf("openstack volume unset --property %s %s", metadataEncryption, v.ID))
+}
