@@ -52,18 +52,19 @@ type Change struct {
 // Running is a workload with the configuration of its program.
 type Running struct {
 	*Workload
+	// Args are the arguments of the program, with their variables filled in.
+	Args     []string
 	Settings Settings
 	pod      *pod
 	start    start
 }
 
-// Open reads the configuration of a workload's program: its flags, environment and files.
+// Open reads the configuration of a workload's program: its flags, environment and files. With an error, the
+// result has what could be read; a variable that could not be read stays in the flags as $(NAME).
 func (w *Workload) Open(ctx context.Context, client kubernetes.Interface) (*Running, error) {
 	r := &Running{Workload: w}
-	var err error
-	if r.pod, err = openPod(ctx, client, w.Meta.Namespace, &w.Pod, w.Container()); err != nil {
-		return r, err
-	}
+	var unread, err error
+	r.pod, unread = openPod(ctx, client, w.Meta.Namespace, &w.Pod, w.Container())
 	if r.start, err = w.Program.read(wordsOf(w.Container())); err != nil {
 		return r, fmt.Errorf("%s: %w", w, err)
 	}
@@ -71,8 +72,16 @@ func (w *Workload) Open(ctx context.Context, client kubernetes.Interface) (*Runn
 	for i, arg := range r.start.args {
 		args[i] = expand(arg, r.pod.lookup)
 	}
-	r.Settings = w.Program.settings(args)
-	return r, nil
+	r.Args, r.Settings = args, w.Program.settings(args)
+	return r, unread
+}
+
+// OnNode says that this process runs on a node of the workload, and reads that node's files with read.
+func (r *Running) OnNode(read func(path string) ([]byte, error)) { r.pod.readHost = read }
+
+// ReadFile returns a file as the container sees it. The error is an OutsideAPIError where the API server does not have it.
+func (r *Running) ReadFile(ctx context.Context, file string) ([]byte, error) {
+	return r.pod.read(ctx, file)
 }
 
 // Variable returns the value of an environment variable of the container.

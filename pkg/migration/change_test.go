@@ -219,7 +219,7 @@ func TestChange_RoutesDisabled(t *testing.T) {
 	} {
 		command := append([]string{program, provider, "--cluster-cidr=10.1.2.3/16, fd00::/64"}, strings.Fields(flags)...)
 		r := only(t, kubetest.NewAPI(ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: command})))
-		if got := r.Settings.RoutesOff(); got != want {
+		if got := r.Settings.RoutesOff() != ""; got != want {
 			t.Errorf("%s: off: %t, want %t", flags, got, want)
 		}
 		if got := r.Settings.ClusterCIDRs(); len(got) != 2 || got[0].String() != "10.1.0.0/16" || got[1].String() != "fd00::/64" {

@@ -65,7 +65,7 @@ func (r *Running) Where(ctx context.Context, file string) string {
 
 // Config reads the cloud.conf that the program has, with the files that it names and the
 // container's environment, as Underlay would in its place. The error is an OutsideAPIError where the
-// API server does not have it.
+// API server does not have it. If only the clouds.yaml is out of reach, the Config is returned too, without credentials.
 func (r *Running) Config(ctx context.Context) (*config.Config, config.Report, error) {
 	var text bytes.Buffer
 	files := r.ConfigFiles()
@@ -100,7 +100,7 @@ func (r *Running) Config(ctx context.Context) (*config.Config, config.Report, er
 		if distant && slices.Contains([]string{"ca-file", "cert-file", "key-file"}, p.Key) {
 			p.Severity, p.Advice = config.Note, "it stays mounted as it is"
 		} else if distant && p.Severity == config.Error && len(far) > 0 {
-			return nil, config.Report{}, fmt.Errorf("read %s: %w", p.Key, far[0])
+			return cfg, config.Report{}, fmt.Errorf("read %s: %w", p.Key, far[0])
 		}
 	}
 	report.Problems = slices.DeleteFunc(report.Problems, func(p config.Problem) bool { return !r.uses(p) })

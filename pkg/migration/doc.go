@@ -1,6 +1,7 @@
 // Package migration moves a running cluster from openstack-cloud-controller-manager and cinder-csi-plugin to Underlay
 // and back, by changing the images of the existing workloads.
 //
+//	search.go      lists the objects that may run the two programs
 //	find.go        which containers run the two programs, and what makes their Pods
 //	entrypoint.go  how a container starts its program
 //	flags.go       what its flags say, and which of them Underlay has

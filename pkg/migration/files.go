@@ -41,6 +41,8 @@ type pod struct {
 	env        map[string]string
 	secrets    map[string]map[string][]byte // by name; nil where there is none
 	configMaps map[string]map[string][]byte
+	// readHost reads a file of the node; nil anywhere else than on a node.
+	readHost func(path string) ([]byte, error)
 	// unread are Secrets and ConfigMaps that could not be read.
 	unread error
 }
@@ -195,6 +197,8 @@ func (p *pod) readVolume(ctx context.Context, volume *v1.Volume, inside string) 
 			}
 		}
 		return nil, nil
+	case volume.HostPath != nil && p.readHost != nil:
+		return p.readHost(path.Join(volume.HostPath.Path, inside))
 	case volume.HostPath != nil:
 		return nil, &OutsideAPIError{HostPath: path.Join(volume.HostPath.Path, inside)}
 	}

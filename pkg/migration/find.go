@@ -2,8 +2,6 @@ package migration
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -11,7 +9,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
 	"underlay/pkg/volumes/block"
 )
@@ -40,6 +37,8 @@ type Workload struct {
 	Containers []int
 	// Wanted is how many Pods there should be.
 	Wanted int32
+	// Ready is how many Pods are ready.
+	Ready int32
 	// Nodes are the nodes that run the static Pods.
 	Nodes []string
 	// RolloutBlockedReason is why changing the Pod template does not replace the Pods, or "" if it does.
@@ -96,80 +95,6 @@ func (f *Found) Of(p Program) []*Workload {
 	return all
 }
 
-// pageSize bounds one answer of the API server.
-const pageSize = 500
-
-// Find searches all DaemonSets, Deployments and StatefulSets, and the Pods that none of them owns.
-func Find(ctx context.Context, client kubernetes.Interface) (*Found, error) {
-	f := &Found{}
-	apps := client.AppsV1()
-	err := pages(func(o metav1.ListOptions) (string, error) {
-		list, err := apps.DaemonSets("").List(ctx, o)
-		if err != nil {
-			return "", fmt.Errorf("list DaemonSets: %w", err)
-		}
-		for i := range list.Items {
-			f.addDaemonSet(&list.Items[i])
-		}
-		return list.Continue, nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	err = pages(func(o metav1.ListOptions) (string, error) {
-		list, err := apps.Deployments("").List(ctx, o)
-		if err != nil {
-			return "", fmt.Errorf("list Deployments: %w", err)
-		}
-		for i := range list.Items {
-			f.addDeployment(&list.Items[i])
-		}
-		return list.Continue, nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	err = pages(func(o metav1.ListOptions) (string, error) {
-		list, err := apps.StatefulSets("").List(ctx, o)
-		if err != nil {
-			return "", fmt.Errorf("list StatefulSets: %w", err)
-		}
-		for i := range list.Items {
-			f.addStatefulSet(&list.Items[i])
-		}
-		return list.Continue, nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	err = pages(func(o metav1.ListOptions) (string, error) {
-		list, err := client.CoreV1().Pods("").List(ctx, o)
-		if err != nil {
-			return "", fmt.Errorf("list Pods: %w", err)
-		}
-		for i := range list.Items {
-			f.addPod(&list.Items[i])
-		}
-		return list.Continue, nil
-	})
-	slices.SortStableFunc(f.Workloads, func(a, b *Workload) int {
-		return cmp.Or(cmp.Compare(a.Program, b.Program)*-1, cmp.Compare(a.Kind, b.Kind)*-1, cmp.Compare(a.String(), b.String()))
-	})
-	return f, err
-}
-
-// pages reads a list to its end.
-func pages(read func(metav1.ListOptions) (next string, err error)) error {
-	options := metav1.ListOptions{Limit: pageSize}
-	for {
-		next, err := read(options)
-		if err != nil || next == "" {
-			return err
-		}
-		options.Continue = next
-	}
-}
-
 // add keeps the workload for each program that its Pods run.
 func (f *Found) add(w Workload) {
 	for _, program := range []Program{ControllerManager, Driver} {
@@ -194,7 +119,7 @@ func (f *Found) addDaemonSet(o *appsv1.DaemonSet) {
 	if o.Status.ObservedGeneration == 0 {
 		w.Wanted = 1 // the status is not set yet
 	}
-	w.observed = o.Status.ObservedGeneration >= o.Generation
+	w.Ready, w.observed = o.Status.NumberReady, o.Status.ObservedGeneration >= o.Generation
 	if o.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType {
 		w.RolloutBlockedReason = "its update strategy is OnDelete"
 	}
@@ -203,7 +128,7 @@ func (f *Found) addDaemonSet(o *appsv1.DaemonSet) {
 
 func (f *Found) addDeployment(o *appsv1.Deployment) {
 	w := Workload{Kind: Deployment, Meta: o.ObjectMeta, Selector: o.Spec.Selector, Pod: o.Spec.Template.Spec, Wanted: replicas(o.Spec.Replicas)}
-	w.observed = o.Status.ObservedGeneration >= o.Generation
+	w.Ready, w.observed = o.Status.ReadyReplicas, o.Status.ObservedGeneration >= o.Generation
 	if o.Spec.Paused {
 		w.RolloutBlockedReason = "it is paused"
 	}
@@ -212,7 +137,7 @@ func (f *Found) addDeployment(o *appsv1.Deployment) {
 
 func (f *Found) addStatefulSet(o *appsv1.StatefulSet) {
 	w := Workload{Kind: StatefulSet, Meta: o.ObjectMeta, Selector: o.Spec.Selector, Pod: o.Spec.Template.Spec, Wanted: replicas(o.Spec.Replicas)}
-	w.observed = o.Status.ObservedGeneration >= o.Generation
+	w.Ready, w.observed = o.Status.ReadyReplicas, o.Status.ObservedGeneration >= o.Generation
 	rolling := o.Spec.UpdateStrategy.RollingUpdate
 	switch {
 	case o.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType:
@@ -242,6 +167,9 @@ func (f *Found) addPod(pod *v1.Pod) {
 		return
 	}
 	w := Workload{Kind: "Pod", Meta: pod.ObjectMeta, Pod: pod.Spec, Wanted: 1}
+	if slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool { return c.Type == v1.PodReady && c.Status == v1.ConditionTrue }) {
+		w.Ready = 1
+	}
 	switch {
 	case pod.Annotations[mirror] != "" || owner != nil && owner.Kind == "Node":
 		w.Kind, w.Meta.Name, w.Nodes = StaticPod, strings.TrimSuffix(pod.Name, "-"+pod.Spec.NodeName), []string{pod.Spec.NodeName}
@@ -251,6 +179,7 @@ func (f *Found) addPod(pod *v1.Pod) {
 	for _, known := range f.Workloads {
 		if known.Kind == w.Kind && known.Meta.Namespace == w.Meta.Namespace && known.Meta.Name == w.Meta.Name {
 			known.Wanted++
+			known.Ready += w.Ready
 			known.Nodes = append(known.Nodes, w.Nodes...)
 			return
 		}

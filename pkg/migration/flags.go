@@ -133,13 +133,33 @@ func (s Settings) ClusterCIDRs() []netip.Prefix {
 	return all
 }
 
-// routeController are the names of the controller that keeps pod routes.
-var routeController = []string{"-route", "-node-route-controller"}
-
-// RoutesOff reports whether the flags turn pod routes off.
-func (s Settings) RoutesOff() bool {
+// runsController reports whether --controllers includes the controller of these names. As in the framework, the first
+// entry that names it decides.
+func (s Settings) runsController(names ...string) bool {
 	controllers := strings.Split(s.Get("controllers", "*"), ",")
-	named := slices.Contains(controllers, "*") || slices.Contains(controllers, "route") || slices.Contains(controllers, "node-route-controller")
-	off := slices.ContainsFunc(controllers, func(name string) bool { return slices.Contains(routeController, name) })
-	return s.Given["configure-cloud-routes"] == "false" || off || !named
+	for _, entry := range controllers {
+		if name, off := strings.CutPrefix(entry, "-"); slices.Contains(names, name) {
+			return !off
+		}
+	}
+	return slices.Contains(controllers, "*")
+}
+
+// RoutesOff returns the flag that turns pod routes off, or "".
+func (s Settings) RoutesOff() string {
+	switch {
+	case s.Given["configure-cloud-routes"] == "false":
+		return "--configure-cloud-routes=false"
+	case !s.runsController("route", "node-route-controller"):
+		return "--controllers=" + s.Given["controllers"]
+	}
+	return ""
+}
+
+// ServicesOff returns the flag that turns load balancers off, or "".
+func (s Settings) ServicesOff() string {
+	if !s.runsController("service", "service-lb-controller") {
+		return "--controllers=" + s.Given["controllers"]
+	}
+	return ""
 }

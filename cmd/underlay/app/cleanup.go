@@ -244,7 +244,7 @@ func (o *cleanupOptions) checkClusterGone(ctx context.Context, out io.Writer) er
 
 // cluster returns the options with which to read the cluster of --kubeconfig.
 func (o *cleanupOptions) cluster() *clusterOptions {
-	return &clusterOptions{cloudConfig: o.cloudConfig, kubeconfig: o.kubeconfig, output: o.output, connect: o.connect}
+	return &clusterOptions{cloudConfig: o.cloudConfig, kubeconfig: o.kubeconfig, output: o.output, connect: o.connect, flagsOnly: true}
 }
 
 // onlyByIdentity reports whether only objects with the ID of the cluster are removed. A name or a

@@ -9,6 +9,7 @@ import (
 
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/locate"
 	"underlay/pkg/openstack"
 )
 
@@ -24,7 +25,7 @@ func (o *cleanupOptions) openRegion(ctx context.Context, out io.Writer, cfg *con
 	var ofCluster, inUse []string
 	var unread []error
 	for _, region := range regions {
-		options := cloudOptions(cfg, nil)
+		options := locate.ClientOptions(cfg, nil)
 		options.Region = region
 		if clients[region], err = openstack.New(cfg.Global, options); err != nil {
 			return nil, fmt.Errorf("create the OpenStack client: %w", err)

@@ -1,88 +1,81 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
-	"k8s.io/component-base/version"
 
 	"underlay/internal/smallfile"
-	"underlay/internal/text"
 	"underlay/pkg/config"
+	"underlay/pkg/locate"
 	"underlay/pkg/openstack"
 )
 
-// openCloud reads a cloud.conf and returns a client. It makes no API call. Warnings are left to
+// openCloud reads a cloud.conf and returns a client. It looks nowhere else and makes no API call. Warnings are left to
 // `underlay config check`. cluster may be nil.
 func openCloud(path string, cluster kubernetes.Interface) (*config.Config, *openstack.Client, error) {
 	if path == "" {
 		return nil, nil, errors.New("specify the cloud.conf that the cluster used: --cloud-config FILE")
 	}
-	cfg, report := config.Load(path)
-	if err := report.Err(); err != nil {
-		return nil, nil, fmt.Errorf("read the cloud configuration: %w\ncheck it with: underlay config check %s", err, text.Quote(path))
-	}
-	client, err := openstack.New(cfg.Global, cloudOptions(cfg, cluster))
+	cloud, err := locate.Given(locate.Flags{CloudConfig: path}, locate.ThisMachine(os.Stdin), cluster)
 	if err != nil {
-		return nil, nil, fmt.Errorf("create the OpenStack client: %w", err)
+		return nil, nil, err
 	}
-	return cfg, client, nil
+	return cloud.Config, cloud.Client, nil
 }
 
-// cloudOptions are those of every client of this tool. The nodes of cluster, which may be nil, tell the region if
-// cloud.conf does not.
-func cloudOptions(cfg *config.Config, cluster kubernetes.Interface) openstack.Options {
-	options := openstack.Options{RequestTimeout: cfg.Metadata.RequestTimeout, UserAgent: "underlay/" + version.Get().GitVersion}
-	if cluster != nil {
-		options.Nodes = openstack.NodesOf(cluster)
-	}
-	return options
+// kubeClient is a cluster, as a kubeconfig describes it.
+type kubeClient struct {
+	client kubernetes.Interface
+	rest   *rest.Config
+	// context is the name of the context; "" for the account of the Pod that runs this process.
+	context string
+	// namespace is that of -n, else that of the context, else "default".
+	namespace string
 }
 
-// loadKubeconfig reads a kubeconfig, or without a path what kubectl would use.
-func loadKubeconfig(path string) (clientcmd.ClientConfig, error) {
-	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.ExplicitPath, rules.WarnIfAllMissing = path, false
-	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, nil), smallfile.Check(rules.GetLoadingPrecedence()...)
-}
+// errNoCluster replaces kubectl's attempt to reach localhost:8080.
+var errNoCluster = errors.New("no kubeconfig names a cluster: set KUBECONFIG, or pass --kubeconfig FILE or --context NAME")
 
-// contextNamespace is the namespace of the kubeconfig's context, or "default".
-func contextNamespace(kubeconfig string) string {
-	loaded, err := loadKubeconfig(kubeconfig)
-	if err != nil {
-		return metav1.NamespaceDefault
+// openKube finds a cluster as kubectl does with these flags, each of which may be "". It makes no API call.
+func openKube(kubeconfig, contextName, namespace string) (*kubeClient, error) {
+	loader := (&genericclioptions.ConfigFlags{KubeConfig: &kubeconfig, Context: &contextName, Namespace: &namespace}).ToRawKubeConfigLoader()
+	if err := smallfile.Check(loader.ConfigAccess().GetLoadingPrecedence()...); err != nil {
+		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}
-	namespace, _, err := loaded.Namespace()
-	if err != nil || namespace == "" {
-		return metav1.NamespaceDefault
-	}
-	return namespace
-}
-
-// openCluster returns a client for the cluster of a kubeconfig. It makes no API call.
-func openCluster(kubeconfig string) (kubernetes.Interface, error) {
-	loaded, err := loadKubeconfig(kubeconfig)
+	raw, err := loader.RawConfig()
 	if err != nil {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}
-	cfg, err := loaded.ClientConfig()
-	if err != nil {
+	k := &kubeClient{context: cmp.Or(contextName, raw.CurrentContext)}
+	if k.rest, err = loader.ClientConfig(); err != nil {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}
-	cfg.QPS = -1
-	cfg.Dial = (&net.Dialer{Timeout: clusterDial}).DialContext
-	client, err := kubernetes.NewForConfig(cfg)
-	if err != nil {
+	chosen := raw.Contexts[k.context]
+	named := chosen != nil && raw.Clusters[chosen.Cluster] != nil && raw.Clusters[chosen.Cluster].Server != ""
+	if !named && k.rest.Host == clientcmd.ClusterDefaults.Server {
+		return nil, errNoCluster
+	}
+	if k.namespace, _, err = loader.Namespace(); err != nil {
+		return nil, fmt.Errorf("read kubeconfig: %w", err)
+	}
+	k.rest.QPS = -1
+	k.rest.Dial = (&net.Dialer{Timeout: clusterDial}).DialContext
+	if k.client, err = kubernetes.NewForConfig(k.rest); err != nil {
 		return nil, fmt.Errorf("create the Kubernetes client: %w", err)
 	}
-	return client, nil
+	return k, nil
 }
 
 // clusterResponseTimeout is how long the API server may take to respond, clusterDial how long it may take to

@@ -14,7 +14,7 @@ func TestKubeconfig_TooLarge(t *testing.T) {
 	}
 	t.Setenv("KUBECONFIG", large)
 	for _, path := range []string{large, ""} {
-		if _, err := openCluster(path); err == nil || !strings.Contains(err.Error(), "longer than the limit of 4 MiB") {
+		if _, err := openKube(path, "", ""); err == nil || !strings.Contains(err.Error(), "longer than the limit of 4 MiB") {
 			t.Errorf("got %v, want the limit", err)
 		}
 	}

@@ -196,9 +196,6 @@ func TestPlan_OmissionsAndProblems(t *testing.T) {
 	if code, out := w.plan(); code != 1 || !strings.Contains(out, "connection-limit") || !strings.Contains(out, "1 Service cannot be served.") {
 		t.Errorf("an annotation that means nothing: got exit code %d and\n%s", code, out)
 	}
-	if code, _ := w.plan(func(o *clusterOptions) { o.kubeconfig = "" }); code != 1 {
-		t.Errorf("without a kubeconfig: got exit code %d, want 1", code)
-	}
 }
 
 func TestStatusShowsServicesAndNodes(t *testing.T) {

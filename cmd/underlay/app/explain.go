@@ -15,15 +15,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"underlay/internal/text"
 	"underlay/pkg/explain"
 )
 
 // explainOptions are the flags of `underlay explain`.
 type explainOptions struct {
 	clusterOptions
-	namespace string
-	timeout   time.Duration
+	timeout time.Duration
 	// resolve and dial override how a Service is resolved and contacted. If nil, the system defaults apply.
 	resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 	dial    func(ctx context.Context, network, address string) (net.Conn, error)
@@ -67,8 +65,6 @@ Exit code: 0 everything could be read; 1 something could not be read.`,
 		},
 	}
 	o.flags(cmd)
-	cmd.Flags().Lookup("kubeconfig").Usage = "Path of the kubeconfig file. Default: the same as kubectl."
-	cmd.Flags().StringVarP(&o.namespace, "namespace", "n", "", "The namespace. Default: that of the kubeconfig's context.")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 3*time.Second, "How long to wait for responses. Hops that are not read by then are unknown.")
 	return cmd
 }
@@ -78,16 +74,17 @@ func (o *explainOptions) explain(ctx context.Context, out io.Writer, args []stri
 	if err = errors.Join(err, checkFormat(o.output)); err != nil {
 		return err
 	}
-	reader, err := o.reader()
+	s, err := o.open(ctx)
 	if err != nil {
 		return err
 	}
+	reader := o.reader(s)
 	if asked.namespace == "" {
 		asked.namespace = o.namespace
 	}
 	elsewhere := asked.namespace == ""
 	if elsewhere {
-		asked.namespace = contextNamespace(o.kubeconfig)
+		asked.namespace = s.namespace
 	}
 	// Reserve part of the time for evaluating and printing.
 	ctx, cancel := context.WithTimeout(ctx, o.timeout*19/20)
@@ -111,27 +108,16 @@ func (o *explainOptions) explain(ctx context.Context, out io.Writer, args []stri
 	return err
 }
 
-func (o *explainOptions) reader() (*explain.Reader, error) {
-	cluster, err := o.openKubernetes()
-	if err != nil {
-		return nil, err
-	}
-	cfg, client, err := openCloud(o.cloudConfig, cluster)
-	if err != nil {
-		return nil, err
-	}
+func (o *explainOptions) reader(s *clusterState) *explain.Reader {
 	return &explain.Reader{
-		Kubernetes: cluster, Cloud: client, Volumes: openStorage(cfg, client), Config: cfg, ClusterName: o.clusterName,
+		Kubernetes: s.kubernetes, Cloud: s.cloud, Volumes: s.storage, Config: s.config, ClusterName: s.setup.ClusterName,
 		Resolve: o.resolve, Dial: o.dial,
-	}, nil
+	}
 }
 
 // addFlags completes the commands that explain another object, so that they can be pasted.
 func (o *explainOptions) addFlags(chain *explain.Chain) {
-	flags := " --cloud-config " + text.Quote(o.cloudConfig)
-	if o.kubeconfig != "" {
-		flags += " --kubeconfig " + text.Quote(o.kubeconfig)
-	}
+	flags := o.repeatFlags()
 	for _, hop := range chain.Hops {
 		for i, text := range hop.Fix {
 			if strings.HasPrefix(text, "underlay explain ") {

@@ -68,9 +68,8 @@ rolled back; 2 something would change, or has to be corrected first.`,
 			return o.run(withoutLogs(cmd.Context()), cmd.OutOrStdout())
 		},
 	}
+	o.kubeFlags(cmd)
 	flags := cmd.Flags()
-	flags.SortFlags = false
-	flags.StringVar(&o.kubeconfig, "kubeconfig", "", "Path of the kubeconfig file.")
 	flags.StringVar(&o.managerImage, "ccm-image", "", "Underlay's image of openstack-cloud-controller-manager.")
 	flags.StringVar(&o.driverImage, "csi-image", "", "Underlay's image of cinder-csi-plugin.")
 	flags.StringSliceVar(&o.only, "only", nil, "Move one part, ccm or csi, or one object, as NAMESPACE/NAME. May be repeated.")

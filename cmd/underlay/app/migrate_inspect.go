@@ -16,8 +16,8 @@ import (
 	"underlay/internal/rights"
 	"underlay/internal/step"
 	"underlay/pkg/config"
+	"underlay/pkg/locate"
 	"underlay/pkg/migration"
-	"underlay/pkg/openstack"
 	"underlay/pkg/volumes/block"
 )
 
@@ -247,10 +247,11 @@ func (o *migrateOptions) examineConfig(ctx context.Context, s *clusterState, par
 	}
 	cfg, report, err := r.Config(ctx)
 	checked := migrationConfig{From: strings.Join(from, " and ")}
-	elsewhere := (*migration.OutsideAPIError)(nil)
+	elsewhere, copied := (*migration.OutsideAPIError)(nil), false
 	if errors.As(err, &elsewhere) && o.cloudConfig != "" && part.program == migration.ControllerManager {
-		cfg, report = config.Load(o.cloudConfig)
-		checked.From, err = o.cloudConfig, nil
+		stdin, _ := o.streams()
+		cfg, report = locate.ThisMachine(stdin).Load(o.cloudConfig)
+		checked.From, err, copied = o.cloudConfig, nil, true
 	}
 	switch {
 	case errors.As(err, &elsewhere) && r.Controls():
@@ -273,12 +274,12 @@ func (o *migrateOptions) examineConfig(ctx context.Context, s *clusterState, par
 		return nil
 	}
 	var more []string
-	if part.program == migration.ControllerManager && cfg.Route.Present && cfg.Route.RouterID == "" && len(r.Settings.ClusterCIDRs()) > 0 && !r.Settings.RoutesOff() {
+	if part.program == migration.ControllerManager && cfg.Route.Present && cfg.Route.RouterID == "" && len(r.Settings.ClusterCIDRs()) > 0 && r.Settings.RoutesOff() == "" {
 		more = []string{"--configure-cloud-routes=false"}
 		part.Notes = append(part.Notes, "[Route] names no router, which turned pod routes off. Underlay would find the router and manage them: remove --configure-cloud-routes=false later if you want that.")
 	}
 	if r.Other(ctx) == "" {
-		part.Cloud = o.planCloudChanges(ctx, s, cfg, r, len(more) > 0)
+		part.Cloud = o.planCloudChanges(ctx, s, r, cfg, copied, len(more) > 0)
 	}
 	return more
 }
@@ -300,33 +301,28 @@ const cloudTimeout = 30 * time.Second
 
 // planCloudChanges returns what `underlay plan` and `underlay status` would print with the flags of
 // the running program.
-func (o *migrateOptions) planCloudChanges(ctx context.Context, s *clusterState, cfg *config.Config, r *migration.Running, routesOff bool) *migrationForecast {
+func (o *migrateOptions) planCloudChanges(ctx context.Context, s *clusterState, r *migration.Running, cfg *config.Config, copied, routesOff bool) *migrationForecast {
 	f := &migrationForecast{Services: []migrationService{}, Routes: []string{}}
 	fail := func(err error) *migrationForecast {
 		f.Unread = err.Error()
 		return f
 	}
-	options := cloudOptions(cfg, s.kubernetes)
-	global := cfg.Global
-	if o.cloudConfig == "" || len(global.WatchFiles) == 0 || global.WatchFiles[0] != o.cloudConfig {
-		transport, err := r.Transport(ctx, &global)
-		if err != nil {
-			return fail(err)
-		}
-		options.Transport = transport
-		global.CAFile, global.CertFile, global.KeyFile, global.WatchFiles = "", "", "", nil
+	var flags locate.Flags
+	if routesOff {
+		flags.ConfigureRoutes = new(false)
 	}
-	client, err := openstack.New(global, options)
+	stdin, _ := o.streams()
+	setup, err := locate.Of(ctx, s.kubernetes, r, locate.Conf{Config: cfg, Local: copied}, flags, locate.ThisMachine(stdin))
 	if err != nil {
 		return fail(err)
 	}
 	first, cancel := context.WithTimeout(ctx, cloudTimeout)
 	defer cancel()
-	if err := client.Check(first); err != nil {
+	if err := setup.Cloud.Client.Check(first); err != nil {
 		return fail(fmt.Errorf("the cloud is not reachable from here: %w", err))
 	}
 	seen := *s
-	seen.config, seen.cloud = cfg, client
+	seen.use(setup)
 	if r.Program == migration.Driver {
 		f.Volumes, err = volumeStatuses(ctx, &seen)
 		if err != nil {
@@ -334,8 +330,7 @@ func (o *migrateOptions) planCloudChanges(ctx context.Context, s *clusterState, 
 		}
 		return f
 	}
-	as := clusterOptions{clusterName: r.Settings.Get("cluster-name", "kubernetes"), ranges: r.Settings.ClusterCIDRs(), routesOff: routesOff || r.Settings.RoutesOff()}
-	as.routes = r.Settings.Given["configure-cloud-routes"] == "true"
+	as := clusterOptions{clusterName: setup.ClusterName, ranges: setup.ClusterCIDRs}
 	predicted, err := as.planChanges(ctx, &seen)
 	if err != nil {
 		return fail(err)

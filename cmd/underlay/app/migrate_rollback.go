@@ -13,8 +13,8 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/step"
+	"underlay/pkg/locate"
 	"underlay/pkg/migration"
-	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/session"
 )
 
@@ -86,18 +86,11 @@ func tagPorts(ctx context.Context, s *screen, cluster kubernetes.Interface, r *m
 		return nil
 	}
 	return s.step("tags of ports", func(func(string)) (string, error) {
-		transport, err := r.Transport(ctx, &cfg.Global)
+		setup, err := locate.Of(ctx, cluster, r, locate.Conf{Config: cfg}, locate.Flags{}, locate.ThisMachine(nil))
 		if err != nil {
 			return "", err
 		}
-		global := cfg.Global
-		global.CAFile, global.CertFile, global.KeyFile, global.WatchFiles = "", "", "", nil
-		options := cloudOptions(cfg, cluster)
-		options.Transport = transport
-		client, err := openstack.New(global, options)
-		if err != nil {
-			return "", fmt.Errorf("create the OpenStack client: %w", err)
-		}
+		client := setup.Cloud.Client
 		groups, err := client.SecurityGroups(ctx, "")
 		if err != nil {
 			return "", fmt.Errorf("list security groups: %w", err)

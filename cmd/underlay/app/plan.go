@@ -47,7 +47,6 @@ something that is not possible, or a node cannot have a route; 2 something would
 	}
 	o.flags(cmd)
 	cmd.Flags().BoolVar(&o.routes, "configure-cloud-routes", false, "The controller manager's --configure-cloud-routes, if set. With it, routes need no [Route] section.")
-	cmd.Flags().StringSliceVar(&o.clusterCIDR, "cluster-cidr", nil, "The controller manager's --cluster-cidr; without it routes are left out.")
 	return cmd
 }
 
@@ -80,17 +79,10 @@ func (o *clusterOptions) plan(ctx context.Context, out io.Writer) error {
 }
 
 func (o *clusterOptions) planChanges(ctx context.Context, s *clusterState) (*plannedChanges, error) {
-	f := &plannedChanges{}
+	f := &plannedChanges{noRoutes: s.setup.RoutesOff, noService: s.setup.ServicesOff}
 	var err error
 	nodes := func() []*v1.Node { return s.nodes }
-	switch {
-	case o.routesOff:
-		f.noRoutes = "--configure-cloud-routes=false"
-	case !s.config.Route.Present && !o.routes:
-		f.noRoutes = "cloud.conf has no [Route] section"
-	case len(o.ranges) == 0:
-		f.noRoutes = "--cluster-cidr is missing"
-	default:
+	if f.noRoutes == "" {
 		controller := routes.New(s.cloud, nodes, routes.NewConfigMapLedger(s.kubernetes), nil, routes.Options{
 			RouterID: s.config.Route.RouterID, AddressPairsOnly: s.config.Route.AddressPairsOnly, ClusterCIDRs: o.ranges, Region: s.config.Global.Region,
 		})
@@ -98,8 +90,7 @@ func (o *clusterOptions) planChanges(ctx context.Context, s *clusterState) (*pla
 			return nil, fmt.Errorf("plan routes: %w", err)
 		}
 	}
-	if !s.config.LoadBalancer.Enabled {
-		f.noService = "cloud.conf turns load balancers off"
+	if f.noService != "" {
 		return f, nil
 	}
 	options := loadbalancer.Options{

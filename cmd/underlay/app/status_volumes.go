@@ -52,7 +52,7 @@ func volumeStatuses(ctx context.Context, s *clusterState) ([]volumeStatus, error
 	if len(all) == 0 {
 		return all, nil
 	}
-	store := openStorage(s.config, s.cloud)
+	store := s.storage
 	volumes, err := readPages(func(marker string) ([]block.Volume, string, error) { return store.VolumePage(ctx, marker, 0) },
 		func(block.Volume) bool { return true })
 	if err != nil {
