@@ -29,12 +29,22 @@ type Preview struct {
 // Plan is the dry run: for each Service that this controller serves or is to clean up after, by name, what would be
 // done now. It changes nothing, and costs a few lists and a call for each pool.
 func (c *Controller) Plan(ctx context.Context) ([]Preview, error) {
+	return c.planOf(ctx, c.listServices())
+}
+
+// PlanOnce is Plan for some Services, by a Controller that is used for nothing else. It is a second quicker.
+func (c *Controller) PlanOnce(ctx context.Context, services []*v1.Service) ([]Preview, error) {
+	c.inventory.Once = true
+	return c.planOf(ctx, services)
+}
+
+func (c *Controller) planOf(ctx context.Context, services []*v1.Service) ([]Preview, error) {
 	began := time.Now()
 	cluster, err := c.identity.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
-	services := slices.DeleteFunc(slices.Clone(c.listServices()), func(s *v1.Service) bool {
+	services = slices.DeleteFunc(slices.Clone(services), func(s *v1.Service) bool {
 		return !assign.Wants(s) && !leftBehind(s) && (s.Spec.LoadBalancerClass != nil || !helpers.HasLBFinalizer(s))
 	})
 	slices.SortFunc(services, func(a, b *v1.Service) int { return strings.Compare(keyOf(a), keyOf(b)) })

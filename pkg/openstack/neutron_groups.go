@@ -44,6 +44,7 @@ type neutronRule struct {
 	RemotePrefix string `json:"remote_ip_prefix"`
 	RemoteGroup  string `json:"remote_group_id"`
 	Description  string `json:"description"`
+	AddressGroup string `json:"remote_address_group_id"`
 }
 
 // protocolNames are the protocols that may be given by number
@@ -51,7 +52,7 @@ type neutronRule struct {
 var protocolNames = map[string]string{"6": "tcp", "17": "udp", "132": "sctp"}
 
 func (r neutronRule) toTree() tree.Rule {
-	out := tree.Rule{ID: r.ID, Description: r.Description, RuleMatch: tree.RuleMatch{
+	out := tree.Rule{ID: r.ID, Description: r.Description, RemoteAddressGroupID: r.AddressGroup, RuleMatch: tree.RuleMatch{
 		Direction: r.Direction, EtherType: r.EtherType, Protocol: r.Protocol, PortMin: r.PortMin, PortMax: r.PortMax,
 		RemotePrefix: canonicalPrefix(r.RemotePrefix), RemoteGroupID: r.RemoteGroup,
 	}}

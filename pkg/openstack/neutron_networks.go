@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack/session"
 )
@@ -30,7 +31,8 @@ type neutronSubnet struct {
 	Gateway   string             `json:"gateway_ip"`
 	Tags      optional[[]string] `json:"tags"`
 	// AddressMode is null for IPv4 (neutron_lib/constants.py, IPV6_MODES).
-	AddressMode string `json:"ipv6_address_mode"`
+	AddressMode string          `json:"ipv6_address_mode"`
+	HostRoutes  []neutron.Route `json:"host_routes"`
 }
 
 // ExternalNetworks implements cloudapi.Addresses. The networks
@@ -74,7 +76,7 @@ func (c *Client) listExternalNetworks(ctx context.Context) ([]tree.Network, erro
 func (c *Client) listSubnets(ctx context.Context) ([]tree.Subnet, error) {
 	found, err := session.Collect[neutronSubnet](ctx, c.session, session.Listing{
 		Op: opSubnetList, Service: network, Path: []string{"subnets"},
-		Query: url.Values{"fields": {"id", "name", "network_id", "cidr", "ip_version", "gateway_ip", "tags", "ipv6_address_mode"}},
+		Query: url.Values{"fields": {"id", "name", "network_id", "cidr", "ip_version", "gateway_ip", "tags", "ipv6_address_mode", "host_routes"}},
 	})
 	if err != nil {
 		return nil, err
@@ -83,8 +85,9 @@ func (c *Client) listSubnets(ctx context.Context) ([]tree.Subnet, error) {
 	for _, s := range found {
 		out = append(out, tree.Subnet{
 			ID: s.ID, Name: s.Name, NetworkID: s.NetworkID, CIDR: canonicalPrefix(s.CIDR), IPv6: s.IPVersion == 6, Tags: sorted(s.Tags),
-			Gateway:   canonicalAddress(s.Gateway),
-			Automatic: s.AddressMode == "slaac" || s.AddressMode == "dhcpv6-stateless",
+			Gateway:    canonicalAddress(s.Gateway),
+			Automatic:  s.AddressMode == "slaac" || s.AddressMode == "dhcpv6-stateless",
+			HostRoutes: append([]neutron.Route(nil), s.HostRoutes...),
 		})
 	}
 	slices.SortFunc(out, func(a, b tree.Subnet) int { return cmp.Compare(a.ID, b.ID) })

@@ -47,13 +47,14 @@ type octaviaListener struct {
 	HSTSSubdomains       bool                        `json:"hsts_include_subdomains"`
 	HSTSPreload          bool                        `json:"hsts_preload"`
 	DefaultPool          string                      `json:"default_pool_id"`
+	L7Policies           []onlyID                    `json:"l7policies"`
 	Balancers            []onlyID                    `json:"loadbalancers"`
 }
 
 func (l octaviaListener) toTree(balancerID string) tree.Listener {
 	out := tree.Listener{
 		ID: l.ID, BalancerID: balancerID, Name: l.Name, Tags: sorted(l.Tags), Protocol: l.Protocol, Port: l.Port,
-		Settings: l.settings(), Provisioning: l.Provisioning,
+		Settings: l.settings(), L7Policies: len(l.L7Policies), Provisioning: l.Provisioning,
 	}
 	if out.BalancerID == "" {
 		out.BalancerID = firstID(l.Balancers)

@@ -28,6 +28,8 @@ type octaviaMember struct {
 	SubnetID     optional[string]  `json:"subnet_id"`
 	Weight       *int              `json:"weight"`
 	MonitorPort  optional[int]     `json:"monitor_port"`
+	AdminUp      *bool             `json:"admin_state_up"`
+	Backup       bool              `json:"backup"`
 	Provisioning tree.Provisioning `json:"provisioning_status"`
 	Operating    tree.Operating    `json:"operating_status"`
 }
@@ -39,7 +41,7 @@ func membersToTree(members []octaviaMember) []tree.Member {
 		out = append(out, tree.Member{
 			Target: tree.Target{Address: canonicalAddress(m.Address), Port: m.Port},
 			ID:     m.ID, Name: m.Name, SubnetID: m.SubnetID.pointer(), Weight: m.Weight, MonitorPort: m.MonitorPort.pointer(),
-			Provisioning: m.Provisioning, Operating: m.Operating,
+			Disabled: isOff(m.AdminUp), Backup: m.Backup, Provisioning: m.Provisioning, Operating: m.Operating,
 		})
 	}
 	slices.SortFunc(out, func(a, b tree.Member) int { return a.Compare(b.Target) })

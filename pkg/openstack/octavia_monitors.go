@@ -31,6 +31,7 @@ type octaviaMonitor struct {
 	HTTPMethod     *string           `json:"http_method"`
 	URLPath        *string           `json:"url_path"`
 	ExpectedCodes  *string           `json:"expected_codes"`
+	AdminUp        *bool             `json:"admin_state_up"`
 	Pools          []onlyID          `json:"pools"`
 	Provisioning   tree.Provisioning `json:"provisioning_status"`
 }
@@ -42,7 +43,7 @@ func (m octaviaMonitor) toTree(poolID string) tree.Monitor {
 	return tree.Monitor{
 		ID: m.ID, PoolID: poolID, Name: m.Name, Type: m.Type, Delay: m.Delay, Timeout: m.Timeout,
 		MaxRetries: m.MaxRetries, MaxRetriesDown: m.MaxRetriesDown,
-		HTTPMethod: m.HTTPMethod, URLPath: m.URLPath, ExpectedCodes: m.ExpectedCodes, Provisioning: m.Provisioning,
+		HTTPMethod: m.HTTPMethod, URLPath: m.URLPath, ExpectedCodes: m.ExpectedCodes, Disabled: isOff(m.AdminUp), Provisioning: m.Provisioning,
 	}
 }
 

@@ -39,6 +39,10 @@ type Inventory struct {
 	FloatingIPs *List[tree.FloatingIP]
 	Groups      *List[tree.SecurityGroup]
 
+	// Once is for a process that reads once and ends: it does not wait until what it reads can be cached. Set it
+	// before the first call.
+	Once bool
+
 	cloud     cloudapi.Cloud
 	balancers *List[tree.Balancer]
 	poller    *poll.Poller[tree.Balancer]

@@ -120,10 +120,14 @@ func (i *Inventory) WithParts(ctx context.Context, b *tree.Balancer) (*tree.Bala
 func (i *Inventory) readParts(ctx context.Context, id string, e *entry) (*parts, error) {
 	i.addReader(1)
 	defer i.addReader(-1)
-	if err := poll.Sleep(ctx, time.Until(e.validFrom)); err != nil {
+	since := e.validFrom
+	if i.Once {
+		since = since.Add(-stampStep)
+	}
+	if err := poll.Sleep(ctx, time.Until(since)); err != nil {
 		return nil, err
 	}
-	r := partReader{since: e.validFrom, shared: !e.otherProject, many: i.addReader(0)}
+	r := partReader{since: since, shared: !e.otherProject, many: i.addReader(0)}
 	listeners, err := readShared(ctx, r, i.listeners, id, func() ([]tree.Listener, error) { return i.cloud.Listeners(ctx, id) })
 	if err != nil {
 		return nil, err

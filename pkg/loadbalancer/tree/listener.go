@@ -59,6 +59,8 @@ type Listener struct {
 	Settings ListenerSettings
 	// Pool is the default pool. Nil: none (a PROMETHEUS listener).
 	Pool *Pool
+	// L7Policies counts its L7 policies. It is only read.
+	L7Policies int
 
 	Provisioning Provisioning
 }

@@ -30,6 +30,8 @@ type Rule struct {
 	ID string
 	RuleMatch
 	Description string
+	// RemoteAddressGroupID limits the rule to the addresses of an address group.
+	RemoteAddressGroupID string
 }
 
 // RuleMatch is what a rule lets through.
@@ -82,6 +84,8 @@ type Subnet struct {
 	// Automatic: ports derive their address from their MAC address, and cannot request one.
 	Automatic bool
 	Tags      []string
+	// HostRoutes are those that DHCP gives to its ports.
+	HostRoutes []neutron.Route
 }
 
 // Contains reports whether the address is in the subnet.

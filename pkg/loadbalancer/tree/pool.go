@@ -73,6 +73,8 @@ type Member struct {
 	Weight *int
 	// MonitorPort: 0 means the member's own port.
 	MonitorPort *int
+	// Disabled and Backup are only read.
+	Disabled, Backup bool
 
 	Provisioning Provisioning
 	Operating    Operating
@@ -87,6 +89,8 @@ type Monitor struct {
 	Delay, Timeout, MaxRetries, MaxRetriesDown *int
 	// The HTTP fields are nil for other types.
 	HTTPMethod, URLPath, ExpectedCodes *string
+	// Disabled is only read.
+	Disabled bool
 
 	Provisioning Provisioning
 }

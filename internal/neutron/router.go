@@ -1,0 +1,24 @@
+package neutron
+
+// RouterState is what decides whether a router forwards packets.
+type RouterState struct {
+	ID, Name string
+	Disabled bool
+	// Failed: its status is ERROR.
+	Failed bool
+	// GatewayNetworkID is its external network, or "".
+	GatewayNetworkID string
+	Routes           []Route
+}
+
+// Route is a static route of a router, or a host route of a subnet, in Neutron's spelling.
+type Route struct{ Destination, NextHop string }
+
+// OfRouter reports whether the port is an interface of a router on an inner subnet.
+func (p *Port) OfRouter() bool {
+	switch p.DeviceOwner {
+	case "network:router_interface", "network:router_interface_distributed", "network:ha_router_replicated_interface":
+		return true
+	}
+	return false
+}

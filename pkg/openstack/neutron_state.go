@@ -1,0 +1,73 @@
+package openstack
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"underlay/internal/neutron"
+	"underlay/pkg/openstack/session"
+)
+
+// The calls of this file are for diagnoses. The controllers make none of them.
+
+var opRouterStateList = session.Operation{Name: "router_list", Method: http.MethodGet}
+
+type neutronRouterState struct {
+	ID, Name, Status string
+	AdminUp          *bool `json:"admin_state_up"`
+	Gateway          *struct {
+		NetworkID string `json:"network_id"`
+	} `json:"external_gateway_info"`
+	Routes []neutron.Route
+}
+
+func (r *neutronRouterState) state() *neutron.RouterState {
+	out := &neutron.RouterState{ID: r.ID, Name: r.Name, Disabled: isOff(r.AdminUp), Failed: r.Status == "ERROR", Routes: r.Routes}
+	if r.Gateway != nil {
+		out.GatewayNetworkID = r.Gateway.NetworkID
+	}
+	return out
+}
+
+func isOff(adminUp *bool) bool { return adminUp != nil && !*adminUp }
+
+// RouterState reads one router.
+func (c *Client) RouterState(ctx context.Context, id string) (neutron.RouterState, error) {
+	var resp struct {
+		Router neutronRouterState `json:"router"`
+	}
+	err := c.session.Send(ctx, session.Request{Op: opRouterGet, Service: network, Path: []string{"routers", id}, Into: &resp})
+	return *resp.Router.state(), err
+}
+
+// RouterStates lists the routers of the project. The access rules of the controller manager do not allow this call.
+func (c *Client) RouterStates(ctx context.Context) ([]neutron.RouterState, error) {
+	return session.Convert(ctx, c.session, session.Listing{
+		Op: opRouterStateList, Service: network, Path: []string{"routers"}, Query: url.Values{}, ProjectScoped: true,
+	}, (*neutronRouterState).state)
+}
+
+// DisabledPorts returns the IDs of the project's ports with admin_state_up false.
+func (c *Client) DisabledPorts(ctx context.Context) ([]string, error) {
+	return c.disabled(ctx, portListing(nil))
+}
+
+// DisabledNetworks returns the IDs of the visible networks with admin_state_up false.
+func (c *Client) DisabledNetworks(ctx context.Context) ([]string, error) {
+	return c.disabled(ctx, session.Listing{Op: opNetworkList, Service: network, Path: []string{"networks"}})
+}
+
+func (c *Client) disabled(ctx context.Context, listing session.Listing) ([]string, error) {
+	type entry struct {
+		ID      string `json:"id"`
+		AdminUp *bool  `json:"admin_state_up"`
+	}
+	listing.Query = url.Values{"admin_state_up": {"false"}, "fields": {"id", "admin_state_up"}}
+	return session.Convert(ctx, c.session, listing, func(e *entry) *string {
+		if !isOff(e.AdminUp) {
+			return nil
+		}
+		return &e.ID
+	})
+}
