@@ -5,10 +5,8 @@ SHELL       := /bin/bash
 
 BIN      := bin
 COMMA    := ,
-# component-base refuses to start with a version that is not vMAJOR.MINOR.PATCH, or
-# whose last part is a number with a zero before it, as a commit can be.
-VERSION  ?= $(shell git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || \
-	echo "v0.0.0-g$$(git describe --always --dirty 2>/dev/null || echo unknown)")
+# A program does not start with a VERSION that is not vMAJOR.MINOR.PATCH, with or without a -suffix.
+VERSION  ?= $(shell sed -n 's/^const Release = "\(.*\)"/\1/p' internal/version/version.go)
 LDFLAGS  := -s -w -X k8s.io/component-base/version.gitVersion=$(VERSION)
 GOLANGCI := $(BIN)/golangci-lint
 
@@ -85,8 +83,8 @@ WITH_OVN = $(TESTBED) -with ovn,octavia run
 WITH_AMPHORAE = $(TESTBED) -with ovn,octavia,barbican,amphora run
 
 REGISTRY ?= registry.example.org/underlay
-IMAGE    ?= $(REGISTRY)/openstack-cloud-controller-manager:latest
-DRIVER_IMAGE ?= $(REGISTRY)/cinder-csi-plugin:latest
+IMAGE    ?= $(REGISTRY)/openstack-cloud-controller-manager:$(VERSION)
+DRIVER_IMAGE ?= $(REGISTRY)/cinder-csi-plugin:$(VERSION)
 
 # Where make install puts things. DESTDIR goes before it, for who makes packages.
 PREFIX      ?= /usr/local
@@ -102,10 +100,11 @@ help: ## Show this list
 build: ## Build the binaries into bin/
 	$(GO) build -ldflags "$(LDFLAGS)" -o $(BIN)/ ./cmd/...
 
-.PHONY: image
-image: build ## Write both container images as bin/*.tar, without an engine or a registry
-	go run ./hack/image -ref "$(IMAGE)" -out $(BIN)/openstack-cloud-controller-manager.tar
-	go run ./hack/image -driver -binary $(BIN)/cinder-csi-plugin -ref "$(DRIVER_IMAGE)" -out $(BIN)/cinder-csi-plugin.tar
+.PHONY: image push
+image: ## Write the container images to bin/*.tar, without an engine (ONLY= one program's; ARCH=)
+push: ## Build the container images and push them to REGISTRY (ONLY=, ARCH=; IMAGE_FLAGS=-h)
+image push:
+	@go run ./hack/image $(if $(filter push,$@),-push) -controller "$(IMAGE)" -driver "$(DRIVER_IMAGE)" -only "$(ONLY)" -arch "$(ARCH)" -ldflags "$(LDFLAGS)" -out $(BIN) $(IMAGE_FLAGS)
 
 .PHONY: release
 release: ## Write a release to dist/: binaries, images, charts, notes, checksums (REGISTRY= where the images will be; RELEASE_FLAGS=-h)

@@ -1,44 +1,183 @@
-// Command image writes the container image of openstack-cloud-controller-manager,
-// or with -driver that of cinder-csi-plugin, as an archive, with neither a container
-// engine nor a registry.
+// Command image builds the container images of the controller manager and the CSI driver, without a container engine,
+// and writes them as archives or pushes them to a registry.
 package main
 
 import (
+	"context"
 	"flag"
 	"fmt"
+	"io"
+	"maps"
 	"os"
+	"os/signal"
+	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
+	"syscall"
 
-	"underlay/internal/ociarchive"
+	"underlay/hack/oci"
+	"underlay/internal/gocommand"
 )
 
+// job is what the command is asked to do.
+type job struct {
+	// refs has the full name of each image, by the name of its program.
+	refs          map[string]string
+	architectures []string
+	sources, out  string
+	push          bool
+	insecure      bool
+	// compile builds a program into a file.
+	compile  func(ctx context.Context, program, architecture, binary string) error
+	progress io.Writer
+}
+
 func main() {
-	binary := flag.String("binary", "bin/openstack-cloud-controller-manager", "The static binary.")
-	ref := flag.String("ref", ociarchive.ControllerRef, "The image's full name.")
-	architecture := flag.String("arch", runtime.GOARCH, "The binary's architecture.")
-	out := flag.String("out", "bin/openstack-cloud-controller-manager.tar", "The archive to write.")
-	driver := flag.Bool("driver", false, "Write the CSI driver's image, with the programs of this machine that know filesystems. Name -binary, -ref and -out too; make release has those of Debian.")
+	j := job{progress: os.Stdout}
+	controller := flag.String("controller", "", "The full name of the controller manager's image.")
+	driver := flag.String("driver", "", "The full name of the CSI driver's image.")
+	only := flag.String("only", "", "Build one image: "+oci.ControllerName+" or "+oci.DriverName+".")
+	architectures := flag.String("arch", "", "The architectures, with commas. Default: this machine's, and amd64,arm64 with -push.")
+	ldflags := flag.String("ldflags", "", "The -ldflags of go build.")
+	flag.StringVar(&j.sources, "sources", "", "An apt sources.list for the driver's packages, such as one with a mirror. Default: Debian's own.")
+	flag.StringVar(&j.out, "out", "bin", "The folder for the archives.")
+	flag.BoolVar(&j.push, "push", false, "Push the images, with what docker login or podman login stored, and write no archives.")
+	flag.BoolVar(&j.insecure, "insecure", false, "Allow a registry with plain HTTP.")
 	flag.Parse()
-	if err := write(*driver, *ref, *binary, *architecture, *out); err != nil {
+	j.refs = map[string]string{oci.ControllerName: *controller, oci.DriverName: *driver}
+	j.compile = compiler(*ldflags)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := j.choose(*only, *architectures)
+	if err == nil {
+		err = j.run(ctx)
+	}
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
 		os.Exit(1)
 	}
 }
 
-func write(driver bool, ref, binary, architecture, out string) error {
-	image := ociarchive.Controller(ref, binary, architecture)
-	if driver {
-		if architecture != runtime.GOARCH {
-			return fmt.Errorf("the driver's image has programs of this machine, which is %s and not %s; make release makes it for both", runtime.GOARCH, architecture)
+// choose applies -only and -arch. The nodes that pull from a registry may be of another architecture than this machine.
+func (j *job) choose(only, architectures string) error {
+	if only != "" {
+		ref, known := j.refs[only]
+		if !known {
+			return fmt.Errorf("there is no image %s: ONLY is %s or %s", only, oci.ControllerName, oci.DriverName)
 		}
-		var err error
-		if image, err = ociarchive.Driver(ref, binary); err != nil {
-			return fmt.Errorf("collect the driver's image: %w", err)
-		}
+		j.refs = map[string]string{only: ref}
 	}
-	if err := image.WriteFile(out); err != nil {
+	switch {
+	case architectures != "":
+		j.architectures = strings.Split(architectures, ",")
+	case j.push:
+		j.architectures = []string{"amd64", "arm64"}
+	default:
+		j.architectures = []string{runtime.GOARCH}
+	}
+	return nil
+}
+
+// run finds out what would fail before it compiles, which takes minutes.
+func (j *job) run(ctx context.Context) error {
+	targets, err := j.targets()
+	if err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(os.Stdout, "%s is %s\n", out, ref)
+	packages, err := j.packages(ctx)
+	if err != nil {
+		return err
+	}
+	work, err := os.MkdirTemp("", "underlay-image-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(work) }()
+	for _, program := range slices.Sorted(maps.Keys(j.refs)) {
+		var images []oci.Image
+		for _, architecture := range j.architectures {
+			j.printf("Building %s for %s\n", program, architecture)
+			binary := filepath.Join(work, program+"-"+architecture)
+			if err := j.compile(ctx, program, architecture, binary); err != nil {
+				return fmt.Errorf("build %s for %s: %w", program, architecture, err)
+			}
+			image := oci.Controller(j.refs[program], binary, architecture)
+			if program == oci.DriverName {
+				if image, err = packages[architecture].Driver(j.refs[program], binary); err != nil {
+					return err
+				}
+			}
+			images = append(images, image)
+		}
+		if err := j.deliver(ctx, program, targets[program], images); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// targets returns where each image is pushed, if it is, after asking the registry whether it may.
+func (j *job) targets() (map[string]oci.Target, error) {
+	targets := map[string]oci.Target{}
+	if !j.push {
+		return targets, os.MkdirAll(j.out, 0o755)
+	}
+	for program, ref := range j.refs {
+		target, err := oci.NewTarget(ref, j.insecure)
+		if err != nil {
+			return nil, err
+		}
+		if err := target.Check(); err != nil {
+			return nil, fmt.Errorf("%w\nLog in with docker login or podman login; for plain HTTP add IMAGE_FLAGS=-insecure", err)
+		}
+		targets[program] = target
+	}
+	return targets, nil
+}
+
+// packages returns those of the driver's image for each architecture, if that image is built.
+func (j *job) packages(ctx context.Context) (map[string]*oci.Debian, error) {
+	packages := map[string]*oci.Debian{}
+	if _, wanted := j.refs[oci.DriverName]; !wanted {
+		return packages, nil
+	}
+	for _, architecture := range j.architectures {
+		j.printf("Fetching Debian's filesystem programs for %s\n", architecture)
+		debian, err := oci.FetchDebian(ctx, j.sources, architecture)
+		if err != nil {
+			return nil, fmt.Errorf("%w\nONLY=%s builds the other image alone", err, oci.ControllerName)
+		}
+		packages[architecture] = debian
+	}
+	return packages, nil
+}
+
+func (j *job) deliver(ctx context.Context, program string, target oci.Target, images []oci.Image) error {
+	if j.push {
+		j.printf("Pushing %s\n", j.refs[program])
+		digest, err := target.Push(ctx, images...)
+		if err == nil {
+			j.printf("  %s\n", digest)
+		}
+		return err
+	}
+	archive := filepath.Join(j.out, program+".tar")
+	err := oci.WriteFile(archive, images...)
+	if err == nil {
+		j.printf("Wrote %s\n  %s\n", archive, j.refs[program])
+	}
 	return err
+}
+
+func (j *job) printf(format string, args ...any) { _, _ = fmt.Fprintf(j.progress, format, args...) }
+
+func compiler(ldflags string) func(ctx context.Context, program, architecture, binary string) error {
+	return func(ctx context.Context, program, architecture, binary string) error {
+		env := []string{"CGO_ENABLED=0", "GOOS=linux", "GOARCH=" + architecture}
+		build, clear := gocommand.New(ctx, env, "build", "-ldflags", ldflags, "-o", binary, "./cmd/"+program)
+		defer clear()
+		build.Stderr = os.Stderr
+		return build.Run()
+	}
 }

@@ -17,6 +17,8 @@ type file struct {
 	name    string
 	content []byte
 	mode    int64
+	// link makes it a symbolic link to that name.
+	link string
 }
 
 // archive writes a .tar.gz in which everything is in one folder.
@@ -31,6 +33,9 @@ func (r *release) archive(name, folder string, files []file) (err error) {
 	slices.SortFunc(files, func(a, b file) int { return strings.Compare(a.name, b.name) })
 	for _, f := range files {
 		header := &tar.Header{Typeflag: tar.TypeReg, Name: folder + "/" + f.name, Mode: f.mode, Size: int64(len(f.content)), ModTime: r.made}
+		if f.link != "" {
+			header.Typeflag, header.Linkname = tar.TypeSymlink, f.link
+		}
 		if err := archive.WriteHeader(header); err != nil {
 			return err
 		}

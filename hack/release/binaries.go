@@ -57,13 +57,17 @@ func (r *release) binaries(ctx context.Context, platform string, completions []f
 	if err != nil {
 		return err
 	}
-	files := append(slices.Clone(completions), file{"LICENSE", license, 0o644}, file{"README.md", []byte(strings.ReplaceAll(archiveReadme, "VERSION", r.version)), 0o644})
+	files := append(slices.Clone(completions),
+		file{name: "LICENSE", content: license, mode: 0o644},
+		file{name: "README.md", content: []byte(strings.ReplaceAll(archiveReadme, "VERSION", r.version)), mode: 0o644},
+		file{name: "kubectl-underlay", link: "underlay", mode: 0o755},
+	)
 	for _, command := range commandsFor(system) {
 		content, err := os.ReadFile(r.binary(system, architecture, command))
 		if err != nil {
 			return err
 		}
-		files = append(files, file{command, content, 0o755})
+		files = append(files, file{name: command, content: content, mode: 0o755})
 	}
 	return r.archive(name+".tar.gz", name, files)
 }
@@ -79,7 +83,7 @@ func (r *release) completions(ctx context.Context) ([]file, error) {
 		if err != nil {
 			return nil, fmt.Errorf("underlay completion %s: %w", shell, err)
 		}
-		files = append(files, file{"completions/" + name, text, 0o644})
+		files = append(files, file{name: "completions/" + name, content: text, mode: 0o644})
 	}
 	return files, nil
 }

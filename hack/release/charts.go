@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"underlay/hack/oci"
 )
 
 // versions are the lines of a Chart.yaml with the chart's version and that of its image.
@@ -53,7 +55,7 @@ func (r *release) chart(folder string) ([]file, error) {
 		if err != nil {
 			return err
 		}
-		content = bytes.ReplaceAll(content, []byte(exampleRegistry), []byte(r.registry))
+		content = bytes.ReplaceAll(content, []byte(oci.ExampleRegistry), []byte(r.registry))
 		if name == "Chart.yaml" {
 			content = versions.ReplaceAllFunc(content, func(line []byte) []byte {
 				if bytes.HasPrefix(line, []byte("appVersion")) {
@@ -62,7 +64,7 @@ func (r *release) chart(folder string) ([]file, error) {
 				return []byte("version: " + r.chartVersion())
 			})
 		}
-		files = append(files, file{name, content, 0o644})
+		files = append(files, file{name: name, content: content, mode: 0o644})
 		return nil
 	})
 	return files, err

@@ -18,7 +18,8 @@ import (
 	"syscall"
 	"time"
 
-	"underlay/internal/ociarchive"
+	"underlay/hack/oci"
+	"underlay/internal/version"
 )
 
 // release is one version, on its way into a folder.
@@ -29,7 +30,7 @@ type release struct {
 	registry string
 	// build are the arguments of go build.
 	build []string
-	// sources is where packages of Debian come from, as an apt sources.list.
+	// sources is an apt sources.list for the packages of Debian; "" is Debian's own.
 	sources string
 	// out gets the files, and work what they are made of.
 	out, work string
@@ -43,18 +44,18 @@ type release struct {
 var imagesOf = []string{"amd64", "arm64"}
 
 func main() {
-	r := release{sources: ociarchive.DebianSources}
-	flag.StringVar(&r.version, "version", "", "The version, as vMAJOR.MINOR.PATCH. Required.")
-	flag.StringVar(&r.registry, "registry", exampleRegistry, "Where the images will be, for their names and for the charts.")
+	var r release
+	flag.StringVar(&r.version, "version", version.Release, "The version, as vMAJOR.MINOR.PATCH.")
+	flag.StringVar(&r.registry, "registry", oci.ExampleRegistry, "Where the images will be, for their names and for the charts.")
 	flag.StringVar(&r.out, "out", "dist", "The folder to write to.")
 	ldflags := flag.String("ldflags", "", "The -ldflags of go build.")
-	sources := flag.String("sources", "", "An apt sources.list for the packages of the images, such as one with a mirror or a snapshot. Default: Debian's own.")
+	flag.StringVar(&r.sources, "sources", "", "An apt sources.list for the packages of the images, such as one with a mirror or a snapshot. Default: Debian's own.")
 	platforms := flag.String("platforms", "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64", "For what to build, as OS/ARCHITECTURE.")
 	trimpath := flag.Bool("trimpath", true, "Leave the folders of this machine out of the binaries. Without, tests are quicker: they have built the same.")
 	flag.Parse()
 	r.build = []string{fmt.Sprintf("-trimpath=%t", *trimpath), "-buildvcs=false", "-ldflags", *ldflags}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := r.run(ctx, *sources, strings.Split(*platforms, ","))
+	err := r.run(ctx, strings.Split(*platforms, ","))
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
@@ -63,17 +64,10 @@ func main() {
 }
 
 // run makes everything that this machine can, and returns what it cannot.
-func (r *release) run(ctx context.Context, sources string, platforms []string) error {
+func (r *release) run(ctx context.Context, platforms []string) error {
 	notes, err := notesOf("CHANGELOG.md", r.version)
 	if err != nil {
 		return err
-	}
-	if sources != "" {
-		text, err := os.ReadFile(sources)
-		if err != nil {
-			return fmt.Errorf("read -sources: %w", err)
-		}
-		r.sources = string(text)
 	}
 	if err := errors.Join(os.MkdirAll(r.out, 0o755), removeReleased(r.out)); err != nil {
 		return err
@@ -83,11 +77,13 @@ func (r *release) run(ctx context.Context, sources string, platforms []string) e
 	}
 	defer func() { _ = os.RemoveAll(r.work) }()
 	r.made = commitTime(ctx)
+	fmt.Fprintln(os.Stderr, "Building", r.version+"; the first time, each platform takes minutes")
 	completions, err := r.completions(ctx)
 	if err != nil {
 		return fmt.Errorf("write the completions: %w", err)
 	}
 	for _, platform := range platforms {
+		fmt.Fprintln(os.Stderr, "Building for", platform)
 		if err := r.binaries(ctx, platform, completions); err != nil {
 			return fmt.Errorf("build for %s: %w", platform, err)
 		}
@@ -97,8 +93,8 @@ func (r *release) run(ctx context.Context, sources string, platforms []string) e
 	if err := r.charts("charts"); err != nil {
 		return fmt.Errorf("package the charts: %w", err)
 	}
-	if r.registry == exampleRegistry {
-		fmt.Fprintln(os.Stderr, "Warning: the charts name the example registry, so an upgrade with them needs an image in its values. REGISTRY names yours.")
+	if r.registry == oci.ExampleRegistry {
+		fmt.Fprintln(os.Stderr, "Note: without REGISTRY, the images and charts name an example registry.")
 	}
 	if err := os.WriteFile(filepath.Join(r.out, "RELEASE_NOTES.md"), []byte(notes), 0o644); err != nil {
 		return err

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	tree "underlay/internal/version"
 )
 
 // notesOf returns the section of a version in a changelog of Keep a Changelog's form.
-// A version between releases, such as v0.0.0-27f3a70, has what is unreleased.
+// A version between releases, such as v0.0.0-27f3a70, has what is unreleased, or else the newest section.
 func notesOf(changelog, version string) (string, error) {
 	text, err := os.ReadFile(changelog)
 	if err != nil {
@@ -21,6 +23,9 @@ func notesOf(changelog, version string) (string, error) {
 		return "", fmt.Errorf("%s has no section [%s], which the release notes are", changelog, number)
 	}
 	notes, _ := section(string(text), "Unreleased")
+	if strings.TrimSpace(notes) == "" {
+		notes, _ = section(string(text), strings.TrimPrefix(tree.Release, "v"))
+	}
 	return "# Underlay " + version + ", between releases\n\n" + notes, nil
 }
 

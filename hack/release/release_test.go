@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"underlay/hack/oci"
+	"underlay/internal/version"
 )
 
 const changelog = `# Changelog
@@ -27,7 +30,7 @@ const changelog = `# Changelog
 [Unreleased]: https://example.org/compare
 `
 
-func TestNotesAreTheSectionOfTheVersion(t *testing.T) {
+func TestNotes_Section(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "CHANGELOG.md")
 	if err := os.WriteFile(file, []byte(changelog), 0o600); err != nil {
 		t.Fatal(err)
@@ -48,21 +51,21 @@ func TestNotesAreTheSectionOfTheVersion(t *testing.T) {
 	}
 }
 
-// TestTheChangelogHasTheFirstRelease: with what is written since.
-func TestTheChangelogHasTheFirstRelease(t *testing.T) {
-	for _, version := range []string{"v0.1.0", "v0.1.0-1-gabcdef0"} {
-		notes, err := notesOf("../../CHANGELOG.md", version)
+// TestNotes_ThisRelease: make release fails without them.
+func TestNotes_ThisRelease(t *testing.T) {
+	for _, name := range []string{"v0.1.0", version.Release, version.Release + "-mine"} {
+		notes, err := notesOf("../../CHANGELOG.md", name)
 		if err != nil || strings.Count(notes, "\n") < 5 {
-			t.Errorf("%s: got %q, %v", version, notes, err)
+			t.Errorf("%s: got %q, %v", name, notes, err)
 		}
 	}
 }
 
-// TestAChartIsReleased: with the version, the registry and nothing hidden.
-func TestAChartIsReleased(t *testing.T) {
+// TestChart_VersionAndRegistry: with the version, the registry and nothing hidden.
+func TestChart_VersionAndRegistry(t *testing.T) {
 	charts := t.TempDir()
 	for name, content := range map[string]string{
-		"Chart.yaml": "apiVersion: v2\nname: web\nversion: 0.0.0\nappVersion: latest\n", "values.yaml": "repository: " + exampleRegistry + "/web\n",
+		"Chart.yaml": "apiVersion: v2\nname: web\nversion: 0.0.0\nappVersion: latest\n", "values.yaml": "repository: " + oci.ExampleRegistry + "/web\n",
 		"templates/web.yaml": "kind: Pod\n", ".helmignore": "*.orig\n",
 	} {
 		file := filepath.Join(charts, "web", name)
@@ -98,8 +101,8 @@ func TestAChartIsReleased(t *testing.T) {
 	}
 }
 
-// TestAReleaseReplacesTheOneBefore: and leaves what else is in the folder.
-func TestAReleaseReplacesTheOneBefore(t *testing.T) {
+// TestRelease_ReplacesPrevious: and leaves what else is in the folder.
+func TestRelease_ReplacesPrevious(t *testing.T) {
 	r := release{out: t.TempDir(), version: "v1.0.0"}
 	if err := os.WriteFile(filepath.Join(r.out, "diary"), nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -107,7 +110,7 @@ func TestAReleaseReplacesTheOneBefore(t *testing.T) {
 	var sums [2]string
 	for i, made := range []time.Time{time.Unix(1, 0), time.Unix(1, 0).UTC()} {
 		r.made, r.files = made, nil
-		if err := r.archive("old.tar.gz", "old", []file{{"b", []byte("b"), 0o644}, {"a", []byte("a"), 0o755}}); err != nil {
+		if err := r.archive("old.tar.gz", "old", []file{{name: "b", content: []byte("b")}, {name: "a", link: "b"}}); err != nil {
 			t.Fatal(err)
 		}
 		if err := r.checksums(); err != nil {

@@ -1,12 +1,11 @@
-# The one place that says which image runs. Build it with the Containerfile beside
-# this file, push it to your registry, and write its name and tag here.
+# The one place that says which image runs. After make push, write
+# the names in your registry here, or into an overlay of your own.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 images:
   - name: registry.example.org/underlay/openstack-cloud-controller-manager
     newName: registry.example.org/underlay/openstack-cloud-controller-manager
-    newTag: latest
-  # The CSI driver's, from Containerfile.csi.
+    newTag: v0.2.0
   - name: registry.example.org/underlay/cinder-csi-plugin
     newName: registry.example.org/underlay/cinder-csi-plugin
-    newTag: latest
+    newTag: v0.2.0

@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/component-base/version"
 
 	"underlay/internal/text"
+	"underlay/internal/version"
 	"underlay/pkg/config"
 	"underlay/pkg/migration"
 	"underlay/pkg/openstack"
@@ -265,7 +265,7 @@ func (o opener) openLocal(cfg *config.Config, from string) (*Cloud, error) {
 // ClientOptions are those of every client of the tool. The nodes of cluster, which may be nil, tell the region if
 // cloud.conf does not.
 func ClientOptions(cfg *config.Config, cluster kubernetes.Interface) openstack.Options {
-	options := openstack.Options{RequestTimeout: cfg.Metadata.RequestTimeout, UserAgent: "underlay/" + version.Get().GitVersion}
+	options := openstack.Options{RequestTimeout: cfg.Metadata.RequestTimeout, UserAgent: "underlay/" + version.Get()}
 	if cluster != nil {
 		options.Nodes = openstack.NodesOf(cluster)
 	}

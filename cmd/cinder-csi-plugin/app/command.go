@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 	logsapi "k8s.io/component-base/logs/api/v1"
-	"k8s.io/component-base/version"
 
 	"underlay/internal/logging"
+	"underlay/internal/version"
 	"underlay/pkg/volumes"
 )
 
@@ -28,7 +28,7 @@ func NewCommand() *cobra.Command {
 controller service next to the Kubernetes CSI sidecars, and as the node service on every
 node. The node service needs no cloud credentials.`,
 		Args:          cobra.NoArgs,
-		Version:       version.Get().GitVersion,
+		Version:       version.Get(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -53,7 +53,7 @@ func run(ctx context.Context, f *flags) error {
 		return err
 	}
 	o := volumes.Options{
-		Endpoint: f.endpoint, Version: version.Get().GitVersion, Topology: f.topology, HTTP: f.http,
+		Endpoint: f.endpoint, Version: version.Get(), Topology: f.topology, HTTP: f.http,
 	}
 	if f.node {
 		if o.Node, err = newNode(f, cfg); err != nil {

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/component-base/version"
 	"k8s.io/klog/v2"
 
+	"underlay/internal/version"
 	"underlay/pkg/config"
 	"underlay/pkg/openstack/session"
 	"underlay/pkg/openstack/storage"
@@ -40,7 +40,7 @@ func newController(ctx context.Context, f *flags, cfg *config.Config) (*controll
 		}
 		connection, err := session.New(*g, session.Options{
 			RequestTimeout: cfg.Metadata.RequestTimeout,
-			UserAgent:      strings.Join(append([]string{"underlay-csi/" + version.Get().GitVersion}, f.userAgent...), " "),
+			UserAgent:      strings.Join(append([]string{"underlay-csi/" + version.Get()}, f.userAgent...), " "),
 			Reload:         func() (config.Global, error) { return reload(f.cloudConfig, name) },
 			Nodes:          nodesOf(api),
 		})

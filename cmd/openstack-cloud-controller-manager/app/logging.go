@@ -10,7 +10,6 @@ import (
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/client-go/tools/clientcmd"
 	logsapi "k8s.io/component-base/logs/api/v1"
-	"k8s.io/component-base/version/verflag"
 	"k8s.io/klog/v2"
 
 	"underlay/internal/logging"
@@ -22,7 +21,9 @@ import (
 func filterLogs(cmd *cobra.Command) {
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		verflag.PrintAndExitIfRequested()
+		if printed, err := printVersion(cmd); printed {
+			return err
+		}
 		if err := applyLogging(cmd.Flags()); err != nil {
 			return err
 		}

@@ -13,12 +13,12 @@ import (
 	"k8s.io/cloud-provider/app"
 	appconfig "k8s.io/cloud-provider/app/config"
 	"k8s.io/cloud-provider/names"
-	"k8s.io/component-base/version"
 	controllermanager "k8s.io/controller-manager/app"
 	"k8s.io/controller-manager/pkg/clientbuilder"
 	"k8s.io/klog/v2"
 
 	"underlay/internal/rights"
+	"underlay/internal/version"
 	provider "underlay/pkg/cloudprovider"
 	"underlay/pkg/config"
 	"underlay/pkg/openstack"
@@ -99,7 +99,7 @@ func replaceClients(c *appconfig.CompletedConfig) error {
 
 // userAgent names this program, its version, and what the operator adds.
 func userAgent(added []string) string {
-	return strings.Join(append([]string{"underlay/" + version.Get().GitVersion}, added...), " ")
+	return strings.Join(append([]string{"underlay/" + version.Get()}, added...), " ")
 }
 
 // loadConfig reads cloud.conf, logs warnings and notes, and returns all errors at once. Problems in

@@ -8,7 +8,8 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
-	"k8s.io/component-base/version"
+
+	"underlay/internal/version"
 )
 
 // ExitError ends the program with Code. Err is printed first if it is not nil; nil means that the
@@ -57,7 +58,7 @@ func NewRootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "underlay",
 		Short:         "Kubernetes on OpenStack without an overlay network",
-		Version:       version.Get().GitVersion,
+		Version:       version.Get(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}

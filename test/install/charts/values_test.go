@@ -8,6 +8,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/version"
 	"underlay/pkg/config"
 	"underlay/test/internal/helm"
 )
@@ -117,7 +118,7 @@ func TestImage_Template(t *testing.T) {
 		{"{repository: registry.k8s.io/provider-os/cinder-csi-plugin}", "--debug=false", ""},
 		{"{repository: mirror.example.com/cinder-csi-plugin, tag: v1.30.0}", "--debug=false", ""},
 		{"{repository: mirror.example.com/cinder-csi-plugin, tag: v1.30.0, check: false}", argo, "mirror.example.com/cinder-csi-plugin:v1.30.0"},
-		{"{pullPolicy: Never}", argo, "registry.example.org/underlay/cinder-csi-plugin:latest"},
+		{"{pullPolicy: Never}", argo, "registry.example.org/underlay/cinder-csi-plugin:" + version.Release},
 		{"{repository: registry.example.com/csi, tag: 'sha256:12'}", argo, "registry.example.com/csi@sha256:12"},
 		{"{repository: registry.example.com/csi@sha256, tag: ab}", argo, "registry.example.com/csi@sha256:ab"},
 	} {

@@ -19,7 +19,7 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"underlay/internal/ociarchive"
+	"underlay/hack/oci"
 	kube "underlay/sandbox/kubernetes"
 )
 
@@ -76,7 +76,7 @@ func (w *testbed) run(ctx context.Context, d *distribution, which workload, node
 func (c *container) remove() error { return os.RemoveAll(c.root) }
 
 // user is the Pod's, or else the image's.
-func user(w workload, image ociarchive.Image) int {
+func user(w workload, image oci.Image) int {
 	if s := w.container.SecurityContext; s != nil && s.RunAsUser != nil {
 		return int(*s.RunAsUser)
 	}
@@ -102,21 +102,21 @@ func confine(a *syscall.SysProcAttr, root string, uid int) {
 
 // withShell is an image for Pods that start the program by a shell, as docs/reference/distributions.md
 // has it made from the one that the cluster has: with its shell, its path of the program and its place of authorities.
-func withShell(ctx context.Context, image ociarchive.Image, shell string) (ociarchive.Image, error) {
-	files := []ociarchive.File{{Path: "/usr/bin/openstack-cloud-controller-manager", Source: image.Files[0].Source, Mode: 0o755}, {Path: shell, Source: shell, Mode: 0o755}}
+func withShell(ctx context.Context, image oci.Image, shell string) (oci.Image, error) {
+	files := []oci.File{{Path: "/usr/bin/openstack-cloud-controller-manager", Source: image.Files[0].Source, Mode: 0o755}, {Path: shell, Source: shell, Mode: 0o755}}
 	libraries, err := exec.CommandContext(ctx, "ldd", shell).Output()
 	if err != nil {
 		return image, fmt.Errorf("list the libraries of %s: %w", shell, err)
 	}
 	for _, library := range regexp.MustCompile(`/\S+`).FindAllString(string(libraries), -1) {
-		files = append(files, ociarchive.File{Path: library, Source: library, Mode: 0o755})
+		files = append(files, oci.File{Path: library, Source: library, Mode: 0o755})
 	}
 	image.Files = files
 	return image, nil
 }
 
 // fill makes the container's files.
-func (w *testbed) fill(ctx context.Context, d *distribution, which workload, root string, image ociarchive.Image) error {
+func (w *testbed) fill(ctx context.Context, d *distribution, which workload, root string, image oci.Image) error {
 	if err := os.Chmod(root, 0o755); err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func (w *testbed) fill(ctx context.Context, d *distribution, which workload, roo
 }
 
 // copyFile puts a file of an image in its place, without another copy where that can be.
-func copyFile(target string, f ociarchive.File) error {
+func copyFile(target string, f oci.File) error {
 	if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
 		return err
 	}
@@ -223,11 +223,11 @@ func (w *testbed) value(ctx context.Context, name, argument string) (string, err
 }
 
 // ours are the images that replace those of the distributions: true is the controller manager's.
-func ours(folder string) map[bool]ociarchive.Image {
-	program := func(name string) ociarchive.Image {
-		return ociarchive.Image{Files: []ociarchive.File{{Path: "/bin/" + name, Source: filepath.Join(folder, name), Mode: 0o755}}}
+func ours(folder string) map[bool]oci.Image {
+	program := func(name string) oci.Image {
+		return oci.Image{Files: []oci.File{{Path: "/bin/" + name, Source: filepath.Join(folder, name), Mode: 0o755}}}
 	}
 	manager := program("openstack-cloud-controller-manager")
-	manager.User = ociarchive.Controller("", "", runtime.GOARCH).User
-	return map[bool]ociarchive.Image{true: manager, false: program("cinder-csi-plugin")}
+	manager.User = oci.Controller("", "", runtime.GOARCH).User
+	return map[bool]oci.Image{true: manager, false: program("cinder-csi-plugin")}
 }

@@ -23,7 +23,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"underlay/internal/ociarchive"
+	"underlay/hack/oci"
 	"underlay/internal/testing/kubetest"
 	"underlay/pkg/routes"
 	sandbox "underlay/sandbox/cluster"
@@ -35,7 +35,7 @@ import (
 // testbed is one control plane and one cloud for all distributions, which come one after another.
 type testbed struct {
 	*testcluster.World
-	images  map[bool]ociarchive.Image
+	images  map[bool]oci.Image
 	facts   map[string]string
 	started int
 	url     string // of the cloud, with TLS

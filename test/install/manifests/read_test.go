@@ -24,6 +24,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"underlay/internal/version"
 	kube "underlay/sandbox/kubernetes"
 )
 
@@ -34,7 +35,7 @@ const root = "../../../manifests"
 var bases = []string{"rbac", "daemonset", "static-pod", "static-pod/rbac", "csi", "another-region", "admission-policy"}
 
 // image is what stands in the manifests until somebody writes their own.
-const image = "registry.example.org/underlay/openstack-cloud-controller-manager:latest"
+const image = "registry.example.org/underlay/openstack-cloud-controller-manager:" + version.Release
 
 // strict refuses unknown and repeated fields.
 var strict = json.NewSerializerWithOptions(json.DefaultMetaFactory, scheme.Scheme, scheme.Scheme, json.SerializerOptions{Yaml: true, Strict: true})
@@ -163,7 +164,7 @@ func TestManifests_OneImageSetting(t *testing.T) {
 		t.Fatal(err)
 	}
 	const want = "registry.test/ours:v9"
-	changed := strings.NewReplacer("newName: registry.example.org/underlay/openstack-cloud-controller-manager", "newName: registry.test/ours", "newTag: latest", "newTag: v9").Replace(string(content))
+	changed := strings.NewReplacer("newName: registry.example.org/underlay/openstack-cloud-controller-manager", "newName: registry.test/ours", "newTag: "+version.Release, "newTag: v9").Replace(string(content))
 	if err := os.WriteFile(component, []byte(changed), 0o644); err != nil {
 		t.Fatal(err)
 	}

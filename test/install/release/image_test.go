@@ -27,7 +27,7 @@ type descriptor struct {
 func checkImage(t *testing.T, archive, name string) {
 	t.Helper()
 	all := contents(t, archive)
-	if got := string(all["oci-layout"]); got != `{"imageLayoutVersion":"1.0.0"}` {
+	if got := strings.Join(strings.Fields(string(all["oci-layout"])), ""); got != `{"imageLayoutVersion":"1.0.0"}` {
 		t.Errorf("%s: oci-layout: got %q", archive, got)
 	}
 	var top struct{ Manifests []descriptor }

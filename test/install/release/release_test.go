@@ -6,20 +6,20 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
-	"underlay/internal/ociarchive"
-	"underlay/internal/testing/debian"
-	"underlay/internal/testing/skip"
+	"underlay/hack/oci/debiantest"
+	tree "underlay/internal/version"
 	"underlay/test/internal/helm"
 )
 
-const version = "v0.1.0"
+const version = tree.Release
 
 // TestARelease goes the way of a user: checksums, archive, programs, completions, images.
 func TestARelease(t *testing.T) {
-	out, driver := makeRelease(t)
+	out := makeRelease(t)
 	t.Run("its checksums verify", func(t *testing.T) {
 		if said := run(t, out, "sha256sum", "--check", "--strict", "SHA256SUMS"); strings.Count(said, ": OK") < 4 {
 			t.Errorf("got %s", said)
@@ -30,7 +30,8 @@ func TestARelease(t *testing.T) {
 	run(t, home, "tar", "-xzf", filepath.Join(out, name+".tar.gz"))
 	unpacked := filepath.Join(home, name)
 	for command, want := range map[string]string{
-		"./underlay --version": version, "./openstack-cloud-controller-manager --version": version, "./cinder-csi-plugin --help": "--endpoint",
+		"./underlay --version": version, "./openstack-cloud-controller-manager --version": version,
+		"./cinder-csi-plugin --version": version, "./kubectl-underlay --version": version,
 	} {
 		t.Run(command, func(t *testing.T) {
 			if said := run(t, unpacked, "bash", "-c", command); !strings.Contains(said, want) {
@@ -61,11 +62,7 @@ func TestARelease(t *testing.T) {
 		})
 	}
 	t.Run("its images are well-formed", func(t *testing.T) {
-		images := []string{"openstack-cloud-controller-manager"}
-		if driver {
-			images = append(images, "cinder-csi-plugin")
-		}
-		for _, image := range images {
+		for _, image := range []string{"openstack-cloud-controller-manager", "cinder-csi-plugin"} {
 			for _, suffix := range []string{"-image.tar", "-image-linux-" + runtime.GOARCH + ".tar"} {
 				checkImage(t, filepath.Join(out, image+"-"+version+suffix), "registry.test/team/"+image+":"+version)
 			}
@@ -96,49 +93,19 @@ func TestARelease(t *testing.T) {
 	})
 }
 
-// makeRelease makes the release; driver reports whether it has the driver's image, for which
-// the machine needs Debian's tools and the filesystems' programs.
-func makeRelease(t *testing.T) (out string, driver bool) {
+// makeRelease runs make release without VERSION, for this machine.
+func makeRelease(t *testing.T) string {
 	t.Helper()
-	out = t.TempDir()
-	sources := filepath.Join(t.TempDir(), "sources.list")
-	text, err := repository(t)
-	if err != nil {
-		skip.Note(t, "disks", err.Error())
-	}
-	if err := os.WriteFile(sources, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	flags := "-trimpath=false -platforms linux/" + runtime.GOARCH + " -out " + out + " -sources " + sources
-	cmd := exec.CommandContext(t.Context(), "make", "release", "VERSION="+version, "REGISTRY=registry.test/team", "RELEASE_FLAGS="+flags)
+	out := t.TempDir()
+	flags := "-trimpath=false -platforms linux/" + runtime.GOARCH + " -out " + out + " -sources " + debiantest.Sources(t)
+	cmd := exec.CommandContext(t.Context(), "make", "release", "REGISTRY=registry.test/team", "RELEASE_FLAGS="+flags)
 	cmd.Dir = "../../.."
 	// The caller may be a make with settings of its own, and test with cgo.
-	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MAKEOVERRIDES=", "CGO_ENABLED=0")
-	said, failed := cmd.CombinedOutput()
-	if (failed != nil) != (err != nil) {
-		t.Fatalf("make release: %v\n%s", failed, said)
+	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "VERSION=") }), "MAKEFLAGS=", "MAKEOVERRIDES=", "CGO_ENABLED=0")
+	if text, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("make release: %v\n%s", err, text)
 	}
-	return out, err == nil
-}
-
-// repository has this machine's programs in place of Debian's packages.
-func repository(t *testing.T) (string, error) {
-	t.Helper()
-	if _, err := exec.LookPath("dpkg-deb"); err != nil {
-		return "", err
-	}
-	machine, err := ociarchive.Driver("machine", "/dev/null")
-	if err != nil {
-		return "", err
-	}
-	files := map[string][]byte{}
-	for _, file := range machine.Files {
-		files[file.Path] = []byte(read(t, file.Source))
-	}
-	return debian.Repository(t, map[string]map[string][]byte{
-		"base-files": nil, "ca-certificates": {"usr/share/ca-certificates/mozilla/1.crt": []byte("certificate")},
-		"e2fsprogs": files, "btrfs-progs": nil, "mount": nil, "util-linux": nil, "xfsprogs": nil,
-	}), nil
+	return out
 }
 
 func run(t *testing.T, dir, name string, args ...string) string {

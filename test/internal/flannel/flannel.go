@@ -9,7 +9,7 @@ import (
 	"runtime"
 	"text/template"
 
-	"underlay/internal/ociarchive"
+	"underlay/hack/oci"
 	"underlay/test/internal/lab"
 )
 
@@ -46,9 +46,9 @@ func BuildImage(ctx context.Context, dir string, say func(string)) error {
 	if err != nil {
 		return err
 	}
-	return ociarchive.Image{
+	return oci.Image{
 		Ref: imageRef, Entrypoint: []string{"/opt/bin/flanneld"}, Architecture: runtime.GOARCH,
-		Files: []ociarchive.File{
+		Files: []oci.File{
 			{Path: "/opt/bin/flanneld", Source: binary, Mode: 0o755},
 			{Path: "/flannel", Source: cni, Mode: 0o755},
 		},

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"underlay/internal/ociarchive"
+	"underlay/hack/oci"
 	"underlay/test/internal/pinned"
 )
 
@@ -43,8 +43,8 @@ func BuildImage(ctx context.Context, dir string, say func(string)) error {
 	if err != nil {
 		return err
 	}
-	return ociarchive.Image{
+	return oci.Image{
 		Ref: "underlay.test/kube-router:pinned", Entrypoint: []string{"/kube-router"}, Architecture: runtime.GOARCH,
-		Files: []ociarchive.File{{Path: "/kube-router", Source: binary, Mode: 0o755}},
+		Files: []oci.File{{Path: "/kube-router", Source: binary, Mode: 0o755}},
 	}.WriteFile(Archive(dir))
 }

@@ -7,8 +7,9 @@ import (
 	"path/filepath"
 	"runtime"
 
+	"underlay/hack/oci"
 	"underlay/internal/gocommand"
-	"underlay/internal/ociarchive"
+	"underlay/internal/version"
 	kube "underlay/sandbox/kubernetes"
 )
 
@@ -31,23 +32,23 @@ func Build(ctx context.Context, dir, root string, progress func(kube.Progress)) 
 	if err != nil {
 		return opts, err
 	}
-	if err := ociarchive.Controller(ociarchive.ControllerRef, controller, runtime.GOARCH).WriteFile(opts.ControllerImage); err != nil {
+	if err := oci.Controller(oci.ControllerRef, controller, runtime.GOARCH).WriteFile(opts.ControllerImage); err != nil {
 		return opts, err
 	}
 	probe, err := compile(ctx, root, dir, "./test/internal/probe")
 	if err != nil {
 		return opts, err
 	}
-	return opts, ociarchive.Image{
+	return opts, oci.Image{
 		Ref: ProbeRef, Entrypoint: []string{"/probe"}, Cmd: []string{"pause"}, Architecture: runtime.GOARCH,
-		Files: []ociarchive.File{{Path: "/probe", Source: probe, Mode: 0o755}},
+		Files: []oci.File{{Path: "/probe", Source: probe, Mode: 0o755}},
 	}.WriteFile(opts.ProbeImage)
 }
 
-// compile builds a static binary of the source tree into dir.
+// compile builds a static binary of the source tree into dir, with the flags of a release.
 func compile(ctx context.Context, root, dir, pkg string) (string, error) {
 	out := filepath.Join(dir, filepath.Base(pkg))
-	cmd, clear := gocommand.New(ctx, []string{"CGO_ENABLED=0"}, "build", "-ldflags=-s -w", "-o", out, pkg)
+	cmd, clear := gocommand.New(ctx, []string{"CGO_ENABLED=0"}, "build", "-ldflags=-s -w -X k8s.io/component-base/version.gitVersion="+version.Release, "-o", out, pkg)
 	defer clear()
 	cmd.Dir = root
 	if text, err := cmd.CombinedOutput(); err != nil {

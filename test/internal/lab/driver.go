@@ -8,8 +8,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 
-	"underlay/internal/ociarchive"
+	"underlay/hack/oci"
 	kube "underlay/sandbox/kubernetes"
 	"underlay/test/internal/sidecars"
 )
@@ -37,7 +38,11 @@ func BuildDriver(ctx context.Context, opts *Options, say func(string)) error {
 	if err != nil {
 		return err
 	}
-	image, err := ociarchive.Driver(string(ref[1]), binary)
+	debian, err := oci.FetchDebian(ctx, "", runtime.GOARCH)
+	if err != nil {
+		return err
+	}
+	image, err := debian.Driver(string(ref[1]), binary)
 	if err != nil {
 		return err
 	}
@@ -60,7 +65,7 @@ func (o Options) SidecarImages() []string {
 // DriverLacks says what this computer lacks to build the image of the CSI driver and
 // to make disks; nothing when it can.
 func DriverLacks() []string {
-	var lacks []string
+	lacks := oci.DebianLacks("")
 	for program, debian := range map[string]string{"mkfs.ext4": "e2fsprogs", "mkfs.xfs": "xfsprogs", "mkfs.btrfs": "btrfs-progs", "losetup": "mount"} {
 		if _, err := exec.LookPath(program); err != nil {
 			lacks = append(lacks, fmt.Sprintf("the program %s (on Debian and Ubuntu: apt-get install %s)", program, debian))

@@ -10,7 +10,7 @@ import (
 	"runtime"
 	"strings"
 
-	"underlay/internal/ociarchive"
+	"underlay/hack/oci"
 )
 
 // Files of a folder that Build fills.
@@ -45,9 +45,9 @@ func Build(ctx context.Context, dir string, say func(string), manifests ...strin
 		if err != nil {
 			return err
 		}
-		err = ociarchive.Image{
+		err = oci.Image{
 			Ref: ref, Entrypoint: []string{"/" + name}, User: "65532:65532", Architecture: runtime.GOARCH,
-			Files: []ociarchive.File{{Path: "/" + name, Source: binary, Mode: 0o755}},
+			Files: []oci.File{{Path: "/" + name, Source: binary, Mode: 0o755}},
 		}.WriteFile(Archive(dir, name))
 		if err != nil {
 			return err

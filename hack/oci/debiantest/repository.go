@@ -1,5 +1,5 @@
-// Package debian makes small repositories of Debian packages for tests.
-package debian
+// Package debiantest makes a small repository of Debian packages for tests.
+package debiantest
 
 import (
 	"crypto/sha256"
@@ -10,12 +10,26 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"underlay/hack/oci"
+	"underlay/internal/testing/skip"
 )
 
-// Repository makes one with the packages that are named, for this machine's architecture,
-// and returns its line of an apt sources.list. The files of each package are contents by path.
-func Repository(t testing.TB, packages map[string]map[string][]byte) string {
+// Sources returns an apt sources.list for a repository with the packages of the driver's image, for this machine's
+// architecture. Their programs are empty scripts. It skips the test on a machine without apt.
+func Sources(t testing.TB) string {
 	t.Helper()
+	if lacks := oci.DebianLacks("sources.list"); len(lacks) > 0 {
+		skip.Note(t, "disks", "this machine lacks "+strings.Join(lacks, "; "))
+		t.SkipNow()
+	}
+	packages := map[string]map[string][]byte{"base-files": {"usr/lib/os-release": []byte("ID=debian\n")}}
+	for program, name := range oci.DriverPrograms {
+		if packages[name] == nil {
+			packages[name] = map[string][]byte{}
+		}
+		packages[name]["sbin/"+program] = []byte("#!/bin/sh\n# Stands in for " + program + ".\n")
+	}
 	dir := t.TempDir()
 	var list strings.Builder
 	for name, files := range packages {
@@ -36,7 +50,9 @@ func Repository(t testing.TB, packages map[string]map[string][]byte) string {
 		fmt.Fprintf(&list, "%sFilename: ./%s\nSize: %d\nSHA256: %x\n\n", control, file, len(content), sha256.Sum256(content))
 	}
 	write(t, filepath.Join(dir, "Packages"), []byte(list.String()), 0o644)
-	return "deb [trusted=yes] copy:" + dir + " ./\n"
+	sources := filepath.Join(t.TempDir(), "sources.list")
+	write(t, sources, []byte("deb [trusted=yes] copy:"+dir+" ./\n"), 0o644)
+	return sources
 }
 
 func write(t testing.TB, name string, content []byte, mode os.FileMode) {

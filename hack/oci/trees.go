@@ -1,7 +1,6 @@
-package ociarchive
+package oci
 
 import (
-	"cmp"
 	"debug/elf"
 	"errors"
 	"fmt"
@@ -10,23 +9,15 @@ import (
 	"strings"
 )
 
-// system is the source of an image's programs: this machine, or unpacked packages, possibly of
-// another architecture.
-type system struct {
-	// trees are folders that each stand for "/".
-	trees []string
-	// path are the folders of programs.
-	path []string
-}
+// trees are unpacked packages, possibly of another architecture: folders that each stand for "/".
+type trees []string
 
 // libraryFolders are where the loaders of Linux look, as patterns.
-var libraryFolders = []string{
-	"/lib/*-linux-*", "/usr/lib/*-linux-*", "/lib64", "/usr/lib64", "/lib", "/usr/lib", "/usr/local/lib",
-}
+var libraryFolders = []string{"/lib/*-linux-*", "/usr/lib/*-linux-*", "/lib", "/usr/lib"}
 
-// find returns the path on this machine of a file of the system.
-func (s system) find(name string) (source string, found bool) {
-	for _, tree := range s.trees {
+// find returns the path on this machine of a file of the packages.
+func (t trees) find(name string) (source string, found bool) {
+	for _, tree := range t {
 		if source, err := resolveLinks(tree, name); err == nil {
 			return source, true
 		}
@@ -39,7 +30,7 @@ func resolveLinks(tree, name string) (string, error) {
 	for range 40 { // as many as Linux follows
 		source := filepath.Join(tree, filepath.Join("/", name))
 		info, err := os.Lstat(source)
-		if err != nil || tree == "/" || info.Mode().Type() != os.ModeSymlink {
+		if err != nil || info.Mode().Type() != os.ModeSymlink {
 			return source, err
 		}
 		target, err := os.Readlink(source)
@@ -54,9 +45,9 @@ func resolveLinks(tree, name string) (string, error) {
 	return "", fmt.Errorf("follow %s in %s: too many links", name, tree)
 }
 
-func (s system) program(name string) (source string, found bool) {
-	for _, folder := range s.path {
-		source, found := s.find(filepath.Join(folder, name))
+func (t trees) program(name string) (source string, found bool) {
+	for _, folder := range []string{"/usr/sbin", "/usr/bin", "/sbin", "/bin"} {
+		source, found := t.find(filepath.Join(folder, name))
 		if info, err := os.Stat(source); found && err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0 {
 			return source, true
 		}
@@ -66,7 +57,7 @@ func (s system) program(name string) (source string, found bool) {
 
 // addLibraries adds what a program or library loads, the loader included, at the
 // paths where the loader finds it. A static program and a script load nothing.
-func (s system) addLibraries(files map[string]File, source string) error {
+func (t trees) addLibraries(files map[string]File, source string) error {
 	program, err := elf.Open(source)
 	var script *elf.FormatError
 	switch {
@@ -81,7 +72,7 @@ func (s system) addLibraries(files map[string]File, source string) error {
 		return fmt.Errorf("read the libraries of %s: %w", source, err)
 	}
 	for _, name := range names {
-		where, library, err := s.library(name, program)
+		where, library, err := t.library(name, program)
 		if err != nil {
 			return fmt.Errorf("%w, for %s", err, source)
 		}
@@ -89,7 +80,7 @@ func (s system) addLibraries(files map[string]File, source string) error {
 			continue
 		}
 		files[where] = File{Path: where, Source: library, Mode: 0o755}
-		if err := s.addLibraries(files, library); err != nil {
+		if err := t.addLibraries(files, library); err != nil {
 			return err
 		}
 	}
@@ -114,22 +105,22 @@ func dependencies(program *elf.File) ([]string, error) {
 	return names, nil
 }
 
-// library finds a library for a program: its path in the system, and its content.
-func (s system) library(name string, program *elf.File) (where, source string, err error) {
+// library finds a library for a program: its path in the image, and its content.
+func (t trees) library(name string, program *elf.File) (where, source string, err error) {
 	if filepath.IsAbs(name) { // the loader; packages may rely on /lib64 being a link into /usr
 		for _, where := range []string{name, "/usr" + name} {
-			if source, found := s.find(where); found {
+			if source, found := t.find(where); found {
 				return name, source, nil
 			}
 		}
 	}
 	own, _ := program.DynString(elf.DT_RUNPATH) // most have none
 	for _, folder := range append(own, libraryFolders...) {
-		for _, tree := range s.trees {
+		for _, tree := range t {
 			matches, _ := filepath.Glob(filepath.Join(tree, folder, name)) // the patterns are well-formed
 			for _, match := range matches {
 				where := filepath.Join("/", strings.TrimPrefix(match, tree))
-				if source, err := resolveLinks(tree, where); err == nil && sameMachine(source, program) {
+				if source, err := resolveLinks(tree, where); err == nil {
 					return where, source, nil
 				}
 			}
@@ -137,16 +128,3 @@ func (s system) library(name string, program *elf.File) (where, source string, e
 	}
 	return "", "", fmt.Errorf("library %s not found", name)
 }
-
-// sameMachine reports whether a file is a library that the program can load:
-// there may be those of several architectures.
-func sameMachine(name string, program *elf.File) bool {
-	library, err := elf.Open(name)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = library.Close() }()
-	return library.Machine == program.Machine && library.Class == program.Class
-}
-
-func byName(a, b File) int { return cmp.Compare(a.name(), b.name()) }

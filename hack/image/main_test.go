@@ -1,0 +1,133 @@
+package main
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-containerregistry/pkg/authn"
+	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/registry"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/validate"
+
+	"underlay/hack/oci"
+	"underlay/hack/oci/debiantest"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// newJob returns a job for a registry on loopback that wants a password, and what the job has compiled.
+func newJob(t *testing.T, password string) (*job, *[]string) {
+	t.Helper()
+	images := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, given, _ := r.BasicAuth(); given != "right" {
+			w.Header().Set("WWW-Authenticate", `Basic realm="test"`)
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		images.ServeHTTP(w, r)
+	}))
+	t.Cleanup(server.Close)
+	host, home := strings.TrimPrefix(server.URL, "http://"), t.TempDir()
+	login := fmt.Sprintf(`{"auths": {%q: {"auth": %q}}}`, host, base64.StdEncoding.EncodeToString([]byte("me:"+password)))
+	check(t, os.WriteFile(filepath.Join(home, "config.json"), []byte(login), 0o600))
+	for _, variable := range []string{"HOME", "DOCKER_CONFIG", "XDG_CACHE_HOME"} {
+		t.Setenv(variable, home)
+	}
+	var compiled []string
+	return &job{
+		refs: map[string]string{oci.ControllerName: host + "/team/ccm:v1", oci.DriverName: host + "/team/csi:v1"},
+		out:  filepath.Join(t.TempDir(), "bin"), progress: io.Discard,
+		compile: func(_ context.Context, program, architecture, binary string) error {
+			compiled = append(compiled, program+" "+architecture)
+			return os.WriteFile(binary, []byte(program+architecture), 0o600)
+		},
+	}, &compiled
+}
+
+func pulled(t *testing.T, ref string) *remote.Descriptor {
+	t.Helper()
+	tag, err := name.NewTag(ref)
+	check(t, err)
+	found, err := remote.Get(tag, remote.WithAuth(&authn.Basic{Username: "me", Password: "right"}))
+	check(t, err)
+	return found
+}
+
+func TestPush_BothArchitectures(t *testing.T) {
+	j, _ := newJob(t, "right")
+	j.push = true
+	check(t, j.choose(oci.ControllerName, ""))
+	check(t, j.run(t.Context()))
+	index, err := pulled(t, j.refs[oci.ControllerName]).ImageIndex()
+	check(t, err)
+	check(t, validate.Index(index))
+	manifest, err := index.IndexManifest()
+	check(t, err)
+	var got []string
+	for _, image := range manifest.Manifests {
+		got = append(got, image.Platform.String())
+	}
+	if diff := cmp.Diff([]string{"linux/amd64", "linux/arm64"}, got); diff != "" {
+		t.Errorf("platforms (-want +got):\n%s", diff)
+	}
+}
+
+func TestPush_BothImages(t *testing.T) {
+	j, _ := newJob(t, "right")
+	j.push, j.sources = true, debiantest.Sources(t)
+	check(t, j.choose("", runtime.GOARCH))
+	check(t, j.run(t.Context()))
+	for program, ref := range j.refs {
+		image, err := pulled(t, ref).Image()
+		check(t, err)
+		check(t, validate.Image(image))
+		if config, err := image.ConfigFile(); err != nil || config.Config.Cmd[0] != "/bin/"+program {
+			t.Errorf("%s: got %+v, %v", ref, config, err)
+		}
+	}
+}
+
+func TestPush_RefusedBeforeCompiling(t *testing.T) {
+	j, compiled := newJob(t, "wrong")
+	j.push = true
+	check(t, j.choose(oci.ControllerName, ""))
+	if err := j.run(t.Context()); err == nil || !strings.Contains(err.Error(), "docker login") || len(*compiled) > 0 {
+		t.Errorf("got %v after compiling %q", err, *compiled)
+	}
+}
+
+// TestOnly_ControllerNeedsNoDebian: as on macOS.
+func TestOnly_ControllerNeedsNoDebian(t *testing.T) {
+	j, compiled := newJob(t, "")
+	t.Setenv("PATH", t.TempDir())
+	check(t, j.choose("", ""))
+	if err := j.run(t.Context()); err == nil || !strings.Contains(err.Error(), "ONLY="+oci.ControllerName) || len(*compiled) > 0 {
+		t.Errorf("both images: got %v after compiling %q", err, *compiled)
+	}
+	check(t, j.choose(oci.ControllerName, ""))
+	check(t, j.run(t.Context()))
+	if written, _ := os.ReadDir(j.out); len(written) != 1 || written[0].Name() != oci.ControllerName+".tar" {
+		t.Errorf("got %v", written)
+	}
+	if err := j.choose("ccm", ""); err == nil || !strings.Contains(err.Error(), oci.DriverName) {
+		t.Errorf("an unknown image: got %v, want the names", err)
+	}
+}

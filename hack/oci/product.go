@@ -1,0 +1,89 @@
+package oci
+
+import (
+	"encoding/pem"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/crypto/x509roots/fallback/bundle"
+
+	"underlay/internal/version"
+)
+
+// The programs that have an image, which has their name.
+const (
+	ControllerName = "openstack-cloud-controller-manager"
+	DriverName     = "cinder-csi-plugin"
+)
+
+const (
+	exampleHost = "registry.example.org"
+	// ExampleRegistry is where the images are by the manifests and charts in the tree.
+	ExampleRegistry = exampleHost + "/underlay"
+	// ControllerRef is the name that the manifests ask for.
+	ControllerRef = ExampleRegistry + "/" + ControllerName + ":" + version.Release
+)
+
+// DriverPrograms are what the node service runs, with the Debian packages that provide them.
+var DriverPrograms = map[string]string{
+	"blkid": "util-linux", "blockdev": "util-linux", "fsck": "util-linux", "mount": "mount", "umount": "mount",
+	"fsck.ext2": "e2fsprogs", "fsck.ext3": "e2fsprogs", "fsck.ext4": "e2fsprogs", "resize2fs": "e2fsprogs",
+	"mkfs.ext2": "e2fsprogs", "mkfs.ext3": "e2fsprogs", "mkfs.ext4": "e2fsprogs",
+	"mkfs.xfs": "xfsprogs", "xfs_growfs": "xfsprogs", "mkfs.btrfs": "btrfs-progs", "btrfs": "btrfs-progs",
+}
+
+// Controller returns the image of the controller manager, which runs as user 65532.
+func Controller(ref, binary, architecture string) Image {
+	image := program(ControllerName, ref, binary, architecture)
+	image.User = "65532:65532"
+	return image
+}
+
+// program returns an image with a static binary and Mozilla's certificate authorities. It has Cmd and no Entrypoint,
+// so that manifests whose args begin with the path of the program work, too.
+func program(name, ref, binary, architecture string) Image {
+	var authorities []byte
+	for root := range bundle.Roots() {
+		authorities = append(authorities, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
+	}
+	return Image{
+		Ref: ref, Cmd: []string{"/bin/" + name}, Architecture: architecture,
+		Files: []File{
+			{Path: "/bin/" + name, Source: binary, Mode: 0o755},
+			{Path: "/etc/ssl/certs/ca-certificates.crt", Content: authorities, Mode: 0o644},
+		},
+	}
+}
+
+// Driver returns the image of the CSI driver, with Debian's filesystem programs and their libraries. It records their
+// packages where image scanners look.
+func (d *Debian) Driver(ref, binary string) (Image, error) {
+	files := map[string]File{}
+	for name, from := range DriverPrograms {
+		source, found := d.packages.program(name)
+		if !found {
+			return Image{}, fmt.Errorf("the package %s has no program %s", from, name)
+		}
+		files["/usr/sbin/"+name] = File{Path: "/usr/sbin/" + name, Source: source, Mode: 0o755}
+		if err := d.packages.addLibraries(files, source); err != nil {
+			return Image{}, err
+		}
+	}
+	for where, name := range map[string]string{"/etc/mke2fs.conf": "/etc/mke2fs.conf", "/etc/os-release": "/usr/lib/os-release"} {
+		if source, found := d.packages.find(name); found {
+			files[where] = File{Path: where, Source: source, Mode: 0o644}
+		}
+	}
+	image := program(DriverName, ref, binary, d.architecture)
+	image.Files = slices.AppendSeq(image.Files, maps.Values(files))
+	for _, tree := range d.packages {
+		if slices.ContainsFunc(image.Files, func(f File) bool { return strings.HasPrefix(f.Source, tree+"/") }) {
+			name := filepath.Base(tree)
+			image.Files = append(image.Files, File{Path: "/var/lib/dpkg/status.d/" + name, Source: filepath.Join(d.dir, "controls", name), Mode: 0o644})
+		}
+	}
+	return image, nil
+}

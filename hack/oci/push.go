@@ -1,0 +1,53 @@
+package oci
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/google/go-containerregistry/pkg/authn"
+	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+)
+
+// Target is a tag in a registry. Requests use what `docker login` or `podman login` has stored.
+type Target struct{ tag name.Tag }
+
+// NewTarget parses a full name. With insecure, the registry may speak plain HTTP. It makes no request.
+func NewTarget(ref string, insecure bool) (Target, error) {
+	options := []name.Option{name.WithDefaultRegistry("")}
+	if insecure {
+		options = append(options, name.Insecure)
+	}
+	tag, err := name.NewTag(ref, options...)
+	switch {
+	case err != nil:
+		return Target{}, fmt.Errorf("%s is not the name of an image: %w", ref, err)
+	case tag.RegistryStr() == "":
+		return Target{}, fmt.Errorf("%s names no registry: begin it with a host, such as docker.io/", ref)
+	case tag.RegistryStr() == exampleHost:
+		return Target{}, fmt.Errorf("%s is only an example: set REGISTRY to yours", exampleHost)
+	}
+	return Target{tag}, nil
+}
+
+// Check returns an error if the registry would not take an image.
+func (t Target) Check() error {
+	if err := remote.CheckPushPermission(t.tag, authn.DefaultKeychain, remote.DefaultTransport); err != nil {
+		return fmt.Errorf("reach %s: %w", t.tag.Context(), err)
+	}
+	return nil
+}
+
+// Push uploads the images, which become one if they are of several architectures, and returns the digest.
+func (t Target) Push(ctx context.Context, images ...Image) (string, error) {
+	top, err := assemble(images)
+	if err != nil {
+		return "", err
+	}
+	manifest, _ := top.(remote.Taggable) // an image and an index both are
+	if err := remote.Push(t.tag, manifest, remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain)); err != nil {
+		return "", fmt.Errorf("push %s: %w", t.tag, err)
+	}
+	digest, err := top.Digest()
+	return digest.String(), err
+}
