@@ -26,6 +26,58 @@ func joined(addresses []netip.Addr) string {
 	return strings.Join(all, ", ")
 }
 
+// prefixOf reads a CIDR, or an address as one of its own. Other text gives a prefix that is not valid.
+func prefixOf(text string) netip.Prefix {
+	if address, err := netip.ParseAddr(text); err == nil {
+		return netip.PrefixFrom(address.Unmap(), address.Unmap().BitLen())
+	}
+	prefix, _ := netip.ParsePrefix(text)
+	return prefix.Masked()
+}
+
+// prefixesOf reads the valid ones of CIDRs and addresses.
+func prefixesOf(texts []string) []netip.Prefix {
+	var all []netip.Prefix
+	for _, text := range texts {
+		if prefix := prefixOf(strings.TrimSpace(text)); prefix.IsValid() {
+			all = append(all, prefix)
+		}
+	}
+	return all
+}
+
+func sameFamily(a, b netip.Prefix) bool {
+	return a.IsValid() && b.IsValid() && a.Addr().Is4() == b.Addr().Is4()
+}
+
+// everywhere is all addresses of the prefix's family.
+func everywhere(like netip.Prefix) netip.Prefix { return netip.PrefixFrom(like.Addr(), 0).Masked() }
+
+// within reports whether all of inner is in outer.
+func within(inner, outer netip.Prefix) bool {
+	return inner.IsValid() && outer.Bits() <= inner.Bits() && outer.Contains(inner.Addr())
+}
+
+// covered reports whether the prefixes together have every address of the wanted one.
+func covered(wanted netip.Prefix, by []netip.Prefix) bool {
+	var inner []netip.Prefix
+	for _, p := range by {
+		if within(wanted, p) {
+			return true
+		}
+		if within(p, wanted) {
+			inner = append(inner, p)
+		}
+	}
+	if len(inner) == 0 {
+		return false
+	}
+	bits, upper := wanted.Bits(), wanted.Addr().AsSlice()
+	upper[bits/8] |= 0x80 >> (bits % 8)
+	second, _ := netip.AddrFromSlice(upper)
+	return covered(netip.PrefixFrom(wanted.Addr(), bits+1), inner) && covered(netip.PrefixFrom(second, bits+1), inner)
+}
+
 // noSuchName reports whether DNS answered that the name does not exist.
 func noSuchName(err error) bool {
 	var answer *net.DNSError

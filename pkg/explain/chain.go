@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"slices"
 	"strings"
 
 	"underlay/internal/text"
@@ -23,7 +24,7 @@ const (
 	Affected State = "affected"
 	// Unknown: it could not be read.
 	Unknown State = "unknown"
-	// None: there is nothing to check.
+	// None: there is nothing to check, or nothing that can be checked.
 	None State = "none"
 )
 
@@ -32,55 +33,77 @@ type Hop struct {
 	Hop      string `json:"hop"`
 	State    State  `json:"state"`
 	Evidence string `json:"evidence"`
-	// Cause and Fix are those of a hop that is broken or degraded. The lines of Fix are shell
-	// commands, and comments that begin with "#".
+	// Cause and Fix are those of a hop that is broken or degraded, and of some that are unknown. The
+	// lines of Fix are shell commands, and comments that begin with "#".
 	Cause string   `json:"cause"`
 	Fix   []string `json:"fix"`
 	// partial: a hop that takes the blame is degraded, not broken.
 	partial bool
+	// aside: its fault is not why another hop fails.
+	aside bool
+	// doubt: no API shows these credentials whether packets pass.
+	doubt bool
+	// node names the node whose own fault this hop repeats, or is "".
+	node string
 }
+
+// Faulty reports whether the hop is broken or degraded.
+func (h Hop) Faulty() bool { return h.State == Broken || h.State == Degraded }
 
 // Chain is a path from the outside to the inside.
 type Chain struct {
-	// Kind is Service, Node or PersistentVolumeClaim; Name is "namespace/name", or the name of a node.
+	// Kind is one of the constants; Name is "namespace/name", or the name of an object without a namespace.
 	Kind string `json:"kind"`
 	Name string `json:"name"`
 	// Broken is the hop to repair: the first one that is broken, else the first one that is
 	// degraded, or "".
 	Broken string `json:"broken"`
-	Hops   []Hop  `json:"hops"`
+	// Unchecked are the hops at which packets may be lost for a reason that cannot be seen.
+	Unchecked []string `json:"unchecked"`
+	Hops      []Hop    `json:"hops"`
 }
 
-// newChain finds the hop to repair. Where everything that fails is affected by something else, and
-// nothing else is broken, the first affected hop that has a cause of its own takes the blame.
+// newChain finds the hop to repair.
 func newChain(kind, name string, hops ...Hop) *Chain {
-	c := &Chain{Kind: kind, Name: name, Hops: hops}
-	if c.first(Broken, Degraded) == nil {
-		for i := range hops {
-			if h := &hops[i]; h.State == Affected && h.Cause != "" {
-				h.State = Broken
-				if h.partial {
-					h.State = Degraded
-				}
-				break
-			}
-		}
-	}
+	c := &Chain{Kind: kind, Name: name, Hops: hops, Unchecked: []string{}}
+	c.blame()
 	if at := c.BrokenHop(); at != nil {
 		c.Broken = at.Hop
 	}
 	for i := range hops {
 		h := &hops[i]
 		h.Evidence, h.Cause = text.Message(h.Evidence), text.Message(h.Cause)
-		if h.State != Broken && h.State != Degraded {
+		if !h.Faulty() && h.State != Unknown {
 			h.Cause, h.Fix = "", nil
 		}
-		if h.Fix == nil {
-			h.Fix = []string{}
+		h.Fix = append([]string{}, h.Fix...)
+		if h.doubt {
+			c.Unchecked = append(c.Unchecked, h.Hop)
 		}
 	}
 	return c
 }
+
+// blame finds a hop to repair where everything that fails is affected by something else: the first one with a cause of
+// its own, else the first one.
+func (c *Chain) blame() {
+	if first(c.Hops, func(h *Hop) bool { return h.Faulty() && !h.aside }) != nil {
+		return
+	}
+	at := first(c.Hops, func(h *Hop) bool { return h.State == Affected && h.Cause != "" })
+	if at == nil && c.first(Degraded, Waiting, Unknown) == nil {
+		if at = c.first(Affected); at != nil {
+			at.Cause, at.Fix = "No API shows why this hop fails.", []string{verifyCommand}
+		}
+	}
+	if at != nil {
+		at.State = Broken
+		*at = at.degradedIf(at.partial)
+	}
+}
+
+// verifyCommand tests with packets what no API shows.
+const verifyCommand = "underlay verify"
 
 // BrokenHop returns the hop that Broken names, or nil.
 func (c *Chain) BrokenHop() *Hop {
@@ -88,6 +111,11 @@ func (c *Chain) BrokenHop() *Hop {
 		return at
 	}
 	return c.first(Degraded)
+}
+
+// Healthy reports whether every hop was checked, and none fails or waits.
+func (c *Chain) Healthy() bool {
+	return len(c.Unchecked) == 0 && c.first(Broken, Degraded, Affected, Waiting, Unknown) == nil
 }
 
 // Unread returns the names of the hops that could not be read.
@@ -102,14 +130,7 @@ func (c *Chain) Unread() []string {
 }
 
 func (c *Chain) first(states ...State) *Hop {
-	for i := range c.Hops {
-		for _, state := range states {
-			if c.Hops[i].State == state {
-				return &c.Hops[i]
-			}
-		}
-	}
-	return nil
+	return first(c.Hops, func(h *Hop) bool { return slices.Contains(states, h.State) })
 }
 
 func ok(hop string, evidence ...string) Hop {
@@ -118,14 +139,16 @@ func ok(hop string, evidence ...string) Hop {
 
 func none(hop, evidence string) Hop    { return Hop{Hop: hop, State: None, Evidence: evidence} }
 func waiting(hop, evidence string) Hop { return Hop{Hop: hop, State: Waiting, Evidence: evidence} }
-func unknown(hop string, err error) Hop {
-	return Hop{Hop: hop, State: Unknown, Evidence: reason(err)}
+
+// unchecked is a hop of which it cannot be known whether packets pass.
+func unchecked(hop, why string) Hop {
+	return Hop{Hop: hop, State: None, Evidence: "not checked: " + why, doubt: true}
 }
 
 func broken(hop, evidence, cause string, fix ...text.Command) Hop {
 	h := Hop{Hop: hop, State: Broken, Evidence: evidence, Cause: cause}
 	for _, command := range fix {
-		if command != "" {
+		if command != "" && !slices.Contains(h.Fix, string(command)) {
 			h.Fix = append(h.Fix, string(command))
 		}
 	}
@@ -149,12 +172,55 @@ func (h Hop) degradedIf(serves bool) Hop {
 	return h
 }
 
-func nonEmpty(texts []string) []string {
-	var all []string
-	for _, s := range texts {
-		if s != "" {
-			all = append(all, s)
+// asAside returns a degraded hop that is not why another one fails.
+func (h Hop) asAside() Hop {
+	h.aside = true
+	return h.degradedIf(true)
+}
+
+// severity orders hops, the worst last.
+func (h *Hop) severity() int {
+	if h.doubt {
+		return 1
+	}
+	return map[State]int{Waiting: 2, Unknown: 3, Affected: 4, Degraded: 5, Broken: 6}[h.State]
+}
+
+// worst returns the first of the worst hops, with the evidence and the fixes of all that have its cause.
+func worst(hops ...Hop) Hop {
+	h := slices.MaxFunc(hops, func(a, b Hop) int { return a.severity() - b.severity() })
+	var evidence, fix []string
+	for i := range hops {
+		if other := &hops[i]; other.severity() == h.severity() && other.Cause == h.Cause {
+			evidence, fix = appendNew(evidence, other.Evidence), appendNew(fix, other.Fix...)
+		}
+	}
+	const most = 3
+	if h.severity() > 0 && len(evidence) > most {
+		evidence = append(evidence[:most], "…")
+	}
+	h.Evidence, h.Fix = strings.Join(nonEmpty(evidence), "; "), fix
+	return h
+}
+
+// inParallel is worst for the hops of several ports, nodes or pods: it is broken only if all of them are.
+func inParallel(hops []Hop) Hop {
+	h := worst(hops...)
+	return h.degradedIf(h.partial || slices.ContainsFunc(hops, func(other Hop) bool { return other.State != h.State }))
+}
+
+func appendNew(all []string, more ...string) []string {
+	for _, one := range more {
+		if !slices.Contains(all, one) {
+			all = append(all, one)
 		}
 	}
 	return all
+}
+
+// distinct returns the texts sorted, each once.
+func distinct(texts []string) []string { return slices.Compact(slices.Sorted(slices.Values(texts))) }
+
+func nonEmpty(texts []string) []string {
+	return slices.DeleteFunc(slices.Clone(texts), func(s string) bool { return s == "" })
 }

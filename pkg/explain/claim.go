@@ -18,6 +18,7 @@ import (
 
 // The hops of a PersistentVolumeClaim; its server is a hop of nodes, too.
 const (
+	hopClaim      = "claim"
 	hopClass      = "class"
 	hopTopology   = "topology"
 	hopVolume     = "volume"
@@ -26,20 +27,35 @@ const (
 	hopMount      = "mount"
 )
 
-// Commands about the CSI driver that several hops advise.
-const (
-	driverPods = "kubectl -n kube-system get pods -l app=csi-cinder-controllerplugin"
-	driverLog  = "kubectl -n kube-system logs deployment/csi-cinder-controllerplugin --all-pods -c cinder-csi-plugin --since=1h | grep -F %s"
-)
-
 // chain checks every hop. It is a pure function.
 func (f *claimFacts) chain() *Chain {
-	return newChain("PersistentVolumeClaim", f.namespace+"/"+f.name,
+	return newChain(KindClaim, f.namespace+"/"+f.name,
 		f.classHop(), f.topologyHop(), f.volumeHop(), f.attachmentHop(), f.serverHop(), f.requestHop(), f.mountHop())
 }
 
 func (f *claimFacts) describe() text.Command {
+	if f.name == "" {
+		return text.Commandf("kubectl describe pv %s", f.persistent.value.Name)
+	}
 	return text.Commandf("kubectl -n %s describe pvc %s", f.namespace, f.name)
+}
+
+// claimHop checks a PersistentVolume without a claim.
+func (f *claimFacts) claimHop() Hop {
+	pv := f.persistent.value
+	if pv.Status.Phase == v1.VolumeFailed {
+		return broken(hopClaim, "none: the volume is Failed", cmp.Or(pv.Status.Message, "Kubernetes could not reclaim the volume."), f.describe(), f.driver.log(pv.Name))
+	}
+	return none(hopClaim, "none: the volume is "+cmp.Or(string(pv.Status.Phase), "not bound"))
+}
+
+// makeDefault makes the class of Cinder the default, if there is just one.
+func (f *claimFacts) makeDefault() text.Command {
+	own := where(f.classes, func(c *storage.StorageClass) bool { return c.Provisioner == block.DriverName }).value
+	if len(own) != 1 {
+		return "# give one of them the annotation storageclass.kubernetes.io/is-default-class=true"
+	}
+	return text.Commandf("kubectl annotate storageclass %s storageclass.kubernetes.io/is-default-class=true --overwrite", own[0].Name)
 }
 
 // className returns the class that the claim requests, or "".
@@ -78,8 +94,7 @@ func (f *claimFacts) classHop() Hop {
 	case f.classes.err != nil:
 		return unknown(hopClass, f.classes.err)
 	case name == "":
-		return broken(hopClass, "none", "The claim names no StorageClass, and the cluster has no default one.", "kubectl get storageclass",
-			`kubectl annotate storageclass CLASS storageclass.kubernetes.io/is-default-class=true`)
+		return broken(hopClass, "none", "The claim names no StorageClass, and the cluster has no default one.", "kubectl get storageclass", f.makeDefault())
 	}
 	return broken(hopClass, name+" does not exist", "The claim names a StorageClass that does not exist, and cannot be changed.", "kubectl get storageclass",
 		"# create that class, or delete the claim and create it with another one")
@@ -172,29 +187,35 @@ func zones(s *v1.NodeSelector) string {
 	return strings.Join(all, ", ")
 }
 
+// briefStatuses end within seconds, whatever the size of the volume.
+var briefStatuses = []block.Status{block.StatusReserved, block.StatusAttaching, block.StatusDetaching}
+
 func (f *claimFacts) volumeHop() Hop {
 	id := VolumeID(f.persistent.value)
 	switch {
 	case f.persistent.err != nil:
 		return unknown(hopVolume, f.persistent.err)
 	case f.foreign():
-		return none(hopVolume, "not Cinder's")
+		return unchecked(hopVolume, "it is not Cinder's")
 	case !f.bound():
 		return f.noVolume()
 	case f.volume.err != nil:
 		return unknown(hopVolume, f.volume.err)
 	case f.volume.value == nil:
 		return broken(hopVolume, id+" does not exist", "The volume was deleted in Cinder, or belongs to another project. Its data is gone, unless there is a backup or a snapshot.",
-			text.Commandf("openstack volume show %s", id), "openstack volume backup list", "# then delete the claim and its PersistentVolume, and restore:", text.Commandf("kubectl -n %s delete pvc %s", f.namespace, f.name))
+			"openstack volume backup list", "openstack volume snapshot list", "# then delete the claim and its PersistentVolume, and restore one of them")
 	}
 	v := f.volume.value
 	evidence := fmt.Sprintf("%s, %s, %d GiB", v.ID, v.Status, v.SizeGiB)
 	switch {
 	case strings.HasPrefix(string(v.Status), "error"):
 		return broken(hopVolume, evidence, "The last operation on the volume failed in Cinder. Usually only the cloud's operators can reset the state.",
-			text.Commandf("openstack --os-volume-api-version 3.5 volume message list --resource_uuid %s", v.ID), "# operators: after inspecting the volume,", text.Commandf("openstack volume set --state available %s", v.ID))
+			"openstack --os-volume-api-version 3.3 volume message list", "# operators: after inspecting the volume,", text.Commandf("openstack volume set --state available %s", v.ID))
 	case v.Status == block.StatusAvailable, v.Status == block.StatusInUse:
 		return ok(hopVolume, evidence)
+	case slices.Contains(briefStatuses, v.Status) && !v.UpdatedAt.IsZero() && f.now.Sub(v.UpdatedAt) > stuckAfter:
+		return broken(hopVolume, evidence, "The volume has had this status for more than ten minutes, and cannot be attached or detached.",
+			text.Commandf("openstack volume show %s", v.ID), f.driver.log(v.ID), "# give the ID to the operators of the cloud")
 	}
 	return waiting(hopVolume, evidence+": a Cinder operation is in progress")
 }
@@ -209,13 +230,13 @@ func (f *claimFacts) noVolume() Hop {
 	case f.classHop().State == Broken || f.topologyHop().State == Broken:
 		return affected(hopVolume, "none yet", "")
 	case why != "":
-		return broken(hopVolume, "none yet", why, f.describe(), text.Commandf(driverLog, f.name))
+		return broken(hopVolume, "none yet", why, append(quotaFix(why, ""), f.describe(), f.driver.log(f.name))...)
 	case class != nil && class.VolumeBindingMode != nil && *class.VolumeBindingMode == storage.VolumeBindingWaitForFirstConsumer && len(f.pods.value) == 0:
 		return waiting(hopVolume, "none yet: it is created when a pod that uses the claim is scheduled")
 	case f.now.Sub(f.claim.CreationTimestamp.Time) < time.Minute:
 		return waiting(hopVolume, "none yet: the claim is new")
 	}
-	return broken(hopVolume, "none yet", "The claim is not being provisioned: the CSI controller is not running, or waits for a pod that is not scheduled.", driverPods, f.describe())
+	return broken(hopVolume, "none yet", "The claim is not being provisioned: the CSI controller is not running, or waits for a pod that is not scheduled.", f.driver.pods(), f.describe())
 }
 
 // node returns the name of the node that the volume should be attached to, or "".
@@ -275,6 +296,12 @@ func (f *claimFacts) deletePods() []text.Command {
 }
 
 func (f *claimFacts) serverHop() Hop {
+	h := f.checkServer()
+	h.node = f.node()
+	return h
+}
+
+func (f *claimFacts) checkServer() Hop {
 	name := f.node()
 	node := nodeNamed(f.nodes.value, name)
 	s := f.server.value
@@ -294,7 +321,7 @@ func (f *claimFacts) serverHop() Hop {
 			state += ", the node not Ready"
 		}
 		return broken(hopServer, name+": "+state, "The server is not running, or its kubelet is not reporting. Its pods and volumes stay there until it is back, or out of service.",
-			text.Commandf("underlay explain node %s", name), "# if the server is down and should stay down:", text.Commandf("openstack server stop %s", s.ID), text.Commandf("kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute", name))
+			text.Commandf("underlay explain node %s", name), "# only if the server is shut off and should stay so:", text.Commandf("kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute", name))
 	}
 	return ok(hopServer, name+": "+s.ID+", "+s.Status)
 }
@@ -312,7 +339,7 @@ func (f *claimFacts) requestHop() Hop {
 	case a == nil:
 		return affected(hopRequest, "none for "+f.node(), "kube-controller-manager has not requested an attachment to the pod's node.", f.describe())
 	}
-	log := text.Commandf(driverLog, f.volume.value.ID)
+	log := f.driver.log(f.volume.value.ID)
 	show := text.Commandf("kubectl describe volumeattachment %s", a.Name)
 	switch failed := a.Status.DetachError; {
 	case a.DeletionTimestamp != nil && failed != nil:
@@ -326,7 +353,7 @@ func (f *claimFacts) requestHop() Hop {
 	case f.now.Sub(a.CreationTimestamp.Time) < time.Minute:
 		return waiting(hopRequest, "the volume is being attached to "+a.Spec.NodeName)
 	}
-	return affected(hopRequest, "the volume is not attached to "+a.Spec.NodeName, "The VolumeAttachment is not being processed: csi-attacher is not running.", driverPods, show)
+	return affected(hopRequest, "the volume is not attached to "+a.Spec.NodeName, "The VolumeAttachment is not being processed: csi-attacher is not running.", f.driver.pods(), show)
 }
 
 // mountHop checks what the kubelet did, by the events of the pods.
@@ -348,9 +375,8 @@ func (f *claimFacts) mountHop() Hop {
 	if len(waitingPods) == 0 {
 		return ok(hopMount, joinTruncated(running)+" running")
 	}
-	first := waitingPods[0]
-	log := text.Commandf("kubectl -n kube-system logs daemonset/csi-cinder-nodeplugin --all-pods -c cinder-csi-plugin --since=1h | grep -F %s", VolumeID(f.persistent.value))
-	describe := text.Commandf("kubectl -n %s describe pod %s", f.namespace, first)
+	log := f.nodePlugin.log(VolumeID(f.persistent.value))
+	describe := text.Commandf("kubectl -n %s describe pod %s", f.namespace, waitingPods[0])
 	attached := f.attachment.value != nil && f.attachment.value.Status.Attached
 	failed := latestMessage(f.podEvents.value, "FailedMount", "FailedMapVolume")
 	switch {

@@ -10,9 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	storage "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"underlay/internal/cloud"
 	"underlay/internal/nodeidentity"
 	"underlay/pkg/instances"
 	"underlay/pkg/volumes/block"
@@ -22,6 +20,8 @@ import (
 type claimFacts struct {
 	now             time.Time
 	namespace, name string
+	// driver is the CSI controller.
+	driver, nodePlugin program
 	// claim is nil if reading it is forbidden and only its PersistentVolume refers to it.
 	claim *v1.PersistentVolumeClaim
 	// persistent is the PersistentVolume, nil while there is none.
@@ -42,142 +42,99 @@ type claimFacts struct {
 
 // Claim follows the path of a PersistentVolumeClaim: from its class to the mount in the pod.
 func (r *Reader) Claim(ctx context.Context, namespace, name string) (*Chain, error) {
-	found, err := r.Kubernetes.CoreV1().PersistentVolumeClaims(namespace).List(ctx, named(name))
-	f := &claimFacts{now: time.Now(), namespace: namespace, name: name}
-	if err == nil {
-		at := slices.IndexFunc(found.Items, func(c v1.PersistentVolumeClaim) bool { return c.Name == name })
-		if at < 0 {
-			return nil, fmt.Errorf("find PersistentVolumeClaim %s/%s: %w", namespace, name, ErrNoObject)
-		}
-		f.claim = &found.Items[at]
-	} else if f.persistent.value, _ = r.persistentVolume(ctx, nil, namespace, name); f.persistent.value == nil {
-		return nil, fmt.Errorf("list PersistentVolumeClaims: %w", err)
+	s := r.snapshot(false)
+	claims := s.claims(ctx, namespace, name)
+	f := &claimFacts{namespace: namespace, name: name}
+	f.claim = first(claims.value, func(c *v1.PersistentVolumeClaim) bool { return c.Name == name })
+	if claims.err != nil {
+		f.persistent.value = first(s.persistentVolumes(ctx, "").value, func(pv *v1.PersistentVolume) bool {
+			ref := pv.Spec.ClaimRef
+			return ref != nil && ref.Namespace == namespace && ref.Name == name
+		})
 	}
-	r.readClaim(ctx, f)
+	if f.claim == nil && f.persistent.value == nil {
+		return nil, cmp.Or(claims.err, fmt.Errorf("find PersistentVolumeClaim %s/%s: %w", namespace, name, ErrNoObject))
+	}
+	s.readClaim(ctx, f)
 	return f.chain(), nil
 }
 
-func (r *Reader) readClaim(ctx context.Context, f *claimFacts) {
-	core, namespace, name := r.Kubernetes.CoreV1(), f.namespace, f.name
-	claim, known := f.claim, f.persistent.value
-	persistent := begin(ctx, func(ctx context.Context) (*v1.PersistentVolume, error) {
-		if known != nil {
-			return known, nil
+// Volume follows the path of a PersistentVolume: that of its claim or, without one, as far as it goes.
+func (r *Reader) Volume(ctx context.Context, name string) (*Chain, error) {
+	s := r.snapshot(false)
+	volumes := s.persistentVolumes(ctx, name)
+	pv := first(volumes.value, func(pv *v1.PersistentVolume) bool { return pv.Name == name })
+	if pv == nil {
+		return nil, cmp.Or(volumes.err, fmt.Errorf("find PersistentVolume %s: %w", name, ErrNoObject))
+	}
+	if ref := pv.Spec.ClaimRef; ref != nil && pv.Status.Phase != v1.VolumeReleased && pv.Status.Phase != v1.VolumeFailed {
+		if chain, err := r.Claim(ctx, ref.Namespace, ref.Name); !errors.Is(err, ErrNoObject) {
+			return chain, err
 		}
-		return r.persistentVolume(ctx, claim, namespace, name)
-	})
-	classes := begin(ctx, func(ctx context.Context) ([]storage.StorageClass, error) {
-		found, err := r.Kubernetes.StorageV1().StorageClasses().List(ctx, metav1.ListOptions{})
-		if err != nil {
-			return nil, fmt.Errorf("list StorageClasses: %w", err)
-		}
-		return found.Items, nil
-	})
-	nodes := begin(ctx, r.nodes)
-	pods := begin(ctx, func(ctx context.Context) ([]v1.Pod, error) {
-		found, err := core.Pods(namespace).List(ctx, metav1.ListOptions{})
-		if err != nil {
-			return nil, fmt.Errorf("list pods: %w", err)
-		}
-		return slices.DeleteFunc(found.Items, func(p v1.Pod) bool { return !uses(&p, name) }), nil
-	})
-	claimEvents := begin(ctx, func(ctx context.Context) ([]v1.Event, error) {
-		return r.warnings(ctx, namespace, "PersistentVolumeClaim", name)
-	})
-	podEvents := begin(ctx, func(ctx context.Context) ([]v1.Event, error) { return r.warnings(ctx, namespace, "Pod", "") })
-	attachment := begin(ctx, func(ctx context.Context) (*storage.VolumeAttachment, error) {
-		return r.attachment(ctx, persistent.await(ctx).value)
-	})
-	volume := begin(ctx, func(ctx context.Context) (*block.Volume, error) {
-		return r.volume(ctx, VolumeID(persistent.await(ctx).value))
-	})
-	server := begin(ctx, func(ctx context.Context) (*instances.Server, error) {
-		node := nodeNamed(nodes.await(ctx).value, wantedNode(attachment.await(ctx).value, pods.await(ctx).value))
-		if node == nil {
-			return nil, nil
-		}
-		return r.serverOfNode(ctx, node)
-	})
-	f.persistent, f.classes, f.nodes, f.pods = persistent.await(ctx), classes.await(ctx), nodes.await(ctx), pods.await(ctx)
-	f.claimEvents, f.podEvents, f.attachment = claimEvents.await(ctx), podEvents.await(ctx), attachment.await(ctx)
-	f.volume, f.server = volume.await(ctx), server.await(ctx)
-	f.podEvents.value = slices.DeleteFunc(f.podEvents.value, func(e v1.Event) bool {
-		return !slices.ContainsFunc(f.pods.value, func(p v1.Pod) bool { return p.Name == e.InvolvedObject.Name })
-	})
+	}
+	return s.unclaimedChain(ctx, pv), nil
 }
 
-// persistentVolume reads the PersistentVolume of a claim; nil where there is none. Without the
-// claim, which may not be read, it is the one that names it.
-func (r *Reader) persistentVolume(ctx context.Context, claim *v1.PersistentVolumeClaim, namespace, name string) (*v1.PersistentVolume, error) {
-	options := metav1.ListOptions{}
-	if claim != nil {
-		if claim.Spec.VolumeName == "" {
-			return nil, nil
+func (s *snapshot) unclaimedChain(ctx context.Context, pv *v1.PersistentVolume) *Chain {
+	f := &claimFacts{persistent: result[*v1.PersistentVolume]{value: pv}}
+	s.readClaim(ctx, f)
+	return newChain(KindVolume, pv.Name, f.claimHop(), f.topologyHop(), f.volumeHop(), f.attachmentHop(), f.requestHop())
+}
+
+// readClaim completes facts that have the claim, or its PersistentVolume.
+func (s *snapshot) readClaim(ctx context.Context, f *claimFacts) {
+	f.now, f.driver, f.nodePlugin = s.now, s.driverController(), s.driverNode()
+	together(
+		func() { f.classes = s.classes(ctx) },
+		func() { f.nodes = s.nodes(ctx) },
+		func() { s.readUsers(ctx, f) },
+		func() {
+			if c := f.claim; c != nil && c.Spec.VolumeName != "" {
+				all := s.persistentVolumes(ctx, c.Spec.VolumeName)
+				f.persistent = result[*v1.PersistentVolume]{first(all.value, func(pv *v1.PersistentVolume) bool { return pv.Name == c.Spec.VolumeName }), all.err}
+			}
+			together(func() { f.attachment = s.attachment(ctx, f.persistent.value) }, func() { f.volume = s.volume(ctx, VolumeID(f.persistent.value)) })
+		},
+	)
+	if node := nodeNamed(f.nodes.value, f.node()); node != nil {
+		for _, id := range serverIDs(node) {
+			if f.server = s.server(ctx, id, false); f.server.value != nil || f.server.err != nil {
+				break
+			}
 		}
-		options = named(claim.Spec.VolumeName)
 	}
-	found, err := r.Kubernetes.CoreV1().PersistentVolumes().List(ctx, options)
-	if err != nil {
-		return nil, fmt.Errorf("list PersistentVolumes: %w", err)
+}
+
+// readUsers reads the pods that use the claim, and the warnings about both.
+func (s *snapshot) readUsers(ctx context.Context, f *claimFacts) {
+	if f.name == "" {
+		return
 	}
-	for i := range found.Items {
-		pv := &found.Items[i]
-		ref := pv.Spec.ClaimRef
-		if claim != nil && pv.Name == claim.Spec.VolumeName || claim == nil && ref != nil && ref.Namespace == namespace && ref.Name == name {
-			return pv, nil
-		}
-	}
-	return nil, nil
+	together(
+		func() { f.pods = where(s.pods(ctx, f.namespace, nil), func(p *v1.Pod) bool { return uses(p, f.name) }) },
+		func() { f.claimEvents = s.warnings(ctx, f.namespace, KindClaim, f.name) },
+		func() { f.podEvents = s.warnings(ctx, f.namespace, "Pod", "") },
+	)
+	f.podEvents = where(f.podEvents, func(e *v1.Event) bool {
+		return first(f.pods.value, func(p *v1.Pod) bool { return p.Name == e.InvolvedObject.Name }) != nil
+	})
 }
 
 // attachment reads the newest VolumeAttachment of a PersistentVolume: an older one is on its way out.
-func (r *Reader) attachment(ctx context.Context, pv *v1.PersistentVolume) (*storage.VolumeAttachment, error) {
+func (s *snapshot) attachment(ctx context.Context, pv *v1.PersistentVolume) (newest result[*storage.VolumeAttachment]) {
 	if pv == nil {
-		return nil, nil
+		return newest
 	}
-	found, err := r.Kubernetes.StorageV1().VolumeAttachments().List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("list VolumeAttachments: %w", err)
-	}
-	var newest *storage.VolumeAttachment
-	for i := range found.Items {
-		a := &found.Items[i]
-		if name := a.Spec.Source.PersistentVolumeName; name == nil || *name != pv.Name {
-			continue
-		}
-		if newest == nil || a.CreationTimestamp.After(newest.CreationTimestamp.Time) {
-			newest = a
+	all := where(s.attachments(ctx), func(a *storage.VolumeAttachment) bool {
+		return a.Spec.Source.PersistentVolumeName != nil && *a.Spec.Source.PersistentVolumeName == pv.Name
+	})
+	for i := range all.value {
+		if a := &all.value[i]; newest.value == nil || a.CreationTimestamp.After(newest.value.CreationTimestamp.Time) {
+			newest.value = a
 		}
 	}
-	return newest, nil
-}
-
-// volume reads a Cinder volume; nil for one that does not exist, or without an ID.
-func (r *Reader) volume(ctx context.Context, id string) (*block.Volume, error) {
-	if id == "" {
-		return nil, nil
-	}
-	found, err := r.Volumes.Volume(ctx, id)
-	switch {
-	case errors.Is(err, cloud.ErrNotFound):
-		return nil, nil
-	case err != nil:
-		return nil, fmt.Errorf("read the volume: %w", err)
-	}
-	return &found, nil
-}
-
-func (r *Reader) serverOfNode(ctx context.Context, node *v1.Node) (*instances.Server, error) {
-	for _, id := range serverIDs(node) {
-		found, err := r.Cloud.Server(ctx, id)
-		if err == nil {
-			return &found, nil
-		}
-		if !errors.Is(err, cloud.ErrNotFound) {
-			return nil, fmt.Errorf("read the server: %w", err)
-		}
-	}
-	return nil, nil
+	newest.err = all.err
+	return newest
 }
 
 // serverIDs are the servers that the node may be, that of the provider ID first.

@@ -107,7 +107,7 @@ func TestClaim_EveryHop(t *testing.T) {
 		damage func(w *cluster, d *disk)
 		want   want
 	}{
-		"no class":                {func(_ *cluster, d *disk) { d.unbound(); d.claim.Spec.StorageClassName = nil }, want{"class", "no default one", "is-default-class"}},
+		"no class":                {func(_ *cluster, d *disk) { d.unbound(); d.claim.Spec.StorageClassName = nil }, want{"class", "no default one", "annotate storageclass fast "}},
 		"a class that is no more": {func(_ *cluster, d *disk) { d.unbound(); d.class = nil }, want{"class", "does not exist", "kubectl get storageclass"}},
 
 		"no node in the zone": {func(_ *cluster, d *disk) {
@@ -126,10 +126,10 @@ func TestClaim_EveryHop(t *testing.T) {
 		"Cinder refuses": {func(w *cluster, d *disk) {
 			d.unbound()
 			w.warn("shop", "PersistentVolumeClaim", "data-0", "ProvisioningFailed", "limit reached: gigabytes")
-		}, want{"volume", "limit reached: gigabytes", "kubectl -n shop describe pvc data-0"}},
-		"nobody creates it":               {func(_ *cluster, d *disk) { d.unbound() }, want{"volume", "is not being provisioned", "csi-cinder-controllerplugin"}},
+		}, want{"volume", "limit reached: gigabytes", "openstack quota show"}},
+		"nobody creates it":               {func(_ *cluster, d *disk) { d.unbound() }, want{"volume", "is not being provisioned", "kubectl -n cloud get pods -l run=csi "}},
 		"the PersistentVolume is deleted": {func(_ *cluster, d *disk) { d.volume, d.attachment, d.pod = nil, nil, nil }, want{"volume", "PersistentVolume was deleted", "openstack volume list --name pvc-1"}},
-		"the volume is deleted":           {func(w *cluster, d *disk) { d.attached = false; w.cloud.RemoveVolume(d.id) }, want{"volume", "was deleted in Cinder", "openstack volume show "}},
+		"the volume is deleted":           {func(w *cluster, d *disk) { d.attached = false; w.cloud.RemoveVolume(d.id) }, want{"volume", "was deleted in Cinder", "openstack volume backup list"}},
 		"the volume is in an error":       {func(w *cluster, d *disk) { w.cloud.SetVolumeStatus(d.id, "error_extending"); d.attached = false }, want{"volume", "failed in Cinder", "openstack volume set --state available "}},
 		"it is detached by hand":          {func(_ *cluster, d *disk) { d.attached = false }, want{"attachment", "detached manually", "kubectl -n shop delete pod db-0"}},
 		"another server has it": {func(w *cluster, d *disk) {
@@ -157,7 +157,7 @@ func TestClaim_EveryHop(t *testing.T) {
 		"csi-attacher does not run": {func(_ *cluster, d *disk) {
 			d.waiting()
 			d.attached, d.attachment.Status.Attached = false, false
-		}, want{"VolumeAttachment", "csi-attacher is not running", "csi-cinder-controllerplugin"}},
+		}, want{"VolumeAttachment", "csi-attacher is not running", "-l run=csi "}},
 		"nobody asks for it": {func(_ *cluster, d *disk) {
 			d.waiting()
 			d.attached, d.attachment = false, nil
@@ -166,7 +166,7 @@ func TestClaim_EveryHop(t *testing.T) {
 		"the kubelet cannot mount it": {func(w *cluster, d *disk) {
 			d.waiting()
 			w.warn("shop", "Pod", "db-0", "FailedMount", "the filesystem is damaged")
-		}, want{"mount", "the filesystem is damaged", "kubectl -n shop describe pod db-0"}},
+		}, want{"mount", "the filesystem is damaged", "logs -l run=csi-node "}},
 
 		"nothing":        {func(*cluster, *disk) {}, want{}},
 		"no pod uses it": {func(_ *cluster, d *disk) { d.pod, d.attachment, d.attached = nil, nil, false }, want{}},

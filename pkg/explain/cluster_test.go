@@ -2,6 +2,7 @@ package explain_test
 
 import (
 	"bytes"
+	gocmp "cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/go-logr/logr"
 	"github.com/google/go-cmp/cmp"
+	coordination "k8s.io/api/coordination/v1"
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -28,20 +30,27 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/klog/v2"
 
+	"underlay/internal/endpoints"
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
 	"underlay/pkg/config"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/tree"
+	"underlay/pkg/migration"
 	"underlay/pkg/openstack"
+	"underlay/pkg/openstack/session"
 	"underlay/pkg/openstack/storage"
 	simulator "underlay/sandbox/openstack"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
+var clusterCIDRs = []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("fd00:244::/48")}
+
 const (
 	clusterUID = "0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11"
+	nodeCIDR   = "192.168.8.0/21"
 	podCIDR    = "10.244.%d.0/24"
 )
 
@@ -54,14 +63,19 @@ type cluster struct {
 	conf    *config.Config
 	client  *openstack.Client
 	servers []simulator.Server
+	// group is the security group of the nodes.
+	group string
+	// credentials are lines of [Global] for the reader.
+	credentials []string
 	// names is what DNS says, dial how a load balancer is reached.
 	names map[string]string
 	dial  func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-func newCluster(t *testing.T, nodes int) *cluster {
+// newCluster has the rules of the deployment guide, and a controller manager that runs.
+func newCluster(t *testing.T, nodes int, subnets ...string) *cluster {
 	t.Helper()
-	w := &cluster{t: t, cloud: cloudtest.New(simulator.Options{}, "192.168.8.0/21"), kube: kubetest.NewAPI(), names: map[string]string{}}
+	w := &cluster{t: t, cloud: cloudtest.New(simulator.Options{}, append([]string{nodeCIDR}, subnets...)...), kube: kubetest.NewAPI(), names: map[string]string{}}
 	w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{})
 	w.cloud.SetVolumePace(simulator.VolumePace{})
 	for _, resource := range []string{"floatingip", "security_group", "security_group_rule", "port"} {
@@ -71,19 +85,71 @@ func newCluster(t *testing.T, nodes int) *cluster {
 	for i := range nodes {
 		server := w.cloud.Boot(fmt.Sprintf("worker-%d", i))
 		w.servers = append(w.servers, server)
-		cidr := fmt.Sprintf(podCIDR, i)
-		routes = append(routes, simulator.RouteState{Destination: cidr, NextHop: server.Addresses[0]})
-		w.cloud.SetAddressPairs(server.PortIDs[0], simulator.AddressPairState{IPAddress: cidr})
-		w.create(node(server, cidr))
+		var pairs []simulator.AddressPairState
+		cidrs := []string{fmt.Sprintf(podCIDR, i), fmt.Sprintf("fd00:244:0:%x::/64", i)}[:len(server.Addresses)]
+		for family, cidr := range cidrs {
+			routes, pairs = append(routes, simulator.RouteState{Destination: cidr, NextHop: server.Addresses[family]}), append(pairs, simulator.AddressPairState{IPAddress: cidr})
+		}
+		w.cloud.SetAddressPairs(server.PortIDs[0], pairs...)
+		w.create(node(server, cidrs...))
 	}
 	w.cloud.SetRoutes(w.cloud.RouterID, routes)
 	w.create(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: clusterUID}})
+	w.create(&coordination.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "cloud-controller-manager"}, Spec: coordination.LeaseSpec{HolderIdentity: new("control-0_1")}})
 	w.configure("create-monitor=true", "manage-security-groups=true")
+	w.group = w.cloud.Port(w.servers[0].PortIDs[0]).SecurityGroups[0]
+	w.allow(tree.RuleMatch{RemotePrefix: "10.244.0.0/16"})
+	if len(subnets) > 0 {
+		w.allow(tree.RuleMatch{EtherType: "IPv6", RemotePrefix: "fd00:244::/48"})
+	}
 	return w
 }
 
-func node(server simulator.Server, cidr string) *v1.Node {
-	node := kubetest.Node(server, cidr)
+// allow adds a rule to the nodes' group; by default one for what comes in by IPv4.
+func (w *cluster) allow(rule tree.RuleMatch) {
+	w.t.Helper()
+	rule.Direction, rule.EtherType = gocmp.Or(rule.Direction, "ingress"), gocmp.Or(rule.EtherType, "IPv4")
+	w.must(w.client.CreateRules(w.t.Context(), w.group, "", []tree.RuleMatch{rule}))
+}
+
+// revoke deletes the rules that fit, in any group.
+func (w *cluster) revoke(fits func(simulator.SecurityRuleState) bool) {
+	w.t.Helper()
+	for _, g := range w.cloud.SecurityGroups() {
+		for _, rule := range g.Rules {
+			if g.ProjectID == w.cloud.ProjectID() && fits(rule) {
+				w.must(w.client.DeleteRule(w.t.Context(), rule.ID))
+			}
+		}
+	}
+}
+
+// edit changes an attribute of an object of Neutron.
+func (w *cluster) edit(kind, id, attribute string, value any) {
+	w.t.Helper()
+	w.must(w.client.Session().Send(w.t.Context(), session.Request{
+		Op: session.Operation{Name: "edit", Method: http.MethodPut}, Service: session.Service{Kind: "network", Version: "v2.0"},
+		Path: []string{strings.ReplaceAll(kind, "_", "-") + "s", id}, Body: map[string]any{kind: map[string]any{attribute: value}},
+	}))
+}
+
+func (w *cluster) disable(kind, id string) { w.edit(kind, id, "admin_state_up", false) }
+
+// stopController releases the lease.
+func (w *cluster) stopController() {
+	kubetest.Update(w.t, w.kube.CoordinationV1().Leases("kube-system"), "cloud-controller-manager", func(l *coordination.Lease) { l.Spec.HolderIdentity = nil })
+}
+
+// workload is one with names that no manifest of this project has.
+func workload(program migration.Program, kind, name string) *migration.Workload {
+	return &migration.Workload{
+		Program: program, Kind: kind, Meta: metav1.ObjectMeta{Namespace: "cloud", Name: name}, Wanted: 1, Containers: []int{0},
+		Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"run": name}}, Pod: v1.PodSpec{Containers: []v1.Container{{Name: "main"}}},
+	}
+}
+
+func node(server simulator.Server, cidrs ...string) *v1.Node {
+	node := kubetest.Node(server, cidrs...)
 	node.Labels = map[string]string{"topology.cinder.csi.openstack.org/zone": "nova"}
 	node.Status.NodeInfo.SystemUUID = "" // a Node without provider ID is known by its name alone
 	node.Status.Conditions = append(node.Status.Conditions, v1.NodeCondition{Type: v1.NodeNetworkUnavailable, Status: v1.ConditionFalse, Reason: "RouteCreated"})
@@ -110,9 +176,12 @@ func (w *cluster) create(objects ...runtime.Object) {
 // reader is the product's own, whose names and connections stay in the test.
 func (w *cluster) reader() *explain.Reader {
 	// A client of its own has no list from before.
-	client := cloudtest.Client(w.t, w.cloud, openstack.New, openstack.Options{MaxAttempts: 1})
+	client := cloudtest.Client(w.t, w.cloud, openstack.New, openstack.Options{MaxAttempts: 1}, w.credentials...)
 	return &explain.Reader{
 		Kubernetes: w.kube, Cloud: client, Volumes: storage.New(client.Session(), storage.Options{}), Config: w.conf, ClusterName: "blue",
+		Workloads: []*migration.Workload{
+			workload(migration.ControllerManager, migration.Deployment, "ccm"), workload(migration.Driver, migration.Deployment, "csi"), workload(migration.Driver, migration.DaemonSet, "csi-node"),
+		},
 		Resolve: func(_ context.Context, host string) ([]netip.Addr, error) {
 			if address, known := w.names[host]; known {
 				return []netip.Addr{netip.MustParseAddr(address)}, nil
@@ -137,6 +206,9 @@ func (w *cluster) service(change ...func(*v1.Service)) *v1.Service {
 	}
 	w.create(s)
 	w.create(w.pods("web", len(w.servers)))
+	for i := range w.servers {
+		w.create(w.pod("web", i))
+	}
 	w.serve(s)
 	return s
 }
@@ -157,10 +229,11 @@ func newService(name string) *v1.Service {
 
 // pods are a ready pod of a Service on each of the first nodes.
 func (w *cluster) pods(service string, nodes int) *discovery.EndpointSlice {
-	port, ready := int32(8080), true
+	ready := true
 	slice := &discovery.EndpointSlice{
 		ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Name: service + "-1", Labels: map[string]string{discovery.LabelServiceName: service}},
-		AddressType: discovery.AddressTypeIPv4, Ports: []discovery.EndpointPort{{Port: &port}},
+		AddressType: discovery.AddressTypeIPv4,
+		Ports:       []discovery.EndpointPort{{Name: new("http"), Port: new(int32(8080))}, {Name: new("https"), Port: new(int32(8443))}},
 	}
 	for i := range nodes {
 		slice.Endpoints = append(slice.Endpoints, discovery.Endpoint{
@@ -169,6 +242,21 @@ func (w *cluster) pods(service string, nodes int) *discovery.EndpointSlice {
 		})
 	}
 	return slice
+}
+
+// pod is the one of a Service on a node.
+func (w *cluster) pod(service string, node int) *v1.Pod {
+	return &v1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: fmt.Sprintf("%s-%d", service, node), Labels: map[string]string{"app": service}},
+		Spec:       v1.PodSpec{NodeName: w.servers[node].Name, Containers: []v1.Container{{Name: "web", Ports: []v1.ContainerPort{{Name: "http", ContainerPort: 8080}, {ContainerPort: 8443}}}}},
+		Status:     v1.PodStatus{PodIP: fmt.Sprintf("10.244.%d.5", node), Conditions: []v1.PodCondition{{Type: v1.PodReady, Status: v1.ConditionTrue}}},
+	}
+}
+
+func (w *cluster) deletePods() {
+	for i := range w.servers {
+		w.must(w.kube.Tracker().Delete(v1.SchemeGroupVersion.WithResource("pods"), "shop", fmt.Sprintf("web-%d", i)))
+	}
 }
 
 // serve does what the controller manager does for a Service.
@@ -185,7 +273,9 @@ func (w *cluster) serve(s *v1.Service) {
 	controller := loadbalancer.New(w.client, w.kube,
 		func(context.Context) (string, error) { return clusterUID, nil },
 		func() []*v1.Node { return nodes }, func() []*v1.Service { return []*v1.Service{s} },
-		loadbalancer.Options{Config: w.conf.LoadBalancer, ClusterName: "blue"})
+		loadbalancer.Options{Config: w.conf.LoadBalancer, ClusterName: "blue", Endpoints: func(ctx context.Context, s *v1.Service) ([]*discovery.EndpointSlice, error) {
+			return endpoints.List(ctx, w.kube, s)
+		}})
 	status, err := controller.EnsureLoadBalancer(klog.NewContext(w.t.Context(), logr.Discard()), "blue", s, nodes)
 	if err != nil {
 		w.t.Fatal(err)
@@ -215,7 +305,7 @@ func (w *cluster) warn(namespace, kind, name, reason, message string) {
 
 func (w *cluster) balancer() simulator.LoadBalancerState { return w.cloud.LoadBalancers()[0] }
 
-// want is the hop that has to be named, with parts of its cause and fix.
+// want is the hop that has to be named, with parts of its cause and fix. Without a hop, cause is a part of any text.
 type want struct{ hop, cause, fix string }
 
 // check compares the hop to repair.
@@ -229,10 +319,16 @@ func (w *cluster) check(chain *explain.Chain, err error, want want) {
 		w.t.Fatalf("got %q, want %q broken in\n%s", chain.Broken, want.hop, text)
 	}
 	if want.hop == "" {
+		if !strings.Contains(text, want.cause) {
+			w.t.Errorf("no %q in\n%s", want.cause, text)
+		}
 		return
 	}
 	at := chain.BrokenHop()
 	for _, text := range at.Fix { // zsh takes comments for commands: they have to be harmless
+		if placeholder.MatchString(text) {
+			w.t.Errorf("%q has a placeholder", text)
+		}
 		if strings.HasPrefix(text, "#") && strings.ContainsAny(text, "'\"`$;|&<>()") || strings.Contains(text, "  #") {
 			w.t.Errorf("not every shell takes %q", text)
 		}
@@ -250,6 +346,8 @@ func show(chain *explain.Chain) string {
 	_ = encoder.Encode(chain)
 	return text.String()
 }
+
+var placeholder = regexp.MustCompile(` (ROUTER|SUBNET|PORT|GROUP|CLASS|NETWORK)( |$)|%!`)
 
 var uuids = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`)
 

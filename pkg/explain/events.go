@@ -8,13 +8,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// latestWarnings are the warnings about objects of a kind, the latest first; name "" is any.
-func latestWarnings(all []v1.Event, kind, name string) []v1.Event {
-	found := slices.DeleteFunc(slices.Clone(all), func(e v1.Event) bool {
-		return e.Type != v1.EventTypeWarning || e.InvolvedObject.Kind != kind || name != "" && e.InvolvedObject.Name != name
-	})
-	slices.SortStableFunc(found, func(a, b v1.Event) int { return seenAt(&b).Compare(seenAt(&a)) })
-	return found
+func latestFirst(events []v1.Event) {
+	slices.SortStableFunc(events, func(a, b v1.Event) int { return seenAt(&b).Compare(seenAt(&a)) })
 }
 
 func seenAt(e *v1.Event) time.Time {

@@ -3,11 +3,6 @@ package explain
 import (
 	"context"
 	"errors"
-	"fmt"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
-	"underlay/internal/cloud"
 )
 
 // result is the value or the error of a read.
@@ -49,15 +44,16 @@ func (f *future[T]) await(ctx context.Context) result[T] {
 	}
 }
 
-// reason returns a short explanation of a read error.
-func reason(err error) string {
-	var status apierrors.APIStatus
-	switch {
-	case errors.Is(err, errNoAnswer), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return "could not be read: no answer in time"
-	case apierrors.IsForbidden(err) && errors.As(err, &status) && status.Status().Details != nil:
-		return fmt.Sprintf("could not be read: the kubeconfig's user may not list %s", status.Status().Details.Kind)
-	default:
-		return "could not be read: " + cloud.Text(err)
+func awaitAll[K comparable, T any](ctx context.Context, reads map[K]*future[T]) map[K]result[T] {
+	all := map[K]result[T]{}
+	for key, read := range reads {
+		all[key] = read.await(ctx)
 	}
+	return all
+}
+
+// wait returns the result of a read that ends with its context.
+func (f *future[T]) wait() result[T] {
+	<-f.done
+	return f.result
 }

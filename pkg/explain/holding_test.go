@@ -54,7 +54,7 @@ func TestService_InternalBehindFloatingIP(t *testing.T) {
 			w.cloud.EditLoadBalancer(l.ID, simulator.Attributes{"allowed_cidrs": []string{"192.168.8.0/21"}})
 		}
 		chain, err = w.reader().Service(t.Context(), "shop", "web")
-		w.check(chain, err, want{})
+		w.check(chain, err, want{hop: "plan"}) // it detaches the floating IP
 		if !strings.Contains(chain.Hops[0].Evidence, "behind floating IP "+address) {
 			t.Errorf("got\n%s", show(chain))
 		}
@@ -62,7 +62,7 @@ func TestService_InternalBehindFloatingIP(t *testing.T) {
 }
 
 func TestService_InternalBehindFloatingIPOnOVN(t *testing.T) {
-	for ranges, broken := range map[string]string{"0.0.0.0/0": "address", "192.168.8.0/21": ""} {
+	for ranges, broken := range map[string]string{"0.0.0.0/0": "address", "192.168.8.0/21": "plan"} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newCluster(t, 2)
 			w.service(func(s *v1.Service) {

@@ -3,15 +3,15 @@ package explain
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/nodeidentity"
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
@@ -20,73 +20,112 @@ import (
 
 // nodeFacts holds the data used to check the path of a node.
 type nodeFacts struct {
-	config   *config.Config
-	node     *v1.Node
-	warnings result[[]v1.Event]
+	*network
+	config        *config.Config
+	configAssumed bool
+	controller    program
+	node          *v1.Node
+	warnings      result[[]v1.Event]
 	// servers are the node's: one, none, or several of its name.
 	servers result[[]instances.Server]
-	ports   result[[]routes.Port]
-	routers result[[]routes.Router]
-	// foreignRouter is why there are no routers, if another project has them.
-	foreignRouter string
+	// own are its ports.
+	own []neutron.Port
+	// routers are the one of cloud.conf, or those on the node's subnets. attached has the IDs of these, by subnet.
+	routers  result[[]*neutron.RouterState]
+	attached map[string][]string
+	// foreignRouter is why there are no routers, if another project has them. spareRouter is the ID of one that could
+	// serve, or "".
+	foreignRouter, spareRouter string
+	// The hops that the paths of Services share with that of the node.
+	machine, forwarding, exchange func() Hop
 }
 
 // Node follows the path of a node: from its kubelet to its route.
 func (r *Reader) Node(ctx context.Context, name string) (*Chain, error) {
-	found, err := r.Kubernetes.CoreV1().Nodes().List(ctx, named(name))
-	if err != nil {
-		return nil, fmt.Errorf("list nodes: %w", err)
+	s := r.snapshot(false)
+	nodes := s.nodes(ctx)
+	if nodes.err != nil {
+		return nil, nodes.err
 	}
-	at := slices.IndexFunc(found.Items, func(n v1.Node) bool { return n.Name == name })
-	if at < 0 {
+	node := nodeNamed(nodes.value, name)
+	if node == nil {
 		return nil, fmt.Errorf("find node %s: %w", name, ErrNoObject)
 	}
-	return r.readNode(ctx, &found.Items[at]).chain(), nil
+	return s.nodeChain(ctx, node), nil
 }
 
-func (r *Reader) readNode(ctx context.Context, node *v1.Node) *nodeFacts {
-	f := &nodeFacts{config: r.Config, node: node}
-	// Events about nodes, which have no namespace, are in the default one.
-	warnings := begin(ctx, func(ctx context.Context) ([]v1.Event, error) {
-		return r.warnings(ctx, metav1.NamespaceDefault, "Node", node.Name)
-	})
-	ports := begin(ctx, func(ctx context.Context) ([]routes.Port, error) { return r.Cloud.Ports(ctx, listCacheTTL) })
-	servers := begin(ctx, func(ctx context.Context) ([]instances.Server, error) {
-		return r.serversOf(ctx, node, ports.await(ctx).value)
-	})
-	routerIDs := begin(ctx, func(ctx context.Context) ([]string, error) {
-		if id := r.Config.Route.RouterID; id != "" {
-			return []string{id}, nil
-		}
-		return r.routersNear(ctx, node, ports.await(ctx))
-	})
-	routers := begin(ctx, func(ctx context.Context) ([]routes.Router, error) {
-		ids := routerIDs.await(ctx)
-		if ids.err != nil {
-			return nil, ids.err
-		}
-		return r.routers(ctx, ids.value)
-	})
-	f.warnings, f.ports = warnings.await(ctx), ports.await(ctx)
-	f.servers, f.routers = servers.await(ctx), routers.await(ctx)
-	if f.routers.err == nil && len(f.routers.value) == 0 {
-		f.foreignRouter = routes.DescribeForeignRouter(ctx, r.Cloud, cmp.Or(routerIDs.await(ctx).value...), subnetsOf(node, f.ports.value))
-	}
-	return f
+func (s *snapshot) nodeChain(ctx context.Context, node *v1.Node) *Chain {
+	var f *nodeFacts
+	var controller Hop
+	together(func() { f = s.node(ctx, node, false) }, func() { controller = s.controllerHop(ctx) })
+	return f.chain(controller)
+}
+
+// node reads the facts of a node. many: so it does for other nodes.
+func (s *snapshot) node(ctx context.Context, node *v1.Node, many bool) *nodeFacts {
+	return once(context.WithoutCancel(ctx), s, "node "+node.Name, func(context.Context) (*nodeFacts, error) { //nolint:contextcheck // its reads end with ctx, and then it does
+		f := &nodeFacts{config: s.Config, configAssumed: s.ConfigAssumed, controller: s.controller(), node: node}
+		f.machine, f.forwarding, f.exchange = sync.OnceValue(f.machineHop), sync.OnceValue(f.routerHop), sync.OnceValue(f.groupsHop)
+		together(
+			func() { f.network = s.network(ctx) },
+			func() { f.servers = s.serversOf(ctx, node, many) },
+			func() { s.readRouters(ctx, f) },
+			func() { // events about nodes, which have no namespace, are in the default one
+				f.warnings = where(s.warnings(ctx, metav1.NamespaceDefault, KindNode, ""), func(e *v1.Event) bool { return e.InvolvedObject.Name == node.Name })
+			},
+		)
+		return f, nil
+	}).value
 }
 
 // serversOf reads the server of a node, which its system UUID or its provider ID names, else those
 // with its name.
-func (r *Reader) serversOf(ctx context.Context, node *v1.Node, ports []routes.Port) ([]instances.Server, error) {
-	if id := serverOf(node, ports); id != "" {
-		server, err := r.Cloud.Server(ctx, id)
-		if errors.Is(err, cloud.ErrNotFound) {
-			return nil, nil
-		}
-		return []instances.Server{server}, err
+func (s *snapshot) serversOf(ctx context.Context, node *v1.Node, many bool) result[[]instances.Server] {
+	id := serverOf(node, s.ports(ctx).value)
+	if id == "" {
+		return where(s.servers(ctx), func(s *instances.Server) bool { return s.Name == node.Name || s.Hostname == node.Name })
 	}
-	all, err := r.Cloud.Servers(ctx, listCacheTTL)
-	return slices.DeleteFunc(slices.Clone(all), func(s instances.Server) bool { return s.Name != node.Name && s.Hostname != node.Name }), err
+	found := s.server(ctx, id, many)
+	if found.value == nil || found.err != nil {
+		return result[[]instances.Server]{err: found.err}
+	}
+	return result[[]instances.Server]{value: []instances.Server{*found.value}}
+}
+
+func (s *snapshot) readRouters(ctx context.Context, f *nodeFacts) {
+	named := s.Config.Route.RouterID
+	if named != "" {
+		go s.router(ctx, named) // it does not wait for the ports
+	}
+	ports := s.ports(ctx)
+	f.own, f.attached = portsOf(f.node, ports.value), map[string][]string{}
+	var subnets, ids []string
+	for i := range f.own {
+		for _, ip := range f.own[i].FixedIPs {
+			on := s.routerIDs(ctx, ip.SubnetID)
+			subnets, ids, f.attached[ip.SubnetID] = append(subnets, ip.SubnetID), append(ids, on.value...), on.value
+			f.routers.err = cmp.Or(f.routers.err, on.err)
+		}
+	}
+	if f.routers.err = cmp.Or(ports.err, f.routers.err); named != "" {
+		ids, f.routers.err = []string{named}, nil
+	}
+	for _, id := range distinct(ids) {
+		found := s.router(ctx, id)
+		if f.routers.err = cmp.Or(f.routers.err, found.err); found.value != nil {
+			f.routers.value = append(f.routers.value, found.value)
+		}
+	}
+	if f.routers.err == nil && len(f.routers.value) == 0 && f.routed() {
+		f.foreignRouter, f.spareRouter = s.foreignRouter(ctx, cmp.Or(ids...), distinct(subnets)), s.onlyRouter(ctx)
+	}
+}
+
+// foreignRouter is routes.DescribeForeignRouter.
+func (s *snapshot) foreignRouter(ctx context.Context, id string, subnets []string) string {
+	return once(ctx, s, fmt.Sprint("owner of router ", id, subnets), func(ctx context.Context) (string, error) {
+		return routes.DescribeForeignRouter(ctx, s.Cloud, id, subnets), nil
+	}).value
 }
 
 func serverOf(node *v1.Node, ports []routes.Port) string {
@@ -95,60 +134,22 @@ func serverOf(node *v1.Node, ports []routes.Port) string {
 	})
 }
 
-// routersNear finds the routers on the subnets of the node.
-func (r *Reader) routersNear(ctx context.Context, node *v1.Node, ports result[[]routes.Port]) ([]string, error) {
-	if ports.err != nil {
-		return nil, ports.err
-	}
-	ids, err := r.Cloud.RoutersOn(ctx, subnetsOf(node, ports.value))
-	if err != nil {
-		return nil, fmt.Errorf("find the routers of the node's subnets: %w", err)
-	}
-	return ids, nil
-}
-
-func subnetsOf(node *v1.Node, ports []routes.Port) []string {
-	var subnets []string
-	for _, port := range portsOf(node, ports) {
-		for _, ip := range port.FixedIPs {
-			subnets = append(subnets, ip.SubnetID)
-		}
-	}
-	slices.Sort(subnets)
-	return slices.Compact(subnets)
-}
-
-// routers reads routers at once, and leaves out those that do not exist.
-func (r *Reader) routers(ctx context.Context, ids []string) ([]routes.Router, error) {
-	var reads []*future[routes.Router]
-	for _, id := range ids {
-		reads = append(reads, begin(ctx, func(ctx context.Context) (routes.Router, error) { return r.Cloud.Router(ctx, id) }))
-	}
-	var all []routes.Router
-	for _, read := range reads {
-		found := read.await(ctx)
-		switch {
-		case errors.Is(found.err, cloud.ErrNotFound):
-		case found.err != nil:
-			return nil, fmt.Errorf("read the router: %w", found.err)
-		default:
-			all = append(all, found.value)
-		}
-	}
-	return all, nil
-}
-
 // portsOf are the ports of the node's server, else those that have its addresses.
 func portsOf(node *v1.Node, ports []routes.Port) []routes.Port {
-	server := serverOf(node, ports)
-	var all []routes.Port
-	for _, p := range ports {
-		holds := slices.ContainsFunc(p.FixedIPs, func(ip routes.FixedIP) bool { return slices.Contains(internalIPs(node), canonical(ip.Address)) })
-		if server != "" && p.DeviceID == server || server == "" && holds {
-			all = append(all, p)
+	server, own := serverOf(node, ports), internalIPs(node)
+	return where(result[[]routes.Port]{value: ports}, func(p *routes.Port) bool {
+		if server != "" {
+			return p.DeviceID == server
 		}
+		return slices.ContainsFunc(p.FixedIPs, func(ip routes.FixedIP) bool { return slices.Contains(own, ip.Address) })
+	}).value
+}
+
+func podCIDRs(node *v1.Node) []netip.Prefix {
+	if len(node.Spec.PodCIDRs) == 0 {
+		return prefixesOf([]string{node.Spec.PodCIDR})
 	}
-	return all
+	return prefixesOf(node.Spec.PodCIDRs)
 }
 
 func internalIPs(node *v1.Node) []string {

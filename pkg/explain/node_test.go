@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/pkg/explain"
+	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -20,7 +21,7 @@ func TestNode_Healthy(t *testing.T) {
 		chain, err := w.reader().Node(t.Context(), "worker-0")
 		golden(t, "node", chain, err)
 		w.readOnly()
-		w.budget(3, 2)
+		w.budget(7, 3)
 		if _, err := w.reader().Node(t.Context(), "worker-9"); !errors.Is(err, explain.ErrNoObject) {
 			t.Errorf("a node that does not exist: got %v", err)
 		}
@@ -29,6 +30,21 @@ func TestNode_Healthy(t *testing.T) {
 
 // routes replaces the routes of the router.
 func (w *cluster) routes(all ...simulator.RouteState) { w.cloud.SetRoutes(w.cloud.RouterID, all) }
+
+// route adds one to the router.
+func (w *cluster) route(destination, nextHop string) {
+	w.routes(append(w.cloud.Router(w.cloud.RouterID).Routes, simulator.RouteState{Destination: destination, NextHop: nextHop})...)
+}
+
+// setGroups replaces the security groups of a node.
+func (w *cluster) setGroups(node int, ids ...string) {
+	port := w.servers[node].PortIDs[0]
+	w.must(w.client.SetPortGroups(w.t.Context(), port, w.revision(port), ids))
+}
+
+func forPods(r simulator.SecurityRuleState) bool  { return r.RemotePrefix == "10.244.0.0/16" }
+func byGroup(r simulator.SecurityRuleState) bool  { return r.RemoteGroupID != "" }
+func isEgress(r simulator.SecurityRuleState) bool { return r.Direction == "egress" }
 
 func condition(n *v1.Node, kind v1.NodeConditionType, status v1.ConditionStatus, reason string) {
 	for i := range n.Status.Conditions {
@@ -50,7 +66,7 @@ func TestNode_EveryHop(t *testing.T) {
 		"nobody initializes it": {func(w *cluster) {
 			w.changeNode(func(n *v1.Node) { taint(n); n.Spec.ProviderID = "" })
 			w.routes()
-		}, want{"kubelet", "has not initialized", "get lease"}},
+		}, want{"kubelet", "has not initialized", "kubectl -n cloud logs -l run=ccm -c main "}},
 		"the kubelet does not report": {func(w *cluster) {
 			w.changeNode(func(n *v1.Node) { condition(n, v1.NodeReady, v1.ConditionUnknown, "NodeStatusUnknown") })
 		}, want{"kubelet", "NodeStatusUnknown", "journalctl -u kubelet"}},
@@ -79,8 +95,8 @@ func TestNode_EveryHop(t *testing.T) {
 			w.changeNode(func(n *v1.Node) { n.Status.Addresses = nil })
 		}, want{"addresses", "no address", "internal-network-name"}},
 
-		"the port is down":     {func(w *cluster) { w.cloud.SetPortStatus(w.servers[0].PortIDs[0], "DOWN") }, want{"port", "disabled", "openstack port set --enable "}},
-		"the port is detached": {func(w *cluster) { w.detach() }, want{"addresses", "does not have", "openstack server show"}},
+		"the port is down":     {func(w *cluster) { w.cloud.SetPortStatus(w.servers[0].PortIDs[0], "DOWN") }, want{"port", "has not connected", "openstack server reboot "}},
+		"the port is detached": {func(w *cluster) { w.detach() }, want{"port", "was detached", "openstack server add fixed ip --fixed-ip-address 192.168."}},
 
 		"no route": {func(w *cluster) { w.routes() }, want{"route", "no packets", "openstack router add route --route destination=10.244.0.0/24,gateway=192.168."}},
 		"a route that leads elsewhere": {func(w *cluster) {
@@ -106,11 +122,11 @@ func TestNode_EveryHop(t *testing.T) {
 
 		"a condition that stays": {func(w *cluster) {
 			w.changeNode(func(n *v1.Node) { condition(n, v1.NodeNetworkUnavailable, v1.ConditionTrue, "NoRouteCreated") })
-		}, want{"NetworkUnavailable", "blocks scheduling", "get lease"}},
+		}, want{"NetworkUnavailable", "blocks scheduling", "logs"}},
 		"a condition of before": {func(w *cluster) {
 			w.conf.Route.Present = false
 			w.changeNode(func(n *v1.Node) { condition(n, v1.NodeNetworkUnavailable, v1.ConditionTrue, "NoRouteCreated") })
-		}, want{"NetworkUnavailable", "turned off", "RoutesOff"}},
+		}, want{"NetworkUnavailable", "turned off", "--subresource=status"}},
 
 		"the router is full": {func(w *cluster) {
 			var all []simulator.RouteState
@@ -129,6 +145,56 @@ func TestNode_EveryHop(t *testing.T) {
 			w.warn("default", "Node", "worker-0", "AddressPairLimitReached", "port p has 10 pairs")
 		}, want{"quota", "port p has 10 pairs", "max_allowed_address_pair"}},
 
+		"the router is disabled":    {func(w *cluster) { w.disable("router", w.cloud.RouterID) }, want{"router", "was disabled", "openstack router set --enable "}},
+		"its interface is disabled": {func(w *cluster) { w.disable("port", w.cloud.Router(w.cloud.RouterID).Interfaces[0].PortID) }, want{"router", "was disabled", "openstack port set --enable "}},
+		"its interface is removed": {func(w *cluster) {
+			w.routes()
+			w.cloud.DetachSubnet(w.cloud.RouterID, w.cloud.Nodes.SubnetIDs[0])
+		}, want{"router", "was taken off", "openstack router add subnet "}},
+		"cloud.conf names another router": {func(w *cluster) { w.conf.Route.RouterID = w.cloud.AddRouter(simulator.RouterSpec{Name: "other"}) }, want{"router", "another router", "rollout restart deployment/ccm"}},
+		"a route for the node's address":  {func(w *cluster) { w.route(w.servers[0].Addresses[0]+"/32", "192.168.11.200") }, want{"router", "its own subnet", "router remove route"}},
+		"the port is disabled":            {func(w *cluster) { w.disable("port", w.servers[0].PortIDs[0]) }, want{"port", "was disabled", "openstack port set --enable "}},
+		"the network is disabled":         {func(w *cluster) { w.disable("network", w.cloud.Nodes.ID) }, want{"port", "was disabled", "openstack network set --enable "}},
+		"a longer prefix":                 {func(w *cluster) { w.route("10.244.0.0/25", "192.168.11.200") }, want{"route", "longer prefix", "remove route --route destination=10.244.0.0/25,gateway=192.168.11.200 "}},
+		"a second next hop":               {func(w *cluster) { w.route("10.244.0.0/24", w.servers[1].Addresses[0]) }, want{"route", "second next hop", "remove route"}},
+		"a shorter prefix":                {func(w *cluster) { w.route("10.244.0.0/16", "192.168.11.200") }, want{}},
+		"a subnet of the router has its pods": {func(w *cluster) {
+			w.cloud.AttachSubnet(w.cloud.RouterID, w.cloud.AddNetwork(simulator.NetworkSpec{Name: "other", Subnets: []string{"10.244.0.128/25"}}).SubnetIDs[0])
+		}, want{"route", "A subnet of the router", "router remove subnet"}},
+		"a host route": {func(w *cluster) {
+			w.edit("subnet", w.cloud.Nodes.SubnetIDs[0], "host_routes", []map[string]string{{"destination": "10.0.0.0/8", "nexthop": "192.168.11.200"}})
+		}, want{"route", "host route", "subnet unset --host-route destination=10.0.0.0/8,"}},
+
+		"the port has no group":           {func(w *cluster) { w.setGroups(0) }, want{"security groups", "no security group", "openstack port set --security-group "}},
+		"another port has no group":       {func(w *cluster) { w.setGroups(1) }, want{}},
+		"no port has a group":             {func(w *cluster) { w.setGroups(0); w.setGroups(1) }, want{"security groups", "no security group", "security group create blue-nodes"}},
+		"only a remote group admits pods": {func(w *cluster) { w.revoke(forPods) }, want{"security groups", "remote group", "--protocol any --remote-ip 10.244.0.0/23 "}},
+		"nothing admits pods": {func(w *cluster) {
+			w.revoke(func(r simulator.SecurityRuleState) bool { return r.Direction == "ingress" })
+			w.allow(tree.RuleMatch{RemotePrefix: nodeCIDR})
+		}, want{"security groups", "admits the pods", "--ingress --ethertype IPv4 --protocol any --remote-ip 10.244.0.0/23 "}},
+		"nothing admits nodes": {func(w *cluster) { w.revoke(byGroup) }, want{"security groups", "admits the other nodes", "--remote-ip " + nodeCIDR}},
+		"nothing gets out":     {func(w *cluster) { w.revoke(isEgress) }, want{"security groups", "lets packets out", "--egress"}},
+		"several rules admit the pods": {func(w *cluster) {
+			w.revoke(forPods)
+			for _, protocol := range []string{"tcp", "udp"} {
+				w.allow(tree.RuleMatch{Protocol: protocol, RemotePrefix: "10.244.1.0/25"})
+				w.allow(tree.RuleMatch{Protocol: protocol, RemotePrefix: "10.244.1.128/25", PortMin: 1, PortMax: 999})
+				w.allow(tree.RuleMatch{Protocol: protocol, RemotePrefix: "10.244.1.128/25", PortMin: 1000, PortMax: 65535})
+			}
+		}, want{}},
+		"an overlay without a rule": {func(w *cluster) { w.conf.Route.Present = false; w.revoke(byGroup) }, want{"security groups", "admits the other nodes", "--remote-ip " + nodeCIDR}},
+		"an overlay with one port": {func(w *cluster) {
+			w.conf.Route.Present = false
+			w.revoke(byGroup)
+			w.allow(tree.RuleMatch{Protocol: "udp", PortMin: 8472, PortMax: 8472, RemoteGroupID: w.group})
+		}, want{cause: "those of the network plugin are not known"}},
+
+		"the controller manager is stopped": {(*cluster).stopController, want{"controller manager", "does not run", "kubectl -n cloud get pods -l run=ccm"}},
+		"a node of another cloud": {func(w *cluster) {
+			w.changeNode(func(n *v1.Node) { n.Spec.ProviderID = "aws:///eu-west-1a/i-1" })
+			w.cloud.DeleteServer(w.servers[0].ID)
+		}, want{cause: "another cloud"}},
 		"pod routes are off":        {func(w *cluster) { w.conf.Route.Present = false; w.routes() }, want{}},
 		"the network plugin routes": {func(w *cluster) { w.conf.Route.AddressPairsOnly = true; w.routes() }, want{}},
 		"the network plugin routes, and the port drops": {func(w *cluster) {

@@ -3,34 +3,32 @@ package explain
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"underlay/internal/neutron"
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer/cloudapi"
-	"underlay/pkg/loadbalancer/tree"
+	"underlay/pkg/migration"
 	"underlay/pkg/routes"
 	"underlay/pkg/volumes/block"
 )
 
-// Cloud is the read-only OpenStack API that this package needs.
+// Cloud is the OpenStack API that this package needs. It includes that of the controllers, for their dry runs. Only
+// reads are called.
 type Cloud interface {
-	cloudapi.Balancers
-	routes.OwnerAPI
-	FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error)
-	SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error)
-	Subnets(ctx context.Context) ([]tree.Subnet, error)
-	Ports(ctx context.Context, maxAge time.Duration) ([]routes.Port, error)
-	Port(ctx context.Context, id string) (routes.Port, error)
-	Router(ctx context.Context, id string) (routes.Router, error)
-	RoutersOn(ctx context.Context, subnetIDs []string) ([]string, error)
+	cloudapi.Cloud
+	cloudapi.Certificates
+	routes.Cloud
+	Project(ctx context.Context) (string, error)
+	RouterState(ctx context.Context, id string) (neutron.RouterState, error)
+	RouterStates(ctx context.Context) ([]neutron.RouterState, error)
+	DisabledPorts(ctx context.Context) ([]string, error)
+	DisabledNetworks(ctx context.Context) ([]string, error)
 	Servers(ctx context.Context, maxAge time.Duration) ([]instances.Server, error)
 	Server(ctx context.Context, id string) (instances.Server, error)
 }
@@ -38,21 +36,43 @@ type Cloud interface {
 // Volumes is the read-only Cinder API that this package needs.
 type Volumes interface {
 	Volume(ctx context.Context, id string) (block.Volume, error)
+	VolumePage(ctx context.Context, marker string, limit int) ([]block.Volume, string, error)
 }
 
 // Reader reads the hops of a path. Every method makes all its reads at once, ends with the context,
 // and returns an error only if the object itself could not be read (ErrNoObject: it does not exist).
 type Reader struct {
-	Kubernetes  kubernetes.Interface
-	Cloud       Cloud
-	Volumes     Volumes
-	Config      *config.Config
-	ClusterName string
+	Kubernetes kubernetes.Interface
+	Cloud      Cloud
+	Volumes    Volumes
+	// Config is the controller manager's. Route.Present says whether it writes pod routes.
+	Config *config.Config
+	// ConfigAssumed: its cloud.conf could not be read, and Config has only defaults. What depends on it is not checked.
+	ConfigAssumed bool
+	// ServicesOff is why its flags turn load balancers off, or "".
+	ServicesOff string
+	// ClusterName and ClusterCIDRs are its flags. Without the CIDRs, fixes name those of the nodes.
+	ClusterName  string
+	ClusterCIDRs []netip.Prefix
+	// Workloads run the controller manager and the CSI driver, as far as they are known. Fixes name them.
+	Workloads []*migration.Workload
+	// Lease is the controller manager's; nil means the default one. With NoElection it has none.
+	Lease      *migration.Lease
+	NoElection bool
 	// Resolve looks up a DNS name, and Dial connects to a load balancer to read its certificate. If nil, the system
 	// defaults apply.
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
 }
+
+// The kinds of objects that have a path.
+const (
+	KindService = "Service"
+	KindNode    = "Node"
+	KindClaim   = "PersistentVolumeClaim"
+	KindVolume  = "PersistentVolume"
+	KindCluster = "Cluster"
+)
 
 // ErrNoObject means that there is no such Service, node or claim.
 var ErrNoObject = errors.New("not found")
@@ -71,40 +91,4 @@ func (r *Reader) resolve(ctx context.Context, host string) ([]netip.Addr, error)
 		return r.Resolve(ctx, host)
 	}
 	return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-}
-
-// named returns options that select one object by name in a list call. Listing instead of getting needs no permissions
-// beyond those of status.
-func named(name string) metav1.ListOptions {
-	return metav1.ListOptions{FieldSelector: "metadata.name=" + name}
-}
-
-func (r *Reader) nodes(ctx context.Context) ([]v1.Node, error) {
-	found, err := r.Kubernetes.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("list nodes: %w", err)
-	}
-	return found.Items, nil
-}
-
-// warnings returns the warnings about an object, the latest first.
-func (r *Reader) warnings(ctx context.Context, namespace, kind, name string) ([]v1.Event, error) {
-	selector := "type=Warning,involvedObject.kind=" + kind
-	if name != "" {
-		selector += ",involvedObject.name=" + name
-	}
-	found, err := r.Kubernetes.CoreV1().Events(namespace).List(ctx, metav1.ListOptions{FieldSelector: selector})
-	if err != nil {
-		return nil, fmt.Errorf("list events: %w", err)
-	}
-	return latestWarnings(found.Items, kind, name), nil
-}
-
-// clusterUID is the UID of the kube-system namespace.
-func (r *Reader) clusterUID(ctx context.Context) (string, error) {
-	found, err := r.Kubernetes.CoreV1().Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
-	if err != nil {
-		return "", fmt.Errorf("read namespace %s: %w", metav1.NamespaceSystem, err)
-	}
-	return string(found.UID), nil
 }

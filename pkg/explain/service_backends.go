@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
+	"k8s.io/utils/ptr"
 
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -21,7 +22,19 @@ type backend struct {
 	node, host *v1.Node
 	// expected: it should answer. With externalTrafficPolicy Local, that is only where a pod is.
 	expected bool
+	// leaving: its node or pod is being removed, so it need not take connections. stray: it is no node and no pod.
+	leaving, stray bool
+	// monitored: health checks decide whether it gets connections.
+	monitored bool
 }
+
+func (b *backend) drained() bool { return b.member.Weight != nil && *b.member.Weight == 0 }
+
+// chosen reports whether the load balancer sends it new connections, if it passes its health checks.
+func (b *backend) chosen() bool { return !b.drained() && !b.member.Disabled }
+
+// takes reports whether it gets new connections, and should answer them.
+func (b *backend) takes() bool { return b.chosen() && b.expected && !b.stray }
 
 func (b *backend) label() string {
 	if b.node != nil {
@@ -30,12 +43,12 @@ func (b *backend) label() string {
 	return cmp.Or(b.member.Name, b.member.Address)
 }
 
-func (b *backend) fails() bool { return b.expected && b.member.Operating == tree.Unhealthy }
+func (b *backend) fails() bool { return b.takes() && b.member.Operating == tree.Unhealthy }
 
 // backends are all members that serve the Service.
 type backends struct {
 	all []backend
-	// missing are the nodes that should be members of some pool and are not.
+	// missing are the nodes and pods that should be members of some pool and are not.
 	missing []string
 }
 
@@ -69,34 +82,95 @@ func (f *serviceFacts) local() bool {
 
 func (f *serviceFacts) backends() *backends {
 	m := &backends{}
-	byAddress, hosts := map[string]*v1.Node{}, f.hostsOfPods()
+	nodes := map[string]*v1.Node{}
 	for i := range f.nodes.value {
 		for _, a := range f.nodes.value[i].Status.Addresses {
-			byAddress[canonical(a.Address)] = &f.nodes.value[i]
+			nodes[canonical(a.Address)] = &f.nodes.value[i]
 		}
 	}
 	podNodes, known := f.nodesWithPods()
 	for _, port := range f.service.Spec.Ports {
 		l := f.listener(keyOf(port))
-		if l == nil || l.Pool == nil || f.members.err != nil {
+		if l == nil || l.Pool == nil || f.members.err != nil || f.foreign(l) {
 			continue
 		}
-		has := map[string]bool{}
+		pods, has := f.targets(port), map[string]bool{}
 		for _, member := range f.members.value[l.Pool.ID] {
-			b := backend{key: l.Key(), poolID: l.Pool.ID, member: member, node: byAddress[member.Address], expected: true}
-			if b.host = hosts[member.Address]; b.node != nil {
-				b.host, has[b.node.Name] = b.node, true
-				b.expected = !f.local() || known && podNodes[b.node.Name]
+			b := backend{key: l.Key(), poolID: l.Pool.ID, member: member, expected: true, monitored: f.monitored(l)}
+			if port.NodePort == 0 {
+				f.placePod(&b, pods)
+			} else if n := nodes[member.Address]; n != nil {
+				b.node, b.host, b.leaving, b.expected = n, n, spec.Draining(n), !f.local() || known && podNodes[n.Name]
+			} else {
+				b.stray = f.nodes.err == nil
 			}
-			m.all = append(m.all, b)
+			m.all, has[b.label()], has[member.String()] = append(m.all, b), true, true
 		}
 		if port.NodePort != 0 {
 			m.missing = append(m.missing, f.missingFrom(has)...)
+		} else if len(has) > 0 {
+			m.missing = append(m.missing, missingPods(pods, has)...)
 		}
 	}
-	slices.Sort(m.missing)
-	m.missing = slices.Compact(m.missing)
+	m.missing = distinct(m.missing)
 	return m
+}
+
+func (f *serviceFacts) monitored(l *tree.Listener) bool {
+	p := f.pool(l)
+	if p == nil || p.MonitorID == "" {
+		return false
+	}
+	monitor, _ := f.monitor(p)
+	return monitor == nil || !monitor.Disabled
+}
+
+// target is an address of a pod, with the port at which it serves one of the Service.
+type target struct {
+	tree.Target
+	*discovery.Endpoint
+}
+
+func (t *target) ready() bool { return ptr.Deref(t.Conditions.Ready, true) }
+
+// targets are those of a port of the Service, ready or not.
+func (f *serviceFacts) targets(port v1.ServicePort) (all []target) {
+	for _, slice := range f.endpoints.value {
+		p := first(slice.Ports, func(p *discovery.EndpointPort) bool { return ptr.Deref(p.Name, "") == port.Name && p.Port != nil })
+		for i := range slice.Endpoints {
+			if e := &slice.Endpoints[i]; p != nil && len(e.Addresses) > 0 {
+				all = append(all, target{tree.Target{Address: canonical(e.Addresses[0]), Port: int(*p.Port)}, e})
+			}
+		}
+	}
+	return all
+}
+
+// placePod completes a member that should be a pod.
+func (f *serviceFacts) placePod(b *backend, pods []target) {
+	pod := first(pods, func(t *target) bool { return t.Target == b.member.Target })
+	if pod == nil {
+		b.stray = f.endpoints.err == nil
+		return
+	}
+	if host := f.hosts[ptr.Deref(pod.NodeName, "")]; host != nil {
+		b.host = host.node
+	}
+	b.leaving = !pod.ready()
+}
+
+// missingPods returns the ready pods of which no address is a member.
+func missingPods(pods []target, has map[string]bool) (names []string) {
+	members := map[string]bool{}
+	for _, t := range pods {
+		members[endpointName(t.Endpoint)] = members[endpointName(t.Endpoint)] || has[t.Target.String()]
+	}
+	for _, t := range pods {
+		if name := endpointName(t.Endpoint); t.ready() && !members[name] {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // missingFrom returns the nodes that should be members and are not.
@@ -120,19 +194,6 @@ func (f *serviceFacts) nodesWithPods() (map[string]bool, bool) {
 		}
 	}
 	return found, f.endpoints.err == nil
-}
-
-// hostsOfPods are the nodes of the pods, by the pods' addresses.
-func (f *serviceFacts) hostsOfPods() map[string]*v1.Node {
-	hosts := map[string]*v1.Node{}
-	for _, e := range readyEndpoints(f.endpoints.value) {
-		for i := range f.nodes.value {
-			if e.NodeName != nil && *e.NodeName == f.nodes.value[i].Name && len(e.Addresses) > 0 {
-				hosts[canonical(e.Addresses[0])] = &f.nodes.value[i]
-			}
-		}
-	}
-	return hosts
 }
 
 // readyEndpoints are the pods that serve, each once.
@@ -169,13 +230,13 @@ func (m *backends) failing() bool {
 
 // answering reports whether health checks get an answer from some member.
 func (m *backends) answering() bool {
-	return slices.ContainsFunc(m.all, func(b backend) bool { return b.member.Operating == tree.Online })
+	return slices.ContainsFunc(m.all, func(b backend) bool { return b.monitored && b.member.Operating == tree.Online })
 }
 
 // serving reports whether some member serves, as far as Octavia knows.
 func (m *backends) serving() bool {
 	return slices.ContainsFunc(m.all, func(b backend) bool {
-		return b.expected && (b.member.Operating == tree.Online || b.member.Operating == tree.NoMonitor)
+		return b.takes() && b.member.Provisioning != tree.Failed && (b.member.Operating == tree.Online || b.member.Operating == tree.NoMonitor)
 	})
 }
 

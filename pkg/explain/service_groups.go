@@ -7,231 +7,176 @@ import (
 	"slices"
 	"strings"
 
-	v1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	"underlay/internal/owner"
-	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// nodeEntry is the protocol and port at which the load balancer connects to a node.
-type nodeEntry struct {
-	protocol string // tcp, udp or sctp
-	port     int
-	// health is true for the healthCheckNodePort, which only the health monitor asks.
-	health bool
-}
-
-// refusal is a nodeEntry that the node's port does not allow.
-type refusal struct {
-	node      string
-	port      *tree.Port
-	nodeEntry nodeEntry
-	source    netip.Prefix
+func flowTo(transport tree.Protocol, port int, from netip.Prefix) flow {
+	return flow{direction: ingress, protocol: strings.ToLower(string(transport)), ports: portRange{port, port}, remote: from}
 }
 
 // groupsHop checks whether the ports of the members' nodes let the load balancer in.
 func (f *serviceFacts) groupsHop(m *backends) Hop {
 	if len(m.all) == 0 {
-		return none(hopGroups, "no member")
+		return none(hopGroups, "no member found")
 	}
 	if err := cmp.Or(f.ports.err, f.groups.err, f.subnets.err, f.nodes.err); err != nil {
-		if m.answering() && !m.failing() && !f.local() {
+		if m.answering() && !m.failing() && !f.local() && f.balancer.value.Provider != tree.OVN {
 			return ok(hopGroups, "the members answer, so they let the load balancer in")
 		}
 		return unknown(hopGroups, err)
 	}
-	var refused []refusal
-	judged, open, missingHop := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	var hops []Hop
+	var refusing []string
+	open := true
 	for i := range m.all {
 		b := &m.all[i]
-		port := f.portOf(b.host)
-		switch {
-		case port == nil:
-			missingHop[b.label()] = true
+		if !b.takes() || b.host == nil {
 			continue
-		case !b.expected:
+		}
+		at := f.entrance(b)
+		if at == nil { // the hop of the nodes says why
 			continue
-		case !port.PortSecurity:
-			open[b.label()] = true
 		}
-		judged[b.label()] = true
-		if b.member.Operating != tree.Online || f.local() {
-			refused = append(refused, f.refusals(b, port)...)
+		h := f.memberGroupsHop(b, at)
+		if hops, open = append(hops, h), open && !at.port.PortSecurity; h.Faulty() {
+			refusing = append(refusing, b.host.Name)
 		}
-	}
-	if len(refused) > 0 {
-		return f.refusedHop(refused, len(judged))
 	}
 	switch {
-	case len(judged) == 0 && len(missingHop) > 0:
+	case len(hops) == 0 && len(f.peers) == 0 && len(f.hostsOf(m, func(*backend) bool { return true })) > 0:
 		return Hop{Hop: hopGroups, State: Unknown, Evidence: "could not be read: no port of the nodes is visible to these credentials"}
-	case len(judged) == 0:
+	case len(hops) == 0:
 		return none(hopGroups, "no member that should answer")
-	case len(open) == len(judged):
-		return ok(hopGroups, "port security is off on the nodes' ports: nothing is filtered")
+	case open:
+		return ok(hopGroups, "port security is off: nothing is filtered")
 	}
-	return ok(hopGroups, fmt.Sprintf("the ports of %d of %d nodes let the load balancer in", len(judged), len(judged)+len(missingHop)))
+	h := inParallel(hops)
+	if h.Faulty() {
+		h.Evidence = joinTruncated(distinct(refusing)) + ": " + h.Evidence
+	}
+	return h
 }
 
-// portOf returns the port of the node's server that has an address of the node.
-func (f *serviceFacts) portOf(n *v1.Node) *tree.Port {
-	if n == nil {
-		return nil
-	}
-	for _, address := range n.Status.Addresses {
-		for i := range f.ports.value {
-			p := &f.ports.value[i]
-			if p.OfServer() && slices.ContainsFunc(p.FixedIPs, func(ip tree.FixedIP) bool { return sameAddress(ip.Address, address.Address) }) {
-				return p
-			}
+// entrance returns the address of the node at whose port the packets for a member arrive, or nil.
+func (f *serviceFacts) entrance(b *backend) *peer {
+	own, address := f.peersOf[b.host.Name], prefixOf(b.member.Address)
+	if host := f.hosts[b.host.Name]; b.node == nil {
+		if hop, port := host.nextHop(host.cidrOf(address)); port != nil {
+			address = prefixOf(hop)
 		}
 	}
-	return nil
+	return cmp.Or(first(own, func(p *peer) bool { return p.address == address }), first(own, func(p *peer) bool { return sameFamily(p.address, address) }))
 }
 
-func (f *serviceFacts) refusals(b *backend, port *tree.Port) []refusal {
-	entrances := []nodeEntry{{protocol: strings.ToLower(string(b.key.Transport)), port: b.member.Port}}
-	if check := int(f.service.Spec.HealthCheckNodePort); f.local() && check != 0 && b.node != nil {
-		entrances = append(entrances, nodeEntry{protocol: "tcp", port: check, health: true})
-	}
-	var all []refusal
-	for _, e := range entrances {
-		if source, admitted := f.admits(port, b.member.Address, e); !admitted {
-			all = append(all, refusal{node: b.host.Name, port: port, nodeEntry: e, source: source})
-		}
-	}
-	return all
-}
-
-// admits reports whether the port's security groups allow traffic to e, and otherwise returns the blocked source. A
-// group of another project is not visible and may allow the traffic.
-func (f *serviceFacts) admits(port *tree.Port, member string, e nodeEntry) (netip.Prefix, bool) {
-	if !port.PortSecurity {
-		return netip.Prefix{}, true
-	}
-	family, sources := "IPv4", f.sources(port, member, e)
-	if address, err := netip.ParseAddr(member); err == nil && !address.Unmap().Is4() {
-		family = "IPv6"
-	}
-	if len(sources) == 0 {
-		return netip.Prefix{}, true // the subnet cannot be seen
-	}
-	own := f.vipGroups()
-	for _, id := range port.SecurityGroupIDs {
-		at := slices.IndexFunc(f.groups.value, func(g tree.SecurityGroup) bool { return g.ID == id })
-		if at < 0 {
-			return netip.Prefix{}, true
-		}
-		for i := range f.groups.value[at].Rules {
-			rule := &f.groups.value[at].Rules[i].RuleMatch
-			if rule.EtherType == family && ruleCovers(rule, e) && (admitsSource(rule, sources) || rule.RemoteGroupID != "" && slices.Contains(own, rule.RemoteGroupID)) {
-				return netip.Prefix{}, true
-			}
-		}
-	}
-	return sources[0], false
-}
-
-// ruleCovers reports whether the rule applies to e.
-func ruleCovers(rule *tree.RuleMatch, e nodeEntry) bool {
-	return rule.Direction == "ingress" && (rule.Protocol == "" || rule.Protocol == "any" || rule.Protocol == e.protocol) &&
-		(rule.PortMin == 0 && rule.PortMax == 0 || rule.PortMin <= e.port && e.port <= rule.PortMax)
-}
-
-// admitsSource reports whether the rule lets in all of one source.
-func admitsSource(rule *tree.RuleMatch, sources []netip.Prefix) bool {
-	if rule.RemoteGroupID != "" {
-		return false
-	}
-	remote, err := netip.ParsePrefix(rule.RemotePrefix)
-	return rule.RemotePrefix == "" || err == nil && slices.ContainsFunc(sources, func(s netip.Prefix) bool {
-		return remote.Bits() <= s.Bits() && remote.Contains(s.Addr())
-	})
-}
-
-// sources are where the load balancer comes from: an address in the subnet of the member, or in its
-// own. With the provider ovn packets keep the client's address; health checks come from the subnet there, too.
-func (f *serviceFacts) sources(port *tree.Port, member string, e nodeEntry) []netip.Prefix {
-	address, err := netip.ParseAddr(member)
-	if err != nil {
-		return nil
-	}
-	if f.balancer.value.Provider == tree.OVN && !e.health {
-		for _, text := range f.service.Spec.LoadBalancerSourceRanges {
-			if prefix, err := netip.ParsePrefix(text); err == nil && prefix.Addr().Is4() == address.Is4() {
-				return []netip.Prefix{prefix.Masked()}
-			}
-		}
-		return []netip.Prefix{netip.PrefixFrom(address, 0).Masked()}
-	}
-	ids := []string{}
-	for _, ip := range port.FixedIPs {
-		ids = append(ids, ip.SubnetID)
-	}
+// proxySubnet is the one from which the load balancer connects to a member, or checks it.
+func (f *serviceFacts) proxySubnet(b *backend) netip.Prefix {
+	address := prefixOf(b.member.Address)
+	ids := []string{ptr.Deref(b.member.SubnetID, "")}
 	for _, vip := range f.vips() {
 		ids = append(ids, vip.SubnetID)
 	}
-	var all []netip.Prefix
 	for _, id := range ids {
-		for i := range f.subnets.value {
-			prefix, err := netip.ParsePrefix(f.subnets.value[i].CIDR)
-			if f.subnets.value[i].ID == id && err == nil && prefix.Addr().Is4() == address.Is4() && !slices.Contains(all, prefix) {
-				all = append(all, prefix)
-			}
+		if cidr := f.cidr(id); sameFamily(cidr, address) {
+			return cidr
 		}
 	}
-	return all
+	return netip.Prefix{}
 }
 
-// vipGroups returns the security groups of the VIP port, which the amphora ports also have.
-func (f *serviceFacts) vipGroups() []string {
-	for i := range f.ports.value {
-		if f.ports.value[i].ID == f.balancer.value.VIP.PortID {
-			return f.ports.value[i].SecurityGroupIDs
+// sources are the addresses from which connections reach a member. With the provider ovn they are the clients' own:
+// for an internal Service without source ranges, those of its subnet at least.
+func (f *serviceFacts) sources(b *backend) []netip.Prefix {
+	if f.balancer.value.Provider != tree.OVN || f.internal() && len(f.clients()) == 0 {
+		return []netip.Prefix{f.proxySubnet(b)}
+	}
+	return f.clientsAt(prefixOf(b.member.Address))
+}
+
+func (f *serviceFacts) memberGroupsHop(b *backend, at *peer) Hop {
+	hops := []Hop{ok(hopGroups, "they let the load balancer in")}
+	for _, source := range f.sources(b) {
+		hops = append(hops, f.admission(b, at, flowTo(b.key.Transport, b.member.Port, source)))
+	}
+	h := worst(hops...)
+	h = h.degradedIf(slices.ContainsFunc(hops[1:], func(h Hop) bool { return h.State == OK }))
+	if !b.monitored {
+		return h
+	}
+	check := flowTo(b.key.Transport, b.member.Port, f.proxySubnet(b))
+	if port := ptr.Deref(b.member.MonitorPort, 0); port != 0 {
+		check = flowTo(tree.TCP, port, check.remote)
+	}
+	return worst(h, f.admission(b, at, check))
+}
+
+// admission checks one flow from the load balancer at the port of a node.
+func (f *serviceFacts) admission(b *backend, at *peer, in flow) Hop {
+	if !in.remote.IsValid() {
+		return unchecked(hopGroups, "the subnet of the load balancer is not visible")
+	}
+	proxy := in.remote == f.proxySubnet(b)
+	if vip := first(f.ports.value, func(p *tree.Port) bool { return p.ID == f.balancer.value.VIP.PortID }); vip != nil && f.balancer.value.Provider != tree.OVN {
+		in.remoteGroups = vip.SecurityGroupIDs // the ports of amphorae have them, too
+	}
+	own := f.filters[at.port.ID]
+	v, failed := own.check(in)
+	switch {
+	case v == admitted, v != refused && proxy && b.monitored && b.member.Operating == tree.Online:
+		return ok(hopGroups)
+	case v == unseen:
+		return unchecked(hopGroups, unseenGroups)
+	case v == partly && proxy && !b.fails():
+		return unchecked(hopGroups, "they admit a part of "+in.remote.String()+", and the load balancer's own address there is not visible")
+	case v == partly && in.remote.Bits() == 0 && own.admitsPublic(in):
+		return ok(hopGroups, "only for some clients")
+	}
+	evidence := fmt.Sprintf("nothing from %s gets to %s", in.remote, in)
+	switch {
+	case failed.direction == egress:
+		evidence = fmt.Sprintf("the groups are stateless, and no reply gets to %s", in.remote)
+	case v == partly:
+		evidence = fmt.Sprintf("only a part of %s gets to %s", in.remote, in)
+	}
+	cause := "No security group on the port of the node lets the load balancer in."
+	if !proxy {
+		cause = "No security group on the port of the node lets the clients in. The provider ovn keeps their addresses."
+	}
+	name := owner.SecurityGroupName(owner.Service{Namespace: f.service.Namespace, Name: f.service.Name, UID: string(f.service.UID)})
+	if g := first(f.groups.value, func(g *tree.SecurityGroup) bool { return g.Name == name }); g != nil {
+		return broken(hopGroups, evidence, cause, f.allowBy(g, at.port, failed, in.remote)...)
+	}
+	return broken(hopGroups, evidence, cause, f.allow(at.port, failed, in.remote)...)
+}
+
+// vipGroupsHop checks the groups that the user has chosen for the VIP. They may limit the clients, so only a port that
+// admits none is a fault, and the fix names none.
+func (f *serviceFacts) vipGroupsHop(vip tree.VIP, port *tree.Port) Hop {
+	ids := f.balancer.value.VIPSecurityGroupIDs
+	if len(ids) == 0 || len(f.keys()) == 0 {
+		return ok(hopVIP)
+	}
+	if f.groups.err != nil {
+		return unread(hopVIP, f.groups.err)
+	}
+	own := f.filter(ids)
+	var hops []Hop
+	for _, key := range f.keys() {
+		in := flowTo(key.Transport, key.Port, everywhere(prefixOf(vip.Address)))
+		for i := range own.rules { // a client may be in any group
+			in.remoteGroups = append(in.remoteGroups, own.rules[i].RemoteGroupID)
 		}
-	}
-	return nil
-}
-
-func (f *serviceFacts) refusedHop(refused []refusal, judged int) Hop {
-	var nodes []string
-	var fix []text.Command
-	for _, r := range refused {
-		nodes = append(nodes, r.node)
-		if command := f.allowCommand(r); !slices.Contains(fix, command) {
-			fix = append(fix, command)
-		}
-	}
-	slices.Sort(nodes)
-	nodes = slices.Compact(nodes)
-	first := refused[0]
-	entered := fmt.Sprintf("%s/%d", strings.ToUpper(first.nodeEntry.protocol), first.nodeEntry.port)
-	return broken(hopGroups, fmt.Sprintf("%s: nothing from %s gets to %s", joinTruncated(nodes), first.source, entered),
-		fmt.Sprintf("No security group on the port of the node lets the load balancer in (%s).", first.port.ID), fix...).degradedIf(len(nodes) < judged)
-}
-
-// allowCommand is the command that lets the load balancer in: the managed group on the port, or a rule.
-func (f *serviceFacts) allowCommand(r refusal) text.Command {
-	managed := owner.SecurityGroupName(owner.Service{Namespace: f.service.Namespace, Name: f.service.Name, UID: string(f.service.UID)})
-	group := "GROUP"
-	if len(r.port.SecurityGroupIDs) > 0 {
-		group = r.port.SecurityGroupIDs[0]
-	}
-	for i := range f.groups.value {
-		g := &f.groups.value[i]
-		switch {
-		case g.Name != managed:
-		case slices.Contains(r.port.SecurityGroupIDs, g.ID):
-			group = g.ID
+		switch v, _ := own.check(in); v {
+		case refused:
+			hops = append(hops, broken(hopVIP, "port "+port.ID+" admits nobody to "+key.String(), "No security group of the VIP has a rule for this port of the Service.",
+				showRules(ids[0]), "# add a rule there for the clients that may connect"))
+		case unseen:
+			hops = append(hops, unchecked(hopVIP, unseenGroups))
 		default:
-			return text.Commandf("openstack port set --security-group %s %s", g.ID, r.port.ID)
+			hops = append(hops, ok(hopVIP))
 		}
 	}
-	family := "IPv4"
-	if !r.source.Addr().Is4() {
-		family = "IPv6"
-	}
-	return text.Commandf("openstack security group rule create --ingress --ethertype %s --protocol %s --dst-port %s --remote-ip %s %s",
-		family, r.nodeEntry.protocol, r.nodeEntry.port, r.source, group)
+	return inParallel(hops)
 }

@@ -3,6 +3,7 @@ package explain
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -21,42 +22,70 @@ func (f *serviceFacts) listenersHop() Hop {
 	case f.balancer.value == nil:
 		return f.missingHop(hopListeners)
 	}
-	var evidence []string
-	var worst *Hop
+	hops := []Hop{}
 	for _, key := range f.keys() {
-		h := f.listenerHop(key)
-		evidence = append(evidence, h.Evidence)
-		if h.State != OK && (worst == nil || worst.State != Broken && h.State == Broken) {
-			worst = &h
-		}
+		hops = append(hops, f.listenerHop(key))
 	}
-	if worst != nil {
-		return *worst
+	if len(hops) == 0 {
+		return none(hopListeners, "the Service has no port")
 	}
-	return ok(hopListeners, evidence...)
+	return inParallel(hops)
 }
 
 func (f *serviceFacts) listenerHop(key tree.Key) Hop {
 	l, b := f.listener(key), f.balancer.value
-	// One port that fails leaves the others.
-	part := len(f.service.Spec.Ports) > 1
 	switch {
 	case l == nil && b.Provisioning.Pending():
 		return waiting(hopListeners, key.String()+" does not exist yet")
 	case l == nil:
-		why := latestMessage(f.warnings.value, "SyncLoadBalancerFailed", "LoadBalancerIncomplete")
-		return broken(hopListeners, "none for "+key.String(), cmp.Or(why, "The load balancer has no listener for this port of the Service. The controller manager creates it within minutes, if it runs."),
-			f.log()).degradedIf(part)
+		return f.waitsForController(hopListeners, "none for "+key.String(),
+			"The load balancer has no listener for this port of the Service. The controller manager creates it within minutes, if it runs.", "LoadBalancerIncomplete")
 	case f.foreign(l):
 		return broken(hopListeners, key.String()+" belongs to "+cmp.Or(strings.Join(servicesOf(l), ", "), "no Service"), "Another Service that shares the load balancer has this port.",
-			"# choose another port:", text.Commandf("kubectl -n %s edit service %s", f.service.Namespace, f.service.Name)).degradedIf(part)
+			"# choose another port:", f.kubectl("edit"))
 	case l.Provisioning == tree.Failed || l.Provisioning == tree.PendingCreate && b.Provisioning == tree.Active:
 		return broken(hopListeners, fmt.Sprintf("%s is %s", key, l.Provisioning), "Octavia accepted the listener and did not create it. Underlay recreates it within minutes; if it stays so, delete it.",
-			text.Commandf("openstack loadbalancer listener delete %s", l.ID), f.log()).degradedIf(part)
+			text.Commandf("openstack loadbalancer listener delete --wait %s", l.ID))
 	case l.Settings.AdminUp != nil && !*l.Settings.AdminUp:
-		return broken(hopListeners, key.String()+" is disabled", "The listener was disabled.", text.Commandf("openstack loadbalancer listener set --enable %s", l.ID)).degradedIf(part)
+		return broken(hopListeners, key.String()+" is disabled", "The listener was disabled.", text.Commandf("openstack loadbalancer listener set --enable --wait %s", l.ID))
 	}
-	return f.certificateHop(l).degradedIf(part)
+	if h := worst(f.allowedHop(l), f.certificateHop(l)); h.State != OK || l.L7Policies == 0 {
+		return h
+	}
+	return unchecked(hopListeners, key.String()+" has L7 policies, which may reject or redirect requests")
+}
+
+// allowedHop checks whether the listener allows the clients that the Service does.
+func (f *serviceFacts) allowedHop(l *tree.Listener) Hop {
+	allowed := prefixesOf(l.Settings.AllowedCIDRs)
+	if len(allowed) == 0 || f.holding.FloatingIP != "" { // the controller manager limits an internal Service behind a floating IP
+		return ok(hopListeners)
+	}
+	var wanted []netip.Prefix
+	for _, vip := range f.vips() {
+		wanted = append(wanted, f.clientsAt(prefixOf(vip.Address))...)
+	}
+	if !slices.ContainsFunc(wanted, func(p netip.Prefix) bool { return !covered(p, allowed) }) {
+		return ok(hopListeners)
+	}
+	fix := text.Command("openstack loadbalancer listener set --wait")
+	for _, p := range wanted {
+		fix = text.Commandf("%s --allowed-cidr %s", fix, p)
+	}
+	if len(f.clients()) == 0 {
+		fix = "openstack loadbalancer listener unset --wait --allowed-cidrs"
+	}
+	return broken(hopListeners, l.Key().String()+" allows only "+joinTruncated(l.Settings.AllowedCIDRs),
+		"The listener shuts out clients that the Service allows. A limit belongs into the Service's loadBalancerSourceRanges: the controller manager undoes any other.",
+		text.Commandf("%s %s", fix, l.ID)).degradedIf(slices.ContainsFunc(wanted, func(p netip.Prefix) bool { return covered(p, allowed) }))
+}
+
+// clientsAt returns the clients that the Service allows in the family of an address.
+func (f *serviceFacts) clientsAt(address netip.Prefix) []netip.Prefix {
+	if len(f.clients()) == 0 {
+		return []netip.Prefix{everywhere(address)}
+	}
+	return slices.DeleteFunc(f.clients(), func(p netip.Prefix) bool { return !sameFamily(p, address) })
 }
 
 // certificateHop checks what a client sees of the certificate where TLS ends at the load balancer.
@@ -79,7 +108,7 @@ func (f *serviceFacts) certificateHop(l *tree.Listener) Hop {
 		return broken(hopListeners, fmt.Sprintf("%s: the certificate of %s expired on %s", name, seen.value.name, seen.value.until.Format(time.DateOnly)),
 			"Clients refuse the expired certificate.",
 			"# store the renewed certificate, and name it in the annotation loadbalancer.openstack.org/default-tls-container-ref:",
-			text.Commandf("kubectl -n %s edit service %s", f.service.Namespace, f.service.Name))
+			f.kubectl("edit"))
 	}
 	return ok(hopListeners, fmt.Sprintf("%s, certificate of %s until %s", name, seen.value.name, seen.value.until.Format(time.DateOnly)))
 }
@@ -95,43 +124,56 @@ func servicesOf(l *tree.Listener) []string {
 }
 
 // poolsHop checks the pools and their health monitors.
-func (f *serviceFacts) poolsHop() Hop {
+func (f *serviceFacts) poolsHop(m *backends) Hop {
 	switch {
 	case f.pools.err != nil:
 		return unknown(hopPools, f.pools.err)
 	case f.balancer.value == nil:
 		return f.missingHop(hopPools)
 	}
-	part, pools, watched := len(f.service.Spec.Ports) > 1, 0, []string{}
+	var hops []Hop
 	for _, key := range f.keys() {
-		l := f.listener(key)
-		if l == nil || f.foreign(l) {
-			continue
+		if l := f.listener(key); l != nil && !f.foreign(l) {
+			hops = append(hops, f.poolHop(l, m))
 		}
-		p := f.pool(l)
-		switch {
-		case p == nil:
-			return broken(hopPools, key.String()+" has none", "The listener has no pool, so it refuses every connection. The controller manager creates one within minutes, if it runs.", f.log()).degradedIf(part)
-		case p.Provisioning == tree.Failed || p.Provisioning == tree.PendingCreate && f.balancer.value.Provisioning == tree.Active:
-			return broken(hopPools, fmt.Sprintf("the pool of %s is %s", key, p.Provisioning), "Octavia accepted the pool and did not create it. Underlay recreates it within minutes; if it stays so, delete it.",
-				text.Commandf("openstack loadbalancer pool delete %s", p.ID), f.log()).degradedIf(part)
-		case p.Settings.AdminUp != nil && !*p.Settings.AdminUp:
-			return broken(hopPools, "the pool of "+key.String()+" is disabled", "The pool was disabled.", text.Commandf("openstack loadbalancer pool set --enable %s", p.ID)).degradedIf(part)
-		}
-		pools++
-		monitor, described := f.monitor(p)
-		if monitor != nil && monitor.Provisioning == tree.Failed {
-			return broken(hopPools, "the health monitor of "+key.String()+" is ERROR", "Octavia could not apply the health monitor. Underlay creates another one when this one is gone.",
-				text.Commandf("openstack loadbalancer healthmonitor delete %s", monitor.ID)).degradedIf(part)
-		}
-		if p.MonitorID == "" && f.local() {
-			return broken(hopPools, "no health monitor for "+key.String(), "With externalTrafficPolicy Local, only nodes with a pod answer, and the load balancer needs a health monitor to find them.",
-				text.Commandf("kubectl -n %s annotate service %s loadbalancer.openstack.org/enable-health-monitor=true --overwrite", f.service.Namespace, f.service.Name)).degradedIf(true)
-		}
-		watched = append(watched, described)
 	}
-	slices.Sort(watched)
-	return ok(hopPools, step.Count(pools, "pool"), strings.Join(slices.Compact(watched), ", "))
+	if len(hops) == 0 {
+		return none(hopPools, "no listener")
+	}
+	h := inParallel(hops)
+	if h.State == OK {
+		h.Evidence = step.Count(len(hops), "pool") + "; " + h.Evidence
+	}
+	return h
+}
+
+func (f *serviceFacts) poolHop(l *tree.Listener, m *backends) Hop {
+	key, p := l.Key(), f.pool(l)
+	switch {
+	case p == nil && f.balancer.value.Provisioning.Pending():
+		return waiting(hopPools, key.String()+" has none yet")
+	case p == nil:
+		return f.waitsForController(hopPools, key.String()+" has none", "The listener has no pool, so it refuses every connection. The controller manager creates one within minutes, if it runs.")
+	case p.Provisioning == tree.Failed || p.Provisioning == tree.PendingCreate && f.balancer.value.Provisioning == tree.Active:
+		return broken(hopPools, fmt.Sprintf("the pool of %s is %s", key, p.Provisioning), "Octavia accepted the pool and did not create it. Underlay recreates it within minutes; if it stays so, delete it.",
+			text.Commandf("openstack loadbalancer pool delete --wait %s", p.ID))
+	case p.Settings.AdminUp != nil && !*p.Settings.AdminUp:
+		return broken(hopPools, "the pool of "+key.String()+" is disabled", "The pool was disabled.", text.Commandf("openstack loadbalancer pool set --enable --wait %s", p.ID))
+	}
+	monitor, described := f.monitor(p)
+	idle := m.names(func(b *backend) bool { return b.key == key && b.chosen() && !b.expected && f.endpoints.err == nil })
+	switch {
+	case monitor != nil && monitor.Provisioning == tree.Failed:
+		return broken(hopPools, "the health monitor of "+key.String()+" is ERROR", "Octavia could not apply the health monitor. Underlay creates another one when this one is gone.",
+			text.Commandf("openstack loadbalancer healthmonitor delete --wait %s", monitor.ID)).degradedIf(true)
+	case monitor != nil && monitor.Disabled:
+		return broken(hopPools, "the health monitor of "+key.String()+" is disabled", "The health monitor was disabled, so members that do not answer get connections, too.",
+			text.Commandf("openstack loadbalancer healthmonitor set --enable --wait %s", monitor.ID)).asAside()
+	case p.MonitorID == "" && f.local() && len(idle) > 0:
+		return broken(hopPools, "no health monitor for "+key.String()+", and no pod on "+joinTruncated(idle), "With externalTrafficPolicy Local, only nodes with a pod answer, and the load balancer needs a health monitor to find them.",
+			text.Commandf("%s loadbalancer.openstack.org/enable-health-monitor=true --overwrite", f.kubectl("annotate"))).asAside()
+	}
+	return ok(hopPools, described)
 }
 
 func (f *serviceFacts) pool(l *tree.Listener) *tree.Pool {
@@ -155,66 +197,4 @@ func (f *serviceFacts) monitor(p *tree.Pool) (*tree.Monitor, string) {
 		}
 	}
 	return nil, "health monitor " + p.MonitorID
-}
-
-// membersHop checks the set of members and the results of their health checks.
-func (f *serviceFacts) membersHop(m *backends) Hop {
-	switch {
-	case f.members.err != nil:
-		return unknown(hopMembers, f.members.err)
-	case f.balancer.value == nil:
-		return f.missingHop(hopMembers)
-	case len(m.all) == 0 && (f.byPods() || len(f.listeners.value) == 0):
-		return affected(hopMembers, "none", "")
-	}
-	refused := latestMessage(f.warnings.value, "LoadBalancerMembersRefused", "NoMembers", "SyncLoadBalancerFailed")
-	refused = cmp.Or(refused, "The controller manager adds and removes members within seconds, if it runs.")
-	off := m.names(func(b *backend) bool {
-		return b.member.Operating == tree.Offline && b.member.Provisioning == tree.Active
-	})
-	bad := m.names(func(b *backend) bool { return b.member.Provisioning == tree.Failed })
-	silent := m.names((*backend).fails)
-	switch {
-	case f.balancer.value.Provisioning.Pending() && len(m.missing) > 0:
-		return waiting(hopMembers, joinTruncated(m.missing)+" will be added")
-	case len(m.missing) > 0:
-		return broken(hopMembers, joinTruncated(m.missing)+" missing", refused, f.log()).degradedIf(m.serving())
-	case len(m.all) == 0:
-		return broken(hopMembers, "none", refused, f.log())
-	case len(bad) > 0:
-		return broken(hopMembers, joinTruncated(bad)+" in ERROR", "Octavia could not add these members: check their subnet, or a quota.", text.Commandf("openstack loadbalancer member list %s", m.poolOf(bad[0])), f.log()).degradedIf(m.serving())
-	case len(off) > 0 && f.balancer.value.Operating != tree.Offline:
-		return broken(hopMembers, joinTruncated(off)+" disabled", "These members were disabled.", m.enable(off)...).degradedIf(m.serving())
-	case len(silent) > 0:
-		return affected(hopMembers, fmt.Sprintf("%s: no answer to health checks", joinTruncated(silent)), "")
-	}
-	total := len(m.names(func(*backend) bool { return true }))
-	if !m.answering() {
-		return ok(hopMembers, step.Count(total, "member")+", without a health monitor")
-	}
-	answer := len(m.names(func(b *backend) bool { return b.member.Operating == tree.Online }))
-	if f.local() {
-		return ok(hopMembers, fmt.Sprintf("%d of %d answer: those with a pod", answer, total))
-	}
-	return ok(hopMembers, fmt.Sprintf("%d of %d answer", answer, total))
-}
-
-func (m *backends) poolOf(name string) string {
-	for i := range m.all {
-		if m.all[i].label() == name {
-			return m.all[i].poolID
-		}
-	}
-	return ""
-}
-
-// enable are the commands that turn members on.
-func (m *backends) enable(names []string) []text.Command {
-	var all []text.Command
-	for i := range m.all {
-		if b := &m.all[i]; slices.Contains(names, b.label()) && b.member.Operating == tree.Offline {
-			all = append(all, text.Commandf("openstack loadbalancer member set --enable %s %s", b.poolID, b.member.ID))
-		}
-	}
-	return all
 }

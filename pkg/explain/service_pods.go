@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"underlay/internal/step"
 	"underlay/internal/text"
@@ -21,42 +22,50 @@ func (f *serviceFacts) byPods() bool { return spec.UsesPodMembers(f.service) }
 // nodePortsHop checks whether the members use the Service's NodePorts. It relies on Octavia's health checks and opens
 // no connections.
 func (f *serviceFacts) nodePortsHop(m *backends) Hop {
-	if f.byPods() {
+	if !slices.ContainsFunc(f.service.Spec.Ports, func(p v1.ServicePort) bool { return p.NodePort != 0 }) {
 		return none(hopNodePorts, "the load balancer sends to the pods")
 	}
 	var ports, stale []string
 	for _, p := range f.service.Spec.Ports {
 		ports = append(ports, fmt.Sprint(p.NodePort))
 		for i := range m.all {
-			if b := &m.all[i]; b.key == keyOf(p) && b.member.Port != int(p.NodePort) {
+			if b := &m.all[i]; p.NodePort != 0 && b.key == keyOf(p) && b.member.Port != int(p.NodePort) {
 				stale = append(stale, fmt.Sprintf("%s is sent to %d, and its NodePort is %d", b.key, b.member.Port, p.NodePort))
 			}
 		}
 	}
 	evidence := strings.Join(ports, ", ")
 	if len(stale) > 0 {
-		return broken(hopNodePorts, stale[0], "The members use a different NodePort than the Service. The controller manager corrects them within seconds, if it runs.", f.log()).
-			degradedIf(len(f.service.Spec.Ports) > 1 && len(stale) < len(m.all))
+		return f.waitsForController(hopNodePorts, stale[0], "The members use a different NodePort than the Service. The controller manager corrects them within seconds, if it runs.").
+			degradedIf(len(stale) < len(m.all))
 	}
-	silent := m.names((*backend).fails)
+	silent := m.names(func(b *backend) bool { return b.fails() && b.node != nil })
 	switch {
 	case f.members.err != nil || len(m.all) == 0:
-		return none(hopNodePorts, evidence+", not checked: no members found")
+		return none(hopNodePorts, evidence+"; no members found")
 	case len(silent) > 0:
 		return affected(hopNodePorts, evidence+": "+joinTruncated(silent)+" silent",
 			"The health checks of Octavia get no answer, though security groups let them in. On the node, kube-proxy or a firewall refuses them, or the pods do not answer.",
-			"# from another node:", m.tryNodePort(silent[0]), "kubectl -n kube-system get pods -l k8s-app=kube-proxy -o wide").degradedIf(m.serving())
+			m.tryMember(silent[0]), f.listProxies(), verifyCommand).degradedIf(m.serving())
 	case !m.answering():
-		return ok(hopNodePorts, evidence+", not checked: no health monitor probes them")
+		return ok(hopNodePorts, evidence+"; no health monitor probes them")
 	}
 	return ok(hopNodePorts, evidence+", according to Octavia's health checks")
 }
 
-// tryNodePort is a command for another machine of the nodes' network.
-func (m *backends) tryNodePort(name string) text.Command {
+// listProxies is "" in a cluster without kube-proxy.
+func (f *serviceFacts) listProxies() text.Command {
+	if len(f.proxies.value) == 0 {
+		return ""
+	}
+	return text.Commandf("kubectl -n kube-system get pods -l %s -o wide", kubeProxy)
+}
+
+// tryMember is a command for another machine of the nodes' network.
+func (m *backends) tryMember(name string) text.Command {
 	for i := range m.all {
 		if m.all[i].label() == name {
-			return text.Commandf("curl --max-time 3 -v %s", fmt.Sprint("telnet://", m.all[i].member.Target))
+			return text.Commandf("# from another node: curl --max-time 3 -v %s", fmt.Sprint("telnet://", m.all[i].member.Target))
 		}
 	}
 	return ""
@@ -70,7 +79,7 @@ func (f *serviceFacts) proxyHop(m *backends) Hop {
 	hosts := map[string]bool{}
 	var down []string
 	for i := range m.all {
-		if b := &m.all[i]; b.host != nil && b.expected && !hosts[b.host.Name] {
+		if b := &m.all[i]; b.host != nil && b.takes() && !hosts[b.host.Name] {
 			hosts[b.host.Name] = true
 			if !ready(b.host) {
 				down = append(down, b.host.Name)
@@ -82,7 +91,11 @@ func (f *serviceFacts) proxyHop(m *backends) Hop {
 	}
 	if len(down) > 0 {
 		slices.Sort(down)
-		return broken(hopProxy, joinTruncated(down)+" not Ready", "The kubelet of the node is not reporting, so the state of its pods is unknown.", text.Commandf("underlay explain node %s", down[0])).degradedIf(len(down) < len(hosts))
+		h := affected(hopProxy, joinTruncated(down)+" not Ready", "The kubelet of the node is not reporting, so the state of its pods is unknown.", text.Commandf("underlay explain node %s", down[0]))
+		if h.node = down[0]; slices.ContainsFunc(down, func(name string) bool { return f.hosts[name].machine().State != Broken }) {
+			h.State = Broken
+		}
+		return h.degradedIf(len(down) < len(hosts))
 	}
 	var failing []string
 	seen := 0
@@ -111,21 +124,16 @@ func (f *serviceFacts) proxyHop(m *backends) Hop {
 }
 
 // podsHop checks whether pods are there and ready.
-func (f *serviceFacts) podsHop() Hop {
+func (f *serviceFacts) podsHop(m *backends) Hop {
 	if f.endpoints.err != nil {
-		if m := f.backends(); m.answering() && !m.failing() {
+		if m.answering() && !m.failing() {
 			return ok(hopPods, "the members answer, so pods do")
 		}
 		return unknown(hopPods, f.endpoints.err)
 	}
 	s := f.service
 	found, total := len(readyEndpoints(f.endpoints.value)), len(endpointsOf(f.endpoints.value, func(*discovery.Endpoint) bool { return true }))
-	var labels []string
-	for name, value := range s.Spec.Selector {
-		labels = append(labels, name+"="+value)
-	}
-	slices.Sort(labels)
-	selector := strings.Join(labels, ",")
+	selector := labels.Set(s.Spec.Selector).String()
 	list := text.Commandf("kubectl -n %s get pods -l %s -o wide", s.Namespace, selector)
 	if len(f.waiting.value) > 0 {
 		return f.waitingHop(found, total)
@@ -134,16 +142,16 @@ func (f *serviceFacts) podsHop() Hop {
 	case found == 0 && selector == "":
 		return broken(hopPods, "none", "The Service has no selector and no endpoints.",
 			text.Commandf("kubectl -n %s get endpointslices -l kubernetes.io/service-name=%s", s.Namespace, s.Name))
-	case found == 0 && total == 0:
+	case found == 0 && total == 0 && first(f.pods.value, podReady) != nil:
+		return worst(f.targetPortsHop(m, ""), broken(hopPods, "ready pods, and no endpoints",
+			"The pods have no address in the Service's IP family, or kube-controller-manager does not run.", list, f.kubectl("describe")))
+	case found == 0 && total == 0 && len(f.pods.value) == 0:
 		return broken(hopPods, "none", "No pod has the labels "+selector+".", list, text.Commandf("kubectl -n %s get pods --show-labels", s.Namespace))
 	case found == 0:
-		return broken(hopPods, fmt.Sprintf("0 of %d ready", total), "No pod of the Service is ready: their readiness probes fail, or they do not start.",
+		return broken(hopPods, fmt.Sprintf("0 of %d ready", max(total, len(f.pods.value))), "No pod of the Service is ready: their readiness probes fail, or they do not start.",
 			list, text.Commandf("kubectl -n %s describe pods -l %s", s.Namespace, selector))
-	case !f.portsServed():
-		return broken(hopPods, step.Count(found, "pod")+" ready, none with the port", "No container has the port that targetPort names.",
-			text.Commandf("kubectl -n %s get service %s -o jsonpath='{.spec.ports[*].targetPort}{\"\\n\"}'", s.Namespace, s.Name), list)
 	}
-	return ok(hopPods, fmt.Sprintf("%d of %d ready", found, total))
+	return f.targetPortsHop(m, fmt.Sprintf("%d of %d ready", found, total))
 }
 
 // waitingHop checks pods that are ready except for the load balancer's readiness gate. During a rolling update this
@@ -160,17 +168,7 @@ func (f *serviceFacts) waitingHop(found, total int) Hop {
 	}
 	return affected(hopPods, evidence,
 		"The readiness gate "+string(readiness.Gate)+" of the pods opens when the load balancer has them as members. The event PodsWaitForLoadBalancer says why it has not.",
-		text.Commandf("kubectl -n %s describe service %s", f.service.Namespace, f.service.Name), f.log()).degradedIf(found > 0)
-}
-
-// portsServed reports whether some port of the Service is one of its pods.
-func (f *serviceFacts) portsServed() bool {
-	for _, slice := range f.endpoints.value {
-		if len(slice.Ports) > 0 {
-			return true
-		}
-	}
-	return false
+		f.kubectl("describe"), f.log()).degradedIf(found > 0)
 }
 
 // ready reports whether the node has the condition Ready.

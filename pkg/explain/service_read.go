@@ -6,147 +6,190 @@ import (
 	"fmt"
 	"net/netip"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
+	networking "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/cloud-provider/service/helpers"
 
 	"underlay/internal/cloud"
-	"underlay/internal/endpoints"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // serviceFacts holds the data used to check the path of a Service.
 type serviceFacts struct {
+	*network
 	now     time.Time
 	cluster owner.Cluster
+	project string
 	config  *config.Config
+	// off is why the flags of the controller manager turn load balancers off, or "".
+	off        string
+	controller program
+	// running is the hop of the controller manager.
+	running Hop
 	service *v1.Service
 
-	nodes     result[[]v1.Node]
+	nodes result[[]v1.Node]
+	// hosts has the facts of each node, by name.
+	hosts     map[string]*nodeFacts
 	endpoints result[[]*discovery.EndpointSlice]
+	pods      result[[]v1.Pod]
+	policies  result[[]networking.NetworkPolicy]
 	warnings  result[[]v1.Event]
 	proxies   result[[]v1.Pod]
 	// waiting are the pods that are ready except for the load balancer's readiness gate.
 	waiting result[[]readiness.WaitingPod]
 
-	holding   Holding
-	balancer  result[*tree.Balancer]
-	listeners result[[]tree.Listener]
-	pools     result[[]tree.Pool]
-	monitors  result[[]tree.Monitor]
-	// members are by pool.
-	members  result[map[string][]tree.Member]
+	holding  Holding
+	balancer result[*tree.Balancer]
+	parts
+	monitors result[[]tree.Monitor]
 	floating result[[]tree.FloatingIP]
-	ports    result[[]tree.Port]
 	// vipPortGone is true if the VIP port does not exist in Neutron.
 	vipPortGone result[bool]
-	groups      result[[]tree.SecurityGroup]
-	subnets     result[[]tree.Subnet]
+	// gateways are the routers on the subnets of the VIPs, by subnet.
+	gateways map[string]gateways
+	// preview is the controller manager's dry run.
+	preview result[loadbalancer.Preview]
 
 	// names has the addresses of the DNS names, certificates when those of the ports expire.
 	names        map[string]result[[]netip.Addr]
 	certificates map[int]result[certificate]
 }
 
-// Service follows the path of a Service: from its address to its pods.
-func (r *Reader) Service(ctx context.Context, namespace, name string) (*Chain, error) {
-	found, err := r.Kubernetes.CoreV1().Services(namespace).List(ctx, named(name))
-	if err != nil {
-		return nil, fmt.Errorf("list Services: %w", err)
-	}
-	at := slices.IndexFunc(found.Items, func(s v1.Service) bool { return s.Name == name })
-	if at < 0 {
-		return nil, fmt.Errorf("find Service %s/%s: %w", namespace, name, ErrNoObject)
-	}
-	return r.readService(ctx, &found.Items[at]).chain(), nil
+// gateways are the routers on a subnet.
+type gateways struct {
+	result[[]*neutron.RouterState]
+	// hidden: there is none that these credentials see, and there may be another project's. spare is the ID of a router
+	// that could serve a subnet without one, or "".
+	hidden bool
+	spare  string
 }
 
-func (r *Reader) readService(ctx context.Context, service *v1.Service) *serviceFacts {
-	f := &serviceFacts{now: time.Now(), config: r.Config, service: service, cluster: owner.Cluster{Name: r.ClusterName}}
-	nodes := begin(ctx, r.nodes)
-	pods := begin(ctx, func(ctx context.Context) ([]*discovery.EndpointSlice, error) {
-		return endpoints.List(ctx, r.Kubernetes, service)
-	})
-	if !f.served() {
-		f.nodes, f.endpoints = nodes.await(ctx), pods.await(ctx)
-		return f
+// Service follows the path of a Service: from its address to its pods.
+func (r *Reader) Service(ctx context.Context, namespace, name string) (*Chain, error) {
+	s := r.snapshot(false)
+	found := s.services(ctx, namespace, name)
+	if found.err != nil {
+		return nil, found.err
 	}
-	warnings := begin(ctx, func(ctx context.Context) ([]v1.Event, error) {
-		return r.warnings(ctx, service.Namespace, "Service", service.Name)
-	})
-	proxies := begin(ctx, r.kubeProxies)
-	waiting := begin(ctx, func(ctx context.Context) ([]readiness.WaitingPod, error) {
-		if !f.byPods() {
-			return nil, nil
-		}
-		return readiness.Waiting(ctx, r.Kubernetes, service, pods.await(ctx).value)
-	})
-	names := r.lookUp(ctx, service)
-	c := r.Cloud
-	ports := begin(ctx, func(ctx context.Context) ([]tree.Port, error) { return c.Ports(ctx, listCacheTTL) })
-	floating := begin(ctx, func(ctx context.Context) ([]tree.FloatingIP, error) { return c.FloatingIPs(ctx, "") })
-	groups := begin(ctx, func(ctx context.Context) ([]tree.SecurityGroup, error) { return c.SecurityGroups(ctx, "") })
-	subnets := begin(ctx, c.Subnets)
-	monitors := begin(ctx, c.Monitors)
-	uid := begin(ctx, r.clusterUID)
-	search := &balancerSearch{Reader: r, service: service, uid: uid, nodes: nodes, floating: floating, ports: ports, groups: groups, subnets: subnets, parts: map[string]partReads{}}
-	f.holding, f.balancer.err = search.find(ctx)
-	f.balancer.value = f.holding.Balancer
-	parts := search.partsOf(ctx, "")
-	if b := f.balancer.value; b != nil {
-		parts = search.partsOf(ctx, b.ID)
+	service := first(found.value, func(s *v1.Service) bool { return s.Name == name })
+	if service == nil {
+		return nil, fmt.Errorf("find Service %s/%s: %w", namespace, name, ErrNoObject)
 	}
-	gone := begin(ctx, func(ctx context.Context) (bool, error) {
-		return portGone(ctx, c, f.holding.Balancer, ports.await(ctx))
-	})
-	f.listeners = parts.listeners.await(ctx)
-	certificates := r.certificates(ctx, f)
-	f.nodes, f.endpoints, f.warnings, f.proxies = nodes.await(ctx), pods.await(ctx), warnings.await(ctx), proxies.await(ctx)
-	f.waiting = waiting.await(ctx)
-	f.pools, f.monitors, f.members = parts.pools.await(ctx), monitors.await(ctx), parts.members.await(ctx)
-	if err := f.balancer.err; err != nil {
-		f.listeners.err, f.pools.err, f.members.err = err, err, err
+	return s.readService(ctx, service).chain(), nil
+}
+
+// hasBalancer reports whether the controller manager is to keep a load balancer for the Service, or to delete one.
+func hasBalancer(s *v1.Service) bool {
+	return s.Spec.LoadBalancerClass == nil && (s.Spec.Type == v1.ServiceTypeLoadBalancer || helpers.HasLBFinalizer(s))
+}
+
+func (s *snapshot) readService(ctx context.Context, service *v1.Service) *serviceFacts {
+	f := &serviceFacts{now: s.now, config: s.Config, off: s.ServicesOff, controller: s.controller(), service: service}
+	reads := []func(){
+		func() { f.network = s.network(ctx) },
+		func() { s.readHosts(ctx, f) },
+		func() { s.readPods(ctx, f) },
+		func() { f.policies = s.policies(ctx, service.Namespace) },
 	}
-	f.floating, f.ports, f.groups, f.subnets = floating.await(ctx), ports.await(ctx), groups.await(ctx), subnets.await(ctx)
-	f.vipPortGone, f.cluster.UID = gone.await(ctx), uid.await(ctx).value
-	f.names = map[string]result[[]netip.Addr]{}
-	for name, found := range names {
-		f.names[name] = found.await(ctx)
+	if hasBalancer(service) && f.enabled() {
+		reads = append(reads, func() { f.preview = s.preview(ctx, service) }, func() { f.running = s.controllerHop(ctx) })
 	}
-	f.certificates = map[int]result[certificate]{}
-	for port, found := range certificates {
-		f.certificates[port] = found.await(ctx)
+	if f.served() {
+		reads = append(reads,
+			func() { s.readBalancer(ctx, f) },
+			func() { f.names = awaitAll(ctx, s.lookUp(ctx, service)) },
+			func() { f.warnings = s.warnings(ctx, service.Namespace, KindService, service.Name) },
+			func() { f.proxies = s.pods(ctx, metav1.NamespaceSystem, kubeProxy) },
+			func() { f.floating = s.floatingIPs(ctx) },
+			func() { f.monitors = s.monitors(ctx) },
+			func() { f.project = once(ctx, s, "project", s.Cloud.Project).value },
+			func() { f.cluster = owner.Cluster{Name: s.ClusterName, UID: s.clusterUID(ctx).value} },
+		)
 	}
+	together(reads...)
 	return f
 }
 
-// portGone reports whether the VIP port does not exist. The list has only the project's ports, so a port that is
-// missing from it is read by ID.
-func portGone(ctx context.Context, c Cloud, b *tree.Balancer, ports result[[]tree.Port]) (bool, error) {
-	if b == nil || b.VIP.PortID == "" || slices.ContainsFunc(ports.value, func(p tree.Port) bool { return p.ID == b.VIP.PortID }) {
-		return false, nil
+// kubeProxy is the label that kubeadm and most distributions give to the pods of kube-proxy.
+var kubeProxy = labels.Set{"k8s-app": "kube-proxy"}
+
+func (s *snapshot) readHosts(ctx context.Context, f *serviceFacts) {
+	go s.servers(ctx) // it does not wait for the ports
+	f.nodes, f.hosts = s.nodes(ctx), map[string]*nodeFacts{}
+	for i := range f.nodes.value {
+		f.hosts[f.nodes.value[i].Name] = s.node(ctx, &f.nodes.value[i], true)
 	}
-	_, err := c.Port(ctx, b.VIP.PortID)
-	if errors.Is(err, cloud.ErrNotFound) {
-		return true, nil
-	}
-	return false, err
 }
 
-// kubeProxies are the pods of kube-proxy, by the label that kubeadm and most distributions give.
-func (r *Reader) kubeProxies(ctx context.Context) ([]v1.Pod, error) {
-	found, err := r.Kubernetes.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{LabelSelector: "k8s-app=kube-proxy"})
-	if err != nil {
-		return nil, fmt.Errorf("list pods: %w", err)
+func (s *snapshot) readPods(ctx context.Context, f *serviceFacts) {
+	together(func() {
+		if len(f.service.Spec.Selector) > 0 {
+			f.pods = s.pods(ctx, f.service.Namespace, f.service.Spec.Selector)
+		}
+	}, func() {
+		if f.endpoints = s.endpoints(ctx, f.service); f.byPods() {
+			f.waiting = begin(ctx, func(ctx context.Context) ([]readiness.WaitingPod, error) {
+				return readiness.Waiting(ctx, s.Kubernetes, f.service, f.endpoints.value)
+			}).await(ctx)
+		}
+	})
+}
+
+func (s *snapshot) readBalancer(ctx context.Context, f *serviceFacts) {
+	f.holding, f.balancer.err = s.holding(ctx, f.service)
+	if err := f.balancer.err; err != nil {
+		f.listeners.err, f.pools.err, f.members.err = err, err, err
 	}
-	return found.Items, nil
+	b := f.holding.Balancer
+	if f.balancer.value = b; b == nil {
+		return
+	}
+	f.parts, f.gateways = s.parts(ctx, b.ID), map[string]gateways{}
+	together(func() { f.vipPortGone = s.portGone(ctx, b.VIP.PortID) }, func() { f.certificates = awaitAll(ctx, s.certificates(ctx, f)) }, func() {
+		for _, vip := range b.VIPs() {
+			f.gateways[vip.SubnetID] = s.gateways(ctx, vip.SubnetID)
+		}
+	})
+}
+
+func (s *snapshot) gateways(ctx context.Context, subnetID string) (g gateways) {
+	if subnetID == "" {
+		return gateways{hidden: true}
+	}
+	if g.result = s.routersOn(ctx, subnetID); g.err == nil && len(g.value) == 0 {
+		g.hidden = len(s.routerIDs(ctx, subnetID).value) > 0 || s.foreignRouter(ctx, "", []string{subnetID}) != ""
+		if g.spare = s.Config.Route.RouterID; g.spare == "" && !g.hidden {
+			g.spare = s.onlyRouter(ctx)
+		}
+	}
+	return g
+}
+
+// portGone reports whether a port does not exist. The list has only the project's ports, so a port that is missing
+// from it is read by ID.
+func (s *snapshot) portGone(ctx context.Context, id string) result[bool] {
+	if id == "" || first(s.ports(ctx).value, func(p *tree.Port) bool { return p.ID == id }) != nil {
+		return result[bool]{}
+	}
+	return once(ctx, s, "port "+id, func(ctx context.Context) (bool, error) {
+		_, err := s.Cloud.Port(ctx, id)
+		if errors.Is(err, cloud.ErrNotFound) {
+			return true, nil
+		}
+		return false, err
+	})
 }
 
 // externalDNS is the annotation by which external-dns gives a Service its names.

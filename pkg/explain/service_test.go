@@ -33,7 +33,7 @@ func TestService_Healthy(t *testing.T) {
 		chain, err := w.reader().Service(t.Context(), "shop", "web")
 		golden(t, "service", chain, err)
 		w.readOnly()
-		w.budget(9, 6)
+		w.budget(17, 11)
 	})
 }
 
@@ -90,10 +90,12 @@ func (w *cluster) servesPods() {
 		}
 	})
 	w.setPods(unready)
+	w.serve(kubetest.Get(w.t, w.kube.CoreV1().Services("shop"), "web"))
 }
 
 // gatedPod adds a pod that has waited for the load balancer for some time.
 func (w *cluster) gatedPod(since time.Duration) {
+	w.deletePods()
 	w.create(&v1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web-0", Labels: map[string]string{"app": "web"}},
 		Spec:       v1.PodSpec{ReadinessGates: []v1.PodReadinessGate{{ConditionType: readiness.Gate}}},
@@ -130,7 +132,7 @@ func TestService_EveryHop(t *testing.T) {
 		}, want{"address", "does not belong to the load balancer", "openstack floating ip set --port "}},
 		"the floating IP is deleted": {func(w *cluster) {
 			w.must(w.client.DeleteFloatingIP(w.t.Context(), w.cloud.FloatingIPs()[0].ID))
-		}, want{"address", "was deleted", "kubectl -n shop get service web"}},
+		}, want{"address", "was deleted", "kubectl -n shop describe service web"}},
 		"the address is not shown": {func(w *cluster) {
 			w.change("web", func(s *v1.Service) { s.Status.LoadBalancer = v1.LoadBalancerStatus{} })
 			w.warn("shop", "Service", "web", "NoFloatingNetwork", "there is no external network")
@@ -151,11 +153,11 @@ func TestService_EveryHop(t *testing.T) {
 		"the VIP port has lost its address": {func(w *cluster) { w.cloud.SetPortFixedIPs(w.balancer().VIPPortID, "192.168.9.99") },
 			want{"VIP port", "were changed", "openstack port set --fixed-ip ip-address=192.168."}},
 
-		"the load balancer is deleted": {func(w *cluster) { w.cloud.DeleteLoadBalancer(w.balancer().ID) }, want{"load balancer", "is not running", "get lease"}},
+		"the load balancer is deleted": {func(w *cluster) { w.cloud.DeleteLoadBalancer(w.balancer().ID) }, want{"load balancer", "is not running", "logs"}},
 		"the load balancer is refused": {func(w *cluster) {
 			w.cloud.DeleteLoadBalancer(w.balancer().ID)
 			w.warn("shop", "Service", "web", "SyncLoadBalancerFailed", "limit reached: load balancers")
-		}, want{"load balancer", "limit reached: load balancers", "kubectl -n shop describe service web"}},
+		}, want{"load balancer", "limit reached: load balancers", "openstack loadbalancer quota show "}},
 		"the Service asks for what cannot be": {func(w *cluster) {
 			w.cloud.DeleteLoadBalancer(w.balancer().ID)
 			w.change("web", func(s *v1.Service) { s.Annotations["loadbalancer.openstack.org/connection-limit"] = "many" })
@@ -186,7 +188,7 @@ func TestService_EveryHop(t *testing.T) {
 		}, want{"members", "controller manager adds", "logs"}},
 		"a member is taken away": {func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Pools[0].Members[0].ID) }, want{"members", "controller manager adds", "logs"}},
 		"a member is disabled":   {func(w *cluster) { edit(w, w.balancer().Pools[0].Members[0].ID, off) }, want{"members", "members were disabled", "member set --enable "}},
-		"a member is in ERROR":   {func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().Pools[0].Members[0].ID, "ERROR") }, want{"members", "could not add", "member list "}},
+		"a member is in ERROR":   {func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().Pools[0].Members[0].ID, "ERROR") }, want{"members", "could not add", "member delete "}},
 
 		"the managed group is off the ports": {func(w *cluster) {
 			w.members("ERROR")
@@ -226,12 +228,13 @@ func TestService_EveryHop(t *testing.T) {
 		}, want{"pods", "No pod of the Service is ready", "kubectl -n shop describe pods -l app=web"}},
 		"no pod has the labels": {func(w *cluster) {
 			w.members("ERROR")
+			w.deletePods()
 			w.setPods(func(slice *discovery.EndpointSlice) { slice.Endpoints = nil })
 		}, want{"pods", "No pod has the labels app=web", "--show-labels"}},
 		"no container has the port": {func(w *cluster) {
 			w.members("ERROR")
 			w.setPods(func(slice *discovery.EndpointSlice) { slice.Ports = nil })
-		}, want{"pods", "targetPort", "jsonpath"}},
+		}, want{"pods", "targetPort", "custom-columns"}},
 		"pods wait for the load balancer": {func(w *cluster) {
 			w.servesPods()
 			w.gatedPod(time.Hour)
@@ -245,9 +248,12 @@ func TestService_EveryHop(t *testing.T) {
 			w.setPods(func(slice *discovery.EndpointSlice) { slice.Endpoints = nil })
 		}, want{"pods", "no selector", "endpointslices"}},
 
-		"the type is ClusterIP":  {func(w *cluster) { w.change("web", func(s *v1.Service) { s.Spec.Type = v1.ServiceTypeClusterIP }) }, want{"load balancer", "LoadBalancer", "kubectl -n shop patch service web"}},
-		"load balancers are off": {func(w *cluster) { w.configure("enabled=false") }, want{"load balancer", "enabled=false", "rollout restart"}},
-		"nothing":                {func(*cluster) {}, want{}},
+		"the type is ClusterIP": {func(w *cluster) { w.change("web", func(s *v1.Service) { s.Spec.Type = v1.ServiceTypeClusterIP }) }, want{cause: "is of type ClusterIP"}},
+		"load balancers are off": {func(w *cluster) {
+			w.configure("enabled=false")
+			w.change("web", func(s *v1.Service) { s.Status.LoadBalancer = v1.LoadBalancerStatus{} })
+		}, want{"load balancer", "enabled=false", "rollout restart"}},
+		"nothing": {func(*cluster) {}, want{}},
 		"another controller's": {func(w *cluster) {
 			kubetest.Recreate(w.t, w.kube.CoreV1().Services("shop"), "web", func(s *v1.Service) { s.Spec.LoadBalancerClass = new("metallb") })
 		}, want{}},
@@ -316,12 +322,13 @@ func TestService_ExpiredCertificate(t *testing.T) {
 		w := newCluster(t, 2)
 		w.service()
 		w.cloud.EditLoadBalancer(w.balancer().Listeners[1].ID, simulator.Attributes{"protocol": "TERMINATED_HTTPS"})
+		unasked := want{"plan", "differs", "underlay plan"} // the Service does not ask for TLS
 		chain, err := w.reader().Service(t.Context(), "shop", "web")
-		w.check(chain, err, want{})
+		w.check(chain, err, unasked)
 		for _, tt := range []struct {
 			until time.Duration
 			want  want
-		}{{time.Hour, want{}}, {-time.Hour, want{"listeners", "expired certificate", "default-tls-container-ref"}}} {
+		}{{time.Hour, unasked}, {-time.Hour, want{"listeners", "expired certificate", "default-tls-container-ref"}}} {
 			shown := newCertificate(t, time.Now().Add(tt.until))
 			w.dial = func(context.Context, string, string) (net.Conn, error) {
 				client, server := net.Pipe()

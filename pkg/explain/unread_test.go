@@ -50,10 +50,15 @@ func TestUnreadable_OtherHopsChecked(t *testing.T) {
 		"pods, which answer health checks": {func(w *cluster) { w.forbid("endpointslices", "pods", "events") }, service, nil},
 		"pods, which nobody checks": {func(w *cluster) {
 			w.forbid("endpointslices")
+			w.configure("manage-security-groups=true")
 			for _, pool := range w.balancer().Pools {
 				w.cloud.DeleteLoadBalancerPart(pool.Monitor.ID)
 			}
 		}, service, []string{"pods"}},
+		"what only this command reads": {func(w *cluster) {
+			w.forbid("networkpolicies", "leases")
+			refuse("/v2.0/routers/*", "/v2.0/networks", "/servers/*")(w)
+		}, service, nil},
 		"Nova":              {refuse("/servers/*"), node, []string{"server"}},
 		"the router":        {refuse("/v2.0/routers/*"), node, []string{"route"}},
 		"ports":             {refuse("/v2.0/ports"), node, []string{"port", "address pairs"}},

@@ -1,12 +1,16 @@
 package app
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/fatih/color"
 
+	"underlay/internal/step"
 	"underlay/pkg/explain"
 )
 
@@ -16,9 +20,24 @@ var stateInk = map[explain.State][]color.Attribute{
 	explain.Degraded: inkWarning, explain.Waiting: inkWarning, explain.Unknown: inkWarning,
 }
 
-// showChain prints a line for each hop, marks the one to repair, and prints its cause and fix.
+const (
+	// explainWidth is the most columns that explain uses, also in a pipe: its output is pasted into tickets and chats.
+	explainWidth = 80
+	// mostFixLines is how many lines of one fix the overview shows.
+	mostFixLines = 12
+	// unseenFaults follows a result without a fault.
+	unseenFaults = "No API shows a route that a router has not applied, a firewall on a node or an MTU that is too large. To test with packets: underlay verify"
+)
+
+func narrowPage(out io.Writer) *page {
+	p := newPage(out)
+	p.width = min(cmp.Or(p.width, explainWidth), explainWidth)
+	return p
+}
+
+// showChain prints a line for each hop, marks the one to repair, and prints each cause with its fix.
 func showChain(out io.Writer, p *page, c *explain.Chain) {
-	p.print(out, "%s", headline(c))
+	p.hang(out, "", headline(c), color.Bold)
 	line(out, "")
 	states, hops := 0, 0
 	for _, hop := range c.Hops {
@@ -26,43 +45,170 @@ func showChain(out io.Writer, p *page, c *explain.Chain) {
 	}
 	at := c.BrokenHop()
 	for i := range c.Hops {
-		hop, mark := &c.Hops[i], " "
+		hop, mark, evidence := &c.Hops[i], " ", c.Hops[i].Evidence
 		if hop == at {
 			mark = ">"
 		}
-		lead := fmt.Sprintf("%s %-*s  %-*s  ", mark, states, hop.State, hops, hop.Hop)
-		text := strings.TrimRight(p.wrap(lead, hop.Evidence), " ")
-		line(out, "%s", styled(strings.Replace(text, string(hop.State), string(p.paint(string(hop.State), stateInk[hop.State]...)), 1)))
+		if same := slices.IndexFunc(c.Hops[:i], func(h explain.Hop) bool { return h.Evidence == evidence }); same >= 0 && hop.State == explain.Unknown {
+			evidence = "as " + c.Hops[same].Hop
+		}
+		showState(out, p, fmt.Sprintf("%s %-*s  %-*s  ", mark, states, hop.State, hops, hop.Hop), hop.State, evidence)
 	}
-	if at == nil {
-		return
+	for i, fault := range faults(c) {
+		line(out, "")
+		if i > 0 {
+			p.hang(out, "", "Also at: "+fault.Hop, color.Bold)
+		}
+		showFix(out, p, "", fault.Cause, fault.Fix)
 	}
-	line(out, "")
-	p.hang(out, "Cause: ", at.Cause)
-	if len(at.Fix) > 0 {
-		line(out, "Fix:")
+	if at == nil && len(c.Unread()) == 0 && c.Kind != explain.KindClaim && c.Kind != explain.KindVolume {
+		line(out, "")
+		p.hang(out, "", unseenFaults, color.Faint)
 	}
-	for _, command := range at.Fix {
-		line(out, "  %s", command)
+}
+
+// showState prints a text after a prefix that has a state.
+func showState(out io.Writer, p *page, lead string, state explain.State, text string) {
+	text = strings.TrimRight(p.wrap(lead, text), " ")
+	line(out, "%s", styled(strings.Replace(text, string(state), string(p.paint(string(state), stateInk[state]...)), 1)))
+}
+
+// faults returns a hop for each cause, that to repair first, with the fixes of all hops that have the cause.
+func faults(c *explain.Chain) (all []explain.Hop) {
+	hops := c.Hops
+	if at := c.BrokenHop(); at != nil {
+		hops = append([]explain.Hop{*at}, hops...)
 	}
+	for _, hop := range hops {
+		at := slices.IndexFunc(all, func(h explain.Hop) bool { return h.Cause == hop.Cause })
+		switch {
+		case hop.Cause == "":
+		case at < 0:
+			all = append(all, hop)
+		default:
+			known := all[at].Fix
+			all[at].Fix = slices.Concat(known, slices.DeleteFunc(slices.Clone(hop.Fix), func(command string) bool { return slices.Contains(known, command) }))
+		}
+	}
+	return all
+}
+
+func showFix(out io.Writer, p *page, indent, cause string, fix []string) {
+	if cause != "" {
+		p.hang(out, indent+"Cause: ", cause)
+	}
+	if len(fix) > 0 {
+		line(out, "%s", indent+"Fix:")
+	}
+	for _, command := range fix {
+		for _, part := range foldCommand(command, p.width-len(indent)-len("  ")) {
+			line(out, "%s", indent+"  "+part)
+		}
+	}
+}
+
+// shellWord matches a word with its quoted parts.
+var shellWord = regexp.MustCompile(`(?:'[^']*'|\\.|[^\s'\\])+`)
+
+// foldCommand breaks a command or a comment into lines that a shell reads as the same. An option stays with its value.
+// Only a single word can make a line longer than width.
+func foldCommand(command string, width int) []string {
+	if length(command) <= width {
+		return []string{command}
+	}
+	end, next, words := ` \`, "  ", shellWord.FindAllString(command, -1)
+	if strings.HasPrefix(command, "#") {
+		end, next, words = "", "# ", strings.Fields(command)
+	}
+	lines, room := []string{words[0]}, width-len(end)
+	for i := 1; i < len(words); i++ {
+		word := words[i]
+		if i+1 < len(words) && word[0] == '-' && words[i+1][0] != '-' && length(next+word+" "+words[i+1]) <= room {
+			i++
+			word += " " + words[i]
+		}
+		if last := &lines[len(lines)-1]; length(*last+" "+word) <= room {
+			*last += " " + word
+		} else {
+			*last += end
+			lines = append(lines, next+word)
+		}
+	}
+	return lines
 }
 
 // headline returns the first line of the output, which summarizes the result.
 func headline(c *explain.Chain) string {
 	name := c.Kind + " " + c.Name
-	unread := c.Unread()
+	waits := slices.IndexFunc(c.Hops, func(h explain.Hop) bool { return h.State == explain.Waiting })
 	switch at := c.BrokenHop(); {
-	case at != nil && at.State == explain.Degraded:
-		return name + " is degraded at: " + at.Hop
 	case at != nil:
-		return name + " is broken at: " + at.Hop
-	case len(unread) > 0:
-		return name + ": no readable hop is broken. Could not read: " + strings.Join(unread, ", ")
-	}
-	for _, hop := range c.Hops {
-		if hop.State == explain.Waiting {
-			return name + ": nothing is broken. Waiting for: " + hop.Hop
-		}
+		return name + " is " + string(at.State) + " at: " + at.Hop
+	case len(c.Unread()) > 0:
+		return name + ": no readable hop is broken. Could not read: " + strings.Join(c.Unread(), ", ")
+	case waits >= 0:
+		return name + " is waiting at: " + c.Hops[waits].Hop
+	case len(c.Unchecked) > 0:
+		return name + ": no fault was found. Not checked: " + strings.Join(c.Unchecked, ", ")
 	}
 	return name + ": nothing is broken"
+}
+
+// showOverview prints each finding with what it affects, its cause and its fix.
+func showOverview(out io.Writer, p *page, o *explain.Overview) {
+	p.hang(out, "", overviewHeadline(o), color.Bold)
+	p.print(out, "Checked: %s, %s with a load balancer, %s", step.Count(o.Checked[explain.KindNode], "node"),
+		step.Count(o.Checked[explain.KindService], "Service"), step.Count(o.Checked[explain.KindClaim], "claim"))
+	for i, f := range o.Findings {
+		line(out, "")
+		number := fmt.Sprintf("%d. ", i+1)
+		indent, lead := strings.Repeat(" ", len(number)), number+string(f.State)+" at "+f.Hop+": "
+		if f.State == explain.None {
+			lead = number + f.Hop + ": "
+		}
+		showState(out, p, lead, f.State, f.Evidence)
+		if names := objectNames(f.Objects); names != "" {
+			p.hang(out, indent+"Affects: ", names)
+		}
+		fix := f.Fix
+		if more := len(fix) - mostFixLines; more > 1 {
+			fix = append(fix[:mostFixLines:mostFixLines], fmt.Sprintf("# --output json has %d more lines", more))
+		}
+		showFix(out, p, indent, f.Cause, fix)
+	}
+	if !o.Has(explain.Broken, explain.Degraded, explain.Unknown) {
+		line(out, "")
+		p.hang(out, "", unseenFaults, color.Faint)
+	}
+}
+
+func overviewHeadline(o *explain.Overview) string {
+	name := "Cluster " + o.Name
+	found := slices.DeleteFunc(slices.Clone(o.Findings), func(f explain.Finding) bool { return f.State != explain.Broken && f.State != explain.Degraded })
+	switch {
+	case len(found) == 1:
+		return name + " has 1 fault"
+	case len(found) > 1:
+		return fmt.Sprintf("%s has %d faults, the worst first", name, len(found))
+	case len(o.Findings) > 0:
+		return name + ": no fault was found, but not all could be checked"
+	}
+	return name + ": nothing is broken"
+}
+
+// objectNames names objects as the command takes them, Services first, and counts those beyond a few.
+func objectNames(objects []explain.ObjectState) string {
+	const most = 6
+	var names []string
+	for _, kind := range [][2]string{{explain.KindService, "svc/"}, {explain.KindClaim, "pvc/"}, {explain.KindNode, "node/"}} {
+		for _, o := range objects {
+			if o.Kind == kind[0] {
+				names = append(names, kind[1]+o.Name)
+			}
+		}
+	}
+	if more := len(names) - most; more > 1 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), more)
+	}
+	return strings.Join(names, ", ")
 }

@@ -1,64 +1,130 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 
 	"underlay/pkg/explain"
 )
 
 // target is the object whose path is followed. A kind of "" is not known yet.
-type target struct{ kind, namespace, name string }
+type target struct {
+	kind, namespace, name string
+	// port is that of an address, or 0.
+	port int
+}
 
 // The kinds and their accepted spellings.
 const (
 	kindService = "service"
 	kindNode    = "node"
 	kindClaim   = "pvc"
+	kindVolume  = "pv"
+	kindAddress = "address"
 )
 
 var kindNames = map[string]string{
 	"service": kindService, "services": kindService, "svc": kindService,
 	"node": kindNode, "nodes": kindNode, "no": kindNode,
 	"pvc": kindClaim, "pvcs": kindClaim, "persistentvolumeclaim": kindClaim, "persistentvolumeclaims": kindClaim, "claim": kindClaim,
+	"pv": kindVolume, "pvs": kindVolume, "persistentvolume": kindVolume, "persistentvolumes": kindVolume,
 }
 
-// parseTarget reads what people type: "service web", "svc/web", "service shop/web", "shop/web", "web".
+// parseTarget reads what people type: "service web", "svc/web", "service shop/web", "shop/web", "web",
+// "203.0.113.3", "203.0.113.3:443", "https://shop.example.org/".
 func parseTarget(args []string) (target, error) {
+	if len(args) == 0 {
+		return target{}, nil
+	}
+	if t, is := parseAddress(args[0]); is && len(args) == 1 {
+		return t, nil
+	}
 	parts := strings.Split(strings.Join(args, "/"), "/")
 	t := target{}
 	if kind, known := kindNames[strings.ToLower(parts[0])]; known && len(parts) > 1 {
 		t.kind, parts = kind, parts[1:]
 	} else if len(args) > 1 {
-		return t, fmt.Errorf("unsupported kind %s: use service, node or pvc", args[0])
+		return t, fmt.Errorf("unsupported kind %s: use service, node, pvc or pv", args[0])
 	}
 	t.name = parts[len(parts)-1]
 	if len(parts) == 2 {
 		t.namespace = parts[0]
 	}
-	if len(parts) > 2 || t.name == "" || t.kind == kindNode && len(parts) > 1 {
+	if len(parts) > 2 || t.name == "" || (t.kind == kindNode || t.kind == kindVolume) && len(parts) > 1 {
 		return t, fmt.Errorf("%q is not a valid name: use a form such as %s", strings.Join(args, " "), "service shop/web, node worker-3 or pvc/data-0 -n shop")
 	}
 	return t, nil
 }
 
-// follow explains the object. Without a kind, it uses the first kind that has an object of this name.
-func (t target) follow(ctx context.Context, r *explain.Reader) (*explain.Chain, error) {
+// parseAddress reads an IP address, a host with a port, or a URL.
+func parseAddress(arg string) (target, bool) {
+	if _, err := netip.ParseAddr(arg); err == nil {
+		return target{kind: kindAddress, name: arg}, true
+	}
+	host, port, err := net.SplitHostPort(arg)
+	if link, bad := url.Parse(arg); bad == nil && link.Host != "" {
+		host, port, err = link.Hostname(), cmp.Or(link.Port(), "0"), nil
+	}
+	number, bad := strconv.ParseUint(port, 10, 16)
+	return target{kind: kindAddress, name: host, port: int(number)}, err == nil && bad == nil && host != ""
+}
+
+// follow explains the object. Without a kind, it uses the first kind that has an object of this name. Only an address
+// can stand for several objects: then the worst is first.
+func (t target) follow(ctx context.Context, r *explain.Reader) ([]*explain.Chain, error) {
+	one := func(chain *explain.Chain, err error) ([]*explain.Chain, error) { return []*explain.Chain{chain}, err }
 	switch t.kind {
 	case kindService:
-		return r.Service(ctx, t.namespace, t.name)
+		return one(r.Service(ctx, t.namespace, t.name))
 	case kindNode:
-		return r.Node(ctx, t.name)
+		return one(r.Node(ctx, t.name))
 	case kindClaim:
-		return r.Claim(ctx, t.namespace, t.name)
+		return one(r.Claim(ctx, t.namespace, t.name))
+	case kindVolume:
+		return one(r.Volume(ctx, t.name))
+	case kindAddress:
+		return t.followAddress(ctx, r)
 	}
-	for _, kind := range []string{kindService, kindNode, kindClaim} {
-		chain, err := target{kind, t.namespace, t.name}.follow(ctx, r)
-		if !errors.Is(err, explain.ErrNoObject) {
-			return chain, err
+	kinds := []string{kindService, kindNode, kindClaim, kindVolume}
+	if strings.Contains(t.name, ".") { // it may be a DNS name
+		kinds = []string{kindNode, kindAddress, kindClaim, kindVolume}
+	}
+	for _, t.kind = range kinds {
+		if chains, err := t.follow(ctx, r); !errors.Is(err, explain.ErrNoObject) {
+			return chains, err
 		}
 	}
 	return nil, fmt.Errorf("find a Service, node or PersistentVolumeClaim named %s (namespace %s): %w", t.name, t.namespace, explain.ErrNoObject)
+}
+
+func (t target) followAddress(ctx context.Context, r *explain.Reader) (all []*explain.Chain, err error) {
+	objects, err := r.Locate(ctx, t.name, t.port)
+	for _, object := range objects {
+		one := target{kind: kindNode, name: object.Name}
+		if object.Kind == explain.KindService {
+			one.kind = kindService
+			one.namespace, one.name, _ = strings.Cut(object.Name, "/")
+		}
+		chains, err := one.follow(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, chains...)
+	}
+	rank := func(c *explain.Chain) int {
+		if at := c.BrokenHop(); at != nil {
+			return slices.Index([]explain.State{explain.Degraded, explain.Broken}, at.State)
+		}
+		return -1
+	}
+	slices.SortStableFunc(all, func(a, b *explain.Chain) int { return rank(b) - rank(a) })
+	return all, err
 }

@@ -8,12 +8,15 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	coordination "k8s.io/api/coordination/v1"
 	v1 "k8s.io/api/core/v1"
+	discovery "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -21,6 +24,7 @@ import (
 	kubetesting "k8s.io/client-go/testing"
 
 	"underlay/pkg/explain"
+	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -38,6 +42,9 @@ func (w *living) explain(output string, args ...string) (code int, out string) {
 	if at := slices.Index(args, "-n"); at >= 0 {
 		o.namespace, args = args[at+1], slices.Delete(slices.Clone(args), at, at+2)
 	}
+	if at := slices.Index(args, "--exit-code"); at >= 0 {
+		o.exitCode, args = true, args[:at]
+	}
 	var text bytes.Buffer
 	err := o.explain(withoutLogs(w.t.Context()), &text, args)
 	if err != nil {
@@ -48,14 +55,17 @@ func (w *living) explain(output string, args ...string) (code int, out string) {
 
 func TestExplain_Arguments(t *testing.T) {
 	w := newLiving(t)
+	w.serve()
+	address := w.cloud.FloatingIPs()[0].Address
 	for _, args := range [][]string{
+		{address}, {address + ":443"}, {"https://" + address + "/cart"}, {w.cloud.LoadBalancers()[0].VIPAddress},
 		{"service", "shop/web"}, {"svc/web", "-n", "shop"}, {"service", "web", "-n", "shop"}, {"web", "-n", "shop"}, {"shop/web"}, {"svc/shop/web"}, {"Services", "shop/web"},
 	} {
 		if _, out := w.explain("text", args...); !strings.HasPrefix(out, "Service shop/web") {
 			t.Errorf("%v: got\n%s", args, out)
 		}
 	}
-	for _, args := range [][]string{{"node", "blue-0"}, {"no/blue-0"}, {"blue-0"}} {
+	for _, args := range [][]string{{"node", "blue-0"}, {"no/blue-0"}, {"blue-0"}, {w.stack.servers[0].Addresses[0]}, {"10.244.0.9"}} {
 		if _, out := w.explain("text", args...); !strings.HasPrefix(out, "Node blue-0") {
 			t.Errorf("%v: got\n%s", args, out)
 		}
@@ -63,6 +73,8 @@ func TestExplain_Arguments(t *testing.T) {
 	for want, args := range map[string][]string{
 		"another namespace: shop/web":              {"service", "web"},
 		"a Service, node or PersistentVolumeClaim": {"nothing", "-n", "shop"},
+		"with the address 192.0.2.1":               {"192.0.2.1"},
+		"PersistentVolume pvc-9":                   {"pv/pvc-9"},
 		"unsupported kind pod":                     {"pod", "web-0"},
 		"is not a valid name":                      {"node", "shop/blue-0"},
 		"PersistentVolumeClaim shop/db":            {"pvc/db", "-n", "shop"},
@@ -88,7 +100,7 @@ func TestExplain_MarksBrokenHop(t *testing.T) {
 	w.cloud.SetLoadBalancerStatus(w.cloud.LoadBalancers()[0].ID, "ERROR")
 	code, out := w.explain("text", "svc/web", "-n", "shop")
 	for _, want := range []string{
-		"Service shop/web is broken at: load balancer\n", "\n> broken   load balancer    ", "\n  unknown  pods", "\nCause: The last operation on it failed in Octavia", "\nFix:\n  openstack loadbalancer failover ",
+		"Service shop/web is broken at: load balancer\n", "\n> broken    load balancer    ", "\n  unknown   pods", "\nCause: The last operation on it failed in Octavia", "\nFix:\n  openstack loadbalancer failover ",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
@@ -99,24 +111,24 @@ func TestExplain_MarksBrokenHop(t *testing.T) {
 	}
 	var got explain.Chain
 	_, out = w.explain("json", "svc/web", "-n", "shop")
-	if err := json.NewDecoder(strings.NewReader(out)).Decode(&got); err != nil || got.Broken != "load balancer" || len(got.Hops) != 10 {
+	if err := json.NewDecoder(strings.NewReader(out)).Decode(&got); err != nil || got.Broken != "load balancer" || len(got.Hops) != 16 {
 		t.Errorf("got %v and\n%s", err, out)
 	}
 }
 
 // With the rights of status, and the credential of the controller manager, a healthy Service and node
-// are known to be healthy: nothing more may be needed.
+// have no fault and no unknown hop: nothing more may be needed.
 func TestExplain_Rights(t *testing.T) {
 	w := newLiving(t)
 	conf := w.conf
 	w.monitored()
-	w.serve()
+	w.healthy()
 	w.restrict()
 	w.monitored()
 	w.allowOnly("list nodes", "list services", "list persistentvolumes", "get namespaces")
 	w.cloud.ResetCalls()
 	for _, name := range []string{"svc/shop/web", "no/blue-0"} {
-		if code, out := w.explain("text", name); code != 0 || !strings.Contains(out, "nothing is broken") {
+		if code, out := w.explain("text", name); code != 0 || !strings.Contains(out, ": no fault was found. Not checked: ") {
 			t.Errorf("%s: got exit code %d and\n%s", name, code, out)
 		}
 	}
@@ -134,7 +146,7 @@ func TestExplain_Rights(t *testing.T) {
 	if err := w.kube.Tracker().Add(pv); err != nil {
 		t.Fatal(err)
 	}
-	if code, out := w.explain("text", "pvc/shop/data"); code != 1 || !strings.Contains(out, id+", available") || !strings.Contains(out, "may not list volumeattachments") {
+	if code, out := w.explain("text", "pvc/shop/data"); code != 1 || !strings.Contains(out, id+", available") || !strings.Contains(out, "volumeattachments") {
 		t.Errorf("a claim: got exit code %d and\n%s", code, out)
 	}
 }
@@ -162,7 +174,91 @@ func TestExplain_CloudTimeout(t *testing.T) {
 	o := &explainOptions{clusterOptions: *w.options(), timeout: time.Second}
 	var out bytes.Buffer
 	err := o.explain(withoutLogs(t.Context()), &out, []string{"svc/shop/web"})
-	if codeOf(err) != 1 || !strings.Contains(out.String(), "unknown   load balancer    could not be read: no answer in time") {
+	if codeOf(err) != 1 || !strings.Contains(out.String(), "could not be read: no answer in time") ||
+		strings.Count(out.String(), "no answer in time") != 1 || !strings.Contains(out.String(), "--timeout 30s") {
 		t.Errorf("got %v and\n%s", err, out.String())
+	}
+}
+
+// healthy serves the Service, and adds a pod, the rule for pods, and the lease of a controller manager.
+func (w *living) healthy() {
+	w.t.Helper()
+	w.serve()
+	s, err := w.options().open(w.t.Context())
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	group := w.cloud.Port(w.stack.servers[0].PortIDs[0]).SecurityGroups[0]
+	err = errors.Join(
+		s.cloud.CreateRules(w.t.Context(), group, "", []tree.RuleMatch{{Direction: "ingress", EtherType: "IPv4", RemotePrefix: "10.244.0.0/16"}}),
+		w.kube.Tracker().Add(&coordination.Lease{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "cloud-controller-manager"}, Spec: coordination.LeaseSpec{HolderIdentity: new("control-0")},
+		}),
+		w.kube.Tracker().Add(&discovery.EndpointSlice{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web", Labels: map[string]string{discovery.LabelServiceName: "web"}}, AddressType: discovery.AddressTypeIPv4,
+			Ports:     []discovery.EndpointPort{{Name: new("http"), Port: new(int32(8080))}, {Name: new("https"), Port: new(int32(8443))}},
+			Endpoints: []discovery.Endpoint{{Addresses: []string{"10.244.1.5"}, NodeName: new("blue-1")}},
+		}))
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func TestExplain_ClusterAndExitCode(t *testing.T) {
+	w := newLiving(t)
+	w.monitored()
+	w.healthy()
+	for _, args := range [][]string{{"--exit-code"}, {"shop/web", "--exit-code"}, {"blue-0", "--exit-code"}} {
+		if code, out := w.explain("text", args...); code != 0 || !strings.Contains(out, ": nothing is broken\n") || !strings.Contains(out, "underlay verify") {
+			t.Errorf("%v, healthy: got exit code %d and\n%s", args, code, out)
+		}
+	}
+	w.cloud.SetRoutes(w.stack.router, nil)
+	w.cloud.EditLoadBalancer(w.cloud.LoadBalancers()[0].Listeners[0].ID, simulator.Attributes{"admin_state_up": false})
+	for _, args := range [][]string{{}, {"shop/web"}, {"blue-0"}} {
+		code, out := w.explain("text", args...)
+		if flagged, _ := w.explain("text", append(args, "--exit-code")...); code != 0 || flagged != exitBroken || strings.Count(out, "Cause: The router has no route") != 1 {
+			t.Errorf("%v: got the exit codes %d and %d, and\n%s", args, code, flagged, out)
+		}
+		for one := range strings.Lines(out) {
+			if length(strings.TrimSuffix(one, "\n")) > 80 {
+				t.Errorf("%v: a long line: %s", args, one)
+			}
+		}
+	}
+	var got explain.Overview
+	if _, out := w.explain("json"); json.Unmarshal([]byte(out), &got) != nil || len(got.Findings) != 2 || got.Findings[0].Hop != "route" || len(got.Findings[0].Objects) != 3 {
+		t.Errorf("got\n%s", out)
+	}
+}
+
+func TestExplain_FixesReachSameCluster(t *testing.T) {
+	o := &explainOptions{clusterOptions: clusterOptions{context: "my blue", osCloud: "north"}}
+	fix := []string{"kubectl get nodes", "openstack router list", "underlay verify", "# kubectl"}
+	o.addFlags(fix)
+	want := []string{"kubectl --context 'my blue' get nodes", "openstack --os-cloud north router list", "underlay verify --context 'my blue' --os-cloud north", "# kubectl"}
+	if !slices.Equal(fix, want) {
+		t.Errorf("got %q", fix)
+	}
+}
+
+// A shell reads the same words from a folded command.
+func TestFoldCommand(t *testing.T) {
+	words := func(lines ...string) string {
+		out, err := exec.CommandContext(t.Context(), "sh", "-c", strings.Join(lines, "\n")).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%q: %v: %s", lines, err, out)
+		}
+		return string(out)
+	}
+	for _, command := range []string{
+		`printf '<%s>' --route destination=10.244.0.0/24,gateway=10.0.0.7 'two  spaces and '\''a quote'\''' -o a='b c' last | cat`,
+		"# a long comment whose second line must not be run as a command",
+	} {
+		for _, width := range []int{10, 30, 50} {
+			if lines := foldCommand(command, width); len(lines) < 2 || words(lines...) != words(command) {
+				t.Errorf("in %d columns: got %q", width, lines)
+			}
+		}
 	}
 }

@@ -1,0 +1,183 @@
+package explain
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	coordination "k8s.io/api/coordination/v1"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/text"
+	"underlay/pkg/migration"
+)
+
+const hopController = "controller manager"
+
+// program makes the commands about a program of Underlay, with the names that it has in this cluster.
+type program struct {
+	name text.Command
+	// workload is nil if none was found.
+	workload *migration.Workload
+}
+
+// program prefers a workload that has pods.
+func (r *Reader) program(name text.Command, fits func(*migration.Workload) bool) program {
+	p := program{name: name}
+	for _, w := range r.Workloads {
+		if fits(w) && (p.workload == nil || p.workload.Wanted == 0) {
+			p.workload = w
+		}
+	}
+	return p
+}
+
+func (r *Reader) controller() program {
+	return r.program("the controller manager", func(w *migration.Workload) bool { return w.Program == migration.ControllerManager })
+}
+
+func (r *Reader) driverController() program {
+	return r.program("the CSI controller", func(w *migration.Workload) bool { return w.Program == migration.Driver && !isNodePlugin(w) })
+}
+
+func (r *Reader) driverNode() program {
+	return r.program("the CSI node plugin", func(w *migration.Workload) bool { return w.Program == migration.Driver && isNodePlugin(w) })
+}
+
+// isNodePlugin reports whether a workload of the driver runs on every node, without the sidecars of a controller.
+func isNodePlugin(w *migration.Workload) bool {
+	return w.Kind == migration.DaemonSet && !slices.ContainsFunc(w.Pod.Containers, func(c v1.Container) bool { return strings.Contains(c.Name, "provisioner") })
+}
+
+// selection is how kubectl names the program's pods.
+func (p program) selection() text.Command {
+	w := p.workload
+	switch {
+	case w.Selector != nil:
+		return text.Commandf("-l %s", metav1.FormatLabelSelector(w.Selector))
+	case len(w.Meta.Labels) > 0:
+		return text.Commandf("-l %s", metav1.FormatLabelSelector(&metav1.LabelSelector{MatchLabels: w.Meta.Labels}))
+	case w.Kind == migration.StaticPod:
+		return text.Commandf("%s", w.Meta.Name+"-"+w.Nodes[0])
+	}
+	return text.Commandf("%s", w.Meta.Name)
+}
+
+// pods lists the program's pods.
+func (p program) pods() text.Command {
+	if p.workload == nil {
+		return text.Commandf("# no pod of %s was found in this cluster", p.name)
+	}
+	return text.Commandf("kubectl -n %s get pods %s -o wide", p.workload.Meta.Namespace, p.selection())
+}
+
+func (p program) logs(options text.Command) text.Command {
+	return text.Commandf("kubectl -n %s logs %s -c %s %s", p.workload.Meta.Namespace, p.selection(), p.workload.Container().Name, options)
+}
+
+// log shows the program's log lines about an object.
+func (p program) log(about string) text.Command {
+	if p.workload == nil {
+		return text.Commandf("# look for %s in the logs of %s", about, p.name)
+	}
+	return text.Commandf("%s | grep -F %s", p.logs("--since=1h --tail=-1"), about)
+}
+
+// object is how kubectl names the workload.
+func (p program) object() string {
+	return strings.ToLower(p.workload.Kind) + "/" + p.workload.Meta.Name
+}
+
+func (p program) restart() text.Command {
+	if p.workload == nil || !p.workload.Movable() {
+		return text.Commandf("# restart %s", p.name)
+	}
+	return text.Commandf("kubectl -n %s rollout restart %s", p.workload.Meta.Namespace, p.object())
+}
+
+// start starts a program that does not run, or shows why it does not.
+func (p program) start() []text.Command {
+	switch w := p.workload; {
+	case w == nil:
+		return []text.Command{text.Commandf("# start %s: no pod of it was found in this cluster", p.name)}
+	case w.Wanted == 0 && w.Kind == migration.DaemonSet:
+		return []text.Command{"# no node matches its node selector and tolerations:", text.Commandf("kubectl -n %s describe %s", w.Meta.Namespace, p.object())}
+	case w.Wanted == 0:
+		return []text.Command{text.Commandf("kubectl -n %s scale %s --replicas=1", w.Meta.Namespace, p.object())}
+	}
+	return []text.Command{p.pods(), p.logs("--tail=20")}
+}
+
+// controllerHop checks whether a controller manager runs, by its lease.
+func (s *snapshot) controllerHop(ctx context.Context) Hop {
+	p := s.controller()
+	stopped := func(evidence string) Hop {
+		return broken(hopController, evidence, "The controller manager does not run. What exists keeps working, but nothing is created, changed or repaired.", p.start()...).asAside()
+	}
+	wanted := ptr.Deref(s.Lease, migration.Lease{Namespace: metav1.NamespaceSystem, Name: "cloud-controller-manager"})
+	var leases result[[]coordination.Lease]
+	if !s.NoElection {
+		leases = s.leases(ctx, wanted.Namespace)
+	}
+	lease, name := first(leases.value, func(l *coordination.Lease) bool { return l.Name == wanted.Name }), "lease "+wanted.Namespace+"/"+wanted.Name
+	switch {
+	case lease != nil && ptr.Deref(lease.Spec.HolderIdentity, "") == "":
+		return stopped(name + " has no holder")
+	case lease != nil && expired(lease, s.clusterTime(lease, leases.value)):
+		return stopped(fmt.Sprintf("%s was last renewed %s ago", name, s.now.Sub(lease.Spec.RenewTime.Time).Round(time.Second)))
+	case lease != nil:
+		host, _, _ := strings.Cut(*lease.Spec.HolderIdentity, "_")
+		return ok(hopController, "runs on "+host)
+	case p.workload != nil && p.workload.Wanted == 0:
+		return stopped(p.workload.String() + " has no pods")
+	case leases.err != nil:
+		return unread(hopController, leases.err)
+	case s.NoElection && p.workload != nil && p.workload.Selector != nil:
+		pods := s.pods(ctx, p.workload.Meta.Namespace, p.workload.Selector.MatchLabels)
+		if pods.err != nil {
+			return unread(hopController, pods.err)
+		}
+		if at := first(pods.value, podReady); at != nil {
+			return ok(hopController, "runs on "+at.Spec.NodeName)
+		}
+		return stopped("no pod of " + p.workload.String() + " is ready")
+	case p.workload != nil && !s.NoElection:
+		return stopped(name + " does not exist")
+	}
+	return unchecked(hopController, "there is no "+name)
+}
+
+func expired(l *coordination.Lease, now time.Time) bool {
+	return l.Spec.RenewTime != nil && now.Sub(l.Spec.RenewTime.Time) > time.Duration(ptr.Deref(l.Spec.LeaseDurationSeconds, 15))*time.Second
+}
+
+// clusterTime is the present time, but no later than the control plane's own leases show: this machine's clock may be
+// ahead.
+func (s *snapshot) clusterTime(lease *coordination.Lease, all []coordination.Lease) time.Time {
+	var latest time.Time
+	for i := range all {
+		if l := &all[i]; l != lease && l.Namespace == metav1.NamespaceSystem && l.Spec.RenewTime != nil && l.Spec.RenewTime.After(latest) {
+			latest = l.Spec.RenewTime.Time
+		}
+	}
+	if latest.IsZero() || latest.After(s.now) {
+		return s.now
+	}
+	return latest
+}
+
+// quotaFix shows the quotas if a message is about one; else it is nil. project may be "".
+func quotaFix(message, project string) []text.Command {
+	if message = strings.ToLower(message); !strings.Contains(message, "quota") && !strings.Contains(message, "limit reached") {
+		return nil
+	}
+	fix := []text.Command{"openstack quota show"}
+	if project != "" {
+		fix = append(fix, text.Commandf("openstack loadbalancer quota show %s", project))
+	}
+	return append(fix, "# delete what is not used, or ask the operators of the cloud for more")
+}

@@ -1,0 +1,131 @@
+package explain
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"underlay/internal/neutron"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// allow returns the commands that let a flow through a port. They prefer a group that the port lacks and other nodes
+// have, and then a rule in a group that only nodes have. source is the rule's, which may be wider than the flow's.
+func (n *network) allow(port *neutron.Port, f flow, source netip.Prefix) []text.Command {
+	var own, shared *tree.SecurityGroup
+	for i := range n.groups.value {
+		g := &n.groups.value[i]
+		if managed(g) { // the controller manager removes other rules there
+			continue
+		}
+		switch {
+		case slices.Contains(port.SecurityGroupIDs, g.ID) && n.onlyNodesHave(g.ID):
+			own = cmp.Or(own, g)
+		case slices.Contains(port.SecurityGroupIDs, g.ID):
+			shared = cmp.Or(shared, g)
+		case n.otherNodesHave(g.ID, port) && n.filter([]string{g.ID}).oneWay(&f) == admitted:
+			return []text.Command{addGroup(g.ID, port)}
+		}
+	}
+	if f.direction == egress || source.Addr().IsPrivate() {
+		own = cmp.Or(own, shared) // but other servers are not opened to the internet
+	}
+	if own != nil {
+		return []text.Command{addRule(own.ID, f, source)}
+	}
+	return n.allowByOwnGroup(port, f, source)
+}
+
+// allowByOwnGroup is allow with a group that has the cluster's name, and is created if it does not exist.
+func (n *network) allowByOwnGroup(port *neutron.Port, f flow, source netip.Prefix) []text.Command {
+	name := n.clusterName + "-nodes"
+	if g := first(n.groups.value, func(g *tree.SecurityGroup) bool { return g.Name == name }); g != nil && n.onlyNodesHave(g.ID) {
+		return n.allowBy(g, port, f, source)
+	} else if g != nil {
+		name += "-" + port.ID[:min(8, len(port.ID))]
+	}
+	create := text.Commandf("openstack security group create %s", name)
+	if p := n.filters[port.ID]; p != nil && p.stateless {
+		create += " --stateless"
+	}
+	if f.direction == egress { // a new group allows that
+		return []text.Command{create, addGroup(name, port)}
+	}
+	return []text.Command{create, addRule(name, f, source), addGroup(name, port)}
+}
+
+// allowBy returns the commands that let a flow through a port by one group.
+func (n *network) allowBy(g *tree.SecurityGroup, port *neutron.Port, f flow, source netip.Prefix) (fix []text.Command) {
+	if n.filter([]string{g.ID}).oneWay(&f) != admitted {
+		fix = append(fix, addRule(g.ID, f, source))
+	}
+	if !slices.Contains(port.SecurityGroupIDs, g.ID) {
+		fix = append(fix, addGroup(g.ID, port))
+	}
+	return fix
+}
+
+func (n *network) onlyNodesHave(groupID string) bool {
+	return first(n.ports.value, func(p *neutron.Port) bool {
+		return n.filters[p.ID] == nil && slices.Contains(p.SecurityGroupIDs, groupID)
+	}) == nil
+}
+
+// otherNodesHave reports whether every other node that has groups of the user's has this one, and there is such a node.
+// A group of only some nodes, as for the control plane, would open ports that were closed.
+func (n *network) otherNodesHave(groupID string, port *neutron.Port) bool {
+	found := false
+	for _, p := range n.peers {
+		has := slices.Contains(p.port.SecurityGroupIDs, groupID)
+		if found = found || has; !has && p.port.ID != port.ID && p.port.NetworkID == port.NetworkID && n.filters[p.port.ID].users {
+			return false
+		}
+	}
+	return found
+}
+
+func addGroup(group string, port *neutron.Port) text.Command {
+	return text.Commandf("openstack port set --security-group %s %s", group, port.ID)
+}
+
+// addRule allows a flow; for all ports, with every protocol.
+func addRule(group string, f flow, source netip.Prefix) text.Command {
+	what := text.Commandf("--protocol %s --dst-port %s", f.protocol, f.ports.from)
+	switch {
+	case f.ports == allPorts:
+		what = "--protocol any"
+	case f.ports.from != f.ports.to:
+		what = text.Commandf("%s:%s", what, f.ports.to)
+	}
+	family := "IPv4"
+	if !source.Addr().Is4() {
+		family = "IPv6"
+	}
+	return text.Commandf("openstack security group rule create --%s --ethertype %s %s --remote-ip %s %s", f.direction, family, what, source, group)
+}
+
+// podRange returns the CIDR that a rule for a node's pods should name: the cluster's, else the smallest one around all
+// nodes' if that is of a plausible size.
+func (n *network) podRange(cidr netip.Prefix) netip.Prefix {
+	if at := slices.IndexFunc(n.clusterCIDRs, func(p netip.Prefix) bool { return within(cidr, p) }); at >= 0 {
+		return n.clusterCIDRs[at].Masked()
+	}
+	const mostBits = 12 // by which it may be wider than a node's
+	all := cidr
+	for _, p := range n.peers {
+		for _, other := range podCIDRs(p.node) {
+			for sameFamily(other, cidr) && !within(other, all) {
+				if cidr.Bits()-all.Bits() == mostBits || all.Bits() == 0 {
+					return cidr
+				}
+				all = netip.PrefixFrom(all.Addr(), all.Bits()-1).Masked()
+			}
+		}
+	}
+	return all
+}
+
+func showRules(groupID string) text.Command {
+	return text.Commandf("openstack security group rule list %s", groupID)
+}

@@ -1,0 +1,83 @@
+package explain
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Locate returns what has an address or a DNS name: the Services, of which several may share a load balancer; else the
+// node that has it, or whose pods do. A port other than 0 selects among the Services.
+func (r *Reader) Locate(ctx context.Context, host string, port int) ([]Object, error) {
+	s := r.snapshot(true)
+	var services result[[]v1.Service]
+	var nodes result[[]v1.Node]
+	together(func() { services = s.services(ctx, metav1.NamespaceAll, "") }, func() { nodes = s.nodes(ctx) })
+	found := func(has func(*v1.Service) bool) (all []Object) {
+		for _, service := range where(services, has).value {
+			if port == 0 || slices.ContainsFunc(service.Spec.Ports, func(p v1.ServicePort) bool { return int(p.Port) == port }) {
+				all = append(all, Object{KindService, service.Namespace + "/" + service.Name})
+			}
+		}
+		return all
+	}
+	if all := found(func(s *v1.Service) bool { return slices.Contains(addressesOf(s), canonical(host)) }); len(all) > 0 {
+		return all, nil
+	}
+	address := prefixOf(host)
+	if n := first(nodes.value, func(n *v1.Node) bool { return hasAddress(n, host, address) }); n != nil {
+		return []Object{{KindNode, n.Name}}, nil
+	}
+	var unlisted error
+	if address.IsSingleIP() { // a VIP behind a floating IP, or a floating IP that the Service does not show
+		var ids []string
+		ids, unlisted = s.balancersAt(ctx, canonical(host))
+		if all := found(func(s *v1.Service) bool { return slices.Contains(ids, spec.BalancerID(s)) }); len(all) > 0 {
+			return all, nil
+		}
+	}
+	if port != 0 {
+		host = fmt.Sprintf("%s and the port %d", host, port)
+	}
+	return nil, fmt.Errorf("find a Service or node with the address %s: %w", host, cmp.Or(services.err, nodes.err, unlisted, ErrNoObject))
+}
+
+// addressesOf returns the addresses and DNS names of a Service.
+func addressesOf(s *v1.Service) []string {
+	all := slices.Concat(s.Spec.ClusterIPs, s.Spec.ExternalIPs, []string{s.Spec.ClusterIP, s.Annotations[spec.LoadBalancerAddress]}, strings.Split(s.Annotations[externalDNS], ","))
+	for _, ingress := range s.Status.LoadBalancer.Ingress {
+		all = append(all, ingress.IP, ingress.Hostname)
+	}
+	for i := range all {
+		all[i] = canonical(strings.TrimSpace(all[i]))
+	}
+	return nonEmpty(all)
+}
+
+func hasAddress(n *v1.Node, host string, address netip.Prefix) bool {
+	return slices.ContainsFunc(n.Status.Addresses, func(a v1.NodeAddress) bool { return sameAddress(a.Address, host) }) ||
+		slices.ContainsFunc(podCIDRs(n), func(cidr netip.Prefix) bool { return within(address, cidr) })
+}
+
+// balancersAt returns the IDs of the load balancers with a VIP, or a floating IP on it.
+func (s *snapshot) balancersAt(ctx context.Context, address string) (ids []string, err error) {
+	var balancers result[[]tree.Balancer]
+	var floating result[[]tree.FloatingIP]
+	together(func() { balancers = s.balancers(ctx, "") }, func() { floating = s.floatingIPs(ctx) })
+	ip := first(floating.value, func(ip *tree.FloatingIP) bool { return ip.Address == address && ip.PortID != "" })
+	for _, b := range Pointers(balancers.value) {
+		if b.HasVIP(address) || ip != nil && ip.PortID == b.Public().PortID {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids, cmp.Or(balancers.err, floating.err)
+}

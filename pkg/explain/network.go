@@ -1,0 +1,201 @@
+package explain
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/neutron"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+const hopRouter = "router"
+
+// network is what Neutron has, as far as it could be read, with the nodes in it.
+type network struct {
+	clusterName  string
+	clusterCIDRs []netip.Prefix
+
+	ports   result[[]neutron.Port]
+	subnets result[[]tree.Subnet]
+	groups  result[[]tree.SecurityGroup]
+	// disabledPorts and disabledNetworks are IDs.
+	disabledPorts, disabledNetworks result[[]string]
+
+	// interfaces are the ports of routers.
+	interfaces []*neutron.Port
+	// peers are the internal addresses of nodes that a port has, peersOf the same by node.
+	peers   []peer
+	peersOf map[string][]peer
+	// filters are those of the peers' ports, by port. Ports with the same groups share one.
+	filters map[string]*filter
+	// bare are those of them that filter, and have no group but those that the controller manager manages.
+	bare map[string]bool
+}
+
+// peer is an address of a node.
+type peer struct {
+	node    *v1.Node
+	port    *neutron.Port
+	address netip.Prefix
+	// subnet is the CIDR of its subnet, or the address if that is not visible.
+	subnet netip.Prefix
+}
+
+func (s *snapshot) network(ctx context.Context) *network {
+	var n network
+	var nodes []v1.Node
+	together(
+		func() { nodes = s.nodes(ctx).value }, func() { n.ports = s.ports(ctx) }, func() { n.subnets = s.subnets(ctx) }, func() { n.groups = s.groups(ctx) },
+		func() { n.disabledPorts = once(ctx, s, "disabled ports", s.Cloud.DisabledPorts) },
+		func() { n.disabledNetworks = once(ctx, s, "disabled networks", s.Cloud.DisabledNetworks) },
+	)
+	return once(context.WithoutCancel(ctx), s, "network", func(context.Context) (*network, error) {
+		n.clusterName, n.clusterCIDRs = s.ClusterName, s.ClusterCIDRs
+		n.index(nodes)
+		return &n, nil
+	}).value
+}
+
+func (n *network) index(nodes []v1.Node) {
+	n.peersOf, n.filters, n.bare = map[string][]peer{}, map[string]*filter{}, map[string]bool{}
+	for i := range n.ports.value {
+		if p := &n.ports.value[i]; p.OfRouter() {
+			n.interfaces = append(n.interfaces, p)
+		}
+	}
+	shared := map[string]*filter{}
+	for i := range nodes {
+		own := portsOf(&nodes[i], n.ports.value)
+		for _, address := range internalIPs(&nodes[i]) {
+			port := first(own, func(p *neutron.Port) bool { return slices.Contains(p.Addresses(), address) })
+			if port == nil {
+				continue
+			}
+			p := peer{node: &nodes[i], port: port, address: prefixOf(address), subnet: cmp.Or(n.cidr(subnetOf(port, address)), prefixOf(address))}
+			n.peers, n.peersOf[p.node.Name] = append(n.peers, p), append(n.peersOf[p.node.Name], p)
+			key := strings.Join(port.SecurityGroupIDs, " ")
+			if !port.PortSecurity {
+				n.filters[port.ID] = noFilter
+				continue
+			}
+			if shared[key] == nil {
+				shared[key] = n.filter(port.SecurityGroupIDs)
+			}
+			n.filters[port.ID], n.bare[port.ID] = shared[key], !shared[key].users
+		}
+	}
+}
+
+// peerOf returns the address with which a node reaches another: one of its family, in its network if possible; or nil.
+func (n *network) peerOf(node string, to *peer) *peer {
+	return cmp.Or(
+		first(n.peersOf[node], func(p *peer) bool { return sameFamily(p.address, to.address) && p.port.NetworkID == to.port.NetworkID }),
+		first(n.peersOf[node], func(p *peer) bool { return sameFamily(p.address, to.address) }))
+}
+
+func (n *network) subnet(id string) *tree.Subnet {
+	return first(n.subnets.value, func(s *tree.Subnet) bool { return s.ID == id })
+}
+
+// cidr returns that of a subnet. It is not valid if the subnet is not visible.
+func (n *network) cidr(subnetID string) netip.Prefix {
+	if s := n.subnet(subnetID); s != nil {
+		return prefixOf(s.CIDR)
+	}
+	return netip.Prefix{}
+}
+
+// addressOn returns the port's address on a subnet, or "".
+func addressOn(p *neutron.Port, subnetID string) string {
+	if ip := first(p.FixedIPs, func(ip *neutron.FixedIP) bool { return ip.SubnetID == subnetID }); ip != nil {
+		return ip.Address
+	}
+	return ""
+}
+
+// subnetOf returns the subnet of an address of the port, or "".
+func subnetOf(p *neutron.Port, address string) string {
+	if ip := first(p.FixedIPs, func(ip *neutron.FixedIP) bool { return sameAddress(ip.Address, address) }); ip != nil {
+		return ip.SubnetID
+	}
+	return ""
+}
+
+// disabledHop checks whether a port or its network is disabled. portID may be "".
+func (n *network) disabledHop(hop, portID, networkID string) Hop {
+	switch {
+	case slices.Contains(n.disabledPorts.value, portID):
+		return broken(hop, "port "+portID+" is disabled", "The port was disabled.", text.Commandf("openstack port set --enable %s", portID))
+	case slices.Contains(n.disabledNetworks.value, networkID):
+		return broken(hop, "network "+networkID+" is disabled", "The network was disabled. Depending on the cloud that stops all packets, or DHCP.",
+			text.Commandf("openstack network set --enable %s", networkID))
+	}
+	if err := cmp.Or(n.disabledPorts.err, n.disabledNetworks.err); err != nil {
+		return unread(hop, err)
+	}
+	return ok(hop)
+}
+
+func routerName(r *neutron.RouterState) string { return "router " + cmp.Or(text.Short(r.Name), r.ID) }
+
+// forwardingHop checks whether a router exchanges packets with an address on one of its subnets.
+func (n *network) forwardingHop(r *neutron.RouterState, subnetID string, address netip.Prefix) Hop {
+	switch {
+	case r.Disabled:
+		return broken(hopRouter, routerName(r)+" is disabled", "The router was disabled, and forwards nothing.", text.Commandf("openstack router set --enable %s", r.ID))
+	case r.Failed:
+		return broken(hopRouter, routerName(r)+" is in ERROR", "Neutron could not set the router up.",
+			text.Commandf("openstack router show %s", r.ID), "# give the ID to the operators of the cloud")
+	}
+	hops := []Hop{ok(hopRouter, routerName(r))}
+	own := ""
+	for _, p := range n.interfaces {
+		if at := addressOn(p, subnetID); p.DeviceID == r.ID && at != "" {
+			own = at
+			if h := n.disabledHop(hopRouter, p.ID, p.NetworkID); h.Faulty() {
+				hops = append(hops, h)
+			}
+		}
+	}
+	subnet := n.subnet(subnetID)
+	if subnet == nil {
+		return worst(hops...)
+	}
+	for _, route := range r.Routes {
+		if to := prefixOf(route.Destination); within(address, to) && to.Bits() > prefixOf(subnet.CIDR).Bits() && prefixOf(route.NextHop) != address {
+			hops = append(hops, broken(hopRouter, to.String()+" leads to "+route.NextHop, "A route on the router takes the packets for an address of its own subnet elsewhere.", removeRoute(r, route)))
+		}
+	}
+	return worst(append(hops, n.gatewayHop(subnet, own))...)
+}
+
+// gatewayHop checks whether the ports of a subnet send to a router. own is its address there, or "" if that is not visible.
+func (n *network) gatewayHop(subnet *tree.Subnet, own string) Hop {
+	leadsThere := func(r neutron.Route) bool { return sameAddress(r.NextHop, own) }
+	switch {
+	case own == "" || subnet.Gateway == own || subnet.IPv6 || slices.ContainsFunc(subnet.HostRoutes, leadsThere): // IPv6 has router advertisements
+		return ok(hopRouter)
+	case subnet.Gateway != "" && first(n.ports.value, func(p *neutron.Port) bool { return addressOn(p, subnet.ID) == subnet.Gateway }) != nil:
+		return unchecked(hopRouter, "the gateway of "+subnet.CIDR+" is another device, "+subnet.Gateway)
+	}
+	return broken(hopRouter, "the gateway of "+subnet.CIDR+" is "+cmp.Or(subnet.Gateway, "none")+", and the router has "+own,
+		"The subnet's gateway is not the router, so only ports with routes of their own reach it.", text.Commandf("openstack subnet set --gateway %s %s", own, subnet.ID)).degradedIf(true)
+}
+
+func removeRoute(r *neutron.RouterState, route neutron.Route) text.Command {
+	return text.Commandf("openstack router remove route --route destination=%s,gateway=%s %s", route.Destination, route.NextHop, r.ID)
+}
+
+// addInterface connects a subnet to a router, which is "" if it is not known.
+func addInterface(routerID, subnetID string) []text.Command {
+	if routerID == "" {
+		return []text.Command{"openstack router list", text.Commandf("# add the subnet %s to one of them with: openstack router add subnet", subnetID)}
+	}
+	return []text.Command{text.Commandf("openstack router add subnet %s %s", routerID, subnetID)}
+}

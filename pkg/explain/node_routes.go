@@ -1,0 +1,321 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"underlay/internal/neutron"
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/routes"
+)
+
+// defaultRouteLimit is Neutron's max_routes, unless the cloud's operators raise it
+// (neutron/conf/db/extraroute_db.py). The API does not tell it.
+const defaultRouteLimit = 30
+
+// routed reports whether the packets for pods cross a router.
+func (f *nodeFacts) routed() bool { return f.config.Route.Present && !f.config.Route.AddressPairsOnly }
+
+// router returns the one that has a route for the node's pods, else the first one, or nil.
+func (f *nodeFacts) router() *neutron.RouterState {
+	for _, r := range f.routers.value {
+		if slices.ContainsFunc(r.Routes, func(route neutron.Route) bool { return slices.Contains(podCIDRs(f.node), prefixOf(route.Destination)) }) {
+			return r
+		}
+	}
+	return cmp.Or(f.routers.value...)
+}
+
+// owns reports whether the node or a port of its server has the address.
+func (f *nodeFacts) owns(address string) bool {
+	return slices.Contains(internalIPs(f.node), canonical(address)) || first(f.own, func(p *neutron.Port) bool { return subnetOf(p, address) != "" }) != nil
+}
+
+// nextHop returns the node's address for a pod CIDR with its port: that of the route, else one on a subnet of the
+// router, else the first of the family. Without one the port is nil.
+func (f *nodeFacts) nextHop(cidr netip.Prefix) (address string, port *neutron.Port) {
+	r, candidates := f.router(), internalIPs(f.node)
+	if r != nil {
+		var routed, attached []string
+		for _, route := range r.Routes {
+			if prefixOf(route.Destination) == cidr {
+				routed = append(routed, canonical(route.NextHop))
+			}
+		}
+		for _, p := range f.peersOf[f.node.Name] {
+			if address := p.address.Addr().String(); slices.Contains(f.attached[subnetOf(p.port, address)], r.ID) {
+				attached = append(attached, address)
+			}
+		}
+		candidates = slices.Concat(routed, attached, candidates)
+	}
+	for _, address := range candidates {
+		if port := first(f.own, func(p *neutron.Port) bool { return subnetOf(p, address) != "" }); port != nil && sameFamily(prefixOf(address), cidr) {
+			return address, port
+		}
+	}
+	return "", nil
+}
+
+// detached returns the subnet of the next hop for a pod CIDR if the router has no interface there; else "".
+func (f *nodeFacts) detached(cidr netip.Prefix) string {
+	address, port := f.nextHop(cidr)
+	if r := f.router(); port == nil || r != nil && (f.hasRoute(cidr) || slices.Contains(f.attached[subnetOf(port, address)], r.ID)) {
+		return ""
+	}
+	return subnetOf(port, address)
+}
+
+// routerHop checks whether the router and the node reach each other.
+func (f *nodeFacts) routerHop() Hop {
+	r := f.router()
+	switch {
+	case f.routers.err != nil:
+		return unread(hopRouter, f.routers.err)
+	case r == nil:
+		return none(hopRouter, "none found")
+	}
+	var hops []Hop
+	for _, p := range f.peersOf[f.node.Name] {
+		if subnet := subnetOf(p.port, p.address.Addr().String()); slices.Contains(f.attached[subnet], r.ID) {
+			h := f.forwardingHop(r, subnet, p.address)
+			hops = append(hops, h.degradedIf(h.partial || !f.routed()))
+		}
+	}
+	for _, cidr := range podCIDRs(f.node) {
+		subnet := f.detached(cidr)
+		if subnet == "" || !f.routed() {
+			continue
+		}
+		evidence := routerName(r) + " has no interface on subnet " + subnet
+		if others := f.attached[subnet]; len(others) > 0 {
+			hops = append(hops, broken(hopRouter, evidence, "The nodes' subnet is on another router than that of cloud.conf.",
+				text.Commandf("# set router-id=%s in [Route] of cloud.conf, then:", others[0]), f.controller.restart()))
+			continue
+		}
+		hops = append(hops, broken(hopRouter, evidence, "The router was taken off the nodes' subnet.", append(addInterface(r.ID, subnet), f.addRoute(r.ID, cidr))...))
+	}
+	if len(hops) == 0 {
+		return ok(hopRouter, routerName(r))
+	}
+	h := worst(hops...)
+	if h.State == OK && r.GatewayNetworkID == "" {
+		h.Evidence += ", without a way to the outside"
+	}
+	return h
+}
+
+func (f *nodeFacts) hasRoute(cidr netip.Prefix) bool {
+	r := f.router()
+	return r != nil && slices.ContainsFunc(r.Routes, func(route neutron.Route) bool { return prefixOf(route.Destination) == cidr && f.owns(route.NextHop) })
+}
+
+// addRoute is "" if the node has no address for the CIDR.
+func (f *nodeFacts) addRoute(routerID string, cidr netip.Prefix) text.Command {
+	address, port := f.nextHop(cidr)
+	if port == nil || routerID == "" {
+		return ""
+	}
+	return text.Commandf("openstack router add route --route destination=%s,gateway=%s %s", cidr, address, routerID)
+}
+
+// routeHop checks whether the router sends the packets for pod CIDRs of the node, or for pods in them, there.
+func (f *nodeFacts) routeHop(targets []netip.Prefix) Hop {
+	switch {
+	case f.configAssumed && !f.config.Route.Present:
+		return unchecked(hopRoute, "cloud.conf could not be read")
+	case !f.config.Route.Present:
+		return none(hopRoute, "pod routes are off")
+	case f.config.Route.AddressPairsOnly && len(targets) > 0:
+		return none(hopRoute, "the network plugin routes between the nodes")
+	case f.routers.err != nil:
+		return unknown(hopRoute, f.routers.err)
+	case len(targets) == 0:
+		return broken(hopRoute, "the node has no pod CIDR", "kube-controller-manager allocates pod CIDRs: it has none left, or runs without --allocate-node-cidrs and --cluster-cidr.",
+			"kubectl get events --all-namespaces --field-selector reason=CIDRNotAvailable")
+	case f.router() == nil:
+		return f.noRouter()
+	}
+	var hops []Hop
+	for _, target := range targets {
+		hops = append(hops, f.routeTo(target))
+	}
+	return inParallel(hops)
+}
+
+func (f *nodeFacts) noRouter() Hop {
+	switch named := f.config.Route.RouterID; {
+	case f.foreignRouter != "":
+		return broken(hopRoute, "the router is not this project's", "No route can be written: "+f.foreignRouter+".", "openstack router list", "openstack subnet list --long")
+	case named != "":
+		return broken(hopRoute, "router "+named+" does not exist", "The project has no router with the router-id of cloud.conf.",
+			"openstack router list", "# correct router-id in [Route] of cloud.conf, then:", f.controller.restart())
+	case len(f.own) == 0:
+		return affected(hopRoute, "no router found", "")
+	}
+	fix := []text.Command{}
+	for _, cidr := range podCIDRs(f.node) {
+		if subnet := f.detached(cidr); subnet != "" {
+			fix = append(append(fix, addInterface(f.spareRouter, subnet)...), f.addRoute(f.spareRouter, cidr))
+		}
+	}
+	return broken(hopRoute, "no router on the node's subnet", "Pod packets cross a router, and the subnet of the node has none.", fix...)
+}
+
+// cidrOf returns the node's pod CIDR that has the target. It is not valid if there is none.
+func (f *nodeFacts) cidrOf(target netip.Prefix) netip.Prefix {
+	for _, cidr := range podCIDRs(f.node) {
+		if within(target, cidr) {
+			return cidr
+		}
+	}
+	return netip.Prefix{}
+}
+
+func (f *nodeFacts) routeTo(target netip.Prefix) Hop {
+	r, cidr := f.router(), f.cidrOf(target)
+	if !f.hasRoute(cidr) {
+		return f.missingRoute(cidr)
+	}
+	hops := []Hop{ok(hopRoute, cidr.String()+" on "+routerName(r))}
+	for _, route := range r.Routes {
+		switch to := prefixOf(route.Destination); {
+		case !within(to, cidr) || !to.Overlaps(target) || f.owns(route.NextHop):
+		case to == cidr:
+			hops = append(hops, broken(hopRoute, cidr.String()+" also leads to "+route.NextHop,
+				"The route has a second next hop, and the router sends some or all packets there.", removeRoute(r, route)).degradedIf(true))
+		default:
+			hops = append(hops, broken(hopRoute, to.String()+" leads to "+route.NextHop,
+				"A route with a longer prefix takes packets for the node's pods elsewhere.", removeRoute(r, route)).degradedIf(!within(target, to)))
+		}
+	}
+	return worst(append(hops, f.shadowingSubnets(r, cidr, target)...)...)
+}
+
+// shadowingSubnets finds subnets of the router that have addresses of the pods, or tell their ports another way there.
+func (f *nodeFacts) shadowingSubnets(r *neutron.RouterState, cidr, target netip.Prefix) (hops []Hop) {
+	for _, port := range f.interfaces {
+		for _, ip := range port.FixedIPs {
+			subnet := f.subnet(ip.SubnetID)
+			if port.DeviceID != r.ID || subnet == nil {
+				continue
+			}
+			if to := prefixOf(subnet.CIDR); within(to, cidr) && to.Overlaps(target) {
+				hops = append(hops, broken(hopRoute, "the router has the subnet "+subnet.CIDR, "A subnet of the router has addresses of the node's pods, and gets their packets.",
+					"# this cuts that subnet off from the router:", text.Commandf("openstack router remove subnet %s %s", r.ID, subnet.ID)).degradedIf(!within(target, to)))
+			}
+			if first(f.peers, func(p *peer) bool { return addressOn(p.port, subnet.ID) != "" }) == nil {
+				continue
+			}
+			for _, route := range subnet.HostRoutes {
+				if to := prefixOf(route.Destination); to.Overlaps(target) && !sameAddress(route.NextHop, ip.Address) && !f.owns(route.NextHop) && !overridden(subnet.HostRoutes, to, target) {
+					hops = append(hops, broken(hopRoute, "a host route sends "+to.String()+" to "+route.NextHop, "The nodes' subnet has a host route that takes packets for pods past the router.",
+						text.Commandf("openstack subnet unset --host-route destination=%s,gateway=%s %s", route.Destination, route.NextHop, subnet.ID),
+						"# the nodes follow when they renew their DHCP lease").degradedIf(true))
+				}
+			}
+		}
+	}
+	return hops
+}
+
+// overridden reports whether a route with a longer prefix than to has the whole target.
+func overridden(all []neutron.Route, to, target netip.Prefix) bool {
+	return slices.ContainsFunc(all, func(r neutron.Route) bool {
+		other := prefixOf(r.Destination)
+		return other.Bits() > to.Bits() && within(target, other)
+	})
+}
+
+func (f *nodeFacts) missingRoute(cidr netip.Prefix) Hop {
+	r, evidence := f.router(), "none for "+cidr.String()
+	var fix []text.Command
+	for _, route := range r.Routes {
+		if prefixOf(route.Destination) == cidr {
+			evidence, fix = cidr.String()+" leads to "+route.NextHop, append(fix, removeRoute(r, route))
+		}
+	}
+	if f.full() || f.uninitialized() || f.server() == nil && f.servers.err == nil || f.detached(cidr) != "" {
+		return affected(hopRoute, evidence, "")
+	}
+	add, why := f.addRoute(r.ID, cidr), latestMessage(f.warnings.value, "FailedToCreateRoute", "RoutesBlocked", "ForeignNextHop")
+	if fix = append(fix, add); add == "" || why != "" {
+		fix = append(fix, f.log())
+	}
+	return broken(hopRoute, evidence, cmp.Or(why, "The router has no route to the node's pods, so they receive no packets from other nodes. A controller manager that runs writes it within a minute."), fix...)
+}
+
+// blockingPort is the port of the node that drops the packets of a pod CIDR or of a pod in it, or nil.
+func (f *nodeFacts) blockingPort(target netip.Prefix) *neutron.Port {
+	_, port := f.nextHop(f.cidrOf(target))
+	if port == nil || !port.PortSecurity || routes.CoveredBy(port.AddressPairs, target) {
+		return nil
+	}
+	return port
+}
+
+// pairsHop checks whether the node's port lets the packets of pod CIDRs, or of pods in them, through.
+func (f *nodeFacts) pairsHop(targets []netip.Prefix) Hop {
+	switch {
+	case !f.config.Route.Present:
+		return none(hopPairs, "pod routes are off")
+	case f.ports.err != nil:
+		return unknown(hopPairs, f.ports.err)
+	case len(targets) == 0:
+		return none(hopPairs, "no pod CIDR")
+	case len(f.own) == 0:
+		return none(hopPairs, "no port found")
+	case !slices.ContainsFunc(f.own, func(p routes.Port) bool { return p.PortSecurity }):
+		return ok(hopPairs, "none needed: port security is off")
+	}
+	var hops []Hop
+	for _, target := range targets {
+		port, cidr := f.blockingPort(target), f.cidrOf(target).String()
+		switch {
+		case port == nil:
+			hops = append(hops, ok(hopPairs, cidr+" allowed"))
+		case f.uninitialized() || latestMessage(f.warnings.value, "AddressPairLimitReached") != "":
+			hops = append(hops, affected(hopPairs, cidr+" is not allowed on port "+port.ID, ""))
+		default:
+			hops = append(hops, broken(hopPairs, cidr+" is not allowed on port "+port.ID, "Without an address pair Neutron drops the packets of the node's pods. A controller manager that runs writes it within a minute.",
+				text.Commandf("openstack port set --allowed-address ip-address=%s %s", cidr, port.ID)))
+		}
+	}
+	return inParallel(hops)
+}
+
+// full reports whether a route is missing because the router has reached its limit.
+func (f *nodeFacts) full() bool {
+	r := f.router()
+	if r == nil || !f.routed() || !slices.ContainsFunc(podCIDRs(f.node), func(cidr netip.Prefix) bool { return !f.hasRoute(cidr) }) {
+		return false
+	}
+	other := latestMessage(f.warnings.value, "FailedToCreateRoute")
+	return latestMessage(f.warnings.value, "RouteLimitReached") != "" || len(r.Routes) == defaultRouteLimit && (other == "" || strings.Contains(other, "maximum"))
+}
+
+func (f *nodeFacts) quotaHop() Hop {
+	var port *neutron.Port
+	for _, cidr := range podCIDRs(f.node) {
+		port = cmp.Or(port, f.blockingPort(cidr))
+	}
+	r, pairs := f.router(), latestMessage(f.warnings.value, "AddressPairLimitReached")
+	switch {
+	case !f.config.Route.Present:
+		return none(hopQuota, "pod routes are off")
+	case f.full():
+		return broken(hopQuota, fmt.Sprintf("%s on %s, and no room for this node's", step.Count(len(r.Routes), "route"), routerName(r)),
+			cmp.Or(latestMessage(f.warnings.value, "RouteLimitReached"), fmt.Sprintf("Neutron allows %d routes per router, unless the cloud's operators raise that.", defaultRouteLimit)),
+			text.Commandf("openstack router show -c routes %s", r.ID), "# remove unused routes, or ask the operators of the cloud to raise max_routes in neutron.conf")
+	case port != nil && pairs != "":
+		return broken(hopQuota, fmt.Sprintf("port %s has %s, and no room", port.ID, step.Count(len(port.AddressPairs), "address pair")), pairs,
+			text.Commandf("openstack port show -c allowed_address_pairs %s", port.ID), "# remove unused pairs, or ask the operators of the cloud to raise max_allowed_address_pair")
+	case r == nil:
+		return none(hopQuota, "no router found")
+	}
+	return ok(hopQuota, fmt.Sprintf("%s; Neutron's default limit is %d", step.Count(len(r.Routes), "route"), defaultRouteLimit))
+}

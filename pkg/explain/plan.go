@@ -1,0 +1,209 @@
+package explain
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+
+	v1 "k8s.io/api/core/v1"
+	discovery "k8s.io/api/discovery/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"underlay/internal/cloud"
+	"underlay/internal/secrets"
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/readiness"
+	"underlay/pkg/loadbalancer/tree"
+	"underlay/pkg/routes"
+)
+
+const planCommand = "underlay plan"
+
+var errConfigAssumed = errors.New("the cloud.conf of the controller manager is not known")
+
+// preview returns what the controller manager would do for a Service now. Its error is one of reading.
+func (s *snapshot) preview(ctx context.Context, service *v1.Service) result[loadbalancer.Preview] {
+	if s.ConfigAssumed {
+		return result[loadbalancer.Preview]{err: errConfigAssumed}
+	}
+	all := once(ctx, s, "previews", func(ctx context.Context) (map[string]result[loadbalancer.Preview], error) {
+		return s.dryRun(ctx, service)
+	})
+	if all.err != nil {
+		return result[loadbalancer.Preview]{err: all.err}
+	}
+	return all.value[service.Namespace+"/"+service.Name]
+}
+
+// dryRun plans for one Service, or for all of the whole cluster.
+func (s *snapshot) dryRun(ctx context.Context, service *v1.Service) (map[string]result[loadbalancer.Preview], error) {
+	go s.balancers(ctx, "")                                        // these do not wait for each other
+	go once(ctx, s, "version", s.Cloud.APIVersion)                 // the client keeps it
+	go once(ctx, s, "external networks", s.Cloud.ExternalNetworks) // and these
+	services, nodes := s.allServices(ctx, service), s.nodes(ctx)
+	if nodes.err != nil {
+		return nil, nodes.err
+	}
+	var unreadSecrets sync.Map // the error, by namespace
+	options := loadbalancer.Options{
+		Config: s.Config.LoadBalancer, Classes: s.Config.LoadBalancerClasses, ClusterCIDRs: s.ClusterCIDRs, ClusterName: s.ClusterName, Certificates: s.Cloud,
+		Secrets: func(ctx context.Context, namespace, name string) (*v1.Secret, error) {
+			secret, err := secrets.Get(ctx, s.Kubernetes, namespace, name)
+			if err != nil {
+				unreadSecrets.Store(namespace, err)
+			}
+			return secret, err
+		},
+	}
+	if s.Config.Route.Present && !s.Config.Route.AddressPairsOnly {
+		options.Endpoints = func(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {
+			all := s.endpoints(ctx, service)
+			if all.err != nil {
+				return nil, all.err
+			}
+			return readiness.WithGatedPodsReady(ctx, s.Kubernetes, service, all.value)
+		}
+	}
+	uid := func(ctx context.Context) (string, error) { found := s.clusterUID(ctx); return found.value, found.err }
+	listed, wanted := Pointers(nodes.value), []*v1.Service{service}
+	if s.whole {
+		wanted = services
+	}
+	controller := loadbalancer.New(dryRunCloud{s.Cloud, s}, s.Kubernetes, uid, func() []*v1.Node { return listed }, func() []*v1.Service { return services }, options)
+	previews, err := controller.PlanOnce(ctx, wanted)
+	all := map[string]result[loadbalancer.Preview]{}
+	for _, p := range previews {
+		one := result[loadbalancer.Preview]{value: p}
+		if failure, _ := unreadSecrets.Load(p.Service.Namespace); failure != nil && (p.Err != nil || len(p.Steps) > 0) {
+			one.err, _ = failure.(error)
+		} else if isReadError(p.Err) {
+			one.err = p.Err
+		}
+		if one.err != nil {
+			one.value = loadbalancer.Preview{}
+		}
+		all[p.Service.Namespace+"/"+p.Service.Name] = one
+	}
+	return all, err
+}
+
+func isReadError(err error) bool {
+	var status apierrors.APIStatus
+	var told *cloud.Error
+	return timedOut(err) || errors.As(err, &status) || errors.As(err, &told)
+}
+
+// isAboutMembers reports whether a notice of a dry run says why a pool has no members.
+func isAboutMembers(notice *string) bool {
+	return strings.HasPrefix(*notice, "no node can serve") || strings.Contains(*notice, "has no NodePort")
+}
+
+// cosmetic reports whether a step changes nothing for packets.
+func (f *serviceFacts) cosmetic(s step.Step) bool {
+	switch s := s.(type) {
+	case plan.DescribeFloatingIP, plan.DescribePort:
+		return true
+	case plan.UpdateLoadBalancer:
+		return s.VIPSecurityGroupIDs == nil
+	case plan.UpdateListener:
+		return s.Pool == nil && reflect.ValueOf(s.Settings).IsZero()
+	case plan.UpdatePool:
+		return s.Settings == tree.PoolSettings{}
+	case plan.DeleteRule: // it may be one for the cluster's pods
+		return len(f.clusterCIDRs) == 0 && len(f.clients()) > 0 && f.balancer.value != nil && f.balancer.value.Provider == tree.OVN && s.Rule.RemotePrefix != "" && prefixOf(s.Rule.RemotePrefix).Addr().IsPrivate()
+	}
+	return false
+}
+
+// planHop shows what the controller manager would change. path are the other hops: a step may be the repair of one.
+func (f *serviceFacts) planHop(path []Hop) Hop {
+	p := f.preview.value
+	steps := slices.DeleteFunc(slices.Clone(p.Steps), f.cosmetic)
+	var h Hop
+	switch {
+	case f.preview.err != nil && first(path, func(h *Hop) bool { return h.State == Unknown }) != nil:
+		return none(hopPlan, "not made")
+	case f.preview.err != nil:
+		return unchecked(hopPlan, "it "+reason(f.preview.err))
+	case p.Err != nil:
+		h = broken(hopPlan, "the Service is not kept up to date", "The Service cannot have what it asks for: "+cloud.Text(p.Err), f.kubectl("describe"), f.kubectl("edit"))
+	case len(steps) > 0:
+		h = f.waitsForController(hopPlan, describeSteps(steps), "The cloud differs from what the Service asks for. A controller manager that runs repairs that within 90 seconds.")
+		h.Fix = append(h.Fix, planCommand)
+	case len(p.Steps) > 0:
+		return ok(hopPlan, "only names, tags or descriptions would change")
+	default:
+		return ok(hopPlan, "nothing would change")
+	}
+	switch {
+	case first(path, func(h *Hop) bool { return h.State == Waiting && h.Hop == hopBalancer }) != nil:
+		return waiting(hopPlan, h.Evidence)
+	case first(path, func(other *Hop) bool {
+		return other.Faulty() && (p.Err == nil || other.State == Broken) || other.State == Affected && other.Cause == h.Cause
+	}) != nil:
+		return affected(hopPlan, h.Evidence, "")
+	}
+	return h.asAside()
+}
+
+func describeSteps(steps []step.Step) string {
+	if len(steps) == 1 {
+		return "it would " + steps[0].String()
+	}
+	return fmt.Sprintf("it would %s, and take %s", steps[0], step.Count(len(steps)-1, "more step"))
+}
+
+// routePlanHop shows the routes and address pairs that the controller manager would remove. Those that it would add are
+// missing on the path of a node.
+func (s *snapshot) routePlanHop(ctx context.Context) Hop {
+	nodes := s.nodes(ctx)
+	if !s.Config.Route.Present || len(s.ClusterCIDRs) == 0 || nodes.err != nil {
+		return none(hopPlan, "")
+	}
+	steps := begin(ctx, func(ctx context.Context) ([]step.Step, error) {
+		steps, _, err := routes.New(s.Cloud, func() []*v1.Node { return Pointers(nodes.value) }, routes.NewConfigMapLedger(s.Kubernetes), nil, routes.Options{
+			RouterID: s.Config.Route.RouterID, AddressPairsOnly: s.Config.Route.AddressPairsOnly, ClusterCIDRs: s.ClusterCIDRs, Region: s.Config.Global.Region,
+		}).Plan(ctx)
+		return steps, err
+	}).await(ctx)
+	switch {
+	case apierrors.IsForbidden(steps.err), cloud.Forbidden(steps.err):
+		return unread(hopPlan, steps.err)
+	case steps.err != nil: // the paths of the nodes say why
+		return none(hopPlan, "")
+	}
+	var cidrs []string
+	for i := range nodes.value {
+		for _, cidr := range podCIDRs(&nodes.value[i]) {
+			cidrs = append(cidrs, cidr.String())
+		}
+	}
+	var evidence []string
+	var fix []text.Command
+	for _, one := range steps.value {
+		switch one := one.(type) {
+		case routes.RemoveRoutes:
+			for _, route := range one.Routes {
+				if !slices.Contains(cidrs, prefixOf(route.Destination).String()) {
+					evidence = append(evidence, "route "+route.Destination)
+					fix = append(fix, text.Commandf("openstack router remove route --route destination=%s,gateway=%s %s", route.Destination, route.NextHop, one.RouterID))
+				}
+			}
+		case routes.SetPairs:
+			for _, cidr := range one.Remove {
+				evidence, fix = append(evidence, "address pair "+cidr), append(fix, planCommand)
+			}
+		}
+	}
+	if len(fix) == 0 {
+		return ok(hopPlan)
+	}
+	return broken(hopPlan, "it would remove "+joinTruncated(evidence), "Routes or address pairs are left that no node needs. A controller manager that runs removes them within a minute.", fix...).asAside()
+}

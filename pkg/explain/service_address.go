@@ -1,0 +1,195 @@
+package explain
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// addressHop checks the first address or name that does not lead to the load balancer.
+func (f *serviceFacts) addressHop() Hop {
+	ingress := f.service.Status.LoadBalancer.Ingress
+	if len(ingress) == 0 {
+		return f.noAddress()
+	}
+	if shown := f.service.Annotations[spec.LoadBalancerAddress]; ingress[0].IP == "" && prefixOf(shown).IsSingleIP() { // the status has only a name
+		ingress = []v1.LoadBalancerIngress{{IP: shown}}
+	}
+	var evidence []string
+	for _, i := range ingress {
+		if i.IP == "" {
+			continue
+		}
+		h := f.ipHop(i.IP)
+		if h.State != OK {
+			return h
+		}
+		evidence = append(evidence, h.Evidence)
+	}
+	names := ok(hopAddress)
+	for _, name := range f.hostnames() {
+		h := f.nameHop(name)
+		if h.State == Broken || names.State == OK {
+			names = h
+		}
+		evidence = append(evidence, h.Evidence)
+	}
+	names.Evidence = strings.Join(evidence, "; ")
+	return names
+}
+
+func (f *serviceFacts) noAddress() Hop {
+	b := f.balancer
+	switch {
+	case b.err != nil:
+		return affected(hopAddress, "the Service has none", "")
+	case b.value == nil || b.value.Provisioning != tree.Active || f.service.DeletionTimestamp != nil:
+		return affected(hopAddress, "the Service has none yet", "")
+	}
+	h := f.waitsForController(hopAddress, "the Service has none, and its load balancer has "+b.value.VIP.Address,
+		"The controller manager has not written the address to the Service: it is not running, or its requests are rejected.", "NoFloatingNetwork")
+	h.State = Affected // perhaps by the router
+	return h
+}
+
+// ipHop checks one address in the Service's status: a VIP, or a floating IP associated with one.
+func (f *serviceFacts) ipHop(address string) Hop {
+	vips := f.vips()
+	if slices.ContainsFunc(vips, func(v tree.VIP) bool { return sameAddress(v.Address, address) }) {
+		return f.vipAddressHop(address)
+	}
+	if f.floating.err != nil {
+		return unknown(hopAddress, f.floating.err)
+	}
+	at := slices.IndexFunc(f.floating.value, func(ip tree.FloatingIP) bool { return sameAddress(ip.Address, address) })
+	if at < 0 && f.balancer.err != nil {
+		return unknown(hopAddress, f.balancer.err) // it may be the VIP
+	}
+	if at < 0 && len(vips) == 0 {
+		return affected(hopAddress, address+" leads nowhere", "")
+	}
+	if at < 0 {
+		return f.waitsForController(hopAddress, address+": the project has no such floating IP",
+			"The floating IP was deleted, or moved to another project. The controller manager gives the Service another one within minutes, if it runs.")
+	}
+	ip := &f.floating.value[at]
+	if f.balancer.err != nil && ip.PortID != "" {
+		return ok(hopAddress, "floating IP "+address+" on "+ip.FixedIP)
+	}
+	if len(vips) == 0 || f.vipPortGone.value {
+		return affected(hopAddress, "floating IP "+address+" leads nowhere", "")
+	}
+	public := f.balancer.value.Public()
+	attach := text.Commandf("openstack floating ip set --port %s --fixed-ip-address %s %s", public.PortID, public.Address, ip.ID)
+	isVIP := func(v tree.VIP) bool {
+		return v.PortID == ip.PortID && (ip.FixedIP == "" || sameAddress(v.Address, ip.FixedIP))
+	}
+	switch {
+	case !slices.ContainsFunc(vips, isVIP) && (f.internal() || f.service.DeletionTimestamp != nil): // to attach it would publish the Service
+		return f.waitsForController(hopAddress, "floating IP "+address+" does not lead to the load balancer", "The Service shows an address that it is not to have any more.")
+	case ip.PortID == "":
+		return broken(hopAddress, "floating IP "+address+" is not associated with a port", "The floating IP was disassociated from the load balancer.", attach)
+	case !slices.ContainsFunc(vips, func(v tree.VIP) bool { return v.PortID == ip.PortID }):
+		return broken(hopAddress, "floating IP "+address+" is on port "+ip.PortID, "That port does not belong to the load balancer.", "# this takes it from that port:", attach)
+	case !slices.ContainsFunc(vips, isVIP):
+		return broken(hopAddress, "floating IP "+address+" leads to "+ip.FixedIP, "That address of the VIP port is not the load balancer's.", attach)
+	}
+	return ok(hopAddress, "floating IP "+address+" on "+cmp.Or(ip.FixedIP, public.Address))
+}
+
+// vipAddressHop checks a VIP in the Service's status. That of an internal Service may have a floating IP all the same.
+func (f *serviceFacts) vipAddressHop(address string) Hop {
+	h := f.holding
+	if h.FloatingIP == "" {
+		return ok(hopAddress, address+", the VIP itself")
+	}
+	evidence := address + ", internal, but behind floating IP " + h.FloatingIP
+	if !h.Open {
+		return ok(hopAddress, evidence+" and limited to some clients")
+	}
+	return broken(hopAddress, evidence, "The Service is internal, but can be reached from outside at "+h.FloatingIP+".",
+		"# if it shares its load balancer, give it one of its own. Its events say how:",
+		f.kubectl("describe")).asAside()
+}
+
+// nameHop checks a DNS name. A different target may be intended: a proxy, or split-horizon DNS.
+func (f *serviceFacts) nameHop(name string) Hop {
+	found, own := f.names[name], f.publicAddresses()
+	fix := text.Commandf("# point %s to %s, then:", name, anyOf(own))
+	switch {
+	case errors.Is(found.err, errNoDNSName):
+		return broken(hopAddress, fmt.Sprintf("%q is not a DNS name", text.Short(name)), "The annotation "+externalDNS+" takes DNS names, separated by commas.",
+			f.kubectl("edit")).asAside()
+	case found.err != nil && !noSuchName(found.err):
+		return Hop{Hop: hopAddress, State: Unknown, Evidence: name + " " + reason(found.err)}
+	case found.err != nil || len(found.value) == 0:
+		h := broken(hopAddress, name+" has no address", "The name "+name+" does not resolve from this machine.", fix, text.Commandf("getent ahosts %s", name))
+		if !slices.ContainsFunc(f.service.Status.LoadBalancer.Ingress, func(i v1.LoadBalancerIngress) bool { return i.Hostname == name }) {
+			return h.asAside() // a name of external-dns may be known elsewhere only
+		}
+		return h
+	case len(own) == 0:
+		return ok(hopAddress, name+" has "+joined(found.value))
+	case !slices.ContainsFunc(found.value, func(a netip.Addr) bool { return slices.Contains(own, a.Unmap().String()) }):
+		h := broken(hopAddress, name+" leads to "+joined(found.value), "The name does not lead to the load balancer, unless a proxy in front of it does.", fix, text.Commandf("getent ahosts %s", name))
+		return h.asAside()
+	}
+	return ok(hopAddress, name+" leads there")
+}
+
+// anyOf names the addresses of a load balancer in a comment.
+func anyOf(addresses []string) text.Command {
+	if len(addresses) == 0 {
+		return "the address of the load balancer"
+	}
+	all := text.Commandf("%s", addresses[0])
+	for _, address := range addresses[1:] {
+		all = text.Commandf("%s or %s", all, address)
+	}
+	return all
+}
+
+// hostnames are the DNS names of the Service, sorted.
+func (f *serviceFacts) hostnames() []string {
+	var all []string
+	for name := range f.names {
+		all = append(all, name)
+	}
+	slices.Sort(all)
+	return all
+}
+
+// hostname is the name that clients ask the load balancer for, or "".
+func (f *serviceFacts) hostname() string {
+	for _, ingress := range f.service.Status.LoadBalancer.Ingress {
+		if ingress.Hostname != "" {
+			return ingress.Hostname
+		}
+	}
+	name, _, _ := strings.Cut(f.service.Annotations[externalDNS], ",")
+	return strings.TrimSpace(name)
+}
+
+// publicAddresses are those at which the load balancer is reached.
+func (f *serviceFacts) publicAddresses() []string {
+	var all []string
+	for _, vip := range f.vips() {
+		all = append(all, canonical(vip.Address))
+		for i := range f.floating.value {
+			if f.floating.value[i].PortID == vip.PortID {
+				all = append(all, canonical(f.floating.value[i].Address))
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}

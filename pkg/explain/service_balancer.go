@@ -1,0 +1,146 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// missingHop is a hop of a load balancer that is not there, or could not be read.
+func (f *serviceFacts) missingHop(hop string) Hop {
+	if f.balancer.err != nil {
+		return unknown(hop, f.balancer.err)
+	}
+	return none(hop, "no load balancer")
+}
+
+func (f *serviceFacts) vipHop() Hop {
+	b := f.balancer.value
+	switch {
+	case b == nil:
+		return f.missingHop(hopVIP)
+	case b.VIP.PortID == "" || b.Provisioning == tree.PendingCreate:
+		return ok(hopVIP, b.VIP.Address)
+	case f.vipPortGone.value:
+		return broken(hopVIP, "port "+b.VIP.PortID+" of "+b.VIP.Address+" does not exist", "The VIP port was deleted, so nothing responds at this address.", f.rebuild()...)
+	}
+	var hops []Hop
+	for _, vip := range f.vips() {
+		hops = append(hops, f.vipPortHop(vip))
+	}
+	return inParallel(hops)
+}
+
+// rebuild gives the load balancer a VIP port again.
+func (f *serviceFacts) rebuild() []text.Command {
+	b := f.balancer.value
+	remove := text.Commandf("openstack loadbalancer delete --cascade %s", b.ID)
+	if b.Provider == tree.OVN { // it has no failover
+		return []text.Command{"# the Service gets a new load balancer, perhaps with another address:", remove}
+	}
+	return []text.Command{
+		text.Commandf("openstack loadbalancer failover %s", b.ID),
+		"# most clouds allow that only to administrators. Else the Service gets a new one, perhaps with another address, after:", "# " + remove,
+	}
+}
+
+func (f *serviceFacts) vipPortHop(vip tree.VIP) Hop {
+	port := first(f.ports.value, func(p *tree.Port) bool { return p.ID == vip.PortID })
+	switch {
+	case port == nil && cmp.Or(f.ports.err, f.vipPortGone.err) != nil:
+		return unknown(hopVIP, cmp.Or(f.ports.err, f.vipPortGone.err))
+	case port == nil:
+		return ok(hopVIP, vip.Address+" on a port of another project")
+	case subnetOf(port, vip.Address) == "":
+		return broken(hopVIP, "port "+port.ID+" has lost the address "+vip.Address, "The addresses of the port were changed.",
+			text.Commandf("openstack port set --fixed-ip ip-address=%s %s", vip.Address, port.ID))
+	}
+	bound := port.ID
+	if f.balancer.value.Provider != tree.OVN {
+		bound = "" // the VIP port of amphorae only reserves the address, and is always disabled
+	}
+	return worst(ok(hopVIP, vip.Address), f.disabledHop(hopVIP, bound, port.NetworkID), f.vipGroupsHop(vip, port))
+}
+
+func (f *serviceFacts) balancerHop(m *backends) Hop {
+	b := f.balancer.value
+	if f.balancer.err != nil {
+		return unknown(hopBalancer, f.balancer.err)
+	}
+	if b == nil {
+		return f.noBalancer()
+	}
+	evidence := fmt.Sprintf("%s, %s, %s", b.ID, b.Provisioning, b.Operating)
+	failover := []text.Command{text.Commandf("openstack loadbalancer failover %s", b.ID), "# if that is denied, give the ID to the operators of the cloud"}
+	if b.Provider == tree.OVN {
+		failover = []text.Command{text.Commandf("openstack loadbalancer status show %s", b.ID), "# give the ID to the operators of the cloud"}
+	}
+	switch {
+	case b.Provisioning.Pending() && f.stuck(b.UpdatedAt):
+		return broken(hopBalancer, evidence+" since "+b.UpdatedAt, "An Octavia operation has been pending for more than ten minutes and blocks all changes. Only the cloud's operators can end that.",
+			text.Commandf("openstack loadbalancer show %s", b.ID), "# give the ID to the operators of the cloud")
+	case f.service.DeletionTimestamp != nil:
+		return f.deletionHop(b.ID)
+	case b.Provisioning == tree.Failed:
+		return broken(hopBalancer, evidence, "The last operation on it failed in Octavia. Underlay repairs it, with backoff; the logs of Octavia have the reason.", failover...)
+	case b.Provisioning.Pending():
+		return waiting(hopBalancer, evidence+": an Octavia operation is in progress")
+	case b.AdminUp != nil && !*b.AdminUp:
+		return broken(hopBalancer, evidence+", disabled", "The load balancer was disabled.", text.Commandf("openstack loadbalancer set --enable %s", b.ID))
+	case m.failing():
+		return affected(hopBalancer, evidence, "")
+	case b.Operating == tree.Offline:
+		return affected(hopBalancer, evidence, "Octavia's health manager receives no heartbeats from it: its amphorae are gone, or cannot reach Octavia.", failover...)
+	case b.Operating == tree.Unhealthy && len(f.listeners.value) == len(f.holding.Listeners): // else it may be another Service's fault
+		return affected(hopBalancer, evidence, "Octavia reports that it does not work, though no member fails.", failover...)
+	}
+	return ok(hopBalancer, evidence)
+}
+
+// deletionHop checks a Service that is being deleted and still has a load balancer.
+func (f *serviceFacts) deletionHop(id string) Hop {
+	evidence := "the Service is being deleted, and " + id + " still exists"
+	if !f.running.Faulty() && f.now.Sub(f.service.DeletionTimestamp.Time) < time.Minute {
+		return waiting(hopBalancer, evidence)
+	}
+	return f.waitsForController(hopBalancer, evidence, "The Service stays until the controller manager has deleted its load balancer.", "DeleteLoadBalancerFailed")
+}
+
+// noBalancer finds the reason in the Service, else in its events.
+func (f *serviceFacts) noBalancer() Hop {
+	evidence := "none yet"
+	if id := f.holding.MissingID; id != "" {
+		evidence = id + " does not exist"
+	}
+	_, invalid := spec.Read(spec.Input{
+		Service: f.service, Nodes: Pointers(f.nodes.value), Config: f.config.LoadBalancer, Classes: f.config.LoadBalancerClasses, Cluster: f.cluster, Endpoints: f.endpoints.value,
+	})
+	failed := latestMessage(f.warnings.value, "SyncLoadBalancerFailed") != "" || f.running.Faulty() || f.preview.value.Err != nil
+	switch {
+	case f.service.DeletionTimestamp != nil:
+		return waiting(hopBalancer, evidence+": the Service is being deleted")
+	case invalid != nil:
+		return broken(hopBalancer, evidence, "The Service's configuration is invalid: "+strings.Join(strings.Fields(invalid.Error()), " "),
+			f.kubectl("edit"))
+	case f.holding.Refused != nil:
+		return broken(hopBalancer, evidence, "The Service is refused: "+f.holding.Refused.Error(), f.kubectl("edit"))
+	case !failed && f.now.Sub(f.service.CreationTimestamp.Time) < time.Minute:
+		return waiting(hopBalancer, evidence+": the Service is new")
+	}
+	return f.waitsForController(hopBalancer, evidence, "The Service is not being reconciled: the controller manager is not running, or its log shows the reason.")
+}
+
+// stuck reports whether an operation that began at the given time should have finished.
+func (f *serviceFacts) stuck(since string) bool {
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05"} {
+		if at, err := time.Parse(layout, since); err == nil {
+			return f.now.Sub(at) > stuckAfter
+		}
+	}
+	return false
+}

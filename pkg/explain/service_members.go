@@ -1,0 +1,131 @@
+package explain
+
+import (
+	"fmt"
+	"slices"
+
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// membersHop checks the set of members, their settings, and the results of their health checks.
+func (f *serviceFacts) membersHop(m *backends) Hop {
+	b := f.balancer.value
+	switch {
+	case f.members.err != nil:
+		return unknown(hopMembers, f.members.err)
+	case b == nil:
+		return f.missingHop(hopMembers)
+	case b.Provisioning.Pending() && len(m.missing) > 0:
+		return waiting(hopMembers, joinTruncated(m.missing)+" will be added")
+	case len(m.all) == 0 && len(m.missing) == 0 && (len(f.holding.Listeners) == 0 || len(f.pools.value) == 0 || f.byPods() && len(readyEndpoints(f.endpoints.value)) == 0):
+		return affected(hopMembers, "none", "")
+	}
+	if h := worst(f.memberSetHop(m), f.memberSettingsHop(m)); h.State != OK {
+		return h.degradedIf(m.serving())
+	}
+	if silent := m.names((*backend).fails); len(silent) > 0 {
+		h := affected(hopMembers, joinTruncated(silent)+": no answer to health checks", "")
+		if !slices.ContainsFunc(m.all, func(b backend) bool { return b.fails() && b.node != nil }) { // there is no NodePort to blame
+			h = affected(hopMembers, h.Evidence, "The pods do not answer the health checks of Octavia, though nothing on the way is known to stop them.", m.tryMember(silent[0]), verifyCommand)
+		}
+		return h.degradedIf(m.serving())
+	}
+	total := len(m.names(func(*backend) bool { return true }))
+	answer := len(m.names(func(b *backend) bool { return b.member.Operating == tree.Online }))
+	switch {
+	case !slices.ContainsFunc(m.all, func(b backend) bool { return b.monitored }):
+		return ok(hopMembers, step.Count(total, "member")+", without a health monitor")
+	case f.local():
+		return ok(hopMembers, fmt.Sprintf("%d of %d answer; only those with a pod have to", answer, total))
+	}
+	return ok(hopMembers, fmt.Sprintf("%d of %d answer", answer, total))
+}
+
+// memberSetHop checks whether the members are the nodes or pods that serve.
+func (f *serviceFacts) memberSetHop(m *backends) Hop {
+	byController := func(evidence string) Hop {
+		return f.waitsForController(hopMembers, evidence, "The controller manager adds and removes members within seconds, if it runs.", "LoadBalancerMembersRefused", "NoMembers")
+	}
+	stray := m.names(func(b *backend) bool { return b.stray && b.chosen() })
+	empty := first(f.keys(), func(key *tree.Key) bool {
+		l := f.listener(*key)
+		return l != nil && l.Pool != nil && !f.foreign(l) && !slices.ContainsFunc(m.all, func(b backend) bool { return b.key == *key })
+	})
+	switch {
+	case len(m.missing) > 0:
+		return byController(joinTruncated(m.missing) + " missing")
+	case empty != nil:
+		h := byController("none for " + empty.String())
+		if why := first(f.preview.value.Notices, isAboutMembers); why != nil {
+			return broken(hopMembers, h.Evidence, "The pool cannot have members: "+*why+".", f.kubectl("describe"))
+		}
+		return h
+	case len(stray) > 0 && len(readyEndpoints(f.endpoints.value)) > 0:
+		return byController(joinTruncated(stray) + ": no node or pod of the Service")
+	case f.local() && len(readyEndpoints(f.endpoints.value)) > 0 && len(m.all) > 0 && !slices.ContainsFunc(m.all, func(b backend) bool { return b.expected }):
+		return broken(hopMembers, "none has a pod", "With externalTrafficPolicy Local, a node passes connections only to its own pods, and the pods run on nodes that are no members.",
+			f.listPods(), "kubectl get nodes -L node.kubernetes.io/exclude-from-external-load-balancers")
+	}
+	return ok(hopMembers)
+}
+
+// memberSettingsHop checks whether the members that should take connections do.
+func (f *serviceFacts) memberSettingsHop(m *backends) Hop {
+	fault := func(what, cause string, verb text.Command, has func(*backend) bool) Hop {
+		var fix []text.Command
+		for i := range m.all {
+			if b := &m.all[i]; has(b) {
+				fix = append(fix, text.Commandf("openstack loadbalancer member %s --wait %s %s", verb, b.poolID, b.member.ID))
+			}
+		}
+		if len(fix) == 0 {
+			return ok(hopMembers)
+		}
+		return broken(hopMembers, joinTruncated(m.names(has))+what, cause, fix...)
+	}
+	offline := m.names(func(b *backend) bool {
+		return b.takes() && b.member.Operating == tree.Offline && b.member.Provisioning == tree.Active
+	})
+	h := worst(
+		fault(" in ERROR", "Octavia could not add these members: check their subnet, or a quota. The controller manager adds them again when they are gone.", "delete",
+			func(b *backend) bool { return b.member.Provisioning == tree.Failed }),
+		fault(" disabled", "These members were disabled.", "set --enable", func(b *backend) bool { return b.member.Disabled && !b.stray }),
+		fault(": weight 0", "Members with the weight 0 get no new connections.", "set --weight 1", func(b *backend) bool { return b.drained() && !b.leaving && !b.stray }),
+	)
+	if h.State == OK && len(offline) > 0 && f.balancer.value.Provisioning == tree.Active {
+		return unchecked(hopMembers, "Octavia has no report on "+joinTruncated(offline))
+	}
+	return h
+}
+
+// nodesHop checks the servers and ports of the nodes to which the load balancer sends.
+func (f *serviceFacts) nodesHop(m *backends) Hop {
+	var hops []Hop
+	for _, host := range f.hostsOf(m, func(*backend) bool { return true }) {
+		hops = append(hops, host.machine())
+	}
+	if len(hops) == 0 {
+		return none(hopNodes, "no node that should answer")
+	}
+	h := inParallel(hops)
+	if h.State == OK {
+		h.Evidence = step.Count(len(hops), "server") + " running and connected"
+	}
+	return h
+}
+
+// hostsOf returns the nodes of the members that take connections and fit, each once.
+func (f *serviceFacts) hostsOf(m *backends, fits func(*backend) bool) (all []*nodeFacts) {
+	var names []string
+	for i := range m.all {
+		if b := &m.all[i]; b.host != nil && b.takes() && fits(b) {
+			names = append(names, b.host.Name)
+		}
+	}
+	for _, name := range distinct(names) {
+		all = append(all, f.hosts[name])
+	}
+	return all
+}

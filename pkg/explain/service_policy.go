@@ -1,0 +1,145 @@
+package explain
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	networking "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// policyHop checks whether the NetworkPolicies of the namespace admit the connections to each ready pod.
+// Source: https://kubernetes.io/docs/concepts/services-networking/network-policies/
+func (f *serviceFacts) policyHop(m *backends) Hop {
+	switch {
+	case f.policies.err != nil:
+		return unread(hopPolicy, f.policies.err)
+	case len(f.policies.value) == 0:
+		return ok(hopPolicy, "the namespace has none")
+	case cmp.Or(f.pods.err, f.endpoints.err) != nil:
+		return unread(hopPolicy, cmp.Or(f.pods.err, f.endpoints.err))
+	}
+	var hops []Hop
+	pods := f.podsByName()
+	for _, port := range f.service.Spec.Ports {
+		sources := f.podSources(port, m)
+		for _, t := range f.targets(port) {
+			if pod := pods[endpointName(t.Endpoint)]; pod != nil && t.ready() && !pod.Spec.HostNetwork {
+				hops = append(hops, f.podPolicyHop(pod, keyOf(port).Transport, t.Port, sources))
+			}
+		}
+	}
+	if len(hops) == 0 {
+		return none(hopPolicy, "no pod to reach")
+	}
+	return inParallel(hops)
+}
+
+func (f *serviceFacts) podsByName() map[string]*v1.Pod {
+	pods := map[string]*v1.Pod{}
+	for i := range f.pods.value {
+		pods[f.pods.value[i].Name] = &f.pods.value[i]
+	}
+	return pods
+}
+
+// podSources are the addresses with which the load balancer's connections reach the pods: those of the nodes, unless
+// each serves only its own pods. Without a load balancer there are none.
+func (f *serviceFacts) podSources(port v1.ServicePort, m *backends) (all []netip.Prefix) {
+	for i := range m.all {
+		switch b := &m.all[i]; {
+		case b.key != keyOf(port) || !b.takes():
+		case b.node != nil && !f.local():
+			all = append(all, prefixOf(b.member.Address))
+		default:
+			all = append(all, f.sources(b)...)
+		}
+	}
+	slices.SortFunc(all, netip.Prefix.Compare)
+	return slices.DeleteFunc(slices.Compact(all), func(p netip.Prefix) bool { return !p.IsValid() })
+}
+
+func (f *serviceFacts) podPolicyHop(pod *v1.Pod, transport tree.Protocol, port int, sources []netip.Prefix) Hop {
+	var names []string
+	var peers []networking.NetworkPolicyPeer
+	for i := range f.policies.value {
+		policy := &f.policies.value[i]
+		if !isolates(policy, pod) {
+			continue
+		}
+		names = append(names, policy.Name)
+		for _, rule := range policy.Spec.Ingress {
+			if len(rule.Ports) > 0 && !slices.ContainsFunc(rule.Ports, func(p networking.NetworkPolicyPort) bool { return namesPort(p, pod, transport, port) }) {
+				continue
+			}
+			if peers = append(peers, rule.From...); len(rule.From) == 0 {
+				return ok(hopPolicy, policy.Name+" admits everybody")
+			}
+		}
+	}
+	if len(names) == 0 {
+		return ok(hopPolicy, "none selects the pods")
+	}
+	key := tree.Key{Transport: transport, Port: port}
+	show := text.Commandf("kubectl -n %s describe networkpolicy %s", pod.Namespace, names[0])
+	advice := text.Commandf("# add an ingress rule for the port %s, from those who may connect", key)
+	if len(sources) > 0 && sources[0].Bits() > 0 {
+		advice = text.Commandf("# add an ingress rule for the port %s with the ipBlock %s", key, f.widened(sources[0]))
+	}
+	admitted := len(slices.DeleteFunc(slices.Clone(sources), func(source netip.Prefix) bool { return !blocksAdmit(peers, source) }))
+	switch {
+	case len(peers) == 0:
+		return broken(hopPolicy, joinTruncated(names)+": nobody may connect to "+key.String(),
+			"A NetworkPolicy isolates the pods, and no rule admits their port. A network plugin that enforces policies drops the connections.", show, advice)
+	case admitted == len(sources):
+		return ok(hopPolicy, joinTruncated(names)+": only for some clients")
+	case admitted == 0 && !f.config.Route.Present && !f.local():
+		return unchecked(hopPolicy, joinTruncated(names)+" admits only some sources, and the network plugin chooses that of the load balancer's connections")
+	}
+	return broken(hopPolicy, joinTruncated(names)+": "+step.Count(len(sources)-admitted, "source")+" of the load balancer's connections may not connect to "+key.String(),
+		"A NetworkPolicy admits others, but not the addresses with which connections from the load balancer arrive.", show, advice).degradedIf(admitted > 0)
+}
+
+// widened returns the subnet of a node's address; any other prefix is returned as it is.
+func (n *network) widened(source netip.Prefix) netip.Prefix {
+	if p := first(n.peers, func(p *peer) bool { return p.address == source }); p != nil {
+		return p.subnet
+	}
+	return source
+}
+
+// isolates reports whether the policy limits what the pod receives.
+func isolates(policy *networking.NetworkPolicy, pod *v1.Pod) bool {
+	selector, err := metav1.LabelSelectorAsSelector(&policy.Spec.PodSelector)
+	kinds := policy.Spec.PolicyTypes
+	return err == nil && selector.Matches(labels.Set(pod.Labels)) && (len(kinds) == 0 || slices.Contains(kinds, networking.PolicyTypeIngress))
+}
+
+func namesPort(p networking.NetworkPolicyPort, pod *v1.Pod, transport tree.Protocol, port int) bool {
+	switch {
+	case string(ptr.Deref(p.Protocol, v1.ProtocolTCP)) != string(transport):
+		return false
+	case p.Port == nil:
+		return true
+	case p.Port.Type == intstr.String:
+		return slices.ContainsFunc(declaredPorts(pod, transport), func(c v1.ContainerPort) bool { return c.Name == p.Port.StrVal && int(c.ContainerPort) == port })
+	}
+	return int(p.Port.IntVal) <= port && port <= int(ptr.Deref(p.EndPort, p.Port.IntVal))
+}
+
+// blocksAdmit reports whether an ipBlock admits some of a source: a limit on clients is no fault, and the address of an
+// amphora in its subnet is not known.
+func blocksAdmit(peers []networking.NetworkPolicyPeer, source netip.Prefix) bool {
+	return slices.ContainsFunc(peers, func(p networking.NetworkPolicyPeer) bool {
+		return p.IPBlock != nil && prefixOf(p.IPBlock.CIDR).Overlaps(source) && !covered(source, prefixesOf(p.IPBlock.Except))
+	})
+}

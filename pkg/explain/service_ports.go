@@ -1,0 +1,121 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+func (f *serviceFacts) listPods() text.Command {
+	return text.Commandf("kubectl -n %s get pods -l %s -o wide", f.service.Namespace, labels.Set(f.service.Spec.Selector))
+}
+
+// targetPortsHop checks whether the ready pods have the targetPort of each port. evidence is that of pods that do.
+func (f *serviceFacts) targetPortsHop(m *backends, evidence string) Hop {
+	hops := []Hop{}
+	for i := range f.service.Spec.Ports {
+		hops = append(hops, f.targetPortHop(i, m))
+	}
+	if len(hops) == 0 {
+		return ok(hopPods, evidence)
+	}
+	h := inParallel(hops)
+	h.Evidence = strings.Join(nonEmpty([]string{evidence, h.Evidence}), "; ")
+	return h
+}
+
+func (f *serviceFacts) targetPortHop(index int, m *backends) Hop {
+	port := f.service.Spec.Ports[index]
+	key, all := keyOf(port), f.podsByName()
+	var pods []*v1.Pod
+	served := false
+	for _, t := range f.targets(port) {
+		if pod := all[endpointName(t.Endpoint)]; t.ready() && pod != nil {
+			pods = append(pods, pod)
+		}
+		served = served || t.ready()
+	}
+	switch {
+	case !served && len(f.service.Spec.Selector) == 0:
+		return broken(hopPods, "no endpoint has the port "+cmp.Or(port.Name, "without a name"), "The ports of the EndpointSlices need the names of the Service's ports.",
+			text.Commandf("kubectl -n %s describe endpointslices -l kubernetes.io/service-name=%s", f.service.Namespace, f.service.Name))
+	case !served && port.TargetPort.Type != intstr.String && len(f.endpoints.value) > 0 && len(readyEndpoints(f.endpoints.value)) == 0:
+		return ok(hopPods) // there are no endpoints at all
+	case !served:
+		return broken(hopPods, "none has the targetPort "+port.TargetPort.String(), "No container has the port that targetPort names.", f.retarget(index, Pointers(f.pods.value))...)
+	case port.TargetPort.Type == intstr.String:
+		return ok(hopPods)
+	case f.pods.err != nil:
+		return unchecked(hopPods, "targetPort "+reason(f.pods.err))
+	}
+	number := cmp.Or(port.TargetPort.IntVal, port.Port)
+	if len(pods) == 0 || slices.ContainsFunc(pods, func(p *v1.Pod) bool { return listens(p, key.Transport, number) }) {
+		return ok(hopPods)
+	}
+	var declared []string
+	for _, p := range slices.Concat(declaredPorts(pods[0], tree.TCP), declaredPorts(pods[0], tree.UDP), declaredPorts(pods[0], tree.SCTP)) {
+		declared = append(declared, fmt.Sprintf("%s/%d", cmp.Or(p.Protocol, v1.ProtocolTCP), p.ContainerPort))
+	}
+	if len(declared) == 0 {
+		return ok(hopPods, "they declare no ports, so targetPort cannot be compared")
+	}
+	cause := "No container declares the Service's targetPort. Unless the pods listen there all the same, they refuse every connection."
+	return broken(hopPods, fmt.Sprintf("targetPort is %s/%d, and they declare %s", key.Transport, number, joinTruncated(declared)), cause, f.retarget(index, pods)...).
+		degradedIf(slices.ContainsFunc(m.all, func(b backend) bool {
+			return b.key == key && b.monitored && b.member.Operating == tree.Online && !f.local()
+		}))
+}
+
+// declaredPorts are the pod's, with those of its sidecars.
+func declaredPorts(pod *v1.Pod, transport tree.Protocol) (all []v1.ContainerPort) {
+	for _, c := range slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers) {
+		for _, p := range c.Ports {
+			if string(cmp.Or(p.Protocol, v1.ProtocolTCP)) == string(transport) {
+				all = append(all, p)
+			}
+		}
+	}
+	return all
+}
+
+// listens reports whether the pod declares the port, or has a probe that asks there.
+func listens(pod *v1.Pod, transport tree.Protocol, port int32) bool {
+	probes := func(p *v1.Probe) bool {
+		return p != nil && (p.HTTPGet != nil && p.HTTPGet.Port.IntVal == port || p.TCPSocket != nil && p.TCPSocket.Port.IntVal == port || p.GRPC != nil && p.GRPC.Port == port)
+	}
+	return slices.ContainsFunc(declaredPorts(pod, transport), func(p v1.ContainerPort) bool { return p.ContainerPort == port }) ||
+		transport == tree.TCP && slices.ContainsFunc(pod.Spec.Containers, func(c v1.Container) bool { return probes(c.ReadinessProbe) || probes(c.LivenessProbe) })
+}
+
+// privatePort matches the names of ports that are rarely meant for the clients of a Service.
+var privatePort = regexp.MustCompile(`metric|prom|health|admin|debug|pprof|stat|manage|probe|monitor`)
+
+// retarget sets targetPort to the one port of the pods that the Service does not use yet. Where there is a choice, it
+// is the user's: the wrong port would be published.
+func (f *serviceFacts) retarget(index int, pods []*v1.Pod) []text.Command {
+	var free []v1.ContainerPort
+	if len(pods) > 0 {
+		free = slices.DeleteFunc(declaredPorts(pods[0], keyOf(f.service.Spec.Ports[index]).Transport), func(c v1.ContainerPort) bool {
+			return slices.ContainsFunc(f.service.Spec.Ports, func(p v1.ServicePort) bool {
+				return p.TargetPort.IntVal == c.ContainerPort || c.Name != "" && p.TargetPort.StrVal == c.Name
+			})
+		})
+	}
+	if len(free) != 1 || privatePort.MatchString(free[0].Name) {
+		return []text.Command{
+			text.Commandf("kubectl -n %s get pods -l %s -o custom-columns='NAME:.metadata.name,PORTS:.spec.containers[*].ports'", f.service.Namespace, labels.Set(f.service.Spec.Selector)),
+			"# set targetPort of the Service to the port on which they serve",
+		}
+	}
+	patch := fmt.Sprintf(`[{"op":"add","path":"/spec/ports/%d/targetPort","value":%d}]`, index, free[0].ContainerPort)
+	return []text.Command{text.Commandf("# if %s is the port on which they serve:", free[0].ContainerPort), text.Commandf("%s --type json --patch %s", f.kubectl("patch"), patch)}
+}

@@ -1,0 +1,89 @@
+package explain
+
+import (
+	"net/netip"
+
+	"underlay/internal/neutron"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// routerHop checks the router between the clients and the VIPs.
+func (f *serviceFacts) routerHop() Hop {
+	switch {
+	case f.balancer.err != nil:
+		return none(hopRouter, "no load balancer found")
+	case f.balancer.value == nil:
+		return f.missingHop(hopRouter)
+	}
+	var hops []Hop
+	for _, vip := range f.vips() {
+		hops = append(hops, f.routerOf(vip))
+	}
+	return inParallel(hops)
+}
+
+func (f *serviceFacts) routerOf(vip tree.VIP) Hop {
+	g, address := f.gateways[vip.SubnetID], prefixOf(vip.Address)
+	floating := first(f.floating.value, func(ip *tree.FloatingIP) bool { return ip.PortID == vip.PortID && sameAddress(ip.FixedIP, vip.Address) })
+	// pending: the Service waits for a floating IP on this VIP.
+	pending := floating == nil && len(f.service.Status.LoadBalancer.Ingress) == 0 && !f.internal() && address.Addr().Is4() && address.Addr().IsPrivate()
+	switch {
+	case g.err != nil:
+		return unread(hopRouter, g.err)
+	case len(g.value) == 0 && (floating != nil || g.hidden && address.Addr().IsPrivate()): // Neutron attaches no floating IP without a router
+		return unchecked(hopRouter, "these credentials see no router of the VIP's subnet")
+	case len(g.value) == 0 && (pending || f.byPods()) && !g.hidden:
+		return broken(hopRouter, "none on the subnet of "+vip.Address, "The subnet of the load balancer has no router, so it can have no floating IP and reaches no other subnet.", addInterface(g.spare, vip.SubnetID)...)
+	case len(g.value) == 0:
+		return none(hopRouter, "none on the subnet of "+vip.Address)
+	}
+	r := g.value[0]
+	for _, other := range g.value {
+		if floating != nil && other.GatewayNetworkID == floating.NetworkID || floating == nil && r.GatewayNetworkID == "" {
+			r = other
+		}
+	}
+	h := f.forwardingHop(r, vip.SubnetID, address)
+	switch {
+	case floating != nil:
+		return worst(h, f.disabledOutside(floating), f.repliesHop(r, address))
+	case pending && r.GatewayNetworkID == "":
+		return worst(h, broken(hopRouter, routerName(r)+" has no gateway", "The router is not connected to an external network, so the Service can have no floating IP.", f.connect(r)...))
+	}
+	return h.degradedIf(h.partial || address.Addr().IsPrivate() && !pending) // clients in the VIP's subnet need no router
+}
+
+// connect is only advice without floating-network-id: which network is meant is the operator's choice.
+func (f *serviceFacts) connect(r *neutron.RouterState) []text.Command {
+	if id := f.config.LoadBalancer.FloatingNetworkID; id != "" {
+		return []text.Command{text.Commandf("openstack router set --external-gateway %s %s", id, r.ID)}
+	}
+	return []text.Command{"openstack network list --external", text.Commandf("# connect the router %s to one of them with: openstack router set --external-gateway", r.ID)}
+}
+
+// disabledOutside checks the network of a floating IP.
+func (f *serviceFacts) disabledOutside(ip *tree.FloatingIP) Hop {
+	h := f.disabledHop(hopRouter, "", ip.NetworkID)
+	if h.Faulty() {
+		h.Fix = append([]string{"# the external network usually belongs to the operators of the cloud:"}, h.Fix...)
+	}
+	return h
+}
+
+// repliesHop checks whether routes take the replies to clients on the internet back into the project.
+func (f *serviceFacts) repliesHop(r *neutron.RouterState, vip netip.Prefix) Hop {
+	hops := []Hop{ok(hopRouter)}
+	for _, route := range r.Routes {
+		to := prefixOf(route.Destination)
+		inner := first(f.interfaces, func(p **neutron.Port) bool {
+			return (*p).DeviceID == r.ID && first((*p).FixedIPs, func(ip *neutron.FixedIP) bool { return within(prefixOf(route.NextHop), f.cidr(ip.SubnetID)) }) != nil
+		})
+		if sameFamily(to, vip) && to.Bits() <= 1 && inner != nil {
+			exists := first(f.ports.value, func(p *neutron.Port) bool { return subnetOf(p, route.NextHop) != "" }) != nil
+			hops = append(hops, broken(hopRouter, to.String()+" leads to "+route.NextHop,
+				"A route on the router takes the replies to clients back into the project, where they are lost unless that device passes them on.", removeRoute(r, route)).degradedIf(exists))
+		}
+	}
+	return worst(hops...)
+}

@@ -1,0 +1,198 @@
+package explain
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/step"
+)
+
+// way checks how the connections to one port of a Service get from the nodes that receive them to its pods.
+type way struct {
+	*serviceFacts
+	port v1.ServicePort
+	// entries are the nodes that pass connections on. direct: the load balancer sends to the pods itself.
+	entries []*nodeFacts
+	direct  bool
+	// checked has the hop of each flow at a port, since many pods share them.
+	checked map[portFlow]Hop
+}
+
+type portFlow struct {
+	portID, direction string
+	remote            netip.Prefix
+	ports             portRange
+}
+
+// wayHop checks the way to each ready pod.
+func (f *serviceFacts) wayHop(m *backends) Hop {
+	switch {
+	case f.served() && f.local() && !f.byPods():
+		return none(hopWay, "each node serves only its own pods")
+	case f.endpoints.err != nil:
+		return unchecked(hopWay, "the pods are not known")
+	case f.nodes.err != nil:
+		return unread(hopWay, f.nodes.err)
+	}
+	var hops []Hop
+	var hosts []string
+	for _, port := range f.service.Spec.Ports {
+		w := f.wayOf(port, m)
+		for _, t := range f.targets(port) {
+			host, address := f.hosts[ptr.Deref(t.NodeName, "")], prefixOf(t.Address)
+			used := !f.served() || slices.ContainsFunc(m.all, func(b backend) bool { return b.key == keyOf(port) && sameFamily(prefixOf(b.member.Address), address) })
+			if host != nil && t.ready() && used {
+				hops, hosts = append(hops, w.to(host, address, t.Port)), append(hosts, host.node.Name)
+			}
+		}
+	}
+	if len(hops) == 0 {
+		return none(hopWay, "no pod to reach")
+	}
+	h := inParallel(hops)
+	if h.State == OK {
+		h.Evidence = "open to the pods on " + step.Count(len(distinct(hosts)), "node")
+		if !f.config.Route.Present || f.config.Route.AddressPairsOnly {
+			h.Evidence += ", if the network plugin works"
+		}
+	}
+	return h
+}
+
+func (f *serviceFacts) wayOf(port v1.ServicePort, m *backends) *way {
+	w := &way{serviceFacts: f, port: port, direct: f.served() && port.NodePort == 0, checked: map[portFlow]Hop{}}
+	if f.served() {
+		w.entries = f.hostsOf(m, func(b *backend) bool { return b.key == keyOf(port) && b.node != nil })
+		return w
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.hosts)) {
+		w.entries = append(w.entries, f.hosts[name])
+	}
+	return w
+}
+
+// to checks the way to one pod.
+func (w *way) to(host *nodeFacts, pod netip.Prefix, port int) Hop {
+	if !w.direct && !slices.ContainsFunc(w.entries, func(n *nodeFacts) bool { return n != host }) {
+		return ok(hopWay)
+	}
+	hops := []Hop{ok(hopWay)}
+	add := func(all ...Hop) {
+		for _, h := range all {
+			if h.State == Unknown && !timedOut(host.routers.err) { // the path of a Service needs no right to read routers
+				h = unchecked(hopWay, h.Hop+" "+h.Evidence)
+			}
+			hops = append(hops, host.lift(hopWay, h))
+		}
+	}
+	if !w.served() || !w.direct && !slices.Contains(w.entries, host) { // else it is in the hop of the nodes
+		add(host.machine())
+	}
+	routed := w.config.Route.Present && host.cidrOf(pod).IsValid()
+	switch {
+	case host.foreign():
+		return unchecked(hopWay, host.node.Name+" is in another cloud or region")
+	case routed && host.routed():
+		add(host.forwarding(), host.routeHop([]netip.Prefix{pod}), host.pairsHop([]netip.Prefix{pod}), host.quotaHop())
+	case routed:
+		add(host.pairsHop([]netip.Prefix{pod}), host.quotaHop())
+	case host.owns(pod.Addr().String()): // it is in the node's network
+		routed = true
+	case w.config.Route.Present:
+		add(unchecked(hopWay, "the address of a pod is not in the pod CIDR of its node"))
+	case host.configAssumed:
+		add(unchecked(hopWay, "cloud.conf could not be read"))
+	}
+	switch {
+	case w.direct: // the hop of the security groups has that
+	case routed && w.served():
+		hops = append(hops, w.fromEntries(host, pod, port))
+	default: // the packets are those of pods or tunnels
+		add(host.exchange())
+		hops = append(hops, w.entriesExchange(host))
+	}
+	return worst(hops...)
+}
+
+// entriesExchange checks whether the nodes that pass connections on are part of the cluster's network.
+func (w *way) entriesExchange(host *nodeFacts) Hop {
+	hops := []Hop{ok(hopWay)}
+	for _, entry := range w.entries {
+		if h := entry.exchange(); w.served() && entry != host && h.Faulty() {
+			hops = append(hops, entry.lift(hopWay, h).degradedIf(true))
+		}
+	}
+	return worst(hops...)
+}
+
+// fromEntries checks the connections that other nodes pass on with their own address.
+func (w *way) fromEntries(host *nodeFacts, pod netip.Prefix, port int) Hop {
+	if w.groups.err != nil {
+		return unread(hopWay, w.groups.err)
+	}
+	address, _ := host.nextHop(host.cidrOf(pod))
+	to := first(w.peersOf[host.node.Name], func(p *peer) bool { return p.address == pod || p.address == prefixOf(address) })
+	if to == nil { // the hop of the node says why
+		return ok(hopWay)
+	}
+	hops := []Hop{}
+	for _, entry := range w.entries {
+		from := w.peerOf(entry.node.Name, to)
+		if entry == host || from == nil {
+			continue
+		}
+		in, out := flowTo(keyOf(w.port).Transport, port, from.address), flowTo(keyOf(w.port).Transport, port, pod)
+		in.remoteGroups, out.direction = from.port.SecurityGroupIDs, egress
+		if pod == to.address {
+			out.remoteGroups = to.port.SecurityGroupIDs
+		}
+		h := w.passes(host, to, in, from.subnet)
+		if h.Faulty() && w.bare[from.port.ID] && entry.exchange().Faulty() { // it has left the group that admits the nodes
+			h = entry.lift(hopWay, entry.exchange())
+		}
+		if h.State == OK {
+			h = w.passes(entry, from, out, w.destination(host, to, pod))
+		}
+		if h.State == OK && pod != to.address && entry.routed() && entry.forwarding().Faulty() {
+			h = entry.lift(hopWay, entry.forwarding())
+		}
+		hops = append(hops, h)
+	}
+	if len(hops) == 0 {
+		return ok(hopWay)
+	}
+	return inParallel(hops)
+}
+
+// destination is the CIDR that a rule for the packets to a pod should name.
+func (w *way) destination(host *nodeFacts, at *peer, pod netip.Prefix) netip.Prefix {
+	if pod == at.address {
+		return at.subnet
+	}
+	return w.podRange(host.cidrOf(pod))
+}
+
+// passes checks a flow at the port of a node. The fix is the rule that the whole cluster needs, for source.
+func (w *way) passes(node *nodeFacts, at *peer, f flow, source netip.Prefix) Hop {
+	v, failed := w.filters[at.port.ID].check(f)
+	switch v {
+	case admitted:
+		return ok(hopWay)
+	case unseen:
+		return unchecked(hopWay, unseenGroups)
+	default:
+	}
+	key := portFlow{at.port.ID, failed.direction, source, failed.ports}
+	if _, known := w.checked[key]; !known {
+		wide := failed
+		wide.ports = allPorts
+		h := w.refusal(hopWay, at, wide, source, causeNodesIn)
+		h.Evidence = w.refusal(hopWay, at, failed, source, causeNodesIn).Evidence
+		w.checked[key] = node.lift(hopWay, h)
+	}
+	return w.checked[key]
+}

@@ -1,0 +1,52 @@
+package explain
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"underlay/internal/cloud"
+)
+
+// unknown is a hop that could not be read, with advice where the error has a usual cause.
+func unknown(hop string, err error) Hop {
+	h := Hop{Hop: hop, State: Unknown, Evidence: reason(err)}
+	switch {
+	case timedOut(err):
+		h.Cause, h.Fix = "An API did not answer in time.", []string{"# run this command again with a longer time, such as --timeout 30s"}
+	case cloud.Unauthenticated(err) && errors.Is(err, cloud.ErrDenied) && !cloud.Forbidden(err):
+		h.Cause = "Keystone refuses the credentials: they are wrong, expired or deleted. With the same cloud.conf, the controller manager can change nothing either."
+		h.Fix = []string{"openstack application credential list", "# write valid credentials into cloud.conf"}
+	}
+	return h
+}
+
+// unread is unknown for a read that needs more rights than status. Without these the hop is only not checked.
+func unread(hop string, err error) Hop {
+	if apierrors.IsForbidden(err) || cloud.Forbidden(err) {
+		return unchecked(hop, "it "+reason(err))
+	}
+	return unknown(hop, err)
+}
+
+func timedOut(err error) bool {
+	return errors.Is(err, errNoAnswer) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+}
+
+// reason returns a short explanation of a read error.
+func reason(err error) string {
+	var status apierrors.APIStatus
+	switch {
+	case timedOut(err):
+		return "could not be read: no answer in time"
+	case apierrors.IsForbidden(err) && errors.As(err, &status) && status.Status().Details != nil:
+		return fmt.Sprintf("could not be read: the kubeconfig's user may not list %s", status.Status().Details.Kind)
+	}
+	var told *cloud.Error
+	if cloud.Unauthenticated(err) && errors.As(err, &told) { // the same for every call
+		err = told
+	}
+	return "could not be read: " + cloud.Text(err)
+}
