@@ -137,8 +137,9 @@ func (s *balancerStory) explainsWeb(t *testing.T, address string) {
 	if got := evidence["load balancer"]; !strings.Contains(got, "ACTIVE") {
 		t.Errorf("hop \"load balancer\": got %q, want ACTIVE", got)
 	}
-	if code != 0 || chain.Broken != "pods" {
-		t.Errorf("no pod is behind the Service: got exit code %d and broken %q, want 0 and pods", code, chain.Broken)
+	// Where no host binds the ports of the servers, they are down, and come first.
+	if code != 0 || !strings.HasPrefix(evidence["pods"], "broken: ") || chain.Broken != "pods" && chain.Broken != "nodes" {
+		t.Errorf("no pod is behind the Service: got exit code %d, broken %q and the hops %q", code, chain.Broken, evidence)
 	}
 }
 
