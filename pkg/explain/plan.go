@@ -113,6 +113,9 @@ func (f *serviceFacts) cosmetic(s step.Step) bool {
 	case plan.UpdateLoadBalancer:
 		return s.VIPSecurityGroupIDs == nil
 	case plan.UpdateListener:
+		if l := f.listener(s.Key); l != nil && len(l.Settings.AllowedCIDRs) == 0 && len(f.clients()) == 0 && f.holding.FloatingIP == "" {
+			s.Settings.AllowedCIDRs = nil // no limit is the same as all addresses
+		}
 		return s.Pool == nil && reflect.ValueOf(s.Settings).IsZero()
 	case plan.UpdatePool:
 		return s.Settings == tree.PoolSettings{}
@@ -138,7 +141,7 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 		h = f.waitsForController(hopPlan, describeSteps(steps), "The cloud differs from what the Service asks for. A controller manager that runs repairs that within 90 seconds.")
 		h.Fix = append(h.Fix, planCommand)
 	case len(p.Steps) > 0:
-		return ok(hopPlan, "only names, tags or descriptions would change")
+		return ok(hopPlan, "no step would change where packets go")
 	default:
 		return ok(hopPlan, "nothing would change")
 	}

@@ -114,6 +114,9 @@ func TestService_Path(t *testing.T) {
 		"a listener allows more than the Service": {kind: limited, damage: func(w *cluster) {
 			w.cloud.EditLoadBalancer(w.balancer().Listeners[0].ID, simulator.Attributes{"allowed_cidrs": []any{"0.0.0.0/0"}})
 		}, want: want{"plan", "differs", "underlay plan"}},
+		"a listener has no limit": {damage: func(w *cluster) {
+			w.cloud.EditLoadBalancer(w.balancer().Listeners[0].ID, simulator.Attributes{"allowed_cidrs": []any{}})
+		}},
 		"a connection limit": {damage: func(w *cluster) {
 			w.change("web", func(s *v1.Service) { s.Annotations["loadbalancer.openstack.org/connection-limit"] = "7" })
 		}, want: want{"plan", "differs", "underlay plan"}},

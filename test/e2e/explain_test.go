@@ -1,0 +1,187 @@
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
+	sandbox "underlay/sandbox/cluster"
+	kube "underlay/sandbox/kubernetes"
+	simulator "underlay/sandbox/openstack"
+)
+
+// terminal has underlay, kubectl and openstack, and reaches only the test's cluster and cloud.
+type terminal struct {
+	*cluster
+	env []string
+}
+
+func (w *cluster) terminal() *terminal {
+	dir := w.t.TempDir()
+	tool, err := sandbox.BuildCommand(w.t.Context(), dir, "underlay")
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return &terminal{w, []string{
+		"PATH=" + filepath.Dir(tool) + ":" + filepath.Dir(binaries[kube.Kubectl]) + ":" + os.Getenv("PATH"), "HOME=" + dir, "LANG=C.UTF-8", "PYTHONWARNINGS=ignore",
+		"KUBECONFIG=" + w.Kubeconfig(), "OS_CLIENT_CONFIG_FILE=" + w.CloudsYAMLPath(), "OS_CLOUD=" + w.CloudName(),
+	}}
+}
+
+func (w *terminal) run(line string) string {
+	w.t.Helper()
+	var problems strings.Builder
+	command := exec.CommandContext(w.t.Context(), "sh", "-ec", line)
+	command.Env, command.Stderr = w.env, &problems
+	out, err := command.Output()
+	if err != nil {
+		w.t.Fatalf("%s: %v\n%s%s", line, err, out, problems.String())
+	}
+	return string(out)
+}
+
+// repair runs every fix that explain prints until only the controller manager is at fault, and returns the hops that
+// were.
+func (w *terminal) repair() (hops []string) {
+	w.t.Helper()
+	for range 6 {
+		var overview struct {
+			Findings []struct {
+				Hop string
+				Fix []string
+			}
+		}
+		out := w.run("underlay explain -o json")
+		if err := json.Unmarshal([]byte(out), &overview); err != nil {
+			w.t.Fatal(err)
+		}
+		var ran []string
+		for _, f := range overview.Findings {
+			hops = append(hops, f.Hop)
+			for _, line := range f.Fix {
+				if !slices.Contains(ran, line) {
+					w.t.Log(line)
+					w.run(line)
+					ran = append(ran, line)
+				}
+			}
+		}
+		if len(overview.Findings) == 1 && overview.Findings[0].Hop == "controller manager" {
+			return hops
+		}
+	}
+	w.t.Fatalf("the fixes do not repair the cluster:\n%s", w.run("underlay explain"))
+	return nil
+}
+
+// deployment adds a controller manager without pods, with names that no manifest of this project has.
+func (w *cluster) deployment() {
+	conf, err := os.ReadFile(w.CloudConfPath())
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	kubetest.Create(w.t, w.Client.CoreV1().Secrets("kube-system"), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "cloud-config"}, Data: map[string][]byte{"cloud.conf": conf}})
+	labels := map[string]string{"run": "ccm"}
+	kubetest.Create(w.t, w.Client.AppsV1().Deployments("kube-system"), &appsv1.Deployment{
+		ObjectMeta: metav1.ObjectMeta{Name: "ccm"},
+		Spec: appsv1.DeploymentSpec{Replicas: new(int32(0)), Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: corev1.PodTemplateSpec{
+			ObjectMeta: metav1.ObjectMeta{Labels: labels},
+			Spec: corev1.PodSpec{
+				Containers: []corev1.Container{{
+					Name: "main", Image: "example.org/openstack-cloud-controller-manager", VolumeMounts: []corev1.VolumeMount{{Name: "conf", MountPath: "/etc/config"}},
+					Args: []string{"/bin/openstack-cloud-controller-manager", "--cloud-provider=openstack", "--cloud-config=/etc/config/cloud.conf", "--cluster-cidr=10.244.0.0/16"},
+				}},
+				Volumes: []corev1.Volume{{Name: "conf", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "cloud-config"}}}},
+			},
+		}},
+	})
+}
+
+// readyPod adds a pod of the Service web that declares the port 8080.
+func (w *cluster) readyPod(node *corev1.Node) {
+	pods := w.Client.CoreV1().Pods("default")
+	pod := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: "web-" + node.Name, Labels: map[string]string{"app": "web"}},
+		Spec:       corev1.PodSpec{NodeName: node.Name, Containers: []corev1.Container{{Name: "web", Image: "example.org/web", Ports: []corev1.ContainerPort{{ContainerPort: 8080}}}}},
+	}
+	pod = kubetest.Create(w.t, pods, pod)
+	address := netip.MustParsePrefix(node.Spec.PodCIDR).Addr().Next().Next().String()
+	pod.Status = corev1.PodStatus{
+		Phase: corev1.PodRunning, PodIP: address, PodIPs: []corev1.PodIP{{IP: address}},
+		Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
+	}
+	if _, err := pods.UpdateStatus(w.t.Context(), pod, metav1.UpdateOptions{}); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// With the controller manager stopped and a fault at most hops, the fixes that explain prints repair the cluster.
+func TestExplain_FixesWork(t *testing.T) {
+	if skip.Meant("openstackclient") || exec.CommandContext(t.Context(), "openstack", "help", "loadbalancer", "list").Run() != nil {
+		const missing = "it needs python3-openstackclient and python3-octaviaclient"
+		if !skip.Allowed("openstackclient") {
+			t.Fatal(missing)
+		}
+		t.Skip(missing)
+	}
+	w := newCluster(t, sandbox.Options{NodeGrace: 10 * time.Minute, Heartbeat: 10 * time.Second})
+	w.Cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{})
+	term, controller := w.terminal(), w.Lead(quick...)
+	w.JoinAll(1, 2)
+	w.Settled(2 * time.Minute)
+	nodes, err := w.Client.CoreV1().Nodes().List(t.Context(), metav1.ListOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range nodes.Items {
+		w.readyPod(&nodes.Items[i])
+	}
+	w.Serve("web", nil, corev1.ServicePort{Port: 80, TargetPort: intstr.FromInt32(9999)})
+	w.Address("web")
+	w.Until(2*time.Minute, "the Service has its endpoints", func(ctx context.Context) bool {
+		all, err := w.Client.DiscoveryV1().EndpointSlices("default").List(ctx, metav1.ListOptions{LabelSelector: "kubernetes.io/service-name=web"})
+		return err == nil && len(all.Items) == 1 && len(all.Items[0].Endpoints) == len(nodes.Items)
+	})
+	if err := controller.Stop(sandbox.StopGrace); err != nil {
+		t.Fatal(err)
+	}
+	w.deployment()
+
+	b, off, routes := w.Cloud.LoadBalancers()[0], simulator.Attributes{"admin_state_up": false}, w.Cloud.Router(w.RouterID).Routes
+	port := w.Cloud.Ports()[slices.IndexFunc(w.Cloud.Ports(), func(p simulator.PortState) bool { return len(p.AllowedAddressPairs) > 0 })]
+	w.Cloud.SetRoutes(w.RouterID, []simulator.RouteState{routes[0], {Destination: strings.Replace(routes[0].Destination, "/24", "/25", 1), NextHop: "192.168.11.200"}})
+	w.Cloud.SetAddressPairs(port.ID)
+	w.Cloud.EditLoadBalancer(b.Listeners[0].ID, simulator.Attributes{"admin_state_up": false, "allowed_cidrs": []string{"10.9.9.9/32"}})
+	w.Cloud.EditLoadBalancer(b.Pools[0].ID, off)
+	w.Cloud.EditLoadBalancer(b.Pools[0].Members[0].ID, off)
+	w.Cloud.EditLoadBalancer(b.Pools[0].Members[1].ID, simulator.Attributes{"weight": 0})
+	term.run("openstack router set --disable " + w.RouterID + "; openstack port set --disable --no-security-group " + port.ID +
+		"; openstack floating ip unset --port " + w.Cloud.FloatingIPs()[0].ID)
+
+	repaired := term.repair()
+	for _, hop := range []string{"address", "router", "listeners", "pools", "members", "port", "route", "address pairs", "security groups", "pods"} {
+		if !slices.Contains(repaired, hop) {
+			t.Errorf("no fault at %s, only at %q", hop, repaired)
+		}
+	}
+	if got := w.Cloud.Router(w.RouterID).Routes; len(got) != len(routes) || w.Service("web").Spec.Ports[0].TargetPort.IntVal != 8080 {
+		t.Errorf("got the routes %v, and the ports %v", got, w.Service("web").Spec.Ports)
+	}
+	if replicas := kubetest.Get(t, w.Client.AppsV1().Deployments("kube-system"), "ccm").Spec.Replicas; *replicas != 1 {
+		t.Errorf("the controller manager has %d replicas", *replicas)
+	}
+}
