@@ -63,7 +63,7 @@ func (s *snapshot) nodeChain(ctx context.Context, node *v1.Node) *Chain {
 
 // node reads the facts of a node. many: so it does for other nodes.
 func (s *snapshot) node(ctx context.Context, node *v1.Node, many bool) *nodeFacts {
-	return once(context.WithoutCancel(ctx), s, "node "+node.Name, func(context.Context) (*nodeFacts, error) { //nolint:contextcheck // its reads end with ctx, and then it does
+	return once(context.WithoutCancel(ctx), s, "node "+node.Name, func(context.Context) (*nodeFacts, error) { // its reads end with ctx, and then it does
 		f := &nodeFacts{config: s.Config, configAssumed: s.ConfigAssumed, controller: s.controller(), node: node}
 		f.machine, f.forwarding, f.exchange = sync.OnceValue(f.machineHop), sync.OnceValue(f.routerHop), sync.OnceValue(f.groupsHop)
 		together(

@@ -104,7 +104,6 @@ func TestCluster_OneErrorIsSaidOnce(t *testing.T) {
 	for name, damage := range map[string]func(*cluster){
 		"a wrong password": func(w *cluster) { w.credentials = []string{"password=wrong"} },
 		"a silent cloud": func(w *cluster) {
-
 			w.cloud.SetLatency(simulator.LatencyProfile{Read: time.Hour})
 		},
 	} {

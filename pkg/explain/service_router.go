@@ -31,12 +31,8 @@ func (f *serviceFacts) routerOf(vip tree.VIP) Hop {
 	switch {
 	case g.err != nil:
 		return unread(hopRouter, g.err)
-	case len(g.value) == 0 && (floating != nil || g.hidden && address.Addr().IsPrivate()): // Neutron attaches no floating IP without a router
-		return unchecked(hopRouter, "these credentials see no router of the VIP's subnet")
-	case len(g.value) == 0 && (pending || f.byPods()) && !g.hidden:
-		return broken(hopRouter, "none on the subnet of "+vip.Address, "The subnet of the load balancer has no router, so it can have no floating IP and reaches no other subnet.", addInterface(g.spare, vip.SubnetID)...)
 	case len(g.value) == 0:
-		return none(hopRouter, "none on the subnet of "+vip.Address)
+		return f.withoutRouter(vip, floating != nil, pending || f.byPods())
 	}
 	r := g.value[0]
 	for _, other := range g.value {
@@ -52,6 +48,19 @@ func (f *serviceFacts) routerOf(vip tree.VIP) Hop {
 		return worst(h, broken(hopRouter, routerName(r)+" has no gateway", "The router is not connected to an external network, so the Service can have no floating IP.", f.connect(r)...))
 	}
 	return h.degradedIf(h.partial || address.Addr().IsPrivate() && !pending) // clients in the VIP's subnet need no router
+}
+
+// withoutRouter checks a VIP whose subnet has no visible router. floating: it has a floating IP, which Neutron attaches
+// only through a router.
+func (f *serviceFacts) withoutRouter(vip tree.VIP, floating, needed bool) Hop {
+	switch g := f.gateways[vip.SubnetID]; {
+	case floating || g.hidden && prefixOf(vip.Address).Addr().IsPrivate():
+		return unchecked(hopRouter, "these credentials see no router of the VIP's subnet")
+	case needed && !g.hidden:
+		return broken(hopRouter, "none on the subnet of "+vip.Address,
+			"The subnet of the load balancer has no router, so it can have no floating IP and reaches no other subnet.", addInterface(g.spare, vip.SubnetID)...)
+	}
+	return none(hopRouter, "none on the subnet of "+vip.Address)
 }
 
 // connect is only advice without floating-network-id: which network is meant is the operator's choice.

@@ -122,7 +122,7 @@ func (o *explainOptions) explain(ctx context.Context, out io.Writer, args []stri
 	chain := chains[0]
 	for _, other := range chains[1:] {
 		_, stderr := o.streams()
-		narrowPage(stderr).print(stderr, "At the same address, %s", headline(other))
+		narrowPage(stderr).hang(stderr, "", "At the same address, "+headline(other))
 	}
 	for _, hop := range chain.Hops {
 		o.addFlags(hop.Fix)
