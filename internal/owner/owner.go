@@ -79,7 +79,7 @@ func (c Cluster) IsTag(tag string) bool {
 // Marked reports whether tags or description mark an object as this cluster's.
 func (c Cluster) Marked(tags []string, description string) bool {
 	if uid := MarkedCluster(tags, description); uid != "" {
-		return uid == c.UID
+		return uid == c.UID || c.Awaits(tags)
 	}
 	return slices.ContainsFunc(tags, c.IsTag) || c.Alias != "" && strings.Contains(description, "["+aliasTagPrefix+c.Alias+"]")
 }

@@ -251,7 +251,7 @@ func (a *assigner) lost(ports []string) bool {
 	case f != nil && f.PortID != "":
 		return !slices.Contains(ports, f.PortID)
 	case g.Awaited:
-		return f == nil && g.Balancer != nil // a floating IP that was released may be anybody's
+		return f == nil && g.Balancer != nil || g.handedOver // a floating IP that was released may be anybody's
 	case f != nil:
 		return a.claim.Internal || g.Refused == nil && !slices.ContainsFunc(g.FloatingIPs, func(granted tree.FloatingIP) bool { return granted.ID == f.ID })
 	case g.Balancer != nil, slices.ContainsFunc(a.Balancers, func(b *tree.Balancer) bool { return b.HasVIP(shown) && (a.marked(b) || b.ID == a.named) }):

@@ -74,6 +74,8 @@ type Grant struct {
 	Departing []string
 	// Others are the Services that may be waiting for what this one has or gives up.
 	Others []*v1.Service
+	// handedOver: the load balancer that it names now belongs to another cluster.
+	handedOver bool
 }
 
 // assigner decides for one Service.
@@ -84,7 +86,7 @@ type assigner struct {
 	claim   spec.Claim
 	// name is the generated name of its load balancer, legacy the older one; suffix ends it under any cluster name.
 	name, legacy, suffix string
-	// named is the id in its annotation, or "".
+	// named is the id in its annotation, or of the load balancer that is being handed over to it; or "".
 	named   string
 	leaving bool
 	grant   Grant
@@ -92,10 +94,12 @@ type assigner struct {
 
 func newAssigner(in *Input, service *v1.Service) *assigner {
 	who := spec.ServiceOf(service)
-	return &assigner{
+	a := &assigner{
 		Input: in, service: service, who: who, named: spec.BalancerID(service),
 		name: in.Cluster.BalancerName(who), legacy: owner.LegacyBalancerName(who), suffix: "_" + who.Namespace + "_" + who.Name,
 	}
+	a.followHandover()
+	return a
 }
 
 // Wants reports whether a Service is to have a load balancer of this controller.

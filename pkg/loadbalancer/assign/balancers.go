@@ -21,6 +21,7 @@ import (
 //
 //	its annotation names one that is
 //	  its own                             → that
+//	  handed over to another cluster      → it is refused
 //	  unrelated                           → that, if it may share it; a copy of a Service there gets its own
 //	  foreign                             → that, if it shares it already; else it is refused, or gets its own as a copy
 //	  missing, and it shared that         → the one that its owner has now
@@ -92,7 +93,7 @@ func (a *assigner) findUsed() (used []*tree.Balancer) {
 		}
 	}
 	for _, b := range a.Balancers {
-		if whole := a.Trees[b.ID]; (b.Name == a.name || b.ID == a.named && a.mayBeName(b.Name)) && (a.foreign(b) || whole != nil && a.ownerOf(whole) == unproven) {
+		if whole := a.Trees[b.ID]; (b.Name == a.name || b.ID == a.named && a.mayBeName(b.Name)) && (a.foreign(b) && !a.Cluster.HandedOver(b.Tags) || whole != nil && a.ownerOf(whole) == unproven) {
 			g.Unproven = append(g.Unproven, b)
 		}
 	}
@@ -109,6 +110,9 @@ func (a *assigner) wantedBalancer(used []*tree.Balancer) *tree.Balancer {
 	case b == nil:
 		g.MissingID = a.named
 		return a.successor()
+	case a.Cluster.HandedOver(b.Tags):
+		a.giveUp(b)
+		return nil
 	}
 	switch who := a.ownerOf(b); {
 	case who == own || who == unproven || who == foreign && a.mayBeName(b.Name):

@@ -163,7 +163,7 @@ func (o *orphanSearch) balancerStays(b *tree.Balancer, shown bool) bool {
 		return false
 	}
 	marked, service := o.cluster.Marked(b.Tags, b.Description), cmp.Or(owner.ServiceOfBalancerName(b.Name), owner.ServiceOfDescription(b.Description))
-	if !marked && owner.MarkedCluster(b.Tags, b.Description) != "" {
+	if !marked && owner.MarkedCluster(b.Tags, b.Description) != "" || o.cluster.Awaits(b.Tags) {
 		return true
 	}
 	gone, used := o.vanishedTags(b, marked)

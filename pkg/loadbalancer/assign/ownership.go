@@ -54,7 +54,7 @@ func (a *assigner) marked(b *tree.Balancer) bool { return a.Cluster.Marked(b.Tag
 
 func (a *assigner) foreign(b *tree.Balancer) bool {
 	uid := owner.MarkedCluster(b.Tags, b.Description)
-	return uid != "" && uid != a.Cluster.UID
+	return uid != "" && uid != a.Cluster.UID && !a.Cluster.Awaits(b.Tags)
 }
 
 // hasName reports whether a load balancer has a generated name of the Service or, with our mark, had one: under another
@@ -193,7 +193,7 @@ func (a *assigner) nodesAmong(b *tree.Balancer, members []tree.Member) []tree.Me
 // kubernetes/cloud-provider-openstack allows: it has its tag there, and one of our nodes as a member or the address in
 // its status.
 func (a *assigner) alreadyShares(b *tree.Balancer) bool {
-	return !a.mayBeName(b.Name) && slices.Contains(b.Tags, a.name) && (len(a.nodesAmong(b, membersOf(b, a.name))) > 0 || a.showsAddressOf(b))
+	return !a.mayBeName(b.Name) && !a.Cluster.HandedOver(b.Tags) && slices.Contains(b.Tags, a.name) && (len(a.nodesAmong(b, membersOf(b, a.name))) > 0 || a.showsAddressOf(b))
 }
 
 // preferred sorts duplicates: one that serves first, then by id, so that the choice is stable.
@@ -210,7 +210,7 @@ func ClusterUID(in *Input) string {
 	votes, total := map[string]int{}, 0
 	for _, service := range in.Services {
 		a := newAssigner(in, service)
-		if b := a.balancer(a.named); b != nil && a.hasName(b) && a.showsAddressOf(b) && owner.MarkedCluster(b.Tags, b.Description) != "" {
+		if b := a.balancer(a.named); b != nil && a.hasName(b) && a.showsAddressOf(b) && owner.MarkedCluster(b.Tags, b.Description) != "" && !a.mayHaveLeft(b) {
 			votes[owner.MarkedCluster(b.Tags, b.Description)]++
 			total++
 		}

@@ -56,6 +56,7 @@ func (v *view) withCertificates(steps []step.Step) []step.Step {
 		used.Insert(ref)
 	}
 	used.Insert(Refs(CreateLoadBalancer{Desired: v.desired.Balancer})...) // including those needed later
+	used.Insert(v.actual.ServedElsewhere...)
 	for _, b := range append(lists.Pointers(v.actual.Former), v.actual.Balancer) {
 		if b == nil || deleted.Has(b.ID) || b.Provisioning == tree.Deleted {
 			continue
