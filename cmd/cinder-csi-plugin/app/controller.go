@@ -57,6 +57,7 @@ func newController(ctx context.Context, f *flags, cfg *config.Config) (*controll
 	if api == nil {
 		return controller.New(clients, first, f.cluster, controller.LogOnly{}, o)
 	}
+	o.PersistentVolumes = api
 	if f.claimAnnotations {
 		o.Claims = api
 	}

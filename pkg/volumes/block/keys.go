@@ -24,6 +24,17 @@ const (
 	// it (--cluster).
 	MetadataCluster = "cinder.csi.openstack.org/cluster"
 
+	// MetadataFilesystem and MetadataAccessModes in the metadata of a volume say how it was requested, for the case
+	// that its PersistentVolume is lost: a filesystem type or RawBlock, and access modes of Kubernetes, separated by commas.
+	MetadataFilesystem  = "cinder.csi.openstack.org/fstype"
+	MetadataAccessModes = "cinder.csi.openstack.org/access-modes"
+	// MetadataHolder in the metadata of a volume that was handed over is the name of its PersistentVolume in the new
+	// cluster. The volume context of that has the same key and value.
+	MetadataHolder = "cinder.csi.openstack.org/handed-over-to"
+
+	// RawBlock is MetadataFilesystem of a volume with volumeMode Block.
+	RawBlock = "block"
+
 	// SecretCloud is the key of a CSI secret that selects the cloud.
 	SecretCloud = "cloud"
 )

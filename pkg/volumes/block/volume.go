@@ -1,6 +1,9 @@
 package block
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // Status is the status of a volume (cinder/objects/fields.py, VolumeStatus).
 type Status string
@@ -77,6 +80,15 @@ func (v Volume) AttachedTo(serverID string) (Attachment, bool) {
 		}
 	}
 	return Attachment{}, false
+}
+
+// Holder returns the PersistentVolume to which the volume was handed over, or "". Its name has the volume's ID: a
+// volume that is restored from a backup inherits the metadata, and belongs to whoever restores it.
+func (v Volume) Holder() string {
+	if name := v.Metadata[MetadataHolder]; strings.Contains(name, v.ID) {
+		return name
+	}
+	return ""
 }
 
 // Statuses returns all named statuses of a volume, including StatusGone.

@@ -40,6 +40,8 @@ type Options struct {
 	IgnoreVolumeZone bool
 	// Claims reads annotations of claims (--pvc-annotations); nil ignores them.
 	Claims Claims
+	// PersistentVolumes tell whether a volume was handed over to this cluster; nil without an API server.
+	PersistentVolumes PersistentVolumes
 }
 
 // Service implements csi.ControllerServer and csi.GroupControllerServer. It is safe for concurrent

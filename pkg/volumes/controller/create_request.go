@@ -81,6 +81,7 @@ func (s *Service) readCreateRequest(ctx context.Context, r *csi.CreateVolumeRequ
 	if err := s.readClasses(ctx, r, o); err != nil {
 		return nil, err
 	}
+	recordCapabilities(o.metadata, r.GetVolumeCapabilities())
 	o.readTopology(r.GetAccessibilityRequirements())
 	for _, c := range r.GetVolumeCapabilities() {
 		o.multiWriter = o.multiWriter || manyWriters(c.GetAccessMode().GetMode())

@@ -29,6 +29,7 @@ func TestCreate_WaitsForAvailable(t *testing.T) {
 		}
 		want := map[string]string{
 			block.MetadataCluster: cluster, "csi.storage.k8s.io/pvc/name": "claim", "csi.storage.k8s.io/pvc/namespace": "shop", "csi.storage.k8s.io/pv/name": "pvc-1",
+			block.MetadataFilesystem: "ext4", block.MetadataAccessModes: "ReadWriteOnce",
 		}
 		if diff := cmp.Diff(want, w.cloud.Volume(v.GetVolumeId()).Metadata); diff != "" {
 			t.Errorf("metadata (-want +got):\n%s", diff)

@@ -31,6 +31,12 @@ func (s *Service) DeleteVolume(ctx context.Context, r *csi.DeleteVolumeRequest) 
 	if err != nil {
 		return nil, readError(ctx, "read volume "+r.GetVolumeId(), err)
 	}
+	if gone, err := s.handedOver(ctx, v); err != nil {
+		return nil, err
+	} else if gone {
+		s.recordEvent(ctx, volumeSubject(v), eventHandedOver, v.ID, "Volume "+v.ID+" was handed over to another cluster, and is not deleted")
+		return &csi.DeleteVolumeResponse{}, nil
+	}
 	op := operation{"delete " + v.ID, eventVolumeNotDeleted, volumeSubject(v)}
 	if err := s.report(ctx, op, (&deletion{s: s, p: p}).run(ctx, v)); err != nil {
 		return nil, err

@@ -75,6 +75,11 @@ var (
 		Meaning: "The cloud executed a request to create the volume twice, for example because a response was lost. The empty duplicate is deleted.",
 		Advice:  "Nothing.",
 	}
+	eventHandedOver = telemetry.Event{
+		Reason: "VolumeHandedOver", Type: "Normal", Object: "PersistentVolume",
+		Meaning: "The volume was handed over to another cluster. The PersistentVolume is removed, and the volume stays.",
+		Advice:  "Nothing.",
+	}
 	eventUnknownParameter = telemetry.Event{
 		Reason: "UnknownParameter", Type: "Warning", Object: "PersistentVolumeClaim, VolumeSnapshot or VolumeGroupSnapshotContent",
 		Meaning: "The class has a parameter, or the claim an annotation of this driver, that the driver does not know. The message suggests the right name. " +
@@ -87,7 +92,7 @@ var (
 func Events() []telemetry.Event {
 	return []telemetry.Event{
 		eventOrphan, eventHeld, eventNotAttached, eventNotCreated, eventVolumeNotDeleted, eventNotGrown, eventNotModified,
-		eventSnapshotNotCreated, eventSnapshotNotDeleted, eventDuplicate, eventUnknownParameter,
+		eventSnapshotNotCreated, eventSnapshotNotDeleted, eventDuplicate, eventHandedOver, eventUnknownParameter,
 	}
 }
 

@@ -37,6 +37,9 @@ func (s *Service) ControllerExpandVolume(ctx context.Context, r *csi.ControllerE
 	if err != nil {
 		return nil, readError(ctx, "read volume "+r.GetVolumeId(), err)
 	}
+	if err := s.checkNotHandedOver(ctx, v); err != nil {
+		return nil, err
+	}
 	op := operation{"extend " + v.ID, eventNotGrown, volumeSubject(v)}
 	v, err = (&expansion{p: p, desired: desired}).run(ctx, v)
 	if err := s.report(ctx, op, err); err != nil {

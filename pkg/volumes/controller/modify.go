@@ -42,6 +42,9 @@ func (s *Service) ControllerModifyVolume(ctx context.Context, r *csi.ControllerM
 	if err != nil {
 		return nil, readError(ctx, "read volume "+r.GetVolumeId(), err)
 	}
+	if err := s.checkNotHandedOver(ctx, v); err != nil {
+		return nil, err
+	}
 	// The claim must not show a class whose effect it does not have.
 	if err := s.refuseUnknown(ctx, volumeSubject(v), unknown); err != nil {
 		return nil, err

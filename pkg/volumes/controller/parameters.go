@@ -190,7 +190,7 @@ var attributesClass = parameterTable[modifyRequest]{on: "VolumeAttributesClass",
 			synonyms: append([]string{"appendVolumeMetadata"}, metadataSynonyms...),
 		},
 		func(o *modifyRequest, key, value string) error {
-			if key == block.MetadataCluster {
+			if key == block.MetadataCluster || key == block.MetadataHolder {
 				return invalidArgument("the metadata key %s marks the cluster that owns a volume and cannot be changed", key)
 			}
 			o.metadata[key] = value

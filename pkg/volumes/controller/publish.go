@@ -36,6 +36,11 @@ func (s *Service) ControllerPublishVolume(ctx context.Context, r *csi.Controller
 	if err != nil {
 		return nil, readError(ctx, "read volume "+a.volumeID, err)
 	}
+	if r.GetVolumeContext()[block.MetadataHolder] != v.Holder() {
+		if err := s.checkNotHandedOver(ctx, v); err != nil {
+			return nil, err
+		}
+	}
 	op := operation{"attach " + a.volumeID + " to " + a.node, eventNotAttached, volumeSubject(v)}
 	v, err = a.run(ctx, v)
 	if err := s.report(ctx, op, err); err != nil {
