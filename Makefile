@@ -166,6 +166,7 @@ test: ## Run every part of the tests that this machine can, and say what it cann
 test-full: ## All tests, each on a real OpenStack where it can, then those with real amphorae; starts and ends that OpenStack (root)
 	$(TESTBED) -with ovn,octavia,barbican,cinder -loop-devices run $(MAKE) test FULL=yes
 	$(MAKE) test-amphora
+	$(MAKE) test-handover
 
 # Processes of one thread, one more than there are cores, cost less than processes of many threads.
 .PHONY: test-unit
@@ -215,6 +216,10 @@ test-ovn: $(KUBERNETES) ## Packets and load balancers over OVN; starts an OpenSt
 .PHONY: test-amphora
 test-amphora: $(KUBERNETES) ## Requests through real amphorae and HAProxy; starts an OpenStack for them unless one is up (root)
 	$(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(WITH_AMPHORAE)) $(OUTSIDE) -timeout 90m -run '^TestAmphora_' ./test/openstack/ovn
+
+.PHONY: test-handover
+test-handover: $(KUBERNETES) ## An address and a volume move between two clusters; starts an OpenStack for them unless one is up (root)
+	UNDERLAY_HANDOVER=yes $(TESTBED) -with ovn,octavia,cinder -loop-devices run $(OUTSIDE) -run '^TestHandover_' ./test/openstack/ovn
 
 .PHONY: test-neutron
 test-neutron: $(KUBERNETES) ## Only what depends on Neutron's plugin: its cases, and pod routes of real nodes (root)

@@ -4,28 +4,42 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"underlay/internal/cloud"
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 )
 
 // certificates adds the certificates that the cluster stored in Barbican, which are deleted after the
 // load balancers that use them.
-func (o *cleanupOptions) certificates(ctx context.Context, client *openstack.Client, work *cleanupPlan) error {
+func (o *cleanupOptions) certificates(ctx context.Context, client *openstack.Client, project leftovers.Project, work *cleanupPlan) error {
 	if o.clusterID == "" {
 		return nil
 	}
 	all, err := storedCertificates(ctx, client)
 	var phase []chain
 	for _, c := range all {
-		if c.Owner == (owner.Cluster{UID: o.clusterID}).Tag() {
+		switch cluster := (owner.Cluster{UID: o.clusterID}); {
+		case c.Owner != cluster.Tag():
+		case servedAfterHandover(project, cluster, c.Ref):
+			work.retained = append(work.retained, retained{"the certificate of Service " + owner.ServiceOfCertificate(c.Name), "a load balancer that was handed over still serves it", exitRemaining})
+		default:
 			phase = append(phase, chain{deleteCertificate(client, c.Ref, owner.ServiceOfCertificate(c.Name), c.Secret)})
 		}
 	}
 	work.phases = append(work.phases, phase)
 	return err
+}
+
+// servedAfterHandover reports whether a load balancer that the cluster has handed over has the certificate.
+func servedAfterHandover(project leftovers.Project, cluster owner.Cluster, ref string) bool {
+	return slices.ContainsFunc(project.Listeners, func(l tree.Listener) bool {
+		return slices.Contains(l.Settings.Refs(), ref) &&
+			slices.ContainsFunc(project.Balancers, func(b tree.Balancer) bool { return b.ID == l.BalancerID && cluster.HandedOver(b.Tags) })
+	})
 }
 
 // storedCertificates lists those of all clusters. A credential that may not list them has not stored any.

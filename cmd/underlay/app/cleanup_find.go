@@ -37,7 +37,7 @@ func (o *cleanupOptions) find(ctx context.Context, client *openstack.Client, sto
 	if o.ownerSelector != (leftovers.Selector{}) {
 		o.addFound(remover, leftovers.Find(project, o.ownerSelector), devices, work)
 	}
-	if err := o.certificates(ctx, client, work); err != nil {
+	if err := o.certificates(ctx, client, project, work); err != nil {
 		return nil, err
 	}
 	if len(o.ranges) > 0 {

@@ -93,6 +93,12 @@ func (o *clusterOptions) planChanges(ctx context.Context, s *clusterState) (*pla
 	if f.noService != "" {
 		return f, nil
 	}
+	f.services, err = o.planServices(ctx, s, s.cloud)
+	return f, err
+}
+
+// planServices returns what the controller manager would do for the Services in a cloud.
+func (o *clusterOptions) planServices(ctx context.Context, s *clusterState, api loadbalancer.Cloud) ([]loadbalancer.Preview, error) {
 	options := loadbalancer.Options{
 		Config: s.config.LoadBalancer, Classes: s.config.LoadBalancerClasses, ClusterCIDRs: o.ranges, ClusterName: o.clusterName,
 		Certificates: s.cloud,
@@ -100,7 +106,7 @@ func (o *clusterOptions) planChanges(ctx context.Context, s *clusterState) (*pla
 			return secrets.Get(ctx, s.kubernetes, namespace, name)
 		},
 	}
-	if f.noRoutes == "" && !s.config.Route.AddressPairsOnly {
+	if s.setup.RoutesOff == "" && !s.config.Route.AddressPairsOnly {
 		options.Endpoints = func(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {
 			all, err := endpoints.List(ctx, s.kubernetes, service)
 			if err != nil {
@@ -111,10 +117,11 @@ func (o *clusterOptions) planChanges(ctx context.Context, s *clusterState) (*pla
 	}
 	identity := func(context.Context) (string, error) { return s.uid, nil }
 	services := func() []*v1.Service { return s.services }
-	if f.services, err = loadbalancer.New(s.cloud, s.kubernetes, identity, nodes, services, options).Plan(ctx); err != nil {
+	previews, err := loadbalancer.New(api, s.kubernetes, identity, func() []*v1.Node { return s.nodes }, services, options).Plan(ctx)
+	if err != nil {
 		return nil, fmt.Errorf("plan load balancers: %w", err)
 	}
-	return f, nil
+	return previews, nil
 }
 
 // stepCount returns the number of steps, errorCount that of Services with an error.

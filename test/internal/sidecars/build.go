@@ -4,6 +4,7 @@
 package sidecars
 
 import (
+	"context"
 	_ "embed" // the build module
 
 	"underlay/test/internal/pinned"
@@ -48,3 +49,8 @@ const (
 	snapshotterModule = "github.com/kubernetes-csi/external-snapshotter/v8"
 	clientModule      = "github.com/kubernetes-csi/external-snapshotter/client/v8"
 )
+
+// Program returns the path of the program with one of Names, for a test that runs it without a container.
+func Program(ctx context.Context, name string) (string, error) {
+	return sources[name].Build(ctx, sources[name].upstream+"/cmd/"+name, "", func(string) {})
+}

@@ -1,0 +1,195 @@
+package app
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/fatih/color"
+
+	"underlay/internal/step"
+	"underlay/pkg/handover"
+	"underlay/pkg/loadbalancer/leftovers"
+)
+
+// handoverReport prints a plan, its progress and its result.
+type handoverReport struct {
+	handover.Moves
+	unread []error
+	// failures has an entry for each move once they are applied.
+	failures []error
+
+	out  io.Writer
+	page *page
+	// silent: only the result is printed, as JSON.
+	silent, begun bool
+}
+
+// refused is the state of a move that cannot be made.
+const refused state = "refused"
+
+func (r *handoverReport) state(i int) state {
+	switch m := &r.All[i]; {
+	case m.Refused != "":
+		return refused
+	case r.failures != nil && r.failures[i] != nil:
+		return failed
+	case r.failures == nil && len(m.Steps) > 0:
+		return planned
+	}
+	return done
+}
+
+func recipients(m *handover.Move) []string {
+	names := make([]string, len(m.To))
+	for i, o := range m.To {
+		names[i] = o.String()
+	}
+	return names
+}
+
+// remarks are about the plan as a whole.
+func (r *handoverReport) remarks() []string {
+	all := append([]string{}, r.Notes...)
+	for _, o := range r.Missing {
+		all = append(all, fmt.Sprintf("The old cluster has nothing for %s.", o))
+	}
+	for _, err := range r.unread {
+		all = append(all, fmt.Sprintf("Left out: %s. Use other credentials with --os-cloud.", err))
+	}
+	return all
+}
+
+func (r *handoverReport) showPlan() {
+	if r.silent {
+		return
+	}
+	for i := range r.All {
+		m := &r.All[i]
+		r.page.hang(r.out, "", strings.Join(recipients(m), ", "), color.Bold)
+		r.page.hang(r.out, "  ", m.What)
+		for n, s := range m.Steps {
+			r.page.hang(r.out, fmt.Sprintf("%3d. ", n+1), s.String())
+		}
+		for _, note := range m.Notes {
+			r.page.hang(r.out, "  Note: ", note+".", color.FgYellow)
+		}
+		if m.Refused != "" {
+			r.page.hang(r.out, "  Refused: ", m.Refused, color.FgRed)
+		} else if len(m.Steps) == 0 {
+			r.page.hang(r.out, "  ", "It has moved.", color.FgGreen)
+		}
+	}
+	for _, remark := range r.remarks() {
+		r.page.hang(r.out, "", remark, color.FgYellow)
+	}
+}
+
+func (r *handoverReport) showStep(m *handover.Move, s handover.Step, err error) {
+	if r.silent {
+		return
+	}
+	if !r.begun {
+		line(r.out, "")
+	}
+	if r.begun = true; err != nil {
+		r.page.hang(r.out, "failed  ", fmt.Sprintf("%s: %s: %s", m.To[0], s, err), color.FgRed)
+	} else {
+		r.page.hang(r.out, "done    ", fmt.Sprintf("%s: %s", m.To[0], s))
+	}
+}
+
+// end prints the result, and returns the exit code.
+func (r *handoverReport) end() error {
+	counts := map[state]int{}
+	for i := range r.All {
+		counts[r.state(i)]++
+	}
+	if !r.silent {
+		r.showSummary(counts)
+	} else if err := r.writeJSON(); err != nil {
+		return err
+	}
+	switch {
+	case counts[refused]+counts[failed]+len(r.Missing) > 0, len(r.All) == 0 && len(r.unread) > 0:
+		return &ExitError{Code: exitFailed}
+	case counts[planned] > 0:
+		return &ExitError{Code: exitChanges}
+	}
+	return nil
+}
+
+func (r *handoverReport) showSummary(counts map[state]int) {
+	if len(r.All) == 0 {
+		r.page.print(r.out, "There is nothing to move. Run underlay handover alone to list the clusters.")
+		return
+	}
+	var parts []string
+	for _, s := range []struct {
+		state
+		words string
+	}{{done, "moved"}, {planned, "to move"}, {refused, "refused"}, {failed, "failed"}} {
+		if counts[s.state] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", counts[s.state], s.words))
+		}
+	}
+	summary := strings.Join(parts, ", ") + "."
+	if counts[planned] > 0 {
+		summary += " Nothing was changed: add --apply."
+	} else if counts[failed] > 0 {
+		summary += " Run the command again to go on."
+	}
+	line(r.out, "")
+	r.page.print(r.out, "%s", summary)
+}
+
+func (r *handoverReport) writeJSON() error {
+	type move struct {
+		To     []string `json:"to"`
+		ID     string   `json:"id"`
+		What   string   `json:"what"`
+		State  state    `json:"state"`
+		Steps  []string `json:"steps"`
+		Notes  []string `json:"notes"`
+		Reason string   `json:"reason,omitempty"`
+	}
+	moves := []move{}
+	for i := range r.All {
+		m := &r.All[i]
+		one := move{To: recipients(m), ID: m.ID, What: m.What, State: r.state(i), Steps: []string{}, Notes: append([]string{}, m.Notes...), Reason: m.Refused}
+		for _, s := range m.Steps {
+			one.Steps = append(one.Steps, s.String())
+		}
+		if one.State == failed {
+			one.Reason = r.failures[i].Error()
+		}
+		moves = append(moves, one)
+	}
+	return writeIndented(r.out, struct {
+		Moves []move   `json:"moves"`
+		Notes []string `json:"notes"`
+	}{moves, r.remarks()})
+}
+
+func showOldClusters(out io.Writer, clusters []leftovers.Cluster, volumes []volumeCount, unread error) {
+	p, t := newPage(out), &table{head: []string{"--from", "NAME", "BALANCERS", "ADDRESSES"}}
+	for _, c := range clusters {
+		names := strings.Join(c.Names, ",")
+		t.add(cell{text: cmp.Or(c.UID, names), untruncated: true}, plain(names), plain(strconv.Itoa(c.Balancers)), plain(strconv.Itoa(c.FloatingIPs)))
+	}
+	if len(clusters) == 0 {
+		p.print(out, "No other cluster has a load balancer or a floating IP in this project.")
+	} else {
+		t.write(out, p)
+	}
+	for _, v := range volumes {
+		p.print(out, "%s of the CSI driver's cluster %s.", step.Count(v.Volumes, "volume"), v.Cluster)
+	}
+	if unread != nil {
+		p.print(out, "Volumes: %s.", listFailure(unread))
+	}
+	line(out, "")
+	p.print(out, "Name the old cluster with --from-context or, if it is lost, with --from.")
+}

@@ -1,0 +1,74 @@
+package app
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"underlay/internal/owner"
+	"underlay/internal/testing/kubetest"
+	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/loadbalancer/tree"
+	"underlay/pkg/volumes/block"
+	simulator "underlay/sandbox/openstack"
+)
+
+func TestHandover_OutputAndExitCodes(t *testing.T) {
+	w := newLiving(t)
+	old := owner.Cluster{Name: "red", UID: "7c1f3a52-9d0e-4b6a-8f11-2a4c6e8b0d13"}
+	for _, network := range w.cloud.Networks() {
+		if network.External {
+			w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: network.ID, Description: old.FloatingIPDescription(owner.Service{Namespace: "shop", Name: "api"})})
+			break
+		}
+	}
+	for claim, status := range map[string]string{"data": "available", "logs": "error"} {
+		w.cloud.AddVolume(simulator.VolumeSpec{Status: status, Metadata: map[string]string{block.MetadataCluster: "red", claimNamespace: "shop", claimName: claim}})
+	}
+	clusters := map[string]kubernetes.Interface{"new": w.kube, "old": kubetest.NewAPI(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: "7c1f3a52-9d0e-4b6a-8f11-2a4c6e8b0d13"}})}
+	for _, tt := range []struct {
+		args string
+		code int
+		want []string
+	}{
+		{"", 2, []string{old.UID, "2 volumes of the CSI driver's cluster red"}},
+		{"-o json", 2, []string{`"volumes": 2`}},
+		{"--from nobody", 0, []string{"nothing to move"}},
+		{"--from red", 1, []string{"pvc/shop/data", "Refused: its status is error", "1 to move, 1 refused. Nothing was changed"}},
+		{"--from red -n shop pvc/data -o json", 2, []string{`"state": "planned"`, "create namespace shop"}},
+		{"--from red -n shop pvc/other", 1, []string{"nothing for pvc/shop/other"}},
+		{"--from red web", 1, nil},
+		{"--from-kubeconfig old --apply", 0, []string{"done    service/shop/api: mark floating IP", "1 moved."}},
+		{"--from " + strings.ToUpper(old.UID) + " service/shop/api", 0, []string{"It has moved."}},
+	} {
+		o, out := &handoverOptions{}, &bytes.Buffer{}
+		o.connect = func(name string) (kubernetes.Interface, error) { return clusters[name], nil }
+		cmd := newHandoverCommand(o)
+		cmd.SetOut(out)
+		cmd.SetErr(&bytes.Buffer{})
+		cmd.SilenceUsage = true
+		cmd.SetArgs(append([]string{"--kubeconfig", "new", "--cloud-config", w.conf}, strings.Fields(tt.args)...))
+		err := cmd.ExecuteContext(t.Context())
+		if codeOf(err) != tt.code || slices.ContainsFunc(tt.want, func(word string) bool { return !strings.Contains(out.String(), word) }) {
+			t.Errorf("%s: got %v, want exit code %d and %q in\n%s", tt.args, err, tt.code, tt.want, out)
+		}
+	}
+}
+
+func TestCleanup_CertificateAfterHandover(t *testing.T) {
+	const ref = "https://barbican.example/v1/secrets/1"
+	project := leftovers.Project{
+		Balancers: []tree.Balancer{{ID: "lb", Tags: []string{blue.Tag()}}},
+		Listeners: []tree.Listener{{BalancerID: "lb", Settings: tree.ListenerSettings{DefaultTLSContainerRef: new(ref)}}},
+	}
+	before := servedAfterHandover(project, blue, ref)
+	project.Balancers[0].Tags = []string{owner.Cluster{UID: "next"}.Tag(), owner.FromTag(blue.UID)}
+	if after := servedAfterHandover(project, blue, ref); before || !after {
+		t.Errorf("the certificate is kept: %v before the handover, %v after it", before, after)
+	}
+}

@@ -1,0 +1,377 @@
+package handover_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	discovery "k8s.io/api/discovery/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/owner"
+	"underlay/internal/testing/kubetest"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/loadbalancer/spec"
+	simulator "underlay/sandbox/openstack"
+)
+
+// withWeb runs a test in which both clusters run, and the old one serves web on port 80 at the address.
+func withWeb(t *testing.T, newName string, test func(w *fixture, address string)) {
+	t.Helper()
+	withClusters(t, newName, func(w *fixture) {
+		w.old.start()
+		w.next.start()
+		w.old.serve("web", 80)
+		test(w, w.old.address("web"))
+	})
+}
+
+func TestBalancer_OldClusterLetsGo(t *testing.T) {
+	for _, name := range []string{"blue", "green"} {
+		withWeb(t, name, func(w *fixture, address string) {
+			w.old.serve("guest", 81, "load-balancer-id", w.old.balancerID("web"))
+			w.next.serve("web", 80, "load-balancer-id", w.old.balancerID("web")) // a copy
+			w.next.serve("guest", 81)
+			backup := []*v1.Service{w.old.service("web"), w.old.service("guest")}
+			defer w.request(address, 80)()
+			defer w.request(address, 81)()
+			w.move(command{from: w.old}, "it replaces load balancer "+w.next.balancerID("web"), "releases its own address "+w.next.address("guest"))
+			for _, then := range []func(){
+				func() {}, w.old.join, w.next.join, func() { w.old.restore(backup...) }, func() { w.old.forget("web", "guest") },
+				func() { w.old.restore(backup...) }, func() { w.old.stop(); w.old.cleanUp() },
+			} {
+				then()
+				pass(15 * time.Second) // less than the new cluster needs to repair a write of the old one
+				w.next.wantServed("web", address)
+				w.next.wantServed("guest", address)
+				w.wantLeft(1, 1)
+				pass(time.Minute)
+				w.wantQuiet()
+			}
+			if got := w.old.address("web") + w.old.address("guest"); got != "" {
+				w.Errorf("the old Services show %s", got)
+			}
+		})
+	}
+}
+
+func TestBalancer_ReleasedWithTheNewService(t *testing.T) {
+	withWeb(t, "green", func(w *fixture, address string) {
+		w.next.serve("web", 80)
+		w.old.lose()
+		w.refuse(from("blue"), "add --from "+w.old.uid)
+		w.move(from(w.old.uid))
+		w.next.wantServed("web", address)
+		w.cloud.DeleteLoadBalancer(w.next.balancerID("web"))
+		pass(3 * time.Minute)
+		w.next.wantServed("web", address)
+		w.next.forget("web")
+		w.wantLeft(0, 0)
+	})
+}
+
+func TestBalancer_KilledAfterEachWrite(t *testing.T) {
+	for writes, killed := 1, true; killed; writes++ {
+		withWeb(t, "blue", func(w *fixture, address string) {
+			w.old.serve("guest", 81, "load-balancer-id", w.old.balancerID("web"))
+			w.next.serve("web", 80)
+			w.next.serve("guest", 81, "load-balancer-id", w.next.balancerID("web"))
+			stop := w.request(address, 81)
+			killed = w.run(command{from: w.old, killAfter: writes}).err != nil
+			w.old.join()
+			pass(time.Duration(writes%2) * 2 * time.Minute)
+			w.move(command{from: w.old})
+			stop()
+			w.next.wantServed("web", address)
+			w.next.wantServed("guest", address)
+			w.wantLeft(1, 1)
+			w.next.forget("web", "guest")
+			w.wantLeft(0, 0)
+			if !killed && writes < 8 {
+				w.Errorf("it made only %d writes", writes)
+			}
+		})
+	}
+}
+
+func TestBalancer_OldServiceDeletedMidway(t *testing.T) {
+	for writes := 1; writes <= 3; writes++ {
+		withWeb(t, "green", func(w *fixture, address string) {
+			w.next.serve("web", 80)
+			w.run(command{from: w.old, killAfter: writes})
+			w.old.forget("web")
+			w.old.cleanUp()
+			w.move(command{from: w.old}) // after the first write only the address is left
+			pass(time.Minute)
+			w.next.wantServed("web", address)
+			w.wantLeft(1, 1)
+		})
+	}
+}
+
+func TestBalancer_AheadOfItsService(t *testing.T) {
+	withWeb(t, "green", func(w *fixture, address string) {
+		defer w.request(address, 80)()
+		w.refuse(command{from: w.old}, "has no Service shop/web", "name service/shop/web")
+		ahead := w.only(command{from: w.old}, "svc/web")
+		w.move(ahead, "keeps its old members")
+		w.wantQuiet()
+		project, err := leftovers.ReadProject(w.Context(), w.client(w.cloud.Transport()))
+		w.check(err)
+		objects := assign.Objects{Balancers: project.Balancers, FloatingIPs: project.FloatingIPs}
+		if orphans := assign.Orphans(owner.Cluster{Name: "green", UID: w.next.uid}, nil, objects); len(orphans) > 0 {
+			w.Errorf("got the orphans %v", orphans)
+		}
+		w.next.serve("web", 80)
+		w.next.wantServed("web", address)
+		w.move(ahead)
+		w.wantLeft(1, 1)
+	})
+}
+
+func TestBalancer_OnwardAndBack(t *testing.T) {
+	withWeb(t, "green", func(w *fixture, address string) {
+		w.next.serve("web", 80)
+		w.move(command{from: w.old})
+		more := func(s *v1.Service) { s.Spec.Ports = append(s.Spec.Ports, v1.ServicePort{Name: "more", Port: 443}) }
+		w.next.edit("web", more)
+		red := w.newCluster("red")
+		red.start()
+		defer red.stop()
+		red.serve("web", 80)
+		red.edit("web", more)
+		pass(time.Minute)
+		if o := w.run(command{from: w.old, to: red}); len(o.All) > 0 {
+			w.Errorf("from a cluster that no longer has it: %s", o)
+		}
+		w.move(command{from: w.next, to: red}, "tag listener", "tag pool")
+		red.wantServed("web", address)
+		w.move(command{from: red, to: w.old}, "port TCP/443 is closed")
+		w.old.wantServed("web", address)
+		w.wantLeft(1, 1)
+		pass(time.Minute)
+		w.wantQuiet()
+		w.old.forget("web")
+		w.wantLeft(0, 0)
+	})
+}
+
+func TestBalancer_ClustersThatMayNotReadTheirUID(t *testing.T) {
+	forbidden := apierrors.NewForbidden(v1.Resource("namespaces"), "kube-system", errors.New("no right"))
+	withClusters(t, "blue", func(w *fixture) {
+		w.old.uidErr = forbidden
+		w.old.start()
+		w.next.start()
+		w.old.serve("web", 80)
+		w.next.serve("web", 80)
+		address, backup := w.old.address("web"), w.old.service("web")
+		w.move(command{from: w.old})
+		w.next.stop()
+		w.old.restore(backup)
+		w.next.wantServed("web", address)
+		w.old.stop()
+		w.next.uidErr = forbidden
+		w.next.restore()
+		w.next.wantServed("web", address)
+		w.wantLeft(1, 1)
+	})
+	withClusters(t, "green", func(w *fixture) {
+		w.next.uidErr = forbidden
+		w.old.start()
+		w.next.start()
+		w.old.serve("web", 80)
+		w.next.serve("web", 80)
+		w.move(command{from: w.old})
+		w.next.forget("web")
+		w.wantLeft(0, 0)
+	})
+}
+
+func TestBalancer_CertificateStaysWhileServed(t *testing.T) {
+	withClusters(t, "green", func(w *fixture) {
+		w.old.issue()
+		w.old.start()
+		w.next.start()
+		w.old.serve("web", 443, "tls-secrets", "tls")
+		w.next.serve("web", 443, "tls-secrets", "tls")
+		address := w.old.address("web")
+		w.refuse(command{from: w.old}, "no Secret tls")
+		w.next.issue()
+		w.next.stop()
+		if o := w.run(command{from: w.old}); o.err == nil || !strings.Contains(o.err.Error(), "controller manager runs") {
+			w.Fatalf("without a controller manager: %s", o)
+		}
+		w.old.forget("web")
+		if stored, err := w.client(w.cloud.Transport()).StoredCertificates(w.Context(), ""); err != nil || len(stored) != 1 {
+			w.Errorf("got the certificates %v (%v), want the one that is served", stored, err)
+		}
+		w.next.start()
+		w.move(command{from: w.old})
+		w.next.wantServed("web", address)
+	})
+}
+
+// unmarked adds a load balancer as openstack-cloud-controller-manager makes it, and returns its address.
+func (w *fixture) unmarked(name, partName string, tags ...string) string {
+	b := w.cloud.AddLoadBalancer(simulator.Attributes{
+		"name": name, "description": "Kubernetes external service shop/web from cluster blue", "tags": tags, "vip_subnet_id": w.cloud.Nodes.SubnetIDs[0],
+	})
+	pool := w.cloud.AddPool(b.ID, simulator.Attributes{"name": "pool_" + partName, "protocol": "TCP", "lb_algorithm": "ROUND_ROBIN"})
+	w.cloud.AddListener(b.ID, simulator.Attributes{"name": "listener_" + partName, "protocol": "TCP", "protocol_port": 80, "tags": tags, "default_pool_id": pool})
+	w.cloud.AddMember(pool, simulator.Attributes{"address": w.old.servers[0].Addresses[0], "protocol_port": 30080})
+	return w.cloud.AddFloatingIP(simulator.FloatingIPSpec{
+		NetworkID: w.cloud.External.ID, PortID: b.VIPPortID, Description: owner.FloatingIPPrefix + "shop/web from cluster blue",
+	}).Address
+}
+
+func TestBalancer_OfAnotherControllerManager(t *testing.T) {
+	const name, legacy = "kube_service_blue_shop_web", "a5d8c5c1e8f1e4a399a5600000000000"
+	for _, parts := range [][]string{{name, "0_" + name, name}, {legacy, legacy + "_0", "team"}} {
+		withClusters(t, "blue", func(w *fixture) {
+			address := w.unmarked(parts[0], parts[1], parts[2])
+			w.next.start()
+			w.next.serve("web", 80)
+			w.refuse(from("blue"), "server "+w.old.servers[0].ID, "not Underlay", "--old-credentials-revoked")
+			c := from("blue")
+			if c.Revoked = parts[0] == legacy; !c.Revoked {
+				w.old.lose()
+			}
+			w.move(c)
+			w.old.cleanUp()
+			w.next.wantServed("web", address)
+			w.next.forget("web")
+			w.wantLeft(0, 0)
+		})
+	}
+}
+
+func TestBalancer_Refusals(t *testing.T) {
+	share := func(w *fixture) {
+		w.old.serve("guest", 81, "load-balancer-id", w.old.balancerID("web"))
+		w.next.serve("web", 80)
+	}
+	for want, prepare := range map[string]func(w *fixture, c *command){
+		"is internal in only one": func(w *fixture, _ *command) { w.next.serve("web", 80, internalKey, "true") },
+		"asks for another address": func(w *fixture, _ *command) {
+			w.next.serve("web", 80, "load-balancer-ip", w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID}).Address)
+		},
+		"could not serve":           func(w *fixture, _ *command) { w.next.serve("web", 80, "lb-method", "any") },
+		"has no Service shop/guest": func(w *fixture, _ *command) { share(w) },
+		"must move with it":         func(w *fixture, c *command) { share(w); *c = w.only(*c, "service/shop/web") },
+		"would go on sharing":       func(w *fixture, c *command) { share(w); *c = from(w.old.uid) },
+		"in ERROR": func(w *fixture, _ *command) {
+			w.old.stop()
+			w.cloud.SetLoadBalancerStatus(w.old.balancerID("web"), "ERROR")
+		},
+		"is deleting Service": func(w *fixture, _ *command) { w.old.stop(); w.old.forget("web") },
+		"add --from red": func(w *fixture, _ *command) {
+			w.cloud.AddListener(w.old.balancerID("web"), simulator.Attributes{"protocol": "TCP", "protocol_port": 82, "tags": []string{"kube_service_red_shop_api"}})
+		},
+		"for the same Service": func(w *fixture, c *command) {
+			w.old.stop()
+			w.unmarked("kube_service_blue_shop_web", "0_kube_service_blue_shop_web", "team")
+			c.From = []string{"blue"}
+		},
+		"no cluster created it": func(w *fixture, _ *command) {
+			w.old.serve("guest", 81, "load-balancer-id", w.cloud.AddLoadBalancer(simulator.Attributes{"name": "mine", "vip_subnet_id": w.cloud.Nodes.SubnetIDs[0]}).ID)
+		},
+		"none here": func(w *fixture, _ *command) {
+			w.next.serve("web", 80)
+			kubetest.Create(w.T, w.old.kube.DiscoveryV1().EndpointSlices("shop"), &discovery.EndpointSlice{
+				ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Name: "web-1", Labels: map[string]string{discovery.LabelServiceName: "web"}},
+				AddressType: discovery.AddressTypeIPv4, Endpoints: []discovery.Endpoint{{Addresses: []string{"10.244.0.5"}}},
+			})
+		},
+		"missing: [service/shop/api]": func(w *fixture, c *command) { *c = w.only(*c, "service/api") },
+		"is this one":                 func(w *fixture, c *command) { c.from = w.next },
+	} {
+		t.Run(want, func(t *testing.T) {
+			withWeb(t, "blue", func(w *fixture, _ string) {
+				c := command{from: w.old}
+				prepare(w, &c)
+				w.refuse(c, want)
+			})
+		})
+	}
+}
+
+func TestBalancer_InternalStaysInternal(t *testing.T) {
+	withClusters(t, "green", func(w *fixture) {
+		w.old.start()
+		w.next.start()
+		w.old.serve("db", 5432, internalKey, "true")
+		w.next.serve("db", 5432)
+		address := w.old.address("db")
+		w.refuse(command{from: w.old}, "is internal in only one")
+		w.next.edit("db", func(s *v1.Service) {
+			s.Annotations[internalKey], s.Spec.LoadBalancerSourceRanges = "true", []string{"10.0.0.0/8"}
+		})
+		w.move(command{from: w.old}, "other source ranges: 10.0.0.0/8")
+		pass(time.Minute)
+		if w.next.wantServed("db", address); w.old.address("db") != "" {
+			w.Error("the old Service still shows the address")
+		}
+		w.wantLeft(1, 0)
+	})
+}
+
+func TestBalancer_ChangedAfterThePlan(t *testing.T) {
+	withWeb(t, "green", func(w *fixture, _ string) {
+		w.next.serve("web", 80)
+		o := w.run(command{from: w.old, between: func() { w.old.serve("guest", 81, "load-balancer-id", w.old.balancerID("web")) }})
+		w.wantWords(o, "has changed since it was read")
+	})
+}
+
+func TestBalancer_OVNNeedsOneRouter(t *testing.T) {
+	withClusters(t, "green", func(w *fixture) {
+		apart := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "apart", Subnets: []string{"10.1.0.0/16"}})
+		router := w.cloud.AddRouter(simulator.RouterSpec{Name: "apart", SubnetIDs: apart.SubnetIDs, ExternalNetworkID: w.cloud.External.ID})
+		w.old.start()
+		w.next.start()
+		w.old.serve("web", 80, "lb-provider", "ovn", "subnet-id", apart.SubnetIDs[0], internalKey, "true")
+		w.next.serve("web", 80, internalKey, "true")
+		w.refuse(command{from: w.old}, "Connect both networks")
+		w.cloud.DetachSubnet(router, apart.SubnetIDs[0])
+		w.cloud.AttachSubnet(w.cloud.RouterID, apart.SubnetIDs[0])
+		w.move(command{from: w.old}, "keep that network")
+	})
+}
+
+func TestAddress_KeptAfterItsService(t *testing.T) {
+	for _, writes := range []int{1, 2} {
+		for _, exists := range []bool{true, false} {
+			withClusters(t, "green", func(w *fixture) {
+				name := strings.Repeat("w", 63)
+				w.old.start()
+				w.next.start()
+				w.old.serve(name, 80, "keep-floatingip", "true")
+				address := w.old.address(name)
+				w.old.forget(name)
+				if exists {
+					w.next.serve(name, 80)
+				}
+				c := w.only(from(w.old.uid), "service/"+name)
+				c.killAfter = writes
+				w.run(c)
+				pass(time.Minute)
+				c.killAfter = 0
+				w.move(c)
+				w.old.serve(name, 80)
+				if !exists {
+					w.next.serve(name, 80)
+				}
+				w.next.wantServed(name, address)
+				w.wantLeft(2, 2)
+				if got := fmt.Sprint(w.cloud.FloatingIPs()); !strings.Contains(got, owner.KeptPrefix) || (spec.AskedAddress(w.next.service(name)) != "") != exists {
+					w.Errorf("got %s", got)
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,176 @@
+package handover
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"underlay/internal/owner"
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/tree"
+	"underlay/pkg/volumes/block"
+)
+
+// Step is one write, or a wait for its effect. It checks first that what the plan saw still holds.
+type Step interface {
+	step.Step
+	apply(ctx context.Context, c *Clients) error
+}
+
+// Move is the handover of one load balancer, floating IP or volume. Without steps or a refusal it is done.
+type Move struct {
+	// To are the Services or the claim that get it.
+	To []Object
+	// ID is that of the object in the cloud, What describes it.
+	ID, What string
+	Steps    []Step
+	// Notes are consequences that the operator should know.
+	Notes []string
+	// Refused is why it does not move, and what to do about that. It has no steps then.
+	Refused string
+}
+
+func (m *Move) note(format string, args ...any) {
+	m.Notes = append(m.Notes, fmt.Sprintf(format, args...))
+}
+
+// Moves is a plan. Its moves are independent of each other.
+type Moves struct {
+	All []Move
+	// Notes are about what was not chosen.
+	Notes []string
+	// Missing are objects that were named, and of which the old cluster has nothing.
+	Missing []Object
+}
+
+// Plan returns what is left to do.
+func Plan(s *State, r *Request) Moves {
+	p := newPlanner(s, r)
+	transfers := p.transfers()
+	p.running = p.signOfLife(transfers)
+	plan := Moves{All: slices.Concat(p.balancerMoves(transfers), p.addressMoves(transfers), p.volumeMoves()), Notes: p.hints()}
+	slices.SortStableFunc(plan.All, func(a, b Move) int {
+		return cmp.Or(-cmp.Compare(a.To[0].Kind, b.To[0].Kind), cmp.Compare(a.To[0].key(), b.To[0].key()), cmp.Compare(a.ID, b.ID))
+	})
+	for _, o := range r.Objects {
+		if !slices.ContainsFunc(plan.All, func(m Move) bool { return slices.Contains(m.To, o) || m.ID == o.Name }) {
+			plan.Missing = append(plan.Missing, o)
+		}
+	}
+	return plan
+}
+
+type planner struct {
+	*State
+	*Request
+	// running is what shows that the old cluster may still reach the cloud, or "".
+	running string
+}
+
+func newPlanner(s *State, r *Request) *planner { return &planner{State: s, Request: r} }
+
+// oldNames are the IDs and names by which the old cluster is known.
+func (p *planner) oldNames() []string {
+	all := slices.Clone(p.From)
+	if p.Old != nil {
+		all = append(all, p.Old.UID, p.Old.Alias)
+	}
+	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
+}
+
+func (p *planner) isOld(name string) bool { return slices.Contains(p.oldNames(), name) }
+
+// isNode reports whether a server is a node of the new cluster.
+func (p *planner) isNode(serverID string) bool {
+	for _, node := range p.New.Nodes {
+		if strings.HasSuffix(node.Spec.ProviderID, "/"+serverID) {
+			return true
+		}
+	}
+	return false
+}
+
+// signOfLife returns why the old cluster may still run: it answers, or one of its servers exists.
+func (p *planner) signOfLife(transfers []*transfer) string {
+	if p.Revoked {
+		return ""
+	}
+	if p.Old != nil {
+		return "the old cluster runs"
+	}
+	used := map[string]bool{} // servers by ID, and members by subnet and address
+	for _, t := range transfers {
+		for _, pool := range t.AllPools() {
+			for _, m := range pool.Members {
+				subnet := t.VIP.SubnetID
+				if m.SubnetID != nil {
+					subnet = cmp.Or(*m.SubnetID, subnet)
+				}
+				used[subnet+m.Address] = true
+			}
+		}
+	}
+	for _, v := range p.State.Volumes {
+		for _, a := range v.Attachments {
+			used[a.ServerID] = used[a.ServerID] || p.isOld(v.Metadata[block.MetadataCluster])
+		}
+	}
+	for _, port := range p.Ports {
+		member := slices.ContainsFunc(port.FixedIPs, func(ip tree.FixedIP) bool { return used[ip.SubnetID+ip.Address] })
+		if port.OfServer() && (member || used[port.DeviceID]) && !p.isNode(port.DeviceID) {
+			return "server " + port.DeviceID + " of the old cluster still exists"
+		}
+	}
+	return ""
+}
+
+// orRevoke ends the advice of a refusal that protects against the old cluster.
+const orRevoke = "or revoke its credentials and add --old-credentials-revoked"
+
+// notUnderlay is the refusal of an object without a mark while the old cluster may run.
+func (p *planner) notUnderlay() string {
+	return p.running + ", and its controller manager marks nothing, so it is not Underlay and would take this back. Run underlay migrate there first, " + orRevoke
+}
+
+// hints names what the operator may have meant too. A name never chooses objects that have the ID of a cluster:
+// several clusters may have that name.
+func (p *planner) hints() []string {
+	hints, names := map[string]bool{}, map[string]bool{}
+	for _, b := range p.Balancers {
+		switch id, name := identityOf(b), clusterNameOf(b); {
+		case p.concerns(b):
+			names[name] = true
+		case id != "" && !p.New.Marked(b.Tags, b.Description) && p.isOld(name):
+			hints[fmt.Sprintf("Cluster %s is named %s. To move its load balancers, add --from %s.", text.Short(id), text.Short(name), text.Quote(id))] = true
+		}
+	}
+	here := volumesByID(p.New.Volumes)
+	for _, v := range p.State.Volumes {
+		if name := v.Metadata[block.MetadataCluster]; p.Old == nil && name != "" && names[name] && !p.isOld(name) && here[v.ID] == nil {
+			hints[fmt.Sprintf("Volumes have only the name of their cluster. To move those of %s, add --from %s.", text.Short(name), text.Quote(name))] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(hints))
+}
+
+// identityOf returns the UID or alias of the cluster that has a load balancer, or is getting it; "" for none.
+func identityOf(b *tree.Balancer) string {
+	id := owner.MarkedCluster(b.Tags, b.Description)
+	if to, ok := owner.Destination(id); ok {
+		return to.UID
+	}
+	for _, tag := range b.Tags {
+		id = cmp.Or(id, owner.IdentityOfTag(tag))
+	}
+	return id
+}
+
+// clusterNameOf returns the name of the cluster that has a load balancer, or "".
+func clusterNameOf(b *tree.Balancer) string {
+	described, _ := owner.ParseDescription(b.Description)
+	return cmp.Or(described, owner.ClusterOfBalancerName(b.Name))
+}

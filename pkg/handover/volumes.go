@@ -1,0 +1,251 @@
+package handover
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/volumes/block"
+)
+
+// Keys in the metadata of a volume. external-provisioner writes those of the claim.
+const (
+	metadataFrom      = block.DriverName + "/handed-over-from"
+	metadataNamespace = "csi.storage.k8s.io/pvc/namespace"
+	metadataClaim     = "csi.storage.k8s.io/pvc/name"
+)
+
+// Annotations that keep what unbindOld changes on a PersistentVolume of the old cluster.
+const (
+	formerClaimKey  = "underlay/former-claim"
+	formerPolicyKey = "underlay/former-reclaim-policy"
+)
+
+// disk is a volume of the old cluster.
+type disk struct {
+	block.Volume
+	claim Object
+	// oldVolume and oldClaim are nil where the old cluster is lost, or has none.
+	oldVolume *v1.PersistentVolume
+	oldClaim  *v1.PersistentVolumeClaim
+	// holder is the name of its PersistentVolume in the new cluster.
+	holder string
+}
+
+// volumesByID returns the PersistentVolumes of Cinder by the ID of their volume. One that was handed over counts only
+// where there is no other.
+func volumesByID(all map[string]*v1.PersistentVolume) map[string]*v1.PersistentVolume {
+	byID := map[string]*v1.PersistentVolume{}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		pv, id := all[name], ""
+		if csi := pv.Spec.CSI; csi != nil && csi.Driver == block.DriverName {
+			id = csi.VolumeHandle
+		} else if pv.Spec.Cinder != nil {
+			id = pv.Spec.Cinder.VolumeID
+		}
+		if id != "" && (byID[id] == nil || isUnbound(byID[id])) {
+			byID[id] = pv
+		}
+	}
+	return byID
+}
+
+// isUnbound reports whether unbindOld has been applied to a PersistentVolume.
+func isUnbound(pv *v1.PersistentVolume) bool {
+	ref := pv.Spec.ClaimRef
+	return ref != nil && pv.Annotations[handedOverKey] != "" && ref.Name == placeholderPrefix+pv.Annotations[handedOverKey]
+}
+
+func (p *planner) volumeMoves() (moves []Move) {
+	here, disks := volumesByID(p.New.Volumes), p.disks()
+	for _, d := range disks {
+		m := Move{To: []Object{d.claim}, ID: d.ID, What: fmt.Sprintf("volume %s, %d GiB", d.ID, d.SizeGiB)}
+		if !d.claim.valid() {
+			m.To[0] = Object{Kind: Volume, Name: d.ID}
+		}
+		if d.Holder() != d.holder {
+			m.Refused = cmp.Or(p.refuseDisk(d, disks), p.refuseInUse(d), refuseTwice(d, here[d.ID]))
+		}
+		if m.Refused == "" {
+			p.volumeSteps(d, &m)
+		}
+		moves = append(moves, m)
+	}
+	return moves
+}
+
+// disks returns the chosen volumes: those of the old cluster's claims or, if it is lost, those with its name.
+func (p *planner) disks() (all []*disk) {
+	here, there := volumesByID(p.New.Volumes), map[string]*v1.PersistentVolume{}
+	if p.Old != nil {
+		there = volumesByID(p.Old.Volumes)
+	}
+	volumes := slices.Clone(p.State.Volumes)
+	for _, id := range slices.Sorted(maps.Keys(there)) {
+		if !slices.ContainsFunc(p.State.Volumes, func(v block.Volume) bool { return v.ID == id }) {
+			volumes = append(volumes, block.Volume{ID: id, Status: block.StatusGone})
+		}
+	}
+	for _, v := range volumes {
+		d := &disk{
+			Volume: v, claim: Object{Claim, v.Metadata[metadataNamespace], v.Metadata[metadataClaim]},
+			oldVolume: there[v.ID], holder: "pv-" + v.ID + "-" + p.New.UID[:min(len(p.New.UID), 8)],
+		}
+		old := p.isOld(v.Metadata[block.MetadataCluster]) && here[v.ID] == nil && p.Old == nil ||
+			v.Holder() == d.holder && p.isOld(v.Metadata[metadataFrom])
+		if d.oldVolume != nil {
+			old = p.readOldClaim(d)
+		}
+		if old && p.chooses(d.claim) || p.names(Object{Kind: Volume, Name: v.ID}) {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// readOldClaim finds the claim of a volume in the old cluster, and reports whether it has one or had until the handover.
+func (p *planner) readOldClaim(d *disk) bool {
+	ref, unbound := d.oldVolume.Spec.ClaimRef, isUnbound(d.oldVolume)
+	if ref == nil {
+		return false
+	}
+	if d.claim = (Object{Claim, ref.Namespace, ref.Name}); unbound {
+		d.claim.Namespace, d.claim.Name, _ = strings.Cut(d.oldVolume.Annotations[formerClaimKey], "/")
+	}
+	if claim := p.Old.Claims[d.claim.key()]; claim != nil && claim.Spec.VolumeName == d.oldVolume.Name {
+		d.oldClaim = claim
+	}
+	return unbound || d.oldClaim != nil
+}
+
+// refuseDisk returns why a volume cannot get a claim here, or "".
+func (p *planner) refuseDisk(d *disk, all []*disk) string {
+	twin := slices.IndexFunc(all, func(other *disk) bool { return other != d && other.claim == d.claim })
+	switch {
+	case d.Status == block.StatusGone:
+		return "this project has no such volume, or these credentials may not list it"
+	case !d.claim.valid():
+		return "its metadata name no claim. Write a PersistentVolume for it by hand"
+	case twin >= 0:
+		return fmt.Sprintf("volume %s was for a claim of the same name. Choose one with volume/ID", all[twin].ID)
+	case d.oldVolume != nil && d.Holder() != "" && d.Holder() != d.oldVolume.Name:
+		return fmt.Sprintf("the old cluster has handed it over to cluster %s", text.Short(d.Metadata[block.MetadataCluster]))
+	}
+	return ""
+}
+
+// refuseInUse returns why the old cluster has not let go of a volume, or "".
+func (p *planner) refuseInUse(d *disk) string {
+	switch {
+	case d.oldClaim != nil && p.Old.Users[d.claim.key()] != "":
+		return fmt.Sprintf("pod %s of the old cluster uses it. Stop that first", p.Old.Users[d.claim.key()])
+	case d.oldVolume != nil && (d.oldVolume.DeletionTimestamp != nil || d.oldClaim != nil && d.oldClaim.DeletionTimestamp != nil) && !isUnbound(d.oldVolume):
+		return "the old cluster is deleting it"
+	case whyBusy(d.Volume) != "":
+		return whyBusy(d.Volume)
+	case p.Old == nil && p.running != "" && !respectsHandovers(d.Volume):
+		return p.running + ", and its CSI driver may be one that would delete the volume with its claim. Name that cluster with --from-kubeconfig, " + orRevoke
+	}
+	return ""
+}
+
+// respectsHandovers reports whether the driver that created a volume is known to leave alone what was handed over.
+func respectsHandovers(v block.Volume) bool { return v.Metadata[block.MetadataAccessModes] != "" }
+
+// whyBusy returns why a volume is not free, or "".
+func whyBusy(v block.Volume) string {
+	if len(v.Attachments) > 0 {
+		server := v.Attachments[0].ServerID
+		return fmt.Sprintf("it is still attached to server %s. Stop its pod or, if that cluster is lost, stop the server and run: %s", server, text.Commandf("openstack server remove volume %s %s", server, v.ID))
+	}
+	if v.Status != block.StatusAvailable {
+		return fmt.Sprintf("its status is %s, not available", v.Status)
+	}
+	return ""
+}
+
+// refuseTwice returns why a PersistentVolume that the new cluster has of the volume is in the way, or "".
+func refuseTwice(d *disk, pv *v1.PersistentVolume) string {
+	if pv == nil || isUnbound(pv) && pv.Name != d.holder {
+		return ""
+	}
+	return fmt.Sprintf("this cluster already has PersistentVolume %s for it. Set its reclaim policy to Retain, then delete it and its claim", pv.Name)
+}
+
+// volumeSteps adds the steps that are left, or a refusal.
+func (p *planner) volumeSteps(d *disk, m *Move) {
+	pv, claim := p.New.Volumes[d.holder], p.New.Claims[d.claim.key()]
+	if pv != nil && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID != "" && d.Holder() == d.holder { // it has been bound
+		if claim != nil && claim.UID == pv.Spec.ClaimRef.UID && claim.Status.Phase != v1.ClaimBound {
+			m.Steps = []Step{awaitBinding{d.claim, d.holder}}
+		}
+		return
+	}
+	wanted := pv
+	if pv == nil {
+		wanted = p.newVolume(d, claim, m)
+	}
+	if m.Refused = refuseClaim(claim, wanted); m.Refused != "" {
+		m.Notes = nil
+		return
+	}
+	if d.oldVolume != nil && !isUnbound(d.oldVolume) {
+		m.Steps = append(m.Steps, unbindOld{d, p.New.UID})
+	}
+	if d.Holder() != d.holder {
+		m.Steps = append(m.Steps, markVolume{d, p.New.UID})
+	}
+	if pv == nil {
+		m.Steps = append(m.Steps, createVolume{wanted})
+	}
+	if claim == nil {
+		m.Steps = append(m.Steps, createClaim{newClaim(d, wanted), p.New.Namespaces[d.claim.Namespace] == nil})
+	}
+	m.Steps = append(m.Steps, awaitBinding{d.claim, d.holder})
+	p.noteRisks(d, m)
+}
+
+func (p *planner) noteRisks(d *disk, m *Move) {
+	if !p.Revoked && !respectsHandovers(d.Volume) {
+		m.note("an earlier or another CSI driver created it, and ignores handovers: revoke the old cluster's credentials before that returns from a backup")
+	}
+	if n := len(slices.DeleteFunc(slices.Clone(p.Snapshots), func(s block.Snapshot) bool { return s.VolumeID != d.ID })); n > 0 {
+		m.note("it has %s, which the old cluster keeps and may delete", step.Count(n, "snapshot"))
+	}
+}
+
+// refuseClaim returns why a claim that the new cluster has (nil: none) would not be bound to the volume, or "".
+func refuseClaim(claim *v1.PersistentVolumeClaim, pv *v1.PersistentVolume) string {
+	if claim == nil || claim.Spec.VolumeName == pv.Name {
+		return ""
+	}
+	mode := func(m *v1.PersistentVolumeMode) v1.PersistentVolumeMode {
+		return ptr.Deref(m, v1.PersistentVolumeFilesystem)
+	}
+	why := ""
+	switch spec := claim.Spec; {
+	case claim.DeletionTimestamp != nil:
+		return "this cluster is still deleting its claim of that name. Stop the pods that use it"
+	case spec.VolumeName != "":
+		why = "has PersistentVolume " + spec.VolumeName
+	case claim.Annotations["volume.kubernetes.io/storage-provisioner"] != "":
+		why = "is getting a new volume"
+	case spec.Resources.Requests.Storage().Cmp(*pv.Spec.Capacity.Storage()) > 0:
+		why = "asks for " + spec.Resources.Requests.Storage().String()
+	case mode(spec.VolumeMode) != mode(pv.Spec.VolumeMode):
+		why = "has volumeMode " + string(mode(spec.VolumeMode))
+	case slices.ContainsFunc(spec.AccessModes, func(m v1.PersistentVolumeAccessMode) bool { return !slices.Contains(pv.Spec.AccessModes, m) }):
+		why = "asks for other access modes"
+	default:
+		return ""
+	}
+	return fmt.Sprintf("this cluster's claim of that name %s. If it holds nothing that you need, stop its pods and run: %s",
+		why, text.Commandf("kubectl delete pvc -n %s %s", claim.Namespace, claim.Name))
+}

@@ -1,0 +1,276 @@
+package handover_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/container-storage-interface/spec/lib/go/csi"
+	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/cloud"
+	"underlay/internal/testing/kubetest"
+	"underlay/pkg/handover"
+	"underlay/pkg/openstack/storage"
+	"underlay/pkg/volumes/block"
+	"underlay/pkg/volumes/controller"
+	simulator "underlay/sandbox/openstack"
+)
+
+// CheckPersistentVolume implements controller.PersistentVolumes.
+func (c *cluster) CheckPersistentVolume(ctx context.Context, name string) error {
+	_, err := c.kube.CoreV1().PersistentVolumes().Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return cloud.ErrNotFound
+	}
+	return err
+}
+
+func (c *cluster) driver() *controller.Service {
+	store := storage.New(c.client(c.cloud.Transport()).Session(), storage.Options{})
+	driver, err := controller.New(map[string]controller.Cloud{"": store}, "", c.name, controller.LogOnly{}, controller.Options{PersistentVolumes: c})
+	c.check(err)
+	return driver
+}
+
+var xfs = &csi.VolumeCapability{
+	AccessType: &csi.VolumeCapability_Mount{Mount: &csi.VolumeCapability_MountVolume{FsType: "xfs"}},
+	AccessMode: &csi.VolumeCapability_AccessMode{Mode: csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER},
+}
+
+func claim(name, size string, mode v1.PersistentVolumeAccessMode) *v1.PersistentVolumeClaim {
+	return &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Spec: v1.PersistentVolumeClaimSpec{
+		AccessModes: []v1.PersistentVolumeAccessMode{mode}, StorageClassName: new("fast"),
+		Resources: v1.VolumeResourceRequirements{Requests: v1.ResourceList{v1.ResourceStorage: resource.MustParse(size)}},
+	}}
+}
+
+// provision makes a bound claim of 2 GiB as the sidecar does, and returns the ID of its volume.
+func (c *cluster) provision(name string, capability *csi.VolumeCapability) string {
+	pvc := claim(name, "1500Mi", v1.ReadWriteOncePod)
+	pvc.Labels, pvc.Annotations = map[string]string{"app": "db"}, map[string]string{"meta.helm.sh/release-name": "db", "pv.kubernetes.io/bind-completed": "yes"}
+	pvc.Spec.VolumeName, pvc.Status.Phase = "pvc-"+name+c.uid, v1.ClaimBound
+	pvc = kubetest.Create(c.T, c.kube.CoreV1().PersistentVolumeClaims("shop"), pvc)
+	made, err := c.driver().CreateVolume(c.Context(), &csi.CreateVolumeRequest{
+		Name: pvc.Spec.VolumeName, CapacityRange: &csi.CapacityRange{RequiredBytes: 2 << 30}, VolumeCapabilities: []*csi.VolumeCapability{capability},
+		Parameters: map[string]string{"type": "ssd", "csi.storage.k8s.io/pvc/namespace": "shop", "csi.storage.k8s.io/pvc/name": name},
+	})
+	c.check(err)
+	kubetest.Create(c.T, c.kube.CoreV1().PersistentVolumes(), &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: pvc.Spec.VolumeName}, Spec: v1.PersistentVolumeSpec{
+		PersistentVolumeSource: v1.PersistentVolumeSource{CSI: &v1.CSIPersistentVolumeSource{Driver: block.DriverName, VolumeHandle: made.GetVolume().GetVolumeId(), FSType: "xfs"}},
+		AccessModes:            pvc.Spec.AccessModes, StorageClassName: "fast", PersistentVolumeReclaimPolicy: v1.PersistentVolumeReclaimDelete, MountOptions: []string{"noatime"},
+		ClaimRef: &v1.ObjectReference{Namespace: "shop", Name: name, UID: pvc.UID},
+		NodeAffinity: &v1.VolumeNodeAffinity{Required: &v1.NodeSelector{NodeSelectorTerms: []v1.NodeSelectorTerm{{
+			MatchExpressions: []v1.NodeSelectorRequirement{{Key: block.TopologyZone, Operator: v1.NodeSelectorOpIn, Values: []string{"nova"}}},
+		}}}},
+	}})
+	return made.GetVolume().GetVolumeId()
+}
+
+// bind binds each PersistentVolume to the claim for which it is reserved, as kube-controller-manager does.
+func (c *cluster) bind() {
+	volumes, err := c.kube.CoreV1().PersistentVolumes().List(c.Context(), metav1.ListOptions{})
+	c.check(err)
+	for _, pv := range volumes.Items {
+		claims := c.kube.CoreV1().PersistentVolumeClaims(pv.Spec.ClaimRef.Namespace)
+		pvc, err := claims.Get(c.Context(), pv.Spec.ClaimRef.Name, metav1.GetOptions{})
+		if err == nil && pv.Spec.ClaimRef.UID == "" && (pvc.Spec.VolumeName == "" || pvc.Spec.VolumeName == pv.Name) {
+			kubetest.Update(c.T, c.kube.CoreV1().PersistentVolumes(), pv.Name, func(pv *v1.PersistentVolume) { pv.Spec.ClaimRef.UID = pvc.UID })
+			kubetest.Update(c.T, claims, pvc.Name, func(pvc *v1.PersistentVolumeClaim) { pvc.Spec.VolumeName, pvc.Status.Phase = pv.Name, v1.ClaimBound })
+		}
+	}
+}
+
+// withData runs a test with two clusters of one name, of which the old one has the claim data.
+func withData(t *testing.T, test func(w *fixture, volume string)) {
+	t.Helper()
+	withClusters(t, "blue", func(w *fixture) {
+		w.cloud.AddVolumeType(simulator.VolumeTypeSpec{Name: "ssd"})
+		for _, class := range []*storagev1.StorageClass{
+			{ObjectMeta: metav1.ObjectMeta{Name: "default", Annotations: map[string]string{"storageclass.kubernetes.io/is-default-class": "true"}}, Provisioner: block.DriverName},
+			{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, Provisioner: block.DriverName, Parameters: map[string]string{"type": "ssd"}, MountOptions: []string{"noatime"}},
+			{ObjectMeta: metav1.ObjectMeta{Name: "a-local"}, Provisioner: "example.org/local"},
+		} {
+			kubetest.Create(w.T, w.next.kube.StorageV1().StorageClasses(), class)
+		}
+		ctx, cancel := context.WithCancel(w.Context())
+		var binder sync.WaitGroup
+		binder.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(time.Second) {
+				w.next.bind()
+			}
+		})
+		defer binder.Wait()
+		defer cancel()
+		test(w, w.old.provision("data", xfs))
+	})
+}
+
+// claimed returns the PersistentVolume of a bound claim.
+func (c *cluster) claimed(name string) (*v1.PersistentVolumeClaim, *v1.PersistentVolume) {
+	c.Helper()
+	pvc := kubetest.Get(c.T, c.kube.CoreV1().PersistentVolumeClaims("shop"), name)
+	return pvc, kubetest.Get(c.T, c.kube.CoreV1().PersistentVolumes(), pvc.Spec.VolumeName)
+}
+
+// wantData checks that the new cluster has the claim data as the old one had it.
+func (w *fixture) wantData(volume string) {
+	w.Helper()
+	pvc, pv := w.next.claimed("data")
+	spec := pv.Spec
+	got := fmt.Sprint(pvc.Status.Phase, " ", spec.CSI.VolumeHandle, " ", spec.Capacity.Storage(), " ", spec.CSI.FSType, spec.AccessModes, spec.MountOptions,
+		spec.NodeAffinity.Required.NodeSelectorTerms[0].MatchExpressions[0].Values, *pvc.Spec.StorageClassName, " ", spec.StorageClassName, " ", spec.PersistentVolumeReclaimPolicy)
+	if want := "Bound " + volume + " 2Gi xfs[ReadWriteOncePod] [noatime] [nova]fast fast Delete"; got != want || len(w.cloud.Volumes()) == 0 {
+		w.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestVolume_FromALivingCluster(t *testing.T) {
+	withData(t, func(w *fixture, volume string) {
+		_, err := w.old.driver().CreateSnapshot(w.Context(), &csi.CreateSnapshotRequest{Name: "daily", SourceVolumeId: volume})
+		w.check(err)
+		w.move(command{from: w.old}, "create namespace shop", "1 snapshot")
+		w.wantData(volume)
+		pvc, _ := w.next.claimed("data")
+		if diff := cmp.Diff(map[string]string{"meta.helm.sh/release-name": "db"}, pvc.Annotations); diff != "" || pvc.Labels["app"] != "db" || pvc.Spec.Resources.Requests.Storage().String() != "1500Mi" {
+			w.Errorf("got the claim %+v", pvc)
+		}
+		if _, pv := w.old.claimed("data"); pv.Spec.PersistentVolumeReclaimPolicy != v1.PersistentVolumeReclaimRetain || pv.Spec.ClaimRef.Namespace != "kube-system" {
+			w.Errorf("the old PersistentVolume is %+v", pv.Spec)
+		}
+		w.refuse(command{from: w.old, to: w.newCluster("red")}, "has handed it over to cluster "+w.next.uid)
+		w.refuse(command{from: w.next, to: w.old}, "kubectl delete pvc -n shop data")
+	})
+}
+
+func TestVolume_FromALostCluster(t *testing.T) {
+	withData(t, func(w *fixture, volume string) {
+		own := w.next.provision("own", xfs)
+		w.move(from("blue"))
+		if w.wantData(volume); w.cloud.Volume(own).Metadata[block.MetadataHolder] != "" {
+			w.Error("the new cluster's own volume was moved")
+		}
+		// The old cluster returns, with its PersistentVolume as it was.
+		attach := &csi.ControllerPublishVolumeRequest{VolumeId: volume, NodeId: w.old.servers[0].ID, VolumeCapability: xfs}
+		if _, err := w.old.driver().ControllerPublishVolume(w.Context(), attach); err == nil {
+			w.Error("the old cluster has attached the volume")
+		}
+		for i, c := range []*cluster{w.old, w.next} {
+			_, err := c.driver().DeleteVolume(w.Context(), &csi.DeleteVolumeRequest{VolumeId: volume})
+			if w.check(err); len(w.cloud.Volumes()) != 2-i {
+				w.Errorf("got %d volumes after deletion %d", len(w.cloud.Volumes()), i)
+			}
+		}
+	})
+}
+
+func TestVolume_KilledAfterEachWrite(t *testing.T) {
+	for _, lives := range []bool{true, false} {
+		for writes, killed := 1, true; killed; writes++ {
+			withData(t, func(w *fixture, volume string) {
+				c := from("blue")
+				if lives {
+					c = command{from: w.old}
+				}
+				c.killAfter = writes
+				if killed = w.run(c).err != nil; !killed && writes < 5 {
+					w.Errorf("it made only %d writes", writes)
+				}
+				c.killAfter = 0
+				w.move(c)
+				w.wantData(volume)
+			})
+		}
+	}
+}
+
+// earlier adds a volume as an earlier driver makes it.
+func (w *fixture) earlier(claim string) string {
+	return w.cloud.AddVolume(simulator.VolumeSpec{Metadata: map[string]string{
+		block.MetadataCluster: "blue", "csi.storage.k8s.io/pvc/namespace": "shop", "csi.storage.k8s.io/pvc/name": claim,
+	}})
+}
+
+func TestVolume_ModesWithoutTheOldCluster(t *testing.T) {
+	withData(t, func(w *fixture, _ string) {
+		w.old.provision("raw", &csi.VolumeCapability{AccessType: &csi.VolumeCapability_Block{Block: &csi.VolumeCapability_BlockVolume{}}, AccessMode: xfs.GetAccessMode()})
+		w.earlier("unknown")
+		w.earlier("pending")
+		pending := claim("pending", "1Gi", v1.ReadOnlyMany)
+		pending.Spec.VolumeMode = new(v1.PersistentVolumeBlock)
+		kubetest.Create(w.T, w.next.kube.CoreV1().PersistentVolumeClaims("shop"), pending)
+		w.move(from("blue"), "Cinder does not say", "revoke the old cluster's credentials")
+		for name, want := range map[string]string{"raw": "Block [ReadWriteOncePod] fast", "unknown": "Filesystem [ReadWriteOnce] default", "pending": "Block [ReadOnlyMany] fast"} {
+			_, pv := w.next.claimed(name)
+			if got := fmt.Sprintf("%s%s %v %s", *pv.Spec.VolumeMode, pv.Spec.CSI.FSType, pv.Spec.AccessModes, pv.Spec.StorageClassName); got != want {
+				w.Errorf("%s: got %s, want %s", name, got, want)
+			}
+		}
+	})
+}
+
+func TestVolume_Refusals(t *testing.T) {
+	pending := func(size string, mode v1.PersistentVolumeAccessMode) func(*fixture, string, *command) {
+		return func(w *fixture, _ string, _ *command) {
+			kubetest.Create(w.T, w.next.kube.CoreV1().PersistentVolumeClaims("shop"), claim("data", size, mode))
+		}
+	}
+	for want, prepare := range map[string]func(w *fixture, volume string, c *command){
+		"still attached": func(w *fixture, volume string, _ *command) {
+			w.cloud.AttachVolumeOutOfBand(w.old.servers[0].ID, volume)
+		},
+		"its status is error": func(w *fixture, volume string, _ *command) { w.cloud.SetVolumeStatus(volume, "error") },
+		"no such volume":      func(w *fixture, volume string, _ *command) { w.cloud.RemoveVolume(volume) },
+		"pod db-0": func(w *fixture, _ string, _ *command) {
+			kubetest.Create(w.T, w.old.kube.CoreV1().Pods("shop"), &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db-0"}, Spec: v1.PodSpec{
+				Volumes: []v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}},
+			}})
+		},
+		"has PersistentVolume pvc-data": func(w *fixture, _ string, _ *command) { w.next.provision("data", xfs) },
+		"asks for 3Gi":                  pending("3Gi", v1.ReadWriteOncePod),
+		"other access modes":            pending("1Gi", v1.ReadOnlyMany),
+		"Choose one with volume/ID":     func(w *fixture, _ string, c *command) { w.earlier("data"); *c = from("blue") },
+		"name no claim":                 func(w *fixture, _ string, c *command) { *c = w.only(command{}, "volume/"+w.earlier("")) },
+		"already has PersistentVolume":  func(w *fixture, _ string, c *command) { *c = w.only(command{}, "volume/"+w.next.provision("own", xfs)) },
+		"would delete the volume": func(w *fixture, volume string, c *command) {
+			w.cloud.AttachVolumeOutOfBand(w.old.servers[0].ID, volume)
+			w.earlier("logs")
+			*c = w.only(from("blue"), "pvc/logs")
+		},
+		"is still attached to server": func(w *fixture, volume string, c *command) {
+			c.between = func() { w.cloud.AttachVolumeOutOfBand(w.old.servers[0].ID, volume) }
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			withData(t, func(w *fixture, volume string) {
+				c := command{from: w.old}
+				prepare(w, volume, &c)
+				w.refuse(c, want)
+			})
+		})
+	}
+}
+
+func FuzzParseObject(f *testing.F) {
+	for _, seed := range []string{"svc/web", "PVC/shop/data", "volume/0B6E8B0E-5F0A-4F0B-9F52-3F4A6F6F2F11", "web", "pvc/a/b/c", "service//"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, arg string) {
+		o, err := handover.ParseObject(arg, "default")
+		if err != nil {
+			return
+		}
+		again, err := handover.ParseObject(o.String(), "other")
+		if err != nil || again != o || !slices.Contains([]handover.Kind{handover.Service, handover.Claim, handover.Volume}, o.Kind) {
+			t.Errorf("%q is %+v, and then %+v (%v)", arg, o, again, err)
+		}
+	})
+}
