@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -15,6 +14,8 @@ import (
 	"github.com/coreos/ignition/v2/config/v3_4/types"
 	"github.com/google/go-cmp/cmp"
 	"sigs.k8s.io/yaml"
+
+	"underlay/internal/testing/skip"
 )
 
 const manifests = "../../manifests"
@@ -61,24 +62,8 @@ func TestIgnitionAcceptsThem(t *testing.T) {
 	}
 }
 
-// needCloudInit reports whether cloud-init is there; where all tests must run, it has to be.
-func needCloudInit(t *testing.T) bool {
-	t.Helper()
-	if _, err := exec.LookPath("cloud-init"); err != nil {
-		meant := slices.Contains(strings.Split(os.Getenv("UNDERLAY_WITHOUT"), ","), "cloud-init")
-		if os.Getenv("CI") == "true" && !meant {
-			t.Fatal("cloud-init is missing: apt-get install cloud-init, or say UNDERLAY_WITHOUT=cloud-init")
-		}
-		t.Log("left out: cloud-init is missing (apt-get install cloud-init)")
-		return false
-	}
-	return true
-}
-
 func TestCloudInitAcceptsThem(t *testing.T) {
-	if !needCloudInit(t) {
-		return
-	}
+	skip.Program(t, "cloud-init", "cloud-init", "cloud-init")
 	for _, name := range append(nodes, credentials) {
 		out, err := exec.CommandContext(t.Context(), "cloud-init", "schema", "--config-file", filepath.Join(manifests, "node", name+".cloud-config")).CombinedOutput()
 		if err != nil || !strings.Contains(string(out), "Valid") {
@@ -100,9 +85,7 @@ print(len(whole["write_files"]), len(whole["runcmd"]))`
 
 // TestPartsAddUp: the file with the credentials comes beside the node's own.
 func TestPartsAddUp(t *testing.T) {
-	if !needCloudInit(t) {
-		return
-	}
+	skip.Program(t, "cloud-init", "cloud-init", "cloud-init")
 	merged := func(names ...string) (files, commands int) {
 		args := []string{"-c", mergeLikeCloudInit}
 		for _, name := range names {

@@ -65,10 +65,7 @@ func TestDriver_ProgramsRun(t *testing.T) {
 	if os.Geteuid() != 0 {
 		lacks = append(lacks, "root")
 	}
-	if len(lacks) > 0 {
-		skip.Note(t, "disks", "this machine lacks "+strings.Join(lacks, "; "))
-		t.SkipNow()
-	}
+	skip.Lacking(t, "disks", lacks...)
 	debian, err := oci.FetchDebian(t.Context(), "", runtime.GOARCH)
 	check(t, err)
 	image, err := debian.Driver(ref, binary(t))

@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"underlay/internal/batch"
+	_ "underlay/internal/testing/seeded"
 )
 
 // recorder is a batch function that takes a second a batch and remembers them.

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"underlay/internal/label"
+	_ "underlay/internal/testing/seeded"
 )
 
 func TestValue(t *testing.T) {

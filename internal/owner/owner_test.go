@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"underlay/internal/owner"
+	_ "underlay/internal/testing/seeded"
 )
 
 var (

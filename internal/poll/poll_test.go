@@ -16,6 +16,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/poll"
+	_ "underlay/internal/testing/seeded"
 )
 
 const build poll.OperationKind = "build"

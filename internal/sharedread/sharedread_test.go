@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"underlay/internal/sharedread"
+	_ "underlay/internal/testing/seeded"
 )
 
 // source is what is read: a list that costs a second and is true as of the

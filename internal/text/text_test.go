@@ -14,6 +14,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	_ "underlay/internal/testing/seeded"
 	"underlay/internal/text"
 )
 

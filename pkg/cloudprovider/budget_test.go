@@ -27,6 +27,7 @@ import (
 
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
 )
@@ -185,6 +186,7 @@ func (m *manager) calls() []string {
 
 // TestAtRest: nodes, routes and load balancers together, and every change of others is seen within a minute anyway.
 func TestAtRest(t *testing.T) {
+	skip.Large(t)
 	for _, c := range []struct{ services, most int }{{5, 8}, {100, 8}} {
 		t.Run(fmt.Sprintf("%d Services", c.services), func(t *testing.T) {
 			runManager(t, 3, c.services, func(m *manager) {

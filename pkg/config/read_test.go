@@ -11,6 +11,7 @@ import (
 	"gopkg.in/gcfg.v1"
 	"pgregory.net/rapid"
 
+	_ "underlay/internal/testing/seeded"
 	"underlay/pkg/config"
 )
 

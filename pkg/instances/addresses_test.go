@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"pgregory.net/rapid"
 
+	_ "underlay/internal/testing/seeded"
 	"underlay/pkg/config"
 )
 

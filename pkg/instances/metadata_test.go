@@ -14,6 +14,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	cloudprovider "k8s.io/cloud-provider"
 
+	"underlay/internal/testing/skip"
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
 	simulator "underlay/sandbox/openstack"
@@ -77,6 +78,7 @@ func swapped(u string) string {
 
 // TestThousandNodesInFiveCalls is the budget of one refresh of all addresses.
 func TestThousandNodesInFiveCalls(t *testing.T) {
+	skip.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		const nodes = 1000
 		w := newLifecycle(t, nil)

@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -73,6 +74,7 @@ var askedAddresses = map[string]askedAddress{
 
 // Whatever address a Service asks for, it gets it, or an event says why not.
 func TestRequestedAddress_ServedOrRefused(t *testing.T) {
+	skip.Large(t)
 	for name, test := range askedAddresses {
 		for field, set := range map[string]func(s *v1.Service, address string){
 			"field":      func(s *v1.Service, address string) { s.Spec.LoadBalancerIP = address },

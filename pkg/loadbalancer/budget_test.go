@@ -10,6 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -127,6 +128,7 @@ func TestBudget_NodeFloatingIPs(t *testing.T) {
 
 // TestRestartWithinBudget: a new leader reads the project once, and the members of each pool.
 func TestRestartWithinBudget(t *testing.T) {
+	skip.Large(t)
 	for _, services := range []int{1, 10, 100} {
 		t.Run(fmt.Sprintf("%d Services", services), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -178,6 +180,7 @@ func (w *fixture) atRest(d time.Duration) {
 
 // TestHundredServicesAtOnce on a cloud whose amphorae take 75 seconds.
 func TestHundredServicesAtOnce(t *testing.T) {
+	skip.Large(t)
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 3)
 		w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: 75 * time.Second, Update: 2 * time.Second, Delete: 5 * time.Second})

@@ -24,6 +24,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	k8stesting "k8s.io/client-go/testing"
 
+	"underlay/internal/testing/skip"
 	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
@@ -455,6 +456,7 @@ func testBarbicanRefuses(t *testing.T, refuse func(w *fixture, call string)) {
 }
 
 func TestCertificates_ExpiryWarnedOnce(t *testing.T) {
+	skip.Large(t)
 	tlsLife(t, func(t *testing.T, w *fixture, p *process) {
 		w.issue("api", 50*time.Hour)
 		pass(38 * time.Hour)

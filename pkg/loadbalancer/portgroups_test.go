@@ -12,6 +12,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -91,6 +92,7 @@ func TestPortGroups_OtherGroupVanishes(t *testing.T) {
 // The groups of many Services go on the same ports: each write is made once, and
 // none of them undoes another.
 func TestPortGroups_ManyServices(t *testing.T) {
+	skip.Large(t)
 	const services, nodes = 50, 3
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, nodes, configured("manage-security-groups=true"))

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/skip"
 	"underlay/pkg/config"
 )
 
@@ -71,6 +72,7 @@ func (w *settingFixture) keyRows() map[string]keyRow {
 // TestReconfigure_KeysChangedOrRemoved: after a restart with another cloud.conf a Service that is
 // served has what a new one gets, or an event names the key and the way out.
 func TestReconfigure_KeysChangedOrRemoved(t *testing.T) {
+	skip.Large(t)
 	inBubble(t, func(t *testing.T) {
 		w := newSettingFixture(t)
 		rows := w.keyRows()

@@ -17,6 +17,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -247,6 +248,7 @@ func patterns(t *testing.T) map[string]int {
 }
 
 func TestFaults_EveryCall(t *testing.T) {
+	skip.Large(t)
 	faults := map[string]simulator.Fault{
 		"refused with 500":      {Kind: simulator.FailBefore, Status: 500},
 		"done, answered 500":    {Kind: simulator.FailAfter, Status: 500},
@@ -329,6 +331,7 @@ func (k *killer) isDead() bool {
 // TestFaults_KilledAfterEveryCall: a successor finishes what the process began, and
 // never makes a second load balancer, floating IP or group.
 func TestFaults_KilledAfterEveryCall(t *testing.T) {
+	skip.Large(t)
 	calls := 0
 	for _, n := range patterns(t) {
 		calls += n

@@ -8,11 +8,14 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	kubetesting "k8s.io/client-go/testing"
+
+	"underlay/internal/testing/skip"
 )
 
 // TestScale_FiveHundredServices holds the calls of a large cluster, phase by
 // phase. docs/explanation/scale.md has what the same costs the whole process.
 func TestScale_FiveHundredServices(t *testing.T) {
+	skip.Large(t)
 	const services, nodes, ports = 500, 50, 2
 	// lists is more than what many Services share while they wait for their turn at
 	// 20 calls a second: a list is at most five seconds old, and one of 1,000 pools

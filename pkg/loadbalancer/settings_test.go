@@ -13,6 +13,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/owner"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
 )
@@ -183,6 +184,7 @@ func settingKey(name string) string {
 // new one with the same annotations gets, or an event names the annotation and the way out. What
 // is served differs between the two values, so that an annotation without effect fails.
 func TestAnnotations_ChangedOrRemoved(t *testing.T) {
+	skip.Large(t)
 	inBubble(t, func(t *testing.T) {
 		w := newSettingFixture(t, configured(
 			`[LoadBalancerClass "gold"]`, "lb-method=SOURCE_IP", "tags=gold",

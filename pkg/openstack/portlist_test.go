@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"underlay/internal/neutron"
+	_ "underlay/internal/testing/seeded"
 )
 
 func TestPortList_Monotonic(t *testing.T) {

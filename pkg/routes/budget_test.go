@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -30,6 +31,7 @@ func atMost(t *testing.T, what string, got, most int) {
 }
 
 func TestBudgetColdStartOf200Nodes(t *testing.T) {
+	skip.Large(t)
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron, dualStack)
 		w.join(0, 200)
@@ -47,6 +49,7 @@ func TestBudgetColdStartOf200Nodes(t *testing.T) {
 // TestBudgetColdStartOf600Nodes shows that the framework's bound of 200 requests
 // at a time is not ours: the first write carries all.
 func TestBudgetColdStartOf600Nodes(t *testing.T) {
+	skip.Large(t)
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		w.join(0, 600)
@@ -60,6 +63,7 @@ func TestBudgetColdStartOf600Nodes(t *testing.T) {
 }
 
 func TestBudget200NodesLeaving(t *testing.T) {
+	skip.Large(t)
 	for name, gone := range map[string]bool{"with their servers": true, "servers stay": false} {
 		t.Run(name, func(t *testing.T) {
 			onBoth(t, func(t *testing.T, neutron clusterOption) {
@@ -90,6 +94,7 @@ func TestBudget200NodesLeaving(t *testing.T) {
 }
 
 func TestBudgetIdle(t *testing.T) {
+	skip.Large(t)
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron, dualStack)
 		w.join(0, 50)

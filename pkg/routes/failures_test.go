@@ -20,6 +20,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -67,6 +68,7 @@ func coldCalls(t *testing.T, nodes int, options ...clusterOption) int {
 // A process that dies after any call leaves nothing that the next one does not
 // correct: every route and pair is there once, and nothing else is.
 func TestFaults_CrashAfterEveryCall(t *testing.T) {
+	skip.Large(t)
 	bothNeutrons(t, func(t *testing.T, neutron clusterOption) {
 		const nodes = 20
 		calls := coldCalls(t, nodes, neutron, dualStack)
@@ -99,6 +101,7 @@ func TestFaults_CrashAfterEveryCall(t *testing.T) {
 
 // Every call of a cold start fails once, in each way that calls fail.
 func TestFaults_EveryCall(t *testing.T) {
+	skip.Large(t)
 	ways := map[string]simulator.Fault{
 		"500":                 {Status: 500},
 		"503":                 {Status: 503},
@@ -137,6 +140,7 @@ func TestFaults_EveryCall(t *testing.T) {
 // The limit of routes is met: what fits is there, the event has the numbers, and
 // the cloud is left alone until a route is freed.
 func TestRouteLimit(t *testing.T) {
+	skip.Large(t)
 	limits := map[string]struct {
 		option clusterOption
 		told   string

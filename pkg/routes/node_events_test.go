@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	cloudproviderapi "k8s.io/cloud-provider/api"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -59,6 +60,7 @@ func TestNodeEvents_Leave(t *testing.T) {
 
 // Nodes that come one after the other are routed in batches.
 func TestBudget_GradualJoins(t *testing.T) {
+	skip.Large(t)
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		p := w.start()

@@ -9,6 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -55,6 +56,7 @@ func TestPairsOnly_Lifecycle(t *testing.T) {
 }
 
 func TestPairsOnly_ThousandNodes(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, pairsOnly, maxRoutes(30))

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	_ "underlay/internal/testing/seeded"
 	"underlay/internal/testing/transcript"
 )
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 )
 
@@ -20,6 +21,7 @@ while [ ! -d "$MET/2" ]; do sleep 0.01; done
 
 // Builds at the same time, within one process too, do not take each other's file away.
 func TestTwoBuildsAtOnce(t *testing.T) {
+	skip.Large(t)
 	tools, dir := t.TempDir(), t.TempDir()
 	if err := os.WriteFile(filepath.Join(tools, "go"), []byte(builder), 0o755); err != nil {
 		t.Fatal(err)
@@ -45,6 +47,7 @@ func TestTwoBuildsAtOnce(t *testing.T) {
 
 // A build gets the last binary, which the go command leaves as it is where nothing has changed.
 func TestBuild_ReusesLastBinary(t *testing.T) {
+	skip.Large(t)
 	tools := t.TempDir()
 	// It stands for go build, and adds a letter to what is there.
 	const builder = "#!/bin/sh\nwhile [ \"$1\" != -o ]; do shift; done\nprintf x >> \"$2\"\n"

@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 	simulator "underlay/sandbox/openstack"
@@ -56,6 +57,7 @@ func settle(t *testing.T, p *sandbox.Cluster) {
 }
 
 func TestCluster_Lifecycle(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	p := open(t, sandbox.Options{NodeGrace: 6 * time.Second, Heartbeat: time.Second})
 	if err := p.StartCluster(t.Context()); err != nil {
@@ -138,6 +140,7 @@ func visit(t *testing.T, p *sandbox.Cluster, name string) {
 }
 
 func TestCluster_ControllerExits(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	p := open(t, sandbox.Options{})
 	if err := p.StartCluster(t.Context()); err != nil {
@@ -153,6 +156,7 @@ func TestCluster_ControllerExits(t *testing.T) {
 }
 
 func TestCluster_CloudRestarts(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	p := open(t, sandbox.Options{})
 	get := func() (string, error) {
@@ -186,6 +190,7 @@ func TestCluster_CloudRestarts(t *testing.T) {
 }
 
 func TestCluster_ExistingMustBeEmpty(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	host := open(t, sandbox.Options{})
 	if err := host.StartCluster(t.Context()); err != nil {

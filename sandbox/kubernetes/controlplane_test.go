@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 
+	"underlay/internal/testing/skip"
 	kube "underlay/sandbox/kubernetes"
 )
 
@@ -94,6 +95,7 @@ func ready(want corev1.ConditionStatus) func(*corev1.Node) bool {
 }
 
 func TestControlPlane_HollowNode(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	_, client := startCluster(t, kube.Options{
 		NodeGrace:    4 * time.Second,
@@ -145,6 +147,7 @@ func TestControlPlane_HollowNode(t *testing.T) {
 }
 
 func TestControlPlane_Scheduler(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	_, client := startCluster(t, kube.Options{Scheduler: true})
 	node, err := kube.JoinNode(t.Context(), client, kube.NodeSpec{Name: "node-1", Heartbeat: time.Second})
@@ -175,6 +178,7 @@ func TestControlPlane_Scheduler(t *testing.T) {
 }
 
 func TestControlPlane_RestartKeepsState(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	cluster, client := startCluster(t, kube.Options{})
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kept"}}
@@ -197,6 +201,7 @@ func TestControlPlane_RestartKeepsState(t *testing.T) {
 }
 
 func TestControlPlane_Users(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	cluster, _ := startCluster(t, kube.Options{})
 	path, err := cluster.KubeconfigFor("system:node:node-1", "system:nodes")
@@ -217,6 +222,7 @@ func TestControlPlane_Users(t *testing.T) {
 }
 
 func TestControlPlane_Stop(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	cluster, err := kube.Start(t.Context(), kube.Options{Dir: t.TempDir(), Binaries: build(t)})
 	if err != nil {
@@ -241,6 +247,7 @@ func TestControlPlane_Stop(t *testing.T) {
 }
 
 func TestControlPlane_StartFails(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	binaries := build(t)
 	broken := filepath.Join(t.TempDir(), kube.APIServer)
@@ -278,6 +285,7 @@ func TestControlPlane_WaitCancelled(t *testing.T) {
 
 // TestControlPlane_PodCIDRs: of one program that has that controller alone.
 func TestControlPlane_PodCIDRs(t *testing.T) {
+	skip.Large(t)
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr), kube.Etcd, kube.APIServer, kube.NodeIPAM)
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/subnets"
 	"pgregory.net/rapid"
 
+	_ "underlay/internal/testing/seeded"
 	simulator "underlay/sandbox/openstack"
 )
 

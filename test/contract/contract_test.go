@@ -101,10 +101,10 @@ func TestSimulatorOverHTTP(t *testing.T) {
 }
 
 func TestRealOpenStack(t *testing.T) {
+	skip.Large(t)
 	url := os.Getenv(realCloud)
 	if url == "" || skip.Meant("openstack") {
-		skip.Note(t, "openstack", "real services, which "+realCloud+" names (docs/developing/simulator-fidelity.md)")
-		return
+		skip.Missing(t, "openstack", "needs a real OpenStack in "+realCloud+"; `make openstack-up` starts one")
 	}
 	runAll(t, &cloud{
 		name: "real OpenStack", http: http.DefaultClient, authURL: strings.TrimSuffix(url, "/"),
@@ -112,7 +112,6 @@ func TestRealOpenStack(t *testing.T) {
 			Username: os.Getenv("OS_USERNAME"), Password: os.Getenv("OS_PASSWORD"),
 			Project: os.Getenv("OS_PROJECT_NAME"), Region: os.Getenv("OS_REGION_NAME"),
 		},
-		partial: skip.Allowed("openstack"),
 	})
 }
 
@@ -126,26 +125,13 @@ func runAll(t *testing.T, c *cloud) {
 		}
 		names[tc.name] = true
 		t.Run(tc.name, func(t *testing.T) {
-			if c.lacks(t, tc) {
-				return
+			for _, service := range tc.services() {
+				if c.catalog[service] == "" {
+					skip.Missing(t, "openstack", "this OpenStack has no "+service+" service")
+				}
 			}
 			t.Parallel()
 			tc.run(t, c)
 		})
 	}
-}
-
-// lacks reports whether the cloud has no such service as the case needs. Only a
-// partial cloud may.
-func (c *cloud) lacks(t *testing.T, tc contractCase) bool {
-	for _, service := range tc.services() {
-		if c.catalog[service] != "" {
-			continue
-		}
-		if t.Logf("left out, for want of a %s service: %s", service, tc.name); !c.partial {
-			t.Fail()
-		}
-		return true
-	}
-	return false
 }

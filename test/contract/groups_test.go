@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+
+	"underlay/internal/testing/skip"
 )
 
 // rule sends POST /v2.0/security-group-rules for ingress.
@@ -182,8 +184,7 @@ var quotaCases = []contractCase{
 		l := c.lan(t)
 		limit := c.call(t, http.MethodGet, "network", "/v2.0/quotas/"+c.project, nil).want(t, http.StatusOK).number("quota.port")
 		if limit < 0 || limit > 2000 {
-			t.Logf("left out: the quota of ports is %d", limit)
-			return
+			skip.Missing(t, "openstack", "the quota of ports is too large to be used up")
 		}
 		ports := slices.Repeat([]obj{{"network_id": l.network}}, limit+1)
 		c.call(t, http.MethodPost, "network", portsPath, obj{"ports": ports}).want(t, http.StatusConflict, "OverQuota")

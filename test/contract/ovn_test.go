@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"underlay/internal/testing/skip"
 )
 
 // ovnProvider is Octavia's provider for load balancers within OVN.
@@ -19,15 +21,13 @@ func (c *cloud) hasOVN(t *testing.T) bool {
 	return slices.Contains(aliases, "external-gateway-multihoming")
 }
 
-// hasProvider reports whether Octavia has a provider; few clouds have several.
-func (c *cloud) hasProvider(t *testing.T, name string) bool {
+// needProvider ends a case where Octavia lacks a provider; few clouds have several.
+func (c *cloud) needProvider(t *testing.T, name string) {
 	t.Helper()
 	all := c.octavia(t, http.MethodGet, "/providers", nil).want(t, http.StatusOK).texts("providers", "name")
-	if slices.Contains(all, name) {
-		return true
+	if !slices.Contains(all, name) {
+		skip.Missing(t, name, "this Octavia has no provider "+name)
 	}
-	t.Logf("left out, for want of Octavia's provider %s", name)
-	return false
 }
 
 // ovnTree is a load balancer of the provider ovn with one listener and two members.
@@ -51,9 +51,7 @@ func (b balancer) complete(t *testing.T) {
 
 var ovnCases = []contractCase{
 	{"octavia/ovn: the load balancer is ACTIVE before its parts, which take no change until then", func(t *testing.T, c *cloud) {
-		if !c.hasProvider(t, ovnProvider) {
-			return
-		}
+		c.needProvider(t, ovnProvider)
 		// The parts take some seconds, which a busy machine may miss: then the next tree is tried.
 		none := obj{"members": []obj{}}
 		for range 5 {
@@ -78,9 +76,7 @@ var ovnCases = []contractCase{
 		t.Error("five pools took a change as soon as their load balancer was ACTIVE")
 	}},
 	{"octavia/ovn: the VIP port is up, and nobody's device", func(t *testing.T, c *cloud) {
-		if !c.hasProvider(t, ovnProvider) {
-			return
-		}
+		c.needProvider(t, ovnProvider)
 		b, _ := c.ovnTree(t)
 		port := b.portOf(t)
 		for field, want := range map[string]any{
@@ -91,9 +87,7 @@ var ovnCases = []contractCase{
 		b.complete(t)
 	}},
 	{"octavia/ovn: groups of one's own are taken, and are not on the VIP port", func(t *testing.T, c *cloud) {
-		if !c.hasProvider(t, ovnProvider) {
-			return
-		}
+		c.needProvider(t, ovnProvider)
 		group := c.createdGroup(t).text("security_group.id")
 		b := c.balancer(t, obj{"provider": ovnProvider, "vip_sg_ids": []string{group}})
 		c.octavia(t, http.MethodGet, b.path(), nil).want(t, http.StatusOK).field(t, "loadbalancer.vip_sg_ids", []string{group})
@@ -102,9 +96,7 @@ var ovnCases = []contractCase{
 		}
 	}},
 	{"octavia/ovn: what it does not know is 501", func(t *testing.T, c *cloud) {
-		if !c.hasProvider(t, ovnProvider) {
-			return
-		}
+		c.needProvider(t, ovnProvider)
 		b := c.balancer(t, obj{"provider": ovnProvider})
 		for _, spec := range []obj{
 			{"protocol": "HTTP", "protocol_port": 80}, {"protocol": "TCP", "protocol_port": 80, "allowed_cidrs": []string{"10.0.0.0/8"}},

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"underlay/internal/testing/skip"
 )
 
 const portsPath = "/v2.0/ports"
@@ -258,10 +260,7 @@ var portCases = []contractCase{
 	}},
 	{"port/a trunk's parent names the subports, in lists by fields too", func(t *testing.T, c *cloud) {
 		if !slices.Contains(c.call(t, http.MethodGet, "network", "/v2.0/extensions", nil).want(t, http.StatusOK).texts("extensions", "alias"), "trunk-details") {
-			if t.Log("left out, for want of the extension trunk-details"); !c.partial {
-				t.Fail()
-			}
-			return
+			skip.Missing(t, "openstack", "this Neutron has no extension trunk-details")
 		}
 		l := c.lan(t)
 		parent, sub := c.make(t, "port", obj{"network_id": l.network, "name": "parent"}), c.make(t, "port", obj{"network_id": l.network, "name": "sub"})

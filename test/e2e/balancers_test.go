@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
 	shared "underlay/test/internal/testcluster"
@@ -91,6 +92,7 @@ func (w *cluster) checkFirstDay(b simulator.LoadBalancerState, address string) {
 }
 
 func TestLoadBalancer_Shared(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	if err := w.WriteCloudConf(w.CloudConf() + "\n[LoadBalancer]\nmanage-security-groups=true\n"); err != nil {
 		t.Fatal(err)
@@ -127,6 +129,7 @@ func TestLoadBalancer_Shared(t *testing.T) {
 // TestLoadBalancer_AdoptedFromUpstream: in the layout of openstack-cloud-controller-manager, with
 // nothing changed but the tag that says whose it is.
 func TestLoadBalancer_AdoptedFromUpstream(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	if err := w.WriteCloudConf(w.CloudConf() + "\n[LoadBalancer]\nenabled=false\n"); err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
 	"underlay/test/internal/testcluster"
@@ -78,6 +79,7 @@ func TestFirstStart_Quiet(t *testing.T) {
 }
 
 func TestFirstStart_RoutesOff(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	w.JoinAll(1, 1)
 	global := w.Cloud.CloudConf(w.URL)

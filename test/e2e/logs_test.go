@@ -12,12 +12,14 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	shared "underlay/test/internal/testcluster"
 )
 
 // TestLog_NoSecret has a controller read a TLS Secret, store it in Barbican and request tokens, at full verbosity.
 func TestLog_NoSecret(t *testing.T) {
+	skip.Large(t)
 	const lists = "KUBE_FEATURE_WatchListClient=false"
 	w := newCluster(t, sandbox.Options{})
 	w.JoinAll(1, 1)
@@ -58,6 +60,7 @@ func TestLog_NoSecret(t *testing.T) {
 
 // TestEvents_AnnotationsStayText also covers the events and log lines that the framework makes of errors.
 func TestEvents_AnnotationsStayText(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	c := w.Lead(quick...)
 	w.JoinAll(1, 1)

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
 )
@@ -34,6 +35,7 @@ func TestNodesJoinAndLeave(t *testing.T) {
 }
 
 func TestNode_ServerDeleted(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	w.Lead(quick...)
 	w.JoinAll(1, 2)
@@ -44,6 +46,7 @@ func TestNode_ServerDeleted(t *testing.T) {
 }
 
 func TestNode_DeletedManually(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	w.Lead(quick...)
 	w.JoinAll(1, 2)
@@ -58,6 +61,7 @@ func TestNode_DeletedManually(t *testing.T) {
 }
 
 func TestNode_ServerShutOff(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	w.Lead(quick...)
 	w.JoinAll(1, 2)
@@ -119,6 +123,7 @@ func TestNode_UnavailableUntilRouted(t *testing.T) {
 
 // TestNode_ConditionAfterRoute looks at every state on the way.
 func TestNode_ConditionAfterRoute(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	w.Lead(quick...)
 	w.JoinAll(1, 5)
@@ -142,6 +147,7 @@ func TestNode_ConditionAfterRoute(t *testing.T) {
 }
 
 func TestNode_AddressChanged(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	w.Lead(quick...)
 	w.JoinAll(1, 2)
@@ -163,6 +169,7 @@ func TestNode_AddressChanged(t *testing.T) {
 }
 
 func TestNode_ManyAtOnce(t *testing.T) {
+	skip.Large(t)
 	const nodes = 40
 	w := newCluster(t, sandbox.Options{Cloud: simulator.Options{MaxRoutes: 100}, NodeGrace: time.Minute, Heartbeat: 20 * time.Second})
 	w.Lead() // with the periods of production

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 	"underlay/test/internal/testcluster"
@@ -40,6 +41,7 @@ func TestLeader_CleanStop(t *testing.T) {
 }
 
 func TestLeader_Killed(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	first := w.Lead(quick...)
 	old := w.Holder()
@@ -55,6 +57,7 @@ func TestLeader_Killed(t *testing.T) {
 
 // TestLeader_WritesNothingAfterAPause gives a frozen leader work to find when it is continued.
 func TestLeader_WritesNothingAfterAPause(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	first := w.Lead(quick...)
 	w.JoinAll(1, 1)
@@ -84,6 +87,7 @@ func TestLeader_WritesNothingAfterAPause(t *testing.T) {
 }
 
 func TestRestart_CatchesUp(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	first := w.Lead(quick...)
 	w.JoinAll(1, 3)
@@ -107,6 +111,7 @@ func TestRestart_CatchesUp(t *testing.T) {
 }
 
 func TestRestart_APIServer(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	// A leader exits when it cannot renew its lease in time, and nothing here would start it again.
 	w.Lead(append([]string{"--leader-elect-lease-duration=2m", "--leader-elect-renew-deadline=90s"}, quick...)...)
@@ -121,6 +126,7 @@ func TestRestart_APIServer(t *testing.T) {
 }
 
 func TestStart_CloudDown(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	address, err := w.CloseAPI()
 	if err != nil {
@@ -139,6 +145,7 @@ func TestStart_CloudDown(t *testing.T) {
 }
 
 func TestCredentials_Rotated(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	c := w.Lead(quick...)
 	w.JoinAll(1, 1)
@@ -157,6 +164,7 @@ func TestCredentials_Rotated(t *testing.T) {
 }
 
 func TestStart_BadCloudConf(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	good := w.CloudConf()
 	for name, test := range map[string]struct{ conf, want string }{
@@ -188,6 +196,7 @@ func TestStart_BadCloudConf(t *testing.T) {
 }
 
 func TestStart_MissingCloudConf(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	if err := os.Remove(w.CloudConfPath()); err != nil {
 		t.Fatal(err)

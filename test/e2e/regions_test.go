@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 	simulator "underlay/sandbox/openstack"
@@ -21,6 +22,7 @@ import (
 // TestTwoRegions runs a controller manager for each region, as docs/how-to/serve-several-regions.md
 // has it. Both regions have a server of the same name.
 func TestTwoRegions(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	two := simulator.New(simulator.Options{Region: "two"})
 	url := httptest.NewServer(two)

@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
 )
 
 func TestRoutes_ForeignKept(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	w.Foreign("203.0.113.0/24", "192.168.11.250")
 	w.Foreign("10.244.200.0/24", "192.168.11.251") // within the cluster CIDR, and not of a node
@@ -26,6 +28,7 @@ func TestRoutes_ForeignKept(t *testing.T) {
 }
 
 func TestRoutes_Drift(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	w.Lead() // with the periods of production
 	w.JoinAll(1, 3)
@@ -36,6 +39,7 @@ func TestRoutes_Drift(t *testing.T) {
 }
 
 func TestRoutes_PairDrift(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	w.Lead() // with the periods of production
 	w.JoinAll(1, 3)
@@ -45,6 +49,7 @@ func TestRoutes_PairDrift(t *testing.T) {
 }
 
 func TestRoutes_NoAtomicExtension(t *testing.T) {
+	skip.Large(t)
 	off := false
 	w := newCluster(t, sandbox.Options{Cloud: simulator.Options{AtomicRoutes: &off}})
 	w.Foreign("203.0.113.0/24", "192.168.11.250")
@@ -56,6 +61,7 @@ func TestRoutes_NoAtomicExtension(t *testing.T) {
 }
 
 func TestRoutes_NoClusterCIDR(t *testing.T) {
+	skip.Large(t)
 	w := newCluster(t, sandbox.Options{})
 	c := w.StartWithout([]string{"cluster-cidr"}, quick...)
 	w.LedBy(c, "", time.Minute)

@@ -37,9 +37,9 @@ const balancerTime = 6 * time.Minute
 // tenant network. Between the two are a load balancer that knows what Octavia's API
 // says, NodePorts, kube-proxy, and security groups that let in what Neutron's API says.
 func TestLoadBalancer(t *testing.T) {
+	needNodes(t)
 	if !built.CanBalance() {
-		skip.Note(t, "openstack", "this OpenStack has no Octavia")
-		return
+		skip.Missing(t, "openstack", "this OpenStack has no Octavia")
 	}
 	options := built.WithAmphorae()
 	options.Name, options.Balancers = "balancer", true
@@ -178,17 +178,20 @@ func (w *testLab) always(how, at string, good func([]asked) bool) {
 	})
 }
 
-// never waits until no answer comes, and sees that it stays so.
+// never waits until no answer comes, and sees that it stays so. A probe that could not ask, or
+// an answer of somebody else, does not count as none.
 func (w *testLab) never(how, at string) {
 	w.t.Helper()
-	w.until(balancerTime, func(ctx context.Context) string {
-		if got, err := w.fetch(ctx, how, at); err == nil {
-			return fmt.Sprintf("%s still answers: %v", at, got)
+	silent := func(ctx context.Context) string {
+		out, err := w.Outside(ctx, how, at)
+		if lab.Unanswered(err) {
+			return ""
 		}
-		return ""
-	})
-	if got, err := w.fetch(w.t.Context(), how, at); err == nil {
-		w.t.Errorf("%s answers again: %v", at, got)
+		return fmt.Sprintf("%s: got %q (%v), want no answer", at, out, err)
+	}
+	w.until(balancerTime, silent)
+	if problem := silent(w.t.Context()); problem != "" {
+		w.t.Error(problem)
 	}
 }
 

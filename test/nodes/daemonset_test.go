@@ -18,6 +18,7 @@ import (
 // TestDaemonSet runs the controller manager from manifests/daemonset with its
 // RBAC, as shipped, on three control-plane nodes, and takes the leader's node away.
 func TestDaemonSet(t *testing.T) {
+	needNodes(t)
 	w := newLab(t, "daemonset")
 	names := []string{"node-1", "node-2", "node-3"}
 	for _, name := range names {

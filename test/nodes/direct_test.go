@@ -15,6 +15,7 @@ import (
 // Neutron's ports drop the pods' packets until the controller manager allows them, by the commands
 // of docs/how-to/route-by-the-network-plugin.md.
 func TestDirectRouting(t *testing.T) {
+	needNodes(t)
 	w := newLab(t, "direct")
 	names := []string{"node-1", "node-2"}
 	w.startOnFlannel(flannel.HostGateway, names, kuberouter.Archive(built.Dir))

@@ -23,6 +23,7 @@ import (
 // TestMoveFromFlannel moves three nodes from flannel to routes by the commands of
 // docs/how-to/move-from-flannel.md, while every pod asks every other one.
 func TestMoveFromFlannel(t *testing.T) {
+	needNodes(t)
 	w := newLab(t, "flannel")
 	page := readPage(t, filepath.Join(built.Root, "docs/how-to/move-from-flannel.md"))
 	names := []string{"node-1", "node-2", "node-3"}

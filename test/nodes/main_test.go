@@ -4,7 +4,7 @@
 // Real packets go from pod to pod.
 //
 // It needs root on Linux, containerd and the CNI plugins. Where these are not, the
-// tests are left out and say so; with CI=true they fail instead, unless
+// tests are skipped; with CI=true they fail instead, unless
 // UNDERLAY_WITHOUT=nodes says that it is meant.
 package nodes
 
@@ -33,6 +33,15 @@ var (
 	flannelImage string
 )
 
+// lacks is what this machine lacks for the chosen tests.
+var lacks []string
+
+// needNodes begins every test, and ends it where no nodes can run.
+func needNodes(t *testing.T) {
+	t.Helper()
+	skip.Lacking(t, "nodes", lacks...)
+}
+
 func TestMain(m *testing.M) {
 	reexec.Dispatch(lab.Tasks())
 	flag.Parse()
@@ -48,7 +57,7 @@ func run(ctx context.Context, m *testing.M) int {
 	}
 	message, inside := lab.Inside()
 	if !inside {
-		return outside(ctx)
+		return outside(ctx, m)
 	}
 	err := json.Unmarshal([]byte(message), &built)
 	flannelImage = flannel.Archive(built.Dir)
@@ -64,12 +73,8 @@ func run(ctx context.Context, m *testing.M) int {
 
 // outside prepares what needs the network, has the tests run enclosed, and checks
 // that nothing of them stays on this computer.
-func outside(ctx context.Context) int {
-	if skip.Meant("nodes") {
-		fmt.Printf("left out: %s says so\n", skip.Variable)
-		return 0
-	}
-	lacks := lab.Lacks(ctx)
+func outside(ctx context.Context, m *testing.M) int {
+	lacks = lab.Lacks(ctx)
 	if onFlannel() {
 		lacks = append(lacks, flannel.Lacks()...)
 	}
@@ -79,12 +84,8 @@ func outside(ctx context.Context) int {
 	if onVolumes() {
 		lacks = append(lacks, lab.DriverLacks()...)
 	}
-	if len(lacks) > 0 {
-		fmt.Printf("left out: this computer lacks %s\n", strings.Join(lacks, "; "))
-		if !skip.Allowed("nodes") {
-			return 1
-		}
-		return 0
+	if len(lacks) > 0 || skip.Meant("nodes") {
+		return m.Run() // each test ends in needNodes
 	}
 	if err := runChosen(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, err)

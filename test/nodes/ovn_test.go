@@ -20,9 +20,9 @@ import (
 // pods' routes, its port security and SNAT see their packets, and Octavia's provider ovn
 // leads to kube-proxy. Nothing between the nodes is ours.
 func TestNodesOnOVN(t *testing.T) {
+	needNodes(t)
 	if !built.OnOVN() || skip.Meant("ovn") {
-		skip.Note(t, "ovn", "nodes on OVN; `make test-ovn` starts an OpenStack for them")
-		return
+		skip.Missing(t, "ovn", "needs an OpenStack with OVN; `make test-ovn` starts one")
 	}
 	options := built
 	options.Name, options.Balancers = "ovn", true

@@ -32,9 +32,9 @@ const (
 // with the readiness gate lose no request, even where nobody makes the new ones members for a
 // while. The same without the gate loses some, so that the clients are known to notice.
 func TestRollingUpdate(t *testing.T) {
+	needNodes(t)
 	if !built.CanBalance() {
-		skip.Note(t, "openstack", "this OpenStack has no Octavia")
-		return
+		skip.Missing(t, "openstack", "this OpenStack has no Octavia")
 	}
 	options := built.WithAmphorae()
 	options.Name, options.Balancers = "rolling", true

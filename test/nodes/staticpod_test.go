@@ -12,6 +12,7 @@ import (
 // TestStaticPod runs the controller manager as a static pod of the control-plane
 // node, from manifests/static-pod as shipped.
 func TestStaticPod(t *testing.T) {
+	needNodes(t)
 	w := newLab(t, "static-pod")
 	files, err := w.StaticPod(t.Context())
 	if err != nil {

@@ -30,9 +30,9 @@ var diskNodes = []string{"node-1", "node-2", "node-3", "node-4"}
 // manifests/csi with the real sidecars, and registers with real kubelets. Volumes
 // are block devices of this computer, and each node sees its own by their links.
 func TestVolumes(t *testing.T) {
+	needNodes(t)
 	if !built.CanAttach() {
-		skip.Note(t, "openstack", "this OpenStack makes no block devices of volumes")
-		return
+		skip.Missing(t, "openstack", "this OpenStack makes no block devices of volumes")
 	}
 	options := built
 	options.Name, options.Disks = "volumes", true

@@ -101,9 +101,7 @@ func (n *testNode) limit(blockStorage string) int64 {
 // The scheduler counts the volumes of Pods against the limit, so the limit must not subtract them
 // too. The kubelet asks for it after each start of the node service.
 func TestAttachLimit_VolumesOfPods(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	const id = "0aeb2c4d-5e6f-4a1b-8c2d-3e4f5a6b7c8d"
 	mounted := func(path string) func(n *testNode) {
 		return func(n *testNode) {
@@ -161,9 +159,7 @@ func TestAttachLimit_Configured(t *testing.T) {
 
 // Hyper-V cannot give a disk a serial, and lists its address in the metadata instead.
 func TestNode_DiskWithoutSerial(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	const first, second = "0aeb2c4d-5e6f-4a1b-8c2d-3e4f5a6b7c8d", "1aeb2c4d-5e6f-4a1b-8c2d-3e4f5a6b7c8d"
 	n, d := newTestNode(t), disk.New(t, 320<<20)
 	n.put(n.sys, "block/"+d.Name()+"/dev", n.number(d))

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"underlay/internal/testing/skip"
 	kube "underlay/sandbox/kubernetes"
 )
 
@@ -81,6 +82,7 @@ func TestDemo_Once(t *testing.T) {
 }
 
 func TestDemo_OnceFailureKeepsLogs(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	out, ended := demonstrate(t.Context(), strings.NewReader(""), "--once", "--nodes=1", "--stage-timeout=300ms")
 	var exit *ExitError
@@ -107,6 +109,7 @@ func removeState(t *testing.T, out *transcript) {
 }
 
 func TestDemo_UserCluster(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr))
 	if err != nil {
@@ -150,6 +153,7 @@ func TestDemo_UserCluster(t *testing.T) {
 }
 
 func TestDemo_Interrupted(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()

@@ -20,6 +20,7 @@ import (
 
 	cli "underlay/cmd/underlay/app"
 	"underlay/internal/testing/disk"
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 )
 
@@ -186,9 +187,8 @@ func (l *laboratory) nothingIsLeft() {
 // is there when it comes back. Whichever way the command ends, it leaves nothing, or
 // says so.
 func TestSimulate_Disks(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	skip.Large(t)
+	disk.Need(t)
 	l, at := newLaboratory(t), t.TempDir()
 	t.Cleanup(func() { _ = syscall.Unmount(at, syscall.MNT_DETACH) }) // where the test failed
 
@@ -235,9 +235,7 @@ func TestSimulate_Disks(t *testing.T) {
 
 // A folder that is somebody's, or another run's, is left alone.
 func TestSimulate_ForeignFolderRefused(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	simulate := func(folder string) (int, string) {
 		out := &text{}
 		code := cli.Run(t.Context(), []string{"simulate", "--listen=127.0.0.1:0", "--volume-devices=" + folder}, out, out)

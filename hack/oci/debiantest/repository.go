@@ -19,10 +19,7 @@ import (
 // architecture. Their programs are empty scripts. It skips the test on a machine without apt.
 func Sources(t testing.TB) string {
 	t.Helper()
-	if lacks := oci.DebianLacks("sources.list"); len(lacks) > 0 {
-		skip.Note(t, "disks", "this machine lacks "+strings.Join(lacks, "; "))
-		t.SkipNow()
-	}
+	skip.Lacking(t, "apt", oci.DebianLacks("sources.list")...)
 	packages := map[string]map[string][]byte{"base-files": {"usr/lib/os-release": []byte("ID=debian\n")}}
 	for program, name := range oci.DriverPrograms {
 		if packages[name] == nil {

@@ -33,15 +33,10 @@ func Lacks() []string {
 	return lacks
 }
 
-// Able reports whether the test can run. Where it cannot it says why; with CI=true
-// that is an error, unless UNDERLAY_WITHOUT names disks.
-func Able(t testing.TB) bool {
+// Need ends a test that needs block devices where it cannot have them, as skip.Lacking does.
+func Need(t testing.TB) {
 	t.Helper()
-	lacks := Lacks()
-	if len(lacks) > 0 {
-		skip.Note(t, "disks", "this machine lacks "+strings.Join(lacks, "; "))
-	}
-	return len(lacks) == 0
+	skip.Lacking(t, "disks", Lacks()...)
 }
 
 // Disk is a loop device.

@@ -1,38 +1,68 @@
-// Package skip is about tests that a machine or a cloud cannot run. They are left
-// out and say so. With CI=true they fail instead: there nothing is left out by chance.
+// Package skip ends tests that cannot run on this machine or cloud, with the reason.
+// With CI=true they fail instead, unless UNDERLAY_WITHOUT names what they need.
 package skip
 
 import (
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
+	"testing"
 )
 
-// Variable is that of the environment with the names of what shall be left out, with
-// commas between. test/internal/cmd/requirements has the names.
+// Variable names what tests must do without, separated by commas: disks, nodes, openstack,
+// ovn, a program such as chromium, or all.
 const Variable = "UNDERLAY_WITHOUT"
 
-// Meant reports whether tests of that name shall be left out, whatever there is for them.
+// Meant reports whether tests that need name are skipped even where it is there.
 func Meant(name string) bool {
-	return slices.Contains(strings.Split(os.Getenv(Variable), ","), name)
+	names := strings.Split(os.Getenv(Variable), ",")
+	return slices.Contains(names, name) || slices.Contains(names, "all")
 }
 
-// Allowed reports whether tests of that name may be left out where they cannot run.
+// Allowed reports whether tests that need name may be skipped where it is missing.
 func Allowed(name string) bool { return os.Getenv("CI") != "true" || Meant(name) }
 
-// Test is a *testing.T, without linking what belongs to it into commands.
-type Test interface {
-	Helper()
-	Logf(format string, args ...any)
-	Fail()
+// Missing ends a test that cannot run for want of name: it is skipped if that is Allowed, and
+// fails if not.
+func Missing(t testing.TB, name, reason string) {
+	t.Helper()
+	if Allowed(name) {
+		t.Skip(reason)
+	} else {
+		t.Fatalf("%s; with CI=true that is an error, unless %s=%s is set", reason, Variable, name)
+	}
 }
 
-// Note says what a test of that name leaves out, and fails it where that is not allowed.
-func Note(t Test, name, what string) {
+// Lacking ends a test that needs name if that is Meant, or if the machine lacks anything.
+func Lacking(t testing.TB, name string, lacks ...string) {
 	t.Helper()
-	t.Logf("left out: %s", what)
-	if !Allowed(name) {
-		t.Logf("with CI=true that is an error, unless %s=%s says that it is meant", Variable, name)
-		t.Fail()
+	switch {
+	case Meant(name):
+		t.Skipf("needs %s, which %s excludes", name, Variable)
+	case len(lacks) > 0:
+		Missing(t, name, "this machine lacks "+strings.Join(lacks, "; "))
+	}
+}
+
+// Program returns the path of the first of the programs that is installed, or ends the test
+// as Lacking does. debian is the package that has it.
+func Program(t testing.TB, name, debian string, programs ...string) string {
+	t.Helper()
+	for _, program := range programs {
+		if path, err := exec.LookPath(program); err == nil {
+			Lacking(t, name)
+			return path
+		}
+	}
+	Lacking(t, name, "the program "+programs[0]+" (on Debian: apt-get install "+debian+")")
+	return ""
+}
+
+// Large skips a test with -short. It is for tests that take more than a few seconds.
+func Large(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("large: runs without -short")
 	}
 }

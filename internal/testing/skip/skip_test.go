@@ -1,30 +1,38 @@
 package skip
 
-import "testing"
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
 
-// verdict is a test that is told to fail.
-type verdict struct{ said, failed bool }
+// recorder notes how a test is ended.
+type recorder struct {
+	testing.TB
+	result string
+}
 
-func (v *verdict) Helper()             {}
-func (v *verdict) Logf(string, ...any) { v.said = true }
-func (v *verdict) Fail()               { v.failed = true }
+func (r *recorder) Skip(args ...any)             { r.result = "skip: " + fmt.Sprint(args...) }
+func (r *recorder) Skipf(f string, args ...any)  { r.result = "skip: " + fmt.Sprintf(f, args...) }
+func (r *recorder) Fatalf(f string, args ...any) { r.result = "fail: " + fmt.Sprintf(f, args...) }
 
-func TestNothingIsLeftOutByChance(t *testing.T) {
-	for _, test := range []struct {
-		ci, without string
-		fails       bool
-	}{
-		{"", "", false},
-		{"true", "", true},
-		{"true", "disks,openstack", false},
-		{"true", "openstackclient", true},
+func TestProgram(t *testing.T) {
+	const here, absent = "sh", "no-such-program"
+	for _, test := range []struct{ ci, without, program, want string }{
+		{"", "", here, "runs"},
+		{"true", "disks", here, "runs"},
+		{"", "", absent, "skip: this machine lacks the program no-such-program"},
+		{"true", "", absent, "fail: this machine lacks the program no-such-program"},
+		{"true", "shells", absent, "fail: "},
+		{"true", "disks,shell", absent, "skip: needs shell"},
+		{"true", "all", here, "skip: needs shell"},
 	} {
 		t.Setenv("CI", test.ci)
 		t.Setenv(Variable, test.without)
-		var got verdict
-		Note(&got, "openstack", "what needs a cloud")
-		if got.failed != test.fails || !got.said {
-			t.Errorf("CI=%s %s=%s: got %+v, want failed %v", test.ci, Variable, test.without, got, test.fails)
+		got := recorder{TB: t, result: "runs"}
+		Program(&got, "shell", "dash", test.program)
+		if !strings.HasPrefix(got.result, test.want) {
+			t.Errorf("%+v: got %q", test, got.result)
 		}
 	}
 }

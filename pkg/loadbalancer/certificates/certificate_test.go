@@ -19,6 +19,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	pkcs12 "software.sslmate.com/src/go-pkcs12"
 
+	"underlay/internal/testing/skip"
 	"underlay/pkg/loadbalancer/certificates"
 )
 
@@ -72,17 +73,14 @@ func TestCertificate_Bundle(t *testing.T) {
 		if err != nil || again.Digest != c.Digest || len(c.Digest) != 32 {
 			t.Errorf("%s: got the digests %s and %s of one certificate (%v)", name, c.Digest, again.Digest, err)
 		}
-		openssl(t, name, file)
+		t.Run(name+" by openssl", func(t *testing.T) { openssl(t, name, file) })
 	}
 }
 
-// openssl reads the file as Octavia does, where the program is installed.
+// openssl reads the file as Octavia does.
 func openssl(t *testing.T, name string, file []byte) {
 	t.Helper()
-	program, err := exec.LookPath("openssl")
-	if err != nil {
-		return
-	}
+	program := skip.Program(t, "openssl", "openssl", "openssl")
 	run := exec.CommandContext(t.Context(), program, "pkcs12", "-passin", "pass:", "-nodes", "-info")
 	run.Stdin = strings.NewReader(string(file))
 	if out, err := run.CombinedOutput(); err != nil || strings.Count(string(out), "BEGIN CERTIFICATE") != 2 {

@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/step"
+	_ "underlay/internal/testing/seeded"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"

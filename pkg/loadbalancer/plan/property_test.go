@@ -13,6 +13,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/step"
+	_ "underlay/internal/testing/seeded"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )

@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"pgregory.net/rapid"
 
+	_ "underlay/internal/testing/seeded"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"underlay/internal/cloud"
+	_ "underlay/internal/testing/seeded"
 	"underlay/pkg/config"
 )
 

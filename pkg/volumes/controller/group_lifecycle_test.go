@@ -7,6 +7,7 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -58,6 +59,7 @@ func newGroupLife(t *testing.T) *life {
 // TestGroupLifecycle_EveryFault goes through the calls of group snapshots as
 // its neighbours go through the others.
 func TestGroupLifecycle_EveryFault(t *testing.T) {
+	skip.Large(t)
 	calls := 0
 	inBubble(t, func(t *testing.T) {
 		l := newGroupLife(t)

@@ -10,6 +10,7 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/status"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -184,6 +185,7 @@ func TestLifecycle_NoFaults(t *testing.T) {
 // doubles anything, and that none is answered with a code that ends a sidecar's
 // patience.
 func TestLifecycle_EveryFault(t *testing.T) {
+	skip.Large(t)
 	calls := callsOfALife(t)
 	kinds := []simulator.FaultKind{
 		simulator.FailBefore, simulator.FailAfter, simulator.DropBefore, simulator.DropAfter, simulator.Hang, simulator.HangAfter,
@@ -219,6 +221,7 @@ func struck(w *testCloud) string {
 // TestLifecycle_KilledAfterEveryCall holds that the next process goes on from what
 // the cloud has.
 func TestLifecycle_KilledAfterEveryCall(t *testing.T) {
+	skip.Large(t)
 	calls := callsOfALife(t)
 	for last := 1; last <= calls; last++ {
 		inBubble(t, func(t *testing.T) {

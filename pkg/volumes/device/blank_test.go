@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	_ "underlay/internal/testing/seeded"
 	"underlay/pkg/volumes/device"
 )
 

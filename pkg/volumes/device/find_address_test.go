@@ -13,9 +13,7 @@ import (
 )
 
 func TestFindAt(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	d := disk.New(t, 1<<20)
 	number, _, err := device.NumberAt(d.Path)
 	if err != nil {

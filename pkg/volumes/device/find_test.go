@@ -139,9 +139,7 @@ func loopHost(t *testing.T, d *disk.Disk) device.Host {
 }
 
 func TestFindRealDevice(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	d := disk.New(t, 32<<20)
 	h := loopHost(t, d)
 	got, err := h.Find(volumeID)
@@ -165,9 +163,7 @@ func TestFindRealDevice(t *testing.T) {
 
 // TestFind_WrongDeviceNode: sysfs says one thing and /dev another.
 func TestFind_WrongDeviceNode(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	d := disk.New(t, 32<<20)
 	sys := t.TempDir()
 	files(t, sys, map[string]string{"block/" + d.Name() + "/serial": volumeID, "block/" + d.Name() + "/dev": "4000:1"})

@@ -62,9 +62,7 @@ func (b bench) look(t *testing.T) device.Content {
 }
 
 func TestFormat_EveryFilesystem(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	for kind, options := range map[string][]string{"ext3": nil, "ext4": {"-b", "4096"}, "xfs": {"-m", "reflink=1"}, "btrfs": {"-L", "a"}} {
 		t.Run(kind, func(t *testing.T) {
 			b := newBench(t, 512<<20)
@@ -92,9 +90,7 @@ func TestFormat_EveryFilesystem(t *testing.T) {
 
 // TestFormat_ExistingUntouched tries each thing that a device may hold.
 func TestFormat_ExistingUntouched(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	for name, prepare := range map[string]func(t *testing.T, b bench){
 		"ext4":              func(t *testing.T, b bench) { command(t, "mkfs.ext4", "-q", b.Path) },
 		"xfs":               func(t *testing.T, b bench) { command(t, "mkfs.xfs", "-q", b.Path) },
@@ -126,9 +122,7 @@ func TestFormat_ExistingUntouched(t *testing.T) {
 // the device, so that the kernel gives an input/output error for the rest. blkid
 // answers to that as to an empty device, which must not count.
 func TestFormat_Unreadable(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	b := newBench(t, 512<<20)
 	b.Resize(t, 0)
 	err := b.format(t, "ext4")
@@ -146,9 +140,10 @@ func TestFormat_Unreadable(t *testing.T) {
 // TestFormat_AfterKill: a mkfs that ends half-way, or just before
 // anybody hears of it, leaves a device that is formatted by the next call.
 func TestFormat_AfterKill(t *testing.T) {
+	disk.Need(t)
 	real, err := exec.LookPath("mkfs.ext4")
-	if !disk.Able(t) || err != nil {
-		return
+	if err != nil {
+		t.Fatal(err)
 	}
 	t.Run("half-way", func(t *testing.T) {
 		formatAgain(t, "printf half | dd of=$last bs=1 seek=70000 conv=notrunc status=none")
@@ -192,9 +187,7 @@ func formatAgain(t *testing.T, work string) {
 // TestFormat_DeviceFoundAgain: between the first look and mkfs the name went
 // to another volume.
 func TestFormat_DeviceFoundAgain(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	b, other := newBench(t, 64<<20), disk.New(t, 64<<20)
 	if err := os.Remove(filepath.Join(b.host.Links, "virtio-"+volumeID[:20])); err != nil {
 		t.Fatal(err)
@@ -215,9 +208,7 @@ func TestFormat_DeviceFoundAgain(t *testing.T) {
 }
 
 func TestGrow(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	for _, kind := range []string{"ext4", "xfs", "btrfs"} {
 		t.Run(kind, func(t *testing.T) {
 			b := newBench(t, 512<<20)
@@ -266,9 +257,7 @@ func size(t *testing.T, where string) int64 {
 }
 
 func TestCheckRepairsOrRefuses(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	b := newBench(t, 64<<20)
 	if err := b.format(t, "ext4"); err != nil {
 		t.Fatal(err)
@@ -288,9 +277,7 @@ func TestCheckRepairsOrRefuses(t *testing.T) {
 // TestMarker_FilesWin: a mkfs was killed, another driver without marker support took the volume, created
 // its filesystem and wrote files; then the volume came back.
 func TestMarker_FilesWin(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	// Without discard, as on a device that has none: that would take the marker away.
 	for kind, options := range map[string][]string{"ext4": {"-F", "-E", "nodiscard"}, "xfs": {"-f", "-K"}, "btrfs": {"-f", "-K"}} {
 		t.Run(kind, func(t *testing.T) {
@@ -318,9 +305,7 @@ func TestMarker_FilesWin(t *testing.T) {
 
 // TestFormat_PartialXFS says so itself, and blkid calls it finished.
 func TestFormat_PartialXFS(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	b := newBench(t, 512<<20)
 	killed(t, b, "xfs", "mkfs.xfs -q -f -K")
 	b.Write(t, 126, []byte{1})

@@ -22,9 +22,7 @@ var leavings = map[string]string{
 
 // TestMarker_PartialFormatRepeated needs nobody's help, whatever was killed.
 func TestMarker_PartialFormatRepeated(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	for kind, work := range leavings {
 		if kind == "vfat" {
 			continue // has no mkfs here
@@ -54,9 +52,7 @@ func TestMarker_PartialFormatRepeated(t *testing.T) {
 // TestMarker_DataWins: a mkfs was killed, and then the volume was used
 // raw, with data that blkid does not name.
 func TestMarker_DataWins(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	const size = 320 << 20
 	for kind, places := range map[string][]int64{
 		"ext3": {0, 512, 1500}, "ext4": {0, 512, 1500}, "btrfs": {0, 4096, 60000},
@@ -86,9 +82,7 @@ func (b bench) lookError(t *testing.T) error {
 
 // TestMarker_AdviceWorks: the command makes the volume blank for good.
 func TestMarker_AdviceWorks(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	b := newBench(t, 64<<20)
 	killed(t, b, "ext4", leavings["ext4"])
 	b.Write(t, 0, []byte("mine"))
@@ -109,9 +103,7 @@ func TestMarker_AdviceWorks(t *testing.T) {
 
 // A mkfs that was killed before its first write leaves the marker and the signature in the noise.
 func TestMarker_OnNoiseWithAWeakSignature(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	for _, kind := range []string{"ext4", "xfs", "btrfs"} {
 		const size = 320 << 20
 		b := newBench(t, size)

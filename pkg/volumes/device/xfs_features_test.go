@@ -12,9 +12,7 @@ import (
 // TestFormat_XFSForOlderKernels: what a new mkfs.xfs turns on by itself, an older kernel
 // does not mount; and an older mkfs.xfs refuses what it does not know.
 func TestFormat_XFSForOlderKernels(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	for name, test := range map[string]struct {
 		usage, want string
 		options     []string

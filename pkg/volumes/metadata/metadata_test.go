@@ -78,9 +78,7 @@ func TestMetadata_ErrorNamesSources(t *testing.T) {
 // TestDrive reads a real device. It holds an ext4: few kernels of test machines
 // know iso9660 and vfat.
 func TestDrive(t *testing.T) {
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	d, content := disk.New(t, 16<<20), t.TempDir()
 	folder := filepath.Join(content, "openstack", "latest")
 	if err := os.MkdirAll(folder, 0o755); err != nil {

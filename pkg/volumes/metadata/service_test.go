@@ -25,9 +25,9 @@ func inOwnNetwork(t *testing.T) bool {
 	if os.Getenv(variable) == t.Name() {
 		return true
 	}
-	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
-		skip.Note(t, "nodes", "a network namespace needs root and the program ip (on Debian: apt-get install iproute2)")
-		return false
+	skip.Program(t, "nodes", "iproute2", "ip")
+	if os.Geteuid() != 0 {
+		skip.Missing(t, "nodes", "a network namespace needs root")
 	}
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
 	if folder := flag.Lookup("test.gocoverdir").Value.String(); folder != "" { // its coverage counts

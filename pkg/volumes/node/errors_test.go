@@ -53,9 +53,6 @@ func TestErrors_NameTheWayOut(t *testing.T) {
 	} {
 		t.Run(advice, func(t *testing.T) {
 			w := attachVolume(t, small)
-			if w == nil {
-				return
-			}
 			if err := call(w); err == nil || !strings.Contains(err.Error(), advice) {
 				t.Errorf("got %v", err)
 			}

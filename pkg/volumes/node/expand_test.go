@@ -42,9 +42,6 @@ func TestExpand_RawVolumeIsRescanned(t *testing.T) {
 	for name, required := range map[string]int64{"with the size": 2 * small, "without a size": 0} {
 		t.Run(name, func(t *testing.T) {
 			w := attachVolume(t, small)
-			if w == nil {
-				return
-			}
 			w.asSCSI()
 			c := blockCapability()
 			w.must(w.stage(c), w.publish(c, w.target, true))
@@ -64,9 +61,6 @@ func TestExpand_RawVolumeIsRescanned(t *testing.T) {
 
 func TestExpand_RawPathOfAnotherDevice(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	_, err := w.expand(disk.New(t, small).Path, small, blockCapability())
 	want(t, "expand", err, codes.FailedPrecondition, "has device")
 }

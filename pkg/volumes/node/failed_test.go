@@ -41,9 +41,6 @@ func TestStage_FailedFilesystemRemounted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := attachVolume(t, tc.bytes)
-			if w == nil {
-				return
-			}
 			c := mountCapability(tc.kind, tc.flags...)
 			w.twice("stage", func() error { return w.stage(c) })
 			w.twice("publish", func() error { return w.publish(c, w.target, false) })
@@ -73,9 +70,6 @@ func TestStage_FailedFilesystemRemounted(t *testing.T) {
 // TestStage_Unmounted by hand, or by systemd while the device was away, is staged again.
 func TestStage_Unmounted(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	c := mountCapability("ext4")
 	w.twice("stage", func() error { return w.stage(c) })
 	w.command("umount", w.staging)
@@ -88,9 +82,6 @@ func TestStage_Unmounted(t *testing.T) {
 func TestStage_GrowFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := attachVolume(t, small)
-		if w == nil {
-			return
-		}
 		c := mountCapability("ext4", "errors=continue")
 		if err := w.stage(c); err != nil {
 			t.Fatal(err)
@@ -128,9 +119,6 @@ func TestStage_GrowFails(t *testing.T) {
 // TestStage_BusyDiskHolderNamed: multipathd took the disk of the volume.
 func TestStage_BusyDiskHolderNamed(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	// sysfs as the kernel shows it, but for a device mapper that holds the disk.
 	sys := t.TempDir()
 	for path, target := range map[string]string{"dev": "/sys/dev", "block/" + w.disk.Name() + "/dev": "/sys/block/" + w.disk.Name() + "/dev"} {
@@ -170,9 +158,6 @@ func link(t *testing.T, target, path string) {
 // TestMountOptionsInOneItem are read one by one, and a comma in quotes is a part of its option.
 func TestMountOptionsInOneItem(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	c := mountCapability("ext4", "noatime, nodiratime,commit=30", "nosuid")
 	w.twice("stage", func() error { return w.stage(c) })
 	w.twice("publish", func() error { return w.publish(c, w.target, false) })

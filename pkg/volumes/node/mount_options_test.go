@@ -11,9 +11,6 @@ import (
 
 func TestStage_ValuesOfMountOptionsAreNotShown(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	var log bytes.Buffer
 	defer klog.CaptureState().Restore()
 	klog.SetLoggerWithOptions(textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(&log))), klog.ContextualLogger(true))

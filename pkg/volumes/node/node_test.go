@@ -49,12 +49,10 @@ type attachedVolume struct {
 	staging, target string
 }
 
-// attachVolume returns nil where the machine cannot have block devices.
+// attachVolume skips the test where the machine cannot have block devices.
 func attachVolume(t *testing.T, bytes int64) *attachedVolume {
 	t.Helper()
-	if !disk.Able(t) {
-		return nil
-	}
+	disk.Need(t)
 	w := &attachedVolume{T: t, disk: disk.New(t, bytes), host: device.Local()}
 	w.host.Links = t.TempDir()
 	w.disk.Link(t, w.host.Links, volumeID)
@@ -191,9 +189,6 @@ func TestLifecycle_Filesystem(t *testing.T) {
 	for kind, bytes := range map[string]int64{"": small, "ext3": small, "ext4": small, "xfs": xfsSize, "btrfs": xfsSize} {
 		t.Run("type "+kind, func(t *testing.T) {
 			w := attachVolume(t, bytes)
-			if w == nil {
-				return
-			}
 			c := mountCapability(kind, "noatime")
 			for i := range 2 {
 				w.twice("stage", func() error { return w.stage(c) })
@@ -220,9 +215,6 @@ func TestLifecycle_Filesystem(t *testing.T) {
 
 func TestLifecycle_Block(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	c := blockCapability()
 	w.twice("stage", func() error { return w.stage(c) })
 	w.twice("publish", func() error { return w.publish(c, w.target, false) })
@@ -257,9 +249,6 @@ func TestLifecycle_Block(t *testing.T) {
 
 func TestReadOnly(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	c := mountCapability("ext4")
 	want(t, "an empty volume, read-only", w.stage(withMode(mountCapability(""), csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY)), codes.FailedPrecondition, "not formatted")
 	w.twice("stage", func() error { return w.stage(c) })
@@ -293,9 +282,6 @@ func TestReadOnly(t *testing.T) {
 // TestPublish_ReadOnlyResumes: its process ended between the two calls of a read-only bind.
 func TestPublish_ReadOnlyResumes(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	c := mountCapability("ext4")
 	w.twice("stage", func() error { return w.stage(c) })
 	w.command("mkdir", "-p", w.target)
@@ -325,9 +311,6 @@ func TestStage_NeverFormats(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := attachVolume(t, small)
-			if w == nil {
-				return
-			}
 			if tc.prepare != nil {
 				tc.prepare(w)
 			}
@@ -348,9 +331,6 @@ func TestStage_NeverFormats(t *testing.T) {
 // years ago on it.
 func TestInTreeVolume(t *testing.T) {
 	w := attachVolume(t, xfsSize)
-	if w == nil {
-		return
-	}
 	w.command("mkfs.xfs", "-q", w.disk.Path)
 	w.twice("stage", func() error { return w.stage(mountCapability("")) })
 	if got := w.command("findmnt", "-n", "-o", "FSTYPE", w.staging); got != "xfs" {
@@ -362,9 +342,6 @@ func TestInTreeVolume(t *testing.T) {
 // kubelet does when it wants it. A copy that is larger than its origin is wanted with its own size.
 func TestStage_UngrownFilesystem(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	c, bin := mountCapability("ext4"), t.TempDir()
 	if err := os.WriteFile(filepath.Join(bin, "resize2fs"), []byte("#!/bin/sh\necho the old interface is wanted\nexit 1\n"), 0o755); err != nil {
 		t.Fatal(err)
@@ -382,9 +359,6 @@ func TestStage_UngrownFilesystem(t *testing.T) {
 func TestEncrypted_SmallerDevice(t *testing.T) {
 	const gib, header = int64(1 << 30), int64(16 << 20)
 	w := attachVolume(t, gib-header)
-	if w == nil {
-		return
-	}
 	c := mountCapability("xfs")
 	if _, err := w.service.NodeStageVolume(t.Context(), &csi.NodeStageVolumeRequest{
 		VolumeId: volumeID, StagingTargetPath: w.staging, VolumeCapability: c, PublishContext: map[string]string{block.PublishSize: strconv.FormatInt(gib, 10)},
@@ -404,9 +378,6 @@ func TestEncrypted_SmallerDevice(t *testing.T) {
 // or that shows anything else, is not formatted.
 func TestEncrypted_NeverWritten(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	noise := make([]byte, small)
 	if _, err := rand.Read(noise); err != nil {
 		t.Fatal(err)
@@ -434,9 +405,6 @@ func TestEncrypted_NeverWritten(t *testing.T) {
 func TestStage_StaleLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := attachVolume(t, small)
-		if w == nil {
-			return
-		}
 		w.service = newService(t, w.host, machine{}, node.Options{})
 		old := filepath.Join(w.host.Links, "virtio-"+volumeID)
 		if err := os.Symlink(disk.New(t, small).Path, old); err != nil {
@@ -460,9 +428,6 @@ func TestExpand_CannotGrow(t *testing.T) {
 	for name, c := range map[string]*csi.VolumeCapability{"brought along": mountCapability(""), "asked for": mountCapability("ext2")} {
 		t.Run(name, func(t *testing.T) {
 			w := attachVolume(t, small)
-			if w == nil {
-				return
-			}
 			if name == "brought along" {
 				w.command("mkfs.ext2", "-q", w.disk.Path)
 			}
@@ -480,9 +445,6 @@ func TestExpand_CannotGrow(t *testing.T) {
 
 func TestMkfsOptions(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	if err := w.stage(mountCapability("ext4"), block.ContextMkfs, "-L files -i 65536"); err != nil {
 		t.Fatal(err)
 	}
@@ -494,9 +456,6 @@ func TestMkfsOptions(t *testing.T) {
 // TestStage_MountedDeviceCompared: what is at the paths is another volume's.
 func TestStage_MountedDeviceCompared(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	c := mountCapability("ext4")
 	other := disk.New(t, small)
 	w.command("mkfs.ext4", "-q", other.Path)
@@ -519,9 +478,6 @@ func TestStage_MountedDeviceCompared(t *testing.T) {
 // back as another device. sysfs shows what there is now, and not the old one.
 func TestUnstage_DeviceGone(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	c := mountCapability("ext4")
 	old := disk.New(t, small)
 	w.command("mkfs.ext4", "-q", old.Path)
@@ -557,9 +513,6 @@ func TestPublish_SingleWriter(t *testing.T) {
 	for name, c := range map[string]*csi.VolumeCapability{"mount": mountCapability(""), "block": blockCapability()} {
 		t.Run(name, func(t *testing.T) {
 			w := attachVolume(t, small)
-			if w == nil {
-				return
-			}
 			withMode(c, csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER)
 			w.twice("stage", func() error { return w.stage(c) })
 			w.twice("publish", func() error { return w.publish(c, w.target, false) })
@@ -572,9 +525,6 @@ func TestPublish_SingleWriter(t *testing.T) {
 
 func TestExpandAndStats(t *testing.T) {
 	w := attachVolume(t, xfsSize)
-	if w == nil {
-		return
-	}
 	c := mountCapability("xfs")
 	w.twice("stage", func() error { return w.stage(c) })
 	w.twice("publish", func() error { return w.publish(c, w.target, false) })
@@ -639,9 +589,6 @@ func TestStage_Resumes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := attachVolume(t, xfsSize)
-			if w == nil {
-				return
-			}
 			left(w)
 			c := mountCapability("xfs")
 			w.twice("stage", func() error { return w.stage(c) })

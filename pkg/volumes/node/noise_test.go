@@ -62,9 +62,6 @@ func TestNoise_WeakSignaturesAreFormatted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := attachVolume(t, noiseSize)
-			if w == nil {
-				return
-			}
 			w.fillWithNoise(noiseSize)
 			w.plant(noiseSize, texts)
 			named, _ := exec.CommandContext(t.Context(), "blkid", "-p", w.disk.Path).CombinedOutput()
@@ -110,9 +107,6 @@ func TestNoise_DataIsKept(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := attachVolume(t, noiseSize)
-			if w == nil {
-				return
-			}
 			w.fillWithNoise(noiseSize)
 			prepare(w)
 			w.unchanged(func() { want(t, "stage", w.stageEncrypted("ext4"), codes.FailedPrecondition, "") })
@@ -123,9 +117,6 @@ func TestNoise_DataIsKept(t *testing.T) {
 // ext4 is among the weak signatures. A real one is mounted, also if it is full of random bytes.
 func TestNoise_FilesystemIsKept(t *testing.T) {
 	w := attachVolume(t, noiseSize)
-	if w == nil {
-		return
-	}
 	w.fillWithNoise(noiseSize)
 	w.command("mkfs.ext4", "-q", "-E", "nodiscard", "-L", "mine", w.disk.Path)
 	if err := w.stageEncrypted("ext4"); err != nil {

@@ -67,9 +67,6 @@ func TestReadOnly_WritesNothing(t *testing.T) {
 		for state, dirty := range map[string]bool{"clean": false, "dirty": true} {
 			t.Run(kind+" "+state, func(t *testing.T) {
 				w := attachVolume(t, bytes)
-				if w == nil {
-					return
-				}
 				w.copyFilesystem(kind, bytes, dirty)
 				w.unchanged(func() {
 					for _, c := range []*csi.VolumeCapability{
@@ -104,9 +101,6 @@ func TestReadOnly_SkippedJournalIsLogged(t *testing.T) {
 	for state, dirty := range map[string]bool{"clean": false, "dirty": true} {
 		t.Run(state, func(t *testing.T) {
 			w := attachVolume(t, small)
-			if w == nil {
-				return
-			}
 			w.copyFilesystem("ext4", small, dirty)
 			log := ktesting.NewLogger(t, ktesting.NewConfig(ktesting.BufferLogs(true)))
 			_, err := w.service.NodeStageVolume(klog.NewContext(t.Context(), log), &csi.NodeStageVolumeRequest{
@@ -123,9 +117,6 @@ func TestReadOnly_SkippedJournalIsLogged(t *testing.T) {
 // The process was killed after it had protected the device, or somebody unmounted the volume by hand.
 func TestReadOnly_WriterAfterLeftProtection(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	w.command("blockdev", "--setro", w.disk.Path)
 	c := mountCapability("ext4")
 	w.must(w.stage(c), w.publish(c, w.target, false))
@@ -136,9 +127,6 @@ func TestReadOnly_WriterAfterLeftProtection(t *testing.T) {
 // not hinder a writer.
 func TestReadOnly_PublishedBesideAWriter(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	w.copyFilesystem("xfs", xfsSize, true)
 	c := mountCapability("xfs", "strictatime")
 	w.must(w.stage(c), w.publish(c, w.target, true), w.publish(c, w.target+"2", false))
@@ -155,9 +143,6 @@ func TestReadOnly_PublishedBesideAWriter(t *testing.T) {
 
 func TestReadOnly_ReaderFormatsNothing(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	w.command("mkdir", w.staging) // as after a lost mount
 	w.unchanged(func() {
 		want(t, "publish", w.publish(mountCapability("ext4"), w.target, true), codes.FailedPrecondition, "not formatted")
@@ -166,9 +151,6 @@ func TestReadOnly_ReaderFormatsNothing(t *testing.T) {
 
 func TestReadOnly_DeviceInUseStaysWritable(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	w.command("mkfs.ext4", "-q", w.disk.Path)
 	w.command("mount", "-o", "X-mount.mkdir", w.disk.Path, w.target)
 	want(t, "stage", w.stage(mountCapability("ext4", "ro")), codes.Unavailable, "is in use")
@@ -179,9 +161,6 @@ func TestReadOnly_DeviceInUseStaysWritable(t *testing.T) {
 
 func TestReadOnly_RawVolume(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	writable := func(path string) bool {
 		f, err := os.OpenFile(path, os.O_WRONLY|os.O_SYNC, 0)
 		if err == nil {

@@ -32,9 +32,6 @@ func (w *attachedVolume) untouched(path, to, mounted string) {
 // the link leads.
 func TestSymlink_Mount(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	c, host := mountCapability("ext4"), t.TempDir()
 	t.Cleanup(func() { release(host) })
 	for name, to := range map[string]string{"a folder": host, "nowhere": filepath.Join(t.TempDir(), "none")} {
@@ -58,9 +55,6 @@ func TestSymlink_Mount(t *testing.T) {
 // TestSymlink_Unmount: neither what it leads to is ours, nor the link.
 func TestSymlink_Unmount(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	c := mountCapability("ext4")
 	w.twice("stage", func() error { return w.stage(c) })
 	w.link(w.target, w.staging)
@@ -74,9 +68,6 @@ func TestSymlink_Unmount(t *testing.T) {
 // TestSymlink_PublishBlock, not even through one to its own device.
 func TestSymlink_PublishBlock(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	c, file := blockCapability(), filepath.Join(t.TempDir(), "file")
 	w.command("touch", file)
 	t.Cleanup(func() { release(file) })
@@ -93,9 +84,6 @@ func TestSymlink_PublishBlock(t *testing.T) {
 // TestSymlink_KubeletDir: /var/lib/kubelet often leads to another disk.
 func TestSymlink_KubeletDir(t *testing.T) {
 	w := attachVolume(t, small)
-	if w == nil {
-		return
-	}
 	elsewhere, kubelet := t.TempDir(), filepath.Join(t.TempDir(), "kubelet")
 	w.link(kubelet, elsewhere)
 	w.staging, w.target = filepath.Join(kubelet, "plugins", "globalmount"), filepath.Join(kubelet, "pods", "mount")

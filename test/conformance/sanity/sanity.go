@@ -49,9 +49,7 @@ var skipped = map[string]string{
 // as does anything that is left in the cloud or mounted.
 func Run(t *testing.T, access string) {
 	t.Helper()
-	if !disk.Able(t) {
-		return
-	}
+	disk.Need(t)
 	w := start(t)
 	config := sanity.NewTestConfig()
 	config.Address = "unix://" + w.socket

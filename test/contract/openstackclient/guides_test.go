@@ -49,9 +49,7 @@ func (w *commandLine) shell(t *testing.T, block string) string {
 
 // Every credential of the guides works on a cloud with the policies of 2024.2 and with path prefixes.
 func TestGuides_Credentials(t *testing.T) {
-	if !available(t) {
-		return
-	}
+	needClient(t)
 	const create = "openstack application credential create"
 	rotate := guide.Block(t, "rotate-credentials.md", "Rotate credentials", create)
 	joined := guide.Block(t, "rotate-credentials.md", "Rotate credentials", "jq") + strings.Replace(rotate, "manifests/examples/access-rules.json", "rules.json", 1)
@@ -110,9 +108,7 @@ func (w *commandLine) use(ctx context.Context, account config.Global, feature st
 
 // In a security group with only the rule for pods, each of the ways in deploy.md lets the first Service's load balancer in.
 func TestGuides_FirstService(t *testing.T) {
-	if !available(t) {
-		return
-	}
+	needClient(t)
 	forPods, _, _ := strings.Cut(guide.Block(t, "deploy.md", "The network", "security group"), "\n")
 	_, managed, _ := strings.Cut(guide.Block(t, "deploy.md", "cloud.conf", "[LoadBalancer]"), "[LoadBalancer]")
 	for provider, rules := range map[string]string{
@@ -180,9 +176,7 @@ func (w *commandLine) serve(t *testing.T, name string, nodePort int32, settings 
 
 // The guides' rules admit the nodes to each other: to all ports, or to those of Calico.
 func TestGuides_RulesBetweenNodes(t *testing.T) {
-	if !available(t) {
-		return
-	}
+	needClient(t)
 	w := newCommandLine(t)
 	w.shell(t, "openstack security group create GROUP\n"+guide.Block(t, "deploy.md", "The network", "security group")+
 		guide.Block(t, "route-by-the-network-plugin.md", "Security groups", "security group"))

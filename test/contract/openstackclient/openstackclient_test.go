@@ -19,11 +19,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"underlay/internal/testing/cloudtest"
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
-
-// without names, separated by commas, what this machine lacks on purpose.
-const without = "UNDERLAY_WITHOUT"
 
 // commandLine is the client on a simulated cloud with two servers.
 type commandLine struct {
@@ -32,19 +30,10 @@ type commandLine struct {
 	first, last simulator.Server
 }
 
-// available reports whether the client is there. It fails the test if not, unless
-// the machine's owner has said that it is left out.
-func available(t *testing.T) bool {
+// needClient ends the test where the client is not installed.
+func needClient(t *testing.T) {
 	t.Helper()
-	if _, err := exec.LookPath("openstack"); err == nil {
-		return true
-	}
-	if slices.Contains(strings.Split(os.Getenv(without), ","), "openstackclient") {
-		t.Logf("%s says that openstackclient is left out: the simulator is not checked with it here", without)
-		return false
-	}
-	t.Fatalf("the command openstack is missing: apt-get install python3-openstackclient, or set %s=openstackclient to leave this check out", without)
-	return false
+	skip.Program(t, "openstackclient", "python3-openstackclient", "openstack")
 }
 
 func newCommandLine(t *testing.T) *commandLine {
@@ -142,9 +131,7 @@ func same(t *testing.T, what string, want, got any) {
 }
 
 func TestClientReads(t *testing.T) {
-	if !available(t) {
-		return
-	}
+	needClient(t)
 	w := newCommandLine(t)
 	for name, check := range map[string]func(t *testing.T, w *commandLine){
 		"token issue":    checkToken,
@@ -274,9 +261,7 @@ func checkWrongPassword(t *testing.T, w *commandLine) {
 }
 
 func TestClientWrites(t *testing.T) {
-	if !available(t) {
-		return
-	}
+	needClient(t)
 	for name, check := range map[string]func(t *testing.T, w *commandLine){
 		"server":                 writeServer,
 		"route":                  writeRoute,

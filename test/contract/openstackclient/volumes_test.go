@@ -9,9 +9,7 @@ import (
 // A volume's life as an operator sees it. Work takes no time here: whoever looks
 // finds it done.
 func TestClientVolumes(t *testing.T) {
-	if !available(t) {
-		return
-	}
+	needClient(t)
 	w := newCommandLine(t)
 	w.cloud.SetVolumePace(simulator.VolumePace{})
 	w.run(t, "volume", "create", "--size", "2", "--property", "a=b", "data")

@@ -8,33 +8,18 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
+
+	"underlay/internal/testing/skip"
 )
 
-const (
-	// without names, separated by commas, what this machine lacks on purpose.
-	without = "UNDERLAY_WITHOUT"
-	// keep names a folder that keeps the screenshots.
-	keep = "UNDERLAY_SCREENSHOTS"
-)
+// keep names a folder that keeps the screenshots.
+const keep = "UNDERLAY_SCREENSHOTS"
 
-// browser finds Chromium. It fails the test if there is none, unless the
-// machine's owner has said that it is left out.
+// browser finds Chromium, or ends the test.
 func browser(t *testing.T) string {
 	t.Helper()
-	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
-		if path, err := exec.LookPath(name); err == nil {
-			return path
-		}
-	}
-	if slices.Contains(strings.Split(os.Getenv(without), ","), "chromium") {
-		t.Logf("%s says that chromium is left out: the live page is not looked at here", without)
-		return ""
-	}
-	t.Fatalf("there is no Chromium: apt-get install chromium, or set %s=chromium to leave this check out", without)
-	return ""
+	return skip.Program(t, "chromium", "chromium", "chromium", "chromium-browser", "google-chrome")
 }
 
 // visit runs the browser for some seconds of the page's own time.
@@ -63,9 +48,6 @@ func dom(t *testing.T, chromium, url string) string {
 // The page is painted in both colour schemes on a phone and a desktop.
 func TestPage_Painted(t *testing.T) {
 	chromium := browser(t)
-	if chromium == "" {
-		return
-	}
 	folder := os.Getenv(keep)
 	if folder == "" {
 		folder = t.TempDir()

@@ -111,9 +111,6 @@ func (s *script) stream(w http.ResponseWriter, r *http.Request) {
 // the picture and in words, and again after the stream has been cut.
 func TestPage_FollowsCloud(t *testing.T) {
 	chromium := browser(t)
-	if chromium == "" {
-		return
-	}
 	c, router := newCloud(3)
 	first := c.Servers()[0]
 	play := &script{cloud: c, steps: []func(){
@@ -182,9 +179,6 @@ const timer = setInterval(() => {
 
 func TestPage_FitsScreens(t *testing.T) {
 	chromium := browser(t)
-	if chromium == "" {
-		return
-	}
 	for _, servers := range []int{3, 20, 200} {
 		c, _ := newCloud(servers)
 		play := &script{cloud: c}

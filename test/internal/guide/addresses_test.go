@@ -23,13 +23,9 @@ const podCIDR = "10.244.1.0/24"
 // need skips a test for what the machine lacks, or fails it where nothing may be left out.
 func need(t *testing.T, has bool, what string) {
 	t.Helper()
-	switch {
-	case skip.Meant("nodes"):
-		t.Skipf("%s leaves out nodes", skip.Variable)
-	case !has && skip.Allowed("nodes"):
-		t.Skipf("this machine lacks %s", what)
-	case !has:
-		t.Fatalf("this machine lacks %s", what)
+	skip.Lacking(t, "nodes")
+	if !has {
+		skip.Lacking(t, "nodes", what)
 	}
 }
 

@@ -139,6 +139,13 @@ func (l *Lab) Outside(ctx context.Context, args ...string) (string, error) {
 	return string(out), nil
 }
 
+// Unanswered reports whether an error of Outside says that "get" asked and got no answer.
+func Unanswered(err error) bool {
+	const exitUnanswered = 3 // of test/internal/probe
+	var exit *exec.ExitError
+	return errors.As(err, &exit) && exit.ExitCode() == exitUnanswered
+}
+
 // ServeOutside has the computer outside answer as pods do, until stop is called.
 func (l *Lab) ServeOutside(ctx context.Context) (stop func(), err error) {
 	namespace, err := l.outsideNamespace()

@@ -20,12 +20,20 @@ import (
 
 const usage = `usage: probe serve | get URL | udp ADDRESS:PORT | ping ADDRESS PAYLOAD COUNT | pingpong ADDRESS COUNT | watch | pause | write FILE TEXT | read FILE COUNT | room FILE | size DEVICE`
 
+// errUnanswered has an exit code of its own, which tells a closed path from a broken probe.
+var errUnanswered = errors.New("no answer")
+
+const exitUnanswered = 3
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	err := run(ctx, os.Args[1:])
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
+		if errors.Is(err, errUnanswered) {
+			os.Exit(exitUnanswered)
+		}
 		os.Exit(1)
 	}
 }
@@ -123,9 +131,15 @@ func get(ctx context.Context, url string) error {
 	}
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
+		if request.URL.Scheme == "http" && net.ParseIP(request.URL.Hostname()) != nil {
+			return fmt.Errorf("%w: %w", errUnanswered, err)
+		}
 		return err
 	}
 	defer func() { _ = response.Body.Close() }()
+	if response.StatusCode == http.StatusServiceUnavailable { // of a load balancer without members
+		return fmt.Errorf("%w: %s", errUnanswered, response.Status)
+	}
 	_, err = io.Copy(os.Stdout, response.Body)
 	return err
 }

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	"underlay/test/internal/packets"
 	"underlay/test/internal/testcluster"
 )
@@ -39,13 +40,9 @@ type lab struct {
 func openAmphoraCloud(t *testing.T) *packets.Cloud {
 	t.Helper()
 	if os.Getenv(amphorae) == "" {
-		t.Skip("no real amphorae; `make test-amphora` starts an OpenStack with them")
+		skip.Missing(t, "amphora", "no real amphorae; `make test-amphora` starts an OpenStack with them")
 	}
-	c, there := openCloud(t)
-	if !there {
-		t.Skip("tests over OVN are left out")
-	}
-	return c
+	return openCloud(t)
 }
 
 // scenario is independent of the others: it creates its Services, and leaves the nodes as they were.

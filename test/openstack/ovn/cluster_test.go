@@ -58,11 +58,8 @@ var scenarios = []struct {
 	{"with the Local policy only the pod's node answers, and the next one when the pod moves", localPolicy},
 }
 
-func TestCluster(t *testing.T) {
-	c, there := openCloud(t)
-	if !there {
-		return
-	}
+func TestOVN_Cluster(t *testing.T) {
+	c := openCloud(t)
 	s := newStory(t, c, packets.PodsCIDR)
 	s.away.Serve(t, packets.PodPort)
 	s.Lead()

@@ -19,12 +19,9 @@ var (
 	podsCIDRv6  = netip.MustParsePrefix("fd00:10:244::/56")
 )
 
-// TestDualStack has two nodes with addresses and pods of both families.
-func TestDualStack(t *testing.T) {
-	c, there := openCloud(t)
-	if !there {
-		return
-	}
+// TestOVN_DualStack has two nodes with addresses and pods of both families.
+func TestOVN_DualStack(t *testing.T) {
+	c := openCloud(t)
 	if err := c.AddIPv6(t.Context(), &c.Net, nodesCIDRv6); err != nil {
 		t.Fatal(err)
 	}

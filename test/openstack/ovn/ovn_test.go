@@ -17,22 +17,18 @@ import (
 	"underlay/test/internal/tenant"
 )
 
-// openCloud makes the tenant's network. false: there is no OpenStack with OVN.
-func openCloud(t *testing.T) (*packets.Cloud, bool) {
+// openCloud makes the tenant's network, or ends the test where there is no OpenStack with OVN.
+func openCloud(t *testing.T) *packets.Cloud {
 	t.Helper()
 	if os.Getenv(packets.Namespaces) == "" || os.Getenv(hosts.Variable) != "" || skip.Meant("ovn") {
-		skip.Note(t, "ovn", "packets over OVN; `make test-ovn` starts an OpenStack for them")
-		return nil, false
+		skip.Missing(t, "ovn", "needs an OpenStack with OVN; `make test-ovn` starts one")
 	}
-	return packets.OpenCloud(t, ""), true
+	return packets.OpenCloud(t, "")
 }
 
-// TestThePathOfPods needs nothing of ours: it shows that this cloud drops what clouds drop.
-func TestThePathOfPods(t *testing.T) {
-	c, there := openCloud(t)
-	if !there {
-		return
-	}
+// TestOVN_PodPath needs nothing of ours: it shows that this cloud drops what clouds drop.
+func TestOVN_PodPath(t *testing.T) {
+	c := openCloud(t)
 	var pods []packets.Pod
 	var servers []tenant.Server
 	for i, name := range []string{"server-1", "server-2"} {

@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
 	"underlay/test/internal/api"
@@ -27,14 +28,10 @@ const octaviaTime = 8 * time.Minute
 
 func TestBalancersOnRealServices(t *testing.T) {
 	t.Parallel()
-	who, there := account(t)
-	if !there {
-		return
-	}
+	who := account(t)
 	on := newTenant(t, http.DefaultClient, who)
 	if on.client.Endpoint(balancing) == "" || on.client.Endpoint("key-manager") == "" {
-		leftOut(t, "this OpenStack has no Octavia or no Barbican")
-		return
+		skip.Missing(t, "openstack", "this OpenStack has no Octavia or no Barbican")
 	}
 	var fail func(*testing.T, string)
 	if os.Getenv(root) != "" {
@@ -45,6 +42,7 @@ func TestBalancersOnRealServices(t *testing.T) {
 
 // TestTheStoryOfBalancersOnTheSimulator is the same story where there is no real cloud.
 func TestTheStoryOfBalancersOnTheSimulator(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	sim := simulator.New(simulator.Options{})
 	sim.AddNetwork(simulator.NetworkSpec{Name: "public", External: true, Subnets: []string{"203.0.113.0/24"}})
@@ -259,8 +257,7 @@ func restartBalancer(t *testing.T, s *balancerStory) {
 // is recreated, with its address.
 func recreateBalancer(t *testing.T, s *balancerStory) {
 	if s.fail == nil {
-		leftOut(t, root+" is not set, and only Octavia's database can say ERROR")
-		return
+		skip.Missing(t, "openstack", root+" is not set, and only Octavia's database can say ERROR")
 	}
 	old, address := s.on.only(t), s.Address("web")
 	shape, err := s.on.shape(t.Context())

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
+
+	"underlay/internal/testing/skip"
 )
 
 // encrypted is the type of volumes that have a key each in Barbican.
@@ -18,8 +20,7 @@ func (s *volumeStory) encrypted() {
 	}
 	s.on.must(s.T, http.MethodGet, blocks, "/types", nil, &types)
 	if !slices.Contains(types.Types, struct{ Name string }{encrypted}) {
-		leftOut(s, "no volume type is named "+encrypted)
-		return
+		skip.Missing(s, "openstack", "no volume type is named "+encrypted)
 	}
 	restricted, before := s.ControllerClient, s.keys()
 	rules := slices.Concat(driverRules(s.T), rulesOf(s.T, "access-rules-csi-encryption.json"))

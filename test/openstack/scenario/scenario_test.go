@@ -30,14 +30,12 @@ const realCloud = "UNDERLAY_OPENSTACK"
 const top = "../../.."
 
 // account is that of the real cloud, in a project that is the test's alone until it
-// ends. false: the tests are left out, and the log says so. Where continuous
-// integration is at work nothing is left out by chance.
-func account(t *testing.T) (api.Account, bool) {
+// ends. Without a real cloud the test ends here.
+func account(t *testing.T) api.Account {
 	t.Helper()
 	url := os.Getenv(realCloud)
 	if url == "" || skip.Meant("openstack") {
-		leftOut(t, "real services; `make openstack-up` starts them and says how to name them in "+realCloud)
-		return api.Account{}, false
+		skip.Missing(t, "openstack", "needs a real OpenStack in "+realCloud+"; `make openstack-up` starts one")
 	}
 	name, release, err := project.Take(t.Context())
 	if err != nil {
@@ -47,14 +45,7 @@ func account(t *testing.T) (api.Account, bool) {
 	return api.Account{
 		AuthURL: strings.TrimRight(url, "/"), Region: os.Getenv("OS_REGION_NAME"),
 		Username: os.Getenv("OS_USERNAME"), Password: os.Getenv("OS_PASSWORD"), Project: name,
-	}, true
-}
-
-// leftOut says what the real cloud cannot show. One that continuous integration has
-// can show everything.
-func leftOut(t skip.Test, what string) {
-	t.Helper()
-	skip.Note(t, "openstack", what)
+	}
 }
 
 // folder is where programs are built: not bin/, where they could be replaced while

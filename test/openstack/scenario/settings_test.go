@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 	"underlay/test/internal/api"
 	"underlay/test/internal/testcluster"
@@ -28,15 +29,12 @@ const (
 // TestSettingsOfBalancersOnRealServices is what Services and operators ask for
 // beyond a load balancer that serves.
 func TestSettingsOfBalancersOnRealServices(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
-	who, there := account(t)
-	if !there {
-		return
-	}
+	who := account(t)
 	on := newTenant(t, http.DefaultClient, who, nodesCIDRv6)
 	if on.client.Endpoint(balancing) == "" || on.client.Endpoint("key-manager") == "" {
-		leftOut(t, "this OpenStack has no Octavia or no Barbican")
-		return
+		skip.Missing(t, "openstack", "this OpenStack has no Octavia or no Barbican")
 	}
 	tellOfSettings(t, on)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/config"
 	"underlay/pkg/openstack/session"
 	"underlay/pkg/openstack/storage"
@@ -140,20 +141,17 @@ const nobody = "99999999-9999-4999-8999-999999999999"
 // the classes of their refusals above all.
 func TestStorageClient(t *testing.T) {
 	t.Parallel()
-	who, ok := account(t)
-	if !ok {
-		return
-	}
+	who := account(t)
 	on := newTenant(t, http.DefaultClient, who)
 	if on.client.Endpoint("block-storage") == "" {
-		leftOut(t, "this OpenStack has no Cinder")
-		return
+		skip.Missing(t, "openstack", "this OpenStack has no Cinder")
 	}
 	tellOfStorage(t, on)
 }
 
 // TestStorageClientOnTheSimulator is the same where there is no real cloud.
 func TestStorageClientOnTheSimulator(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	sim := simulator.New(simulator.Options{})
 	sim.SetVolumeQuota(sim.ProjectID(), "gigabytes", 1000)

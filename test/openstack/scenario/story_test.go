@@ -48,10 +48,7 @@ func (p pace) flags() []string {
 // TestTheStoryOnTheSimulator.
 func TestOnRealServices(t *testing.T) {
 	t.Parallel()
-	who, there := account(t)
-	if !there {
-		return
-	}
+	who := account(t)
 	on := newTenant(t, http.DefaultClient, who)
 	nodes := manyNodes
 	if testing.Short() {

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 	"underlay/test/internal/api"
 )
@@ -31,14 +32,10 @@ const oneVolume = 3 * time.Minute
 
 func TestVolumesOnRealServices(t *testing.T) {
 	t.Parallel()
-	who, there := account(t)
-	if !there {
-		return
-	}
+	who := account(t)
 	on := newTenant(t, http.DefaultClient, who)
 	if on.client.Endpoint(blocks) == "" {
-		leftOut(t, "this OpenStack has no Cinder")
-		return
+		skip.Missing(t, "openstack", "this OpenStack has no Cinder")
 	}
 	var fail func(simulator.VolumeWork) map[string]string
 	if os.Getenv(root) != "" { // the testbed, whose storage reads what it shall fail at
@@ -47,13 +44,14 @@ func TestVolumesOnRealServices(t *testing.T) {
 		}
 	}
 	if os.Getenv(devices) == "" {
-		leftOut(t, "what is written into volumes; "+devices+" names no devices")
+		t.Run("data in volumes", func(t *testing.T) { skip.Missing(t, "openstack", devices+" names no devices") })
 	}
 	tellOfVolumes(t, on, fail)
 }
 
 // TestTheStoryOfVolumesOnTheSimulator is the same story where there is no real cloud.
 func TestTheStoryOfVolumesOnTheSimulator(t *testing.T) {
+	skip.Large(t)
 	t.Parallel()
 	sim := simulator.New(simulator.Options{})
 	sim.SetVolumeQuota("", "gigabytes", 1000)
@@ -306,8 +304,7 @@ func (s *volumeStory) nodeGone() {
 // failing has the storage fail at making a volume and at attaching one.
 func (s *volumeStory) failing() {
 	if s.fail == nil {
-		leftOut(s, "nobody can have this storage fail")
-		return
+		skip.Missing(s, "openstack", "nobody can have this storage fail")
 	}
 	before := len(s.left(s.T))
 	wanted := s.wanted("failing", 1, nil)

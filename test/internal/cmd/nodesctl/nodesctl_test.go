@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,10 +65,7 @@ func ownPlace(t *testing.T) {
 // TestUpExecDown is what run-real-nodes.md tells people to do, and a lab that is
 // killed in between.
 func TestUpExecDown(t *testing.T) {
-	if lacks := lab.Lacks(t.Context()); len(lacks) > 0 || skip.Meant("nodes") {
-		skip.Note(t, "nodes", "make nodes-up and nodes-down; this computer lacks "+cmp.Or(strings.Join(lacks, "; "), "nothing"))
-		return
-	}
+	skip.Lacking(t, "nodes", lab.Lacks(t.Context())...)
 	ownPlace(t)
 	t.Setenv("UNDERLAY_OPENSTACK", "") // a lab that is killed would leave servers there
 	t.Cleanup(func() {
