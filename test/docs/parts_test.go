@@ -1,58 +1,64 @@
 package docs_test
 
 import (
+	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 )
 
-// lists are the variables of the Makefile with the parts of the tests.
-var lists = []string{"STAGE_1", "STAGE_2", "STAGE_3", "STAGE_4"}
+// read returns a file of the repository.
+func read(t *testing.T, name string) string {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(root, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
 
-// TestCIRunsEveryPart: continuous integration leaves no part of the tests out, and
-// nothing of what it runs is left out by name.
-func TestCIRunsEveryPart(t *testing.T) {
-	makefile, err := os.ReadFile(filepath.Join(root, "Makefile"))
+// TestMakefile_Parts: make test-full runs every test target, and .ci/run none that is not there.
+func TestMakefile_Parts(t *testing.T) {
+	makefile, part := read(t, "Makefile"), regexp.MustCompile(`\btest-[a-z0-9-]+`)
+	listed := regexp.MustCompile(`(?m)^PARTS .*|hack/parts .*`).FindAllString(makefile, -1)
+	full := part.FindAllString(strings.Join(listed, " "), -1)
+	for _, match := range target.FindAllStringSubmatch(makefile, -1) {
+		if name := match[1]; part.MatchString(name) && name != "test-full" && !slices.Contains(full, name) {
+			t.Errorf("make test-full does not run %s: add it to PARTS", name)
+		}
+	}
+	for _, name := range slices.Concat(full, part.FindAllString(read(t, ".ci/run"), -1)) {
+		if !strings.Contains(makefile, "\n"+name+":") {
+			t.Errorf("the Makefile has no %s", name)
+		}
+	}
+}
+
+// TestMakefile_Packages: some target runs each package that UNIT leaves out.
+func TestMakefile_Packages(t *testing.T) {
+	makefile := read(t, "Makefile")
+	excluded := regexp.MustCompile(regexp.MustCompile(`(?m)^UNIT .* grep -vE '(.*)'`).FindStringSubmatch(makefile)[1])
+	named := func(dir string) bool {
+		return slices.ContainsFunc(strings.Fields(makefile), func(word string) bool {
+			tree, below := strings.CutSuffix(word, "...")
+			return word == "./"+dir || below && strings.HasPrefix(tree, "./test/") && strings.HasPrefix("./"+dir+"/", tree)
+		})
+	}
+	err := fs.WalkDir(os.DirFS(root), "test", func(file string, _ fs.DirEntry, err error) error {
+		if dir := path.Dir(file); strings.HasSuffix(file, "_test.go") && excluded.MatchString("underlay/"+dir) && !named(dir) {
+			t.Errorf("no target runs %s", file)
+		}
+		return err
+	})
 	if err != nil {
 		t.Fatal(err)
-	}
-	script, err := os.ReadFile(filepath.Join(root, ".ci", "run"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var parts []string
-	for _, list := range lists {
-		match := regexp.MustCompile(`(?m)^` + list + ` +:= (.+)$`).FindSubmatch(makefile)
-		if match == nil {
-			t.Fatalf("the Makefile has no %s", list)
-		}
-		parts = append(parts, strings.Fields(strings.ReplaceAll(string(match[1]), "|", ""))...)
-	}
-	if len(parts) < 5 {
-		t.Errorf("found only the parts %v", parts)
-	}
-	for _, part := range parts {
-		if !regexp.MustCompile(`(?m)^test-` + part + `:`).Match(makefile) {
-			t.Errorf("the Makefile has no test-%s", part)
-		}
-	}
-	recipe := regexp.MustCompile(`(?m)^test: .*\n(\t.*\n)+`).Find(makefile)
-	for _, list := range lists {
-		if !strings.Contains(string(recipe), "$(call targets,$("+list+"))") {
-			t.Errorf("make test does not run all of %s:\n%s", list, recipe)
-		}
-	}
-	if !regexp.MustCompile(`(?m)^all_tests\(\) \{ .* && make test\); \}$`).Match(script) ||
-		!regexp.MustCompile(`(?m)^section .* all_tests$`).Match(script) {
-		t.Error(".ci/run has no section that calls make test")
-	}
-	if strings.Contains(string(script), "UNDERLAY_WITHOUT=") {
-		t.Error(".ci/run leaves something out")
 	}
 }
 
@@ -75,7 +81,7 @@ func TestPartsRunInLists(t *testing.T) {
 	}
 	parts := func(lists ...string) (string, error) {
 		run := exec.CommandContext(t.Context(), filepath.Join(root, "hack", "parts"), lists...)
-		run.Env = append(os.Environ(), "MAKE="+stand, "UNDERLAY_WITHOUT=")
+		run.Env = append(os.Environ(), "MAKE="+stand)
 		out, err := run.CombinedOutput()
 		return string(out), err
 	}

@@ -131,6 +131,7 @@ func (w *cluster) readyPod(node *corev1.Node) {
 
 // With the controller manager stopped and a fault at most hops, the fixes that explain prints repair the cluster.
 func TestExplain_FixesWork(t *testing.T) {
+	skip.Large(t)
 	if skip.Meant("openstackclient") || exec.CommandContext(t.Context(), "openstack", "help", "loadbalancer", "list").Run() != nil {
 		const missing = "it needs python3-openstackclient and python3-octaviaclient"
 		if !skip.Allowed("openstackclient") {

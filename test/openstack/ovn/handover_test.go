@@ -24,6 +24,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 	"underlay/test/internal/packets"
@@ -44,12 +45,9 @@ type side struct {
 // TestHandover_TwoClusters moves an address and a volume between two control planes, under constant requests.
 func TestHandover_TwoClusters(t *testing.T) {
 	if os.Getenv("UNDERLAY_HANDOVER") == "" {
-		t.Skip("make test-handover runs it, on an OpenStack with OVN, Octavia, Cinder and loop devices")
+		skip.Missing(t, "handover", "make test-handover runs it, on an OpenStack with OVN, Octavia, Cinder and loop devices")
 	}
-	cloud, there := openCloud(t)
-	if !there {
-		return
-	}
+	cloud := openCloud(t)
 	tool := build(t, "underlay")
 	old, next := newSide(t, cloud, 1), newSide(t, cloud, 2)
 	kubetest.Create(t, old.Client.CoreV1().PersistentVolumeClaims("default"), &corev1.PersistentVolumeClaim{
