@@ -153,6 +153,7 @@ func TestRestartWithinBudget(t *testing.T) {
 // TestBudget_Idle, whatever the number of Services. Those of the whole controller manager
 // are counted in pkg/cloudprovider.
 func TestBudget_Idle(t *testing.T) {
+	skip.Large(t)
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 3)
 		process := w.start()

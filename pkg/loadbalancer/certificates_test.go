@@ -216,6 +216,7 @@ func TestCertificates_IdleBudget(t *testing.T) {
 
 // TestRenewalsConverge: whichever call of a renewal fails, and however, and also if the process ends then.
 func TestRenewalsConverge(t *testing.T) {
+	skip.Large(t)
 	for _, call := range []string{"POST /v1/secrets", "PUT /v2/lbaas/listeners/*", "DELETE /v1/secrets/*"} {
 		for _, kind := range []simulator.FaultKind{simulator.FailBefore, simulator.FailAfter, simulator.DropAfter, simulator.HangAfter} {
 			for _, restart := range []bool{false, true} {

@@ -4,10 +4,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"underlay/internal/testing/skip"
 )
 
 // The error of a Service goes into its event, the log, and the output of `underlay plan` and `underlay explain`.
 func TestEnsure_AnnotationInError(t *testing.T) {
+	skip.Large(t)
 	long := strings.Repeat("x ", 100_000)
 	for name, c := range map[string]struct{ key, value, want string }{
 		"a class with a line break":       {"class", "dmz\nService shop/api: nothing would change", "is not a class"},
