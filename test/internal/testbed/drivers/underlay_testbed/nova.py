@@ -131,14 +131,15 @@ class Namespaces(fake.FakeDriver):
 
     def _plug(self, pid, name, vif):
         link, mtu = self._tap(vif["id"]), str(vif["network"].get_meta("mtu") or 1500)
+        # Neutron's agent overlooks a port that comes without it.
+        attached = 'external_ids:attached-mac="%s"' % vif["address"] if HOST else ""
         enter(switch(), """
             ip link add "$1" mtu "$2" type veth peer name "$3" netns "$4" address "$5" mtu "$2"
             ip link set "$1" up
-            ovs-vsctl --if-exists del-port "$1" -- add-port br-int "$1" -- set interface "$1" external_ids:iface-id="$6"
-            """, link, mtu, name, pid, vif["address"], vif["id"])
+            ovs-vsctl --if-exists del-port "$1" -- add-port br-int "$1" -- set interface "$1" external_ids:iface-id="$6" $7
+            """, link, mtu, name, pid, vif["address"], vif["id"], attached)
         lines = ["ip link set %s up" % name]
-        if HOST:  # its agent knows a port by the MAC address too, and its switch computes no checksums
-            processutils.execute("ovs-vsctl", "set", "interface", link, 'external_ids:attached-mac="%s"' % vif["address"])
+        if HOST:  # its switch computes no checksums
             lines.append("ethtool --offload %s tx off" % name)
         for subnet in vif["network"]["subnets"]:
             for address in subnet["ips"]:
