@@ -85,7 +85,7 @@ test: kubernetes ## The quick tests, the same on every machine: no root, no clou
 		CGO_ENABLED=1 go test -json $(call flags,300) -short -race $(RACED) && exit \$$status"
 	@echo 'Skipped tests are large, or need root or a program: .ci/run runs them.'
 # A part of test-full is a target that runs alone too. To add one: PARTS += its name.
-PARTS := test test-unit test-race test-e2e test-simulator test-install test-sanity test-on-ovn test-on-ml2 test-amphora test-handover test-kubernetes
+PARTS := test test-unit test-race test-e2e test-simulator test-install test-sanity test-on-ovn test-on-ml2 test-amphora test-l3agent test-handover test-kubernetes
 test-full: ## Every part below, and a long exploration; installs what they need (root on Debian)
 	hack/packages
 	CI=true TIME=$(or $(TIME),30m) hack/parts $(PARTS) explore
@@ -113,13 +113,15 @@ test-contract: ## What we rely on of OpenStack: the simulator, and the cloud of 
 test-openstack: ## Scenarios on the simulator and the cloud of openstack.env (SHORT=1: each on one, few nodes)
 	$(LAB) $(if $(SHORT),-short) ./test/openstack/scenario
 test-nodes: ## Real kubelets, pods and packets, on the cloud of openstack.env or the simulator (root)
-	$(LAB) -p 1 -skip 'Flannel|OVN' ./test/nodes ./test/internal/cmd/nodesctl
+	$(LAB) -p 1 -skip 'Flannel|OVN|L3Agent' ./test/nodes ./test/internal/cmd/nodesctl
 test-dataplane: ## The same nodes move from flannel to routes, and lose no packet (root)
 	$(LAB) -run Flannel ./test/nodes
 test-neutron: ## What depends on Neutron's plugin, on the cloud of openstack.env (root)
 	$(LAB) -run 'RealOpenStack|StaticPod' -skip 'RealOpenStack/^(attachments|auth|barbican|cinder|keystone|nova|octavia|servers?|tls)$$' ./test/contract ./test/nodes
 test-ovn: ## Packets and load balancers over OVN; starts an OpenStack unless one is up (root)
 	$(if $(UNDERLAY_OPENSTACK_NAMESPACES),,$(TESTBED) -with ovn,octavia run) $(LAB) -p 1 -run '^TestOVN_|OnOVN$$' ./test/openstack/ovn ./test/nodes
+test-l3agent: ## Packets through Neutron's own L3 agent; starts an OpenStack unless one is up (root)
+	$(if $(UNDERLAY_OPENSTACK_HOSTS),,$(TESTBED) -with l3agent run) $(LAB) -p 1 -timeout 60m -run '^TestRoutes$$|L3Agent' ./test/openstack/l3agent ./test/nodes
 test-amphora: ## Requests through real amphorae; starts an OpenStack unless one is up (root)
 	$(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(TESTBED) -with ovn,octavia,barbican,amphora run) $(LAB) -timeout 90m -run '^TestAmphora_' ./test/openstack/ovn
 test-handover: ## An address and a volume move between two clusters; starts an OpenStack unless one is up (root)
