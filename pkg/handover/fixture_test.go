@@ -212,7 +212,7 @@ func (p *process) call(writes bool, do func()) error {
 
 func (p *process) RoundTrip(r *http.Request) (response *http.Response, err error) {
 	writes := r.Method != http.MethodGet && !strings.HasSuffix(r.URL.Path, "/auth/tokens")
-	if killed := p.call(writes, func() { response, err = p.cloud.Transport().RoundTrip(r) }); killed != nil { //nolint:bodyclose // it is in memory
+	if killed := p.call(writes, func() { response, err = p.cloud.Transport().RoundTrip(r) }); killed != nil {
 		return nil, killed
 	}
 	return response, err

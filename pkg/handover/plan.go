@@ -114,7 +114,7 @@ func (p *planner) signOfLife(transfers []*transfer) string {
 			}
 		}
 	}
-	for _, v := range p.State.Volumes {
+	for _, v := range p.Volumes {
 		for _, a := range v.Attachments {
 			used[a.ServerID] = used[a.ServerID] || p.isOld(v.Metadata[block.MetadataCluster])
 		}
@@ -149,7 +149,7 @@ func (p *planner) hints() []string {
 		}
 	}
 	here := volumesByID(p.New.Volumes)
-	for _, v := range p.State.Volumes {
+	for _, v := range p.Volumes {
 		if name := v.Metadata[block.MetadataCluster]; p.Old == nil && name != "" && names[name] && !p.isOld(name) && here[v.ID] == nil {
 			hints[fmt.Sprintf("Volumes have only the name of their cluster. To move those of %s, add --from %s.", text.Short(name), text.Quote(name))] = true
 		}

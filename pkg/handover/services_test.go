@@ -9,6 +9,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"math/big"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -165,7 +166,7 @@ func (w *fixture) wantQuiet() {
 	w.cloud.ResetCalls()
 	pass(2 * time.Minute)
 	for _, call := range w.cloud.Calls() {
-		if call.Method != "GET" && call.Service != "identity" {
+		if call.Method != http.MethodGet && call.Service != "identity" {
 			w.Errorf("at rest: %s %s", call.Method, call.Path)
 		}
 	}

@@ -87,9 +87,9 @@ func (p *planner) disks() (all []*disk) {
 	if p.Old != nil {
 		there = volumesByID(p.Old.Volumes)
 	}
-	volumes := slices.Clone(p.State.Volumes)
+	volumes := slices.Clone(p.Volumes)
 	for _, id := range slices.Sorted(maps.Keys(there)) {
-		if !slices.ContainsFunc(p.State.Volumes, func(v block.Volume) bool { return v.ID == id }) {
+		if !slices.ContainsFunc(p.Volumes, func(v block.Volume) bool { return v.ID == id }) {
 			volumes = append(volumes, block.Volume{ID: id, Status: block.StatusGone})
 		}
 	}

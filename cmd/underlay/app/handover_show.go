@@ -123,7 +123,7 @@ func (r *handoverReport) end() error {
 
 func (r *handoverReport) showSummary(counts map[state]int) {
 	if len(r.All) == 0 {
-		r.page.print(r.out, "There is nothing to move. Run underlay handover alone to list the clusters.")
+		r.page.hang(r.out, "", "There is nothing to move. Run underlay handover alone to list the clusters.")
 		return
 	}
 	var parts []string
@@ -142,7 +142,7 @@ func (r *handoverReport) showSummary(counts map[state]int) {
 		summary += " Run the command again to go on."
 	}
 	line(r.out, "")
-	r.page.print(r.out, "%s", summary)
+	r.page.hang(r.out, "", summary)
 }
 
 func (r *handoverReport) writeJSON() error {
