@@ -2,7 +2,7 @@
 // cloud.conf, and the wiring of the controller and the node service.
 //
 // The same program runs on every node, so nothing here, nor below, may import
-// k8s.io/cloud-provider or k8s.io/client-go (docs/adr says why).
+// k8s.io/cloud-provider, a clientset or the types of k8s.io/api (docs/adr says why).
 package app
 
 import (

@@ -1,24 +1,19 @@
-// Package cluster is a small client of the Kubernetes API for the controller service: it reads
-// claims and records events, with the service account of its Pod or a kubeconfig. docs/adr says why
-// it is not client-go.
+// Package cluster is what the controller service asks of the Kubernetes API: it reads claims and
+// records events, with the service account of its Pod or a kubeconfig. It uses client-go's REST
+// client, and no clientset (docs/adr/0005-a-small-driver.md).
 package cluster
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
-	"net/url"
 	"os"
-	"time"
+	"os/exec"
+	"strings"
 
 	"golang.org/x/time/rate"
 
-	"underlay/internal/cloud"
 	"underlay/pkg/volumes/controller"
 )
 
@@ -59,14 +54,7 @@ func InPod() (Options, error) {
 type Client struct {
 	options Options
 	limit   *rate.Limiter
-	plugin  credentialCache
 }
-
-// timeout bounds one request, and so the delay of a volume by the annotations of its claim.
-const timeout = 15 * time.Second
-
-// maxResponseBytes bounds how much of a response is read.
-const maxResponseBytes = 4 << 20
 
 // New returns a Client. It makes no request.
 func New(o Options) *Client {
@@ -82,11 +70,19 @@ func (r *Client) Check() error {
 	if len(r.options.Kubeconfig) == 0 {
 		return nil
 	}
-	a, err := r.options.fromKubeconfig()
-	if err != nil || a.exec == nil {
+	config, err := r.options.config()
+	if err != nil {
 		return err
 	}
-	return a.exec.find()
+	if _, err := connect(config); err != nil {
+		return err
+	}
+	if plugin := config.ExecProvider; plugin != nil {
+		if _, err := exec.LookPath(plugin.Command); err != nil {
+			return fmt.Errorf("find the exec plugin: %w; %s", err, strings.Join(strings.Fields(plugin.InstallHint+" It must be in the container image."), " "))
+		}
+	}
+	return nil
 }
 
 // Claim returns the annotations and the UID of a PersistentVolumeClaim, or cloud.ErrNotFound.
@@ -97,8 +93,7 @@ func (r *Client) Claim(ctx context.Context, namespace, name string) (annotations
 			Annotations map[string]string `json:"annotations"`
 		} `json:"metadata"`
 	}
-	path := "/api/v1/namespaces/" + url.PathEscape(namespace) + "/persistentvolumeclaims/" + url.PathEscape(name)
-	if err := r.do(ctx, http.MethodGet, path, nil, &claim); err != nil {
+	if err := r.do(ctx, request{apiVersion: "v1", namespace: namespace, resource: "persistentvolumeclaims", name: name}, &claim); err != nil {
 		return nil, "", fmt.Errorf("read claim %s/%s: %w", namespace, name, err)
 	}
 	return claim.Metadata.Annotations, claim.Metadata.UID, nil
@@ -108,80 +103,4 @@ func (r *Client) Claim(ctx context.Context, namespace, name string) (annotations
 func (r *Client) Annotations(ctx context.Context, claim controller.Claim) (map[string]string, error) {
 	annotations, _, err := r.Claim(ctx, claim.Namespace, claim.Name)
 	return annotations, err
-}
-
-// do makes one request with the current credentials.
-func (r *Client) do(ctx context.Context, method, path string, body, into any) error {
-	if err := r.limit.Wait(ctx); err != nil { // before the timeout starts
-		return fmt.Errorf("%w: wait for the API server request rate limiter: %w", cloud.ErrUnavailable, err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	a, err := r.connection(ctx)
-	if err != nil {
-		return err
-	}
-	client := a.httpClient()
-	defer client.CloseIdleConnections()
-	var content io.Reader
-	if body != nil {
-		text, err := json.Marshal(body)
-		if err != nil {
-			return fmt.Errorf("encode the request: %w", err)
-		}
-		content = bytes.NewReader(text)
-	}
-	request, err := http.NewRequestWithContext(ctx, method, a.url+path, content)
-	if err != nil {
-		return fmt.Errorf("create the request: %w", err)
-	}
-	request.Header = a.header
-	request.Header.Set("Accept", "application/json")
-	request.Header.Set("Content-Type", "application/json")
-	answer, err := client.Do(request)
-	if err != nil {
-		return fmt.Errorf("%w: %w", cloud.ErrUnavailable, err)
-	}
-	defer func() { _ = answer.Body.Close() }()
-	if answer.StatusCode == http.StatusUnauthorized {
-		r.plugin.forget()
-	}
-	return read(answer, into)
-}
-
-// read decodes a response, or returns its error.
-func read(answer *http.Response, into any) error {
-	text, err := io.ReadAll(io.LimitReader(answer.Body, maxResponseBytes))
-	if err != nil {
-		return fmt.Errorf("%w: read the response: %w", cloud.ErrUnavailable, err)
-	}
-	if answer.StatusCode >= 300 {
-		var reason struct {
-			Message string `json:"message"`
-		}
-		_ = json.Unmarshal(text, &reason) // no message if it is not a Status
-		return fmt.Errorf("%w: %s: %s", errorClass(answer.StatusCode), answer.Status, reason.Message)
-	}
-	if into == nil {
-		return nil
-	}
-	if err := json.Unmarshal(text, into); err != nil {
-		return fmt.Errorf("read the response: %w", err)
-	}
-	return nil
-}
-
-func errorClass(code int) error {
-	switch {
-	case code == http.StatusNotFound:
-		return cloud.ErrNotFound
-	case code == http.StatusUnauthorized || code == http.StatusForbidden:
-		return cloud.ErrDenied
-	case code == http.StatusTooManyRequests || code >= 500:
-		return cloud.ErrUnavailable
-	case code == http.StatusConflict:
-		return cloud.ErrBusy
-	default:
-		return cloud.ErrInvalid
-	}
 }

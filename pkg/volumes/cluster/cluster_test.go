@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -35,7 +36,8 @@ func newAPI(t *testing.T) *api {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a.heard = r
 		a.body, _ = io.ReadAll(r.Body)
-		w.Header().Set("Location", "http://elsewhere.example/")
+		w.Header().Set("Location", "/elsewhere")
+		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(a.code)
 		_, _ = io.WriteString(w, a.text)
 	}))
@@ -72,7 +74,7 @@ func TestClaim(t *testing.T) {
 	if _, _, err := a.reader.Claim(t.Context(), "team", "data"); err != nil || a.heard.Header.Get("Authorization") != "Bearer second" {
 		t.Errorf("got %v and %q: a renewed token must be used", err, a.heard.Header.Get("Authorization"))
 	}
-	if _, _, err := a.reader.Claim(t.Context(), "../kube-system", "x"); err != nil || a.heard.URL.EscapedPath() != "/api/v1/namespaces/..%2Fkube-system/persistentvolumeclaims/x" {
+	if _, _, err := a.reader.Claim(t.Context(), "../kube-system", "x"); !errors.Is(err, cloud.ErrInvalid) || strings.Contains(a.heard.URL.Path, "kube-system") {
 		t.Errorf("got %v, asked for %s", err, a.heard.URL.EscapedPath())
 	}
 }
@@ -83,7 +85,7 @@ func TestErrorsHaveAClass(t *testing.T) {
 		404: cloud.ErrNotFound, 401: cloud.ErrDenied, 403: cloud.ErrDenied, 409: cloud.ErrBusy,
 		422: cloud.ErrInvalid, 429: cloud.ErrUnavailable, 503: cloud.ErrUnavailable, 302: cloud.ErrInvalid,
 	} {
-		a.code, a.text = code, `{"kind": "Status", "message": "because"}`
+		a.code, a.text = code, fmt.Sprintf(`{"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": %d, "message": "because"}`, code)
 		if _, _, err := a.reader.Claim(t.Context(), "n", "c"); !errors.Is(err, class) || !strings.Contains(err.Error(), "because") {
 			t.Errorf("%d: got %v, want %v", code, err, class)
 		}
@@ -93,7 +95,7 @@ func TestErrorsHaveAClass(t *testing.T) {
 		t.Error("half an answer is one")
 	}
 	a.write(t, a.certificates, "none")
-	if _, _, err := a.reader.Claim(t.Context(), "n", "c"); err == nil || !strings.Contains(err.Error(), "no certificate") {
+	if _, _, err := a.reader.Claim(t.Context(), "n", "c"); err == nil || !strings.Contains(err.Error(), "root certificates") {
 		t.Errorf("got %v", err)
 	}
 	other := newAPI(t)
@@ -104,7 +106,7 @@ func TestErrorsHaveAClass(t *testing.T) {
 	if _, _, err := nobody.Claim(t.Context(), "n", "c"); !errors.Is(err, cloud.ErrUnavailable) {
 		t.Errorf("got %v, want %v", err, cloud.ErrUnavailable)
 	}
-	if _, _, err := cluster.New(cluster.Options{Folder: t.TempDir()}).Claim(t.Context(), "n", "c"); err == nil || !strings.Contains(err.Error(), "token") {
+	if _, _, err := cluster.New(cluster.Options{URL: "https://127.0.0.1:1", Folder: t.TempDir()}).Claim(t.Context(), "n", "c"); err == nil || !strings.Contains(err.Error(), "ca.crt: no such file") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -2,9 +2,8 @@ package cluster
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/url"
 	"strconv"
 	"time"
 
@@ -62,7 +61,11 @@ func (r *Client) Event(ctx context.Context, on Object, component, kind, reason, 
 		Source:         map[string]string{"component": component},
 		FirstTimestamp: at, LastTimestamp: at, Count: 1,
 	}
-	if err := r.do(ctx, http.MethodPost, "/api/v1/namespaces/"+url.PathEscape(namespace)+"/events", e, nil); err != nil {
+	body, err := json.Marshal(e)
+	if err == nil {
+		err = r.do(ctx, request{apiVersion: "v1", namespace: namespace, resource: "events", body: body}, nil)
+	}
+	if err != nil {
 		return fmt.Errorf("record event %s on %s %s: %w", reason, on.Kind, on.Name, err)
 	}
 	return nil

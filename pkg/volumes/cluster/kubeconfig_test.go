@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -9,6 +10,7 @@ import (
 	"encoding/base64"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io"
 	"math/big"
 	"net/http"
@@ -18,6 +20,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -117,7 +120,7 @@ func asks(t *testing.T, r *cluster.Client) string {
 	return uid
 }
 
-func TestKubeconfigsAreReadAsByKubectl(t *testing.T) {
+func TestKubeconfig_Forms(t *testing.T) {
 	t.Setenv("HTTPS_PROXY", "")
 	f := newFolder(t)
 	certificate, key := f.identity(8)
@@ -140,6 +143,8 @@ func TestKubeconfigsAreReadAsByKubectl(t *testing.T) {
 		"no scheme":               {"server: '" + strings.TrimPrefix(f.url, "https://") + "', certificate-authority: ca.crt", "token: abc", "Bearer abc|" + path},
 		"not verified":            {"server: '" + f.url + "', insecure-skip-tls-verify: true", "token: abc", "Bearer abc|" + path},
 		"another name":            {server + ", tls-server-name: example.com", "token: abc", "Bearer abc|" + path},
+		"no scheme, and a path":   {"server: '" + strings.TrimPrefix(f.url, "https://") + "/c-1', certificate-authority: ca.crt", "token: abc", "Bearer abc|/c-1" + path},
+		"a name twice":            {server + "}\n- name: c\n  cluster: {server: ''", "token: abc", "Bearer abc|" + path},
 		"a token before a plugin": {server, "token: abc, exec: {apiVersion: client.authentication.k8s.io/v1, command: none}", "Bearer abc|" + path},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -154,34 +159,34 @@ func TestKubeconfigsAreReadAsByKubectl(t *testing.T) {
 	}
 }
 
-func TestAKubeconfigThatCannotBeUsedNamesTheCause(t *testing.T) {
+func TestKubeconfig_Unusable(t *testing.T) {
 	f := newFolder(t)
 	server := "server: '" + f.url + "', certificate-authority: ca.crt"
 	for want, file := range map[string]string{
-		"no such file":                     filepath.Join(f.path, "none"),
-		"is not a kubeconfig: see line 2":  f.write("yaml", "users:\n- [secret\n"),
-		"no current-context":               f.write("empty", ""),
-		`"away" is not among its contexts`: f.write("away", "current-context: away"),
-		`names the cluster "none"`:         f.write("clusterless", "current-context: a\ncontexts:\n- name: a\n  context: {cluster: none, user: none}\n"),
-		`names the user "none"`:            f.write("userless", "current-context: a\ncontexts:\n- name: a\n  context: {cluster: c, user: none}\nclusters:\n- name: c\n"),
-		"is not base64":                    f.config("base64", "certificate-authority-data: secret%", ""),
-		"no server":                        f.config("serverless", "", ""),
-		"is not a URL such as":             f.config("url", "server: 'ftp://user:secret@host'", ""),
-		"certificate-authority: open":      f.config("no-ca", "server: 'https://x', certificate-authority: none", ""),
-		"certificate-authority holds no":   f.config("bad-ca", "server: 'https://x', certificate-authority: token", ""),
-		"insecure-skip-tls-verify":         f.config("both", server+", insecure-skip-tls-verify: true", ""),
-		"proxy-url":                        f.config("proxy", server+", proxy-url: 'ftp://user:secret@x'", ""),
-		`auth-provider, "oidc"`:            f.config("provider", server, "auth-provider: {name: oidc, config: {id-token: secret}}"),
-		"read tokenFile":                   f.config("no-token", server, "tokenFile: none"),
-		"ca.crt is empty":                  f.config("empty-token", server, "tokenFile: "+f.write("ca.crt is empty", "\n")),
-		"a token and a password":           f.config("two", server, "token: secret, username: me, password: secret"),
-		"read client-certificate":          f.config("no-cert", server, "client-certificate: none"),
-		"use client-certificate":           f.config("no-key", server, "client-certificate: client.crt"),
-		"without as":                       f.config("as", server, "token: secret, as-groups: [a]"),
-		"has no command":                   f.config("exec-1", server, "exec: {apiVersion: client.authentication.k8s.io/v1}"),
-		`apiVersion "v1alpha1"`:            f.config("exec-2", server, "exec: {apiVersion: v1alpha1, command: a}"),
-		"cannot prompt":                    f.config("exec-3", server, "exec: {apiVersion: client.authentication.k8s.io/v1, command: a, interactiveMode: Always}"),
-		"get it from example.org":          f.config("exec-4", server, "exec: {apiVersion: client.authentication.k8s.io/v1, command: ./none, installHint: get it from example.org}"),
+		"no such file":                        filepath.Join(f.path, "none"),
+		"is not a kubeconfig: see line 2":     f.write("yaml", "users:\n- [secret\n"),
+		"no current-context":                  f.write("empty", ""),
+		`"away" is not among its contexts`:    f.write("away", "current-context: away"),
+		`names the cluster "none"`:            f.write("clusterless", "current-context: a\ncontexts:\n- name: a\n  context: {cluster: none, user: none}\n"),
+		`names the user "none"`:               f.write("userless", "current-context: a\ncontexts:\n- name: a\n  context: {cluster: c, user: none}\nclusters:\n- name: c\n"),
+		"is not base64":                       f.config("base64", "certificate-authority-data: secret%", ""),
+		"no server":                           f.config("serverless", "", ""),
+		"is not a URL such as":                f.config("url", "server: 'ftp://user:secret@host'", ""),
+		"certificate-authority: open":         f.config("no-ca", "server: 'https://x', certificate-authority: none", ""),
+		"unable to load root certificates":    f.config("bad-ca", "server: 'https://x', certificate-authority: token", ""),
+		"with the insecure flag":              f.config("both", server+", insecure-skip-tls-verify: true", ""),
+		"proxy-url":                           f.config("proxy", server+", proxy-url: 'ftp://user:secret@x'", ""),
+		`Auth Provider found for name "oidc"`: f.config("provider", server, "auth-provider: {name: oidc, config: {id-token: secret}}"),
+		"/none: no such file":                 f.config("no-token", server, "tokenFile: none"),
+		"ca.crt is empty":                     f.config("empty-token", server, "tokenFile: "+f.write("ca.crt is empty", "\n")),
+		"found [token basicAuth]":             f.config("two", server, "token: secret, username: me, password: secret"),
+		"read client-certificate":             f.config("no-cert", server, "client-certificate: none"),
+		"client-key must be specified":        f.config("no-key", server, "client-certificate: client.crt"),
+		"without impersonating":               f.config("as", server, "token: secret, as-groups: [a]"),
+		"command must be specified":           f.config("exec-1", server, "exec: {apiVersion: client.authentication.k8s.io/v1}"),
+		`apiVersion "v1alpha1"`:               f.config("exec-2", server, "exec: {apiVersion: v1alpha1, command: a}"),
+		"cannot prompt":                       f.config("exec-3", server, "exec: {apiVersion: client.authentication.k8s.io/v1, command: a, interactiveMode: Always}"),
+		"get it from example.org":             f.config("exec-4", server, "exec: {apiVersion: client.authentication.k8s.io/v1, command: ./none, installHint: get it from example.org}"),
 	} {
 		r := cluster.New(cluster.Options{Kubeconfig: []string{file}})
 		if err := r.Check(); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
@@ -196,7 +201,7 @@ func TestAKubeconfigThatCannotBeUsedNamesTheCause(t *testing.T) {
 	}
 }
 
-func TestSeveralKubeconfigsAreOne(t *testing.T) {
+func TestKubeconfig_SeveralFiles(t *testing.T) {
 	f := newFolder(t)
 	if err := os.Mkdir(filepath.Join(f.path, "sub"), 0o700); err != nil {
 		t.Fatal(err)
@@ -238,7 +243,7 @@ func TestNoCredentialsInClearText(t *testing.T) {
 	}
 }
 
-func TestTheProxyOfAKubeconfigIsUsed(t *testing.T) {
+func TestKubeconfig_Proxy(t *testing.T) {
 	f := newFolder(t)
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{}`) }))
 	t.Cleanup(target.Close)
@@ -251,8 +256,8 @@ func TestTheProxyOfAKubeconfigIsUsed(t *testing.T) {
 	}
 }
 
-// TestExecPlugins runs a program that prints how often it ran and its input.
-func TestExecPlugins(t *testing.T) {
+// TestExecPlugin_Credentials runs a program that prints how often it ran and its input.
+func TestExecPlugin_Credentials(t *testing.T) {
 	f := newFolder(t)
 	f.write("plugin", `#!/bin/sh
 cd "$(dirname "$0")"
@@ -266,45 +271,48 @@ printf '{"kind": "ExecCredential", "apiVersion": "client.authentication.k8s.io/v
 			"exec: {apiVersion: client.authentication.k8s.io/v1, command: ./plugin, args: [x], env: [{name: PREFIX, value: "+prefix+"}], provideClusterInfo: true, interactiveMode: Never}")
 	}
 	r := cluster.New(cluster.Options{Kubeconfig: []string{config("p")}})
-	for i, want := range []string{"xp-1", "xp-1", "xq-2", "xq-2"} {
-		if i == 2 {
-			f.write("expires", "2001-01-01T00:00:00Z")
-			config("q")
+	for range 2 {
+		if got := asks(t, r); !strings.HasPrefix(got, "Bearer xp-1|") {
+			t.Errorf("got %s, want the token of the first run", got)
 		}
-		if i == 3 {
-			want = "xq-3" // it had expired
-		}
-		if got := asks(t, r); !strings.HasPrefix(got, "Bearer "+want+"|") {
-			t.Errorf("%d: got %s, want %s", i, got, want)
-		}
+	}
+	f.write("expires", "2001-01-01T00:00:00Z")
+	config("q")
+	if first, second := asks(t, r), asks(t, r); !strings.HasPrefix(first, "Bearer xq-") || first == second {
+		t.Errorf("got %s and %s, want two tokens of the changed plugin: the first had expired", first, second)
 	}
 	f.write("expires", "2999-01-01T00:00:00Z")
 	config("refused")
-	for _, run := range []string{"4", "5"} { // what the server refuses is not kept
+	var runs [2][]byte
+	for i := range runs {
 		if _, _, err := r.Claim(t.Context(), "n", "c"); !errors.Is(err, cloud.ErrDenied) {
 			t.Errorf("got %v, want %v", err, cloud.ErrDenied)
 		}
-		if runs, err := os.ReadFile(filepath.Join(f.path, "runs")); err != nil || strings.Count(string(runs), "run") != int(run[0]-'0') {
-			t.Errorf("got %q, %v, want %s runs", runs, err, run)
-		}
+		runs[i], _ = os.ReadFile(filepath.Join(f.path, "runs"))
+	}
+	if len(runs[1]) <= len(runs[0]) {
+		t.Error("a token that the server refused was kept")
 	}
 }
 
-func TestExecPluginsThatFail(t *testing.T) {
+func TestExecPlugin_Failures(t *testing.T) {
 	f := newFolder(t)
-	config := f.config("config", "server: '"+f.url+"', certificate-authority: ca.crt", "exec: {apiVersion: client.authentication.k8s.io/v1beta1, command: ./plugin}")
+	runs := 0
 	certificate, key := f.identity(9)
 	quoted := func(text string) string { return strings.ReplaceAll(text, "\n", `\n`) }
 	for out, want := range map[string]string{
-		"exit 4":      "exit status 4",
+		"exit 4": "exit code 4",
+		`echo '{"apiVersion": "client.authentication.k8s.io/v1beta1", "status": {"token": ["secret"]}}'`: "no ExecCredential",
 		"echo secret": "no ExecCredential",
-		`echo '{"apiVersion": "client.authentication.k8s.io/v1"}'`:                                                     "instead of",
-		`echo '{"apiVersion": "client.authentication.k8s.io/v1beta1", "status": {}}'`:                                  "neither a token nor a certificate",
-		`echo '{"apiVersion": "client.authentication.k8s.io/v1beta1", "status": {"clientCertificateData": "secret"}}'`: "use its certificate",
+		`echo '{"apiVersion": "client.authentication.k8s.io/v1"}'`:                                                     "plugin returned version",
+		`echo '{"apiVersion": "client.authentication.k8s.io/v1beta1", "status": {}}'`:                                  "didn't return a token",
+		`echo '{"apiVersion": "client.authentication.k8s.io/v1beta1", "status": {"clientCertificateData": "secret"}}'`: "only certificate or key",
 		`cat <<'E'` + "\n" + `{"apiVersion": "client.authentication.k8s.io/v1beta1", "status": {"clientCertificateData": "` +
 			quoted(certificate) + `", "clientKeyData": "` + quoted(key) + `"}}` + "\nE": "",
 	} {
-		f.write("plugin", "#!/bin/sh\n"+out+"\n")
+		runs++ // client-go keeps the credentials of a command
+		plugin := f.write(fmt.Sprint("plugin-", runs), "#!/bin/sh\n"+out+"\n")
+		config := f.config("config", "server: '"+f.url+"', certificate-authority: ca.crt", "exec: {apiVersion: client.authentication.k8s.io/v1beta1, command: "+plugin+"}")
 		_, uid, err := cluster.New(cluster.Options{Kubeconfig: []string{config}}).Claim(t.Context(), "n", "c")
 		switch {
 		case want == "" && (err != nil || !strings.HasPrefix(uid, "|certificate 9|")):
@@ -333,4 +341,27 @@ func TestRequestsAreLimited(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestExecPlugin_Hangs: the request ends with its context, although the plugin does not.
+func TestExecPlugin_Hangs(t *testing.T) {
+	f := newFolder(t)
+	pipe := filepath.Join(f.path, "pipe")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f.write("plugin", "#!/bin/sh\nread line <'"+pipe+"'\n")
+	config := f.config("config", "server: '"+f.url+"', certificate-authority: ca.crt", "exec: {apiVersion: client.authentication.k8s.io/v1, command: ./plugin}")
+	ctx, cancel := context.WithCancel(t.Context())
+	started := make(chan *os.File)
+	go func() {
+		writer, _ := os.OpenFile(pipe, os.O_WRONLY, 0) // returns when the plugin reads
+		cancel()
+		started <- writer
+	}()
+	_, _, err := cluster.New(cluster.Options{Kubeconfig: []string{config}}).Claim(ctx, "n", "c")
+	if !errors.Is(err, context.Canceled) {
+		t.Fatalf("got %v, want %v", err, context.Canceled)
+	}
+	(<-started).Close()
 }

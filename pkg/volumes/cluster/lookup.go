@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 
 	"underlay/internal/cloud"
 	"underlay/pkg/volumes/controller"
@@ -52,15 +50,8 @@ func (r *Client) locate(ctx context.Context, subject controller.Subject) (Object
 func (r *Client) object(ctx context.Context, o controller.Object) (Object, error) {
 	err := cloud.ErrNotFound
 	for _, version := range resources[o.Kind].versions {
-		path := "/apis/" + version
-		if version == "v1" {
-			path = "/api/v1"
-		}
-		if o.Namespace != "" {
-			path += "/namespaces/" + url.PathEscape(o.Namespace)
-		}
 		var found struct{ Metadata struct{ UID string } }
-		if err = r.do(ctx, http.MethodGet, path+"/"+resources[o.Kind].plural+"/"+url.PathEscape(o.Name), nil, &found); err == nil {
+		if err = r.do(ctx, request{apiVersion: version, namespace: o.Namespace, resource: resources[o.Kind].plural, name: o.Name}, &found); err == nil {
 			return Object{APIVersion: version, Kind: string(o.Kind), Namespace: o.Namespace, Name: o.Name, UID: found.Metadata.UID}, nil
 		}
 		if !errors.Is(err, cloud.ErrNotFound) {
@@ -97,17 +88,16 @@ func (v persistentVolume) eventObject() Object {
 // persistentVolume returns the PersistentVolume of a volume. It lists all only if it does not have
 // the likely name, as for an imported volume: the API cannot select by volume handle.
 func (r *Client) persistentVolume(ctx context.Context, likelyName, volumeID string) (persistentVolume, error) {
-	const path = "/api/v1/persistentvolumes"
 	var likely persistentVolume
-	if likelyName != "" && r.do(ctx, http.MethodGet, path+"/"+url.PathEscape(likelyName), nil, &likely) == nil && likely.has(volumeID) {
+	if likelyName != "" && r.do(ctx, request{apiVersion: "v1", resource: "persistentvolumes", name: likelyName}, &likely) == nil && likely.has(volumeID) {
 		return likely, nil
 	}
-	for query := (url.Values{"limit": {"250"}}); ; {
+	for query := (map[string]string{"limit": "250"}); ; {
 		var page struct {
 			Metadata struct{ Continue string }
 			Items    []persistentVolume
 		}
-		if err := r.do(ctx, http.MethodGet, path+"?"+query.Encode(), nil, &page); err != nil {
+		if err := r.do(ctx, request{apiVersion: "v1", resource: "persistentvolumes", query: query}, &page); err != nil {
 			return persistentVolume{}, fmt.Errorf("list PersistentVolumes: %w", err)
 		}
 		for _, v := range page.Items {
@@ -118,6 +108,6 @@ func (r *Client) persistentVolume(ctx context.Context, likelyName, volumeID stri
 		if page.Metadata.Continue == "" {
 			return persistentVolume{}, fmt.Errorf("find the PersistentVolume of volume %s: %w", volumeID, cloud.ErrNotFound)
 		}
-		query.Set("continue", page.Metadata.Continue)
+		query["continue"] = page.Metadata.Continue
 	}
 }

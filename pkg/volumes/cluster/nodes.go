@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"net/http"
 
 	"underlay/pkg/volumes/block"
 )
@@ -17,7 +16,7 @@ func (r *Client) ServerIDs(ctx context.Context) ([]string, error) {
 			}
 		}
 	}
-	if err := r.do(ctx, http.MethodGet, "/apis/storage.k8s.io/v1/csinodes?limit=200", nil, &page); err != nil {
+	if err := r.do(ctx, request{apiVersion: "storage.k8s.io/v1", resource: "csinodes", query: map[string]string{"limit": "200"}}, &page); err != nil {
 		return nil, fmt.Errorf("list CSINodes: %w", err)
 	}
 	var ids []string

@@ -78,7 +78,7 @@ var rules = []rule{
 	{
 		name:     "the CSI driver is small",
 		from:     []string{"underlay/cmd/cinder-csi-plugin/...", "underlay/pkg/volumes/...", "underlay/pkg/openstack/storage/..."},
-		not:      []string{"k8s.io/cloud-provider/...", "k8s.io/client-go/...", "k8s.io/apiserver/..."},
+		not:      []string{"k8s.io/cloud-provider/...", "k8s.io/apiserver/...", "k8s.io/api/...", "k8s.io/client-go/kubernetes/...", "k8s.io/client-go/tools/cache/..."},
 		deep:     true,
 		breakage: "it runs on every node, and each node would hold their memory",
 	},
@@ -121,6 +121,7 @@ func TestRules_CanFail(t *testing.T) {
 		"underlay/sandbox/openstack":         "underlay/internal/cloud",
 		"underlay/cmd/cinder-csi-plugin/app": "k8s.io/client-go/kubernetes",
 
+		"underlay/pkg/volumes/cluster":   "k8s.io/api/core/v1",
 		"underlay/pkg/openstack/session": "k8s.io/client-go/rest",
 		"underlay/pkg/openstack/storage": "underlay/pkg/volumes/controller",
 	} {
