@@ -1,12 +1,8 @@
 package cluster
 
-import (
-	"context"
-	"net/http"
-	"net/url"
-)
+import "context"
 
 // CheckPersistentVolume implements controller.PersistentVolumes.
 func (r *Client) CheckPersistentVolume(ctx context.Context, name string) error {
-	return r.do(ctx, http.MethodGet, "/api/v1/persistentvolumes/"+url.PathEscape(name), nil, nil)
+	return r.do(ctx, request{apiVersion: "v1", resource: "persistentvolumes", name: name}, nil)
 }
