@@ -14,10 +14,7 @@ import (
 const waysOutHead = `
 ## Ways out
 
-When a state has blocked an RPC for the time below, the driver adds the way out to its answer and records it as an [event](events.md). It never runs these commands itself. The time counts from Cinder's last change of the object where that is shown, otherwise from the first RPC that met the state in this process. Times for operations that copy data are for 10 GiB: 20 minutes, and one more for each GiB.
-
-| State | After | Way out |
-|---|---|---|
+When a state has blocked a request for the time below, the driver records the way out as an [event](events.md), with the real IDs. It never runs these commands itself. The time counts from Cinder's last change of the object, or else from the first request. Times for copying data are for 10 GiB: 20 minutes, and one more for each GiB.
 `
 
 // wayOut is a row of the table.
@@ -29,6 +26,7 @@ type wayOut struct {
 // waysOut writes the remedies. States with the same remedy share a row.
 func waysOut(b *bytes.Buffer) {
 	b.WriteString(waysOutHead)
+	header(b, "State", "After", "Way out")
 	rows := slices.DeleteFunc(slices.Concat(statusWaysOut(), otherWaysOut()), func(w wayOut) bool { return w.remedy.Text == "" })
 	for len(rows) > 0 {
 		r := rows[0].remedy
@@ -43,7 +41,7 @@ func waysOut(b *bytes.Buffer) {
 		if r.Patience > 0 {
 			after = fmt.Sprintf("%d min", r.Patience/time.Minute)
 		}
-		fmt.Fprintf(b, "| %s | %s | %s |\n", strings.Join(states, ", "), after, cell(r.Text))
+		row(b, strings.Join(states, ", "), after, cell(r.Text))
 	}
 }
 

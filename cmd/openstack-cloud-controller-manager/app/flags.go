@@ -20,7 +20,7 @@ func (f *flags) addTo(set *pflag.FlagSet) {
 	set.StringArrayVar(&f.userAgent, "user-agent", nil,
 		"Text to add to the User-Agent of every OpenStack request. May be repeated.")
 	set.IntVar(&f.deletionBrake, "node-deletion-brake", instances.DefaultBrakePercent,
-		"Keep nodes whose servers are missing when more than this percentage of all nodes is missing at once. With 3 nodes or fewer, applies only when all are missing and a node is ready. 0 disables this protection.")
+		"Keep nodes whose servers are missing when more than this percentage of all nodes, and more than 3, are missing at once, or when all are missing and a node is ready. 0 disables this protection.")
 	set.StringVar(&f.checkAddress, "cloud-check-bind-address", "127.0.0.1:10268",
 		"Address of the plain HTTP check GET /cloud, which returns 200 while the cloud responds and 503 otherwise. It is separate from /healthz, so that a cloud outage causes no restarts. Empty disables the check.")
 }

@@ -75,7 +75,7 @@ func (o *simulateOptions) flags(cmd *cobra.Command) {
 	flags.IntVar(&o.rateLimit, "rate-limit", 0, "Calls per second above which the response is 429; 0 = no limit.")
 	o.balancers.flags(cmd)
 	o.devices.flags(cmd)
-	flags.StringArrayVar(&o.faults, "fault", nil, "Make calls fail, see above. May be repeated.")
+	flags.StringArrayVar(&o.faults, "fault", nil, "Make calls fail, as MATCH:WHAT[:KEY=VALUE...]. May be repeated.")
 }
 
 func simulate(ctx context.Context, out io.Writer, o *simulateOptions) error {

@@ -52,7 +52,7 @@ var (
 		Meaning: "Octavia flavor. Applies only when the load balancer is created."})
 	zone = balancerGroup.declare(Annotation{Name: "availability-zone", Kind: Text, MaxLength: maxText, Default: "class, `availability-zone`", Upstream: true, Needs: "Octavia 2.14, not `ovn`",
 		Meaning: "Octavia availability zone. Applies only when the load balancer is created."})
-	tags = balancerGroup.declare(Annotation{Name: "tags", Kind: List, Default: "class, `tags`", Upstream: true, Needs: "Octavia 2.5",
+	tags = balancerGroup.declare(Annotation{Name: "tags", Kind: List, Default: "class, `tags`", Needs: "Octavia 2.5",
 		Meaning: "Tags of the load balancer, in addition to the ownership tags. The prefixes `kube_service_` and `underlay_` are reserved."})
 	sourceRanges = balancerGroup.declare(Annotation{Name: "service.beta.kubernetes.io/load-balancer-source-ranges", FullKey: true, Kind: CIDRs, Default: "everywhere", Upstream: true, Needs: "Octavia 2.12; with `ovn`: `manage-security-groups`",
 		Meaning: "Source ranges from which clients may connect. Used only if `spec.loadBalancerSourceRanges` is empty."})

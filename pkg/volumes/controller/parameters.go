@@ -53,14 +53,14 @@ var storageClass = parameterTable[createRequest]{on: "StorageClass", rows: slice
 	},
 	{
 		Parameter{
-			Name: "mkfs-options", Default: "none", Meaning: "Arguments for mkfs, separated by spaces or commas: `-E nodiscard,-O ^metadata_csum`.",
+			Name: "mkfs-options", Default: "none", Ours: true, Meaning: "Arguments for mkfs, separated by spaces or commas: `-E nodiscard,-O ^metadata_csum`.",
 			synonyms: []string{"mkfs", "mkfsParams", "mkfsArgs", "formatOptions", "fsFormatOptions", "fsOptions"},
 		},
 		storeText(func(o *createRequest) *string { return &o.mkfsOptions }),
 	},
 	{
 		Parameter{
-			Name: "appendVolumeMetadata", Default: "none", synonyms: metadataSynonyms,
+			Name: "appendVolumeMetadata", Default: "none", Ours: true, synonyms: metadataSynonyms,
 			Meaning: "A JSON object of strings: Cinder metadata for the volumes, in addition to the driver's own.",
 		},
 		func(o *createRequest, _, value string) error { return appendMetadata(o.metadata, value) },
@@ -116,7 +116,7 @@ var snapshotClass = parameterTable[copyRequest]{on: "VolumeSnapshotClass", rows:
 	},
 	{
 		Parameter{
-			Name: "incremental", Default: "false", synonyms: []string{"incrementalBackup"},
+			Name: "incremental", Default: "false", Ours: true, synonyms: []string{"incrementalBackup"},
 			Meaning: "`true`: a backup holds what has changed since the volume's latest backup; the first is a full one. A backup that others depend on cannot be deleted before them.",
 		},
 		func(o *copyRequest, _, value string) (err error) {
@@ -128,7 +128,7 @@ var snapshotClass = parameterTable[copyRequest]{on: "VolumeSnapshotClass", rows:
 	},
 	{
 		Parameter{
-			Name: "appendVolumeMetadata", Default: "none", synonyms: append([]string{"appendSnapshotMetadata"}, metadataSynonyms...),
+			Name: "appendVolumeMetadata", Default: "none", Ours: true, synonyms: append([]string{"appendSnapshotMetadata"}, metadataSynonyms...),
 			Meaning: "A JSON object of strings: Cinder metadata for the snapshots and backups, in addition to the driver's own.",
 		},
 		func(o *copyRequest, _, value string) error { return appendMetadata(o.metadata, value) },

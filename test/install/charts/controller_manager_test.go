@@ -229,7 +229,7 @@ func TestControllerChart_Dashboard(t *testing.T) {
 	names := regexp.MustCompile(`(underlay|openstack_api|cloudprovider_openstack)_[a-z_]+_[a-z]+`).FindAllString(content, -1)
 	for _, name := range names {
 		name = regexp.MustCompile("_(count|bucket|sum)$").ReplaceAllString(name, "")
-		if !strings.Contains(string(reference), "| `"+name+"` |") {
+		if !strings.Contains(string(reference), "|`"+name+"`|") {
 			t.Errorf("there is no metric %s", name)
 		}
 	}

@@ -363,7 +363,7 @@ func TestDriverChart_Dashboard(t *testing.T) {
 	}
 	names := regexp.MustCompile(`(underlay|openstack)_[a-z_]+_[a-z]+`).FindAllString(content, -1)
 	for _, name := range names {
-		if name = regexp.MustCompile("_(count|bucket)$").ReplaceAllString(name, ""); !strings.Contains(string(reference), "| `"+name+"` |") {
+		if name = regexp.MustCompile("_(count|bucket)$").ReplaceAllString(name, ""); !strings.Contains(string(reference), "|`"+name+"`|") {
 			t.Errorf("there is no metric %s", name)
 		}
 	}
