@@ -23,7 +23,6 @@ var quotedOfOthers = map[string]string{
 	"Multi-Attach error":                             "kube-controller-manager",
 	"Waiting for detach":                             "kube-controller-manager",
 	"CIDRNotAvailable":                               "kube-controller-manager",
-	"Failed to start service controller":             "the framework of cloud controller managers",
 	"Subnet … not found":                             "Octavia",
 	"External network … is not reachable":            "Neutron",
 	"driver name cinder.csi.openstack.org not found": "kubelet",

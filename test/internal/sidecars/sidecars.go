@@ -41,7 +41,7 @@ func Build(ctx context.Context, dir string, say func(string), manifests ...strin
 		if err != nil {
 			return err
 		}
-		binary, err := sources[name].Build(ctx, sources[name].upstream+"/cmd/"+name, "", say)
+		binary, err := Binary(ctx, name, say)
 		if err != nil {
 			return err
 		}
@@ -54,6 +54,17 @@ func Build(ctx context.Context, dir string, say func(string), manifests ...strin
 		}
 	}
 	return nil
+}
+
+// Binary returns the path of one of Names, which it builds unless the cache has it.
+func Binary(ctx context.Context, name string, say func(string)) (string, error) {
+	return sources[name].Build(ctx, sources[name].upstream+"/cmd/"+name, "", say)
+}
+
+// WriteDefinitions writes the file Definitions(dir) alone.
+func WriteDefinitions(ctx context.Context, dir string) error {
+	_, err := snapshots(ctx, dir)
+	return err
 }
 
 // refOf is the image by which manifests ask for a program.

@@ -1,0 +1,18 @@
+# A backup of the claim data: a copy outside the volume's storage. It is restored like a snapshot.
+apiVersion: snapshot.storage.k8s.io/v1
+kind: VolumeSnapshotClass
+metadata:
+  name: cinder-backup
+driver: cinder.csi.openstack.org
+deletionPolicy: Delete
+parameters:
+  type: backup
+---
+apiVersion: snapshot.storage.k8s.io/v1
+kind: VolumeSnapshot
+metadata:
+  name: data-backup
+spec:
+  volumeSnapshotClassName: cinder-backup
+  source:
+    persistentVolumeClaimName: data

@@ -1,0 +1,32 @@
+# A new volume with the content of the claim data, and a Pod that prints it.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: clone
+spec:
+  storageClassName: cinder
+  dataSource:
+    kind: PersistentVolumeClaim
+    name: data
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests:
+      storage: 2Gi
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  name: clone
+spec:
+  terminationGracePeriodSeconds: 1
+  containers:
+    - name: shell
+      image: busybox:stable
+      command: [sh, -c, "cat /data/log && sleep 86400"]
+      volumeMounts:
+        - name: data
+          mountPath: /data
+  volumes:
+    - name: data
+      persistentVolumeClaim:
+        claimName: clone

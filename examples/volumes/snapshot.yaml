@@ -1,0 +1,16 @@
+# A snapshot of the claim data. One class serves all snapshots of the cluster.
+apiVersion: snapshot.storage.k8s.io/v1
+kind: VolumeSnapshotClass
+metadata:
+  name: cinder
+driver: cinder.csi.openstack.org
+deletionPolicy: Delete
+---
+apiVersion: snapshot.storage.k8s.io/v1
+kind: VolumeSnapshot
+metadata:
+  name: data
+spec:
+  volumeSnapshotClassName: cinder
+  source:
+    persistentVolumeClaimName: data
