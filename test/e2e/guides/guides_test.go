@@ -91,10 +91,7 @@ func await(t *testing.T, what string, done func(ctx context.Context) bool) {
 // needClient skips a test on a machine without the openstack command.
 func needClient(t *testing.T) {
 	t.Helper()
-	if _, err := exec.LookPath("openstack"); err != nil {
-		skip.Note(t, "openstackclient", "the command openstack: apt-get install python3-openstackclient")
-		t.SkipNow()
-	}
+	skip.Program(t, "openstackclient", "python3-openstackclient", "openstack")
 }
 
 func kubernetes(t *testing.T) kube.Binaries {

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 	simulator "underlay/sandbox/openstack"
@@ -31,9 +32,7 @@ const (
 
 // The driver's controller runs with the real sidecars and the real scheduler. Nothing is mounted: test/nodes does that.
 func TestUseVolumes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the CSI sidecars and kube-scheduler")
-	}
+	skip.Large(t)
 	w, prelude := newCluster(t)
 	standInForKubelets(t, w, prelude)
 	startDriver(t, w, prelude)
