@@ -85,7 +85,7 @@ test: kubernetes ## The quick tests, the same on every machine: no root, no clou
 		CGO_ENABLED=1 go test -json $(call flags,300) -short -race $(RACED) && exit \$$status"
 	@echo 'Skipped tests are large, or need root or a program: .ci/run runs them.'
 # A part of test-full is a target that runs alone too. To add one: PARTS += its name.
-PARTS := test test-unit test-race test-e2e test-simulator test-install test-sanity test-on-ovn test-on-ml2 test-amphora test-l3agent test-handover test-kubernetes
+PARTS := test test-unit test-race test-e2e test-simulator test-guides test-install test-sanity test-on-ovn test-on-ml2 test-amphora test-l3agent test-handover test-kubernetes
 test-full: ## Every part below, and a long exploration; installs what they need (root on Debian)
 	hack/packages
 	CI=true TIME=$(or $(TIME),30m) hack/parts $(PARTS) explore
@@ -102,6 +102,8 @@ test-e2e: ## The product between a real Kubernetes and the simulator, with the r
 	$(NO_CLOUD) CGO_ENABLED=1 $(TEST) -race ./test/e2e
 test-simulator: ## The simulator with the openstack command, and its page in a browser
 	$(NO_CLOUD) $(TEST) ./sandbox/openstack/... ./test/contract/openstackclient ./test/e2e/livepage
+test-guides: ## The commands of the tutorial and the everyday guides, with every example
+	$(NO_CLOUD) $(LAB) ./test/e2e/guides
 test-install: ## Manifests, charts, releases, upgrades and distributions, on a real Kubernetes
 	$(NO_CLOUD) $(LAB) -p 2 ./test/install/... ./test/internal/helm
 test-kubernetes: ## The product, its charts and manifests on older Kubernetes (micromamba; VERSIONS=1.30)
