@@ -12,9 +12,11 @@ import (
 	_ "k8s.io/component-base/metrics/prometheus/version" // kubernetes_build_info
 
 	csi "underlay/cmd/cinder-csi-plugin/app"
+	"underlay/pkg/verify/probe"
 )
 
 func main() {
+	probe.RunIfAsked()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	command := csi.NewCommand()
 	command.SetContext(ctx)

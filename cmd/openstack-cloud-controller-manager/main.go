@@ -13,8 +13,10 @@ import (
 	genericapiserver "k8s.io/apiserver/pkg/server"
 
 	ccm "underlay/cmd/openstack-cloud-controller-manager/app"
+	"underlay/pkg/verify/probe"
 )
 
 func main() {
+	probe.RunIfAsked()
 	os.Exit(cli.Run(ccm.NewCommand(genericapiserver.SetupSignalHandler())))
 }

@@ -53,6 +53,18 @@ type Setup struct {
 	flags Flags
 }
 
+// CloudError is the error of a Find that could not open the cloud. It has the workloads, as in Setup.
+type CloudError struct {
+	Err                         error
+	Manager, Driver, NodeDriver *migration.Running
+}
+
+// Error returns the text of Err.
+func (e *CloudError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *CloudError) Unwrap() error { return e.Err }
+
 // Find returns the setup of a cluster. It makes no call to the cloud.
 func Find(ctx context.Context, client kubernetes.Interface, flags Flags, machine Machine) (*Setup, error) {
 	s := &Setup{flags: flags}
@@ -69,7 +81,7 @@ func Find(ctx context.Context, client kubernetes.Interface, flags Flags, machine
 		s.Cloud, err = s.findCloud(ctx, o)
 	}
 	if err != nil {
-		return nil, err
+		return nil, &CloudError{Err: err, Manager: s.Manager, Driver: s.Driver, NodeDriver: s.NodeDriver}
 	}
 	s.Volumes = s.findVolumes(ctx, o)
 	s.settle()

@@ -78,6 +78,7 @@ table bridge security_groups {
   chain tap1b2c3d4e-5f {
     ether type arp accept
     tcp flags & (syn | ack) != syn accept
+    icmp type { destination-unreachable, time-exceeded } accept
     ip saddr 10.0.0.11 ether type ip accept
     ip saddr 10.244.1.0/24 ether type ip accept
     ip protocol icmp accept

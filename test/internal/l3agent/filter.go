@@ -14,7 +14,8 @@ import (
 // not see: that of an amphora, which filters for itself.
 //
 // Neutron remembers connections. Not every kernel can do that in a bridge, so here a
-// TCP segment that does not begin a connection is let in, and answers over UDP are not.
+// TCP segment that does not begin a connection is let in, and so is an ICMP error; answers
+// over UDP are not.
 func filterRules(ports []tenant.Port, groups []tenant.Group) string {
 	ports = slices.Clone(ports)
 	slices.SortFunc(ports, func(a, b tenant.Port) int { return strings.Compare(a.ID, b.ID) })
@@ -27,6 +28,7 @@ func filterRules(ports []tenant.Port, groups []tenant.Group) string {
 		tap := TapName(port.ID)
 		fmt.Fprintf(&jumps, "    oifname %q jump %s\n", tap, tap)
 		fmt.Fprintf(&chains, "  chain %s {\n    ether type arp accept\n    tcp flags & (syn | ack) != syn accept\n", tap)
+		chains.WriteString("    icmp type { destination-unreachable, time-exceeded } accept\n")
 		for _, rule := range rules {
 			for _, match := range matches(rule, ports) {
 				fmt.Fprintf(&chains, "    %s accept\n", match)

@@ -117,7 +117,7 @@ func populate(ctx context.Context, l *lab.Lab, a assignment) error {
 	if err != nil {
 		return err
 	}
-	var images []string
+	images := []string{a.Options.ControllerImage} // for underlay verify: nodes have no registry to pull it from
 	if a.Options.Disks {
 		images = append(a.Options.SidecarImages(), a.Options.DriverImage)
 		if err := l.DeployDriver(ctx); err != nil {

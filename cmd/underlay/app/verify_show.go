@@ -1,0 +1,163 @@
+package app
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/fatih/color"
+
+	"underlay/internal/step"
+	"underlay/pkg/verify"
+)
+
+var checkInk = map[verify.State][]color.Attribute{
+	verify.Passed: inkOK, verify.Failed: {color.FgRed, color.Bold}, verify.Running: inkWarning, verify.Waiting: {color.Faint},
+}
+
+const (
+	// verifyWidth is the width of the text where there is no terminal to say it.
+	verifyWidth = 80
+	// quietPeriod is how long a check runs before a log gets a line about it, and the time between two such lines.
+	quietPeriod = 10 * time.Second
+)
+
+// checkDisplay shows the checks while they run. A terminal has a line for each that is redrawn; anything else gets a
+// line for each result, and now and then one for what takes long.
+type checkDisplay struct {
+	out  io.Writer
+	live bool
+	done chan struct{}
+
+	mu     sync.Mutex
+	checks []verify.Check
+	// since is when each check got its state, logged when its last line was printed.
+	since, logged map[string]time.Time
+	// drawn is how many lines the terminal shows.
+	drawn int
+}
+
+func newCheckDisplay(out io.Writer) *checkDisplay {
+	d := &checkDisplay{
+		out: out, live: newPage(out).width > 0 && os.Getenv("TERM") != "dumb", done: make(chan struct{}),
+		since: map[string]time.Time{}, logged: map[string]time.Time{},
+	}
+	go func() {
+		for ticks := time.Tick(time.Second); ; {
+			select {
+			case <-ticks:
+				d.update(nil)
+			case <-d.done:
+				return
+			}
+		}
+	}()
+	return d
+}
+
+// close ends the output.
+func (d *checkDisplay) close() {
+	close(d.done)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.checks = nil
+}
+
+// update shows the checks; with nil, that time has passed.
+func (d *checkDisplay) update(checks []verify.Check) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	before := d.checks
+	if checks != nil {
+		d.checks = checks
+	}
+	for i, c := range d.checks {
+		changed := before == nil || before[i].State != c.State
+		if changed {
+			d.since[c.Name], d.logged[c.Name] = time.Now(), time.Now()
+		}
+		if d.live || c.State == verify.Waiting {
+			continue
+		}
+		if c.State != verify.Running && (changed || before[i] != c) || c.State == verify.Running && time.Since(d.logged[c.Name]) >= quietPeriod {
+			d.logged[c.Name] = time.Now()
+			line(d.out, "%s%s", checkLead(c), c.Detail)
+		}
+	}
+	if d.live && d.checks != nil {
+		d.draw()
+	}
+}
+
+func checkLead(c verify.Check) string { return fmt.Sprintf("%-7s  %-14s  ", c.State, c.Name) }
+
+// draw replaces what it drew before. No line is as wide as the terminal, so each takes one row.
+func (d *checkDisplay) draw() {
+	p := newPage(d.out)
+	var screen strings.Builder
+	if d.drawn > 0 {
+		fmt.Fprintf(&screen, "\r\x1b[%dA", d.drawn)
+	}
+	for _, c := range d.checks {
+		lead, clock := checkLead(c), ""
+		if waited := time.Since(d.since[c.Name]); c.State == verify.Running && waited >= time.Second {
+			clock = " (" + waited.Truncate(time.Second).String() + ")"
+		}
+		row := shorten(lead+shorten(c.Detail, max(2, p.width-1-length(lead+clock)))+clock, max(2, p.width-1))
+		screen.WriteString(strings.Replace(row, string(c.State), string(p.paint(string(c.State), checkInk[c.State]...)), 1) + "\x1b[K\n")
+	}
+	d.drawn = len(d.checks)
+	_, _ = io.WriteString(d.out, screen.String())
+}
+
+// showReport prints what follows the checks: causes, notes and the result.
+func showReport(out io.Writer, report *verify.Report, took time.Duration) {
+	p := newPage(out)
+	if p.width == 0 {
+		p.width = verifyWidth
+	}
+	for _, f := range report.Findings {
+		line(out, "")
+		title := f.Check
+		if len(f.Nodes) > 0 {
+			title += ": " + verify.Names(f.Nodes)
+		}
+		p.hang(out, "", title, color.Bold)
+		for i, evidence := range f.Evidence {
+			lead := "  Seen:  "
+			if i > 0 {
+				lead = "         "
+			}
+			p.hang(out, lead, evidence)
+		}
+		p.hang(out, "  Cause: ", f.Cause)
+		if len(f.Fix) > 0 {
+			line(out, "  Fix:")
+		}
+		const maxFix = 12
+		for _, command := range f.Fix[:min(len(f.Fix), maxFix)] {
+			line(out, "    %s", command)
+		}
+		if len(f.Fix) > maxFix {
+			line(out, "    # and %d more lines: see --output json", len(f.Fix)-maxFix)
+		}
+	}
+	line(out, "")
+	for _, note := range report.Notes {
+		p.hang(out, "Note: ", note)
+	}
+	took = took.Round(time.Second)
+	failed := slices.DeleteFunc(slices.Clone(report.Checks), func(c verify.Check) bool { return c.State != verify.Failed })
+	switch report.Result {
+	case verify.Passed:
+		p.hang(out, "", fmt.Sprintf("All checks passed (%s).", took), inkOK...)
+	case verify.Failed:
+		p.hang(out, "", fmt.Sprintf("%s failed (%s).", step.Count(len(failed), "check"), took), inkError...)
+	default:
+		p.hang(out, "", fmt.Sprintf("The run is incomplete (%s).", took), inkWarning...)
+	}
+}

@@ -1,0 +1,58 @@
+package openstack
+
+import (
+	"context"
+	"net/url"
+	"slices"
+
+	"underlay/pkg/openstack/session"
+)
+
+// RouterInterfaceOwners returns the device owners of a router's interfaces. They are how a member of the project tells
+// an HA or a distributed router: only administrators see the router's own attributes for that.
+func (c *Client) RouterInterfaceOwners(ctx context.Context, routerID string) ([]string, error) {
+	if err := session.CheckID(routerID); err != nil {
+		return nil, err
+	}
+	ports, err := c.interfacePorts(ctx, url.Values{"device_id": {routerID}})
+	var owners []string
+	for _, port := range ports {
+		owners = append(owners, port.DeviceOwner)
+	}
+	slices.Sort(owners)
+	return slices.Compact(owners), err
+}
+
+// RouterSNAT reports whether a router has an external gateway, and whether it translates source addresses there.
+func (c *Client) RouterSNAT(ctx context.Context, routerID string) (gateway, enabled bool, err error) {
+	var resp struct {
+		Router struct {
+			Gateway *struct {
+				// SNAT is absent without the extension ext-gw-mode, and then always on.
+				SNAT *bool `json:"enable_snat"`
+			} `json:"external_gateway_info"`
+		} `json:"router"`
+	}
+	err = c.session.Send(ctx, session.Request{
+		Op: opRouterGet, Service: network, Path: []string{"routers", routerID}, Query: url.Values{"fields": {"external_gateway_info"}}, Into: &resp,
+	})
+	info := resp.Router.Gateway
+	return info != nil, info != nil && (info.SNAT == nil || *info.SNAT), err
+}
+
+// NetworkMTU returns the MTU of a network, or 0 if Neutron does not show it.
+func (c *Client) NetworkMTU(ctx context.Context, networkID string) (int, error) {
+	type entry struct {
+		ID  string `json:"id"`
+		MTU int    `json:"mtu"`
+	}
+	found, err := session.Collect[entry](ctx, c.session, session.Listing{
+		Op: opNetworkList, Service: network, Path: []string{"networks"}, Query: url.Values{"id": {networkID}, "fields": {"id", "mtu"}},
+	})
+	for _, n := range found {
+		if n.ID == networkID {
+			return n.MTU, err
+		}
+	}
+	return 0, err
+}

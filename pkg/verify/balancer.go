@@ -1,0 +1,110 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+)
+
+const (
+	serviceName = "probe"
+	// servingTimeout is how long a load balancer with an address may take to answer reliably. Members and security
+	// groups may follow the address.
+	servingTimeout = time.Minute
+	// addressAnnotation has the address of a load balancer whose Service shows a host name.
+	addressAnnotation = "loadbalancer.openstack.org/load-balancer-address"
+)
+
+// checkBalancer requests the servers through a load balancer, from this machine. Requests from a pod would prove
+// nothing: kube-proxy takes them to the servers directly.
+func (r *run) checkBalancer(ctx context.Context) {
+	r.set(CheckBalancer, Running, "waiting for an address")
+	address, err := r.expose(ctx)
+	// In a row, so that one node that fails every time is noticed.
+	requests := max(6, 2*len(r.seen.nodes))
+	if err == nil {
+		r.set(CheckBalancer, Running, "sending requests to %s", address)
+		err = r.request(ctx, address, requests)
+	}
+	switch {
+	case ctx.Err() != nil:
+	case address == "":
+		r.seen.balancer = outcome{failure: err.Error()}
+		r.set(CheckBalancer, Failed, "it has no address")
+	case err != nil:
+		r.seen.balancer = outcome{failure: err.Error(), reached: true}
+		r.set(CheckBalancer, Failed, "%s does not answer every request", address)
+	default:
+		r.set(CheckBalancer, Passed, "%s answered %d requests in a row", address, requests)
+	}
+}
+
+// expose creates the Service and returns its address.
+func (r *run) expose(ctx context.Context) (address string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout+requestTimeout)
+	defer cancel()
+	services := r.Kubernetes.CoreV1().Services(r.namespace.Name)
+	_, err = services.Create(ctx, &v1.Service{
+		ObjectMeta: metav1.ObjectMeta{Name: serviceName, Annotations: r.BalancerAnnotations},
+		Spec: v1.ServiceSpec{
+			Type:     v1.ServiceTypeLoadBalancer,
+			Selector: map[string]string{roleLabel: string(roleServer)},
+			Ports:    []v1.ServicePort{{Port: 80, Protocol: v1.ProtocolTCP, TargetPort: intstr.FromInt32(serverPort)}},
+		},
+	}, metav1.CreateOptions{})
+	if err != nil {
+		return "", fmt.Errorf("create the Service: %w", err)
+	}
+	var warning string
+	if r.until(ctx, r.Timeout, func(ctx context.Context) bool {
+		if service, err := services.Get(ctx, serviceName, metav1.GetOptions{}); err == nil && len(service.Status.LoadBalancer.Ingress) > 0 {
+			ingress := service.Status.LoadBalancer.Ingress[0]
+			address = cmp.Or(ingress.IP, service.Annotations[addressAnnotation], ingress.Hostname)
+		}
+		if warning = cmp.Or(r.warnings(ctx)[serviceName], warning); warning != "" {
+			r.set(CheckBalancer, Running, "waiting for an address: %s", warning)
+		}
+		return address != ""
+	}) {
+		return address, nil
+	}
+	return "", fmt.Errorf("no address after %s: %s", r.Timeout, cmp.Or(warning, "the Service has no warning"))
+}
+
+func (r *run) request(ctx context.Context, address string, times int) error {
+	answered, sent := 0, 0
+	var last error
+	once := func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
+		greeting, err := r.greet(ctx, net.JoinHostPort(address, "80"))
+		if err == nil && greeting.Run != r.namespace.Name {
+			return errors.New("the answer is not from a probe of this run")
+		}
+		return err
+	}
+	// A second for each request leaves time for many nodes that are far away.
+	if r.until(ctx, min(r.Timeout, servingTimeout)+time.Duration(times)*time.Second, func(ctx context.Context) bool {
+		for range times {
+			sent++
+			if err := once(ctx); err != nil {
+				if last == nil || ctx.Err() == nil {
+					last = err
+				}
+				return false
+			}
+			answered++
+		}
+		return true
+	}) {
+		return nil
+	}
+	return fmt.Errorf("%s answered %d of %d requests from this machine: %w", address, answered, sent, last)
+}

@@ -1,0 +1,183 @@
+package verify
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/step"
+)
+
+const (
+	// podGrace is how long a kubelet has to confirm the end of a pod without a volume.
+	podGrace = 20 * time.Second
+	// namespaceGrace is how long an empty namespace may take. Kubernetes keeps it for as long as an aggregated API does
+	// not answer, which is common while pods have no network.
+	namespaceGrace = 30 * time.Second
+)
+
+// cleanUp removes the namespace of this run and the abandoned ones, and reports whether nothing is left in the cloud or
+// on the nodes.
+func (r *run) cleanUp(ctx context.Context, abandoned []string) bool {
+	r.set(CheckCleanup, Running, "deleting namespace %s", r.namespace.Name)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-r.GiveUp:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	var removals []*removal
+	for _, name := range append([]string{r.namespace.Name}, abandoned...) {
+		removals = append(removals, &removal{run: r, name: name, began: time.Now()})
+	}
+	left := []string{"namespace " + r.namespace.Name}
+	clean := r.until(ctx, max(r.Timeout, podGrace+namespaceGrace), func(ctx context.Context) bool {
+		var now []string
+		for _, one := range removals {
+			now = appendNew(now, one.advance(ctx)...)
+		}
+		if ctx.Err() != nil {
+			return false
+		}
+		if left = now; len(left) > 0 {
+			r.set(CheckCleanup, Running, "deleting %s", strings.Join(left, ", "))
+		}
+		return len(left) == 0
+	})
+	switch {
+	case !clean:
+		r.set(CheckCleanup, Failed, "not gone yet: %s", strings.Join(left, ", "))
+		r.note("See what is left with `kubectl describe namespace %s`. Kubernetes goes on deleting once the namespace is Terminating; until then the next run removes it.", r.namespace.Name)
+	case slices.ContainsFunc(removals, func(one *removal) bool { return one.stuck }):
+		r.set(CheckCleanup, Passed, "only the empty namespace is still terminating")
+	case len(abandoned) > 0:
+		r.set(CheckCleanup, Passed, "nothing is left, also of %s", step.Count(len(abandoned), "killed run"))
+	default:
+		r.set(CheckCleanup, Passed, "nothing is left")
+	}
+	return clean
+}
+
+// removal is the removal of one namespace. Its contents are deleted directly, since the namespace controller waits five
+// seconds first.
+type removal struct {
+	*run
+	name         string
+	began, empty time.Time
+	// deleted: the API server has accepted the deletion of the namespace. stuck: it is empty, and stays.
+	deleted, stuck bool
+}
+
+// advance deletes what is not being deleted yet, and returns what is still there.
+func (m *removal) advance(ctx context.Context) []string {
+	if m.provisioning(ctx) {
+		return []string{"the volume, once it exists"}
+	}
+	if !m.deleted {
+		err := m.Kubernetes.CoreV1().Namespaces().Delete(ctx, m.name, metav1.DeleteOptions{})
+		if m.deleted = err == nil || apierrors.IsNotFound(err); !m.deleted {
+			return []string{fmt.Sprintf("namespace %s (%v)", m.name, err)}
+		}
+	}
+	if left := slices.Concat(m.balancer(ctx), m.volume(ctx), m.pods(ctx)); len(left) > 0 {
+		return left
+	}
+	if m.empty.IsZero() {
+		m.empty = time.Now()
+	}
+	_, err := m.Kubernetes.CoreV1().Namespaces().Get(ctx, m.name, metav1.GetOptions{})
+	if m.stuck = !apierrors.IsNotFound(err) && time.Since(m.empty) > namespaceGrace; m.stuck || apierrors.IsNotFound(err) {
+		return nil
+	}
+	return []string{"the namespace"}
+}
+
+// mayHave reports whether the namespace may have what an option of this run asks for. Another run may have had any.
+func (m *removal) mayHave(asked bool) bool { return asked || m.name != m.namespace.Name }
+
+// provisioning reports whether Cinder may be creating the volume. Its PersistentVolume would appear after the claim is
+// gone, and nobody would see it deleted.
+func (m *removal) provisioning(ctx context.Context) bool {
+	if !m.mayHave(m.Volume) || m.deleted || m.seen.volume.failure != "" || time.Since(m.began) > podGrace {
+		return false
+	}
+	claim, err := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.name).Get(ctx, claimName, metav1.GetOptions{})
+	return err == nil && claim.Spec.VolumeName == "" && claim.Annotations["volume.kubernetes.io/storage-provisioner"] != ""
+}
+
+// absent reports whether a read proves that there is nothing. What this user may not read, it has not created.
+func absent(err error) bool { return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) }
+
+// In what follows a failed deletion is repeated at the next call, and by the namespace controller.
+
+// balancer relies on the finalizer: the Service stays until its load balancer and floating IP are gone.
+func (m *removal) balancer(ctx context.Context) []string {
+	if !m.mayHave(m.Balancer) {
+		return nil
+	}
+	services := m.Kubernetes.CoreV1().Services(m.name)
+	service, err := services.Get(ctx, serviceName, metav1.GetOptions{})
+	if absent(err) {
+		return nil
+	}
+	if err == nil && service.DeletionTimestamp == nil {
+		_ = services.Delete(ctx, serviceName, metav1.DeleteOptions{})
+	}
+	return []string{"the load balancer"}
+}
+
+// volume relies on the provisioner: the PersistentVolume stays until the volume is gone.
+func (m *removal) volume(ctx context.Context) []string {
+	if !m.mayHave(m.Volume) {
+		return nil
+	}
+	left := []string{"the volume"}
+	claims := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.name)
+	if claim, err := claims.Get(ctx, claimName, metav1.GetOptions{}); !absent(err) {
+		if err == nil && claim.DeletionTimestamp == nil {
+			_ = claims.Delete(ctx, claimName, metav1.DeleteOptions{})
+		}
+		return left
+	}
+	volumes, err := m.Kubernetes.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
+	if err != nil && !absent(err) {
+		return left
+	}
+	if err == nil && slices.ContainsFunc(volumes.Items, func(pv v1.PersistentVolume) bool {
+		return pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.Namespace == m.name
+	}) {
+		return left
+	}
+	// The copy of the class has the name of the namespace, which also owns it.
+	_ = m.Kubernetes.StorageV1().StorageClasses().Delete(ctx, m.name, metav1.DeleteOptions{})
+	return nil
+}
+
+func (m *removal) pods(ctx context.Context) []string {
+	pods := m.Kubernetes.CoreV1().Pods(m.name)
+	list, err := pods.List(ctx, metav1.ListOptions{})
+	if err != nil && !absent(err) {
+		return []string{"the pods"}
+	}
+	if err != nil || len(list.Items) == 0 {
+		return nil
+	}
+	each(list.Items, func(pod v1.Pod) {
+		switch {
+		case pod.DeletionTimestamp == nil:
+			_ = pods.Delete(ctx, pod.Name, metav1.DeleteOptions{})
+		case time.Since(m.began) > podGrace && len(pod.Spec.Volumes) == 0:
+			_ = pods.Delete(ctx, pod.Name, *metav1.NewDeleteOptions(0))
+		}
+	})
+	return []string{"the pods"}
+}

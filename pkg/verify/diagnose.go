@@ -1,0 +1,184 @@
+package verify
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"underlay/internal/text"
+	"underlay/pkg/explain"
+)
+
+// diagnosis is the search for causes.
+type diagnosis struct {
+	*observation
+	*facts
+	found findings
+	// blamed are the nodes that have a cause for lost packets. What else fails there follows from it.
+	blamed map[*node]bool
+}
+
+// diagnose names the causes of all that failed, each once. It is a pure function.
+func diagnose(o *observation, f *facts) []Finding {
+	d := &diagnosis{observation: o, facts: f, blamed: map[*node]bool{}}
+	d.missingProbes()
+	d.podToPod()
+	d.sourceAddresses()
+	d.packetSizes()
+	d.podToNode()
+	d.wayOut()
+	d.loadBalancer()
+	d.movedVolume()
+	return d.found
+}
+
+// add records a cause for a check. n may be nil.
+func (d *diagnosis) add(check string, n *node, evidence string, f Finding) {
+	f.Check = check
+	name := ""
+	if n != nil {
+		name = n.Name
+	}
+	d.found.add(name, evidence, f)
+}
+
+// fromHop returns the cause that explain has found at a hop.
+func fromHop(hop *explain.Hop) Finding {
+	f := Finding{Reason: VisibleInAPI, Cause: hop.Cause}
+	for _, line := range hop.Fix {
+		if !strings.HasPrefix(line, "underlay verify") {
+			f.Fix = append(f.Fix, text.Command(line)) // explain has quoted it
+		}
+	}
+	return f
+}
+
+// brokenHop returns the hop to repair, or nil. The chain may be nil.
+func brokenHop(chain *explain.Chain) *explain.Hop {
+	if chain == nil {
+		return nil
+	}
+	return chain.BrokenHop()
+}
+
+func (d *diagnosis) missingProbes() {
+	for _, n := range d.nodes {
+		evidence := n.Name + ": " + n.problem
+		switch hop := brokenHop(d.chains[n.Name]); {
+		case n.problem == "":
+		case n.imageAtFault:
+			d.add(CheckProbes, n, evidence, Finding{Reason: ImageUnusable,
+				Cause: "The image cannot be pulled, or has no probe. The images of Underlay's controller manager and CSI driver have one, in the releases that have this command.",
+				Fix:   []text.Command{"underlay verify --image IMAGE --image-pull-secret NAMESPACE/NAME"}})
+		case !n.ready() && hop != nil:
+			d.add(CheckProbes, n, evidence, fromHop(hop))
+		default:
+			d.add(CheckProbes, n, evidence, Finding{Reason: ProbeNotStarted,
+				Cause: "A probe did not run on the node, so the node is not verified.",
+				Fix:   []text.Command{text.Commandf("kubectl describe node %s", n.Name)}})
+		}
+	}
+}
+
+func (d *diagnosis) sourceAddresses() {
+	for _, p := range filter(d.pods, (*path).masqueraded) {
+		d.add(CheckSource, p.from, fmt.Sprintf("%s: sent from %s, seen as %s", p, p.Local, p.Seen), Finding{Reason: Masqueraded,
+			Cause: "Packets between pods are masqueraded. NetworkPolicies and logs see a node in place of the sender.",
+			Fix: []text.Command{
+				text.Commandf("# exclude %s from masquerading on these nodes, in their", d.clusterCIDR(p.source())),
+				"# firewall rules and in the network plugin (\"ipMasq\": false)",
+			}})
+	}
+}
+
+// packetSizes blames the senders whose large packets arrive at no other node, and for the rest the receivers.
+func (d *diagnosis) packetSizes() {
+	sendsFull := map[*node]bool{}
+	for _, p := range d.pods {
+		sendsFull[p.from] = sendsFull[p.from] || !p.local() && p.UDP == "" && !p.short()
+	}
+	short := filter(d.pods, (*path).short)
+	passes := 0
+	if len(short) > 0 {
+		passes = slices.MinFunc(short, func(a, b *path) int { return a.Largest - b.Largest }).Largest
+	}
+	for _, p := range short {
+		n := p.from
+		if sendsFull[n] {
+			n = p.to
+		}
+		network := 0
+		if port, _ := d.port(n, p.ipv6()); port != nil {
+			network = d.mtus[port.NetworkID]
+		}
+		f := Finding{Reason: MTUTooLarge, Fix: []text.Command{
+			text.Commandf("# set the network plugin's MTU to %s on every node (for ptp: \"mtu\": %s)", passes, passes),
+			"# then recreate the pods, which keep the MTU that they started with",
+		}}
+		switch {
+		case network == 0:
+			f.Cause = "The pods' MTU is larger than what the way between the nodes carries."
+		case network < p.MTU:
+			f.Cause = fmt.Sprintf("The pods' MTU is larger than that of the nodes' network, which is %d.", network)
+		default:
+			f.Cause = fmt.Sprintf("The pods' MTU is larger than what passes, although Neutron gives the network an MTU of %d. "+
+				"The node's interface, the receiving pod, a tunnel of the network plugin or the cloud's physical network has a smaller one.", network)
+		}
+		f.Cause += " Small requests work, and large transfers can hang."
+		d.add(CheckMTU, n, fmt.Sprintf("%s: %d of %d bytes pass", p, p.Largest, p.MTU), f)
+	}
+}
+
+func (d *diagnosis) podToNode() {
+	for _, p := range filter(d.hosts, (*path).silent) {
+		if d.blamed[p.from] || d.blamed[p.to] {
+			continue
+		}
+		f, blocked := d.blockedByGroups(p, "tcp")
+		if !blocked || p.local() {
+			f = Finding{Reason: DroppedOnNode,
+				Cause: "Pods get no answer from the kubelet's port. A firewall on the node, a security group or a cluster-wide network policy drops the packets, which may be intended.",
+				Fix:   []text.Command{text.Commandf("ssh %s sudo nft list ruleset", p.to.Name)}}
+		}
+		d.add(CheckNodes, p.to, fmt.Sprintf("%s, port %d: %s", p, p.address.Port(), p.TCP), f)
+	}
+}
+
+func (d *diagnosis) loadBalancer() {
+	if d.balancer.failure == "" {
+		return
+	}
+	f := Finding{Reason: BalancerUnusable}
+	switch hop := brokenHop(d.service); {
+	case d.balancer.reached && len(d.blamed) > 0:
+		f.Cause = "A node passes requests on to the pods of other nodes, which do not all get them. Repair pod to pod first."
+	case hop != nil:
+		f = fromHop(hop)
+	case d.balancer.reached:
+		f.Cause = "The load balancer has an address, and no fault was found in the APIs. This machine may have no way to that address. " +
+			"If it has: the nodes' security groups or firewalls drop what the load balancer sends to the NodePorts, or kube-proxy does not run."
+		f.Fix = []text.Command{"# run this command on a machine that reaches the load balancers"}
+	default:
+		f.Cause = "The Service got no address: the controller manager does not run or manages no load balancers, or Octavia refuses or is slow."
+		f.Fix = []text.Command{"underlay status", "underlay verify --load-balancer --timeout 15m"}
+	}
+	d.add(CheckBalancer, nil, d.balancer.failure, f)
+}
+
+func (d *diagnosis) movedVolume() {
+	if d.volume.failure == "" {
+		return
+	}
+	f := Finding{Reason: VolumeUnusable}
+	switch hop := brokenHop(d.claim); {
+	case d.volume.reached:
+		f.Cause = "The volume was mounted, and the file could not be written or did not come back the same. " +
+			"If permission is denied, the class or the provisioner names no fstype, so the kubelet ignores fsGroup. Otherwise the storage is at fault."
+	case hop != nil:
+		f = fromHop(hop)
+	default:
+		f.Cause = "The volume was not created, attached or mounted in time: the CSI driver does not run, or Cinder or Nova refuses or is slow."
+		f.Fix = []text.Command{"underlay status", "underlay verify --volume --timeout 15m"}
+	}
+	d.add(CheckVolume, nil, d.volume.failure, f)
+}

@@ -1,0 +1,259 @@
+package verify
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/text"
+	"underlay/pkg/explain"
+	"underlay/pkg/routes"
+)
+
+func (d *diagnosis) podToPod() {
+	for _, p := range d.pods {
+		if p.local() && p.dead() {
+			d.blamed[p.from] = true
+			d.add(CheckPods, p.from, p.from.Name+": two of its own pods do not reach each other", droppedOnNode(p.from))
+		}
+	}
+	culprits, unexplained := d.culprits()
+	for _, c := range culprits {
+		d.blamed[c.node] = true
+		f, evidence := d.causeOf(c)
+		d.add(CheckPods, c.node, c.node.Name+": "+evidence, f)
+	}
+	for _, p := range unexplained {
+		f, blocked := d.blockedByGroups(p, "udp")
+		if !blocked || p.arrived {
+			f = Finding{Reason: DroppedOnTheWay,
+				Cause: "Both nodes reach others, and not each other. The fault is between them: their subnets' routers, or the link between their hypervisors.",
+				Fix:   []text.Command{"# give the operators of the cloud these pairs of servers"}}
+		}
+		d.add(CheckPods, p.to, p.String()+": no answer", f)
+	}
+	for _, p := range filter(d.pods, func(p *path) bool { return p.failed() && !p.dead() }) {
+		protocol, evidence := "tcp", ": UDP passes, and TCP does not"
+		if p.UDP != "" {
+			protocol, evidence = "udp", ": TCP passes, and UDP does not"
+		}
+		f, blocked := d.blockedByGroups(p, protocol)
+		if !blocked || p.local() {
+			f = Finding{Reason: DroppedOnTheWay,
+				Cause: "One protocol is dropped: by a firewall on a node, a cluster-wide network policy or a stateless security group. With a tunnel, checksum offloading can do the same.",
+				Fix:   []text.Command{text.Commandf("ssh %s sudo nft list ruleset", p.to.Name)}}
+		}
+		d.add(CheckPods, p.to, p.String()+evidence, f)
+	}
+}
+
+func droppedOnNode(n *node) Finding {
+	return Finding{Reason: DroppedOnNode,
+		Cause: "The node does not forward the packets of its pods: IP forwarding is off, or its firewall, the network plugin or a cluster-wide network policy drops them.",
+		Fix:   []text.Command{text.Commandf("ssh %s 'sysctl net.ipv4.ip_forward; sudo nft list ruleset'", n.Name)}}
+}
+
+var symptoms = map[side]string{
+	refuses:  "its pods get replies, and no requests",
+	deaf:     "nothing from other nodes arrives at its pods",
+	mute:     "nothing from its pods arrives at other nodes",
+	confined: "its pods' replies arrive, and their requests do not",
+}
+
+// causeOf takes first what the API shows, then what the traces show, and then what is left.
+func (d *diagnosis) causeOf(c culprit) (f Finding, evidence string) {
+	n, ipv6 := c.node, c.paths[0].ipv6()
+	evidence = symptoms[c.side]
+	if hop := d.hopAtFault(c); hop != nil {
+		return fromHop(hop), fmt.Sprintf("%s; %s: %s", evidence, hop.Hop, hop.Evidence)
+	}
+	requests := filter(c.paths, func(p *path) bool { return p.to == n && !p.arrived })
+	routed := d.routed(n, ipv6)
+	if c.side == mute || c.side == confined {
+		return d.lostOnTheWayOut(c, routed), evidence
+	}
+	t := d.follow(requests)
+	switch {
+	case t.arrives:
+		return droppedOnNode(n), "packets for its pods get as far as the node"
+	case routed && t.astray != "" && c.side == deaf:
+		return d.routeCause(n, ipv6, t.stale), t.astray
+	}
+	// Security groups let replies in, so they are not why one was lost. Nor do they see into a tunnel.
+	if len(requests) == len(c.paths) && (routed || d.paired(requests[0])) {
+		if f, blocked := d.blockedByGroups(requests[0], "udp"); blocked {
+			return f, evidence
+		}
+	}
+	if routed && c.side == deaf && (len(requests) < len(c.paths) || d.router(n, ipv6) != nil) {
+		r := d.router(n, ipv6)
+		return d.routeCause(n, ipv6, r != nil && r.ha), evidence
+	}
+	return d.lostOnTheWayIn(c, routed), evidence
+}
+
+// hopsOf are the hops of a node's chain that can cause each fault, by their names in explain.
+var hopsOf = map[side][]string{
+	deaf: {"server", "port", "router", "route", "quota", "address pairs"},
+	mute: {"server", "port", "address pairs", "quota"},
+}
+
+// hopAtFault returns the first hop that is broken according to the API and fits what the packets did, or nil.
+func (d *diagnosis) hopAtFault(c culprit) *explain.Hop {
+	chain := d.chains[c.node.Name]
+	if chain == nil {
+		return nil
+	}
+	for _, state := range []explain.State{explain.Broken, explain.Degraded} {
+		for i := range chain.Hops {
+			if hop := &chain.Hops[i]; hop.State == state && slices.Contains(hopsOf[c.side], hop.Hop) {
+				return hop
+			}
+		}
+	}
+	return nil
+}
+
+// routed reports whether packets for the node's pods take a route of the router. Without the cloud, the node's condition
+// tells.
+func (d *diagnosis) routed(n *node, ipv6 bool) bool {
+	cidr := n.podCIDR(inFamily(n.server, ipv6))
+	if d.routesOff || !cidr.IsValid() {
+		return false
+	}
+	if r := d.router(n, ipv6); r != nil {
+		return slices.ContainsFunc(r.Routes, func(route routes.Route) bool {
+			to, err := netip.ParsePrefix(route.Destination)
+			return err == nil && to == cidr
+		})
+	}
+	return slices.ContainsFunc(n.Status.Conditions, func(c v1.NodeCondition) bool {
+		return c.Type == v1.NodeNetworkUnavailable && c.Reason == "RouteCreated"
+	})
+}
+
+// paired reports whether the sender's port lets its pods' own addresses out, which a tunnel would not need.
+func (d *diagnosis) paired(p *path) bool {
+	port, _ := d.port(p.from, p.ipv6())
+	return port != nil && routes.CoveredBy(port.AddressPairs, netip.PrefixFrom(p.source(), p.source().BitLen()))
+}
+
+// trail is what the traces of lost requests to one node show.
+type trail struct {
+	// arrives: the node itself has reported a packet.
+	arrives bool
+	// astray says where else the router has sent them, or "". stale: by a route, and not for lack of one.
+	astray string
+	stale  bool
+}
+
+func (d *diagnosis) follow(requests []*path) trail {
+	var t trail
+	for _, p := range requests {
+		// The first hop is the sender's node, and the second the router.
+		for _, hop := range p.Trace.Hops[min(2, len(p.Trace.Hops)):] {
+			switch at := d.nodeWith(hop); {
+			case at == p.to:
+				return trail{arrives: true}
+			case at != nil && !t.stale:
+				t = trail{astray: fmt.Sprintf("the router sends its pods' packets to %s (%s)", at.Name, hop), stale: true}
+			case hop.IsValid() && t.astray == "":
+				t.astray = fmt.Sprintf("the router sends its pods' packets to %s, which is no node", hop)
+			}
+		}
+		switch noHost, noRoute := p.Trace.NoHost, p.Trace.NoRoute; {
+		case noHost.IsValid() && d.nodeWith(noHost) == p.to:
+			return trail{arrives: true}
+		case noHost.IsValid() && d.nodeWith(noHost) == nil && !t.stale:
+			t = trail{astray: fmt.Sprintf("the router (%s) sends its pods' packets to a next hop that does not answer", noHost), stale: true}
+		case noRoute.IsValid() && d.nodeWith(noRoute) == nil && t.astray == "":
+			t.astray = fmt.Sprintf("the router (%s) reports that it has no route to its pods", noRoute)
+		}
+	}
+	return t
+}
+
+// nodeWith returns the node that has an address, as its own or in its pod CIDR, or nil.
+func (d *diagnosis) nodeWith(address netip.Addr) *node {
+	for _, n := range d.nodes {
+		if address.IsValid() && (slices.Contains(n.addresses(v1.NodeInternalIP), address) || n.podCIDR(address).IsValid()) {
+			return n
+		}
+	}
+	return nil
+}
+
+// routeCause is for a router that does not forward as a route says. stale: it uses another route.
+func (d *diagnosis) routeCause(n *node, ipv6, stale bool) Finding {
+	r := d.router(n, ipv6)
+	if r == nil {
+		f := Finding{Reason: RouteNotApplied,
+			Cause: "The router does not deliver to the node, and the cloud's side could not be read. If the API shows the right route, " +
+				"the router's L3 agent has stopped, or it is an HA router that keeps a stale route.",
+			Fix: []text.Command{text.Commandf("underlay explain node %s", n.Name)}}
+		if stale {
+			f.Reason = StaleRoute
+		}
+		return f
+	}
+	agents := text.Commandf("openstack network agent list --long --router %s", r.ID)
+	rebuild := text.Commandf("openstack router set --disable %s && sleep 10 && openstack router set --enable %s", r.ID, r.ID)
+	const interrupts = "# this rebuilds the router, and interrupts all its traffic meanwhile:"
+	if stale && r.ha {
+		return Finding{Reason: StaleRoute,
+			Cause: "The HA router keeps a stale route, although the API shows the right one. With keepalived 2.3, HA routers never remove a route, " +
+				"so writing it again does not help. A stopped L3 agent has the same effect.",
+			Fix: []text.Command{"# have the operators of the cloud check keepalived's version and the agents:", agents, interrupts, rebuild}}
+	}
+	f := Finding{Reason: RouteNotApplied,
+		Cause: "The API shows the right route, and the router does not use it. Its L3 agent has stopped or has failed to write the route; the router stays ACTIVE then.",
+		Fix:   []text.Command{"# have the operators of the cloud check and start the agent:", agents, "# if the route stays wrong with the agent up,", interrupts, rebuild}}
+	if !r.ha && !r.distributed {
+		f.Cause += " With OVN, which has no such agent, its databases are behind Neutron's."
+	}
+	return f
+}
+
+func (d *diagnosis) lostOnTheWayIn(c culprit, routed bool) Finding {
+	n, p := c.node, c.paths[0]
+	switch port, _ := d.port(n, p.ipv6()); {
+	case !routed:
+		return pluginCause(n)
+	case port == nil:
+		return Finding{Reason: DroppedOnTheWay,
+			Cause: "Requests to the node's pods are lost, and the cloud's side could not be read. Most often no security group rule admits the cluster CIDR by prefix: " +
+				"with OVN, a rule with a remote group admits no pods. Otherwise routes or address pairs are missing.",
+			Fix: []text.Command{text.Commandf("underlay explain node %s", n.Name), d.admitCommand(p, "GROUP")}}
+	default:
+		return Finding{Reason: DroppedOnNode,
+			Cause: "The security groups that can be read admit pods. A firewall on the node drops the requests, or the agent on its hypervisor has not applied the rules.",
+			Fix:   []text.Command{text.Commandf("ssh %s sudo nft list ruleset", n.Name)}}
+	}
+}
+
+func pluginCause(n *node) Finding {
+	return Finding{Reason: DroppedOnTheWay,
+		Cause: "No route of the router is known for these pods, so the network plugin has to carry their packets. Its agent on the node does not work, " +
+			"the security groups do not admit its tunnel, or port security drops the pods' addresses.",
+		Fix: []text.Command{text.Commandf("kubectl get pods -A --field-selector spec.nodeName=%s", n.Name)}}
+}
+
+func (d *diagnosis) lostOnTheWayOut(c culprit, routed bool) Finding {
+	n := c.node
+	firewall := text.Commandf("ssh %s sudo nft list ruleset", n.Name)
+	port, _ := d.port(n, c.paths[0].ipv6())
+	switch {
+	case !routed:
+		return pluginCause(n)
+	case c.side == confined:
+		return Finding{Reason: DroppedOnTheWay, Fix: []text.Command{"openstack security group rule list --egress --long", firewall},
+			Cause: "The egress rules of the node's security groups, or a firewall on the node, do not let its pods open connections."}
+	case port == nil:
+		return Finding{Reason: DroppedOnTheWay, Fix: []text.Command{text.Commandf("underlay explain node %s", n.Name)},
+			Cause: "Packets from the node's pods are lost, and the cloud's side could not be read. Most often its port lacks the allowed address pair for the pod CIDR."}
+	}
+	return Finding{Reason: DroppedOnTheWay, Fix: []text.Command{firewall, text.Commandf("openstack port show -c allowed_address_pairs %s", port.ID)},
+		Cause: "Packets from the node's pods are lost, and the API shows no fault. The agent on its hypervisor has not applied the port's address pairs, or a firewall on the node drops them."}
+}

@@ -1,0 +1,200 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/cloud"
+	"underlay/internal/neutron"
+	"underlay/pkg/explain"
+	"underlay/pkg/loadbalancer/tree"
+	"underlay/pkg/routes"
+)
+
+// Cloud is the read-only OpenStack API that the diagnosis needs.
+type Cloud interface {
+	Ports(ctx context.Context, maxAge time.Duration) ([]neutron.Port, error)
+	SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error)
+	RoutersOn(ctx context.Context, subnetIDs []string) ([]string, error)
+	Router(ctx context.Context, id string) (routes.Router, error)
+	RouterInterfaceOwners(ctx context.Context, routerID string) ([]string, error)
+	RouterSNAT(ctx context.Context, routerID string) (gateway, enabled bool, err error)
+	NetworkMTU(ctx context.Context, networkID string) (int, error)
+}
+
+// Explainer finds what the APIs show to be broken. *explain.Reader is one.
+type Explainer interface {
+	Node(ctx context.Context, name string) (*explain.Chain, error)
+	Service(ctx context.Context, namespace, name string) (*explain.Chain, error)
+	Claim(ctx context.Context, namespace, name string) (*explain.Chain, error)
+}
+
+// facts are what the APIs say. What could not be read is missing.
+type facts struct {
+	routesOff    bool
+	clusterCIDRs []netip.Prefix
+	// ports are the servers' ports by their addresses, routers those on each subnet, and mtus those of the networks.
+	ports   map[netip.Addr]*neutron.Port
+	routers map[string][]*router
+	mtus    map[string]int
+	groups  map[string]tree.SecurityGroup
+	// chains are those of the suspected nodes, by name.
+	chains         map[string]*explain.Chain
+	service, claim *explain.Chain
+}
+
+// router is a router on a subnet of the nodes.
+type router struct {
+	routes.Router
+	// One with neither is a plain router of the L3 agent, or OVN's: the API shows no difference.
+	ha, distributed bool
+	gateway, snat   bool
+}
+
+// port returns the port with the node's address, or nil, and the subnet of that address.
+func (f *facts) port(n *node, ipv6 bool) (port *neutron.Port, subnetID string) {
+	address := inFamily(n.addresses(v1.NodeInternalIP), ipv6)
+	if port = f.ports[address]; port != nil {
+		for _, ip := range port.FixedIPs {
+			if fixed, _ := netip.ParseAddr(ip.Address); fixed == address {
+				subnetID = ip.SubnetID
+			}
+		}
+	}
+	return port, subnetID
+}
+
+// router returns the router of a node, or nil. Of several it is one that has routes.
+func (f *facts) router(n *node, ipv6 bool) *router {
+	_, subnetID := f.port(n, ipv6)
+	if all := preferred(f.routers[subnetID], func(r *router) bool { return len(r.Routes) > 0 }); len(all) > 0 {
+		return all[0]
+	}
+	return nil
+}
+
+const (
+	// factsTimeout is how long the cloud may take for all of them.
+	factsTimeout = 20 * time.Second
+	// maxExplained bounds the nodes whose chains are read. So many failures have few causes.
+	maxExplained = 32
+)
+
+func (r *run) readFacts(ctx context.Context) *facts {
+	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
+	defer cancel()
+	f := &facts{routesOff: r.RoutesOff, clusterCIDRs: r.ClusterCIDRs}
+	var all sync.WaitGroup
+	if r.Explainer != nil {
+		all.Go(func() { r.readChains(ctx, f) })
+	}
+	if r.Cloud != nil {
+		if err := f.readCloud(ctx, r.Cloud, r.seen.nodes); err != nil {
+			r.note("The causes may be incomplete, because the cloud could not be read: %s", cloud.Text(err))
+		}
+	}
+	all.Wait()
+	return f
+}
+
+// readChains leaves out a chain that cannot be read. The reason is that of readCloud.
+func (r *run) readChains(ctx context.Context, f *facts) {
+	var all sync.WaitGroup
+	if r.seen.balancer.failure != "" {
+		all.Go(func() { f.service, _ = r.Explainer.Service(ctx, r.namespace.Name, serviceName) })
+	}
+	if r.seen.volume.failure != "" {
+		all.Go(func() { f.claim, _ = r.Explainer.Claim(ctx, r.namespace.Name, claimName) })
+	}
+	suspects := r.seen.suspects()
+	var mu sync.Mutex
+	f.chains = map[string]*explain.Chain{}
+	each(suspects[:min(len(suspects), maxExplained)], func(n *node) {
+		chain, _ := r.Explainer.Node(ctx, n.Name)
+		mu.Lock()
+		defer mu.Unlock()
+		f.chains[n.Name] = chain
+	})
+	all.Wait()
+}
+
+// readCloud reads as much as it can.
+func (f *facts) readCloud(ctx context.Context, from Cloud, nodes []*node) error {
+	f.ports, f.routers, f.mtus, f.groups = map[netip.Addr]*neutron.Port{}, map[string][]*router{}, map[string]int{}, map[string]tree.SecurityGroup{}
+	ports, err := from.Ports(ctx, time.Minute)
+	if err != nil {
+		return err
+	}
+	f.indexPorts(ports, nodes)
+	groups, err := from.SecurityGroups(ctx, "")
+	problems := []error{err}
+	for _, group := range groups {
+		f.groups[group.ID] = group
+	}
+	for _, n := range nodes {
+		for _, ipv6 := range []bool{false, true} {
+			port, subnetID := f.port(n, ipv6)
+			if _, known := f.routers[subnetID]; port == nil || known {
+				continue
+			}
+			var errMTU, errRouters error
+			f.mtus[port.NetworkID], errMTU = from.NetworkMTU(ctx, port.NetworkID)
+			f.routers[subnetID], errRouters = readRouters(ctx, from, subnetID)
+			problems = append(problems, errMTU, errRouters)
+		}
+	}
+	return cmp.Or(problems...)
+}
+
+// indexPorts keeps the ports of the nodes' servers. Another network of the project may have the same addresses.
+func (f *facts) indexPorts(ports []neutron.Port, nodes []*node) {
+	byAddress := map[netip.Addr][]*neutron.Port{}
+	for i := range ports {
+		for _, ip := range ports[i].Addresses() {
+			if address, err := netip.ParseAddr(ip); err == nil && ports[i].OfServer() {
+				byAddress[address] = append(byAddress[address], &ports[i])
+			}
+		}
+	}
+	for _, n := range nodes {
+		for _, address := range n.addresses(v1.NodeInternalIP) {
+			own := preferred(byAddress[address], func(p *neutron.Port) bool { return strings.HasSuffix(n.Spec.ProviderID, "/"+p.DeviceID) })
+			if len(own) == 1 {
+				f.ports[address] = own[0]
+			}
+		}
+	}
+}
+
+func readRouters(ctx context.Context, from Cloud, subnetID string) ([]*router, error) {
+	ids, err := from.RoutersOn(ctx, []string{subnetID})
+	if err != nil {
+		return nil, err
+	}
+	var all []*router
+	for _, id := range ids {
+		one := &router{}
+		var errRouter, errSNAT error
+		one.Router, errRouter = from.Router(ctx, id)
+		if errors.Is(errRouter, cloud.ErrNotFound) {
+			continue // it is another project's
+		}
+		one.gateway, one.snat, errSNAT = from.RouterSNAT(ctx, id)
+		owners, errOwners := from.RouterInterfaceOwners(ctx, id)
+		if err := cmp.Or(errRouter, errSNAT, errOwners); err != nil {
+			return all, err
+		}
+		one.ha = slices.Contains(owners, "network:ha_router_replicated_interface")
+		one.distributed = slices.Contains(owners, "network:router_interface_distributed")
+		all = append(all, one)
+	}
+	return all, nil
+}

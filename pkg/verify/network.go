@@ -1,0 +1,111 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/step"
+	"underlay/pkg/verify/probe"
+)
+
+// receiversOf returns to whom the i-th of n nodes sends: itself, the next one, and one across the ring. Names that are
+// close often share a zone or a subnet.
+func receiversOf(i, n int) []int {
+	return appendNew(nil, i, (i+1)%n, (i+max(2, (n-1)/2))%n)
+}
+
+// kubeletPort is open on every node.
+func kubeletPort(n *node) uint16 {
+	return uint16(cmp.Or(n.Status.DaemonEndpoints.KubeletEndpoint.Port, 10250))
+}
+
+// plan returns the paths from the i-th node, in each address family that both ends have.
+func plan(nodes []*node, i int) (toPods, toNodes []*path) {
+	from := nodes[i]
+	for _, at := range receiversOf(i, len(nodes)) {
+		to := nodes[at]
+		for _, own := range from.server {
+			if address := inFamily(to.server, own.Is6()); address.IsValid() {
+				toPods = append(toPods, &path{from: from, to: to, address: netip.AddrPortFrom(address, serverPort)})
+			}
+			if address := inFamily(to.addresses(v1.NodeInternalIP), own.Is6()); address.IsValid() {
+				toNodes = append(toNodes, &path{from: from, to: to, address: netip.AddrPortFrom(address, kubeletPort(to))})
+			}
+		}
+	}
+	return toPods, toNodes
+}
+
+func addressesOf(paths []*path) []netip.AddrPort {
+	var all []netip.AddrPort
+	for _, p := range paths {
+		all = append(all, p.address)
+	}
+	return all
+}
+
+// checkNetwork runs a sender on each node that has a server.
+func (r *run) checkNetwork(ctx context.Context) {
+	nodes := r.seen.serving()
+	jobs, toPods, toNodes := make([]*job, len(nodes)), make([][]*path, len(nodes)), make([][]*path, len(nodes))
+	for i, n := range nodes {
+		toPods[i], toNodes[i] = plan(nodes, i)
+		task := probe.Task{Pods: addressesOf(toPods[i]), Nodes: addressesOf(toNodes[i]), Egress: r.Egress}
+		jobs[i] = &job{on: n, pod: r.newPod(roleSender, fmt.Sprintf("-%d", i), n, task)}
+	}
+	r.runJobs(ctx, roleSender, jobs, r.PodTimeout+probeTime, func(done int) {
+		r.set(CheckPods, Running, "results from %d of %s", done, step.Count(len(jobs), "node"))
+	})
+	if ctx.Err() != nil {
+		return
+	}
+	for i, j := range jobs {
+		switch {
+		case j.err != nil:
+			j.on.problem = j.err.Error()
+		case len(j.result.Pods) != len(toPods[i]) || len(j.result.Nodes) != len(toNodes[i]):
+			j.on.problem = "the probe's result is incomplete"
+		default:
+			r.seen.record(j.on, toPods[i], toNodes[i], j.result, r.Egress)
+		}
+	}
+	for _, c := range r.seen.networkChecks() {
+		r.setCheck(c)
+	}
+	r.askReceivers(ctx)
+	if slices.ContainsFunc(r.seen.outside, func(p *path) bool { return p.TCP == probe.Timeout || p.TCP == probe.Unreachable }) {
+		r.seen.egressFromHere, _ = r.connect(ctx, r.Egress, probeTimeout)
+	}
+}
+
+// askReceivers finds out, for the paths without an answer, whether the request or the reply was lost. A server is asked
+// from its own node.
+func (r *run) askReceivers(ctx context.Context) {
+	inbound := map[*node][]*path{}
+	var jobs []*job
+	for _, p := range r.seen.pods {
+		if !p.dead() || p.local() {
+			continue
+		}
+		if inbound[p.to] == nil {
+			task := probe.Task{Ask: netip.AddrPortFrom(p.to.server[0], serverPort)}
+			jobs = append(jobs, &job{on: p.to, pod: r.newPod(roleAsker, fmt.Sprintf("-%d", len(jobs)), p.to, task)})
+		}
+		inbound[p.to] = append(inbound[p.to], p)
+	}
+	if len(jobs) == 0 {
+		return
+	}
+	r.set(CheckCleanup, Waiting, "after the search for the causes")
+	r.runJobs(ctx, roleAsker, jobs, r.PodTimeout+probeTimeout, func(int) {})
+	for _, j := range jobs {
+		for _, p := range inbound[j.on] {
+			p.arrived = j.result != nil && slices.Contains(j.result.Arrivals, probe.Arrival{Node: p.from.Name, IPv6: p.ipv6()})
+		}
+	}
+}

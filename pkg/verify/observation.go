@@ -1,0 +1,140 @@
+package verify
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"underlay/internal/step"
+	"underlay/pkg/verify/probe"
+)
+
+// path is what a pod on one node saw on the way to an address: of a pod, of a node, or outside, where to is nil.
+type path struct {
+	from, to *node
+	address  netip.AddrPort
+	probe.Path
+	// arrived is true for a dead path whose request is known to have arrived, so that the reply was lost.
+	arrived bool
+}
+
+func (p *path) ipv6() bool  { return p.address.Addr().Is6() }
+func (p *path) local() bool { return p.from == p.to }
+
+// For a path to a pod: failed means that a protocol got no answer, and dead that none did.
+func (p *path) failed() bool { return p.TCP != "" || p.UDP != "" }
+func (p *path) dead() bool   { return p.TCP != "" && p.UDP != "" }
+
+func (p *path) masqueraded() bool { return p.TCP == "" && p.Seen != p.Local }
+func (p *path) short() bool       { return p.UDP == "" && p.Largest < p.MTU }
+
+// silent is for a path to a node. A refusal comes from the node, and so proves the way there and back.
+func (p *path) silent() bool { return p.TCP != "" && p.TCP != probe.Refused }
+
+// source is an address of the sender's pods.
+func (p *path) source() netip.Addr { return inFamily(p.from.server, p.ipv6()) }
+
+func (p *path) String() string {
+	return fmt.Sprintf("%s to %s (%s)", p.from.Name, p.to.Name, p.address.Addr())
+}
+
+// observation is all that the probes saw.
+type observation struct {
+	nodes []*node
+	// pods, hosts and outside are the paths to pods, to nodes and to the egress address.
+	pods, hosts, outside []*path
+	egress               string
+	// egressFromHere is the tool's own attempt, made only if a pod got no answer.
+	egressFromHere   probe.Failure
+	balancer, volume outcome
+}
+
+// outcome is how the check of the load balancer or of the volume has failed, if it has.
+type outcome struct {
+	failure string
+	// reached: the load balancer has an address, or the volume was mounted.
+	reached bool
+}
+
+// serving returns the nodes whose server is ready.
+func (o *observation) serving() []*node {
+	return filter(o.nodes, func(n *node) bool { return n.server != nil })
+}
+
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return !keep(one) })
+}
+
+func (o *observation) record(from *node, toPods, toNodes []*path, result *probe.Result, egress string) {
+	for i, p := range toPods {
+		p.Path = result.Pods[i]
+	}
+	for i, p := range toNodes {
+		p.Path = result.Nodes[i]
+	}
+	o.pods, o.hosts = append(o.pods, toPods...), append(o.hosts, toNodes...)
+	if o.egress = egress; egress != "" {
+		o.outside = append(o.outside, &path{from: from, Path: result.Egress})
+	}
+}
+
+func (o *observation) probesCheck() Check {
+	var without []string
+	for _, n := range o.nodes {
+		if n.problem != "" {
+			without = append(without, n.Name)
+		}
+	}
+	if len(without) > 0 {
+		return Check{CheckProbes, Failed, "none on " + Names(without)}
+	}
+	return Check{CheckProbes, Passed, "on " + step.Count(len(o.nodes), "node")}
+}
+
+func (o *observation) networkChecks() []Check {
+	greeted := o.answered(func(p *path) bool { return p.TCP == "" })
+	measured := o.answered(func(p *path) bool { return p.UDP == "" })
+	smallest, largest, passes := 0, 0, 0
+	for i, p := range measured {
+		if i == 0 {
+			smallest, passes = p.MTU, p.Largest
+		}
+		smallest, largest, passes = min(smallest, p.MTU), max(largest, p.MTU), min(passes, p.Largest)
+	}
+	size := fmt.Sprint(largest)
+	if smallest != largest {
+		size = fmt.Sprintf("%d to %d", smallest, largest)
+	}
+	pods := "TCP and UDP on " + step.Count(len(o.pods), "path")
+	if len(o.serving()) == 1 {
+		pods += ", within the only node"
+	}
+	return []Check{
+		o.probesCheck(),
+		judge(CheckPods, o.pods, (*path).failed, pods, "no answer"),
+		judge(CheckSource, greeted, (*path).masqueraded, "pods see the sender's own address", "replaced"),
+		judge(CheckMTU, measured, (*path).short, size+" bytes, unfragmented", fmt.Sprintf("as few as %d of %s bytes pass", passes, size)),
+		judge(CheckNodes, o.hosts, (*path).silent, "the kubelet's port on "+step.Count(len(o.hosts), "path"), "no answer"),
+		judge(CheckEgress, o.outside, func(p *path) bool { return p.TCP != "" }, o.egress+" from every node", "no connection"),
+	}
+}
+
+// answered returns the paths to pods that a further check can use. None, if they all stay within a node: that would
+// say nothing about the network between the nodes.
+func (o *observation) answered(usable func(*path) bool) []*path {
+	paths := filter(o.pods, usable)
+	if len(o.serving()) > 1 && !slices.ContainsFunc(paths, func(p *path) bool { return !p.local() }) {
+		return nil
+	}
+	return paths
+}
+
+func judge(name string, paths []*path, bad func(*path) bool, passed, failed string) Check {
+	switch n := len(filter(paths, bad)); {
+	case len(paths) == 0:
+		return Check{name, Skipped, "no path to check"}
+	case n > 0:
+		return Check{name, Failed, fmt.Sprintf("%s on %d of %s", failed, n, step.Count(len(paths), "path"))}
+	}
+	return Check{name, Passed, passed}
+}

@@ -1,0 +1,204 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/pkg/verify/probe"
+)
+
+// role is what a pod is for. It is a label, and begins the pod's name.
+type role string
+
+const (
+	roleLabel = "app.kubernetes.io/component"
+
+	roleServer role = "server"
+	roleSender role = "sender"
+	roleAsker  role = "asker"
+	roleWriter role = "writer"
+	roleReader role = "reader"
+)
+
+const (
+	// serverPort is where servers answer.
+	serverPort = 8080
+	// probeTimeout is how long a probe tries to get an answer, and probeTime more than it can take in all.
+	probeTimeout = 5 * time.Second
+	probeTime    = 20 * time.Second
+	// probeUser is the user of the controller manager's image.
+	probeUser int64 = 65532
+)
+
+// lifetime is longer than a run needs its pods. They end by themselves after it.
+func (r *run) lifetime() time.Duration {
+	lifetime := 3*(r.PodTimeout+probeTime) + time.Minute
+	if r.Balancer || r.Volume {
+		lifetime += r.Timeout + servingTimeout
+	}
+	return lifetime
+}
+
+// newPod returns a pod that passes the Pod Security Standard "restricted". It bypasses the scheduler and reserves
+// nothing, so that it also runs on a node that is full, cordoned or tainted.
+func (r *run) newPod(as role, suffix string, on *node, task probe.Task) *v1.Pod {
+	task.Run, task.Node, task.Timeout = r.namespace.Name, on.Name, cmp.Or(task.Timeout, probeTimeout)
+	argument, _ := json.Marshal(task) // a Task has nothing that fails
+	image := r.Images[on.image]
+	return &v1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: string(as) + suffix, Labels: map[string]string{managedBy: manager, roleLabel: string(as)}},
+		Spec: v1.PodSpec{
+			NodeName:                      on.Name,
+			Tolerations:                   []v1.Toleration{{Operator: v1.TolerationOpExists}},
+			RestartPolicy:                 v1.RestartPolicyNever,
+			ActiveDeadlineSeconds:         new(int64(r.lifetime().Seconds())),
+			TerminationGracePeriodSeconds: new(int64(1)),
+			ServiceAccountName:            account,
+			AutomountServiceAccountToken:  new(false),
+			EnableServiceLinks:            new(false),
+			ImagePullSecrets:              r.pullSecrets,
+			SecurityContext: &v1.PodSecurityContext{
+				RunAsNonRoot: new(true), RunAsUser: new(probeUser), RunAsGroup: new(probeUser), FSGroup: new(probeUser),
+				SeccompProfile: &v1.SeccompProfile{Type: v1.SeccompProfileTypeRuntimeDefault},
+			},
+			Containers: []v1.Container{{
+				Name: "probe", Image: image.Name, ImagePullPolicy: image.PullPolicy,
+				Command:                  []string{image.Program, probe.Flag, string(argument)},
+				TerminationMessagePath:   probe.MessagePath,
+				TerminationMessagePolicy: v1.TerminationMessageFallbackToLogsOnError,
+				Resources: v1.ResourceRequirements{
+					Requests: v1.ResourceList{v1.ResourceCPU: resource.MustParse("0"), v1.ResourceMemory: resource.MustParse("0")},
+					Limits:   v1.ResourceList{v1.ResourceMemory: resource.MustParse("128Mi")},
+				},
+				SecurityContext: &v1.SecurityContext{
+					AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
+					Capabilities: &v1.Capabilities{Drop: []v1.Capability{"ALL"}},
+				},
+			}},
+		},
+	}
+}
+
+func (r *run) createPod(ctx context.Context, pod *v1.Pod) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	_, err := r.Kubernetes.CoreV1().Pods(r.namespace.Name).Create(ctx, pod, metav1.CreateOptions{})
+	return err
+}
+
+// listPods returns the pods of a role by their names; none after an error, which the next call may not have.
+func (r *run) listPods(ctx context.Context, as role) map[string]*v1.Pod {
+	list, err := r.Kubernetes.CoreV1().Pods(r.namespace.Name).List(ctx, metav1.ListOptions{LabelSelector: roleLabel + "=" + string(as)})
+	if err != nil {
+		return nil
+	}
+	pods := map[string]*v1.Pod{}
+	for i := range list.Items {
+		pods[list.Items[i].Name] = &list.Items[i]
+	}
+	return pods
+}
+
+// containerOf returns the state of the probe, whatever containers a webhook has added.
+func containerOf(pod *v1.Pod) v1.ContainerStatus {
+	for _, status := range pod.Status.ContainerStatuses {
+		if status.Name == "probe" {
+			return status
+		}
+	}
+	return v1.ContainerStatus{}
+}
+
+// ended reports whether the probe has ended, or will never start.
+func ended(pod *v1.Pod) bool {
+	return pod.Status.Phase == v1.PodFailed || containerOf(pod).State.Terminated != nil
+}
+
+// resultOf returns the result of a probe that has ended.
+func resultOf(pod *v1.Pod) (*probe.Result, error) {
+	end := containerOf(pod).State.Terminated
+	if end == nil || end.ExitCode != 0 {
+		return nil, fmt.Errorf("the probe failed: %s", describe(pod))
+	}
+	result := &probe.Result{}
+	if err := json.Unmarshal([]byte(end.Message), result); err != nil {
+		return nil, fmt.Errorf("read the probe's result: %w", err)
+	}
+	return result, nil
+}
+
+// describe says why a pod is not where it should be.
+func describe(pod *v1.Pod) string {
+	switch state := containerOf(pod).State; {
+	case pod.Status.Message != "":
+		return pod.Status.Message
+	case state.Terminated != nil:
+		lines := strings.Split(strings.TrimSpace(state.Terminated.Message), "\n")
+		return strings.TrimSuffix(fmt.Sprintf("exit code %d, %s: %s", state.Terminated.ExitCode, state.Terminated.Reason, lines[len(lines)-1]), ": ")
+	case state.Waiting != nil:
+		return strings.TrimSuffix(state.Waiting.Reason+": "+state.Waiting.Message, ": ")
+	case state.Running != nil:
+		return "it is still running"
+	}
+	return "no kubelet has started it"
+}
+
+// warnings returns the latest warning about each object of the namespace, by its name; none if they cannot be read.
+func (r *run) warnings(ctx context.Context) map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	list, err := r.Kubernetes.CoreV1().Events(r.namespace.Name).List(ctx, metav1.ListOptions{FieldSelector: "type=" + v1.EventTypeWarning})
+	if err != nil {
+		return nil
+	}
+	slices.SortStableFunc(list.Items, func(a, b v1.Event) int { return a.LastTimestamp.Compare(b.LastTimestamp.Time) })
+	latest := map[string]string{}
+	for i := range list.Items {
+		latest[list.Items[i].InvolvedObject.Name] = list.Items[i].Message
+	}
+	return latest
+}
+
+// job is a probe that ends with a result.
+type job struct {
+	on     *node
+	pod    *v1.Pod
+	result *probe.Result
+	err    error
+}
+
+// runJobs runs probes of one role until each has a result or an error. progress hears how many have.
+func (r *run) runJobs(ctx context.Context, as role, jobs []*job, timeout time.Duration, progress func(done int)) {
+	each(jobs, func(j *job) { j.err = r.createPod(ctx, j.pod) })
+	open := func(j *job) bool { return j.result == nil && j.err == nil }
+	if r.until(ctx, timeout, func(ctx context.Context) bool {
+		pods, done := r.listPods(ctx, as), 0
+		for _, j := range jobs {
+			if j.pod = cmp.Or(pods[j.pod.Name], j.pod); open(j) && ended(j.pod) {
+				j.result, j.err = resultOf(j.pod)
+			}
+			if !open(j) {
+				done++
+			}
+		}
+		progress(done)
+		return done == len(jobs)
+	}) {
+		return
+	}
+	warnings := r.warnings(ctx)
+	for _, j := range jobs {
+		if open(j) {
+			j.err = fmt.Errorf("no result after %s: %s", timeout, cmp.Or(warnings[j.pod.Name], describe(j.pod)))
+		}
+	}
+}

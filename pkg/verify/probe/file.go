@@ -1,0 +1,39 @@
+package probe
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+)
+
+// FileSize is the size of the file that a probe writes.
+const FileSize = 1 << 20
+
+func (t *Task) useFile() error {
+	switch {
+	case t.Write != "":
+		file, err := os.Create(t.Write)
+		if err != nil {
+			return err
+		}
+		_, err = file.Write(t.content())
+		return errors.Join(err, file.Sync(), file.Close())
+	case t.Read != "":
+		actual, err := os.ReadFile(t.Read)
+		if err == nil && !bytes.Equal(actual, t.content()) {
+			return fmt.Errorf("the %d bytes of %s are not the %d that were written", len(actual), t.Read, FileSize)
+		}
+		return err
+	}
+	return nil
+}
+
+// content differs from run to run, and has no block twice.
+func (t *Task) content() []byte {
+	content := make([]byte, FileSize)
+	_, _ = rand.NewChaCha8(sha256.Sum256([]byte(t.Run))).Read(content) // it never fails
+	return content
+}

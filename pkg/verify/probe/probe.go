@@ -1,0 +1,159 @@
+// Package probe is the program in the pods of `underlay verify`. The controller manager and the CSI driver both contain
+// it, so it imports nothing of Kubernetes. It needs no privileges.
+//
+// A probe gets its Task as an argument and leaves its Result as the container's termination message, which the kubelet
+// reports even while pods have no network. The tool and the image may be of different releases: add fields, and never
+// change the meaning of one.
+package probe
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// Flag, as the first argument, turns a program into the probe. It is a flag so that a program without the probe refuses
+// it, and does not start.
+const Flag = "--verify-probe"
+
+// MessagePath is where the kubelet reads a container's termination message, of at most 4096 bytes.
+const MessagePath = "/dev/termination-log"
+
+// Task is what a probe does. It does everything that is set, at the same time.
+type Task struct {
+	// Run identifies one run of the tool, and Node is the name of the probe's node.
+	Run  string `json:"run"`
+	Node string `json:"node"`
+	// Timeout is how long a server lives, and how long any other probe tries to get an answer.
+	Timeout time.Duration `json:"timeout"`
+	// Serve is the port at which to answer TCP and UDP.
+	Serve uint16 `json:"serve,omitempty"`
+	// Pods are servers to send to.
+	Pods []netip.AddrPort `json:"pods,omitempty"`
+	// Nodes are TCP ports to connect to.
+	Nodes []netip.AddrPort `json:"nodes,omitempty"`
+	// Egress is a HOST:PORT to connect to.
+	Egress string `json:"egress,omitempty"`
+	// Ask is a server to ask whose datagrams it has received.
+	Ask netip.AddrPort `json:"ask,omitzero"`
+	// Write and Read are files, whose content follows from Run.
+	Write string `json:"write,omitempty"`
+	Read  string `json:"read,omitempty"`
+}
+
+// Result is what a probe saw. Pods and Nodes are in the order of the task.
+type Result struct {
+	Pods   []Path `json:"pods,omitempty"`
+	Nodes  []Path `json:"nodes,omitempty"`
+	Egress Path   `json:"egress,omitzero"`
+	// Answered is true if the server of Task.Ask has answered, with Arrivals.
+	Answered bool      `json:"answered,omitempty"`
+	Arrivals []Arrival `json:"arrivals,omitempty"`
+	// FileError is why the file could not be written, or was not read back.
+	FileError string `json:"fileError,omitempty"`
+}
+
+// Failure is why there was no answer; "" if there was one.
+type Failure string
+
+// The failures.
+const (
+	Timeout     Failure = "no answer"
+	Refused     Failure = "connection refused"
+	Unreachable Failure = "unreachable"
+	NoSuchName  Failure = "name not resolved"
+)
+
+// Path is what a probe saw on the way to one address. Only a server's answers fill in more than TCP and Trace.
+type Path struct {
+	TCP Failure `json:"tcp,omitempty"`
+	UDP Failure `json:"udp,omitempty"`
+	// Local is the sender's address, and Seen the one that the server saw.
+	Local netip.Addr `json:"local,omitzero"`
+	Seen  netip.Addr `json:"seen,omitzero"`
+	// MTU is that of the sender's route, and Largest the largest packet that arrived whole.
+	MTU     int `json:"mtu,omitempty"`
+	Largest int `json:"largest,omitempty"`
+	// Trace is taken only if there was no answer.
+	Trace Trace `json:"trace,omitzero"`
+}
+
+// Trace is how far packets got.
+type Trace struct {
+	// Hops are those who reported an expired packet, by distance; the zero address for a silent one.
+	Hops []netip.Addr `json:"hops,omitempty"`
+	// NoRoute is who reported that it has no route, and NoHost who reported that its next hop does not answer.
+	NoRoute netip.Addr `json:"noRoute,omitzero"`
+	NoHost  netip.Addr `json:"noHost,omitzero"`
+}
+
+// Arrival says that a server has received a datagram from the probe of a node.
+type Arrival struct {
+	Node string `json:"node"`
+	IPv6 bool   `json:"ipv6,omitempty"`
+}
+
+// RunIfAsked runs the probe and exits, if the program's arguments ask for it.
+func RunIfAsked() {
+	if len(os.Args) != 3 || os.Args[1] != Flag {
+		return
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	code := Main(ctx, os.Args[2], MessagePath, os.Stderr)
+	stop()
+	os.Exit(code)
+}
+
+// Main does a task, given as JSON, writes the result to a file and returns the exit code. That is 0 whatever the probe
+// saw.
+func Main(ctx context.Context, argument, messagePath string, stderr io.Writer) int {
+	if err := run(ctx, argument, messagePath); err != nil {
+		_, _ = fmt.Fprintln(stderr, "probe:", err)
+		return 1
+	}
+	return 0
+}
+
+func run(ctx context.Context, argument, messagePath string) error {
+	var task Task
+	if err := json.Unmarshal([]byte(argument), &task); err != nil {
+		return fmt.Errorf("read the task: %w", err)
+	}
+	if task.Serve != 0 {
+		return task.serve(ctx)
+	}
+	message, err := json.Marshal(task.do(ctx))
+	if err != nil {
+		return fmt.Errorf("encode the result: %w", err)
+	}
+	return os.WriteFile(messagePath, message, 0o644)
+}
+
+func (t *Task) do(ctx context.Context) *Result {
+	r := &Result{Pods: make([]Path, len(t.Pods)), Nodes: make([]Path, len(t.Nodes))}
+	var all sync.WaitGroup
+	for i, to := range t.Pods {
+		all.Go(func() { r.Pods[i] = t.toPod(ctx, to) })
+	}
+	for i, to := range t.Nodes {
+		all.Go(func() { r.Nodes[i].TCP, _ = Connect(ctx, to.String(), t.Timeout) })
+	}
+	if t.Egress != "" {
+		all.Go(func() { r.Egress = t.toOutside(ctx) })
+	}
+	if t.Ask.IsValid() {
+		all.Go(func() { r.Arrivals, r.Answered = t.arrivals(ctx) })
+	}
+	if err := t.useFile(); err != nil {
+		r.FileError = err.Error()
+	}
+	all.Wait()
+	return r
+}

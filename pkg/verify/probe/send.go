@@ -1,0 +1,207 @@
+package probe
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	// maxPacket is the largest IP packet.
+	maxPacket = 65535
+	// tries is into how many parts a timeout is divided, for what is sent again.
+	tries = 10
+	// sizesAtOnce is how many sizes one round of the search for the largest packet tries.
+	sizesAtOnce = 16
+)
+
+// persist tries until it succeeds or the time is over. A network plugin may need a moment for a new pod.
+func persist(ctx context.Context, timeout time.Duration, try func(context.Context) error) Failure {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	failure := Timeout
+	for {
+		err := try(ctx)
+		if err == nil {
+			return ""
+		}
+		if now := failureOf(err); now != Timeout {
+			failure = now
+		}
+		select {
+		case <-ctx.Done():
+			return failure
+		case <-time.After(timeout / tries):
+		}
+	}
+}
+
+func failureOf(err error) Failure {
+	var name *net.DNSError
+	switch {
+	case errors.As(err, &name):
+		return NoSuchName
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return Refused
+	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
+		return Unreachable
+	}
+	return Timeout
+}
+
+// Connect opens a TCP connection and closes it. After a failure it also returns the address that it tried, if it knows.
+func Connect(ctx context.Context, address string, timeout time.Duration) (failure Failure, tried netip.AddrPort) {
+	failure = persist(ctx, timeout, func(ctx context.Context) error {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err == nil {
+			return conn.Close()
+		}
+		var op *net.OpError
+		if errors.As(err, &op) && op.Addr != nil {
+			tried, _ = netip.ParseAddrPort(op.Addr.String())
+		}
+		return err
+	})
+	return failure, tried
+}
+
+// Greet requests a server's greeting once, on a new connection and without a proxy.
+func Greet(ctx context.Context, address string) (Greeting, error) {
+	var greeting Greeting
+	err := get(ctx, "http://"+address+"/", &greeting)
+	return greeting, err
+}
+
+func get[T Greeting | []Arrival](ctx context.Context, address string, answer *T) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return err
+	}
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = response.Body.Close() }()
+	if response.StatusCode != http.StatusOK {
+		return errors.New("HTTP status " + strconv.Itoa(response.StatusCode))
+	}
+	return json.NewDecoder(io.LimitReader(response.Body, 4096)).Decode(answer)
+}
+
+func (t *Task) arrivals(ctx context.Context) (arrivals []Arrival, answered bool) {
+	failure := persist(ctx, t.Timeout, func(ctx context.Context) error {
+		return get(ctx, "http://"+t.Ask.String()+arrivalsPath+"?node="+url.QueryEscape(t.Node), &arrivals)
+	})
+	return arrivals, failure == ""
+}
+
+func (t *Task) toOutside(ctx context.Context) Path {
+	failure, tried := Connect(ctx, t.Egress, t.Timeout)
+	path := Path{TCP: failure}
+	if failure != "" && failure != Refused && tried.IsValid() {
+		path.Trace = trace(tried, t.traceTime())
+	}
+	return path
+}
+
+// traceTime is enough for a router to give up on a next hop, which takes Linux three seconds, if the timeout is five.
+func (t *Task) traceTime() time.Duration { return t.Timeout * 7 / 10 }
+
+func (t *Task) toPod(ctx context.Context, to netip.AddrPort) Path {
+	var path Path
+	var both sync.WaitGroup
+	both.Go(func() { path.TCP, path.Local, path.Seen = t.greet(ctx, to) })
+	both.Go(func() { path.UDP, path.MTU, path.Largest = t.measure(ctx, to) })
+	both.Wait()
+	if path.TCP != "" && path.UDP != "" {
+		path.Trace = trace(to, t.traceTime())
+	}
+	return path
+}
+
+func (t *Task) greet(ctx context.Context, to netip.AddrPort) (failure Failure, local, seen netip.Addr) {
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
+		own, _ := netip.ParseAddrPort(info.Conn.LocalAddr().String()) // that of a TCP connection is valid
+		local = own.Addr()
+	}})
+	failure = persist(ctx, t.Timeout, func(ctx context.Context) error {
+		greeting, err := Greet(ctx, to.String())
+		if err == nil && greeting.Run != t.Run {
+			return errors.New("somebody else answers")
+		}
+		seen = greeting.Source
+		return err
+	})
+	return failure, local, seen
+}
+
+// measure sends a small datagram, then one that fills the MTU. If that is lost, it searches for the largest that is not.
+func (t *Task) measure(ctx context.Context, to netip.AddrPort) (failure Failure, mtu, largest int) {
+	conn, mtu, err := openUnfragmented(to)
+	if err != nil {
+		return Unreachable, 0, 0
+	}
+	defer func() { _ = conn.Close() }()
+	headers := 20 + 8
+	if to.Addr().Is6() {
+		headers = 40 + 8
+	}
+	send := func(times int, sizes ...int) int {
+		for ; times > 0 && largest < sizes[len(sizes)-1] && ctx.Err() == nil; times-- {
+			for _, size := range sizes {
+				_, _ = conn.WriteToUDPAddrPort(t.datagram(size-headers), to) // what is refused here is not acknowledged
+			}
+			if n := acknowledged(conn, sizes[len(sizes)-1]-headers, t.Timeout/tries); n > 0 {
+				largest = max(largest, n+headers)
+			}
+		}
+		return largest
+	}
+	if send(tries, len(t.datagram(0))+headers) == 0 {
+		return Timeout, mtu, 0
+	}
+	if send(tries/2, mtu) < mtu {
+		search(largest, mtu, func(sizes []int) int { return send(2, sizes...) })
+	}
+	return "", mtu, largest
+}
+
+// search narrows the range between a size that passes and one that does not. send returns the largest that has passed
+// so far.
+func search(passes, lost int, send func(sizes []int) int) {
+	for passes+1 < lost {
+		step := (lost - passes + sizesAtOnce - 1) / sizesAtOnce
+		var sizes []int
+		for size := passes + step; size < lost; size += step {
+			sizes = append(sizes, size)
+		}
+		passes = max(passes, send(sizes))
+		lost = min(lost, passes+step)
+	}
+}
+
+// acknowledged returns the largest length that the server acknowledges in time, and at once if that is enough.
+func acknowledged(conn *net.UDPConn, enough int, wait time.Duration) int {
+	_ = conn.SetReadDeadline(time.Now().Add(wait)) // it fails only when closed, and so does the read
+	largest, buffer := 0, make([]byte, 16)
+	for largest < enough {
+		n, _, err := conn.ReadFromUDPAddrPort(buffer)
+		if err != nil {
+			break
+		}
+		if length, err := strconv.Atoi(string(buffer[:n])); err == nil {
+			largest = max(largest, length)
+		}
+	}
+	return largest
+}

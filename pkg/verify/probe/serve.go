@@ -1,0 +1,103 @@
+package probe
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+)
+
+// Greeting is a server's answer to GET /. Behind a load balancer anybody can read it.
+type Greeting struct {
+	Run    string     `json:"run"`
+	Source netip.Addr `json:"source"`
+}
+
+// arrivalsPath answers with the arrivals of the server, to those who know the name of its node.
+const arrivalsPath = "/arrivals"
+
+// maxArrivals keeps the answer within a termination message. A server has three senders in each address family.
+const maxArrivals = 8
+
+// A datagram is "RUN NODE " and padding. Its answer is the datagram's length in decimal, so it is never the larger one.
+func (t *Task) datagram(length int) []byte {
+	head := []byte(t.Run + " " + t.Node + " ")
+	return append(head, make([]byte, max(0, length-len(head)))...)
+}
+
+// sender returns the node that a datagram of this run is from.
+func (t *Task) sender(datagram []byte) (node string, ok bool) {
+	rest, ours := bytes.CutPrefix(datagram, []byte(t.Run+" "))
+	name, _, complete := bytes.Cut(rest, []byte(" "))
+	return string(name), ours && complete && len(name) <= 253
+}
+
+type server struct {
+	task     *Task
+	mu       sync.Mutex
+	arrivals []Arrival
+}
+
+// serve answers until the task's time is over.
+func (t *Task) serve(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
+	address, s := ":"+strconv.Itoa(int(t.Serve)), &server{task: t}
+	// UDP comes first: the open TCP port tells the kubelet that the pod is ready.
+	udp, err := net.ListenUDP("udp", &net.UDPAddr{Port: int(t.Serve)})
+	if err != nil {
+		return fmt.Errorf("serve: %w", err)
+	}
+	defer func() { _ = udp.Close() }()
+	tcp, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+	if err != nil {
+		return fmt.Errorf("serve: %w", err)
+	}
+	go s.acknowledge(udp)
+	web := &http.Server{Handler: s, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second}
+	context.AfterFunc(ctx, func() { _ = web.Close() })
+	if err := web.Serve(tcp); ctx.Err() == nil {
+		return fmt.Errorf("serve: %w", err)
+	}
+	return nil
+}
+
+func (s *server) acknowledge(conn *net.UDPConn) {
+	buffer := make([]byte, maxPacket)
+	for {
+		n, from, err := conn.ReadFromUDPAddrPort(buffer)
+		if err != nil {
+			return
+		}
+		node, ok := s.task.sender(buffer[:n])
+		if !ok {
+			continue
+		}
+		arrival := Arrival{Node: node, IPv6: from.Addr().Unmap().Is6()}
+		s.mu.Lock()
+		if len(s.arrivals) < maxArrivals && !slices.Contains(s.arrivals, arrival) {
+			s.arrivals = append(s.arrivals, arrival)
+		}
+		s.mu.Unlock()
+		_, _ = conn.WriteToUDPAddrPort([]byte(strconv.Itoa(n)), from) // the sender notices
+	}
+}
+
+func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == arrivalsPath && r.URL.Query().Get("node") == s.task.Node {
+		s.mu.Lock()
+		arrivals := slices.Clone(s.arrivals)
+		s.mu.Unlock()
+		_ = json.NewEncoder(w).Encode(arrivals)
+		return
+	}
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // that of a TCP connection is valid
+	_ = json.NewEncoder(w).Encode(Greeting{Run: s.task.Run, Source: from.Addr().Unmap()})
+}

@@ -1,0 +1,141 @@
+package probe
+
+import (
+	"encoding/binary"
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// family has the socket options of IPv4 or IPv6 (ip(7), ipv6(7)).
+type family struct {
+	network                                   string
+	level, mtu, discover, hopLimit, getErrors int
+}
+
+func familyOf(to netip.AddrPort) family {
+	if to.Addr().Is6() {
+		return family{"udp6", unix.IPPROTO_IPV6, unix.IPV6_MTU, unix.IPV6_MTU_DISCOVER, unix.IPV6_UNICAST_HOPS, unix.IPV6_RECVERR}
+	}
+	return family{"udp4", unix.IPPROTO_IP, unix.IP_MTU, unix.IP_MTU_DISCOVER, unix.IP_TTL, unix.IP_RECVERR}
+}
+
+func control(conn *net.UDPConn, use func(fd int) error) error {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var failed error
+	err = raw.Control(func(fd uintptr) { failed = use(int(fd)) })
+	return errors.Join(err, failed)
+}
+
+// openUnfragmented returns a socket that neither fragments nor adapts to ICMP errors, and the MTU of the route. That is
+// what counts: some network plugins leave the interface a larger one.
+func openUnfragmented(to netip.AddrPort) (conn *net.UDPConn, mtu int, err error) {
+	f := familyOf(to)
+	connected, err := net.DialUDP(f.network, nil, net.UDPAddrFromAddrPort(to))
+	if err != nil {
+		return nil, 0, err
+	}
+	err = control(connected, func(fd int) (err error) {
+		mtu, err = unix.GetsockoptInt(fd, f.level, f.mtu)
+		return err
+	})
+	if err = errors.Join(err, connected.Close()); err != nil {
+		return nil, 0, err
+	}
+	if conn, err = net.ListenUDP(f.network, nil); err != nil {
+		return nil, 0, err
+	}
+	// IPV6_PMTUDISC_PROBE has the same value.
+	if err := control(conn, func(fd int) error { return unix.SetsockoptInt(fd, f.level, f.discover, unix.IP_PMTUDISC_PROBE) }); err != nil {
+		return nil, 0, errors.Join(err, conn.Close())
+	}
+	return conn, min(mtu, maxPacket), nil
+}
+
+// traceHops reaches the sender's node, two routers, the receiver's node and one more.
+const traceHops = 5
+
+// trace sends datagrams that expire on the way, and reads the ICMP errors from the sockets, which needs no privileges.
+func trace(to netip.AddrPort, wait time.Duration) Trace {
+	var reports [traceHops]icmpError
+	var all sync.WaitGroup
+	for i := range reports {
+		all.Go(func() { reports[i] = expire(to, i+1, wait) })
+	}
+	all.Wait()
+	return traceOf(reports[:])
+}
+
+func traceOf(reports []icmpError) Trace {
+	var t Trace
+	for i, report := range reports {
+		switch {
+		case report.expired:
+			t.Hops = append(append(t.Hops, make([]netip.Addr, i-len(t.Hops))...), report.from)
+		case report.errno == unix.ENETUNREACH:
+			t.NoRoute = report.from
+		case report.errno == unix.EHOSTUNREACH:
+			t.NoHost = report.from
+		}
+	}
+	return t
+}
+
+type icmpError struct {
+	from    netip.Addr
+	errno   syscall.Errno
+	expired bool
+}
+
+// expire sends a datagram with a hop limit, twice, and returns the first ICMP error; the zero value for none.
+func expire(to netip.AddrPort, limit int, wait time.Duration) (report icmpError) {
+	f := familyOf(to)
+	conn, err := net.DialUDP(f.network, nil, net.UDPAddrFromAddrPort(to))
+	if err != nil {
+		return report
+	}
+	defer func() { _ = conn.Close() }()
+	_ = control(conn, func(fd int) error { // a failure is a silent hop
+		if err := errors.Join(unix.SetsockoptInt(fd, f.level, f.hopLimit, limit), unix.SetsockoptInt(fd, f.level, f.getErrors, 1)); err != nil {
+			return err
+		}
+		message := make([]byte, 256)
+		for i := range tries {
+			if i%(tries/2) == 0 {
+				_, _ = unix.Write(fd, []byte{0})
+			}
+			time.Sleep(wait / tries)
+			if _, n, _, _, err := unix.Recvmsg(fd, make([]byte, 1), message, unix.MSG_ERRQUEUE); err == nil {
+				_, data, _, err := unix.ParseOneSocketControlMessage(message[:n])
+				report = parseError(data)
+				return err
+			}
+		}
+		return nil
+	})
+	return report
+}
+
+// parseError reads a struct sock_extended_err of 16 bytes, and the socket address that follows it.
+func parseError(data []byte) icmpError {
+	const origin, icmpType, address = 4, 5, 16
+	var report icmpError
+	switch {
+	case len(data) >= address+8 && data[origin] == unix.SO_EE_ORIGIN_ICMP:
+		report.from, report.expired = netip.AddrFrom4([4]byte(data[address+4:])), data[icmpType] == 11
+	case len(data) >= address+24 && data[origin] == unix.SO_EE_ORIGIN_ICMP6:
+		report.from, report.expired = netip.AddrFrom16([16]byte(data[address+8:])), data[icmpType] == 3
+	default:
+		return report
+	}
+	report.errno = syscall.Errno(binary.NativeEndian.Uint32(data))
+	return report
+}

@@ -1,0 +1,18 @@
+//go:build !linux
+
+package probe
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"time"
+)
+
+// Probes run only on Linux. Elsewhere the tool uses this package's types and its HTTP client.
+
+func openUnfragmented(netip.AddrPort) (*net.UDPConn, int, error) {
+	return nil, 0, errors.ErrUnsupported
+}
+
+func trace(netip.AddrPort, time.Duration) Trace { return Trace{} }

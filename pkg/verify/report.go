@@ -1,0 +1,132 @@
+package verify
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"underlay/internal/text"
+)
+
+// The names of the checks, in the order of the report.
+const (
+	CheckProbes   = "probes"
+	CheckPods     = "pod to pod"
+	CheckSource   = "source address"
+	CheckMTU      = "full MTU"
+	CheckNodes    = "pod to node"
+	CheckEgress   = "egress"
+	CheckBalancer = "load balancer"
+	CheckVolume   = "volume"
+	CheckCleanup  = "cleanup"
+)
+
+// State is the state of a check, or the result of a run.
+type State string
+
+// The states. A finished run has no check that is Waiting or Running, and only a run is Incomplete.
+const (
+	Waiting State = "waiting"
+	Running State = "running"
+	Passed  State = "ok"
+	Failed  State = "failed"
+	Skipped State = "skipped"
+	// Incomplete: the run was interrupted, could start no probe, or could not remove what it had created.
+	Incomplete State = "incomplete"
+)
+
+// Check is one line of the report.
+type Check struct {
+	Name   string `json:"name"`
+	State  State  `json:"state"`
+	Detail string `json:"detail"`
+}
+
+// Reason identifies a cause, for programs.
+type Reason string
+
+// The reasons. VisibleInAPI stands for all that `underlay explain` finds.
+const (
+	VisibleInAPI     Reason = "VisibleInAPI"
+	ImageUnusable    Reason = "ImageUnusable"
+	ProbeNotStarted  Reason = "ProbeNotStarted"
+	StaleRoute       Reason = "StaleRoute"
+	RouteNotApplied  Reason = "RouteNotApplied"
+	RemoteGroupRule  Reason = "RemoteGroupRule"
+	NoRuleForPods    Reason = "NoRuleForPods"
+	DroppedOnNode    Reason = "DroppedOnNode"
+	DroppedOnTheWay  Reason = "DroppedOnTheWay"
+	Masqueraded      Reason = "Masqueraded"
+	MTUTooLarge      Reason = "MTUTooLarge"
+	NoSNAT           Reason = "NoSNAT"
+	NoGateway        Reason = "NoGateway"
+	NameNotResolved  Reason = "NameNotResolved"
+	TargetSilent     Reason = "TargetSilent"
+	BalancerUnusable Reason = "BalancerUnusable"
+	VolumeUnusable   Reason = "VolumeUnusable"
+)
+
+// Finding is one cause, with all nodes that it concerns.
+type Finding struct {
+	Check    string   `json:"check"`
+	Reason   Reason   `json:"reason"`
+	Nodes    []string `json:"nodes"`
+	Evidence []string `json:"evidence"`
+	Cause    string   `json:"cause"`
+	// Fix has shell commands, and comments that begin with "#".
+	Fix []text.Command `json:"fix"`
+}
+
+// Report is the outcome of a run.
+type Report struct {
+	// Result is Passed, Failed or Incomplete.
+	Result    State     `json:"result"`
+	Namespace string    `json:"namespace"`
+	Checks    []Check   `json:"checks"`
+	Findings  []Finding `json:"findings"`
+	// Notes say what was left out, and what could not be read.
+	Notes []string `json:"notes"`
+}
+
+// findings collects causes, each once.
+type findings []Finding
+
+// maxEvidence bounds the evidence of a cause that many nodes share.
+const maxEvidence = 3
+
+// add records that a node has a cause. node may be "".
+func (all *findings) add(node, evidence string, f Finding) {
+	f.Cause = text.Message(f.Cause)
+	at := slices.IndexFunc(*all, func(known Finding) bool { return known.Check == f.Check && known.Cause == f.Cause })
+	if at < 0 {
+		at = len(*all)
+		*all = append(*all, Finding{Check: f.Check, Reason: f.Reason, Cause: f.Cause, Nodes: []string{}, Evidence: []string{}, Fix: []text.Command{}})
+	}
+	known := &(*all)[at]
+	if node != "" {
+		known.Nodes = appendNew(known.Nodes, node)
+		slices.Sort(known.Nodes)
+	}
+	if len(known.Evidence) < maxEvidence {
+		known.Evidence = appendNew(known.Evidence, text.Message(evidence))
+	}
+	known.Fix = appendNew(known.Fix, f.Fix...)
+}
+
+func appendNew[T comparable](all []T, more ...T) []T {
+	for _, one := range more {
+		if !slices.Contains(all, one) {
+			all = append(all, one)
+		}
+	}
+	return all
+}
+
+// Names returns a list for a sentence: "a, b, c and 4 more".
+func Names(all []string) string {
+	const shown = 3
+	if len(all) <= shown+1 {
+		return strings.Join(all, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(all[:shown], ", "), len(all)-shown)
+}

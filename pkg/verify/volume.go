@@ -1,0 +1,188 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/pkg/verify/probe"
+	"underlay/pkg/volumes/block"
+)
+
+const (
+	claimName = "data"
+	mountPath = "/data"
+	filePath  = mountPath + "/verify"
+	// maxCandidates bounds the nodes that the scheduler is offered for a pod with the volume.
+	maxCandidates = 50
+)
+
+// chooseClass returns the named class, else the default one if that is of the Cinder driver, else the first that is.
+func (r *run) chooseClass(ctx context.Context) (*storagev1.StorageClass, error) {
+	list, err := r.Kubernetes.StorageV1().StorageClasses().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list StorageClasses: %w", err)
+	}
+	var classes []*storagev1.StorageClass
+	for i := range list.Items {
+		c := &list.Items[i]
+		cinder := c.Provisioner == block.DriverName || c.Provisioner == "kubernetes.io/cinder"
+		switch {
+		case c.Name == r.StorageClass && !cinder:
+			return nil, fmt.Errorf("StorageClass %s is not of the Cinder driver, but of %s", c.Name, c.Provisioner)
+		case cinder && (r.StorageClass == "" || c.Name == r.StorageClass):
+			classes = append(classes, c)
+		}
+	}
+	if len(classes) == 0 {
+		return nil, fmt.Errorf("found no StorageClass %s", cmp.Or(r.StorageClass, "of "+block.DriverName))
+	}
+	classes = preferred(classes, func(c *storagev1.StorageClass) bool {
+		return c.Annotations["storageclass.kubernetes.io/is-default-class"] == "true"
+	})
+	return slices.MinFunc(classes, func(a, b *storagev1.StorageClass) int { return strings.Compare(a.Name, b.Name) }), nil
+}
+
+// checkVolume writes a file on one node and reads it on another.
+func (r *run) checkVolume(ctx context.Context) {
+	r.set(CheckVolume, Running, "creating one of class %s", r.class.Name)
+	writer, reader, err := r.moveVolume(ctx)
+	switch {
+	case ctx.Err() != nil:
+	case writer == "":
+		r.seen.volume.failure = err.Error()
+		r.set(CheckVolume, Failed, "not written")
+	case err != nil:
+		r.seen.volume.failure = err.Error()
+		r.set(CheckVolume, Failed, "written on %s, and not read back", writer)
+	case writer == reader:
+		r.set(CheckVolume, Passed, "written and read on %s, the only node in its zone", writer)
+	default:
+		r.set(CheckVolume, Passed, "written on %s, read on %s", writer, reader)
+	}
+}
+
+// moveVolume returns the nodes that have written and read the file.
+func (r *run) moveVolume(ctx context.Context) (writer, reader string, err error) {
+	deadline := time.Now().Add(r.Timeout)
+	if err := r.createClaim(ctx); err != nil {
+		return "", "", err
+	}
+	nodes := r.withDriver(ctx)
+	inZone := map[string]int{}
+	for _, n := range nodes {
+		inZone[zoneOf(n)]++
+	}
+	first, err := r.useVolume(ctx, roleWriter, probe.Task{Write: filePath}, deadline, preferred(nodes, func(n *node) bool { return inZone[zoneOf(n)] > 1 }))
+	if err != nil {
+		return "", "", fmt.Errorf("write: %w", err)
+	}
+	r.set(CheckVolume, Running, "written on %s, moving it", first.Name)
+	others := filter(nodes, func(n *node) bool { return n != first && zoneOf(n) == zoneOf(first) })
+	if len(others) == 0 {
+		others = []*node{first}
+	}
+	second, err := r.useVolume(ctx, roleReader, probe.Task{Read: filePath}, deadline, others)
+	if err != nil {
+		return first.Name, "", fmt.Errorf("read what %s has written: %w", first.Name, err)
+	}
+	return first.Name, second.Name, nil
+}
+
+// preferred returns those with a property, or all if none has it.
+func preferred[T any](all []T, has func(T) bool) []T {
+	if some := filter(all, has); len(some) > 0 {
+		return some
+	}
+	return all
+}
+
+func zoneOf(n *node) string {
+	return cmp.Or(n.Labels["topology."+block.DriverName+"/zone"], n.Labels[v1.LabelTopologyZone])
+}
+
+// withDriver returns the nodes with a server and the CSI driver; all with a server if none is known to have the driver.
+func (r *run) withDriver(ctx context.Context) []*node {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	registered := map[string]bool{}
+	if list, err := r.Kubernetes.StorageV1().CSINodes().List(ctx, metav1.ListOptions{}); err == nil {
+		for i := range list.Items {
+			registered[list.Items[i].Name] = slices.ContainsFunc(list.Items[i].Spec.Drivers, func(d storagev1.CSINodeDriver) bool { return d.Name == block.DriverName })
+		}
+	}
+	return preferred(r.seen.serving(), func(n *node) bool { return registered[n.Name] })
+}
+
+// createClaim claims a volume of a copy of the class. The class itself might keep the volume, or bind the claim to a
+// PersistentVolume with somebody's data, which the cleanup would then release.
+func (r *run) createClaim(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	class := r.class.DeepCopy()
+	class.ObjectMeta = metav1.ObjectMeta{
+		Name: r.namespace.Name, Labels: map[string]string{managedBy: manager},
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: r.namespace.Name, UID: r.namespace.UID}},
+	}
+	class.ReclaimPolicy = new(v1.PersistentVolumeReclaimDelete)
+	if _, err := r.Kubernetes.StorageV1().StorageClasses().Create(ctx, class, metav1.CreateOptions{}); err != nil {
+		return fmt.Errorf("copy StorageClass %s: %w", r.class.Name, err)
+	}
+	_, err := r.Kubernetes.CoreV1().PersistentVolumeClaims(r.namespace.Name).Create(ctx, &v1.PersistentVolumeClaim{
+		ObjectMeta: metav1.ObjectMeta{Name: claimName},
+		Spec: v1.PersistentVolumeClaimSpec{
+			StorageClassName: &class.Name,
+			AccessModes:      []v1.PersistentVolumeAccessMode{v1.ReadWriteOnce},
+			Resources:        v1.VolumeResourceRequirements{Requests: v1.ResourceList{v1.ResourceStorage: resource.MustParse("1Gi")}},
+		},
+	}, metav1.CreateOptions{})
+	if err != nil {
+		return fmt.Errorf("create the claim: %w", err)
+	}
+	return nil
+}
+
+// useVolume runs a probe with the volume on one of the nodes, and returns on which. The scheduler chooses, since it
+// knows where the class may have volumes.
+func (r *run) useVolume(ctx context.Context, as role, task probe.Task, deadline time.Time, nodes []*node) (*node, error) {
+	nodes = filter(nodes, func(n *node) bool { return n.image == nodes[0].image })
+	nodes = nodes[:min(len(nodes), maxCandidates)]
+	var terms []v1.NodeSelectorTerm
+	for _, n := range nodes {
+		terms = append(terms, v1.NodeSelectorTerm{MatchFields: []v1.NodeSelectorRequirement{
+			{Key: metav1.ObjectNameField, Operator: v1.NodeSelectorOpIn, Values: []string{n.Name}},
+		}})
+	}
+	j := &job{pod: r.newPod(as, "", nodes[0], task)}
+	spec := &j.pod.Spec
+	spec.NodeName = ""
+	spec.Affinity = &v1.Affinity{NodeAffinity: &v1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &v1.NodeSelector{NodeSelectorTerms: terms}}}
+	spec.Volumes = []v1.Volume{{Name: claimName, VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claimName}}}}
+	spec.Containers[0].VolumeMounts = []v1.VolumeMount{{Name: claimName, MountPath: mountPath}}
+
+	r.runJobs(ctx, as, []*job{j}, time.Until(deadline).Round(time.Second), func(int) {})
+	if j.err != nil {
+		if warning := r.warnings(ctx)[claimName]; warning != "" && j.pod.Spec.NodeName == "" {
+			return nil, errors.New(warning)
+		}
+		return nil, j.err
+	}
+	at := slices.IndexFunc(nodes, func(n *node) bool { return n.Name == j.pod.Spec.NodeName })
+	if at < 0 {
+		return nil, fmt.Errorf("the pod ran on %s, against its affinity", j.pod.Spec.NodeName)
+	}
+	if j.result.FileError != "" {
+		r.seen.volume.reached = true
+		return nil, fmt.Errorf("on %s: %s", nodes[at].Name, j.result.FileError)
+	}
+	return nodes[at], nil
+}
