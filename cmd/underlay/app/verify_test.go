@@ -1,0 +1,57 @@
+package app
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/client-go/kubernetes"
+
+	"underlay/internal/testing/kubetest"
+	"underlay/pkg/verify"
+)
+
+// runVerify runs the command without a cloud, on a cluster whose only node is not ready.
+func runVerify(t *testing.T, args ...string) (code int, stdout, stderr string) {
+	for _, name := range []string{"OS_CLOUD", "OS_AUTH_URL"} {
+		t.Setenv(name, "")
+	}
+	o := &verifyOptions{}
+	node := kubetest.NewNode("node-1")
+	node.Status.Conditions = nil
+	o.connect = func(string) (kubernetes.Interface, error) { return kubetest.NewAPI(node), nil }
+	var out, errs bytes.Buffer
+	cmd := o.command()
+	cmd.SetArgs(args)
+	cmd.SetOut(&out)
+	cmd.SetErr(&errs)
+	cmd.SilenceUsage = true
+	return codeOf(cmd.ExecuteContext(t.Context())), out.String(), errs.String()
+}
+
+func TestVerify_BadFlags(t *testing.T) {
+	for _, args := range [][]string{
+		{"--egress", "example.org"}, {"--egress", "a b:80"}, {"--selector", "a in"}, {"--timeout", "0s"}, {"--image-pull-secret", "name"}, {"--namespace", "shop"},
+	} {
+		if code, _, stderr := runVerify(t, args...); code != 1 || !strings.Contains(stderr, args[0]) {
+			t.Errorf("%v: got %d, %s", args, code, stderr)
+		}
+	}
+}
+
+func TestVerify_LogShowsLongWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		d := newCheckDisplay(&out)
+		d.update([]verify.Check{{Name: "volume", State: verify.Running, Detail: "creating"}})
+		time.Sleep(quietPeriod * 3 / 2)
+		synctest.Wait()
+		d.update([]verify.Check{{Name: "volume", State: verify.Passed, Detail: "read"}})
+		d.close()
+		if got, want := out.String(), "running  volume          creating\nok       volume          read\n"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
