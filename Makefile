@@ -13,6 +13,7 @@ BIN      := bin
 PREFIX   ?= /usr/local
 INTO      = $(DESTDIR)$(PREFIX:~/%=$(HOME)/%)
 INSTALLED   := underlay openstack-cloud-controller-manager cinder-csi-plugin
+PLUGINS     := kubectl-underlay kubectl_complete-underlay
 COMPLETIONS := bash:bash-completion/completions/underlay zsh:zsh/site-functions/_underlay fish:fish/vendor_completions.d/underlay.fish
 
 # Build, lint and tests share one variant of every dependency, as does internal/gocommand. grpcnotrace drops
@@ -52,10 +53,11 @@ $(BIN)/underlay: go.mod go.sum $(shell find cmd internal pkg sandbox -type f)
 install: $(BIN)/underlay ## Install the binaries and shell completions below DESTDIR and PREFIX
 	install -d "$(INTO)/bin"
 	install $(INSTALLED:%=$(BIN)/%) "$(INTO)/bin/"
+	for one in $(PLUGINS); do ln -sf underlay "$(INTO)/bin/$$one"; done
 	for one in $(COMPLETIONS); do file="$(INTO)/share/$${one#*:}"; install -d "$${file%/*}"; \
 		$(BIN)/underlay completion "$${one%%:*}" >"$$file"; chmod 644 "$$file"; done
 uninstall: ## Remove what make install put there
-	for one in $(INSTALLED:%=bin/%) $(foreach one,$(COMPLETIONS),share/$(lastword $(subst :, ,$(one)))); do rm -f "$(INTO)/$$one"; done
+	for one in $(INSTALLED:%=bin/%) $(PLUGINS:%=bin/%) $(foreach one,$(COMPLETIONS),share/$(lastword $(subst :, ,$(one)))); do rm -f "$(INTO)/$$one"; done
 demo: ## Nodes, pod routes and a load balancer, on a real Kubernetes and a simulated OpenStack
 	$(GO) build -o $(BIN)/start-demo ./hack/demo
 	@$(BIN)/start-demo $(DEMO_FLAGS)

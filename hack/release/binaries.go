@@ -61,6 +61,7 @@ func (r *release) binaries(ctx context.Context, platform string, completions []f
 		file{name: "LICENSE", content: license, mode: 0o644},
 		file{name: "README.md", content: []byte(strings.ReplaceAll(archiveReadme, "VERSION", r.version)), mode: 0o644},
 		file{name: "kubectl-underlay", link: "underlay", mode: 0o755},
+		file{name: "kubectl_complete-underlay", link: "underlay", mode: 0o755},
 	)
 	for _, command := range commandsFor(system) {
 		content, err := os.ReadFile(r.binary(system, architecture, command))

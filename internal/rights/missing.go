@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,28 +20,33 @@ import (
 // Missing returns the rights of the component that the subject does not have, according to the API
 // server, whatever its authorizers are. The caller needs the right to create SubjectAccessReviews.
 func Missing(ctx context.Context, reviews authorizationclient.SubjectAccessReviewInterface, c Component, subject rbacv1.Subject) ([]Right, error) {
+	return Lacking(ctx, reviews, Of(c), subject)
+}
+
+// Lacking is Missing for some rights. The rule of each result has only the resources and verbs that were denied.
+func Lacking(ctx context.Context, reviews authorizationclient.SubjectAccessReviewInterface, needed []Right, subject rbacv1.Subject) ([]Right, error) {
 	var missing []Right
-	for _, right := range Of(c) {
-		allowed, err := allows(ctx, reviews, right, subject)
-		if err != nil {
+	for _, right := range needed {
+		var err error
+		if right.Rule.Resources, right.Rule.Verbs, err = denied(ctx, reviews, right, subject); err != nil {
 			return nil, fmt.Errorf("check the permissions of %s: %w", subject.Name, err)
 		}
-		if !allowed {
+		if len(right.Rule.Verbs) > 0 {
 			missing = append(missing, right)
 		}
 	}
 	return missing, nil
 }
 
-// allows reports whether the subject has every verb on every resource of the right.
-func allows(ctx context.Context, reviews authorizationclient.SubjectAccessReviewInterface, right Right, subject rbacv1.Subject) (bool, error) {
+// denied returns the resources and the verbs of the right that the subject may not use in some combination.
+func denied(ctx context.Context, reviews authorizationclient.SubjectAccessReviewInterface, right Right, subject rbacv1.Subject) (resources, verbs []string, err error) {
 	user, groups := subject.Name, []string{"system:authenticated"}
 	if subject.Kind == rbacv1.ServiceAccountKind {
 		user = accountPrefix + subject.Namespace + ":" + subject.Name
 		groups = append(groups, "system:serviceaccounts", "system:serviceaccounts:"+subject.Namespace)
 	}
-	for _, resource := range right.Rule.Resources {
-		resource, sub, _ := strings.Cut(resource, "/")
+	for _, full := range right.Rule.Resources {
+		resource, sub, _ := strings.Cut(full, "/")
 		for _, verb := range right.Rule.Verbs {
 			asked := &authorizationv1.ResourceAttributes{
 				Namespace: right.in(subject), Group: right.Rule.APIGroups[0], Resource: resource, Subresource: sub, Verb: verb,
@@ -51,12 +57,18 @@ func allows(ctx context.Context, reviews authorizationclient.SubjectAccessReview
 			answer, err := reviews.Create(ctx, &authorizationv1.SubjectAccessReview{
 				Spec: authorizationv1.SubjectAccessReviewSpec{User: user, Groups: groups, ResourceAttributes: asked},
 			}, metav1.CreateOptions{})
-			if err != nil || !answer.Status.Allowed {
-				return false, err
+			if err != nil {
+				return nil, nil, err
+			}
+			if !answer.Status.Allowed {
+				resources = append(resources, full)
+				if !slices.Contains(verbs, verb) {
+					verbs = append(verbs, verb)
+				}
 			}
 		}
 	}
-	return true, nil
+	return slices.Compact(resources), verbs, nil
 }
 
 // Command returns the commands by which an administrator grants the subject these rights and no

@@ -191,6 +191,9 @@ func TestMissing_EveryVerb(t *testing.T) {
 	var got []string
 	for _, right := range missing {
 		got = append(got, right.Name)
+		if right.Name == RouteLedger.Name && !slices.Equal(right.Rule.Verbs, []string{"update"}) {
+			t.Errorf("got the verbs %v, want only the one that is denied", right.Rule.Verbs)
+		}
 	}
 	if want := []string{"node-status", "service-status", "pod-status", "client-authority", "route-ledger", "new-route-ledger"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)

@@ -185,22 +185,29 @@ func (o opener) ofEnvironment(missing *unreadError) (*Cloud, error) {
 	return cloud, o.connect(cloud, cloud.Config.Global, nil)
 }
 
-// environment returns a cloud.conf that has only the credentials of --os-cloud, OS_CLOUD or an openrc, and which it is.
-func (o opener) environment() (*config.Config, string, error) {
-	env, from := o.machine.Env, "the OS_* variables"
-	switch name := o.machine.variable("OS_CLOUD"); {
-	case o.flags.OSCloud != "":
-		from = "--os-cloud " + o.flags.OSCloud
+// Credentials returns a cloud.conf that has only the credentials of a cloud in clouds.yaml, or without a name those of
+// OS_CLOUD or an openrc, and says which it is.
+func (m Machine) Credentials(osCloud string) (cfg *config.Config, report config.Report, from string) {
+	env, from := m.Env, "the OS_* variables"
+	switch name := m.variable("OS_CLOUD"); {
+	case osCloud != "":
+		from = "--os-cloud " + osCloud
 		env.LookupEnv = func(name string) (string, bool) {
 			if name == "OS_CLOUD" {
-				return o.flags.OSCloud, true
+				return osCloud, true
 			}
-			return o.machine.variable(name), true
+			return m.variable(name), true
 		}
 	case name != "":
 		from = "OS_CLOUD=" + name
 	}
-	cfg, report := config.Read(strings.NewReader(""), from, env)
+	cfg, report = config.Read(strings.NewReader(""), from, env)
+	return cfg, report, from
+}
+
+// environment is Credentials with the problems as one error.
+func (o opener) environment() (*config.Config, string, error) {
+	cfg, report, from := o.machine.Credentials(o.flags.OSCloud)
 	var problems []error
 	for _, p := range report.Problems {
 		if p.Severity != config.Error {

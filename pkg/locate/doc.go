@@ -8,4 +8,5 @@
 //	workloads.go  which of several workloads serves this cluster
 //	cloud.go      a cloud.conf and its credentials, from a file, a Pod or the environment
 //	sources.go    the sentence that says what was taken from where
+//	advice.go     what to do about errors that concern every call
 package locate

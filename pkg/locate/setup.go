@@ -6,11 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
 	"underlay/pkg/migration"
+	"underlay/pkg/routes"
 )
 
 // DefaultClusterName is the default of the controller manager's --cluster-name.
@@ -84,7 +88,7 @@ func Find(ctx context.Context, client kubernetes.Interface, flags Flags, machine
 		return nil, &CloudError{Err: err, Manager: s.Manager, Driver: s.Driver, NodeDriver: s.NodeDriver}
 	}
 	s.Volumes = s.findVolumes(ctx, o)
-	s.settle()
+	s.settle(ctx, client)
 	return s, nil
 }
 
@@ -103,7 +107,7 @@ func Of(ctx context.Context, client kubernetes.Interface, r *migration.Running, 
 		return nil, err
 	}
 	s.Volumes = s.Cloud
-	s.settle()
+	s.settle(ctx, client)
 	return s, nil
 }
 
@@ -149,7 +153,7 @@ func (s *Setup) findVolumes(ctx context.Context, o opener) *Cloud {
 }
 
 // settle sets the values that flags and workloads decide together.
-func (s *Setup) settle() {
+func (s *Setup) settle(ctx context.Context, client kubernetes.Interface) {
 	var running migration.Settings
 	if s.Manager != nil {
 		running = s.Manager.Settings
@@ -161,7 +165,9 @@ func (s *Setup) settle() {
 	if s.Driver != nil {
 		s.VolumeCluster = known(s.Driver.Settings.Given["cluster"])
 	}
-	s.RoutesOff = s.routesOff(running)
+	if s.RoutesOff = s.routesOff(running); s.RoutesOff == "" && s.hasOverlay(ctx, client, running) {
+		s.RoutesOff = "with --allocate-node-cidrs they need a router-id in [Route]"
+	}
 	if s.ServicesOff = running.ServicesOff(); !s.Cloud.Config.LoadBalancer.Enabled {
 		s.ServicesOff = "cloud.conf turns load balancers off"
 	}
@@ -202,4 +208,18 @@ func (s *Setup) routesOff(running migration.Settings) string {
 		return "--cluster-cidr is missing"
 	}
 	return ""
+}
+
+// hasOverlay reports whether the controller manager leaves routes off because its flags are those that distributions set
+// for any pod network, cloud.conf names no router, and the cluster never had routes.
+func (s *Setup) hasOverlay(ctx context.Context, client kubernetes.Interface, running migration.Settings) bool {
+	route := s.Cloud.Config.Route
+	if running.Given["allocate-node-cidrs"] != "true" || route.RouterID != "" || route.AddressPairsOnly || s.flags.ConfigureRoutes != nil {
+		return false
+	}
+	if written, _ := routes.NewConfigMapLedger(client).Load(ctx); len(written) > 0 { // one that cannot be read is empty there too
+		return false
+	}
+	nodes, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: 500})
+	return err != nil || !slices.ContainsFunc(nodes.Items, func(node v1.Node) bool { return routes.HadRoute(&node) })
 }

@@ -25,12 +25,9 @@ func (s *Setup) findWorkloads(ctx context.Context, client kubernetes.Interface, 
 	s.Unsearched = err
 	var managers []*migration.Running
 	for _, w := range slices.SortedStableFunc(slices.Values(found.Workloads), byLikelihood) {
-		r, _ := w.Open(ctx, client) // what is missing shows when its cloud.conf is read
+		r, _ := machine.Open(ctx, client, w) // what is missing shows when its cloud.conf is read
 		if r.Other(ctx) != "" {
 			continue // this cluster only hosts it
-		}
-		if machine.isNodeOf(ctx, client, w) {
-			r.OnNode(machine.Env.ReadFile)
 		}
 		switch {
 		case w.Program == migration.ControllerManager:
@@ -74,6 +71,15 @@ func (s *Setup) chooseManager(all []*migration.Running) error {
 		return fmt.Errorf("--controller-manager: %w", s.noManager())
 	}
 	return fmt.Errorf("--controller-manager: there is no %q, only %s", s.flags.Manager, strings.Join(names, ", "))
+}
+
+// Open is w.Open. On a node of the cluster, the files that the workload mounts from its nodes can be read too.
+func (m Machine) Open(ctx context.Context, client kubernetes.Interface, w *migration.Workload) (*migration.Running, error) {
+	r, err := w.Open(ctx, client)
+	if m.isNodeOf(ctx, client, w) {
+		r.OnNode(m.Env.ReadFile)
+	}
+	return r, err
 }
 
 // isNodeOf reports whether a workload mounts files of its nodes, and this machine is a node of the cluster. Names are

@@ -9,10 +9,11 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	rbacv1 "k8s.io/api/rbac/v1"
-	"k8s.io/client-go/kubernetes"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
@@ -123,10 +124,15 @@ func (p Program) component() rights.Component {
 	return rights.CloudControllerManager
 }
 
-// Missing returns the rights that Underlay needs and the subject lacks.
-func (p Program) Missing(ctx context.Context, client kubernetes.Interface, subject rbacv1.Subject) ([]rights.Right, error) {
-	return rights.Missing(ctx, client.AuthorizationV1().SubjectAccessReviews(), p.component(), subject)
+// Rights returns those that Underlay's controller manager needs with the flags of the workload. The arguments say that
+// more than its flags turns a feature off.
+func (r *Running) Rights(routesOff, servicesOff bool) []rights.Right {
+	routesOff, servicesOff = routesOff || r.Settings.RoutesOff() != "", servicesOff || r.Settings.ServicesOff() != ""
+	lease := r.Lease()
+	off := map[rights.Feature]bool{
+		rights.Routes: routesOff, rights.LoadBalancers: servicesOff, rights.PodMembers: routesOff || servicesOff,
+		// The account already has the rights for a lease of another name, and Underlay's roles do not.
+		rights.LeaderElection: lease == nil || *lease != Lease{Namespace: metav1.NamespaceSystem, Name: "cloud-controller-manager"},
+	}
+	return slices.DeleteFunc(rights.ControllerManager(), func(right rights.Right) bool { return off[right.Feature] })
 }
-
-// Rights returns all rights that Underlay's version of the program uses.
-func (p Program) Rights() []rights.Right { return rights.Of(p.component()) }

@@ -198,7 +198,10 @@ func (p *pod) readVolume(ctx context.Context, volume *v1.Volume, inside string) 
 		}
 		return nil, nil
 	case volume.HostPath != nil && p.readHost != nil:
-		return p.readHost(path.Join(volume.HostPath.Path, inside))
+		if content, err := p.readHost(path.Join(volume.HostPath.Path, inside)); err == nil {
+			return content, nil
+		}
+		fallthrough // only other nodes have it, or only root may read it
 	case volume.HostPath != nil:
 		return nil, &OutsideAPIError{HostPath: path.Join(volume.HostPath.Path, inside)}
 	}

@@ -5,13 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	authorizationv1 "k8s.io/api/authorization/v1"
 	v1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	clienttesting "k8s.io/client-go/testing"
 
+	"underlay/internal/rights"
 	"underlay/internal/testing/kubetest"
 	"underlay/pkg/migration"
 )
@@ -98,26 +96,22 @@ func TestRights_GrantIdempotent(t *testing.T) {
 	}
 }
 
-// TestRights_Missing: those that the API server refuses, and no others.
-func TestRights_Missing(t *testing.T) {
-	client := kubetest.NewAPI()
-	client.PrependReactor("create", "subjectaccessreviews", func(action clienttesting.Action) (bool, runtime.Object, error) {
-		create, _ := action.(clienttesting.CreateAction)
-		review, isReview := create.GetObject().(*authorizationv1.SubjectAccessReview)
-		if !isReview {
-			return false, nil, nil
+func TestRights_OnlyOfRunningControllers(t *testing.T) {
+	all := []rights.Feature{rights.Events, rights.LeaderElection, rights.LoadBalancers, rights.PodMembers, rights.Metrics, rights.Nodes, rights.Routes}
+	for flag, off := range map[string][]rights.Feature{
+		"--v=2":                              nil,
+		"--controllers=cloud-node-lifecycle": {rights.LoadBalancers, rights.PodMembers, rights.Routes},
+		"--controllers=*,-service":           {rights.LoadBalancers, rights.PodMembers},
+		"--configure-cloud-routes=false":     {rights.PodMembers, rights.Routes},
+		"--leader-elect=false":               {rights.LeaderElection},
+		"--leader-elect-resource-name=other": {rights.LeaderElection},
+	} {
+		r := only(t, kubetest.NewAPI(ofKind(migration.DaemonSet, v1.Container{Name: "it", Image: oldImage, Command: []string{program, provider, flag}})))
+		for _, feature := range all {
+			got := slices.ContainsFunc(r.Rights(false, false), func(right rights.Right) bool { return right.Feature == feature })
+			if got == slices.Contains(off, feature) {
+				t.Errorf("%s: rights for %s: %t", flag, feature, got)
+			}
 		}
-		review = review.DeepCopy()
-		review.Status.Allowed = review.Spec.ResourceAttributes.Resource != "csinodes"
-		return true, review, nil
-	})
-	subject := rbacv1.Subject{Kind: "ServiceAccount", Namespace: "cloud", Name: "csi"}
-	missing, err := migration.Driver.Missing(t.Context(), client, subject)
-	must(t, err)
-	if len(missing) != 1 || !slices.Contains(missing[0].Rule.Resources, "csinodes") || len(migration.Driver.Rights()) <= 1 {
-		t.Errorf("got %+v", missing)
-	}
-	if missing, err = migration.ControllerManager.Missing(t.Context(), client, subject); err != nil || len(missing) != 0 {
-		t.Errorf("got %+v, %v", missing, err)
 	}
 }

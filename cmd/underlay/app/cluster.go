@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/netip"
 	"os"
+	"time"
 
 	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
@@ -32,6 +33,8 @@ type clusterOptions struct {
 	clusterCIDR                    []string
 	ranges                         []netip.Prefix
 	routes, routesOff              bool
+	// patience is how long status and plan wait for an answer; 0 means the default.
+	patience time.Duration
 	// flagsOnly: nothing is taken from the controller manager or the environment in place of a flag.
 	flagsOnly bool
 	// cmd tells which flags were given, and has the streams. It may be nil.
@@ -103,6 +106,11 @@ func (o *clusterOptions) streams() (io.Reader, io.Writer) {
 	return o.cmd.InOrStdin(), o.cmd.ErrOrStderr()
 }
 
+func (o *clusterOptions) machine() locate.Machine {
+	stdin, _ := o.streams()
+	return locate.ThisMachine(stdin)
+}
+
 // clusterState is a running cluster with clients for it and its cloud.
 type clusterState struct {
 	kubernetes kubernetes.Interface
@@ -115,6 +123,9 @@ type clusterState struct {
 	config  *config.Config
 	cloud   *openstack.Client
 	storage *storage.Client
+
+	// noLogin is why Keystone gave no token, if that was tried.
+	noLogin error
 
 	// The snapshot that read takes.
 	uid      string
@@ -132,10 +143,10 @@ func (o *clusterOptions) open(ctx context.Context) (*clusterState, error) {
 	if err != nil {
 		return nil, err
 	}
-	stdin, stderr := o.streams()
+	_, stderr := o.streams()
 	ctx, cancel := context.WithTimeout(ctx, clusterResponseTimeout)
 	defer cancel()
-	setup, err := locate.Find(ctx, k.client, o.given(), locate.ThisMachine(stdin))
+	setup, err := locate.Find(ctx, k.client, o.given(), o.machine())
 	if err != nil {
 		return nil, err
 	}

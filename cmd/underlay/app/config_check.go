@@ -1,7 +1,6 @@
 package app
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"underlay/internal/step"
 	"underlay/internal/text"
 	"underlay/pkg/config"
+	"underlay/pkg/preflight"
 )
 
 // The exit codes of `underlay config check`.
@@ -20,7 +20,7 @@ const (
 	exitErrors   = 2 // errors, or arguments that cannot be used
 )
 
-// NewConfigCommand returns `underlay config`, which inspects a cloud.conf without contacting a cloud.
+// NewConfigCommand returns `underlay config`, which inspects a cloud.conf.
 func NewConfigCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "config",
@@ -35,23 +35,32 @@ func NewConfigCommand() *cobra.Command {
 func newConfigCheckCommand() *cobra.Command {
 	var strict bool
 	var output string
+	var cloud cloudCheck
 	command := &cobra.Command{
 		Use:   "check FILE",
-		Short: "Check a cloud.conf and show the effective settings, without contacting the cloud",
+		Short: "Check a cloud.conf and show the effective settings, or with --cloud what will work",
 		Long: `Check reads FILE as the controller manager and the CSI driver do, with the
 OS_* environment and clouds.yaml for what it leaves out. It reports every
 problem at once, then the effective settings and where each one comes from.
-Secrets are masked. No API calls are made. FILE may be - for standard input.
+Secrets are masked. FILE may be - for standard input. Only --cloud makes API calls.
 
 If FILE refers to a file by its path in the cluster's Pods, such as
 clouds-file=/etc/config/clouds.yaml, that file is also searched for next to FILE.
 
+With --cloud it reads the cloud with these credentials, and says what will work
+there: roles, access rules, extensions, router, pod routes, external network,
+providers, quotas, and the security group rules for pods and NodePorts. It needs no
+cluster and writes nothing. Each check is "ok", "warning", "fails", "unknown" (no
+answer) or "skipped", and each lack comes with its fix. Without FILE it takes the
+credentials of --os-cloud, OS_CLOUD or an openrc. JSON has the checks under "cloud".
+
 Exit code: 0 the file can be used; 1 it has warnings, and --strict is given;
-2 it has errors.`,
-		Example: "  underlay config check /etc/kubernetes/cloud.conf\n  underlay config check --strict --output json cloud.conf",
+2 it has errors, or a check of the cloud fails or is unknown.`,
+		Example: "  underlay config check /etc/kubernetes/cloud.conf\n  underlay config check --strict --output json cloud.conf\n" +
+			"  underlay config check --cloud --cluster-cidr 10.244.0.0/16 cloud.conf",
 		Args: func(cmd *cobra.Command, args []string) error {
-			if err := cobra.ExactArgs(1)(cmd, args); err != nil {
-				return &ExitError{Code: exitErrors, Err: errors.New("expected exactly one FILE: underlay config check FILE")}
+			if err := cloud.checkArgs(cmd, args); err != nil {
+				return &ExitError{Code: exitErrors, Err: err}
 			}
 			return nil
 		},
@@ -59,6 +68,9 @@ Exit code: 0 the file can be used; 1 it has warnings, and --strict is given;
 			write, ok := map[string]func(io.Writer, string, config.Report) error{"text": writeReport, "json": writeReportJSON}[output]
 			if !ok {
 				return &ExitError{Code: exitErrors, Err: fmt.Errorf("unknown output format %q: use text or json", output)}
+			}
+			if cloud.on {
+				return cloud.run(cmd, args, output, strict)
 			}
 			report := readConfig(cmd.InOrStdin(), args[0])
 			if err := write(cmd.OutOrStdout(), args[0], report); err != nil {
@@ -69,6 +81,7 @@ Exit code: 0 the file can be used; 1 it has warnings, and --strict is given;
 	}
 	command.Flags().BoolVar(&strict, "strict", false, "exit with 1 when there are warnings")
 	command.Flags().StringVarP(&output, "output", "o", "text", "text or json")
+	cloud.flags(command)
 	command.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &ExitError{Code: exitErrors, Err: err} })
 	return command
 }
@@ -94,19 +107,26 @@ func verdict(report config.Report, strict bool) error {
 	}
 }
 
-// writeReportJSON writes the report for programs; its keys are stable.
-func writeReportJSON(out io.Writer, file string, report config.Report) error {
-	return writeIndented(out, struct {
-		File     string           `json:"file"`
-		Errors   int              `json:"errors"`
-		Warnings int              `json:"warnings"`
-		Notes    int              `json:"notes"`
-		Problems []config.Problem `json:"problems"`
-		Settings []config.Setting `json:"settings"`
-	}{
+// checkDocument is the report for programs; its keys are stable.
+type checkDocument struct {
+	File     string             `json:"file"`
+	Errors   int                `json:"errors"`
+	Warnings int                `json:"warnings"`
+	Notes    int                `json:"notes"`
+	Problems []config.Problem   `json:"problems"`
+	Settings []config.Setting   `json:"settings"`
+	Cloud    []preflight.Result `json:"cloud,omitempty"`
+}
+
+func reportDocument(file string, report config.Report, cloud []preflight.Result) checkDocument {
+	return checkDocument{
 		file, report.Count(config.Error), report.Count(config.Warning), report.Count(config.Note),
-		append([]config.Problem{}, report.Problems...), append([]config.Setting{}, report.Settings...),
-	})
+		append([]config.Problem{}, report.Problems...), append([]config.Setting{}, report.Settings...), cloud,
+	}
+}
+
+func writeReportJSON(out io.Writer, file string, report config.Report) error {
+	return writeIndented(out, reportDocument(file, report, nil))
 }
 
 func writeReport(out io.Writer, file string, report config.Report) error {

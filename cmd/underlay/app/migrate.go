@@ -60,9 +60,9 @@ manifest on the node.
 
 Exit code: 0 nothing is left to do; 1 something could not be read, or a move failed and was
 rolled back; 2 something would change, or has to be corrected first.`,
-		Example: `  underlay migrate --kubeconfig ~/.kube/config
-  underlay migrate --kubeconfig ~/.kube/config --ccm-image registry.example.org/underlay/openstack-cloud-controller-manager:v1 --only ccm --apply
-  underlay migrate --kubeconfig ~/.kube/config --back`,
+		Example: `  underlay migrate
+  underlay migrate --ccm-image registry.example.org/underlay/openstack-cloud-controller-manager:v1 --only ccm --apply
+  underlay migrate --back`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.run(withoutLogs(cmd.Context()), cmd.OutOrStdout())
@@ -70,6 +70,7 @@ rolled back; 2 something would change, or has to be corrected first.`,
 	}
 	o.kubeFlags(cmd)
 	flags := cmd.Flags()
+	flags.Lookup("namespace").Usage = "Move only the objects of this namespace. Default: all."
 	flags.StringVar(&o.managerImage, "ccm-image", "", "Underlay's image of openstack-cloud-controller-manager.")
 	flags.StringVar(&o.driverImage, "csi-image", "", "Underlay's image of cinder-csi-plugin.")
 	flags.StringSliceVar(&o.only, "only", nil, "Move one part, ccm or csi, or one object, as NAMESPACE/NAME. May be repeated.")
@@ -77,6 +78,7 @@ rolled back; 2 something would change, or has to be corrected first.`,
 	flags.BoolVar(&o.rollback, "back", false, "Restore moved objects to their previous state.")
 	flags.BoolVar(&o.force, "force", false, "Move even if another tool would revert the change, a check was not possible, or Underlay would refuse some volumes.")
 	flags.StringVar(&o.cloudConfig, "cloud-config", "", "A copy of the controller manager's cloud.conf, if the file is stored on the nodes.")
+	flags.StringVar(&o.osCloud, "os-cloud", "", "Read the cloud with the credentials of this cloud in clouds.yaml instead of those in cloud.conf.")
 	flags.StringVar(&o.account, "account", "", "The Kubernetes user that the controller manager authenticates as, if its kubeconfig is stored on the nodes.")
 	flags.DurationVar(&o.timeout, "timeout", 5*time.Minute, "Revert an object if its new Pods make no progress for this long.")
 	flags.DurationVar(&o.steady, "watch", 20*time.Second, "How long everything must stay healthy before a move is complete.")
@@ -142,14 +144,11 @@ func (o *migrateOptions) wanted(p migration.Program) bool {
 	return !named
 }
 
-// chosen returns the objects that --only names, or all objects if it names none.
+// chosen returns the objects of --namespace that --only names, or all of them if it names none.
 func (o *migrateOptions) chosen(all []*migration.Workload) []*migration.Workload {
 	objects := slices.DeleteFunc(slices.Clone(o.only), func(name string) bool { _, isPart := partNames[name]; return isPart })
-	if len(objects) == 0 {
-		return all
-	}
 	return slices.DeleteFunc(slices.Clone(all), func(w *migration.Workload) bool {
-		return !slices.Contains(objects, w.Meta.Namespace+"/"+w.Meta.Name)
+		return o.namespace != "" && w.Meta.Namespace != o.namespace || len(objects) > 0 && !slices.Contains(objects, w.Meta.Namespace+"/"+w.Meta.Name)
 	})
 }
 
@@ -160,11 +159,14 @@ func (o *migrateOptions) run(ctx context.Context, out io.Writer) error {
 	if err := o.checkFlags(); err != nil {
 		return err
 	}
-	client, err := o.openKubernetes()
+	k, err := o.openKube()
 	if err != nil {
 		return err
 	}
-	m, err := o.examine(ctx, client)
+	if _, stderr := o.streams(); k.context != "" {
+		line(stderr, "Using context %s.", k.context)
+	}
+	m, err := o.examine(ctx, k.client)
 	if err != nil {
 		return err
 	}
@@ -212,6 +214,9 @@ func (o *migrateOptions) examine(ctx context.Context, client kubernetes.Interfac
 			return nil, err
 		}
 		m.Parts = append(m.Parts, part)
+	}
+	if o.namespace != "" && !slices.ContainsFunc(m.Parts, func(part *migrationPart) bool { return len(part.Objects) > 0 }) {
+		return nil, fmt.Errorf("namespace %s has nothing to move: leave out --namespace", o.namespace)
 	}
 	return m, nil
 }

@@ -13,6 +13,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/cloud"
 	"underlay/internal/rights"
 	"underlay/internal/step"
 	"underlay/pkg/config"
@@ -101,10 +102,10 @@ func (o *migrateOptions) examinePart(ctx context.Context, s *clusterState, found
 		part.Problems = append(part.Problems, fmt.Sprintf(
 			"Specify Underlay's image: %s IMAGE. There is no public image: docs/how-to/deploy.md describes how to build one and push it to your registry.", imageFlag(program)))
 	}
-	o.examineRights(ctx, s, part)
-	if program == migration.Driver {
+	if program == migration.Driver { // its sidecars stay, and it needs no right that they do not have
 		return part, part.examineVolumes(ctx, s, found)
 	}
+	o.examineRights(ctx, s, part)
 	return part, nil
 }
 
@@ -163,7 +164,7 @@ func (p *migrationPart) countCandidates() {
 }
 
 func (o *migrateOptions) examineObject(ctx context.Context, s *clusterState, part *migrationPart, w *migration.Workload) *migrationObject {
-	running, err := w.Open(ctx, s.kubernetes)
+	running, err := o.machine().Open(ctx, s.kubernetes, w)
 	object := &migrationObject{
 		running: running, Kind: w.Kind, Object: w.Meta.Namespace + "/" + w.Meta.Name, Images: w.Images(), Nodes: w.Nodes, Edits: []migration.Edit{},
 	}
@@ -249,8 +250,7 @@ func (o *migrateOptions) examineConfig(ctx context.Context, s *clusterState, par
 	checked := migrationConfig{From: strings.Join(from, " and ")}
 	elsewhere, copied := (*migration.OutsideAPIError)(nil), false
 	if errors.As(err, &elsewhere) && o.cloudConfig != "" && part.program == migration.ControllerManager {
-		stdin, _ := o.streams()
-		cfg, report = locate.ThisMachine(stdin).Load(o.cloudConfig)
+		cfg, report = o.machine().Load(o.cloudConfig)
 		checked.From, err, copied = o.cloudConfig, nil, true
 	}
 	switch {
@@ -307,19 +307,18 @@ func (o *migrateOptions) planCloudChanges(ctx context.Context, s *clusterState, 
 		f.Unread = err.Error()
 		return f
 	}
-	var flags locate.Flags
+	flags := locate.Flags{OSCloud: o.osCloud}
 	if routesOff {
 		flags.ConfigureRoutes = new(false)
 	}
-	stdin, _ := o.streams()
-	setup, err := locate.Of(ctx, s.kubernetes, r, locate.Conf{Config: cfg, Local: copied}, flags, locate.ThisMachine(stdin))
+	setup, err := locate.Of(ctx, s.kubernetes, r, locate.Conf{Config: cfg, Local: copied}, flags, o.machine())
 	if err != nil {
 		return fail(err)
 	}
 	first, cancel := context.WithTimeout(ctx, cloudTimeout)
 	defer cancel()
-	if err := setup.Cloud.Client.Check(first); err != nil {
-		return fail(fmt.Errorf("the cloud is not reachable from here: %w", err))
+	if err := setup.Cloud.Client.Check(first); err != nil && !cloud.Forbidden(err) { // the driver's credentials may not read networks
+		return fail(fmt.Errorf("the cloud is not reachable from here: %w", setup.Cloud.Explain(err)))
 	}
 	seen := *s
 	seen.use(setup)
@@ -335,32 +334,35 @@ func (o *migrateOptions) planCloudChanges(ctx context.Context, s *clusterState, 
 	if err != nil {
 		return fail(err)
 	}
-	statuses, err := as.serviceStatuses(ctx, &seen)
-	if err != nil {
-		return fail(err)
+	var statuses []serviceStatus
+	if setup.ServicesOff == "" {
+		if statuses, err = as.serviceStatuses(ctx, &seen); err != nil {
+			return fail(err)
+		}
 	}
 	f.fill(as.clusterName, predicted, statuses)
 	return f
 }
 
-// examineRights finds what the account of the program lacks.
+// examineRights finds what the account of the controller manager lacks for the features that it runs.
 func (o *migrateOptions) examineRights(ctx context.Context, s *clusterState, part *migrationPart) {
 	for _, object := range part.Objects {
-		if object.other != "" || !object.running.Controls() || object.State == stateUnderlay || part.program == migration.Driver && object.Kind == migration.DaemonSet {
+		if object.other != "" || object.State == stateUnderlay {
 			continue
 		}
 		subject, err := object.running.Account(ctx)
-		if o.account != "" && part.program == migration.ControllerManager {
+		if o.account != "" {
 			subject, err = rights.User(o.account), nil
 		}
 		if err != nil {
 			part.Warnings = append(part.Warnings, fmt.Sprintf("Cannot determine which user %s authenticates as: %v. Run kubectl --kubeconfig FILE auth whoami on a node, and pass the name with --account.", object.running, err))
 			continue
 		}
-		missing, err := part.program.Missing(ctx, s.kubernetes, subject)
+		needed := object.running.Rights(part.Cloud != nil && part.Cloud.RoutesOff != "", part.Cloud != nil && part.Cloud.ServicesOff != "")
+		missing, err := rights.Lacking(ctx, s.kubernetes.AuthorizationV1().SubjectAccessReviews(), needed, subject)
 		if err != nil {
 			part.Notes = append(part.Notes, fmt.Sprintf("The permissions of %s could not be checked, so it is granted every right that Underlay uses: %v.", accountName(subject), err))
-			missing = part.program.Rights()
+			missing = needed
 		}
 		object.subject, object.missing = subject, missing
 		for _, right := range missing {

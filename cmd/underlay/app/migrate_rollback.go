@@ -60,9 +60,9 @@ func (o *migrateOptions) rollBack(ctx context.Context, out io.Writer, m *migrati
 
 // Operations on the tags of ports (https://docs.openstack.org/api-ref/network/v2/#standard-attributes-tag-extension).
 var (
-	opGroupPorts = session.Operation{Name: "port_list", Method: http.MethodGet}
-	opPortTag    = session.Operation{Name: "port_tag", Method: http.MethodPut, Idempotent: true}
-	neutron      = session.Service{Kind: "network", Aliases: []string{"networking"}, Version: "v2.0"}
+	opGroupPorts   = session.Operation{Name: "port_list", Method: http.MethodGet}
+	opPortTag      = session.Operation{Name: "port_tag", Method: http.MethodPut, Idempotent: true}
+	networkService = session.Service{Kind: "network", Aliases: []string{"networking"}, Version: "v2.0"}
 )
 
 // taggedPort is a port with its tags. openstack-cloud-controller-manager expects security group IDs among them.
@@ -99,7 +99,7 @@ func tagPorts(ctx context.Context, s *screen, cluster kubernetes.Interface, r *m
 		for _, group := range groups {
 			managed[group.ID] = strings.HasPrefix(group.Name, owner.SecurityGroupPrefix)
 		}
-		ports, err := session.Collect[taggedPort](ctx, client.Session(), session.Listing{Op: opGroupPorts, Service: neutron, Path: []string{"ports"}, ProjectScoped: true})
+		ports, err := session.Collect[taggedPort](ctx, client.Session(), session.Listing{Op: opGroupPorts, Service: networkService, Path: []string{"ports"}, ProjectScoped: true})
 		if err != nil {
 			return "", fmt.Errorf("list ports: %w", err)
 		}
@@ -109,7 +109,7 @@ func tagPorts(ctx context.Context, s *screen, cluster kubernetes.Interface, r *m
 				if !managed[group] || slices.Contains(port.Tags, group) {
 					continue
 				}
-				if err := client.Session().Send(ctx, session.Request{Op: opPortTag, Service: neutron, Path: []string{"ports", port.ID, "tags", group}}); err != nil {
+				if err := client.Session().Send(ctx, session.Request{Op: opPortTag, Service: networkService, Path: []string{"ports", port.ID, "tags", group}}); err != nil {
 					return "", fmt.Errorf("tag port %s: %w", port.ID, err)
 				}
 				count++

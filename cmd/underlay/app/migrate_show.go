@@ -19,8 +19,10 @@ type migrationForecast struct {
 	Services    []migrationService `json:"services"`
 	Routes      []string           `json:"routes"`
 	// RoutesOff is why Underlay does not manage pod routes in this cluster.
-	RoutesOff string         `json:"routesLeftOut,omitempty"`
-	Volumes   []volumeStatus `json:"volumes,omitempty"`
+	RoutesOff string `json:"routesLeftOut,omitempty"`
+	// ServicesOff is the same for load balancers.
+	ServicesOff string         `json:"servicesLeftOut,omitempty"`
+	Volumes     []volumeStatus `json:"volumes,omitempty"`
 	// Unread is the error if the cloud could not be read.
 	Unread string `json:"unread,omitempty"`
 }
@@ -35,7 +37,7 @@ type migrationService struct {
 }
 
 func (f *migrationForecast) fill(name string, predicted *plannedChanges, statuses []serviceStatus) {
-	f.ClusterName, f.RoutesOff = name, predicted.noRoutes
+	f.ClusterName, f.RoutesOff, f.ServicesOff = name, predicted.noRoutes, predicted.noService
 	for _, s := range predicted.routes {
 		f.Routes = append(f.Routes, s.String())
 	}
@@ -216,6 +218,9 @@ func (f *migrationForecast) show(out io.Writer, p *page) {
 		if s.Error != "" {
 			p.hang(out, "        ", "Error: "+s.Error, color.FgRed)
 		}
+	}
+	if f.ServicesOff != "" {
+		line(out, "    - Load balancers: none, %s", f.ServicesOff)
 	}
 	switch {
 	case f.RoutesOff != "":

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/fatih/color"
 	"github.com/spf13/cobra"
@@ -29,16 +30,17 @@ func NewPlanCommand() *cobra.Command {
 		Short: "Show what the controller manager would change in the cloud now",
 		Long: `Compares the nodes and Services of a cluster with the cloud, as the controller
 manager does, and lists the steps that it would take: routes and address pairs
-where --cluster-cidr is given and cloud.conf has a [Route] section, and the load
+where it has a --cluster-cidr and cloud.conf has a [Route] section, and the load
 balancer of each Service. It writes nothing, neither to the cloud nor to the cluster,
 and may run beside a controller manager or before the first one starts.
 
-Pass the same flags as to the controller manager: a different --cluster-name selects
-different load balancers.
+The flags and the cloud.conf are those of the controller manager in the cluster. Before
+there is one, pass those that it will have: a different --cluster-name selects different
+load balancers. To try a change, pass a changed copy of cloud.conf.
 
 Exit code: 0 nothing would change; 1 something could not be read, a Service requests
 something that is not possible, or a node cannot have a route; 2 something would change.`,
-		Example: "  underlay plan --cloud-config cloud.conf --kubeconfig ~/.kube/config --cluster-cidr 10.244.0.0/16",
+		Example: "  underlay plan\n  underlay plan --cloud-config cloud.conf --cluster-name blue --cluster-cidr 10.244.0.0/16",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.routesOff = cmd.Flags().Changed("configure-cloud-routes") && !o.routes
@@ -46,6 +48,8 @@ something that is not possible, or a node cannot have a route; 2 something would
 		},
 	}
 	o.flags(cmd)
+	o.patienceFlag(cmd)
+	cmd.Flags().Lookup("namespace").Usage = "Show only the Services of this namespace, and the routes. Default: all."
 	cmd.Flags().BoolVar(&o.routes, "configure-cloud-routes", false, "The controller manager's --configure-cloud-routes, if set. With it, routes need no [Route] section.")
 	return cmd
 }
@@ -57,6 +61,7 @@ type plannedChanges struct {
 	noRoutes  string // why routes were skipped
 	services  []loadbalancer.Preview
 	noService string // why load balancers were skipped
+	assumed   string // why the controller manager's cloud.conf was not read
 }
 
 func (o *clusterOptions) plan(ctx context.Context, out io.Writer) error {
@@ -64,9 +69,20 @@ func (o *clusterOptions) plan(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	f, err := o.planChanges(ctx, s)
-	if err != nil {
+	var f *plannedChanges
+	w := o.waiter(s)
+	if err := w.login(ctx, s.setup.Cloud); err != nil {
 		return err
+	}
+	err = w.run(ctx, func(ctx context.Context) (err error) {
+		f, err = o.planChanges(ctx, s)
+		return err
+	})
+	if err != nil {
+		return distinct(s.setup.Cloud, err)
+	}
+	if o.namespace != "" {
+		f.services = slices.DeleteFunc(f.services, func(p loadbalancer.Preview) bool { return p.Service.Namespace != o.namespace })
 	}
 	if o.output == "json" {
 		if err := f.writeJSON(out); err != nil {
@@ -79,7 +95,7 @@ func (o *clusterOptions) plan(ctx context.Context, out io.Writer) error {
 }
 
 func (o *clusterOptions) planChanges(ctx context.Context, s *clusterState) (*plannedChanges, error) {
-	f := &plannedChanges{noRoutes: s.setup.RoutesOff, noService: s.setup.ServicesOff}
+	f := &plannedChanges{noRoutes: s.setup.RoutesOff, noService: s.setup.ServicesOff, assumed: s.setup.Cloud.Assumed}
 	var err error
 	nodes := func() []*v1.Node { return s.nodes }
 	if f.noRoutes == "" {
@@ -188,6 +204,9 @@ func (f *plannedChanges) show(out io.Writer, p *page) {
 			p.hang(out, "     ", "Error: "+s.Err.Error(), color.FgRed)
 		}
 	}
+	if f.assumed != "" {
+		p.hang(out, "", "The controller manager may have other settings, and do otherwise: "+f.assumed+". Pass its file with --cloud-config.", color.FgYellow)
+	}
 	line(out, "%s", f.summary())
 }
 
@@ -239,5 +258,6 @@ func (f *plannedChanges) writeJSON(out io.Writer) error {
 		RoutesLeftOut string    `json:"routesLeftOut,omitempty"`
 		Services      []service `json:"services"`
 		LeftOut       string    `json:"servicesLeftOut,omitempty"`
-	}{f.stepCount(), texts(f.routes), unrouted, f.noRoutes, services, f.noService})
+		Assumed       string    `json:"settingsAssumed,omitempty"`
+	}{f.stepCount(), texts(f.routes), unrouted, f.noRoutes, services, f.noService, f.assumed})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -33,7 +34,21 @@ func (e *ExitError) Unwrap() error { return e.Err }
 // Run executes a command line and returns the exit code: 0 for success, that of an ExitError, else
 // 1, also for invalid arguments.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	return RunAs(ctx, "underlay", args, stdout, stderr)
+}
+
+// RunAs is Run for the path by which the program was started. As kubectl-underlay it is a plugin of kubectl, and as
+// kubectl_complete-underlay it completes that plugin's arguments.
+func RunAs(ctx context.Context, program string, args []string, stdout, stderr io.Writer) int {
 	root := NewRootCommand() //nolint:contextcheck // each subcommand takes the context from ExecuteContext below
+	switch filepath.Base(program) {
+	case "kubectl_complete-underlay":
+		args, stderr = append([]string{cobra.ShellCompRequestCmd}, args...), io.Discard // kubectl would show it in the prompt
+		fallthrough
+	case "kubectl-underlay":
+		root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl underlay"}
+		root.CompletionOptions.DisableDefaultCmd = true // that of kubectl serves
+	}
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
@@ -67,5 +82,6 @@ func NewRootCommand() *cobra.Command {
 	root.PersistentFlags().Bool("version", false, "")
 	_ = root.PersistentFlags().MarkHidden("version") // the flag exists
 	root.AddCommand(NewCleanupCommand(), NewConfigCommand(), NewDemoCommand(), NewExplainCommand(), NewHandoverCommand(), NewMigrateCommand(), NewPlanCommand(), NewSimulateCommand(), NewStatusCommand(), NewVerifyCommand())
+	addCompletions(root)
 	return root
 }

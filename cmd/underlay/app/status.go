@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/fatih/color"
 	"github.com/spf13/cobra"
@@ -28,19 +29,26 @@ groups and certificates of the cluster whose Service is gone. The command is rea
 Lines below the Services name those that are refused, those that are internal behind a
 floating IP, and listeners, pools, health monitors and members that are in ERROR.
 
+"Not serving" lists each cause once, with what it affects and a command: a disabled router,
+port, load balancer, listener or pool; a floating IP or listener that is gone; a port without
+healthy members; a route that another one shadows; a missing address pair. Security groups
+and pods are left to underlay explain.
+
 A member is healthy if it is not in ERROR and Octavia reports ONLINE, or NO_MONITOR when
-there is no health monitor. A route is "ok" if its next hop is an address of the node. A
+there is no health monitor. A route is "ok" if it leads to the node, and to no other. A
 volume that does not exist in Cinder is "gone". Anything that could not be read is
 "unknown".
 
 Exit code: 0 everything could be read; 1 something could not be read.`,
-		Example: "  underlay status --cloud-config cloud.conf --kubeconfig ~/.kube/config",
+		Example: "  underlay status\n  underlay status --context prod -n shop",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.status(withoutLogs(cmd.Context()), cmd.OutOrStdout())
 		},
 	}
 	o.flags(cmd)
+	o.patienceFlag(cmd)
+	cmd.Flags().Lookup("namespace").Usage = "Show only the Services and volumes of this namespace. Default: all."
 	return cmd
 }
 
@@ -62,6 +70,8 @@ type serviceStatus struct {
 	// FloatingIP is one on the load balancer of an internal Service. Exposed: every client can connect there.
 	FloatingIP string `json:"behindFloatingIP,omitempty"`
 	Exposed    bool   `json:"exposed,omitempty"`
+	// Faults are why it does not serve, on all ports or on some.
+	Faults []fault `json:"notServing,omitempty"`
 }
 
 // nodeStatus is the status of one pod CIDR of a node; CIDR is "" for a node without one.
@@ -70,9 +80,21 @@ type nodeStatus struct {
 	Ready bool   `json:"ready"`
 	CIDR  string `json:"podCIDR"`
 	// NextHop is the next hop of the route, "" without a route. OK is true if it is an address of
-	// the node.
+	// the node, and there is no Fault.
 	NextHop string `json:"nextHop"`
 	OK      bool   `json:"routeOK"`
+	// Fault is why packets do not arrive although the route exists; Mark is its word in the table.
+	Fault fault  `json:"notServing,omitzero"`
+	Mark  string `json:"-"`
+}
+
+// clusterStatus is what status shows; its JSON keys are stable.
+type clusterStatus struct {
+	Services []serviceStatus `json:"services"`
+	Nodes    []nodeStatus    `json:"nodes"`
+	Volumes  []volumeStatus  `json:"volumes"`
+	Orphans  []orphanStatus  `json:"orphans"`
+	Outages  []outage        `json:"notServing"`
 }
 
 func (o *clusterOptions) status(ctx context.Context, out io.Writer) error {
@@ -80,28 +102,55 @@ func (o *clusterOptions) status(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	// Each part is shown even if others could not be read: this command is used during outages.
-	balancers, noBalancers := readBalancerState(ctx, s)
-	services, noMembers := o.serviceStatusesOn(ctx, s, balancers)
-	orphans, noOrphans := o.orphanStatuses(ctx, s, balancers)
-	nodes, noRoutes := nodeStatuses(ctx, s)
-	volumes, noVolumes := volumeStatuses(ctx, s)
-	unread := errors.Join(noBalancers, noMembers, noOrphans, noRoutes, noVolumes)
+	status, unread := o.readStatus(ctx, s)
 	if o.output == "json" {
-		return errors.Join(writeIndented(out, struct {
-			Services []serviceStatus `json:"services"`
-			Nodes    []nodeStatus    `json:"nodes"`
-			Volumes  []volumeStatus  `json:"volumes"`
-			Orphans  []orphanStatus  `json:"orphans"`
-		}{services, nodes, volumes, orphans}), unread)
+		return errors.Join(writeIndented(out, status), unread)
 	}
 	p := newPage(out)
-	showServices(out, p, services)
-	showOrphans(out, p, orphans)
+	showServices(out, p, status.Services)
+	showOrphans(out, p, status.Orphans)
 	line(out, "")
-	showNodes(out, p, nodes)
-	showVolumes(out, p, volumes)
+	showNodes(out, p, status.Nodes)
+	showVolumes(out, p, status.Volumes)
+	showOutages(out, p, status.Outages, o.repeatFlags())
 	return unread
+}
+
+// readStatus returns each part even if others could not be read, or are slow: this command is used during outages.
+func (o *clusterOptions) readStatus(ctx context.Context, s *clusterState) (*clusterStatus, error) {
+	var status clusterStatus
+	var noBalancers, noRoutes, noVolumes error
+	var parts sync.WaitGroup
+	w := o.waiter(s)
+	s.noLogin = w.login(ctx, s.setup.Cloud)
+	parts.Go(func() {
+		noBalancers = w.run(ctx, func(ctx context.Context) error {
+			var noMembers, noOrphans error
+			balancers, unlisted := readBalancerState(ctx, s)
+			status.Services, noMembers = o.serviceStatusesOn(ctx, s, balancers)
+			status.Orphans, noOrphans = o.orphanStatuses(ctx, s, balancers)
+			return errors.Join(unlisted, noMembers, noOrphans)
+		})
+	})
+	parts.Go(func() {
+		noRoutes = w.run(ctx, func(ctx context.Context) (err error) {
+			status.Nodes, err = nodeStatuses(ctx, s)
+			return err
+		})
+	})
+	noVolumes = w.run(ctx, func(ctx context.Context) (err error) {
+		status.Volumes, err = volumeStatuses(ctx, s)
+		return err
+	})
+	parts.Wait()
+	if o.namespace != "" {
+		elsewhere := func(name string) bool { return !strings.HasPrefix(name, o.namespace+"/") }
+		status.Services = slices.DeleteFunc(status.Services, func(one serviceStatus) bool { return elsewhere(one.Service) })
+		status.Orphans = slices.DeleteFunc(status.Orphans, func(one orphanStatus) bool { return elsewhere(one.Service) })
+		status.Volumes = slices.DeleteFunc(status.Volumes, func(one volumeStatus) bool { return elsewhere(one.Claim) })
+	}
+	status.Outages = outagesOf(status.Services, status.Nodes)
+	return &status, distinct(s.setup.Cloud, noBalancers, noRoutes, s.setup.Volumes.Explain(noVolumes))
 }
 
 var (
@@ -165,6 +214,8 @@ func (s *serviceStatus) statusCell() cell {
 		return cell{text: statusUnknown, ink: inkWarning}
 	case s.Balancer == "" && s.Refused != "":
 		return cell{text: "refused", ink: inkError}
+	case s.Balancer == "" && len(s.Faults) > 0:
+		return cell{text: "gone", ink: inkError}
 	case s.Balancer == "":
 		return cell{text: "none yet", ink: inkWarning}
 	case s.Provisioning == "ERROR":
@@ -175,6 +226,8 @@ func (s *serviceStatus) statusCell() cell {
 		return cell{text: "parts in ERROR", ink: inkError}
 	case s.Operating == "ERROR":
 		return cell{text: "members fail", ink: inkError}
+	case len(s.Faults) > 0:
+		return cell{text: "not serving", ink: inkError}
 	case s.Operating == "ONLINE", s.Operating == "NO_MONITOR":
 		return cell{text: s.Operating, ink: inkOK}
 	default:
@@ -207,6 +260,8 @@ func (n *nodeStatus) routeCell() cell {
 		return plain("-")
 	case n.NextHop == statusUnknown:
 		return cell{text: statusUnknown, ink: inkWarning}
+	case n.Mark != "":
+		return cell{text: n.Mark + ", via " + n.NextHop, ink: inkError}
 	case n.OK:
 		return cell{text: "ok, via " + n.NextHop, ink: inkOK}
 	case n.NextHop != "":

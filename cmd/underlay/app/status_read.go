@@ -2,14 +2,30 @@ package app
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/cloud"
+	"underlay/internal/neutron"
+	"underlay/internal/nodeidentity"
 	"underlay/pkg/explain"
 	"underlay/pkg/routes"
 )
+
+// podNetwork is what carries the packets of pods.
+type podNetwork struct {
+	ports    []neutron.Port
+	disabled []string
+	routers  []neutron.RouterState
+	// present are the routes of all routers, or those that the ports allow.
+	present []routes.Route
+}
 
 // nodeStatuses returns the routes for all pod CIDRs, on the router of cloud.conf or else on the
 // routers of the project. With an error, it returns what could be read.
@@ -18,33 +34,18 @@ func nodeStatuses(ctx context.Context, s *clusterState) ([]nodeStatus, error) {
 	if len(s.nodes) == 0 {
 		return all, nil
 	}
-	var present []routes.Route
-	var err error
-	if !s.config.Route.AddressPairsOnly {
-		var routers []routes.Router
-		routers, err = findRouters(ctx, s.cloud, s.config.Route.RouterID)
-		for _, router := range routers {
-			present = append(present, router.Routes...)
-		}
-	}
-	var ports []routes.Port
+	network, err := &podNetwork{}, s.noLogin
 	if err == nil {
-		if ports, err = s.cloud.Ports(ctx, time.Minute); err != nil {
-			err = fmt.Errorf("list ports: %w", err)
-		}
-	}
-	if s.config.Route.AddressPairsOnly {
-		present = directRoutes(ports)
+		err = network.read(ctx, s)
 	}
 	for _, node := range s.nodes {
-		own := explain.AddressesOf(node, ports)
 		cidrs := node.Spec.PodCIDRs
 		if len(cidrs) == 0 {
 			cidrs = []string{node.Spec.PodCIDR}
 		}
 		for _, cidr := range cidrs {
-			one := nodeStatus{Node: node.Name, Ready: isReady(node), CIDR: cidr}
-			if one.NextHop, one.OK = explain.RouteTo(cidr, own, present); err != nil && !one.OK {
+			one := network.statusOf(node, cidr)
+			if err != nil && !one.OK && one.Mark == "" {
 				one.NextHop = statusUnknown
 			}
 			all = append(all, one)
@@ -52,6 +53,71 @@ func nodeStatuses(ctx context.Context, s *clusterState) ([]nodeStatus, error) {
 	}
 	slices.SortStableFunc(all, func(x, y nodeStatus) int { return strings.Compare(x.Node, y.Node) })
 	return all, err
+}
+
+func (n *podNetwork) read(ctx context.Context, s *clusterState) (err error) {
+	if n.ports, err = s.cloud.Ports(ctx, time.Minute); err != nil {
+		return fmt.Errorf("list ports: %w", err)
+	}
+	ids := []string{s.config.Route.RouterID}
+	if s.config.Route.AddressPairsOnly {
+		ids, n.present = nil, directRoutes(n.ports)
+	} else if ids[0] == "" {
+		if ids, err = routersNear(ctx, s.cloud, n.ports); err != nil {
+			return err
+		}
+	}
+	for _, id := range ids {
+		router, err := s.cloud.RouterState(ctx, id)
+		if errors.Is(err, cloud.ErrNotFound) {
+			continue
+		} else if err != nil {
+			return fmt.Errorf("read router %s: %w", id, err)
+		}
+		n.routers, n.present = append(n.routers, router), append(n.present, staticRoutes(&router)...)
+	}
+	if n.disabled, err = s.cloud.DisabledPorts(ctx); err != nil {
+		return fmt.Errorf("list ports: %w", err)
+	}
+	return nil
+}
+
+func (n *podNetwork) statusOf(node *v1.Node, cidr string) nodeStatus {
+	one, own := nodeStatus{Node: node.Name, Ready: isReady(node), CIDR: cidr}, explain.AddressesOf(node, n.ports)
+	if one.NextHop, one.OK = explain.RouteTo(cidr, own, n.present); !one.OK {
+		return one
+	}
+	prefix, _ := netip.ParsePrefix(cidr) // it has a route
+	for i := range n.routers {
+		if _, leads := explain.RouteTo(cidr, own, staticRoutes(&n.routers[i])); leads && one.Mark == "" {
+			one.Mark, one.Fault = routeFault(&n.routers[i], prefix.Masked(), own)
+		}
+	}
+	if port := n.portAt(node, one.NextHop); port != nil && one.Mark == "" {
+		one.Mark, one.Fault = portFault(port, prefix.Masked(), n.disabled)
+	}
+	one.OK = one.Mark == ""
+	return one
+}
+
+// portAt returns the port of the node's server that has the address, or nil. Other networks may have the same address.
+func (n *podNetwork) portAt(node *v1.Node, address string) *neutron.Port {
+	id := nodeidentity.Of(node)
+	for i := range n.ports {
+		port := &n.ports[i]
+		if port.DeviceID != "" && (port.DeviceID == id.FromProviderID || slices.Contains(id.FromSystemUUID, port.DeviceID)) && slices.Contains(port.Addresses(), address) {
+			return port
+		}
+	}
+	return nil
+}
+
+func staticRoutes(r *neutron.RouterState) []routes.Route {
+	all := make([]routes.Route, len(r.Routes))
+	for i, route := range r.Routes {
+		all[i] = routes.Route(route)
+	}
+	return all
 }
 
 // directRoutes returns a route for each CIDR that a port allows. A network plugin that routes between the nodes needs

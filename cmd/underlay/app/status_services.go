@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/config"
@@ -30,6 +31,9 @@ type balancerState struct {
 	leftovers.Project
 	cloud          *openstack.Client
 	failedMonitors map[string]bool
+	addressesRead  bool
+	// routers are those on a subnet, by its ID.
+	routers map[string][]*neutron.RouterState
 	// trees are load balancers with their parts; unread is why one lacks some. Both are by ID.
 	trees  map[string]*tree.Balancer
 	unread map[string]error
@@ -48,7 +52,12 @@ func readBalancerState(ctx context.Context, s *clusterState) (*balancerState, er
 	if !s.config.LoadBalancer.Enabled {
 		return nil, nil
 	}
-	b := &balancerState{cloud: s.cloud, failedMonitors: map[string]bool{}, trees: map[string]*tree.Balancer{}, unread: map[string]error{}}
+	if s.noLogin != nil {
+		return nil, s.noLogin
+	}
+	b := &balancerState{
+		cloud: s.cloud, failedMonitors: map[string]bool{}, routers: map[string][]*neutron.RouterState{}, trees: map[string]*tree.Balancer{}, unread: map[string]error{},
+	}
 	var err error
 	if b.Balancers, err = s.cloud.LoadBalancers(ctx, loadbalancer.BalancerQuery{}); err != nil {
 		if unlessAbsent(err) == nil && len(s.balancedServices()) == 0 {
@@ -63,6 +72,7 @@ func readBalancerState(ctx context.Context, s *clusterState) (*balancerState, er
 	var noPools, noAddresses, noGroups error
 	b.Pools, noPools = s.cloud.Pools(ctx, "")
 	b.FloatingIPs, noAddresses = s.cloud.FloatingIPs(ctx, "")
+	b.addressesRead = noAddresses == nil
 	b.Groups, noGroups = s.cloud.SecurityGroups(ctx, "")
 	monitors, noMonitors := s.cloud.Monitors(ctx)
 	for _, m := range monitors {
@@ -101,8 +111,15 @@ func (o *clusterOptions) serviceStatusesOn(ctx context.Context, s *clusterState,
 			one.Provisioning = statusUnknown
 		} else if unread := b.complete(ctx, in, service); unread != nil {
 			one.Provisioning, err = statusUnknown, errors.Join(err, unread)
-		} else if b.describe(&one, explain.HoldingOf(in, service)); b.unread[one.Balancer] != nil {
-			one.Operating, err = statusUnknown, errors.Join(err, b.unread[one.Balancer])
+		} else {
+			h := explain.HoldingOf(in, service)
+			b.describe(&one, h)
+			if h.Refused == nil && s.setup.ServicesOff == "" {
+				one.Faults = b.faultsOf(ctx, service, h)
+			}
+			if unread := b.unread[one.Balancer]; unread != nil {
+				one.Operating, err = statusUnknown, errors.Join(err, unread)
+			}
 		}
 		all = append(all, one)
 	}
@@ -200,7 +217,7 @@ func (b *balancerState) describeListener(one *serviceStatus, l *tree.Listener) {
 		one.Members++
 		if m.Provisioning == tree.Failed {
 			failed++
-		} else if m.Operating == tree.Online || m.Operating == tree.NoMonitor {
+		} else if isHealthy(m) {
 			one.Healthy++
 		}
 	}

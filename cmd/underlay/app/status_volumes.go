@@ -52,6 +52,9 @@ func volumeStatuses(ctx context.Context, s *clusterState) ([]volumeStatus, error
 	if len(all) == 0 {
 		return all, nil
 	}
+	if s.noLogin != nil && s.setup.Volumes == s.setup.Cloud {
+		return all, s.noLogin
+	}
 	store := s.storage
 	volumes, err := readPages(func(marker string) ([]block.Volume, string, error) { return store.VolumePage(ctx, marker, 0) },
 		func(block.Volume) bool { return true })

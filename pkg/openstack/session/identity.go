@@ -1,0 +1,40 @@
+package session
+
+import (
+	"context"
+	"slices"
+	"strings"
+)
+
+// Identity is what Keystone says about the credentials.
+type Identity struct {
+	// Project is the ID, or "" for a token without one.
+	Project string
+	// Roles are sorted, and in lower case as oslo.policy compares them.
+	Roles []string
+	// Allows reports whether the access rules have a call such as ("PUT", "/v2.0/ports/ID"), behind any prefix. It is nil
+	// without rules.
+	Allows func(method, path string) bool
+}
+
+// Identity logs in, unless there is a token.
+func (s *Session) Identity(ctx context.Context) (Identity, error) {
+	grant, err := s.keys.current(ctx)
+	if err != nil {
+		return Identity{}, err
+	}
+	id := Identity{Project: grant.project}
+	for _, role := range grant.rights.Roles {
+		id.Roles = append(id.Roles, strings.ToLower(role.Name))
+	}
+	slices.Sort(id.Roles)
+	if grant.rights.hasRules() {
+		id.Allows = func(method, path string) bool {
+			return slices.ContainsFunc(grant.rights.Credential.Rules, func(rule accessRule) bool {
+				_, own := splitVersion(rule.Path)
+				return rule.Method == method && (pathMatches(rule.Path, path) || pathMatches("/"+own, path))
+			})
+		}
+	}
+	return id, nil
+}

@@ -1,0 +1,223 @@
+package preflight
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"underlay/internal/neutron"
+	"underlay/internal/owner"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// The default range of NodePorts, kube-apiserver's --service-node-port-range.
+const firstNodePort, lastNodePort = 30000, 32767
+
+// traffic is what the nodes' security groups have to admit.
+type traffic struct {
+	what string
+	// protocol is "tcp" for the NodePorts, or "" for all packets.
+	protocol string
+	// remote is where it comes from; with egress, where it goes to.
+	remote netip.Prefix
+	egress bool
+	// ofNodes: it comes from the nodes' own addresses, so a rule with their group as the remote admits it. The addresses
+	// of pods and of load balancers are in no such group.
+	ofNodes bool
+}
+
+func (t traffic) etherType() string {
+	if t.remote.Addr().Is6() {
+		return "IPv6"
+	}
+	return "IPv4"
+}
+
+func (t traffic) direction() text.Command {
+	if t.egress {
+		return "egress"
+	}
+	return "ingress"
+}
+
+// passes reports whether a port with these groups admits the traffic. All ports of TCP and UDP count as all packets.
+func (t traffic) passes(groups []tree.SecurityGroup) bool {
+	if t.protocol != "" {
+		return t.passesOn(groups, t.protocol, firstNodePort, lastNodePort)
+	}
+	return t.passesOn(groups, "tcp", 1, 65535) && t.passesOn(groups, "udp", 1, 65535)
+}
+
+// passesOn reports whether the rules together cover the ports from first to last.
+func (t traffic) passesOn(groups []tree.SecurityGroup, protocol string, first, last int) bool {
+	var rules []tree.Rule
+	for _, g := range groups {
+		for _, r := range g.Rules {
+			if r.Direction == string(t.direction()) && r.EtherType == t.etherType() && slices.Contains([]string{"", "any", "0", protocol}, r.Protocol) && t.matchesRemote(&r, groups) {
+				rules = append(rules, r)
+			}
+		}
+	}
+	slices.SortFunc(rules, func(a, b tree.Rule) int { return cmp.Compare(a.PortMin, b.PortMin) })
+	for _, r := range rules {
+		if r.PortMin <= first {
+			first = max(first, cmp.Or(r.PortMax, last)+1)
+		}
+	}
+	return first > last
+}
+
+func (t traffic) matchesRemote(r *tree.Rule, groups []tree.SecurityGroup) bool {
+	switch {
+	case r.RemoteAddressGroupID != "":
+		return false
+	case r.RemoteGroupID != "":
+		return t.ofNodes && slices.ContainsFunc(groups, func(g tree.SecurityGroup) bool { return g.ID == r.RemoteGroupID })
+	case r.RemotePrefix == "":
+		return true
+	}
+	allowed, err := netip.ParsePrefix(r.RemotePrefix)
+	return err == nil && allowed.Bits() <= t.remote.Bits() && allowed.Contains(t.remote.Addr())
+}
+
+// rule returns the command that admits the traffic.
+func (t traffic) rule(group string) text.Command {
+	command := "openstack security group rule create --" + t.direction()
+	if t.remote.Addr().Is6() {
+		command += " --ethertype IPv6"
+	}
+	if t.protocol != "" {
+		command += text.Commandf(" --protocol %s --dst-port %s:%s", t.protocol, firstNodePort, lastNodePort)
+	} else {
+		command += " --protocol any"
+	}
+	return command + text.Commandf(" --remote-ip %s %s", t.remote, group)
+}
+
+func (p *project) podRules() Result {
+	switch {
+	case !p.wantsRoutes():
+		return result(Skipped, routesOff)
+	case len(p.ClusterCIDRs) == 0:
+		return result(Skipped, "the cluster CIDR is not known", "# name it: --cluster-cidr 10.244.0.0/16")
+	}
+	var needed []traffic
+	for _, cidr := range p.ClusterCIDRs {
+		needed = append(needed, traffic{what: "pods", remote: cidr}, traffic{what: "packets to pods", remote: cidr, egress: true})
+		// kube-proxy passes connections to the pods of other nodes with the address of its node.
+		for _, subnet := range p.nodeSubnets() {
+			if prefix, err := netip.ParsePrefix(subnet.CIDR); err == nil && prefix.Addr().Is4() == cidr.Addr().Is4() {
+				needed = append(needed, traffic{what: "other nodes", remote: prefix, ofNodes: true})
+			}
+		}
+	}
+	return p.judgeGroups(needed, "pods and other nodes")
+}
+
+func (p *project) nodePortRules() Result {
+	lb := &p.Config.LoadBalancer
+	if lb.ManageSecurityGroups {
+		return result(OK, "each Service gets its own: manage-security-groups")
+	}
+	sources := p.nodeSubnets()
+	if at := slices.IndexFunc(p.subnets.value, func(s tree.Subnet) bool { return s.ID == lb.SubnetID }); at >= 0 && !slices.ContainsFunc(sources, func(s tree.Subnet) bool { return s.ID == lb.SubnetID }) {
+		sources = append(sources, p.subnets.value[at])
+	}
+	var needed []traffic
+	for _, subnet := range sources {
+		if prefix, err := netip.ParsePrefix(subnet.CIDR); err == nil && (prefix.Addr().Is4() || slices.ContainsFunc(p.ClusterCIDRs, func(c netip.Prefix) bool { return c.Addr().Is6() })) {
+			needed = append(needed, traffic{what: "NodePorts from " + subnet.CIDR, protocol: "tcp", remote: prefix})
+		}
+	}
+	if lb.LBProvider == tree.OVN { // packets keep the address of the client
+		needed = []traffic{{what: "NodePorts from all clients", protocol: "tcp", remote: netip.PrefixFrom(netip.IPv4Unspecified(), 0)}}
+	}
+	if len(needed) == 0 {
+		return result(Skipped, "the nodes' subnet is not known", "# name it: --subnet NAME")
+	}
+	r := p.judgeGroups(needed, "load balancers to the TCP NodePorts")
+	if r.State == Fails && strings.HasPrefix(r.Detail, blocks) {
+		r.Fix = append([]text.Command{"# write manage-security-groups=true into [LoadBalancer], or run:"}, r.Fix...)
+	}
+	return r
+}
+
+const blocks = "not admitted"
+
+// judgeGroups checks the group of the options. Without one it checks the servers on the nodes' subnets, and if there are
+// none yet, looks for a group that would do.
+func (p *project) judgeGroups(needed []traffic, admitted string) Result {
+	if err := cmp.Or(p.groups.err, p.ports.err); err != nil {
+		return unread(err)
+	}
+	choices, open := p.groupChoices()
+	switch {
+	case len(choices) == 0 && open:
+		return result(OK, "the servers' ports have no port security")
+	case len(choices) == 0 && p.Group != "":
+		return result(Fails, "the project has no security group "+p.Group, "openstack security group list")
+	case len(choices) == 0:
+		choices = [][]tree.SecurityGroup{nil}
+	}
+	lacking := func(groups []tree.SecurityGroup) []traffic {
+		return slices.DeleteFunc(slices.Clone(needed), func(t traffic) bool { return t.passes(groups) })
+	}
+	best := slices.MinFunc(choices, func(a, b []tree.SecurityGroup) int { return cmp.Compare(len(lacking(a)), len(lacking(b))) })
+	names, group := "a port without groups", "GROUP"
+	if len(best) > 0 {
+		names, group = "group "+groupNames(best), best[0].ID
+	}
+	missing := lacking(best)
+	if len(missing) == 0 {
+		if len(choices) > 1 {
+			admitted += "; all nodes need it"
+		}
+		return result(OK, names+" admits "+admitted)
+	}
+	var whats []string
+	var fix []text.Command
+	for _, t := range missing {
+		whats, fix = append(whats, t.what), append(fix, t.rule(group))
+	}
+	if len(choices) > 1 {
+		fix = append(fix, "# if the nodes will have another group, name it: --security-group NAME")
+	}
+	return result(Fails, blocks+" by "+names+": "+strings.Join(slices.Compact(whats), ", "), fix...)
+}
+
+// groupChoices returns the sets of groups that the nodes may have, and whether a server's port filters nothing.
+func (p *project) groupChoices() (choices [][]tree.SecurityGroup, open bool) {
+	all := slices.DeleteFunc(slices.Clone(p.groups.value), func(g tree.SecurityGroup) bool {
+		return strings.HasPrefix(g.Name, owner.SecurityGroupPrefix) || p.Group != "" && g.ID != p.Group && g.Name != p.Group
+	})
+	seen, subnets := map[string]bool{}, p.nodeSubnets()
+	for _, port := range p.ports.value {
+		onSubnet := slices.ContainsFunc(port.FixedIPs, func(ip neutron.FixedIP) bool {
+			return slices.ContainsFunc(subnets, func(s tree.Subnet) bool { return s.ID == ip.SubnetID })
+		})
+		if p.Group != "" || !port.OfServer() || !onSubnet {
+			continue
+		}
+		own := slices.DeleteFunc(slices.Clone(all), func(g tree.SecurityGroup) bool { return !slices.Contains(port.SecurityGroupIDs, g.ID) })
+		if open = open || !port.PortSecurity; port.PortSecurity && !seen[groupNames(own)] {
+			seen[groupNames(own)], choices = true, append(choices, own)
+		}
+	}
+	if len(choices) > 0 || open {
+		return choices, open
+	}
+	for i := range all {
+		choices = append(choices, all[i:i+1])
+	}
+	return choices, false
+}
+
+func groupNames(groups []tree.SecurityGroup) string {
+	var names []string
+	for _, g := range groups {
+		names = append(names, cmp.Or(g.Name, g.ID))
+	}
+	return strings.Join(names, " with ")
+}

@@ -1,0 +1,80 @@
+package preflight
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"underlay/internal/cloud"
+	"underlay/internal/text"
+)
+
+const newCredential text.Command = "openstack application credential create underlay"
+
+func (p *project) login() Result {
+	switch err := p.identity.err; {
+	case errors.Is(err, cloud.ErrDenied):
+		return result(Fails, "Keystone refuses the credentials: "+cloud.Text(err), "# correct them in [Global], or create new ones:", newCredential)
+	case err != nil:
+		r := unread(err)
+		r.Fix = append(r.Fix[:0:0], "# check auth-url and ca-file in [Global], and that this machine reaches Keystone")
+		return r
+	case p.identity.value.Project == "":
+		return result(Fails, "the token has no project", "# write tenant-name or tenant-id into [Global]")
+	}
+	return result(OK, "project "+p.identity.value.Project+", by "+string(p.Config.Global.Method()))
+}
+
+// roles judges by the default policies. Which policy a cloud has cannot be read, and no write is tried.
+func (p *project) roles() Result {
+	roles := p.identity.value.Roles
+	has := func(names ...string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(roles, name) })
+	}
+	ask := func(role string) []text.Command {
+		return []text.Command{
+			"# an administrator grants it; an application credential must then be created again",
+			text.Commandf("openstack role add --user USER --project %s %s", p.identity.value.Project, role),
+		}
+	}
+	list := strings.Join(roles, ", ")
+	switch {
+	case has("admin"):
+		return result(Warning, list+": admin gives the cluster power over other projects", newCredential+" --role member")
+	case !has("member", "_member_") && !slices.ContainsFunc(roles, func(role string) bool {
+		return !strings.HasSuffix(role, "reader") && !strings.HasSuffix(role, "observer")
+	}):
+		return result(Fails, list+": without member nothing can be written", ask("member")...)
+	case !has("member", "_member_"):
+		return result(Warning, list+": the default policies require member", ask("member")...)
+	case p.Config.LoadBalancer.Enabled && has("load-balancer_observer") && !has("load-balancer_member"):
+		return result(Warning, list+": up to OpenStack 2024.2, creating load balancers requires load-balancer_member", ask("load-balancer_member")...)
+	}
+	return result(OK, list)
+}
+
+// accessRules checks the writes that the controller manager cannot do without. The other checks try the reads.
+func (p *project) accessRules() Result {
+	var calls []string
+	need := func(on bool, more ...string) {
+		if on {
+			calls = append(calls, more...)
+		}
+	}
+	lb := &p.Config.LoadBalancer
+	need(p.wantsRoutes() || lb.Enabled && lb.ManageSecurityGroups, "PUT /v2.0/ports/ID")
+	need(p.needsRouter() && p.features.value.AtomicRoutes, "PUT /v2.0/routers/ID/add_extraroutes", "PUT /v2.0/routers/ID/remove_extraroutes")
+	need(p.needsRouter() && !p.features.value.AtomicRoutes, "PUT /v2.0/routers/ID")
+	need(lb.Enabled, "POST /v2.0/lbaas/loadbalancers", "DELETE /v2.0/lbaas/loadbalancers/ID", "POST /v2.0/lbaas/listeners",
+		"POST /v2.0/lbaas/pools", "PUT /v2.0/lbaas/pools/ID/members", "POST /v2.0/lbaas/healthmonitors")
+	need(lb.Enabled && !lb.InternalLB, "POST /v2.0/floatingips", "DELETE /v2.0/floatingips/ID")
+	need(lb.Enabled && lb.ManageSecurityGroups, "POST /v2.0/security-groups", "POST /v2.0/security-group-rules")
+	calls = slices.DeleteFunc(calls, func(call string) bool {
+		method, path, _ := strings.Cut(call, " ")
+		return p.identity.value.Allows(method, path)
+	})
+	if len(calls) > 0 {
+		return result(Fails, "they do not allow the controller manager's "+strings.Join(calls, ", "), newCredential+" --access-rules manifests/examples/access-rules.json")
+	}
+	return result(OK, "they allow the controller manager's writes")
+}

@@ -1,0 +1,195 @@
+package preflight
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// defaultRouteLimit is Neutron's max_routes unless the cloud's operators raise it. The API does not show it.
+const defaultRouteLimit = 30
+
+const routesOff = "pod routes are off: no [Route] section, and no --cluster-cidr"
+
+func (p *project) wantsRoutes() bool { return p.Config.Route.Present || len(p.ClusterCIDRs) > 0 }
+
+func (p *project) needsRouter() bool { return p.wantsRoutes() && !p.Config.Route.AddressPairsOnly }
+
+func (p *project) needsFloatingIPs() bool {
+	return p.Config.LoadBalancer.Enabled && !p.Config.LoadBalancer.InternalLB
+}
+
+func (p *project) extensions() Result {
+	has := p.features.value
+	switch {
+	case p.features.err != nil:
+		return unread(p.features.err)
+	case !p.wantsRoutes():
+		return result(Skipped, routesOff)
+	case p.needsRouter() && !has.Routes:
+		return result(Fails, "Neutron lacks extraroute, so routers take no pod routes",
+			"# ask the cloud's operators for it, or let the network plugin route: address-pairs-only=true in [Route]")
+	case !has.AddressPairs:
+		return result(Warning, "Neutron lacks allowed-address-pairs, so ports with port security drop the packets of pods",
+			"openstack port set --no-security-group --disable-port-security PORT # for each node")
+	case p.needsRouter():
+		return result(OK, "extraroute, allowed-address-pairs")
+	}
+	return result(OK, "allowed-address-pairs")
+}
+
+func (r *router) label() string { return cmp.Or(r.Name, r.ID) }
+
+func (p *project) routerCheck() Result {
+	r := p.router()
+	switch {
+	case p.routers.err != nil:
+		return unread(p.routers.err)
+	case p.chosenSubnet() != "" && len(p.candidateSubnets()) == 0:
+		return result(Fails, "the project sees no subnet "+p.chosenSubnet(), "openstack subnet list")
+	case len(p.routers.value) > 1:
+		return p.severalRouters()
+	case r == nil:
+		return p.noRouter()
+	case r.Disabled:
+		return result(Fails, r.label()+" is disabled", text.Commandf("openstack router set --enable %s", r.ID))
+	case r.Failed:
+		return result(Fails, r.label()+" is in ERROR", "# give its ID to the cloud's operators", text.Commandf("openstack router show %s", r.ID))
+	case len(p.nodeSubnets()) == 0:
+		return result(Fails, r.label()+" has no interface on the nodes' subnet", text.Commandf("openstack router add subnet %s %s", r.ID, p.subnetWord()))
+	}
+	var cidrs []string
+	for _, subnet := range p.nodeSubnets() {
+		cidrs = append(cidrs, subnet.CIDR)
+	}
+	return result(OK, r.label()+", on "+strings.Join(cidrs, ", "))
+}
+
+// subnetWord names the nodes' subnet in a command.
+func (p *project) subnetWord() string {
+	if all := p.candidateSubnets(); len(all) == 1 {
+		return all[0].ID
+	}
+	return "SUBNET"
+}
+
+func (p *project) severalRouters() Result {
+	var names []string
+	for i := range p.routers.value {
+		names = append(names, p.routers.value[i].label()+" ("+p.routers.value[i].ID+")")
+	}
+	list := strings.Join(names, ", ")
+	switch {
+	case len(p.candidateSubnets()) > 1:
+		return result(Warning, "it may be any of "+list, "# name the nodes' subnet: --subnet NAME")
+	case p.needsRouter():
+		return result(Fails, "the nodes' subnet has several: "+list, "# choose one: router-id in [Route]")
+	}
+	return result(OK, list)
+}
+
+func (p *project) noRouter() Result {
+	switch named := p.Config.Route.RouterID; {
+	case p.foreignRouter != "" && p.needsRouter():
+		cause, advice, _ := strings.Cut(p.foreignRouter, "; ")
+		return result(Fails, cause, "# "+text.Command(advice)) // the advice is constant text
+	case p.foreignRouter != "":
+		return result(Skipped, "it belongs to another project")
+	case named != "":
+		return result(Fails, "the project has no router "+named, "# correct router-id in [Route], or remove the line", "openstack router list")
+	case !p.needsRouter() && !p.needsFloatingIPs():
+		return result(Skipped, "none is needed")
+	}
+	create := text.Command("openstack router create kubernetes")
+	if external := p.externals.value; len(external) > 0 {
+		create = text.Commandf("openstack router create --external-gateway %s kubernetes", cmp.Or(p.Config.LoadBalancer.FloatingNetworkID, external[0].ID))
+	}
+	state := Fails
+	if !p.needsRouter() { // the nodes may be on a provider network
+		state = Warning
+	}
+	return result(state, "none has an interface on a subnet for the nodes", create, text.Commandf("openstack router add subnet kubernetes %s", p.subnetWord()))
+}
+
+func (p *project) podRoutes() Result {
+	r := p.router()
+	switch {
+	case !p.wantsRoutes():
+		return result(Skipped, routesOff)
+	case !p.needsRouter():
+		return result(Skipped, "the network plugin routes: address-pairs-only")
+	}
+	for _, i := range r.interfaces {
+		if cidr := p.overlap(i.CIDR); cidr.IsValid() {
+			return result(Fails, fmt.Sprintf("%s overlaps the router's subnet %s", cidr, i.CIDR), "# choose another --cluster-cidr")
+		}
+	}
+	limit, known := defaultRouteLimit, "Neutron's default limit"
+	if quota, has := p.networkQuotas.value["router_route"]; has {
+		limit, known = quota.Limit, "the quota"
+	}
+	const raise = "# docs/how-to/raise-the-route-limit.md"
+	room, taken := (limit-len(r.Routes))/max(len(p.ClusterCIDRs), 1), 0
+	for _, route := range r.Routes {
+		if p.overlap(route.Destination).IsValid() && !strings.HasSuffix(route.Destination, "/0") {
+			taken++
+		}
+	}
+	switch {
+	case limit >= 0 && room <= 0 && known == "the quota":
+		return result(Fails, fmt.Sprintf("the router has %s, and the quota is %d", step.Count(len(r.Routes), "route"), limit), raise)
+	case taken > 0:
+		return result(Warning, fmt.Sprintf("the router already has %s for the cluster CIDR", step.Count(taken, "route")),
+			"# unless they are this cluster's, choose another --cluster-cidr", text.Commandf("openstack router show -c routes %s", r.ID))
+	case limit < 0:
+		return result(OK, "the router's routes have no limit")
+	case room <= 0:
+		return result(Warning, fmt.Sprintf("the router has %s, and %s is %d", step.Count(len(r.Routes), "route"), known, limit), raise)
+	}
+	return result(OK, fmt.Sprintf("room for %s, at %s of %d routes", step.Count(room, "node"), known, limit))
+}
+
+// overlap returns the cluster CIDR that overlaps a CIDR. It is not valid if none does.
+func (p *project) overlap(cidr string) netip.Prefix {
+	other, _ := netip.ParsePrefix(cidr) // an invalid one overlaps nothing
+	if at := slices.IndexFunc(p.ClusterCIDRs, other.Overlaps); at >= 0 {
+		return p.ClusterCIDRs[at]
+	}
+	return netip.Prefix{}
+}
+
+func (p *project) externalNetwork() Result {
+	const internal = "# or have only internal load balancers: internal-lb=true in [LoadBalancer]"
+	all, r, named := p.externals.value, p.router(), p.Config.LoadBalancer.FloatingNetworkID
+	label := func(id string) string {
+		if at := slices.IndexFunc(all, func(n tree.Network) bool { return n.ID == id }); at >= 0 {
+			return cmp.Or(all[at].Name, id)
+		}
+		return ""
+	}
+	switch {
+	case !p.needsFloatingIPs():
+		return result(Skipped, "load balancers are internal")
+	case p.externals.err != nil:
+		return unread(p.externals.err)
+	case len(all) == 0:
+		return result(Warning, "the project sees none, so load balancers get no floating IP", "# ask the cloud's operators for one", internal)
+	case named != "" && label(named) == "":
+		return result(Fails, "floating-network-id "+named+" is no external network", "# correct it in [LoadBalancer], or remove the line", "openstack network list --external")
+	case r == nil:
+		return result(Skipped, label(cmp.Or(named, all[0].ID))+" exists; whether a router leads there is not known")
+	case r.GatewayNetworkID == "":
+		return result(Fails, "router "+r.label()+" has no gateway, so no floating IP reaches a load balancer",
+			text.Commandf("openstack router set --external-gateway %s %s", cmp.Or(named, all[0].ID), r.ID), internal)
+	case named != "" && named != r.GatewayNetworkID:
+		return result(Fails, "floating-network-id is "+label(named)+", but router "+r.label()+" leads to "+cmp.Or(label(r.GatewayNetworkID), r.GatewayNetworkID),
+			"# remove floating-network-id from [LoadBalancer]: the router's network is used then")
+	}
+	return result(OK, cmp.Or(label(r.GatewayNetworkID), r.GatewayNetworkID)+", behind router "+r.label())
+}

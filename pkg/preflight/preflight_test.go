@@ -1,0 +1,102 @@
+package preflight_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"underlay/internal/testing/cloudtest"
+	"underlay/pkg/openstack"
+	"underlay/pkg/openstack/storage"
+	"underlay/pkg/preflight"
+	simulator "underlay/sandbox/openstack"
+)
+
+type project struct {
+	*cloudtest.Cloud
+	preflight.Options
+}
+
+func (p *project) credential(spec simulator.ApplicationCredentialSpec) {
+	c, g := p.AddApplicationCredential(spec), &p.Config.Global
+	g.Username, g.Password, g.TenantName, g.ApplicationCredentialID, g.ApplicationCredentialSecret = "", "", "", c.ID, c.Secret
+}
+
+func (p *project) secondRouter(gateway string) {
+	other := p.AddNetwork(simulator.NetworkSpec{Name: "other", Subnets: []string{"192.168.0.0/24"}})
+	p.AddRouter(simulator.RouterSpec{Name: "second", SubnetIDs: other.SubnetIDs, ExternalNetworkID: gateway})
+	p.Subnet = other.SubnetIDs[0]
+}
+
+// Each key is the beginning of the result that the change causes.
+var changes = map[string]func(p *project){
+	"pod routes ok room for 30 nodes":       func(*project) {},
+	"pod rules fails not admitted":          func(p *project) { p.Boot("node") },
+	"pod rules fails the project has no":    func(p *project) { p.Group = "none" },
+	"pod rules skipped pod routes are off":  func(p *project) { p.ClusterCIDRs = nil },
+	"NodePort rules fails not admitted":     func(p *project) { p.Config.LoadBalancer.LBProvider = "ovn" },
+	"NodePort rules ok":                     func(p *project) { p.Config.LoadBalancer.ManageSecurityGroups = true },
+	"login fails Keystone refuses":          func(p *project) { p.Config.Global.Password = "wrong" },
+	"roles fails reader":                    func(p *project) { p.credential(simulator.ApplicationCredentialSpec{Roles: []string{"reader"}}) },
+	"extensions fails Neutron lacks":        func(p *project) { p.SetExtension("extraroute", false) },
+	"extensions warning":                    func(p *project) { p.SetExtension("allowed-address-pairs", false) },
+	"router fails none has an interface":    func(p *project) { p.DetachSubnet(p.RouterID, p.Nodes.SubnetIDs[0]) },
+	"router fails the project has no":       func(p *project) { p.Config.Route.RouterID = "11111111-1111-4111-8111-111111111111" },
+	"router warning it may be any of":       func(p *project) { p.secondRouter(p.External.ID); p.Subnet = "" },
+	"external network fails router second":  func(p *project) { p.secondRouter("") },
+	"external network fails floating":       func(p *project) { p.Config.LoadBalancer.FloatingNetworkID = p.Nodes.ID },
+	"pod routes fails 10.0.0.0/8 overlaps":  func(p *project) { p.ClusterCIDRs[0] = netip.MustParsePrefix("10.0.0.0/8") },
+	"providers fails":                       func(p *project) { p.Config.LoadBalancer.LBProvider = "f5" },
+	"network quotas fails used up: floatin": func(p *project) { p.SetQuota("", "floatingip", 0) },
+	"Octavia quotas fails used up: listene": func(p *project) { p.SetLoadBalancerQuota("", "listener", 0) },
+	"volumes warning used up":               func(p *project) { p.SetVolumeQuota("", "volumes", 0) },
+	"load balancers skipped":                func(p *project) { p.Config.LoadBalancer.Enabled = false },
+	"load balancers unknown no answer": func(p *project) {
+		p.AddFault(simulator.Fault{Match: "GET /v2/lbaas/*", Kind: simulator.Hang})
+	},
+	"pod routes warning the router already": func(p *project) {
+		p.SetRoutes(p.RouterID, []simulator.RouteState{{Destination: "10.244.1.0/24", NextHop: "10.0.0.9"}})
+	},
+	"access rules fails": func(p *project) {
+		p.credential(simulator.ApplicationCredentialSpec{AccessRules: []simulator.AccessRule{
+			{Service: "network", Method: "GET", Path: "/**"}, {Service: "load-balancer", Method: "GET", Path: "/**/loadbalancers"},
+		}})
+	},
+}
+
+func TestCheck_Results(t *testing.T) {
+	for want, change := range changes {
+		t.Run(want, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := &project{Cloud: cloudtest.New(simulator.Options{})}
+				p.Options = preflight.Options{Config: cloudtest.Config(t, p.Cloud), ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}, Timeout: 30 * time.Second}
+				change(p)
+				client, err := openstack.New(p.Config.Global, openstack.Options{Transport: p.Transport()})
+				if err != nil {
+					t.Fatal(err)
+				}
+				var got strings.Builder
+				results := preflight.Check(t.Context(), client, storage.New(client.Session(), storage.Options{}), p.Options)
+				for _, r := range results {
+					fmt.Fprintf(&got, "\n%s %s %s", r.Check, r.State, r.Detail)
+					if preflight.Count([]preflight.Result{r}, preflight.Fails, preflight.Warning) > 0 && len(r.Fix) == 0 {
+						t.Errorf("%s has no fix", r.Check)
+					}
+				}
+				if !strings.Contains(got.String(), "\n"+want) {
+					t.Errorf("got%s", &got)
+				}
+				for _, call := range p.Calls() {
+					if call.Method != http.MethodGet && call.Service != "identity" {
+						t.Errorf("it wrote: %s %s", call.Method, call.Path)
+					}
+				}
+				time.Sleep(time.Hour) // reads that were given up end
+			})
+		})
+	}
+}

@@ -1,0 +1,183 @@
+package preflight
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"underlay/internal/cloud"
+	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/tree"
+	"underlay/pkg/openstack"
+	"underlay/pkg/openstack/session"
+	"underlay/pkg/openstack/storage"
+	"underlay/pkg/routes"
+	"underlay/pkg/volumes/block"
+)
+
+// answer is what a read has returned.
+type answer[T any] struct {
+	value T
+	err   error
+}
+
+func read[T any](ctx context.Context, timeout time.Duration, call func(context.Context) (T, error)) answer[T] {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	value, err := call(ctx)
+	if err != nil && ctx.Err() != nil {
+		err = ctx.Err()
+	}
+	return answer[T]{value, err}
+}
+
+// project is what the cloud has.
+type project struct {
+	Options
+	identity answer[session.Identity]
+
+	features      answer[routes.Features]
+	subnets       answer[[]tree.Subnet]
+	externals     answer[[]tree.Network]
+	ports         answer[[]neutron.Port]
+	groups        answer[[]tree.SecurityGroup]
+	networkQuotas answer[map[string]openstack.Quota]
+	// routers may be that of the nodes: the one of cloud.conf, else those on the candidate subnets.
+	routers answer[[]router]
+	// foreignRouter is the evidence that the router belongs to another project, or "".
+	foreignRouter string
+
+	nova           error
+	balancers      answer[[]tree.Balancer]
+	version        answer[tree.Version]
+	providers      answer[[]string]
+	balancerLimits answer[map[string]int]
+	certificates   answer[[]tree.Certificate]
+	volumes        answer[block.Limits]
+}
+
+type router struct {
+	neutron.RouterState
+	interfaces []routes.Interface
+}
+
+func (p *project) hasNeutron() bool { return p.features.err == nil }
+
+func (p *project) hasOctavia() bool { return p.Config.LoadBalancer.Enabled && p.balancers.err == nil }
+
+// read asks all services at once. After a service has failed its first call, it gets no other.
+func (p *project) read(ctx context.Context, client *openstack.Client, volumes *storage.Client) {
+	var services sync.WaitGroup
+	services.Go(func() { p.readNeutron(ctx, client) })
+	services.Go(func() {
+		p.nova = read(ctx, p.Timeout, func(ctx context.Context) (struct{}, error) { return struct{}{}, client.Readable(ctx) }).err
+	})
+	services.Go(func() { p.volumes = read(ctx, p.Timeout, volumes.Limits) })
+	if p.Config.LoadBalancer.Enabled {
+		services.Go(func() { p.readOctavia(ctx, client) })
+	}
+	services.Wait()
+}
+
+func (p *project) readOctavia(ctx context.Context, client *openstack.Client) {
+	p.balancers = read(ctx, p.Timeout, func(ctx context.Context) ([]tree.Balancer, error) {
+		return client.LoadBalancers(ctx, cloudapi.BalancerQuery{})
+	})
+	if p.balancers.err != nil {
+		return
+	}
+	p.version = read(ctx, p.Timeout, client.APIVersion)
+	p.providers = read(ctx, p.Timeout, client.Providers)
+	p.balancerLimits = read(ctx, p.Timeout, client.BalancerLimits)
+	p.certificates = read(ctx, p.Timeout, func(ctx context.Context) ([]tree.Certificate, error) {
+		return client.StoredCertificates(ctx, "underlay-config-check") // no certificate has this name: the answer is short
+	})
+}
+
+func (p *project) readNeutron(ctx context.Context, client *openstack.Client) {
+	if p.features = read(ctx, p.Timeout, client.Features); p.features.err != nil {
+		return
+	}
+	p.subnets = read(ctx, p.Timeout, client.Subnets)
+	p.externals = read(ctx, p.Timeout, client.ExternalNetworks)
+	p.ports = read(ctx, p.Timeout, func(ctx context.Context) ([]neutron.Port, error) { return client.Ports(ctx, 0) })
+	p.groups = read(ctx, p.Timeout, func(ctx context.Context) ([]tree.SecurityGroup, error) { return client.SecurityGroups(ctx, "") })
+	p.networkQuotas = read(ctx, p.Timeout, client.NetworkQuotas)
+	if p.routers.err = cmp.Or(p.subnets.err, p.externals.err); p.routers.err == nil {
+		p.routers = read(ctx, p.Timeout, func(ctx context.Context) ([]router, error) { return p.readRouters(ctx, client) })
+	}
+}
+
+func (p *project) readRouters(ctx context.Context, client *openstack.Client) (all []router, err error) {
+	var subnets []string
+	for _, subnet := range p.candidateSubnets() {
+		subnets = append(subnets, subnet.ID)
+	}
+	named := p.Config.Route.RouterID
+	ids := []string{named}
+	if named == "" {
+		if ids, err = client.RoutersOn(ctx, subnets); err != nil {
+			return nil, fmt.Errorf("find routers: %w", err)
+		}
+	}
+	for _, id := range ids {
+		var r router
+		if r.RouterState, err = client.RouterState(ctx, id); errors.Is(err, cloud.ErrNotFound) {
+			named = id
+			continue
+		}
+		if err == nil {
+			r.interfaces, err = client.Interfaces(ctx, id)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read router %s: %w", id, err)
+		}
+		all = append(all, r)
+	}
+	if len(all) == 0 {
+		p.foreignRouter = routes.DescribeForeignRouter(ctx, client, named, subnets)
+	}
+	return all, nil
+}
+
+// chosenSubnet returns the name or ID of the nodes' subnet, or "".
+func (p *project) chosenSubnet() string {
+	return cmp.Or(p.Subnet, p.Config.LoadBalancer.MemberSubnetID)
+}
+
+// candidateSubnets are those that the nodes may be on.
+func (p *project) candidateSubnets() []tree.Subnet {
+	return slices.DeleteFunc(slices.Clone(p.subnets.value), func(s tree.Subnet) bool {
+		if chosen := p.chosenSubnet(); chosen != "" {
+			return s.ID != chosen && s.Name != chosen
+		}
+		return slices.ContainsFunc(p.externals.value, func(n tree.Network) bool { return n.ID == s.NetworkID })
+	})
+}
+
+// router returns that of the nodes, or nil if there is none or there are several.
+func (p *project) router() *router {
+	if len(p.routers.value) != 1 {
+		return nil
+	}
+	return &p.routers.value[0]
+}
+
+// nodeSubnets are the candidate subnets on the router. Without a router it is the only candidate, or none.
+func (p *project) nodeSubnets() []tree.Subnet {
+	all, r := p.candidateSubnets(), p.router()
+	switch {
+	case r != nil:
+		return slices.DeleteFunc(all, func(s tree.Subnet) bool {
+			return !slices.ContainsFunc(r.interfaces, func(i routes.Interface) bool { return i.SubnetID == s.ID })
+		})
+	case len(all) == 1:
+		return all
+	}
+	return nil
+}
