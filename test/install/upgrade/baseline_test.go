@@ -1,4 +1,4 @@
-// Package upgrade holds this build to the releases: what the first has documented is still there,
+// Package upgrade holds this build to the releases: what they have documented is still there,
 // and a cluster that one of them has served is taken over, and given back, without a change of its traffic.
 package upgrade_test
 
@@ -19,6 +19,14 @@ const baseline = "27f3a706c8c8551901e902d9b2ec67e0f82477d8"
 
 // second is the commit that was released next.
 const second = "0ab5aaf6fcd189ee4ea79a536b37705d757d9a8a"
+
+// eachRelease runs a subtest for each released commit.
+func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
+	t.Helper()
+	for _, commit := range []string{baseline, second} {
+		t.Run(commit[:7], func(t *testing.T) { test(t, commit) })
+	}
+}
 
 // archive reads files of a release, or folders with all that is in them, out of the repository's history.
 func archive(t *testing.T, commit string, paths ...string) *tar.Reader {

@@ -14,16 +14,24 @@ import (
 	cli "underlay/cmd/underlay/app"
 )
 
-// TestConfigCheckAnswersAsBefore: for each cloud.conf in the tree of the first release.
+// TestConfigCheckAnswersAsBefore: for each cloud.conf in the tree of a release.
 func TestConfigCheckAnswersAsBefore(t *testing.T) {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "OS_") {
 			t.Setenv(name, "")
 		}
 	}
-	old := oldBuild(t, baseline)
+	eachRelease(t, checkAsBefore)
+}
+
+func checkAsBefore(t *testing.T, commit string) {
+	old := oldBuild(t, commit)
+	fixtures := "cmd/underlay/app"
+	if commit == baseline {
+		fixtures = "internal/cli"
+	}
 	var files []string
-	for _, pattern := range []string{"manifests/examples/*.conf", "internal/cli/testdata/config/*.conf", "pkg/config/testdata/*.conf"} {
+	for _, pattern := range []string{"manifests/examples/*.conf", fixtures + "/testdata/config/*.conf", "pkg/config/testdata/*.conf"} {
 		found, err := filepath.Glob(filepath.Join(old.tree, filepath.FromSlash(pattern)))
 		if err != nil || len(found) == 0 {
 			t.Fatalf("%s: got %v (%v)", pattern, found, err)

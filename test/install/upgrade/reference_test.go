@@ -34,7 +34,7 @@ var (
 	prose = []string{"Meaning", "What a value calls for", "What it does", "Why"}
 )
 
-// corrected are results of the first release that were wrong.
+// corrected are results of a release that were wrong.
 var corrected = []string{
 	// The claim is gone before its volume is deleted, so the event was never recorded.
 	"VolumeNotDeleted: Severity was `Warning, on the PersistentVolumeClaim` and is `Warning, on the PersistentVolume`",
@@ -45,15 +45,17 @@ var corrected = []string{
 
 // TestReference_ReleasedNamesKept: each flag, key, annotation, parameter, event and metric, with
 // its default, type and labels, and the values that it takes.
-func TestReference_ReleasedNamesKept(t *testing.T) {
+func TestReference_ReleasedNamesKept(t *testing.T) { eachRelease(t, namesKept) }
+
+func namesKept(t *testing.T, commit string) {
 	old := t.TempDir()
-	released(t, baseline, old, "docs/reference")
+	released(t, commit, old, "docs/reference")
 	for _, page := range pages {
 		t.Run(page.file, func(t *testing.T) {
 			was := names(read(t, filepath.Join(old, "docs", "reference", page.file)), page.sections)
 			is := names(read(t, filepath.Join("..", "..", "..", "docs", "reference", page.file)), page.sections)
 			if len(was) < page.least {
-				t.Errorf("the page of the first release has only %d names, want %d: it is not understood", len(was), page.least)
+				t.Errorf("the page of the release has only %d names, want %d: it is not understood", len(was), page.least)
 			}
 			for _, broken := range missing(was, is) {
 				if !slices.Contains(corrected, broken) {

@@ -20,12 +20,10 @@ import (
 // release with what this build has, without a write where nothing has changed.
 func TestUpgrade_Cluster(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{baseline, second} {
-		t.Run(commit[:7], func(t *testing.T) {
-			t.Parallel()
-			takeOverAndGiveBack(t, commit)
-		})
-	}
+	eachRelease(t, func(t *testing.T, commit string) {
+		t.Parallel()
+		takeOverAndGiveBack(t, commit)
+	})
 }
 
 func takeOverAndGiveBack(t *testing.T, commit string) {

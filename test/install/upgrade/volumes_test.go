@@ -36,8 +36,10 @@ type storage struct {
 
 // TestUpgrade_Volumes: what the sidecars ask again after a change of the driver is
 // answered as before, and nothing is made, attached or changed again.
-func TestUpgrade_Volumes(t *testing.T) {
-	old, current := builds(t, baseline, driverName)
+func TestUpgrade_Volumes(t *testing.T) { eachRelease(t, upgradeVolumes) }
+
+func upgradeVolumes(t *testing.T, commit string) {
+	old, current := builds(t, commit, driverName)
 	s := newStorage(t)
 	var first, second []proto.Message
 	s.by(old, func() { first = s.use("first", "once") })
