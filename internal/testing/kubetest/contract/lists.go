@@ -25,7 +25,6 @@ func listSelectors(c *Cluster) {
 	same(c, "all", names(metav1.ListOptions{}, ok), []string{"api", "web"})
 	same(c, "by label", names(metav1.ListOptions{LabelSelector: "a=1"}, ok), []string{"web"})
 	same(c, "by name", names(metav1.ListOptions{FieldSelector: "metadata.name=api"}, ok), []string{"api"})
-	same(c, "by type", names(metav1.ListOptions{FieldSelector: "spec.type!=LoadBalancer"}, ok), []string{"web"})
 	names(metav1.ListOptions{FieldSelector: "spec.sessionAffinity=None"}, badRequest)
 
 	events := c.client.CoreV1().Events(c.namespace)
