@@ -150,7 +150,7 @@ func (o *clusterOptions) open(ctx context.Context) (*clusterState, error) {
 	if err != nil {
 		return nil, err
 	}
-	newPage(stderr).print(stderr, "%s", setup.Sources(k.context))
+	newPage(stderr).hang(stderr, "", setup.Sources(k.context))
 	o.clusterName, o.ranges = setup.ClusterName, setup.ClusterCIDRs
 	s := &clusterState{kubernetes: k.client, rest: k.rest, namespace: k.namespace}
 	s.use(setup)
