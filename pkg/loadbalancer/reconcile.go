@@ -269,16 +269,16 @@ func (r *reconcile) plan(seen *observation) ([]step.Step, error) {
 // pending returns the load balancer that Octavia has to finish first, or whether parts of one are unfinished. A
 // floating IP is removed without a wait.
 func (seen *observation) pending(steps []step.Step) (id string, parts bool) {
-	b := seen.actual.Balancer
+	b, target := seen.actual.Balancer, ""
 	if len(steps) > 0 {
 		if plan.Closes(&seen.desired, steps[0]) {
 			return "", false
 		}
-		target, _ := plan.NewTargets(&seen.actual).Of(steps[0])
-		for i := range seen.actual.Former {
-			if seen.actual.Former[i].ID == target {
-				b = &seen.actual.Former[i]
-			}
+		target, _ = plan.NewTargets(&seen.actual).Of(steps[0])
+	}
+	for i := range seen.actual.Former { // one that is being deleted may still have a floating IP to release
+		if f := &seen.actual.Former[i]; f.ID == target || len(steps) == 0 && seen.desired.Gone && f.Provisioning == tree.PendingDelete {
+			b = f
 		}
 	}
 	if b != nil && b.Provisioning.Pending() {

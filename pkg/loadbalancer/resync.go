@@ -118,7 +118,7 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 		services = append(services, s.service) // one that has just gone is being cleaned up
 		served = append(served, signals.Served{Service: spec.ServiceOf(s.service), BalancerID: s.balancerID, Certificates: s.certificates})
 	}
-	orphans := assign.Orphans(cluster, services, assign.Objects{Balancers: values(balancers), FloatingIPs: values(addresses), Groups: values(groups), Certificates: stored})
+	orphans := assign.Orphans(cluster, services, assign.Objects{Balancers: c.inventory.WithKnownParts(balancers), FloatingIPs: values(addresses), Groups: values(groups), Certificates: stored})
 	all := map[assign.Orphan]bool{}
 	for _, orphan := range orphans {
 		if all[orphan] = true; !reported[orphan] {

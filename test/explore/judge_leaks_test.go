@@ -36,14 +36,25 @@ func (w *world) orphan(service, kind, id string, parents ...string) *breach {
 	if !w.unwatched[service] {
 		return newBreach("No leak", "the "+kind+" %s of %s is left", id, service)
 	}
-	names := func(line string) bool {
-		return strings.Contains(line, " log ") && strings.Contains(strings.ToLower(line), "orphan") &&
-			slices.ContainsFunc(append(parents, id, service), func(word string) bool { return strings.Contains(line, word) })
-	}
-	if !slices.ContainsFunc(w.journal.all(), names) {
+	if len(w.cluster().Nodes) > 0 && !w.namesOrphan(append(parents, id, service)...) { // without a node, nothing runs
 		return newBreach("No leak", "no log line names the orphaned "+kind+" %s of %s", id, service)
 	}
 	return nil
+}
+
+// namesOrphan reports whether a log line about an orphan has one of the words.
+func (w *world) namesOrphan(words ...string) bool {
+	return slices.ContainsFunc(w.journal.all(), func(line string) bool {
+		return strings.Contains(line, " log ") && strings.Contains(strings.ToLower(line), "orphan") &&
+			slices.ContainsFunc(words, func(word string) bool { return strings.Contains(line, word) })
+	})
+}
+
+// keptByGuest reports whether a Service that shared with this one has asked to keep the floating IP.
+func (w *world) keptByGuest(name string) bool {
+	return slices.ContainsFunc(w.family(name), func(other string) bool {
+		return other != name && slices.ContainsFunc(w.wishes[other], func(wish wish) bool { return wish.keep })
+	})
 }
 
 func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *breach {
@@ -145,6 +156,9 @@ func (w *world) judgeNeutronLeaks(n network) *breach {
 			return newBreach("No leak", "no guest has taken over the floating IP %s of %s", ip.Address, name)
 		}
 		if w.foreign[ip.ID] || n.balancerAt(ip.Address) != nil || strings.Contains(ip.Description, " kept ") || asked || waits || w.cannotLeave(n, name) {
+			continue
+		}
+		if w.keptByGuest(name) && w.namesOrphan(ip.ID) {
 			continue
 		}
 		if fault := w.orphan(name, "floating IP", ip.ID); fault != nil {

@@ -112,9 +112,13 @@ func (w *world) expectQuiet(promise, when string, do func(), d time.Duration) {
 	if w.broken() {
 		return
 	}
+	stuck := func() bool {
+		return slices.ContainsFunc(w.network().Balancers, func(b simulator.LoadBalancerState) bool { return w.stuck(&b) })
+	}
 	var writes int
+	var wasStuck bool
 	w.locked(func() {
-		writes = w.writes
+		writes, wasStuck = w.writes, stuck()
 		for request := range w.refusals {
 			w.refusals[request] = 0
 		}
@@ -127,9 +131,9 @@ func (w *world) expectQuiet(promise, when string, do func(), d time.Duration) {
 			return
 		}
 		// What Octavia accepts and HAProxy refuses is written, and taken back, at each attempt.
-		// So is the repair of a load balancer that nobody may replace.
+		// So is the repair of a load balancer that nobody may replace, or whose next repair a restart brings forward.
 		tries := slices.ContainsFunc(w.cluster().Services, func(s v1.Service) bool { return wishOf(&s).badCiphers })
-		if tries || slices.ContainsFunc(w.network().Balancers, func(b simulator.LoadBalancerState) bool { return w.stuck(&b) }) {
+		if tries || wasStuck || stuck() {
 			return
 		}
 		if w.writes > writes {

@@ -20,7 +20,7 @@ type wish struct {
 	// served is false for a Service that is deleted, or has another type or class.
 	served, classed       bool
 	internal, pods, local bool
-	tls, http             bool
+	tls, http, keep       bool
 	// invalid: the product refuses an annotation. badCiphers: HAProxy refuses one.
 	invalid, badCiphers     bool
 	address, port, selector string
@@ -39,8 +39,8 @@ func wishOf(s *v1.Service) wish {
 		classed: s.Spec.LoadBalancerClass != nil, internal: s.Annotations[internalKey] == "true", pods: s.Spec.Ports[0].NodePort == 0,
 		local: s.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal,
 		tls:   s.Annotations[secretsKey] != "", http: s.Annotations[httpKey] == "true", invalid: s.Annotations[timeoutKey] == "soon",
-		badCiphers: s.Annotations[ciphersKey] != "",
-		address:    s.Spec.LoadBalancerIP, port: s.Annotations[portKey], selector: s.Annotations[selectorKey],
+		badCiphers: s.Annotations[ciphersKey] != "", keep: s.Annotations[keepKey] == "true",
+		address: s.Spec.LoadBalancerIP, port: s.Annotations[portKey], selector: s.Annotations[selectorKey],
 		ranges: s.Spec.LoadBalancerSourceRanges, ports: s.Spec.Ports,
 	}
 }
@@ -202,7 +202,7 @@ func (w *world) noteCopies(n network) {
 		if r.original == "" || r.address != "" || b == nil || w.foreign[b.ID] && r.shares != b.ID || strings.HasSuffix(b.Name, "_"+s.Name) && !r.forged {
 			continue
 		}
-		if r.forged || all(s.Spec.Ports, func(p v1.ServicePort) bool { return listenerAt(b, p.Protocol, int(p.Port)) == nil }) {
+		if r.forged || w.record(r.original).shares == b.ID && s.Annotations[prefix+"load-balancer-address"] == "" || all(s.Spec.Ports, func(p v1.ServicePort) bool { return listenerAt(b, p.Protocol, int(p.Port)) == nil }) {
 			r.shares = b.ID
 			w.relate(key(&s), r.original)
 			w.relate(key(&s), cmp.Or(serviceIn(b.Name), "hand"))

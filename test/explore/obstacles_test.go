@@ -191,7 +191,7 @@ func (w *world) addressObstacles(n network, s *v1.Service, b *simulator.LoadBala
 		all.add(taken != nil, changes, wish.address, "409")
 	default:
 		shared := b != nil && (serviceIn(b.Name) != name || len(tenants(b, name)) > 0 || slices.ContainsFunc(w.family(name), func(other string) bool {
-			return other != name && w.waitsOn(n, other, b)
+			return other != name && (w.waitsOn(n, other, b) || w.limited && tagged(b, other))
 		}))
 		theirs := wish.address == shown(&w.made.neighbour) || slices.ContainsFunc(n.Services, func(other v1.Service) bool {
 			return shown(&other) == wish.address && wishOf(&other).served

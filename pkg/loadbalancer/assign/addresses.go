@@ -170,12 +170,13 @@ func (a *assigner) noteAskers(f *tree.FloatingIP) {
 
 // The claims to an address that leads nowhere, the best first.
 const (
-	showsAndAsks = iota
+	showsItsOwn = iota
+	showsAndAsks
 	showsAsOwner
 	showsAsGuest
 	showsAndCannotRestore
 	asks
-	created
+	createdFor
 	noClaim
 )
 
@@ -186,7 +187,7 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 	if f != nil {
 		asked = claim.FloatingIP
 	}
-	shows := claim.Shown == address
+	shows, created := claim.Shown == address, f != nil && a.described(spec.ServiceOf(s), f)
 	switch {
 	case f != nil && claim.Internal:
 	case claim.SharedWith != "" && shows:
@@ -195,6 +196,8 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 		}
 		return showsAsGuest
 	case isGuest(spec.ServiceOf(s), a.balancer(spec.BalancerID(s))) && (s != a.service || !a.grant.Owned):
+	case shows && created && cmp.Or(asked, address) == address:
+		return showsItsOwn
 	case shows && asked == address:
 		return showsAndAsks
 	case shows:
@@ -205,8 +208,8 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 	case asked == address && a.canAsk(s, f):
 		return asks
 	}
-	if f != nil && a.described(spec.ServiceOf(s), f) {
-		return created
+	if created {
+		return createdFor
 	}
 	return noClaim
 }

@@ -314,7 +314,7 @@ func TestOf_AddressClaims(t *testing.T) {
 	check(t, map[string]row{
 		"shown before asked":      {"api", changes{ipIdle, apiAsks}, "", "belongs to Service shop/web"},
 		"the one that shows it":   {"web", changes{ipIdle, apiAsks}, "owns:lb ip", ""},
-		"shown and asked first":   {"web", changes{ipIdle, apiAsks, func(s *scene) { show(s.api, public) }}, "owns:lb lost", ""},
+		"shown by its creator":    {"web", changes{ipIdle, apiAsks, func(s *scene) { show(s.api, public) }}, "owns:lb ip", ""},
 		"asked before created":    {"api", changes{ipIdle, webNoStatus, apiAsks}, "ip", ""},
 		"the one that created it": {"web", changes{ipIdle, webNoStatus, apiAsks}, "owns:lb", ""},
 		"the older that asks":     {"db", changes{ipIdle, webGone, apiAsks, dbAsks}, "", "belongs to Service shop/api"},

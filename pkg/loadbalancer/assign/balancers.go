@@ -183,8 +183,8 @@ func (a *assigner) leader() *v1.Service {
 // wrote for that, without the status, and that one's name or one of its ports. Nobody asked it to share.
 func (a *assigner) isCopy(b *tree.Balancer) bool {
 	recorded := a.hasAddress(b, a.service.Annotations[spec.LoadBalancerAddress])
-	switch _, hasParts := a.namesOn(b); {
-	case hasParts || !Served(a.service):
+	switch names, hasParts := a.namesOn(b); {
+	case hasParts || len(names) > 0 && !a.grant.Owned || !Served(a.service):
 		return false
 	case a.grant.Owned && recorded:
 		return true // it was taken for one before, and the annotations are still to be replaced

@@ -108,10 +108,10 @@ func (a *assigner) namesOn(b *tree.Balancer) (names []string, hasParts bool) {
 }
 
 // servedUnder reports whether the Service names and shows a load balancer on which this name has one of its ports,
-// with one of our nodes as a member, or without members.
+// with one of our nodes as a member, or with members that prove nothing: none, or pods.
 func (a *assigner) servedUnder(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
-	return b.ID == a.named && a.claim.Recorded && a.hasAddress(b, a.claim.Shown) && (len(members) == 0 || len(a.nodesAmong(b, members)) > 0) &&
+	return b.ID == a.named && a.claim.Recorded && a.hasAddress(b, a.claim.Shown) && (len(members) == 0 || spec.UsesPodMembers(a.service) || len(a.nodesAmong(b, members)) > 0) &&
 		slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool {
 			return slices.Contains(l.Tags, name) && slices.Contains(a.claim.Keys, l.Key())
 		})

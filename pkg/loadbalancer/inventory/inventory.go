@@ -219,10 +219,9 @@ func (i *Inventory) remember(all []tree.Balancer, listed map[string]bool, began 
 	defer i.mu.Unlock()
 	i.others = lists.Filter(all, func(b tree.Balancer) bool { return !slices.Contains(b.Tags, i.tag) })
 	for id, e := range i.entries {
-		if e.otherProject = e.otherProject && !listed[id]; !exists[id] && e.validFrom.Before(began) {
-			if delete(i.entries, id); e.used {
-				i.FloatingIPs.Invalidate()
-			}
+		if e.otherProject = e.otherProject && !listed[id]; !exists[id] && e.validFrom.Add(-stampStep).Before(began) {
+			delete(i.entries, id)
+			i.FloatingIPs.Invalidate() // Neutron detaches those of its port
 		}
 	}
 	if whole {

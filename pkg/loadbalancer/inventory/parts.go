@@ -115,6 +115,19 @@ func (i *Inventory) WithParts(ctx context.Context, b *tree.Balancer) (*tree.Bala
 	return &whole, nil
 }
 
+// WithKnownParts returns copies of load balancers, with their parts where those need no call.
+func (i *Inventory) WithKnownParts(balancers []*tree.Balancer) []tree.Balancer {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	all := make([]tree.Balancer, len(balancers))
+	for j, b := range balancers {
+		if all[j] = *b; i.entries[b.ID] != nil && i.entries[b.ID].valid {
+			all[j].Listeners, all[j].Pools = i.entries[b.ID].parts.join()
+		}
+	}
+	return all
+}
+
 // readParts reads the parts of a load balancer by themselves or, if many callers are waiting, with those of all others.
 // Either way the reads begin at validFrom or later.
 func (i *Inventory) readParts(ctx context.Context, id string, e *entry) (*parts, error) {

@@ -12,7 +12,11 @@ import (
 // deleteService removes everything of the Service, the load balancer first: if
 // Octavia refuses the deletion, the Service keeps its address.
 func (v *view) deleteService() []step.Step {
-	return slices.Concat(v.removeFromBalancer("no Service uses it any more"), v.dropAddresses(), v.pruneSecurityGroups(), v.removeFromFormer(func(*tree.Balancer) bool { return true }))
+	early := func(b *tree.Balancer) bool { // need not wait for a repair
+		return v.balancer != nil && v.balancer.Provisioning == tree.Failed && !v.deletesBalancer() && b.Provisioning != tree.Failed
+	}
+	return slices.Concat(v.removeFromFormer(early), v.removeFromBalancer("no Service uses it any more"), v.dropAddresses(), v.pruneSecurityGroups(),
+		v.removeFromFormer(func(b *tree.Balancer) bool { return !early(b) }))
 }
 
 // removeFromBalancer deletes the load balancer or, where other Services use it, only

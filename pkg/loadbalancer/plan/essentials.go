@@ -12,23 +12,38 @@ import (
 type Certain struct{ Members, Ranges bool }
 
 // Essentials lists the steps that must not wait for a setting that is invalid, or that the cloud refuses: the members
-// follow the nodes and pods, and what the Service no longer wants open is closed. Everything else stays as it is.
+// follow the nodes and pods, and what the Service no longer wants open is closed, also on a load balancer that it
+// has yet to leave. Everything else stays as it is.
 func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) []step.Step {
 	v := newView(desired, actual)
 	if v.balancer == nil || desired.Gone {
 		return v.inherit()
 	}
-	var members, address, ranges []step.Step
+	var address []step.Step
 	if current := v.currentAddress(); desired.FloatingIP == nil && current != nil {
 		address = v.removeFloatingIP(current)
 	}
-	if certain.Members && v.balancer.Provisioning != tree.Failed {
-		members = v.followNodes()
-	}
-	if certain.Ranges && v.balancer.Provisioning != tree.Failed {
-		ranges = slices.Concat(v.closeListeners(), v.closeRules())
+	members, ranges := v.follow(certain)
+	desired.SecurityGroup = nil // it is the same for all
+	for i := range v.actual.Former {
+		if former := &v.actual.Former[i]; former.ID != v.balancer.ID && !v.exposes(former) {
+			its, closing := newView(desired, tree.Actual{Balancer: former, Aliases: actual.Aliases}).follow(certain)
+			ranges = slices.Concat(ranges, closing, its)
+		}
 	}
 	return slices.Concat(members, v.inherit(), address, v.removeFromFormer(v.exposes), ranges)
+}
+
+// follow returns the essentials of one load balancer.
+func (v *view) follow(certain Certain) (members, ranges []step.Step) {
+	usable := v.balancer != nil && v.balancer.Provisioning != tree.Failed
+	if certain.Members && usable {
+		members = v.followNodes()
+	}
+	if certain.Ranges && usable {
+		ranges = slices.Concat(v.closeListeners(), v.closeRules())
+	}
+	return members, ranges
 }
 
 // followNodes adds, removes and drains members, and gives the nodes' ports the security group.

@@ -18,10 +18,19 @@ func (v *view) ensureListeners() []step.Step {
 			continue // owned by another Service: Check reports it
 		}
 		pool, ref := v.ensurePool(want)
-		steps = append(steps, pool...)
-		steps = append(steps, v.ensureListener(want, at, ref)...)
+		listener := v.ensureListener(want, at, ref)
+		if len(listener) == 1 && restricts(listener[0]) && at.Provisioning != tree.Failed {
+			pool, listener = listener, pool // new members are for the new clients only
+		}
+		steps = append(append(steps, pool...), listener...)
 	}
 	return steps
+}
+
+// restricts reports whether a step writes the allowed CIDRs of a listener that keeps its pool.
+func restricts(s step.Step) bool {
+	update, ok := s.(UpdateListener)
+	return ok && update.Pool == nil && update.Settings.AllowedCIDRs != nil
 }
 
 // ensureListener creates or updates the listener of an existing pool.
