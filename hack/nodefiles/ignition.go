@@ -15,9 +15,9 @@ func (n *node) ignition() ([]byte, error) {
 		storage["directories"] = append(list(storage["directories"]), directory.ignition())
 	}
 	for _, file := range n.Storage.Files {
-		made := file.ignition()
-		made["contents"] = object{"source": "data:;base64," + base64.StdEncoding.EncodeToString([]byte(file.content))}
-		storage["files"] = append(list(storage["files"]), made)
+		created := file.ignition()
+		created["contents"] = object{"source": "data:;base64," + base64.StdEncoding.EncodeToString([]byte(file.content))}
+		storage["files"] = append(list(storage["files"]), created)
 	}
 	var units []any
 	for _, u := range n.Systemd.Units {
@@ -35,28 +35,28 @@ func list(value any) []any {
 }
 
 func (e entry) ignition() object {
-	made := object{"path": e.Path, "mode": e.Mode}
+	created := object{"path": e.Path, "mode": e.Mode}
 	if e.Overwrite != nil {
-		made["overwrite"] = *e.Overwrite
+		created["overwrite"] = *e.Overwrite
 	}
 	for key, owner := range map[string]owner{"user": e.User, "group": e.Group} {
 		if owner.ID != nil {
-			made[key] = object{"id": *owner.ID}
+			created[key] = object{"id": *owner.ID}
 		}
 	}
-	return made
+	return created
 }
 
 func (u unit) ignition() object {
-	made := object{"name": u.Name}
+	created := object{"name": u.Name}
 	if u.Enabled != nil {
-		made["enabled"] = *u.Enabled
+		created["enabled"] = *u.Enabled
 	}
 	if u.content != "" {
-		made["contents"] = u.content
+		created["contents"] = u.content
 	}
 	for _, d := range u.Dropins {
-		made["dropins"] = append(list(made["dropins"]), object{"name": d.Name, "contents": d.content})
+		created["dropins"] = append(list(created["dropins"]), object{"name": d.Name, "contents": d.content})
 	}
-	return made
+	return created
 }

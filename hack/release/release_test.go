@@ -108,8 +108,8 @@ func TestRelease_ReplacesPrevious(t *testing.T) {
 		t.Fatal(err)
 	}
 	var sums [2]string
-	for i, made := range []time.Time{time.Unix(1, 0), time.Unix(1, 0).UTC()} {
-		r.made, r.files = made, nil
+	for i, created := range []time.Time{time.Unix(1, 0), time.Unix(1, 0).UTC()} {
+		r.made, r.files = created, nil
 		if err := r.archive("old.tar.gz", "old", []file{{name: "b", content: []byte("b")}, {name: "a", link: "b"}}); err != nil {
 			t.Fatal(err)
 		}

@@ -95,12 +95,12 @@ func (e *Error) Unwrap() []error {
 // Unauthenticated reports whether a service rejected the token, or Keystone issued none. It says
 // nothing about the rights of the credentials.
 func Unauthenticated(err error) bool {
-	var told *Error
-	return errors.As(err, &told) && (told.Status == http.StatusUnauthorized || strings.HasSuffix(told.Request, "/auth/tokens"))
+	var cloudErr *Error
+	return errors.As(err, &cloudErr) && (cloudErr.Status == http.StatusUnauthorized || strings.HasSuffix(cloudErr.Request, "/auth/tokens"))
 }
 
 // Forbidden reports whether the roles or the access rules of the credentials do not allow the call.
 func Forbidden(err error) bool {
-	var told *Error
-	return errors.Is(err, ErrDenied) && (!Unauthenticated(err) || errors.As(err, &told) && told.Barred)
+	var cloudErr *Error
+	return errors.Is(err, ErrDenied) && (!Unauthenticated(err) || errors.As(err, &cloudErr) && cloudErr.Barred)
 }

@@ -41,8 +41,8 @@ func (e *eventError) Unwrap() error { return e.err }
 
 // walk visits every Error that err wraps.
 func walk(err error, visit func(*Error)) {
-	if told, ok := err.(*Error); ok { //nolint:errorlint // the whole tree is walked here
-		visit(told)
+	if cloudErr, ok := err.(*Error); ok { //nolint:errorlint // the whole tree is walked here
+		visit(cloudErr)
 	}
 	switch wrapping := err.(type) { //nolint:errorlint // as above
 	case interface{ Unwrap() error }:

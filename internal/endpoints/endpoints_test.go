@@ -49,18 +49,18 @@ func addresses(all []*discovery.EndpointSlice) string {
 }
 
 // told collects the notifications of a Watch.
-type told struct {
+type changeLog struct {
 	mu  sync.Mutex
 	all []string
 }
 
-func (t *told) moved(namespace, service string) {
+func (t *changeLog) moved(namespace, service string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.all = append(t.all, namespace+"/"+service)
 }
 
-func (t *told) take() []string {
+func (t *changeLog) take() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	all := t.all
@@ -69,18 +69,18 @@ func (t *told) take() []string {
 }
 
 // watching runs a Watch in a bubble, in which time passes when all wait.
-func watching(t *testing.T, client *fake.Clientset, then func(t *testing.T, w *endpoints.Watch, said *told)) {
+func watching(t *testing.T, client *fake.Clientset, then func(t *testing.T, w *endpoints.Watch, changes *changeLog)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		said := &told{}
-		w, err := endpoints.New(client, said.moved)
+		changes := &changeLog{}
+		w, err := endpoints.New(client, changes.moved)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var running sync.WaitGroup
 		running.Go(func() { w.Run(ctx) })
-		then(t, w, said)
+		then(t, w, changes)
 		cancel()
 		running.Wait()
 	})
@@ -88,7 +88,7 @@ func watching(t *testing.T, client *fake.Clientset, then func(t *testing.T, w *e
 
 func TestWatch(t *testing.T) {
 	client := kubetest.NewAPI(slice("web-2", "web", "10.244.0.2"), slice("web-1", "web", "10.244.0.1"), slice("other-1", "other", "10.244.0.9"))
-	watching(t, client, func(t *testing.T, w *endpoints.Watch, said *told) {
+	watching(t, client, func(t *testing.T, w *endpoints.Watch, changes *changeLog) {
 		time.Sleep(time.Hour)
 		if calls := client.Actions(); len(calls) > 0 {
 			t.Errorf("before the first question: got calls %v, want none", calls)
@@ -100,8 +100,8 @@ func TestWatch(t *testing.T) {
 		if e := all[0].Endpoints[0]; all[0].Annotations != nil || e.NodeName == nil || e.TargetRef.Name != "pod-of-web-1" {
 			t.Errorf("got %+v, want what members need and no more", all[0])
 		}
-		if services := said.take(); services != nil {
-			t.Errorf("the first list told of %v: who asks for it has it", services)
+		if services := changes.take(); services != nil {
+			t.Errorf("the first list changeLog of %v: who asks for it has it", services)
 		}
 
 		slices := client.DiscoveryV1().EndpointSlices("shop")
@@ -112,7 +112,7 @@ func TestWatch(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		wantTold(t, said, "shop/web", "shop/other")
+		wantChanges(t, changes, "shop/web", "shop/other")
 		all, err = w.Of(t.Context(), service("web"))
 		if got, want := addresses(all), "web-1=10.244.0.3 web-2=10.244.0.2"; err != nil || got != want {
 			t.Errorf("after a change: got %q, %v, want %q", got, err, want)
@@ -120,10 +120,10 @@ func TestWatch(t *testing.T) {
 	})
 }
 
-func wantTold(t *testing.T, said *told, want ...string) {
+func wantChanges(t *testing.T, changes *changeLog, want ...string) {
 	t.Helper()
-	if got := said.take(); !slices.Equal(got, want) {
-		t.Errorf("told of %v, want %v", got, want)
+	if got := changes.take(); !slices.Equal(got, want) {
+		t.Errorf("changeLog of %v, want %v", got, want)
 	}
 }
 
@@ -140,7 +140,7 @@ func TestRefused(t *testing.T) {
 	if _, err := endpoints.List(t.Context(), client, service("web")); err == nil || !strings.Contains(err.Error(), "list EndpointSlices") {
 		t.Errorf("got %v, want that the list failed", err)
 	}
-	watching(t, client, func(t *testing.T, w *endpoints.Watch, _ *told) {
+	watching(t, client, func(t *testing.T, w *endpoints.Watch, _ *changeLog) {
 		if _, err := w.Of(t.Context(), service("web")); err == nil || !strings.Contains(err.Error(), "forbidden") {
 			t.Errorf("got %v, want what the API server says", err)
 		}

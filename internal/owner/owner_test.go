@@ -98,15 +98,15 @@ func TestCut_LongClusterName(t *testing.T) {
 func TestDescription_FloatingIP(t *testing.T) {
 	renamed, other := owner.Cluster{Name: "green", UID: cluster.UID}, owner.Cluster{Name: cluster.Name, UID: web.UID}
 	api := owner.Service{Namespace: web.Namespace, Name: "api", UID: web.UID}
-	made, kept := cluster.FloatingIPDescription(web), cluster.KeptFloatingIPDescription(web)
-	if !renamed.CreatedFloatingIP(web, made) || !renamed.KeptFloatingIP(web, kept) {
-		t.Errorf("not known again: %q, %q", made, kept)
+	created, kept := cluster.FloatingIPDescription(web), cluster.KeptFloatingIPDescription(web)
+	if !renamed.CreatedFloatingIP(web, created) || !renamed.KeptFloatingIP(web, kept) {
+		t.Errorf("not known again: %q, %q", created, kept)
 	}
-	if cluster.CreatedFloatingIP(web, kept) || cluster.KeptFloatingIP(web, made) {
+	if cluster.CreatedFloatingIP(web, kept) || cluster.KeptFloatingIP(web, created) {
 		t.Error("made and kept are not told apart")
 	}
-	if other.CreatedFloatingIP(web, made) || cluster.CreatedFloatingIP(api, made) || (owner.Cluster{Name: "blue"}).CreatedFloatingIP(web, made) {
-		t.Errorf("%q was taken by another cluster or Service", made)
+	if other.CreatedFloatingIP(web, created) || cluster.CreatedFloatingIP(api, created) || (owner.Cluster{Name: "blue"}).CreatedFloatingIP(web, created) {
+		t.Errorf("%q was taken by another cluster or Service", created)
 	}
 }
 

@@ -11,15 +11,15 @@ const maxDurations = 8
 // durations has the last durations of each kind of work.
 type durations map[OperationKind][]time.Duration
 
-func (p durations) add(kind OperationKind, took time.Duration) {
-	p[kind] = append(p[kind], took)
-	p[kind] = p[kind][max(len(p[kind])-maxDurations, 0):]
+func (d durations) add(kind OperationKind, took time.Duration) {
+	d[kind] = append(d[kind], took)
+	d[kind] = d[kind][max(len(d[kind])-maxDurations, 0):]
 }
 
 // expected returns a little less than the shortest known duration, or 0.
-func (p durations) expected(kind OperationKind) time.Duration {
-	if len(p[kind]) == 0 {
+func (d durations) expected(kind OperationKind) time.Duration {
+	if len(d[kind]) == 0 {
 		return 0
 	}
-	return slices.Min(p[kind]) * 9 / 10
+	return slices.Min(d[kind]) * 9 / 10
 }

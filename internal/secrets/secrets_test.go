@@ -29,7 +29,7 @@ func secret(name, content string) *v1.Secret {
 }
 
 // watching runs a Watch in a bubble. said returns the Secrets that it reported since the last call.
-func watching(t *testing.T, client *fake.Clientset, then func(t *testing.T, w *secrets.Watch, said func() []string)) {
+func watching(t *testing.T, client *fake.Clientset, then func(t *testing.T, w *secrets.Watch, changes func() []string)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -46,9 +46,9 @@ func watching(t *testing.T, client *fake.Clientset, then func(t *testing.T, w *s
 			synctest.Wait()
 			mu.Lock()
 			defer mu.Unlock()
-			told := all
+			changed := all
 			all = nil
-			return told
+			return changed
 		})
 		cancel()
 		running.Wait()
@@ -75,7 +75,7 @@ func read(t *testing.T, w *secrets.Watch, name string) string {
 
 func TestWatch_ByName(t *testing.T) {
 	client := kubetest.NewAPI(secret("web", "1"), secret("other", "x"))
-	watching(t, client, func(t *testing.T, w *secrets.Watch, said func() []string) {
+	watching(t, client, func(t *testing.T, w *secrets.Watch, changes func() []string) {
 		if got := read(t, w, "web"); got != "1" {
 			t.Errorf("got %q, want 1", got)
 		}
@@ -84,8 +84,8 @@ func TestWatch_ByName(t *testing.T) {
 				t.Errorf("listed %s, want one Secret by its name", list.GetListRestrictions().Fields)
 			}
 		}
-		if told := said(); told != nil {
-			t.Errorf("told of %v: who asks has it", told)
+		if changed := changes(); changed != nil {
+			t.Errorf("told of %v: who asks has it", changed)
 		}
 		all := client.CoreV1().Secrets("shop")
 		for _, next := range []*v1.Secret{secret("web", "2"), secret("other", "y")} {
@@ -93,29 +93,29 @@ func TestWatch_ByName(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if told := said(); !slices.Equal(told, []string{"shop/web"}) || read(t, w, "web") != "2" {
-			t.Errorf("after a change: told of %v, and it is %s", told, read(t, w, "web"))
+		if changed := changes(); !slices.Equal(changed, []string{"shop/web"}) || read(t, w, "web") != "2" {
+			t.Errorf("after a change: told of %v, and it is %s", changed, read(t, w, "web"))
 		}
 		same := secret("web", "2")
 		same.Labels = map[string]string{"new": "label"}
 		if _, err := all.Update(t.Context(), same, metav1.UpdateOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if told := said(); told != nil {
-			t.Errorf("a label has changed: told of %v", told)
+		if changed := changes(); changed != nil {
+			t.Errorf("a label has changed: told of %v", changed)
 		}
 		if err := all.Delete(t.Context(), "web", metav1.DeleteOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if told := said(); !slices.Equal(told, []string{"shop/web"}) || read(t, w, "web") != "none" {
-			t.Errorf("after its end: told of %v, and it is %s", told, read(t, w, "web"))
+		if changed := changes(); !slices.Equal(changed, []string{"shop/web"}) || read(t, w, "web") != "none" {
+			t.Errorf("after its end: told of %v, and it is %s", changed, read(t, w, "web"))
 		}
 		time.Sleep(2 * time.Hour) // nobody asks any more
 		if _, err := all.Create(t.Context(), secret("web", "3"), metav1.CreateOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if told := said(); told != nil {
-			t.Errorf("told of %v, which nobody has asked for in hours", told)
+		if changed := changes(); changed != nil {
+			t.Errorf("told of %v, which nobody has asked for in hours", changed)
 		}
 		if got := read(t, w, "web"); got != "3" {
 			t.Errorf("asked again: got %q, want 3", got)
@@ -129,15 +129,15 @@ func TestWatch_Forbidden(t *testing.T) {
 	client.PrependReactor("list", "secrets", func(k8stesting.Action) (bool, runtime.Object, error) {
 		return !allowed.Load(), nil, apierrors.NewForbidden(v1.Resource("secrets"), "web", errorText(`User "system:serviceaccount:cloud:ccm" cannot list resource "secrets"`))
 	})
-	watching(t, client, func(t *testing.T, w *secrets.Watch, said func() []string) {
+	watching(t, client, func(t *testing.T, w *secrets.Watch, changes func() []string) {
 		const command = "kubectl create role underlay:tls:web -n shop --verb=list,watch --resource=secrets --resource-name=web; "
 		if got := read(t, w, "web"); !strings.Contains(got, command) {
 			t.Errorf("got %s, want %s", got, command)
 		}
 		allowed.Store(true)
 		time.Sleep(time.Minute)
-		if told := said(); !slices.Equal(told, []string{"shop/web"}) || read(t, w, "web") != "1" {
-			t.Errorf("with the right: told of %v", told)
+		if changed := changes(); !slices.Equal(changed, []string{"shop/web"}) || read(t, w, "web") != "1" {
+			t.Errorf("with the right: told of %v", changed)
 		}
 	})
 }

@@ -53,47 +53,47 @@ func New[V any](read func(context.Context) (V, error)) *Value[V] {
 // is in flight share the next one.
 //
 // When ctx ends first, Get returns its error and leaves the read to the others.
-func (s *Value[V]) Get(ctx context.Context, maxAge time.Duration) (V, error) {
+func (v *Value[V]) Get(ctx context.Context, maxAge time.Duration) (V, error) {
 	var none V
-	s.mu.Lock()
-	want := want{after: s.started, since: time.Now().Add(-maxAge), valid: s.valid, fresh: maxAge <= 0}
-	if s.current != nil && s.current.number >= s.valid && want.accepts(s.current.number, s.current.begun) {
-		value := s.current.value
-		s.mu.Unlock()
+	v.mu.Lock()
+	want := want{after: v.started, since: time.Now().Add(-maxAge), valid: v.valid, fresh: maxAge <= 0}
+	if v.current != nil && v.current.number >= v.valid && want.accepts(v.current.number, v.current.begun) {
+		value := v.current.value
+		v.mu.Unlock()
 		return value, nil
 	}
 	for {
 		if err := ctx.Err(); err != nil {
-			s.mu.Unlock()
+			v.mu.Unlock()
 			return none, err
 		}
-		r := s.join(ctx)
-		s.mu.Unlock()
+		r := v.join(ctx)
+		v.mu.Unlock()
 
 		select {
 		case <-r.done:
 		case <-ctx.Done():
-			s.leave(r)
+			v.leave(r)
 			return none, ctx.Err()
 		}
 
-		s.mu.Lock()
+		v.mu.Lock()
 		r.waiters--
 		if want.accepts(r.number, r.begun) {
-			s.mu.Unlock()
+			v.mu.Unlock()
 			return r.value, r.err
 		}
 	}
 }
 
 // Peek returns the value if there is one at most maxAge old, and never reads.
-func (s *Value[V]) Peek(maxAge time.Duration) (value V, ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.current == nil || s.current.number < s.valid || time.Since(s.current.begun) > maxAge {
+func (v *Value[V]) Peek(maxAge time.Duration) (value V, ok bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.current == nil || v.current.number < v.valid || time.Since(v.current.begun) > maxAge {
 		return value, false
 	}
-	return s.current.value, true
+	return v.current.value, true
 }
 
 // want is the condition that a read must meet to serve a caller.
@@ -113,18 +113,18 @@ func (w want) accepts(number uint64, begun time.Time) bool {
 
 // Invalidate marks the value as outdated: reads that began before the call no longer count as fresh
 // for later callers, whatever age they accept.
-func (s *Value[V]) Invalidate() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.valid = s.started + 1
+func (v *Value[V]) Invalidate() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.valid = v.started + 1
 }
 
 // Release drops the value if it is older than maxAge, so that it takes no memory.
-func (s *Value[V]) Release(maxAge time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.current != nil && time.Since(s.current.begun) > maxAge {
-		s.current = nil
+func (v *Value[V]) Release(maxAge time.Duration) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.current != nil && time.Since(v.current.begun) > maxAge {
+		v.current = nil
 	}
 }
 
@@ -132,62 +132,62 @@ func (s *Value[V]) Release(maxAge time.Duration) {
 // edit must return a new value and not modify its argument. It runs with a lock held, on the
 // current value and again on the result of a read in flight, so it must compare revisions to see
 // which is newer.
-func (s *Value[V]) Update(edit func(V) V) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.current != nil {
-		next := *s.current
+func (v *Value[V]) Update(edit func(V) V) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.current != nil {
+		next := *v.current
 		next.value = edit(next.value)
-		s.current = &next
+		v.current = &next
 	}
-	if s.running != nil {
-		s.running.edits = append(s.running.edits, edit)
+	if v.running != nil {
+		v.running.edits = append(v.running.edits, edit)
 	}
 }
 
 // join finds or starts a read and registers the caller as a waiter. The lock is held.
-func (s *Value[V]) join(ctx context.Context) *flight[V] {
-	if s.running == nil {
-		s.started++
+func (v *Value[V]) join(ctx context.Context) *flight[V] {
+	if v.running == nil {
+		v.started++
 		detached, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		s.running = &flight[V]{number: s.started, begun: time.Now(), cancel: cancel, done: make(chan struct{})}
-		go s.run(detached, s.running)
+		v.running = &flight[V]{number: v.started, begun: time.Now(), cancel: cancel, done: make(chan struct{})}
+		go v.run(detached, v.running)
 	}
-	s.running.waiters++
-	return s.running
+	v.running.waiters++
+	return v.running
 }
 
 // leave unregisters a waiter; the last one cancels the read.
-func (s *Value[V]) leave(r *flight[V]) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (v *Value[V]) leave(r *flight[V]) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
 	r.waiters--
 	if r.waiters > 0 {
 		return
 	}
 	r.cancel()
-	if s.running == r {
-		s.running = nil // new callers must not join the cancelled read
+	if v.running == r {
+		v.running = nil // new callers must not join the cancelled read
 	}
 }
 
 // run reads and publishes the result.
-func (s *Value[V]) run(ctx context.Context, r *flight[V]) {
+func (v *Value[V]) run(ctx context.Context, r *flight[V]) {
 	defer r.cancel()
-	value, err := s.read(ctx)
+	value, err := v.read(ctx)
 
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	v.mu.Lock()
+	defer v.mu.Unlock()
 	if err == nil {
 		for _, edit := range r.edits {
 			value = edit(value)
 		}
 	}
 	r.value, r.err, r.edits = value, err, nil
-	if s.running == r {
-		s.running = nil
+	if v.running == r {
+		v.running = nil
 		if err == nil {
-			s.current = r
+			v.current = r
 		}
 	}
 	close(r.done)

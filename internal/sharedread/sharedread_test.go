@@ -27,22 +27,22 @@ type source struct {
 	err   error
 }
 
-func (w *source) set(items ...string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.items = items
+func (s *source) set(items ...string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.items = items
 }
 
-func (w *source) read(ctx context.Context) ([]string, error) {
-	w.reads.Add(1)
-	w.mu.Lock()
-	seen, err := slices.Clone(w.items), w.err
-	w.mu.Unlock()
+func (s *source) read(ctx context.Context) ([]string, error) {
+	s.reads.Add(1)
+	s.mu.Lock()
+	seen, err := slices.Clone(s.items), s.err
+	s.mu.Unlock()
 	select {
 	case <-time.After(time.Second):
 		return seen, err
 	case <-ctx.Done():
-		w.cut.Add(1)
+		s.cut.Add(1)
 		return nil, ctx.Err()
 	}
 }

@@ -19,11 +19,11 @@ import (
 )
 
 // initialized returns the cluster its identity, and the Node what the node controller writes.
-func (w *process) initialized(t *testing.T) {
+func (p *process) initialized(t *testing.T) {
 	t.Helper()
-	kubetest.Create(t, w.cluster.CoreV1().Namespaces(), &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: "0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11"}})
-	kubetest.Update(t, w.cluster.CoreV1().Nodes(), "node-1", func(n *v1.Node) {
-		n.Spec.ProviderID, n.Status.Addresses = "openstack:///"+w.server.ID, kubetest.Node(w.server).Status.Addresses
+	kubetest.Create(t, p.cluster.CoreV1().Namespaces(), &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: "0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11"}})
+	kubetest.Update(t, p.cluster.CoreV1().Nodes(), "node-1", func(n *v1.Node) {
+		n.Spec.ProviderID, n.Status.Addresses = "openstack:///"+p.server.ID, kubetest.Node(p.server).Status.Addresses
 	})
 }
 
@@ -116,11 +116,11 @@ func TestLoadBalancers_OverlayPodsNoMembers(t *testing.T) {
 					t.Errorf("got members %+v", members)
 				}
 				recorder, _ := w.provider.events.(*record.FakeRecorder)
-				said := false
+				found := false
 				for len(recorder.Events) > 0 {
-					said = strings.Contains(<-recorder.Events, "set spec.allocateLoadBalancerNodePorts to true") || said
+					found = strings.Contains(<-recorder.Events, "set spec.allocateLoadBalancerNodePorts to true") || found
 				}
-				if !said {
+				if !found {
 					t.Error("nobody is told what to do")
 				}
 				if err := w.provider.Stop(context.Background()); err != nil {

@@ -53,14 +53,14 @@ func newProcess(t *testing.T, conf string, flags RouteFlags) *process {
 }
 
 // configure creates the provider of a process with these lines in its cloud.conf.
-func (w *process) configure(t *testing.T, conf string, flags RouteFlags) {
+func (p *process) configure(t *testing.T, conf string, flags RouteFlags) {
 	t.Helper()
-	cfg := cloudtest.Config(t, w.cloud, conf)
-	client := cloudtest.Client(t, w.cloud, openstack.New, openstack.Options{})
+	cfg := cloudtest.Config(t, p.cloud, conf)
+	client := cloudtest.Client(t, p.cloud, openstack.New, openstack.Options{})
 	var err error
-	w.provider, err = New(cfg, client, w.cluster, record.NewFakeRecorder(100), Options{
+	p.provider, err = New(cfg, client, p.cluster, record.NewFakeRecorder(100), Options{
 		Routes: flags, DeletionBrake: 25,
-		Lease: lease.NewHolder(w.cluster.CoordinationV1().Leases("kube-system"), "ccm", "node-1"),
+		Lease: lease.NewHolder(p.cluster.CoordinationV1().Leases("kube-system"), "ccm", "node-1"),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -68,11 +68,11 @@ func (w *process) configure(t *testing.T, conf string, flags RouteFlags) {
 }
 
 // lead does what the framework does with the leader's provider, in its order.
-func (w *process) lead(t *testing.T) {
+func (p *process) lead(t *testing.T) {
 	t.Helper()
-	w.provider.Initialize(nil, w.stop)
-	factory := informers.NewSharedInformerFactory(w.cluster, 0)
-	w.provider.SetInformers(factory)
+	p.provider.Initialize(nil, p.stop)
+	factory := informers.NewSharedInformerFactory(p.cluster, 0)
+	p.provider.SetInformers(factory)
 	informer := factory.Core().V1().Nodes().Informer()
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(cancel)
@@ -82,9 +82,9 @@ func (w *process) lead(t *testing.T) {
 	}
 }
 
-func (w *process) node(t *testing.T) *v1.Node {
+func (p *process) node(t *testing.T) *v1.Node {
 	t.Helper()
-	return kubetest.Get(t, w.cluster.CoreV1().Nodes(), "node-1")
+	return kubetest.Get(t, p.cluster.CoreV1().Nodes(), "node-1")
 }
 
 const routeSection = "\n[Route]\n"

@@ -284,13 +284,13 @@ func newSettingNetworks(t *testing.T) *settingNetworks {
 }
 
 // run lets a process with a section of cloud.conf lead, and ends it.
-func (w *settingNetworks) run(t *testing.T, conf string, use func(t *testing.T, w *process)) {
+func (n *settingNetworks) run(t *testing.T, conf string, use func(t *testing.T, w *process)) {
 	synctest.Test(t, func(t *testing.T) {
-		objects := []runtime.Object{w.node.DeepCopy()}
-		if w.ledger != nil {
-			objects = append(objects, w.ledger.DeepCopy())
+		objects := []runtime.Object{n.node.DeepCopy()}
+		if n.ledger != nil {
+			objects = append(objects, n.ledger.DeepCopy())
 		}
-		process := &process{cloud: &cloudtest.Cloud{Cloud: w.cloud}, cluster: kubetest.NewAPI(objects...), stop: make(chan struct{})}
+		process := &process{cloud: &cloudtest.Cloud{Cloud: n.cloud}, cluster: kubetest.NewAPI(objects...), stop: make(chan struct{})}
 		process.configure(t, conf[strings.Index(conf, "\n[")+1:], routesOn)
 		process.lead(t)
 		use(t, process)
@@ -299,14 +299,14 @@ func (w *settingNetworks) run(t *testing.T, conf string, use func(t *testing.T, 
 		}
 		found, err := process.cluster.CoreV1().ConfigMaps(routes.LedgerNamespace).Get(context.Background(), routes.LedgerName, metav1.GetOptions{})
 		if err == nil {
-			w.ledger = found
+			n.ledger = found
 		}
 	})
 }
 
 // addresses are those that a Node gets which has had others.
-func (w *settingNetworks) addresses(t *testing.T, conf string) (shown string, err error) {
-	w.run(t, conf, func(t *testing.T, process *process) {
+func (n *settingNetworks) addresses(t *testing.T, conf string) (shown string, err error) {
+	n.run(t, conf, func(t *testing.T, process *process) {
 		instances, _ := process.provider.InstancesV2()
 		var metadata *cloudprovider.InstanceMetadata
 		if metadata, err = instances.InstanceMetadata(t.Context(), process.node(t)); err == nil {
@@ -316,9 +316,9 @@ func (w *settingNetworks) addresses(t *testing.T, conf string) (shown string, er
 	return shown, err
 }
 
-// told returns the events of the process so far.
-func (w *process) told() string {
-	recorder, _ := w.provider.events.(*record.FakeRecorder)
+// reported returns the events of the process so far.
+func (p *process) reported() string {
+	recorder, _ := p.provider.events.(*record.FakeRecorder)
 	var all []string
 	for len(recorder.Events) > 0 {
 		all = append(all, <-recorder.Events)
@@ -328,8 +328,8 @@ func (w *process) told() string {
 
 // carrier is the router that has the node's route, after a process that had to make it. Of one that had it before
 // somebody is told.
-func (w *settingNetworks) carrier(t *testing.T, conf string) (names string, err error) {
-	w.run(t, conf, func(t *testing.T, process *process) {
+func (n *settingNetworks) carrier(t *testing.T, conf string) (names string, err error) {
+	n.run(t, conf, func(t *testing.T, process *process) {
 		podRoutes, _ := process.provider.Routes()
 		if _, err = podRoutes.ListRoutes(t.Context(), ""); err != nil {
 			return
@@ -337,14 +337,14 @@ func (w *settingNetworks) carrier(t *testing.T, conf string) (names string, err 
 		if err = podRoutes.CreateRoute(t.Context(), "", "", &cloudprovider.Route{TargetNode: "node-1", DestinationCIDR: "10.244.1.0/24"}); err != nil {
 			return
 		}
-		told := process.told()
-		for i, id := range w.routers {
+		got := process.reported()
+		for i, id := range n.routers {
 			if id == process.provider.config.Route.RouterID {
 				names = id
-			} else if len(w.cloud.Router(id).Routes) > 0 && !strings.Contains(told, "RouterChanged") {
-				t.Errorf("router %d keeps its routes, and nobody is told:\n%s", i, told)
+			} else if len(n.cloud.Router(id).Routes) > 0 && !strings.Contains(got, "RouterChanged") {
+				t.Errorf("router %d keeps its routes, and nobody is told:\n%s", i, got)
 			}
-			if id == names && len(w.cloud.Router(id).Routes) != 1 {
+			if id == names && len(n.cloud.Router(id).Routes) != 1 {
 				t.Errorf("router %d has no route", i)
 			}
 		}

@@ -25,7 +25,7 @@ func cloudWith(settings, auth string) string {
 // expectRefusal checks that the one error names the type; "" expects none.
 func expectRefusal(t *testing.T, conf string, variables, files map[string]string, name string) {
 	t.Helper()
-	env, _ := world(t, variables, files)
+	env, _ := environment(t, variables, files)
 	_, report := config.Read(strings.NewReader(conf), "cloud.conf", env)
 	got := lines(report, config.Error)
 	switch {

@@ -60,7 +60,7 @@ func TestCloudsFile_BrokenIsOneError(t *testing.T) {
 	for _, test := range brokenClouds {
 		for _, end := range []string{"\n", "\r\n"} {
 			text := strings.ReplaceAll(strings.ReplaceAll(soundClouds, test.from, test.to), "\n", end)
-			env, dir := world(t, nil, map[string]string{"cwd/clouds.yaml": text})
+			env, dir := environment(t, nil, map[string]string{"cwd/clouds.yaml": text})
 			_, report := config.Read(strings.NewReader(useClouds), "cloud.conf", env)
 			got, place := lines(report, config.Error), fmt.Sprintf("error %s/cwd/clouds.yaml:%d: ", dir, test.line)
 			if len(got) != 1 || !strings.HasPrefix(got[0], place) || !strings.Contains(got[0], test.cause) || strings.Contains(everything(report), marker) {
@@ -71,7 +71,7 @@ func TestCloudsFile_BrokenIsOneError(t *testing.T) {
 }
 
 func TestCloudsFile_BrokenSecureFileOfTwoSections(t *testing.T) {
-	env, dir := world(t, nil, map[string]string{"cwd/clouds.yaml": cloudWith("", yamlUser), "cwd/secure.yaml": "clouds:\n\tit: {}\n"})
+	env, dir := environment(t, nil, map[string]string{"cwd/clouds.yaml": cloudWith("", yamlUser), "cwd/secure.yaml": "clouds:\n\tit: {}\n"})
 	_, report := config.Read(strings.NewReader(useClouds+"[Global \"b\"]\nuse-clouds\n"), "cloud.conf", env)
 	expect(t, report, dir, []string{"error DIR/cwd/secure.yaml:2: the line is indented with a tab"})
 }
@@ -82,7 +82,7 @@ func TestCloudsFile_HarmlessMistakes(t *testing.T) {
 		soundClouds + "    note: |\n      a=b\n      ```\n":                   nil,
 		strings.Replace(soundClouds, "region_name:", "region_name\u00a0:", 1): {"warning DIR/cwd/clouds.yaml:8: the line has a no-break space"},
 	} {
-		env, dir := world(t, nil, map[string]string{"cwd/clouds.yaml": text})
+		env, dir := environment(t, nil, map[string]string{"cwd/clouds.yaml": text})
 		_, report := config.Read(strings.NewReader(useClouds), "cloud.conf", env)
 		expect(t, report, dir, want)
 	}

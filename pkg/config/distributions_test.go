@@ -199,7 +199,7 @@ func TestFilesOfDistributions(t *testing.T) {
 
 // TestOpenShift writes where its operator keeps the credentials, beside a clouds.yaml.
 func TestOpenShift(t *testing.T) {
-	env, dir := world(t, nil, map[string]string{"clouds.yaml": strings.ReplaceAll(cloudsYAML, "two:", "openstack:")})
+	env, dir := environment(t, nil, map[string]string{"clouds.yaml": strings.ReplaceAll(cloudsYAML, "two:", "openstack:")})
 	env.Dir, env.InspectOnly = dir, true
 	_, report := config.Read(strings.NewReader(`[Global]
 secret-name = openstack-credentials

@@ -55,7 +55,7 @@ func TestTLSFiles(t *testing.T) {
 		{"certificate alone", "cert-file=DIR/cert\n", []string{"error cloud.conf:1: [Global] key-file: cert-file has no key"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			env, dir := world(t, nil, files)
+			env, dir := environment(t, nil, files)
 			_, report := config.Read(strings.NewReader(sound+strings.ReplaceAll(test.text, "DIR", dir)), "cloud.conf", env)
 			expect(t, report, dir, test.want)
 		})
@@ -66,7 +66,7 @@ func TestTLSFiles(t *testing.T) {
 // lie beside the cloud.conf there.
 func TestFiles_BesideConfig(t *testing.T) {
 	cert, key := pair(t)
-	_, dir := world(t, nil, map[string]string{
+	_, dir := environment(t, nil, map[string]string{
 		"cloud.conf": sound + "ca-file=/nowhere/ca.crt\ncert-file=/nowhere/tls.crt\nkey-file=DIR/elsewhere/tls.key\n",
 		"ca.crt":     cert, "tls.crt": cert, "elsewhere/tls.key": key, "tls.key": marker,
 	})
@@ -89,7 +89,7 @@ func TestFiles_BesideConfig(t *testing.T) {
 func TestFiles_BesideCopy(t *testing.T) {
 	cert, _ := pair(t)
 	const entry = `{auth: {auth_url: "https://k/v3", user_id: u, password: p, project_id: p}, region_name: R, cacert: /etc/`
-	_, dir := world(t, nil, map[string]string{
+	_, dir := environment(t, nil, map[string]string{
 		"conf/cloud.conf": "[Global]\nuse-clouds\nclouds-file=/nowhere/config/clouds.yaml\ncloud=one\n" +
 			"[Global \"two\"]\nuse-clouds\nclouds-file=/nowhere/config/clouds.yaml\ncloud=two\n" +
 			"[Global \"three\"]\nuse-clouds\nclouds-file=DIR/other/clouds.yaml\n" +
@@ -125,7 +125,7 @@ func TestFiles_BesideCopy(t *testing.T) {
 
 func TestFiles_Watched(t *testing.T) {
 	cert, key := pair(t)
-	env, dir := world(t, nil, map[string]string{
+	env, dir := environment(t, nil, map[string]string{
 		"ca": cert, "cert": cert, "key": key,
 		"cwd/clouds.yaml": `clouds: {it: {auth: {auth_url: "https://k/v3", user_id: u, project_id: p}, cacert: DIR/ca, cert: DIR/cert, key: DIR/key}}`,
 		"cwd/secure.yaml": `clouds: {it: {auth: {password: p}}}`,

@@ -11,9 +11,9 @@ import (
 	"underlay/pkg/config"
 )
 
-// world is an environment of the given variables, and of the files of a new
+// environment is an environment of the given variables, and of the files of a new
 // folder, whose path stands for DIR in them.
-func world(t *testing.T, variables, files map[string]string) (config.Env, string) {
+func environment(t *testing.T, variables, files map[string]string) (config.Env, string) {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range files {
@@ -183,7 +183,7 @@ var layerTests = []struct {
 func TestGlobal_Fallbacks(t *testing.T) {
 	for _, test := range layerTests {
 		t.Run(test.name, func(t *testing.T) {
-			env, dir := world(t, test.variables, test.files)
+			env, dir := environment(t, test.variables, test.files)
 			_, report := config.Read(strings.NewReader(strings.ReplaceAll(test.text, "DIR", dir)), "cloud.conf", env)
 			if diff := cmp.Diff(test.want, inForce(report, dir)); diff != "" {
 				t.Errorf("in force (-want +got):\n%s", diff)
@@ -227,7 +227,7 @@ func TestBadCloudsFiles(t *testing.T) {
 		{"another name", use + "cloud=three\n", map[string]string{"cwd/clouds.yaml": cloudsYAML}, `error cloud.conf:3: [Global] cloud: there is no cloud "three" in DIR/cwd/clouds.yaml; the file has one, two`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			env, dir := world(t, nil, test.files)
+			env, dir := environment(t, nil, test.files)
 			_, report := config.Read(strings.NewReader(strings.ReplaceAll(test.text, "DIR", dir)), "cloud.conf", env)
 			expect(t, report, dir, []string{test.want})
 		})
@@ -235,13 +235,13 @@ func TestBadCloudsFiles(t *testing.T) {
 }
 
 func TestGlobal_MissingProfile(t *testing.T) {
-	env, dir := world(t, nil, map[string]string{"cwd/clouds.yaml": `clouds: {it: {cloud: vendor, auth: {auth_url: "https://k/v3", user_id: u, password: p, project_id: p}}}`})
+	env, dir := environment(t, nil, map[string]string{"cwd/clouds.yaml": `clouds: {it: {cloud: vendor, auth: {auth_url: "https://k/v3", user_id: u, password: p, project_id: p}}}`})
 	_, report := config.Read(strings.NewReader("[Global]\nuse-clouds\n"), "cloud.conf", env)
 	expect(t, report, dir, []string{"error DIR/cwd/clouds-public.yaml: cannot read the file: no such file or directory; clouds.yaml refers to it"})
 }
 
 func TestNamedClouds_IgnoreEnvironment(t *testing.T) {
-	env, dir := world(t, map[string]string{"OS_AUTH_URL": "https://env/v3", "OS_CLOUD": "one"}, nil)
+	env, dir := environment(t, map[string]string{"OS_AUTH_URL": "https://env/v3", "OS_CLOUD": "one"}, nil)
 	_, report := config.Read(strings.NewReader(sound+"[Global \"two\"]\nregion=R\nusername=u\npassword=p\ntenant-id=t\ndomain-id=d\n"), "cloud.conf", env)
 	expect(t, report, dir, []string{`error cloud.conf:8: [Global "two"] auth-url: the URL of Keystone is missing`})
 }
@@ -276,7 +276,7 @@ func TestProcessEnvironment(t *testing.T) {
 
 // What a shell happens to export does not make a section of which nobody wrote.
 func TestNamedClouds_NoImplicitGlobal(t *testing.T) {
-	env, _ := world(t, map[string]string{"OS_REGION_NAME": "R9", "OS_USERNAME": "somebody"}, nil)
+	env, _ := environment(t, map[string]string{"OS_REGION_NAME": "R9", "OS_USERNAME": "somebody"}, nil)
 	text := strings.Replace(sound, "[Global]", `[Global "one"]`, 1)
 	cfg, report := config.Read(strings.NewReader(text), "cloud.conf", env)
 	if err := report.Err(); err != nil || cfg.Clouds["one"] == nil {

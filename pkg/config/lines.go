@@ -106,15 +106,15 @@ func scanValue(text string) valueScan {
 }
 
 // escaped checks what follows a backslash, from text[i], and returns where it ends.
-func (e *valueScan) escaped(text string, i int) int {
-	if !e.open && i < len(text) && text[i] == '\r' { // gcfg drops it
+func (s *valueScan) escaped(text string, i int) int {
+	if !s.open && i < len(text) && text[i] == '\r' { // gcfg drops it
 		i++
 	}
 	switch {
-	case i >= len(text) && !e.open:
-		e.continues = true
-	case i >= len(text) || !strings.ContainsRune(escapable(e.open), rune(text[i])):
-		e.escape = true
+	case i >= len(text) && !s.open:
+		s.continues = true
+	case i >= len(text) || !strings.ContainsRune(escapable(s.open), rune(text[i])):
+		s.escape = true
 	}
 	return i
 }

@@ -21,7 +21,7 @@ func TestLoad_FilesTooLarge(t *testing.T) {
 			"cloud.conf": conf, "clouds.yaml": cloudWith("profile: v", yamlPassword), "clouds-public.yaml": "", "cert.pem": "", "key.pem": "",
 		}
 		files[large] = ""
-		_, dir := world(t, nil, files)
+		_, dir := environment(t, nil, files)
 		if err := os.Truncate(filepath.Join(dir, large), 8<<20); err != nil {
 			t.Fatal(err)
 		}

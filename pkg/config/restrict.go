@@ -26,6 +26,6 @@ var restrictValues = []string{
 }
 
 // Restricts reports whether the restriction applies.
-func (c LoadBalancer) Restricts(r Restriction) bool {
-	return slices.Contains(c.Restrict, string(r)) || slices.Contains(c.Restrict, restrictAll)
+func (b LoadBalancer) Restricts(r Restriction) bool {
+	return slices.Contains(b.Restrict, string(r)) || slices.Contains(b.Restrict, restrictAll)
 }

@@ -26,9 +26,9 @@ type disk struct {
 	attached   bool
 }
 
-func (w *cluster) disk() *disk {
+func (cl *cluster) disk() *disk {
 	name, class, long := "pvc-1", "fast", metav1.NewTime(time.Now().Add(-time.Hour))
-	id := w.cloud.AddVolume(simulator.VolumeSpec{Name: name, SizeGiB: 3})
+	id := cl.cloud.AddVolume(simulator.VolumeSpec{Name: name, SizeGiB: 3})
 	zone := &v1.NodeSelector{NodeSelectorTerms: []v1.NodeSelectorTerm{{MatchExpressions: []v1.NodeSelectorRequirement{
 		{Key: block.TopologyZone, Operator: v1.NodeSelectorOpIn, Values: []string{"nova"}},
 	}}}}
@@ -57,22 +57,22 @@ func (w *cluster) disk() *disk {
 }
 
 // add creates what the disk has.
-func (w *cluster) add(d *disk) {
-	w.create(d.claim)
+func (cl *cluster) add(d *disk) {
+	cl.create(d.claim)
 	if d.class != nil {
-		w.create(d.class)
+		cl.create(d.class)
 	}
 	if d.volume != nil {
-		w.create(d.volume)
+		cl.create(d.volume)
 	}
 	if d.attachment != nil {
-		w.create(d.attachment)
+		cl.create(d.attachment)
 	}
 	if d.pod != nil {
-		w.create(d.pod)
+		cl.create(d.pod)
 	}
 	if d.attached {
-		w.cloud.AttachVolumeOutOfBand(w.servers[0].ID, d.id)
+		cl.cloud.AttachVolumeOutOfBand(cl.servers[0].ID, d.id)
 	}
 }
 

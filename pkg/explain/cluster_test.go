@@ -106,38 +106,38 @@ func newCluster(t *testing.T, nodes int, subnets ...string) *cluster {
 }
 
 // allow adds a rule to the nodes' group; by default one for what comes in by IPv4.
-func (w *cluster) allow(rule tree.RuleMatch) {
-	w.t.Helper()
+func (cl *cluster) allow(rule tree.RuleMatch) {
+	cl.t.Helper()
 	rule.Direction, rule.EtherType = gocmp.Or(rule.Direction, "ingress"), gocmp.Or(rule.EtherType, "IPv4")
-	w.must(w.client.CreateRules(w.t.Context(), w.group, "", []tree.RuleMatch{rule}))
+	cl.must(cl.client.CreateRules(cl.t.Context(), cl.group, "", []tree.RuleMatch{rule}))
 }
 
 // revoke deletes the rules that fit, in any group.
-func (w *cluster) revoke(fits func(simulator.SecurityRuleState) bool) {
-	w.t.Helper()
-	for _, g := range w.cloud.SecurityGroups() {
+func (cl *cluster) revoke(fits func(simulator.SecurityRuleState) bool) {
+	cl.t.Helper()
+	for _, g := range cl.cloud.SecurityGroups() {
 		for _, rule := range g.Rules {
-			if g.ProjectID == w.cloud.ProjectID() && fits(rule) {
-				w.must(w.client.DeleteRule(w.t.Context(), rule.ID))
+			if g.ProjectID == cl.cloud.ProjectID() && fits(rule) {
+				cl.must(cl.client.DeleteRule(cl.t.Context(), rule.ID))
 			}
 		}
 	}
 }
 
 // edit changes an attribute of an object of Neutron.
-func (w *cluster) edit(kind, id, attribute string, value any) {
-	w.t.Helper()
-	w.must(w.client.Session().Send(w.t.Context(), session.Request{
+func (cl *cluster) edit(kind, id, attribute string, value any) {
+	cl.t.Helper()
+	cl.must(cl.client.Session().Send(cl.t.Context(), session.Request{
 		Op: session.Operation{Name: "edit", Method: http.MethodPut}, Service: session.Service{Kind: "network", Version: "v2.0"},
 		Path: []string{strings.ReplaceAll(kind, "_", "-") + "s", id}, Body: map[string]any{kind: map[string]any{attribute: value}},
 	}))
 }
 
-func (w *cluster) disable(kind, id string) { w.edit(kind, id, "admin_state_up", false) }
+func (cl *cluster) disable(kind, id string) { cl.edit(kind, id, "admin_state_up", false) }
 
 // stopController releases the lease.
-func (w *cluster) stopController() {
-	kubetest.Update(w.t, w.kube.CoordinationV1().Leases("kube-system"), "cloud-controller-manager", func(l *coordination.Lease) { l.Spec.HolderIdentity = nil })
+func (cl *cluster) stopController() {
+	kubetest.Update(cl.t, cl.kube.CoordinationV1().Leases("kube-system"), "cloud-controller-manager", func(l *coordination.Lease) { l.Spec.HolderIdentity = nil })
 }
 
 // workload is one with names that no manifest of this project has.
@@ -157,59 +157,59 @@ func node(server simulator.Server, cidrs ...string) *v1.Node {
 }
 
 // configure makes the client, with lines of [LoadBalancer].
-func (w *cluster) configure(lines ...string) {
-	w.t.Helper()
-	w.conf = cloudtest.Config(w.t, w.cloud, append([]string{"[Route]", "router-id=" + w.cloud.RouterID, "[LoadBalancer]"}, lines...)...)
-	w.client = cloudtest.Client(w.t, w.cloud, openstack.New, openstack.Options{})
+func (cl *cluster) configure(lines ...string) {
+	cl.t.Helper()
+	cl.conf = cloudtest.Config(cl.t, cl.cloud, append([]string{"[Route]", "router-id=" + cl.cloud.RouterID, "[LoadBalancer]"}, lines...)...)
+	cl.client = cloudtest.Client(cl.t, cl.cloud, openstack.New, openstack.Options{})
 }
 
 // create adds objects to the cluster.
-func (w *cluster) create(objects ...runtime.Object) {
-	w.t.Helper()
+func (cl *cluster) create(objects ...runtime.Object) {
+	cl.t.Helper()
 	for _, o := range objects {
-		if err := w.kube.Tracker().Add(o); err != nil {
-			w.t.Fatal(err)
+		if err := cl.kube.Tracker().Add(o); err != nil {
+			cl.t.Fatal(err)
 		}
 	}
 }
 
 // reader is the product's own, whose names and connections stay in the test.
-func (w *cluster) reader() *explain.Reader {
+func (cl *cluster) reader() *explain.Reader {
 	// A client of its own has no list from before.
-	client := cloudtest.Client(w.t, w.cloud, openstack.New, openstack.Options{MaxAttempts: 1}, w.credentials...)
+	client := cloudtest.Client(cl.t, cl.cloud, openstack.New, openstack.Options{MaxAttempts: 1}, cl.credentials...)
 	return &explain.Reader{
-		Kubernetes: w.kube, Cloud: client, Volumes: storage.New(client.Session(), storage.Options{}), Config: w.conf, ClusterName: "blue",
+		Kubernetes: cl.kube, Cloud: client, Volumes: storage.New(client.Session(), storage.Options{}), Config: cl.conf, ClusterName: "blue",
 		Workloads: []*migration.Workload{
 			workload(migration.ControllerManager, migration.Deployment, "ccm"), workload(migration.Driver, migration.Deployment, "csi"), workload(migration.Driver, migration.DaemonSet, "csi-node"),
 		},
 		Resolve: func(_ context.Context, host string) ([]netip.Addr, error) {
-			if address, known := w.names[host]; known {
+			if address, known := cl.names[host]; known {
 				return []netip.Addr{netip.MustParseAddr(address)}, nil
 			}
 			return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 		},
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-			if w.dial == nil {
+			if cl.dial == nil {
 				return nil, errors.New("nothing is reached from a test")
 			}
-			return w.dial(ctx, network, address)
+			return cl.dial(ctx, network, address)
 		},
 	}
 }
 
 // service creates the Service, with a ready pod on each node, and its load balancer.
-func (w *cluster) service(change ...func(*v1.Service)) *v1.Service {
-	w.t.Helper()
+func (cl *cluster) service(change ...func(*v1.Service)) *v1.Service {
+	cl.t.Helper()
 	s := newService("web")
 	for _, c := range change {
 		c(s)
 	}
-	w.create(s)
-	w.create(w.pods("web", len(w.servers)))
-	for i := range w.servers {
-		w.create(w.pod("web", i))
+	cl.create(s)
+	cl.create(cl.pods("web", len(cl.servers)))
+	for i := range cl.servers {
+		cl.create(cl.pod("web", i))
 	}
-	w.serve(s)
+	cl.serve(s)
 	return s
 }
 
@@ -228,7 +228,7 @@ func newService(name string) *v1.Service {
 }
 
 // pods are a ready pod of a Service on each of the first nodes.
-func (w *cluster) pods(service string, nodes int) *discovery.EndpointSlice {
+func (cl *cluster) pods(service string, nodes int) *discovery.EndpointSlice {
 	ready := true
 	slice := &discovery.EndpointSlice{
 		ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Name: service + "-1", Labels: map[string]string{discovery.LabelServiceName: service}},
@@ -238,103 +238,103 @@ func (w *cluster) pods(service string, nodes int) *discovery.EndpointSlice {
 	for i := range nodes {
 		slice.Endpoints = append(slice.Endpoints, discovery.Endpoint{
 			Addresses: []string{fmt.Sprintf("10.244.%d.5", i)}, Conditions: discovery.EndpointConditions{Ready: &ready},
-			NodeName: &w.servers[i].Name, TargetRef: &v1.ObjectReference{Kind: "Pod", Name: fmt.Sprintf("%s-%d", service, i)},
+			NodeName: &cl.servers[i].Name, TargetRef: &v1.ObjectReference{Kind: "Pod", Name: fmt.Sprintf("%s-%d", service, i)},
 		})
 	}
 	return slice
 }
 
 // pod is the one of a Service on a node.
-func (w *cluster) pod(service string, node int) *v1.Pod {
+func (cl *cluster) pod(service string, node int) *v1.Pod {
 	return &v1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: fmt.Sprintf("%s-%d", service, node), Labels: map[string]string{"app": service}},
-		Spec:       v1.PodSpec{NodeName: w.servers[node].Name, Containers: []v1.Container{{Name: "web", Ports: []v1.ContainerPort{{Name: "http", ContainerPort: 8080}, {ContainerPort: 8443}}}}},
+		Spec:       v1.PodSpec{NodeName: cl.servers[node].Name, Containers: []v1.Container{{Name: "web", Ports: []v1.ContainerPort{{Name: "http", ContainerPort: 8080}, {ContainerPort: 8443}}}}},
 		Status:     v1.PodStatus{PodIP: fmt.Sprintf("10.244.%d.5", node), Conditions: []v1.PodCondition{{Type: v1.PodReady, Status: v1.ConditionTrue}}},
 	}
 }
 
-func (w *cluster) deletePods() {
-	for i := range w.servers {
-		w.must(w.kube.Tracker().Delete(v1.SchemeGroupVersion.WithResource("pods"), "shop", fmt.Sprintf("web-%d", i)))
+func (cl *cluster) deletePods() {
+	for i := range cl.servers {
+		cl.must(cl.kube.Tracker().Delete(v1.SchemeGroupVersion.WithResource("pods"), "shop", fmt.Sprintf("web-%d", i)))
 	}
 }
 
 // serve does what the controller manager does for a Service.
-func (w *cluster) serve(s *v1.Service) {
-	w.t.Helper()
+func (cl *cluster) serve(s *v1.Service) {
+	cl.t.Helper()
 	var nodes []*v1.Node
-	found, err := w.kube.CoreV1().Nodes().List(w.t.Context(), metav1.ListOptions{})
+	found, err := cl.kube.CoreV1().Nodes().List(cl.t.Context(), metav1.ListOptions{})
 	if err != nil {
-		w.t.Fatal(err)
+		cl.t.Fatal(err)
 	}
 	for i := range found.Items {
 		nodes = append(nodes, &found.Items[i])
 	}
-	controller := loadbalancer.New(w.client, w.kube,
+	controller := loadbalancer.New(cl.client, cl.kube,
 		func(context.Context) (string, error) { return clusterUID, nil },
 		func() []*v1.Node { return nodes }, func() []*v1.Service { return []*v1.Service{s} },
-		loadbalancer.Options{Config: w.conf.LoadBalancer, ClusterName: "blue", Endpoints: func(ctx context.Context, s *v1.Service) ([]*discovery.EndpointSlice, error) {
-			return endpoints.List(ctx, w.kube, s)
+		loadbalancer.Options{Config: cl.conf.LoadBalancer, ClusterName: "blue", Endpoints: func(ctx context.Context, s *v1.Service) ([]*discovery.EndpointSlice, error) {
+			return endpoints.List(ctx, cl.kube, s)
 		}})
-	status, err := controller.EnsureLoadBalancer(klog.NewContext(w.t.Context(), logr.Discard()), "blue", s, nodes)
+	status, err := controller.EnsureLoadBalancer(klog.NewContext(cl.t.Context(), logr.Discard()), "blue", s, nodes)
 	if err != nil {
-		w.t.Fatal(err)
+		cl.t.Fatal(err)
 	}
-	w.change(s.Name, func(s *v1.Service) { s.Status.LoadBalancer = *status })
+	cl.change(s.Name, func(s *v1.Service) { s.Status.LoadBalancer = *status })
 }
 
 // change edits a Service.
-func (w *cluster) change(name string, change func(*v1.Service)) {
-	w.t.Helper()
-	kubetest.Update(w.t, w.kube.CoreV1().Services("shop"), name, change)
+func (cl *cluster) change(name string, change func(*v1.Service)) {
+	cl.t.Helper()
+	kubetest.Update(cl.t, cl.kube.CoreV1().Services("shop"), name, change)
 }
 
 // changeNode registers the first node again, so that any field may change.
-func (w *cluster) changeNode(change func(*v1.Node)) {
-	w.t.Helper()
-	kubetest.Recreate(w.t, w.kube.CoreV1().Nodes(), "worker-0", change)
+func (cl *cluster) changeNode(change func(*v1.Node)) {
+	cl.t.Helper()
+	kubetest.Recreate(cl.t, cl.kube.CoreV1().Nodes(), "worker-0", change)
 }
 
 // warn adds a warning event about an object.
-func (w *cluster) warn(namespace, kind, name, reason, message string) {
-	w.create(&v1.Event{
+func (cl *cluster) warn(namespace, kind, name, reason, message string) {
+	cl.create(&v1.Event{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: strings.ToLower(name + "." + reason)}, Type: v1.EventTypeWarning,
 		InvolvedObject: v1.ObjectReference{Kind: kind, Namespace: namespace, Name: name}, Reason: reason, Message: message, LastTimestamp: metav1.Now(),
 	})
 }
 
-func (w *cluster) balancer() simulator.LoadBalancerState { return w.cloud.LoadBalancers()[0] }
+func (cl *cluster) balancer() simulator.LoadBalancerState { return cl.cloud.LoadBalancers()[0] }
 
 // want is the hop that has to be named, with parts of its cause and fix. Without a hop, cause is a part of any text.
 type want struct{ hop, cause, fix string }
 
 // check compares the hop to repair.
-func (w *cluster) check(chain *explain.Chain, err error, want want) {
-	w.t.Helper()
+func (cl *cluster) check(chain *explain.Chain, err error, want want) {
+	cl.t.Helper()
 	if err != nil {
-		w.t.Fatal(err)
+		cl.t.Fatal(err)
 	}
 	text := show(chain)
 	if chain.Broken != want.hop {
-		w.t.Fatalf("got %q, want %q broken in\n%s", chain.Broken, want.hop, text)
+		cl.t.Fatalf("got %q, want %q broken in\n%s", chain.Broken, want.hop, text)
 	}
 	if want.hop == "" {
 		if !strings.Contains(text, want.cause) {
-			w.t.Errorf("no %q in\n%s", want.cause, text)
+			cl.t.Errorf("no %q in\n%s", want.cause, text)
 		}
 		return
 	}
 	at := chain.BrokenHop()
 	for _, text := range at.Fix { // zsh takes comments for commands: they have to be harmless
 		if placeholder.MatchString(text) {
-			w.t.Errorf("%q has a placeholder", text)
+			cl.t.Errorf("%q has a placeholder", text)
 		}
 		if strings.HasPrefix(text, "#") && strings.ContainsAny(text, "'\"`$;|&<>()") || strings.Contains(text, "  #") {
-			w.t.Errorf("not every shell takes %q", text)
+			cl.t.Errorf("not every shell takes %q", text)
 		}
 	}
 	if !strings.Contains(at.Cause, want.cause) || !strings.Contains(strings.Join(at.Fix, "\n"), want.fix) || at.Cause == "" || len(at.Fix) == 0 {
-		w.t.Errorf("no cause with %q and fix with %q in\n%s", want.cause, want.fix, text)
+		cl.t.Errorf("no cause with %q and fix with %q in\n%s", want.cause, want.fix, text)
 	}
 }
 
@@ -374,16 +374,16 @@ func golden(t *testing.T, name string, chain *explain.Chain, err error) {
 }
 
 // readOnly fails the test if something was written since the calls were reset.
-func (w *cluster) readOnly() {
-	w.t.Helper()
-	for _, call := range w.cloud.Calls() {
+func (cl *cluster) readOnly() {
+	cl.t.Helper()
+	for _, call := range cl.cloud.Calls() {
 		if call.Method != http.MethodGet && call.Service != "identity" {
-			w.t.Errorf("it wrote: %s %s", call.Method, call.Path)
+			cl.t.Errorf("it wrote: %s %s", call.Method, call.Path)
 		}
 	}
-	for _, action := range w.kube.Actions() {
+	for _, action := range cl.kube.Actions() {
 		if verb := action.GetVerb(); verb != "list" && verb != "get" {
-			w.t.Errorf("it wrote: %s %s", verb, action.GetResource().Resource)
+			cl.t.Errorf("it wrote: %s %s", verb, action.GetResource().Resource)
 		}
 	}
 }

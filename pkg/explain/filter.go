@@ -108,12 +108,12 @@ func (r *rule) concerns(f *flow) bool {
 }
 
 // check returns how much of a flow passes, with the flow that decides: itself, or that of the replies.
-func (p *filter) check(f flow) (verdict, flow) {
-	v := p.oneWay(&f)
-	if p.stateless && v != refused {
+func (fi *filter) check(f flow) (verdict, flow) {
+	v := fi.oneWay(&f)
+	if fi.stateless && v != refused {
 		replies := f
 		replies.direction, replies.ports = map[string]string{ingress: egress, egress: ingress}[f.direction], clientPorts
-		if back := p.oneWay(&replies); back < v {
+		if back := fi.oneWay(&replies); back < v {
 			return back, replies
 		}
 	}
@@ -121,13 +121,13 @@ func (p *filter) check(f flow) (verdict, flow) {
 }
 
 // oneWay returns the verdict of the flow's worst port.
-func (p *filter) oneWay(f *flow) verdict {
-	if p.open {
+func (fi *filter) oneWay(f *flow) verdict {
+	if fi.open {
 		return admitted
 	}
 	var rules []*rule
-	for i := range p.rules {
-		r := &p.rules[i]
+	for i := range fi.rules {
+		r := &fi.rules[i]
 		if r.ports.from > f.ports.to || r.ports.to < f.ports.from || r.Protocol != f.protocol && !r.anyProtocol() || !r.concerns(f) {
 			continue
 		}
@@ -136,18 +136,18 @@ func (p *filter) oneWay(f *flow) verdict {
 		}
 		rules = append(rules, r)
 	}
-	v := p.at(f.ports.from, f.remote, rules)
+	v := fi.at(f.ports.from, f.remote, rules)
 	for _, r := range rules { // the verdict gets worse only where a rule ends
 		if v != refused && r.ports.to < f.ports.to {
-			v = min(v, p.at(r.ports.to+1, f.remote, rules))
+			v = min(v, fi.at(r.ports.to+1, f.remote, rules))
 		}
 	}
 	return v
 }
 
-func (p *filter) at(port int, remote netip.Prefix, rules []*rule) verdict {
+func (fi *filter) at(port int, remote netip.Prefix, rules []*rule) verdict {
 	var prefixes []netip.Prefix
-	hidden := p.hidden
+	hidden := fi.hidden
 	for _, r := range rules {
 		switch {
 		case port < r.ports.from || port > r.ports.to:
@@ -169,17 +169,17 @@ func (p *filter) at(port int, remote netip.Prefix, rules []*rule) verdict {
 }
 
 // admitsPublic reports whether some client with a public address may open the flow.
-func (p *filter) admitsPublic(f flow) bool {
-	return slices.ContainsFunc(p.rules, func(r rule) bool {
+func (fi *filter) admitsPublic(f flow) bool {
+	return slices.ContainsFunc(fi.rules, func(r rule) bool {
 		one := f
 		one.remote = r.remote
-		return within(r.remote, f.remote) && !r.remote.Addr().IsPrivate() && p.oneWay(&one) == admitted
+		return within(r.remote, f.remote) && !r.remote.Addr().IsPrivate() && fi.oneWay(&one) == admitted
 	})
 }
 
 // mayTunnel reports whether a rule is for a protocol that an overlay could use: any but TCP and ICMP.
-func (p *filter) mayTunnel(f flow) bool {
-	return slices.ContainsFunc(p.rules, func(r rule) bool {
+func (fi *filter) mayTunnel(f flow) bool {
+	return slices.ContainsFunc(fi.rules, func(r rule) bool {
 		return r.concerns(&f) && r.Protocol != "tcp" && r.Protocol != "1" && r.Protocol != "58" && !strings.Contains(r.Protocol, "icmp")
 	})
 }

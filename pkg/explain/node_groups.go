@@ -88,11 +88,11 @@ func (f *nodeFacts) exchangeHop(self *peer) Hop {
 const mostRefusals = 8
 
 // checkAll checks TCP and UDP on all ports. some: one of them passes.
-func (p *filter) checkAll(f flow) (v verdict, failed flow, some bool) {
+func (fi *filter) checkAll(f flow) (v verdict, failed flow, some bool) {
 	f.ports, f.protocol = allPorts, "tcp"
-	v, failed = p.check(f)
+	v, failed = fi.check(f)
 	f.protocol = "udp"
-	other, otherFailed := p.check(f)
+	other, otherFailed := fi.check(f)
 	if other < v {
 		return other, otherFailed, v == admitted
 	}

@@ -29,17 +29,17 @@ func TestNode_Healthy(t *testing.T) {
 }
 
 // routes replaces the routes of the router.
-func (w *cluster) routes(all ...simulator.RouteState) { w.cloud.SetRoutes(w.cloud.RouterID, all) }
+func (cl *cluster) routes(all ...simulator.RouteState) { cl.cloud.SetRoutes(cl.cloud.RouterID, all) }
 
 // route adds one to the router.
-func (w *cluster) route(destination, nextHop string) {
-	w.routes(append(w.cloud.Router(w.cloud.RouterID).Routes, simulator.RouteState{Destination: destination, NextHop: nextHop})...)
+func (cl *cluster) route(destination, nextHop string) {
+	cl.routes(append(cl.cloud.Router(cl.cloud.RouterID).Routes, simulator.RouteState{Destination: destination, NextHop: nextHop})...)
 }
 
 // setGroups replaces the security groups of a node.
-func (w *cluster) setGroups(node int, ids ...string) {
-	port := w.servers[node].PortIDs[0]
-	w.must(w.client.SetPortGroups(w.t.Context(), port, w.revision(port), ids))
+func (cl *cluster) setGroups(node int, ids ...string) {
+	port := cl.servers[node].PortIDs[0]
+	cl.must(cl.client.SetPortGroups(cl.t.Context(), port, cl.revision(port), ids))
 }
 
 func forPods(r simulator.SecurityRuleState) bool  { return r.RemotePrefix == "10.244.0.0/16" }
@@ -221,4 +221,4 @@ func TestNode_EveryHop(t *testing.T) {
 }
 
 // detach takes the port off the server, as `openstack server remove port` does.
-func (w *cluster) detach() { w.cloud.DeletePort(w.servers[0].PortIDs[0]) }
+func (cl *cluster) detach() { cl.cloud.DeletePort(cl.servers[0].PortIDs[0]) }

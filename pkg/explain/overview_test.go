@@ -23,12 +23,12 @@ import (
 )
 
 // findings returns each as its state, its hop and the names of its objects.
-func (w *cluster) findings(ctx context.Context) (all []string) {
-	w.t.Helper()
-	r := w.reader()
+func (cl *cluster) findings(ctx context.Context) (all []string) {
+	cl.t.Helper()
+	r := cl.reader()
 	r.ClusterCIDRs = clusterCIDRs
 	overview, err := r.Cluster(ctx)
-	w.must(err)
+	cl.must(err)
 	for _, f := range overview.Findings {
 		text := fmt.Sprintf("%s %s:", f.State, f.Hop)
 		for _, o := range f.Objects {

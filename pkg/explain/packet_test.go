@@ -62,8 +62,8 @@ func newTrial(t *testing.T, seed uint64) *trial {
 }
 
 // disturb makes a random change, which may be harmless.
-func (r *trial) disturb() {
-	b, node := r.balancer(), r.random.IntN(len(r.servers))
+func (tr *trial) disturb() {
+	b, node := tr.balancer(), tr.random.IntN(len(tr.servers))
 	parts := []string{b.ID}
 	var members []string
 	for _, l := range b.Listeners {
@@ -77,7 +77,7 @@ func (r *trial) disturb() {
 	}
 	edit := func(ids []string, name string, value any) {
 		if len(ids) > 0 {
-			r.cloud.EditLoadBalancer(pick(r, ids...), simulator.Attributes{name: value})
+			tr.cloud.EditLoadBalancer(pick(tr, ids...), simulator.Attributes{name: value})
 		}
 	}
 	changes := []struct {
@@ -85,66 +85,66 @@ func (r *trial) disturb() {
 		make func()
 	}{
 		{"detach the floating IP", func() {
-			_, err := r.client.UpdateFloatingIP(r.t.Context(), r.cloud.FloatingIPs()[0].ID, &tree.VIP{}, nil)
-			r.must(err)
+			_, err := tr.client.UpdateFloatingIP(tr.t.Context(), tr.cloud.FloatingIPs()[0].ID, &tree.VIP{}, nil)
+			tr.must(err)
 		}},
 		{"disable a part", func() { edit(slices.Concat(parts, members), "admin_state_up", false) }},
-		{"delete a part", func() { r.cloud.DeleteLoadBalancerPart(pick(r, slices.Concat(parts[1:], members)...)) }},
-		{"weigh a member", func() { edit(members, "weight", pick(r, 0, 0, 5)) }},
+		{"delete a part", func() { tr.cloud.DeleteLoadBalancerPart(pick(tr, slices.Concat(parts[1:], members)...)) }},
+		{"weigh a member", func() { edit(members, "weight", pick(tr, 0, 0, 5)) }},
 		{"limit a listener", func() {
-			edit(parts[1:1+len(b.Listeners)], "allowed_cidrs", []any{pick(r, "10.9.9.9/32", "198.51.100.0/24", "0.0.0.0/0")})
+			edit(parts[1:1+len(b.Listeners)], "allowed_cidrs", []any{pick(tr, "10.9.9.9/32", "198.51.100.0/24", "0.0.0.0/0")})
 		}},
 		{"add a member", func() {
 			if len(b.Pools) > 0 {
-				r.cloud.AddMember(pick(r, b.Pools...).ID, simulator.Attributes{"address": pick(r, "192.168.11.200", r.servers[node].Addresses[0]), "protocol_port": 31000 + len(r.log)})
+				tr.cloud.AddMember(pick(tr, b.Pools...).ID, simulator.Attributes{"address": pick(tr, "192.168.11.200", tr.servers[node].Addresses[0]), "protocol_port": 31000 + len(tr.log)})
 			}
 		}},
 		{"remove a route", func() {
-			r.routes(slices.DeleteFunc(r.cloud.Router(r.cloud.RouterID).Routes, func(route simulator.RouteState) bool { return route.NextHop == r.servers[node].Addresses[0] })...)
+			tr.routes(slices.DeleteFunc(tr.cloud.Router(tr.cloud.RouterID).Routes, func(route simulator.RouteState) bool { return route.NextHop == tr.servers[node].Addresses[0] })...)
 		}},
 		{"add a route", func() {
-			r.route(fmt.Sprintf("10.244.%d.%s", node, pick(r, "0/24", "0/25", "128/25", "5/32")), pick(r, "192.168.11.200", r.servers[(node+1)%len(r.servers)].Addresses[0]))
+			tr.route(fmt.Sprintf("10.244.%d.%s", node, pick(tr, "0/24", "0/25", "128/25", "5/32")), pick(tr, "192.168.11.200", tr.servers[(node+1)%len(tr.servers)].Addresses[0]))
 		}},
 		{"change the pairs", func() {
-			r.cloud.SetAddressPairs(r.servers[node].PortIDs[0], simulator.AddressPairState{IPAddress: fmt.Sprintf(pick(r, "10.244.%d.128/25", "10.244.%d.0/25", "10.9.%d.0/24"), node)})
+			tr.cloud.SetAddressPairs(tr.servers[node].PortIDs[0], simulator.AddressPairState{IPAddress: fmt.Sprintf(pick(tr, "10.244.%d.128/25", "10.244.%d.0/25", "10.9.%d.0/24"), node)})
 		}},
 		{"take a group", func() {
-			if groups := r.cloud.Port(r.servers[node].PortIDs[0]).SecurityGroups; len(groups) > 0 {
-				at := r.random.IntN(len(groups))
-				r.setGroups(node, slices.Delete(groups, at, at+1)...)
+			if groups := tr.cloud.Port(tr.servers[node].PortIDs[0]).SecurityGroups; len(groups) > 0 {
+				at := tr.random.IntN(len(groups))
+				tr.setGroups(node, slices.Delete(groups, at, at+1)...)
 			}
 		}},
 		{"delete rules", func() {
-			r.revoke(func(rule simulator.SecurityRuleState) bool { return !isEgress(rule) && r.random.IntN(3) == 0 })
+			tr.revoke(func(rule simulator.SecurityRuleState) bool { return !isEgress(rule) && tr.random.IntN(3) == 0 })
 		}},
 		{"replace a rule", func() {
-			r.revoke(func(rule simulator.SecurityRuleState) bool { return rule.RemotePrefix == nodeCIDR && rule.PortMin == 0 })
-			from := pick(r, 1, 8080, 8443, 30000)
-			r.allow(tree.RuleMatch{Protocol: pick(r, "tcp", "tcp", "udp"), PortMin: from, PortMax: from + pick(r, 0, 400, 32767) + len(r.log), RemotePrefix: pick(r, nodeCIDR, "192.168.0.0/16", "172.16.0.0/12")})
+			tr.revoke(func(rule simulator.SecurityRuleState) bool { return rule.RemotePrefix == nodeCIDR && rule.PortMin == 0 })
+			from := pick(tr, 1, 8080, 8443, 30000)
+			tr.allow(tree.RuleMatch{Protocol: pick(tr, "tcp", "tcp", "udp"), PortMin: from, PortMax: from + pick(tr, 0, 400, 32767) + len(tr.log), RemotePrefix: pick(tr, nodeCIDR, "192.168.0.0/16", "172.16.0.0/12")})
 		}},
-		{"delete a port", func() { r.cloud.DeletePort(r.servers[node].PortIDs[0]) }},
+		{"delete a port", func() { tr.cloud.DeletePort(tr.servers[node].PortIDs[0]) }},
 	}
-	change := pick(r, changes...)
-	if r.cloud.Port(r.servers[node].PortIDs[0]).ID != "" && len(parts) > 1 {
-		r.log = append(r.log, fmt.Sprintf("%s (node %d)", change.name, node))
+	change := pick(tr, changes...)
+	if tr.cloud.Port(tr.servers[node].PortIDs[0]).ID != "" && len(parts) > 1 {
+		tr.log = append(tr.log, fmt.Sprintf("%s (node %d)", change.name, node))
 		change.make()
 	}
 }
 
 // losses returns why packets are lost, and whether some reach a pod, by the model. It gives the members the health that
 // the model does.
-func (r *trial) losses() (lost []string, arrives bool) {
-	services, err := r.kube.CoreV1().Services("shop").List(r.t.Context(), metav1.ListOptions{})
-	r.must(err)
-	nodes, err := r.kube.CoreV1().Nodes().List(r.t.Context(), metav1.ListOptions{})
-	r.must(err)
-	pods, err := r.kube.CoreV1().Pods("shop").List(r.t.Context(), metav1.ListOptions{})
-	r.must(err)
+func (tr *trial) losses() (lost []string, arrives bool) {
+	services, err := tr.kube.CoreV1().Services("shop").List(tr.t.Context(), metav1.ListOptions{})
+	tr.must(err)
+	nodes, err := tr.kube.CoreV1().Nodes().List(tr.t.Context(), metav1.ListOptions{})
+	tr.must(err)
+	pods, err := tr.kube.CoreV1().Pods("shop").List(tr.t.Context(), metav1.ListOptions{})
+	tr.must(err)
 	for i := range nodes.Items { // by which the model knows their servers
 		nodes.Items[i].Status.NodeInfo.SystemUUID = path.Base(nodes.Items[i].Spec.ProviderID)
 	}
 	s := &services.Items[0]
-	network := packet.Read(r.cloud.Cloud, packet.Cluster{Services: services.Items, Nodes: nodes.Items, Pods: pods.Items})
+	network := packet.Read(tr.cloud.Cloud, packet.Cluster{Services: services.Items, Nodes: nodes.Items, Pods: pods.Items})
 	for _, port := range s.Spec.Ports {
 		fate := network.Send(packet.Packet{From: client, To: s.Status.LoadBalancer.Ingress[0].IP, Protocol: port.Protocol, Port: int(port.Port)})
 		if !slices.ContainsFunc(fate.Paths, func(p packet.Path) bool { return !p.Down }) {
@@ -153,7 +153,7 @@ func (r *trial) losses() (lost []string, arrives bool) {
 		for _, path := range fate.Paths {
 			switch {
 			case path.Down:
-				r.markDown(int(port.Port), path.Member)
+				tr.markDown(int(port.Port), path.Member)
 			case path.Lost != "":
 				lost = append(lost, path.Lost)
 			case path.Pod != "" || s.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal:
@@ -175,13 +175,13 @@ func (r *trial) losses() (lost []string, arrives bool) {
 	return lost, arrives
 }
 
-func (r *trial) markDown(port int, address string) {
-	b := r.balancer()
+func (tr *trial) markDown(port int, address string) {
+	b := tr.balancer()
 	for _, l := range b.Listeners {
 		for _, p := range b.Pools {
 			for _, m := range p.Members {
 				if l.Port == port && l.DefaultPoolID == p.ID && m.Address == address {
-					r.cloud.SetMemberOperatingStatus(m.ID, "ERROR")
+					tr.cloud.SetMemberOperatingStatus(m.ID, "ERROR")
 				}
 			}
 		}

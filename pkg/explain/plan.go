@@ -96,8 +96,8 @@ func (s *snapshot) dryRun(ctx context.Context, service *v1.Service) (map[string]
 
 func isReadError(err error) bool {
 	var status apierrors.APIStatus
-	var told *cloud.Error
-	return timedOut(err) || errors.As(err, &status) || errors.As(err, &told)
+	var cloudErr *cloud.Error
+	return timedOut(err) || errors.As(err, &status) || errors.As(err, &cloudErr)
 }
 
 // isAboutMembers reports whether a notice of a dry run says why a pool has no members.

@@ -224,28 +224,28 @@ func endpointName(e *discovery.Endpoint) string {
 }
 
 // failing reports whether a member that should answer does not.
-func (m *backends) failing() bool {
-	return slices.ContainsFunc(m.all, func(b backend) bool { return b.fails() })
+func (ba *backends) failing() bool {
+	return slices.ContainsFunc(ba.all, func(b backend) bool { return b.fails() })
 }
 
 // answering reports whether health checks get an answer from some member.
-func (m *backends) answering() bool {
-	return slices.ContainsFunc(m.all, func(b backend) bool { return b.monitored && b.member.Operating == tree.Online })
+func (ba *backends) answering() bool {
+	return slices.ContainsFunc(ba.all, func(b backend) bool { return b.monitored && b.member.Operating == tree.Online })
 }
 
 // serving reports whether some member serves, as far as Octavia knows.
-func (m *backends) serving() bool {
-	return slices.ContainsFunc(m.all, func(b backend) bool {
+func (ba *backends) serving() bool {
+	return slices.ContainsFunc(ba.all, func(b backend) bool {
 		return b.takes() && b.member.Provisioning != tree.Failed && (b.member.Operating == tree.Online || b.member.Operating == tree.NoMonitor)
 	})
 }
 
 // names are those of the members that fit, each once.
-func (m *backends) names(fits func(*backend) bool) []string {
+func (ba *backends) names(fits func(*backend) bool) []string {
 	var all []string
-	for i := range m.all {
-		if fits(&m.all[i]) {
-			all = append(all, m.all[i].label())
+	for i := range ba.all {
+		if fits(&ba.all[i]) {
+			all = append(all, ba.all[i].label())
 		}
 	}
 	slices.Sort(all)

@@ -35,8 +35,8 @@ func private(s *v1.Service) {
 func limited(s *v1.Service) { s.Spec.LoadBalancerSourceRanges = []string{"198.51.100.0/24"} }
 
 // policy adds a NetworkPolicy for all pods of the namespace.
-func (w *cluster) policy(name string, rules ...networking.NetworkPolicyIngressRule) {
-	w.create(&networking.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Spec: networking.NetworkPolicySpec{Ingress: rules}})
+func (cl *cluster) policy(name string, rules ...networking.NetworkPolicyIngressRule) {
+	cl.create(&networking.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Spec: networking.NetworkPolicySpec{Ingress: rules}})
 }
 
 func fromBlock(cidr string, except ...string) networking.NetworkPolicyIngressRule {
@@ -50,25 +50,25 @@ func toPorts(ports ...intstr.IntOrString) (rule networking.NetworkPolicyIngressR
 	return rule
 }
 
-func (w *cluster) editMembers(attributes simulator.Attributes) {
-	for _, pool := range w.balancer().Pools {
+func (cl *cluster) editMembers(attributes simulator.Attributes) {
+	for _, pool := range cl.balancer().Pools {
 		for _, m := range pool.Members {
-			w.cloud.EditLoadBalancer(m.ID, attributes)
+			cl.cloud.EditLoadBalancer(m.ID, attributes)
 		}
 	}
 }
 
-func (w *cluster) retarget(port int32) {
-	w.change("web", func(s *v1.Service) { s.Spec.Ports[0].TargetPort = intstr.FromInt32(port) })
-	w.setPods(func(slice *discovery.EndpointSlice) { slice.Ports[0].Port = &port })
+func (cl *cluster) retarget(port int32) {
+	cl.change("web", func(s *v1.Service) { s.Spec.Ports[0].TargetPort = intstr.FromInt32(port) })
+	cl.setPods(func(slice *discovery.EndpointSlice) { slice.Ports[0].Port = &port })
 }
 
-func (w *cluster) changePods(change func(*v1.Pod)) {
-	w.deletePods()
-	for i := range w.servers {
-		pod := w.pod("web", i)
+func (cl *cluster) changePods(change func(*v1.Pod)) {
+	cl.deletePods()
+	for i := range cl.servers {
+		pod := cl.pod("web", i)
 		change(pod)
-		w.create(pod)
+		cl.create(pod)
 	}
 }
 

@@ -62,10 +62,10 @@ func (f *serviceFacts) listProxies() text.Command {
 }
 
 // tryMember is a command for another machine of the nodes' network.
-func (m *backends) tryMember(name string) text.Command {
-	for i := range m.all {
-		if m.all[i].label() == name {
-			return text.Commandf("# from another node: curl --max-time 3 -v %s", fmt.Sprint("telnet://", m.all[i].member.Target))
+func (ba *backends) tryMember(name string) text.Command {
+	for i := range ba.all {
+		if ba.all[i].label() == name {
+			return text.Commandf("# from another node: curl --max-time 3 -v %s", fmt.Sprint("telnet://", ba.all[i].member.Target))
 		}
 	}
 	return ""

@@ -38,41 +38,41 @@ func TestService_Healthy(t *testing.T) {
 }
 
 // budget compares the calls since they were reset; a token costs two more.
-func (w *cluster) budget(cloud, kube int) {
-	w.t.Helper()
-	made := 0
-	for _, call := range w.cloud.Calls() {
+func (cl *cluster) budget(cloud, kube int) {
+	cl.t.Helper()
+	created := 0
+	for _, call := range cl.cloud.Calls() {
 		if call.Service != "identity" {
-			made++
+			created++
 		}
 	}
-	if asked := len(w.kube.Actions()); made > cloud || asked > kube {
-		w.t.Errorf("%d calls to OpenStack and %d to Kubernetes, want at most %d and %d", made, asked, cloud, kube)
+	if asked := len(cl.kube.Actions()); created > cloud || asked > kube {
+		cl.t.Errorf("%d calls to OpenStack and %d to Kubernetes, want at most %d and %d", created, asked, cloud, kube)
 	}
 }
 
 // members sets what the health checks of all members say.
-func (w *cluster) members(status string) {
-	for _, pool := range w.balancer().Pools {
+func (cl *cluster) members(status string) {
+	for _, pool := range cl.balancer().Pools {
 		for _, m := range pool.Members {
-			w.cloud.SetMemberOperatingStatus(m.ID, status)
+			cl.cloud.SetMemberOperatingStatus(m.ID, status)
 		}
 	}
 }
 
-func (w *cluster) must(err error) {
-	w.t.Helper()
+func (cl *cluster) must(err error) {
+	cl.t.Helper()
 	if err != nil {
-		w.t.Fatal(err)
+		cl.t.Fatal(err)
 	}
 }
 
 // setPods replaces the endpoints of the Service.
-func (w *cluster) setPods(change func(*discovery.EndpointSlice)) {
-	slice := w.pods("web", 2)
+func (cl *cluster) setPods(change func(*discovery.EndpointSlice)) {
+	slice := cl.pods("web", 2)
 	change(slice)
-	_, err := w.kube.DiscoveryV1().EndpointSlices("shop").Update(w.t.Context(), slice, metav1.UpdateOptions{})
-	w.must(err)
+	_, err := cl.kube.DiscoveryV1().EndpointSlices("shop").Update(cl.t.Context(), slice, metav1.UpdateOptions{})
+	cl.must(err)
 }
 
 func unready(slice *discovery.EndpointSlice) {
@@ -82,21 +82,21 @@ func unready(slice *discovery.EndpointSlice) {
 }
 
 // servesPods has the Service lead to pods that are not ready.
-func (w *cluster) servesPods() {
-	w.change("web", func(s *v1.Service) {
+func (cl *cluster) servesPods() {
+	cl.change("web", func(s *v1.Service) {
 		s.Spec.AllocateLoadBalancerNodePorts = new(false)
 		for i := range s.Spec.Ports {
 			s.Spec.Ports[i].NodePort = 0
 		}
 	})
-	w.setPods(unready)
-	w.serve(kubetest.Get(w.t, w.kube.CoreV1().Services("shop"), "web"))
+	cl.setPods(unready)
+	cl.serve(kubetest.Get(cl.t, cl.kube.CoreV1().Services("shop"), "web"))
 }
 
 // gatedPod adds a pod that has waited for the load balancer for some time.
-func (w *cluster) gatedPod(since time.Duration) {
-	w.deletePods()
-	w.create(&v1.Pod{
+func (cl *cluster) gatedPod(since time.Duration) {
+	cl.deletePods()
+	cl.create(&v1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web-0", Labels: map[string]string{"app": "web"}},
 		Spec:       v1.PodSpec{ReadinessGates: []v1.PodReadinessGate{{ConditionType: readiness.Gate}}},
 		Status: v1.PodStatus{Conditions: []v1.PodCondition{
@@ -106,8 +106,8 @@ func (w *cluster) gatedPod(since time.Duration) {
 	})
 }
 
-func (w *cluster) kubeProxy(name, node string) {
-	w.create(&v1.Pod{
+func (cl *cluster) kubeProxy(name, node string) {
+	cl.create(&v1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: name, Labels: map[string]string{"k8s-app": "kube-proxy"}},
 		Spec:       v1.PodSpec{NodeName: node},
 	})
@@ -287,9 +287,9 @@ func TestService_EveryHop(t *testing.T) {
 	}
 }
 
-func (w *cluster) revision(portID string) int {
-	port, err := w.client.Port(w.t.Context(), portID)
-	w.must(err)
+func (cl *cluster) revision(portID string) int {
+	port, err := cl.client.Port(cl.t.Context(), portID)
+	cl.must(err)
 	return port.Revision
 }
 
@@ -351,9 +351,9 @@ func newCertificate(t *testing.T, until time.Time) tls.Certificate {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), DNSNames: []string{"shop.example.org"}, NotBefore: until.Add(-24 * time.Hour), NotAfter: until}
-	made, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	created, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return tls.Certificate{Certificate: [][]byte{made}, PrivateKey: key}
+	return tls.Certificate{Certificate: [][]byte{created}, PrivateKey: key}
 }

@@ -44,9 +44,9 @@ func reason(err error) string {
 	case apierrors.IsForbidden(err) && errors.As(err, &status) && status.Status().Details != nil:
 		return fmt.Sprintf("could not be read: the kubeconfig's user may not list %s", status.Status().Details.Kind)
 	}
-	var told *cloud.Error
-	if cloud.Unauthenticated(err) && errors.As(err, &told) { // the same for every call
-		err = told
+	var cloudErr *cloud.Error
+	if cloud.Unauthenticated(err) && errors.As(err, &cloudErr) { // the same for every call
+		err = cloudErr
 	}
 	return "could not be read: " + cloud.Text(err)
 }

@@ -17,8 +17,8 @@ import (
 )
 
 // forbid denies to list resources in Kubernetes.
-func (w *cluster) forbid(resources ...string) {
-	w.kube.PrependReactor("list", "*", func(a kubetesting.Action) (bool, runtime.Object, error) {
+func (cl *cluster) forbid(resources ...string) {
+	cl.kube.PrependReactor("list", "*", func(a kubetesting.Action) (bool, runtime.Object, error) {
 		resource := a.GetResource().Resource
 		if !slices.Contains(resources, resource) {
 			return false, nil, nil

@@ -84,19 +84,19 @@ type tagPart struct {
 	tags           []string
 }
 
-func (s tagPart) String() string {
-	if s.listener {
-		return "tag listener " + s.id
+func (p tagPart) String() string {
+	if p.listener {
+		return "tag listener " + p.id
 	}
-	return "tag pool " + s.id
+	return "tag pool " + p.id
 }
 
-func (s tagPart) apply(ctx context.Context, c *Clients) error {
-	return c.change(ctx, s.balancerID, func(*tree.Balancer) error {
-		if s.listener {
-			return c.Cloud.UpdateListener(ctx, s.id, cloudapi.ListenerChange{Tags: s.tags})
+func (p tagPart) apply(ctx context.Context, c *Clients) error {
+	return c.change(ctx, p.balancerID, func(*tree.Balancer) error {
+		if p.listener {
+			return c.Cloud.UpdateListener(ctx, p.id, cloudapi.ListenerChange{Tags: p.tags})
 		}
-		return c.Cloud.UpdatePool(ctx, s.id, cloudapi.PoolChange{Tags: s.tags})
+		return c.Cloud.UpdatePool(ctx, p.id, cloudapi.PoolChange{Tags: p.tags})
 	})
 }
 
@@ -106,10 +106,10 @@ type markAddress struct {
 	description, how string
 }
 
-func (s markAddress) String() string { return "mark floating IP " + s.Address + " " + s.how }
+func (a markAddress) String() string { return "mark floating IP " + a.Address + " " + a.how }
 
-func (s markAddress) apply(ctx context.Context, c *Clients) error {
-	_, err := c.Cloud.UpdateFloatingIP(ctx, s.ID, nil, &s.description)
+func (a markAddress) apply(ctx context.Context, c *Clients) error {
+	_, err := c.Cloud.UpdateFloatingIP(ctx, a.ID, nil, &a.description)
 	return err
 }
 
@@ -118,12 +118,12 @@ type markBalancer struct{ *transfer }
 
 func (markBalancer) String() string { return "take the load balancer from the old cluster" }
 
-func (s markBalancer) apply(ctx context.Context, c *Clients) error {
-	return c.change(ctx, s.ID, func(b *tree.Balancer) error {
-		if !slices.Equal(b.Tags, s.Tags) {
+func (m markBalancer) apply(ctx context.Context, c *Clients) error {
+	return c.change(ctx, m.ID, func(b *tree.Balancer) error {
+		if !slices.Equal(b.Tags, m.Tags) {
 			return errChanged
 		}
-		return c.Cloud.UpdateLoadBalancer(ctx, s.ID, cloudapi.BalancerChange{Name: &s.name, Description: &s.description, Tags: s.tags})
+		return c.Cloud.UpdateLoadBalancer(ctx, m.ID, cloudapi.BalancerChange{Name: &m.name, Description: &m.description, Tags: m.tags})
 	})
 }
 
@@ -153,12 +153,12 @@ type askForAddress struct {
 
 const addressKey = spec.Prefix + "load-balancer-ip"
 
-func (s askForAddress) String() string {
-	return fmt.Sprintf("annotate Service %s with load-balancer-ip: %s", s.service, s.address)
+func (a askForAddress) String() string {
+	return fmt.Sprintf("annotate Service %s with load-balancer-ip: %s", a.service, a.address)
 }
 
-func (s askForAddress) apply(ctx context.Context, c *Clients) error {
-	return annotate(ctx, c.New, s.service, addressKey, s.address)
+func (a askForAddress) apply(ctx context.Context, c *Clients) error {
+	return annotate(ctx, c.New, a.service, addressKey, a.address)
 }
 
 // awaitServices waits until the new cluster serves its Services with the load balancer, and with no other.

@@ -217,15 +217,15 @@ func TestBalancer_CertificateStaysWhileServed(t *testing.T) {
 }
 
 // unmarked adds a load balancer as openstack-cloud-controller-manager makes it, and returns its address.
-func (w *fixture) unmarked(name, partName string, tags ...string) string {
-	b := w.cloud.AddLoadBalancer(simulator.Attributes{
-		"name": name, "description": "Kubernetes external service shop/web from cluster blue", "tags": tags, "vip_subnet_id": w.cloud.Nodes.SubnetIDs[0],
+func (fx *fixture) unmarked(name, partName string, tags ...string) string {
+	b := fx.cloud.AddLoadBalancer(simulator.Attributes{
+		"name": name, "description": "Kubernetes external service shop/web from cluster blue", "tags": tags, "vip_subnet_id": fx.cloud.Nodes.SubnetIDs[0],
 	})
-	pool := w.cloud.AddPool(b.ID, simulator.Attributes{"name": "pool_" + partName, "protocol": "TCP", "lb_algorithm": "ROUND_ROBIN"})
-	w.cloud.AddListener(b.ID, simulator.Attributes{"name": "listener_" + partName, "protocol": "TCP", "protocol_port": 80, "tags": tags, "default_pool_id": pool})
-	w.cloud.AddMember(pool, simulator.Attributes{"address": w.old.servers[0].Addresses[0], "protocol_port": 30080})
-	return w.cloud.AddFloatingIP(simulator.FloatingIPSpec{
-		NetworkID: w.cloud.External.ID, PortID: b.VIPPortID, Description: owner.FloatingIPPrefix + "shop/web from cluster blue",
+	pool := fx.cloud.AddPool(b.ID, simulator.Attributes{"name": "pool_" + partName, "protocol": "TCP", "lb_algorithm": "ROUND_ROBIN"})
+	fx.cloud.AddListener(b.ID, simulator.Attributes{"name": "listener_" + partName, "protocol": "TCP", "protocol_port": 80, "tags": tags, "default_pool_id": pool})
+	fx.cloud.AddMember(pool, simulator.Attributes{"address": fx.old.servers[0].Addresses[0], "protocol_port": 30080})
+	return fx.cloud.AddFloatingIP(simulator.FloatingIPSpec{
+		NetworkID: fx.cloud.External.ID, PortID: b.VIPPortID, Description: owner.FloatingIPPrefix + "shop/web from cluster blue",
 	}).Address
 }
 

@@ -90,8 +90,8 @@ func withClusters(t *testing.T, newName string, test func(*fixture)) {
 	})
 }
 
-func (w *fixture) newCluster(name string) *cluster {
-	c := &cluster{fixture: w, name: name, uid: uuid.NewString(), stop: func() {}}
+func (fx *fixture) newCluster(name string) *cluster {
+	c := &cluster{fixture: fx, name: name, uid: uuid.NewString(), stop: func() {}}
 	c.kube = kubetest.NewAPI(
 		&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: types.UID(c.uid)}},
 		&v1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "kubernetes", UID: types.UID(uuid.NewString())}},
@@ -117,15 +117,15 @@ func (c *cluster) lose() {
 	}
 }
 
-func (w *fixture) client(through http.RoundTripper) *openstack.Client {
-	client, err := openstack.New(w.config.Global, openstack.Options{Transport: through})
-	w.check(err)
+func (fx *fixture) client(through http.RoundTripper) *openstack.Client {
+	client, err := openstack.New(fx.config.Global, openstack.Options{Transport: through})
+	fx.check(err)
 	return client
 }
 
-func (w *fixture) check(err error) {
-	if w.Helper(); err != nil {
-		w.Fatal(err)
+func (fx *fixture) check(err error) {
+	if fx.Helper(); err != nil {
+		fx.Fatal(err)
 	}
 }
 
@@ -257,15 +257,15 @@ func (o outcome) String() string {
 	return fmt.Sprintf("%s%q missing: %v error: %v", &text, o.Notes, o.Missing, o.err)
 }
 
-func (w *fixture) run(c command) outcome {
-	w.Helper()
-	ctx, cancel := context.WithTimeout(w.Context(), 10*time.Minute)
+func (fx *fixture) run(c command) outcome {
+	fx.Helper()
+	ctx, cancel := context.WithTimeout(fx.Context(), 10*time.Minute)
 	defer cancel()
-	p, to := &process{fixture: w, limit: c.killAfter, kill: cancel}, w.next
+	p, to := &process{fixture: fx, limit: c.killAfter, kill: cancel}, fx.next
 	if c.to != nil {
 		to = c.to
 	}
-	client := w.client(p)
+	client := fx.client(p)
 	clients := &handover.Clients{Cloud: client, Storage: storage.New(client.Session(), storage.Options{}), New: p.connect(to), Name: to.name, Preview: to.preview}
 	if c.from != nil {
 		clients.Old = p.connect(c.from)
@@ -276,7 +276,7 @@ func (w *fixture) run(c command) outcome {
 	}
 	o := outcome{Moves: handover.Plan(state, &c.Request)}
 	if p.writes > 0 {
-		w.Errorf("the plan made %d writes", p.writes)
+		fx.Errorf("the plan made %d writes", p.writes)
 	}
 	if c.between != nil {
 		c.between()
@@ -304,32 +304,32 @@ func pointers[T any](items []T) (all []*T) {
 }
 
 // move runs a command that must move something, and then have nothing left to do.
-func (w *fixture) move(c command, words ...string) {
-	w.Helper()
-	o := w.run(c)
+func (fx *fixture) move(c command, words ...string) {
+	fx.Helper()
+	o := fx.run(c)
 	if o.err != nil || len(o.All) == 0 || slices.ContainsFunc(o.All, func(m handover.Move) bool { return m.Refused != "" }) {
-		w.Fatalf("got %s", o)
+		fx.Fatalf("got %s", o)
 	}
-	w.wantWords(o, words...)
-	if again := w.run(c); again.err != nil || slices.ContainsFunc(again.All, func(m handover.Move) bool { return m.Refused != "" || len(m.Steps) > 0 }) {
-		w.Fatalf("run again: got %s", again)
+	fx.wantWords(o, words...)
+	if again := fx.run(c); again.err != nil || slices.ContainsFunc(again.All, func(m handover.Move) bool { return m.Refused != "" || len(m.Steps) > 0 }) {
+		fx.Fatalf("run again: got %s", again)
 	}
 }
 
 // refuse runs a command that must write nothing, and say why.
-func (w *fixture) refuse(c command, words ...string) {
-	w.Helper()
-	o := w.run(c)
-	if w.wantWords(o, words...); o.writes > 0 {
-		w.Errorf("got %d writes by %s", o.writes, o)
+func (fx *fixture) refuse(c command, words ...string) {
+	fx.Helper()
+	o := fx.run(c)
+	if fx.wantWords(o, words...); o.writes > 0 {
+		fx.Errorf("got %d writes by %s", o.writes, o)
 	}
 }
 
-func (w *fixture) wantWords(o outcome, words ...string) {
-	w.Helper()
+func (fx *fixture) wantWords(o outcome, words ...string) {
+	fx.Helper()
 	for _, word := range words {
 		if !strings.Contains(o.String(), word) {
-			w.Errorf("want %q in %s", word, o)
+			fx.Errorf("want %q in %s", word, o)
 		}
 	}
 }
@@ -337,10 +337,10 @@ func (w *fixture) wantWords(o outcome, words ...string) {
 func from(names ...string) command { return command{Request: handover.Request{From: names}} }
 
 // only chooses objects in the namespace shop.
-func (w *fixture) only(c command, args ...string) command {
+func (fx *fixture) only(c command, args ...string) command {
 	for _, arg := range args {
 		o, err := handover.ParseObject(arg, "shop")
-		w.check(err)
+		fx.check(err)
 		c.Objects = append(c.Objects, o)
 	}
 	return c

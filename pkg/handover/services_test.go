@@ -101,9 +101,9 @@ func (c *cluster) cleanUp() {
 }
 
 // behind returns the members that get requests for an address and a port.
-func (w *fixture) behind(address string, port int) (members []simulator.MemberState) {
-	for _, b := range w.cloud.LoadBalancers() {
-		if b.VIPAddress != address && !slices.ContainsFunc(w.cloud.FloatingIPs(), func(f simulator.FloatingIPState) bool { return f.Address == address && f.PortID == b.VIPPortID }) {
+func (fx *fixture) behind(address string, port int) (members []simulator.MemberState) {
+	for _, b := range fx.cloud.LoadBalancers() {
+		if b.VIPAddress != address && !slices.ContainsFunc(fx.cloud.FloatingIPs(), func(f simulator.FloatingIPState) bool { return f.Address == address && f.PortID == b.VIPPortID }) {
 			continue
 		}
 		for _, l := range b.Listeners {
@@ -118,10 +118,10 @@ func (w *fixture) behind(address string, port int) (members []simulator.MemberSt
 }
 
 // admits reports whether a managed security group lets the load balancer reach a member.
-func (w *fixture) admits(m simulator.MemberState) bool {
-	for _, server := range slices.Concat(w.old.servers, w.next.servers) {
+func (fx *fixture) admits(m simulator.MemberState) bool {
+	for _, server := range slices.Concat(fx.old.servers, fx.next.servers) {
 		if server.Addresses[0] == m.Address {
-			return len(w.cloud.Port(server.PortIDs[0]).SecurityGroups) > 1
+			return len(fx.cloud.Port(server.PortIDs[0]).SecurityGroups) > 1
 		}
 	}
 	return false
@@ -129,13 +129,13 @@ func (w *fixture) admits(m simulator.MemberState) bool {
 
 // request checks five times a second that an address and port lead to members which admit it, until the returned
 // function is called.
-func (w *fixture) request(address string, port int) (stop func()) {
-	ctx, cancel := context.WithCancel(w.Context())
+func (fx *fixture) request(address string, port int) (stop func()) {
+	ctx, cancel := context.WithCancel(fx.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(200 * time.Millisecond) {
-			if members := w.behind(address, port); len(members) == 0 || slices.ContainsFunc(members, func(m simulator.MemberState) bool { return !w.admits(m) }) {
-				w.Errorf("a request to %s:%d is lost: the members are %+v", address, port, members)
+			if members := fx.behind(address, port); len(members) == 0 || slices.ContainsFunc(members, func(m simulator.MemberState) bool { return !fx.admits(m) }) {
+				fx.Errorf("a request to %s:%d is lost: the members are %+v", address, port, members)
 				return
 			}
 		}
@@ -161,20 +161,20 @@ func (c *cluster) wantServed(name, address string) {
 }
 
 // wantQuiet checks that nobody writes to the cloud for some minutes.
-func (w *fixture) wantQuiet() {
-	w.Helper()
-	w.cloud.ResetCalls()
+func (fx *fixture) wantQuiet() {
+	fx.Helper()
+	fx.cloud.ResetCalls()
 	pass(2 * time.Minute)
-	for _, call := range w.cloud.Calls() {
+	for _, call := range fx.cloud.Calls() {
 		if call.Method != http.MethodGet && call.Service != "identity" {
-			w.Errorf("at rest: %s %s", call.Method, call.Path)
+			fx.Errorf("at rest: %s %s", call.Method, call.Path)
 		}
 	}
 }
 
-func (w *fixture) wantLeft(balancers, addresses int) {
-	w.Helper()
-	if len(w.cloud.LoadBalancers()) != balancers || len(w.cloud.FloatingIPs()) != addresses {
-		w.Errorf("got %d load balancers and the floating IPs %+v, want %d and %d", len(w.cloud.LoadBalancers()), w.cloud.FloatingIPs(), balancers, addresses)
+func (fx *fixture) wantLeft(balancers, addresses int) {
+	fx.Helper()
+	if len(fx.cloud.LoadBalancers()) != balancers || len(fx.cloud.FloatingIPs()) != addresses {
+		fx.Errorf("got %d load balancers and the floating IPs %+v, want %d and %d", len(fx.cloud.LoadBalancers()), fx.cloud.FloatingIPs(), balancers, addresses)
 	}
 }

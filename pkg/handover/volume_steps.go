@@ -43,24 +43,24 @@ type unbindOld struct {
 
 func (unbindOld) String() string { return "retain its old PersistentVolume, and unbind the old claim" }
 
-func (s unbindOld) apply(ctx context.Context, c *Clients) error {
-	if err := c.checkFree(ctx, s.disk); err != nil {
+func (o unbindOld) apply(ctx context.Context, c *Clients) error {
+	if err := c.checkFree(ctx, o.disk); err != nil {
 		return err
 	}
 	volumes := c.Old.CoreV1().PersistentVolumes()
 	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		pv, err := volumes.Get(ctx, s.oldVolume.Name, metav1.GetOptions{})
+		pv, err := volumes.Get(ctx, o.oldVolume.Name, metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
-		if isUnbound(pv) || pv.UID != s.oldVolume.UID || pv.Status.Phase != s.oldVolume.Status.Phase {
+		if isUnbound(pv) || pv.UID != o.oldVolume.UID || pv.Status.Phase != o.oldVolume.Status.Phase {
 			return errChanged
 		}
-		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, handedOverKey, s.to)
-		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, formerClaimKey, s.claim.key())
+		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, handedOverKey, o.to)
+		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, formerClaimKey, o.claim.key())
 		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, formerPolicyKey, string(pv.Spec.PersistentVolumeReclaimPolicy))
 		pv.Spec.PersistentVolumeReclaimPolicy = v1.PersistentVolumeReclaimRetain
-		pv.Spec.ClaimRef = &v1.ObjectReference{Namespace: metav1.NamespaceSystem, Name: placeholderPrefix + s.to}
+		pv.Spec.ClaimRef = &v1.ObjectReference{Namespace: metav1.NamespaceSystem, Name: placeholderPrefix + o.to}
 		_, err = volumes.Update(ctx, pv, metav1.UpdateOptions{})
 		return err
 	})
@@ -75,21 +75,21 @@ type markVolume struct {
 
 func (markVolume) String() string { return "mark the volume as this cluster's" }
 
-func (s markVolume) apply(ctx context.Context, c *Clients) error {
-	if err := c.checkFree(ctx, s.disk); err != nil {
+func (v markVolume) apply(ctx context.Context, c *Clients) error {
+	if err := c.checkFree(ctx, v.disk); err != nil {
 		return err
 	}
-	return c.Storage.SetMetadata(ctx, s.ID, map[string]string{
-		block.MetadataCluster: s.to, block.MetadataHolder: s.holder, metadataFrom: s.Metadata[block.MetadataCluster],
-		metadataNamespace: s.claim.Namespace, metadataClaim: s.claim.Name, "csi.storage.k8s.io/pv/name": s.holder,
+	return c.Storage.SetMetadata(ctx, v.ID, map[string]string{
+		block.MetadataCluster: v.to, block.MetadataHolder: v.holder, metadataFrom: v.Metadata[block.MetadataCluster],
+		metadataNamespace: v.claim.Namespace, metadataClaim: v.claim.Name, "csi.storage.k8s.io/pv/name": v.holder,
 	})
 }
 
 // createVolume creates the PersistentVolume, unless the old cluster has attached the volume at the last moment.
 type createVolume struct{ *v1.PersistentVolume }
 
-func (s createVolume) String() string {
-	spec := &s.Spec
+func (v createVolume) String() string {
+	spec := &v.Spec
 	facts := []string{cmp.Or(spec.CSI.FSType, "any filesystem")}
 	if ptr.Deref(spec.VolumeMode, "") == v1.PersistentVolumeBlock {
 		facts[0] = "block"
@@ -101,17 +101,17 @@ func (s createVolume) String() string {
 	return "create its PersistentVolume: " + strings.Join(slices.DeleteFunc(facts, func(fact string) bool { return strings.HasSuffix(fact, " ") }), ", ")
 }
 
-func (s createVolume) apply(ctx context.Context, c *Clients) error {
-	now, err := c.Storage.Volume(ctx, s.Spec.CSI.VolumeHandle)
+func (v createVolume) apply(ctx context.Context, c *Clients) error {
+	now, err := c.Storage.Volume(ctx, v.Spec.CSI.VolumeHandle)
 	switch {
 	case err != nil:
 		return err
-	case now.Holder() != s.Name:
+	case now.Holder() != v.Name:
 		return errChanged
 	case whyBusy(now) != "":
 		return errors.New(whyBusy(now))
 	}
-	_, err = c.New.CoreV1().PersistentVolumes().Create(ctx, s.PersistentVolume, metav1.CreateOptions{})
+	_, err = c.New.CoreV1().PersistentVolumes().Create(ctx, v.PersistentVolume, metav1.CreateOptions{})
 	return err
 }
 
@@ -121,21 +121,21 @@ type createClaim struct {
 	withNamespace bool
 }
 
-func (s createClaim) String() string {
-	if s.withNamespace {
-		return "create namespace " + s.Namespace + " and the claim"
+func (cc createClaim) String() string {
+	if cc.withNamespace {
+		return "create namespace " + cc.Namespace + " and the claim"
 	}
 	return "create the claim"
 }
 
-func (s createClaim) apply(ctx context.Context, c *Clients) error {
-	if s.withNamespace {
-		_, err := c.New.CoreV1().Namespaces().Create(ctx, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.Namespace}}, metav1.CreateOptions{})
+func (cc createClaim) apply(ctx context.Context, c *Clients) error {
+	if cc.withNamespace {
+		_, err := c.New.CoreV1().Namespaces().Create(ctx, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: cc.Namespace}}, metav1.CreateOptions{})
 		if err != nil && !apierrors.IsAlreadyExists(err) {
 			return err
 		}
 	}
-	_, err := c.New.CoreV1().PersistentVolumeClaims(s.Namespace).Create(ctx, s.PersistentVolumeClaim, metav1.CreateOptions{})
+	_, err := c.New.CoreV1().PersistentVolumeClaims(cc.Namespace).Create(ctx, cc.PersistentVolumeClaim, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
 		return nil // the next step sees what it is bound to
 	}
@@ -150,13 +150,13 @@ type awaitBinding struct {
 
 func (awaitBinding) String() string { return "wait until the claim is bound" }
 
-func (s awaitBinding) apply(ctx context.Context, c *Clients) error {
+func (b awaitBinding) apply(ctx context.Context, c *Clients) error {
 	return await(ctx, func() (string, error) {
-		claim, err := c.New.CoreV1().PersistentVolumeClaims(s.claim.Namespace).Get(ctx, s.claim.Name, metav1.GetOptions{})
+		claim, err := c.New.CoreV1().PersistentVolumeClaims(b.claim.Namespace).Get(ctx, b.claim.Name, metav1.GetOptions{})
 		switch {
 		case err != nil:
 			return "", err
-		case claim.Spec.VolumeName != "" && claim.Spec.VolumeName != s.volume:
+		case claim.Spec.VolumeName != "" && claim.Spec.VolumeName != b.volume:
 			return "", fmt.Errorf("the claim has got PersistentVolume %s meanwhile; run the command again", claim.Spec.VolumeName)
 		case claim.Status.Phase != v1.ClaimBound:
 			return "the claim is not bound; see its events", nil

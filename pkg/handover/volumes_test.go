@@ -59,20 +59,20 @@ func (c *cluster) provision(name string, capability *csi.VolumeCapability) strin
 	pvc.Labels, pvc.Annotations = map[string]string{"app": "db"}, map[string]string{"meta.helm.sh/release-name": "db", "pv.kubernetes.io/bind-completed": "yes"}
 	pvc.Spec.VolumeName, pvc.Status.Phase = "pvc-"+name+c.uid, v1.ClaimBound
 	pvc = kubetest.Create(c.T, c.kube.CoreV1().PersistentVolumeClaims("shop"), pvc)
-	made, err := c.driver().CreateVolume(c.Context(), &csi.CreateVolumeRequest{
+	created, err := c.driver().CreateVolume(c.Context(), &csi.CreateVolumeRequest{
 		Name: pvc.Spec.VolumeName, CapacityRange: &csi.CapacityRange{RequiredBytes: 2 << 30}, VolumeCapabilities: []*csi.VolumeCapability{capability},
 		Parameters: map[string]string{"type": "ssd", "csi.storage.k8s.io/pvc/namespace": "shop", "csi.storage.k8s.io/pvc/name": name},
 	})
 	c.check(err)
 	kubetest.Create(c.T, c.kube.CoreV1().PersistentVolumes(), &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: pvc.Spec.VolumeName}, Spec: v1.PersistentVolumeSpec{
-		PersistentVolumeSource: v1.PersistentVolumeSource{CSI: &v1.CSIPersistentVolumeSource{Driver: block.DriverName, VolumeHandle: made.GetVolume().GetVolumeId(), FSType: "xfs"}},
+		PersistentVolumeSource: v1.PersistentVolumeSource{CSI: &v1.CSIPersistentVolumeSource{Driver: block.DriverName, VolumeHandle: created.GetVolume().GetVolumeId(), FSType: "xfs"}},
 		AccessModes:            pvc.Spec.AccessModes, StorageClassName: "fast", PersistentVolumeReclaimPolicy: v1.PersistentVolumeReclaimDelete, MountOptions: []string{"noatime"},
 		ClaimRef: &v1.ObjectReference{Namespace: "shop", Name: name, UID: pvc.UID},
 		NodeAffinity: &v1.VolumeNodeAffinity{Required: &v1.NodeSelector{NodeSelectorTerms: []v1.NodeSelectorTerm{{
 			MatchExpressions: []v1.NodeSelectorRequirement{{Key: block.TopologyZone, Operator: v1.NodeSelectorOpIn, Values: []string{"nova"}}},
 		}}}},
 	}})
-	return made.GetVolume().GetVolumeId()
+	return created.GetVolume().GetVolumeId()
 }
 
 // bind binds each PersistentVolume to the claim for which it is reserved, as kube-controller-manager does.
@@ -122,14 +122,14 @@ func (c *cluster) claimed(name string) (*v1.PersistentVolumeClaim, *v1.Persisten
 }
 
 // wantData checks that the new cluster has the claim data as the old one had it.
-func (w *fixture) wantData(volume string) {
-	w.Helper()
-	pvc, pv := w.next.claimed("data")
+func (fx *fixture) wantData(volume string) {
+	fx.Helper()
+	pvc, pv := fx.next.claimed("data")
 	spec := pv.Spec
 	got := fmt.Sprint(pvc.Status.Phase, " ", spec.CSI.VolumeHandle, " ", spec.Capacity.Storage(), " ", spec.CSI.FSType, spec.AccessModes, spec.MountOptions,
 		spec.NodeAffinity.Required.NodeSelectorTerms[0].MatchExpressions[0].Values, *pvc.Spec.StorageClassName, " ", spec.StorageClassName, " ", spec.PersistentVolumeReclaimPolicy)
-	if want := "Bound " + volume + " 2Gi xfs[ReadWriteOncePod] [noatime] [nova]fast fast Delete"; got != want || len(w.cloud.Volumes()) == 0 {
-		w.Errorf("got  %s\nwant %s", got, want)
+	if want := "Bound " + volume + " 2Gi xfs[ReadWriteOncePod] [noatime] [nova]fast fast Delete"; got != want || len(fx.cloud.Volumes()) == 0 {
+		fx.Errorf("got  %s\nwant %s", got, want)
 	}
 }
 
@@ -193,8 +193,8 @@ func TestVolume_KilledAfterEachWrite(t *testing.T) {
 }
 
 // earlier adds a volume as an earlier driver makes it.
-func (w *fixture) earlier(claim string) string {
-	return w.cloud.AddVolume(simulator.VolumeSpec{Metadata: map[string]string{
+func (fx *fixture) earlier(claim string) string {
+	return fx.cloud.AddVolume(simulator.VolumeSpec{Metadata: map[string]string{
 		block.MetadataCluster: "blue", "csi.storage.k8s.io/pvc/namespace": "shop", "csi.storage.k8s.io/pvc/name": claim,
 	}})
 }

@@ -111,11 +111,11 @@ func uniqueSorted(list []foundAddress) []foundAddress {
 	})
 }
 
-func (l foundAddress) compare(other foundAddress) int {
+func (a foundAddress) compare(other foundAddress) int {
 	return cmp.Or(
-		cmp.Compare(l.rank, other.rank),
-		cmp.Compare(l.network, other.network),
-		l.addr.Compare(other.addr), // IPv4 sorts before IPv6
+		cmp.Compare(a.rank, other.rank),
+		cmp.Compare(a.network, other.network),
+		a.addr.Compare(other.addr), // IPv4 sorts before IPv6
 	)
 }
 

@@ -64,10 +64,10 @@ func alphanumeric(r rune) bool {
 	return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9'
 }
 
-func (x *serverIndex) has(id string) bool { return x.byID[id] != nil }
+func (i *serverIndex) has(id string) bool { return i.byID[id] != nil }
 
 // hasAny reports whether the list has a server with one of the ids.
-func (x *serverIndex) hasAny(ids []string) bool { return slices.ContainsFunc(ids, x.has) }
+func (i *serverIndex) hasAny(ids []string) bool { return slices.ContainsFunc(ids, i.has) }
 
 // portIndex finds the ports of one list that carry a server's addresses.
 type portIndex struct {
@@ -94,27 +94,27 @@ func indexPorts(ports []Port) *portIndex {
 
 // nics returns the interfaces of a server: its ports, each followed by the subports of its trunk. servers is used to
 // look up network names of subports.
-func (x *portIndex) nics(server *Server, servers *serverIndex) []nic {
+func (i *portIndex) nics(server *Server, servers *serverIndex) []nic {
 	var result []nic
-	for _, own := range x.byDevice[server.ID] {
+	for _, own := range i.byDevice[server.ID] {
 		result = append(result, nic{network: networkOf(own, server), active: own.Active, fixedIPs: own.Addresses()})
-		for _, sub := range x.byTrunk[own.ID] {
-			result = append(result, nic{network: x.networkName(sub, servers), active: sub.Active, fixedIPs: sub.Addresses()})
+		for _, sub := range i.byTrunk[own.ID] {
+			result = append(result, nic{network: i.networkName(sub, servers), active: sub.Active, fixedIPs: sub.Addresses()})
 		}
 	}
 	return result
 }
 
 // hasSubports reports whether the server has a trunk with subports.
-func (x *portIndex) hasSubports(server *Server) bool {
-	return slices.ContainsFunc(x.byDevice[server.ID], func(own Port) bool { return len(x.byTrunk[own.ID]) > 0 })
+func (i *portIndex) hasSubports(server *Server) bool {
+	return slices.ContainsFunc(i.byDevice[server.ID], func(own Port) bool { return len(i.byTrunk[own.ID]) > 0 })
 }
 
 // networkName names a subport's network. Neutron's port shows only the id and
 // Nova's address map does not list subports, so the name is learned from any
 // server that has a port of its own there; "" when there is none.
-func (x *portIndex) networkName(sub Port, servers *serverIndex) string {
-	for _, p := range x.byNetwork[sub.NetworkID] {
+func (i *portIndex) networkName(sub Port, servers *serverIndex) string {
+	for _, p := range i.byNetwork[sub.NetworkID] {
 		if owner := servers.byID[p.DeviceID]; owner != nil {
 			if name := networkOf(p, owner); name != "" {
 				return name

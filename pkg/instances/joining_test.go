@@ -47,8 +47,8 @@ func TestJoin_NoTaint(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(20 * time.Minute)
-		told := func(event string) bool { return strings.Contains(event, "--cloud-provider=external") }
-		if got := len(w.events) - len(slices.DeleteFunc(slices.Clone(w.events), told)); got != 1 {
+		reported := func(event string) bool { return strings.Contains(event, "--cloud-provider=external") }
+		if got := len(w.events) - len(slices.DeleteFunc(slices.Clone(w.events), reported)); got != 1 {
 			t.Errorf("got %d events that name the flag in twenty minutes, want 1: %v", got, w.events)
 		}
 	})

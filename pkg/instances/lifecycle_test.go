@@ -68,33 +68,33 @@ func newLifecycleOn(t *testing.T, options simulator.Options, change func(*instan
 }
 
 // restart creates a new Instances, which remembers nothing.
-func (w *lifecycle) restart(change func(*instances.Options)) {
+func (l *lifecycle) restart(change func(*instances.Options)) {
 	options := instances.Options{Region: "RegionOne", BrakePercent: instances.DefaultBrakePercent, MonitorPeriod: period}
 	if change != nil {
 		change(&options)
 	}
-	w.inst = instances.New(w.client, w.informer, w.writer, w, options)
+	l.inst = instances.New(l.client, l.informer, l.writer, l, options)
 }
 
-func (w *lifecycle) list() []*v1.Node {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return append([]*v1.Node(nil), w.nodes...)
+func (l *lifecycle) list() []*v1.Node {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return append([]*v1.Node(nil), l.nodes...)
 }
 
 // Event records an event.
-func (w *lifecycle) Event(object runtime.Object, _, reason, message string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.events = append(w.events, fmt.Sprintf("%s %s: %s", reason, object.(*v1.Node).Name, message))
+func (l *lifecycle) Event(object runtime.Object, _, reason, message string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.events = append(l.events, fmt.Sprintf("%s %s: %s", reason, object.(*v1.Node).Name, message))
 }
 
 // count is the number of events with the reason.
-func (w *lifecycle) count(reason string) int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (l *lifecycle) count(reason string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	n := 0
-	for _, e := range w.events {
+	for _, e := range l.events {
 		if strings.HasPrefix(e, reason+" ") {
 			n++
 		}
@@ -103,11 +103,11 @@ func (w *lifecycle) count(reason string) int {
 }
 
 // logged is the number of log lines with the text.
-func (w *lifecycle) logged(text string) int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (l *lifecycle) logged(text string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	n := 0
-	for _, line := range w.log {
+	for _, line := range l.log {
 		if strings.Contains(line, text) {
 			n++
 		}
@@ -116,34 +116,34 @@ func (w *lifecycle) logged(text string) int {
 }
 
 // node adds a Node; a change makes it what the test needs.
-func (w *lifecycle) node(name string, changes ...func(*v1.Node)) *v1.Node {
+func (l *lifecycle) node(name string, changes ...func(*v1.Node)) *v1.Node {
 	node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID("uid-" + name), CreationTimestamp: metav1.Now()}}
 	for _, change := range changes {
 		change(node)
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.nodes = append(w.nodes, node)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.nodes = append(l.nodes, node)
 	return node
 }
 
 // joined adds a server and its initialized Node.
-func (w *lifecycle) joined(name string, changes ...func(*v1.Node)) (simulator.Server, *v1.Node) {
-	s := w.cloud.Boot(name)
-	return s, w.node(name, append([]func(*v1.Node){providerID("openstack:///" + s.ID), ready(v1.ConditionTrue)}, changes...)...)
+func (l *lifecycle) joined(name string, changes ...func(*v1.Node)) (simulator.Server, *v1.Node) {
+	s := l.cloud.Boot(name)
+	return s, l.node(name, append([]func(*v1.Node){providerID("openstack:///" + s.ID), ready(v1.ConditionTrue)}, changes...)...)
 }
 
 // forget deletes a Node.
-func (w *lifecycle) forget(node *v1.Node) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (l *lifecycle) forget(node *v1.Node) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	var kept []*v1.Node
-	for _, n := range w.nodes {
+	for _, n := range l.nodes {
 		if n != node {
 			kept = append(kept, n)
 		}
 	}
-	w.nodes = kept
+	l.nodes = kept
 }
 
 func providerID(id string) func(*v1.Node) { return func(n *v1.Node) { n.Spec.ProviderID = id } }
@@ -175,35 +175,35 @@ type answer struct {
 }
 
 // ask does what the lifecycle controller does for a Node that is not Ready.
-func (w *lifecycle) ask(node *v1.Node) answer {
-	w.Helper()
-	exists, err := w.inst.InstanceExists(w.ctx, node)
+func (l *lifecycle) ask(node *v1.Node) answer {
+	l.Helper()
+	exists, err := l.inst.InstanceExists(l.ctx, node)
 	if err != nil {
 		if !exists {
-			w.Errorf("InstanceExists(%s) says false with an error: %v", node.Name, err)
+			l.Errorf("InstanceExists(%s) says false with an error: %v", node.Name, err)
 		}
 		return answer{exists: exists, failed: true}
 	}
 	if !exists {
 		return answer{}
 	}
-	shutdown, err := w.inst.InstanceShutdown(w.ctx, node)
+	shutdown, err := l.inst.InstanceShutdown(l.ctx, node)
 	return answer{exists: true, shutdown: shutdown, failed: err != nil}
 }
 
 // passes asks for every Node that is not Ready, once a period, and returns the
 // names of those that were reported gone.
-func (w *lifecycle) passes(count int) []string {
-	w.Helper()
+func (l *lifecycle) passes(count int) []string {
+	l.Helper()
 	var gone []string
 	for range count {
-		for _, node := range w.list() {
+		for _, node := range l.list() {
 			if kubetest.Condition(node, v1.NodeReady) == v1.ConditionTrue {
 				continue
 			}
-			if !w.ask(node).exists {
+			if !l.ask(node).exists {
 				gone = append(gone, node.Name)
-				w.forget(node)
+				l.forget(node)
 			}
 		}
 		time.Sleep(period)

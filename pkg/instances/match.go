@@ -26,21 +26,21 @@ func (e *ambiguousError) Error() string {
 // find looks for the Node's server in the list: by system UUID and provider ID, as
 // nodeidentity says; else by exact name; else by hostname, without regard to case.
 // nil means not in this list, which does not mean that there is none.
-func (x *serverIndex) find(node *v1.Node) (*Server, error) {
-	if id := nodeidentity.Of(node).Server(x.has); id != "" {
-		return x.byID[id], nil
+func (i *serverIndex) find(node *v1.Node) (*Server, error) {
+	if id := nodeidentity.Of(node).Server(i.has); id != "" {
+		return i.byID[id], nil
 	}
-	if named := x.byName[node.Name]; len(named) > 0 {
+	if named := i.byName[node.Name]; len(named) > 0 {
 		return choose(node, named)
 	}
-	return choose(node, x.byHost[strings.ToLower(node.Name)])
+	return choose(node, i.byHost[strings.ToLower(node.Name)])
 }
 
 // bySystemUUID returns the server that the Node's kubelet reports running on, or nil if no server in the list has its
 // system UUID.
-func (x *serverIndex) bySystemUUID(node *v1.Node) *Server {
+func (i *serverIndex) bySystemUUID(node *v1.Node) *Server {
 	for _, id := range nodeidentity.Of(node).FromSystemUUID {
-		if s := x.byID[id]; s != nil {
+		if s := i.byID[id]; s != nil {
 			return s
 		}
 	}

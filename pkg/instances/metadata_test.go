@@ -21,11 +21,11 @@ import (
 )
 
 // describe is InstanceMetadata that must not fail.
-func (w *lifecycle) describe(node *v1.Node) *cloudprovider.InstanceMetadata {
-	w.Helper()
-	got, err := w.inst.InstanceMetadata(w.ctx, node)
+func (l *lifecycle) describe(node *v1.Node) *cloudprovider.InstanceMetadata {
+	l.Helper()
+	got, err := l.inst.InstanceMetadata(l.ctx, node)
 	if err != nil || got == nil {
-		w.Fatalf("InstanceMetadata(%s) = %v, %v", node.Name, got, err)
+		l.Fatalf("InstanceMetadata(%s) = %v, %v", node.Name, got, err)
 	}
 	return got
 }

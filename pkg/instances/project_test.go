@@ -12,10 +12,10 @@ import (
 )
 
 // elsewhere is a client whose credentials are good, for another project.
-func (w *lifecycle) elsewhere() *openstack.Client {
-	w.Helper()
-	w.cloud.AddUser(simulator.UserSpec{Name: "stranger", Password: "in-a-strange-land", ProjectName: "elsewhere"})
-	return cloudtest.Client(w, w.cloud, openstack.New, openstack.Options{MaxAttempts: 1, RequestsPerSecond: 1e6, Burst: 1e6},
+func (l *lifecycle) elsewhere() *openstack.Client {
+	l.Helper()
+	l.cloud.AddUser(simulator.UserSpec{Name: "stranger", Password: "in-a-strange-land", ProjectName: "elsewhere"})
+	return cloudtest.Client(l, l.cloud, openstack.New, openstack.Options{MaxAttempts: 1, RequestsPerSecond: 1e6, Burst: 1e6},
 		"username=stranger", "password=in-a-strange-land", "tenant-name=elsewhere")
 }
 

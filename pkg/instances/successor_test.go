@@ -51,10 +51,10 @@ func TestReplacedServer_Metadata(t *testing.T) {
 		if got, want := ips(d.describe(node).NodeAddresses), "InternalIP="+now.Addresses[0]+" "; !strings.HasPrefix(got, want) {
 			t.Errorf("addresses = %s, want %s", got, want)
 		}
-		said := strings.Join(d.events, "\n")
+		events := strings.Join(d.events, "\n")
 		for _, part := range []string{"NodeServerReplaced db-1", before.ID, now.ID, "kubectl delete node db-1"} {
-			if !strings.Contains(said, part) {
-				t.Errorf("events %q lack %q", said, part)
+			if !strings.Contains(events, part) {
+				t.Errorf("events %q lack %q", events, part)
 			}
 		}
 	})

@@ -15,15 +15,15 @@ import (
 
 // upstreamBalancer makes the load balancer that openstack-cloud-controller-manager makes for
 // the Service web of two ports, with its floating IP.
-func (w *fixture) upstreamBalancer(annotated bool) (id, address string) {
-	w.t.Helper()
+func (f *fixture) upstreamBalancer(annotated bool) (id, address string) {
+	f.t.Helper()
 	name := "kube_service_" + clusterName + "_shop_web"
 	var listeners []any
 	for i, port := range []int{80, 443} {
 		var members []any
-		for _, node := range w.nodes() {
+		for _, node := range f.nodes() {
 			members = append(members, map[string]any{
-				"name": node.Name, "address": node.Status.Addresses[0].Address, "protocol_port": 30000 + port, "subnet_id": w.cloud.Nodes.SubnetIDs[0],
+				"name": node.Name, "address": node.Status.Addresses[0].Address, "protocol_port": 30000 + port, "subnet_id": f.cloud.Nodes.SubnetIDs[0],
 			})
 		}
 		listeners = append(listeners, map[string]any{
@@ -35,14 +35,14 @@ func (w *fixture) upstreamBalancer(annotated bool) (id, address string) {
 			},
 		})
 	}
-	b := w.cloud.AddLoadBalancer(simulator.Attributes{
+	b := f.cloud.AddLoadBalancer(simulator.Attributes{
 		"name": name, "description": "Kubernetes external service shop/web from cluster " + clusterName, "provider": "amphora",
-		"vip_subnet_id": w.cloud.Nodes.SubnetIDs[0], "tags": []string{name}, "listeners": listeners,
+		"vip_subnet_id": f.cloud.Nodes.SubnetIDs[0], "tags": []string{name}, "listeners": listeners,
 	})
-	ip := w.cloud.AddFloatingIP(simulator.FloatingIPSpec{
-		NetworkID: w.cloud.External.ID, PortID: b.VIPPortID, Description: "Floating IP for Kubernetes external service shop/web from cluster " + clusterName,
+	ip := f.cloud.AddFloatingIP(simulator.FloatingIPSpec{
+		NetworkID: f.cloud.External.ID, PortID: b.VIPPortID, Description: "Floating IP for Kubernetes external service shop/web from cluster " + clusterName,
 	})
-	w.service("web", func(s *v1.Service) {
+	f.service("web", func(s *v1.Service) {
 		s.Finalizers = []string{"service.kubernetes.io/load-balancer-cleanup"}
 		s.Status.LoadBalancer.Ingress = []v1.LoadBalancerIngress{{IP: ip.Address, IPMode: new(v1.LoadBalancerIPModeVIP)}}
 		if annotated {
@@ -207,15 +207,15 @@ func TestDrain_ZeroWeight(t *testing.T) {
 	})
 }
 
-func (w *fixture) wantWeights(when string, want ...int) {
-	w.t.Helper()
+func (f *fixture) wantWeights(when string, want ...int) {
+	f.t.Helper()
 	got := map[string]int{}
-	for _, m := range w.balancer("web").Pools[0].Members {
+	for _, m := range f.balancer("web").Pools[0].Members {
 		got[m.Name] = m.Weight
 	}
 	for i, weight := range want {
 		if g, ok := got[nodeName(i)]; !ok || g != weight {
-			w.t.Errorf("%s: weights %v, want %v", when, got, want)
+			f.t.Errorf("%s: weights %v, want %v", when, got, want)
 		}
 	}
 }

@@ -171,12 +171,12 @@ func TestBudget_Idle(t *testing.T) {
 
 // atRest checks the calls of a time without changes: two lists for each resync,
 // and every ten minutes networks and subnets.
-func (w *fixture) atRest(d time.Duration) {
-	w.t.Helper()
-	if got, most := w.cloud.Count("*"), int(d/time.Minute)*7/2; got > most {
-		w.t.Errorf("got %d calls in %v, want at most %d", got, d, most)
+func (f *fixture) atRest(d time.Duration) {
+	f.t.Helper()
+	if got, most := f.cloud.Count("*"), int(d/time.Minute)*7/2; got > most {
+		f.t.Errorf("got %d calls in %v, want at most %d", got, d, most)
 	}
-	w.readOnly()
+	f.readOnly()
 }
 
 // TestHundredServicesAtOnce on a cloud whose amphorae take 75 seconds.
@@ -201,16 +201,16 @@ func TestHundredServicesAtOnce(t *testing.T) {
 }
 
 // readOnly checks that nothing was written since the last reset.
-func (w *fixture) readOnly() {
-	w.t.Helper()
-	if writes := w.writes(); len(writes) > 0 {
-		w.t.Errorf("got writes:\n%s", strings.Join(writes, "\n"))
+func (f *fixture) readOnly() {
+	f.t.Helper()
+	if writes := f.writes(); len(writes) > 0 {
+		f.t.Errorf("got writes:\n%s", strings.Join(writes, "\n"))
 	}
 }
 
 // writes are the calls since the last reset that change something.
-func (w *fixture) writes() []string {
-	return slices.DeleteFunc(w.calls(), func(call string) bool { return strings.HasPrefix(call, "GET ") })
+func (f *fixture) writes() []string {
+	return slices.DeleteFunc(f.calls(), func(call string) bool { return strings.HasPrefix(call, "GET ") })
 }
 
 // census is the list of certificates that the first resync of a process makes.

@@ -61,19 +61,19 @@ func tlsSecret(t *testing.T, name string, lifetime time.Duration) *v1.Secret {
 const year = 365 * 24 * time.Hour
 
 // issue writes a certificate into a Secret, a new one or one that is there.
-func (w *fixture) issue(name string, lifetime time.Duration) {
-	w.t.Helper()
-	w.write(tlsSecret(w.t, name, lifetime))
+func (f *fixture) issue(name string, lifetime time.Duration) {
+	f.t.Helper()
+	f.write(tlsSecret(f.t, name, lifetime))
 }
 
-func (w *fixture) write(secret *v1.Secret) {
-	w.t.Helper()
-	all := w.kube.CoreV1().Secrets("shop")
-	if _, err := all.Update(w.t.Context(), secret, metav1.UpdateOptions{}); err == nil {
+func (f *fixture) write(secret *v1.Secret) {
+	f.t.Helper()
+	all := f.kube.CoreV1().Secrets("shop")
+	if _, err := all.Update(f.t.Context(), secret, metav1.UpdateOptions{}); err == nil {
 		return
 	}
-	if _, err := all.Create(w.t.Context(), secret, metav1.CreateOptions{}); err != nil {
-		w.t.Fatal(err)
+	if _, err := all.Create(f.t.Context(), secret, metav1.CreateOptions{}); err != nil {
+		f.t.Fatal(err)
 	}
 }
 
@@ -97,9 +97,9 @@ func tlsLife(t *testing.T, test func(t *testing.T, w *fixture, p *process)) {
 }
 
 // refs are the certificates of a Service's listener at port 443, the default one first; nil without a listener.
-func (w *fixture) refs(service string) []string {
-	w.t.Helper()
-	for _, l := range w.balancer(service).Listeners {
+func (f *fixture) refs(service string) []string {
+	f.t.Helper()
+	for _, l := range f.balancer(service).Listeners {
 		if l.Port == 443 {
 			return append([]string{l.TLSContainerRef}, l.SNIContainerRefs...)
 		}
@@ -108,12 +108,12 @@ func (w *fixture) refs(service string) []string {
 }
 
 // stored are the references in Barbican, sorted.
-func (w *fixture) stored() []string {
-	w.t.Helper()
-	client, _ := w.client()
-	all, err := client.StoredCertificates(w.t.Context(), "")
+func (f *fixture) stored() []string {
+	f.t.Helper()
+	client, _ := f.client()
+	all, err := client.StoredCertificates(f.t.Context(), "")
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	refs := []string{}
 	for _, c := range all {
@@ -124,19 +124,19 @@ func (w *fixture) stored() []string {
 }
 
 // consistent checks that the listener has two certificates, and Barbican these and no others.
-func (w *fixture) consistent(service string) {
-	w.t.Helper()
-	refs := w.refs(service)
-	if stored := w.stored(); len(refs) != 2 || refs[0] == "" || !slices.Equal(stored, slices.Sorted(slices.Values(refs))) {
-		w.t.Errorf("the listener has the certificates %v, and Barbican %v, want the same two", refs, stored)
+func (f *fixture) consistent(service string) {
+	f.t.Helper()
+	refs := f.refs(service)
+	if stored := f.stored(); len(refs) != 2 || refs[0] == "" || !slices.Equal(stored, slices.Sorted(slices.Values(refs))) {
+		f.t.Errorf("the listener has the certificates %v, and Barbican %v, want the same two", refs, stored)
 	}
 }
 
 // allCalls are all calls since the last reset, those of Controller.Run too, but not those for tokens and the
 // waiter's.
-func (w *fixture) allCalls() []string {
+func (f *fixture) allCalls() []string {
 	var all []string
-	for _, call := range w.cloud.Calls() {
+	for _, call := range f.cloud.Calls() {
 		if text := call.Method + " " + call.Path + "?" + call.Query.Encode(); call.Service != "identity" && !isPoll(text) {
 			all = append(all, text)
 		}
@@ -296,9 +296,9 @@ func TestCertificates_LastGoodKept(t *testing.T) {
 				tt.spoil(secret)
 				w.write(secret)
 				pass(time.Minute)
-				said := strings.Join(p.said(), "\n")
-				if !strings.Contains(said, "Warning CertificateNotUsed") || !strings.Contains(said, tt.want) || !strings.Contains(said, "keeps the previous certificate") {
-					t.Errorf("got the events\n%s\nwant one with %q", said, tt.want)
+				events := strings.Join(p.said(), "\n")
+				if !strings.Contains(events, "Warning CertificateNotUsed") || !strings.Contains(events, tt.want) || !strings.Contains(events, "keeps the previous certificate") {
+					t.Errorf("got the events\n%s\nwant one with %q", events, tt.want)
 				}
 				w.readOnly()
 				p.end()
@@ -321,7 +321,7 @@ func TestCertificates_LastGoodKept(t *testing.T) {
 }
 
 // refuseSecrets makes the API server forbid reading Secrets until the returned function is called.
-func (w *fixture) refuseSecrets() (allow func()) {
+func (f *fixture) refuseSecrets() (allow func()) {
 	allowed := &atomic.Bool{}
 	forbid := func(action k8stesting.Action) (bool, runtime.Object, error) {
 		if allowed.Load() {
@@ -330,7 +330,7 @@ func (w *fixture) refuseSecrets() (allow func()) {
 		return true, nil, apierrors.NewForbidden(v1.Resource("secrets"), "web", errors.New(
 			`User "system:serviceaccount:kube-system:ccm" cannot list resource "secrets" in API group "" in the namespace "shop"`))
 	}
-	w.kube.PrependReactor("list", "secrets", forbid)
+	f.kube.PrependReactor("list", "secrets", forbid)
 	return func() { allowed.Store(true) }
 }
 
@@ -351,8 +351,8 @@ func TestCertificates_OtherPortsServed(t *testing.T) {
 		}
 		const command = "kubectl create role underlay:tls:web -n shop --verb=list,watch --resource=secrets --resource-name=web; " +
 			"kubectl create rolebinding underlay:tls:web:kube-system:ccm -n shop --role=underlay:tls:web --serviceaccount=kube-system:ccm"
-		if said := strings.Join(p.said(), "\n"); !strings.Contains(said, command) {
-			t.Errorf("no event has the command\n%s\nbut\n%s", command, said)
+		if events := strings.Join(p.said(), "\n"); !strings.Contains(events, command) {
+			t.Errorf("no event has the command\n%s\nbut\n%s", command, events)
 		}
 		allow()
 		pass(2 * time.Minute)
@@ -389,9 +389,9 @@ func TestCertificates_NoBarbican(t *testing.T) {
 		w.issue("web", year)
 		w.service("shop", secured("web"), tcp(80), tcp(443))
 		w.settle(time.Minute)
-		said := strings.Join(p.said(), "\n")
-		if !strings.Contains(said, "Warning CertificateNotUsed") || !strings.Contains(said, "ask the cloud's operator for Barbican") {
-			t.Errorf("got the events\n%s", said)
+		events := strings.Join(p.said(), "\n")
+		if !strings.Contains(events, "Warning CertificateNotUsed") || !strings.Contains(events, "ask the cloud's operator for Barbican") {
+			t.Errorf("got the events\n%s", events)
 		}
 		if got := len(w.balancer("shop").Listeners); got != 1 {
 			t.Errorf("got %d listeners, want that of port 80", got)
@@ -461,8 +461,8 @@ func TestCertificates_ExpiryWarnedOnce(t *testing.T) {
 	tlsLife(t, func(t *testing.T, w *fixture, p *process) {
 		w.issue("api", 50*time.Hour)
 		pass(38 * time.Hour)
-		if said := p.said(); slices.ContainsFunc(said, func(e string) bool { return strings.Contains(e, "CertificateExpires") }) {
-			t.Errorf("too early: %v", said)
+		if events := p.said(); slices.ContainsFunc(events, func(e string) bool { return strings.Contains(e, "CertificateExpires") }) {
+			t.Errorf("too early: %v", events)
 		}
 		pass(11 * time.Hour)
 		count := func() int {

@@ -15,14 +15,14 @@ import (
 )
 
 // defaultCertificate is that of the Service's only listener that terminates TLS.
-func (w *fixture) defaultCertificate(service string) string {
-	w.t.Helper()
-	for _, l := range w.balancer(service).Listeners {
+func (f *fixture) defaultCertificate(service string) string {
+	f.t.Helper()
+	for _, l := range f.balancer(service).Listeners {
 		if l.Protocol == "TERMINATED_HTTPS" && l.TLSContainerRef != "" {
 			return l.TLSContainerRef
 		}
 	}
-	w.t.Fatalf("no listener of %s has a default certificate", service)
+	f.t.Fatalf("no listener of %s has a default certificate", service)
 	return ""
 }
 

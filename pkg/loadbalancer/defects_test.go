@@ -225,10 +225,10 @@ func TestSecurityGroup_ExcludedNode(t *testing.T) {
 }
 
 // share makes a second Service on the load balancer of the first.
-func (w *fixture) share(name string, change func(*v1.Service), ports ...v1.ServicePort) {
-	w.t.Helper()
-	id := w.balancer("web").ID
-	w.service(name, func(s *v1.Service) {
+func (f *fixture) share(name string, change func(*v1.Service), ports ...v1.ServicePort) {
+	f.t.Helper()
+	id := f.balancer("web").ID
+	f.service(name, func(s *v1.Service) {
 		s.Annotations[idKey] = id
 		if change != nil {
 			change(s)
@@ -263,9 +263,9 @@ func TestSharing_ListenerNotTakenOver(t *testing.T) {
 }
 
 // second is another cluster in the same project.
-func (w *fixture) second(uid string) *fixture {
-	other := *w
-	other.cloud = new(*w.cloud) // its nodes may be on another network
+func (f *fixture) second(uid string) *fixture {
+	other := *f
+	other.cloud = new(*f.cloud) // its nodes may be on another network
 	other.kube, other.uid = kubetest.NewAPI(), uidOf(uid)
 	other.servers = map[string]simulator.Server{}
 	return &other
@@ -410,9 +410,9 @@ func TestDrift_Repaired(t *testing.T) {
 }
 
 // picture is all that a Service has, without ids.
-func (w *fixture) picture() map[string]any {
-	b := w.balancer("web")
-	picture := map[string]any{"tags": strings.Join(b.Tags, " "), "address": len(w.cloud.FloatingIPs())}
+func (f *fixture) picture() map[string]any {
+	b := f.balancer("web")
+	picture := map[string]any{"tags": strings.Join(b.Tags, " "), "address": len(f.cloud.FloatingIPs())}
 	for _, l := range b.Listeners {
 		picture["listener "+l.Name] = []any{l.Protocol, l.Port, l.ConnectionLimit, l.DefaultPoolID != ""}
 	}
@@ -422,14 +422,14 @@ func (w *fixture) picture() map[string]any {
 		}
 		picture["monitor "+pool.Name] = pool.Monitor != nil
 	}
-	for _, ip := range w.cloud.FloatingIPs() {
+	for _, ip := range f.cloud.FloatingIPs() {
 		picture["floating"] = ip.PortID == b.VIPPortID
 	}
-	for _, g := range w.cloud.SecurityGroups() {
+	for _, g := range f.cloud.SecurityGroups() {
 		if strings.HasPrefix(g.Name, "lb-sg-") {
 			picture["rules"] = len(g.Rules)
-			for _, s := range w.servers {
-				picture["port of "+s.Name] = slices.Contains(w.cloud.Port(s.PortIDs[0]).SecurityGroups, g.ID)
+			for _, s := range f.servers {
+				picture["port of "+s.Name] = slices.Contains(f.cloud.Port(s.PortIDs[0]).SecurityGroups, g.ID)
 			}
 		}
 	}

@@ -141,9 +141,9 @@ func TestDrift_RepairedInTime(t *testing.T) {
 
 // awaitDriftCheck lets time go by until Controller.Run has read the cloud once more, and has
 // been quiet for half a second.
-func (w *fixture) awaitDriftCheck() {
-	w.t.Helper()
-	reads := func() int { return w.cloud.Count("GET *") }
+func (f *fixture) awaitDriftCheck() {
+	f.t.Helper()
+	reads := func() int { return f.cloud.Count("GET *") }
 	first := reads()
 	for began := time.Now(); time.Since(began) < 10*time.Minute; {
 		before := reads()
@@ -152,25 +152,25 @@ func (w *fixture) awaitDriftCheck() {
 			return
 		}
 	}
-	w.t.Fatal("no check for drift has ended within ten minutes")
+	f.t.Fatal("no check for drift has ended within ten minutes")
 }
 
 // drifted says in what the Service web differs from what it wants or from the untouched twin.
-func (w *fixture) drifted() string {
-	w.t.Helper()
-	if wrong := w.flaw("web"); wrong != "" {
+func (f *fixture) drifted() string {
+	f.t.Helper()
+	if wrong := f.flaw("web"); wrong != "" {
 		return wrong
 	}
-	if got, want := w.shape("web"), w.shape("twin"); got != want {
+	if got, want := f.shape("web"), f.shape("twin"); got != want {
 		return fmt.Sprintf("got\n%s\nwant\n%s", got, want)
 	}
 	return ""
 }
 
 // shape is a Service's load balancer and security group without names and ids.
-func (w *fixture) shape(name string) string {
-	w.t.Helper()
-	b := w.balancer(name)
+func (f *fixture) shape(name string) string {
+	f.t.Helper()
+	b := f.balancer(name)
 	text := []string{fmt.Sprintf("%d tags", len(b.Tags))}
 	for _, l := range b.Listeners {
 		text = append(text, fmt.Sprint("listener ", l.Protocol, l.Port, l.ConnectionLimit, l.AllowedCIDRs, l.DefaultPoolID != ""))
@@ -183,11 +183,11 @@ func (w *fixture) shape(name string) string {
 			text = append(text, fmt.Sprint("monitor ", p.Monitor.Type, p.Monitor.Delay, p.Monitor.Timeout))
 		}
 	}
-	group := w.securityGroup(name)
+	group := f.securityGroup(name)
 	for _, r := range group.Rules {
 		text = append(text, fmt.Sprint("rule ", r.Direction, r.Protocol, r.PortMin, r.PortMax, r.RemotePrefix))
 	}
-	for _, p := range w.cloud.Ports() {
+	for _, p := range f.cloud.Ports() {
 		if slices.Contains(p.SecurityGroups, group.ID) {
 			text = append(text, "on port "+p.ID)
 		}
@@ -196,8 +196,8 @@ func (w *fixture) shape(name string) string {
 	return strings.Join(text, "\n")
 }
 
-func (w *fixture) securityGroup(name string) simulator.SecurityGroupState {
-	for _, g := range w.cloud.SecurityGroups() {
+func (f *fixture) securityGroup(name string) simulator.SecurityGroupState {
+	for _, g := range f.cloud.SecurityGroups() {
 		if strings.HasSuffix(g.Name, "-shop-"+name) {
 			return g
 		}
@@ -205,8 +205,8 @@ func (w *fixture) securityGroup(name string) simulator.SecurityGroupState {
 	return simulator.SecurityGroupState{}
 }
 
-func (w *fixture) floatingIP(name string) simulator.FloatingIPState {
-	port := w.balancer(name).VIPPortID
-	all := w.cloud.FloatingIPs()
+func (f *fixture) floatingIP(name string) simulator.FloatingIPState {
+	port := f.balancer(name).VIPPortID
+	all := f.cloud.FloatingIPs()
 	return all[slices.IndexFunc(all, func(ip simulator.FloatingIPState) bool { return ip.PortID == port })]
 }

@@ -13,11 +13,11 @@ import (
 )
 
 // told are the texts of the framework's events, each once.
-func (w *fixture) told() []string {
-	w.t.Helper()
-	events, err := w.kube.CoreV1().Events("").List(w.t.Context(), metav1.ListOptions{})
+func (f *fixture) told() []string {
+	f.t.Helper()
+	events, err := f.kube.CoreV1().Events("").List(f.t.Context(), metav1.ListOptions{})
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	texts := map[string]bool{}
 	for _, e := range events.Items {

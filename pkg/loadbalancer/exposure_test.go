@@ -13,10 +13,10 @@ import (
 )
 
 // listenerAt returns the listener of a port, and the floating IP that leads to it or "".
-func (w *fixture) listenerAt(port int) (l simulator.ListenerState, public string, exists bool) {
-	for _, b := range w.cloud.LoadBalancers() {
+func (f *fixture) listenerAt(port int) (l simulator.ListenerState, public string, exists bool) {
+	for _, b := range f.cloud.LoadBalancers() {
 		if at := slices.IndexFunc(b.Listeners, func(l simulator.ListenerState) bool { return l.Port == port }); at >= 0 {
-			for _, ip := range w.cloud.FloatingIPs() {
+			for _, ip := range f.cloud.FloatingIPs() {
 				if ip.PortID == b.VIPPortID {
 					public = ip.Address
 				}
@@ -119,8 +119,8 @@ func TestExposure_OrderOfSteps(t *testing.T) {
 	}
 }
 
-func (w *fixture) publicPort(port int) bool {
-	_, public, _ := w.listenerAt(port)
+func (f *fixture) publicPort(port int) bool {
+	_, public, _ := f.listenerAt(port)
 	return public != ""
 }
 

@@ -135,37 +135,37 @@ func newCloud(o simulator.Options, public string) *cloudtest.Cloud {
 func nodeName(i int) string { return fmt.Sprintf("node-%03d", i) }
 
 // node makes a server and the Node of it.
-func (w *fixture) node(i int) *v1.Node {
-	server := w.cloud.Boot(nodeName(i))
-	w.servers[server.Name] = server
+func (f *fixture) node(i int) *v1.Node {
+	server := f.cloud.Boot(nodeName(i))
+	f.servers[server.Name] = server
 	return kubetest.Node(server)
 }
 
 // join adds one node with its server.
-func (w *fixture) join(i int) {
-	w.t.Helper()
-	kubetest.Create(w.t, w.kube.CoreV1().Nodes(), w.node(i))
+func (f *fixture) join(i int) {
+	f.t.Helper()
+	kubetest.Create(f.t, f.kube.CoreV1().Nodes(), f.node(i))
 }
 
-func (w *fixture) leave(i int) {
-	w.t.Helper()
-	if err := w.kube.CoreV1().Nodes().Delete(w.t.Context(), nodeName(i), metav1.DeleteOptions{}); err != nil {
-		w.t.Fatal(err)
+func (f *fixture) leave(i int) {
+	f.t.Helper()
+	if err := f.kube.CoreV1().Nodes().Delete(f.t.Context(), nodeName(i), metav1.DeleteOptions{}); err != nil {
+		f.t.Fatal(err)
 	}
 }
 
-func (w *fixture) changeNode(i int, change func(*v1.Node)) {
-	w.t.Helper()
-	kubetest.Update(w.t, w.kube.CoreV1().Nodes(), nodeName(i), change)
+func (f *fixture) changeNode(i int, change func(*v1.Node)) {
+	f.t.Helper()
+	kubetest.Update(f.t, f.kube.CoreV1().Nodes(), nodeName(i), change)
 }
 
 // replaceNode registers a node again, for a change that the API server refuses, such as of the provider ID.
-func (w *fixture) replaceNode(i int, change func(*v1.Node)) {
-	w.t.Helper()
-	node := kubetest.Node(w.servers[nodeName(i)])
+func (f *fixture) replaceNode(i int, change func(*v1.Node)) {
+	f.t.Helper()
+	node := kubetest.Node(f.servers[nodeName(i)])
 	change(node)
-	w.leave(i)
-	kubetest.Create(w.t, w.kube.CoreV1().Nodes(), node)
+	f.leave(i)
+	kubetest.Create(f.t, f.kube.CoreV1().Nodes(), node)
 }
 
 // port of a Service: TCP/80 unless said otherwise; the NodePort is 30000 more.
@@ -180,12 +180,12 @@ func udp(port int32) v1.ServicePort {
 }
 
 // service creates a Service in the namespace shop.
-func (w *fixture) service(name string, change func(*v1.Service), ports ...v1.ServicePort) {
-	w.t.Helper()
-	w.services++
+func (f *fixture) service(name string, change func(*v1.Service), ports ...v1.ServicePort) {
+	f.t.Helper()
+	f.services++
 	s := &v1.Service{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "shop", Name: name, UID: types.UID(fmt.Sprintf("5d8c5c1e-8f1e-4a39-9a56-%012d", w.services)),
+			Namespace: "shop", Name: name, UID: types.UID(fmt.Sprintf("5d8c5c1e-8f1e-4a39-9a56-%012d", f.services)),
 			Annotations: map[string]string{}, CreationTimestamp: metav1.NewTime(time.Now()),
 		},
 		Spec: v1.ServiceSpec{
@@ -199,26 +199,26 @@ func (w *fixture) service(name string, change func(*v1.Service), ports ...v1.Ser
 	if change != nil {
 		change(s)
 	}
-	kubetest.Create(w.t, w.kube.CoreV1().Services("shop"), s)
+	kubetest.Create(f.t, f.kube.CoreV1().Services("shop"), s)
 }
 
 // get reads a Service; nil when there is none.
-func (w *fixture) get(name string) *v1.Service {
-	w.t.Helper()
-	s, err := w.kube.CoreV1().Services("shop").Get(w.t.Context(), name, metav1.GetOptions{})
+func (f *fixture) get(name string) *v1.Service {
+	f.t.Helper()
+	s, err := f.kube.CoreV1().Services("shop").Get(f.t.Context(), name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	return s
 }
 
 // change edits a Service as a user does.
-func (w *fixture) change(name string, change func(*v1.Service)) {
-	w.t.Helper()
-	kubetest.Update(w.t, w.kube.CoreV1().Services("shop"), name, func(s *v1.Service) {
+func (f *fixture) change(name string, change func(*v1.Service)) {
+	f.t.Helper()
+	kubetest.Update(f.t, f.kube.CoreV1().Services("shop"), name, func(s *v1.Service) {
 		if s.Annotations == nil {
 			s.Annotations = map[string]string{}
 		}
@@ -227,18 +227,18 @@ func (w *fixture) change(name string, change func(*v1.Service)) {
 }
 
 // delete deletes a Service, which stays until its finalizers are gone.
-func (w *fixture) delete(name string) {
-	w.t.Helper()
-	if err := w.kube.CoreV1().Services("shop").Delete(w.t.Context(), name, metav1.DeleteOptions{}); err != nil {
-		w.t.Fatal(err)
+func (f *fixture) delete(name string) {
+	f.t.Helper()
+	if err := f.kube.CoreV1().Services("shop").Delete(f.t.Context(), name, metav1.DeleteOptions{}); err != nil {
+		f.t.Fatal(err)
 	}
 }
 
 // lose removes a Service in spite of its finalizers, as restoring an older etcd does.
-func (w *fixture) lose(name string) {
-	w.t.Helper()
-	if err := w.kube.Tracker().Delete(v1.SchemeGroupVersion.WithResource("services"), "shop", name); err != nil {
-		w.t.Fatal(err)
+func (f *fixture) lose(name string) {
+	f.t.Helper()
+	if err := f.kube.Tracker().Delete(v1.SchemeGroupVersion.WithResource("services"), "shop", name); err != nil {
+		f.t.Fatal(err)
 	}
 }
 
@@ -284,78 +284,78 @@ func (d delayed) AddEventHandlerWithResyncPeriod(handler cache.ResourceEventHand
 }
 
 // client speaks to the cloud as the product does.
-func (w *fixture) client() (*openstack.Client, *config.Config) {
-	w.t.Helper()
+func (f *fixture) client() (*openstack.Client, *config.Config) {
+	f.t.Helper()
 	var global []string
-	if w.admin {
-		w.cloud.AddUser(simulator.UserSpec{Name: "operator", Password: "of-the-cloud", ProjectName: "demo", Roles: []string{"admin"}})
+	if f.admin {
+		f.cloud.AddUser(simulator.UserSpec{Name: "operator", Password: "of-the-cloud", ProjectName: "demo", Roles: []string{"admin"}})
 		global = append(global, "username=operator", "password=of-the-cloud")
 	}
-	cfg := cloudtest.Config(w.t, w.cloud, append(global, w.global+"[LoadBalancer]", w.conf)...)
-	if w.rules != nil {
-		credential := w.cloud.AddApplicationCredential(simulator.ApplicationCredentialSpec{AccessRules: w.rules})
+	cfg := cloudtest.Config(f.t, f.cloud, append(global, f.global+"[LoadBalancer]", f.conf)...)
+	if f.rules != nil {
+		credential := f.cloud.AddApplicationCredential(simulator.ApplicationCredentialSpec{AccessRules: f.rules})
 		cfg.Global.ApplicationCredentialID, cfg.Global.ApplicationCredentialSecret = credential.ID, credential.Secret
 	}
-	transport := w.cloud.Transport()
-	if w.through != nil {
-		transport = w.through(transport)
+	transport := f.cloud.Transport()
+	if f.through != nil {
+		transport = f.through(transport)
 	}
 	client, err := openstack.New(cfg.Global, openstack.Options{Transport: transport})
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	return client, cfg
 }
 
 // start runs a controller manager.
-func (w *fixture) start() *process {
-	w.t.Helper()
-	ctx, stop := context.WithCancel(w.t.Context())
-	if w.log != nil {
-		ctx = klog.NewContext(ctx, *w.log)
+func (f *fixture) start() *process {
+	f.t.Helper()
+	ctx, stop := context.WithCancel(f.t.Context())
+	if f.log != nil {
+		ctx = klog.NewContext(ctx, *f.log)
 	}
-	p := &process{w: w, stop: stop, events: record.NewFakeRecorder(100000)}
-	factory := informers.NewSharedInformerFactory(w.kube, 0)
+	p := &process{w: f, stop: stop, events: record.NewFakeRecorder(100000)}
+	factory := informers.NewSharedInformerFactory(f.kube, 0)
 	nodes, services := factory.Core().V1().Nodes(), factory.Core().V1().Services()
-	client, cfg := w.client()
-	watch, err := endpoints.New(w.kube, func(namespace, service string) { p.controller.EndpointsChanged(namespace, service) })
+	client, cfg := f.client()
+	watch, err := endpoints.New(f.kube, func(namespace, service string) { p.controller.EndpointsChanged(namespace, service) })
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	p.done.Go(func() { watch.Run(ctx) })
-	certificates := secrets.New(w.kube, func(namespace, name string) { p.controller.SecretChanged(namespace, name) })
+	certificates := secrets.New(f.kube, func(namespace, name string) { p.controller.SecretChanged(namespace, name) })
 	p.done.Go(func() { certificates.Run(ctx) })
 	listNodes := func() []*v1.Node {
 		all, err := nodes.Lister().List(labels.Everything())
 		if err != nil {
-			w.t.Error(err)
+			f.t.Error(err)
 		}
 		return all
 	}
 	listServices := func() []*v1.Service {
 		all, err := services.Lister().List(labels.Everything())
 		if err != nil {
-			w.t.Error(err)
+			f.t.Error(err)
 		}
 		return all
 	}
-	p.controller = loadbalancer.New(client, w.kube, w.identity, listNodes, listServices, loadbalancer.Options{
+	p.controller = loadbalancer.New(client, f.kube, f.identity, listNodes, listServices, loadbalancer.Options{
 		Config: cfg.LoadBalancer, Classes: cfg.LoadBalancerClasses, ClusterName: clusterName,
 		Endpoints:    watch.Of,
 		Certificates: client,
 		Secrets:      certificates.Of,
-		Pods:         w.kube,
+		Pods:         f.kube,
 		Events:       p.events,
 	})
 	if _, err := nodes.Informer().AddEventHandler(p.controller.NodeHandler()); err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	if _, err := services.Informer().AddEventHandler(p.controller.ServiceHandler()); err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
-	framework, err := servicecontroller.New(provider{balancers: p.controller}, w.kube, nodesFirst{services}, nodes, clusterName, utilfeature.DefaultFeatureGate)
+	framework, err := servicecontroller.New(provider{balancers: p.controller}, f.kube, nodesFirst{services}, nodes, clusterName, utilfeature.DefaultFeatureGate)
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	factory.Start(ctx.Done())
 	factory.WaitForCacheSync(ctx.Done())
@@ -402,14 +402,14 @@ func pass(d time.Duration) {
 
 // settle lets time go by until every Service of type LoadBalancer has an address
 // and every other one is rid of its finalizer, or fails.
-func (w *fixture) settle(within time.Duration) {
-	w.t.Helper()
+func (f *fixture) settle(within time.Duration) {
+	f.t.Helper()
 	deadline := time.Now().Add(within)
 	for {
 		pass(time.Second)
-		list, err := w.kube.CoreV1().Services("").List(w.t.Context(), metav1.ListOptions{})
+		list, err := f.kube.CoreV1().Services("").List(f.t.Context(), metav1.ListOptions{})
 		if err != nil {
-			w.t.Fatal(err)
+			f.t.Fatal(err)
 		}
 		waiting := ""
 		for i := range list.Items {
@@ -423,30 +423,30 @@ func (w *fixture) settle(within time.Duration) {
 			return
 		}
 		if time.Now().After(deadline) {
-			w.t.Fatalf("after %v Service %s is still not settled: %+v", within, waiting, w.get(waiting))
+			f.t.Fatalf("after %v Service %s is still not settled: %+v", within, waiting, f.get(waiting))
 		}
 	}
 }
 
 // balancer is the load balancer of a Service by its generated name.
-func (w *fixture) balancer(name string) simulator.LoadBalancerState {
-	w.t.Helper()
+func (f *fixture) balancer(name string) simulator.LoadBalancerState {
+	f.t.Helper()
 	var found []simulator.LoadBalancerState
-	for _, b := range w.cloud.LoadBalancers() {
+	for _, b := range f.cloud.LoadBalancers() {
 		if b.Name == "kube_service_"+clusterName+"_shop_"+name {
 			found = append(found, b)
 		}
 	}
 	if len(found) != 1 {
-		w.t.Fatalf("Service %s: got %d load balancers, want 1", name, len(found))
+		f.t.Fatalf("Service %s: got %d load balancers, want 1", name, len(found))
 	}
 	return found[0]
 }
 
 // calls are the calls since the last reset but those for tokens, one a line.
-func (w *fixture) calls() []string {
+func (f *fixture) calls() []string {
 	var all []string
-	for _, call := range w.cloud.Calls() {
+	for _, call := range f.cloud.Calls() {
 		if call.Service != "identity" {
 			all = append(all, call.Method+" "+call.Path+"?"+call.Query.Encode())
 		}
@@ -460,12 +460,12 @@ func isPoll(call string) bool {
 }
 
 // budget checks the number of calls since the last reset, polls left out.
-func (w *fixture) budget(most int) {
-	w.t.Helper()
-	all := w.calls()
+func (f *fixture) budget(most int) {
+	f.t.Helper()
+	all := f.calls()
 	rest := slices.DeleteFunc(slices.Clone(all), isPoll)
 	if len(rest) > most {
-		w.t.Errorf("got %d calls and %d polls, want at most %d calls:\n%s", len(rest), len(all)-len(rest), most, strings.Join(all, "\n"))
+		f.t.Errorf("got %d calls and %d polls, want at most %d calls:\n%s", len(rest), len(all)-len(rest), most, strings.Join(all, "\n"))
 	}
 }
 

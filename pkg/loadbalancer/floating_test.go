@@ -82,8 +82,8 @@ func TestFloatingIP_Format1Description(t *testing.T) {
 }
 
 // groupsOfServices are the security groups that Services got.
-func (w *fixture) groupsOfServices() []simulator.SecurityGroupState {
-	return slices.DeleteFunc(w.cloud.SecurityGroups(), func(g simulator.SecurityGroupState) bool { return !strings.HasPrefix(g.Name, "lb-sg-") })
+func (f *fixture) groupsOfServices() []simulator.SecurityGroupState {
+	return slices.DeleteFunc(f.cloud.SecurityGroups(), func(g simulator.SecurityGroupState) bool { return !strings.HasPrefix(g.Name, "lb-sg-") })
 }
 
 // Somebody puts another floating IP in the place of the Service's own, which is not released: it may be lost forever,

@@ -21,22 +21,22 @@ import (
 )
 
 // addPod adds a pod "web-…" with ready containers and these readiness gates.
-func (w *fixture) addPod(name, address string, gates ...v1.PodConditionType) {
-	w.t.Helper()
+func (f *fixture) addPod(name, address string, gates ...v1.PodConditionType) {
+	f.t.Helper()
 	p := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID("uid-of-" + name), Labels: map[string]string{"app": "web"}}}
 	for _, gate := range gates {
 		p.Spec.ReadinessGates = append(p.Spec.ReadinessGates, v1.PodReadinessGate{ConditionType: gate})
 	}
 	p.Status.PodIPs = []v1.PodIP{{IP: address}}
 	p.Status.Conditions = []v1.PodCondition{{Type: v1.ContainersReady, Status: v1.ConditionTrue, LastTransitionTime: metav1.Now()}}
-	kubetest.Create(w.t, w.kube.CoreV1().Pods("shop"), p)
-	w.kubernetesFollows()
+	kubetest.Create(f.t, f.kube.CoreV1().Pods("shop"), p)
+	f.kubernetesFollows()
 }
 
-func (w *fixture) changePod(name string, change func(*v1.Pod)) {
-	w.t.Helper()
-	kubetest.Update(w.t, w.kube.CoreV1().Pods("shop"), name, change)
-	w.kubernetesFollows()
+func (f *fixture) changePod(name string, change func(*v1.Pod)) {
+	f.t.Helper()
+	kubetest.Update(f.t, f.kube.CoreV1().Pods("shop"), name, change)
+	f.kubernetesFollows()
 }
 
 func setCondition(p *v1.Pod, c v1.PodCondition) bool {
@@ -56,11 +56,11 @@ func hasCondition(p *v1.Pod, kind v1.PodConditionType) bool {
 
 // kubernetesFollows does what the kubelets and the controller of EndpointSlices do for pods, and
 // returns the pods that are ready.
-func (w *fixture) kubernetesFollows() []string {
-	w.t.Helper()
-	list, err := w.kube.CoreV1().Pods("shop").List(w.t.Context(), metav1.ListOptions{})
+func (f *fixture) kubernetesFollows() []string {
+	f.t.Helper()
+	list, err := f.kube.CoreV1().Pods("shop").List(f.t.Context(), metav1.ListOptions{})
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	var ready []string
 	slice := &discovery.EndpointSlice{
@@ -79,8 +79,8 @@ func (w *fixture) kubernetesFollows() []string {
 			ready = append(ready, p.Name)
 		}
 		if setCondition(p, now) {
-			if _, err := w.kube.CoreV1().Pods("shop").UpdateStatus(w.t.Context(), p, metav1.UpdateOptions{}); err != nil {
-				w.t.Fatal(err)
+			if _, err := f.kube.CoreV1().Pods("shop").UpdateStatus(f.t.Context(), p, metav1.UpdateOptions{}); err != nil {
+				f.t.Fatal(err)
 			}
 		}
 		is := now.Status == v1.ConditionTrue
@@ -89,48 +89,48 @@ func (w *fixture) kubernetesFollows() []string {
 			Conditions: discovery.EndpointConditions{Ready: &is, Serving: &is, Terminating: new(false)},
 		})
 	}
-	client := w.kube.DiscoveryV1().EndpointSlices("shop")
-	before, err := client.Get(w.t.Context(), slice.Name, metav1.GetOptions{})
+	client := f.kube.DiscoveryV1().EndpointSlices("shop")
+	before, err := client.Get(f.t.Context(), slice.Name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
-		_, err = client.Create(w.t.Context(), slice, metav1.CreateOptions{})
+		_, err = client.Create(f.t.Context(), slice, metav1.CreateOptions{})
 	case err == nil && !slices.EqualFunc(before.Endpoints, slice.Endpoints, func(a, b discovery.Endpoint) bool {
 		return a.Addresses[0] == b.Addresses[0] && *a.Conditions.Ready == *b.Conditions.Ready
 	}):
-		_, err = client.Update(w.t.Context(), slice, metav1.UpdateOptions{})
+		_, err = client.Update(f.t.Context(), slice, metav1.UpdateOptions{})
 	}
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	return ready
 }
 
 // untilReady lets Kubernetes follow until a pod is ready, and fails where a load balancer does not
 // have it then.
-func (w *fixture) untilReady(name, address string, within time.Duration) {
-	w.t.Helper()
+func (f *fixture) untilReady(name, address string, within time.Duration) {
+	f.t.Helper()
 	for end := time.Now().Add(within); ; pass(50 * time.Millisecond) {
-		if slices.Contains(w.kubernetesFollows(), name) {
+		if slices.Contains(f.kubernetesFollows(), name) {
 			break
 		}
 		if time.Now().After(end) {
-			w.t.Fatalf("%s is not ready after %s", name, within)
+			f.t.Fatalf("%s is not ready after %s", name, within)
 		}
 	}
-	b := w.balancer("web")
+	b := f.balancer("web")
 	for _, m := range b.Pools[0].Members {
 		if m.Address == address && b.ProvisioningStatus == "ACTIVE" {
 			return
 		}
 	}
-	w.t.Errorf("%s is ready, and the load balancer (%s) has only %v", name, b.ProvisioningStatus, b.Pools[0].Members)
+	f.t.Errorf("%s is ready, and the load balancer (%s) has only %v", name, b.ProvisioningStatus, b.Pools[0].Members)
 }
 
-func (w *fixture) neverReady(name string, during time.Duration) {
-	w.t.Helper()
+func (f *fixture) neverReady(name string, during time.Duration) {
+	f.t.Helper()
 	for end := time.Now().Add(during); time.Now().Before(end); pass(time.Second) {
-		if slices.Contains(w.kubernetesFollows(), name) {
-			w.t.Fatalf("%s is ready", name)
+		if slices.Contains(f.kubernetesFollows(), name) {
+			f.t.Fatalf("%s is ready", name)
 		}
 	}
 }
@@ -223,10 +223,10 @@ func TestReadinessGate_Outage(t *testing.T) {
 		}
 		w.addPod("web-b", "10.244.0.3", readiness.Gate)
 		w.neverReady("web-b", 5*time.Minute)
-		said := p.said()
-		at := slices.IndexFunc(said, func(e string) bool { return strings.Contains(e, "PodsWaitForLoadBalancer") })
-		if at < 0 || !strings.Contains(said[at], "web-b") || !strings.Contains(said[at], "503") {
-			t.Errorf("got events %q, want one that says why web-b waits", said)
+		events := p.said()
+		at := slices.IndexFunc(events, func(e string) bool { return strings.Contains(e, "PodsWaitForLoadBalancer") })
+		if at < 0 || !strings.Contains(events[at], "web-b") || !strings.Contains(events[at], "503") {
+			t.Errorf("got events %q, want one that says why web-b waits", events)
 		}
 		w.cloud.ClearFaults()
 		w.untilReady("web-b", "10.244.0.3", 10*time.Minute)

@@ -14,17 +14,17 @@ import (
 )
 
 // lowest is an external network whose id sorts before all others.
-func (w *fixture) lowest() simulator.Network {
-	return w.cloud.AddNetwork(simulator.NetworkSpec{
+func (f *fixture) lowest() simulator.Network {
+	return f.cloud.AddNetwork(simulator.NetworkSpec{
 		ID: "00000000-0000-4000-8000-000000000001", Name: "other", External: true, Subnets: []string{"198.51.100.0/24"},
 	})
 }
 
 // shows is the first address of a Service.
-func (w *fixture) shows(name string) string {
-	w.t.Helper()
-	w.settle(time.Minute)
-	return w.get(name).Status.LoadBalancer.Ingress[0].IP
+func (f *fixture) shows(name string) string {
+	f.t.Helper()
+	f.settle(time.Minute)
+	return f.get(name).Status.LoadBalancer.Ingress[0].IP
 }
 
 // Of several external networks, the one that a router connects to the load balancer is used.
@@ -117,10 +117,10 @@ func TestFloatingIP_NoRouter(t *testing.T) {
 }
 
 // onExternal joins a node that is on the external network itself.
-func (w *fixture) onExternal() {
-	w.t.Helper()
-	s := w.cloud.AddServer(simulator.ServerSpec{Name: nodeName(0), Networks: []simulator.NIC{{NetworkID: w.cloud.External.ID}}})
-	kubetest.Create(w.t, w.kube.CoreV1().Nodes(), kubetest.Node(s))
+func (f *fixture) onExternal() {
+	f.t.Helper()
+	s := f.cloud.AddServer(simulator.ServerSpec{Name: nodeName(0), Networks: []simulator.NIC{{NetworkID: f.cloud.External.ID}}})
+	kubetest.Create(f.t, f.kube.CoreV1().Nodes(), kubetest.Node(s))
 }
 
 // On an external network every address is public: the load balancer has the one that the Service

@@ -27,13 +27,13 @@ func gauge(t *testing.T, name string) int {
 	return int(sum)
 }
 
-func (w *fixture) wantGauges(when string, all, failed int) {
-	w.t.Helper()
-	if got := gauge(w.t, "underlay_load_balancers"); got != all {
-		w.t.Errorf("%s: underlay_load_balancers is %d, want %d", when, got, all)
+func (f *fixture) wantGauges(when string, all, failed int) {
+	f.t.Helper()
+	if got := gauge(f.t, "underlay_load_balancers"); got != all {
+		f.t.Errorf("%s: underlay_load_balancers is %d, want %d", when, got, all)
 	}
-	if got := gauge(w.t, "underlay_load_balancers_failed"); got != failed {
-		w.t.Errorf("%s: underlay_load_balancers_failed is %d, want %d", when, got, failed)
+	if got := gauge(f.t, "underlay_load_balancers_failed"); got != failed {
+		f.t.Errorf("%s: underlay_load_balancers_failed is %d, want %d", when, got, failed)
 	}
 }
 

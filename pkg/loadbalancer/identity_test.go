@@ -20,8 +20,8 @@ import (
 // forbidden is the fixture uid of a cluster whose UID nobody may read.
 const forbidden = ""
 
-func (w *fixture) identity(context.Context) (string, error) {
-	uid, _ := w.uid.Load().(string)
+func (f *fixture) identity(context.Context) (string, error) {
+	uid, _ := f.uid.Load().(string)
 	if uid == forbidden {
 		return "", apierrors.NewForbidden(schema.GroupResource{Resource: "namespaces"}, "kube-system", errors.New("RBAC"))
 	}
@@ -29,16 +29,16 @@ func (w *fixture) identity(context.Context) (string, error) {
 }
 
 // kubernetes makes the Service that every cluster has; one that was there is deleted before.
-func (w *fixture) kubernetes(uid types.UID) {
-	w.t.Helper()
-	services := w.kube.CoreV1().Services("default")
-	_ = services.Delete(w.t.Context(), "kubernetes", metav1.DeleteOptions{})
-	_, err := services.Create(w.t.Context(), &v1.Service{
+func (f *fixture) kubernetes(uid types.UID) {
+	f.t.Helper()
+	services := f.kube.CoreV1().Services("default")
+	_ = services.Delete(f.t.Context(), "kubernetes", metav1.DeleteOptions{})
+	_, err := services.Create(f.t.Context(), &v1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: "kubernetes", Namespace: "default", UID: uid},
 		Spec:       v1.ServiceSpec{Type: v1.ServiceTypeClusterIP},
 	}, metav1.CreateOptions{})
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 }
 
@@ -50,18 +50,18 @@ const (
 )
 
 // nothingLeft deletes web, and fails where anything of it stays in the cloud.
-func (w *fixture) nothingLeft() {
-	w.t.Helper()
-	w.delete("web")
-	w.settle(2 * time.Minute)
-	if balancers, addresses, groups := w.cloud.LoadBalancers(), w.cloud.FloatingIPs(), w.managedGroups(); len(balancers)+len(addresses)+groups > 0 {
-		w.t.Errorf("left: load balancers %+v, floating IPs %+v, %d security groups", balancers, addresses, groups)
+func (f *fixture) nothingLeft() {
+	f.t.Helper()
+	f.delete("web")
+	f.settle(2 * time.Minute)
+	if balancers, addresses, groups := f.cloud.LoadBalancers(), f.cloud.FloatingIPs(), f.managedGroups(); len(balancers)+len(addresses)+groups > 0 {
+		f.t.Errorf("left: load balancers %+v, floating IPs %+v, %d security groups", balancers, addresses, groups)
 	}
 }
 
-func (w *fixture) managedGroups() int {
+func (f *fixture) managedGroups() int {
 	count := 0
-	for _, group := range w.cloud.SecurityGroups() {
+	for _, group := range f.cloud.SecurityGroups() {
 		if strings.HasPrefix(group.Name, "lb-sg-") {
 			count++
 		}
@@ -70,11 +70,11 @@ func (w *fixture) managedGroups() int {
 }
 
 // wantTag checks that web has the load balancer that it had, with the tag.
-func (w *fixture) wantTag(when, id, tag string) {
-	w.t.Helper()
-	b := w.balancer("web")
-	if b.ID != id || !slices.Contains(b.Tags, tag) || w.get("web").Annotations[idKey] != id {
-		w.t.Errorf("%s: got load balancer %s with tags %v and annotations %v, want %s with %s", when, b.ID, b.Tags, w.get("web").Annotations, id, tag)
+func (f *fixture) wantTag(when, id, tag string) {
+	f.t.Helper()
+	b := f.balancer("web")
+	if b.ID != id || !slices.Contains(b.Tags, tag) || f.get("web").Annotations[idKey] != id {
+		f.t.Errorf("%s: got load balancer %s with tags %v and annotations %v, want %s with %s", when, b.ID, b.Tags, f.get("web").Annotations, id, tag)
 	}
 }
 

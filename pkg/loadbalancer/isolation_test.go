@@ -17,20 +17,20 @@ import (
 
 // applyInStaging applies the manifest of shop/web in the namespace staging, as `kubectl get -o yaml` prints it: with its
 // annotations, without its status.
-func (w *fixture) applyInStaging(change func(*v1.Service)) {
-	w.t.Helper()
-	from := w.get("web")
+func (f *fixture) applyInStaging(change func(*v1.Service)) {
+	f.t.Helper()
+	from := f.get("web")
 	s := &v1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "staging", Name: "web", Annotations: maps.Clone(from.Annotations)}, Spec: *from.Spec.DeepCopy()}
 	for i := range s.Spec.Ports {
 		s.Spec.Ports[i].NodePort += 1000
 	}
 	change(s)
-	kubetest.Create(w.t, w.kube.CoreV1().Services("staging"), s)
+	kubetest.Create(f.t, f.kube.CoreV1().Services("staging"), s)
 }
 
 // stagingShows is the address of staging/web, or "".
-func (w *fixture) stagingShows() string {
-	for _, ingress := range kubetest.Get(w.t, w.kube.CoreV1().Services("staging"), "web").Status.LoadBalancer.Ingress {
+func (f *fixture) stagingShows() string {
+	for _, ingress := range kubetest.Get(f.t, f.kube.CoreV1().Services("staging"), "web").Status.LoadBalancer.Ingress {
 		return ingress.IP
 	}
 	return ""

@@ -26,10 +26,10 @@ var drivers = map[string]struct{ provider, octavia string }{
 }
 
 // internalFlaw is flaw for a Service without a floating IP.
-func (w *fixture) internalFlaw(name string) string {
-	w.t.Helper()
-	all, shown := w.cloud.LoadBalancers(), w.get(name).Status.LoadBalancer.Ingress
-	if len(all) != 1 || all[0].ProvisioningStatus != "ACTIVE" || len(all[0].Pools) == 0 || len(all[0].Pools[0].Members) < len(w.nodes()) {
+func (f *fixture) internalFlaw(name string) string {
+	f.t.Helper()
+	all, shown := f.cloud.LoadBalancers(), f.get(name).Status.LoadBalancer.Ingress
+	if len(all) != 1 || all[0].ProvisioningStatus != "ACTIVE" || len(all[0].Pools) == 0 || len(all[0].Pools[0].Members) < len(f.nodes()) {
 		return fmt.Sprintf("got load balancers %+v", all)
 	}
 	if len(shown) == 0 || shown[0].IP != all[0].VIPAddress {
@@ -62,34 +62,34 @@ func TestKeptVIP_Taken(t *testing.T) {
 }
 
 // automatic gives the nodes a network whose IPv6 subnet gives addresses by itself, the usual one of tenants.
-func (w *fixture) automatic(nodes int) {
-	w.t.Helper()
+func (f *fixture) automatic(nodes int) {
+	f.t.Helper()
 	provider, err := gopenstack.NewClient(simulator.Endpoint + "/identity/v3")
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
-	provider.HTTPClient = http.Client{Transport: w.cloud.Transport()}
-	if err := gopenstack.Authenticate(w.t.Context(), provider, gophercloud.AuthOptions{
+	provider.HTTPClient = http.Client{Transport: f.cloud.Transport()}
+	if err := gopenstack.Authenticate(f.t.Context(), provider, gophercloud.AuthOptions{
 		IdentityEndpoint: simulator.Endpoint + "/identity/v3", Username: "demo", Password: "simulated", DomainName: "Default",
-		Scope: &gophercloud.AuthScope{ProjectID: w.cloud.ProjectID()},
+		Scope: &gophercloud.AuthScope{ProjectID: f.cloud.ProjectID()},
 	}); err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	neutron, err := gopenstack.NewNetworkV2(provider, gophercloud.EndpointOpts{})
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
-	w.cloud.Nodes = w.cloud.AddNetwork(simulator.NetworkSpec{Name: "dual", Subnets: []string{"10.7.0.0/16"}})
-	made, err := subnets.Create(w.t.Context(), neutron, subnets.CreateOpts{
-		NetworkID: w.cloud.Nodes.ID, IPVersion: 6, CIDR: "fd00:7::/64", IPv6AddressMode: "slaac", IPv6RAMode: "slaac",
+	f.cloud.Nodes = f.cloud.AddNetwork(simulator.NetworkSpec{Name: "dual", Subnets: []string{"10.7.0.0/16"}})
+	created, err := subnets.Create(f.t.Context(), neutron, subnets.CreateOpts{
+		NetworkID: f.cloud.Nodes.ID, IPVersion: 6, CIDR: "fd00:7::/64", IPv6AddressMode: "slaac", IPv6RAMode: "slaac",
 	}).Extract()
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
-	w.cloud.Nodes.SubnetIDs = append(w.cloud.Nodes.SubnetIDs, made.ID)
-	w.cloud.AddRouter(simulator.RouterSpec{Name: "r7", SubnetIDs: w.cloud.Nodes.SubnetIDs, ExternalNetworkID: w.cloud.External.ID})
+	f.cloud.Nodes.SubnetIDs = append(f.cloud.Nodes.SubnetIDs, created.ID)
+	f.cloud.AddRouter(simulator.RouterSpec{Name: "r7", SubnetIDs: f.cloud.Nodes.SubnetIDs, ExternalNetworkID: f.cloud.External.ID})
 	for i := range nodes {
-		w.join(i)
+		f.join(i)
 	}
 }
 

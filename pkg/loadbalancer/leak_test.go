@@ -12,10 +12,10 @@ import (
 func withoutFinalizer(s *v1.Service) { s.Finalizers = nil }
 
 // projectIsEmpty checks that the project has nothing of any Service.
-func (w *fixture) projectIsEmpty() {
-	w.t.Helper()
-	if b, ips, groups := len(w.cloud.LoadBalancers()), len(w.cloud.FloatingIPs()), w.managedGroups(); b+ips+groups > 0 {
-		w.t.Errorf("left: %d load balancers, %d floating IPs, %d security groups", b, ips, groups)
+func (f *fixture) projectIsEmpty() {
+	f.t.Helper()
+	if b, ips, groups := len(f.cloud.LoadBalancers()), len(f.cloud.FloatingIPs()), f.managedGroups(); b+ips+groups > 0 {
+		f.t.Errorf("left: %d load balancers, %d floating IPs, %d security groups", b, ips, groups)
 	}
 }
 

@@ -10,10 +10,10 @@ import (
 )
 
 // serving counts the members that are current nodes, and those that are not.
-func (w *fixture) serving(name string) (live, dead int) {
-	w.t.Helper()
-	nodes := w.nodes()
-	for _, m := range w.balancer(name).Pools[0].Members {
+func (f *fixture) serving(name string) (live, dead int) {
+	f.t.Helper()
+	nodes := f.nodes()
+	for _, m := range f.balancer(name).Pools[0].Members {
 		if slices.ContainsFunc(nodes, func(n v1.Node) bool { return n.Name == m.Name }) {
 			live++
 		} else {
@@ -96,10 +96,10 @@ func TestMemberQuota_NewService(t *testing.T) {
 			if shown := len(w.get("web").Status.LoadBalancer.Ingress); shown != min(want, 1) {
 				t.Errorf("quota %d: the Service shows %d addresses", quota, shown)
 			}
-			said := p.said()
-			i := slices.IndexFunc(said, func(e string) bool { return strings.Contains(e, "LoadBalancerMembersRefused") })
-			if want > 0 && (i < 0 || !strings.Contains(said[i], "2 of 5 members")) {
-				t.Errorf("got events %q, want one with the numbers", said)
+			events := p.said()
+			i := slices.IndexFunc(events, func(e string) bool { return strings.Contains(e, "LoadBalancerMembersRefused") })
+			if want > 0 && (i < 0 || !strings.Contains(events[i], "2 of 5 members")) {
+				t.Errorf("got events %q, want one with the numbers", events)
 			}
 			p.end()
 		})

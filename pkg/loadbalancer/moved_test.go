@@ -66,8 +66,8 @@ func TestMigration_PoolWithoutMonitor(t *testing.T) {
 				t.Errorf("pool %s got the monitor %+v", pool.Name, *pool.Monitor)
 			}
 		}
-		if said := strings.Join(p.said(), "\n"); !strings.Contains(said, "UnwatchedTraffic") || !strings.Contains(said, "32000") {
-			t.Errorf("nobody was told: %s", said)
+		if events := strings.Join(p.said(), "\n"); !strings.Contains(events, "UnwatchedTraffic") || !strings.Contains(events, "32000") {
+			t.Errorf("nobody was told: %s", events)
 		}
 		w.change("web", annotate("enable-health-monitor", "true"))
 		w.change("api", annotate("enable-health-monitor", "true"))
@@ -82,15 +82,15 @@ func TestMigration_PoolWithoutMonitor(t *testing.T) {
 }
 
 // upstreamGuest is a Service with port 81 on a load balancer that another one's controller created.
-func (w *fixture) upstreamGuest(service, id, address string) {
-	w.t.Helper()
+func (f *fixture) upstreamGuest(service, id, address string) {
+	f.t.Helper()
 	name := "kube_service_" + clusterName + "_shop_" + service
-	w.cloud.EditLoadBalancer(id, simulator.Attributes{"tags": append(w.cloud.LoadBalancer(id).Tags, name)})
-	pool := w.cloud.AddPool(id, simulator.Attributes{"name": "pool_0_" + name, "protocol": "TCP", "lb_algorithm": "ROUND_ROBIN"})
-	w.cloud.AddListener(id, simulator.Attributes{
+	f.cloud.EditLoadBalancer(id, simulator.Attributes{"tags": append(f.cloud.LoadBalancer(id).Tags, name)})
+	pool := f.cloud.AddPool(id, simulator.Attributes{"name": "pool_0_" + name, "protocol": "TCP", "lb_algorithm": "ROUND_ROBIN"})
+	f.cloud.AddListener(id, simulator.Attributes{
 		"name": "listener_0_" + name, "protocol": "TCP", "protocol_port": 81, "tags": []string{name}, "default_pool_id": pool,
 	})
-	w.service(service, func(s *v1.Service) {
+	f.service(service, func(s *v1.Service) {
 		local(s)
 		s.Finalizers = []string{"service.kubernetes.io/load-balancer-cleanup"}
 		s.Annotations[idKey] = id
@@ -99,11 +99,11 @@ func (w *fixture) upstreamGuest(service, id, address string) {
 }
 
 // upstreamGuestAlone is such a Service on a load balancer whose owner is no Service of this cluster.
-func (w *fixture) upstreamGuestAlone(service string) (id string) {
-	w.t.Helper()
-	id, address := w.upstreamBalancer(true)
-	w.upstreamGuest(service, id, address)
-	w.lose("web")
+func (f *fixture) upstreamGuestAlone(service string) (id string) {
+	f.t.Helper()
+	id, address := f.upstreamBalancer(true)
+	f.upstreamGuest(service, id, address)
+	f.lose("web")
 	return id
 }
 

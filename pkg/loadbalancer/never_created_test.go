@@ -11,9 +11,9 @@ import (
 )
 
 // unmadeFlaw says which part of the load balancer of web does not serve.
-func (w *fixture) unmadeFlaw(ports int) string {
-	w.t.Helper()
-	b := w.balancer("web")
+func (f *fixture) unmadeFlaw(ports int) string {
+	f.t.Helper()
+	b := f.balancer("web")
 	if len(b.Listeners) != ports || len(b.Pools) != ports {
 		return "wrong number of parts"
 	}
@@ -23,7 +23,7 @@ func (w *fixture) unmadeFlaw(ports int) string {
 		}
 	}
 	for _, p := range b.Pools {
-		if p.ProvisioningStatus != "ACTIVE" || len(p.Members) != len(w.nodes()) || p.Members[0].ProvisioningStatus != "ACTIVE" {
+		if p.ProvisioningStatus != "ACTIVE" || len(p.Members) != len(f.nodes()) || p.Members[0].ProvisioningStatus != "ACTIVE" {
 			return "pool " + p.Name + " is " + p.ProvisioningStatus
 		}
 	}

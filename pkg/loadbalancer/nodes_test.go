@@ -12,20 +12,20 @@ import (
 
 // onTrunk is a node whose address is on a subport of its server's trunk. The parent port is in
 // another network.
-func (w *fixture) onTrunk(i int, boot simulator.Network) {
-	w.t.Helper()
-	nodes := w.cloud.Nodes
-	w.cloud.Nodes = boot
-	node := w.node(i)
-	w.cloud.Nodes = nodes
-	server := w.servers[node.Name]
-	sub := w.cloud.AddPort(simulator.PortSpec{NetworkID: nodes.ID})
-	w.cloud.AddTrunk(node.Name, server.PortIDs[0], sub)
+func (f *fixture) onTrunk(i int, boot simulator.Network) {
+	f.t.Helper()
+	nodes := f.cloud.Nodes
+	f.cloud.Nodes = boot
+	node := f.node(i)
+	f.cloud.Nodes = nodes
+	server := f.servers[node.Name]
+	sub := f.cloud.AddPort(simulator.PortSpec{NetworkID: nodes.ID})
+	f.cloud.AddTrunk(node.Name, server.PortIDs[0], sub)
 	server.PortIDs = []string{sub}
-	w.servers[node.Name] = server
-	node.Status.Addresses = []v1.NodeAddress{{Type: v1.NodeInternalIP, Address: w.cloud.Port(sub).FixedIPs[0].Address}}
-	if err := w.kube.Tracker().Add(node); err != nil {
-		w.t.Fatal(err)
+	f.servers[node.Name] = server
+	node.Status.Addresses = []v1.NodeAddress{{Type: v1.NodeInternalIP, Address: f.cloud.Port(sub).FixedIPs[0].Address}}
+	if err := f.kube.Tracker().Add(node); err != nil {
+		f.t.Fatal(err)
 	}
 }
 
@@ -43,8 +43,8 @@ func TestNodesOnTrunkSubports(t *testing.T) {
 		if wrong := w.flaw("web") + w.groupFlaw("web"); wrong != "" {
 			t.Error(wrong)
 		}
-		if said := p.said(); len(said) > 0 {
-			t.Errorf("got events %q", said)
+		if events := p.said(); len(events) > 0 {
+			t.Errorf("got events %q", events)
 		}
 		w.cloud.ResetCalls()
 		pass(20 * time.Minute)
@@ -80,8 +80,8 @@ func TestNodes_ForeignProviderID(t *testing.T) {
 				if wrong := w.groupFlaw("web"); wrong != "" {
 					t.Error(wrong)
 				}
-				if said := p.said(); len(said) > 0 {
-					t.Errorf("got events %q", said)
+				if events := p.said(); len(events) > 0 {
+					t.Errorf("got events %q", events)
 				}
 				p.end()
 			})
@@ -101,9 +101,9 @@ func TestNodes_NoPort(t *testing.T) {
 		w.service("web", nil)
 		w.settle(3 * time.Minute)
 		pass(30 * time.Minute)
-		said := p.said()
-		if len(said) != 1 || !strings.Contains(said[0], "NodesShutOut the managed security group cannot be added to 1 of 2 nodes") || !strings.Contains(said[0], nodeName(1)) {
-			t.Errorf("got events %q, want one that names the node", said)
+		events := p.said()
+		if len(events) != 1 || !strings.Contains(events[0], "NodesShutOut the managed security group cannot be added to 1 of 2 nodes") || !strings.Contains(events[0], nodeName(1)) {
+			t.Errorf("got events %q, want one that names the node", events)
 		}
 		p.end()
 	})

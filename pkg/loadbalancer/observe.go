@@ -80,11 +80,11 @@ func (r *reconcile) observe(ctx context.Context) (*observation, error) {
 		r.since = oldest
 	}
 	in := r.input()
-	world, err := r.readWorld(ctx)
+	claims, err := r.readClaims(ctx)
 	if err != nil {
 		return nil, err
 	}
-	seen := &observation{grant: assign.Of(world, r.service, r.leaving)}
+	seen := &observation{grant: assign.Of(claims, r.service, r.leaving)}
 	seen.actual = seen.grant.Actual
 	seen.parts = r.memory.Watch(seen.actual.Balancer)
 	seen.actual.NeverCreated = seen.parts.NeverCreated
@@ -114,7 +114,7 @@ func (r *reconcile) observe(ctx context.Context) (*observation, error) {
 	if err != nil {
 		return nil, err
 	}
-	return seen, r.readPorts(ctx, seen, world)
+	return seen, r.readPorts(ctx, seen, claims)
 }
 
 func (r *reconcile) input() spec.Input {
@@ -124,8 +124,8 @@ func (r *reconcile) input() spec.Input {
 	}
 }
 
-// readWorld reads what package assign needs to decide about the Service.
-func (r *reconcile) readWorld(ctx context.Context) (in *assign.Input, err error) {
+// readClaims reads what package assign needs to decide about the Service.
+func (r *reconcile) readClaims(ctx context.Context) (in *assign.Input, err error) {
 	in = &assign.Input{Cluster: r.cluster, Config: r.options.Config, Classes: r.options.Classes, Nodes: r.nodes, Trees: map[string]*tree.Balancer{}}
 	in.Balancers, err = r.inventory.Balancers(ctx, r.since, r.cluster.Tag(), spec.BalancerID(r.service))
 	if errors.Is(err, inventory.ErrUnreadable) {
@@ -232,7 +232,7 @@ func (seen *observation) restrict(confined bool, shown string) {
 }
 
 // readPorts reads the ports that carry the Service's groups or are to, and the VIP port where that is to be written.
-func (r *reconcile) readPorts(ctx context.Context, seen *observation, world *assign.Input) (err error) {
+func (r *reconcile) readPorts(ctx context.Context, seen *observation, claims *assign.Input) (err error) {
 	var ids []string
 	group, vip := seen.desired.SecurityGroup, ""
 	if group != nil {
@@ -249,7 +249,7 @@ func (r *reconcile) readPorts(ctx context.Context, seen *observation, world *ass
 	if err != nil || group == nil {
 		return err
 	}
-	if leftOut := plan.MatchGroups(group, &seen.actual, world.Groups); len(leftOut) > 0 {
+	if leftOut := plan.MatchGroups(group, &seen.actual, claims.Groups); len(leftOut) > 0 {
 		seen.notices = append(seen.notices, spec.Notice{Reason: spec.NodesShutOut, Message: fmt.Sprintf(
 			"the managed security group cannot be added to %d of %d node ports, because some ports have stateful groups and others stateless ones: %s, …",
 			len(leftOut), len(leftOut)+len(group.PortIDs), leftOut[0])})

@@ -17,8 +17,8 @@ import (
 )
 
 // collecting lets time pass in which deleted Services go.
-func (w *fixture) collecting(d time.Duration) {
-	w.t.Helper()
+func (f *fixture) collecting(d time.Duration) {
+	f.t.Helper()
 	pass(d)
 }
 

@@ -18,8 +18,8 @@ import (
 
 // pods are those of a Service from now on: addresses, with a "-" before those that
 // are about to end.
-func (w *fixture) pods(service string, addresses ...string) {
-	w.t.Helper()
+func (f *fixture) pods(service string, addresses ...string) {
+	f.t.Helper()
 	slice := &discovery.EndpointSlice{
 		ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Name: service + "-1", Labels: map[string]string{discovery.LabelServiceName: service}},
 		AddressType: discovery.AddressTypeIPv4, Ports: []discovery.EndpointPort{{Name: new(""), Port: new(int32(8080))}},
@@ -30,13 +30,13 @@ func (w *fixture) pods(service string, addresses ...string) {
 			Addresses: []string{address}, Conditions: discovery.EndpointConditions{Ready: new(!ends), Serving: new(true), Terminating: &ends},
 		})
 	}
-	client := w.kube.DiscoveryV1().EndpointSlices("shop")
-	_, err := client.Update(w.t.Context(), slice, metav1.UpdateOptions{})
+	client := f.kube.DiscoveryV1().EndpointSlices("shop")
+	_, err := client.Update(f.t.Context(), slice, metav1.UpdateOptions{})
 	if apierrors.IsNotFound(err) {
-		_, err = client.Create(w.t.Context(), slice, metav1.CreateOptions{})
+		_, err = client.Create(f.t.Context(), slice, metav1.CreateOptions{})
 	}
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 }
 
@@ -49,18 +49,18 @@ func withoutNodePorts(s *v1.Service) {
 }
 
 // wantPods checks the members of a Service's only pool: "address=weight" each.
-func (w *fixture) wantPods(when, service string, want ...string) {
-	w.t.Helper()
+func (f *fixture) wantPods(when, service string, want ...string) {
+	f.t.Helper()
 	var got []string
-	for _, m := range w.balancer(service).Pools[0].Members {
+	for _, m := range f.balancer(service).Pools[0].Members {
 		if m.Port != 8080 {
-			w.t.Errorf("%s: member %s has port %d, want the pod's", when, m.Address, m.Port)
+			f.t.Errorf("%s: member %s has port %d, want the pod's", when, m.Address, m.Port)
 		}
 		got = append(got, fmt.Sprintf("%s=%d", m.Address, m.Weight))
 	}
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
-		w.t.Errorf("%s: got members %v, want %v", when, got, want)
+		f.t.Errorf("%s: got members %v, want %v", when, got, want)
 	}
 }
 

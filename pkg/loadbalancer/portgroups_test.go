@@ -115,10 +115,10 @@ func TestPortGroups_ManyServices(t *testing.T) {
 }
 
 // putApart has load balancers made in 10.9.0.0/24, where no node is.
-func (w *fixture) putApart() {
-	apart := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "balancers", Subnets: []string{"10.9.0.0/24"}})
-	w.cloud.AddRouter(simulator.RouterSpec{Name: "apart", SubnetIDs: apart.SubnetIDs, ExternalNetworkID: w.cloud.External.ID})
-	w.conf += "network-id=" + apart.ID + "\n"
+func (f *fixture) putApart() {
+	apart := f.cloud.AddNetwork(simulator.NetworkSpec{Name: "balancers", Subnets: []string{"10.9.0.0/24"}})
+	f.cloud.AddRouter(simulator.RouterSpec{Name: "apart", SubnetIDs: apart.SubnetIDs, ExternalNetworkID: f.cloud.External.ID})
+	f.conf += "network-id=" + apart.ID + "\n"
 }
 
 // TestPortGroups_Restart: Octavia's status tree, from which a new process learns the

@@ -36,21 +36,21 @@ var withoutEffect = map[string]string{
 	"node-security-group":                "retired",
 }
 
-func (w *settingFixture) keyRows() map[string]keyRow {
+func (f *settingFixture) keyRows() map[string]keyRow {
 	monitored, proxied := []string{"create-monitor=true"}, annotate("proxy-protocol", "true")
 	app := func(s *v1.Service) { s.Spec.Ports[0].AppProtocol = new("http") }
 	return map[string]keyRow{
 		"lb-provider":       {set: "ovn", change: "amphora", fixed: true},
 		"lb-method":         {set: "LEAST_CONNECTIONS", change: "SOURCE_IP"},
-		"flavor-id":         {set: w.flavors[0], change: w.flavors[1], fixed: true},
+		"flavor-id":         {set: f.flavors[0], change: f.flavors[1], fixed: true},
 		"availability-zone": {set: "zone-0", change: "zone-1", fixed: true},
 		"tags":              {set: "red,green", change: "green,blue"},
 
-		"subnet-id":            {set: w.other.SubnetIDs[0], change: w.other.SubnetIDs[1], fixed: true, edit: internal},
-		"member-subnet-id":     {set: w.other.SubnetIDs[0], change: w.other.SubnetIDs[1]},
-		"network-id":           {set: w.other.ID, change: w.cloud.Nodes.ID, fixed: true, edit: internal},
-		"floating-network-id":  {set: w.cloud.External.ID, change: w.public.ID, fixed: true, home: true},
-		"floating-subnet-id":   {set: w.cloud.External.SubnetIDs[0], change: w.public.SubnetIDs[0], fixed: true, home: true},
+		"subnet-id":            {set: f.other.SubnetIDs[0], change: f.other.SubnetIDs[1], fixed: true, edit: internal},
+		"member-subnet-id":     {set: f.other.SubnetIDs[0], change: f.other.SubnetIDs[1]},
+		"network-id":           {set: f.other.ID, change: f.cloud.Nodes.ID, fixed: true, edit: internal},
+		"floating-network-id":  {set: f.cloud.External.ID, change: f.public.ID, fixed: true, home: true},
+		"floating-subnet-id":   {set: f.cloud.External.SubnetIDs[0], change: f.public.SubnetIDs[0], fixed: true, home: true},
 		"floating-subnet":      {set: "public-*", change: "private-*", fixed: true, home: true},
 		"floating-subnet-tags": {set: "!slow", change: "slow", fixed: true, home: true},
 		"internal-lb":          {set: "true", change: "false"},
@@ -64,7 +64,7 @@ func (w *settingFixture) keyRows() map[string]keyRow {
 		"node-selector":             {set: "rack=0", change: "rack=1"},
 		"enable-ingress-hostname":   {set: "true", change: "false", edit: proxied},
 		"ingress-hostname-suffix":   {set: "example.org", change: "example.com", with: []string{"enable-ingress-hostname=true"}, edit: proxied},
-		"default-tls-container-ref": {set: w.certs[0], change: w.certs[1]},
+		"default-tls-container-ref": {set: f.certs[0], change: f.certs[1]},
 		"use-app-protocol":          {set: "true", change: "false", edit: app},
 	}
 }
@@ -98,8 +98,8 @@ func TestReconfigure_KeysChangedOrRemoved(t *testing.T) {
 }
 
 // reconfigure runs one key of a section through its values, a process each.
-func (w *settingFixture) reconfigure(key string, r keyRow, section string, joins func(*v1.Service)) {
-	w.t.Helper()
+func (f *settingFixture) reconfigure(key string, r keyRow, section string, joins func(*v1.Service)) {
+	f.t.Helper()
 	edit := func(s *v1.Service) {
 		if joins(s); r.edit != nil {
 			r.edit(s)
@@ -110,11 +110,11 @@ func (w *settingFixture) reconfigure(key string, r keyRow, section string, joins
 		if value != "" {
 			lines = append(lines, key+"="+value)
 		}
-		w.conf = strings.Join(lines, "\n") + "\n"
-		p := w.start()
+		f.conf = strings.Join(lines, "\n") + "\n"
+		p := f.start()
 		if i == 0 {
-			w.service("living", edit)
-			w.settle(2 * time.Minute)
+			f.service("living", edit)
+			f.settle(2 * time.Minute)
 			p.end()
 			continue
 		}
@@ -122,25 +122,25 @@ func (w *settingFixture) reconfigure(key string, r keyRow, section string, joins
 		where := fmt.Sprintf("%s %s=%s after another value", section, key, value)
 		if r.fixed {
 			if (!r.home || value != "") && !wayOut(p.said(), key) {
-				w.t.Errorf("%s: no event names it and the way out", where)
+				f.t.Errorf("%s: no event names it and the way out", where)
 			}
 		} else {
-			w.service("new", edit)
-			w.settle(2 * time.Minute)
-			w.look()
-			if diff := cmp.Diff(w.served("new", false), w.served("living", false)); diff != "" {
-				w.t.Errorf("%s (-a new Service +this one):\n%s", where, diff)
+			f.service("new", edit)
+			f.settle(2 * time.Minute)
+			f.look()
+			if diff := cmp.Diff(f.served("new", false), f.served("living", false)); diff != "" {
+				f.t.Errorf("%s (-a new Service +this one):\n%s", where, diff)
 			}
-			w.delete("new")
+			f.delete("new")
 		}
 		if value == "" {
-			w.delete("living")
+			f.delete("living")
 		}
-		w.settle(2 * time.Minute)
+		f.settle(2 * time.Minute)
 		p.end()
 	}
-	if left := w.cloud.LoadBalancers(); len(left) > 0 {
-		w.t.Errorf("%s: %d load balancers are left", key, len(left))
+	if left := f.cloud.LoadBalancers(); len(left) > 0 {
+		f.t.Errorf("%s: %d load balancers are left", key, len(left))
 	}
 }
 
@@ -218,11 +218,11 @@ func TestSecurityGroupsStay(t *testing.T) {
 			if len(left) != 1 {
 				t.Fatalf("process %d: got security groups %q, want one", i, left)
 			}
-			told := slices.ContainsFunc(p.said(), func(e string) bool {
+			reported := slices.ContainsFunc(p.said(), func(e string) bool {
 				return strings.Contains(e, " SecurityGroupStays ") && strings.Contains(e, left[0])
 			})
-			if told != (i == 1) {
-				t.Errorf("process %d: the operator was told of the group: %v", i, told)
+			if reported != (i == 1) {
+				t.Errorf("process %d: the operator was told of the group: %v", i, reported)
 			}
 			if i == 2 {
 				w.delete("web")

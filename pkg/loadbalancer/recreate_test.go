@@ -12,10 +12,10 @@ import (
 )
 
 // recordLog makes processes that start from now on log to memory, and returns a reader of the lines.
-func (w *fixture) recordLog() func() []string {
+func (f *fixture) recordLog() func() []string {
 	var mu sync.Mutex
 	var lines []string
-	w.log = new(funcr.New(func(_, line string) {
+	f.log = new(funcr.New(func(_, line string) {
 		mu.Lock()
 		defer mu.Unlock()
 		lines = append(lines, line)

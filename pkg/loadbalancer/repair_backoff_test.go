@@ -22,17 +22,17 @@ import (
 )
 
 // flaw describes how the cloud differs from what the Service wants; "" if it does not.
-func (w *fixture) flaw(name string) string {
-	w.t.Helper()
-	s := w.get(name)
+func (f *fixture) flaw(name string) string {
+	f.t.Helper()
+	s := f.get(name)
 	var mine []simulator.LoadBalancerState
-	for _, b := range w.cloud.LoadBalancers() {
+	for _, b := range f.cloud.LoadBalancers() {
 		if b.Name == "kube_service_"+clusterName+"_shop_"+name {
 			mine = append(mine, b)
 		}
 	}
 	var ips []simulator.FloatingIPState
-	for _, ip := range w.cloud.FloatingIPs() {
+	for _, ip := range f.cloud.FloatingIPs() {
 		if strings.Contains(ip.Description, " shop/"+name+" [") && strings.HasSuffix(ip.Description, " from cluster "+clusterName) {
 			ips = append(ips, ip)
 		}
@@ -59,15 +59,15 @@ func (w *fixture) flaw(name string) string {
 	if len(s.Status.LoadBalancer.Ingress) != 1 || s.Status.LoadBalancer.Ingress[0].IP != ips[0].Address || s.Annotations[idKey] != mine[0].ID {
 		return fmt.Sprintf("the Service shows %+v and %v", s.Status.LoadBalancer, s.Annotations)
 	}
-	return w.partFlaw(s, mine[0])
+	return f.partFlaw(s, mine[0])
 }
 
 // partFlaw compares listeners, pools and members.
-func (w *fixture) partFlaw(s *v1.Service, b simulator.LoadBalancerState) string {
+func (f *fixture) partFlaw(s *v1.Service, b simulator.LoadBalancerState) string {
 	want := map[string][]string{}
 	for _, port := range s.Spec.Ports {
 		var members []string
-		for _, node := range w.nodes() {
+		for _, node := range f.nodes() {
 			members = append(members, fmt.Sprintf("%s:%d", node.Status.Addresses[0].Address, port.NodePort))
 		}
 		slices.Sort(members)
@@ -96,20 +96,20 @@ func (w *fixture) partFlaw(s *v1.Service, b simulator.LoadBalancerState) string 
 	return ""
 }
 
-func (w *fixture) nodes() []v1.Node {
-	w.t.Helper()
-	list, err := w.kube.CoreV1().Nodes().List(w.t.Context(), metav1.ListOptions{})
+func (f *fixture) nodes() []v1.Node {
+	f.t.Helper()
+	list, err := f.kube.CoreV1().Nodes().List(f.t.Context(), metav1.ListOptions{})
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	return list.Items
 }
 
 // groupFlaw compares the managed security group of a Service, and who carries it.
-func (w *fixture) groupFlaw(name string) string {
-	s := w.get(name)
+func (f *fixture) groupFlaw(name string) string {
+	s := f.get(name)
 	var mine []simulator.SecurityGroupState
-	for _, g := range w.cloud.SecurityGroups() {
+	for _, g := range f.cloud.SecurityGroups() {
 		if strings.HasSuffix(g.Name, "-shop-"+name) {
 			mine = append(mine, g)
 		}
@@ -128,8 +128,8 @@ func (w *fixture) groupFlaw(name string) string {
 			return fmt.Sprintf("no rule for port %d: %+v", port.NodePort, mine[0].Rules)
 		}
 	}
-	for _, node := range w.nodes() {
-		if !slices.Contains(w.cloud.Port(w.servers[node.Name].PortIDs[0]).SecurityGroups, mine[0].ID) {
+	for _, node := range f.nodes() {
+		if !slices.Contains(f.cloud.Port(f.servers[node.Name].PortIDs[0]).SecurityGroups, mine[0].ID) {
 			return fmt.Sprintf("node %s does not carry the group", node.Name)
 		}
 	}
@@ -137,20 +137,20 @@ func (w *fixture) groupFlaw(name string) string {
 }
 
 // foreign is what others have in the project: nothing of it may ever change.
-func (w *fixture) foreign() []any {
+func (f *fixture) foreign() []any {
 	var all []any
-	for _, b := range w.cloud.LoadBalancers() {
+	for _, b := range f.cloud.LoadBalancers() {
 		if !strings.HasPrefix(b.Name, "kube_service_"+clusterName) {
 			b.OperatingStatus = ""
 			all = append(all, b)
 		}
 	}
-	for _, ip := range w.cloud.FloatingIPs() {
+	for _, ip := range f.cloud.FloatingIPs() {
 		if !strings.Contains(ip.Description, clusterUID) {
 			all = append(all, ip)
 		}
 	}
-	for _, g := range w.cloud.SecurityGroups() {
+	for _, g := range f.cloud.SecurityGroups() {
 		if !strings.HasPrefix(g.Name, "lb-sg-") && !strings.HasPrefix(g.Name, "lb-") {
 			all = append(all, g)
 		}
@@ -159,28 +159,28 @@ func (w *fixture) foreign() []any {
 }
 
 // addForeign gives the project things of others.
-func (w *fixture) addForeign() {
-	w.t.Helper()
-	w.cloud.AddLoadBalancer(simulator.Attributes{
-		"name": "kube_service_green_shop_web", "vip_subnet_id": w.cloud.Nodes.SubnetIDs[0], "tags": []string{"kube_service_green_shop_web"},
+func (f *fixture) addForeign() {
+	f.t.Helper()
+	f.cloud.AddLoadBalancer(simulator.Attributes{
+		"name": "kube_service_green_shop_web", "vip_subnet_id": f.cloud.Nodes.SubnetIDs[0], "tags": []string{"kube_service_green_shop_web"},
 		"listeners": []any{map[string]any{"protocol": "TCP", "protocol_port": 80, "default_pool": map[string]any{
 			"name": "p", "protocol": "TCP", "lb_algorithm": "ROUND_ROBIN",
 			"members": []any{map[string]any{"address": "10.0.9.9", "protocol_port": 30080}},
 		}}},
 	})
-	w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID, Description: "Floating IP for Kubernetes external service shop/web from cluster green"})
+	f.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: f.cloud.External.ID, Description: "Floating IP for Kubernetes external service shop/web from cluster green"})
 }
 
-// story is the life of a Service, in steps.
-func (w *fixture) story() []func() {
+// scenario is the life of a Service, in steps.
+func (f *fixture) scenario() []func() {
 	return []func(){
-		func() { w.service("web", nil, tcp(80), tcp(443)) },
+		func() { f.service("web", nil, tcp(80), tcp(443)) },
 		func() {
-			w.change("web", func(s *v1.Service) { s.Spec.Ports = []v1.ServicePort{tcp(443), tcp(8080)} })
+			f.change("web", func(s *v1.Service) { s.Spec.Ports = []v1.ServicePort{tcp(443), tcp(8080)} })
 		},
-		func() { w.join(2) },
-		func() { w.leave(0) },
-		func() { w.delete("web") },
+		func() { f.join(2) },
+		func() { f.leave(0) },
+		func() { f.delete("web") },
 	}
 }
 
@@ -188,15 +188,15 @@ const patience = 40 * time.Minute
 
 // until lets time go by until the Service is as it should be, or until stop says
 // so; it gives what is wrong at the end.
-func (w *fixture) until(name string, stop func() bool) string {
-	w.t.Helper()
+func (f *fixture) until(name string, stop func() bool) string {
+	f.t.Helper()
 	wrong := ""
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); pass(3 * time.Second) {
 		synctest.Wait()
 		if stop != nil && stop() {
 			return ""
 		}
-		if wrong = w.flaw(name); wrong == "" {
+		if wrong = f.flaw(name); wrong == "" {
 			return ""
 		}
 	}
@@ -204,26 +204,26 @@ func (w *fixture) until(name string, stop func() bool) string {
 }
 
 // live runs the story with the process, and checks everything after each step.
-func (w *fixture) live(check func(step int)) {
-	before := w.foreign()
-	for i, step := range w.story() {
+func (f *fixture) live(check func(step int)) {
+	before := f.foreign()
+	for i, step := range f.scenario() {
 		step()
 		pass(time.Second)
-		if wrong := w.until("web", nil); wrong != "" {
-			w.t.Fatalf("step %d: %s", i, wrong)
+		if wrong := f.until("web", nil); wrong != "" {
+			f.t.Fatalf("step %d: %s", i, wrong)
 		}
-		if wrong := w.groupFlaw("web"); wrong != "" {
+		if wrong := f.groupFlaw("web"); wrong != "" {
 			pass(6 * time.Minute)
-			if wrong = w.groupFlaw("web"); wrong != "" {
-				w.t.Fatalf("step %d: %s", i, wrong)
+			if wrong = f.groupFlaw("web"); wrong != "" {
+				f.t.Fatalf("step %d: %s", i, wrong)
 			}
 		}
 		if check != nil {
 			check(i)
 		}
 	}
-	if diff := cmp.Diff(before, w.foreign()); diff != "" {
-		w.t.Errorf("things of others changed (-before +after):\n%s", diff)
+	if diff := cmp.Diff(before, f.foreign()); diff != "" {
+		f.t.Errorf("things of others changed (-before +after):\n%s", diff)
 	}
 }
 
@@ -351,7 +351,7 @@ func TestFaults_KilledAfterEveryCall(t *testing.T) {
 				p := w.start()
 				w.through = nil
 				before := w.foreign()
-				for i, step := range w.story() {
+				for i, step := range w.scenario() {
 					step()
 					pass(time.Second)
 					wrong := w.until("web", k.isDead)

@@ -14,12 +14,12 @@ func drain(n *v1.Node) {
 }
 
 // wantMembers checks each member of each pool of web.
-func (w *fixture) wantMembers(when, what string, want int, of func(simulator.MemberState) int) {
-	w.t.Helper()
-	for _, pool := range w.balancer("web").Pools {
+func (f *fixture) wantMembers(when, what string, want int, of func(simulator.MemberState) int) {
+	f.t.Helper()
+	for _, pool := range f.balancer("web").Pools {
 		for _, m := range pool.Members {
 			if got := of(m); got != want {
-				w.t.Errorf("%s: member %s:%d has %s %d, want %d", when, m.Address, m.Port, what, got, want)
+				f.t.Errorf("%s: member %s:%d has %s %d, want %d", when, m.Address, m.Port, what, got, want)
 			}
 		}
 	}

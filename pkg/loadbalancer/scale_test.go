@@ -56,17 +56,17 @@ func TestScale_FiveHundredServices(t *testing.T) {
 }
 
 // spent checks the number of calls since its last call, and the number of writes among them, against limits.
-func (w *fixture) spent(what string, calls, writes int) {
-	w.t.Helper()
-	all, polls := w.calls(), 0
+func (f *fixture) spent(what string, calls, writes int) {
+	f.t.Helper()
+	all, polls := f.calls(), 0
 	for _, call := range all {
 		if isPoll(call) {
 			polls++
 		}
 	}
-	w.t.Logf("%-20s %4d calls, %4d of them writes, and %2d polls", what, len(all)-polls, len(w.writes()), polls)
-	if len(all)-polls > calls || len(w.writes()) > writes {
-		w.t.Errorf("%s: got %d calls and %d writes, want at most %d and %d", what, len(all)-polls, len(w.writes()), calls, writes)
+	f.t.Logf("%-20s %4d calls, %4d of them writes, and %2d polls", what, len(all)-polls, len(f.writes()), polls)
+	if len(all)-polls > calls || len(f.writes()) > writes {
+		f.t.Errorf("%s: got %d calls and %d writes, want at most %d and %d", what, len(all)-polls, len(f.writes()), calls, writes)
 	}
-	w.cloud.ResetCalls()
+	f.cloud.ResetCalls()
 }

@@ -60,16 +60,16 @@ type settingFixture struct {
 }
 
 // look reads the descriptions of ports.
-func (w *settingFixture) look() {
-	w.t.Helper()
-	client, _ := w.client()
-	ports, err := client.Ports(w.t.Context(), 0)
+func (f *settingFixture) look() {
+	f.t.Helper()
+	client, _ := f.client()
+	ports, err := client.Ports(f.t.Context(), 0)
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
-	w.described = map[string]string{}
+	f.described = map[string]string{}
 	for _, port := range ports {
-		w.described[port.ID] = port.Description
+		f.described[port.ID] = port.Description
 	}
 }
 
@@ -97,21 +97,21 @@ func newSettingFixture(t *testing.T, options ...fixtureOption) *settingFixture {
 	return w
 }
 
-func (w *settingFixture) rows() map[string]settingRow {
+func (f *settingFixture) rows() map[string]settingRow {
 	const internalKey = "service.beta.kubernetes.io/openstack-internal-load-balancer"
 	app := tcp(80)
 	app.AppProtocol = new("http")
-	tls, monitored := []string{"default-tls-container-ref", w.certs[0]}, []string{"enable-health-monitor", "true"}
+	tls, monitored := []string{"default-tls-container-ref", f.certs[0]}, []string{"enable-health-monitor", "true"}
 	return map[string]settingRow{
 		internalKey:            {set: "true", change: "false"},
-		"load-balancer-ip":     {set: w.addresses[0], change: w.addresses[1], anyAddress: true},
-		"subnet-id":            {set: w.other.SubnetIDs[0], change: w.other.SubnetIDs[1], with: []string{internalKey, "true"}, fixed: true},
-		"network-id":           {set: w.other.ID, change: w.cloud.Nodes.ID, with: []string{internalKey, "true"}, fixed: true},
-		"additional-subnet-id": {set: w.other.SubnetIDs[0], change: w.other.SubnetIDs[1]}, // the Service is single-stack
-		"port-id":              {set: w.userPorts[0], change: w.userPorts[1], fixed: true},
-		"member-subnet-id":     {set: w.other.SubnetIDs[0], change: w.other.SubnetIDs[1]},
-		"floating-network-id":  {set: w.cloud.External.ID, change: w.public.ID, fixed: true, home: true},
-		"floating-subnet-id":   {set: w.cloud.External.SubnetIDs[0], change: w.public.SubnetIDs[0], fixed: true, home: true},
+		"load-balancer-ip":     {set: f.addresses[0], change: f.addresses[1], anyAddress: true},
+		"subnet-id":            {set: f.other.SubnetIDs[0], change: f.other.SubnetIDs[1], with: []string{internalKey, "true"}, fixed: true},
+		"network-id":           {set: f.other.ID, change: f.cloud.Nodes.ID, with: []string{internalKey, "true"}, fixed: true},
+		"additional-subnet-id": {set: f.other.SubnetIDs[0], change: f.other.SubnetIDs[1]}, // the Service is single-stack
+		"port-id":              {set: f.userPorts[0], change: f.userPorts[1], fixed: true},
+		"member-subnet-id":     {set: f.other.SubnetIDs[0], change: f.other.SubnetIDs[1]},
+		"floating-network-id":  {set: f.cloud.External.ID, change: f.public.ID, fixed: true, home: true},
+		"floating-subnet-id":   {set: f.cloud.External.SubnetIDs[0], change: f.public.SubnetIDs[0], fixed: true, home: true},
 		"floating-subnet":      {set: "public-*", change: "private-*", fixed: true, home: true},
 		"floating-subnet-tags": {set: "!slow", change: "slow", fixed: true, home: true},
 		"keep-floatingip":      {set: "true", change: "false"},
@@ -121,11 +121,11 @@ func (w *settingFixture) rows() map[string]settingRow {
 
 		"class":             {set: "gold", change: "silver"},
 		"lb-provider":       {set: "ovn", change: "amphora", fixed: true},
-		"flavor-id":         {set: w.flavors[0], change: w.flavors[1], fixed: true},
+		"flavor-id":         {set: f.flavors[0], change: f.flavors[1], fixed: true},
 		"availability-zone": {set: "zone-0", change: "zone-1", fixed: true},
 		"tags":              {set: "red,green", change: "green,blue"},
 		"service.beta.kubernetes.io/load-balancer-source-ranges": {set: "192.0.2.0/24", change: "198.51.100.0/24"},
-		"vip-security-group-ids":                                 {set: w.groups[0], change: w.groups[1]},
+		"vip-security-group-ids":                                 {set: f.groups[0], change: f.groups[1]},
 		"prometheus-port":                                        {set: "9090", change: "9091", beside: []string{"prometheus-source-ranges", "10.0.0.0/8"}},
 		"prometheus-source-ranges":                               {set: "10.0.0.0/8", change: "10.1.0.0/16", beside: []string{"prometheus-port", "9090"}},
 
@@ -140,8 +140,8 @@ func (w *settingFixture) rows() map[string]settingRow {
 		"timeout-member-connect":    {set: "1000", change: "2000"},
 		"timeout-member-data":       {set: "1000", change: "2000"},
 		"timeout-tcp-inspect":       {set: "1000", change: "2000"},
-		"default-tls-container-ref": {set: w.certs[0], change: w.certs[1]},
-		"sni-container-refs":        {set: w.certs[0], change: w.certs[1], with: tls},
+		"default-tls-container-ref": {set: f.certs[0], change: f.certs[1]},
+		"sni-container-refs":        {set: f.certs[0], change: f.certs[1], with: tls},
 		"tls-versions":              {set: "TLSv1.3", change: "TLSv1.2", with: tls},
 		"tls-ciphers":               {set: "ECDHE-RSA-AES256-GCM-SHA384", change: "ECDHE-RSA-AES128-GCM-SHA256", with: tls},
 		"alpn-protocols":            {set: "h2", change: "http/1.1", with: tls},
@@ -257,7 +257,7 @@ func TestAnnotations_ChangedOrRemoved(t *testing.T) {
 				w.change(called(i, "living"), func(s *v1.Service) { step.edit(s, name, rows[name]) })
 			}
 			pass(3 * time.Minute)
-			said := p.said()
+			events := p.said()
 			w.look()
 			for i, name := range names {
 				if r := rows[name]; !r.fixed {
@@ -265,7 +265,7 @@ func TestAnnotations_ChangedOrRemoved(t *testing.T) {
 					if diff := cmp.Diff(w.served(called(i, step.name), r.anyAddress), w.served(called(i, "living"), r.anyAddress)); diff != "" {
 						t.Errorf("%s is %s (-a new Service +this one):\n%s", name, step.name, diff)
 					}
-				} else if step.name != "set" && (!r.home || step.name != "gone") && !wayOut(said, name) {
+				} else if step.name != "set" && (!r.home || step.name != "gone") && !wayOut(events, name) {
 					t.Errorf("%s is %s: no event names it and the way out", name, step.name)
 				}
 			}
@@ -304,8 +304,8 @@ func wantEffects(t *testing.T, set, changed map[string]string) {
 }
 
 // wayOut reports whether an event names the setting and says what to do.
-func wayOut(said []string, name string) bool {
-	return slices.ContainsFunc(said, func(e string) bool {
+func wayOut(events []string, name string) bool {
+	return slices.ContainsFunc(events, func(e string) bool {
 		return strings.Contains(e, name) && (strings.Contains(e, "delete and recreate the Service") || strings.Contains(e, "make the Service internal"))
 	})
 }
@@ -317,9 +317,9 @@ var notCompared = []string{
 }
 
 // served is all that a Service has in the cloud and shows, less what differs between any two.
-func (w *settingFixture) served(name string, anyAddress bool) string {
-	w.t.Helper()
-	s, b := w.get(name), w.balancer(name)
+func (f *settingFixture) served(name string, anyAddress bool) string {
+	f.t.Helper()
+	s, b := f.get(name), f.balancer(name)
 	var out strings.Builder
 	attributes := func(all map[string]any) {
 		all = maps.Clone(all)
@@ -328,7 +328,7 @@ func (w *settingFixture) served(name string, anyAddress bool) string {
 		}
 		text, err := json.Marshal(all)
 		if err != nil {
-			w.t.Fatal(err)
+			f.t.Fatal(err)
 		}
 		fmt.Fprintf(&out, "  %s\n", strings.ReplaceAll(string(text), `,"`, ",\n   \""))
 	}
@@ -337,7 +337,7 @@ func (w *settingFixture) served(name string, anyAddress bool) string {
 	})
 	slices.Sort(tags)
 	fmt.Fprintf(&out, "%s flavor %q zone %q tags %q in %s groups %q\n", b.Provider, b.FlavorID, b.AvailabilityZone, tags, b.VIPSubnetID, b.VIPSecurityGroups)
-	fmt.Fprintf(&out, "described %q\n", w.described[b.VIPPortID])
+	fmt.Fprintf(&out, "described %q\n", f.described[b.VIPPortID])
 	slices.SortFunc(b.Listeners, func(x, y simulator.ListenerState) int { return x.Port - y.Port })
 	for _, l := range b.Listeners {
 		fmt.Fprintf(&out, "listener %d\n", l.Port)
@@ -363,10 +363,10 @@ func (w *settingFixture) served(name string, anyAddress bool) string {
 		}
 	}
 	fmt.Fprintf(&out, "%d pools\n", len(b.Pools))
-	for _, ip := range w.cloud.FloatingIPs() {
+	for _, ip := range f.cloud.FloatingIPs() {
 		if ip.PortID == b.VIPPortID {
 			chosen := "any"
-			if slices.Contains(w.addresses[:], ip.Address) && !anyAddress {
+			if slices.Contains(f.addresses[:], ip.Address) && !anyAddress {
 				chosen = ip.Address
 			}
 			fmt.Fprintf(&out, "floating IP of %s: %s\n", ip.NetworkID, chosen)

@@ -6,16 +6,16 @@ import (
 )
 
 // carryStateless replaces the groups on a node's port with a stateless one.
-func (w *fixture) carryStateless(node int) {
-	w.t.Helper()
-	client, _ := w.client()
-	group, err := client.CreateSecurityGroup(w.t.Context(), "nodes", "", true)
+func (f *fixture) carryStateless(node int) {
+	f.t.Helper()
+	client, _ := f.client()
+	group, err := client.CreateSecurityGroup(f.t.Context(), "nodes", "", true)
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
-	port := w.servers[nodeName(node)].PortIDs[0]
-	if err := client.SetPortGroups(w.t.Context(), port, w.cloud.Port(port).Revision, []string{group.ID}); err != nil {
-		w.t.Fatal(err)
+	port := f.servers[nodeName(node)].PortIDs[0]
+	if err := client.SetPortGroups(f.t.Context(), port, f.cloud.Port(port).Revision, []string{group.ID}); err != nil {
+		f.t.Fatal(err)
 	}
 }
 

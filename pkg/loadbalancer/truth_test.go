@@ -15,8 +15,8 @@ import (
 )
 
 // servedMembers counts those to which the amphora really sends the traffic of a port.
-func (w *fixture) servedMembers(name string, port int) int {
-	b := w.cloud.ServedLoadBalancer(w.balancer(name).ID)
+func (f *fixture) servedMembers(name string, port int) int {
+	b := f.cloud.ServedLoadBalancer(f.balancer(name).ID)
 	for _, l := range b.Listeners {
 		for _, pool := range b.Pools {
 			if l.Port == port && pool.ID == l.DefaultPoolID {

@@ -81,18 +81,18 @@ func uninitialized(node *v1.Node) bool {
 }
 
 // Counts returns the number of nodes, Services with an address, and attached volumes.
-func (o *Baseline) Counts() (nodes, services, attachments int) {
-	for _, addresses := range o.addresses {
+func (b *Baseline) Counts() (nodes, services, attachments int) {
+	for _, addresses := range b.addresses {
 		if addresses != "" {
 			services++
 		}
 	}
-	return len(o.providers), services, len(o.attachments)
+	return len(b.providers), services, len(b.attachments)
 }
 
 // Regressions compares the baseline with the current state. Nodes and Services that were deleted in the meantime are
 // ignored.
-func (o *Baseline) Regressions(ctx context.Context, client kubernetes.Interface, p Program) ([]string, error) {
+func (b *Baseline) Regressions(ctx context.Context, client kubernetes.Interface, p Program) ([]string, error) {
 	now, err := TakeBaseline(ctx, client)
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (o *Baseline) Regressions(ctx context.Context, client kubernetes.Interface,
 		if err != nil {
 			return nil, err
 		}
-		for name, had := range o.drivers {
+		for name, had := range b.drivers {
 			if absent, there := nodes[name]; had && there && !absent && !now.drivers[name] {
 				lost = append(lost, "the driver is not registered on node "+name)
 			}
@@ -111,12 +111,12 @@ func (o *Baseline) Regressions(ctx context.Context, client kubernetes.Interface,
 		slices.Sort(lost)
 		return lost, nil
 	}
-	for name, id := range o.providers {
+	for name, id := range b.providers {
 		if other, there := now.providers[name]; there && other != id {
 			lost = append(lost, fmt.Sprintf("node %s has the provider ID %q instead of %q", name, other, id))
 		}
 	}
-	for name, addresses := range o.addresses {
+	for name, addresses := range b.addresses {
 		switch other, there := now.addresses[name]; {
 		case !there || addresses == "" || other == addresses:
 		case other == "":
@@ -162,7 +162,7 @@ func (l *Lease) Holder(ctx context.Context, client kubernetes.Interface) (string
 
 // Failing returns the Services that had an address and have failed to reconcile since the given time, each with the
 // controller manager's message.
-func (o *Baseline) Failing(ctx context.Context, client kubernetes.Interface, since time.Time) ([]string, error) {
+func (b *Baseline) Failing(ctx context.Context, client kubernetes.Interface, since time.Time) ([]string, error) {
 	events, err := client.CoreV1().Events("").List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.kind=Service"})
 	if err != nil {
 		return nil, fmt.Errorf("list events: %w", err)
@@ -180,7 +180,7 @@ func (o *Baseline) Failing(ctx context.Context, client kubernetes.Interface, sin
 			at = e.Series.LastObservedTime.Time
 		}
 		failed, done := e.Reason == "SyncLoadBalancerFailed", e.Reason == "EnsuredLoadBalancer"
-		if o.addresses[name] == "" || at.Before(since) || !failed && !done || at.Before(last[name].at) {
+		if b.addresses[name] == "" || at.Before(since) || !failed && !done || at.Before(last[name].at) {
 			continue
 		}
 		last[name] = word{at: at}

@@ -122,10 +122,10 @@ func TestFiles_Certificates(t *testing.T) {
 			v1.Volume{Name: "c", VolumeSource: v1.VolumeSource{Secret: &v1.SecretVolumeSource{SecretName: "s"}}}),
 	)
 	r := only(t, client)
-	made, err := r.Transport(t.Context(), &config.Global{CAFile: "/c/ca"})
+	created, err := r.Transport(t.Context(), &config.Global{CAFile: "/c/ca"})
 	must(t, err)
-	if own, isHTTP := made.(*http.Transport); !isHTTP || own.TLSClientConfig.RootCAs == nil || own.TLSClientConfig.InsecureSkipVerify {
-		t.Errorf("got %+v", made)
+	if own, isHTTP := created.(*http.Transport); !isHTTP || own.TLSClientConfig.RootCAs == nil || own.TLSClientConfig.InsecureSkipVerify {
+		t.Errorf("got %+v", created)
 	}
 	for want, g := range map[string]*config.Global{
 		"read cert-file":         {CertFile: "/c/x", KeyFile: "/c/ca"},

@@ -121,8 +121,8 @@ func TestBalancers_EveryCallFails(t *testing.T) {
 					if !call.again && !fault.sentAlways || errors.Is(want, cloud.ErrDenied) {
 						attempts = 1
 					}
-					var told *cloud.Error
-					if !errors.As(err, &told) || !errors.Is(told.Class, want) {
+					var cloudErr *cloud.Error
+					if !errors.As(err, &cloudErr) || !errors.Is(cloudErr.Class, want) {
 						t.Errorf("%s: got %v, want %v", call.pattern, err, want)
 					}
 					if got := w.Count(call.pattern); got != attempts {

@@ -17,14 +17,14 @@ import (
 )
 
 // outside adds an external network behind the router, and a port to reach from it.
-func (w *testCloud) outside() (external simulator.Network, port string) {
-	external = w.AddNetwork(simulator.NetworkSpec{Name: "public", Subnets: []string{"203.0.113.0/28"}, External: true})
-	w.RouterID = w.AddRouter(simulator.RouterSpec{Name: "out", ExternalNetworkID: external.ID, SubnetIDs: []string{
-		w.AddNetwork(simulator.NetworkSpec{Name: "inside", Subnets: []string{"198.51.100.0/24"}}).SubnetIDs[0],
+func (c *testCloud) outside() (external simulator.Network, port string) {
+	external = c.AddNetwork(simulator.NetworkSpec{Name: "public", Subnets: []string{"203.0.113.0/28"}, External: true})
+	c.RouterID = c.AddRouter(simulator.RouterSpec{Name: "out", ExternalNetworkID: external.ID, SubnetIDs: []string{
+		c.AddNetwork(simulator.NetworkSpec{Name: "inside", Subnets: []string{"198.51.100.0/24"}}).SubnetIDs[0],
 	}})
-	for _, network := range w.Networks() {
+	for _, network := range c.Networks() {
 		if network.Name == "inside" {
-			return external, w.AddPort(simulator.PortSpec{NetworkID: network.ID})
+			return external, c.AddPort(simulator.PortSpec{NetworkID: network.ID})
 		}
 	}
 	return external, ""
@@ -35,36 +35,36 @@ func TestFloatingIPs(t *testing.T) {
 	ctx := t.Context()
 	external, port := w.outside()
 	w.client = w.ownerClient(t)
-	made, err := w.client.CreateFloatingIP(ctx, cloudapi.FloatingIPRequest{
+	created, err := w.client.CreateFloatingIP(ctx, cloudapi.FloatingIPRequest{
 		NetworkID: external.ID, SubnetID: external.SubnetIDs[0], Address: "203.0.113.9", PortID: port, Description: "d",
 	})
 	want := tree.FloatingIP{Address: "203.0.113.9", NetworkID: external.ID, PortID: port, Description: "d"}
 	ignore := cmpopts.IgnoreFields(tree.FloatingIP{}, "ID", "FixedIP")
-	if diff := gocmp.Diff(want, made, ignore); err != nil || diff != "" || made.ID == "" || made.FixedIP == "" {
-		t.Fatalf("%v: %+v (-want +got):\n%s", err, made, diff)
+	if diff := gocmp.Diff(want, created, ignore); err != nil || diff != "" || created.ID == "" || created.FixedIP == "" {
+		t.Fatalf("%v: %+v (-want +got):\n%s", err, created, diff)
 	}
 	other, err := w.client.CreateFloatingIP(ctx, cloudapi.FloatingIPRequest{NetworkID: external.ID})
 	if err != nil || other.PortID != "" || other.FixedIP != "" {
 		t.Fatalf("got %+v, %v; want one that leads nowhere", other, err)
 	}
 	w.ResetCalls()
-	both := []tree.FloatingIP{made, other}
+	both := []tree.FloatingIP{created, other}
 	slices.SortFunc(both, func(a, b tree.FloatingIP) int { return slices.Compare([]byte(a.ID), []byte(b.ID)) })
 	all, err := w.client.FloatingIPs(ctx, "")
 	if diff := gocmp.Diff(both, all); err != nil || diff != "" {
 		t.Errorf("all: %v (-want +got):\n%s", err, diff)
 	}
 	of, err := w.client.FloatingIPs(ctx, port)
-	if diff := gocmp.Diff([]tree.FloatingIP{made}, of); err != nil || diff != "" {
+	if diff := gocmp.Diff([]tree.FloatingIP{created}, of); err != nil || diff != "" {
 		t.Errorf("of the port: %v (-want +got):\n%s", err, diff)
 	}
 	w.calls(t, map[string]int{"GET /v2.0/floatingips": 2})
 
-	described, err := w.client.UpdateFloatingIP(ctx, made.ID, nil, new("e"))
+	described, err := w.client.UpdateFloatingIP(ctx, created.ID, nil, new("e"))
 	if err != nil || described.Description != "e" || described.PortID != port {
 		t.Errorf("got %+v, %v; want only another description", described, err)
 	}
-	detached, err := w.client.UpdateFloatingIP(ctx, made.ID, new(tree.VIP), nil)
+	detached, err := w.client.UpdateFloatingIP(ctx, created.ID, new(tree.VIP), nil)
 	if err != nil || detached.PortID != "" || detached.Description != "e" {
 		t.Errorf("got %+v, %v; want it off its port", detached, err)
 	}
@@ -72,8 +72,8 @@ func TestFloatingIPs(t *testing.T) {
 	if err != nil || moved.PortID != port {
 		t.Errorf("got %+v, %v; want it on the port", moved, err)
 	}
-	do(t, w.client.DeleteFloatingIP(ctx, made.ID))
-	if err := w.client.DeleteFloatingIP(ctx, made.ID); !errors.Is(err, cloud.ErrNotFound) {
+	do(t, w.client.DeleteFloatingIP(ctx, created.ID))
+	if err := w.client.DeleteFloatingIP(ctx, created.ID); !errors.Is(err, cloud.ErrNotFound) {
 		t.Errorf("again: got %v, want cloud.ErrNotFound", err)
 	}
 }
@@ -124,26 +124,26 @@ func TestFloatingIPErrors(t *testing.T) {
 func TestSecurityGroups(t *testing.T) {
 	w := newCloud(t, simulator.Options{}, 0)
 	ctx := t.Context()
-	made, err := w.client.CreateSecurityGroup(ctx, "lb-sg", "ours", false)
-	if err != nil || made.Name != "lb-sg" || made.Description != "ours" || made.ID == "" {
-		t.Fatalf("got %+v, %v", made, err)
+	created, err := w.client.CreateSecurityGroup(ctx, "lb-sg", "ours", false)
+	if err != nil || created.Name != "lb-sg" || created.Description != "ours" || created.ID == "" {
+		t.Fatalf("got %+v, %v", created, err)
 	}
 	rules := []tree.RuleMatch{
 		{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 30080, PortMax: 30080, RemotePrefix: "192.0.2.0/24"},
 		{Direction: "ingress", EtherType: "IPv6", Protocol: "udp", PortMin: 30053, PortMax: 30053, RemotePrefix: "2001:db8::/64"},
-		{Direction: "ingress", EtherType: "IPv4", RemoteGroupID: made.ID},
+		{Direction: "ingress", EtherType: "IPv4", RemoteGroupID: created.ID},
 	}
 	w.ResetCalls()
-	do(t, w.client.CreateRules(ctx, made.ID, "mark", rules))
-	do(t, w.client.CreateRules(ctx, made.ID, "mark", nil))
+	do(t, w.client.CreateRules(ctx, created.ID, "mark", rules))
+	do(t, w.client.CreateRules(ctx, created.ID, "mark", nil))
 	w.calls(t, map[string]int{"POST /v2.0/security-group-rules": 1})
-	if err := w.client.CreateRules(ctx, made.ID, "mark", []tree.RuleMatch{
+	if err := w.client.CreateRules(ctx, created.ID, "mark", []tree.RuleMatch{
 		{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 1, PortMax: 2}, rules[0],
 	}); !errors.Is(err, cloud.ErrInvalid) {
 		t.Errorf("a rule twice: got %v, want cloud.ErrInvalid", err)
 	}
 	found, err := w.client.SecurityGroups(ctx, "lb-sg")
-	if err != nil || len(found) != 1 || found[0].ID != made.ID {
+	if err != nil || len(found) != 1 || found[0].ID != created.ID {
 		t.Fatalf("got %+v, %v; want the created one", found, err)
 	}
 	var got []tree.RuleMatch
@@ -170,12 +170,12 @@ func TestSecurityGroups(t *testing.T) {
 		t.Errorf("again: got %v, want cloud.ErrNotFound", err)
 	}
 	port := w.AddPort(simulator.PortSpec{NetworkID: w.Nodes.ID})
-	do(t, w.client.SetPortGroups(ctx, port, w.Port(port).Revision, []string{made.ID}))
-	if err := w.client.DeleteSecurityGroup(ctx, made.ID); !errors.Is(err, cloud.ErrInvalid) {
+	do(t, w.client.SetPortGroups(ctx, port, w.Port(port).Revision, []string{created.ID}))
+	if err := w.client.DeleteSecurityGroup(ctx, created.ID); !errors.Is(err, cloud.ErrInvalid) {
 		t.Errorf("in use: got %v, want cloud.ErrInvalid", err)
 	}
 	do(t, w.client.SetPortGroups(ctx, port, w.Port(port).Revision, nil))
-	do(t, w.client.DeleteSecurityGroup(ctx, made.ID))
+	do(t, w.client.DeleteSecurityGroup(ctx, created.ID))
 }
 
 // One list of ports serves load balancers too, and learns what they write.
@@ -214,9 +214,9 @@ func TestPortsOfLoadBalancers(t *testing.T) {
 	})
 }
 
-func (w *testCloud) balancerPort(t *testing.T, id string) tree.Port {
+func (c *testCloud) balancerPort(t *testing.T, id string) tree.Port {
 	t.Helper()
-	ports, err := w.client.Ports(t.Context(), time.Minute)
+	ports, err := c.client.Ports(t.Context(), time.Minute)
 	at := slices.IndexFunc(ports, func(p tree.Port) bool { return p.ID == id })
 	if err != nil || at < 0 {
 		t.Fatalf("got %v, %v; want %s among them", ports, err, id)

@@ -89,15 +89,15 @@ func (c *Client) StoredCertificates(ctx context.Context, name string) ([]tree.Ce
 
 // StoreCertificate implements cloudapi.Certificates.
 func (c *Client) StoreCertificate(ctx context.Context, desired tree.Certificate, pkcs12 []byte) (ref string, err error) {
-	var made barbicanSecret
+	var created barbicanSecret
 	err = c.session.Send(ctx, session.Request{
-		Op: opSecretCreate, Service: keyManager, Path: []string{"secrets"}, Into: &made,
+		Op: opSecretCreate, Service: keyManager, Path: []string{"secrets"}, Into: &created,
 		Body: barbicanSecret{
 			Name: desired.Name, Type: opaque, Algorithm: desired.Owner, Mode: modeOf(desired),
 			Payload: base64.StdEncoding.EncodeToString(pkcs12), Content: "application/octet-stream", Encoding: "base64",
 		},
 	})
-	return made.ID, err
+	return created.ID, err
 }
 
 // DeleteCertificate implements cloudapi.Certificates.

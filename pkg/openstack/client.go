@@ -45,11 +45,11 @@ type Client struct {
 // New prepares a client. It reads the CA and certificate files but never touches
 // the network: the first call authenticates.
 func New(cfg config.Global, opts Options) (*Client, error) {
-	made, err := session.New(cfg, opts)
+	created, err := session.New(cfg, opts)
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{session: made, scope: portScope{vips: map[string]vipPorts{}, groups: map[string]bool{}}}
+	c := &Client{session: created, scope: portScope{vips: map[string]vipPorts{}, groups: map[string]bool{}}}
 	c.features = sharedread.New(c.readFeatures)
 	c.ports = sharedread.New(c.listPorts)
 	c.ownPorts = sharedread.New(c.listClusterPorts)
@@ -57,7 +57,7 @@ func New(cfg config.Global, opts Options) (*Client, error) {
 	c.octaviaVersion = sharedread.New(c.readOctaviaVersion)
 	c.externals = sharedread.New(c.listExternalNetworks)
 	c.subnets = sharedread.New(c.listSubnets)
-	made.OnChange(c.invalidateCaches)
+	created.OnChange(c.invalidateCaches)
 	return c, nil
 }
 
@@ -89,12 +89,12 @@ var opNetworkList = session.Operation{Name: "network_list", Method: http.MethodG
 
 // Check reports whether the cloud answers, by one small authenticated call.
 func (c *Client) Check(ctx context.Context) error {
-	ctx, made := c.session.Begin(ctx, opNetworkList)
+	ctx, created := c.session.Begin(ctx, opNetworkList)
 	neutron, err := c.session.ServiceClient(ctx, network)
 	if err != nil {
-		return made.Classify(err)
+		return created.Classify(err)
 	}
 	query := url.Values{"limit": {"1"}, "fields": {"id"}}
 	var page map[string]any
-	return made.Classify(session.Get(ctx, neutron, neutron.ServiceURL("networks")+"?"+query.Encode(), &page))
+	return created.Classify(session.Get(ctx, neutron, neutron.ServiceURL("networks")+"?"+query.Encode(), &page))
 }

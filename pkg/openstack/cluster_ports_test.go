@@ -30,14 +30,14 @@ type scopedCloud struct {
 	edit func(url.Values)
 }
 
-func (w *scopedCloud) RoundTrip(r *http.Request) (*http.Response, error) {
-	if w.edit != nil && r.Method == http.MethodGet {
+func (c *scopedCloud) RoundTrip(r *http.Request) (*http.Response, error) {
+	if c.edit != nil && r.Method == http.MethodGet {
 		query := r.URL.Query()
-		w.edit(query)
+		c.edit(query)
 		r = r.Clone(r.Context())
 		r.URL.RawQuery = query.Encode()
 	}
-	return w.Transport().RoundTrip(r)
+	return c.Transport().RoundTrip(r)
 }
 
 func runScoped(t *testing.T, test func(w *scopedCloud)) {
@@ -54,22 +54,22 @@ func runScoped(t *testing.T, test func(w *scopedCloud)) {
 	})
 }
 
-func (w *scopedCloud) ports(maxAge time.Duration) []neutron.Port {
-	w.t.Helper()
-	ports, err := w.client.Ports(w.t.Context(), maxAge)
+func (c *scopedCloud) ports(maxAge time.Duration) []neutron.Port {
+	c.t.Helper()
+	ports, err := c.client.Ports(c.t.Context(), maxAge)
 	if err != nil {
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	return ports
 }
 
 // want checks that a caller at rest gets the node's port and these, each as the list of the whole project has it.
-func (w *scopedCloud) want(ids ...string) {
-	w.t.Helper()
+func (c *scopedCloud) want(ids ...string) {
+	c.t.Helper()
 	time.Sleep(time.Minute)
-	got := w.ports(50 * time.Second)
-	ids = append(ids, w.node.PortIDs...)
-	want := slices.DeleteFunc(slices.Clone(w.ports(0)), func(p neutron.Port) bool { return !slices.Contains(ids, p.ID) })
+	got := c.ports(50 * time.Second)
+	ids = append(ids, c.node.PortIDs...)
+	want := slices.DeleteFunc(slices.Clone(c.ports(0)), func(p neutron.Port) bool { return !slices.Contains(ids, p.ID) })
 	byID := func(ports []neutron.Port) map[string]neutron.Port {
 		all := map[string]neutron.Port{}
 		for _, port := range ports {
@@ -78,12 +78,12 @@ func (w *scopedCloud) want(ids ...string) {
 		return all
 	}
 	if diff := cmp.Diff(byID(want), byID(got)); diff != "" || len(got) != len(ids) {
-		w.t.Errorf("got %d ports, want %d (-want +got):\n%.2000s", len(got), len(ids), diff)
+		c.t.Errorf("got %d ports, want %d (-want +got):\n%.2000s", len(got), len(ids), diff)
 	}
 }
 
-func (w *scopedCloud) addPort(addresses ...string) string {
-	return w.AddPort(simulator.PortSpec{NetworkID: w.Nodes.ID, FixedIPs: addresses})
+func (c *scopedCloud) addPort(addresses ...string) string {
+	return c.AddPort(simulator.PortSpec{NetworkID: c.Nodes.ID, FixedIPs: addresses})
 }
 
 func TestClusterPorts_FollowTheCloud(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 
 // neutronClass returns the class of a response whose status is misleading, or nil. Neutron's own 404 has an error type
 // (neutron_lib/exceptions: PortNotFound, …); that of a gateway in front of it does not.
-func neutronClass(said session.ErrorResponse) error {
-	if said.Status == http.StatusNotFound && !isErrorTypeName(said.Kind) {
+func neutronClass(resp session.ErrorResponse) error {
+	if resp.Status == http.StatusNotFound && !isErrorTypeName(resp.Kind) {
 		return cloud.ErrUnavailable
 	}
 	return nil

@@ -22,14 +22,14 @@ func (c *Client) Features(ctx context.Context) (routes.Features, error) {
 }
 
 func (c *Client) readFeatures(ctx context.Context) (routes.Features, error) {
-	ctx, made := c.session.Begin(ctx, opExtensionList)
+	ctx, created := c.session.Begin(ctx, opExtensionList)
 	neutron, err := c.session.ServiceClient(ctx, network)
 	if err != nil {
-		return routes.Features{}, made.Classify(err)
+		return routes.Features{}, created.Classify(err)
 	}
 	extensions, err := session.List[struct{ Alias string }](ctx, neutron, "extensions", url.Values{}, "extensions")
 	if err != nil {
-		return routes.Features{}, made.ListError(err)
+		return routes.Features{}, created.ListError(err)
 	}
 	var found routes.Features
 	listsAll := false

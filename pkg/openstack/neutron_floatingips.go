@@ -78,13 +78,13 @@ func (c *Client) listFloatingIPs(ctx context.Context, query url.Values) ([]tree.
 
 // CreateFloatingIP implements cloudapi.Addresses.
 func (c *Client) CreateFloatingIP(ctx context.Context, wanted cloudapi.FloatingIPRequest) (tree.FloatingIP, error) {
-	made := body{"floating_network_id": wanted.NetworkID}
-	setText(made, "subnet_id", wanted.SubnetID)
-	setText(made, "floating_ip_address", wanted.Address)
-	setText(made, "port_id", wanted.PortID)
-	setText(made, "fixed_ip_address", wanted.FixedIP)
-	setText(made, "description", wanted.Description)
-	out, err := c.floatingIP(ctx, session.Request{Op: opFloatingIPCreate, Path: []string{"floatingips"}, Body: body{"floatingip": made}})
+	created := body{"floating_network_id": wanted.NetworkID}
+	setText(created, "subnet_id", wanted.SubnetID)
+	setText(created, "floating_ip_address", wanted.Address)
+	setText(created, "port_id", wanted.PortID)
+	setText(created, "fixed_ip_address", wanted.FixedIP)
+	setText(created, "description", wanted.Description)
+	out, err := c.floatingIP(ctx, session.Request{Op: opFloatingIPCreate, Path: []string{"floatingips"}, Body: body{"floatingip": created}})
 	var cloudErr *cloud.Error
 	switch {
 	case !errors.As(err, &cloudErr):
@@ -116,10 +116,10 @@ func (c *Client) DeleteFloatingIP(ctx context.Context, id string) error {
 
 // floatingIP makes one call that returns a floating IP.
 func (c *Client) floatingIP(ctx context.Context, r session.Request) (tree.FloatingIP, error) {
-	var said struct {
+	var resp struct {
 		FloatingIP neutronFloatingIP `json:"floatingip"`
 	}
-	r.Service, r.Into = network, &said
+	r.Service, r.Into = network, &resp
 	err := c.session.Send(ctx, r)
 	var cloudErr *cloud.Error
 	if errors.As(err, &cloudErr) && cloudErr.Type == "ExternalGatewayForFloatingIPNotFound" {
@@ -128,5 +128,5 @@ func (c *Client) floatingIP(ctx context.Context, r session.Request) (tree.Floati
 	if err != nil {
 		return tree.FloatingIP{}, err
 	}
-	return said.FloatingIP.toTree(), nil
+	return resp.FloatingIP.toTree(), nil
 }

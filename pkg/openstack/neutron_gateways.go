@@ -61,7 +61,7 @@ func sortByGateway(ports []interfacePort, subnetID string, subnets []tree.Subnet
 
 // gatewayOf returns the external network of a router, or "".
 func (c *Client) gatewayOf(ctx context.Context, routerID string) (string, error) {
-	var said struct {
+	var resp struct {
 		Router struct {
 			Gateway *struct {
 				Network string `json:"network_id"`
@@ -69,10 +69,10 @@ func (c *Client) gatewayOf(ctx context.Context, routerID string) (string, error)
 		} `json:"router"`
 	}
 	err := c.session.Send(ctx, session.Request{
-		Op: opRouterGet, Service: network, Path: []string{"routers", routerID}, Query: url.Values{"fields": {"external_gateway_info"}}, Into: &said,
+		Op: opRouterGet, Service: network, Path: []string{"routers", routerID}, Query: url.Values{"fields": {"external_gateway_info"}}, Into: &resp,
 	})
-	if err != nil || said.Router.Gateway == nil {
+	if err != nil || resp.Router.Gateway == nil {
 		return "", err
 	}
-	return said.Router.Gateway.Network, nil
+	return resp.Router.Gateway.Network, nil
 }

@@ -45,17 +45,17 @@ func TestGateways(t *testing.T) {
 func TestPort_AdditionalAddress(t *testing.T) {
 	w := newCloud(t, simulator.Options{}, 0)
 	ctx := t.Context()
-	made, err := w.client.CreateLoadBalancer(ctx, tree.Balancer{
+	created, err := w.client.CreateLoadBalancer(ctx, tree.Balancer{
 		Name: "web", Provider: "ovn", VIP: tree.VIP{SubnetID: w.Nodes.SubnetIDs[1]}, AdditionalVIPs: []tree.VIP{{SubnetID: w.Nodes.SubnetIDs[0]}},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	public := made.Public()
-	if port := w.Port(public.PortID); port.Name != "ovn-lb-vip-additional-1-"+made.ID || port.FixedIPs[0].Address != public.Address {
+	public := created.Public()
+	if port := w.Port(public.PortID); port.Name != "ovn-lb-vip-additional-1-"+created.ID || port.FixedIPs[0].Address != public.Address {
 		t.Errorf("got %+v on port %+v, want that of the IPv4 address", public, port)
 	}
-	for _, query := range []loadbalancer.BalancerQuery{{}, {ID: made.ID}} {
+	for _, query := range []loadbalancer.BalancerQuery{{}, {ID: created.ID}} {
 		found, err := w.client.LoadBalancers(ctx, query)
 		if err != nil || len(found) != 1 || found[0].Public().PortID != public.PortID {
 			t.Errorf("%+v: got %+v, %v, want port %s", query, found, err, public.PortID)

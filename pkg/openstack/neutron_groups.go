@@ -102,7 +102,7 @@ func (c *Client) SecurityGroups(ctx context.Context, name string) ([]tree.Securi
 
 // CreateSecurityGroup implements cloudapi.Groups. Neutron adds rules that allow all egress.
 func (c *Client) CreateSecurityGroup(ctx context.Context, name, description string, stateless bool) (tree.SecurityGroup, error) {
-	var said struct {
+	var resp struct {
 		Group neutronGroup `json:"security_group"`
 	}
 	wanted := body{"name": name, "description": description}
@@ -110,14 +110,14 @@ func (c *Client) CreateSecurityGroup(ctx context.Context, name, description stri
 		wanted["stateful"] = false
 	}
 	err := c.session.Send(ctx, session.Request{
-		Op: opGroupCreate, Service: network, Path: []string{"security-groups"}, Into: &said, Body: body{"security_group": wanted},
+		Op: opGroupCreate, Service: network, Path: []string{"security-groups"}, Into: &resp, Body: body{"security_group": wanted},
 	})
 	if err != nil {
 		return tree.SecurityGroup{}, err
 	}
-	made := said.Group.toTree()
-	c.scope.noteGroups([]tree.SecurityGroup{made}, false)
-	return made, nil
+	created := resp.Group.toTree()
+	c.scope.noteGroups([]tree.SecurityGroup{created}, false)
+	return created, nil
 }
 
 // DeleteSecurityGroup implements cloudapi.Groups.

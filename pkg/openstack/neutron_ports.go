@@ -151,9 +151,9 @@ func (c *Client) Port(ctx context.Context, id string) (neutron.Port, error) {
 func (c *Client) SetAddressPairs(ctx context.Context, portID string, revision int, pairs []neutron.AddressPair) (neutron.Port, error) {
 	desired := make([]body, 0, len(pairs))
 	for _, pair := range pairs {
-		made := body{"ip_address": pair.IPAddress}
-		setText(made, "mac_address", pair.MACAddress)
-		desired = append(desired, made)
+		created := body{"ip_address": pair.IPAddress}
+		setText(created, "mac_address", pair.MACAddress)
+		desired = append(desired, created)
 	}
 	return c.updatePort(ctx, opPortUpdate, portID, &revision, body{"allowed_address_pairs": desired})
 }
@@ -182,14 +182,14 @@ func (c *Client) updatePort(ctx context.Context, op session.Operation, id string
 
 // port makes one call that returns a port.
 func (c *Client) port(ctx context.Context, r session.Request) (neutron.Port, error) {
-	var said struct {
+	var resp struct {
 		Port neutronPort `json:"port"`
 	}
-	r.Service, r.Into = network, &said
+	r.Service, r.Into = network, &resp
 	if err := c.session.Send(ctx, r); err != nil {
 		return neutron.Port{}, err
 	}
-	port := said.Port.port()
+	port := resp.Port.port()
 	c.ports.Update(func(all portList) portList { return all.with(port) })
 	c.ownPorts.Update(func(own clusterPorts) clusterPorts { return clusterPorts{own.with(port), own.scope} })
 	return port, nil

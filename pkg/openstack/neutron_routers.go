@@ -89,26 +89,26 @@ func (c *Client) SetRoutes(ctx context.Context, routerID string, revision int, a
 func (c *Client) router(ctx context.Context, op session.Operation, id string,
 	request func(context.Context, *gophercloud.ServiceClient) gophercloud.Result,
 ) (routes.Router, error) {
-	ctx, made := c.session.Begin(ctx, op)
+	ctx, created := c.session.Begin(ctx, op)
 	if err := session.CheckID(id); err != nil {
-		return routes.Router{}, made.Classify(err)
+		return routes.Router{}, created.Classify(err)
 	}
 	neutron, err := c.session.ServiceClient(ctx, network)
 	if err != nil {
-		return routes.Router{}, made.Classify(err)
+		return routes.Router{}, created.Classify(err)
 	}
-	var said struct {
+	var resp struct {
 		ID, Name  string
 		ProjectID string `json:"project_id"`
 		Revision  int    `json:"revision_number"`
 		Routes    []struct{ Destination, NextHop string }
 	}
 	result := request(ctx, neutron)
-	if err := result.ExtractIntoStructPtr(&said, "router"); err != nil {
-		return routes.Router{}, made.Classify(err)
+	if err := result.ExtractIntoStructPtr(&resp, "router"); err != nil {
+		return routes.Router{}, created.Classify(err)
 	}
-	router := routes.Router{ID: said.ID, Name: said.Name, ProjectID: said.ProjectID, Revision: said.Revision}
-	for _, route := range said.Routes {
+	router := routes.Router{ID: resp.ID, Name: resp.Name, ProjectID: resp.ProjectID, Revision: resp.Revision}
+	for _, route := range resp.Routes {
 		router.Routes = append(router.Routes, routes.Route{Destination: route.Destination, NextHop: route.NextHop})
 	}
 	return router, nil
@@ -208,15 +208,15 @@ func (c *Client) RoutersOn(ctx context.Context, subnetIDs []string) ([]string, e
 }
 
 func (c *Client) interfacePorts(ctx context.Context, query url.Values) ([]interfacePort, error) {
-	ctx, made := c.session.Begin(ctx, opInterfaceList)
+	ctx, created := c.session.Begin(ctx, opInterfaceList)
 	neutron, err := c.session.ServiceClient(ctx, network)
 	if err != nil {
-		return nil, made.Classify(err)
+		return nil, created.Classify(err)
 	}
 	query["fields"] = []string{"id", "device_id", "device_owner", "network_id", "fixed_ips"}
 	ports, err := session.List[interfacePort](ctx, neutron, "ports", query, "ports")
 	if err != nil {
-		return nil, made.ListError(err)
+		return nil, created.ListError(err)
 	}
 	return slices.DeleteFunc(ports, func(p interfacePort) bool { return !slices.Contains(interfaceOwners, p.DeviceOwner) }), nil
 }
@@ -227,17 +227,17 @@ const idsPerQuery = 50
 
 // subnetRanges returns the canonical CIDR of each subnet.
 func (c *Client) subnetRanges(ctx context.Context, ids []string) (map[string]string, error) {
-	ctx, made := c.session.Begin(ctx, opSubnetList)
+	ctx, created := c.session.Begin(ctx, opSubnetList)
 	neutron, err := c.session.ServiceClient(ctx, network)
 	if err != nil {
-		return nil, made.Classify(err)
+		return nil, created.Classify(err)
 	}
 	ranges := map[string]string{}
 	for some := range slices.Chunk(ids, idsPerQuery) {
 		query := url.Values{"id": some, "fields": {"id", "cidr"}}
 		subnets, err := session.List[struct{ ID, CIDR string }](ctx, neutron, "subnets", query, "subnets")
 		if err != nil {
-			return nil, made.ListError(err)
+			return nil, created.ListError(err)
 		}
 		for _, subnet := range subnets {
 			if prefix, err := netip.ParsePrefix(subnet.CIDR); err == nil {

@@ -19,21 +19,21 @@ var opPortDelete = session.Operation{Name: "port_delete", Method: http.MethodDel
 
 // PortAge implements leftovers.Cloud. One call.
 func (c *Client) PortAge(ctx context.Context, id string) (time.Duration, error) {
-	var said struct {
+	var resp struct {
 		Port struct {
 			CreatedAt time.Time `json:"created_at"`
 		} `json:"port"`
 	}
 	err := c.session.Send(ctx, session.Request{
-		Op: opPortGet, Service: network, Path: []string{"ports", id}, Query: url.Values{"fields": {"created_at"}}, Into: &said,
+		Op: opPortGet, Service: network, Path: []string{"ports", id}, Query: url.Values{"fields": {"created_at"}}, Into: &resp,
 	})
 	if err != nil {
 		return 0, err
 	}
-	if said.Port.CreatedAt.IsZero() {
+	if resp.Port.CreatedAt.IsZero() {
 		return 0, fmt.Errorf("read the age of port %s: Neutron does not report its creation time: %w", id, cloud.ErrUnsupported)
 	}
-	return time.Since(said.Port.CreatedAt), nil
+	return time.Since(resp.Port.CreatedAt), nil
 }
 
 // DeletePort implements leftovers.Cloud.

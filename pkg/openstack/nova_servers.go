@@ -99,14 +99,14 @@ func (c *Client) Servers(ctx context.Context, maxAge time.Duration) ([]instances
 // allows, a thousand by default, and shows the servers of an unreachable cell only in requests without a limit
 // (https://docs.openstack.org/api-guide/compute/down_cells.html).
 func (c *Client) listServers(ctx context.Context) ([]instances.Server, error) {
-	ctx, made := c.session.Begin(ctx, opServerList)
+	ctx, created := c.session.Begin(ctx, opServerList)
 	var all []novaServer
 	err := c.session.With(ctx, compute, func(nova *gophercloud.ServiceClient) (err error) {
 		all, err = session.List[novaServer](ctx, nova, "servers/detail", url.Values{}, "servers")
 		return err
 	})
 	if err != nil {
-		return nil, made.ListError(err)
+		return nil, created.ListError(err)
 	}
 	out := make([]instances.Server, 0, len(all))
 	for _, server := range all {
@@ -118,19 +118,19 @@ func (c *Client) listServers(ctx context.Context) ([]instances.Server, error) {
 // Server implements instances.Cloud. Only Nova's own 404 is
 // cloud.ErrNotFound; a proxy's is cloud.ErrUnavailable.
 func (c *Client) Server(ctx context.Context, id string) (instances.Server, error) {
-	ctx, made := c.session.Begin(ctx, opServerGet)
+	ctx, created := c.session.Begin(ctx, opServerGet)
 	if err := session.CheckID(id); err != nil {
-		return instances.Server{}, made.Classify(err)
+		return instances.Server{}, created.Classify(err)
 	}
 	var body struct{ Server novaServer }
 	err := c.session.With(ctx, compute, func(nova *gophercloud.ServiceClient) error {
 		return session.Get(ctx, nova, nova.ServiceURL("servers", id), &body)
 	})
 	if err != nil {
-		return instances.Server{}, serverError(made.Classify(err))
+		return instances.Server{}, serverError(created.Classify(err))
 	}
 	if body.Server.ID == "" {
-		return instances.Server{}, made.Classify(errors.New("the response has no server"))
+		return instances.Server{}, created.Classify(errors.New("the response has no server"))
 	}
 	return body.Server.toInstanceServer(), nil
 }
@@ -147,10 +147,10 @@ func serverError(err error) error {
 
 // Readable implements instances.Cloud: it checks that Nova can list the project's servers, with a limit of one.
 func (c *Client) Readable(ctx context.Context) error {
-	ctx, made := c.session.Begin(ctx, opServerProbe)
+	ctx, created := c.session.Begin(ctx, opServerProbe)
 	err := c.session.With(ctx, compute, func(nova *gophercloud.ServiceClient) error {
 		_, _, err := session.Page[struct{ ID string }](ctx, nova, "servers?limit=1", "servers")
 		return err
 	})
-	return made.ListError(err)
+	return created.ListError(err)
 }

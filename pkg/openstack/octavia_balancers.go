@@ -85,11 +85,11 @@ func (b octaviaBalancer) toFullTree() tree.Balancer {
 		pools[pool.ID] = pool.toFullTree(b.ID)
 	}
 	for _, listener := range b.Listeners {
-		made := listener.toTree(b.ID)
+		created := listener.toTree(b.ID)
 		if pool, found := pools[listener.DefaultPool]; found {
-			made.Pool = &pool
+			created.Pool = &pool
 		}
-		out.Listeners = append(out.Listeners, made)
+		out.Listeners = append(out.Listeners, created)
 	}
 	slices.SortFunc(out.Listeners, func(a, b tree.Listener) int { return a.Key().Compare(b.Key()) })
 	return out
@@ -115,11 +115,11 @@ func newBalancer(desired tree.Balancer) body {
 	}
 	listeners := make([]body, 0, len(desired.Listeners))
 	for _, listener := range desired.Listeners {
-		made := newListener(listener)
+		created := newListener(listener)
 		if listener.Pool != nil {
-			made["default_pool"] = newPoolWithChildren(*listener.Pool)
+			created["default_pool"] = newPoolWithChildren(*listener.Pool)
 		}
-		listeners = append(listeners, made)
+		listeners = append(listeners, created)
 	}
 	if len(listeners) > 0 {
 		out["listeners"] = listeners
@@ -130,9 +130,9 @@ func newBalancer(desired tree.Balancer) body {
 func newVIPs(vips []tree.VIP) []body {
 	var out []body
 	for _, vip := range vips {
-		made := body{"subnet_id": vip.SubnetID}
-		setText(made, "ip_address", vip.Address)
-		out = append(out, made)
+		created := body{"subnet_id": vip.SubnetID}
+		setText(created, "ip_address", vip.Address)
+		out = append(out, created)
 	}
 	return out
 }
@@ -188,11 +188,11 @@ func (b octaviaBalancer) matches(query cloudapi.BalancerQuery) bool {
 
 // balancer reads one load balancer by its id, and omits it if it does not match the rest of the query.
 func (c *Client) balancer(ctx context.Context, query cloudapi.BalancerQuery, asked url.Values) ([]tree.Balancer, error) {
-	var said struct {
+	var resp struct {
 		Balancer octaviaBalancer `json:"loadbalancer"`
 	}
 	err := c.sendOctavia(ctx, session.Request{
-		Op: opBalancerGet, Path: []string{"lbaas", "loadbalancers", query.ID}, Query: asked, Into: &said,
+		Op: opBalancerGet, Path: []string{"lbaas", "loadbalancers", query.ID}, Query: asked, Into: &resp,
 	})
 	if errors.Is(err, cloud.ErrNotFound) {
 		return nil, nil
@@ -200,10 +200,10 @@ func (c *Client) balancer(ctx context.Context, query cloudapi.BalancerQuery, ask
 	if err != nil {
 		return nil, err
 	}
-	if !said.Balancer.matches(query) {
+	if !resp.Balancer.matches(query) {
 		return nil, nil
 	}
-	out := []tree.Balancer{said.Balancer.toTree()}
+	out := []tree.Balancer{resp.Balancer.toTree()}
 	return out, c.findPorts(ctx, out, time.Hour, true)
 }
 
@@ -252,19 +252,19 @@ func additionalPort(ports []tree.Port, balancerID, address string) string {
 
 // CreateLoadBalancer implements cloudapi.BalancerWriter.
 func (c *Client) CreateLoadBalancer(ctx context.Context, desired tree.Balancer) (tree.Balancer, error) {
-	var said struct {
+	var resp struct {
 		Balancer octaviaBalancer `json:"loadbalancer"`
 	}
 	err := c.sendOctavia(ctx, session.Request{
 		Op: opBalancerCreate, Path: []string{"lbaas", "loadbalancers"},
-		Body: body{"loadbalancer": newBalancer(desired)}, Into: &said,
+		Body: body{"loadbalancer": newBalancer(desired)}, Into: &resp,
 	})
 	if err != nil {
 		return tree.Balancer{}, explainRefusal(err)
 	}
-	made := []tree.Balancer{said.Balancer.toFullTree()}
-	_ = c.findPorts(ctx, made, 0, true) // the load balancer exists; the next list looks for the ports again
-	return made[0], nil
+	created := []tree.Balancer{resp.Balancer.toFullTree()}
+	_ = c.findPorts(ctx, created, 0, true) // the load balancer exists; the next list looks for the ports again
+	return created[0], nil
 }
 
 // UpdateLoadBalancer implements cloudapi.BalancerWriter.

@@ -19,25 +19,25 @@ func TestOctavia_Updates(t *testing.T) {
 	w := newBalancerCloud(t, simulator.Options{})
 	ctx := t.Context()
 	desired := w.wholeTree(w.secret())
-	made, err := w.client.CreateLoadBalancer(ctx, desired)
+	created, err := w.client.CreateLoadBalancer(ctx, desired)
 	if err != nil {
 		t.Fatal(err)
 	}
 	key := tree.Key{Transport: tree.TCP, Port: 443}
-	listener := *made.Listener(key)
+	listener := *created.Listener(key)
 	empty := func() {
-		do(t, w.client.UpdateLoadBalancer(ctx, made.ID, cloudapi.BalancerChange{}))
+		do(t, w.client.UpdateLoadBalancer(ctx, created.ID, cloudapi.BalancerChange{}))
 		do(t, w.client.UpdateListener(ctx, listener.ID, cloudapi.ListenerChange{}))
 		do(t, w.client.UpdatePool(ctx, listener.Pool.ID, cloudapi.PoolChange{}))
 		do(t, w.client.UpdateMonitor(ctx, listener.Pool.MonitorID, tree.Monitor{}))
 	}
 	empty()
 	slices.SortFunc(desired.Listeners, func(a, b tree.Listener) int { return a.Key().Compare(b.Key()) })
-	if diff := gocmp.Diff(desired, asDesired(w.readTree(t, made.ID), desired)); diff != "" {
+	if diff := gocmp.Diff(desired, asDesired(w.readTree(t, created.ID), desired)); diff != "" {
 		t.Errorf("nothing written (-want +got):\n%s", diff)
 	}
 
-	do(t, w.client.UpdateLoadBalancer(ctx, made.ID, cloudapi.BalancerChange{
+	do(t, w.client.UpdateLoadBalancer(ctx, created.ID, cloudapi.BalancerChange{
 		Name: new("n"), Description: new(""), Tags: []string{},
 	}))
 	do(t, w.client.UpdateListener(ctx, listener.ID, cloudapi.ListenerChange{
@@ -53,7 +53,7 @@ func TestOctavia_Updates(t *testing.T) {
 	do(t, w.client.SetMembers(ctx, listener.Pool.ID, []tree.Member{
 		{Target: tree.Target{Address: "192.0.2.11", Port: 30080}, Name: "m", Weight: new(7), MonitorPort: new(0)},
 	}))
-	w.checkChanged(t, made.ID, listener)
+	w.checkChanged(t, created.ID, listener)
 
 	do(t, w.client.SetMembers(ctx, listener.Pool.ID, nil))
 	if members, err := w.client.Members(ctx, listener.Pool.ID); err != nil || len(members) != 0 {
@@ -65,11 +65,11 @@ func TestOctavia_Updates(t *testing.T) {
 func TestMembersOneByOne(t *testing.T) {
 	w := newBalancerCloud(t, simulator.Options{})
 	ctx := t.Context()
-	made, err := w.client.CreateLoadBalancer(ctx, w.wholeTree(w.secret()))
+	created, err := w.client.CreateLoadBalancer(ctx, w.wholeTree(w.secret()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	pool := made.Listener(tree.Key{Transport: tree.TCP, Port: 443}).Pool.ID
+	pool := created.Listener(tree.Key{Transport: tree.TCP, Port: 443}).Pool.ID
 	do(t, w.client.SetMembers(ctx, pool, nil))
 	for i, address := range []string{"192.0.2.11", "192.0.2.12"} {
 		do(t, w.client.CreateMember(ctx, pool, tree.Member{Target: tree.Target{Address: address, Port: 30080}, Weight: new(i), MonitorPort: new(9)}))
@@ -88,17 +88,17 @@ func TestMembersOneByOne(t *testing.T) {
 }
 
 // checkChanged looks at what TestOctavia_Updates wrote.
-func (w *testCloud) checkChanged(t *testing.T, id string, listener tree.Listener) {
+func (c *testCloud) checkChanged(t *testing.T, id string, listener tree.Listener) {
 	t.Helper()
 	ctx := t.Context()
-	found, err := w.client.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
+	found, err := c.client.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
 	if err != nil || len(found) != 1 {
 		t.Fatal(found, err)
 	}
 	if b := found[0]; b.Name != "n" || b.Description != "" || len(b.Tags) != 0 || b.Tags == nil {
 		t.Errorf("got %+v, want name n and nothing else", b)
 	}
-	listeners, err := w.client.Listeners(ctx, id)
+	listeners, err := c.client.Listeners(ctx, id)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func (w *testCloud) checkChanged(t *testing.T, id string, listener tree.Listener
 		len(s.ALPNProtocols) != 3 {
 		t.Errorf("got %+v, want what was cleared gone or the cloud's default, and the rest as it was", s)
 	}
-	pools, err := w.client.Pools(ctx, id)
+	pools, err := c.client.Pools(ctx, id)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,12 +121,12 @@ func (w *testCloud) checkChanged(t *testing.T, id string, listener tree.Listener
 	if p.Name != "p" || len(p.Tags) != 0 || *p.Settings.Method != "SOURCE_IP" || *p.Settings.Persistence != (tree.Persistence{}) {
 		t.Errorf("got %+v, want no persistence and another method", p)
 	}
-	monitors, err := w.client.Monitors(ctx)
+	monitors, err := c.client.Monitors(ctx)
 	if err != nil || len(monitors) != 1 || *monitors[0].Delay != 9 || *monitors[0].URLPath != "/z" || *monitors[0].Timeout != 3 ||
 		monitors[0].PoolID != p.ID || monitors[0].Name != "monitor_0" {
 		t.Errorf("got %+v, %v; want another delay and path only", monitors, err)
 	}
-	members, err := w.client.Members(ctx, p.ID)
+	members, err := c.client.Members(ctx, p.ID)
 	if err != nil || len(members) != 1 || members[0].Name != "m" || *members[0].Weight != 7 || *members[0].MonitorPort != 0 {
 		t.Errorf("got %+v, %v; want one member, watched at its own port", members, err)
 	}

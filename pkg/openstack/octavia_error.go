@@ -23,21 +23,21 @@ var conflicts = []string{
 
 // octaviaClass returns the class of a response whose status means something different in Octavia than in other
 // services, or nil.
-func octaviaClass(said session.ErrorResponse) error {
-	if said.Name == opBalancerCreate.Name {
-		if class := classifyCreateError(said); class != nil {
+func octaviaClass(resp session.ErrorResponse) error {
+	if resp.Name == opBalancerCreate.Name {
+		if class := classifyCreateError(resp); class != nil {
 			return class
 		}
 	}
-	switch said.Status {
+	switch resp.Status {
 	case http.StatusNotFound:
-		return classifyOctaviaNotFound(said)
+		return classifyOctaviaNotFound(resp)
 	case http.StatusConflict:
-		return octaviaConflict(said)
+		return octaviaConflict(resp)
 	case http.StatusServiceUnavailable:
 		// "Project busy": another call of the project had the lock (a check of the
 		// quota). Nothing was done.
-		if strings.HasPrefix(said.Message, "Project busy") {
+		if strings.HasPrefix(resp.Message, "Project busy") {
 			return cloud.ErrBusy
 		}
 	}
@@ -76,16 +76,16 @@ var vipErrorClasses = []struct {
 
 // classifyCreateError returns the class of Octavia's error for a new load balancer. A provider that reports an error
 // aborts the transaction: nothing was created (octavia/api/v2/controllers/load_balancer.py, post).
-func classifyCreateError(said session.ErrorResponse) error {
-	provider := strings.HasPrefix(said.Message, "Provider '") && strings.Contains(said.Message, "reports error")
+func classifyCreateError(resp session.ErrorResponse) error {
+	provider := strings.HasPrefix(resp.Message, "Provider '") && strings.Contains(resp.Message, "reports error")
 	switch {
-	case said.Status == http.StatusForbidden && said.IsQuota() && strings.HasSuffix(said.Message, "Member"):
+	case resp.Status == http.StatusForbidden && resp.IsQuota() && strings.HasSuffix(resp.Message, "Member"):
 		return cloudapi.ErrMemberQuota
-	case said.Status != http.StatusConflict && (said.Status != http.StatusInternalServerError || !provider):
+	case resp.Status != http.StatusConflict && (resp.Status != http.StatusInternalServerError || !provider):
 		return nil
 	}
 	for _, refusal := range vipErrorClasses {
-		if strings.Contains(said.Message, refusal.part) {
+		if strings.Contains(resp.Message, refusal.part) {
 			return refusal.class
 		}
 	}
@@ -113,16 +113,16 @@ func explainRefusal(err error) error {
 // classifyOctaviaNotFound distinguishes a 404 for the object of the call from one for an object in its body, and from a
 // path that this Octavia does not serve. Octavia names the missing object by ID, so a message without the ID comes from
 // a gateway and says nothing about the object.
-func classifyOctaviaNotFound(said session.ErrorResponse) error {
-	about := slices.ContainsFunc(said.Path, func(segment string) bool {
-		return len(segment) >= shortestID && strings.Contains(said.Message, segment)
+func classifyOctaviaNotFound(resp session.ErrorResponse) error {
+	about := slices.ContainsFunc(resp.Path, func(segment string) bool {
+		return len(segment) >= shortestID && strings.Contains(resp.Message, segment)
 	})
 	switch {
-	case !said.Known || about:
+	case !resp.Known || about:
 		return nil // the usual case
-	case said.Write() && strings.HasSuffix(said.Message, "not found."):
+	case resp.Write() && strings.HasSuffix(resp.Message, "not found."):
 		return cloud.ErrInvalid
-	case said.Kind != "":
+	case resp.Kind != "":
 		return cloud.ErrUnsupported
 	}
 	return cloud.ErrUnavailable
@@ -133,12 +133,12 @@ const shortestID = 32
 
 // octaviaConflict classifies a 409. A new load balancer cannot be busy, so the conflict is then its address, its port
 // or a Neutron quota.
-func octaviaConflict(said session.ErrorResponse) error {
-	contains := func(part string) bool { return strings.Contains(said.Message, part) }
+func octaviaConflict(resp session.ErrorResponse) error {
+	contains := func(part string) bool { return strings.Contains(resp.Message, part) }
 	switch {
-	case said.IsQuota() || contains("No more IP addresses"):
+	case resp.IsQuota() || contains("No more IP addresses"):
 		return cloud.ErrQuota
-	case said.Name == opBalancerCreate.Name, slices.ContainsFunc(conflicts, contains):
+	case resp.Name == opBalancerCreate.Name, slices.ContainsFunc(conflicts, contains):
 		return cloud.ErrInvalid
 	}
 	return nil

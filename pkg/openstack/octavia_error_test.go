@@ -114,8 +114,8 @@ func TestOctaviaErrors(t *testing.T) {
 				return scripted.Answer(test.status, test.body), nil
 			}}
 			err := octaviaCall(test.call)(t.Context(), newTestClient(t, cloudy))
-			var told *cloud.Error
-			if !errors.As(err, &told) || !errors.Is(told.Class, test.want) {
+			var cloudErr *cloud.Error
+			if !errors.As(err, &cloudErr) || !errors.Is(cloudErr.Class, test.want) {
 				t.Errorf("%s: %d %s: got %v, want %v", test.call, test.status, test.body, err, test.want)
 			}
 		})

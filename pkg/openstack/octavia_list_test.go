@@ -82,21 +82,21 @@ func TestOctavia_AdminListsOwn(t *testing.T) {
 }
 
 // adminClient is a client of an administrator in a project of its own.
-func (w *testCloud) adminClient(t *testing.T) *openstack.Client {
+func (c *testCloud) adminClient(t *testing.T) *openstack.Client {
 	t.Helper()
-	return w.clientIn(t, "roots")
+	return c.clientIn(t, "roots")
 }
 
 // ownerClient is a client of an administrator in the plain member's project.
-func (w *testCloud) ownerClient(t *testing.T) *openstack.Client {
+func (c *testCloud) ownerClient(t *testing.T) *openstack.Client {
 	t.Helper()
-	return w.clientIn(t, cloudtest.Config(t, w).Global.TenantName)
+	return c.clientIn(t, cloudtest.Config(t, c).Global.TenantName)
 }
 
-func (w *testCloud) clientIn(t *testing.T, project string) *openstack.Client {
+func (c *testCloud) clientIn(t *testing.T, project string) *openstack.Client {
 	t.Helper()
-	w.AddUser(simulator.UserSpec{Name: "root", Password: "root", ProjectName: project, Roles: []string{"admin", "member"}})
-	return cloudtest.Client(t, w, openstack.New, openstack.Options{}, "username=root", "password=root", "tenant-name="+project)
+	c.AddUser(simulator.UserSpec{Name: "root", Password: "root", ProjectName: project, Roles: []string{"admin", "member"}})
+	return cloudtest.Client(t, c, openstack.New, openstack.Options{}, "username=root", "password=root", "tenant-name="+project)
 }
 
 // Octavia's link to the next page forgets the filter.

@@ -167,16 +167,16 @@ func (c *Client) CreateListener(ctx context.Context, balancerID, poolID string, 
 	wanted := newListener(desired)
 	wanted["loadbalancer_id"] = balancerID
 	setText(wanted, "default_pool_id", poolID)
-	var said struct {
+	var resp struct {
 		Listener octaviaListener `json:"listener"`
 	}
 	err := c.sendOctavia(ctx, session.Request{
-		Op: opListenerCreate, Path: []string{"lbaas", "listeners"}, Parent: balancerID, Body: body{"listener": wanted}, Into: &said,
+		Op: opListenerCreate, Path: []string{"lbaas", "listeners"}, Parent: balancerID, Body: body{"listener": wanted}, Into: &resp,
 	})
 	if err != nil {
 		return tree.Listener{}, err
 	}
-	return said.Listener.toTree(balancerID), nil
+	return resp.Listener.toTree(balancerID), nil
 }
 
 // UpdateListener implements cloudapi.BalancerWriter.

@@ -65,7 +65,7 @@ func (c *Client) StatusMembers(ctx context.Context, balancerID string) (map[stri
 		ID      string          `json:"id"`
 		Members []octaviaMember `json:"members"`
 	}
-	var said struct {
+	var resp struct {
 		Statuses struct {
 			Balancer struct {
 				Pools     []pool `json:"pools"`
@@ -75,12 +75,12 @@ func (c *Client) StatusMembers(ctx context.Context, balancerID string) (map[stri
 			} `json:"loadbalancer"`
 		} `json:"statuses"`
 	}
-	err := c.sendOctavia(ctx, session.Request{Op: opStatusGet, Path: []string{"lbaas", "loadbalancers", balancerID, "status"}, Into: &said})
+	err := c.sendOctavia(ctx, session.Request{Op: opStatusGet, Path: []string{"lbaas", "loadbalancers", balancerID, "status"}, Into: &resp})
 	if err != nil {
 		return nil, err
 	}
-	all := said.Statuses.Balancer.Pools
-	for _, listener := range said.Statuses.Balancer.Listeners {
+	all := resp.Statuses.Balancer.Pools
+	for _, listener := range resp.Statuses.Balancer.Listeners {
 		all = append(all, listener.Pools...)
 	}
 	out := map[string][]tree.Member{}

@@ -110,12 +110,12 @@ func (c *Client) DeleteMonitor(ctx context.Context, id string) error {
 
 // monitor makes one call that returns a health monitor.
 func (c *Client) monitor(ctx context.Context, r session.Request) (tree.Monitor, error) {
-	var said struct {
+	var resp struct {
 		Monitor octaviaMonitor `json:"healthmonitor"`
 	}
-	r.Into = &said
+	r.Into = &resp
 	if err := c.sendOctavia(ctx, r); err != nil {
 		return tree.Monitor{}, err
 	}
-	return said.Monitor.toTree(""), nil
+	return resp.Monitor.toTree(""), nil
 }

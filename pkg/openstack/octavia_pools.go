@@ -159,16 +159,16 @@ func (c *Client) Pools(ctx context.Context, balancerID string) ([]tree.Pool, err
 func (c *Client) CreatePool(ctx context.Context, balancerID string, desired tree.Pool) (tree.Pool, error) {
 	wanted := newPool(desired)
 	wanted["loadbalancer_id"] = balancerID
-	var said struct {
+	var resp struct {
 		Pool octaviaPool `json:"pool"`
 	}
 	err := c.sendOctavia(ctx, session.Request{
-		Op: opPoolCreate, Path: []string{"lbaas", "pools"}, Parent: balancerID, Body: body{"pool": wanted}, Into: &said,
+		Op: opPoolCreate, Path: []string{"lbaas", "pools"}, Parent: balancerID, Body: body{"pool": wanted}, Into: &resp,
 	})
 	if err != nil {
 		return tree.Pool{}, err
 	}
-	return said.Pool.toTree(balancerID), nil
+	return resp.Pool.toTree(balancerID), nil
 }
 
 // UpdatePool implements cloudapi.BalancerWriter.

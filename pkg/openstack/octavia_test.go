@@ -23,18 +23,18 @@ func newBalancerCloud(t *testing.T, options simulator.Options) *testCloud {
 }
 
 // secret is a certificate as a listener refers to it: the beginning of PKCS #12 is enough here.
-func (w *testCloud) secret() string {
-	return simulator.Endpoint + w.AddSecret("web", []byte{0x30, 3, 2, 1, 3})
+func (c *testCloud) secret() string {
+	return simulator.Endpoint + c.AddSecret("web", []byte{0x30, 3, 2, 1, 3})
 }
 
 // plain is a small load balancer in the nodes' IPv4 subnet.
-func (w *testCloud) plain(name string) simulator.Attributes {
-	return simulator.Attributes{"name": name, "vip_subnet_id": w.Nodes.SubnetIDs[0]}
+func (c *testCloud) plain(name string) simulator.Attributes {
+	return simulator.Attributes{"name": name, "vip_subnet_id": c.Nodes.SubnetIDs[0]}
 }
 
 // wholeTree is a load balancer with everything on it that a Service can ask for.
-func (w *testCloud) wholeTree(ref string) tree.Balancer {
-	subnet := w.Nodes.SubnetIDs[0]
+func (c *testCloud) wholeTree(ref string) tree.Balancer {
+	subnet := c.Nodes.SubnetIDs[0]
 	member := func(address string, weight int) tree.Member {
 		return tree.Member{
 			Target: tree.Target{Address: address, Port: 30080}, Name: "node-" + address, SubnetID: &subnet,
@@ -43,8 +43,8 @@ func (w *testCloud) wholeTree(ref string) tree.Balancer {
 	}
 	return tree.Balancer{
 		Name: "kube_service_blue_shop_web", Description: "web", Tags: []string{"a", "b"}, Provider: "amphora", AdminUp: new(true),
-		VIP:            tree.VIP{NetworkID: w.Nodes.ID, SubnetID: subnet, Address: "192.0.2.50"},
-		AdditionalVIPs: []tree.VIP{{SubnetID: w.Nodes.SubnetIDs[1], Address: "2001:db8::50"}},
+		VIP:            tree.VIP{NetworkID: c.Nodes.ID, SubnetID: subnet, Address: "192.0.2.50"},
+		AdditionalVIPs: []tree.VIP{{SubnetID: c.Nodes.SubnetIDs[1], Address: "2001:db8::50"}},
 		Listeners: []tree.Listener{
 			{
 				Name: "listener_0", Tags: []string{"web"}, Protocol: tree.TerminatedHTTPS, Port: 443,
@@ -84,14 +84,14 @@ func (w *testCloud) wholeTree(ref string) tree.Balancer {
 
 // asDesired forgets what a cloud adds to a request: ids, states, places, and
 // settings that nobody requested.
-func asDesired(made, desired tree.Balancer) tree.Balancer {
-	made.ID, made.Provisioning, made.Operating, made.UpdatedAt, made.Pools = "", "", "", "", nil
-	made.VIP.PortID, made.VIPSecurityGroupIDs = desired.VIP.PortID, desired.VIPSecurityGroupIDs
-	for i := range made.AdditionalVIPs {
-		made.AdditionalVIPs[i].NetworkID, made.AdditionalVIPs[i].PortID = "", ""
+func asDesired(created, desired tree.Balancer) tree.Balancer {
+	created.ID, created.Provisioning, created.Operating, created.UpdatedAt, created.Pools = "", "", "", "", nil
+	created.VIP.PortID, created.VIPSecurityGroupIDs = desired.VIP.PortID, desired.VIPSecurityGroupIDs
+	for i := range created.AdditionalVIPs {
+		created.AdditionalVIPs[i].NetworkID, created.AdditionalVIPs[i].PortID = "", ""
 	}
-	for i := range made.Listeners {
-		l, want := &made.Listeners[i], desired.Listener(made.Listeners[i].Key())
+	for i := range created.Listeners {
+		l, want := &created.Listeners[i], desired.Listener(created.Listeners[i].Key())
 		l.ID, l.BalancerID, l.Provisioning = "", "", ""
 		l.Tags = keepIf(want.Tags != nil, l.Tags)
 		if want.Settings.AdminUp == nil {
@@ -114,7 +114,7 @@ func asDesired(made, desired tree.Balancer) tree.Balancer {
 			p.Monitor.ID, p.Monitor.PoolID, p.Monitor.Provisioning = "", "", ""
 		}
 	}
-	return made
+	return created
 }
 
 func keepIf[T any](keep bool, list []T) []T {
@@ -129,58 +129,58 @@ func TestOctavia_TreeCreate(t *testing.T) {
 	w := newBalancerCloud(t, simulator.Options{})
 	ctx, ref := t.Context(), w.secret()
 	desired := w.wholeTree(ref)
-	made, err := w.client.CreateLoadBalancer(ctx, desired)
+	created, err := w.client.CreateLoadBalancer(ctx, desired)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if made.VIP.PortID == "" || made.Provisioning == "" || made.Listeners[0].Pool == nil || made.Listeners[0].Pool.ID == "" {
-		t.Errorf("got %+v, want the VIP's port, a status and ids of parts", made)
+	if created.VIP.PortID == "" || created.Provisioning == "" || created.Listeners[0].Pool == nil || created.Listeners[0].Pool.ID == "" {
+		t.Errorf("got %+v, want the VIP's port, a status and ids of parts", created)
 	}
 	byPort := func(a, b tree.Listener) int { return a.Key().Compare(b.Key()) }
 	slices.SortFunc(desired.Listeners, byPort)
 	w.ResetCalls()
-	read := w.readTree(t, made.ID)
+	read := w.readTree(t, created.ID)
 	w.calls(t, map[string]int{
 		"GET /v2/lbaas/loadbalancers/{id}": 1, "GET /v2/lbaas/listeners": 1, "GET /v2/lbaas/pools": 1,
 		"GET /v2/lbaas/pools/{pool}/members": 2, "GET /v2/lbaas/healthmonitors/{id}": 1,
 	})
-	for name, got := range map[string]tree.Balancer{"create": made, "read": read} {
+	for name, got := range map[string]tree.Balancer{"create": created, "read": read} {
 		if diff := gocmp.Diff(desired, asDesired(got, desired)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
-	if got := w.LoadBalancer(made.ID); len(got.Pools) != 2 || len(got.Pools[0].Members)+len(got.Pools[1].Members) != 2 {
+	if got := w.LoadBalancer(created.ID); len(got.Pools) != 2 || len(got.Pools[0].Members)+len(got.Pools[1].Members) != 2 {
 		t.Errorf("the cloud has %+v", got.Pools)
 	}
 }
 
 // readTree reads all of a load balancer as an observer does.
-func (w *testCloud) readTree(t *testing.T, id string) tree.Balancer {
+func (c *testCloud) readTree(t *testing.T, id string) tree.Balancer {
 	t.Helper()
 	ctx := t.Context()
-	found, err := w.client.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
+	found, err := c.client.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
 	if err != nil || len(found) != 1 {
 		t.Fatalf("got %v, %v; want one", found, err)
 	}
 	out := found[0]
-	out.Listeners, err = w.client.Listeners(ctx, id)
+	out.Listeners, err = c.client.Listeners(ctx, id)
 	if err != nil {
 		t.Fatal(err)
 	}
-	pools, err := w.client.Pools(ctx, id)
+	pools, err := c.client.Pools(ctx, id)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range pools {
 		pool := &pools[i]
-		if pool.Members, err = w.client.Members(ctx, pool.ID); err != nil {
+		if pool.Members, err = c.client.Members(ctx, pool.ID); err != nil {
 			t.Fatal(err)
 		}
 		if len(pool.MemberIDs) != len(pool.Members) || pool.UpdatedAt == "" || pool.BalancerID != id || len(pool.ListenerIDs) != 1 {
 			t.Errorf("got pool %+v, want the ids of its members, listener and load balancer, and a time", pool)
 		}
 		if pool.MonitorID != "" {
-			monitor, err := w.client.Monitor(ctx, pool.MonitorID)
+			monitor, err := c.client.Monitor(ctx, pool.MonitorID)
 			if err != nil || monitor.PoolID != pool.ID {
 				t.Errorf("got monitor %+v, %v; want that of %s", monitor, err, pool.ID)
 			}
@@ -197,17 +197,17 @@ func (w *testCloud) readTree(t *testing.T, id string) tree.Balancer {
 
 func TestStatusOfMembers(t *testing.T) {
 	w := newBalancerCloud(t, simulator.Options{})
-	made, err := w.client.CreateLoadBalancer(t.Context(), w.wholeTree(w.secret()))
+	created, err := w.client.CreateLoadBalancer(t.Context(), w.wholeTree(w.secret()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.ResetCalls()
-	got, err := w.client.StatusMembers(t.Context(), made.ID)
+	got, err := w.client.StatusMembers(t.Context(), created.ID)
 	if err != nil || len(got) != 2 {
 		t.Fatalf("got %v, %v; want two pools", got, err)
 	}
 	w.calls(t, map[string]int{"GET /v2/lbaas/loadbalancers/{id}/status": 1})
-	pool := made.Listener(tree.Key{Transport: tree.TCP, Port: 443}).Pool
+	pool := created.Listener(tree.Key{Transport: tree.TCP, Port: 443}).Pool
 	want := []tree.Member{
 		{Target: tree.Target{Address: "192.0.2.10", Port: 30080}, Name: "node-192.0.2.10"},
 		{Target: tree.Target{Address: "192.0.2.11", Port: 30080}, Name: "node-192.0.2.11"},
@@ -277,14 +277,14 @@ func TestOctavia_VIPGroups(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	made, err := w.client.CreateLoadBalancer(ctx, tree.Balancer{
+	created, err := w.client.CreateLoadBalancer(ctx, tree.Balancer{
 		Name: "one", VIP: tree.VIP{SubnetID: w.Nodes.SubnetIDs[0]}, VIPSecurityGroupIDs: []string{group.ID},
 	})
-	if err != nil || !slices.Equal(made.VIPSecurityGroupIDs, []string{group.ID}) {
-		t.Errorf("got %v, %v; want %s", made.VIPSecurityGroupIDs, err, group.ID)
+	if err != nil || !slices.Equal(created.VIPSecurityGroupIDs, []string{group.ID}) {
+		t.Errorf("got %v, %v; want %s", created.VIPSecurityGroupIDs, err, group.ID)
 	}
-	do(t, w.client.UpdateLoadBalancer(ctx, made.ID, cloudapi.BalancerChange{VIPSecurityGroupIDs: []string{}}))
-	if got := w.LoadBalancer(made.ID); len(got.VIPSecurityGroups) != 0 {
+	do(t, w.client.UpdateLoadBalancer(ctx, created.ID, cloudapi.BalancerChange{VIPSecurityGroupIDs: []string{}}))
+	if got := w.LoadBalancer(created.ID); len(got.VIPSecurityGroups) != 0 {
 		t.Errorf("got %v, want none", got.VIPSecurityGroups)
 	}
 }

@@ -26,25 +26,25 @@ func (c *Client) APIVersion(ctx context.Context) (tree.Version, error) {
 // readOctaviaVersion reads the root of the service, which lists every version
 // since 2.0 (octavia/api/root_controller.py).
 func (c *Client) readOctaviaVersion(ctx context.Context) (tree.Version, error) {
-	ctx, made := c.session.Begin(ctx, opBalancingVersions)
+	ctx, created := c.session.Begin(ctx, opBalancingVersions)
 	client, err := c.session.ServiceClient(ctx, octaviaService)
 	if err != nil {
-		return tree.Version{}, made.Classify(err)
+		return tree.Version{}, created.Classify(err)
 	}
 	root, err := session.WithoutVersion(client.Endpoint)
 	if err != nil {
-		return tree.Version{}, made.Classify(err)
+		return tree.Version{}, created.Classify(err)
 	}
-	var said struct {
+	var resp struct {
 		Versions []struct {
 			ID string `json:"id"`
 		} `json:"versions"`
 	}
-	if err := session.Get(ctx, client, root.String(), &said); err != nil {
-		return tree.Version{}, made.Classify(err)
+	if err := session.Get(ctx, client, root.String(), &resp); err != nil {
+		return tree.Version{}, created.Classify(err)
 	}
 	var newest tree.Version
-	for _, version := range said.Versions {
+	for _, version := range resp.Versions {
 		if v, ok := readVersion(version.ID); ok && v.Major == 2 && v.Minor >= newest.Minor {
 			newest = v
 		}

@@ -15,20 +15,20 @@ type optional[T any] struct {
 }
 
 // UnmarshalJSON implements json.Unmarshaler; it is called for null too.
-func (f *optional[T]) UnmarshalJSON(text []byte) error {
-	f.isSet = true
+func (o *optional[T]) UnmarshalJSON(text []byte) error {
+	o.isSet = true
 	if bytes.Equal(text, []byte("null")) {
 		return nil
 	}
-	return json.Unmarshal(text, &f.value)
+	return json.Unmarshal(text, &o.value)
 }
 
 // pointer returns nil if the field was absent, and a pointer to the zero value if it was null.
-func (f optional[T]) pointer() *T {
-	if !f.isSet {
+func (o optional[T]) pointer() *T {
+	if !o.isSet {
 		return nil
 	}
-	return &f.value
+	return &o.value
 }
 
 // copyIfSet returns the list in the order of the response: empty for null, nil if it was absent.

@@ -67,14 +67,14 @@ func hasLength[T any](found []T, err error) func(t *testing.T, name string, want
 	}
 }
 
-func (w *crowdedCloud) checkLists(t *testing.T) {
+func (cc *crowdedCloud) checkLists(t *testing.T) {
 	t.Helper()
-	ctx, c := t.Context(), w.client
-	own := slices.DeleteFunc(w.Ports(), func(p simulator.PortState) bool { return p.ProjectID != w.ProjectID() })
+	ctx, c := t.Context(), cc.client
+	own := slices.DeleteFunc(cc.Ports(), func(p simulator.PortState) bool { return p.ProjectID != cc.ProjectID() })
 	hasLength(c.Servers(ctx, 0))(t, "servers", crowd)
 	hasLength(c.Ports(ctx, 0))(t, "ports", len(own))
-	hasLength(c.Interfaces(ctx, w.router))(t, "interfaces", crowd)
-	hasLength(c.RoutersOn(ctx, append(w.subnets, w.Nodes.SubnetIDs...)))(t, "routers", 2)
+	hasLength(c.Interfaces(ctx, cc.router))(t, "interfaces", crowd)
+	hasLength(c.RoutersOn(ctx, append(cc.subnets, cc.Nodes.SubnetIDs...)))(t, "routers", 2)
 	hasLength(c.ExternalNetworks(ctx))(t, "external networks", crowd+1)
 	hasLength(c.Subnets(ctx))(t, "subnets", crowd+3)
 	hasLength(c.FloatingIPs(ctx, ""))(t, "floating IPs", crowd)
@@ -83,10 +83,10 @@ func (w *crowdedCloud) checkLists(t *testing.T) {
 	hasLength(c.LoadBalancers(ctx, loadbalancer.BalancerQuery{StatusOnly: true}))(t, "their status", crowd+1)
 	hasLength(c.LoadBalancers(ctx, loadbalancer.BalancerQuery{Name: "same", StatusOnly: true}))(t, "by name", crowd)
 	hasLength(c.LoadBalancers(ctx, loadbalancer.BalancerQuery{Tag: "tag"}))(t, "by tag", crowd)
-	hasLength(c.Listeners(ctx, w.balancer))(t, "listeners", crowd)
+	hasLength(c.Listeners(ctx, cc.balancer))(t, "listeners", crowd)
 	hasLength(c.Listeners(ctx, ""))(t, "all listeners", crowd+1)
-	hasLength(c.Pools(ctx, w.balancer))(t, "pools", crowd)
-	hasLength(c.Members(ctx, w.pool))(t, "members", crowd)
+	hasLength(c.Pools(ctx, cc.balancer))(t, "pools", crowd)
+	hasLength(c.Members(ctx, cc.pool))(t, "members", crowd)
 	hasLength(c.Monitors(ctx))(t, "monitors", crowd)
 	hasLength(c.StoredCertificates(ctx, ""))(t, "certificates", crowd)
 	if features, err := c.Features(ctx); err != nil || !features.Routes || !features.AddressPairs {

@@ -30,14 +30,14 @@ type portTable struct {
 
 // newPortList takes ownership of the ports, which are distinct.
 func newPortList(ports []neutron.Port, parents trunkParents) portList {
-	made := &portTable{ports: ports, index: make(map[string]int, len(ports))}
+	created := &portTable{ports: ports, index: make(map[string]int, len(ports))}
 	for i := range ports {
 		if parent, found := parents[ports[i].ID]; found {
 			ports[i].TrunkParent, ports[i].DeviceID = parent.id, parent.deviceID
 		}
-		made.index[ports[i].ID] = i
+		created.index[ports[i].ID] = i
 	}
-	return portList{&portVersion{lock: &sync.Mutex{}, table: made}}
+	return portList{&portVersion{lock: &sync.Mutex{}, table: created}}
 }
 
 // trunkParents are the parent ports of trunks, by the ID of a subport.

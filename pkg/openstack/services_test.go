@@ -44,16 +44,16 @@ func newCloud(t *testing.T, options simulator.Options, nodes int) *testCloud {
 }
 
 // calls checks how often each call was made since the last check.
-func (w *testCloud) calls(t *testing.T, want map[string]int) {
+func (c *testCloud) calls(t *testing.T, want map[string]int) {
 	t.Helper()
 	got := map[string]int{}
-	for _, call := range w.Calls() {
+	for _, call := range c.Calls() {
 		got[call.Pattern]++
 	}
 	if diff := gocmp.Diff(want, got, cmpopts.EquateEmpty()); diff != "" {
 		t.Errorf("calls (-want +got):\n%s", diff)
 	}
-	w.ResetCalls()
+	c.ResetCalls()
 }
 
 func TestCheck(t *testing.T) {
@@ -159,12 +159,12 @@ func TestRoutes(t *testing.T) {
 	}
 	for _, test := range tests {
 		_, err := w.client.AddRoutes(ctx, w.RouterID, test.routes)
-		var told *cloud.Error
-		if !errors.Is(err, test.want) || !errors.As(err, &told) || told.Type != test.kind || told.RequestID == "" {
+		var cloudErr *cloud.Error
+		if !errors.Is(err, test.want) || !errors.As(err, &cloudErr) || cloudErr.Type != test.kind || cloudErr.RequestID == "" {
 			t.Errorf("%s: got %v, want %v by %s and its request id", test.name, err, test.want, test.kind)
 		}
-		if want := "PUT /v2.0/routers/" + w.RouterID + "/add_extraroutes"; told != nil && told.Request != want {
-			t.Errorf("got request %q, want %q", told.Request, want)
+		if want := "PUT /v2.0/routers/" + w.RouterID + "/add_extraroutes"; cloudErr != nil && cloudErr.Request != want {
+			t.Errorf("got request %q, want %q", cloudErr.Request, want)
 		}
 	}
 }

@@ -87,63 +87,63 @@ func newCluster(t *testing.T, options ...clusterOption) *cluster {
 // nodeName and podCIDRs number the nodes from 0.
 func nodeName(i int) string { return fmt.Sprintf("node-%03d", i) }
 
-func (w *cluster) podCIDRs(i int) []string {
+func (c *cluster) podCIDRs(i int) []string {
 	cidrs := []string{fmt.Sprintf("10.%d.%d.0/24", 244+i/256, i%256)}
-	if w.dual {
+	if c.dual {
 		cidrs = append(cidrs, fmt.Sprintf("fd00:244:0:%x::/64", i+1))
 	}
 	return cidrs
 }
 
 // server creates a server and the Node that its kubelet would register.
-func (w *cluster) server(i int) *v1.Node {
-	s := w.cloud.Boot(nodeName(i))
-	w.servers[s.Name] = s
-	return kubetest.Node(s, w.podCIDRs(i)...)
+func (c *cluster) server(i int) *v1.Node {
+	s := c.cloud.Boot(nodeName(i))
+	c.servers[s.Name] = s
+	return kubetest.Node(s, c.podCIDRs(i)...)
 }
 
 // join adds nodes from..to-1, each with its server.
-func (w *cluster) join(from, to int) {
-	w.t.Helper()
+func (c *cluster) join(from, to int) {
+	c.t.Helper()
 	for i := from; i < to; i++ {
-		w.register(w.server(i))
+		c.register(c.server(i))
 	}
 }
 
-func (w *cluster) register(node *v1.Node) {
-	w.t.Helper()
-	kubetest.Create(w.t, w.kube.CoreV1().Nodes(), node)
+func (c *cluster) register(node *v1.Node) {
+	c.t.Helper()
+	kubetest.Create(c.t, c.kube.CoreV1().Nodes(), node)
 }
 
 // leave removes the nodes and, where gone, their servers.
-func (w *cluster) leave(from, to int, gone bool) {
-	w.t.Helper()
+func (c *cluster) leave(from, to int, gone bool) {
+	c.t.Helper()
 	for i := from; i < to; i++ {
 		name := nodeName(i)
 		if gone {
-			w.cloud.DeleteServer(w.servers[name].ID)
+			c.cloud.DeleteServer(c.servers[name].ID)
 		}
-		if err := w.kube.CoreV1().Nodes().Delete(w.t.Context(), name, metav1.DeleteOptions{}); err != nil {
-			w.t.Fatal(err)
+		if err := c.kube.CoreV1().Nodes().Delete(c.t.Context(), name, metav1.DeleteOptions{}); err != nil {
+			c.t.Fatal(err)
 		}
 	}
 }
 
 // node reads a Node, and changes it if change is not nil.
-func (w *cluster) node(name string, change func(*v1.Node)) *v1.Node {
-	w.t.Helper()
+func (c *cluster) node(name string, change func(*v1.Node)) *v1.Node {
+	c.t.Helper()
 	if change == nil {
-		return kubetest.Get(w.t, w.kube.CoreV1().Nodes(), name)
+		return kubetest.Get(c.t, c.kube.CoreV1().Nodes(), name)
 	}
-	return kubetest.Update(w.t, w.kube.CoreV1().Nodes(), name, change)
+	return kubetest.Update(c.t, c.kube.CoreV1().Nodes(), name, change)
 }
 
 // nodes are all Nodes.
-func (w *cluster) nodes() []v1.Node {
-	w.t.Helper()
-	list, err := w.kube.CoreV1().Nodes().List(w.t.Context(), metav1.ListOptions{})
+func (c *cluster) nodes() []v1.Node {
+	c.t.Helper()
+	list, err := c.kube.CoreV1().Nodes().List(c.t.Context(), metav1.ListOptions{})
 	if err != nil {
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	return list.Items
 }
@@ -158,43 +158,43 @@ type process struct {
 }
 
 // client speaks to the cloud as the product does.
-func (w *cluster) client() *openstack.Client {
-	w.t.Helper()
-	transport := w.cloud.Transport()
-	if w.through != nil {
-		transport = w.through(transport)
+func (c *cluster) client() *openstack.Client {
+	c.t.Helper()
+	transport := c.cloud.Transport()
+	if c.through != nil {
+		transport = c.through(transport)
 	}
-	return cloudtest.Client(w.t, w.cloud, openstack.New, openstack.Options{Transport: transport})
+	return cloudtest.Client(c.t, c.cloud, openstack.New, openstack.Options{Transport: transport})
 }
 
 // start runs a controller manager of which only routes are on.
-func (w *cluster) start() *process {
-	w.t.Helper()
-	ctx, stop := context.WithCancel(w.t.Context())
-	p := &process{w: w, stop: stop, events: record.NewFakeRecorder(10000)}
-	factory := informers.NewSharedInformerFactory(w.kube, 0)
+func (c *cluster) start() *process {
+	c.t.Helper()
+	ctx, stop := context.WithCancel(c.t.Context())
+	p := &process{w: c, stop: stop, events: record.NewFakeRecorder(10000)}
+	factory := informers.NewSharedInformerFactory(c.kube, 0)
 	nodes := factory.Core().V1().Nodes()
-	client := w.client()
+	client := c.client()
 	list := func() []*v1.Node {
 		all, err := nodes.Lister().List(labels.Everything())
 		if err != nil {
-			w.t.Error(err)
+			c.t.Error(err)
 		}
 		return all
 	}
-	p.controller = routes.New(client, list, routes.NewConfigMapLedger(w.kube), p.events, routes.Options{
-		RouterID: w.routerID, AddressPairsOnly: w.pairsOnly, Region: "RegionOne",
+	p.controller = routes.New(client, list, routes.NewConfigMapLedger(c.kube), p.events, routes.Options{
+		RouterID: c.routerID, AddressPairsOnly: c.pairsOnly, Region: "RegionOne",
 		ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix(clusterCIDR4), netip.MustParsePrefix(clusterCIDR6)},
-		Gate:         routes.NewGate(w.kube),
+		Gate:         routes.NewGate(c.kube),
 	})
 	if _, err := nodes.Informer().AddEventHandler(p.controller.NodeHandler()); err != nil {
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	_, range4, _ := net.ParseCIDR(clusterCIDR4)
 	_, range6, _ := net.ParseCIDR(clusterCIDR6)
-	framework, err := routecontroller.New(p.controller, w.kube, p.controller.Informer(nodes), "kubernetes", []*net.IPNet{range4, range6})
+	framework, err := routecontroller.New(p.controller, c.kube, p.controller.Informer(nodes), "kubernetes", []*net.IPNet{range4, range6})
 	if err != nil {
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	factory.Start(ctx.Done())
 	factory.WaitForCacheSync(ctx.Done())
@@ -210,10 +210,10 @@ func (w *cluster) start() *process {
 }
 
 // alone is a controller that nobody drives, and that knows these nodes.
-func (w *cluster) alone(nodes ...*v1.Node) *routes.Controller {
-	w.t.Helper()
-	return routes.New(w.client(), func() []*v1.Node { return nodes }, routes.NewConfigMapLedger(w.kube), nil, routes.Options{
-		RouterID: w.routerID, ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix(clusterCIDR4)},
+func (c *cluster) alone(nodes ...*v1.Node) *routes.Controller {
+	c.t.Helper()
+	return routes.New(c.client(), func() []*v1.Node { return nodes }, routes.NewConfigMapLedger(c.kube), nil, routes.Options{
+		RouterID: c.routerID, ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix(clusterCIDR4)},
 	})
 }
 
@@ -226,19 +226,19 @@ func (p *process) end() {
 
 // settle lets time go by until every node's routes are said to be there, and
 // fails the test when they are not within the given time.
-func (w *cluster) settle(within time.Duration) {
-	w.t.Helper()
+func (c *cluster) settle(within time.Duration) {
+	c.t.Helper()
 	deadline := time.Now().Add(within)
 	for {
 		pass(time.Second)
-		waiting := slices.DeleteFunc(w.nodes(), func(node v1.Node) bool {
+		waiting := slices.DeleteFunc(c.nodes(), func(node v1.Node) bool {
 			return networkUnavailable(&node) == v1.ConditionFalse
 		})
 		if len(waiting) == 0 {
 			return
 		}
 		if time.Now().After(deadline) {
-			w.t.Fatalf("after %v %d nodes still wait for their routes, the first is %s", within, len(waiting), waiting[0].Name)
+			c.t.Fatalf("after %v %d nodes still wait for their routes, the first is %s", within, len(waiting), waiting[0].Name)
 		}
 	}
 }
@@ -255,45 +255,45 @@ func route(destination, hop string) simulator.RouteState {
 }
 
 // wantRoutes checks the whole router: a route a pod CIDR of the nodes, and extra.
-func (w *cluster) wantRoutes(extra ...simulator.RouteState) {
-	w.t.Helper()
+func (c *cluster) wantRoutes(extra ...simulator.RouteState) {
+	c.t.Helper()
 	want := slices.Clone(extra)
-	for _, node := range w.nodes() {
+	for _, node := range c.nodes() {
 		for _, cidr := range node.Spec.PodCIDRs {
-			want = append(want, route(cidr, w.addressOf(node.Name, strings.Contains(cidr, ":"))))
+			want = append(want, route(cidr, c.addressOf(node.Name, strings.Contains(cidr, ":"))))
 		}
 	}
-	if diff := cmp.Diff(sortRoutes(want), sortRoutes(w.cloud.Router(w.cloud.RouterID).Routes)); diff != "" {
-		w.t.Errorf("routes of the router (-want +got):\n%s", diff)
+	if diff := cmp.Diff(sortRoutes(want), sortRoutes(c.cloud.Router(c.cloud.RouterID).Routes)); diff != "" {
+		c.t.Errorf("routes of the router (-want +got):\n%s", diff)
 	}
 }
 
-func (w *cluster) addressOf(name string, six bool) string {
-	port := w.cloud.Port(w.servers[name].PortIDs[0])
+func (c *cluster) addressOf(name string, six bool) string {
+	port := c.cloud.Port(c.servers[name].PortIDs[0])
 	for _, fixed := range port.FixedIPs {
 		if strings.Contains(fixed.Address, ":") == six {
 			return fixed.Address
 		}
 	}
-	w.t.Fatalf("node %s has no such address: %v", name, port.FixedIPs)
+	c.t.Fatalf("node %s has no such address: %v", name, port.FixedIPs)
 	return ""
 }
 
 // wantPairs checks that each node's port has the pairs of its pod CIDRs, and extra.
-func (w *cluster) wantPairs(extra ...string) {
-	w.t.Helper()
-	for _, node := range w.nodes() {
+func (c *cluster) wantPairs(extra ...string) {
+	c.t.Helper()
+	for _, node := range c.nodes() {
 		want := append(slices.Clone(extra), node.Spec.PodCIDRs...)
 		slices.Sort(want)
-		if diff := cmp.Diff(want, w.pairsOf(node.Name)); diff != "" {
-			w.t.Errorf("pairs of %s (-want +got):\n%s", node.Name, diff)
+		if diff := cmp.Diff(want, c.pairsOf(node.Name)); diff != "" {
+			c.t.Errorf("pairs of %s (-want +got):\n%s", node.Name, diff)
 		}
 	}
 }
 
-func (w *cluster) pairsOf(name string) []string {
+func (c *cluster) pairsOf(name string) []string {
 	var got []string
-	for _, pair := range w.cloud.Port(w.servers[name].PortIDs[0]).AllowedAddressPairs {
+	for _, pair := range c.cloud.Port(c.servers[name].PortIDs[0]).AllowedAddressPairs {
 		got = append(got, pair.IPAddress)
 	}
 	slices.Sort(got)
@@ -307,11 +307,11 @@ func sortRoutes(all []simulator.RouteState) []simulator.RouteState {
 }
 
 // wantNetwork checks NetworkUnavailable of every node.
-func (w *cluster) wantNetwork(status v1.ConditionStatus) {
-	w.t.Helper()
-	for _, node := range w.nodes() {
+func (c *cluster) wantNetwork(status v1.ConditionStatus) {
+	c.t.Helper()
+	for _, node := range c.nodes() {
 		if got := networkUnavailable(&node); got != status {
-			w.t.Errorf("NetworkUnavailable of %s is %q, want %q", node.Name, got, status)
+			c.t.Errorf("NetworkUnavailable of %s is %q, want %q", node.Name, got, status)
 		}
 	}
 }
@@ -320,8 +320,8 @@ func networkUnavailable(node *v1.Node) v1.ConditionStatus {
 	return kubetest.Condition(node, v1.NodeNetworkUnavailable)
 }
 
-// said collects the events so far.
-func (p *process) said() []string {
+// recordedEvents collects the events so far.
+func (p *process) recordedEvents() []string {
 	var all []string
 	for {
 		select {
@@ -333,5 +333,5 @@ func (p *process) said() []string {
 	}
 }
 
-func (w *cluster) portWrites() int   { return w.cloud.Count("PUT /v2.0/ports/*") }
-func (w *cluster) routerWrites() int { return w.cloud.Count("PUT /v2.0/routers/*") }
+func (c *cluster) portWrites() int   { return c.cloud.Count("PUT /v2.0/ports/*") }
+func (c *cluster) routerWrites() int { return c.cloud.Count("PUT /v2.0/routers/*") }

@@ -114,26 +114,26 @@ func TestRouter_Changed(t *testing.T) {
 }
 
 // deleteRouter deletes the router as its owner does, over the API.
-func (w *cluster) deleteRouter() {
-	w.t.Helper()
+func (c *cluster) deleteRouter() {
+	c.t.Helper()
 	provider, err := openstack.NewClient(simulator.Endpoint + "/identity/v3")
 	if err != nil {
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	}
-	provider.HTTPClient.Transport = w.cloud.Transport()
-	err = openstack.Authenticate(w.t.Context(), provider, gophercloud.AuthOptions{
+	provider.HTTPClient.Transport = c.cloud.Transport()
+	err = openstack.Authenticate(c.t.Context(), provider, gophercloud.AuthOptions{
 		IdentityEndpoint: simulator.Endpoint + "/identity/v3",
 		Username:         "demo", Password: "simulated", TenantName: "demo", DomainName: "Default",
 	})
 	if err != nil {
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	neutron, err := openstack.NewNetworkV2(provider, gophercloud.EndpointOpts{})
 	if err != nil {
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	}
-	if err := routers.Delete(w.t.Context(), neutron, w.cloud.RouterID).ExtractErr(); err != nil {
-		w.t.Fatal(err)
+	if err := routers.Delete(c.t.Context(), neutron, c.cloud.RouterID).ExtractErr(); err != nil {
+		c.t.Fatal(err)
 	}
 }
 

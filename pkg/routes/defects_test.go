@@ -238,9 +238,9 @@ func TestRoutes_ContestedPodCIDR(t *testing.T) {
 		w.settle(time.Minute)
 		pass(5 * time.Minute)
 		w.wantRoutes(foreign)
-		said := slices.DeleteFunc(p.said(), func(e string) bool { return !strings.Contains(e, "ForeignNextHop") })
-		if len(said) != 1 || !strings.Contains(said[0], "10.0.7.7") {
-			t.Errorf("got events %q, want one that names 10.0.7.7", said)
+		events := slices.DeleteFunc(p.recordedEvents(), func(e string) bool { return !strings.Contains(e, "ForeignNextHop") })
+		if len(events) != 1 || !strings.Contains(events[0], "10.0.7.7") {
+			t.Errorf("got events %q, want one that names 10.0.7.7", events)
 		}
 	})
 }
@@ -282,16 +282,16 @@ func TestRoutes_NonCanonicalCIDR(t *testing.T) {
 }
 
 // ledger is what the ConfigMap has.
-func (w *cluster) ledger() []string {
-	w.t.Helper()
-	found := kubetest.Get(w.t, w.kube.CoreV1().ConfigMaps("kube-system"), "underlay-routes")
+func (c *cluster) ledger() []string {
+	c.t.Helper()
+	found := kubetest.Get(c.t, c.kube.CoreV1().ConfigMaps("kube-system"), "underlay-routes")
 	return strings.Split(strings.TrimSpace(found.Data["routes"]), "\n")
 }
 
-func (w *cluster) forgetLedger() {
-	w.t.Helper()
-	if err := w.kube.CoreV1().ConfigMaps("kube-system").Delete(w.t.Context(), "underlay-routes", metav1.DeleteOptions{}); err != nil {
-		w.t.Fatal(err)
+func (c *cluster) forgetLedger() {
+	c.t.Helper()
+	if err := c.kube.CoreV1().ConfigMaps("kube-system").Delete(c.t.Context(), "underlay-routes", metav1.DeleteOptions{}); err != nil {
+		c.t.Fatal(err)
 	}
 }
 

@@ -40,27 +40,27 @@ func newAttachmentCache(api RouterAPI) *attachmentCache {
 // read returns the router's subnets, with at most two calls, or from the cache for attachmentCacheTTL. A next hop on
 // none of the subnets (doubt) triggers another read, at most once per attachmentMinGap. It reports whether it has read
 // them.
-func (r *attachmentCache) read(ctx context.Context, routerID string, doubt bool) (attached attachment, fresh bool, err error) {
-	unlock, err := r.mu.Lock(ctx)
+func (c *attachmentCache) read(ctx context.Context, routerID string, doubt bool) (attached attachment, fresh bool, err error) {
+	unlock, err := c.mu.Lock(ctx)
 	if err != nil {
 		return attachment{}, false, err
 	}
 	defer unlock()
-	if r.routerID == routerID {
-		again := doubt && time.Since(r.at) >= freshCacheTTL && time.Since(r.lastForcedRefresh) >= attachmentMinGap
-		if !again && time.Since(r.at) < attachmentCacheTTL {
-			return r.attached, false, nil
+	if c.routerID == routerID {
+		again := doubt && time.Since(c.at) >= freshCacheTTL && time.Since(c.lastForcedRefresh) >= attachmentMinGap
+		if !again && time.Since(c.at) < attachmentCacheTTL {
+			return c.attached, false, nil
 		}
 		if again {
-			r.lastForcedRefresh = time.Now()
+			c.lastForcedRefresh = time.Now()
 		}
 	}
-	interfaces, err := r.api.Interfaces(ctx, routerID)
+	interfaces, err := c.api.Interfaces(ctx, routerID)
 	if err != nil {
 		return attachment{}, false, fmt.Errorf("read the subnets of router %s: %w", routerID, err)
 	}
-	r.routerID, r.attached, r.at = routerID, attach(interfaces), time.Now()
-	return r.attached, true, nil
+	c.routerID, c.attached, c.at = routerID, attach(interfaces), time.Now()
+	return c.attached, true, nil
 }
 
 // refreshAttachment reads the router's subnets again, unless that was just done.

@@ -123,10 +123,10 @@ func (c *Controller) recordRouteLimit(_ context.Context, err *LimitError, refuse
 	if v == nil {
 		return
 	}
-	told := map[string]bool{}
+	reported := map[string]bool{}
 	for _, p := range refused {
-		if node := v.wanted[p]; !told[node] {
-			told[node] = true
+		if node := v.wanted[p]; !reported[node] {
+			reported[node] = true
 			c.recordEvent(v.nodes[node], eventRouteLimit, fmt.Sprint(err.RouterID, err.Present, err.Limit), err.Error())
 		}
 	}

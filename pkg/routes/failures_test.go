@@ -161,13 +161,13 @@ func TestRouteLimit(t *testing.T) {
 				if got := len(w.cloud.Router(w.cloud.RouterID).Routes); got != 30 {
 					t.Errorf("the router has %d routes, want all 30 that fit", got)
 				}
-				said := eventsWith(p, "RouteLimitReached")
-				if len(said) != 12 {
-					t.Errorf("got %d events, want one for each of the 12 nodes without a route", len(said))
+				events := eventsWith(p, "RouteLimitReached")
+				if len(events) != 12 {
+					t.Errorf("got %d events, want one for each of the 12 nodes without a route", len(events))
 				}
 				for _, text := range []string{limit.told, "30 routes", "28 of them from this cluster", "needs 40", "no room for 12", "max_routes"} {
-					if len(said) > 0 && !strings.Contains(said[0], text) {
-						t.Errorf("the event does not say %q: %s", text, said[0])
+					if len(events) > 0 && !strings.Contains(events[0], text) {
+						t.Errorf("the event does not say %q: %s", text, events[0])
 					}
 				}
 				w.cloud.ResetCalls()
@@ -346,9 +346,9 @@ func TestPairs_Exhausted(t *testing.T) {
 		p := w.start()
 		defer p.end()
 		pass(5 * time.Minute)
-		said := eventsWith(p, "AddressPairLimitReached")
-		if len(said) != 1 || !strings.Contains(said[0], "10 address pairs") {
-			t.Errorf("got events %q, want one that says 10 address pairs", said)
+		events := eventsWith(p, "AddressPairLimitReached")
+		if len(events) != 1 || !strings.Contains(events[0], "10 address pairs") {
+			t.Errorf("got events %q, want one that says 10 address pairs", events)
 		}
 		atMost(t, "port writes", w.portWrites(), 1+5)
 		w.cloud.SetAddressPairs(port, full[:9]...) // room again
@@ -445,8 +445,8 @@ func TestRouter_Discovered(t *testing.T) {
 			defer p.end()
 			w.settle(time.Minute)
 			w.wantRoutes()
-			if said := eventsWith(p, "RouterFound"); len(said) != 1 || !strings.Contains(said[0], w.cloud.RouterID) {
-				t.Errorf("got events %q, want one that names router %s", said, w.cloud.RouterID)
+			if events := eventsWith(p, "RouterFound"); len(events) != 1 || !strings.Contains(events[0], w.cloud.RouterID) {
+				t.Errorf("got events %q, want one that names router %s", events, w.cloud.RouterID)
 			}
 		})
 	})
@@ -524,7 +524,7 @@ func wantError(t *testing.T, p *process, parts ...string) {
 func eventsWith(p *process, reason string) []string {
 	synctest.Wait()
 	var found []string
-	for _, e := range p.said() {
+	for _, e := range p.recordedEvents() {
 		if strings.Contains(e, reason) {
 			found = append(found, e)
 		}

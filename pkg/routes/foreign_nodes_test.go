@@ -56,7 +56,7 @@ func TestForeignNode_LeftAlone(t *testing.T) {
 					if _, err := p.controller.ListRoutes(t.Context(), ""); err != nil {
 						t.Error(err)
 					}
-					if events := p.said(); len(events) > 0 {
+					if events := p.recordedEvents(); len(events) > 0 {
 						t.Errorf("got events %q, want none", events)
 					}
 				})
@@ -107,7 +107,7 @@ func TestFirstStart_NoWarningBeforeNodesAreInitialized(t *testing.T) {
 				w.node(initialized.Name, func(n *v1.Node) { n.Spec, n.Status.Addresses = initialized.Spec, initialized.Status.Addresses })
 				w.settle(time.Minute)
 				w.wantRoutes()
-				for _, event := range p.said() {
+				for _, event := range p.recordedEvents() {
 					if strings.HasPrefix(event, v1.EventTypeWarning) {
 						t.Errorf("got the event %q", event)
 					}

@@ -33,7 +33,7 @@ func TestForeignRouter_NamedInEvent(t *testing.T) {
 				p := w.start()
 				defer p.end()
 				pass(10 * time.Minute)
-				events := p.said()
+				events := p.recordedEvents()
 				if len(events) != 2 {
 					t.Fatalf("got events %q, want one for each node", events)
 				}

@@ -60,60 +60,60 @@ func newLedgerCache(ledger Ledger) *ledgerCache {
 }
 
 // read returns all entries, from the ledger the first time. The caller must not change them.
-func (b *ledgerCache) read(ctx context.Context) (map[pair]bool, error) {
-	unlock, err := b.mu.Lock(ctx)
+func (c *ledgerCache) read(ctx context.Context) (map[pair]bool, error) {
+	unlock, err := c.mu.Lock(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	if err := b.open(ctx); err != nil {
+	if err := c.open(ctx); err != nil {
 		return nil, err
 	}
-	return b.pairs, nil
+	return c.pairs, nil
 }
 
-func (b *ledgerCache) open(ctx context.Context) error {
-	if b.pairs != nil {
+func (c *ledgerCache) open(ctx context.Context) error {
+	if c.pairs != nil {
 		return nil
 	}
-	pairs, err := b.load(ctx)
+	pairs, err := c.load(ctx)
 	if err == nil {
-		b.pairs = pairs
+		c.pairs = pairs
 	}
 	return err
 }
 
 // update adds and removes pairs with one save, or with none if nothing changes.
-func (b *ledgerCache) update(ctx context.Context, add, remove []pair) error {
-	unlock, err := b.mu.Lock(ctx)
+func (c *ledgerCache) update(ctx context.Context, add, remove []pair) error {
+	unlock, err := c.mu.Lock(ctx)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if err := b.open(ctx); err != nil {
+	if err := c.open(ctx); err != nil {
 		return err
 	}
 	const attempts = 4
 	for attempt := 1; ; attempt++ {
-		next := maps.Clone(b.pairs)
+		next := maps.Clone(c.pairs)
 		for _, p := range remove {
 			delete(next, p)
 		}
 		for _, p := range add {
 			next[p] = true
 		}
-		if maps.Equal(next, b.pairs) {
+		if maps.Equal(next, c.pairs) {
 			return nil
 		}
-		err := b.ledger.Save(ctx, listed(next))
+		err := c.ledger.Save(ctx, listed(next))
 		if err == nil {
-			b.pairs = next
+			c.pairs = next
 			return nil
 		}
 		if !errors.Is(err, ErrLedgerChanged) || attempt == attempts {
 			return fmt.Errorf("save the route ledger: %w", err)
 		}
-		if err := b.merge(ctx); err != nil {
+		if err := c.merge(ctx); err != nil {
 			return err
 		}
 	}
@@ -121,49 +121,49 @@ func (b *ledgerCache) update(ctx context.Context, add, remove []pair) error {
 
 // merge adds the entries of another writer, whose routes may be on the router: an extra entry costs one comparison, a
 // missing one leaks a route.
-func (b *ledgerCache) merge(ctx context.Context) error {
-	theirs, err := b.load(ctx)
+func (c *ledgerCache) merge(ctx context.Context) error {
+	theirs, err := c.load(ctx)
 	if err != nil {
 		return err
 	}
-	merged := maps.Clone(b.pairs)
+	merged := maps.Clone(c.pairs)
 	maps.Copy(merged, theirs)
-	b.pairs = merged
+	c.pairs = merged
 	return nil
 }
 
 // setRouter records which router carries the routes, if the ledger can store that, and returns the previous one, or ""
 // if none is known.
-func (b *ledgerCache) setRouter(ctx context.Context, id string) (before string, err error) {
-	book, keeps := b.ledger.(interface {
+func (c *ledgerCache) setRouter(ctx context.Context, id string) (before string, err error) {
+	book, keeps := c.ledger.(interface {
 		SetRouter(ctx context.Context, id string) (string, error)
 	})
 	if !keeps {
 		return "", nil
 	}
-	unlock, err := b.mu.Lock(ctx)
+	unlock, err := c.mu.Lock(ctx)
 	if err != nil {
 		return "", err
 	}
 	defer unlock()
-	if err := b.open(ctx); err != nil {
+	if err := c.open(ctx); err != nil {
 		return "", err
 	}
 	before, err = book.SetRouter(ctx, id)
 	if !errors.Is(err, ErrLedgerChanged) {
 		return before, err
 	}
-	if err := b.merge(ctx); err != nil {
+	if err := c.merge(ctx); err != nil {
 		return "", err
 	}
-	if err := b.ledger.Save(ctx, listed(b.pairs)); err != nil {
+	if err := c.ledger.Save(ctx, listed(c.pairs)); err != nil {
 		return "", fmt.Errorf("save the route ledger: %w", err)
 	}
 	return book.SetRouter(ctx, id)
 }
 
-func (b *ledgerCache) load(ctx context.Context) (map[pair]bool, error) {
-	routes, err := b.ledger.Load(ctx)
+func (c *ledgerCache) load(ctx context.Context) (map[pair]bool, error) {
+	routes, err := c.ledger.Load(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("load the route ledger: %w", err)
 	}

@@ -85,16 +85,16 @@ func onRouterSubnet(port *Port, attached []Interface) bool {
 }
 
 // Steps returns one step that removes the routes, then one step per port that removes its pairs.
-func (r Leftovers) Steps() []step.Step {
+func (l Leftovers) Steps() []step.Step {
 	var steps []step.Step
-	if len(r.Routes) > 0 {
-		remove := RemoveRoutes{RouterID: r.Router.ID}
-		for _, route := range r.Routes {
+	if len(l.Routes) > 0 {
+		remove := RemoveRoutes{RouterID: l.Router.ID}
+		for _, route := range l.Routes {
 			remove.Routes = append(remove.Routes, route.Route)
 		}
 		steps = append(steps, remove)
 	}
-	for _, p := range r.Pairs {
+	for _, p := range l.Pairs {
 		steps = append(steps, SetPairs{PortID: p.PortID, Remove: p.CIDRs})
 	}
 	return steps

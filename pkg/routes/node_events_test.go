@@ -96,8 +96,8 @@ func TestNodeEvents_Initializing(t *testing.T) {
 		pass(3 * time.Second)
 		w.wantRoutes()
 		w.wantNetwork(v1.ConditionFalse)
-		if said := p.warnings(); len(said) > 0 {
-			t.Errorf("events about a node that only needed a moment: %v", said)
+		if output := p.warnings(); len(output) > 0 {
+			t.Errorf("events about a node that only needed a moment: %v", output)
 		}
 	})
 }
@@ -177,5 +177,5 @@ func (p *process) warnings() []string {
 			found = append(found, e.Reason+": "+e.Message)
 		}
 	}
-	return append(found, slices.DeleteFunc(p.said(), func(e string) bool { return !strings.HasPrefix(e, "Warning") })...)
+	return append(found, slices.DeleteFunc(p.recordedEvents(), func(e string) bool { return !strings.HasPrefix(e, "Warning") })...)
 }

@@ -16,10 +16,10 @@ import (
 func pairsOnly(w *cluster, _ *simulator.Options) { w.pairsOnly = true }
 
 // wantNoRoutes checks that the router has no route of ours.
-func (w *cluster) wantNoRoutes() {
-	w.t.Helper()
-	if got := w.cloud.Router(w.cloud.RouterID).Routes; len(got) > 0 {
-		w.t.Errorf("the router has routes: %v", got)
+func (c *cluster) wantNoRoutes() {
+	c.t.Helper()
+	if got := c.cloud.Router(c.cloud.RouterID).Routes; len(got) > 0 {
+		c.t.Errorf("the router has routes: %v", got)
 	}
 }
 
@@ -49,7 +49,7 @@ func TestPairsOnly_Lifecycle(t *testing.T) {
 		if w.routerWrites() > 0 {
 			t.Errorf("%d writes to the router", w.routerWrites())
 		}
-		if events := p.said(); len(events) > 0 {
+		if events := p.recordedEvents(); len(events) > 0 {
 			t.Errorf("events: %q", events)
 		}
 	})

@@ -131,15 +131,15 @@ func (r *routerBatch) addWithinLimit(ctx context.Context, pairs []pair, err erro
 		return
 	}
 	n := len(pairs) / 2
-	limit, told := parseLimit(err)
-	if room := max(limit-len(router.Routes), 0); told && room < len(pairs) {
+	limit, known := parseLimit(err)
+	if room := max(limit-len(router.Routes), 0); known && room < len(pairs) {
 		n = room
 	} else {
-		told = false
+		known = false
 	}
 	refused := len(r.overLimit)
 	r.writeInParts(ctx, pairs[:n], wantPresent)
-	if told || n == 0 || len(r.overLimit) > refused {
+	if known || n == 0 || len(r.overLimit) > refused {
 		r.noteOverLimit(pairs[n:], err)
 		return
 	}

@@ -24,7 +24,7 @@ type DesiredRoute struct {
 	PortID string
 }
 
-func (w DesiredRoute) pair() pair { return pair{w.Prefix, w.NextHop} }
+func (r DesiredRoute) pair() pair { return pair{r.Prefix, r.NextHop} }
 
 // Problem is a pod CIDR that cannot be routed at present.
 type Problem struct {

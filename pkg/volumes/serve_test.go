@@ -58,18 +58,18 @@ type text struct {
 	bytes.Buffer
 }
 
-func (w *text) log() logr.Logger {
+func (te *text) log() logr.Logger {
 	return funcr.New(func(_, args string) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		fmt.Fprintln(w, args)
+		te.mu.Lock()
+		defer te.mu.Unlock()
+		fmt.Fprintln(te, args)
 	}, funcr.Options{Verbosity: 5})
 }
 
-func (w *text) all() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.String()
+func (te *text) all() string {
+	te.mu.Lock()
+	defer te.mu.Unlock()
+	return te.String()
 }
 
 // driver is one that serves.

@@ -128,127 +128,127 @@ func OpenCloud(ctx context.Context, opts Options) (*Cluster, error) {
 }
 
 // simulate starts the simulated cloud.
-func (p *Cluster) simulate(ctx context.Context) error {
-	p.Cloud = simulator.New(p.opts.Cloud)
-	if err := p.OpenAPI(ctx, p.opts.Listen); err != nil {
+func (cl *Cluster) simulate(ctx context.Context) error {
+	cl.Cloud = simulator.New(cl.opts.Cloud)
+	if err := cl.OpenAPI(ctx, cl.opts.Listen); err != nil {
 		return err
 	}
-	cloud := simulated{p}
+	cloud := simulated{cl}
 	cloud.build()
-	p.openstack = cloud
-	if err := os.WriteFile(p.CloudsYAMLPath(), []byte(p.Cloud.CloudsYAML(p.URL)), 0o600); err != nil {
-		return errors.Join(fmt.Errorf("write clouds.yaml: %w", err), p.Close(ctx))
+	cl.openstack = cloud
+	if err := os.WriteFile(cl.CloudsYAMLPath(), []byte(cl.Cloud.CloudsYAML(cl.URL)), 0o600); err != nil {
+		return errors.Join(fmt.Errorf("write clouds.yaml: %w", err), cl.Close(ctx))
 	}
 	return nil
 }
 
 // OpenAPI has the cloud answer at an address, such as its old one after CloseAPI.
-func (p *Cluster) OpenAPI(ctx context.Context, address string) error {
+func (cl *Cluster) OpenAPI(ctx context.Context, address string) error {
 	listener, err := kube.Listen(ctx, address)
 	if err != nil {
 		return fmt.Errorf("serve the simulated cloud: %w", err)
 	}
-	p.URL = "http://" + listener.Addr().String()
-	server := &http.Server{Handler: p.Cloud, ReadHeaderTimeout: 10 * time.Second}
-	p.server = server
+	cl.URL = "http://" + listener.Addr().String()
+	server := &http.Server{Handler: cl.Cloud, ReadHeaderTimeout: 10 * time.Second}
+	cl.server = server
 	go func() { _ = server.Serve(listener) }() // it ends with CloseAPI, and with nothing else
 	return nil
 }
 
 // CloseAPI makes the cloud unreachable: connections are refused and broken. It
 // returns the address for OpenAPI.
-func (p *Cluster) CloseAPI() (address string, err error) {
-	return strings.TrimPrefix(p.URL, "http://"), p.server.Close()
+func (cl *Cluster) CloseAPI() (address string, err error) {
+	return strings.TrimPrefix(cl.URL, "http://"), cl.server.Close()
 }
 
 // Use names programs that were not there yet when the cloud was opened.
-func (p *Cluster) Use(controller string, binaries kube.Binaries) {
-	p.opts.Controller, p.opts.Binaries = controller, binaries
+func (cl *Cluster) Use(controller string, binaries kube.Binaries) {
+	cl.opts.Controller, cl.opts.Binaries = controller, binaries
 }
 
 // StartCluster starts the control plane, or opens the user's own cluster.
-func (p *Cluster) StartCluster(ctx context.Context) error {
-	if p.opts.Kubeconfig == "" {
+func (cl *Cluster) StartCluster(ctx context.Context) error {
+	if cl.opts.Kubeconfig == "" {
 		cluster, err := kube.Start(ctx, kube.Options{
-			Dir: p.opts.Dir, Binaries: p.opts.Binaries,
-			ClusterCIDRs: p.opts.ClusterCIDRs, NodeGrace: p.opts.NodeGrace, Audit: p.opts.Audit,
+			Dir: cl.opts.Dir, Binaries: cl.opts.Binaries,
+			ClusterCIDRs: cl.opts.ClusterCIDRs, NodeGrace: cl.opts.NodeGrace, Audit: cl.opts.Audit,
 		})
 		if err != nil {
 			return err
 		}
-		p.cluster = cluster
+		cl.cluster = cluster
 	}
-	config, err := kube.RESTConfig(p.Kubeconfig())
+	config, err := kube.RESTConfig(cl.Kubeconfig())
 	if err != nil {
 		return err
 	}
-	if p.Client, err = kubernetes.NewForConfig(config); err != nil {
+	if cl.Client, err = kubernetes.NewForConfig(config); err != nil {
 		return fmt.Errorf("make the Kubernetes client: %w", err)
 	}
-	if p.cluster == nil {
-		return p.refuseForeignNodes(ctx)
+	if cl.cluster == nil {
+		return cl.refuseForeignNodes(ctx)
 	}
 	return nil
 }
 
 // ControlPlane is the control plane; nil with a cluster of the user's own.
-func (p *Cluster) ControlPlane() *kube.ControlPlane { return p.cluster }
+func (cl *Cluster) ControlPlane() *kube.ControlPlane { return cl.cluster }
 
 // Kubeconfig is the path of the administrator's kubeconfig.
-func (p *Cluster) Kubeconfig() string {
-	if p.opts.Kubeconfig != "" {
-		return p.opts.Kubeconfig
+func (cl *Cluster) Kubeconfig() string {
+	if cl.opts.Kubeconfig != "" {
+		return cl.opts.Kubeconfig
 	}
-	return p.cluster.Kubeconfig()
+	return cl.cluster.Kubeconfig()
 }
 
 // CloudConf returns a valid cloud.conf for this cluster.
-func (p *Cluster) CloudConf() string { return p.openstack.CloudConf() }
+func (cl *Cluster) CloudConf() string { return cl.openstack.CloudConf() }
 
 // CloudConfPath is where the controllers read their cloud.conf.
-func (p *Cluster) CloudConfPath() string { return filepath.Join(p.opts.Dir, "cloud.conf") }
+func (cl *Cluster) CloudConfPath() string { return filepath.Join(cl.opts.Dir, "cloud.conf") }
 
 // CloudsYAMLPath is a clouds.yaml for OpenStack's own client.
-func (p *Cluster) CloudsYAMLPath() string { return filepath.Join(p.opts.Dir, "clouds.yaml") }
+func (cl *Cluster) CloudsYAMLPath() string { return filepath.Join(cl.opts.Dir, "clouds.yaml") }
 
 // CloudName is the cloud's name in clouds.yaml.
-func (p *Cluster) CloudName() string { return p.opts.Cloud.Name }
+func (cl *Cluster) CloudName() string { return cl.opts.Cloud.Name }
 
 // LogDir is the folder of all components' logs.
-func (p *Cluster) LogDir() string { return filepath.Join(p.opts.Dir, "log") }
+func (cl *Cluster) LogDir() string { return filepath.Join(cl.opts.Dir, "log") }
 
 // WriteCloudConf replaces cloud.conf at once, as a mounted Secret is replaced.
-func (p *Cluster) WriteCloudConf(text string) error {
-	temporary := p.CloudConfPath() + ".new"
+func (cl *Cluster) WriteCloudConf(text string) error {
+	temporary := cl.CloudConfPath() + ".new"
 	if err := os.WriteFile(temporary, []byte(text), 0o600); err != nil {
 		return fmt.Errorf("write cloud.conf: %w", err)
 	}
-	if err := os.Rename(temporary, p.CloudConfPath()); err != nil {
+	if err := os.Rename(temporary, cl.CloudConfPath()); err != nil {
 		return fmt.Errorf("write cloud.conf: %w", err)
 	}
 	return nil
 }
 
 // StopNodes ends the heartbeats of all nodes.
-func (p *Cluster) StopNodes() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, member := range p.members {
+func (cl *Cluster) StopNodes() {
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	for _, member := range cl.members {
 		member.Node.Stop()
 	}
 }
 
 // StopCluster ends the control plane. A cluster of the user's own keeps
 // running and loses the Nodes that were made here.
-func (p *Cluster) StopCluster(ctx context.Context) error {
+func (cl *Cluster) StopCluster(ctx context.Context) error {
 	switch {
-	case p.cluster != nil:
-		err := p.cluster.Stop()
-		p.cluster = nil
+	case cl.cluster != nil:
+		err := cl.cluster.Stop()
+		cl.cluster = nil
 		return err
-	case p.opts.Kubeconfig != "" && p.Client != nil:
-		client := p.Client
-		p.Client = nil
+	case cl.opts.Kubeconfig != "" && cl.Client != nil:
+		client := cl.Client
+		cl.Client = nil
 		return deleteNodes(ctx, client)
 	}
 	return nil
@@ -257,26 +257,26 @@ func (p *Cluster) StopCluster(ctx context.Context) error {
 // Close ends everything that still runs, in order: nodes, controllers, cluster,
 // cloud. It may be called at any time, and again, and does not end with the
 // context.
-func (p *Cluster) Close(ctx context.Context) error {
-	p.StopNodes()
-	p.mu.Lock()
-	carried := p.traffic
-	p.traffic = nil
-	p.mu.Unlock()
+func (cl *Cluster) Close(ctx context.Context) error {
+	cl.StopNodes()
+	cl.mu.Lock()
+	carried := cl.traffic
+	cl.traffic = nil
+	cl.mu.Unlock()
 	if carried != nil {
 		carried.close()
 	}
 	var problems []error
-	for _, controller := range p.Controllers() {
+	for _, controller := range cl.Controllers() {
 		if controller.Running() {
 			problems = append(problems, controller.Stop(StopGrace))
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), StopGrace)
 	defer cancel()
-	problems = append(problems, p.StopCluster(ctx))
-	if p.server != nil {
-		problems = append(problems, p.server.Close())
+	problems = append(problems, cl.StopCluster(ctx))
+	if cl.server != nil {
+		problems = append(problems, cl.server.Close())
 	}
 	return errors.Join(problems...)
 }

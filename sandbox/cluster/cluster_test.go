@@ -118,7 +118,7 @@ func visit(t *testing.T, p *sandbox.Cluster, name string) {
 		t.Errorf("before there is traffic: got the address %q", door)
 	}
 	p.ProxyTraffic(t.Context())
-	var said string
+	var output string
 	for range 100 {
 		response, err := http.Get("http://" + p.LocalAddress(listener) + "/")
 		if err != nil {
@@ -130,11 +130,11 @@ func visit(t *testing.T, p *sandbox.Cluster, name string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		said = string(body)
+		output = string(body)
 		break
 	}
-	if want := "Hello from " + name + "\n"; said != want {
-		t.Errorf("through the load balancer: got %q, want %q", said, want)
+	if want := "Hello from " + name + "\n"; output != want {
+		t.Errorf("through the load balancer: got %q, want %q", output, want)
 	}
 	p.Cloud.DeleteLoadBalancer(b.ID)
 }

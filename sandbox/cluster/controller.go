@@ -48,19 +48,19 @@ type ControllerSpec struct {
 }
 
 // StartController runs the binary and returns at once; AwaitLeader waits.
-func (p *Cluster) StartController(ctx context.Context, spec ControllerSpec) (*Controller, error) {
+func (cl *Cluster) StartController(ctx context.Context, spec ControllerSpec) (*Controller, error) {
 	ports, err := kube.FreePorts(ctx, 2)
 	if err != nil {
 		return nil, err
 	}
 	if spec.Kubeconfig == "" {
-		spec.Kubeconfig = p.Kubeconfig()
+		spec.Kubeconfig = cl.Kubeconfig()
 	}
-	c := &Controller{port: ports[0], certs: filepath.Join(p.opts.Dir, spec.Name+"-certs")}
+	c := &Controller{port: ports[0], certs: filepath.Join(cl.opts.Dir, spec.Name+"-certs")}
 	args := []string{
-		"--cloud-provider=openstack", "--cloud-config=" + p.CloudConfPath(),
+		"--cloud-provider=openstack", "--cloud-config=" + cl.CloudConfPath(),
 		"--kubeconfig=" + spec.Kubeconfig, "--authentication-kubeconfig=" + spec.Kubeconfig, "--authorization-kubeconfig=" + spec.Kubeconfig,
-		"--cluster-cidr=" + p.clusterCIDRs(),
+		"--cluster-cidr=" + cl.clusterCIDRs(),
 		"--bind-address=127.0.0.1", fmt.Sprintf("--secure-port=%d", c.port), "--cert-dir=" + c.certs,
 		fmt.Sprintf("--cloud-check-bind-address=127.0.0.1:%d", ports[1]),
 	}
@@ -69,36 +69,36 @@ func (p *Cluster) StartController(ctx context.Context, spec ControllerSpec) (*Co
 		return slices.Contains(spec.Without, name)
 	})
 	c.Process, err = kube.StartProcess(ctx, kube.ProcessSpec{
-		Name: spec.Name, Path: p.opts.Controller, Args: append(args, spec.Args...), Env: spec.Env,
-		LogFile: filepath.Join(p.LogDir(), spec.Name+".log"),
+		Name: spec.Name, Path: cl.opts.Controller, Args: append(args, spec.Args...), Env: spec.Env,
+		LogFile: filepath.Join(cl.LogDir(), spec.Name+".log"),
 	})
 	if err != nil {
 		return nil, err
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.controllers = append(p.controllers, c)
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	cl.controllers = append(cl.controllers, c)
 	return c, nil
 }
 
 // Controllers are all that were ever started here.
-func (p *Cluster) Controllers() []*Controller {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return slices.Clone(p.controllers)
+func (cl *Cluster) Controllers() []*Controller {
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	return slices.Clone(cl.controllers)
 }
 
-func (p *Cluster) clusterCIDRs() string {
+func (cl *Cluster) clusterCIDRs() string {
 	var texts []string
-	for _, cidr := range p.opts.ClusterCIDRs {
+	for _, cidr := range cl.opts.ClusterCIDRs {
 		texts = append(texts, cidr.String())
 	}
 	return strings.Join(texts, ",")
 }
 
 // Leader returns the identity of the holder of the leader lease, or "".
-func (p *Cluster) Leader(ctx context.Context) (string, error) {
-	lease, err := p.Client.CoordinationV1().Leases(metav1.NamespaceSystem).Get(ctx, leaseName, metav1.GetOptions{})
+func (cl *Cluster) Leader(ctx context.Context) (string, error) {
+	lease, err := cl.Client.CoordinationV1().Leases(metav1.NamespaceSystem).Get(ctx, leaseName, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
 		return "", nil
@@ -112,9 +112,9 @@ func (p *Cluster) Leader(ctx context.Context) (string, error) {
 
 // AwaitLeader waits until another identity than the given one leads, and returns it. It gives up
 // when the controller exits, or with the context.
-func (p *Cluster) AwaitLeader(ctx context.Context, c *Controller, other string) (string, error) {
+func (cl *Cluster) AwaitLeader(ctx context.Context, c *Controller, other string) (string, error) {
 	for {
-		leader, err := p.Leader(ctx)
+		leader, err := cl.Leader(ctx)
 		if err == nil && leader != "" && leader != other {
 			return leader, nil
 		}

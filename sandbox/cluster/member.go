@@ -27,48 +27,48 @@ type Member struct {
 }
 
 // Join boots a server and has it register itself as a Node.
-func (p *Cluster) Join(ctx context.Context, name string) (*Member, error) {
-	machine, err := p.openstack.Boot(ctx, name)
+func (cl *Cluster) Join(ctx context.Context, name string) (*Member, error) {
+	machine, err := cl.openstack.Boot(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	node, err := kube.JoinNode(ctx, p.Client, kube.NodeSpec{
-		Name: name, SystemUUID: machine.ServerID, Labels: map[string]string{nodeLabel: "true"}, Heartbeat: p.opts.Heartbeat,
+	node, err := kube.JoinNode(ctx, cl.Client, kube.NodeSpec{
+		Name: name, SystemUUID: machine.ServerID, Labels: map[string]string{nodeLabel: "true"}, Heartbeat: cl.opts.Heartbeat,
 	})
 	if err != nil {
 		return nil, err
 	}
 	member := &Member{Name: name, Machine: machine, Node: node}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.members = append(p.members, member)
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	cl.members = append(cl.members, member)
 	return member, nil
 }
 
 // Leave shuts a machine down and deletes its server, as a cluster autoscaler
 // does. Its Node is the controllers' to remove.
-func (p *Cluster) Leave(ctx context.Context, name string) error {
-	member := p.Member(name)
+func (cl *Cluster) Leave(ctx context.Context, name string) error {
+	member := cl.Member(name)
 	if member == nil {
 		return fmt.Errorf("leave: no node %s", name)
 	}
 	if err := member.Node.Shutdown(ctx); err != nil && !apierrors.IsNotFound(err) {
 		return err
 	}
-	if err := p.openstack.Delete(ctx, member.Machine); err != nil {
+	if err := cl.openstack.Delete(ctx, member.Machine); err != nil {
 		return err
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
 	member.left = true
 	return nil
 }
 
 // Member finds a machine that has not left; nil when there is none.
-func (p *Cluster) Member(name string) *Member {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, member := range p.members {
+func (cl *Cluster) Member(name string) *Member {
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	for _, member := range cl.members {
 		if member.Name == name && !member.left {
 			return member
 		}
@@ -78,18 +78,18 @@ func (p *Cluster) Member(name string) *Member {
 
 // AddForeignRoute adds a route that does not belong to the cluster. From then on, Problems reports
 // an error if the router does not have it.
-func (p *Cluster) AddForeignRoute(ctx context.Context, destination, nexthop string) error {
-	p.mu.Lock()
-	p.foreign = append(p.foreign, Route{Destination: destination, NextHop: nexthop})
-	p.mu.Unlock()
-	return p.openstack.AddRoute(ctx, destination, nexthop)
+func (cl *Cluster) AddForeignRoute(ctx context.Context, destination, nexthop string) error {
+	cl.mu.Lock()
+	cl.foreign = append(cl.foreign, Route{Destination: destination, NextHop: nexthop})
+	cl.mu.Unlock()
+	return cl.openstack.AddRoute(ctx, destination, nexthop)
 }
 
 // refuseForeignNodes protects a cluster of the user's own: the simulated cloud
 // does not know its nodes, and the controllers would remove them. Nodes that an
 // earlier sandbox left behind are removed.
-func (p *Cluster) refuseForeignNodes(ctx context.Context) error {
-	nodes, err := p.Client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+func (cl *Cluster) refuseForeignNodes(ctx context.Context) error {
+	nodes, err := cl.Client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return fmt.Errorf("list the cluster's nodes: %w", err)
 	}
@@ -103,7 +103,7 @@ func (p *Cluster) refuseForeignNodes(ctx context.Context) error {
 		return fmt.Errorf("the cluster has nodes of its own (%s), which the simulated cloud does not know: use a control plane without nodes",
 			strings.Join(foreign[:min(len(foreign), 3)], ", "))
 	}
-	return deleteNodes(ctx, p.Client)
+	return deleteNodes(ctx, cl.Client)
 }
 
 func deleteNodes(ctx context.Context, client kubernetes.Interface) error {
@@ -116,12 +116,12 @@ func deleteNodes(ctx context.Context, client kubernetes.Interface) error {
 
 // inClusterCIDRs reports whether a destination, or an address pair, is the
 // business of this cluster's routes.
-func (p *Cluster) inClusterCIDRs(text string) bool {
+func (cl *Cluster) inClusterCIDRs(text string) bool {
 	prefix, err := netip.ParsePrefix(text)
 	if err != nil {
 		return false
 	}
-	return slices.ContainsFunc(p.opts.ClusterCIDRs, func(cidr netip.Prefix) bool {
+	return slices.ContainsFunc(cl.opts.ClusterCIDRs, func(cidr netip.Prefix) bool {
 		return cidr.Contains(prefix.Addr()) && cidr.Bits() <= prefix.Bits()
 	})
 }

@@ -54,8 +54,8 @@ type Route struct {
 }
 
 // Observe reads the state of Kubernetes, then that of the cloud.
-func (p *Cluster) Observe(ctx context.Context) (Observation, error) {
-	list, err := p.Client.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: nodeLabel})
+func (cl *Cluster) Observe(ctx context.Context) (Observation, error) {
+	list, err := cl.Client.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: nodeLabel})
 	if err != nil {
 		return Observation{}, fmt.Errorf("list nodes: %w", err)
 	}
@@ -63,26 +63,26 @@ func (p *Cluster) Observe(ctx context.Context) (Observation, error) {
 	for i := range list.Items {
 		byName[list.Items[i].Name] = &list.Items[i]
 	}
-	sight, err := p.openstack.Observe(ctx)
+	sight, err := cl.openstack.Observe(ctx)
 	if err != nil {
 		return Observation{}, err
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	seen := Observation{Foreign: slices.Clone(p.foreign)}
-	for _, member := range p.members {
-		node := p.joinStates(member, byName[member.Name], sight.Ports[member.PortID])
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	seen := Observation{Foreign: slices.Clone(cl.foreign)}
+	for _, member := range cl.members {
+		node := cl.joinStates(member, byName[member.Name], sight.Ports[member.PortID])
 		if !node.Booted && !node.Registered {
 			continue
 		}
 		seen.Nodes = append(seen.Nodes, node)
 		for _, cidr := range node.PodCIDRs {
-			p.owners[cidr] = node.Name
+			cl.owners[cidr] = node.Name
 		}
 	}
 	for _, route := range sight.Routes {
 		if !slices.Contains(seen.Foreign, route) {
-			route.Node, route.Ours = p.owners[route.Destination], p.inClusterCIDRs(route.Destination)
+			route.Node, route.Ours = cl.owners[route.Destination], cl.inClusterCIDRs(route.Destination)
 		}
 		seen.Routes = append(seen.Routes, route)
 	}
@@ -94,12 +94,12 @@ func (p *Cluster) Observe(ctx context.Context) (Observation, error) {
 
 // joinStates combines the state of a machine in the cloud and in Kubernetes; node may be nil. The
 // lock is held.
-func (p *Cluster) joinStates(member *Member, node *corev1.Node, port Port) Node {
+func (cl *Cluster) joinStates(member *Member, node *corev1.Node, port Port) Node {
 	seen := Node{Name: member.Name, ServerID: member.ServerID, Booted: !member.left}
 	if seen.Booted {
 		seen.ServerAddresses = port.Addresses
 		for _, pair := range port.Pairs {
-			if p.inClusterCIDRs(pair) {
+			if cl.inClusterCIDRs(pair) {
 				seen.Pairs = append(seen.Pairs, pair)
 			}
 		}

@@ -118,18 +118,18 @@ func ComparePrefixes(a, b string) int {
 
 // Settle waits until there are no problems. seen, which may be nil, is called with every
 // observation. If the context ends first, the error lists the remaining problems.
-func (p *Cluster) Settle(ctx context.Context, seen func(Observation)) error {
+func (cl *Cluster) Settle(ctx context.Context, seen func(Observation)) error {
 	var problems []string // as last seen: the time may end in the middle of a look
 	var err error
 	for range pace.Polls(ctx) {
 		var observation Observation
-		if observation, err = p.Observe(ctx); err != nil {
+		if observation, err = cl.Observe(ctx); err != nil {
 			continue
 		}
 		if seen != nil {
 			seen(observation)
 		}
-		if problems = observation.Problems(len(p.opts.ClusterCIDRs)); len(problems) == 0 {
+		if problems = observation.Problems(len(cl.opts.ClusterCIDRs)); len(problems) == 0 {
 			return nil
 		}
 	}
@@ -137,8 +137,8 @@ func (p *Cluster) Settle(ctx context.Context, seen func(Observation)) error {
 		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalCheckTimeout)
 		defer cancel()
 		var observation Observation
-		if observation, err = p.Observe(late); err == nil {
-			problems = observation.Problems(len(p.opts.ClusterCIDRs))
+		if observation, err = cl.Observe(late); err == nil {
+			problems = observation.Problems(len(cl.opts.ClusterCIDRs))
 		}
 	}
 	return &UnsettledError{Problems: problems, Cause: errors.Join(ctx.Err(), err)}

@@ -8,8 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// rightWorld has two dual-stack nodes, routed, and a route of somebody else.
-func rightWorld() Observation {
+// healthyCluster has two dual-stack nodes, routed, and a route of somebody else.
+func healthyCluster() Observation {
 	node := func(n, v4, v6, cidr4, cidr6 string) Node {
 		return Node{
 			Name: "node-" + n, ServerID: "uuid-" + n, Booted: true, ServerAddresses: []string{v4, v6}, Pairs: []string{cidr4, cidr6},
@@ -32,7 +32,7 @@ func rightWorld() Observation {
 }
 
 func TestProblems_None(t *testing.T) {
-	if got := rightWorld().Problems(2); len(got) > 0 {
+	if got := healthyCluster().Problems(2); len(got) > 0 {
 		t.Errorf("got %v", got)
 	}
 	if got := (Observation{}).Problems(1); len(got) > 0 {
@@ -66,7 +66,7 @@ func TestProblems_EachKind(t *testing.T) {
 		}, "node-1: no address of the family of 10.244.0.0/24"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := rightWorld()
+			o := healthyCluster()
 			test.flaw(&o)
 			got := o.Problems(2)
 			if !strings.Contains(strings.Join(got, "\n"), test.want) {

@@ -25,14 +25,14 @@ type traffic struct {
 }
 
 // ProxyTraffic makes the load balancers of the simulated cloud forward traffic until Close.
-func (p *Cluster) ProxyTraffic(ctx context.Context) {
+func (cl *Cluster) ProxyTraffic(ctx context.Context) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	t := &traffic{cluster: p, stop: stop, addresses: map[string]string{}, pods: map[string]string{}}
-	p.mu.Lock()
-	p.traffic = t
-	p.mu.Unlock()
+	t := &traffic{cluster: cl, stop: stop, addresses: map[string]string{}, pods: map[string]string{}}
+	cl.mu.Lock()
+	cl.traffic = t
+	cl.mu.Unlock()
 	t.work.Go(func() {
-		p.Cloud.ProxyTraffic(ctx, simulator.Traffic{
+		cl.Cloud.ProxyTraffic(ctx, simulator.Traffic{
 			Listen: func(_ simulator.LoadBalancerState, l simulator.ListenerState) string {
 				return t.localAddress(ctx, l.ID)
 			},
@@ -43,10 +43,10 @@ func (p *Cluster) ProxyTraffic(ctx context.Context) {
 
 // LocalAddress returns where a listener of the simulated cloud can be reached on this machine, or
 // "".
-func (p *Cluster) LocalAddress(listenerID string) string {
-	p.mu.Lock()
-	t := p.traffic
-	p.mu.Unlock()
+func (cl *Cluster) LocalAddress(listenerID string) string {
+	cl.mu.Lock()
+	t := cl.traffic
+	cl.mu.Unlock()
 	if t == nil {
 		return ""
 	}
@@ -101,13 +101,13 @@ func (t *traffic) close() {
 
 // NodeAt is the name of the machine that has an address in the simulated cloud,
 // or had it last; "" for none.
-func (p *Cluster) NodeAt(address string) string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, member := range p.members {
-		for _, fixed := range p.Cloud.Port(member.PortID).FixedIPs {
-			p.machines[fixed.Address] = member.Name
+func (cl *Cluster) NodeAt(address string) string {
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	for _, member := range cl.members {
+		for _, fixed := range cl.Cloud.Port(member.PortID).FixedIPs {
+			cl.machines[fixed.Address] = member.Name
 		}
 	}
-	return p.machines[address]
+	return cl.machines[address]
 }

@@ -84,8 +84,8 @@ func (b *Builder) find(p program) string {
 	if ready := filepath.Join(b.Assets, p.name); b.Assets != "" && executable(ready) {
 		return ready
 	}
-	if made := filepath.Join(b.home(p), "bin", p.name); executable(made) {
-		return made
+	if created := filepath.Join(b.home(p), "bin", p.name); executable(created) {
+		return created
 	}
 	return ""
 }

@@ -213,9 +213,9 @@ func TestLogProgress_Lines(t *testing.T) {
 
 func TestWatch_TicksAndTail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var told []time.Duration
+		var got []time.Duration
 		began := time.Now()
-		g := goCommand{reportProgress: func(Progress) { told = append(told, time.Since(began)) }}
+		g := goCommand{reportProgress: func(Progress) { got = append(got, time.Since(began)) }}
 		lines := make(chan string)
 		go func() {
 			time.Sleep(2500 * time.Millisecond)
@@ -229,7 +229,7 @@ func TestWatch_TicksAndTail(t *testing.T) {
 			t.Errorf("last words (-want +got):\n%s", diff)
 		}
 		want := []time.Duration{0, time.Second, 2 * time.Second}
-		if diff := cmp.Diff(want, told[:3]); diff != "" {
+		if diff := cmp.Diff(want, got[:3]); diff != "" {
 			t.Errorf("told at (-want +got):\n%s", diff)
 		}
 	})

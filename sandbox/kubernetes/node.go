@@ -52,9 +52,9 @@ func JoinNode(ctx context.Context, client kubernetes.Interface, spec NodeSpec) (
 	if err != nil && !apierrors.IsAlreadyExists(err) { // a kubelet that restarts finds its Node
 		return nil, fmt.Errorf("register node %s: %w", spec.Name, err)
 	}
-	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	n.cancel = cancel
-	n.ended.Go(func() { n.run(life) })
+	n.ended.Go(func() { n.run(running) })
 	return n, nil
 }
 

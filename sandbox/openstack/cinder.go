@@ -65,29 +65,29 @@ func newCinder(c *Cloud) *cinder {
 
 // services are the two names that catalogs have for it: the official one, and
 // the one of old, whose URL has the project in it.
-func (s *cinder) services() []*service {
+func (c *cinder) services() []*service {
 	table := routeTable{}
-	s.registerDiscovery(table)
-	s.registerVolumes(table)
-	s.registerActions(table)
-	s.registerAttachments(table)
-	s.registerTypes(table)
-	s.registerQuotas(table)
-	s.registerZones(table)
-	s.registerMessages(table)
-	s.registerSnapshots(table)
-	s.registerBackups(table)
-	s.registerGroups(table)
-	s.registerGroupSnapshots(table)
+	c.registerDiscovery(table)
+	c.registerVolumes(table)
+	c.registerActions(table)
+	c.registerAttachments(table)
+	c.registerTypes(table)
+	c.registerQuotas(table)
+	c.registerZones(table)
+	c.registerMessages(table)
+	c.registerSnapshots(table)
+	c.registerBackups(table)
+	c.registerGroups(table)
+	c.registerGroupSnapshots(table)
 	routes := compile(table)
-	made := func(kind, name string, project bool) *service {
+	created := func(kind, name string, project bool) *service {
 		return &service{
 			kind: kind, name: name, prefix: "/volume", catalogPath: "/v3", catalogProject: project, routes: routes,
-			public: map[string]bool{"GET /": true}, resolve: resolveCinder, admit: s.admit, finish: s.finish, fault: cinderFault,
+			public: map[string]bool{"GET /": true}, resolve: resolveCinder, admit: c.admit, finish: c.finish, fault: cinderFault,
 			supported: cinderParameters,
 		}
 	}
-	return []*service{made("block-storage", "cinder", false), made("volumev3", "cinderv3", true)}
+	return []*service{created("block-storage", "cinder", false), created("volumev3", "cinderv3", true)}
 }
 
 // cinderProject is the project that URLs may carry; it need not since 3.67.
@@ -162,7 +162,7 @@ func cinderResponse(err error) response {
 type cinderOperation func(r *request) (any, error)
 
 // on serves a pattern from a microversion 3.since on.
-func (s *cinder) on(t routeTable, pattern string, since, status int, run cinderOperation) {
+func (c *cinder) on(t routeTable, pattern string, since, status int, run cinderOperation) {
 	t[pattern] = func(r *request) response {
 		if !r.since(since) {
 			// Which version it is, Cinder keeps to itself (cinder/api/openstack/wsgi.py, dispatch).
@@ -177,11 +177,11 @@ func (s *cinder) on(t routeTable, pattern string, since, status int, run cinderO
 }
 
 // admit negotiates the microversion and checks the project in the URL.
-func (s *cinder) admit(r *request) *response {
+func (c *cinder) admit(r *request) *response {
 	if r.Pattern == "GET /" {
 		return nil
 	}
-	if refused := s.negotiate(r); refused != nil {
+	if refused := c.negotiate(r); refused != nil {
 		return refused
 	}
 	m := cinderProject.FindStringSubmatch(strings.TrimPrefix(r.ServicePath, "/v3"))
@@ -195,7 +195,7 @@ func (s *cinder) admit(r *request) *response {
 // negotiate reads OpenStack-API-Version: "volume 3.59"; none means 3.0, and one
 // of other services only is malformed
 // (cinder/api/openstack/wsgi.py, set_api_version_request).
-func (s *cinder) negotiate(r *request) *response {
+func (c *cinder) negotiate(r *request) *response {
 	r.Microversion = [2]int{3, 0}
 	header := strings.Join(r.Header.Values("OpenStack-API-Version"), ",")
 	wanted := ""
@@ -208,7 +208,7 @@ func (s *cinder) negotiate(r *request) *response {
 	case wanted == "" && header == "":
 		return nil
 	case wanted == "latest":
-		r.Microversion[1] = s.newest
+		r.Microversion[1] = c.newest
 		return nil
 	}
 	version, ok := parseMicroversion(wanted)
@@ -217,9 +217,9 @@ func (s *cinder) negotiate(r *request) *response {
 		refused := cinderResponse(cinderErrorf(http.StatusBadRequest, "API Version String (", wanted,
 			") is of invalid format. Must be of format MajorNum.MinorNum."))
 		return &refused
-	case version[0] != 3 || version[1] > s.newest:
+	case version[0] != 3 || version[1] > c.newest:
 		refused := cinderResponse(cinderErrorf(http.StatusNotAcceptable, "Version ", wanted,
-			" is not supported by the API. Minimum is 3.0 and maximum is 3.", strconv.Itoa(s.newest), "."))
+			" is not supported by the API. Minimum is 3.0 and maximum is 3.", strconv.Itoa(c.newest), "."))
 		return &refused
 	}
 	r.Microversion = version
@@ -227,7 +227,7 @@ func (s *cinder) negotiate(r *request) *response {
 }
 
 // finish adds the microversion that was used to the response.
-func (s *cinder) finish(r *request, answer *response) {
+func (c *cinder) finish(r *request, answer *response) {
 	if r.Microversion[0] == 0 {
 		return
 	}
@@ -236,11 +236,11 @@ func (s *cinder) finish(r *request, answer *response) {
 }
 
 // registerDiscovery is cinder/api/versions.py.
-func (s *cinder) registerDiscovery(t routeTable) {
+func (c *cinder) registerDiscovery(t routeTable) {
 	versions := func(status int) handler {
 		return func(r *request) response {
 			return response{Status: status, Body: map[string]any{"versions": []any{map[string]any{
-				"id": "v3.0", "status": "CURRENT", "version": "3." + strconv.Itoa(s.newest), "min_version": "3.0",
+				"id": "v3.0", "status": "CURRENT", "version": "3." + strconv.Itoa(c.newest), "min_version": "3.0",
 				"updated": "2023-08-31T00:00:00Z",
 				"links":   []map[string]string{{"rel": "self", "href": r.BaseURL + "/v3/"}},
 				"media-types": []map[string]string{

@@ -30,9 +30,9 @@ var cinderActions = map[string]cinderAction{
 // cinderActionStatus are the answers of those that do not say 202.
 var cinderActionStatus = map[string]int{"os-set_bootable": http.StatusOK}
 
-func (s *cinder) registerActions(t routeTable) {
+func (c *cinder) registerActions(t routeTable) {
 	t["POST /volumes/{id}/action"] = func(r *request) response {
-		v, err := s.volume(r, r.Vars["id"])
+		v, err := c.volume(r, r.Vars["id"])
 		if err != nil {
 			return cinderResponse(err)
 		}
@@ -45,7 +45,7 @@ func (s *cinder) registerActions(t routeTable) {
 			if !known {
 				return cinderResponse(cinderErrorf(http.StatusBadRequest, "There is no such action: ", name))
 			}
-			if _, err := act(s, r, v, raw); err != nil {
+			if _, err := act(c, r, v, raw); err != nil {
 				return cinderResponse(err)
 			}
 			if status, special := cinderActionStatus[name]; special {
@@ -57,7 +57,7 @@ func (s *cinder) registerActions(t routeTable) {
 }
 
 // extend makes a volume larger: an available one, from 3.42 on also one in use.
-func (s *cinder) extend(r *request, v *cinderVolume, raw json.RawMessage) (any, error) {
+func (c *cinder) extend(r *request, v *cinderVolume, raw json.RawMessage) (any, error) {
 	var wanted struct {
 		Size json.RawMessage `json:"new_size"`
 	}
@@ -78,46 +78,46 @@ func (s *cinder) extend(r *request, v *cinderVolume, raw json.RawMessage) (any, 
 	case v.Status != expected:
 		return nil, invalidVolume("Volume ", v.ID, " status must be '{'status': '", expected, "'}' to extend, currently ", v.Status, ".")
 	}
-	if err := s.checkSize(v.ProjectID, size); err != nil {
+	if err := c.checkSize(v.ProjectID, size); err != nil {
 		return nil, err
 	}
-	if err := s.checkGigabytes(v.ProjectID, size-v.size); err != nil {
+	if err := c.checkGigabytes(v.ProjectID, size-v.size); err != nil {
 		return nil, err
 	}
-	s.begin(v, cinderExtending)
-	s.later(v, s.pace.Extend, func() { s.grow(v, size, r.RequestID) })
+	c.begin(v, cinderExtending)
+	c.later(v, c.pace.Extend, func() { c.grow(v, size, r.RequestID) })
 	return accepted(nil)
 }
 
 // grow is what the backend does of an extension.
-func (s *cinder) grow(v *cinderVolume, size int, requestID string) {
-	reason, failed := s.fails(ExtendVolume)
-	if failed || s.devices.grow(v.ID, size) != nil {
-		s.transitionTo(v, cinderBadExtend)
-		s.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventExtendFailed, reason, requestID)
+func (c *cinder) grow(v *cinderVolume, size int, requestID string) {
+	reason, failed := c.fails(ExtendVolume)
+	if failed || c.devices.grow(v.ID, size) != nil {
+		c.transitionTo(v, cinderBadExtend)
+		c.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventExtendFailed, reason, requestID)
 		return
 	}
 	v.size = size
-	s.transitionTo(v, v.previousStatus)
+	c.transitionTo(v, v.previousStatus)
 }
 
 // begin sets the status of a volume for an operation and keeps the previous one.
-func (s *cinder) begin(v *cinderVolume, status string) {
+func (c *cinder) begin(v *cinderVolume, status string) {
 	v.previousStatus = v.Status
-	s.transitionTo(v, status)
+	c.transitionTo(v, status)
 }
 
 // neverRetypes: Cinder 2025.1 stumbles over snapshots with metadata when it saves
 // what it has done, and the volume stays retyping (cinder/volume/manager.py, retype;
 // cinder/objects/snapshot.py, obj_what_changed, which takes metadata that came in a
 // message for a change).
-func (s *cinder) neverRetypes(v *cinderVolume) bool {
-	return slices.ContainsFunc(s.snapshotsOf(v), func(n *cinderSnapshot) bool { return len(n.Metadata) > 0 })
+func (c *cinder) neverRetypes(v *cinderVolume) bool {
+	return slices.ContainsFunc(c.snapshotsOf(v), func(n *cinderSnapshot) bool { return len(n.Metadata) > 0 })
 }
 
 // retype gives a volume another type; with the policy never, only on the same
 // backend, which here holds every type.
-func (s *cinder) retype(r *request, v *cinderVolume, raw json.RawMessage) (any, error) {
+func (c *cinder) retype(r *request, v *cinderVolume, raw json.RawMessage) (any, error) {
 	var wanted struct {
 		Type   string `json:"new_type"`
 		Policy string `json:"migration_policy"`
@@ -128,7 +128,7 @@ func (s *cinder) retype(r *request, v *cinderVolume, raw json.RawMessage) (any, 
 	if !slices.Contains([]string{"", "never", "on-demand"}, wanted.Policy) {
 		return nil, badCinderField("migration_policy", wanted.Policy+" is not one of ['on-demand', 'never']")
 	}
-	kind := s.typeNamed(r, wanted.Type)
+	kind := c.typeNamed(r, wanted.Type)
 	switch {
 	case kind == nil:
 		return nil, cinderErrorf(http.StatusNotFound, "Volume type with name ", wanted.Type, " could not be found.")
@@ -140,23 +140,23 @@ func (s *cinder) retype(r *request, v *cinderVolume, raw json.RawMessage) (any, 
 			"consistency group, requested type has to be different that the one from the volume, and for in-use volumes front-end ",
 			"qos specs cannot change.")
 	}
-	s.begin(v, cinderRetyping)
-	if s.neverRetypes(v) {
+	c.begin(v, cinderRetyping)
+	if c.neverRetypes(v) {
 		return accepted(nil)
 	}
-	s.later(v, s.pace.Retype, func() {
-		reason, failed := s.fails(RetypeVolume)
+	c.later(v, c.pace.Retype, func() {
+		reason, failed := c.fails(RetypeVolume)
 		if failed || kind.hasNoBackend() {
-			s.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventOther, reason, r.RequestID)
+			c.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventOther, reason, r.RequestID)
 		} else {
 			v.kind, v.multiattach, v.encrypted = kind, kind.multiattach(), kind.Encrypted
 		}
-		s.transitionTo(v, v.previousStatus)
+		c.transitionTo(v, v.previousStatus)
 	})
 	return accepted(nil)
 }
 
-func (s *cinder) setBootable(_ *request, v *cinderVolume, raw json.RawMessage) (any, error) {
+func (c *cinder) setBootable(_ *request, v *cinderVolume, raw json.RawMessage) (any, error) {
 	var wanted struct {
 		Bootable *bool `json:"bootable"`
 	}
@@ -167,7 +167,7 @@ func (s *cinder) setBootable(_ *request, v *cinderVolume, raw json.RawMessage) (
 	return accepted(nil)
 }
 
-func (s *cinder) setReadonly(_ *request, v *cinderVolume, raw json.RawMessage) (any, error) {
+func (c *cinder) setReadonly(_ *request, v *cinderVolume, raw json.RawMessage) (any, error) {
 	var wanted struct {
 		Readonly *bool `json:"readonly"`
 	}
@@ -182,7 +182,7 @@ func (s *cinder) setReadonly(_ *request, v *cinderVolume, raw json.RawMessage) (
 }
 
 // resetStatus is an admin's.
-func (s *cinder) resetStatus(r *request, v *cinderVolume, raw json.RawMessage) (any, error) {
+func (c *cinder) resetStatus(r *request, v *cinderVolume, raw json.RawMessage) (any, error) {
 	var wanted struct {
 		Status    string `json:"status"`
 		Migration string `json:"migration_status"`
@@ -198,8 +198,8 @@ func (s *cinder) resetStatus(r *request, v *cinderVolume, raw json.RawMessage) (
 		return nil, cinderErrorf(http.StatusNotImplemented, "The simulated OpenStack does not support the attribute \"attach_status\" of os-reset_status.")
 	}
 	if wanted.Status != "" {
-		s.forgetWork(v)
-		s.transitionTo(v, wanted.Status)
+		c.forgetWork(v)
+		c.transitionTo(v, wanted.Status)
 	}
 	if wanted.Migration != "" {
 		v.migration = wanted.Migration
@@ -207,48 +207,48 @@ func (s *cinder) resetStatus(r *request, v *cinderVolume, raw json.RawMessage) (
 	return accepted(nil)
 }
 
-func (s *cinder) forceDelete(r *request, v *cinderVolume, _ json.RawMessage) (any, error) {
+func (c *cinder) forceDelete(r *request, v *cinderVolume, _ json.RawMessage) (any, error) {
 	if !r.Token.Admin {
 		return nil, cinderPolicy("volume_extension:volume_admin_actions:force_delete")
 	}
-	return accepted(s.beginDelete(v, false, true))
+	return accepted(c.beginDelete(v, false, true))
 }
 
-func (s *cinder) reserveAction(_ *request, v *cinderVolume, _ json.RawMessage) (any, error) {
+func (c *cinder) reserveAction(_ *request, v *cinderVolume, _ json.RawMessage) (any, error) {
 	if v.Status != cinderAvailable && (!v.multiattach || v.Status != cinderInUse) {
 		return nil, invalidVolume("Volume status must be available to reserve, but the status is ", v.Status, ".")
 	}
-	s.transitionTo(v, cinderAttaching)
+	c.transitionTo(v, cinderAttaching)
 	return accepted(nil)
 }
 
-func (s *cinder) unreserve(_ *request, v *cinderVolume, _ json.RawMessage) (any, error) {
+func (c *cinder) unreserve(_ *request, v *cinderVolume, _ json.RawMessage) (any, error) {
 	if v.Status == cinderAttaching {
 		status := cinderAvailable
-		if len(s.attachmentsOf(v)) > 0 {
+		if len(c.attachmentsOf(v)) > 0 {
 			status = cinderInUse
 		}
-		s.transitionTo(v, status)
+		c.transitionTo(v, status)
 	}
 	return accepted(nil)
 }
 
 // beginDetaching marks a volume in use as one that is let go of.
-func (s *cinder) beginDetaching(v *cinderVolume) error {
+func (c *cinder) beginDetaching(v *cinderVolume) error {
 	if v.Status != cinderInUse {
 		return invalidVolume("Unable to detach volume. Volume status must be 'in-use' and attach_status must be 'attached' to detach.")
 	}
-	s.transitionTo(v, cinderDetaching)
+	c.transitionTo(v, cinderDetaching)
 	return nil
 }
 
-func (s *cinder) beginDetachingAction(_ *request, v *cinderVolume, _ json.RawMessage) (any, error) {
-	return accepted(s.beginDetaching(v))
+func (c *cinder) beginDetachingAction(_ *request, v *cinderVolume, _ json.RawMessage) (any, error) {
+	return accepted(c.beginDetaching(v))
 }
 
-func (s *cinder) rollDetaching(_ *request, v *cinderVolume, _ json.RawMessage) (any, error) {
+func (c *cinder) rollDetaching(_ *request, v *cinderVolume, _ json.RawMessage) (any, error) {
 	if v.Status == cinderDetaching {
-		s.transitionTo(v, cinderInUse)
+		c.transitionTo(v, cinderInUse)
 	}
 	return accepted(nil)
 }

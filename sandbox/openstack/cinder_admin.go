@@ -65,14 +65,14 @@ func (c *Cloud) AddVolume(spec VolumeSpec) string {
 	return seed(c, "add volume "+spec.Name, func(*neutron) (string, error) { return c.cinder.seed(spec) })
 }
 
-func (s *cinder) seed(spec VolumeSpec) (string, error) {
+func (c *cinder) seed(spec VolumeSpec) (string, error) {
 	projectID := spec.ProjectID
 	if projectID == "" {
-		projectID = s.cloud.projectID()
+		projectID = c.cloud.projectID()
 	}
 	v := &cinderVolume{
-		cinderBase: s.newBase(projectID, s.cloud.keystone.member.user.ID, cinderAvailable),
-		size:       max(spec.SizeGiB, 1), kind: s.types[0], zone: s.cloud.options.VolumeZones[0], bootable: spec.Bootable,
+		cinderBase: c.newBase(projectID, c.cloud.keystone.member.user.ID, cinderAvailable),
+		size:       max(spec.SizeGiB, 1), kind: c.types[0], zone: c.cloud.options.VolumeZones[0], bootable: spec.Bootable,
 	}
 	v.Name, v.Description = spec.Name, spec.Description
 	maps.Copy(v.Metadata, spec.Metadata)
@@ -86,23 +86,23 @@ func (s *cinder) seed(spec VolumeSpec) (string, error) {
 		v.zone = spec.Zone
 	}
 	if spec.Type != "" {
-		at := slices.IndexFunc(s.types, func(k *cinderType) bool { return k.Name == spec.Type || k.ID == spec.Type })
+		at := slices.IndexFunc(c.types, func(k *cinderType) bool { return k.Name == spec.Type || k.ID == spec.Type })
 		if at < 0 {
 			return "", errors.New("no such volume type")
 		}
-		v.kind = s.types[at]
+		v.kind = c.types[at]
 	}
 	v.multiattach, v.encrypted = v.kind.multiattach(), v.kind.Encrypted
-	if v.host = s.schedule(v, cinderHints{}); v.host == "" {
+	if v.host = c.schedule(v, cinderHints{}); v.host == "" {
 		return "", errors.New("no such zone")
 	}
-	if s.volumes.byID[v.ID] != nil {
+	if c.volumes.byID[v.ID] != nil {
 		return "", errors.New("there is a volume " + v.ID)
 	}
-	if err := s.devices.create(v); err != nil {
+	if err := c.devices.create(v); err != nil {
 		return "", err
 	}
-	s.volumes.add(v)
+	c.volumes.add(v)
 	return v.ID, nil
 }
 
@@ -205,23 +205,23 @@ func (c *Cloud) Volume(id string) VolumeState {
 	return VolumeState{}
 }
 
-func (s *cinder) state(v *cinderVolume) VolumeState {
+func (c *cinder) state(v *cinderVolume) VolumeState {
 	state := VolumeState{
 		ID: v.ID, Name: v.Name, Description: v.Description, ProjectID: v.ProjectID, Status: v.Status, Type: v.kind.Name,
 		Zone: v.zone, Host: v.host, SizeGiB: v.size, SnapshotID: v.snapshotID, SourceID: v.sourceID, BackupID: v.backupID,
 		GroupID: v.groupID, Multiattach: v.multiattach, Encrypted: v.encrypted, Bootable: v.bootable,
 		Metadata: maps.Clone(v.Metadata), Created: v.Created, Updated: v.Updated,
 	}
-	for _, a := range s.attachmentsOf(v) {
-		state.Attachments = append(state.Attachments, s.attachmentState(a))
+	for _, a := range c.attachmentsOf(v) {
+		state.Attachments = append(state.Attachments, c.attachmentState(a))
 	}
 	return state
 }
 
-func (s *cinder) attachmentState(a *cinderAttachment) AttachmentState {
+func (c *cinder) attachmentState(a *cinderAttachment) AttachmentState {
 	return AttachmentState{
 		ID: a.ID, VolumeID: a.volume.ID, ServerID: a.serverID, Status: a.Status, Device: a.device, Host: a.host,
-		Nova: s.cloud.nova.uses(a),
+		Nova: c.cloud.nova.uses(a),
 	}
 }
 
@@ -249,12 +249,12 @@ func (c *Cloud) AttachVolumeOutOfBand(serverID, volumeID string) {
 		if err != nil {
 			return struct{}{}, err
 		}
-		made := &serverVolume{volume: v, attachment: a, id: newID(), device: c.nova.device(s)}
+		created := &serverVolume{volume: v, attachment: a, id: newID(), device: c.nova.device(s)}
 		if err := c.cinder.devices.attach(v.ID, v.size); err != nil {
 			return struct{}{}, err
 		}
-		s.volumes = append(s.volumes, made)
-		c.cinder.connect(a, map[string]any{"host": s.Host, "mountpoint": made.device})
+		s.volumes = append(s.volumes, created)
+		c.cinder.connect(a, map[string]any{"host": s.Host, "mountpoint": created.device})
 		c.cinder.complete(a)
 		return struct{}{}, nil
 	})

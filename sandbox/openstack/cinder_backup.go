@@ -11,28 +11,28 @@ import (
 // Backups as cinder/api/contrib/backups.py, cinder/api/v3/backups.py and
 // cinder/backup/api.py have them.
 
-func (s *cinder) registerBackups(t routeTable) {
+func (c *cinder) registerBackups(t routeTable) {
 	list := cinderList[*cinderBackup]{
-		cloud: s.cloud, links: "backups_links",
-		name: "backups", what: "Backup", table: &s.backups, brief: backupBrief, detail: s.backupDetail,
+		cloud: c.cloud, links: "backups_links",
+		name: "backups", what: "Backup", table: &c.backups, brief: backupBrief, detail: c.backupDetail,
 		filters: map[string]func(*cinderBackup) string{"volume_id": func(b *cinderBackup) string { return b.volumeID }},
 		keys:    map[string]func(*cinderBackup) string{"volume_id": func(b *cinderBackup) string { return b.volumeID }},
 	}
-	s.on(t, "POST /backups", 0, http.StatusAccepted, s.createBackup)
-	s.on(t, "GET /backups", 0, http.StatusOK, list.serve)
-	s.on(t, "GET /backups/detail", 0, http.StatusOK, list.serve)
-	s.on(t, "GET /backups/{id}", 0, http.StatusOK, s.oneBackup(func(r *request, b *cinderBackup) (any, error) {
-		return map[string]any{"backup": s.backupDetail(r, b)}, nil
+	c.on(t, "POST /backups", 0, http.StatusAccepted, c.createBackup)
+	c.on(t, "GET /backups", 0, http.StatusOK, list.serve)
+	c.on(t, "GET /backups/detail", 0, http.StatusOK, list.serve)
+	c.on(t, "GET /backups/{id}", 0, http.StatusOK, c.oneBackup(func(r *request, b *cinderBackup) (any, error) {
+		return map[string]any{"backup": c.backupDetail(r, b)}, nil
 	}))
-	s.on(t, "PUT /backups/{id}", 9, http.StatusOK, s.oneBackup(s.updateBackup))
-	s.on(t, "DELETE /backups/{id}", 0, http.StatusAccepted, s.oneBackup(s.deleteBackup))
-	s.on(t, "POST /backups/{id}/restore", 0, http.StatusAccepted, s.oneBackup(s.restoreBackup))
-	s.on(t, "POST /backups/{id}/action", 0, http.StatusAccepted, s.oneBackup(s.resetBackup))
+	c.on(t, "PUT /backups/{id}", 9, http.StatusOK, c.oneBackup(c.updateBackup))
+	c.on(t, "DELETE /backups/{id}", 0, http.StatusAccepted, c.oneBackup(c.deleteBackup))
+	c.on(t, "POST /backups/{id}/restore", 0, http.StatusAccepted, c.oneBackup(c.restoreBackup))
+	c.on(t, "POST /backups/{id}/action", 0, http.StatusAccepted, c.oneBackup(c.resetBackup))
 }
 
-func (s *cinder) oneBackup(run func(r *request, b *cinderBackup) (any, error)) cinderOperation {
+func (c *cinder) oneBackup(run func(r *request, b *cinderBackup) (any, error)) cinderOperation {
 	return func(r *request) (any, error) {
-		b, err := s.backups.visible(r, "Backup", r.Vars["id"])
+		b, err := c.backups.visible(r, "Backup", r.Vars["id"])
 		if err != nil {
 			return nil, err
 		}
@@ -44,8 +44,8 @@ func backupBrief(r *request, b *cinderBackup) map[string]any {
 	return map[string]any{"id": b.ID, "name": nullable(b.Name), "links": cinderLinks(r, "/backups/"+b.ID)}
 }
 
-func (s *cinder) backupDetail(r *request, b *cinderBackup) map[string]any {
-	dependent := slices.ContainsFunc(s.backups.rows, func(other *cinderBackup) bool { return other.parent == b.ID })
+func (c *cinder) backupDetail(r *request, b *cinderBackup) map[string]any {
+	dependent := slices.ContainsFunc(c.backups.rows, func(other *cinderBackup) bool { return other.parent == b.ID })
 	view := map[string]any{
 		"id": b.ID, "name": nullable(b.Name), "description": nullable(b.Description), "status": b.Status, "size": b.size, "object_count": 0,
 		"availability_zone": b.zone, "container": nullable(b.container), "created_at": cinderTime(b.Created), "updated_at": cinderTime(b.Updated),
@@ -84,7 +84,7 @@ var backupKeys = map[string]int{
 	"metadata": 43, "availability_zone": 51,
 }
 
-func (s *cinder) createBackup(r *request) (any, error) {
+func (c *cinder) createBackup(r *request) (any, error) {
 	var wanted backupBody
 	if err := checkCinderKeys(r, "backup", backupKeys); err != nil {
 		return nil, err
@@ -95,19 +95,19 @@ func (s *cinder) createBackup(r *request) (any, error) {
 	if err := wanted.Metadata.check(); err != nil {
 		return nil, err
 	}
-	v, err := s.volume(r, wanted.VolumeID)
+	v, err := c.volume(r, wanted.VolumeID)
 	if err != nil {
 		return nil, err
 	}
-	source, err := s.backupSource(r, v, &wanted)
+	source, err := c.backupSource(r, v, &wanted)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.checkCount(v.ProjectID, "backups", "BackupLimitExceeded", 1); err != nil {
+	if err := c.checkCount(v.ProjectID, "backups", "BackupLimitExceeded", 1); err != nil {
 		return nil, err
 	}
 	b := &cinderBackup{
-		cinderBase: s.newBase(v.ProjectID, r.Token.UserID, cinderCreating), volumeID: v.ID, snapshotID: given(wanted.SnapshotID),
+		cinderBase: c.newBase(v.ProjectID, r.Token.UserID, cinderCreating), volumeID: v.ID, snapshotID: given(wanted.SnapshotID),
 		zone: given(wanted.Zone), container: given(wanted.Container), size: v.size, encrypted: v.encrypted,
 	}
 	b.Name, b.Description = given(wanted.Name), given(wanted.Description)
@@ -119,21 +119,21 @@ func (s *cinder) createBackup(r *request) (any, error) {
 	if b.zone == "" {
 		b.zone = v.zone
 	}
-	if err := s.chain(b, wanted.Incremental); err != nil {
+	if err := c.chain(b, wanted.Incremental); err != nil {
 		return nil, err
 	}
-	if err := s.devices.copyTo(b.ID, source.base().ID); err != nil {
+	if err := c.devices.copyTo(b.ID, source.base().ID); err != nil {
 		return nil, err
 	}
-	s.backups.add(b)
-	s.backUp(b, source, r.RequestID)
+	c.backups.add(b)
+	c.backUp(b, source, r.RequestID)
 	return map[string]any{"backup": backupBrief(r, b)}, nil
 }
 
 // backupSource is what is copied: the volume, in use only by force, or a snapshot of it.
-func (s *cinder) backupSource(r *request, v *cinderVolume, wanted *backupBody) (cinderRow, error) {
+func (c *cinder) backupSource(r *request, v *cinderVolume, wanted *backupBody) (cinderRow, error) {
 	if id := given(wanted.SnapshotID); id != "" {
-		n, err := s.snapshots.visible(r, "Snapshot", id)
+		n, err := c.snapshots.visible(r, "Snapshot", id)
 		switch {
 		case err != nil:
 			return nil, err
@@ -156,13 +156,13 @@ func (s *cinder) backupSource(r *request, v *cinderVolume, wanted *backupBody) (
 
 // chain finds the backup upon which an incremental one builds: that with the latest data, of a
 // snapshot with the latest from before it (cinder/backup/api.py, create).
-func (s *cinder) chain(b *cinderBackup, incremental bool) error {
+func (c *cinder) chain(b *cinderBackup, incremental bool) error {
 	if !incremental {
 		return nil
 	}
 	var parent *cinderBackup
 	var latest time.Time
-	for _, other := range s.backups.rows {
+	for _, other := range c.backups.rows {
 		if other.volumeID != b.volumeID {
 			continue
 		}
@@ -186,24 +186,24 @@ func (s *cinder) chain(b *cinderBackup, incremental bool) error {
 }
 
 // backUp copies; meanwhile the source is "backing-up".
-func (s *cinder) backUp(b *cinderBackup, source cinderRow, requestID string) {
+func (c *cinder) backUp(b *cinderBackup, source cinderRow, requestID string) {
 	source.base().previousStatus = source.base().Status
-	s.transitionTo(source, cinderBackingUp)
-	s.later(b, s.pace.Backup, func() {
+	c.transitionTo(source, cinderBackingUp)
+	c.later(b, c.pace.Backup, func() {
 		if source.base().Status == cinderBackingUp {
-			s.transitionTo(source, source.base().previousStatus)
+			c.transitionTo(source, source.base().previousStatus)
 		}
-		if reason, failed := s.fails(CreateBackup); failed {
+		if reason, failed := c.fails(CreateBackup); failed {
 			b.failReason = reason
-			s.transitionTo(b, cinderFailed)
-			s.addUserMessage(b.ProjectID, "VOLUME_BACKUP", b.ID, eventOther, reason, requestID)
+			c.transitionTo(b, cinderFailed)
+			c.addUserMessage(b.ProjectID, "VOLUME_BACKUP", b.ID, eventOther, reason, requestID)
 			return
 		}
-		s.transitionTo(b, cinderAvailable)
+		c.transitionTo(b, cinderAvailable)
 	})
 }
 
-func (s *cinder) updateBackup(r *request, b *cinderBackup) (any, error) {
+func (c *cinder) updateBackup(r *request, b *cinderBackup) (any, error) {
 	var wanted backupBody
 	if err := r.decode("backup", &wanted); err != nil {
 		return nil, errCinderBody
@@ -220,28 +220,28 @@ func (s *cinder) updateBackup(r *request, b *cinderBackup) (any, error) {
 	return map[string]any{"backup": backupBrief(r, b)}, nil
 }
 
-func (s *cinder) deleteBackup(_ *request, b *cinderBackup) (any, error) {
+func (c *cinder) deleteBackup(_ *request, b *cinderBackup) (any, error) {
 	switch {
 	case b.Status != cinderAvailable && b.Status != cinderFailed:
 		return nil, cinderErrorf(http.StatusBadRequest, "Invalid backup: Backup status must be available or error")
-	case slices.ContainsFunc(s.backups.rows, func(other *cinderBackup) bool { return other.parent == b.ID }):
+	case slices.ContainsFunc(c.backups.rows, func(other *cinderBackup) bool { return other.parent == b.ID }):
 		return nil, cinderErrorf(http.StatusBadRequest, "Invalid backup: Incremental backups exist for this backup.")
 	}
-	s.transitionTo(b, cinderDeleting)
-	s.later(b, s.pace.Backup, func() {
-		if reason, failed := s.fails(DeleteBackup); failed {
+	c.transitionTo(b, cinderDeleting)
+	c.later(b, c.pace.Backup, func() {
+		if reason, failed := c.fails(DeleteBackup); failed {
 			b.failReason = reason
-			s.transitionTo(b, cinderBadDelete)
+			c.transitionTo(b, cinderBadDelete)
 			return
 		}
-		s.backups.remove(b.ID)
-		s.devices.remove(b.ID)
+		c.backups.remove(b.ID)
+		c.devices.remove(b.ID)
 	})
 	return accepted(nil)
 }
 
 // restoreBackup writes a backup into a volume, a new one if none is named.
-func (s *cinder) restoreBackup(r *request, b *cinderBackup) (any, error) {
+func (c *cinder) restoreBackup(r *request, b *cinderBackup) (any, error) {
 	var wanted struct {
 		VolumeID *string `json:"volume_id"`
 		Name     *string `json:"name"`
@@ -252,27 +252,27 @@ func (s *cinder) restoreBackup(r *request, b *cinderBackup) (any, error) {
 	if b.Status != cinderAvailable {
 		return nil, cinderErrorf(http.StatusBadRequest, "Invalid backup: Backup status must be available")
 	}
-	v, err := s.restoreTarget(r, b, given(wanted.VolumeID), given(wanted.Name))
+	v, err := c.restoreTarget(r, b, given(wanted.VolumeID), given(wanted.Name))
 	if err != nil {
 		return nil, err
 	}
-	s.transitionTo(v, cinderRestoring)
-	s.transitionTo(b, "restoring")
-	s.later(v, s.pace.Backup, func() {
-		s.transitionTo(b, cinderAvailable)
-		_, failed := s.fails(RestoreBackup)
-		if failed || s.devices.copyTo(v.ID, b.ID) != nil || s.devices.grow(v.ID, v.size) != nil {
-			s.transitionTo(v, cinderBadRestore)
+	c.transitionTo(v, cinderRestoring)
+	c.transitionTo(b, "restoring")
+	c.later(v, c.pace.Backup, func() {
+		c.transitionTo(b, cinderAvailable)
+		_, failed := c.fails(RestoreBackup)
+		if failed || c.devices.copyTo(v.ID, b.ID) != nil || c.devices.grow(v.ID, v.size) != nil {
+			c.transitionTo(v, cinderBadRestore)
 			return
 		}
-		s.transitionTo(v, cinderAvailable)
+		c.transitionTo(v, cinderAvailable)
 	})
 	return map[string]any{"restore": map[string]any{"backup_id": b.ID, "volume_id": v.ID, "volume_name": v.Name}}, nil
 }
 
-func (s *cinder) restoreTarget(r *request, b *cinderBackup, id, name string) (*cinderVolume, error) {
+func (c *cinder) restoreTarget(r *request, b *cinderBackup, id, name string) (*cinderVolume, error) {
 	if id != "" {
-		v, err := s.volume(r, id)
+		v, err := c.volume(r, id)
 		switch {
 		case err != nil:
 			return nil, err
@@ -283,25 +283,25 @@ func (s *cinder) restoreTarget(r *request, b *cinderBackup, id, name string) (*c
 		}
 		return v, nil
 	}
-	if err := s.checkVolumeQuota(r.Token.ProjectID, b.size); err != nil {
+	if err := c.checkVolumeQuota(r.Token.ProjectID, b.size); err != nil {
 		return nil, err
 	}
 	v := &cinderVolume{
-		cinderBase: s.newBase(r.Token.ProjectID, r.Token.UserID, cinderCreating), size: b.size, kind: s.types[0], zone: b.zone,
+		cinderBase: c.newBase(r.Token.ProjectID, r.Token.UserID, cinderCreating), size: b.size, kind: c.types[0], zone: b.zone,
 	}
 	if v.Name = name; name == "" {
 		v.Name = "restore_backup_" + b.ID
 	}
-	v.host = s.schedule(v, cinderHints{})
-	if err := s.devices.create(v); err != nil {
+	v.host = c.schedule(v, cinderHints{})
+	if err := c.devices.create(v); err != nil {
 		return nil, err
 	}
-	s.volumes.add(v)
+	c.volumes.add(v)
 	return v, nil
 }
 
 // resetBackup is an admin's.
-func (s *cinder) resetBackup(r *request, b *cinderBackup) (any, error) {
+func (c *cinder) resetBackup(r *request, b *cinderBackup) (any, error) {
 	var body struct {
 		Reset *struct {
 			Status string `json:"status"`
@@ -313,7 +313,7 @@ func (s *cinder) resetBackup(r *request, b *cinderBackup) (any, error) {
 	case !r.Token.Admin:
 		return nil, cinderPolicy("volume_extension:backup_admin_actions:reset_status")
 	}
-	s.forgetWork(b)
-	s.transitionTo(b, body.Reset.Status)
+	c.forgetWork(b)
+	c.transitionTo(b, body.Reset.Status)
 	return accepted(nil)
 }

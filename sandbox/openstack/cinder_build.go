@@ -49,10 +49,10 @@ func readHints(r *request) (cinderHints, error) {
 }
 
 // hostsOf are the backends of volumes.
-func (s *cinder) hostsOf(ids []string) []string {
+func (c *cinder) hostsOf(ids []string) []string {
 	var hosts []string
 	for _, id := range ids {
-		if v := s.volumes.byID[id]; v != nil && v.host != "" {
+		if v := c.volumes.byID[id]; v != nil && v.host != "" {
 			hosts = append(hosts, v.host)
 		}
 	}
@@ -60,16 +60,16 @@ func (s *cinder) hostsOf(ids []string) []string {
 }
 
 // schedule finds the backend with the fewest volumes; "" if there is none.
-func (s *cinder) schedule(v *cinderVolume, hints cinderHints) string {
-	same, different := s.hostsOf(hints.same), s.hostsOf(hints.different)
+func (c *cinder) schedule(v *cinderVolume, hints cinderHints) string {
+	same, different := c.hostsOf(hints.same), c.hostsOf(hints.different)
 	best, fewest := "", 0
-	for _, backend := range s.backends {
+	for _, backend := range c.backends {
 		if backend.zone != v.zone || v.kind.hasNoBackend() || slices.Contains(different, backend.host) ||
 			len(hints.same) > 0 && !slices.Contains(same, backend.host) {
 			continue
 		}
 		load := 0
-		for _, other := range s.volumes.rows {
+		for _, other := range c.volumes.rows {
 			if other.host == backend.host {
 				load++
 			}
@@ -82,32 +82,32 @@ func (s *cinder) schedule(v *cinderVolume, hints cinderHints) string {
 }
 
 // build lets a volume come to be.
-func (s *cinder) build(v *cinderVolume, hints cinderHints, requestID string) {
-	if v.host = s.schedule(v, hints); v.host == "" {
-		s.later(v, s.pace.Create/2, func() {
-			s.transitionTo(v, cinderFailed)
-			s.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventNoBackend, noBackend, requestID)
+func (c *cinder) build(v *cinderVolume, hints cinderHints, requestID string) {
+	if v.host = c.schedule(v, hints); v.host == "" {
+		c.later(v, c.pace.Create/2, func() {
+			c.transitionTo(v, cinderFailed)
+			c.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventNoBackend, noBackend, requestID)
 		})
 		return
 	}
-	pace := s.pace.Create
+	pace := c.pace.Create
 	if v.backupID != "" {
-		pace += s.pace.Backup
+		pace += c.pace.Backup
 	}
 	if v.imageID != "" {
-		s.later(v, pace/2, func() { s.transitionTo(v, "downloading") })
+		c.later(v, pace/2, func() { c.transitionTo(v, "downloading") })
 	}
-	s.later(v, pace, func() {
-		s.noteBackup(v)
-		if reason, failed := s.fails(CreateVolume); failed {
-			s.transitionTo(v, cinderFailed)
-			s.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventCreateFailed, reason, requestID)
+	c.later(v, pace, func() {
+		c.noteBackup(v)
+		if reason, failed := c.fails(CreateVolume); failed {
+			c.transitionTo(v, cinderFailed)
+			c.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventCreateFailed, reason, requestID)
 			if reason != "" { // the scheduler tries again, and has nowhere left
-				s.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventNoBackend, noBackend, requestID)
+				c.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventNoBackend, noBackend, requestID)
 			}
 			return
 		}
-		s.transitionTo(v, cinderAvailable)
+		c.transitionTo(v, cinderAvailable)
 	})
 }
 
@@ -115,12 +115,12 @@ func (s *cinder) build(v *cinderVolume, hints cinderHints, requestID string) {
 // backup's volume had, in place of its own (cinder/backup/driver.py,
 // _restore_vol_meta), and notes the backup among them (cinder/backup/manager.py,
 // _finish_restore).
-func (s *cinder) noteBackup(v *cinderVolume) {
+func (c *cinder) noteBackup(v *cinderVolume) {
 	if v.backupID == "" {
 		return
 	}
 	v.Metadata = map[string]string{}
-	if b := s.backups.byID[v.backupID]; b != nil {
+	if b := c.backups.byID[v.backupID]; b != nil {
 		maps.Copy(v.Metadata, b.volumeMetadata)
 	}
 	v.Metadata["src_backup_id"] = v.backupID
@@ -140,21 +140,21 @@ const (
 )
 
 // deleteVolume is cinder/volume/api.py delete.
-func (s *cinder) deleteVolume(r *request, v *cinderVolume) (any, error) {
+func (c *cinder) deleteVolume(r *request, v *cinderVolume) (any, error) {
 	cascade, force := isYes(r.Query.Get("cascade")), isYes(r.Query.Get("force"))
 	if force && !r.Token.Admin {
 		return nil, cinderPolicy("volume:force_delete")
 	}
-	return accepted(s.beginDelete(v, cascade, force))
+	return accepted(c.beginDelete(v, cascade, force))
 }
 
 func isYes(word string) bool { return slices.Contains(trueStrings, word) || word == "True" }
 
 // beginDelete checks whether a volume may be deleted and lets it go.
-func (s *cinder) beginDelete(v *cinderVolume, cascade, force bool) error {
+func (c *cinder) beginDelete(v *cinderVolume, cascade, force bool) error {
 	statuses := []string{cinderAvailable, cinderFailed, cinderBadRestore, cinderBadExtend, "error_managing"}
-	snapshots := s.snapshotsOf(v)
-	attached := slices.ContainsFunc(s.attachmentsOf(v), func(a *cinderAttachment) bool { return a.Status == cinderAttached })
+	snapshots := c.snapshotsOf(v)
+	attached := slices.ContainsFunc(c.attachmentsOf(v), func(a *cinderAttachment) bool { return a.Status == cinderAttached })
 	deletable := !slices.ContainsFunc(snapshots, func(n *cinderSnapshot) bool {
 		return n.Status != cinderAvailable && n.Status != cinderFailed && n.Status != cinderDeleting || n.groupSnapshotID != ""
 	})
@@ -165,7 +165,7 @@ func (s *cinder) beginDelete(v *cinderVolume, cascade, force bool) error {
 			"must not be migrating, attached, belong to a group, have snapshots, awaiting a transfer, or be disassociated from " +
 			"snapshots after volume transfer.")
 	}
-	s.endVolume(v)
+	c.endVolume(v)
 	return nil
 }
 
@@ -174,66 +174,66 @@ func migrating(v *cinderVolume) bool {
 }
 
 // endVolume deletes a volume with its snapshots.
-func (s *cinder) endVolume(v *cinderVolume) {
-	s.forgetWork(v)
-	s.transitionTo(v, cinderDeleting)
-	for _, snapshot := range s.snapshotsOf(v) {
-		s.transitionTo(snapshot, cinderDeleting)
+func (c *cinder) endVolume(v *cinderVolume) {
+	c.forgetWork(v)
+	c.transitionTo(v, cinderDeleting)
+	for _, snapshot := range c.snapshotsOf(v) {
+		c.transitionTo(snapshot, cinderDeleting)
 	}
-	s.later(v, s.pace.Delete, func() {
-		if reason, failed := s.fails(DeleteVolume); failed {
-			s.transitionTo(v, cinderBadDelete)
-			s.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventOther, reason, "")
+	c.later(v, c.pace.Delete, func() {
+		if reason, failed := c.fails(DeleteVolume); failed {
+			c.transitionTo(v, cinderBadDelete)
+			c.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventOther, reason, "")
 			return
 		}
-		for _, snapshot := range s.snapshotsOf(v) {
-			s.dropSnapshot(snapshot)
+		for _, snapshot := range c.snapshotsOf(v) {
+			c.dropSnapshot(snapshot)
 		}
-		if s.hasLinkedClone(v.ID) {
-			s.transitionTo(v, cinderAvailable)
+		if c.hasLinkedClone(v.ID) {
+			c.transitionTo(v, cinderAvailable)
 			return
 		}
-		s.dropVolume(v)
+		c.dropVolume(v)
 	})
 }
 
 // hasLinkedClone reports whether the backend keeps a volume or snapshot for one that was created from it.
-func (s *cinder) hasLinkedClone(id string) bool {
-	return s.linkedClones && slices.ContainsFunc(s.volumes.rows, func(v *cinderVolume) bool { return v.sourceID == id || v.snapshotID == id })
+func (c *cinder) hasLinkedClone(id string) bool {
+	return c.linkedClones && slices.ContainsFunc(c.volumes.rows, func(v *cinderVolume) bool { return v.sourceID == id || v.snapshotID == id })
 }
 
 // dropVolume takes a volume away, with what is attached still.
-func (s *cinder) dropVolume(v *cinderVolume) {
-	s.forgetWork(v)
-	for _, a := range s.attachmentsOf(v) {
-		s.forgetWork(a)
-		s.attachments.remove(a.ID)
+func (c *cinder) dropVolume(v *cinderVolume) {
+	c.forgetWork(v)
+	for _, a := range c.attachmentsOf(v) {
+		c.forgetWork(a)
+		c.attachments.remove(a.ID)
 	}
-	s.volumes.remove(v.ID)
-	s.devices.remove(v.ID)
+	c.volumes.remove(v.ID)
+	c.devices.remove(v.ID)
 }
 
 // dropSnapshot takes a snapshot away.
-func (s *cinder) dropSnapshot(n *cinderSnapshot) {
-	s.forgetWork(n)
-	s.snapshots.remove(n.ID)
-	s.devices.remove(n.ID)
+func (c *cinder) dropSnapshot(n *cinderSnapshot) {
+	c.forgetWork(n)
+	c.snapshots.remove(n.ID)
+	c.devices.remove(n.ID)
 }
 
 // addUserMessage stores a message for the user, unless the reason is empty.
-func (s *cinder) addUserMessage(projectID, resource, id, event, reason, requestID string) {
+func (c *cinder) addUserMessage(projectID, resource, id, event, reason, requestID string) {
 	if reason == "" {
 		return
 	}
 	m := &cinderMessage{
-		cinderBase: s.newBase(projectID, "", ""), resource: resource, resourceID: id, event: event, text: reason, requestID: requestID,
+		cinderBase: c.newBase(projectID, "", ""), resource: resource, resourceID: id, event: event, text: reason, requestID: requestID,
 	}
-	m.Created = s.now()
-	s.messages.add(m)
+	m.Created = c.now()
+	c.messages.add(m)
 }
 
 // registerMessages is cinder/api/v3/messages.py, since 3.3.
-func (s *cinder) registerMessages(t routeTable) {
+func (c *cinder) registerMessages(t routeTable) {
 	view := func(r *request, m *cinderMessage) map[string]any {
 		return map[string]any{
 			"id": m.ID, "event_id": m.event, "user_message": m.text, "message_level": "ERROR", "request_id": m.requestID,
@@ -242,8 +242,8 @@ func (s *cinder) registerMessages(t routeTable) {
 		}
 	}
 	list := cinderList[*cinderMessage]{
-		cloud: s.cloud, links: "messages_links",
-		name: "messages", what: "Message", table: &s.messages, brief: view, detail: view,
+		cloud: c.cloud, links: "messages_links",
+		name: "messages", what: "Message", table: &c.messages, brief: view, detail: view,
 		filters: map[string]func(*cinderMessage) string{
 			"resource_uuid": func(m *cinderMessage) string { return m.resourceID },
 			"resource_type": func(m *cinderMessage) string { return m.resource },
@@ -252,18 +252,18 @@ func (s *cinder) registerMessages(t routeTable) {
 			"message_level": func(*cinderMessage) string { return "ERROR" },
 		},
 	}
-	s.on(t, "GET /messages", 3, http.StatusOK, list.serve)
-	s.on(t, "GET /messages/{id}", 3, http.StatusOK, func(r *request) (any, error) {
-		m, err := s.messages.visible(r, "Message", r.Vars["id"])
+	c.on(t, "GET /messages", 3, http.StatusOK, list.serve)
+	c.on(t, "GET /messages/{id}", 3, http.StatusOK, func(r *request) (any, error) {
+		m, err := c.messages.visible(r, "Message", r.Vars["id"])
 		if err != nil {
 			return nil, err
 		}
 		return map[string]any{"message": view(r, m)}, nil
 	})
-	s.on(t, "DELETE /messages/{id}", 3, http.StatusNoContent, func(r *request) (any, error) {
-		m, err := s.messages.visible(r, "Message", r.Vars["id"])
+	c.on(t, "DELETE /messages/{id}", 3, http.StatusNoContent, func(r *request) (any, error) {
+		m, err := c.messages.visible(r, "Message", r.Vars["id"])
 		if err == nil {
-			s.messages.remove(m.ID)
+			c.messages.remove(m.ID)
 		}
 		return accepted(err)
 	})

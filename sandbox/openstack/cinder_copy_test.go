@@ -93,8 +93,8 @@ func TestBackups(t *testing.T) {
 			t.Errorf("restored: got %+v", got)
 		}
 		s.volume = "3.46"
-		made := s.want(s.do("POST", "/volumes", `{"volume":{"size":4,"backup_id":"`+backup+`"}}`), 202)
-		if got := s.Volume(at(made.body, "volume", "id").(string)); got.BackupID != "" {
+		created := s.want(s.do("POST", "/volumes", `{"volume":{"size":4,"backup_id":"`+backup+`"}}`), 202)
+		if got := s.Volume(at(created.body, "volume", "id").(string)); got.BackupID != "" {
 			t.Errorf("before 3.47: got %+v, want the backup not heard", got)
 		}
 		s.volume = "3.71"

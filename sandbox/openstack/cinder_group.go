@@ -24,39 +24,39 @@ func (c *Cloud) AddGroupType(name string) string {
 	return k.ID
 }
 
-func (s *cinder) registerGroups(t routeTable) {
+func (c *cinder) registerGroups(t routeTable) {
 	list := cinderList[*cinderGroup]{
-		cloud: s.cloud, links: "group_links",
-		name: "groups", what: "Group", table: &s.groups, brief: groupBrief, detail: s.groupDetail,
+		cloud: c.cloud, links: "group_links",
+		name: "groups", what: "Group", table: &c.groups, brief: groupBrief, detail: c.groupDetail,
 		filters: map[string]func(*cinderGroup) string{"availability_zone": func(g *cinderGroup) string { return g.zone }},
 		words:   []string{"list_volume"},
 	}
-	s.on(t, "GET /group_types", 11, http.StatusOK, func(*request) (any, error) {
+	c.on(t, "GET /group_types", 11, http.StatusOK, func(*request) (any, error) {
 		views := []any{}
-		for _, k := range s.groupTypes {
+		for _, k := range c.groupTypes {
 			views = append(views, groupTypeView(k))
 		}
 		return map[string]any{"group_types": views}, nil
 	})
-	s.on(t, "GET /group_types/{id}", 11, http.StatusOK, func(r *request) (any, error) {
+	c.on(t, "GET /group_types/{id}", 11, http.StatusOK, func(r *request) (any, error) {
 		id := r.Vars["id"]
-		at := slices.IndexFunc(s.groupTypes, func(k *cinderGroupType) bool { return k.ID == id })
+		at := slices.IndexFunc(c.groupTypes, func(k *cinderGroupType) bool { return k.ID == id })
 		if id == "default" {
 			at = 0
 		}
 		if at < 0 {
 			return nil, cinderNotFound("Group type", id)
 		}
-		return map[string]any{"group_type": groupTypeView(s.groupTypes[at])}, nil
+		return map[string]any{"group_type": groupTypeView(c.groupTypes[at])}, nil
 	})
-	s.on(t, "POST /groups", 13, http.StatusAccepted, s.createGroup)
-	s.on(t, "GET /groups", 13, http.StatusOK, list.serve)
-	s.on(t, "GET /groups/detail", 13, http.StatusOK, list.serve)
-	s.on(t, "GET /groups/{id}", 13, http.StatusOK, s.oneGroup(func(r *request, g *cinderGroup) (any, error) {
-		return map[string]any{"group": s.groupDetail(r, g)}, nil
+	c.on(t, "POST /groups", 13, http.StatusAccepted, c.createGroup)
+	c.on(t, "GET /groups", 13, http.StatusOK, list.serve)
+	c.on(t, "GET /groups/detail", 13, http.StatusOK, list.serve)
+	c.on(t, "GET /groups/{id}", 13, http.StatusOK, c.oneGroup(func(r *request, g *cinderGroup) (any, error) {
+		return map[string]any{"group": c.groupDetail(r, g)}, nil
 	}))
-	s.on(t, "PUT /groups/{id}", 13, http.StatusAccepted, s.oneGroup(s.updateGroup))
-	s.on(t, "POST /groups/{id}/action", 13, http.StatusAccepted, s.oneGroup(s.actOnGroup))
+	c.on(t, "PUT /groups/{id}", 13, http.StatusAccepted, c.oneGroup(c.updateGroup))
+	c.on(t, "POST /groups/{id}/action", 13, http.StatusAccepted, c.oneGroup(c.actOnGroup))
 }
 
 func groupTypeView(k *cinderGroupType) map[string]any {
@@ -65,9 +65,9 @@ func groupTypeView(k *cinderGroupType) map[string]any {
 	}
 }
 
-func (s *cinder) oneGroup(run func(r *request, g *cinderGroup) (any, error)) cinderOperation {
+func (c *cinder) oneGroup(run func(r *request, g *cinderGroup) (any, error)) cinderOperation {
 	return func(r *request) (any, error) {
-		g, err := s.groups.visible(r, "Group", r.Vars["id"])
+		g, err := c.groups.visible(r, "Group", r.Vars["id"])
 		if err != nil {
 			return nil, err
 		}
@@ -79,7 +79,7 @@ func groupBrief(_ *request, g *cinderGroup) map[string]any {
 	return map[string]any{"id": g.ID, "name": nullable(g.Name)}
 }
 
-func (s *cinder) groupDetail(r *request, g *cinderGroup) map[string]any {
+func (c *cinder) groupDetail(r *request, g *cinderGroup) map[string]any {
 	types := []string{}
 	for _, k := range g.types {
 		types = append(types, k.ID)
@@ -93,7 +93,7 @@ func (s *cinder) groupDetail(r *request, g *cinderGroup) map[string]any {
 	}
 	if r.since(25) && isYes(r.Query.Get("list_volume")) {
 		ids := []string{}
-		for _, v := range s.volumesOf(g) {
+		for _, v := range c.volumesOf(g) {
 			ids = append(ids, v.ID)
 		}
 		view["volumes"] = ids
@@ -108,8 +108,8 @@ func (s *cinder) groupDetail(r *request, g *cinderGroup) map[string]any {
 }
 
 // volumesOf are a group's volumes.
-func (s *cinder) volumesOf(g *cinderGroup) []*cinderVolume {
-	return s.volumes.where(func(v *cinderVolume) bool { return v.groupID == g.ID })
+func (c *cinder) volumesOf(g *cinderGroup) []*cinderVolume {
+	return c.volumes.where(func(v *cinderVolume) bool { return v.groupID == g.ID })
 }
 
 type volumeGroupBody struct {
@@ -127,49 +127,49 @@ func (b *volumeGroupBody) empty() bool {
 	return b.Name == nil && b.Description == nil && given(b.Add) == "" && given(b.Remove) == ""
 }
 
-func (s *cinder) createGroup(r *request) (any, error) {
+func (c *cinder) createGroup(r *request) (any, error) {
 	var wanted volumeGroupBody
 	if err := r.decode("group", &wanted); err != nil || wanted.Type == "" || len(wanted.Types) == 0 {
 		return nil, badCinderField("group", "'group_type' and 'volume_types' are required properties")
 	}
-	at := slices.IndexFunc(s.groupTypes, func(k *cinderGroupType) bool { return k.ID == wanted.Type || k.Name == wanted.Type })
+	at := slices.IndexFunc(c.groupTypes, func(k *cinderGroupType) bool { return k.ID == wanted.Type || k.Name == wanted.Type })
 	if at < 0 {
 		return nil, cinderNotFound("Group type", wanted.Type)
 	}
 	g := &cinderGroup{
-		cinderBase: s.newBase(r.Token.ProjectID, r.Token.UserID, cinderCreating), kind: s.groupTypes[at], zone: given(wanted.Zone),
+		cinderBase: c.newBase(r.Token.ProjectID, r.Token.UserID, cinderCreating), kind: c.groupTypes[at], zone: given(wanted.Zone),
 	}
 	g.Name, g.Description = given(wanted.Name), given(wanted.Description)
 	for _, name := range wanted.Types {
-		k := s.typeNamed(r, name)
+		k := c.typeNamed(r, name)
 		if k == nil {
 			return nil, cinderNotFound("Volume type", name)
 		}
 		g.types = append(g.types, k)
 	}
-	switch zones := s.cloud.options.VolumeZones; {
+	switch zones := c.cloud.options.VolumeZones; {
 	case g.zone == "":
 		g.zone = zones[0]
 	case !slices.Contains(zones, g.zone):
 		return nil, cinderErrorf(http.StatusBadRequest, "Availability zone '", g.zone, "' is invalid.")
 	}
-	if err := s.checkCount(g.ProjectID, "groups", "GroupLimitExceeded", 1); err != nil {
+	if err := c.checkCount(g.ProjectID, "groups", "GroupLimitExceeded", 1); err != nil {
 		return nil, err
 	}
-	s.groups.add(g)
-	s.later(g, s.pace.Group, func() {
-		if reason, failed := s.fails(CreateGroup); failed {
-			s.transitionTo(g, cinderFailed)
-			s.addUserMessage(g.ProjectID, "VOLUME_GROUP", g.ID, eventOther, reason, r.RequestID)
+	c.groups.add(g)
+	c.later(g, c.pace.Group, func() {
+		if reason, failed := c.fails(CreateGroup); failed {
+			c.transitionTo(g, cinderFailed)
+			c.addUserMessage(g.ProjectID, "VOLUME_GROUP", g.ID, eventOther, reason, r.RequestID)
 			return
 		}
-		s.transitionTo(g, cinderAvailable)
+		c.transitionTo(g, cinderAvailable)
 	})
 	return map[string]any{"group": groupBrief(r, g)}, nil
 }
 
 // updateGroup renames at once; volumes come and go while the group is "updating".
-func (s *cinder) updateGroup(r *request, g *cinderGroup) (any, error) {
+func (c *cinder) updateGroup(r *request, g *cinderGroup) (any, error) {
 	var wanted volumeGroupBody
 	if err := r.decode("group", &wanted); err != nil {
 		return nil, errCinderBody
@@ -180,11 +180,11 @@ func (s *cinder) updateGroup(r *request, g *cinderGroup) (any, error) {
 	if g.Status != cinderAvailable {
 		return nil, cinderErrorf(http.StatusBadRequest, "Invalid Group: Group status must be available, but the current status is: ", g.Status, ".")
 	}
-	add, err := s.groupAdditions(r, g, given(wanted.Add))
+	add, err := c.groupAdditions(r, g, given(wanted.Add))
 	if err != nil {
 		return nil, err
 	}
-	remove, err := s.groupRemovals(g, given(wanted.Remove))
+	remove, err := c.groupRemovals(g, given(wanted.Remove))
 	if err != nil {
 		return nil, err
 	}
@@ -195,7 +195,7 @@ func (s *cinder) updateGroup(r *request, g *cinderGroup) (any, error) {
 		g.Description = *wanted.Description
 	}
 	if len(add)+len(remove) > 0 {
-		s.regroup(g, add, remove)
+		c.regroup(g, add, remove)
 	}
 	return accepted(nil)
 }
@@ -203,9 +203,9 @@ func (s *cinder) updateGroup(r *request, g *cinderGroup) (any, error) {
 // regroup lets volumes join and leave a group when its time is over. Where one has
 // another status by then, cinder/volume/manager.py (_collect_volumes_for_group) fails
 // before it handles errors: the group is "updating" forever.
-func (s *cinder) regroup(g *cinderGroup, add, remove []*cinderVolume) {
-	s.transitionTo(g, cinderUpdating)
-	s.later(g, s.pace.Group, func() {
+func (c *cinder) regroup(g *cinderGroup, add, remove []*cinderVolume) {
+	c.transitionTo(g, cinderUpdating)
+	c.later(g, c.pace.Group, func() {
 		for _, v := range slices.Concat(add, remove) {
 			if !slices.Contains(regroupable, v.Status) {
 				return
@@ -217,7 +217,7 @@ func (s *cinder) regroup(g *cinderGroup, add, remove []*cinderVolume) {
 		for _, v := range remove {
 			v.groupID = ""
 		}
-		s.transitionTo(g, cinderAvailable)
+		c.transitionTo(g, cinderAvailable)
 	})
 }
 
@@ -227,10 +227,10 @@ func splitIDs(text string) []string {
 }
 
 // groupAdditions are volumes that may join: in no group, of one of its types, and idle.
-func (s *cinder) groupAdditions(r *request, g *cinderGroup, text string) ([]*cinderVolume, error) {
+func (c *cinder) groupAdditions(r *request, g *cinderGroup, text string) ([]*cinderVolume, error) {
 	var add []*cinderVolume
 	for _, id := range splitIDs(text) {
-		v, err := s.volume(r, strings.TrimSpace(id))
+		v, err := c.volume(r, strings.TrimSpace(id))
 		reason := ""
 		switch {
 		case err != nil:
@@ -256,10 +256,10 @@ func (s *cinder) groupAdditions(r *request, g *cinderGroup, text string) ([]*cin
 // (VALID_REMOVE_VOL_FROM_GROUP_STATUS).
 var regroupable = []string{cinderAvailable, cinderInUse, cinderFailed, cinderBadDelete}
 
-func (s *cinder) groupRemovals(g *cinderGroup, text string) ([]*cinderVolume, error) {
+func (c *cinder) groupRemovals(g *cinderGroup, text string) ([]*cinderVolume, error) {
 	var remove []*cinderVolume
 	for _, id := range splitIDs(text) {
-		v := s.volumes.byID[strings.TrimSpace(id)]
+		v := c.volumes.byID[strings.TrimSpace(id)]
 		if v == nil || v.groupID != g.ID {
 			return nil, invalidVolume("Cannot remove volume ", id, " from group ", g.ID, " because it is not in the group.")
 		}
@@ -272,7 +272,7 @@ func (s *cinder) groupRemovals(g *cinderGroup, text string) ([]*cinderVolume, er
 }
 
 // actOnGroup deletes a group, with its volumes if asked, or sets its status.
-func (s *cinder) actOnGroup(r *request, g *cinderGroup) (any, error) {
+func (c *cinder) actOnGroup(r *request, g *cinderGroup) (any, error) {
 	var body struct {
 		Delete *struct {
 			Volumes bool `json:"delete-volumes"`
@@ -286,41 +286,41 @@ func (s *cinder) actOnGroup(r *request, g *cinderGroup) (any, error) {
 	}
 	switch {
 	case body.Delete != nil:
-		return accepted(s.deleteGroup(g, body.Delete.Volumes))
+		return accepted(c.deleteGroup(g, body.Delete.Volumes))
 	case body.Reset == nil || !r.since(20):
 		return nil, cinderErrorf(http.StatusBadRequest, "There is no such action: None")
 	case !r.Token.Admin:
 		return nil, cinderPolicy("group:reset_status")
 	}
-	s.transitionTo(g, body.Reset.Status)
+	c.transitionTo(g, body.Reset.Status)
 	return accepted(nil)
 }
 
-func (s *cinder) deleteGroup(g *cinderGroup, withVolumes bool) error {
-	volumes := s.volumesOf(g)
+func (c *cinder) deleteGroup(g *cinderGroup, withVolumes bool) error {
+	volumes := c.volumesOf(g)
 	refuse := func(reason string) error { return cinderErrorf(http.StatusBadRequest, "Invalid Group: ", reason) }
 	busy := slices.ContainsFunc(volumes, func(v *cinderVolume) bool {
-		return v.Status == cinderInUse || len(s.attachmentsOf(v)) > 0 || len(s.snapshotsOf(v)) > 0
+		return v.Status == cinderInUse || len(c.attachmentsOf(v)) > 0 || len(c.snapshotsOf(v)) > 0
 	})
 	switch {
 	case g.Status != cinderAvailable && g.Status != cinderFailed:
 		return refuse("Group status must be available or error, but current status is: " + g.Status)
 	case len(volumes) > 0 && !withVolumes:
 		return refuse("Group " + g.ID + " still contains volumes. The delete-volumes flag is required to delete it.")
-	case slices.ContainsFunc(s.groupSnapshots.rows, func(n *cinderGroupSnapshot) bool { return n.groupID == g.ID }):
+	case slices.ContainsFunc(c.groupSnapshots.rows, func(n *cinderGroupSnapshot) bool { return n.groupID == g.ID }):
 		return refuse("Cannot delete group " + g.ID + ". There are still group snapshots in the group.")
 	case busy:
 		return refuse("Volume in group " + g.ID + " is attached or has dependent snapshots. Need to detach first or delete the snapshots.")
 	}
-	s.transitionTo(g, cinderDeleting)
+	c.transitionTo(g, cinderDeleting)
 	for _, v := range volumes {
-		s.transitionTo(v, cinderDeleting)
+		c.transitionTo(v, cinderDeleting)
 	}
-	s.later(g, s.pace.Group, func() {
-		for _, v := range s.volumesOf(g) {
-			s.dropVolume(v)
+	c.later(g, c.pace.Group, func() {
+		for _, v := range c.volumesOf(g) {
+			c.dropVolume(v)
 		}
-		s.groups.remove(g.ID)
+		c.groups.remove(g.ID)
 	})
 	return nil
 }

@@ -142,8 +142,8 @@ func TestVolumeHints(t *testing.T) {
 		s := newStorage(t, simulator.Options{})
 		first := s.create(`{"size":1}`)
 		for hint, want := range map[string]bool{"same_host": true, "different_host": false} {
-			made := s.want(s.do("POST", "/volumes", `{"volume":{"size":1},"OS-SCH-HNT:scheduler_hints":{"`+hint+`":["`+first+`"]}}`), 202)
-			id := at(made.body, "volume", "id").(string)
+			created := s.want(s.do("POST", "/volumes", `{"volume":{"size":1},"OS-SCH-HNT:scheduler_hints":{"`+hint+`":["`+first+`"]}}`), 202)
+			id := at(created.body, "volume", "id").(string)
 			s.wait(id, "available")
 			if got := s.Volume(id).Host == s.Volume(first).Host; got != want {
 				t.Errorf("%s: same backend %v, want %v", hint, got, want)
@@ -306,8 +306,8 @@ func TestVolumeOfImage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStorage(t, simulator.Options{})
 		images := raw(t, s.Cloud, "GET", "/image/v2/images", "", "X-Auth-Token", s.token)
-		made := s.want(s.do("POST", "/volumes", `{"volume":{"size":5,"imageRef":"`+at(images.body, "images", 0, "id").(string)+`"}}`), 202)
-		id := at(made.body, "volume", "id").(string)
+		created := s.want(s.do("POST", "/volumes", `{"volume":{"size":5,"imageRef":"`+at(images.body, "images", 0, "id").(string)+`"}}`), 202)
+		id := at(created.body, "volume", "id").(string)
 		if diff := cmp.Diff([]string{"creating", "downloading", "available"}, s.statuses(id)); diff != "" {
 			t.Errorf("statuses (-want +got):\n%s", diff)
 		}
@@ -350,8 +350,8 @@ func TestAttachmentAPI(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStorage(t, simulator.Options{})
 		id := s.create(`{"size":1}`)
-		made := s.want(s.do("POST", "/attachments", `{"attachment":{"volume_uuid":"`+id+`","instance_uuid":"11111111-1111-4111-8111-111111111111"}}`), 200)
-		attachment := at(made.body, "attachment", "id").(string)
+		created := s.want(s.do("POST", "/attachments", `{"attachment":{"volume_uuid":"`+id+`","instance_uuid":"11111111-1111-4111-8111-111111111111"}}`), 200)
+		attachment := at(created.body, "attachment", "id").(string)
 		s.wait(id, "reserved")
 		s.want(s.do("POST", "/attachments", `{"attachment":{"volume_uuid":"`+id+`"}}`), 400)
 		s.want(s.do("PUT", "/attachments/"+attachment, `{"attachment":{"connector":{"host":"h"}}}`), 200)

@@ -71,18 +71,18 @@ func (t *cinderTable[T]) of(projectID string) []T {
 }
 
 // newBase is the base of a row that a caller makes.
-func (s *cinder) newBase(projectID, userID, status string) cinderBase {
-	s.count++
+func (c *cinder) newBase(projectID, userID, status string) cinderBase {
+	c.count++
 	return cinderBase{
 		ID: newID(), ProjectID: projectID, UserID: userID, Status: status, Metadata: map[string]string{},
-		Created: time.Now(), number: s.count,
+		Created: time.Now(), number: c.count,
 	}
 }
 
 // transitionTo gives a row another status.
-func (s *cinder) transitionTo(row cinderRow, status string) {
+func (c *cinder) transitionTo(row cinderRow, status string) {
 	b := row.base()
-	b.Status, b.Updated = status, s.now()
+	b.Status, b.Updated = status, c.now()
 }
 
 // The statuses, as cinder/objects/fields.py and cinder/common/constants.py have them.
@@ -176,18 +176,18 @@ type cinderMessage struct {
 }
 
 // attachmentsOf are a volume's, oldest first.
-func (s *cinder) attachmentsOf(v *cinderVolume) []*cinderAttachment {
-	return s.attachments.where(func(a *cinderAttachment) bool { return a.volume == v })
+func (c *cinder) attachmentsOf(v *cinderVolume) []*cinderAttachment {
+	return c.attachments.where(func(a *cinderAttachment) bool { return a.volume == v })
 }
 
 // snapshotsOf are a volume's.
-func (s *cinder) snapshotsOf(v *cinderVolume) []*cinderSnapshot {
-	return s.snapshots.where(func(n *cinderSnapshot) bool { return n.volumeID == v.ID })
+func (c *cinder) snapshotsOf(v *cinderVolume) []*cinderSnapshot {
+	return c.snapshots.where(func(n *cinderSnapshot) bool { return n.volumeID == v.ID })
 }
 
 // volume finds a volume for a caller.
-func (s *cinder) volume(r *request, id string) (*cinderVolume, error) {
-	return s.volumes.visible(r, "Volume", id)
+func (c *cinder) volume(r *request, id string) (*cinderVolume, error) {
+	return c.volumes.visible(r, "Volume", id)
 }
 
 // accepted is an answer without a body.

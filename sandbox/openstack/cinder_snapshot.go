@@ -11,31 +11,31 @@ import (
 // Snapshots as cinder/api/v3/snapshots.py and cinder/volume/api.py
 // (create_snapshot_in_db, delete_snapshot) have them.
 
-func (s *cinder) registerSnapshots(t routeTable) {
+func (c *cinder) registerSnapshots(t routeTable) {
 	list := cinderList[*cinderSnapshot]{
-		cloud: s.cloud, links: "snapshots_links",
-		name: "snapshots", what: "Snapshot", table: &s.snapshots, brief: snapshotBrief, detail: snapshotDetail,
+		cloud: c.cloud, links: "snapshots_links",
+		name: "snapshots", what: "Snapshot", table: &c.snapshots, brief: snapshotBrief, detail: snapshotDetail,
 		filters: map[string]func(*cinderSnapshot) string{
 			"volume_id":         func(n *cinderSnapshot) string { return n.volumeID },
-			"availability_zone": func(n *cinderSnapshot) string { return s.zoneOf(n.volumeID) },
+			"availability_zone": func(n *cinderSnapshot) string { return c.zoneOf(n.volumeID) },
 		},
 		keys: map[string]func(*cinderSnapshot) string{"volume_id": func(n *cinderSnapshot) string { return n.volumeID }},
 	}
-	s.on(t, "POST /snapshots", 0, http.StatusAccepted, s.createSnapshot)
-	s.on(t, "GET /snapshots", 0, http.StatusOK, list.serve)
-	s.on(t, "GET /snapshots/detail", 0, http.StatusOK, list.serve)
-	s.on(t, "GET /snapshots/{id}", 0, http.StatusOK, s.oneSnapshot(func(r *request, n *cinderSnapshot) (any, error) {
+	c.on(t, "POST /snapshots", 0, http.StatusAccepted, c.createSnapshot)
+	c.on(t, "GET /snapshots", 0, http.StatusOK, list.serve)
+	c.on(t, "GET /snapshots/detail", 0, http.StatusOK, list.serve)
+	c.on(t, "GET /snapshots/{id}", 0, http.StatusOK, c.oneSnapshot(func(r *request, n *cinderSnapshot) (any, error) {
 		return map[string]any{"snapshot": snapshotDetail(r, n)}, nil
 	}))
-	s.on(t, "PUT /snapshots/{id}", 0, http.StatusOK, s.oneSnapshot(s.updateSnapshot))
-	s.on(t, "DELETE /snapshots/{id}", 0, http.StatusAccepted, s.oneSnapshot(func(_ *request, n *cinderSnapshot) (any, error) {
-		return accepted(s.deleteSnapshot(n))
+	c.on(t, "PUT /snapshots/{id}", 0, http.StatusOK, c.oneSnapshot(c.updateSnapshot))
+	c.on(t, "DELETE /snapshots/{id}", 0, http.StatusAccepted, c.oneSnapshot(func(_ *request, n *cinderSnapshot) (any, error) {
+		return accepted(c.deleteSnapshot(n))
 	}))
-	s.on(t, "POST /snapshots/{id}/action", 0, http.StatusAccepted, s.oneSnapshot(s.actOnSnapshot))
-	s.on(t, "GET /snapshots/{id}/metadata", 0, http.StatusOK, s.oneSnapshot(func(_ *request, n *cinderSnapshot) (any, error) {
+	c.on(t, "POST /snapshots/{id}/action", 0, http.StatusAccepted, c.oneSnapshot(c.actOnSnapshot))
+	c.on(t, "GET /snapshots/{id}/metadata", 0, http.StatusOK, c.oneSnapshot(func(_ *request, n *cinderSnapshot) (any, error) {
 		return map[string]any{"metadata": n.Metadata}, nil
 	}))
-	write := s.oneSnapshot(func(r *request, n *cinderSnapshot) (any, error) {
+	write := c.oneSnapshot(func(r *request, n *cinderSnapshot) (any, error) {
 		metadata, err := newMetadata(r, n.Metadata)
 		if err != nil {
 			return nil, err
@@ -43,21 +43,21 @@ func (s *cinder) registerSnapshots(t routeTable) {
 		n.Metadata = metadata
 		return map[string]any{"metadata": n.Metadata}, nil
 	})
-	s.on(t, "POST /snapshots/{id}/metadata", 0, http.StatusOK, write)
-	s.on(t, "PUT /snapshots/{id}/metadata", 0, http.StatusOK, write)
+	c.on(t, "POST /snapshots/{id}/metadata", 0, http.StatusOK, write)
+	c.on(t, "PUT /snapshots/{id}/metadata", 0, http.StatusOK, write)
 }
 
 // zoneOf is the zone of a volume, "" if there is none.
-func (s *cinder) zoneOf(volumeID string) string {
-	if v := s.volumes.byID[volumeID]; v != nil {
+func (c *cinder) zoneOf(volumeID string) string {
+	if v := c.volumes.byID[volumeID]; v != nil {
 		return v.zone
 	}
 	return ""
 }
 
-func (s *cinder) oneSnapshot(run func(r *request, n *cinderSnapshot) (any, error)) cinderOperation {
+func (c *cinder) oneSnapshot(run func(r *request, n *cinderSnapshot) (any, error)) cinderOperation {
 	return func(r *request) (any, error) {
-		n, err := s.snapshots.visible(r, "Snapshot", r.Vars["id"])
+		n, err := c.snapshots.visible(r, "Snapshot", r.Vars["id"])
 		if err != nil {
 			return nil, err
 		}
@@ -105,7 +105,7 @@ var snapshotKeys = map[string]int{
 	"volume_id": 0, "name": 0, "display_name": 0, "description": 0, "display_description": 0, "force": 0, "metadata": 0,
 }
 
-func (s *cinder) createSnapshot(r *request) (any, error) {
+func (c *cinder) createSnapshot(r *request) (any, error) {
 	var wanted snapshotBody
 	if err := checkCinderKeys(r, "snapshot", snapshotKeys); err != nil {
 		return nil, err
@@ -120,20 +120,20 @@ func (s *cinder) createSnapshot(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := s.volume(r, wanted.VolumeID)
+	v, err := c.volume(r, wanted.VolumeID)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.mayTakeSnapshot(v, force); err != nil {
+	if err := c.mayTakeSnapshot(v, force); err != nil {
 		return nil, err
 	}
-	if err := s.checkCount(v.ProjectID, "snapshots", "SnapshotLimitExceeded", 1); err != nil {
+	if err := c.checkCount(v.ProjectID, "snapshots", "SnapshotLimitExceeded", 1); err != nil {
 		return nil, err
 	}
-	if err := s.checkGigabytes(v.ProjectID, v.size); err != nil {
+	if err := c.checkGigabytes(v.ProjectID, v.size); err != nil {
 		return nil, err
 	}
-	n, err := s.take(v, given(wanted.Name), "", r)
+	n, err := c.take(v, given(wanted.Name), "", r)
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +157,7 @@ func snapshotForce(r *request, raw json.RawMessage) (bool, error) {
 }
 
 // mayTakeSnapshot: of an available volume, with force also of one in use.
-func (s *cinder) mayTakeSnapshot(v *cinderVolume, force bool) error {
+func (c *cinder) mayTakeSnapshot(v *cinderVolume, force bool) error {
 	valid := []string{cinderAvailable}
 	if force {
 		valid = append(valid, cinderInUse)
@@ -174,55 +174,55 @@ func (s *cinder) mayTakeSnapshot(v *cinderVolume, force bool) error {
 }
 
 // take makes a snapshot of what the volume holds now.
-func (s *cinder) take(v *cinderVolume, name, groupSnapshotID string, r *request) (*cinderSnapshot, error) {
+func (c *cinder) take(v *cinderVolume, name, groupSnapshotID string, r *request) (*cinderSnapshot, error) {
 	n := &cinderSnapshot{
-		cinderBase: s.newBase(v.ProjectID, r.Token.UserID, cinderCreating),
+		cinderBase: c.newBase(v.ProjectID, r.Token.UserID, cinderCreating),
 		volumeID:   v.ID, groupSnapshotID: groupSnapshotID, size: v.size, kind: v.kind,
 	}
 	n.Name = name
-	if err := s.devices.copyTo(n.ID, v.ID); err != nil {
+	if err := c.devices.copyTo(n.ID, v.ID); err != nil {
 		return nil, err
 	}
-	s.snapshots.add(n)
-	s.later(n, s.pace.Snapshot, func() {
-		if reason, failed := s.fails(CreateSnapshot); failed {
-			s.transitionTo(n, cinderFailed)
-			s.addUserMessage(n.ProjectID, "VOLUME_SNAPSHOT", n.ID, eventOther, reason, r.RequestID)
+	c.snapshots.add(n)
+	c.later(n, c.pace.Snapshot, func() {
+		if reason, failed := c.fails(CreateSnapshot); failed {
+			c.transitionTo(n, cinderFailed)
+			c.addUserMessage(n.ProjectID, "VOLUME_SNAPSHOT", n.ID, eventOther, reason, r.RequestID)
 			return
 		}
-		s.transitionTo(n, cinderAvailable)
+		c.transitionTo(n, cinderAvailable)
 	})
 	return n, nil
 }
 
 // deleteSnapshot: one of a group snapshot goes with that only.
-func (s *cinder) deleteSnapshot(n *cinderSnapshot) error {
+func (c *cinder) deleteSnapshot(n *cinderSnapshot) error {
 	if n.Status != cinderAvailable && n.Status != cinderFailed || n.groupSnapshotID != "" {
 		return cinderErrorf(http.StatusBadRequest, "Invalid snapshot: Snapshot status must be available or error and snapshot must not be part of ",
 			"a group snapshot.")
 	}
-	s.endSnapshot(n)
+	c.endSnapshot(n)
 	return nil
 }
 
-func (s *cinder) endSnapshot(n *cinderSnapshot) {
-	s.transitionTo(n, cinderDeleting)
-	s.later(n, s.pace.Snapshot, func() {
-		if reason, failed := s.fails(DeleteSnapshot); failed {
-			s.transitionTo(n, cinderBadDelete)
-			s.addUserMessage(n.ProjectID, "VOLUME_SNAPSHOT", n.ID, eventOther, reason, "")
+func (c *cinder) endSnapshot(n *cinderSnapshot) {
+	c.transitionTo(n, cinderDeleting)
+	c.later(n, c.pace.Snapshot, func() {
+		if reason, failed := c.fails(DeleteSnapshot); failed {
+			c.transitionTo(n, cinderBadDelete)
+			c.addUserMessage(n.ProjectID, "VOLUME_SNAPSHOT", n.ID, eventOther, reason, "")
 			return
 		}
-		if s.hasLinkedClone(n.ID) {
-			s.transitionTo(n, cinderAvailable)
-			s.addUserMessage(n.ProjectID, "VOLUME_SNAPSHOT", n.ID, eventOther, "delete snapshot:Snapshot is busy.", "")
+		if c.hasLinkedClone(n.ID) {
+			c.transitionTo(n, cinderAvailable)
+			c.addUserMessage(n.ProjectID, "VOLUME_SNAPSHOT", n.ID, eventOther, "delete snapshot:Snapshot is busy.", "")
 			return
 		}
-		s.dropSnapshot(n)
+		c.dropSnapshot(n)
 	})
 }
 
-func (s *cinder) updateSnapshot(r *request, n *cinderSnapshot) (any, error) {
+func (c *cinder) updateSnapshot(r *request, n *cinderSnapshot) (any, error) {
 	var wanted snapshotBody
 	if err := r.decode("snapshot", &wanted); err != nil {
 		return nil, errCinderBody
@@ -233,12 +233,12 @@ func (s *cinder) updateSnapshot(r *request, n *cinderSnapshot) (any, error) {
 	if wanted.Description != nil {
 		n.Description = *wanted.Description
 	}
-	n.Updated = s.now()
+	n.Updated = c.now()
 	return map[string]any{"snapshot": snapshotDetail(r, n)}, nil
 }
 
 // actOnSnapshot has two actions, both an admin's.
-func (s *cinder) actOnSnapshot(r *request, n *cinderSnapshot) (any, error) {
+func (c *cinder) actOnSnapshot(r *request, n *cinderSnapshot) (any, error) {
 	var body map[string]struct {
 		Status string `json:"status"`
 	}
@@ -253,10 +253,10 @@ func (s *cinder) actOnSnapshot(r *request, n *cinderSnapshot) (any, error) {
 	case !r.Token.Admin:
 		return nil, cinderPolicy("volume_extension:snapshot_admin_actions:reset_status")
 	case resets:
-		s.forgetWork(n)
-		s.transitionTo(n, reset.Status)
+		c.forgetWork(n)
+		c.transitionTo(n, reset.Status)
 	default:
-		s.endSnapshot(n)
+		c.endSnapshot(n)
 	}
 	return accepted(nil)
 }

@@ -10,7 +10,7 @@ import (
 // (ExtractVolumeRequestTask) demands it.
 
 // fromSource takes over what the source gives: a volume, snapshot, backup or image.
-func (s *cinder) fromSource(r *request, wanted *volumeBody, v *cinderVolume) error {
+func (c *cinder) fromSource(r *request, wanted *volumeBody, v *cinderVolume) error {
 	sources := 0
 	for _, one := range []*string{wanted.Snapshot, wanted.Source, wanted.Backup, wanted.Image, wanted.ImageID} {
 		if given(one) != "" {
@@ -22,13 +22,13 @@ func (s *cinder) fromSource(r *request, wanted *volumeBody, v *cinderVolume) err
 	case sources > 1:
 		return badCinderInput("May specify only one of snapshot, source volume, backup or image")
 	case given(wanted.Source) != "":
-		err = s.fromVolume(r, given(wanted.Source), v)
+		err = c.fromVolume(r, given(wanted.Source), v)
 	case given(wanted.Snapshot) != "":
-		err = s.fromSnapshot(r, given(wanted.Snapshot), v)
+		err = c.fromSnapshot(r, given(wanted.Snapshot), v)
 	case given(wanted.Backup) != "":
-		err = s.fromBackup(r, given(wanted.Backup), v)
+		err = c.fromBackup(r, given(wanted.Backup), v)
 	case sources == 1:
-		err = s.fromImage(lastSegment(given(wanted.Image)+given(wanted.ImageID)), v)
+		err = c.fromImage(lastSegment(given(wanted.Image)+given(wanted.ImageID)), v)
 	}
 	if err == nil && v.size == 0 {
 		return badCinderInput("Volume size None must be an integer and greater than 0")
@@ -36,8 +36,8 @@ func (s *cinder) fromSource(r *request, wanted *volumeBody, v *cinderVolume) err
 	return err
 }
 
-func (s *cinder) fromVolume(r *request, id string, v *cinderVolume) error {
-	source, err := s.volume(r, id)
+func (c *cinder) fromVolume(r *request, id string, v *cinderVolume) error {
+	source, err := c.volume(r, id)
 	switch {
 	case err != nil:
 		return err
@@ -51,8 +51,8 @@ func (s *cinder) fromVolume(r *request, id string, v *cinderVolume) error {
 	return v.inheritFromSource(source.kind, source.zone, source.bootable)
 }
 
-func (s *cinder) fromSnapshot(r *request, id string, v *cinderVolume) error {
-	snapshot, err := s.snapshots.visible(r, "Snapshot", id)
+func (c *cinder) fromSnapshot(r *request, id string, v *cinderVolume) error {
+	snapshot, err := c.snapshots.visible(r, "Snapshot", id)
 	switch {
 	case err != nil:
 		return err
@@ -64,14 +64,14 @@ func (s *cinder) fromSnapshot(r *request, id string, v *cinderVolume) error {
 	}
 	v.snapshotID = snapshot.ID
 	zone, bootable := v.zone, false
-	if origin := s.volumes.byID[snapshot.volumeID]; origin != nil {
+	if origin := c.volumes.byID[snapshot.volumeID]; origin != nil {
 		zone, bootable = origin.zone, origin.bootable
 	}
 	return v.inheritFromSource(snapshot.kind, zone, bootable)
 }
 
-func (s *cinder) fromBackup(r *request, id string, v *cinderVolume) error {
-	backup, err := s.backups.visible(r, "Backup", id)
+func (c *cinder) fromBackup(r *request, id string, v *cinderVolume) error {
+	backup, err := c.backups.visible(r, "Backup", id)
 	switch {
 	case err != nil:
 		return err
@@ -82,8 +82,8 @@ func (s *cinder) fromBackup(r *request, id string, v *cinderVolume) error {
 	return v.atLeast(backup.size, "the backup size")
 }
 
-func (s *cinder) fromImage(id string, v *cinderVolume) error {
-	if !s.cloud.glance.has(id) {
+func (c *cinder) fromImage(id string, v *cinderVolume) error {
+	if !c.cloud.glance.has(id) {
 		return cinderErrorf(http.StatusBadRequest, "Invalid image identifier or unable to access requested image.")
 	}
 	v.imageID, v.bootable = id, true
@@ -116,12 +116,12 @@ func (v *cinderVolume) inheritFromSource(kind *cinderType, zone string, bootable
 }
 
 // fromGroup: a volume of a group has one of the group's types.
-func (s *cinder) fromGroup(r *request, wanted *volumeBody, v *cinderVolume) error {
+func (c *cinder) fromGroup(r *request, wanted *volumeBody, v *cinderVolume) error {
 	id := given(wanted.Group)
 	if id == "" {
 		return nil
 	}
-	group, err := s.groups.visible(r, "Group", id)
+	group, err := c.groups.visible(r, "Group", id)
 	switch {
 	case err != nil:
 		return err

@@ -52,8 +52,8 @@ func (s *storage) want(got answer, status int) answer {
 // create makes a volume and waits for it.
 func (s *storage) create(body string) string {
 	s.t.Helper()
-	made := s.want(s.do("POST", "/volumes", `{"volume":`+body+`}`), 202)
-	id, _ := at(made.body, "volume", "id").(string)
+	created := s.want(s.do("POST", "/volumes", `{"volume":`+body+`}`), 202)
+	id, _ := at(created.body, "volume", "id").(string)
 	s.wait(id, "available")
 	return id
 }
@@ -94,12 +94,12 @@ func (s *storage) statuses(id string) []string {
 	return all
 }
 
-func TestVolumeLife(t *testing.T) {
+func TestVolume_Lifecycle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStorage(t, simulator.Options{})
 		node := s.AddServer(simulator.ServerSpec{Name: "node"})
-		made := s.want(s.do("POST", "/volumes", `{"volume":{"size":2,"name":"pvc-1","metadata":{"a":"b"}}}`), 202)
-		id := at(made.body, "volume", "id").(string)
+		created := s.want(s.do("POST", "/volumes", `{"volume":{"size":2,"name":"pvc-1","metadata":{"a":"b"}}}`), 202)
+		id := at(created.body, "volume", "id").(string)
 		check := func(step string, want ...string) {
 			t.Helper()
 			if diff := cmp.Diff(want, s.statuses(id)); diff != "" {

@@ -74,12 +74,12 @@ func (c *Cloud) FailNextVolumeWork(work VolumeWork, reason string) {
 }
 
 // fails takes the next failure of a kind, if there is one.
-func (s *cinder) fails(work VolumeWork) (reason string, failed bool) {
-	waiting := s.failing[work]
+func (c *cinder) fails(work VolumeWork) (reason string, failed bool) {
+	waiting := c.failing[work]
 	if len(waiting) == 0 {
 		return "", false
 	}
-	s.failing[work] = waiting[1:]
+	c.failing[work] = waiting[1:]
 	return waiting[0], true
 }
 
@@ -91,44 +91,44 @@ type cinderWork struct {
 }
 
 // now is the hour of the work that is being done, else the time.
-func (s *cinder) now() time.Time {
-	if !s.clock.IsZero() {
-		return s.clock
+func (c *cinder) now() time.Time {
+	if !c.clock.IsZero() {
+		return c.clock
 	}
 	return time.Now()
 }
 
 // later does work on a row when its time is over.
-func (s *cinder) later(row cinderRow, pace time.Duration, run func()) {
-	s.work = append(s.work, &cinderWork{row, s.now().Add(pace), run})
+func (c *cinder) later(row cinderRow, pace time.Duration, run func()) {
+	c.work = append(c.work, &cinderWork{row, c.now().Add(pace), run})
 }
 
 // forgetWork drops what is under way for a row.
-func (s *cinder) forgetWork(row cinderRow) {
-	s.work = slices.DeleteFunc(s.work, func(w *cinderWork) bool { return w.row == row })
+func (c *cinder) forgetWork(row cinderRow) {
+	c.work = slices.DeleteFunc(c.work, func(w *cinderWork) bool { return w.row == row })
 }
 
 // settle does what is due by now, in order. Everything that looks at volumes
 // calls it first.
-func (s *cinder) settle() {
-	if len(s.work) == 0 {
+func (c *cinder) settle() {
+	if len(c.work) == 0 {
 		return
 	}
 	now := time.Now()
 	for {
 		next := -1
-		for i, w := range s.work {
-			if !w.due.After(now) && (next < 0 || w.due.Before(s.work[next].due)) {
+		for i, w := range c.work {
+			if !w.due.After(now) && (next < 0 || w.due.Before(c.work[next].due)) {
 				next = i
 			}
 		}
 		if next < 0 {
 			return
 		}
-		w := s.work[next]
-		s.work = slices.Delete(s.work, next, next+1)
-		s.clock = w.due
+		w := c.work[next]
+		c.work = slices.Delete(c.work, next, next+1)
+		c.clock = w.due
 		w.run()
-		s.clock = time.Time{}
+		c.clock = time.Time{}
 	}
 }

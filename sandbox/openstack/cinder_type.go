@@ -23,20 +23,20 @@ type cinderType struct {
 	secret   bool
 }
 
-func (k *cinderType) multiattach() bool { return k.specs["multiattach"] == "<is> True" }
+func (c *cinderType) multiattach() bool { return c.specs["multiattach"] == "<is> True" }
 
 // backendName is the volume_backend_name of every backend.
 const backendName = "lvm"
 
 // hasNoBackend reports whether no backend has volumes of the type.
-func (k *cinderType) hasNoBackend() bool {
-	name, named := k.specs["volume_backend_name"]
+func (c *cinderType) hasNoBackend() bool {
+	name, named := c.specs["volume_backend_name"]
 	return named && name != backendName
 }
 
 // visible reports whether a project may use the type.
-func (k *cinderType) visible(t *token) bool {
-	return k.Public || t.Admin || slices.Contains(k.projects, t.ProjectID)
+func (c *cinderType) visible(t *token) bool {
+	return c.Public || t.Admin || slices.Contains(c.projects, t.ProjectID)
 }
 
 // userSpecs are the extra specs that everyone sees (cinder/api/api_utils.py,
@@ -44,8 +44,8 @@ func (k *cinderType) visible(t *token) bool {
 var userSpecs = []string{"RESKEY:availability_zones", "multiattach", "replication_enabled"}
 
 // typeNamed finds a type by name or id.
-func (s *cinder) typeNamed(r *request, nameOrID string) *cinderType {
-	for _, k := range s.types {
+func (c *cinder) typeNamed(r *request, nameOrID string) *cinderType {
+	for _, k := range c.types {
 		if (k.ID == nameOrID || k.Name == nameOrID) && k.visible(r.Token) {
 			return k
 		}
@@ -53,14 +53,14 @@ func (s *cinder) typeNamed(r *request, nameOrID string) *cinderType {
 	return nil
 }
 
-func (s *cinder) registerTypes(t routeTable) {
-	s.on(t, "GET /types", 0, http.StatusOK, func(r *request) (any, error) {
+func (c *cinder) registerTypes(t routeTable) {
+	c.on(t, "GET /types", 0, http.StatusOK, func(r *request) (any, error) {
 		list := cinderList[*cinderBase]{
-			cloud: s.cloud, links: "volume_type_links", name: "volume_types", what: "Volume type", table: &cinderTable[*cinderBase]{},
-			brief: func(r *request, row *cinderBase) map[string]any { return typeView(r, s.typeNamed(r, row.ID)) },
+			cloud: c.cloud, links: "volume_type_links", name: "volume_types", what: "Volume type", table: &cinderTable[*cinderBase]{},
+			brief: func(r *request, row *cinderBase) map[string]any { return typeView(r, c.typeNamed(r, row.ID)) },
 			words: []string{"is_public"},
 		}
-		for i, k := range s.types {
+		for i, k := range c.types {
 			if k.visible(r.Token) {
 				list.table.add(&cinderBase{ID: k.ID, Name: k.Name, ProjectID: r.Token.ProjectID, Created: time.Unix(int64(i), 0)})
 			}
@@ -70,28 +70,28 @@ func (s *cinder) registerTypes(t routeTable) {
 	one := func(run func(r *request, k *cinderType) any) cinderOperation {
 		return func(r *request) (any, error) {
 			id := r.Vars["id"]
-			at := slices.IndexFunc(s.types, func(k *cinderType) bool { return k.ID == id && k.visible(r.Token) })
+			at := slices.IndexFunc(c.types, func(k *cinderType) bool { return k.ID == id && k.visible(r.Token) })
 			if id == "default" {
 				at = 0
 			}
 			if at < 0 {
 				return nil, cinderNotFound("Volume type", id)
 			}
-			return run(r, s.types[at]), nil
+			return run(r, c.types[at]), nil
 		}
 	}
-	s.on(t, "GET /types/{id}", 0, http.StatusOK, one(func(r *request, k *cinderType) any {
+	c.on(t, "GET /types/{id}", 0, http.StatusOK, one(func(r *request, k *cinderType) any {
 		return map[string]any{"volume_type": typeView(r, k)}
 	}))
-	s.on(t, "GET /types/{id}/extra_specs", 0, http.StatusOK, one(func(r *request, k *cinderType) any {
+	c.on(t, "GET /types/{id}/extra_specs", 0, http.StatusOK, one(func(r *request, k *cinderType) any {
 		return map[string]any{"extra_specs": k.shownSpecs(r)}
 	}))
 }
 
 // shownSpecs are the extra specs that a caller sees.
-func (k *cinderType) shownSpecs(r *request) map[string]string {
+func (c *cinderType) shownSpecs(r *request) map[string]string {
 	specs := map[string]string{}
-	maps.Copy(specs, k.specs)
+	maps.Copy(specs, c.specs)
 	if !r.Token.Admin {
 		maps.DeleteFunc(specs, func(key, _ string) bool { return !slices.Contains(userSpecs, key) })
 	}

@@ -16,15 +16,15 @@ func cinderLinks(r *request, path string) []map[string]string {
 	}
 }
 
-func (s *cinder) volumeBrief(r *request, v *cinderVolume) map[string]any {
+func (c *cinder) volumeBrief(r *request, v *cinderVolume) map[string]any {
 	return map[string]any{"id": v.ID, "name": nullable(v.Name), "links": cinderLinks(r, "/volumes/"+v.ID)}
 }
 
-func (s *cinder) volumeDetail(r *request, v *cinderVolume) map[string]any {
+func (c *cinder) volumeDetail(r *request, v *cinderVolume) map[string]any {
 	view := map[string]any{
 		"id": v.ID, "name": nullable(v.Name), "description": nullable(v.Description), "status": v.Status, "size": v.size,
 		"availability_zone": v.zone, "created_at": cinderTime(v.Created), "updated_at": cinderTime(v.Updated),
-		"attachments": s.attachmentViews(r, v), "volume_type": v.kind.Name, "snapshot_id": nullable(v.snapshotID),
+		"attachments": c.attachmentViews(r, v), "volume_type": v.kind.Name, "snapshot_id": nullable(v.snapshotID),
 		"source_volid": nullable(v.sourceID), "metadata": maps.Clone(v.Metadata), "links": cinderLinks(r, "/volumes/"+v.ID),
 		"user_id": v.UserID, "bootable": strconv.FormatBool(v.bootable), "encrypted": v.encrypted, "multiattach": v.multiattach,
 		"replication_status": nil, "consistencygroup_id": nil, "os-vol-tenant-attr:tenant_id": v.ProjectID,
@@ -60,9 +60,9 @@ func (s *cinder) volumeDetail(r *request, v *cinderVolume) map[string]any {
 
 // attachmentViews are the attachments of which the volume tells: only those that
 // are attached. The host is for admins.
-func (s *cinder) attachmentViews(r *request, v *cinderVolume) []any {
+func (c *cinder) attachmentViews(r *request, v *cinderVolume) []any {
 	views := []any{}
-	for _, a := range s.attachmentsOf(v) {
+	for _, a := range c.attachmentsOf(v) {
 		if a.Status != cinderAttached && a.Status != cinderDetaching {
 			continue
 		}
@@ -79,12 +79,12 @@ func (s *cinder) attachmentViews(r *request, v *cinderVolume) []any {
 }
 
 // listVolumes serves GET /volumes and GET /volumes/detail.
-func (s *cinder) listVolumes(r *request) (any, error) {
+func (c *cinder) listVolumes(r *request) (any, error) {
 	zone := func(v *cinderVolume) string { return v.zone }
 	size := func(v *cinderVolume) string { return strconv.Itoa(v.size) }
 	list := cinderList[*cinderVolume]{
-		cloud: s.cloud, links: "volumes_links",
-		name: "volumes", what: "Volume", table: &s.volumes, brief: s.volumeBrief, detail: s.volumeDetail,
+		cloud: c.cloud, links: "volumes_links",
+		name: "volumes", what: "Volume", table: &c.volumes, brief: c.volumeBrief, detail: c.volumeDetail,
 		filters: map[string]func(*cinderVolume) string{
 			"availability_zone": zone, "size": size,
 			"group_id":         func(v *cinderVolume) string { return v.groupID },
@@ -102,9 +102,9 @@ func (s *cinder) listVolumes(r *request) (any, error) {
 }
 
 // summarizeVolumes is GET /volumes/summary.
-func (s *cinder) summarizeVolumes(r *request) (any, error) {
+func (c *cinder) summarizeVolumes(r *request) (any, error) {
 	count, size := 0, 0
-	for _, v := range s.volumes.of(r.Token.ProjectID) {
+	for _, v := range c.volumes.of(r.Token.ProjectID) {
 		count, size = count+1, size+v.size
 	}
 	return map[string]any{"volume-summary": map[string]int{"total_count": count, "total_size": size}}, nil

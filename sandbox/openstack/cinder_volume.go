@@ -12,30 +12,30 @@ import (
 // One volume: create, show, update, metadata, as cinder/api/v3/volumes.py,
 // volume_metadata.py and cinder/volume/flows/api/create_volume.py have them.
 
-func (s *cinder) registerVolumes(t routeTable) {
-	s.on(t, "POST /volumes", 0, http.StatusAccepted, s.createVolume)
-	s.on(t, "GET /volumes", 0, http.StatusOK, s.listVolumes)
-	s.on(t, "GET /volumes/detail", 0, http.StatusOK, s.listVolumes)
-	s.on(t, "GET /volumes/summary", 12, http.StatusOK, s.summarizeVolumes)
-	s.on(t, "GET /volumes/{id}", 0, http.StatusOK, s.oneVolume(func(r *request, v *cinderVolume) (any, error) {
-		return map[string]any{"volume": s.volumeDetail(r, v)}, nil
+func (c *cinder) registerVolumes(t routeTable) {
+	c.on(t, "POST /volumes", 0, http.StatusAccepted, c.createVolume)
+	c.on(t, "GET /volumes", 0, http.StatusOK, c.listVolumes)
+	c.on(t, "GET /volumes/detail", 0, http.StatusOK, c.listVolumes)
+	c.on(t, "GET /volumes/summary", 12, http.StatusOK, c.summarizeVolumes)
+	c.on(t, "GET /volumes/{id}", 0, http.StatusOK, c.oneVolume(func(r *request, v *cinderVolume) (any, error) {
+		return map[string]any{"volume": c.volumeDetail(r, v)}, nil
 	}))
-	s.on(t, "PUT /volumes/{id}", 0, http.StatusOK, s.oneVolume(s.updateVolume))
-	s.on(t, "DELETE /volumes/{id}", 0, http.StatusAccepted, s.oneVolume(s.deleteVolume))
-	s.on(t, "GET /volumes/{id}/metadata", 0, http.StatusOK, s.oneVolume(func(_ *request, v *cinderVolume) (any, error) {
+	c.on(t, "PUT /volumes/{id}", 0, http.StatusOK, c.oneVolume(c.updateVolume))
+	c.on(t, "DELETE /volumes/{id}", 0, http.StatusAccepted, c.oneVolume(c.deleteVolume))
+	c.on(t, "GET /volumes/{id}/metadata", 0, http.StatusOK, c.oneVolume(func(_ *request, v *cinderVolume) (any, error) {
 		return map[string]any{"metadata": v.Metadata}, nil
 	}))
-	s.on(t, "POST /volumes/{id}/metadata", 0, http.StatusOK, s.oneVolume(s.writeVolumeMetadata))
-	s.on(t, "PUT /volumes/{id}/metadata", 0, http.StatusOK, s.oneVolume(s.writeVolumeMetadata))
-	s.on(t, "GET /volumes/{id}/metadata/{key}", 0, http.StatusOK, s.oneVolume(s.showVolumeMetadata))
-	s.on(t, "PUT /volumes/{id}/metadata/{key}", 0, http.StatusOK, s.oneVolume(s.setVolumeMetadata))
-	s.on(t, "DELETE /volumes/{id}/metadata/{key}", 0, http.StatusOK, s.oneVolume(s.deleteVolumeMetadata))
+	c.on(t, "POST /volumes/{id}/metadata", 0, http.StatusOK, c.oneVolume(c.writeVolumeMetadata))
+	c.on(t, "PUT /volumes/{id}/metadata", 0, http.StatusOK, c.oneVolume(c.writeVolumeMetadata))
+	c.on(t, "GET /volumes/{id}/metadata/{key}", 0, http.StatusOK, c.oneVolume(c.showVolumeMetadata))
+	c.on(t, "PUT /volumes/{id}/metadata/{key}", 0, http.StatusOK, c.oneVolume(c.setVolumeMetadata))
+	c.on(t, "DELETE /volumes/{id}/metadata/{key}", 0, http.StatusOK, c.oneVolume(c.deleteVolumeMetadata))
 }
 
 // oneVolume finds the volume in the path.
-func (s *cinder) oneVolume(run func(r *request, v *cinderVolume) (any, error)) cinderOperation {
+func (c *cinder) oneVolume(run func(r *request, v *cinderVolume) (any, error)) cinderOperation {
 	return func(r *request) (any, error) {
-		v, err := s.volume(r, r.Vars["id"])
+		v, err := c.volume(r, r.Vars["id"])
 		if err != nil {
 			return nil, err
 		}
@@ -142,7 +142,7 @@ func cinderSize(raw json.RawMessage) (size int, err error) {
 	return size, nil
 }
 
-func (s *cinder) createVolume(r *request) (any, error) {
+func (c *cinder) createVolume(r *request) (any, error) {
 	if err := checkCinderKeys(r, "volume", volumeKeys); err != nil && (r.since(53) || !errors.Is(err, errCinderKey)) {
 		return nil, err
 	}
@@ -161,33 +161,33 @@ func (s *cinder) createVolume(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := s.makeVolume(r, &wanted, hints)
+	v, err := c.makeVolume(r, &wanted, hints)
 	if err != nil {
 		return nil, err
 	}
-	return map[string]any{"volume": s.volumeDetail(r, v)}, nil
+	return map[string]any{"volume": c.volumeDetail(r, v)}, nil
 }
 
 // makeVolume begins a new volume, for a caller or for Nova.
-func (s *cinder) makeVolume(r *request, wanted *volumeBody, hints cinderHints) (*cinderVolume, error) {
-	v, err := s.wantedVolume(r, wanted)
+func (c *cinder) makeVolume(r *request, wanted *volumeBody, hints cinderHints) (*cinderVolume, error) {
+	v, err := c.wantedVolume(r, wanted)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.checkVolumeQuota(v.ProjectID, v.size); err != nil {
+	if err := c.checkVolumeQuota(v.ProjectID, v.size); err != nil {
 		return nil, err
 	}
-	if err := s.devices.create(v); err != nil {
+	if err := c.devices.create(v); err != nil {
 		return nil, err
 	}
 	v.Description = given(wanted.Description)
-	s.volumes.add(v)
-	s.build(v, hints, r.RequestID)
+	c.volumes.add(v)
+	c.build(v, hints, r.RequestID)
 	return v, nil
 }
 
 // wantedVolume checks what is asked for and makes the volume, which nobody sees yet.
-func (s *cinder) wantedVolume(r *request, wanted *volumeBody) (*cinderVolume, error) {
+func (c *cinder) wantedVolume(r *request, wanted *volumeBody) (*cinderVolume, error) {
 	size, err := cinderSize(wanted.Size)
 	if err != nil {
 		return nil, err
@@ -198,21 +198,21 @@ func (s *cinder) wantedVolume(r *request, wanted *volumeBody) (*cinderVolume, er
 	if len(given(wanted.Name)) > 255 || len(given(wanted.Description)) > 255 {
 		return nil, badCinderField("name", "is too long")
 	}
-	v := &cinderVolume{cinderBase: s.newBase(r.Token.ProjectID, r.Token.UserID, cinderCreating), size: size, zone: given(wanted.Zone)}
+	v := &cinderVolume{cinderBase: c.newBase(r.Token.ProjectID, r.Token.UserID, cinderCreating), size: size, zone: given(wanted.Zone)}
 	v.Name = given(wanted.Name)
 	maps.Copy(v.Metadata, wanted.Metadata)
 	if name := given(wanted.Type); name != "" {
-		if v.kind = s.typeNamed(r, name); v.kind == nil {
+		if v.kind = c.typeNamed(r, name); v.kind == nil {
 			return nil, cinderErrorf(http.StatusNotFound, "Volume type with name ", name, " could not be found.")
 		}
 	}
-	for _, take := range []func(*request, *volumeBody, *cinderVolume) error{s.fromSource, s.fromGroup, s.inZone} {
+	for _, take := range []func(*request, *volumeBody, *cinderVolume) error{c.fromSource, c.fromGroup, c.inZone} {
 		if err := take(r, wanted, v); err != nil {
 			return nil, err
 		}
 	}
 	if v.kind == nil {
-		v.kind = s.types[0]
+		v.kind = c.types[0]
 	}
 	v.multiattach, v.encrypted = v.kind.multiattach(), v.kind.Encrypted
 	return v, nil
@@ -220,8 +220,8 @@ func (s *cinder) wantedVolume(r *request, wanted *volumeBody) (*cinderVolume, er
 
 // inZone: the zone is the source's unless one is named, and must be the same
 // (cloned_volume_same_az).
-func (s *cinder) inZone(_ *request, wanted *volumeBody, v *cinderVolume) error {
-	zones := s.cloud.options.VolumeZones
+func (c *cinder) inZone(_ *request, wanted *volumeBody, v *cinderVolume) error {
+	zones := c.cloud.options.VolumeZones
 	asked := given(wanted.Zone)
 	switch {
 	case asked != "" && !slices.Contains(zones, asked):
@@ -238,7 +238,7 @@ func (s *cinder) inZone(_ *request, wanted *volumeBody, v *cinderVolume) error {
 	return nil
 }
 
-func (s *cinder) updateVolume(r *request, v *cinderVolume) (any, error) {
+func (c *cinder) updateVolume(r *request, v *cinderVolume) (any, error) {
 	known := map[string]int{"name": 0, "description": 0, "display_name": 0, "display_description": 0, "metadata": 0}
 	if err := checkCinderKeys(r, "volume", known); err != nil {
 		return nil, err
@@ -259,12 +259,12 @@ func (s *cinder) updateVolume(r *request, v *cinderVolume) (any, error) {
 	if wanted.Metadata != nil {
 		v.Metadata = maps.Clone(wanted.Metadata)
 	}
-	v.Updated = s.now()
-	return map[string]any{"volume": s.volumeDetail(r, v)}, nil
+	v.Updated = c.now()
+	return map[string]any{"volume": c.volumeDetail(r, v)}, nil
 }
 
 // writeVolumeMetadata adds to the metadata (POST) or replaces it (PUT).
-func (s *cinder) writeVolumeMetadata(r *request, v *cinderVolume) (any, error) {
+func (c *cinder) writeVolumeMetadata(r *request, v *cinderVolume) (any, error) {
 	metadata, err := newMetadata(r, v.Metadata)
 	if err != nil {
 		return nil, err
@@ -272,7 +272,7 @@ func (s *cinder) writeVolumeMetadata(r *request, v *cinderVolume) (any, error) {
 	if slices.Contains([]string{"maintenance", "uploading"}, v.Status) {
 		return nil, invalidVolume("Updating volume metadata is not allowed for volumes in ", v.Status, " status.")
 	}
-	v.Metadata, v.Updated = metadata, s.now()
+	v.Metadata, v.Updated = metadata, c.now()
 	return map[string]any{"metadata": v.Metadata}, nil
 }
 
@@ -293,7 +293,7 @@ func newMetadata(r *request, old map[string]string) (map[string]string, error) {
 	return metadata, nil
 }
 
-func (s *cinder) showVolumeMetadata(r *request, v *cinderVolume) (any, error) {
+func (c *cinder) showVolumeMetadata(r *request, v *cinderVolume) (any, error) {
 	value, found := v.Metadata[r.Vars["key"]]
 	if !found {
 		return nil, noMetadataKey(r, v)
@@ -305,7 +305,7 @@ func noMetadataKey(r *request, v *cinderVolume) error {
 	return cinderErrorf(http.StatusNotFound, "Volume ", v.ID, " has no metadata with key ", r.Vars["key"], ".")
 }
 
-func (s *cinder) setVolumeMetadata(r *request, v *cinderVolume) (any, error) {
+func (c *cinder) setVolumeMetadata(r *request, v *cinderVolume) (any, error) {
 	var sent cinderMetadata
 	value := ""
 	err := r.decode("meta", &sent)
@@ -315,15 +315,15 @@ func (s *cinder) setVolumeMetadata(r *request, v *cinderVolume) (any, error) {
 	if _, found := sent[r.Vars["key"]]; err != nil || !found || len(sent) != 1 {
 		return nil, cinderErrorf(http.StatusBadRequest, "Request body and URI mismatch")
 	}
-	v.Metadata[r.Vars["key"]], v.Updated = value, s.now()
+	v.Metadata[r.Vars["key"]], v.Updated = value, c.now()
 	return map[string]any{"meta": sent}, nil
 }
 
-func (s *cinder) deleteVolumeMetadata(r *request, v *cinderVolume) (any, error) {
+func (c *cinder) deleteVolumeMetadata(r *request, v *cinderVolume) (any, error) {
 	if _, found := v.Metadata[r.Vars["key"]]; !found {
 		return nil, noMetadataKey(r, v)
 	}
 	delete(v.Metadata, r.Vars["key"])
-	v.Updated = s.now()
+	v.Updated = c.now()
 	return accepted(nil)
 }

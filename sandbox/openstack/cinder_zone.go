@@ -11,23 +11,23 @@ import (
 // cinderPool is what every backend says it holds, in GiB.
 const cinderPool = 10000
 
-func (s *cinder) registerZones(t routeTable) {
-	s.on(t, "GET /os-availability-zone", 0, http.StatusOK, func(*request) (any, error) {
+func (c *cinder) registerZones(t routeTable) {
+	c.on(t, "GET /os-availability-zone", 0, http.StatusOK, func(*request) (any, error) {
 		views := []any{}
-		for _, zone := range s.cloud.options.VolumeZones {
+		for _, zone := range c.cloud.options.VolumeZones {
 			views = append(views, map[string]any{"zoneName": zone, "zoneState": map[string]bool{"available": true}})
 		}
 		return map[string]any{"availabilityZoneInfo": views}, nil
 	})
-	s.on(t, "GET /extensions", 0, http.StatusOK, func(*request) (any, error) {
+	c.on(t, "GET /extensions", 0, http.StatusOK, func(*request) (any, error) {
 		return map[string]any{"extensions": []any{}}, nil
 	})
-	s.on(t, "GET /os-services", 0, http.StatusOK, func(r *request) (any, error) {
+	c.on(t, "GET /os-services", 0, http.StatusOK, func(r *request) (any, error) {
 		if !r.Token.Admin {
 			return nil, cinderPolicy("volume_extension:services:index")
 		}
 		views := []any{}
-		for _, b := range s.backends {
+		for _, b := range c.backends {
 			host, _, _ := strings.Cut(b.host, "#")
 			views = append(views, map[string]any{
 				"binary": "cinder-volume", "host": host, "zone": b.zone, "status": "enabled", "state": "up", "updated_at": nil,
@@ -35,15 +35,15 @@ func (s *cinder) registerZones(t routeTable) {
 		}
 		return map[string]any{"services": views}, nil
 	})
-	s.on(t, "GET /scheduler-stats/get_pools", 0, http.StatusOK, func(r *request) (any, error) {
+	c.on(t, "GET /scheduler-stats/get_pools", 0, http.StatusOK, func(r *request) (any, error) {
 		if !r.Token.Admin {
 			return nil, cinderPolicy("scheduler_extension:scheduler_stats:get_pools")
 		}
 		views := []any{}
-		for _, b := range s.backends {
+		for _, b := range c.backends {
 			view := map[string]any{"name": b.host}
 			if isYes(r.Query.Get("detail")) {
-				view["capabilities"] = map[string]any{"total_capacity_gb": cinderPool, "free_capacity_gb": cinderPool - s.held(b), "volume_backend_name": backendName}
+				view["capabilities"] = map[string]any{"total_capacity_gb": cinderPool, "free_capacity_gb": cinderPool - c.held(b), "volume_backend_name": backendName}
 			}
 			views = append(views, view)
 		}
@@ -52,8 +52,8 @@ func (s *cinder) registerZones(t routeTable) {
 }
 
 // held is how many GiB of volumes a backend has.
-func (s *cinder) held(b cinderBackend) (size int) {
-	for _, v := range s.volumes.rows {
+func (c *cinder) held(b cinderBackend) (size int) {
+	for _, v := range c.volumes.rows {
 		if v.host == b.host {
 			size += v.size
 		}

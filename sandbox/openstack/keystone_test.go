@@ -374,17 +374,17 @@ func TestApplicationCredentials(t *testing.T) {
 		Name: "ccm", ExpiresAt: &expires,
 		AccessRules: []applicationcredentials.AccessRule{{Service: "compute", Method: "GET", Path: "/v2.1/servers"}},
 	}
-	made, err := applicationcredentials.Create(t.Context(), client, user.ID, opts).Extract()
+	created, err := applicationcredentials.Create(t.Context(), client, user.ID, opts).Extract()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if made.Secret == "" || made.ProjectID != c.ProjectID() || len(made.AccessRules) != 1 || !made.ExpiresAt.Equal(expires) {
-		t.Errorf("made: got %+v", made)
+	if created.Secret == "" || created.ProjectID != c.ProjectID() || len(created.AccessRules) != 1 || !created.ExpiresAt.Equal(expires) {
+		t.Errorf("made: got %+v", created)
 	}
 	if _, err := applicationcredentials.Create(t.Context(), client, user.ID, opts).Extract(); !gophercloud.ResponseCodeIs(err, 409) {
 		t.Errorf("same name again: got %v, want 409", err)
 	}
-	got, err := applicationcredentials.Get(t.Context(), client, user.ID, made.ID).Extract()
+	got, err := applicationcredentials.Get(t.Context(), client, user.ID, created.ID).Extract()
 	if err != nil || got.Name != "ccm" || got.Secret != "" {
 		t.Errorf("show: got %+v, %v", got, err)
 	}
@@ -396,7 +396,7 @@ func TestApplicationCredentials(t *testing.T) {
 		t.Errorf("list: got %v, %v", all, err)
 	}
 	byCredential, err := providerWith(t, c, gophercloud.AuthOptions{
-		IdentityEndpoint: simulator.IdentityURL(simulator.Endpoint), ApplicationCredentialID: made.ID, ApplicationCredentialSecret: made.Secret,
+		IdentityEndpoint: simulator.IdentityURL(simulator.Endpoint), ApplicationCredentialID: created.ID, ApplicationCredentialSecret: created.Secret,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -405,10 +405,10 @@ func TestApplicationCredentials(t *testing.T) {
 	if _, err := applicationcredentials.Create(t.Context(), identity(t, byCredential), user.ID, opts).Extract(); err == nil {
 		t.Error("a restricted credential made another")
 	}
-	if err := applicationcredentials.Delete(t.Context(), client, user.ID, made.ID).ExtractErr(); err != nil {
+	if err := applicationcredentials.Delete(t.Context(), client, user.ID, created.ID).ExtractErr(); err != nil {
 		t.Errorf("delete: %v", err)
 	}
-	if err := applicationcredentials.Get(t.Context(), client, user.ID, made.ID).Err; !gophercloud.ResponseCodeIs(err, 404) {
+	if err := applicationcredentials.Get(t.Context(), client, user.ID, created.ID).Err; !gophercloud.ResponseCodeIs(err, 404) {
 		t.Errorf("after delete: got %v, want 404", err)
 	}
 }

@@ -12,28 +12,28 @@ type gatewayRequest struct {
 	FixedIPs  *[]fixedIPRequest `json:"external_fixed_ips"`
 }
 
-func (v *router) gatewayInfo() any {
-	if v.GatewayPort == nil {
+func (r *router) gatewayInfo() any {
+	if r.GatewayPort == nil {
 		return nil
 	}
 	return map[string]any{
-		"network_id": v.GatewayPort.NetworkID, "enable_snat": v.SNAT, "external_fixed_ips": list(v.GatewayPort.FixedIPs),
+		"network_id": r.GatewayPort.NetworkID, "enable_snat": r.SNAT, "external_fixed_ips": list(r.GatewayPort.FixedIPs),
 	}
 }
 
 // check reports whether the caller may have the gateway; details are an admin's.
-func (w *gatewayRequest) check(n *neutron, c caller, v *router, rule string) error {
+func (r *gatewayRequest) check(n *neutron, c caller, v *router, rule string) error {
 	switch {
-	case w.NetworkID == nil:
+	case r.NetworkID == nil:
 		return invalidInput("external_gateway_info", "Validation of dictionary's keys failed. Expected keys: {'network_id'}")
-	case w.SNAT != nil && !c.admin:
+	case r.SNAT != nil && !c.admin:
 		return disallowedAttribute(rule, "external_gateway_info:enable_snat")
-	case w.FixedIPs != nil && !c.admin:
+	case r.FixedIPs != nil && !c.admin:
 		return disallowedAttribute(rule, "external_gateway_info:external_fixed_ips")
 	}
-	on, found := n.networks.rows[*w.NetworkID]
+	on, found := n.networks.rows[*r.NetworkID]
 	if !found || !n.networks.sees(c, on) {
-		return n.networks.missing(*w.NetworkID)
+		return n.networks.missing(*r.NetworkID)
 	}
 	if !on.External {
 		return badResource("router", "Network %s is not an external network", on.ID)
@@ -81,7 +81,7 @@ func (n *neutron) setGateway(v *router, asked *gatewayRequest) error {
 		return n.readdress(old, asked.FixedIPs)
 	}
 	// The gateway port belongs to no project: members do not see it.
-	made, err := n.insertPort(&port{
+	created, err := n.insertPort(&port{
 		NetworkID: *asked.NetworkID, AdminUp: true, Status: "ACTIVE", DeviceID: v.ID, DeviceOwner: ownerGateway,
 	}, asked.FixedIPs)
 	if err != nil {
@@ -90,7 +90,7 @@ func (n *neutron) setGateway(v *router, asked *gatewayRequest) error {
 	if old != nil {
 		n.dropPort(old)
 	}
-	v.GatewayPort = made
+	v.GatewayPort = created
 	return nil
 }
 

@@ -67,15 +67,15 @@ func (k *kind[T]) post(r *request) (any, error) {
 	if err := k.n.checkQuota(k.quota, c.project, k.owned[c.project], len(list)); err != nil {
 		return nil, err
 	}
-	made, err := k.createAll(c, list, bulk)
+	created, err := k.createAll(c, list, bulk)
 	if err != nil {
 		return nil, err
 	}
 	if !bulk {
-		return k.wrap(c, made[0], nil), nil
+		return k.wrap(c, created[0], nil), nil
 	}
-	all, chosen := make([]map[string]any, 0, len(made)), k.visible(c, nil)
-	for _, v := range made {
+	all, chosen := make([]map[string]any, 0, len(created)), k.visible(c, nil)
+	for _, v := range created {
 		all = append(all, render(v, chosen))
 	}
 	return map[string]any{k.plural: all}, nil
@@ -87,18 +87,18 @@ func (k *kind[T]) createAll(c caller, list []body, bulk bool) ([]T, error) {
 			return nil, err
 		}
 	}
-	made := make([]T, 0, len(list))
+	created := make([]T, 0, len(list))
 	for _, b := range list {
 		v, err := k.create(c, b)
 		if err != nil {
-			for _, undone := range slices.Backward(made) {
+			for _, undone := range slices.Backward(created) {
 				k.drop(undone)
 			}
 			return nil, err
 		}
-		made = append(made, v)
+		created = append(created, v)
 	}
-	return made, nil
+	return created, nil
 }
 
 // put updates one row. Its revision_number rises only if something changed, or

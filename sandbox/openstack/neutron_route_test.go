@@ -305,44 +305,44 @@ func TestRouter_IPv6InterfacesSharePort(t *testing.T) {
 
 func TestRouterGateway(t *testing.T) {
 	b := newBench(t, simulator.Options{})
-	made, err := routers.Create(t.Context(), b.client, routers.CreateOpts{
+	created, err := routers.Create(t.Context(), b.client, routers.CreateOpts{
 		Name: "second", GatewayInfo: &routers.GatewayInfo{NetworkID: b.external.ID},
 	}).Extract()
 	if err != nil {
 		t.Fatalf("create router: %v", err)
 	}
-	if info := made.GatewayInfo; len(info.ExternalFixedIPs) != 1 || !strings.HasPrefix(info.ExternalFixedIPs[0].IPAddress, "203.0.113.") || info.EnableSNAT == nil {
-		t.Errorf("got gateway %+v", made.GatewayInfo)
+	if info := created.GatewayInfo; len(info.ExternalFixedIPs) != 1 || !strings.HasPrefix(info.ExternalFixedIPs[0].IPAddress, "203.0.113.") || info.EnableSNAT == nil {
+		t.Errorf("got gateway %+v", created.GatewayInfo)
 	}
 	// A next hop may be on the gateway's subnet.
 	routes := []routers.Route{via("10.77.0.0/24", "203.0.113.77")}
-	if _, err := extraroutes.Add(t.Context(), b.client, made.ID, extraroutes.Opts{Routes: &routes}).Extract(); err != nil {
+	if _, err := extraroutes.Add(t.Context(), b.client, created.ID, extraroutes.Opts{Routes: &routes}).Extract(); err != nil {
 		t.Errorf("add a route by the gateway's subnet: %v", err)
 	}
-	_, err = b.call(b.client, "PUT", "routers/"+made.ID, map[string]any{"router": map[string]any{
+	_, err = b.call(b.client, "PUT", "routers/"+created.ID, map[string]any{"router": map[string]any{
 		"external_gateway_info": map[string]any{"network_id": b.external.ID, "enable_snat": false},
 	}}, nil)
 	wantFault(t, err, 403, "PolicyNotAuthorized")
 	_, err = routers.Create(t.Context(), b.client, routers.CreateOpts{GatewayInfo: &routers.GatewayInfo{NetworkID: b.network.ID}}).Extract()
 	wantFault(t, err, 400, "BadRequest")
-	_, err = b.call(b.client, "PUT", "routers/"+made.ID, map[string]any{"router": map[string]any{"external_gateway_info": nil}}, nil)
+	_, err = b.call(b.client, "PUT", "routers/"+created.ID, map[string]any{"router": map[string]any{"external_gateway_info": nil}}, nil)
 	wantFault(t, err, 400, "InvalidRoutes")
-	if _, err := extraroutes.Remove(t.Context(), b.client, made.ID, extraroutes.Opts{Routes: &routes}).Extract(); err != nil {
+	if _, err := extraroutes.Remove(t.Context(), b.client, created.ID, extraroutes.Opts{Routes: &routes}).Extract(); err != nil {
 		t.Fatalf("remove the route: %v", err)
 	}
 	for name, gateway := range map[string]any{"null": nil, "empty": map[string]any{}} {
-		if _, err := b.call(b.client, "PUT", "routers/"+made.ID, map[string]any{"router": map[string]any{"external_gateway_info": gateway}}, nil); err != nil {
+		if _, err := b.call(b.client, "PUT", "routers/"+created.ID, map[string]any{"router": map[string]any{"external_gateway_info": gateway}}, nil); err != nil {
 			t.Fatalf("clear gateway by %s: %v", name, err)
 		}
-		if got := b.cloud.Router(made.ID); got.GatewayNetworkID != "" {
+		if got := b.cloud.Router(created.ID); got.GatewayNetworkID != "" {
 			t.Errorf("got gateway %s after it was cleared by %s", got.GatewayNetworkID, name)
 		}
-		if _, err := routers.Update(t.Context(), b.client, made.ID, routers.UpdateOpts{GatewayInfo: &routers.GatewayInfo{NetworkID: b.external.ID}}).Extract(); err != nil {
+		if _, err := routers.Update(t.Context(), b.client, created.ID, routers.UpdateOpts{GatewayInfo: &routers.GatewayInfo{NetworkID: b.external.ID}}).Extract(); err != nil {
 			t.Fatalf("set gateway: %v", err)
 		}
 	}
 	second := b.cloud.AddNetwork(simulator.NetworkSpec{Name: "wan", Subnets: []string{"198.51.100.0/24"}, External: true})
-	moved, err := routers.Update(t.Context(), b.admin(), made.ID, routers.UpdateOpts{GatewayInfo: &routers.GatewayInfo{
+	moved, err := routers.Update(t.Context(), b.admin(), created.ID, routers.UpdateOpts{GatewayInfo: &routers.GatewayInfo{
 		NetworkID: second.ID, EnableSNAT: value(false), ExternalFixedIPs: []routers.ExternalFixedIP{{IPAddress: "198.51.100.9"}},
 	}}).Extract()
 	if err != nil || moved.GatewayInfo.ExternalFixedIPs[0].IPAddress != "198.51.100.9" || *moved.GatewayInfo.EnableSNAT {
@@ -350,14 +350,14 @@ func TestRouterGateway(t *testing.T) {
 	}
 	var left []string
 	for _, p := range b.cloud.Ports() {
-		if p.DeviceID == made.ID {
+		if p.DeviceID == created.ID {
 			left = append(left, p.NetworkID)
 		}
 	}
 	if !slices.Equal(left, []string{second.ID}) {
 		t.Errorf("got gateway ports on %v, want one on the new network", left)
 	}
-	if err := routers.Delete(t.Context(), b.client, made.ID).ExtractErr(); err != nil {
+	if err := routers.Delete(t.Context(), b.client, created.ID).ExtractErr(); err != nil {
 		t.Errorf("delete router: %v", err)
 	}
 }

@@ -105,9 +105,9 @@ func TestSecurityRules(t *testing.T) {
 		return opts
 	}
 	prefix := rule(rules.CreateOpts{RemoteIPPrefix: "10.244.0.0/16", Protocol: "tcp", PortRangeMin: 80, PortRangeMax: 90})
-	made, err := rules.Create(t.Context(), b.client, prefix).Extract()
-	if err != nil || made.RemoteIPPrefix != "10.244.0.0/16" || made.PortRangeMax != 90 || made.Protocol != "tcp" {
-		t.Fatalf("got rule %+v, %v", made, err)
+	created, err := rules.Create(t.Context(), b.client, prefix).Extract()
+	if err != nil || created.RemoteIPPrefix != "10.244.0.0/16" || created.PortRangeMax != 90 || created.Protocol != "tcp" {
+		t.Fatalf("got rule %+v, %v", created, err)
 	}
 	if shown, err := groups.Get(t.Context(), b.client, g.ID).Extract(); err != nil || len(shown.Rules) != 3 {
 		t.Errorf("got group %+v, %v, want the rule in it", shown, err)
@@ -117,8 +117,8 @@ func TestSecurityRules(t *testing.T) {
 		opts rules.CreateOpts
 		want fault
 	}{
-		"same":             {prefix, fault{409, "SecurityGroupRuleExists", already + made.ID + "."}},
-		"same by number":   {rule(rules.CreateOpts{RemoteIPPrefix: "10.244.0.0/16", Protocol: "6", PortRangeMin: 80, PortRangeMax: 90}), fault{409, "SecurityGroupRuleExists", already + made.ID + "."}},
+		"same":             {prefix, fault{409, "SecurityGroupRuleExists", already + created.ID + "."}},
+		"same by number":   {rule(rules.CreateOpts{RemoteIPPrefix: "10.244.0.0/16", Protocol: "6", PortRangeMin: 80, PortRangeMax: 90}), fault{409, "SecurityGroupRuleExists", already + created.ID + "."}},
 		"both remotes":     {rule(rules.CreateOpts{RemoteIPPrefix: "10.0.0.0/8", RemoteGroupID: other.ID}), fault{400, "SecurityGroupMultipleRemoteEntites", "Only one of remote_ip_prefix or remote_group_id or remote_address_group_id may be provided."}},
 		"no such remote":   {rule(rules.CreateOpts{RemoteGroupID: "none"}), fault{404, "SecurityGroupNotFound", "Security group none does not exist"}},
 		"wrong family":     {rule(rules.CreateOpts{RemoteIPPrefix: "fd00::/64"}), fault{400, "SecurityGroupRuleParameterConflict", "Conflicting value ethertype IPv4 for CIDR fd00::/64"}},
@@ -152,7 +152,7 @@ func TestSecurityRules(t *testing.T) {
 	if err != nil || host.RemoteIPPrefix != "192.0.2.7/32" {
 		t.Errorf("got rule %+v, %v, want a range of one address", host, err)
 	}
-	if err := rules.Delete(t.Context(), b.client, made.ID).ExtractErr(); err != nil {
+	if err := rules.Delete(t.Context(), b.client, created.ID).ExtractErr(); err != nil {
 		t.Errorf("delete rule: %v", err)
 	}
 }
@@ -163,9 +163,9 @@ func TestBulkSecurityRules(t *testing.T) {
 	rule := func(group, prefix string) rules.CreateOpts {
 		return rules.CreateOpts{SecGroupID: group, Direction: rules.DirIngress, EtherType: rules.EtherType4, RemoteIPPrefix: prefix}
 	}
-	made, err := rules.CreateBulk(t.Context(), b.client, []rules.CreateOpts{rule(g.ID, "10.1.0.0/16"), rule(g.ID, "10.2.0.0/16")}).Extract()
-	if err != nil || len(made) != 2 {
-		t.Fatalf("got rules %+v, %v", made, err)
+	created, err := rules.CreateBulk(t.Context(), b.client, []rules.CreateOpts{rule(g.ID, "10.1.0.0/16"), rule(g.ID, "10.2.0.0/16")}).Extract()
+	if err != nil || len(created) != 2 {
+		t.Fatalf("got rules %+v, %v", created, err)
 	}
 	_, err = rules.CreateBulk(t.Context(), b.client, []rules.CreateOpts{rule(g.ID, "10.3.0.0/16"), rule(g.ID, "10.3.0.0/16")}).Extract()
 	wantFault(t, err, 409, "DuplicateSecurityGroupRuleInPost")

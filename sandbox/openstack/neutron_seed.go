@@ -74,11 +74,11 @@ func seed[V any](c *Cloud, what string, run func(n *neutron) (V, error)) V {
 	defer c.mu.Unlock()
 	c.octavia.settle()
 	c.cinder.settle()
-	made, err := run(c.neutron)
+	created, err := run(c.neutron)
 	if err != nil {
 		panic(fmt.Sprintf("simulator: %s: %v", what, err)) //nolint:forbidigo // a wrong seed is a bug of the program that seeds
 	}
-	return made
+	return created
 }
 
 func (n *neutron) owner(projectID string) string {
@@ -167,11 +167,11 @@ func (c *Cloud) AddPort(spec PortSpec) string {
 		if len(spec.FixedIPs) > 0 {
 			requested = requestsFor(spec.FixedIPs)
 		}
-		made, err := n.insertPort(p, requested)
+		created, err := n.insertPort(p, requested)
 		if err != nil {
 			return "", err
 		}
-		return made.ID, nil
+		return created.ID, nil
 	})
 }
 

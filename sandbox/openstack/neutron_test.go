@@ -254,19 +254,19 @@ func TestNotFound(t *testing.T) {
 
 func TestNetworks(t *testing.T) {
 	b := newBench(t, simulator.Options{})
-	made, err := networks.Create(t.Context(), b.client, networks.CreateOpts{Name: "more", Description: "d"}).Extract()
+	created, err := networks.Create(t.Context(), b.client, networks.CreateOpts{Name: "more", Description: "d"}).Extract()
 	if err != nil {
 		t.Fatalf("create network: %v", err)
 	}
-	if made.Status != "ACTIVE" || !made.AdminStateUp || made.ProjectID != b.cloud.ProjectID() || made.CreatedAt.IsZero() {
-		t.Errorf("got network %+v", made)
+	if created.Status != "ACTIVE" || !created.AdminStateUp || created.ProjectID != b.cloud.ProjectID() || created.CreatedAt.IsZero() {
+		t.Errorf("got network %+v", created)
 	}
-	renamed, err := networks.Update(t.Context(), b.client, made.ID, networks.UpdateOpts{Name: value("other")}).Extract()
-	if err != nil || renamed.Name != "other" || renamed.RevisionNumber <= made.RevisionNumber {
+	renamed, err := networks.Update(t.Context(), b.client, created.ID, networks.UpdateOpts{Name: value("other")}).Extract()
+	if err != nil || renamed.Name != "other" || renamed.RevisionNumber <= created.RevisionNumber {
 		t.Errorf("got network %+v, %v", renamed, err)
 	}
 	wantFault(t, networks.Delete(t.Context(), b.client, b.network.ID).ExtractErr(), 409, "NetworkInUse")
-	if err := networks.Delete(t.Context(), b.client, made.ID).ExtractErr(); err != nil {
+	if err := networks.Delete(t.Context(), b.client, created.ID).ExtractErr(); err != nil {
 		t.Errorf("delete network: %v", err)
 	}
 	_, err = b.call(b.client, "POST", "networks", map[string]any{"network": map[string]any{"router:external": true}}, nil)

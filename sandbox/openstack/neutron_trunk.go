@@ -45,19 +45,19 @@ type trunkBody struct {
 	Subports []subport `json:"sub_ports"`
 }
 
-func (v *trunk) status() string {
-	if v.AdminUp {
+func (tr *trunk) status() string {
+	if tr.AdminUp {
 		return "ACTIVE"
 	}
 	return "DOWN"
 }
 
 // enabled refuses changes of a trunk that is down (rules.py, trunk_can_be_managed).
-func (v *trunk) enabled() error {
-	if v.AdminUp {
+func (tr *trunk) enabled() error {
+	if tr.AdminUp {
 		return nil
 	}
-	return conflict("TrunkDisabled", "Trunk %s is currently disabled.", v.ID)
+	return conflict("TrunkDisabled", "Trunk %s is currently disabled.", tr.ID)
 }
 
 func (n *neutron) updateTrunk(_ caller, v *trunk, b body, match func() error) error {

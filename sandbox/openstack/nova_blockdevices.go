@@ -134,12 +134,12 @@ func (n *nova) addDisks(r *request, s *server, devices []*blockDevice) {
 		}
 		v, wait := d.volume, time.Duration(0)
 		if v == nil {
-			made, err := c.makeVolume(r, d.volumeBody(), cinderHints{})
+			created, err := c.makeVolume(r, d.volumeBody(), cinderHints{})
 			if err != nil {
 				n.setStatus(s, "ERROR")
 				return
 			}
-			v, wait = made, c.pace.Create
+			v, wait = created, c.pace.Create
 		}
 		a := &cinderAttachment{cinderBase: c.newBase(v.ProjectID, r.Token.UserID, cinderReserved), volume: v, serverID: s.ID}
 		c.attachments.add(a)

@@ -65,20 +65,20 @@ func (n *nova) seed(spec ServerSpec) (Server, error) {
 		Flavor: *n.flavorNamed(spec.Flavor), ImageID: n.cloud.glance.images[0].ID,
 	}
 	n.complete(s)
-	made := Server{ID: s.ID, Name: s.Name}
+	created := Server{ID: s.ID, Name: s.Name}
 	for _, nic := range spec.Networks {
 		p, err := n.cloud.neutron.createServerPort(nic.NetworkID, nic.SubnetIDs, nic.FixedIPs, s.ID, s.ProjectID, s.Zone)
 		if err != nil {
 			n.cloud.neutron.deleteServerPorts(s.ID)
 			return Server{}, err
 		}
-		made.PortIDs = append(made.PortIDs, p.ID)
+		created.PortIDs = append(created.PortIDs, p.ID)
 		for _, ip := range p.FixedIPs {
-			made.Addresses = append(made.Addresses, ip.IPAddress)
+			created.Addresses = append(created.Addresses, ip.IPAddress)
 		}
 	}
 	n.keep(s)
-	return made, nil
+	return created, nil
 }
 
 // flavorNamed returns the flavor of a name, a new one if there is none.

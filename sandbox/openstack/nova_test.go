@@ -171,14 +171,14 @@ func TestServerFilters(t *testing.T) {
 func TestServerView(t *testing.T) {
 	c := simulator.New(simulator.Options{})
 	net := c.AddNetwork(simulator.NetworkSpec{Name: "pods", Subnets: []string{"10.0.0.0/24", "2001:db8::/64"}})
-	made := c.AddServer(simulator.ServerSpec{
+	created := c.AddServer(simulator.ServerSpec{
 		Name: "Node 1", Flavor: "m1.large", Zone: "nova", Metadata: map[string]string{"role": "worker"},
 		Networks: []simulator.NIC{{NetworkID: net.ID, SubnetIDs: net.SubnetIDs}},
 	})
-	if len(made.Addresses) != 2 || len(made.PortIDs) != 1 {
-		t.Fatalf("made: got %+v", made)
+	if len(created.Addresses) != 2 || len(created.PortIDs) != 1 {
+		t.Fatalf("made: got %+v", created)
 	}
-	s, err := servers.Get(t.Context(), compute(t, provider(t, c), "2.96"), made.ID).Extract()
+	s, err := servers.Get(t.Context(), compute(t, provider(t, c), "2.96"), created.ID).Extract()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -196,20 +196,20 @@ func TestServerView(t *testing.T) {
 		t.Errorf("addresses (-want +got):\n%s", diff)
 	}
 	slices.Sort(found)
-	want := slices.Clone(made.Addresses)
+	want := slices.Clone(created.Addresses)
 	slices.Sort(want)
 	if diff := cmp.Diff(want, found); diff != "" {
 		t.Errorf("addresses (-want +got):\n%s", diff)
 	}
-	ports, err := attachinterfaces.List(compute(t, provider(t, c), ""), made.ID).AllPages(t.Context())
+	ports, err := attachinterfaces.List(compute(t, provider(t, c), ""), created.ID).AllPages(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	list, err := attachinterfaces.ExtractInterfaces(ports)
-	if err != nil || len(list) != 1 || list[0].PortID != made.PortIDs[0] || list[0].NetID != net.ID || len(list[0].FixedIPs) != 2 {
+	if err != nil || len(list) != 1 || list[0].PortID != created.PortIDs[0] || list[0].NetID != net.ID || len(list[0].FixedIPs) != 2 {
 		t.Errorf("interfaces: got %+v, %v", list, err)
 	}
-	if one, err := attachinterfaces.Get(t.Context(), compute(t, provider(t, c), ""), made.ID, made.PortIDs[0]).Extract(); err != nil || one.PortID != made.PortIDs[0] {
+	if one, err := attachinterfaces.Get(t.Context(), compute(t, provider(t, c), ""), created.ID, created.PortIDs[0]).Extract(); err != nil || one.PortID != created.PortIDs[0] {
 		t.Errorf("interface: got %+v, %v", one, err)
 	}
 }
@@ -217,7 +217,7 @@ func TestServerView(t *testing.T) {
 // Which keys each microversion shows, from doc/api_samples in Nova.
 func TestMicroversionKeys(t *testing.T) {
 	c := simulator.New(simulator.Options{})
-	made := c.AddServer(simulator.ServerSpec{Name: "one"})
+	created := c.AddServer(simulator.ServerSpec{Name: "one"})
 	member, admin := bearer(t, c), adminProvider(t, c).Token()
 	for _, tc := range []struct {
 		key, before, since string
@@ -236,14 +236,14 @@ func TestMicroversionKeys(t *testing.T) {
 		{"host_status", "2.15", "2.16", admin},
 	} {
 		for version, want := range map[string]bool{tc.before: false, tc.since: true, "latest": true} {
-			got := raw(t, c, "GET", "/compute/v2.1/servers/"+made.ID, "", "X-Auth-Token", tc.token, "X-OpenStack-Nova-API-Version", version)
+			got := raw(t, c, "GET", "/compute/v2.1/servers/"+created.ID, "", "X-Auth-Token", tc.token, "X-OpenStack-Nova-API-Version", version)
 			if _, has := at(got.body, "server").(map[string]any)[tc.key]; has != want {
 				t.Errorf("%s at %s: got %v, want %v", tc.key, version, has, want)
 			}
 		}
 	}
 	flavor := func(version string) any {
-		return at(raw(t, c, "GET", "/compute/v2.1/servers/"+made.ID, "", "X-Auth-Token", member, "OpenStack-API-Version", "compute "+version).body, "server", "flavor")
+		return at(raw(t, c, "GET", "/compute/v2.1/servers/"+created.ID, "", "X-Auth-Token", member, "OpenStack-API-Version", "compute "+version).body, "server", "flavor")
 	}
 	if got := flavor("2.46"); at(got, "id") != "3" {
 		t.Errorf("flavor at 2.46: got %v, want a link", got)
@@ -292,13 +292,13 @@ func TestMicroversionNegotiation(t *testing.T) {
 
 func TestProjectInPath(t *testing.T) {
 	c := simulator.New(simulator.Options{})
-	made := c.AddServer(simulator.ServerSpec{Name: "one"})
+	created := c.AddServer(simulator.ServerSpec{Name: "one"})
 	token := bearer(t, c)
 	c.ResetCalls()
 	for path, want := range map[string]int{
-		"/v2.1/" + c.ProjectID() + "/servers/" + made.ID:           200,
-		"/v2/" + c.ProjectID() + "/servers/" + made.ID:             200,
-		"/v2.1/" + strings.Repeat("0", 32) + "/servers/" + made.ID: 400,
+		"/v2.1/" + c.ProjectID() + "/servers/" + created.ID:           200,
+		"/v2/" + c.ProjectID() + "/servers/" + created.ID:             200,
+		"/v2.1/" + strings.Repeat("0", 32) + "/servers/" + created.ID: 400,
 	} {
 		if got := raw(t, c, "GET", "/compute"+path, "", "X-Auth-Token", token); got.status != want {
 			t.Errorf("%s: got %d %s, want %d", path, got.status, got.text, want)
@@ -309,12 +309,12 @@ func TestProjectInPath(t *testing.T) {
 	}
 }
 
-func TestServerLife(t *testing.T) {
+func TestServer_Lifecycle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := simulator.New(simulator.Options{BuildTime: 20 * time.Second})
 		net := c.AddNetwork(simulator.NetworkSpec{Name: "net", Subnets: []string{"10.0.0.0/24"}})
 		client := compute(t, provider(t, c), "2.90")
-		made, err := servers.Create(t.Context(), client, servers.CreateOpts{
+		created, err := servers.Create(t.Context(), client, servers.CreateOpts{
 			Name: "one", FlavorRef: "1", ImageRef: c.ImageID(), Hostname: "host", AvailabilityZone: "nova",
 			Networks: []servers.Network{{UUID: net.ID, FixedIP: "10.0.0.77"}},
 			Metadata: map[string]string{"a": "b"},
@@ -324,7 +324,7 @@ func TestServerLife(t *testing.T) {
 		}
 		get := func() *servers.Server {
 			t.Helper()
-			s, err := servers.Get(t.Context(), client, made.ID).Extract()
+			s, err := servers.Get(t.Context(), client, created.ID).Extract()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -337,16 +337,16 @@ func TestServerLife(t *testing.T) {
 		if s := get(); s.Status != "ACTIVE" || *s.Hostname != "host" || at(s.Addresses["net"], 0, "addr") != "10.0.0.77" {
 			t.Errorf("built: got %+v", s)
 		}
-		if _, err := servers.Update(t.Context(), client, made.ID, servers.UpdateOpts{Name: "two"}).Extract(); err != nil || get().Name != "two" {
+		if _, err := servers.Update(t.Context(), client, created.ID, servers.UpdateOpts{Name: "two"}).Extract(); err != nil || get().Name != "two" {
 			t.Errorf("update: got %q, %v", get().Name, err)
 		}
-		if err := servers.Delete(t.Context(), client, made.ID).ExtractErr(); err != nil {
+		if err := servers.Delete(t.Context(), client, created.ID).ExtractErr(); err != nil {
 			t.Errorf("delete: %v", err)
 		}
-		if err := servers.Get(t.Context(), client, made.ID).Err; !gophercloud.ResponseCodeIs(err, 404) {
+		if err := servers.Get(t.Context(), client, created.ID).Err; !gophercloud.ResponseCodeIs(err, 404) {
 			t.Errorf("after delete: got %v, want 404", err)
 		}
-		if err := servers.Delete(t.Context(), client, made.ID).ExtractErr(); !gophercloud.ResponseCodeIs(err, 404) {
+		if err := servers.Delete(t.Context(), client, created.ID).ExtractErr(); !gophercloud.ResponseCodeIs(err, 404) {
 			t.Errorf("delete again: got %v, want 404", err)
 		}
 		since := listed(t, client, servers.ListOpts{ChangesSince: time.Now().UTC().Format(time.RFC3339)})
@@ -354,8 +354,8 @@ func TestServerLife(t *testing.T) {
 			t.Errorf("changes-since shows what is gone: got %+v", since)
 		}
 		token := bearer(t, c)
-		if got := raw(t, c, "GET", "/compute/v2.1/servers/"+made.ID, "", "X-Auth-Token", token); at(got.body, "itemNotFound", "code") != 404.0 ||
-			at(got.body, "itemNotFound", "message") != "Instance "+made.ID+" could not be found." {
+		if got := raw(t, c, "GET", "/compute/v2.1/servers/"+created.ID, "", "X-Auth-Token", token); at(got.body, "itemNotFound", "code") != 404.0 ||
+			at(got.body, "itemNotFound", "message") != "Instance "+created.ID+" could not be found." {
 			t.Errorf("404: got %s", got.text)
 		}
 	})
@@ -387,8 +387,8 @@ func TestCreateRefusals(t *testing.T) {
 			if got.status != tc.want {
 				t.Errorf("got %d %s, want %d", got.status, got.text, tc.want)
 			}
-			if made := len(c.Servers()) - before; tc.want == 400 && made != 0 {
-				t.Errorf("made %d servers", made)
+			if created := len(c.Servers()) - before; tc.want == 400 && created != 0 {
+				t.Errorf("made %d servers", created)
 			}
 		})
 	}
@@ -405,7 +405,7 @@ func TestCreateRefusals(t *testing.T) {
 
 func TestActions(t *testing.T) {
 	c := simulator.New(simulator.Options{})
-	made := c.AddServer(simulator.ServerSpec{Name: "one"})
+	created := c.AddServer(simulator.ServerSpec{Name: "one"})
 	token, admin := bearer(t, c), adminProvider(t, c).Token()
 	for _, step := range []struct {
 		body, token string
@@ -432,92 +432,92 @@ func TestActions(t *testing.T) {
 		{`{"dance":null}`, token, 400, "ERROR"},
 		{`{}`, token, 400, "ERROR"},
 	} {
-		got := raw(t, c, "POST", "/compute/v2.1/servers/"+made.ID+"/action", step.body, "X-Auth-Token", step.token, "OpenStack-API-Version", "compute 2.90")
+		got := raw(t, c, "POST", "/compute/v2.1/servers/"+created.ID+"/action", step.body, "X-Auth-Token", step.token, "OpenStack-API-Version", "compute 2.90")
 		if status := c.Servers()[0].Status; got.status != step.want || status != step.wantStatus {
 			t.Errorf("%s: got %d and %s, want %d and %s", step.body, got.status, status, step.want, step.wantStatus)
 		}
 	}
-	if got := raw(t, c, "POST", "/compute/v2.1/servers/"+made.ID+"/action", `{"forceDelete":null}`, "X-Auth-Token", token); got.status != 202 || len(c.Servers()) != 0 {
+	if got := raw(t, c, "POST", "/compute/v2.1/servers/"+created.ID+"/action", `{"forceDelete":null}`, "X-Auth-Token", token); got.status != 202 || len(c.Servers()) != 0 {
 		t.Errorf("forceDelete: got %d, %d servers left", got.status, len(c.Servers()))
 	}
 }
 
 func TestMetadata(t *testing.T) {
 	c := simulator.New(simulator.Options{})
-	made := c.AddServer(simulator.ServerSpec{Name: "one", Metadata: map[string]string{"a": "1"}})
+	created := c.AddServer(simulator.ServerSpec{Name: "one", Metadata: map[string]string{"a": "1"}})
 	client := compute(t, provider(t, c), "")
-	if _, err := servers.UpdateMetadata(t.Context(), client, made.ID, servers.MetadataOpts{"b": "2"}).Extract(); err != nil {
+	if _, err := servers.UpdateMetadata(t.Context(), client, created.ID, servers.MetadataOpts{"b": "2"}).Extract(); err != nil {
 		t.Error(err)
 	}
-	if _, err := servers.CreateMetadatum(t.Context(), client, made.ID, servers.MetadatumOpts{"c": "3"}).Extract(); err != nil {
+	if _, err := servers.CreateMetadatum(t.Context(), client, created.ID, servers.MetadatumOpts{"c": "3"}).Extract(); err != nil {
 		t.Error(err)
 	}
-	if err := servers.DeleteMetadatum(t.Context(), client, made.ID, "a").ExtractErr(); err != nil {
+	if err := servers.DeleteMetadatum(t.Context(), client, created.ID, "a").ExtractErr(); err != nil {
 		t.Error(err)
 	}
-	if err := servers.DeleteMetadatum(t.Context(), client, made.ID, "a").ExtractErr(); !gophercloud.ResponseCodeIs(err, 404) {
+	if err := servers.DeleteMetadatum(t.Context(), client, created.ID, "a").ExtractErr(); !gophercloud.ResponseCodeIs(err, 404) {
 		t.Errorf("delete again: got %v, want 404", err)
 	}
-	got, err := servers.Metadata(t.Context(), client, made.ID).Extract()
+	got, err := servers.Metadata(t.Context(), client, created.ID).Extract()
 	if diff := cmp.Diff(map[string]string{"b": "2", "c": "3"}, got); diff != "" || err != nil {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
-	if one, err := servers.Metadatum(t.Context(), client, made.ID, "b").Extract(); err != nil || one["b"] != "2" {
+	if one, err := servers.Metadatum(t.Context(), client, created.ID, "b").Extract(); err != nil || one["b"] != "2" {
 		t.Errorf("one: got %v, %v", one, err)
 	}
-	if err := servers.Metadatum(t.Context(), client, made.ID, "z").Err; !gophercloud.ResponseCodeIs(err, 404) {
+	if err := servers.Metadatum(t.Context(), client, created.ID, "z").Err; !gophercloud.ResponseCodeIs(err, 404) {
 		t.Errorf("unknown: got %v, want 404", err)
 	}
-	if got, err := servers.ResetMetadata(t.Context(), client, made.ID, servers.MetadataOpts{"z": "9"}).Extract(); err != nil || len(got) != 1 {
+	if got, err := servers.ResetMetadata(t.Context(), client, created.ID, servers.MetadataOpts{"z": "9"}).Extract(); err != nil || len(got) != 1 {
 		t.Errorf("reset: got %v, %v", got, err)
 	}
 	many := servers.MetadataOpts{}
 	for i := range 129 {
 		many[fmt.Sprint(i)] = "x"
 	}
-	if err := servers.ResetMetadata(t.Context(), client, made.ID, many).Err; !gophercloud.ResponseCodeIs(err, 403) {
+	if err := servers.ResetMetadata(t.Context(), client, created.ID, many).Err; !gophercloud.ResponseCodeIs(err, 403) {
 		t.Errorf("129 items: got %v, want 403", err)
 	}
 	long := servers.MetadataOpts{"k": strings.Repeat("x", 256)}
-	if err := servers.UpdateMetadata(t.Context(), client, made.ID, long).Err; !gophercloud.ResponseCodeIs(err, 400) {
+	if err := servers.UpdateMetadata(t.Context(), client, created.ID, long).Err; !gophercloud.ResponseCodeIs(err, 400) {
 		t.Errorf("256 bytes: got %v, want 400", err)
 	}
 }
 
 func TestServerTags(t *testing.T) {
 	c := simulator.New(simulator.Options{})
-	made := c.AddServer(simulator.ServerSpec{Name: "one"})
+	created := c.AddServer(simulator.ServerSpec{Name: "one"})
 	client := compute(t, provider(t, c), "2.26")
-	if got, err := tags.ReplaceAll(t.Context(), client, made.ID, tags.ReplaceAllOpts{Tags: []string{"b", "a"}}).Extract(); err != nil || !slices.Equal(got, []string{"a", "b"}) {
+	if got, err := tags.ReplaceAll(t.Context(), client, created.ID, tags.ReplaceAllOpts{Tags: []string{"b", "a"}}).Extract(); err != nil || !slices.Equal(got, []string{"a", "b"}) {
 		t.Errorf("replace: got %v, %v", got, err)
 	}
-	if err := tags.Add(t.Context(), client, made.ID, "c").ExtractErr(); err != nil {
+	if err := tags.Add(t.Context(), client, created.ID, "c").ExtractErr(); err != nil {
 		t.Error(err)
 	}
-	if err := tags.Delete(t.Context(), client, made.ID, "a").ExtractErr(); err != nil {
+	if err := tags.Delete(t.Context(), client, created.ID, "a").ExtractErr(); err != nil {
 		t.Error(err)
 	}
-	if got, err := tags.Check(t.Context(), client, made.ID, "a").Extract(); err != nil || got {
+	if got, err := tags.Check(t.Context(), client, created.ID, "a").Extract(); err != nil || got {
 		t.Errorf("check: got %v, %v", got, err)
 	}
-	if got, err := tags.List(t.Context(), client, made.ID).Extract(); err != nil || !slices.Equal(got, []string{"b", "c"}) {
+	if got, err := tags.List(t.Context(), client, created.ID).Extract(); err != nil || !slices.Equal(got, []string{"b", "c"}) {
 		t.Errorf("list: got %v, %v", got, err)
 	}
-	if err := tags.Add(t.Context(), client, made.ID, strings.Repeat("x", 61)).ExtractErr(); !gophercloud.ResponseCodeIs(err, 400) {
+	if err := tags.Add(t.Context(), client, created.ID, strings.Repeat("x", 61)).ExtractErr(); !gophercloud.ResponseCodeIs(err, 400) {
 		t.Errorf("61 bytes: got %v, want 400", err)
 	}
-	if err := tags.DeleteAll(t.Context(), client, made.ID).ExtractErr(); err != nil {
+	if err := tags.DeleteAll(t.Context(), client, created.ID).ExtractErr(); err != nil {
 		t.Error(err)
 	}
 	client.Microversion = "2.25"
-	if err := tags.List(t.Context(), client, made.ID).Err; !gophercloud.ResponseCodeIs(err, 404) {
+	if err := tags.List(t.Context(), client, created.ID).Err; !gophercloud.ResponseCodeIs(err, 404) {
 		t.Errorf("before 2.26: got %v, want 404", err)
 	}
 }
 
 func TestFlavorsAndZones(t *testing.T) {
 	c := simulator.New(simulator.Options{Zones: []string{"az1", "az2"}})
-	made := c.AddServer(simulator.ServerSpec{Name: "one", Flavor: "c5.9xlarge"})
+	created := c.AddServer(simulator.ServerSpec{Name: "one", Flavor: "c5.9xlarge"})
 	client := compute(t, provider(t, c), "2.46")
 	pages, err := flavors.ListDetail(client, nil).AllPages(t.Context())
 	if err != nil {
@@ -527,7 +527,7 @@ func TestFlavorsAndZones(t *testing.T) {
 	if err != nil || len(list) != 6 {
 		t.Errorf("flavors: got %v, %v", list, err)
 	}
-	s, err := servers.Get(t.Context(), client, made.ID).Extract()
+	s, err := servers.Get(t.Context(), client, created.ID).Extract()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -553,7 +553,7 @@ func TestFlavorsAndZones(t *testing.T) {
 
 func TestProjects_Isolated(t *testing.T) {
 	c := simulator.New(simulator.Options{})
-	made := c.AddServer(simulator.ServerSpec{Name: "mine"})
+	created := c.AddServer(simulator.ServerSpec{Name: "mine"})
 	c.AddUser(simulator.UserSpec{Name: "other", Password: "x", ProjectName: "others"})
 	opts := options(c)
 	opts.Username, opts.Password = "other", "x"
@@ -566,10 +566,10 @@ func TestProjects_Isolated(t *testing.T) {
 	if got := listed(t, client, nil); len(got) != 0 {
 		t.Errorf("got %v", names(got))
 	}
-	if err := servers.Get(t.Context(), client, made.ID).Err; !gophercloud.ResponseCodeIs(err, 404) {
+	if err := servers.Get(t.Context(), client, created.ID).Err; !gophercloud.ResponseCodeIs(err, 404) {
 		t.Errorf("got %v, want 404", err)
 	}
-	if _, err := servers.Get(t.Context(), compute(t, adminProvider(t, c), ""), made.ID).Extract(); err != nil {
+	if _, err := servers.Get(t.Context(), compute(t, adminProvider(t, c), ""), created.ID).Extract(); err != nil {
 		t.Errorf("the admin sees all: %v", err)
 	}
 }
@@ -633,9 +633,9 @@ func TestOutOfBand(t *testing.T) {
 	c := simulator.New(simulator.Options{})
 	net := c.AddNetwork(simulator.NetworkSpec{Name: "net", Subnets: []string{"10.0.0.0/24"}})
 	id := "11111111-2222-3333-4444-555555555555"
-	made := c.AddServer(simulator.ServerSpec{Name: "one", ID: id, Networks: []simulator.NIC{{NetworkID: net.ID, FixedIPs: []string{"10.0.0.9"}}}})
-	if made.ID != id || !slices.Equal(made.Addresses, []string{"10.0.0.9"}) {
-		t.Errorf("got %+v", made)
+	created := c.AddServer(simulator.ServerSpec{Name: "one", ID: id, Networks: []simulator.NIC{{NetworkID: net.ID, FixedIPs: []string{"10.0.0.9"}}}})
+	if created.ID != id || !slices.Equal(created.Addresses, []string{"10.0.0.9"}) {
+		t.Errorf("got %+v", created)
 	}
 	client := compute(t, provider(t, c), "")
 	c.SetServerStatus(id, "SHUTOFF")
@@ -671,9 +671,9 @@ func TestAttachAndDetach(t *testing.T) {
 	c := simulator.New(simulator.Options{})
 	one := c.AddNetwork(simulator.NetworkSpec{Name: "one", Subnets: []string{"10.0.0.0/24"}})
 	two := c.AddNetwork(simulator.NetworkSpec{Name: "two", Subnets: []string{"10.1.0.0/24"}})
-	made := c.AddServer(simulator.ServerSpec{Name: "a", Networks: []simulator.NIC{{NetworkID: one.ID}}})
+	created := c.AddServer(simulator.ServerSpec{Name: "a", Networks: []simulator.NIC{{NetworkID: one.ID}}})
 	client := compute(t, provider(t, c), "")
-	got, err := attachinterfaces.Create(t.Context(), client, made.ID, attachinterfaces.CreateOpts{
+	got, err := attachinterfaces.Create(t.Context(), client, created.ID, attachinterfaces.CreateOpts{
 		NetworkID: two.ID, FixedIPs: []attachinterfaces.FixedIP{{IPAddress: "10.1.0.9"}},
 	}).Extract()
 	if err != nil || got.NetID != two.ID || got.FixedIPs[0].IPAddress != "10.1.0.9" {
@@ -684,20 +684,20 @@ func TestAttachAndDetach(t *testing.T) {
 	}
 	for want, opts := range map[int]attachinterfaces.CreateOpts{
 		404: {NetworkID: "99999999-0000-0000-0000-000000000000"},
-		409: {PortID: made.PortIDs[0]}, // it is the server's already
+		409: {PortID: created.PortIDs[0]}, // it is the server's already
 		400: {},
 	} {
-		if err := attachinterfaces.Create(t.Context(), client, made.ID, opts).Err; !gophercloud.ResponseCodeIs(err, want) {
+		if err := attachinterfaces.Create(t.Context(), client, created.ID, opts).Err; !gophercloud.ResponseCodeIs(err, want) {
 			t.Errorf("%+v: got %v, want %d", opts, err, want)
 		}
 	}
-	if err := attachinterfaces.Delete(t.Context(), client, made.ID, got.PortID).ExtractErr(); err != nil {
+	if err := attachinterfaces.Delete(t.Context(), client, created.ID, got.PortID).ExtractErr(); err != nil {
 		t.Errorf("detach: %v", err)
 	}
-	if err := attachinterfaces.Delete(t.Context(), client, made.ID, got.PortID).ExtractErr(); err != nil {
+	if err := attachinterfaces.Delete(t.Context(), client, created.ID, got.PortID).ExtractErr(); err != nil {
 		t.Errorf("detach again: got %v, want it taken as done", err)
 	}
-	if err := attachinterfaces.Get(t.Context(), client, made.ID, got.PortID).Err; !gophercloud.ResponseCodeIs(err, 404) {
+	if err := attachinterfaces.Get(t.Context(), client, created.ID, got.PortID).Err; !gophercloud.ResponseCodeIs(err, 404) {
 		t.Errorf("after detach: got %v, want 404", err)
 	}
 }
@@ -733,16 +733,16 @@ func TestFloatingAddress(t *testing.T) {
 	outside := c.AddNetwork(simulator.NetworkSpec{Name: "public", Subnets: []string{"203.0.113.0/24"}, External: true})
 	net := c.AddNetwork(simulator.NetworkSpec{Name: "net", Subnets: []string{"10.0.0.0/24"}})
 	c.AddRouter(simulator.RouterSpec{Name: "r", SubnetIDs: net.SubnetIDs, ExternalNetworkID: outside.ID})
-	made := c.AddServer(simulator.ServerSpec{Name: "a", Networks: []simulator.NIC{{NetworkID: net.ID}}})
-	c.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: outside.ID, PortID: made.PortIDs[0]})
+	created := c.AddServer(simulator.ServerSpec{Name: "a", Networks: []simulator.NIC{{NetworkID: net.ID}}})
+	c.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: outside.ID, PortID: created.PortIDs[0]})
 	token := bearer(t, c)
-	got := raw(t, c, "GET", "/compute/v2.1/servers/"+made.ID, "", "X-Auth-Token", token)
+	got := raw(t, c, "GET", "/compute/v2.1/servers/"+created.ID, "", "X-Auth-Token", token)
 	second := at(got.body, "server", "addresses", "net", 1)
 	if at(second, "OS-EXT-IPS:type") != "floating" || !strings.HasPrefix(fmt.Sprint(at(second, "addr")), "203.0.113.") {
 		t.Errorf("got %s", got.text)
 	}
-	short := raw(t, c, "GET", "/compute/v2.1/servers/"+made.ID+"/ips", "", "X-Auth-Token", token)
-	if at(short.body, "addresses", "net", 0, "addr") != made.Addresses[0] {
+	short := raw(t, c, "GET", "/compute/v2.1/servers/"+created.ID+"/ips", "", "X-Auth-Token", token)
+	if at(short.body, "addresses", "net", 0, "addr") != created.Addresses[0] {
 		t.Errorf("ips: got %s", short.text)
 	}
 }

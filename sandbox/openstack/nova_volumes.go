@@ -187,18 +187,18 @@ func (n *nova) attachVolume(r *request, s *server) response {
 	if err != nil {
 		return novaError(http.StatusBadRequest, "Invalid input received: "+err.Error()+" (HTTP 400) (Request-ID: "+r.RequestID+")")
 	}
-	made := &serverVolume{
+	created := &serverVolume{
 		volume: v, attachment: a, id: newID(), tag: wanted.Tag, device: n.device(s), deleteOnTermination: string(wanted.Delete) == "true",
 	}
-	s.volumes = append(s.volumes, made)
+	s.volumes = append(s.volumes, created)
 	if s.offloaded() { // nothing is connected, and all the same it is in use
-		made.device = ""
+		created.device = ""
 		n.cloud.cinder.complete(a)
 	} else {
-		n.connect(s, made)
+		n.connect(s, created)
 	}
-	body := made.view(r, s)
-	body["id"], body["device"] = v.ID, nullable(made.device)
+	body := created.view(r, s)
+	body["id"], body["device"] = v.ID, nullable(created.device)
 	delete(body, "attachment_id")
 	delete(body, "bdm_uuid")
 	return novaOK("volumeAttachment", body)

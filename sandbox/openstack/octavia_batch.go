@@ -76,11 +76,11 @@ func (o *octavia) planBatch(c caller, p *lbPool, wanted []lbBody) (memberBatch, 
 		if err := o.checkNewMember(c, in); err != nil {
 			return b, err
 		}
-		made, err := o.newMember(p, in)
+		created, err := o.newMember(p, in)
 		if err != nil {
 			return b, err
 		}
-		b.created = append(b.created, made)
+		b.created = append(b.created, created)
 	}
 	for _, m := range p.members {
 		if !seen[key{m.values.text("address"), m.values.number("protocol_port")}] {

@@ -16,16 +16,16 @@ func TestOctavia_OVNActiveBeforeParts(t *testing.T) {
 		b.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: time.Second, Parts: 5 * time.Second})
 		for provider, want := range map[string]string{"ovn": "PENDING_CREATE", "amphora": "ACTIVE"} {
 			algorithm := map[string]string{"ovn": "SOURCE_IP_PORT", "amphora": "ROUND_ROBIN"}[provider]
-			made := b.call("POST", "/loadbalancers", object{"loadbalancer": object{
+			created := b.call("POST", "/loadbalancers", object{"loadbalancer": object{
 				"name": provider, "provider": provider, "vip_subnet_id": b.subnet, "listeners": []object{{
 					"protocol": "TCP", "protocol_port": 80, "default_pool": object{"name": "p", "protocol": "TCP", "lb_algorithm": algorithm},
 				}},
 			}})
-			id, _ := at(made.body, "loadbalancer", "id").(string)
+			id, _ := at(created.body, "loadbalancer", "id").(string)
 			time.Sleep(2 * time.Second)
 			lb := b.LoadBalancer(id)
 			if lb.ProvisioningStatus != "ACTIVE" || len(lb.Pools) != 1 || lb.Pools[0].ProvisioningStatus != want || lb.Listeners[0].ProvisioningStatus != want {
-				t.Fatalf("%s: got %+v (%s), want ACTIVE and its parts %s", provider, lb, made.text, want)
+				t.Fatalf("%s: got %+v (%s), want ACTIVE and its parts %s", provider, lb, created.text, want)
 			}
 			members := func() answer {
 				return b.call("PUT", "/pools/"+lb.Pools[0].ID+"/members", object{"members": []object{}})

@@ -50,12 +50,12 @@ func (o *octavia) plugVIP(b *loadBalancer) {
 	for _, v := range append([]lbVIP{b.vip}, b.additional...) {
 		p.AddressPairs = append(p.AddressPairs, addressPair{IPAddress: v.address})
 	}
-	made, err := n.insertPort(p, &[]fixedIPRequest{{SubnetID: &b.vip.subnetID}})
+	created, err := n.insertPort(p, &[]fixedIPRequest{{SubnetID: &b.vip.subnetID}})
 	if err != nil {
 		b.Provisioning = lbError
 		return
 	}
-	b.plugged = made.ID
+	b.plugged = created.ID
 }
 
 // syncRules lets in what the listeners listen for.

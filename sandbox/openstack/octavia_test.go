@@ -353,10 +353,10 @@ func TestOctaviaProviderOVN(t *testing.T) {
 		refused(t, b.call("POST", "/listeners", b.listenerOn(lb.ID, "HTTP", 80, nil)), 501, no+"OVN provider does not support HTTP protocol")
 		refused(t, b.call("POST", "/listeners", b.listenerOn(lb.ID, "TCP", 80, object{"allowed_cidrs": []string{"10.0.0.0/8"}})), 501, no+"OVN provider does not support allowed_cidrs option")
 		refused(t, pool("ROUND_ROBIN"), 501, no+"OVN provider does not support ROUND_ROBIN algorithm")
-		made := pool("SOURCE_IP_PORT")
-		id, _ := at(made.body, "pool", "id").(string)
-		if made.status != 201 {
-			t.Fatalf("pool: got %d %s", made.status, made.text)
+		created := pool("SOURCE_IP_PORT")
+		id, _ := at(created.body, "pool", "id").(string)
+		if created.status != 201 {
+			t.Fatalf("pool: got %d %s", created.status, created.text)
 		}
 		member := func(more object) answer {
 			body := object{"address": "10.0.0.101", "protocol_port": 80}
@@ -491,10 +491,10 @@ func TestOctaviaCertificates(t *testing.T) {
 	refused(t, post(443, missing), 400, "Could not retrieve certificate: ['"+missing+"']")
 	refused(t, post(443, simulator.Endpoint+b.AddSecret("text", []byte("no bundle"))), 400, "")
 	bundle := []byte{0x30, 0x05, 0x02, 0x01, 0x03, 0x30, 0x00} // a sequence with version 3, as PKCS #12 begins
-	made := raw(t, b.Cloud, "POST", "/key-manager/v1/secrets", `{"name":"web","payload":"MAUCAQMwAA==","payload_content_type":"application/octet-stream","payload_content_encoding":"base64"}`, "X-Auth-Token", b.token)
-	ref, _ := at(made.body, "secret_ref").(string)
-	if made.status != 201 || ref == "" {
-		t.Fatalf("secret: got %d %s", made.status, made.text)
+	created := raw(t, b.Cloud, "POST", "/key-manager/v1/secrets", `{"name":"web","payload":"MAUCAQMwAA==","payload_content_type":"application/octet-stream","payload_content_encoding":"base64"}`, "X-Auth-Token", b.token)
+	ref, _ := at(created.body, "secret_ref").(string)
+	if created.status != 201 || ref == "" {
+		t.Fatalf("secret: got %d %s", created.status, created.text)
 	}
 	payload := raw(t, b.Cloud, "GET", strings.TrimPrefix(ref, simulator.Endpoint)+"/payload", "", "X-Auth-Token", b.token)
 	if payload.text != string(bundle) || payload.Header.Get("Content-Type") != "application/octet-stream" {

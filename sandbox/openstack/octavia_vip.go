@@ -213,8 +213,8 @@ func (o *octavia) newAdditionalPorts(b *loadBalancer) error {
 		v := &b.additional[i]
 		p, err := o.newPortFor(b, []lbVIP{*v})
 		if err != nil {
-			for _, made := range b.additional[:i] {
-				o.cloud.neutron.dropPort(o.cloud.neutron.ports.rows[made.portID])
+			for _, created := range b.additional[:i] {
+				o.cloud.neutron.dropPort(o.cloud.neutron.ports.rows[created.portID])
 			}
 			return err
 		}
@@ -264,15 +264,15 @@ func (o *octavia) newPortFor(b *loadBalancer, vips []lbVIP) (*port, error) {
 	if p.PortSecurity && len(p.SecurityGroups) == 0 && n.has("security-group") {
 		p.SecurityGroups = []string{n.defaultGroup(b.ProjectID).ID}
 	}
-	made, err := n.insertPort(p, &requested)
+	created, err := n.insertPort(p, &requested)
 	if err != nil {
 		return nil, err
 	}
 	order := func(ip fixedIP) int {
 		return slices.IndexFunc(requested, func(w fixedIPRequest) bool { return *w.SubnetID == ip.SubnetID })
 	}
-	made.FixedIPs = slices.SortedStableFunc(slices.Values(made.FixedIPs), func(a, b fixedIP) int { return order(a) - order(b) })
-	return made, nil
+	created.FixedIPs = slices.SortedStableFunc(slices.Values(created.FixedIPs), func(a, b fixedIP) int { return order(a) - order(b) })
+	return created, nil
 }
 
 // amphoraBySDK is Octavia's version with which the amphora driver began to speak to Neutron by

@@ -33,10 +33,10 @@ func (c *Cloud) servePageEvents(w http.ResponseWriter, r *http.Request) {
 	stream := http.NewResponseController(w)
 	ticker := time.NewTicker(pagePollInterval)
 	defer ticker.Stop()
-	told, at := "", time.Time{}
+	got, at := "", time.Time{}
 	for {
-		if now := c.pageRevision(); now != told || time.Since(at) >= pageHeartbeat {
-			told, at = now, time.Now()
+		if now := c.pageRevision(); now != got || time.Since(at) >= pageHeartbeat {
+			got, at = now, time.Now()
 			if _, err := w.Write(pageEvent(now)); err != nil {
 				return // the reader is gone
 			}

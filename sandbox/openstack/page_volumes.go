@@ -60,12 +60,12 @@ func volumeTone(status string) string {
 }
 
 // revision is what volumes add to the page's revision.
-func (s *cinder) revision(mark func(number int, texts ...string)) {
-	s.settle()
-	for _, v := range s.volumes.rows {
+func (c *cinder) revision(mark func(number int, texts ...string)) {
+	c.settle()
+	for _, v := range c.volumes.rows {
 		mark(v.size, v.ID, v.Name, v.Status, v.kind.Name)
 	}
-	for _, a := range s.attachments.rows {
+	for _, a := range c.attachments.rows {
 		mark(-1, a.ID, a.Status)
 	}
 	mark(-1)

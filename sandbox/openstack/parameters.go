@@ -31,8 +31,8 @@ type parameters struct {
 // refuse returns the refusal of a call that asks for what its handler does not
 // understand, or nil. unknown refuses an attribute that the real service does not
 // know either; nil ignores those.
-func (u supported) refuse(r *request, s *service) *response {
-	has, declared := u[r.Pattern]
+func (su supported) refuse(r *request, s *service) *response {
+	has, declared := su[r.Pattern]
 	if !declared {
 		return nil
 	}

@@ -61,9 +61,9 @@ func TestParameters_ApplicationCredential(t *testing.T) {
 	a := newAsker(t, c)
 	user := at(a.ask("GET /identity/v3/auth/tokens", "", http.StatusOK, "X-Subject-Token", a.token).body, "token", "user", "id").(string)
 	path := "/identity/v3/users/" + user + "/application_credentials"
-	made := at(a.ask("POST "+path, `{"application_credential":{"name":"a","description":"for tests","roles":[{"name":"reader"}]}}`, http.StatusCreated).body, "application_credential")
-	if at(made, "description") != "for tests" || at(made, "roles", 0, "name") != "reader" || at(made, "roles", 1) != nil {
-		t.Errorf("got %v", made)
+	created := at(a.ask("POST "+path, `{"application_credential":{"name":"a","description":"for tests","roles":[{"name":"reader"}]}}`, http.StatusCreated).body, "application_credential")
+	if at(created, "description") != "for tests" || at(created, "roles", 0, "name") != "reader" || at(created, "roles", 1) != nil {
+		t.Errorf("got %v", created)
 	}
 	a.ask("POST "+path, `{"application_credential":{"name":"b","roles":[{"name":"admin"}]}}`, http.StatusBadRequest)
 }
@@ -75,16 +75,16 @@ func TestParameters_Network(t *testing.T) {
 		t.Helper()
 		return at(a.ask("POST /network/v2.0/networks", `{"network":{`+body+`}}`, want).body, "network")
 	}
-	made := post(`"provider:network_type":"vlan","provider:physical_network":"physnet1","provider:segmentation_id":7,"availability_zone_hints":["nova"],"mtu":0`, http.StatusCreated)
+	created := post(`"provider:network_type":"vlan","provider:physical_network":"physnet1","provider:segmentation_id":7,"availability_zone_hints":["nova"],"mtu":0`, http.StatusCreated)
 	for name, want := range map[string]any{
 		"provider:network_type": "vlan", "provider:physical_network": "physnet1", "provider:segmentation_id": 7.0, "mtu": 1450.0,
 	} {
-		if got := at(made, name); got != want {
+		if got := at(created, name); got != want {
 			t.Errorf("%s: got %v, want %v", name, got, want)
 		}
 	}
-	if at(made, "availability_zone_hints", 0) != "nova" {
-		t.Errorf("got %v", made)
+	if at(created, "availability_zone_hints", 0) != "nova" {
+		t.Errorf("got %v", created)
 	}
 	for _, body := range []string{
 		`"provider:network_type":"none"`, `"provider:network_type":"flat"`, `"provider:physical_network":"a"`,
@@ -94,7 +94,7 @@ func TestParameters_Network(t *testing.T) {
 	}
 	post(`"availability_zone_hints":["mars"]`, http.StatusNotFound)
 	a.ask("POST /network/v2.0/routers", `{"router":{"availability_zone_hints":["mars"]}}`, http.StatusNotFound)
-	a.ask("POST /network/v2.0/subnets", `{"subnet":{"network_id":"`+at(made, "id").(string)+`","ip_version":4,"cidr":"10.0.0.0/24","subnetpool_id":"x"}}`, http.StatusNotFound)
+	a.ask("POST /network/v2.0/subnets", `{"subnet":{"network_id":"`+at(created, "id").(string)+`","ip_version":4,"cidr":"10.0.0.0/24","subnetpool_id":"x"}}`, http.StatusNotFound)
 	newAsker(t, c).ask("POST /network/v2.0/networks", `{"network":{"provider:network_type":"vlan"}}`, http.StatusForbidden)
 }
 
@@ -109,11 +109,11 @@ func TestTrunkChanges(t *testing.T) {
 	sub := func(port string, tag string) string {
 		return `{"sub_ports":[{"port_id":"` + port + `","segmentation_type":"vlan","segmentation_id":` + tag + `}]}`
 	}
-	made := at(a.ask("POST /network/v2.0/trunks", `{"trunk":{"port_id":"`+ports[0]+`","admin_state_up":false,"description":"d"}}`, http.StatusCreated).body, "trunk")
-	if at(made, "admin_state_up") != false || at(made, "status") != "DOWN" {
-		t.Errorf("got %v", made)
+	created := at(a.ask("POST /network/v2.0/trunks", `{"trunk":{"port_id":"`+ports[0]+`","admin_state_up":false,"description":"d"}}`, http.StatusCreated).body, "trunk")
+	if at(created, "admin_state_up") != false || at(created, "status") != "DOWN" {
+		t.Errorf("got %v", created)
 	}
-	path := "/network/v2.0/trunks/" + at(made, "id").(string)
+	path := "/network/v2.0/trunks/" + at(created, "id").(string)
 	a.ask("PUT "+path+"/add_subports", sub(ports[1], "5"), http.StatusConflict) // it is down
 	a.ask("DELETE "+path, "", http.StatusConflict)
 	a.ask("PUT "+path, `{"trunk":{"admin_state_up":true,"name":"n"}}`, http.StatusOK)

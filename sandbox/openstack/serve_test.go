@@ -411,12 +411,12 @@ func FuzzRequest(f *testing.F) {
 		c := simulator.New(simulator.Options{})
 		net := c.AddNetwork(simulator.NetworkSpec{Name: "net", Subnets: []string{"10.0.0.0/24"}})
 		router := c.AddRouter(simulator.RouterSpec{Name: "router", SubnetIDs: net.SubnetIDs})
-		made := c.AddServer(simulator.ServerSpec{Name: "a", Networks: []simulator.NIC{{NetworkID: net.ID}}})
+		created := c.AddServer(simulator.ServerSpec{Name: "a", Networks: []simulator.NIC{{NetworkID: net.ID}}})
 		token := bearer(t, c)
 		if admin {
 			token = adminProvider(t, c).Token()
 		}
-		fill := strings.NewReplacer("SERVER", made.ID, "NETWORK", net.ID, "ROUTER", router)
+		fill := strings.NewReplacer("SERVER", created.ID, "NETWORK", net.ID, "ROUTER", router)
 		request := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(fill.Replace(body)))
 		request.Method = method
 		parsed, err := url.Parse(fill.Replace(path))

@@ -70,9 +70,9 @@ func (c *cloud) sharedServer(t *testing.T) (id, name string, l lan) {
 	return n.id, n.name, n.lan
 }
 
-func (n *sharedServer) remove(c *cloud) {
-	if n.id != "" {
-		c.deleteServer(n.id)
+func (s *sharedServer) remove(c *cloud) {
+	if s.id != "" {
+		c.deleteServer(s.id)
 	}
 }
 

@@ -33,11 +33,11 @@ func (c *cloud) needProvider(t *testing.T, name string) {
 // ovnTree is a load balancer of the provider ovn with one listener and two members.
 func (c *cloud) ovnTree(t *testing.T) (b balancer, pool string) {
 	t.Helper()
-	b, made := c.pending(t, c.balancerLAN(t), obj{"provider": ovnProvider, "listeners": []obj{{
+	b, created := c.pending(t, c.balancerLAN(t), obj{"provider": ovnProvider, "listeners": []obj{{
 		"protocol": "TCP", "protocol_port": 80,
 		"default_pool": obj{"name": "web", "protocol": "TCP", "lb_algorithm": "SOURCE_IP_PORT", "members": []obj{member(11, 8080), member(12, 8080)}},
 	}}})
-	return b, made.text("loadbalancer.pools.0.id")
+	return b, created.text("loadbalancer.pools.0.id")
 }
 
 // complete waits until nothing of a load balancer is pending.

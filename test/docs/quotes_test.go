@@ -38,8 +38,8 @@ var filledIn = map[string]string{
 // TestQuotes_ExistInCode: who searches a runbook for what a message says finds
 // it only if the runbook has it word for word. "…" stands for what varies.
 func TestQuotes_ExistInCode(t *testing.T) {
-	said := spoken(t)
-	if said.has("nobody ever said this") {
+	messages := spoken(t)
+	if messages.has("nobody ever said this") {
 		t.Fatal("what nobody says is found")
 	}
 	used := map[string]bool{}
@@ -51,7 +51,7 @@ func TestQuotes_ExistInCode(t *testing.T) {
 		for _, quote := range quotes {
 			_, others := quotedOfOthers[quote]
 			used[quote] = true
-			if !others && !said.has(cmp.Or(filledIn[quote], quote)) {
+			if !others && !messages.has(cmp.Or(filledIn[quote], quote)) {
 				t.Errorf("%s quotes %q, which nobody says", name, quote)
 			}
 		}

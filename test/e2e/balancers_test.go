@@ -56,8 +56,8 @@ func TestLoadBalancer_Lifecycle(t *testing.T) {
 	w.Cloud.DeleteLoadBalancer(b.ID)
 	w.drain("node-3") // a change of nodes finds the loss at once
 	w.Until(time.Minute, "it is there again", func(context.Context) bool { return w.members("web", 2, 3) })
-	if made := w.balancer("web"); made.ID == b.ID || w.Address("web") != address {
-		t.Errorf("load balancer %s at %s: want a new one at %s", made.ID, w.Address("web"), address)
+	if created := w.balancer("web"); created.ID == b.ID || w.Address("web") != address {
+		t.Errorf("load balancer %s at %s: want a new one at %s", created.ID, w.Address("web"), address)
 	}
 	w.Until(time.Minute, "node-3, which is about to go, has weight 0", func(context.Context) bool {
 		return w.weight("web", "node-3") == 0 && w.weight("web", "node-1") == 1
@@ -68,26 +68,26 @@ func TestLoadBalancer_Lifecycle(t *testing.T) {
 }
 
 // checkFirstDay looks at a load balancer that has just been made for the port 80.
-func (w *cluster) checkFirstDay(b simulator.LoadBalancerState, address string) {
-	w.t.Helper()
-	s := w.Service("web")
-	ips := w.Cloud.FloatingIPs()
+func (c *cluster) checkFirstDay(b simulator.LoadBalancerState, address string) {
+	c.t.Helper()
+	s := c.Service("web")
+	ips := c.Cloud.FloatingIPs()
 	if len(ips) != 1 || ips[0].Address != address || ips[0].PortID != b.VIPPortID {
-		w.t.Errorf("floating IPs: got %+v, want %s on port %s", ips, address, b.VIPPortID)
+		c.t.Errorf("floating IPs: got %+v, want %s on port %s", ips, address, b.VIPPortID)
 	}
 	if s.Annotations[shared.Annotation+"load-balancer-id"] != b.ID || s.Annotations[shared.Annotation+"load-balancer-address"] != address {
-		w.t.Errorf("annotations: got %v", s.Annotations)
+		c.t.Errorf("annotations: got %v", s.Annotations)
 	}
 	if b.ProvisioningStatus != "ACTIVE" || len(b.Listeners) != 1 || b.Listeners[0].Port != 80 || len(b.Pools) != 1 {
-		w.t.Fatalf("load balancer: got %+v", b)
+		c.t.Fatalf("load balancer: got %+v", b)
 	}
 	for _, m := range b.Pools[0].Members {
 		if m.Port != int(s.Spec.Ports[0].NodePort) {
-			w.t.Errorf("member %s: got port %d, want the NodePort %d", m.Name, m.Port, s.Spec.Ports[0].NodePort)
+			c.t.Errorf("member %s: got port %d, want the NodePort %d", m.Name, m.Port, s.Spec.Ports[0].NodePort)
 		}
 	}
-	if !w.members("web", 1, 2) {
-		w.t.Errorf("members: got %+v, want two", b.Pools[0].Members)
+	if !c.members("web", 1, 2) {
+		c.t.Errorf("members: got %+v, want two", b.Pools[0].Members)
 	}
 }
 
@@ -164,22 +164,22 @@ func TestLoadBalancer_AdoptedFromUpstream(t *testing.T) {
 
 // upstreamBalancer makes what openstack-cloud-controller-manager has made for a Service of one port: load
 // balancer, floating IP, annotations, status and finalizer.
-func (w *cluster) upstreamBalancer(name string) simulator.LoadBalancerState {
-	w.t.Helper()
+func (c *cluster) upstreamBalancer(name string) simulator.LoadBalancerState {
+	c.t.Helper()
 	const generated = "kube_service_kubernetes_default_"
-	s := w.Service(name)
+	s := c.Service(name)
 	full := generated + name
 	var members []simulator.Attributes
 	for _, node := range []string{"node-1", "node-2"} {
-		for _, ip := range w.Cloud.Port(w.Member(node).PortID).FixedIPs {
+		for _, ip := range c.Cloud.Port(c.Member(node).PortID).FixedIPs {
 			members = append(members, simulator.Attributes{
 				"name": node, "address": ip.Address, "subnet_id": ip.SubnetID, "protocol_port": s.Spec.Ports[0].NodePort,
 			})
 		}
 	}
-	b := w.Cloud.AddLoadBalancer(simulator.Attributes{
+	b := c.Cloud.AddLoadBalancer(simulator.Attributes{
 		"name": full, "description": "Kubernetes external service default/" + name + " from cluster kubernetes", "tags": []string{full},
-		"provider": "amphora", "vip_subnet_id": w.SubnetIDs[0],
+		"provider": "amphora", "vip_subnet_id": c.SubnetIDs[0],
 		"listeners": []simulator.Attributes{{
 			"name": "listener_0_" + full, "protocol": "TCP", "protocol_port": 80, "allowed_cidrs": []string{"0.0.0.0/0"}, "tags": []string{full},
 			"default_pool": simulator.Attributes{
@@ -188,23 +188,23 @@ func (w *cluster) upstreamBalancer(name string) simulator.LoadBalancerState {
 		}},
 	})
 	var external string
-	for _, network := range w.Cloud.Networks() {
+	for _, network := range c.Cloud.Networks() {
 		if network.External {
 			external = network.ID
 		}
 	}
-	ip := w.Cloud.AddFloatingIP(simulator.FloatingIPSpec{
+	ip := c.Cloud.AddFloatingIP(simulator.FloatingIPSpec{
 		NetworkID: external, PortID: b.VIPPortID,
 		Description: "Floating IP for Kubernetes external service default/" + name + " from cluster kubernetes",
 	})
-	w.Edit(name, func(s *corev1.Service) {
+	c.Edit(name, func(s *corev1.Service) {
 		s.Annotations = map[string]string{shared.Annotation + "load-balancer-id": b.ID, shared.Annotation + "load-balancer-address": ip.Address}
 		s.Finalizers = []string{"service.kubernetes.io/load-balancer-cleanup"}
 	})
-	s = w.Service(name)
+	s = c.Service(name)
 	s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: ip.Address}}
-	if _, err := w.Client.CoreV1().Services(s.Namespace).UpdateStatus(w.t.Context(), s, metav1.UpdateOptions{}); err != nil {
-		w.t.Fatal(err)
+	if _, err := c.Client.CoreV1().Services(s.Namespace).UpdateStatus(c.t.Context(), s, metav1.UpdateOptions{}); err != nil {
+		c.t.Fatal(err)
 	}
 	return b
 }

@@ -34,14 +34,14 @@ func newCluster(t *testing.T, opts sandbox.Options) *cluster {
 	return &cluster{World: shared.New(t, "../..", opts), t: t}
 }
 
-func (w *cluster) node(name string) *corev1.Node {
-	w.t.Helper()
-	return kubetest.Get(w.t, w.Client.CoreV1().Nodes(), name)
+func (c *cluster) node(name string) *corev1.Node {
+	c.t.Helper()
+	return kubetest.Get(c.t, c.Client.CoreV1().Nodes(), name)
 }
 
 // writes counts the calls that changed the router or a port.
-func (w *cluster) writes() (router, port int) {
-	for _, call := range w.Cloud.Calls() {
+func (c *cluster) writes() (router, port int) {
+	for _, call := range c.Cloud.Calls() {
 		switch {
 		case call.Method == http.MethodGet:
 		case strings.Contains(call.Pattern, "/routers/"):
@@ -54,9 +54,9 @@ func (w *cluster) writes() (router, port int) {
 }
 
 // routes of the router as "destination via nexthop".
-func (w *cluster) routes() map[string]bool {
+func (c *cluster) routes() map[string]bool {
 	all := map[string]bool{}
-	for _, route := range w.Cloud.Router(w.RouterID).Routes {
+	for _, route := range c.Cloud.Router(c.RouterID).Routes {
 		all[route.Destination+" via "+route.NextHop] = true
 	}
 	return all

@@ -30,34 +30,34 @@ type terminal struct {
 	env []string
 }
 
-func (w *cluster) terminal() *terminal {
-	dir := w.t.TempDir()
-	tool, err := sandbox.BuildCommand(w.t.Context(), dir, "underlay")
+func (c *cluster) terminal() *terminal {
+	dir := c.t.TempDir()
+	tool, err := sandbox.BuildCommand(c.t.Context(), dir, "underlay")
 	if err != nil {
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	}
-	return &terminal{w, []string{
+	return &terminal{c, []string{
 		"PATH=" + filepath.Dir(tool) + ":" + filepath.Dir(binaries[kube.Kubectl]) + ":" + os.Getenv("PATH"), "HOME=" + dir, "LANG=C.UTF-8", "PYTHONWARNINGS=ignore",
-		"KUBECONFIG=" + w.Kubeconfig(), "OS_CLIENT_CONFIG_FILE=" + w.CloudsYAMLPath(), "OS_CLOUD=" + w.CloudName(),
+		"KUBECONFIG=" + c.Kubeconfig(), "OS_CLIENT_CONFIG_FILE=" + c.CloudsYAMLPath(), "OS_CLOUD=" + c.CloudName(),
 	}}
 }
 
-func (w *terminal) run(line string) string {
-	w.t.Helper()
+func (te *terminal) run(line string) string {
+	te.t.Helper()
 	var problems strings.Builder
-	command := exec.CommandContext(w.t.Context(), "sh", "-ec", line)
-	command.Env, command.Stderr = w.env, &problems
+	command := exec.CommandContext(te.t.Context(), "sh", "-ec", line)
+	command.Env, command.Stderr = te.env, &problems
 	out, err := command.Output()
 	if err != nil {
-		w.t.Fatalf("%s: %v\n%s%s", line, err, out, problems.String())
+		te.t.Fatalf("%s: %v\n%s%s", line, err, out, problems.String())
 	}
 	return string(out)
 }
 
 // repair runs every fix that explain prints until only the controller manager is at fault, and returns the hops that
 // were.
-func (w *terminal) repair() (hops []string) {
-	w.t.Helper()
+func (te *terminal) repair() (hops []string) {
+	te.t.Helper()
 	for range 6 {
 		var overview struct {
 			Findings []struct {
@@ -65,17 +65,17 @@ func (w *terminal) repair() (hops []string) {
 				Fix []string
 			}
 		}
-		out := w.run("underlay explain -o json")
+		out := te.run("underlay explain -o json")
 		if err := json.Unmarshal([]byte(out), &overview); err != nil {
-			w.t.Fatal(err)
+			te.t.Fatal(err)
 		}
 		var ran []string
 		for _, f := range overview.Findings {
 			hops = append(hops, f.Hop)
 			for _, line := range f.Fix {
 				if !slices.Contains(ran, line) {
-					w.t.Log(line)
-					w.run(line)
+					te.t.Log(line)
+					te.run(line)
 					ran = append(ran, line)
 				}
 			}
@@ -84,19 +84,19 @@ func (w *terminal) repair() (hops []string) {
 			return hops
 		}
 	}
-	w.t.Fatalf("the fixes do not repair the cluster:\n%s", w.run("underlay explain"))
+	te.t.Fatalf("the fixes do not repair the cluster:\n%s", te.run("underlay explain"))
 	return nil
 }
 
 // deployment adds a controller manager without pods, with names that no manifest of this project has.
-func (w *cluster) deployment() {
-	conf, err := os.ReadFile(w.CloudConfPath())
+func (c *cluster) deployment() {
+	conf, err := os.ReadFile(c.CloudConfPath())
 	if err != nil {
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	}
-	kubetest.Create(w.t, w.Client.CoreV1().Secrets("kube-system"), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "cloud-config"}, Data: map[string][]byte{"cloud.conf": conf}})
+	kubetest.Create(c.t, c.Client.CoreV1().Secrets("kube-system"), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "cloud-config"}, Data: map[string][]byte{"cloud.conf": conf}})
 	labels := map[string]string{"run": "ccm"}
-	kubetest.Create(w.t, w.Client.AppsV1().Deployments("kube-system"), &appsv1.Deployment{
+	kubetest.Create(c.t, c.Client.AppsV1().Deployments("kube-system"), &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Name: "ccm"},
 		Spec: appsv1.DeploymentSpec{Replicas: new(int32(0)), Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: corev1.PodTemplateSpec{
 			ObjectMeta: metav1.ObjectMeta{Labels: labels},
@@ -112,20 +112,20 @@ func (w *cluster) deployment() {
 }
 
 // readyPod adds a pod of the Service web that declares the port 8080.
-func (w *cluster) readyPod(node *corev1.Node) {
-	pods := w.Client.CoreV1().Pods("default")
+func (c *cluster) readyPod(node *corev1.Node) {
+	pods := c.Client.CoreV1().Pods("default")
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: "web-" + node.Name, Labels: map[string]string{"app": "web"}},
 		Spec:       corev1.PodSpec{NodeName: node.Name, Containers: []corev1.Container{{Name: "web", Image: "example.org/web", Ports: []corev1.ContainerPort{{ContainerPort: 8080}}}}},
 	}
-	pod = kubetest.Create(w.t, pods, pod)
+	pod = kubetest.Create(c.t, pods, pod)
 	address := netip.MustParsePrefix(node.Spec.PodCIDR).Addr().Next().Next().String()
 	pod.Status = corev1.PodStatus{
 		Phase: corev1.PodRunning, PodIP: address, PodIPs: []corev1.PodIP{{IP: address}},
 		Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
 	}
-	if _, err := pods.UpdateStatus(w.t.Context(), pod, metav1.UpdateOptions{}); err != nil {
-		w.t.Fatal(err)
+	if _, err := pods.UpdateStatus(c.t.Context(), pod, metav1.UpdateOptions{}); err != nil {
+		c.t.Fatal(err)
 	}
 }
 

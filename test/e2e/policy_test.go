@@ -22,17 +22,17 @@ import (
 )
 
 // team returns the Services of a namespace as a user who may do everything in that namespace, and nothing elsewhere.
-func (w *cluster) team(namespace string) typed.ServiceInterface {
-	w.t.Helper()
+func (c *cluster) team(namespace string) typed.ServiceInterface {
+	c.t.Helper()
 	meta := metav1.ObjectMeta{Name: "team"}
 	all := []string{"*"}
-	kubetest.Create(w.t, w.Client.RbacV1().Roles(namespace), &rbacv1.Role{ObjectMeta: meta, Rules: []rbacv1.PolicyRule{{APIGroups: all, Resources: all, Verbs: all}}})
-	kubetest.Create(w.t, w.Client.RbacV1().RoleBindings(namespace), &rbacv1.RoleBinding{
+	kubetest.Create(c.t, c.Client.RbacV1().Roles(namespace), &rbacv1.Role{ObjectMeta: meta, Rules: []rbacv1.PolicyRule{{APIGroups: all, Resources: all, Verbs: all}}})
+	kubetest.Create(c.t, c.Client.RbacV1().RoleBindings(namespace), &rbacv1.RoleBinding{
 		ObjectMeta: meta, RoleRef: rbacv1.RoleRef{Kind: "Role", Name: meta.Name}, Subjects: []rbacv1.Subject{{Kind: "User", Name: "team"}},
 	})
-	config, err := clientcmd.BuildConfigFromFlags("", w.Kubeconfig())
+	config, err := clientcmd.BuildConfigFromFlags("", c.Kubeconfig())
 	if err != nil {
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	config.Impersonate.UserName, config.QPS = "team", -1
 	return kubernetes.NewForConfigOrDie(config).CoreV1().Services(namespace)

@@ -13,10 +13,10 @@ import (
 )
 
 // balancer is the only one that has the name of a Service; the zero value when there is none.
-func (w *cluster) balancer(name string) simulator.LoadBalancerState {
-	w.t.Helper()
+func (c *cluster) balancer(name string) simulator.LoadBalancerState {
+	c.t.Helper()
 	var found []simulator.LoadBalancerState
-	for _, b := range w.Cloud.LoadBalancers() {
+	for _, b := range c.Cloud.LoadBalancers() {
 		if b.Name == "kube_service_kubernetes_default_"+name {
 			found = append(found, b)
 		}
@@ -27,14 +27,14 @@ func (w *cluster) balancer(name string) simulator.LoadBalancerState {
 	case 1:
 		return found[0]
 	}
-	w.t.Fatalf("%s has %d load balancers", name, len(found))
+	c.t.Fatalf("%s has %d load balancers", name, len(found))
 	return simulator.LoadBalancerState{}
 }
 
 // members reports whether the load balancer of a Service is done and has so many
 // listeners, each with a pool of so many members.
-func (w *cluster) members(name string, listeners, each int) bool {
-	b := w.balancer(name)
+func (c *cluster) members(name string, listeners, each int) bool {
+	b := c.balancer(name)
 	if b.ProvisioningStatus != "ACTIVE" || len(b.Listeners) != listeners || len(b.Pools) != listeners {
 		return false
 	}
@@ -42,9 +42,9 @@ func (w *cluster) members(name string, listeners, each int) bool {
 }
 
 // weight is that of a node in the first pool of a Service; -1 for none.
-func (w *cluster) weight(name, node string) int {
-	ips := w.Cloud.Port(w.Member(node).PortID).FixedIPs
-	for _, p := range w.balancer(name).Pools {
+func (c *cluster) weight(name, node string) int {
+	ips := c.Cloud.Port(c.Member(node).PortID).FixedIPs
+	for _, p := range c.balancer(name).Pools {
 		for _, m := range p.Members {
 			if m.Address == ips[0].Address {
 				return m.Weight
@@ -55,18 +55,18 @@ func (w *cluster) weight(name, node string) int {
 }
 
 // drain taints a node as the cluster autoscaler does before it takes it away.
-func (w *cluster) drain(name string) {
-	w.t.Helper()
-	kubetest.Update(w.t, w.Client.CoreV1().Nodes(), name, func(node *corev1.Node) {
+func (c *cluster) drain(name string) {
+	c.t.Helper()
+	kubetest.Update(c.t, c.Client.CoreV1().Nodes(), name, func(node *corev1.Node) {
 		node.Spec.Taints = append(node.Spec.Taints, corev1.Taint{Key: "ToBeDeletedByClusterAutoscaler", Effect: corev1.TaintEffectNoSchedule})
 	})
 }
 
 // balancerCalls are those that load balancers have cost since the last reset, but
 // for the polls of the one waiter.
-func (w *cluster) balancerCalls() []string {
+func (c *cluster) balancerCalls() []string {
 	var all []string
-	for _, call := range w.Cloud.Calls() {
+	for _, call := range c.Cloud.Calls() {
 		about := call.Service == "load-balancer" || strings.Contains(call.Path, "/floatingips") || strings.Contains(call.Path, "/security-group")
 		poll := strings.HasPrefix(call.Path, "/v2/lbaas/loadbalancers") && call.Query.Has("fields")
 		if about && !poll {
@@ -77,25 +77,25 @@ func (w *cluster) balancerCalls() []string {
 }
 
 // balancerWrites are those of the balancerCalls that change something.
-func (w *cluster) balancerWrites() []string {
-	return slices.DeleteFunc(w.balancerCalls(), func(call string) bool { return strings.HasPrefix(call, http.MethodGet+" ") })
+func (c *cluster) balancerWrites() []string {
+	return slices.DeleteFunc(c.balancerCalls(), func(call string) bool { return strings.HasPrefix(call, http.MethodGet+" ") })
 }
 
 // spent holds what load balancers have cost since the last reset to a number of
 // calls, and the writes among them to another.
-func (w *cluster) spent(calls, writes int) {
-	w.t.Helper()
-	all, changes := w.balancerCalls(), w.balancerWrites()
-	w.t.Logf("%d calls, %d writes", len(all), len(changes))
+func (c *cluster) spent(calls, writes int) {
+	c.t.Helper()
+	all, changes := c.balancerCalls(), c.balancerWrites()
+	c.t.Logf("%d calls, %d writes", len(all), len(changes))
 	if len(all) > calls || len(changes) > writes {
-		w.t.Errorf("got %d calls and %d writes, want at most %d and %d:\n%s", len(all), len(changes), calls, writes, strings.Join(all, "\n"))
+		c.t.Errorf("got %d calls and %d writes, want at most %d and %d:\n%s", len(all), len(changes), calls, writes, strings.Join(all, "\n"))
 	}
 }
 
 // nodeGroups counts the security groups on the ports of all nodes.
-func (w *cluster) nodeGroups() int {
+func (c *cluster) nodeGroups() int {
 	count := 0
-	for _, p := range w.Cloud.Ports() {
+	for _, p := range c.Cloud.Ports() {
 		if strings.HasPrefix(p.DeviceOwner, "compute:") {
 			count += len(p.SecurityGroups)
 		}
@@ -104,34 +104,34 @@ func (w *cluster) nodeGroups() int {
 }
 
 // nothingLeft looks for what load balancers have left in the project.
-func (w *cluster) nothingLeft() {
-	w.t.Helper()
-	if got := w.Cloud.LoadBalancers(); len(got) > 0 {
-		w.t.Errorf("left load balancers: %+v", got)
+func (c *cluster) nothingLeft() {
+	c.t.Helper()
+	if got := c.Cloud.LoadBalancers(); len(got) > 0 {
+		c.t.Errorf("left load balancers: %+v", got)
 	}
-	if got := w.Cloud.FloatingIPs(); len(got) > 0 {
-		w.t.Errorf("left floating IPs: %+v", got)
+	if got := c.Cloud.FloatingIPs(); len(got) > 0 {
+		c.t.Errorf("left floating IPs: %+v", got)
 	}
-	for _, p := range w.Cloud.Ports() {
+	for _, p := range c.Cloud.Ports() {
 		if p.DeviceOwner == "Octavia" {
-			w.t.Errorf("left port %s", p.Name)
+			c.t.Errorf("left port %s", p.Name)
 		}
 	}
-	client, err := api.Login(w.t.Context(), http.DefaultClient, api.Account{
-		AuthURL: simulator.IdentityURL(w.URL), Username: "demo", Password: "simulated", Project: "demo", Region: "RegionOne",
+	client, err := api.Login(c.t.Context(), http.DefaultClient, api.Account{
+		AuthURL: simulator.IdentityURL(c.URL), Username: "demo", Password: "simulated", Project: "demo", Region: "RegionOne",
 	})
 	if err != nil {
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	var groups struct {
 		SecurityGroups []struct{ Name string } `json:"security_groups"`
 	}
-	if err := client.Do(w.t.Context(), http.MethodGet, "network", "/v2.0/security-groups", nil, &groups); err != nil {
-		w.t.Fatal(err)
+	if err := client.Do(c.t.Context(), http.MethodGet, "network", "/v2.0/security-groups", nil, &groups); err != nil {
+		c.t.Fatal(err)
 	}
 	for _, group := range groups.SecurityGroups {
 		if strings.HasPrefix(group.Name, "lb-sg-") {
-			w.t.Errorf("left security group %s", group.Name)
+			c.t.Errorf("left security group %s", group.Name)
 		}
 	}
 }

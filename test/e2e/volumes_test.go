@@ -65,38 +65,38 @@ func TestVolume_DeletedServer(t *testing.T) {
 
 // useVolume has a pod on a node use a volume, until Kubernetes has attached it and
 // the node says that it is mounted.
-func (w *cluster) useVolume(volume, node, pod string) {
-	w.t.Helper()
+func (c *cluster) useVolume(volume, node, pod string) {
+	c.t.Helper()
 	size := corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
 	modes, class := []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, ""
-	kubetest.Create(w.t, w.Client.CoreV1().PersistentVolumes(), &corev1.PersistentVolume{
+	kubetest.Create(c.t, c.Client.CoreV1().PersistentVolumes(), &corev1.PersistentVolume{
 		ObjectMeta: metav1.ObjectMeta{Name: volume},
 		Spec: corev1.PersistentVolumeSpec{
 			Capacity: size, AccessModes: modes,
 			PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: cinder, VolumeHandle: volume}},
 		},
 	})
-	kubetest.Create(w.t, w.Client.CoreV1().PersistentVolumeClaims("default"), &corev1.PersistentVolumeClaim{
+	kubetest.Create(c.t, c.Client.CoreV1().PersistentVolumeClaims("default"), &corev1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{Name: volume},
 		Spec: corev1.PersistentVolumeClaimSpec{
 			AccessModes: modes, StorageClassName: &class, VolumeName: volume, Resources: corev1.VolumeResourceRequirements{Requests: size},
 		},
 	})
-	w.Until(time.Minute, volume+" is bound", func(ctx context.Context) bool {
-		claim, err := w.Client.CoreV1().PersistentVolumeClaims("default").Get(ctx, volume, metav1.GetOptions{})
+	c.Until(time.Minute, volume+" is bound", func(ctx context.Context) bool {
+		claim, err := c.Client.CoreV1().PersistentVolumeClaims("default").Get(ctx, volume, metav1.GetOptions{})
 		return err == nil && claim.Status.Phase == corev1.ClaimBound
 	})
-	w.makePod(pod, node, volume)
-	w.Until(time.Minute, volume+" is attached to "+node, func(ctx context.Context) bool { return w.attachedTo(ctx, volume, node) })
-	w.patchNode(node, map[string]any{"status": map[string]any{"volumesInUse": []string{"kubernetes.io/csi/" + cinder + "^" + volume}}})
-	w.Until(time.Minute, node+" shows "+volume, func(context.Context) bool { return len(w.node(node).Status.VolumesAttached) == 1 })
+	c.makePod(pod, node, volume)
+	c.Until(time.Minute, volume+" is attached to "+node, func(ctx context.Context) bool { return c.attachedTo(ctx, volume, node) })
+	c.patchNode(node, map[string]any{"status": map[string]any{"volumesInUse": []string{"kubernetes.io/csi/" + cinder + "^" + volume}}})
+	c.Until(time.Minute, node+" shows "+volume, func(context.Context) bool { return len(c.node(node).Status.VolumesAttached) == 1 })
 	time.Sleep(2 * time.Second) // for the attach-detach controller to hear of it
 }
 
-func (w *cluster) makePod(name, node, claim string) {
-	w.t.Helper()
-	w.Until(time.Minute, "pod "+name, func(ctx context.Context) bool { // its service account comes soon
-		_, err := w.Client.CoreV1().Pods("default").Create(ctx, &corev1.Pod{
+func (c *cluster) makePod(name, node, claim string) {
+	c.t.Helper()
+	c.Until(time.Minute, "pod "+name, func(ctx context.Context) bool { // its service account comes soon
+		_, err := c.Client.CoreV1().Pods("default").Create(ctx, &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Name: name},
 			Spec: corev1.PodSpec{
 				NodeName: node, Containers: []corev1.Container{{Name: "c", Image: "none"}},
@@ -110,33 +110,33 @@ func (w *cluster) makePod(name, node, claim string) {
 }
 
 // attachedTo reports whether a volume is attached to a node, for Kubernetes.
-func (w *cluster) attachedTo(ctx context.Context, volume, node string) bool {
-	all, err := w.Client.StorageV1().VolumeAttachments().List(ctx, metav1.ListOptions{})
+func (c *cluster) attachedTo(ctx context.Context, volume, node string) bool {
+	all, err := c.Client.StorageV1().VolumeAttachments().List(ctx, metav1.ListOptions{})
 	return err == nil && slices.ContainsFunc(all.Items, func(a storagev1.VolumeAttachment) bool {
 		return *a.Spec.Source.PersistentVolumeName == volume && a.Spec.NodeName == node && a.Status.Attached && a.DeletionTimestamp == nil
 	})
 }
 
-func (w *cluster) patchNode(name string, patch any) {
-	w.t.Helper()
+func (c *cluster) patchNode(name string, patch any) {
+	c.t.Helper()
 	body, err := json.Marshal(patch)
 	if err != nil {
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	}
-	nodes := w.Client.CoreV1().Nodes()
-	if _, err := nodes.Patch(w.t.Context(), name, types.MergePatchType, body, metav1.PatchOptions{}, "status"); err != nil {
-		w.t.Fatal(err)
+	nodes := c.Client.CoreV1().Nodes()
+	if _, err := nodes.Patch(c.t.Context(), name, types.MergePatchType, body, metav1.PatchOptions{}, "status"); err != nil {
+		c.t.Fatal(err)
 	}
 }
 
 // attachVolumes does what external-attacher does: it notes the server, holds the
 // attachment with a finalizer, and attaches to servers that exist.
-func (w *cluster) attachVolumes(ctx context.Context) {
+func (c *cluster) attachVolumes(ctx context.Context) {
 	for ctx.Err() == nil {
-		all, err := w.Client.StorageV1().VolumeAttachments().List(ctx, metav1.ListOptions{})
+		all, err := c.Client.StorageV1().VolumeAttachments().List(ctx, metav1.ListOptions{})
 		if err == nil {
 			for i := range all.Items {
-				w.attachVolume(ctx, &all.Items[i])
+				c.attachVolume(ctx, &all.Items[i])
 			}
 		}
 		select {
@@ -147,9 +147,9 @@ func (w *cluster) attachVolumes(ctx context.Context) {
 }
 
 // attachVolume takes one attachment a step further; what fails is tried again.
-func (w *cluster) attachVolume(ctx context.Context, a *storagev1.VolumeAttachment) {
-	attachments := w.Client.StorageV1().VolumeAttachments()
-	member := w.Member(a.Spec.NodeName)
+func (c *cluster) attachVolume(ctx context.Context, a *storagev1.VolumeAttachment) {
+	attachments := c.Client.StorageV1().VolumeAttachments()
+	member := c.Member(a.Spec.NodeName)
 	switch {
 	case a.Spec.Attacher != cinder:
 	case a.DeletionTimestamp != nil:

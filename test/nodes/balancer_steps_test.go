@@ -65,41 +65,41 @@ func podIsTheMember(w *testLab) {
 }
 
 // backPort is where nodes let the load balancer in for a Service.
-func (w *testLab) backPort(name string) int {
-	w.t.Helper()
-	if port := w.service(name).Spec.Ports[0].NodePort; port != 0 {
+func (l *testLab) backPort(name string) int {
+	l.t.Helper()
+	if port := l.service(name).Spec.Ports[0].NodePort; port != 0 {
 		return int(port)
 	}
 	return pagePort
 }
 
 // amphora is the port of the one behind a floating IP.
-func (w *testLab) amphora(floating string) tenant.Port {
-	w.t.Helper()
-	virtual := w.behind(floating)
-	ports, err := w.Cloud.Ports(w.t.Context(), w.Network.ID)
+func (l *testLab) amphora(floating string) tenant.Port {
+	l.t.Helper()
+	virtual := l.behind(floating)
+	ports, err := l.Cloud.Ports(l.t.Context(), l.Network.ID)
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	at := slices.IndexFunc(ports, func(p tenant.Port) bool {
 		return slices.ContainsFunc(p.Pairs, func(pair tenant.Pair) bool { return strings.TrimSuffix(pair.Address, "/32") == virtual })
 	})
 	if at < 0 {
-		w.t.Fatalf("no port may send from %s: %v", virtual, ports)
+		l.t.Fatalf("no port may send from %s: %v", virtual, ports)
 	}
 	return ports[at]
 }
 
 // behind is the VIP that a floating IP leads to.
-func (w *testLab) behind(floating string) string {
-	w.t.Helper()
-	all, err := w.Cloud.FloatingIPs(w.t.Context(), w.Network.RouterID)
+func (l *testLab) behind(floating string) string {
+	l.t.Helper()
+	all, err := l.Cloud.FloatingIPs(l.t.Context(), l.Network.RouterID)
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	at := slices.IndexFunc(all, func(ip tenant.FloatingIP) bool { return ip.Address == floating })
 	if at < 0 {
-		w.t.Fatalf("no floating IP %s: %v", floating, all)
+		l.t.Fatalf("no floating IP %s: %v", floating, all)
 	}
 	return all[at].Fixed
 }
@@ -117,15 +117,15 @@ func namesTheClient(w *testLab) {
 }
 
 // edit changes a Service as kubectl edit does.
-func (w *testLab) edit(name string, change func(*corev1.ServiceSpec)) {
-	w.t.Helper()
+func (l *testLab) edit(name string, change func(*corev1.ServiceSpec)) {
+	l.t.Helper()
 	if err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		service := w.service(name)
+		service := l.service(name)
 		change(&service.Spec)
-		_, err := w.Client.CoreV1().Services("default").Update(w.t.Context(), service, metav1.UpdateOptions{})
+		_, err := l.Client.CoreV1().Services("default").Update(l.t.Context(), service, metav1.UpdateOptions{})
 		return err
 	}); err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 }
 
@@ -159,17 +159,17 @@ func groupIsTheWay(w *testLab) {
 }
 
 // ruleFor is the one rule of all security groups that names a NodePort.
-func (w *testLab) ruleFor(port int) tenant.Rule {
-	w.t.Helper()
-	groups, err := w.Cloud.Groups(w.t.Context())
+func (l *testLab) ruleFor(port int) tenant.Rule {
+	l.t.Helper()
+	groups, err := l.Cloud.Groups(l.t.Context())
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	var found []tenant.Rule
 	for _, group := range groups {
-		carried, err := w.carried(w.t.Context(), group.ID)
+		carried, err := l.carried(l.t.Context(), group.ID)
 		if err != nil {
-			w.t.Fatal(err)
+			l.t.Fatal(err)
 		}
 		for _, rule := range group.Rules {
 			if carried && rule.PortMin == port {
@@ -178,14 +178,14 @@ func (w *testLab) ruleFor(port int) tenant.Rule {
 		}
 	}
 	if len(found) != 1 {
-		w.t.Fatalf("got rules %v, want one for port %d", found, port)
+		l.t.Fatalf("got rules %v, want one for port %d", found, port)
 	}
 	return found[0]
 }
 
 // carried says that a port of the tenant network has a security group.
-func (w *testLab) carried(ctx context.Context, group string) (bool, error) {
-	ports, err := w.Cloud.Ports(ctx, w.Network.ID)
+func (l *testLab) carried(ctx context.Context, group string) (bool, error) {
+	ports, err := l.Cloud.Ports(ctx, l.Network.ID)
 	return slices.ContainsFunc(ports, func(p tenant.Port) bool { return slices.Contains(p.Groups, group) }), err
 }
 
@@ -225,14 +225,14 @@ func memberLeaves(w *testLab) {
 }
 
 // members are the addresses of all members of all load balancers.
-func (w *testLab) members(ctx context.Context) ([]string, error) {
-	balancers, err := w.Cloud.Balancers(ctx, w.Network.ID)
+func (l *testLab) members(ctx context.Context) ([]string, error) {
+	balancers, err := l.Cloud.Balancers(ctx, l.Network.ID)
 	if err != nil {
 		return nil, err
 	}
 	var all []string
 	for _, b := range balancers {
-		if err := w.Cloud.ReadBalancer(ctx, &b); err != nil {
+		if err := l.Cloud.ReadBalancer(ctx, &b); err != nil {
 			return nil, err
 		}
 		for _, pool := range b.Pools {

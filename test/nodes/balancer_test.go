@@ -69,58 +69,58 @@ func TestLoadBalancer(t *testing.T) {
 }
 
 // exposePage makes the Services, all at once.
-func (w *testLab) exposePage() {
-	w.t.Helper()
+func (l *testLab) exposePage() {
+	l.t.Helper()
 	tcp := func(port, target int32) corev1.ServicePort {
 		return corev1.ServicePort{Name: fmt.Sprint("tcp-", port), Port: port, TargetPort: intstr.FromInt32(target)}
 	}
-	w.expose(everyNode, nil, func(s *corev1.ServiceSpec) {
+	l.expose(everyNode, nil, func(s *corev1.ServiceSpec) {
 		s.Ports = []corev1.ServicePort{tcp(80, 8080), {Name: "udp-53", Protocol: corev1.ProtocolUDP, Port: 53, TargetPort: intstr.FromInt32(8083)}}
 	})
-	w.expose(podsNode, map[string]string{
+	l.expose(podsNode, map[string]string{
 		"health-monitor-delay": "1", "health-monitor-timeout": "1", "health-monitor-max-retries-down": "1",
 	}, func(s *corev1.ServiceSpec) {
 		s.Ports, s.ExternalTrafficPolicy = []corev1.ServicePort{tcp(80, 8080)}, corev1.ServiceExternalTrafficPolicyLocal
 	})
-	w.expose(direct, nil, func(s *corev1.ServiceSpec) {
+	l.expose(direct, nil, func(s *corev1.ServiceSpec) {
 		s.Ports, s.AllocateLoadBalancerNodePorts = []corev1.ServicePort{tcp(80, pagePort)}, new(false)
 	})
-	w.expose(proxied, map[string]string{"port.80.proxy-protocol": "v1", "port.81.proxy-protocol": "v2", "port.82.x-forwarded-for": "true"}, func(s *corev1.ServiceSpec) {
+	l.expose(proxied, map[string]string{"port.80.proxy-protocol": "v1", "port.81.proxy-protocol": "v2", "port.82.x-forwarded-for": "true"}, func(s *corev1.ServiceSpec) {
 		s.Ports, s.SessionAffinity = []corev1.ServicePort{tcp(80, 8082), tcp(81, 8082), tcp(82, 8080)}, corev1.ServiceAffinityClientIP
 	})
 }
 
-func (w *testLab) expose(name string, annotations map[string]string, edit func(*corev1.ServiceSpec)) {
-	w.t.Helper()
-	made := &corev1.Service{
+func (l *testLab) expose(name string, annotations map[string]string, edit func(*corev1.ServiceSpec)) {
+	l.t.Helper()
+	created := &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{}},
 		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": "page"}},
 	}
 	for key, value := range annotations {
-		made.Annotations[annotation+key] = value
+		created.Annotations[annotation+key] = value
 	}
-	edit(&made.Spec)
-	if _, err := w.Client.CoreV1().Services("default").Create(w.t.Context(), made, metav1.CreateOptions{}); err != nil {
-		w.t.Fatal(err)
+	edit(&created.Spec)
+	if _, err := l.Client.CoreV1().Services("default").Create(l.t.Context(), created, metav1.CreateOptions{}); err != nil {
+		l.t.Fatal(err)
 	}
 }
 
 // service reads one.
-func (w *testLab) service(name string) *corev1.Service {
-	w.t.Helper()
-	found, err := w.Client.CoreV1().Services("default").Get(w.t.Context(), name, metav1.GetOptions{})
+func (l *testLab) service(name string) *corev1.Service {
+	l.t.Helper()
+	found, err := l.Client.CoreV1().Services("default").Get(l.t.Context(), name, metav1.GetOptions{})
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	return found
 }
 
 // address waits until a Service has one.
-func (w *testLab) address(name string) string {
-	w.t.Helper()
+func (l *testLab) address(name string) string {
+	l.t.Helper()
 	address := ""
-	w.until(balancerTime, func(context.Context) string {
-		for _, ingress := range w.service(name).Status.LoadBalancer.Ingress {
+	l.until(balancerTime, func(context.Context) string {
+		for _, ingress := range l.service(name).Status.LoadBalancer.Ingress {
 			address = ingress.IP
 		}
 		if address == "" {
@@ -135,8 +135,8 @@ func (w *testLab) address(name string) string {
 type asked struct{ source, pod string }
 
 // fetch asks from outside; udp asks over UDP.
-func (w *testLab) fetch(ctx context.Context, how, at string) (asked, error) {
-	out, err := w.Outside(ctx, how, at)
+func (l *testLab) fetch(ctx context.Context, how, at string) (asked, error) {
+	out, err := l.Outside(ctx, how, at)
 	if err != nil {
 		return asked{}, err
 	}
@@ -148,10 +148,10 @@ func (w *testLab) fetch(ctx context.Context, how, at string) (asked, error) {
 }
 
 // often asks so many times in a row, each time a new connection.
-func (w *testLab) often(ctx context.Context, times int, how, at string) ([]asked, error) {
+func (l *testLab) often(ctx context.Context, times int, how, at string) ([]asked, error) {
 	var all []asked
 	for range times {
-		got, err := w.fetch(ctx, how, at)
+		got, err := l.fetch(ctx, how, at)
 		if err != nil {
 			return all, err
 		}
@@ -164,10 +164,10 @@ func (w *testLab) often(ctx context.Context, times int, how, at string) ([]asked
 const rounds = 6
 
 // always waits until all answers in a row are good.
-func (w *testLab) always(how, at string, good func([]asked) bool) {
-	w.t.Helper()
-	w.until(balancerTime, func(ctx context.Context) string {
-		got, err := w.often(ctx, rounds, how, at)
+func (l *testLab) always(how, at string, good func([]asked) bool) {
+	l.t.Helper()
+	l.until(balancerTime, func(ctx context.Context) string {
+		got, err := l.often(ctx, rounds, how, at)
 		if err != nil {
 			return err.Error()
 		}
@@ -180,18 +180,18 @@ func (w *testLab) always(how, at string, good func([]asked) bool) {
 
 // never waits until no answer comes, and sees that it stays so. A probe that could not ask, or
 // an answer of somebody else, does not count as none.
-func (w *testLab) never(how, at string) {
-	w.t.Helper()
+func (l *testLab) never(how, at string) {
+	l.t.Helper()
 	silent := func(ctx context.Context) string {
-		out, err := w.Outside(ctx, how, at)
+		out, err := l.Outside(ctx, how, at)
 		if lab.Unanswered(err) {
 			return ""
 		}
 		return fmt.Sprintf("%s: got %q (%v), want no answer", at, out, err)
 	}
-	w.until(balancerTime, silent)
-	if problem := silent(w.t.Context()); problem != "" {
-		w.t.Error(problem)
+	l.until(balancerTime, silent)
+	if problem := silent(l.t.Context()); problem != "" {
+		l.t.Error(problem)
 	}
 }
 

@@ -67,20 +67,20 @@ func TestDaemonSet(t *testing.T) {
 }
 
 // deployDaemonSet does what docs/how-to/deploy.md says, with this cloud.conf.
-func (w *testLab) deployDaemonSet(cloudConf string) {
-	w.t.Helper()
-	conf := filepath.Join(w.t.TempDir(), "cloud.conf")
+func (l *testLab) deployDaemonSet(cloudConf string) {
+	l.t.Helper()
+	conf := filepath.Join(l.t.TempDir(), "cloud.conf")
 	if err := os.WriteFile(conf, []byte(cloudConf), 0o600); err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
-	w.kubectl("-n", "kube-system", "create", "secret", "generic", "cloud-config", "--from-file=cloud.conf="+conf)
-	w.kubectl("apply", "-k", filepath.Join(built.Root, "manifests/daemonset"))
-	w.kubectl("-n", "kube-system", "rollout", "status", "daemonset/openstack-cloud-controller-manager", "--timeout=120s")
+	l.kubectl("-n", "kube-system", "create", "secret", "generic", "cloud-config", "--from-file=cloud.conf="+conf)
+	l.kubectl("apply", "-k", filepath.Join(built.Root, "manifests/daemonset"))
+	l.kubectl("-n", "kube-system", "rollout", "status", "daemonset/openstack-cloud-controller-manager", "--timeout=120s")
 }
 
 // leaderNow is the node that holds the leader lease; "" when nobody does.
-func (w *testLab) leaderNow(ctx context.Context) string {
-	lease, err := w.Client.CoordinationV1().Leases("kube-system").Get(ctx, "cloud-controller-manager", metav1.GetOptions{})
+func (l *testLab) leaderNow(ctx context.Context) string {
+	lease, err := l.Client.CoordinationV1().Leases("kube-system").Get(ctx, "cloud-controller-manager", metav1.GetOptions{})
 	if err != nil || lease.Spec.HolderIdentity == nil {
 		return ""
 	}
@@ -89,11 +89,11 @@ func (w *testLab) leaderNow(ctx context.Context) string {
 }
 
 // leader is the node that leads.
-func (w *testLab) leader() string {
-	w.t.Helper()
-	leader := w.leaderNow(w.t.Context())
+func (l *testLab) leader() string {
+	l.t.Helper()
+	leader := l.leaderNow(l.t.Context())
 	if leader == "" {
-		w.t.Fatal(fmt.Errorf("nobody leads"))
+		l.t.Fatal(fmt.Errorf("nobody leads"))
 	}
 	return leader
 }

@@ -76,64 +76,64 @@ func TestMoveFromFlannel(t *testing.T) {
 // startOnFlannel makes a cluster as many have it: flannel carries the pods, the
 // nodes filter reverse paths strictly, and the cloud controller manager cares for
 // nodes only.
-func (w *testLab) startOnFlannel(backend string, names []string, moreImages ...string) {
-	w.t.Helper()
-	masquerade, err := w.Masquerade()
+func (l *testLab) startOnFlannel(backend string, names []string, moreImages ...string) {
+	l.t.Helper()
+	masquerade, err := l.Masquerade()
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	for _, name := range names {
-		w.add(lab.MachineSpec{
+		l.add(lab.MachineSpec{
 			Name: name, ControlPlane: true, OtherNetwork: true, Images: append([]string{flannelImage}, moreImages...),
 			Files: []machine.File{{Path: "/etc/sysctl.d/10-strict.conf", Content: []byte("net.ipv4.conf.all.rp_filter = 1\nnet.ipv4.conf.default.rp_filter = 1\n"), Mode: 0o644}},
 		})
 	}
 	for _, name := range names {
-		if err := w.Label(w.t.Context(), name, "node-role.kubernetes.io/control-plane="); err != nil {
-			w.t.Fatal(err)
+		if err := l.Label(l.t.Context(), name, "node-role.kubernetes.io/control-plane="); err != nil {
+			l.t.Fatal(err)
 		}
-		w.put(w.machine(name), "/etc/nftables.d/pods.nft", masquerade)
+		l.put(l.machine(name), "/etc/nftables.d/pods.nft", masquerade)
 	}
 	manifest, err := flannel.Manifest(backend)
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
-	conf, _, found := strings.Cut(w.Account.CloudConf(w.Network.RouterID), "[Route]")
+	conf, _, found := strings.Cut(l.Account.CloudConf(l.Network.RouterID), "[Route]")
 	if !found {
-		w.t.Fatal("cloud.conf has no [Route] section that could be left out")
+		l.t.Fatal("cloud.conf has no [Route] section that could be left out")
 	}
-	w.apply(string(manifest))
-	w.deployDaemonSet(conf)
-	w.kubectl("-n", flannel.Namespace, "rollout", "status", "daemonset/"+flannel.DaemonSet, "--timeout=120s")
-	w.kubectl("wait", "--for=condition=Ready", "--timeout=120s", "nodes", "--all")
-	w.until(time.Minute, func(ctx context.Context) string {
-		for _, m := range w.Machines() {
+	l.apply(string(manifest))
+	l.deployDaemonSet(conf)
+	l.kubectl("-n", flannel.Namespace, "rollout", "status", "daemonset/"+flannel.DaemonSet, "--timeout=120s")
+	l.kubectl("wait", "--for=condition=Ready", "--timeout=120s", "nodes", "--all")
+	l.until(time.Minute, func(ctx context.Context) string {
+		for _, m := range l.Machines() {
 			if _, err := m.Exec(ctx, "test", "-e", "/run/flannel/subnet.env"); err != nil {
-				said, _ := w.Kubectl(ctx, "logs", "-n", flannel.Namespace, "-l", "app=flannel", "--tail=20")
-				return "flannel is not at work on " + m.Name + ": " + said
+				output, _ := l.Kubectl(ctx, "logs", "-n", flannel.Namespace, "-l", "app=flannel", "--tail=20")
+				return "flannel is not at work on " + m.Name + ": " + output
 			}
 		}
 		return ""
 	})
-	if routes, err := w.Cloud.Routes(w.t.Context(), w.Network.RouterID); err != nil || len(routes) > 0 {
-		w.t.Fatalf("routes %v (%v): want none, flannel is at work", routes, err)
+	if routes, err := l.Cloud.Routes(l.t.Context(), l.Network.RouterID); err != nil || len(routes) > 0 {
+		l.t.Fatalf("routes %v (%v): want none, flannel is at work", routes, err)
 	}
-	w.log("nodes are ready, on flannel")
+	l.log("nodes are ready, on flannel")
 }
 
 // untilRouted waits for routes and pairs of nodes that were ready before.
-func (w *testLab) untilRouted(names ...string) {
-	w.t.Helper()
-	w.untilReady(names...)
-	w.untilPaired(names...)
+func (l *testLab) untilRouted(names ...string) {
+	l.t.Helper()
+	l.untilReady(names...)
+	l.untilPaired(names...)
 }
 
 // untilPaired waits until each node's port lets its pods through.
-func (w *testLab) untilPaired(names ...string) {
-	w.t.Helper()
-	w.until(90*time.Second, func(ctx context.Context) string {
+func (l *testLab) untilPaired(names ...string) {
+	l.t.Helper()
+	l.until(90*time.Second, func(ctx context.Context) string {
 		for _, name := range names {
-			if port, err := w.Cloud.Port(ctx, w.machine(name).Port.ID); err != nil || len(port.Pairs) != 1 {
+			if port, err := l.Cloud.Port(ctx, l.machine(name).Port.ID); err != nil || len(port.Pairs) != 1 {
 				return fmt.Sprintf("%s has pairs %v (%v)", name, port.Pairs, err)
 			}
 		}
@@ -142,11 +142,11 @@ func (w *testLab) untilPaired(names ...string) {
 }
 
 // onFlannel waits until the node and its neighbours send through the tunnel again.
-func (w *testLab) onFlannel(name string) {
-	w.t.Helper()
-	for _, m := range w.Machines() {
-		want := len(w.Machines()) - 1
-		w.until(time.Minute, func(ctx context.Context) string {
+func (l *testLab) onFlannel(name string) {
+	l.t.Helper()
+	for _, m := range l.Machines() {
+		want := len(l.Machines()) - 1
+		l.until(time.Minute, func(ctx context.Context) string {
 			out, err := m.Exec(ctx, "ip", "route", "show", "dev", flannel.Device)
 			if got := strings.Count(out, "10.244."); err != nil || strings.Count(out, "\n") != want {
 				return fmt.Sprintf("%s sends to %d others through the tunnel (%v), want %d: %s", m.Name, got, err, want, out)
@@ -154,25 +154,25 @@ func (w *testLab) onFlannel(name string) {
 			return ""
 		})
 	}
-	w.log(name + " is back on flannel")
+	l.log(name + " is back on flannel")
 }
 
 // addPod runs a pod on a node.
-func (w *testLab) addPod(name, app, node string) pod {
-	w.t.Helper()
-	made := &corev1.Pod{
+func (l *testLab) addPod(name, app, node string) pod {
+	l.t.Helper()
+	created := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app": app}},
 		Spec: corev1.PodSpec{
 			NodeName: node, TerminationGracePeriodSeconds: new(int64),
 			Containers: []corev1.Container{{Name: "web", Image: lab.ProbeRef, Args: []string{"serve"}}},
 		},
 	}
-	if _, err := w.Client.CoreV1().Pods("default").Create(w.t.Context(), made, metav1.CreateOptions{}); err != nil {
-		w.t.Fatal(err)
+	if _, err := l.Client.CoreV1().Pods("default").Create(l.t.Context(), created, metav1.CreateOptions{}); err != nil {
+		l.t.Fatal(err)
 	}
 	found := pod{Name: name, Node: node}
-	w.until(time.Minute, func(ctx context.Context) string {
-		now, err := w.Client.CoreV1().Pods("default").Get(ctx, name, metav1.GetOptions{})
+	l.until(time.Minute, func(ctx context.Context) string {
+		now, err := l.Client.CoreV1().Pods("default").Get(ctx, name, metav1.GetOptions{})
 		if err != nil || now.Status.Phase != corev1.PodRunning || now.Status.PodIP == "" {
 			return fmt.Sprintf("%s does not run: %v", name, err)
 		}
@@ -183,34 +183,34 @@ func (w *testLab) addPod(name, app, node string) pod {
 }
 
 // put writes a file on a machine that is up.
-func (w *testLab) put(m *lab.Machine, path, content string) {
-	w.t.Helper()
-	if _, err := m.Exec(w.t.Context(), "sh", "-c", `mkdir -p "$(dirname "$1")" && printf %s "$2" > "$1"`, "put", path, content); err != nil {
-		w.t.Fatal(err)
+func (l *testLab) put(m *lab.Machine, path, content string) {
+	l.t.Helper()
+	if _, err := m.Exec(l.t.Context(), "sh", "-c", `mkdir -p "$(dirname "$1")" && printf %s "$2" > "$1"`, "put", path, content); err != nil {
+		l.t.Fatal(err)
 	}
 }
 
 // nothingOfFlannel looks for what an agent may leave: devices, routes, rules, files
 // and annotations. Processes are noOverlay's.
-func (w *testLab) nothingOfFlannel(names []string) {
+func (l *testLab) nothingOfFlannel(names []string) {
 	for _, name := range names {
-		m := w.machine(name)
-		out, err := m.Exec(w.t.Context(), "sh", "-c", "ip link; ip route; nft list ruleset; ls /etc/cni/net.d /run /var/lib/cni; kubectl version --client 2>/dev/null || true")
+		m := l.machine(name)
+		out, err := m.Exec(l.t.Context(), "sh", "-c", "ip link; ip route; nft list ruleset; ls /etc/cni/net.d /run /var/lib/cni; kubectl version --client 2>/dev/null || true")
 		if err != nil {
-			w.t.Fatal(err)
+			l.t.Fatal(err)
 		}
 		if !strings.Contains(out, "table ip pods") || !strings.Contains(out, "05-pods.conflist") {
-			w.t.Errorf("%s: the list proves nothing: %s", name, out)
+			l.t.Errorf("%s: the list proves nothing: %s", name, out)
 		}
 		for _, word := range []string{"flannel", "FLANNEL", flannel.Bridge} {
 			for line := range strings.Lines(out) {
 				if strings.Contains(line, word) {
-					w.t.Errorf("%s has %s", name, line)
+					l.t.Errorf("%s has %s", name, line)
 				}
 			}
 		}
-		if node := w.kubectl("get", "node", name, "-o", "yaml"); strings.Contains(node, "flannel.alpha") {
-			w.t.Errorf("node %s still has flannel's annotations:\n%s", name, node)
+		if node := l.kubectl("get", "node", name, "-o", "yaml"); strings.Contains(node, "flannel.alpha") {
+			l.t.Errorf("node %s still has flannel's annotations:\n%s", name, node)
 		}
 	}
 }
@@ -276,19 +276,19 @@ func (p page) follow(w *testLab, heading string, node *lab.Machine) {
 
 // runKubectl runs a block as somebody who administers the cluster, in a folder that
 // has the whole cloud.conf.
-func (w *testLab) runKubectl(text string, node *lab.Machine) {
-	w.t.Helper()
-	dir := w.t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "cloud.conf"), []byte(w.Account.CloudConf(w.Network.RouterID)), 0o600); err != nil {
-		w.t.Fatal(err)
+func (l *testLab) runKubectl(text string, node *lab.Machine) {
+	l.t.Helper()
+	dir := l.t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "cloud.conf"), []byte(l.Account.CloudConf(l.Network.RouterID)), 0o600); err != nil {
+		l.t.Fatal(err)
 	}
-	cmd := exec.CommandContext(w.t.Context(), "bash", "-euo", "pipefail", "-c", text)
+	cmd := exec.CommandContext(l.t.Context(), "bash", "-euo", "pipefail", "-c", text)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "KUBECONFIG="+w.Cluster.Kubeconfig(), "PATH="+filepath.Dir(built.Binaries[kube.Kubectl])+":"+os.Getenv("PATH"))
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+l.Cluster.Kubeconfig(), "PATH="+filepath.Dir(built.Binaries[kube.Kubectl])+":"+os.Getenv("PATH"))
 	if node != nil {
 		cmd.Env = append(cmd.Env, "NODE="+node.Name)
 	}
 	if out, err := cmd.CombinedOutput(); err != nil {
-		w.t.Fatalf("%s: %v: %s", text, err, out)
+		l.t.Fatalf("%s: %v: %s", text, err, out)
 	}
 }

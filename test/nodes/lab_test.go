@@ -27,9 +27,9 @@ type testLab struct {
 }
 
 // log says what has been reached, and when.
-func (w *testLab) log(what string) {
-	w.t.Helper()
-	w.t.Logf("%5.1f s: %s", time.Since(w.began).Seconds(), what)
+func (l *testLab) log(what string) {
+	l.t.Helper()
+	l.t.Logf("%5.1f s: %s", time.Since(l.began).Seconds(), what)
 }
 
 // newLab starts a lab without machines.
@@ -53,43 +53,43 @@ func startLab(t *testing.T, options lab.Options) *testLab {
 	return w
 }
 
-func (w *testLab) close() {
-	if w.t.Failed() {
-		w.explain()
+func (l *testLab) close() {
+	if l.t.Failed() {
+		l.explain()
 	}
-	if err := w.Close(w.t.Context()); err != nil {
-		w.t.Error(err)
+	if err := l.Close(l.t.Context()); err != nil {
+		l.t.Error(err)
 	}
 }
 
 // step is a part of a test that stands for itself.
-func (w *testLab) step(name string, run func(w *testLab)) {
-	w.t.Run(name, func(t *testing.T) { run(&testLab{Lab: w.Lab, t: t, began: w.began}) })
+func (l *testLab) step(name string, run func(w *testLab)) {
+	l.t.Run(name, func(t *testing.T) { run(&testLab{Lab: l.Lab, t: t, began: l.began}) })
 }
 
 // sideBySide runs chains of steps at the same time. They must not disturb each other.
-func (w *testLab) sideBySide(chains ...func(w *testLab)) {
+func (l *testLab) sideBySide(chains ...func(w *testLab)) {
 	var running sync.WaitGroup
 	for _, chain := range chains {
-		running.Go(func() { chain(w) })
+		running.Go(func() { chain(l) })
 	}
 	running.Wait()
 }
 
 // explain logs what somebody wants to know of a test that failed.
-func (w *testLab) explain() {
-	for _, m := range w.Machines() {
-		w.t.Logf("%s: running %v\n%s", m.Name, m.Running(), m.Log())
+func (l *testLab) explain() {
+	for _, m := range l.Machines() {
+		l.t.Logf("%s: running %v\n%s", m.Name, m.Running(), m.Log())
 		for _, name := range []string{"containerd", "kubelet", "kube-proxy"} {
-			w.t.Logf("%s on %s:\n%s", name, m.Name, tail(filepath.Join(m.Dir, "log", name+".log"), 25))
+			l.t.Logf("%s on %s:\n%s", name, m.Name, tail(filepath.Join(m.Dir, "log", name+".log"), 25))
 		}
 	}
-	logs, err := filepath.Glob(filepath.Join(w.Folder(), "log", "*.log")) // the router's, and those of amphorae
+	logs, err := filepath.Glob(filepath.Join(l.Folder(), "log", "*.log")) // the router's, and those of amphorae
 	if err != nil {
-		w.t.Error(err)
+		l.t.Error(err)
 	}
 	for _, file := range logs {
-		w.t.Logf("%s:\n%s", filepath.Base(file), tail(file, 25))
+		l.t.Logf("%s:\n%s", filepath.Base(file), tail(file, 25))
 	}
 	for _, args := range [][]string{
 		{"get", "nodes,pods,services", "-A", "-o", "wide"}, {"get", "events", "-A"},
@@ -99,10 +99,10 @@ func (w *testLab) explain() {
 		{"logs", "-n", "kube-system", "-l", "app=csi-cinder-controllerplugin", "--all-containers", "--prefix", "--tail=30"},
 		{"logs", "-n", "kube-system", "-l", "app=csi-cinder-nodeplugin", "--prefix", "--tail=40"},
 	} {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(w.t.Context()), 20*time.Second)
-		out, err := w.Kubectl(ctx, args...)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(l.t.Context()), 20*time.Second)
+		out, err := l.Kubectl(ctx, args...)
 		cancel()
-		w.t.Logf("kubectl %s: %v\n%s", strings.Join(args, " "), err, out)
+		l.t.Logf("kubectl %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
 }
 
@@ -116,19 +116,19 @@ func tail(file string, lines int) string {
 }
 
 // kubectl runs the command that a user runs.
-func (w *testLab) kubectl(args ...string) string {
-	w.t.Helper()
-	out, err := w.Kubectl(w.t.Context(), args...)
+func (l *testLab) kubectl(args ...string) string {
+	l.t.Helper()
+	out, err := l.Kubectl(l.t.Context(), args...)
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	return out
 }
 
 // until polls a condition. good returns "" or what is missing.
-func (w *testLab) until(within time.Duration, good func(ctx context.Context) string) {
-	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), within)
+func (l *testLab) until(within time.Duration, good func(ctx context.Context) string) {
+	l.t.Helper()
+	ctx, cancel := context.WithTimeout(l.t.Context(), within)
 	defer cancel()
 	missing := ""
 	for range pace.Polls(ctx) {
@@ -140,44 +140,44 @@ func (w *testLab) until(within time.Duration, good func(ctx context.Context) str
 			missing = now
 		}
 	}
-	w.t.Fatalf("not so after %s: %s", within, missing)
+	l.t.Fatalf("not so after %s: %s", within, missing)
 }
 
 // add boots machines one after the other; they join side by side.
-func (w *testLab) add(specs ...lab.MachineSpec) {
-	w.t.Helper()
+func (l *testLab) add(specs ...lab.MachineSpec) {
+	l.t.Helper()
 	for _, spec := range specs {
-		if _, err := w.Add(w.t.Context(), spec); err != nil {
-			w.t.Fatal(err)
+		if _, err := l.Add(l.t.Context(), spec); err != nil {
+			l.t.Fatal(err)
 		}
 	}
 }
 
-func (w *testLab) machine(name string) *lab.Machine {
-	w.t.Helper()
-	machines := w.Machines()
+func (l *testLab) machine(name string) *lab.Machine {
+	l.t.Helper()
+	machines := l.Machines()
 	at := slices.IndexFunc(machines, func(m *lab.Machine) bool { return m.Name == name })
 	if at < 0 {
-		w.t.Fatalf("no machine %s", name)
+		l.t.Fatalf("no machine %s", name)
 	}
 	return machines[at]
 }
 
 // untilReady waits until nodes are what the product promises: initialized by the
 // server's id, ready, and routed.
-func (w *testLab) untilReady(names ...string) {
-	w.t.Helper()
-	w.until(3*time.Minute, func(ctx context.Context) string {
-		routes, err := w.Cloud.Routes(ctx, w.Network.RouterID)
+func (l *testLab) untilReady(names ...string) {
+	l.t.Helper()
+	l.until(3*time.Minute, func(ctx context.Context) string {
+		routes, err := l.Cloud.Routes(ctx, l.Network.RouterID)
 		if err != nil {
 			return err.Error()
 		}
 		for _, name := range names {
-			m := w.machine(name)
+			m := l.machine(name)
 			if !m.Running() {
-				w.t.Fatalf("machine %s has ended: %s", name, m.Log())
+				l.t.Fatalf("machine %s has ended: %s", name, m.Log())
 			}
-			node, err := w.Client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+			node, err := l.Client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 			if err != nil {
 				return err.Error()
 			}
@@ -187,7 +187,7 @@ func (w *testLab) untilReady(names ...string) {
 		}
 		return ""
 	})
-	w.log("ready and routed: " + strings.Join(names, ", "))
+	l.log("ready and routed: " + strings.Join(names, ", "))
 }
 
 func nodeLacks(node *corev1.Node, m *lab.Machine, routes []tenant.Route) string {

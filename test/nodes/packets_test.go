@@ -23,16 +23,16 @@ import (
 // wholePacket is the ICMP payload of the largest IPv4 packet that the nodes' network
 // carries: 1472 of 1500 bytes, and less where the cloud has a tunnel. One of ours would
 // take 50 more.
-func (w *testLab) wholePacket() int {
-	w.t.Helper()
-	m := w.Machines()[0]
-	text, err := m.Exec(w.t.Context(), "cat", "/sys/class/net/"+machine.Interface+"/mtu")
+func (l *testLab) wholePacket() int {
+	l.t.Helper()
+	m := l.Machines()[0]
+	text, err := m.Exec(l.t.Context(), "cat", "/sys/class/net/"+machine.Interface+"/mtu")
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	mtu, err := strconv.Atoi(strings.TrimSpace(text))
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	return mtu - 20 - 8
 }
@@ -60,7 +60,7 @@ func fullMTU(w *testLab, pods []pod) {
 // still see who asked. A pod that asks itself that way has another source, by
 // kube-proxy's design.
 func throughServices(w *testLab, pods []pod) {
-	made, err := w.Client.CoreV1().Services("default").Create(w.t.Context(), &corev1.Service{
+	created, err := w.Client.CoreV1().Services("default").Create(w.t.Context(), &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: "web"},
 		Spec: corev1.ServiceSpec{
 			Selector: map[string]string{"app": "web"},
@@ -73,7 +73,7 @@ func throughServices(w *testLab, pods []pod) {
 	from := pods[0]
 	answered := map[string]bool{}
 	w.until(time.Minute, func(ctx context.Context) string {
-		out, err := w.probe(ctx, from, "get", "http://"+made.Spec.ClusterIP+"/")
+		out, err := w.probe(ctx, from, "get", "http://"+created.Spec.ClusterIP+"/")
 		source, by, found := strings.Cut(strings.TrimSpace(out), " asked ")
 		if err != nil || !found || by != from.Name && source != from.IP {
 			return fmt.Sprintf("got %q (%v), want an answer that names %s", out, err, from.IP)

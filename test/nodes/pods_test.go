@@ -16,8 +16,8 @@ import (
 )
 
 // deployWeb runs a pod on every node that answers who asked.
-func (w *testLab) deployWeb() {
-	w.t.Helper()
+func (l *testLab) deployWeb() {
+	l.t.Helper()
 	labels := map[string]string{"app": "web"}
 	web := &appsv1.DaemonSet{
 		ObjectMeta: metav1.ObjectMeta{Name: "web"},
@@ -32,8 +32,8 @@ func (w *testLab) deployWeb() {
 			},
 		},
 	}
-	if _, err := w.Client.AppsV1().DaemonSets("default").Create(w.t.Context(), web, metav1.CreateOptions{}); err != nil {
-		w.t.Fatal(err)
+	if _, err := l.Client.AppsV1().DaemonSets("default").Create(l.t.Context(), web, metav1.CreateOptions{}); err != nil {
+		l.t.Fatal(err)
 	}
 }
 
@@ -41,12 +41,12 @@ func (w *testLab) deployWeb() {
 type pod struct{ Name, Node, IP string }
 
 // pods waits for one on each of these nodes and returns them in their order.
-func (w *testLab) pods(nodes ...string) []pod {
-	w.t.Helper()
+func (l *testLab) pods(nodes ...string) []pod {
+	l.t.Helper()
 	var found []pod
-	w.until(2*time.Minute, func(ctx context.Context) string {
+	l.until(2*time.Minute, func(ctx context.Context) string {
 		found = nil
-		list, err := w.Client.CoreV1().Pods("default").List(ctx, metav1.ListOptions{LabelSelector: "app=web"})
+		list, err := l.Client.CoreV1().Pods("default").List(ctx, metav1.ListOptions{LabelSelector: "app=web"})
 		if err != nil {
 			return err.Error()
 		}
@@ -65,14 +65,14 @@ func (w *testLab) pods(nodes ...string) []pod {
 }
 
 // probe runs the pod's own program in it.
-func (w *testLab) probe(ctx context.Context, in pod, args ...string) (string, error) {
-	return w.Kubectl(ctx, append([]string{"exec", in.Name, "--", "/probe"}, args...)...)
+func (l *testLab) probe(ctx context.Context, in pod, args ...string) (string, error) {
+	return l.Kubectl(ctx, append([]string{"exec", in.Name, "--", "/probe"}, args...)...)
 }
 
 // ask has one pod ask another and says what is wrong with the answer: the other
 // must have seen the asking pod's own address.
-func (w *testLab) ask(ctx context.Context, from, to pod) string {
-	out, err := w.probe(ctx, from, "get", "http://"+to.IP+":8080/")
+func (l *testLab) ask(ctx context.Context, from, to pod) string {
+	out, err := l.probe(ctx, from, "get", "http://"+to.IP+":8080/")
 	if want := from.IP + " asked " + to.Name; err != nil || strings.TrimSpace(out) != want {
 		return fmt.Sprintf("%s to %s: got %q (%v), want %q", from.Node, to.Node, out, err, want)
 	}
@@ -80,22 +80,22 @@ func (w *testLab) ask(ctx context.Context, from, to pod) string {
 }
 
 // reach checks every path between the pods, both ways.
-func (w *testLab) reach(pods []pod) {
-	w.t.Helper()
+func (l *testLab) reach(pods []pod) {
+	l.t.Helper()
 	for _, from := range pods {
 		for _, to := range pods {
 			if from == to {
 				continue
 			}
-			w.until(20*time.Second, func(ctx context.Context) string { return w.ask(ctx, from, to) })
+			l.until(20*time.Second, func(ctx context.Context) string { return l.ask(ctx, from, to) })
 		}
 	}
 }
 
 // ping sends whole packets with the Don't Fragment bit; payload is what follows the
 // ICMP header. It says what went wrong.
-func (w *testLab) ping(ctx context.Context, from, to pod, payload, count int) string {
-	out, err := w.probe(ctx, from, "ping", to.IP, strconv.Itoa(payload), strconv.Itoa(count))
+func (l *testLab) ping(ctx context.Context, from, to pod, payload, count int) string {
+	out, err := l.probe(ctx, from, "ping", to.IP, strconv.Itoa(payload), strconv.Itoa(count))
 	if err != nil {
 		return fmt.Sprintf("ping of %d bytes from %s to %s: %v: %s", payload, from.Node, to.Node, err, out)
 	}
@@ -103,33 +103,33 @@ func (w *testLab) ping(ctx context.Context, from, to pod, payload, count int) st
 }
 
 // broken waits until a path does not work, and sees that it stays so.
-func (w *testLab) broken(from, to pod) {
-	w.t.Helper()
-	w.until(20*time.Second, func(ctx context.Context) string {
-		if w.ask(ctx, from, to) == "" {
+func (l *testLab) broken(from, to pod) {
+	l.t.Helper()
+	l.until(20*time.Second, func(ctx context.Context) string {
+		if l.ask(ctx, from, to) == "" {
 			return fmt.Sprintf("%s still reaches %s", from.Node, to.Node)
 		}
 		return ""
 	})
 	for range 2 {
-		if w.ask(w.t.Context(), from, to) == "" {
-			w.t.Fatalf("%s reaches %s again", from.Node, to.Node)
+		if l.ask(l.t.Context(), from, to) == "" {
+			l.t.Fatalf("%s reaches %s again", from.Node, to.Node)
 		}
 	}
 }
 
 // works waits until a path works.
-func (w *testLab) works(from, to pod) {
-	w.t.Helper()
-	w.until(30*time.Second, func(ctx context.Context) string { return w.ask(ctx, from, to) })
+func (l *testLab) works(from, to pod) {
+	l.t.Helper()
+	l.until(30*time.Second, func(ctx context.Context) string { return l.ask(ctx, from, to) })
 }
 
 // podCIDR is a node's.
-func (w *testLab) podCIDR(node string) string {
-	w.t.Helper()
-	found, err := w.Client.CoreV1().Nodes().Get(w.t.Context(), node, metav1.GetOptions{})
+func (l *testLab) podCIDR(node string) string {
+	l.t.Helper()
+	found, err := l.Client.CoreV1().Nodes().Get(l.t.Context(), node, metav1.GetOptions{})
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	return found.Spec.PodCIDR
 }

@@ -78,8 +78,8 @@ func TestRollingUpdate(t *testing.T) {
 }
 
 // deployPages runs two pods that serve a page.
-func (w *testLab) deployPages(name string, gated bool) {
-	w.t.Helper()
+func (l *testLab) deployPages(name string, gated bool) {
+	l.t.Helper()
 	labels := map[string]string{"app": name}
 	template := corev1.PodTemplateSpec{
 		ObjectMeta: metav1.ObjectMeta{Labels: labels},
@@ -91,30 +91,30 @@ func (w *testLab) deployPages(name string, gated bool) {
 	if gated {
 		template.Spec.ReadinessGates = []corev1.PodReadinessGate{{ConditionType: readiness.Gate}}
 	}
-	_, err := w.Client.AppsV1().Deployments("default").Create(w.t.Context(), &appsv1.Deployment{
+	_, err := l.Client.AppsV1().Deployments("default").Create(l.t.Context(), &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec:       appsv1.DeploymentSpec{Replicas: new(int32(2)), Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: template},
 	}, metav1.CreateOptions{})
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 }
 
 // replacePages replaces all pods of a Deployment and waits for that.
-func (w *testLab) replacePages(name string) {
-	w.t.Helper()
-	w.rollPages(name)
-	w.replaced(name)
+func (l *testLab) replacePages(name string) {
+	l.t.Helper()
+	l.rollPages(name)
+	l.replaced(name)
 }
 
-func (w *testLab) rollPages(name string) { w.kubectl("rollout", "restart", "deployment/"+name) }
+func (l *testLab) rollPages(name string) { l.kubectl("rollout", "restart", "deployment/"+name) }
 
 // replaced waits until a rolling update has ended, and the pods of before are gone.
-func (w *testLab) replaced(name string) {
-	w.t.Helper()
-	w.kubectl("rollout", "status", "deployment/"+name, "--timeout=4m")
-	w.until(time.Minute, func(ctx context.Context) string {
-		pods, err := w.Client.CoreV1().Pods("default").List(ctx, metav1.ListOptions{LabelSelector: "app=" + name})
+func (l *testLab) replaced(name string) {
+	l.t.Helper()
+	l.kubectl("rollout", "status", "deployment/"+name, "--timeout=4m")
+	l.until(time.Minute, func(ctx context.Context) string {
+		pods, err := l.Client.CoreV1().Pods("default").List(ctx, metav1.ListOptions{LabelSelector: "app=" + name})
 		if err != nil {
 			return err.Error()
 		}
@@ -126,10 +126,10 @@ func (w *testLab) replaced(name string) {
 }
 
 // untilNewPodRuns waits until a rolling update has a pod more than the Deployment wants.
-func (w *testLab) untilNewPodRuns(name string) {
-	w.t.Helper()
-	w.until(2*time.Minute, func(ctx context.Context) string {
-		pods, err := w.Client.CoreV1().Pods("default").List(ctx, metav1.ListOptions{LabelSelector: "app=" + name, FieldSelector: "status.phase=Running"})
+func (l *testLab) untilNewPodRuns(name string) {
+	l.t.Helper()
+	l.until(2*time.Minute, func(ctx context.Context) string {
+		pods, err := l.Client.CoreV1().Pods("default").List(ctx, metav1.ListOptions{LabelSelector: "app=" + name, FieldSelector: "status.phase=Running"})
 		if err != nil {
 			return err.Error()
 		}
@@ -141,35 +141,35 @@ func (w *testLab) untilNewPodRuns(name string) {
 }
 
 // whileAway does something without a controller manager.
-func (w *testLab) whileAway(do func()) {
-	w.t.Helper()
-	w.stopStaticPod("node-1")
+func (l *testLab) whileAway(do func()) {
+	l.t.Helper()
+	l.stopStaticPod("node-1")
 	do()
-	if _, err := w.machine("node-1").Exec(w.t.Context(), "mv", "/root/openstack-cloud-controller-manager.yaml", lab.StaticPodFile); err != nil {
-		w.t.Fatal(err)
+	if _, err := l.machine("node-1").Exec(l.t.Context(), "mv", "/root/openstack-cloud-controller-manager.yaml", lab.StaticPodFile); err != nil {
+		l.t.Fatal(err)
 	}
 }
 
 // noneLost fails where a request fails.
-func (w *testLab) noneLost(name string, during func()) {
-	w.t.Helper()
-	failed, all, pods := w.underLoad(name, during)
+func (l *testLab) noneLost(name string, during func()) {
+	l.t.Helper()
+	failed, all, pods := l.underLoad(name, during)
 	if pods < 4 {
-		w.t.Errorf("answers came from %d pods, want two old and two new ones", pods)
+		l.t.Errorf("answers came from %d pods, want two old and two new ones", pods)
 	}
 	if len(failed) > 0 {
-		w.t.Errorf("%d of %d requests failed: %s", len(failed), all, strings.Join(failed[:min(5, len(failed))], "\n"))
+		l.t.Errorf("%d of %d requests failed: %s", len(failed), all, strings.Join(failed[:min(5, len(failed))], "\n"))
 	}
-	w.log(fmt.Sprintf("%d requests to %s while its pods were replaced", all, name))
+	l.log(fmt.Sprintf("%d requests to %s while its pods were replaced", all, name))
 }
 
 // underLoad returns which requests failed of all that clients made meanwhile, and how many pods
 // answered.
-func (w *testLab) underLoad(name string, during func()) (failed []string, all, pods int) {
-	w.t.Helper()
-	page := pageAt(w.address(name))
-	w.always("get", page, func([]asked) bool { return true })
-	ctx, stop := context.WithCancel(w.t.Context())
+func (l *testLab) underLoad(name string, during func()) (failed []string, all, pods int) {
+	l.t.Helper()
+	page := pageAt(l.address(name))
+	l.always("get", page, func([]asked) bool { return true })
+	ctx, stop := context.WithCancel(l.t.Context())
 	defer stop()
 	var mu sync.Mutex
 	answered := map[string]bool{}
@@ -178,7 +178,7 @@ func (w *testLab) underLoad(name string, during func()) (failed []string, all, p
 		running.Go(func() {
 			for ctx.Err() == nil {
 				began := time.Now()
-				got, err := w.fetch(w.t.Context(), "get", page)
+				got, err := l.fetch(l.t.Context(), "get", page)
 				mu.Lock()
 				all++
 				if err != nil {

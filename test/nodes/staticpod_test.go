@@ -41,13 +41,13 @@ func TestStaticPod(t *testing.T) {
 
 // stopStaticPod takes the manifest away, which is how a static pod is stopped, and
 // waits until its process has ended.
-func (w *testLab) stopStaticPod(node string) {
-	w.t.Helper()
-	m := w.machine(node)
-	if _, err := m.Exec(w.t.Context(), "mv", lab.StaticPodFile, "/root/"); err != nil {
-		w.t.Fatal(err)
+func (l *testLab) stopStaticPod(node string) {
+	l.t.Helper()
+	m := l.machine(node)
+	if _, err := m.Exec(l.t.Context(), "mv", lab.StaticPodFile, "/root/"); err != nil {
+		l.t.Fatal(err)
 	}
-	w.until(2*time.Minute, func(ctx context.Context) string {
+	l.until(2*time.Minute, func(ctx context.Context) string {
 		names, err := m.Exec(ctx, "sh", "-c", "cat /proc/[0-9]*/comm 2>/dev/null || true")
 		if err != nil || strings.Contains(names, "openstack-cloud") {
 			return "the controller manager still runs"

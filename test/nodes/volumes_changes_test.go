@@ -27,7 +27,7 @@ parameters: %s
 	w.claim("attributes", "1", "  volumeAttributesClassName: silver\n")
 	user := w.use("attributes", "node-2", ofClaim("attributes"))
 	w.writes(user, letter, firstLetter)
-	made := w.hasAttributes("silver", "")
+	created := w.hasAttributes("silver", "")
 	w.changeAttributes("gold")
 	w.hasAttributes("gold", lab.VolumeType)
 	w.changeAttributes("impossible")
@@ -43,24 +43,24 @@ parameters: %s
 		return ""
 	})
 	w.changeAttributes("gold")
-	if now := w.hasAttributes("gold", lab.VolumeType); now != made {
-		w.t.Errorf("the volume is %s, and was %s", now, made)
+	if now := w.hasAttributes("gold", lab.VolumeType); now != created {
+		w.t.Errorf("the volume is %s, and was %s", now, created)
 	}
 	w.reads(user, letter, firstLetter)
 	w.log("a volume has another type and other metadata, under a running pod")
 }
 
-func (w *testLab) changeAttributes(class string) {
-	w.t.Helper()
-	w.kubectl("patch", "pvc", "attributes", "-p", `{"spec": {"volumeAttributesClassName": "`+class+`"}}`)
+func (l *testLab) changeAttributes(class string) {
+	l.t.Helper()
+	l.kubectl("patch", "pvc", "attributes", "-p", `{"spec": {"volumeAttributesClassName": "`+class+`"}}`)
 }
 
 // hasAttributes waits until the claim "attributes" has a class, and its volume the type,
 // if one is named, and the metadata; it gives the volume's id.
-func (w *testLab) hasAttributes(class, kind string) (id string) {
-	w.t.Helper()
-	w.until(volumeTime, func(ctx context.Context) string {
-		claim, err := w.Client.CoreV1().PersistentVolumeClaims("default").Get(ctx, "attributes", metav1.GetOptions{})
+func (l *testLab) hasAttributes(class, kind string) (id string) {
+	l.t.Helper()
+	l.until(volumeTime, func(ctx context.Context) string {
+		claim, err := l.Client.CoreV1().PersistentVolumeClaims("default").Get(ctx, "attributes", metav1.GetOptions{})
 		if err != nil {
 			return err.Error()
 		}
@@ -69,9 +69,9 @@ func (w *testLab) hasAttributes(class, kind string) (id string) {
 		}
 		return ""
 	})
-	v, err := w.volumeOf(w.t.Context(), "attributes")
+	v, err := l.volumeOf(l.t.Context(), "attributes")
 	if err != nil || v.Metadata["tier"] != class || kind != "" && v.Type != kind || kind == "" && built.Account == nil && v.Type == lab.VolumeType {
-		w.t.Fatalf("the cloud has %+v (%v), want the tier %s and the type %q", v, err, class, kind)
+		l.t.Fatalf("the cloud has %+v (%v), want the tier %s and the type %q", v, err, class, kind)
 	}
 	return v.ID
 }
@@ -114,13 +114,13 @@ spec:
 
 // partsOf waits until a group snapshot is ready with so many snapshots, and gives them
 // by their claims. They come after the group.
-func (w *testLab) partsOf(group string, count int) map[string]string {
-	w.t.Helper()
-	w.kubectl("wait", "--for=jsonpath={.status.readyToUse}=true", "--timeout=180s", "volumegroupsnapshot/"+group)
+func (l *testLab) partsOf(group string, count int) map[string]string {
+	l.t.Helper()
+	l.kubectl("wait", "--for=jsonpath={.status.readyToUse}=true", "--timeout=180s", "volumegroupsnapshot/"+group)
 	ready := `jsonpath={range .items[?(@.status.volumeGroupSnapshotName=="` + group + `")]}{.status.readyToUse} {.spec.source.persistentVolumeClaimName} {.metadata.name}{"\n"}{end}`
 	parts := map[string]string{}
-	w.until(volumeTime, func(ctx context.Context) string {
-		out, err := w.Kubectl(ctx, "get", "volumesnapshots", "-o", ready)
+	l.until(volumeTime, func(ctx context.Context) string {
+		out, err := l.Kubectl(ctx, "get", "volumesnapshots", "-o", ready)
 		clear(parts)
 		for line := range strings.Lines(out) {
 			if words := strings.Fields(line); len(words) == 3 && words[0] == "true" {

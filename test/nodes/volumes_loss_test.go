@@ -64,15 +64,15 @@ func serverDeleted(w *testLab) {
 }
 
 // attachmentOf is the one VolumeAttachment of a claim.
-func (w *testLab) attachmentOf(claim string) storagev1.VolumeAttachment {
-	w.t.Helper()
-	bound, err := w.Client.CoreV1().PersistentVolumeClaims("default").Get(w.t.Context(), claim, metav1.GetOptions{})
+func (l *testLab) attachmentOf(claim string) storagev1.VolumeAttachment {
+	l.t.Helper()
+	bound, err := l.Client.CoreV1().PersistentVolumeClaims("default").Get(l.t.Context(), claim, metav1.GetOptions{})
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
-	all, err := w.Client.StorageV1().VolumeAttachments().List(w.t.Context(), metav1.ListOptions{})
+	all, err := l.Client.StorageV1().VolumeAttachments().List(l.t.Context(), metav1.ListOptions{})
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	var found []storagev1.VolumeAttachment
 	for _, a := range all.Items {
@@ -81,7 +81,7 @@ func (w *testLab) attachmentOf(claim string) storagev1.VolumeAttachment {
 		}
 	}
 	if len(found) != 1 {
-		w.t.Fatalf("claim %s has the attachments %+v, want one", claim, found)
+		l.t.Fatalf("claim %s has the attachments %+v, want one", claim, found)
 	}
 	return found[0]
 }

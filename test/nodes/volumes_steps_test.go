@@ -118,7 +118,7 @@ func rawBlock(w *testLab) {
 // byID uses a volume that somebody made, by its id: as a PersistentVolume, and
 // written into a pod.
 func byID(w *testLab) {
-	made, err := w.Cloud.MakeVolume(w.t.Context(), lab.HandMade+"volume", 1)
+	created, err := w.Cloud.MakeVolume(w.t.Context(), lab.HandMade+"volume", 1)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -140,10 +140,10 @@ spec:
   volumeName: in-tree
   accessModes: [ReadWriteOnce]
   resources: {requests: {storage: 1Gi}}
-`, made.ID))
+`, created.ID))
 	w.writes(w.use("in-tree", "node-2", ofClaim("in-tree")), letter, firstLetter)
 	w.done("in-tree")
-	inline := corev1.VolumeSource{Cinder: &corev1.CinderVolumeSource{VolumeID: made.ID, FSType: "ext4"}}
+	inline := corev1.VolumeSource{Cinder: &corev1.CinderVolumeSource{VolumeID: created.ID, FSType: "ext4"}}
 	w.reads(w.use("inline", "node-3", inline), letter, firstLetter)
 	w.done("inline")
 	w.log("a volume has been used by its id")
@@ -183,11 +183,11 @@ func nothingOfVolumes(w *testLab) {
 }
 
 // handMade is the id of the volume that somebody made.
-func (w *testLab) handMade() string {
-	w.t.Helper()
-	volumes, err := w.Volumes(w.t.Context())
+func (l *testLab) handMade() string {
+	l.t.Helper()
+	volumes, err := l.Volumes(l.t.Context())
 	if err != nil || len(volumes) != 1 {
-		w.t.Fatalf("got volumes %v, %v", volumes, err)
+		l.t.Fatalf("got volumes %v, %v", volumes, err)
 	}
 	return volumes[0].ID
 }
@@ -200,10 +200,10 @@ find /var/lib/kubelet/plugins/kubernetes.io/csi -mindepth 2 ! -path '*/volumeDev
 true`
 
 // noDisks looks for disks and mounts of volumes on a node.
-func (w *testLab) noDisks(name string) {
-	w.t.Helper()
-	w.until(volumeTime, func(ctx context.Context) string {
-		out, err := w.machine(name).Exec(ctx, "sh", "-c", leftOnNode)
+func (l *testLab) noDisks(name string) {
+	l.t.Helper()
+	l.until(volumeTime, func(ctx context.Context) string {
+		out, err := l.machine(name).Exec(ctx, "sh", "-c", leftOnNode)
 		if err != nil || strings.TrimSpace(out) != "" {
 			return fmt.Sprintf("%s has disks left (%v):\n%s", name, err, out)
 		}

@@ -65,64 +65,64 @@ func TestVolumes(t *testing.T) {
 }
 
 // startWithDisks boots the nodes and deploys the driver on them.
-func (w *testLab) startWithDisks() {
-	w.t.Helper()
-	files, err := w.StaticPod(w.t.Context())
+func (l *testLab) startWithDisks() {
+	l.t.Helper()
+	files, err := l.StaticPod(l.t.Context())
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
-	if err := w.DeployDriver(w.t.Context()); err != nil {
-		w.t.Fatal(err)
+	if err := l.DeployDriver(l.t.Context()); err != nil {
+		l.t.Fatal(err)
 	}
 	images := append([]string{built.DriverImage}, built.SidecarImages()...)
-	w.add(
+	l.add(
 		lab.MachineSpec{Name: "node-1", ControlPlane: true, StaticPod: true, Files: files, Images: images},
 		lab.MachineSpec{Name: "node-2", Images: images},
 	)
-	if err := w.Label(w.t.Context(), "node-1", "node-role.kubernetes.io/control-plane="); err != nil {
-		w.t.Fatal(err)
+	if err := l.Label(l.t.Context(), "node-1", "node-role.kubernetes.io/control-plane="); err != nil {
+		l.t.Fatal(err)
 	}
-	w.untilReady("node-1", "node-2")
+	l.untilReady("node-1", "node-2")
 	// These will be lost: no controller runs there.
-	w.add(lab.MachineSpec{Name: "node-3", Images: images[:1]}, lab.MachineSpec{Name: "node-4", Images: images[:1]})
-	w.untilReady(diskNodes...)
-	w.until(volumeTime, func(ctx context.Context) string {
+	l.add(lab.MachineSpec{Name: "node-3", Images: images[:1]}, lab.MachineSpec{Name: "node-4", Images: images[:1]})
+	l.untilReady(diskNodes...)
+	l.until(volumeTime, func(ctx context.Context) string {
 		for _, name := range diskNodes {
-			node, err := w.Client.StorageV1().CSINodes().Get(ctx, name, metav1.GetOptions{})
+			node, err := l.Client.StorageV1().CSINodes().Get(ctx, name, metav1.GetOptions{})
 			if err != nil || len(node.Spec.Drivers) != 1 {
 				return fmt.Sprintf("the driver is not registered on %s: %v", name, err)
 			}
 		}
 		return ""
 	})
-	w.log("the driver is registered on every node")
+	l.log("the driver is registered on every node")
 }
 
 // apply applies a manifest.
-func (w *testLab) apply(manifest string) {
-	w.t.Helper()
-	file, err := os.CreateTemp(w.Folder(), "manifest-*.yaml") // kubectl takes a comma in a name, as steps have them, for two files
+func (l *testLab) apply(manifest string) {
+	l.t.Helper()
+	file, err := os.CreateTemp(l.Folder(), "manifest-*.yaml") // kubectl takes a comma in a name, as steps have them, for two files
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	if _, err := file.WriteString(manifest); err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	if err := file.Close(); err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
-	w.kubectl("apply", "-f", file.Name())
+	l.kubectl("apply", "-f", file.Name())
 }
 
 // claim asks for a volume of the class that is shipped; more is YAML of its spec.
-func (w *testLab) claim(name, gib, more string) {
-	w.t.Helper()
-	w.claimOf("cinder", name, gib, more)
+func (l *testLab) claim(name, gib, more string) {
+	l.t.Helper()
+	l.claimOf("cinder", name, gib, more)
 }
 
-func (w *testLab) claimOf(class, name, gib, more string) {
-	w.t.Helper()
-	w.apply(fmt.Sprintf(`apiVersion: v1
+func (l *testLab) claimOf(class, name, gib, more string) {
+	l.t.Helper()
+	l.apply(fmt.Sprintf(`apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: %s}
 spec:
@@ -145,18 +145,18 @@ func ofClaim(name string) corev1.VolumeSource {
 }
 
 // use runs a pod with a volume on a node, and waits until it runs.
-func (w *testLab) use(name, node string, volume corev1.VolumeSource) pod {
-	w.t.Helper()
-	w.makePod(name, node, volume, func(c *corev1.Container) {
+func (l *testLab) use(name, node string, volume corev1.VolumeSource) pod {
+	l.t.Helper()
+	l.makePod(name, node, volume, func(c *corev1.Container) {
 		c.VolumeMounts = []corev1.VolumeMount{{Name: "volume", MountPath: folder}}
 	})
-	return w.running(name)
+	return l.running(name)
 }
 
 // makePod makes a pod that the scheduler places: it is what has the volume made.
-func (w *testLab) makePod(name, node string, volume corev1.VolumeSource, edit func(*corev1.Container)) {
-	w.t.Helper()
-	made := &corev1.Pod{
+func (l *testLab) makePod(name, node string, volume corev1.VolumeSource, edit func(*corev1.Container)) {
+	l.t.Helper()
+	created := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app": "disk"}},
 		Spec: corev1.PodSpec{
 			NodeSelector: map[string]string{corev1.LabelHostname: node}, TerminationGracePeriodSeconds: new(int64),
@@ -165,18 +165,18 @@ func (w *testLab) makePod(name, node string, volume corev1.VolumeSource, edit fu
 			Volumes:     []corev1.Volume{{Name: "volume", VolumeSource: volume}},
 		},
 	}
-	edit(&made.Spec.Containers[0])
-	if _, err := w.Client.CoreV1().Pods("default").Create(w.t.Context(), made, metav1.CreateOptions{}); err != nil {
-		w.t.Fatal(err)
+	edit(&created.Spec.Containers[0])
+	if _, err := l.Client.CoreV1().Pods("default").Create(l.t.Context(), created, metav1.CreateOptions{}); err != nil {
+		l.t.Fatal(err)
 	}
 }
 
 // running waits for a pod.
-func (w *testLab) running(name string) pod {
-	w.t.Helper()
+func (l *testLab) running(name string) pod {
+	l.t.Helper()
 	found := pod{Name: name}
-	w.until(volumeTime, func(ctx context.Context) string {
-		now, err := w.Client.CoreV1().Pods("default").Get(ctx, name, metav1.GetOptions{})
+	l.until(volumeTime, func(ctx context.Context) string {
+		now, err := l.Client.CoreV1().Pods("default").Get(ctx, name, metav1.GetOptions{})
 		if err != nil || now.Status.Phase != corev1.PodRunning {
 			return fmt.Sprintf("%s does not run: %v", name, err)
 		}
@@ -187,11 +187,11 @@ func (w *testLab) running(name string) pod {
 }
 
 // done deletes a pod and waits until it is gone.
-func (w *testLab) done(name string) {
-	w.t.Helper()
-	w.kubectl("delete", "pod", name, "--wait=false")
-	w.until(volumeTime, func(ctx context.Context) string {
-		if _, err := w.Client.CoreV1().Pods("default").Get(ctx, name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+func (l *testLab) done(name string) {
+	l.t.Helper()
+	l.kubectl("delete", "pod", name, "--wait=false")
+	l.until(volumeTime, func(ctx context.Context) string {
+		if _, err := l.Client.CoreV1().Pods("default").Get(ctx, name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 			return fmt.Sprintf("%s is still there: %v", name, err)
 		}
 		return ""
@@ -199,12 +199,12 @@ func (w *testLab) done(name string) {
 }
 
 // volumeOf is the volume of a claim, as the cloud has it.
-func (w *testLab) volumeOf(ctx context.Context, claim string) (tenant.Volume, error) {
-	bound, err := w.Client.CoreV1().PersistentVolumeClaims("default").Get(ctx, claim, metav1.GetOptions{})
+func (l *testLab) volumeOf(ctx context.Context, claim string) (tenant.Volume, error) {
+	bound, err := l.Client.CoreV1().PersistentVolumeClaims("default").Get(ctx, claim, metav1.GetOptions{})
 	if err != nil {
 		return tenant.Volume{}, err
 	}
-	volumes, err := w.Volumes(ctx)
+	volumes, err := l.Volumes(ctx)
 	at := slices.IndexFunc(volumes, func(v tenant.Volume) bool { return v.Name == bound.Spec.VolumeName })
 	if err != nil || at < 0 {
 		return tenant.Volume{}, errors.Join(fmt.Errorf("no volume of claim %s is in the cloud", claim), err)
@@ -213,31 +213,31 @@ func (w *testLab) volumeOf(ctx context.Context, claim string) (tenant.Volume, er
 }
 
 // writes has a pod write a text and the disk take it.
-func (w *testLab) writes(in pod, path, text string) {
-	w.t.Helper()
-	if out, err := w.probe(w.t.Context(), in, "write", path, text); err != nil {
-		w.t.Fatalf("write in %s: %v: %s", in.Name, err, out)
+func (l *testLab) writes(in pod, path, text string) {
+	l.t.Helper()
+	if out, err := l.probe(l.t.Context(), in, "write", path, text); err != nil {
+		l.t.Fatalf("write in %s: %v: %s", in.Name, err, out)
 	}
 }
 
 // reads has a pod read a text.
-func (w *testLab) reads(in pod, path, want string) {
-	w.t.Helper()
-	if got, err := w.probe(w.t.Context(), in, "read", path, strconv.Itoa(len(want))); err != nil || got != want {
-		w.t.Fatalf("%s on %s reads %q (%v), want %q", in.Name, in.Node, got, err, want)
+func (l *testLab) reads(in pod, path, want string) {
+	l.t.Helper()
+	if got, err := l.probe(l.t.Context(), in, "read", path, strconv.Itoa(len(want))); err != nil || got != want {
+		l.t.Fatalf("%s on %s reads %q (%v), want %q", in.Name, in.Node, got, err, want)
 	}
 }
 
 // mebibytes asks a pod for the room on a filesystem, or the size of a device.
-func (w *testLab) mebibytes(in pod, what, path string) int {
-	w.t.Helper()
-	out, err := w.probe(w.t.Context(), in, what, path)
+func (l *testLab) mebibytes(in pod, what, path string) int {
+	l.t.Helper()
+	out, err := l.probe(l.t.Context(), in, what, path)
 	if err != nil {
-		w.t.Fatalf("%s of %s in %s: %v: %s", what, path, in.Name, err, out)
+		l.t.Fatalf("%s of %s in %s: %v: %s", what, path, in.Name, err, out)
 	}
 	number, err := strconv.Atoi(strings.TrimSpace(out))
 	if err != nil {
-		w.t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	return number
 }

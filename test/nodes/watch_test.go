@@ -38,9 +38,9 @@ type seen struct {
 }
 
 // startWatch starts a watcher in each pod.
-func (w *testLab) startWatch(pods []pod) *watch {
-	w.t.Helper()
-	started := &watch{w: w, watchers: map[string]*watcher{}}
+func (l *testLab) startWatch(pods []pod) *watch {
+	l.t.Helper()
+	started := &watch{w: l, watchers: map[string]*watcher{}}
 	started.follow(pods)
 	return started
 }
@@ -67,17 +67,17 @@ func (wa *watch) follow(pods []pod) {
 
 func (wa *watch) start(in pod) *watcher {
 	wa.w.t.Helper()
-	made := &watcher{cmd: exec.CommandContext(wa.w.t.Context(), built.Binaries[kube.Kubectl],
+	created := &watcher{cmd: exec.CommandContext(wa.w.t.Context(), built.Binaries[kube.Kubectl],
 		"--kubeconfig", wa.w.Cluster.Kubeconfig(), "exec", "-i", in.Name, "--", "/probe", "watch")}
 	var err error
-	if made.input, err = made.cmd.StdinPipe(); err != nil {
+	if created.input, err = created.cmd.StdinPipe(); err != nil {
 		wa.w.t.Fatal(err)
 	}
-	made.cmd.Stdout, made.cmd.Stderr = &made.output, &made.output
-	if err := made.cmd.Start(); err != nil {
+	created.cmd.Stdout, created.cmd.Stderr = &created.output, &created.output
+	if err := created.cmd.Start(); err != nil {
 		wa.w.t.Fatal(err)
 	}
-	return made
+	return created
 }
 
 // end stops all watchers and judges what they saw.

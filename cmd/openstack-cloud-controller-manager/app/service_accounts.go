@@ -165,8 +165,8 @@ func (a *account) current(ctx context.Context) string {
 		})
 		return ""
 	}
-	life := time.Until(answer.Status.ExpirationTimestamp.Time)
-	a.token, a.renewAt = answer.Status.Token, time.Now().Add(life*4/5)
+	lifetime := time.Until(answer.Status.ExpirationTimestamp.Time)
+	a.token, a.renewAt = answer.Status.Token, time.Now().Add(lifetime*4/5)
 	return a.token
 }
 
@@ -177,9 +177,9 @@ func (a *account) request(ctx context.Context) (*authenticationv1.TokenRequest, 
 	if !apierrors.IsNotFound(err) {
 		return answer, err
 	}
-	_, made := a.tokens.Create(ctx, &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: a.name}}, metav1.CreateOptions{})
-	if made != nil && !apierrors.IsAlreadyExists(made) {
-		return nil, made
+	_, created := a.tokens.Create(ctx, &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: a.name}}, metav1.CreateOptions{})
+	if created != nil && !apierrors.IsAlreadyExists(created) {
+		return nil, created
 	}
 	return a.tokens.CreateToken(ctx, a.name, wanted, metav1.CreateOptions{})
 }

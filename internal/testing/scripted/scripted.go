@@ -30,41 +30,41 @@ type Cloud struct {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (s *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
+func (c *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
 	var body []byte
 	if r.Body != nil {
 		body, _ = io.ReadAll(r.Body)
 	}
-	s.mu.Lock()
+	c.mu.Lock()
 	if strings.HasSuffix(r.URL.Path, "/v3/auth/tokens") {
-		s.logins++
-		n := s.logins
-		s.mu.Unlock()
-		if s.Keystone != nil {
-			return s.Keystone(n, r)
+		c.logins++
+		n := c.logins
+		c.mu.Unlock()
+		if c.Keystone != nil {
+			return c.Keystone(n, r)
 		}
 		return Login(fmt.Sprint(Token, n), time.Hour), nil
 	}
-	s.Calls, s.Bodies, s.Times = append(s.Calls, r), append(s.Bodies, string(body)), append(s.Times, time.Now())
-	n := len(s.Calls)
-	s.mu.Unlock()
-	return s.Service(n, r)
+	c.Calls, c.Bodies, c.Times = append(c.Calls, r), append(c.Bodies, string(body)), append(c.Times, time.Now())
+	n := len(c.Calls)
+	c.mu.Unlock()
+	return c.Service(n, r)
 }
 
 // Counts are how often somebody logged in, and asked for anything else.
-func (s *Cloud) Counts() (logins, calls int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.logins, len(s.Calls)
+func (c *Cloud) Counts() (logins, calls int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.logins, len(c.Calls)
 }
 
 // Gaps are the pauses between the calls.
-func (s *Cloud) Gaps() []time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (c *Cloud) Gaps() []time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	var out []time.Duration
-	for i := 1; i < len(s.Times); i++ {
-		out = append(out, s.Times[i].Sub(s.Times[i-1]))
+	for i := 1; i < len(c.Times); i++ {
+		out = append(out, c.Times[i].Sub(c.Times[i-1]))
 	}
 	return out
 }
@@ -87,9 +87,9 @@ const catalog = `[
 ]`
 
 // Login is the answer to a login of the project p1.
-func Login(token string, life time.Duration) *http.Response {
+func Login(token string, lifetime time.Duration) *http.Response {
 	now := time.Now().UTC()
 	body := fmt.Sprintf(`{"token": {"expires_at": %q, "issued_at": %q, "project": {"id": "p1", "name": "demo"}, "catalog": %s}}`,
-		now.Add(life).Format(time.RFC3339Nano), now.Format(time.RFC3339Nano), catalog)
+		now.Add(lifetime).Format(time.RFC3339Nano), now.Format(time.RFC3339Nano), catalog)
 	return Answer(http.StatusCreated, body, "X-Subject-Token: "+token)
 }

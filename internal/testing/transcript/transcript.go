@@ -54,23 +54,23 @@ func PlayAll(t *testing.T, fresh func() Stage) {
 func Play(t *testing.T, stage Stage, text string) string {
 	t.Helper()
 	var out, body strings.Builder
-	var said []string // waits for its body
+	var lines []string // waits for its body
 	answering := false
 	answer := func() {
-		if said != nil {
-			out.WriteString(stage(t, said, body.String()))
+		if lines != nil {
+			out.WriteString(stage(t, lines, body.String()))
 		}
-		said = nil
+		lines = nil
 		body.Reset()
 	}
 	for line := range strings.Lines(text) {
 		if command, ok := strings.CutPrefix(strings.TrimSuffix(line, "\n"), "> "); ok {
 			answer()
-			said, answering = strings.Fields(command), true
+			lines, answering = strings.Fields(command), true
 			out.WriteString(line)
 			continue
 		}
-		if more, ok := strings.CutPrefix(line, "| "); ok && said != nil {
+		if more, ok := strings.CutPrefix(line, "| "); ok && lines != nil {
 			body.WriteString(more)
 			out.WriteString(line)
 			continue

@@ -63,36 +63,36 @@ func newPool() tree.Pool {
 	return tree.Pool{Name: "pool", Protocol: tree.TCP, Settings: tree.PoolSettings{Method: new("ROUND_ROBIN")}}
 }
 
-func (w *fixture) create() plan.CreateLoadBalancer {
+func (f *fixture) create() plan.CreateLoadBalancer {
 	pool := newPool()
 	pool.Members = members(1, 2)
 	return plan.CreateLoadBalancer{Desired: tree.Balancer{
-		Name: "web", VIP: tree.VIP{SubnetID: w.cloud.Nodes.SubnetIDs[0]}, Listeners: []tree.Listener{{Protocol: tree.TCP, Port: 80, Pool: &pool}},
+		Name: "web", VIP: tree.VIP{SubnetID: f.cloud.Nodes.SubnetIDs[0]}, Listeners: []tree.Listener{{Protocol: tree.TCP, Port: 80, Pool: &pool}},
 	}}
 }
 
-func (w *fixture) floatingIP() plan.CreateFloatingIP {
-	return plan.CreateFloatingIP{Intent: tree.DesiredFloatingIP{NetworkID: w.cloud.External.ID}}
+func (f *fixture) floatingIP() plan.CreateFloatingIP {
+	return plan.CreateFloatingIP{Intent: tree.DesiredFloatingIP{NetworkID: f.cloud.External.ID}}
 }
 
-func (w *fixture) observe() {
-	all, err := w.Inventory.Balancers(w.t.Context(), time.Now(), "", w.lb)
+func (f *fixture) observe() {
+	all, err := f.Inventory.Balancers(f.t.Context(), time.Now(), "", f.lb)
 	if err == nil {
-		w.actual.Balancer, err = w.Inventory.WithParts(w.t.Context(), all[0])
+		f.actual.Balancer, err = f.Inventory.WithParts(f.t.Context(), all[0])
 	}
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 }
 
-func (w *fixture) run(all ...step.Step) apply.Result {
-	return w.Run(w.t.Context(), apply.Job{Actual: &w.actual, Steps: all, Certificates: noCertificates{}})
+func (f *fixture) run(all ...step.Step) apply.Result {
+	return f.Run(f.t.Context(), apply.Job{Actual: &f.actual, Steps: all, Certificates: noCertificates{}})
 }
 
-func (w *fixture) must(all ...step.Step) {
-	w.t.Helper()
-	if result := w.run(all...); result.Err != nil || len(result.Done) != len(all) {
-		w.t.Fatalf("%d of %d steps are done: %v", len(result.Done), len(all), result.Err)
+func (f *fixture) must(all ...step.Step) {
+	f.t.Helper()
+	if result := f.run(all...); result.Err != nil || len(result.Done) != len(all) {
+		f.t.Fatalf("%d of %d steps are done: %v", len(result.Done), len(all), result.Err)
 	}
 }
 

@@ -52,8 +52,8 @@ func must[T any](value T, err error) T {
 }
 
 // add makes an ACTIVE load balancer of the cluster with a listener, a pool, a member and a monitor.
-func (w *fixture) add() simulator.LoadBalancerState {
-	return w.cloud.AddLoadBalancer(attributes{"vip_subnet_id": w.cloud.Nodes.SubnetIDs[0], "tags": []string{tag}, "listeners": []attributes{{
+func (f *fixture) add() simulator.LoadBalancerState {
+	return f.cloud.AddLoadBalancer(attributes{"vip_subnet_id": f.cloud.Nodes.SubnetIDs[0], "tags": []string{tag}, "listeners": []attributes{{
 		"protocol": "TCP", "protocol_port": 80, "default_pool": attributes{
 			"name": "pool", "protocol": "TCP", "lb_algorithm": "ROUND_ROBIN", "members": []attributes{{"address": "10.0.9.1", "protocol_port": 30080}},
 			"healthmonitor": attributes{"type": "TCP", "delay": 5, "timeout": 3, "max_retries": 1},
@@ -62,8 +62,8 @@ func (w *fixture) add() simulator.LoadBalancerState {
 }
 
 // find returns a load balancer without its parts from a new list, or nil.
-func (w *fixture) find(id, named string) *tree.Balancer {
-	for _, b := range must(w.Balancers(w.t.Context(), time.Now(), tag, named)) {
+func (f *fixture) find(id, named string) *tree.Balancer {
+	for _, b := range must(f.Balancers(f.t.Context(), time.Now(), tag, named)) {
 		if b.ID == id {
 			return b
 		}
@@ -71,11 +71,11 @@ func (w *fixture) find(id, named string) *tree.Balancer {
 	return nil
 }
 
-func (w *fixture) read(id string) *tree.Balancer {
-	return must(w.WithParts(w.t.Context(), w.find(id, id)))
+func (f *fixture) read(id string) *tree.Balancer {
+	return must(f.WithParts(f.t.Context(), f.find(id, id)))
 }
 
-func (w *fixture) weight(id string) int { return *w.read(id).Listeners[0].Pool.Members[0].Weight }
+func (f *fixture) weight(id string) int { return *f.read(id).Listeners[0].Pool.Members[0].Weight }
 
 func TestWithParts_NoCallAtRest(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {

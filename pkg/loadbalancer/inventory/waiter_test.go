@@ -15,11 +15,11 @@ import (
 )
 
 // create makes a load balancer over the API, which is PENDING_CREATE then.
-func (w *fixture) create(name string) string {
-	w.t.Helper()
-	created, err := w.client.CreateLoadBalancer(w.t.Context(), tree.Balancer{Name: name, VIP: tree.VIP{SubnetID: w.cloud.Nodes.SubnetIDs[0]}})
+func (f *fixture) create(name string) string {
+	f.t.Helper()
+	created, err := f.client.CreateLoadBalancer(f.t.Context(), tree.Balancer{Name: name, VIP: tree.VIP{SubnetID: f.cloud.Nodes.SubnetIDs[0]}})
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	return created.ID
 }

@@ -101,9 +101,9 @@ func findAdopters(balancers []tree.Balancer) adopters {
 }
 
 // withAdopter adds to a mark without identity the identity of the cluster that owns the Service's load balancer.
-func (h adopters) withAdopter(m mark) mark {
+func (a adopters) withAdopter(m mark) mark {
 	if len(m.uids) == 0 && m.name != "" && m.service != "" {
-		m.uids = h[owner.Cluster{Name: m.name}.BalancerName(serviceOf(m.service))]
+		m.uids = a[owner.Cluster{Name: m.name}.BalancerName(serviceOf(m.service))]
 	}
 	return m
 }

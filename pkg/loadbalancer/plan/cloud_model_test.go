@@ -26,9 +26,9 @@ type cloudModel struct {
 	}
 }
 
-func (w *cloudModel) id(kind string) string {
-	w.serial++
-	return fmt.Sprintf("%s-%d", kind, w.serial)
+func (c *cloudModel) id(kind string) string {
+	c.serial++
+	return fmt.Sprintf("%s-%d", kind, c.serial)
 }
 
 var errImmutable = errors.New("immutable")
@@ -37,14 +37,14 @@ func refuse(format string, args ...any) error { return fmt.Errorf(format, args..
 
 // run carries out the steps of one plan, at most the first n. After each it
 // calls watch, where that is not nil.
-func (w *cloudModel) run(actual tree.Actual, steps []step.Step, n int, watch func(step.Step)) error {
-	w.made.balancer, w.made.group, w.made.address = "", "", ""
-	w.made.pools = map[tree.Key]string{}
+func (c *cloudModel) run(actual tree.Actual, steps []step.Step, n int, watch func(step.Step)) error {
+	c.made.balancer, c.made.group, c.made.address = "", "", ""
+	c.made.pools = map[tree.Key]string{}
 	if actual.Balancer != nil {
-		w.made.balancer = actual.Balancer.ID
+		c.made.balancer = actual.Balancer.ID
 	}
 	for _, s := range steps[:min(n, len(steps))] {
-		if err := w.apply(s); err != nil {
+		if err := c.apply(s); err != nil {
 			return fmt.Errorf("%s: %w", s, err)
 		}
 		if watch != nil {
@@ -54,8 +54,8 @@ func (w *cloudModel) run(actual tree.Actual, steps []step.Step, n int, watch fun
 	return nil
 }
 
-func (w *cloudModel) apply(s step.Step) error {
-	for _, part := range []func(step.Step) (bool, error){w.applyBalancer, w.applyListener, w.applyPool, w.applyMonitor, w.applyAddress, w.applyGroup} {
+func (c *cloudModel) apply(s step.Step) error {
+	for _, part := range []func(step.Step) (bool, error){c.applyBalancer, c.applyListener, c.applyPool, c.applyMonitor, c.applyAddress, c.applyGroup} {
 		if done, err := part(s); done {
 			return err
 		}
@@ -63,18 +63,18 @@ func (w *cloudModel) apply(s step.Step) error {
 	return refuse("no such step")
 }
 
-func (w *cloudModel) balancer(id string) *tree.Balancer {
-	for i := range w.balancers {
-		if w.balancers[i].ID == id {
-			return &w.balancers[i]
+func (c *cloudModel) balancer(id string) *tree.Balancer {
+	for i := range c.balancers {
+		if c.balancers[i].ID == id {
+			return &c.balancers[i]
 		}
 	}
 	return nil
 }
 
 // mutable finds a load balancer that takes changes.
-func (w *cloudModel) mutable(id string) (*tree.Balancer, error) {
-	b := w.balancer(id)
+func (c *cloudModel) mutable(id string) (*tree.Balancer, error) {
+	b := c.balancer(id)
 	switch {
 	case b == nil:
 		return nil, refuse("no load balancer %q", id)
@@ -84,12 +84,12 @@ func (w *cloudModel) mutable(id string) (*tree.Balancer, error) {
 	return b, nil
 }
 
-func (w *cloudModel) applyBalancer(s step.Step) (bool, error) {
+func (c *cloudModel) applyBalancer(s step.Step) (bool, error) {
 	switch s := s.(type) {
 	case plan.CreateLoadBalancer:
-		return true, w.createBalancer(s)
+		return true, c.createBalancer(s)
 	case plan.UpdateLoadBalancer:
-		b, err := w.mutable(s.ID)
+		b, err := c.mutable(s.ID)
 		if err != nil {
 			return true, err
 		}
@@ -103,14 +103,14 @@ func (w *cloudModel) applyBalancer(s step.Step) (bool, error) {
 		}
 		return true, nil
 	case plan.FailoverLoadBalancer:
-		b := w.balancer(s.ID)
+		b := c.balancer(s.ID)
 		if b == nil || b.Provisioning != tree.Failed {
 			return true, refuse("nothing to fail over")
 		}
 		b.Provisioning = tree.Active
 		return true, nil
 	case plan.DeleteLoadBalancer:
-		return true, w.deleteBalancer(s)
+		return true, c.deleteBalancer(s)
 	}
 	return false, nil
 }
@@ -121,51 +121,51 @@ func set[T any](to, from *T) {
 	}
 }
 
-func (w *cloudModel) createBalancer(s plan.CreateLoadBalancer) error {
+func (c *cloudModel) createBalancer(s plan.CreateLoadBalancer) error {
 	b := s.Desired
-	b.ID, b.Provisioning = w.id("lb"), tree.Active
+	b.ID, b.Provisioning = c.id("lb"), tree.Active
 	if b.VIP.PortID != "" {
 		b.VIP.Address = "10.0.1.50" // that of the user's port
 	} else if b.VIP.Address == "" {
-		b.VIP.Address = fmt.Sprintf("10.0.1.%d", w.serial)
+		b.VIP.Address = fmt.Sprintf("10.0.1.%d", c.serial)
 	}
-	for i := range w.balancers {
-		if w.balancers[i].VIP.Address == b.VIP.Address {
+	for i := range c.balancers {
+		if c.balancers[i].VIP.Address == b.VIP.Address {
 			return refuse("address %s is in use", b.VIP.Address)
 		}
 	}
 	if b.VIP.PortID == "" {
-		b.VIP.PortID = w.id("vip")
-		w.ports = append(w.ports, tree.Port{ID: b.VIP.PortID, Name: "octavia-lb-" + b.ID, PortSecurity: true, SecurityGroupIDs: []string{}})
+		b.VIP.PortID = c.id("vip")
+		c.ports = append(c.ports, tree.Port{ID: b.VIP.PortID, Name: "octavia-lb-" + b.ID, PortSecurity: true, SecurityGroupIDs: []string{}})
 	}
 	b.Listeners = slices.Clone(b.Listeners)
 	for i := range b.Listeners {
 		l := &b.Listeners[i]
-		l.ID, l.BalancerID, l.Provisioning = w.id("listener"), b.ID, tree.Active
+		l.ID, l.BalancerID, l.Provisioning = c.id("listener"), b.ID, tree.Active
 		l.Settings = told(l.Settings)
 		if l.Pool == nil {
 			continue
 		}
 		pool := *l.Pool
-		pool.ID, pool.ListenerIDs, pool.Provisioning, pool.MemberIDs = w.id("pool"), []string{l.ID}, tree.Active, make([]string, len(pool.Members))
+		pool.ID, pool.ListenerIDs, pool.Provisioning, pool.MemberIDs = c.id("pool"), []string{l.ID}, tree.Active, make([]string, len(pool.Members))
 		pool.Members = append([]tree.Member{}, pool.Members...)
 		for i := range pool.Members {
 			pool.Members[i].MonitorPort = over(new(0), pool.Members[i].MonitorPort)
 		}
 		if pool.Monitor != nil {
 			monitor := *pool.Monitor
-			monitor.ID = w.id("monitor")
+			monitor.ID = c.id("monitor")
 			pool.Monitor, pool.MonitorID = &monitor, monitor.ID
 		}
 		l.Pool = &pool
 	}
-	w.balancers = append(w.balancers, b)
-	w.made.balancer = b.ID
+	c.balancers = append(c.balancers, b)
+	c.made.balancer = b.ID
 	return nil
 }
 
-func (w *cloudModel) deleteBalancer(s plan.DeleteLoadBalancer) error {
-	b := w.balancer(s.ID)
+func (c *cloudModel) deleteBalancer(s plan.DeleteLoadBalancer) error {
+	b := c.balancer(s.ID)
 	if b == nil {
 		return refuse("no load balancer %q", s.ID)
 	}
@@ -173,15 +173,15 @@ func (w *cloudModel) deleteBalancer(s plan.DeleteLoadBalancer) error {
 		return refuse("it still has parts")
 	}
 	port := b.VIP.PortID
-	w.balancers = slices.DeleteFunc(w.balancers, func(b tree.Balancer) bool { return b.ID == s.ID })
-	own := slices.ContainsFunc(w.ports, func(p tree.Port) bool { return p.ID == port && strings.HasPrefix(p.Name, "octavia-lb-") })
+	c.balancers = slices.DeleteFunc(c.balancers, func(b tree.Balancer) bool { return b.ID == s.ID })
+	own := slices.ContainsFunc(c.ports, func(p tree.Port) bool { return p.ID == port && strings.HasPrefix(p.Name, "octavia-lb-") })
 	if !own {
 		return nil // a port that the user made stays, and what is on it
 	}
-	w.ports = slices.DeleteFunc(w.ports, func(p tree.Port) bool { return p.ID == port })
-	for i := range w.addresses {
-		if w.addresses[i].PortID == port {
-			w.addresses[i].PortID, w.addresses[i].FixedIP = "", ""
+	c.ports = slices.DeleteFunc(c.ports, func(p tree.Port) bool { return p.ID == port })
+	for i := range c.addresses {
+		if c.addresses[i].PortID == port {
+			c.addresses[i].PortID, c.addresses[i].FixedIP = "", ""
 		}
 	}
 	return nil
@@ -199,24 +199,24 @@ var takes = map[tree.Protocol][]tree.Protocol{
 	tree.Prometheus:      {},
 }
 
-func (w *cloudModel) applyListener(s step.Step) (bool, error) {
+func (c *cloudModel) applyListener(s step.Step) (bool, error) {
 	switch s := s.(type) {
 	case plan.CreateListener:
-		b, err := w.mutable(w.made.balancer)
+		b, err := c.mutable(c.made.balancer)
 		if err != nil {
 			return true, err
 		}
 		l := s.Desired
-		l.ID, l.BalancerID, l.Provisioning = w.id("listener"), b.ID, tree.Active
+		l.ID, l.BalancerID, l.Provisioning = c.id("listener"), b.ID, tree.Active
 		l.Settings = told(l.Settings)
 		if b.Listener(l.Key()) != nil {
 			return true, refuse("there is a listener at %s", l.Key())
 		}
 		b.Listeners = append(slices.Clone(b.Listeners), l)
 		slices.SortFunc(b.Listeners, func(x, y tree.Listener) int { return x.Key().Compare(y.Key()) })
-		return true, w.point(b, l.ID, s.Pool)
+		return true, c.point(b, l.ID, s.Pool)
 	case plan.UpdateListener:
-		b, l := w.listener(s.ID)
+		b, l := c.listener(s.ID)
 		if l == nil || b.Provisioning == tree.Failed {
 			return true, errImmutable
 		}
@@ -225,25 +225,25 @@ func (w *cloudModel) applyListener(s step.Step) (bool, error) {
 			l.Tags = s.Tags
 		}
 		l.Settings, l.Provisioning = overListener(l.Settings, s.Settings), tree.Active
-		return true, w.point(b, l.ID, s.Pool)
+		return true, c.point(b, l.ID, s.Pool)
 	case plan.DeleteListener:
-		b, l := w.listener(s.ID)
+		b, l := c.listener(s.ID)
 		if l == nil || b.Provisioning == tree.Failed {
 			return true, errImmutable
 		}
 		pool := l.Pool
 		b.Listeners = slices.DeleteFunc(slices.Clone(b.Listeners), func(l tree.Listener) bool { return l.ID == s.ID })
-		w.release(b, pool, s.ID)
+		c.release(b, pool, s.ID)
 		return true, nil
 	}
 	return false, nil
 }
 
-func (w *cloudModel) listener(id string) (*tree.Balancer, *tree.Listener) {
-	for i := range w.balancers {
-		for j := range w.balancers[i].Listeners {
-			if l := &w.balancers[i].Listeners[j]; l.ID == id {
-				return &w.balancers[i], l
+func (c *cloudModel) listener(id string) (*tree.Balancer, *tree.Listener) {
+	for i := range c.balancers {
+		for j := range c.balancers[i].Listeners {
+			if l := &c.balancers[i].Listeners[j]; l.ID == id {
+				return &c.balancers[i], l
 			}
 		}
 	}
@@ -251,7 +251,7 @@ func (w *cloudModel) listener(id string) (*tree.Balancer, *tree.Listener) {
 }
 
 // release takes a pool away from a listener: it is idle when no other uses it.
-func (w *cloudModel) release(b *tree.Balancer, pool *tree.Pool, listenerID string) {
+func (c *cloudModel) release(b *tree.Balancer, pool *tree.Pool, listenerID string) {
 	if pool == nil {
 		return
 	}
@@ -262,12 +262,12 @@ func (w *cloudModel) release(b *tree.Balancer, pool *tree.Pool, listenerID strin
 }
 
 // point lets a listener use a pool.
-func (w *cloudModel) point(b *tree.Balancer, listenerID string, ref *plan.PoolRef) error {
+func (c *cloudModel) point(b *tree.Balancer, listenerID string, ref *plan.PoolRef) error {
 	if ref == nil {
 		return nil
 	}
-	_, l := w.listener(listenerID)
-	_, pool := w.pool(*ref)
+	_, l := c.listener(listenerID)
+	_, pool := c.pool(*ref)
 	if pool == nil || !slices.Contains(takes[l.Protocol], pool.Protocol) {
 		return refuse("listener %s does not take pool %v", l.Key(), ref)
 	}
@@ -278,17 +278,17 @@ func (w *cloudModel) point(b *tree.Balancer, listenerID string, ref *plan.PoolRe
 	next.ListenerIDs = append(slices.Clone(next.ListenerIDs), l.ID)
 	l.Pool = &next
 	b.Pools = slices.DeleteFunc(slices.Clone(b.Pools), func(p tree.Pool) bool { return p.ID == next.ID })
-	w.release(b, old, l.ID)
+	c.release(b, old, l.ID)
 	return nil
 }
 
-func (w *cloudModel) pool(ref plan.PoolRef) (*tree.Balancer, *tree.Pool) {
+func (c *cloudModel) pool(ref plan.PoolRef) (*tree.Balancer, *tree.Pool) {
 	id := ref.ID
 	if id == "" {
-		id = w.made.pools[ref.Key]
+		id = c.made.pools[ref.Key]
 	}
-	for i := range w.balancers {
-		b := &w.balancers[i]
+	for i := range c.balancers {
+		b := &c.balancers[i]
 		for j := range b.Listeners {
 			if p := b.Listeners[j].Pool; p != nil && p.ID == id {
 				return b, p
@@ -303,20 +303,20 @@ func (w *cloudModel) pool(ref plan.PoolRef) (*tree.Balancer, *tree.Pool) {
 	return nil, nil
 }
 
-func (w *cloudModel) applyPool(s step.Step) (bool, error) {
+func (c *cloudModel) applyPool(s step.Step) (bool, error) {
 	switch s := s.(type) {
 	case plan.CreatePool:
-		b, err := w.mutable(w.made.balancer)
+		b, err := c.mutable(c.made.balancer)
 		if err != nil {
 			return true, err
 		}
 		p := s.Desired
-		p.ID, p.Provisioning, p.Members = w.id("pool"), tree.Active, []tree.Member{}
+		p.ID, p.Provisioning, p.Members = c.id("pool"), tree.Active, []tree.Member{}
 		b.Pools = append(slices.Clone(b.Pools), p)
-		w.made.pools[s.Key] = p.ID
+		c.made.pools[s.Key] = p.ID
 		return true, nil
 	case plan.UpdatePool:
-		b, p := w.pool(s.Pool)
+		b, p := c.pool(s.Pool)
 		if p == nil || b.Provisioning == tree.Failed {
 			return true, errImmutable
 		}
@@ -327,22 +327,22 @@ func (w *cloudModel) applyPool(s step.Step) (bool, error) {
 		p.Settings, p.Provisioning = overPool(p.Settings, s.Settings), tree.Active
 		return true, nil
 	case plan.DeletePool:
-		b, p := w.pool(plan.PoolRef{ID: s.ID})
+		b, p := c.pool(plan.PoolRef{ID: s.ID})
 		if p == nil || b.Provisioning == tree.Failed || len(p.ListenerIDs) > 0 {
 			return true, refuse("pool %s is in use or immutable", s.ID)
 		}
 		b.Pools = slices.DeleteFunc(slices.Clone(b.Pools), func(p tree.Pool) bool { return p.ID == s.ID })
 		return true, nil
 	case plan.SetMembers:
-		return true, w.setMembers(s)
+		return true, c.setMembers(s)
 	}
 	return false, nil
 }
 
 // setMembers keeps a member's subnet, as Octavia does with one that is there.
 // Source: octavia/api/v2/controllers/member.py, MembersController.put.
-func (w *cloudModel) setMembers(s plan.SetMembers) error {
-	b, p := w.pool(s.Pool)
+func (c *cloudModel) setMembers(s plan.SetMembers) error {
+	b, p := c.pool(s.Pool)
 	if p == nil || b.Provisioning == tree.Failed || p.Provisioning == tree.Failed {
 		return errImmutable
 	}
@@ -363,7 +363,7 @@ func (w *cloudModel) setMembers(s plan.SetMembers) error {
 	return nil
 }
 
-func (w *cloudModel) applyMonitor(s step.Step) (bool, error) {
+func (c *cloudModel) applyMonitor(s step.Step) (bool, error) {
 	var ref plan.PoolRef
 	switch s := s.(type) {
 	case plan.CreateMonitor:
@@ -375,7 +375,7 @@ func (w *cloudModel) applyMonitor(s step.Step) (bool, error) {
 	default:
 		return false, nil
 	}
-	b, p := w.pool(ref)
+	b, p := c.pool(ref)
 	if p == nil || b.Provisioning == tree.Failed || p.Provisioning == tree.Failed {
 		return true, errImmutable
 	}
@@ -385,7 +385,7 @@ func (w *cloudModel) applyMonitor(s step.Step) (bool, error) {
 			return true, refuse("there is a monitor")
 		}
 		m := s.Desired
-		m.ID = w.id("monitor")
+		m.ID = c.id("monitor")
 		p.Monitor, p.MonitorID = &m, m.ID
 	case plan.UpdateMonitor:
 		m := overMonitor(*p.Monitor, s.Change)

@@ -36,10 +36,10 @@ func lines(steps []step.Step) []string {
 	return texts
 }
 
-func (w *cloudModel) wants(t *testing.T, s *intent, want ...string) {
+func (c *cloudModel) wants(t *testing.T, s *intent, want ...string) {
 	t.Helper()
 	d := s.desired()
-	if diff := gocmp.Diff(want, lines(plan.Plan(d, w.observe(d)))); diff != "" {
+	if diff := gocmp.Diff(want, lines(plan.Plan(d, c.observe(d)))); diff != "" {
 		t.Fatalf("plan (-want +got):\n%s", diff)
 	}
 }

@@ -43,47 +43,47 @@ type wantedPort struct {
 	sticky         bool
 }
 
-func (w *intent) desired() tree.Desired {
-	name := blue.BalancerName(w.service)
+func (in *intent) desired() tree.Desired {
+	name := blue.BalancerName(in.service)
 	d := tree.Desired{
-		Cluster: blue, Service: w.service, BalancerName: name, Gone: w.gone, Recreate: w.recreate,
-		Capabilities: tree.Capabilities{Version: tree.Version{Major: 2, Minor: 27}, Provider: w.provider},
-		Shared:       w.shared, KeepFloatingIP: w.keep, CascadeDelete: !w.stepwise, Serial: w.serial,
+		Cluster: blue, Service: in.service, BalancerName: name, Gone: in.gone, Recreate: in.recreate,
+		Capabilities: tree.Capabilities{Version: tree.Version{Major: 2, Minor: 27}, Provider: in.provider},
+		Shared:       in.shared, KeepFloatingIP: in.keep, CascadeDelete: !in.stepwise, Serial: in.serial,
 	}
-	if w.old {
+	if in.old {
 		d.Capabilities.Version.Minor = 0
 	}
-	if w.gone {
-		d.Balancer.VIP.PortID = w.vipPort
+	if in.gone {
+		d.Balancer.VIP.PortID = in.vipPort
 		return d
 	}
 	d.Balancer = tree.Balancer{
-		Name: name, Description: blue.BalancerDescription(w.service), VIP: tree.VIP{SubnetID: "subnet", PortID: w.vipPort},
+		Name: name, Description: blue.BalancerDescription(in.service), VIP: tree.VIP{SubnetID: "subnet", PortID: in.vipPort},
 		Listeners: []tree.Listener{},
 	}
-	for i, p := range w.ports {
-		d.Balancer.Listeners = append(d.Balancer.Listeners, w.listener(i, p))
+	for i, p := range in.ports {
+		d.Balancer.Listeners = append(d.Balancer.Listeners, in.listener(i, p))
 	}
 	sortParts(&d.Balancer)
-	d.PortDescription = w.portText
-	if w.external {
-		d.FloatingIP = &tree.DesiredFloatingIP{NetworkID: "public", Address: w.address,
-			Description: blue.FloatingIPDescription(w.service)}
+	d.PortDescription = in.portText
+	if in.external {
+		d.FloatingIP = &tree.DesiredFloatingIP{NetworkID: "public", Address: in.address,
+			Description: blue.FloatingIPDescription(in.service)}
 	}
-	if w.groups {
-		d.SecurityGroup = w.group()
+	if in.groups {
+		d.SecurityGroup = in.group()
 	}
 	return d
 }
 
-func (w *intent) listener(i int, p wantedPort) tree.Listener {
-	name := blue.BalancerName(w.service)
+func (in *intent) listener(i int, p wantedPort) tree.Listener {
+	name := blue.BalancerName(in.service)
 	l := tree.Listener{
 		Name: owner.PartName("listener", i, name), Protocol: p.listener, Port: p.port,
 		Settings: tree.ListenerSettings{ConnectionLimit: new(-1), AllowedCIDRs: p.cidrs, InsertHeaders: p.headers},
 	}
 	var tags []string
-	if !w.old {
+	if !in.old {
 		tags = []string{name}
 	}
 	l.Tags = tags
@@ -95,7 +95,7 @@ func (w *intent) listener(i int, p wantedPort) tree.Listener {
 	if p.sticky {
 		pool.Settings.Persistence = &tree.Persistence{Type: "SOURCE_IP"}
 	}
-	for _, node := range w.nodes {
+	for _, node := range in.nodes {
 		weight := 1
 		if node[0] == '-' {
 			node, weight = node[1:], 0
@@ -104,7 +104,7 @@ func (w *intent) listener(i int, p wantedPort) tree.Listener {
 		if p.nodePort == 0 {
 			continue // a Service without NodePorts has empty pools
 		}
-		if w.provider != tree.OVN {
+		if in.provider != tree.OVN {
 			m.MonitorPort = new(p.health)
 		}
 		pool.Members = append(pool.Members, m)
@@ -120,10 +120,10 @@ func (w *intent) listener(i int, p wantedPort) tree.Listener {
 	return l
 }
 
-func (w *intent) group() *tree.DesiredSecurityGroup {
-	g := &tree.DesiredSecurityGroup{Name: owner.SecurityGroupName(w.service), Description: blue.SecurityGroupDescription(w.service),
+func (in *intent) group() *tree.DesiredSecurityGroup {
+	g := &tree.DesiredSecurityGroup{Name: owner.SecurityGroupName(in.service), Description: blue.SecurityGroupDescription(in.service),
 		Rules: []tree.RuleMatch{}, PortIDs: []string{}}
-	for _, p := range w.ports {
+	for _, p := range in.ports {
 		if p.nodePort == 0 {
 			continue
 		}
@@ -131,7 +131,7 @@ func (w *intent) group() *tree.DesiredSecurityGroup {
 	}
 	slices.SortFunc(g.Rules, func(x, y tree.RuleMatch) int { return x.PortMin - y.PortMin })
 	g.Rules = slices.Compact(g.Rules)
-	for _, node := range w.nodes {
+	for _, node := range in.nodes {
 		if node[0] != '-' {
 			g.PortIDs = append(g.PortIDs, "port-"+node)
 		}

@@ -23,15 +23,15 @@ func copied[T any](value T) T {
 	return to
 }
 
-func (w *cloudModel) copied() *cloudModel {
-	return &cloudModel{balancers: copied(w.balancers), addresses: copied(w.addresses), groups: copied(w.groups), ports: copied(w.ports), serial: w.serial}
+func (c *cloudModel) copied() *cloudModel {
+	return &cloudModel{balancers: copied(c.balancers), addresses: copied(c.addresses), groups: copied(c.groups), ports: copied(c.ports), serial: c.serial}
 }
 
 // observe finds what the Service has, by the marks alone, as one that knows
 // nothing of what was done before.
-func (w *cloudModel) observe(d tree.Desired) tree.Actual {
+func (c *cloudModel) observe(d tree.Desired) tree.Actual {
 	var a tree.Actual
-	now := w.copied()
+	now := c.copied()
 	for i := range now.balancers {
 		b := &now.balancers[i]
 		sortParts(b)
@@ -87,20 +87,20 @@ type tester interface {
 }
 
 // reach observes, plans and applies once, and is fatal on a refused step.
-func (w *cloudModel) reach(t tester, d tree.Desired) []step.Step {
+func (c *cloudModel) reach(t tester, d tree.Desired) []step.Step {
 	t.Helper()
-	actual := w.observe(d)
+	actual := c.observe(d)
 	steps := plan.Plan(d, actual)
-	if err := w.run(actual, steps, len(steps), nil); err != nil {
+	if err := c.run(actual, steps, len(steps), nil); err != nil {
 		t.Fatalf("apply: %v", err)
 	}
 	return steps
 }
 
 // settled is fatal unless nothing is left to do.
-func (w *cloudModel) settled(t tester, d tree.Desired) {
+func (c *cloudModel) settled(t tester, d tree.Desired) {
 	t.Helper()
-	if steps := plan.Plan(d, w.observe(d)); len(steps) > 0 {
+	if steps := plan.Plan(d, c.observe(d)); len(steps) > 0 {
 		t.Fatalf("still to do: %v", steps)
 	}
 }

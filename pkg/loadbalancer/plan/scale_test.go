@@ -87,7 +87,7 @@ func newServed(t testing.TB, s size) *served {
 }
 
 // create puts into the cloud what is desired.
-func (w *served) create(desired tree.Desired) {
+func (s *served) create(desired tree.Desired) {
 	b := desired.Balancer
 	b.ID, b.Provisioning, b.VIP.Address = "balancer", tree.Active, "10.1.255.1"
 	for i := range b.Listeners {
@@ -99,21 +99,21 @@ func (w *served) create(desired tree.Desired) {
 	for i, match := range desired.SecurityGroup.Rules {
 		group.Rules = append(group.Rules, tree.Rule{ID: fmt.Sprint("rule-", i), RuleMatch: match, Description: desired.Cluster.Tag()})
 	}
-	w.facts.Balancer, w.actual.Balancer, w.actual.Owned, w.actual.SecurityGroups = &b, &b, true, []tree.SecurityGroup{group}
+	s.facts.Balancer, s.actual.Balancer, s.actual.Owned, s.actual.SecurityGroups = &b, &b, true, []tree.SecurityGroup{group}
 }
 
-func (w *served) read(t testing.TB) spec.Intent {
+func (s *served) read(t testing.TB) spec.Intent {
 	t.Helper()
-	intent, err := spec.Read(w.input)
+	intent, err := spec.Read(s.input)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return intent
 }
 
-func (w *served) resolve(t testing.TB, intent spec.Intent) tree.Desired {
+func (s *served) resolve(t testing.TB, intent spec.Intent) tree.Desired {
 	t.Helper()
-	desired, _, err := intent.Resolve(w.facts)
+	desired, _, err := intent.Resolve(s.facts)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,35 +121,35 @@ func (w *served) resolve(t testing.TB, intent spec.Intent) tree.Desired {
 }
 
 // stages are the four calls of a reconcile, each ready to run by itself.
-func (w *served) stages(t testing.TB) map[string]func() {
+func (s *served) stages(t testing.TB) map[string]func() {
 	t.Helper()
-	intent := w.read(t)
-	desired := w.resolve(t, intent)
+	intent := s.read(t)
+	desired := s.resolve(t, intent)
 	return map[string]func(){
-		"Read":    func() { w.read(t) },
-		"Resolve": func() { w.resolve(t, intent) },
-		"Plan":    func() { plan.Plan(desired, w.actual) },
+		"Read":    func() { s.read(t) },
+		"Resolve": func() { s.resolve(t, intent) },
+		"Plan":    func() { plan.Plan(desired, s.actual) },
 		"Check": func() {
-			if err := plan.Check(desired, w.actual); err != nil {
+			if err := plan.Check(desired, s.actual); err != nil {
 				t.Fatal(err)
 			}
 		},
 	}
 }
 
-func (w *served) nodeLeaves() { w.input.Nodes = w.input.Nodes[1:] }
+func (s *served) nodeLeaves() { s.input.Nodes = s.input.Nodes[1:] }
 
 // portsMove replaces each listener, pool and rule by another.
-func (w *served) portsMove() {
-	for i := range w.input.Service.Spec.Ports {
-		port := &w.input.Service.Spec.Ports[i]
+func (s *served) portsMove() {
+	for i := range s.input.Service.Spec.Ports {
+		port := &s.input.Service.Spec.Ports[i]
 		port.Port, port.NodePort = port.Port+20000, port.NodePort-20000
 	}
 }
 
 // listenersVanish leaves each pool idle.
-func (w *served) listenersVanish() {
-	b := w.actual.Balancer
+func (s *served) listenersVanish() {
+	b := s.actual.Balancer
 	for i := range b.Listeners {
 		b.Pools = append(b.Pools, *b.Listeners[i].Pool)
 	}
@@ -157,10 +157,10 @@ func (w *served) listenersVanish() {
 }
 
 // membersMove asks for the members in another subnet.
-func (w *served) membersMove() {
+func (s *served) membersMove() {
 	const subnet = "66666666-6666-4666-8666-666666666666"
-	w.facts.Subnets = append(w.facts.Subnets, tree.Subnet{ID: subnet, NetworkID: "network", CIDR: "10.2.0.0/16"})
-	w.input.Service.Annotations[spec.Prefix+"member-subnet-id"] = subnet
+	s.facts.Subnets = append(s.facts.Subnets, tree.Subnet{ID: subnet, NetworkID: "network", CIDR: "10.2.0.0/16"})
+	s.input.Service.Annotations[spec.Prefix+"member-subnet-id"] = subnet
 }
 
 // processorTime is the least of two runs. It counts this thread alone, so that other programs and the garbage collector

@@ -108,30 +108,30 @@ func checked(err error) string {
 	return err.Error() + "\n"
 }
 
-func (w *intent) is(t *testing.T, word string) {
+func (in *intent) is(t *testing.T, word string) {
 	t.Helper()
 	name, value, _ := strings.Cut(word, "=")
 	switch name {
 	case "external", "internal":
-		w.external = name == "external"
+		in.external = name == "external"
 	case "gone", "back":
-		w.gone = name == "gone"
+		in.gone = name == "gone"
 	case "keep":
-		w.keep = true
+		in.keep = true
 	case "stepwise":
-		w.stepwise = true
+		in.stepwise = true
 	case "serial":
-		w.serial = true
+		in.serial = true
 	case "recreate":
-		w.recreate = true
+		in.recreate = true
 	case "groups":
-		w.groups = true
+		in.groups = true
 	case "address":
-		w.address = value
+		in.address = value
 	case "shares":
-		w.shared = value
+		in.shared = value
 	case "ovn":
-		w.provider = tree.OVN
+		in.provider = tree.OVN
 	default:
 		t.Fatalf("no word %q", word)
 	}
@@ -176,10 +176,10 @@ func parsePort(t *testing.T, word string) wantedPort {
 }
 
 // first is the load balancer that manual changes apply to.
-func (w *cloudModel) first() *tree.Balancer {
-	for i := range w.balancers {
-		if w.balancers[i].ID != "lb-green" {
-			return &w.balancers[i]
+func (c *cloudModel) first() *tree.Balancer {
+	for i := range c.balancers {
+		if c.balancers[i].ID != "lb-green" {
+			return &c.balancers[i]
 		}
 	}
 	return &tree.Balancer{}
@@ -188,9 +188,9 @@ func (w *cloudModel) first() *tree.Balancer {
 // unmark leaves everything as openstack-cloud-controller-manager makes it: tags
 // of the Service on load balancer and listeners, none on pools, and
 // descriptions without identity.
-func (w *cloudModel) unmark() {
-	for i := range w.balancers {
-		b := &w.balancers[i]
+func (c *cloudModel) unmark() {
+	for i := range c.balancers {
+		b := &c.balancers[i]
 		if b.ID == "lb-green" {
 			continue
 		}
@@ -202,15 +202,15 @@ func (w *cloudModel) unmark() {
 			}
 		}
 	}
-	for i := range w.addresses {
-		if owner.DescribedCluster(w.addresses[i].Description) == blue.UID {
-			w.addresses[i].Description = unmarked(w.addresses[i].Description)
+	for i := range c.addresses {
+		if owner.DescribedCluster(c.addresses[i].Description) == blue.UID {
+			c.addresses[i].Description = unmarked(c.addresses[i].Description)
 		}
 	}
-	for i := range w.groups {
-		w.groups[i].Description = unmarked(w.groups[i].Description)
-		for j := range w.groups[i].Rules {
-			w.groups[i].Rules[j].Description = ""
+	for i := range c.groups {
+		c.groups[i].Description = unmarked(c.groups[i].Description)
+		for j := range c.groups[i].Rules {
+			c.groups[i].Rules[j].Description = ""
 		}
 	}
 }
@@ -221,20 +221,20 @@ func unmarked(description string) string {
 }
 
 // show tells what is there, but for the other cluster's things.
-func (w *cloudModel) show() string {
+func (c *cloudModel) show() string {
 	var out strings.Builder
-	for i := range w.balancers {
-		if b := &w.balancers[i]; b.ID != "lb-green" {
+	for i := range c.balancers {
+		if b := &c.balancers[i]; b.ID != "lb-green" {
 			showBalancer(&out, b)
 		}
 	}
-	for _, f := range w.addresses {
+	for _, f := range c.addresses {
 		if f.PortID == "vip-green" || f.ID == "fip-idle" || f.ID == "fip-users" && f.PortID == "" {
 			continue
 		}
 		fmt.Fprintf(&out, "floating IP %s at %s\n", f.Address, cmp.Or(f.FixedIP, "no VIP"))
 	}
-	for _, g := range w.groups {
+	for _, g := range c.groups {
 		if g.ID == "default" {
 			continue
 		}
@@ -242,7 +242,7 @@ func (w *cloudModel) show() string {
 		for _, r := range g.Rules {
 			fmt.Fprintf(&out, " %d", r.PortMin)
 		}
-		for _, p := range w.ports {
+		for _, p := range c.ports {
 			if slices.Contains(p.SecurityGroupIDs, g.ID) {
 				fmt.Fprintf(&out, " on %s", p.ID)
 			}

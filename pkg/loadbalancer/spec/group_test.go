@@ -73,7 +73,7 @@ func TestWhichServer(t *testing.T) {
 		if got := strings.Join(d.SecurityGroup.PortIDs, " "); got != want[c.Want] {
 			t.Errorf("%s: got port %q, want %q", c.Name, got, want[c.Want])
 		}
-		if told := reasons(notices) == spec.NodesShutOut; told != (c.Want == "") {
+		if reported := reasons(notices) == spec.NodesShutOut; reported != (c.Want == "") {
 			t.Errorf("%s: got notices %v", c.Name, notices)
 		}
 	}

@@ -91,12 +91,12 @@ func isTCP(port v1.ServicePort) bool { return port.Protocol == v1.ProtocolTCP ||
 
 // tokens are how annotations may name a port: its name, and its number unless
 // another port has that for a name.
-func (x portIndex) tokens(port v1.ServicePort) []string {
+func (i portIndex) tokens(port v1.ServicePort) []string {
 	var all []string
 	if port.Name != "" {
 		all = append(all, port.Name)
 	}
-	if number := strconv.Itoa(int(port.Port)); !x.names.Has(number) {
+	if number := strconv.Itoa(int(port.Port)); !i.names.Has(number) {
 		all = append(all, number)
 	}
 	return all

@@ -35,14 +35,14 @@ var anyAddressPrefix = map[v1.IPFamily]netip.Prefix{
 
 // restricted reports whether some addresses of these families are not allowed. A range of all addresses of one family
 // allows nothing in another.
-func (w rangesIntent) restricted(families ...v1.IPFamily) bool {
-	return slices.ContainsFunc(families, func(family v1.IPFamily) bool { return !slices.Contains(w.of(family), anyAddressPrefix[family]) })
+func (i rangesIntent) restricted(families ...v1.IPFamily) bool {
+	return slices.ContainsFunc(families, func(family v1.IPFamily) bool { return !slices.Contains(i.of(family), anyAddressPrefix[family]) })
 }
 
 // of returns the prefixes of these families, or all addresses if no range is requested. It returns none if the user
 // names only prefixes of other families: that allows no client, and must never be mistaken for allowing all.
-func (w rangesIntent) of(families ...v1.IPFamily) []netip.Prefix {
-	all := w.value
+func (i rangesIntent) of(families ...v1.IPFamily) []netip.Prefix {
+	all := i.value
 	if len(all) == 0 {
 		all = []netip.Prefix{anyAddressPrefix[v1.IPv4Protocol], anyAddressPrefix[v1.IPv6Protocol]}
 	}

@@ -98,8 +98,8 @@ func TestCertificates_PerPort(t *testing.T) {
 		if got != tt.want {
 			t.Errorf("%s: got %s, want %s", name, got, tt.want)
 		}
-		told := slices.ContainsFunc(notices, func(n spec.Notice) bool { return n.Reason == spec.CertificateNotUsed })
-		if told != (tt.a == "" || tt.b == "") {
+		changed := slices.ContainsFunc(notices, func(n spec.Notice) bool { return n.Reason == spec.CertificateNotUsed })
+		if changed != (tt.a == "" || tt.b == "") {
 			t.Errorf("%s: got the notices %v", name, notices)
 		}
 	}

@@ -97,24 +97,24 @@ func newTestClient(t *testing.T, cloud http.RoundTripper, change ...func(*Option
 	for _, f := range change {
 		f(&options)
 	}
-	made, err := connect(testConfig(), options)
+	created, err := connect(testConfig(), options)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return made
+	return created
 }
 
 func connect(g config.Global, options Options) (client, error) {
-	made, err := New(g, options)
-	return client{made}, err
+	created, err := New(g, options)
+	return client{created}, err
 }
 
 type object struct{ ID, Name string }
 
 func (c client) Router(ctx context.Context, id string) (object, error) {
-	var said struct{ Router object }
-	err := c.Send(ctx, Request{Op: opRouterGet, Service: network, Path: []string{"routers", id}, Into: &said})
-	return said.Router, err
+	var resp struct{ Router object }
+	err := c.Send(ctx, Request{Op: opRouterGet, Service: network, Path: []string{"routers", id}, Into: &resp})
+	return resp.Router, err
 }
 
 // AddRoutes may be sent twice.

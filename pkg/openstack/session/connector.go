@@ -34,10 +34,10 @@ type connector struct {
 
 // newConnector prepares a configuration. It reads files and never touches the network.
 func (s *Session) newConnector(g config.Global) (*connector, error) {
-	made := &connector{session: s, files: filesOf(g), place: place{region: g.Region, access: g.EndpointType}}
-	made.digest = digest(made.files)
+	created := &connector{session: s, files: filesOf(g), place: place{region: g.Region, access: g.EndpointType}}
+	created.digest = digest(created.files)
 	if s.options.Region != "" {
-		made.place.region = s.options.Region
+		created.place.region = s.options.Region
 	}
 	const version = "v3"
 	root, err := rootOf(g.AuthURL, version)
@@ -45,19 +45,19 @@ func (s *Session) newConnector(g config.Global) (*connector, error) {
 		return nil, fmt.Errorf("read auth-url: %w", err)
 	}
 	root.Path += version + "/"
-	made.identity = root.String()
-	if made.credentials, err = newCredentials(g); err != nil {
+	created.identity = root.String()
+	if created.credentials, err = newCredentials(g); err != nil {
 		return nil, err
 	}
-	made.base = s.options.Transport
-	if made.base == nil {
-		if made.base, err = newBase(g); err != nil {
+	created.base = s.options.Transport
+	if created.base == nil {
+		if created.base, err = newBase(g); err != nil {
 			return nil, err
 		}
 	}
-	made.transport = s.layers(made.base)
+	created.transport = s.layers(created.base)
 	s.secrets.keepCredentials(secretsOf(g)...)
-	return made, nil
+	return created, nil
 }
 
 // layers wraps a transport in all layers except the token layer.
@@ -88,8 +88,8 @@ func filesOf(g config.Global) []string {
 }
 
 // closeIdleConnections closes the connections that will not be used again.
-func (w *connector) closeIdleConnections() {
-	if idle, ok := w.base.(interface{ CloseIdleConnections() }); ok {
+func (c *connector) closeIdleConnections() {
+	if idle, ok := c.base.(interface{ CloseIdleConnections() }); ok {
 		idle.CloseIdleConnections()
 	}
 }
@@ -102,72 +102,72 @@ var (
 
 // authenticate gets a token. Its errors never look like cloud.ErrNotFound: a
 // missing Keystone says nothing about the object that the caller wants.
-func (w *connector) authenticate(ctx context.Context) (*grant, error) {
-	provider := w.session.provider(w.transport)
-	keystone := &gophercloud.ServiceClient{ProviderClient: provider, Endpoint: w.identity, Type: "identity"}
-	if w.credentials.bearer {
-		ctx, made := w.session.Begin(ctx, opTokenGet)
-		token := w.credentials.options.TokenID
+func (c *connector) authenticate(ctx context.Context) (*grant, error) {
+	provider := c.session.provider(c.transport)
+	keystone := &gophercloud.ServiceClient{ProviderClient: provider, Endpoint: c.identity, Type: "identity"}
+	if c.credentials.bearer {
+		ctx, created := c.session.Begin(ctx, opTokenGet)
+		token := c.credentials.options.TokenID
 		provider.TokenID = token
 		result := tokens.Get(ctx, keystone, token)
 		if result.Err != nil {
-			return nil, w.explain(made.Classify(result.Err))
+			return nil, c.explain(created.Classify(result.Err))
 		}
-		return w.granted(result.Result, token)
+		return c.granted(result.Result, token)
 	}
-	ctx, made := w.session.Begin(ctx, opTokenCreate)
-	options := w.credentials.options
+	ctx, created := c.session.Begin(ctx, opTokenCreate)
+	options := c.credentials.options
 	result := tokens.Create(ctx, keystone, &options)
 	if result.Err != nil {
-		return nil, w.explain(made.Classify(result.Err))
+		return nil, c.explain(created.Classify(result.Err))
 	}
-	return w.granted(result.Result, result.Header.Get("X-Subject-Token"))
+	return c.granted(result.Result, result.Header.Get("X-Subject-Token"))
 }
 
 // explain maps Keystone's error to one of two meanings: the credentials are rejected, or no token is available for now.
 // It must not return any other class, because callers would attribute it to their own object.
-func (w *connector) explain(err error) error {
-	var told *cloud.Error
-	if !errors.As(err, &told) {
+func (c *connector) explain(err error) error {
+	var cloudErr *cloud.Error
+	if !errors.As(err, &cloudErr) {
 		return fmt.Errorf("authenticate: %w", err)
 	}
-	refused := errors.Is(told.Class, cloud.ErrDenied) || errors.Is(told.Class, cloud.ErrInvalid)
-	missing, page := errors.Is(told.Class, cloud.ErrNotFound), told.Type == ""
+	refused := errors.Is(cloudErr.Class, cloud.ErrDenied) || errors.Is(cloudErr.Class, cloud.ErrInvalid)
+	missing, page := errors.Is(cloudErr.Class, cloud.ErrNotFound), cloudErr.Type == ""
 	switch {
-	case refused && page && told.Status != http.StatusUnauthorized:
-		told.Class = cloud.ErrUnavailable // a gateway's page, or a redirect
-	case refused, missing && (w.credentials.bearer || !page):
+	case refused && page && cloudErr.Status != http.StatusUnauthorized:
+		cloudErr.Class = cloud.ErrUnavailable // a gateway's page, or a redirect
+	case refused, missing && (c.credentials.bearer || !page):
 		// This includes Keystone's own 404 for a token or an application credential that no longer exists. A path that
 		// Keystone does not serve returns a page without an error type.
-		told.Class = cloud.ErrDenied
+		cloudErr.Class = cloud.ErrDenied
 	case missing:
-		told.Class = cloud.ErrUnavailable
-		told.Message = "no Identity API v3 at " + w.identity
+		cloudErr.Class = cloud.ErrUnavailable
+		cloudErr.Message = "no Identity API v3 at " + c.identity
 	default:
-		told.Class = cloud.ErrUnavailable
+		cloudErr.Class = cloud.ErrUnavailable
 	}
 	return fmt.Errorf("authenticate: %w", err)
 }
 
 // granted parses Keystone's response.
-func (w *connector) granted(result gophercloud.Result, token string) (*grant, error) {
-	var said struct {
+func (c *connector) granted(result gophercloud.Result, token string) (*grant, error) {
+	var resp struct {
 		ExpiresAt time.Time             `json:"expires_at"`
 		IssuedAt  time.Time             `json:"issued_at"`
 		Project   *struct{ ID string }  `json:"project"`
 		Catalog   []tokens.CatalogEntry `json:"catalog"`
 		rights
 	}
-	if err := result.ExtractIntoStructPtr(&said, "token"); err != nil || token == "" {
+	if err := result.ExtractIntoStructPtr(&resp, "token"); err != nil || token == "" {
 		return nil, fmt.Errorf("authenticate: %w", &cloud.Error{
 			Class: cloud.ErrUnavailable, Request: "POST /v3/auth/tokens", Message: "the response has no token", Cause: err,
 		})
 	}
-	w.session.secrets.keepToken(token)
-	made := &grant{connector: w, token: token, catalog: said.Catalog, rights: said.rights}
-	if said.Project != nil {
-		made.project = said.Project.ID
+	c.session.secrets.keepToken(token)
+	created := &grant{connector: c, token: token, catalog: resp.Catalog, rights: resp.rights}
+	if resp.Project != nil {
+		created.project = resp.Project.ID
 	}
-	made.setLife(said.IssuedAt, said.ExpiresAt, time.Now())
-	return made, nil
+	created.setLifetime(resp.IssuedAt, resp.ExpiresAt, time.Now())
+	return created, nil
 }

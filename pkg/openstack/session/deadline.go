@@ -45,7 +45,7 @@ func (e *sendError) Error() string {
 func (e *sendError) Unwrap() error { return e.err }
 
 // RoundTrip implements http.RoundTripper. Errors are *sendError.
-func (t *deadline) RoundTrip(r *http.Request) (*http.Response, error) {
+func (d *deadline) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := r.Context().Err(); err != nil {
 		return nil, &sendError{err: err}
 	}
@@ -53,27 +53,27 @@ func (t *deadline) RoundTrip(r *http.Request) (*http.Response, error) {
 	if cloud.IsUninterrupted(whole) {
 		whole = context.WithoutCancel(whole)
 	}
-	ctx, cancel := context.WithTimeoutCause(whole, t.timeout, errAttemptTimeout)
+	ctx, cancel := context.WithTimeoutCause(whole, d.timeout, errAttemptTimeout)
 	defer cancel()
 	var link connection
-	response, err := t.next.RoundTrip(r.WithContext(httptrace.WithClientTrace(ctx, link.trace())))
+	response, err := d.next.RoundTrip(r.WithContext(httptrace.WithClientTrace(ctx, link.trace())))
 	if err != nil {
-		return nil, t.explain(ctx, r, err, !link.neverSent(err))
+		return nil, d.explain(ctx, r, err, !link.neverSent(err))
 	}
-	body, err := t.bodies.read(r, response)
+	body, err := d.bodies.read(r, response)
 	if err = errors.Join(err, response.Body.Close()); err != nil {
-		return nil, t.explain(ctx, r, fmt.Errorf("read response: %w", err), true)
+		return nil, d.explain(ctx, r, fmt.Errorf("read response: %w", err), true)
 	}
 	response.Body = io.NopCloser(body)
 	return response, nil
 }
 
 // explain distinguishes the attempt's own timeout from the end of the caller's context.
-func (t *deadline) explain(ctx context.Context, r *http.Request, err error, sent bool) *sendError {
+func (d *deadline) explain(ctx context.Context, r *http.Request, err error, sent bool) *sendError {
 	if r.Context().Err() == nil && errors.Is(context.Cause(ctx), errAttemptTimeout) {
-		err = fmt.Errorf("%w (%v)", errAttemptTimeout, t.timeout)
+		err = fmt.Errorf("%w (%v)", errAttemptTimeout, d.timeout)
 	}
-	return &sendError{sent: sent, text: t.secrets.redact(err.Error()), err: err}
+	return &sendError{sent: sent, text: d.secrets.redact(err.Error()), err: err}
 }
 
 // connection tracks whether a request ever got a connection.

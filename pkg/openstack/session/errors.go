@@ -70,39 +70,39 @@ type ErrorResponse struct {
 
 // Classify turns what gophercloud returned into a *cloud.Error. It is the only
 // place that does.
-func (k *Call) Classify(err error) error {
+func (c *Call) Classify(err error) error {
 	if err == nil {
 		return nil
 	}
-	var told *cloud.Error
-	if errors.As(err, &told) {
-		return k.fromLayer(told)
+	var cloudErr *cloud.Error
+	if errors.As(err, &cloudErr) {
+		return c.fromLayer(cloudErr)
 	}
 	var answer gophercloud.ErrUnexpectedResponseCode
 	if errors.As(err, &answer) {
-		return k.fromResponse(answer)
+		return c.fromResponse(answer)
 	}
-	return k.fromTransportError(err)
+	return c.fromTransportError(err)
 }
 
 // fromLayer returns the error of a transport layer, which is more precise than its wrapping and does not expose the
 // URL. A layer does not know about earlier attempts, so their outcome is added here.
-func (k *Call) fromLayer(told *cloud.Error) *cloud.Error {
-	if !errors.Is(told.Class, cloud.ErrUnavailable) {
-		return told
+func (c *Call) fromLayer(cloudErr *cloud.Error) *cloud.Error {
+	if !errors.Is(cloudErr.Class, cloud.ErrUnavailable) {
+		return cloudErr
 	}
-	out := *told // it may be shared
-	out.Class = k.unavailable(false)
+	out := *cloudErr // it may be shared
+	out.Class = c.unavailable(false)
 	return &out
 }
 
 // fromTransportError classifies a call that got no response, or an unreadable one.
-func (k *Call) fromTransportError(err error) *cloud.Error {
-	out := &cloud.Error{Class: cloud.ErrUnavailable, Request: k.Name, Cause: err}
+func (c *Call) fromTransportError(err error) *cloud.Error {
+	out := &cloud.Error{Class: cloud.ErrUnavailable, Request: c.Name, Cause: err}
 	var where *url.Error
 	if errors.As(err, &where) {
 		if u, parseErr := url.Parse(where.URL); parseErr == nil {
-			out.Request = requestName(k.Method, u)
+			out.Request = requestName(c.Method, u)
 		}
 		out.Cause = where.Err
 	}
@@ -111,20 +111,20 @@ func (k *Call) fromTransportError(err error) *cloud.Error {
 	if errors.As(err, &sending) {
 		sent, out.Cause = sending.sent, sending
 	}
-	if k.Write() && (sent || k.ambiguous.Load()) {
+	if c.Write() && (sent || c.ambiguous.Load()) {
 		out.Class = cloud.ErrAmbiguous
 	}
-	out.Message = shorten(k.session.secrets.redact(out.Cause.Error()))
+	out.Message = shorten(c.session.secrets.redact(out.Cause.Error()))
 	return out
 }
 
 // fromResponse classifies a status and body. The client library's error has the
 // whole body in its text, so it is not kept as the cause.
-func (k *Call) fromResponse(answer gophercloud.ErrUnexpectedResponseCode) *cloud.Error {
-	said := readFault(answer.Body)
+func (c *Call) fromResponse(answer gophercloud.ErrUnexpectedResponseCode) *cloud.Error {
+	fault := readFault(answer.Body)
 	out := &cloud.Error{
-		Request: answer.Method, Status: answer.Actual, Type: said.Kind,
-		Message:    readFault(k.session.secrets.redactJSON(answer.Body)).Message,
+		Request: answer.Method, Status: answer.Actual, Type: fault.Kind,
+		Message:    readFault(c.session.secrets.redactJSON(answer.Body)).Message,
 		RequestID:  requestID(answer.ResponseHeader),
 		RetryAfter: retryAfter(answer.ResponseHeader, time.Now()),
 	}
@@ -132,35 +132,35 @@ func (k *Call) fromResponse(answer gophercloud.ErrUnexpectedResponseCode) *cloud
 	if err == nil {
 		out.Request = requestName(answer.Method, u)
 	}
-	out.Class = k.classOf(answer.Actual, said, out.RetryAfter)
-	if out.Message == "" && !said.Known {
+	out.Class = c.classOf(answer.Actual, fault, out.RetryAfter)
+	if out.Message == "" && !fault.Known {
 		out.Message = "the response did not come from the service itself"
 	}
 	if err == nil && errors.Is(out.Class, cloud.ErrDenied) {
-		k.explainDenial(out, answer.Method, u.Path)
+		c.explainDenial(out, answer.Method, u.Path)
 	}
 	return out
 }
 
-func (k *Call) classOf(status int, said Fault, after time.Duration) error {
+func (c *Call) classOf(status int, fault Fault, after time.Duration) error {
 	if status == http.StatusRequestEntityTooLarge && after > 0 {
-		return k.unavailable(false) // a rate limit, which Nova and Cinder call overLimit, too
+		return c.unavailable(false) // a rate limit, which Nova and Cinder call overLimit, too
 	}
-	if class := k.ownClass(status, said); class != nil {
+	if class := c.ownClass(status, fault); class != nil {
 		return class
 	}
 	switch {
-	case (status == http.StatusNotFound || status == http.StatusGone) && !said.Known:
+	case (status == http.StatusNotFound || status == http.StatusGone) && !fault.Known:
 		// A proxy without a backend returns 404 too. Only the service itself can say that an object is gone.
-		return k.unavailable(false)
-	case status == http.StatusForbidden && said.IsQuota():
+		return c.unavailable(false)
+	case status == http.StatusForbidden && fault.IsQuota():
 		return cloud.ErrQuota
 	case status >= http.StatusInternalServerError && status != http.StatusNotImplemented:
-		return k.unavailable(status != http.StatusServiceUnavailable || after == 0)
+		return c.unavailable(status != http.StatusServiceUnavailable || after == 0)
 	}
 	if class, ok := statuses[status]; ok {
 		if errors.Is(class, cloud.ErrUnavailable) {
-			return k.unavailable(status == http.StatusRequestTimeout)
+			return c.unavailable(status == http.StatusRequestTimeout)
 		}
 		return class
 	}
@@ -168,20 +168,20 @@ func (k *Call) classOf(status int, said Fault, after time.Duration) error {
 }
 
 // ownClass returns the class of an error by the service's own error type, or nil if the status is enough.
-func (k *Call) ownClass(status int, said Fault) error {
-	if class, ok := kinds[said.Kind]; ok && status < http.StatusInternalServerError {
+func (c *Call) ownClass(status int, fault Fault) error {
+	if class, ok := kinds[fault.Kind]; ok && status < http.StatusInternalServerError {
 		return class
 	}
-	if k.service.ClassifyError == nil {
+	if c.service.ClassifyError == nil {
 		return nil
 	}
-	return k.service.ClassifyError(ErrorResponse{Operation: k.Operation, Path: k.path, Status: status, Fault: said})
+	return c.service.ClassifyError(ErrorResponse{Operation: c.Operation, Path: c.path, Status: status, Fault: fault})
 }
 
 // unavailable returns the class of a call that the cloud did not execute, or, for a write that it may have executed in
 // this attempt or an earlier one, ErrAmbiguous.
-func (k *Call) unavailable(unsure bool) error {
-	if k.Write() && (unsure || k.ambiguous.Load()) {
+func (c *Call) unavailable(unsure bool) error {
+	if c.Write() && (unsure || c.ambiguous.Load()) {
 		return cloud.ErrAmbiguous
 	}
 	return cloud.ErrUnavailable

@@ -32,26 +32,26 @@ type grant struct {
 // during a request that is slow or is passed from one service to another.
 const renewAhead = 5 * time.Minute
 
-// setLife sets the expiry from the token's lifetime, so that clock skew between Keystone and us does not matter.
-func (s *grant) setLife(issued, expires, now time.Time) {
+// setLifetime sets the expiry from the token's lifetime, so that clock skew between Keystone and us does not matter.
+func (g *grant) setLifetime(issued, expires, now time.Time) {
 	if expires.IsZero() {
 		expires = now.Add(time.Hour)
 	}
-	if !issued.IsZero() && !s.connector.credentials.bearer {
+	if !issued.IsZero() && !g.connector.credentials.bearer {
 		expires = now.Add(expires.Sub(issued))
 	}
-	s.expires = expires
-	s.renewAt = expires.Add(-min(renewAhead, expires.Sub(now)/4))
+	g.expires = expires
+	g.renewAt = expires.Add(-min(renewAhead, expires.Sub(now)/4))
 }
 
 // alive reports whether the token can still be used.
-func (s *grant) alive(now time.Time) bool {
-	return !s.rejected.Load() && now.Before(s.expires)
+func (g *grant) alive(now time.Time) bool {
+	return !g.rejected.Load() && now.Before(g.expires)
 }
 
 // fresh reports whether the token does not need renewal yet.
-func (s *grant) fresh(now time.Time) bool {
-	return s.alive(now) && (now.Before(s.renewAt) || !s.connector.credentials.renewable)
+func (g *grant) fresh(now time.Time) bool {
+	return g.alive(now) && (now.Before(g.renewAt) || !g.connector.credentials.renewable)
 }
 
 // minReauthInterval is the minimum time between two tokens that replace rejected ones.
@@ -59,20 +59,20 @@ const minReauthInterval = 10 * time.Second
 
 // justReplaced reports whether this token has just replaced a rejected one. Another rejection is then not the token's
 // fault, and no reason to get a new one.
-func (s *grant) justReplaced(now time.Time) bool {
-	return s.replacesRejected && now.Sub(s.granted) < minReauthInterval
+func (g *grant) justReplaced(now time.Time) bool {
+	return g.replacesRejected && now.Sub(g.granted) < minReauthInterval
 }
 
 // catalogTTL is how long a catalog is trusted when it lacks a requested service.
 const catalogTTL = 5 * time.Minute
 
 // outdated reports whether the catalog is old enough that a missing service may have been added since.
-func (s *grant) outdated(now time.Time) bool { return now.Sub(s.granted) >= catalogTTL }
+func (g *grant) outdated(now time.Time) bool { return now.Sub(g.granted) >= catalogTTL }
 
 // unchosenRegions returns the regions that have the service, if there are several and none is configured.
-func (s *grant) unchosenRegions(of Service) []string {
-	if at := s.connector.place; at.region == "" {
-		if regions := of.regions(s.catalog, at); len(regions) > 1 {
+func (g *grant) unchosenRegions(of Service) []string {
+	if at := g.connector.place; at.region == "" {
+		if regions := of.regions(g.catalog, at); len(regions) > 1 {
 			return regions
 		}
 	}
@@ -80,19 +80,19 @@ func (s *grant) unchosenRegions(of Service) []string {
 }
 
 // serviceClient returns a client for one service in a region. It makes no request.
-func (s *grant) serviceClient(of Service, region string) (*gophercloud.ServiceClient, error) {
-	endpoint, err := of.endpoint(s.catalog, place{region: region, access: s.connector.place.access})
+func (g *grant) serviceClient(of Service, region string) (*gophercloud.ServiceClient, error) {
+	endpoint, err := of.endpoint(g.catalog, place{region: region, access: g.connector.place.access})
 	if err != nil {
 		return nil, err
 	}
 	return &gophercloud.ServiceClient{
-		ProviderClient: s.connector.session.services, Endpoint: endpoint, Type: of.Kind,
+		ProviderClient: g.connector.session.services, Endpoint: endpoint, Type: of.Kind,
 	}, nil
 }
 
 // lists reports whether the URL belongs to an endpoint of the catalog. The token is never sent anywhere else.
-func (s *grant) lists(u *url.URL) bool {
-	for _, entry := range s.catalog {
+func (g *grant) lists(u *url.URL) bool {
+	for _, entry := range g.catalog {
 		for _, e := range entry.Endpoints {
 			if known, err := url.Parse(e.URL); err == nil && known.Scheme == u.Scheme && known.Host == u.Host {
 				return true

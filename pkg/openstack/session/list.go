@@ -231,22 +231,22 @@ func Get(ctx context.Context, client *gophercloud.ServiceClient, url string, int
 
 // ListError classifies the error of a list. If the pagination marker object is deleted in the meantime, the services
 // return 400 or 404; the list must then be read again.
-func (k *Call) ListError(err error) error {
-	classified := k.Classify(err)
-	var told *cloud.Error
-	if errors.As(classified, &told) && (errors.Is(told.Class, cloud.ErrNotFound) || errors.Is(told.Class, cloud.ErrInvalid)) {
-		told.Class = cloud.ErrUnavailable
+func (c *Call) ListError(err error) error {
+	classified := c.Classify(err)
+	var cloudErr *cloud.Error
+	if errors.As(classified, &cloudErr) && (errors.Is(cloudErr.Class, cloud.ErrNotFound) || errors.Is(cloudErr.Class, cloud.ErrInvalid)) {
+		cloudErr.Class = cloud.ErrUnavailable
 	}
 	return classified
 }
 
 // pageError classifies the error of a list: that of the first page as usual, that of a later page as ListError does.
-func (k *Call) pageError(err error) error {
+func (c *Call) pageError(err error) error {
 	var later *laterPageError
 	if errors.As(err, &later) {
-		return k.ListError(err)
+		return c.ListError(err)
 	}
-	return k.Classify(err)
+	return c.Classify(err)
 }
 
 // CheckID refuses ids that would change the meaning of a URL: ids come from

@@ -100,26 +100,26 @@ func (s Service) microversion(minor int) string {
 // cinder/api/versions.py).
 func (s *Session) ask(ctx context.Context, of Service, client *gophercloud.ServiceClient) (int, error) {
 	op := Operation{Name: strings.ReplaceAll(of.Kind, "-", "_") + "_version_get", Method: http.MethodGet}
-	ctx, made := s.Begin(ctx, op)
+	ctx, created := s.Begin(ctx, op)
 	root, err := url.Parse(client.Endpoint)
 	if err != nil {
-		return 0, made.Classify(err)
+		return 0, created.Classify(err)
 	}
 	before, from := splitVersion(root.Path)
 	version, _, _ := strings.Cut(from, "/")
 	root.Path = before + version + "/"
 	type document struct{ Version string }
-	var said struct {
+	var resp struct {
 		Version  document
 		Versions []document
 	}
 	plain := *client
 	plain.Microversion = "" // the document must be readable before the microversion is known
-	if err := Get(ctx, &plain, root.String(), &said); err != nil {
-		return 0, made.Classify(err)
+	if err := Get(ctx, &plain, root.String(), &resp); err != nil {
+		return 0, created.Classify(err)
 	}
 	newest := of.Oldest // the version of a service that reports no microversions
-	for _, one := range append(said.Versions, said.Version) {
+	for _, one := range append(resp.Versions, resp.Version) {
 		var major, minor int
 		if _, err := fmt.Sscanf(one.Version, "%d.%d", &major, &minor); err == nil && of.microversion(minor) == one.Version {
 			newest = max(newest, minor)

@@ -152,11 +152,11 @@ func TestChangedCA(t *testing.T) {
 func pointedAt(t *testing.T, neutron string) client {
 	t.Helper()
 	keystone := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		said := login("token-of-the-loopback", time.Hour)
-		for name, values := range said.Header {
+		resp := login("token-of-the-loopback", time.Hour)
+		for name, values := range resp.Header {
 			w.Header()[name] = values
 		}
-		body, err := io.ReadAll(said.Body)
+		body, err := io.ReadAll(resp.Body)
 		if err != nil {
 			t.Error(err)
 		}

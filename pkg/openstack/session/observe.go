@@ -18,9 +18,9 @@ type observe struct {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t *observe) RoundTrip(r *http.Request) (*http.Response, error) {
-	made, begun := callOf(r), time.Now()
-	response, err := t.next.RoundTrip(r)
+func (o *observe) RoundTrip(r *http.Request) (*http.Response, error) {
+	created, begun := callOf(r), time.Now()
+	response, err := o.next.RoundTrip(r)
 	took := time.Since(begun)
 
 	code, status, id := "none", 0, ""
@@ -28,18 +28,18 @@ func (t *observe) RoundTrip(r *http.Request) (*http.Response, error) {
 		status, id = response.StatusCode, requestID(response.Header)
 		code = strconv.Itoa(status)
 	}
-	requestDuration.WithLabelValues(made.Name).Observe(took.Seconds())
-	requestsTotal.WithLabelValues(made.Name, code).Inc()
+	requestDuration.WithLabelValues(created.Name).Observe(took.Seconds())
+	requestsTotal.WithLabelValues(created.Name, code).Inc()
 	if status == 0 || status >= http.StatusBadRequest {
-		requestErrorsTotal.WithLabelValues(made.Name, code).Inc()
+		requestErrorsTotal.WithLabelValues(created.Name, code).Inc()
 	}
-	t.reachability.note(status, err)
+	o.reachability.note(status, err)
 
 	level := 5
-	if made.Write() {
+	if created.Write() {
 		level = 4
 	}
-	klog.FromContext(r.Context()).V(level).Info("Request", "request", made.Name, "method", r.Method,
+	klog.FromContext(r.Context()).V(level).Info("Request", "request", created.Name, "method", r.Method,
 		"path", r.URL.Path, "code", code, "seconds", took.Seconds(), "requestID", id, "err", err)
 	return response, err
 }

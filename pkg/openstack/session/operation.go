@@ -44,15 +44,15 @@ type callKey struct{}
 
 // Begin starts an operation: requests made with the context belong to it.
 func (s *Session) Begin(ctx context.Context, op Operation) (context.Context, *Call) {
-	made := &Call{Operation: op, session: s}
-	return context.WithValue(ctx, callKey{}, made), made
+	created := &Call{Operation: op, session: s}
+	return context.WithValue(ctx, callKey{}, created), created
 }
 
 // callOf returns the operation that a request belongs to. A request without one counts as an unknown, non-idempotent
 // operation.
 func callOf(r *http.Request) *Call {
-	if made, ok := r.Context().Value(callKey{}).(*Call); ok {
-		return made
+	if created, ok := r.Context().Value(callKey{}).(*Call); ok {
+		return created
 	}
 	return &Call{Operation: Operation{Name: "unknown", Method: r.Method}}
 }

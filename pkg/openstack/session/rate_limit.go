@@ -63,20 +63,20 @@ func (r *rates) of(service string) *rate.Limiter {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t *rateLimiter) RoundTrip(r *http.Request) (*http.Response, error) {
+func (l *rateLimiter) RoundTrip(r *http.Request) (*http.Response, error) {
 	service := serviceOf(r.URL)
-	if err := t.pauses.wait(r.Context(), service); err != nil {
+	if err := l.pauses.wait(r.Context(), service); err != nil {
 		return nil, &sendError{err: err}
 	}
-	if err := t.rates.of(service).Wait(r.Context()); err != nil {
+	if err := l.rates.of(service).Wait(r.Context()); err != nil {
 		return nil, &sendError{err: &cloud.Error{
 			Class: cloud.ErrUnavailable, Request: requestName(r.Method, r.URL),
 			Message: "the client-side rate limit would delay the request past its deadline", Cause: err,
 		}}
 	}
-	response, err := t.next.RoundTrip(r)
+	response, err := l.next.RoundTrip(r)
 	if err == nil && response.StatusCode == http.StatusTooManyRequests {
-		t.pauses.ask(service, retryAfter(response.Header, time.Now()))
+		l.pauses.ask(service, retryAfter(response.Header, time.Now()))
 	}
 	return response, err
 }

@@ -51,9 +51,9 @@ func (s *Session) reload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	made, err := next.authenticate(ctx)
+	created, err := next.authenticate(ctx)
 	if err == nil {
-		s.keys.adopt(ctx, made)
+		s.keys.adopt(ctx, created)
 		return nil
 	}
 	if errors.Is(err, cloud.ErrDenied) {

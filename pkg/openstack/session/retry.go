@@ -43,29 +43,29 @@ type retry struct {
 func fullJitter(ceiling time.Duration) time.Duration { return rand.N(ceiling) }
 
 // RoundTrip implements http.RoundTripper.
-func (t *retry) RoundTrip(r *http.Request) (*http.Response, error) {
-	made := callOf(r)
+func (re *retry) RoundTrip(r *http.Request) (*http.Response, error) {
+	created := callOf(r)
 	for attempt := 1; ; attempt++ {
 		request, err := cloneRequest(r)
 		if err != nil {
 			return nil, &sendError{err: err}
 		}
-		response, err := t.next.RoundTrip(request)
+		response, err := re.next.RoundTrip(request)
 		seen := classifyAttempt(r.Context(), response, err)
-		if seen.unsure && made.Write() {
-			made.ambiguous.Store(true)
+		if seen.unsure && created.Write() {
+			created.ambiguous.Store(true)
 		}
-		if !seen.retry(made.Operation) || attempt >= t.attempts {
+		if !seen.retry(created.Operation) || attempt >= re.attempts {
 			return response, err
 		}
-		pause := t.pause(attempt, seen.after)
+		pause := re.pause(attempt, seen.after)
 		if seen.after > maxRetryAfter || !outlives(r.Context(), pause) {
 			return response, err
 		}
-		klog.FromContext(r.Context()).V(2).Info("Retrying request", "request", made.Name,
+		klog.FromContext(r.Context()).V(2).Info("Retrying request", "request", created.Name,
 			"attempt", attempt, "pause", pause, "why", seen.why)
 		if err := poll.Sleep(r.Context(), pause); err != nil {
-			return nil, &sendError{sent: made.ambiguous.Load(), err: err}
+			return nil, &sendError{sent: created.ambiguous.Load(), err: err}
 		}
 	}
 }
@@ -84,11 +84,11 @@ func cloneRequest(r *http.Request) (*http.Request, error) {
 	return request, nil
 }
 
-func (t *retry) pause(attempt int, after time.Duration) time.Duration {
+func (re *retry) pause(attempt int, after time.Duration) time.Duration {
 	if after > 0 {
-		return after + t.jitter(firstBackoff)
+		return after + re.jitter(firstBackoff)
 	}
-	return t.jitter(backoff.Delay(firstBackoff, maxBackoff, attempt-1))
+	return re.jitter(backoff.Delay(firstBackoff, maxBackoff, attempt-1))
 }
 
 // outlives reports whether the context outlives the pause.
@@ -139,9 +139,9 @@ func classifyAttemptError(ctx context.Context, err error) attempt {
 	if errors.As(err, &sending) {
 		seen.unsure = sending.sent
 	}
-	var told *cloud.Error
+	var cloudErr *cloud.Error
 	var untrusted *tls.CertificateVerificationError
-	seen.transient = ctx.Err() == nil && !errors.As(err, &told) && !errors.As(err, &untrusted)
+	seen.transient = ctx.Err() == nil && !errors.As(err, &cloudErr) && !errors.As(err, &untrusted)
 	return seen
 }
 

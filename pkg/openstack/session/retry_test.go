@@ -100,8 +100,8 @@ func TestRetry_EveryFault(t *testing.T) {
 					if _, got := cloudy.Counts(); got != f.want[i].attempts {
 						t.Errorf("got %d attempts, want %d", got, f.want[i].attempts)
 					}
-					var told *cloud.Error
-					if !errors.As(err, &told) || told.Request == "" {
+					var cloudErr *cloud.Error
+					if !errors.As(err, &cloudErr) || cloudErr.Request == "" {
 						t.Errorf("got %#v, want a *cloud.Error with its request", err)
 					}
 				})
@@ -288,14 +288,14 @@ func TestRetry_Deadline(t *testing.T) {
 		defer cancel()
 		begun := time.Now()
 		_, err := client.Router(ctx, "r1")
-		var told *cloud.Error
-		if !errors.As(err, &told) || told.Status != 429 || told.RetryAfter != 30*time.Second {
+		var cloudErr *cloud.Error
+		if !errors.As(err, &cloudErr) || cloudErr.Status != 429 || cloudErr.RetryAfter != 30*time.Second {
 			t.Errorf("got %v, want the 429 with its Retry-After", err)
 		}
 
 		// The service asked everyone for a pause: the next call does not even go out.
 		_, err = client.Router(ctx, "r1")
-		if !errors.As(err, &told) || told.RetryAfter != 30*time.Second || !errors.Is(err, cloud.ErrUnavailable) {
+		if !errors.As(err, &cloudErr) || cloudErr.RetryAfter != 30*time.Second || !errors.Is(err, cloud.ErrUnavailable) {
 			t.Errorf("got %v, want to be told to wait", err)
 		}
 		if got := time.Since(begun); got != 0 {

@@ -27,14 +27,14 @@ type accessRule struct{ Service, Method, Path string }
 func (r rights) hasRules() bool { return r.Credential != nil && len(r.Credential.Rules) > 0 }
 
 // explainDenial adds to a 401 or 403 what the token's rights say about it, and what to do.
-func (k *Call) explainDenial(denial *cloud.Error, method, path string) {
+func (c *Call) explainDenial(denial *cloud.Error, method, path string) {
 	var cause string
-	switch sent := k.grant.Load(); {
+	switch sent := c.grant.Load(); {
 	case sent == nil:
 	case denial.Status == http.StatusUnauthorized && sent.rights.hasRules():
 		cause, denial.Barred = sent.rights.ruleCause(method, path), true
-	case denial.Status == http.StatusForbidden && k.service.LegacyRole != "" && !k.AdminOnly:
-		cause = sent.rights.roleCause(k.service.LegacyRole)
+	case denial.Status == http.StatusForbidden && c.service.LegacyRole != "" && !c.AdminOnly:
+		cause = sent.rights.roleCause(c.service.LegacyRole)
 	}
 	if cause != "" {
 		denial.Message += " (" + cause + ")"

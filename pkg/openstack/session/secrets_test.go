@@ -25,16 +25,16 @@ type transcript struct {
 	text strings.Builder
 }
 
-func (l *transcript) add(prefix, args string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, _ = l.text.WriteString(prefix + args + "\n") // never fails
+func (tr *transcript) add(prefix, args string) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	_, _ = tr.text.WriteString(prefix + args + "\n") // never fails
 }
 
-func (l *transcript) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
+func (tr *transcript) String() string {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	return tr.text.String()
 }
 
 // echo is the text of a request as a careless proxy shows it.

@@ -41,14 +41,14 @@ func (r Request) bodyAt(minor int) (any, error) {
 
 // Send makes the call. Its errors are classified.
 func (s *Session) Send(ctx context.Context, r Request) error {
-	ctx, made := s.Begin(withLimit(ctx, r.Service.limit()), r.Op)
-	made.service, made.path = r.Service, append(slices.Clone(r.Path), r.Parent)
+	ctx, created := s.Begin(withLimit(ctx, r.Service.limit()), r.Op)
+	created.service, created.path = r.Service, append(slices.Clone(r.Path), r.Parent)
 	for _, segment := range r.Path {
 		if err := CheckID(segment); err != nil {
-			return made.Classify(err)
+			return created.Classify(err)
 		}
 	}
-	return made.Classify(s.with(ctx, r.Service, func(client *gophercloud.ServiceClient, minor int) error {
+	return created.Classify(s.with(ctx, r.Service, func(client *gophercloud.ServiceClient, minor int) error {
 		body, err := r.bodyAt(minor)
 		if err != nil {
 			return err
@@ -108,17 +108,17 @@ func Select[T any](ctx context.Context, s *Session, l Listing, keep func(*T) boo
 // Convert is Collect that keeps of each entry only what convert returns, unless that is nil. convert sees an entry
 // again if the list changes between its pages.
 func Convert[T, U any](ctx context.Context, s *Session, l Listing, convert func(*T) *U) ([]U, error) {
-	ctx, made := s.Begin(withLimit(ctx, l.Service.limit()), l.Op)
-	made.service, made.path = l.Service, l.Path
+	ctx, created := s.Begin(withLimit(ctx, l.Service.limit()), l.Op)
+	created.service, created.path = l.Service, l.Path
 	for _, segment := range l.Path {
 		if err := CheckID(segment); err != nil {
-			return nil, made.Classify(err)
+			return nil, created.Classify(err)
 		}
 	}
 	if l.ProjectScoped {
 		project, err := s.Project(ctx)
 		if err != nil {
-			return nil, made.Classify(err)
+			return nil, created.Classify(err)
 		}
 		if project != "" {
 			l.Query = after(l.Query, url.Values{"project_id": {project}})
@@ -131,17 +131,17 @@ func Convert[T, U any](ctx context.Context, s *Session, l Listing, convert func(
 		}.read(ctx)
 		return err
 	})
-	return all, made.pageError(err)
+	return all, created.pageError(err)
 }
 
 // ListPage reads one page of a list, which may have more: next is the query that
 // continues it, nil at the end. Its errors are classified.
 func ListPage[T any](ctx context.Context, s *Session, l Listing) (page []T, next url.Values, err error) {
-	ctx, made := s.Begin(withLimit(ctx, l.Service.limit()), l.Op)
-	made.service, made.path = l.Service, l.Path
+	ctx, created := s.Begin(withLimit(ctx, l.Service.limit()), l.Op)
+	created.service, created.path = l.Service, l.Path
 	err = s.With(ctx, l.Service, func(client *gophercloud.ServiceClient) (err error) {
 		page, next, err = Page[T](ctx, client, strings.Join(l.Path, "/")+"?"+l.Query.Encode(), l.key())
 		return err
 	})
-	return page, next, made.Classify(err)
+	return page, next, created.Classify(err)
 }

@@ -153,11 +153,11 @@ var warnInsecure = sync.OnceFunc(func() {
 // provider creates a gophercloud client around a transport. It has no token and no retries of its own: the layers do
 // both.
 func (s *Session) provider(transport http.RoundTripper) *gophercloud.ProviderClient {
-	made := &gophercloud.ProviderClient{
+	created := &gophercloud.ProviderClient{
 		HTTPClient: http.Client{Transport: transport, CheckRedirect: sameHost},
 	}
-	made.UserAgent.Prepend(s.options.UserAgent)
-	return made
+	created.UserAgent.Prepend(s.options.UserAgent)
+	return created
 }
 
 // ServiceClient returns a client for one service, authenticating first if necessary. It sets no microversion; With

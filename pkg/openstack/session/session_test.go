@@ -226,10 +226,10 @@ func TestClockSkew(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			client := newTestClient(t, lively(everyToken))
 			w, _ := client.keys.state()
-			made := &grant{connector: w}
+			created := &grant{connector: w}
 			now := time.Now()
-			made.setLife(now.Add(skew), now.Add(skew+time.Hour), now)
-			if got := made.expires.Sub(now); got != time.Hour {
+			created.setLifetime(now.Add(skew), now.Add(skew+time.Hour), now)
+			if got := created.expires.Sub(now); got != time.Hour {
 				t.Errorf("Keystone's clock off by %v: got a life of %v, want an hour", skew, got)
 			}
 		})
@@ -423,25 +423,25 @@ func TestToken_ChangeNotified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := newTestClient(t, lively(everyToken))
 		callAll(t, client, 1)
-		told := 0
-		client.OnChange(func() { told++ })
+		notified := 0
+		client.OnChange(func() { notified++ })
 		client.microversionCache.settle("http://cloud/compute/v2.1/", 53)
 		_, grant := client.keys.state()
 		client.keys.adopt(t.Context(), grant) // the same connector
-		if got, err := client.Minor(t.Context(), compute); told != 0 || err != nil || got != 53 {
-			t.Errorf("another token: told %d times, minor version %d, %v; want none and 53", told, got, err)
+		if got, err := client.Minor(t.Context(), compute); notified != 0 || err != nil || got != 53 {
+			t.Errorf("another token: told %d times, minor version %d, %v; want none and 53", notified, got, err)
 		}
 		next, err := client.newConnector(testConfig())
 		if err != nil {
 			t.Fatal(err)
 		}
-		made, err := next.authenticate(t.Context())
+		created, err := next.authenticate(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		client.keys.adopt(t.Context(), made)
-		if got, err := client.Minor(t.Context(), compute); told != 1 || err != nil || got != 90 {
-			t.Errorf("other credentials: told %d times, minor version %d, %v; want once and 90", told, got, err)
+		client.keys.adopt(t.Context(), created)
+		if got, err := client.Minor(t.Context(), compute); notified != 1 || err != nil || got != 90 {
+			t.Errorf("other credentials: told %d times, minor version %d, %v; want once and 90", notified, got, err)
 		}
 	})
 }

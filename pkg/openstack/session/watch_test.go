@@ -51,7 +51,7 @@ func (v *vault) accepts(r *http.Request) bool {
 	if err != nil {
 		return false
 	}
-	var said struct {
+	var resp struct {
 		Auth struct {
 			Identity struct {
 				Password struct {
@@ -61,7 +61,7 @@ func (v *vault) accepts(r *http.Request) bool {
 		}
 	}
 	raw, err := io.ReadAll(body)
-	return err == nil && json.Unmarshal(raw, &said) == nil && said.Auth.Identity.Password.User.Password == v.password.Load()
+	return err == nil && json.Unmarshal(raw, &resp) == nil && resp.Auth.Identity.Password.User.Password == v.password.Load()
 }
 
 func (v *vault) write(t *testing.T, password string) {

@@ -15,13 +15,13 @@ type writeGate struct {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t *writeGate) RoundTrip(r *http.Request) (*http.Response, error) {
-	if call := callOf(r); t.allow != nil && call.Write() && call.Operation != opTokenCreate {
-		if err := t.allow(r.Context()); err != nil {
+func (g *writeGate) RoundTrip(r *http.Request) (*http.Response, error) {
+	if call := callOf(r); g.allow != nil && call.Write() && call.Operation != opTokenCreate {
+		if err := g.allow(r.Context()); err != nil {
 			return nil, &sendError{err: &cloud.Error{
 				Class: cloud.ErrUnavailable, Request: requestName(r.Method, r.URL), Message: "not sent: " + err.Error(), Cause: err,
 			}}
 		}
 	}
-	return t.next.RoundTrip(r)
+	return g.next.RoundTrip(r)
 }

@@ -70,9 +70,9 @@ func (c *Client) BackupPage(ctx context.Context, volumeID, marker string, limit 
 // and creating. Before 3.43 Cinder stores no backup metadata, without which the backup cannot be found again: the error
 // is cloud.ErrUnsupported. Before 3.51 the zone is left out.
 func (c *Client) CreateBackup(ctx context.Context, wanted block.BackupRequest) (block.Backup, error) {
-	var said struct{ Backup cinderBackup }
+	var resp struct{ Backup cinderBackup }
 	err := c.session.Send(ctx, session.Request{
-		Op: opBackupCreate, Service: c.backups, Path: []string{"backups"}, Into: &said,
+		Op: opBackupCreate, Service: c.backups, Path: []string{"backups"}, Into: &resp,
 		BodyAt: func(minor int) (any, error) {
 			if minor < backupMetadata {
 				return nil, unsupported(opBackupCreate, backupMetadata, "storing metadata on a backup")
@@ -89,7 +89,7 @@ func (c *Client) CreateBackup(ctx context.Context, wanted block.BackupRequest) (
 		},
 	})
 	return block.Backup{
-		ID: said.Backup.ID, Name: wanted.Name, Description: wanted.Description, VolumeID: wanted.VolumeID, SnapshotID: wanted.SnapshotID,
+		ID: resp.Backup.ID, Name: wanted.Name, Description: wanted.Description, VolumeID: wanted.VolumeID, SnapshotID: wanted.SnapshotID,
 		Status: block.SnapshotCreating, AvailabilityZone: wanted.AvailabilityZone, Metadata: wanted.Metadata,
 	}, err
 }

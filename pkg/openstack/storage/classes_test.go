@@ -30,13 +30,13 @@ const (
 
 func newClient(t *testing.T, from http.RoundTripper, options storage.Options) *storage.Client {
 	t.Helper()
-	made, err := session.New(config.Global{
+	created, err := session.New(config.Global{
 		AuthURL: "http://cloud/identity/v3", Username: "demo", Password: "secret", TenantName: "demo", Region: "RegionOne",
 	}, session.Options{Transport: from, MaxAttempts: 3, RequestTimeout: 10 * time.Second, RequestsPerSecond: 1e6, Burst: 1e6})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return storage.New(made, options)
+	return storage.New(created, options)
 }
 
 // call is one method. again is true if it is retried after a lost response.
@@ -155,8 +155,8 @@ func TestClasses(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			from := &scripted.Cloud{Service: refusal(test.status, test.message)}
 			err := calls()[test.call].run(t.Context(), newClient(t, from, storage.Options{}))
-			var told *cloud.Error
-			if !errors.As(err, &told) || !errors.Is(told.Class, test.want) {
+			var cloudErr *cloud.Error
+			if !errors.As(err, &cloudErr) || !errors.Is(cloudErr.Class, test.want) {
 				t.Errorf("%s, %d %s: got %v, want %v", test.call, test.status, test.message, err, test.want)
 			}
 		})
@@ -165,7 +165,7 @@ func TestClasses(t *testing.T) {
 
 // An answer that is not about the object must never cost a volume.
 func TestNotFound_OnlyFromService(t *testing.T) {
-	for _, said := range []struct {
+	for _, resp := range []struct {
 		who    string
 		status int
 		body   string
@@ -181,11 +181,11 @@ func TestNotFound_OnlyFromService(t *testing.T) {
 	} {
 		for name, call := range calls() {
 			synctest.Test(t, func(t *testing.T) {
-				from := &scripted.Cloud{Service: func(int, *http.Request) (*http.Response, error) { return scripted.Answer(said.status, said.body), nil }}
+				from := &scripted.Cloud{Service: func(int, *http.Request) (*http.Response, error) { return scripted.Answer(resp.status, resp.body), nil }}
 				err := call.run(t.Context(), newClient(t, from, storage.Options{}))
 				// A cloud without messages has none; that costs nothing.
 				if err == nil && name != "why" || errors.Is(err, cloud.ErrNotFound) {
-					t.Errorf("%s: %s: got %v, want an error that is not cloud.ErrNotFound", said.who, name, err)
+					t.Errorf("%s: %s: got %v, want an error that is not cloud.ErrNotFound", resp.who, name, err)
 				}
 			})
 		}

@@ -84,18 +84,18 @@ var opProbe = session.Operation{Name: "volume_probe", Method: http.MethodGet}
 
 // Check reports whether Cinder answers, by one small authenticated call.
 func (c *Client) Check(ctx context.Context) error {
-	var said struct{}
+	var resp struct{}
 	return c.session.Send(ctx, session.Request{
-		Op: opProbe, Service: c.cinder, Path: []string{"volumes"}, Query: url.Values{"limit": {"1"}}, Into: &said,
+		Op: opProbe, Service: c.cinder, Path: []string{"volumes"}, Query: url.Values{"limit": {"1"}}, Into: &resp,
 	})
 }
 
 // read gets one object by its id, the last segment of the path. An invalid ID counts as not found.
 func read[T any](ctx context.Context, c *Client, r session.Request, key string) (T, error) {
-	said := map[string]T{}
-	r.Into = &said
+	resp := map[string]T{}
+	r.Into = &resp
 	err := c.byID(ctx, r)
-	return said[key], err
+	return resp[key], err
 }
 
 // byID makes a call about the object whose id is the last segment of the path.
@@ -130,10 +130,10 @@ func unsupported(op session.Operation, minor int, what string) error {
 type cinderTime struct{ time.Time }
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (m *cinderTime) UnmarshalJSON(text []byte) error {
+func (c *cinderTime) UnmarshalJSON(text []byte) error {
 	for _, layout := range []string{`"2006-01-02T15:04:05.999999"`, `"` + time.RFC3339 + `"`} {
 		if at, err := time.Parse(layout, string(text)); err == nil {
-			m.Time = at.UTC()
+			c.Time = at.UTC()
 			return nil
 		}
 	}

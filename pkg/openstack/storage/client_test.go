@@ -68,14 +68,14 @@ func TestVolume_Lifecycle(t *testing.T) {
 			Name: "pvc-1", Description: "d", Type: "fast", AvailabilityZone: "nova", SizeGiB: 2,
 			Metadata: map[string]string{block.MetadataCluster: "kubernetes"},
 		}
-		made := must[block.Volume](t)(w.CreateVolume(ctx, wanted))
-		if made.Status != block.StatusCreating {
-			t.Errorf("got status %s, want creating", made.Status)
+		created := must[block.Volume](t)(w.CreateVolume(ctx, wanted))
+		if created.Status != block.StatusCreating {
+			t.Errorf("got status %s, want creating", created.Status)
 		}
 		done()
-		got := must[block.Volume](t)(w.Volume(ctx, made.ID))
+		got := must[block.Volume](t)(w.Volume(ctx, created.ID))
 		want := block.Volume{
-			ID: made.ID, Name: "pvc-1", Description: "d", Type: "fast", AvailabilityZone: "nova", SizeGiB: 2,
+			ID: created.ID, Name: "pvc-1", Description: "d", Type: "fast", AvailabilityZone: "nova", SizeGiB: 2,
 			Status: block.StatusAvailable, Metadata: wanted.Metadata,
 		}
 		if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(block.Volume{}, "CreatedAt", "UpdatedAt")); diff != "" {
@@ -84,19 +84,19 @@ func TestVolume_Lifecycle(t *testing.T) {
 		if age := time.Since(got.CreatedAt); age < time.Minute-2*time.Second || age > 2*time.Minute {
 			t.Errorf("it was made %v ago, want a minute", age)
 		}
-		check(t, w.SetMetadata(ctx, made.ID, map[string]string{"more": "1"}))
-		check(t, w.ExtendVolume(ctx, made.ID, 3))
-		if err := w.DeleteVolume(ctx, made.ID); !errors.Is(err, cloud.ErrBusy) {
+		check(t, w.SetMetadata(ctx, created.ID, map[string]string{"more": "1"}))
+		check(t, w.ExtendVolume(ctx, created.ID, 3))
+		if err := w.DeleteVolume(ctx, created.ID); !errors.Is(err, cloud.ErrBusy) {
 			t.Errorf("delete while it grows: got %v, want cloud.ErrBusy", err)
 		}
 		done()
-		got = must[block.Volume](t)(w.Volume(ctx, made.ID))
+		got = must[block.Volume](t)(w.Volume(ctx, created.ID))
 		if got.SizeGiB != 3 || got.Metadata["more"] != "1" || got.Metadata[block.MetadataCluster] != "kubernetes" {
 			t.Errorf("got %+v, want 3 GiB and both keys", got)
 		}
-		check(t, w.DeleteVolume(ctx, made.ID))
+		check(t, w.DeleteVolume(ctx, created.ID))
 		done()
-		if _, err := w.Volume(ctx, made.ID); !errors.Is(err, cloud.ErrNotFound) {
+		if _, err := w.Volume(ctx, created.ID); !errors.Is(err, cloud.ErrNotFound) {
 			t.Errorf("got %v, want cloud.ErrNotFound", err)
 		}
 	})
@@ -260,16 +260,16 @@ func TestProject(t *testing.T) {
 			t.Errorf("beyond the quota: got %v, want cloud.ErrQuota", err)
 		}
 		w.FailNextVolumeWork(simulator.CreateVolume, "Storage is full")
-		made := must[block.Volume](t)(w.CreateVolume(ctx, block.VolumeRequest{Name: "small", SizeGiB: 1}))
+		created := must[block.Volume](t)(w.CreateVolume(ctx, block.VolumeRequest{Name: "small", SizeGiB: 1}))
 		done()
-		messages := must[[]block.Message](t)(w.Messages(ctx, made.ID))
+		messages := must[[]block.Message](t)(w.Messages(ctx, created.ID))
 		says := func(m block.Message) bool {
-			return m.ResourceID == made.ID && strings.Contains(m.Text, "Storage is full")
+			return m.ResourceID == created.ID && strings.Contains(m.Text, "Storage is full")
 		}
 		if len(messages) != 2 || !slices.ContainsFunc(messages, says) {
 			t.Errorf("got %+v, want one that says why, and that no backend is left", messages)
 		}
-		if status := must[block.Volume](t)(w.Volume(ctx, made.ID)).Status; status != block.StatusError {
+		if status := must[block.Volume](t)(w.Volume(ctx, created.ID)).Status; status != block.StatusError {
 			t.Errorf("got %s, want error", status)
 		}
 		check(t, w.Check(ctx))

@@ -19,16 +19,16 @@ func TestSnapshot_Lifecycle(t *testing.T) {
 		check(t, w.Attach(ctx, w.server, volume))
 		done()
 		wanted := block.SnapshotRequest{Name: "s", Description: "d", VolumeID: volume, Force: true, Metadata: map[string]string{"a": "b"}}
-		made := must[block.Snapshot](t)(w.CreateSnapshot(ctx, wanted))
-		if made.Status != block.SnapshotCreating {
-			t.Errorf("got status %s, want creating", made.Status)
+		created := must[block.Snapshot](t)(w.CreateSnapshot(ctx, wanted))
+		if created.Status != block.SnapshotCreating {
+			t.Errorf("got status %s, want creating", created.Status)
 		}
 		done()
 		want := block.Snapshot{
-			ID: made.ID, Name: "s", Description: "d", VolumeID: volume, Status: block.SnapshotAvailable, SizeGiB: 2, Metadata: wanted.Metadata,
+			ID: created.ID, Name: "s", Description: "d", VolumeID: volume, Status: block.SnapshotAvailable, SizeGiB: 2, Metadata: wanted.Metadata,
 		}
 		ignore := cmpopts.IgnoreFields(block.Snapshot{}, "CreatedAt", "UpdatedAt")
-		got := must[block.Snapshot](t)(w.Snapshot(ctx, made.ID))
+		got := must[block.Snapshot](t)(w.Snapshot(ctx, created.ID))
 		if diff := cmp.Diff(want, got, ignore); diff != "" || got.CreatedAt.IsZero() {
 			t.Errorf("made at %v (-want +got):\n%s", got.CreatedAt, diff)
 		}
@@ -40,20 +40,20 @@ func TestSnapshot_Lifecycle(t *testing.T) {
 				t.Errorf("of %q: got %d, next %q, %v; want %d", of, len(page), next, err, want)
 			}
 		}
-		child := must[block.Volume](t)(w.CreateVolume(ctx, block.VolumeRequest{Name: "c", SizeGiB: 3, SourceSnapshotID: made.ID}))
-		if child.SourceSnapshotID != made.ID {
+		child := must[block.Volume](t)(w.CreateVolume(ctx, block.VolumeRequest{Name: "c", SizeGiB: 3, SourceSnapshotID: created.ID}))
+		if child.SourceSnapshotID != created.ID {
 			t.Errorf("got %+v, want it made from the snapshot", child)
 		}
 		done()
 		if err := w.DeleteVolume(ctx, volume); !errors.Is(err, cloud.ErrBusy) {
 			t.Errorf("a volume with a snapshot: got %v, want cloud.ErrBusy", err)
 		}
-		check(t, w.DeleteSnapshot(ctx, made.ID))
+		check(t, w.DeleteSnapshot(ctx, created.ID))
 		done()
-		if _, err := w.Snapshot(ctx, made.ID); !errors.Is(err, cloud.ErrNotFound) {
+		if _, err := w.Snapshot(ctx, created.ID); !errors.Is(err, cloud.ErrNotFound) {
 			t.Errorf("got %v, want cloud.ErrNotFound", err)
 		}
-		_, err := w.CreateVolume(ctx, block.VolumeRequest{Name: "d", SizeGiB: 3, SourceSnapshotID: made.ID})
+		_, err := w.CreateVolume(ctx, block.VolumeRequest{Name: "d", SizeGiB: 3, SourceSnapshotID: created.ID})
 		if !errors.Is(err, cloud.ErrNotFound) {
 			t.Errorf("from a snapshot that is gone: got %v, want cloud.ErrNotFound", err)
 		}
@@ -65,16 +65,16 @@ func TestBackup_Lifecycle(t *testing.T) {
 		ctx := t.Context()
 		volume := w.AddVolume(simulator.VolumeSpec{Name: "v", SizeGiB: 2})
 		wanted := block.BackupRequest{Name: "b", Description: "d", VolumeID: volume, Force: true, Metadata: map[string]string{"a": "b"}}
-		made := must[block.Backup](t)(w.CreateBackup(ctx, wanted))
-		if made.ID == "" || made.Status != block.SnapshotCreating || made.VolumeID != volume {
-			t.Errorf("got %+v, want it as requested, and creating", made)
+		created := must[block.Backup](t)(w.CreateBackup(ctx, wanted))
+		if created.ID == "" || created.Status != block.SnapshotCreating || created.VolumeID != volume {
+			t.Errorf("got %+v, want it as requested, and creating", created)
 		}
 		done()
 		want := block.Backup{
-			ID: made.ID, Name: "b", Description: "d", VolumeID: volume, Status: block.SnapshotAvailable, SizeGiB: 2, Metadata: wanted.Metadata,
+			ID: created.ID, Name: "b", Description: "d", VolumeID: volume, Status: block.SnapshotAvailable, SizeGiB: 2, Metadata: wanted.Metadata,
 		}
 		ignore := cmpopts.IgnoreFields(block.Backup{}, "CreatedAt", "UpdatedAt", "DataAt", "AvailabilityZone")
-		if diff := cmp.Diff(want, must[block.Backup](t)(w.Backup(ctx, made.ID)), ignore); diff != "" {
+		if diff := cmp.Diff(want, must[block.Backup](t)(w.Backup(ctx, created.ID)), ignore); diff != "" {
 			t.Errorf("the backup (-want +got):\n%s", diff)
 		}
 		if diff := cmp.Diff([]block.Backup{want}, must[[]block.Backup](t)(w.BackupsNamed(ctx, "b")), ignore); diff != "" {
@@ -83,8 +83,8 @@ func TestBackup_Lifecycle(t *testing.T) {
 		if page, next, err := w.BackupPage(ctx, volume, "", 0); err != nil || len(page) != 1 || next != "" {
 			t.Errorf("of the volume: got %v, next %q, %v", page, next, err)
 		}
-		restored := must[block.Volume](t)(w.CreateVolume(ctx, block.VolumeRequest{Name: "r", SizeGiB: 2, SourceBackupID: made.ID}))
-		if restored.SourceBackupID != made.ID {
+		restored := must[block.Volume](t)(w.CreateVolume(ctx, block.VolumeRequest{Name: "r", SizeGiB: 2, SourceBackupID: created.ID}))
+		if restored.SourceBackupID != created.ID {
 			t.Errorf("got %+v, want it made from the backup", restored)
 		}
 		done()
@@ -97,11 +97,11 @@ func TestBackup_Lifecycle(t *testing.T) {
 		if got := must[block.Backup](t)(w.Backup(ctx, failed.ID)); got.Status != block.SnapshotError {
 			t.Errorf("got %+v, want error", got)
 		}
-		for _, id := range []string{made.ID, failed.ID} {
+		for _, id := range []string{created.ID, failed.ID} {
 			check(t, w.DeleteBackup(ctx, id))
 		}
 		done()
-		if _, err := w.Backup(ctx, made.ID); !errors.Is(err, cloud.ErrNotFound) {
+		if _, err := w.Backup(ctx, created.ID); !errors.Is(err, cloud.ErrNotFound) {
 			t.Errorf("got %v, want cloud.ErrNotFound", err)
 		}
 	})

@@ -37,17 +37,17 @@ func isTransientStateError(message string) bool {
 }
 
 // refineCinder returns the class of a Cinder error whose status is not enough to classify it, or nil.
-func refineCinder(said session.ErrorResponse) error {
-	switch said.Status {
+func refineCinder(resp session.ErrorResponse) error {
+	switch resp.Status {
 	case http.StatusBadRequest:
-		if isTransientStateError(said.Message) {
+		if isTransientStateError(resp.Message) {
 			return cloud.ErrBusy
 		}
 	case http.StatusNotFound:
-		return classifyCinderNotFound(said)
+		return classifyCinderNotFound(resp)
 	case http.StatusServiceUnavailable:
 		// No cinder-backup is up (cinder/exception.py, ServiceNotFound), which Cinder checks before anything is done.
-		if strings.HasPrefix(said.Message, "Service ") && strings.Contains(said.Message, "could not be found") {
+		if strings.HasPrefix(resp.Message, "Service ") && strings.Contains(resp.Message, "could not be found") {
 			return cloud.ErrUnavailable
 		}
 	}
@@ -59,15 +59,15 @@ func refineCinder(said session.ErrorResponse) error {
 const unknownRouteMessage = "The resource could not be found."
 
 // classifyCinderNotFound classifies a 404 from Cinder. Volumes are treated as deleted based on this.
-func classifyCinderNotFound(said session.ErrorResponse) error {
+func classifyCinderNotFound(resp session.ErrorResponse) error {
 	switch {
-	case said.Kind == itemNotFound && said.Message == unknownRouteMessage:
+	case resp.Kind == itemNotFound && resp.Message == unknownRouteMessage:
 		return cloud.ErrUnsupported
-	case said.Write() && (strings.HasPrefix(said.Message, "Volume type ") || strings.HasPrefix(said.Message, "Group type ")):
+	case resp.Write() && (strings.HasPrefix(resp.Message, "Volume type ") || strings.HasPrefix(resp.Message, "Group type ")):
 		// The object of the call exists, but one that its body names does not.
 		return cloud.ErrInvalid
 	}
-	return classifyNotFound(said)
+	return classifyNotFound(resp)
 }
 
 // itemNotFound is the name that both services give to a 404 of their own.
@@ -75,8 +75,8 @@ const itemNotFound = "itemNotFound"
 
 // classifyNotFound treats a 404 as "not found" only if it comes from the service itself and is about the requested
 // object.
-func classifyNotFound(said session.ErrorResponse) error {
-	if said.Known && (said.Kind != itemNotFound || said.Message == unknownRouteMessage || namesOtherResource(said)) {
+func classifyNotFound(resp session.ErrorResponse) error {
+	if resp.Known && (resp.Kind != itemNotFound || resp.Message == unknownRouteMessage || namesOtherResource(resp)) {
 		return cloud.ErrUnavailable
 	}
 	return nil
@@ -87,29 +87,29 @@ var uuid = regexp.MustCompile(`[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12
 
 // namesOtherResource reports whether an error response names an object other than the requested one, such as its
 // project or its type. A write refers to other objects in its body, and its errors may be about them.
-func namesOtherResource(said session.ErrorResponse) bool {
-	if said.Write() && said.Method != http.MethodDelete {
+func namesOtherResource(resp session.ErrorResponse) bool {
+	if resp.Write() && resp.Method != http.MethodDelete {
 		return false
 	}
-	about := slices.DeleteFunc(slices.Clone(said.Path), func(segment string) bool { return !uuid.MatchString(segment) })
-	names := func(segment string) bool { return strings.Contains(said.Message, segment) }
-	return len(about) > 0 && uuid.MatchString(said.Message) && !slices.ContainsFunc(about, names)
+	about := slices.DeleteFunc(slices.Clone(resp.Path), func(segment string) bool { return !uuid.MatchString(segment) })
+	names := func(segment string) bool { return strings.Contains(resp.Message, segment) }
+	return len(about) > 0 && uuid.MatchString(resp.Message) && !slices.ContainsFunc(about, names)
 }
 
 // refineNova is refineCinder for Nova's volume attachments (nova/api/openstack/compute/volumes.py).
-func refineNova(said session.ErrorResponse) error {
-	switch said.Status {
+func refineNova(resp session.ErrorResponse) error {
+	switch resp.Status {
 	case http.StatusBadRequest:
-		if isTransientStateError(said.Message) {
+		if isTransientStateError(resp.Message) {
 			return cloud.ErrBusy
 		}
 	case http.StatusForbidden:
 		// nova/exception.py, TooManyDiskDevices
-		if strings.HasPrefix(said.Message, "The maximum allowed number of disk devices") {
+		if strings.HasPrefix(resp.Message, "The maximum allowed number of disk devices") {
 			return cloud.ErrQuota
 		}
 	case http.StatusNotFound:
-		return classifyNotFound(said)
+		return classifyNotFound(resp)
 	}
 	return nil
 }

@@ -95,11 +95,11 @@ func (c *Client) GroupsNamed(ctx context.Context, name string) ([]block.Group, e
 func (c *Client) CreateGroup(ctx context.Context, wanted block.Group) (block.Group, error) {
 	group := body{"group_type": wanted.Type, "volume_types": wanted.VolumeTypes}.set("name", wanted.Name).
 		set("description", wanted.Description).set("availability_zone", wanted.AvailabilityZone)
-	var said struct{ Group cinderGroup }
+	var resp struct{ Group cinderGroup }
 	err := c.session.Send(ctx, session.Request{
-		Op: opGroupCreate, Service: c.cinder, Path: []string{"groups"}, Body: body{"group": group}, Into: &said,
+		Op: opGroupCreate, Service: c.cinder, Path: []string{"groups"}, Body: body{"group": group}, Into: &resp,
 	})
-	wanted.ID, wanted.Status, wanted.VolumeIDs = said.Group.ID, block.StatusCreating, nil
+	wanted.ID, wanted.Status, wanted.VolumeIDs = resp.Group.ID, block.StatusCreating, nil
 	return wanted, err
 }
 
@@ -141,14 +141,14 @@ func (c *Client) GroupSnapshotsNamed(ctx context.Context, name string) ([]block.
 
 // CreateGroupSnapshot implements controller.Groups. Cinder's response has only the id and the name; it is creating.
 func (c *Client) CreateGroupSnapshot(ctx context.Context, name, groupID string) (block.GroupSnapshot, error) {
-	var said struct {
+	var resp struct {
 		Made cinderGroupSnapshot `json:"group_snapshot"`
 	}
 	err := c.session.Send(ctx, session.Request{
 		Op: opGroupSnapshotCreate, Service: c.cinder, Path: []string{"group_snapshots"},
-		Body: body{"group_snapshot": body{"group_id": groupID, "name": name}}, Into: &said,
+		Body: body{"group_snapshot": body{"group_id": groupID, "name": name}}, Into: &resp,
 	})
-	return block.GroupSnapshot{ID: said.Made.ID, Name: name, GroupID: groupID, Status: block.SnapshotCreating}, err
+	return block.GroupSnapshot{ID: resp.Made.ID, Name: name, GroupID: groupID, Status: block.SnapshotCreating}, err
 }
 
 // DeleteGroupSnapshot implements controller.Groups.

@@ -22,7 +22,7 @@ const zonesAge = 10 * time.Minute
 
 // Limits implements controller.Project.
 func (c *Client) Limits(ctx context.Context) (block.Limits, error) {
-	var said struct {
+	var resp struct {
 		Limits struct {
 			Absolute struct {
 				Volumes       int64 `json:"maxTotalVolumes"`
@@ -32,8 +32,8 @@ func (c *Client) Limits(ctx context.Context) (block.Limits, error) {
 			}
 		}
 	}
-	err := c.session.Send(ctx, session.Request{Op: opLimits, Service: c.cinder, Path: []string{"limits"}, Into: &said})
-	absolute := said.Limits.Absolute
+	err := c.session.Send(ctx, session.Request{Op: opLimits, Service: c.cinder, Path: []string{"limits"}, Into: &resp})
+	absolute := resp.Limits.Absolute
 	return block.Limits{
 		MaxVolumes: absolute.Volumes, UsedVolumes: absolute.VolumesUsed,
 		MaxGigabytes: absolute.Gigabytes, UsedGigabytes: absolute.GigabytesUsed,

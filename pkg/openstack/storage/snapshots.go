@@ -65,11 +65,11 @@ func (c *Client) CreateSnapshot(ctx context.Context, wanted block.SnapshotReques
 	if wanted.Force {
 		snapshot["force"] = true // since 3.66 only "false" is refused
 	}
-	var said struct{ Snapshot cinderSnapshot }
+	var resp struct{ Snapshot cinderSnapshot }
 	err := c.session.Send(ctx, session.Request{
-		Op: opSnapshotCreate, Service: c.cinder, Path: []string{"snapshots"}, Body: body{"snapshot": snapshot}, Into: &said,
+		Op: opSnapshotCreate, Service: c.cinder, Path: []string{"snapshots"}, Body: body{"snapshot": snapshot}, Into: &resp,
 	})
-	return said.Snapshot.block(), err
+	return resp.Snapshot.block(), err
 }
 
 // DeleteSnapshot implements controller.Snapshots. The deletion is asynchronous.

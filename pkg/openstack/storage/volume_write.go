@@ -62,9 +62,9 @@ func (c *Client) CreateVolume(ctx context.Context, wanted block.VolumeRequest) (
 	if wanted.SourceBackupID != "" {
 		of = c.backups
 	}
-	var said struct{ Volume cinderVolume }
+	var resp struct{ Volume cinderVolume }
 	err := c.session.Send(ctx, session.Request{
-		Op: opVolumeCreate, Service: of, Path: []string{"volumes"}, Into: &said,
+		Op: opVolumeCreate, Service: of, Path: []string{"volumes"}, Into: &resp,
 		BodyAt: func(minor int) (any, error) {
 			if wanted.SourceBackupID != "" && minor < fromBackup {
 				// An older Cinder ignores the backup and creates an empty volume.
@@ -73,9 +73,9 @@ func (c *Client) CreateVolume(ctx context.Context, wanted block.VolumeRequest) (
 			return whole, nil
 		},
 	})
-	made := said.Volume.block()
-	made.SourceBackupID = wanted.SourceBackupID
-	return made, err
+	created := resp.Volume.block()
+	created.SourceBackupID = wanted.SourceBackupID
+	return created, err
 }
 
 // act runs an action on a volume.
@@ -91,8 +91,8 @@ func (c *Client) act(ctx context.Context, op session.Operation, id, action strin
 // ExtendVolume implements controller.Volumes.
 func (c *Client) ExtendVolume(ctx context.Context, id string, sizeGiB int64) error {
 	err := c.act(ctx, opVolumeExpand, id, "os-extend", body{"new_size": sizeGiB})
-	var told *cloud.Error
-	if !errors.As(err, &told) || !errors.Is(told.Class, cloud.ErrBusy) || !strings.HasSuffix(told.Message, "currently in-use.") {
+	var cloudErr *cloud.Error
+	if !errors.As(err, &cloudErr) || !errors.Is(cloudErr.Class, cloud.ErrBusy) || !strings.HasSuffix(cloudErr.Message, "currently in-use.") {
 		return err
 	}
 	if minor, asking := c.session.Minor(ctx, c.cinder); asking == nil && minor < extendInUse {

@@ -22,20 +22,20 @@ func TestAttachedTo(t *testing.T) {
 
 // Every status that is declared is listed, so that tables over all of them miss none.
 func TestStatuses_Complete(t *testing.T) {
-	var told []string
+	var listed []string
 	for _, s := range block.Statuses() {
-		told = append(told, string(s))
+		listed = append(listed, string(s))
 	}
-	missing(t, "volume.go", "Status", told)
-	told = nil
+	missing(t, "volume.go", "Status", listed)
+	listed = nil
 	for _, s := range block.SnapshotStatuses() {
-		told = append(told, string(s))
+		listed = append(listed, string(s))
 	}
-	missing(t, "snapshot.go", "SnapshotStatus", told)
+	missing(t, "snapshot.go", "SnapshotStatus", listed)
 }
 
 // missing compares the constants of a type in a file with those that are listed.
-func missing(t *testing.T, file, kind string, told []string) {
+func missing(t *testing.T, file, kind string, listed []string) {
 	t.Helper()
 	tree, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
 	if err != nil {
@@ -52,7 +52,7 @@ func missing(t *testing.T, file, kind string, told []string) {
 			return true
 		}
 		text, err := strconv.Unquote(spec.Values[0].(*ast.BasicLit).Value)
-		if found++; err != nil || !slices.Contains(told, text) {
+		if found++; err != nil || !slices.Contains(listed, text) {
 			t.Errorf("%s %q is not told (%v)", kind, text, err)
 		}
 		return true

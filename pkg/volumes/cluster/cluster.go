@@ -66,11 +66,11 @@ func New(o Options) *Client {
 }
 
 // Check validates the kubeconfig files without a request.
-func (r *Client) Check() error {
-	if len(r.options.Kubeconfig) == 0 {
+func (c *Client) Check() error {
+	if len(c.options.Kubeconfig) == 0 {
 		return nil
 	}
-	config, err := r.options.config()
+	config, err := c.options.config()
 	if err != nil {
 		return err
 	}
@@ -86,21 +86,21 @@ func (r *Client) Check() error {
 }
 
 // Claim returns the annotations and the UID of a PersistentVolumeClaim, or cloud.ErrNotFound.
-func (r *Client) Claim(ctx context.Context, namespace, name string) (annotations map[string]string, uid string, err error) {
+func (c *Client) Claim(ctx context.Context, namespace, name string) (annotations map[string]string, uid string, err error) {
 	var claim struct {
 		Metadata struct {
 			UID         string            `json:"uid"`
 			Annotations map[string]string `json:"annotations"`
 		} `json:"metadata"`
 	}
-	if err := r.do(ctx, request{apiVersion: "v1", namespace: namespace, resource: "persistentvolumeclaims", name: name}, &claim); err != nil {
+	if err := c.do(ctx, request{apiVersion: "v1", namespace: namespace, resource: "persistentvolumeclaims", name: name}, &claim); err != nil {
 		return nil, "", fmt.Errorf("read claim %s/%s: %w", namespace, name, err)
 	}
 	return claim.Metadata.Annotations, claim.Metadata.UID, nil
 }
 
 // Annotations implements controller.Claims.
-func (r *Client) Annotations(ctx context.Context, claim controller.Claim) (map[string]string, error) {
-	annotations, _, err := r.Claim(ctx, claim.Namespace, claim.Name)
+func (c *Client) Annotations(ctx context.Context, claim controller.Claim) (map[string]string, error) {
+	annotations, _, err := c.Claim(ctx, claim.Namespace, claim.Name)
 	return annotations, err
 }

@@ -46,7 +46,7 @@ type event struct {
 
 // Event records an event on an object; kind is Normal or Warning. Events on cluster-scoped objects
 // go to the namespace "default", where kubectl expects them.
-func (r *Client) Event(ctx context.Context, on Object, component, kind, reason, message string) error {
+func (c *Client) Event(ctx context.Context, on Object, component, kind, reason, message string) error {
 	namespace := on.Namespace
 	if namespace == "" {
 		namespace = "default"
@@ -63,7 +63,7 @@ func (r *Client) Event(ctx context.Context, on Object, component, kind, reason, 
 	}
 	body, err := json.Marshal(e)
 	if err == nil {
-		err = r.do(ctx, request{apiVersion: "v1", namespace: namespace, resource: "events", body: body}, nil)
+		err = c.do(ctx, request{apiVersion: "v1", namespace: namespace, resource: "events", body: body}, nil)
 	}
 	if err != nil {
 		return fmt.Errorf("record event %s on %s %s: %w", reason, on.Kind, on.Name, err)

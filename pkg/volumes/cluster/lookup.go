@@ -24,17 +24,17 @@ var resources = map[controller.Kind]struct {
 
 // locate returns the object that an event about the subject belongs on. It needs no right that the
 // sidecars in the same Pod do not have.
-func (r *Client) locate(ctx context.Context, subject controller.Subject) (Object, error) {
+func (c *Client) locate(ctx context.Context, subject controller.Subject) (Object, error) {
 	var failures []error
 	if subject.VolumeID != "" {
-		found, err := r.persistentVolume(ctx, subject.PersistentVolume, subject.VolumeID)
+		found, err := c.persistentVolume(ctx, subject.PersistentVolume, subject.VolumeID)
 		if err == nil {
 			return found.eventObject(), nil
 		}
 		failures = append(failures, err)
 	}
 	for _, o := range subject.Objects {
-		found, err := r.object(ctx, o)
+		found, err := c.object(ctx, o)
 		if err == nil {
 			return found, nil
 		}
@@ -47,11 +47,11 @@ func (r *Client) locate(ctx context.Context, subject controller.Subject) (Object
 }
 
 // object reads the UID of an object, without which kubectl describe does not show an event.
-func (r *Client) object(ctx context.Context, o controller.Object) (Object, error) {
+func (c *Client) object(ctx context.Context, o controller.Object) (Object, error) {
 	err := cloud.ErrNotFound
 	for _, version := range resources[o.Kind].versions {
 		var found struct{ Metadata struct{ UID string } }
-		if err = r.do(ctx, request{apiVersion: version, namespace: o.Namespace, resource: resources[o.Kind].plural, name: o.Name}, &found); err == nil {
+		if err = c.do(ctx, request{apiVersion: version, namespace: o.Namespace, resource: resources[o.Kind].plural, name: o.Name}, &found); err == nil {
 			return Object{APIVersion: version, Kind: string(o.Kind), Namespace: o.Namespace, Name: o.Name, UID: found.Metadata.UID}, nil
 		}
 		if !errors.Is(err, cloud.ErrNotFound) {
@@ -87,9 +87,9 @@ func (v persistentVolume) eventObject() Object {
 
 // persistentVolume returns the PersistentVolume of a volume. It lists all only if it does not have
 // the likely name, as for an imported volume: the API cannot select by volume handle.
-func (r *Client) persistentVolume(ctx context.Context, likelyName, volumeID string) (persistentVolume, error) {
+func (c *Client) persistentVolume(ctx context.Context, likelyName, volumeID string) (persistentVolume, error) {
 	var likely persistentVolume
-	if likelyName != "" && r.do(ctx, request{apiVersion: "v1", resource: "persistentvolumes", name: likelyName}, &likely) == nil && likely.has(volumeID) {
+	if likelyName != "" && c.do(ctx, request{apiVersion: "v1", resource: "persistentvolumes", name: likelyName}, &likely) == nil && likely.has(volumeID) {
 		return likely, nil
 	}
 	for query := (map[string]string{"limit": "250"}); ; {
@@ -97,7 +97,7 @@ func (r *Client) persistentVolume(ctx context.Context, likelyName, volumeID stri
 			Metadata struct{ Continue string }
 			Items    []persistentVolume
 		}
-		if err := r.do(ctx, request{apiVersion: "v1", resource: "persistentvolumes", query: query}, &page); err != nil {
+		if err := c.do(ctx, request{apiVersion: "v1", resource: "persistentvolumes", query: query}, &page); err != nil {
 			return persistentVolume{}, fmt.Errorf("list PersistentVolumes: %w", err)
 		}
 		for _, v := range page.Items {

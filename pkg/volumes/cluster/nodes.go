@@ -8,7 +8,7 @@ import (
 )
 
 // ServerIDs returns the servers on which the driver's node service has registered, of the first 200 nodes.
-func (r *Client) ServerIDs(ctx context.Context) ([]string, error) {
+func (c *Client) ServerIDs(ctx context.Context) ([]string, error) {
 	var page struct {
 		Items []struct {
 			Spec struct {
@@ -16,7 +16,7 @@ func (r *Client) ServerIDs(ctx context.Context) ([]string, error) {
 			}
 		}
 	}
-	if err := r.do(ctx, request{apiVersion: "storage.k8s.io/v1", resource: "csinodes", query: map[string]string{"limit": "200"}}, &page); err != nil {
+	if err := c.do(ctx, request{apiVersion: "storage.k8s.io/v1", resource: "csinodes", query: map[string]string{"limit": "200"}}, &page); err != nil {
 		return nil, fmt.Errorf("list CSINodes: %w", err)
 	}
 	var ids []string

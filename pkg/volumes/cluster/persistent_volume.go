@@ -3,6 +3,6 @@ package cluster
 import "context"
 
 // CheckPersistentVolume implements controller.PersistentVolumes.
-func (r *Client) CheckPersistentVolume(ctx context.Context, name string) error {
-	return r.do(ctx, request{apiVersion: "v1", resource: "persistentvolumes", name: name}, nil)
+func (c *Client) CheckPersistentVolume(ctx context.Context, name string) error {
+	return c.do(ctx, request{apiVersion: "v1", resource: "persistentvolumes", name: name}, nil)
 }

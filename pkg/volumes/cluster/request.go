@@ -57,11 +57,11 @@ func connect(config *rest.Config) (*rest.RESTClient, error) {
 }
 
 // do makes one request, and decodes the response unless into is nil.
-func (r *Client) do(ctx context.Context, q request, into any) error {
-	if err := r.limit.Wait(ctx); err != nil { // before the timeout starts
+func (c *Client) do(ctx context.Context, q request, into any) error {
+	if err := c.limit.Wait(ctx); err != nil { // before the timeout starts
 		return fmt.Errorf("%w: wait for the API server request rate limiter: %w", cloud.ErrUnavailable, err)
 	}
-	config, err := r.options.config()
+	config, err := c.options.config()
 	if err != nil {
 		return err
 	}
@@ -88,20 +88,20 @@ func (r *Client) do(ctx context.Context, q request, into any) error {
 	}
 }
 
-func (q request) on(client *rest.RESTClient) *rest.Request {
+func (r request) on(client *rest.RESTClient) *rest.Request {
 	call := client.Get()
-	if q.body != nil {
-		call = client.Post().SetHeader("Content-Type", runtime.ContentTypeJSON).Body(q.body)
+	if r.body != nil {
+		call = client.Post().SetHeader("Content-Type", runtime.ContentTypeJSON).Body(r.body)
 	}
 	root := "/apis"
-	if q.apiVersion == "v1" {
+	if r.apiVersion == "v1" {
 		root = "/api"
 	}
-	call = call.AbsPath(root, q.apiVersion).NamespaceIfScoped(q.namespace, q.namespace != "").Resource(q.resource)
-	if q.name != "" {
-		call = call.Name(q.name)
+	call = call.AbsPath(root, r.apiVersion).NamespaceIfScoped(r.namespace, r.namespace != "").Resource(r.resource)
+	if r.name != "" {
+		call = call.Name(r.name)
 	}
-	for name, value := range q.query {
+	for name, value := range r.query {
 		call = call.Param(name, value)
 	}
 	return call.SetHeader("Accept", runtime.ContentTypeJSON).MaxRetries(0) // the sidecars retry

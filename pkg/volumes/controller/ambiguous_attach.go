@@ -25,26 +25,26 @@ func newAmbiguousAttaches() *ambiguousAttaches {
 	return &ambiguousAttaches{deadlines: map[[2]string]time.Time{}}
 }
 
-func (d *ambiguousAttaches) add(volume, server string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.deadlines[[2]string{volume, server}] = time.Now().Add(ambiguousAttachTimeout)
+func (a *ambiguousAttaches) add(volume, server string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.deadlines[[2]string{volume, server}] = time.Now().Add(ambiguousAttachTimeout)
 }
 
 // remove forgets the request: its outcome is known.
-func (d *ambiguousAttaches) remove(volume, server string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	delete(d.deadlines, [2]string{volume, server})
+func (a *ambiguousAttaches) remove(volume, server string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.deadlines, [2]string{volume, server})
 }
 
 // servers returns the IDs of the servers to which Nova may still attach the volume.
-func (d *ambiguousAttaches) servers(volume string) []string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	maps.DeleteFunc(d.deadlines, func(_ [2]string, until time.Time) bool { return time.Now().After(until) })
+func (a *ambiguousAttaches) servers(volume string) []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	maps.DeleteFunc(a.deadlines, func(_ [2]string, until time.Time) bool { return time.Now().After(until) })
 	var ids []string
-	for pair := range d.deadlines {
+	for pair := range a.deadlines {
 		if pair[0] == volume {
 			ids = append(ids, pair[1])
 		}

@@ -25,7 +25,7 @@ func TestDetach_LateAttachment(t *testing.T) {
 				v := p.create("pvc-1", 1).GetVolumeId()
 				w.cloud.AddFault(simulator.Fault{Match: attachPOST, Nth: 1, Kind: simulator.HangThenAct, Delay: 90 * time.Second})
 				refused(w, p.ControllerPublishVolume, publish(v, w.nodes[0]), codes.DeadlineExceeded)
-				l := &life{w: w, p: p, told: map[string]string{}}
+				l := &lifecycle{w: w, p: p, told: map[string]string{}}
 				l.detach(v, node(w))
 				time.Sleep(10 * time.Minute)
 				w.want(v, "available")
@@ -54,7 +54,7 @@ func TestDetach_AttachmentNeverStarts(t *testing.T) {
 				refused(w, p.ControllerPublishVolume, publish(v, w.nodes[0]), codes.Aborted)
 				test.then(w)
 				began := time.Now()
-				l := &life{w: w, p: p, told: map[string]string{}}
+				l := &lifecycle{w: w, p: p, told: map[string]string{}}
 				l.detach(v, w.nodes[0])
 				if took := time.Since(began); took > test.most {
 					t.Errorf("told after %v, want %v at most", took, test.most)

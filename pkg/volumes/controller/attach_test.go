@@ -15,23 +15,23 @@ import (
 )
 
 // posts counts the requests to attach.
-func (w *testCloud) posts() int { return w.cloud.Count("POST /servers/*/os-volume_attachments") }
+func (tc *testCloud) posts() int { return tc.cloud.Count("POST /servers/*/os-volume_attachments") }
 
 func TestAttach_PublishContext(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
 		v := p.create("pvc-1", 2).GetVolumeId()
-		told := must(w, p.ControllerPublishVolume, publish(v, w.nodes[0])).GetPublishContext()
-		if !strings.HasPrefix(told[block.PublishDevice], "/dev/") || told[block.PublishSize] != "2147483648" || told[block.PublishEncrypted] != "" {
-			t.Errorf("told %v", told)
+		got := must(w, p.ControllerPublishVolume, publish(v, w.nodes[0])).GetPublishContext()
+		if !strings.HasPrefix(got[block.PublishDevice], "/dev/") || got[block.PublishSize] != "2147483648" || got[block.PublishEncrypted] != "" {
+			t.Errorf("told %v", got)
 		}
 		w.cloud.AddVolumeType(simulator.VolumeTypeSpec{Name: "secret", Encrypted: true})
 		r := createRequest("pvc-2", 1)
 		r.Parameters["type"] = "secret"
 		v = must(w, p.CreateVolume, r).GetVolume().GetVolumeId()
-		if told = must(w, p.ControllerPublishVolume, publish(v, w.nodes[0])).GetPublishContext(); told[block.PublishEncrypted] != "true" {
-			t.Errorf("of an encrypted volume told %v", told)
+		if got = must(w, p.ControllerPublishVolume, publish(v, w.nodes[0])).GetPublishContext(); got[block.PublishEncrypted] != "true" {
+			t.Errorf("of an encrypted volume told %v", got)
 		}
 	})
 }
@@ -94,7 +94,7 @@ func TestAttach_FailedCleanedUp(t *testing.T) {
 				w := newCloud(t, 2)
 				p := w.start()
 				v := failAttaching(w, p, left)
-				l := &life{w: w, p: p, told: map[string]string{}}
+				l := &lifecycle{w: w, p: p, told: map[string]string{}}
 				l.attach(v, w.nodes[1])
 				l.detach(v, w.nodes[1])
 			})
@@ -169,7 +169,7 @@ func TestTwoNodesAtOnce(t *testing.T) {
 		r.Parameters["type"] = "shared"
 		r.VolumeCapabilities = []*csi.VolumeCapability{raw(several)}
 		v := must(w, p.CreateVolume, r).GetVolume().GetVolumeId()
-		l := func() *life { return &life{w: w, p: p, told: map[string]string{}} }
+		l := func() *lifecycle { return &lifecycle{w: w, p: p, told: map[string]string{}} }
 		each(len(w.nodes), func(i int) {
 			request := publish(v, w.nodes[i])
 			request.VolumeCapability = raw(several)

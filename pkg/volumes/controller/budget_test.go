@@ -16,11 +16,11 @@ import (
 )
 
 // budget checks the calls since the last reset.
-func (w *testCloud) budget(what string, most, mostPolls int) {
-	w.t.Helper()
-	rest, polls := w.calls()
+func (tc *testCloud) budget(what string, most, mostPolls int) {
+	tc.t.Helper()
+	rest, polls := tc.calls()
 	if len(rest) > most || len(polls) > mostPolls {
-		w.t.Errorf("%s: got %d calls and %d reads of volumes, want at most %d and %d:\n%s\n%s",
+		tc.t.Errorf("%s: got %d calls and %d reads of volumes, want at most %d and %d:\n%s\n%s",
 			what, len(rest), len(polls), most, mostPolls, strings.Join(rest, "\n"), strings.Join(polls, "\n"))
 	}
 }
@@ -147,7 +147,7 @@ func TestConcurrency_TwoProcesses(t *testing.T) {
 		w := newCloud(t, 1)
 		ids := make([]string, 4)
 		each(len(ids), func(i int) {
-			l := &life{w: w, p: w.start(), told: map[string]string{}}
+			l := &lifecycle{w: w, p: w.start(), told: map[string]string{}}
 			ids[i] = ask(l, "create", func(p *process) func(context.Context, *csi.CreateVolumeRequest) (*csi.CreateVolumeResponse, error) {
 				return p.CreateVolume
 			}, createRequest("pvc-1", 1)).GetVolume().GetVolumeId()

@@ -105,9 +105,9 @@ func TestModification(t *testing.T) {
 		r := createRequest("pvc-2", 1)
 		r.MutableParameters = map[string]string{"type": "fast", "metadata/team": "red"}
 		r.Parameters["type"] = "slow" // the class of attributes counts
-		made := w.cloud.Volume(must(w, p.CreateVolume, r).GetVolume().GetVolumeId())
-		if made.Type != "fast" || made.Metadata["team"] != "red" {
-			t.Errorf("made with type %s and metadata %v", made.Type, made.Metadata)
+		created := w.cloud.Volume(must(w, p.CreateVolume, r).GetVolume().GetVolumeId())
+		if created.Type != "fast" || created.Metadata["team"] != "red" {
+			t.Errorf("made with type %s and metadata %v", created.Type, created.Metadata)
 		}
 	})
 }

@@ -21,9 +21,9 @@ func TestClass_NamesCluster(t *testing.T) {
 		r.Parameters["appendVolumeMetadata"] = green
 		v := must(w, p.CreateVolume, r).GetVolume().GetVolumeId()
 		again := must(w, p.CreateVolume, r).GetVolume().GetVolumeId()
-		made := w.named("pvc-1")
-		if len(made) != 1 || again != v || made[0].Metadata[block.MetadataCluster] != "green" {
-			t.Errorf("made %s and %s, and there are %+v", v, again, made)
+		created := w.named("pvc-1")
+		if len(created) != 1 || again != v || created[0].Metadata[block.MetadataCluster] != "green" {
+			t.Errorf("made %s and %s, and there are %+v", v, again, created)
 		}
 		for _, kind := range []string{"snapshot", "backup"} {
 			parameters := map[string]string{"type": kind, "appendVolumeMetadata": green}

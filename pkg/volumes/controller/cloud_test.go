@@ -140,16 +140,16 @@ type connection struct {
 
 var errKilled = errors.New("the process was killed")
 
-func (l *connection) RoundTrip(r *http.Request) (*http.Response, error) {
-	l.mu.Lock()
-	if l.lastCall > 0 && l.calls >= l.lastCall {
-		l.mu.Unlock()
+func (c *connection) RoundTrip(r *http.Request) (*http.Response, error) {
+	c.mu.Lock()
+	if c.lastCall > 0 && c.calls >= c.lastCall {
+		c.mu.Unlock()
 		return nil, errKilled
 	}
-	l.calls++
-	final := l.lastCall > 0 && l.calls == l.lastCall
-	l.mu.Unlock()
-	answer, err := l.next.RoundTrip(r)
+	c.calls++
+	final := c.lastCall > 0 && c.calls == c.lastCall
+	c.mu.Unlock()
+	answer, err := c.next.RoundTrip(r)
 	if final && err == nil {
 		_ = answer.Body.Close()
 		return nil, errKilled
@@ -157,24 +157,24 @@ func (l *connection) RoundTrip(r *http.Request) (*http.Response, error) {
 	return answer, err
 }
 
-func (l *connection) dead() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.lastCall > 0 && l.calls >= l.lastCall
+func (c *connection) dead() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lastCall > 0 && c.calls >= c.lastCall
 }
 
 // start runs a driver with the usual options.
-func (w *testCloud) start(change ...func(*controller.Options)) *process {
-	w.t.Helper()
-	return w.startAs(cluster, nil, change...)
+func (tc *testCloud) start(change ...func(*controller.Options)) *process {
+	tc.t.Helper()
+	return tc.startAs(cluster, nil, change...)
 }
 
 // startAs runs a driver for a cluster, with further clouds beside its default one.
-func (w *testCloud) startAs(cluster string, others map[string]controller.Cloud, change ...func(*controller.Options)) *process {
-	w.t.Helper()
-	p := &process{w: w, connection: &connection{next: w.cloud.Transport()}, claims: claims{}}
-	on := cloudtest.Client(w.t, w.cloud, session.New, session.Options{Transport: p.connection, RequestsPerSecond: 1000, Burst: 1000})
-	p.client = storage.New(on, w.storage)
+func (tc *testCloud) startAs(cluster string, others map[string]controller.Cloud, change ...func(*controller.Options)) *process {
+	tc.t.Helper()
+	p := &process{w: tc, connection: &connection{next: tc.cloud.Transport()}, claims: claims{}}
+	on := cloudtest.Client(tc.t, tc.cloud, session.New, session.Options{Transport: p.connection, RequestsPerSecond: 1000, Burst: 1000})
+	p.client = storage.New(on, tc.storage)
 	o := controller.Options{Topology: true, Claims: p.claims}
 	for _, c := range change {
 		c(&o)
@@ -184,7 +184,7 @@ func (w *testCloud) startAs(cluster string, others map[string]controller.Cloud, 
 	var err error
 	p.Service, err = controller.New(clouds, "own", cluster, p, o)
 	if err != nil {
-		w.t.Fatal(err)
+		tc.t.Fatal(err)
 	}
 	return p
 }
@@ -318,41 +318,41 @@ func fromVolume(name string, size int64, volume string) *csi.CreateVolumeRequest
 }
 
 // status is the status of a volume, "gone" if there is none.
-func (w *testCloud) status(id string) string {
-	if v := w.cloud.Volume(id); v.ID != "" {
+func (tc *testCloud) status(id string) string {
+	if v := tc.cloud.Volume(id); v.ID != "" {
 		return v.Status
 	}
 	return string(block.StatusGone)
 }
 
-func (w *testCloud) want(id, status string) {
-	w.t.Helper()
-	if got := w.status(id); got != status {
-		w.t.Errorf("volume %s is %s, want %s", id, got, status)
+func (tc *testCloud) want(id, status string) {
+	tc.t.Helper()
+	if got := tc.status(id); got != status {
+		tc.t.Errorf("volume %s is %s, want %s", id, got, status)
 	}
 }
 
 // left are all volumes, snapshots, backups and attachments, one a line.
-func (w *testCloud) left() []string {
-	w.t.Helper()
+func (tc *testCloud) left() []string {
+	tc.t.Helper()
 	var all []string
-	for _, v := range w.cloud.Volumes() {
+	for _, v := range tc.cloud.Volumes() {
 		all = append(all, fmt.Sprintf("volume %s %s %s", v.Name, v.ID, v.Status))
 	}
-	for _, a := range w.cloud.Attachments() {
+	for _, a := range tc.cloud.Attachments() {
 		all = append(all, fmt.Sprintf("attachment of %s to %s %s", a.VolumeID, a.ServerID, a.Status))
 	}
-	client := w.start().client
-	snapshots, _, err := client.SnapshotPage(w.t.Context(), "", "", 0)
+	client := tc.start().client
+	snapshots, _, err := client.SnapshotPage(tc.t.Context(), "", "", 0)
 	if err != nil {
-		w.t.Fatal(err)
+		tc.t.Fatal(err)
 	}
 	for _, s := range snapshots {
 		all = append(all, fmt.Sprintf("snapshot %s %s %s", s.Name, s.ID, s.Status))
 	}
-	backups, _, err := client.BackupPage(w.t.Context(), "", "", 0)
+	backups, _, err := client.BackupPage(tc.t.Context(), "", "", 0)
 	if err != nil {
-		w.t.Fatal(err)
+		tc.t.Fatal(err)
 	}
 	for _, b := range backups {
 		all = append(all, fmt.Sprintf("backup %s %s %s", b.Name, b.ID, b.Status))
@@ -360,9 +360,9 @@ func (w *testCloud) left() []string {
 	return all
 }
 
-func (w *testCloud) named(name string) []simulator.VolumeState {
+func (tc *testCloud) named(name string) []simulator.VolumeState {
 	var found []simulator.VolumeState
-	for _, v := range w.cloud.Volumes() {
+	for _, v := range tc.cloud.Volumes() {
 		if v.Name == name {
 			found = append(found, v)
 		}
@@ -372,8 +372,8 @@ func (w *testCloud) named(name string) []simulator.VolumeState {
 
 // calls are all calls since the last reset but those for tokens and versions, one
 // a line, the polls of one volume or of all of them counted apart.
-func (w *testCloud) calls() (rest, polls []string) {
-	for _, call := range w.cloud.Calls() {
+func (tc *testCloud) calls() (rest, polls []string) {
+	for _, call := range tc.cloud.Calls() {
 		if call.Service == "identity" || call.Path == "/" || call.Path == "/v3/" || call.Path == "/v2.1/" {
 			continue
 		}

@@ -136,28 +136,28 @@ func checkMetadata(key, value string) error {
 	return nil
 }
 
-func (o *createRequest) readTopology(r *csi.TopologyRequirement) {
-	o.topologies = r.GetPreferred()
-	if len(o.topologies) == 0 {
-		o.topologies = r.GetRequisite()
+func (c *createRequest) readTopology(r *csi.TopologyRequirement) {
+	c.topologies = r.GetPreferred()
+	if len(c.topologies) == 0 {
+		c.topologies = r.GetRequisite()
 	}
 	seen := map[string]bool{}
 	for _, list := range [][]*csi.Topology{r.GetPreferred(), r.GetRequisite()} {
 		for _, t := range list {
 			if zone := t.GetSegments()[block.TopologyZone]; zone != "" && !seen[zone] {
 				seen[zone] = true
-				o.zones = append(o.zones, zone)
+				c.zones = append(c.zones, zone)
 			}
 		}
 	}
 }
 
-func (o *createRequest) readSource(source *csi.VolumeContentSource) error {
+func (c *createRequest) readSource(source *csi.VolumeContentSource) error {
 	if source == nil {
 		return nil
 	}
-	o.sourceVolumeID, o.sourceSnapshotID = source.GetVolume().GetVolumeId(), source.GetSnapshot().GetSnapshotId()
-	if o.sourceVolumeID == "" && o.sourceSnapshotID == "" {
+	c.sourceVolumeID, c.sourceSnapshotID = source.GetVolume().GetVolumeId(), source.GetSnapshot().GetSnapshotId()
+	if c.sourceVolumeID == "" && c.sourceSnapshotID == "" {
 		return invalidArgument("the request names neither a volume nor a snapshot as its source")
 	}
 	return nil

@@ -327,11 +327,11 @@ func TestCreate_OtherClusterBackup(t *testing.T) {
 		r.Parameters["csi.storage.k8s.io/pvc/name"] = "mine"
 		for range 2 {
 			v := must(w, p.CreateVolume, r).GetVolume()
-			made := w.named("pvc-1")
-			if len(made) != 1 || made[0].ID != v.GetVolumeId() {
-				t.Fatalf("told %s, and there are %+v", v.GetVolumeId(), made)
+			created := w.named("pvc-1")
+			if len(created) != 1 || created[0].ID != v.GetVolumeId() {
+				t.Fatalf("told %s, and there are %+v", v.GetVolumeId(), created)
 			}
-			if m := made[0].Metadata; m[block.MetadataCluster] != cluster || m["csi.storage.k8s.io/pvc/name"] != "mine" {
+			if m := created[0].Metadata; m[block.MetadataCluster] != cluster || m["csi.storage.k8s.io/pvc/name"] != "mine" {
 				t.Errorf("its metadata are %v", m)
 			}
 		}
@@ -503,6 +503,6 @@ func TestToken_Renewed(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 2, func(o *simulator.Options) { o.TokenTTL = 2 * time.Second })
 		quick(w)
-		(&life{w: w, p: w.start(), told: map[string]string{}}).live()
+		(&lifecycle{w: w, p: w.start(), told: map[string]string{}}).live()
 	})
 }

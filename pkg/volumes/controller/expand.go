@@ -59,28 +59,28 @@ type expansion struct {
 	requested, reset bool
 }
 
-func (g *expansion) run(ctx context.Context, v block.Volume) (_ block.Volume, err error) {
+func (e *expansion) run(ctx context.Context, v block.Volume) (_ block.Volume, err error) {
 	for {
-		if g.isLargeEnough(v) {
-			if !g.desired.has(v.SizeGiB) {
-				return v, status.Errorf(codes.OutOfRange, "volume %s already has %d GiB, and the request allows at most %d", v.ID, v.SizeGiB, g.desired.maxGiB)
+		if e.isLargeEnough(v) {
+			if !e.desired.has(v.SizeGiB) {
+				return v, status.Errorf(codes.OutOfRange, "volume %s already has %d GiB, and the request allows at most %d", v.ID, v.SizeGiB, e.desired.maxGiB)
 			}
 			return v, nil
 		}
 		rule := verdict.Decide(verdict.Expand, volumeFacts(v))
 		switch rule.Action {
 		case verdict.Act:
-			err = g.extend(ctx, v)
+			err = e.extend(ctx, v)
 		case verdict.Clear:
-			err = g.resetState(ctx, rule, v)
+			err = e.resetState(ctx, rule, v)
 		case verdict.Wait:
 		default:
-			return v, g.refuse(ctx, rule, v)
+			return v, e.refuse(ctx, rule, v)
 		}
 		if err != nil {
 			return v, err
 		}
-		if v, err = g.p.awaitVolume(ctx, v.ID, func(v block.Volume) bool {
+		if v, err = e.p.awaitVolume(ctx, v.ID, func(v block.Volume) bool {
 			return verdict.Decide(verdict.Expand, volumeFacts(v)).Action != verdict.Wait
 		}); err != nil {
 			return v, err
@@ -90,23 +90,23 @@ func (g *expansion) run(ctx context.Context, v block.Volume) (_ block.Volume, er
 
 // isLargeEnough reports whether the volume has the requested size and is not being extended. A
 // failed extension leaves the old size.
-func (g *expansion) isLargeEnough(v block.Volume) bool {
-	return v.SizeGiB >= g.desired.minGiB && v.Status != block.StatusExtending && v.Status != block.StatusGone && v.Status != block.StatusDeleting
+func (e *expansion) isLargeEnough(v block.Volume) bool {
+	return v.SizeGiB >= e.desired.minGiB && v.Status != block.StatusExtending && v.Status != block.StatusGone && v.Status != block.StatusDeleting
 }
 
 // extend sends the POST.
-func (g *expansion) extend(ctx context.Context, v block.Volume) error {
-	if g.requested {
-		return withRemedy(sizeError("Cinder began to extend volume %s and gave up at %d GiB: %s", v.ID, v.SizeGiB, g.p.failureReason(ctx, v.ID)), verdict.CinderFails())
+func (e *expansion) extend(ctx context.Context, v block.Volume) error {
+	if e.requested {
+		return withRemedy(sizeError("Cinder began to extend volume %s and gave up at %d GiB: %s", v.ID, v.SizeGiB, e.p.failureReason(ctx, v.ID)), verdict.CinderFails())
 	}
-	g.requested = true
-	err := g.p.ExtendVolume(ctx, v.ID, g.desired.minGiB)
+	e.requested = true
+	err := e.p.ExtendVolume(ctx, v.ID, e.desired.minGiB)
 	switch {
 	case err == nil:
-		klog.FromContext(ctx).Info("Volume is being extended", "volume", v.ID, "fromGiB", v.SizeGiB, "toGiB", g.desired.minGiB)
+		klog.FromContext(ctx).Info("Volume is being extended", "volume", v.ID, "fromGiB", v.SizeGiB, "toGiB", e.desired.minGiB)
 		return nil
 	case errors.Is(err, cloud.ErrQuota):
-		return withRemedy(sizeError("extend volume %s to %d GiB: ask for less, or have the limit raised: %v", v.ID, g.desired.minGiB, err), verdict.QuotaUsedUp())
+		return withRemedy(sizeError("extend volume %s to %d GiB: ask for less, or have the limit raised: %v", v.ID, e.desired.minGiB, err), verdict.QuotaUsedUp())
 	case errors.Is(err, cloud.ErrUnsupported):
 		return withRemedy(status.Errorf(codes.FailedPrecondition, "extend volume %s: this Cinder cannot extend an attached volume; scale the Pods down first: %v", v.ID, err), verdict.StopPods())
 	case errors.Is(err, cloud.ErrDenied) && len(v.Attachments) > 0: // the policy volume:extend_attached_volume
@@ -125,14 +125,14 @@ func sizeError(format string, args ...any) error {
 
 // resetState asks Cinder to set a volume back to available after a failed extension. Most clouds
 // allow that only to administrators.
-func (g *expansion) resetState(ctx context.Context, rule verdict.Verdict, v block.Volume) error {
-	if g.reset {
-		return g.refuse(ctx, rule, v)
+func (e *expansion) resetState(ctx context.Context, rule verdict.Verdict, v block.Volume) error {
+	if e.reset {
+		return e.refuse(ctx, rule, v)
 	}
-	g.reset = true
-	err := g.p.ResetError(ctx, v.ID)
+	e.reset = true
+	err := e.p.ResetError(ctx, v.ID)
 	if errors.Is(err, cloud.ErrDenied) || errors.Is(err, cloud.ErrUnsupported) {
-		return g.refuse(ctx, rule, v)
+		return e.refuse(ctx, rule, v)
 	}
 	if err != nil {
 		return writeError(ctx, "reset the state of volume "+v.ID, err)
@@ -141,10 +141,10 @@ func (g *expansion) resetState(ctx context.Context, rule verdict.Verdict, v bloc
 	return nil
 }
 
-func (g *expansion) refuse(ctx context.Context, rule verdict.Verdict, v block.Volume) error {
+func (e *expansion) refuse(ctx context.Context, rule verdict.Verdict, v block.Volume) error {
 	if v.Status != block.StatusErrorExtending {
 		return volumeRefusal(rule, v, "")
 	}
 	return withRemedy(status.Errorf(codes.FailedPrecondition, "volume %s is %s: the extension failed, the data is unchanged, and the cloud operator has to reset the volume's state; %s",
-		v.ID, v.Status, cmp.Or(g.p.failureReason(ctx, v.ID), "Cinder gives no reason")), verdict.OfVolume(v))
+		v.ID, v.Status, cmp.Or(e.p.failureReason(ctx, v.ID), "Cinder gives no reason")), verdict.OfVolume(v))
 }

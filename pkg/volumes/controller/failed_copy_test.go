@@ -21,10 +21,10 @@ func aCopy(kind, volume string) *csi.CreateSnapshotRequest {
 }
 
 // wantLeft compares what there is in Cinder with what was there before.
-func (w *testCloud) wantLeft(before []string) {
-	w.t.Helper()
-	if left := w.left(); !slices.Equal(left, before) {
-		w.t.Errorf("there is\n%s\nand there was\n%s", strings.Join(left, "\n"), strings.Join(before, "\n"))
+func (tc *testCloud) wantLeft(before []string) {
+	tc.t.Helper()
+	if left := tc.left(); !slices.Equal(left, before) {
+		tc.t.Errorf("there is\n%s\nand there was\n%s", strings.Join(left, "\n"), strings.Join(before, "\n"))
 	}
 }
 
@@ -65,8 +65,8 @@ func TestBackup_FailedKeptUntilDeleted(t *testing.T) {
 		for range 3 {
 			refused(w, p.CreateSnapshot, request, codes.FailedPrecondition, "the backend is away")
 		}
-		if made, taken := w.cloud.Count("POST /backups"), w.cloud.Count("POST /snapshots"); made != 1 || taken != 1 {
-			t.Errorf("%d backups were made and %d snapshots taken, want one of each", made, taken)
+		if created, taken := w.cloud.Count("POST /backups"), w.cloud.Count("POST /snapshots"); created != 1 || taken != 1 {
+			t.Errorf("%d backups were made and %d snapshots taken, want one of each", created, taken)
 		}
 		must(w, p.DeleteSnapshot, &csi.DeleteSnapshotRequest{SnapshotId: b})
 		w.wantLeft(before)
@@ -155,12 +155,12 @@ func TestBackup_FailsEarly(t *testing.T) {
 			t.Fatal("a backup whose answer was lost is told at once: nothing is shown")
 		}
 		time.Sleep(time.Minute)
-		told := must(w, p.CreateSnapshot, request).GetSnapshot()
-		if told.GetReadyToUse() {
+		got := must(w, p.CreateSnapshot, request).GetSnapshot()
+		if got.GetReadyToUse() {
 			t.Error("a backup that failed is ready to use")
 		}
 		refused(w, p.CreateSnapshot, request, codes.FailedPrecondition, "no host has room")
-		must(w, p.DeleteSnapshot, &csi.DeleteSnapshotRequest{SnapshotId: told.GetSnapshotId()})
+		must(w, p.DeleteSnapshot, &csi.DeleteSnapshotRequest{SnapshotId: got.GetSnapshotId()})
 		w.wantLeft(before)
 	})
 }

@@ -39,18 +39,18 @@ func TestFinalError_LeavesNothing(t *testing.T) {
 				p := w.start()
 				w.cloud.AddFault(simulator.Fault{Match: "*", Nth: nth, Kind: simulator.FailBefore, Status: code})
 				err := insist(w, func(ctx context.Context) (any, error) { return p.CreateVolume(ctx, createRequest("pvc-1", 1)) })
-				made := w.named("pvc-1")
+				created := w.named("pvc-1")
 				if err != nil {
 					finals++
-					if len(made) > 0 || strings.Contains(err.Error(), "no answer after") {
-						t.Errorf("%d at call %d (%s): told %v, and there is %+v", code, nth, struck(w), err, made)
+					if len(created) > 0 || strings.Contains(err.Error(), "no answer after") {
+						t.Errorf("%d at call %d (%s): told %v, and there is %+v", code, nth, struck(w), err, created)
 					}
 					return
 				}
-				if len(made) != 1 {
-					t.Fatalf("%d at call %d (%s): %d volumes", code, nth, struck(w), len(made))
+				if len(created) != 1 {
+					t.Fatalf("%d at call %d (%s): %d volumes", code, nth, struck(w), len(created))
 				}
-				v := made[0].ID
+				v := created[0].ID
 				err = insist(w, func(ctx context.Context) (any, error) { return p.ControllerPublishVolume(ctx, publish(v, w.nodes[0])) })
 				time.Sleep(time.Minute)
 				if attached := len(w.cloud.Volume(v).Attachments) > 0; attached == (err != nil) {

@@ -157,12 +157,12 @@ func (g *groupOperation) findOrCreateGroup(ctx context.Context, volumes []block.
 			request.VolumeTypes = append(request.VolumeTypes, v.Type)
 		}
 	}
-	made, err := g.p.CreateGroup(ctx, request)
+	created, err := g.p.CreateGroup(ctx, request)
 	if err != nil {
-		return made, writeError(ctx, "create group "+g.name, err)
+		return created, writeError(ctx, "create group "+g.name, err)
 	}
-	klog.FromContext(ctx).Info("Volume group created", "group", made.ID, "name", made.Name)
-	return made, g.awaitAvailable(ctx, made.ID)
+	klog.FromContext(ctx).Info("Volume group created", "group", created.ID, "name", created.Name)
+	return created, g.awaitAvailable(ctx, created.ID)
 }
 
 // awaitAvailable waits until a group is available.

@@ -12,7 +12,7 @@ import (
 )
 
 // liveTogether is the life of two volumes of which a group snapshot is taken.
-func (l *life) liveTogether() {
+func (l *lifecycle) liveTogether() {
 	l.w.t.Helper()
 	one, two := l.create(createRequest("pvc-1", 1)), l.create(createRequest("pvc-2", 1))
 	request := &csi.CreateVolumeGroupSnapshotRequest{
@@ -50,8 +50,8 @@ func (l *life) liveTogether() {
 	}
 }
 
-func newGroupLife(t *testing.T) *life {
-	l := newLife(t)
+func newGroupLifecycle(t *testing.T) *lifecycle {
+	l := newLifecycle(t)
 	l.w.cloud.AddGroupType("consistent")
 	return l
 }
@@ -62,14 +62,14 @@ func TestGroupLifecycle_EveryFault(t *testing.T) {
 	skip.Large(t)
 	calls := 0
 	inBubble(t, func(t *testing.T) {
-		l := newGroupLife(t)
+		l := newGroupLifecycle(t)
 		l.liveTogether()
 		calls = l.p.connection.calls
 	})
 	for nth := 1; nth <= calls; nth++ {
 		for _, kind := range []simulator.FaultKind{simulator.FailBefore, simulator.DropAfter, simulator.HangAfter} {
 			inBubble(t, func(t *testing.T) {
-				l := newGroupLife(t)
+				l := newGroupLifecycle(t)
 				l.w.cloud.AddFault(simulator.Fault{Match: "*", Nth: nth, Kind: kind})
 				t.Cleanup(func() {
 					if t.Failed() {
@@ -80,7 +80,7 @@ func TestGroupLifecycle_EveryFault(t *testing.T) {
 			})
 		}
 		inBubble(t, func(t *testing.T) {
-			l := newGroupLife(t)
+			l := newGroupLifecycle(t)
 			l.revive = func() *process { return l.w.start() }
 			l.p.connection.lastCall = nth
 			t.Cleanup(func() {

@@ -14,14 +14,14 @@ func TestGroupSnapshot_ReadyToUse(t *testing.T) {
 		w := newCloud(t, 1)
 		p := w.start()
 		w.cloud.AddGroupType("consistent")
-		told := must(w, p.CreateVolumeGroupSnapshot, &csi.CreateVolumeGroupSnapshotRequest{
+		got := must(w, p.CreateVolumeGroupSnapshot, &csi.CreateVolumeGroupSnapshotRequest{
 			Name: "group-1", Parameters: map[string]string{"groupType": "consistent"},
 			SourceVolumeIds: []string{p.create("pvc-1", 1).GetVolumeId(), p.create("pvc-2", 1).GetVolumeId()},
 		}).GetGroupSnapshot()
-		if !told.GetReadyToUse() || len(told.GetSnapshots()) != 2 {
-			t.Errorf("told %v, want two snapshots and all ready to use", told)
+		if !got.GetReadyToUse() || len(got.GetSnapshots()) != 2 {
+			t.Errorf("told %v, want two snapshots and all ready to use", got)
 		}
-		for _, part := range told.GetSnapshots() {
+		for _, part := range got.GetSnapshots() {
 			if !part.GetReadyToUse() {
 				t.Errorf("snapshot %s is told, and cannot be used", part.GetSnapshotId())
 			}

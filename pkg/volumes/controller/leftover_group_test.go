@@ -88,10 +88,10 @@ func TestGroup_LeftoverReused(t *testing.T) {
 		if got := p.groups("group-1"); got != 1 {
 			t.Fatalf("%d groups are left to volumes in use, want one", got)
 		}
-		made := w.cloud.Count("POST /groups")
+		created := w.cloud.Count("POST /groups")
 		again := p.grouped("group-2", one, two)
-		if now := w.cloud.Count("POST /groups"); made != 1 || now != made {
-			t.Errorf("%d groups were made and then %d more, want one for the same volumes", made, now-made)
+		if now := w.cloud.Count("POST /groups"); created != 1 || now != created {
+			t.Errorf("%d groups were made and then %d more, want one for the same volumes", created, now-created)
 		}
 		for _, choice := range [][]string{{one}, {one, two, three}} {
 			refused(w, p.CreateVolumeGroupSnapshot, groupOf("group-3", choice...), codes.FailedPrecondition, "group")

@@ -14,9 +14,9 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// life is what a cluster asks for in the life of some volumes, as its sidecars do:
+// lifecycle is what a cluster asks for in the life of some volumes, as its sidecars do:
 // each request is sent again until it is answered, with the same words.
-type life struct {
+type lifecycle struct {
 	w *testCloud
 	p *process
 	// revive returns a new process when one was killed; nil: none is.
@@ -26,7 +26,7 @@ type life struct {
 }
 
 // ask repeats a request as a sidecar does.
-func ask[Q, A any](l *life, what string, call func(*process) func(context.Context, Q) (A, error), request Q) A {
+func ask[Q, A any](l *lifecycle, what string, call func(*process) func(context.Context, Q) (A, error), request Q) A {
 	l.w.t.Helper()
 	for attempt := range 40 {
 		answer, err := once(l.w, call(l.p), request)
@@ -46,7 +46,7 @@ func ask[Q, A any](l *life, what string, call func(*process) func(context.Contex
 	panic("not reached")
 }
 
-func (l *life) create(r *csi.CreateVolumeRequest) string {
+func (l *lifecycle) create(r *csi.CreateVolumeRequest) string {
 	l.w.t.Helper()
 	v := ask(l, "create "+r.GetName(), func(p *process) func(context.Context, *csi.CreateVolumeRequest) (*csi.CreateVolumeResponse, error) {
 		return p.CreateVolume
@@ -60,7 +60,7 @@ func (l *life) create(r *csi.CreateVolumeRequest) string {
 	return v.GetVolumeId()
 }
 
-func (l *life) attach(volume, node string) {
+func (l *lifecycle) attach(volume, node string) {
 	l.w.t.Helper()
 	ask(l, "attach", func(p *process) func(context.Context, *csi.ControllerPublishVolumeRequest) (*csi.ControllerPublishVolumeResponse, error) {
 		return p.ControllerPublishVolume
@@ -71,7 +71,7 @@ func (l *life) attach(volume, node string) {
 	}
 }
 
-func (l *life) detach(volume, node string) {
+func (l *lifecycle) detach(volume, node string) {
 	l.w.t.Helper()
 	ask(l, "detach", func(p *process) func(context.Context, *csi.ControllerUnpublishVolumeRequest) (*csi.ControllerUnpublishVolumeResponse, error) {
 		return p.ControllerUnpublishVolume
@@ -81,7 +81,7 @@ func (l *life) detach(volume, node string) {
 	}
 }
 
-func (l *life) expand(volume string, size int64) {
+func (l *lifecycle) expand(volume string, size int64) {
 	l.w.t.Helper()
 	ask(l, "expand", func(p *process) func(context.Context, *csi.ControllerExpandVolumeRequest) (*csi.ControllerExpandVolumeResponse, error) {
 		return p.ControllerExpandVolume
@@ -92,7 +92,7 @@ func (l *life) expand(volume string, size int64) {
 }
 
 // snapshot takes one and waits until it is ready.
-func (l *life) snapshot(name, volume, kind string) string {
+func (l *lifecycle) snapshot(name, volume, kind string) string {
 	l.w.t.Helper()
 	id := ask(l, "snapshot", func(p *process) func(context.Context, *csi.CreateSnapshotRequest) (*csi.CreateSnapshotResponse, error) {
 		return p.CreateSnapshot
@@ -110,14 +110,14 @@ func (l *life) snapshot(name, volume, kind string) string {
 	return ""
 }
 
-func (l *life) deleteSnapshot(id string) {
+func (l *lifecycle) deleteSnapshot(id string) {
 	l.w.t.Helper()
 	ask(l, "delete snapshot", func(p *process) func(context.Context, *csi.DeleteSnapshotRequest) (*csi.DeleteSnapshotResponse, error) {
 		return p.DeleteSnapshot
 	}, &csi.DeleteSnapshotRequest{SnapshotId: id})
 }
 
-func (l *life) delete(volume string) {
+func (l *lifecycle) delete(volume string) {
 	l.w.t.Helper()
 	ask(l, "delete", func(p *process) func(context.Context, *csi.DeleteVolumeRequest) (*csi.DeleteVolumeResponse, error) {
 		return p.DeleteVolume
@@ -125,7 +125,7 @@ func (l *life) delete(volume string) {
 }
 
 // live goes through all of it.
-func (l *life) live() {
+func (l *lifecycle) live() {
 	l.w.t.Helper()
 	volume := l.create(createRequest("pvc-1", 1))
 	l.attach(volume, l.w.nodes[0])
@@ -158,17 +158,17 @@ func quick(w *testCloud) {
 	})
 }
 
-func newLife(t *testing.T) *life {
+func newLifecycle(t *testing.T) *lifecycle {
 	w := newCloud(t, 2)
 	quick(w)
-	return &life{w: w, p: w.start(), told: map[string]string{}}
+	return &lifecycle{w: w, p: w.start(), told: map[string]string{}}
 }
 
-// callsOfALife is how many calls there are when nothing fails.
-func callsOfALife(t *testing.T) int {
+// lifecycleCalls is how many calls there are when nothing fails.
+func lifecycleCalls(t *testing.T) int {
 	n := 0
 	inBubble(t, func(t *testing.T) {
-		l := newLife(t)
+		l := newLifecycle(t)
 		l.live()
 		n = l.p.connection.calls
 	})
@@ -176,7 +176,7 @@ func callsOfALife(t *testing.T) int {
 }
 
 func TestLifecycle_NoFaults(t *testing.T) {
-	if n := callsOfALife(t); n < 50 {
+	if n := lifecycleCalls(t); n < 50 {
 		t.Errorf("a life has %d calls, which is hard to believe", n)
 	}
 }
@@ -186,7 +186,7 @@ func TestLifecycle_NoFaults(t *testing.T) {
 // patience.
 func TestLifecycle_EveryFault(t *testing.T) {
 	skip.Large(t)
-	calls := callsOfALife(t)
+	calls := lifecycleCalls(t)
 	kinds := []simulator.FaultKind{
 		simulator.FailBefore, simulator.FailAfter, simulator.DropBefore, simulator.DropAfter, simulator.Hang, simulator.HangAfter,
 	}
@@ -194,7 +194,7 @@ func TestLifecycle_EveryFault(t *testing.T) {
 		t.Run(kind.String(), func(t *testing.T) {
 			for nth := 1; nth <= calls; nth++ {
 				inBubble(t, func(t *testing.T) {
-					l := newLife(t)
+					l := newLifecycle(t)
 					l.w.cloud.AddFault(simulator.Fault{Match: "*", Nth: nth, Kind: kind})
 					t.Cleanup(func() {
 						if t.Failed() {
@@ -222,10 +222,10 @@ func struck(w *testCloud) string {
 // the cloud has.
 func TestLifecycle_KilledAfterEveryCall(t *testing.T) {
 	skip.Large(t)
-	calls := callsOfALife(t)
+	calls := lifecycleCalls(t)
 	for last := 1; last <= calls; last++ {
 		inBubble(t, func(t *testing.T) {
-			l := newLife(t)
+			l := newLifecycle(t)
 			l.revive = func() *process { return l.w.start() }
 			l.p.connection.lastCall = last
 			t.Cleanup(func() {

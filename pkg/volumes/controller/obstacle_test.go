@@ -27,8 +27,8 @@ func rpcOf[Q, A any](call func(context.Context, Q) (A, error), request Q) rpc {
 }
 
 // try runs the request once with a sidecar's timeout.
-func (w *testCloud) try(r rpc, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(w.t.Context(), timeout)
+func (tc *testCloud) try(r rpc, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(tc.t.Context(), timeout)
 	defer cancel()
 	return r(ctx)
 }

@@ -17,13 +17,13 @@ type pendingWrites struct {
 }
 
 // sendPendingWrite sends a request. name identifies it: only one request of a name runs at a time.
-func sendPendingWrite[T any](ctx context.Context, w *pendingWrites, name string, send func(context.Context) (T, error)) (made T, err error) {
+func sendPendingWrite[T any](ctx context.Context, w *pendingWrites, name string, send func(context.Context) (T, error)) (created T, err error) {
 	unlock, first := w.running.TryLock(name)
 	if !first {
 		if err := w.wait(ctx, name); err != nil {
-			return made, context.Cause(ctx)
+			return created, context.Cause(ctx)
 		}
-		return made, fmt.Errorf("%s: an earlier request has just ended; its result is checked first: %w", name, cloud.ErrUnavailable)
+		return created, fmt.Errorf("%s: an earlier request has just ended; its result is checked first: %w", name, cloud.ErrUnavailable)
 	}
 	type outcome struct {
 		made T
@@ -31,15 +31,15 @@ func sendPendingWrite[T any](ctx context.Context, w *pendingWrites, name string,
 	}
 	outcomes := make(chan outcome, 1)
 	go func() {
-		made, err := send(cloud.Uninterrupted(ctx))
+		created, err := send(cloud.Uninterrupted(ctx))
 		unlock()
-		outcomes <- outcome{made, err}
+		outcomes <- outcome{created, err}
 	}()
 	select {
 	case o := <-outcomes:
 		return o.made, o.err
 	case <-ctx.Done():
-		return made, context.Cause(ctx)
+		return created, context.Cause(ctx)
 	}
 }
 

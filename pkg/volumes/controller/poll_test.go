@@ -13,12 +13,12 @@ import (
 // come last, many calls may wait at once.
 func TestPoll_SlowList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		made := time.Now().Add(10 * time.Second)
+		created := time.Now().Add(10 * time.Second)
 		pages := 0
 		p := newPoller(resource[block.Volume]{
 			name: "volume", id: func(v block.Volume) string { return v.ID },
 			get: func(_ context.Context, id string) (block.Volume, error) {
-				if time.Now().Before(made) {
+				if time.Now().Before(created) {
 					return block.Volume{ID: id, Status: block.StatusCreating}, nil
 				}
 				return block.Volume{ID: id, Status: block.StatusAvailable}, nil

@@ -38,19 +38,19 @@ type zoneCache struct {
 func newZoneCache() *zoneCache { return &zoneCache{zones: map[string]string{}} }
 
 // get returns "" for an unknown snapshot.
-func (p *zoneCache) get(id string) string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.zones[id]
+func (c *zoneCache) get(id string) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.zones[id]
 }
 
-func (p *zoneCache) put(id, zone string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.zones) >= maxCachedZones {
-		clear(p.zones)
+func (c *zoneCache) put(id, zone string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.zones) >= maxCachedZones {
+		clear(c.zones)
 	}
-	p.zones[id] = zone
+	c.zones[id] = zone
 }
 
 // fillZones sets the zones of snapshots. A backup has none, nor does a snapshot whose volume is

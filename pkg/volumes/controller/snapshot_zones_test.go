@@ -100,14 +100,14 @@ func TestSnapshotZones_OfGroup(t *testing.T) {
 		request := &csi.CreateVolumeGroupSnapshotRequest{
 			Name: "group-1", SourceVolumeIds: []string{p.in("b", "pvc-1"), p.in("b", "pvc-2")}, Parameters: map[string]string{"groupType": "consistent"},
 		}
-		made := must(w, p.CreateVolumeGroupSnapshot, request).GetGroupSnapshot()
-		read := must(w, w.start().GetVolumeGroupSnapshot, &csi.GetVolumeGroupSnapshotRequest{GroupSnapshotId: made.GetGroupSnapshotId()}).GetGroupSnapshot()
-		for _, part := range append(made.GetSnapshots(), read.GetSnapshots()...) {
+		created := must(w, p.CreateVolumeGroupSnapshot, request).GetGroupSnapshot()
+		read := must(w, w.start().GetVolumeGroupSnapshot, &csi.GetVolumeGroupSnapshotRequest{GroupSnapshotId: created.GetGroupSnapshotId()}).GetGroupSnapshot()
+		for _, part := range append(created.GetSnapshots(), read.GetSnapshots()...) {
 			if diff := cmp.Diff(place(block.TopologyZone, "b"), part.GetAccessibleTopology(), protocmp.Transform()); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		}
-		if got := len(made.GetSnapshots()) + len(read.GetSnapshots()); got != 4 {
+		if got := len(created.GetSnapshots()) + len(read.GetSnapshots()); got != 4 {
 			t.Errorf("told %d snapshots, want 2 twice", got)
 		}
 	})

@@ -44,7 +44,7 @@ var strayResponses = map[string]strayResponse{
 func final(err error) bool { return err == nil || status.Code(err).String() == "NotFound" }
 
 func TestStrayResponse_Harmless(t *testing.T) {
-	for name, said := range strayResponses {
+	for name, resp := range strayResponses {
 		inBubble(t, func(t *testing.T) {
 			w := newCloud(t, 1)
 			w.cloud.AddGroupType("consistent")
@@ -64,8 +64,8 @@ func TestStrayResponse_Harmless(t *testing.T) {
 			astray := w.start()
 			// The last is right about the snapshot: it is asked for first, and is a backup.
 			for what, only := range map[string]string{"everything": "/", "the servers": "/servers/", "the backups": "/backups"} {
-				said.next, said.path = w.cloud.Transport(), only
-				astray.connection.next = said
+				resp.next, resp.path = w.cloud.Transport(), only
+				astray.connection.next = resp
 				ask := map[string]func(context.Context) (any, error){
 					"unpublish": func(x context.Context) (any, error) {
 						return astray.ControllerUnpublishVolume(x, unpublish(volume, w.nodes[0]))

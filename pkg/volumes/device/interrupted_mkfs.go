@@ -44,13 +44,13 @@ type withoutMarker struct {
 }
 
 // ReadAt implements io.ReaderAt.
-func (u withoutMarker) ReadAt(p []byte, at int64) (int, error) {
-	n, err := u.ReaderAt.ReadAt(p, at)
-	from, to := max(markerAt(u.size), at), min(markerAt(u.size)+markerSize, at+int64(n))
+func (m withoutMarker) ReadAt(p []byte, at int64) (int, error) {
+	n, err := m.ReaderAt.ReadAt(p, at)
+	from, to := max(markerAt(m.size), at), min(markerAt(m.size)+markerSize, at+int64(n))
 	if from >= to {
 		return n, err
 	}
-	if n, err := u.ReaderAt.ReadAt(p[from-at:to-at], from-markerSize); int64(n) < to-from {
+	if n, err := m.ReaderAt.ReadAt(p[from-at:to-at], from-markerSize); int64(n) < to-from {
 		return int(from - at), fmt.Errorf("read the block before the marker: %w", err)
 	}
 	return n, err

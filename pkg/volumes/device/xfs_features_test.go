@@ -35,8 +35,8 @@ func TestFormat_XFSForOlderKernels(t *testing.T) {
 			if err := b.format(t, "xfs", test.options...); err == nil {
 				t.Error("a mkfs that failed is a success")
 			}
-			said, err := os.ReadFile(filepath.Join(bin, "said"))
-			if got, want := strings.TrimSpace(string(said)), test.want+" "+b.Path; got != want || err != nil {
+			output, err := os.ReadFile(filepath.Join(bin, "said"))
+			if got, want := strings.TrimSpace(string(output)), test.want+" "+b.Path; got != want || err != nil {
 				t.Errorf("got %q (%v), want %q", got, err, want)
 			}
 		})

@@ -15,15 +15,15 @@ import (
 )
 
 // asSCSI gives the device a sysfs in which it learns its size only by a rescan.
-func (w *attachedVolume) asSCSI() {
-	w.host.Sys = w.TempDir()
-	folder := filepath.Join(w.host.Sys, "block", w.disk.Name())
-	link(w.T, "/sys/dev", filepath.Join(w.host.Sys, "dev"))
-	link(w.T, "/sys/block/"+w.disk.Name()+"/dev", filepath.Join(folder, "dev"))
+func (v *attachedVolume) asSCSI() {
+	v.host.Sys = v.TempDir()
+	folder := filepath.Join(v.host.Sys, "block", v.disk.Name())
+	link(v.T, "/sys/dev", filepath.Join(v.host.Sys, "dev"))
+	link(v.T, "/sys/block/"+v.disk.Name()+"/dev", filepath.Join(folder, "dev"))
 	rescan := filepath.Join(folder, "device", "rescan")
-	w.must(os.Mkdir(filepath.Dir(rescan), 0o755), syscall.Mkfifo(rescan, 0o600))
+	v.must(os.Mkdir(filepath.Dir(rescan), 0o755), syscall.Mkfifo(rescan, 0o600))
 	requests, err := os.OpenFile(rescan, os.O_RDWR, 0)
-	w.must(err)
+	v.must(err)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -31,11 +31,11 @@ func (w *attachedVolume) asSCSI() {
 			if _, err := requests.Read(make([]byte, 1)); err != nil {
 				return
 			}
-			_ = exec.Command("losetup", "--set-capacity", w.disk.Path).Run()
+			_ = exec.Command("losetup", "--set-capacity", v.disk.Path).Run()
 		}
 	}()
-	w.Cleanup(func() { _ = requests.Close(); <-done })
-	w.service = newService(w.T, w.host, machine{}, node.Options{})
+	v.Cleanup(func() { _ = requests.Close(); <-done })
+	v.service = newService(v.T, v.host, machine{}, node.Options{})
 }
 
 func TestExpand_RawVolumeIsRescanned(t *testing.T) {

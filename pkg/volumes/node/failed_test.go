@@ -15,10 +15,10 @@ import (
 )
 
 // fail has the kernel find an error in the mounted ext4.
-func (w *attachedVolume) fail() {
-	w.Helper()
-	if err := os.WriteFile(filepath.Join("/sys/fs/ext4", w.disk.Name(), "trigger_fs_error"), []byte("1"), 0); err != nil {
-		w.Fatal(err)
+func (v *attachedVolume) fail() {
+	v.Helper()
+	if err := os.WriteFile(filepath.Join("/sys/fs/ext4", v.disk.Name(), "trigger_fs_error"), []byte("1"), 0); err != nil {
+		v.Fatal(err)
 	}
 }
 

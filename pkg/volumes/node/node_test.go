@@ -74,8 +74,8 @@ func release(path string) {
 }
 
 // restart is a new process of the driver.
-func (w *attachedVolume) restart() {
-	w.service = newService(w.T, w.host, machine{}, node.Options{DeviceWait: 300 * time.Millisecond})
+func (v *attachedVolume) restart() {
+	v.service = newService(v.T, v.host, machine{}, node.Options{DeviceWait: 300 * time.Millisecond})
 }
 
 func newService(t *testing.T, host device.Host, meta node.Metadata, o node.Options) *node.Service {
@@ -87,11 +87,11 @@ func newService(t *testing.T, host device.Host, meta node.Metadata, o node.Optio
 	return s
 }
 
-func (w *attachedVolume) command(name string, args ...string) string {
-	w.Helper()
-	out, err := exec.CommandContext(w.Context(), name, args...).CombinedOutput()
+func (v *attachedVolume) command(name string, args ...string) string {
+	v.Helper()
+	out, err := exec.CommandContext(v.Context(), name, args...).CombinedOutput()
 	if err != nil {
-		w.Fatalf("%s %v: %v: %s", name, args, err, out)
+		v.Fatalf("%s %v: %v: %s", name, args, err, out)
 	}
 	return strings.TrimSpace(string(out))
 }
@@ -115,47 +115,47 @@ func withMode(c *csi.VolumeCapability, mode csi.VolumeCapability_AccessMode_Mode
 	return c
 }
 
-func (w *attachedVolume) stage(c *csi.VolumeCapability, volumeContext ...string) error {
-	r := &csi.NodeStageVolumeRequest{VolumeId: volumeID, StagingTargetPath: w.staging, VolumeCapability: c, VolumeContext: map[string]string{}}
+func (v *attachedVolume) stage(c *csi.VolumeCapability, volumeContext ...string) error {
+	r := &csi.NodeStageVolumeRequest{VolumeId: volumeID, StagingTargetPath: v.staging, VolumeCapability: c, VolumeContext: map[string]string{}}
 	for pair := range slices.Chunk(volumeContext, 2) {
 		r.VolumeContext[pair[0]] = pair[1]
 	}
-	_, err := w.service.NodeStageVolume(w.Context(), r)
+	_, err := v.service.NodeStageVolume(v.Context(), r)
 	return err
 }
 
-func (w *attachedVolume) publish(c *csi.VolumeCapability, path string, readOnly bool) error {
-	_, err := w.service.NodePublishVolume(w.Context(), &csi.NodePublishVolumeRequest{
-		VolumeId: volumeID, StagingTargetPath: w.staging, TargetPath: path, VolumeCapability: c, Readonly: readOnly,
+func (v *attachedVolume) publish(c *csi.VolumeCapability, path string, readOnly bool) error {
+	_, err := v.service.NodePublishVolume(v.Context(), &csi.NodePublishVolumeRequest{
+		VolumeId: volumeID, StagingTargetPath: v.staging, TargetPath: path, VolumeCapability: c, Readonly: readOnly,
 	})
 	return err
 }
 
-func (w *attachedVolume) unpublish(path string) error {
-	_, err := w.service.NodeUnpublishVolume(w.Context(), &csi.NodeUnpublishVolumeRequest{VolumeId: volumeID, TargetPath: path})
+func (v *attachedVolume) unpublish(path string) error {
+	_, err := v.service.NodeUnpublishVolume(v.Context(), &csi.NodeUnpublishVolumeRequest{VolumeId: volumeID, TargetPath: path})
 	return err
 }
 
-func (w *attachedVolume) unstage() error {
-	_, err := w.service.NodeUnstageVolume(w.Context(), &csi.NodeUnstageVolumeRequest{VolumeId: volumeID, StagingTargetPath: w.staging})
+func (v *attachedVolume) unstage() error {
+	_, err := v.service.NodeUnstageVolume(v.Context(), &csi.NodeUnstageVolumeRequest{VolumeId: volumeID, StagingTargetPath: v.staging})
 	return err
 }
 
-func (w *attachedVolume) expand(path string, bytes int64, c *csi.VolumeCapability) (int64, error) {
-	answer, err := w.service.NodeExpandVolume(w.Context(), &csi.NodeExpandVolumeRequest{
+func (v *attachedVolume) expand(path string, bytes int64, c *csi.VolumeCapability) (int64, error) {
+	answer, err := v.service.NodeExpandVolume(v.Context(), &csi.NodeExpandVolumeRequest{
 		VolumeId: volumeID, VolumePath: path, CapacityRange: &csi.CapacityRange{RequiredBytes: bytes}, VolumeCapability: c,
 	})
 	return answer.GetCapacityBytes(), err
 }
 
 // twice makes each call two times, the second by another process: both succeed.
-func (w *attachedVolume) twice(what string, call func() error) {
-	w.Helper()
+func (v *attachedVolume) twice(what string, call func() error) {
+	v.Helper()
 	for i := range 2 {
 		if err := call(); err != nil {
-			w.Fatalf("%s, call %d: %v", what, i+1, err)
+			v.Fatalf("%s, call %d: %v", what, i+1, err)
 		}
-		w.restart()
+		v.restart()
 	}
 }
 
@@ -167,18 +167,18 @@ func want(t *testing.T, what string, err error, code codes.Code, part string) {
 	}
 }
 
-func (w *attachedVolume) write(text string) {
-	w.Helper()
-	if err := os.WriteFile(filepath.Join(w.target, "file"), []byte(text), 0o600); err != nil {
-		w.Error(err)
+func (v *attachedVolume) write(text string) {
+	v.Helper()
+	if err := os.WriteFile(filepath.Join(v.target, "file"), []byte(text), 0o600); err != nil {
+		v.Error(err)
 	}
 }
 
-func (w *attachedVolume) read() string {
-	w.Helper()
-	text, err := os.ReadFile(filepath.Join(w.target, "file"))
+func (v *attachedVolume) read() string {
+	v.Helper()
+	text, err := os.ReadFile(filepath.Join(v.target, "file"))
 	if err != nil {
-		w.Error(err)
+		v.Error(err)
 	}
 	return string(text)
 }

@@ -16,22 +16,22 @@ import (
 const noiseSize = 8 << 20
 
 // fillWithNoise makes the device that of a new encrypted volume.
-func (w *attachedVolume) fillWithNoise(bytes int64) {
+func (v *attachedVolume) fillWithNoise(bytes int64) {
 	noise := make([]byte, bytes)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(noise)
-	w.disk.Write(w.T, 0, noise)
+	v.disk.Write(v.T, 0, noise)
 }
 
 // plant writes texts at offsets; a negative one counts from the end.
-func (w *attachedVolume) plant(bytes int64, texts map[int64]string) {
+func (v *attachedVolume) plant(bytes int64, texts map[int64]string) {
 	for at, text := range texts {
-		w.disk.Write(w.T, (at+bytes)%bytes, []byte(text))
+		v.disk.Write(v.T, (at+bytes)%bytes, []byte(text))
 	}
 }
 
-func (w *attachedVolume) stageEncrypted(kind string) error {
-	_, err := w.service.NodeStageVolume(w.Context(), &csi.NodeStageVolumeRequest{
-		VolumeId: volumeID, StagingTargetPath: w.staging, VolumeCapability: mountCapability(kind),
+func (v *attachedVolume) stageEncrypted(kind string) error {
+	_, err := v.service.NodeStageVolume(v.Context(), &csi.NodeStageVolumeRequest{
+		VolumeId: volumeID, StagingTargetPath: v.staging, VolumeCapability: mountCapability(kind),
 		PublishContext: map[string]string{block.PublishEncrypted: "true"},
 	})
 	return err

@@ -15,49 +15,49 @@ import (
 )
 
 // unchanged fails the test if do changes a byte of the device.
-func (w *attachedVolume) unchanged(do func()) {
-	w.Helper()
+func (v *attachedVolume) unchanged(do func()) {
+	v.Helper()
 	sum := func() string {
-		w.command("blockdev", "--flushbufs", w.disk.Path)
-		return w.command("cksum", w.disk.File)
+		v.command("blockdev", "--flushbufs", v.disk.Path)
+		return v.command("cksum", v.disk.File)
 	}
 	before := sum()
 	do()
 	if sum() != before {
-		w.Error("the device was written to")
+		v.Error("the device was written to")
 	}
 }
 
 // copyFilesystem gives the volume a copy of a filesystem with the file "file". If the copy is dirty, it
 // was taken as a snapshot of a volume in use is: the file "recent" is only in the journal, and a deleted
 // file is still open.
-func (w *attachedVolume) copyFilesystem(kind string, bytes int64, dirty bool) {
-	source, at := disk.New(w.T, bytes), w.TempDir()
-	w.command("mkfs."+kind, "-q", source.Path)
-	w.command("mount", source.Path, at)
+func (v *attachedVolume) copyFilesystem(kind string, bytes int64, dirty bool) {
+	source, at := disk.New(v.T, bytes), v.TempDir()
+	v.command("mkfs."+kind, "-q", source.Path)
+	v.command("mount", source.Path, at)
 	defer release(at)
-	w.command("sh", "-c", "cd "+at+" && printf kept > file && printf gone > orphan")
+	v.command("sh", "-c", "cd "+at+" && printf kept > file && printf gone > orphan")
 	if dirty {
 		orphan, err := os.Open(filepath.Join(at, "orphan"))
 		if err != nil {
-			w.Fatal(err)
+			v.Fatal(err)
 		}
 		defer func() { _ = orphan.Close() }()
-		w.command("sh", "-c", "cd "+at+" && rm orphan && fsfreeze -f . && fsfreeze -u . && printf new > recent && sync recent .")
+		v.command("sh", "-c", "cd "+at+" && rm orphan && fsfreeze -f . && fsfreeze -u . && printf new > recent && sync recent .")
 	} else {
 		release(at)
 	}
-	w.command("cp", "--sparse=always", source.File, w.disk.File)
-	w.disk.Resize(w.T, bytes+32<<20) // a writer would grow the filesystem
-	w.disk.Rescan(w.T)
-	w.command("blockdev", "--flushbufs", w.disk.Path)
+	v.command("cp", "--sparse=always", source.File, v.disk.File)
+	v.disk.Resize(v.T, bytes+32<<20) // a writer would grow the filesystem
+	v.disk.Rescan(v.T)
+	v.command("blockdev", "--flushbufs", v.disk.Path)
 }
 
-func (w *attachedVolume) must(errs ...error) {
-	w.Helper()
+func (v *attachedVolume) must(errs ...error) {
+	v.Helper()
 	for _, err := range errs {
 		if err != nil {
-			w.Fatal(err)
+			v.Fatal(err)
 		}
 	}
 }

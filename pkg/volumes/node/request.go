@@ -36,8 +36,8 @@ type stageRequest struct {
 	encrypted bool
 }
 
-func (w *stageRequest) volume() device.Volume {
-	return device.Volume{ID: w.volumeID, Encrypted: w.encrypted, ReadOnly: w.readOnly}
+func (r *stageRequest) volume() device.Volume {
+	return device.Volume{ID: r.volumeID, Encrypted: r.encrypted, ReadOnly: r.readOnly}
 }
 
 func parseStageRequest(r *csi.NodeStageVolumeRequest) (stageRequest, error) {

@@ -9,22 +9,22 @@ import (
 )
 
 // link puts a symbolic link where a path of the kubelet's shall be.
-func (w *attachedVolume) link(path, to string) {
-	w.Helper()
-	w.command("mkdir", "-p", filepath.Dir(path))
+func (v *attachedVolume) link(path, to string) {
+	v.Helper()
+	v.command("mkdir", "-p", filepath.Dir(path))
 	if err := os.Symlink(to, path); err != nil {
-		w.Fatal(err)
+		v.Fatal(err)
 	}
 }
 
 // untouched: the link leads where it led, and nothing is mounted there but what was.
-func (w *attachedVolume) untouched(path, to, mounted string) {
-	w.Helper()
+func (v *attachedVolume) untouched(path, to, mounted string) {
+	v.Helper()
 	if got, err := os.Readlink(path); err != nil || got != to {
-		w.Errorf("%s leads to %q, %v; want %q still", path, got, err, to)
+		v.Errorf("%s leads to %q, %v; want %q still", path, got, err, to)
 	}
-	if got := w.command("sh", "-c", "findmnt -n -o SOURCE --mountpoint "+to+" || true"); got != mounted {
-		w.Errorf("at %s there is %q mounted, want %q", to, got, mounted)
+	if got := v.command("sh", "-c", "findmnt -n -o SOURCE --mountpoint "+to+" || true"); got != mounted {
+		v.Errorf("at %s there is %q mounted, want %q", to, got, mounted)
 	}
 }
 

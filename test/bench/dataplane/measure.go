@@ -83,7 +83,7 @@ func (c *cluster) stream(ctx context.Context, from, to pod, seconds int, got map
 	if err != nil {
 		return err
 	}
-	var said struct {
+	var resp struct {
 		End struct {
 			Received struct {
 				Bytes float64 `json:"bytes"`
@@ -91,14 +91,14 @@ func (c *cluster) stream(ctx context.Context, from, to pod, seconds int, got map
 			} `json:"sum_received"`
 		} `json:"end"`
 	}
-	if err := json.Unmarshal([]byte(out), &said); err != nil {
+	if err := json.Unmarshal([]byte(out), &resp); err != nil {
 		return fmt.Errorf("read what iperf3 said: %w: %.300s", err, out)
 	}
-	if said.End.Received.Bytes == 0 {
+	if resp.End.Received.Bytes == 0 {
 		return fmt.Errorf("iperf3 sent nothing: %.300s", out)
 	}
-	got[speed.name] = said.End.Received.Speed / 1e9
-	got[price.name] = (after.busy - before.busy).Seconds() / (said.End.Received.Bytes / 1e9)
+	got[speed.name] = resp.End.Received.Speed / 1e9
+	got[price.name] = (after.busy - before.busy).Seconds() / (resp.End.Received.Bytes / 1e9)
 	return nil
 }
 
@@ -108,14 +108,14 @@ func (c *cluster) latency(ctx context.Context, from, to pod, got map[string]floa
 	if err != nil {
 		return err
 	}
-	var said struct {
+	var resp struct {
 		P50 float64 `json:"p50_us"`
 		P99 float64 `json:"p99_us"`
 	}
-	if err := json.Unmarshal([]byte(out), &said); err != nil {
+	if err := json.Unmarshal([]byte(out), &resp); err != nil {
 		return fmt.Errorf("read the latency: %w: %.300s", err, out)
 	}
-	got[latencyHalf.name], got[latencyMost.name] = said.P50, said.P99
+	got[latencyHalf.name], got[latencyMost.name] = resp.P50, resp.P99
 	return nil
 }
 

@@ -36,8 +36,8 @@ type cluster struct {
 	joined   int
 }
 
-func (w *cluster) say(what string) {
-	fmt.Fprintf(os.Stderr, "%4ds  %s\n", int(time.Since(w.began).Seconds()), what)
+func (c *cluster) say(what string) {
+	fmt.Fprintf(os.Stderr, "%4ds  %s\n", int(time.Since(c.began).Seconds()), what)
 }
 
 // open starts a cluster with all its nodes routed.
@@ -66,84 +66,84 @@ func open(ctx context.Context, s settings, dir string) (*cluster, error) {
 	return w, nil
 }
 
-func (w *cluster) start(ctx context.Context) error {
+func (c *cluster) start(ctx context.Context) error {
 	for _, resource := range []string{"floatingip", "security_group", "security_group_rule", "port"} {
-		w.Cloud.SetQuota("", resource, -1)
+		c.Cloud.SetQuota("", resource, -1)
 	}
-	if w.settings.others != (cloudtest.Crowd{}) {
-		w.settings.others.Add(w.Cloud)
+	if c.settings.others != (cloudtest.Crowd{}) {
+		c.settings.others.Add(c.Cloud)
 	}
-	if err := w.configure(); err != nil {
+	if err := c.configure(); err != nil {
 		return err
 	}
-	w.Cloud.SetLatency(simulator.LatencyProfile{Read: 20 * time.Millisecond, Write: 50 * time.Millisecond})
-	w.Cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: w.settings.create, Update: w.settings.update, Delete: 5 * time.Second})
-	if err := w.StartCluster(ctx); err != nil {
+	c.Cloud.SetLatency(simulator.LatencyProfile{Read: 20 * time.Millisecond, Write: 50 * time.Millisecond})
+	c.Cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: c.settings.create, Update: c.settings.update, Delete: 5 * time.Second})
+	if err := c.StartCluster(ctx); err != nil {
 		return err
 	}
-	if err := w.administrate(); err != nil {
+	if err := c.administrate(); err != nil {
 		return err
 	}
-	if err := w.lead(ctx); err != nil {
+	if err := c.lead(ctx); err != nil {
 		return err
 	}
-	w.say(fmt.Sprintf("%d nodes join", w.settings.nodes))
-	for range w.settings.nodes {
-		if err := w.add(ctx); err != nil {
+	c.say(fmt.Sprintf("%d nodes join", c.settings.nodes))
+	for range c.settings.nodes {
+		if err := c.add(ctx); err != nil {
 			return err
 		}
 	}
-	return w.settle(ctx)
+	return c.settle(ctx)
 }
 
 // configure adds the settings to cloud.conf.
-func (w *cluster) configure() error {
-	text, err := os.ReadFile(w.CloudConfPath())
+func (c *cluster) configure() error {
+	text, err := os.ReadFile(c.CloudConfPath())
 	if err != nil {
 		return err
 	}
-	text = fmt.Appendf(text, "\n[LoadBalancer]\nmanage-security-groups=%t\ncreate-monitor=%t\n", w.settings.groups, w.settings.monitors)
-	return os.WriteFile(w.CloudConfPath(), text, 0o600)
+	text = fmt.Appendf(text, "\n[LoadBalancer]\nmanage-security-groups=%t\ncreate-monitor=%t\n", c.settings.groups, c.settings.monitors)
+	return os.WriteFile(c.CloudConfPath(), text, 0o600)
 }
 
 // administrate makes the client that may read the controller's pages.
-func (w *cluster) administrate() error {
-	config, err := kube.RESTConfig(w.Kubeconfig())
+func (c *cluster) administrate() error {
+	config, err := kube.RESTConfig(c.Kubeconfig())
 	if err != nil {
 		return err
 	}
 	config.Insecure, config.CAFile, config.CAData = true, "", nil // its certificate is of its own making
-	w.pages, err = rest.HTTPClientFor(config)
+	c.pages, err = rest.HTTPClientFor(config)
 	return err
 }
 
 // lead starts the controller manager and waits until it leads.
-func (w *cluster) lead(ctx context.Context) error {
+func (c *cluster) lead(ctx context.Context) error {
 	ports, err := kube.FreePorts(ctx, 1)
 	if err != nil {
 		return err
 	}
-	w.port = ports[0]
-	w.ccm, err = w.StartController(ctx, sandbox.ControllerSpec{
-		Name: fmt.Sprintf("ccm-%d", len(w.Controllers())+1), Args: []string{fmt.Sprintf("--secure-port=%d", w.port)},
+	c.port = ports[0]
+	c.ccm, err = c.StartController(ctx, sandbox.ControllerSpec{
+		Name: fmt.Sprintf("ccm-%d", len(c.Controllers())+1), Args: []string{fmt.Sprintf("--secure-port=%d", c.port)},
 	})
 	if err != nil {
 		return err
 	}
-	_, err = w.AwaitLeader(ctx, w.ccm, "")
+	_, err = c.AwaitLeader(ctx, c.ccm, "")
 	return err
 }
 
-func (w *cluster) add(ctx context.Context) error {
-	w.joined++
-	_, err := w.Join(ctx, fmt.Sprintf("node-%d", w.joined))
+func (c *cluster) add(ctx context.Context) error {
+	c.joined++
+	_, err := c.Join(ctx, fmt.Sprintf("node-%d", c.joined))
 	return err
 }
 
-func (w *cluster) settle(ctx context.Context) error {
+func (c *cluster) settle(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	return w.Settle(ctx, nil)
+	return c.Settle(ctx, nil)
 }
 
 // until polls a condition twice a second.
@@ -155,14 +155,14 @@ func until(ctx context.Context, what string, good func(ctx context.Context) (boo
 }
 
 // serveAll makes all Services at once, and waits until all have an address.
-func (w *cluster) serveAll(ctx context.Context) error {
-	services := w.Client.CoreV1().Services(metav1.NamespaceDefault)
-	for i := range w.settings.services {
+func (c *cluster) serveAll(ctx context.Context) error {
+	services := c.Client.CoreV1().Services(metav1.NamespaceDefault)
+	for i := range c.settings.services {
 		s := &corev1.Service{
 			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("web-%03d", i)},
 			Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": "web"}},
 		}
-		for p := range w.settings.ports {
+		for p := range c.settings.ports {
 			s.Spec.Ports = append(s.Spec.Ports, corev1.ServicePort{Name: fmt.Sprintf("port-%d", p), Port: int32(80 + p)})
 		}
 		if _, err := services.Create(ctx, s, metav1.CreateOptions{}); err != nil {
@@ -183,43 +183,43 @@ func (w *cluster) serveAll(ctx context.Context) error {
 	})
 }
 
-func (w *cluster) rest(ctx context.Context) error {
+func (c *cluster) rest(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(w.settings.rest):
+	case <-time.After(c.settings.rest):
 		return nil
 	}
 }
 
-func (w *cluster) join(ctx context.Context) error {
-	if err := w.add(ctx); err != nil {
+func (c *cluster) join(ctx context.Context) error {
+	if err := c.add(ctx); err != nil {
 		return err
 	}
-	return w.members(ctx)
+	return c.members(ctx)
 }
 
-func (w *cluster) leave(ctx context.Context) error {
-	w.left++
-	if err := w.Leave(ctx, fmt.Sprintf("node-%d", w.left)); err != nil {
+func (c *cluster) leave(ctx context.Context) error {
+	c.left++
+	if err := c.Leave(ctx, fmt.Sprintf("node-%d", c.left)); err != nil {
 		return err
 	}
-	return w.members(ctx)
+	return c.members(ctx)
 }
 
 // members waits until all nodes are routed, and members of every pool.
-func (w *cluster) members(ctx context.Context) error {
-	if err := w.settle(ctx); err != nil {
+func (c *cluster) members(ctx context.Context) error {
+	if err := c.settle(ctx); err != nil {
 		return err
 	}
-	w.say("the routes are right")
+	c.say("the routes are right")
 	return until(ctx, "every pool has the nodes", func(context.Context) (bool, error) {
-		for _, b := range w.Cloud.LoadBalancers() {
+		for _, b := range c.Cloud.LoadBalancers() {
 			if !strings.HasPrefix(b.Name, "kube_service_") {
 				continue
 			}
 			for _, pool := range b.Pools {
-				if b.ProvisioningStatus != "ACTIVE" || len(pool.Members) != w.joined-w.left {
+				if b.ProvisioningStatus != "ACTIVE" || len(pool.Members) != c.joined-c.left {
 					return false, nil
 				}
 			}
@@ -229,33 +229,33 @@ func (w *cluster) members(ctx context.Context) error {
 }
 
 // restart restarts the controller manager and waits until it has asked Octavia.
-func (w *cluster) restart(ctx context.Context) error {
-	if err := w.ccm.Stop(sandbox.StopGrace); err != nil {
+func (c *cluster) restart(ctx context.Context) error {
+	if err := c.ccm.Stop(sandbox.StopGrace); err != nil {
 		return err
 	}
-	w.Cloud.ResetCalls()
-	if err := w.lead(ctx); err != nil {
+	c.Cloud.ResetCalls()
+	if err := c.lead(ctx); err != nil {
 		return err
 	}
 	return until(ctx, "the load balancers are read", func(context.Context) (bool, error) {
-		return w.Cloud.Count("GET */lbaas/*") > 0, nil
+		return c.Cloud.Count("GET */lbaas/*") > 0, nil
 	})
 }
 
 // awaitQuiet waits until the cloud has had no work for a while.
-func (w *cluster) awaitQuiet(ctx context.Context, began time.Time) error {
+func (c *cluster) awaitQuiet(ctx context.Context, began time.Time) error {
 	return until(ctx, "the cloud is quiet", func(context.Context) (bool, error) {
-		return time.Since(began)-ended(w.Cloud.Calls(), began) >= w.settings.quiet, nil
+		return time.Since(began)-ended(c.Cloud.Calls(), began) >= c.settings.quiet, nil
 	})
 }
 
 // page reads one of the controller's pages into a file.
-func (w *cluster) page(ctx context.Context, path, file string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("https://127.0.0.1:%d%s", w.port, path), nil)
+func (c *cluster) page(ctx context.Context, path, file string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("https://127.0.0.1:%d%s", c.port, path), nil)
 	if err != nil {
 		return err
 	}
-	response, err := w.pages.Do(request)
+	response, err := c.pages.Do(request)
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
@@ -263,7 +263,7 @@ func (w *cluster) page(ctx context.Context, path, file string) error {
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("read %s: %s", path, response.Status)
 	}
-	out, err := os.Create(filepath.Join(w.settings.profiles, file))
+	out, err := os.Create(filepath.Join(c.settings.profiles, file))
 	if err != nil {
 		return err
 	}

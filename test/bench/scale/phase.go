@@ -43,48 +43,48 @@ type counts struct {
 }
 
 // measure lives through a phase.
-func (w *cluster) measure(ctx context.Context, name string, run func(context.Context) error) (phase, error) {
-	w.say(name)
-	w.Cloud.ResetCalls()
-	before, err := process.Usage(w.ccm.PID())
+func (c *cluster) measure(ctx context.Context, name string, run func(context.Context) error) (phase, error) {
+	c.say(name)
+	c.Cloud.ResetCalls()
+	before, err := process.Usage(c.ccm.PID())
 	if err != nil {
 		return phase{}, err
 	}
-	pid, began := w.ccm.PID(), time.Now()
+	pid, began := c.ccm.PID(), time.Now()
 	var profiling sync.WaitGroup
 	defer profiling.Wait()
-	profiling.Go(func() { _ = w.profile(ctx, name, "profile", ".cpu") }) // a restart ends it
+	profiling.Go(func() { _ = c.profile(ctx, name, "profile", ".cpu") }) // a restart ends it
 	if err := run(ctx); err != nil {
 		return phase{}, err
 	}
-	if err := w.awaitQuiet(ctx, began); err != nil {
+	if err := c.awaitQuiet(ctx, began); err != nil {
 		return phase{}, err
 	}
-	after, err := process.Usage(w.ccm.PID())
+	after, err := process.Usage(c.ccm.PID())
 	if err != nil {
 		return phase{}, err
 	}
-	if w.ccm.PID() != pid {
+	if c.ccm.PID() != pid {
 		before = process.Use{}
 	}
-	calls := w.Cloud.Calls()
+	calls := c.Cloud.Calls()
 	done := phase{
 		Name: name, Seconds: ended(calls, began).Seconds(),
 		CPU: after.CPU - before.CPU, Memory: after.Memory, Own: after.Own, Peak: after.Peak, counts: count(calls),
 	}
-	w.say(fmt.Sprintf("%.0f s, CPU %.1f s, %.0f MiB, %+v", done.Seconds, done.CPU, done.Memory, done.counts))
-	return done, w.profile(ctx, name, "heap", ".heap")
+	c.say(fmt.Sprintf("%.0f s, CPU %.1f s, %.0f MiB, %+v", done.Seconds, done.CPU, done.Memory, done.counts))
+	return done, c.profile(ctx, name, "heap", ".heap")
 }
 
 // profile keeps one of the controller's profiles, if profiles are asked for.
-func (w *cluster) profile(ctx context.Context, name, kind, suffix string) error {
-	if w.settings.profiles == "" {
+func (c *cluster) profile(ctx context.Context, name, kind, suffix string) error {
+	if c.settings.profiles == "" {
 		return nil
 	}
-	if err := os.MkdirAll(w.settings.profiles, 0o755); err != nil {
+	if err := os.MkdirAll(c.settings.profiles, 0o755); err != nil {
 		return err
 	}
-	return w.page(ctx, "/debug/pprof/"+kind, strings.ReplaceAll(name, " ", "-")+suffix)
+	return c.page(ctx, "/debug/pprof/"+kind, strings.ReplaceAll(name, " ", "-")+suffix)
 }
 
 // ended is when the last work was asked for.

@@ -55,14 +55,14 @@ func openCloud(nodes int) *testCloud {
 }
 
 // keep puts a pace on the cloud.
-func (w *testCloud) keep(p pace) {
-	w.SetLatency(p.calls)
-	w.SetVolumePace(p.work)
+func (c *testCloud) keep(p pace) {
+	c.SetLatency(p.calls)
+	c.SetVolumePace(p.work)
 }
 
 // traffic is what the driver asked the cloud for since the last reset, but tokens.
-func (w *testCloud) traffic() (reads, writes int) {
-	for _, call := range w.Calls() {
+func (c *testCloud) traffic() (reads, writes int) {
+	for _, call := range c.Calls() {
 		switch {
 		case call.Service == "identity":
 		case call.Method == http.MethodGet:

@@ -46,8 +46,8 @@ func operations(ctx context.Context, s settings, dir string, p pace, found *figu
 		return err
 	}
 	w.keep(p)
-	life := &life{driver: d, node: w.nodes[0]}
-	for _, part := range life.parts() {
+	cycle := &lifecycle{driver: d, node: w.nodes[0]}
+	for _, part := range cycle.parts() {
 		w.ResetCalls()
 		began := time.Now()
 		if err := part.run(ctx); err != nil {
@@ -63,8 +63,8 @@ func operations(ctx context.Context, s settings, dir string, p pace, found *figu
 	return err
 }
 
-// life is that of a volume.
-type life struct {
+// lifecycle is that of a volume.
+type lifecycle struct {
 	*driver
 	node, volume, snapshot, restored string
 }
@@ -74,7 +74,7 @@ type part struct {
 	run  func(context.Context) error
 }
 
-func (l *life) parts() []part {
+func (l *lifecycle) parts() []part {
 	return []part{
 		{"create", func(ctx context.Context) (err error) { l.volume, err = l.create(ctx, "pvc-1", nil); return err }},
 		{"attach", func(ctx context.Context) error { return l.attach(ctx, l.volume, l.node) }},
@@ -99,11 +99,11 @@ func (l *life) parts() []part {
 }
 
 func (d *driver) create(ctx context.Context, name string, from *csi.VolumeContentSource) (string, error) {
-	made, err := again(ctx, csi.NewControllerClient(d.conn).CreateVolume, &csi.CreateVolumeRequest{
+	created, err := again(ctx, csi.NewControllerClient(d.conn).CreateVolume, &csi.CreateVolumeRequest{
 		Name: name, VolumeCapabilities: []*csi.VolumeCapability{mounted}, VolumeContentSource: from,
 		CapacityRange: &csi.CapacityRange{RequiredBytes: 2 * gib},
 	})
-	return made.GetVolume().GetVolumeId(), err
+	return created.GetVolume().GetVolumeId(), err
 }
 
 func (d *driver) attach(ctx context.Context, volume, node string) error {
@@ -113,12 +113,12 @@ func (d *driver) attach(ctx context.Context, volume, node string) error {
 	return err
 }
 
-func (l *life) detach(ctx context.Context) error {
+func (l *lifecycle) detach(ctx context.Context) error {
 	_, err := again(ctx, csi.NewControllerClient(l.conn).ControllerUnpublishVolume, &csi.ControllerUnpublishVolumeRequest{VolumeId: l.volume, NodeId: l.node})
 	return err
 }
 
-func (l *life) grow(ctx context.Context) error {
+func (l *lifecycle) grow(ctx context.Context) error {
 	_, err := again(ctx, csi.NewControllerClient(l.conn).ControllerExpandVolume, &csi.ControllerExpandVolumeRequest{
 		VolumeId: l.volume, VolumeCapability: mounted, CapacityRange: &csi.CapacityRange{RequiredBytes: 3 * gib},
 	})
@@ -127,14 +127,14 @@ func (l *life) grow(ctx context.Context) error {
 
 // snap asks until the snapshot is ready, with the gaps of the snapshotter: 1 s,
 // and twice as long each time.
-func (l *life) snap(ctx context.Context) error {
+func (l *lifecycle) snap(ctx context.Context) error {
 	for gap := time.Second; ; gap *= 2 {
-		made, err := again(ctx, csi.NewControllerClient(l.conn).CreateSnapshot, &csi.CreateSnapshotRequest{SourceVolumeId: l.volume, Name: "snapshot-1"})
+		created, err := again(ctx, csi.NewControllerClient(l.conn).CreateSnapshot, &csi.CreateSnapshotRequest{SourceVolumeId: l.volume, Name: "snapshot-1"})
 		if err != nil {
 			return err
 		}
-		l.snapshot = made.GetSnapshot().GetSnapshotId()
-		if made.GetSnapshot().GetReadyToUse() {
+		l.snapshot = created.GetSnapshot().GetSnapshotId()
+		if created.GetSnapshot().GetReadyToUse() {
 			return nil
 		}
 		if err := pause(ctx, gap); err != nil {

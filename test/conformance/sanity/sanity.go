@@ -130,45 +130,45 @@ func serve(t *testing.T, handler http.Handler) string {
 }
 
 // program builds the driver and runs it until the test ends.
-func (w *driver) program(args ...string) {
-	w.Helper()
-	binary, err := sandbox.BuildCommand(w.Context(), w.folder, "cinder-csi-plugin")
+func (d *driver) program(args ...string) {
+	d.Helper()
+	binary, err := sandbox.BuildCommand(d.Context(), d.folder, "cinder-csi-plugin")
 	if err != nil {
-		w.Fatal(err)
+		d.Fatal(err)
 	}
-	program, err := kube.StartProcess(w.Context(), kube.ProcessSpec{
-		Name: "the driver", Path: binary, Args: append(args, "--endpoint=unix://"+w.socket, "--v=2"), LogFile: filepath.Join(w.folder, "log"),
+	program, err := kube.StartProcess(d.Context(), kube.ProcessSpec{
+		Name: "the driver", Path: binary, Args: append(args, "--endpoint=unix://"+d.socket, "--v=2"), LogFile: filepath.Join(d.folder, "log"),
 	})
 	if err != nil {
-		w.Fatal(err)
+		d.Fatal(err)
 	}
-	w.Cleanup(func() {
+	d.Cleanup(func() {
 		use, err := process.Usage(program.PID())
-		w.Logf("after the suite, controller and node in one process: %.0f MiB, %.0f of them its own (%v)", use.Memory, use.Own, err)
+		d.Logf("after the suite, controller and node in one process: %.0f MiB, %.0f of them its own (%v)", use.Memory, use.Own, err)
 		if err := errors.Join(program.Stop(sandbox.StopGrace), program.Err()); err != nil {
-			w.Errorf("the driver ended with %v", err)
+			d.Errorf("the driver ended with %v", err)
 		}
-		if w.Failed() {
-			w.Logf("the driver's log:\n%s", program.LogTail(100_000))
+		if d.Failed() {
+			d.Logf("the driver's log:\n%s", program.LogTail(100_000))
 		}
 	})
-	w.ready()
+	d.ready()
 }
 
 // ready waits until the driver listens, if it ever does.
-func (w *driver) ready() {
-	w.Helper()
-	ctx, cancel := context.WithTimeout(w.Context(), 30*time.Second)
+func (d *driver) ready() {
+	d.Helper()
+	ctx, cancel := context.WithTimeout(d.Context(), 30*time.Second)
 	defer cancel()
 	for {
-		c, err := (&net.Dialer{}).DialContext(ctx, "unix", w.socket)
+		c, err := (&net.Dialer{}).DialContext(ctx, "unix", d.socket)
 		if err == nil {
 			_ = c.Close()
 			return
 		}
 		select {
 		case <-ctx.Done():
-			w.Fatalf("the driver does not listen: %v", err)
+			d.Fatalf("the driver does not listen: %v", err)
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
@@ -178,8 +178,8 @@ func (w *driver) ready() {
 const least = 95
 
 // judge counts the cases and compares those that were skipped with the known ones.
-func (w *driver) judge(report types.Report) {
-	w.Helper()
+func (d *driver) judge(report types.Report) {
+	d.Helper()
 	states, unused := map[types.SpecState]int{}, maps.Clone(skipped)
 	for _, spec := range report.SpecReports {
 		if spec.LeafNodeType != types.NodeTypeIt {
@@ -191,17 +191,17 @@ func (w *driver) judge(report types.Report) {
 		}
 		reason, known := explain(spec)
 		if !known {
-			w.Errorf("skipped for no known reason: %s: %s", spec.FullText(), spec.FailureMessage())
+			d.Errorf("skipped for no known reason: %s: %s", spec.FullText(), spec.FailureMessage())
 		}
 		delete(unused, reason)
-		w.Logf("left out: %s: %s: %s", spec.FullText(), spec.FailureMessage(), skipped[reason])
+		d.Logf("left out: %s: %s: %s", spec.FullText(), spec.FailureMessage(), skipped[reason])
 	}
-	w.Logf("csi-sanity: %d passed, %d skipped", states[types.SpecStatePassed], states[types.SpecStateSkipped])
+	d.Logf("csi-sanity: %d passed, %d skipped", states[types.SpecStatePassed], states[types.SpecStateSkipped])
 	for reason := range unused {
-		w.Errorf("nothing is skipped for %q any more: take it off the list", reason)
+		d.Errorf("nothing is skipped for %q any more: take it off the list", reason)
 	}
 	if states[types.SpecStatePassed] < least {
-		w.Errorf("only %d cases passed: is the driver what was tested?", states[types.SpecStatePassed])
+		d.Errorf("only %d cases passed: is the driver what was tested?", states[types.SpecStatePassed])
 	}
 }
 
@@ -215,18 +215,18 @@ func explain(spec types.SpecReport) (string, bool) {
 }
 
 // nothingIsLeft looks for what the cases made.
-func (w *driver) nothingIsLeft() {
-	w.Helper()
-	for _, v := range w.cloud.Volumes() {
-		w.Errorf("volume %s (%s) is left, %s", v.ID, v.Name, v.Status)
+func (d *driver) nothingIsLeft() {
+	d.Helper()
+	for _, v := range d.cloud.Volumes() {
+		d.Errorf("volume %s (%s) is left, %s", v.ID, v.Name, v.Status)
 	}
 	mounts, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
-		w.Fatal(err)
+		d.Fatal(err)
 	}
 	for line := range strings.Lines(string(mounts)) {
-		if strings.Contains(line, w.folder) {
-			w.Errorf("still mounted: %s", line)
+		if strings.Contains(line, d.folder) {
+			d.Errorf("still mounted: %s", line)
 		}
 	}
 }

@@ -29,17 +29,17 @@ import (
 )
 
 // shell runs a block of a guide, with the manifests in its folder and the nodes' security group for GROUP.
-func (w *commandLine) shell(t *testing.T, block string) string {
+func (l *commandLine) shell(t *testing.T, block string) string {
 	t.Helper()
 	manifests, err := filepath.Abs(filepath.Join(guide.Root, "manifests"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(manifests, filepath.Join(w.dir, "manifests")); err != nil && !os.IsExist(err) {
+	if err := os.Symlink(manifests, filepath.Join(l.dir, "manifests")); err != nil && !os.IsExist(err) {
 		t.Fatal(err)
 	}
 	command := exec.CommandContext(t.Context(), "sh", "-ec", strings.ReplaceAll(block, "GROUP", "nodes"))
-	command.Dir, command.Env = w.dir, w.environment("lab")
+	command.Dir, command.Env = l.dir, l.environment("lab")
 	out, err := command.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v: %s", block, err, out)
@@ -85,7 +85,7 @@ func TestGuides_Credentials(t *testing.T) {
 }
 
 // use makes a call of one of the product's features.
-func (w *commandLine) use(ctx context.Context, account config.Global, feature string) error {
+func (l *commandLine) use(ctx context.Context, account config.Global, feature string) error {
 	client, err := openstack.New(account, session.Options{})
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (w *commandLine) use(ctx context.Context, account config.Global, feature st
 	case "nodes":
 		_, err = client.Servers(ctx, 0)
 	case "balancers":
-		_, err = client.CreateLoadBalancer(ctx, tree.Balancer{Name: "web", VIP: tree.VIP{SubnetID: w.cloud.Nodes.SubnetIDs[0]}})
+		_, err = client.CreateLoadBalancer(ctx, tree.Balancer{Name: "web", VIP: tree.VIP{SubnetID: l.cloud.Nodes.SubnetIDs[0]}})
 	case "certificates":
 		_, err = client.StoreCertificate(ctx, tree.Certificate{Name: "web"}, []byte("p12"))
 	case "volumes":
@@ -139,9 +139,9 @@ func TestGuides_FirstService(t *testing.T) {
 
 // serve creates the load balancer of a Service with three ports on the nodes, from nodePort on: TCP, UDP and the health
 // check. It returns a function that explains the Service's security groups.
-func (w *commandLine) serve(t *testing.T, name string, nodePort int32, settings string) func() explain.Hop {
+func (l *commandLine) serve(t *testing.T, name string, nodePort int32, settings string) func() explain.Hop {
 	t.Helper()
-	node := kubetest.Node(w.first, "10.244.1.0/24")
+	node := kubetest.Node(l.first, "10.244.1.0/24")
 	service := &v1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, UID: types.UID(name)},
 		Spec: v1.ServiceSpec{
@@ -156,8 +156,8 @@ func (w *commandLine) serve(t *testing.T, name string, nodePort int32, settings 
 		Ports: []discoveryv1.EndpointPort{{Name: new("web"), Port: new(int32(80))}, {Name: new("dns"), Port: new(int32(53))}},
 	}
 	cluster := kubetest.NewAPI(node, service, pods, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: metav1.NamespaceSystem, UID: "cluster"}})
-	cfg := cloudtest.Config(t, w.cloud, settings)
-	controller := loadbalancer.New(cloudtest.Client(t, w.cloud, openstack.New, session.Options{}), cluster,
+	cfg := cloudtest.Config(t, l.cloud, settings)
+	controller := loadbalancer.New(cloudtest.Client(t, l.cloud, openstack.New, session.Options{}), cluster,
 		func(context.Context) (string, error) { return "cluster", nil },
 		func() []*v1.Node { return []*v1.Node{node} }, func() []*v1.Service { return []*v1.Service{service} },
 		loadbalancer.Options{Config: cfg.LoadBalancer, ClusterName: "kubernetes"})
@@ -165,7 +165,7 @@ func (w *commandLine) serve(t *testing.T, name string, nodePort int32, settings 
 		t.Fatal(err)
 	}
 	return func() explain.Hop {
-		reader := explain.Reader{Kubernetes: cluster, Cloud: cloudtest.Client(t, w.cloud, openstack.New, session.Options{}), Config: cfg, ClusterName: "kubernetes"}
+		reader := explain.Reader{Kubernetes: cluster, Cloud: cloudtest.Client(t, l.cloud, openstack.New, session.Options{}), Config: cfg, ClusterName: "kubernetes"}
 		chain, err := reader.Service(t.Context(), "default", name)
 		if err != nil {
 			t.Fatal(err)

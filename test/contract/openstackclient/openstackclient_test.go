@@ -56,26 +56,26 @@ func newCommandLineOn(t *testing.T, options simulator.Options) *commandLine {
 	return w
 }
 
-func (w *commandLine) write(t *testing.T, name, text string) {
+func (l *commandLine) write(t *testing.T, name, text string) {
 	t.Helper()
-	if err := os.WriteFile(filepath.Join(w.dir, name), []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(l.dir, name), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // environment selects a cloud of clouds.yaml, with nothing of this machine's own settings.
-func (w *commandLine) environment(cloud string) []string {
+func (l *commandLine) environment(cloud string) []string {
 	return []string{
-		"PATH=" + os.Getenv("PATH"), "HOME=" + w.dir, "LANG=C.UTF-8", "PYTHONWARNINGS=ignore",
-		"OS_CLIENT_CONFIG_FILE=" + filepath.Join(w.dir, "clouds.yaml"), "OS_CLOUD=" + cloud,
+		"PATH=" + os.Getenv("PATH"), "HOME=" + l.dir, "LANG=C.UTF-8", "PYTHONWARNINGS=ignore",
+		"OS_CLIENT_CONFIG_FILE=" + filepath.Join(l.dir, "clouds.yaml"), "OS_CLOUD=" + cloud,
 	}
 }
 
 // try runs the client as a cloud of clouds.yaml.
-func (w *commandLine) try(t *testing.T, cloud string, args ...string) (stdout string, err error) {
+func (l *commandLine) try(t *testing.T, cloud string, args ...string) (stdout string, err error) {
 	t.Helper()
 	command := exec.CommandContext(t.Context(), "openstack", args...)
-	command.Dir, command.Env = w.dir, w.environment(cloud)
+	command.Dir, command.Env = l.dir, l.environment(cloud)
 	var out, problems bytes.Buffer
 	command.Stdout, command.Stderr = &out, &problems
 	if err := command.Run(); err != nil {
@@ -84,9 +84,9 @@ func (w *commandLine) try(t *testing.T, cloud string, args ...string) (stdout st
 	return out.String(), nil
 }
 
-func (w *commandLine) run(t *testing.T, args ...string) string {
+func (l *commandLine) run(t *testing.T, args ...string) string {
 	t.Helper()
-	out, err := w.try(t, "lab", args...)
+	out, err := l.try(t, "lab", args...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,15 +94,15 @@ func (w *commandLine) run(t *testing.T, args ...string) string {
 }
 
 // rows are what a list command shows.
-func (w *commandLine) rows(t *testing.T, args ...string) []map[string]any {
+func (l *commandLine) rows(t *testing.T, args ...string) []map[string]any {
 	t.Helper()
-	return decode[[]map[string]any](t, w.run(t, append(args, "-f", "json")...))
+	return decode[[]map[string]any](t, l.run(t, append(args, "-f", "json")...))
 }
 
 // fields are what a show command shows.
-func (w *commandLine) fields(t *testing.T, args ...string) map[string]any {
+func (l *commandLine) fields(t *testing.T, args ...string) map[string]any {
 	t.Helper()
-	return decode[map[string]any](t, w.run(t, append(args, "-f", "json")...))
+	return decode[map[string]any](t, l.run(t, append(args, "-f", "json")...))
 }
 
 func decode[T any](t *testing.T, text string) T {
@@ -276,8 +276,8 @@ func TestClientWrites(t *testing.T) {
 }
 
 func writeServer(t *testing.T, w *commandLine) {
-	made := w.fields(t, "server", "create", "--flavor", "m1.small", "--image", "ubuntu-24.04", "--network", "nodes", "--wait", "made")
-	same(t, "status", any("ACTIVE"), made["status"])
+	created := w.fields(t, "server", "create", "--flavor", "m1.small", "--image", "ubuntu-24.04", "--network", "nodes", "--wait", "made")
+	same(t, "status", any("ACTIVE"), created["status"])
 	w.run(t, "server", "stop", "made")
 	w.run(t, "server", "set", "--property", "a=b", "made")
 	servers := w.cloud.Servers()
@@ -310,7 +310,7 @@ func writeAddressPair(t *testing.T, w *commandLine) {
 func writeCredential(t *testing.T, w *commandLine) {
 	rules := `[{"service":"compute","method":"GET","path":"/v2.1/servers/detail"}]`
 	w.write(t, "rules.json", rules)
-	made := w.fields(t, "application", "credential", "create", "--access-rules", "rules.json", "app")
+	created := w.fields(t, "application", "credential", "create", "--access-rules", "rules.json", "app")
 	clouds := fmt.Sprintf(`clouds:
   app:
     auth_type: v3applicationcredential
@@ -319,7 +319,7 @@ func writeCredential(t *testing.T, w *commandLine) {
       auth_url: %s
       application_credential_id: %v
       application_credential_secret: %v
-`, simulator.IdentityURL(w.url), made["id"], made["secret"])
+`, simulator.IdentityURL(w.url), created["id"], created["secret"])
 	w.write(t, "clouds.yaml", clouds)
 	if _, err := w.try(t, "app", "server", "list", "--no-name-lookup"); err != nil {
 		t.Errorf("allowed by the rules: %v", err)

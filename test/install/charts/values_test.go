@@ -63,8 +63,8 @@ func TestNumbers_Refused(t *testing.T) {
 	} {
 		_, err := helm.TryRender(t, release)
 		refused(t, err, "YAML reads "+path+" as", "quotes")
-		if _, said, _ := strings.Cut(fmt.Sprint(err), "YAML reads"); strings.Contains(said, "2345") {
-			t.Errorf("the value is shown: %s", said)
+		if _, output, _ := strings.Cut(fmt.Sprint(err), "YAML reads"); strings.Contains(output, "2345") {
+			t.Errorf("the value is shown: %s", output)
 		}
 	}
 }

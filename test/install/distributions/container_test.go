@@ -36,7 +36,7 @@ type container struct {
 }
 
 // run starts the container of a workload. added go to the end of its arguments, unless a shell reads them.
-func (w *testbed) run(ctx context.Context, d *distribution, which workload, node string, added ...string) (*container, error) {
+func (te *testbed) run(ctx context.Context, d *distribution, which workload, node string, added ...string) (*container, error) {
 	root, err := os.MkdirTemp("", "pod-") // short: a socket's path has 108 bytes at most
 	if err != nil {
 		return nil, err
@@ -45,7 +45,7 @@ func (w *testbed) run(ctx context.Context, d *distribution, which workload, node
 	if c.environment, err = d.environment(which, node); err != nil {
 		return nil, err
 	}
-	image := w.images[strings.Contains(which.container.Image, controllerManager.image)]
+	image := te.images[strings.Contains(which.container.Image, controllerManager.image)]
 	c.command = command(which, c.environment)
 	if strings.HasSuffix(c.command[0], "sh") {
 		if image, err = withShell(ctx, image, c.command[0]); err != nil {
@@ -54,17 +54,17 @@ func (w *testbed) run(ctx context.Context, d *distribution, which workload, node
 	} else {
 		c.command = append(c.command, added...)
 	}
-	if err := w.fill(ctx, d, which, root, image); err != nil {
+	if err := te.fill(ctx, d, which, root, image); err != nil {
 		return nil, errors.Join(err, c.remove())
 	}
-	environment := []string{"KUBERNETES_SERVICE_HOST=" + w.facts["API_SERVER_HOST"], "KUBERNETES_SERVICE_PORT=" + w.facts["API_SERVER_PORT"]}
+	environment := []string{"KUBERNETES_SERVICE_HOST=" + te.facts["API_SERVER_HOST"], "KUBERNETES_SERVICE_PORT=" + te.facts["API_SERVER_PORT"]}
 	for name, value := range c.environment {
 		environment = append(environment, name+"="+value)
 	}
-	w.started++
+	te.started++
 	c.Process, err = kube.StartProcess(ctx, kube.ProcessSpec{
 		Name: which.name, Path: c.command[0], Args: c.command[1:], Env: environment,
-		LogFile:    filepath.Join(w.LogDir(), fmt.Sprintf("%d-%s.log", w.started, which.name)),
+		LogFile:    filepath.Join(te.LogDir(), fmt.Sprintf("%d-%s.log", te.started, which.name)),
 		Attributes: func(a *syscall.SysProcAttr) { confine(a, root, user(which, image)) },
 	})
 	if err != nil {
@@ -116,7 +116,7 @@ func withShell(ctx context.Context, image oci.Image, shell string) (oci.Image, e
 }
 
 // fill makes the container's files.
-func (w *testbed) fill(ctx context.Context, d *distribution, which workload, root string, image oci.Image) error {
+func (te *testbed) fill(ctx context.Context, d *distribution, which workload, root string, image oci.Image) error {
 	if err := os.Chmod(root, 0o755); err != nil {
 		return err
 	}
@@ -153,7 +153,7 @@ func (w *testbed) fill(ctx context.Context, d *distribution, which workload, roo
 			}
 			continue
 		}
-		text, err := w.expand(ctx, f.text)
+		text, err := te.expand(ctx, f.text)
 		if err != nil {
 			return fmt.Errorf("%s: %s: %w", which, name, err)
 		}
@@ -187,35 +187,35 @@ func copyFile(target string, f oci.File) error {
 var placeholder = regexp.MustCompile(`\$\{([A-Z_0-9]+)(?: ([^}]+))?\}`)
 
 // expand fills in the placeholders of a text.
-func (w *testbed) expand(ctx context.Context, text string) (string, error) {
+func (te *testbed) expand(ctx context.Context, text string) (string, error) {
 	var problems []error
 	text = placeholder.ReplaceAllStringFunc(text, func(found string) string {
 		parts := placeholder.FindStringSubmatch(found)
-		value, err := w.value(ctx, parts[1], parts[2])
+		value, err := te.value(ctx, parts[1], parts[2])
 		problems = append(problems, err)
 		return value
 	})
 	return text, errors.Join(problems...)
 }
 
-func (w *testbed) value(ctx context.Context, name, argument string) (string, error) {
+func (te *testbed) value(ctx context.Context, name, argument string) (string, error) {
 	switch name {
 	case "TOKEN":
 		namespace, serviceAccount, _ := strings.Cut(argument, "/")
-		token, err := w.Client.CoreV1().ServiceAccounts(namespace).CreateToken(ctx, serviceAccount, &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
+		token, err := te.Client.CoreV1().ServiceAccounts(namespace).CreateToken(ctx, serviceAccount, &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
 		if err != nil {
 			return "", fmt.Errorf("make a token of %s: %w", argument, err)
 		}
 		return token.Status.Token, nil
 	case "KUBECONFIG":
-		path, err := w.ControlPlane().KubeconfigFor(argument)
+		path, err := te.ControlPlane().KubeconfigFor(argument)
 		if err != nil {
 			return "", err
 		}
 		content, err := os.ReadFile(path)
 		return string(content), err
 	}
-	value, found := w.facts[name]
+	value, found := te.facts[name]
 	if !found {
 		return "", fmt.Errorf("nothing is known of ${%s}", name)
 	}

@@ -40,13 +40,13 @@ func TestDistributions(t *testing.T) {
 }
 
 // try is one distribution, from its installation to an empty project.
-func (w *testbed) try(ctx context.Context, t *testing.T, d *distribution, name string) (seen cells, err error) {
-	remove, err := w.apply(ctx, d)
+func (te *testbed) try(ctx context.Context, t *testing.T, d *distribution, name string) (seen cells, err error) {
+	remove, err := te.apply(ctx, d)
 	if err != nil {
 		return seen, err
 	}
 	defer func() { err = errors.Join(err, remove(context.WithoutCancel(ctx))) }()
-	manager, port, err := w.startManager(ctx, d)
+	manager, port, err := te.startManager(ctx, d)
 	if err != nil {
 		return seen, err
 	}
@@ -54,25 +54,25 @@ func (w *testbed) try(ctx context.Context, t *testing.T, d *distribution, name s
 		failed := errors.Join(err, seen.nodes, seen.routes, seen.balancer)
 		err = errors.Join(err, manager.end(failed))
 	}()
-	member, err := w.Join(ctx, name)
+	member, err := te.Join(ctx, name)
 	if err != nil {
 		return seen, err
 	}
 	stored := make(chan error, 1)
-	go func() { stored <- w.stored(ctx, d, member) }()
-	if seen.nodes = w.initialized(ctx, manager, member); seen.nodes == nil {
-		seen.routes = w.routed(ctx, d, manager, member)
+	go func() { stored <- te.stored(ctx, d, member) }()
+	if seen.nodes = te.initialized(ctx, manager, member); seen.nodes == nil {
+		seen.routes = te.routed(ctx, d, manager, member)
 	}
-	seen.balancer = w.served(ctx, manager, name)
+	seen.balancer = te.served(ctx, manager, name)
 	if seen.routes == nil && !d.Router {
-		seen.routes = w.routed(ctx, d, manager, member) // still
+		seen.routes = te.routed(ctx, d, manager, member) // still
 	}
 	seen.volume = <-stored
 	if !strings.Contains(strings.Join(manager.command, " "), "--secure-port=0") {
 		err = alive(ctx, port)
 	}
-	if left := w.emptied(ctx, manager, name, member); left != nil {
-		err = errors.Join(err, left, w.forget(ctx, name))
+	if left := te.emptied(ctx, manager, name, member); left != nil {
+		err = errors.Join(err, left, te.forget(ctx, name))
 	}
 	return seen, err
 }

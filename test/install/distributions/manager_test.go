@@ -22,7 +22,7 @@ import (
 )
 
 // startManager runs the controller manager of a distribution.
-func (w *testbed) startManager(ctx context.Context, d *distribution) (c *container, port int, err error) {
+func (te *testbed) startManager(ctx context.Context, d *distribution) (c *container, port int, err error) {
 	which, err := d.find(controllerManager)
 	if err != nil {
 		return nil, 0, err
@@ -32,21 +32,21 @@ func (w *testbed) startManager(ctx context.Context, d *distribution) (c *contain
 		return nil, 0, err
 	}
 	// Nodes whose servers are gone are looked for more often, so that the test takes less time.
-	c, err = w.run(ctx, d, which, "", "--node-monitor-period=1s", fmt.Sprintf("--secure-port=%d", ports[0]), fmt.Sprintf("--cloud-check-bind-address=127.0.0.1:%d", ports[1]))
+	c, err = te.run(ctx, d, which, "", "--node-monitor-period=1s", fmt.Sprintf("--secure-port=%d", ports[0]), fmt.Sprintf("--cloud-check-bind-address=127.0.0.1:%d", ports[1]))
 	return c, ports[0], err
 }
 
 // initialized waits for the node to be what Kubernetes lets pods on.
-func (w *testbed) initialized(ctx context.Context, c *container, member *sandbox.Member) error {
+func (te *testbed) initialized(ctx context.Context, c *container, member *sandbox.Member) error {
 	return until(ctx, "the node is initialized", c, func() (string, error) {
-		node, err := w.Client.CoreV1().Nodes().Get(ctx, member.Name, metav1.GetOptions{})
+		node, err := te.Client.CoreV1().Nodes().Get(ctx, member.Name, metav1.GetOptions{})
 		if err != nil {
 			return "", err
 		}
 		tainted := slices.ContainsFunc(node.Spec.Taints, func(taint v1.Taint) bool { return taint.Key == cloudproviderapi.TaintExternalCloudProvider })
 		region := ""
 		if c.environment["OS_CCM_REGIONAL"] == "true" {
-			region = w.facts["REGION"]
+			region = te.facts["REGION"]
 		}
 		if tainted || node.Spec.ProviderID != "openstack://"+region+"/"+member.ServerID || node.Labels[v1.LabelTopologyZone] == "" {
 			return fmt.Sprintf("taints %v, provider ID %q, labels %v", node.Spec.Taints, node.Spec.ProviderID, node.Labels), nil
@@ -57,14 +57,14 @@ func (w *testbed) initialized(ctx context.Context, c *container, member *sandbox
 
 // routed looks at the router, the server's port and the node. With an overlay all of them stay as they are,
 // from the first moment on.
-func (w *testbed) routed(ctx context.Context, d *distribution, c *container, member *sandbox.Member) error {
+func (te *testbed) routed(ctx context.Context, d *distribution, c *container, member *sandbox.Member) error {
 	if d.Router {
 		return until(ctx, "the node is routed", c, func() (string, error) {
-			seen, err := w.Observe(ctx)
+			seen, err := te.Observe(ctx)
 			return strings.Join(seen.Problems(1), ", "), err
 		})
 	}
-	node, err := w.Client.CoreV1().Nodes().Get(ctx, member.Name, metav1.GetOptions{})
+	node, err := te.Client.CoreV1().Nodes().Get(ctx, member.Name, metav1.GetOptions{})
 	if err != nil {
 		return err
 	}
@@ -74,18 +74,18 @@ func (w *testbed) routed(ctx context.Context, d *distribution, c *container, mem
 			problems = append(problems, fmt.Errorf("the node's network is the overlay's, and has the condition %s=%s %s", condition.Type, condition.Status, condition.Reason))
 		}
 	}
-	if routes := w.Cloud.Router(w.RouterID).Routes; len(routes) > 0 {
+	if routes := te.Cloud.Router(te.RouterID).Routes; len(routes) > 0 {
 		problems = append(problems, fmt.Errorf("the pods have an overlay, and the router has %v", routes))
 	}
-	if pairs := w.Cloud.Port(member.PortID).AllowedAddressPairs; len(pairs) > 0 {
+	if pairs := te.Cloud.Port(member.PortID).AllowedAddressPairs; len(pairs) > 0 {
 		problems = append(problems, fmt.Errorf("the pods have an overlay, and the node's port allows %v", pairs))
 	}
 	return errors.Join(problems...)
 }
 
 // served makes a Service of type LoadBalancer, and waits for its address.
-func (w *testbed) served(ctx context.Context, c *container, name string) error {
-	services := w.Client.CoreV1().Services(metav1.NamespaceDefault)
+func (te *testbed) served(ctx context.Context, c *container, name string) error {
+	services := te.Client.CoreV1().Services(metav1.NamespaceDefault)
 	if _, err := services.Create(ctx, &v1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec:       v1.ServiceSpec{Type: v1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": name}, Ports: []v1.ServicePort{{Port: 80}}},
@@ -102,9 +102,9 @@ func (w *testbed) served(ctx context.Context, c *container, name string) error {
 }
 
 // emptied deletes the Service and the node's server, and waits until nothing is left, in the cluster or in the cloud.
-func (w *testbed) emptied(ctx context.Context, c *container, service string, member *sandbox.Member) error {
-	services, nodes := w.Client.CoreV1().Services(metav1.NamespaceDefault), w.Client.CoreV1().Nodes()
-	if err := errors.Join(services.Delete(ctx, service, metav1.DeleteOptions{}), w.Leave(ctx, member.Name)); err != nil {
+func (te *testbed) emptied(ctx context.Context, c *container, service string, member *sandbox.Member) error {
+	services, nodes := te.Client.CoreV1().Services(metav1.NamespaceDefault), te.Client.CoreV1().Nodes()
+	if err := errors.Join(services.Delete(ctx, service, metav1.DeleteOptions{}), te.Leave(ctx, member.Name)); err != nil {
 		return err
 	}
 	return until(ctx, "nothing is left", c, func() (string, error) {
@@ -115,15 +115,15 @@ func (w *testbed) emptied(ctx context.Context, c *container, service string, mem
 		if _, err := nodes.Get(ctx, member.Name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 			left = append(left, "the Node")
 		}
-		return strings.Join(append(left, w.leftInCloud()...), ", "), nil
+		return strings.Join(append(left, te.leftInCloud()...), ", "), nil
 	})
 }
 
 // forget lets a Service go whose load balancer could not be removed: the next distribution has nothing to do with it.
-func (w *testbed) forget(ctx context.Context, service string) error {
-	_, err := w.Client.CoreV1().Services(metav1.NamespaceDefault).Patch(ctx, service, types.MergePatchType, []byte(`{"metadata": {"finalizers": null}}`), metav1.PatchOptions{})
-	for _, balancer := range w.Cloud.LoadBalancers() {
-		w.Cloud.DeleteLoadBalancer(balancer.ID)
+func (te *testbed) forget(ctx context.Context, service string) error {
+	_, err := te.Client.CoreV1().Services(metav1.NamespaceDefault).Patch(ctx, service, types.MergePatchType, []byte(`{"metadata": {"finalizers": null}}`), metav1.PatchOptions{})
+	for _, balancer := range te.Cloud.LoadBalancers() {
+		te.Cloud.DeleteLoadBalancer(balancer.ID)
 	}
 	if apierrors.IsNotFound(err) {
 		return nil
@@ -132,23 +132,23 @@ func (w *testbed) forget(ctx context.Context, service string) error {
 }
 
 // leftInCloud lists what only a controller can have made.
-func (w *testbed) leftInCloud() []string {
+func (te *testbed) leftInCloud() []string {
 	var left []string
-	for _, balancer := range w.Cloud.LoadBalancers() {
+	for _, balancer := range te.Cloud.LoadBalancers() {
 		left = append(left, "load balancer "+balancer.Name)
 	}
-	for _, address := range w.Cloud.FloatingIPs() {
+	for _, address := range te.Cloud.FloatingIPs() {
 		left = append(left, "floating IP "+address.Address)
 	}
-	for _, group := range w.Cloud.SecurityGroups() {
+	for _, group := range te.Cloud.SecurityGroups() {
 		if strings.HasPrefix(group.Name, "lb-sg-") {
 			left = append(left, "security group "+group.Name)
 		}
 	}
-	for _, route := range w.Cloud.Router(w.RouterID).Routes {
+	for _, route := range te.Cloud.Router(te.RouterID).Routes {
 		left = append(left, "route "+route.Destination)
 	}
-	for _, volume := range w.Cloud.Volumes() {
+	for _, volume := range te.Cloud.Volumes() {
 		left = append(left, "volume "+volume.Name)
 	}
 	return left

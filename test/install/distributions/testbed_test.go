@@ -83,27 +83,27 @@ func forgetEnvironment(t *testing.T) {
 }
 
 // learn gathers what the placeholders of testdata stand for.
-func (w *testbed) learn(authority []byte) (map[string]string, error) {
-	clusterAuthority, err := os.ReadFile(w.ControlPlane().CertificateAuthority())
+func (te *testbed) learn(authority []byte) (map[string]string, error) {
+	clusterAuthority, err := os.ReadFile(te.ControlPlane().CertificateAuthority())
 	if err != nil {
 		return nil, err
 	}
-	address, port, err := net.SplitHostPort(strings.TrimPrefix(w.ControlPlane().URL(), "https://"))
+	address, port, err := net.SplitHostPort(strings.TrimPrefix(te.ControlPlane().URL(), "https://"))
 	if err != nil {
 		return nil, err
 	}
-	credential := w.Cloud.AddApplicationCredential(simulator.ApplicationCredentialSpec{Name: "cluster"})
-	trust := w.Cloud.AddTrust("trustee", "trusted")
+	credential := te.Cloud.AddApplicationCredential(simulator.ApplicationCredentialSpec{Name: "cluster"})
+	trust := te.Cloud.AddTrust("trustee", "trusted")
 	facts := map[string]string{
-		"CA": string(authority), "KEYSTONE": strings.TrimSuffix(simulator.IdentityURL(w.url), "/v3"), "AUTH_URL": simulator.IdentityURL(w.url), "REGION": "RegionOne",
-		"USERNAME": "demo", "PASSWORD": "simulated", "PROJECT_NAME": "demo", "PROJECT_ID": w.Cloud.ProjectID(),
+		"CA": string(authority), "KEYSTONE": strings.TrimSuffix(simulator.IdentityURL(te.url), "/v3"), "AUTH_URL": simulator.IdentityURL(te.url), "REGION": "RegionOne",
+		"USERNAME": "demo", "PASSWORD": "simulated", "PROJECT_NAME": "demo", "PROJECT_ID": te.Cloud.ProjectID(),
 		"APPLICATION_CREDENTIAL_ID": credential.ID, "APPLICATION_CREDENTIAL_NAME": credential.Name, "APPLICATION_CREDENTIAL_SECRET": credential.Secret,
 		"TRUST_ID": trust.ID, "TRUSTEE_ID": trust.TrusteeID, "TRUSTEE_PASSWORD": "trusted",
-		"NETWORK_ID": w.NetworkID, "NETWORK_NAME": sandbox.NetworkName, "SUBNET_ID": w.SubnetIDs[0], "ROUTER_ID": w.RouterID,
-		"API_SERVER": w.ControlPlane().URL(), "API_SERVER_HOST": address, "API_SERVER_PORT": port,
+		"NETWORK_ID": te.NetworkID, "NETWORK_NAME": sandbox.NetworkName, "SUBNET_ID": te.SubnetIDs[0], "ROUTER_ID": te.RouterID,
+		"API_SERVER": te.ControlPlane().URL(), "API_SERVER_HOST": address, "API_SERVER_PORT": port,
 		"API_SERVER_CA": string(clusterAuthority), "API_SERVER_CA_BASE64": base64.StdEncoding.EncodeToString(clusterAuthority),
 	}
-	for _, network := range w.Cloud.Networks() {
+	for _, network := range te.Cloud.Networks() {
 		if network.External {
 			facts["FLOATING_NETWORK_ID"] = network.ID
 		}
@@ -113,15 +113,15 @@ func (w *testbed) learn(authority []byte) (map[string]string, error) {
 
 // apply gives the cluster the accounts and rights of a distribution, and returns what takes them away.
 // The rest is for the kubelet, in whose place the test stands.
-func (w *testbed) apply(ctx context.Context, d *distribution) (func(context.Context) error, error) {
+func (te *testbed) apply(ctx context.Context, d *distribution) (func(context.Context) error, error) {
 	// Each stands for a cluster of its own, in which Underlay has written no route yet.
-	err := w.Client.CoreV1().ConfigMaps(routes.LedgerNamespace).Delete(ctx, routes.LedgerName, metav1.DeleteOptions{})
+	err := te.Client.CoreV1().ConfigMaps(routes.LedgerNamespace).Delete(ctx, routes.LedgerName, metav1.DeleteOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return nil, err
 	}
 	var undo []func(context.Context) error
 	for _, object := range d.objects {
-		remove, err := w.create(ctx, object)
+		remove, err := te.create(ctx, object)
 		if err != nil && !apierrors.IsAlreadyExists(err) {
 			return nil, fmt.Errorf("create %s: %w", identity(object), err)
 		}
@@ -149,8 +149,8 @@ func createOne[T metav1.Object](ctx context.Context, c creator[T], object T) (fu
 	return func(ctx context.Context) error { return c.Delete(ctx, object.GetName(), metav1.DeleteOptions{}) }, err
 }
 
-func (w *testbed) create(ctx context.Context, object runtime.Object) (func(context.Context) error, error) {
-	core, rbac := w.Client.CoreV1(), w.Client.RbacV1()
+func (te *testbed) create(ctx context.Context, object runtime.Object) (func(context.Context) error, error) {
+	core, rbac := te.Client.CoreV1(), te.Client.RbacV1()
 	switch o := object.(type) {
 	case *v1.Namespace: // it takes long to go, and may stay
 		_, err := core.Namespaces().Create(ctx, o, metav1.CreateOptions{})

@@ -23,16 +23,16 @@ import (
 
 // stored runs both services of the CSI driver of a distribution, and has a volume made, brought to the
 // node, taken from it and deleted, as the sidecars ask for it.
-func (w *testbed) stored(ctx context.Context, d *distribution, member *sandbox.Member) (err error) {
+func (te *testbed) stored(ctx context.Context, d *distribution, member *sandbox.Member) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	node, nodes, err := w.startDriver(ctx, d, csiNode, member)
+	node, nodes, err := te.startDriver(ctx, d, csiNode, member)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, node.end(err)) }()
 	defer nodes.Close()
-	controller, controllers, err := w.startDriver(ctx, d, csiController, member)
+	controller, controllers, err := te.startDriver(ctx, d, csiController, member)
 	if err != nil {
 		return err
 	}
@@ -45,11 +45,11 @@ func (w *testbed) stored(ctx context.Context, d *distribution, member *sandbox.M
 	if info.GetNodeId() != member.ServerID {
 		return fmt.Errorf("the node service says %s, and the server is %s", info.GetNodeId(), member.ServerID)
 	}
-	return w.liveAVolume(ctx, csi.NewControllerClient(controllers), info)
+	return te.liveAVolume(ctx, csi.NewControllerClient(controllers), info)
 }
 
 // liveAVolume goes through the life of a volume.
-func (w *testbed) liveAVolume(ctx context.Context, driver csi.ControllerClient, node *csi.NodeGetInfoResponse) error {
+func (te *testbed) liveAVolume(ctx context.Context, driver csi.ControllerClient, node *csi.NodeGetInfoResponse) error {
 	mount := &csi.VolumeCapability{
 		AccessType: &csi.VolumeCapability_Mount{Mount: &csi.VolumeCapability_MountVolume{FsType: "ext4"}},
 		AccessMode: &csi.VolumeCapability_AccessMode{Mode: csi.VolumeCapability_AccessMode_SINGLE_NODE_WRITER},
@@ -63,15 +63,15 @@ func (w *testbed) liveAVolume(ctx context.Context, driver csi.ControllerClient, 
 	if topology := node.GetAccessibleTopology(); topology != nil {
 		request.AccessibilityRequirements = &csi.TopologyRequirement{Requisite: []*csi.Topology{topology}, Preferred: []*csi.Topology{topology}}
 	}
-	made, err := driver.CreateVolume(ctx, request)
+	created, err := driver.CreateVolume(ctx, request)
 	if err != nil {
 		return fmt.Errorf("create a volume: %w", err)
 	}
-	id := made.GetVolume().GetVolumeId()
+	id := created.GetVolume().GetVolumeId()
 	if _, err := driver.ControllerPublishVolume(ctx, &csi.ControllerPublishVolumeRequest{VolumeId: id, NodeId: node.GetNodeId(), VolumeCapability: mount}); err != nil {
 		return fmt.Errorf("publish the volume: %w", err)
 	}
-	if attached := w.Cloud.Volume(id).Attachments; len(attached) != 1 {
+	if attached := te.Cloud.Volume(id).Attachments; len(attached) != 1 {
 		return fmt.Errorf("the published volume has the attachments %v", attached)
 	}
 	if _, err := driver.ControllerUnpublishVolume(ctx, &csi.ControllerUnpublishVolumeRequest{VolumeId: id, NodeId: node.GetNodeId()}); err != nil {
@@ -84,13 +84,13 @@ func (w *testbed) liveAVolume(ctx context.Context, driver csi.ControllerClient, 
 }
 
 // startDriver runs one of the two services, and connects to its socket.
-func (w *testbed) startDriver(ctx context.Context, d *distribution, p program, member *sandbox.Member) (*container, *grpc.ClientConn, error) {
+func (te *testbed) startDriver(ctx context.Context, d *distribution, p program, member *sandbox.Member) (*container, *grpc.ClientConn, error) {
 	which, err := d.find(p)
 	if err != nil {
 		return nil, nil, err
 	}
 	// A server asks the metadata service who it is; this machine is none.
-	added := []string{"--metadata-url=" + simulator.MetadataURL(w.URL, member.ServerID)}
+	added := []string{"--metadata-url=" + simulator.MetadataURL(te.URL, member.ServerID)}
 	if slices.ContainsFunc(which.container.Args, func(arg string) bool { return strings.HasPrefix(arg, "--http-endpoint") }) {
 		ports, err := kube.FreePorts(ctx, 1)
 		if err != nil {
@@ -98,7 +98,7 @@ func (w *testbed) startDriver(ctx context.Context, d *distribution, p program, m
 		}
 		added = append(added, fmt.Sprintf("--http-endpoint=127.0.0.1:%d", ports[0]))
 	}
-	c, err := w.run(ctx, d, which, member.Name, added...)
+	c, err := te.run(ctx, d, which, member.Name, added...)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -55,29 +55,29 @@ func open(t *testing.T) *cluster {
 	return w
 }
 
-func (w *cluster) must(err error) {
-	w.t.Helper()
+func (cl *cluster) must(err error) {
+	cl.t.Helper()
 	if err != nil {
-		w.t.Fatal(err)
+		cl.t.Fatal(err)
 	}
 }
 
 // migrate types the command.
-func (w *cluster) migrate(ctx context.Context, args ...string) (code int, out string) {
+func (cl *cluster) migrate(ctx context.Context, args ...string) (code int, out string) {
 	var text bytes.Buffer
-	args = append([]string{"migrate", "--kubeconfig", w.Kubeconfig(), "--watch=2s", "--timeout=1m"}, args...)
+	args = append([]string{"migrate", "--kubeconfig", cl.Kubeconfig(), "--watch=2s", "--timeout=1m"}, args...)
 	code = cli.Run(ctx, args, &text, &text)
 	return code, text.String()
 }
 
-func (w *cluster) wants(code int, out string, want int, parts ...string) {
-	w.t.Helper()
+func (cl *cluster) wants(code int, out string, want int, parts ...string) {
+	cl.t.Helper()
 	if code != want {
-		w.t.Errorf("got exit code %d, want %d:\n%s", code, want, out)
+		cl.t.Errorf("got exit code %d, want %d:\n%s", code, want, out)
 	}
 	for _, part := range parts {
 		if !strings.Contains(out, part) {
-			w.t.Errorf("no %q in\n%s", part, out)
+			cl.t.Errorf("no %q in\n%s", part, out)
 		}
 	}
 }
@@ -98,53 +98,53 @@ func secretPod(name string, containers ...v1.Container) (*metav1.LabelSelector, 
 
 // deploy makes what a distribution does: a DaemonSet in a namespace of its own, with the rights that most
 // distributions give, and a Service that has its load balancer.
-func (w *cluster) deploy() {
-	w.t.Helper()
-	kubetest.Create(w.t, w.Client.CoreV1().Namespaces(), &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "cloud"}})
-	kubetest.Create(w.t, w.Client.CoreV1().Secrets("cloud"), &v1.Secret{ObjectMeta: meta("openstack"), StringData: map[string]string{"cloud.conf": w.CloudConf()}})
+func (cl *cluster) deploy() {
+	cl.t.Helper()
+	kubetest.Create(cl.t, cl.Client.CoreV1().Namespaces(), &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "cloud"}})
+	kubetest.Create(cl.t, cl.Client.CoreV1().Secrets("cloud"), &v1.Secret{ObjectMeta: meta("openstack"), StringData: map[string]string{"cloud.conf": cl.CloudConf()}})
 	for _, name := range []string{"occm", "csi", "csi-node"} {
-		kubetest.Create(w.t, w.Client.CoreV1().ServiceAccounts("cloud"), &v1.ServiceAccount{ObjectMeta: meta(name)})
+		kubetest.Create(cl.t, cl.Client.CoreV1().ServiceAccounts("cloud"), &v1.ServiceAccount{ObjectMeta: meta(name)})
 	}
 	rule := func(group, resources, verbs string) rbacv1.PolicyRule {
 		return rbacv1.PolicyRule{APIGroups: []string{group}, Resources: strings.Fields(resources), Verbs: strings.Fields(verbs)}
 	}
 	role := metav1.ObjectMeta{Name: "system:cloud-controller-manager"}
-	kubetest.Create(w.t, w.Client.RbacV1().ClusterRoles(), &rbacv1.ClusterRole{ObjectMeta: role, Rules: []rbacv1.PolicyRule{
+	kubetest.Create(cl.t, cl.Client.RbacV1().ClusterRoles(), &rbacv1.ClusterRole{ObjectMeta: role, Rules: []rbacv1.PolicyRule{
 		rule("coordination.k8s.io", "leases", "get create update"), rule("", "events", "create patch update"), rule("", "nodes", "*"),
 		rule("", "nodes/status services/status", "patch"), rule("", "services", "list patch update watch"), rule("", "configmaps secrets", "get list watch"),
 	}})
-	kubetest.Create(w.t, w.Client.RbacV1().ClusterRoleBindings(), &rbacv1.ClusterRoleBinding{
+	kubetest.Create(cl.t, cl.Client.RbacV1().ClusterRoleBindings(), &rbacv1.ClusterRoleBinding{
 		ObjectMeta: role, RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role.Name},
 		Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: "cloud", Name: "occm"}},
 	})
 	selector, pod := secretPod("occm", v1.Container{Name: "occm", Image: oldManager, Args: []string{
 		"/bin/openstack-cloud-controller-manager", "--cloud-config=/etc/config/cloud.conf", "--cluster-name=blue", "--cloud-provider=openstack", "--experimental=1", "--cluster-cidr=10.244.0.0/16",
 	}})
-	kubetest.Create(w.t, w.Client.AppsV1().DaemonSets("cloud"), &appsv1.DaemonSet{ObjectMeta: meta("occm"), Spec: appsv1.DaemonSetSpec{Selector: selector, Template: pod}})
-	kubetest.Create(w.t, w.Client.CoreV1().Services("default"), &v1.Service{
+	kubetest.Create(cl.t, cl.Client.AppsV1().DaemonSets("cloud"), &appsv1.DaemonSet{ObjectMeta: meta("occm"), Spec: appsv1.DaemonSetSpec{Selector: selector, Template: pod}})
+	kubetest.Create(cl.t, cl.Client.CoreV1().Services("default"), &v1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1.ServiceSpec{Type: v1.ServiceTypeLoadBalancer, Ports: []v1.ServicePort{{Port: 80}}},
 	})
-	w.Address("web")
+	cl.Address("web")
 }
 
 // manager is the container of the controller manager as it is now, with what is remembered.
-func (w *cluster) manager(ctx context.Context) (v1.Container, *migration.Previous) {
-	w.t.Helper()
-	found, err := migration.Find(ctx, w.Client)
-	w.must(err)
+func (cl *cluster) manager(ctx context.Context) (v1.Container, *migration.Previous) {
+	cl.t.Helper()
+	found, err := migration.Find(ctx, cl.Client)
+	cl.must(err)
 	all := found.Of(migration.ControllerManager)
 	if len(all) != 1 {
-		w.t.Fatalf("got %v", all)
+		cl.t.Fatalf("got %v", all)
 	}
 	return *all[0].Container(), all[0].Previous()
 }
 
 // isOld checks that nothing is left of a move.
-func (w *cluster) isOld() {
-	w.t.Helper()
-	c, previous := w.manager(w.t.Context())
+func (cl *cluster) isOld() {
+	cl.t.Helper()
+	c, previous := cl.manager(cl.t.Context())
 	if c.Image != oldManager || previous != nil || c.Args[len(c.Args)-2] != "--experimental=1" || c.SecurityContext != nil && c.SecurityContext.RunAsUser != nil {
-		w.t.Errorf("it is not as it was: %+v, %+v", c, previous)
+		cl.t.Errorf("it is not as it was: %+v, %+v", c, previous)
 	}
 }
 

@@ -28,8 +28,8 @@ func TestManifests_GitURL(t *testing.T) {
 	}
 	for _, folder := range []string{"daemonset", "csi", "static-pod", "static-pod/rbac", "rbac"} {
 		url := "file://" + clone + "//manifests/" + folder + "?ref=" + version
-		if said := run(t, overlay, binaries[kube.Kubectl], "kustomize", url); !strings.Contains(said, "\nkind: ") {
-			t.Errorf("%s: got %s", url, said)
+		if output := run(t, overlay, binaries[kube.Kubectl], "kustomize", url); !strings.Contains(output, "\nkind: ") {
+			t.Errorf("%s: got %s", url, output)
 		}
 	}
 	text := "resources: [\"file://" + clone + "//manifests/daemonset?ref=" + version + `"]
@@ -40,10 +40,10 @@ configMapGenerator:
 	if err := os.WriteFile(filepath.Join(overlay, "kustomization.yaml"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	said := run(t, overlay, binaries[kube.Kubectl], "kustomize", ".")
+	output := run(t, overlay, binaries[kube.Kubectl], "kustomize", ".")
 	for _, want := range []string{"image: registry.test/team/ccm:v1\n", "CLUSTER_NAME: blue\n", "CLUSTER_CIDR: 10.244.0.0/16\n"} {
-		if !strings.Contains(said, want) {
-			t.Errorf("no %q in %s", want, said)
+		if !strings.Contains(output, want) {
+			t.Errorf("no %q in %s", want, output)
 		}
 	}
 }

@@ -21,8 +21,8 @@ const version = tree.Release
 func TestARelease(t *testing.T) {
 	out := makeRelease(t)
 	t.Run("its checksums verify", func(t *testing.T) {
-		if said := run(t, out, "sha256sum", "--check", "--strict", "SHA256SUMS"); strings.Count(said, ": OK") < 4 {
-			t.Errorf("got %s", said)
+		if output := run(t, out, "sha256sum", "--check", "--strict", "SHA256SUMS"); strings.Count(output, ": OK") < 4 {
+			t.Errorf("got %s", output)
 		}
 	})
 	name := "underlay-" + version + "-linux-" + runtime.GOARCH
@@ -34,20 +34,20 @@ func TestARelease(t *testing.T) {
 		"./cinder-csi-plugin --version": version, "./kubectl-underlay --version": version,
 	} {
 		t.Run(command, func(t *testing.T) {
-			if said := run(t, unpacked, "bash", "-c", command); !strings.Contains(said, want) {
-				t.Errorf("got %s", said)
+			if output := run(t, unpacked, "bash", "-c", command); !strings.Contains(output, want) {
+				t.Errorf("got %s", output)
 			}
 		})
 	}
 	t.Run("bash completes", func(t *testing.T) {
 		// What bash calls for `underlay con` and Tab, with nothing else installed.
-		said := run(t, unpacked, "bash", "--norc", "-ec", `PATH=$PWD:$PATH; . completions/underlay.bash
+		output := run(t, unpacked, "bash", "--norc", "-ec", `PATH=$PWD:$PATH; . completions/underlay.bash
 			_get_comp_words_by_ref() { cur=con prev=underlay words=(underlay con) cword=1; }
 			compopt() { :; }
 			COMP_WORDS=(underlay con) COMP_CWORD=1 COMP_TYPE=9
 			__start_underlay; echo "${COMPREPLY[@]}"`)
-		if !strings.Contains(said, "config") {
-			t.Errorf("got %q", said)
+		if !strings.Contains(output, "config") {
+			t.Errorf("got %q", output)
 		}
 	})
 	for _, shell := range []string{"zsh", "fish"} {

@@ -150,25 +150,25 @@ func (a *amphorae) start(ctx context.Context, b tenant.Balancer) (*runningAmphor
 		return nil, fmt.Errorf("start an amphora: %w", err)
 	}
 	name := "amphora-" + b.ID
-	made := &runningAmphora{config: filepath.Join(a.Dir, name+".balancer")}
-	if err := writeConfig(made.config, b); err != nil {
+	created := &runningAmphora{config: filepath.Join(a.Dir, name+".balancer")}
+	if err := writeConfig(created.config, b); err != nil {
 		return nil, err
 	}
-	made.process, err = reexec.Start(ctx, reexec.Child{
+	created.process, err = reexec.Start(ctx, reexec.Child{
 		Task: amphora.Task, Name: name, Dir: a.Dir, Namespaces: syscall.CLONE_NEWNET,
 		Spec: amphora.Spec{
-			Config: made.config, Address: netip.PrefixFrom(own, a.Network.Subnet.Bits()), Gateway: a.Network.Gateway, Virtual: virtual,
+			Config: created.config, Address: netip.PrefixFrom(own, a.Network.Subnet.Bits()), Gateway: a.Network.Gateway, Virtual: virtual,
 		},
 	})
 	if err != nil {
 		return nil, err
 	}
-	if err := plug(ctx, a.RouterPID, made.process.PID(), port, amphora.Interface); err != nil {
-		made.process.Kill()
+	if err := plug(ctx, a.RouterPID, created.process.PID(), port, amphora.Interface); err != nil {
+		created.process.Kill()
 		return nil, err
 	}
 	klog.FromContext(ctx).Info("Started an amphora", "loadBalancer", b.ID, "address", own, "virtualAddress", virtual)
-	return made, nil
+	return created, nil
 }
 
 // port is the amphora's: the one that may send from the VIP and is not

@@ -67,12 +67,12 @@ func (l *Lab) startDisks(ctx context.Context) error {
 	if l.disks.foreign, err = l.Cloud.Volumes(ctx); err != nil {
 		return err
 	}
-	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	l.disks.stop = cancel
 	l.disks.ended.Go(func() {
-		for range pace.Polls(life) {
+		for range pace.Polls(running) {
 			for _, m := range l.Machines() {
-				if err := l.showDisks(life, m.ID); err != nil && life.Err() == nil {
+				if err := l.showDisks(running, m.ID); err != nil && running.Err() == nil {
 					l.note("hypervisor.log", err)
 				}
 			}

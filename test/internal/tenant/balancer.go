@@ -95,20 +95,20 @@ func (c *Client) Balancers(ctx context.Context, networkID string) ([]Balancer, e
 // MakeBalancer makes a load balancer by hand, with all that wanted has in it, and waits
 // until nothing of it is pending. The provider ovn has it ACTIVE before what is in it.
 func (c *Client) MakeBalancer(ctx context.Context, wanted map[string]any) (Balancer, error) {
-	var made struct{ LoadBalancer Balancer }
-	if err := c.call(ctx, http.MethodPost, Balancing, "/v2/lbaas/loadbalancers", object{"loadbalancer": wanted}, &made); err != nil {
+	var created struct{ LoadBalancer Balancer }
+	if err := c.call(ctx, http.MethodPost, Balancing, "/v2/lbaas/loadbalancers", object{"loadbalancer": wanted}, &created); err != nil {
 		return Balancer{}, fmt.Errorf("make a load balancer: %w", err)
 	}
 	for {
 		var tree map[string]any
-		if err := c.call(ctx, http.MethodGet, Balancing, "/v2/lbaas/loadbalancers/"+made.LoadBalancer.ID+"/status", nil, &tree); err != nil {
-			return made.LoadBalancer, fmt.Errorf("make a load balancer: %w", err)
+		if err := c.call(ctx, http.MethodGet, Balancing, "/v2/lbaas/loadbalancers/"+created.LoadBalancer.ID+"/status", nil, &tree); err != nil {
+			return created.LoadBalancer, fmt.Errorf("make a load balancer: %w", err)
 		}
 		if !strings.Contains(fmt.Sprint(tree), "PENDING_") {
-			return made.LoadBalancer, c.ReadBalancer(ctx, &made.LoadBalancer)
+			return created.LoadBalancer, c.ReadBalancer(ctx, &created.LoadBalancer)
 		}
 		if err := pause(ctx, 500*time.Millisecond); err != nil {
-			return made.LoadBalancer, fmt.Errorf("make a load balancer: %w", err)
+			return created.LoadBalancer, fmt.Errorf("make a load balancer: %w", err)
 		}
 	}
 }

@@ -11,25 +11,25 @@ import (
 // ports of anybody else stay.
 func TestBalancers_StrayPortsDeleted(t *testing.T) {
 	cloud, client, _ := login(t)
-	made, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
+	created, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	cloud.AddLoadBalancer(simulator.Attributes{"name": "web", "vip_subnet_id": made.SubnetID})
-	cloud.AddPort(simulator.PortSpec{Name: "octavia-lb-member-fdf6d53c", NetworkID: made.ID})
-	kept := cloud.AddPort(simulator.PortSpec{Name: "somebody's", NetworkID: made.ID})
-	if err := client.RemoveBalancers(t.Context(), made.ID); err != nil {
+	cloud.AddLoadBalancer(simulator.Attributes{"name": "web", "vip_subnet_id": created.SubnetID})
+	cloud.AddPort(simulator.PortSpec{Name: "octavia-lb-member-fdf6d53c", NetworkID: created.ID})
+	kept := cloud.AddPort(simulator.PortSpec{Name: "somebody's", NetworkID: created.ID})
+	if err := client.RemoveBalancers(t.Context(), created.ID); err != nil {
 		t.Fatal(err)
 	}
 	if left := cloud.LoadBalancers(); len(left) > 0 {
 		t.Errorf("left: %v", left)
 	}
-	if err := client.RemoveNetwork(t.Context(), made); err == nil {
+	if err := client.RemoveNetwork(t.Context(), created); err == nil {
 		t.Error("a port of somebody else is gone")
 	}
 	cloud.DeletePort(kept)
-	made.RouterID = "" // it is removed already
-	if err := client.RemoveNetwork(t.Context(), made); err != nil {
+	created.RouterID = "" // it is removed already
+	if err := client.RemoveNetwork(t.Context(), created); err != nil {
 		t.Error(err)
 	}
 }

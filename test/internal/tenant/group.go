@@ -40,14 +40,14 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 // MakeGroup makes a security group that lets its own members in, and whoever comes
 // from some ranges. What goes out is free, as Neutron makes it.
 func (c *Client) MakeGroup(ctx context.Context, name string, from ...string) (string, error) {
-	var made struct {
+	var created struct {
 		Group Group `json:"security_group"`
 	}
 	body := object{"security_group": object{"name": name}}
-	if err := c.call(ctx, http.MethodPost, network, "/v2.0/security-groups", body, &made); err != nil {
+	if err := c.call(ctx, http.MethodPost, network, "/v2.0/security-groups", body, &created); err != nil {
 		return "", fmt.Errorf("make security group %s: %w", name, err)
 	}
-	id := made.Group.ID
+	id := created.Group.ID
 	rules := []Rule{{RemoteGroup: id}}
 	for _, cidr := range from {
 		rules = append(rules, Rule{RemoteCIDR: cidr})

@@ -11,11 +11,11 @@ import (
 
 func TestSecurityGroup_Lifecycle(t *testing.T) {
 	_, client, _ := login(t)
-	made, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
+	created, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	server, err := client.Boot(t.Context(), "node-1", made.ID)
+	server, err := client.Boot(t.Context(), "node-1", created.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,30 +63,30 @@ func TestSecurityGroup_Lifecycle(t *testing.T) {
 
 func TestRouter_FloatingIPs(t *testing.T) {
 	cloud, client, _ := login(t)
-	made, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
+	created, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if id, err := client.OpenDoor(t.Context(), made); err == nil {
+	if id, err := client.OpenDoor(t.Context(), created); err == nil {
 		t.Errorf("without an external network: got a door to %s", id)
 	}
 	external := cloud.AddNetwork(simulator.NetworkSpec{Name: "public", External: true, Subnets: []string{"203.0.113.0/24"}})
-	if id, err := client.OpenDoor(t.Context(), made); err != nil || id != external.ID {
+	if id, err := client.OpenDoor(t.Context(), created); err != nil || id != external.ID {
 		t.Fatalf("door: got %s (%v), want %s", id, err, external.ID)
 	}
-	server, err := client.Boot(t.Context(), "node-1", made.ID)
+	server, err := client.Boot(t.Context(), "node-1", created.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
 	floating := cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: external.ID, PortID: server.Port.ID})
-	got, err := client.FloatingIPs(t.Context(), made.RouterID)
+	got, err := client.FloatingIPs(t.Context(), created.RouterID)
 	if err != nil || len(got) != 1 || got[0].ID != floating.ID || got[0].Fixed != server.Address || got[0].PortID != server.Port.ID {
 		t.Fatalf("floating IPs: got %+v (%v), want one that leads to %s", got, err, server.Address)
 	}
 	if err := client.DeleteFloatingIP(t.Context(), got[0].ID); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := client.FloatingIPs(t.Context(), made.RouterID); err != nil || len(got) > 0 {
+	if got, err := client.FloatingIPs(t.Context(), created.RouterID); err != nil || len(got) > 0 {
 		t.Errorf("floating IPs: got %+v (%v), want none", got, err)
 	}
 }

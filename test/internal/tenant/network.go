@@ -51,46 +51,46 @@ func (c *Client) MakeNetwork(ctx context.Context, name string, subnet netip.Pref
 // MakeNetworkOn is MakeNetwork with a router that is there already, and that RemoveNetwork removes
 // as well; "" makes one.
 func (c *Client) MakeNetworkOn(ctx context.Context, name string, subnet netip.Prefix, routerID string) (Network, error) {
-	made := Network{Subnet: subnet, RouterID: routerID}
+	created := Network{Subnet: subnet, RouterID: routerID}
 	var lan, sub, router struct {
 		Network, Subnet, Router struct{ ID, GatewayIP string }
 	}
 	if err := c.call(ctx, http.MethodPost, network, "/v2.0/networks", object{"network": object{"name": name}}, &lan); err != nil {
-		return made, fmt.Errorf("make network %s: %w", name, err)
+		return created, fmt.Errorf("make network %s: %w", name, err)
 	}
-	made.ID = lan.Network.ID
-	made.Gateway = subnet.Masked().Addr().Next()
+	created.ID = lan.Network.ID
+	created.Gateway = subnet.Masked().Addr().Next()
 	if err := c.call(ctx, http.MethodPost, network, "/v2.0/subnets", object{"subnet": object{
-		"name": name, "network_id": made.ID, "ip_version": 4, "cidr": subnet.String(), "gateway_ip": made.Gateway.String(),
+		"name": name, "network_id": created.ID, "ip_version": 4, "cidr": subnet.String(), "gateway_ip": created.Gateway.String(),
 	}}, &sub); err != nil {
-		return made, fmt.Errorf("make subnet %s: %w", name, err)
+		return created, fmt.Errorf("make subnet %s: %w", name, err)
 	}
-	made.SubnetID = sub.Subnet.ID
-	if made.RouterID == "" {
+	created.SubnetID = sub.Subnet.ID
+	if created.RouterID == "" {
 		if err := c.call(ctx, http.MethodPost, network, "/v2.0/routers", object{"router": object{"name": name}}, &router); err != nil {
-			return made, fmt.Errorf("make router %s: %w", name, err)
+			return created, fmt.Errorf("make router %s: %w", name, err)
 		}
-		made.RouterID = router.Router.ID
+		created.RouterID = router.Router.ID
 	}
-	attach := "/v2.0/routers/" + made.RouterID + "/add_router_interface"
-	if err := c.call(ctx, http.MethodPut, network, attach, object{"subnet_id": made.SubnetID}, nil); err != nil {
-		return made, fmt.Errorf("attach subnet %s: %w", name, err)
+	attach := "/v2.0/routers/" + created.RouterID + "/add_router_interface"
+	if err := c.call(ctx, http.MethodPut, network, attach, object{"subnet_id": created.SubnetID}, nil); err != nil {
+		return created, fmt.Errorf("attach subnet %s: %w", name, err)
 	}
-	return made, nil
+	return created, nil
 }
 
 // AddIPv6 gives a network a subnet of that family, on the same router. Ports that are made
 // later have an address of each.
-func (c *Client) AddIPv6(ctx context.Context, made *Network, subnet netip.Prefix) error {
+func (c *Client) AddIPv6(ctx context.Context, created *Network, subnet netip.Prefix) error {
 	var sub struct{ Subnet struct{ ID string } }
 	if err := c.call(ctx, http.MethodPost, network, "/v2.0/subnets", object{"subnet": object{
-		"network_id": made.ID, "ip_version": 6, "cidr": subnet.String(),
+		"network_id": created.ID, "ip_version": 6, "cidr": subnet.String(),
 	}}, &sub); err != nil {
 		return fmt.Errorf("make subnet %s: %w", subnet, err)
 	}
-	made.IPv6SubnetID = sub.Subnet.ID
-	attach := "/v2.0/routers/" + made.RouterID + "/add_router_interface"
-	if err := c.call(ctx, http.MethodPut, network, attach, object{"subnet_id": made.IPv6SubnetID}, nil); err != nil {
+	created.IPv6SubnetID = sub.Subnet.ID
+	attach := "/v2.0/routers/" + created.RouterID + "/add_router_interface"
+	if err := c.call(ctx, http.MethodPut, network, attach, object{"subnet_id": created.IPv6SubnetID}, nil); err != nil {
 		return fmt.Errorf("attach subnet %s: %w", subnet, err)
 	}
 	return nil
@@ -98,13 +98,13 @@ func (c *Client) AddIPv6(ctx context.Context, made *Network, subnet netip.Prefix
 
 // RemoveNetwork removes what MakeNetwork made, as far as it came. Nothing may be
 // left on it but routes.
-func (c *Client) RemoveNetwork(ctx context.Context, made Network) error {
-	router := "/v2.0/routers/" + made.RouterID
-	if made.RouterID != "" {
-		if err := c.SetRoutes(ctx, made.RouterID, nil); err != nil {
+func (c *Client) RemoveNetwork(ctx context.Context, created Network) error {
+	router := "/v2.0/routers/" + created.RouterID
+	if created.RouterID != "" {
+		if err := c.SetRoutes(ctx, created.RouterID, nil); err != nil {
 			return err
 		}
-		for _, subnet := range []string{made.SubnetID, made.IPv6SubnetID} {
+		for _, subnet := range []string{created.SubnetID, created.IPv6SubnetID} {
 			if subnet == "" {
 				continue
 			}
@@ -116,10 +116,10 @@ func (c *Client) RemoveNetwork(ctx context.Context, made Network) error {
 			return fmt.Errorf("delete the router: %w", err)
 		}
 	}
-	if made.ID == "" {
+	if created.ID == "" {
 		return nil
 	}
-	if err := c.call(ctx, http.MethodDelete, network, "/v2.0/networks/"+made.ID, nil, nil); err != nil {
+	if err := c.call(ctx, http.MethodDelete, network, "/v2.0/networks/"+created.ID, nil, nil); err != nil {
 		return fmt.Errorf("delete the network: %w", err)
 	}
 	return nil
@@ -174,17 +174,17 @@ func (c *Client) Ports(ctx context.Context, networkID string) ([]Port, error) {
 }
 
 // RouterPort is the router's port on its network, with the gateway's address.
-func (c *Client) RouterPort(ctx context.Context, made Network) (Port, error) {
-	ports, err := c.Ports(ctx, made.ID)
+func (c *Client) RouterPort(ctx context.Context, created Network) (Port, error) {
+	ports, err := c.Ports(ctx, created.ID)
 	if err != nil {
 		return Port{}, err
 	}
 	for _, port := range ports {
-		if port.DeviceID == made.RouterID && len(port.FixedIPs) == 1 {
+		if port.DeviceID == created.RouterID && len(port.FixedIPs) == 1 {
 			return port, nil
 		}
 	}
-	return Port{}, fmt.Errorf("find the router's port: router %s has none on network %s", made.RouterID, made.ID)
+	return Port{}, fmt.Errorf("find the router's port: router %s has none on network %s", created.RouterID, created.ID)
 }
 
 // Port reads one port.

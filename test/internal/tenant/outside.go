@@ -17,7 +17,7 @@ type FloatingIP struct {
 
 // OpenDoor gives a network's router a gateway to the first external network, and
 // returns that network's id.
-func (c *Client) OpenDoor(ctx context.Context, made Network) (string, error) {
+func (c *Client) OpenDoor(ctx context.Context, created Network) (string, error) {
 	var list struct{ Networks []struct{ ID string } }
 	if err := c.call(ctx, http.MethodGet, network, "/v2.0/networks?router%3Aexternal=true", nil, &list); err != nil {
 		return "", fmt.Errorf("list external networks: %w", err)
@@ -27,7 +27,7 @@ func (c *Client) OpenDoor(ctx context.Context, made Network) (string, error) {
 	}
 	id := list.Networks[0].ID
 	gateway := object{"router": object{"external_gateway_info": object{"network_id": id}}}
-	if err := c.call(ctx, http.MethodPut, network, "/v2.0/routers/"+made.RouterID, gateway, nil); err != nil {
+	if err := c.call(ctx, http.MethodPut, network, "/v2.0/routers/"+created.RouterID, gateway, nil); err != nil {
 		return "", fmt.Errorf("set the router's gateway: %w", err)
 	}
 	return id, nil
@@ -35,14 +35,14 @@ func (c *Client) OpenDoor(ctx context.Context, made Network) (string, error) {
 
 // MakeFloatingIP has an address of an external network lead to a port.
 func (c *Client) MakeFloatingIP(ctx context.Context, externalID, portID, description string) (FloatingIP, error) {
-	var made struct{ FloatingIP FloatingIP }
+	var created struct{ FloatingIP FloatingIP }
 	err := c.call(ctx, http.MethodPost, network, "/v2.0/floatingips", object{"floatingip": object{
 		"floating_network_id": externalID, "port_id": portID, "description": description,
-	}}, &made)
+	}}, &created)
 	if err != nil {
 		return FloatingIP{}, fmt.Errorf("make floating IP: %w", err)
 	}
-	return made.FloatingIP, nil
+	return created.FloatingIP, nil
 }
 
 // FloatingIPs are those that lead through a router.

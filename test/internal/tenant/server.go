@@ -42,24 +42,24 @@ func (c *Client) BootAt(ctx context.Context, name, networkID, address string) (S
 	if err != nil {
 		return server, err
 	}
-	var made struct{ Server struct{ ID, Status string } }
+	var created struct{ Server struct{ ID, Status string } }
 	err = c.call(ctx, http.MethodPost, compute, "/servers", object{"server": object{
 		"name": name, "flavorRef": flavor, "imageRef": image, "networks": []object{port},
-	}}, &made)
+	}}, &created)
 	if err != nil {
 		return server, fmt.Errorf("boot server %s: %w", name, err)
 	}
-	server.ID = made.Server.ID
+	server.ID = created.Server.ID
 	ctx, cancel := context.WithTimeout(ctx, bootTimeout)
 	defer cancel()
-	for made.Server.Status != "ACTIVE" {
-		if made.Server.Status == "ERROR" {
+	for created.Server.Status != "ACTIVE" {
+		if created.Server.Status == "ERROR" {
 			return server, fmt.Errorf("boot server %s: it is in ERROR", name)
 		}
 		if err := pause(ctx, 700*time.Millisecond); err != nil {
 			return server, fmt.Errorf("boot server %s: %w", name, err)
 		}
-		if err := c.call(ctx, http.MethodGet, compute, "/servers/"+server.ID, nil, &made); err != nil {
+		if err := c.call(ctx, http.MethodGet, compute, "/servers/"+server.ID, nil, &created); err != nil {
 			return server, fmt.Errorf("boot server %s: %w", name, err)
 		}
 	}

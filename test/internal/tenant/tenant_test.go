@@ -28,14 +28,14 @@ func login(t *testing.T) (*simulator.Cloud, *tenant.Client, tenant.Account) {
 
 func TestNetwork_Lifecycle(t *testing.T) {
 	cloud, client, _ := login(t)
-	made, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
+	created, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := made.Gateway.String(); got != "192.168.11.1" {
+	if got := created.Gateway.String(); got != "192.168.11.1" {
 		t.Errorf("gateway: got %s", got)
 	}
-	server, err := client.Boot(t.Context(), "node-1", made.ID)
+	server, err := client.Boot(t.Context(), "node-1", created.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,10 +43,10 @@ func TestNetwork_Lifecycle(t *testing.T) {
 		t.Errorf("server: %+v", server)
 	}
 	want := []tenant.Route{{Destination: "10.244.0.0/24", NextHop: server.Address}}
-	if err := client.SetRoutes(t.Context(), made.RouterID, want); err != nil {
+	if err := client.SetRoutes(t.Context(), created.RouterID, want); err != nil {
 		t.Fatal(err)
 	}
-	got, err := client.Routes(t.Context(), made.RouterID)
+	got, err := client.Routes(t.Context(), created.RouterID)
 	if diff := cmp.Diff(want, got); diff != "" || err != nil {
 		t.Errorf("routes (-want +got):\n%s (%v)", diff, err)
 	}
@@ -60,13 +60,13 @@ func TestNetwork_Lifecycle(t *testing.T) {
 	if err := client.DeleteServer(t.Context(), server.ID); err != nil {
 		t.Fatal(err)
 	}
-	if err := client.RemoveNetwork(t.Context(), made); err != nil {
+	if err := client.RemoveNetwork(t.Context(), created); err != nil {
 		t.Fatal(err)
 	}
 	if left := cloud.Servers(); len(left) > 0 {
 		t.Errorf("servers left: %v", left)
 	}
-	if _, err := client.Routes(t.Context(), made.RouterID); !tenant.IsNotFound(err) {
+	if _, err := client.Routes(t.Context(), created.RouterID); !tenant.IsNotFound(err) {
 		t.Errorf("the router is still there: %v", err)
 	}
 }
@@ -104,21 +104,21 @@ func TestCloudConf_Parsed(t *testing.T) {
 
 func TestNetwork_DualStack(t *testing.T) {
 	_, client, _ := login(t)
-	made, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
+	created, err := client.MakeNetwork(t.Context(), "nodes", netip.MustParsePrefix("192.168.11.0/24"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := client.AddIPv6(t.Context(), &made, netip.MustParsePrefix("fd00:11::/64")); err != nil {
+	if err := client.AddIPv6(t.Context(), &created, netip.MustParsePrefix("fd00:11::/64")); err != nil {
 		t.Fatal(err)
 	}
-	server, err := client.Boot(t.Context(), "node-1", made.ID)
+	server, err := client.Boot(t.Context(), "node-1", created.ID)
 	if err != nil || len(server.Port.FixedIPs) != 2 {
 		t.Fatalf("got %+v (%v), want two addresses", server, err)
 	}
 	if err := client.DeleteServer(t.Context(), server.ID); err != nil {
 		t.Fatal(err)
 	}
-	if err := client.RemoveNetwork(t.Context(), made); err != nil {
+	if err := client.RemoveNetwork(t.Context(), created); err != nil {
 		t.Error(err)
 	}
 }

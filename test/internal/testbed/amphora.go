@@ -16,15 +16,15 @@ const amphoraeDir = stateDir + "/amphorae"
 const healthManager = "octavia-health-manager"
 
 // amphorae is where the folders of the amphorae are on this machine; "" without real ones.
-func (b *Testbed) amphorae() string {
-	if !b.hasAmphorae() {
+func (te *Testbed) amphorae() string {
+	if !te.hasAmphorae() {
 		return ""
 	}
-	return b.path(amphoraeDir)
+	return te.path(amphoraeDir)
 }
 
 // hasAmphorae reports whether the provider amphora serves.
-func (b *Testbed) hasAmphorae() bool { return slices.Contains(b.opts.With, withAmphora) }
+func (te *Testbed) hasAmphorae() bool { return slices.Contains(te.opts.With, withAmphora) }
 
 // giveAmphorae changes Octavia to what it is with real amphorae.
 func giveAmphorae(all []service) {

@@ -52,15 +52,15 @@ func addEncryptedType(ctx context.Context, admin *api.Client) error {
 	if admin.Endpoint("key-manager") == "" {
 		return nil
 	}
-	var made struct {
+	var created struct {
 		Type struct{ ID string } `json:"volume_type"`
 	}
-	err := admin.Do(ctx, http.MethodPost, "block-storage", "/types", object{"volume_type": object{"name": "encrypted"}}, &made)
+	err := admin.Do(ctx, http.MethodPost, "block-storage", "/types", object{"volume_type": object{"name": "encrypted"}}, &created)
 	if err != nil {
 		return fmt.Errorf("add volume type encrypted: %w", err)
 	}
 	luks := object{"provider": "luks", "control_location": "front-end", "cipher": "aes-xts-plain64", "key_size": 256}
-	if err := admin.Do(ctx, http.MethodPost, "block-storage", "/types/"+made.Type.ID+"/encryption", object{"encryption": luks}, nil); err != nil {
+	if err := admin.Do(ctx, http.MethodPost, "block-storage", "/types/"+created.Type.ID+"/encryption", object{"encryption": luks}, nil); err != nil {
 		return fmt.Errorf("encrypt volume type: %w", err)
 	}
 	return nil

@@ -81,28 +81,28 @@ func (f facts) Has(name string) bool {
 func (f facts) State() string { return stateDir }
 
 // configure writes the configuration of every service, and the drivers.
-func (b *Testbed) configure(context.Context) error {
+func (te *Testbed) configure(context.Context) error {
 	hostname, err := os.Hostname()
 	if err != nil {
 		return fmt.Errorf("read this machine's name: %w", err)
 	}
-	if err := b.write("/etc/hosts", "127.0.0.1 localhost "+hostname+"\n", 0o644); err != nil {
+	if err := te.write("/etc/hosts", "127.0.0.1 localhost "+hostname+"\n", 0o644); err != nil {
 		return err
 	}
 	for _, dir := range []string{logDir, runDir} {
-		if err := os.MkdirAll(b.path(dir), 0o755); err != nil {
+		if err := os.MkdirAll(te.path(dir), 0o755); err != nil {
 			return fmt.Errorf("make %s: %w", dir, err)
 		}
 	}
-	if err := os.Chmod(b.path(runDir), 0o1777); err != nil { // MariaDB makes its socket there, not as root
+	if err := os.Chmod(te.path(runDir), 0o1777); err != nil { // MariaDB makes its socket there, not as root
 		return fmt.Errorf("open %s: %w", runDir, err)
 	}
-	for _, s := range b.services {
-		if err := b.configureService(s); err != nil {
+	for _, s := range te.services {
+		if err := te.configureService(s); err != nil {
 			return fmt.Errorf("configure %s: %w", s.name, err)
 		}
 	}
-	if err := b.placeNovaDriver(); err != nil {
+	if err := te.placeNovaDriver(); err != nil {
 		return err
 	}
 	return fs.WalkDir(driverFiles, "drivers", func(name string, entry fs.DirEntry, err error) error {
@@ -113,12 +113,12 @@ func (b *Testbed) configure(context.Context) error {
 		if err != nil {
 			return err
 		}
-		return b.write(path.Join(driversDir, strings.TrimPrefix(name, "drivers/")), string(content), 0o644)
+		return te.write(path.Join(driversDir, strings.TrimPrefix(name, "drivers/")), string(content), 0o644)
 	})
 }
 
-func (b *Testbed) configureService(s service) error {
-	if err := os.MkdirAll(b.path(path.Join(stateDir, s.name)), 0o755); err != nil {
+func (te *Testbed) configureService(s service) error {
+	if err := os.MkdirAll(te.path(path.Join(stateDir, s.name)), 0o755); err != nil {
 		return err
 	}
 	folder := path.Join("config", s.name)
@@ -130,16 +130,16 @@ func (b *Testbed) configureService(s service) error {
 		if err != nil {
 			return err
 		}
-		text, err := b.render(s, name, string(source))
+		text, err := te.render(s, name, string(source))
 		if err != nil {
 			return err
 		}
-		return b.write(path.Join("/etc", strings.TrimPrefix(name, "config/")), text, 0o640)
+		return te.write(path.Join("/etc", strings.TrimPrefix(name, "config/")), text, 0o640)
 	})
 }
 
 // render fills a template in, which may use those of shared.tmpl.
-func (b *Testbed) render(s service, name, source string) (string, error) {
+func (te *Testbed) render(s service, name, source string) (string, error) {
 	parsed, err := template.New(name).Option("missingkey=error").Parse(source)
 	if err != nil {
 		return "", err
@@ -148,19 +148,19 @@ func (b *Testbed) render(s service, name, source string) (string, error) {
 		return "", err
 	}
 	var out strings.Builder
-	if err := parsed.Lookup(name).Execute(&out, facts{testbed: b, Name: s.name, Kind: s.kind}); err != nil {
+	if err := parsed.Lookup(name).Execute(&out, facts{testbed: te, Name: s.name, Kind: s.kind}); err != nil {
 		return "", err
 	}
 	return out.String(), nil
 }
 
 // renderAll fills in the words of a command.
-func (b *Testbed) renderAll(s service, words []string) ([]string, error) {
+func (te *Testbed) renderAll(s service, words []string) ([]string, error) {
 	var problems []error
 	rendered := make([]string, len(words))
 	for i, word := range words {
 		var err error
-		rendered[i], err = b.render(s, "word", word)
+		rendered[i], err = te.render(s, "word", word)
 		problems = append(problems, err)
 	}
 	return rendered, errors.Join(problems...)

@@ -17,21 +17,21 @@ import (
 // packets from servers and from outside ("" without a data plane), and UNDERLAY_OPENSTACK_AMPHORAE to
 // kill an amphora ("" without real ones), and UNDERLAY_OPENSTACK_HOSTS to look into routers and
 // stop agents ("" without them); every OpenStack client takes the rest.
-func (b *Testbed) writeEnv(context.Context) error {
-	authURL := b.url("keystone") + "/v3"
+func (te *Testbed) writeEnv(context.Context) error {
+	authURL := te.url("keystone") + "/v3"
 	var text strings.Builder
 	for _, variable := range [][2]string{
 		{"UNDERLAY_OPENSTACK", authURL},
 		{"UNDERLAY_OPENSTACK_PROJECTS", strings.Join(MoreProjects, " ")},
-		{"UNDERLAY_OPENSTACK_ROOT", b.root},
-		{"UNDERLAY_OPENSTACK_DEVICES", b.devices()},
-		{"UNDERLAY_OPENSTACK_NAMESPACES", b.namespaces()},
-		{"UNDERLAY_OPENSTACK_AMPHORAE", b.amphorae()},
-		{"UNDERLAY_OPENSTACK_HOSTS", b.hosts()},
+		{"UNDERLAY_OPENSTACK_ROOT", te.root},
+		{"UNDERLAY_OPENSTACK_DEVICES", te.devices()},
+		{"UNDERLAY_OPENSTACK_NAMESPACES", te.namespaces()},
+		{"UNDERLAY_OPENSTACK_AMPHORAE", te.amphorae()},
+		{"UNDERLAY_OPENSTACK_HOSTS", te.hosts()},
 		{"OS_AUTH_URL", authURL},
 		{"OS_IDENTITY_API_VERSION", "3"},
 		{"OS_USERNAME", User},
-		{"OS_PASSWORD", b.secret},
+		{"OS_PASSWORD", te.secret},
 		{"OS_PROJECT_NAME", Project},
 		{"OS_USER_DOMAIN_NAME", "Default"},
 		{"OS_PROJECT_DOMAIN_NAME", "Default"},
@@ -39,8 +39,8 @@ func (b *Testbed) writeEnv(context.Context) error {
 	} {
 		fmt.Fprintf(&text, "export %s='%s'\n", variable[0], variable[1])
 	}
-	if err := os.WriteFile(b.EnvFile(), []byte(text.String()), 0o600); err != nil {
-		return fmt.Errorf("write %s: %w", b.EnvFile(), err)
+	if err := os.WriteFile(te.EnvFile(), []byte(text.String()), 0o600); err != nil {
+		return fmt.Errorf("write %s: %w", te.EnvFile(), err)
 	}
 	return nil
 }

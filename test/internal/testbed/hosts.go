@@ -32,15 +32,15 @@ const hostsDir = stateDir + "/hosts"
 const queueSocket = runDir + "/rabbitmq.sock"
 
 // hosts is where their folders are on this machine; "" when there are none.
-func (b *Testbed) hosts() string {
-	if !b.hasAgents() {
+func (te *Testbed) hosts() string {
+	if !te.hasAgents() {
 		return ""
 	}
-	return b.path(hostsDir)
+	return te.path(hostsDir)
 }
 
 // hasAgents reports whether Neutron's agents move packets.
-func (b *Testbed) hasAgents() bool { return slices.Contains(b.opts.With, withAgents) }
+func (te *Testbed) hasAgents() bool { return slices.Contains(te.opts.With, withAgents) }
 
 // moveOntoAgents changes services to what they are with Neutron's agents.
 // https://docs.openstack.org/neutron/2025.1/admin/deploy-ovs-ha-dvr.html
@@ -121,62 +121,62 @@ exec chroot . sh -c 'trap exit TERM; for run in "$0"/*/run; do supervise "${run%
 const hostNamespaces = syscall.CLONE_NEWNET | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS
 
 // startHosts starts the hosts and the computer outside, cables them, and then starts the agents.
-func (b *Testbed) startHosts(ctx context.Context) error {
+func (te *Testbed) startHosts(ctx context.Context) error {
 	all := []process{
 		{name: "queue", command: []string{"/usr/bin/socat", "UNIX-LISTEN:" + queueSocket + ",fork", "TCP:" + addressOf("rabbitmq") + ",nodelay"}},
 		{name: outsideProcess, namespaces: syscall.CLONE_NEWNET, command: []string{"/usr/bin/sleep", "infinity"}},
 	}
 	for _, host := range hostNames {
 		dir := hostsDir + "/" + host
-		if err := b.writeHostPrograms(host); err != nil {
+		if err := te.writeHostPrograms(host); err != nil {
 			return err
 		}
 		all = append(all, process{
 			name: host, command: []string{"/bin/sh", "-ec", hostInit, "sh", host, dir}, ownMounts: true, namespaces: hostNamespaces,
 			ready: func(context.Context) error {
-				_, err := os.Stat(b.path(dir + "/run/openvswitch/db.sock"))
+				_, err := os.Stat(te.path(dir + "/run/openvswitch/db.sock"))
 				return err
 			},
 		})
 	}
-	if err := b.makeTun(); err != nil {
+	if err := te.makeTun(); err != nil {
 		return err
 	}
-	if err := b.startAll(ctx, all); err != nil {
+	if err := te.startAll(ctx, all); err != nil {
 		return err
 	}
-	pids := b.recorded()
-	if err := b.cableHosts(ctx, pids); err != nil {
+	pids := te.recorded()
+	if err := te.cableHosts(ctx, pids); err != nil {
 		return err
 	}
 	for _, host := range hostNames {
-		if err := b.startAgents(ctx, host, pids[host]); err != nil {
+		if err := te.startAgents(ctx, host, pids[host]); err != nil {
 			return err
 		}
 	}
-	return b.write(namespacesDir+"/"+outsideProcess, strconv.Itoa(pids[outsideProcess]), 0o644)
+	return te.write(namespacesDir+"/"+outsideProcess, strconv.Itoa(pids[outsideProcess]), 0o644)
 }
 
 // writeHostPrograms makes the folders that supervise wants. The agents wait for their bridges.
-func (b *Testbed) writeHostPrograms(host string) error {
+func (te *Testbed) writeHostPrograms(host string) error {
 	dir := hostsDir + "/" + host
 	for name, source := range hostPrograms {
-		line, err := b.render(service{}, "run", source)
+		line, err := te.render(service{}, "run", source)
 		if err != nil {
 			return err
 		}
 		script := fmt.Sprintf("#!/bin/sh\nexec %s >>%s/%s-%s.log 2>&1\n", line, logDir, host, name)
-		if err := b.write(dir+"/"+name+"/run", script, 0o755); err != nil {
+		if err := te.write(dir+"/"+name+"/run", script, 0o755); err != nil {
 			return err
 		}
 	}
-	return errors.Join(b.write(dir+"/ovs-agent/down", "", 0o644), b.write(dir+"/l3-agent/down", "", 0o644))
+	return errors.Join(te.write(dir+"/ovs-agent/down", "", 0o644), te.write(dir+"/l3-agent/down", "", 0o644))
 }
 
 // cableHosts gives each host a link "public" to the computer outside, which is the switch of the
 // external network, and a link "tenant" to the other host. Open vSwitch in user space would pass
 // on checksums that the kernel has left to hardware, so no link leaves any.
-func (b *Testbed) cableHosts(ctx context.Context, pids map[string]int) error {
+func (te *Testbed) cableHosts(ctx context.Context, pids map[string]int) error {
 	const script = `
 		ip link set lo up
 		ip link add eth0 address 02:00:cb:00:71:01 type bridge
@@ -189,12 +189,12 @@ func (b *Testbed) cableHosts(ctx context.Context, pids map[string]int) error {
 			ip link set "host$pid" master eth0 up
 		done`
 	first, second := strconv.Itoa(pids[hostNames[0]]), strconv.Itoa(pids[hostNames[1]])
-	return b.run(ctx, "ovs", enter(pids[outsideProcess], "/bin/sh", "-ec", script, "sh", first, second)...)
+	return te.run(ctx, "ovs", enter(pids[outsideProcess], "/bin/sh", "-ec", script, "sh", first, second)...)
 }
 
 // startAgents gives a host's switch a bridge for each link, and starts its agents. TCP sequence
 // numbers are not checked: see startOVN.
-func (b *Testbed) startAgents(ctx context.Context, host string, pid int) error {
+func (te *Testbed) startAgents(ctx context.Context, host string, pid int) error {
 	const script = `
 		ovs-vsctl --retry --timeout=60 --no-wait init
 		for link in public tenant; do
@@ -205,10 +205,10 @@ func (b *Testbed) startAgents(ctx context.Context, host string, pid int) error {
 		ovs-appctl dpctl/ct-disable-tcp-seq-chk
 		svc -u "$1/ovs-agent" "$1/l3-agent"`
 	dir := hostsDir + "/" + host
-	if err := b.write(dir+"/pid", strconv.Itoa(pid), 0o644); err != nil {
+	if err := te.write(dir+"/pid", strconv.Itoa(pid), 0o644); err != nil {
 		return err
 	}
-	return b.run(ctx, "ovs", "/usr/bin/nsenter", "--target", strconv.Itoa(pid), "--net", "--mount", "--pid", "--root", "--wd", "--",
+	return te.run(ctx, "ovs", "/usr/bin/nsenter", "--target", strconv.Itoa(pid), "--net", "--mount", "--pid", "--root", "--wd", "--",
 		"/bin/sh", "-ec", script, "sh", dir)
 }
 

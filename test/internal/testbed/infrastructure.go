@@ -17,31 +17,31 @@ var infrastructurePorts = map[string]bool{"rabbitmq": true, "epmd": true, "memca
 
 // startInfrastructure starts what the services stand on. Nothing of it survives
 // Down, so MariaDB need not write through to the disk.
-func (b *Testbed) startInfrastructure(ctx context.Context) error {
+func (te *Testbed) startInfrastructure(ctx context.Context) error {
 	const mariadb, rabbitmq = stateDir + "/mariadb", stateDir + "/rabbitmq"
 	for _, dir := range []string{mariadb, rabbitmq} {
-		if err := os.MkdirAll(b.path(dir), 0o755); err != nil {
+		if err := os.MkdirAll(te.path(dir), 0o755); err != nil {
 			return fmt.Errorf("make %s: %w", dir, err)
 		}
 	}
-	rabbitConf, err := b.render(service{}, "rabbitmq.conf", rabbitmqConf)
+	rabbitConf, err := te.render(service{}, "rabbitmq.conf", rabbitmqConf)
 	if err != nil {
 		return err
 	}
 	if err := errors.Join(
-		b.write(rabbitmq+"/rabbitmq.conf", rabbitConf, 0o600),
-		b.write(rabbitmq+"/plugins", "[].\n", 0o644),
-		b.run(ctx, "mariadb", "/usr/bin/chown", "mysql:mysql", mariadb),
+		te.write(rabbitmq+"/rabbitmq.conf", rabbitConf, 0o600),
+		te.write(rabbitmq+"/plugins", "[].\n", 0o644),
+		te.run(ctx, "mariadb", "/usr/bin/chown", "mysql:mysql", mariadb),
 	); err != nil {
 		return err
 	}
-	if err := b.run(ctx, "mariadb", "/usr/bin/mariadb-install-db", "--user=mysql", "--datadir="+mariadb,
+	if err := te.run(ctx, "mariadb", "/usr/bin/mariadb-install-db", "--user=mysql", "--datadir="+mariadb,
 		"--auth-root-authentication-method=normal", "--skip-test-db"); err != nil {
 		return err
 	}
-	return b.startAll(ctx, []process{
+	return te.startAll(ctx, []process{
 		{
-			name: "mariadb", ready: func(ctx context.Context) error { return b.sql(ctx, "select 1") },
+			name: "mariadb", ready: func(ctx context.Context) error { return te.sql(ctx, "select 1") },
 			command: []string{
 				"/usr/sbin/mariadbd", "--no-defaults", "--user=mysql", "--datadir=" + mariadb, "--pid-file=" + mariadb + "/pid",
 				"--socket=" + databaseSocket, "--skip-networking", "--max-connections=400", "--innodb-buffer-pool-size=128M",
@@ -84,8 +84,8 @@ func rabbitmqEnv(dir string) []string {
 }
 
 // sql runs one statement.
-func (b *Testbed) sql(ctx context.Context, statement string) error {
-	out, err := b.command(ctx, "/usr/bin/mariadb", "--no-defaults", "-uroot", "-S", databaseSocket, "-e", statement).CombinedOutput()
+func (te *Testbed) sql(ctx context.Context, statement string) error {
+	out, err := te.command(ctx, "/usr/bin/mariadb", "--no-defaults", "-uroot", "-S", databaseSocket, "-e", statement).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("run %q in MariaDB: %w: %s", statement, err, out)
 	}

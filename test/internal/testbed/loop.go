@@ -16,16 +16,16 @@ import (
 const devicesDir = stateDir + "/devices"
 
 // devices is where they are on this machine, "" when there are none.
-func (b *Testbed) devices() string {
-	if !b.opts.LoopDevices {
+func (te *Testbed) devices() string {
+	if !te.opts.LoopDevices {
 		return ""
 	}
-	return b.path(devicesDir)
+	return te.path(devicesDir)
 }
 
 // releaseLoops ends the loop devices whose files are this testbed's. One that
 // is mounted goes with its mount.
-func (b *Testbed) releaseLoops() error {
+func (te *Testbed) releaseLoops() error {
 	backing, err := filepath.Glob("/sys/block/loop*/loop/backing_file")
 	if err != nil {
 		return fmt.Errorf("find loop devices: %w", err)
@@ -33,7 +33,7 @@ func (b *Testbed) releaseLoops() error {
 	var problems []error
 	for _, note := range backing {
 		file, err := os.ReadFile(note)
-		if err != nil || !strings.HasPrefix(string(file), b.path(stateDir)+"/") {
+		if err != nil || !strings.HasPrefix(string(file), te.path(stateDir)+"/") {
 			continue // it has just gone, or is not ours
 		}
 		problems = append(problems, releaseLoop("/dev/"+strings.Split(note, "/")[3]))

@@ -31,14 +31,14 @@ func neutron() service {
 
 // addExternalNetwork is where routers have their gateways and floating IPs come from.
 func addExternalNetwork(ctx context.Context, admin *api.Client) error {
-	var made struct{ Network struct{ ID string } }
+	var created struct{ Network struct{ ID string } }
 	err := admin.Do(ctx, http.MethodPost, "network", "/v2.0/networks", map[string]any{"network": map[string]any{
 		"name": "public", "router:external": true, "provider:network_type": "flat", "provider:physical_network": "public",
-	}}, &made)
+	}}, &created)
 	if err != nil {
 		return err
 	}
 	return admin.Do(ctx, http.MethodPost, "network", "/v2.0/subnets", map[string]any{"subnet": map[string]any{
-		"name": "public", "network_id": made.Network.ID, "ip_version": 4, "cidr": "203.0.113.0/24", "enable_dhcp": false,
+		"name": "public", "network_id": created.Network.ID, "ip_version": 4, "cidr": "203.0.113.0/24", "enable_dhcp": false,
 	}}, nil)
 }

@@ -77,13 +77,13 @@ const (
 )
 
 // novaDriver is what servers are made by: see drivers/underlay_testbed/nova.py.
-func (b *Testbed) novaDriver() string {
+func (te *Testbed) novaDriver() string {
 	switch {
-	case b.opts.LoopDevices && b.movesPackets():
+	case te.opts.LoopDevices && te.movesPackets():
 		return "underlay.NamespacesWithLoopDevices"
-	case b.opts.LoopDevices:
+	case te.opts.LoopDevices:
 		return "underlay.LoopDevices"
-	case b.movesPackets():
+	case te.movesPackets():
 		return "underlay.Namespaces"
 	default: // Nova's own: nothing boots, and all that is above the hypervisor is real
 		return "fake.FakeDriver"
@@ -91,10 +91,10 @@ func (b *Testbed) novaDriver() string {
 }
 
 // placeNovaDriver puts the driver where Nova looks for one, if it is ours.
-func (b *Testbed) placeNovaDriver() error {
-	class, ours := strings.CutPrefix(b.novaDriver(), "underlay.")
+func (te *Testbed) placeNovaDriver() error {
+	class, ours := strings.CutPrefix(te.novaDriver(), "underlay.")
 	if !ours {
 		return nil
 	}
-	return b.write(ourDriver, "from underlay_testbed.nova import "+class+"  # noqa: F401\n", 0o644)
+	return te.write(ourDriver, "from underlay_testbed.nova import "+class+"  # noqa: F401\n", 0o644)
 }

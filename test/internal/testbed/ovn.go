@@ -37,18 +37,18 @@ const OutsideAddress = "203.0.113.1"
 const namespacesDir = stateDir + "/namespaces"
 
 // namespaces is where they are on this machine, "" when there are none.
-func (b *Testbed) namespaces() string {
-	if !b.movesPackets() {
+func (te *Testbed) namespaces() string {
+	if !te.movesPackets() {
 		return ""
 	}
-	return b.path(namespacesDir)
+	return te.path(namespacesDir)
 }
 
 // movesPackets reports whether the cloud has a data plane.
-func (b *Testbed) movesPackets() bool { return b.hasOVN() || b.hasAgents() }
+func (te *Testbed) movesPackets() bool { return te.hasOVN() || te.hasAgents() }
 
 // hasOVN reports whether its data plane is OVN.
-func (b *Testbed) hasOVN() bool { return slices.Contains(b.opts.With, withOVN) }
+func (te *Testbed) hasOVN() bool { return slices.Contains(te.opts.With, withOVN) }
 
 // moveOntoOVN changes services to what they are with OVN.
 // https://docs.openstack.org/neutron/2025.1/install/ovn/manual_install.html
@@ -77,38 +77,38 @@ var ovnFolders = []string{"openvswitch", "ovn", "octavia"}
 
 // startOVN starts the switch, OVN's databases and its controller, and puts a
 // computer onto the external network.
-func (b *Testbed) startOVN(ctx context.Context) error {
-	if !b.hasOVN() {
+func (te *Testbed) startOVN(ctx context.Context) error {
+	if !te.hasOVN() {
 		return nil
 	}
-	if err := b.makeOVNFolders(); err != nil {
+	if err := te.makeOVNFolders(); err != nil {
 		return err
 	}
 	databases := []process{
-		b.ovsdb("ovs-db", "/run/openvswitch/db.sock", "/usr/share/openvswitch/vswitch.ovsschema"),
+		te.ovsdb("ovs-db", "/run/openvswitch/db.sock", "/usr/share/openvswitch/vswitch.ovsschema"),
 		// Two servers: locks are a server's, and Octavia's agent takes one of the same name on both.
-		b.ovsdb("ovn-nb", "/run/ovn/ovnnb_db.sock", "/usr/share/ovn/ovn-nb.ovsschema"),
-		b.ovsdb("ovn-sb", "/run/ovn/ovnsb_db.sock", "/usr/share/ovn/ovn-sb.ovsschema"),
+		te.ovsdb("ovn-nb", "/run/ovn/ovnnb_db.sock", "/usr/share/ovn/ovn-nb.ovsschema"),
+		te.ovsdb("ovn-sb", "/run/ovn/ovnsb_db.sock", "/usr/share/ovn/ovn-sb.ovsschema"),
 	}
-	if err := b.startAll(ctx, databases); err != nil {
+	if err := te.startAll(ctx, databases); err != nil {
 		return err
 	}
-	if err := errors.Join(b.ovs(ctx, "ovs-vsctl", "--no-wait", "init"), b.ovs(ctx, "ovs-vsctl", append([]string{"--no-wait", "set", "open", "."}, chassis...)...)); err != nil {
+	if err := errors.Join(te.ovs(ctx, "ovs-vsctl", "--no-wait", "init"), te.ovs(ctx, "ovs-vsctl", append([]string{"--no-wait", "set", "open", "."}, chassis...)...)); err != nil {
 		return err
 	}
-	if err := b.startAll(ctx, []process{
-		{name: switchProcess, ready: b.addBridges, command: inNamespace("exec /usr/sbin/ovs-vswitchd --pidfile")},
-		{name: outsideProcess, ready: b.cableOutside, command: inNamespace("exec sleep infinity")},
+	if err := te.startAll(ctx, []process{
+		{name: switchProcess, ready: te.addBridges, command: inNamespace("exec /usr/sbin/ovs-vswitchd --pidfile")},
+		{name: outsideProcess, ready: te.cableOutside, command: inNamespace("exec sleep infinity")},
 		{name: "ovn-northd", command: []string{"/usr/bin/ovn-northd", "--pidfile"}},
 	}); err != nil {
 		return err
 	}
 	// The kernel's datapath, which most clouds have, accepts TCP segments outside of the window
 	// that it has tracked (net/openvswitch/conntrack.c, __ovs_ct_lookup).
-	if err := b.ovs(ctx, "ovs-appctl", "dpctl/ct-disable-tcp-seq-chk"); err != nil {
+	if err := te.ovs(ctx, "ovs-appctl", "dpctl/ct-disable-tcp-seq-chk"); err != nil {
 		return err
 	}
-	return b.startAll(ctx, []process{{name: "ovn-controller", ready: b.chassisIsThere, command: []string{"/usr/bin/ovn-controller", "--pidfile"}}})
+	return te.startAll(ctx, []process{{name: "ovn-controller", ready: te.chassisIsThere, command: []string{"/usr/bin/ovn-controller", "--pidfile"}}})
 }
 
 // chassis is what ovn-controller reads of its host.
@@ -127,23 +127,23 @@ func inNamespace(line string) []string {
 	return []string{"/usr/bin/unshare", "--net", "/bin/sh", "-ec", "ip link set lo up; " + line}
 }
 
-func (b *Testbed) makeOVNFolders() error {
+func (te *Testbed) makeOVNFolders() error {
 	for _, name := range ovnFolders {
-		link, state := b.path("/run/"+name), runDir+"/"+name
-		if err := errors.Join(os.MkdirAll(b.path(state), 0o755), os.RemoveAll(link), os.Symlink(state, link)); err != nil {
+		link, state := te.path("/run/"+name), runDir+"/"+name
+		if err := errors.Join(os.MkdirAll(te.path(state), 0o755), os.RemoveAll(link), os.Symlink(state, link)); err != nil {
 			return fmt.Errorf("make %s: %w", state, err)
 		}
 	}
-	return b.makeTun()
+	return te.makeTun()
 }
 
 // makeTun gives the root the device by which the switch has links of its own.
-func (b *Testbed) makeTun() error {
+func (te *Testbed) makeTun() error {
 	const tun, major, minor = "/dev/net/tun", 10, 200
-	if _, err := os.Stat(b.path(tun)); err == nil {
+	if _, err := os.Stat(te.path(tun)); err == nil {
 		return nil
 	}
-	err := errors.Join(os.MkdirAll(b.path("/dev/net"), 0o755), unix.Mknod(b.path(tun), unix.S_IFCHR|0o600, int(unix.Mkdev(major, minor))))
+	err := errors.Join(os.MkdirAll(te.path("/dev/net"), 0o755), unix.Mknod(te.path(tun), unix.S_IFCHR|0o600, int(unix.Mkdev(major, minor))))
 	if err != nil {
 		return fmt.Errorf("make %s: %w", tun, err)
 	}
@@ -151,30 +151,30 @@ func (b *Testbed) makeTun() error {
 }
 
 // ovsdb is a database server; its database is made when it starts.
-func (b *Testbed) ovsdb(name, socket, schema string) process {
+func (te *Testbed) ovsdb(name, socket, schema string) process {
 	file := stateDir + "/" + name + ".db"
 	line := "ovsdb-tool create " + file + " " + schema + "; exec ovsdb-server " + file + " --remote=punix:" + socket +
 		" --unixctl=" + runDir + "/" + name + ".ctl"
 	return process{name: name, command: []string{"/bin/sh", "-ec", line}, ready: func(context.Context) error {
-		_, err := os.Stat(filepath.Join(b.root, stateDir, "run", filepath.Base(filepath.Dir(socket)), filepath.Base(socket)))
+		_, err := os.Stat(filepath.Join(te.root, stateDir, "run", filepath.Base(filepath.Dir(socket)), filepath.Base(socket)))
 		return err
 	}}
 }
 
 // ovs runs one of the tools of Open vSwitch and OVN.
-func (b *Testbed) ovs(ctx context.Context, tool string, args ...string) error {
-	return b.run(ctx, "ovs", append([]string{"/usr/bin/" + tool, "--timeout=20"}, args...)...)
+func (te *Testbed) ovs(ctx context.Context, tool string, args ...string) error {
+	return te.run(ctx, "ovs", append([]string{"/usr/bin/" + tool, "--timeout=20"}, args...)...)
 }
 
-func (b *Testbed) addBridges(ctx context.Context) error {
-	return b.ovs(ctx, "ovs-vsctl",
+func (te *Testbed) addBridges(ctx context.Context) error {
+	return te.ovs(ctx, "ovs-vsctl",
 		"--may-exist", "add-br", "br-int", "--", "set", "bridge", "br-int", "datapath_type=netdev", "fail-mode=secure",
 		"--", "--may-exist", "add-br", "br-ex", "--", "set", "bridge", "br-ex", "datapath_type=netdev")
 }
 
 // cableOutside plugs the computer outside into the external network.
-func (b *Testbed) cableOutside(ctx context.Context) error {
-	pids := b.recorded()
+func (te *Testbed) cableOutside(ctx context.Context) error {
+	pids := te.recorded()
 	inside, outside := pids[switchProcess], pids[outsideProcess]
 	own, errOwn := os.Readlink("/proc/self/ns/net")
 	for _, pid := range []int{inside, outside} {
@@ -184,16 +184,16 @@ func (b *Testbed) cableOutside(ctx context.Context) error {
 		}
 	}
 	line := fmt.Sprintf("ip link show outside 2>/dev/null || ip link add outside type veth peer name eth0 netns %d; ip link set outside up", outside)
-	if err := b.run(ctx, "ovs", enter(inside, "/bin/sh", "-ec", line)...); err != nil {
+	if err := te.run(ctx, "ovs", enter(inside, "/bin/sh", "-ec", line)...); err != nil {
 		return err
 	}
-	if err := b.write(namespacesDir+"/"+outsideProcess, strconv.Itoa(outside), 0o644); err != nil {
+	if err := te.write(namespacesDir+"/"+outsideProcess, strconv.Itoa(outside), 0o644); err != nil {
 		return err
 	}
-	if err := b.run(ctx, "ovs", enter(outside, "/bin/sh", "-ec", "ip addr replace "+OutsideAddress+"/24 dev eth0; ip link set eth0 up")...); err != nil {
+	if err := te.run(ctx, "ovs", enter(outside, "/bin/sh", "-ec", "ip addr replace "+OutsideAddress+"/24 dev eth0; ip link set eth0 up")...); err != nil {
 		return err
 	}
-	return b.ovs(ctx, "ovs-vsctl", "--may-exist", "add-port", "br-ex", "outside")
+	return te.ovs(ctx, "ovs-vsctl", "--may-exist", "add-port", "br-ex", "outside")
 }
 
 // enter is a command in the network namespace of a process.
@@ -201,6 +201,6 @@ func enter(pid int, argv ...string) []string {
 	return append([]string{"/usr/bin/nsenter", "--net=/proc/" + strconv.Itoa(pid) + "/ns/net", "--"}, argv...)
 }
 
-func (b *Testbed) chassisIsThere(ctx context.Context) error {
-	return b.ovs(ctx, "ovn-sbctl", "get", "chassis", novaHost, "hostname")
+func (te *Testbed) chassisIsThere(ctx context.Context) error {
+	return te.ovs(ctx, "ovn-sbctl", "get", "chassis", novaHost, "hostname")
 }

@@ -35,42 +35,42 @@ var basePackages = []string{
 }
 
 // install makes the root with all packages. What is there from an earlier run stays.
-func (b *Testbed) install(ctx context.Context) error {
-	if err := b.checkPorts(ctx); err != nil {
+func (te *Testbed) install(ctx context.Context) error {
+	if err := te.checkPorts(ctx); err != nil {
 		return err
 	}
-	if _, err := os.Stat(b.path(baseNote)); err != nil {
-		if err := b.bootstrap(ctx); err != nil {
+	if _, err := os.Stat(te.path(baseNote)); err != nil {
+		if err := te.bootstrap(ctx); err != nil {
 			return err
 		}
 	}
-	if err := os.MkdirAll(b.path(logDir), 0o755); err != nil {
+	if err := os.MkdirAll(te.path(logDir), 0o755); err != nil {
 		return fmt.Errorf("make the folder of logs: %w", err)
 	}
-	if err := b.mount(); err != nil {
+	if err := te.mount(); err != nil {
 		return err
 	}
-	return b.installPackages(ctx)
+	return te.installPackages(ctx)
 }
 
 // bootstrap makes a minimal Debian.
-func (b *Testbed) bootstrap(ctx context.Context) error {
-	if err := b.removeRoot(); err != nil { // half of one, from a run that was interrupted
+func (te *Testbed) bootstrap(ctx context.Context) error {
+	if err := te.removeRoot(); err != nil { // half of one, from a run that was interrupted
 		return err
 	}
-	if err := b.hostTools(ctx); err != nil {
+	if err := te.hostTools(ctx); err != nil {
 		return err
 	}
-	log := filepath.Join(b.opts.Dir, "bootstrap.log")
-	b.progress.detail = func() string { return lastLine(log) }
+	log := filepath.Join(te.opts.Dir, "bootstrap.log")
+	te.progress.detail = func() string { return lastLine(log) }
 	file, err := os.Create(log)
 	if err != nil {
 		return fmt.Errorf("open the log of the bootstrap: %w", err)
 	}
 	defer func() { _ = file.Close() }() // a log
 	source := func(address, suite string) string { return "deb " + address + " " + suite + " main" }
-	mirror := strings.TrimRight(b.opts.Mirror, "/")
-	cmd := exec.CommandContext(ctx, "mmdebstrap", "--variant=minbase", "--keyring="+keyring, suite, b.root,
+	mirror := strings.TrimRight(te.opts.Mirror, "/")
+	cmd := exec.CommandContext(ctx, "mmdebstrap", "--variant=minbase", "--keyring="+keyring, suite, te.root,
 		source(mirror, suite), source(mirror, suite+"-updates"), source(mirror+"-security", suite+"-security"))
 	cmd.Stdout, cmd.Stderr = file, file
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it unmounts what it has mounted
@@ -79,20 +79,20 @@ func (b *Testbed) bootstrap(ctx context.Context) error {
 		return fmt.Errorf("bootstrap Debian: %w; see %s", err, log)
 	}
 	return errors.Join(
-		b.write("/usr/sbin/policy-rc.d", "#!/bin/sh\n# Packages start no services here.\nexit 101\n", 0o755),
-		b.write("/etc/dpkg/dpkg.cfg.d/underlay", "force-unsafe-io\npath-exclude=/usr/share/doc/*\npath-exclude=/usr/share/man/*\npath-exclude=/usr/share/locale/*\n", 0o644),
-		b.write(baseNote, suite+"\n", 0o644),
+		te.write("/usr/sbin/policy-rc.d", "#!/bin/sh\n# Packages start no services here.\nexit 101\n", 0o755),
+		te.write("/etc/dpkg/dpkg.cfg.d/underlay", "force-unsafe-io\npath-exclude=/usr/share/doc/*\npath-exclude=/usr/share/man/*\npath-exclude=/usr/share/locale/*\n", 0o644),
+		te.write(baseNote, suite+"\n", 0o644),
 	)
 }
 
 // hostTools installs on this machine what makes a Debian.
-func (b *Testbed) hostTools(ctx context.Context) error {
+func (te *Testbed) hostTools(ctx context.Context) error {
 	_, missing := exec.LookPath("mmdebstrap")
 	_, keyless := os.Stat(keyring)
 	if missing == nil && keyless == nil {
 		return nil
 	}
-	b.progress.say("installing mmdebstrap and debian-archive-keyring on this machine")
+	te.progress.say("installing mmdebstrap and debian-archive-keyring on this machine")
 	for _, args := range [][]string{{"update", "-q"}, {"install", "-q", "-y", "--no-install-recommends", "mmdebstrap", "debian-archive-keyring"}} {
 		cmd := exec.CommandContext(ctx, "apt-get", args...)
 		cmd.Env = append(os.Environ(), "DEBIAN_FRONTEND=noninteractive")
@@ -108,12 +108,12 @@ func (b *Testbed) hostTools(ctx context.Context) error {
 }
 
 // installPackages installs those that the root does not have.
-func (b *Testbed) installPackages(ctx context.Context) error {
+func (te *Testbed) installPackages(ctx context.Context) error {
 	wanted := slices.Clone(basePackages)
-	for _, s := range b.services {
+	for _, s := range te.services {
 		wanted = append(wanted, s.packages...)
 	}
-	note, err := os.ReadFile(b.path(packagesNote))
+	note, err := os.ReadFile(te.path(packagesNote))
 	if err != nil && !os.IsNotExist(err) {
 		return fmt.Errorf("read the list of packages: %w", err)
 	}
@@ -126,13 +126,13 @@ func (b *Testbed) installPackages(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read this machine's resolver: %w", err)
 	}
-	if err := b.write("/etc/resolv.conf", string(resolver), 0o644); err != nil {
+	if err := te.write("/etc/resolv.conf", string(resolver), 0o644); err != nil {
 		return err
 	}
 	const log = "packages"
-	b.progress.detail = func() string { return lastLine(b.logFile(log)) }
+	te.progress.detail = func() string { return lastLine(te.logFile(log)) }
 	aptGet := func(args ...string) error {
-		return b.run(ctx, log, append([]string{"/usr/bin/apt-get", "-q", "-y"}, args...)...)
+		return te.run(ctx, log, append([]string{"/usr/bin/apt-get", "-q", "-y"}, args...)...)
 	}
 	install := append([]string{"install", "--no-install-recommends"}, missing...)
 	if err := aptGet("update"); err != nil {
@@ -141,32 +141,32 @@ func (b *Testbed) installPackages(ctx context.Context) error {
 	if err := aptGet(append([]string{"--download-only"}, install...)...); err != nil {
 		return err
 	}
-	return b.whole(func() error {
+	return te.whole(func() error {
 		if err := aptGet(install...); err != nil {
 			return err
 		}
 		if err := aptGet("clean"); err != nil {
 			return err
 		}
-		return b.write(packagesNote, strings.Join(append(had, missing...), "\n")+"\n", 0o644)
+		return te.write(packagesNote, strings.Join(append(had, missing...), "\n")+"\n", 0o644)
 	})
 }
 
 // whole lets the root count only if the change of its packages succeeds: where dpkg
 // was interrupted, no later installation does.
-func (b *Testbed) whole(change func() error) error {
-	if err := os.Remove(b.path(baseNote)); err != nil {
+func (te *Testbed) whole(change func() error) error {
+	if err := os.Remove(te.path(baseNote)); err != nil {
 		return fmt.Errorf("begin to install packages: %w", err)
 	}
 	if err := change(); err != nil {
 		return err
 	}
-	return b.write(baseNote, suite+"\n", 0o644)
+	return te.write(baseNote, suite+"\n", 0o644)
 }
 
 // write makes a file in the root, with its folders, in place of one that is there.
-func (b *Testbed) write(inside, content string, mode os.FileMode) error {
-	path := b.path(inside)
+func (te *Testbed) write(inside, content string, mode os.FileMode) error {
+	path := te.path(inside)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fmt.Errorf("write %s: %w", inside, err)
 	}

@@ -34,34 +34,34 @@ var DefaultPorts = map[string]int{
 func portNames() []string { return slices.Sorted(maps.Keys(DefaultPorts)) }
 
 // usedPorts leaves out those of services that are not requested.
-func (b *Testbed) usedPorts() []string {
+func (te *Testbed) usedPorts() []string {
 	return slices.DeleteFunc(portNames(), func(name string) bool {
-		return slices.Contains(RequestNames(), name) && !slices.Contains(b.opts.With, name)
+		return slices.Contains(RequestNames(), name) && !slices.Contains(te.opts.With, name)
 	})
 }
 
-func (b *Testbed) port(name string) int {
-	if port, overridden := b.opts.Ports[name]; overridden {
+func (te *Testbed) port(name string) int {
+	if port, overridden := te.opts.Ports[name]; overridden {
 		return port
 	}
-	return DefaultPorts[name] + b.opts.PortOffset
+	return DefaultPorts[name] + te.opts.PortOffset
 }
 
-func (b *Testbed) address(name string) string {
-	return net.JoinHostPort("127.0.0.1", strconv.Itoa(b.port(name)))
+func (te *Testbed) address(name string) string {
+	return net.JoinHostPort("127.0.0.1", strconv.Itoa(te.port(name)))
 }
 
-func (b *Testbed) url(name string) string { return "http://" + b.address(name) }
+func (te *Testbed) url(name string) string { return "http://" + te.address(name) }
 
 // addressOf stands for an address in the commands of a service; see renderAll.
 func addressOf(name string) string { return fmt.Sprintf("{{.Address %q}}", name) }
 
 // checkPorts says which ports others listen on, before anything starts.
-func (b *Testbed) checkPorts(ctx context.Context) error {
+func (te *Testbed) checkPorts(ctx context.Context) error {
 	var problems []error
-	for _, name := range b.usedPorts() {
+	for _, name := range te.usedPorts() {
 		var config net.ListenConfig
-		listener, err := config.Listen(ctx, "tcp", b.address(name))
+		listener, err := config.Listen(ctx, "tcp", te.address(name))
 		if err != nil {
 			problems = append(problems, fmt.Errorf("the port of %s is taken (%w): choose another with -port %s=NUMBER, or move all with -port-offset NUMBER", name, err, name))
 			continue

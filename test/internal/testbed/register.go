@@ -11,57 +11,57 @@ import (
 
 // register makes what Keystone must know: a user and three endpoints for each
 // service, and the user for whom all this is done, with projects.
-func (b *Testbed) register(ctx context.Context) error {
-	serviceProject, err := b.create(ctx, "project", object{"name": "service", "domain_id": "default"})
+func (te *Testbed) register(ctx context.Context) error {
+	serviceProject, err := te.create(ctx, "project", object{"name": "service", "domain_id": "default"})
 	if err != nil {
 		return err
 	}
-	roles, err := b.roles(ctx, "admin", "service", "member")
+	roles, err := te.roles(ctx, "admin", "service", "member")
 	if err != nil {
 		return err
 	}
-	for _, s := range b.services[1:] {
-		if _, err := b.addUser(ctx, s.name, serviceProject, roles["admin"], roles["service"]); err != nil {
+	for _, s := range te.services[1:] {
+		if _, err := te.addUser(ctx, s.name, serviceProject, roles["admin"], roles["service"]); err != nil {
 			return err
 		}
-		if err := b.addEndpoints(ctx, s.name, s.kind, s.path); err != nil {
+		if err := te.addEndpoints(ctx, s.name, s.kind, s.path); err != nil {
 			return err
 		}
 		for kind, path := range s.aliases {
-			if err := b.addEndpoints(ctx, s.name, kind, path); err != nil {
+			if err := te.addEndpoints(ctx, s.name, kind, path); err != nil {
 				return err
 			}
 		}
 	}
 	wanted := []string{roles["member"]}
-	for _, s := range b.services {
+	for _, s := range te.services {
 		for _, name := range s.roles {
-			id, err := b.create(ctx, "role", object{"name": name})
+			id, err := te.create(ctx, "role", object{"name": name})
 			if err != nil {
 				return err
 			}
 			wanted = append(wanted, id)
 		}
 	}
-	return b.addTenant(ctx, wanted)
+	return te.addTenant(ctx, wanted)
 }
 
 // addTenant makes the cloud's user and all projects that it has a part in.
-func (b *Testbed) addTenant(ctx context.Context, roles []string) error {
-	project, err := b.create(ctx, "project", object{"name": Project, "domain_id": "default"})
+func (te *Testbed) addTenant(ctx context.Context, roles []string) error {
+	project, err := te.create(ctx, "project", object{"name": Project, "domain_id": "default"})
 	if err != nil {
 		return err
 	}
-	user, err := b.addUser(ctx, User, project, roles...)
+	user, err := te.addUser(ctx, User, project, roles...)
 	if err != nil {
 		return err
 	}
 	for _, name := range MoreProjects {
-		project, err := b.create(ctx, "project", object{"name": name, "domain_id": "default"})
+		project, err := te.create(ctx, "project", object{"name": name, "domain_id": "default"})
 		if err != nil {
 			return err
 		}
-		if err := b.assign(ctx, project, user, roles); err != nil {
+		if err := te.assign(ctx, project, user, roles); err != nil {
 			return err
 		}
 	}
@@ -69,13 +69,13 @@ func (b *Testbed) addTenant(ctx context.Context, roles []string) error {
 }
 
 // addEndpoints puts a service's addresses into the catalog under one type.
-func (b *Testbed) addEndpoints(ctx context.Context, name, kind, path string) error {
-	id, err := b.create(ctx, "service", object{"name": name, "type": kind})
+func (te *Testbed) addEndpoints(ctx context.Context, name, kind, path string) error {
+	id, err := te.create(ctx, "service", object{"name": name, "type": kind})
 	if err != nil {
 		return err
 	}
 	for _, audience := range []string{"public", "internal", "admin"} {
-		_, err := b.create(ctx, "endpoint", object{"service_id": id, "interface": audience, "region_id": Region, "url": b.url(name) + path})
+		_, err := te.create(ctx, "endpoint", object{"service_id": id, "interface": audience, "region_id": Region, "url": te.url(name) + path})
 		if err != nil {
 			return err
 		}
@@ -86,27 +86,27 @@ func (b *Testbed) addEndpoints(ctx context.Context, name, kind, path string) err
 type object = map[string]any
 
 // create makes one thing in Keystone and gives its id.
-func (b *Testbed) create(ctx context.Context, kind string, what object) (string, error) {
-	made := map[string]struct{ ID string }{}
-	if err := b.admin.Do(ctx, http.MethodPost, "identity", "/"+kind+"s", object{kind: what}, &made); err != nil {
+func (te *Testbed) create(ctx context.Context, kind string, what object) (string, error) {
+	created := map[string]struct{ ID string }{}
+	if err := te.admin.Do(ctx, http.MethodPost, "identity", "/"+kind+"s", object{kind: what}, &created); err != nil {
 		return "", fmt.Errorf("make %s: %w", kind, err)
 	}
-	return made[kind].ID, nil
+	return created[kind].ID, nil
 }
 
 // addUser makes a user with roles in a project, and gives its id.
-func (b *Testbed) addUser(ctx context.Context, name, project string, roles ...string) (string, error) {
-	id, err := b.create(ctx, "user", object{"name": name, "password": b.secret, "domain_id": "default"})
+func (te *Testbed) addUser(ctx context.Context, name, project string, roles ...string) (string, error) {
+	id, err := te.create(ctx, "user", object{"name": name, "password": te.secret, "domain_id": "default"})
 	if err != nil {
 		return "", err
 	}
-	return id, b.assign(ctx, project, id, roles)
+	return id, te.assign(ctx, project, id, roles)
 }
 
 // assign gives a user roles in a project.
-func (b *Testbed) assign(ctx context.Context, project, user string, roles []string) error {
+func (te *Testbed) assign(ctx context.Context, project, user string, roles []string) error {
 	for _, role := range roles {
-		if err := b.admin.Do(ctx, http.MethodPut, "identity", "/projects/"+project+"/users/"+user+"/roles/"+role, nil, nil); err != nil {
+		if err := te.admin.Do(ctx, http.MethodPut, "identity", "/projects/"+project+"/users/"+user+"/roles/"+role, nil, nil); err != nil {
 			return fmt.Errorf("give a user a role: %w", err)
 		}
 	}
@@ -114,11 +114,11 @@ func (b *Testbed) assign(ctx context.Context, project, user string, roles []stri
 }
 
 // roles finds those that Keystone's bootstrap has made, by name.
-func (b *Testbed) roles(ctx context.Context, names ...string) (map[string]string, error) {
+func (te *Testbed) roles(ctx context.Context, names ...string) (map[string]string, error) {
 	ids := map[string]string{}
 	for _, name := range names {
 		var found struct{ Roles []struct{ ID string } }
-		if err := b.admin.Do(ctx, http.MethodGet, "identity", "/roles?name="+url.QueryEscape(name), nil, &found); err != nil {
+		if err := te.admin.Do(ctx, http.MethodGet, "identity", "/roles?name="+url.QueryEscape(name), nil, &found); err != nil {
 			return nil, fmt.Errorf("find role %s: %w", name, err)
 		}
 		if len(found.Roles) != 1 {

@@ -106,18 +106,18 @@ func console(name, module string, args ...string) process {
 }
 
 // prepare makes the service's databases and runs its setup.
-func (b *Testbed) prepare(ctx context.Context, s service) error {
+func (te *Testbed) prepare(ctx context.Context, s service) error {
 	for _, name := range s.databases {
-		if err := b.sql(ctx, "create database "+name+" character set utf8mb3"); err != nil {
+		if err := te.sql(ctx, "create database "+name+" character set utf8mb3"); err != nil {
 			return err
 		}
 	}
 	for _, command := range s.setup {
-		rendered, err := b.renderAll(s, command)
+		rendered, err := te.renderAll(s, command)
 		if err != nil {
 			return err
 		}
-		if err := b.run(ctx, s.name+"-setup", rendered...); err != nil {
+		if err := te.run(ctx, s.name+"-setup", rendered...); err != nil {
 			return fmt.Errorf("set up %s: %w", s.name, err)
 		}
 	}

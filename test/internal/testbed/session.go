@@ -24,9 +24,9 @@ const killTime = 2 * time.Minute
 
 // record notes a started process, so that a later run of this program finds it.
 // The time of its start tells it from another process that gets its id later.
-func (b *Testbed) record(name string, pid int) error {
+func (te *Testbed) record(name string, pid int) error {
 	note := fmt.Sprintf("%d %s\n", pid, stat(pid).started)
-	if err := os.WriteFile(filepath.Join(b.path(runDir), name+".pid"), []byte(note), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(te.path(runDir), name+".pid"), []byte(note), 0o644); err != nil {
 		return fmt.Errorf("record process %s: %w", name, err)
 	}
 	return nil
@@ -34,8 +34,8 @@ func (b *Testbed) record(name string, pid int) error {
 
 // recorded are the ids of the noted processes, alive or not, by name; 0 when
 // the process is not the one that was noted.
-func (b *Testbed) recorded() map[string]int {
-	files, err := filepath.Glob(filepath.Join(b.path(runDir), "*.pid"))
+func (te *Testbed) recorded() map[string]int {
+	files, err := filepath.Glob(filepath.Join(te.path(runDir), "*.pid"))
 	if err != nil {
 		return nil
 	}
@@ -47,7 +47,7 @@ func (b *Testbed) recorded() map[string]int {
 		}
 		text, started, _ := strings.Cut(strings.TrimSpace(string(note)), " ")
 		pid, err := strconv.Atoi(text)
-		if err != nil || started == "" || stat(pid).started != started || !b.inRoot(pid) {
+		if err != nil || started == "" || stat(pid).started != started || !te.inRoot(pid) {
 			pid = 0
 		}
 		all[strings.TrimSuffix(filepath.Base(file), ".pid")] = pid
@@ -56,11 +56,11 @@ func (b *Testbed) recorded() map[string]int {
 }
 
 // IsUp reports whether a complete bring-up still runs completely.
-func (b *Testbed) IsUp() bool {
-	if _, err := os.Stat(b.EnvFile()); err != nil {
+func (te *Testbed) IsUp() bool {
+	if _, err := os.Stat(te.EnvFile()); err != nil {
 		return false
 	}
-	recorded := b.recorded()
+	recorded := te.recorded()
 	for _, pid := range recorded {
 		if pid == 0 {
 			return false
@@ -70,8 +70,8 @@ func (b *Testbed) IsUp() bool {
 }
 
 // stop ends the processes that were started here, and what they have started.
-func (b *Testbed) stop() error {
-	family := b.family()
+func (te *Testbed) stop() error {
+	family := te.family()
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		signalled, limit := map[int]bool{}, stopGrace
 		if signal == syscall.SIGKILL {
@@ -79,7 +79,7 @@ func (b *Testbed) stop() error {
 		}
 		for deadline := time.Now().Add(limit); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 			maps.DeleteFunc(family, func(pid int, started string) bool { return stat(pid).started != started })
-			maps.Copy(family, b.family()) // RabbitMQ starts an epmd of its own when ours has ended
+			maps.Copy(family, te.family()) // RabbitMQ starts an epmd of its own when ours has ended
 			for pid := range family {
 				if !signalled[pid] {
 					signalled[pid] = true
@@ -103,10 +103,10 @@ func (b *Testbed) stop() error {
 // family are the recorded processes that run, and those in the root that
 // descend from them, share a session with one or have their environment, each
 // with the time of its start, which is never empty.
-func (b *Testbed) family() map[int]string {
+func (te *Testbed) family() map[int]string {
 	family := map[int]string{}
 	sessions := map[int]bool{}
-	recorded, inRoot := b.recorded(), b.processesInRoot()
+	recorded, inRoot := te.recorded(), te.processesInRoot()
 	for _, pid := range recorded {
 		if s, runs := inRoot[pid]; runs { // it may have ended between the two reads
 			family[pid], sessions[pid] = s.started, true
@@ -132,7 +132,7 @@ func hasOurEnvironment(pid int) bool {
 	return err == nil && slices.Contains(strings.Split(string(environment), "\x00"), "PYTHONPATH="+driversDir)
 }
 
-func (b *Testbed) processesInRoot() map[int]processStat {
+func (te *Testbed) processesInRoot() map[int]processStat {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
 		return nil
@@ -140,7 +140,7 @@ func (b *Testbed) processesInRoot() map[int]processStat {
 	found := map[int]processStat{}
 	for _, entry := range entries {
 		pid, err := strconv.Atoi(entry.Name())
-		if err != nil || !b.inRoot(pid) {
+		if err != nil || !te.inRoot(pid) {
 			continue
 		}
 		if s := stat(pid); s.started != "" {
@@ -151,9 +151,9 @@ func (b *Testbed) processesInRoot() map[int]processStat {
 }
 
 // inRoot reports whether a process sees the testbed's root as its own.
-func (b *Testbed) inRoot(pid int) bool {
+func (te *Testbed) inRoot(pid int) bool {
 	link, err := os.Readlink(fmt.Sprintf("/proc/%d/root", pid))
-	return err == nil && link == b.root
+	return err == nil && link == te.root
 }
 
 type processStat struct {

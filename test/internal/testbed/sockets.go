@@ -12,9 +12,9 @@ import (
 
 // checkSockets fails when a process of the cloud listens where other machines could
 // reach it: every password here is known, and everything runs as root.
-func (b *Testbed) checkSockets(context.Context) error {
+func (te *Testbed) checkSockets(context.Context) error {
 	ours := map[string]bool{}
-	for pid := range b.family() {
+	for pid := range te.family() {
 		links, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
 		if err != nil {
 			return fmt.Errorf("find the sockets of process %d: %w", pid, err)

@@ -103,100 +103,100 @@ func New(opts Options) (*Testbed, error) {
 }
 
 // EnvFile has the environment variables that name this cloud, while it is up.
-func (b *Testbed) EnvFile() string { return filepath.Join(b.opts.Dir, "openstack.env") }
+func (te *Testbed) EnvFile() string { return filepath.Join(te.opts.Dir, "openstack.env") }
 
 // Up makes a fresh cloud, or leaves the one that is up alone. After an error
 // nothing runs; the logs stay until the next Up or Down.
-func (b *Testbed) Up(ctx context.Context) error {
-	unlock, err := b.lock()
+func (te *Testbed) Up(ctx context.Context) error {
+	unlock, err := te.lock()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if up, err := b.alreadyUp(); up || err != nil {
+	if up, err := te.alreadyUp(); up || err != nil {
 		return err
 	}
-	if err := b.take(ctx, b.stages()); err != nil {
+	if err := te.take(ctx, te.stages()); err != nil {
 		return err
 	}
-	b.progress.say("OpenStack is up")
+	te.progress.say("OpenStack is up")
 	return nil
 }
 
 // stages are those of Up.
-func (b *Testbed) stages() []stage {
-	all := append(b.groundwork(), []stage{
-		{"configuration", time.Minute, b.configure},
-		{"MariaDB, RabbitMQ, memcached", 3 * time.Minute, b.startInfrastructure},
-		{"Open vSwitch and OVN, if they are asked for", time.Minute, b.startOVN},
-		{"Keystone", 5 * time.Minute, b.startKeystone},
-		{"tables, users and the service catalog", 15 * time.Minute, b.prepareServices},
-		{"APIs", 5 * time.Minute, b.startAPIs},
+func (te *Testbed) stages() []stage {
+	all := append(te.groundwork(), []stage{
+		{"configuration", time.Minute, te.configure},
+		{"MariaDB, RabbitMQ, memcached", 3 * time.Minute, te.startInfrastructure},
+		{"Open vSwitch and OVN, if they are asked for", time.Minute, te.startOVN},
+		{"Keystone", 5 * time.Minute, te.startKeystone},
+		{"tables, users and the service catalog", 15 * time.Minute, te.prepareServices},
+		{"APIs", 5 * time.Minute, te.startAPIs},
 	}...)
-	if b.hasAgents() {
-		all = append(all, stage{"two hosts with Open vSwitch and Neutron's agents", 5 * time.Minute, b.startHosts})
+	if te.hasAgents() {
+		all = append(all, stage{"two hosts with Open vSwitch and Neutron's agents", 5 * time.Minute, te.startHosts})
 	}
 	return append(all, []stage{
-		{"workers", 5 * time.Minute, b.startWorkers},
-		{"nothing listens beyond this machine", time.Minute, b.checkSockets},
-		{"external network, flavor, image; the hypervisor comes up", 5 * time.Minute, b.furnish},
-		{"openstack.env", time.Minute, b.writeEnv},
+		{"workers", 5 * time.Minute, te.startWorkers},
+		{"nothing listens beyond this machine", time.Minute, te.checkSockets},
+		{"external network, flavor, image; the hypervisor comes up", 5 * time.Minute, te.furnish},
+		{"openstack.env", time.Minute, te.writeEnv},
 	}...)
 }
 
 // Fetch does of Up what needs the network, and starts nothing.
-func (b *Testbed) Fetch(ctx context.Context) error {
-	unlock, err := b.lock()
+func (te *Testbed) Fetch(ctx context.Context) error {
+	unlock, err := te.lock()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if up, err := b.alreadyUp(); up || err != nil {
+	if up, err := te.alreadyUp(); up || err != nil {
 		return err
 	}
-	if err := b.take(ctx, b.groundwork()); err != nil {
+	if err := te.take(ctx, te.groundwork()); err != nil {
 		return err
 	}
-	b.progress.say("the packages are there")
-	return b.unmount()
+	te.progress.say("the packages are there")
+	return te.unmount()
 }
 
 // alreadyUp reports whether there is a cloud. One that lacks what is asked for is an
 // error: it would be left as it is, and the tests would leave out what they miss.
-func (b *Testbed) alreadyUp() (bool, error) {
-	if !b.IsUp() {
+func (te *Testbed) alreadyUp() (bool, error) {
+	if !te.IsUp() {
 		return false, nil
 	}
-	env, err := os.ReadFile(b.EnvFile())
+	env, err := os.ReadFile(te.EnvFile())
 	if err != nil {
 		return false, fmt.Errorf("look at the cloud that is up: %w", err)
 	}
-	if lacks := b.lacks(b.recorded(), string(env)); len(lacks) > 0 {
+	if lacks := te.lacks(te.recorded(), string(env)); len(lacks) > 0 {
 		return false, fmt.Errorf("OpenStack is up without %s: make openstack-down first", strings.Join(lacks, " and "))
 	}
-	b.progress.say("OpenStack is up already")
+	te.progress.say("OpenStack is up already")
 	return true, nil
 }
 
 // lacks names what is asked for and is neither among the recorded processes nor in
 // openstack.env.
-func (b *Testbed) lacks(recorded map[string]int, env string) []string {
+func (te *Testbed) lacks(recorded map[string]int, env string) []string {
 	var missing []string
-	for _, s := range b.services {
+	for _, s := range te.services {
 		if _, there := recorded[s.apis[0].name]; !there {
 			missing = append(missing, s.name)
 		}
 	}
-	if _, there := recorded[switchProcess]; b.hasOVN() && !there {
+	if _, there := recorded[switchProcess]; te.hasOVN() && !there {
 		missing = append(missing, withOVN)
 	}
-	if _, there := recorded[novaHost]; b.hasAgents() && !there {
+	if _, there := recorded[novaHost]; te.hasAgents() && !there {
 		missing = append(missing, withAgents)
 	}
-	if _, there := recorded[healthManager]; b.hasAmphorae() && !there {
+	if _, there := recorded[healthManager]; te.hasAmphorae() && !there {
 		missing = append(missing, withAmphora)
 	}
-	if b.opts.LoopDevices && !strings.Contains(env, "'"+b.devices()+"'") {
+	if te.opts.LoopDevices && !strings.Contains(env, "'"+te.devices()+"'") {
 		missing = append(missing, "loop devices")
 	}
 	return missing
@@ -210,21 +210,21 @@ type stage struct {
 }
 
 // groundwork is what Up begins with.
-func (b *Testbed) groundwork() []stage {
+func (te *Testbed) groundwork() []stage {
 	return []stage{
-		{"make room", time.Minute, b.wipe},
-		{"Debian and its OpenStack packages", 40 * time.Minute, b.install},
+		{"make room", time.Minute, te.wipe},
+		{"Debian and its OpenStack packages", 40 * time.Minute, te.install},
 	}
 }
 
 // take goes through stages. After an error nothing runs.
-func (b *Testbed) take(ctx context.Context, stages []stage) error {
+func (te *Testbed) take(ctx context.Context, stages []stage) error {
 	for _, s := range stages {
 		limited, cancel := context.WithTimeout(ctx, s.within)
-		err := b.progress.step(s.name, func() error { return s.run(limited) })
+		err := te.progress.step(s.name, func() error { return s.run(limited) })
 		cancel()
 		if err != nil {
-			return errors.Join(fmt.Errorf("%s: %w\nthe logs are in %s", s.name, err, b.path(logDir)), b.stop(), b.unmount())
+			return errors.Join(fmt.Errorf("%s: %w\nthe logs are in %s", s.name, err, te.path(logDir)), te.stop(), te.unmount())
 		}
 	}
 	return nil
@@ -232,108 +232,108 @@ func (b *Testbed) take(ctx context.Context, stages []stage) error {
 
 // Down ends every process of the cloud and removes its state. The packages stay,
 // unless purge says that they go as well.
-func (b *Testbed) Down(ctx context.Context, purge bool) error {
-	unlock, err := b.lock()
+func (te *Testbed) Down(ctx context.Context, purge bool) error {
+	unlock, err := te.lock()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if err := b.progress.step("end the processes and remove the state", func() error { return b.wipe(ctx) }); err != nil {
+	if err := te.progress.step("end the processes and remove the state", func() error { return te.wipe(ctx) }); err != nil {
 		return err
 	}
 	if purge {
-		if err := b.progress.step("remove the packages", b.removeRoot); err != nil {
+		if err := te.progress.step("remove the packages", te.removeRoot); err != nil {
 			return err
 		}
 	}
-	b.progress.say("OpenStack is down")
+	te.progress.say("OpenStack is down")
 	return nil
 }
 
 // Sweep removes the state of a cloud whose processes have all ended, as after a
 // reboot or a kill. A cloud of which one process runs may be in use, and is an error.
-func (b *Testbed) Sweep(ctx context.Context) error {
-	unlock, err := b.lock()
+func (te *Testbed) Sweep(ctx context.Context) error {
+	unlock, err := te.lock()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if len(b.family()) > 0 {
+	if len(te.family()) > 0 {
 		return errors.New("an OpenStack is running, and may be in use: end it with make openstack-down")
 	}
-	return b.wipe(ctx)
+	return te.wipe(ctx)
 }
 
 // wipe ends what an earlier run has left and removes its state.
-func (b *Testbed) wipe(context.Context) error {
-	if err := errors.Join(b.stop(), b.releaseLoops(), b.unmount()); err != nil {
+func (te *Testbed) wipe(context.Context) error {
+	if err := errors.Join(te.stop(), te.releaseLoops(), te.unmount()); err != nil {
 		return err
 	}
-	if err := os.RemoveAll(b.EnvFile()); err != nil {
+	if err := os.RemoveAll(te.EnvFile()); err != nil {
 		return fmt.Errorf("remove the state: %w", err)
 	}
-	if err := os.RemoveAll(b.path(stateDir)); err != nil {
+	if err := os.RemoveAll(te.path(stateDir)); err != nil {
 		return fmt.Errorf("remove the state: %w", err)
 	}
 	return nil
 }
 
 // startKeystone makes the first service, which all others and the set-up need.
-func (b *Testbed) startKeystone(ctx context.Context) error {
-	keystone := b.services[0]
-	if err := b.prepare(ctx, keystone); err != nil {
+func (te *Testbed) startKeystone(ctx context.Context) error {
+	keystone := te.services[0]
+	if err := te.prepare(ctx, keystone); err != nil {
 		return err
 	}
-	if err := b.startAll(ctx, keystone.apis); err != nil {
+	if err := te.startAll(ctx, keystone.apis); err != nil {
 		return err
 	}
-	return b.login(ctx)
+	return te.login(ctx)
 }
 
 // login gets an administrator's client, with the catalog as it is now.
-func (b *Testbed) login(ctx context.Context) (err error) {
-	b.admin, err = api.Login(ctx, http.DefaultClient, api.Account{
-		AuthURL: b.url("keystone") + "/v3", Username: "admin", Password: b.secret, Project: "admin", Region: Region,
+func (te *Testbed) login(ctx context.Context) (err error) {
+	te.admin, err = api.Login(ctx, http.DefaultClient, api.Account{
+		AuthURL: te.url("keystone") + "/v3", Username: "admin", Password: te.secret, Project: "admin", Region: Region,
 	})
 	return err
 }
 
 // prepareServices does what the services need before they start: their tables,
 // two at a time, while Keystone learns of their users and endpoints.
-func (b *Testbed) prepareServices(ctx context.Context) error {
-	work := []func() error{func() error { return b.register(ctx) }}
-	for _, s := range b.services[1:] {
-		work = append(work, func() error { return b.prepare(ctx, s) })
+func (te *Testbed) prepareServices(ctx context.Context) error {
+	work := []func() error{func() error { return te.register(ctx) }}
+	for _, s := range te.services[1:] {
+		work = append(work, func() error { return te.prepare(ctx, s) })
 	}
 	return together(2, work)
 }
 
-func (b *Testbed) startAPIs(ctx context.Context) error {
+func (te *Testbed) startAPIs(ctx context.Context) error {
 	var all []process
-	for _, s := range b.services[1:] {
+	for _, s := range te.services[1:] {
 		all = append(all, s.apis...)
 	}
-	return b.startAll(ctx, all)
+	return te.startAll(ctx, all)
 }
 
-func (b *Testbed) startWorkers(ctx context.Context) error {
+func (te *Testbed) startWorkers(ctx context.Context) error {
 	var all []process
-	for _, s := range b.services {
+	for _, s := range te.services {
 		all = append(all, s.workers...)
 	}
-	return b.startAll(ctx, all)
+	return te.startAll(ctx, all)
 }
 
 // furnish makes what an operator gives to every project: see each service's furnish.
-func (b *Testbed) furnish(ctx context.Context) error {
-	if err := b.login(ctx); err != nil { // the catalog has all services by now
+func (te *Testbed) furnish(ctx context.Context) error {
+	if err := te.login(ctx); err != nil { // the catalog has all services by now
 		return err
 	}
-	for _, s := range b.services {
+	for _, s := range te.services {
 		if s.furnish == nil {
 			continue
 		}
-		if err := s.furnish(ctx, b.admin); err != nil {
+		if err := s.furnish(ctx, te.admin); err != nil {
 			return fmt.Errorf("furnish %s: %w", s.name, err)
 		}
 	}

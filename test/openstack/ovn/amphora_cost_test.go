@@ -45,7 +45,7 @@ func TestAmphora_JoinCost(t *testing.T) {
 	const nodes, services, budget = 30, 5, 35
 	c := openAmphoraCloud(t)
 	between := counted(t, c)
-	l := &lab{story: newStoryWith(t, c, "", packets.PodsCIDR), t: t, proxies: map[int32]bool{}}
+	l := &lab{suite: newSuiteWith(t, c, "", packets.PodsCIDR), t: t, proxies: map[int32]bool{}}
 	l.Lead()
 	l.JoinAll(1, nodes-1)
 	l.Settled(settleTime)

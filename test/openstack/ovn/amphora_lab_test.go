@@ -30,7 +30,7 @@ var allNodes = []string{"node-1", "node-2", "node-3"}
 
 // lab is a cluster of three nodes whose Services have real amphorae, within one test.
 type lab struct {
-	*story
+	*suite
 	t *testing.T
 	// proxies are the NodePorts and health ports at which the nodes answer.
 	proxies map[int32]bool
@@ -53,14 +53,14 @@ type scenario struct {
 
 func runScenarios(t *testing.T, all []scenario) {
 	t.Parallel()
-	s := newStoryWith(t, openAmphoraCloud(t), "manage-security-groups=true", packets.PodsCIDR)
+	s := newSuiteWith(t, openAmphoraCloud(t), "manage-security-groups=true", packets.PodsCIDR)
 	s.Lead()
 	s.join(t, 1, len(allNodes))
 	for _, scenario := range all {
 		t.Run(scenario.name, func(t *testing.T) {
 			within := *s
 			within.World = s.In(t)
-			l := &lab{story: &within, t: t, proxies: map[int32]bool{}}
+			l := &lab{suite: &within, t: t, proxies: map[int32]bool{}}
 			defer l.deleteServices()
 			scenario.run(l)
 		})

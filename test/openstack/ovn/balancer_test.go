@@ -26,7 +26,7 @@ const balancerTime = 5 * time.Minute
 
 // answer has nodes answer at the NodePorts of a Service, as kube-proxy has them do it
 // for a Service with a pod on each of these nodes.
-func (s *story) answer(service string, nodes ...string) {
+func (s *suite) answer(service string, nodes ...string) {
 	for _, name := range nodes {
 		for _, port := range s.Service(service).Spec.Ports {
 			s.stops[name] = append(s.stops[name], s.nodes[name].Serve(s.whole, port.NodePort))
@@ -35,7 +35,7 @@ func (s *story) answer(service string, nodes ...string) {
 }
 
 // silence ends what answer began on a node.
-func (s *story) silence(name string) {
+func (s *suite) silence(name string) {
 	for _, stop := range s.stops[name] {
 		stop()
 	}
@@ -44,7 +44,7 @@ func (s *story) silence(name string) {
 
 // served waits until exactly these nodes serve a client outside, and see its address.
 // Twenty connections reach each of three nodes, but once in a thousand times.
-func (s *story) served(t *testing.T, network string, from netip.Addr, to string, nodes ...string) {
+func (s *suite) served(t *testing.T, network string, from netip.Addr, to string, nodes ...string) {
 	t.Helper()
 	var want []string
 	for _, name := range nodes {
@@ -71,7 +71,7 @@ func (s *story) served(t *testing.T, network string, from netip.Addr, to string,
 	t.Fatalf("%s %s after %s (-want +got):\n%s", network, to, balancerTime, cmp.Diff(want, got))
 }
 
-func throughFloatingIP(t *testing.T, s *story) {
+func throughFloatingIP(t *testing.T, s *suite) {
 	begun := time.Now()
 	s.Serve("web", nil, testcluster.TCP(80), testcluster.UDP(53))
 	s.answer("web", "node-1", "node-2", "node-3")
@@ -85,7 +85,7 @@ func throughFloatingIP(t *testing.T, s *story) {
 // elsewhere is an address behind the router's gateway.
 var elsewhere = netip.MustParseAddr("198.51.100.9")
 
-func sourceRanges(t *testing.T, s *story) {
+func sourceRanges(t *testing.T, s *suite) {
 	s.away.IP(t, "addr replace "+elsewhere.String()+"/32 dev lo")
 	address := s.Address("web")
 	s.Edit("web", func(v *corev1.Service) { v.Spec.LoadBalancerSourceRanges = []string{"198.51.100.0/24"} })
@@ -97,7 +97,7 @@ func sourceRanges(t *testing.T, s *story) {
 
 // localPolicy: OVN cannot ask kube-proxy where a pod is. It tries the NodePorts, which
 // nodes without a pod do not answer.
-func localPolicy(t *testing.T, s *story) {
+func localPolicy(t *testing.T, s *suite) {
 	s.Serve("local", map[string]string{testcluster.Annotation + "enable-health-monitor": "true"}, testcluster.TCP(80), testcluster.UDP(53))
 	s.Edit("local", func(v *corev1.Service) { v.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal })
 	address := s.Address("local")
@@ -112,7 +112,7 @@ func localPolicy(t *testing.T, s *story) {
 }
 
 // listenerDrift: nobody touches the Service, and its other port serves on.
-func listenerDrift(t *testing.T, s *story) {
+func listenerDrift(t *testing.T, s *suite) {
 	address := s.Address("web")
 	web := s.onlyBalancer(t)
 	at := slices.IndexFunc(web.Listeners, func(l tenant.Listener) bool { return l.Protocol == "UDP" })
@@ -136,7 +136,7 @@ func listenerDrift(t *testing.T, s *story) {
 }
 
 // onlyBalancer is the one load balancer of the network, with what is in it.
-func (s *story) onlyBalancer(t *testing.T) tenant.Balancer {
+func (s *suite) onlyBalancer(t *testing.T) tenant.Balancer {
 	t.Helper()
 	all, err := s.cloud.Balancers(t.Context(), s.cloud.Net.ID)
 	if err != nil || len(all) != 1 {
@@ -149,7 +149,7 @@ func (s *story) onlyBalancer(t *testing.T) tenant.Balancer {
 }
 
 // inError: Octavia's database alone can say so. What OVN forwards does not end with it.
-func inError(t *testing.T, s *story) {
+func inError(t *testing.T, s *suite) {
 	address, old := s.Address("web"), s.onlyBalancer(t)
 	statement := "UPDATE load_balancer SET provisioning_status = 'ERROR' WHERE id = '" + old.ID + "'"
 	client := exec.CommandContext(t.Context(), "chroot", os.Getenv("UNDERLAY_OPENSTACK_ROOT"), "/usr/bin/mariadb", "--no-defaults", "-uroot",
@@ -166,7 +166,7 @@ func inError(t *testing.T, s *story) {
 	s.served(t, "udp", packets.OutsideAddress, address+":53", "node-1", "node-2", "node-3")
 }
 
-func deletedByHand(t *testing.T, s *story) {
+func deletedByHand(t *testing.T, s *suite) {
 	address := s.Address("web")
 	if err := s.cloud.RemoveBalancers(t.Context(), s.cloud.Net.ID); err != nil {
 		t.Fatal(err)
@@ -177,11 +177,11 @@ func deletedByHand(t *testing.T, s *story) {
 }
 
 // touch has the controller look at a Service at once, and not when it next looks for drift.
-func (s *story) touch(service string) {
+func (s *suite) touch(service string) {
 	s.Edit(service, func(v *corev1.Service) { metav1.SetMetaDataAnnotation(&v.ObjectMeta, "touched", time.Now().String()) })
 }
 
-func nodeLeaves(t *testing.T, s *story) {
+func nodeLeaves(t *testing.T, s *suite) {
 	address := s.Address("web")
 	s.Remove("node-3")
 	delete(s.nodes, "node-3")
@@ -201,7 +201,7 @@ func nodeLeaves(t *testing.T, s *story) {
 
 // takeOver: what openstack-cloud-controller-manager has made with lb-provider=ovn is
 // neither recreated nor interrupted.
-func takeOver(t *testing.T, s *story) {
+func takeOver(t *testing.T, s *suite) {
 	for _, c := range s.Controllers() {
 		if err := c.Stop(sandbox.StopGrace); err != nil {
 			t.Fatal(err)
@@ -244,7 +244,7 @@ func takeOver(t *testing.T, s *story) {
 }
 
 // watch asks until the context ends, and gives what was not answered.
-func (s *story) watch(ctx context.Context, to string) (lost []string) {
+func (s *suite) watch(ctx context.Context, to string) (lost []string) {
 	for ctx.Err() == nil {
 		if _, err := s.away.Ask("tcp", packets.OutsideAddress, to); err != nil {
 			lost = append(lost, time.Now().Format(time.TimeOnly)+" "+err.Error())
@@ -256,7 +256,7 @@ func (s *story) watch(ctx context.Context, to string) (lost []string) {
 
 // layout makes what kubernetes/cloud-provider-openstack makes for the Service "peer",
 // with its floating IP.
-func (s *story) layout(t *testing.T, nodePort int32) (tenant.Balancer, string) {
+func (s *suite) layout(t *testing.T, nodePort int32) (tenant.Balancer, string) {
 	t.Helper()
 	const name = "kube_service_kubernetes_default_peer"
 	type object = map[string]any
@@ -274,7 +274,7 @@ func (s *story) layout(t *testing.T, nodePort int32) (tenant.Balancer, string) {
 			}
 		}
 	}
-	made, err := s.cloud.MakeBalancer(t.Context(), object{
+	created, err := s.cloud.MakeBalancer(t.Context(), object{
 		"name": name, "description": "Kubernetes external service default/peer from cluster kubernetes", "provider": "ovn",
 		"vip_subnet_id": s.cloud.Net.SubnetID, "tags": []string{name}, "listeners": []object{{
 			"name": "listener_0_" + name, "protocol": "TCP", "protocol_port": 80, "tags": []string{name},
@@ -284,10 +284,10 @@ func (s *story) layout(t *testing.T, nodePort int32) (tenant.Balancer, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	floating, err := s.cloud.MakeFloatingIP(t.Context(), s.cloud.External, made.PortID,
+	floating, err := s.cloud.MakeFloatingIP(t.Context(), s.cloud.External, created.PortID,
 		"Floating IP for Kubernetes external service default/peer from cluster kubernetes")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return made, floating.Address
+	return created, floating.Address
 }

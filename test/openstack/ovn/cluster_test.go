@@ -24,8 +24,8 @@ const (
 	repairTime = 2 * time.Minute
 )
 
-// story is a cluster whose nodes are servers of the cloud, with the product between them.
-type story struct {
+// suite is a cluster whose nodes are servers of the cloud, with the product between them.
+type suite struct {
 	*testcluster.World
 	// whole is the test with all scenarios, by whose end what answers ends.
 	whole *testing.T
@@ -36,10 +36,10 @@ type story struct {
 	stops map[string][]func()
 }
 
-// scenarios of the story. Each begins with the world as the last one left it.
+// scenarios of the suite. Each begins with the world as the last one left it.
 var scenarios = []struct {
 	name string
-	run  func(*testing.T, *story)
+	run  func(*testing.T, *suite)
 }{
 	{"pods reach pods, and see who asked", podsToPods},
 	{"pods reach the outside by the router's address", podsToOutside},
@@ -60,7 +60,7 @@ var scenarios = []struct {
 
 func TestOVN_Cluster(t *testing.T) {
 	c := openCloud(t)
-	s := newStory(t, c, packets.PodsCIDR)
+	s := newSuite(t, c, packets.PodsCIDR)
 	s.away.Serve(t, packets.PodPort)
 	s.Lead()
 	s.join(t, 1, 3)
@@ -75,24 +75,24 @@ func TestOVN_Cluster(t *testing.T) {
 	}
 }
 
-// newStory is a cluster without nodes, whose Services have load balancers of the provider ovn.
-func newStory(t *testing.T, on *packets.Cloud, pods ...netip.Prefix) *story {
+// newSuite is a cluster without nodes, whose Services have load balancers of the provider ovn.
+func newSuite(t *testing.T, on *packets.Cloud, pods ...netip.Prefix) *suite {
 	t.Helper()
-	return newStoryWith(t, on, "lb-provider=ovn\nmanage-security-groups=true", pods...)
+	return newSuiteWith(t, on, "lb-provider=ovn\nmanage-security-groups=true", pods...)
 }
 
-// newStoryWith is that with other keys in [LoadBalancer].
-func newStoryWith(t *testing.T, on *packets.Cloud, keys string, pods ...netip.Prefix) *story {
+// newSuiteWith is that with other keys in [LoadBalancer].
+func newSuiteWith(t *testing.T, on *packets.Cloud, keys string, pods ...netip.Prefix) *suite {
 	t.Helper()
 	on.Conf = fmt.Sprintf("\n[LoadBalancer]\n%s\nfloating-network-id=%s\n", keys, on.External)
-	return &story{
+	return &suite{
 		World: on.NewWorld(t, pods...), whole: t, cloud: on,
 		nodes: map[string]packets.Pod{}, stops: map[string][]func(){}, away: packets.NewHost(t, packets.Outside, packets.Outside),
 	}
 }
 
 // join has nodes join, and gives each a pod with an address of its pod CIDR.
-func (s *story) join(t *testing.T, from, to int) {
+func (s *suite) join(t *testing.T, from, to int) {
 	t.Helper()
 	s.JoinAll(from, to)
 	s.Settled(settleTime)
@@ -104,7 +104,7 @@ func (s *story) join(t *testing.T, from, to int) {
 	}
 }
 
-func (s *story) node(t *testing.T, name string) *corev1.Node {
+func (s *suite) node(t *testing.T, name string) *corev1.Node {
 	t.Helper()
 	node, err := s.Client.CoreV1().Nodes().Get(t.Context(), name, metav1.GetOptions{})
 	if err != nil {
@@ -113,7 +113,7 @@ func (s *story) node(t *testing.T, name string) *corev1.Node {
 	return node
 }
 
-func podsToPods(t *testing.T, s *story) {
+func podsToPods(t *testing.T, s *suite) {
 	for _, from := range s.nodes {
 		for _, to := range s.nodes {
 			packets.Becomes(t, packets.Soon, from.Address.String()+" asked "+to.Name, func() (string, error) { return from.Asks(to.Address) })
@@ -121,7 +121,7 @@ func podsToPods(t *testing.T, s *story) {
 	}
 }
 
-func podsToOutside(t *testing.T, s *story) {
+func podsToOutside(t *testing.T, s *suite) {
 	from := s.nodes["node-1"]
 	var got string
 	s.Until(packets.Soon, "the outside answers", func(context.Context) bool {
@@ -135,7 +135,7 @@ func podsToOutside(t *testing.T, s *story) {
 	}
 }
 
-func routeDrift(t *testing.T, s *story) {
+func routeDrift(t *testing.T, s *suite) {
 	from, to := s.nodes["node-1"], s.nodes["node-2"]
 	routes, err := s.cloud.Routes(t.Context(), s.cloud.Net.RouterID)
 	if err != nil {
@@ -150,7 +150,7 @@ func routeDrift(t *testing.T, s *story) {
 	comesBack(t, from, to, func() error { return s.cloud.SetRoutes(t.Context(), s.cloud.Net.RouterID, rest) })
 }
 
-func pairDrift(t *testing.T, s *story) {
+func pairDrift(t *testing.T, s *suite) {
 	from, to := s.nodes["node-1"], s.nodes["node-2"]
 	comesBack(t, from, to, func() error { return s.cloud.SetPairs(t.Context(), s.Member(to.Name).PortID, nil) })
 }

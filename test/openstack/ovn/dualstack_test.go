@@ -31,12 +31,12 @@ func TestOVN_DualStack(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s := newStory(t, c, packets.PodsCIDR, podsCIDRv6)
+	s := newSuite(t, c, packets.PodsCIDR, podsCIDRv6)
 	s.Lead()
 	s.join(t, 1, 2)
 	t.Run("pods reach pods over both address families", func(t *testing.T) {
 		podsToPods(t, s)
-		six := &story{nodes: map[string]packets.Pod{}}
+		six := &suite{nodes: map[string]packets.Pod{}}
 		for name, four := range s.nodes {
 			six.nodes[name] = packets.NewPod(t, four.Host, netip.MustParsePrefix(s.node(t, name).Spec.PodCIDRs[1]))
 		}
@@ -46,7 +46,7 @@ func TestOVN_DualStack(t *testing.T) {
 }
 
 // servesBoth: only the IPv4 address has a floating IP. The other one is asked by a node.
-func servesBoth(t *testing.T, s *story) {
+func servesBoth(t *testing.T, s *suite) {
 	dual := corev1.IPFamilyPolicyRequireDualStack
 	if _, err := s.Client.CoreV1().Services(metav1.NamespaceDefault).Create(t.Context(), &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: "dual"},

@@ -37,7 +37,7 @@ const devices = "UNDERLAY_OPENSTACK_DEVICES"
 
 // side is one of two clusters, with one node, the CSI driver and its provisioner. Both have the same names.
 type side struct {
-	*story
+	*suite
 	name   string
 	driver csi.ControllerClient
 }
@@ -125,7 +125,7 @@ func build(t *testing.T, name string) string {
 
 func newSide(t *testing.T, cloud *packets.Cloud, n int) *side {
 	t.Helper()
-	s := &side{story: newStory(t, cloud, netip.MustParsePrefix(fmt.Sprintf("10.244.%d.0/20", 16*n))), name: fmt.Sprint("node-", n)}
+	s := &side{suite: newSuite(t, cloud, netip.MustParsePrefix(fmt.Sprintf("10.244.%d.0/20", 16*n))), name: fmt.Sprint("node-", n)}
 	if earlier := os.Getenv("UNDERLAY_HANDOVER_OLD"); earlier != "" && n == 1 { // the controller manager of an earlier release
 		s.Use(earlier, nil)
 	}

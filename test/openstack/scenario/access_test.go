@@ -52,7 +52,7 @@ var oneCredential sync.Mutex
 // with the test.
 func (on *tenant) credential(t *testing.T, rules []accessRule) credential {
 	t.Helper()
-	var made struct {
+	var created struct {
 		Credential credential `json:"application_credential"`
 	}
 	all := "/users/" + on.client.UserID + "/application_credentials"
@@ -60,14 +60,14 @@ func (on *tenant) credential(t *testing.T, rules []accessRule) credential {
 	func() {
 		oneCredential.Lock()
 		defer oneCredential.Unlock()
-		on.must(t, http.MethodPost, "identity", all, object{"application_credential": wanted}, &made)
+		on.must(t, http.MethodPost, "identity", all, object{"application_credential": wanted}, &created)
 	}()
 	t.Cleanup(func() {
-		if err := on.client.Do(context.Background(), http.MethodDelete, "identity", all+"/"+made.Credential.ID, nil, nil); err != nil {
+		if err := on.client.Do(context.Background(), http.MethodDelete, "identity", all+"/"+created.Credential.ID, nil, nil); err != nil {
 			t.Errorf("clean up: %v", err)
 		}
 	})
-	return made.Credential
+	return created.Credential
 }
 
 // scoped begins the paths of the rules for catalogs whose addresses of Nova
@@ -89,7 +89,7 @@ func (p projectInURL) RoundTrip(r *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(r)
 }
 
-// seldom are rules that nothing of the story needs: a Cinder that knows less than
+// seldom are rules that nothing of the suite needs: a Cinder that knows less than
 // the driver is asked for its versions, and one that nobody has asked for a while
 // whether it still answers. TestAccessRules_Driver has them.
 var seldom = []accessRule{{blocks, http.MethodGet, "/**v3/"}, {blocks, http.MethodGet, "/**/volumes"}}
@@ -99,10 +99,10 @@ func (r accessRule) covers(calls proxy.Kind) bool {
 	return r.Service == calls.Service && r.Method == calls.Method && simulator.AccessRule{Path: r.Path}.Matches(calls.Path)
 }
 
-// rules compares the calls of the whole story with the access rules: each call is
+// rules compares the calls of the whole suite with the access rules: each call is
 // allowed, as the services have found too, and each rule was needed. Of the two
 // forms that Nova's addresses have, and of Cinder's types, the catalog has chosen one.
-func (s *volumeStory) rules() {
+func (s *volumeSuite) rules() {
 	rules, calls := driverRules(s.T), s.on.proxy.Kinds()
 	calls = slices.DeleteFunc(calls, func(k proxy.Kind) bool { return k.Service == "identity" })
 	inURL := slices.ContainsFunc(calls, func(k proxy.Kind) bool { return strings.HasPrefix(k.Path, "/v2.1/{id}/") })
@@ -117,7 +117,7 @@ func (s *volumeStory) rules() {
 			continue
 		}
 		if !slices.ContainsFunc(calls, r.covers) {
-			s.Errorf("%+v is allowed, and nothing of the story needs it", r)
+			s.Errorf("%+v is allowed, and nothing of the suite needs it", r)
 		}
 	}
 }

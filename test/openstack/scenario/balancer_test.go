@@ -41,14 +41,14 @@ func (on *tenant) certificate(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var made struct {
+	var created struct {
 		Ref string `json:"secret_ref"`
 	}
 	on.must(t, http.MethodPost, "key-manager", "/v1/secrets", object{
 		"name": "scenario", "payload": base64.StdEncoding.EncodeToString(bundle),
 		"payload_content_type": "application/octet-stream", "payload_content_encoding": "base64",
-	}, &made)
-	_, id, _ := strings.Cut(made.Ref, "/v1/secrets/")
+	}, &created)
+	_, id, _ := strings.Cut(created.Ref, "/v1/secrets/")
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
@@ -56,7 +56,7 @@ func (on *tenant) certificate(t *testing.T) string {
 			t.Errorf("clean up: %v", err)
 		}
 	})
-	return made.Ref
+	return created.Ref
 }
 
 // balancer is a load balancer as Octavia shows it.

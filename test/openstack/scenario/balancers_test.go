@@ -40,8 +40,8 @@ func TestBalancersOnRealServices(t *testing.T) {
 	tellOfBalancers(t, on, fail)
 }
 
-// TestTheStoryOfBalancersOnTheSimulator is the same story where there is no real cloud.
-func TestTheStoryOfBalancersOnTheSimulator(t *testing.T) {
+// TestBalancers_Simulator is the same suite where there is no real cloud.
+func TestBalancers_Simulator(t *testing.T) {
 	skip.Large(t)
 	t.Parallel()
 	sim := simulator.New(simulator.Options{})
@@ -54,8 +54,8 @@ func TestTheStoryOfBalancersOnTheSimulator(t *testing.T) {
 	tellOfBalancers(t, on, func(_ *testing.T, id string) { sim.SetLoadBalancerStatus(id, "ERROR") })
 }
 
-// balancerStory is a world whose calls for load balancers are counted.
-type balancerStory struct {
+// balancerSuite is a world whose calls for load balancers are counted.
+type balancerSuite struct {
 	*testcluster.World
 	on *tenant
 	// cluster is the identity that all has which the product makes.
@@ -69,7 +69,7 @@ type balancerStory struct {
 // as the last one left it.
 var balancerScenarios = []struct {
 	name string
-	run  func(*testing.T, *balancerStory)
+	run  func(*testing.T, *balancerSuite)
 }{
 	{"a Service of all protocols", createBalancer},
 	{"nothing to do for a Service", idleBalancer},
@@ -100,9 +100,9 @@ func tellOfBalancers(t *testing.T, on *tenant, fail func(*testing.T, string)) {
 
 // beginBalancers is a cluster of two nodes, whose pods have addresses from these ranges.
 // Nothing of it is left in the project after the test, wherever that ends.
-func beginBalancers(t *testing.T, on *tenant, pods ...netip.Prefix) *balancerStory {
+func beginBalancers(t *testing.T, on *tenant, pods ...netip.Prefix) *balancerSuite {
 	t.Helper()
-	s := &balancerStory{on: on}
+	s := &balancerSuite{on: on}
 	on.openDoor(t)
 	t.Cleanup(func() { s.sweep(t) }) // after the world's end
 	on.prepare(t, 2)
@@ -125,7 +125,7 @@ const spareReads = 20
 
 // spent holds the calls for load balancers and floating IPs since the scenario began to a number, and the writes among
 // them to another. The polls of the one waiter are reported and not limited.
-func (s *balancerStory) spent(t *testing.T, calls, writes int) {
+func (s *balancerSuite) spent(t *testing.T, calls, writes int) {
 	t.Helper()
 	var all []string
 	polls, changes := 0, 0
@@ -146,7 +146,7 @@ func (s *balancerStory) spent(t *testing.T, calls, writes int) {
 }
 
 // becomes waits until the load balancer serves exactly that.
-func (s *balancerStory) becomes(t *testing.T, lines ...string) {
+func (s *balancerSuite) becomes(t *testing.T, lines ...string) {
 	t.Helper()
 	lines = slices.Sorted(slices.Values(lines))
 	var got []string
@@ -169,7 +169,7 @@ const (
 	someRange = "from 10.0.0.0/8 198.51.100.0/24"
 )
 
-func createBalancer(t *testing.T, s *balancerStory) {
+func createBalancer(t *testing.T, s *balancerSuite) {
 	s.Serve("web", map[string]string{
 		testcluster.Annotation + "port.8080.protocol":                 "http",
 		testcluster.Annotation + "port.8080.x-forwarded-for":          "true",
@@ -190,7 +190,7 @@ func createBalancer(t *testing.T, s *balancerStory) {
 	s.spent(t, 17, 5)        // the port with the user's certificate is added by itself
 }
 
-func idleBalancer(t *testing.T, s *balancerStory) {
+func idleBalancer(t *testing.T, s *balancerSuite) {
 	before := s.Ensured("web")
 	s.Edit("web", func(v *corev1.Service) {
 		v.Labels = map[string]string{"touched": "yes"}
@@ -200,7 +200,7 @@ func idleBalancer(t *testing.T, s *balancerStory) {
 	s.spent(t, 2, 0)
 }
 
-func changePorts(t *testing.T, s *balancerStory) {
+func changePorts(t *testing.T, s *balancerSuite) {
 	s.Edit("web", func(v *corev1.Service) {
 		v.Spec.Ports = append(slices.DeleteFunc(v.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == 53 }), testcluster.TCP(81))
 	})
@@ -209,7 +209,7 @@ func changePorts(t *testing.T, s *balancerStory) {
 	s.spent(t, 14, 5) // pool, members and listener come, listener and pool go
 }
 
-func sourceRanges(t *testing.T, s *balancerStory) {
+func sourceRanges(t *testing.T, s *balancerSuite) {
 	s.Edit("web", func(v *corev1.Service) {
 		v.Spec.Ports = slices.DeleteFunc(v.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port != 80 && p.Port != 443 })
 		maps.DeleteFunc(v.Annotations, func(key, _ string) bool { return strings.Contains(key, "port.8080.") })
@@ -218,7 +218,7 @@ func sourceRanges(t *testing.T, s *balancerStory) {
 	s.becomes(t, "TCP 80, members 2, "+someRange, "TERMINATED_HTTPS 443, members 2, "+someRange+", with a certificate")
 }
 
-func joinBalancer(t *testing.T, s *balancerStory) {
+func joinBalancer(t *testing.T, s *balancerSuite) {
 	s.JoinAll(3, 3)
 	s.becomes(t, "TCP 80, members 3, "+someRange, "TERMINATED_HTTPS 443, members 3, "+someRange+", with a certificate")
 	s.Settled(octaviaTime)
@@ -226,7 +226,7 @@ func joinBalancer(t *testing.T, s *balancerStory) {
 	s.spent(t, 16, 2)
 }
 
-func shareBalancer(t *testing.T, s *balancerStory) {
+func shareBalancer(t *testing.T, s *balancerSuite) {
 	s.Serve("api", map[string]string{testcluster.Annotation + "load-balancer-id": s.on.only(t).ID}, testcluster.TCP(6443))
 	if got, want := s.Address("api"), s.Address("web"); got != want {
 		t.Errorf("address: got %s, want that of web, %s", got, want)
@@ -240,7 +240,7 @@ func shareBalancer(t *testing.T, s *balancerStory) {
 	s.becomes(t, shared[:2]...)
 }
 
-func restartBalancer(t *testing.T, s *balancerStory) {
+func restartBalancer(t *testing.T, s *balancerSuite) {
 	for _, c := range s.Controllers() {
 		if err := c.Stop(sandbox.StopGrace); err != nil {
 			t.Fatal(err)
@@ -255,7 +255,7 @@ func restartBalancer(t *testing.T, s *balancerStory) {
 
 // recreateBalancer: a member of a project may not have Octavia fail over, so that it
 // is recreated, with its address.
-func recreateBalancer(t *testing.T, s *balancerStory) {
+func recreateBalancer(t *testing.T, s *balancerSuite) {
 	if s.fail == nil {
 		skip.Missing(t, "openstack", root+" is not set, and only Octavia's database can say ERROR")
 	}
@@ -280,7 +280,7 @@ func recreateBalancer(t *testing.T, s *balancerStory) {
 	}
 }
 
-func deleteBalancer(t *testing.T, s *balancerStory) {
+func deleteBalancer(t *testing.T, s *balancerSuite) {
 	s.Forget("web")
 	s.spent(t, 8, 2)
 	balancers, err := s.on.balancers(t.Context())

@@ -16,9 +16,9 @@ import (
 	"underlay/test/internal/testcluster"
 )
 
-// sweep removes what a story of load balancers that ended early has left: floating IPs,
+// sweep removes what a suite of load balancers that ended early has left: floating IPs,
 // load balancers, and the groups, which servers keep in use.
-func (s *balancerStory) sweep(t *testing.T) {
+func (s *balancerSuite) sweep(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	defer cancel()
 	if err := s.on.deleteServers(ctx, func(server) bool { return true }); err != nil {
@@ -48,7 +48,7 @@ type something struct{ service, path string }
 // left are the floating IPs on the tenant's router or with the cluster's mark, the load
 // balancers in its network, and the groups with its mark. An address loses its router
 // when its load balancer goes, so it comes first.
-func (s *balancerStory) left(ctx context.Context) ([]something, error) {
+func (s *balancerSuite) left(ctx context.Context) ([]something, error) {
 	type row struct {
 		ID, Description string
 		RouterID        string `json:"router_id"`
@@ -73,8 +73,8 @@ func (s *balancerStory) left(ctx context.Context) ([]something, error) {
 	return left, err
 }
 
-// TestAStoryThatEndsEarlyLeavesNothing: the project of a real cloud is used again.
-func TestAStoryThatEndsEarlyLeavesNothing(t *testing.T) {
+// TestSweep_EarlyEnd: the project of a real cloud is used again.
+func TestSweep_EarlyEnd(t *testing.T) {
 	t.Parallel()
 	sim := simulator.New(simulator.Options{})
 	sim.AddNetwork(simulator.NetworkSpec{Name: "public", External: true, Subnets: []string{"203.0.113.0/24"}})
@@ -98,7 +98,7 @@ func TestAStoryThatEndsEarlyLeavesNothing(t *testing.T) {
 	})
 	for _, kind := range []string{"loadbalancers", "floatingips", "security_groups", "ports", "servers", "secrets"} {
 		if !slices.ContainsFunc(during, func(one string) bool { return strings.HasPrefix(one, kind) && !slices.Contains(before, one) }) {
-			t.Errorf("the story has made no %s", kind)
+			t.Errorf("the suite has made no %s", kind)
 		}
 	}
 	if diff := cmp.Diff(before, inventory(t, client)); diff != "" {

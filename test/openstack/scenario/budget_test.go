@@ -16,7 +16,7 @@ import (
 
 // joinFiveServices counts the calls for a node that joins five Services of two ports each. The number
 // of polls depends on how fast Octavia is, so they are reported and not limited.
-func joinFiveServices(t *testing.T, s *balancerStory) {
+func joinFiveServices(t *testing.T, s *balancerSuite) {
 	const services, pools = 5, 10
 	for i := range services {
 		s.Serve(fmt.Sprint("web-", i), nil, testcluster.TCP(80), testcluster.TCP(443))
@@ -61,7 +61,7 @@ func joinFiveServices(t *testing.T, s *balancerStory) {
 }
 
 // untilMembers waits until all load balancers are ACTIVE and have so many members together.
-func (s *balancerStory) untilMembers(want int) {
+func (s *balancerSuite) untilMembers(want int) {
 	s.Until(octaviaTime, fmt.Sprintf("the pools have %d members", want), func(ctx context.Context) bool {
 		var list struct {
 			Pools []struct{ Members []struct{} }

@@ -29,7 +29,7 @@ var tool = sync.OnceValues(func() (string, error) {
 })
 
 // underlay runs the command as an operator does, and gives its output and exit code.
-func (s *balancerStory) underlay(t *testing.T, args ...string) (string, int) {
+func (s *balancerSuite) underlay(t *testing.T, args ...string) (string, int) {
 	t.Helper()
 	path, err := tool()
 	if err != nil {
@@ -48,7 +48,7 @@ func (s *balancerStory) underlay(t *testing.T, args ...string) (string, int) {
 }
 
 // plan runs `underlay plan` as JSON.
-func (s *balancerStory) plan(t *testing.T) (forecast, int) {
+func (s *balancerSuite) plan(t *testing.T) (forecast, int) {
 	t.Helper()
 	text, code := s.underlay(t, "plan", "--kubeconfig", s.Kubeconfig(), "--cluster-cidr", podRanges, "--output", "json")
 	var f forecast
@@ -69,7 +69,7 @@ type forecast struct {
 
 // planAndStatus: what somebody changes in the cloud shows in the plan, until it
 // has been repaired.
-func planAndStatus(t *testing.T, s *balancerStory) {
+func planAndStatus(t *testing.T, s *balancerSuite) {
 	s.Serve("web", nil, testcluster.TCP(80), testcluster.TCP(443))
 	address := s.Address("web")
 	s.UntilEnsured("web", 1)
@@ -113,7 +113,7 @@ func planAndStatus(t *testing.T, s *balancerStory) {
 
 // explainsWeb: all that the cloud has to do for the Service is in order, and what it lacks is
 // in the cluster, which runs no pods. Octavia may say OFFLINE where nothing serves.
-func (s *balancerStory) explainsWeb(t *testing.T, address string) {
+func (s *balancerSuite) explainsWeb(t *testing.T, address string) {
 	t.Helper()
 	text, code := s.underlay(t, "explain", "service", "default/web", "--timeout", "30s", "--kubeconfig", s.Kubeconfig(), "--output", "json")
 	var chain struct {
@@ -144,7 +144,7 @@ func (s *balancerStory) explainsWeb(t *testing.T, address string) {
 }
 
 // cleanUp: the cluster is gone, and its project can be emptied all the same.
-func cleanUp(t *testing.T, s *balancerStory) {
+func cleanUp(t *testing.T, s *balancerSuite) {
 	s.Serve("web", nil, testcluster.TCP(80))
 	s.Address("web")
 	for _, c := range s.Controllers() {

@@ -16,7 +16,7 @@ const devices = "UNDERLAY_OPENSTACK_DEVICES"
 var kept = bytes.Repeat([]byte("kept where it goes.\n"), 1<<16)
 
 // device opens a volume at a node; nil where servers have no devices.
-func (s *volumeStory) device(volume, node string) *os.File {
+func (s *volumeSuite) device(volume, node string) *os.File {
 	s.Helper()
 	folder := os.Getenv(devices)
 	if folder == "" || s.on.who.Password == "simulated" {
@@ -29,7 +29,7 @@ func (s *volumeStory) device(volume, node string) *os.File {
 	return file
 }
 
-func (s *volumeStory) write(volume, node string) {
+func (s *volumeSuite) write(volume, node string) {
 	s.Helper()
 	file := s.device(volume, node)
 	if file == nil {
@@ -44,7 +44,7 @@ func (s *volumeStory) write(volume, node string) {
 	}
 }
 
-func (s *volumeStory) read(volume, node string) {
+func (s *volumeSuite) read(volume, node string) {
 	s.Helper()
 	file := s.device(volume, node)
 	if file == nil {
@@ -58,7 +58,7 @@ func (s *volumeStory) read(volume, node string) {
 }
 
 // grown waits until the device has a size: Nova hears of it after Cinder has answered.
-func (s *volumeStory) grown(volume, node string, size int64) {
+func (s *volumeSuite) grown(volume, node string, size int64) {
 	s.Helper()
 	file := s.device(volume, node)
 	if file == nil {

@@ -57,8 +57,8 @@ func startDriver(t *testing.T, on *tenant, account string) *grpc.ClientConn {
 			t.Errorf("the driver's end: %v", err)
 		}
 		if t.Failed() {
-			said, _ := os.ReadFile(log.Name())
-			t.Logf("the driver said:\n%s", said)
+			output, _ := os.ReadFile(log.Name())
+			t.Logf("the driver said:\n%s", output)
 		}
 	})
 	connection, err := grpc.NewClient("unix://"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()))

@@ -14,7 +14,7 @@ const encrypted = "encrypted"
 
 // encrypted makes, attaches, copies and deletes such a volume. Cinder reaches for
 // the keys as whoever asks it, so the rules for that are needed too.
-func (s *volumeStory) encrypted() {
+func (s *volumeSuite) encrypted() {
 	var types struct {
 		Types []struct{ Name string } `json:"volume_types"`
 	}
@@ -50,7 +50,7 @@ func (s *volumeStory) encrypted() {
 }
 
 // keys counts the project's secrets.
-func (s *volumeStory) keys() int {
+func (s *volumeSuite) keys() int {
 	s.Helper()
 	var list struct{ Total int }
 	if s.on.client.Endpoint("key-manager") != "" {

@@ -17,7 +17,7 @@ import (
 
 // managedGroups are the ids and rules of the groups that this cluster's Services
 // have, a line a rule: "IPv4 tcp 30080 from 192.168.11.0/24".
-func (s *balancerStory) managedGroups(ctx context.Context) (ids, rules []string, err error) {
+func (s *balancerSuite) managedGroups(ctx context.Context) (ids, rules []string, err error) {
 	var list struct {
 		Groups []struct {
 			ID, Name, Description string
@@ -56,7 +56,7 @@ func (on *tenant) carriers(ctx context.Context, group string) (int, error) {
 }
 
 // guards waits until there is one group, with these rules, on so many ports.
-func (s *balancerStory) guards(t *testing.T, ports int, want ...string) {
+func (s *balancerSuite) guards(t *testing.T, ports int, want ...string) {
 	t.Helper()
 	slices.Sort(want)
 	var ids, rules []string
@@ -81,7 +81,7 @@ func (s *balancerStory) guards(t *testing.T, ports int, want ...string) {
 
 // followGroups: the group has a rule a NodePort and address family, and goes
 // with ports, nodes and the Service.
-func followGroups(t *testing.T, s *balancerStory) {
+func followGroups(t *testing.T, s *balancerSuite) {
 	s.Serve("web", nil, testcluster.TCP(80), testcluster.UDP(53))
 	s.Address("web")
 	from := func(protocol string, index int) string {
@@ -110,7 +110,7 @@ func followGroups(t *testing.T, s *balancerStory) {
 }
 
 // exclude takes a node out of all load balancers, and back in.
-func (s *balancerStory) exclude(t *testing.T, name string, out bool) {
+func (s *balancerSuite) exclude(t *testing.T, name string, out bool) {
 	t.Helper()
 	s.Until(octaviaTime, name+" is written", func(ctx context.Context) bool {
 		node, err := s.Client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})

@@ -26,7 +26,7 @@ import (
 )
 
 // issue writes a new certificate into a Secret, as cert-manager does.
-func (s *balancerStory) issue(t *testing.T, name string) {
+func (s *balancerSuite) issue(t *testing.T, name string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -44,7 +44,7 @@ func (s *balancerStory) issue(t *testing.T, name string) {
 	s.writeSecret(t, name, public, private)
 }
 
-func (s *balancerStory) writeSecret(t *testing.T, name string, public, private []byte) {
+func (s *balancerSuite) writeSecret(t *testing.T, name string, public, private []byte) {
 	t.Helper()
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Name: name}, Type: corev1.SecretTypeTLS,
@@ -64,7 +64,7 @@ func (s *balancerStory) writeSecret(t *testing.T, name string, public, private [
 }
 
 // certificates are the references of those that Barbican keeps for a Service.
-func (s *balancerStory) certificates(ctx context.Context, t *testing.T, service string) []string {
+func (s *balancerSuite) certificates(ctx context.Context, t *testing.T, service string) []string {
 	t.Helper()
 	var list struct {
 		Secrets []struct {
@@ -106,7 +106,7 @@ func (on *tenant) shown(ctx context.Context, t *testing.T) []string {
 }
 
 // warning waits for a warning on a Service whose message has these words.
-func (s *balancerStory) warning(service, reason, words string) (message string) {
+func (s *balancerSuite) warning(service, reason, words string) (message string) {
 	s.Until(octaviaTime, "a warning of "+words, func(ctx context.Context) bool {
 		events, err := s.Client.CoreV1().Events(metav1.NamespaceDefault).List(ctx, metav1.ListOptions{
 			FieldSelector: "involvedObject.kind=Service,involvedObject.name=" + service + ",reason=" + reason,
@@ -126,7 +126,7 @@ func (s *balancerStory) warning(service, reason, words string) (message string) 
 
 // followSecrets: a Service names Secrets. It is served without the right to read them, gets their
 // certificates once the commands in the event were run, follows a renewal, and leaves nothing.
-func followSecrets(t *testing.T, s *balancerStory) {
+func followSecrets(t *testing.T, s *balancerSuite) {
 	s.ExpectRefusals()
 	s.issue(t, "web-tls")
 	s.issue(t, "api-tls")
@@ -171,7 +171,7 @@ func followSecrets(t *testing.T, s *balancerStory) {
 }
 
 // kubectl runs a command as a message has it.
-func (s *balancerStory) kubectl(t *testing.T, command string) {
+func (s *balancerSuite) kubectl(t *testing.T, command string) {
 	t.Helper()
 	words := strings.Fields(command)
 	if len(words) < 2 || words[0] != "kubectl" {

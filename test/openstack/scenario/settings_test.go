@@ -39,8 +39,8 @@ func TestSettingsOfBalancersOnRealServices(t *testing.T) {
 	tellOfSettings(t, on)
 }
 
-// TestTheStoryOfSettingsOnTheSimulator is the same story where there is no real cloud.
-func TestTheStoryOfSettingsOnTheSimulator(t *testing.T) {
+// TestSettings_Simulator is the same suite where there is no real cloud.
+func TestSettings_Simulator(t *testing.T) {
 	t.Parallel()
 	sim := simulator.New(simulator.Options{})
 	sim.AddNetwork(simulator.NetworkSpec{Name: "public", External: true, Subnets: []string{"203.0.113.0/24"}})
@@ -54,7 +54,7 @@ func TestTheStoryOfSettingsOnTheSimulator(t *testing.T) {
 // settingScenarios each begin and end without a Service of type LoadBalancer.
 var settingScenarios = []struct {
 	name string
-	run  func(*testing.T, *balancerStory)
+	run  func(*testing.T, *balancerSuite)
 }{
 	{"security groups follow ports, nodes and the Service", followGroups},
 	{"TLS as a Service asks for it", settleTLS},
@@ -62,8 +62,8 @@ var settingScenarios = []struct {
 	{"UDP and TCP on one port", bothOnOnePort},
 	{"a Service of both address families", bothFamilies},
 	{"plan and status tell what is", planAndStatus},
-	{"a load balancer of openstack-cloud-controller-manager is taken over by its annotation", func(t *testing.T, s *balancerStory) { takeOver(t, s, true) }},
-	{"a load balancer of openstack-cloud-controller-manager is taken over by name and members", func(t *testing.T, s *balancerStory) { takeOver(t, s, false) }},
+	{"a load balancer of openstack-cloud-controller-manager is taken over by its annotation", func(t *testing.T, s *balancerSuite) { takeOver(t, s, true) }},
+	{"a load balancer of openstack-cloud-controller-manager is taken over by name and members", func(t *testing.T, s *balancerSuite) { takeOver(t, s, false) }},
 	{"a project is emptied of a cluster that is gone", cleanUp},
 }
 
@@ -107,7 +107,7 @@ func (on *tenant) security(t *testing.T) security {
 }
 
 // settleTLS: HSTS, versions and ALPN come with the listener, change, and go.
-func settleTLS(t *testing.T, s *balancerStory) {
+func settleTLS(t *testing.T, s *balancerSuite) {
 	serving := "TERMINATED_HTTPS 443, members 2, " + anywhere + ", with a certificate"
 	s.Serve("web", map[string]string{
 		testcluster.Annotation + "default-tls-container-ref": s.certificate,
@@ -151,7 +151,7 @@ func settleTLS(t *testing.T, s *balancerStory) {
 }
 
 // bothOnOnePort as DNS has it.
-func bothOnOnePort(t *testing.T, s *balancerStory) {
+func bothOnOnePort(t *testing.T, s *balancerSuite) {
 	s.Serve("dns", nil, testcluster.TCP(53), testcluster.UDP(53))
 	s.Address("dns")
 	s.becomes(t, "TCP 53, members 2, "+anywhere, "UDP 53, members 2, "+anywhere)
@@ -161,7 +161,7 @@ func bothOnOnePort(t *testing.T, s *balancerStory) {
 }
 
 // bothFamilies: one load balancer has a VIP of each family.
-func bothFamilies(t *testing.T, s *balancerStory) {
+func bothFamilies(t *testing.T, s *balancerSuite) {
 	dual := corev1.IPFamilyPolicyRequireDualStack
 	_, err := s.Client.CoreV1().Services(metav1.NamespaceDefault).Create(t.Context(), &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: "dual"},
@@ -205,7 +205,7 @@ func bothFamilies(t *testing.T, s *balancerStory) {
 }
 
 // nothingLeft checks that no Service has anything in the project.
-func (s *balancerStory) nothingLeft(t *testing.T) {
+func (s *balancerSuite) nothingLeft(t *testing.T) {
 	t.Helper()
 	balancers, err := s.on.balancers(t.Context())
 	if err != nil || len(balancers) > 0 {

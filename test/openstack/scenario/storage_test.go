@@ -113,11 +113,11 @@ func (s *store) volume(id string, want block.Status) block.Volume {
 func (s *store) create(wanted block.VolumeRequest) block.Volume {
 	s.t.Helper()
 	wanted.Name = s.mark + wanted.Name
-	made, err := s.CreateVolume(s.t.Context(), wanted)
+	created, err := s.CreateVolume(s.t.Context(), wanted)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return s.volume(made.ID, block.StatusAvailable)
+	return s.volume(created.ID, block.StatusAvailable)
 }
 
 // expect checks the class of an error.
@@ -166,22 +166,22 @@ func tellOfStorage(t *testing.T, on *tenant) {
 	s := newStore(t, on, true)
 	t.Run("volumes", func(t *testing.T) { (&store{s.Client, t, s.mark}).volumes() })
 	t.Run("copies", func(t *testing.T) { (&store{s.Client, t, s.mark}).copies() })
-	s = newStore(t, on, false) // see volumeStory.orphans
+	s = newStore(t, on, false) // see volumeSuite.orphans
 	t.Run("attachments", func(t *testing.T) { (&store{s.Client, t, s.mark}).attachments(on) })
 }
 
 func (s *store) volumes() {
 	ctx := s.t.Context()
 	s.must(s.Check(ctx))
-	made := s.create(block.VolumeRequest{Name: "one", SizeGiB: 1, Metadata: map[string]string{block.MetadataCluster: "scenario"}})
-	if made.SizeGiB != 1 || made.Metadata[block.MetadataCluster] != "scenario" || made.AvailabilityZone == "" || time.Since(made.CreatedAt) > time.Hour {
-		s.t.Errorf("got %+v", made)
+	created := s.create(block.VolumeRequest{Name: "one", SizeGiB: 1, Metadata: map[string]string{block.MetadataCluster: "scenario"}})
+	if created.SizeGiB != 1 || created.Metadata[block.MetadataCluster] != "scenario" || created.AvailabilityZone == "" || time.Since(created.CreatedAt) > time.Hour {
+		s.t.Errorf("got %+v", created)
 	}
-	named, err := s.VolumesNamed(ctx, made.Name)
-	if err != nil || len(named) != 1 || named[0].ID != made.ID {
+	named, err := s.VolumesNamed(ctx, created.Name)
+	if err != nil || len(named) != 1 || named[0].ID != created.ID {
 		s.t.Errorf("by name: got %+v, %v", named, err)
 	}
-	s.create(block.VolumeRequest{Name: "two", SizeGiB: 1, AvailabilityZone: made.AvailabilityZone, DifferentHost: []string{nobody}})
+	s.create(block.VolumeRequest{Name: "two", SizeGiB: 1, AvailabilityZone: created.AvailabilityZone, DifferentHost: []string{nobody}})
 	page, next, err := s.VolumePage(ctx, "", 1)
 	if err != nil || len(page) != 1 || next == "" {
 		s.t.Errorf("the first page: got %d, next %q, %v", len(page), next, err)
@@ -203,15 +203,15 @@ func (s *store) volumes() {
 	s.expect("beyond the quota", err, cloud.ErrQuota)
 	_, err = s.CreateVolume(ctx, block.VolumeRequest{Name: s.mark + "x", SizeGiB: 1, AvailabilityZone: "nowhere"})
 	s.expect("no such zone", err, cloud.ErrInvalid)
-	s.expect("retype to nothing", s.Retype(ctx, made.ID, "no-such-type", false), cloud.ErrInvalid)
-	s.expect("reset", s.ResetError(ctx, made.ID), cloud.ErrDenied)
-	s.must(s.SetMetadata(ctx, made.ID, map[string]string{"more": "1"}))
-	s.expect("shrink", s.ExtendVolume(ctx, made.ID, 1), cloud.ErrInvalid)
-	s.must(s.ExtendVolume(ctx, made.ID, 2))
-	if now := s.volume(made.ID, block.StatusAvailable); now.SizeGiB != 2 || now.Metadata["more"] != "1" || now.Metadata[block.MetadataCluster] != "scenario" {
+	s.expect("retype to nothing", s.Retype(ctx, created.ID, "no-such-type", false), cloud.ErrInvalid)
+	s.expect("reset", s.ResetError(ctx, created.ID), cloud.ErrDenied)
+	s.must(s.SetMetadata(ctx, created.ID, map[string]string{"more": "1"}))
+	s.expect("shrink", s.ExtendVolume(ctx, created.ID, 1), cloud.ErrInvalid)
+	s.must(s.ExtendVolume(ctx, created.ID, 2))
+	if now := s.volume(created.ID, block.StatusAvailable); now.SizeGiB != 2 || now.Metadata["more"] != "1" || now.Metadata[block.MetadataCluster] != "scenario" {
 		s.t.Errorf("got %+v", now)
 	}
-	if found, err := s.Type(ctx, made.Type); err != nil || found.Name != made.Type || found.ID == "" {
+	if found, err := s.Type(ctx, created.Type); err != nil || found.Name != created.Type || found.ID == "" {
 		s.t.Errorf("its type: got %+v, %v", found, err)
 	}
 	if limits, err := s.Limits(ctx); err != nil || limits.MaxVolumes == 0 || limits.UsedVolumes < 2 || limits.UsedGigabytes < 3 {
@@ -220,11 +220,11 @@ func (s *store) volumes() {
 	if zones, err := s.Zones(ctx); err != nil || len(zones) == 0 {
 		s.t.Errorf("zones: got %v, %v", zones, err)
 	}
-	if messages, err := s.Messages(ctx, made.ID); err != nil || len(messages) != 0 {
+	if messages, err := s.Messages(ctx, created.ID); err != nil || len(messages) != 0 {
 		s.t.Errorf("messages: got %v, %v", messages, err)
 	}
-	s.must(s.DeleteVolume(ctx, made.ID))
-	s.volume(made.ID, block.StatusGone)
+	s.must(s.DeleteVolume(ctx, created.ID))
+	s.volume(created.ID, block.StatusGone)
 }
 
 func (s *store) copies() {

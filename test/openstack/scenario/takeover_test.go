@@ -19,7 +19,7 @@ import (
 
 // layout makes on Octavia what kubernetes/cloud-provider-openstack makes for a
 // Service, by its names, with its floating IP. It gives the load balancer's id.
-func (s *balancerStory) layout(t *testing.T, service *corev1.Service) string {
+func (s *balancerSuite) layout(t *testing.T, service *corev1.Service) string {
 	t.Helper()
 	name := "kube_service_kubernetes_default_" + service.Name
 	var listeners []object
@@ -37,7 +37,7 @@ func (s *balancerStory) layout(t *testing.T, service *corev1.Service) string {
 			},
 		})
 	}
-	var made struct {
+	var created struct {
 		LoadBalancer struct {
 			ID     string
 			PortID string `json:"vip_port_id"`
@@ -46,19 +46,19 @@ func (s *balancerStory) layout(t *testing.T, service *corev1.Service) string {
 	s.on.must(t, http.MethodPost, balancing, "/v2/lbaas/loadbalancers", object{"loadbalancer": object{
 		"name": name, "description": "Kubernetes external service default/" + service.Name + " from cluster kubernetes", "provider": "amphora",
 		"vip_subnet_id": s.on.subnet, "tags": []string{name}, "listeners": listeners,
-	}}, &made)
+	}}, &created)
 	var outside struct{ Networks []struct{ ID string } }
 	s.on.must(t, http.MethodGet, "network", "/v2.0/networks?router%3Aexternal=true&fields=id", nil, &outside)
 	s.on.make(t, "floatingip", object{
-		"floating_network_id": outside.Networks[0].ID, "port_id": made.LoadBalancer.PortID,
+		"floating_network_id": outside.Networks[0].ID, "port_id": created.LoadBalancer.PortID,
 		"description": "Floating IP for Kubernetes external service default/" + service.Name + " from cluster kubernetes",
 	})
 	s.Until(octaviaTime, "it is ACTIVE", func(context.Context) bool { return s.on.only(t).Status == "ACTIVE" })
-	return made.LoadBalancer.ID
+	return created.LoadBalancer.ID
 }
 
 // addresses are names and IPv4 addresses of the nodes.
-func (s *balancerStory) addresses(t *testing.T) [][2]string {
+func (s *balancerSuite) addresses(t *testing.T) [][2]string {
 	t.Helper()
 	list, err := s.Client.CoreV1().Nodes().List(t.Context(), metav1.ListOptions{})
 	if err != nil {
@@ -115,7 +115,7 @@ func lacking(value any, keys ...string) any {
 
 // takeOver: a cluster comes from openstack-cloud-controller-manager, whose load balancer serves on. It gets
 // a tag, and is otherwise left as it is.
-func takeOver(t *testing.T, s *balancerStory, annotated bool) {
+func takeOver(t *testing.T, s *balancerSuite, annotated bool) {
 	for _, c := range s.Controllers() {
 		if c.Running() {
 			if err := c.Stop(sandbox.StopGrace); err != nil {

@@ -96,10 +96,10 @@ func (on *tenant) must(t *testing.T, method, service, path string, body, out any
 // make creates one thing in Neutron, and removes it after the test.
 func (on *tenant) make(t *testing.T, kind string, what object) string {
 	t.Helper()
-	made := map[string]struct{ ID string }{}
-	on.must(t, http.MethodPost, "network", "/v2.0/"+kind+"s", object{kind: what}, &made)
-	t.Cleanup(func() { on.remove(t, "/v2.0/"+kind+"s/"+made[kind].ID) })
-	return made[kind].ID
+	created := map[string]struct{ ID string }{}
+	on.must(t, http.MethodPost, "network", "/v2.0/"+kind+"s", object{kind: what}, &created)
+	t.Cleanup(func() { on.remove(t, "/v2.0/"+kind+"s/"+created[kind].ID) })
+	return created[kind].ID
 }
 
 // remove deletes what a test has made; it may be gone already.

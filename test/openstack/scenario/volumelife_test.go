@@ -26,7 +26,7 @@ type shown struct {
 	Metadata map[string]string
 }
 
-func (s *volumeStory) show(volume string) shown {
+func (s *volumeSuite) show(volume string) shown {
 	s.Helper()
 	var answer struct{ Volume shown }
 	s.on.must(s.T, http.MethodGet, blocks, "/volumes/"+volume, nil, &answer, atMicroversion)
@@ -35,7 +35,7 @@ func (s *volumeStory) show(volume string) shown {
 
 // modify is what a VolumeAttributesClass does. The volume has no snapshots: Cinder
 // 2025.1 never ends to retype one that has a snapshot with metadata.
-func (s *volumeStory) modify() {
+func (s *volumeSuite) modify() {
 	change := map[string]string{"type": otherType, "metadata/team": "storage"}
 	for range 2 { // the second time nothing is left to do
 		ask(s, s.ControllerModifyVolume, &csi.ControllerModifyVolumeRequest{VolumeId: s.copy, MutableParameters: change})
@@ -48,7 +48,7 @@ func (s *volumeStory) modify() {
 }
 
 // backup is a snapshot of a VolumeSnapshotClass whose type is backup.
-func (s *volumeStory) backup() {
+func (s *volumeSuite) backup() {
 	source := ask(s, s.CreateVolume, s.wanted("to-back-up", 1, nil)).GetVolume().GetVolumeId()
 	ask(s, s.ControllerPublishVolume, s.publish(source, s.nodes[0]))
 	s.write(source, s.nodes[0])
@@ -77,16 +77,16 @@ func (s *volumeStory) backup() {
 
 // hold is an attachment that Cinder has and Nova does not know, as a server leaves
 // it whose compute host died with it: made by hand, for a server that never was.
-func (s *volumeStory) hold(volume string, connected bool) {
+func (s *volumeSuite) hold(volume string, connected bool) {
 	s.Helper()
 	wanted := object{"volume_uuid": volume, "instance_uuid": nowhere}
 	if connected {
 		wanted["connector"] = object{"host": "lost", "ip": "127.0.0.1", "initiator": "iqn.lost", "multipath": false, "platform": "x86_64", "os_type": "linux2", "mountpoint": "/dev/vdz"}
 	}
-	var made struct{ Attachment struct{ ID string } }
-	s.on.must(s.T, http.MethodPost, blocks, "/attachments", object{"attachment": wanted}, &made, atMicroversion)
+	var created struct{ Attachment struct{ ID string } }
+	s.on.must(s.T, http.MethodPost, blocks, "/attachments", object{"attachment": wanted}, &created, atMicroversion)
 	if connected {
-		s.on.must(s.T, http.MethodPost, blocks, "/attachments/"+made.Attachment.ID+"/action", object{"os-complete": nil}, nil, atMicroversion)
+		s.on.must(s.T, http.MethodPost, blocks, "/attachments/"+created.Attachment.ID+"/action", object{"os-complete": nil}, nil, atMicroversion)
 	}
 }
 
@@ -94,7 +94,7 @@ func (s *volumeStory) hold(volume string, connected bool) {
 // elsewhere and of deleting. What has a connection is removed by a user with a
 // password only: of a token that an application credential stands behind Cinder
 // makes none to ask Nova with, and answers 500.
-func (s *volumeStory) orphans() {
+func (s *volumeSuite) orphans() {
 	s.hold(s.copy, true)
 	_, err := s.ControllerUnpublishVolume(s.Context(), &csi.ControllerUnpublishVolumeRequest{VolumeId: s.copy, NodeId: nowhere})
 	s.code("by an application credential", err, codes.Aborted)
@@ -114,7 +114,7 @@ func (s *volumeStory) orphans() {
 }
 
 // shelved takes a volume from a server that no hypervisor has.
-func (s *volumeStory) shelved() {
+func (s *volumeSuite) shelved() {
 	ask(s, s.ControllerPublishVolume, s.publish(s.copy, s.nodes[0]))
 	s.becomes("shelve", "SHELVED_OFFLOADED")
 	s.unpublish(s.copy, s.nodes[0])
@@ -125,7 +125,7 @@ func (s *volumeStory) shelved() {
 }
 
 // becomes has the first node do something, and waits until it is done.
-func (s *volumeStory) becomes(action, want string) {
+func (s *volumeSuite) becomes(action, want string) {
 	s.Helper()
 	path := "/servers/" + s.nodes[0]
 	s.on.must(s.T, http.MethodPost, "compute", path+"/action", object{action: nil}, nil)
@@ -145,7 +145,7 @@ func (s *volumeStory) becomes(action, want string) {
 
 // lists reads pages, one volume, and what may still be made, and asks whether the
 // driver is ready.
-func (s *volumeStory) lists() {
+func (s *volumeSuite) lists() {
 	if !ask(s, s.identity.Probe, &csi.ProbeRequest{}).GetReady().GetValue() {
 		s.Error("the driver is not ready")
 	}
@@ -178,7 +178,7 @@ func (s *volumeStory) lists() {
 
 // group takes a group snapshot of two volumes, restores both, and deletes it. The
 // group of Cinder's comes and goes with it.
-func (s *volumeStory) group() {
+func (s *volumeSuite) group() {
 	request := &csi.CreateVolumeGroupSnapshotRequest{
 		Name: s.mark + "moment", SourceVolumeIds: []string{s.volume, s.copy}, Parameters: map[string]string{"groupType": consistent},
 	}

@@ -49,8 +49,8 @@ func TestVolumesOnRealServices(t *testing.T) {
 	tellOfVolumes(t, on, fail)
 }
 
-// TestTheStoryOfVolumesOnTheSimulator is the same story where there is no real cloud.
-func TestTheStoryOfVolumesOnTheSimulator(t *testing.T) {
+// TestVolumes_Simulator is the same suite where there is no real cloud.
+func TestVolumes_Simulator(t *testing.T) {
 	skip.Large(t)
 	t.Parallel()
 	sim := simulator.New(simulator.Options{})
@@ -71,9 +71,9 @@ func TestTheStoryOfVolumesOnTheSimulator(t *testing.T) {
 // driverFailed is what Cinder says of storage that cannot make a volume.
 const driverFailed = "create volume from backend storage:Driver failed to create the volume."
 
-// volumeStory is the driver's own program on a tenant's servers, driven as the
+// volumeSuite is the driver's own program on a tenant's servers, driven as the
 // sidecars do, and what it has made.
-type volumeStory struct {
+type volumeSuite struct {
 	*testing.T
 	csi.ControllerClient
 	groups   csi.GroupControllerClient
@@ -92,29 +92,29 @@ type volumeStory struct {
 // last one left it.
 var volumeScenarios = []struct {
 	name string
-	run  func(*volumeStory)
+	run  func(*volumeSuite)
 }{
-	{"a volume is made once", (*volumeStory).create},
-	{"a volume comes to a node", (*volumeStory).attach},
-	{"a volume at one node does not come to another", (*volumeStory).attachElsewhere},
-	{"a volume grows while it is in use", (*volumeStory).expand},
-	{"a snapshot is restored and a volume copied", (*volumeStory).copies},
-	{"a volume moves to another node", (*volumeStory).move},
-	{"a volume is free when its node is gone", (*volumeStory).nodeGone},
-	{"storage that fails leaves nothing, and is named", (*volumeStory).failing},
-	{"a volume gets another type and other metadata", (*volumeStory).modify},
-	{"a backup is made, restored and deleted", (*volumeStory).backup},
-	{"an attachment that nobody has is removed", (*volumeStory).orphans},
-	{"a volume leaves a node that was shelved", (*volumeStory).shelved},
-	{"an encrypted volume lives with its key", (*volumeStory).encrypted},
-	{"what there is is listed", (*volumeStory).lists},
-	{"volumes are copied at one moment, and each is restored", (*volumeStory).group},
-	{"nothing of a volume is left", (*volumeStory).delete},
-	{"the access rules are enough, and each is needed", (*volumeStory).rules},
+	{"a volume is made once", (*volumeSuite).create},
+	{"a volume comes to a node", (*volumeSuite).attach},
+	{"a volume at one node does not come to another", (*volumeSuite).attachElsewhere},
+	{"a volume grows while it is in use", (*volumeSuite).expand},
+	{"a snapshot is restored and a volume copied", (*volumeSuite).copies},
+	{"a volume moves to another node", (*volumeSuite).move},
+	{"a volume is free when its node is gone", (*volumeSuite).nodeGone},
+	{"storage that fails leaves nothing, and is named", (*volumeSuite).failing},
+	{"a volume gets another type and other metadata", (*volumeSuite).modify},
+	{"a backup is made, restored and deleted", (*volumeSuite).backup},
+	{"an attachment that nobody has is removed", (*volumeSuite).orphans},
+	{"a volume leaves a node that was shelved", (*volumeSuite).shelved},
+	{"an encrypted volume lives with its key", (*volumeSuite).encrypted},
+	{"what there is is listed", (*volumeSuite).lists},
+	{"volumes are copied at one moment, and each is restored", (*volumeSuite).group},
+	{"nothing of a volume is left", (*volumeSuite).delete},
+	{"the access rules are enough, and each is needed", (*volumeSuite).rules},
 }
 
 func tellOfVolumes(t *testing.T, on *tenant, fail func(simulator.VolumeWork) map[string]string) {
-	s := &volumeStory{T: t, on: on, fail: fail, mark: fmt.Sprintf("scenario-%d-", time.Now().UnixNano())}
+	s := &volumeSuite{T: t, on: on, fail: fail, mark: fmt.Sprintf("scenario-%d-", time.Now().UnixNano())}
 	t.Cleanup(func() { s.sweep(t) })
 	on.bootAll(t, 2)
 	for _, name := range []string{"node-1", "node-2"} {
@@ -140,7 +140,7 @@ func tellOfVolumes(t *testing.T, on *tenant, fail func(simulator.VolumeWork) map
 
 // ask sends a request as a sidecar does: again as long as the answer says that it
 // may be asked again.
-func ask[Q, A any](s *volumeStory, method func(context.Context, Q, ...grpc.CallOption) (A, error), request Q) A {
+func ask[Q, A any](s *volumeSuite, method func(context.Context, Q, ...grpc.CallOption) (A, error), request Q) A {
 	s.Helper()
 	answer, err := try(s, method, request)
 	if err != nil {
@@ -152,7 +152,7 @@ func ask[Q, A any](s *volumeStory, method func(context.Context, Q, ...grpc.CallO
 // again are the codes that no sidecar takes as the last word.
 var again = []codes.Code{codes.Aborted, codes.Unavailable, codes.DeadlineExceeded}
 
-func try[Q, A any](s *volumeStory, method func(context.Context, Q, ...grpc.CallOption) (A, error), request Q) (A, error) {
+func try[Q, A any](s *volumeSuite, method func(context.Context, Q, ...grpc.CallOption) (A, error), request Q) (A, error) {
 	ctx, cancel := context.WithTimeout(s.Context(), oneVolume)
 	defer cancel()
 	for {
@@ -168,7 +168,7 @@ func try[Q, A any](s *volumeStory, method func(context.Context, Q, ...grpc.CallO
 // spent holds the calls since the scenario began, without the reads of volumes
 // and snapshots and without logins, to a number. A read that is repeated counts once:
 // how often depends on the speed of the cloud.
-func (s *volumeStory) spent(most int) {
+func (s *volumeSuite) spent(most int) {
 	s.Helper()
 	var rest []string
 	for _, call := range s.on.proxy.Calls() {
@@ -190,14 +190,14 @@ var mounted = &csi.VolumeCapability{
 
 const gib = int64(1) << 30
 
-func (s *volumeStory) wanted(name string, size int64, source *csi.VolumeContentSource) *csi.CreateVolumeRequest {
+func (s *volumeSuite) wanted(name string, size int64, source *csi.VolumeContentSource) *csi.CreateVolumeRequest {
 	return &csi.CreateVolumeRequest{
 		Name: s.mark + name, CapacityRange: &csi.CapacityRange{RequiredBytes: size * gib},
 		VolumeCapabilities: []*csi.VolumeCapability{mounted}, VolumeContentSource: source,
 	}
 }
 
-func (s *volumeStory) create() {
+func (s *volumeSuite) create() {
 	s.volume = ask(s, s.CreateVolume, s.wanted("one", 1, nil)).GetVolume().GetVolumeId()
 	s.spent(1 + 1) // the POST, and at times a list of zones
 	if again := ask(s, s.CreateVolume, s.wanted("one", 1, nil)).GetVolume(); again.GetVolumeId() != s.volume || again.GetCapacityBytes() != gib {
@@ -211,18 +211,18 @@ func (s *volumeStory) create() {
 	s.code("attach to no node", err, codes.NotFound)
 }
 
-func (s *volumeStory) code(what string, err error, want codes.Code) {
+func (s *volumeSuite) code(what string, err error, want codes.Code) {
 	s.Helper()
 	if got := status.Code(err); got != want {
 		s.Errorf("%s: got %v (%v), want %v", what, got, err, want)
 	}
 }
 
-func (s *volumeStory) publish(volume, node string) *csi.ControllerPublishVolumeRequest {
+func (s *volumeSuite) publish(volume, node string) *csi.ControllerPublishVolumeRequest {
 	return &csi.ControllerPublishVolumeRequest{VolumeId: volume, NodeId: node, VolumeCapability: mounted}
 }
 
-func (s *volumeStory) attach() {
+func (s *volumeSuite) attach() {
 	answer := ask(s, s.ControllerPublishVolume, s.publish(s.volume, s.nodes[0]))
 	s.spent(3)
 	if len(answer.GetPublishContext()) == 0 {
@@ -234,14 +234,14 @@ func (s *volumeStory) attach() {
 	s.spent(0)
 }
 
-func (s *volumeStory) attachElsewhere() {
+func (s *volumeSuite) attachElsewhere() {
 	_, err := try(s, s.ControllerPublishVolume, s.publish(s.volume, s.nodes[1]))
 	s.code("attach to a second node", err, codes.FailedPrecondition)
 	_, err = try(s, s.ControllerPublishVolume, s.publish(nowhere, s.nodes[1]))
 	s.code("attach no volume", err, codes.NotFound)
 }
 
-func (s *volumeStory) expand() {
+func (s *volumeSuite) expand() {
 	answer := ask(s, s.ControllerExpandVolume, &csi.ControllerExpandVolumeRequest{VolumeId: s.volume, CapacityRange: &csi.CapacityRange{RequiredBytes: 2 * gib}})
 	if answer.GetCapacityBytes() != 2*gib || !answer.GetNodeExpansionRequired() {
 		s.Errorf("got %v, want 2 GiB and work for the node", answer)
@@ -250,7 +250,7 @@ func (s *volumeStory) expand() {
 	s.grown(s.volume, s.nodes[0], 2*gib)
 }
 
-func (s *volumeStory) copies() {
+func (s *volumeSuite) copies() {
 	request := &csi.CreateSnapshotRequest{SourceVolumeId: s.volume, Name: s.mark + "snapshot"}
 	taken := ask(s, s.CreateSnapshot, request).GetSnapshot()
 	for deadline := time.Now().Add(oneVolume); !taken.GetReadyToUse(); taken = ask(s, s.CreateSnapshot, request).GetSnapshot() {
@@ -277,12 +277,12 @@ func (s *volumeStory) copies() {
 	}
 }
 
-func (s *volumeStory) unpublish(volume, node string) {
+func (s *volumeSuite) unpublish(volume, node string) {
 	s.Helper()
 	ask(s, s.ControllerUnpublishVolume, &csi.ControllerUnpublishVolumeRequest{VolumeId: volume, NodeId: node})
 }
 
-func (s *volumeStory) move() {
+func (s *volumeSuite) move() {
 	s.unpublish(s.volume, s.nodes[0])
 	s.spent(3)
 	s.unpublish(s.volume, s.nodes[0]) // it is not there any more
@@ -292,7 +292,7 @@ func (s *volumeStory) move() {
 	s.read(s.volume, s.nodes[1])
 }
 
-func (s *volumeStory) nodeGone() {
+func (s *volumeSuite) nodeGone() {
 	if err := s.on.deleteServers(s.Context(), func(one server) bool { return one.ID == s.nodes[1] }); err != nil {
 		s.Fatal(err)
 	}
@@ -302,7 +302,7 @@ func (s *volumeStory) nodeGone() {
 }
 
 // failing has the storage fail at making a volume and at attaching one.
-func (s *volumeStory) failing() {
+func (s *volumeSuite) failing() {
 	if s.fail == nil {
 		skip.Missing(s, "openstack", "nobody can have this storage fail")
 	}
@@ -327,7 +327,7 @@ func (s *volumeStory) failing() {
 	ask(s, s.DeleteVolume, &csi.DeleteVolumeRequest{VolumeId: id})
 }
 
-func (s *volumeStory) delete() {
+func (s *volumeSuite) delete() {
 	ask(s, s.DeleteSnapshot, &csi.DeleteSnapshotRequest{SnapshotId: s.snapshot})
 	for _, id := range []string{s.volume, s.restored, s.copy, s.volume} { // the last is gone by then
 		ask(s, s.DeleteVolume, &csi.DeleteVolumeRequest{VolumeId: id})

@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// kinds of what a story makes in Cinder, in the order in which they can be deleted.
+// kinds of what a suite makes in Cinder, in the order in which they can be deleted.
 var kinds = []string{"backups", "group_snapshots", "groups", "snapshots", "volumes"}
 
 // beforeFilters is the last microversion that overlooks what a list is not asked by.
 const beforeFilters = "OpenStack-API-Version: volume 3.30"
 
-// leftover is one thing that a story has made.
+// leftover is one thing that a suite has made.
 type leftover struct {
 	Path, ID string
 	// Volumes are those of a group.
 	Volumes []string
 }
 
-// left is what this story has made.
-func (s *volumeStory) left(t *testing.T) (all []leftover) {
+// left is what this suite has made.
+func (s *volumeSuite) left(t *testing.T) (all []leftover) {
 	for _, kind := range kinds {
 		list := map[string][]struct {
 			ID, Name string
@@ -40,8 +40,8 @@ func (s *volumeStory) left(t *testing.T) (all []leftover) {
 	return all
 }
 
-// sweep removes what a story that failed leaves.
-func (s *volumeStory) sweep(t *testing.T) {
+// sweep removes what a suite that failed leaves.
+func (s *volumeSuite) sweep(t *testing.T) {
 	for deadline := time.Now().Add(oneVolume); time.Now().Before(deadline); time.Sleep(time.Second) {
 		left := s.left(t)
 		if len(left) == 0 {
@@ -55,7 +55,7 @@ func (s *volumeStory) sweep(t *testing.T) {
 }
 
 // drop asks to delete one thing. What is refused is tried again.
-func (s *volumeStory) drop(one leftover) {
+func (s *volumeSuite) drop(one leftover) {
 	ctx := context.Background()
 	if strings.HasPrefix(one.Path, "/groups/") {
 		without := object{"group": object{"remove_volumes": strings.Join(one.Volumes, ",")}}
@@ -71,7 +71,7 @@ func (s *volumeStory) drop(one leftover) {
 }
 
 // release removes the attachments of a volume that Nova does not know.
-func (s *volumeStory) release(volume string) {
+func (s *volumeSuite) release(volume string) {
 	var held struct{ Attachments []struct{ ID string } }
 	_ = s.on.client.Do(context.Background(), http.MethodGet, blocks, "/attachments?volume_id="+volume, nil, &held, atMicroversion)
 	for _, one := range held.Attachments {

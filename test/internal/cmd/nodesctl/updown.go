@@ -150,9 +150,9 @@ func prepare(ctx context.Context, dir string, desired wanted) (lab.Options, erro
 
 // down asks the server to end and waits until nothing is left.
 func down(ctx context.Context, out io.Writer) error {
-	said := "The nodes are down, and nothing of them is left."
+	message := "The nodes are down, and nothing of them is left."
 	if _, err := os.Stat(home()); err != nil {
-		said = "No nodes are up in " + lab.Place() + ". If they were started with UNDERLAY_NODES_DIR, set it to the same folder."
+		message = "No nodes are up in " + lab.Place() + ". If they were started with UNDERLAY_NODES_DIR, set it to the same folder."
 	}
 	if pid, err := readNumber(serverPID); err == nil && lab.InUse(home()) {
 		if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
@@ -174,7 +174,7 @@ func down(ctx context.Context, out io.Writer) error {
 	if err := lab.Sweep(); err != nil { // of one that was killed
 		return err
 	}
-	_, err := fmt.Fprintln(out, said)
+	_, err := fmt.Fprintln(out, message)
 	return err
 }
 

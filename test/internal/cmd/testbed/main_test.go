@@ -44,8 +44,8 @@ func TestUsage(t *testing.T) {
 			if got, want := errors.Is(err, flag.ErrHelp), name == "help"; got != want {
 				t.Errorf("%v is help: got %t, want %t", err, got, want)
 			}
-			if said := messages.String() + err.Error(); !strings.Contains(said, test.want) {
-				t.Errorf("got %q, want %q in it", said, test.want)
+			if output := messages.String() + err.Error(); !strings.Contains(output, test.want) {
+				t.Errorf("got %q, want %q in it", output, test.want)
 			}
 			if out.Len() > 0 {
 				t.Errorf("something was done: %s", out.String())

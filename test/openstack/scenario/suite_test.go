@@ -43,9 +43,9 @@ func (p pace) flags() []string {
 	}
 }
 
-// TestOnRealServices runs beside the stories on simulators, which share nothing
+// TestOnRealServices runs beside the suites on simulators, which share nothing
 // with it. With -short it has few nodes, and leaves the second way of writing routes to
-// TestTheStoryOnTheSimulator.
+// TestNodes_Simulator.
 func TestOnRealServices(t *testing.T) {
 	t.Parallel()
 	who := account(t)
@@ -63,9 +63,9 @@ func TestOnRealServices(t *testing.T) {
 	t.Run("extraroute-atomic hidden", func(t *testing.T) { tell(t, on, nodes, production) })
 }
 
-// TestTheStoryOnTheSimulator holds the scenarios themselves to their work where
+// TestNodes_Simulator holds the scenarios themselves to their work where
 // there is no real cloud.
-func TestTheStoryOnTheSimulator(t *testing.T) {
+func TestNodes_Simulator(t *testing.T) {
 	t.Parallel()
 	sim := simulator.New(simulator.Options{})
 	server := httptest.NewServer(sim)
@@ -95,7 +95,7 @@ const (
 // left it.
 var scenarios = []struct {
 	name string
-	run  func(*testing.T, *story)
+	run  func(*testing.T, *suite)
 }{
 	{"cold start", coldStart},
 	{"nothing to do", idle},
@@ -110,9 +110,9 @@ var scenarios = []struct {
 
 // tell runs all scenarios on one tenant, one after the other.
 func tell(t *testing.T, on *tenant, nodes int, pace pace) {
-	begin := func(t *testing.T) *story {
+	begin := func(t *testing.T) *suite {
 		on.prepare(t, nodes)
-		return &story{World: newWorld(t, on), on: on, nodes: nodes, pace: pace}
+		return &suite{World: newWorld(t, on), on: on, nodes: nodes, pace: pace}
 	}
 	t.Run("life of a cluster", func(t *testing.T) {
 		s := begin(t)
@@ -126,8 +126,8 @@ func tell(t *testing.T, on *tenant, nodes int, pace pace) {
 	t.Run("killed in the middle of a cold start", func(t *testing.T) { killed(t, begin(t)) })
 }
 
-// story is a world whose calls are counted.
-type story struct {
+// suite is a world whose calls are counted.
+type suite struct {
 	*testcluster.World
 	on    *tenant
 	nodes int
@@ -135,15 +135,15 @@ type story struct {
 	since time.Time // when counting began
 }
 
-// in is the story within a subtest, with no calls yet.
-func (s *story) in(t *testing.T) *story {
-	within := &story{World: s.In(t), on: s.on, nodes: s.nodes, pace: s.pace}
+// in is the suite within a subtest, with no calls yet.
+func (s *suite) in(t *testing.T) *suite {
+	within := &suite{World: s.In(t), on: s.on, nodes: s.nodes, pace: s.pace}
 	within.count()
 	return within
 }
 
 // count begins to count calls, at none.
-func (s *story) count() {
+func (s *suite) count() {
 	s.on.proxy.Reset()
 	s.since = time.Now()
 }
@@ -155,7 +155,7 @@ func (s *story) count() {
 type budget struct{ router, port, reads, checks int }
 
 // within holds the calls since count to a budget.
-func (s *story) within(t *testing.T, most budget) {
+func (s *suite) within(t *testing.T, most budget) {
 	t.Helper()
 	took := time.Since(s.since)
 	most.reads += s.periodic(took)
@@ -198,7 +198,7 @@ func (s *story) within(t *testing.T, most budget) {
 
 // inItsWay holds a write of routes to the one way that this cloud has: the atomic
 // calls, or the whole list, which must not be written over what others write.
-func (s *story) inItsWay(t *testing.T, call proxy.Call) {
+func (s *suite) inItsWay(t *testing.T, call proxy.Call) {
 	t.Helper()
 	way := "the whole list without If-Match"
 	switch {
@@ -215,11 +215,11 @@ func (s *story) inItsWay(t *testing.T, call proxy.Call) {
 // periodic is how many reads a time costs in which nothing happens: the router in
 // every period of the routes, all ports twice a minute for the routes, and servers
 // and ports twice a minute for the addresses. There is one each at its beginning.
-func (s *story) periodic(took time.Duration) int {
+func (s *suite) periodic(took time.Duration) int {
 	return 4 + int(took/s.pace.routes) + 3*int(took/(30*time.Second))
 }
 
-func coldStart(t *testing.T, s *story) {
+func coldStart(t *testing.T, s *suite) {
 	s.JoinAll(1, s.nodes)
 	s.Settled(4 * time.Minute)
 	// A write of routes ends one look at nodes, servers, ports and the router: on a busy
@@ -230,7 +230,7 @@ func coldStart(t *testing.T, s *story) {
 
 // withNewNodes adds what many nodes cost until they are ready: in each period of the monitor, up to
 // ten servers are read one by one, and the others by one list.
-func (s *story) withNewNodes(most budget) budget {
+func (s *suite) withNewNodes(most budget) budget {
 	periods := 1 + int(time.Since(s.since)/s.pace.monitor)
 	most.checks += min(10*periods, s.nodes)
 	most.reads += periods
@@ -239,7 +239,7 @@ func (s *story) withNewNodes(most budget) budget {
 }
 
 // idle looks at three periods of the route controller.
-func idle(t *testing.T, s *story) {
+func idle(t *testing.T, s *suite) {
 	// By then the last question of the cold start is answered.
 	s.Until(2*time.Minute, "the router is read once", func(context.Context) bool {
 		return s.on.proxy.Count("GET /v2.0/routers/*") >= 1
@@ -257,7 +257,7 @@ func idle(t *testing.T, s *story) {
 	s.within(t, budget{})
 }
 
-func join(t *testing.T, s *story) {
+func join(t *testing.T, s *suite) {
 	s.JoinAll(s.nodes+1, s.nodes+1)
 	s.Settled(2 * time.Minute)
 	s.within(t, budget{router: 1, port: 1, reads: 3, checks: 1})
@@ -267,19 +267,19 @@ func join(t *testing.T, s *story) {
 // lists of servers, of ports and of the router's subnets do not contradict.
 var farewell = budget{router: 1, reads: 6, checks: 3}
 
-func leave(t *testing.T, s *story) {
+func leave(t *testing.T, s *suite) {
 	s.Remove("node-2")
 	s.Settled(2 * time.Minute)
 	s.within(t, farewell) // the port went with its server
 }
 
-func readdress(t *testing.T, s *story) {
+func readdress(t *testing.T, s *suite) {
 	seen, err := s.on.Observe(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	address := "192.168.11.222"
-	if slices.Contains(seen.Ports[s.Member("node-1").PortID].Addresses, address) { // since the last story
+	if slices.Contains(seen.Ports[s.Member("node-1").PortID].Addresses, address) { // since the last suite
 		address = "192.168.11.223"
 	}
 	s.on.setPort(t, s.Member("node-1").PortID, object{"fixed_ips": []object{{"subnet_id": s.on.subnet, "ip_address": address}}})
@@ -300,7 +300,7 @@ func readdress(t *testing.T, s *story) {
 	s.within(t, budget{router: 2, port: 1, reads: 4})
 }
 
-func foreign(t *testing.T, s *story) {
+func foreign(t *testing.T, s *suite) {
 	s.Foreign("203.0.113.0/24", "192.168.11.250")
 	s.Foreign("10.244.200.0/24", "192.168.11.251") // inside the cluster CIDR, and no node's
 	s.Remove("node-3")
@@ -311,19 +311,19 @@ func foreign(t *testing.T, s *story) {
 // repairTime is a minute, and what a busy machine takes to show it.
 const repairTime = 90 * time.Second
 
-func routeDrift(t *testing.T, s *story) {
+func routeDrift(t *testing.T, s *suite) {
 	s.on.dropRoute(t, s.Member("node-1"))
 	s.Settled(repairTime)
 	s.within(t, budget{router: 1})
 }
 
-func pairDrift(t *testing.T, s *story) {
+func pairDrift(t *testing.T, s *suite) {
 	s.on.setPort(t, s.Member("node-1").PortID, object{"allowed_address_pairs": []object{}})
 	s.Settled(repairTime)
 	s.within(t, budget{port: 1})
 }
 
-func restart(t *testing.T, s *story) {
+func restart(t *testing.T, s *suite) {
 	for _, c := range s.Controllers() {
 		if err := c.Stop(sandbox.StopGrace); err != nil {
 			t.Fatal(err)
@@ -341,7 +341,7 @@ func restart(t *testing.T, s *story) {
 
 // killed has the product die without a word when a third of the ports are written and
 // it writes the next ones.
-func killed(t *testing.T, s *story) {
+func killed(t *testing.T, s *suite) {
 	const ports = "PUT /v2.0/ports/*"
 	first := s.Lead(s.pace.flags()...)
 	s.count()
