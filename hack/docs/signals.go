@@ -54,6 +54,6 @@ func metricsPage(b *bytes.Buffer) {
 	all := slices.Concat(openstack.Metrics(), routes.Metrics(), instances.Metrics(), signals.Metrics(), volumes.Metrics())
 	slices.SortFunc(all, func(x, y telemetry.Metric) int { return cmp.Compare(x.Name, y.Name) })
 	for _, m := range all {
-		row(b, codeCell(m.Name), string(m.Type), strings.Join(m.Labels, ", "), cell(m.Meaning), cell(m.Advice))
+		row(b, codeCell(m.Name), m.Type, strings.Join(m.Labels, ", "), cell(m.Meaning), cell(m.Advice))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"underlay/internal/neutron"
+	_ "underlay/internal/testing/seeded"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/routes"

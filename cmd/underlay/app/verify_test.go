@@ -2,6 +2,7 @@ package app
 
 import (
 	"bytes"
+	"encoding/json"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -38,6 +39,20 @@ func TestVerify_BadFlags(t *testing.T) {
 		if code, _, stderr := runVerify(t, args...); code != 1 || !strings.Contains(stderr, args[0]) {
 			t.Errorf("%v: got %d, %s", args, code, stderr)
 		}
+	}
+}
+
+func TestVerify_WithoutCloud(t *testing.T) {
+	code, stdout, stderr := runVerify(t, "--image", "underlay:1")
+	for _, want := range []string{"failed   probes          none on node-1", "Seen:  node-1: the node is not Ready", "nothing is left", "The run is incomplete"} {
+		if code != 1 || !strings.Contains(stdout, want) || !strings.Contains(stderr, "Without the cloud") {
+			t.Errorf("got %d, want 1 and %q:\n%s%s", code, want, stderr, stdout)
+		}
+	}
+	var report verify.Report
+	_, stdout, _ = runVerify(t, "--image", "underlay:1", "-o", "json")
+	if err := json.Unmarshal([]byte(stdout), &report); err != nil || report.Result != verify.Incomplete || len(report.Findings) != 1 {
+		t.Errorf("got %v:\n%s", err, stdout)
 	}
 }
 

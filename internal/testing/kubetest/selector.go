@@ -56,8 +56,6 @@ func fieldsOf(o object) fields.Set {
 		set["spec.nodeName"], set["status.phase"] = o.Spec.NodeName, string(o.Status.Phase)
 	case *v1.Secret:
 		set["type"] = string(o.Type)
-	case *v1.Service:
-		set["spec.type"] = string(o.Spec.Type)
 	}
 	set["metadata.name"], set["metadata.namespace"] = o.GetName(), o.GetNamespace()
 	return set

@@ -14,6 +14,6 @@ func init() {
 		return
 	}
 	if err := flag.Set("rapid.seed", "1"); err != nil {
-		panic(err)
+		panic(err) //nolint:forbidigo // init has no other way to fail
 	}
 }

@@ -187,7 +187,7 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 	if f != nil {
 		asked = claim.FloatingIP
 	}
-	shows, created := claim.Shown == address, f != nil && a.described(spec.ServiceOf(s), f)
+	shows := claim.Shown == address
 	switch {
 	case f != nil && claim.Internal:
 	case claim.SharedWith != "" && shows:
@@ -196,22 +196,28 @@ func (a *assigner) rank(s *v1.Service, address string, f *tree.FloatingIP) int {
 		}
 		return showsAsGuest
 	case isGuest(spec.ServiceOf(s), a.balancer(spec.BalancerID(s))) && (s != a.service || !a.grant.Owned):
-	case shows && created && cmp.Or(asked, address) == address:
-		return showsItsOwn
-	case shows && asked == address:
-		return showsAndAsks
 	case shows:
-		if f != nil && a.Cluster.IsForeignFloatingIP(spec.ServiceOf(s), f.Description) {
-			return showsAsGuest
-		}
-		return showsAsOwner
+		return a.rankShown(spec.ServiceOf(s), address, asked, f)
 	case asked == address && a.canAsk(s, f):
 		return asks
 	}
-	if created {
+	if f != nil && a.described(spec.ServiceOf(s), f) {
 		return createdFor
 	}
 	return noClaim
+}
+
+// rankShown is rank for a Service that shows the address and is no guest.
+func (a *assigner) rankShown(who owner.Service, address, asked string, f *tree.FloatingIP) int {
+	switch {
+	case f != nil && a.described(who, f) && cmp.Or(asked, address) == address:
+		return showsItsOwn
+	case asked == address:
+		return showsAndAsks
+	case f != nil && a.Cluster.IsForeignFloatingIP(who, f.Description):
+		return showsAsGuest
+	}
+	return showsAsOwner
 }
 
 // canAsk reports whether a Service could be given the address that it asks for.

@@ -15,6 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
+
+	_ "underlay/internal/testing/seeded"
 )
 
 // patient is a timeout that is not reached: it is for what succeeds.

@@ -81,10 +81,10 @@ func (h Host) Serve(t *testing.T, port int32) (stop func()) {
 	var stream net.Listener
 	var packets net.PacketConn
 	err := h.Within(func() (err error) {
-		if stream, err = net.Listen("tcp", address); err != nil {
+		if stream, err = new(net.ListenConfig).Listen(t.Context(), "tcp", address); err != nil {
 			return err
 		}
-		packets, err = net.ListenPacket("udp", address)
+		packets, err = new(net.ListenConfig).ListenPacket(t.Context(), "udp", address)
 		return err
 	})
 	if err != nil {
