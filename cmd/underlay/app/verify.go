@@ -172,7 +172,8 @@ func (o *verifyOptions) verifier(ctx context.Context, stderr io.Writer) (*verify
 		v.RoutesOff = s.config.Route.AddressPairsOnly
 	case errors.As(err, &found) && o.cloudConfig == "" && o.osCloud == "":
 		why, _, _ := strings.Cut(err.Error(), "\n")
-		newPage(stderr).print(stderr, "Without the cloud, so causes are less exact: could not %s. Name it with --cloud-config or --os-cloud.", why)
+		p := newPage(stderr)
+		p.print(stderr, "Without the cloud, so causes are less exact: could not %s. Name it with --cloud-config or --os-cloud.", why)
 		if v.Kubernetes, err = o.openKubernetes(); err != nil {
 			return nil, err
 		}
