@@ -28,13 +28,15 @@ type job struct {
 	sources, out  string
 	push          bool
 	insecure      bool
+	// authorities are trusted beside the public ones.
+	authorities []byte
 	// compile builds a program into a file.
 	compile  func(ctx context.Context, program, architecture, binary string) error
 	progress io.Writer
 }
 
 func main() {
-	j := job{progress: os.Stdout}
+	j := job{progress: os.Stdout, authorities: localAuthorities()}
 	controller := flag.String("controller", "", "The full name of the controller manager's image.")
 	driver := flag.String("driver", "", "The full name of the CSI driver's image.")
 	only := flag.String("only", "", "Build one image: "+oci.ControllerName+" or "+oci.DriverName+".")
@@ -57,6 +59,16 @@ func main() {
 		fmt.Fprintln(os.Stderr, "Error:", err)
 		os.Exit(1)
 	}
+}
+
+// localAuthorities returns the certificate authorities of this machine: that of a private cloud may be among them.
+func localAuthorities() []byte {
+	for _, file := range []string{oci.AuthoritiesPath, "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"} {
+		if content, err := os.ReadFile(file); err == nil {
+			return content
+		}
+	}
+	return nil
 }
 
 // choose applies -only and -arch. The nodes that pull from a registry may be of another architecture than this machine.
@@ -108,7 +120,7 @@ func (j *job) run(ctx context.Context) error {
 					return err
 				}
 			}
-			images = append(images, image)
+			images = append(images, image.Trusting(j.authorities))
 		}
 		if err := j.deliver(ctx, program, targets[program], images); err != nil {
 			return err

@@ -18,6 +18,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/registry"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 
@@ -69,6 +70,20 @@ func pulled(t *testing.T, ref string) *remote.Descriptor {
 	found, err := remote.Get(tag, remote.WithAuth(&authn.Basic{Username: "me", Password: "right"}))
 	check(t, err)
 	return found
+}
+
+func TestPush_LocalAuthorities(t *testing.T) {
+	j, _ := newJob(t, "right")
+	j.push, j.insecure, j.authorities = true, true, []byte("the private cloud's authority")
+	check(t, j.choose(oci.ControllerName, "amd64"))
+	check(t, j.run(t.Context()))
+	image, err := pulled(t, j.refs[oci.ControllerName]).Image()
+	check(t, err)
+	files, err := io.ReadAll(mutate.Extract(image))
+	check(t, err)
+	if !strings.Contains(string(files), "-----END CERTIFICATE-----\n"+string(j.authorities)) {
+		t.Error("the image lacks the public authorities or the local ones")
+	}
 }
 
 func TestPush_BothArchitectures(t *testing.T) {

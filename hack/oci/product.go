@@ -27,6 +27,9 @@ const (
 	ControllerRef = ExampleRegistry + "/" + ControllerName + ":" + version.Release
 )
 
+// AuthoritiesPath is where the images have their certificate authorities.
+const AuthoritiesPath = "/etc/ssl/certs/ca-certificates.crt"
+
 // DriverPrograms are what the node service runs, with the Debian packages that provide them.
 var DriverPrograms = map[string]string{
 	"blkid": "util-linux", "blockdev": "util-linux", "fsck": "util-linux", "mount": "mount", "umount": "mount",
@@ -53,9 +56,20 @@ func program(name, ref, binary, architecture string) Image {
 		Ref: ref, Cmd: []string{"/bin/" + name}, Architecture: architecture,
 		Files: []File{
 			{Path: "/bin/" + name, Source: binary, Mode: 0o755},
-			{Path: "/etc/ssl/certs/ca-certificates.crt", Content: authorities, Mode: 0o644},
+			{Path: AuthoritiesPath, Content: authorities, Mode: 0o644},
 		},
 	}
+}
+
+// Trusting returns the image with more certificate authorities, given in PEM.
+func (i Image) Trusting(authorities []byte) Image {
+	i.Files = slices.Clone(i.Files)
+	for at := range i.Files {
+		if f := &i.Files[at]; f.Path == AuthoritiesPath {
+			f.Content = slices.Concat(f.Content, authorities)
+		}
+	}
+	return i
 }
 
 // Driver returns the image of the CSI driver, with Debian's filesystem programs and their libraries. It records their
