@@ -59,6 +59,8 @@ type fixture struct {
 	cloud     *cloudtest.Cloud
 	config    *config.Config
 	old, next *cluster
+	// joining guards the servers of both clusters, which requests read meanwhile.
+	joining sync.Mutex
 }
 
 // cluster is an API server's store with two nodes, and the controller manager's part for load balancers.
@@ -105,7 +107,9 @@ func (c *cluster) join() {
 	server := c.cloud.Boot(fmt.Sprintf("node-%s-%d", c.uid[:4], len(c.servers)))
 	node := kubetest.Node(server)
 	node.Labels = map[string]string{block.TopologyZone: "nova"}
+	c.joining.Lock()
 	c.servers = append(c.servers, server)
+	c.joining.Unlock()
 	kubetest.Create(c.T, c.kube.CoreV1().Nodes(), node)
 }
 

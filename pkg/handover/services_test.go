@@ -119,6 +119,8 @@ func (fx *fixture) behind(address string, port int) (members []simulator.MemberS
 
 // admits reports whether a managed security group lets the load balancer reach a member.
 func (fx *fixture) admits(m simulator.MemberState) bool {
+	fx.joining.Lock()
+	defer fx.joining.Unlock()
 	for _, server := range slices.Concat(fx.old.servers, fx.next.servers) {
 		if server.Addresses[0] == m.Address {
 			return len(fx.cloud.Port(server.PortIDs[0]).SecurityGroups) > 1
