@@ -178,7 +178,7 @@ func (d *diagnosis) follow(requests []*path) trail {
 // nodeWith returns the node that has an address, as its own or in its pod CIDR, or nil.
 func (d *diagnosis) nodeWith(address netip.Addr) *node {
 	for _, n := range d.nodes {
-		if address.IsValid() && (slices.Contains(n.addresses(v1.NodeInternalIP), address) || n.podCIDR(address).IsValid()) {
+		if address.IsValid() && (slices.Contains(n.internalIPs(), address) || n.podCIDR(address).IsValid()) {
 			return n
 		}
 	}

@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
-
 	"underlay/internal/cloud"
 	"underlay/internal/neutron"
 	"underlay/pkg/explain"
@@ -61,7 +59,7 @@ type router struct {
 
 // port returns the port with the node's address, or nil, and the subnet of that address.
 func (f *facts) port(n *node, ipv6 bool) (port *neutron.Port, subnetID string) {
-	address := inFamily(n.addresses(v1.NodeInternalIP), ipv6)
+	address := inFamily(n.internalIPs(), ipv6)
 	if port = f.ports[address]; port != nil {
 		for _, ip := range port.FixedIPs {
 			if fixed, _ := netip.ParseAddr(ip.Address); fixed == address {
@@ -165,7 +163,7 @@ func (f *facts) indexPorts(ports []neutron.Port, nodes []*node) {
 		}
 	}
 	for _, n := range nodes {
-		for _, address := range n.addresses(v1.NodeInternalIP) {
+		for _, address := range n.internalIPs() {
 			own := preferred(byAddress[address], func(p *neutron.Port) bool { return strings.HasSuffix(n.Spec.ProviderID, "/"+p.DeviceID) })
 			if len(own) == 1 {
 				f.ports[address] = own[0]

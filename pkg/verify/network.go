@@ -7,8 +7,6 @@ import (
 	"net/netip"
 	"slices"
 
-	v1 "k8s.io/api/core/v1"
-
 	"underlay/internal/step"
 	"underlay/pkg/verify/probe"
 )
@@ -33,7 +31,7 @@ func plan(nodes []*node, i int) (toPods, toNodes []*path) {
 			if address := inFamily(to.server, own.Is6()); address.IsValid() {
 				toPods = append(toPods, &path{from: from, to: to, address: netip.AddrPortFrom(address, serverPort)})
 			}
-			if address := inFamily(to.addresses(v1.NodeInternalIP), own.Is6()); address.IsValid() {
+			if address := inFamily(to.internalIPs(), own.Is6()); address.IsValid() {
 				toNodes = append(toNodes, &path{from: from, to: to, address: netip.AddrPortFrom(address, kubeletPort(to))})
 			}
 		}

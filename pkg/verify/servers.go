@@ -32,11 +32,11 @@ func (n *node) ready() bool {
 	return slices.ContainsFunc(n.Status.Conditions, func(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue })
 }
 
-// addresses returns the node's own addresses of a type.
-func (n *node) addresses(kind v1.NodeAddressType) []netip.Addr {
+// internalIPs returns the node's own addresses.
+func (n *node) internalIPs() []netip.Addr {
 	var all []netip.Addr
 	for _, a := range n.Status.Addresses {
-		if address, err := netip.ParseAddr(a.Address); err == nil && a.Type == kind {
+		if address, err := netip.ParseAddr(a.Address); err == nil && a.Type == v1.NodeInternalIP {
 			all = append(all, address)
 		}
 	}

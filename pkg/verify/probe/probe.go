@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-// Flag, as the first argument, turns a program into the probe. It is a flag so that a program without the probe refuses
+// Flag turns a program into the probe if it is the first argument. It is a flag so that a program without the probe refuses
 // it, and does not start.
 const Flag = "--verify-probe"
 

@@ -202,7 +202,7 @@ func TestControllerChart_ValuesDocumented(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"README.md": intro + mark + table.String(), "files/values.yaml": text, "files/rules.yaml": string(rules),
-		"files/policy.yaml": read("../../../manifests/admission-policy/policy.yaml"),
+		"files/policy.yaml": read("../../manifests/admission-policy/policy.yaml"),
 	} {
 		if *update {
 			if err := os.WriteFile(filepath.Join(controllerChart, name), []byte(want), 0o644); err != nil {
