@@ -128,7 +128,7 @@ func summarize(name string, chains []*Chain) *Overview {
 	return o
 }
 
-// reports says whether a hop of the chain belongs into the overview. That of the controller manager is in every chain.
+// reports returns true if a hop of the chain belongs into the overview. That of the controller manager is in every chain.
 func (c *Chain) reports(h *Hop) bool {
 	if h.Hop == hopController && c.Kind != KindCluster {
 		return false

@@ -45,7 +45,7 @@ type Reader struct {
 	Kubernetes kubernetes.Interface
 	Cloud      Cloud
 	Volumes    Volumes
-	// Config is the controller manager's. Route.Present says whether it writes pod routes.
+	// Config is the controller manager's. Route.Present is true if it writes pod routes.
 	Config *config.Config
 	// ConfigAssumed: its cloud.conf could not be read, and Config has only defaults. What depends on it is not checked.
 	ConfigAssumed bool
