@@ -25,6 +25,8 @@ const (
 	explainWidth = 80
 	// mostFixLines is how many lines of one fix the overview shows.
 	mostFixLines = 12
+	// allClear ends the first line of a result without a fault. Packets can be lost all the same.
+	allClear = ": nothing is broken that the APIs show"
 	// unseenFaults follows a result without a fault.
 	unseenFaults = "No API shows a route that a router has not applied, a firewall on a node or an MTU that is too large. To test with packets: underlay verify"
 )
@@ -151,7 +153,7 @@ func headline(c *explain.Chain) string {
 	case len(c.Unchecked) > 0:
 		return name + ": no fault was found. Not checked: " + strings.Join(c.Unchecked, ", ")
 	}
-	return name + ": nothing is broken"
+	return name + allClear
 }
 
 // showOverview prints each finding with what it affects, its cause and its fix.
@@ -193,7 +195,7 @@ func overviewHeadline(o *explain.Overview) string {
 	case len(o.Findings) > 0:
 		return name + ": no fault was found, but not all could be checked"
 	}
-	return name + ": nothing is broken"
+	return name + allClear
 }
 
 // objectNames names objects as the command takes them, Services first, and counts those beyond a few.

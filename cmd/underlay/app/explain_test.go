@@ -209,7 +209,7 @@ func TestExplain_ClusterAndExitCode(t *testing.T) {
 	w.monitored()
 	w.healthy()
 	for _, args := range [][]string{{"--exit-code"}, {"shop/web", "--exit-code"}, {"blue-0", "--exit-code"}} {
-		if code, out := w.explain("text", args...); code != 0 || !strings.Contains(out, ": nothing is broken\n") || !strings.Contains(out, "underlay verify") {
+		if code, out := w.explain("text", args...); code != 0 || !strings.Contains(out, ": nothing is broken that the APIs show\n") || !strings.Contains(out, "underlay verify") {
 			t.Errorf("%v, healthy: got exit code %d and\n%s", args, code, out)
 		}
 	}
