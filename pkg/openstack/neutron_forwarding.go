@@ -23,11 +23,12 @@ func (c *Client) RouterInterfaceOwners(ctx context.Context, routerID string) ([]
 	return slices.Compact(owners), err
 }
 
-// RouterSNAT reports whether a router has an external gateway, and whether it translates source addresses there.
-func (c *Client) RouterSNAT(ctx context.Context, routerID string) (gateway, enabled bool, err error) {
+// RouterSNAT returns the external network of a router, or "", and whether it translates source addresses there.
+func (c *Client) RouterSNAT(ctx context.Context, routerID string) (networkID string, enabled bool, err error) {
 	var resp struct {
 		Router struct {
 			Gateway *struct {
+				NetworkID string `json:"network_id"`
 				// SNAT is absent without the extension ext-gw-mode, and then always on.
 				SNAT *bool `json:"enable_snat"`
 			} `json:"external_gateway_info"`
@@ -37,7 +38,10 @@ func (c *Client) RouterSNAT(ctx context.Context, routerID string) (gateway, enab
 		Op: opRouterGet, Service: network, Path: []string{"routers", routerID}, Query: url.Values{"fields": {"external_gateway_info"}}, Into: &resp,
 	})
 	info := resp.Router.Gateway
-	return info != nil, info != nil && (info.SNAT == nil || *info.SNAT), err
+	if info == nil {
+		return "", false, err
+	}
+	return info.NetworkID, info.SNAT == nil || *info.SNAT, err
 }
 
 // NetworkMTU returns the MTU of a network, or 0 if Neutron does not show it.

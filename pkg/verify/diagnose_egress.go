@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"underlay/internal/text"
 	"underlay/pkg/verify/probe"
@@ -17,18 +18,13 @@ func (d *diagnosis) wayOut() {
 			continue
 		}
 		evidence := fmt.Sprintf("%s to %s: %s", p.from.Name, d.egress, p.TCP)
-		if last := lastHop(p.Trace); last.IsValid() {
-			evidence += fmt.Sprintf("; the last reply is from %s", last)
+		if hops := p.Trace.Hops; p.Trace.NoRoute.IsValid() {
+			evidence += fmt.Sprintf("; %s has no route", p.Trace.NoRoute)
+		} else if len(hops) > 1 {
+			evidence += fmt.Sprintf("; the last reply is from %s", hops[len(hops)-1])
 		}
 		d.add(CheckEgress, p.from, evidence, d.egressCause(p, someConnect))
 	}
-}
-
-func lastHop(t probe.Trace) netip.Addr {
-	if len(t.Hops) == 0 {
-		return netip.Addr{}
-	}
-	return t.Hops[len(t.Hops)-1]
 }
 
 // egressCause explains one node's failure. someConnect: the pods of another node have reached the address.
@@ -37,58 +33,84 @@ func (d *diagnosis) egressCause(p *path, someConnect bool) Finding {
 	target, _ := netip.ParseAddrPort(d.egress) // invalid for a name
 	ipv6 := target.Addr().Is6() || !inFamily(n.server, false).IsValid()
 	r := d.router(n, ipv6)
-	// Who is beyond the node and the router, and can reply, has been given an address to reply to.
-	beyond := slices.ContainsFunc(p.Trace.Hops[min(2, len(p.Trace.Hops)):], netip.Addr.IsValid)
 	switch {
 	case p.TCP == probe.NoSuchName:
 		return Finding{Reason: NameNotResolved, Cause: "Pods cannot resolve the name: it does not exist, or the cluster's DNS does not work.",
 			Fix: []text.Command{"kubectl -n kube-system get pods -l k8s-app=kube-dns -o wide", "# to check the way out without DNS, give --egress an IP address"}}
 	case p.TCP == probe.Refused:
 		return Finding{Reason: TargetSilent, Cause: "The connection is refused: nothing listens at that port, or a firewall rejects it."}
-	case beyond:
+	case d.repliedFromOutside(p.Trace, r):
 		return Finding{Reason: TargetSilent, Cause: "Packets get past the router, and replies come back from there. The address does not answer, or a firewall further out drops them."}
-	case r != nil && !r.gateway && !someConnect:
+	case r != nil && r.gateway == "" && !someConnect:
 		return Finding{Reason: NoGateway, Cause: "The nodes' router has no external gateway.",
 			Fix: []text.Command{"openstack network list --external", text.Commandf("openstack router set --external-gateway NETWORK %s", r.ID)}}
 	case r != nil && !r.snat && !someConnect && !ipv6:
 		return Finding{Reason: NoSNAT, Cause: "SNAT is turned off on the nodes' router, so replies find no way back.",
-			Fix: []text.Command{"# by default only the operators of the cloud may do this:", text.Commandf("openstack router set --external-gateway NETWORK --enable-snat %s", r.ID)}}
-	case r != nil && r.ha && !ipv6:
+			Fix: []text.Command{"# by default only the operators of the cloud may do this:", text.Commandf("openstack router set --external-gateway %s --enable-snat %s", r.gateway, r.ID)}}
+	case !ipv6 && (r.is(legacy, highlyAvailable) || r.is(distributed) && len(p.Trace.Hops) > 2):
 		return Finding{Reason: TargetSilent, Fix: []text.Command{"openstack security group rule list --egress --long"},
-			Cause: "An HA router translates the addresses of pods. So the address does not answer, or egress rules or a firewall drop the packets."}
+			Cause: "The router translates the addresses of these packets. So the address does not answer, or egress rules or a firewall drop them."}
 	}
 	return d.noSNAT(p, r, ipv6, someConnect)
 }
 
-// noSNAT is the likeliest cause where packets vanish behind the router. A probe cannot send from its node's address,
-// which would prove it.
+// repliedFromOutside reports whether somebody beyond the router has replied, and so was given an address to reply to.
+// The first hop is the sender's node and the second the router. A distributed router passes packets on to the host
+// with its SNAT, which is a third.
+func (d *diagnosis) repliedFromOutside(t probe.Trace, r *router) bool {
+	inside := 2
+	if r.is(distributed) {
+		inside++
+	}
+	return slices.ContainsFunc(t.Hops[min(inside, len(t.Hops)):], netip.Addr.IsValid)
+}
+
+// noSNAT is for packets that vanish at the router or behind it. A probe cannot send from its node's address, which would
+// prove the cause. So it takes a router that refuses the packets, or somebody else whom the address answers.
 func (d *diagnosis) noSNAT(p *path, r *router, ipv6, someConnect bool) Finding {
-	f := Finding{Reason: NoSNAT, Cause: "Most likely nobody translates the addresses of the pods. The node has to masquerade them, because "}
+	var why string
 	switch {
 	case ipv6:
-		f.Cause += "routers translate no IPv6 addresses."
-	case r != nil && r.distributed:
-		f.Cause += "the router is distributed, and so translates only the addresses of its own subnets."
+		why = "routers translate no IPv6 addresses"
+	case r.is(distributed):
+		why = "a distributed router translates only the addresses of its own subnets"
+	case r.is(ovn):
+		why = "by default OVN translates only the addresses of the router's own subnets"
 	default:
-		f.Cause += "OVN by default, and a distributed router always, translate only the addresses of their own subnets."
+		why = "OVN by default, and a distributed router always, translate only the addresses of their own subnets"
 	}
+	f := Finding{Reason: NoSNAT, Fix: d.masquerade(p.from, ipv6),
+		Cause: "nobody translates the addresses of the pods. The nodes have to masquerade them, because " + why + "."}
 	switch {
+	case r.is(distributed) && p.TCP == probe.Unreachable:
+		f.Cause = "The router refuses the packets, since " + f.Cause
 	case someConnect:
-		f.Cause += " The pods of other nodes get out."
-	case d.egressFromHere == "":
-		f.Cause += " The address answers this machine."
+		f.Cause = "The pods of other nodes get out, so most likely " + f.Cause
+	case d.egressFromHere == "" || d.egressFromHere == probe.Refused:
+		f.Cause = "The address answers this machine, so most likely " + f.Cause
 	default:
-		f.Cause += " But the address does not answer this machine either: check first that a node reaches it."
+		f.Reason = TargetSilent
+		f.Cause = "The address does not answer this machine either, and is probably down or filtered. If a node does reach it, " + f.Cause
+		f.Fix = append([]text.Command{"# only if a node reaches the address:"}, f.Fix...)
 	}
-	family, cidr := text.Command("ip"), d.clusterCIDR(inFamily(p.from.server, ipv6))
+	return f
+}
+
+// masquerade returns the commands for the rule of manifests/node/masquerade.nft: pods keep their addresses towards pods
+// and nodes.
+func (d *diagnosis) masquerade(n *node, ipv6 bool) []text.Command {
+	family, cidr := text.Command("ip"), d.clusterCIDR(inFamily(n.server, ipv6))
 	if ipv6 {
 		family = "ip6"
 	}
-	f.Fix = []text.Command{
-		"# on these nodes, now and at every boot (see manifests/node/masquerade.nft):",
+	inside := []string{cidr}
+	for _, subnet := range filter(d.subnets, func(subnet netip.Prefix) bool { return subnet.Addr().Is6() == ipv6 }) {
+		inside = append(inside, subnet.String())
+	}
+	return []text.Command{
+		"# on these nodes, now and at every boot (manifests/node/masquerade.nft):",
 		text.Commandf("sudo nft add table %s pods", family),
 		text.Commandf("sudo nft add chain %s pods postrouting '{ type nat hook postrouting priority srcnat; }'", family),
-		text.Commandf("sudo nft add rule %s pods postrouting %s saddr %s %s daddr != %s masquerade", family, family, cidr, family, cidr),
+		text.Commandf("sudo nft add rule %s pods postrouting %s saddr %s %s daddr != %s masquerade", family, family, cidr, family, "{ "+strings.Join(inside, ", ")+" }"),
 	}
-	return f
 }

@@ -79,7 +79,7 @@ func (d *diagnosis) causeOf(c culprit) (f Finding, evidence string) {
 	case t.arrives:
 		return droppedOnNode(n), "packets for its pods get as far as the node"
 	case routed && t.astray != "" && c.side == deaf:
-		return d.routeCause(n, ipv6, t.stale), t.astray
+		return d.routeCause(n, ipv6, t), t.astray
 	}
 	// Security groups let replies in, so they are not why one was lost. Nor do they see into a tunnel.
 	if len(requests) == len(c.paths) && (routed || d.paired(requests[0])) {
@@ -88,8 +88,7 @@ func (d *diagnosis) causeOf(c culprit) (f Finding, evidence string) {
 		}
 	}
 	if routed && c.side == deaf && (len(requests) < len(c.paths) || d.router(n, ipv6) != nil) {
-		r := d.router(n, ipv6)
-		return d.routeCause(n, ipv6, r != nil && r.ha), evidence
+		return d.routeCause(n, ipv6, t), evidence
 	}
 	return d.lostOnTheWayIn(c, routed), evidence
 }
@@ -138,82 +137,6 @@ func (d *diagnosis) routed(n *node, ipv6 bool) bool {
 func (d *diagnosis) paired(p *path) bool {
 	port, _ := d.port(p.from, p.ipv6())
 	return port != nil && routes.CoveredBy(port.AddressPairs, netip.PrefixFrom(p.source(), p.source().BitLen()))
-}
-
-// trail is what the traces of lost requests to one node show.
-type trail struct {
-	// arrives: the node itself has reported a packet.
-	arrives bool
-	// astray says where else the router has sent them, or "". stale: by a route, and not for lack of one.
-	astray string
-	stale  bool
-}
-
-func (d *diagnosis) follow(requests []*path) trail {
-	var t trail
-	for _, p := range requests {
-		// The first hop is the sender's node, and the second the router.
-		for _, hop := range p.Trace.Hops[min(2, len(p.Trace.Hops)):] {
-			switch at := d.nodeWith(hop); {
-			case at == p.to:
-				return trail{arrives: true}
-			case at != nil && !t.stale:
-				t = trail{astray: fmt.Sprintf("the router sends its pods' packets to %s (%s)", at.Name, hop), stale: true}
-			case hop.IsValid() && t.astray == "":
-				t.astray = fmt.Sprintf("the router sends its pods' packets to %s, which is no node", hop)
-			}
-		}
-		switch noHost, noRoute := p.Trace.NoHost, p.Trace.NoRoute; {
-		case noHost.IsValid() && d.nodeWith(noHost) == p.to:
-			return trail{arrives: true}
-		case noHost.IsValid() && d.nodeWith(noHost) == nil && !t.stale:
-			t = trail{astray: fmt.Sprintf("the router (%s) sends its pods' packets to a next hop that does not answer", noHost), stale: true}
-		case noRoute.IsValid() && d.nodeWith(noRoute) == nil && t.astray == "":
-			t.astray = fmt.Sprintf("the router (%s) reports that it has no route to its pods", noRoute)
-		}
-	}
-	return t
-}
-
-// nodeWith returns the node that has an address, as its own or in its pod CIDR, or nil.
-func (d *diagnosis) nodeWith(address netip.Addr) *node {
-	for _, n := range d.nodes {
-		if address.IsValid() && (slices.Contains(n.internalIPs(), address) || n.podCIDR(address).IsValid()) {
-			return n
-		}
-	}
-	return nil
-}
-
-// routeCause is for a router that does not forward as a route says. stale: it uses another route.
-func (d *diagnosis) routeCause(n *node, ipv6, stale bool) Finding {
-	r := d.router(n, ipv6)
-	if r == nil {
-		f := Finding{Reason: RouteNotApplied,
-			Cause: "The router does not deliver to the node, and the cloud's side could not be read. If the API shows the right route, " +
-				"the router's L3 agent has stopped, or it is an HA router that keeps a stale route.",
-			Fix: []text.Command{text.Commandf("underlay explain node %s", n.Name)}}
-		if stale {
-			f.Reason = StaleRoute
-		}
-		return f
-	}
-	agents := text.Commandf("openstack network agent list --long --router %s", r.ID)
-	rebuild := text.Commandf("openstack router set --disable %s && sleep 10 && openstack router set --enable %s", r.ID, r.ID)
-	const interrupts = "# this rebuilds the router, and interrupts all its traffic meanwhile:"
-	if stale && r.ha {
-		return Finding{Reason: StaleRoute,
-			Cause: "The HA router keeps a stale route, although the API shows the right one. With keepalived 2.3, HA routers never remove a route, " +
-				"so writing it again does not help. A stopped L3 agent has the same effect.",
-			Fix: []text.Command{"# have the operators of the cloud check keepalived's version and the agents:", agents, interrupts, rebuild}}
-	}
-	f := Finding{Reason: RouteNotApplied,
-		Cause: "The API shows the right route, and the router does not use it. Its L3 agent has stopped or has failed to write the route; the router stays ACTIVE then.",
-		Fix:   []text.Command{"# have the operators of the cloud check and start the agent:", agents, "# if the route stays wrong with the agent up,", interrupts, rebuild}}
-	if !r.ha && !r.distributed {
-		f.Cause += " With OVN, which has no such agent, its databases are behind Neutron's."
-	}
-	return f
 }
 
 func (d *diagnosis) lostOnTheWayIn(c culprit, routed bool) Finding {

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -45,7 +46,9 @@ type network struct {
 	// carries is the largest packet of a node's interface, if it is less than 1500.
 	carries map[int]int
 	trace   probe.Trace
-	egress  map[int]probe.Path
+	// lost is how TCP fails on a dead path, if not by timeout.
+	lost   probe.Failure
+	egress map[int]probe.Path
 }
 
 func (w *network) delivers(from, to int, request bool) bool {
@@ -57,7 +60,7 @@ func (w *network) delivers(from, to int, request bool) bool {
 
 func (w *network) toPod(from, to int) probe.Path {
 	if !w.delivers(from, to, true) || !w.delivers(to, from, false) {
-		return probe.Path{TCP: probe.Timeout, UDP: probe.Timeout, MTU: 1500, Trace: w.trace}
+		return probe.Path{TCP: cmp.Or(w.lost, probe.Timeout), UDP: probe.Timeout, MTU: 1500, Trace: w.trace}
 	}
 	p := probe.Path{Local: podAddress(from), Seen: podAddress(from), MTU: 1500, Largest: 1500}
 	if from == to {
@@ -122,8 +125,9 @@ func (w *network) observe(nodes int) *observation {
 
 // rightFacts are those of a cloud whose API shows no fault.
 func rightFacts(nodes int) *facts {
-	r := &router{Router: routes.Router{ID: "router"}, gateway: true, snat: true}
+	r := &router{Router: routes.Router{ID: "router"}, gateway: "public", snat: true}
 	f := &facts{
+		subnets:      []netip.Prefix{netip.MustParsePrefix("192.168.0.0/16")},
 		clusterCIDRs: []netip.Prefix{clusterCIDR}, ports: map[netip.Addr]*neutron.Port{}, routers: map[string][]*router{"subnet": {r}},
 		mtus: map[string]int{"network": 1500}, groups: map[string]tree.SecurityGroup{}, chains: map[string]*explain.Chain{},
 	}
@@ -163,7 +167,9 @@ func TestDiagnose(t *testing.T) {
 	everyNode := func(p probe.Path) map[int]probe.Path { return map[int]probe.Path{0: p, 1: p, 2: p} }
 	vanishes := everyNode(probe.Path{TCP: probe.Timeout, Trace: via()})
 	theRouter := func(f *facts) *router { return f.routers["subnet"][0] }
-	ha := func(f *facts) { theRouter(f).ha = true }
+	kind := func(kind routerKind) func(*facts) { return func(f *facts) { theRouter(f).kind = kind } }
+	ha := kind(highlyAvailable)
+	snatHost := netip.MustParseAddr("192.168.0.224")
 	remoteGroup := func(f *facts) { setRules(f, tree.RuleMatch{RemoteGroupID: "nodes"}) }
 	noCloud := func(f *facts) { *f = facts{} }
 	hop := func(name string, state explain.State) func(*facts) {
@@ -177,8 +183,18 @@ func TestDiagnose(t *testing.T) {
 		// want is the summary; says is a part of the first finding's text.
 		want, says string
 	}{
+		"stale route, ICMP used up":                    {network{noRoute: []int{1}, trace: via(), lost: probe.Unreachable}, ha, "pod to pod: StaleRoute n1", "next hop that does not answer"},
+		"two stale routes":                             {network{noRoute: []int{0, 1}, trace: via(nodeAddress(2))}, ha, "pod to pod: StaleRoute n0 n1", "/24 via 192.168.1.2 sudo ip netns"},
+		"stopped agent, HA, a silent gateway":          {network{noRoute: []int{1}, trace: via()}, ha, "pod to pod: RouteNotApplied n1", "L3 agent has stopped"},
+		"stopped agent, HA, a gateway that refuses":    {network{noRoute: []int{1}, trace: via(netip.MustParseAddr("203.0.113.1")), lost: probe.Unreachable}, ha, "pod to pod: RouteNotApplied n1", ""},
+		"no route works on a legacy router":            {network{noRoute: all}, func(f *facts) { kind(legacy)(f); remoteGroup(f) }, "pod to pod: RouteNotApplied n0 n1 n2", ""},
+		"a route that OVN lacks":                       {network{noRoute: []int{1}}, kind(ovn), "pod to pod: RouteNotApplied n1", "lr-route-list neutron-router"},
+		"SNAT off, distributed":                        {network{egress: everyNode(probe.Path{TCP: probe.Timeout, Trace: via(snatHost)})}, func(f *facts) { kind(distributed)(f); theRouter(f).snat = false }, "egress: NoSNAT n0 n1 n2", "turned off"},
+		"a silent address, distributed":                {network{egress: everyNode(probe.Path{TCP: probe.Timeout, Trace: via(snatHost)})}, kind(distributed), "egress: TargetSilent n0 n1 n2", ""},
+		"a distributed router refuses pods":            {network{egress: everyNode(probe.Path{TCP: probe.Unreachable})}, kind(distributed), "egress: NoSNAT n0 n1 n2", "The router refuses"},
+		"a legacy router has SNAT":                     {network{egress: vanishes}, kind(legacy), "egress: TargetSilent n0 n1 n2", ""},
 		"nothing":                                      {},
-		"stale route on an HA router":                  {network{noRoute: []int{1}, trace: via(nodeAddress(2))}, ha, "pod to pod: StaleRoute n1", "to n2 (192.168.1.2)"},
+		"stale route on an HA router":                  {network{noRoute: []int{1}, trace: via(nodeAddress(2))}, ha, "pod to pod: StaleRoute n1", "ip route flush 10.0.1.0/24 via 192.168.1.2"},
 		"stale route to a deleted server":              {network{noRoute: []int{1}, trace: probe.Trace{NoHost: routerAddress}}, ha, "pod to pod: StaleRoute n1", "keepalived"},
 		"stale route, no ICMP":                         {network{noRoute: []int{1}}, ha, "pod to pod: StaleRoute n1", "openstack router set --disable router"},
 		"stale route, no cloud":                        {network{noRoute: []int{1}, trace: via(nodeAddress(2))}, noCloud, "pod to pod: StaleRoute n1", "underlay explain node n1"},
@@ -206,11 +222,11 @@ func TestDiagnose(t *testing.T) {
 		"MTU of one interface":                         {network{carries: map[int]int{1: 1400}}, nil, "full MTU: MTUTooLarge n1", `"mtu": 1400`},
 		"MTU, no cloud":                                {network{carries: map[int]int{1: 1400}}, noCloud, "full MTU: MTUTooLarge n1", "1400 of 1500"},
 		"kubelet behind a firewall":                    {network{kubeletSilent: []int{0}}, nil, "pod to node: DroppedOnNode n0", "port 10250"},
-		"no SNAT on OVN":                               {network{egress: vanishes}, nil, "egress: NoSNAT n0 n1 n2", "ip saddr 10.0.0.0/8"},
-		"no SNAT, distributed":                         {network{egress: vanishes}, func(f *facts) { theRouter(f).distributed = true }, "egress: NoSNAT n0 n1 n2", "the router is distributed"},
+		"no SNAT on OVN":                               {network{egress: vanishes}, nil, "egress: NoSNAT n0 n1 n2", "ip saddr 10.0.0.0/8 ip daddr != '{ 10.0.0.0/8, 192.168.0.0/16 }'"},
+		"no SNAT, distributed":                         {network{egress: vanishes}, kind(distributed), "egress: NoSNAT n0 n1 n2", "because a distributed router"},
 		"one node does not masquerade":                 {network{egress: map[int]probe.Path{2: vanishes[2]}}, noCloud, "egress: NoSNAT n2", "other nodes get out"},
-		"SNAT off":                                     {network{egress: vanishes}, func(f *facts) { theRouter(f).snat = false }, "egress: NoSNAT n0 n1 n2", "--enable-snat"},
-		"no gateway":                                   {network{egress: vanishes}, func(f *facts) { theRouter(f).gateway = false }, "egress: NoGateway n0 n1 n2", ""},
+		"SNAT off":                                     {network{egress: vanishes}, func(f *facts) { theRouter(f).snat = false }, "egress: NoSNAT n0 n1 n2", "--external-gateway public --enable-snat"},
+		"no gateway":                                   {network{egress: vanishes}, func(f *facts) { theRouter(f).gateway = "" }, "egress: NoGateway n0 n1 n2", ""},
 		"an HA router has SNAT":                        {network{egress: vanishes}, ha, "egress: TargetSilent n0 n1 n2", ""},
 		"a silent address":                             {network{egress: everyNode(probe.Path{TCP: probe.Timeout, Trace: via(netip.MustParseAddr("203.0.113.1"))})}, nil, "egress: TargetSilent n0 n1 n2", "from 203.0.113.1"},
 		"a closed port":                                {network{egress: everyNode(probe.Path{TCP: probe.Refused})}, nil, "egress: TargetSilent n0 n1 n2", "refused"},
@@ -285,5 +301,22 @@ func TestChecks_NothingIsProvenWithinNodes(t *testing.T) {
 	got := fmt.Sprint((&network{noRule: []int{0, 1, 2}}).observe(3).networkChecks()[1:4])
 	if want := "[{pod to pod failed no answer on 6 of 9 paths} {source address skipped no path to check} {full MTU skipped no path to check}]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestChecks_WorstMTU(t *testing.T) {
+	o := (&network{}).observe(3)
+	o.pods[1].MTU = 9000
+	if got, want := o.networkChecks()[3].Detail, "only 1500 of 9000 bytes pass on 1 of 9 paths"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestPlainKind(t *testing.T) {
+	ports := []neutron.Port{{NetworkID: "a", DeviceID: "ovnmeta-a"}, {NetworkID: "a", DeviceID: "dhcp1-a"}, {NetworkID: "b", DeviceID: "dhcp1-b"}, {NetworkID: "c", DeviceID: "server"}}
+	for network, want := range map[string]routerKind{"a": ovn, "b": legacy, "c": ovnOrLegacy} {
+		if got := plainKind(ports, network); got != want {
+			t.Errorf("network %s: got %d, want %d", network, got, want)
+		}
 	}
 }

@@ -21,10 +21,11 @@ import (
 type Cloud interface {
 	Ports(ctx context.Context, maxAge time.Duration) ([]neutron.Port, error)
 	SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error)
+	Subnets(ctx context.Context) ([]tree.Subnet, error)
 	RoutersOn(ctx context.Context, subnetIDs []string) ([]string, error)
 	Router(ctx context.Context, id string) (routes.Router, error)
 	RouterInterfaceOwners(ctx context.Context, routerID string) ([]string, error)
-	RouterSNAT(ctx context.Context, routerID string) (gateway, enabled bool, err error)
+	RouterSNAT(ctx context.Context, routerID string) (networkID string, enabled bool, err error)
 	NetworkMTU(ctx context.Context, networkID string) (int, error)
 }
 
@@ -44,6 +45,8 @@ type facts struct {
 	routers map[string][]*router
 	mtus    map[string]int
 	groups  map[string]tree.SecurityGroup
+	// subnets are the ranges of the nodes' subnets.
+	subnets []netip.Prefix
 	// chains are those of the suspected nodes, by name.
 	chains         map[string]*explain.Chain
 	service, claim *explain.Chain
@@ -52,9 +55,41 @@ type facts struct {
 // router is a router on a subnet of the nodes.
 type router struct {
 	routes.Router
-	// One with neither is a plain router of the L3 agent, or OVN's: the API shows no difference.
-	ha, distributed bool
-	gateway, snat   bool
+	kind routerKind
+	// gateway is its external network, or "".
+	gateway string
+	snat    bool
+}
+
+// routerKind is what forwards a router's packets. Only administrators are shown that; a member tells it from ports.
+type routerKind int
+
+const (
+	// ovnOrLegacy: no port tells which.
+	ovnOrLegacy routerKind = iota
+	ovn
+	// The others are served by Neutron's L3 agent.
+	legacy
+	highlyAvailable
+	distributed
+)
+
+// is reports whether the router, which may be nil, is known to be of one of the kinds.
+func (r *router) is(kinds ...routerKind) bool { return r != nil && slices.Contains(kinds, r.kind) }
+
+// plainKind is the kind of a router on a network, unless its interfaces show another. OVN gives a network a port for
+// metadata (create_metadata_port in Neutron's ovn_client.py), and the DHCP agent takes one (get_dhcp_agent_device_id).
+func plainKind(ports []neutron.Port, networkID string) routerKind {
+	has := func(prefix string) bool {
+		return slices.ContainsFunc(ports, func(p neutron.Port) bool { return p.NetworkID == networkID && strings.HasPrefix(p.DeviceID, prefix) })
+	}
+	switch {
+	case has("ovnmeta-"):
+		return ovn
+	case has("dhcp"):
+		return legacy
+	}
+	return ovnOrLegacy
 }
 
 // port returns the port with the node's address, or nil, and the subnet of that address.
@@ -95,7 +130,7 @@ func (r *run) readFacts(ctx context.Context) *facts {
 		all.Go(func() { r.readChains(ctx, f) })
 	}
 	if r.Cloud != nil {
-		if err := f.readCloud(ctx, r.Cloud, r.seen.nodes); err != nil {
+		if err := f.readCloud(ctx, r.Cloud, r.seen.nodes); err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 			r.note("The causes may be incomplete, because the cloud could not be read: %s", cloud.Text(err))
 		}
 	}
@@ -133,7 +168,8 @@ func (f *facts) readCloud(ctx context.Context, from Cloud, nodes []*node) error 
 	}
 	f.indexPorts(ports, nodes)
 	groups, err := from.SecurityGroups(ctx, "")
-	problems := []error{err}
+	subnets, errSubnets := from.Subnets(ctx)
+	problems := []error{err, errSubnets}
 	for _, group := range groups {
 		f.groups[group.ID] = group
 	}
@@ -145,8 +181,14 @@ func (f *facts) readCloud(ctx context.Context, from Cloud, nodes []*node) error 
 			}
 			var errMTU, errRouters error
 			f.mtus[port.NetworkID], errMTU = from.NetworkMTU(ctx, port.NetworkID)
-			f.routers[subnetID], errRouters = readRouters(ctx, from, subnetID)
+			f.routers[subnetID], errRouters = readRouters(ctx, from, subnetID, plainKind(ports, port.NetworkID))
 			problems = append(problems, errMTU, errRouters)
+		}
+	}
+	for _, subnet := range subnets {
+		_, ofNodes := f.routers[subnet.ID]
+		if cidr, err := netip.ParsePrefix(subnet.CIDR); err == nil && ofNodes {
+			f.subnets = appendNew(f.subnets, cidr)
 		}
 	}
 	return cmp.Or(problems...)
@@ -172,14 +214,14 @@ func (f *facts) indexPorts(ports []neutron.Port, nodes []*node) {
 	}
 }
 
-func readRouters(ctx context.Context, from Cloud, subnetID string) ([]*router, error) {
+func readRouters(ctx context.Context, from Cloud, subnetID string, plain routerKind) ([]*router, error) {
 	ids, err := from.RoutersOn(ctx, []string{subnetID})
 	if err != nil {
 		return nil, err
 	}
 	var all []*router
 	for _, id := range ids {
-		one := &router{}
+		one := &router{kind: plain}
 		var errRouter, errSNAT error
 		one.Router, errRouter = from.Router(ctx, id)
 		if errors.Is(errRouter, cloud.ErrNotFound) {
@@ -190,8 +232,12 @@ func readRouters(ctx context.Context, from Cloud, subnetID string) ([]*router, e
 		if err := cmp.Or(errRouter, errSNAT, errOwners); err != nil {
 			return all, err
 		}
-		one.ha = slices.Contains(owners, "network:ha_router_replicated_interface")
-		one.distributed = slices.Contains(owners, "network:router_interface_distributed")
+		switch {
+		case slices.Contains(owners, "network:router_interface_distributed"):
+			one.kind = distributed
+		case slices.Contains(owners, "network:ha_router_replicated_interface"):
+			one.kind = highlyAvailable
+		}
 		all = append(all, one)
 	}
 	return all, nil

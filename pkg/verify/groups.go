@@ -87,7 +87,7 @@ func (f *facts) blockedByGroups(p *path, protocol string) (Finding, bool) {
 	switch r := f.router(p.to, p.ipv6()); {
 	case v == refused:
 		return Finding{Reason: NoRuleForPods, Cause: "No security group rule on the node's port admits the addresses of pods.", Fix: fix}, true
-	case v == onlyByGroup && (r == nil || !r.ha && !r.distributed): // OVN has neither kind
+	case v == onlyByGroup && !r.is(legacy, highlyAvailable, distributed):
 		return Finding{Reason: RemoteGroupRule, Fix: fix,
 			Cause: "Only a security group rule with a remote group applies. With OVN such a rule admits the nodes' own addresses, and not those of their pods."}, true
 	}

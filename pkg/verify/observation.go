@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -94,12 +95,12 @@ func (o *observation) probesCheck() Check {
 func (o *observation) networkChecks() []Check {
 	greeted := o.answered(func(p *path) bool { return p.TCP == "" })
 	measured := o.answered(func(p *path) bool { return p.UDP == "" })
-	smallest, largest, passes := 0, 0, 0
-	for i, p := range measured {
-		if i == 0 {
-			smallest, passes = p.MTU, p.Largest
+	smallest, largest, worst := 0, 0, &path{}
+	for _, p := range measured {
+		smallest, largest = min(cmp.Or(smallest, p.MTU), p.MTU), max(largest, p.MTU)
+		if p.MTU-p.Largest > worst.MTU-worst.Largest {
+			worst = p
 		}
-		smallest, largest, passes = min(smallest, p.MTU), max(largest, p.MTU), min(passes, p.Largest)
 	}
 	size := fmt.Sprint(largest)
 	if smallest != largest {
@@ -113,7 +114,7 @@ func (o *observation) networkChecks() []Check {
 		o.probesCheck(),
 		judge(CheckPods, o.pods, (*path).failed, pods, "no answer"),
 		judge(CheckSource, greeted, (*path).masqueraded, "pods see the sender's own address", "replaced"),
-		judge(CheckMTU, measured, (*path).short, size+" bytes, unfragmented", fmt.Sprintf("as few as %d of %s bytes pass", passes, size)),
+		judge(CheckMTU, measured, (*path).short, size+" bytes, unfragmented", fmt.Sprintf("only %d of %d bytes pass", worst.Largest, worst.MTU)),
 		judge(CheckNodes, o.hosts, (*path).silent, "the kubelet's port on "+step.Count(len(o.hosts), "path"), "no answer"),
 		judge(CheckEgress, o.outside, func(p *path) bool { return p.TCP != "" }, o.egress+" from every node", "no connection"),
 	}

@@ -163,7 +163,10 @@ func (r *run) warnings(ctx context.Context) map[string]string {
 	slices.SortStableFunc(list.Items, func(a, b v1.Event) int { return a.LastTimestamp.Compare(b.LastTimestamp.Time) })
 	latest := map[string]string{}
 	for i := range list.Items {
-		latest[list.Items[i].InvolvedObject.Name] = list.Items[i].Message
+		// A kubelet without a cluster DNS says so of every pod, and starts it.
+		if event := &list.Items[i]; event.Reason != "MissingClusterDNS" {
+			latest[event.InvolvedObject.Name] = event.Message
+		}
 	}
 	return latest
 }

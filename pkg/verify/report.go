@@ -110,7 +110,15 @@ func (all *findings) add(node, evidence string, f Finding) {
 	if len(known.Evidence) < maxEvidence {
 		known.Evidence = appendNew(known.Evidence, text.Message(evidence))
 	}
-	known.Fix = appendNew(known.Fix, f.Fix...)
+	// A line that only this node needs stands where it does in its own fix.
+	next := len(known.Fix)
+	for _, line := range slices.Backward(f.Fix) {
+		if at := slices.Index(known.Fix, line); at >= 0 {
+			next = at
+		} else {
+			known.Fix = slices.Insert(known.Fix, next, line)
+		}
+	}
 }
 
 func appendNew[T comparable](all []T, more ...T) []T {

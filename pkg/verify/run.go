@@ -99,10 +99,8 @@ func (v Verifier) Run(ctx context.Context, o Options) (*Report, error) {
 	search.Go(func() { abandoned = r.findAbandoned(ctx) })
 
 	r.check(ctx)
+	r.diagnose(ctx)
 	interrupted := ctx.Err() != nil
-	if !interrupted {
-		r.diagnose(ctx)
-	}
 	r.skipRest(interrupted)
 	r.set(CheckCleanup, Running, "looking for what earlier runs have left")
 	search.Wait()
@@ -187,12 +185,15 @@ func (r *run) check(ctx context.Context) {
 	all.Wait()
 }
 
+// diagnose names no cause after an interruption: it would be a guess from a part of the facts.
 func (r *run) diagnose(ctx context.Context) {
-	if !slices.ContainsFunc(r.report.Checks, func(c Check) bool { return c.State == Failed }) {
+	if ctx.Err() != nil || !slices.ContainsFunc(r.report.Checks, func(c Check) bool { return c.State == Failed }) {
 		return
 	}
 	r.set(CheckCleanup, Waiting, "after the search for the causes")
-	r.report.Findings = append(r.report.Findings, diagnose(&r.seen, r.readFacts(ctx))...)
+	if f := r.readFacts(ctx); ctx.Err() == nil {
+		r.report.Findings = append(r.report.Findings, diagnose(&r.seen, f)...)
+	}
 }
 
 // skipRest ends the checks that have no result.

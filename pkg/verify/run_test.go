@@ -126,6 +126,39 @@ func TestRun_InterruptedAnywhere(t *testing.T) {
 	}
 }
 
+func TestRun_InterruptedDiagnosisNamesNoCause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.carries = map[int]int{1: 1300}
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		_, v := c.onCloud()
+		v.Progress = func(checks []Check) {
+			if strings.Contains(checks[len(checks)-1].Detail, "search for the causes") {
+				cancel()
+			}
+		}
+		report := c.run(ctx, v, options())
+		if c.want(report, Incomplete, ""); len(report.Notes) > 0 {
+			t.Errorf("got the notes %q", report.Notes)
+		}
+	})
+}
+
+func TestRun_HarmlessWarningIsNoCause(t *testing.T) {
+	warning := func(reason string, at int64) *v1.Event {
+		return &v1.Event{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "run", Name: reason}, InvolvedObject: v1.ObjectReference{Name: "server"},
+			Type: v1.EventTypeWarning, Reason: reason, Message: reason, LastTimestamp: metav1.Unix(at, 0),
+		}
+	}
+	c := newCluster(t, 1, warning("FailedCreatePodSandBox", 1), warning("MissingClusterDNS", 2))
+	r := &run{Verifier: c.verifier(), namespace: &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "run"}}}
+	if got := r.warnings(t.Context())["server"]; got != "FailedCreatePodSandBox" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestRun_SaysWhatIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2)
@@ -263,7 +296,7 @@ func TestRun_ReadsTheCloud(t *testing.T) {
 		"the MTU":           {func(c *cluster, _ *cloudtest.Cloud) { c.carries = map[int]int{1: 1300} }, "full MTU: MTUTooLarge n1", "network"},
 		"the gateway": {func(c *cluster, _ *cloudtest.Cloud) {
 			c.egress = map[int]probe.Path{0: {TCP: probe.Timeout}, 1: {TCP: probe.Timeout}, 2: {TCP: probe.Timeout}}
-		}, "egress: NoSNAT n0 n1 n2", "does not answer this machine"},
+		}, "egress: TargetSilent n0 n1 n2", "'{ 10.0.0.0/8, 192.168.0.0/16 }'"},
 		"it is down": {func(c *cluster, cloud *cloudtest.Cloud) {
 			c.noRoute = []int{2}
 			cloud.AddFault(simulator.Fault{Match: "*", Status: 503})

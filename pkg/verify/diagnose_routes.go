@@ -1,0 +1,122 @@
+package verify
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"underlay/internal/text"
+	"underlay/pkg/verify/probe"
+)
+
+// trail is what the traces of lost requests to one node show.
+type trail struct {
+	// passesRouter: the router has reported an expired packet, so it has some route. arrives: so has the node itself.
+	passesRouter, arrives bool
+	// astray says where else the router has sent them, or "". stale: by a route, and not for lack of one.
+	astray string
+	stale  bool
+	// wrongNode is the node that gets them, or nil.
+	wrongNode *node
+}
+
+func (d *diagnosis) follow(requests []*path) trail {
+	var all trail
+	for _, p := range requests {
+		switch t := d.trailOf(p); {
+		case t.arrives:
+			return t
+		case t.stale && !all.stale, all.astray == "" && (t.astray != "" || t.passesRouter):
+			all = t
+		}
+	}
+	return all
+}
+
+func (d *diagnosis) trailOf(p *path) trail {
+	// The first hop is the sender's node, and the second the router.
+	hops := p.Trace.Hops
+	t := trail{passesRouter: len(hops) > 1}
+	for _, hop := range hops[min(2, len(hops)):] {
+		switch at := d.nodeWith(hop); {
+		case at == p.to:
+			return trail{arrives: true}
+		case at != nil && !t.stale:
+			t.astray, t.stale, t.wrongNode = "the router sends its pods' packets to "+at.Name, true, at
+		case hop.IsValid() && t.astray == "":
+			t.astray = fmt.Sprintf("the router sends its pods' packets to %s, which is no node", hop)
+		}
+	}
+	switch noHost, noRoute := p.Trace.NoHost, p.Trace.NoRoute; {
+	case d.nodeWith(noHost) == p.to:
+		return trail{arrives: true}
+	case t.astray != "":
+	case noRoute.IsValid() && d.nodeWith(noRoute) == nil:
+		t.astray = fmt.Sprintf("the router (%s) reports that it has no route to its pods", noRoute)
+	// Linux limits its ICMP errors, and the attempts to connect may have used them up before the trace.
+	case noHost.IsValid() && d.nodeWith(noHost) == nil, t.passesRouter && p.TCP == probe.Unreachable:
+		t.astray, t.stale = "the router sends its pods' packets to a next hop that does not answer", true
+	}
+	return t
+}
+
+// nodeWith returns the node that has an address, as its own or in its pod CIDR, or nil.
+func (d *diagnosis) nodeWith(address netip.Addr) *node {
+	for _, n := range d.nodes {
+		if address.IsValid() && (slices.Contains(n.internalIPs(), address) || n.podCIDR(address).IsValid()) {
+			return n
+		}
+	}
+	return nil
+}
+
+// routeCause is for a router that does not forward as a route says.
+func (d *diagnosis) routeCause(n *node, ipv6 bool, t trail) Finding {
+	r := d.router(n, ipv6)
+	if r == nil {
+		f := Finding{Reason: RouteNotApplied,
+			Cause: "The router does not deliver to the node, and the cloud's side could not be read. If the API shows the right route, " +
+				"the router's L3 agent has stopped, or it is an HA router that keeps a stale route.",
+			Fix: []text.Command{text.Commandf("underlay explain node %s", n.Name)}}
+		if t.stale {
+			f.Reason = StaleRoute
+		}
+		return f
+	}
+	agents := text.Commandf("openstack network agent list --long --router %s", r.ID)
+	rebuild := []text.Command{
+		"# rebuild the router. That stops all its traffic: do not log in through it.",
+		text.Commandf("openstack router set --disable %s", r.ID), "sleep 20", text.Commandf("openstack router set --enable %s", r.ID),
+	}
+	// Without a route, packets take the default one and vanish there. A stale next hop is a node or gone, and shows.
+	if r.is(highlyAvailable) && (t.stale || !t.passesRouter && t.astray == "") {
+		f := Finding{Reason: StaleRoute,
+			Cause: "The HA router keeps a stale route, although the API shows the right one. With keepalived 2.3, HA routers never remove a route, " +
+				"so writing it again does not help. A stopped L3 agent has the same effect.",
+			Fix: []text.Command{"# have the operators of the cloud check that the agents are alive:", agents}}
+		if t.wrongNode != nil {
+			f.Fix = append(f.Fix, "# and remove the route on these hosts:", text.Commandf("sudo ip netns exec qrouter-%s ip route flush %s via %s",
+				r.ID, n.podCIDR(inFamily(n.server, ipv6)), inFamily(t.wrongNode.internalIPs(), ipv6)), "# or else")
+		} else {
+			f.Fix = append(f.Fix, "# if they are,")
+		}
+		f.Fix = append(f.Fix, rebuild...)
+		return f
+	}
+	if r.is(ovn) {
+		return Finding{Reason: RouteNotApplied,
+			Cause: "The API shows the right route, and the router does not use it. OVN's databases are behind Neutron's, or ovn-controller does not run on a hypervisor.",
+			Fix:   []text.Command{"# have the operators of the cloud check OVN's agents and routes:", "openstack network agent list", text.Commandf("ovn-nbctl lr-route-list neutron-%s", r.ID)}}
+	}
+	f := Finding{Reason: RouteNotApplied,
+		Cause: "The API shows the right route, and the router does not use it. Its L3 agent has stopped or has failed to write the route; the router stays ACTIVE then.",
+		Fix:   append([]text.Command{"# have the operators of the cloud check and start the agent:", agents, "# if the route stays wrong with the agent up,"}, rebuild...)}
+	switch r.kind {
+	case ovnOrLegacy:
+		f.Cause += " With OVN, which has no such agent, its databases are behind Neutron's."
+	case highlyAvailable:
+		f.Cause += " Less likely, this HA router keeps a stale route to a server that is no node."
+	default:
+	}
+	return f
+}
