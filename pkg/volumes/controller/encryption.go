@@ -10,8 +10,9 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// The parameter "encrypted". Only administrators may read whether a volume type encrypts
+// The parameter "requireEncryption". Only administrators may read whether a volume type encrypts
 // (cinder/policies/volume_type.py), so the driver judges by the volumes, which show it to everybody.
+// It is not called "encrypted": classes copied from other clouds have that, get volumes, and cannot be edited.
 
 // metadataEncryption is encryptionRequired on a volume whose class has the parameter.
 const (
@@ -28,7 +29,7 @@ func (c *creation) compareEncryption(ctx context.Context, v block.Volume, differ
 	if v.Metadata[metadataEncryption] != encryptionRequired && !c.s.isRestored(c.request, v) || len(v.Attachments) > 0 {
 		return differs("encryption", "none", "an encrypted volume")
 	}
-	refusal := invalidArgument(`the StorageClass has encrypted: "true", but volume type %q does not encrypt; name one that does in the parameter type`, v.Type)
+	refusal := invalidArgument(`the StorageClass has requireEncryption: "true", but volume type %q does not encrypt; name one that does in the parameter type`, v.Type)
 	if err := c.p.deleteAndWait(ctx, v); err != nil {
 		return abortedBy(err, "%s; and volume %s is not deleted yet", status.Convert(refusal).Message(), v.ID)
 	}
@@ -54,7 +55,7 @@ func (c *creation) checkCopyEncrypted(ctx context.Context, source volumeCopy) er
 }
 
 func sourceNotEncrypted(why string) error {
-	return invalidArgument(`the StorageClass has encrypted: "true", so the source must be encrypted, but %s; use another class, and copy the files to an encrypted volume`, why)
+	return invalidArgument(`the StorageClass has requireEncryption: "true", so the source must be encrypted, but %s; use another class, and copy the files to an encrypted volume`, why)
 }
 
 // checkStaysEncrypted returns an error for a retype that could decrypt a volume which must be encrypted. Only a

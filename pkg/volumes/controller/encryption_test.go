@@ -9,9 +9,9 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// insisting sets the parameter encrypted, and the type unless that is "".
+// insisting sets the parameter requireEncryption, and the type unless that is "".
 func insisting(r *csi.CreateVolumeRequest, volumeType string) *csi.CreateVolumeRequest {
-	if r.Parameters["encrypted"] = "true"; volumeType != "" {
+	if r.Parameters["requireEncryption"] = "true"; volumeType != "" {
 		r.Parameters["type"] = volumeType
 	}
 	return r
@@ -31,7 +31,7 @@ func TestEncrypted_NewVolume(t *testing.T) {
 			refused(w, p.CreateVolume, insisting(createRequest("pvc-1", 1), volumeType), codes.InvalidArgument, "does not encrypt")
 		}
 		r := createRequest("pvc-1", 1)
-		r.Parameters["encrypted"] = "yes"
+		r.Parameters["requireEncryption"] = "yes"
 		refused(w, p.CreateVolume, r, codes.InvalidArgument, "true or false")
 		if left := w.left(); len(left) > 0 {
 			t.Errorf("left: %q", left)

@@ -30,12 +30,12 @@ var storageClass = parameterTable[createRequest]{on: "StorageClass", rows: slice
 	},
 	{
 		Parameter{
-			Name: "encrypted", Default: "false", Ours: true, synonyms: []string{"encryption", "encrypt", "requireEncryption", "luks"},
+			Name: "requireEncryption", Default: "false", Ours: true, synonyms: []string{"encrypted", "encryption", "encrypt", "luks"},
 			Meaning: "`true`: a claim gets an encrypted volume or none. It encrypts nothing: the volume type must, and the source of a clone or a restore must be encrypted too.",
 		},
 		func(o *createRequest, _, value string) (err error) {
 			if o.encrypted, err = strconv.ParseBool(value); err != nil {
-				return invalidArgument("the parameter encrypted of a StorageClass is true or false, not %q", value)
+				return invalidArgument("the parameter requireEncryption of a StorageClass is true or false, not %q", value)
 			}
 			return nil
 		},

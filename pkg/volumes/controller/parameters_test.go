@@ -38,9 +38,10 @@ func TestParameters_UnknownInStorageClass(t *testing.T) {
 			"tagSpecification_1":                     `did you mean "appendVolumeMetadata"?`,
 			"Metadata/team":                          `did you mean "metadata/team"?`,
 			"allowVolumeExpansion":                   "a field of the class",
+			"encrypted":                              `did you mean "requireEncryption"?`,
 			"multiattach":                            "property of the volume type",
 			"migrationPolicy":                        "belongs in a VolumeAttributesClass",
-			"size":                                   "known are type, encrypted, availability,",
+			"size":                                   "known are type, requireEncryption, availability,",
 			"line\nbreak":                            "known are",
 		} {
 			p.events = nil
