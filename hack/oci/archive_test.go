@@ -99,6 +99,15 @@ func TestController(t *testing.T) {
 	}
 }
 
+func TestWriteFile_DockerLoadsLatest(t *testing.T) {
+	file := archive(t, oci.Controller("registry.test:5000/web:v1", binary(t), "amd64"))
+	manifest, err := tarball.LoadManifest(func() (io.ReadCloser, error) { return os.Open(file) })
+	check(t, err)
+	if diff := cmp.Diff([]string{"registry.test:5000/web:v1", "registry.test:5000/web:latest"}, manifest[0].RepoTags); diff != "" {
+		t.Errorf("tags (-want +got):\n%s", diff)
+	}
+}
+
 func TestWriteFile_Architectures(t *testing.T) {
 	folder := t.TempDir()
 	file := archive(t, oci.Controller(ref, binary(t), "amd64"), oci.Controller(ref, binary(t), "arm64"))

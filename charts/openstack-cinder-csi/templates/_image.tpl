@@ -11,7 +11,15 @@ result may replace working pods and is unlikely to run, it stops.
   {{- $program := index . 4 -}}
   {{- $installed := $root.Installed -}}
   {{- $check := eq (toString $values.check) "true" -}}
+  {{- $running := (include "openstack-cinder-csi.named" (list (dig "spec" "template" "spec" "containers" list $installed.workload) $program) | fromJson).image | default "" -}}
   {{- $tag := $values.tag | default $root.Chart.AppVersion -}}
+  {{- /* The default of the first charts was latest, and the registry may have no other tag. */ -}}
+  {{- if and (not $values.tag) (not $installed.other) (eq $running (print $values.repository ":latest")) -}}
+    {{- if ne (include "openstack-cinder-csi.onNodes" (print $values.repository ":" $tag)) "yes" -}}
+      {{- include "openstack-cinder-csi.note" (list $root (printf "The pods keep the tag latest. Push the image %s and set %s.tag=%s." $tag $path $tag)) -}}
+      {{- $tag = "latest" -}}
+    {{- end -}}
+  {{- end -}}
   {{- $named := include "openstack-cinder-csi.reference" (list $values.repository $tag) -}}
   {{- $otherRepository := and $check (regexMatch (printf "(^|[/-])(provider-os|k8scloudprovider)/%s(-amd64|-arm64)?([:@].*)?$" $program) $values.repository) -}}
   {{- $otherTag := and $check (ne $tag $root.Chart.AppVersion) (regexMatch "^v?1\\.(1[5-9]|[2-9][0-9])\\.[0-9]" $tag) -}}
@@ -19,7 +27,6 @@ result may replace working pods and is unlikely to run, it stops.
   {{- $image := include "openstack-cinder-csi.reference" (list $repository (ternary $root.Chart.AppVersion $tag (or $otherRepository $otherTag))) -}}
   {{- $_ := set $installed "image" $image -}}
 
-  {{- $running := (include "openstack-cinder-csi.named" (list (dig "spec" "template" "spec" "containers" list $installed.workload) $program) | fromJson).image | default "" -}}
   {{- /* The other chart runs Underlay after underlay migrate, or if it was given that image. */ -}}
   {{- $runsOther := and $installed.other (not (include "openstack-cinder-csi.byHand" (list $installed.workload "image"))) (not (regexMatch "underlay|:v?0\\." $running)) -}}
   {{- $replaces := or $installed.workload $root.Release.IsUpgrade -}}
