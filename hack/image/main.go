@@ -28,6 +28,8 @@ type job struct {
 	sources, out  string
 	push          bool
 	insecure      bool
+	// system is the root of the Linux that runs this, or "".
+	system string
 	// authorities are trusted beside the public ones.
 	authorities []byte
 	// compile builds a program into a file.
@@ -37,6 +39,9 @@ type job struct {
 
 func main() {
 	j := job{progress: os.Stdout, authorities: localAuthorities()}
+	if runtime.GOOS == "linux" {
+		j.system = "/"
+	}
 	controller := flag.String("controller", "", "The full name of the controller manager's image.")
 	driver := flag.String("driver", "", "The full name of the CSI driver's image.")
 	only := flag.String("only", "", "Build one image: "+oci.ControllerName+" or "+oci.DriverName+".")
@@ -157,6 +162,10 @@ func (j *job) packages(ctx context.Context) (map[string]*oci.Debian, error) {
 	for _, architecture := range j.architectures {
 		j.printf("Fetching Debian's filesystem programs for %s\n", architecture)
 		debian, err := oci.FetchDebian(ctx, j.sources, architecture)
+		if err != nil && ctx.Err() == nil && j.sources == "" && j.system != "" && architecture == runtime.GOARCH {
+			j.printf("Warning: %v\nTaking the filesystem programs of this machine instead\n", err)
+			debian, err = oci.Installed(j.system, architecture)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%w\nONLY=%s builds the other image alone", err, oci.ControllerName)
 		}

@@ -146,3 +146,26 @@ func TestOnly_ControllerNeedsNoDebian(t *testing.T) {
 		t.Errorf("an unknown image: got %v, want the names", err)
 	}
 }
+
+// TestDriver_InstalledPrograms: as on Fedora, or without a network.
+func TestDriver_InstalledPrograms(t *testing.T) {
+	j, _ := newJob(t, "right")
+	t.Setenv("PATH", t.TempDir())
+	j.push, j.system = true, t.TempDir()
+	check(t, j.choose(oci.DriverName, runtime.GOARCH))
+	if err := j.run(t.Context()); err == nil || !strings.Contains(err.Error(), "no blkid, of the package util-linux") {
+		t.Errorf("without the programs: got %v", err)
+	}
+	check(t, os.Mkdir(filepath.Join(j.system, "sbin"), 0o755))
+	for program := range oci.DriverPrograms {
+		check(t, os.WriteFile(filepath.Join(j.system, "sbin", program), []byte("#!/bin/sh\n# The installed "+program), 0o755))
+	}
+	check(t, j.run(t.Context()))
+	image, err := pulled(t, j.refs[oci.DriverName]).Image()
+	check(t, err)
+	files, err := io.ReadAll(mutate.Extract(image))
+	check(t, err)
+	if !strings.Contains(string(files), "The installed mkfs.xfs") {
+		t.Error("the image lacks the machine's mkfs.xfs")
+	}
+}

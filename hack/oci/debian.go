@@ -24,6 +24,7 @@ const debianKeys = "/usr/share/keyrings/debian-archive-keyring.gpg"
 
 // Debian holds the unpacked Debian packages that the driver's image needs for one architecture.
 type Debian struct {
+	// dir has their descriptions; it is "" for installed ones.
 	architecture, dir string
 	packages          trees
 }
@@ -66,6 +67,18 @@ func FetchDebian(ctx context.Context, sourcesFile, architecture string) (*Debian
 	}
 	packages, err := filepath.Glob(filepath.Join(dir, "trees", "*"))
 	return &Debian{architecture: architecture, dir: dir, packages: packages}, err
+}
+
+// Installed returns the packages of the Linux system at root, in place of fetched ones. The error names a program of the
+// driver that it lacks.
+func Installed(root, architecture string) (*Debian, error) {
+	system := trees{root}
+	for _, name := range slices.Sorted(maps.Keys(DriverPrograms)) {
+		if _, found := system.program(name); !found {
+			return nil, fmt.Errorf("this machine has no %s, of the package %s", name, DriverPrograms[name])
+		}
+	}
+	return &Debian{architecture: architecture, packages: system}, nil
 }
 
 // fill creates a folder of the cache, whole or not at all, and removes those that nobody can be using any more.

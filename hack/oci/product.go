@@ -94,7 +94,7 @@ func (d *Debian) Driver(ref, binary string) (Image, error) {
 	image := program(DriverName, ref, binary, d.architecture)
 	image.Files = slices.AppendSeq(image.Files, maps.Values(files))
 	for _, tree := range d.packages {
-		if slices.ContainsFunc(image.Files, func(f File) bool { return strings.HasPrefix(f.Source, tree+"/") }) {
+		if d.dir != "" && slices.ContainsFunc(image.Files, func(f File) bool { return strings.HasPrefix(f.Source, tree+"/") }) {
 			name := filepath.Base(tree)
 			image.Files = append(image.Files, File{Path: "/var/lib/dpkg/status.d/" + name, Source: filepath.Join(d.dir, "controls", name), Mode: 0o644})
 		}

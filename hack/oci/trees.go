@@ -13,7 +13,7 @@ import (
 type trees []string
 
 // libraryFolders are where the loaders of Linux look, as patterns.
-var libraryFolders = []string{"/lib/*-linux-*", "/usr/lib/*-linux-*", "/lib", "/usr/lib"}
+var libraryFolders = []string{"/lib/*-linux-*", "/usr/lib/*-linux-*", "/lib64", "/usr/lib64", "/lib", "/usr/lib", "/usr/local/lib"}
 
 // find returns the path on this machine of a file of the packages.
 func (t trees) find(name string) (source string, found bool) {
