@@ -4,7 +4,7 @@ SHELL       := /bin/bash
 .PHONY: $(shell sed -n 's/^\([a-z][a-z0-9-]*\):.*/\1/p' Makefile)
 
 # A program does not start with a VERSION that is not vMAJOR.MINOR.PATCH, with or without a -suffix.
-VERSION  ?= $(shell sed -n 's/^const Release = "\(.*\)"/\1/p' internal/version/version.go)
+VERSION  := $(or $(VERSION),$(shell sed -n 's/^const Release = "\(.*\)"/\1/p' internal/version/version.go))
 LDFLAGS  := -s -w -X k8s.io/component-base/version.gitVersion=$(VERSION)
 REGISTRY ?= registry.example.org/underlay
 IMAGE    ?= $(REGISTRY)/openstack-cloud-controller-manager:$(VERSION)
@@ -42,7 +42,7 @@ help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 build: ## Build the binaries into bin/
 	$(GO) build -ldflags "$(LDFLAGS)" -o $(BIN)/ ./cmd/...
-image: ## Write the container images to bin/*.tar, without an engine (ONLY= one program's; ARCH=)
+image: build ## Write the container images to bin/*.tar, without an engine (ONLY= one program's; ARCH=)
 push: ## Build the container images and push them to REGISTRY (ONLY=, ARCH=; IMAGE_FLAGS=-h)
 image push:
 	@go run ./hack/image $(if $(filter push,$@),-push) -controller "$(IMAGE)" -driver "$(DRIVER_IMAGE)" -only "$(ONLY)" -arch "$(ARCH)" -ldflags "$(LDFLAGS)" -out $(BIN) $(IMAGE_FLAGS)
@@ -88,9 +88,9 @@ test: kubernetes ## The quick tests, the same on every machine: no root, no clou
 		CGO_ENABLED=1 go test -json $(call flags,300) -short -race $(RACED) && exit \$$status"
 	@echo 'Skipped tests are large, or need root or a program: .ci/run runs them.'
 # A part of test-full is a target that runs alone too. To add one: PARTS += its name.
-PARTS := test test-unit test-race test-e2e test-simulator test-guides test-install test-sanity test-on-ovn test-on-ml2 test-amphora test-l3agent test-handover test-kubernetes
+PARTS := test test-unit test-race test-e2e test-simulator test-guides test-install test-release test-sanity test-on-ovn test-on-ml2 test-amphora test-l3agent test-handover test-kubernetes
 test-full: ## Every part below, and a long exploration; installs what they need (root on Debian)
-	hack/packages
+	hack/packages buildah:buildah
 	CI=true TIME=$(or $(TIME),30m) hack/parts $(PARTS) explore
 # Processes of one thread, one more than there are cores, cost less than processes of many threads.
 # Outside of CI, packages whose tests need disks are exempt from the minimum.
@@ -108,7 +108,9 @@ test-simulator: ## The simulator with the openstack command, and its page in a b
 test-guides: ## The commands of the tutorial and the everyday guides, with every example
 	$(NO_CLOUD) $(LAB) ./test/e2e/guides
 test-install: ## Manifests, charts, releases, upgrades and distributions, on a real Kubernetes
-	$(NO_CLOUD) $(LAB) -p 2 ./test/install/... ./test/internal/helm
+	$(NO_CLOUD) $(LAB) -p 2 -skip Containerfiles ./test/install/... ./test/internal/helm
+test-release: ## The README's installation and a release on real nodes; the Containerfiles (root)
+	$(NO_CLOUD) $(LAB) -p 1 -run '^Test(Release_OnNodes|Containerfiles)$$' ./test/nodes ./test/install/release
 test-kubernetes: ## The product, its charts and manifests on older Kubernetes (micromamba; VERSIONS=1.30)
 	$(NO_CLOUD) hack/older-kubernetes $(VERSIONS)
 test-sanity: ## The CSI driver by csi-sanity, on real block devices (root)
@@ -118,7 +120,7 @@ test-contract: ## What we rely on of OpenStack: the simulator, and the cloud of 
 test-openstack: ## Scenarios on the simulator and the cloud of openstack.env (SHORT=1: each on one, few nodes)
 	$(LAB) $(if $(SHORT),-short) ./test/openstack/scenario
 test-nodes: ## Real kubelets, pods and packets, on the cloud of openstack.env or the simulator (root)
-	$(LAB) -p 1 -skip 'Flannel|OVN|L3Agent' ./test/nodes ./test/internal/cmd/nodesctl
+	$(LAB) -p 1 -skip 'Release_|Flannel|OVN|L3Agent' ./test/nodes ./test/internal/cmd/nodesctl
 test-dataplane: ## The same nodes move from flannel to routes, and lose no packet (root)
 	$(LAB) -run Flannel ./test/nodes
 test-neutron: ## What depends on Neutron's plugin, on the cloud of openstack.env (root)

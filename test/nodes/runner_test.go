@@ -94,6 +94,9 @@ func build(ctx context.Context, dir string) (lab.Options, error) {
 	if err == nil && withPolicies() {
 		err = kuberouter.BuildImage(ctx, dir, say)
 	}
+	if err == nil && chosen("TestRelease_OnNodes") {
+		err = buildRelease(ctx, options)
+	}
 	if err == nil && onVolumes() {
 		err = lab.BuildDriver(ctx, &options, say)
 	}

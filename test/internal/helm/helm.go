@@ -164,6 +164,9 @@ func program(v Version) (string, error) {
 	return build(context.Background(), v)
 }
 
+// Program returns the path of a version's helm, for tests that run the commands of a guide.
+func Program(v Version) (string, error) { return programs[v]() }
+
 // patience bounds one command: none waits for pods.
 const patience = 2 * time.Minute
 

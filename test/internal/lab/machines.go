@@ -45,6 +45,8 @@ type MachineSpec struct {
 	OtherNetwork bool
 	// Images are archives of further container images.
 	Images []string
+	// Registry is the address of one with plain HTTP, from which the machine may pull.
+	Registry string
 	// Files are added, and replace those that the node would have.
 	Files []machine.File
 }

@@ -97,6 +97,9 @@ func (l *Lab) nodeFiles(spec MachineSpec, cgroup string) ([]machine.File, error)
 	if err != nil {
 		return nil, err
 	}
+	if spec.Registry != "" {
+		containerd += fmt.Sprintf("[plugins.\"io.containerd.grpc.v1.cri\".registry.mirrors.%q]\n  endpoint = [%q]\n", spec.Registry, "http://"+spec.Registry)
+	}
 	kubelet, err := l.Cluster.KubeconfigFor("system:node:"+name, "system:nodes")
 	if err != nil {
 		return nil, err
