@@ -55,7 +55,7 @@ result may replace working pods and is unlikely to run, it stops.
   {{- with $problem -}}
     {{- fail (printf "\n\n%s %s If the nodes can run %s and it is Underlay's, set %s.check=false.\n" . $advice (ternary $image $named $example) $path) -}}
   {{- end -}}
-  {{- if and $check $example }}{{ include "openstack-cloud-controller-manager.note" (list $root (print $noImage " " $advice)) }}{{ end -}}
+  {{- if and $check $example (ne $values.pullPolicy "Never") }}{{ include "openstack-cloud-controller-manager.note" (list $root (print $noImage " " $advice)) }}{{ end -}}
   {{- if or $otherRepository $otherTag -}}
     {{- include "openstack-cloud-controller-manager.note" (list $root (printf "%s names an image or a version of kubernetes/cloud-provider-openstack. It is ignored: the pods run %s." $path $image)) -}}
   {{- end -}}

@@ -333,4 +333,7 @@ func TestControllerChart_PlaceholderImageRefused(t *testing.T) {
 	if _, err := cluster.Try(t, controllerRelease("image: {repository: registry.example.com/underlay/ccm}"), "install"); err != nil {
 		t.Errorf("with an image: %v", err)
 	}
+	if out, err := cluster.Try(t, controllerRelease("image: {pullPolicy: Never}"), "install"); err != nil || strings.Contains(out.Notes, "push it") {
+		t.Errorf("with an imported image: got %v, want no advice to push\n%s", err, out.Notes)
+	}
 }
