@@ -27,6 +27,9 @@ const (
 	RouterName  = "kubernetes-router"
 )
 
+// DefaultSubnet is that of the nodes, unless Options has others.
+const DefaultSubnet = "192.168.11.0/24"
+
 // Options configure a Cluster.
 type Options struct {
 	// Dir is the state folder; made when missing, never removed here. Required.
@@ -48,7 +51,7 @@ type Options struct {
 	// ClusterCIDRs is where pod CIDRs come from; default 10.244.0.0/16.
 	ClusterCIDRs []netip.Prefix
 	// Subnets are those of the nodes' network, all attached to the router;
-	// default 192.168.11.0/24.
+	// default DefaultSubnet.
 	Subnets []string
 	// ExternalSubnet is where the simulated cloud has floating IPs; default 172.24.4.0/24.
 	ExternalSubnet string
@@ -96,7 +99,7 @@ func OpenCloud(ctx context.Context, opts Options) (*Cluster, error) {
 		opts.ClusterCIDRs = []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}
 	}
 	if len(opts.Subnets) == 0 {
-		opts.Subnets = []string{"192.168.11.0/24"}
+		opts.Subnets = []string{DefaultSubnet}
 	}
 	if opts.ExternalSubnet == "" {
 		opts.ExternalSubnet = "172.24.4.0/24"

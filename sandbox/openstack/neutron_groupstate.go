@@ -1,5 +1,7 @@
 package openstack
 
+import "net/netip"
+
 // SecurityGroupState is what a security group is like.
 type SecurityGroupState struct {
 	ID, Name, Description, ProjectID string
@@ -33,4 +35,25 @@ func (g *securityGroup) state() SecurityGroupState {
 		state.Rules = append(state.Rules, rule)
 	}
 	return state
+}
+
+// IngressSpec is a rule to add. Without Protocol it admits every protocol and port.
+type IngressSpec struct {
+	From             netip.Prefix
+	Protocol         string
+	PortMin, PortMax int
+}
+
+// AllowIngress adds a rule to the group default of the plain member's project, which the ports of new servers have.
+func (c *Cloud) AllowIngress(spec IngressSpec) {
+	seed(c, "allow ingress from "+spec.From.String(), func(n *neutron) (*securityRule, error) {
+		r := &securityRule{Direction: "ingress", EtherType: "IPv4", RemotePrefix: new(spec.From.String())}
+		if spec.From.Addr().Is6() {
+			r.EtherType = "IPv6"
+		}
+		if spec.Protocol != "" {
+			r.Protocol, r.PortMin, r.PortMax = &spec.Protocol, &spec.PortMin, &spec.PortMax
+		}
+		return n.addRule(n.defaultGroup(n.owner("")), r), nil
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	discovery "k8s.io/api/discovery/v1"
 
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
@@ -105,6 +106,8 @@ type demo struct {
 	// serving is true after the Service was created. shownService is its state as last printed.
 	serving      bool
 	shownService serviceState
+	// endpoints are those of the Service, as last written.
+	endpoints []discovery.Endpoint
 }
 
 // end turns the outcome into the exit code; what went wrong has been shown.

@@ -19,8 +19,12 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// serviceName is the demo's Service, in the namespace default.
-const serviceName = "web"
+// The demo's Service, in the namespace default.
+const (
+	serviceName = "web"
+	portName    = "http"
+	servicePort = 80
+)
 
 // serviceState is the observed state of the demo's Service.
 type serviceState struct {
@@ -39,7 +43,7 @@ func (d *demo) serve(ctx context.Context) error {
 	_, err := d.cluster.Client.CoreV1().Services(metav1.NamespaceDefault).Create(ctx, &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: serviceName},
 		Spec: corev1.ServiceSpec{
-			Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": serviceName}, Ports: []corev1.ServicePort{{Name: "http", Port: 80}},
+			Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Name: portName, Port: servicePort}},
 		},
 	}, metav1.CreateOptions{})
 	if err != nil {
@@ -140,7 +144,7 @@ func (d *demo) settleService(ctx context.Context, began time.Time) error {
 	for {
 		o, err := d.cluster.Observe(ctx)
 		if err == nil {
-			err = d.showServiceChanges(ctx, began)
+			err = errors.Join(d.publishEndpoints(ctx, o), d.showServiceChanges(ctx, began))
 		}
 		problem := d.shownService.problem(o)
 		if err == nil && problem == "" {
@@ -215,6 +219,10 @@ func (d *demo) stopService(ctx context.Context) error {
 		services := d.cluster.Client.CoreV1().Services(metav1.NamespaceDefault)
 		if err := services.Delete(ctx, serviceName, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
 			return "", fmt.Errorf("delete Service %s: %w", serviceName, err)
+		}
+		err := d.cluster.Client.DiscoveryV1().EndpointSlices(metav1.NamespaceDefault).Delete(ctx, serviceName, metav1.DeleteOptions{})
+		if err != nil && !apierrors.IsNotFound(err) {
+			return "", fmt.Errorf("delete the endpoints of Service %s: %w", serviceName, err)
 		}
 		for {
 			_, err := services.Get(ctx, serviceName, metav1.GetOptions{})

@@ -74,6 +74,7 @@ func (d *demo) start(ctx context.Context) error {
 		if err != nil {
 			return "", err
 		}
+		d.openSecurityGroup()
 		return d.screen.paint(link, d.cluster.URL+"/") + "  live page", nil
 	})
 	if err != nil {
@@ -109,7 +110,10 @@ func (d *demo) startCluster(ctx context.Context) error {
 	}
 	return d.screen.step(label, func(say func(string)) (string, error) {
 		say("starting " + parts)
-		return parts, d.cluster.StartCluster(ctx)
+		if err := d.cluster.StartCluster(ctx); err != nil || d.options.kubeconfig != "" {
+			return parts, err // a cluster of the user's may have objects of these names
+		}
+		return parts, d.describeController(ctx)
 	})
 }
 

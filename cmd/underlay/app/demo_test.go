@@ -7,11 +7,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
@@ -128,6 +130,15 @@ func TestDemo_UserCluster(t *testing.T) {
 	defer interrupt()
 	read, keyboard := io.Pipe()
 	out, ended := demonstrate(ctx, read, "--nodes=1", "--kubeconfig="+cluster.Kubeconfig())
+	if !out.await("Ctrl-C stops everything") {
+		t.Fatal(out)
+	}
+	state := regexp.MustCompile(`source (\S+)/env`).FindStringSubmatch(out.String())[1]
+	var explained bytes.Buffer
+	Run(ctx, []string{"explain", "web", "--kubeconfig", cluster.Kubeconfig(), "--cloud-config", state + "/cloud.conf", "--cluster-cidr=10.244.0.0/16"}, &explained, &explained)
+	if !strings.Contains(explained.String(), "nothing is broken") {
+		t.Errorf("underlay explain web:\n%s", &explained)
+	}
 	for _, step := range []struct{ shown, typed string }{
 		{"It is yours", "+"}, {"node-3   + network available", "?"}, {"type + or - and Enter", "-"}, {"node-3   − Node removed", ""},
 	} {
@@ -149,6 +160,10 @@ func TestDemo_UserCluster(t *testing.T) {
 	nodes, err := kubernetes.NewForConfigOrDie(config).CoreV1().Nodes().List(t.Context(), metav1.ListOptions{})
 	if err != nil || len(nodes.Items) > 0 {
 		t.Errorf("nodes left behind: %d (%v)", len(nodes.Items), err)
+	}
+	_, err = kubernetes.NewForConfigOrDie(config).DiscoveryV1().EndpointSlices(metav1.NamespaceDefault).Get(t.Context(), serviceName, metav1.GetOptions{})
+	if !apierrors.IsNotFound(err) {
+		t.Errorf("the endpoints of the Service: got %v, want them gone", err)
 	}
 }
 

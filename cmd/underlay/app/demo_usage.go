@@ -16,15 +16,18 @@ import (
 func (d *demo) environment() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "export KUBECONFIG=%s\n", d.cluster.Kubeconfig())
-	if d.options.kubeconfig == "" {
-		fmt.Fprintf(&b, "export PATH=%s:$PATH\n", d.programFolder())
-	}
+	fmt.Fprintf(&b, "export PATH=%s:$PATH\n", d.programFolder())
 	fmt.Fprintf(&b, "export OS_CLIENT_CONFIG_FILE=%s OS_CLOUD=%s\n", d.cluster.CloudsYAMLPath(), d.cluster.CloudName())
 	return b.String()
 }
 
-// programFolder is the user's way to kubectl.
+// programFolder is the user's way to underlay and kubectl.
 func (d *demo) programFolder() string { return filepath.Join(d.dir, "bin") }
+
+// offer links a program into the program folder.
+func (d *demo) offer(name, path string) error {
+	return errors.Join(os.MkdirAll(d.programFolder(), 0o700), os.Symlink(path, filepath.Join(d.programFolder(), name)))
+}
 
 // offerKubectl puts a kubectl of the cluster's version into the program folder. Where it has to
 // be built first, that happens while the user looks around.
@@ -37,7 +40,7 @@ func (d *demo) offerKubectl(ctx context.Context) {
 		}
 	}, kube.Kubectl)
 	if err == nil {
-		err = errors.Join(os.MkdirAll(d.programFolder(), 0o700), os.Symlink(found[kube.Kubectl], filepath.Join(d.programFolder(), kube.Kubectl)))
+		err = d.offer(kube.Kubectl, found[kube.Kubectl])
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -54,6 +57,13 @@ func (d *demo) showUsage(ctx context.Context) error {
 	if err := os.WriteFile(file, []byte(d.environment()), 0o600); err != nil {
 		return fmt.Errorf("write the environment: %w", err)
 	}
+	self, err := os.Executable()
+	if err == nil {
+		err = d.offer("underlay", self)
+	}
+	if err != nil {
+		return fmt.Errorf("link underlay: %w", err)
+	}
 	if d.options.kubeconfig == "" {
 		d.background.Go(func() { d.offerKubectl(ctx) })
 	}
@@ -68,6 +78,7 @@ func (d *demo) showUsage(ctx context.Context) error {
 	}
 	for _, try := range [][2]string{
 		{"kubectl get nodes -o wide", "the nodes, with their addresses from Nova"},
+		{"underlay explain " + serviceName, "each hop from the Service's address to its web servers"},
 		{"openstack router show " + sandbox.RouterName + " -c routes", "the routes"},
 		{"openstack router unset --route " + route + " " + sandbox.RouterName, "a route removed by hand is soon back"},
 		{"kubectl get service " + serviceName, "the Service with its address"},

@@ -26,7 +26,7 @@ func (d *demo) watch(ctx context.Context) error {
 				d.screen.line("")
 			}
 			last = now
-			_ = d.showServiceChanges(ctx, began) // else it is told the next time
+			_, _ = d.publishEndpoints(ctx, now), d.showServiceChanges(ctx, began) // what fails is done the next time
 		}
 		select {
 		case <-ctx.Done():

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	cli "underlay/cmd/underlay/app"
+	sandbox "underlay/sandbox/cluster"
 )
 
 // startDemo runs underlay demo until the test ends, and returns the line that it tells its user to run.
@@ -55,6 +56,17 @@ func TestTutorial(t *testing.T) {
 		_, err := os.Stat(filepath.Join(filepath.Dir(strings.TrimPrefix(source, "source ")), "bin", "kubectl"))
 		return err == nil
 	})
+	// The demo offers its own program as underlay, and here that is this test.
+	tool, err := sandbox.BuildCommand(t.Context(), t.TempDir(), "underlay")
+	if err != nil {
+		t.Fatal(err)
+	}
+	source += "\nPATH='" + filepath.Dir(tool) + "':$PATH"
+	for _, target := range []string{"web", "node node-1"} {
+		if out := shell(t, source+"\nunderlay explain "+target); !strings.Contains(out, "nothing is broken") {
+			t.Errorf("underlay explain %s:\n%s", target, out)
+		}
+	}
 	routes := func() string { return shell(t, source+"\nopenstack router show kubernetes-router -c routes -f json") }
 	own := shell(t, source+"\nkubectl get node node-1 -o jsonpath='{.spec.podCIDR}'")
 	const foreign = "203.0.113.0/24"
