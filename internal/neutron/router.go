@@ -17,7 +17,7 @@ type Route struct{ Destination, NextHop string }
 // OfRouter reports whether the port is an interface of a router on an inner subnet.
 func (p *Port) OfRouter() bool {
 	switch p.DeviceOwner {
-	case "network:router_interface", "network:router_interface_distributed", "network:ha_router_replicated_interface":
+	case "network:router_interface", DistributedInterface, HAInterface:
 		return true
 	}
 	return false

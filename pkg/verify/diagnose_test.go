@@ -311,12 +311,3 @@ func TestChecks_WorstMTU(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
-
-func TestPlainKind(t *testing.T) {
-	ports := []neutron.Port{{NetworkID: "a", DeviceID: "ovnmeta-a"}, {NetworkID: "a", DeviceID: "dhcp1-a"}, {NetworkID: "b", DeviceID: "dhcp1-b"}, {NetworkID: "c", DeviceID: "server"}}
-	for network, want := range map[string]routerKind{"a": ovn, "b": legacy, "c": ovnOrLegacy} {
-		if got := plainKind(ports, network); got != want {
-			t.Errorf("network %s: got %d, want %d", network, got, want)
-		}
-	}
-}

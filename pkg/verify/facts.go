@@ -77,20 +77,8 @@ const (
 // is reports whether the router, which may be nil, is known to be of one of the kinds.
 func (r *router) is(kinds ...routerKind) bool { return r != nil && slices.Contains(kinds, r.kind) }
 
-// plainKind is the kind of a router on a network, unless its interfaces show another. OVN gives a network a port for
-// metadata (create_metadata_port in Neutron's ovn_client.py), and the DHCP agent takes one (get_dhcp_agent_device_id).
-func plainKind(ports []neutron.Port, networkID string) routerKind {
-	has := func(prefix string) bool {
-		return slices.ContainsFunc(ports, func(p neutron.Port) bool { return p.NetworkID == networkID && strings.HasPrefix(p.DeviceID, prefix) })
-	}
-	switch {
-	case has("ovnmeta-"):
-		return ovn
-	case has("dhcp"):
-		return legacy
-	}
-	return ovnOrLegacy
-}
+// plainKinds are the kinds of routers whose interfaces show no other.
+var plainKinds = map[neutron.Backend]routerKind{neutron.UnknownBackend: ovnOrLegacy, neutron.OVN: ovn, neutron.Agents: legacy}
 
 // port returns the port with the node's address, or nil, and the subnet of that address.
 func (f *facts) port(n *node, ipv6 bool) (port *neutron.Port, subnetID string) {
@@ -181,7 +169,7 @@ func (f *facts) readCloud(ctx context.Context, from Cloud, nodes []*node) error 
 			}
 			var errMTU, errRouters error
 			f.mtus[port.NetworkID], errMTU = from.NetworkMTU(ctx, port.NetworkID)
-			f.routers[subnetID], errRouters = readRouters(ctx, from, subnetID, plainKind(ports, port.NetworkID))
+			f.routers[subnetID], errRouters = readRouters(ctx, from, subnetID, plainKinds[neutron.BackendOf(ports, port.NetworkID)])
 			problems = append(problems, errMTU, errRouters)
 		}
 	}
@@ -233,9 +221,9 @@ func readRouters(ctx context.Context, from Cloud, subnetID string, plain routerK
 			return all, err
 		}
 		switch {
-		case slices.Contains(owners, "network:router_interface_distributed"):
+		case slices.Contains(owners, neutron.DistributedInterface):
 			one.kind = distributed
-		case slices.Contains(owners, "network:ha_router_replicated_interface"):
+		case slices.Contains(owners, neutron.HAInterface):
 			one.kind = highlyAvailable
 		}
 		all = append(all, one)
