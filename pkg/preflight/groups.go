@@ -23,9 +23,11 @@ type traffic struct {
 	// remote is where it comes from; with egress, where it goes to.
 	remote netip.Prefix
 	egress bool
-	// ofNodes: it comes from the nodes' own addresses, so a rule with their group as the remote admits it. The addresses
-	// of pods and of load balancers are in no such group.
+	// ofNodes: its addresses are members of the nodes' group, so a rule with that group as the remote admits it. Those
+	// of load balancers never are.
 	ofNodes bool
+	// ofPods: they are members only with Neutron's own agents.
+	ofPods bool
 }
 
 func (t traffic) etherType() string {
@@ -103,13 +105,18 @@ func (p *project) podRules() Result {
 	case len(p.ClusterCIDRs) == 0:
 		return result(Skipped, "the cluster CIDR is not known", "# name it: --cluster-cidr 10.244.0.0/16")
 	}
+	subnets := p.nodeSubnets()
+	onAgents := len(subnets) > 0 && !slices.ContainsFunc(subnets, func(s tree.Subnet) bool {
+		return neutron.BackendOf(p.ports.value, s.NetworkID) != neutron.Agents
+	})
 	var needed []traffic
 	for _, cidr := range p.ClusterCIDRs {
-		needed = append(needed, traffic{what: "pods", remote: cidr}, traffic{what: "packets to pods", remote: cidr, egress: true})
+		needed = append(needed, traffic{what: "packets from pods", remote: cidr, ofPods: true, ofNodes: onAgents},
+			traffic{what: "packets to pods", remote: cidr, egress: true, ofPods: true, ofNodes: onAgents})
 		// kube-proxy passes connections to the pods of other nodes with the address of its node.
-		for _, subnet := range p.nodeSubnets() {
+		for _, subnet := range subnets {
 			if prefix, err := netip.ParsePrefix(subnet.CIDR); err == nil && prefix.Addr().Is4() == cidr.Addr().Is4() {
-				needed = append(needed, traffic{what: "other nodes", remote: prefix, ofNodes: true})
+				needed = append(needed, traffic{what: "packets from other nodes", remote: prefix, ofNodes: true})
 			}
 		}
 	}
@@ -179,6 +186,10 @@ func (p *project) judgeGroups(needed []traffic, admitted string) Result {
 	var whats []string
 	var fix []text.Command
 	for _, t := range missing {
+		asMember := t
+		if asMember.ofNodes = true; t.ofPods && asMember.passes(best) {
+			t.what += " (with OVN, its rule with a remote group does not match them)"
+		}
 		whats, fix = append(whats, t.what), append(fix, t.rule(group))
 	}
 	if len(choices) > 1 {

@@ -7,6 +7,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/text"
+	"underlay/pkg/config"
 )
 
 const newCredential text.Command = "openstack application credential create underlay"
@@ -14,15 +15,23 @@ const newCredential text.Command = "openstack application credential create unde
 func (p *project) login() Result {
 	switch err := p.identity.err; {
 	case errors.Is(err, cloud.ErrDenied):
-		return result(Fails, "Keystone refuses the credentials: "+cloud.Text(err), "# correct them in [Global], or create new ones:", newCredential)
+		return result(Fails, "Keystone refuses the credentials: "+cloud.Text(err), refusedLogin(p.Config.Global.Method())...)
 	case err != nil:
 		r := unread(err)
-		r.Fix = append(r.Fix[:0:0], "# check auth-url and ca-file in [Global], and that this machine reaches Keystone")
+		r.Fix = append(r.Fix[:0:0], "# check the auth URL and the CA file, and that this machine reaches Keystone")
 		return r
 	case p.identity.value.Project == "":
-		return result(Fails, "the token has no project", "# write tenant-name or tenant-id into [Global]")
+		return result(Fails, "the token has no project", "# name one: tenant-name in [Global], project_name in clouds.yaml, or OS_PROJECT_NAME")
 	}
 	return result(OK, "project "+p.identity.value.Project+", by "+string(p.Config.Global.Method()))
+}
+
+// refusedLogin lists what may be wrong: Keystone gives the same answer for all of it.
+func refusedLogin(by config.Method) []text.Command {
+	if by == config.ByPassword {
+		return []text.Command{"# check the user, the password, the project and their domains; the user needs a role in the project"}
+	}
+	return []text.Command{"# they are wrong, expired or deleted. Log in as a member of the project, and create new ones:", newCredential}
 }
 
 // roles judges by the default policies. Which policy a cloud has cannot be read, and no write is tried.

@@ -37,7 +37,7 @@ func (p *project) extensions() Result {
 			"# ask the cloud's operators for it, or let the network plugin route: address-pairs-only=true in [Route]")
 	case !has.AddressPairs:
 		return result(Warning, "Neutron lacks allowed-address-pairs, so ports with port security drop the packets of pods",
-			"openstack port set --no-security-group --disable-port-security PORT # for each node")
+			"# for each node:", "openstack port set --no-security-group --disable-port-security PORT")
 	case p.needsRouter():
 		return result(OK, "extraroute, allowed-address-pairs")
 	}
@@ -114,7 +114,25 @@ func (p *project) noRouter() Result {
 	if !p.needsRouter() { // the nodes may be on a provider network
 		state = Warning
 	}
+	if len(p.candidateSubnets()) == 0 {
+		return result(state, "the project has no subnet for the nodes yet", "openstack network create kubernetes",
+			text.Commandf("openstack subnet create --network kubernetes --subnet-range %s kubernetes", p.freeRange()),
+			create, "openstack router add subnet kubernetes kubernetes")
+	}
 	return result(state, "none has an interface on a subnet for the nodes", create, text.Commandf("openstack router add subnet kubernetes %s", p.subnetWord()))
+}
+
+// freeRange returns a private range that overlaps neither the pods nor a subnet that the project sees.
+func (p *project) freeRange() string {
+	for _, cidr := range []string{"192.168.10.0/24", "172.20.0.0/24", "10.10.0.0/24"} {
+		if !p.overlap(cidr).IsValid() && !slices.ContainsFunc(p.subnets.value, func(s tree.Subnet) bool {
+			other, _ := netip.ParsePrefix(s.CIDR) // an invalid one overlaps nothing
+			return other.Overlaps(netip.MustParsePrefix(cidr))
+		}) {
+			return cidr
+		}
+	}
+	return "CIDR"
 }
 
 func (p *project) podRoutes() Result {

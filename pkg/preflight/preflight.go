@@ -65,6 +65,10 @@ func Check(ctx context.Context, client *openstack.Client, volumes *storage.Clien
 		return []Result{p.login().named("login")}
 	}
 	p.read(ctx, client, volumes)
+	if errors.Is(p.nova, cloud.ErrUnsupported) && errors.Is(p.features.err, cloud.ErrUnsupported) {
+		// Every cloud has Nova and Neutron. The region or the interface is wrong, for the other services too.
+		return []Result{p.login().named("login"), p.roles().named("roles"), p.servers().named("servers")}
+	}
 	var all []Result
 	for _, c := range []struct {
 		name string
@@ -123,9 +127,17 @@ func unread(err error) Result {
 	case errors.Is(err, cloud.ErrDenied):
 		return result(Fails, cloud.Text(err), "# use credentials that allow this call: docs/how-to/deploy.md has roles and access rules")
 	case errors.Is(err, cloud.ErrUnsupported):
-		return result(Fails, cloud.Text(err), "# check region and os-endpoint-type in [Global] against:", "openstack catalog list")
+		return result(Fails, notInCatalog(err), "# check the region and the interface (os-endpoint-type) against:", "openstack catalog list")
 	}
 	return result(Unknown, cloud.Text(err), "# try again, from a machine that reaches the endpoints of:", "openstack catalog list")
+}
+
+// notInCatalog says which service is missing, and in which other regions it is.
+func notInCatalog(err error) string {
+	if missing, ok := errors.AsType[*cloud.Error](err); ok && missing.Status == 0 && missing.Message != "" {
+		return missing.Message
+	}
+	return cloud.Text(err)
 }
 
 // unreadExtra is the result of a read that only this check makes, and that has failed. show reads the same by hand.

@@ -55,6 +55,12 @@ var changes = map[string]func(p *project){
 	"Octavia quotas fails used up: listene": func(p *project) { p.SetLoadBalancerQuota("", "listener", 0) },
 	"volumes warning used up":               func(p *project) { p.SetVolumeQuota("", "volumes", 0) },
 	"load balancers skipped":                func(p *project) { p.Config.LoadBalancer.Enabled = false },
+	"pod rules fails not admitted by group default: packets from pods (with OVN,": func(p *project) {
+		p.AddPort(simulator.PortSpec{NetworkID: p.Nodes.ID, DeviceID: "ovnmeta-" + p.Nodes.ID, DeviceOwner: "network:distributed"})
+	},
+	"pod rules ok group default admits": func(p *project) {
+		p.AddPort(simulator.PortSpec{NetworkID: p.Nodes.ID, DeviceID: "dhcp1-" + p.Nodes.ID, DeviceOwner: "network:dhcp"})
+	},
 	"load balancers unknown no answer": func(p *project) {
 		p.AddFault(simulator.Fault{Match: "GET /v2/lbaas/*", Kind: simulator.Hang})
 	},
@@ -68,35 +74,61 @@ var changes = map[string]func(p *project){
 	},
 }
 
+// check returns the results of a changed project, a line for each and one for each line of its fix.
+func check(t *testing.T, change func(*project)) string {
+	t.Helper()
+	var got strings.Builder
+	synctest.Test(t, func(t *testing.T) {
+		p := &project{Cloud: cloudtest.New(simulator.Options{})}
+		p.Options = preflight.Options{Config: cloudtest.Config(t, p.Cloud), ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}, Timeout: 30 * time.Second}
+		change(p)
+		client, err := openstack.New(p.Config.Global, openstack.Options{Transport: p.Transport()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range preflight.Check(t.Context(), client, storage.New(client.Session(), storage.Options{}), p.Options) {
+			fmt.Fprintf(&got, "\n%s %s %s", r.Check, r.State, r.Detail)
+			for _, line := range r.Fix {
+				fmt.Fprintf(&got, "\n\t%s", line)
+			}
+			if preflight.Count([]preflight.Result{r}, preflight.Fails, preflight.Warning) > 0 && len(r.Fix) == 0 {
+				t.Errorf("%s has no fix", r.Check)
+			}
+		}
+		for _, call := range p.Calls() {
+			if call.Method != http.MethodGet && call.Service != "identity" {
+				t.Errorf("it wrote: %s %s", call.Method, call.Path)
+			}
+		}
+		time.Sleep(time.Hour) // reads that were given up end
+	})
+	return got.String()
+}
+
 func TestCheck_Results(t *testing.T) {
 	for want, change := range changes {
 		t.Run(want, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				p := &project{Cloud: cloudtest.New(simulator.Options{})}
-				p.Options = preflight.Options{Config: cloudtest.Config(t, p.Cloud), ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}, Timeout: 30 * time.Second}
-				change(p)
-				client, err := openstack.New(p.Config.Global, openstack.Options{Transport: p.Transport()})
-				if err != nil {
-					t.Fatal(err)
-				}
-				var got strings.Builder
-				results := preflight.Check(t.Context(), client, storage.New(client.Session(), storage.Options{}), p.Options)
-				for _, r := range results {
-					fmt.Fprintf(&got, "\n%s %s %s", r.Check, r.State, r.Detail)
-					if preflight.Count([]preflight.Result{r}, preflight.Fails, preflight.Warning) > 0 && len(r.Fix) == 0 {
-						t.Errorf("%s has no fix", r.Check)
-					}
-				}
-				if !strings.Contains(got.String(), "\n"+want) {
-					t.Errorf("got%s", &got)
-				}
-				for _, call := range p.Calls() {
-					if call.Method != http.MethodGet && call.Service != "identity" {
-						t.Errorf("it wrote: %s %s", call.Method, call.Path)
-					}
-				}
-				time.Sleep(time.Hour) // reads that were given up end
-			})
+			if got := check(t, change); !strings.Contains(got, "\n"+want) {
+				t.Errorf("got%s", got)
+			}
 		})
+	}
+}
+
+func TestCheck_WrongRegionIsOneFailure(t *testing.T) {
+	got := check(t, func(p *project) { p.Config.Global.Region = "Elsewhere" })
+	if strings.Count(got, " fails ") != 1 || !strings.Contains(got, `in region "Elsewhere"; it has`) || strings.Contains(got, "Octavia") {
+		t.Errorf("got%s", got)
+	}
+}
+
+func TestCheck_EmptyProject(t *testing.T) {
+	got := check(t, func(p *project) {
+		p.Cloud = &cloudtest.Cloud{Cloud: simulator.New(simulator.Options{})}
+		p.AddNetwork(simulator.NetworkSpec{Name: "public", Subnets: []string{"172.20.0.0/22"}, External: true})
+		p.Config, p.ClusterCIDRs[0] = cloudtest.Config(t, p.Cloud), netip.MustParsePrefix("192.168.0.0/16")
+	})
+	if !strings.Contains(got, "openstack subnet create --network kubernetes --subnet-range 10.10.0.0/24") || strings.Contains(got, "SUBNET") {
+		t.Errorf("got%s", got)
 	}
 }

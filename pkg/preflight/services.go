@@ -20,12 +20,19 @@ func (p *project) servers() Result {
 	return result(OK, "Nova lists them")
 }
 
+func (p *project) inRegion() string {
+	if region := p.Config.Global.Region; region != "" {
+		return " in region " + region
+	}
+	return ""
+}
+
 func (p *project) loadBalancers() Result {
 	switch err := p.balancers.err; {
 	case !p.Config.LoadBalancer.Enabled:
 		return result(Skipped, "cloud.conf turns them off")
 	case errors.Is(err, cloud.ErrUnsupported):
-		return result(Fails, "the catalog has no Octavia", "# ask the cloud's operators for it, or write enabled=false into [LoadBalancer]")
+		return result(Fails, "the catalog has no Octavia"+p.inRegion(), "# ask the cloud's operators for it, or write enabled=false into [LoadBalancer]")
 	case err != nil:
 		return unread(err)
 	case p.version.err != nil:
@@ -63,7 +70,7 @@ func (p *project) certificatesCheck() Result {
 	case p.Config.LoadBalancer.LBProvider == tree.OVN:
 		return result(Skipped, "the provider ovn does not terminate TLS")
 	case errors.Is(err, cloud.ErrUnsupported):
-		return result(Skipped, "the catalog has no Barbican: load balancers cannot terminate TLS")
+		return result(Skipped, "the catalog has no Barbican"+p.inRegion()+": load balancers cannot terminate TLS")
 	case cloud.Forbidden(err):
 		return result(Skipped, "Barbican refuses these credentials: load balancers cannot terminate TLS",
 			"# that needs the role creator up to OpenStack 2024.2, and the rules of manifests/examples/access-rules-tls.json")
@@ -143,7 +150,7 @@ func (p *project) balancerQuotas() Result {
 func (p *project) volumesCheck() Result {
 	switch err := p.volumes.err; {
 	case errors.Is(err, cloud.ErrUnsupported):
-		return result(Skipped, "the catalog has no Cinder")
+		return result(Skipped, "the catalog has no Cinder"+p.inRegion())
 	case cloud.Forbidden(err):
 		return result(Skipped, "Cinder refuses these credentials: the CSI driver needs others",
 			"openstack application credential create underlay-csi --access-rules manifests/examples/access-rules-csi.json")

@@ -131,13 +131,18 @@ func showResults(out io.Writer, p *page, all []preflight.Result) {
 	if len(all) == 0 {
 		return
 	}
+	if p.width == 0 {
+		p.width = explainWidth
+	}
 	line(out, "")
 	for _, r := range all {
 		state := fmt.Sprintf("%-8s", r.State)
 		wrapped := p.wrap(state+fmt.Sprintf("%-18s", r.Check), r.Detail)
 		line(out, "%s%s", p.paint(state, resultInk[r.State]), styled(wrapped[len(state):]))
 		for _, fix := range r.Fix {
-			line(out, "    %s", fix)
+			for _, part := range foldCommand(string(fix), p.width-len("    ")) {
+				line(out, "    %s", part)
+			}
 		}
 	}
 	fails, unknown := preflight.Count(all, preflight.Fails), preflight.Count(all, preflight.Unknown)

@@ -10,6 +10,8 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/layer3/floatingips"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/layer3/routers"
 
+	"underlay/internal/text"
+	"underlay/pkg/preflight"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -96,6 +98,16 @@ func TestRunAs_KubectlPlugin(t *testing.T) {
 		if code := RunAs(t.Context(), "/bin/"+program, []string{c[0]}, &out, &out); code != 0 || !strings.Contains(out.String(), c[1]) {
 			t.Errorf("%s: got exit code %d and\n%s", program, code, &out)
 		}
+	}
+}
+
+func TestConfigCheck_FixesFold(t *testing.T) {
+	var out bytes.Buffer
+	showResults(&out, &page{width: 30}, []preflight.Result{{Check: "a", State: preflight.Fails, Fix: []text.Command{
+		"# ask the operators of the cloud for it", "openstack router add subnet kubernetes kubernetes",
+	}}})
+	if want := "    # ask the operators of the\n    # cloud for it\n    openstack router add \\\n"; !strings.Contains(out.String(), want) {
+		t.Errorf("got\n%s", &out)
 	}
 }
 
