@@ -92,7 +92,9 @@ func (d *diagnosis) noSNAT(p *path, r *router, ipv6, someConnect bool) Finding {
 		f.Reason = TargetSilent
 		f.Cause = "The address does not answer this machine either, and is probably down or filtered. If a node does reach it, " + f.Cause
 		f.Fix = append([]text.Command{"# only if a node reaches the address:"}, f.Fix...)
+		return f
 	}
+	f.Cause += " If they do already, the nodes themselves have no way out."
 	return f
 }
 

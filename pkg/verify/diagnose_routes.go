@@ -95,7 +95,7 @@ func (d *diagnosis) routeCause(n *node, ipv6 bool, t trail) Finding {
 				"so writing it again does not help. A stopped L3 agent has the same effect.",
 			Fix: []text.Command{"# have the operators of the cloud check that the agents are alive:", agents}}
 		if t.wrongNode != nil {
-			f.Fix = append(f.Fix, "# and remove the route on these hosts:", text.Commandf("sudo ip netns exec qrouter-%s ip route flush %s via %s",
+			f.Fix = append(f.Fix, "# and remove the route on the hosts of those agents:", text.Commandf("sudo ip netns exec qrouter-%s ip route flush %s via %s",
 				r.ID, n.podCIDR(inFamily(n.server, ipv6)), inFamily(t.wrongNode.internalIPs(), ipv6)), "# or else")
 		} else {
 			f.Fix = append(f.Fix, "# if they are,")

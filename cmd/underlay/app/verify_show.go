@@ -12,6 +12,7 @@ import (
 	"github.com/fatih/color"
 
 	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/pkg/verify"
 )
 
@@ -132,19 +133,12 @@ func showReport(out io.Writer, report *verify.Report, took time.Duration) {
 			if i > 0 {
 				lead = "         "
 			}
+			if len(f.Nodes) == 1 { // the title names it
+				evidence = strings.TrimPrefix(evidence, f.Nodes[0]+": ")
+			}
 			p.hang(out, lead, evidence)
 		}
-		p.hang(out, "  Cause: ", f.Cause)
-		if len(f.Fix) > 0 {
-			line(out, "  Fix:")
-		}
-		const maxFix = 12
-		for _, command := range f.Fix[:min(len(f.Fix), maxFix)] {
-			line(out, "    %s", command)
-		}
-		if len(f.Fix) > maxFix {
-			line(out, "    # and %d more lines: see --output json", len(f.Fix)-maxFix)
-		}
+		showFix(out, p, "  ", f.Cause, shortFix(f.Fix))
 	}
 	line(out, "")
 	for _, note := range report.Notes {
@@ -160,4 +154,17 @@ func showReport(out io.Writer, report *verify.Report, took time.Duration) {
 	default:
 		p.hang(out, "", fmt.Sprintf("The run is incomplete (%s).", took), inkWarning...)
 	}
+}
+
+// shortFix leaves out the middle of a long fix, which has a line for each node. Its end stays: that may undo a step,
+// such as disabling the router.
+func shortFix(fix []text.Command) (lines []string) {
+	const first, last = 7, 5
+	for _, command := range fix {
+		lines = append(lines, string(command))
+	}
+	if len(lines) <= first+last+1 {
+		return lines
+	}
+	return slices.Replace(lines, first, len(lines)-last, fmt.Sprintf("# and %d more lines: see --output json", len(lines)-first-last))
 }

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/text"
 	"underlay/pkg/verify"
 )
 
@@ -44,7 +45,7 @@ func TestVerify_BadFlags(t *testing.T) {
 
 func TestVerify_WithoutCloud(t *testing.T) {
 	code, stdout, stderr := runVerify(t, "--image", "underlay:1")
-	for _, want := range []string{"failed   probes          none on node-1", "Seen:  node-1: the node is not Ready", "nothing is left", "The run is incomplete"} {
+	for _, want := range []string{"failed   probes          none on node-1", "Seen:  the node is not Ready", "nothing is left", "The run is incomplete"} {
 		if code != 1 || !strings.Contains(stdout, want) || !strings.Contains(stderr, "Without the cloud") {
 			t.Errorf("got %d, want 1 and %q:\n%s%s", code, want, stderr, stdout)
 		}
@@ -69,4 +70,23 @@ func TestVerify_LogShowsLongWork(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})
+}
+
+func TestVerify_LongFix(t *testing.T) {
+	const router = "5e306822-bf1a-4d00-9b7f-722d87606e96"
+	var fix []text.Command
+	for i := range 11 {
+		fix = append(fix, text.Commandf("sudo ip netns exec qrouter-%s ip route flush 10.244.%s.0/24 via 192.168.11.198", router, i))
+	}
+	fix = append(fix, "openstack router set --disable "+router, "sleep 20", "openstack router set --enable "+router)
+	var out bytes.Buffer
+	showReport(&out, &verify.Report{Findings: []verify.Finding{{Fix: fix}}}, 0)
+	for line := range strings.Lines(out.String()) {
+		if len(line) > 81 {
+			t.Errorf("wider than 80 columns: %s", line)
+		}
+	}
+	if !strings.Contains(out.String(), "--enable "+router) || !strings.Contains(out.String(), "and 2 more lines") {
+		t.Errorf("got\n%s", &out)
+	}
 }
