@@ -57,3 +57,10 @@ func IdentityOfTag(tag string) string {
 	}
 	return ""
 }
+
+// IsUnmarked reports whether a load balancer was created for a Service by a controller manager that leaves no mark of its
+// cluster, as openstack-cloud-controller-manager does.
+func IsUnmarked(name, description string, tags []string) bool {
+	return (strings.HasPrefix(name, ServicePrefix) || IsLegacyBalancerName(name)) && !HasClusterMark(description) &&
+		!slices.ContainsFunc(tags, func(tag string) bool { return IdentityOfTag(tag) != "" })
+}

@@ -71,12 +71,7 @@ func (f *claimFacts) className() string {
 
 // class returns the StorageClass, or nil if there is none.
 func (f *claimFacts) class() *storage.StorageClass {
-	for i := range f.classes.value {
-		if f.classes.value[i].Name == f.className() {
-			return &f.classes.value[i]
-		}
-	}
-	return nil
+	return first(f.classes.value, func(c *storage.StorageClass) bool { return c.Name == f.className() })
 }
 
 func (f *claimFacts) bound() bool { return f.persistent.value != nil }
@@ -211,13 +206,26 @@ func (f *claimFacts) volumeHop() Hop {
 	case strings.HasPrefix(string(v.Status), "error"):
 		return broken(hopVolume, evidence, "The last operation on the volume failed in Cinder. Usually only the cloud's operators can reset the state.",
 			"openstack --os-volume-api-version 3.3 volume message list", "# operators: after inspecting the volume,", text.Commandf("openstack volume set --state available %s", v.ID))
+	case f.claim != nil && f.claim.Status.Phase == v1.ClaimLost:
+		return broken(hopVolume, evidence, "The claim is Lost: its PersistentVolume is bound to another claim, or was handed over to another cluster.",
+			text.Commandf("kubectl describe pv %s", f.persistent.value.Name))
 	case v.Status == block.StatusAvailable, v.Status == block.StatusInUse:
-		return ok(hopVolume, evidence)
+		return f.sizeHop(evidence)
 	case slices.Contains(briefStatuses, v.Status) && !v.UpdatedAt.IsZero() && f.now.Sub(v.UpdatedAt) > stuckAfter:
 		return broken(hopVolume, evidence, "The volume has had this status for more than ten minutes, and cannot be attached or detached.",
 			text.Commandf("openstack volume show %s", v.ID), f.driver.log(v.ID), "# give the ID to the operators of the cloud")
 	}
 	return waiting(hopVolume, evidence+": a Cinder operation is in progress")
+}
+
+// sizeHop checks whether a volume that works has the size that its claim asks for.
+func (f *claimFacts) sizeHop(evidence string) Hop {
+	why := cmp.Or(latestMessage(f.claimEvents.value, "VolumeResizeFailed"), latestMessage(f.podEvents.value, "FileSystemResizeFailed"))
+	if f.claim == nil || why == "" || f.claim.Spec.Resources.Requests.Storage().Cmp(*f.claim.Status.Capacity.Storage()) <= 0 {
+		return ok(hopVolume, evidence)
+	}
+	return broken(hopVolume, evidence+", and the claim asks for "+f.claim.Spec.Resources.Requests.Storage().String(), why,
+		append(quotaFix(why, ""), f.describe(), f.driver.log(f.volume.value.ID))...).asAside()
 }
 
 func (f *claimFacts) noVolume() Hop {
@@ -237,155 +245,4 @@ func (f *claimFacts) noVolume() Hop {
 		return waiting(hopVolume, "none yet: the claim is new")
 	}
 	return broken(hopVolume, "none yet", "The claim is not being provisioned: the CSI controller is not running, or waits for a pod that is not scheduled.", f.driver.pods(), f.describe())
-}
-
-// node returns the name of the node that the volume should be attached to, or "".
-func (f *claimFacts) node() string { return wantedNode(f.attachment.value, f.pods.value) }
-
-func (f *claimFacts) attachmentHop() Hop {
-	v := f.volume.value
-	if v == nil {
-		return none(hopAttachment, "no volume found")
-	}
-	if len(v.Attachments) == 0 {
-		switch a := f.attachment.value; {
-		case f.node() == "":
-			return none(hopAttachment, "no pod needs the volume")
-		case a != nil && a.Status.Attached && a.DeletionTimestamp == nil:
-			return broken(hopAttachment, "none, though Kubernetes has the volume on "+a.Spec.NodeName, "The volume was detached manually. Kubernetes attaches it again only for a new pod.",
-				f.deletePods()...)
-		}
-		return affected(hopAttachment, "none yet", "")
-	}
-	node := nodeNamed(f.nodes.value, f.node())
-	var others []string
-	for _, a := range v.Attachments {
-		if node != nil && slices.Contains(serverIDs(node), a.ServerID) {
-			return ok(hopAttachment, "to "+node.Name+" as "+cmp.Or(a.Device, "a disk"))
-		}
-		others = append(others, a.ServerID)
-	}
-	holder := f.holder(others[0])
-	if node == nil {
-		return ok(hopAttachment, "to "+holder+", and no pod needs the volume")
-	}
-	if v.Multiattach {
-		return affected(hopAttachment, "not yet to "+node.Name, "")
-	}
-	return broken(hopAttachment, "to "+holder+", not to "+node.Name, "The volume can be attached to only one server at a time, and is attached to another one.",
-		text.Commandf("kubectl get volumeattachments | grep %s", f.persistent.value.Name),
-		"# if no pod there uses it any more:", text.Commandf("openstack server remove volume %s %s", others[0], v.ID))
-}
-
-// holder returns the name of a server's node, or describes the server if it is not a node.
-func (f *claimFacts) holder(serverID string) string {
-	for i := range f.nodes.value {
-		if slices.Contains(serverIDs(&f.nodes.value[i]), serverID) {
-			return f.nodes.value[i].Name
-		}
-	}
-	return "server " + serverID
-}
-
-func (f *claimFacts) deletePods() []text.Command {
-	var all []text.Command
-	for i := range f.pods.value {
-		all = append(all, text.Commandf("kubectl -n %s delete pod %s", f.namespace, f.pods.value[i].Name))
-	}
-	return all
-}
-
-func (f *claimFacts) serverHop() Hop {
-	h := f.checkServer()
-	h.node = f.node()
-	return h
-}
-
-func (f *claimFacts) checkServer() Hop {
-	name := f.node()
-	node := nodeNamed(f.nodes.value, name)
-	s := f.server.value
-	switch {
-	case name == "":
-		return none(hopServer, "no pod needs the volume")
-	case f.nodes.err != nil || f.server.err != nil:
-		return unknown(hopServer, cmp.Or(f.nodes.err, f.server.err))
-	case node == nil:
-		return broken(hopServer, "node "+name+" does not exist", "The node was removed while it had the volume. Kubernetes detaches it within six minutes.", "kubectl get volumeattachments")
-	case s == nil:
-		return broken(hopServer, "the server of node "+name+" does not exist", "The server was deleted. Underlay puts the node out of service, and Kubernetes then frees the volume.",
-			text.Commandf("underlay explain node %s", name), "kubectl get volumeattachments")
-	case s.Status != "ACTIVE" || !ready(node):
-		state := s.Status
-		if !ready(node) {
-			state += ", the node not Ready"
-		}
-		return broken(hopServer, name+": "+state, "The server is not running, or its kubelet is not reporting. Its pods and volumes stay there until it is back, or out of service.",
-			text.Commandf("underlay explain node %s", name), "# only if the server is shut off and should stay so:", text.Commandf("kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute", name))
-	}
-	return ok(hopServer, name+": "+s.ID+", "+s.Status)
-}
-
-// requestHop checks the VolumeAttachment, by which Kubernetes asks for the volume on a node.
-func (f *claimFacts) requestHop() Hop {
-	a := f.attachment.value
-	switch {
-	case f.attachment.err != nil:
-		return unknown(hopRequest, f.attachment.err)
-	case f.volume.value == nil:
-		return none(hopRequest, "no volume found")
-	case a == nil && f.node() == "":
-		return none(hopRequest, "no pod needs the volume")
-	case a == nil:
-		return affected(hopRequest, "none for "+f.node(), "kube-controller-manager has not requested an attachment to the pod's node.", f.describe())
-	}
-	log := f.driver.log(f.volume.value.ID)
-	show := text.Commandf("kubectl describe volumeattachment %s", a.Name)
-	switch failed := a.Status.DetachError; {
-	case a.DeletionTimestamp != nil && failed != nil:
-		return broken(hopRequest, "the volume cannot be detached from "+a.Spec.NodeName, failed.Message, show, log)
-	case a.DeletionTimestamp != nil:
-		return waiting(hopRequest, "the volume is being detached from "+a.Spec.NodeName)
-	case a.Status.Attached:
-		return ok(hopRequest, "attached to "+a.Spec.NodeName)
-	case a.Status.AttachError != nil:
-		return broken(hopRequest, "the volume cannot be attached to "+a.Spec.NodeName, a.Status.AttachError.Message, show, log)
-	case f.now.Sub(a.CreationTimestamp.Time) < time.Minute:
-		return waiting(hopRequest, "the volume is being attached to "+a.Spec.NodeName)
-	}
-	return affected(hopRequest, "the volume is not attached to "+a.Spec.NodeName, "The VolumeAttachment is not being processed: csi-attacher is not running.", f.driver.pods(), show)
-}
-
-// mountHop checks what the kubelet did, by the events of the pods.
-func (f *claimFacts) mountHop() Hop {
-	if f.pods.err != nil {
-		return unknown(hopMount, f.pods.err)
-	}
-	if len(f.pods.value) == 0 {
-		return none(hopMount, "no pod uses the claim")
-	}
-	var running, waitingPods []string
-	for i := range f.pods.value {
-		if p := &f.pods.value[i]; p.Status.Phase == v1.PodRunning {
-			running = append(running, p.Name)
-		} else {
-			waitingPods = append(waitingPods, p.Name)
-		}
-	}
-	if len(waitingPods) == 0 {
-		return ok(hopMount, joinTruncated(running)+" running")
-	}
-	log := f.nodePlugin.log(VolumeID(f.persistent.value))
-	describe := text.Commandf("kubectl -n %s describe pod %s", f.namespace, waitingPods[0])
-	attached := f.attachment.value != nil && f.attachment.value.Status.Attached
-	failed := latestMessage(f.podEvents.value, "FailedMount", "FailedMapVolume")
-	switch {
-	case failed != "" && attached:
-		return broken(hopMount, joinTruncated(waitingPods)+" cannot mount it", failed, describe, log)
-	case f.podEvents.err != nil:
-		return unknown(hopMount, f.podEvents.err)
-	case latestMessage(f.podEvents.value, "FailedAttachVolume") != "" || !attached:
-		return affected(hopMount, joinTruncated(waitingPods)+" waits for the volume", latestMessage(f.podEvents.value, "FailedAttachVolume"), describe)
-	}
-	return waiting(hopMount, joinTruncated(waitingPods)+" is starting")
 }

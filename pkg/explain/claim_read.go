@@ -148,12 +148,7 @@ func serverIDs(node *v1.Node) []string {
 }
 
 func nodeNamed(nodes []v1.Node, name string) *v1.Node {
-	for i := range nodes {
-		if nodes[i].Name == name {
-			return &nodes[i]
-		}
-	}
-	return nil
+	return first(nodes, func(n *v1.Node) bool { return n.Name == name })
 }
 
 // wantedNode returns the node that needs the volume: that of the VolumeAttachment, else that of the pod.

@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/pkg/explain"
@@ -168,9 +169,28 @@ func TestClaim_EveryHop(t *testing.T) {
 			w.warn("shop", "Pod", "db-0", "FailedMount", "the filesystem is damaged")
 		}, want{"mount", "the filesystem is damaged", "logs -l run=csi-node "}},
 
-		"nothing":        {func(*cluster, *disk) {}, want{}},
-		"no pod uses it": {func(_ *cluster, d *disk) { d.pod, d.attachment, d.attached = nil, nil, false }, want{}},
-		"the pod starts": {func(_ *cluster, d *disk) { d.waiting() }, want{}},
+		"a second pod on another node": {func(w *cluster, d *disk) {
+			second := d.pod.DeepCopy()
+			second.Name, second.Spec.NodeName, second.Status.Phase = "db-1", "worker-1", v1.PodPending
+			w.create(second)
+		}, want{"mount", "one node at a time", "get pod db-0 db-1"}},
+		"it was handed over": {func(_ *cluster, d *disk) {
+			d.pod, d.attachment, d.attached, d.claim.Status.Phase = nil, nil, false, v1.ClaimLost
+		}, want{"volume", "is Lost", "describe pv pvc-1"}},
+		"it does not grow": {func(w *cluster, d *disk) {
+			d.claim.Spec.Resources.Requests = v1.ResourceList{v1.ResourceStorage: resource.MustParse("9Gi")}
+			w.warn("shop", "PersistentVolumeClaim", "data-0", "VolumeResizeFailed", "limit reached: gigabytes")
+		}, want{"volume", "limit reached", "openstack quota show"}},
+
+		"it has grown": {func(w *cluster, d *disk) {
+			d.claim.Spec.Resources.Requests = v1.ResourceList{v1.ResourceStorage: resource.MustParse("3Gi")}
+			d.claim.Status.Capacity = d.claim.Spec.Resources.Requests
+			w.warn("shop", "PersistentVolumeClaim", "data-0", "VolumeResizeFailed", "limit reached: gigabytes")
+		}, want{}},
+		"a live migration": {func(w *cluster, _ *disk) { w.cloud.SetServerStatus(w.servers[0].ID, "MIGRATING") }, want{}},
+		"nothing":          {func(*cluster, *disk) {}, want{}},
+		"no pod uses it":   {func(_ *cluster, d *disk) { d.pod, d.attachment, d.attached = nil, nil, false }, want{}},
+		"the pod starts":   {func(_ *cluster, d *disk) { d.waiting() }, want{}},
 		"it waits for a pod": {func(_ *cluster, d *disk) {
 			d.unbound()
 			d.pod, d.class.VolumeBindingMode = nil, new(storagev1.VolumeBindingWaitForFirstConsumer)

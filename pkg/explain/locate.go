@@ -3,6 +3,7 @@ package explain
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -16,15 +17,30 @@ import (
 )
 
 // Locate returns what has an address or a DNS name: the Services, of which several may share a load balancer; else the
-// node that has it, or whose pods do. A port other than 0 selects among the Services.
+// node that has it, or whose pods do. A port other than 0 selects among the Services, also as a NodePort. A name that
+// no object has stands for its addresses.
 func (r *Reader) Locate(ctx context.Context, host string, port int) ([]Object, error) {
 	s := r.snapshot(true)
+	all, err := s.locate(ctx, host, port)
+	if !errors.Is(err, ErrNoObject) || prefixOf(host).IsValid() || !dnsName.MatchString(host) {
+		return all, err
+	}
+	addresses, _ := r.resolve(ctx, host) // a name without one is not found
+	for _, address := range addresses {
+		if all, err := s.locate(ctx, address.Unmap().String(), port); err == nil {
+			return all, nil
+		}
+	}
+	return nil, err
+}
+
+func (s *snapshot) locate(ctx context.Context, host string, port int) ([]Object, error) {
 	var services result[[]v1.Service]
 	var nodes result[[]v1.Node]
 	together(func() { services = s.services(ctx, metav1.NamespaceAll, "") }, func() { nodes = s.nodes(ctx) })
 	found := func(has func(*v1.Service) bool) (all []Object) {
 		for _, service := range where(services, has).value {
-			if port == 0 || slices.ContainsFunc(service.Spec.Ports, func(p v1.ServicePort) bool { return int(p.Port) == port }) {
+			if port == 0 || slices.ContainsFunc(service.Spec.Ports, func(p v1.ServicePort) bool { return int(p.Port) == port || int(p.NodePort) == port }) {
 				all = append(all, Object{KindService, service.Namespace + "/" + service.Name})
 			}
 		}
@@ -35,6 +51,11 @@ func (r *Reader) Locate(ctx context.Context, host string, port int) ([]Object, e
 	}
 	address := prefixOf(host)
 	if n := first(nodes.value, func(n *v1.Node) bool { return hasAddress(n, host, address) }); n != nil {
+		if all := found(func(s *v1.Service) bool {
+			return port != 0 && slices.ContainsFunc(s.Spec.Ports, func(p v1.ServicePort) bool { return int(p.NodePort) == port })
+		}); len(all) > 0 {
+			return all, nil
+		}
 		return []Object{{KindNode, n.Name}}, nil
 	}
 	var unlisted error

@@ -160,6 +160,8 @@ func (n *network) forwardingHop(r *neutron.RouterState, subnetID string, address
 			own = at
 			if h := n.disabledHop(hopRouter, p.ID, p.NetworkID); h.Faulty() {
 				hops = append(hops, h)
+			} else if !p.Active {
+				hops = append(hops, unchecked(hopRouter, "port "+p.ID+" of "+routerName(r)+" is DOWN: no agent runs the router, or this cloud does not report on such ports"))
 			}
 		}
 	}
@@ -190,6 +192,13 @@ func (n *network) gatewayHop(subnet *tree.Subnet, own string) Hop {
 
 func removeRoute(r *neutron.RouterState, route neutron.Route) text.Command {
 	return text.Commandf("openstack router remove route --route destination=%s,gateway=%s %s", route.Destination, route.NextHop, r.ID)
+}
+
+func removeHostRoute(subnet *tree.Subnet, route neutron.Route) []text.Command {
+	return []text.Command{
+		text.Commandf("openstack subnet unset --host-route destination=%s,gateway=%s %s", route.Destination, route.NextHop, subnet.ID),
+		"# servers follow when they renew their DHCP lease",
+	}
 }
 
 // addInterface connects a subnet to a router, which is "" if it is not known.

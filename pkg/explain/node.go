@@ -119,6 +119,11 @@ func (f *nodeFacts) console() text.Command {
 	return ""
 }
 
+// running reports whether a server answers: it also does during a live migration, and before a resize is confirmed.
+func running(s *instances.Server) bool {
+	return slices.Contains([]string{"ACTIVE", "MIGRATING", "PASSWORD", "VERIFY_RESIZE"}, s.Status)
+}
+
 func (f *nodeFacts) serverHop() Hop {
 	if f.servers.err != nil {
 		return unknown(hopServer, f.servers.err)
@@ -142,8 +147,8 @@ func (f *nodeFacts) serverHop() Hop {
 	switch {
 	case s.Status == "UNKNOWN":
 		return Hop{Hop: hopServer, State: Unknown, Evidence: evidence + ": Nova's cell does not answer"}
-	case s.Status != "ACTIVE":
-		fix := map[string]text.Command{"SHUTOFF": "start", "PAUSED": "unpause", "SUSPENDED": "resume", "SHELVED": "unshelve", "SHELVED_OFFLOADED": "unshelve", "RESCUE": "unrescue", "VERIFY_RESIZE": "resize confirm"}[s.Status]
+	case !running(s):
+		fix := map[string]text.Command{"SHUTOFF": "start", "PAUSED": "unpause", "SUSPENDED": "resume", "SHELVED": "unshelve", "SHELVED_OFFLOADED": "unshelve", "RESCUE": "unrescue"}[s.Status]
 		return broken(hopServer, evidence, "The server is not running, or is in a state in which it cannot act as a node.", text.Commandf("openstack server %s %s", cmp.Or(fix, "show"), s.ID))
 	case named != "" && named != s.ID:
 		return broken(hopServer, evidence+", and the provider ID names "+named,
@@ -188,7 +193,7 @@ func (f *nodeFacts) has(s *instances.Server, address string) bool {
 		})
 }
 
-// portHop checks the port that has the address of the node.
+// portHop checks the port that has the address of the node, and those to which the routes of its pods lead.
 func (f *nodeFacts) portHop() Hop {
 	if f.ports.err != nil {
 		return unknown(hopPort, f.ports.err)
@@ -211,6 +216,16 @@ func (f *nodeFacts) portHop() Hop {
 	case port == nil:
 		return broken(hopPort, "the server has none", "The server was detached from its network.", f.reattach(s)...)
 	}
+	hops := []Hop{f.checkPort(s, port)}
+	for _, cidr := range podCIDRs(f.node) {
+		if _, next := f.nextHop(cidr); next != nil && next.ID != port.ID && f.config.Route.Present {
+			hops = append(hops, f.checkPort(s, next))
+		}
+	}
+	return worst(hops...)
+}
+
+func (f *nodeFacts) checkPort(s *instances.Server, port *instances.Port) Hop {
 	disabled := f.disabledHop(hopPort, port.ID, port.NetworkID)
 	switch {
 	case disabled.Faulty():
@@ -218,8 +233,8 @@ func (f *nodeFacts) portHop() Hop {
 	case !port.Active && s.Status != "ACTIVE":
 		return affected(hopPort, port.ID+" is down", "")
 	case !port.Active:
-		return broken(hopPort, port.ID+" is down", "The network agent of the server's host has not connected the port.",
-			"# this connects it again, and restarts the node:", text.Commandf("openstack server reboot --hard %s", s.ID))
+		return broken(hopPort, port.ID+" is down", "The network agent of the server's host has not connected the port. Only ports of bare-metal servers may be down and work.",
+			"# if the node does not answer, this connects it again, and restarts it:", text.Commandf("openstack server reboot --hard %s", s.ID))
 	}
 	return ok(hopPort, port.ID)
 }

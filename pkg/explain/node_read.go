@@ -201,3 +201,15 @@ func RouteTo(cidr string, own map[netip.Addr]bool, present []routes.Route) (hop 
 	}
 	return hop, false
 }
+
+// SeesPodRoutes reports whether a router leads to the pod CIDR of a node. That stands in for a cloud.conf that cannot be
+// read.
+func (r *Reader) SeesPodRoutes(ctx context.Context) bool {
+	s := r.snapshot(true)
+	go s.ports(ctx) // it does not wait for the nodes
+	return slices.ContainsFunc(Pointers(s.nodes(ctx).value), func(node *v1.Node) bool {
+		f := &nodeFacts{config: s.Config, node: node}
+		s.readRouters(ctx, f)
+		return slices.ContainsFunc(podCIDRs(node), f.hasRoute)
+	})
+}

@@ -214,8 +214,7 @@ func (f *nodeFacts) shadowingSubnets(r *neutron.RouterState, cidr, target netip.
 			for _, route := range subnet.HostRoutes {
 				if to := prefixOf(route.Destination); to.Overlaps(target) && !sameAddress(route.NextHop, ip.Address) && !f.owns(route.NextHop) && !overridden(subnet.HostRoutes, to, target) {
 					hops = append(hops, broken(hopRoute, "a host route sends "+to.String()+" to "+route.NextHop, "The nodes' subnet has a host route that takes packets for pods past the router.",
-						text.Commandf("openstack subnet unset --host-route destination=%s,gateway=%s %s", route.Destination, route.NextHop, subnet.ID),
-						"# the nodes follow when they renew their DHCP lease").degradedIf(true))
+						removeHostRoute(subnet, route)...).degradedIf(true))
 				}
 			}
 		}
@@ -241,6 +240,10 @@ func (f *nodeFacts) missingRoute(cidr netip.Prefix) Hop {
 	}
 	if f.full() || f.uninitialized() || f.server() == nil && f.servers.err == nil || f.detached(cidr) != "" {
 		return affected(hopRoute, evidence, "")
+	}
+	if len(f.clusterCIDRs) > 0 && !slices.ContainsFunc(f.clusterCIDRs, func(all netip.Prefix) bool { return within(cidr, all) }) {
+		return broken(hopRoute, evidence, "The node's pod CIDR is outside the controller manager's --cluster-cidr, so it gets no route.",
+			"# give it the --cluster-cidr of kube-controller-manager", f.controller.pods())
 	}
 	add, why := f.addRoute(r.ID, cidr), latestMessage(f.warnings.value, "FailedToCreateRoute", "RoutesBlocked", "ForeignNextHop")
 	if fix = append(fix, add); add == "" || why != "" {

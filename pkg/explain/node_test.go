@@ -3,11 +3,13 @@ package explain_test
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"testing"
 	"testing/synctest"
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/pkg/config"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
@@ -222,3 +224,43 @@ func TestNode_EveryHop(t *testing.T) {
 
 // detach takes the port off the server, as `openstack server remove port` does.
 func (cl *cluster) detach() { cl.cloud.DeletePort(cl.servers[0].PortIDs[0]) }
+
+func TestNode_OutsideClusterCIDR(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 1)
+		w.routes()
+		r := w.reader()
+		r.ClusterCIDRs = []netip.Prefix{netip.MustParsePrefix("10.100.0.0/16")}
+		chain, err := r.Node(t.Context(), "worker-0")
+		w.check(chain, err, want{"route", "outside the controller manager's --cluster-cidr", "# give it the"})
+	})
+}
+
+func TestNode_SecondPort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 1)
+		network := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "pods", Subnets: []string{"10.1.0.0/24"}})
+		w.cloud.AttachSubnet(w.cloud.RouterID, network.SubnetIDs[0])
+		port := w.cloud.AddPort(simulator.PortSpec{NetworkID: network.ID, FixedIPs: []string{"10.1.0.9"}, DeviceID: w.servers[0].ID, DeviceOwner: "compute:nova"})
+		w.cloud.SetAddressPairs(port, simulator.AddressPairState{IPAddress: "10.244.0.0/24"})
+		w.disable("port", port)
+		chain, err := w.reader().Node(t.Context(), "worker-0")
+		w.check(chain, err, want{})
+		w.routes(simulator.RouteState{Destination: "10.244.0.0/24", NextHop: "10.1.0.9"})
+		chain, err = w.reader().Node(t.Context(), "worker-0")
+		w.check(chain, err, want{"port", "was disabled", "port set --enable " + port})
+	})
+}
+
+func TestSeesPodRoutes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 2)
+		w.conf.Route = config.Route{}
+		for _, left := range []int{1, 0} {
+			w.routes(w.cloud.Router(w.cloud.RouterID).Routes[:left]...)
+			if got := w.reader().SeesPodRoutes(t.Context()); got != (left > 0) {
+				t.Errorf("with %d routes: got %v", left, got)
+			}
+		}
+	})
+}

@@ -58,16 +58,25 @@ const overviewWorkers = 16
 // Cluster follows the paths of all nodes, Services with a load balancer, and claims of Cinder. It makes a fixed number
 // of list calls, and one for each pool. It returns an error only if the nodes cannot be listed.
 func (r *Reader) Cluster(ctx context.Context) (*Overview, error) {
+	return r.Namespace(ctx, metav1.NamespaceAll)
+}
+
+// Namespace is Cluster with the Services and claims of one namespace, and without the paths of nodes.
+func (r *Reader) Namespace(ctx context.Context, namespace string) (*Overview, error) {
 	s := r.snapshot(true)
+	s.namespace = namespace
 	var nodes result[[]v1.Node]
 	var services result[[]v1.Service]
 	var claims result[[]v1.PersistentVolumeClaim]
-	together(func() { nodes = s.nodes(ctx) }, func() { services = s.services(ctx, metav1.NamespaceAll, "") }, func() { claims = s.claims(ctx, metav1.NamespaceAll, "") })
-	if nodes.err != nil {
+	together(func() { nodes = s.nodes(ctx) }, func() { services = s.services(ctx, namespace, "") }, func() { claims = s.claims(ctx, namespace, "") })
+	if nodes.err != nil && namespace == metav1.NamespaceAll {
 		return nil, nodes.err
 	}
 	paths := []func() *Chain{func() *Chain {
-		hops := []Hop{s.controllerHop(ctx), s.routePlanHop(ctx)}
+		hops := []Hop{s.controllerHop(ctx)}
+		if namespace == metav1.NamespaceAll {
+			hops = append(hops, s.routePlanHop(ctx))
+		}
 		if services.err != nil {
 			hops = append(hops, unknown("Services", services.err))
 		}
@@ -76,8 +85,13 @@ func (r *Reader) Cluster(ctx context.Context) (*Overview, error) {
 		}
 		return newChain(KindCluster, r.ClusterName, hops...)
 	}}
-	for _, node := range Pointers(nodes.value) {
-		paths = append(paths, func() *Chain { return s.nodeChain(ctx, node) })
+	if namespace == metav1.NamespaceAll {
+		for _, node := range Pointers(nodes.value) {
+			paths = append(paths, func() *Chain { return s.nodeChain(ctx, node) })
+		}
+		for _, pv := range Pointers(where(s.persistentVolumes(ctx, ""), unreclaimed).value) {
+			paths = append(paths, func() *Chain { return s.unclaimedChain(ctx, pv) })
+		}
 	}
 	for _, service := range Pointers(where(services, hasBalancer).value) {
 		paths = append(paths, func() *Chain { return s.readService(ctx, service).chain() })
@@ -97,12 +111,17 @@ func (r *Reader) Cluster(ctx context.Context) (*Overview, error) {
 	return summarize(r.ClusterName, slices.DeleteFunc(chains, func(c *Chain) bool { return c == nil })), nil
 }
 
+// unreclaimed reports whether a volume of Cinder has failed to go with its claim.
+func unreclaimed(pv *v1.PersistentVolume) bool {
+	return pv.Status.Phase == v1.VolumeFailed && VolumeID(pv) != ""
+}
+
 // summarize groups the hops of all paths by their causes. Nodes come before what depends on them.
 func summarize(name string, chains []*Chain) *Overview {
 	o := &Overview{Kind: KindCluster, Name: name, Checked: map[string]int{KindNode: 0, KindService: 0, KindClaim: 0}, Findings: []Finding{}}
 	index, ofNode := map[string]int{}, map[string]*Hop{}
 	for _, c := range chains {
-		if c.Kind != KindCluster {
+		if _, counted := o.Checked[c.Kind]; counted {
 			o.Checked[c.Kind]++
 		}
 		if c.Kind == KindNode {

@@ -170,13 +170,18 @@ func TestLocate(t *testing.T) {
 			s.Spec.ClusterIP, s.Annotations = "10.96.0.7", map[string]string{"external-dns.alpha.kubernetes.io/hostname": "a.example.org, b.example.org"}
 		})
 		web, node := []explain.Object{{Kind: "Service", Name: "shop/web"}}, []explain.Object{{Kind: "Node", Name: "worker-1"}}
+		w.names["shop.example.org"] = w.cloud.FloatingIPs()[0].Address
 		for host, want := range map[string][]explain.Object{
+			"shop.example.org": web, "none.example.org": nil,
 			w.cloud.FloatingIPs()[0].Address: web, w.balancer().VIPAddress: web, "10.96.0.7": web, "b.example.org": web,
 			w.servers[1].Addresses[0]: node, "10.244.1.77": node, "192.0.2.1": nil,
 		} {
 			if got, err := w.reader().Locate(t.Context(), host, 0); !slices.Equal(got, want) || errors.Is(err, explain.ErrNoObject) != (want == nil) {
 				t.Errorf("%s: got %v and %v", host, got, err)
 			}
+		}
+		if got, err := w.reader().Locate(t.Context(), w.servers[1].Addresses[0], 30443); !slices.Equal(got, web) {
+			t.Errorf("a NodePort: got %v and %v", got, err)
 		}
 		if _, err := w.reader().Locate(t.Context(), "10.96.0.7", 22); !errors.Is(err, explain.ErrNoObject) {
 			t.Errorf("a port that no Service has: got %v", err)
@@ -201,6 +206,38 @@ func TestVolume_WithAndWithoutClaim(t *testing.T) {
 		w.check(chain, err, want{"volume", "was deleted in Cinder", "backup list"})
 		if _, err := w.reader().Volume(t.Context(), "pvc-9"); !errors.Is(err, explain.ErrNoObject) {
 			t.Errorf("one that does not exist: got %v", err)
+		}
+	})
+}
+
+func TestCluster_FailedVolume(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 1)
+		pv := w.disk().volume
+		pv.Status = v1.PersistentVolumeStatus{Phase: v1.VolumeFailed, Message: "it has snapshots"}
+		w.create(pv)
+		if diff := cmp.Diff([]string{"broken claim: pvc-1"}, w.findings(t.Context())); diff != "" {
+			t.Errorf("(-want +got):\n%s", diff)
+		}
+	})
+}
+
+func TestNamespace_OnlyItsOwn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 2)
+		w.service()
+		w.disable("router", w.cloud.RouterID)
+		for namespace, want := range map[string]int{"shop": 1, "other": 0} {
+			w.kube.ClearActions()
+			overview, err := w.reader().Namespace(t.Context(), namespace)
+			if w.must(err); len(overview.Findings) != want || overview.Checked[explain.KindService] != want {
+				t.Errorf("%s: got %+v", namespace, overview)
+			}
+			for _, a := range w.kube.Actions() {
+				if a.GetResource().Resource == "pods" && a.GetNamespace() == "" {
+					t.Error("it lists the pods of all namespaces")
+				}
+			}
 		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"underlay/internal/cloud"
+	"underlay/internal/owner"
 	"underlay/internal/secrets"
 	"underlay/internal/step"
 	"underlay/internal/text"
@@ -125,6 +126,13 @@ func (f *serviceFacts) cosmetic(s step.Step) bool {
 	return false
 }
 
+// keptByAnother reports whether another controller manager than Underlay keeps the load balancer: one runs, does not
+// fail, and has not marked it.
+func (f *serviceFacts) keptByAnother() bool {
+	b := f.balancer.value
+	return b != nil && b.Tags != nil && f.running.State == OK && latestMessage(f.warnings.value, "SyncLoadBalancerFailed") == "" && owner.IsUnmarked(b.Name, b.Description, b.Tags)
+}
+
 // planHop shows what the controller manager would change. path are the other hops: a step may be the repair of one.
 func (f *serviceFacts) planHop(path []Hop) Hop {
 	p := f.preview.value
@@ -133,8 +141,12 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 	switch {
 	case f.preview.err != nil && first(path, func(h *Hop) bool { return h.State == Unknown }) != nil:
 		return none(hopPlan, "not made")
+	case errors.Is(f.preview.err, errConfigAssumed):
+		return unchecked(hopPlan, errConfigAssumed.Error())
 	case f.preview.err != nil:
 		return unchecked(hopPlan, "it "+reason(f.preview.err))
+	case f.keptByAnother():
+		return ok(hopPlan, "the load balancer has no mark of Underlay: underlay migrate shows what that would change")
 	case p.Err != nil:
 		h = broken(hopPlan, "the Service is not kept up to date", "The Service cannot have what it asks for: "+cloud.Text(p.Err), f.kubectl("describe"), f.kubectl("edit"))
 	case len(steps) > 0:

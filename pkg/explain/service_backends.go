@@ -67,12 +67,7 @@ func keyOf(p v1.ServicePort) tree.Key {
 
 // listener returns the listener of a port, or nil.
 func (f *serviceFacts) listener(key tree.Key) *tree.Listener {
-	for i := range f.listeners.value {
-		if f.listeners.value[i].Key() == key {
-			return &f.listeners.value[i]
-		}
-	}
-	return nil
+	return first(f.listeners.value, func(l *tree.Listener) bool { return l.Key() == key })
 }
 
 // local reports whether only nodes with a pod of the Service answer.

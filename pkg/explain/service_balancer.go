@@ -3,8 +3,11 @@ package explain
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	"k8s.io/utils/ptr"
 
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/spec"
@@ -92,11 +95,25 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 		return waiting(hopBalancer, evidence+": an Octavia operation is in progress")
 	case b.AdminUp != nil && !*b.AdminUp:
 		return broken(hopBalancer, evidence+", disabled", "The load balancer was disabled.", text.Commandf("openstack loadbalancer set --enable %s", b.ID))
+	}
+	return f.operatingHop(m, evidence, failover)
+}
+
+// operatingHop checks what Octavia reports of a load balancer that should work.
+func (f *serviceFacts) operatingHop(m *backends, evidence string, failover []text.Command) Hop {
+	b := f.balancer.value
+	alone := len(f.listeners.value) == len(f.holding.Listeners) // else its status may be another Service's
+	// An amphora reports a full listener as DEGRADED (octavia/amphorae/drivers/health/heartbeat_udp.py).
+	limited := slices.ContainsFunc(f.holding.Listeners, func(l tree.Listener) bool { return ptr.Deref(l.Settings.ConnectionLimit, -1) >= 0 })
+	switch {
 	case m.failing():
 		return affected(hopBalancer, evidence, "")
+	case b.Operating == tree.Degraded && alone && limited && !slices.ContainsFunc(m.all, func(b backend) bool { return b.member.Operating == tree.Unhealthy }):
+		return broken(hopBalancer, evidence, "No member fails, so a listener is at its limit of connections, and further clients wait.",
+			text.Commandf("openstack loadbalancer stats show %s", b.ID), "# raise the annotation loadbalancer.openstack.org/connection-limit").asAside()
 	case b.Operating == tree.Offline:
 		return affected(hopBalancer, evidence, "Octavia's health manager receives no heartbeats from it: its amphorae are gone, or cannot reach Octavia.", failover...)
-	case b.Operating == tree.Unhealthy && len(f.listeners.value) == len(f.holding.Listeners): // else it may be another Service's fault
+	case b.Operating == tree.Unhealthy && alone:
 		return affected(hopBalancer, evidence, "Octavia reports that it does not work, though no member fails.", failover...)
 	}
 	return ok(hopBalancer, evidence)

@@ -72,18 +72,21 @@ func (f *serviceFacts) entrance(b *backend) *peer {
 }
 
 // proxySubnet is the one from which the load balancer connects to a member, or checks it.
-func (f *serviceFacts) proxySubnet(b *backend) netip.Prefix {
+func (f *serviceFacts) proxySubnet(b *backend) netip.Prefix { return f.cidr(f.proxySubnetID(b)) }
+
+// proxySubnetID is "" if that subnet is not visible.
+func (f *serviceFacts) proxySubnetID(b *backend) string {
 	address := prefixOf(b.member.Address)
 	ids := []string{ptr.Deref(b.member.SubnetID, "")}
 	for _, vip := range f.vips() {
 		ids = append(ids, vip.SubnetID)
 	}
 	for _, id := range ids {
-		if cidr := f.cidr(id); sameFamily(cidr, address) {
-			return cidr
+		if sameFamily(f.cidr(id), address) {
+			return id
 		}
 	}
-	return netip.Prefix{}
+	return ""
 }
 
 // sources are the addresses from which connections reach a member. With the provider ovn they are the clients' own:

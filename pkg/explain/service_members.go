@@ -26,11 +26,11 @@ func (f *serviceFacts) membersHop(m *backends) Hop {
 		return h.degradedIf(m.serving())
 	}
 	if silent := m.names((*backend).fails); len(silent) > 0 {
-		h := affected(hopMembers, joinTruncated(silent)+": no answer to health checks", "")
-		if !slices.ContainsFunc(m.all, func(b backend) bool { return b.fails() && b.node != nil }) { // there is no NodePort to blame
-			h = affected(hopMembers, h.Evidence, "The pods do not answer the health checks of Octavia, though nothing on the way is known to stop them.", m.tryMember(silent[0]), verifyCommand)
+		evidence := joinTruncated(silent) + ": no answer to health checks"
+		if slices.ContainsFunc(m.all, func(b backend) bool { return b.fails() && b.node != nil }) { // the hop of the NodePorts has the cause
+			return affected(hopMembers, evidence, "").degradedIf(m.serving())
 		}
-		return h.degradedIf(m.serving())
+		return f.silence(hopMembers, evidence, "The pods do not answer the health checks of Octavia, though nothing on the way is known to stop them.", m)
 	}
 	total := len(m.names(func(*backend) bool { return true }))
 	answer := len(m.names(func(b *backend) bool { return b.member.Operating == tree.Online }))
@@ -98,34 +98,4 @@ func (f *serviceFacts) memberSettingsHop(m *backends) Hop {
 		return unchecked(hopMembers, "Octavia has no report on "+joinTruncated(offline))
 	}
 	return h
-}
-
-// nodesHop checks the servers and ports of the nodes to which the load balancer sends.
-func (f *serviceFacts) nodesHop(m *backends) Hop {
-	var hops []Hop
-	for _, host := range f.hostsOf(m, func(*backend) bool { return true }) {
-		hops = append(hops, host.machine())
-	}
-	if len(hops) == 0 {
-		return none(hopNodes, "no node that should answer")
-	}
-	h := inParallel(hops)
-	if h.State == OK {
-		h.Evidence = step.Count(len(hops), "server") + " running and connected"
-	}
-	return h
-}
-
-// hostsOf returns the nodes of the members that take connections and fit, each once.
-func (f *serviceFacts) hostsOf(m *backends, fits func(*backend) bool) (all []*nodeFacts) {
-	var names []string
-	for i := range m.all {
-		if b := &m.all[i]; b.host != nil && b.takes() && fits(b) {
-			names = append(names, b.host.Name)
-		}
-	}
-	for _, name := range distinct(names) {
-		all = append(all, f.hosts[name])
-	}
-	return all
 }

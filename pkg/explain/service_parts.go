@@ -11,6 +11,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -49,7 +50,7 @@ func (f *serviceFacts) listenerHop(key tree.Key) Hop {
 	case l.Settings.AdminUp != nil && !*l.Settings.AdminUp:
 		return broken(hopListeners, key.String()+" is disabled", "The listener was disabled.", text.Commandf("openstack loadbalancer listener set --enable --wait %s", l.ID))
 	}
-	if h := worst(f.allowedHop(l), f.certificateHop(l)); h.State != OK || l.L7Policies == 0 {
+	if h := worst(f.allowedHop(l), f.clientProtocolHop(l), f.certificateHop(l)); h.State != OK || l.L7Policies == 0 {
 		return h
 	}
 	return unchecked(hopListeners, key.String()+" has L7 policies, which may reject or redirect requests")
@@ -106,11 +107,17 @@ func (f *serviceFacts) certificateHop(l *tree.Listener) Hop {
 		return ok(hopListeners, name+" with a certificate that cannot be read from here")
 	case f.now.After(seen.value.until):
 		return broken(hopListeners, fmt.Sprintf("%s: the certificate of %s expired on %s", name, seen.value.name, seen.value.until.Format(time.DateOnly)),
-			"Clients refuse the expired certificate.",
-			"# store the renewed certificate, and name it in the annotation loadbalancer.openstack.org/default-tls-container-ref:",
-			f.kubectl("edit"))
+			"Clients refuse the expired certificate.", f.renew()...)
 	}
 	return ok(hopListeners, fmt.Sprintf("%s, certificate of %s until %s", name, seen.value.name, seen.value.until.Format(time.DateOnly)))
+}
+
+// renew says where the load balancer takes its certificate from.
+func (f *serviceFacts) renew() []text.Command {
+	if spec.HasCertificates(spec.Input{Service: f.service}) {
+		return append([]text.Command{"# renew it in the Secret that the annotation tls-secrets names. If it is new there, see why it is not used:"}, f.byController("")...)
+	}
+	return []text.Command{"# store the renewed certificate, and name it in the annotation loadbalancer.openstack.org/default-tls-container-ref:", f.kubectl("edit")}
 }
 
 // foreign reports whether the listener is not the Service's.
@@ -160,8 +167,17 @@ func (f *serviceFacts) poolHop(l *tree.Listener, m *backends) Hop {
 	case p.Settings.AdminUp != nil && !*p.Settings.AdminUp:
 		return broken(hopPools, "the pool of "+key.String()+" is disabled", "The pool was disabled.", text.Commandf("openstack loadbalancer pool set --enable --wait %s", p.ID))
 	}
+	return worst(f.monitorHop(key, p, m), f.memberProtocolHop(l, p))
+}
+
+// monitorHop checks whether a pool finds out which members answer.
+func (f *serviceFacts) monitorHop(key tree.Key, p *tree.Pool, m *backends) Hop {
 	monitor, described := f.monitor(p)
-	idle := m.names(func(b *backend) bool { return b.key == key && b.chosen() && !b.expected && f.endpoints.err == nil })
+	idle := m.names(func(b *backend) bool {
+		return b.key == key && b.chosen() && !b.expected && (!b.monitored || b.member.Operating != tree.Unhealthy) && f.endpoints.err == nil
+	})
+	// A check by UDP takes silence for an answer, and kube-proxy is silent where it has no pod.
+	blind := monitor != nil && monitor.Type == "UDP-CONNECT" || p.MonitorID == "" && key.Transport != tree.TCP && f.balancer.value.Provider == tree.OVN
 	switch {
 	case monitor != nil && monitor.Provisioning == tree.Failed:
 		return broken(hopPools, "the health monitor of "+key.String()+" is ERROR", "Octavia could not apply the health monitor. Underlay creates another one when this one is gone.",
@@ -169,32 +185,28 @@ func (f *serviceFacts) poolHop(l *tree.Listener, m *backends) Hop {
 	case monitor != nil && monitor.Disabled:
 		return broken(hopPools, "the health monitor of "+key.String()+" is disabled", "The health monitor was disabled, so members that do not answer get connections, too.",
 			text.Commandf("openstack loadbalancer healthmonitor set --enable --wait %s", monitor.ID)).asAside()
-	case p.MonitorID == "" && f.local() && len(idle) > 0:
+	case blind && len(idle) > 0:
+		return broken(hopPools, key.String()+" is also sent to "+joinTruncated(idle)+", without a pod", "With externalTrafficPolicy Local, only nodes with a pod answer, and this load balancer cannot tell them from the others.",
+			"# run a pod on every node. Else, if the pods need not see the addresses of clients:",
+			text.Commandf("%s --patch %s", f.kubectl("patch"), `{"spec":{"externalTrafficPolicy":"Cluster"}}`)).asAside()
+	case p.MonitorID == "" && len(idle) > 0:
 		return broken(hopPools, "no health monitor for "+key.String()+", and no pod on "+joinTruncated(idle), "With externalTrafficPolicy Local, only nodes with a pod answer, and the load balancer needs a health monitor to find them.",
-			text.Commandf("%s loadbalancer.openstack.org/enable-health-monitor=true --overwrite", f.kubectl("annotate"))).asAside()
+			f.annotate("enable-health-monitor", "true")).asAside()
 	}
 	return ok(hopPools, described)
 }
 
 func (f *serviceFacts) pool(l *tree.Listener) *tree.Pool {
-	for i := range f.pools.value {
-		if l.Pool != nil && f.pools.value[i].ID == l.Pool.ID {
-			return &f.pools.value[i]
-		}
-	}
-	return nil
+	return first(f.pools.value, func(p *tree.Pool) bool { return l.Pool != nil && p.ID == l.Pool.ID })
 }
 
 // monitor returns the health monitor of a pool, as far as it could be read, with its description.
 func (f *serviceFacts) monitor(p *tree.Pool) (*tree.Monitor, string) {
-	if p.MonitorID == "" {
+	if p == nil || p.MonitorID == "" {
 		return nil, "no health monitor"
 	}
-	for i := range f.monitors.value {
-		m := &f.monitors.value[i]
-		if m.ID == p.MonitorID && m.Delay != nil {
-			return m, fmt.Sprintf("health monitor %s every %d s", m.Type, *m.Delay)
-		}
+	if m := first(f.monitors.value, func(m *tree.Monitor) bool { return m.ID == p.MonitorID && m.Delay != nil }); m != nil {
+		return m, fmt.Sprintf("health monitor %s every %d s", m.Type, *m.Delay)
 	}
 	return nil, "health monitor " + p.MonitorID
 }

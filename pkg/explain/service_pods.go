@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
 
 	"underlay/internal/step"
 	"underlay/internal/text"
@@ -44,9 +45,9 @@ func (f *serviceFacts) nodePortsHop(m *backends) Hop {
 	case f.members.err != nil || len(m.all) == 0:
 		return none(hopNodePorts, evidence+"; no members found")
 	case len(silent) > 0:
-		return affected(hopNodePorts, evidence+": "+joinTruncated(silent)+" silent",
+		return f.silence(hopNodePorts, evidence+": "+joinTruncated(silent)+" silent",
 			"The health checks of Octavia get no answer, though security groups let them in. On the node, kube-proxy or a firewall refuses them, or the pods do not answer.",
-			m.tryMember(silent[0]), f.listProxies(), verifyCommand).degradedIf(m.serving())
+			m, f.listProxies())
 	case !m.answering():
 		return ok(hopNodePorts, evidence+"; no health monitor probes them")
 	}
@@ -61,66 +62,75 @@ func (f *serviceFacts) listProxies() text.Command {
 	return text.Commandf("kubectl -n kube-system get pods -l %s -o wide", kubeProxy)
 }
 
-// tryMember is a command for another machine of the nodes' network.
-func (ba *backends) tryMember(name string) text.Command {
-	for i := range ba.all {
-		if ba.all[i].label() == name {
-			return text.Commandf("# from another node: curl --max-time 3 -v %s", fmt.Sprint("telnet://", ba.all[i].member.Target))
-		}
-	}
-	return ""
-}
-
 // proxyHop checks kube-proxy by what Kubernetes knows: the state of the nodes, and of its pods.
 func (f *serviceFacts) proxyHop(m *backends) Hop {
 	if f.nodes.err != nil {
 		return unknown(hopProxy, f.nodes.err)
 	}
-	hosts := map[string]bool{}
-	var down []string
-	for i := range m.all {
-		if b := &m.all[i]; b.host != nil && b.takes() && !hosts[b.host.Name] {
-			hosts[b.host.Name] = true
-			if !ready(b.host) {
-				down = append(down, b.host.Name)
-			}
-		}
-	}
+	hosts := f.hostsOf(m, func(*backend) bool { return true })
 	if len(hosts) == 0 {
 		return none(hopProxy, "no node that should answer")
 	}
+	var down []string
+	for _, host := range hosts {
+		if !ready(host.node) {
+			down = append(down, host.node.Name)
+		}
+	}
 	if len(down) > 0 {
-		slices.Sort(down)
 		h := affected(hopProxy, joinTruncated(down)+" not Ready", "The kubelet of the node is not reporting, so the state of its pods is unknown.", text.Commandf("underlay explain node %s", down[0]))
 		if h.node = down[0]; slices.ContainsFunc(down, func(name string) bool { return f.hosts[name].machine().State != Broken }) {
 			h.State = Broken
 		}
 		return h.degradedIf(len(down) < len(hosts))
 	}
-	var failing []string
-	seen := 0
-	for i := range f.proxies.value {
-		pod := &f.proxies.value[i]
-		if !hosts[pod.Spec.NodeName] {
-			continue
+	h := f.proxyPodsHop(hosts)
+	if h.State != OK {
+		return h
+	}
+	h.Evidence = step.Count(len(hosts), "node") + " Ready" + h.Evidence
+	if check := f.service.Spec.HealthCheckNodePort; f.local() && check != 0 {
+		h.Evidence += fmt.Sprintf("; Octavia probes it on port %d", check)
+	}
+	return h
+}
+
+// proxyNameLabel gives a Service to another proxy than kube-proxy.
+const proxyNameLabel = "service.kubernetes.io/service-proxy-name"
+
+// proxyPodsHop checks the pods of kube-proxy. A cluster that has none runs it in another way, or replaces it.
+func (f *serviceFacts) proxyPodsHop(hosts []*nodeFacts) Hop {
+	if _, other := f.service.Labels[proxyNameLabel]; other && !f.byPods() {
+		return unchecked(hopProxy, "kube-proxy ignores a Service with the label "+proxyNameLabel)
+	}
+	if len(f.proxies.value) == 0 || f.byPods() {
+		return ok(hopProxy)
+	}
+	pods := map[string]*v1.Pod{}
+	for _, pod := range Pointers(f.proxies.value) {
+		if pods[pod.Spec.NodeName] == nil || podReady(pod) {
+			pods[pod.Spec.NodeName] = pod
 		}
-		if seen++; !podReady(pod) {
+	}
+	var failing, without []string
+	for _, host := range hosts {
+		switch pod := pods[host.node.Name]; {
+		case pod == nil && host.node.Labels[v1.LabelOSStable] != "windows": // there it has other labels
+			without = append(without, host.node.Name)
+		case pod != nil && !podReady(pod):
 			failing = append(failing, pod.Name)
 		}
 	}
-	if len(failing) > 0 && !f.byPods() {
-		slices.Sort(failing)
+	serves := len(failing)+len(without) < len(hosts)
+	switch {
+	case len(failing) > 0:
 		return broken(hopProxy, joinTruncated(failing)+" not ready", "Without kube-proxy a node cannot forward traffic to the pods.",
-			text.Commandf("kubectl -n kube-system describe pod %s", failing[0]), text.Commandf("kubectl -n kube-system logs %s", failing[0])).degradedIf(len(failing) < len(hosts))
+			text.Commandf("kubectl -n kube-system describe pod %s", failing[0]), text.Commandf("kubectl -n kube-system logs %s", failing[0])).degradedIf(serves)
+	case len(without) > 0:
+		return broken(hopProxy, "none on "+joinTruncated(without), "The node has no pod of kube-proxy, as others do. Unless the network plugin replaces it there, nothing forwards traffic to the pods.",
+			"# compare its node selector and tolerations with the node:", text.Commandf("kubectl -n kube-system describe daemonset -l %s", kubeProxy)).degradedIf(serves)
 	}
-	evidence := step.Count(len(hosts), "node") + " Ready"
-	if seen > 0 {
-		evidence += ", kube-proxy too"
-	}
-	if check := f.service.Spec.HealthCheckNodePort; f.local() && check != 0 {
-		evidence += fmt.Sprintf("; Octavia probes it on port %d", check)
-	}
-	return ok(hopProxy, evidence)
+	return ok(hopProxy, ", kube-proxy too")
 }
 
 // podsHop checks whether pods are there and ready.
@@ -134,7 +144,10 @@ func (f *serviceFacts) podsHop(m *backends) Hop {
 	s := f.service
 	found, total := len(readyEndpoints(f.endpoints.value)), len(endpointsOf(f.endpoints.value, func(*discovery.Endpoint) bool { return true }))
 	selector := labels.Set(s.Spec.Selector).String()
-	list := text.Commandf("kubectl -n %s get pods -l %s -o wide", s.Namespace, selector)
+	list := f.listPods()
+	published := endpointsOf(f.endpoints.value, func(e *discovery.Endpoint) bool {
+		return ptr.Deref(e.Conditions.Ready, true) && !ptr.Deref(e.Conditions.Serving, true)
+	})
 	if len(f.waiting.value) > 0 {
 		return f.waitingHop(found, total)
 	}
@@ -150,6 +163,9 @@ func (f *serviceFacts) podsHop(m *backends) Hop {
 	case found == 0:
 		return broken(hopPods, fmt.Sprintf("0 of %d ready", max(total, len(f.pods.value))), "No pod of the Service is ready: their readiness probes fail, or they do not start.",
 			list, text.Commandf("kubectl -n %s describe pods -l %s", s.Namespace, selector))
+	case len(published) > 0:
+		return broken(hopPods, fmt.Sprintf("%d of %d ready", found-len(published), total), "Pods that are not ready get connections, since the Service has publishNotReadyAddresses.",
+			list, text.Commandf("kubectl -n %s describe pod %s", s.Namespace, endpointName(published[0]))).degradedIf(true)
 	}
 	return f.targetPortsHop(m, fmt.Sprintf("%d of %d ready", found, total))
 }

@@ -35,7 +35,7 @@ func (f *serviceFacts) targetPortsHop(m *backends, evidence string) Hop {
 
 func (f *serviceFacts) targetPortHop(index int, m *backends) Hop {
 	port := f.service.Spec.Ports[index]
-	key, all := keyOf(port), f.podsByName()
+	all := f.podsByName()
 	var pods []*v1.Pod
 	served := false
 	for _, t := range f.targets(port) {
@@ -57,9 +57,26 @@ func (f *serviceFacts) targetPortHop(index int, m *backends) Hop {
 	case f.pods.err != nil:
 		return unchecked(hopPods, "targetPort "+reason(f.pods.err))
 	}
-	number := cmp.Or(port.TargetPort.IntVal, port.Port)
-	if len(pods) == 0 || slices.ContainsFunc(pods, func(p *v1.Pod) bool { return listens(p, key.Transport, number) }) {
+	return f.declaredPortHop(index, pods, m)
+}
+
+// declaredPortHop compares a targetPort that is a number with the ports that the ready pods declare.
+func (f *serviceFacts) declaredPortHop(index int, pods []*v1.Pod, m *backends) Hop {
+	port := f.service.Spec.Ports[index]
+	key, number := keyOf(port), cmp.Or(port.TargetPort.IntVal, port.Port)
+	var without []string
+	for _, pod := range pods {
+		if !listens(pod, key.Transport, number) {
+			without = append(without, pod.Name)
+		}
+	}
+	switch {
+	case len(without) == 0:
 		return ok(hopPods)
+	case len(without) < len(pods):
+		return broken(hopPods, fmt.Sprintf("%s without %s/%d", joinTruncated(distinct(without)), key.Transport, number),
+			"The Service also selects pods that do not declare its targetPort. Unless they listen there all the same, they refuse their share of the connections.",
+			text.Commandf("%s --show-labels", f.listPods()), "# add a label to the selector of the Service that only the right pods have").degradedIf(true)
 	}
 	var declared []string
 	for _, p := range slices.Concat(declaredPorts(pods[0], tree.TCP), declaredPorts(pods[0], tree.UDP), declaredPorts(pods[0], tree.SCTP)) {

@@ -57,7 +57,7 @@ type serviceFacts struct {
 	floating result[[]tree.FloatingIP]
 	// vipPortGone is true if the VIP port does not exist in Neutron.
 	vipPortGone result[bool]
-	// gateways are the routers on the subnets of the VIPs, by subnet.
+	// gateways are the routers on the subnets of the VIPs and the members, by subnet.
 	gateways map[string]gateways
 	// preview is the controller manager's dry run.
 	preview result[loadbalancer.Preview]
@@ -160,6 +160,15 @@ func (s *snapshot) readBalancer(ctx context.Context, f *serviceFacts) {
 	together(func() { f.vipPortGone = s.portGone(ctx, b.VIP.PortID) }, func() { f.certificates = awaitAll(ctx, s.certificates(ctx, f)) }, func() {
 		for _, vip := range b.VIPs() {
 			f.gateways[vip.SubnetID] = s.gateways(ctx, vip.SubnetID)
+		}
+		for _, members := range f.members.value {
+			for i := range members {
+				if id := members[i].SubnetID; id != nil {
+					if _, read := f.gateways[*id]; !read {
+						f.gateways[*id] = gateways{result: s.routersOn(ctx, *id)}
+					}
+				}
+			}
 		}
 	})
 }

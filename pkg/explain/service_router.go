@@ -43,7 +43,7 @@ func (f *serviceFacts) routerOf(vip tree.VIP) Hop {
 	h := f.forwardingHop(r, vip.SubnetID, address)
 	switch {
 	case floating != nil:
-		return worst(h, f.disabledOutside(floating), f.repliesHop(r, address))
+		return worst(h, f.disabledOutside(floating), f.repliesHop(r, address), f.hostRoutesHop(r, vip))
 	case pending && r.GatewayNetworkID == "":
 		return worst(h, broken(hopRouter, routerName(r)+" has no gateway", "The router is not connected to an external network, so the Service can have no floating IP.", f.connect(r)...))
 	}
@@ -92,6 +92,23 @@ func (f *serviceFacts) repliesHop(r *neutron.RouterState, vip netip.Prefix) Hop 
 			exists := first(f.ports.value, func(p *neutron.Port) bool { return subnetOf(p, route.NextHop) != "" }) != nil
 			hops = append(hops, broken(hopRouter, to.String()+" leads to "+route.NextHop,
 				"A route on the router takes the replies to clients back into the project, where they are lost unless that device passes them on.", removeRoute(r, route)).degradedIf(exists))
+		}
+	}
+	return worst(hops...)
+}
+
+// hostRoutesHop checks whether the VIP's subnet sends the replies to clients on the internet past the router.
+func (f *serviceFacts) hostRoutesHop(r *neutron.RouterState, vip tree.VIP) Hop {
+	subnet := f.subnet(vip.SubnetID)
+	own := first(f.interfaces, func(p **neutron.Port) bool { return (*p).DeviceID == r.ID && addressOn(*p, vip.SubnetID) != "" })
+	if subnet == nil || own == nil {
+		return ok(hopRouter)
+	}
+	hops := []Hop{ok(hopRouter)}
+	for _, route := range subnet.HostRoutes {
+		if to := prefixOf(route.Destination); to.IsValid() && to.Bits() <= 1 && subnetOf(*own, route.NextHop) == "" {
+			hops = append(hops, broken(hopRouter, "a host route sends "+to.String()+" to "+route.NextHop,
+				"A host route of the subnet takes the replies to clients past the router, where they are lost unless that device passes them on.", removeHostRoute(subnet, route)...).degradedIf(true))
 		}
 	}
 	return worst(hops...)

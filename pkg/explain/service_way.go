@@ -45,8 +45,12 @@ func (f *serviceFacts) wayHop(m *backends) Hop {
 		for _, t := range f.targets(port) {
 			host, address := f.hosts[ptr.Deref(t.NodeName, "")], prefixOf(t.Address)
 			used := !f.served() || slices.ContainsFunc(m.all, func(b backend) bool { return b.key == keyOf(port) && sameFamily(prefixOf(b.member.Address), address) })
-			if host != nil && t.ready() && used {
+			switch {
+			case !t.ready() || !used:
+			case host != nil:
 				hops, hosts = append(hops, w.to(host, address, t.Port)), append(hosts, host.node.Name)
+			case f.served():
+				hops = append(hops, unchecked(hopWay, t.Address+" is on no node of the cluster"))
 			}
 		}
 	}
@@ -58,6 +62,9 @@ func (f *serviceFacts) wayHop(m *backends) Hop {
 		h.Evidence = "open to the pods on " + step.Count(len(distinct(hosts)), "node")
 		if !f.config.Route.Present || f.config.Route.AddressPairsOnly {
 			h.Evidence += ", if the network plugin works"
+		}
+		if !f.served() && ptr.Deref(f.service.Spec.InternalTrafficPolicy, "") == v1.ServiceInternalTrafficPolicyLocal {
+			h.Evidence += "; with internalTrafficPolicy Local, only for clients on these"
 		}
 	}
 	return h

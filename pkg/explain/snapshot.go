@@ -22,6 +22,8 @@ type snapshot struct {
 	now time.Time
 	// whole: the diagnosis is of the whole cluster, so one list replaces the reads of single objects.
 	whole bool
+	// namespace narrows a whole diagnosis, whose user may have no rights elsewhere; "" does not.
+	namespace string
 
 	mu sync.Mutex
 	// reads has a *future for each key.
@@ -69,7 +71,9 @@ func list[T any, P interface {
 }, L any](ctx context.Context, s *snapshot, q query, call func(context.Context, string, metav1.ListOptions) (L, error), items func(L) []T) result[[]T] {
 	namespace, options := q.namespace, q.narrow
 	if s.whole {
-		namespace, options = metav1.NamespaceAll, metav1.ListOptions{FieldSelector: q.wide}
+		if options = (metav1.ListOptions{FieldSelector: q.wide}); s.namespace == metav1.NamespaceAll {
+			namespace = metav1.NamespaceAll
+		}
 	}
 	key := fmt.Sprintln(q.what, namespace, options.LabelSelector, options.FieldSelector)
 	found := once(ctx, s, key, func(ctx context.Context) (map[string][]T, error) {

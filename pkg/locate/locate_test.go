@@ -136,3 +136,34 @@ func TestFind_Sources(t *testing.T) {
 		})
 	}
 }
+
+func TestSetup_ExpectsRoutes(t *testing.T) {
+	cloud := simulator.New(simulator.Options{})
+	conf, _, _ := strings.Cut(cloud.CloudConf("http://keystone.example"), "[Route]")
+	files := map[string]string{"/home/clouds.yaml": cloud.CloudsYAML("http://keystone.example")}
+	const program = "openstack-cloud-controller-manager"
+	type objects = []runtime.Object
+	for name, c := range map[string]struct {
+		objects objects
+		flags   locate.Flags
+		want    bool
+	}{
+		"section and CIDR":             {objects: objects{deployment("ccm", managerPod(inSecret))}, want: true},
+		"the empty section of a chart": {objects: objects{deployment("ccm", podOf(program, inSecret))}},
+		"an overlay":                   {objects: objects{deployment("ccm", managerPod(inSecret, "--allocate-node-cidrs"))}},
+		"a CIDR that cannot be read":   {objects: objects{deployment("ccm", podOf(program, inSecret, "--cluster-cidr=$(CIDR)"))}, want: true},
+		"no controller manager":        {flags: locate.Flags{CloudConfig: "-"}, want: true},
+		"cloud.conf on the nodes":      {objects: objects{deployment("ccm", managerPod(onNodes))}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			client := kubetest.NewAPI(append(c.objects, secret(conf+"[Route]\n"))...)
+			s, err := locate.Find(t.Context(), client, c.flags, machine(conf+"[Route]\n", map[string]string{"OS_CLOUD": "simulator"}, files))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := s.ExpectsRoutes(); got != c.want || s.RoutesUnknown() != (s.Cloud.Assumed != "") {
+				t.Errorf("got %v, with routes off by %q", got, s.RoutesOff)
+			}
+		})
+	}
+}

@@ -173,6 +173,25 @@ func (s *Setup) settle(ctx context.Context, client kubernetes.Interface) {
 	}
 }
 
+// ExpectsRoutes reports whether the nodes should have pod routes. Unlike RoutesOff, it trusts a [Route] section where the
+// controller manager's flags cannot be read. The section alone says little: Helm charts write an empty one.
+func (s *Setup) ExpectsRoutes() bool {
+	if s.RoutesOff != noClusterCIDR || s.Manager == nil || s.Manager.Settings.Given == nil {
+		return s.RoutesOff == "" || s.RoutesOff == noClusterCIDR
+	}
+	given := s.Manager.Settings.Given["cluster-cidr"]
+	return known(given) != given
+}
+
+// RoutesUnknown reports whether only the controller manager's cloud.conf could say if there are pod routes.
+func (s *Setup) RoutesUnknown() bool { return s.RoutesOff == sectionUnknown }
+
+// Values of RoutesOff that may be wrong.
+const (
+	noClusterCIDR  = "--cluster-cidr is missing"
+	sectionUnknown = "it is not known whether cloud.conf has a [Route] section"
+)
+
 // runningName returns the name that the controller manager runs with, or "" if that is not known.
 func (s *Setup) runningName() string {
 	if s.Manager == nil || s.Manager.Settings.Given == nil {
@@ -201,11 +220,11 @@ func (s *Setup) routesOff(running migration.Settings) string {
 	}
 	switch {
 	case !wanted && !s.Cloud.Config.Route.Present && s.Cloud.Assumed != "":
-		return "it is not known whether cloud.conf has a [Route] section"
+		return sectionUnknown
 	case !wanted && !s.Cloud.Config.Route.Present:
 		return "cloud.conf has no [Route] section"
 	case len(s.ClusterCIDRs) == 0:
-		return "--cluster-cidr is missing"
+		return noClusterCIDR
 	}
 	return ""
 }

@@ -39,8 +39,8 @@ type explainOptions struct {
 
 const explainHelp = `Follows the path from the outside to the inside, and shows each hop with its
 state and the evidence. Below are the cause of each fault, and the fix as
-commands. Without a name it lists all that is broken in the cluster, each cause
-once and the worst first.
+commands. Without a name it lists all that is broken in the cluster, or with -n
+in a namespace: each cause once, and the worst first.
 
   Service  address, router, VIP port, load balancer, listeners, pools, members,
            nodes, security groups, NodePorts, kube-proxy, node to pod,
@@ -107,6 +107,9 @@ func (o *explainOptions) explain(ctx context.Context, out io.Writer, args []stri
 	// Reserve part of the time for evaluating and printing.
 	ctx, cancel := context.WithTimeout(ctx, o.timeout*19/20)
 	defer cancel()
+	if s.setup.RoutesUnknown() {
+		reader.Config.Route.Present = reader.SeesPodRoutes(ctx)
+	}
 	if len(args) == 0 {
 		return o.explainCluster(ctx, out, reader)
 	}
@@ -139,7 +142,7 @@ func (o *explainOptions) explainCluster(ctx context.Context, out io.Writer, read
 	if _, stderr := o.streams(); newPage(stderr).width > 0 { // a terminal
 		line(stderr, "Checking all nodes, load balancers and claims...")
 	}
-	overview, err := reader.Cluster(ctx)
+	overview, err := reader.Namespace(ctx, o.namespace)
 	if err != nil {
 		return err
 	}
@@ -147,7 +150,7 @@ func (o *explainOptions) explainCluster(ctx context.Context, out io.Writer, read
 		o.addFlags(finding.Fix)
 	}
 	if o.output != "json" {
-		showOverview(out, narrowPage(out), overview)
+		showOverview(out, narrowPage(out), overview, o.namespace)
 	} else if err := writeIndented(out, overview); err != nil {
 		return err
 	}
@@ -180,10 +183,8 @@ func newReader(s *clusterState) *explain.Reader {
 	if m := setup.Manager; m != nil {
 		r.Lease = m.Lease()
 		r.NoElection = r.Lease == nil
-		conf.Route.Present = conf.Route.Present && m.Settings.RoutesOff() == ""
 	}
-	// Routes that cloud.conf asks for are expected, also where --cluster-cidr is not known.
-	conf.Route.Present = conf.Route.Present || setup.RoutesOff == ""
+	conf.Route.Present = setup.ExpectsRoutes()
 	return r
 }
 

@@ -157,9 +157,13 @@ func headline(c *explain.Chain) string {
 }
 
 // showOverview prints each finding with what it affects, its cause and its fix.
-func showOverview(out io.Writer, p *page, o *explain.Overview) {
-	p.hang(out, "", overviewHeadline(o), color.Bold)
-	p.print(out, "Checked: %s, %s with a load balancer, %s", step.Count(o.Checked[explain.KindNode], "node"),
+func showOverview(out io.Writer, p *page, o *explain.Overview, namespace string) {
+	name, nodes := "Cluster "+o.Name, step.Count(o.Checked[explain.KindNode], "node")+", "
+	if namespace != "" {
+		name, nodes = "Namespace "+namespace, ""
+	}
+	p.hang(out, "", overviewHeadline(name, o), color.Bold)
+	p.print(out, "Checked: %s%s with a load balancer, %s", nodes,
 		step.Count(o.Checked[explain.KindService], "Service"), step.Count(o.Checked[explain.KindClaim], "claim"))
 	for i, f := range o.Findings {
 		line(out, "")
@@ -184,8 +188,7 @@ func showOverview(out io.Writer, p *page, o *explain.Overview) {
 	}
 }
 
-func overviewHeadline(o *explain.Overview) string {
-	name := "Cluster " + o.Name
+func overviewHeadline(name string, o *explain.Overview) string {
 	found := slices.DeleteFunc(slices.Clone(o.Findings), func(f explain.Finding) bool { return f.State != explain.Broken && f.State != explain.Degraded })
 	switch {
 	case len(found) == 1:
@@ -202,7 +205,7 @@ func overviewHeadline(o *explain.Overview) string {
 func objectNames(objects []explain.ObjectState) string {
 	const most = 6
 	var names []string
-	for _, kind := range [][2]string{{explain.KindService, "svc/"}, {explain.KindClaim, "pvc/"}, {explain.KindNode, "node/"}} {
+	for _, kind := range [][2]string{{explain.KindService, "svc/"}, {explain.KindClaim, "pvc/"}, {explain.KindVolume, "pv/"}, {explain.KindNode, "node/"}} {
 		for _, o := range objects {
 			if o.Kind == kind[0] {
 				names = append(names, kind[1]+o.Name)

@@ -1,0 +1,169 @@
+package explain
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/text"
+)
+
+// node returns the name of the node that the volume should be attached to, or "".
+func (f *claimFacts) node() string { return wantedNode(f.attachment.value, f.pods.value) }
+
+func (f *claimFacts) attachmentHop() Hop {
+	v := f.volume.value
+	if v == nil {
+		return none(hopAttachment, "no volume found")
+	}
+	if len(v.Attachments) == 0 {
+		switch a := f.attachment.value; {
+		case f.node() == "":
+			return none(hopAttachment, "no pod needs the volume")
+		case a != nil && a.Status.Attached && a.DeletionTimestamp == nil:
+			return broken(hopAttachment, "none, though Kubernetes has the volume on "+a.Spec.NodeName, "The volume was detached manually. Kubernetes attaches it again only for a new pod.",
+				f.deletePods()...)
+		}
+		return affected(hopAttachment, "none yet", "")
+	}
+	node := nodeNamed(f.nodes.value, f.node())
+	var others []string
+	for _, a := range v.Attachments {
+		if node != nil && slices.Contains(serverIDs(node), a.ServerID) {
+			return ok(hopAttachment, "to "+node.Name+" as "+cmp.Or(a.Device, "a disk"))
+		}
+		others = append(others, a.ServerID)
+	}
+	holder := f.holder(others[0])
+	if node == nil {
+		return ok(hopAttachment, "to "+holder+", and no pod needs the volume")
+	}
+	if v.Multiattach {
+		return affected(hopAttachment, "not yet to "+node.Name, "")
+	}
+	return broken(hopAttachment, "to "+holder+", not to "+node.Name, "The volume can be attached to only one server at a time, and is attached to another one.",
+		text.Commandf("kubectl get volumeattachments | grep %s", f.persistent.value.Name),
+		"# if no pod there uses it any more:", text.Commandf("openstack server remove volume %s %s", others[0], v.ID))
+}
+
+// holder returns the name of a server's node, or describes the server if it is not a node.
+func (f *claimFacts) holder(serverID string) string {
+	for i := range f.nodes.value {
+		if slices.Contains(serverIDs(&f.nodes.value[i]), serverID) {
+			return f.nodes.value[i].Name
+		}
+	}
+	return "server " + serverID
+}
+
+func (f *claimFacts) deletePods() []text.Command {
+	var all []text.Command
+	for i := range f.pods.value {
+		all = append(all, text.Commandf("kubectl -n %s delete pod %s", f.namespace, f.pods.value[i].Name))
+	}
+	return all
+}
+
+func (f *claimFacts) serverHop() Hop {
+	h := f.checkServer()
+	h.node = f.node()
+	return h
+}
+
+func (f *claimFacts) checkServer() Hop {
+	name := f.node()
+	node := nodeNamed(f.nodes.value, name)
+	s := f.server.value
+	switch {
+	case name == "":
+		return none(hopServer, "no pod needs the volume")
+	case f.nodes.err != nil || f.server.err != nil:
+		return unknown(hopServer, cmp.Or(f.nodes.err, f.server.err))
+	case node == nil:
+		return broken(hopServer, "node "+name+" does not exist", "The node was removed while it had the volume. Kubernetes detaches it within six minutes.", "kubectl get volumeattachments")
+	case s == nil:
+		return broken(hopServer, "the server of node "+name+" does not exist", "The server was deleted. Underlay puts the node out of service, and Kubernetes then frees the volume.",
+			text.Commandf("underlay explain node %s", name), "kubectl get volumeattachments")
+	case !running(s) || !ready(node):
+		state := s.Status
+		if !ready(node) {
+			state += ", the node not Ready"
+		}
+		return broken(hopServer, name+": "+state, "The server is not running, or its kubelet is not reporting. Its pods and volumes stay there until it is back, or out of service.",
+			text.Commandf("underlay explain node %s", name), "# only if the server is shut off and should stay so:", text.Commandf("kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute", name))
+	}
+	return ok(hopServer, name+": "+s.ID+", "+s.Status)
+}
+
+// requestHop checks the VolumeAttachment, by which Kubernetes asks for the volume on a node.
+func (f *claimFacts) requestHop() Hop {
+	a := f.attachment.value
+	switch {
+	case f.attachment.err != nil:
+		return unknown(hopRequest, f.attachment.err)
+	case f.volume.value == nil:
+		return none(hopRequest, "no volume found")
+	case a == nil && f.node() == "":
+		return none(hopRequest, "no pod needs the volume")
+	case a == nil:
+		return affected(hopRequest, "none for "+f.node(), "kube-controller-manager has not requested an attachment to the pod's node.", f.describe())
+	}
+	log := f.driver.log(f.volume.value.ID)
+	show := text.Commandf("kubectl describe volumeattachment %s", a.Name)
+	switch failed := a.Status.DetachError; {
+	case a.DeletionTimestamp != nil && failed != nil:
+		return broken(hopRequest, "the volume cannot be detached from "+a.Spec.NodeName, failed.Message, show, log)
+	case a.DeletionTimestamp != nil:
+		return waiting(hopRequest, "the volume is being detached from "+a.Spec.NodeName)
+	case a.Status.Attached:
+		return ok(hopRequest, "attached to "+a.Spec.NodeName)
+	case a.Status.AttachError != nil:
+		return broken(hopRequest, "the volume cannot be attached to "+a.Spec.NodeName, a.Status.AttachError.Message, show, log)
+	case f.now.Sub(a.CreationTimestamp.Time) < time.Minute:
+		return waiting(hopRequest, "the volume is being attached to "+a.Spec.NodeName)
+	}
+	return affected(hopRequest, "the volume is not attached to "+a.Spec.NodeName, "The VolumeAttachment is not being processed: csi-attacher is not running.", f.driver.pods(), show)
+}
+
+// mountHop checks what the kubelet did, by the events of the pods.
+func (f *claimFacts) mountHop() Hop {
+	if f.pods.err != nil {
+		return unknown(hopMount, f.pods.err)
+	}
+	if len(f.pods.value) == 0 {
+		return none(hopMount, "no pod uses the claim")
+	}
+	var started, waitingPods []string
+	for i := range f.pods.value {
+		if p := &f.pods.value[i]; p.Status.Phase == v1.PodRunning {
+			started = append(started, p.Name)
+		} else {
+			waitingPods = append(waitingPods, p.Name)
+		}
+	}
+	if len(waitingPods) == 0 {
+		return ok(hopMount, joinTruncated(started)+" running")
+	}
+	log := f.nodePlugin.log(VolumeID(f.persistent.value))
+	describe := text.Commandf("kubectl -n %s describe pod %s", f.namespace, waitingPods[0])
+	attached := f.attachment.value != nil && f.attachment.value.Status.Attached
+	failed := latestMessage(f.podEvents.value, "FailedMount", "FailedMapVolume")
+	holder := first(f.pods.value, func(p *v1.Pod) bool { return p.Spec.NodeName == f.node() })
+	away := first(f.pods.value, func(p *v1.Pod) bool {
+		return p.Spec.NodeName != "" && p.Spec.NodeName != f.node() && p.Status.Phase != v1.PodRunning
+	})
+	switch v := f.volume.value; {
+	case holder != nil && away != nil && attached && v != nil && !v.Multiattach: // Kubernetes says so in one event, which expires
+		return broken(hopMount, away.Name+" is on "+away.Spec.NodeName+", and "+holder.Name+" has the volume on "+f.node(), "The volume can be on one node at a time, and pods on two nodes use it.",
+			text.Commandf("kubectl -n %s get pod %s %s -o wide", f.namespace, holder.Name, away.Name), "# stop one of them. A Deployment with such a volume needs the strategy Recreate").degradedIf(len(started) > 0)
+	case failed != "" && attached:
+		return broken(hopMount, joinTruncated(waitingPods)+" cannot mount it", failed, describe, log)
+	case f.podEvents.err != nil:
+		return unknown(hopMount, f.podEvents.err)
+	case latestMessage(f.podEvents.value, "FailedAttachVolume") != "" || !attached:
+		return affected(hopMount, joinTruncated(waitingPods)+" waits for the volume", latestMessage(f.podEvents.value, "FailedAttachVolume"), describe)
+	}
+	return waiting(hopMount, joinTruncated(waitingPods)+" is starting")
+}
