@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
@@ -22,7 +24,7 @@ const completionTimeout = 3 * time.Second
 // only means that nothing is offered.
 func addCompletions(cmd *cobra.Command) {
 	for flag, complete := range map[string]cobra.CompletionFunc{
-		"context": completeContext, "namespace": fromCluster(namespaceNames),
+		"context": completeContext, "from-context": completeContext, "namespace": fromCluster(namespaceNames),
 		"output": cobra.FixedCompletions([]string{"text", "json"}, cobra.ShellCompDirectiveNoFileComp),
 	} {
 		_ = cmd.RegisterFlagCompletionFunc(flag, complete) // not every command has the flag
@@ -72,13 +74,8 @@ func fromCluster(names func(ctx context.Context, k *kubeClient, args []string, p
 	}
 }
 
-func namespaceNames(ctx context.Context, k *kubeClient, _ []string, _ string) (names []string) {
-	if list, err := k.client.CoreV1().Namespaces().List(ctx, metav1.ListOptions{}); err == nil {
-		for i := range list.Items {
-			names = append(names, list.Items[i].Name)
-		}
-	}
-	return names
+func namespaceNames(ctx context.Context, k *kubeClient, _ []string, _ string) []string {
+	return namesIn(k.client.CoreV1().Namespaces().List(ctx, metav1.ListOptions{}))
 }
 
 // targetNames completes each form that explain takes: "web", "service web", "svc/web", "shop/web", "service shop/web".
@@ -105,27 +102,29 @@ func targetNames(ctx context.Context, k *kubeClient, args []string, prefix strin
 	return names
 }
 
-func namesOfKind(ctx context.Context, client kubernetes.Interface, kind, namespace string) (names []string) {
+func namesOfKind(ctx context.Context, client kubernetes.Interface, kind, namespace string) []string {
 	core, cached := client.CoreV1(), metav1.ListOptions{ResourceVersion: "0"}
 	switch kind {
 	case kindService:
-		if list, err := core.Services(namespace).List(ctx, cached); err == nil {
-			for i := range list.Items {
-				names = append(names, list.Items[i].Name)
-			}
-		}
+		return namesIn(core.Services(namespace).List(ctx, cached))
 	case kindNode:
-		if list, err := core.Nodes().List(ctx, cached); err == nil {
-			for i := range list.Items {
-				names = append(names, list.Items[i].Name)
-			}
-		}
-	case kindClaim:
-		if list, err := core.PersistentVolumeClaims(namespace).List(ctx, cached); err == nil {
-			for i := range list.Items {
-				names = append(names, list.Items[i].Name)
-			}
-		}
+		return namesIn(core.Nodes().List(ctx, cached))
+	case kindVolume:
+		return namesIn(core.PersistentVolumes().List(ctx, cached))
 	}
+	return namesIn(core.PersistentVolumeClaims(namespace).List(ctx, cached))
+}
+
+// namesIn returns the names in the answer to a list call.
+func namesIn(list runtime.Object, err error) (names []string) {
+	if err != nil {
+		return nil
+	}
+	_ = meta.EachListItem(list, func(item runtime.Object) error { // it is a list
+		if object, is := item.(metav1.Object); is {
+			names = append(names, object.GetName())
+		}
+		return nil
+	})
 	return names
 }
