@@ -51,7 +51,7 @@ func (p *planner) balancerMoves(transfers []*transfer) (moves []Move) {
 		for _, s := range t.services {
 			m.To = append(m.To, objectOf(s))
 		}
-		if !slices.ContainsFunc(m.To, p.chooses) {
+		if !slices.ContainsFunc(m.To, p.chooses) || t.replaces(transfers) {
 			continue
 		}
 		if !t.arrived {
@@ -65,6 +65,34 @@ func (p *planner) balancerMoves(transfers []*transfer) (moves []Move) {
 		moves = append(moves, m)
 	}
 	return moves
+}
+
+// replaces reports whether the old cluster has made the load balancer for Services that have moved, as earlier releases do.
+func (t *transfer) replaces(all []*transfer) bool {
+	return !t.arrived && !slices.ContainsFunc(t.services, func(s owner.Service) bool {
+		return !slices.ContainsFunc(all, func(other *transfer) bool { return other.arrived && slices.Contains(other.services, s) })
+	})
+}
+
+// unseenMoves are the refusals for Services of the old cluster that show an address, but whose load balancer is not in
+// the project. moves are the others.
+func (p *planner) unseenMoves(moves []Move) (unseen []Move) {
+	if p.Old == nil {
+		return nil
+	}
+	for key, service := range p.Old.Services {
+		id, o := spec.BalancerID(service), objectOf(serviceOf(key))
+		if id == "" || len(service.Status.LoadBalancer.Ingress) == 0 || !p.chooses(o) ||
+			slices.ContainsFunc(p.Balancers, func(b *tree.Balancer) bool { return b.ID == id }) ||
+			slices.ContainsFunc(moves, func(m Move) bool { return slices.Contains(m.To, o) }) {
+			continue
+		}
+		unseen = append(unseen, Move{
+			To: []Object{o}, ID: id, What: "load balancer " + text.Short(id),
+			Refused: "these credentials see no such load balancer. Both clusters need one project and one region",
+		})
+	}
+	return unseen
 }
 
 // refuseBalancer returns why the load balancer itself cannot move, or "".
@@ -117,11 +145,21 @@ func (p *planner) refuseServices(t *transfer) string {
 			return fmt.Sprintf("it is shared, and this cluster has no Service %s of type LoadBalancer. Create that first", s)
 		case service == nil && !p.names(o):
 			return fmt.Sprintf("this cluster has no Service %s of type LoadBalancer. Create it, or name %s to move the load balancer ahead of it", s, o)
+		case service != nil && p.keptByAnother(service, t):
+			return fmt.Sprintf("the load balancer that Service %s has here has no mark, so this cluster's controller manager is not Underlay. Run underlay migrate first", s)
 		case service != nil && p.Old != nil && p.Old.hasReadyPod(s) && !p.New.hasReadyPod(s) && !p.names(o):
 			return fmt.Sprintf("Service %s has ready pods in the old cluster and none here. Start them, or name %s to move it all the same", s, o)
 		}
 	}
 	return ""
+}
+
+// keptByAnother reports whether a Service of the new cluster has a load balancer, beside the one that moves, that
+// Underlay has not marked.
+func (p *planner) keptByAnother(service *v1.Service, t *transfer) bool {
+	return slices.ContainsFunc(p.Balancers, func(b *tree.Balancer) bool {
+		return b.ID != t.ID && b.ID == spec.BalancerID(service) && owner.IsUnmarked(b.Name, b.Description, b.Tags)
+	})
 }
 
 func (c *Cluster) hasReadyPod(s owner.Service) bool {

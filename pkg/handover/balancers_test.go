@@ -1,8 +1,11 @@
 package handover_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +17,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/loadbalancer/spec"
@@ -287,6 +291,18 @@ func TestBalancer_Refusals(t *testing.T) {
 				AddressType: discovery.AddressTypeIPv4, Endpoints: []discovery.Endpoint{{Addresses: []string{"10.244.0.5"}}},
 			})
 		},
+		"see no such load balancer": func(w *fixture, _ *command) {
+			w.old.stop()
+			w.cloud.DeleteLoadBalancer(w.old.balancerID("web"))
+			for _, f := range w.cloud.FloatingIPs() {
+				w.check(w.client(w.cloud.Transport()).DeleteFloatingIP(w.Context(), f.ID))
+			}
+		},
+		"this cluster's controller manager is not Underlay": func(w *fixture, _ *command) {
+			w.next.serve("web", 80)
+			w.next.stop()
+			w.cloud.EditLoadBalancer(w.next.balancerID("web"), simulator.Attributes{"tags": []string{"kube_service_blue_shop_web"}, "description": "Kubernetes external service shop/web from cluster blue"})
+		},
 		"missing: [service/shop/api]": func(w *fixture, c *command) { *c = w.only(*c, "service/api") },
 		"is this one":                 func(w *fixture, c *command) { c.from = w.next },
 	} {
@@ -326,6 +342,69 @@ func TestBalancer_ChangedAfterThePlan(t *testing.T) {
 		o := w.run(command{from: w.old, between: func() { w.old.serve("guest", 81, "load-balancer-id", w.old.balancerID("web")) }})
 		w.wantWords(o, "has changed since it was read")
 	})
+}
+
+// An earlier release gives its Service another load balancer.
+func TestBalancer_ReplacedInTheOldCluster(t *testing.T) {
+	withWeb(t, "green", func(w *fixture, address string) {
+		w.next.serve("web", 80)
+		w.run(command{from: w.old, killAfter: 2})
+		w.old.stop()
+		old, web := owner.Cluster{Name: "blue", UID: w.old.uid}, owner.Service{Namespace: "shop", Name: "web"}
+		w.cloud.AddLoadBalancer(simulator.Attributes{"name": old.BalancerName(web), "tags": []string{old.Tag()}, "vip_subnet_id": w.cloud.Nodes.SubnetIDs[0]})
+		w.move(command{from: w.old})
+		w.next.wantServed("web", address)
+	})
+}
+
+// Whatever a Service has, its address stays through a killed command and through all that the old cluster does then.
+func TestBalancer_Kinds(t *testing.T) {
+	skip.Large(t)
+	for name, annotations := range map[string]func(*fixture) []string{
+		"a kept address": func(*fixture) []string { return []string{"keep-floatingip", "true"} },
+		"a user's address": func(w *fixture) []string {
+			return []string{"load-balancer-ip", w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID}).Address}
+		},
+		"a user's port": func(w *fixture) []string {
+			return []string{"port-id", w.cloud.AddPort(simulator.PortSpec{NetworkID: w.cloud.Nodes.ID})}
+		},
+		"a fixed VIP": func(w *fixture) []string {
+			return []string{internalKey, "true", "load-balancer-ip", netip.MustParseAddr(w.next.servers[1].Addresses[0]).Next().Next().String()}
+		},
+		"a host name": func(*fixture) []string { return []string{"proxy-protocol", "true", "hostname", "shop.example"} },
+		"OVN":         func(*fixture) []string { return []string{"lb-provider", "ovn"} },
+		"TLS": func(w *fixture) []string {
+			w.old.issue()
+			w.next.issue()
+			return []string{"tls-secrets", "tls"}
+		},
+	} {
+		for writes := 1; writes <= 2; writes++ { // before and after the load balancer changes its cluster
+			t.Run(fmt.Sprint(name, writes), func(t *testing.T) {
+				withClusters(t, "blue", func(w *fixture) {
+					asked := annotations(w)
+					w.old.start()
+					w.next.start()
+					w.old.serve("web", 80, slices.Clone(asked)...)
+					w.next.serve("web", 80, asked...)
+					backup := w.old.service("web")
+					address := cmp.Or(w.old.address("web"), backup.Annotations[spec.LoadBalancerAddress])
+					defer w.request(address, 80)()
+					w.run(command{from: w.old, killAfter: writes})
+					w.old.restore(backup)
+					w.move(command{from: w.old})
+					w.old.restore(backup)
+					w.old.forget("web")
+					w.old.stop()
+					w.old.cleanUp()
+					if pass(time.Minute); len(w.cloud.LoadBalancers()) != 1 || w.next.balancerID("web") != spec.BalancerID(backup) {
+						w.Errorf("got the load balancers %+v", w.cloud.LoadBalancers())
+					}
+					w.wantQuiet()
+				})
+			})
+		}
+	}
 }
 
 func TestBalancer_OVNNeedsOneRouter(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/text"
@@ -44,10 +45,23 @@ func (p *planner) newVolume(d *disk, claim *v1.PersistentVolumeClaim, m *Move) *
 	if class != "" && p.New.Classes[class] == nil {
 		m.note("this cluster has no StorageClass %s, without which the claim cannot grow", class)
 	}
-	if spec.NodeAffinity != nil && zoneOf(spec) != "" && !p.hasNodeIn(zoneOf(spec)) {
+	switch {
+	case p.hasNodeFor(pv):
+	case zoneOf(spec) != "" && !p.hasNodeIn(zoneOf(spec)):
 		m.note("no node of this cluster is in zone %s, so its pod cannot start yet", zoneOf(spec))
+	default:
+		m.note("no node of this cluster has the labels that its node affinity requires, so its pod cannot start yet")
 	}
 	return pv
+}
+
+func (p *planner) hasNodeFor(pv *v1.PersistentVolume) bool {
+	for _, node := range p.New.Nodes {
+		if volume.CheckNodeAffinity(pv, node.Labels) == nil {
+			return true
+		}
+	}
+	return pv.Spec.NodeAffinity == nil
 }
 
 func specOfOld(old *v1.PersistentVolume) v1.PersistentVolumeSpec {
@@ -57,8 +71,27 @@ func specOfOld(old *v1.PersistentVolume) v1.PersistentVolumeSpec {
 	}
 	if in := spec.Cinder; in != nil { // of the former in-tree driver
 		spec.Cinder, spec.CSI = nil, &v1.CSIPersistentVolumeSource{Driver: block.DriverName, VolumeHandle: in.VolumeID, FSType: in.FSType, ReadOnly: in.ReadOnly}
+		if spec.NodeAffinity != nil && spec.NodeAffinity.Required != nil {
+			for i := range spec.NodeAffinity.Required.NodeSelectorTerms {
+				useDriverZone(&spec.NodeAffinity.Required.NodeSelectorTerms[i])
+			}
+		}
 	}
 	return spec
+}
+
+// useDriverZone replaces the labels of the in-tree driver, which new nodes may lack, as Kubernetes does when it serves such
+// a volume by CSI.
+func useDriverZone(term *v1.NodeSelectorTerm) {
+	zoned := false
+	for i, e := range term.MatchExpressions {
+		if e.Key == v1.LabelFailureDomainBetaZone || e.Key == v1.LabelTopologyZone {
+			term.MatchExpressions[i].Key, zoned = block.TopologyZone, true
+		}
+	}
+	term.MatchExpressions = slices.DeleteFunc(term.MatchExpressions, func(e v1.NodeSelectorRequirement) bool {
+		return zoned && (e.Key == v1.LabelFailureDomainBetaRegion || e.Key == v1.LabelTopologyRegion)
+	})
 }
 
 // specOfMetadata rebuilds a PersistentVolume from what Cinder knows. What that does not say comes from the claim and

@@ -166,7 +166,7 @@ func (c *cluster) start() {
 		func() []*v1.Service { all, _ := services.Lister().List(labels.Everything()); return all })
 	_, err := nodes.Informer().AddEventHandler(controller.NodeHandler())
 	c.check(err)
-	framework, err := servicecontroller.New(provider{balancers: controller}, c.kube, services, nodes, c.name, utilfeature.DefaultFeatureGate)
+	framework, err := servicecontroller.New(provider{balancers: controller}, c.kube, kubetest.LateServices(services), nodes, c.name, utilfeature.DefaultFeatureGate)
 	c.check(err)
 	factory.Start(ctx.Done())
 	factory.WaitForCacheSync(ctx.Done())

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -52,7 +51,8 @@ func Plan(s *State, r *Request) Moves {
 	p := newPlanner(s, r)
 	transfers := p.transfers()
 	p.running = p.signOfLife(transfers)
-	plan := Moves{All: slices.Concat(p.balancerMoves(transfers), p.addressMoves(transfers), p.volumeMoves()), Notes: p.hints()}
+	network := slices.Concat(p.balancerMoves(transfers), p.addressMoves(transfers))
+	plan := Moves{All: slices.Concat(network, p.unseenMoves(network), p.volumeMoves()), Notes: slices.Concat(p.balancerHints(), p.volumeHints())}
 	slices.SortStableFunc(plan.All, func(a, b Move) int {
 		return cmp.Or(-cmp.Compare(a.To[0].Kind, b.To[0].Kind), cmp.Compare(a.To[0].key(), b.To[0].key()), cmp.Compare(a.ID, b.ID))
 	})
@@ -136,25 +136,34 @@ func (p *planner) notUnderlay() string {
 	return p.running + ", and its controller manager marks nothing, so it is not Underlay and would take this back. Run underlay migrate there first, " + orRevoke
 }
 
-// hints names what the operator may have meant too. A name never chooses objects that have the ID of a cluster:
+// balancerHints names what the operator may have meant too. A name never chooses objects that have the ID of a cluster:
 // several clusters may have that name.
-func (p *planner) hints() []string {
-	hints, names := map[string]bool{}, map[string]bool{}
+func (p *planner) balancerHints() (hints []string) {
 	for _, b := range p.Balancers {
-		switch id, name := identityOf(b), clusterNameOf(b); {
-		case p.concerns(b):
-			names[name] = true
-		case id != "" && !p.New.Marked(b.Tags, b.Description) && p.isOld(name):
-			hints[fmt.Sprintf("Cluster %s is named %s. To move its load balancers, add --from %s.", text.Short(id), text.Short(name), text.Quote(id))] = true
+		if id, name := identityOf(b), clusterNameOf(b); !p.concerns(b) && id != "" && !p.New.Marked(b.Tags, b.Description) && p.isOld(name) {
+			hints = append(hints, fmt.Sprintf("Cluster %s is named %s. To move its load balancers, add --from %s.", text.Short(id), text.Short(name), text.Quote(id)))
 		}
 	}
-	here := volumesByID(p.New.Volumes)
+	return slices.Compact(slices.Sorted(slices.Values(hints)))
+}
+
+// volumeHints names the volumes that an interrupted handover has left between the clusters and, if the request matches
+// none of a lost cluster, the names that volumes have. The CSI driver's name of a cluster is independent of all others.
+func (p *planner) volumeHints() (hints []string) {
+	here, chosen := volumesByID(p.New.Volumes), p.disks()
+	named := p.Old != nil || len(p.Objects) > 0 || slices.ContainsFunc(p.Volumes, func(v block.Volume) bool {
+		return p.isOld(v.Metadata[block.MetadataCluster]) || p.isOld(v.Metadata[metadataFrom])
+	})
 	for _, v := range p.Volumes {
-		if name := v.Metadata[block.MetadataCluster]; p.Old == nil && name != "" && names[name] && !p.isOld(name) && here[v.ID] == nil {
-			hints[fmt.Sprintf("Volumes have only the name of their cluster. To move those of %s, add --from %s.", text.Short(name), text.Quote(name))] = true
+		switch name, from := v.Metadata[block.MetadataCluster], v.Metadata[metadataFrom]; {
+		case here[v.ID] != nil, slices.ContainsFunc(chosen, func(d *disk) bool { return d.ID == v.ID }):
+		case v.Holder() == p.holderOf(v.ID) && from != "" && !p.isOld(from):
+			hints = append(hints, fmt.Sprintf("Volume %s has begun to move here. To finish that, add --from %s.", v.ID, text.Quote(from)))
+		case !named && name != "" && name != p.New.UID:
+			hints = append(hints, fmt.Sprintf("Volumes have only the name of their cluster. To move those of %s, add --from %s.", text.Short(name), text.Quote(name)))
 		}
 	}
-	return slices.Sorted(maps.Keys(hints))
+	return slices.Compact(slices.Sorted(slices.Values(hints)))
 }
 
 // identityOf returns the UID or alias of the cluster that has a load balancer, or is getting it; "" for none.

@@ -39,22 +39,42 @@ type disk struct {
 	holder string
 }
 
-// volumesByID returns the PersistentVolumes of Cinder by the ID of their volume. One that was handed over counts only
-// where there is no other.
+// volumesByID returns the PersistentVolumes of Cinder by the ID of their volume.
 func volumesByID(all map[string]*v1.PersistentVolume) map[string]*v1.PersistentVolume {
 	byID := map[string]*v1.PersistentVolume{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		pv, id := all[name], ""
-		if csi := pv.Spec.CSI; csi != nil && csi.Driver == block.DriverName {
-			id = csi.VolumeHandle
-		} else if pv.Spec.Cinder != nil {
-			id = pv.Spec.Cinder.VolumeID
-		}
-		if id != "" && (byID[id] == nil || isUnbound(byID[id])) {
-			byID[id] = pv
+		if id := volumeID(all[name]); id != "" && (byID[id] == nil || weight(all[name]) > weight(byID[id])) {
+			byID[id] = all[name]
 		}
 	}
 	return byID
+}
+
+// weight orders the PersistentVolumes of one volume: one that is claimed counts most, one that was handed over least.
+func weight(pv *v1.PersistentVolume) int {
+	switch {
+	case isUnbound(pv):
+		return 0
+	case pv.Spec.ClaimRef == nil || pv.Status.Phase == v1.VolumeReleased:
+		return 1
+	}
+	return 2
+}
+
+// volumeID returns the ID of the Cinder volume of a PersistentVolume, or "" for another kind.
+func volumeID(pv *v1.PersistentVolume) string {
+	switch {
+	case pv.Spec.CSI != nil && pv.Spec.CSI.Driver == block.DriverName:
+		return pv.Spec.CSI.VolumeHandle
+	case pv.Spec.Cinder != nil:
+		return pv.Spec.Cinder.VolumeID
+	}
+	return ""
+}
+
+// holderOf returns the name of a volume's PersistentVolume in the new cluster.
+func (p *planner) holderOf(id string) string {
+	return "pv-" + id + "-" + p.New.UID[:min(len(p.New.UID), 8)]
 }
 
 // isUnbound reports whether unbindOld has been applied to a PersistentVolume.
@@ -96,7 +116,7 @@ func (p *planner) disks() (all []*disk) {
 	for _, v := range volumes {
 		d := &disk{
 			Volume: v, claim: Object{Claim, v.Metadata[metadataNamespace], v.Metadata[metadataClaim]},
-			oldVolume: there[v.ID], holder: "pv-" + v.ID + "-" + p.New.UID[:min(len(p.New.UID), 8)],
+			oldVolume: there[v.ID], holder: p.holderOf(v.ID),
 		}
 		old := p.isOld(v.Metadata[block.MetadataCluster]) && here[v.ID] == nil && p.Old == nil ||
 			v.Holder() == d.holder && p.isOld(v.Metadata[metadataFrom])
@@ -127,7 +147,7 @@ func (p *planner) readOldClaim(d *disk) bool {
 
 // refuseDisk returns why a volume cannot get a claim here, or "".
 func (p *planner) refuseDisk(d *disk, all []*disk) string {
-	twin := slices.IndexFunc(all, func(other *disk) bool { return other != d && other.claim == d.claim })
+	twin, copies := slices.IndexFunc(all, func(other *disk) bool { return other != d && other.claim == d.claim }), p.oldVolumesOf(d)
 	switch {
 	case d.Status == block.StatusGone:
 		return "this project has no such volume, or these credentials may not list it"
@@ -135,10 +155,26 @@ func (p *planner) refuseDisk(d *disk, all []*disk) string {
 		return "its metadata name no claim. Write a PersistentVolume for it by hand"
 	case twin >= 0:
 		return fmt.Sprintf("volume %s was for a claim of the same name. Choose one with volume/ID", all[twin].ID)
+	case len(copies) > 1:
+		return fmt.Sprintf("the old cluster has %d PersistentVolumes for it, and could go on using it: %s. Set their reclaim policy to Retain, then delete all but that of this claim", len(copies), strings.Join(copies, ", "))
 	case d.oldVolume != nil && d.Holder() != "" && d.Holder() != d.oldVolume.Name:
 		return fmt.Sprintf("the old cluster has handed it over to cluster %s", text.Short(d.Metadata[block.MetadataCluster]))
 	}
 	return ""
+}
+
+// oldVolumesOf returns the names of the PersistentVolumes by which the old cluster can reach a volume.
+func (p *planner) oldVolumesOf(d *disk) (names []string) {
+	if d.oldVolume == nil {
+		return nil
+	}
+	for name, pv := range p.Old.Volumes {
+		if volumeID(pv) == d.ID && !isUnbound(pv) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // refuseInUse returns why the old cluster has not let go of a volume, or "".
@@ -182,9 +218,12 @@ func refuseTwice(d *disk, pv *v1.PersistentVolume) string {
 // volumeSteps adds the steps that are left, or a refusal.
 func (p *planner) volumeSteps(d *disk, m *Move) {
 	pv, claim := p.New.Volumes[d.holder], p.New.Claims[d.claim.key()]
+	if d.oldVolume != nil && !isUnbound(d.oldVolume) { // also after the move: that cluster may have been lost, or restored
+		m.Steps = []Step{unbindOld{d, p.New.UID}}
+	}
 	if pv != nil && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID != "" && d.Holder() == d.holder { // it has been bound
 		if claim != nil && claim.UID == pv.Spec.ClaimRef.UID && claim.Status.Phase != v1.ClaimBound {
-			m.Steps = []Step{awaitBinding{d.claim, d.holder}}
+			m.Steps = append(m.Steps, awaitBinding{d.claim, d.holder})
 		}
 		return
 	}
@@ -193,11 +232,8 @@ func (p *planner) volumeSteps(d *disk, m *Move) {
 		wanted = p.newVolume(d, claim, m)
 	}
 	if m.Refused = refuseClaim(claim, wanted); m.Refused != "" {
-		m.Notes = nil
+		m.Steps, m.Notes = nil, nil
 		return
-	}
-	if d.oldVolume != nil && !isUnbound(d.oldVolume) {
-		m.Steps = append(m.Steps, unbindOld{d, p.New.UID})
 	}
 	if d.Holder() != d.holder {
 		m.Steps = append(m.Steps, markVolume{d, p.New.UID})
@@ -216,8 +252,11 @@ func (p *planner) noteRisks(d *disk, m *Move) {
 	if !p.Revoked && !respectsHandovers(d.Volume) {
 		m.note("an earlier or another CSI driver created it, and ignores handovers: revoke the old cluster's credentials before that returns from a backup")
 	}
+	if p.Old == nil && p.running != "" && d.Holder() != d.holder {
+		m.note("%s. Names are not unique, so this volume may be that of another cluster", p.running)
+	}
 	if n := len(slices.DeleteFunc(slices.Clone(p.Snapshots), func(s block.Snapshot) bool { return s.VolumeID != d.ID })); n > 0 {
-		m.note("it has %s, which the old cluster keeps and may delete", step.Count(n, "snapshot"))
+		m.note("it has %s, which the old cluster keeps and may delete; Cinder may refuse to delete the volume before that", step.Count(n, "snapshot"))
 	}
 }
 

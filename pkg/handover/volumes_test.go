@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -192,6 +193,66 @@ func TestVolume_KilledAfterEachWrite(t *testing.T) {
 	}
 }
 
+func TestVolume_OldClusterRestored(t *testing.T) {
+	withData(t, func(w *fixture, volume string) {
+		_, backup := w.old.claimed("data")
+		w.move(command{from: w.old})
+		kubetest.Update(w.T, w.old.kube.CoreV1().PersistentVolumes(), backup.Name, func(pv *v1.PersistentVolume) { pv.Annotations, pv.Spec = backup.Annotations, backup.Spec })
+		w.cloud.AttachVolumeOutOfBand(w.next.servers[0].ID, volume)
+		w.move(command{from: w.old}, "unbind the old claim")
+		if _, pv := w.old.claimed("data"); pv.Spec.PersistentVolumeReclaimPolicy != v1.PersistentVolumeReclaimRetain {
+			w.Errorf("the old PersistentVolume is %+v", pv.Spec)
+		}
+	})
+}
+
+func TestVolume_OfTheInTreeDriver(t *testing.T) {
+	withData(t, func(w *fixture, volume string) {
+		_, old := w.old.claimed("data")
+		kubetest.Recreate(w.T, w.old.kube.CoreV1().PersistentVolumes(), old.Name, func(pv *v1.PersistentVolume) {
+			pv.Spec.CSI, pv.Spec.Cinder = nil, &v1.CinderPersistentVolumeSource{VolumeID: volume, FSType: "xfs"}
+			pv.Spec.NodeAffinity.Required.NodeSelectorTerms[0].MatchExpressions = []v1.NodeSelectorRequirement{
+				{Key: v1.LabelFailureDomainBetaRegion, Operator: v1.NodeSelectorOpIn, Values: []string{"RegionOne"}},
+				{Key: v1.LabelFailureDomainBetaZone, Operator: v1.NodeSelectorOpIn, Values: []string{"nova"}},
+			}
+		})
+		w.move(command{from: w.old})
+		w.wantData(volume)
+		if _, pv := w.next.claimed("data"); strings.Contains(pv.Spec.NodeAffinity.String(), "failure-domain") {
+			w.Errorf("no node has the labels of %s", pv.Spec.NodeAffinity)
+		}
+	})
+}
+
+func TestVolume_Notes(t *testing.T) {
+	for want, prepare := range map[string]func(w *fixture, volume string) command{
+		"no node of this cluster has the labels": func(w *fixture, _ string) command {
+			_, old := w.old.claimed("data")
+			kubetest.Recreate(w.T, w.old.kube.CoreV1().PersistentVolumes(), old.Name, func(pv *v1.PersistentVolume) {
+				pv.Spec.NodeAffinity.Required.NodeSelectorTerms[0].MatchExpressions[0].Key = "example.org/rack"
+			})
+			return command{from: w.old}
+		},
+		"may be that of another cluster": func(w *fixture, _ string) command {
+			w.cloud.AttachVolumeOutOfBand(w.old.servers[0].ID, w.earlier("logs"))
+			return from("blue")
+		},
+		"To move those of blue, add --from blue": func(w *fixture, _ string) command { return from(w.old.uid) },
+		"has begun to move here. To finish that, add --from blue": func(w *fixture, _ string) command {
+			w.run(command{from: w.old, killAfter: 2})
+			return from(w.old.uid)
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			withData(t, func(w *fixture, volume string) {
+				c := prepare(w, volume)
+				c.dry = true
+				w.wantWords(w.run(c), want)
+			})
+		})
+	}
+}
+
 // earlier adds a volume as an earlier driver makes it.
 func (fx *fixture) earlier(claim string) string {
 	return fx.cloud.AddVolume(simulator.VolumeSpec{Metadata: map[string]string{
@@ -233,6 +294,11 @@ func TestVolume_Refusals(t *testing.T) {
 			kubetest.Create(w.T, w.old.kube.CoreV1().Pods("shop"), &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db-0"}, Spec: v1.PodSpec{
 				Volumes: []v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}},
 			}})
+		},
+		"has 2 PersistentVolumes": func(w *fixture, _ string, _ *command) {
+			_, pv := w.old.claimed("data")
+			pv.Spec.ClaimRef = nil
+			kubetest.Create(w.T, w.old.kube.CoreV1().PersistentVolumes(), &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "by-hand"}, Spec: pv.Spec})
 		},
 		"has PersistentVolume pvc-data": func(w *fixture, _ string, _ *command) { w.next.provision("data", xfs) },
 		"asks for 3Gi":                  pending("3Gi", v1.ReadWriteOncePod),
