@@ -11,6 +11,9 @@ import (
 
 // nodesHop checks the way from the load balancer to the nodes to which it sends, and their servers and ports.
 func (f *serviceFacts) nodesHop(m *backends) Hop {
+	if f.nodes.err != nil {
+		return unread(hopNodes, f.nodes.err)
+	}
 	var hops []Hop
 	seen := map[string]bool{}
 	for i := range m.all {

@@ -152,6 +152,8 @@ func (f *serviceFacts) podsHop(m *backends) Hop {
 		return f.waitingHop(found, total)
 	}
 	switch {
+	case found == 0 && s.Namespace == v1.NamespaceDefault && s.Name == "kubernetes":
+		return unchecked(hopPods, "the API server answers, but publishes no endpoints for this Service")
 	case found == 0 && selector == "":
 		return broken(hopPods, "none", "The Service has no selector and no endpoints.",
 			text.Commandf("kubectl -n %s get endpointslices -l kubernetes.io/service-name=%s", s.Namespace, s.Name))

@@ -17,8 +17,8 @@ func unknown(hop string, err error) Hop {
 	case timedOut(err):
 		h.Cause, h.Fix = "An API did not answer in time.", []string{"# run this command again with a longer time, such as --timeout 30s"}
 	case cloud.Unauthenticated(err) && errors.Is(err, cloud.ErrDenied) && !cloud.Forbidden(err):
-		h.Cause = "Keystone refuses the credentials: they are wrong, expired or deleted. With the same cloud.conf, the controller manager can change nothing either."
-		h.Fix = []string{"openstack application credential list", "# write valid credentials into cloud.conf"}
+		h.Cause = "Keystone refuses the credentials: they are wrong, expired or deleted. A controller manager that has the same can change nothing either."
+		h.Fix = []string{"openstack application credential list", "# write valid ones into cloud.conf, or use others here with --os-cloud"}
 	}
 	return h
 }

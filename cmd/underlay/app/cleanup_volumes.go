@@ -37,25 +37,28 @@ func (o *cleanupOptions) volumes(ctx context.Context, store *storage.Client, ser
 		return nil
 	}
 	ours := func(metadata map[string]string) bool {
-		return slices.Contains(clusters, metadata[block.MetadataCluster])
+		cluster, arrived := metadata[block.MetadataCluster], metadata[block.MetadataHolder] != ""
+		return slices.Contains(clusters, cluster) || arrived && cluster != "" && cluster == o.ownerSelector.UID
 	}
 	found, err := readStoredData(ctx, store, ours)
-	switch {
-	case err != nil && o.deleteVolumes:
+	if err != nil && o.deleteVolumes {
 		return err
-	case err != nil:
+	}
+	if err != nil {
 		unread := retained{What: "volumes, snapshots and backups", Why: listFailure(err)}
 		if o.volumeCluster != "" || !errors.Is(err, cloud.ErrDenied) {
 			unread.Exit = exitFailed
 		}
 		work.retained = append(work.retained, unread)
 		return nil
-	case !o.deleteVolumes:
+	}
+	work.retained = append(work.retained, found.spareMoved()...)
+	if !o.deleteVolumes {
 		work.retained = append(work.retained, found.retainAll(ours)...)
 		return nil
 	}
 	drivers := map[string]*controller.Service{}
-	for _, name := range clusters {
+	for _, name := range append(clusters, o.ownerSelector.UID) { // a volume that was handed over has the UID
 		if drivers[name], err = controller.New(map[string]controller.Cloud{"": store}, "", name, controller.LogOnly{}, controller.Options{}); err != nil {
 			return err
 		}

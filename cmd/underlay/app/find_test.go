@@ -9,7 +9,10 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/layer3/floatingips"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/layer3/routers"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/internal/text"
 	"underlay/pkg/preflight"
 	simulator "underlay/sandbox/openstack"
@@ -83,7 +86,8 @@ func TestMigrate_LifecycleOnly(t *testing.T) {
 
 func TestComplete_Targets(t *testing.T) {
 	k := &kubeClient{client: newLiving(t).kube, namespace: "shop"}
-	for typed, want := range map[string][]string{"w": {"web"}, "no ": {"blue-0", "blue-1"}, "svc/": {"svc/web"}, "service shop/": {"shop/web"}, "pvc ": nil} {
+	kubetest.Create(t, k.client.CoreV1().PersistentVolumes(), &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "data"}})
+	for typed, want := range map[string][]string{"w": {"web"}, "no ": {"blue-0", "blue-1"}, "svc/": {"svc/web"}, "service shop/": {"shop/web"}, "pvc ": nil, "pv ": {"data"}} {
 		words := strings.Split(typed, " ")
 		args, prefix := words[:len(words)-1], words[len(words)-1]
 		if got, _ := matching(targetNames(t.Context(), k, args, prefix), prefix); !slices.Equal(got, want) {

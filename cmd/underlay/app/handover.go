@@ -45,7 +45,8 @@ Without arguments everything moves, or with --namespace all that is in it.
 If it is interrupted, run it again.
 
 Exit code: 0 all that was chosen has moved; 1 something is refused or has
-failed; 2 something would move with --apply, or no old cluster was named.`,
+failed, or nothing was found; 2 something would move with --apply, or no old
+cluster was named.`,
 		Example: `  underlay handover --from-context blue
   underlay handover --from-context blue -n shop service/web pvc/data --apply
   underlay handover --from 0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11 --from blue`,
@@ -89,7 +90,7 @@ func (o *handoverOptions) run(ctx context.Context, args []string, out io.Writer)
 	}
 	state, err := clients.Observe(ctx, &o.request)
 	if err != nil {
-		return err
+		return s.setup.Cloud.Explain(err)
 	}
 	report := &handoverReport{Moves: handover.Plan(state, &o.request), unread: state.Unread, out: out, page: newPage(out), silent: o.output == "json"}
 	report.showPlan()
@@ -143,7 +144,7 @@ func (o *handoverOptions) clients(s *clusterState) (c *handover.Clients, err err
 func (o *handoverOptions) listOldClusters(ctx context.Context, s *clusterState, out io.Writer) error {
 	project, err := leftovers.ReadProject(ctx, s.cloud)
 	if err != nil {
-		return err
+		return s.setup.Cloud.Explain(err)
 	}
 	clusters := slices.DeleteFunc(leftovers.Clusters(project), func(c leftovers.Cluster) bool { return c.UID == s.uid })
 	volumes, unread := countVolumes(ctx, s.storage)

@@ -113,7 +113,7 @@ func (r *handoverReport) end() error {
 		return err
 	}
 	switch {
-	case counts[refused]+counts[failed]+len(r.Missing) > 0, len(r.All) == 0 && len(r.unread) > 0:
+	case counts[refused]+counts[failed]+len(r.Missing) > 0, len(r.All) == 0:
 		return &ExitError{Code: exitFailed}
 	case counts[planned] > 0:
 		return &ExitError{Code: exitChanges}

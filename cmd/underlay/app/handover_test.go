@@ -38,7 +38,7 @@ func TestHandover_OutputAndExitCodes(t *testing.T) {
 	}{
 		{"", 2, []string{old.UID, "2 volumes of the CSI driver's cluster red"}},
 		{"-o json", 2, []string{`"volumes": 2`}},
-		{"--from nobody", 0, []string{"nothing to move"}},
+		{"--from nobody", 1, []string{"nothing to move"}},
 		{"--from red", 1, []string{"pvc/shop/data", "Refused: its status is error", "1 to move, 1 refused. Nothing was changed"}},
 		{"--from red -n shop pvc/data -o json", 2, []string{`"state": "planned"`, "create namespace shop"}},
 		{"--from red -n shop pvc/other", 1, []string{"nothing for pvc/shop/other"}},
@@ -70,5 +70,23 @@ func TestCleanup_CertificateAfterHandover(t *testing.T) {
 	project.Balancers[0].Tags = []string{owner.Cluster{UID: "next"}.Tag(), owner.FromTag(blue.UID)}
 	if after := servedAfterHandover(project, blue, ref); before || !after {
 		t.Errorf("the certificate is kept: %v before the handover, %v after it", before, after)
+	}
+}
+
+func TestCleanup_VolumeAfterHandover(t *testing.T) {
+	w := newTenant(t, simulator.Options{})
+	w.cloud.SetVolumePace(simulator.VolumePace{})
+	moved := w.cloud.AddVolume(simulator.VolumeSpec{Name: "moved"})
+	mark := map[string]string{block.MetadataCluster: blue.UID, block.MetadataHolder: "pv-" + moved}
+	if err := openStorage(w.client()).SetMetadata(t.Context(), moved, mark); err != nil {
+		t.Fatal(err)
+	}
+	w.snapshot("daily", moved, "prod")
+	code, out := w.cleanup("--volume-cluster", "prod", "--delete-volumes", "--yes")
+	if code != exitRemaining || !strings.Contains(out, "snapshot daily: its volume was handed over") {
+		t.Errorf("the old cluster: got exit code %d and\n%s", code, out)
+	}
+	if code, out = w.cleanup("--cluster-id", blue.UID, "--volume-cluster", "prod", "--delete-volumes", "--yes"); len(w.volumeNames()) > 0 {
+		t.Errorf("the new cluster: got exit code %d and\n%s", code, out)
 	}
 }

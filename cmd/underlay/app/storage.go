@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"underlay/internal/cloud"
+	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/storage"
@@ -22,14 +24,21 @@ type storedData struct {
 	volumes   []block.Volume
 	snapshots []block.Snapshot
 	backups   []block.Backup
+	// moved has the cluster of each volume that was handed over and does not match.
+	moved map[string]string
 }
 
 // readStoredData reads the volumes, snapshots and backups of the project whose metadata match.
 // Without Cinder there are none.
 func readStoredData(ctx context.Context, from *storage.Client, ours func(metadata map[string]string) bool) (*storedData, error) {
-	h := &storedData{}
+	h := &storedData{moved: map[string]string{}}
 	volumes, err := readPages(func(marker string) ([]block.Volume, string, error) { return from.VolumePage(ctx, marker, 0) },
-		func(v block.Volume) bool { return ours(v.Metadata) })
+		func(v block.Volume) bool {
+			if v.Holder() != "" && !ours(v.Metadata) {
+				h.moved[v.ID] = v.Metadata[block.MetadataCluster]
+			}
+			return ours(v.Metadata)
+		})
 	if errors.Is(err, cloud.ErrUnsupported) {
 		return h, nil
 	}
@@ -48,6 +57,23 @@ func readStoredData(ctx context.Context, from *storage.Client, ours func(metadat
 		return nil, fmt.Errorf("list backups: %w", err)
 	}
 	return h, nil
+}
+
+// spareMoved takes out the snapshots and backups of volumes that were handed over, and returns them as retained objects.
+// They may be the only copies of what the new cluster uses, or its own if both have the same --cluster.
+func (h *storedData) spareMoved() (spared []retained) {
+	spare := func(kind, id, name, volumeID string) bool {
+		to, moved := h.moved[volumeID]
+		if moved {
+			why := fmt.Sprintf("its volume was handed over to cluster %s. If that does not need it: %s",
+				text.Short(to), text.Commandf("openstack volume %s delete %s", kind, id))
+			spared = append(spared, retained{kind + " " + nameOrID(name, id), why, exitRemaining})
+		}
+		return moved
+	}
+	h.snapshots = slices.DeleteFunc(h.snapshots, func(s block.Snapshot) bool { return spare("snapshot", s.ID, s.Name, s.VolumeID) })
+	h.backups = slices.DeleteFunc(h.backups, func(b block.Backup) bool { return spare("backup", b.ID, b.Name, b.VolumeID) })
+	return spared
 }
 
 func (h *storedData) hasVolume(volumeID string) bool {
