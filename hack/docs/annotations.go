@@ -69,8 +69,5 @@ func annotationMeaning(a spec.Annotation) string {
 	if a.Needs != "" {
 		text += " Needs: " + a.Needs + "."
 	}
-	if a.Since != "" {
-		text += " Since " + a.Since + "."
-	}
 	return text
 }

@@ -104,3 +104,11 @@ func Forbidden(err error) bool {
 	var cloudErr *Error
 	return errors.Is(err, ErrDenied) && (!Unauthenticated(err) || errors.As(err, &cloudErr) && cloudErr.Barred)
 }
+
+// IgnoreNotFound returns nil for ErrNotFound, which means that a deletion has nothing to do.
+func IgnoreNotFound(err error) error {
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	return err
+}

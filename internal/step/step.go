@@ -11,6 +11,12 @@ type Step interface {
 	String() string
 }
 
+// Is reports whether a step is of the type T.
+func Is[T Step](s Step) bool {
+	_, ok := s.(T)
+	return ok
+}
+
 // Count returns a number with its noun: "1 route", "3 routes".
 func Count(n int, noun string) string {
 	if n == 1 {

@@ -2,6 +2,7 @@ package step_test
 
 import (
 	"testing"
+	"time"
 
 	"underlay/internal/step"
 )
@@ -11,5 +12,11 @@ func TestCount(t *testing.T) {
 		if got := step.Count(n, "route"); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestIs(t *testing.T) {
+	if !step.Is[time.Month](time.May) || step.Is[time.Weekday](time.May) || step.Is[time.Month](nil) {
+		t.Error("only a value of the type is one")
 	}
 }

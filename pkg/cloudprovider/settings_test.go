@@ -24,7 +24,7 @@ import (
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/openstack"
 	"underlay/pkg/routes"
 	simulator "underlay/sandbox/openstack"
@@ -230,7 +230,7 @@ func pace(t *testing.T, conf string) (took string, err error) {
 		}
 		began := time.Now()
 		for range 300 {
-			if _, err = client.LoadBalancers(t.Context(), loadbalancer.BalancerQuery{}); err != nil {
+			if _, err = client.LoadBalancers(t.Context(), cloudapi.BalancerQuery{}); err != nil {
 				return
 			}
 		}

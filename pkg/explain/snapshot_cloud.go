@@ -224,7 +224,7 @@ type dryRunCloud struct {
 
 func owned[T any](r result[[]T]) ([]T, error) { return slices.Clone(r.value), r.err }
 
-// LoadBalancers implements cloudapi.Balancers.
+// LoadBalancers implements cloudapi.Cloud.
 func (c dryRunCloud) LoadBalancers(ctx context.Context, q cloudapi.BalancerQuery) ([]tree.Balancer, error) {
 	if q != (cloudapi.BalancerQuery{ID: q.ID}) {
 		return c.Cloud.LoadBalancers(ctx, q)
@@ -232,27 +232,27 @@ func (c dryRunCloud) LoadBalancers(ctx context.Context, q cloudapi.BalancerQuery
 	return owned(c.s.balancers(ctx, q.ID))
 }
 
-// Listeners implements cloudapi.Balancers.
+// Listeners implements cloudapi.Cloud.
 func (c dryRunCloud) Listeners(ctx context.Context, id string) ([]tree.Listener, error) {
 	return owned(c.s.listeners(ctx, id))
 }
 
-// Pools implements cloudapi.Balancers.
+// Pools implements cloudapi.Cloud.
 func (c dryRunCloud) Pools(ctx context.Context, id string) ([]tree.Pool, error) {
 	return owned(c.s.pools(ctx, id))
 }
 
-// Members implements cloudapi.Balancers.
+// Members implements cloudapi.Cloud.
 func (c dryRunCloud) Members(ctx context.Context, poolID string) ([]tree.Member, error) {
 	return owned(c.s.members(ctx, poolID))
 }
 
-// Monitors implements cloudapi.Balancers.
+// Monitors implements cloudapi.Cloud.
 func (c dryRunCloud) Monitors(ctx context.Context) ([]tree.Monitor, error) {
 	return owned(c.s.monitors(ctx))
 }
 
-// Monitor implements cloudapi.Balancers.
+// Monitor implements cloudapi.Cloud.
 func (c dryRunCloud) Monitor(ctx context.Context, id string) (tree.Monitor, error) {
 	if found := first(c.s.monitors(ctx).value, func(m *tree.Monitor) bool { return m.ID == id }); found != nil {
 		return *found, nil
@@ -260,12 +260,12 @@ func (c dryRunCloud) Monitor(ctx context.Context, id string) (tree.Monitor, erro
 	return c.Cloud.Monitor(ctx, id)
 }
 
-// FloatingIPs implements cloudapi.Addresses.
+// FloatingIPs implements cloudapi.Cloud.
 func (c dryRunCloud) FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error) {
 	return owned(where(c.s.floatingIPs(ctx), func(ip *tree.FloatingIP) bool { return portID == "" || ip.PortID == portID }))
 }
 
-// SecurityGroups implements cloudapi.Groups.
+// SecurityGroups implements cloudapi.Cloud.
 func (c dryRunCloud) SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error) {
 	return owned(where(c.s.groups(ctx), func(g *tree.SecurityGroup) bool { return name == "" || g.Name == name }))
 }

@@ -39,6 +39,7 @@ import (
 	"underlay/pkg/config"
 	"underlay/pkg/handover"
 	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
@@ -133,7 +134,7 @@ func (fx *fixture) check(err error) {
 	}
 }
 
-func (c *cluster) controller(api loadbalancer.Cloud, uidErr error, nodes func() []*v1.Node, services func() []*v1.Service) *loadbalancer.Controller {
+func (c *cluster) controller(api cloudapi.Cloud, uidErr error, nodes func() []*v1.Node, services func() []*v1.Service) *loadbalancer.Controller {
 	readUID := func(context.Context) (string, error) {
 		if uidErr != nil {
 			return "", uidErr
@@ -292,7 +293,7 @@ func (fx *fixture) run(c command) outcome {
 	return o
 }
 
-func (c *cluster) preview(ctx context.Context, api loadbalancer.Cloud) ([]loadbalancer.Preview, error) {
+func (c *cluster) preview(ctx context.Context, api cloudapi.Cloud) ([]loadbalancer.Preview, error) {
 	nodes, err := c.kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	c.check(err)
 	services, err := c.kube.CoreV1().Services("").List(ctx, metav1.ListOptions{})

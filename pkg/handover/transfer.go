@@ -169,7 +169,7 @@ type afterwards struct {
 	balancers map[string]*transfer
 }
 
-// LoadBalancers implements cloudapi.Balancers.
+// LoadBalancers implements cloudapi.Cloud.
 func (a afterwards) LoadBalancers(ctx context.Context, query cloudapi.BalancerQuery) ([]tree.Balancer, error) {
 	query.Tag = ""
 	all, err := a.Cloud.LoadBalancers(ctx, query)
@@ -181,7 +181,7 @@ func (a afterwards) LoadBalancers(ctx context.Context, query cloudapi.BalancerQu
 	return all, err
 }
 
-// Listeners implements cloudapi.Balancers.
+// Listeners implements cloudapi.Cloud.
 func (a afterwards) Listeners(ctx context.Context, balancerID string) ([]tree.Listener, error) {
 	all, err := a.Cloud.Listeners(ctx, balancerID)
 	for i, l := range all {
@@ -190,7 +190,7 @@ func (a afterwards) Listeners(ctx context.Context, balancerID string) ([]tree.Li
 	return all, err
 }
 
-// Pools implements cloudapi.Balancers.
+// Pools implements cloudapi.Cloud.
 func (a afterwards) Pools(ctx context.Context, balancerID string) ([]tree.Pool, error) {
 	all, err := a.Cloud.Pools(ctx, balancerID)
 	for i, p := range all {

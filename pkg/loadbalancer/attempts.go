@@ -140,22 +140,14 @@ func (r *reconcile) chooseRepair(seen *observation) (err error) {
 
 // prepareCreate lets a job ask for less where its request to create a load balancer has failed before.
 func (r *reconcile) prepareCreate(job *apply.Job) {
-	if at := slices.IndexFunc(job.Steps, is[plan.CreateLoadBalancer]); at >= 0 {
+	if at := slices.IndexFunc(job.Steps, step.Is[plan.CreateLoadBalancer]); at >= 0 {
 		failures, err := r.memory.Failures(retry.Key(job.Steps[at]))
 		job.Bare, job.AnyAddress = failures > 0, failures >= maxProviderFailures && errors.Is(err, cloudapi.ErrProvider)
 	}
 }
 
-func is[T step.Step](s step.Step) bool {
-	_, ok := s.(T)
-	return ok
-}
-
 // note remembers what became of a job. It returns an error if the reconcile cannot go on.
 func (r *reconcile) note(ctx context.Context, seen *observation, steps []step.Step, result apply.Result) error {
-	if r.applied == nil {
-		r.applied = map[string]int{}
-	}
 	undone := r.undo != nil
 	r.undo, r.done = nil, append(r.done, result.Done...)
 	membersLeft := false
@@ -187,7 +179,7 @@ func (r *reconcile) note(ctx context.Context, seen *observation, steps []step.St
 	}
 	repairs := func(s step.Step) bool {
 		drop, drops := s.(plan.DeleteLoadBalancer)
-		return !seen.desired.Gone && (is[plan.FailoverLoadBalancer](s) || drops && drop.For != nil)
+		return !seen.desired.Gone && (step.Is[plan.FailoverLoadBalancer](s) || drops && drop.For != nil)
 	}
 	switch {
 	case repairs(result.Failed) && !errors.Is(result.Err, cloud.ErrBusy):
@@ -195,7 +187,7 @@ func (r *reconcile) note(ctx context.Context, seen *observation, steps []step.St
 		return nil
 	case slices.ContainsFunc(result.Done, repairs):
 		r.repairs.Attempted(&r.memory, seen.actual.Balancer, false, nil)
-		r.applied = nil
+		clear(r.applied)
 	}
 	if result.Failed == nil {
 		return result.Err
@@ -219,7 +211,8 @@ func (r *reconcile) stepFailed(ctx context.Context, s step.Step, err error) erro
 		}
 	case plan.DeleteCertificate:
 		if errors.Is(err, certificates.ErrNotDeletable) {
-			r.recordCertificateLeft(s, err)
+			r.events.Event(r.service, signals.CertificateLeft, s.Ref, fmt.Sprintf("Cannot delete an old certificate of Secret %s from Barbican: %s. Delete it with: %s",
+				s.Secret, cloud.Text(err), text.Commandf("openstack secret delete %s", s.Ref)))
 			return nil
 		}
 		if !r.leaving {
@@ -273,9 +266,6 @@ func (r *reconcile) readFailed(err error) error {
 
 // replan reports whether a call that failed is worth another look at the cloud.
 func (r *reconcile) replan(key string, err error) bool {
-	if r.replans == nil {
-		r.replans = map[string]int{}
-	}
 	r.replans[key]++
 	if !apply.Stale(err) || r.replans[key] > maxReplans {
 		return false

@@ -19,12 +19,14 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/keylock"
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/telemetry"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/certificates"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/identity"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/readiness"
@@ -49,7 +51,7 @@ type Options struct {
 	Pods kubernetes.Interface
 	// Certificates and Secrets let Services name the Secrets with their certificates. Secrets gives one
 	// Secret, nil if there is none.
-	Certificates Certificates
+	Certificates cloudapi.Certificates
 	Secrets      func(ctx context.Context, namespace, name string) (*v1.Secret, error)
 	Events       telemetry.Recorder
 }
@@ -87,7 +89,7 @@ var _ cloudprovider.LoadBalancer = (*Controller)(nil)
 // kube writes the annotations and the status of Services. readUID returns the UID of the kube-system namespace; it is
 // called until it succeeds once, and a Forbidden error is not fatal. nodes and services list all of an informer's cache,
 // and are not modified.
-func New(api Cloud, kube kubernetes.Interface, readUID func(context.Context) (string, error),
+func New(api cloudapi.Cloud, kube kubernetes.Interface, readUID func(context.Context) (string, error),
 	nodes func() []*v1.Node, services func() []*v1.Service, o Options,
 ) *Controller {
 	signals.Register()
@@ -258,7 +260,7 @@ func (c *Controller) selectionChanged(was, is *v1.Node) bool {
 }
 
 // newGates connects the readiness gates of pods.
-func (c *Controller) newGates(api Cloud) *readiness.Gates {
+func (c *Controller) newGates(api cloudapi.Cloud) *readiness.Gates {
 	return readiness.New(readiness.Options{
 		Kubernetes: c.options.Pods, Endpoints: c.options.Endpoints, Changed: c.EndpointsChanged, Events: c.events, Config: c.options.Config,
 		Services: func() []*v1.Service {
@@ -278,10 +280,5 @@ func keyOf(service *v1.Service) string { return service.Namespace + "/" + servic
 // lookUp returns the Service with this key as the informer has it, or nil.
 func (c *Controller) lookUp(key string) *v1.Service {
 	namespace, name, _ := cache.SplitMetaNamespaceKey(key)
-	for _, service := range c.listServices() {
-		if service.Name == name && service.Namespace == namespace {
-			return service
-		}
-	}
-	return nil
+	return lists.Find(c.listServices(), func(s *v1.Service) bool { return s.Name == name && s.Namespace == namespace })
 }

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"underlay/internal/testing/kubetest"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
@@ -327,12 +327,12 @@ func TestManyPortsOnSlowAmphorae(t *testing.T) {
 // Guards against: what somebody changed in the cloud stayed changed.
 func TestDrift_Repaired(t *testing.T) {
 	conf := []string{"manage-security-groups=true", "create-monitor=true"}
-	for name, spoil := range map[string]func(w *fixture, client loadbalancer.Cloud, b simulator.LoadBalancerState) error{
-		"a member is gone": func(w *fixture, client loadbalancer.Cloud, b simulator.LoadBalancerState) error {
+	for name, spoil := range map[string]func(w *fixture, client cloudapi.Cloud, b simulator.LoadBalancerState) error{
+		"a member is gone": func(w *fixture, client cloudapi.Cloud, b simulator.LoadBalancerState) error {
 			w.cloud.DeleteLoadBalancerPart(b.Pools[0].Members[0].ID)
 			return nil
 		},
-		"a member's weight": func(w *fixture, client loadbalancer.Cloud, b simulator.LoadBalancerState) error {
+		"a member's weight": func(w *fixture, client cloudapi.Cloud, b simulator.LoadBalancerState) error {
 			ctx := context.Background()
 			members, err := client.Members(ctx, b.Pools[0].ID)
 			if err != nil {
@@ -341,34 +341,34 @@ func TestDrift_Repaired(t *testing.T) {
 			members[0].Weight = new(7)
 			return client.SetMembers(ctx, b.Pools[0].ID, members)
 		},
-		"a strange member": func(w *fixture, client loadbalancer.Cloud, b simulator.LoadBalancerState) error {
+		"a strange member": func(w *fixture, client cloudapi.Cloud, b simulator.LoadBalancerState) error {
 			w.cloud.AddMember(b.Pools[0].ID, simulator.Attributes{"address": "10.0.77.77", "protocol_port": 30080})
 			return nil
 		},
-		"a listener is gone": func(w *fixture, client loadbalancer.Cloud, b simulator.LoadBalancerState) error {
+		"a listener is gone": func(w *fixture, client cloudapi.Cloud, b simulator.LoadBalancerState) error {
 			w.cloud.DeleteLoadBalancerPart(b.Listeners[0].ID)
 			return nil
 		},
-		"a listener is changed": func(w *fixture, client loadbalancer.Cloud, b simulator.LoadBalancerState) error {
+		"a listener is changed": func(w *fixture, client cloudapi.Cloud, b simulator.LoadBalancerState) error {
 			w.cloud.EditLoadBalancer(b.Listeners[0].ID, simulator.Attributes{"connection_limit": 7})
 			return nil
 		},
-		"the monitor is gone": func(w *fixture, client loadbalancer.Cloud, b simulator.LoadBalancerState) error {
+		"the monitor is gone": func(w *fixture, client cloudapi.Cloud, b simulator.LoadBalancerState) error {
 			w.cloud.DeleteLoadBalancerPart(b.Pools[0].Monitor.ID)
 			return nil
 		},
-		"the tags are gone": func(w *fixture, client loadbalancer.Cloud, b simulator.LoadBalancerState) error {
+		"the tags are gone": func(w *fixture, client cloudapi.Cloud, b simulator.LoadBalancerState) error {
 			w.cloud.EditLoadBalancer(b.ID, simulator.Attributes{"tags": []string{}})
 			return nil
 		},
-		"the floating IP is gone": func(w *fixture, client loadbalancer.Cloud, b simulator.LoadBalancerState) error {
+		"the floating IP is gone": func(w *fixture, client cloudapi.Cloud, b simulator.LoadBalancerState) error {
 			return client.DeleteFloatingIP(context.Background(), w.cloud.FloatingIPs()[0].ID)
 		},
-		"the floating IP is off": func(w *fixture, client loadbalancer.Cloud, b simulator.LoadBalancerState) error {
+		"the floating IP is off": func(w *fixture, client cloudapi.Cloud, b simulator.LoadBalancerState) error {
 			_, err := client.UpdateFloatingIP(context.Background(), w.cloud.FloatingIPs()[0].ID, new(tree.VIP), nil)
 			return err
 		},
-		"a rule is gone": func(w *fixture, client loadbalancer.Cloud, b simulator.LoadBalancerState) error {
+		"a rule is gone": func(w *fixture, client cloudapi.Cloud, b simulator.LoadBalancerState) error {
 			for _, g := range w.cloud.SecurityGroups() {
 				if strings.HasPrefix(g.Name, "lb-sg-") {
 					for _, rule := range g.Rules {
@@ -380,7 +380,7 @@ func TestDrift_Repaired(t *testing.T) {
 			}
 			return nil
 		},
-		"the group is off a port": func(w *fixture, client loadbalancer.Cloud, b simulator.LoadBalancerState) error {
+		"the group is off a port": func(w *fixture, client cloudapi.Cloud, b simulator.LoadBalancerState) error {
 			port := w.cloud.Port(w.servers[nodeName(0)].PortIDs[0])
 			return client.SetPortGroups(context.Background(), port.ID, port.Revision, port.SecurityGroups[:1])
 		},

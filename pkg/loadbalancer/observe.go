@@ -187,14 +187,14 @@ func (r *reconcile) resolve(ctx context.Context, seen *observation, in spec.Inpu
 	if facts.Shared {
 		seen.desired.Shared = b.ID
 	}
-	seen.restrict(confined, spec.ShownAddress(r.service))
+	seen.restrict(confined)
 	seen.notices = append(seen.notices, seen.intent.AddressNotices(seen.desired, seen.actual, facts.Subnets)...)
 	return nil
 }
 
 // restrict takes out of the desired state what the grant denies. confined: the listeners of an exposed Service shut
-// outside clients out. shown is the address by which it is known.
-func (seen *observation) restrict(confined bool, shown string) {
+// outside clients out.
+func (seen *observation) restrict(confined bool) {
 	g, b, want := &seen.grant, seen.actual.Balancer, &seen.desired.Balancer
 	if ip := seen.desired.FloatingIP; ip != nil {
 		if ip.Withheld, ip.Restores = g.Withheld, g.Restores; g.Taken != "" {
@@ -220,7 +220,7 @@ func (seen *observation) restrict(confined bool, shown string) {
 		seen.denied = cloud.Join(seen.denied, fmt.Errorf("the owner of load balancer %s has not attached its floating IP yet", b.ID))
 	case g.Exposed && confined:
 		notice(signals.Exposed.Reason, exposed+". Only clients in the project's own subnets, or in private source ranges, can connect")
-	case g.Exposed && b.HasVIP(shown):
+	case g.Exposed && b.HasVIP(g.Shown):
 		notice(signals.Exposed.Reason, exposed+". It can be reached from outside: this load balancer cannot limit its clients")
 	case g.Exposed:
 		want.Listeners = []tree.Listener{}

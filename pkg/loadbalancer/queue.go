@@ -1,6 +1,7 @@
 package loadbalancer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -75,9 +76,7 @@ func (q *queue) put(key string, after time.Duration, r request) bool {
 	defer q.mu.Unlock()
 	if before := q.requests[key]; before != nil {
 		r.changed, r.admitted, r.waiters = r.changed || before.changed, r.admitted || before.admitted, append(before.waiters, r.waiters...)
-		if r.leaving == nil {
-			r.leaving = before.leaving
-		}
+		r.leaving = cmp.Or(r.leaving, before.leaving)
 		if r.since.Before(before.since) {
 			r.since = before.since
 		}

@@ -95,7 +95,8 @@ type reconcile struct {
 }
 
 func (c *Controller) newReconcile(rec *record, req request, leaving bool) *reconcile {
-	return &reconcile{Controller: c, record: rec, request: req, leaving: leaving, since: req.since.Add(-inventory.Recent), unlock: func() {}}
+	none := attempts{applied: map[string]int{}, replans: map[string]int{}}
+	return &reconcile{Controller: c, record: rec, request: req, leaving: leaving, since: req.since.Add(-inventory.Recent), unlock: func() {}, attempts: none}
 }
 
 // run converges, and reports the outcome.
@@ -204,7 +205,7 @@ func (r *reconcile) refresh(ctx context.Context) bool {
 	}
 	changed := r.follow(listed)
 	if changed {
-		r.request.changed, r.applied = true, nil
+		r.request.changed, r.applied = true, map[string]int{}
 		r.records.put(r.record, summary{service: r.service, balancerID: r.records.summary(keyOf(listed)).balancerID})
 	}
 	if changed || len(r.done) == 0 {

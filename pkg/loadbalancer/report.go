@@ -20,7 +20,6 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/internal/telemetry"
-	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/plan"
@@ -48,9 +47,7 @@ func (r *reconcile) report(ctx context.Context, seen *observation, err error) re
 		r.recordState(seen, err)
 	}
 	if !r.leaving {
-		if r.gates.Synced(r.service.Namespace, r.service.Name, nil); err != nil {
-			r.gates.Synced(r.service.Namespace, r.service.Name, err)
-		}
+		r.gates.Synced(r.service.Namespace, r.service.Name, err)
 	}
 	if seen != nil && len(r.done) > 0 {
 		for _, other := range seen.grant.Others {
@@ -236,9 +233,9 @@ func (r *reconcile) recordRepair(seen *observation, steps []step.Step) {
 	}
 	repair := "Underlay cannot repair it now"
 	switch {
-	case slices.ContainsFunc(steps, is[plan.CreateLoadBalancer]):
+	case slices.ContainsFunc(steps, step.Is[plan.CreateLoadBalancer]):
 		repair = "Underlay deletes and recreates it"
-	case slices.ContainsFunc(steps, is[plan.FailoverLoadBalancer]):
+	case slices.ContainsFunc(steps, step.Is[plan.FailoverLoadBalancer]):
 		repair = "Underlay fails it over"
 	}
 	state := "is in ERROR"
@@ -246,11 +243,6 @@ func (r *reconcile) recordRepair(seen *observation, steps []step.Step) {
 		state = "takes no change any more"
 	}
 	r.events.Event(r.service, signals.Failed, b.ID+" "+repair, fmt.Sprintf("Load balancer %s (%s) %s; %s", b.Name, b.ID, state, repair))
-}
-
-func (r *reconcile) recordCertificateLeft(s plan.DeleteCertificate, err error) {
-	r.events.Event(r.service, signals.CertificateLeft, s.Ref, fmt.Sprintf("Cannot delete an old certificate of Secret %s from Barbican: %s. Delete it with: %s",
-		s.Secret, cloud.Text(err), text.Commandf("openstack secret delete %s", s.Ref)))
 }
 
 // recordState records the events about what a reconcile has done and verified, and updates the summary.
@@ -264,10 +256,10 @@ func (r *reconcile) recordState(seen *observation, failure error) {
 	if b.Provisioning == tree.Failed && len(r.done) == 0 {
 		r.recordRepair(seen, nil)
 	} else if b.Provisioning == tree.Active && !r.partsFailed {
-		r.repairs.Healthy(&r.memory, slices.ContainsFunc(r.done, is[plan.CreateLoadBalancer]))
+		r.repairs.Healthy(&r.memory, slices.ContainsFunc(r.done, step.Is[plan.CreateLoadBalancer]))
 	}
 	renewed := slices.ContainsFunc(r.done, func(s step.Step) bool {
-		return !is[plan.CreateLoadBalancer](s) && slices.ContainsFunc(served, func(c tree.Certificate) bool {
+		return !step.Is[plan.CreateLoadBalancer](s) && slices.ContainsFunc(served, func(c tree.Certificate) bool {
 			return slices.Contains(plan.Refs(s), c.Ref) && slices.ContainsFunc(r.done, func(s step.Step) bool { return s == step.Step(plan.StoreCertificate{PendingRef: c.PendingRef()}) })
 		})
 	})
@@ -275,11 +267,11 @@ func (r *reconcile) recordState(seen *observation, failure error) {
 	case len(r.done) == 0 || r.partsFailed:
 	case renewed && len(r.request.waiters) == 0:
 		r.events.Event(r.service, signals.CertificateReplaced, steps+served[0].Digest, steps)
-	case failure == nil && !r.request.changed && !r.failed && !slices.ContainsFunc(r.done, is[plan.StoreCertificate]):
+	case failure == nil && !r.request.changed && !r.failed && !slices.ContainsFunc(r.done, step.Is[plan.StoreCertificate]):
 		signals.CountRepair()
 		r.events.Event(r.service, signals.Repaired, steps, "Repaired: "+steps)
 	}
-	if r.localNodes() && b.Provider != tree.OVN && slices.ContainsFunc(r.done, is[plan.CreateMonitor]) && !slices.ContainsFunc(r.done, is[plan.CreateLoadBalancer]) {
+	if r.localNodes() && b.Provider != tree.OVN && slices.ContainsFunc(r.done, step.Is[plan.CreateMonitor]) && !slices.ContainsFunc(r.done, step.Is[plan.CreateLoadBalancer]) {
 		r.recordNotice(spec.UnwatchedTraffic, "a pool has a new health monitor: until its first checks have failed, about a minute, nodes without a pod get requests, which are slow")
 	}
 	if !r.request.changed {

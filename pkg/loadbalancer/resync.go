@@ -13,6 +13,7 @@ import (
 
 	"underlay/internal/backoff"
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/poll"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/signals"
@@ -118,7 +119,7 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 		services = append(services, s.service) // one that has just gone is being cleaned up
 		served = append(served, signals.Served{Service: spec.ServiceOf(s.service), BalancerID: s.balancerID, Certificates: s.certificates})
 	}
-	orphans := assign.Orphans(cluster, services, assign.Objects{Balancers: c.inventory.WithKnownParts(balancers), FloatingIPs: values(addresses), Groups: values(groups), Certificates: stored})
+	orphans := assign.Orphans(cluster, services, assign.Objects{Balancers: c.inventory.WithKnownParts(balancers), FloatingIPs: lists.Values(addresses), Groups: lists.Values(groups), Certificates: stored})
 	all := map[assign.Orphan]bool{}
 	for _, orphan := range orphans {
 		if all[orphan] = true; !reported[orphan] {
@@ -128,12 +129,4 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 	signals.UpdateGauges(balancers, served, orphans)
 	c.addAll(request{since: began})
 	return all, nil
-}
-
-func values[T any](pointers []*T) []T {
-	all := make([]T, len(pointers))
-	for i, p := range pointers {
-		all[i] = *p
-	}
-	return all
 }

@@ -13,7 +13,7 @@ import (
 
 	"underlay/internal/neutron"
 	"underlay/internal/testing/cloudtest"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
@@ -166,7 +166,7 @@ func TestClusterPorts_VIPPorts(t *testing.T) {
 		for _, name := range []string{"named", "tagged", "other"} {
 			w.AddLoadBalancer(simulator.Attributes{"name": name, "tags": []string{name}, "vip_subnet_id": w.Nodes.SubnetIDs[0]})
 		}
-		for _, query := range []loadbalancer.BalancerQuery{{}, {Tag: "tagged"}, {StatusOnly: true}} {
+		for _, query := range []cloudapi.BalancerQuery{{}, {Tag: "tagged"}, {StatusOnly: true}} {
 			found, err := w.client.LoadBalancers(ctx, query)
 			if err != nil {
 				w.t.Fatal(err)

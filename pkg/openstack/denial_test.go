@@ -11,7 +11,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
@@ -53,7 +53,7 @@ func TestDenial_MissingRole(t *testing.T) {
 		call func(context.Context, *Client) error
 	}{
 		"list load balancers": {"load-balancer_member", func(ctx context.Context, c *Client) error {
-			_, err := c.LoadBalancers(ctx, loadbalancer.BalancerQuery{})
+			_, err := c.LoadBalancers(ctx, cloudapi.BalancerQuery{})
 			return err
 		}},
 		"delete a load balancer": {"load-balancer_member", func(ctx context.Context, c *Client) error {

@@ -48,7 +48,7 @@ func (f neutronFloatingIP) toTree() tree.FloatingIP {
 	}
 }
 
-// FloatingIPs implements cloudapi.Addresses.
+// FloatingIPs implements cloudapi.Cloud.
 func (c *Client) FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error) {
 	if portID == "" {
 		return c.listFloatingIPs(ctx, url.Values{})
@@ -76,7 +76,7 @@ func (c *Client) listFloatingIPs(ctx context.Context, query url.Values) ([]tree.
 	return out, nil
 }
 
-// CreateFloatingIP implements cloudapi.Addresses.
+// CreateFloatingIP implements cloudapi.Cloud.
 func (c *Client) CreateFloatingIP(ctx context.Context, wanted cloudapi.FloatingIPRequest) (tree.FloatingIP, error) {
 	created := body{"floating_network_id": wanted.NetworkID}
 	setText(created, "subnet_id", wanted.SubnetID)
@@ -96,7 +96,7 @@ func (c *Client) CreateFloatingIP(ctx context.Context, wanted cloudapi.FloatingI
 	return out, err
 }
 
-// UpdateFloatingIP implements cloudapi.Addresses.
+// UpdateFloatingIP implements cloudapi.Cloud.
 func (c *Client) UpdateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) (tree.FloatingIP, error) {
 	wanted := body{}
 	if to != nil {
@@ -109,7 +109,7 @@ func (c *Client) UpdateFloatingIP(ctx context.Context, id string, to *tree.VIP, 
 	return c.floatingIP(ctx, session.Request{Op: opFloatingIPUpdate, Path: []string{"floatingips", id}, Body: body{"floatingip": wanted}})
 }
 
-// DeleteFloatingIP implements cloudapi.Addresses.
+// DeleteFloatingIP implements cloudapi.Cloud.
 func (c *Client) DeleteFloatingIP(ctx context.Context, id string) error {
 	return c.session.Send(ctx, session.Request{Op: opFloatingIPDelete, Service: network, Path: []string{"floatingips", id}})
 }

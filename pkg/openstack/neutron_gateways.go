@@ -12,7 +12,7 @@ import (
 	"underlay/pkg/openstack/session"
 )
 
-// Gateways implements cloudapi.Addresses.
+// Gateways implements cloudapi.Cloud.
 func (c *Client) Gateways(ctx context.Context, subnetID string) (tree.Gateways, error) {
 	ports, err := c.interfacePorts(ctx, url.Values{"device_owner": interfaceOwners, "fixed_ips": {"subnet_id=" + subnetID}})
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
@@ -55,7 +55,7 @@ func TestPort_AdditionalAddress(t *testing.T) {
 	if port := w.Port(public.PortID); port.Name != "ovn-lb-vip-additional-1-"+created.ID || port.FixedIPs[0].Address != public.Address {
 		t.Errorf("got %+v on port %+v, want that of the IPv4 address", public, port)
 	}
-	for _, query := range []loadbalancer.BalancerQuery{{}, {ID: created.ID}} {
+	for _, query := range []cloudapi.BalancerQuery{{}, {ID: created.ID}} {
 		found, err := w.client.LoadBalancers(ctx, query)
 		if err != nil || len(found) != 1 || found[0].Public().PortID != public.PortID {
 			t.Errorf("%+v: got %+v, %v, want port %s", query, found, err, public.PortID)

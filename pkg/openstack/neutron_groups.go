@@ -76,7 +76,7 @@ func (g neutronGroup) toTree() tree.SecurityGroup {
 	return out
 }
 
-// SecurityGroups implements cloudapi.Groups.
+// SecurityGroups implements cloudapi.Cloud.
 func (c *Client) SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error) {
 	query, read := url.Values{"fields": groupFields}, c.groups.read
 	if name != "" {
@@ -100,7 +100,7 @@ func (c *Client) SecurityGroups(ctx context.Context, name string) ([]tree.Securi
 	return out, nil
 }
 
-// CreateSecurityGroup implements cloudapi.Groups. Neutron adds rules that allow all egress.
+// CreateSecurityGroup implements cloudapi.Cloud. Neutron adds rules that allow all egress.
 func (c *Client) CreateSecurityGroup(ctx context.Context, name, description string, stateless bool) (tree.SecurityGroup, error) {
 	var resp struct {
 		Group neutronGroup `json:"security_group"`
@@ -120,7 +120,7 @@ func (c *Client) CreateSecurityGroup(ctx context.Context, name, description stri
 	return created, nil
 }
 
-// DeleteSecurityGroup implements cloudapi.Groups.
+// DeleteSecurityGroup implements cloudapi.Cloud.
 func (c *Client) DeleteSecurityGroup(ctx context.Context, id string) error {
 	err := c.session.Send(ctx, session.Request{Op: opGroupDelete, Service: network, Path: []string{"security-groups", id}})
 	if err != nil {
@@ -130,7 +130,7 @@ func (c *Client) DeleteSecurityGroup(ctx context.Context, id string) error {
 	return err
 }
 
-// CreateRules implements cloudapi.Groups. It makes no call for an empty list.
+// CreateRules implements cloudapi.Cloud. It makes no call for an empty list.
 func (c *Client) CreateRules(ctx context.Context, groupID, description string, rules []tree.RuleMatch) error {
 	if len(rules) == 0 {
 		return nil
@@ -157,7 +157,7 @@ func newRule(groupID, description string, rule tree.RuleMatch) body {
 	return out
 }
 
-// DeleteRule implements cloudapi.Groups.
+// DeleteRule implements cloudapi.Cloud.
 func (c *Client) DeleteRule(ctx context.Context, id string) error {
 	return c.session.Send(ctx, session.Request{Op: opRuleDelete, Service: network, Path: []string{"security-group-rules", id}})
 }

@@ -35,7 +35,7 @@ type neutronSubnet struct {
 	HostRoutes  []neutron.Route `json:"host_routes"`
 }
 
-// ExternalNetworks implements cloudapi.Addresses. The networks
+// ExternalNetworks implements cloudapi.Cloud. The networks
 // are sorted by id.
 func (c *Client) ExternalNetworks(ctx context.Context) ([]tree.Network, error) {
 	found, err := c.externals.Get(ctx, networksAge)
@@ -46,7 +46,7 @@ func (c *Client) ExternalNetworks(ctx context.Context) ([]tree.Network, error) {
 	return out, err
 }
 
-// Subnets implements cloudapi.Addresses. The subnets are sorted by id.
+// Subnets implements cloudapi.Cloud. The subnets are sorted by id.
 func (c *Client) Subnets(ctx context.Context) ([]tree.Subnet, error) {
 	found, err := c.subnets.Get(ctx, networksAge)
 	out := slices.Clone(found)

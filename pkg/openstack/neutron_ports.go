@@ -83,7 +83,7 @@ func (p *neutronPort) port() neutron.Port {
 // that nothing names yet.
 const urgentAge = 5 * time.Second
 
-// Ports implements routes.PortAPI, instances.Cloud and cloudapi.Groups. It returns all ports of the project, with
+// Ports implements routes.PortAPI, instances.Cloud and cloudapi.Cloud. It returns all ports of the project, with
 // one exception. If the client has a scope (SetPortScope), the project has many ports outside it, and maxAge is
 // urgentAge or more, it returns only
 //
@@ -158,13 +158,13 @@ func (c *Client) SetAddressPairs(ctx context.Context, portID string, revision in
 	return c.updatePort(ctx, opPortUpdate, portID, &revision, body{"allowed_address_pairs": desired})
 }
 
-// SetPortGroups implements cloudapi.Groups.
+// SetPortGroups implements cloudapi.Cloud.
 func (c *Client) SetPortGroups(ctx context.Context, portID string, revision int, groupIDs []string) error {
 	_, err := c.updatePort(ctx, opPortUpdate, portID, &revision, body{"security_groups": append([]string{}, groupIDs...)})
 	return err
 }
 
-// DescribePort implements cloudapi.Groups.
+// DescribePort implements cloudapi.Cloud.
 func (c *Client) DescribePort(ctx context.Context, portID, description string) error {
 	_, err := c.updatePort(ctx, opPortDescribe, portID, nil, body{"description": description})
 	return err

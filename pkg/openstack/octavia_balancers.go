@@ -151,7 +151,7 @@ func (c *Client) sendOctavia(ctx context.Context, r session.Request) error {
 // statusFields are what a waiter polls.
 var statusFields = []string{"id", "provisioning_status", "operating_status", "updated_at"}
 
-// LoadBalancers implements cloudapi.Balancers. An id that does not exist yields an empty list.
+// LoadBalancers implements cloudapi.Cloud. An id that does not exist yields an empty list.
 func (c *Client) LoadBalancers(ctx context.Context, query cloudapi.BalancerQuery) ([]tree.Balancer, error) {
 	asked := url.Values{}
 	if query.StatusOnly && query.Name == "" && query.Tag == "" {
@@ -250,7 +250,7 @@ func additionalPort(ports []tree.Port, balancerID, address string) string {
 	return ""
 }
 
-// CreateLoadBalancer implements cloudapi.BalancerWriter.
+// CreateLoadBalancer implements cloudapi.Cloud.
 func (c *Client) CreateLoadBalancer(ctx context.Context, desired tree.Balancer) (tree.Balancer, error) {
 	var resp struct {
 		Balancer octaviaBalancer `json:"loadbalancer"`
@@ -267,7 +267,7 @@ func (c *Client) CreateLoadBalancer(ctx context.Context, desired tree.Balancer) 
 	return created[0], nil
 }
 
-// UpdateLoadBalancer implements cloudapi.BalancerWriter.
+// UpdateLoadBalancer implements cloudapi.Cloud.
 func (c *Client) UpdateLoadBalancer(ctx context.Context, id string, change cloudapi.BalancerChange) error {
 	wanted := body{}
 	setTo(wanted, "name", change.Name)
@@ -279,7 +279,7 @@ func (c *Client) UpdateLoadBalancer(ctx context.Context, id string, change cloud
 	})
 }
 
-// DeleteLoadBalancer implements cloudapi.BalancerWriter.
+// DeleteLoadBalancer implements cloudapi.Cloud.
 func (c *Client) DeleteLoadBalancer(ctx context.Context, id string, cascade bool) error {
 	var query url.Values
 	if cascade {
@@ -288,7 +288,7 @@ func (c *Client) DeleteLoadBalancer(ctx context.Context, id string, cascade bool
 	return c.sendOctavia(ctx, session.Request{Op: opBalancerDelete, Path: []string{"lbaas", "loadbalancers", id}, Query: query})
 }
 
-// FailoverLoadBalancer implements cloudapi.BalancerWriter.
+// FailoverLoadBalancer implements cloudapi.Cloud.
 func (c *Client) FailoverLoadBalancer(ctx context.Context, id string) error {
 	return c.sendOctavia(ctx, session.Request{Op: opBalancerFailover, Path: []string{"lbaas", "loadbalancers", id, "failover"}})
 }

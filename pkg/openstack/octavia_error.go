@@ -78,10 +78,7 @@ var vipErrorClasses = []struct {
 // aborts the transaction: nothing was created (octavia/api/v2/controllers/load_balancer.py, post).
 func classifyCreateError(resp session.ErrorResponse) error {
 	provider := strings.HasPrefix(resp.Message, "Provider '") && strings.Contains(resp.Message, "reports error")
-	switch {
-	case resp.Status == http.StatusForbidden && resp.IsQuota() && strings.HasSuffix(resp.Message, "Member"):
-		return cloudapi.ErrMemberQuota
-	case resp.Status != http.StatusConflict && (resp.Status != http.StatusInternalServerError || !provider):
+	if resp.Status != http.StatusConflict && (resp.Status != http.StatusInternalServerError || !provider) {
 		return nil
 	}
 	for _, refusal := range vipErrorClasses {

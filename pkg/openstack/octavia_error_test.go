@@ -75,7 +75,7 @@ func TestOctaviaErrors(t *testing.T) {
 		{"create", 403, octaviaFault("Policy does not allow this request to be performed."), cloud.ErrDenied},
 		{"create", 400, octaviaFault("Subnet " + otherID + " not found."), cloud.ErrInvalid},
 		{"create", 501, octaviaFault("Provider 'ovn' does not support a requested option: x"), cloud.ErrUnsupported},
-		{"create", 403, octaviaFault("Quota has been met for resources: Member"), cloudapi.ErrMemberQuota},
+		{"create", 403, octaviaFault("Quota has been met for resources: Member"), cloud.ErrQuota},
 		{"create", 409, octaviaFault("IP address 192.0.2.5 already allocated in subnet " + otherID), cloudapi.ErrAddressTaken},
 		{"create", 500, octaviaFault("Internal error"), cloud.ErrAmbiguous},
 		{"create", 500, octaviaFault("Provider 'amphora' reports error: x"), cloudapi.ErrProvider},

@@ -8,7 +8,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"underlay/internal/testing/cloudtest"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
@@ -29,26 +29,26 @@ func TestOctavia_List(t *testing.T) {
 	both := []string{a.ID, b.ID}
 	slices.Sort(both)
 	for _, test := range []struct {
-		query loadbalancer.BalancerQuery
+		query cloudapi.BalancerQuery
 		want  []string
 	}{
-		{loadbalancer.BalancerQuery{}, both},
-		{loadbalancer.BalancerQuery{Name: "one"}, []string{a.ID}},
-		{loadbalancer.BalancerQuery{Tag: "both"}, both},
-		{loadbalancer.BalancerQuery{Tag: "x", Name: "two"}, nil},
-		{loadbalancer.BalancerQuery{ID: a.ID}, []string{a.ID}},
-		{loadbalancer.BalancerQuery{ID: a.ID, Name: "two"}, nil},
-		{loadbalancer.BalancerQuery{ID: a.ID, Tag: "x", StatusOnly: true}, []string{a.ID}},
-		{loadbalancer.BalancerQuery{ID: b.ID, Tag: "x"}, nil},
-		{loadbalancer.BalancerQuery{ID: missing}, nil},
-		{loadbalancer.BalancerQuery{ID: missing, StatusOnly: true}, nil},
-		{loadbalancer.BalancerQuery{Name: "one", StatusOnly: true}, []string{a.ID}},
+		{cloudapi.BalancerQuery{}, both},
+		{cloudapi.BalancerQuery{Name: "one"}, []string{a.ID}},
+		{cloudapi.BalancerQuery{Tag: "both"}, both},
+		{cloudapi.BalancerQuery{Tag: "x", Name: "two"}, nil},
+		{cloudapi.BalancerQuery{ID: a.ID}, []string{a.ID}},
+		{cloudapi.BalancerQuery{ID: a.ID, Name: "two"}, nil},
+		{cloudapi.BalancerQuery{ID: a.ID, Tag: "x", StatusOnly: true}, []string{a.ID}},
+		{cloudapi.BalancerQuery{ID: b.ID, Tag: "x"}, nil},
+		{cloudapi.BalancerQuery{ID: missing}, nil},
+		{cloudapi.BalancerQuery{ID: missing, StatusOnly: true}, nil},
+		{cloudapi.BalancerQuery{Name: "one", StatusOnly: true}, []string{a.ID}},
 	} {
 		found, err := w.client.LoadBalancers(ctx, test.query)
 		var got []string
 		for _, balancer := range found {
 			got = append(got, balancer.ID)
-			if balancer.Provisioning != tree.Active || test.query == (loadbalancer.BalancerQuery{}) && balancer.VIP.Address == "" {
+			if balancer.Provisioning != tree.Active || test.query == (cloudapi.BalancerQuery{}) && balancer.VIP.Address == "" {
 				t.Errorf("%+v: got %+v, want its status", test.query, balancer)
 			}
 		}
@@ -65,7 +65,7 @@ func TestOctavia_AdminListsOwn(t *testing.T) {
 	client := w.adminClient(t)
 	for name, list := range map[string]func(context.Context) (int, error){
 		"load balancers": func(ctx context.Context) (int, error) {
-			found, err := client.LoadBalancers(ctx, loadbalancer.BalancerQuery{})
+			found, err := client.LoadBalancers(ctx, cloudapi.BalancerQuery{})
 			return len(found), err
 		},
 		"listeners": func(ctx context.Context) (int, error) {

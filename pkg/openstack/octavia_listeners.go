@@ -129,7 +129,7 @@ func newListener(desired tree.Listener) body {
 	return out.withoutNone()
 }
 
-// Listeners implements cloudapi.Balancers.
+// Listeners implements cloudapi.Cloud.
 func (c *Client) Listeners(ctx context.Context, balancerID string) ([]tree.Listener, error) {
 	found, err := session.Select(ctx, c.session, partListing(opListenerList, balancerID, "lbaas", "listeners"),
 		func(l *octaviaListener) bool { return isPartOf(balancerID, l.Balancers) })
@@ -162,7 +162,7 @@ func isPartOf(balancerID string, parents []onlyID) bool {
 	return balancerID == "" || slices.Contains(parents, onlyID{ID: balancerID})
 }
 
-// CreateListener implements cloudapi.BalancerWriter.
+// CreateListener implements cloudapi.Cloud.
 func (c *Client) CreateListener(ctx context.Context, balancerID, poolID string, desired tree.Listener) (tree.Listener, error) {
 	wanted := newListener(desired)
 	wanted["loadbalancer_id"] = balancerID
@@ -179,7 +179,7 @@ func (c *Client) CreateListener(ctx context.Context, balancerID, poolID string, 
 	return resp.Listener.toTree(balancerID), nil
 }
 
-// UpdateListener implements cloudapi.BalancerWriter.
+// UpdateListener implements cloudapi.Cloud.
 func (c *Client) UpdateListener(ctx context.Context, id string, change cloudapi.ListenerChange) error {
 	wanted := body{}
 	setTo(wanted, "name", change.Name)
@@ -191,7 +191,7 @@ func (c *Client) UpdateListener(ctx context.Context, id string, change cloudapi.
 	})
 }
 
-// DeleteListener implements cloudapi.BalancerWriter.
+// DeleteListener implements cloudapi.Cloud.
 func (c *Client) DeleteListener(ctx context.Context, id string) error {
 	return c.sendOctavia(ctx, session.Request{Op: opListenerDelete, Path: []string{"lbaas", "listeners", id}})
 }

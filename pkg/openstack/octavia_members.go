@@ -48,7 +48,7 @@ func membersToTree(members []octaviaMember) []tree.Member {
 	return out
 }
 
-// Members implements cloudapi.Balancers.
+// Members implements cloudapi.Cloud.
 func (c *Client) Members(ctx context.Context, poolID string) ([]tree.Member, error) {
 	found, err := session.Collect[octaviaMember](ctx, c.session, session.Listing{
 		Op: opMemberList, Service: octaviaService, Path: []string{"lbaas", "pools", poolID, "members"},
@@ -59,7 +59,7 @@ func (c *Client) Members(ctx context.Context, poolID string) ([]tree.Member, err
 	return membersToTree(found), nil
 }
 
-// StatusMembers implements cloudapi.Balancers.
+// StatusMembers implements cloudapi.Cloud.
 func (c *Client) StatusMembers(ctx context.Context, balancerID string) (map[string][]tree.Member, error) {
 	type pool struct {
 		ID      string          `json:"id"`
@@ -90,7 +90,7 @@ func (c *Client) StatusMembers(ctx context.Context, balancerID string) (map[stri
 	return out, nil
 }
 
-// SetMembers implements cloudapi.BalancerWriter. A nil field gets Octavia's default, also in existing members: weight
+// SetMembers implements cloudapi.Cloud. A nil field gets Octavia's default, also in existing members: weight
 // 1, its own port for the monitor (octavia/api/v2/types/member.py, MemberPOST). The name stays when it is "".
 func (c *Client) SetMembers(ctx context.Context, poolID string, members []tree.Member) error {
 	wanted := make([]body, 0, len(members))
@@ -102,14 +102,14 @@ func (c *Client) SetMembers(ctx context.Context, poolID string, members []tree.M
 	})
 }
 
-// CreateMember implements cloudapi.BalancerWriter.
+// CreateMember implements cloudapi.Cloud.
 func (c *Client) CreateMember(ctx context.Context, poolID string, member tree.Member) error {
 	return c.sendOctavia(ctx, session.Request{
 		Op: opMemberCreate, Path: []string{"lbaas", "pools", poolID, "members"}, Body: body{"member": newMember(member)},
 	})
 }
 
-// UpdateMember implements cloudapi.BalancerWriter. Address, port and
+// UpdateMember implements cloudapi.Cloud. Address, port and
 // subnet are never written: they cannot change.
 func (c *Client) UpdateMember(ctx context.Context, poolID, id string, member tree.Member) error {
 	wanted := changedMember(member)
@@ -121,7 +121,7 @@ func (c *Client) UpdateMember(ctx context.Context, poolID, id string, member tre
 	})
 }
 
-// DeleteMember implements cloudapi.BalancerWriter.
+// DeleteMember implements cloudapi.Cloud.
 func (c *Client) DeleteMember(ctx context.Context, poolID, id string) error {
 	return c.sendOctavia(ctx, session.Request{Op: opMemberDelete, Path: []string{"lbaas", "pools", poolID, "members", id}})
 }

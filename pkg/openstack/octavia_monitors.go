@@ -65,7 +65,7 @@ func newMonitor(desired tree.Monitor) body {
 	return out
 }
 
-// Monitors implements cloudapi.Balancers.
+// Monitors implements cloudapi.Cloud.
 func (c *Client) Monitors(ctx context.Context) ([]tree.Monitor, error) {
 	found, err := session.Collect[octaviaMonitor](ctx, c.session, partListing(opMonitorList, "", "lbaas", "healthmonitors"))
 	if err != nil {
@@ -79,12 +79,12 @@ func (c *Client) Monitors(ctx context.Context) ([]tree.Monitor, error) {
 	return out, nil
 }
 
-// Monitor implements cloudapi.Balancers.
+// Monitor implements cloudapi.Cloud.
 func (c *Client) Monitor(ctx context.Context, id string) (tree.Monitor, error) {
 	return c.monitor(ctx, session.Request{Op: opMonitorGet, Path: []string{"lbaas", "healthmonitors", id}})
 }
 
-// CreateMonitor implements cloudapi.BalancerWriter.
+// CreateMonitor implements cloudapi.Cloud.
 func (c *Client) CreateMonitor(ctx context.Context, poolID string, desired tree.Monitor) (tree.Monitor, error) {
 	wanted := newMonitor(desired)
 	wanted["pool_id"] = poolID
@@ -93,7 +93,7 @@ func (c *Client) CreateMonitor(ctx context.Context, poolID string, desired tree.
 	})
 }
 
-// UpdateMonitor implements cloudapi.BalancerWriter. The type is never
+// UpdateMonitor implements cloudapi.Cloud. The type is never
 // written: it cannot change.
 func (c *Client) UpdateMonitor(ctx context.Context, id string, change tree.Monitor) error {
 	wanted := body{}
@@ -103,7 +103,7 @@ func (c *Client) UpdateMonitor(ctx context.Context, id string, change tree.Monit
 	})
 }
 
-// DeleteMonitor implements cloudapi.BalancerWriter.
+// DeleteMonitor implements cloudapi.Cloud.
 func (c *Client) DeleteMonitor(ctx context.Context, id string) error {
 	return c.sendOctavia(ctx, session.Request{Op: opMonitorDelete, Path: []string{"lbaas", "healthmonitors", id}})
 }

@@ -140,7 +140,7 @@ func newPoolWithChildren(desired tree.Pool) body {
 	return out
 }
 
-// Pools implements cloudapi.Balancers.
+// Pools implements cloudapi.Cloud.
 func (c *Client) Pools(ctx context.Context, balancerID string) ([]tree.Pool, error) {
 	found, err := session.Select(ctx, c.session, partListing(opPoolList, balancerID, "lbaas", "pools"),
 		func(p *octaviaPool) bool { return isPartOf(balancerID, p.Balancers) })
@@ -155,7 +155,7 @@ func (c *Client) Pools(ctx context.Context, balancerID string) ([]tree.Pool, err
 	return out, nil
 }
 
-// CreatePool implements cloudapi.BalancerWriter.
+// CreatePool implements cloudapi.Cloud.
 func (c *Client) CreatePool(ctx context.Context, balancerID string, desired tree.Pool) (tree.Pool, error) {
 	wanted := newPool(desired)
 	wanted["loadbalancer_id"] = balancerID
@@ -171,7 +171,7 @@ func (c *Client) CreatePool(ctx context.Context, balancerID string, desired tree
 	return resp.Pool.toTree(balancerID), nil
 }
 
-// UpdatePool implements cloudapi.BalancerWriter.
+// UpdatePool implements cloudapi.Cloud.
 func (c *Client) UpdatePool(ctx context.Context, id string, change cloudapi.PoolChange) error {
 	wanted := body{}
 	setTo(wanted, "name", change.Name)
@@ -201,7 +201,7 @@ func (c *Client) setTLSDefaults(ctx context.Context, wanted body) error {
 	return nil
 }
 
-// DeletePool implements cloudapi.BalancerWriter.
+// DeletePool implements cloudapi.Cloud.
 func (c *Client) DeletePool(ctx context.Context, id string) error {
 	return c.sendOctavia(ctx, session.Request{Op: opPoolDelete, Path: []string{"lbaas", "pools", id}})
 }

@@ -18,7 +18,7 @@ const versionAge = time.Hour
 
 var opBalancingVersions = session.Operation{Name: "loadbalancer_version_list", Method: http.MethodGet}
 
-// APIVersion implements cloudapi.Balancers.
+// APIVersion implements cloudapi.Cloud.
 func (c *Client) APIVersion(ctx context.Context) (tree.Version, error) {
 	return c.octaviaVersion.Get(ctx, versionAge)
 }

@@ -9,7 +9,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/testing/cloudtest"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
@@ -79,10 +79,10 @@ func (cc *crowdedCloud) checkLists(t *testing.T) {
 	hasLength(c.Subnets(ctx))(t, "subnets", crowd+3)
 	hasLength(c.FloatingIPs(ctx, ""))(t, "floating IPs", crowd)
 	hasLength(c.SecurityGroups(ctx, "same"))(t, "security groups", crowd)
-	hasLength(c.LoadBalancers(ctx, loadbalancer.BalancerQuery{}))(t, "load balancers", crowd+1)
-	hasLength(c.LoadBalancers(ctx, loadbalancer.BalancerQuery{StatusOnly: true}))(t, "their status", crowd+1)
-	hasLength(c.LoadBalancers(ctx, loadbalancer.BalancerQuery{Name: "same", StatusOnly: true}))(t, "by name", crowd)
-	hasLength(c.LoadBalancers(ctx, loadbalancer.BalancerQuery{Tag: "tag"}))(t, "by tag", crowd)
+	hasLength(c.LoadBalancers(ctx, cloudapi.BalancerQuery{}))(t, "load balancers", crowd+1)
+	hasLength(c.LoadBalancers(ctx, cloudapi.BalancerQuery{StatusOnly: true}))(t, "their status", crowd+1)
+	hasLength(c.LoadBalancers(ctx, cloudapi.BalancerQuery{Name: "same", StatusOnly: true}))(t, "by name", crowd)
+	hasLength(c.LoadBalancers(ctx, cloudapi.BalancerQuery{Tag: "tag"}))(t, "by tag", crowd)
 	hasLength(c.Listeners(ctx, cc.balancer))(t, "listeners", crowd)
 	hasLength(c.Listeners(ctx, ""))(t, "all listeners", crowd+1)
 	hasLength(c.Pools(ctx, cc.balancer))(t, "pools", crowd)
@@ -115,7 +115,7 @@ func TestLists_OperatorSettings(t *testing.T) {
 func TestLists_OctaviaWithoutPageSizeTakesOneCall(t *testing.T) {
 	w := newBalancerCloud(t, simulator.Options{Paging: simulator.Paging{OctaviaMaxLimit: -1}})
 	w.AddLoadBalancer(w.plain("one"))
-	hasLength(w.client.LoadBalancers(t.Context(), loadbalancer.BalancerQuery{}))(t, "load balancers", 1)
+	hasLength(w.client.LoadBalancers(t.Context(), cloudapi.BalancerQuery{}))(t, "load balancers", 1)
 	w.calls(t, map[string]int{"POST /v3/auth/tokens": 1, "GET /v2/lbaas/loadbalancers": 1})
 }
 

@@ -10,6 +10,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/step"
 )
 
@@ -102,12 +103,8 @@ func (r *routerBatch) blockedByRoute(ctx context.Context, attached attachment) e
 	if !errors.Is(err, cloud.ErrInvalid) {
 		return nil
 	}
-	const most = 5
-	if len(strays) > most {
-		strays = append(strays[:most], fmt.Sprintf("and %d more", len(strays)-most))
-	}
 	return fmt.Errorf("the router accepts no change because Neutron considers one of its existing routes invalid; remove "+
-		"that route first. These routes have a next hop on no subnet of the router: %s: %w", strings.Join(strays, ", "), err)
+		"that route first. These routes have a next hop on no subnet of the router: %s: %w", strings.Join(lists.Abridged(strays, 5), ", "), err)
 }
 
 // dropUnreachable drops the pairs whose next hop the router does not reach any more,

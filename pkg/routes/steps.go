@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/step"
 )
 
@@ -68,13 +69,5 @@ func (s SetPairs) String() string {
 
 // routeList formats routes for messages; a long list is truncated.
 func routeList(routes []Route) string {
-	const most = 10
-	var texts []string
-	for _, r := range routes[:min(len(routes), most)] {
-		texts = append(texts, r.Destination+" via "+r.NextHop)
-	}
-	if rest := len(routes) - most; rest > 0 {
-		texts = append(texts, fmt.Sprintf("and %d more", rest))
-	}
-	return strings.Join(texts, ", ")
+	return strings.Join(lists.Abridged(lists.Map(routes, func(r Route) string { return r.Destination + " via " + r.NextHop }), 10), ", ")
 }

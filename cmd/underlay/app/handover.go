@@ -13,6 +13,7 @@ import (
 	"underlay/pkg/config"
 	"underlay/pkg/handover"
 	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/leftovers"
 )
 
@@ -120,7 +121,7 @@ func (o *handoverOptions) readRequest(args []string, namespace string) error {
 func (o *handoverOptions) clients(s *clusterState) (c *handover.Clients, err error) {
 	c = &handover.Clients{
 		Cloud: s.cloud, Storage: s.storage, New: s.kubernetes, Name: o.clusterName,
-		Preview: func(ctx context.Context, api loadbalancer.Cloud) ([]loadbalancer.Preview, error) {
+		Preview: func(ctx context.Context, api cloudapi.Cloud) ([]loadbalancer.Preview, error) {
 			if s.setup.ServicesOff != "" {
 				return nil, errors.New("this cluster keeps no load balancers: " + s.setup.ServicesOff)
 			}

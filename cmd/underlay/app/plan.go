@@ -15,6 +15,7 @@ import (
 	"underlay/internal/secrets"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/routes"
 )
@@ -114,7 +115,7 @@ func (o *clusterOptions) planChanges(ctx context.Context, s *clusterState) (*pla
 }
 
 // planServices returns what the controller manager would do for the Services in a cloud.
-func (o *clusterOptions) planServices(ctx context.Context, s *clusterState, api loadbalancer.Cloud) ([]loadbalancer.Preview, error) {
+func (o *clusterOptions) planServices(ctx context.Context, s *clusterState, api cloudapi.Cloud) ([]loadbalancer.Preview, error) {
 	options := loadbalancer.Options{
 		Config: s.config.LoadBalancer, Classes: s.config.LoadBalancerClasses, ClusterCIDRs: o.ranges, ClusterName: o.clusterName,
 		Certificates: s.cloud,

@@ -17,8 +17,8 @@ import (
 	"underlay/internal/step"
 	"underlay/pkg/config"
 	"underlay/pkg/explain"
-	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -59,7 +59,7 @@ func readBalancerState(ctx context.Context, s *clusterState) (*balancerState, er
 		cloud: s.cloud, failedMonitors: map[string]bool{}, routers: map[string][]*neutron.RouterState{}, trees: map[string]*tree.Balancer{}, unread: map[string]error{},
 	}
 	var err error
-	if b.Balancers, err = s.cloud.LoadBalancers(ctx, loadbalancer.BalancerQuery{}); err != nil {
+	if b.Balancers, err = s.cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{}); err != nil {
 		if unlessAbsent(err) == nil && len(s.balancedServices()) == 0 {
 			return nil, nil
 		}
@@ -156,7 +156,7 @@ func (b *balancerState) complete(ctx context.Context, in *assign.Input, service 
 
 // addUnlisted adds a load balancer of another project, if it exists.
 func (b *balancerState) addUnlisted(ctx context.Context, in *assign.Input, id string) error {
-	found, err := b.cloud.LoadBalancers(ctx, loadbalancer.BalancerQuery{ID: id})
+	found, err := b.cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
 	if err != nil || len(found) == 0 || found[0].Provisioning == tree.Deleted {
 		return err
 	}

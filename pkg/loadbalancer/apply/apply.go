@@ -130,9 +130,8 @@ func (r *run) pending() bool {
 // needsVerification reports whether the cloud has to be read between two steps. Octavia accepts a change before it
 // tries it, so nothing is removed, switched or made public until the parts that were written show that they work.
 func (r *run) needsVerification(last, next step.Step) bool {
-	if _, stored := last.(plan.StoreCertificate); stored {
-		_, more := next.(plan.StoreCertificate)
-		return !more // the next plan has the references
+	if step.Is[plan.StoreCertificate](last) {
+		return !step.Is[plan.StoreCertificate](next) // the next plan has the references
 	}
 	if plan.WritesTLS(last) {
 		return true
@@ -226,12 +225,4 @@ func (r *run) started(work inventory.Work, err error) error {
 func (r *run) changed(err error) error {
 	r.added = r.added || err == nil
 	return r.started(inventory.Change, err)
-}
-
-// ignoreNotFound returns nil for cloud.ErrNotFound, which means that a deletion has nothing to do.
-func ignoreNotFound(err error) error {
-	if errors.Is(err, cloud.ErrNotFound) {
-		return nil
-	}
-	return err
 }

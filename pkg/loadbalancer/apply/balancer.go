@@ -43,7 +43,7 @@ func (r *run) applyOctavia(ctx context.Context, s step.Step, pool string) error 
 		if err := r.checkReplacement(ctx, s); err != nil {
 			return err
 		}
-		return r.started(inventory.Delete, ignoreNotFound(r.Cloud.DeleteLoadBalancer(ctx, s.ID, s.Cascade)))
+		return r.started(inventory.Delete, cloud.IgnoreNotFound(r.Cloud.DeleteLoadBalancer(ctx, s.ID, s.Cascade)))
 	case plan.FailoverLoadBalancer:
 		err := r.Cloud.FailoverLoadBalancer(ctx, s.ID)
 		if !cloud.Unauthenticated(err) && (errors.Is(err, cloud.ErrDenied) || errors.Is(err, cloud.ErrUnsupported)) {
@@ -63,7 +63,7 @@ func (r *run) applyOctavia(ctx context.Context, s step.Step, pool string) error 
 		if err := r.checkListenerReplacement(ctx, s.For); err != nil {
 			return err
 		}
-		return r.started(inventory.Change, ignoreNotFound(r.Cloud.DeleteListener(ctx, s.ID)))
+		return r.started(inventory.Change, cloud.IgnoreNotFound(r.Cloud.DeleteListener(ctx, s.ID)))
 	default:
 		return r.applyPool(ctx, s, pool)
 	}
@@ -78,7 +78,7 @@ func (r *run) applyPool(ctx context.Context, s step.Step, pool string) error {
 	case plan.UpdatePool:
 		return r.changed(r.Cloud.UpdatePool(ctx, pool, cloudapi.PoolChange{Settings: s.Settings, Name: s.Name, Tags: s.Tags}))
 	case plan.DeletePool:
-		return r.started(inventory.Change, ignoreNotFound(r.Cloud.DeletePool(ctx, s.ID)))
+		return r.started(inventory.Change, cloud.IgnoreNotFound(r.Cloud.DeletePool(ctx, s.ID)))
 	case plan.SetMembers:
 		return r.setMembers(ctx, pool, &s)
 	case plan.CreateMonitor:
@@ -87,7 +87,7 @@ func (r *run) applyPool(ctx context.Context, s step.Step, pool string) error {
 	case plan.UpdateMonitor:
 		return r.changed(r.Cloud.UpdateMonitor(ctx, s.ID, s.Change))
 	case plan.DeleteMonitor:
-		return r.started(inventory.Change, ignoreNotFound(r.Cloud.DeleteMonitor(ctx, s.ID)))
+		return r.started(inventory.Change, cloud.IgnoreNotFound(r.Cloud.DeleteMonitor(ctx, s.ID)))
 	default:
 		return fmt.Errorf("apply step %v: unknown step type", s)
 	}

@@ -53,7 +53,7 @@ func (a *Applier) tryCleanUp(ctx context.Context, balancerID string, current fun
 	}
 	result := a.Run(ctx, Job{Actual: &tree.Actual{Balancer: b}, Steps: []step.Step{s}})
 	if result.Err != nil || b == nil {
-		return ignoreNotFound(result.Err)
+		return cloud.IgnoreNotFound(result.Err)
 	}
 	if result.Status.Pending() {
 		if result.Status, err = a.Inventory.Await(ctx, b.ID, inventory.Unknown); err != nil {

@@ -1,14 +1,15 @@
 package apply
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
+	"k8s.io/utils/ptr"
+
 	"underlay/internal/cloud"
-	"underlay/pkg/loadbalancer/internal/lists"
+	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -109,7 +110,7 @@ func (c *memberChange) replaceAll(ctx context.Context) ([]tree.Member, error) {
 // adds less what it removes (octavia/api/v2/controllers/member.py, put), so members removed in the same call free
 // quota.
 func (c *memberChange) addInChunks(stay, join []tree.Member, send func([]tree.Member) error) ([]tree.Member, error) {
-	slices.SortStableFunc(join, func(a, b tree.Member) int { return cmp.Compare(draining(a), draining(b)) })
+	slices.SortStableFunc(join, func(a, b tree.Member) int { return ptr.Deref(b.Weight, 1) - ptr.Deref(a.Weight, 1) }) // draining ones last
 	taken, room := stay, len(join)
 	if errors.Is(c.refused, cloud.ErrQuota) {
 		room-- // the full set is known to be too large
@@ -140,14 +141,6 @@ func (c *memberChange) addInChunks(stay, join []tree.Member, send func([]tree.Me
 	return taken, nil
 }
 
-// draining is 1 for a member that takes no new connections.
-func draining(m tree.Member) int {
-	if m.Weight != nil && *m.Weight == 0 {
-		return 1
-	}
-	return 0
-}
-
 // halves splits a list in two; a single member has been tried already.
 func halves(members []tree.Member) [][]tree.Member {
 	if len(members) < 2 {
@@ -168,7 +161,7 @@ func (c *memberChange) oneByOne(ctx context.Context) ([]tree.Member, error) {
 	drop := func() error {
 		old := leave[0]
 		leave = leave[1:]
-		return c.call(ctx, func() error { return ignoreNotFound(c.Cloud.DeleteMember(ctx, c.pool, old.ID)) })
+		return c.call(ctx, func() error { return cloud.IgnoreNotFound(c.Cloud.DeleteMember(ctx, c.pool, old.ID)) })
 	}
 	for _, m := range c.step.Members {
 		at := slices.IndexFunc(current, func(old tree.Member) bool { return old.Target == m.Target })

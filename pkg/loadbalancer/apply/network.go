@@ -38,7 +38,7 @@ func (r *run) applyAddress(ctx context.Context, s step.Step) error {
 	case plan.DescribeFloatingIP:
 		return r.updateFloatingIP(ctx, s.ID, nil, &s.Description)
 	case plan.DeleteFloatingIP:
-		err := ignoreNotFound(r.Cloud.DeleteFloatingIP(ctx, s.ID))
+		err := cloud.IgnoreNotFound(r.Cloud.DeleteFloatingIP(ctx, s.ID))
 		if err == nil {
 			r.Inventory.FloatingIPs.Remove(s.ID)
 		}
@@ -108,11 +108,11 @@ func (r *run) applyGroup(ctx context.Context, s step.Step) error {
 		return r.Cloud.CreateRules(ctx, r.groupID(s.Group), s.Description, s.Rules)
 	case plan.DeleteRule:
 		r.wroteRules = true
-		return ignoreNotFound(r.Cloud.DeleteRule(ctx, s.ID))
+		return cloud.IgnoreNotFound(r.Cloud.DeleteRule(ctx, s.ID))
 	case plan.SetPortGroups:
 		return r.setPortGroups(ctx, s)
 	case plan.DeleteSecurityGroup:
-		err := ignoreNotFound(r.Cloud.DeleteSecurityGroup(ctx, s.ID))
+		err := cloud.IgnoreNotFound(r.Cloud.DeleteSecurityGroup(ctx, s.ID))
 		if err == nil {
 			r.Inventory.Groups.Remove(s.ID)
 		}

@@ -9,9 +9,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/cloud-provider/service/helpers"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -277,10 +277,7 @@ func (a *assigner) floatingIP(address string) *tree.FloatingIP {
 
 // floatingIPsOf returns those that lead to a load balancer.
 func (a *assigner) floatingIPsOf(b *tree.Balancer) []*tree.FloatingIP {
-	port := b.Public().PortID
-	return lists.Filter(a.FloatingIPs, func(f *tree.FloatingIP) bool {
-		return f.PortID == port && port != "" && (f.FixedIP == "" || b.HasVIP(f.FixedIP))
-	})
+	return lists.Filter(a.FloatingIPs, func(f *tree.FloatingIP) bool { return b.Behind(*f) })
 }
 
 // hasAddress reports whether an address leads to a load balancer.

@@ -10,14 +10,15 @@ package assign
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -64,8 +65,9 @@ type Grant struct {
 	Reserved map[tree.Key]string
 	// Withheld is why no floating IP may be attached, Taken why the one that it asks for is not its to have; or "".
 	Withheld, Taken string
-	// GuestAddress is the floating IP that the guests of its load balancer show, unless it shows another; or "".
-	GuestAddress string
+	// Shown is the address by which it is known; GuestAddress the floating IP that the guests of its load balancer
+	// show, unless it shows another; or "".
+	Shown, GuestAddress string
 	// Lost: the address that it shows is not its own any more. Awaited: it is, but another Service has to restore it.
 	Lost, Awaited bool
 	// Restores: its load balancer has no owner any more, so it may attach the floating IP that it shows again.
@@ -127,19 +129,19 @@ func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
 
 // NeedsProof reports whether Of needs Input.Ports and Input.Subnets.
 func NeedsProof(in *Input) bool {
-	for _, b := range in.Trees {
-		if !in.Cluster.Marked(b.Tags, b.Description) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(slices.Collect(maps.Values(in.Trees)), func(b *tree.Balancer) bool { return !in.Cluster.Marked(b.Tags, b.Description) })
 }
 
 // Of returns the grant of a Service. leaving: it no longer wants a load balancer.
 func Of(in *Input, service *v1.Service, leaving bool) Grant {
 	a := newAssigner(in, service)
 	a.claim, a.leaving = a.claimOf(service), leaving
-	a.grant.Guest = a.claim.SharedWith != ""
+	if b, recorded := in.Trees[a.named], service.Annotations[spec.LoadBalancerAddress]; a.claim.Shown == "" && b != nil && b.HasVIP(recorded) {
+		if _, hasParts := a.namesOn(b); hasParts {
+			a.claim.Shown = recorded // somebody has cleared the status, and its clients still use the address
+		}
+	}
+	a.grant.Guest, a.grant.Shown = a.claim.SharedWith != "", a.claim.Shown
 	a.chooseBalancer()
 	a.freeAddress()
 	if b := a.grant.Balancer; b != nil && leaving {

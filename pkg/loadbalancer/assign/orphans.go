@@ -9,8 +9,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/cloud-provider/service/helpers"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -183,7 +183,7 @@ func (o *orphanSearch) balancerStays(b *tree.Balancer, shown bool) bool {
 // the cluster's mark a tag may be that of another cluster with the same name, so it counts only if a marked object
 // names the same Service.
 func (o *orphanSearch) vanishedTags(b *tree.Balancer, marked bool) (gone []string, used bool) {
-	parts := ServicesOfParts(b)
+	parts := b.ServicesOfParts()
 	names, tags := []string{o.cluster.Name}, lists.Unique(append(slices.Concat(parts...), b.Tags...))
 	var repeated []string
 	if marked {
@@ -206,15 +206,4 @@ func (o *orphanSearch) vanishedTags(b *tree.Balancer, marked bool) (gone []strin
 		}
 	}
 	return gone, used
-}
-
-// ServicesOfParts returns owner.ServicesOfPart for each of b.Listeners and b.Pools.
-func ServicesOfParts(b *tree.Balancer) (parts [][]string) {
-	for i := range b.Listeners {
-		parts = append(parts, owner.ServicesOfPart(b.Listeners[i].Tags, b.Listeners[i].Name))
-	}
-	for i := range b.Pools {
-		parts = append(parts, owner.ServicesOfPart(b.Pools[i].Tags, b.Pools[i].Name))
-	}
-	return parts
 }

@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -81,15 +82,8 @@ func usersOf(b *tree.Balancer) map[string]bool {
 	for _, name := range owner.ServicesOfPart(b.Tags, "") {
 		users[name] = false
 	}
-	for i := range b.Listeners {
-		for _, name := range owner.ServicesOfPart(b.Listeners[i].Tags, b.Listeners[i].Name) {
-			users[name] = true
-		}
-	}
-	for _, pool := range b.AllPools() {
-		for _, name := range owner.ServicesOfPart(pool.Tags, pool.Name) {
-			users[name] = true
-		}
+	for _, name := range slices.Concat(b.ServicesOfParts()...) {
+		users[name] = true
 	}
 	return users
 }
@@ -166,12 +160,9 @@ func (a *assigner) membersArePods(b *tree.Balancer, name string) bool {
 
 // nodeOfPod returns the node that has the member in a pod CIDR, or nil.
 func (a *assigner) nodeOfPod(m tree.Member) *v1.Node {
-	for _, node := range a.Nodes {
-		if slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool { return (&tree.Subnet{CIDR: cidr}).Contains(m.Address) }) {
-			return node
-		}
-	}
-	return nil
+	return lists.Find(a.Nodes, func(node *v1.Node) bool {
+		return slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool { return (&tree.Subnet{CIDR: cidr}).Contains(m.Address) })
+	})
 }
 
 // nodesAmong returns the members that are nodes of this cluster. Those of another cluster may have the same addresses

@@ -48,11 +48,8 @@ func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []
 	return all
 }
 
-// note records whether there may be certificates of a name. It does nothing without a census.
+// note records whether there may be certificates of a name.
 func (c *Census) note(name string, some bool) {
-	if c == nil {
-		return
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.names == nil {
@@ -65,9 +62,6 @@ func (c *Census) note(name string, some bool) {
 
 // found reports whether a Service of this name may have certificates.
 func (c *Census) found(service owner.Service) bool {
-	if c == nil {
-		return false
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.names[owner.CertificateName(service)]

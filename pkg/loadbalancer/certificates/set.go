@@ -24,7 +24,7 @@ type Secrets func(ctx context.Context, namespace, name string) (*v1.Secret, erro
 // Set has the certificates of one Service in Barbican. It lists them once, so that a Service at rest makes no calls.
 // It is not safe for concurrent use.
 type Set struct {
-	// Barbican, Secrets and Census may be nil.
+	// Barbican and Secrets may be nil.
 	Barbican cloudapi.Certificates
 	Secrets  Secrets
 	Census   *Census
@@ -201,10 +201,8 @@ var ErrNotDeletable = errors.New("it is left in Barbican")
 
 // Delete deletes a certificate. One that may not be deleted is no longer the Service's.
 func (s *Set) Delete(ctx context.Context, ref string) error {
-	err := s.Barbican.DeleteCertificate(ctx, ref)
+	err := cloud.IgnoreNotFound(s.Barbican.DeleteCertificate(ctx, ref))
 	switch {
-	case errors.Is(err, cloud.ErrNotFound):
-		err = nil
 	case cloud.Forbidden(err), errors.Is(err, cloud.ErrInvalid), errors.Is(err, cloud.ErrUnsupported):
 		err = fmt.Errorf("%w; %w", err, ErrNotDeletable)
 	case err != nil:

@@ -39,7 +39,7 @@ func withShop(t *testing.T, test func(*testing.T, *shop)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &shop{t: t, cloud: cloudtest.New(simulator.Options{})}
 		s.Set = certificates.Set{
-			Barbican: cloudtest.Client(t, s.cloud, openstack.New, openstack.Options{}), Service: owner.Service{Namespace: "shop", Name: "web"}, Memory: &retry.Memory{},
+			Barbican: cloudtest.Client(t, s.cloud, openstack.New, openstack.Options{}), Service: owner.Service{Namespace: "shop", Name: "web"}, Memory: &retry.Memory{}, Census: &certificates.Census{},
 			Secrets: func(context.Context, string, string) (*v1.Secret, error) { return s.secret, nil },
 		}
 		if err := s.renew(); err != nil {

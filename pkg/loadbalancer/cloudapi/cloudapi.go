@@ -16,8 +16,6 @@ import (
 
 // Errors of CreateLoadBalancer for which the error class alone is not specific enough.
 var (
-	// ErrMemberQuota: only the member quota is exceeded; the request would succeed without members.
-	ErrMemberQuota = fmt.Errorf("%w for members", cloud.ErrQuota)
 	// ErrAddressTaken: Octavia reports that the address is in use.
 	ErrAddressTaken = fmt.Errorf("%w for its address", cloud.ErrInvalid)
 	// ErrProvider: the provider failed for a reason of its own.
@@ -27,8 +25,8 @@ var (
 // ErrNoGateway means that no router connects the port's subnet to the floating IP's network.
 var ErrNoGateway = fmt.Errorf("%w without a router", cloud.ErrInvalid)
 
-// Balancers reads load balancers and their parts. An empty id means: all of the project.
-type Balancers interface {
+// Cloud has the calls of Octavia and Neutron. In those that list, an empty id means: all of the project.
+type Cloud interface {
 	// APIVersion is the newest API version; cached by the implementation for an hour.
 	APIVersion(ctx context.Context) (tree.Version, error)
 	// LoadBalancers lists without listeners and pools. If an additional VIP has its own port and Octavia does not
@@ -45,18 +43,7 @@ type Balancers interface {
 	// StatusMembers reads the status tree: the members of every pool by pool id,
 	// with target, name and statuses; their other fields are nil.
 	StatusMembers(ctx context.Context, balancerID string) (map[string][]tree.Member, error)
-}
 
-// BalancerQuery selects load balancers; empty fields match all.
-type BalancerQuery struct {
-	ID, Name string
-	Tag      string
-	// StatusOnly asks for id and statuses alone: what a waiter polls.
-	StatusOnly bool
-}
-
-// BalancerWriter creates, changes and deletes load balancers and their parts.
-type BalancerWriter interface {
 	// CreateLoadBalancer creates the whole tree in one call. The result has the ids that Octavia returns, including the
 	// VIP's port and address.
 	CreateLoadBalancer(ctx context.Context, desired tree.Balancer) (tree.Balancer, error)
@@ -86,6 +73,46 @@ type BalancerWriter interface {
 	CreateMonitor(ctx context.Context, poolID string, desired tree.Monitor) (tree.Monitor, error)
 	UpdateMonitor(ctx context.Context, id string, change tree.Monitor) error
 	DeleteMonitor(ctx context.Context, id string) error
+
+	// FloatingIPs lists those attached to a port, or all of the project ("").
+	FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error)
+	// CreateFloatingIP creates it on the port; subnetID "" and address "" mean any.
+	CreateFloatingIP(ctx context.Context, intent FloatingIPRequest) (tree.FloatingIP, error)
+	// UpdateFloatingIP attaches it to the port and address of a VIP, detaches it (no port)
+	// or leaves it (nil), and writes the description where not nil.
+	UpdateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) (tree.FloatingIP, error)
+	DeleteFloatingIP(ctx context.Context, id string) error
+	// ExternalNetworks lists router:external networks; cached for ten minutes.
+	ExternalNetworks(ctx context.Context) ([]tree.Network, error)
+	// Subnets lists all subnets that the project sees; cached for ten minutes.
+	Subnets(ctx context.Context) ([]tree.Subnet, error)
+	// Gateways returns the external networks of the routers on a subnet: a call for their
+	// ports, and one for each router.
+	Gateways(ctx context.Context, subnetID string) (tree.Gateways, error)
+
+	// SecurityGroups lists with rules: those of this name, or all of the project ("").
+	SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error)
+	CreateSecurityGroup(ctx context.Context, name, description string, stateless bool) (tree.SecurityGroup, error)
+	DeleteSecurityGroup(ctx context.Context, id string) error
+	// CreateRules creates all rules in one call, or none.
+	CreateRules(ctx context.Context, groupID, description string, rules []tree.RuleMatch) error
+	DeleteRule(ctx context.Context, id string) error
+	// Ports lists the project's ports, from a shared list at most maxAge
+	// old (0: read now). The caller must not modify it.
+	Ports(ctx context.Context, maxAge time.Duration) ([]tree.Port, error)
+	// SetPortGroups replaces the port's groups if it still has this revision (If-Match), else cloud.ErrBusy. The shared
+	// list is updated with the result.
+	SetPortGroups(ctx context.Context, portID string, revision int, groupIDs []string) error
+	// DescribePort writes a port's description.
+	DescribePort(ctx context.Context, portID, description string) error
+}
+
+// BalancerQuery selects load balancers; empty fields match all.
+type BalancerQuery struct {
+	ID, Name string
+	Tag      string
+	// StatusOnly asks for id and statuses alone: what a waiter polls.
+	StatusOnly bool
 }
 
 // BalancerChange is an update of a load balancer; nil leaves a field.
@@ -110,54 +137,8 @@ type PoolChange struct {
 	Tags     []string
 }
 
-// Addresses reads and writes floating IPs and what they are chosen from.
-type Addresses interface {
-	// FloatingIPs lists those attached to a port, or all of the project ("").
-	FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error)
-	// CreateFloatingIP creates it on the port; subnetID "" and address "" mean any.
-	CreateFloatingIP(ctx context.Context, intent FloatingIPRequest) (tree.FloatingIP, error)
-	// UpdateFloatingIP attaches it to the port and address of a VIP, detaches it (no port)
-	// or leaves it (nil), and writes the description where not nil.
-	UpdateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) (tree.FloatingIP, error)
-	DeleteFloatingIP(ctx context.Context, id string) error
-	// ExternalNetworks lists router:external networks; cached for ten minutes.
-	ExternalNetworks(ctx context.Context) ([]tree.Network, error)
-	// Subnets lists all subnets that the project sees; cached for ten minutes.
-	Subnets(ctx context.Context) ([]tree.Subnet, error)
-	// Gateways returns the external networks of the routers on a subnet: a call for their
-	// ports, and one for each router.
-	Gateways(ctx context.Context, subnetID string) (tree.Gateways, error)
-}
-
 // FloatingIPRequest is a floating IP to be created. FixedIP is the port address that it maps to.
 type FloatingIPRequest struct{ NetworkID, SubnetID, Address, PortID, FixedIP, Description string }
-
-// Groups reads and writes security groups and the ports that carry them.
-type Groups interface {
-	// SecurityGroups lists with rules: those of this name, or all of the project ("").
-	SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error)
-	CreateSecurityGroup(ctx context.Context, name, description string, stateless bool) (tree.SecurityGroup, error)
-	DeleteSecurityGroup(ctx context.Context, id string) error
-	// CreateRules creates all rules in one call, or none.
-	CreateRules(ctx context.Context, groupID, description string, rules []tree.RuleMatch) error
-	DeleteRule(ctx context.Context, id string) error
-	// Ports lists the project's ports, from a shared list at most maxAge
-	// old (0: read now). The caller must not modify it.
-	Ports(ctx context.Context, maxAge time.Duration) ([]tree.Port, error)
-	// SetPortGroups replaces the port's groups if it still has this revision (If-Match), else cloud.ErrBusy. The shared
-	// list is updated with the result.
-	SetPortGroups(ctx context.Context, portID string, revision int, groupIDs []string) error
-	// DescribePort writes a port's description.
-	DescribePort(ctx context.Context, portID, description string) error
-}
-
-// Cloud combines all of these interfaces.
-type Cloud interface {
-	Balancers
-	BalancerWriter
-	Addresses
-	Groups
-}
 
 // Certificates keeps certificates where Octavia reads them.
 type Certificates interface {

@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"underlay/internal/lists"
 	"underlay/internal/poll"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -86,14 +87,9 @@ func (i *Inventory) Ports(ctx context.Context, maxAge time.Duration, ids []strin
 		return nil, fmt.Errorf("list ports: %w", err)
 	}
 	wanted := sets.New(ids...)
-	var found []tree.Port
-	for j := range all {
-		carries := slices.ContainsFunc(groups, func(g tree.SecurityGroup) bool { return slices.Contains(all[j].SecurityGroupIDs, g.ID) })
-		if carries || wanted.Has(all[j].ID) {
-			found = append(found, all[j])
-		}
-	}
-	return found, nil
+	return lists.Filter(all, func(p tree.Port) bool {
+		return wanted.Has(p.ID) || slices.ContainsFunc(groups, func(g tree.SecurityGroup) bool { return slices.Contains(p.SecurityGroupIDs, g.ID) })
+	}), nil
 }
 
 // CreateTimeout is how long Octavia may work on a request to create a load balancer.

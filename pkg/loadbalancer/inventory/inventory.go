@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/poll"
 	"underlay/internal/sharedread"
 	"underlay/pkg/loadbalancer/cloudapi"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 

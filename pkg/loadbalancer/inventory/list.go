@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"underlay/internal/lists"
 	"underlay/internal/sharedread"
-	"underlay/pkg/loadbalancer/internal/lists"
 )
 
 // List has all objects of one kind in the project. Callers at the same time share one read.

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/cloudapi"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
@@ -95,10 +95,7 @@ func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Bal
 	case plan.SetPortGroups:
 		return onCurrentPort(ctx, r.cloud, s)
 	case DeleteStrayPort: // no plan of a Service has it, so the applier does not know it
-		if err := deleteStray(ctx, r.cloud, s); !errors.Is(err, cloud.ErrNotFound) {
-			return nil, err
-		}
-		return nil, nil
+		return nil, cloud.IgnoreNotFound(deleteStray(ctx, r.cloud, s))
 	}
 	update, _ := s.(plan.UpdateLoadBalancer)
 	switch {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"underlay/pkg/loadbalancer/internal/lists"
+	"underlay/internal/lists"
 )
 
 // Cluster is one cluster that has something in a project.

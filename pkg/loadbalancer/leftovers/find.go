@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/step"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )

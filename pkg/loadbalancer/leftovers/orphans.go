@@ -6,10 +6,10 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/assign"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 

@@ -5,10 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/text"
-	"underlay/pkg/loadbalancer/assign"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -27,7 +26,7 @@ func (f *finder) partsOf(b *tree.Balancer) parts {
 	names, own := f.names(b), markOfBalancer(b).belongsTo(f.selector)
 	var repeated []string
 	if own && len(markOfBalancer(b).uids) == 1 {
-		repeated = owner.RepeatedTags(b.Name, b.Tags, assign.ServicesOfParts(b), names)
+		repeated = owner.RepeatedTags(b.Name, b.Tags, b.ServicesOfParts(), names)
 	}
 	return groupParts(b, func(service string) bool {
 		return slices.Contains(names, owner.ClusterOfBalancerName(service)) || service == b.Name && own || slices.Contains(repeated, service)

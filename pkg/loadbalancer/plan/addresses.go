@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
@@ -19,20 +20,19 @@ func (v *view) planFloatingIP() []step.Step {
 	case intent == nil && current == nil:
 		return v.dropIdleAddresses()
 	case intent == nil:
-		return slices.Concat(v.removeFloatingIP(current), v.dropIdleAddresses(current.ID))
+		return slices.Concat(v.removeFloatingIP(current), v.dropIdleAddresses(current))
 	}
 	steps, used := v.attachWanted(intent, current)
 	if old := v.manuallyReplacedIP(intent, current); old != nil {
-		steps, used = append(steps, v.keepAddress(old)...), append(used, old.ID)
+		steps, used = append(steps, v.keepAddress(old)...), append(used, old)
 	}
 	return slices.Concat(steps, v.dropIdleAddresses(used...))
 }
 
-// attachWanted returns the steps to the wanted floating IP, and the ids of
-// those that they use.
-func (v *view) attachWanted(intent *tree.DesiredFloatingIP, current *tree.FloatingIP) ([]step.Step, []string) {
+// attachWanted returns the steps to the wanted floating IP, and those that they use.
+func (v *view) attachWanted(intent *tree.DesiredFloatingIP, current *tree.FloatingIP) ([]step.Step, []*tree.FloatingIP) {
 	found := v.candidate(intent)
-	used := idsOf(current, found)
+	used := []*tree.FloatingIP{current, found}
 	switch {
 	case current == nil && (intent.Unusable || intent.Withheld != ""), found == nil && (intent.NetworkID == "" || intent.BlockedReason != ""):
 		return nil, used
@@ -43,63 +43,26 @@ func (v *view) attachWanted(intent *tree.DesiredFloatingIP, current *tree.Floati
 	case current == nil:
 		return v.attachFloatingIP(intent, found), used
 	case intent.Address == "" || !v.mayRemoveFloatingIP():
-		return nil, []string{current.ID}
+		return nil, used[:1]
 	case intent.Address == current.Address:
-		return v.dropReplaced(current), []string{current.ID}
+		return v.dropReplaced(current), used[:1]
 	default:
 		return v.replaceFloatingIP(intent, current, found), used
 	}
 }
 
-// idsOf returns the ids of the floating IPs that exist.
-func idsOf(ips ...*tree.FloatingIP) []string {
-	var ids []string
-	for _, f := range ips {
-		if f != nil {
-			ids = append(ids, f.ID)
-		}
-	}
-	return ids
-}
-
 // currentAddress is the floating IP at the VIP; the wanted one of several.
 func (v *view) currentAddress() *tree.FloatingIP {
 	all := v.currentAddresses()
-	if intent := v.desired.FloatingIP; intent != nil {
-		for _, f := range all {
-			if f.Address == intent.Address {
-				return f
-			}
-		}
-	}
-	if len(all) == 0 {
-		return nil
-	}
-	return all[0]
+	return cmp.Or(lists.Find(all, v.asksFor), cmp.Or(all...))
 }
 
-// currentAddresses are the floating IPs at the VIP: Neutron allows one of each
-// external network.
+// currentAddresses are the floating IPs at the VIP: Neutron allows one of each external network.
 func (v *view) currentAddresses() []*tree.FloatingIP {
 	port := v.vipPort()
-	if port == "" {
-		return nil
-	}
-	var all []*tree.FloatingIP
-	for i := range v.actual.FloatingIPs {
-		f := &v.actual.FloatingIPs[i]
-		if f.PortID == port && (v.needsCreate() || reachesVIP(v.balancer, f)) {
-			all = append(all, f)
-		}
-	}
-	return all
-}
-
-// reachesVIP reports whether the floating IP, which is on the load balancer's VIP port, maps to one of its VIPs: a
-// user-created port may have others. The IPv4 address of a load balancer of both families may be its second one.
-func reachesVIP(b *tree.Balancer, f *tree.FloatingIP) bool {
-	return f.FixedIP == "" || b.VIP.Address == "" || f.FixedIP == b.VIP.Address ||
-		slices.ContainsFunc(b.AdditionalVIPs, func(vip tree.VIP) bool { return vip.Address == f.FixedIP })
+	return lists.Filter(v.addresses, func(f *tree.FloatingIP) bool {
+		return port != "" && f.PortID == port && (v.needsCreate() || v.balancer.Behind(*f))
+	})
 }
 
 // mayRemoveFloatingIP reports whether this Service may change the load balancer's floating IP: it owns the load
@@ -196,8 +159,8 @@ func (v *view) candidate(intent *tree.DesiredFloatingIP) *tree.FloatingIP {
 		choices = []func(*tree.FloatingIP) bool{func(f *tree.FloatingIP) bool { return f.Address == intent.Address }}
 	}
 	for _, fits := range choices {
-		for i := range v.actual.FloatingIPs {
-			if f := &v.actual.FloatingIPs[i]; fits(f) && (intent.Address != "" || !slices.Contains(intent.Unreachable, f.NetworkID)) {
+		for _, f := range v.addresses {
+			if fits(f) && (intent.Address != "" || !slices.Contains(intent.Unreachable, f.NetworkID)) {
 				return f
 			}
 		}
@@ -214,17 +177,16 @@ func (v *view) knownAddress(f *tree.FloatingIP) bool {
 // onReplaced reports whether the floating IP is on the VIP of a load balancer that is recreated.
 func (v *view) onReplaced(f *tree.FloatingIP) bool {
 	old := cmp.Or(v.balancer, v.deleting)
-	return v.needsCreate() && old != nil && old.Public().PortID != "" && f.PortID == old.Public().PortID && reachesVIP(old, f)
+	return v.needsCreate() && old != nil && old.Behind(*f)
 }
 
 // dropIdleAddresses deletes floating IPs of this Service that it neither uses nor asks for. Those of a former load
 // balancer go with that.
-func (v *view) dropIdleAddresses(used ...string) []step.Step {
+func (v *view) dropIdleAddresses(used ...*tree.FloatingIP) []step.Step {
 	var steps []step.Step
-	for i := range v.actual.FloatingIPs {
-		f := &v.actual.FloatingIPs[i]
+	for _, f := range v.addresses {
 		onFormer := slices.ContainsFunc(v.actual.Former, func(b tree.Balancer) bool { return f.PortID != "" && f.PortID == b.Public().PortID })
-		if !slices.Contains(used, f.ID) && v.deletable(f) && v.movable(f) && !onFormer && !v.asksFor(f) && !v.keeps(f) {
+		if !slices.Contains(used, f) && v.deletable(f) && v.movable(f) && !onFormer && !v.asksFor(f) && !v.keeps(f) {
 			steps = append(steps, DeleteFloatingIP{ID: f.ID, Address: f.Address, Why: "the Service does not use it"})
 		}
 	}
@@ -240,8 +202,7 @@ func (v *view) asksFor(f *tree.FloatingIP) bool {
 // from it.
 func (v *view) markAddresses() []step.Step {
 	var steps []step.Step
-	for i := range v.actual.FloatingIPs {
-		f := &v.actual.FloatingIPs[i]
+	for _, f := range v.addresses {
 		if !v.deletable(f) || v.keeps(f) && v.desired.Gone {
 			continue
 		}
@@ -276,8 +237,7 @@ func (v *view) markAddress(f *tree.FloatingIP) []step.Step {
 // remaining Services.
 func (v *view) dropAddresses() []step.Step {
 	var steps []step.Step
-	for i := range v.actual.FloatingIPs {
-		f := &v.actual.FloatingIPs[i]
+	for _, f := range v.addresses {
 		left := v.balancer != nil && f.PortID == v.balancer.Public().PortID && !v.deletesBalancer() && len(v.others) == 0
 		switch {
 		case v.keeps(f) && v.movable(f):
@@ -321,15 +281,7 @@ func (v *view) madeInCluster(f *tree.FloatingIP) bool {
 // movable reports whether the floating IP may be moved or deleted: it is detached, or on the VIP port of a load
 // balancer that is being deleted.
 func (v *view) movable(f *tree.FloatingIP) bool {
-	if f.PortID == "" {
-		return true
-	}
-	for _, port := range v.deletedVIPPorts() {
-		if f.PortID == port {
-			return true
-		}
-	}
-	return false
+	return f.PortID == "" || slices.Contains(v.deletedVIPPorts(), f.PortID)
 }
 
 // deletedVIPPorts are the VIP ports of the load balancers that are being deleted.

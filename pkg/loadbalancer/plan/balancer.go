@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
@@ -159,11 +160,7 @@ func (v *view) tagsAfter() []string {
 }
 
 // union merges both lists, sorted and without duplicates.
-func union(some []string, more ...string) []string {
-	all := slices.Concat(some, more)
-	slices.Sort(all)
-	return slices.Compact(all)
-}
+func union(some []string, more ...string) []string { return lists.Unique(slices.Concat(some, more)) }
 
 func containsAll(all, some []string) bool {
 	return !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })

@@ -7,8 +7,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"underlay/internal/lists"
 	"underlay/internal/step"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 

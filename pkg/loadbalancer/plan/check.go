@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,24 +26,17 @@ func (e *ConflictError) Error() string {
 	return fmt.Sprintf("port %s of load balancer %s belongs to %s: give this Service another port", e.Key, e.Balancer, holder)
 }
 
-// BrokenError means that a load balancer which is not ours is in ERROR.
-type BrokenError struct{ Balancer string }
+// ErrBroken means that a load balancer which is not ours is in ERROR.
+var ErrBroken = errors.New("is in ERROR; only its owner can repair it")
 
-func (e *BrokenError) Error() string {
-	return fmt.Sprintf("load balancer %s is in ERROR; only its owner can repair it", e.Balancer)
+// addressError says why the wanted floating IP ("": any) is not available, or the current one cannot be removed.
+func addressError(address, why string) error {
+	return fmt.Errorf("%s: %s", strings.TrimSpace("floating IP "+address), why)
 }
 
-// AddressError means that the wanted floating IP (Address "": any) is not
-// available, or that the current one cannot be removed. Everything else is applied.
-type AddressError struct{ Address, Why string }
-
-func (e *AddressError) Error() string {
-	return fmt.Sprintf("%s: %s", strings.TrimSpace("floating IP "+e.Address), e.Why)
-}
-
-// Check reports everything that Plan leaves undone, because it must not be done or cannot be: the errors above, joined;
-// nil if the plan reaches the desired state. With any of them the plan stays safe to apply; with a
-// BrokenError it is empty.
+// Check reports everything that Plan leaves undone, because it must not be done or cannot be, joined;
+// nil if the plan reaches the desired state. With any of them the plan stays safe to apply; with
+// ErrBroken it is empty.
 func Check(desired tree.Desired, actual tree.Actual) error {
 	switch v := newView(desired, actual); {
 	case desired.Gone:
@@ -50,7 +44,7 @@ func Check(desired tree.Desired, actual tree.Actual) error {
 	case v.needsCreate():
 		return v.checkAddress()
 	case v.broken():
-		return &BrokenError{v.balancer.Label()}
+		return fmt.Errorf("load balancer %s %w", v.balancer.Label(), ErrBroken)
 	default:
 		return cloud.Join(append(v.checkKeys(), v.checkAddress())...)
 	}
@@ -71,23 +65,23 @@ func (v *view) checkAddress() error {
 	intent, current := v.desired.FloatingIP, v.currentAddress()
 	switch {
 	case intent == nil && current != nil && v.actual.Owned && !v.mayRemoveFloatingIP():
-		return &AddressError{current.Address, "it stays attached although the Service is internal: " + v.keepAddressReason()}
+		return addressError(current.Address, "it stays attached although the Service is internal: "+v.keepAddressReason())
 	case intent == nil, current != nil && (intent.Address == "" || intent.Address == current.Address):
 		return nil
 	case current != nil && !v.mayRemoveFloatingIP():
-		return &AddressError{intent.Address, fmt.Sprintf("%s stays attached: %s", current.Address, v.keepAddressReason())}
+		return addressError(intent.Address, fmt.Sprintf("%s stays attached: %s", current.Address, v.keepAddressReason()))
 	case current == nil && intent.Withheld != "":
-		return &AddressError{intent.Address, "it is not attached: " + intent.Withheld}
+		return addressError(intent.Address, "it is not attached: "+intent.Withheld)
 	case !v.ownsBalancer() && intent.Address != "":
-		return &AddressError{intent.Address, "it is not attached: " + reasonNotOwner}
+		return addressError(intent.Address, "it is not attached: "+reasonNotOwner)
 	case !v.ownsBalancer():
 		return nil
 	}
 	switch found := v.candidate(intent); {
 	case found == nil && intent.BlockedReason != "":
-		return &AddressError{intent.Address, intent.BlockedReason}
+		return addressError(intent.Address, intent.BlockedReason)
 	case found != nil && !v.movable(found):
-		return &AddressError{found.Address, "it is in use on port " + found.PortID}
+		return addressError(found.Address, "it is in use on port "+found.PortID)
 	}
 	return nil
 }
@@ -106,7 +100,7 @@ func Recreates(desired tree.Desired, actual tree.Actual) bool {
 	return newView(desired, actual).recreate()
 }
 
-// CheckDeletion returns a BrokenError if a deleted Service still has parts on a load balancer in ERROR that is not
+// CheckDeletion returns ErrBroken if a deleted Service still has parts on a load balancer in ERROR that is not
 // ours: only its owner can repair it, and it refuses every change.
 func CheckDeletion(desired tree.Desired, actual tree.Actual) error {
 	v := newView(desired, actual)
@@ -116,7 +110,7 @@ func CheckDeletion(desired tree.Desired, actual tree.Actual) error {
 	}
 	for _, on := range views {
 		if on.balancer != nil && !on.deletesBalancer() && on.broken() && on.usesBalancer() {
-			return &BrokenError{on.balancer.Label()}
+			return fmt.Errorf("load balancer %s %w", on.balancer.Label(), ErrBroken)
 		}
 	}
 	return nil

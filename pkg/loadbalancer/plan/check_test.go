@@ -1,7 +1,7 @@
 package plan_test
 
 import (
-	"errors"
+	"strings"
 	"testing"
 
 	gocmp "github.com/google/go-cmp/cmp"
@@ -21,9 +21,8 @@ func TestPlan_GuestKeepsAddress(t *testing.T) {
 	w, _ := shop(t)
 	second := &intent{service: api, shared: w.first().ID, external: true, address: "203.0.113.9"}
 	d := second.desired()
-	var address *plan.AddressError
-	if err := plan.Check(d, w.observe(d)); !errors.As(err, &address) {
-		t.Errorf("got %v, want an AddressError", err)
+	if err := plan.Check(d, w.observe(d)); err == nil || !strings.HasPrefix(err.Error(), "floating IP 203.0.113.") {
+		t.Errorf("got %v, want an error about the floating IP", err)
 	}
 	w.wants(t, second, "change load balancer kube_service_blue_shop_web: tags")
 }

@@ -168,9 +168,8 @@ func TestErrorStatus_ForeignUntouched(t *testing.T) {
 	w.balancer("lb-green").Provisioning = tree.Failed
 	d := s.desired()
 	actual := w.observe(d)
-	var broken *plan.BrokenError
-	if err := plan.Check(d, actual); !errors.As(err, &broken) {
-		t.Errorf("got %v, want a BrokenError", err)
+	if err := plan.Check(d, actual); !errors.Is(err, plan.ErrBroken) {
+		t.Errorf("got %v, want ErrBroken", err)
 	}
 	if steps := plan.Plan(d, actual); len(steps) > 0 {
 		t.Errorf("got %v, want nothing", lines(steps))
@@ -279,9 +278,8 @@ func TestSharing_Internal(t *testing.T) {
 		w.settled(t, s.desired())
 	}
 	second.address = "203.0.113.2"
-	var address *plan.AddressError
-	if err := plan.Check(second.desired(), w.observe(second.desired())); !errors.As(err, &address) {
-		t.Errorf("got %v, want an AddressError", err)
+	if err := plan.Check(second.desired(), w.observe(second.desired())); err == nil || !strings.HasPrefix(err.Error(), "floating IP 203.0.113.") {
+		t.Errorf("got %v, want an error about the floating IP", err)
 	}
 	w.settled(t, second.desired())
 }

@@ -90,9 +90,8 @@ func (v *view) releaseAddresses(former *view) (steps []step.Step) {
 	if former.balancer == nil || !former.deletesBalancer() {
 		return nil
 	}
-	for i := range v.actual.FloatingIPs {
-		f, intent := &v.actual.FloatingIPs[i], v.desired.FloatingIP
-		switch {
+	for _, f := range v.addresses {
+		switch intent := v.desired.FloatingIP; {
 		case f.PortID == "" || f.PortID != former.balancer.Public().PortID:
 		case (!v.madeForService(f) || v.desired.Gone) && (!v.madeForOther(f) || former.actual.Owned):
 		case v.keeps(f) || v.asksFor(f) || intent != nil && v.candidate(intent) == f && v.ownsBalancer() && v.currentAddress() == nil:

@@ -130,8 +130,7 @@ func (v *view) closeRules() []step.Step {
 		ports[rule.PortMin] = true
 	}
 	return slices.DeleteFunc(slices.Concat(v.ensureSecurityGroup(), v.dropRules(group)), func(s step.Step) bool {
-		_, adds := s.(CreateRules)
 		drop, drops := s.(DeleteRule)
-		return !adds && (!drops || !ports[drop.Rule.PortMin])
+		return !step.Is[CreateRules](s) && (!drops || !ports[drop.Rule.PortMin])
 	})
 }

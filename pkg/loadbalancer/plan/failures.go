@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -88,8 +89,10 @@ func (b *blockers) note(s step.Step, err error) {
 	case UpdateListener:
 		at := b.targets.listeners[s.ID]
 		b.open = b.open || at != nil && changedSet(&differences{}, "", s.Settings.AllowedCIDRs, at.Settings.AllowedCIDRs) != nil
-	case DeleteListener, DeleteRule:
+	case DeleteListener:
 		b.open = true
+	case DeleteRule:
+		b.open = b.open || s.Rule.PortMin != s.Rule.PortMax || b.targets.memberPorts[s.Rule.PortMin]
 	}
 	if b.targets.Former(s) {
 		b.all = true
@@ -188,12 +191,10 @@ func Serves(desired tree.Desired, actual tree.Actual) bool {
 }
 
 func (v *view) someListener() *tree.Listener {
-	for i := 0; v.balancer != nil && i < len(v.balancer.Listeners); i++ {
-		if l := &v.balancer.Listeners[i]; v.ownsListener(l) {
-			return l
-		}
+	if v.balancer == nil {
+		return nil
 	}
-	return nil
+	return lists.Find(lists.Pointers(v.balancer.Listeners), v.ownsListener)
 }
 
 // Closes reports whether a step belongs to the removal of a floating IP from a Service that has become internal.

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -29,12 +30,7 @@ func (v *view) manuallyReplacedIP(intent *tree.DesiredFloatingIP, current *tree.
 	if current == nil || intent.Address != "" || v.madeForService(current) {
 		return nil
 	}
-	for i := range v.actual.FloatingIPs {
-		if f := &v.actual.FloatingIPs[i]; f.ID != current.ID && f.PortID == "" && v.knownAddress(f) {
-			return f
-		}
-	}
-	return nil
+	return lists.Find(v.addresses, func(f *tree.FloatingIP) bool { return f != current && f.PortID == "" && v.knownAddress(f) })
 }
 
 // keptForService reports whether the floating IP was kept for a Service with this name.
@@ -44,10 +40,8 @@ func (v *view) keptForService(f *tree.FloatingIP) bool {
 
 // inherit marks the floating IP of a deleted Service as this one's, which will release it.
 func (v *view) inherit() []step.Step {
-	for _, f := range v.actual.FloatingIPs {
-		if f.ID == v.actual.Inherited && f.ID != "" {
-			return []step.Step{DescribeFloatingIP{ID: f.ID, Address: f.Address, Description: f.Description}}
-		}
+	if f := lists.Find(v.addresses, func(f *tree.FloatingIP) bool { return f.ID == v.actual.Inherited && f.ID != "" }); f != nil {
+		return []step.Step{DescribeFloatingIP{ID: f.ID, Address: f.Address, Description: f.Description}}
 	}
 	return nil
 }

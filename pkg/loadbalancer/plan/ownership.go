@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -59,13 +59,7 @@ func (v *view) wanted(l *tree.Listener) bool { return v.desired.Balancer.Listene
 // findOthers lists the other Services that use the load balancer, by its own tags and by those of its parts: one whose
 // tag was lost is still there.
 func (v *view) findOthers() {
-	names := slices.Clone(v.balancer.Tags)
-	for i := range v.balancer.Listeners {
-		names = append(names, v.servicesOf(v.balancer.Listeners[i].Tags, v.balancer.Listeners[i].Name)...)
-	}
-	for _, p := range v.pools {
-		names = append(names, v.servicesOf(p.Tags, p.Name)...)
-	}
+	names := slices.Concat(append(v.balancer.ServicesOfParts(v.names...), v.balancer.Tags)...)
 	v.others = lists.Filter(lists.Unique(names), func(name string) bool {
 		return strings.HasPrefix(name, owner.ServicePrefix) && !v.isName(name) && !slices.Contains(v.desired.DepartingServices, name)
 	})

@@ -3,8 +3,8 @@ package plan
 import (
 	"cmp"
 
+	"underlay/internal/lists"
 	"underlay/internal/step"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -16,11 +16,12 @@ type Targets struct {
 	parents      map[string]string
 	listeners    map[string]*tree.Listener
 	defaultPools map[string]bool
+	memberPorts  map[int]bool
 }
 
 // NewTargets indexes the load balancers that a plan for actual can write.
 func NewTargets(actual *tree.Actual) Targets {
-	t := Targets{parents: map[string]string{}, listeners: map[string]*tree.Listener{}, defaultPools: map[string]bool{}}
+	t := Targets{parents: map[string]string{}, listeners: map[string]*tree.Listener{}, defaultPools: map[string]bool{}, memberPorts: map[int]bool{0: true}} // 0 is any port
 	all := lists.Pointers(actual.Former)
 	if actual.Balancer != nil {
 		t.current, all = actual.Balancer.ID, append(all, actual.Balancer)
@@ -39,6 +40,9 @@ func NewTargets(actual *tree.Actual) Targets {
 		}
 		for _, pool := range b.AllPools() {
 			t.parents[pool.ID] = b.ID
+			for i := range pool.Members {
+				t.memberPorts[pool.Members[i].Port] = true
+			}
 		}
 	}
 	return t

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/internal/text"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -80,7 +80,7 @@ func (s SetMembers) String() string {
 	changes := slices.Concat(prefixTargets("+", s.Added), prefixTargets("-", s.Removed), prefixTargets("~", s.Changed))
 	text := fmt.Sprintf("set %s of pool %s", step.Count(len(s.Members), "member"), s.Pool)
 	if len(changes) > 0 {
-		text += " (" + joinTruncated(changes, " ") + ")"
+		text += " (" + strings.Join(lists.Abridged(changes, maxListed), " ") + ")"
 	}
 	return text
 }
@@ -116,15 +116,7 @@ func why(reason string) string {
 	return ": " + reason
 }
 
-func list(items []string) string { return joinTruncated(items, ", ") }
-
-// joinTruncated joins items; a long list is cut.
-func joinTruncated(items []string, separator string) string {
-	if rest := len(items) - maxListed; rest > 0 {
-		items = append(items[:maxListed:maxListed], fmt.Sprintf("and %d more", rest))
-	}
-	return strings.Join(items, separator)
-}
+func list(items []string) string { return strings.Join(lists.Abridged(items, maxListed), ", ") }
 
 // Describe returns the steps on one line, the first few of them.
 func Describe(steps []step.Step) string {

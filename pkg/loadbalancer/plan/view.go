@@ -6,8 +6,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -18,6 +18,8 @@ type view struct {
 	// balancer is nil where there is none to work with; deleting is one that is being deleted, whose VIP port may still
 	// exist.
 	balancer, deleting *tree.Balancer
+	// addresses are actual.FloatingIPs.
+	addresses []*tree.FloatingIP
 	// names are those under which parts of the load balancer are this Service's.
 	names []string
 	// others are the other Services on the load balancer, by name, sorted.
@@ -36,6 +38,7 @@ type view struct {
 func newView(desired tree.Desired, actual tree.Actual) *view {
 	v := &view{desired: desired, actual: actual, assigned: map[tree.Key]*tree.Pool{}, assignedIDs: map[string]bool{}, neverCreated: sets.New(actual.NeverCreated...)}
 	v.sort()
+	v.addresses = lists.Pointers(v.actual.FloatingIPs)
 	v.names = []string{desired.BalancerName, owner.LegacyBalancerName(desired.Service)}
 	b := actual.Balancer
 	if b == nil {

@@ -23,11 +23,11 @@ import (
 	"k8s.io/client-go/util/workqueue"
 	"k8s.io/klog/v2"
 
+	"underlay/internal/lists"
 	"underlay/internal/rights"
 	"underlay/internal/telemetry"
 	"underlay/internal/text"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -197,11 +197,9 @@ func (g *Gates) Synced(namespace, name string, err error) {
 	key := namespace + "/" + name
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if err != nil {
+	if delete(g.failures, key); err != nil {
 		g.failures[key] = err.Error()
-		return
 	}
-	delete(g.failures, key)
 	if len(g.waiting(namespace)) > 0 {
 		g.checks.Add(key)
 	}

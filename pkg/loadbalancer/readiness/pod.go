@@ -7,6 +7,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/lists"
 )
 
 // Gate is the type of the readiness gate, and of the condition that opens it.
@@ -63,12 +66,7 @@ func newPod(p *v1.Pod) *pod {
 
 // conditionOf returns a condition of the pod, or the zero value.
 func conditionOf(p *v1.Pod, kind v1.PodConditionType) v1.PodCondition {
-	for _, c := range p.Status.Conditions {
-		if c.Type == kind {
-			return c
-		}
-	}
-	return v1.PodCondition{}
+	return ptr.Deref(lists.First(p.Status.Conditions, func(c v1.PodCondition) bool { return c.Type == kind }), v1.PodCondition{})
 }
 
 // waits reports whether the pod waits only for its load balancers.

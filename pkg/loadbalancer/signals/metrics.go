@@ -45,7 +45,7 @@ var (
 	}).Counter()
 	orphansByKind = declare(telemetry.Metric{
 		Name: "underlay_load_balancer_orphans", Type: "gauge", Labels: []string{"kind"},
-		Meaning: "Objects of this cluster whose Service is gone, as of the last resync, by kind: load_balancer, listeners, floating_ip or security_group. They are kept in case the Service returns.",
+		Meaning: "Objects of this cluster whose Service is gone, as of the last resync, by kind: load_balancer, listeners, floating_ip, security_group or certificate. They are kept in case the Service returns.",
 		Advice:  "Above 0 for long: `underlay status` names them, and `underlay cleanup --orphans` removes them.",
 	}).GaugeVec()
 	certificateExpiry = declare(telemetry.Metric{
@@ -125,7 +125,7 @@ func UpdateGauges(balancers []*tree.Balancer, services []Served, orphans []assig
 	for _, orphan := range orphans {
 		byKind[orphan.Kind]++
 	}
-	for _, kind := range []string{assign.OrphanBalancer, assign.OrphanListeners, assign.OrphanFloatingIP, assign.OrphanGroup} {
+	for _, kind := range assign.OrphanKinds {
 		orphansByKind.WithLabelValues(kind).Set(byKind[kind])
 	}
 }

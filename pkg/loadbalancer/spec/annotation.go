@@ -56,8 +56,6 @@ type Annotation struct {
 	// the key of cloud.conf.
 	Default string
 	Meaning string
-	// Since is the first release with it; "" is the first of all.
-	Since string
 	// Upstream: kubernetes/cloud-provider-openstack has it too, with this meaning.
 	Upstream bool
 	// PerPort: may be written for one port, as port.PORT.NAME, and that wins.

@@ -15,8 +15,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"underlay/internal/lists"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/internal/lists"
 )
 
 const (

@@ -11,9 +11,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
+	"underlay/internal/text"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -156,7 +157,7 @@ func (r *reader) class(in Input) *config.LoadBalancerClass {
 	if found := in.Classes[name.value]; found != nil {
 		return found
 	}
-	advice := fmt.Sprintf("cloud.conf has no class; add [LoadBalancerClass %q] to it", truncate(name.value))
+	advice := fmt.Sprintf("cloud.conf has no class; add [LoadBalancerClass %q] to it", text.Short(name.value))
 	if known := slices.Sorted(maps.Keys(in.Classes)); len(known) > 0 {
 		advice = "use " + config.Alternatives(known) + ", or add it to cloud.conf"
 	}

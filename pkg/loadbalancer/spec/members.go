@@ -7,7 +7,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
-	"underlay/pkg/loadbalancer/internal/lists"
+	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"underlay/pkg/loadbalancer/internal/lists"
+	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 

@@ -10,9 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
 
+	"underlay/internal/lists"
 	"underlay/internal/nodeidentity"
+	"underlay/internal/text"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -77,7 +78,7 @@ func nodesWithPods(in Input) map[string]bool {
 
 // whyNoNodes names the cause for which none of the nodes is a member.
 func whyNoNodes(all []*v1.Node, selector setting[map[string]string]) string {
-	wanted := fmt.Sprintf("the labels %q of %s", truncate(labels.Set(selector.value).String()), selector.from(nodeSelector))
+	wanted := fmt.Sprintf("the labels %q of %s", text.Short(labels.Set(selector.value).String()), selector.from(nodeSelector))
 	switch {
 	case len(all) == 0:
 		return "the cluster has no node"

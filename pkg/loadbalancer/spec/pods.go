@@ -9,7 +9,7 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 	"k8s.io/utils/ptr"
 
-	"underlay/pkg/loadbalancer/internal/lists"
+	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 

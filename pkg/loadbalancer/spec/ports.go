@@ -7,9 +7,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
+	"underlay/internal/text"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -115,7 +116,7 @@ func (s scope) withoutTCP(port v1.ServicePort) scope {
 // checkToken rejects an annotation for a port that the Service does not have.
 func (r *reader) checkToken(key, token string) {
 	if x := r.ports; !x.names.Has(token) && !x.numbers.Has(token) && len(x.numbers) > 0 {
-		r.reject(key, "", "the Service has no port "+strconv.Quote(truncate(token)), "use "+config.Alternatives(sets.List(x.names.Union(x.numbers))))
+		r.reject(key, "", "the Service has no port "+strconv.Quote(text.Short(token)), "use "+config.Alternatives(sets.List(x.names.Union(x.numbers))))
 	}
 }
 

@@ -5,13 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/text"
-	"underlay/pkg/loadbalancer/internal/lists"
 )
 
 // Problem is an invalid or unsupported setting of a Service or of the configuration. Until it is corrected, the Service
@@ -30,7 +29,7 @@ func (p Problem) Error() string {
 	if p.Value == "" {
 		return fmt.Sprintf("%s: %s; %s", p.Key, p.Message, p.Advice)
 	}
-	return fmt.Sprintf("%s: %q %s; %s", p.Key, truncate(p.Value), p.Message, p.Advice)
+	return fmt.Sprintf("%s: %q %s; %s", p.Key, text.Short(p.Value), p.Message, p.Advice)
 }
 
 // Notice is a warning event about a setting that is not applied as requested, or about something else that the user
@@ -89,14 +88,4 @@ func (all *problems) reject(key, value, message, advice string) {
 func (all *problems) join() error {
 	slices.SortFunc(*all, func(a, b Problem) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Message, b.Message)) })
 	return cloud.Join(lists.Map(slices.Compact(*all), func(p Problem) error { return p })...)
-}
-
-// maxValueLength is how much of a value a message shows.
-const maxValueLength = 80
-
-func truncate(value string) string {
-	if value = text.Redact(value); len(value) <= maxValueLength {
-		return value
-	}
-	return strings.ToValidUTF8(value[:maxValueLength], "") + "…"
 }

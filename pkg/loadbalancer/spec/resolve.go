@@ -117,7 +117,7 @@ func (r *resolver) ignoresTag(tag string) bool {
 	if !slices.Contains(r.creation.reservedTags, tag) || r.facts.Balancer != nil && slices.Contains(r.facts.Balancer.Tags, tag) {
 		return false
 	}
-	r.notice(SettingNotSupported, "%s: tag %q is not added, because the prefix %s is reserved; choose another prefix", Prefix+tags, truncate(tag), reservedPrefix)
+	r.notice(SettingNotSupported, "%s: tag %q is not added, because the prefix %s is reserved; choose another prefix", Prefix+tags, text.Short(tag), reservedPrefix)
 	return true
 }
 

@@ -9,8 +9,9 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"underlay/internal/lists"
+	"underlay/internal/text"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/internal/lists"
 )
 
 // Restriction returns the value of restrict that refuses the annotation, or "". load-balancer-id has none: the
@@ -53,7 +54,7 @@ func (intent *Intent) endpoints(in Input) []*discovery.EndpointSlice {
 	}
 	if len(outside) > 0 {
 		intent.notice(EndpointsLeftOut, "endpoints that are neither in a pod CIDR nor addresses of nodes are not members (restrict=members in cloud.conf): %s",
-			truncate(strings.Join(lists.Unique(outside), ", ")))
+			text.Short(strings.Join(lists.Unique(outside), ", ")))
 	}
 	return all
 }

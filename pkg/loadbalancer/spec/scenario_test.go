@@ -1,6 +1,7 @@
 package spec_test
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -133,7 +134,7 @@ func (st *stage) ask(t *testing.T, question string) string {
 // made is the cloud right after what is wanted was created.
 func made(desired tree.Desired) *tree.Actual {
 	b := desired.Balancer
-	b.ID, b.VIP.PortID = "lb", "vip-port"
+	b.ID, b.VIP.PortID = "lb", cmp.Or(b.VIP.PortID, "vip-port")
 	if b.VIP.Address == "" {
 		b.VIP.Address = map[bool]string{true: "10.0.0.100", false: "fd00::100"}[b.VIP.SubnetID != nodesV6]
 	}
@@ -150,7 +151,7 @@ func made(desired tree.Desired) *tree.Actual {
 		if address == "" {
 			address = "203.0.113.100"
 		}
-		actual.FloatingIPs = []tree.FloatingIP{{ID: "fip", Address: address, PortID: "vip-port"}}
+		actual.FloatingIPs = []tree.FloatingIP{{ID: "fip", Address: address, PortID: b.VIP.PortID}}
 	}
 	return actual
 }

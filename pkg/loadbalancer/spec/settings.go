@@ -8,8 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
-	"underlay/pkg/loadbalancer/internal/lists"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -135,15 +136,10 @@ func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 	if len(b.AdditionalVIPs) > 0 {
 		all = append(all, immutableSetting{additionalID, intent.vip.additionalSubnet, b.AdditionalVIPs[0].SubnetID})
 	}
-	if ip := publicIP(actual); ip != nil {
+	if ip := lists.First(actual.FloatingIPs, actual.Balancer.Behind); ip != nil {
 		all = append(all, immutableSetting{floatNetworkID, intent.floating.network, ip.NetworkID})
 	}
 	return all
-}
-
-// publicIP is the floating IP on the load balancer, nil for none.
-func publicIP(actual tree.Actual) *tree.FloatingIP {
-	return lists.First(actual.FloatingIPs, func(ip tree.FloatingIP) bool { return ip.PortID != "" && ip.PortID == actual.Balancer.Public().PortID })
 }
 
 const (
@@ -164,7 +160,7 @@ func (intent *Intent) noticeIgnored(p immutableSetting) {
 	switch {
 	case p.wanted.value == p.actual, p.name == provider && (p.actual == "" || p.wanted.key == "" && tree.IsAmphora(p.wanted.value) && tree.IsAmphora(p.actual)):
 	case p.wanted.value != "":
-		intent.notice(SettingIsFixed, "%s asks for %s, but the load balancer has %s, %s", p.wanted.from(p.name), truncate(p.wanted.value), cmp.Or(p.actual, "none"), adviceRecreate)
+		intent.notice(SettingIsFixed, "%s asks for %s, but the load balancer has %s, %s", p.wanted.from(p.name), text.Short(p.wanted.value), cmp.Or(p.actual, "none"), adviceRecreate)
 	case intent.lastApplied[p.name] == p.actual:
 		intent.notice(SettingIsFixed, "%s was removed, but the load balancer still has %s, %s", p.name, p.actual, adviceRecreate)
 	}
@@ -176,7 +172,7 @@ func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, su
 	if floating == nil || floating.Unusable || floating.Address != "" || actual.Balancer == nil || !actual.Owned {
 		return nil
 	}
-	ip := publicIP(actual)
+	ip := lists.First(actual.FloatingIPs, actual.Balancer.Behind)
 	if ip == nil {
 		return nil
 	}

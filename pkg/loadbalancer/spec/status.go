@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -68,12 +69,8 @@ func (intent Intent) rank(address string) int {
 // floatingAddress is the floating IP on the VIP port, or "". Of several, which there are
 // while one takes the place of another, it is the wanted one.
 func floatingAddress(desired tree.Desired, actual tree.Actual) string {
-	found, vip := "", actual.Balancer.Public()
-	for _, ip := range actual.FloatingIPs {
-		// A user-created port may have other addresses.
-		if ip.PortID == "" || ip.PortID != vip.PortID || ip.FixedIP != "" && vip.Address != "" && ip.FixedIP != vip.Address {
-			continue
-		}
+	found := ""
+	for _, ip := range lists.Filter(actual.FloatingIPs, actual.Balancer.Behind) {
 		if desired.FloatingIP != nil && ip.Address == desired.FloatingIP.Address {
 			return ip.Address
 		}

@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/ptr"
 
+	"underlay/internal/lists"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 

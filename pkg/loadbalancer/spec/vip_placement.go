@@ -7,7 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"underlay/pkg/loadbalancer/internal/lists"
+	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -67,9 +67,7 @@ func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 
 // ranges lists subnets by their CIDRs.
 func ranges(subnets []tree.Subnet) string {
-	cidrs := lists.Map(subnets, func(s tree.Subnet) string { return s.CIDR })
-	slices.Sort(cidrs)
-	return strings.Join(cidrs, ", ")
+	return strings.Join(lists.Unique(lists.Map(subnets, func(s tree.Subnet) string { return s.CIDR })), ", ")
 }
 
 // portVIP sets the VIP on a user-created port. A load balancer uses one of the port's addresses: the requested one; else

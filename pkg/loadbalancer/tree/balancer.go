@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sort"
 
-	"underlay/pkg/loadbalancer/internal/lists"
+	"underlay/internal/lists"
 )
 
 // Balancer is an Octavia load balancer with all its parts.
@@ -69,6 +69,11 @@ func (b *Balancer) Public() VIP {
 		}
 	}
 	return b.VIP
+}
+
+// Behind reports whether a floating IP leads to the load balancer. A user-created port may have other addresses, too.
+func (b *Balancer) Behind(f FloatingIP) bool {
+	return f.PortID != "" && f.PortID == b.Public().PortID && (f.FixedIP == "" || b.VIP.Address == "" || b.HasVIP(f.FixedIP))
 }
 
 // WithoutKeptAddresses drops the addresses that are only kept; false when there are none.

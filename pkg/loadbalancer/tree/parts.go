@@ -1,5 +1,10 @@
 package tree
 
+import (
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+)
+
 // Part is a listener, pool, member or health monitor with its provisioning status.
 type Part struct {
 	ID           string
@@ -15,10 +20,13 @@ func (b *Balancer) AllPools() []*Pool {
 			pools = append(pools, b.Listeners[i].Pool)
 		}
 	}
-	for i := range b.Pools {
-		pools = append(pools, &b.Pools[i])
-	}
-	return pools
+	return append(pools, lists.Pointers(b.Pools)...)
+}
+
+// ServicesOfParts returns owner.ServicesOfPart for each listener and pool.
+func (b *Balancer) ServicesOfParts(known ...string) [][]string {
+	return append(lists.Map(b.Listeners, func(l Listener) []string { return owner.ServicesOfPart(l.Tags, l.Name, known...) }),
+		lists.Map(b.AllPools(), func(p *Pool) []string { return owner.ServicesOfPart(p.Tags, p.Name, known...) })...)
 }
 
 // Unsettled returns the parts that Octavia is still changing or has failed to change.

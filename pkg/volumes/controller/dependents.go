@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"underlay/internal/lists"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/verdict"
 )
@@ -21,14 +22,7 @@ const maxDependents = 3
 
 // enumerate returns the labels of the first objects, and how many more there are.
 func enumerate[T any](all []T, label func(T) string) string {
-	var labels []string
-	for _, object := range all[:min(len(all), maxDependents)] {
-		labels = append(labels, label(object))
-	}
-	if more := len(all) - len(labels); more > 0 {
-		labels = append(labels, fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(labels, ", ")
+	return strings.Join(lists.Abridged(lists.Map(all, label), maxDependents), ", ")
 }
 
 func snapshotLabel(s block.Snapshot) string { return fmt.Sprintf("%.60q (%s)", s.Name, s.ID) }

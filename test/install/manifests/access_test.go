@@ -17,7 +17,7 @@ import (
 	"underlay/internal/cloud"
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
-	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	"underlay/pkg/routes"
@@ -87,7 +87,7 @@ func TestAccessRules_Certificates(t *testing.T) {
 	refused := func(rules []simulator.AccessRule, on cloudSetup) (refused []string) {
 		simulated := simulator.New(simulator.Options{Mounted: on.mounted})
 		client := restricted(t, simulated, rules, on)
-		for name, call := range methodCalls(client, reflect.TypeFor[loadbalancer.Certificates]()) {
+		for name, call := range methodCalls(client, reflect.TypeFor[cloudapi.Certificates]()) {
 			if call(t.Context()) != nil {
 				refused = append(refused, name)
 			}
@@ -250,11 +250,11 @@ func callsOf(client *openstack.Client, router string, subnets []string, server s
 func balancerCalls(client *openstack.Client) map[string]func(context.Context) error {
 	calls := map[string]func(context.Context) error{
 		"LoadBalancers of an id": func(ctx context.Context) error {
-			_, err := client.LoadBalancers(ctx, loadbalancer.BalancerQuery{ID: absent, StatusOnly: true})
+			_, err := client.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: absent, StatusOnly: true})
 			return forbidden(err)
 		},
 	}
-	maps.Copy(calls, methodCalls(client, reflect.TypeFor[loadbalancer.Cloud]()))
+	maps.Copy(calls, methodCalls(client, reflect.TypeFor[cloudapi.Cloud]()))
 	return calls
 }
 
@@ -314,7 +314,7 @@ func parentKnown(ctx context.Context, client *openstack.Client) error {
 // tell fails when an interface has a method that nobody calls here.
 func tell(t *testing.T, calls map[string]func(context.Context) error) {
 	t.Helper()
-	for _, contract := range []reflect.Type{reflect.TypeFor[routes.RouterAPI](), reflect.TypeFor[routes.PortAPI](), reflect.TypeFor[instances.Cloud](), reflect.TypeFor[loadbalancer.Cloud]()} {
+	for _, contract := range []reflect.Type{reflect.TypeFor[routes.RouterAPI](), reflect.TypeFor[routes.PortAPI](), reflect.TypeFor[instances.Cloud](), reflect.TypeFor[cloudapi.Cloud]()} {
 		for method := range contract.Methods() {
 			if calls[method.Name] == nil {
 				t.Errorf("%s.%s is not called", contract, method.Name)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"underlay/pkg/loadbalancer/internal/lists"
+	"underlay/internal/lists"
 )
 
 func odd(n int) bool { return n%2 == 1 }
@@ -60,5 +60,21 @@ func TestFind(t *testing.T) {
 		if got := lists.Find([]*int{&one, &two}, func(n *int) bool { return *n == value }); got != want {
 			t.Errorf("%d: got %v, want %v", value, got, want)
 		}
+	}
+}
+
+func TestAbridged(t *testing.T) {
+	all := []string{"a", "b", "c"}
+	if got := lists.Abridged(all, 1); !cmp.Equal(got, []string{"a", "and 2 more"}) || all[1] != "b" {
+		t.Errorf("got %q, and the argument is %q", got, all)
+	}
+	if got := lists.Abridged(all, 3); !cmp.Equal(got, all) {
+		t.Errorf("a list that fits: got %q", got)
+	}
+}
+
+func TestValues_UndoesPointers(t *testing.T) {
+	if got := lists.Values(lists.Pointers([]int{1, 2})); !cmp.Equal(got, []int{1, 2}) {
+		t.Errorf("got %v", got)
 	}
 }

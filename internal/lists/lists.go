@@ -3,6 +3,7 @@ package lists
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"k8s.io/utils/ptr"
@@ -50,6 +51,17 @@ func Pointers[T any](all []T) []*T {
 		pointers[i] = &all[i]
 	}
 	return pointers
+}
+
+// Values returns what the pointers point to.
+func Values[T any](all []*T) []T { return Map(all, func(p *T) T { return *p }) }
+
+// Abridged returns the first items, and then "and 3 more" for those beyond most.
+func Abridged(all []string, most int) []string {
+	if len(all) <= most {
+		return all
+	}
+	return append(all[:most:most], fmt.Sprintf("and %d more", len(all)-most))
 }
 
 // Find is First for a list of pointers.
