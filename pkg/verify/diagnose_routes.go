@@ -84,6 +84,9 @@ func (d *diagnosis) routeCause(n *node, ipv6 bool, t trail) Finding {
 		return f
 	}
 	agents := text.Commandf("openstack network agent list --long --router %s", r.ID)
+	if r.is(distributed) { // it runs on every hypervisor, and --router lists only the host with its SNAT
+		agents = "openstack network agent list --agent-type l3"
+	}
 	rebuild := []text.Command{
 		"# rebuild the router. That stops all its traffic: do not log in through it.",
 		text.Commandf("openstack router set --disable %s", r.ID), "sleep 20", text.Commandf("openstack router set --enable %s", r.ID),

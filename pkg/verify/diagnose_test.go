@@ -188,6 +188,7 @@ func TestDiagnose(t *testing.T) {
 		"stopped agent, HA, a silent gateway":          {network{noRoute: []int{1}, trace: via()}, ha, "pod to pod: RouteNotApplied n1", "L3 agent has stopped"},
 		"stopped agent, HA, a gateway that refuses":    {network{noRoute: []int{1}, trace: via(netip.MustParseAddr("203.0.113.1")), lost: probe.Unreachable}, ha, "pod to pod: RouteNotApplied n1", ""},
 		"no route works on a legacy router":            {network{noRoute: all}, func(f *facts) { kind(legacy)(f); remoteGroup(f) }, "pod to pod: RouteNotApplied n0 n1 n2", ""},
+		"stopped agent, distributed":                   {network{noRoute: []int{1}}, kind(distributed), "pod to pod: RouteNotApplied n1", "agent list --agent-type l3"},
 		"a route that OVN lacks":                       {network{noRoute: []int{1}}, kind(ovn), "pod to pod: RouteNotApplied n1", "lr-route-list neutron-router"},
 		"SNAT off, distributed":                        {network{egress: everyNode(probe.Path{TCP: probe.Timeout, Trace: via(snatHost)})}, func(f *facts) { kind(distributed)(f); theRouter(f).snat = false }, "egress: NoSNAT n0 n1 n2", "turned off"},
 		"a silent address, distributed":                {network{egress: everyNode(probe.Path{TCP: probe.Timeout, Trace: via(snatHost)})}, kind(distributed), "egress: TargetSilent n0 n1 n2", ""},
