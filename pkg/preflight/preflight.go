@@ -144,7 +144,7 @@ func notInCatalog(err error) string {
 func unreadExtra(err error, show text.Command) Result {
 	switch {
 	case cloud.Forbidden(err):
-		return result(Skipped, "these credentials may not read them, and need not", show)
+		return result(Skipped, "these credentials may not read them, and the cluster need not", "# with your own login:", show)
 	case errors.Is(err, cloud.ErrNotFound), errors.Is(err, cloud.ErrUnsupported):
 		return result(Skipped, "this cloud does not show them", show)
 	}
