@@ -148,7 +148,10 @@ func (l *Lab) openNetwork(ctx context.Context) error {
 	if l.Network, err = l.Cloud.MakeNetworkOn(ctx, "kubernetes", nodeSubnet, routerID); err != nil {
 		return err
 	}
-	return l.openDoor(ctx)
+	if err := l.openDoor(ctx); err != nil {
+		return err
+	}
+	return l.enableOnAgents(ctx)
 }
 
 // startRouter starts the router that serves the network, where the cloud has none that
