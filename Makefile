@@ -87,7 +87,7 @@ test: kubernetes ## The quick tests, the same on every machine: no root, no clou
 		CGO_ENABLED=1 go test -json $(call flags,300) -short -race $(RACED) && exit \$$status"
 	@echo 'Skipped tests are large, or need root or a program: .ci/run runs them.'
 # A part of test-full is a target that runs alone too. To add one: PARTS += its name.
-PARTS := test test-unit test-race test-e2e test-simulator test-guides test-install test-release test-sanity test-on-ovn test-on-ml2 test-amphora test-l3agent test-handover test-kubernetes
+PARTS := test test-unit test-race test-e2e test-simulator test-guides test-install test-release test-sanity test-on-ovn test-on-ml2 test-amphora test-l3agent test-verify test-handover test-kubernetes
 test-full: ## Every part below, and a long exploration; installs what they need (root on Debian)
 	hack/packages buildah:buildah
 	CI=true TIME=$(or $(TIME),30m) hack/parts $(PARTS) explore
@@ -127,7 +127,10 @@ test-neutron: ## What depends on Neutron's plugin, on the cloud of openstack.env
 test-ovn: ## Packets and load balancers over OVN; starts an OpenStack unless one is up (root)
 	$(if $(UNDERLAY_OPENSTACK_NAMESPACES),,$(TESTBED) -with ovn,octavia run) $(LAB) -p 1 -run '^TestOVN_|OnOVN$$' ./test/openstack/ovn ./test/nodes
 test-l3agent: ## Packets through Neutron's own L3 agent; starts an OpenStack unless one is up (root)
-	$(if $(UNDERLAY_OPENSTACK_HOSTS),,$(TESTBED) -with l3agent run) $(LAB) -p 1 -timeout 60m -run '^TestRoutes$$|L3Agent' ./test/openstack/l3agent ./test/nodes
+	$(if $(UNDERLAY_OPENSTACK_HOSTS),,$(TESTBED) -with l3agent run) $(LAB) -p 1 -timeout 60m -run '^TestRoutes$$|OnL3Agent$$' ./test/openstack/l3agent ./test/nodes
+test-verify: ## underlay verify against real faults, on the L3 agent and on OVN; starts each OpenStack (root)
+	$(TESTBED) -with l3agent run $(LAB) -timeout 60m -run '^TestVerify_L3Agent' ./test/nodes
+	$(TESTBED) -with ovn,octavia,cinder -loop-devices run $(LAB) -timeout 60m -run '^TestVerify_OVN' ./test/nodes
 test-amphora: ## Requests through real amphorae; starts an OpenStack unless one is up (root)
 	$(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(TESTBED) -with ovn,octavia,barbican,amphora run) $(LAB) -timeout 90m -run '^TestAmphora_' ./test/openstack/ovn
 test-handover: ## An address and a volume move between two clusters; starts an OpenStack unless one is up (root)

@@ -6,17 +6,24 @@ import (
 	"testing"
 	"time"
 
+	"underlay/internal/testing/skip"
 	"underlay/test/internal/hosts"
 	"underlay/test/internal/lab"
 )
+
+func needAgents(t *testing.T) {
+	t.Helper()
+	needNodes(t)
+	if !built.OnAgents() || skip.Meant("l3agent") {
+		skip.Missing(t, "l3agent", "needs an OpenStack with Neutron's own agents; `make test-l3agent` starts one")
+	}
+}
 
 // TestNodesOnL3Agent plugs the nodes into two hosts with Neutron's own agents. The router is a
 // distributed one, which translates no pod's address: the way out is the masquerading of
 // manifests/node. test/openstack/l3agent has all kinds of routers.
 func TestNodesOnL3Agent(t *testing.T) {
-	if !built.OnAgents() {
-		t.Skip("needs an OpenStack with Neutron's own agents: make test-l3agent")
-	}
+	needAgents(t)
 	options := built
 	options.Name, options.Router = "l3agent", hosts.Distributed
 	w := startLab(t, options)

@@ -16,6 +16,7 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -97,7 +98,11 @@ func outside(ctx context.Context, m *testing.M) int {
 // What takes long to build is built for the tests that need it.
 func onFlannel() bool    { return chosen("TestMoveFromFlannel") || chosen("TestDirectRouting") }
 func withPolicies() bool { return chosen("TestDirectRouting") }
-func onVolumes() bool    { return chosen("TestVolumes") }
+func onVolumes() bool    { return chosen("TestVolumes") || chosen("TestVerify_OVN") }
+
+func withTool() bool {
+	return slices.ContainsFunc([]string{"TestVerify_L3Agent_HA", "TestVerify_L3Agent_Distributed", "TestVerify_OVN"}, chosen)
+}
 
 // chosen reports whether -run and -skip leave a test in.
 func chosen(test string) bool {

@@ -100,6 +100,9 @@ func build(ctx context.Context, dir string) (lab.Options, error) {
 	if err == nil && onVolumes() {
 		err = lab.BuildDriver(ctx, &options, say)
 	}
+	if err == nil && withTool() {
+		err = lab.BuildTool(ctx, options)
+	}
 	return options, err
 }
 

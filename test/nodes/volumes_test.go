@@ -86,8 +86,13 @@ func (l *testLab) startWithDisks() {
 	// These will be lost: no controller runs there.
 	l.add(lab.MachineSpec{Name: "node-3", Images: images[:1]}, lab.MachineSpec{Name: "node-4", Images: images[:1]})
 	l.untilReady(diskNodes...)
+	l.untilDriverOn(diskNodes...)
+}
+
+func (l *testLab) untilDriverOn(nodes ...string) {
+	l.t.Helper()
 	l.until(volumeTime, func(ctx context.Context) string {
-		for _, name := range diskNodes {
+		for _, name := range nodes {
 			node, err := l.Client.StorageV1().CSINodes().Get(ctx, name, metav1.GetOptions{})
 			if err != nil || len(node.Spec.Drivers) != 1 {
 				return fmt.Sprintf("the driver is not registered on %s: %v", name, err)

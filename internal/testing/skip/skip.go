@@ -11,7 +11,7 @@ import (
 )
 
 // Variable names what tests must do without, separated by commas: disks, nodes, openstack,
-// ovn, a program such as chromium, or all.
+// ovn, l3agent, a program such as chromium, or all.
 const Variable = "UNDERLAY_WITHOUT"
 
 // Meant reports whether tests that need name are skipped even where it is there.

@@ -45,6 +45,15 @@ func Build(ctx context.Context, dir, root string, progress func(kube.Progress)) 
 	}.WriteFile(opts.ProbeImage)
 }
 
+// BuildTool makes the operator's tool, which Options.Tool then names.
+func BuildTool(ctx context.Context, opts Options) error {
+	_, err := compile(ctx, opts.Root, opts.Dir, "./cmd/underlay")
+	return err
+}
+
+// Tool is the program that BuildTool has made.
+func (o Options) Tool() string { return filepath.Join(o.Dir, "underlay") }
+
 // compile builds a static binary of the source tree into dir, with the flags of a release.
 func compile(ctx context.Context, root, dir, pkg string) (string, error) {
 	out := filepath.Join(dir, filepath.Base(pkg))

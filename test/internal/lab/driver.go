@@ -77,13 +77,20 @@ func DriverLacks() []string {
 	return lacks
 }
 
-// DeployDriver does what docs/how-to/deploy-volumes.md says: the definitions and the
-// controller of snapshots, the Secret with cloud.conf, and the driver.
+// DeployDriver does what docs/how-to/deploy-volumes.md says: the Secret with cloud.conf, and ApplyDriver.
 func (l *Lab) DeployDriver(ctx context.Context) error {
 	conf := l.path("cloud.conf")
 	if err := os.WriteFile(conf, []byte(l.Account.CloudConf(l.Network.RouterID)), 0o600); err != nil {
 		return fmt.Errorf("write cloud.conf: %w", err)
 	}
+	if _, err := l.Kubectl(ctx, "-n", "kube-system", "create", "secret", "generic", "cloud-config", "--from-file=cloud.conf="+conf); err != nil {
+		return err
+	}
+	return l.ApplyDriver(ctx)
+}
+
+// ApplyDriver deploys the definitions and the controller of snapshots, and the driver. The Secret must exist.
+func (l *Lab) ApplyDriver(ctx context.Context) error {
 	folder, err := l.driverFolder()
 	if err != nil {
 		return err
@@ -91,7 +98,6 @@ func (l *Lab) DeployDriver(ctx context.Context) error {
 	for _, args := range [][]string{
 		{"apply", "--server-side", "-f", sidecars.Definitions(l.opts.Dir)},
 		{"apply", "-f", sidecars.Controller(l.opts.Dir)},
-		{"-n", "kube-system", "create", "secret", "generic", "cloud-config", "--from-file=cloud.conf=" + conf},
 		{"apply", "-k", folder},
 	} {
 		if _, err := l.Kubectl(ctx, args...); err != nil {

@@ -177,8 +177,8 @@ func (l *Lab) joinGroup(ctx context.Context, server tenant.Server) error {
 	return l.Cloud.SetGroups(ctx, server.Port.ID, l.balancing.groupID)
 }
 
-// cloudConf is what the controller manager is told of the cloud.
-func (l *Lab) cloudConf() string {
+// CloudConf is what the controller manager is told of the cloud.
+func (l *Lab) CloudConf() string {
 	conf := l.Account.CloudConf(l.Network.RouterID)
 	if l.opts.Balancers {
 		conf += fmt.Sprintf("\n[LoadBalancer]\nmanage-security-groups=true\nfloating-network-id=%s\n", l.balancing.externalID)

@@ -131,12 +131,38 @@ func (l *Lab) leaveTenant(ctx context.Context) error {
 
 // podRoutesOfOVN reads them from OVN's own table, which Neutron's driver writes.
 func (l *Lab) podRoutesOfOVN(ctx context.Context) ([]string, error) {
-	out, err := exec.CommandContext(ctx, "chroot", l.opts.CloudRoot, "/usr/bin/ovn-nbctl", "--timeout=20",
-		"lr-route-list", "neutron-"+l.Network.RouterID).CombinedOutput()
+	out, err := l.northbound(ctx, "lr-route-list", "neutron-"+l.Network.RouterID)
 	if err != nil {
-		return nil, fmt.Errorf("read OVN's routes: %w: %s", err, out)
+		return nil, err
 	}
-	return podRoutesIn(string(out)), nil
+	return podRoutesIn(out), nil
+}
+
+// TranslateOnlySubnet gives the router the SNAT rule that Neutron writes by default: one for the nodes' subnet. The
+// test bed has ovn_router_indirect_snat, whose rule is for every source.
+func (l *Lab) TranslateOnlySubnet(ctx context.Context) error {
+	router := "neutron-" + l.Network.RouterID
+	rules, err := l.northbound(ctx, "lr-nat-list", router)
+	if err != nil {
+		return err
+	}
+	const everySource = "0.0.0.0/0"
+	words := strings.Fields(rules) // the external address stands before the source
+	at := slices.Index(words, everySource)
+	if at < 1 {
+		return fmt.Errorf("the router has no rule for %s: %s", everySource, rules)
+	}
+	_, err = l.northbound(ctx, "--wait=hv", "lr-nat-del", router, "snat", everySource, "--", "lr-nat-add", router, "snat", words[at-1], nodeSubnet.String())
+	return err
+}
+
+// northbound runs ovn-nbctl.
+func (l *Lab) northbound(ctx context.Context, args ...string) (string, error) {
+	out, err := exec.CommandContext(ctx, "chroot", append([]string{l.opts.CloudRoot, "/usr/bin/ovn-nbctl", "--timeout=60"}, args...)...).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("ovn-nbctl %s: %w: %s", strings.Join(args, " "), err, out)
+	}
+	return string(out), nil
 }
 
 // podRoutesIn finds the ways to pods in what ovn-nbctl lr-route-list prints: a line for

@@ -14,6 +14,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/skip"
 	"underlay/test/internal/hosts"
 	"underlay/test/internal/packets"
 	"underlay/test/internal/testcluster"
@@ -42,8 +43,8 @@ type cluster struct {
 // onEachKind runs a test with each kind of router, one after the other: stopping the agents
 // concerns all routers, and Nova alternates between the hosts only for one boot at a time.
 func onEachKind(t *testing.T, test func(*testing.T, *cluster)) {
-	if os.Getenv(hosts.Variable) == "" {
-		t.Skip("needs an OpenStack with Neutron's own agents: make test-l3agent")
+	if os.Getenv(hosts.Variable) == "" || skip.Meant("l3agent") {
+		skip.Missing(t, "l3agent", "needs an OpenStack with Neutron's own agents; `make test-l3agent` starts one")
 	}
 	for _, kind := range hosts.Kinds {
 		t.Run(string(kind), func(t *testing.T) {
