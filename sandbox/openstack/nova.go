@@ -14,14 +14,13 @@ type nova struct {
 	cloud *Cloud
 	// servers are in order of creation; byID finds them. deleted keeps those
 	// that are gone, for changes-since.
-	servers  []*server
-	byID     map[string]*server
-	deleted  []*server
-	flavors  []*flavor
-	keypairs []*keypair
-	cell     cell
-	newest   [2]int
-	serial   int
+	servers []*server
+	byID    map[string]*server
+	deleted []*server
+	flavors []*flavor
+	cell    cell
+	newest  [2]int
+	serial  int
 	// hostStatusForAll: a policy shows members whether hosts are up.
 	hostStatusForAll bool
 	volumeRules      volumeRules
@@ -32,7 +31,6 @@ type server struct {
 	ID, Name, Hostname   string
 	ProjectID, UserID    string
 	Description          *string
-	KeyName              string
 	AccessIPv4           string
 	AccessIPv6           string
 	Metadata             map[string]string
@@ -65,12 +63,10 @@ func (n *nova) service() *service {
 	n.registerVersions(table)
 	n.registerServers(table)
 	n.registerMetadata(table)
-	n.registerTags(table)
 	n.registerInterfaces(table)
 	n.registerVolumes(table)
 	n.registerFlavors(table)
 	n.registerZones(table)
-	n.registerKeypairs(table)
 	n.registerLimits(table)
 	public := map[string]bool{"GET /": true, "GET /v2": true, "GET /v2.1": true}
 	s := &service{

@@ -189,14 +189,11 @@ func (d *blockDevice) volumeBody() *volumeBody {
 	return body
 }
 
-// checkParts refuses an image, a key or groups that do not exist. The groups are
+// checkParts refuses an image or groups that do not exist. The groups are
 // given as ids; nil are Neutron's default.
 func (n *nova) checkParts(r *request, wanted *createRequest) (groups []string, refused *response) {
-	switch {
-	case wanted.ImageRef != "" && !n.cloud.glance.has(lastSegment(wanted.ImageRef)):
+	if wanted.ImageRef != "" && !n.cloud.glance.has(lastSegment(wanted.ImageRef)) {
 		return nil, refuse("Can not find requested image")
-	case wanted.KeyName != "" && n.keypair(r.Token.UserID, wanted.KeyName) == nil:
-		return nil, refuse("Invalid key_name provided.")
 	}
 	for _, group := range wanted.SecurityGroups {
 		id, status := n.cloud.neutron.groupNamed(r.Token.ProjectID, group["name"])

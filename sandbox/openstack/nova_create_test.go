@@ -30,8 +30,6 @@ func (a asker) ask(call, body string, want int, headers ...string) answer {
 	return got
 }
 
-const publicKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGNvbnRlbnQgb2YgYSBrZXkgdGhhdCBpcyBub25l me"
-
 // What a new server names must exist, and is what it gets.
 func TestServerCreate_References(t *testing.T) {
 	c := simulator.New(simulator.Options{})
@@ -44,7 +42,7 @@ func TestServerCreate_References(t *testing.T) {
 	}
 	image := `,"imageRef":"` + c.ImageID() + `"`
 	for _, more := range []string{
-		"", `,"imageRef":"none"`, image + `,"key_name":"none"`, image + `,"security_groups":[{"name":"none"}]`, image + `,"nonsense":1`, image + `,"personality":[]`,
+		"", `,"imageRef":"none"`, image + `,"security_groups":[{"name":"none"}]`, image + `,"nonsense":1`, image + `,"personality":[]`,
 	} {
 		create(more, http.StatusBadRequest)
 	}
@@ -57,14 +55,11 @@ func TestServerCreate_References(t *testing.T) {
 	if got := len(c.Servers()); got != 0 {
 		t.Errorf("got %d servers of refused requests", got)
 	}
-	a.ask("POST /compute/v2.1/os-keypairs", `{"keypair":{"name":"mine","public_key":"`+publicKey+`"}}`, http.StatusCreated, "OpenStack-API-Version", latest)
 	group := at(a.ask("POST /network/v2.0/security-groups", `{"security_group":{"name":"web"}}`, http.StatusCreated).body, "security_group", "id")
-	id := at(create(image+`,"key_name":"mine","security_groups":[{"name":"web"}],"config_drive":true,"adminPass":"secret"`, http.StatusAccepted).body, "server", "id").(string)
+	id := at(create(image+`,"security_groups":[{"name":"web"}],"config_drive":true,"adminPass":"secret"`, http.StatusAccepted).body, "server", "id").(string)
 	server := at(a.ask("GET /compute/v2.1/servers/"+id, "", http.StatusOK).body, "server")
-	for name, want := range map[string]any{"key_name": "mine", "config_drive": "True"} {
-		if got := at(server, name); got != want {
-			t.Errorf("%s: got %v, want %v", name, got, want)
-		}
+	if got := at(server, "config_drive"); got != "True" {
+		t.Errorf("config_drive: got %v", got)
 	}
 	if got := at(server, "security_groups", 0, "name"); got != "web" {
 		t.Errorf("security_groups: got %v", got)
@@ -85,34 +80,6 @@ func TestServerCreate_References(t *testing.T) {
 	action(`{"resize":{"flavorRef":"2"}}`, http.StatusNotImplemented)
 	action(`{"shelve":null}`, http.StatusAccepted)
 	action(`{"unshelve":{"availability_zone":"nova"}}`, http.StatusNotImplemented)
-}
-
-func TestKeypairs(t *testing.T) {
-	a := newAsker(t, simulator.New(simulator.Options{}))
-	const path, latest = "/compute/v2.1/os-keypairs", "compute 2.92"
-	for body, want := range map[string]int{
-		`{"keypair":{"name":"a"}}`: http.StatusNotImplemented, `{"keypair":{"name":"a","public_key":"x"}}`: http.StatusBadRequest,
-		`{"keypair":{"public_key":"` + publicKey + `"}}`: http.StatusBadRequest,
-	} {
-		a.ask("POST "+path, body, want)
-	}
-	a.ask("POST "+path, `{"keypair":{"name":"a"}}`, http.StatusBadRequest, "OpenStack-API-Version", latest)
-	for _, name := range []string{"b", "a"} {
-		a.ask("POST "+path, `{"keypair":{"name":"`+name+`","public_key":"`+publicKey+`"}}`, http.StatusOK)
-	}
-	a.ask("POST "+path, `{"keypair":{"name":"a","public_key":"`+publicKey+`"}}`, http.StatusConflict)
-	if got := at(a.ask("GET "+path+"?limit=1&marker=a", "", http.StatusOK, "OpenStack-API-Version", latest).body, "keypairs", 0, "keypair", "name"); got != "b" {
-		t.Errorf("after a: got %v, want b", got)
-	}
-	a.ask("GET "+path+"?limit=x", "", http.StatusBadRequest, "OpenStack-API-Version", latest)
-	a.ask("GET "+path+"?marker=x", "", http.StatusBadRequest, "OpenStack-API-Version", latest)
-	if got := at(a.ask("GET "+path+"/a", "", http.StatusOK).body, "keypair", "fingerprint"); len(got.(string)) != 47 {
-		t.Errorf("fingerprint: got %v", got)
-	}
-	a.ask("DELETE "+path+"/a", "", http.StatusAccepted)
-	a.ask("DELETE "+path+"/a", "", http.StatusNotFound)
-	a.ask("GET "+path+"/a", "", http.StatusNotFound)
-	a.ask("DELETE "+path+"/b", "", http.StatusNoContent, "OpenStack-API-Version", latest)
 }
 
 // A server boots from a volume, which is made for it or there already, and goes with it if asked.

@@ -314,7 +314,7 @@ func (n *nova) filterValues(r *request, tests *[]func(*server) bool) {
 		"flavor":            {true, func(s *server) string { return s.Flavor.ID }},
 		"image":             {true, func(s *server) string { return s.ImageID }},
 		"availability_zone": {admin || r.since(83), func(s *server) string { return s.Zone }},
-		"key_name":          {admin || r.since(83), func(s *server) string { return s.KeyName }},
+		"key_name":          {admin || r.since(83), func(*server) string { return "" }},
 		"host":              {admin, func(s *server) string { return s.Host }},
 		"project_id":        {admin, func(s *server) string { return s.ProjectID }},
 		"tenant_id":         {admin, func(s *server) string { return s.ProjectID }},

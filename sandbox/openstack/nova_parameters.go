@@ -9,10 +9,10 @@ var novaParameters = supported{
 		body: map[string]string{
 			"": "server",
 			"server": "name flavorRef imageRef adminPass metadata networks OS-DCF:diskConfig accessIPv4 accessIPv6 availability_zone " +
-				"block_device_mapping_v2 config_drive key_name min_count max_count security_groups user_data " +
+				"block_device_mapping_v2 config_drive min_count max_count security_groups user_data " +
 				"description@19 tags@52 hostname@90 personality@1-56", // files and data for a machine that does not run are only taken
 		},
-		unsimulated: "os:scheduler_hints OS-SCH-HNT:scheduler_hints block_device_mapping return_reservation_id " +
+		unsimulated: "os:scheduler_hints OS-SCH-HNT:scheduler_hints block_device_mapping key_name return_reservation_id " +
 			"trusted_image_certificates@63 host@74 hypervisor_hostname@74",
 	},
 	"PUT /servers/{id}": {
@@ -26,12 +26,6 @@ var novaParameters = supported{
 	},
 	"GET /flavors":        {unsimulated: "sort_key sort_dir"},
 	"GET /flavors/detail": {unsimulated: "sort_key sort_dir"},
-	"GET /os-keypairs":    {unsimulated: "user_id"},
-	"POST /os-keypairs": {
-		body: map[string]string{"": "keypair", "keypair": "name public_key type@2"}, unsimulated: "user_id@10",
-	},
-	"GET /os-keypairs/{name}":    {unsimulated: "user_id"},
-	"DELETE /os-keypairs/{name}": {unsimulated: "user_id"},
 }
 
 // unsimulatedServerFilters are filters of servers that compare what no server has here.

@@ -77,7 +77,6 @@ type createRequest struct {
 	FlavorRef      string              `json:"flavorRef"`
 	ImageRef       string              `json:"imageRef"`
 	Zone           string              `json:"availability_zone"`
-	KeyName        string              `json:"key_name"`
 	Description    *string             `json:"description"`
 	AccessIPv4     string              `json:"accessIPv4"`
 	AccessIPv6     string              `json:"accessIPv6"`
@@ -178,7 +177,7 @@ func (n *nova) launch(r *request, wanted *createRequest, f *flavor, nics []creat
 	total := max(int(wanted.MaxCount), int(wanted.MinCount), 1)
 	for i := range total {
 		s := &server{
-			Name: wanted.Name, Hostname: wanted.Hostname, Description: wanted.Description, KeyName: wanted.KeyName,
+			Name: wanted.Name, Hostname: wanted.Hostname, Description: wanted.Description,
 			AccessIPv4: wanted.AccessIPv4, AccessIPv6: wanted.AccessIPv6, Metadata: maps.Clone(wanted.Metadata),
 			Tags: slices.Clone(wanted.Tags), ImageID: lastSegment(wanted.ImageRef), Flavor: *f,
 			Zone: wanted.Zone, PinnedZone: wanted.Zone, ProjectID: r.Token.ProjectID, UserID: r.Token.UserID,

@@ -16,7 +16,6 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/availabilityzones"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/flavors"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
-	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/tags"
 	"github.com/gophercloud/gophercloud/v2/pagination"
 
 	simulator "underlay/sandbox/openstack"
@@ -484,37 +483,6 @@ func TestMetadata(t *testing.T) {
 	}
 }
 
-func TestServerTags(t *testing.T) {
-	c := simulator.New(simulator.Options{})
-	created := c.AddServer(simulator.ServerSpec{Name: "one"})
-	client := compute(t, provider(t, c), "2.26")
-	if got, err := tags.ReplaceAll(t.Context(), client, created.ID, tags.ReplaceAllOpts{Tags: []string{"b", "a"}}).Extract(); err != nil || !slices.Equal(got, []string{"a", "b"}) {
-		t.Errorf("replace: got %v, %v", got, err)
-	}
-	if err := tags.Add(t.Context(), client, created.ID, "c").ExtractErr(); err != nil {
-		t.Error(err)
-	}
-	if err := tags.Delete(t.Context(), client, created.ID, "a").ExtractErr(); err != nil {
-		t.Error(err)
-	}
-	if got, err := tags.Check(t.Context(), client, created.ID, "a").Extract(); err != nil || got {
-		t.Errorf("check: got %v, %v", got, err)
-	}
-	if got, err := tags.List(t.Context(), client, created.ID).Extract(); err != nil || !slices.Equal(got, []string{"b", "c"}) {
-		t.Errorf("list: got %v, %v", got, err)
-	}
-	if err := tags.Add(t.Context(), client, created.ID, strings.Repeat("x", 61)).ExtractErr(); !gophercloud.ResponseCodeIs(err, 400) {
-		t.Errorf("61 bytes: got %v, want 400", err)
-	}
-	if err := tags.DeleteAll(t.Context(), client, created.ID).ExtractErr(); err != nil {
-		t.Error(err)
-	}
-	client.Microversion = "2.25"
-	if err := tags.List(t.Context(), client, created.ID).Err; !gophercloud.ResponseCodeIs(err, 404) {
-		t.Errorf("before 2.26: got %v, want 404", err)
-	}
-}
-
 func TestFlavorsAndZones(t *testing.T) {
 	c := simulator.New(simulator.Options{Zones: []string{"az1", "az2"}})
 	created := c.AddServer(simulator.ServerSpec{Name: "one", Flavor: "c5.9xlarge"})
@@ -764,7 +732,6 @@ func TestComputeOddments(t *testing.T) {
 		{"/os-quota-sets/none", 403, 200, nil, nil},
 		{"/os-availability-zone/detail", 403, 200, nil, nil},
 		{"/os-services", 403, 200, nil, nil},
-		{"/os-keypairs", 200, 200, []any{"keypairs"}, []any{}},
 		{"/os-server-groups", 200, 200, []any{"server_groups"}, []any{}},
 		{"/servers/" + s.ID + "/os-volume_attachments", 200, 200, []any{"volumeAttachments"}, []any{}},
 		{"/flavors/4/os-extra_specs", 200, 200, []any{"extra_specs"}, map[string]any{}},

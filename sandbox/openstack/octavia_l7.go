@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// L7 policies and rules, as far as others have them on load balancers that we
-// must leave alone: octavia/api/v2/controllers/l7policy.py and l7rule.py.
+// L7 policies, as far as others have them on load balancers that we must leave alone:
+// octavia/api/v2/controllers/l7policy.py. Their rules are created and deleted only with them.
 
 func (o *octavia) registerPolicies(t routeTable) {
 	o.on(t, "GET /l7policies", 0, http.StatusOK, lbLister(o, "l7policies", func(*request) ([]*lbPolicy, error) {
@@ -25,33 +25,12 @@ func (o *octavia) registerPolicies(t routeTable) {
 		if err != nil {
 			return nil, err
 		}
-		return nil, o.beginPartDelete(p, p.listener)
-	})
-	o.on(t, "GET /l7policies/{policy}/rules", 0, http.StatusOK, lbLister(o, "rules", func(r *request) ([]*lbRule, error) {
-		p, err := lbNamed[*lbPolicy](o, r, "policy", "L7 Policy")
-		if err != nil {
+		if err := o.change(p.balancer(), p, p.listener); err != nil {
 			return nil, err
 		}
-		return p.rules, nil
-	}))
-	o.on(t, "POST /l7policies/{policy}/rules", 0, http.StatusCreated, o.postRule)
-	o.on(t, "GET /l7policies/{policy}/rules/{id}", 0, http.StatusOK, lbShower[*lbRule](o, "rule", "L7 Rule"))
-	o.on(t, "DELETE /l7policies/{policy}/rules/{id}", 0, http.StatusNoContent, func(r *request) (any, error) {
-		v, err := lbNamed[*lbRule](o, r, "id", "L7 Rule")
-		if err != nil {
-			return nil, err
-		}
-		return nil, o.beginPartDelete(v, v.policy.listener, v.policy)
+		p.Provisioning = lbPendingDelete
+		return nil, nil
 	})
-}
-
-// beginPartDelete begins the deletion of a part; the others change with it.
-func (o *octavia) beginPartDelete(v lbRow, others ...lbRow) error {
-	if err := o.change(v.balancer(), v, others...); err != nil {
-		return err
-	}
-	v.base().Provisioning = lbPendingDelete
-	return nil
 }
 
 func (o *octavia) postPolicy(r *request) (any, error) {
@@ -117,25 +96,4 @@ func (o *octavia) newPolicy(l *lbListener, in lbBody) (*lbPolicy, error) {
 		p.rules = append(p.rules, &lbRule{o.begin(l.ProjectID, in), p})
 	}
 	return p, nil
-}
-
-func (o *octavia) postRule(r *request) (any, error) {
-	p, err := lbNamed[*lbPolicy](o, r, "policy", "L7 Policy")
-	if err != nil {
-		return nil, err
-	}
-	in, err := o.readObject(r, "l7rule_", "rule", ruleSchema(), lbPost)
-	if err != nil {
-		return nil, err
-	}
-	if err := o.checkQuota("l7rule", p.ProjectID, 1); err != nil {
-		return nil, err
-	}
-	v := &lbRule{o.begin(p.ProjectID, in), p}
-	if err := o.change(p.balancer(), v, p.listener, p); err != nil {
-		return nil, err
-	}
-	p.rules = append(p.rules, v)
-	o.rows[v.ID] = v
-	return map[string]any{"rule": o.view(v)}, nil
 }

@@ -142,8 +142,6 @@ func (o *octavia) drop(v lbRow) {
 		for _, r := range v.rules {
 			delete(o.rows, r.ID)
 		}
-	case *lbRule:
-		v.policy.rules = lbWithout(v.policy.rules, v)
 	}
 }
 

@@ -26,8 +26,7 @@ func TestParameters_NoneIgnored(t *testing.T) {
 		"POST /network/v2.0/routers":                         `{"router":{"ha":true}}`,
 		"GET /volume/v3/volumes?created_at=x":                "",
 		"POST /volume/v3/volumes":                            `{"volume":{"size":1,"source_replica":"x"}}`,
-		"GET /compute/v2.1/os-keypairs?user_id=x":            "",
-		"POST /compute/v2.1/os-keypairs?":                    `{"keypair":{"name":"a"}}`,
+		"POST /compute/v2.1/servers":                         `{"server":{"name":"a","flavorRef":"1","key_name":"mine"}}`,
 		"GET /compute/v2.1/servers/detail?system_metadata=x": "",
 	} {
 		got := a.ask(call, body, http.StatusNotImplemented)

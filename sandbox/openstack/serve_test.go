@@ -394,7 +394,6 @@ func FuzzRequest(f *testing.F) {
 		{"POST", "/compute/v2.1/servers", `{"server":{"name":"a","flavorRef":"1","networks":[{"uuid":"x","fixed_ip":"y","port":"z"}]}}`},
 		{"POST", "/compute/v2.1/servers/SERVER/action", `{"lock":{"locked_reason":3}}`},
 		{"PUT", "/compute/v2.1/servers/SERVER/metadata/a", `{"meta":null}`},
-		{"PUT", "/compute/v2.1/servers/SERVER/tags", `{"tags":["a",""]}`},
 		{"POST", "/compute/v2.1/servers/SERVER/os-interface", `{"interfaceAttachment":{"net_id":"x"}}`},
 		{"POST", "/network/v2.0/ports", `{"ports":[{"network_id":"NETWORK","fixed_ips":[{"ip_address":"x"}],"allowed_address_pairs":[{}]}]}`},
 		{"PUT", "/network/v2.0/routers/ROUTER", `{"router":{"routes":[{"destination":"::/0","nexthop":"1.1.1.1"}]}}`},
