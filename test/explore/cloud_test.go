@@ -108,8 +108,14 @@ func (w *world) hand(args []string) {
 	change := known(w, handChanges, args[1])
 	if t, ok := w.disturb(args[0]); ok {
 		change(w, t)
+		if repaired := time.Now().Add(driftLimit); repaired.After(w.due) {
+			w.due = repaired
+		}
 	}
 }
+
+// driftLimit is the time within which the product promises to repair what a hand has changed.
+const driftLimit = 90 * time.Second
 
 var handChanges = map[string]func(w *world, t target){
 	"delete-balancer": func(w *world, t target) {

@@ -112,7 +112,7 @@ type memory struct {
 	dead, poisoned map[string]bool
 
 	lastMove, lastWrite time.Time
-	// due is when the product has retried all that a quota refused, or a call that hangs.
+	// due is when the product has retried all that a quota refused or a call that hangs, and has seen what a hand did.
 	due         time.Time
 	lastRequest string
 	writes      int
