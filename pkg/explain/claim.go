@@ -134,7 +134,9 @@ func (f *claimFacts) topologyHop() Hop {
 func (f *claimFacts) unschedulable() string {
 	for i := range f.pods.value {
 		for _, c := range f.pods.value[i].Status.Conditions {
-			if c.Type == v1.PodScheduled && c.Status == v1.ConditionFalse && c.Message != "" && !strings.Contains(c.Message, "unbound immediate PersistentVolumeClaims") {
+			// With WaitForFirstConsumer the scheduler has chosen a node, and then says that binding has failed.
+			waits := strings.Contains(c.Message, "unbound immediate PersistentVolumeClaims") || !f.bound() && strings.Contains(c.Message, "binding volumes:")
+			if c.Type == v1.PodScheduled && c.Status == v1.ConditionFalse && c.Message != "" && !waits {
 				return c.Message
 			}
 		}

@@ -128,6 +128,15 @@ func TestClaim_EveryHop(t *testing.T) {
 			d.unbound()
 			w.warn("shop", "PersistentVolumeClaim", "data-0", "ProvisioningFailed", "limit reached: gigabytes")
 		}, want{"volume", "limit reached: gigabytes", "openstack quota show"}},
+		"Cinder refuses, after the scheduler has chosen a node": {func(w *cluster, d *disk) {
+			d.unbound()
+			d.pod = &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db-0"}, Spec: v1.PodSpec{Volumes: []v1.Volume{{
+				VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: "data-0"}},
+			}}}, Status: v1.PodStatus{Phase: v1.PodPending, Conditions: []v1.PodCondition{{
+				Type: v1.PodScheduled, Status: v1.ConditionFalse, Message: `running PreBind plugin "VolumeBinding": binding volumes: provisioning failed for PVC "data-0"`,
+			}}}}
+			w.warn("shop", "PersistentVolumeClaim", "data-0", "ProvisioningFailed", "limit reached: gigabytes")
+		}, want{"volume", "limit reached: gigabytes", "openstack quota show"}},
 		"nobody creates it":               {func(_ *cluster, d *disk) { d.unbound() }, want{"volume", "is not being provisioned", "kubectl -n cloud get pods -l run=csi "}},
 		"the PersistentVolume is deleted": {func(_ *cluster, d *disk) { d.volume, d.attachment, d.pod = nil, nil, nil }, want{"volume", "PersistentVolume was deleted", "openstack volume list --name pvc-1"}},
 		"the volume is deleted":           {func(w *cluster, d *disk) { d.attached = false; w.cloud.RemoveVolume(d.id) }, want{"volume", "was deleted in Cinder", "openstack volume backup list"}},
