@@ -53,6 +53,17 @@ func fromHop(hop *explain.Hop) Finding {
 	return f
 }
 
+// fromOwnHop is fromHop for the run's Service or claim, which is deleted before anybody reads the fix. The evidence is
+// the failure, without a warning that the cause repeats.
+func (d *diagnosis) fromOwnHop(hop *explain.Hop, failure string) (f Finding, evidence string) {
+	f = fromHop(hop)
+	f.Fix = filter(f.Fix, func(line text.Command) bool { return !strings.HasPrefix(string(line), "kubectl -n "+d.namespace+" ") })
+	if what, why, cut := strings.Cut(failure, ": "); cut && strings.Contains(f.Cause, why) {
+		return f, what
+	}
+	return f, failure
+}
+
 // brokenHop returns the hop to repair, or nil. The chain may be nil.
 func brokenHop(chain *explain.Chain) *explain.Hop {
 	if chain == nil {
@@ -148,12 +159,12 @@ func (d *diagnosis) loadBalancer() {
 	if d.balancer.failure == "" {
 		return
 	}
-	f := Finding{Reason: BalancerUnusable}
+	f, evidence := Finding{Reason: BalancerUnusable}, d.balancer.failure
 	switch hop := brokenHop(d.service); {
 	case d.balancer.reached && len(d.blamed) > 0:
 		f.Cause = "A node passes requests on to the pods of other nodes, which do not all get them. Repair pod to pod first."
 	case hop != nil:
-		f = fromHop(hop)
+		f, evidence = d.fromOwnHop(hop, evidence)
 	case d.balancer.reached:
 		f.Cause = "The load balancer has an address, and no fault was found in the APIs. This machine may have no way to that address. " +
 			"If it has: the nodes' security groups or firewalls drop what the load balancer sends to the NodePorts, or kube-proxy does not run."
@@ -162,23 +173,23 @@ func (d *diagnosis) loadBalancer() {
 		f.Cause = "The Service got no address: the controller manager does not run or manages no load balancers, or Octavia refuses or is slow."
 		f.Fix = []text.Command{"underlay status", "underlay verify --load-balancer --timeout 15m"}
 	}
-	d.add(CheckBalancer, nil, d.balancer.failure, f)
+	d.add(CheckBalancer, nil, evidence, f)
 }
 
 func (d *diagnosis) movedVolume() {
 	if d.volume.failure == "" {
 		return
 	}
-	f := Finding{Reason: VolumeUnusable}
+	f, evidence := Finding{Reason: VolumeUnusable}, d.volume.failure
 	switch hop := brokenHop(d.claim); {
 	case d.volume.reached:
 		f.Cause = "The volume was mounted, and the file could not be written or did not come back the same. " +
 			"If permission is denied, the class or the provisioner names no fstype, so the kubelet ignores fsGroup. Otherwise the storage is at fault."
 	case hop != nil:
-		f = fromHop(hop)
+		f, evidence = d.fromOwnHop(hop, evidence)
 	default:
 		f.Cause = "The volume was not created, attached or mounted in time: the CSI driver does not run, or Cinder or Nova refuses or is slow."
 		f.Fix = []text.Command{"underlay status", "underlay verify --volume --timeout 15m"}
 	}
-	d.add(CheckVolume, nil, d.volume.failure, f)
+	d.add(CheckVolume, nil, evidence, f)
 }

@@ -312,3 +312,18 @@ func TestChecks_WorstMTU(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestDiagnose_OwnObjectsAreGone(t *testing.T) {
+	refused := &explain.Chain{Hops: []explain.Hop{{
+		State: explain.Broken, Cause: "Failed: over quota", Fix: []string{"openstack quota show", "kubectl -n run describe it", "kubectl -n kube-system get pods"},
+	}}}
+	o := &observation{namespace: "run", balancer: outcome{failure: "no address: over quota"}, volume: outcome{failure: "no file: a timeout"}}
+	var got []string
+	for _, f := range diagnose(o, &facts{service: refused, claim: refused}) {
+		got = append(got, fmt.Sprint(f.Evidence, f.Fix))
+	}
+	const fix = " [openstack quota show kubectl -n kube-system get pods]"
+	if want := []string{"[no address]" + fix, "[no file: a timeout]" + fix}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -41,7 +41,8 @@ func (p *path) String() string {
 
 // observation is all that the probes saw.
 type observation struct {
-	nodes []*node
+	namespace string
+	nodes     []*node
 	// pods, hosts and outside are the paths to pods, to nodes and to the egress address.
 	pods, hosts, outside []*path
 	egress               string

@@ -88,7 +88,7 @@ func (v Verifier) Run(ctx context.Context, o Options) (*Report, error) {
 	if err := r.prepare(ctx); err != nil {
 		return nil, err
 	}
-	r.report.Namespace = r.namespace.Name
+	r.report.Namespace, r.seen.namespace = r.namespace.Name, r.namespace.Name
 
 	var background sync.WaitGroup
 	alive, stop := context.WithCancel(ctx)

@@ -84,7 +84,7 @@ func (r *run) moveVolume(ctx context.Context) (writer, reader string, err error)
 	}
 	first, err := r.useVolume(ctx, roleWriter, probe.Task{Write: filePath}, deadline, preferred(nodes, func(n *node) bool { return inZone[zoneOf(n)] > 1 }))
 	if err != nil {
-		return "", "", fmt.Errorf("write: %w", err)
+		return "", "", fmt.Errorf("no file was written: %w", err)
 	}
 	r.set(CheckVolume, Running, "written on %s, moving it", first.Name)
 	others := filter(nodes, func(n *node) bool { return n != first && zoneOf(n) == zoneOf(first) })
@@ -93,7 +93,7 @@ func (r *run) moveVolume(ctx context.Context) (writer, reader string, err error)
 	}
 	second, err := r.useVolume(ctx, roleReader, probe.Task{Read: filePath}, deadline, others)
 	if err != nil {
-		return first.Name, "", fmt.Errorf("read what %s has written: %w", first.Name, err)
+		return first.Name, "", fmt.Errorf("the file of %s was not read back: %w", first.Name, err)
 	}
 	return first.Name, second.Name, nil
 }
@@ -169,7 +169,14 @@ func (r *run) useVolume(ctx context.Context, as role, task probe.Task, deadline 
 	spec.Volumes = []v1.Volume{{Name: claimName, VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claimName}}}}
 	spec.Containers[0].VolumeMounts = []v1.VolumeMount{{Name: claimName, MountPath: mountPath}}
 
-	r.runJobs(ctx, as, []*job{j}, time.Until(deadline).Round(time.Second), func(int) {})
+	r.runJobs(ctx, as, []*job{j}, time.Until(deadline).Round(time.Second), func(int) {
+		if as != roleWriter || j.pod.Spec.NodeName != "" {
+			return
+		}
+		if warning := r.warnings(ctx)[claimName]; warning != "" {
+			r.set(CheckVolume, Running, "creating it: %s", warning)
+		}
+	})
 	if j.err != nil {
 		if warning := r.warnings(ctx)[claimName]; warning != "" && j.pod.Spec.NodeName == "" {
 			return nil, errors.New(warning)
