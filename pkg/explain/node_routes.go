@@ -123,13 +123,19 @@ func (f *nodeFacts) addRoute(routerID string, cidr netip.Prefix) text.Command {
 	return text.Commandf("openstack router add route --route destination=%s,gateway=%s %s", cidr, address, routerID)
 }
 
+// routesOff is a hop of pod routes where cloud.conf has no section for them, or is not known.
+func (f *nodeFacts) routesOff(hop string) Hop {
+	if f.configAssumed {
+		return unchecked(hop, "cloud.conf could not be read")
+	}
+	return none(hop, "pod routes are off")
+}
+
 // routeHop checks whether the router sends the packets for pod CIDRs of the node, or for pods in them, there.
 func (f *nodeFacts) routeHop(targets []netip.Prefix) Hop {
 	switch {
-	case f.configAssumed && !f.config.Route.Present:
-		return unchecked(hopRoute, "cloud.conf could not be read")
 	case !f.config.Route.Present:
-		return none(hopRoute, "pod routes are off")
+		return f.routesOff(hopRoute)
 	case f.config.Route.AddressPairsOnly && len(targets) > 0:
 		return none(hopRoute, "the network plugin routes between the nodes")
 	case f.routers.err != nil:
@@ -265,7 +271,7 @@ func (f *nodeFacts) blockingPort(target netip.Prefix) *neutron.Port {
 func (f *nodeFacts) pairsHop(targets []netip.Prefix) Hop {
 	switch {
 	case !f.config.Route.Present:
-		return none(hopPairs, "pod routes are off")
+		return f.routesOff(hopPairs)
 	case f.ports.err != nil:
 		return unknown(hopPairs, f.ports.err)
 	case len(targets) == 0:
@@ -309,7 +315,7 @@ func (f *nodeFacts) quotaHop() Hop {
 	r, pairs := f.router(), latestMessage(f.warnings.value, "AddressPairLimitReached")
 	switch {
 	case !f.config.Route.Present:
-		return none(hopQuota, "pod routes are off")
+		return f.routesOff(hopQuota)
 	case f.full():
 		return broken(hopQuota, fmt.Sprintf("%s on %s, and no room for this node's", step.Count(len(r.Routes), "route"), routerName(r)),
 			cmp.Or(latestMessage(f.warnings.value, "RouteLimitReached"), fmt.Sprintf("Neutron allows %d routes per router, unless the cloud's operators raise that.", defaultRouteLimit)),

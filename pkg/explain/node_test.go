@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -26,6 +27,17 @@ func TestNode_Healthy(t *testing.T) {
 		w.budget(7, 3)
 		if _, err := w.reader().Node(t.Context(), "worker-9"); !errors.Is(err, explain.ErrNoObject) {
 			t.Errorf("a node that does not exist: got %v", err)
+		}
+	})
+}
+
+func TestNode_UnknownConfig(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reader := newCluster(t, 1).reader()
+		reader.Config, reader.ConfigAssumed = &config.Config{}, true
+		chain, err := reader.Node(t.Context(), "worker-0")
+		if text := fmt.Sprint(chain); err != nil || strings.Contains(text, "pod routes are off") {
+			t.Errorf("got %s (%v)", text, err)
 		}
 	})
 }

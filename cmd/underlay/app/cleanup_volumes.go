@@ -14,6 +14,8 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/poll"
+	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/controller"
@@ -51,6 +53,11 @@ func (o *cleanupOptions) volumes(ctx context.Context, store *storage.Client, ser
 		}
 		work.retained = append(work.retained, unread)
 		return nil
+	}
+	if o.volumeCluster != "" && len(found.volumes)+len(found.snapshots)+len(found.backups) == 0 { // it may be mistyped
+		for _, name := range slices.Sorted(maps.Keys(found.others)) {
+			work.retained = append(work.retained, retained{What: step.Count(found.others[name], "volume"), Why: "their --volume-cluster is " + text.Short(name)})
+		}
 	}
 	work.retained = append(work.retained, found.spareMoved()...)
 	if !o.deleteVolumes {
@@ -208,17 +215,13 @@ func nameOrID(name, id string) string {
 
 // countVolumes returns the number of volumes for each cluster of the CSI driver.
 func countVolumes(ctx context.Context, store *storage.Client) ([]volumeCount, error) {
-	found, err := readStoredData(ctx, store, func(metadata map[string]string) bool { return metadata[block.MetadataCluster] != "" })
+	found, err := readStoredData(ctx, store, func(map[string]string) bool { return false })
 	if err != nil {
 		return nil, err
 	}
-	counts := map[string]int{}
-	for _, v := range found.volumes {
-		counts[v.Metadata[block.MetadataCluster]]++
-	}
 	all := []volumeCount{}
-	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		all = append(all, volumeCount{Cluster: name, Volumes: counts[name]})
+	for _, name := range slices.Sorted(maps.Keys(found.others)) {
+		all = append(all, volumeCount{Cluster: name, Volumes: found.others[name]})
 	}
 	return all, nil
 }

@@ -26,16 +26,20 @@ type storedData struct {
 	backups   []block.Backup
 	// moved has the cluster of each volume that was handed over and does not match.
 	moved map[string]string
+	// others counts the volumes that do not match, by cluster.
+	others map[string]int
 }
 
 // readStoredData reads the volumes, snapshots and backups of the project whose metadata match.
 // Without Cinder there are none.
 func readStoredData(ctx context.Context, from *storage.Client, ours func(metadata map[string]string) bool) (*storedData, error) {
-	h := &storedData{moved: map[string]string{}}
+	h := &storedData{moved: map[string]string{}, others: map[string]int{}}
 	volumes, err := readPages(func(marker string) ([]block.Volume, string, error) { return from.VolumePage(ctx, marker, 0) },
 		func(v block.Volume) bool {
-			if v.Holder() != "" && !ours(v.Metadata) {
-				h.moved[v.ID] = v.Metadata[block.MetadataCluster]
+			if cluster := v.Metadata[block.MetadataCluster]; cluster != "" && !ours(v.Metadata) {
+				if h.others[cluster]++; v.Holder() != "" {
+					h.moved[v.ID] = cluster
+				}
 			}
 			return ours(v.Metadata)
 		})

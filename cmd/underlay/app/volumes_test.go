@@ -208,3 +208,11 @@ func TestCleanupVolumes_Unreadable(t *testing.T) {
 		t.Errorf("got exit code %d, load balancers %v and\n%s", code, w.balancerNames(), out)
 	}
 }
+
+func TestCleanup_MistypedVolumeCluster(t *testing.T) {
+	w := newTenant(t, simulator.Options{})
+	w.cloud.AddVolume(simulator.VolumeSpec{Name: "data", Metadata: map[string]string{block.MetadataCluster: "prod"}})
+	if _, out := w.cleanup("--volume-cluster", "prdo"); strings.Contains(out, "Nothing is left") || !strings.Contains(out, "--volume-cluster is prod") {
+		t.Errorf("got\n%s", out)
+	}
+}
