@@ -55,6 +55,9 @@ func TestKeptVIP_Taken(t *testing.T) {
 				if wrong := w.internalFlaw("web"); wrong != "" {
 					t.Error(wrong)
 				}
+				if !p.heard("LoadBalancerAddressChanged") {
+					t.Error("no event says that the address has changed")
+				}
 				p.end()
 			})
 		})

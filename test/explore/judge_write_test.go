@@ -84,6 +84,12 @@ func (w *world) keeps(n network, name string) bool {
 	if !wish.served || r.address == "" || r.mayMove || wish.internal == public(r.address) || wish.address != "" && wish.address != r.address {
 		return false
 	}
+	// Nobody can hold an internal address between two load balancers, and a new amphora takes any that is free.
+	if slices.ContainsFunc(n.Ports, func(p simulator.PortState) bool {
+		return strings.HasPrefix(p.Name, "octavia-lb-vrrp-") && p.FixedIPs[0].Address == r.address
+	}) {
+		return false
+	}
 	// A VIP port applies to the next load balancer. That of a user outlives the last, and keeps the floating IP.
 	if ip := n.floatingIP(r.address); r.disturbed && (wish.port != "" || r.shares != "" && ip != nil && ip.PortID == w.made.port && n.balancerAt(r.address) == nil) {
 		return false

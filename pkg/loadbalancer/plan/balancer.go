@@ -123,7 +123,7 @@ func (v *view) changeBalancer() []step.Step {
 			update.Description = &want.Description
 			d.add("description")
 		}
-		if v.renamed() {
+		if want.Name != "" && !v.isName(b.Name) { // under this name it would not be found again
 			update.Name = &want.Name
 			d.add("name")
 		}
@@ -136,27 +136,13 @@ func (v *view) changeBalancer() []step.Step {
 	return append(steps, update)
 }
 
-// renamed reports whether somebody gave the Service's own load balancer a name
-// under which it is not found again.
-func (v *view) renamed() bool {
-	return v.desired.Balancer.Name != "" && !v.isName(v.balancer.Name)
-}
-
-// wantedTags are the tags that must be on the load balancer.
-func (v *view) wantedTags() []string {
-	if !v.actual.Owned {
-		return []string{v.desired.BalancerName}
-	}
-	return union(v.desired.Balancer.Tags, v.desired.BalancerName, v.desired.Cluster.Tag())
-}
-
 // tagsAfter returns the existing and the required tags, without the obsolete ones.
 func (v *view) tagsAfter() []string {
-	there := slices.Clone(v.balancer.Tags)
-	if v.actual.Owned {
-		there = slices.DeleteFunc(there, func(tag string) bool { return slices.Contains(v.desired.ObsoleteTags, tag) })
+	if !v.actual.Owned {
+		return union(v.balancer.Tags, v.desired.BalancerName)
 	}
-	return union(there, v.wantedTags()...)
+	there := lists.Filter(v.balancer.Tags, func(tag string) bool { return !slices.Contains(v.desired.ObsoleteTags, tag) })
+	return union(slices.Concat(there, v.desired.Balancer.Tags), v.desired.BalancerName, v.desired.Cluster.Tag())
 }
 
 // union merges both lists, sorted and without duplicates.

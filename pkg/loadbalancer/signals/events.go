@@ -15,7 +15,12 @@ var (
 	Gone = telemetry.Event{
 		Reason: "LoadBalancerGone", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "The load balancer of the Service was deleted by somebody else. It is recreated, and its floating IP is reused if it still exists.",
-		Advice:  "Find out who deleted it. An internal address may have changed: see the status of the Service.",
+		Advice:  "Find out who deleted it.",
+	}
+	AddressChanged = telemetry.Event{
+		Reason: "LoadBalancerAddressChanged", Type: v1.EventTypeWarning, Object: "Service",
+		Meaning: "The load balancer of an internal Service was recreated, and the cloud refused its previous address: another port took that while it was free.",
+		Advice:  "Give the Service's clients the new address. With `port-id`, a port of your own keeps the address between two load balancers.",
 	}
 	NameTaken = telemetry.Event{
 		Reason: "LoadBalancerNameTaken", Type: v1.EventTypeWarning, Object: "Service",
@@ -81,6 +86,6 @@ var (
 
 // Events are all events about load balancers.
 var Events = slices.Concat([]telemetry.Event{
-	NotSynced, Gone, NameTaken, Failed, Incomplete, MembersRefused, Unhealthy, Repaired, Exposed,
+	NotSynced, Gone, AddressChanged, NameTaken, Failed, Incomplete, MembersRefused, Unhealthy, Repaired, Exposed,
 	CertificateReplaced, CertificateExpires, CertificateLeft, PodsWait,
 }, spec.Events)
