@@ -57,12 +57,12 @@ func (f *serviceFacts) memberProtocolHop(l *tree.Listener, p *tree.Pool) Hop {
 // silence is the hop of members that fail their health checks although nothing is known to stop them.
 func (f *serviceFacts) silence(hop, evidence, cause string, m *backends, fix ...text.Command) Hop {
 	b := first(m.all, (*backend).fails)
-	try := text.Commandf("# from another node: curl --max-time 3 -v %s", "telnet://"+b.member.Target.String())
+	try := text.Commandf("# from another node: curl --max-time 3 -v %s", "telnet://"+b.member.String())
 	monitor, _ := f.monitor(f.pool(f.listener(b.key)))
 	if monitor != nil && monitor.URLPath != nil && ptr.Deref(b.member.MonitorPort, 0) == 0 && slices.Contains([]string{"HTTP", "HTTPS"}, monitor.Type) {
 		cause = "The members do not answer " + ptr.Deref(monitor.HTTPMethod, "GET") + " " + *monitor.URLPath + " with the status " + ptr.Deref(monitor.ExpectedCodes, "200") +
 			", or a firewall on the node refuses the check. The request is HTTP/1.0 without a Host header."
-		try = text.Commandf("# from another node: curl --max-time 3 -ik --http1.0 -H Host: %s", strings.ToLower(monitor.Type)+"://"+b.member.Target.String()+*monitor.URLPath)
+		try = text.Commandf("# from another node: curl --max-time 3 -ik --http1.0 -H Host: %s", strings.ToLower(monitor.Type)+"://"+b.member.String()+*monitor.URLPath)
 	}
 	return affected(hop, evidence, cause, slices.Concat([]text.Command{try}, fix, []text.Command{verifyCommand})...).degradedIf(m.serving())
 }

@@ -56,9 +56,6 @@ func (r *records) get(key string) *record {
 func (r *records) put(rec *record, s summary) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.byKey == nil {
-		r.byKey, r.public = map[string]*record{}, map[string]summary{}
-	}
 	r.byKey[keyOf(s.service)], r.public[keyOf(s.service)] = rec, s
 }
 

@@ -258,11 +258,7 @@ func (r *reconcile) recordState(seen *observation, failure error) {
 	} else if b.Provisioning == tree.Active && !r.partsFailed {
 		r.repairs.Healthy(&r.memory, slices.ContainsFunc(r.done, step.Is[plan.CreateLoadBalancer]))
 	}
-	for _, s := range r.done {
-		if create, ok := s.(plan.CreateLoadBalancer); ok && create.Desired.VIP.Kept && seen.desired.FloatingIP == nil && !b.HasVIP(create.Desired.VIP.Address) {
-			r.events.Event(r.service, signals.AddressChanged, b.ID, fmt.Sprintf("The recreated load balancer %s has the address %s, because %s is taken", b.ID, b.VIP.Address, create.Desired.VIP.Address))
-		}
-	}
+	r.recordLostAddress(seen, b)
 	renewed := slices.ContainsFunc(r.done, func(s step.Step) bool {
 		return !step.Is[plan.CreateLoadBalancer](s) && slices.ContainsFunc(served, func(c tree.Certificate) bool {
 			return slices.Contains(plan.Refs(s), c.Ref) && slices.ContainsFunc(r.done, func(s step.Step) bool { return s == step.Step(plan.StoreCertificate{PendingRef: c.PendingRef()}) })
@@ -283,6 +279,15 @@ func (r *reconcile) recordState(seen *observation, failure error) {
 		r.recordHealth(b)
 	}
 	r.recordExpiries(served)
+}
+
+// recordLostAddress records an event if an internal load balancer was recreated without its address.
+func (r *reconcile) recordLostAddress(seen *observation, b *tree.Balancer) {
+	for _, s := range r.done {
+		if create, ok := s.(plan.CreateLoadBalancer); ok && create.Desired.VIP.Kept && seen.desired.FloatingIP == nil && !b.HasVIP(create.Desired.VIP.Address) {
+			r.events.Event(r.service, signals.AddressChanged, b.ID, fmt.Sprintf("The recreated load balancer %s has the address %s, because %s is taken", b.ID, b.VIP.Address, create.Desired.VIP.Address))
+		}
+	}
 }
 
 // localNodes reports whether the members are nodes, of which only those with a pod answer.

@@ -17,12 +17,14 @@ func LateServices(services coreinformers.ServiceInformer) coreinformers.ServiceI
 
 type lateServices struct{ coreinformers.ServiceInformer }
 
+// Informer returns one whose handlers get their first Service late.
 func (l lateServices) Informer() cache.SharedIndexInformer {
 	return lateInformer{l.ServiceInformer.Informer()}
 }
 
 type lateInformer struct{ cache.SharedIndexInformer }
 
+// AddEventHandlerWithResyncPeriod delays the first call of the handler.
 func (l lateInformer) AddEventHandlerWithResyncPeriod(handler cache.ResourceEventHandler, period time.Duration) (cache.ResourceEventHandlerRegistration, error) {
 	once := sync.OnceFunc(func() { time.Sleep(time.Second) })
 	return l.SharedIndexInformer.AddEventHandlerWithResyncPeriod(cache.ResourceEventHandlerFuncs{
