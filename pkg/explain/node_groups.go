@@ -5,6 +5,8 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+
+	"underlay/internal/neutron"
 )
 
 // The causes of what security groups refuse within the cluster.
@@ -128,8 +130,12 @@ func (f *nodeFacts) podsToNode(self, other *peer, cidr netip.Prefix, direction s
 	default:
 	}
 	between.remoteGroups = other.port.SecurityGroupIDs
-	if byGroup, _, _ := own.checkAll(between); byGroup == admitted { // Open vSwitch counts address pairs as members of the group
-		return f.refusal(hopGroups, self, failed, f.podRange(cidr), causeRemoteGroup).degradedIf(true)
+	if byGroup, _, _ := own.checkAll(between); byGroup == admitted {
+		backend := neutron.BackendOf(f.ports.value, self.port.NetworkID)
+		if backend == neutron.Agents {
+			return Hop{}
+		}
+		return f.refusal(hopGroups, self, failed, f.podRange(cidr), causeRemoteGroup).degradedIf(backend != neutron.OVN || some)
 	}
 	return f.refusal(hopGroups, self, failed, f.podRange(cidr), causePodsIn).degradedIf(some || v == partly)
 }

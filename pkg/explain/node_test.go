@@ -183,6 +183,10 @@ func TestNode_EveryHop(t *testing.T) {
 		"another port has no group":       {func(w *cluster) { w.setGroups(1) }, want{}},
 		"no port has a group":             {func(w *cluster) { w.setGroups(0); w.setGroups(1) }, want{"security groups", "no security group", "security group create blue-nodes"}},
 		"only a remote group admits pods": {func(w *cluster) { w.revoke(forPods) }, want{"security groups", "remote group", "--protocol any --remote-ip 10.244.0.0/23 "}},
+		"a remote group on Neutron's agents": {func(w *cluster) {
+			w.revoke(forPods)
+			w.cloud.AddPort(simulator.PortSpec{NetworkID: w.cloud.Nodes.ID, DeviceID: "dhcp-1", DeviceOwner: "network:dhcp"})
+		}, want{}},
 		"nothing admits pods": {func(w *cluster) {
 			w.revoke(func(r simulator.SecurityRuleState) bool { return r.Direction == "ingress" })
 			w.allow(tree.RuleMatch{RemotePrefix: nodeCIDR})
