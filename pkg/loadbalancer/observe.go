@@ -109,9 +109,8 @@ func (r *reconcile) observe(ctx context.Context) (*observation, error) {
 			klog.FromContext(ctx).Info("Certificates of the Service may remain in Barbican", "reason", listErr)
 		}
 		seen.desired = spec.DesiredForDeletion(in)
-		seen.desired.DepartingServices = seen.grant.Departing
 	}
-	if err != nil {
+	if seen.desired.DepartingServices = seen.grant.Departing; err != nil {
 		return nil, err
 	}
 	return seen, r.readPorts(ctx, seen, claims)
@@ -204,7 +203,7 @@ func (seen *observation) restrict(confined bool) {
 	if g.PortTaken {
 		want.VIP.PortID = ""
 	}
-	seen.desired.KnownAddress = cmp.Or(seen.desired.KnownAddress, g.GuestAddress)
+	seen.desired.KnownAddress = cmp.Or(seen.desired.KnownAddress, g.Shown, g.GuestAddress)
 	want.Listeners = slices.DeleteFunc(want.Listeners, func(l tree.Listener) bool {
 		if holder := g.Reserved[l.Key()]; holder != "" {
 			seen.denied = cloud.Join(seen.denied, &plan.ConflictError{Key: l.Key(), Balancer: b.Name, Holders: []string{holder}})

@@ -81,6 +81,7 @@ func (w *world) noteRest(n network) {
 	w.cloud.ResetCalls()
 	for _, s := range n.Services {
 		r := w.record(key(&s))
+		r.mayMove = r.mayMove || r.forged && w.lastShown[key(&s)] != shown(&s) // only the forger has promised this address
 		r.address, r.forged = shown(&s), false
 		if len(w.obstacles(n, &s)) == 0 {
 			r.mayMove, r.disturbed = false, false

@@ -207,6 +207,9 @@ func (p *process) request(action kubetesting.Action) (bool, runtime.Object, erro
 	}
 	if fault := w.trouble.strike("/kubernetes", true); fault != "" {
 		w.journal.add("fault", "%s", request)
+		if patch, ok := action.(kubetesting.PatchAction); ok && strings.Contains(request, `"ingress":null`) {
+			w.record(patch.GetNamespace() + "/" + patch.GetName()).mayMove = true // it shows the address only for this fault
+		}
 		return true, nil, apierrors.NewInternalError(errors.New(injected))
 	}
 	before := w.cluster()

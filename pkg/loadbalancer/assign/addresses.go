@@ -36,7 +36,20 @@ func (a *assigner) grantAddresses() {
 		}
 	}
 	slices.SortFunc(g.FloatingIPs, func(x, y tree.FloatingIP) int { return strings.Compare(x.ID, y.ID) })
-	g.Lost = a.lost(ports)
+	if g.Lost = a.lost(ports); !g.Lost {
+		g.Shown = a.claim.Shown
+	}
+}
+
+// recallAddress takes the address from the annotation where somebody has cleared the status: clients still use it.
+func (a *assigner) recallAddress() {
+	if b, recorded := a.Trees[a.named], a.service.Annotations[spec.LoadBalancerAddress]; a.claim.Shown == "" && b != nil {
+		f := a.floatingIP(recorded)
+		idle := f != nil && f.PortID == "" && !a.claim.Internal && (a.described(a.who, f) || a.ofDeletedService(f))
+		if _, hasParts := a.namesOn(b); hasParts && (idle || b.HasVIP(recorded)) {
+			a.claim.Shown, a.claim.Recorded = recorded, true
+		}
+	}
 }
 
 // freeAddress counts the Service's floating IP as detached if a lost load balancer has left it on a port that the Service

@@ -72,7 +72,7 @@ type Grant struct {
 	Lost, Awaited bool
 	// Restores: its load balancer has no owner any more, so it may attach the floating IP that it shows again.
 	Restores bool
-	// Departing are the names of Services on a load balancer in ERROR that no longer need it.
+	// Departing are the names of other Services on its load balancer that no longer need it.
 	Departing []string
 	// Others are the Services that may be waiting for what this one has or gives up.
 	Others []*v1.Service
@@ -136,18 +136,14 @@ func NeedsProof(in *Input) bool {
 func Of(in *Input, service *v1.Service, leaving bool) Grant {
 	a := newAssigner(in, service)
 	a.claim, a.leaving = a.claimOf(service), leaving
-	if b, recorded := in.Trees[a.named], service.Annotations[spec.LoadBalancerAddress]; a.claim.Shown == "" && b != nil && b.HasVIP(recorded) {
-		if _, hasParts := a.namesOn(b); hasParts {
-			a.claim.Shown = recorded // somebody has cleared the status, and its clients still use the address
-		}
-	}
-	a.grant.Guest, a.grant.Shown = a.claim.SharedWith != "", a.claim.Shown
+	a.grant.Guest = a.claim.SharedWith != ""
+	a.recallAddress()
 	a.chooseBalancer()
 	a.freeAddress()
-	if b := a.grant.Balancer; b != nil && leaving {
-		a.grant.Departing = a.departing(b)
-	} else if b != nil {
-		a.shareBalancer(b)
+	if b := a.grant.Balancer; b != nil {
+		if a.grant.Departing = a.departing(b); !leaving {
+			a.shareBalancer(b)
+		}
 	}
 	a.grantAddresses()
 	groupName := owner.SecurityGroupName(a.who)
@@ -181,10 +177,13 @@ func (a *assigner) others(matches func(*v1.Service) bool) []*v1.Service {
 }
 
 // serviceNamed returns the other Service that wants a load balancer and has this generated name, or nil.
-func (a *assigner) serviceNamed(name string) *v1.Service {
-	return cmp.Or(a.others(func(s *v1.Service) bool {
+func (a *assigner) serviceNamed(name string) *v1.Service { return cmp.Or(a.others(generates(name))...) }
+
+// generates returns the test whether a Service has this generated name.
+func generates(name string) func(*v1.Service) bool {
+	return func(s *v1.Service) bool {
 		return strings.HasSuffix(name, s.Name) && spec.ServiceOf(s).MatchesBalancerName(name)
-	})...)
+	}
 }
 
 // findOthers sets Grant.Others: the Services that name one of its load balancers.

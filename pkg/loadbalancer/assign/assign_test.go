@@ -316,7 +316,7 @@ func TestOf_AddressClaims(t *testing.T) {
 		"the one that shows it":   {"web", changes{ipIdle, apiAsks}, "owns:lb ip", ""},
 		"shown by its creator":    {"web", changes{ipIdle, apiAsks, func(s *scene) { show(s.api, public) }}, "owns:lb ip", ""},
 		"asked before created":    {"api", changes{ipIdle, webNoStatus, apiAsks}, "ip", ""},
-		"the one that created it": {"web", changes{ipIdle, webNoStatus, apiAsks}, "owns:lb", ""},
+		"the one that created it": {"web", changes{ipIdle, webNoStatus, apiAsks}, "owns:lb lost", ""},
 		"the older that asks":     {"db", changes{ipIdle, webGone, apiAsks, dbAsks}, "", "belongs to Service shop/api"},
 		"an internal has none":    {"db", changes{ipIdle, webGone, apiAsks, apiInternal, dbAsks}, "ip", ""},
 		"an invalid has none":     {"db", changes{ipIdle, webGone, apiAsks, dbAsks, func(s *scene) { s.api.Annotations[spec.Prefix+"connection-limit"] = "many" }}, "ip", ""},

@@ -10,6 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/text"
 	"underlay/pkg/config"
@@ -275,10 +276,8 @@ func (a *assigner) public(b *tree.Balancer) bool {
 		return true
 	}
 	s := a.ownerService(b)
-	return s != nil && !spec.Internal(s, a.Config) && familyIPv4(b) && !b.HasVIP(spec.ShownAddress(s))
+	return s != nil && !spec.Internal(s, a.Config) && !strings.Contains(b.Public().Address, ":") && !b.HasVIP(spec.ShownAddress(s))
 }
-
-func familyIPv4(b *tree.Balancer) bool { return !strings.Contains(b.Public().Address, ":") }
 
 // reserved returns the ports of the Service that have no listener, and that another Service on the load balancer wants
 // with a better claim.
@@ -327,7 +326,7 @@ func (a *assigner) shareBalancer(b *tree.Balancer) {
 				continue
 			}
 			open := len(l.Settings.AllowedCIDRs) == 0 || slices.Contains(l.Settings.AllowedCIDRs, "0.0.0.0/0")
-			if s := a.serviceNamed(name); s != nil && spec.Internal(s, a.Config) && (open || b.HasVIP(a.claim.Shown)) {
+			if s := lists.Find(a.Services, generates(name)); s != nil && spec.Internal(s, a.Config) && (open || b.HasVIP(a.claim.Shown)) {
 				g.Withheld = fmt.Sprintf("it would make the internal Service %s public, which shares the load balancer", spec.ServiceOf(s))
 			}
 		}
@@ -339,16 +338,13 @@ func (a *assigner) inherits(b *tree.Balancer) bool {
 	return a.marked(b) && a.ownerService(b) == nil && a.claim.SharedWith == b.Name && a.floatingIP(a.claim.Shown) != nil
 }
 
-// departing returns the Services that share a load balancer in ERROR and are being deleted like this one, or are gone.
-// If it cannot be repaired, no Service can remove its own part: the load balancer is deleted once no Service needs it.
-// If another Service owns it, that Service must be gone, since it may want to keep the address.
+// departing returns the Services that are gone and have left only a tag. If the load balancer is in ERROR and cannot be
+// repaired, no Service can remove its own part: for one that leaves, those count too that have parts, and for the owner
+// those that are being deleted like itself. A guest waits until the owner is gone, which may want to keep the address.
 func (a *assigner) departing(b *tree.Balancer) []string {
-	if b.Provisioning != tree.Failed {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(usersOf(b))), func(name string) bool {
-		return !a.Cluster.MatchesBalancerName(name) || slices.ContainsFunc(a.Services, func(s *v1.Service) bool {
-			return (!a.grant.Owned || Wants(s)) && spec.ServiceOf(s).MatchesBalancerName(name)
-		})
+	users, stuck := usersOf(b), a.leaving && b.Provisioning == tree.Failed
+	return lists.Filter(slices.Sorted(maps.Keys(users)), func(name string) bool {
+		s := lists.Find(a.Services, generates(name))
+		return a.Cluster.MatchesBalancerName(name) && (stuck || a.marked(b) && !users[name] && name != b.Name) && (s == nil || stuck && a.grant.Owned && !Wants(s))
 	})
 }

@@ -134,13 +134,7 @@ func (v *view) dropRules(group *tree.SecurityGroup) []step.Step {
 
 // groupRank is highest for the group on most ports, then for the one with most rules.
 func (v *view) groupRank(g *tree.SecurityGroup) int {
-	worth := len(g.Rules)
-	for i := range v.actual.Ports {
-		if slices.Contains(v.actual.Ports[i].SecurityGroupIDs, g.ID) {
-			worth += 1 << 20
-		}
-	}
-	return worth
+	return len(g.Rules) + len(lists.Filter(v.actual.Ports, func(p tree.Port) bool { return slices.Contains(p.SecurityGroupIDs, g.ID) }))<<20
 }
 
 // ownGroup reports whether the managed group is this Service's: its name holds

@@ -18,8 +18,7 @@ type Desired struct {
 	// Gone: the Service no longer wants a load balancer. In Balancer only VIP.PortID is set, if the user created that
 	// port: it outlives the load balancer, with the floating IP on it.
 	Gone bool
-	// DepartingServices are the names (BalancerName) of other Services that have parts on the load balancer but no
-	// longer need it.
+	// DepartingServices are the names (BalancerName) of other Services on the load balancer that no longer need it.
 	DepartingServices []string
 	// Recreate allows the plan to delete the Service's own load balancer in ERROR and to
 	// recreate it with the same VIP and floating IP. Without it the plan uses a failover.
