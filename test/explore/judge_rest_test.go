@@ -2,6 +2,7 @@ package explore
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -77,7 +78,7 @@ func (w *world) judgeIfCalm(waited time.Duration) time.Duration {
 // noteRest forgets what excused the product until now.
 func (w *world) noteRest(n network) {
 	clear(w.unsteady)
-	clear(w.left)
+	maps.DeleteFunc(w.left, func(name string, _ bool) bool { return !w.cannotLeave(n, name) }) // the next process will not know it
 	w.cloud.ResetCalls()
 	for _, s := range n.Services {
 		r := w.record(key(&s))
