@@ -42,7 +42,7 @@ func (p *project) roles() Result {
 	}
 	ask := func(role string) []text.Command {
 		return []text.Command{
-			"# an administrator grants it; then create any application credential anew",
+			"# an administrator grants it; then recreate any application credential",
 			text.Commandf("openstack role add --user USER --project %s %s", p.identity.value.Project, role),
 		}
 	}
