@@ -20,6 +20,9 @@ import (
 // more is the environment variable with the projects that the user has besides OS_PROJECT_NAME.
 const more = "UNDERLAY_OPENSTACK_PROJECTS"
 
+// cloud is the one with the address of Keystone. Two clouds may have projects of the same name.
+const cloud = "UNDERLAY_OPENSTACK"
+
 // Take waits for a project that no other test has. It is held until release is called or the
 // process ends. OS_PROJECT_NAME is the last choice.
 func Take(ctx context.Context) (name string, release func(), err error) {
@@ -27,7 +30,7 @@ func Take(ctx context.Context) (name string, release func(), err error) {
 	if err != nil {
 		return "", nil, fmt.Errorf("take a project: %w", err)
 	}
-	dir := filepath.Join(cache, "underlay", "projects")
+	dir := filepath.Join(cache, "underlay", "projects", url.PathEscape(os.Getenv(cloud)))
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", nil, fmt.Errorf("take a project: %w", err)
 	}

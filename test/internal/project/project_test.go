@@ -13,6 +13,13 @@ func TestProject_Exclusive(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", "")
 	t.Setenv("OS_PROJECT_NAME", "team/main")
 	t.Setenv(more, "other")
+	t.Setenv(cloud, "http://127.0.0.1:15000/v3")
+	_, elsewhere, err := Take(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer elsewhere()
+	t.Setenv(cloud, "http://127.0.0.1:5000/v3")
 	synctest.Test(t, func(t *testing.T) {
 		take := func(want string) func() {
 			got, release, err := Take(t.Context())
