@@ -51,7 +51,11 @@ func (f facts) Database(name string) string {
 	if name == "neutron" || name == "octavia" {
 		driver = "mysqldb" // faster, but it would block all green threads of a service that has them
 	}
-	return "mysql+" + driver + "://root@localhost/" + name + "?unix_socket=" + databaseSocket + "&charset=utf8mb3"
+	charset := "utf8mb3"
+	if f.Zed() {
+		charset = "utf8" // the same, by the only name that its PyMySQL knows
+	}
+	return "mysql+" + driver + "://root@localhost/" + name + "?unix_socket=" + databaseSocket + "&charset=" + charset
 }
 
 // Password is that of everything.
@@ -59,6 +63,9 @@ func (f facts) Password() string { return f.testbed.secret }
 
 // Region is the region's name.
 func (f facts) Region() string { return Region }
+
+// Zed reports whether that is the release.
+func (f facts) Zed() bool { return f.testbed.opts.Release == Zed }
 
 // OVN reports whether the network is OVN, which forwards packets.
 func (f facts) OVN() bool { return f.testbed.hasOVN() }

@@ -15,9 +15,6 @@ import (
 	"time"
 )
 
-// suite is the Debian release that has OpenStack 2025.1.
-const suite = "trixie"
-
 // keyring verifies the packages (Debian package debian-archive-keyring).
 const keyring = "/usr/share/keyrings/debian-archive-keyring.gpg"
 
@@ -69,7 +66,7 @@ func (te *Testbed) bootstrap(ctx context.Context) error {
 	}
 	defer func() { _ = file.Close() }() // a log
 	source := func(address, suite string) string { return "deb " + address + " " + suite + " main" }
-	mirror := strings.TrimRight(te.opts.Mirror, "/")
+	mirror, suite := strings.TrimRight(te.opts.Mirror, "/"), te.release.suite
 	cmd := exec.CommandContext(ctx, "mmdebstrap", "--variant=minbase", "--keyring="+keyring, suite, te.root,
 		source(mirror, suite), source(mirror, suite+"-updates"), source(mirror+"-security", suite+"-security"))
 	cmd.Stdout, cmd.Stderr = file, file
@@ -109,7 +106,7 @@ func (te *Testbed) hostTools(ctx context.Context) error {
 
 // installPackages installs those that the root does not have.
 func (te *Testbed) installPackages(ctx context.Context) error {
-	wanted := slices.Clone(basePackages)
+	wanted := slices.Concat(basePackages, te.release.packages)
 	for _, s := range te.services {
 		wanted = append(wanted, s.packages...)
 	}
@@ -161,7 +158,7 @@ func (te *Testbed) whole(change func() error) error {
 	if err := change(); err != nil {
 		return err
 	}
-	return te.write(baseNote, suite+"\n", 0o644)
+	return te.write(baseNote, te.release.suite+"\n", 0o644)
 }
 
 // write makes a file in the root, with its folders, in place of one that is there.

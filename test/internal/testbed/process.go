@@ -3,6 +3,7 @@
 package testbed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -161,7 +162,7 @@ func (te *Testbed) await(ctx context.Context, p *process) error {
 		}
 		select {
 		case <-p.ended:
-			return fmt.Errorf("%s has ended: %w\n%s", p.name, p.err, te.logTail(p.name))
+			return fmt.Errorf("%s has ended: %w\n%s", p.name, cmp.Or(p.err, errors.New("exit status 0")), te.logTail(p.name))
 		case <-ctx.Done():
 			return errors.Join(fmt.Errorf("%s is not ready: %w\n%s", p.name, ctx.Err(), te.logTail(p.name)), err)
 		case <-time.After(250 * time.Millisecond):

@@ -16,6 +16,11 @@ func (te *Testbed) register(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if te.opts.Release == Zed { // whose bootstrap does not make this role
+		if _, err := te.create(ctx, "role", object{"name": "service"}); err != nil {
+			return err
+		}
+	}
 	roles, err := te.roles(ctx, "admin", "service", "member")
 	if err != nil {
 		return err

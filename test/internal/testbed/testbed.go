@@ -6,6 +6,7 @@
 package testbed
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -22,8 +23,10 @@ import (
 
 // Options describe a testbed. The zero value of each field but Progress has a default.
 type Options struct {
+	// Release is that of OpenStack: DefaultRelease or Zed.
+	Release string
 	// Dir keeps the packages between runs, and the state while it is up.
-	// Default: underlay/openstack in the user's cache folder.
+	// Default: underlay/openstack in the user's cache folder, for Zed underlay/openstack-zed.
 	Dir string
 	// Ports overrides single ports by their names; see DefaultPorts.
 	Ports map[string]int
@@ -58,6 +61,7 @@ var MoreProjects = []string{"demo-2", "demo-3", "demo-4"}
 // Testbed is an OpenStack in a folder, running or not.
 type Testbed struct {
 	opts     Options
+	release  release
 	root     string // the folder that the services see as /
 	progress *progress
 	services []service
@@ -68,12 +72,17 @@ type Testbed struct {
 
 // New makes nothing but the testbed's folder.
 func New(opts Options) (*Testbed, error) {
+	opts.Release = cmp.Or(opts.Release, DefaultRelease)
+	chosen, err := findRelease(opts.Release, opts.With)
+	if err != nil {
+		return nil, err
+	}
 	if opts.Dir == "" {
 		cache, err := os.UserCacheDir()
 		if err != nil {
 			return nil, fmt.Errorf("find the cache folder: %w", err)
 		}
-		opts.Dir = filepath.Join(cache, "underlay", "openstack")
+		opts.Dir = filepath.Join(cache, "underlay", chosen.folder)
 	}
 	dir, err := filepath.Abs(opts.Dir)
 	if err != nil {
@@ -97,8 +106,9 @@ func New(opts Options) (*Testbed, error) {
 	if err != nil {
 		return nil, err
 	}
+	chosen.adapt(all)
 	return &Testbed{
-		opts: opts, root: filepath.Join(opts.Dir, "root"), progress: newProgress(opts.Progress), services: all, secret: rand.Text(),
+		opts: opts, release: chosen, root: filepath.Join(opts.Dir, "root"), progress: newProgress(opts.Progress), services: all, secret: rand.Text(),
 	}, nil
 }
 
@@ -164,6 +174,9 @@ func (te *Testbed) Fetch(ctx context.Context) error {
 // alreadyUp reports whether there is a cloud. One that lacks what is asked for is an
 // error: it would be left as it is, and the tests would leave out what they miss.
 func (te *Testbed) alreadyUp() (bool, error) {
+	if err := te.checkRelease(); err != nil {
+		return false, err
+	}
 	if !te.IsUp() {
 		return false, nil
 	}

@@ -205,7 +205,7 @@ func TestUp_RunningCloudMustMatch(t *testing.T) {
 // installation has succeeded.
 func TestPackages_InterruptedInstall(t *testing.T) {
 	b := newTestbed(t, Options{})
-	if err := b.write(baseNote, suite, 0o644); err != nil {
+	if err := b.write(baseNote, b.release.suite, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	interrupted := errors.New("interrupted")

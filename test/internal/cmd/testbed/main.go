@@ -54,7 +54,8 @@ func run(ctx context.Context, args []string, out, messages io.Writer) error {
 		_, _ = fmt.Fprint(messages, usage)
 		flags.PrintDefaults()
 	}
-	flags.StringVar(&opts.Dir, "dir", "", "the folder of packages and state (default $XDG_CACHE_HOME/underlay/openstack)")
+	flags.StringVar(&opts.Release, "release", testbed.DefaultRelease, "of OpenStack: "+testbed.DefaultRelease+" or "+testbed.Zed)
+	flags.StringVar(&opts.Dir, "dir", "", "the folder of packages and state (default $XDG_CACHE_HOME/underlay/openstack, for Zed openstack-zed)")
 	flags.StringVar(&opts.Mirror, "mirror", testbed.DefaultMirror, "where Debian packages come from")
 	flags.IntVar(&opts.PortOffset, "port-offset", 0, "is added to every port that -port does not name")
 	flags.Func("port", "one port, as `name=number`; may be given again", func(text string) error {

@@ -31,3 +31,20 @@ class Ports(noop.NoopComputeDriver):
 
     def detach_port(self, compute_id, port_id):
         clients.NeutronAuth.get_neutron_client().update_port(port_id, device_id="")
+
+
+class ZedPorts(noop.NoopComputeDriver):
+    """The same for Zed, whose Octavia has python-neutronclient instead of the SDK."""
+
+    def attach_network_or_port(self, compute_id, network_id=None, ip_address=None, port_id=None):
+        neutron = clients.NeutronAuth.get_neutron_client(region=None)
+        owner = {"device_id": compute_id}
+        if port_id is None:
+            owner.update(network_id=network_id, device_owner="Octavia")
+            port = neutron.create_port({"port": owner})["port"]
+        else:
+            port = neutron.update_port(port_id, {"port": owner})["port"]
+        return Attachment(port["network_id"], port["id"], port["fixed_ips"])
+
+    def detach_port(self, compute_id, port_id):
+        clients.NeutronAuth.get_neutron_client(region=None).update_port(port_id, {"port": {"device_id": ""}})
