@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -28,13 +29,22 @@ func (on *tenant) unrestricted() string {
 	return fmt.Sprintf("username = %s\npassword = %s\ntenant-name = %s\ndomain-name = Default\n", on.who.Username, on.who.Password, on.who.Project)
 }
 
-// startDriver builds and runs the CSI driver with an account, and connects to its
+// driverProgram is built by the first test that needs it.
+var driverProgram = sync.OnceValues(func() (string, error) {
+	dir, err := folder()
+	if err != nil {
+		return "", err
+	}
+	return sandbox.BuildCommand(context.Background(), dir, "cinder-csi-plugin")
+})
+
+// startDriver runs the CSI driver with an account, and connects to its
 // socket. Its cloud.conf leads through the proxy.
 func startDriver(t *testing.T, on *tenant, account string) *grpc.ClientConn {
 	t.Helper()
 	dir := t.TempDir()
 	conf, socket := filepath.Join(dir, "cloud.conf"), filepath.Join(dir, "csi.sock")
-	program, err := sandbox.BuildCommand(t.Context(), dir, "cinder-csi-plugin")
+	program, err := driverProgram()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -107,6 +107,7 @@ var volumeScenarios = []struct {
 	{"an attachment that nobody has is removed", (*volumeSuite).orphans},
 	{"a volume leaves a node that was shelved", (*volumeSuite).shelved},
 	{"an encrypted volume lives with its key", (*volumeSuite).encrypted},
+	{"a class that requires encryption gets no plain volume", (*volumeSuite).requireEncryption},
 	{"what there is is listed", (*volumeSuite).lists},
 	{"volumes are copied at one moment, and each is restored", (*volumeSuite).group},
 	{"nothing of a volume is left", (*volumeSuite).delete},
