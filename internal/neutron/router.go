@@ -2,8 +2,9 @@ package neutron
 
 // RouterState is what decides whether a router forwards packets.
 type RouterState struct {
-	ID, Name string
-	Disabled bool
+	ID, Name  string
+	ProjectID string
+	Disabled  bool
 	// Failed: its status is ERROR.
 	Failed bool
 	// GatewayNetworkID is its external network, or "".

@@ -15,7 +15,8 @@ var opRouterStateList = session.Operation{Name: "router_list", Method: http.Meth
 
 type neutronRouterState struct {
 	ID, Name, Status string
-	AdminUp          *bool `json:"admin_state_up"`
+	ProjectID        string `json:"project_id"`
+	AdminUp          *bool  `json:"admin_state_up"`
 	Gateway          *struct {
 		NetworkID string `json:"network_id"`
 	} `json:"external_gateway_info"`
@@ -23,7 +24,7 @@ type neutronRouterState struct {
 }
 
 func (r *neutronRouterState) state() *neutron.RouterState {
-	out := &neutron.RouterState{ID: r.ID, Name: r.Name, Disabled: isOff(r.AdminUp), Failed: r.Status == "ERROR", Routes: r.Routes}
+	out := &neutron.RouterState{ID: r.ID, Name: r.Name, ProjectID: r.ProjectID, Disabled: isOff(r.AdminUp), Failed: r.Status == "ERROR", Routes: r.Routes}
 	if r.Gateway != nil {
 		out.GatewayNetworkID = r.Gateway.NetworkID
 	}
@@ -46,6 +47,30 @@ func (c *Client) RouterStates(ctx context.Context) ([]neutron.RouterState, error
 	return session.Convert(ctx, c.session, session.Listing{
 		Op: opRouterStateList, Service: network, Path: []string{"routers"}, Query: url.Values{}, ProjectScoped: true,
 	}, (*neutronRouterState).state)
+}
+
+// NetworksOfOthers returns the IDs of other projects' networks that are neither external nor shared with this
+// project. Only roles such as admin see any.
+func (c *Client) NetworksOfOthers(ctx context.Context) ([]string, error) {
+	project, err := c.session.Project(ctx)
+	if err != nil {
+		return nil, err
+	}
+	type entry struct {
+		ID      string `json:"id"`
+		Project string `json:"project_id"`
+		// Shared is computed for the caller's project (neutron/db/db_base_plugin_common.py, _is_network_shared).
+		Shared   bool `json:"shared"`
+		External bool `json:"router:external"`
+	}
+	return session.Convert(ctx, c.session, session.Listing{
+		Op: opNetworkList, Service: network, Path: []string{"networks"}, Query: url.Values{"fields": {"id", "project_id", "shared", "router:external"}},
+	}, func(e *entry) *string {
+		if e.Project == "" || e.Project == project || e.Shared || e.External {
+			return nil
+		}
+		return &e.ID
+	})
 }
 
 // DisabledPorts returns the IDs of the project's ports with admin_state_up false.

@@ -12,6 +12,9 @@ import (
 
 const newCredential text.Command = "openstack application credential create underlay"
 
+// The roles that the default policies of Octavia and Barbican require up to OpenStack 2024.2.
+const balancerRole, secretRole = "load-balancer_member", "creator"
+
 func (p *project) login() Result {
 	switch err := p.identity.err; {
 	case errors.Is(err, cloud.ErrDenied):
@@ -40,26 +43,55 @@ func (p *project) roles() Result {
 	has := func(names ...string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(roles, name) })
 	}
-	ask := func(role string) []text.Command {
-		return []text.Command{
-			"# an administrator grants it; then recreate any application credential",
-			text.Commandf("openstack role add --user USER --project %s %s", p.identity.value.Project, role),
-		}
-	}
 	list := strings.Join(roles, ", ")
 	switch {
 	case has("admin"):
-		return result(Warning, list+": admin gives the cluster power over other projects", newCredential+" --role member")
+		return result(Warning, list+": admin gives the cluster power over other projects", p.withoutAdmin()...)
 	case !has("member", "_member_") && !slices.ContainsFunc(roles, func(role string) bool {
 		return !strings.HasSuffix(role, "reader") && !strings.HasSuffix(role, "observer")
 	}):
-		return result(Fails, list+": without member nothing can be written", ask("member")...)
+		return result(Fails, list+": without member nothing can be written", p.grant("member")...)
 	case !has("member", "_member_"):
-		return result(Warning, list+": the default policies require member", ask("member")...)
-	case p.Config.LoadBalancer.Enabled && has("load-balancer_observer") && !has("load-balancer_member"):
-		return result(Warning, list+": up to OpenStack 2024.2, creating load balancers requires load-balancer_member", ask("load-balancer_member")...)
+		return result(Warning, list+": the default policies require member", p.grant("member")...)
+	case p.Config.LoadBalancer.Enabled && has("load-balancer_observer") && !has(balancerRole):
+		return result(Warning, list+": up to OpenStack 2024.2, creating load balancers requires load-balancer_member", p.grant(balancerRole)...)
 	}
 	return result(OK, list)
+}
+
+// grant is the fix for a missing role.
+func (p *project) grant(role string) []text.Command {
+	return []text.Command{
+		"# an administrator grants it; then recreate any application credential",
+		text.Commandf("openstack role add --user USER --project %s %s", p.identity.value.Project, role),
+	}
+}
+
+// withoutAdmin creates a credential with the roles that the cluster needs. Keystone refuses one that the user lacks.
+func (p *project) withoutAdmin() []text.Command {
+	create := newCredential + " --role member"
+	if slices.Contains(p.identity.value.Roles, "reader") { // in a credential of Zed, member does not imply it
+		create += " --role reader"
+	}
+	var missing []string
+	for _, role := range []string{balancerRole, secretRole} {
+		if slices.Contains(p.identity.value.Roles, role) {
+			create += text.Commandf(" --role %s", role)
+		} else {
+			missing = append(missing, role)
+		}
+	}
+	if len(missing) == 0 || !p.Config.LoadBalancer.Enabled {
+		return []text.Command{create}
+	}
+	return []text.Command{create, "# up to OpenStack 2024.2 it also needs: " + text.Command(strings.Join(missing, ", "))}
+}
+
+// refusedFor reports whether a policy has refused a member who lacks the role. Access rules refuse with 401 instead.
+func (p *project) refusedFor(role string, err error) bool {
+	roles := p.identity.value.Roles
+	member := slices.Contains(roles, "member") || slices.Contains(roles, "_member_")
+	return errors.Is(err, cloud.ErrDenied) && !cloud.Unauthenticated(err) && member && !slices.Contains(roles, role)
 }
 
 // accessRules checks the writes that the controller manager cannot do without. The other checks try the reads.

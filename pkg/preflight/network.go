@@ -61,6 +61,8 @@ func (p *project) routerCheck() Result {
 		return result(Fails, r.label()+" is disabled", text.Commandf("openstack router set --enable %s", r.ID))
 	case r.Failed:
 		return result(Fails, r.label()+" is in ERROR", "# give its ID to the cloud's operators", text.Commandf("openstack router show %s", r.ID))
+	case r.ProjectID != "" && r.ProjectID != p.identity.value.Project:
+		return p.routerOfOthers(r)
 	case len(p.nodeSubnets()) == 0:
 		return result(Fails, r.label()+" has no interface on the nodes' subnet", text.Commandf("openstack router add subnet %s %s", r.ID, p.subnetWord()))
 	}
@@ -69,6 +71,19 @@ func (p *project) routerCheck() Result {
 		cidrs = append(cidrs, subnet.CIDR)
 	}
 	return result(OK, r.label()+", on "+strings.Join(cidrs, ", "))
+}
+
+// routerOfOthers judges a router that the credentials see although another project owns it.
+func (p *project) routerOfOthers(r *router) Result {
+	detail := r.label() + " belongs to another project, " + r.ProjectID
+	own := text.Commandf("openstack router list --project %s", p.identity.value.Project)
+	switch {
+	case len(p.nodeSubnets()) == 0:
+		return result(Fails, detail+", and has no interface on the nodes' subnet", "# correct router-id in [Route], or remove the line", own)
+	case p.needsRouter():
+		return result(Warning, detail+": only an administrator can write its routes", "# put the nodes on a network and router of this project", own)
+	}
+	return result(OK, detail)
 }
 
 // subnetWord names the nodes' subnet in a command.

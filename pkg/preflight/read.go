@@ -103,14 +103,37 @@ func (p *project) readNeutron(ctx context.Context, client *openstack.Client) {
 	if p.features = read(ctx, p.Timeout, client.Features); p.features.err != nil {
 		return
 	}
-	p.subnets = read(ctx, p.Timeout, client.Subnets)
 	p.externals = read(ctx, p.Timeout, client.ExternalNetworks)
 	p.ports = read(ctx, p.Timeout, func(ctx context.Context) ([]neutron.Port, error) { return client.Ports(ctx, 0) })
+	p.subnets = read(ctx, p.Timeout, func(ctx context.Context) ([]tree.Subnet, error) { return p.readSubnets(ctx, client) })
 	p.groups = read(ctx, p.Timeout, func(ctx context.Context) ([]tree.SecurityGroup, error) { return client.SecurityGroups(ctx, "") })
 	p.networkQuotas = read(ctx, p.Timeout, client.NetworkQuotas)
 	if p.routers.err = cmp.Or(p.subnets.err, p.externals.err); p.routers.err == nil {
 		p.routers = read(ctx, p.Timeout, func(ctx context.Context) ([]router, error) { return p.readRouters(ctx, client) })
 	}
+}
+
+// readSubnets leaves out what only an administrator sees, unless the project has a port there or an option has its ID.
+// The ports must have been read.
+func (p *project) readSubnets(ctx context.Context, client *openstack.Client) ([]tree.Subnet, error) {
+	all, err := client.Subnets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	others, err := client.NetworksOfOthers(ctx)
+	if err != nil && !cloud.Forbidden(err) { // the list of external networks reports a refusal
+		return nil, err
+	}
+	unrelated := map[string]bool{}
+	for _, id := range others {
+		unrelated[id] = true
+	}
+	for i := range p.ports.value {
+		delete(unrelated, p.ports.value[i].NetworkID)
+	}
+	return slices.DeleteFunc(all, func(s tree.Subnet) bool {
+		return unrelated[s.NetworkID] && s.ID != p.chosenSubnet() && s.ID != p.Config.LoadBalancer.SubnetID
+	}), nil
 }
 
 func (p *project) readRouters(ctx context.Context, client *openstack.Client) (all []router, err error) {

@@ -33,6 +33,8 @@ func (p *project) loadBalancers() Result {
 		return result(Skipped, "cloud.conf turns them off")
 	case errors.Is(err, cloud.ErrUnsupported):
 		return result(Fails, "the catalog has no Octavia"+p.inRegion(), "# ask the cloud's operators for it, or write enabled=false into [LoadBalancer]")
+	case p.refusedFor(balancerRole, err):
+		return result(Fails, "Octavia refuses these credentials: up to OpenStack 2024.2 it requires the role "+balancerRole, p.grant(balancerRole)...)
 	case err != nil:
 		return unread(err)
 	case p.version.err != nil:
@@ -71,6 +73,8 @@ func (p *project) certificatesCheck() Result {
 		return result(Skipped, "the provider ovn does not terminate TLS")
 	case errors.Is(err, cloud.ErrUnsupported):
 		return result(Skipped, "the catalog has no Barbican"+p.inRegion()+": load balancers cannot terminate TLS")
+	case p.refusedFor(secretRole, err):
+		return result(Skipped, "Barbican refuses these credentials: up to OpenStack 2024.2, terminating TLS requires the role "+secretRole, p.grant(secretRole)...)
 	case cloud.Forbidden(err):
 		return result(Skipped, "Barbican refuses these credentials: load balancers cannot terminate TLS",
 			"# that needs the role creator up to OpenStack 2024.2, and the rules of manifests/examples/access-rules-tls.json")
