@@ -172,3 +172,17 @@ func TestDenial_AccessRulesCauseFewLogins(t *testing.T) {
 		}
 	})
 }
+
+func TestOctavia_CertificateRefusalExplained(t *testing.T) {
+	for version, want := range map[string]bool{"2.26": true, "2.27": false} {
+		simulated := simulator.New(simulator.Options{OctaviaVersion: version})
+		subnet := simulated.AddNetwork(simulator.NetworkSpec{Name: "nodes", Subnets: []string{"192.0.2.0/24"}}).SubnetIDs[0]
+		id := simulated.AddLoadBalancer(simulator.Attributes{"vip_subnet_id": subnet}).ID
+		_, err := withCredential(t, simulated, simulator.ApplicationCredentialSpec{}).CreateListener(t.Context(), id, "", tree.Listener{
+			Protocol: tree.TerminatedHTTPS, Port: 443, Settings: tree.ListenerSettings{DefaultTLSContainerRef: new("unreadable")},
+		})
+		if !errors.Is(err, cloud.ErrInvalid) || strings.Contains(err.Error(), "log in with a password") != want {
+			t.Errorf("%s: got %v", version, err)
+		}
+	}
+}

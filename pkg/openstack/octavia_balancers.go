@@ -145,6 +145,9 @@ func (c *Client) sendOctavia(ctx context.Context, r session.Request) error {
 	if errors.As(err, &cloudErr) && strings.HasPrefix(cloudErr.Message, "Unknown a") { // attribute, attributes, argument
 		c.octaviaVersion.Invalidate()
 	}
+	if cloudErr != nil && cloudErr.Status == http.StatusBadRequest {
+		cloudErr.Message += c.oldOctaviaAdvice(ctx, cloudErr.Message)
+	}
 	return err
 }
 

@@ -67,6 +67,10 @@ var changes = map[string]func(p *project){
 	"pod routes warning the router already": func(p *project) {
 		p.SetRoutes(p.RouterID, []simulator.RouteState{{Destination: "10.244.1.0/24", NextHop: "10.0.0.9"}})
 	},
+	"certificates ok Barbican lists them; but Octavia 11.0.0": func(p *project) {
+		p.SetOctaviaVersion("2.26")
+		p.credential(simulator.ApplicationCredentialSpec{})
+	},
 	"access rules fails": func(p *project) {
 		p.credential(simulator.ApplicationCredentialSpec{AccessRules: []simulator.AccessRule{
 			{Service: "network", Method: "GET", Path: "/**"}, {Service: "load-balancer", Method: "GET", Path: "/**/loadbalancers"},

@@ -80,6 +80,8 @@ func (p *project) certificatesCheck() Result {
 			"# that needs the role creator up to OpenStack 2024.2, and the rules of manifests/examples/access-rules-tls.json")
 	case err != nil:
 		return unread(err)
+	case p.identity.value.Delegated && p.version.err == nil && openstack.MayNeedPasswordForTLS(p.version.value):
+		return result(OK, "Barbican lists them; but "+openstack.OldTLSAdvice) // no warning: the cloud may have the fix
 	}
 	return result(OK, "Barbican lists them")
 }

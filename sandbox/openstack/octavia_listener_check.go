@@ -106,7 +106,7 @@ func (o *octavia) checkNewListener(b *loadBalancer, in lbBody, protocol string) 
 		func() error { return checkClients(in, nil) },
 		func() error { return o.checkRefs(in) },
 		func() error { return b.checkFree(in.number("protocol_port"), protocol) },
-		func() error { return b.checkCIDRs(in) },
+		func() error { return o.checkCIDRs(b, in) },
 		func() error {
 			if !terminates {
 				return nil
@@ -163,13 +163,16 @@ func (b *loadBalancer) checkFree(port int, protocol string) error {
 	return nil
 }
 
-// checkCIDRs: each has the IP version of one of the addresses.
-func (b *loadBalancer) checkCIDRs(in lbBody) error {
+// checkCIDRs: each has the IP version of one of the addresses. Zed (Octavia 11.0.0) looks at the first only.
+func (o *octavia) checkCIDRs(b *loadBalancer, in lbBody) error {
 	cidrs := in.texts("allowed_cidrs")
 	if len(cidrs) > 0 && len(b.values.texts("vip_sg_ids")) > 0 {
 		return lbInvalid("Allowed CIDRs are not allowed when using custom VIP Security Groups.")
 	}
 	for _, cidr := range cidrs {
+		if o.minor <= octaviaZed && isIPv6(cidr) != isIPv6(b.vip.address) {
+			return lbInvalid("CIDR %s IP version incompatible with VIP %s IP version.", cidr, b.vip.address)
+		}
 		if !b.has(isIPv6(cidr)) {
 			vips := []any{b.vip.address}
 			for _, v := range b.additional {
@@ -234,7 +237,7 @@ func (o *octavia) checkChangedListener(l *lbListener, in lbBody, protocol string
 		func() error { return checkClients(in, l.values) },
 		func() error { return checkHeaders(in, protocol, true) },
 		func() error { return o.checkRefs(in) },
-		func() error { return l.lb.checkCIDRs(in) },
+		func() error { return o.checkCIDRs(l.lb, in) },
 		func() error { return checkTLS(in) },
 		func() error { return checkHSTS(in, l.values, protocol) },
 	)

@@ -12,6 +12,8 @@ type Identity struct {
 	Project string
 	// Roles are sorted, and in lower case as oslo.policy compares them.
 	Roles []string
+	// Delegated: the token is that of an application credential or a trust.
+	Delegated bool
 	// Allows reports whether the access rules have a call such as ("PUT", "/v2.0/ports/ID"), behind any prefix. It is nil
 	// without rules.
 	Allows func(method, path string) bool
@@ -23,7 +25,7 @@ func (s *Session) Identity(ctx context.Context) (Identity, error) {
 	if err != nil {
 		return Identity{}, err
 	}
-	id := Identity{Project: grant.project}
+	id := Identity{Project: grant.project, Delegated: grant.rights.Credential != nil || grant.rights.Trust != nil}
 	for _, role := range grant.rights.Roles {
 		id.Roles = append(id.Roles, strings.ToLower(role.Name))
 	}

@@ -13,6 +13,7 @@ import (
 // rights are what a token allows, as Keystone returns it (keystone/common/render_token.py). They only explain a denial:
 // the services give no reason, and no call is held back because of them.
 type rights struct {
+	Trust *struct{}               `json:"OS-TRUST:trust"`
 	Roles []struct{ Name string } `json:"roles"`
 	// Credential is nil unless the token is that of an application credential.
 	Credential *struct {
