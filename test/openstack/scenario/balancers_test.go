@@ -84,6 +84,9 @@ var balancerScenarios = []struct {
 }
 
 func tellOfBalancers(t *testing.T, on *tenant, fail func(*testing.T, string)) {
+	if on.oldOctavia(t) { // one port ends TLS throughout; see withCertificates
+		on.account = on.unrestricted()
+	}
 	s := beginBalancers(t, on)
 	s.fail = fail
 	for _, scenario := range balancerScenarios {
@@ -187,7 +190,11 @@ func createBalancer(t *testing.T, s *balancerSuite) {
 		t.Errorf("floating IPs: got %v (%v), want %s on port %s", ips, err, address, b.PortID)
 	}
 	s.UntilEnsured("web", 1) // because of our own annotations
-	s.spent(t, 17, 5)        // the port with the user's certificate is added by itself
+	if s.on.oldOctavia(t) {
+		s.spent(t, 26, 14) // each port is added by itself
+		return
+	}
+	s.spent(t, 17, 5) // the port with the user's certificate is added by itself
 }
 
 func idleBalancer(t *testing.T, s *balancerSuite) {

@@ -57,8 +57,8 @@ var settingScenarios = []struct {
 	run  func(*testing.T, *balancerSuite)
 }{
 	{"security groups follow ports, nodes and the Service", followGroups},
-	{"TLS as a Service asks for it", settleTLS},
-	{"certificates from Secrets", followSecrets},
+	{"TLS as a Service asks for it", withCertificates(settleTLS)},
+	{"certificates from Secrets", withCertificates(followSecrets)},
 	{"UDP and TCP on one port", bothOnOnePort},
 	{"a Service of both address families", bothFamilies},
 	{"plan and status tell what is", planAndStatus},
@@ -109,27 +109,34 @@ func (on *tenant) security(t *testing.T) security {
 // settleTLS: HSTS, versions and ALPN come with the listener, change, and go.
 func settleTLS(t *testing.T, s *balancerSuite) {
 	serving := "TERMINATED_HTTPS 443, members 2, " + anywhere + ", with a certificate"
-	s.Serve("web", map[string]string{
+	asked := map[string]string{
 		testcluster.Annotation + "default-tls-container-ref": s.certificate,
 		testcluster.Annotation + "tls-versions":              "TLSv1.2,TLSv1.3",
 		testcluster.Annotation + "alpn-protocols":            "http/1.1,http/1.0",
-		testcluster.Annotation + "hsts-max-age":              "31536000",
-		testcluster.Annotation + "hsts-include-subdomains":   "true",
-		testcluster.Annotation + "hsts-preload":              "true",
-	}, testcluster.TCP(443))
+	}
+	want := security{Versions: []string{"TLSv1.2", "TLSv1.3"}, ALPN: []string{"http/1.1", "http/1.0"}}
+	hsts := !s.on.oldOctavia(t)
+	if hsts {
+		asked[testcluster.Annotation+"hsts-max-age"] = "31536000"
+		asked[testcluster.Annotation+"hsts-include-subdomains"] = "true"
+		asked[testcluster.Annotation+"hsts-preload"] = "true"
+		want.MaxAge, want.Subdomains, want.Preload = new(31536000), true, true
+	}
+	s.Serve("web", asked, testcluster.TCP(443))
 	s.Address("web")
 	s.becomes(t, serving)
-	want := security{Versions: []string{"TLSv1.2", "TLSv1.3"}, ALPN: []string{"http/1.1", "http/1.0"}, MaxAge: new(31536000), Subdomains: true, Preload: true}
 	if diff := cmp.Diff(want, s.on.security(t)); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 	s.UntilEnsured("web", 1)
 	s.Edit("web", func(v *corev1.Service) {
 		v.Annotations[testcluster.Annotation+"tls-versions"] = "TLSv1.3"
-		v.Annotations[testcluster.Annotation+"hsts-max-age"] = "600"
+		if hsts {
+			v.Annotations[testcluster.Annotation+"hsts-max-age"], want.MaxAge = "600", new(600)
+		}
 		delete(v.Annotations, testcluster.Annotation+"hsts-preload")
 	})
-	want.Versions, want.MaxAge, want.Preload = []string{"TLSv1.3"}, new(600), false
+	want.Versions, want.Preload = []string{"TLSv1.3"}, false
 	s.Until(octaviaTime, "the listener has changed", func(context.Context) bool { return cmp.Equal(want, s.on.security(t)) })
 	s.becomes(t, serving)
 	if f, code := s.plan(t); code != 0 {

@@ -37,6 +37,10 @@ func (s *balancerSuite) layout(t *testing.T, service *corev1.Service) string {
 			},
 		})
 	}
+	var later []object
+	if s.on.oldOctavia(t) {
+		listeners, later = []object{}, listeners
+	}
 	var created struct {
 		LoadBalancer struct {
 			ID     string
@@ -54,6 +58,9 @@ func (s *balancerSuite) layout(t *testing.T, service *corev1.Service) string {
 		"description": "Floating IP for Kubernetes external service default/" + service.Name + " from cluster kubernetes",
 	})
 	s.Until(octaviaTime, "it is ACTIVE", func(context.Context) bool { return s.on.only(t).Status == "ACTIVE" })
+	for _, listener := range later {
+		s.addListener(t, created.LoadBalancer.ID, listener)
+	}
 	return created.LoadBalancer.ID
 }
 
