@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 
 	tree "underlay/internal/version"
@@ -29,8 +30,11 @@ func notesOf(changelog, version string) (string, error) {
 	return "# Underlay " + version + ", between releases\n\n" + notes, nil
 }
 
+// relativeLink is a link to a file of the source tree.
+var relativeLink = regexp.MustCompile(`\[([^\]]+)\]\(([^):#]+)(?:#[^)]*)?\)`)
+
 // section is what stands below a heading "## [name]", up to the next one or the links
-// at the end.
+// at the end. It is read outside the source tree, so links into that become paths.
 func section(text, name string) (string, bool) {
 	_, rest, found := strings.Cut(text, "\n## ["+name+"]")
 	if !found {
@@ -39,5 +43,5 @@ func section(text, name string) (string, bool) {
 	_, rest, _ = strings.Cut(rest, "\n") // the date
 	rest, _, _ = strings.Cut(rest, "\n## ")
 	rest, _, _ = strings.Cut(rest, "\n[Unreleased]: ")
-	return strings.TrimSpace(rest) + "\n", true
+	return relativeLink.ReplaceAllString(strings.TrimSpace(rest), "$1 (`$2`)") + "\n", true
 }

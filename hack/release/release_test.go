@@ -21,7 +21,7 @@ const changelog = `# Changelog
 
 ### Added
 
-- Two.
+- [Two](docs/two.md#more), as [others](https://example.org/two) have.
 
 ## [0.1.0] - 2026-12-22
 
@@ -36,7 +36,7 @@ func TestNotes_Section(t *testing.T) {
 		t.Fatal(err)
 	}
 	for version, want := range map[string]string{
-		"v0.2.0":             "# Underlay v0.2.0\n\n### Added\n\n- Two.\n",
+		"v0.2.0":             "# Underlay v0.2.0\n\n### Added\n\n- Two (`docs/two.md`), as [others](https://example.org/two) have.\n",
 		"v0.1.0":             "# Underlay v0.1.0\n\n- One.\n",
 		"v0.2.0-5-gabcdef0":  "# Underlay v0.2.0-5-gabcdef0, between releases\n\n- Something new.\n",
 		"v0.0.0-g27f3a70":    "# Underlay v0.0.0-g27f3a70, between releases\n\n- Something new.\n",
