@@ -2,17 +2,12 @@ package e2e
 
 import (
 	"context"
-	"encoding/json"
 	"net/netip"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -20,96 +15,9 @@ import (
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
-	kube "underlay/sandbox/kubernetes"
 	simulator "underlay/sandbox/openstack"
+	"underlay/test/internal/terminal"
 )
-
-// terminal has underlay, kubectl and openstack, and reaches only the test's cluster and cloud.
-type terminal struct {
-	*cluster
-	env []string
-}
-
-func (c *cluster) terminal() *terminal {
-	dir := c.t.TempDir()
-	tool, err := sandbox.BuildCommand(c.t.Context(), dir, "underlay")
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return &terminal{c, []string{
-		"PATH=" + filepath.Dir(tool) + ":" + filepath.Dir(binaries[kube.Kubectl]) + ":" + os.Getenv("PATH"), "HOME=" + dir, "LANG=C.UTF-8", "PYTHONWARNINGS=ignore",
-		"KUBECONFIG=" + c.Kubeconfig(), "OS_CLIENT_CONFIG_FILE=" + c.CloudsYAMLPath(), "OS_CLOUD=" + c.CloudName(),
-	}}
-}
-
-func (te *terminal) run(line string) string {
-	te.t.Helper()
-	var problems strings.Builder
-	command := exec.CommandContext(te.t.Context(), "sh", "-ec", line)
-	command.Env, command.Stderr = te.env, &problems
-	out, err := command.Output()
-	if err != nil {
-		te.t.Fatalf("%s: %v\n%s%s", line, err, out, problems.String())
-	}
-	return string(out)
-}
-
-// repair runs every fix that explain prints until only the controller manager is at fault, and returns the hops that
-// were.
-func (te *terminal) repair() (hops []string) {
-	te.t.Helper()
-	for range 6 {
-		var overview struct {
-			Findings []struct {
-				Hop string
-				Fix []string
-			}
-		}
-		out := te.run("underlay explain -o json")
-		if err := json.Unmarshal([]byte(out), &overview); err != nil {
-			te.t.Fatal(err)
-		}
-		var ran []string
-		for _, f := range overview.Findings {
-			hops = append(hops, f.Hop)
-			for _, line := range f.Fix {
-				if !slices.Contains(ran, line) {
-					te.t.Log(line)
-					te.run(line)
-					ran = append(ran, line)
-				}
-			}
-		}
-		if len(overview.Findings) == 1 && overview.Findings[0].Hop == "controller manager" {
-			return hops
-		}
-	}
-	te.t.Fatalf("the fixes do not repair the cluster:\n%s", te.run("underlay explain"))
-	return nil
-}
-
-// deployment adds a controller manager without pods, with names that no manifest of this project has.
-func (c *cluster) deployment() {
-	conf, err := os.ReadFile(c.CloudConfPath())
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	kubetest.Create(c.t, c.Client.CoreV1().Secrets("kube-system"), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "cloud-config"}, Data: map[string][]byte{"cloud.conf": conf}})
-	labels := map[string]string{"run": "ccm"}
-	kubetest.Create(c.t, c.Client.AppsV1().Deployments("kube-system"), &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: "ccm"},
-		Spec: appsv1.DeploymentSpec{Replicas: new(int32(0)), Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: corev1.PodTemplateSpec{
-			ObjectMeta: metav1.ObjectMeta{Labels: labels},
-			Spec: corev1.PodSpec{
-				Containers: []corev1.Container{{
-					Name: "main", Image: "example.org/openstack-cloud-controller-manager", VolumeMounts: []corev1.VolumeMount{{Name: "conf", MountPath: "/etc/config"}},
-					Args: []string{"/bin/openstack-cloud-controller-manager", "--cloud-provider=openstack", "--cloud-config=/etc/config/cloud.conf", "--cluster-cidr=10.244.0.0/16"},
-				}},
-				Volumes: []corev1.Volume{{Name: "conf", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "cloud-config"}}}},
-			},
-		}},
-	})
-}
 
 // readyPod adds a pod of the Service web that declares the port 8080.
 func (c *cluster) readyPod(node *corev1.Node) {
@@ -132,16 +40,10 @@ func (c *cluster) readyPod(node *corev1.Node) {
 // With the controller manager stopped and a fault at most hops, the fixes that explain prints repair the cluster.
 func TestExplain_FixesWork(t *testing.T) {
 	skip.Large(t)
-	if skip.Meant("openstackclient") || exec.CommandContext(t.Context(), "openstack", "help", "loadbalancer", "list").Run() != nil {
-		const missing = "it needs python3-openstackclient and python3-octaviaclient"
-		if !skip.Allowed("openstackclient") {
-			t.Fatal(missing)
-		}
-		t.Skip(missing)
-	}
+	terminal.Require(t)
 	w := newCluster(t, sandbox.Options{NodeGrace: 10 * time.Minute, Heartbeat: 10 * time.Second})
 	w.Cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{})
-	term, controller := w.terminal(), w.Lead(quick...)
+	term, controller := terminal.New(t, w.World, "OS_CLIENT_CONFIG_FILE="+w.CloudsYAMLPath(), "OS_CLOUD="+w.CloudName()), w.Lead(quick...)
 	w.JoinAll(1, 2)
 	w.Settled(2 * time.Minute)
 	nodes, err := w.Client.CoreV1().Nodes().List(t.Context(), metav1.ListOptions{})
@@ -160,7 +62,7 @@ func TestExplain_FixesWork(t *testing.T) {
 	if err := controller.Stop(sandbox.StopGrace); err != nil {
 		t.Fatal(err)
 	}
-	w.deployment()
+	term.AddDeployment()
 
 	b, off, routes := w.Cloud.LoadBalancers()[0], simulator.Attributes{"admin_state_up": false}, w.Cloud.Router(w.RouterID).Routes
 	port := w.Cloud.Ports()[slices.IndexFunc(w.Cloud.Ports(), func(p simulator.PortState) bool { return len(p.AllowedAddressPairs) > 0 })]
@@ -170,10 +72,10 @@ func TestExplain_FixesWork(t *testing.T) {
 	w.Cloud.EditLoadBalancer(b.Pools[0].ID, off)
 	w.Cloud.EditLoadBalancer(b.Pools[0].Members[0].ID, off)
 	w.Cloud.EditLoadBalancer(b.Pools[0].Members[1].ID, simulator.Attributes{"weight": 0})
-	term.run("openstack router set --disable " + w.RouterID + "; openstack port set --disable --no-security-group " + port.ID +
+	term.Run("openstack router set --disable " + w.RouterID + "; openstack port set --disable --no-security-group " + port.ID +
 		"; openstack floating ip unset --port " + w.Cloud.FloatingIPs()[0].ID)
 
-	repaired := term.repair()
+	repaired := term.Repair()
 	for _, hop := range []string{"address", "router", "listeners", "pools", "members", "port", "route", "address pairs", "security groups", "pods"} {
 		if !slices.Contains(repaired, hop) {
 			t.Errorf("no fault at %s, only at %q", hop, repaired)

@@ -21,6 +21,7 @@ import (
 
 // backend answers HTTP at an address with the host's name, until the test ends. It keeps connections
 // open, and takes a header of the PROXY protocol's first version, whose client it adds to the answer.
+// A request for /only/NAME gets 202 from the host of that name, and 404 from the others.
 func backend(t *testing.T, h packets.Host, address string, healthy func() bool) {
 	t.Helper()
 	var listener net.Listener
@@ -40,10 +41,15 @@ func backend(t *testing.T, h packets.Host, address string, healthy func() bool) 
 			_, _ = fmt.Sscanf(header, "PROXY %s %s", &family, &client) // a wrong one shows in the answer
 			answer += " for " + client
 		}
-		for _, err := http.ReadRequest(in); err == nil; _, err = http.ReadRequest(in) {
+		for request, err := http.ReadRequest(in); err == nil; request, err = http.ReadRequest(in) {
 			status := "200 OK"
-			if !healthy() {
+			switch name, only := strings.CutPrefix(request.URL.Path, "/only/"); {
+			case !healthy():
 				status = "503 Service Unavailable"
+			case only && name == h.Name:
+				status = "202 Accepted"
+			case only:
+				status = "404 Not Found"
 			}
 			_, _ = fmt.Fprintf(conn, "HTTP/1.1 %s\r\nContent-Length: %d\r\n\r\n%s", status, len(answer), answer) // the client says if it comes
 		}

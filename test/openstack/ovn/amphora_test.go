@@ -30,6 +30,7 @@ var amphoraScenarios = []scenario{
 	{"the readiness gate stays closed for a pod that never answers", gateOfSilentPod},
 	{"affinity outlasts a reload of HAProxy", affinityAcrossChanges},
 	{"with the Local policy nodes without a pod soon get no requests", localAcrossChanges},
+	{"the path and the codes of an HTTP check choose the members", httpCheck},
 }
 
 func TestAmphora_Scenarios(t *testing.T) { runScenarios(t, amphoraScenarios) }
@@ -58,6 +59,19 @@ func plainTCP(l *lab) {
 	if got := l.events("tcp", corev1.EventTypeWarning); len(got) > 0 {
 		l.t.Errorf("got %q, want no Warning", got)
 	}
+}
+
+func httpCheck(l *lab) {
+	const path, codes = "health-monitor-http-path", "health-monitor-expected-codes"
+	l.create("checked", annotated(path, "/only/node-2?deep=1", codes, "200-299", "health-monitor-delay", "2", "health-monitor-timeout", "1"), 80)
+	web := l.client("checked", 80)
+	l.answers(web, "node-2")
+	l.edit("checked", annotated(codes, "200, 404"))
+	l.answers(web, "node-1", "node-3")
+	l.edit("checked", annotated(path, "/only/node-1"))
+	l.answers(web, "node-2", "node-3")
+	l.edit("checked", annotated(path, "", codes, ""))
+	l.answers(web, allNodes...)
 }
 
 // otherClient is a client with one of the addresses behind the router's gateway.
