@@ -54,7 +54,7 @@ func TestNodeFiles_UpToDate(t *testing.T) {
 	}
 }
 
-func TestIgnitionAcceptsThem(t *testing.T) {
+func TestIgnition_Valid(t *testing.T) {
 	for _, name := range nodes {
 		if config := parse(t, name); len(config.Storage.Files) < 4 || len(config.Systemd.Units) < 3 {
 			t.Errorf("%s: %d files, %d units", name, len(config.Storage.Files), len(config.Systemd.Units))
@@ -62,7 +62,7 @@ func TestIgnitionAcceptsThem(t *testing.T) {
 	}
 }
 
-func TestCloudInitAcceptsThem(t *testing.T) {
+func TestCloudInit_Valid(t *testing.T) {
 	skip.Program(t, "cloud-init", "cloud-init", "cloud-init")
 	for _, name := range append(nodes, credentials) {
 		out, err := exec.CommandContext(t.Context(), "cloud-init", "schema", "--config-file", filepath.Join(manifests, "node", name+".cloud-config")).CombinedOutput()
@@ -173,9 +173,9 @@ func TestNodeFiles_NoCredentials(t *testing.T) {
 	}
 }
 
-// TestCredentialsComeByThemselves: who has them in user data all the same chose to, and
+// TestCredentials_SeparateFile: who has them in user data all the same chose to, and
 // nobody but the static pod's user reads the file.
-func TestCredentialsComeByThemselves(t *testing.T) {
+func TestCredentials_SeparateFile(t *testing.T) {
 	config := parse(t, credentials)
 	if len(config.Storage.Files) != 1 {
 		t.Fatalf("got %d files, want cloud.conf alone", len(config.Storage.Files))

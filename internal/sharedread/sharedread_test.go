@@ -56,7 +56,7 @@ func get(t *testing.T, s *sharedread.Value[[]string], maxAge time.Duration) []st
 	return got
 }
 
-func TestManyCallersShareOneRead(t *testing.T) {
+func TestRead_SharedByCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &source{items: []string{"a"}}
 		s := sharedread.New(w.read)

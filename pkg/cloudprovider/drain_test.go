@@ -66,7 +66,7 @@ func TestDrain_WaitsForWrites(t *testing.T) {
 	})
 }
 
-func TestDrainGivesUpInTime(t *testing.T) {
+func TestDrain_GivesUpInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDrain()
 		if err := d.enter(); err != nil {

@@ -69,9 +69,9 @@ func files(t *rapid.T) string {
 	return text.String()
 }
 
-// TestRenderedSettingsReadAsThemselves also holds for files with conflicts:
+// TestRender_RoundTrip also holds for files with conflicts:
 // what is left of them is what is rendered.
-func TestRenderedSettingsReadAsThemselves(t *testing.T) {
+func TestRender_RoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := files(t)
 		want, first := read(text)

@@ -183,9 +183,9 @@ func TestScattered404s(t *testing.T) {
 	}
 }
 
-// TestListContradicts404: a broken GET that says 404 forever is not believed
+// TestList_Contradicts404: a broken GET that says 404 forever is not believed
 // while the list shows the server.
-func TestListContradicts404(t *testing.T) {
+func TestList_Contradicts404(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		w.joined("n1", ready(v1.ConditionUnknown))
@@ -470,8 +470,8 @@ func TestExistence_ForeignNodes(t *testing.T) {
 	})
 }
 
-// TestRemovedNodeWithoutProviderID: a node without a provider ID is removed with its server.
-func TestRemovedNodeWithoutProviderID(t *testing.T) {
+// TestRemovedNode_WithoutProviderID: a node without a provider ID is removed with its server.
+func TestRemovedNode_WithoutProviderID(t *testing.T) {
 	same := func(id string) string { return id }
 	another := func(string) string { return "4c4c4544-0042-4810-8034-b4c04f564e31" }
 	reporting := ready(v1.ConditionFalse)

@@ -111,7 +111,7 @@ func systemNode(name, uuid string) v1.Node {
 	return v1.Node{ObjectMeta: named(name), Status: v1.NodeStatus{NodeInfo: v1.NodeSystemInfo{SystemUUID: uuid}}}
 }
 
-func TestNICsIncludeTrunkSubports(t *testing.T) {
+func TestNICs_IncludeTrunkSubports(t *testing.T) {
 	server := Server{ID: "s1", Addresses: []Address{fixed("trunk", "10.0.0.7")}}
 	direct := Server{ID: "s2", Addresses: []Address{fixed("vlan", "10.50.0.9")}}
 	ports := indexPorts([]Port{

@@ -76,8 +76,8 @@ func swapped(u string) string {
 	return u[6:8] + u[4:6] + u[2:4] + u[0:2] + "-" + u[11:13] + u[9:11] + "-" + u[16:18] + u[14:16] + u[18:]
 }
 
-// TestThousandNodesInFiveCalls is the budget of one refresh of all addresses.
-func TestThousandNodesInFiveCalls(t *testing.T) {
+// TestBudget_ThousandNodes is the budget of one refresh of all addresses.
+func TestBudget_ThousandNodes(t *testing.T) {
 	skip.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		const nodes = 1000
@@ -226,8 +226,8 @@ func TestListErrors(t *testing.T) {
 	}
 }
 
-// TestServerMissingFromList: a list may lack what exists; GET finds it.
-func TestServerMissingFromList(t *testing.T) {
+// TestServer_MissingFromList: a list may lack what exists; GET finds it.
+func TestServer_MissingFromList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLifecycle(t, nil)
 		s, node := w.joined("n1")

@@ -233,9 +233,9 @@ func TestOutOfService_Exemptions(t *testing.T) {
 	})
 }
 
-// TestOutOfServiceByHand: the taint of a person counts like ours for as long, and
+// TestOutOfService_ByHand: the taint of a person counts like ours for as long, and
 // is never written.
-func TestOutOfServiceByHand(t *testing.T) {
+func TestOutOfService_ByHand(t *testing.T) {
 	for name, tt := range map[string]struct {
 		added *metav1.Time
 		want  []string

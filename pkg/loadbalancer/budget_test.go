@@ -126,8 +126,8 @@ func TestBudget_NodeFloatingIPs(t *testing.T) {
 	})
 }
 
-// TestRestartWithinBudget: a new leader reads the project once, and the members of each pool.
-func TestRestartWithinBudget(t *testing.T) {
+// TestRestart_WithinBudget: a new leader reads the project once, and the members of each pool.
+func TestRestart_WithinBudget(t *testing.T) {
 	skip.Large(t)
 	for _, services := range []int{1, 10, 100} {
 		t.Run(fmt.Sprintf("%d Services", services), func(t *testing.T) {

@@ -53,7 +53,7 @@ func internal(s *v1.Service) {
 func touch(s *v1.Service) { s.Annotations["touched"] += "." }
 
 // Guards against: on ovn with a monitor and externalTrafficPolicy=Local every reconcile replaced all members.
-func TestOVNMembersCompareEqual(t *testing.T) {
+func TestOVNMembers_CompareEqual(t *testing.T) {
 	life(t, 2, []string{"lb-provider=ovn", "create-monitor=true"}, local, func(t *testing.T, w *fixture, p *process) {
 		w.change("web", touch)
 		pass(20 * time.Minute)
@@ -301,7 +301,7 @@ func TestTwoClustersOfOneName(t *testing.T) {
 }
 
 // Guards against: a class without a subnet and managed groups crashed the process when a node joined.
-func TestClassWithoutSubnet(t *testing.T) {
+func TestClass_WithoutSubnet(t *testing.T) {
 	conf := []string{"manage-security-groups=true", `[LoadBalancerClass "plain"]`, "floating-subnet=public-0"}
 	life(t, 2, conf, annotate("class", "plain"), func(t *testing.T, w *fixture, p *process) {
 		w.join(2)
@@ -467,7 +467,7 @@ func TestAnotherFloatingIP(t *testing.T) {
 }
 
 // Guards against: after a change of type and back, load-balancer-id named one that was gone.
-func TestTypeChangesAndBack(t *testing.T) {
+func TestType_ChangesAndBack(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.change("web", func(s *v1.Service) { s.Spec.Type = v1.ServiceTypeClusterIP })
 		w.settle(time.Minute)

@@ -180,8 +180,8 @@ func TestReadinessGate_OpensWhenMember(t *testing.T) {
 	})
 }
 
-// TestGateWithoutLoadBalancer: nobody waits for a load balancer that does not exist.
-func TestGateWithoutLoadBalancer(t *testing.T) {
+// TestGate_WithoutLoadBalancer: nobody waits for a load balancer that does not exist.
+func TestGate_WithoutLoadBalancer(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 1)
 		w.start()

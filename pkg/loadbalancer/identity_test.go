@@ -177,7 +177,7 @@ func TestIdentity_FromLoadBalancers(t *testing.T) {
 
 // Two clusters of one project have the same --cluster-name and a Service of the same name, which
 // may even be a copy: neither touches what the other has, whoever of them knows its identity.
-func TestClustersWithoutIdentityKeepApart(t *testing.T) {
+func TestIdentity_MissingInTwoClusters(t *testing.T) {
 	for name, uids := range map[string][2]string{
 		"neither":   {forbidden, forbidden},
 		"the first": {clusterUID, forbidden}, "the second": {forbidden, "99999999-5f0a-4f0b-9f52-3f4a6f6f2f11"},

@@ -213,7 +213,7 @@ func TestKeptVIP_FailingProvider(t *testing.T) {
 }
 
 // A network without port security cannot host an amphora, and retrying does not change that.
-func TestAVIPNetworkWithoutPortSecurity(t *testing.T) {
+func TestVIPNetwork_WithoutPortSecurity(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 0)
 		w.cloud.Nodes = w.cloud.AddNetwork(simulator.NetworkSpec{Name: "open", Subnets: []string{"10.8.0.0/16"}, PortSecurity: new(false)})

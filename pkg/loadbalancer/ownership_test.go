@@ -63,7 +63,7 @@ func TestOwnership_DeletedCopy(t *testing.T) {
 
 // A cluster comes from openstack-cloud-controller-manager after all its nodes
 // were replaced: its Services tell their addresses, and keep them.
-func TestAdoptionWithOtherNodes(t *testing.T) {
+func TestAdoption_WithOtherNodes(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		id, address := w.upstreamBalancer(true)

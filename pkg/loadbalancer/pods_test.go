@@ -64,9 +64,9 @@ func (f *fixture) wantPods(when, service string, want ...string) {
 	}
 }
 
-// TestPodsServeWithoutNodePorts: the load balancer leads to the pods, and follows
+// TestPods_ServeWithoutNodePorts: the load balancer leads to the pods, and follows
 // them for one read and one write, however many come and go at once.
-func TestPodsServeWithoutNodePorts(t *testing.T) {
+func TestPods_ServeWithoutNodePorts(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 3)
 		w.pods("web", "10.244.0.2")
@@ -183,9 +183,9 @@ func TestPods_ConstantChurn(t *testing.T) {
 	})
 }
 
-// TestPodsBehindAnotherSubnet: the managed group lets the load balancer in from where
+// TestPods_BehindAnotherSubnet: the managed group lets the load balancer in from where
 // it is, which only Neutron chose.
-func TestPodsBehindAnotherSubnet(t *testing.T) {
+func TestPods_BehindAnotherSubnet(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 1, configured("manage-security-groups=true"))
 		w.putApart()

@@ -29,7 +29,7 @@ var withoutEffect = map[string]string{
 	"provider-requires-serial-api-calls": "it says how things are made, not what",
 	"cascade-delete":                     "it says how things are deleted",
 	"max-shared-lb":                      "it counts when a Service joins others",
-	"manage-security-groups":             "a group that was made stays: TestSecurityGroupsStay",
+	"manage-security-groups":             "a group that was made stays: TestSecurityGroups_Stay",
 	"restrict":                           "it only refuses: TestRestrict_*",
 	"container-store":                    "it says how references are checked",
 	"use-octavia":                        "retired",
@@ -192,9 +192,9 @@ func TestReconfigure_NoRecordedSettings(t *testing.T) {
 	})
 }
 
-// TestSecurityGroupsStay: when groups are no longer managed, the nodes may still depend on the group. One event says
+// TestSecurityGroups_Stay: when groups are no longer managed, the nodes may still depend on the group. One event says
 // that it stays, and it is deleted with the Service.
-func TestSecurityGroupsStay(t *testing.T) {
+func TestSecurityGroups_Stay(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 1)
 		groups := func() []string {

@@ -30,7 +30,7 @@ func atMost(t *testing.T, what string, got, most int) {
 	}
 }
 
-func TestBudgetColdStartOf200Nodes(t *testing.T) {
+func TestBudget_ColdStartOf200Nodes(t *testing.T) {
 	skip.Large(t)
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron, dualStack)
@@ -46,9 +46,9 @@ func TestBudgetColdStartOf200Nodes(t *testing.T) {
 	})
 }
 
-// TestBudgetColdStartOf600Nodes shows that the framework's bound of 200 requests
+// TestBudget_ColdStartOf600Nodes shows that the framework's bound of 200 requests
 // at a time is not ours: the first write carries all.
-func TestBudgetColdStartOf600Nodes(t *testing.T) {
+func TestBudget_ColdStartOf600Nodes(t *testing.T) {
 	skip.Large(t)
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
@@ -62,7 +62,7 @@ func TestBudgetColdStartOf600Nodes(t *testing.T) {
 	})
 }
 
-func TestBudget200NodesLeaving(t *testing.T) {
+func TestBudget_200NodesLeaving(t *testing.T) {
 	skip.Large(t)
 	for name, gone := range map[string]bool{"with their servers": true, "servers stay": false} {
 		t.Run(name, func(t *testing.T) {

@@ -42,7 +42,7 @@ func TestCreateRoute_NewNode(t *testing.T) {
 	})
 }
 
-func TestCreateRouteOfNobody(t *testing.T) {
+func TestCreateRoute_UnknownNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t)
 		w.join(0, 1)
@@ -84,7 +84,7 @@ func TestDeleteRoute_KeepsDesired(t *testing.T) {
 	})
 }
 
-func TestDeleteRouteOfNonsense(t *testing.T) {
+func TestDeleteRoute_Invalid(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t)
 		p := w.start()
@@ -260,7 +260,7 @@ func gauges(t *testing.T) map[string]float64 {
 }
 
 // The tables from which the reference pages are generated have no empty entries.
-func TestTheReferenceTablesAreComplete(t *testing.T) {
+func TestReferenceTables_Complete(t *testing.T) {
 	for _, e := range routes.Events {
 		if e.Reason == "" || e.Object == "" || e.Meaning == "" || e.Advice == "" || e.Type != v1.EventTypeNormal && e.Type != v1.EventTypeWarning {
 			t.Errorf("event %+v lacks something", e)

@@ -56,7 +56,7 @@ func TestPairs_Repaired(t *testing.T) {
 
 // Routes of others on a shared router survive, outside
 // the cluster CIDR and inside it.
-func TestRoutesOfOthersSurvive(t *testing.T) {
+func TestRoutesOfOthers_Survive(t *testing.T) {
 	onBoth(t, func(t *testing.T, neutron clusterOption) {
 		w := newCluster(t, neutron)
 		foreign := []simulator.RouteState{

@@ -112,7 +112,7 @@ func (p page) anchors() map[string]bool {
 	return found
 }
 
-func TestLinksLeadSomewhere(t *testing.T) {
+func TestLinks_LeadSomewhere(t *testing.T) {
 	all := pages(t)
 	anchors := map[string]map[string]bool{}
 	for _, p := range all {
@@ -191,7 +191,7 @@ func TestMakeTargetsExist(t *testing.T) {
 	}
 }
 
-func TestUnderlayCommandsExist(t *testing.T) {
+func TestUnderlayCommands_Exist(t *testing.T) {
 	found := 0
 	for _, p := range pages(t) {
 		for _, command := range p.commands() {

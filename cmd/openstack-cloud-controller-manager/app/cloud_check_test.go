@@ -51,7 +51,7 @@ func TestCloudCheck_FollowsCloud(t *testing.T) {
 	})
 }
 
-func TestCloudCheckSharesOneCall(t *testing.T) {
+func TestCloudCheck_SharesOneCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloud := &counted{answer: func(context.Context, int) error { time.Sleep(time.Second); return nil }}
 		check := newCloudCheck(cloud)

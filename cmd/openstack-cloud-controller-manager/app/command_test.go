@@ -85,7 +85,7 @@ func completed(t *testing.T, cloudConf string) *appconfig.CompletedConfig {
 	return config.Complete()
 }
 
-func TestNewProviderReadsCloudConf(t *testing.T) {
+func TestNewProvider_ReadsCloudConf(t *testing.T) {
 	good := simulator.New(simulator.Options{}).CloudConf("http://127.0.0.1:1")
 	for name, tc := range map[string]struct {
 		conf, cidr  string

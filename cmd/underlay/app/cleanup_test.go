@@ -544,7 +544,7 @@ func TestCleanup_SharedLoadBalancerKept(t *testing.T) {
 
 // Octavia forgot a port when it refused a load balancer. It is listed, and goes
 // on request, unless it is so young that its load balancer may not be fully created yet.
-func TestStrayPortsGoOnRequest(t *testing.T) {
+func TestStrayPorts_GoOnRequest(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	s := w.stack("blue", "192.168.11.0/24", "10.244", 0)
 	b := w.service(s, blue, "web")

@@ -198,7 +198,7 @@ func TestPlan_OmissionsAndProblems(t *testing.T) {
 	}
 }
 
-func TestStatusShowsServicesAndNodes(t *testing.T) {
+func TestStatus_ServicesAndNodes(t *testing.T) {
 	w := newLiving(t)
 	status := func(output string) string {
 		t.Helper()
@@ -320,7 +320,7 @@ func TestTable_KeepsIDsWhole(t *testing.T) {
 }
 
 // Octavia refuses: what else there is to see is shown, since that is when people look.
-func TestStatusWithoutOctavia(t *testing.T) {
+func TestStatus_WithoutOctavia(t *testing.T) {
 	w := newLiving(t)
 	w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/loadbalancers", Kind: simulator.FailBefore, Status: 403})
 	var out bytes.Buffer

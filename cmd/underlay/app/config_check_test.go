@@ -65,7 +65,7 @@ func TestConfigCheckGolden(t *testing.T) {
 	}
 }
 
-func TestConfigCheckExitCodes(t *testing.T) {
+func TestConfigCheck_ExitCodes(t *testing.T) {
 	t.Chdir(filepath.Join("testdata", "config"))
 	for _, test := range []struct {
 		args   []string
@@ -119,7 +119,7 @@ func TestConfigCheck_Stdin(t *testing.T) {
 	}
 }
 
-func TestConfigAloneExplainsItself(t *testing.T) {
+func TestConfig_AloneExplainsItself(t *testing.T) {
 	var out, errs bytes.Buffer
 	if code := cli.Run(t.Context(), []string{"config"}, &out, &errs); code != 0 {
 		t.Errorf("got exit code %d, want 0", code)

@@ -69,7 +69,7 @@ func TestCleanupVolumes_GivesUpRevertedDelete(t *testing.T) {
 }
 
 // A backup that others build upon goes after them.
-func TestIncrementalBackupsGoNewestFirst(t *testing.T) {
+func TestCleanup_IncrementalBackupsNewestFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBubbleTenant(t, simulator.Options{})
 		store := openStorage(w.client())

@@ -111,7 +111,7 @@ func TestMigrate_FailureRollsBack(t *testing.T) {
 	}
 }
 
-func TestMigrateAppliesForPrograms(t *testing.T) {
+func TestMigrate_AppliesForPrograms(t *testing.T) {
 	w := newLiving(t)
 	w.deployOld(w.conffile())
 	w.runPods()
@@ -219,7 +219,7 @@ func TestMigrateOnly(t *testing.T) {
 	}
 }
 
-func TestMigrateRefusesWrongFlags(t *testing.T) {
+func TestMigrate_RefusesWrongFlags(t *testing.T) {
 	for want, change := range map[string]func(*migrateOptions){
 		"--apply and --back":     func(o *migrateOptions) { o.apply, o.rollback = true, true },
 		"--timeout":              func(o *migrateOptions) { o.timeout = 0 },

@@ -42,7 +42,7 @@ func (s simulation) login(t *testing.T) *gophercloud.ProviderClient {
 }
 
 // A load balancer over a web server of this machine answers where the output says.
-func TestSimulateCarriesTraffic(t *testing.T) {
+func TestSimulate_CarriesTraffic(t *testing.T) {
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "a page") }))
 	defer web.Close()
 	s := startSimulation(t, "--traffic", "--octavia-version", "2.13", "--load-balancer-create", "200ms")
@@ -138,7 +138,7 @@ func TestSimulate_DefaultPace(t *testing.T) {
 	}
 }
 
-func TestSimulateRefusesBadBalancerFlags(t *testing.T) {
+func TestSimulate_BadBalancerFlags(t *testing.T) {
 	for _, tt := range []struct {
 		args []string
 		want string

@@ -143,7 +143,7 @@ func TestSimulate_CloudConfWorks(t *testing.T) {
 
 // The written files are their owner's alone, work, and are written again at the
 // next start; a file of somebody else's stays.
-func TestSimulateWritesConfig(t *testing.T) {
+func TestSimulate_WritesConfig(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "lab")
 	for range 2 {
 		s := startSimulation(t, "--write-config", dir, "--name", "my lab", "--seed", "empty")
@@ -225,7 +225,7 @@ func report(t *testing.T, file string) underlay.Report {
 }
 
 // A page that is open and a call that hangs do not hold up the end.
-func TestSimulateStopsWithReadersWaiting(t *testing.T) {
+func TestSimulate_StopsWithWaitingReaders(t *testing.T) {
 	s := startSimulation(t, "--fault", "GET /v3:hang")
 	answer, err := http.Get(s.url + "/simulator/events")
 	if err != nil {
@@ -388,7 +388,7 @@ func TestSimulateBadFlags(t *testing.T) {
 	}
 }
 
-func TestSimulateOnTakenPort(t *testing.T) {
+func TestSimulate_OnTakenPort(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -115,7 +115,7 @@ func TestCleanupVolumes_Failure(t *testing.T) {
 
 // Each PersistentVolume on Cinder is shown with the status of its volume, the
 // in-tree kind too, and one whose volume is gone.
-func TestStatusShowsVolumes(t *testing.T) {
+func TestStatus_ShowsVolumes(t *testing.T) {
 	w := newLiving(t)
 	w.cloud.SetVolumePace(simulator.VolumePace{})
 	used, broken := w.volume("pvc-1", "prod"), w.volume("pvc-2", "prod")

@@ -8,7 +8,7 @@ import (
 	"underlay/internal/testing/transcript"
 )
 
-func TestAnswersAreRewrittenAndProseStays(t *testing.T) {
+func TestRewrite_KeepsProse(t *testing.T) {
 	n := 0
 	echo := func(_ *testing.T, words []string, body string) string {
 		if n++; words[0] == "quiet" {

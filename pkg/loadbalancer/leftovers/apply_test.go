@@ -135,7 +135,7 @@ func countCalls(c *simulator.Cloud, method string) int {
 	return len(slices.DeleteFunc(c.Calls(), func(call simulator.Call) bool { return call.Method != method }))
 }
 
-func TestDeletionsShareOnePoller(t *testing.T) {
+func TestDeletions_ShareOnePoller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := simulator.New(simulator.Options{})
 		c.SetLoadBalancerPace(simulator.LoadBalancerPace{Delete: time.Minute})

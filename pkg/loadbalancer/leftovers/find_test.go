@@ -150,7 +150,7 @@ func TestFind_GuestLeftovers(t *testing.T) {
 }
 
 // A floating IP that somebody attached elsewhere is in use; a detached one is deleted.
-func TestAddressesInUseStay(t *testing.T) {
+func TestAddresses_InUseStay(t *testing.T) {
 	var p leftovers.Project
 	made(&p, blue, "web", true)
 	made(&p, blue, "mail", true)
@@ -168,7 +168,7 @@ func TestAddressesInUseStay(t *testing.T) {
 
 // User-created objects that a Service only used are kept; so are objects that two clusters claim and no name
 // distinguishes.
-func TestLoadBalancersOfOthersStay(t *testing.T) {
+func TestLoadBalancersOfOthers_Stay(t *testing.T) {
 	var p leftovers.Project
 	made(&p, blue, "web", true)
 	made(&p, blue, "mail", true)

@@ -117,10 +117,10 @@ func TestPlanConverges(t *testing.T) {
 	})
 }
 
-// TestPlanSurvivesCrashes: interrupted after any step and computed again, a plan
+// TestPlan_SurvivesCrashes: interrupted after any step and computed again, a plan
 // leads to the same end; after that the Service goes and leaves nothing, once a
 // Service that shared its load balancer is gone, too.
-func TestPlanSurvivesCrashes(t *testing.T) {
+func TestPlan_SurvivesCrashes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, after := drawCloud(t)
 		others := othersOf(w)

@@ -10,7 +10,7 @@ import (
 
 // A pool keeps its name when ports before its own go, and Octavia makes no tree with
 // two pools of one name: a load balancer in ERROR could not be recreated.
-func TestNamesOfPoolsDiffer(t *testing.T) {
+func TestPoolNames_Distinct(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	in := input(web(), n)
 	in.Service.Spec.Ports = []v1.ServicePort{{Port: 443, NodePort: 30443}, {Port: 9090, NodePort: 30090}}

@@ -216,9 +216,9 @@ func TestPrecedence_Address(t *testing.T) {
 	}
 }
 
-// TestNobodyOverridesInternalLB: an operator's internal-lb holds for all Services,
+// TestInternalLB_NoOverride: an operator's internal-lb holds for all Services,
 // and one that asks for a floating IP is told.
-func TestNobodyOverridesInternalLB(t *testing.T) {
+func TestInternalLB_NoOverride(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	for value, want := range map[string]string{"true": "", "false": spec.SettingNotSupported} {
 		in := input(annotated(nil), n)

@@ -53,9 +53,9 @@ func TestPending_Statuses(t *testing.T) {
 	}
 }
 
-// TestCapabilitiesNeedVersionAndProvider: each feature comes with its API
+// TestCapabilities_ByVersionAndProvider: each feature comes with its API
 // version, and those of layer 7 never with ovn.
-func TestCapabilitiesNeedVersionAndProvider(t *testing.T) {
+func TestCapabilities_ByVersionAndProvider(t *testing.T) {
 	for name, tc := range map[string]struct {
 		feature tree.Feature
 		since   int

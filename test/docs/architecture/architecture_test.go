@@ -92,7 +92,7 @@ type goPackage struct {
 	Imports, Deps []string
 }
 
-func TestDependenciesPointOneWay(t *testing.T) {
+func TestDependencies_PointOneWay(t *testing.T) {
 	packages := list(t)
 	if len(packages) < 10 {
 		t.Fatalf("go list found only %d packages: the rules would hold by absence", len(packages))

@@ -140,8 +140,8 @@ cloudConfig:
 	}
 }
 
-// TestBothChartsReadValuesAlike: the templates that read values are the same in both charts, so that neither lacks what the other learnt.
-func TestBothChartsReadValuesAlike(t *testing.T) {
+// TestBothCharts_ReadValuesAlike: the templates that read values are the same in both charts, so that neither lacks what the other learnt.
+func TestBothCharts_ReadValuesAlike(t *testing.T) {
 	for _, file := range []string{"_values.tpl", "_installed.tpl", "_secret.tpl", "_image.tpl", "_numbers.tpl"} {
 		var texts []string
 		for _, chart := range []string{controllerChart, driverChart} {

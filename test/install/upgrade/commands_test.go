@@ -14,8 +14,8 @@ import (
 	cli "underlay/cmd/underlay/app"
 )
 
-// TestConfigCheckAnswersAsBefore: for each cloud.conf in the tree of a release.
-func TestConfigCheckAnswersAsBefore(t *testing.T) {
+// TestConfigCheck_AsReleased: for each cloud.conf in the tree of a release.
+func TestConfigCheck_AsReleased(t *testing.T) {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "OS_") {
 			t.Setenv(name, "")
