@@ -27,6 +27,14 @@ const (
 	NodeIPAM = "node-ipam"
 )
 
+// Programs of Kubernetes' own tests.
+const (
+	// E2E has the end-to-end cases for storage drivers and networking.
+	E2E = "e2e"
+	// Agnhost runs in their pods.
+	Agnhost = "agnhost"
+)
+
 // DefaultPrograms is what Build makes when nothing else is asked for: all that
 // Start needs, and kubectl for the user.
 var DefaultPrograms = []string{Etcd, APIServer, ControllerManager, Kubectl}
@@ -55,6 +63,8 @@ var (
 	kubernetesSum []byte
 	//go:embed build/nodeipam.go.txt
 	nodeIPAMSource []byte
+	//go:embed build/e2e.go.txt
+	e2eSource []byte
 )
 
 // kubernetesModule has etcd too, in the version that Kubernetes requires, so that both share their
@@ -73,6 +83,8 @@ var programs = []program{
 	{name: Kubelet, pkg: "k8s.io/kubernetes/cmd/kubelet", module: kubernetesModule},
 	{name: Proxy, pkg: "k8s.io/kubernetes/cmd/kube-proxy", module: kubernetesModule},
 	{name: NodeIPAM, pkg: "kubernetes/nodeipam", module: kubernetesModule, source: nodeIPAMSource},
+	{name: E2E, pkg: "kubernetes/e2e", module: kubernetesModule, source: e2eSource},
+	{name: Agnhost, pkg: "k8s.io/kubernetes/test/images/agnhost", module: kubernetesModule},
 }
 
 func lookup(names []string) ([]program, error) {
