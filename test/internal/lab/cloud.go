@@ -36,8 +36,8 @@ func (l *Lab) openCloud(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("serve the simulated cloud: %w", err)
 	}
-	simulated := simulator.New(simulator.Options{})
-	simulated.AddNetwork(simulator.NetworkSpec{Name: "public", External: true, Subnets: []string{"203.0.113.0/24"}})
+	simulated := simulator.New(simulator.Options{Zones: l.opts.Zones})
+	simulated.AddNetwork(simulator.NetworkSpec{Name: "public", External: true, Subnets: []string{externalSubnet}})
 	if err := l.simulateDisks(simulated); err != nil {
 		return errors.Join(err, listener.Close())
 	}

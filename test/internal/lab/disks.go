@@ -30,6 +30,9 @@ const (
 	GroupType  = "consistent"
 )
 
+// MultiattachType is a volume type of the simulated cloud whose volumes several servers may have.
+const MultiattachType = "multiattach"
+
 // disks is what a lab with volumes has more.
 type disks struct {
 	simulated *simulator.Cloud // nil with a real cloud
@@ -48,6 +51,7 @@ func (l *Lab) simulateDisks(cloud *simulator.Cloud) error {
 	}
 	l.disks = &disks{simulated: cloud}
 	cloud.AddVolumeType(simulator.VolumeTypeSpec{Name: VolumeType})
+	cloud.AddVolumeType(simulator.VolumeTypeSpec{Name: MultiattachType, Multiattach: true})
 	cloud.AddGroupType(GroupType)
 	return cloud.UseVolumeDevices(simulator.VolumeDevices{
 		Images: l.path("volumes/images"), Links: l.path("volumes/by-id"), Sys: l.path("volumes/sys"),

@@ -6,6 +6,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,6 +74,14 @@ type Options struct {
 	Disks bool
 	// DriverImage is an archive with the CSI driver.
 	DriverImage string
+	// Zones are the availability zones of a simulated cloud, the default first; nil gives it one.
+	Zones []string
+	// RealAmphorae makes load balancers on a cloud with OVN use the provider amphora, which must serve there.
+	RealAmphorae bool
+	// ClusterDNS makes pods ask this process for names, at port 53 of the API server's address.
+	ClusterDNS bool
+	// NodeGrace replaces the constant of that name, unless it is 0.
+	NodeGrace time.Duration
 }
 
 // Programs of Kubernetes that a lab needs.
@@ -178,7 +187,8 @@ func (l *Lab) startRouter(ctx context.Context) error {
 
 func (l *Lab) startCluster(ctx context.Context) error {
 	cluster, err := kube.Start(ctx, kube.Options{
-		Dir: l.path("cluster"), Binaries: l.opts.Binaries, Address: l.address, Scheduler: true, NodeGrace: NodeGrace,
+		Dir: l.path("cluster"), Binaries: l.opts.Binaries, Address: l.address, Scheduler: true,
+		NodeGrace: cmp.Or(l.opts.NodeGrace, NodeGrace),
 	})
 	if err != nil {
 		return err

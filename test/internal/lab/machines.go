@@ -35,6 +35,8 @@ const MachinePID = "pid"
 // MachineSpec is a machine to add.
 type MachineSpec struct {
 	Name string
+	// Zone is its availability zone; "" is the cloud's default.
+	Zone string
 	// ControlPlane gives it the image of the controller manager.
 	ControlPlane bool
 	// StaticPod provisions it with the control plane's Ignition configuration of
@@ -57,7 +59,7 @@ const isolation = syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEW
 // Add boots a server in the cloud and the machine for it. The machine joins the
 // cluster by itself.
 func (l *Lab) Add(ctx context.Context, spec MachineSpec) (*Machine, error) {
-	server, err := l.Cloud.Boot(ctx, spec.Name, l.Network.ID)
+	server, err := l.Cloud.BootIn(ctx, spec.Name, l.Network.ID, spec.Zone)
 	if err != nil {
 		return nil, err
 	}

@@ -108,12 +108,16 @@ func (l *Lab) nodeFiles(spec MachineSpec, cgroup string) ([]machine.File, error)
 	if err != nil {
 		return nil, err
 	}
+	config := fmt.Appendf(nil, kubeletConfig, cgroup)
+	if l.opts.ClusterDNS {
+		config = fmt.Appendf(config, "clusterDomain: cluster.local\nclusterDNS: [%s]\n", l.address)
+	}
 	files := []machine.File{
 		{Path: "/etc/containerd/config.toml", Content: []byte(containerd), Mode: 0o644},
 		// As cloud-init writes them; and no name server, since none can be reached.
 		{Path: "/etc/hosts", Content: []byte("127.0.0.1 localhost\n127.0.1.1 " + name + "\n"), Mode: 0o644},
 		{Path: "/etc/resolv.conf", Mode: 0o644},
-		{Path: "/var/lib/kubelet/config.yaml", Content: fmt.Appendf(nil, kubeletConfig, cgroup), Mode: 0o644},
+		{Path: "/var/lib/kubelet/config.yaml", Content: config, Mode: 0o644},
 	}
 	for path, source := range map[string]string{
 		"/etc/kubernetes/pki/ca.crt":      l.Cluster.CertificateAuthority(),

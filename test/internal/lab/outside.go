@@ -102,6 +102,17 @@ func (l *Lab) startBalancing(ctx context.Context) error {
 	return errors.Join(err, cableOutside(ctx, l.router.PID(), l.balancing.outside.PID()))
 }
 
+// externalSubnet has the floating IPs.
+const externalSubnet = "203.0.113.0/24"
+
+// RouteToFloatingIPs lets this process reach load balancers.
+func (l *Lab) RouteToFloatingIPs(ctx context.Context) error {
+	if l.opts.MovesPackets() {
+		return nil // its default route leads there
+	}
+	return batch(ctx, 0, "route add "+externalSubnet+" via "+uplink.Addr().String())
+}
+
 // cableOutside connects the router with the world.
 func cableOutside(ctx context.Context, router, outside int) error {
 	err := batch(ctx, router,
@@ -183,7 +194,7 @@ func (l *Lab) CloudConf() string {
 	if l.opts.Balancers {
 		conf += fmt.Sprintf("\n[LoadBalancer]\nmanage-security-groups=true\nfloating-network-id=%s\n", l.balancing.externalID)
 	}
-	if l.opts.Balancers && l.opts.OnOVN() {
+	if l.opts.Balancers && l.opts.OnOVN() && !l.opts.RealAmphorae {
 		conf += "lb-provider=ovn\n"
 	}
 	return conf

@@ -74,9 +74,13 @@ func reachCloud(ctx context.Context, spec Spec) error {
 }
 
 func start(ctx context.Context, program Program) (*kube.Process, error) {
-	return kube.StartProcess(ctx, kube.ProcessSpec{
+	process, err := kube.StartProcess(ctx, kube.ProcessSpec{
 		Name: program.Name, Path: program.Name, Args: program.Args, LogFile: "/var/log/" + program.Name + ".log",
 	})
+	if err != nil {
+		return nil, err
+	}
+	return process, recordPID(process)
 }
 
 // configureNetwork waits for the interface and gives it the address that the
@@ -153,7 +157,7 @@ func execute(ctx context.Context, args ...string) error {
 func watch(ctx context.Context, running []*kube.Process) error {
 	for {
 		for i, process := range running {
-			if process.Running() {
+			if process.Running() || stopped(process.Spec.Name) {
 				continue
 			}
 			fmt.Fprintf(os.Stderr, "%s has ended: %v\n", process.Spec.Name, process.Err())

@@ -30,6 +30,15 @@ func (c *Client) Boot(ctx context.Context, name, networkID string) (Server, erro
 
 // BootAt is Boot with a fixed address; "" leaves that to Neutron.
 func (c *Client) BootAt(ctx context.Context, name, networkID, address string) (Server, error) {
+	return c.boot(ctx, name, networkID, address, "")
+}
+
+// BootIn is Boot in an availability zone; "" leaves that to Nova.
+func (c *Client) BootIn(ctx context.Context, name, networkID, zone string) (Server, error) {
+	return c.boot(ctx, name, networkID, "", zone)
+}
+
+func (c *Client) boot(ctx context.Context, name, networkID, address, zone string) (Server, error) {
 	server, port := Server{Name: name}, object{"uuid": networkID}
 	if address != "" {
 		port["fixed_ip"] = address
@@ -43,9 +52,11 @@ func (c *Client) BootAt(ctx context.Context, name, networkID, address string) (S
 		return server, err
 	}
 	var created struct{ Server struct{ ID, Status string } }
-	err = c.call(ctx, http.MethodPost, compute, "/servers", object{"server": object{
-		"name": name, "flavorRef": flavor, "imageRef": image, "networks": []object{port},
-	}}, &created)
+	desired := object{"name": name, "flavorRef": flavor, "imageRef": image, "networks": []object{port}}
+	if zone != "" {
+		desired["availability_zone"] = zone
+	}
+	err = c.call(ctx, http.MethodPost, compute, "/servers", object{"server": desired}, &created)
 	if err != nil {
 		return server, fmt.Errorf("boot server %s: %w", name, err)
 	}
