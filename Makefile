@@ -88,9 +88,9 @@ test: kubernetes ## The quick tests, the same on every machine: no root, no clou
 		CGO_ENABLED=1 go test -json $(call flags,300) -short -race $(RACED) && exit \$$status"
 	@echo 'Skipped tests are large, or need root or a program: .ci/run runs them.'
 # A part of test-full is a target that runs alone too. To add one: PARTS += its name.
-PARTS := test test-unit test-race test-e2e test-simulator test-guides test-install test-release test-sanity test-on-ovn test-on-ml2 test-amphora test-l3agent test-verify test-handover test-kubernetes
+PARTS := test test-unit test-race test-e2e test-simulator test-guides test-install test-release test-sanity test-on-ovn test-on-ml2 test-amphora test-l3agent test-verify test-handover test-kubernetes test-storage test-services
 test-full: ## Every part below, and a long exploration; installs what they need (root on Debian)
-	hack/packages buildah:buildah
+	hack/packages buildah:buildah busybox:busybox curl:curl dropbear:dropbear-bin nc.openbsd:netcat-openbsd wget:wget
 	CI=true TIME=$(or $(TIME),30m) hack/parts $(PARTS) explore
 # Processes of one thread, one more than there are cores, cost less than processes of many threads.
 # Outside of CI, packages whose tests need disks are exempt from the minimum.
@@ -115,6 +115,10 @@ test-kubernetes: ## The product, its charts and manifests on older Kubernetes (m
 	$(NO_CLOUD) hack/older-kubernetes $(VERSIONS)
 test-sanity: ## The CSI driver by csi-sanity, on real block devices (root)
 	$(NO_CLOUD) $(LAB) ./test/conformance/sanity/...
+test-storage: ## The CSI driver by Kubernetes' external storage suite, on real nodes (root; CASES= a pattern)
+	$(NO_CLOUD) $(LAB) -timeout 120m -run '^TestStorage$$/($(CASES))' ./test/conformance/kubernetes
+test-services: ## Load balancers by the same suite, on real amphorae; starts an OpenStack unless one is up (root; CASES=)
+	$(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(TESTBED) -with ovn,octavia,barbican,amphora run) $(LAB) -timeout 120m -run '^TestLoadBalancers_$(PROTOCOL)/($(CASES))' ./test/conformance/kubernetes
 test-contract: ## What we rely on of OpenStack: the simulator, and the cloud of openstack.env (SHORT=1: not that)
 	$(TEST) $(if $(SHORT),-short) ./test/contract
 test-openstack: ## Scenarios on the simulator and the cloud of openstack.env (SHORT=1: each on one, few nodes)
