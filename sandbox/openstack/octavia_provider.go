@@ -44,12 +44,14 @@ func chooseProvider(in lbBody, flavor *lbFlavor) (string, error) {
 // forgetTree leaves the parts of a new load balancer to themselves: the ovn driver did not look at
 // them before Yoga, and neither did anybody else
 // (https://bugs.launchpad.net/neutron/+bug/1958964). Nor did its first releases of Yoga and Zed look
-// at health monitors (https://bugs.launchpad.net/neutron/+bug/1997094).
+// at health monitors (https://bugs.launchpad.net/neutron/+bug/1997094). The amphora driver of Xena, and
+// of the first releases of Yoga and Zed, looks at none (octavia, commit 216cce39).
 func (o *octavia) forgetTree(b *loadBalancer) {
-	if b.provider != providerOVN {
-		return
-	}
 	for _, v := range b.parts()[1:] {
+		if b.provider != providerOVN {
+			v.base().providerUnaware = o.minor >= octaviaXena && o.minor <= octaviaZed
+			continue
+		}
 		_, monitor := v.(*lbMonitor)
 		v.base().providerUnaware = o.minor < octaviaYoga || monitor && o.minor <= octaviaZed
 	}

@@ -10,6 +10,9 @@ import (
 // octaviaNewest is the version of OpenStack 2025.1.
 const octaviaNewest = 30
 
+// octaviaXena is the version of Wallaby and Xena.
+const octaviaXena = 24
+
 // octaviaYoga is the version of Yoga.
 const octaviaYoga = 25
 

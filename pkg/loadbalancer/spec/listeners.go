@@ -146,7 +146,7 @@ func (r *resolver) settings(p *portIntent) tree.ListenerSettings {
 // rejected.
 func (r *resolver) allowed() []string {
 	switch {
-	case r.hasVIPGroups() && r.caps.Has(tree.AllowedCIDRs):
+	case r.hasVIPGroups() && r.caps.Has(tree.AllowedCIDRs), r.openWithoutCIDRs(r.ranges):
 		return []string{}
 	case r.caps.Has(tree.AllowedCIDRs):
 		ranges := r.ranges.of(r.vipFamilies...)
@@ -161,6 +161,18 @@ func (r *resolver) allowed() []string {
 		r.reject(r.ranges.key, "", "cannot be enforced: it needs "+needs(sourceRanges)+", but this is "+r.describeOctavia(), "remove it, or choose another provider with lb-provider")
 	}
 	return nil
+}
+
+// openWithoutCIDRs reports whether the ranges allow every client, and this Octavia may refuse to be told so in two
+// families. A listener that has an IPv4 and an IPv6 range shows that it does not, and is not rewritten.
+func (r *resolver) openWithoutCIDRs(ranges rangesIntent) bool {
+	if len(r.vipFamilies) < 2 || !r.caps.Has(tree.AllowedCIDRs) || r.caps.Has(tree.DualStackCIDRs) || ranges.restricted(r.vipFamilies...) {
+		return false
+	}
+	return r.facts.Balancer == nil || !slices.ContainsFunc(r.facts.Balancer.Listeners, func(l tree.Listener) bool {
+		prefixes, _ := parsePrefixes(l.Settings.AllowedCIDRs) // Octavia has validated them
+		return len(lists.Unique(lists.Map(prefixes, func(p netip.Prefix) int { return p.Addr().BitLen() }))) > 1
+	})
 }
 
 // groupEnforces reports whether the nodes' managed security group sees client addresses, and so enforces the ranges.

@@ -53,7 +53,7 @@ func (r *resolver) metricsListener() []tree.Listener {
 		r.reject(Prefix+promRanges, "", "has no range in an IP family of the load balancer", "add a range of such a family")
 	case r.hasVIPGroups() && ranges.restricted(r.vipFamilies...):
 		r.reject(Prefix+promRanges, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups and use 0.0.0.0/0 (and ::/0) here, or remove them with an empty "+vipGroups)
-	case r.hasVIPGroups():
+	case r.hasVIPGroups(), r.openWithoutCIDRs(ranges):
 		l.Settings.AllowedCIDRs = []string{}
 	}
 	r.keepNames(&l)

@@ -35,8 +35,11 @@ func IsAmphora(provider string) bool {
 }
 
 // Feature is something that depends on the API version or the provider. since is the minor version that brought it,
-// ovn the one from which the provider ovn has it.
-type Feature struct{ since, ovn int }
+// ovn the one from which the provider ovn has it. From Xena on, the provider amphora lacks it before amphora.
+type Feature struct{ since, ovn, amphora int }
+
+// xena is the minor version of Wallaby and Xena, when the second amphora driver became the default.
+const xena = 24
 
 const always, never = 0, -1
 
@@ -69,8 +72,12 @@ var (
 	// SessionPersistence is ignored by the provider ovn before its release 5.0.0 (ovn-octavia-provider, commit 382ddb0).
 	SessionPersistence = Feature{since: always, ovn: 27}
 	// FullyPopulatedCreate creates a load balancer together with its listeners and pools. Before Yoga the provider ovn
-	// ignores those, and they stay PENDING_CREATE (https://bugs.launchpad.net/neutron/+bug/1958964).
-	FullyPopulatedCreate = Feature{since: always, ovn: 25}
+	// ignores those, and they stay PENDING_CREATE (https://bugs.launchpad.net/neutron/+bug/1958964). So does the provider
+	// amphora without a jobboard in Xena, 10.0.0 and 11.0.0 (octavia, commit 216cce39). The API shows no patch level.
+	FullyPopulatedCreate = Feature{since: always, ovn: 25, amphora: 27}
+	// DualStackCIDRs: allowed CIDRs are sure to work on a load balancer of two IP families. Octavia before 11.0.2, and
+	// 12.0.0, refuses those of the second (octavia, commit 60f579b6).
+	DualStackCIDRs = Feature{since: 27, ovn: never}
 	// MonitorsInFullyPopulatedCreate is the same for health monitors, which it ignores in the first releases of Yoga
 	// and Zed, too (https://bugs.launchpad.net/neutron/+bug/1997094).
 	MonitorsInFullyPopulatedCreate = Feature{since: always, ovn: 27}
@@ -80,6 +87,9 @@ var (
 func (c Capabilities) Has(f Feature) bool {
 	if c.Provider == OVN {
 		return f.ovn != never && c.Version.AtLeast(f.ovn)
+	}
+	if IsAmphora(c.Provider) && c.Version.AtLeast(xena) && !c.Version.AtLeast(f.amphora) {
+		return false
 	}
 	return f.since == always || c.Version.AtLeast(f.since)
 }
