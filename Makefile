@@ -88,7 +88,7 @@ test: kubernetes ## The quick tests, the same on every machine: no root, no clou
 		CGO_ENABLED=1 go test -json $(call flags,300) -short -race $(RACED) && exit \$$status"
 	@echo 'Skipped tests are large, or need root or a program: .ci/run runs them.'
 # A part of test-full is a target that runs alone too. To add one: PARTS += its name.
-PARTS := test test-unit test-race test-e2e test-simulator test-guides test-install test-release test-sanity test-on-ovn test-on-ml2 test-amphora test-l3agent test-verify test-handover test-kubernetes test-storage test-services
+PARTS := test test-unit test-race test-e2e test-simulator test-guides test-install test-release test-sanity test-on-ovn test-on-ml2 test-amphora test-l3agent test-verify test-handover test-kubernetes test-zed test-storage test-services
 test-full: ## Every part below, and a long exploration; installs what they need (root on Debian)
 	hack/packages buildah:buildah busybox:busybox curl:curl dropbear:dropbear-bin nc.openbsd:netcat-openbsd wget:wget
 	CI=true TIME=$(or $(TIME),30m) hack/parts $(PARTS) explore
@@ -113,6 +113,8 @@ test-release: ## The README's installation and a release on real nodes; the Cont
 	$(NO_CLOUD) $(LAB) -p 1 -run '^Test(Release_OnNodes|Containerfiles)$$' ./test/nodes ./test/install/release
 test-kubernetes: ## The product, its charts and manifests on older Kubernetes (micromamba; VERSIONS=1.30)
 	$(NO_CLOUD) hack/older-kubernetes $(VERSIONS)
+test-zed: ## The scenarios on OpenStack Zed, which it starts (root)
+	hack/older-openstack
 test-sanity: ## The CSI driver by csi-sanity, on real block devices (root)
 	$(NO_CLOUD) $(LAB) ./test/conformance/sanity/...
 test-storage: ## The CSI driver by Kubernetes' external storage suite, on real nodes (root; CASES= a pattern)
@@ -156,8 +158,7 @@ nodes-build: ## Build what real nodes run: kubelets, CSI sidecars, flannel (once
 nodes-up: ## Start three real nodes on the simulator (root; NODES_FLAGS=-volumes)
 nodes-down: ## End them and remove all of it
 nodes-build nodes-up nodes-down:
-	$(GO) build -o $(BIN)/nodesctl ./test/internal/cmd/nodesctl
-	$(BIN)/nodesctl $(@:nodes-%=%) $(if $(filter nodes-up,$@),$(NODES_FLAGS))
+	$(GO) build -o $(BIN)/nodesctl ./test/internal/cmd/nodesctl && $(BIN)/nodesctl $(@:nodes-%=%) $(if $(filter nodes-up,$@),$(NODES_FLAGS))
 bench: ## Run the benchmarks
 	go test -run '^$$' -bench . -benchmem ./pkg/... ./internal/... ./sandbox/...
 bench-scale: kubernetes ## Measure 500 Services on 50 nodes (15 minutes)
