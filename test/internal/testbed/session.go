@@ -103,10 +103,13 @@ func (te *Testbed) stop() error {
 // family are the recorded processes that run, and those in the root that
 // descend from them, share a session with one or have their environment, each
 // with the time of its start, which is never empty.
-func (te *Testbed) family() map[int]string {
+func (te *Testbed) family() map[int]string { return te.familyOf(te.recorded()) }
+
+// familyOf is family for the processes with these ids, by name.
+func (te *Testbed) familyOf(recorded map[string]int) map[int]string {
 	family := map[int]string{}
 	sessions := map[int]bool{}
-	recorded, inRoot := te.recorded(), te.processesInRoot()
+	inRoot := te.processesInRoot()
 	for _, pid := range recorded {
 		if s, runs := inRoot[pid]; runs { // it may have ended between the two reads
 			family[pid], sessions[pid] = s.started, true

@@ -348,9 +348,7 @@ func TestProcesses_Daemon(t *testing.T) {
 func TestProcesses_ExitWhileRead(t *testing.T) {
 	b := newTestbed(t, Options{})
 	b.root = "/"
-	if err := os.MkdirAll(b.path(runDir), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	recorded := map[string]int{}
 	for i := range 100 {
 		service := exec.CommandContext(t.Context(), "sleep", fmt.Sprintf("0.%03d", 100+2*i))
 		service.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -358,12 +356,10 @@ func TestProcesses_ExitWhileRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = service.Wait() })
-		if err := b.record(strconv.Itoa(i), service.Process.Pid); err != nil {
-			t.Fatal(err)
-		}
+		recorded[strconv.Itoa(i)] = service.Process.Pid
 	}
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
-		family := b.family()
+		family := b.familyOf(recorded)
 		if len(family) == 0 {
 			return
 		}
