@@ -94,7 +94,7 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 	case b.Provisioning.Pending():
 		return waiting(hopBalancer, evidence+": an Octavia operation is in progress")
 	case b.AdminUp != nil && !*b.AdminUp:
-		return broken(hopBalancer, evidence+", disabled", "The load balancer was disabled.", text.Commandf("openstack loadbalancer set --enable %s", b.ID))
+		return broken(hopBalancer, evidence+", disabled", "The load balancer was disabled.", text.Commandf("openstack loadbalancer set --enable --wait %s", b.ID))
 	}
 	return f.operatingHop(m, evidence, failover)
 }
@@ -111,12 +111,21 @@ func (f *serviceFacts) operatingHop(m *backends, evidence string, failover []tex
 	case b.Operating == tree.Degraded && alone && limited && !slices.ContainsFunc(m.all, func(b backend) bool { return b.member.Operating == tree.Unhealthy }):
 		return broken(hopBalancer, evidence, "No member fails, so a listener is at its limit of connections, and further clients wait.",
 			text.Commandf("openstack loadbalancer stats show %s", b.ID), "# raise the annotation loadbalancer.openstack.org/connection-limit").asAside()
+	case b.Operating == tree.Offline && f.awaitsHeartbeat():
+		return waiting(hopBalancer, evidence+": it has just changed, and its next heartbeat is still to come")
 	case b.Operating == tree.Offline:
 		return affected(hopBalancer, evidence, "Octavia's health manager receives no heartbeats from it: its amphorae are gone, or cannot reach Octavia.", failover...)
 	case b.Operating == tree.Unhealthy && alone:
 		return affected(hopBalancer, evidence, "Octavia reports that it does not work, though no member fails.", failover...)
 	}
 	return ok(hopBalancer, evidence)
+}
+
+// awaitsHeartbeat reports whether the load balancer has changed within Octavia's default heartbeat_timeout. One that is
+// new or enabled again is OFFLINE until its next heartbeat.
+func (f *serviceFacts) awaitsHeartbeat() bool {
+	age, known := f.age(f.balancer.value.UpdatedAt)
+	return known && age < time.Minute
 }
 
 // deletionHop checks a Service that is being deleted and still has a load balancer.
@@ -154,10 +163,16 @@ func (f *serviceFacts) noBalancer() Hop {
 
 // stuck reports whether an operation that began at the given time should have finished.
 func (f *serviceFacts) stuck(since string) bool {
+	age, _ := f.age(since)
+	return age > stuckAfter
+}
+
+// age returns how long ago a timestamp of Octavia is.
+func (f *serviceFacts) age(since string) (_ time.Duration, known bool) {
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05"} {
 		if at, err := time.Parse(layout, since); err == nil {
-			return f.now.Sub(at) > stuckAfter
+			return f.now.Sub(at), true
 		}
 	}
-	return false
+	return 0, false
 }

@@ -169,7 +169,11 @@ func TestService_EveryHop(t *testing.T) {
 			time.Sleep(time.Hour)
 		}, want{"load balancer", "more than ten minutes", "operators"}},
 		"the load balancer is disabled": {func(w *cluster) { edit(w, w.balancer().ID, off) }, want{"load balancer", "load balancer was disabled", "openstack loadbalancer set --enable "}},
-		"the amphorae are silent":       {func(w *cluster) { w.cloud.SetLoadBalancerOperatingStatus(w.balancer().ID, "OFFLINE") }, want{"load balancer", "health manager", "failover"}},
+		"the amphorae are silent": {func(w *cluster) {
+			w.cloud.SetLoadBalancerOperatingStatus(w.balancer().ID, "OFFLINE")
+			time.Sleep(time.Minute)
+		}, want{"load balancer", "health manager", "failover"}},
+		"no heartbeat yet": {func(w *cluster) { w.cloud.SetLoadBalancerOperatingStatus(w.balancer().ID, "OFFLINE") }, want{cause: "still to come"}},
 
 		"a listener is deleted":  {func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Listeners[0].ID) }, want{"listeners", "no listener", "logs"}},
 		"a listener is disabled": {func(w *cluster) { edit(w, w.balancer().Listeners[0].ID, off) }, want{"listeners", "listener was disabled", "listener set --enable "}},
