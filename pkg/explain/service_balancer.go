@@ -111,7 +111,7 @@ func (f *serviceFacts) operatingHop(m *backends, evidence string, failover []tex
 	case b.Operating == tree.Degraded && alone && limited && !slices.ContainsFunc(m.all, func(b backend) bool { return b.member.Operating == tree.Unhealthy }):
 		return broken(hopBalancer, evidence, "No member fails, so a listener is at its limit of connections, and further clients wait.",
 			text.Commandf("openstack loadbalancer stats show %s", b.ID), "# raise the annotation loadbalancer.openstack.org/connection-limit").asAside()
-	case b.Operating == tree.Offline && f.awaitsHeartbeat():
+	case (b.Operating == tree.Offline || b.Operating == tree.Unhealthy && alone) && f.awaitsHeartbeat():
 		return waiting(hopBalancer, evidence+": it has just changed, and its next heartbeat is still to come")
 	case b.Operating == tree.Offline:
 		return affected(hopBalancer, evidence, "Octavia's health manager receives no heartbeats from it: its amphorae are gone, or cannot reach Octavia.", failover...)
@@ -121,8 +121,8 @@ func (f *serviceFacts) operatingHop(m *backends, evidence string, failover []tex
 	return ok(hopBalancer, evidence)
 }
 
-// awaitsHeartbeat reports whether the load balancer has changed within Octavia's default heartbeat_timeout. One that is
-// new or enabled again is OFFLINE until its next heartbeat.
+// awaitsHeartbeat reports whether the load balancer has changed within Octavia's default heartbeat_timeout. Until its
+// next heartbeat, its operating status is that from before the change.
 func (f *serviceFacts) awaitsHeartbeat() bool {
 	age, known := f.age(f.balancer.value.UpdatedAt)
 	return known && age < time.Minute

@@ -173,7 +173,8 @@ func TestService_EveryHop(t *testing.T) {
 			w.cloud.SetLoadBalancerOperatingStatus(w.balancer().ID, "OFFLINE")
 			time.Sleep(time.Minute)
 		}, want{"load balancer", "health manager", "failover"}},
-		"no heartbeat yet": {func(w *cluster) { w.cloud.SetLoadBalancerOperatingStatus(w.balancer().ID, "OFFLINE") }, want{cause: "still to come"}},
+		"ERROR from before a change": {func(w *cluster) { w.cloud.SetLoadBalancerOperatingStatus(w.balancer().ID, "ERROR") }, want{cause: "still to come"}},
+		"no heartbeat yet":           {func(w *cluster) { w.cloud.SetLoadBalancerOperatingStatus(w.balancer().ID, "OFFLINE") }, want{cause: "still to come"}},
 
 		"a listener is deleted":  {func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Listeners[0].ID) }, want{"listeners", "no listener", "logs"}},
 		"a listener is disabled": {func(w *cluster) { edit(w, w.balancer().Listeners[0].ID, off) }, want{"listeners", "listener was disabled", "listener set --enable "}},
