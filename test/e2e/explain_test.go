@@ -75,7 +75,7 @@ func TestExplain_FixesWork(t *testing.T) {
 	term.Run("openstack router set --disable " + w.RouterID + "; openstack port set --disable --no-security-group " + port.ID +
 		"; openstack floating ip unset --port " + w.Cloud.FloatingIPs()[0].ID)
 
-	repaired := term.Repair()
+	repaired := term.Repair(0)
 	for _, hop := range []string{"address", "router", "listeners", "pools", "members", "port", "route", "address pairs", "security groups", "pods"} {
 		if !slices.Contains(repaired, hop) {
 			t.Errorf("no fault at %s, only at %q", hop, repaired)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -75,8 +76,8 @@ func (te *Terminal) Run(line string) string {
 }
 
 // Repair runs every fix that explain prints until only the controller manager is at fault, and returns the hops that
-// were.
-func (te *Terminal) Repair() (hops []string) {
+// were. pause is how long the cloud takes to show the effect of a fix.
+func (te *Terminal) Repair(pause time.Duration) (hops []string) {
 	te.t.Helper()
 	for range 6 {
 		var overview struct {
@@ -103,6 +104,7 @@ func (te *Terminal) Repair() (hops []string) {
 		if len(overview.Findings) == 1 && overview.Findings[0].Hop == "controller manager" {
 			return hops
 		}
+		time.Sleep(pause)
 	}
 	te.t.Fatalf("the fixes do not repair the cluster:\n%s", te.Run("underlay explain"))
 	return nil

@@ -3,6 +3,7 @@ package ovn_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	sandbox "underlay/sandbox/cluster"
 	"underlay/test/internal/packets"
@@ -37,6 +38,9 @@ var outages = []outage{
 	{"paused server", "openstack server pause $SERVER; for i in 1 2 3 4 5; do openstack server show -f value -c status $SERVER | grep PAUSED && break; done", "server", false},
 }
 
+// recovery is how long members still count as failed after a fix at a hop that health checks pass through.
+var recovery = map[string]time.Duration{"port": 30 * time.Second, "security groups": 30 * time.Second}
+
 // TestAmphora_Explain causes outages while no controller manager runs. explain names the hop, and requests arrive
 // again after the fixes that it prints.
 func TestAmphora_Explain(t *testing.T) {
@@ -61,7 +65,7 @@ func TestAmphora_Explain(t *testing.T) {
 		"BALANCER="+b.ID, "LISTENER="+b.Listeners[0].ID, "POOL="+b.Pools[0].ID, "ADDRESS="+s.Address("web"),
 		"ROUTER="+cloud.Net.RouterID, "NETWORK="+cloud.Net.ID, "SUBNET="+cloud.Net.SubnetID, "PORT="+node.PortID, "SERVER="+node.ServerID)
 	shell.AddDeployment()
-	if hops := shell.Repair(); len(hops) != 1 {
+	if hops := shell.Repair(0); len(hops) != 1 {
 		t.Errorf("got faults at %q before any outage, want only the controller manager", hops)
 	}
 	for _, o := range outages {
@@ -71,7 +75,7 @@ func TestAmphora_Explain(t *testing.T) {
 			if l.settled(); o.cuts {
 				l.answersWithin(repairTime, web, failed)
 			}
-			if hops := shell.Repair(); !slices.Contains(hops, o.hop) {
+			if hops := shell.Repair(recovery[o.hop]); !slices.Contains(hops, o.hop) {
 				t.Errorf("got faults at %q, want one at %s", hops, o.hop)
 			}
 			l.answersWithin(repairTime, web, "node-1")
