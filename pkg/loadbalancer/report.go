@@ -249,7 +249,7 @@ func (r *reconcile) recordRepair(seen *observation, steps []step.Step) {
 func (r *reconcile) recordState(seen *observation, failure error) {
 	b := seen.actual.Balancer
 	served := certificates.Served(seen.actual.Certificates, b)
-	r.records.put(r.record, summary{service: r.service, balancerID: seen.balancerID(), unserved: b == nil && seen.invalid != nil, certificates: served})
+	r.records.put(r.record, summary{service: r.service, balancerID: seen.balancerID(), unserved: b == nil && (seen.invalid != nil || seen.grant.PortTaken), certificates: served})
 	if b == nil {
 		return
 	}

@@ -198,8 +198,8 @@ func (w *world) judgeCertificateLeaks(n network) *breach {
 		if name == "" || used || w.cannotLeave(n, name) {
 			continue
 		}
-		// A Service that waits may have its certificate ready. One whose ciphers are refused keeps each until one is served.
-		if spare[name]++; n.wants(name) && (spare[name] <= 2 || wishOf(n.service(name)).badCiphers) && len(w.obstacles(n, n.service(name))) > 0 {
+		// A Service that waits may have its certificate ready, and the last good one.
+		if spare[name]++; n.wants(name) && spare[name] <= 2 && len(w.obstacles(n, n.service(name))) > 0 {
 			continue
 		}
 		if fault := w.orphan(name, "certificate", path.Base(secret.Ref)); fault != nil {

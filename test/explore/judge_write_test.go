@@ -196,10 +196,14 @@ func (w *world) judgeRoutesKept(before, after network) *breach {
 func (w *world) judgeStatus(before packet.Cluster, after network) *breach {
 	for _, s := range after.Services {
 		name, address := key(&s), shown(&s)
-		if address == "" || address == shown(network{&packet.Network{Cluster: before}}.service(name)) {
+		if address == shown(network{&packet.Network{Cluster: before}}.service(name)) {
 			continue
 		}
 		r := w.record(name)
+		if address == "" {
+			r.mayMove = r.mayMove || w.crowdedOut(after, &s)
+			continue
+		}
 		if w.keeps(after, name) && address != r.address {
 			return newBreach("Address", "%s shows %s, and has not given up %s", name, address, r.address)
 		}
@@ -215,6 +219,16 @@ func (w *world) judgeStatus(before packet.Cluster, after network) *breach {
 		}
 	}
 	return nil
+}
+
+// crowdedOut reports whether a guest has no listener left, and each of its ports is one that another Service there has
+// and wants. It then holds nothing, not even its address.
+func (w *world) crowdedOut(n network, s *v1.Service) bool {
+	b := n.balancer(s.Annotations[idKey])
+	return b != nil && len(partsOf(key(s), b).Listeners) == 0 && all(s.Spec.Ports, func(p v1.ServicePort) bool {
+		l := listenerAt(b, p.Protocol, int(p.Port))
+		return l != nil && wishOf(n.service(holder(l))).served && wishOf(n.service(holder(l))).has(p.Protocol, int(p.Port))
+	})
 }
 
 // replaced reports whether another Service had the name a moment ago.

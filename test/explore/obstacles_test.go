@@ -77,10 +77,11 @@ func (w *world) mistakes(s *v1.Service) obstacles {
 	return all
 }
 
-// invalid reports whether a Service has a mistake, or is new and has source ranges that the provider cannot enforce.
+// invalid reports whether a Service has a mistake, or is new and asks for what the provider cannot do: source ranges,
+// or a floating IP on a user's port.
 func (w *world) invalid(s *v1.Service) bool {
 	wish := wishOf(s)
-	return wish.served && (len(w.mistakes(s)) > 0 || w.ovn && !w.groups && len(wish.ranges) > 0 && shown(s) == "")
+	return wish.served && (len(w.mistakes(s)) > 0 || w.ovn && shown(s) == "" && (!w.groups && len(wish.ranges) > 0 || wish.port != "" && wish.address != ""))
 }
 
 // obstacles returns all that stands in the way of a Service now.

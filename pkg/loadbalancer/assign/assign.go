@@ -57,7 +57,7 @@ type Grant struct {
 	Guest, Copied bool
 	// Outside: it stays on a load balancer that restrict=sharing would not let it join.
 	Outside bool
-	// PortTaken: it has a load balancer, and the VIP port that it names for the next is that of another.
+	// PortTaken: the VIP port that it names for its next load balancer is that of another.
 	PortTaken bool
 	// Exposed: it is internal, and its load balancer has a floating IP that it may not remove.
 	Exposed bool

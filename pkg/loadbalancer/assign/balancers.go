@@ -54,7 +54,7 @@ func (a *assigner) chooseBalancer() {
 	if err := a.admitToPort(used); g.Balancer != nil {
 		g.PortTaken = err != nil && g.Balancer.VIP.PortID != a.claim.PortID
 	} else if g.Refused == nil {
-		g.Refused = err
+		g.Refused, g.PortTaken = err, err != nil
 	}
 }
 
@@ -78,16 +78,16 @@ func (a *assigner) admitToPort(used []*tree.Balancer) error {
 	return nil
 }
 
-// findUsed returns the load balancers on which the Service has something, its own first, and grants it that one. It
-// notes its names on each, and those that only have its name.
+// findUsed returns the load balancers on which the Service has something, its own first, and grants it that one, unless it
+// has left it to its guests. It notes its names on each, and those that only have its name.
 func (a *assigner) findUsed() (used []*tree.Balancer) {
 	g := &a.grant
 	g.Aliases = map[string][]string{}
 	for _, b := range slices.SortedFunc(maps.Values(a.Trees), preferred) {
 		who := a.ownerOf(b)
 		g.Aliases[b.ID], _ = a.namesOn(b)
-		switch {
-		case who == own && g.Balancer == nil, who == own && b.ID == a.named:
+		switch left := g.Guest && a.claim.Recorded && a.named != "" && len(g.Aliases[b.ID]) == 0 && !a.hasAddress(b, a.claim.Shown); {
+		case who == own && g.Balancer == nil && !left, who == own && b.ID == a.named:
 			g.Balancer, g.Owned, used = b, true, slices.Insert(used, 0, b)
 		case who == own, who == unrelated && len(g.Aliases[b.ID]) > 0, who == foreign && a.alreadyShares(b):
 			used = append(used, b)
@@ -219,8 +219,10 @@ func (a *assigner) admit(b *tree.Balancer, used []*tree.Balancer) error {
 	case len(names) == 0 && a.Config.MaxSharedLB > 0 && len(others) >= a.Config.MaxSharedLB:
 		return fmt.Errorf("it already serves %s, and max-shared-lb is %d", strings.Join(others, ", "), a.Config.MaxSharedLB)
 	}
-	reserved := a.reserved(b)
-	taken := slices.DeleteFunc(slices.Clone(a.claim.Keys), func(key tree.Key) bool { return b.Listener(key) == nil && reserved[key] == "" })
+	reserved, waits := a.reserved(b), len(names) > 0 && a.marked(b) && a.hasAddress(b, a.claim.Shown)
+	taken := lists.Filter(a.claim.Keys, func(key tree.Key) bool {
+		return reserved[key] != "" || b.Listener(key) != nil && (!waits || !a.givenUp(b.Listener(key)))
+	})
 	for _, key := range taken {
 		if len(taken) == len(a.claim.Keys) || slices.ContainsFunc(used, func(other *tree.Balancer) bool { return other != b && other.Listener(key) != nil }) {
 			holder := reserved[key]
@@ -231,6 +233,15 @@ func (a *assigner) admit(b *tree.Balancer, used []*tree.Balancer) error {
 		}
 	}
 	return nil
+}
+
+// givenUp reports whether a listener is that of a Service which no longer wants its port. A guest that is to get the
+// port keeps its address meanwhile.
+func (a *assigner) givenUp(l *tree.Listener) bool {
+	return slices.ContainsFunc(owner.ServicesOfPart(l.Tags, l.Name), func(name string) bool {
+		s := a.serviceNamed(name)
+		return s == nil || !slices.Contains(a.claimOf(s).Keys, l.Key())
+	})
 }
 
 var (

@@ -89,11 +89,11 @@ func usersOf(b *tree.Balancer) map[string]bool {
 }
 
 // namesOn returns the names under which the Service uses a load balancer. On one without our mark another cluster may
-// have a Service of the same name: there the members must be our nodes, or the Service must name it.
+// have a Service of the same name: there a member must be our node or pod, or the Service must name it.
 func (a *assigner) namesOn(b *tree.Balancer) (names []string, hasParts bool) {
 	users := usersOf(b)
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		mine := name == a.legacy || a.mayBeName(name) && (a.marked(b) && !a.ofAnotherCluster(b, name) || name == a.name && b.ID == a.named || a.membersAreNodes(b, name) || a.membersArePods(b, name) || a.servedUnder(b, name))
+		mine := name == a.legacy || a.mayBeName(name) && (a.marked(b) && !a.ofAnotherCluster(b, name) || name == a.name && b.ID == a.named || a.membersAreNodes(b, name) || a.hasOurMember(b, name) || a.servedUnder(b, name))
 		if mine {
 			names, hasParts = append(names, name), hasParts || users[name]
 		}
@@ -147,14 +147,16 @@ func (a *assigner) membersAreNodes(b *tree.Balancer, name string) bool {
 	return len(members) > 0 && len(a.nodesAmong(b, members)) == len(members)
 }
 
-// membersArePods is membersAreNodes for pods. Clusters in other networks have the same pod CIDRs, so the load balancer
-// has to be in the subnet of the pod's node.
-func (a *assigner) membersArePods(b *tree.Balancer, name string) bool {
+// hasOurMember reports whether one of those members is our node by address and name, or our pod; the others may have
+// left. Clusters in other networks have the same pod CIDRs, so the load balancer has to be in the subnet of the pod's node.
+func (a *assigner) hasOurMember(b *tree.Balancer, name string) bool {
 	members, subnetsOf := membersOf(b, name), spec.NodeSubnets(a.Nodes, a.Ports)
 	near := func(at v1.NodeAddress) bool { return slices.Contains(subnetsOf[at.Address], b.VIP.SubnetID) }
-	return len(members) > 0 && !slices.ContainsFunc(members, func(m tree.Member) bool {
+	return slices.ContainsFunc(a.nodesAmong(b, members), func(m tree.Member) bool {
+		return slices.ContainsFunc(a.Nodes, func(node *v1.Node) bool { return node.Name == m.Name })
+	}) || slices.ContainsFunc(members, func(m tree.Member) bool {
 		node := a.nodeOfPod(m)
-		return node == nil || !slices.ContainsFunc(node.Status.Addresses, near)
+		return node != nil && slices.ContainsFunc(node.Status.Addresses, near)
 	})
 }
 

@@ -75,6 +75,17 @@ func (v *view) withCertificates(steps []step.Step) []step.Step {
 	return slices.Concat(store, steps, drop)
 }
 
+// dropsInterim reports whether a step deletes a certificate that no listener has, and that is not the oldest of its
+// Secret, which may be the last good one. It waits for no other step: each renewal would leave one more.
+func dropsInterim(s step.Step, actual *tree.Actual, targets Targets) bool {
+	drop, ok := s.(DeleteCertificate)
+	if !ok || targets.certificates.Has(drop.Ref) {
+		return false
+	}
+	all := lists.Filter(actual.Certificates, func(c tree.Certificate) bool { return c.Secret == drop.Secret })
+	return len(all) > 1 && slices.MinFunc(all, func(a, b tree.Certificate) int { return a.Issued.Compare(b.Issued) }).Ref != drop.Ref
+}
+
 // Refs are the references of certificates that a step writes.
 func Refs(s step.Step) []string {
 	switch s := s.(type) {

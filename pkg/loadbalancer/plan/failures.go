@@ -36,7 +36,7 @@ func Runnable(steps []step.Step, actual *tree.Actual, failure func(step.Step) er
 		}
 	}
 	for _, s := range steps {
-		if b.blocks(s) {
+		if b.blocks(s) && !dropsInterim(s, actual, b.targets) {
 			b.note(s, nil)
 			continue
 		}

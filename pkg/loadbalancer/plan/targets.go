@@ -3,6 +3,8 @@ package plan
 import (
 	"cmp"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
@@ -17,18 +19,19 @@ type Targets struct {
 	listeners    map[string]*tree.Listener
 	defaultPools map[string]bool
 	memberPorts  map[int]bool
+	certificates sets.Set[string]
 }
 
 // NewTargets indexes the load balancers that a plan for actual can write.
 func NewTargets(actual *tree.Actual) Targets {
-	t := Targets{parents: map[string]string{}, listeners: map[string]*tree.Listener{}, defaultPools: map[string]bool{}, memberPorts: map[int]bool{0: true}} // 0 is any port
+	t := Targets{parents: map[string]string{}, listeners: map[string]*tree.Listener{}, defaultPools: map[string]bool{}, certificates: sets.New[string](), memberPorts: map[int]bool{0: true}} // 0 is any port
 	all := lists.Pointers(actual.Former)
 	if actual.Balancer != nil {
 		t.current, all = actual.Balancer.ID, append(all, actual.Balancer)
 	}
 	for _, b := range all {
-		for i := range b.Listeners {
-			l := &b.Listeners[i]
+		for _, l := range lists.Pointers(b.Listeners) {
+			t.certificates.Insert(l.Settings.Refs()...)
 			if t.parents[l.ID], t.listeners[l.ID] = b.ID, l; l.Pool != nil {
 				t.defaultPools[l.Pool.ID] = true
 			}
