@@ -256,14 +256,6 @@ func (r *reconcile) createLost(ctx context.Context, s plan.CreateLoadBalancer, e
 	return errors.Is(err, apply.ErrAfterRefusal) || errors.Is(err, cloudapi.ErrAddressTaken) || unanswered && failures+r.replans[retry.Key(s)] > 0
 }
 
-// readFailed returns nil if another observation may succeed.
-func (r *reconcile) readFailed(err error) error {
-	if r.replan("read", err) {
-		return nil
-	}
-	return err
-}
-
 // replan reports whether a call that failed is worth another look at the cloud.
 func (r *reconcile) replan(key string, err error) bool {
 	r.replans[key]++

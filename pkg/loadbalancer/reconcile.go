@@ -124,10 +124,11 @@ func (r *reconcile) converge(ctx context.Context) (*observation, error) {
 		if err := r.invalidAndNew(); err != nil {
 			return nil, err
 		}
-		var seen *observation
-		if seen, err = r.observe(ctx); err != nil {
-			err = r.readFailed(err)
+		seen, readErr := r.observe(ctx)
+		if readErr != nil && r.replan("read", readErr) {
 			continue
+		} else if readErr != nil {
+			return nil, readErr
 		}
 		steps, failure := r.decide(ctx, seen)
 		pending, partsPending := seen.pending(steps)

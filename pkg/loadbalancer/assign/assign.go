@@ -188,20 +188,13 @@ func generates(name string) func(*v1.Service) bool {
 
 // findOthers sets Grant.Others: the Services that name one of its load balancers.
 func (a *assigner) findOthers() {
-	ids := []string{a.grant.MissingID}
-	for _, b := range a.Trees {
-		ids = append(ids, b.ID)
-	}
 	a.grant.Others = append(a.grant.Others, a.others(func(s *v1.Service) bool {
 		id := s.Annotations[spec.LoadBalancerID]
-		return id != "" && slices.Contains(ids, id)
+		return id != "" && (id == a.grant.MissingID || a.Trees[id] != nil)
 	})...)
 }
 
 // older reports whether a was created before b.
 func older(a, b *v1.Service) bool {
-	if !a.CreationTimestamp.Equal(&b.CreationTimestamp) {
-		return a.CreationTimestamp.Before(&b.CreationTimestamp)
-	}
-	return a.Namespace+"/"+a.Name < b.Namespace+"/"+b.Name
+	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), strings.Compare(a.Namespace+"/"+a.Name, b.Namespace+"/"+b.Name)) < 0
 }

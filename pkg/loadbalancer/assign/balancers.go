@@ -330,8 +330,7 @@ func (a *assigner) shareBalancer(b *tree.Balancer) {
 	}
 	// An owner that was internal until now waits for internal Services to leave. One that has lost its floating IP only
 	// waits for them to shut outside clients out.
-	for i := range b.Listeners {
-		l := &b.Listeners[i]
+	for _, l := range lists.Pointers(b.Listeners) {
 		for _, name := range owner.ServicesOfPart(l.Tags, l.Name) {
 			if !g.Owned && !g.Restores || a.claim.Internal || !slices.Contains(others, name) {
 				continue

@@ -189,13 +189,10 @@ func (f *finder) groups(selected func(*tree.SecurityGroup) bool) {
 	}
 	ports := slices.SortedFunc(slices.Values(f.Ports), func(a, b tree.Port) int { return strings.Compare(a.ID, b.ID) })
 	for _, port := range ports {
-		remove := lists.Filter(port.SecurityGroupIDs, func(id string) bool { return ids[id] })
-		if len(remove) == 0 {
-			continue
+		if remove := lists.Filter(port.SecurityGroupIDs, func(id string) bool { return ids[id] }); len(remove) > 0 {
+			set := plan.SetPortGroups{PortID: port.ID, Revision: port.Revision, GroupIDs: port.SecurityGroupIDs, Remove: remove}
+			f.found.Ports = append(f.found.Ports, Job{Steps: []step.Step{set}})
 		}
-		f.found.Ports = append(f.found.Ports, Job{Steps: []step.Step{plan.SetPortGroups{
-			PortID: port.ID, Revision: port.Revision, GroupIDs: port.SecurityGroupIDs, Remove: remove,
-		}}})
 	}
 }
 

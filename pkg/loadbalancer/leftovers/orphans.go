@@ -69,8 +69,7 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 // marked returns the objects of the project, with the cluster's mark on those that are its own by adoption or by name.
 func (f *finder) marked(r Running, certificates []tree.Certificate) assign.Objects {
 	in := assign.Objects{Balancers: f.balancersWithParts(), FloatingIPs: slices.Clone(f.FloatingIPs), Groups: slices.Clone(f.Groups), Certificates: certificates}
-	for i := range in.Balancers {
-		b := &in.Balancers[i]
+	for _, b := range lists.Pointers(in.Balancers) {
 		if m := markOfBalancer(b); r.ByName && len(m.uids) == 0 && (m.name == r.Name || !generated(b)) {
 			b.Tags = append(slices.Clone(b.Tags), r.Tag())
 		}

@@ -83,8 +83,7 @@ type adopters map[string][]string
 
 func findAdopters(balancers []tree.Balancer) adopters {
 	h := adopters{}
-	for i := range balancers {
-		b := &balancers[i]
+	for _, b := range lists.Pointers(balancers) {
 		if b.Provisioning == tree.Deleted {
 			continue
 		}

@@ -154,18 +154,11 @@ func (v *view) candidate(intent *tree.DesiredFloatingIP) *tree.FloatingIP {
 		network := intent.NetworkID == "" || f.NetworkID == "" || intent.NetworkID == f.NetworkID
 		return network && (v.madeForService(f) || v.keptForService(f)) && v.movable(f)
 	}
-	choices := []func(*tree.FloatingIP) bool{v.onReplaced, v.knownAddress, idle}
 	if intent.Address != "" {
-		choices = []func(*tree.FloatingIP) bool{func(f *tree.FloatingIP) bool { return f.Address == intent.Address }}
+		return lists.Find(v.addresses, v.asksFor)
 	}
-	for _, fits := range choices {
-		for _, f := range v.addresses {
-			if fits(f) && (intent.Address != "" || !slices.Contains(intent.Unreachable, f.NetworkID)) {
-				return f
-			}
-		}
-	}
-	return nil
+	reachable := lists.Filter(v.addresses, func(f *tree.FloatingIP) bool { return !slices.Contains(intent.Unreachable, f.NetworkID) })
+	return cmp.Or(lists.Find(reachable, v.onReplaced), lists.Find(reachable, v.knownAddress), lists.Find(reachable, idle))
 }
 
 // knownAddress reports whether the floating IP is the one by which the Service is known, and idle.
@@ -314,16 +307,9 @@ func (v *view) describePort() []step.Step {
 		return nil
 	}
 	id := v.vipPort()
-	if id == "" && *text == "" {
-		return nil // a new port has none
-	}
-	if id == "" {
-		return []step.Step{DescribePort{Description: *text}}
-	}
-	for _, p := range v.actual.Ports {
-		if p.ID == id && p.Description != *text {
-			return []step.Step{DescribePort{PortID: id, Description: *text}}
-		}
+	differs := func(p tree.Port) bool { return p.ID == id && p.Description != *text }
+	if id == "" && *text != "" || slices.ContainsFunc(v.actual.Ports, differs) { // a new port has none
+		return []step.Step{DescribePort{PortID: id, Description: *text}}
 	}
 	return nil
 }

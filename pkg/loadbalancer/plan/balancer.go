@@ -23,7 +23,7 @@ func (v *view) makeBalancer() []step.Step {
 	}
 	desired.Listeners = slices.DeleteFunc(slices.Clone(desired.Listeners), v.addedLater)
 	if !v.desired.Capabilities.Has(tree.MonitorsInFullyPopulatedCreate) {
-		desired.Listeners = withoutMonitors(desired.Listeners)
+		desired.Listeners = lists.Map(desired.Listeners, withoutMonitor)
 	}
 	create := CreateLoadBalancer{Desired: desired, Why: v.whyCreate()}
 	if !v.recreate() {
@@ -75,16 +75,12 @@ func (v *view) makeParts() []step.Step {
 	return append(steps, newView(later, created).ensureListeners()...)
 }
 
-func withoutMonitors(listeners []tree.Listener) []tree.Listener {
-	listeners = slices.Clone(listeners)
-	for i := range listeners {
-		if listeners[i].Pool != nil {
-			pool := *listeners[i].Pool
-			pool.Monitor = nil
-			listeners[i].Pool = &pool
-		}
+func withoutMonitor(l tree.Listener) tree.Listener {
+	if l.Pool != nil {
+		l.Pool = new(*l.Pool)
+		l.Pool.Monitor = nil
 	}
-	return listeners
+	return l
 }
 
 // sameAddresses returns the VIPs of a replacement load balancer: those of the old one, unless others are requested.

@@ -118,7 +118,5 @@ func CheckDeletion(desired tree.Desired, actual tree.Actual) error {
 
 // usesBalancer reports whether the Service has something on the load balancer.
 func (v *view) usesBalancer() bool {
-	return slices.ContainsFunc(v.balancer.Tags, v.isName) ||
-		slices.ContainsFunc(v.balancer.Listeners, func(l tree.Listener) bool { return v.ownsListener(&l) }) ||
-		slices.ContainsFunc(v.pools, v.ownsPool)
+	return slices.ContainsFunc(v.balancer.Tags, v.isName) || len(v.ownListeners()) > 0 || slices.ContainsFunc(v.pools, v.ownsPool)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -42,10 +43,7 @@ func changedList(d *differences, name string, desired, actual []string) []string
 
 // changedSet is changedList for lists whose order means nothing.
 func changedSet(d *differences, name string, desired, actual []string) []string {
-	desired, actual = slices.Clone(desired), slices.Clone(actual) // nil stays nil, empty stays empty
-	slices.Sort(desired)
-	slices.Sort(actual)
-	return changedList(d, name, desired, actual)
+	return changedList(d, name, lists.Unique(desired), lists.Unique(actual))
 }
 
 // listenerChange is what to write so that actual becomes desired.

@@ -49,10 +49,9 @@ func (v *view) follow(certain Certain) (members, ranges []step.Step) {
 // followNodes adds, removes and drains members, and gives the nodes' ports the security group.
 func (v *view) followNodes() []step.Step {
 	var members []step.Step
-	for i := range v.balancer.Listeners {
-		l := &v.balancer.Listeners[i]
+	for _, l := range v.ownListeners() {
 		want := v.desired.Balancer.Listener(l.Key())
-		if want == nil || want.Pool == nil || len(want.Pool.Members) == 0 || l.Pool == nil || !v.ownsListener(l) {
+		if want == nil || want.Pool == nil || len(want.Pool.Members) == 0 || l.Pool == nil {
 			continue
 		}
 		ref := PoolRef{ID: l.Pool.ID, Key: l.Key()}
@@ -101,14 +100,13 @@ func (v *view) closeListeners() []step.Step {
 		}
 	}
 	var steps []step.Step
-	for i := range v.balancer.Listeners {
-		l, d := &v.balancer.Listeners[i], differences{}
-		want, allowed := v.desired.Balancer.Listener(l.Key()), ranges
+	for _, l := range v.ownListeners() {
+		want, allowed, d := v.desired.Balancer.Listener(l.Key()), ranges, differences{}
 		if want != nil {
 			allowed = want.Settings.AllowedCIDRs
 		}
 		switch {
-		case !v.ownsListener(l) || want == nil && l.Pool == nil:
+		case want == nil && l.Pool == nil:
 		case want == nil && len(targets) > 0 && !slices.ContainsFunc(l.Pool.Members, func(m tree.Member) bool { return targets[m.Port] }):
 			steps = append(steps, DeleteListener{ID: l.ID, Key: l.Key(), Why: "the Service has no such port"})
 		case len(allowed) > 0 && (changedSet(&d, "allowed CIDRs", allowed, l.Settings.AllowedCIDRs) != nil || l.Provisioning == tree.Failed): // an empty list allows all clients

@@ -1,11 +1,11 @@
 package plan
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
 	"underlay/internal/cloud"
-	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -179,7 +179,7 @@ const WhyProbe = "to see whether the load balancer takes any change"
 
 // Probe returns a write to one of the Service's listeners that changes nothing; nil if it has none.
 func Probe(desired tree.Desired, actual tree.Actual) step.Step {
-	if l := newView(desired, actual).someListener(); l != nil {
+	if l := cmp.Or(newView(desired, actual).ownListeners()...); l != nil {
 		return UpdateListener{ID: l.ID, Key: l.Key(), Name: &l.Name, Why: WhyProbe}
 	}
 	return nil
@@ -187,14 +187,7 @@ func Probe(desired tree.Desired, actual tree.Actual) step.Step {
 
 // Serves reports whether the Service has a listener.
 func Serves(desired tree.Desired, actual tree.Actual) bool {
-	return newView(desired, actual).someListener() != nil
-}
-
-func (v *view) someListener() *tree.Listener {
-	if v.balancer == nil {
-		return nil
-	}
-	return lists.Find(lists.Pointers(v.balancer.Listeners), v.ownsListener)
+	return len(newView(desired, actual).ownListeners()) > 0
 }
 
 // Closes reports whether a step belongs to the removal of a floating IP from a Service that has become internal.

@@ -60,8 +60,7 @@ func (v *view) ensureSecurityGroup() []step.Step {
 		slices.SortFunc(missing, tree.RuleMatch.Compare)
 		steps = append(steps, CreateRules{Group: ref, Description: v.desired.Cluster.Tag(), Rules: missing})
 	}
-	for i := range v.actual.Ports {
-		p := &v.actual.Ports[i]
+	for _, p := range lists.Pointers(v.actual.Ports) {
 		if groups.missingOn(p) {
 			steps = append(steps, SetPortGroups{PortID: p.ID, Revision: p.Revision, GroupIDs: p.SecurityGroupIDs,
 				Add: &ref, Remove: groups.unwantedOn(p)})
@@ -84,8 +83,7 @@ func (v *view) pruneSecurityGroups() []step.Step {
 	}
 	var steps []step.Step
 	groups := v.managedGroups()
-	for i := range v.actual.Ports {
-		p := &v.actual.Ports[i]
+	for _, p := range lists.Pointers(v.actual.Ports) {
 		if remove := groups.unwantedOn(p); len(remove) > 0 && !groups.missingOn(p) {
 			steps = append(steps, SetPortGroups{PortID: p.ID, Revision: p.Revision, GroupIDs: p.SecurityGroupIDs, Remove: remove})
 		}

@@ -92,12 +92,9 @@ func (v *view) mark(d *differences, name string, wanted []string, actualName str
 // NeverCreated lists the parts of the Service that Octavia has accepted and not created, as texts.
 func NeverCreated(desired tree.Desired, actual tree.Actual) []string {
 	v := newView(desired, actual)
-	if v.balancer == nil {
-		return nil
-	}
 	var names []string
-	for i := range v.balancer.Listeners {
-		if l := &v.balancer.Listeners[i]; v.neverCreated.Has(l.ID) && v.ownsListener(l) {
+	for _, l := range v.ownListeners() {
+		if v.neverCreated.Has(l.ID) {
 			names = append(names, "listener "+l.Key().String())
 		}
 	}
@@ -120,9 +117,8 @@ func (v *view) dropParts() []step.Step {
 		return nil
 	}
 	var steps []step.Step
-	for i := range v.balancer.Listeners {
-		l := &v.balancer.Listeners[i]
-		if v.ownsListener(l) && !v.wanted(l) {
+	for _, l := range v.ownListeners() {
+		if !v.wanted(l) {
 			steps = append(steps, DeleteListener{ID: l.ID, Key: l.Key(), Why: "the Service has no such port"})
 		}
 	}

@@ -32,6 +32,13 @@ func (v *view) ownsListener(l *tree.Listener) bool {
 		l.Pool != nil && v.markedOurs(l.Pool.Tags, l.Pool.Name) && len(v.users[l.Pool.ID]) == 1
 }
 
+func (v *view) ownListeners() []*tree.Listener {
+	if v.balancer == nil {
+		return nil
+	}
+	return lists.Filter(lists.Pointers(v.balancer.Listeners), v.ownsListener)
+}
+
 // usable reports whether the listener may serve this Service at its key: the Service owns it, or it has no owner and
 // the Service owns the load balancer.
 func (v *view) usable(l *tree.Listener) bool {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -176,15 +177,12 @@ func (g *Gates) podChanged(before, after any) {
 	if was.complete == is.complete || is.ready {
 		return // its EndpointSlices say that it is ready
 	}
-	alone := true
-	for _, service := range g.options.Services() {
-		if is.selectedBy(service) {
-			alone = false
-			g.options.Changed(service.Namespace, service.Name)
-			g.checks.AddAfter(service.Namespace+"/"+service.Name, recheckInterval)
-		}
+	services := lists.Filter(g.options.Services(), is.selectedBy)
+	for _, service := range services {
+		g.options.Changed(service.Namespace, service.Name)
+		g.checks.AddAfter(service.Namespace+"/"+service.Name, recheckInterval)
 	}
-	if alone && is.waits() {
+	if len(services) == 0 && is.waits() {
 		g.checks.AddAfter(is.Namespace+"/", serviceGracePeriod)
 	}
 }
@@ -257,11 +255,8 @@ func (g *Gates) check(ctx context.Context, key string) {
 		late = g.checkMembers(ctx, services[at], lists.Filter(pods, func(p *pod) bool { return p.selectedBy(services[at]) }))
 	}
 	for _, p := range pods {
-		if slices.Contains(late, p) {
-			continue
-		}
-		wanted := lists.Filter(services, func(s *v1.Service) bool { return p.selectedBy(s) })
-		switch {
+		switch wanted := lists.Filter(services, p.selectedBy); {
+		case slices.Contains(late, p):
 		case len(wanted) == 0 && time.Since(p.since) < serviceGracePeriod:
 			g.checks.AddAfter(namespace+"/", serviceGracePeriod-time.Since(p.since))
 		case len(wanted) == 0:
@@ -293,14 +288,8 @@ func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*p
 		return pods
 	}
 	ports := spec.PodPorts(spec.Input{Service: service, Config: g.options.Config, Endpoints: endpoints})
-	var ids []string
-	for _, members := range pools {
-		for _, m := range members {
-			ids = append(ids, m.ID)
-		}
-	}
-	slices.Sort(ids)
-	others := strings.Join(ids, " ")
+	ids := lists.Map(slices.Concat(slices.Collect(maps.Values(pools))...), func(m tree.Member) string { return m.ID })
+	others := strings.Join(lists.Unique(ids), " ")
 	var late []*pod
 	worst, pause, overdue := joined, recheckInterval, false
 	for _, p := range pods {

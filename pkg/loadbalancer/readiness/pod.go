@@ -1,6 +1,7 @@
 package readiness
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -43,14 +44,9 @@ func newPod(p *v1.Pod) *pod {
 		return few
 	}
 	few.Labels = p.Labels
-	for _, ip := range p.Status.PodIPs {
-		few.addresses = append(few.addresses, ip.IP)
-	}
+	few.addresses = lists.Map(p.Status.PodIPs, func(ip v1.PodIP) string { return ip.IP })
 	if c := conditionOf(p, Gate); c.Status == v1.ConditionTrue {
-		few.openedAt = c.LastTransitionTime.Time
-		if few.openedAt.IsZero() {
-			few.openedAt = time.Unix(0, 0)
-		}
+		few.openedAt = cmp.Or(c.LastTransitionTime.Time, time.Unix(0, 0))
 	}
 	containers, ready := conditionOf(p, v1.ContainersReady), conditionOf(p, v1.PodReady)
 	if p.DeletionTimestamp != nil || ready.Type == "" || containers.Status != v1.ConditionTrue {

@@ -184,13 +184,7 @@ func parseList(text string, parse func(string) (string, bool)) (items []string, 
 
 // split splits at commas and drops empty items; the result is never nil.
 func split(text string) []string {
-	items := []string{}
-	for item := range strings.SplitSeq(text, ",") {
-		if item = strings.TrimSpace(item); item != "" {
-			items = append(items, item)
-		}
-	}
-	return items
+	return lists.Filter(lists.Map(strings.Split(text, ","), strings.TrimSpace), func(item string) bool { return item != "" })
 }
 
 // uuid is an OpenStack id; an empty text is the same as no annotation at all.

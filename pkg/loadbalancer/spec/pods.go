@@ -146,8 +146,7 @@ type PodPort struct {
 func PodPorts(in Input) []PodPort {
 	intent, _ := Read(in) // the pods are members in spite of an invalid setting
 	var all []PodPort
-	for i := range intent.ports {
-		p := &intent.ports[i]
+	for _, p := range lists.Pointers(intent.ports) {
 		if !p.servedByPods {
 			continue
 		}

@@ -69,14 +69,11 @@ func (intent Intent) rank(address string) int {
 // floatingAddress is the floating IP on the VIP port, or "". Of several, which there are
 // while one takes the place of another, it is the wanted one.
 func floatingAddress(desired tree.Desired, actual tree.Actual) string {
-	found := ""
-	for _, ip := range lists.Filter(actual.FloatingIPs, actual.Balancer.Behind) {
-		if desired.FloatingIP != nil && ip.Address == desired.FloatingIP.Address {
-			return ip.Address
-		}
-		found = cmp.Or(found, ip.Address)
+	all := lists.Map(lists.Filter(actual.FloatingIPs, actual.Balancer.Behind), func(f tree.FloatingIP) string { return f.Address })
+	if desired.FloatingIP != nil && slices.Contains(all, desired.FloatingIP.Address) {
+		return desired.FloatingIP.Address
 	}
-	return found
+	return cmp.Or(all...)
 }
 
 // ingress returns the status entry for one address. With the PROXY protocol or TLS termination, traffic from within the
