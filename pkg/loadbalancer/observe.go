@@ -217,6 +217,8 @@ func (seen *observation) restrict(confined bool) {
 	switch {
 	case g.Awaited:
 		seen.denied = cloud.Join(seen.denied, fmt.Errorf("the owner of load balancer %s has not attached its floating IP yet", b.ID))
+	case g.Exposed && confined && (b.Provisioning == tree.Failed || seen.parts.Failed):
+		notice(signals.Exposed.Reason, exposed+". It may be reachable from outside while the load balancer or a part of it is in ERROR")
 	case g.Exposed && confined:
 		notice(signals.Exposed.Reason, exposed+". Only clients in the project's own subnets, or in private source ranges, can connect")
 	case g.Exposed && b.HasVIP(g.Shown):

@@ -192,6 +192,9 @@ func (w *world) judgeOpen(n network) *breach {
 			if len(w.warnings[s.UID]) == 0 {
 				return newBreach("Truth", "%s cannot be closed, and there is no Warning", f)
 			}
+			if text := strings.Join(w.warnings[s.UID], "\n"); strings.Contains(text, "Only clients in") && !strings.Contains(text, "from outside") && wishOf(s).served && wishOf(s).internal && len(wishOf(s).ranges) == 0 {
+				return newBreach("Truth", "%s is open, and the Warning says that it is closed", f)
+			}
 		}
 		for _, other := range n.Services {
 			if shown(&other) == f.To && wishOf(&other).served && !w.related(key(&other), f.service) {

@@ -80,7 +80,7 @@ func (a *assigner) vipPorts() (ports []string) {
 func (a *assigner) guestAddress() (address string) {
 	if (a.grant.Owned || a.grant.Balancer == nil) && !a.leaving && !a.claim.Internal {
 		for _, s := range a.others(a.isOwnGuest) {
-			if a.claim.Shown == "" || a.claim.Shown == spec.ShownAddress(s) {
+			if a.floatingIP(a.claim.Shown) == nil || a.claim.Shown == spec.ShownAddress(s) {
 				address = spec.ShownAddress(s)
 			}
 		}

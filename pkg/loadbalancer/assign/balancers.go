@@ -161,9 +161,13 @@ func (a *assigner) succeeds(b *tree.Balancer) bool {
 	if a.claim.SharedWith == "" || len(a.service.Status.LoadBalancer.Ingress) == 0 || !a.marked(b) || b.Provisioning == tree.PendingDelete {
 		return false
 	}
+	return a.sameOwner(b) || a.claim.Recorded && a.hasAddress(b, a.claim.Shown) && (!b.HasVIP(a.claim.Shown) || !a.public(b)) && a.leader() != a.serviceNamed(a.claim.SharedWith)
+}
+
+// sameOwner reports whether a load balancer was created for the same Service as the one that this Service shared.
+func (a *assigner) sameOwner(b *tree.Balancer) bool {
 	service := owner.ServiceOfBalancerName(b.Name)
-	return b.Name == a.claim.SharedWith || service != "" && service == owner.ServiceOfBalancerName(a.claim.SharedWith) ||
-		a.claim.Recorded && a.hasAddress(b, a.claim.Shown) && (!b.HasVIP(a.claim.Shown) || !a.public(b)) && a.leader() != a.serviceNamed(a.claim.SharedWith)
+	return b.Name == a.claim.SharedWith || service != "" && service == owner.ServiceOfBalancerName(a.claim.SharedWith)
 }
 
 // leader returns the Service that is to recreate a missing load balancer which this one shared.
@@ -287,7 +291,12 @@ func (a *assigner) public(b *tree.Balancer) bool {
 		return true
 	}
 	s := a.ownerService(b)
-	return s != nil && !spec.Internal(s, a.Config) && !strings.Contains(b.Public().Address, ":") && !b.HasVIP(spec.ShownAddress(s))
+	if s == nil || spec.Internal(s, a.Config) || strings.Contains(b.Public().Address, ":") {
+		return false
+	}
+	// An owner that shows its VIP gets none, unless it has yet to attach its own again, which this Service shows.
+	f := a.floatingIP(a.claim.Shown)
+	return !b.HasVIP(spec.ShownAddress(s)) || f != nil && f.PortID == "" && a.described(spec.ServiceOf(s), f) && a.claimOf(s).PortID == ""
 }
 
 // reserved returns the ports of the Service that have no listener, and that another Service on the load balancer wants
@@ -345,7 +354,7 @@ func (a *assigner) shareBalancer(b *tree.Balancer) {
 
 // inherits reports whether the Service shows a floating IP that it got as a guest of an owner that has left.
 func (a *assigner) inherits(b *tree.Balancer) bool {
-	return a.marked(b) && a.ownerService(b) == nil && a.claim.SharedWith == b.Name && a.floatingIP(a.claim.Shown) != nil
+	return a.marked(b) && a.ownerService(b) == nil && a.sameOwner(b) && a.floatingIP(a.claim.Shown) != nil
 }
 
 // departing returns the Services that are gone and have left only a tag. If the load balancer is in ERROR and cannot be

@@ -101,12 +101,11 @@ func sameAddresses(desired, old *tree.Balancer) (tree.VIP, []tree.VIP) {
 	return vip, more
 }
 
-// changeBalancer repairs the load balancer itself and tags it with the Service.
-// Only the Service that owns it changes more than its tags.
+// changeBalancer tags the load balancer with the Service. Only the Service that owns it changes more than its tags.
 func (v *view) changeBalancer() []step.Step {
-	b, steps := v.balancer, v.failover()
+	b := v.balancer
 	if taken := len(v.checkKeys()); !v.actual.Owned && taken > 0 && taken == len(v.desired.Balancer.Listeners) {
-		return steps // a guest that gets no port holds nothing
+		return nil // a guest that gets no port holds nothing
 	}
 	update, d := UpdateLoadBalancer{ID: b.ID, Label: v.balancer.Label()}, differences{}
 	if tags := v.tagsAfter(); b.Tags != nil && (!containsAll(b.Tags, tags) || !containsAll(tags, b.Tags)) {
@@ -126,10 +125,10 @@ func (v *view) changeBalancer() []step.Step {
 		update.VIPSecurityGroupIDs = changedSet(&d, "security groups of the VIP", want.VIPSecurityGroupIDs, b.VIPSecurityGroupIDs)
 	}
 	if d.none() {
-		return steps
+		return nil
 	}
 	update.Why = d.why()
-	return append(steps, update)
+	return []step.Step{update}
 }
 
 // tagsAfter returns the existing and the required tags, without the obsolete ones.

@@ -36,7 +36,7 @@ func (v *view) steps() []step.Step {
 	if v.needsCreate() {
 		return slices.Concat(first, closing, v.makeBalancer(), opening, v.describePort(), v.ensureSecurityGroup(), v.makeParts(), v.pruneSecurityGroups(), last)
 	}
-	return slices.Concat(first, closing, v.ensureSecurityGroup(), v.changeBalancer(), v.ensureListeners(),
+	return slices.Concat(first, closing, v.failover(), v.ensureSecurityGroup(), v.changeBalancer(), v.ensureListeners(),
 		v.dropParts(), v.pruneSecurityGroups(), opening, v.describePort(), last)
 }
 
