@@ -75,6 +75,8 @@ func imagesByName(ctx context.Context, agnhost string) (map[string]oci.Image, er
 		image := oci.Image{Files: slices.Collect(maps.Values(content)), Cmd: []string{"sh", "-c", "trap exit TERM; sleep 86400 & wait"}}
 		if name == "agnhost" {
 			image.Entrypoint, image.Cmd = []string{"/agnhost"}, []string{"pause"}
+			// GNU's wget would try for four minutes where a case expects no answer.
+			image.Files = append(image.Files, oci.File{Path: "/etc/wgetrc", Content: []byte("tries = 1\n"), Mode: 0o644})
 		}
 		images[name] = image
 	}
