@@ -114,7 +114,9 @@ func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *b
 
 // cannotLeave reports whether a Service is on a shared load balancer that takes no change.
 func (w *world) cannotLeave(n network, name string) bool {
-	return len(w.family(name)) > 1 && slices.ContainsFunc(n.Balancers, func(b simulator.LoadBalancerState) bool { return w.stuck(&b) && tagged(&b, name) })
+	return len(w.family(name)) > 1 && slices.ContainsFunc(n.Balancers, func(b simulator.LoadBalancerState) bool {
+		return w.stuck(&b) && (tagged(&b, name) || len(partsOf(name, &b).Pools) > 0)
+	})
 }
 
 // waitsOn reports whether a Service has a load balancer although it has no listener there.

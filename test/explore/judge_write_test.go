@@ -60,7 +60,9 @@ func (w *world) judgeOpened(before, after network) *breach {
 		}
 		wanted := slices.ContainsFunc(w.recent(f.service), func(wish wish) bool { return wish.admits(f.Packet) })
 		byHand := min(time.Since(w.opened[f.To]), time.Since(w.opened[f.service])) < calm+noticeTime // drift is not found at once
-		if f.From != insider && !wanted && !w.cannotClose(before, f) && !byHand {
+		// The Services that stay get their floating IP back, also beside the listener of one that left unseen.
+		orphaned := !wishOf(after.service(f.service)).served && w.unwatched[f.service] && len(w.family(f.service)) > 1 && before.balancerAt(f.To) == nil
+		if f.From != insider && !wanted && !w.cannotClose(before, f) && !byHand && !orphaned {
 			return newBreach("Exposure", "a write opens %s", f)
 		}
 		for _, s := range after.Services {
@@ -124,6 +126,9 @@ func (w *world) judgeClosed(before, after network) *breach {
 		}
 		l, now := listenerAt(b, f.Protocol, f.Port), wishOf(before.service(f.service))
 		unchanged := func(wish wish) bool {
+			if wish.local && !now.local && time.Since(wish.until) < time.Second {
+				return false // the watch has yet to show that healthCheckNodePort is gone
+			}
 			return wish.uid == now.uid && wish.admits(f.Packet) && wish.selector == now.selector && (wish.local == now.local || find(before.Nodes, draining) == nil) && wish.listener(f.Protocol, f.Port, w.ovn) == l.Protocol
 		}
 		// The Service must have something else to be served by.
