@@ -88,6 +88,9 @@ func (f *claimFacts) classHop() Hop {
 		return ok(hopClass, cmp.Or(name, "none")+", which a claim with a volume does not need")
 	case f.classes.err != nil:
 		return unknown(hopClass, f.classes.err)
+	case name == "" && f.claim.Spec.StorageClassName != nil:
+		return broken(hopClass, "none", "The claim has an empty storageClassName, so it gets no default class and waits for a PersistentVolume without a class.",
+			"kubectl get storageclass", "# create such a PersistentVolume, or delete the claim and create it with a class")
 	case name == "":
 		return broken(hopClass, "none", "The claim names no StorageClass, and the cluster has no default one.", "kubectl get storageclass", f.makeDefault())
 	}
@@ -207,7 +210,7 @@ func (f *claimFacts) volumeHop() Hop {
 	switch {
 	case strings.HasPrefix(string(v.Status), "error"):
 		return broken(hopVolume, evidence, "The last operation on the volume failed in Cinder. Usually only the cloud's operators can reset the state.",
-			"openstack --os-volume-api-version 3.3 volume message list", "# operators: after inspecting the volume,", text.Commandf("openstack volume set --state available %s", v.ID))
+			"openstack --os-volume-api-version 3.3 volume message list", "# operators: after inspecting the volume,", text.Commandf("openstack volume set --state %s %s", idleStatus(v), v.ID))
 	case f.claim != nil && f.claim.Status.Phase == v1.ClaimLost:
 		return broken(hopVolume, evidence, "The claim is Lost: its PersistentVolume is bound to another claim, or was handed over to another cluster.",
 			text.Commandf("kubectl describe pv %s", f.persistent.value.Name))
@@ -218,6 +221,14 @@ func (f *claimFacts) volumeHop() Hop {
 			text.Commandf("openstack volume show %s", v.ID), f.driver.log(v.ID), "# give the ID to the operators of the cloud")
 	}
 	return waiting(hopVolume, evidence+": a Cinder operation is in progress")
+}
+
+// idleStatus is the status that the volume has when no operation runs or has failed.
+func idleStatus(v *block.Volume) block.Status {
+	if len(v.Attachments) > 0 {
+		return block.StatusInUse
+	}
+	return block.StatusAvailable
 }
 
 // sizeHop checks whether a volume that works has the size that its claim asks for.

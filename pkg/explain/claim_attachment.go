@@ -23,7 +23,7 @@ func (f *claimFacts) attachmentHop() Hop {
 		case f.node() == "":
 			return none(hopAttachment, "no pod needs the volume")
 		case a != nil && a.Status.Attached && a.DeletionTimestamp == nil:
-			return broken(hopAttachment, "none, though Kubernetes has the volume on "+a.Spec.NodeName, "The volume was detached manually. Kubernetes attaches it again only for a new pod.",
+			return broken(hopAttachment, "none, though Kubernetes has the volume on "+a.Spec.NodeName, "The volume was detached manually. csi-attacher attaches it again, but only a new pod mounts it.",
 				f.deletePods()...)
 		}
 		return affected(hopAttachment, "none yet", "")
@@ -42,6 +42,11 @@ func (f *claimFacts) attachmentHop() Hop {
 	}
 	if v.Multiattach {
 		return affected(hopAttachment, "not yet to "+node.Name, "")
+	}
+	if f.holderGone {
+		return broken(hopAttachment, "to "+holder+", which does not exist", "A deleted server has left its attachment in Cinder.",
+			"# as a user with a password, since Cinder refuses this to an application credential:",
+			text.Commandf("openstack --os-volume-api-version 3.44 volume attachment delete %s", v.Attachments[0].ID))
 	}
 	return broken(hopAttachment, "to "+holder+", not to "+node.Name, "The volume can be attached to only one server at a time, and is attached to another one.",
 		text.Commandf("kubectl get volumeattachments | grep %s", f.persistent.value.Name),
@@ -92,9 +97,18 @@ func (f *claimFacts) checkServer() Hop {
 			state += ", the node not Ready"
 		}
 		return broken(hopServer, name+": "+state, "The server is not running, or its kubelet is not reporting. Its pods and volumes stay there until it is back, or out of service.",
-			text.Commandf("underlay explain node %s", name), "# only if the server is shut off and should stay so:", text.Commandf("kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute", name))
+			append([]text.Command{text.Commandf("underlay explain node %s", name)}, outOfService(name, s.Status)...)...)
 	}
 	return ok(hopServer, name+": "+s.ID+", "+s.Status)
+}
+
+// outOfService frees the volumes of a node. It is only advice for a server that runs or can resume: that would lose its
+// disks while it writes.
+func outOfService(name, status string) []text.Command {
+	if !slices.Contains([]string{"SHUTOFF", "SHELVED", "SHELVED_OFFLOADED"}, status) {
+		return []text.Command{"# to move its volumes to another node, stop the server and run explain again"}
+	}
+	return []text.Command{"# only if the server should stay off:", text.Commandf("kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute --overwrite", name)}
 }
 
 // requestHop checks the VolumeAttachment, by which Kubernetes asks for the volume on a node.

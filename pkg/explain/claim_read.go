@@ -38,6 +38,8 @@ type claimFacts struct {
 	volume result[*block.Volume]
 	// server is the server of the node that needs the volume, or nil if either does not exist.
 	server result[*instances.Server]
+	// holderGone: the volume is attached to another server, which does not exist.
+	holderGone bool
 }
 
 // Claim follows the path of a PersistentVolumeClaim: from its class to the mount in the pod.
@@ -101,6 +103,10 @@ func (s *snapshot) readClaim(ctx context.Context, f *claimFacts) {
 			if f.server = s.server(ctx, id, false); f.server.value != nil || f.server.err != nil {
 				break
 			}
+		}
+		if v := f.volume.value; v != nil && len(v.Attachments) == 1 && v.Attachments[0].ServerID != "" && !slices.Contains(serverIDs(node), v.Attachments[0].ServerID) {
+			holder := s.server(ctx, v.Attachments[0].ServerID, false)
+			f.holderGone = holder.value == nil && holder.err == nil
 		}
 	}
 }

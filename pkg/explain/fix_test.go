@@ -1,6 +1,7 @@
 package explain_test
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/pkg/explain"
+	simulator "underlay/sandbox/openstack"
 )
 
 // checkText fails if a text of the chain has a control character or is long.
@@ -72,4 +74,58 @@ func TestNode_ProviderIDIsQuoted(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Octavia answers 409 to a change of a part unless the load balancer is ACTIVE, and to any change while it is pending.
+func TestService_NoFixThatOctaviaRefuses(t *testing.T) {
+	off := simulator.Attributes{"admin_state_up": false}
+	for name, damage := range map[string]func(*cluster){
+		"listener": func(w *cluster) { w.cloud.EditLoadBalancer(w.balancer().Listeners[0].ID, off) },
+		"pool":     func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().Pools[0].ID, "ERROR") },
+		"monitor":  func(w *cluster) { w.cloud.EditLoadBalancer(w.balancer().Pools[0].Monitor.ID, off) },
+		"member":   func(w *cluster) { w.cloud.EditLoadBalancer(w.balancer().Pools[0].Members[0].ID, off) },
+		"VIP port": func(w *cluster) { w.cloud.DeletePort(w.balancer().VIPPortID) },
+	} {
+		for status, refused := range map[string]string{"PENDING_UPDATE": "set|delete|failover", "PENDING_DELETE": "set|delete|failover", "ERROR": `\w+ (set|delete) --(wait|enable)`} {
+			t.Run(name+" "+status, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := newCluster(t, 2)
+					w.service()
+					damage(w)
+					w.cloud.SetLoadBalancerStatus(w.balancer().ID, status)
+					chain, err := w.reader().Service(t.Context(), "shop", "web")
+					w.must(err)
+					if chain.Broken == "" || regexp.MustCompile(`"openstack loadbalancer .*(`+refused+`)`).MatchString(show(chain)) {
+						t.Errorf("got %s", show(chain))
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestClaim_NoFixThatHarmsOrDoesNothing(t *testing.T) {
+	for name, tt := range map[string]struct {
+		damage        func(*cluster, *disk)
+		hop, unwanted string
+	}{
+		"the claim refuses every class": {func(_ *cluster, d *disk) { d.unbound(); d.claim.Spec.StorageClassName = new("") }, "class", "is-default-class"},
+		"the server is only paused":     {func(w *cluster, _ *disk) { w.cloud.SetServerStatus(w.servers[0].ID, "PAUSED") }, "server", "kubectl taint"},
+		"only the kubelet has stopped": {func(w *cluster, _ *disk) {
+			w.changeNode(func(n *v1.Node) { n.Status.Conditions = nil })
+		}, "server", "kubectl taint"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newCluster(t, 2)
+				d := w.disk()
+				tt.damage(w, d)
+				w.add(d)
+				chain, err := w.reader().Claim(t.Context(), "shop", "data-0")
+				if w.check(chain, err, want{hop: tt.hop}); strings.Contains(show(chain), tt.unwanted) {
+					t.Errorf("got %s", show(chain))
+				}
+			})
+		})
+	}
 }

@@ -187,7 +187,17 @@ func (n *network) gatewayHop(subnet *tree.Subnet, own string) Hop {
 		return unchecked(hopRouter, "the gateway of "+subnet.CIDR+" is another device, "+subnet.Gateway)
 	}
 	return broken(hopRouter, "the gateway of "+subnet.CIDR+" is "+cmp.Or(subnet.Gateway, "none")+", and the router has "+own,
-		"The subnet's gateway is not the router, so only ports with routes of their own reach it.", text.Commandf("openstack subnet set --gateway %s %s", own, subnet.ID)).degradedIf(true)
+		"The subnet's gateway is not the router, so only ports with routes of their own reach it.", setGateway(subnet, own)...).degradedIf(true)
+}
+
+// setGateway has the ports of a subnet send to an address. DHCP agents take a default host route only where there is no
+// gateway (neutron/agent/linux/dhcp.py).
+func setGateway(subnet *tree.Subnet, address string) []text.Command {
+	return []text.Command{
+		"# Neutron refuses a gateway inside an allocation pool. Then a host route serves:",
+		text.Commandf("openstack subnet set --gateway %s %s || openstack subnet set --gateway none --host-route destination=0.0.0.0/0,gateway=%s %s", address, subnet.ID, address, subnet.ID),
+		"# servers follow when they renew their DHCP lease",
+	}
 }
 
 func removeRoute(r *neutron.RouterState, route neutron.Route) text.Command {

@@ -96,6 +96,8 @@ func (f *serviceFacts) ipHop(address string) Hop {
 	switch {
 	case !slices.ContainsFunc(vips, isVIP) && (f.internal() || f.service.DeletionTimestamp != nil): // to attach it would publish the Service
 		return f.waitsForController(hopAddress, "floating IP "+address+" does not lead to the load balancer", "The Service shows an address that it is not to have any more.")
+	case !slices.ContainsFunc(vips, isVIP) && f.refusesFloatingIP(public):
+		return affected(hopAddress, "floating IP "+address+" cannot be associated with the load balancer", "")
 	case ip.PortID == "":
 		return broken(hopAddress, "floating IP "+address+" is not associated with a port", "The floating IP was disassociated from the load balancer.", attach)
 	case !slices.ContainsFunc(vips, func(v tree.VIP) bool { return v.PortID == ip.PortID }):

@@ -39,15 +39,31 @@ func (f *serviceFacts) vipHop() Hop {
 	return inParallel(hops)
 }
 
+// whenActive returns commands that change parts of the load balancer, unless Octavia would answer them with 409
+// (MUTABLE_STATUSES in octavia/common/constants.py).
+func (f *serviceFacts) whenActive(fix ...text.Command) []text.Command {
+	b := f.balancer.value
+	if b.Provisioning == tree.Active {
+		return fix
+	}
+	return []text.Command{
+		text.Commandf("# Octavia refuses the repair while the load balancer is %s. When it is ACTIVE:", b.Provisioning),
+		text.Commandf("underlay explain %s -n %s", "svc/"+f.service.Name, f.service.Namespace),
+	}
+}
+
 // rebuild gives the load balancer a VIP port again.
 func (f *serviceFacts) rebuild() []text.Command {
 	b := f.balancer.value
+	if b.Provisioning.Pending() {
+		return f.whenActive()
+	}
 	remove := text.Commandf("openstack loadbalancer delete --cascade %s", b.ID)
 	if b.Provider == tree.OVN { // it has no failover
 		return []text.Command{"# the Service gets a new load balancer, perhaps with another address:", remove}
 	}
 	return []text.Command{
-		text.Commandf("openstack loadbalancer failover %s", b.ID),
+		text.Commandf("openstack loadbalancer failover --wait %s", b.ID),
 		"# most clouds allow that only to administrators. Else the Service gets a new one, perhaps with another address, after:", "# " + remove,
 	}
 }
@@ -79,7 +95,7 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 		return f.noBalancer()
 	}
 	evidence := fmt.Sprintf("%s, %s, %s", b.ID, b.Provisioning, b.Operating)
-	failover := []text.Command{text.Commandf("openstack loadbalancer failover %s", b.ID), "# if that is denied, give the ID to the operators of the cloud"}
+	failover := []text.Command{text.Commandf("openstack loadbalancer failover --wait %s", b.ID), "# if that is denied, give the ID to the operators of the cloud"}
 	if b.Provider == tree.OVN {
 		failover = []text.Command{text.Commandf("openstack loadbalancer status show %s", b.ID), "# give the ID to the operators of the cloud"}
 	}

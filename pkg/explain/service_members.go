@@ -83,7 +83,7 @@ func (f *serviceFacts) memberSettingsHop(m *backends) Hop {
 		if len(fix) == 0 {
 			return ok(hopMembers)
 		}
-		return broken(hopMembers, joinTruncated(m.names(has))+what, cause, fix...)
+		return broken(hopMembers, joinTruncated(m.names(has))+what, cause, f.whenActive(fix...)...)
 	}
 	offline := m.names(func(b *backend) bool {
 		return b.takes() && b.member.Operating == tree.Offline && b.member.Provisioning == tree.Active

@@ -46,9 +46,9 @@ func (f *serviceFacts) listenerHop(key tree.Key) Hop {
 			"# choose another port:", f.kubectl("edit"))
 	case l.Provisioning == tree.Failed || l.Provisioning == tree.PendingCreate && b.Provisioning == tree.Active:
 		return broken(hopListeners, fmt.Sprintf("%s is %s", key, l.Provisioning), "Octavia accepted the listener and did not create it. Underlay recreates it within minutes; if it stays so, delete it.",
-			text.Commandf("openstack loadbalancer listener delete --wait %s", l.ID))
+			f.whenActive(text.Commandf("openstack loadbalancer listener delete --wait %s", l.ID))...)
 	case l.Settings.AdminUp != nil && !*l.Settings.AdminUp:
-		return broken(hopListeners, key.String()+" is disabled", "The listener was disabled.", text.Commandf("openstack loadbalancer listener set --enable --wait %s", l.ID))
+		return broken(hopListeners, key.String()+" is disabled", "The listener was disabled.", f.whenActive(text.Commandf("openstack loadbalancer listener set --enable --wait %s", l.ID))...)
 	}
 	if h := worst(f.allowedHop(l), f.clientProtocolHop(l), f.certificateHop(l)); h.State != OK || l.L7Policies == 0 {
 		return h
@@ -78,7 +78,7 @@ func (f *serviceFacts) allowedHop(l *tree.Listener) Hop {
 	}
 	return broken(hopListeners, l.Key().String()+" allows only "+joinTruncated(l.Settings.AllowedCIDRs),
 		"The listener shuts out clients that the Service allows. A limit belongs into the Service's loadBalancerSourceRanges: the controller manager undoes any other.",
-		text.Commandf("%s %s", fix, l.ID)).degradedIf(slices.ContainsFunc(wanted, func(p netip.Prefix) bool { return covered(p, allowed) }))
+		f.whenActive(text.Commandf("%s %s", fix, l.ID))...).degradedIf(slices.ContainsFunc(wanted, func(p netip.Prefix) bool { return covered(p, allowed) }))
 }
 
 // clientsAt returns the clients that the Service allows in the family of an address.
@@ -163,9 +163,9 @@ func (f *serviceFacts) poolHop(l *tree.Listener, m *backends) Hop {
 		return f.waitsForController(hopPools, key.String()+" has none", "The listener has no pool, so it refuses every connection. The controller manager creates one within minutes, if it runs.")
 	case p.Provisioning == tree.Failed || p.Provisioning == tree.PendingCreate && f.balancer.value.Provisioning == tree.Active:
 		return broken(hopPools, fmt.Sprintf("the pool of %s is %s", key, p.Provisioning), "Octavia accepted the pool and did not create it. Underlay recreates it within minutes; if it stays so, delete it.",
-			text.Commandf("openstack loadbalancer pool delete --wait %s", p.ID))
+			f.whenActive(text.Commandf("openstack loadbalancer pool delete --wait %s", p.ID))...)
 	case p.Settings.AdminUp != nil && !*p.Settings.AdminUp:
-		return broken(hopPools, "the pool of "+key.String()+" is disabled", "The pool was disabled.", text.Commandf("openstack loadbalancer pool set --enable --wait %s", p.ID))
+		return broken(hopPools, "the pool of "+key.String()+" is disabled", "The pool was disabled.", f.whenActive(text.Commandf("openstack loadbalancer pool set --enable --wait %s", p.ID))...)
 	}
 	return worst(f.monitorHop(key, p, m), f.memberProtocolHop(l, p))
 }
@@ -181,10 +181,10 @@ func (f *serviceFacts) monitorHop(key tree.Key, p *tree.Pool, m *backends) Hop {
 	switch {
 	case monitor != nil && monitor.Provisioning == tree.Failed:
 		return broken(hopPools, "the health monitor of "+key.String()+" is ERROR", "Octavia could not apply the health monitor. Underlay creates another one when this one is gone.",
-			text.Commandf("openstack loadbalancer healthmonitor delete --wait %s", monitor.ID)).degradedIf(true)
+			f.whenActive(text.Commandf("openstack loadbalancer healthmonitor delete --wait %s", monitor.ID))...).degradedIf(true)
 	case monitor != nil && monitor.Disabled:
 		return broken(hopPools, "the health monitor of "+key.String()+" is disabled", "The health monitor was disabled, so members that do not answer get connections, too.",
-			text.Commandf("openstack loadbalancer healthmonitor set --enable --wait %s", monitor.ID)).asAside()
+			f.whenActive(text.Commandf("openstack loadbalancer healthmonitor set --enable --wait %s", monitor.ID))...).asAside()
 	case blind && len(idle) > 0:
 		return broken(hopPools, key.String()+" is also sent to "+joinTruncated(idle)+", without a pod", "With externalTrafficPolicy Local, only nodes with a pod answer, and this load balancer cannot tell them from the others.",
 			"# run a pod on every node. Else, if the pods need not see the addresses of clients:",

@@ -3,6 +3,8 @@ package explain
 import (
 	"net/netip"
 
+	v1 "k8s.io/api/core/v1"
+
 	"underlay/internal/neutron"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/tree"
@@ -27,7 +29,7 @@ func (f *serviceFacts) routerOf(vip tree.VIP) Hop {
 	g, address := f.gateways[vip.SubnetID], prefixOf(vip.Address)
 	floating := first(f.floating.value, func(ip *tree.FloatingIP) bool { return ip.PortID == vip.PortID && sameAddress(ip.FixedIP, vip.Address) })
 	// pending: the Service waits for a floating IP on this VIP.
-	pending := floating == nil && len(f.service.Status.LoadBalancer.Ingress) == 0 && !f.internal() && address.Addr().Is4() && address.Addr().IsPrivate()
+	pending := floating == nil && (len(f.service.Status.LoadBalancer.Ingress) == 0 || f.detachedIP() != nil) && !f.internal() && address.Addr().Is4() && address.Addr().IsPrivate()
 	switch {
 	case g.err != nil:
 		return unread(hopRouter, g.err)
@@ -63,9 +65,29 @@ func (f *serviceFacts) withoutRouter(vip tree.VIP, floating, needed bool) Hop {
 	return none(hopRouter, "none on the subnet of "+vip.Address)
 }
 
-// connect is only advice without floating-network-id: which network is meant is the operator's choice.
+// detachedIP returns the floating IP in the Service's status if it has no port; else nil.
+func (f *serviceFacts) detachedIP() *tree.FloatingIP {
+	return first(f.floating.value, func(ip *tree.FloatingIP) bool {
+		return ip.PortID == "" && first(f.service.Status.LoadBalancer.Ingress, func(i *v1.LoadBalancerIngress) bool { return sameAddress(i.IP, ip.Address) }) != nil
+	})
+}
+
+// refusesFloatingIP reports whether Neutron is known to refuse one on the VIP: its port has lost the address, or no
+// router with a gateway is on its subnet.
+func (f *serviceFacts) refusesFloatingIP(vip tree.VIP) bool {
+	port := first(f.ports.value, func(p *tree.Port) bool { return p.ID == vip.PortID })
+	g := f.gateways[vip.SubnetID]
+	connected := first(g.value, func(r **neutron.RouterState) bool { return (*r).GatewayNetworkID != "" }) != nil
+	return port != nil && subnetOf(port, vip.Address) == "" || !connected && f.routerOf(vip).State == Broken
+}
+
+// connect is only advice without a floating IP or floating-network-id: which network is meant is the operator's choice.
 func (f *serviceFacts) connect(r *neutron.RouterState) []text.Command {
-	if id := f.config.LoadBalancer.FloatingNetworkID; id != "" {
+	id := f.config.LoadBalancer.FloatingNetworkID
+	if ip := f.detachedIP(); ip != nil {
+		id = ip.NetworkID
+	}
+	if id != "" {
 		return []text.Command{text.Commandf("openstack router set --external-gateway %s %s", id, r.ID)}
 	}
 	return []text.Command{"openstack network list --external", text.Commandf("# connect the router %s to one of them with: openstack router set --external-gateway", r.ID)}
