@@ -262,7 +262,7 @@ func (r *reconcile) plan(seen *observation) ([]step.Step, error) {
 		return nil, seen.problem()
 	}
 	if err := r.chooseRepair(seen); err != nil {
-		return nil, err
+		return nil, cloud.Join(seen.grant.Refused, err)
 	}
 	steps, failures := plan.Runnable(plan.Plan(seen.desired, seen.actual), &seen.actual, r.held)
 	return steps, cloud.Join(append(failures, seen.problem())...)

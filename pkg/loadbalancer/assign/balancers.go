@@ -364,6 +364,7 @@ func (a *assigner) departing(b *tree.Balancer) []string {
 	users, stuck := usersOf(b), a.leaving && b.Provisioning == tree.Failed
 	return lists.Filter(slices.Sorted(maps.Keys(users)), func(name string) bool {
 		s := lists.Find(a.Services, generates(name))
-		return a.Cluster.MatchesBalancerName(name) && (stuck || a.marked(b) && !users[name] && name != b.Name) && (s == nil || stuck && a.grant.Owned && !Wants(s))
+		gone := s == nil || s.Spec.LoadBalancerClass != nil && !users[name]
+		return a.Cluster.MatchesBalancerName(name) && (stuck || a.marked(b) && !users[name] && name != b.Name) && (gone || stuck && a.grant.Owned && !Wants(s))
 	})
 }
