@@ -3,6 +3,7 @@
 package kubernetes
 
 import (
+	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -40,7 +41,7 @@ func enclose(t *testing.T, prepare func(*testing.T, *lab.Options), test func(*te
 	if message, inside := lab.Inside(); inside {
 		var b built
 		must(t, json.Unmarshal([]byte(message), &b))
-		must(t, lab.SettleIn(t.Context(), b.Options))
+		must(t, lab.SettleIn(context.WithoutCancel(t.Context()), b.Options)) // the clean-up needs the relays, too
 		test(t, b)
 		return
 	}
