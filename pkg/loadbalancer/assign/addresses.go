@@ -53,9 +53,15 @@ func (a *assigner) recallAddress() {
 }
 
 // freeAddress counts the Service's floating IP as detached if a lost load balancer has left it on a port that the Service
-// no longer names.
+// no longer names, or if the successor of that load balancer is being deleted before this guest has joined it.
 func (a *assigner) freeAddress() {
-	if f := a.floatingIP(a.claim.Shown); f != nil && f.PortID == a.claim.HadPortID && f.PortID != a.claim.PortID && a.balancerOnPort(f.PortID) == nil {
+	f := a.floatingIP(a.claim.Shown)
+	if f == nil || f.PortID == a.claim.PortID {
+		return
+	}
+	b := a.balancerOnPort(f.PortID)
+	ending := b != nil && b.Provisioning == tree.PendingDelete && a.marked(b) && a.sameOwner(b) && a.grant.MissingID != "" && !a.leaving
+	if ending || b == nil && f.PortID == a.claim.HadPortID {
 		in, idle := *a.Input, *f
 		idle.PortID, in.FloatingIPs, a.Input = "", slices.Clone(a.FloatingIPs), &in
 		in.FloatingIPs[slices.Index(in.FloatingIPs, f)] = &idle

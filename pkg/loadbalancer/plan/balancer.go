@@ -137,6 +137,11 @@ func (v *view) tagsAfter() []string {
 		return union(v.balancer.Tags, v.desired.BalancerName)
 	}
 	there := lists.Filter(v.balancer.Tags, func(tag string) bool { return !slices.Contains(v.desired.ObsoleteTags, tag) })
+	if !slices.ContainsFunc(there, v.isName) { // a guest that has moved on finds its listeners only by its tag
+		for _, l := range v.balancer.Listeners {
+			there = append(there, lists.Filter(l.Tags, func(tag string) bool { return slices.Contains(v.others, tag) })...)
+		}
+	}
 	return union(slices.Concat(there, v.desired.Balancer.Tags), v.desired.BalancerName, v.desired.Cluster.Tag())
 }
 
