@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -128,6 +129,14 @@ func newSide(t *testing.T, cloud *packets.Cloud, n int) *side {
 	s := &side{suite: newSuite(t, cloud, netip.MustParsePrefix(fmt.Sprintf("10.244.%d.0/20", 16*n))), name: fmt.Sprint("node-", n)}
 	if earlier := os.Getenv("UNDERLAY_HANDOVER_OLD"); earlier != "" && n == 1 { // the controller manager of an earlier release
 		s.Use(earlier, nil)
+		meta := metav1.ObjectMeta{Name: "annotate"} // a right that its manifests gave
+		kubetest.Create(t, s.Client.RbacV1().Roles("default"), &rbacv1.Role{ObjectMeta: meta, Rules: []rbacv1.PolicyRule{
+			{APIGroups: []string{""}, Resources: []string{"services"}, Verbs: []string{"patch"}},
+		}})
+		kubetest.Create(t, s.Client.RbacV1().RoleBindings("default"), &rbacv1.RoleBinding{
+			ObjectMeta: meta, RoleRef: rbacv1.RoleRef{Kind: "Role", Name: meta.Name},
+			Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: metav1.NamespaceSystem, Name: "cloud-controller-manager"}},
+		})
 	}
 	s.Lead()
 	s.JoinAll(n, n)
