@@ -252,6 +252,11 @@ func (n *neutron) updateSubnet(_ caller, s *subnet, b body, match func() error) 
 	if err := match(); err != nil {
 		return err
 	}
+	if in.GatewayIP != nil { // validate_gw_out_of_pools in neutron/db/db_base_plugin_v2.py
+		if err := checkPools(&subnet{CIDR: s.CIDR, Gateway: parseAddress(*in.GatewayIP), pools: s.pools}); err != nil {
+			return err
+		}
+	}
 	if b.isNull("gateway_ip") {
 		s.Gateway = netip.Addr{}
 	}

@@ -102,6 +102,11 @@ func (o *octavia) activate(b *loadBalancer, at time.Time) {
 // finishFailover gives a load balancer a new amphora. All parts become ACTIVE even if that refuses
 // the configuration, and serves nothing (AmpListenersUpdate in tasks/amphora_driver_tasks.py).
 func (o *octavia) finishFailover(b *loadBalancer, at time.Time) {
+	// allocate_vip in octavia/network/drivers/neutron/allowed_address_pairs.py rebuilds a VIP port that is missing.
+	if _, there := o.cloud.neutron.ports.rows[b.vip.portID]; !there && (o.cloud.neutron.networks.rows[b.vip.networkID] == nil || o.createVIPPort(b) != nil) {
+		b.Provisioning, b.Updated = lbError, at
+		return
+	}
 	for _, v := range b.parts() {
 		v.base().Provisioning = lbPendingUpdate
 	}

@@ -19,12 +19,12 @@ import (
 	"underlay/test/internal/terminal"
 )
 
-// readyPod adds a pod of the Service web that declares the port 8080.
-func (c *cluster) readyPod(node *corev1.Node) {
+// readyPod adds a pod of the Service web that declares the port 8080, and more.
+func (c *cluster) readyPod(node *corev1.Node, more ...corev1.ContainerPort) {
 	pods := c.Client.CoreV1().Pods("default")
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: "web-" + node.Name, Labels: map[string]string{"app": "web"}},
-		Spec:       corev1.PodSpec{NodeName: node.Name, Containers: []corev1.Container{{Name: "web", Image: "example.org/web", Ports: []corev1.ContainerPort{{ContainerPort: 8080}}}}},
+		Spec:       corev1.PodSpec{NodeName: node.Name, Containers: []corev1.Container{{Name: "web", Image: "example.org/web", Ports: append(more, corev1.ContainerPort{ContainerPort: 8080})}}},
 	}
 	pod = kubetest.Create(c.t, pods, pod)
 	address := netip.MustParsePrefix(node.Spec.PodCIDR).Addr().Next().Next().String()
