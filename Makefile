@@ -101,8 +101,8 @@ test-unit: ## All tests of packages, the large ones too; fails below 80 % covera
 cover: test-unit ## The same as test-unit
 test-race: ## All packages that import sync, with the race detector
 	@$(NO_CLOUD) CGO_ENABLED=1 nice -n 10 $(SUMMARY) --hide-summary=skipped -- $(call flags,300) -short -race $(CONCURRENT)
-test-e2e: ## The product between a real Kubernetes and the simulator, with the race detector
-	$(NO_CLOUD) CGO_ENABLED=1 $(TEST) -race ./test/e2e
+test-e2e: ## The product between a real Kubernetes and the simulator, with the race detector (SHORT=1: fewer fixes of explain)
+	$(NO_CLOUD) CGO_ENABLED=1 $(TEST) -race $(if $(SHORT),-skip FixEndsOutage) ./test/e2e
 test-simulator: ## The simulator with the openstack command, and its page in a browser
 	$(NO_CLOUD) $(TEST) ./sandbox/openstack/... ./test/contract/openstackclient ./test/e2e/livepage
 test-guides: ## The commands of the tutorial and the everyday guides, with every example
