@@ -81,7 +81,7 @@ func TestAmphora_JoinCost(t *testing.T) {
 	for _, call := range between.Calls() {
 		seen[fmt.Sprint(call.Pattern, " ", call.Status)]++
 		switch {
-		case call.Is("GET /v2.0/lbaas/loadbalancers") && call.Query.Has("fields"):
+		case (call.Is("GET /v2.0/lbaas/loadbalancers") || call.Is("GET /v2.0/lbaas/loadbalancers/{id}")) && call.Query.Has("fields"):
 			polls++
 		case slices.Contains(periodic, call.Pattern):
 			recurring++
