@@ -321,6 +321,9 @@ func (r *reconcile) apply(ctx context.Context, seen *observation, steps []step.S
 			return err // what was read without the lock may be old
 		}
 	}
+	if seen.desired.Gone && !r.leaving && len(r.service.Status.LoadBalancer.Ingress) == 0 {
+		r.publish(ctx, seen, seen.grant.Refused) // while its tag still tells it from a copy
+	}
 	r.waitingSince = time.Time{}
 	r.recordRepair(seen, steps)
 	job := apply.Job{Actual: &seen.actual, Steps: steps, Certificates: &r.certificates, Obsolete: func() bool {

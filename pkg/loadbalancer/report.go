@@ -86,7 +86,7 @@ func (r *reconcile) publish(ctx context.Context, seen *observation, failure erro
 			patch.annotate(r.service, spec.LoadBalancerSettings, &r.settings)
 		}
 	}
-	if seen.grant.Refused != nil && len(status.Ingress) == 0 && len(r.service.Status.LoadBalancer.Ingress) > 0 {
+	if seen.grant.Refused != nil && len(status.Ingress) == 0 && (len(r.service.Status.LoadBalancer.Ingress) > 0 || seen.grant.Guest && len(seen.actual.Former) > 0) {
 		patch.annotate(r.service, spec.LoadBalancerAddress, nil) // with it and without a status, it would pass for a copy
 		if seen.actual.MissingID != "" && !seen.grant.Guest {
 			patch.annotate(r.service, spec.LoadBalancerID, nil) // and with this alone, for a request to share
