@@ -249,10 +249,11 @@ func (r *reconcile) recordRepair(seen *observation, steps []step.Step) {
 func (r *reconcile) recordState(seen *observation, failure error) {
 	b := seen.actual.Balancer
 	served := certificates.Served(seen.actual.Certificates, b)
-	r.records.put(r.record, summary{service: r.service, balancerID: seen.balancerID(), unserved: b == nil && (seen.invalid != nil || seen.grant.PortTaken), certificates: served})
 	if b == nil {
+		r.records.put(r.record, summary{service: r.service, unserved: seen.invalid != nil || seen.grant.PortTaken})
 		return
 	}
+	r.records.put(r.record, summary{service: r.service, balancerID: b.ID, certificates: served})
 	if b.Provisioning == tree.Failed && len(r.done) == 0 {
 		r.recordRepair(seen, nil)
 	} else if b.Provisioning == tree.Active && !r.partsFailed {

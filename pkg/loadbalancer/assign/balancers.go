@@ -201,7 +201,7 @@ func (a *assigner) isCopy(b *tree.Balancer) bool {
 }
 
 // admit returns why the Service may not use a load balancer that it does not own. One that is on it stays, unless it
-// has become internal beside a floating IP. It needs one of its ports there, and all that it would give up on used.
+// has become internal beside a floating IP.
 func (a *assigner) admit(b *tree.Balancer, used []*tree.Balancer) error {
 	names, hasParts := a.namesOn(b)
 	others := slices.DeleteFunc(a.othersOn(b), func(name string) bool { // a tag alone may be all that is left of one
@@ -223,7 +223,13 @@ func (a *assigner) admit(b *tree.Balancer, used []*tree.Balancer) error {
 	case len(names) == 0 && a.Config.MaxSharedLB > 0 && len(others) >= a.Config.MaxSharedLB:
 		return fmt.Errorf("it already serves %s, and max-shared-lb is %d", strings.Join(others, ", "), a.Config.MaxSharedLB)
 	}
-	reserved, waits := a.reserved(b), len(names) > 0 && a.marked(b) && a.hasAddress(b, a.claim.Shown)
+	return a.checkPorts(b, used, len(names) > 0 && a.marked(b) && a.hasAddress(b, a.claim.Shown))
+}
+
+// checkPorts returns an error unless the Service gets one of its ports, and all that it would give up on used. waits:
+// it is known by an address there, and keeps that while another Service gives up a port.
+func (a *assigner) checkPorts(b *tree.Balancer, used []*tree.Balancer, waits bool) error {
+	reserved := a.reserved(b)
 	taken := lists.Filter(a.claim.Keys, func(key tree.Key) bool {
 		return reserved[key] != "" || b.Listener(key) != nil && (!waits || !a.givenUp(b.Listener(key)))
 	})
@@ -239,8 +245,7 @@ func (a *assigner) admit(b *tree.Balancer, used []*tree.Balancer) error {
 	return nil
 }
 
-// givenUp reports whether a listener is that of a Service which no longer wants its port. A guest that is to get the
-// port keeps its address meanwhile.
+// givenUp reports whether a listener is that of a Service which no longer wants its port.
 func (a *assigner) givenUp(l *tree.Listener) bool {
 	return slices.ContainsFunc(owner.ServicesOfPart(l.Tags, l.Name), func(name string) bool {
 		s := a.serviceNamed(name)

@@ -131,8 +131,7 @@ func (a *assigner) showsAddressOf(b *tree.Balancer) bool {
 }
 
 // membersOf returns those in the pools with this Service name.
-func membersOf(b *tree.Balancer, name string) []tree.Member {
-	var members []tree.Member
+func membersOf(b *tree.Balancer, name string) (members []tree.Member) {
 	for _, pool := range b.AllPools() {
 		if slices.Contains(pool.Tags, name) || strings.HasSuffix(pool.Name, "_"+name) {
 			members = append(members, pool.Members...)

@@ -35,12 +35,8 @@ func (m mark) belongsTo(cluster Selector) bool {
 
 // identities are the clusters in tags, else in the description.
 func identities(tags []string, description string) []string {
-	var uids []string
-	for _, tag := range tags {
-		if uid := owner.TaggedCluster([]string{tag}); uid != "" {
-			uids = append(uids, uid)
-		}
-	}
+	uids := lists.Map(tags, func(tag string) string { return owner.TaggedCluster([]string{tag}) })
+	uids = lists.Filter(uids, func(uid string) bool { return uid != "" })
 	if uid := owner.DescribedCluster(description); uid != "" && len(uids) == 0 {
 		uids = append(uids, uid)
 	}
