@@ -49,9 +49,6 @@ type attempts struct {
 	done             []step.Step
 	applied, replans map[string]int
 	outages          int
-	// unverified wrote TLS settings to before, the load balancer at that time. undo takes them back.
-	unverified, undo step.Step
-	before           *tree.Balancer
 	// partsFailed: the last observation has parts in ERROR. probed: the last step was plan.Probe. dead: that failed.
 	partsFailed, probed, dead bool
 	// owned is the id of the load balancer, if it is the Service's own.
@@ -148,9 +145,8 @@ func (r *reconcile) prepareCreate(job *apply.Job) {
 
 // note remembers what became of a job. It returns an error if the reconcile cannot go on.
 func (r *reconcile) note(ctx context.Context, seen *observation, steps []step.Step, result apply.Result) error {
-	undone := r.undo != nil
-	r.undo, r.done = nil, append(r.done, result.Done...)
-	membersLeft := false
+	undone, membersLeft := r.undo != nil, false
+	r.undo, r.done = owed(r.undo, result), append(r.done, result.Done...)
 	for _, s := range result.Done {
 		r.applied[retry.Key(s)]++
 		r.memory.Applied(s)
@@ -193,6 +189,14 @@ func (r *reconcile) note(ctx context.Context, seen *observation, steps []step.St
 		return result.Err
 	}
 	return r.stepFailed(ctx, result.Failed, result.Err)
+}
+
+// owed returns a step if an outage has kept it from being applied; else nil.
+func owed(s step.Step, result apply.Result) step.Step {
+	if len(result.Done) == 0 && (errors.Is(result.Err, cloud.ErrUnavailable) || errors.Is(result.Err, cloud.ErrAmbiguous)) {
+		return s
+	}
+	return nil
 }
 
 // stepFailed decides when a step is tried again: with the next plan, the next reconcile, or as a schedule says.

@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/spec"
@@ -22,6 +23,9 @@ type record struct {
 	settings     string
 	memory       retry.Memory
 	certificates certificates.Set
+	// unverified wrote TLS settings to before, the load balancer at that time. undo takes them back.
+	unverified, undo step.Step
+	before           *tree.Balancer
 	// failed: the last reconcile did. The rest is what has been reported.
 	failed    bool
 	renamed   string
@@ -33,7 +37,7 @@ type record struct {
 type summary struct {
 	service    *v1.Service
 	balancerID string
-	// unserved: it has no load balancer, and is invalid.
+	// unserved: it has no load balancer, and is invalid or lacks its VIP port.
 	unserved bool
 	// certificates are those that it serves from Secrets.
 	certificates []tree.Certificate

@@ -142,7 +142,7 @@ func (w *world) awaitsHeir(n network, ip *simulator.FloatingIPState) bool {
 		return false
 	}
 	return slices.ContainsFunc(n.Services, func(s v1.Service) bool {
-		return wishOf(&s).served && shown(&s) == ip.Address && s.Annotations[idKey] == b.ID && tagged(b, key(&s))
+		return wishOf(&s).served && !wishOf(&s).internal && shown(&s) == ip.Address && s.Annotations[idKey] == b.ID && tagged(b, key(&s))
 	})
 }
 

@@ -282,11 +282,16 @@ func (a *assigner) lost(ports []string) bool {
 		return f == nil && g.Balancer != nil || g.handedOver // a floating IP that was released may be anybody's
 	case f != nil:
 		return a.claim.Internal || g.Refused == nil && !slices.ContainsFunc(g.FloatingIPs, func(granted tree.FloatingIP) bool { return granted.ID == f.ID })
-	case g.Balancer != nil, slices.ContainsFunc(a.Balancers, func(b *tree.Balancer) bool { return b.HasVIP(shown) && (a.marked(b) || b.ID == a.named) }):
+	case g.Balancer != nil, slices.ContainsFunc(a.Balancers, func(b *tree.Balancer) bool { return b.HasVIP(shown) && a.inUse(b) }):
 		return !slices.ContainsFunc(g.Former, func(b tree.Balancer) bool { return b.HasVIP(shown) })
 	}
 	holder := a.holder(shown, nil)
 	return holder != nil && holder != a.service
+}
+
+// inUse reports whether a load balancer is this cluster's, or one of its Services names it.
+func (a *assigner) inUse(b *tree.Balancer) bool {
+	return a.marked(b) || b.ID == a.named || len(a.others(func(s *v1.Service) bool { return spec.BalancerID(s) == b.ID })) > 0
 }
 
 // floatingIP returns the one with this address, or nil.

@@ -41,12 +41,8 @@ var resetOnRemoval = []string{portDescription, vipGroups, tlsVersions, tlsCipher
 
 // wasApplied reports whether the last reconcile applied the annotation.
 func (s scope) wasApplied(name string) bool {
-	_, found := s.lastApplied[name]
-	for _, token := range s.tokens {
-		_, ours := s.lastApplied["port."+token+"."+name]
-		found = found || ours
-	}
-	return found
+	has := func(key string) bool { _, found := s.lastApplied[key]; return found }
+	return has(name) || slices.ContainsFunc(s.tokens, func(token string) bool { return has("port." + token + "." + name) })
 }
 
 // asked are the settings that can be known without the cloud.

@@ -31,31 +31,23 @@ func (b *Balancer) ServicesOfParts(known ...string) [][]string {
 
 // Unsettled returns the parts that Octavia is still changing or has failed to change.
 func (b *Balancer) Unsettled() []Part {
-	var parts []Part
-	for i := range b.Listeners {
-		parts = appendUnsettled(parts, Part{ID: b.Listeners[i].ID, Provisioning: b.Listeners[i].Provisioning})
-	}
+	parts := lists.Map(b.Listeners, func(l Listener) Part { return Part{ID: l.ID, Provisioning: l.Provisioning} })
 	for _, pool := range b.AllPools() {
 		parts = append(parts, pool.Unsettled()...)
 	}
-	return parts
+	return lists.Filter(parts, Part.unsettled)
 }
 
 // Unsettled is Balancer.Unsettled for a pool with its members and monitor.
 func (p *Pool) Unsettled() []Part {
-	parts := appendUnsettled(nil, Part{ID: p.ID, Provisioning: p.Provisioning})
+	parts := []Part{{ID: p.ID, Provisioning: p.Provisioning}}
 	if p.Monitor != nil {
-		parts = appendUnsettled(parts, Part{ID: p.Monitor.ID, Provisioning: p.Monitor.Provisioning})
+		parts = append(parts, Part{ID: p.Monitor.ID, Provisioning: p.Monitor.Provisioning})
 	}
 	for i := range p.Members {
-		parts = appendUnsettled(parts, Part{ID: p.Members[i].ID, Provisioning: p.Members[i].Provisioning, IsMember: true})
+		parts = append(parts, Part{ID: p.Members[i].ID, Provisioning: p.Members[i].Provisioning, IsMember: true})
 	}
-	return parts
+	return lists.Filter(parts, Part.unsettled)
 }
 
-func appendUnsettled(parts []Part, p Part) []Part {
-	if p.Provisioning.Pending() || p.Provisioning == Failed {
-		return append(parts, p)
-	}
-	return parts
-}
+func (p Part) unsettled() bool { return p.Provisioning.Pending() || p.Provisioning == Failed }
