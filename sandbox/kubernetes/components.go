@@ -49,7 +49,7 @@ func Listen(ctx context.Context, address string) (net.Listener, error) {
 	return config.Listen(ctx, "tcp", address)
 }
 
-// FreePorts returns TCP ports on 127.0.0.1 that nobody listens on right now.
+// FreePorts returns TCP ports on 127.0.0.1 that nobody listens on. Linux gives them to nobody else for a minute.
 func FreePorts(ctx context.Context, n int) ([]int, error) {
 	var found []int
 	for range n {
@@ -58,9 +58,27 @@ func FreePorts(ctx context.Context, n int) ([]int, error) {
 			return nil, fmt.Errorf("find a free port: %w", err)
 		}
 		defer func() { _ = listener.Close() }() // all are held until all are found: no port twice
+		if err := reserve(ctx, listener); err != nil {
+			return nil, fmt.Errorf("reserve a port: %w", err)
+		}
 		found = append(found, listener.Addr().(*net.TCPAddr).Port)
 	}
 	return found, nil
+}
+
+// reserve leaves a connection of the listener's port in TIME_WAIT. The kernel then passes the port over when it chooses
+// one, and a server that names it can still listen there.
+func reserve(ctx context.Context, listener net.Listener) error {
+	client, err := new(net.Dialer).DialContext(ctx, "tcp", listener.Addr().String())
+	if err != nil {
+		return err
+	}
+	defer func() { _ = client.Close() }() // the side that closes first waits
+	server, err := listener.Accept()
+	if err != nil {
+		return err
+	}
+	return server.Close()
 }
 
 // start starts one component and waits until it answers its health check.
