@@ -146,7 +146,7 @@ func (r *reconcile) prepareCreate(job *apply.Job) {
 // note remembers what became of a job. It returns an error if the reconcile cannot go on.
 func (r *reconcile) note(ctx context.Context, seen *observation, steps []step.Step, result apply.Result) error {
 	undone, membersLeft := r.undo != nil, false
-	r.undo, r.done = owed(r.undo, result), append(r.done, result.Done...)
+	r.undo, r.done = retryAfterOutage(r.undo, result), append(r.done, result.Done...)
 	for _, s := range result.Done {
 		r.applied[retry.Key(s)]++
 		r.memory.Applied(s)
@@ -191,8 +191,8 @@ func (r *reconcile) note(ctx context.Context, seen *observation, steps []step.St
 	return r.stepFailed(ctx, result.Failed, result.Err)
 }
 
-// owed returns a step if an outage has kept it from being applied; else nil.
-func owed(s step.Step, result apply.Result) step.Step {
+// retryAfterOutage returns a step if an outage has kept it from being applied; else nil.
+func retryAfterOutage(s step.Step, result apply.Result) step.Step {
 	if len(result.Done) == 0 && (errors.Is(result.Err, cloud.ErrUnavailable) || errors.Is(result.Err, cloud.ErrAmbiguous)) {
 		return s
 	}

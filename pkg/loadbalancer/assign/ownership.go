@@ -146,7 +146,7 @@ func (a *assigner) membersAreNodes(b *tree.Balancer, name string) bool {
 	return len(members) > 0 && len(a.nodesAmong(b, members)) == len(members)
 }
 
-// hasOurMember reports whether one of those members is our node by address and name, or our pod; the others may have
+// hasOurMember reports whether a member under this name is our node (address and name) or our pod; others may have
 // left. Clusters in other networks have the same pod CIDRs, so the load balancer has to be in the subnet of the pod's node.
 func (a *assigner) hasOurMember(b *tree.Balancer, name string) bool {
 	members, subnetsOf := membersOf(b, name), spec.NodeSubnets(a.Nodes, a.Ports)
