@@ -72,13 +72,11 @@ lint: $(BIN)/golangci-lint ## Run the linters
 $(BIN)/golangci-lint: hack/tools/go.mod hack/tools/go.sum
 	cd hack/tools && $(GO) build -o $(CURDIR)/$@ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 generate: ## Update the generated reference pages and the files for nodes
-	go run ./hack/docs
-	go run ./hack/nodefiles
+	go run ./hack/docs && go run ./hack/nodefiles
 verify: lint ## Check that the tree is tidy, formatted, generated and linted
 	go mod tidy -diff && cd hack/tools && go mod tidy -diff
 	test -z "$$(gofmt -l cmd hack internal pkg sandbox test)"
-	go run ./hack/docs -check
-	go run ./hack/nodefiles -check
+	go run ./hack/docs -check && go run ./hack/nodefiles -check
 
 test: kubernetes ## The quick tests, the same on every machine: no root, no cloud
 	$(if $(FULL),$(error FULL=yes is now: make test-full))
@@ -87,11 +85,12 @@ test: kubernetes ## The quick tests, the same on every machine: no root, no clou
 		go test -json $(call flags,300) -short -count=1 -p 3 ./test/e2e $(filter-out $(RACED),$(UNIT)) || status=1; \
 		CGO_ENABLED=1 go test -json $(call flags,300) -short -race $(RACED) && exit \$$status"
 	@echo 'Skipped tests are large, or need root or a program: .ci/run runs them.'
-# A part of test-full is a target that runs alone too. To add one: PARTS += its name.
-PARTS := test test-unit test-race test-e2e test-simulator test-guides test-install test-release test-sanity test-on-ovn test-on-ml2 test-amphora test-l3agent test-verify test-handover test-kubernetes test-zed test-storage test-services
+# Each part of test-full runs alone too. Its lists run beside each other; the parts of the first take turns at one test bed.
+PARTS := test-on-amphorae test-l3agent test-verify test-handover test-on-ml2 test-on-ovn \
+	| test-guides test-storage test-release test-zed test-sanity explore | test test-unit test-race test-e2e test-simulator test-install test-kubernetes
 test-full: ## Every part below, and a long exploration; installs what they need (root on Debian)
 	hack/packages buildah:buildah busybox:busybox curl:curl dropbear:dropbear-bin nc.openbsd:netcat-openbsd wget:wget
-	CI=true TIME=$(or $(TIME),30m) hack/parts $(PARTS) explore
+	CI=true TIME=$(or $(TIME),30m) hack/parts '$(PARTS)'
 # Processes of one thread, one more than there are cores, cost less than processes of many threads.
 # Outside of CI, packages whose tests need disks are exempt from the minimum.
 test-unit: ## All tests of packages, the large ones too; fails below 80 % coverage
@@ -143,7 +142,9 @@ test-amphora: ## Requests through real amphorae; starts an OpenStack unless one 
 test-handover: ## An address and a volume move between two clusters; starts an OpenStack unless one is up (root)
 	UNDERLAY_HANDOVER=yes $(TESTBED) -with ovn,octavia,cinder -loop-devices run $(LAB) -run '^TestHandover_' ./test/openstack/ovn
 test-on-ovn: ## Starts an OpenStack with OVN and all services for the parts that use a cloud (root)
-	$(TESTBED) -with ovn,octavia,barbican,cinder -loop-devices run hack/parts test-contract test-openstack test-ovn test-nodes test-dataplane
+	$(TESTBED) -with ovn,octavia,barbican,cinder -loop-devices run hack/parts 'test-contract test-ovn | test-openstack' test-nodes test-dataplane
+test-on-amphorae: ## Starts an OpenStack with real amphorae for test-amphora and test-services (root)
+	$(TESTBED) -with ovn,octavia,barbican,amphora run hack/parts 'test-amphora | test-services'
 test-on-ml2: ## Starts an OpenStack without OVN for test-neutron (root)
 	$(TESTBED) run hack/parts test-neutron
 explore: ## Search for histories that break a promise (TIME=30m; SEED= repeats a run)
@@ -164,7 +165,6 @@ bench: ## Run the benchmarks
 bench-scale: kubernetes ## Measure 500 Services on 50 nodes (15 minutes)
 	go run ./test/bench/scale $(BENCH_FLAGS)
 bench-dataplane: ## Measure pod routes against flannel's tunnel on real nodes (root; 10 minutes)
-	$(GO) build -o $(BIN)/bench-dataplane ./test/bench/dataplane
-	$(BIN)/bench-dataplane $(BENCH_FLAGS)
+	$(GO) build -o $(BIN)/bench-dataplane ./test/bench/dataplane && $(BIN)/bench-dataplane $(BENCH_FLAGS)
 bench-volumes: build ## Measure the CSI driver's memory, calls and time (7 minutes)
 	go run ./test/bench/volumes $(BENCH_FLAGS)
