@@ -27,7 +27,7 @@ func read(t *testing.T, name string) string {
 // TestMakefile_Parts: make test-full runs every test target, and .ci/run none that is not there.
 func TestMakefile_Parts(t *testing.T) {
 	makefile, part := read(t, "Makefile"), regexp.MustCompile(`\btest-[a-z0-9-]+`)
-	listed := regexp.MustCompile(`(?m)^PARTS .*|hack/parts .*`).FindAllString(makefile, -1)
+	listed := regexp.MustCompile(`(?m)^PARTS (.*\\\n)*.*|hack/parts .*`).FindAllString(makefile, -1)
 	full := part.FindAllString(strings.Join(listed, " "), -1)
 	for _, match := range target.FindAllStringSubmatch(makefile, -1) {
 		if name := match[1]; part.MatchString(name) && name != "test-full" && !slices.Contains(full, name) {
