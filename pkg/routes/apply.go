@@ -15,19 +15,12 @@ import (
 // createRoute writes the route of one pod CIDR and the address pairs of the node's port, if they are missing.
 // Concurrent callers share the writes.
 func (c *Controller) createRoute(ctx context.Context, v *view, want DesiredRoute) error {
-	if c.pairsOnly { // otherwise the router's batch writes the ledger first
-		if err := c.ledger.update(ctx, v.assessment.unrecorded, nil); err != nil {
-			return fmt.Errorf("allow pod CIDR %s of node %s: %w", want.Prefix, want.Node, err)
-		}
-	}
 	// Both at once: after the router, the ports would trickle in one by one,
 	// and after the ports, the router's batch would be cut into pieces.
 	var wg sync.WaitGroup
 	var portErr error
 	if port := v.actual.ports.byID[want.PortID]; v.actual.filters(port) {
-		wg.Go(func() {
-			portErr = c.pairs.group.Do(ctx, want.PortID, pairChange{node: want.Node, ensure: v.ensure[want.PortID]})
-		})
+		wg.Go(func() { portErr = c.allow(ctx, v, want) })
 	}
 	var routeErr error
 	if !c.pairsOnly {
@@ -41,6 +34,17 @@ func (c *Controller) createRoute(ctx context.Context, v *view, want DesiredRoute
 		return fmt.Errorf("create route %s of node %s: %w", want.pair(), want.Node, err)
 	}
 	return nil
+}
+
+// allow writes the address pairs of a node's port. A pair needs a route or a ledger entry first: nothing else identifies
+// it when the node is gone. The first caller records those of all nodes, with one save.
+func (c *Controller) allow(ctx context.Context, v *view, want DesiredRoute) error {
+	if unwritten := v.assessment.unwritten; unwritten[want.pair()] {
+		if err := c.ledger.ensure(ctx, want.pair(), unwritten); err != nil {
+			return err
+		}
+	}
+	return c.pairs.group.Do(ctx, want.PortID, pairChange{node: want.Node, ensure: v.ensure[want.PortID]})
 }
 
 // createRoutes calls createRoute for all wants at the same time.

@@ -2,6 +2,7 @@ package routes
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 )
@@ -20,6 +21,8 @@ type assessment struct {
 	// unrecorded are routes of ours that the ledger does not have, sorted: another controller wrote them. Once in the
 	// ledger they stay known as ours when their node and its instance are deleted.
 	unrecorded []pair
+	// unwritten are wanted routes that neither the router nor the ledger has.
+	unwritten map[pair]bool
 	// kept counts routes for pod CIDRs without a known next hop, except those that others wrote for foreign nodes.
 	kept int
 	// own counts the routes of ours on the router, wanted or left over.
@@ -58,7 +61,7 @@ type wantedSet struct {
 
 // assess compares, in time proportional to routes, nodes and ledger entries.
 func assess(desired *Desired, actual *Actual) *assessment {
-	a := &assessment{states: make([]state, len(desired.Wants))}
+	a := &assessment{states: make([]state, len(desired.Wants)), unwritten: map[pair]bool{}}
 	wanted := wantedSet{
 		routes: make(map[pair]bool, len(desired.Wants)),
 		pairs:  make(map[allowance]bool, len(desired.Wants)),
@@ -86,9 +89,12 @@ func assess(desired *Desired, actual *Actual) *assessment {
 	}
 	for i, w := range desired.Wants {
 		a.states[i] = state{routed: actual.PairsOnly || present[w.pair()], allowed: actual.allows(w.PortID, w.Prefix)}
-		if actual.PairsOnly && !actual.Written[w.pair()] {
-			a.unrecorded = append(a.unrecorded, w.pair()) // the ledger entry identifies the pair after the node is gone
+		if !present[w.pair()] && !actual.Written[w.pair()] {
+			a.unwritten[w.pair()] = true
 		}
+	}
+	if actual.PairsOnly {
+		a.unrecorded = slices.AppendSeq(a.unrecorded, maps.Keys(a.unwritten)) // the ledger entry identifies the pair after the node is gone
 	}
 	for p := range actual.Written {
 		if !wanted.routes[p] && left[p] == nil && inside(p.prefix, desired.ClusterCIDRs) && !desired.Unroutable[p.prefix] {

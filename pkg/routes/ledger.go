@@ -90,6 +90,24 @@ func (c *ledgerCache) update(ctx context.Context, add, remove []pair) error {
 		return err
 	}
 	defer unlock()
+	return c.save(ctx, add, remove)
+}
+
+// ensure adds all pairs with one save, unless the ledger has the needed one of them.
+func (c *ledgerCache) ensure(ctx context.Context, needed pair, all map[pair]bool) error {
+	unlock, err := c.mu.Lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if c.pairs[needed] {
+		return nil
+	}
+	return c.save(ctx, slices.Collect(maps.Keys(all)), nil)
+}
+
+// save is update for a caller that holds the lock.
+func (c *ledgerCache) save(ctx context.Context, add, remove []pair) error {
 	if err := c.open(ctx); err != nil {
 		return err
 	}

@@ -62,8 +62,7 @@ func (c *Controller) repairPairs(ctx context.Context) {
 		}
 		asked[w.PortID] = true
 		wg.Go(func() {
-			err := c.pairs.group.Do(ctx, w.PortID, pairChange{node: w.Node, ensure: v.ensure[w.PortID]})
-			if err != nil {
+			if err := c.allow(ctx, v, w); err != nil {
 				log.Error(err, "Pod traffic of the node is dropped at its port", "node", w.Node)
 				return
 			}
