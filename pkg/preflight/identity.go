@@ -63,7 +63,7 @@ func (p *project) roles() Result {
 func (p *project) grant(role string) []text.Command {
 	return []text.Command{
 		"# an administrator grants it; then recreate any application credential",
-		text.Commandf("openstack role add --user USER --project %s %s", p.identity.value.Project, role),
+		text.Commandf("openstack role add --user %s --project %s %s", p.identity.value.User, p.identity.value.Project, role),
 	}
 }
 

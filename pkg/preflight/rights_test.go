@@ -1,6 +1,7 @@
 package preflight_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -73,8 +74,8 @@ func TestCheck_LegacyRolesHaveTheirFix(t *testing.T) {
 	for _, tc := range []struct{ roles, want string }{
 		{"admin member reader load-balancer_member creator", "create underlay --role member --role reader --role load-balancer_member --role creator\n"},
 		{"admin member", "# up to OpenStack 2024.2 it also needs: load-balancer_member, creator\n"},
-		{"member creator", "openstack role add --user USER --project PROJECT load-balancer_member\n"},
-		{"member load-balancer_member", "openstack role add --user USER --project PROJECT creator\n"},
+		{"member creator", "openstack role add --user ID --project PROJECT load-balancer_member\n"},
+		{"member load-balancer_member", "openstack role add --user ID --project PROJECT creator\n"},
 	} {
 		t.Run(tc.roles, func(t *testing.T) {
 			var want string
@@ -83,7 +84,7 @@ func TestCheck_LegacyRolesHaveTheirFix(t *testing.T) {
 				p.Config, want = cloudtest.Config(t, p.Cloud), strings.ReplaceAll(tc.want, "PROJECT", p.ProjectID())
 				p.loginWith(strings.Fields(tc.roles)...)
 			})
-			if strings.Count(got, want) != 1 {
+			if got = regexp.MustCompile(`--user [0-9a-f]{32}`).ReplaceAllString(got, "--user ID"); strings.Count(got, want) != 1 {
 				t.Errorf("want %q once, got%s", want, got)
 			}
 		})

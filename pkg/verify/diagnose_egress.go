@@ -43,7 +43,7 @@ func (d *diagnosis) egressCause(p *path, someConnect bool) Finding {
 		return Finding{Reason: TargetSilent, Cause: "Packets get past the router, and replies come back from there. The address does not answer, or a firewall further out drops them."}
 	case r != nil && r.gateway == "" && !someConnect:
 		return Finding{Reason: NoGateway, Cause: "The nodes' router has no external gateway.",
-			Fix: []text.Command{"openstack network list --external", text.Commandf("openstack router set --external-gateway NETWORK %s", r.ID)}}
+			Fix: []text.Command{"openstack network list --external", text.Commandf("# connect the router %s to one of them with: openstack router set --external-gateway", r.ID)}}
 	case r != nil && !r.snat && !someConnect && !ipv6:
 		return Finding{Reason: NoSNAT, Cause: "SNAT is turned off on the nodes' router, so replies find no way back.",
 			Fix: []text.Command{"# by default only the operators of the cloud may do this:", text.Commandf("openstack router set --external-gateway %s --enable-snat %s", r.gateway, r.ID)}}

@@ -14,6 +14,7 @@ import (
 // the services give no reason, and no call is held back because of them.
 type rights struct {
 	Trust *struct{}               `json:"OS-TRUST:trust"`
+	User  struct{ ID string }     `json:"user"`
 	Roles []struct{ Name string } `json:"roles"`
 	// Credential is nil unless the token is that of an application credential.
 	Credential *struct {
