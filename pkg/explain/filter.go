@@ -47,6 +47,15 @@ func (f flow) String() string {
 	}
 }
 
+// replies returns the flow in the other direction, which a stateless group sees as one of its own.
+func (f flow) replies() flow {
+	f.direction = map[string]string{ingress: egress, egress: ingress}[f.direction]
+	if f.ports != allPorts {
+		f.ports = clientPorts
+	}
+	return f
+}
+
 // verdict is how much of a flow passes, the least first.
 type verdict int
 
@@ -111,8 +120,7 @@ func (r *rule) concerns(f *flow) bool {
 func (fi *filter) check(f flow) (verdict, flow) {
 	v := fi.oneWay(&f)
 	if fi.stateless && v != refused {
-		replies := f
-		replies.direction, replies.ports = map[string]string{ingress: egress, egress: ingress}[f.direction], clientPorts
+		replies := f.replies()
 		if back := fi.oneWay(&replies); back < v {
 			return back, replies
 		}

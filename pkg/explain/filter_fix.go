@@ -16,7 +16,7 @@ func (n *network) allow(port *neutron.Port, f flow, source netip.Prefix) []text.
 	var own, shared *tree.SecurityGroup
 	for i := range n.groups.value {
 		g := &n.groups.value[i]
-		if managed(g) { // the controller manager removes other rules there
+		if managed(g) || !n.fits(g, port) { // the controller manager removes other rules from its groups
 			continue
 		}
 		switch {
@@ -24,7 +24,7 @@ func (n *network) allow(port *neutron.Port, f flow, source netip.Prefix) []text.
 			own = cmp.Or(own, g)
 		case slices.Contains(port.SecurityGroupIDs, g.ID):
 			shared = cmp.Or(shared, g)
-		case n.otherNodesHave(g.ID, port) && n.filter([]string{g.ID}).oneWay(&f) == admitted:
+		case n.otherNodesHave(g.ID, port) && len(n.missingRules(g, f, source)) == 0:
 			return []text.Command{addGroup(g.ID, port)}
 		}
 	}
@@ -32,7 +32,7 @@ func (n *network) allow(port *neutron.Port, f flow, source netip.Prefix) []text.
 		own = cmp.Or(own, shared) // but other servers are not opened to the internet
 	}
 	if own != nil {
-		return []text.Command{addRule(own.ID, f, source)}
+		return n.missingRules(own, f, source)
 	}
 	return n.allowByOwnGroup(port, f, source)
 }
@@ -40,13 +40,13 @@ func (n *network) allow(port *neutron.Port, f flow, source netip.Prefix) []text.
 // allowByOwnGroup is allow with a group that has the cluster's name, and is created if it does not exist.
 func (n *network) allowByOwnGroup(port *neutron.Port, f flow, source netip.Prefix) []text.Command {
 	name := n.clusterName + "-nodes"
-	if g := first(n.groups.value, func(g *tree.SecurityGroup) bool { return g.Name == name }); g != nil && n.onlyNodesHave(g.ID) {
+	if g := first(n.groups.value, func(g *tree.SecurityGroup) bool { return g.Name == name }); g != nil && n.onlyNodesHave(g.ID) && n.fits(g, port) {
 		return n.allowBy(g, port, f, source)
 	} else if g != nil {
 		name += "-" + port.ID[:min(8, len(port.ID))]
 	}
 	create := text.Commandf("openstack security group create %s", name)
-	if p := n.filters[port.ID]; p != nil && p.stateless {
+	if n.filters[port.ID].stateless {
 		create += " --stateless"
 	}
 	if f.direction == egress { // a new group allows that
@@ -56,14 +56,31 @@ func (n *network) allowByOwnGroup(port *neutron.Port, f flow, source netip.Prefi
 }
 
 // allowBy returns the commands that let a flow through a port by one group.
-func (n *network) allowBy(g *tree.SecurityGroup, port *neutron.Port, f flow, source netip.Prefix) (fix []text.Command) {
-	if n.filter([]string{g.ID}).oneWay(&f) != admitted {
-		fix = append(fix, addRule(g.ID, f, source))
-	}
+func (n *network) allowBy(g *tree.SecurityGroup, port *neutron.Port, f flow, source netip.Prefix) []text.Command {
+	fix := n.missingRules(g, f, source)
 	if !slices.Contains(port.SecurityGroupIDs, g.ID) {
 		fix = append(fix, addGroup(g.ID, port))
 	}
 	return fix
+}
+
+// missingRules returns the commands that make a group admit a flow. A stateless one has to let the replies out, too.
+func (n *network) missingRules(g *tree.SecurityGroup, f flow, source netip.Prefix) (fix []text.Command) {
+	flows := []flow{f}
+	if g.Stateless && f.direction == ingress {
+		flows = append(flows, f.replies())
+	}
+	for _, one := range flows {
+		if n.filter([]string{g.ID}).oneWay(&one) != admitted {
+			fix = append(fix, addRule(g.ID, one, source))
+		}
+	}
+	return fix
+}
+
+// fits reports whether a port can have a group: Neutron refuses stateful and stateless ones together.
+func (n *network) fits(g *tree.SecurityGroup, port *neutron.Port) bool {
+	return len(port.SecurityGroupIDs) == 0 || n.filters[port.ID].stateless == g.Stateless
 }
 
 func (n *network) onlyNodesHave(groupID string) bool {

@@ -26,6 +26,7 @@ type network struct {
 	groups  result[[]tree.SecurityGroup]
 	// disabledPorts and disabledNetworks are IDs.
 	disabledPorts, disabledNetworks result[[]string]
+	routeFix                        RouteCommands
 
 	// interfaces are the ports of routers.
 	interfaces []*neutron.Port
@@ -54,6 +55,7 @@ func (s *snapshot) network(ctx context.Context) *network {
 		func() { nodes = s.nodes(ctx).value }, func() { n.ports = s.ports(ctx) }, func() { n.subnets = s.subnets(ctx) }, func() { n.groups = s.groups(ctx) },
 		func() { n.disabledPorts = once(ctx, s, "disabled ports", s.Cloud.DisabledPorts) },
 		func() { n.disabledNetworks = once(ctx, s, "disabled networks", s.Cloud.DisabledNetworks) },
+		func() { n.routeFix = s.routeCommands(ctx) },
 	)
 	return once(context.WithoutCancel(ctx), s, "network", func(context.Context) (*network, error) {
 		n.clusterName, n.clusterCIDRs = s.ClusterName, s.ClusterCIDRs
@@ -171,7 +173,7 @@ func (n *network) forwardingHop(r *neutron.RouterState, subnetID string, address
 	}
 	for _, route := range r.Routes {
 		if to := prefixOf(route.Destination); within(address, to) && to.Bits() > prefixOf(subnet.CIDR).Bits() && prefixOf(route.NextHop) != address {
-			hops = append(hops, broken(hopRouter, to.String()+" leads to "+route.NextHop, "A route on the router takes the packets for an address of its own subnet elsewhere.", removeRoute(r, route)))
+			hops = append(hops, broken(hopRouter, to.String()+" leads to "+route.NextHop, "A route on the router takes the packets for an address of its own subnet elsewhere.", n.routeFix.Remove(r.ID, route)))
 		}
 	}
 	return worst(append(hops, n.gatewayHop(subnet, own))...)
@@ -198,10 +200,6 @@ func setGateway(subnet *tree.Subnet, address string) []text.Command {
 		text.Commandf("openstack subnet set --gateway %s %s || openstack subnet set --gateway none --host-route destination=0.0.0.0/0,gateway=%s %s", address, subnet.ID, address, subnet.ID),
 		"# servers follow when they renew their DHCP lease",
 	}
-}
-
-func removeRoute(r *neutron.RouterState, route neutron.Route) text.Command {
-	return text.Commandf("openstack router remove route --route destination=%s,gateway=%s %s", route.Destination, route.NextHop, r.ID)
 }
 
 func removeHostRoute(subnet *tree.Subnet, route neutron.Route) []text.Command {

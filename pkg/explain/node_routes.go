@@ -120,7 +120,7 @@ func (f *nodeFacts) addRoute(routerID string, cidr netip.Prefix) text.Command {
 	if port == nil || routerID == "" {
 		return ""
 	}
-	return text.Commandf("openstack router add route --route destination=%s,gateway=%s %s", cidr, address, routerID)
+	return f.routeFix.Add(routerID, neutron.Route{Destination: cidr.String(), NextHop: address})
 }
 
 // routesOff is a hop of pod routes where cloud.conf has no section for them, or is not known.
@@ -193,10 +193,10 @@ func (f *nodeFacts) routeTo(target netip.Prefix) Hop {
 		case !within(to, cidr) || !to.Overlaps(target) || f.owns(route.NextHop):
 		case to == cidr:
 			hops = append(hops, broken(hopRoute, cidr.String()+" also leads to "+route.NextHop,
-				"The route has a second next hop, and the router sends some or all packets there.", removeRoute(r, route)).degradedIf(true))
+				"The route has a second next hop, and the router sends some or all packets there.", f.routeFix.Remove(r.ID, route)).degradedIf(true))
 		default:
 			hops = append(hops, broken(hopRoute, to.String()+" leads to "+route.NextHop,
-				"A route with a longer prefix takes packets for the node's pods elsewhere.", removeRoute(r, route)).degradedIf(!within(target, to)))
+				"A route with a longer prefix takes packets for the node's pods elsewhere.", f.routeFix.Remove(r.ID, route)).degradedIf(!within(target, to)))
 		}
 	}
 	return worst(append(hops, f.shadowingSubnets(r, cidr, target)...)...)
@@ -241,7 +241,7 @@ func (f *nodeFacts) missingRoute(cidr netip.Prefix) Hop {
 	var fix []text.Command
 	for _, route := range r.Routes {
 		if prefixOf(route.Destination) == cidr {
-			evidence, fix = cidr.String()+" leads to "+route.NextHop, append(fix, removeRoute(r, route))
+			evidence, fix = cidr.String()+" leads to "+route.NextHop, append(fix, f.routeFix.Remove(r.ID, route))
 		}
 	}
 	if f.full() || f.uninitialized() || f.server() == nil && f.servers.err == nil || f.detached(cidr) != "" {

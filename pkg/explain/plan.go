@@ -14,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/secrets"
 	"underlay/internal/step"
@@ -208,7 +209,7 @@ func (s *snapshot) routePlanHop(ctx context.Context) Hop {
 			for _, route := range one.Routes {
 				if !slices.Contains(cidrs, prefixOf(route.Destination).String()) {
 					evidence = append(evidence, "route "+route.Destination)
-					fix = append(fix, text.Commandf("openstack router remove route --route destination=%s,gateway=%s %s", route.Destination, route.NextHop, one.RouterID))
+					fix = append(fix, s.routeCommands(ctx).Remove(one.RouterID, neutron.Route(route)))
 				}
 			}
 		case routes.SetPairs:

@@ -113,7 +113,7 @@ func (f *serviceFacts) repliesHop(r *neutron.RouterState, vip netip.Prefix) Hop 
 		if sameFamily(to, vip) && to.Bits() <= 1 && inner != nil {
 			exists := first(f.ports.value, func(p *neutron.Port) bool { return subnetOf(p, route.NextHop) != "" }) != nil
 			hops = append(hops, broken(hopRouter, to.String()+" leads to "+route.NextHop,
-				"A route on the router takes the replies to clients back into the project, where they are lost unless that device passes them on.", removeRoute(r, route)).degradedIf(exists))
+				"A route on the router takes the replies to clients back into the project, where they are lost unless that device passes them on.", f.routeFix.Remove(r.ID, route)).degradedIf(exists))
 		}
 	}
 	return worst(hops...)

@@ -34,6 +34,10 @@ func (s *snapshot) monitors(ctx context.Context) result[[]tree.Monitor] {
 	return once(ctx, s, "monitors", s.Cloud.Monitors)
 }
 
+func (s *snapshot) routeCommands(ctx context.Context) RouteCommands {
+	return once(ctx, s, "extensions", func(ctx context.Context) (RouteCommands, error) { return RouteCommandsFor(ctx, s.Cloud), nil }).value
+}
+
 // unlessGone drops the error of something that does not exist.
 func unlessGone[T any](value T, err error) (none T, _ error) {
 	if errors.Is(err, cloud.ErrNotFound) {

@@ -65,7 +65,7 @@ func (n *nova) act(r *request, s *server) response {
 		}
 		answer := n.move(s, known)
 		if name == "reboot" && answer.Status == http.StatusAccepted {
-			n.dropDanglingVolumes(s)
+			n.rebooted(s, raw)
 		}
 		if name == "rescue" && answer.Status == http.StatusAccepted {
 			return novaOK("adminPass", newHexID()[:12])
@@ -73,6 +73,21 @@ func (n *nova) act(r *request, s *server) response {
 		return answer
 	}
 	return novaError(http.StatusBadRequest, "There is no such action")
+}
+
+// rebooted applies the side effects of a reboot. A hard one plugs the server's ports again.
+func (n *nova) rebooted(s *server, raw json.RawMessage) {
+	n.dropDanglingVolumes(s)
+	var reboot struct{ Type string }
+	if json.Unmarshal(raw, &reboot) != nil || !strings.EqualFold(reboot.Type, "HARD") {
+		return
+	}
+	for _, p := range n.cloud.neutron.serverPorts(s.ID) {
+		if p.AdminUp && p.Status == "DOWN" {
+			p.Status = "ACTIVE"
+			p.touch()
+		}
+	}
 }
 
 // unsimulatedActions are the actions that only a real server has.

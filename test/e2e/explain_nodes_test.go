@@ -19,6 +19,8 @@ func nodeOutages(o *operator) {
 	o.outage("no provider ID", noProviderID)
 	o.stopController()
 	o.outage("server does not run", haltedServer)
+	o.outage("port is down", unpluggedPort)
+	o.outage("wrong route, without extraroute-atomic", wrongRouteInWholeList)
 	o.outage("rebuilt machine", rebuiltMachine)
 	o.outage("deleted server", deletedServer)
 	o.outage("subnet shadows pods", shadowingSubnet)
@@ -58,6 +60,27 @@ func haltedServer(o *operator) {
 		o.shell.Fix(firstNode, "server "+verb)
 		o.shell.Works(firstNode)
 	}
+}
+
+func unpluggedPort(o *operator) {
+	o.Cloud.SetPortStatus(o.Member("node-1").PortID, "DOWN")
+	o.shell.Fix(firstNode, "server reboot --hard")
+	o.shell.Works(firstNode)
+}
+
+func wrongRouteInWholeList(o *operator) {
+	o.Cloud.SetExtension("extraroute-atomic", false)
+	defer o.Cloud.SetExtension("extraroute-atomic", true)
+	routes := o.Cloud.Router(o.RouterID).Routes
+	for i := range routes {
+		if routes[i].Destination == o.node("node-1").Spec.PodCIDR {
+			routes[i].NextHop = "192.168.11.200"
+		}
+	}
+	o.Cloud.SetRoutes(o.RouterID, routes)
+	o.shell.Fix(firstNode, "gateway=192.168.11.200")
+	o.shell.Works(firstNode)
+	o.shell.Works("node/node-2")
 }
 
 func rebuiltMachine(o *operator) {

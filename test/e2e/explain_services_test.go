@@ -27,12 +27,14 @@ func serviceOutages(o *operator) {
 	o.expose("web", nil, "enable-health-monitor=true")
 	o.shell.Works(web)
 	address := o.Address("web")
+	o.outage("invalid annotation", invalidAnnotation)
 	o.stopController()
 	o.outage("other clients allowed", otherClients)
 	o.outage("load balancer in ERROR", failedBalancer)
 	o.outage("VIP port without its address", changedVIPPort)
 	o.outage("deleted VIP port", deletedVIPPort)
 	o.outage("router without gateway and interface", isolatedRouter)
+	o.outage("security groups", groupOutages)
 	o.outage("parts in ERROR", failedParts)
 	o.Lead(quick...)
 	o.shell.Works(web)
@@ -82,6 +84,13 @@ func (o *operator) wrongSettings() {
 			o.Forget(tt.name)
 		})
 	}
+}
+
+// invalidAnnotation has an editor that corrects the value.
+func invalidAnnotation(o *operator) {
+	o.shell.Run("kubectl annotate --overwrite " + web + " " + shared.Annotation + "enable-health-monitor=maybe")
+	o.shell.With(`KUBE_EDITOR=sed -i 's/: maybe$/: "true"/'`).Fix(web, "edit service web")
+	o.shell.Works(web)
 }
 
 func otherClients(o *operator) {

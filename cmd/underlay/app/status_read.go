@@ -20,6 +20,7 @@ import (
 
 // podNetwork is what carries the packets of pods.
 type podNetwork struct {
+	routeFix explain.RouteCommands
 	ports    []neutron.Port
 	disabled []string
 	routers  []neutron.RouterState
@@ -76,6 +77,7 @@ func (n *podNetwork) read(ctx context.Context, s *clusterState) (err error) {
 		}
 		n.routers, n.present = append(n.routers, router), append(n.present, staticRoutes(&router)...)
 	}
+	n.routeFix = explain.RouteCommandsFor(ctx, s.cloud)
 	if n.disabled, err = s.cloud.DisabledPorts(ctx); err != nil {
 		return fmt.Errorf("list ports: %w", err)
 	}
@@ -90,7 +92,7 @@ func (n *podNetwork) statusOf(node *v1.Node, cidr string) nodeStatus {
 	prefix, _ := netip.ParsePrefix(cidr) // it has a route
 	for i := range n.routers {
 		if _, leads := explain.RouteTo(cidr, own, staticRoutes(&n.routers[i])); leads && one.Mark == "" {
-			one.Mark, one.Fault = routeFault(&n.routers[i], prefix.Masked(), own)
+			one.Mark, one.Fault = routeFault(&n.routers[i], prefix.Masked(), own, n.routeFix)
 		}
 	}
 	if port := n.portAt(node, one.NextHop); port != nil && one.Mark == "" {

@@ -137,7 +137,7 @@ func (b *balancerState) routerFaults(ctx context.Context, subnetID, networkID st
 }
 
 // routeFault returns why packets for a pod CIDR do not arrive although the router has its route, with a word for the table.
-func routeFault(r *neutron.RouterState, cidr netip.Prefix, own map[netip.Addr]bool) (string, fault) {
+func routeFault(r *neutron.RouterState, cidr netip.Prefix, own map[netip.Addr]bool, fix explain.RouteCommands) (string, fault) {
 	if r.Disabled {
 		return "router disabled", disabledRouter(r)
 	}
@@ -147,7 +147,7 @@ func routeFault(r *neutron.RouterState, cidr netip.Prefix, own map[netip.Addr]bo
 		if err == nil && to.Bits() >= cidr.Bits() && cidr.Contains(to.Addr()) && !own[hop.Unmap()] {
 			return "shadowed", fault{
 				"the router sends " + route.Destination + " to " + route.NextHop,
-				text.Commandf("openstack router remove route --route destination=%s,gateway=%s %s", route.Destination, route.NextHop, r.ID),
+				fix.Remove(r.ID, route),
 			}
 		}
 	}
