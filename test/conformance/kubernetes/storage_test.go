@@ -64,7 +64,7 @@ func (c *cluster) deployDriver(b built) {
 	c.kubectl("-n", "kube-system", "patch", "daemonset/csi-cinder-nodeplugin", "--patch",
 		"spec: {template: {spec: {volumes: [{name: config, configMap: {name: limit}}]}}}")
 	c.kubectl("wait", "--for=condition=Established", "customresourcedefinitions", "--all")
-	c.kubectl("apply", "-f", "testdata/capacity-role.yaml", "-f", "testdata/claim-size.yaml", "-f", "testdata/classes.yaml")
+	c.kubectl("apply", "-f", "testdata/capacity-role.yaml", "-f", "testdata/claim-size.yaml", "-f", "testdata/claims-first.yaml", "-f", "testdata/classes.yaml")
 	c.addNodes(slices.Concat(b.Images, b.Options.SidecarImages(), []string{b.Options.DriverImage}), c.sshFiles())
 	c.startSSH()
 	for _, name := range []string{"deployment/csi-cinder-controllerplugin", "daemonset/csi-cinder-nodeplugin", "deployment/snapshot-controller"} {
