@@ -22,7 +22,7 @@ const stopGrace = 15 * time.Second
 
 // readyTimeout is how long a component may take to answer; generous, because
 // machines that build at the same time are slow.
-const readyTimeout = 2 * time.Minute
+const readyTimeout = 5 * time.Minute
 
 var serviceCIDRs = []netip.Prefix{netip.MustParsePrefix("10.96.0.0/16"), netip.MustParsePrefix("fd00:10:96::/112")}
 

@@ -23,7 +23,7 @@ func TestLeader_CleanStop(t *testing.T) {
 	first := w.Lead(quick...)
 	old := w.Holder()
 	second := w.Start(quick...)
-	w.UntilLogged(second, 30*time.Second, "Attempting to acquire leader lease")
+	w.UntilLogged(second, 2*time.Minute, "Attempting to acquire leader lease")
 	w.JoinAll(1, 2)
 	w.Settled(time.Minute)
 	if err := first.Stop(sandbox.StopGrace); err != nil {

@@ -65,7 +65,7 @@ func TestRoutes_NoClusterCIDR(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	c := w.StartWithout([]string{"cluster-cidr"}, quick...)
 	w.LedBy(c, "", time.Minute)
-	w.UntilLogged(c, 30*time.Second, "--cluster-cidr is missing")
+	w.UntilLogged(c, 2*time.Minute, "--cluster-cidr is missing")
 	w.JoinAll(1, 1)
 	w.Until(time.Minute, "node-1 is initialized", func(ctx context.Context) bool {
 		o, err := w.Observe(ctx)

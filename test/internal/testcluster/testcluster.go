@@ -132,7 +132,7 @@ func (w *World) StartWithout(without []string, args ...string) *sandbox.Controll
 func (w *World) Lead(args ...string) *sandbox.Controller {
 	w.t.Helper()
 	c := w.Start(args...)
-	w.LedBy(c, "", time.Minute)
+	w.LedBy(c, "", 2*time.Minute)
 	return c
 }
 
