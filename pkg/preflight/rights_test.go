@@ -1,7 +1,6 @@
 package preflight_test
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
@@ -10,10 +9,10 @@ import (
 )
 
 // loginWith logs in to the same project with exactly these roles.
-func (p *project) loginWith(roles ...string) {
+func (p *project) loginWith(roles ...string) (userID string) {
 	g := &p.Config.Global
 	g.Username = "someone"
-	p.AddUser(simulator.UserSpec{Name: g.Username, Password: g.Password, ProjectName: g.TenantName, Roles: roles})
+	return p.AddUser(simulator.UserSpec{Name: g.Username, Password: g.Password, ProjectName: g.TenantName, Roles: roles}).ID
 }
 
 // neighbor gives another project a network with a router.
@@ -82,9 +81,9 @@ func TestCheck_LegacyRolesHaveTheirFix(t *testing.T) {
 			got := check(t, func(p *project) {
 				p.Cloud = cloudtest.New(simulator.Options{LegacyPolicy: true})
 				p.Config, want = cloudtest.Config(t, p.Cloud), strings.ReplaceAll(tc.want, "PROJECT", p.ProjectID())
-				p.loginWith(strings.Fields(tc.roles)...)
+				want = strings.ReplaceAll(want, "--user ID", "--user "+p.loginWith(strings.Fields(tc.roles)...))
 			})
-			if got = regexp.MustCompile(`--user [0-9a-f]{32}`).ReplaceAllString(got, "--user ID"); strings.Count(got, want) != 1 {
+			if strings.Count(got, want) != 1 {
 				t.Errorf("want %q once, got%s", want, got)
 			}
 		})

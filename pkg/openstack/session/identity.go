@@ -8,7 +8,7 @@ import (
 
 // Identity is what Keystone says about the credentials.
 type Identity struct {
-	// User is the ID.
+	// User is the ID of the user who has the roles: with a trust, the trustor.
 	User string
 	// Project is the ID, or "" for a token without one.
 	Project string
@@ -27,7 +27,7 @@ func (s *Session) Identity(ctx context.Context) (Identity, error) {
 	if err != nil {
 		return Identity{}, err
 	}
-	id := Identity{User: grant.rights.User.ID, Project: grant.project, Delegated: grant.rights.Credential != nil || grant.rights.Trust != nil}
+	id := Identity{User: grant.rights.roleHolder(), Project: grant.project, Delegated: grant.rights.Credential != nil || grant.rights.Trust != nil}
 	for _, role := range grant.rights.Roles {
 		id.Roles = append(id.Roles, strings.ToLower(role.Name))
 	}

@@ -13,7 +13,9 @@ import (
 // rights are what a token allows, as Keystone returns it (keystone/common/render_token.py). They only explain a denial:
 // the services give no reason, and no call is held back because of them.
 type rights struct {
-	Trust *struct{}               `json:"OS-TRUST:trust"`
+	Trust *struct {
+		Trustor struct{ ID string } `json:"trustor_user"`
+	} `json:"OS-TRUST:trust"`
 	User  struct{ ID string }     `json:"user"`
 	Roles []struct{ Name string } `json:"roles"`
 	// Credential is nil unless the token is that of an application credential.
@@ -24,6 +26,15 @@ type rights struct {
 
 // accessRule allows an application credential one kind of call.
 type accessRule struct{ Service, Method, Path string }
+
+// roleHolder returns the ID of the user whose roles the token has. Without impersonation, a trust's token names the
+// trustee as its user, and has roles of the trustor.
+func (r rights) roleHolder() string {
+	if r.Trust != nil {
+		return r.Trust.Trustor.ID
+	}
+	return r.User.ID
+}
 
 // hasRules reports whether access rules limit the token.
 func (r rights) hasRules() bool { return r.Credential != nil && len(r.Credential.Rules) > 0 }
