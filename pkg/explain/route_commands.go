@@ -8,7 +8,8 @@ import (
 	"underlay/pkg/routes"
 )
 
-// RouteCommands words changes of a router's routes. The zero value is for a cloud with extraroute-atomic.
+// RouteCommands builds the openstack commands that change a router's routes. The zero value is for a cloud with
+// extraroute-atomic.
 type RouteCommands struct{ wholeList bool }
 
 // RouteCommandsFor returns those that a cloud accepts, or the zero value if its extensions cannot be read.

@@ -75,7 +75,8 @@ func (n *nova) act(r *request, s *server) response {
 	return novaError(http.StatusBadRequest, "There is no such action")
 }
 
-// rebooted applies the side effects of a reboot. A hard one plugs the server's ports again.
+// rebooted applies the side effects of a reboot. A hard one plugs the server's ports again
+// (_hard_reboot in nova/virt/libvirt/driver.py); the host's network agent is assumed to work.
 func (n *nova) rebooted(s *server, raw json.RawMessage) {
 	n.dropDanglingVolumes(s)
 	var reboot struct{ Type string }
