@@ -26,19 +26,38 @@ const cloud = "UNDERLAY_OPENSTACK"
 // Take waits for a project that no other test has. It is held until release is called or the
 // process ends. OS_PROJECT_NAME is the last choice.
 func Take(ctx context.Context) (name string, release func(), err error) {
+	name, release, err = lockOne(ctx, "projects", append(strings.Fields(os.Getenv(more)), os.Getenv("OS_PROJECT_NAME")))
+	if err != nil {
+		return "", nil, fmt.Errorf("take a project that no other test has: %w", err)
+	}
+	return name, release, nil
+}
+
+// LockUser waits until no other test has locked the user, whom all projects share. Hold it while
+// an application credential is created: of two with the same new access rule at the same time, Keystone
+// refuses the second with 409 (application_credential/backends/sql.py, create_application_credential).
+func LockUser(ctx context.Context) (release func(), err error) {
+	if _, release, err = lockOne(ctx, "users", []string{os.Getenv("OS_USERNAME")}); err != nil {
+		return nil, fmt.Errorf("lock the user: %w", err)
+	}
+	return release, nil
+}
+
+// lockOne waits until one of the names of a kind is free on the cloud, and locks the first that is.
+func lockOne(ctx context.Context, kind string, names []string) (name string, release func(), err error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return "", nil, fmt.Errorf("take a project: %w", err)
+		return "", nil, err
 	}
-	dir := filepath.Join(cache, "underlay", "projects", url.PathEscape(os.Getenv(cloud)))
+	dir := filepath.Join(cache, "underlay", kind, url.PathEscape(os.Getenv(cloud)))
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return "", nil, fmt.Errorf("take a project: %w", err)
+		return "", nil, err
 	}
 	for {
-		for _, name := range append(strings.Fields(os.Getenv(more)), os.Getenv("OS_PROJECT_NAME")) {
+		for _, name := range names {
 			lock, err := os.Create(filepath.Join(dir, url.PathEscape(name)+".lock"))
 			if err != nil {
-				return "", nil, fmt.Errorf("take the project %s: %w", name, err)
+				return "", nil, err
 			}
 			err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 			if err == nil {
@@ -46,11 +65,11 @@ func Take(ctx context.Context) (name string, release func(), err error) {
 			}
 			_ = lock.Close()
 			if !errors.Is(err, unix.EWOULDBLOCK) {
-				return "", nil, fmt.Errorf("take the project %s: %w", name, err)
+				return "", nil, fmt.Errorf("lock %s: %w", lock.Name(), err)
 			}
 		}
 		if err := poll.Sleep(ctx, time.Second); err != nil {
-			return "", nil, fmt.Errorf("wait for a project that no other test has: %w", err)
+			return "", nil, err
 		}
 	}
 }

@@ -39,3 +39,34 @@ func TestProject_Exclusive(t *testing.T) {
 		take("other")()
 	})
 }
+
+func TestLockUser_Exclusive(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("XDG_CACHE_HOME", "")
+	t.Setenv("OS_PROJECT_NAME", "demo")
+	t.Setenv("OS_USERNAME", "demo")
+	t.Setenv(more, "")
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		_, project, err := Take(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer project()
+		first, err := LockUser(ctx)
+		if err != nil {
+			t.Fatalf("beside a project of the same name: %v", err)
+		}
+		began := time.Now()
+		time.AfterFunc(time.Minute, first)
+		second, err := LockUser(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		second()
+		if waited := time.Since(began); waited < time.Minute {
+			t.Errorf("locked again after %s, while the first lock was held for a minute", waited)
+		}
+	})
+}

@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	simulator "underlay/sandbox/openstack"
+	"underlay/test/internal/project"
 	"underlay/test/internal/proxy"
 )
 
@@ -43,11 +43,6 @@ func rulesOf(t *testing.T, name string) (rules []accessRule) {
 // credential is an application credential.
 type credential struct{ ID, Secret string }
 
-// oneCredential is held while one is made: of two with the same new rule, made at the
-// same time for one user, Keystone refuses the second with 409 (keystone,
-// application_credential/backends/sql.py, create_application_credential).
-var oneCredential sync.Mutex
-
 // credential makes one that may do what the rules list, and nothing else. It goes
 // with the test.
 func (on *tenant) credential(t *testing.T, rules []accessRule) credential {
@@ -57,11 +52,12 @@ func (on *tenant) credential(t *testing.T, rules []accessRule) credential {
 	}
 	all := "/users/" + on.client.UserID + "/application_credentials"
 	wanted := object{"name": fmt.Sprintf("scenario-%d", time.Now().UnixNano()), "access_rules": rules}
-	func() {
-		oneCredential.Lock()
-		defer oneCredential.Unlock()
-		on.must(t, http.MethodPost, "identity", all, object{"application_credential": wanted}, &created)
-	}()
+	release, err := project.LockUser(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer release()
+	on.must(t, http.MethodPost, "identity", all, object{"application_credential": wanted}, &created)
 	t.Cleanup(func() {
 		if err := on.client.Do(context.Background(), http.MethodDelete, "identity", all+"/"+created.Credential.ID, nil, nil); err != nil {
 			t.Errorf("clean up: %v", err)
