@@ -12,8 +12,9 @@ import (
 // deleteService removes everything of the Service, the load balancer first: if
 // Octavia refuses the deletion, the Service keeps its address.
 func (v *view) deleteService() []step.Step {
-	early := func(b *tree.Balancer) bool { // need not wait for a repair
-		return v.balancer != nil && v.balancer.Provisioning == tree.Failed && !v.deletesBalancer() && b.Provisioning != tree.Failed
+	early := func(b *tree.Balancer) bool { // need not wait for a repair; a dead amphora shows only in the parts
+		return v.balancer != nil && !v.deletesBalancer() && b.Provisioning != tree.Failed &&
+			(v.balancer.Provisioning == tree.Failed || len(v.balancer.Unsettled()) > 0 && len(b.Unsettled()) == 0)
 	}
 	return slices.Concat(v.removeFromFormer(early), v.removeFromBalancer("no Service uses it any more"), v.dropAddresses(), v.pruneSecurityGroups(),
 		v.removeFromFormer(func(b *tree.Balancer) bool { return !early(b) }))

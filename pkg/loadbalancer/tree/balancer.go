@@ -127,11 +127,10 @@ const (
 
 // Listener finds the listener at a key, or nil. It relies on the order of Listeners.
 func (b *Balancer) Listener(key Key) *Listener {
-	i, found := sort.Find(len(b.Listeners), func(i int) int { return key.Compare(b.Listeners[i].Key()) })
-	if !found {
-		return nil
+	if i, found := sort.Find(len(b.Listeners), func(i int) int { return key.Compare(b.Listeners[i].Key()) }); found {
+		return &b.Listeners[i]
 	}
-	return &b.Listeners[i]
+	return nil
 }
 
 // Serves reports whether the load balancer still passes traffic, even if Octavia's last operation failed.
