@@ -94,6 +94,23 @@ func TestIsolation_SharedLoadBalancerIsDeleted(t *testing.T) {
 	}
 }
 
+// Without their owner, one guest recreates an internal load balancer, and the other follows it there.
+func TestIsolation_InternalGuestsStayTogether(t *testing.T) {
+	life(t, 1, []string{"max-shared-lb=3"}, internal, func(t *testing.T, w *fixture, _ *process) {
+		w.share("api", internal, tcp(81))
+		w.share("db", internal, tcp(82))
+		w.settle(time.Minute)
+		shared := w.balancer("web")
+		w.delete("web")
+		pass(2 * time.Minute)
+		w.cloud.DeleteLoadBalancer(shared.ID)
+		pass(5 * time.Minute)
+		if got := len(w.balancer("api").Listeners); got != 2 || w.shows("api") != shared.VIPAddress || w.shows("db") != shared.VIPAddress {
+			t.Errorf("%d listeners; the guests show %s and %s, want both at %s", got, w.shows("api"), w.shows("db"), shared.VIPAddress)
+		}
+	})
+}
+
 // A kept floating IP moves to whoever asks for it, unless the operator confines it to its namespace.
 func TestIsolation_KeptFloatingIP(t *testing.T) {
 	for conf, moves := range map[string]bool{"": true, "restrict=addresses": false} {

@@ -114,7 +114,7 @@ func Served(service *v1.Service) bool {
 	return len(service.Status.LoadBalancer.Ingress) > 0 || service.Annotations[spec.LoadBalancerAddress] != ""
 }
 
-// Candidates returns the load balancers whose parts Of needs for the Service.
+// Candidates returns the load balancers whose parts Of needs for the Service. It does not read Input.Services.
 func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
 	a := newAssigner(in, service)
 	lost := a.named != "" && a.balancer(a.named) == nil
@@ -122,7 +122,7 @@ func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
 		a.claim = a.claimOf(service)
 	}
 	return lists.Filter(in.Balancers, func(b *tree.Balancer) bool {
-		concerns := a.hasName(b) || slices.ContainsFunc(b.Tags, a.mayBeName) || lost && a.succeeds(b)
+		concerns := a.hasName(b) || slices.ContainsFunc(b.Tags, a.mayBeName) || lost && a.maySucceed(b)
 		return b.ID == a.named || concerns && !a.foreign(b)
 	})
 }

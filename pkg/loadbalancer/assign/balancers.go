@@ -155,13 +155,18 @@ func (a *assigner) successor() *tree.Balancer {
 	return nil
 }
 
-// succeeds reports whether a load balancer replaces one that the Service shared: it was created for the same Service,
-// or has the address while no owner is left to recreate that. A private address may have gone to a stranger.
+// maySucceed reports whether a load balancer has the owner or the address of one that the Service shared.
+func (a *assigner) maySucceed(b *tree.Balancer) bool {
+	return a.claim.SharedWith != "" && len(a.service.Status.LoadBalancer.Ingress) > 0 && a.marked(b) && b.Provisioning != tree.PendingDelete &&
+		(a.sameOwner(b) || a.claim.Recorded && a.hasAddress(b, a.claim.Shown))
+}
+
+// succeeds reports whether a load balancer replaces one that the Service shared. The address counts only while no owner is
+// left to recreate that, and a private one, which may have gone to a stranger, only where another guest has it.
 func (a *assigner) succeeds(b *tree.Balancer) bool {
-	if a.claim.SharedWith == "" || len(a.service.Status.LoadBalancer.Ingress) == 0 || !a.marked(b) || b.Provisioning == tree.PendingDelete {
-		return false
-	}
-	return a.sameOwner(b) || a.claim.Recorded && a.hasAddress(b, a.claim.Shown) && (!b.HasVIP(a.claim.Shown) || !a.public(b)) && a.leader() != a.serviceNamed(a.claim.SharedWith)
+	s := a.serviceNamed(b.Name)
+	stranger := b.HasVIP(a.claim.Shown) && (a.public(b) || s == nil || spec.BalancerID(s) != a.named && a.claimOf(s).Replaces != a.named)
+	return a.maySucceed(b) && (a.sameOwner(b) || !stranger && a.leader() != a.serviceNamed(a.claim.SharedWith))
 }
 
 // sameOwner reports whether a load balancer was created for the same Service as the one that this Service shared.

@@ -29,6 +29,8 @@ type Claim struct {
 	Recorded bool
 	// SharedWith is the name of the load balancer that it shared at its last reconcile, or "".
 	SharedWith string
+	// Replaces is the id of a load balancer that it shared and has recreated as its own, or "".
+	Replaces string
 }
 
 // ClaimOf reads the claim of in.Service. It needs neither nodes nor pods.
@@ -37,7 +39,7 @@ func ClaimOf(in Input) Claim {
 	intent, err := Read(in)
 	c := Claim{
 		Valid: err == nil, Internal: intent.internal, FloatingIP: intent.floating.address.value, VIP: intent.vip.addresses[v1.IPv4Protocol].value,
-		PortID: intent.vip.port.value, Shown: intent.knownAddresses[v1.IPv4Protocol], SharedWith: intent.lastApplied[sharedWith],
+		PortID: intent.vip.port.value, Shown: intent.knownAddresses[v1.IPv4Protocol], SharedWith: intent.lastApplied[sharedWith], Replaces: intent.lastApplied[replaces],
 	}
 	if len(in.Service.Status.LoadBalancer.Ingress) > 0 { // a copy has the annotations, too
 		c.HadPortID, c.Recorded = intent.lastApplied[portID], c.Shown == in.Service.Annotations[LoadBalancerAddress]

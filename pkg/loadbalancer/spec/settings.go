@@ -87,8 +87,8 @@ func (intent *Intent) memberSubnetChanged() bool {
 	return intent.lastApplied != nil && intent.lastApplied[memberSubnetID] != intent.vip.memberSetting.value
 }
 
-// sharedWith records the name of the load balancer that a Service shares.
-const sharedWith = "shared-with"
+// sharedWith records the name of the load balancer that a Service shares, replaces the id of a shared one that it has recreated.
+const sharedWith, replaces = "shared-with", "replaces"
 
 // Settings is what the annotation LoadBalancerSettings is to say after a reconcile. Unless that was complete, the
 // settings that are still to be reset stay in it.
@@ -101,6 +101,11 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 		all[sharedWith] = actual.Balancer.Label()
 	}
 	if actual.Balancer != nil && actual.Owned {
+		if id := intent.lastApplied[replaces]; id != "" {
+			all[replaces] = id
+		} else if actual.MissingID != "" && intent.lastApplied[sharedWith] != "" {
+			all[replaces] = actual.MissingID
+		}
 		for _, p := range intent.immutableSettings(actual) {
 			if p.actual != "" && (p.wanted.value == p.actual || intent.lastApplied[p.name] == p.actual) {
 				all[p.name] = p.actual
