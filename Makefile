@@ -87,9 +87,9 @@ test: kubernetes ## The quick tests, the same on every machine: no root, no clou
 	@echo 'Skipped tests are large, or need root or a program: .ci/run runs them.'
 # Each part of test-full runs alone too. Its lists run beside each other; the parts of the first take turns at one test bed.
 PARTS := test-on-amphorae test-l3agent test-verify test-handover test-on-ml2 test-on-ovn \
-	| test-guides test-storage test-release test-zed test-sanity explore | test test-unit test-race test-e2e test-simulator test-install test-kubernetes
+	| test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed test test-unit test-race | explore
 test-full: ## Every part below, and a long exploration; installs what they need (root on Debian)
-	hack/packages buildah:buildah busybox:busybox curl:curl dropbear:dropbear-bin nc.openbsd:netcat-openbsd wget:wget
+	hack/packages buildah:buildah busybox:busybox chromium:chromium curl:curl dropbear:dropbear-bin nc.openbsd:netcat-openbsd wget:wget
 	CI=true TIME=$(or $(TIME),30m) hack/parts '$(PARTS)'
 # Processes of one thread, one more than there are cores, cost less than processes of many threads.
 # Outside of CI, packages whose tests need disks are exempt from the minimum.
@@ -125,7 +125,7 @@ test-contract: ## What we rely on of OpenStack: the simulator, and the cloud of 
 test-openstack: ## Scenarios on the simulator and the cloud of openstack.env (SHORT=1: each on one, few nodes)
 	$(LAB) $(if $(SHORT),-short) ./test/openstack/scenario
 test-nodes: ## Real kubelets, pods and packets, on the cloud of openstack.env or the simulator (root)
-	$(LAB) -p 1 -skip 'Release_|Flannel|OVN|L3Agent' ./test/nodes ./test/internal/cmd/nodesctl
+	$(LAB) -p 1 -timeout 60m -skip 'Release_|Flannel|OVN|L3Agent' ./test/nodes ./test/internal/cmd/nodesctl
 test-dataplane: ## The same nodes move from flannel to routes, and lose no packet (root)
 	$(LAB) -run Flannel ./test/nodes
 test-neutron: ## What depends on Neutron's plugin, on the cloud of openstack.env (root)
@@ -142,7 +142,7 @@ test-amphora: ## Requests through real amphorae; starts an OpenStack unless one 
 test-handover: ## An address and a volume move between two clusters; starts an OpenStack unless one is up (root)
 	UNDERLAY_HANDOVER=yes $(TESTBED) -with ovn,octavia,cinder -loop-devices run $(LAB) -run '^TestHandover_' ./test/openstack/ovn
 test-on-ovn: ## Starts an OpenStack with OVN and all services for the parts that use a cloud (root)
-	$(TESTBED) -with ovn,octavia,barbican,cinder -loop-devices run hack/parts test-contract test-openstack test-ovn test-nodes test-dataplane
+	$(TESTBED) -with ovn,octavia,barbican,cinder -loop-devices run hack/parts test-contract 'test-ovn test-openstack | test-nodes' test-dataplane
 test-on-amphorae: ## Starts an OpenStack with real amphorae for test-amphora and test-services (root)
 	$(TESTBED) -with ovn,octavia,barbican,amphora run hack/parts 'test-amphora | test-services'
 test-on-ml2: ## Starts an OpenStack without OVN for test-neutron (root)
