@@ -84,7 +84,7 @@ test: kubernetes ## The quick tests, the same on every machine: no root, no clou
 	@$(NO_CLOUD) UNDERLAY_WITHOUT=all $(SUMMARY) --hide-summary=skipped --raw-command -- bash -c "status=0; \
 		go test -json $(call flags,300) -short -count=1 -p 3 ./test/e2e $(filter-out $(RACED),$(UNIT)) || status=1; \
 		CGO_ENABLED=1 go test -json $(call flags,300) -short -race $(RACED) && exit \$$status"
-	@echo 'Skipped tests are large, or need root or a program: .ci/run runs them.'
+	@echo 'Skipped tests are large, or need root or a program: make test-full runs them.'
 # Each part of test-full runs alone too. Its lists run beside each other; the parts of the first take turns at one test bed.
 PARTS := test-on-amphorae test-l3agent test-verify test-handover test-on-ml2 test-on-ovn \
 	| test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed test test-unit test-race | explore
