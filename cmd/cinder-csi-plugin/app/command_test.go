@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	logsapi "k8s.io/component-base/logs/api/v1"
 
+	"underlay/internal/testing/disk"
 	"underlay/pkg/config"
 	"underlay/pkg/volumes/cluster"
 	simulator "underlay/sandbox/openstack"
@@ -29,6 +30,7 @@ import (
 
 // The tests run several commands in one process, all of which log alike.
 func TestMain(m *testing.M) {
+	disk.Isolate()
 	logsapi.ReapplyHandling = logsapi.ReapplyHandlingIgnoreUnchanged
 	os.Exit(m.Run())
 }

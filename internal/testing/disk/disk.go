@@ -19,6 +19,8 @@ func Lacks() []string {
 	var lacks []string
 	if os.Geteuid() != 0 {
 		lacks = append(lacks, "root")
+	} else if errNotIsolated != nil {
+		lacks = append(lacks, fmt.Sprintf("a private mount namespace (%v)", errNotIsolated))
 	}
 	if _, err := os.Stat("/dev/loop-control"); err != nil {
 		lacks = append(lacks, "loop devices (/dev/loop-control)")

@@ -1,0 +1,13 @@
+package mount_test
+
+import (
+	"os"
+	"testing"
+
+	"underlay/internal/testing/disk"
+)
+
+func TestMain(m *testing.M) {
+	disk.Isolate()
+	os.Exit(m.Run())
+}
