@@ -66,7 +66,7 @@ func (seen *observation) problem() error {
 }
 
 // essentials are plan.Essentials on the load balancer that serves the Service: until its new one exists, a former one.
-func (seen *observation) essentials() []step.Step {
+func (seen *observation) essentials() (closing, members []step.Step) {
 	actual := seen.actual
 	if actual.Balancer == nil && len(actual.Former) > 0 {
 		actual.Balancer = &actual.Former[0]

@@ -73,7 +73,7 @@ func (r *reconcile) preview(ctx context.Context) Preview {
 	if p.Err = seen.problem(); seen.plannable() {
 		p.Steps = plan.Plan(seen.desired, seen.actual)
 	} else {
-		p.Steps = seen.essentials()
+		p.Steps = slices.Concat(seen.essentials())
 	}
 	return p
 }

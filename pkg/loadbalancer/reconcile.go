@@ -252,7 +252,10 @@ func (r *reconcile) decide(ctx context.Context, seen *observation) ([]step.Step,
 	if len(steps) > 0 || failure == nil {
 		return steps, failure
 	}
-	steps, _ = plan.Runnable(seen.essentials(), &seen.actual, r.held)
+	closing, members := seen.essentials()
+	if steps, _ = plan.Runnable(closing, &seen.actual, r.held); len(steps) == 0 {
+		steps, _ = plan.Runnable(members, &seen.actual, r.held)
+	}
 	return steps, failure
 }
 

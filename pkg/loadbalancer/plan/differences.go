@@ -46,7 +46,7 @@ func changedSet(d *differences, name string, desired, actual []string) []string 
 	return changedList(d, name, lists.Unique(desired), lists.Unique(actual))
 }
 
-// listenerChange is what to write so that actual becomes desired.
+// listenerChange is what to write so that actual becomes desired, except the allowed CIDRs: they are a step of their own.
 func listenerChange(d *differences, desired, actual *tree.ListenerSettings) tree.ListenerSettings {
 	c := tree.ListenerSettings{
 		ConnectionLimit:        changed(d, "connection limit", desired.ConnectionLimit, actual.ConnectionLimit),
@@ -54,7 +54,6 @@ func listenerChange(d *differences, desired, actual *tree.ListenerSettings) tree
 		TimeoutMemberConnect:   changed(d, "member connect timeout", desired.TimeoutMemberConnect, actual.TimeoutMemberConnect),
 		TimeoutMemberData:      changed(d, "member timeout", desired.TimeoutMemberData, actual.TimeoutMemberData),
 		TimeoutTCPInspect:      changed(d, "inspect timeout", desired.TimeoutTCPInspect, actual.TimeoutTCPInspect),
-		AllowedCIDRs:           changedSet(d, "allowed CIDRs", desired.AllowedCIDRs, actual.AllowedCIDRs),
 		DefaultTLSContainerRef: changed(d, "certificate", desired.DefaultTLSContainerRef, actual.DefaultTLSContainerRef),
 		SNIContainerRefs:       changedSet(d, "SNI certificates", desired.SNIContainerRefs, actual.SNIContainerRefs),
 		TLSVersions:            changedSet(d, "TLS versions", desired.TLSVersions, actual.TLSVersions),

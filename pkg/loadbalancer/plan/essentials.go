@@ -13,11 +13,11 @@ type Certain struct{ Members, Ranges bool }
 
 // Essentials lists the steps that must not wait for a setting that is invalid, or that the cloud refuses: the members
 // follow the nodes and pods, and what the Service no longer wants open is closed, also on a load balancer that it
-// has yet to leave. Everything else stays as it is.
-func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) []step.Step {
+// has yet to leave. Everything else stays as it is. closing comes first, but members do not wait if it fails.
+func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) (closing, members []step.Step) {
 	v := newView(desired, actual)
 	if v.balancer == nil || desired.Gone {
-		return v.inherit()
+		return v.inherit(), nil
 	}
 	var address []step.Step
 	if current := v.currentAddress(); desired.FloatingIP == nil && current != nil {
@@ -27,11 +27,11 @@ func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) []ste
 	desired.SecurityGroup = nil // it is the same for all
 	for i := range v.actual.Former {
 		if former := &v.actual.Former[i]; former.ID != v.balancer.ID && !v.exposes(former) {
-			its, closing := newView(desired, tree.Actual{Balancer: former, Aliases: actual.Aliases}).follow(certain)
-			ranges = slices.Concat(ranges, closing, its)
+			itsMembers, itsRanges := newView(desired, tree.Actual{Balancer: former, Aliases: actual.Aliases}).follow(certain)
+			members, ranges = append(members, itsMembers...), append(ranges, itsRanges...)
 		}
 	}
-	return slices.Concat(members, v.inherit(), address, v.removeFromFormer(v.exposes), ranges)
+	return slices.Concat(v.inherit(), address, v.removeFromFormer(v.exposes), ranges), members
 }
 
 // follow returns the essentials of one load balancer.
@@ -41,7 +41,7 @@ func (v *view) follow(certain Certain) (members, ranges []step.Step) {
 		members = v.followNodes()
 	}
 	if certain.Ranges && usable {
-		ranges = slices.Concat(v.closeListeners(), v.closeRules())
+		ranges = slices.Concat(v.closeListeners(), v.updateRules())
 	}
 	return members, ranges
 }
@@ -114,21 +114,4 @@ func (v *view) closeListeners() []step.Step {
 		}
 	}
 	return steps
-}
-
-// closeRules writes the rules of the managed group, which are the source ranges where the provider keeps the clients'
-// addresses. Those of ports that the Service no longer has stay.
-func (v *view) closeRules() []step.Step {
-	group := v.managedGroups().keep
-	if group == nil {
-		return nil
-	}
-	ports := map[int]bool{}
-	for _, rule := range v.desired.SecurityGroup.Rules {
-		ports[rule.PortMin] = true
-	}
-	return slices.DeleteFunc(slices.Concat(v.ensureSecurityGroup(), v.dropRules(group)), func(s step.Step) bool {
-		drop, drops := s.(DeleteRule)
-		return !step.Is[CreateRules](s) && (!drops || !ports[drop.Rule.PortMin])
-	})
 }

@@ -154,7 +154,7 @@ func TestEssentials(t *testing.T) {
 		w.reach(t, s.desired())
 		c.change(s)
 		var got []string
-		for _, s := range plan.Essentials(s.desired(), w.observe(s.desired()), c.certain) {
+		for _, s := range slices.Concat(plan.Essentials(s.desired(), w.observe(s.desired()), c.certain)) {
 			got = append(got, reflect.TypeOf(s).Name())
 		}
 		if strings.Join(got, " ") != c.want {

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -38,27 +39,42 @@ func (v *view) managedGroups() managedGroups {
 	return m
 }
 
-// ensureSecurityGroup lets the load balancer reach the nodes: it creates the group and
-// its rules, and adds it to the ports.
-func (v *view) ensureSecurityGroup() []step.Step {
+// updateRules gives an existing group the rules that it lacks. With the provider ovn they are the source ranges, so the
+// rules that they replace go at once.
+func (v *view) updateRules() []step.Step {
+	group := v.managedGroups().keep
+	if group == nil {
+		return nil
+	}
+	sources, _ := v.dropRules(group)
+	return append(v.createRules(group), sources...)
+}
+
+// createRules adds the rules that a group lacks.
+func (v *view) createRules(group *tree.SecurityGroup) []step.Step {
+	lacking := sets.New(v.desired.SecurityGroup.Rules...)
+	for i := range group.Rules {
+		lacking.Delete(group.Rules[i].RuleMatch)
+	}
+	if len(lacking) == 0 {
+		return nil
+	}
+	return []step.Step{CreateRules{Group: GroupRef{ID: group.ID}, Description: v.desired.Cluster.Tag(), Rules: slices.SortedFunc(maps.Keys(lacking), tree.RuleMatch.Compare)}}
+}
+
+// ensureSecurityGroup lets the load balancer reach the nodes: it creates a missing group with its rules, and adds the
+// group to the ports.
+func (v *view) ensureSecurityGroup() (steps []step.Step) {
 	intent := v.desired.SecurityGroup
 	if intent == nil {
 		return nil
 	}
-	var steps []step.Step
-	groups := v.managedGroups()
-	ref, lacking := GroupRef{}, sets.New(intent.Rules...)
+	groups, ref := v.managedGroups(), GroupRef{}
 	if groups.keep == nil {
 		steps = append(steps, CreateSecurityGroup{Name: intent.Name, Description: intent.Description, Stateless: ptr.Deref(intent.Stateless, false)})
+		steps = append(steps, v.createRules(&tree.SecurityGroup{})...)
 	} else {
 		ref.ID = groups.keep.ID
-		for i := range groups.keep.Rules {
-			lacking.Delete(groups.keep.Rules[i].RuleMatch)
-		}
-	}
-	if missing := lacking.UnsortedList(); len(missing) > 0 {
-		slices.SortFunc(missing, tree.RuleMatch.Compare)
-		steps = append(steps, CreateRules{Group: ref, Description: v.desired.Cluster.Tag(), Rules: missing})
 	}
 	for _, p := range lists.Pointers(v.actual.Ports) {
 		if groups.missingOn(p) {
@@ -89,7 +105,8 @@ func (v *view) pruneSecurityGroups() []step.Step {
 		}
 	}
 	if groups.keep != nil {
-		steps = append(steps, v.dropRules(groups.keep)...)
+		_, others := v.dropRules(groups.keep)
+		steps = append(steps, others...)
 	}
 	for _, g := range groups.own {
 		if g != groups.keep {
@@ -113,21 +130,26 @@ func (m managedGroups) unwantedOn(p *tree.Port) []string {
 
 // dropRules removes rules of ours that are not wanted: those marked by us and,
 // in a group of openstack-cloud-controller-manager, the unmarked ingress rules
-// of one port. Rules that people added stay.
-func (v *view) dropRules(group *tree.SecurityGroup) []step.Step {
+// of one port. Rules that people added stay. sources are those that admit former
+// clients to a port that the Service still has.
+func (v *view) dropRules(group *tree.SecurityGroup) (sources, others []step.Step) {
+	ports := sets.New(lists.Map(v.desired.SecurityGroup.Rules, func(r tree.RuleMatch) int { return r.PortMin })...)
 	wanted := sets.New(v.desired.SecurityGroup.Rules...)
 	rules := slices.DeleteFunc(slices.Clone(group.Rules), func(r tree.Rule) bool { return wanted.Has(r.RuleMatch) })
 	slices.SortFunc(rules, func(x, y tree.Rule) int { return cmp.Or(x.Compare(y.RuleMatch), cmp.Compare(x.ID, y.ID)) })
+	keepsClients := v.desired.Capabilities.Provider == tree.OVN || v.balancer != nil && v.balancer.Provider == tree.OVN
 	adopted := !owner.HasClusterMark(group.Description)
-	var steps []step.Step
 	for _, r := range rules {
 		ours := v.desired.Cluster.IsTag(r.Description) ||
 			adopted && r.Description == "" && r.Direction == "ingress" && r.PortMin != 0 && r.PortMin == r.PortMax
-		if ours {
-			steps = append(steps, DeleteRule{ID: r.ID, Rule: r.RuleMatch})
+		switch drop := (DeleteRule{ID: r.ID, Rule: r.RuleMatch}); {
+		case ours && keepsClients && ports.Has(r.PortMin):
+			sources = append(sources, drop)
+		case ours:
+			others = append(others, drop)
 		}
 	}
-	return steps
+	return sources, others
 }
 
 // groupRank is highest for the group on most ports, then for the one with most rules.

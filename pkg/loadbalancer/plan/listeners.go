@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -18,19 +19,23 @@ func (v *view) ensureListeners() []step.Step {
 			continue // owned by another Service: Check reports it
 		}
 		pool, ref := v.ensurePool(want)
-		listener := v.ensureListener(want, at, ref)
-		if len(listener) == 1 && restricts(listener[0]) && at.Provisioning != tree.Failed {
-			pool, listener = listener, pool // new members are for the new clients only
-		}
-		steps = append(append(steps, pool...), listener...)
+		steps = append(append(steps, pool...), v.ensureListener(want, at, ref)...)
 	}
 	return steps
 }
 
-// restricts reports whether a step writes the allowed CIDRs of a listener that keeps its pool.
-func restricts(s step.Step) bool {
-	update, ok := s.(UpdateListener)
-	return ok && update.Pool == nil && update.Settings.AllowedCIDRs != nil
+// updateAllowedCIDRs writes the source ranges of the ports that stay. A listener in ERROR gets them with its repair.
+func (v *view) updateAllowedCIDRs() (steps []step.Step) {
+	for _, want := range lists.Pointers(v.desired.Balancer.Listeners) {
+		at, d := v.balancer.Listener(want.Key()), differences{}
+		if at == nil || !v.usable(at) || at.Provisioning == tree.Failed || v.neverCreated.Has(at.ID) {
+			continue
+		}
+		if allowed := changedSet(&d, "allowed CIDRs", want.Settings.AllowedCIDRs, at.Settings.AllowedCIDRs); allowed != nil {
+			steps = append(steps, UpdateListener{ID: at.ID, Key: at.Key(), Settings: tree.ListenerSettings{AllowedCIDRs: allowed}, Why: d.why()})
+		}
+	}
+	return steps
 }
 
 // ensureListener creates or updates the listener of an existing pool.

@@ -8,9 +8,9 @@ import (
 )
 
 // Plan lists the steps from actual to desired. Their order opens nothing too early and keeps traffic flowing: a floating
-// IP is removed first and attached last, rules that allow traffic come before whatever sends it, members before their
-// listeners, and nothing is deleted before its replacement. A new load balancer is requested first, because it takes
-// longest.
+// IP is removed first and attached last, source ranges come before whatever restores traffic, rules that allow traffic
+// before whatever sends it, members before their listeners, and nothing is deleted before its replacement. A new load
+// balancer is requested first, because it takes longest.
 //
 // What Check objects to is left alone; the rest of the plan stands. A nil
 // desired value is left as it is; a nil actual value is taken as equal.
@@ -34,10 +34,10 @@ func (v *view) steps() []step.Step {
 		opening = v.planFloatingIP()
 	}
 	if v.needsCreate() {
-		return slices.Concat(first, closing, v.makeBalancer(), opening, v.describePort(), v.ensureSecurityGroup(), v.makeParts(), v.pruneSecurityGroups(), last)
+		return slices.Concat(first, closing, v.makeBalancer(), v.updateRules(), opening, v.describePort(), v.ensureSecurityGroup(), v.makeParts(), v.pruneSecurityGroups(), last)
 	}
-	return slices.Concat(first, closing, v.failover(), v.ensureSecurityGroup(), v.changeBalancer(), v.ensureListeners(),
-		v.dropParts(), v.pruneSecurityGroups(), opening, v.describePort(), last)
+	return slices.Concat(first, closing, v.failover(), v.changeBalancer(), v.updateAllowedCIDRs(), v.updateRules(),
+		v.ensureSecurityGroup(), v.ensureListeners(), v.dropParts(), v.pruneSecurityGroups(), opening, v.describePort(), last)
 }
 
 // exposes reports whether a Service that has become internal is still known by a floating IP of the load balancer.

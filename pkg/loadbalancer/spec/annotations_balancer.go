@@ -45,7 +45,7 @@ var (
 	_ = balancerGroup.declare(Annotation{Name: "load-balancer-address", Kind: Text, Upstream: true, Written: true,
 		Meaning: "The address of the Service, written by the controller for other programs."})
 	_ = balancerGroup.declare(Annotation{Name: "load-balancer-settings", Kind: Text, Written: true,
-		Meaning: "The settings last applied to the load balancer. The controller writes it so that it can reset a removed setting to its default."})
+		Meaning: "The settings last applied to the load balancer, and how the Service shares it. The controller writes it so that it can reset a removed setting to its default."})
 	provider = balancerGroup.declare(Annotation{Name: "lb-provider", Kind: Text, MaxLength: 64, Default: "class, `lb-provider`",
 		Meaning: "Octavia provider driver. Applies only when the load balancer is created."})
 	flavorID = balancerGroup.declare(Annotation{Name: "flavor-id", Kind: UUID, Default: "class, `flavor-id`", Upstream: true, Needs: "Octavia 2.6, not `ovn`",

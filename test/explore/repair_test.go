@@ -1,0 +1,27 @@
+package explore
+
+import (
+	"fmt"
+	"testing"
+)
+
+// While the controller is down, a load balancer stops serving and its Service is closed to some clients. The repair must
+// not let them back in.
+func TestRepair_NarrowsFirst(t *testing.T) {
+	for _, provider := range []string{"amphora", "ovn"} {
+		for _, damage := range []string{"unbind-group", "delete-group", "delete-members", "delete-listener", "delete-balancer", "detach-ip"} {
+			for _, edit := range []string{"ranges=a", "ranges=a proxy=v2", "ranges=a ports=8080", "ranges=a timeout=soon", "internal=true timeout=soon"} {
+				t.Run(provider+" "+damage+" "+edit, func(t *testing.T) {
+					replay(t, fmt.Sprintf(`
+						%s groups
+						create shop/web
+						wait 30s
+						stop
+						hand shop/web %s
+						edit shop/web %s
+						wait 5m`, provider, damage, edit))
+				})
+			}
+		}
+	}
+}
