@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/testing/skip"
+	simulator "underlay/sandbox/openstack"
 )
 
 // A served Service with invalid settings stays as it is, except that its members follow the nodes: otherwise replacing
@@ -56,6 +57,23 @@ func TestInvalidService_FollowsNodes(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestRefusedSourceRanges_MembersFollowNodes(t *testing.T) {
+	skip.Large(t) // not for the race detector, as TestInvalidService_FollowsNodes
+	life(t, 2, []string{"manage-security-groups=true"}, nil, func(t *testing.T, w *fixture, p *process) {
+		w.cloud.AddFault(simulator.Fault{Match: "PUT /v2/lbaas/listeners/*", Times: 1000, Kind: simulator.FailBefore, Status: 400})
+		w.change("web", func(s *v1.Service) { s.Spec.LoadBalancerSourceRanges = []string{"192.0.2.0/24"} })
+		pass(time.Minute)
+		w.join(2)
+		pass(30 * time.Second)
+		if got := len(w.balancer("web").Pools[0].Members); got != 3 {
+			t.Errorf("got %d members, want 3", got)
+		}
+		if _, err := p.controller.EnsureLoadBalancer(t.Context(), clusterName, w.get("web"), nil); err == nil {
+			t.Error("the source ranges are not refused")
+		}
+	})
 }
 
 // If the selector is invalid, it is unknown which nodes serve the Service.
