@@ -15,9 +15,13 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	authenticationv1 "k8s.io/api/authentication/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/util/retry"
 
 	"underlay/hack/oci"
 	kube "underlay/sandbox/kubernetes"
@@ -202,7 +206,12 @@ func (te *testbed) value(ctx context.Context, name, argument string) (string, er
 	switch name {
 	case "TOKEN":
 		namespace, serviceAccount, _ := strings.Cut(argument, "/")
-		token, err := te.Client.CoreV1().ServiceAccounts(namespace).CreateToken(ctx, serviceAccount, &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
+		var token *authenticationv1.TokenRequest
+		// A controller creates the account "default" some time after its namespace.
+		err := retry.OnError(wait.Backoff{Duration: 100 * time.Millisecond, Steps: 600}, apierrors.IsNotFound, func() (err error) {
+			token, err = te.Client.CoreV1().ServiceAccounts(namespace).CreateToken(ctx, serviceAccount, &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
+			return err
+		})
 		if err != nil {
 			return "", fmt.Errorf("make a token of %s: %w", argument, err)
 		}
