@@ -188,6 +188,9 @@ func (r *reconcile) note(ctx context.Context, seen *observation, steps []step.St
 	if result.Failed == nil {
 		return result.Err
 	}
+	if plan.WritesTLS(result.Failed) && errors.Is(result.Err, cloud.ErrAmbiguous) && !r.partsFailed { // it may have been applied
+		r.unverified, r.before = result.Failed, seen.actual.Balancer
+	}
 	return r.stepFailed(ctx, result.Failed, result.Err)
 }
 
