@@ -188,10 +188,15 @@ func (r *reconcile) note(ctx context.Context, seen *observation, steps []step.St
 	if result.Failed == nil {
 		return result.Err
 	}
-	if plan.WritesTLS(result.Failed) && errors.Is(result.Err, cloud.ErrAmbiguous) && !r.partsFailed { // it may have been applied
+	if r.mayHaveWrittenTLS(result) {
 		r.unverified, r.before = result.Failed, seen.actual.Balancer
 	}
 	return r.stepFailed(ctx, result.Failed, result.Err)
+}
+
+// mayHaveWrittenTLS reports whether TLS settings went to a healthy load balancer, and got no response.
+func (r *reconcile) mayHaveWrittenTLS(result apply.Result) bool {
+	return plan.WritesTLS(result.Failed) && errors.Is(result.Err, cloud.ErrAmbiguous) && !r.partsFailed
 }
 
 // retryAfterOutage returns a step if an outage has kept it from being applied; else nil.
