@@ -25,3 +25,23 @@ func TestRepair_NarrowsFirst(t *testing.T) {
 		}
 	}
 }
+
+// The same with a part in ERROR, which goes on serving as it did.
+func TestRepair_NarrowsFirstInError(t *testing.T) {
+	for _, part := range []string{"listener", "pool"} {
+		for _, damage := range []string{"unbind-group", "delete-members"} {
+			t.Run(part+" "+damage, func(t *testing.T) {
+				replay(t, fmt.Sprintf(`
+					amphora groups
+					create shop/web
+					wait 30s
+					stop
+					hand shop/web %s
+					wait 30s
+					break shop/web %s
+					edit shop/web ranges=a
+					wait 5m`, damage, part))
+			})
+		}
+	}
+}

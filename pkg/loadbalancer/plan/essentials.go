@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"slices"
 
 	"underlay/internal/step"
@@ -101,7 +100,7 @@ func (v *view) closeListeners() []step.Step {
 	}
 	var steps []step.Step
 	for _, l := range v.ownListeners() {
-		want, allowed, d := v.desired.Balancer.Listener(l.Key()), ranges, differences{}
+		want, allowed := v.desired.Balancer.Listener(l.Key()), ranges
 		if want != nil {
 			allowed = want.Settings.AllowedCIDRs
 		}
@@ -109,8 +108,8 @@ func (v *view) closeListeners() []step.Step {
 		case want == nil && l.Pool == nil:
 		case want == nil && len(targets) > 0 && !slices.ContainsFunc(l.Pool.Members, func(m tree.Member) bool { return targets[m.Port] }):
 			steps = append(steps, DeleteListener{ID: l.ID, Key: l.Key(), Why: "the Service has no such port"})
-		case len(allowed) > 0 && (changedSet(&d, "allowed CIDRs", allowed, l.Settings.AllowedCIDRs) != nil || l.Provisioning == tree.Failed): // an empty list allows all clients
-			steps = append(steps, UpdateListener{ID: l.ID, Key: l.Key(), Settings: tree.ListenerSettings{AllowedCIDRs: allowed}, Why: cmp.Or(d.why(), "it is in ERROR")})
+		case len(allowed) > 0: // an empty list allows all clients
+			steps = append(steps, setAllowedCIDRs(l, allowed)...)
 		}
 	}
 	return steps

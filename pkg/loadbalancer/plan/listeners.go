@@ -24,18 +24,23 @@ func (v *view) ensureListeners() []step.Step {
 	return steps
 }
 
-// updateAllowedCIDRs writes the source ranges of the ports that stay. A listener in ERROR gets them with its repair.
+// updateAllowedCIDRs writes the source ranges of the ports that stay.
 func (v *view) updateAllowedCIDRs() (steps []step.Step) {
 	for _, want := range lists.Pointers(v.desired.Balancer.Listeners) {
-		at, d := v.balancer.Listener(want.Key()), differences{}
-		if at == nil || !v.usable(at) || at.Provisioning == tree.Failed || v.neverCreated.Has(at.ID) {
-			continue
-		}
-		if allowed := changedSet(&d, "allowed CIDRs", want.Settings.AllowedCIDRs, at.Settings.AllowedCIDRs); allowed != nil {
-			steps = append(steps, UpdateListener{ID: at.ID, Key: at.Key(), Settings: tree.ListenerSettings{AllowedCIDRs: allowed}, Why: d.why()})
+		if at := v.balancer.Listener(want.Key()); at != nil && v.usable(at) && !v.neverCreated.Has(at.ID) {
+			steps = append(steps, setAllowedCIDRs(at, want.Settings.AllowedCIDRs)...)
 		}
 	}
 	return steps
+}
+
+// setAllowedCIDRs writes those of one listener. One in ERROR may show a restriction that is not in effect.
+func setAllowedCIDRs(l *tree.Listener, allowed []string) []step.Step {
+	d, unproven := differences{}, len(allowed) > 0 && l.Provisioning == tree.Failed
+	if changedSet(&d, "allowed CIDRs", allowed, l.Settings.AllowedCIDRs) == nil && !unproven {
+		return nil
+	}
+	return []step.Step{UpdateListener{ID: l.ID, Key: l.Key(), Settings: tree.ListenerSettings{AllowedCIDRs: allowed}, Why: cmp.Or(d.why(), "it is in ERROR")}}
 }
 
 // ensureListener creates or updates the listener of an existing pool.
