@@ -263,6 +263,10 @@ func TestOf_Admission(t *testing.T) {
 		"restrict, other":          {"api", changes{restricted, apiElsewhere, apiNames}, "", "restrict=sharing"},
 		"restrict, on it already":  {"api", changes{restricted, apiElsewhere, apiShares}, "shares:lb ip outside", ""},
 		"copy with a port of it":   {"api", changes{apiIsCopy, apiAt80}, "", ""},
+		"recreated, with its name": {"api", changes{apiElsewhere, func(s *scene) {
+			s.api.Name = "web"
+			s.api.Annotations[spec.LoadBalancerAddress] = s.create(otherID, s.api).VIP.Address
+		}, apiNames}, "shares:lb former:other ip", ""},
 		"copy with its name":       {"api", changes{apiIsCopy, apiElsewhere, func(s *scene) { s.api.Name = "web" }}, "", ""},
 		"VIP port of another":      {"api", changes{apiNamesPort}, "", "is the VIP port of"},
 		"VIP port that is free":    {"api", changes{apiNamesPort, webNoStatus, func(s *scene) { s.Balancers = nil }}, "ip", ""},

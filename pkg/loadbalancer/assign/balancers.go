@@ -192,12 +192,13 @@ func (a *assigner) leader() *v1.Service {
 // isCopy reports whether the Service is a copy of one on the load balancer. It has the annotations that the controller
 // wrote for that, without the status, and that one's name or one of its ports. Nobody asked it to share.
 func (a *assigner) isCopy(b *tree.Balancer) bool {
-	recorded := a.hasAddress(b, a.service.Annotations[spec.LoadBalancerAddress])
+	address := a.service.Annotations[spec.LoadBalancerAddress]
+	recorded := a.hasAddress(b, address)
 	switch names, hasParts := a.namesOn(b); {
 	case hasParts || len(names) > 0 && !a.grant.Owned || !Served(a.service):
 		return false
-	case a.grant.Owned && recorded:
-		return true // it was taken for one before, and the annotations are still to be replaced
+	case a.grant.Owned && (recorded || a.hasAddress(a.grant.Balancer, address)):
+		return recorded // it was taken for one before; with its own address, only the user can have written the id
 	case len(a.service.Status.LoadBalancer.Ingress) > 0 && (!recorded || a.hasAddress(b, a.claim.Shown) || a.claim.Shown == ""):
 		return false
 	}
