@@ -131,18 +131,20 @@ func (v *view) changeBalancer() []step.Step {
 	return []step.Step{update}
 }
 
-// tagsAfter returns the existing and the required tags, without the obsolete ones.
+// tagsAfter returns the existing and the required tags, without the obsolete ones. A Service that has lost its tag
+// restores those of the others too: one that has moved on finds its listeners only by its tag.
 func (v *view) tagsAfter() []string {
-	if !v.actual.Owned {
-		return union(v.balancer.Tags, v.desired.BalancerName)
-	}
-	there := lists.Filter(v.balancer.Tags, func(tag string) bool { return !slices.Contains(v.desired.ObsoleteTags, tag) })
-	if !slices.ContainsFunc(there, v.isName) { // a guest that has moved on finds its listeners only by its tag
+	tags := v.balancer.Tags
+	if !slices.ContainsFunc(tags, v.isName) && (v.actual.Owned || len(v.ownListeners()) > 0) {
 		for _, l := range v.balancer.Listeners {
-			there = append(there, lists.Filter(l.Tags, func(tag string) bool { return slices.Contains(v.others, tag) })...)
+			tags = union(tags, lists.Filter(l.Tags, func(tag string) bool { return slices.Contains(v.others, tag) })...)
 		}
 	}
-	return union(slices.Concat(there, v.desired.Balancer.Tags), v.desired.BalancerName, v.desired.Cluster.Tag())
+	if !v.actual.Owned {
+		return union(tags, v.desired.BalancerName)
+	}
+	tags = lists.Filter(tags, func(tag string) bool { return !slices.Contains(v.desired.ObsoleteTags, tag) })
+	return union(slices.Concat(tags, v.desired.Balancer.Tags), v.desired.BalancerName, v.desired.Cluster.Tag())
 }
 
 // union merges both lists, sorted and without duplicates.
