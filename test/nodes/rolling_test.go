@@ -18,15 +18,17 @@ import (
 	"underlay/test/internal/lab"
 )
 
-const (
-	// endingTime is the preStop sleep of pods: more than the load balancer takes for two changes.
-	endingTime = 12
-	// absence is how long no controller manager runs once a new pod does: longer than a pod that
-	// ends goes on to answer.
-	absence = (endingTime + 4) * time.Second
-	// clients ask at the same time, each with a new connection for every request.
-	clients = 3
-)
+// clients ask at the same time, each with a new connection for every request.
+const clients = 3
+
+// endingTime is the preStop sleep of pods: more than the load balancer takes for two changes. A real Octavia on a busy
+// machine takes eight seconds for one, and the imitated amphora may see it only with the next.
+func endingTime() time.Duration {
+	if built.Account != nil {
+		return 45 * time.Second
+	}
+	return 12 * time.Second
+}
 
 // TestRollingUpdate replaces all pods behind a load balancer while clients ask all the time. Pods
 // with the readiness gate lose no request, even where nobody makes the new ones members for a
@@ -60,7 +62,7 @@ func TestRollingUpdate(t *testing.T) {
 			w.whileAway(func() {
 				w.rollPages("gated")
 				w.untilNewPodRuns("gated")
-				time.Sleep(absence)
+				time.Sleep(endingTime() + 4*time.Second) // longer than a pod that ends goes on to answer
 			})
 			w.replaced("gated")
 		})
@@ -80,12 +82,12 @@ func TestRollingUpdate(t *testing.T) {
 // deployPages runs two pods that serve a page.
 func (l *testLab) deployPages(name string, gated bool) {
 	l.t.Helper()
-	labels := map[string]string{"app": name}
+	labels, ending := map[string]string{"app": name}, int64(endingTime().Seconds())
 	template := corev1.PodTemplateSpec{
 		ObjectMeta: metav1.ObjectMeta{Labels: labels},
-		Spec: corev1.PodSpec{Containers: []corev1.Container{{
+		Spec: corev1.PodSpec{TerminationGracePeriodSeconds: new(2 * ending), Containers: []corev1.Container{{
 			Name: "web", Image: lab.ProbeRef, Args: []string{"serve"},
-			Lifecycle: &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: endingTime}}},
+			Lifecycle: &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: ending}}},
 		}}},
 	}
 	if gated {
@@ -113,7 +115,7 @@ func (l *testLab) rollPages(name string) { l.kubectl("rollout", "restart", "depl
 func (l *testLab) replaced(name string) {
 	l.t.Helper()
 	l.kubectl("rollout", "status", "deployment/"+name, "--timeout=4m")
-	l.until(time.Minute, func(ctx context.Context) string {
+	l.until(endingTime()+time.Minute, func(ctx context.Context) string {
 		pods, err := l.Client.CoreV1().Pods("default").List(ctx, metav1.ListOptions{LabelSelector: "app=" + name})
 		if err != nil {
 			return err.Error()
