@@ -142,7 +142,7 @@ test-amphora: ## Requests through real amphorae; starts an OpenStack unless one 
 test-handover: ## An address and a volume move between two clusters; starts an OpenStack unless one is up (root)
 	UNDERLAY_HANDOVER=yes $(TESTBED) -with ovn,octavia,cinder -loop-devices run $(LAB) -run '^TestHandover_' ./test/openstack/ovn
 test-on-ovn: ## Starts an OpenStack with OVN and all services for the parts that use a cloud (root)
-	$(TESTBED) -with ovn,octavia,barbican,cinder -loop-devices run hack/parts test-contract 'test-ovn test-openstack | test-nodes' test-dataplane
+	$(TESTBED) -with ovn,octavia,barbican,cinder -loop-devices run hack/parts test-openstack 'test-nodes | test-ovn test-contract' test-dataplane
 test-on-amphorae: ## Starts an OpenStack with real amphorae for test-amphora and test-services (root)
 	$(TESTBED) -with ovn,octavia,barbican,amphora run hack/parts 'test-amphora | test-services'
 test-on-ml2: ## Starts an OpenStack without OVN for test-neutron (root)
