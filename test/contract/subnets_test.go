@@ -57,6 +57,15 @@ var subnetCases = []contractCase{
 		a.field(t, "subnet.gateway_ip", nil)
 		a.field(t, "subnet.allocation_pools", whole("84"))
 	}},
+	{"subnet/its gateway cannot move into an allocation pool", func(t *testing.T, c *cloud) {
+		id := c.subnetOn(t, c.make(t, "network", obj{}), obj{"cidr": "10.87.0.0/24", "allocation_pools": []obj{{"start": "10.87.0.10", "end": "10.87.0.20"}}}).
+			want(t, http.StatusCreated).text("subnet.id")
+		move := func(to string) answer {
+			return c.call(t, http.MethodPut, "network", "/v2.0/subnets/"+id, obj{"subnet": obj{"gateway_ip": to}})
+		}
+		move("10.87.0.20").want(t, http.StatusConflict, "GatewayConflictWithAllocationPools")
+		move("10.87.0.21").want(t, http.StatusOK).field(t, "subnet.gateway_ip", "10.87.0.21")
+	}},
 	{"subnet/several by id, with the fields that are asked for", func(t *testing.T, c *cloud) {
 		network := c.make(t, "network", obj{})
 		var query []string

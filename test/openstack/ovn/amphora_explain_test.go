@@ -81,6 +81,14 @@ func TestAmphora_Explain(t *testing.T) {
 			l.answersWithin(repairTime, web, "node-1")
 		})
 	}
+	t.Run("deleted VIP port", func(t *testing.T) {
+		shell, l := shell.In(t), &lab{suite: s, t: t}
+		shell.Run("openstack port delete octavia-lb-$BALANCER")
+		l.answersWithin(repairTime, web, failed)
+		shell.With("OS_USERNAME=admin", "OS_PROJECT_NAME=admin").Fix("svc/web", "failover")
+		shell.Repair(recovery["port"])
+		l.answersWithin(repairTime, web, "node-1")
+	})
 	s.Lead()
 	l.deleteServices()
 }
