@@ -77,6 +77,39 @@ func TestExposure_InternalOwnerBesideExternalGuest(t *testing.T) {
 	})
 }
 
+// An administrator sees the subnets of all projects, and a project may give a subnet any range.
+func TestExposure_SubnetsOfOtherProjects(t *testing.T) {
+	const stranger = "00000000000000000000000000000abc"
+	for name, options := range map[string][]fixtureOption{"member": nil, "administrator": {asAdmin}} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				w := newFixture(t, 1, options...)
+				defer w.start().end()
+				w.service("web", nil, tcp(80))
+				w.settle(time.Minute)
+				w.share("api", nil, tcp(81))
+				pass(5 * time.Minute)
+				w.change("web", internal)
+				pass(time.Minute)
+				w.cloud.AddNetwork(simulator.NetworkSpec{Name: "own", Subnets: []string{"10.1.0.0/24"}})
+				w.cloud.AddNetwork(simulator.NetworkSpec{Name: "shared", Subnets: []string{"10.2.0.0/24"}, ProjectID: stranger, Shared: true})
+				w.cloud.AddNetwork(simulator.NetworkSpec{Name: "theirs", Subnets: []string{"10.3.0.0/24", "198.51.100.0/24"}, ProjectID: stranger})
+				want := []string{"10.0.0.0/16", "10.1.0.0/24", "10.2.0.0/24"}
+				var l simulator.ListenerState
+				for minute := range 30 { // the cached lists of subnets and of networks expire at different times
+					pass(time.Minute)
+					if l, _, _ = w.listenerAt(80); slices.Contains(l.AllowedCIDRs, "198.51.100.0/24") {
+						t.Fatalf("minute %d: the internal Service allows %v, want at most %v", minute, l.AllowedCIDRs, want)
+					}
+				}
+				if !slices.Equal(l.AllowedCIDRs, want) {
+					t.Errorf("the internal Service allows %v, want %v", l.AllowedCIDRs, want)
+				}
+			})
+		})
+	}
+}
+
 func TestExposure_InternalLBOnAHandMadeLoadBalancer(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2, configured("internal-lb=true"))

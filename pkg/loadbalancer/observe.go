@@ -164,7 +164,9 @@ func (r *reconcile) resolve(ctx context.Context, seen *observation, in spec.Inpu
 		seen.intent = seen.intent.WithoutKnownAddresses()
 	}
 	needs := seen.intent.Needs()
-	needs.Subnets, needs.ExternalNetworks = needs.Subnets || g.Exposed, needs.ExternalNetworks || g.Exposed
+	if g.Exposed {
+		needs.Subnets, needs.ExternalNetworks, needs.UsableNetworks = true, true, true
+	}
 	facts, err := r.inventory.Facts(ctx, &seen.intent, needs, r.nodes, b)
 	if err != nil {
 		return cloud.Join(seen.invalid, err)

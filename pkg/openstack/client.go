@@ -39,6 +39,7 @@ type Client struct {
 	// octaviaVersion is the newest version of the load balancer API.
 	octaviaVersion *sharedread.Value[tree.Version]
 	externals      *sharedread.Value[[]tree.Network]
+	usableNetworks *sharedread.Value[[]string]
 	subnets        *sharedread.Value[[]tree.Subnet]
 }
 
@@ -56,6 +57,7 @@ func New(cfg config.Global, opts Options) (*Client, error) {
 	c.servers = sharedread.New(c.listServers)
 	c.octaviaVersion = sharedread.New(c.readOctaviaVersion)
 	c.externals = sharedread.New(c.listExternalNetworks)
+	c.usableNetworks = sharedread.New(c.listUsableNetworks)
 	c.subnets = sharedread.New(c.listSubnets)
 	created.OnChange(c.invalidateCaches)
 	return c, nil
@@ -82,6 +84,7 @@ func (c *Client) invalidateCaches() {
 	c.servers.Invalidate()
 	c.octaviaVersion.Invalidate()
 	c.externals.Invalidate()
+	c.usableNetworks.Invalidate()
 	c.subnets.Invalidate()
 }
 

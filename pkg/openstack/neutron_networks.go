@@ -56,6 +56,34 @@ func (c *Client) Subnets(ctx context.Context) ([]tree.Subnet, error) {
 	return out, err
 }
 
+// UsableNetworks implements cloudapi.Cloud.
+func (c *Client) UsableNetworks(ctx context.Context) ([]string, error) {
+	found, err := c.usableNetworks.Get(ctx, networksAge)
+	return slices.Clone(found), err
+}
+
+func (c *Client) listUsableNetworks(ctx context.Context) ([]string, error) {
+	project, err := c.session.Project(ctx)
+	if err != nil {
+		return nil, err
+	}
+	type entry struct {
+		ID      string `json:"id"`
+		Project string `json:"project_id"`
+		// Shared is computed for the caller's project (neutron/db/db_base_plugin_common.py, _is_network_shared).
+		Shared   bool `json:"shared"`
+		External bool `json:"router:external"`
+	}
+	return session.Convert(ctx, c.session, session.Listing{
+		Op: opNetworkList, Service: network, Path: []string{"networks"}, Query: url.Values{"fields": {"id", "project_id", "shared", "router:external"}},
+	}, func(e *entry) *string {
+		if project == "" || e.Project == "" || e.Project == project || e.Shared || e.External {
+			return &e.ID
+		}
+		return nil
+	})
+}
+
 func (c *Client) listExternalNetworks(ctx context.Context) ([]tree.Network, error) {
 	found, err := session.Collect[neutronNetwork](ctx, c.session, session.Listing{
 		Op: opNetworkList, Service: network, Path: []string{"networks"},

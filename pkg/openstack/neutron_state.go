@@ -49,30 +49,6 @@ func (c *Client) RouterStates(ctx context.Context) ([]neutron.RouterState, error
 	}, (*neutronRouterState).state)
 }
 
-// NetworksOfOthers returns the IDs of other projects' networks that are neither external nor shared with this
-// project. Only roles such as admin see any.
-func (c *Client) NetworksOfOthers(ctx context.Context) ([]string, error) {
-	project, err := c.session.Project(ctx)
-	if err != nil {
-		return nil, err
-	}
-	type entry struct {
-		ID      string `json:"id"`
-		Project string `json:"project_id"`
-		// Shared is computed for the caller's project (neutron/db/db_base_plugin_common.py, _is_network_shared).
-		Shared   bool `json:"shared"`
-		External bool `json:"router:external"`
-	}
-	return session.Convert(ctx, c.session, session.Listing{
-		Op: opNetworkList, Service: network, Path: []string{"networks"}, Query: url.Values{"fields": {"id", "project_id", "shared", "router:external"}},
-	}, func(e *entry) *string {
-		if e.Project == "" || e.Project == project || e.Shared || e.External {
-			return nil
-		}
-		return &e.ID
-	})
-}
-
 // DisabledPorts returns the IDs of the project's ports with admin_state_up false.
 func (c *Client) DisabledPorts(ctx context.Context) ([]string, error) {
 	return c.disabled(ctx, portListing(nil))

@@ -120,19 +120,21 @@ func (p *project) readSubnets(ctx context.Context, client *openstack.Client) ([]
 	if err != nil {
 		return nil, err
 	}
-	others, err := client.NetworksOfOthers(ctx)
-	if err != nil && !cloud.Forbidden(err) { // the list of external networks reports a refusal
+	usable, err := client.UsableNetworks(ctx)
+	if cloud.Forbidden(err) { // the list of external networks reports a refusal
+		return all, nil
+	} else if err != nil {
 		return nil, err
 	}
-	unrelated := map[string]bool{}
-	for _, id := range others {
-		unrelated[id] = true
+	related := map[string]bool{}
+	for _, id := range usable {
+		related[id] = true
 	}
 	for i := range p.ports.value {
-		delete(unrelated, p.ports.value[i].NetworkID)
+		related[p.ports.value[i].NetworkID] = true
 	}
 	return slices.DeleteFunc(all, func(s tree.Subnet) bool {
-		return unrelated[s.NetworkID] && s.ID != p.chosenSubnet() && s.ID != p.Config.LoadBalancer.SubnetID
+		return !related[s.NetworkID] && s.ID != p.chosenSubnet() && s.ID != p.Config.LoadBalancer.SubnetID
 	}), nil
 }
 

@@ -84,6 +84,9 @@ type Cloud interface {
 	DeleteFloatingIP(ctx context.Context, id string) error
 	// ExternalNetworks lists router:external networks; cached for ten minutes.
 	ExternalNetworks(ctx context.Context) ([]tree.Network, error)
+	// UsableNetworks lists the ids of the networks that are the project's, shared with it or external; cached for ten
+	// minutes. Only roles such as admin see others.
+	UsableNetworks(ctx context.Context) ([]string, error)
 	// Subnets lists all subnets that the project sees; cached for ten minutes.
 	Subnets(ctx context.Context) ([]tree.Subnet, error)
 	// Gateways returns the external networks of the routers on a subnet: a call for their

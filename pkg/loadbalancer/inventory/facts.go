@@ -42,6 +42,11 @@ func (i *Inventory) Facts(ctx context.Context, intent *spec.Intent, needs spec.N
 			return facts, fmt.Errorf("list subnets: %w", err)
 		}
 	}
+	if needs.UsableNetworks {
+		if facts.UsableNetworks, err = i.cloud.UsableNetworks(ctx); err != nil {
+			return facts, fmt.Errorf("list networks: %w", err)
+		}
+	}
 	if needs.Ports {
 		if facts.Ports, err = i.nodePorts(ctx, nodes, needs.Port); err != nil {
 			return facts, fmt.Errorf("list ports: %w", err)

@@ -63,6 +63,31 @@ func TestIntent_Confined(t *testing.T) {
 	}
 }
 
+func TestIntent_Confined_NetworkOfAnotherProject(t *testing.T) {
+	n := worker("n1", "10.0.0.11")
+	for name, c := range map[string]struct {
+		balancer           *tree.Balancer
+		memberSubnet, want string
+	}{
+		"unrelated":              {nil, "", "10.244.0.0/16"},
+		"with the members":       {nil, nodesV4, "10.0.0.0/24 10.244.0.0/16"},
+		"with the load balancer": {&tree.Balancer{VIP: tree.VIP{NetworkID: nodesNet}}, "", "10.0.0.0/24 10.9.0.0/24 10.244.0.0/16"},
+	} {
+		in, facts := input(web(), n), cloud(n)
+		in.Config.MemberSubnetID, facts.Balancer, facts.UsableNetworks = c.memberSubnet, c.balancer, []string{publicNet}
+		facts.ExternalNetworks[0].SubnetIDs = nil // a cached list may be older than the subnet
+		intent, _, _ := resolve(t, in, cloud(n))
+		intent, ok := intent.Confined(facts)
+		desired, _, err := intent.Resolve(cloud(n))
+		if !ok || err != nil {
+			t.Fatalf("%s: got %t, %v", name, ok, err)
+		}
+		if diff := cmp.Diff(strings.Fields(c.want), desired.Balancer.Listeners[0].Settings.AllowedCIDRs, cmpopts.SortSlices(strings.Compare)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
 func TestIntent_Settings(t *testing.T) {
 	b := &tree.Balancer{Name: "lb", FlavorID: "big"}
 	for name, c := range map[string]struct {

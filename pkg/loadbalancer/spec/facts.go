@@ -22,6 +22,7 @@ type Facts struct {
 	Shared bool
 	// The lists are needed as Needs says, else they may be nil.
 	ExternalNetworks []tree.Network
+	UsableNetworks   []string
 	Subnets          []tree.Subnet
 	Ports            []tree.Port
 	// Certificates are those of Intent.Secrets, by Secret; StoredCertificates are all that the controller has
@@ -41,7 +42,7 @@ type Gateways struct {
 
 // Needs are the lists of Facts that an Intent depends on.
 type Needs struct {
-	ExternalNetworks, Subnets, Ports bool
+	ExternalNetworks, UsableNetworks, Subnets, Ports bool
 	// Port is a port that the list of ports must include, or "".
 	Port string
 }

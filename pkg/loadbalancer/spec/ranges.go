@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
@@ -51,21 +52,14 @@ func (i rangesIntent) of(families ...v1.IPFamily) []netip.Prefix {
 
 // Confined returns the intent of an internal Service whose load balancer has a floating IP: it allows only clients in
 // the project's inner subnets and the cluster's pods or, if it has source ranges, those of them that are private. ok is
-// false, and the intent unchanged, where the load balancer cannot enforce that. f must have all subnets and external
-// networks.
+// false, and the intent unchanged, where the load balancer cannot enforce that. f must have the subnets and both
+// lists of networks.
 func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 	r := intent.resolver(f)
 	if (!r.caps.Has(tree.AllowedCIDRs) || r.hasVIPGroups()) && !r.groupEnforces() {
 		return intent, false
 	}
-	inner, outer := slices.Clone(intent.clusterCIDRs), []netip.Prefix(nil)
-	for _, s := range f.Subnets {
-		if prefix, err := netip.ParsePrefix(s.CIDR); err == nil && f.external(s.ID) {
-			outer = append(outer, prefix)
-		} else if err == nil && !s.IPv6 {
-			inner = append(inner, prefix)
-		}
-	}
+	inner, outer := intent.innerAndOuter(f)
 	allowed := intent.ranges.of(v1.IPv6Protocol) // a floating IP does not lead there
 	for _, asked := range intent.ranges.of(v1.IPv4Protocol) {
 		if isPrivate(asked) && !slices.ContainsFunc(outer, asked.Overlaps) {
@@ -85,6 +79,25 @@ func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 	}
 	intent.ranges.value = sortPrefixes(allowed)
 	return intent, true
+}
+
+// innerAndOuter returns the ranges of clients within the project, and those of external networks. The subnets of other
+// projects, which an administrator sees too, count only where the load balancer or its members are.
+func (intent Intent) innerAndOuter(f Facts) (inner, outer []netip.Prefix) {
+	inner = slices.Clone(intent.clusterCIDRs)
+	networks := sets.New(f.UsableNetworks...)
+	if f.Balancer != nil {
+		networks.Insert(f.Balancer.VIP.NetworkID)
+	}
+	for _, s := range f.Subnets {
+		external := slices.ContainsFunc(f.ExternalNetworks, func(n tree.Network) bool { return n.External && n.ID == s.NetworkID })
+		if prefix, err := netip.ParsePrefix(s.CIDR); err == nil && external {
+			outer = append(outer, prefix)
+		} else if err == nil && !s.IPv6 && (networks.Has(s.NetworkID) || s.ID == intent.vip.memberSubnet) {
+			inner = append(inner, prefix)
+		}
+	}
+	return inner, outer
 }
 
 // isPrivate reports whether the whole IPv4 prefix is one of private addresses (RFC 1918).

@@ -82,6 +82,7 @@ func cloud(nodes ...*v1.Node) spec.Facts {
 	f := spec.Facts{
 		Version:          tree.Version{Major: 2, Minor: 29},
 		ExternalNetworks: []tree.Network{{ID: publicNet, Name: "public", External: true, SubnetIDs: []string{publicV4}}},
+		UsableNetworks:   []string{nodesNet, publicNet},
 		Subnets: []tree.Subnet{
 			{ID: nodesV4, Name: "nodes", NetworkID: nodesNet, CIDR: "10.0.0.0/24"},
 			{ID: nodesV6, Name: "nodes-v6", NetworkID: nodesNet, CIDR: "fd00::/64", IPv6: true},
