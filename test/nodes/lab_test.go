@@ -54,7 +54,7 @@ func startLab(t *testing.T, options lab.Options) *testLab {
 }
 
 func (l *testLab) close() {
-	if l.t.Failed() {
+	if l.t.Failed() && !l.Interrupted() {
 		l.explain()
 	}
 	if err := l.Close(l.t.Context()); err != nil {
@@ -64,6 +64,10 @@ func (l *testLab) close() {
 
 // step is a part of a test that stands for itself.
 func (l *testLab) step(name string, run func(w *testLab)) {
+	if l.Interrupted() {
+		l.t.Errorf("interrupted before %q", name)
+		return
+	}
 	l.t.Run(name, func(t *testing.T) { run(&testLab{Lab: l.Lab, t: t, began: l.began}) })
 }
 
@@ -128,7 +132,9 @@ func (l *testLab) kubectl(args ...string) string {
 // until polls a condition. good returns "" or what is missing.
 func (l *testLab) until(within time.Duration, good func(ctx context.Context) string) {
 	l.t.Helper()
-	ctx, cancel := context.WithTimeout(l.t.Context(), within)
+	ctx, stop := l.Interruptible(l.t.Context())
+	defer stop()
+	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	missing := ""
 	for range pace.Polls(ctx) {
@@ -139,6 +145,9 @@ func (l *testLab) until(within time.Duration, good func(ctx context.Context) str
 		if ctx.Err() == nil || missing == "" { // what ended with the time says nothing
 			missing = now
 		}
+	}
+	if l.Interrupted() {
+		l.t.Fatalf("interrupted: %s", missing)
 	}
 	l.t.Fatalf("not so after %s: %s", within, missing)
 }

@@ -36,10 +36,15 @@ func (r *runner) run(names []string, lanes int) {
 		})
 	}
 	for _, name := range names {
-		queue <- name
+		if !r.Interrupted() {
+			queue <- name
+		}
 	}
 	close(queue)
 	running.Wait()
+	if r.Interrupted() {
+		r.t.Fatal("interrupted")
+	}
 }
 
 func (r *runner) runCase(t *testing.T, name string, lane int) {
@@ -51,8 +56,10 @@ func (r *runner) runCase(t *testing.T, name string, lane int) {
 	if r.args != nil {
 		args = r.args(t, name, lane)
 	}
+	ctx, cancel := r.Interruptible(t.Context())
+	defer cancel()
 	began := time.Now()
-	switch skipped, err := r.suite.Run(t.Context(), name, args...); {
+	switch skipped, err := r.suite.Run(ctx, name, args...); {
 	case err != nil:
 		r.failed.Add(1)
 		t.Error(err)

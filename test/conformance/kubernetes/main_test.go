@@ -3,7 +3,6 @@
 package kubernetes
 
 import (
-	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -41,7 +40,7 @@ func enclose(t *testing.T, prepare func(*testing.T, *lab.Options), test func(*te
 	if message, inside := lab.Inside(); inside {
 		var b built
 		must(t, json.Unmarshal([]byte(message), &b))
-		must(t, lab.SettleIn(context.WithoutCancel(t.Context()), b.Options)) // the clean-up needs the relays, too
+		must(t, lab.SettleIn(t.Context(), b.Options))
 		test(t, b)
 		return
 	}
@@ -57,7 +56,11 @@ func enclose(t *testing.T, prepare func(*testing.T, *lab.Options), test func(*te
 	_, cases, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	must(t, enclosure.Run(ctx, string(message), slices.Concat(os.Args[1:], []string{"-test.run=^" + t.Name() + "$/" + cases}), nil))
+	err = enclosure.Run(ctx, string(message), slices.Concat(os.Args[1:], []string{"-test.run=^" + t.Name() + "$/" + cases}), nil)
+	if ctx.Err() != nil {
+		must(t, flag.Set("test.failfast", "true")) // an interrupt is meant for the remaining tests too
+	}
+	must(t, err)
 }
 
 func lacks(t *testing.T) []string {

@@ -62,7 +62,7 @@ const realCloud = "UNDERLAY_OPENSTACK"
 // OpenRealCloud makes the cloud that the environment names, if it does, the lab's.
 // It must answer on loopback, and does so in every namespace of the lab: by relays
 // on the very addresses of its catalog, to sockets in the enclosure's folder, to
-// what listens outside.
+// what listens outside. The relays outlast the context, since Close needs them after an interrupt.
 func (o *Options) OpenRealCloud(ctx context.Context) error {
 	address := os.Getenv(realCloud)
 	if address == "" || skip.Meant("openstack") {
@@ -94,7 +94,7 @@ func (o *Options) OpenRealCloud(ctx context.Context) error {
 			continue
 		}
 		socket := filepath.Join(o.Dir, fmt.Sprintf("openstack-%d.sock", at.Port()))
-		if _, err := relay.Open(ctx, "unix", socket, "tcp", at.String()); err != nil {
+		if _, err := relay.Open(context.WithoutCancel(ctx), "unix", socket, "tcp", at.String()); err != nil {
 			return err
 		}
 		o.Relays[at.String()] = socket
@@ -102,8 +102,10 @@ func (o *Options) OpenRealCloud(ctx context.Context) error {
 	return nil
 }
 
-// openRelays lets the real cloud be reached in this network namespace.
-func (o *Options) openRelays(ctx context.Context) error { return openRelays(ctx, o.Relays) }
+// openRelays lets the real cloud be reached in this network namespace, until the process ends.
+func (o *Options) openRelays(ctx context.Context) error {
+	return openRelays(context.WithoutCancel(ctx), o.Relays)
+}
 
 func openRelays(ctx context.Context, relays map[string]string) error {
 	for address, socket := range relays {

@@ -48,6 +48,8 @@ func (l *Lab) StaticPod(ctx context.Context) ([]machine.File, error) {
 
 // Kubectl runs kubectl as the cluster's administrator and returns all it says.
 func (l *Lab) Kubectl(ctx context.Context, args ...string) (string, error) {
+	ctx, cancel := l.Interruptible(ctx)
+	defer cancel()
 	cmd := exec.CommandContext(ctx, l.opts.Binaries[kube.Kubectl], append([]string{"--kubeconfig", l.Cluster.Kubeconfig()}, args...)...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {

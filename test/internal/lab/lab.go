@@ -109,6 +109,9 @@ type Lab struct {
 	balancing   *balancing    // nil without load balancers, but where the cloud moves packets
 	disks       *disks        // nil without volumes
 
+	interrupt      <-chan struct{}
+	releaseSignals context.CancelFunc
+
 	mu       sync.Mutex
 	machines []*Machine
 }
@@ -116,6 +119,7 @@ type Lab struct {
 // Start starts all but the machines. On an error nothing keeps running.
 func Start(ctx context.Context, opts Options) (*Lab, error) {
 	l := &Lab{opts: opts}
+	l.catchSignals(ctx)
 	if err := l.start(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("start the lab: %w", err), l.Close(ctx))
 	}
@@ -206,6 +210,7 @@ func (l *Lab) startCluster(ctx context.Context) error {
 func (l *Lab) Close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
+	defer l.releaseSignals()
 	groups, err := l.nodeGroups(ctx)
 	problems := []error{err}
 	for _, m := range l.Machines() {

@@ -33,7 +33,7 @@ var serverLog = filepath.Join(os.TempDir(), "underlay-nodesctl.log")
 
 const (
 	upTimeout   = 30 * time.Minute // Kubernetes may have to be built first
-	downTimeout = 2 * time.Minute
+	downTimeout = 4 * time.Minute  // more than a lab has for its end
 )
 
 // up starts a server that outlives this process, shows what it says until it is
