@@ -2,6 +2,7 @@ package explore
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"path"
 	"slices"
@@ -38,6 +39,11 @@ func (w *world) judgeRefused(before, after network, request string) *breach {
 	}
 	w.strays[request] = time.Now()
 	return nil
+}
+
+// forgetRefused is for a Service that has been cleaned up: the first create for another of its name is no retry.
+func (w *world) forgetRefused(service string) {
+	maps.DeleteFunc(w.strays, func(request string, _ time.Time) bool { return strings.Contains(request, " "+service+" ") })
 }
 
 // judgeForeign: the objects of others stay as they are.

@@ -286,6 +286,9 @@ func (p *process) event(uid types.UID, name, kind, reason, message string) {
 		return
 	}
 	p.w.journal.add("event", "%s %s %s: %s", name, kind, reason, message)
+	if reason == "DeletedLoadBalancer" {
+		p.w.forgetRefused(name)
+	}
 	if kind == v1.EventTypeWarning && !strings.Contains(message, injected) {
 		p.w.warnings[uid] = append(p.w.warnings[uid], reason+": "+message)
 	}
