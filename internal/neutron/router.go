@@ -7,8 +7,9 @@ type RouterState struct {
 	Disabled  bool
 	// Failed: its status is ERROR.
 	Failed bool
-	// GatewayNetworkID is its external network, or "".
+	// GatewayNetworkID is its external network, or "". GatewayIPs are its addresses there.
 	GatewayNetworkID string
+	GatewayIPs       []FixedIP
 	Routes           []Route
 }
 

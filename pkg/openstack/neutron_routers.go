@@ -18,7 +18,10 @@ import (
 	"underlay/pkg/routes"
 )
 
-var _ routes.RouterAPI = (*Client)(nil)
+var (
+	_ routes.RouterAPI   = (*Client)(nil)
+	_ routes.ExternalAPI = (*Client)(nil)
+)
 
 // Operations on routers (https://docs.openstack.org/api-ref/network/v2/#routers-routers).
 var (
@@ -102,16 +105,48 @@ func (c *Client) router(ctx context.Context, op session.Operation, id string,
 		ProjectID string `json:"project_id"`
 		Revision  int    `json:"revision_number"`
 		Routes    []struct{ Destination, NextHop string }
+		Gateway   externalGateway `json:"external_gateway_info"`
 	}
 	result := request(ctx, neutron)
 	if err := result.ExtractIntoStructPtr(&resp, "router"); err != nil {
 		return routes.Router{}, created.Classify(err)
 	}
 	router := routes.Router{ID: resp.ID, Name: resp.Name, ProjectID: resp.ProjectID, Revision: resp.Revision}
+	router.GatewayNetworkID, router.GatewayIPs = resp.Gateway.NetworkID, resp.Gateway.addresses()
 	for _, route := range resp.Routes {
 		router.Routes = append(router.Routes, routes.Route{Destination: route.Destination, NextHop: route.NextHop})
 	}
 	return router, nil
+}
+
+// externalGateway is a router's external_gateway_info.
+type externalGateway struct {
+	NetworkID string    `json:"network_id"`
+	FixedIPs  []fixedIP `json:"external_fixed_ips"`
+}
+
+func (g externalGateway) addresses() []routes.FixedIP {
+	var all []routes.FixedIP
+	for _, ip := range g.FixedIPs {
+		all = append(all, routes.FixedIP(ip))
+	}
+	return all
+}
+
+// NetworkCIDRs implements routes.ExternalAPI.
+func (c *Client) NetworkCIDRs(ctx context.Context, networkID string) ([]string, error) {
+	type subnet struct {
+		NetworkID string `json:"network_id"`
+		CIDR      string `json:"cidr"`
+	}
+	query := url.Values{"network_id": {networkID}, "fields": {"id", "network_id", "cidr"}}
+	listing := session.Listing{Op: opSubnetList, Service: network, Path: []string{"subnets"}, Query: query}
+	return session.Convert(ctx, c.session, listing, func(s *subnet) *string {
+		if s.NetworkID != networkID {
+			return nil
+		}
+		return &s.CIDR
+	})
 }
 
 func neutronRoutes(of []routes.Route) *[]routers.Route {

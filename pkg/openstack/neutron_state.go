@@ -15,19 +15,15 @@ var opRouterStateList = session.Operation{Name: "router_list", Method: http.Meth
 
 type neutronRouterState struct {
 	ID, Name, Status string
-	ProjectID        string `json:"project_id"`
-	AdminUp          *bool  `json:"admin_state_up"`
-	Gateway          *struct {
-		NetworkID string `json:"network_id"`
-	} `json:"external_gateway_info"`
-	Routes []neutron.Route
+	ProjectID        string          `json:"project_id"`
+	AdminUp          *bool           `json:"admin_state_up"`
+	Gateway          externalGateway `json:"external_gateway_info"`
+	Routes           []neutron.Route
 }
 
 func (r *neutronRouterState) state() *neutron.RouterState {
 	out := &neutron.RouterState{ID: r.ID, Name: r.Name, ProjectID: r.ProjectID, Disabled: isOff(r.AdminUp), Failed: r.Status == "ERROR", Routes: r.Routes}
-	if r.Gateway != nil {
-		out.GatewayNetworkID = r.Gateway.NetworkID
-	}
+	out.GatewayNetworkID, out.GatewayIPs = r.Gateway.NetworkID, r.Gateway.addresses()
 	return out
 }
 

@@ -97,7 +97,7 @@ func assess(desired *Desired, actual *Actual) *assessment {
 		a.unrecorded = slices.AppendSeq(a.unrecorded, maps.Keys(a.unwritten)) // the ledger entry identifies the pair after the node is gone
 	}
 	for p := range actual.Written {
-		if !wanted.routes[p] && left[p] == nil && inside(p.prefix, desired.ClusterCIDRs) && !desired.Unroutable[p.prefix] {
+		if !wanted.routes[p] && left[p] == nil && actual.ownerOf(p, desired) == ours {
 			left[p] = &leftover{pair: p}
 		}
 	}

@@ -24,6 +24,9 @@ type Router struct {
 	// with cloud.ErrBusy when the router has changed since.
 	Revision int
 	Routes   []Route
+	// GatewayNetworkID is the external network, or "". GatewayIPs are the router's addresses there.
+	GatewayNetworkID string
+	GatewayIPs       []FixedIP
 }
 
 // Interface is one address of the router on one subnet: next hops may be on that subnet.

@@ -99,6 +99,20 @@ func (l *ConfigMapLedger) Save(ctx context.Context, routes []Route) error {
 	return err
 }
 
+// Router returns the router that carries the routes as of the last Load or SetRouter, or "" if none is known.
+func (l *ConfigMapLedger) Router() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.router
+}
+
+// stored reports whether the API server allows the ConfigMap, as far as is known.
+func (l *ConfigMapLedger) stored() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.denials.Count == 0
+}
+
 // SetRouter records which router carries the routes, and returns the previous one, or "" if none is known. It writes
 // only if the router has changed.
 func (l *ConfigMapLedger) SetRouter(ctx context.Context, id string) (before string, err error) {

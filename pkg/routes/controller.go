@@ -25,7 +25,7 @@ type Options struct {
 	RouterID string
 	// AddressPairsOnly is [Route] address-pairs-only: the network plugin routes between the nodes.
 	AddressPairsOnly bool
-	// ClusterCIDRs are --cluster-cidr. Only destinations inside are ever touched.
+	// ClusterCIDRs are --cluster-cidr. Outside them, only pod CIDRs like those that work already are routed.
 	ClusterCIDRs []netip.Prefix
 	// Region is region in [Global]. Nodes whose provider ID names another are left alone.
 	Region string
@@ -53,12 +53,14 @@ type Controller struct {
 	gate        *Gate
 
 	initializing     initializingNodes
+	corrections      corrections
 	triggers         chan struct{} // signaled when nodes have changed
 	listed           chan struct{} // closed by the first ListRoutes
 	listedOnce       sync.Once
 	awaitsNodes      sync.Once     // logs that discovery waits
-	observeMu        keylock.Mutex // one observation at a time; guards found, announced and explained
+	observeMu        keylock.Mutex // one observation at a time; guards found, external, announced and explained
 	found            string        // the router found on the nodes' subnets
+	external         externalNetwork
 	announced        string
 	explained        map[string]bool
 	recordedRouterID atomic.Value // the id of the router that the ledger names, a string
@@ -94,6 +96,7 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 	c.pairs = newPortPairs(api, c.recordPairLimit)
 	c.table = newTable(api, c.ledger, tableHooks{
 		plannedRoutes: c.plannedRoutes,
+		applicants:    func(present map[pair]bool, add []pair) applicants { return c.latest.Load().applicants(present, add) },
 		attached:      c.refreshAttachment,
 		limited:       c.recordRouteLimit,
 		countRoutes:   c.countRoutes,
@@ -127,7 +130,11 @@ func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider
 		return nil, nil
 	}
 	c.recordContested(v)
+	c.recordWarnings(v)
 	c.noteRouter(ctx, v)
+	if slices.ContainsFunc(v.assessment.leftovers, func(l leftover) bool { return !inside(l.prefix, c.ranges) }) {
+		c.trigger() // the framework deletes no route outside --cluster-cidr
+	}
 	if a := v.assessment; len(a.unrecorded)+len(a.obsolete) > 0 {
 		if err := c.updateLedger(ctx, a.unrecorded, a.obsolete); err != nil {
 			klog.FromContext(ctx).Error(err, "Cannot update the route ledger")

@@ -2,6 +2,7 @@ package routes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -72,8 +73,8 @@ func (c *Controller) refreshAttachment(ctx context.Context) (attachment, error) 
 	return attached, err
 }
 
-// routerID returns the router that carries the routes: the configured one, else the only router on the subnets of the
-// nodes. "" without an error means that no node is known yet to be on a server. Called with observing held.
+// routerID returns the router that carries the routes: the configured one, else one on the subnets of the nodes.
+// "" without an error means that no node is known yet to be on a server. Called with observeMu held.
 func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) {
 	if c.configured != "" {
 		return c.configured, nil
@@ -116,10 +117,70 @@ func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) 
 	case 1:
 		c.found = ids[0]
 		return c.found, nil
-	default:
-		return "", fmt.Errorf("find the router: %d have an interface on the nodes' subnets %s: choose the one for pod routes: [Route] router-id= one of %s: %w",
-			len(ids), strings.Join(subnets, ", "), strings.Join(ids, ", "), cloud.ErrInvalid)
 	}
+	if c.found, err = c.routerInUse(ctx, ids, s); err != nil || c.found != "" {
+		return c.found, err
+	}
+	return "", fmt.Errorf("find the router: %d have an interface on the nodes' subnets %s: choose the one for pod routes: [Route] router-id= one of %s: %w",
+		len(ids), strings.Join(subnets, ", "), strings.Join(ids, ", "), cloud.ErrInvalid)
+}
+
+// routerInUse returns the router that the ledger names if it is among the ids, else the one with the most routes to the
+// nodes; "" if no single one has the most.
+func (c *Controller) routerInUse(ctx context.Context, ids []string, s *snapshot) (string, error) {
+	if recorded := c.ledger.router(); slices.Contains(ids, recorded) {
+		return recorded, nil
+	}
+	nodes := spec(s.nodes, c.ranges, s.region, s.ports, attachment{})
+	best, most := "", 0
+	for _, id := range ids {
+		router, err := c.routers.Router(ctx, id)
+		if errors.Is(err, cloud.ErrNotFound) || cloud.Forbidden(err) {
+			continue // it belongs to another project
+		}
+		if err != nil {
+			return "", fmt.Errorf("look for the nodes' routes on router %s: %w", id, err)
+		}
+		switch count := nodes.countOn(router); {
+		case count > most:
+			best, most = id, count
+		case count == most:
+			best = ""
+		}
+	}
+	return best, nil
+}
+
+// countOn counts the router's routes that lead a pod CIDR to its node.
+func (d *Desired) countOn(router Router) int {
+	count := 0
+	for p := range pairsOf(router) {
+		if node := d.PodCIDRs[p.prefix]; node != "" && node == d.Addresses[p.hop] {
+			count++
+		}
+	}
+	return count
+}
+
+// checkConfigured returns an error if router-id names a router away from the nodes while another one serves them.
+// Going on would close every node.
+func (c *Controller) checkConfigured(ctx context.Context, s *snapshot) error {
+	if c.configured == "" || c.pairsOnly {
+		return nil
+	}
+	if s.routerReachesNodes() || !slices.ContainsFunc(s.nodes, isOpen) {
+		return nil
+	}
+	ids, err := c.routers.RoutersOn(ctx, subnetsOf(s.nodes, s.ports))
+	if err != nil {
+		return fmt.Errorf("find the router of the nodes' subnets: %w", err)
+	}
+	inUse, err := c.routerInUse(ctx, ids, s)
+	if inUse == "" || inUse == c.configured {
+		return err
+	}
+	return fmt.Errorf("router %s is on none of the nodes' subnets, and their routes are on another one: set [Route] router-id=%s: %w",
+		c.configured, inUse, cloud.ErrInvalid)
 }
 
 // subnetsOf returns the subnets of the nodes' ports, sorted.

@@ -6,13 +6,16 @@
 // time, from up to 200 goroutines. In between:
 //
 //	spec.go            nodes and ports → what is needed (pure)
+//	working_routes.go  what works already overrides the rules for new routes (pure)
 //	owner.go           who owns a route
 //	assess.go          what is needed, compared with what exists (pure)
 //	plan.go            the comparison as steps (pure)
 //	observe.go         what exists, in as few calls as Neutron allows
 //	table.go           writes to the router: group commit, a ledger ahead of it
+//	room.go            which nodes get the room on a full router (pure)
 //	partial_writes.go  isolates the routes that Neutron rejects, in few calls
 //	pairs.go           writes to ports: group commit port by port
 //	pair_repair.go     checks the address pairs of all ports once a minute
 //	gate.go            keeps pods off a node whose routes do not exist yet
+//	condition.go       shares NetworkUnavailable with network plugins
 package routes

@@ -20,7 +20,7 @@ import (
 var (
 	eventRouterFound = telemetry.Event{
 		Reason: "RouterFound", Type: v1.EventTypeNormal, Object: "Node",
-		Meaning: "[Route] has no router-id; the only router on the nodes' subnets carries the pod routes. Recorded on the node whose name sorts first.",
+		Meaning: "[Route] has no router-id; the pod routes go to the only router on the nodes' subnets or, among several, to the one that the cluster uses already. Recorded on the node whose name sorts first.",
 		Advice:  "None. Set router-id in cloud.conf to pin the router.",
 	}
 	eventRouterChanged = telemetry.Event{
@@ -43,6 +43,11 @@ var (
 		Meaning: "The node's port has as many allowed address pairs as Neutron permits, so pod traffic is dropped there.",
 		Advice:  "Remove unused pairs from the port, allow one range that covers the cluster CIDR, raise max_allowed_address_pair in neutron.conf, or turn port security off on the port.",
 	}
+	eventRouteInDoubt = telemetry.Event{
+		Reason: "RouteInDoubt", Type: v1.EventTypeWarning, Object: "Node",
+		Meaning: "The node has its route and stays open, although something speaks against the route: the pod CIDR is outside --cluster-cidr, overlaps a subnet of the router or is another Node's too, or the node's port is not visible.",
+		Advice:  "Correct what the message names. For a pod CIDR outside the cluster CIDRs, give Underlay the --cluster-cidr of kube-controller-manager. In the other cases the route is not written again if it is lost.",
+	}
 	eventForeignNextHop = telemetry.Event{
 		Reason: "ForeignNextHop", Type: v1.EventTypeWarning, Object: "Node",
 		Meaning: "The router has a second route for the node's pod CIDR. Its next hop is an existing port that belongs to no node, so part of the node's pod traffic goes there. The route is not removed, because it may be intentional.",
@@ -51,7 +56,7 @@ var (
 )
 
 // Events are all events of this package.
-var Events = []telemetry.Event{eventRouterFound, eventRouterChanged, eventRoutesBlocked, eventRouteLimit, eventPairLimit, eventForeignNextHop}
+var Events = []telemetry.Event{eventRouterFound, eventRouterChanged, eventRoutesBlocked, eventRouteLimit, eventPairLimit, eventRouteInDoubt, eventForeignNextHop}
 
 // recordEvent records an event on a node that is known; see telemetry.DedupRecorder.
 func (c *Controller) recordEvent(node *v1.Node, e telemetry.Event, topic, message string) {
@@ -72,14 +77,14 @@ func (c *Controller) announceRouter(ctx context.Context, nodes []*v1.Node) {
 	c.announced = c.found
 	klog.FromContext(ctx).Info("Found the router on the nodes' subnets", "router", c.found)
 	c.recordEvent(firstByName(nodes), eventRouterFound, c.found, fmt.Sprintf(
-		"Pod routes go to router %s, the only one on the nodes' subnets", c.found))
+		"Pod routes go to router %s, which is on the nodes' subnets", c.found))
 }
 
 // noteRouter records which router carries the routes, across restarts, and emits an event if it has changed: the routes
 // on the previous router are left in place.
 func (c *Controller) noteRouter(ctx context.Context, v *view) {
 	id := v.actual.Router.ID
-	if len(v.nodes) == 0 || c.recordedRouterID.Load() == id {
+	if c.pairsOnly || len(v.nodes) == 0 || c.recordedRouterID.Load() == id {
 		return
 	}
 	before, err := c.ledger.setRouter(ctx, id)
@@ -108,7 +113,7 @@ func (c *Controller) recordBlocked(err error) {
 	if class < 0 || len(nodes) == 0 {
 		return
 	}
-	waiting := slices.DeleteFunc(slices.Clone(nodes), func(node *v1.Node) bool { return HadRoute(node) || !namesServer(node, c.region) })
+	waiting := slices.DeleteFunc(slices.Clone(nodes), func(node *v1.Node) bool { return isOpen(node) || !namesServer(node, c.region) })
 	if len(waiting) == 0 {
 		waiting = []*v1.Node{firstByName(nodes)}
 	}
@@ -136,6 +141,12 @@ func (c *Controller) recordPairLimit(_ context.Context, node string, port Port, 
 	if v := c.latest.Load(); v != nil {
 		c.recordEvent(v.nodes[node], eventPairLimit, fmt.Sprint(port.ID, len(port.AddressPairs)), fmt.Sprintf(
 			"Port %s has %s and no room for the node's pod CIDRs: %v", port.ID, step.Count(len(port.AddressPairs), "address pair"), err))
+	}
+}
+
+func (c *Controller) recordWarnings(v *view) {
+	for _, w := range v.desired.warnings {
+		c.recordEvent(v.nodes[w.Node], eventRouteInDoubt, w.CIDR, w.String())
 	}
 }
 

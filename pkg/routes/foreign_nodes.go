@@ -21,7 +21,8 @@ func namesServer(node *v1.Node, region string) bool {
 }
 
 // Informer returns the nodes for the framework's route controller. That sets NetworkUnavailable on every node with a
-// pod CIDR, so a node that is not known to be ours is listed without any.
+// pod CIDR, so a node that is not known to be ours is listed without any. For the conditions of network plugins, see
+// maskPlugin.
 func (c *Controller) Informer(nodes coreinformers.NodeInformer) coreinformers.NodeInformer {
 	return ownNodesInformer{nodes, c}
 }
@@ -46,10 +47,13 @@ func (l ownNodesLister) List(selector labels.Selector) ([]*v1.Node, error) {
 	nodes, err := l.NodeLister.List(selector)
 	v := l.controller.latest.Load()
 	for i, node := range nodes {
-		if !namesServer(node, l.controller.region) && !v.decidesCondition(node) {
+		switch {
+		case !namesServer(node, l.controller.region) && !v.decidesCondition(node):
 			hidden := *node
 			hidden.Spec.PodCIDR, hidden.Spec.PodCIDRs = "", nil
 			nodes[i] = &hidden
+		case setByPlugin(node):
+			nodes[i] = l.controller.maskPlugin(node, v)
 		}
 	}
 	return nodes, err

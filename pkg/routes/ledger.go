@@ -150,6 +150,20 @@ func (c *ledgerCache) merge(ctx context.Context) error {
 	return nil
 }
 
+// router returns the router that the ledger names, or "". The ledger must have been read.
+func (c *ledgerCache) router() string {
+	if book, keeps := c.ledger.(interface{ Router() string }); keeps {
+		return book.Router()
+	}
+	return ""
+}
+
+// stored reports whether the ledger is known to survive a restart.
+func (c *ledgerCache) stored() bool {
+	book, is := c.ledger.(*ConfigMapLedger)
+	return is && book.stored()
+}
+
 // setRouter records which router carries the routes, if the ledger can store that, and returns the previous one, or ""
 // if none is known.
 func (c *ledgerCache) setRouter(ctx context.Context, id string) (before string, err error) {

@@ -86,7 +86,10 @@ func (m *model) node(name string, addrs, podCIDRs []string) *v1.Node {
 }
 
 func (m *model) desired() Desired {
-	return spec(m.nodes, m.cluster, "", indexPorts(m.ports), attach(m.interfaces))
+	actual := m.actual()
+	desired := spec(m.nodes, m.cluster, "", actual.ports, actual.attached)
+	desired.keepWorking(&actual)
+	return desired
 }
 
 func (m *model) actual() Actual {

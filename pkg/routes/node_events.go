@@ -35,11 +35,20 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 		UpdateFunc: func(before, after any) {
 			was, ok := before.(*v1.Node)
 			is, also := after.(*v1.Node)
-			if ok && also && routable(is) && (!routable(was) || nodeFingerprint(was) != nodeFingerprint(is)) {
+			if !ok || !also {
+				return
+			}
+			c.corrections.observe(was, is)
+			if routable(is) && (!routable(was) || nodeFingerprint(was) != nodeFingerprint(is)) {
 				c.trigger()
 			}
 		},
-		DeleteFunc: func(any) { c.trigger() },
+		DeleteFunc: func(deleted any) {
+			if node, ok := deleted.(*v1.Node); ok {
+				c.corrections.forget(node)
+			}
+			c.trigger()
+		},
 	}
 }
 
@@ -160,8 +169,9 @@ func (v *view) waiting() map[string][]DesiredRoute {
 }
 
 // open marks the network available on a node whose routes exist. The framework would do the same at its next reconcile.
+// A network plugin's condition is left to that reconcile.
 func (c *Controller) open(ctx context.Context, node *v1.Node) {
-	if c.gate == nil {
+	if c.gate == nil || setByPlugin(node) {
 		return
 	}
 	if err := c.gate.Open(ctx, node); err != nil && ctx.Err() == nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"underlay/internal/cloud"
 	"underlay/internal/step"
@@ -54,6 +55,7 @@ type view struct {
 	problems map[nodeCIDR]error
 	wanted   map[pair]string           // → node
 	ensure   map[string][]netip.Prefix // by port: all prefixes that it must allow
+	wasOpen  map[types.UID]bool        // this process has seen the node open
 }
 
 func newView(nodes []*v1.Node, desired Desired, actual Actual) *view {
@@ -139,6 +141,10 @@ func (c *Controller) observeUntil(ctx context.Context, l freshness, enough func(
 		return nil, fmt.Errorf("read the ports of %s: none is visible, but there are routes to them; check that the credentials are "+
 			"for the nodes' project. Nothing is changed in the meantime: %w", step.Count(len(s.nodes), "node"), cloud.ErrUnavailable)
 	}
+	if err := c.checkConfigured(ctx, s); err != nil {
+		return nil, err
+	}
+	v.noteOpenNodes(c.latest.Load())
 	logForeign(ctx, c.latest.Swap(v), v)
 	record(v)
 	c.resetStaleState(s, v)
@@ -154,18 +160,9 @@ func (c *Controller) resetStaleState(s *snapshot, v *view) {
 	if c.pairsOnly || c.configured != "" || v.desired.visible == 0 {
 		return
 	}
-	if !slices.ContainsFunc(subnetsOf(s.nodes, s.ports), func(id string) bool { _, on := s.attached.subnets[id]; return on }) {
+	if !s.routerReachesNodes() {
 		c.found = "" // discovered again next time
 	}
-}
-
-// Plan returns the steps that a reconcile would apply now, and the nodes that would get no route.
-func (c *Controller) Plan(ctx context.Context) ([]step.Step, []Problem, error) {
-	v, err := c.observe(ctx, freshRouter)
-	if err != nil || v == nil {
-		return nil, nil, err
-	}
-	return plan(&v.desired, &v.actual), v.desired.Problems, nil
 }
 
 // snapshot is what an observation reads.
@@ -177,15 +174,24 @@ type snapshot struct {
 	ports     *portIndex
 	pairsOnly bool // attached and router are empty
 	attached  attachment
+	external  externalNetwork
 	router    Router
 }
 
+func (s *snapshot) routerReachesNodes() bool {
+	return slices.ContainsFunc(subnetsOf(s.nodes, s.ports), s.attached.includes)
+}
+
 func (s *snapshot) view(ranges []netip.Prefix) *view {
-	desired := spec(s.nodes, ranges, s.region, s.ports, s.attached)
-	return newView(s.nodes, desired, Actual{
+	attached := s.attached
+	attached.external = s.external
+	desired := spec(s.nodes, ranges, s.region, s.ports, attached)
+	actual := Actual{
 		Router: s.router, PairsOnly: s.pairsOnly, FilterPorts: s.features.AddressPairs, Written: s.written,
-		attached: s.attached, ports: s.ports,
-	})
+		attached: attached, ports: s.ports,
+	}
+	desired.keepWorking(&actual)
+	return newView(s.nodes, desired, actual)
 }
 
 func (c *Controller) readSnapshot(ctx context.Context, l freshness) (*snapshot, error) {
@@ -220,6 +226,9 @@ func (c *Controller) readSnapshot(ctx context.Context, l freshness) (*snapshot, 
 	}
 	c.announceRouter(ctx, s.nodes)
 	if s.attached, _, err = c.attachments.read(ctx, id, false); err != nil {
+		return nil, err
+	}
+	if s.external, err = c.readExternal(ctx, s.router); err != nil {
 		return nil, err
 	}
 	return s, nil

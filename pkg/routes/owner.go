@@ -15,11 +15,12 @@ const (
 
 // ownerOf returns the owner of a route. On a shared router only this protects
 // the routes of others, since the framework deletes every listed route that no
-// node wants. So it needs evidence: the destination inside a cluster CIDR, and
-// the first of these that holds
+// node wants. So it needs evidence: a destination that may be a pod CIDR of
+// this cluster, and the first of these that holds
 //
 //	the destination is a pod CIDR of a node without a next hop    → others
-//	the exact pair is listed in the ledger, or                    → ours
+//	the exact pair is listed in the ledger                        → ours
+//	the destination is outside --cluster-cidr, and of no node     → others
 //	the next hop is an address of a current node of this cluster  → ours
 //	the destination is exactly a pod CIDR of one of our nodes,
 //	  that node identifies its server,
@@ -28,11 +29,14 @@ const (
 //	  and a port that we can see holds it                         → contested
 //	anything else                                                 → others
 func (a *Actual) ownerOf(p pair, desired *Desired) ownership {
-	if !inside(p.prefix, desired.ClusterCIDRs) || desired.Unroutable[p.prefix] {
+	if !desired.manages(p.prefix) || desired.Unroutable[p.prefix] {
 		return others
 	}
 	if a.Written[p] {
 		return ours
+	}
+	if !inside(p.prefix, desired.ClusterCIDRs) && desired.PodCIDRs[p.prefix] == "" {
+		return others
 	}
 	if _, node := desired.Addresses[p.hop]; node {
 		return ours

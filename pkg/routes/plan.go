@@ -27,13 +27,13 @@ type Actual struct {
 }
 
 // filters reports whether the port drops what its address pairs do not allow.
-func (a *Actual) filters(port *Port) bool { return a.FilterPorts && port.PortSecurity }
+func (a *Actual) filters(port *Port) bool { return port != nil && a.FilterPorts && port.PortSecurity }
 
 // allows reports whether the port allows the prefix: it does not filter, or a pair with its own MAC address covers the
-// prefix. An existing pair for the whole cluster CIDR is enough.
+// prefix. An existing pair for the whole cluster CIDR is enough. A port that is not visible counts as allowing.
 func (a *Actual) allows(portID string, prefix netip.Prefix) bool {
 	port := a.ports.byID[portID]
-	return port != nil && (!a.filters(port) || CoveredBy(port.AddressPairs, prefix))
+	return !a.filters(port) || CoveredBy(port.AddressPairs, prefix)
 }
 
 // plan compares what the nodes need with what the cloud has and lists the steps that lead from one to the other:

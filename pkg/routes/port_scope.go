@@ -30,22 +30,24 @@ func (c *Controller) widenPorts(ctx context.Context, s *snapshot) (err error) {
 // that a pod CIDR is a part of.
 func (s *snapshot) portScope(ranges []netip.Prefix) neutron.Scope {
 	var scope neutron.Scope
-	for _, route := range s.router.Routes {
-		if p, ok := route.canonical(); ok && inside(p.prefix, ranges) {
-			scope.Addresses = append(scope.Addresses, p.hop.String())
-		}
-	}
+	podCIDRs := map[netip.Prefix]bool{}
 	for p := range s.written {
 		scope.Addresses = append(scope.Addresses, p.hop.String())
 	}
 	for _, node := range s.nodes {
 		for _, cidr := range node.Spec.PodCIDRs {
 			prefix, err := parsePrefix(cidr)
+			podCIDRs[prefix] = true
 			for id, subnet := range s.attached.subnets {
 				if err == nil && subnet.Overlaps(prefix) && subnet.Bits() < prefix.Bits() {
 					scope.Subnets = append(scope.Subnets, id)
 				}
 			}
+		}
+	}
+	for p := range pairsOf(s.router) {
+		if podCIDRs[p.prefix] || inside(p.prefix, ranges) {
+			scope.Addresses = append(scope.Addresses, p.hop.String())
 		}
 	}
 	return scope.With(neutron.Scope{})

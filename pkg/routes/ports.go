@@ -38,8 +38,9 @@ func indexPorts(ports []Port) *portIndex {
 // attachment is what the router can reach directly: the only places where Neutron accepts a next hop (validate_routes
 // in neutron/db/extraroute_db.py). Without a router, or during its discovery, subnets is nil and any subnet counts.
 type attachment struct {
-	subnets map[string]netip.Prefix
-	own     map[netip.Addr]bool // the router's own addresses, never next hops
+	subnets  map[string]netip.Prefix
+	own      map[netip.Addr]bool // the router's own addresses, never next hops
+	external externalNetwork
 }
 
 func attach(interfaces []Interface) attachment {
@@ -115,7 +116,7 @@ func (a attachment) portWithin(prefix netip.Prefix, ports *portIndex) string {
 // Elsewhere the same address is another machine's.
 func (a attachment) holds(p *Port, addr netip.Addr) bool {
 	for _, fixed := range p.FixedIPs {
-		if !a.includes(fixed.SubnetID) {
+		if !a.includes(fixed.SubnetID) && !a.external.hasGatewayOn(fixed.SubnetID) {
 			continue
 		}
 		if got, err := parseAddr(fixed.Address); err == nil && got == addr {

@@ -64,17 +64,19 @@ func (r *routerBatch) skipBackedOff() {
 		}
 		return err != nil
 	})
-	slices.SortFunc(r.add, pair.compare)
 	slices.SortFunc(r.remove, pair.compare)
 }
 
-// limitToCapacity drops routes beyond the known limit of the router. It records no
+// limitToCapacity drops routes beyond the known limit of the router, after making room for whole nodes. It records no
 // event: that was done when the limit was reached.
-func (r *routerBatch) limitToCapacity(router Router) {
+func (r *routerBatch) limitToCapacity(router Router, waiting applicants) {
 	room, cause := r.table.limit.room(len(router.Routes) - len(r.remove))
 	if room >= len(r.add) {
 		return
 	}
+	displaced := waiting.displaced(room)
+	r.remove = append(r.remove, displaced...)
+	room = min(room+len(displaced), len(r.add))
 	r.fail(r.add[room:], r.table.limitError(len(r.add)-room, cause))
 	r.add = r.add[:room]
 }

@@ -2,6 +2,7 @@ package routes
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -20,7 +21,8 @@ type DesiredRoute struct {
 	CIDR    string
 	Prefix  netip.Prefix
 	NextHop netip.Addr
-	// PortID is the Neutron port that holds the next hop and must allow the prefix.
+	// PortID is the Neutron port that holds the next hop and must allow the prefix. It is "" for an existing route
+	// to a node whose ports are not visible.
 	PortID string
 }
 
@@ -35,11 +37,15 @@ type Problem struct {
 	Early bool
 }
 
+func newProblem(node, cidr string, reason error) Problem {
+	return Problem{Node: node, CIDR: cidr, Err: fmt.Errorf("route pod CIDR %s of node %s: %w", cidr, node, reason)}
+}
+
 // Desired is what the nodes need of the cloud.
 type Desired struct {
 	ClusterCIDRs []netip.Prefix
 	// Wants and Problems together have every pod CIDR of every node that is not foreign once,
-	// each sorted by node name and then in the order of spec.podCIDRs.
+	// each sorted by node name.
 	Wants    []DesiredRoute
 	Problems []Problem
 	// Foreign are the nodes with pod CIDRs that are elsewhere: no port of the project belongs to them, and their
@@ -53,6 +59,11 @@ type Desired struct {
 	// in use. A route for one of them is kept, whatever its next hop: an invisible port proves nothing, there is no
 	// better next hop, and Neutron would not restore the subnet's own route.
 	Unroutable map[netip.Prefix]bool
+	// candidates are the routes that could serve a pod CIDR, the best first.
+	candidates map[nodeCIDR][]DesiredRoute
+	// warnings and pools are set by keepWorking.
+	warnings []Warning
+	pools    map[pool]bool
 	// early are the nodes that are being initialized and do not identify their server yet.
 	early map[string]bool
 	// visible counts the nodes with a visible port.
@@ -71,22 +82,26 @@ func spec(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *p
 		PodCIDRs:     make(map[netip.Prefix]string, len(nodes)),
 		Unroutable:   map[netip.Prefix]bool{},
 		Foreign:      map[string]bool{},
+		candidates:   make(map[nodeCIDR][]DesiredRoute, len(nodes)),
 		early:        map[string]bool{},
 		unknown:      map[string]bool{},
 	}
 	// The oldest node comes first: it keeps a pod CIDR that two nodes claim.
-	nodes = slices.SortedFunc(slices.Values(nodes), func(a, b *v1.Node) int {
-		if c := a.CreationTimestamp.Compare(b.CreationTimestamp.Time); c != 0 {
-			return c
-		}
-		return cmp.Compare(a.Name, b.Name)
-	})
-	for _, node := range nodes {
+	for _, node := range slices.SortedFunc(slices.Values(nodes), compareAge) {
 		desired.addNode(node, region, ports, attached)
 	}
-	slices.SortStableFunc(desired.Wants, func(a, b DesiredRoute) int { return cmp.Compare(a.Node, b.Node) })
-	slices.SortStableFunc(desired.Problems, func(a, b Problem) int { return cmp.Compare(a.Node, b.Node) })
+	desired.sortByNode()
 	return desired
+}
+
+// compareAge orders nodes from old to young, then by name.
+func compareAge(a, b *v1.Node) int {
+	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
+}
+
+func (d *Desired) sortByNode() {
+	slices.SortStableFunc(d.Wants, func(a, b DesiredRoute) int { return cmp.Compare(a.Node, b.Node) })
+	slices.SortStableFunc(d.Problems, func(a, b Problem) int { return cmp.Compare(a.Node, b.Node) })
 }
 
 func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attached attachment) {
@@ -107,7 +122,9 @@ func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attach
 		want, err := d.want(node, cidr, internal, own, ports, attached)
 		if err != nil {
 			explained = false
-			d.Problems = append(d.Problems, Problem{Node: node.Name, CIDR: cidr, Err: err, Early: early})
+			problem := newProblem(node.Name, cidr, err)
+			problem.Early = early
+			d.Problems = append(d.Problems, problem)
 			continue
 		}
 		d.Wants = append(d.Wants, want)
@@ -154,70 +171,97 @@ func (d *Desired) addAddresses(node *v1.Node, internal []netip.Addr, own []*Port
 	return explained
 }
 
-// want computes the desired route for one pod CIDR.
+// want computes the desired route for one pod CIDR, or the reason against one. errOutside means that there is no other
+// reason.
 func (d *Desired) want(node *v1.Node, cidr string, internal []netip.Addr, own []*Port, ports *portIndex, attached attachment) (DesiredRoute, error) {
 	prefix, err := parsePrefix(cidr)
 	if err != nil {
-		return DesiredRoute{}, fmt.Errorf("route pod CIDR of node %s: %w", node.Name, err)
+		return DesiredRoute{}, err
 	}
+	route := DesiredRoute{Node: node.Name, CIDR: cidr, Prefix: prefix}
+	writable := routesToPorts(route, internal, own, attached.includes)
+	writable = slices.DeleteFunc(writable, func(r DesiredRoute) bool { return attached.own[r.NextHop] })
+	candidates := slices.Concat(writable, routesToPorts(route, internal, own, attached.external.hasGatewayOn))
+	if len(own) == 0 && isOpen(node) {
+		candidates = routesToUnlisted(route, internal, ports)
+	}
+	d.candidates[nodeCIDR{node.Name, cidr}] = candidates
+
 	if other, claimed := d.PodCIDRs[prefix]; claimed && other != node.Name {
-		return DesiredRoute{}, fmt.Errorf("route pod CIDR %s of node %s: the older node %s has the same CIDR", cidr, node.Name, other)
+		return DesiredRoute{}, fmt.Errorf("the older node %s %w", other, errClaimed)
 	}
 	d.PodCIDRs[prefix] = node.Name
-	if !inside(prefix, d.ClusterCIDRs) {
-		return DesiredRoute{}, fmt.Errorf("route pod CIDR %s of node %s: it is outside the cluster CIDRs %v (--cluster-cidr)",
-			cidr, node.Name, d.ClusterCIDRs)
-	}
-	if what := attached.inUse(prefix, ports); what != "" {
+	if err := checkUnused(prefix, ports, attached); err != nil {
 		d.Unroutable[prefix] = true
-		return DesiredRoute{}, fmt.Errorf("route pod CIDR %s of node %s: %s of the router's network has addresses in it, which a route would "+
-			"cut off; remove it, or delete the node so that it gets another pod CIDR", cidr, node.Name, what)
+		return DesiredRoute{}, err
 	}
-	hop, port, found := nextHop(prefix, internal, own, attached)
-	if !found && len(own) == 0 && Uninitialized(node) {
-		return DesiredRoute{}, fmt.Errorf("route pod CIDR %s of node %s: the node is not initialized yet", cidr, node.Name)
-	}
-	if !found && attached.subnets == nil {
+	switch {
+	case len(own) == 0 && Uninitialized(node):
+		return DesiredRoute{}, errors.New("the node is not initialized yet")
+	case len(writable) == 0:
 		d.Unroutable[prefix] = true
-		return DesiredRoute{}, fmt.Errorf("allow pod CIDR %s of node %s: no %s address to route it to: %s",
-			cidr, node.Name, family(prefix.Addr()), describePorts(own))
+		return DesiredRoute{}, noNextHop(prefix, own, attached)
+	case !inside(prefix, d.ClusterCIDRs):
+		return DesiredRoute{}, fmt.Errorf("%w %v (--cluster-cidr)", errOutside, d.ClusterCIDRs)
 	}
-	if !found {
-		d.Unroutable[prefix] = true
-		return DesiredRoute{}, fmt.Errorf("route pod CIDR %s of node %s: no %s next hop: %s; the router is attached to %s",
-			cidr, node.Name, family(prefix.Addr()), describePorts(own), attached)
-	}
-	return DesiredRoute{Node: node.Name, CIDR: cidr, Prefix: prefix, NextHop: hop, PortID: port}, nil
+	return writable[0], nil
 }
 
-// nextHop chooses, among the node's addresses of the prefix's family on the
-// router's subnets, the first that is an InternalIP of the node, in the order
-// of status.addresses; else the lowest.
-func nextHop(prefix netip.Prefix, internal []netip.Addr, own []*Port, attached attachment) (netip.Addr, string, bool) {
-	candidates := map[netip.Addr]string{}
+// checkUnused returns an error if the router reaches addresses in the prefix directly.
+func checkUnused(prefix netip.Prefix, ports *portIndex, attached attachment) error {
+	if external, found := attached.external.overlap(prefix); found {
+		return fmt.Errorf("it overlaps %s of the router's external network, which a route would cut off; "+
+			"give the cluster a CIDR outside that network, or delete the node so that it gets another pod CIDR", external)
+	}
+	if what := attached.inUse(prefix, ports); what != "" {
+		return fmt.Errorf("%s of the router's network has addresses in it, which a route would cut off; "+
+			"remove it, or delete the node so that it gets another pod CIDR", what)
+	}
+	return nil
+}
+
+func noNextHop(prefix netip.Prefix, own []*Port, attached attachment) error {
+	if attached.subnets == nil {
+		return fmt.Errorf("no %s address to route it to: %s", family(prefix.Addr()), describePorts(own))
+	}
+	return fmt.Errorf("no %s next hop: %s; the router is attached to %s", family(prefix.Addr()), describePorts(own), attached)
+}
+
+// routesToPorts completes the route with each address of its family that the ports have on some subnets: first the
+// node's InternalIPs in the order of status.addresses, then the others, ascending.
+func routesToPorts(route DesiredRoute, internal []netip.Addr, own []*Port, onSubnet func(id string) bool) []DesiredRoute {
+	var all []DesiredRoute
 	for _, port := range own {
 		for _, fixed := range port.FixedIPs {
 			addr, err := parseAddr(fixed.Address)
-			if err != nil || addr.Is4() != prefix.Addr().Is4() || attached.own[addr] {
-				continue
-			}
-			if attached.includes(fixed.SubnetID) {
-				candidates[addr] = port.ID
+			if err == nil && addr.Is4() == route.Prefix.Addr().Is4() && onSubnet(fixed.SubnetID) {
+				route.NextHop, route.PortID = addr, port.ID
+				all = append(all, route)
 			}
 		}
 	}
+	place := func(r DesiredRoute) int {
+		if at := slices.Index(internal, r.NextHop); at >= 0 {
+			return at
+		}
+		return len(internal)
+	}
+	slices.SortFunc(all, func(a, b DesiredRoute) int {
+		return cmp.Or(cmp.Compare(place(a), place(b)), a.NextHop.Compare(b.NextHop), cmp.Compare(a.PortID, b.PortID))
+	})
+	return all
+}
+
+// routesToUnlisted completes the route with each InternalIP of its family that no visible port has.
+func routesToUnlisted(route DesiredRoute, internal []netip.Addr, ports *portIndex) []DesiredRoute {
+	var all []DesiredRoute
 	for _, addr := range internal {
-		if port, ok := candidates[addr]; ok {
-			return addr, port, true
+		if addr.Is4() == route.Prefix.Addr().Is4() && len(ports.byAddress[addr]) == 0 {
+			route.NextHop = addr
+			all = append(all, route)
 		}
 	}
-	var lowest netip.Addr
-	for addr := range candidates {
-		if !lowest.IsValid() || addr.Less(lowest) {
-			lowest = addr
-		}
-	}
-	return lowest, candidates[lowest], lowest.IsValid()
+	return all
 }
 
 // portsOf finds the node's ports: those of its server; if only name and addresses can identify the server, those with

@@ -59,6 +59,8 @@ type tableHooks struct {
 	// plannedRoutes are the pairs that the current plan adds. The first caller
 	// writes them all, since the others will request them in a moment.
 	plannedRoutes func() []pair
+	// applicants are the nodes that compete for the room on the router.
+	applicants func(present map[pair]bool, add []pair) applicants
 	// attached reads the router's subnets again.
 	attached func(ctx context.Context) (attachment, error)
 	// limited is called with the routes beyond the router's limit.
@@ -202,7 +204,9 @@ func (t *table) open(ctx context.Context, changes []change) (*routerBatch, error
 	r.addPlanned(present)
 	wanted := slices.Clone(r.add) // their address pairs may be written, whatever happens to the routes
 	r.skipBackedOff()
-	r.limitToCapacity(router)
+	waiting := t.hooks.applicants(present, r.add)
+	waiting.sort(r.add)
+	r.limitToCapacity(router, waiting)
 	ledgerRemove = slices.DeleteFunc(ledgerRemove, func(p pair) bool { return present[p] || r.asked[p] == wantPresent })
 	r.record(ctx, append(ledgerAdd, wanted...), ledgerRemove)
 	return r, nil

@@ -1,0 +1,101 @@
+package routes
+
+import (
+	"cmp"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+)
+
+// A node takes pods only when it has all its routes, so the room on a router is given out node by node.
+
+// urgency orders the nodes that lack routes.
+type urgency int
+
+const (
+	// mayHavePods: the node was open before. It never gives up a route.
+	mayHavePods urgency = iota
+	// opensWithRoom: only the routes of the batch are missing.
+	opensWithRoom
+	// staysClosed: another route of the node cannot be written now.
+	staysClosed
+)
+
+// applicant is a node that lacks routes.
+type applicant struct {
+	node    *v1.Node
+	urgency urgency
+	// has are its routes on the router, needs those that the batch adds.
+	has, needs []pair
+}
+
+// applicants are sorted: the first gets room first.
+type applicants []*applicant
+
+// applicants returns the nodes that lack routes on the router, for a batch that adds some. v may be nil.
+func (v *view) applicants(present map[pair]bool, add []pair) applicants {
+	if v == nil || len(add) == 0 {
+		return nil
+	}
+	byNode := map[string]*applicant{}
+	for _, w := range v.desired.Wants {
+		a := byNode[w.Node]
+		if a == nil {
+			a = &applicant{node: v.nodes[w.Node], urgency: opensWithRoom}
+			byNode[w.Node] = a
+		}
+		switch {
+		case present[w.pair()]:
+			a.has = append(a.has, w.pair())
+		case slices.Contains(add, w.pair()):
+			a.needs = append(a.needs, w.pair())
+		}
+	}
+	var all applicants
+	for _, a := range byNode {
+		switch missing := len(a.node.Spec.PodCIDRs) - len(a.has); {
+		case missing == 0:
+			continue
+		case v.wasOpen[a.node.UID]:
+			a.urgency = mayHavePods
+		case missing > len(a.needs):
+			a.urgency = staysClosed
+		}
+		all = append(all, a)
+	}
+	slices.SortFunc(all, func(a, b *applicant) int {
+		return cmp.Or(cmp.Compare(a.urgency, b.urgency), cmp.Compare(len(a.needs), len(b.needs)), compareAge(a.node, b.node))
+	})
+	return all
+}
+
+// sort orders routes like their nodes, so that a limit cuts through one node at most. Routes of no applicant come last.
+func (all applicants) sort(add []pair) {
+	ahead := map[pair]int{}
+	for i, a := range all {
+		for _, p := range a.needs {
+			ahead[p] = len(all) - i
+		}
+	}
+	slices.SortFunc(add, func(p, q pair) int { return cmp.Or(cmp.Compare(ahead[q], ahead[p]), p.compare(q)) })
+}
+
+// displaced returns the routes that the last applicants give up so that the first become whole. A route is taken only
+// if that completes a node, so routes never move back and forth.
+func (all applicants) displaced(room int) []pair {
+	var taken []pair
+	last := len(all) - 1
+	for i := 0; i <= last && all[i].urgency != staysClosed; i++ {
+		var offered []pair
+		for room+len(offered) < len(all[i].needs) {
+			if last == i || all[last].urgency == mayHavePods {
+				return taken
+			}
+			offered = append(offered, all[last].has...)
+			last--
+		}
+		taken = append(taken, offered...)
+		room += len(offered) - len(all[i].needs)
+	}
+	return taken
+}

@@ -1,0 +1,135 @@
+package routes
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+)
+
+// The reasons of a Problem that keepWorking tells apart.
+var (
+	errOutside = errors.New("it is outside the cluster CIDRs")
+	errClaimed = errors.New("has the same CIDR")
+)
+
+// allocatorBits is how much shorter than its pod CIDRs a cluster CIDR is taken to be at most. For IPv6,
+// kube-controller-manager allows no more (clusterSubnetMaxDiff in pkg/controller/nodeipam/ipam/cidrset).
+const allocatorBits = 16
+
+// pool stands for the pod CIDRs that may have been cut from one cluster CIDR: of one size, and near each other.
+type pool struct {
+	around netip.Prefix
+	bits   int
+}
+
+func poolOf(prefix netip.Prefix) pool {
+	return pool{netip.PrefixFrom(prefix.Addr(), max(prefix.Bits()-allocatorBits, 0)).Masked(), prefix.Bits()}
+}
+
+// manages reports whether the prefix may be a pod CIDR of this cluster: by --cluster-cidr, or by the routes that nodes have.
+func (d *Desired) manages(prefix netip.Prefix) bool {
+	return inside(prefix, d.ClusterCIDRs) || d.pools[poolOf(prefix)]
+}
+
+// keepWorking corrects the result of spec by what the cloud has. The rules of spec are for new routes: one that works
+// keeps its next hop, and is wanted with a warning where a rule would refuse it. It reads nothing but its arguments.
+func (d *Desired) keepWorking(actual *Actual) {
+	existing := existingRoutes{actual, pairsOf(actual.Router)}
+	for i, w := range d.Wants {
+		if route, works := existing.working(d.candidates[nodeCIDR{w.Node, w.CIDR}]); works {
+			d.Wants[i] = route
+		}
+	}
+	d.findPools(existing)
+	problems := d.Problems
+	d.Problems = nil
+	for _, p := range problems {
+		route, routed := d.routeDespite(p, existing)
+		if !routed {
+			d.Problems = append(d.Problems, p)
+			continue
+		}
+		if errors.Is(p.Err, errClaimed) {
+			d.reassign(route)
+		}
+		d.Wants = append(d.Wants, route)
+		d.warnings = append(d.warnings, Warning{Node: p.Node, CIDR: p.CIDR, Reason: cmp.Or(errors.Unwrap(p.Err), p.Err).Error()})
+	}
+	d.sortByNode()
+}
+
+// findPools notes the pools of the pod CIDRs that work, or did so according to the ledger.
+func (d *Desired) findPools(existing existingRoutes) {
+	d.pools = map[pool]bool{}
+	for _, candidates := range d.candidates {
+		if route, works := existing.working(candidates); works {
+			d.pools[poolOf(route.Prefix)] = true
+		}
+	}
+	for p := range existing.Written {
+		if d.PodCIDRs[p.prefix] != "" {
+			d.pools[poolOf(p.prefix)] = true
+		}
+	}
+}
+
+// routeDespite returns the route that a pod CIDR keeps or gets although spec has refused it.
+func (d *Desired) routeDespite(p Problem, existing existingRoutes) (DesiredRoute, bool) {
+	candidates := d.candidates[nodeCIDR{p.Node, p.CIDR}]
+	route, works := existing.working(candidates)
+	switch {
+	case works && errors.Is(p.Err, errClaimed):
+		rival, rivalWorks := existing.working(d.candidates[nodeCIDR{d.PodCIDRs[route.Prefix], p.CIDR}])
+		return route, !rivalWorks || rival.PortID == ""
+	case !works && errors.Is(p.Err, errOutside):
+		route = candidates[0]
+		return route, d.manages(route.Prefix) && !existing.leadToOthers(route.Prefix, d)
+	}
+	return route, works
+}
+
+// reassign takes a pod CIDR from an older node that has no route for it.
+func (d *Desired) reassign(route DesiredRoute) {
+	d.PodCIDRs[route.Prefix] = route.Node
+	at := slices.IndexFunc(d.Wants, func(w DesiredRoute) bool { return w.Prefix == route.Prefix })
+	if at < 0 {
+		return
+	}
+	older := d.Wants[at]
+	d.Wants = slices.Delete(d.Wants, at, at+1)
+	d.Problems = append(d.Problems, newProblem(older.Node, older.CIDR, fmt.Errorf("node %s %w, and its route", route.Node, errClaimed)))
+}
+
+// existingRoutes is Actual with an index of the router's routes.
+type existingRoutes struct {
+	*Actual
+	present map[pair]bool
+}
+
+// working returns the first of the candidates that is in use.
+func (e existingRoutes) working(candidates []DesiredRoute) (DesiredRoute, bool) {
+	for _, route := range candidates {
+		routed := e.present[route.pair()]
+		if e.PairsOnly {
+			routed = route.NextHop == candidates[0].NextHop // network plugins route to the node's first address
+		}
+		// A recorded route whose port has lost the pair gets the pair back.
+		lostPair := !e.PairsOnly && e.Written[route.pair()]
+		if routed && (lostPair || e.allows(route.PortID, route.Prefix)) {
+			return route, true
+		}
+	}
+	return DesiredRoute{}, false
+}
+
+// leadToOthers reports whether the router sends the prefix to a port that belongs to no node.
+func (e existingRoutes) leadToOthers(prefix netip.Prefix, desired *Desired) bool {
+	for p := range e.present {
+		if p.prefix == prefix && e.ownerOf(p, desired) == contested {
+			return true
+		}
+	}
+	return false
+}
