@@ -73,10 +73,11 @@ $(BIN)/golangci-lint: hack/tools/go.mod hack/tools/go.sum
 	cd hack/tools && $(GO) build -o $(CURDIR)/$@ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 generate: ## Update the generated reference pages and the files for nodes
 	go run ./hack/docs && go run ./hack/nodefiles
-verify: lint ## Check that the tree is tidy, formatted, generated and linted
+verify: lint ## Check that the tree is tidy, formatted, generated and linted, and keeps the released Go names
 	go mod tidy -diff && cd hack/tools && go mod tidy -diff
 	test -z "$$(gofmt -l cmd hack internal pkg sandbox test)"
 	go run ./hack/docs -check && go run ./hack/nodefiles -check
+	go run ./hack/apidiff
 
 test: kubernetes ## The quick tests, the same on every machine: no root, no cloud
 	$(if $(FULL),$(error FULL=yes is now: make test-full))

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"go/types"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/exp/apidiff"
+)
+
+// isStable reports whether the exported names of a package have to stay.
+func isStable(path string) bool {
+	if strings.HasPrefix(path, "underlay/pkg/loadbalancer/") {
+		return false
+	}
+	return !slices.Contains(strings.Split(path, "/"), "internal")
+}
+
+// incompatible lists the changes that could break a program which imports the stable packages.
+func incompatible(released, current *module) []string {
+	var all []string
+	for path, p := range released.packages {
+		if isStable(path) {
+			all = append(all, packageChanges(p, current)...)
+			all = append(all, aliasChanges(p, current)...)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+func packageChanges(released *types.Package, current *module) []string {
+	now, found := current.packages[released.Path()]
+	if !found {
+		return []string{released.Path() + ": package removed"}
+	}
+	var all []string
+	for _, change := range apidiff.Changes(released, now).Changes {
+		if !change.Compatible {
+			all = append(all, released.Path()+": "+change.Message)
+		}
+	}
+	return all
+}
+
+// aliasChanges lists the changes of the module's types that a package exports by an alias.
+// apidiff compares a type of another package only by its name.
+func aliasChanges(released *types.Package, current *module) []string {
+	var all []string
+	for _, name := range released.Scope().Names() {
+		target := aliasTarget(released.Scope().Lookup(name))
+		if target == nil || current.packages[target.Pkg().Path()] == nil {
+			continue
+		}
+		aboutTarget := regexp.MustCompile(`^\S+: (\(\*)?` + target.Name() + `\b`)
+		for _, change := range packageChanges(target.Pkg(), current) {
+			if aboutTarget.MatchString(change) {
+				all = append(all, change)
+			}
+		}
+	}
+	return all
+}
+
+// aliasTarget returns the declared type for which an exported alias stands, and nil for any other object.
+func aliasTarget(object types.Object) *types.TypeName {
+	alias, isType := object.(*types.TypeName)
+	if !isType || !alias.IsAlias() || !alias.Exported() {
+		return nil
+	}
+	named, isNamed := types.Unalias(alias.Type()).(*types.Named)
+	if !isNamed || named.Obj().Pkg() == nil {
+		return nil
+	}
+	return named.Obj()
+}

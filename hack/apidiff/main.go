@@ -1,0 +1,90 @@
+// Command apidiff fails if an exported Go name of the release was removed or changed.
+// Run it in the root of the repository. It reads the release from git's history.
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// release is the commit whose exported names other programs may rely on.
+const release = "006ab963ee0e1df361a7c97863a76db7396da8a7"
+
+var errNoHistory = errors.New("the exported Go names were NOT checked")
+
+func main() {
+	err := check(context.Background(), ".", release)
+	os.Exit(report(os.Stderr, err, os.Getenv("CI") == "true"))
+}
+
+// report prints the result and returns the exit code. Like a test that cannot run,
+// a check without the release's commit fails only in continuous integration.
+func report(out io.Writer, err error, inCI bool) int {
+	if err == nil {
+		return 0
+	}
+	_, _ = fmt.Fprintln(out, err)
+	if errors.Is(err, errNoHistory) && !inCI {
+		return 0
+	}
+	return 1
+}
+
+// check compares the working tree of a repository with one of its commits.
+func check(ctx context.Context, repository, commit string) error {
+	if _, err := output(ctx, repository, "git", "cat-file", "-e", commit+"^{commit}"); err != nil {
+		return fmt.Errorf("%w: %w\nIn a shallow clone, run: git fetch --depth=1 origin %s", errNoHistory, err, commit)
+	}
+	releasedTree, err := os.MkdirTemp("", "apidiff-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(releasedTree) }()
+	if err := unpack(ctx, repository, commit, releasedTree); err != nil {
+		return err
+	}
+	released, err := load(ctx, releasedTree)
+	if err != nil {
+		return fmt.Errorf("load the release: %w", err)
+	}
+	current, err := load(ctx, repository)
+	if err != nil {
+		return fmt.Errorf("load the working tree: %w", err)
+	}
+	if broken := incompatible(released, current); len(broken) > 0 {
+		return fmt.Errorf("exported Go names of %.8s were removed or changed; keep them, and add new names beside them:\n  %s",
+			commit, strings.Join(broken, "\n  "))
+	}
+	return nil
+}
+
+// unpack writes the files of a commit into a folder.
+func unpack(ctx context.Context, repository, commit, into string) error {
+	archive := filepath.Join(into, "release.tar")
+	if _, err := output(ctx, repository, "git", "archive", "--output", archive, commit); err != nil {
+		return err
+	}
+	_, err := output(ctx, into, "tar", "-xf", archive)
+	return err
+}
+
+// output runs a program in a folder.
+func output(ctx context.Context, dir, program string, args ...string) ([]byte, error) {
+	var stderr bytes.Buffer
+	command := exec.CommandContext(ctx, program, args...)
+	command.Dir = dir
+	command.Env = append(command.Environ(), "GOWORK=off")
+	command.Stderr = &stderr
+	out, err := command.Output()
+	if err != nil {
+		return nil, fmt.Errorf("%s %s: %w: %s", program, args[0], err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	return out, nil
+}
