@@ -32,7 +32,7 @@ NO_CLOUD := env $(foreach name,$(filter OS_% UNDERLAY_OPENSTACK%,$(.VARIABLES)),
 TESTBED  = go run ./test/internal/cmd/testbed $(OPENSTACK_FLAGS)
 
 # UNIT are the packages that no lab runs. CONCURRENT are those that import sync; RACED those of them that are quick.
-UNIT       = $(shell go list ./... | grep -vE '^underlay/test/(conformance|contract|e2e|install|nodes|openstack|internal/helm|internal/cmd/nodesctl)')
+UNIT       = $(shell go list ./... | grep -vE '^underlay/test/(conformance|contract|e2e|guests|install|nodes|openstack|internal/helm|internal/cmd/nodesctl)')
 importing  = $(shell go list -f '{{.ImportPath}} {{join .$(1) " "}} {{join .$(2) " "}} ' ./cmd/... ./internal/... ./pkg/... ./sandbox/openstack/... | grep -E ' ($(3)) ' | cut -d' ' -f1)
 # The tests of handover provoke a data race within the framework's service controller.
 CONCURRENT = $(filter-out underlay/pkg/handover,$(call importing,Imports,Imports,sync|sync/atomic))
@@ -79,18 +79,34 @@ verify: lint ## Check that the tree is tidy, formatted, generated and linted, an
 	go run ./hack/docs -check && go run ./hack/nodefiles -check
 	go run ./hack/apidiff
 
-test: kubernetes ## The quick tests, the same on every machine: no root, no cloud
-	$(if $(FULL),$(error FULL=yes is now: make test-full))
+# FULL must not reach the parts of test-full, one of which is test.
+ifneq ($(FULL),)
+unexport FULL
+MAKEOVERRIDES := $(filter-out FULL=% FULL:=%,$(MAKEOVERRIDES))
+endif
+test: kubernetes ## The quick tests, the same on every machine: no root, no cloud (FULL=yes: test-full)
+ifneq ($(FULL),)
+	$(if $(NO_MICROMAMBA),@echo 'Left out because micromamba is not in PATH: $(NO_MICROMAMBA)')
+	$(if $(UNDERLAY_OPENSTACK),@echo 'Left out because the cloud of openstack.env is used: $(ON_TESTBEDS)')
+	$(MAKE) test-full PARTS='$(filter-out $(NO_MICROMAMBA),$(if $(UNDERLAY_OPENSTACK),$(WITH_CLOUD),$(PARTS)))'
+else
 	@set -- $${CC:-gcc}; command -v "$$1" >/dev/null || { echo 'The race detector needs a C compiler (on Debian: apt-get install gcc libc6-dev).' >&2; exit 1; }
 	@$(NO_CLOUD) UNDERLAY_WITHOUT=all $(SUMMARY) --hide-summary=skipped --raw-command -- bash -c "status=0; \
 		go test -json $(call flags,300) -short -count=1 -p 3 ./test/e2e $(filter-out $(RACED),$(UNIT)) || status=1; \
 		CGO_ENABLED=1 go test -json $(call flags,300) -short -race $(RACED) && exit \$$status"
 	@echo 'Skipped tests are large, or need root or a program: make test-full runs them.'
+endif
 # Each part of test-full runs alone too. Its lists run beside each other; the parts of the first take turns at one test bed.
 PARTS := test-on-amphorae test-l3agent test-verify test-handover test-on-ml2 test-on-ovn \
-	| test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed test test-unit test-race | explore
+	| test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed test test-unit test-race test-guests | explore
+# FULL=yes needs no micromamba, and uses the cloud of openstack.env where the shell names one.
+NO_MICROMAMBA = $(shell command -v micromamba >/dev/null || echo test-kubernetes)
+ON_TESTBEDS   = $(filter test-on-% test-l3agent test-verify test-handover,$(PARTS))
+ON_CLOUD      = test-openstack test-contract test-nodes $(if $(UNDERLAY_OPENSTACK_NAMESPACES),test-ovn) test-dataplane
+WITH_CLOUD    = $(filter-out $(ON_TESTBEDS),$(PARTS:test-on-ovn=$(ON_CLOUD)))
 test-full: ## Every part below, and a long exploration; installs what they need (root on Debian)
-	hack/packages buildah:buildah busybox:busybox chromium:chromium curl:curl dropbear:dropbear-bin nc.openbsd:netcat-openbsd wget:wget
+	hack/packages buildah:buildah busybox:busybox chromium:chromium curl:curl dropbear:dropbear-bin nc.openbsd:netcat-openbsd \
+		qemu-system-x86_64:qemu-system-x86 wget:wget
 	CI=true TIME=$(or $(TIME),30m) hack/parts '$(PARTS)'
 # Processes of one thread, one more than there are cores, cost less than processes of many threads.
 # Outside of CI, packages whose tests need disks are exempt from the minimum.
@@ -117,6 +133,8 @@ test-zed: ## The scenarios on OpenStack Zed, which it starts (root)
 	hack/older-openstack
 test-sanity: ## The CSI driver by csi-sanity, on real block devices (root)
 	$(NO_CLOUD) $(LAB) ./test/conformance/sanity/...
+test-guests: ## The node service in QEMU guests with Debian's kernels 6.1 and 6.12 (root)
+	$(NO_CLOUD) $(LAB) -timeout 90m ./test/guests
 test-storage: ## The CSI driver by Kubernetes' external storage suite, on real nodes (root; CASES= a pattern)
 	$(NO_CLOUD) $(LAB) -timeout 120m -run '^TestStorage$$/($(CASES))' ./test/conformance/kubernetes
 test-services: ## Load balancers by the same suite, on real amphorae; starts an OpenStack unless one is up (root; CASES=)
