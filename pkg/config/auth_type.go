@@ -52,7 +52,7 @@ func authTypeOfCloud(entries []entry) authType {
 	var t authType
 	for _, e := range entries {
 		for _, path := range authTypePaths {
-			if name, _ := scalar(e.lookup(path)); name != "" && t.name == "" {
+			if name := scalar(e.lookup(path)); name != "" && t.name == "" {
 				t.name, t.key, t.origin = name, path, Origin{Kind: FromClouds, Name: e.file}
 			}
 		}

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -52,7 +51,7 @@ func (r *reader) fillFromClouds(b *block) {
 	for i := range b.section.Keys {
 		key := &b.section.Keys[i]
 		for _, path := range key.Clouds {
-			if o, ok := r.cloudsValue(key, path, entries); ok {
+			if o, ok := cloudsValue(key, path, entries); ok {
 				offers = append(offers, o)
 				break
 			}
@@ -101,6 +100,7 @@ func (r *reader) cloudsFile(b *block) (string, map[string]map[string]any) {
 		}
 	case named != "":
 		candidates, origin = []string{named}, Origin{Kind: FromEnvironment, Name: "OS_CLIENT_CONFIG_FILE"}
+		b.put(key, named, origin)
 	default:
 		candidates, key = nil, "use-clouds"
 		for _, dir := range r.env.CloudsDirs {
@@ -207,42 +207,68 @@ func (r *reader) cloudName(b *block, file string, clouds map[string]map[string]a
 // layers returns the entries that make up a cloud, the one with the highest priority first:
 // secure.yaml, clouds.yaml, and the profile in clouds-public.yaml.
 func (r *reader) layers(b *block, file, name string, clouds map[string]map[string]any) []entry {
-	var entries []entry
-	add := func(file, top, name string, required bool) {
-		text, err := r.env.ReadFile(file)
-		switch {
-		case errors.Is(err, fs.ErrNotExist) && !required:
-		case err != nil:
-			r.add(Problem{Severity: Error, File: file, Message: "cannot read the file: " + cause(err), Advice: readAdvice(err, "clouds.yaml refers to it")})
-		default:
-			if fields, ok := r.parseClouds(b, file, text, top)[name]; ok {
-				entries = append(entries, entry{file, fields})
-			}
-		}
+	own := entry{file, clouds[name]}
+	secure, _ := r.entryBeside(b, own, "secure.yaml", "clouds", name)
+	return []entry{secure, own, r.profile(b, own)}
+}
+
+// entryBeside reads an entry of another file in the folder of clouds.yaml, and reports whether that
+// file exists. An entry that is not found has no fields.
+func (r *reader) entryBeside(b *block, own entry, base, top, name string) (entry, bool) {
+	file := filepath.Join(filepath.Dir(own.file), base)
+	text, err := r.env.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return entry{}, false
 	}
-	add(filepath.Join(filepath.Dir(file), "secure.yaml"), "clouds", name, false)
-	entries = append(entries, entry{file, clouds[name]})
-	for _, field := range []string{"profile", "cloud"} {
-		if profile, ok := clouds[name][field].(string); ok && profile != "" {
-			add(filepath.Join(filepath.Dir(file), "clouds-public.yaml"), "public-clouds", profile, true)
-			break
-		}
+	if err != nil {
+		r.add(Problem{Severity: Error, File: file, Message: "cannot read the file: " + cause(err), Advice: readAdvice(err, "check its permissions")})
+		return entry{}, true
 	}
-	return entries
+	return entry{file, r.parseClouds(b, file, text, top)[name]}, true
+}
+
+// profile returns the entry of clouds-public.yaml that a cloud names. openstacksdk also has the
+// profiles of vendors built in, which are not known here.
+func (r *reader) profile(b *block, own entry) entry {
+	field := "profile"
+	if scalar(own.fields[field]) == "" {
+		field = "cloud" // the older name
+	}
+	name := scalar(own.fields[field])
+	if name == "" {
+		return entry{}
+	}
+	found, fileExists := r.entryBeside(b, own, "clouds-public.yaml", "public-clouds", name)
+	if found.fields != nil {
+		return found
+	}
+	undefined := Problem{
+		Severity: Error, File: own.file,
+		Message: fmt.Sprintf("%s names %s, which is not defined in a clouds-public.yaml beside this file", field, quote(clip(name))),
+		Advice:  "remove " + field + ", and write the vendor's auth_url under auth in its place: Underlay has no built-in profiles",
+	}
+	_, isText := own.fields[field].(string) // false is no name
+	hasURL := b.has("auth-url") || own.lookup("auth.auth_url") != nil
+	switch {
+	case isText && !fileExists:
+		r.add(undefined)
+	case !hasURL && b.suspect == nil:
+		b.suspect = &undefined
+	}
+	return entry{}
 }
 
 // cloudsValue looks up a dotted path in the entries. A leading "!" inverts a bool.
-func (r *reader) cloudsValue(key *Key, path string, entries []entry) (fallback, bool) {
+func cloudsValue(key *Key, path string, entries []entry) (fallback, bool) {
 	path, inverted := strings.CutPrefix(path, "!")
 	for _, e := range entries {
 		found := e.lookup(path)
-		text, ok := scalar(found)
-		if !ok || text == "" {
+		text := scalar(found)
+		if text == "" {
 			continue
 		}
-		if _, isText := found.(string); !isText && key.Kind != Bool {
-			r.add(Problem{Severity: Warning, File: e.file, Section: globalSection.Name, Key: key.Name,
-				Message: path + " is a number or a bool in YAML, not the text that was written", Advice: "put the value in quotes"})
+		if l, isLiteral := found.(literal); isLiteral && key.Kind == Bool {
+			text = l.resolved
 		}
 		if on, err := types.ParseBool(text); inverted && err == nil {
 			text = fmt.Sprint(!on)
@@ -250,13 +276,4 @@ func (r *reader) cloudsValue(key *Key, path string, entries []entry) (fallback, 
 		return fallback{key, text, Origin{Kind: FromClouds, Name: e.file}}, true
 	}
 	return fallback{}, false
-}
-
-func scalar(found any) (string, bool) {
-	switch found.(type) {
-	case string, bool, json.Number:
-		return fmt.Sprint(found), true
-	default:
-		return "", false
-	}
 }

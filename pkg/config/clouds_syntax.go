@@ -2,7 +2,6 @@ package config
 
 import (
 	"bytes"
-	"encoding/json"
 	"maps"
 	"regexp"
 	"slices"
@@ -10,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"sigs.k8s.io/yaml"
+	"go.yaml.in/yaml/v2"
 )
 
 // mistake is a way in which a line of a clouds file is often broken.
@@ -77,24 +76,22 @@ func yamlLines(text []byte) []string {
 // decodeClouds returns the entries below the top key of a YAML file, or what is wrong with it, without the file's name.
 func decodeClouds(text []byte, top string) (map[string]map[string]any, *Problem) {
 	lines := yamlLines(text)
-	converted, err := yaml.YAMLToJSON(text)
-	if err != nil {
+	var document yamlValue
+	if err := yaml.Unmarshal(text, &document); err != nil {
 		return nil, syntaxProblem(lines, err)
 	}
-	var all map[string]json.RawMessage
-	var entries map[string]json.RawMessage
-	if json.Unmarshal(converted, &all) != nil {
+	all, ok := mapping(document.content)
+	if !ok {
 		return nil, structureProblem(lines, "", top, "the file does not consist of keys and values")
 	}
-	if all[top] != nil && json.Unmarshal(all[top], &entries) != nil {
+	entries, ok := mapping(all[top])
+	if !ok {
 		return nil, structureProblem(lines, top, top, top+" is a list or a text, not clouds by their names")
 	}
 	clouds := map[string]map[string]any{}
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
-		var fields map[string]any
-		decoder := json.NewDecoder(bytes.NewReader(entries[name]))
-		decoder.UseNumber()
-		if decoder.Decode(&fields) != nil {
+		fields, ok := mapping(entries[name])
+		if !ok {
 			return nil, structureProblem(lines, name, top, "a setting is where the name of a cloud belongs: the name is missing, or the indentation is wrong")
 		}
 		clouds[name] = fields

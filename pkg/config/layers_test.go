@@ -176,7 +176,6 @@ var layerTests = []struct {
 		want: []string{"auth-url=https://k/v3 ← DIR/cwd/clouds.yaml", "region=R ← DIR/cwd/clouds.yaml", "user-id=u ← DIR/cwd/clouds.yaml",
 			"password=*** ← DIR/cwd/clouds.yaml", "tenant-id=p ← DIR/cwd/clouds.yaml", "tls-insecure=false ← DIR/cwd/clouds.yaml", "use-clouds=true ← cloud.conf:2",
 			"clouds-file=DIR/cwd/clouds.yaml ← from the search for clouds.yaml", "cloud=it ← DIR/cwd/clouds.yaml"},
-		problems: []string{"warning DIR/cwd/clouds.yaml: [Global] password: auth.password is a number or a bool in YAML, not the text that was written; put the value in quotes"},
 	},
 }
 
@@ -237,7 +236,7 @@ func TestBadCloudsFiles(t *testing.T) {
 func TestGlobal_MissingProfile(t *testing.T) {
 	env, dir := environment(t, nil, map[string]string{"cwd/clouds.yaml": `clouds: {it: {cloud: vendor, auth: {auth_url: "https://k/v3", user_id: u, password: p, project_id: p}}}`})
 	_, report := config.Read(strings.NewReader("[Global]\nuse-clouds\n"), "cloud.conf", env)
-	expect(t, report, dir, []string{"error DIR/cwd/clouds-public.yaml: cannot read the file: no such file or directory; clouds.yaml refers to it"})
+	expect(t, report, dir, []string{`error DIR/cwd/clouds.yaml: cloud names "vendor", which is not defined in a clouds-public.yaml`})
 }
 
 func TestNamedClouds_IgnoreEnvironment(t *testing.T) {

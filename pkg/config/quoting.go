@@ -17,7 +17,7 @@ var placeholder = regexp.MustCompile(`^(\$[A-Z][A-Z0-9_]+|\$\{[^{}]+\}|\{\{.*\}\
 // checkQuoting reports characters that were copied with a value and are part of it now. Inside of
 // double quotes (quoted) other quotation marks are accepted.
 func (k *Key) checkQuoting(text string, quoted bool) *fault {
-	meant := strings.Trim(strings.Map(replaceInvisible, text), quoteMarks+" \t\n")
+	meant := strings.TrimFunc(strings.Map(replaceInvisible, text), isQuoteOrSpace)
 	advice, ifMeant := fmt.Sprintf("write %s=%s", k.Name, quoteIfNeeded(clip(meant))), ""
 	value := " " + quote(clip(text))
 	if k.hides(text) {
@@ -45,6 +45,8 @@ func (k *Key) checkQuoting(text string, quoted bool) *fault {
 		return &fault{Warning, fmt.Sprintf("the quote at one end is part of the value%s", value), advice + ifMeant}
 	}
 }
+
+func isQuoteOrSpace(c rune) bool { return strings.ContainsRune(quoteMarks, c) || unicode.IsSpace(c) }
 
 // isFreeText reports whether the key takes any text.
 func (k *Key) isFreeText() bool { return k.Kind == Text || k.Kind == Names || k.Kind == File }
@@ -92,6 +94,9 @@ func (r *reader) checkQuoting(b *block) {
 		key := &b.section.Keys[i]
 		v := b.values[key.Name]
 		if v == nil || v.origin.Kind != FromEnvironment && v.origin.Kind != FromClouds {
+			continue
+		}
+		if v.hasWindowsLineEnd() { // checkLineEnds reports it
 			continue
 		}
 		quoted := v.origin.Kind == FromClouds && strings.ContainsAny(firstRune(v.text())+lastRune(v.text()), "\"'`")

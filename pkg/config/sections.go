@@ -65,6 +65,7 @@ func (r *reader) read(text []byte) {
 		if legible && b.section.Name == globalSection.Name {
 			r.fillFromClouds(b)
 			r.fillFromEnvironment(b)
+			r.checkLineEnds(b)
 			r.checkQuoting(b)
 		}
 		r.convert(b)
@@ -310,6 +311,9 @@ func (r *reader) addProblem(b *block, key string, severity Severity, message, ad
 		p.File, p.Line, p.Excerpt = v.origin.Name, v.origin.Line, v.excerpt
 		if v.origin.Kind == FromSettings {
 			p.File, p.Line = "", b.line
+		}
+		if severity == Error && v.hasWindowsLineEnd() {
+			p.Advice = convertLineEnds
 		}
 		if v.hidden { // the message may quote it
 			p.Message, p.Advice = "the multi-line value is not valid", "write it on one line, in double quotes"
