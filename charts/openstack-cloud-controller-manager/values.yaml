@@ -72,7 +72,8 @@ cloudCheckAddress: 127.0.0.1:10268
 nodeSelector: {}
 # Require the label node-role.kubernetes.io/control-plane, with any value, unless nodeSelector names it.
 controlPlaneOnly: true
-# Taints that the pods tolerate. Those that this controller removes itself are always tolerated.
+# Taints that the pods tolerate. Those that this controller or Cilium removes are always tolerated, and so is
+# every NoSchedule taint if the pods run only on the control plane.
 tolerations:
   - key: node-role.kubernetes.io/control-plane
     operator: Exists

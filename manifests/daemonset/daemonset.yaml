@@ -51,6 +51,12 @@ spec:
           operator: Exists
         - key: CriticalAddonsOnly
           operator: Exists
+        # A network plugin may taint a node until its agent runs, and the agent may wait for the node's address.
+        - key: node.cilium.io/agent-not-ready
+          operator: Exists
+        # Other plugins have other keys. The pods stay on the control plane by its label.
+        - operator: Exists
+          effect: NoSchedule
       # A clean stop finishes the writes under way and gives up the leader lease within 20 s.
       terminationGracePeriodSeconds: 30
       securityContext:

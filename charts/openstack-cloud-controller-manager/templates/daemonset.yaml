@@ -64,7 +64,8 @@ spec:
       # It must run before any pod network exists.
       hostNetwork: true
       dnsPolicy: {{ .Values.dnsPolicy }}
-      {{- if and (eq (toString .Values.controlPlaneOnly) "true") (not (hasKey .Values.nodeSelector $role)) }}
+      {{- $requiresRole := and (eq (toString .Values.controlPlaneOnly) "true") (not (hasKey .Values.nodeSelector $role)) }}
+      {{- if $requiresRole }}
       # The label's value differs: none with kubeadm, "true" with RKE2 and k3s.
       affinity:
         nodeAffinity:
@@ -91,6 +92,14 @@ spec:
           effect: NoSchedule
         {{- with .Values.tolerations }}
         {{- toYaml . | nindent 8 }}
+        {{- end }}
+        # A network plugin may taint a node until its agent runs, and the agent may wait for the node's address.
+        - key: node.cilium.io/agent-not-ready
+          operator: Exists
+        {{- if or $requiresRole (pick $selector $role "node-role.kubernetes.io/controlplane" "node-role.kubernetes.io/master") }}
+        # Other plugins have other keys. The pods stay on the control plane by its label.
+        - operator: Exists
+          effect: NoSchedule
         {{- end }}
       # A clean stop finishes the writes under way and gives up the leader lease within 20 s.
       terminationGracePeriodSeconds: 30

@@ -143,6 +143,11 @@ func TestDaemonSet_ControlPlane(t *testing.T) {
 			{Key: label, Value: "true", Effect: v1.TaintEffectNoSchedule},
 			{Key: "node-role.kubernetes.io/etcd", Value: "true", Effect: v1.TaintEffectNoExecute},
 		}, true},
+		{"network plugins", map[string]string{label: ""}, []v1.Taint{
+			{Key: "node.cilium.io/agent-not-ready", Effect: v1.TaintEffectNoSchedule},
+			{Key: "node.cilium.io/agent-not-ready", Value: "true", Effect: v1.TaintEffectNoExecute},
+			{Key: "example.org/network-not-ready", Effect: v1.TaintEffectNoSchedule},
+		}, true},
 		{"a worker", nil, nil, false},
 	} {
 		node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1", Labels: c.labels}}
