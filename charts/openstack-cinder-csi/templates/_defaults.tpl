@@ -17,7 +17,6 @@ Completes the values in place and looks at the cluster, once. Every template beg
     {{- include "openstack-cinder-csi.inherit" (list . $reused) -}}
     {{- include "openstack-cinder-csi.noteUnknown" . -}}
 
-    {{- $_ = set .Installed "text" (print (toJson .Installed.workload.spec) (toJson .Installed.nodes.spec)) -}}
     {{- include "openstack-cinder-csi.strings" (list . .Values "" $defaults) -}}
     {{- include "openstack-cinder-csi.planImage" (list . .Values.csi.plugin.image "csi.plugin.image" $defaults.csi.plugin.image.repository $program) -}}
 

@@ -13,18 +13,20 @@ result may replace working pods and is unlikely to run, it stops.
   {{- $check := eq (toString $values.check) "true" -}}
   {{- $running := (include "openstack-cinder-csi.named" (list (dig "spec" "template" "spec" "containers" list $installed.workload) $program) | fromJson).image | default "" -}}
   {{- $tag := $values.tag | default $root.Chart.AppVersion -}}
-  {{- /* The default of the first charts was latest, and the registry may have no other tag. */ -}}
-  {{- if and (not $values.tag) (not $installed.other) (eq $running (print $values.repository ":latest")) -}}
-    {{- if ne (include "openstack-cinder-csi.onNodes" (print $values.repository ":" $tag)) "yes" -}}
-      {{- include "openstack-cinder-csi.note" (list $root (printf "The pods keep the tag latest. Push the image %s and set %s.tag=%s." $tag $path $tag)) -}}
-      {{- $tag = "latest" -}}
-    {{- end -}}
-  {{- end -}}
   {{- $named := include "openstack-cinder-csi.reference" (list $values.repository $tag) -}}
   {{- $otherRepository := and $check (regexMatch (printf "(^|[/-])(provider-os|k8scloudprovider)/%s(-amd64|-arm64)?([:@].*)?$" $program) $values.repository) -}}
   {{- $otherTag := and $check (ne $tag $root.Chart.AppVersion) (regexMatch "^v?1\\.(1[5-9]|[2-9][0-9])\\.[0-9]" $tag) -}}
   {{- $repository := ternary $own $values.repository $otherRepository -}}
-  {{- $image := include "openstack-cinder-csi.reference" (list $repository (ternary $root.Chart.AppVersion $tag (or $otherRepository $otherTag))) -}}
+  {{- $chosen := and $values.tag (not $otherRepository) (not $otherTag) -}}
+  {{- if not $chosen }}{{ $tag = $root.Chart.AppVersion }}{{ end -}}
+  {{- /* The default of the first charts was latest, and the registry may have no other tag. */ -}}
+  {{- if and (not $chosen) (not $installed.other) (eq $running (print $repository ":latest")) -}}
+    {{- if ne (include "openstack-cinder-csi.onNodes" (print $repository ":" $tag)) "yes" -}}
+      {{- include "openstack-cinder-csi.note" (list $root (printf "The pods keep the tag latest. Push the image %s and set %s.tag=%s." $tag $path $tag)) -}}
+      {{- $tag = "latest" -}}
+    {{- end -}}
+  {{- end -}}
+  {{- $image := include "openstack-cinder-csi.reference" (list $repository $tag) -}}
   {{- $_ := set $installed "image" $image -}}
 
   {{- /* The other chart runs Underlay after underlay migrate, or if it was given that image. */ -}}
@@ -39,14 +41,15 @@ result may replace working pods and is unlikely to run, it stops.
     {{- /* The user vouches for it, or it runs already. */ -}}
   {{- else if and $example (ne $values.pullPolicy "Never") -}}
     {{- $nodes := include "openstack-cinder-csi.onNodes" $image -}}
-    {{- $chosen := and $values.tag (not $otherRepository) (not $otherTag) -}}
     {{- /* Argo CD tells helm template the kinds of its cluster. Without them the output may be only for reading. */ -}}
     {{- $applied := and $installed.blind (or $otherRepository $otherTag ($root.Capabilities.APIVersions.Has "apps/v1/DaemonSet")) -}}
     {{- if or (eq $nodes "no") (and $replaces (eq $nodes "maybe")) (and (ne $nodes "yes") (not $chosen) (or $replaces $applied)) -}}
       {{- $problem = $noImage -}}
     {{- end -}}
   {{- else if or $replaces $installed.blind -}}
-    {{- if or (and $otherRepository (not $public)) (and $otherTag (ne $repository $own)) -}}
+    {{- $runsFromThere := and (not $installed.other) (hasPrefix (print $repository ":") $running) -}}
+    {{- $hasUnderlay := or (eq $repository $own) (contains "underlay" $repository) $runsFromThere -}}
+    {{- if or (and $otherRepository (not $public)) (and $otherTag (not $hasUnderlay)) -}}
       {{- $problem = printf "%s is an image of kubernetes/cloud-provider-openstack, or has one of its versions." $named -}}
     {{- else if and $runsOther (or (eq $image $running) (and (not $values.tag) (hasPrefix (print $repository ":") $running))) -}}
       {{- $problem = printf "%s names the image that the chart of kubernetes/cloud-provider-openstack runs, %s." $path $running -}}

@@ -1,33 +1,38 @@
 {{/*
-The text of a value that is meant as text, from the root, the value, its path, the key under which the
-installed objects would have it, and whether it is a secret.
+The text of a value that is meant as text, from the root, the value, its path, and whether it is a secret.
 
---set gives integers, which are exact. Of a values file Helm passes on floats, and their spelling is lost:
-0123 is 83, 1e5 is 100000, 1.10 is 1.1, and long numbers are rounded. So a float is refused, unless the
-installed release has that text already, or it looks like an ID: 7 to 15 digits that no exponent gives.
-So is a truth value, which may have been no or on.
+--set gives integers, which are exact. Of a values file Helm passes on floats and truth values, and their
+spelling is lost: 0123 is 83, 1.10 is 1.1, and no is false. Most are what was written, so they get a note.
+Two are refused: a number with more digits than a float holds, and a truth value as region, which was NO or ON.
 */}}
 {{- define "openstack-cinder-csi.text" -}}
   {{- $root := index . 0 -}}
   {{- $value := index . 1 -}}
+  {{- $path := index . 2 -}}
+  {{- $secret := index . 3 -}}
   {{- $text := include "openstack-cinder-csi.digits" $value -}}
-  {{- if or (kindIs "float64" $value) (kindIs "bool" $value) -}}
-    {{- $kind := kindIs "bool" $value | ternary "a truth value" "a number" -}}
-    {{- $secret := index . 4 -}}
-    {{- $installed := regexMatch (printf "(?m)%s\"?\\s*[=:,]\\s*\"?%s(\"|$)" (regexQuoteMeta (index . 3)) (regexQuoteMeta $text)) $root.Installed.text -}}
-    {{- $id := and (not $secret) (regexMatch "^[0-9]{6,14}[1-9]$" $text) -}}
-    {{- if or (contains "e+" $text) (not (or $installed $id)) -}}
-      {{- fail (printf "\n\nYAML reads %s as %s, which can change it: put it in quotes, or use --set-string.\n" (index . 2) $kind) -}}
+  {{- $isBool := kindIs "bool" $value -}}
+  {{- if or $isBool (kindIs "float64" $value) -}}
+    {{- $kind := ternary "a truth value" "a number" $isBool -}}
+    {{- if or (contains "e+" $text) (and $isBool (eq $path "cloudConfig.global.region")) -}}
+      {{- fail (printf "\n\nYAML reads %s as %s, which can change it: put it in quotes, or use --set-string.\n" $path $kind) -}}
     {{- end -}}
-    {{- include "openstack-cinder-csi.note" (list $root (printf "YAML reads %s as %s, which may not be what was written: put it in quotes." (index . 2) (ternary $kind $text $secret))) -}}
+    {{- $lost := "a leading zero" -}}
+    {{- if contains "." $text }}{{ $lost = "a leading zero or a trailing one" }}{{ end -}}
+    {{- if $isBool }}{{ $lost = "a spelling such as yes or off" }}{{ end -}}
+    {{- include "openstack-cinder-csi.note" (list $root (printf "YAML reads %s as %s, so %s may be lost: put it in quotes." $path (ternary $kind $text $secret) $lost)) -}}
+    {{- $isCluster := has $path (list "cluster.name" "clusterID") -}}
+    {{- if and $isCluster $root.Installed.blind (ne $text (toString $value)) -}}
+      {{- include "openstack-cinder-csi.note" (list $root (printf "Earlier charts wrote %s as %q. A cluster that runs with that name has to keep it." $path (toString $value))) -}}
+    {{- end -}}
   {{- end -}}
   {{- $text -}}
 {{- end -}}
 
-{{/* A value as text. A whole number has no exponent, as long as a float holds all its digits. */}}
+{{/* A value as text. A whole number has no exponent below 2^53, where a float holds all its digits. */}}
 {{- define "openstack-cinder-csi.digits" -}}
   {{- if kindIs "float64" . -}}
-    {{- and (eq . (floor .)) (lt . 1e15) (gt . -1e15) | ternary (printf "%.0f" .) (toString .) -}}
+    {{- and (eq . (floor .)) (lt . 9007199254740992.0) (gt . -9007199254740992.0) | ternary (printf "%.0f" .) (toString .) -}}
   {{- else -}}
     {{- toString . -}}
   {{- end -}}
@@ -49,19 +54,18 @@ defaults. They are known by their names.
           {{- /* Labels of nodes say true, not yes. */ -}}
           {{- $_ := set $value $key (toString $item) -}}
         {{- else if not (kindIs "invalid" $item) -}}
-          {{- $_ := set $value $key (include "openstack-cinder-csi.text" (list $root $item (print $path "." $key) $key (eq $name "data"))) -}}
+          {{- $_ := set $value $key (include "openstack-cinder-csi.text" (list $root $item (print $path "." $key) (eq $name "data"))) -}}
         {{- end -}}
       {{- end -}}
     {{- else if and (kindIs "slice" $value) (has $name (list "extraEnv" "tolerations")) -}}
       {{- range $i, $item := $value -}}
         {{- if and (kindIs "map" $item) (not (kindIs "invalid" $item.value)) -}}
-          {{- $_ := set $item "value" (include "openstack-cinder-csi.text" (list $root $item.value (printf "%s[%d].value" $path $i) "value" (eq $name "extraEnv"))) -}}
+          {{- $_ := set $item "value" (include "openstack-cinder-csi.text" (list $root $item.value (printf "%s[%d].value" $path $i) (eq $name "extraEnv"))) -}}
         {{- end -}}
       {{- end -}}
     {{- else if regexMatch "^(tag|name|clusterID|nameOverride|priorityClassName|serviceAccountName|clusterRoleName)$" $name -}}
       {{- if not (kindIs "invalid" $value) -}}
-        {{- $keys := dict "tag" $section.repository "nameOverride" "app" "clusterID" "value" "name" (eq $path "secret.name" | ternary "secretName" "value") -}}
-        {{- $_ := set $section $name (include "openstack-cinder-csi.text" (list $root $value $path (get $keys $name | default $name) false)) -}}
+        {{- $_ := set $section $name (include "openstack-cinder-csi.text" (list $root $value $path false)) -}}
       {{- end -}}
     {{- else if and (kindIs "map" $default) (kindIs "map" $value) -}}
       {{- include "openstack-cinder-csi.strings" (list $root $value (print $path ".") $default) -}}

@@ -97,7 +97,7 @@ The arguments of an extraArgs, as a JSON list: from a text of list items, which 
       {{- end -}}
       {{- $text := include "openstack-cinder-csi.digits" . -}}
       {{- if or (regexMatch "[0-9][.e]" $text) (has (last $args) (list "--cluster" "--cluster-name")) -}}
-        {{- $text = include "openstack-cinder-csi.text" (list $root . (printf "%s[%d]" $name (len $args)) (last $args | default "") false) -}}
+        {{- $text = include "openstack-cinder-csi.text" (list $root . (printf "%s[%d]" $name (len $args)) false) -}}
       {{- end -}}
       {{- $args = append $args (tpl $text $root) -}}
     {{- end -}}

@@ -33,7 +33,7 @@ content is somebody else's.
         {{- include "openstack-cloud-controller-manager.note" (list $root (printf "%s is a section, not a key of cloud.conf, and has no effect." $path)) -}}
       {{- else if not (kindIs "invalid" .) -}}
         {{- $text := include "openstack-cloud-controller-manager.digits" . -}}
-        {{- if $isText }}{{ $text = include "openstack-cloud-controller-manager.text" (list $root . $path $key $secret) }}{{ end -}}
+        {{- if $isText }}{{ $text = include "openstack-cloud-controller-manager.text" (list $root . $path $secret) }}{{ end -}}
         {{- /* The first charts added no quotes, so values for them have their own. */ -}}
         {{- if and (hasPrefix "\"" $text) (has (printf "%s = %s" $key $text) $installed) -}}
           {{- printf "%s = %s\n" $key $text -}}

@@ -19,7 +19,6 @@ Completes the values in place and looks at the cluster, once. Every template beg
     {{- $_ := set .Values.secret "name" (.Values.secret.name | default "cloud-config") -}}
     {{- $secret := lookup "v1" "Secret" .Release.Namespace (include "openstack-cloud-controller-manager.digits" .Values.secret.name) -}}
     {{- $_ = set .Installed "cloudConfig" (dig "data" "cloud.conf" "" $secret | b64dec) -}}
-    {{- $_ = set .Installed "text" (print (toJson .Installed.workload.spec) "\n" .Installed.cloudConfig) -}}
     {{- include "openstack-cloud-controller-manager.strings" (list . .Values "" $defaults) -}}
     {{- $_ = set .Values "serviceAccountName" (.Values.serviceAccountName | default "cloud-controller-manager") -}}
     {{- $_ = set .Values "clusterRoleName" (.Values.clusterRoleName | default "system:cloud-controller-manager") -}}

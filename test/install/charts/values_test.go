@@ -45,13 +45,27 @@ func TestUnknownValues_FirstInstall(t *testing.T) {
 	refused(t, err, "Did you mean storageClass?")
 }
 
-// TestNumbers_Refused: a number whose spelling is lost is named, and not shown.
+// TestNumbers_Refused: a value that YAML has changed is named, and not shown.
 func TestNumbers_Refused(t *testing.T) {
 	for path, release := range map[string]helm.Release{
-		"cloudConfig.global.password":                      controllerRelease("cloudConfig: {global: {password: 123456789012345678901}}"),
+		"cloudConfig.global.password":    controllerRelease("cloudConfig: {global: {password: 123456789012345678901}}"),
+		"cloudConfig.global.region":      controllerRelease("cloudConfig: {global: {region: NO}}"),
+		"cloudConfig.global.tenant-name": controllerRelease("cloudConfig: {global: {tenant-name: 9007199254740993}}"),
+		"clusterID":                      driverRelease("clusterID: 12345e67"),
+	} {
+		_, err := helm.TryRender(t, release)
+		refused(t, err, "YAML reads "+path+" as", "quotes")
+		if _, output, _ := strings.Cut(fmt.Sprint(err), "YAML reads"); strings.Contains(output, "2345") {
+			t.Errorf("the value is shown: %s", output)
+		}
+	}
+}
+
+// TestNumbers_Noted: a number that YAML may have changed gets a comment, which shows no secret.
+func TestNumbers_Noted(t *testing.T) {
+	for path, release := range map[string]helm.Release{
 		"cloudConfig.global.application-credential-secret": controllerRelease("cloudConfig: {global: {application-credential-secret: 012345678}}"),
 		"cloudConfig.global.tenant-id":                     controllerRelease("cloudConfig: {global: {tenant-id: 12345e6}}"),
-		"cloudConfig.global.region":                        controllerRelease("cloudConfig: {global: {region: NO}}"),
 		"image.tag":                                        controllerRelease("image: {tag: 1.10}"),
 		"cluster.name":                                     controllerRelease("cluster: {name: 0123}"),
 		"nodeSelector.rack":                                controllerRelease("nodeSelector: {rack: 01}"),
@@ -61,12 +75,14 @@ func TestNumbers_Refused(t *testing.T) {
 		"csi.plugin.nodePlugin.podLabels.version":          driverRelease("csi: {plugin: {nodePlugin: {podLabels: {version: 1.0}}}}"),
 		"csi.plugin.extraEnv[0].value":                     driverRelease("csi: {plugin: {extraEnv: [{name: OS_PASSWORD, value: 12345678}]}}"),
 	} {
-		_, err := helm.TryRender(t, release)
-		refused(t, err, "YAML reads "+path+" as", "quotes")
-		if _, output, _ := strings.Cut(fmt.Sprint(err), "YAML reads"); strings.Contains(output, "2345") {
-			t.Errorf("the value is shown: %s", output)
+		out, err := helm.Template(t, release)
+		_, note, _ := strings.Cut(out, "# YAML reads "+path+" as")
+		note, _, _ = strings.Cut(note, "\n")
+		if !strings.Contains(note, "leading zero") || strings.Contains(note, "12345678") {
+			t.Errorf("%s: got %q (%v), want a note without a secret", path, note, err)
 		}
 	}
+	hasTexts(t, "a long cluster name", helm.Render(t, controllerRelease("cluster: {name: 20240100}")), `wrote cluster.name as "2.02401e+07"`)
 }
 
 // TestNumbers_Exact: what reaches the chart unchanged reaches the pods so.
@@ -118,6 +134,7 @@ func TestImage_Template(t *testing.T) {
 		{"{repository: registry.k8s.io/provider-os/cinder-csi-plugin}", "--debug=false", ""},
 		{"{repository: mirror.example.com/cinder-csi-plugin, tag: v1.30.0}", "--debug=false", ""},
 		{"{repository: mirror.example.com/cinder-csi-plugin, tag: v1.30.0, check: false}", argo, "mirror.example.com/cinder-csi-plugin:v1.30.0"},
+		{"{repository: registry.test/underlay/csi, tag: v1.30.0}", argo, "registry.test/underlay/csi:" + version.Release},
 		{"{pullPolicy: Never}", argo, "registry.example.org/underlay/cinder-csi-plugin:" + version.Release},
 		{"{repository: registry.example.com/csi, tag: 'sha256:12'}", argo, "registry.example.com/csi@sha256:12"},
 		{"{repository: registry.example.com/csi@sha256, tag: ab}", argo, "registry.example.com/csi@sha256:ab"},

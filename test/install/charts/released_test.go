@@ -1,0 +1,115 @@
+package charts_test
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/test/internal/helm"
+)
+
+// The released commits that have charts.
+const (
+	secondRelease = "0ab5aaf6fcd189ee4ea79a536b37705d757d9a8a"
+	thirdRelease  = "006ab963ee0e1df361a7c97863a76db7396da8a7"
+)
+
+// asReleased returns the release with its chart as a commit has it.
+func asReleased(t *testing.T, release helm.Release, commit string) helm.Release {
+	t.Helper()
+	name := filepath.Base(release.Chart)
+	release.Chart = filepath.Join(t.TempDir(), name+".tgz")
+	git := exec.CommandContext(t.Context(), "git", "-C", "../../..", "archive", "--prefix="+name+"/", "--output="+release.Chart, commit+":charts/"+name)
+	if out, err := git.CombinedOutput(); err != nil {
+		t.Fatalf("read the chart of %.7s: %v: %s\nIn a shallow clone, run: git fetch --unshallow", commit, err, out)
+	}
+	return release
+}
+
+// hasTexts fails the test unless each text is in an object or in a file of a Secret.
+func hasTexts(t *testing.T, what string, rendered helm.Rendered, texts ...string) {
+	t.Helper()
+	all := rendered.Manifest
+	for _, object := range rendered.Objects {
+		if secret, isSecret := object.(*v1.Secret); isSecret {
+			for _, file := range secret.Data {
+				all += string(file)
+			}
+		}
+	}
+	for _, text := range texts {
+		if !strings.Contains(all, text) {
+			t.Errorf("%s lacks %s", what, text)
+		}
+	}
+}
+
+// TestReleased_UnquotedValues: what the first charts rendered as it was written is rendered so again.
+func TestReleased_UnquotedValues(t *testing.T) {
+	for _, test := range []struct {
+		release helm.Release
+		texts   []string
+	}{
+		{controllerRelease(`
+image: {repository: registry.test/ccm, tag: 42}
+cluster: {name: 2024}
+nodeSelector: {rack: 3, generation: 2.5, ssd: true}
+cloudConfig:
+  global: {domain-name: 123456, tenant-name: 2001230, user-id: 9007199254740991, password: 87654321, region: 1, username: true}
+  networking: {internal-network-name: [100, 200]}
+  loadBalancerClass: {a: {floating-subnet-tags: 0}}`), []string{
+			"registry.test/ccm:42", `value: "2024"`, `rack: "3"`, `generation: "2.5"`, `ssd: "true"`,
+			`domain-name = "123456"`, `tenant-name = "2001230"`, `user-id = "9007199254740991"`, `password = "87654321"`,
+			`region = "1"`, `username = "true"`, `network-name = "200"`, `tags = "0"`,
+		}},
+		{driverRelease(`
+clusterID: 42
+csi:
+  attacher: {image: {repository: registry.test/attacher, tag: 4.8}, extraArgs: [--kube-api-qps, 2.5]}
+  plugin: {image: {repository: registry.test/csi, tag: 100}}`), []string{
+			`value: "42"`, "registry.test/attacher:4.8", `- "2.5"`, "registry.test/csi:100",
+		}},
+	} {
+		hasTexts(t, "the released chart", helm.Render(t, asReleased(t, test.release, secondRelease)), test.texts...)
+		hasTexts(t, "this chart", helm.Render(t, test.release), test.texts...)
+	}
+}
+
+// TestReleased_UpgradeAndBack: an installed release is upgraded with the values that it has, and rolled back.
+func TestReleased_UpgradeAndBack(t *testing.T) {
+	cluster := helm.Start(t, helm.V4)
+	for _, test := range []struct {
+		commit  string
+		release helm.Release
+		texts   []string
+	}{
+		{
+			secondRelease, controllerRelease("image: {repository: registry.test/ccm}\ncloudConfig: {global: {tenant-name: 4811726354091827}}"),
+			[]string{"registry.test/ccm:latest", `tenant-name = "4811726354091827"`},
+		},
+		{ // The first charts ignored a tag that was left over from kubernetes/cloud-provider-openstack.
+			secondRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1.30.0}}}\nclusterID: 20240100"),
+			[]string{"registry.test/csi:latest", `value: "2.02401e+07"`},
+		},
+		{
+			thirdRelease, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {name: 20240131}"),
+			[]string{"registry.test/ccm:v1", `value: "20240131"`},
+		},
+		{
+			thirdRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nclusterID: 20240131"),
+			[]string{"registry.test/csi:v1", `value: "20240131"`},
+		},
+	} {
+		t.Run(test.commit[:7]+" "+test.release.Name, func(t *testing.T) {
+			release := test.release
+			release.Namespace = "released"
+			hasTexts(t, "the released chart", cluster.Install(t, asReleased(t, release, test.commit)), test.texts...)
+			defer cluster.Uninstall(t, release)
+			hasTexts(t, "this chart", cluster.Upgrade(t, release), test.texts...)
+			cluster.Rollback(t, release, 1)
+		})
+	}
+}
