@@ -20,10 +20,13 @@ const baseline = "27f3a706c8c8551901e902d9b2ec67e0f82477d8"
 // second is the commit that was released next.
 const second = "0ab5aaf6fcd189ee4ea79a536b37705d757d9a8a"
 
+// third is the commit of 0.2.0.
+const third = "006ab963ee0e1df361a7c97863a76db7396da8a7"
+
 // eachRelease runs a subtest for each released commit.
 func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
 	t.Helper()
-	for _, commit := range []string{baseline, second} {
+	for _, commit := range []string{baseline, second, third} {
 		t.Run(commit[:7], func(t *testing.T) { test(t, commit) })
 	}
 }

@@ -50,6 +50,7 @@ func oldBuild(t *testing.T, commit string) build {
 }
 
 // compile builds the programs of a source tree. Their folder is there whole or not at all.
+// Without symbols and with rare garbage collection, as in the Makefile, the build takes less time.
 func compile(t *testing.T, tree, into string) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(into), 0o755); err != nil {
@@ -60,8 +61,8 @@ func compile(t *testing.T, tree, into string) {
 		t.Fatal(err)
 	}
 	defer func() { _ = os.RemoveAll(made) }() // gone, when all went well
-	compiler := exec.CommandContext(context.WithoutCancel(t.Context()), "go", "build", "-o", made+string(filepath.Separator), "./cmd/...")
-	compiler.Dir, compiler.Env = tree, append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	compiler := exec.CommandContext(context.WithoutCancel(t.Context()), "go", "build", "-ldflags=-s -w", "-o", made+string(filepath.Separator), "./cmd/...")
+	compiler.Dir, compiler.Env = tree, append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOGC=off", "GOMEMLIMIT=768MiB")
 	if out, err := compiler.CombinedOutput(); err != nil {
 		t.Fatalf("build %s: %v\n%s", tree, err, out)
 	}
