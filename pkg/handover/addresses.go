@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -28,7 +29,7 @@ func (p *planner) goesAlong(t *transfer, f tree.FloatingIP) bool {
 
 // describe returns the description of a floating IP for a Service of a cluster. One that is kept stays so.
 func describe(f tree.FloatingIP, c owner.Cluster, s owner.Service) string {
-	if strings.HasPrefix(f.Description, owner.KeptPrefix) {
+	if isKept(f) {
 		return c.KeptFloatingIPDescription(s)
 	}
 	return c.FloatingIPDescription(s)
@@ -62,7 +63,7 @@ func (p *planner) addressMoves(transfers []*transfer) (moves []Move) {
 			continue
 		case !owner.HasClusterMark(f.Description) && p.running != "":
 			m.Refused = p.notUnderlay()
-		case transferred || slices.ContainsFunc(moves, func(other Move) bool { return other.To[0] == m.To[0] }):
+		case transferred || slices.ContainsFunc(moves, func(other Move) bool { return other.To[0] == m.To[0] && len(other.Steps) > 0 }):
 			p.keepAddress(f, s, nil, &m)
 		default:
 			p.keepAddress(f, s, service, &m)
@@ -74,15 +75,50 @@ func (p *planner) addressMoves(transfers []*transfer) (moves []Move) {
 
 // keepAddress adds the steps that give a floating IP to a Service. service is nil unless that may use it now.
 func (p *planner) keepAddress(f tree.FloatingIP, s owner.Service, service *v1.Service, m *Move) {
-	switch {
-	case service != nil && spec.AskedAddress(service) == f.Address:
-	case service != nil && spec.AskedAddress(service) == "" && !spec.Internal(service, config.LoadBalancer{}):
-		m.Steps = append(m.Steps, askForAddress{s, f.Address})
-		m.note("this cluster then releases the address that the Service has now")
-	default:
-		m.note("it is kept for the Service, which gets it when it needs a floating IP or asks for this one")
+	if !owner.HasClusterMark(f.Description) {
+		m.note("only a name says whose it is, and another cluster may have that name")
+	}
+	if service == nil || !p.canUse(s, service, f) {
+		m.note("it serves nothing yet. It is kept for the Service, which gets it when it needs a floating IP or asks for this one")
+	} else {
+		p.useAddress(f, s, service, m)
+	}
+	if m.Refused != "" {
+		m.Notes, m.After = nil, nil
+		return
 	}
 	m.Steps = append(m.Steps, markAddress{f, p.New.KeptFloatingIPDescription(s), "as kept by this cluster"})
+}
+
+// canUse reports whether the controller manager would attach a floating IP if the Service asked for it. The address of a
+// shared load balancer does not change.
+func (p *planner) canUse(s owner.Service, service *v1.Service, f tree.FloatingIP) bool {
+	if spec.ShownAddress(service) == f.Address {
+		return true
+	}
+	isOther := func(tag string) bool {
+		return strings.HasPrefix(tag, owner.ServicePrefix) && !s.MatchesBalancerName(tag)
+	}
+	shared := slices.ContainsFunc(p.balancersHere(s), func(b *tree.Balancer) bool { return slices.ContainsFunc(b.Tags, isOther) })
+	asksForAnother := cmp.Or(spec.AskedAddress(service), f.Address) != f.Address
+	return !shared && !asksForAnother && !spec.Internal(service, config.LoadBalancer{})
+}
+
+// useAddress adds the steps with which a floating IP replaces the one that the Service has, or a refusal.
+func (p *planner) useAddress(f tree.FloatingIP, s owner.Service, service *v1.Service, m *Move) {
+	var ask []Step
+	if spec.AskedAddress(service) != f.Address {
+		ask = []Step{askForAddress{s, f.Address}}
+		m.Refused = p.judgeVolumes(m)
+	}
+	if m.Refused != "" {
+		return
+	}
+	replaced := p.replacedAddresses([]owner.Service{s}, f.ID)
+	m.Steps = slices.Concat(keepReplaced(replaced, m), ask)
+	for _, r := range replaced {
+		m.Steps = append(m.Steps, r.setAside())
+	}
 }
 
 // serviceOfAddress returns the Service in the description of a floating IP. A shortened name is looked up here.

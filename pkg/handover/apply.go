@@ -1,9 +1,11 @@
 package handover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,13 +20,39 @@ import (
 const parallelMoves = 16
 
 // Apply runs the steps of all moves, and returns for each move why it did not finish, or nil. A step that fails ends
-// its move, and no other. progress is called after each step, never concurrently.
+// its move and those that come after it (Move.After), and no other. progress is called after each step, never
+// concurrently.
 func (c *Clients) Apply(ctx context.Context, moves []Move, progress func(*Move, Step, error)) []error {
-	failures := make([]error, len(moves))
+	failures, ended := make([]error, len(moves)), make([]chan struct{}, len(moves))
+	var free, waiting []int
+	for i := range moves {
+		ended[i] = make(chan struct{})
+		if len(moves[i].After) == 0 {
+			free = append(free, i)
+		} else {
+			waiting = append(waiting, i)
+		}
+	}
+	awaitVolumes := func(m *Move) error {
+		for _, i := range free {
+			if !slices.Contains(m.After, moves[i].ID) {
+				continue
+			}
+			<-ended[i]
+			if failures[i] != nil {
+				return fmt.Errorf("not begun, because volume %s has not moved", moves[i].ID)
+			}
+		}
+		return nil
+	}
 	var mu sync.Mutex
-	workqueue.ParallelizeUntil(context.WithoutCancel(ctx), parallelMoves, len(moves), func(i int) {
+	order := slices.Concat(free, waiting) // so no worker waits for a move that has no worker
+	workqueue.ParallelizeUntil(context.WithoutCancel(ctx), parallelMoves, len(order), func(n int) {
+		i := order[n]
+		defer close(ended[i])
+		blocked := awaitVolumes(&moves[i])
 		for _, s := range moves[i].Steps {
-			err := context.Cause(ctx)
+			err := cmp.Or(blocked, context.Cause(ctx))
 			if err == nil {
 				err = s.apply(ctx, c)
 			}

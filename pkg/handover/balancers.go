@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/internal/text"
@@ -55,10 +56,14 @@ func (p *planner) balancerMoves(transfers []*transfer) (moves []Move) {
 			continue
 		}
 		if !t.arrived {
-			m.Refused = cmp.Or(p.refuseBalancer(t, transfers), p.refuseUnsafe(t), p.refuseServices(t), p.judgePreviews(t, &m), p.judgeNetwork(t, &m))
+			m.Refused = cmp.Or(
+				p.refuseBalancer(t, transfers), p.refuseUnsafe(t), p.judgeBalancerOwner(t, transfers, &m),
+				p.judgeVolumes(&m), p.refuseServices(t),
+				p.judgePreviews(t, &m), p.judgeNetwork(t, &m), p.judgeAdmission(t, &m),
+			)
 		}
 		if m.Refused != "" {
-			m.Notes = nil
+			m.Notes, m.After = nil, nil
 		} else {
 			m.Steps = p.balancerSteps(t, &m)
 		}
@@ -67,10 +72,11 @@ func (p *planner) balancerMoves(transfers []*transfer) (moves []Move) {
 	return moves
 }
 
-// replaces reports whether the old cluster has made the load balancer for Services that have moved, as earlier releases do.
+// replaces reports whether the old cluster has made the load balancer for Services that have begun to move, as earlier
+// releases do.
 func (t *transfer) replaces(all []*transfer) bool {
-	return !t.arrived && !slices.ContainsFunc(t.services, func(s owner.Service) bool {
-		return !slices.ContainsFunc(all, func(other *transfer) bool { return other.arrived && slices.Contains(other.services, s) })
+	return !t.begun && !slices.ContainsFunc(t.services, func(s owner.Service) bool {
+		return !slices.ContainsFunc(all, func(other *transfer) bool { return other.begun && slices.Contains(other.services, s) })
 	})
 }
 
@@ -98,7 +104,7 @@ func (p *planner) unseenMoves(moves []Move) (unseen []Move) {
 // refuseBalancer returns why the load balancer itself cannot move, or "".
 func (p *planner) refuseBalancer(t *transfer, all []*transfer) string {
 	twin := slices.IndexFunc(all, func(other *transfer) bool {
-		return other != t && slices.ContainsFunc(other.services, func(s owner.Service) bool { return slices.Contains(t.services, s) })
+		return other != t && !other.replaces(all) && slices.ContainsFunc(other.services, func(s owner.Service) bool { return slices.Contains(t.services, s) })
 	})
 	switch {
 	case t.Tags == nil:
@@ -108,7 +114,7 @@ func (p *planner) refuseBalancer(t *transfer, all []*transfer) string {
 	case t.stranger != "":
 		return fmt.Sprintf("it also serves %s. If that is of the old cluster under a former name, add --from %s", text.Short(t.stranger), text.Quote(owner.ClusterOfBalancerName(t.stranger)))
 	case twin >= 0:
-		return fmt.Sprintf("load balancer %s is for the same Service. Delete the one that does not serve", all[twin].ID)
+		return fmt.Sprintf("load balancer %s is for the same Service. It may be that of another cluster with the same name: give --from only the old cluster's ID. If both are the old cluster's, delete the one that does not serve", all[twin].ID)
 	case t.Provisioning == tree.Failed:
 		return "it is in ERROR, and takes no change. Have it failed over first"
 	}
@@ -148,7 +154,7 @@ func (p *planner) refuseServices(t *transfer) string {
 		case service != nil && p.keptByAnother(service, t):
 			return fmt.Sprintf("the load balancer that Service %s has here has no mark, so this cluster's controller manager is not Underlay. Run underlay migrate first", s)
 		case service != nil && p.Old != nil && p.Old.hasReadyPod(s) && !p.New.hasReadyPod(s) && !p.names(o):
-			return fmt.Sprintf("Service %s has ready pods in the old cluster and none here. Start them, or name %s to move it all the same", s, o)
+			return fmt.Sprintf("Service %s has ready pods in the old cluster and none here. Start them, or name %s to move it regardless", s, o)
 		}
 	}
 	return ""
@@ -162,14 +168,15 @@ func (p *planner) keptByAnother(service *v1.Service, t *transfer) bool {
 	})
 }
 
-func (c *Cluster) hasReadyPod(s owner.Service) bool {
+func (c *Cluster) hasReadyPod(s owner.Service) bool { return len(c.readyEndpoints(s)) > 0 }
+
+func (c *Cluster) readyEndpoints(s owner.Service) (ready []discovery.Endpoint) {
 	for _, slice := range c.Endpoints {
-		if slice.Namespace == s.Namespace && slice.Labels[discovery.LabelServiceName] == s.Name &&
-			slices.ContainsFunc(slice.Endpoints, func(e discovery.Endpoint) bool { return ptr.Deref(e.Conditions.Ready, true) }) {
-			return true
+		if slice.Namespace == s.Namespace && slice.Labels[discovery.LabelServiceName] == s.Name {
+			ready = append(ready, lists.Filter(slice.Endpoints, func(e discovery.Endpoint) bool { return ptr.Deref(e.Conditions.Ready, true) })...)
 		}
 	}
-	return false
+	return ready
 }
 
 // judgePreviews notes what the new cluster would change that clients notice. It returns why it could not serve its
@@ -195,6 +202,9 @@ func (p *planner) judgePreviews(t *transfer, m *Move) string {
 		writesCertificate := slices.ContainsFunc(preview.Steps, func(one step.Step) bool { return len(plan.Refs(one)) > 0 })
 		if spec.HasCertificates(spec.Input{Service: p.wanting(s.String())}) && !writesCertificate && len(preview.Notices) > 0 {
 			return fmt.Sprintf("this cluster has no certificate for Service %s: %s", s, strings.Join(preview.Notices, "; "))
+		}
+		for _, b := range p.balancersHere(s) {
+			m.note("it replaces load balancer %s (VIP %s), which this cluster deletes once no Service uses it", b.ID, b.VIP.Address)
 		}
 		m.Notes = append(m.Notes, preview.Notices...)
 		if !p.New.hasReadyPod(s) {
@@ -223,10 +233,6 @@ func (p *planner) changesAddress(t *transfer, s step.Step) bool {
 
 func noteEffect(t *transfer, s step.Step, m *Move) {
 	switch s := s.(type) {
-	case plan.DeleteLoadBalancer:
-		m.note("it replaces load balancer %s, which this cluster then deletes", s.ID)
-	case plan.DeleteFloatingIP:
-		m.note("this cluster then releases its own address %s", s.Address)
 	case plan.CreateListener:
 		m.note("port %s is opened", s.Desired.Key())
 	case plan.DeleteListener:
@@ -247,7 +253,7 @@ func (p *planner) judgeNetwork(t *transfer, m *Move) string {
 	for _, port := range p.Ports {
 		switch {
 		case port.OfServer():
-			nodes[port.NetworkID] = nodes[port.NetworkID] || p.isNode(port.DeviceID)
+			nodes[port.NetworkID] = nodes[port.NetworkID] || p.New.hasNode(port.DeviceID)
 		case strings.HasPrefix(port.DeviceOwner, "network:") && strings.Contains(port.DeviceOwner, "_interface"):
 			routers[port.NetworkID] = append(routers[port.NetworkID], port.DeviceID)
 		}
@@ -274,9 +280,19 @@ func (p *planner) balancerSteps(t *transfer, m *Move) (steps []Step) {
 		return nil
 	}
 	addresses := slices.DeleteFunc(p.floatingIPsOf(t.Balancer), func(f tree.FloatingIP) bool { return !p.goesAlong(t, f) })
-	if !t.arrived {
+	for i, f := range addresses {
+		if !isKept(f) && slices.ContainsFunc(t.services, p.keptItsAddress) {
+			addresses[i].Description = owner.KeptPrefix // describe goes by the prefix
+		}
+	}
+	replaced := p.replacedAddresses(t.services, t.ID)
+	keep := keepReplaced(replaced, m)
+	if t.arrived {
+		steps = keep
+	} else {
 		steps = t.partSteps()
 		steps = append(steps, markAddresses(addresses, p.New.Arrival(), t.services[0], "as moving")...)
+		steps = append(steps, keep...)
 		steps = append(steps, markBalancer{t})
 		for i, f := range addresses {
 			addresses[i].Description = describe(f, p.New.Arrival(), t.services[0])
@@ -292,7 +308,18 @@ func (p *planner) balancerSteps(t *transfer, m *Move) (steps []Step) {
 		m.note("it keeps its old members until the Service exists here: create that, then run this command again")
 		return steps
 	}
-	return append(steps, awaitServices{t, p.New.Cluster}, settleBalancer{t, p.New.Cluster, addresses})
+	steps = append(steps, awaitServices{t, p.New.Cluster})
+	for _, r := range replaced {
+		steps = append(steps, ifIdle{r.setAside()})
+	}
+	return append(steps, settleBalancer{t, p.New.Cluster, addresses})
+}
+
+// keptItsAddress reports whether a Service has keep-floatingip in the old cluster. Its address stays kept, whatever the
+// Service here says.
+func (p *planner) keptItsAddress(s owner.Service) bool {
+	old := p.oldService(s)
+	return old != nil && spec.DesiredForDeletion(spec.Input{Service: old}).KeepFloatingIP
 }
 
 func (t *transfer) partSteps() (steps []Step) {

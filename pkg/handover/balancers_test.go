@@ -44,7 +44,7 @@ func TestBalancer_OldClusterLetsGo(t *testing.T) {
 			backup := []*v1.Service{w.old.service("web"), w.old.service("guest")}
 			defer w.request(address, 80)()
 			defer w.request(address, 81)()
-			w.move(command{from: w.old}, "it replaces load balancer "+w.next.balancerID("web"), "releases its own address "+w.next.address("guest"))
+			w.move(command{from: w.old}, "it replaces load balancer "+w.next.balancerID("web"), w.next.address("guest")+" as kept")
 			for _, then := range []func(){
 				func() {}, w.old.join, w.next.join, func() { w.old.restore(backup...) }, func() { w.old.forget("web", "guest") },
 				func() { w.old.restore(backup...) }, func() { w.old.stop(); w.old.cleanUp() },
@@ -104,7 +104,7 @@ func TestBalancer_KilledAfterEachWrite(t *testing.T) {
 }
 
 func TestBalancer_OldServiceDeletedMidway(t *testing.T) {
-	for writes := 1; writes <= 3; writes++ {
+	for writes := 1; writes <= 4; writes++ {
 		withWeb(t, "green", func(w *fixture, address string) {
 			w.next.serve("web", 80)
 			w.run(command{from: w.old, killAfter: writes})
@@ -346,15 +346,17 @@ func TestBalancer_ChangedAfterThePlan(t *testing.T) {
 
 // An earlier release gives its Service another load balancer.
 func TestBalancer_ReplacedInTheOldCluster(t *testing.T) {
-	withWeb(t, "green", func(w *fixture, address string) {
-		w.next.serve("web", 80)
-		w.run(command{from: w.old, killAfter: 2})
-		w.old.stop()
-		old, web := owner.Cluster{Name: "blue", UID: w.old.uid}, owner.Service{Namespace: "shop", Name: "web"}
-		w.cloud.AddLoadBalancer(simulator.Attributes{"name": old.BalancerName(web), "tags": []string{old.Tag()}, "vip_subnet_id": w.cloud.Nodes.SubnetIDs[0]})
-		w.move(command{from: w.old})
-		w.next.wantServed("web", address)
-	})
+	for _, writes := range []int{2, 3} { // before and after the load balancer changes its cluster
+		withWeb(t, "green", func(w *fixture, address string) {
+			w.next.serve("web", 80)
+			w.run(command{from: w.old, killAfter: writes})
+			w.old.stop()
+			old, web := owner.Cluster{Name: "blue", UID: w.old.uid}, owner.Service{Namespace: "shop", Name: "web"}
+			w.cloud.AddLoadBalancer(simulator.Attributes{"name": old.BalancerName(web), "tags": []string{old.Tag()}, "vip_subnet_id": w.cloud.Nodes.SubnetIDs[0]})
+			w.move(command{from: w.old})
+			w.next.wantServed("web", address)
+		})
+	}
 }
 
 // Whatever a Service has, its address stays through a killed command and through all that the old cluster does then.
@@ -379,7 +381,7 @@ func TestBalancer_Kinds(t *testing.T) {
 			return []string{"tls-secrets", "tls"}
 		},
 	} {
-		for writes := 1; writes <= 2; writes++ { // before and after the load balancer changes its cluster
+		for _, writes := range []int{1, 3} { // before and after the load balancer changes its cluster
 			t.Run(fmt.Sprint(name, writes), func(t *testing.T) {
 				withClusters(t, "blue", func(w *fixture) {
 					asked := annotations(w)
@@ -423,7 +425,7 @@ func TestBalancer_OVNNeedsOneRouter(t *testing.T) {
 }
 
 func TestAddress_KeptAfterItsService(t *testing.T) {
-	for _, writes := range []int{1, 2} {
+	for _, writes := range []int{1, 2, 3, 4} {
 		for _, exists := range []bool{true, false} {
 			withClusters(t, "green", func(w *fixture) {
 				name := strings.Repeat("w", 63)

@@ -20,7 +20,7 @@ import (
 // newVolume returns the PersistentVolume of a volume in the new cluster, reserved for its claim. claim is the one that
 // the new cluster has, or nil.
 func (p *planner) newVolume(d *disk, claim *v1.PersistentVolumeClaim, m *Move) *v1.PersistentVolume {
-	class := p.className(d, claim)
+	class := p.className(d, claim, m)
 	pv := &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{
 		Name: d.holder, Annotations: map[string]string{"pv.kubernetes.io/provisioned-by": block.DriverName}, // or nobody would delete it
 	}}
@@ -30,6 +30,9 @@ func (p *planner) newVolume(d *disk, claim *v1.PersistentVolumeClaim, m *Move) *
 		pv.Spec = p.specOfMetadata(d, p.New.Classes[class], claim, m)
 	}
 	spec := &pv.Spec
+	if c := p.New.Classes[class]; c != nil && ptr.Deref(c.ReclaimPolicy, "") == v1.PersistentVolumeReclaimRetain {
+		spec.PersistentVolumeReclaimPolicy = v1.PersistentVolumeReclaimRetain
+	}
 	spec.StorageClassName, spec.VolumeAttributesClassName = class, nil
 	if claim != nil {
 		spec.VolumeAttributesClassName = claim.Spec.VolumeAttributesClassName
@@ -102,8 +105,9 @@ func (p *planner) specOfMetadata(d *disk, class *storagev1.StorageClass, claim *
 		PersistentVolumeSource: v1.PersistentVolumeSource{CSI: source}, PersistentVolumeReclaimPolicy: v1.PersistentVolumeReclaimRetain,
 		VolumeMode: new(v1.PersistentVolumeFilesystem), AccessModes: []v1.PersistentVolumeAccessMode{v1.ReadWriteOnce},
 	}
+	m.note("the old reclaim policy is unknown, so it gets Retain")
 	if class != nil {
-		spec.PersistentVolumeReclaimPolicy, spec.MountOptions = ptr.Deref(class.ReclaimPolicy, v1.PersistentVolumeReclaimDelete), class.MountOptions
+		spec.MountOptions = class.MountOptions
 	}
 	switch modes, kind := d.Metadata[block.MetadataAccessModes], d.Metadata[block.MetadataFilesystem]; {
 	case modes != "":
@@ -117,7 +121,7 @@ func (p *planner) specOfMetadata(d *disk, class *storagev1.StorageClass, claim *
 	case claim != nil:
 		spec.AccessModes, spec.VolumeMode = claim.Spec.AccessModes, cmp.Or(claim.Spec.VolumeMode, spec.VolumeMode)
 	default:
-		m.note("Cinder does not say how it was used: it gets ReadWriteOnce and the filesystem that it has. For anything else, create its claim first")
+		m.note("Cinder does not say how it was used: ReadWriteOnce and volumeMode Filesystem are a guess. For anything else, create its claim first")
 	}
 	// A volume with an origin is never formatted. On an encrypted one raw data cannot be told from unwritten blocks.
 	if d.SourceVolumeID+d.SourceSnapshotID+d.SourceBackupID != "" || d.Encrypted && !respectsHandovers(d.Volume) {
@@ -157,7 +161,7 @@ func zoneOf(spec *v1.PersistentVolumeSpec) string {
 
 // className returns the class of the claim that exists, else the requested one, else that in the old cluster, else the
 // one of this cluster that is closest to the volume.
-func (p *planner) className(d *disk, claim *v1.PersistentVolumeClaim) string {
+func (p *planner) className(d *disk, claim *v1.PersistentVolumeClaim, m *Move) string {
 	switch {
 	case claim != nil:
 		return ptr.Deref(claim.Spec.StorageClassName, "")
@@ -172,6 +176,7 @@ func (p *planner) className(d *disk, claim *v1.PersistentVolumeClaim) string {
 			best, bestRank = name, rank
 		}
 	}
+	m.note("class %s is a guess, and a claim cannot change its class. If its manifest names another, add --storage-class", cmp.Or(best, `""`))
 	return best
 }
 

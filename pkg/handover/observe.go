@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,11 @@ type Storage interface {
 	SetMetadata(ctx context.Context, id string, metadata map[string]string) error
 }
 
+// backupLister is a Storage that can list backups.
+type backupLister interface {
+	BackupPage(ctx context.Context, volumeID, marker string, limit int) ([]block.Backup, string, error)
+}
+
 // Clients reach the cloud and both clusters.
 type Clients struct {
 	Cloud   cloudapi.Cloud
@@ -54,8 +60,11 @@ type Cluster struct {
 	Volumes    map[string]*v1.PersistentVolume
 	Claims     map[string]*v1.PersistentVolumeClaim
 	Classes    map[string]*storagev1.StorageClass
-	// Users has a pod of each claim that one uses. It is read only of the old cluster.
+	// Users has a pod of each claim that one uses.
 	Users map[string]string
+	// Workloads are those that mount a claim. WorkloadsErr is why some may be missing.
+	Workloads    []Workload
+	WorkloadsErr error
 }
 
 // State is all that a plan depends on.
@@ -63,12 +72,17 @@ type State struct {
 	New Cluster
 	// Old is nil if that cluster is lost.
 	Old *Cluster
-	// Balancers are those of the project; the old cluster's have their parts.
+	// Balancers are those of the project; those with the old cluster's ID or name have their parts.
 	Balancers   []*tree.Balancer
 	FloatingIPs []tree.FloatingIP
 	Ports       []tree.Port
 	Volumes     []block.Volume
 	Snapshots   []block.Snapshot
+	Backups     []block.Backup
+	// Subnets and Groups are read if a load balancer is to move. GroupsErr is why one of them is unknown.
+	Subnets   []tree.Subnet
+	Groups    []tree.SecurityGroup
+	GroupsErr error
 	// Previews say what the new cluster would do for its Services once it has the load balancers, by namespace/name.
 	// PreviewErr is why that is unknown.
 	Previews   map[string]loadbalancer.Preview
@@ -85,6 +99,7 @@ func (c *Clients) Observe(ctx context.Context, r *Request) (*State, error) {
 		return nil, fmt.Errorf("read this cluster: %w", err)
 	}
 	s.New.Name = c.Name
+	s.New.WorkloadsErr = cmp.Or(s.New.readPods(ctx, c.New), s.New.readTemplates(ctx, c.New))
 	if c.Old != nil {
 		if s.Old, err = readOldCluster(ctx, c.Old); err != nil {
 			return nil, fmt.Errorf("read the old cluster: %w; if it is lost, name it with --from alone", err)
@@ -137,18 +152,8 @@ func readOldCluster(ctx context.Context, client kubernetes.Interface) (*Cluster,
 	if err != nil {
 		return nil, err
 	}
-	c.Users = map[string]string{}
-	return &c, each(ctx, "pods", client.CoreV1().Pods("").List, func(pod *v1.Pod) {
-		for _, volume := range pod.Spec.Volumes {
-			switch {
-			case pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed:
-			case volume.PersistentVolumeClaim != nil:
-				c.Users[pod.Namespace+"/"+volume.PersistentVolumeClaim.ClaimName] = pod.Name
-			case volume.Ephemeral != nil:
-				c.Users[pod.Namespace+"/"+pod.Name+"-"+volume.Name] = pod.Name
-			}
-		}
-	})
+	c.WorkloadsErr = c.readTemplates(ctx, client)
+	return &c, c.readPods(ctx, client)
 }
 
 // pageTimeout bounds one answer of an API server.
@@ -204,7 +209,7 @@ func (c *Clients) readNetwork(ctx context.Context, s *State, r *Request) (err er
 		if b.Provisioning == tree.Deleted || b.Provisioning == tree.PendingDelete {
 			continue
 		}
-		if p.concerns(b) {
+		if p.concerns(b) || p.isNamesake(b) {
 			if b, err = parts.WithParts(ctx, b); err != nil {
 				return err
 			}
@@ -213,6 +218,19 @@ func (c *Clients) readNetwork(ctx context.Context, s *State, r *Request) (err er
 	}
 	s.Balancers, s.FloatingIPs = balancers, addresses
 	s.Previews, s.PreviewErr = c.preview(ctx, p.transfers())
+	if len(s.Previews) > 0 {
+		s.GroupsErr = c.readGroups(ctx, s)
+	}
+	return nil
+}
+
+func (c *Clients) readGroups(ctx context.Context, s *State) (err error) {
+	if s.Subnets, err = c.Cloud.Subnets(ctx); err != nil {
+		return fmt.Errorf("list subnets: %w", err)
+	}
+	if s.Groups, err = c.Cloud.SecurityGroups(ctx, ""); err != nil {
+		return fmt.Errorf("list security groups: %w", err)
+	}
 	return nil
 }
 
@@ -227,6 +245,9 @@ func (c *Clients) readVolumes(ctx context.Context, s *State) error {
 	})
 	if err != nil && !errors.Is(err, cloud.ErrDenied) { // they only make a note
 		return fmt.Errorf("list snapshots: %w", err)
+	}
+	if store, ok := c.Storage.(backupLister); ok { // they only make a note, and many clouds have none
+		s.Backups, _ = pages(func(marker string) ([]block.Backup, string, error) { return store.BackupPage(ctx, "", marker, 0) })
 	}
 	return nil
 }

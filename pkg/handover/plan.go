@@ -5,8 +5,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/internal/text"
@@ -27,6 +27,8 @@ type Move struct {
 	// ID is that of the object in the cloud, What describes it.
 	ID, What string
 	Steps    []Step
+	// After are the IDs of the volumes that move first. If one of those moves fails, this one does not begin.
+	After []string
 	// Notes are consequences that the operator should know.
 	Notes []string
 	// Refused is why it does not move, and what to do about that. It has no steps then.
@@ -34,13 +36,15 @@ type Move struct {
 }
 
 func (m *Move) note(format string, args ...any) {
-	m.Notes = append(m.Notes, fmt.Sprintf(format, args...))
+	if note := fmt.Sprintf(format, args...); !slices.Contains(m.Notes, note) {
+		m.Notes = append(m.Notes, note)
+	}
 }
 
-// Moves is a plan. Its moves are independent of each other.
+// Moves is a plan. Its moves are independent of each other, but for Move.After.
 type Moves struct {
 	All []Move
-	// Notes are about what was not chosen.
+	// Notes are about the plan as a whole, and about what was not chosen.
 	Notes []string
 	// Missing are objects that were named, and of which the old cluster has nothing.
 	Missing []Object
@@ -51,8 +55,17 @@ func Plan(s *State, r *Request) Moves {
 	p := newPlanner(s, r)
 	transfers := p.transfers()
 	p.running = p.signOfLife(transfers)
+	p.namesakes = map[string]string{}
+	for _, name := range r.From {
+		p.namesakes[name] = p.namesake(name)
+	}
+	p.allDisks = p.readDisks()
+	p.diskMoves = p.volumeMoves()
 	network := slices.Concat(p.balancerMoves(transfers), p.addressMoves(transfers))
-	plan := Moves{All: slices.Concat(network, p.unseenMoves(network), p.volumeMoves()), Notes: slices.Concat(p.balancerHints(), p.volumeHints())}
+	plan := Moves{
+		All:   slices.Concat(network, p.unseenMoves(network), p.diskMoves),
+		Notes: slices.Concat(p.directionWarnings(), p.guesses(network), p.balancerHints(), p.volumeHints(), p.unclaimedHints()),
+	}
 	slices.SortStableFunc(plan.All, func(a, b Move) int {
 		return cmp.Or(-cmp.Compare(a.To[0].Kind, b.To[0].Kind), cmp.Compare(a.To[0].key(), b.To[0].key()), cmp.Compare(a.ID, b.ID))
 	})
@@ -69,6 +82,11 @@ type planner struct {
 	*Request
 	// running is what shows that the old cluster may still reach the cloud, or "".
 	running string
+	// namesakes has, for each name in From, what shows that another cluster may have it; or "".
+	namesakes map[string]string
+	// allDisks are the volumes of the project, diskMoves the moves of the chosen ones.
+	allDisks  []*disk
+	diskMoves []Move
 }
 
 func newPlanner(s *State, r *Request) *planner { return &planner{State: s, Request: r} }
@@ -84,56 +102,41 @@ func (p *planner) oldNames() []string {
 
 func (p *planner) isOld(name string) bool { return slices.Contains(p.oldNames(), name) }
 
-// isNode reports whether a server is a node of the new cluster.
-func (p *planner) isNode(serverID string) bool {
-	for _, node := range p.New.Nodes {
-		if strings.HasSuffix(node.Spec.ProviderID, "/"+serverID) {
-			return true
-		}
-	}
-	return false
-}
-
-// signOfLife returns why the old cluster may still run: it answers, or one of its servers exists.
-func (p *planner) signOfLife(transfers []*transfer) string {
-	if p.Revoked {
-		return ""
-	}
-	if p.Old != nil {
-		return "the old cluster runs"
-	}
-	used := map[string]bool{} // servers by ID, and members by subnet and address
-	for _, t := range transfers {
-		for _, pool := range t.AllPools() {
-			for _, m := range pool.Members {
-				subnet := t.VIP.SubnetID
-				if m.SubnetID != nil {
-					subnet = cmp.Or(*m.SubnetID, subnet)
-				}
-				used[subnet+m.Address] = true
-			}
-		}
-	}
-	for _, v := range p.Volumes {
-		for _, a := range v.Attachments {
-			used[a.ServerID] = used[a.ServerID] || p.isOld(v.Metadata[block.MetadataCluster])
-		}
-	}
-	for _, port := range p.Ports {
-		member := slices.ContainsFunc(port.FixedIPs, func(ip tree.FixedIP) bool { return used[ip.SubnetID+ip.Address] })
-		if port.OfServer() && (member || used[port.DeviceID]) && !p.isNode(port.DeviceID) {
-			return "server " + port.DeviceID + " of the old cluster still exists"
-		}
-	}
-	return ""
-}
-
 // orRevoke ends the advice of a refusal that protects against the old cluster.
 const orRevoke = "or revoke its credentials and add --old-credentials-revoked"
 
 // notUnderlay is the refusal of an object without a mark while the old cluster may run.
 func (p *planner) notUnderlay() string {
 	return p.running + ", and its controller manager marks nothing, so it is not Underlay and would take this back. Run underlay migrate there first, " + orRevoke
+}
+
+// guesses says where the plan rests on less than facts. network are the moves of addresses.
+func (p *planner) guesses(network []Move) (notes []string) {
+	for _, d := range p.disks() {
+		name := d.Metadata[block.MetadataCluster]
+		if d.oldVolume == nil && p.isOld(name) && !isID(name) {
+			notes = append(notes, fmt.Sprintf("Volumes are chosen by the name %s, which other clusters may have too. Check each claim.", text.Short(name)))
+		}
+	}
+	for _, c := range []*Cluster{&p.New, p.Old} {
+		if c != nil && c.WorkloadsErr != nil && len(network) > 0 {
+			notes = append(notes, fmt.Sprintf("Which volumes the Services need is not fully checked: %s.", c.WorkloadsErr))
+		}
+	}
+	return lists.Unique(notes)
+}
+
+// unclaimedHints names the volumes of a living old cluster that stay behind because no claim has them.
+func (p *planner) unclaimedHints() (hints []string) {
+	for _, d := range p.allDisks {
+		unclaimed := d.oldVolume != nil && !d.claimed && d.Status != block.StatusGone
+		omitted := d.newVolume == nil && p.chooses(d.claim) && !p.isChosen(d)
+		if unclaimed && omitted {
+			hints = append(hints, fmt.Sprintf("PersistentVolume %s of the old cluster (%s) has no claim, and stays behind: underlay cleanup --delete-volumes may delete its volume. To move it, name volume/%s.",
+				d.oldVolume.Name, d.history(), d.ID))
+		}
+	}
+	return lists.Unique(hints)
 }
 
 // balancerHints names what the operator may have meant too. A name never chooses objects that have the ID of a cluster:

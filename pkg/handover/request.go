@@ -22,6 +22,8 @@ type Request struct {
 	StorageClass string
 	// Revoked: the old cluster cannot reach the cloud, now or later.
 	Revoked bool
+	// NewKubectl and OldKubectl are for the commands in notes and refusals.
+	NewKubectl, OldKubectl Kubectl
 }
 
 // Kind is a kind of object that can be chosen.

@@ -11,6 +11,7 @@ import (
 	"math/big"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -174,9 +175,11 @@ func (fx *fixture) wantQuiet() {
 	}
 }
 
+// wantLeft does not count the addresses that a handover has replaced.
 func (fx *fixture) wantLeft(balancers, addresses int) {
 	fx.Helper()
-	if len(fx.cloud.LoadBalancers()) != balancers || len(fx.cloud.FloatingIPs()) != addresses {
+	others := slices.DeleteFunc(fx.cloud.FloatingIPs(), func(f simulator.FloatingIPState) bool { return strings.Contains(f.Description, "(replaced)") })
+	if len(fx.cloud.LoadBalancers()) != balancers || len(others) != addresses {
 		fx.Errorf("got %d load balancers and the floating IPs %+v, want %d and %d", len(fx.cloud.LoadBalancers()), fx.cloud.FloatingIPs(), balancers, addresses)
 	}
 }

@@ -20,8 +20,8 @@ type transfer struct {
 	services []owner.Service
 	// stranger is the name of a Service of a third cluster on it, or "".
 	stranger string
-	// arrived: it has the new cluster's mark, or that of arrival.
-	arrived bool
+	// arrived: it has the new cluster's mark, or that of arrival. begun: so has its floating IP, at least.
+	arrived, begun bool
 	// name, description and tags are what it is to have; partTags is a tag to add, by the ID of a listener or pool.
 	name, description string
 	tags              []string
@@ -36,14 +36,20 @@ func (p *planner) concerns(b *tree.Balancer) bool {
 	if id := identityOf(b); id != "" {
 		return p.isOld(id)
 	}
-	if p.Old != nil {
-		for _, s := range p.Old.Services {
-			if spec.BalancerID(s) == b.ID {
-				return true
-			}
-		}
+	if p.Old != nil && p.Old.usesBalancer(b.ID) {
+		return true
 	}
 	return p.isOld(clusterNameOf(b)) || slices.ContainsFunc(b.Tags, func(tag string) bool { return p.isOld(owner.ClusterOfBalancerName(tag)) })
+}
+
+// usesBalancer reports whether a Service of the cluster names a load balancer.
+func (c *Cluster) usesBalancer(id string) bool {
+	for _, s := range c.Services {
+		if spec.BalancerID(s) == id {
+			return true
+		}
+	}
+	return false
 }
 
 // transfers returns one for each load balancer that concerns the handover and has a Service.
@@ -53,6 +59,7 @@ func (p *planner) transfers() (all []*transfer) {
 			continue
 		}
 		t := &transfer{Balancer: b, arrived: p.New.Marked(b.Tags, b.Description), partTags: map[string]string{}}
+		t.begun = t.arrived || slices.ContainsFunc(p.floatingIPsOf(b), func(f tree.FloatingIP) bool { return p.New.Arrival().Marked(nil, f.Description) })
 		if p.findServices(t); len(t.services) > 0 {
 			p.chooseTags(t)
 			all = append(all, t)

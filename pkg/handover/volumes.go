@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/internal/text"
 	"underlay/pkg/volumes/block"
@@ -28,7 +29,7 @@ const (
 	formerPolicyKey = "underlay/former-reclaim-policy"
 )
 
-// disk is a volume of the old cluster.
+// disk is a volume, with what both clusters have of it.
 type disk struct {
 	block.Volume
 	claim Object
@@ -37,6 +38,18 @@ type disk struct {
 	oldClaim  *v1.PersistentVolumeClaim
 	// holder is the name of its PersistentVolume in the new cluster.
 	holder string
+	// newVolume is a PersistentVolume of any name that the new cluster has of it, or nil.
+	newVolume *v1.PersistentVolume
+	// claimed: oldVolume has a claim, or had one until the handover.
+	claimed bool
+}
+
+// history describes an old PersistentVolume that has no claim.
+func (d *disk) history() string {
+	if ref := d.oldVolume.Spec.ClaimRef; ref != nil && ref.UID != "" {
+		return "Released by " + d.claim.String()
+	}
+	return "Available"
 }
 
 // volumesByID returns the PersistentVolumes of Cinder by the ID of their volume.
@@ -84,14 +97,14 @@ func isUnbound(pv *v1.PersistentVolume) bool {
 }
 
 func (p *planner) volumeMoves() (moves []Move) {
-	here, disks := volumesByID(p.New.Volumes), p.disks()
+	disks := p.disks()
 	for _, d := range disks {
 		m := Move{To: []Object{d.claim}, ID: d.ID, What: fmt.Sprintf("volume %s, %d GiB", d.ID, d.SizeGiB)}
 		if !d.claim.valid() {
 			m.To[0] = Object{Kind: Volume, Name: d.ID}
 		}
 		if d.Holder() != d.holder {
-			m.Refused = cmp.Or(p.refuseDisk(d, disks), p.refuseInUse(d), refuseTwice(d, here[d.ID]))
+			m.Refused = cmp.Or(p.refuseDisk(d, disks), p.refuseInUse(d), refuseTwice(d, d.newVolume), p.judgeVolumeOwner(d, &m))
 		}
 		if m.Refused == "" {
 			p.volumeSteps(d, &m)
@@ -101,8 +114,26 @@ func (p *planner) volumeMoves() (moves []Move) {
 	return moves
 }
 
-// disks returns the chosen volumes: those of the old cluster's claims or, if it is lost, those with its name.
-func (p *planner) disks() (all []*disk) {
+// disks returns the chosen volumes.
+func (p *planner) disks() []*disk { return lists.Filter(p.allDisks, p.isChosen) }
+
+// isChosen is true for the volumes of the old cluster's claims or, if it is lost, for those with its name. A volume that
+// its claim has released must be named.
+func (p *planner) isChosen(d *disk) bool {
+	switch {
+	case p.names(Object{Kind: Volume, Name: d.ID}):
+		return true
+	case d.oldVolume != nil && !d.claimed:
+		return p.names(d.claim) && p.Old.Claims[d.claim.key()] == nil
+	}
+	ofLost := p.Old == nil && d.newVolume == nil && p.isOld(d.Metadata[block.MetadataCluster])
+	begun := d.Holder() == d.holder && p.isOld(d.Metadata[metadataFrom])
+	old := d.claimed || ofLost || begun
+	return old && p.chooses(d.claim)
+}
+
+// readDisks returns the volumes of the project, and those that only the old cluster knows.
+func (p *planner) readDisks() (all []*disk) {
 	here, there := volumesByID(p.New.Volumes), map[string]*v1.PersistentVolume{}
 	if p.Old != nil {
 		there = volumesByID(p.Old.Volumes)
@@ -116,16 +147,10 @@ func (p *planner) disks() (all []*disk) {
 	for _, v := range volumes {
 		d := &disk{
 			Volume: v, claim: Object{Claim, v.Metadata[metadataNamespace], v.Metadata[metadataClaim]},
-			oldVolume: there[v.ID], holder: p.holderOf(v.ID),
+			oldVolume: there[v.ID], newVolume: here[v.ID], holder: p.holderOf(v.ID),
 		}
-		old := p.isOld(v.Metadata[block.MetadataCluster]) && here[v.ID] == nil && p.Old == nil ||
-			v.Holder() == d.holder && p.isOld(v.Metadata[metadataFrom])
-		if d.oldVolume != nil {
-			old = p.readOldClaim(d)
-		}
-		if old && p.chooses(d.claim) || p.names(Object{Kind: Volume, Name: v.ID}) {
-			all = append(all, d)
-		}
+		d.claimed = d.oldVolume != nil && p.readOldClaim(d)
+		all = append(all, d)
 	}
 	return all
 }
@@ -181,7 +206,7 @@ func (p *planner) oldVolumesOf(d *disk) (names []string) {
 func (p *planner) refuseInUse(d *disk) string {
 	switch {
 	case d.oldClaim != nil && p.Old.Users[d.claim.key()] != "":
-		return fmt.Sprintf("pod %s of the old cluster uses it. Stop that first", p.Old.Users[d.claim.key()])
+		return p.adviseStopping(d, p.Old.Users[d.claim.key()])
 	case d.oldVolume != nil && (d.oldVolume.DeletionTimestamp != nil || d.oldClaim != nil && d.oldClaim.DeletionTimestamp != nil) && !isUnbound(d.oldVolume):
 		return "the old cluster is deleting it"
 	case whyBusy(d.Volume) != "":
@@ -199,7 +224,7 @@ func respectsHandovers(v block.Volume) bool { return v.Metadata[block.MetadataAc
 func whyBusy(v block.Volume) string {
 	if len(v.Attachments) > 0 {
 		server := v.Attachments[0].ServerID
-		return fmt.Sprintf("it is still attached to server %s. Stop its pod or, if that cluster is lost, stop the server and run: %s", server, text.Commandf("openstack server remove volume %s %s", server, v.ID))
+		return fmt.Sprintf("it is still attached to server %s. If that server's cluster runs, set the reclaim policy to Retain there, stop the pod and wait. If that cluster is lost, stop the server and run: %s", server, text.Commandf("openstack server remove volume %s %s", server, v.ID))
 	}
 	if v.Status != block.StatusAvailable {
 		return fmt.Sprintf("its status is %s, not available", v.Status)
@@ -225,13 +250,16 @@ func (p *planner) volumeSteps(d *disk, m *Move) {
 		if claim != nil && claim.UID == pv.Spec.ClaimRef.UID && claim.Status.Phase != v1.ClaimBound {
 			m.Steps = append(m.Steps, awaitBinding{d.claim, d.holder})
 		}
+		if p.isAbandoned(d) {
+			p.judgeAbandoned(pv, claim, m)
+		}
 		return
 	}
 	wanted := pv
 	if pv == nil {
 		wanted = p.newVolume(d, claim, m)
 	}
-	if m.Refused = refuseClaim(claim, wanted); m.Refused != "" {
+	if m.Refused = p.refuseClaim(claim, wanted); m.Refused != "" {
 		m.Steps, m.Notes = nil, nil
 		return
 	}
@@ -248,20 +276,45 @@ func (p *planner) volumeSteps(d *disk, m *Move) {
 	p.noteRisks(d, m)
 }
 
+// isAbandoned reports whether a volume has moved, and the claim that got it was deleted.
+func (p *planner) isAbandoned(d *disk) bool {
+	pv, claim := p.New.Volumes[d.holder], p.New.Claims[d.claim.key()]
+	wasBound := pv != nil && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID != ""
+	if !wasBound || pv.Spec.ClaimRef.Namespace+"/"+pv.Spec.ClaimRef.Name != d.claim.key() {
+		return false
+	}
+	return claim == nil || claim.UID != pv.Spec.ClaimRef.UID
+}
+
+// judgeAbandoned says how the volume gets a claim again. That is a refusal if another claim of the name is without the data.
+func (p *planner) judgeAbandoned(pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim, m *Move) {
+	advice := fmt.Sprintf("its claim here was deleted after the move. To let the next handover bind the volume again, run: %s && %s",
+		p.NewKubectl.retain(pv.Name), p.NewKubectl.command("delete pv %s", pv.Name))
+	if claim == nil || len(m.Steps) > 0 {
+		m.note("%s", advice)
+	} else {
+		m.Refused = advice
+	}
+}
+
 func (p *planner) noteRisks(d *disk, m *Move) {
 	if !p.Revoked && !respectsHandovers(d.Volume) {
-		m.note("an earlier or another CSI driver created it, and ignores handovers: revoke the old cluster's credentials before that returns from a backup")
+		m.note("an earlier or another CSI driver created it, and ignores handovers: revoke the old cluster's credentials before you restore that cluster from a backup")
 	}
-	if p.Old == nil && p.running != "" && d.Holder() != d.holder {
-		m.note("%s. Names are not unique, so this volume may be that of another cluster", p.running)
+	var copies []string
+	if n := len(lists.Filter(p.Snapshots, func(s block.Snapshot) bool { return s.VolumeID == d.ID })); n > 0 {
+		copies = append(copies, step.Count(n, "snapshot"))
 	}
-	if n := len(slices.DeleteFunc(slices.Clone(p.Snapshots), func(s block.Snapshot) bool { return s.VolumeID != d.ID })); n > 0 {
-		m.note("it has %s, which the old cluster keeps and may delete; Cinder may refuse to delete the volume before that", step.Count(n, "snapshot"))
+	if n := len(lists.Filter(p.Backups, func(b block.Backup) bool { return b.VolumeID == d.ID })); n > 0 {
+		copies = append(copies, step.Count(n, "backup"))
+	}
+	if len(copies) > 0 {
+		m.note("it has %s, without a VolumeSnapshot here. Before you delete the old VolumeSnapshots or their namespace, set deletionPolicy: Retain in their VolumeSnapshotContents", strings.Join(copies, " and "))
 	}
 }
 
 // refuseClaim returns why a claim that the new cluster has (nil: none) would not be bound to the volume, or "".
-func refuseClaim(claim *v1.PersistentVolumeClaim, pv *v1.PersistentVolume) string {
+func (p *planner) refuseClaim(claim *v1.PersistentVolumeClaim, pv *v1.PersistentVolume) string {
 	if claim == nil || claim.Spec.VolumeName == pv.Name {
 		return ""
 	}
@@ -285,6 +338,5 @@ func refuseClaim(claim *v1.PersistentVolumeClaim, pv *v1.PersistentVolume) strin
 	default:
 		return ""
 	}
-	return fmt.Sprintf("this cluster's claim of that name %s. If it holds nothing that you need, stop its pods and run: %s",
-		why, text.Commandf("kubectl delete pvc -n %s %s", claim.Namespace, claim.Name))
+	return fmt.Sprintf("this cluster's claim of that name %s. %s", why, p.adviseMakingRoom(claim))
 }

@@ -129,7 +129,11 @@ func (fx *fixture) wantData(volume string) {
 	spec := pv.Spec
 	got := fmt.Sprint(pvc.Status.Phase, " ", spec.CSI.VolumeHandle, " ", spec.Capacity.Storage(), " ", spec.CSI.FSType, spec.AccessModes, spec.MountOptions,
 		spec.NodeAffinity.Required.NodeSelectorTerms[0].MatchExpressions[0].Values, *pvc.Spec.StorageClassName, " ", spec.StorageClassName, " ", spec.PersistentVolumeReclaimPolicy)
-	if want := "Bound " + volume + " 2Gi xfs[ReadWriteOncePod] [noatime] [nova]fast fast Delete"; got != want || len(fx.cloud.Volumes()) == 0 {
+	policy := "Retain" // unless the old cluster has told its own
+	if _, old := fx.old.claimed("data"); old.Spec.ClaimRef.Namespace == "kube-system" {
+		policy = "Delete"
+	}
+	if want := "Bound " + volume + " 2Gi xfs[ReadWriteOncePod] [noatime] [nova]fast fast " + policy; got != want || len(fx.cloud.Volumes()) == 0 {
 		fx.Errorf("got  %s\nwant %s", got, want)
 	}
 }

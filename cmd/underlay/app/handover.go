@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,8 +37,10 @@ func newHandoverCommand(o *handoverOptions) *cobra.Command {
 		Long: `Shows, and with --apply does: the load balancers and floating IPs of an old
 cluster go to the Services of the same name in this one, and its volumes become
 bound PersistentVolumes and claims here. The addresses stay, and no data is
-copied. A load balancer that a Service has got here meanwhile is replaced. A
-volume that is still attached is refused.
+copied. A load balancer that a Service has got here meanwhile is replaced, and
+its floating IP is kept. A volume that is still attached is refused. So is a
+Service whose pods' volumes stay behind, or whose nodes here do not admit the
+load balancer, unless it is named as an argument.
 
 Name an old cluster that runs with --from-context or --from-kubeconfig, and one
 that is lost with --from. With neither, the clusters of the project are listed.
@@ -65,7 +68,7 @@ cluster was named.`,
 	flags.StringVar(&o.fromKubeconfig, "from-kubeconfig", "", "The kubeconfig of the old cluster, if that still runs. Default with --from-context: that of this cluster.")
 	flags.StringArrayVar(&o.request.From, "from", nil, "The ID of the old cluster, or for objects without one its --cluster-name or its CSI driver's --cluster. May be repeated.")
 	flags.BoolVar(&o.apply, "apply", false, "Move what is shown.")
-	flags.StringVar(&o.request.StorageClass, "storage-class", "", "The class of the new claims. Default: that in the old cluster, else the one that fits the volume's type.")
+	flags.StringVar(&o.request.StorageClass, "storage-class", "", "The class of the new claims. Default: that in the old cluster, else a guess by the volume's type.")
 	flags.BoolVar(&o.request.Revoked, "old-credentials-revoked", false, "The old cluster can no longer reach the cloud, so also move what it would take back.")
 	flags.DurationVar(&o.timeout, "timeout", 15*time.Minute, "Give up after this time.")
 	o.flags(cmd)
@@ -103,6 +106,8 @@ func (o *handoverOptions) run(ctx context.Context, args []string, out io.Writer)
 
 func (o *handoverOptions) readRequest(args []string, namespace string) error {
 	o.request.Namespace = o.namespace
+	o.request.NewKubectl = handover.Kubectl{Kubeconfig: o.kubeconfig, Context: o.context}
+	o.request.OldKubectl = handover.Kubectl{Kubeconfig: cmp.Or(o.fromKubeconfig, o.kubeconfig), Context: o.fromContext}
 	for _, from := range slices.Clone(o.request.From) {
 		if id, ok := config.ParseUUID(from); ok && id != from {
 			o.request.From = append(o.request.From, id)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -66,24 +67,44 @@ func (r *handoverReport) showPlan() {
 	if r.silent {
 		return
 	}
+	for _, remark := range r.remarks() {
+		r.page.hang(r.out, "", remark, color.FgYellow)
+		line(r.out, "")
+	}
 	for i := range r.All {
 		m := &r.All[i]
 		r.page.hang(r.out, "", strings.Join(recipients(m), ", "), color.Bold)
 		r.page.hang(r.out, "  ", m.What)
+		for _, first := range r.All {
+			if slices.Contains(m.After, first.ID) && len(first.Steps) > 0 {
+				r.page.hang(r.out, "  ", "after "+first.To[0].String())
+			}
+		}
 		for n, s := range m.Steps {
 			r.page.hang(r.out, fmt.Sprintf("%3d. ", n+1), s.String())
 		}
 		for _, note := range m.Notes {
-			r.page.hang(r.out, "  Note: ", note+".", color.FgYellow)
+			r.showAdvice("  Note: ", note, color.FgYellow)
 		}
 		if m.Refused != "" {
-			r.page.hang(r.out, "  Refused: ", m.Refused, color.FgRed)
+			r.showAdvice("  Refused: ", m.Refused, color.FgRed)
 		} else if len(m.Steps) == 0 {
 			r.page.hang(r.out, "  ", "It has moved.", color.FgGreen)
 		}
 	}
-	for _, remark := range r.remarks() {
-		r.page.hang(r.out, "", remark, color.FgYellow)
+}
+
+// showAdvice prints a note or a refusal. A command at its end gets lines of its own: wrapped like the text, it would
+// lose its --context when it is pasted.
+func (r *handoverReport) showAdvice(lead, advice string, ink color.Attribute) {
+	words, command, found := strings.Cut(advice, " run: ")
+	if !found {
+		r.page.hang(r.out, lead, advice+".", ink)
+		return
+	}
+	r.page.hang(r.out, lead, words+" run:", ink)
+	for part := range strings.SplitAfterSeq(command, " && ") {
+		line(r.out, "    %s", strings.TrimSpace(part))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/testing/kubetest"
+	"underlay/pkg/handover"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/volumes/block"
@@ -57,6 +58,19 @@ func TestHandover_OutputAndExitCodes(t *testing.T) {
 		if codeOf(err) != tt.code || slices.ContainsFunc(tt.want, func(word string) bool { return !strings.Contains(out.String(), word) }) {
 			t.Errorf("%s: got %v, want exit code %d and %q in\n%s", tt.args, err, tt.code, tt.want, out)
 		}
+	}
+}
+
+func TestHandover_WarningsFirstAndCommandsWhole(t *testing.T) {
+	const command = "kubectl delete pvc -n a-long-namespace data-of-a-long-stateful-set-0 --context the-new-cluster"
+	out := &bytes.Buffer{}
+	report := &handoverReport{out: out, page: &page{width: 80}, Moves: handover.Moves{
+		Notes: []string{"The contexts are swapped."},
+		All:   []handover.Move{{Refused: "it is in the way, so run: kubectl patch pv one && " + command}},
+	}}
+	report.showPlan()
+	if got := out.String(); !strings.HasPrefix(got, report.Notes[0]) || !strings.HasSuffix(got, "\n    kubectl patch pv one &&\n    "+command+"\n") {
+		t.Errorf("got\n%s", got)
 	}
 }
 

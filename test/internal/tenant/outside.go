@@ -54,6 +54,14 @@ func (c *Client) FloatingIPs(ctx context.Context, routerID string) ([]FloatingIP
 	return list.FloatingIPs, nil
 }
 
+// CheckFloatingIP returns an error unless the project has a floating IP.
+func (c *Client) CheckFloatingIP(ctx context.Context, id string) error {
+	if err := c.call(ctx, http.MethodGet, network, "/v2.0/floatingips/"+id, nil, nil); err != nil {
+		return fmt.Errorf("read floating IP: %w", err)
+	}
+	return nil
+}
+
 // DeleteFloatingIP gives a floating IP back.
 func (c *Client) DeleteFloatingIP(ctx context.Context, id string) error {
 	if err := c.call(ctx, http.MethodDelete, network, "/v2.0/floatingips/"+id, nil, nil); err != nil && !IsNotFound(err) {

@@ -60,7 +60,7 @@ func TestHandover_TwoClusters(t *testing.T) {
 	backup, data := old.volume(t), bytes.Repeat([]byte("moved, not copied\n"), 1<<14)
 	old.onDevice(t, backup, func(device *os.File) error { _, err := device.Write(data); return errors.Join(err, device.Sync()) })
 	address := old.Address("web")
-	next.Address("web")
+	replaced := next.floatingIP(t, next.Address("web"))
 	old.served(t, "tcp", packets.OutsideAddress, address+":80", old.name)
 	stop := old.request(t, address+":80")
 
@@ -91,11 +91,14 @@ func TestHandover_TwoClusters(t *testing.T) {
 		"--cluster-name", "kubernetes", "--by-name", "--delete-volumes", "--yes").CombinedOutput(); err != nil {
 		t.Errorf("cleanup: %v\n%s", err, out)
 	}
-	handover(0)
 	next.served(t, "tcp", packets.OutsideAddress, address+":80", next.name)
 	if stop(); next.Address("web") != address {
 		t.Errorf("the new Service shows %s, want %s", next.Address("web"), address)
 	}
+	if out := handover(0); strings.Contains(out, "swapped") {
+		t.Error("the right direction gets a warning")
+	}
+	must(t, cloud.CheckFloatingIP(t.Context(), replaced))
 	moved, got := next.volume(t), make([]byte, len(data))
 	next.onDevice(t, moved, func(device *os.File) error { _, err := io.ReadFull(device, got); return err })
 	if !bytes.Equal(got, data) {
@@ -168,6 +171,22 @@ func newSide(t *testing.T, cloud *packets.Cloud, n int) *side {
 	t.Cleanup(func() { _ = connection.Close() })
 	s.driver = csi.NewControllerClient(connection)
 	return s
+}
+
+// floatingIP returns the ID of an attached address. The test releases it at its end: the cloud's own clean-up finds only
+// those that are attached then.
+func (s *side) floatingIP(t *testing.T, address string) string {
+	t.Helper()
+	all, err := s.cloud.FloatingIPs(t.Context(), s.cloud.Net.RouterID)
+	must(t, err)
+	for _, ip := range all {
+		if ip.Address == address {
+			t.Cleanup(func() { must(t, s.cloud.DeleteFloatingIP(context.WithoutCancel(t.Context()), ip.ID)) })
+			return ip.ID
+		}
+	}
+	t.Fatalf("%s is none of %v", address, all)
+	return ""
 }
 
 // request asks an address twenty times a second until the returned function is called. None may be lost.

@@ -1,0 +1,60 @@
+package handover
+
+import (
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/text"
+)
+
+// A note or a refusal that has a command ends with "run: " and the command. The command names its cluster: both
+// clusters have claims of the same name.
+
+// Kubectl has the flags with which kubectl reaches a cluster; "" for its default.
+type Kubectl struct{ Kubeconfig, Context string }
+
+func (k Kubectl) command(format text.Command, args ...any) text.Command {
+	command := text.Commandf("kubectl "+format, args...)
+	if k.Kubeconfig != "" {
+		command += text.Commandf(" --kubeconfig %s", k.Kubeconfig)
+	}
+	if k.Context != "" {
+		command += text.Commandf(" --context %s", k.Context)
+	}
+	return command
+}
+
+func (k Kubectl) retain(volume string) text.Command {
+	return k.command("patch pv %s -p %s", volume, `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)
+}
+
+// adviseStopping is the refusal of a volume that a pod of the old cluster uses.
+func (p *planner) adviseStopping(d *disk, pod string) string {
+	why := fmt.Sprintf("pod %s of the old cluster uses it", pod)
+	if d.oldVolume.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimRetain {
+		return why + ". Stop the pod first"
+	}
+	return fmt.Sprintf("%s. Stopping a pod can delete its claim and the volume, as in a StatefulSet with whenScaled: Delete. So before you stop the pod, run: %s",
+		why, p.OldKubectl.retain(d.oldVolume.Name))
+}
+
+// adviseMakingRoom says how to remove a claim of the new cluster. Clients may have written to its volume. In the wrong
+// cluster the PersistentVolume is not found, and the claim stays.
+func (p *planner) adviseMakingRoom(claim *v1.PersistentVolumeClaim) string {
+	remove := p.NewKubectl.command("delete pvc -n %s %s", claim.Namespace, claim.Name)
+	if p.New.Volumes[claim.Spec.VolumeName] == nil {
+		return fmt.Sprintf("Pause GitOps, stop the claim's pods here, and run: %s", remove)
+	}
+	return fmt.Sprintf("Pause GitOps. The deletion of the claim ends once you have stopped its pods here. To delete the claim and keep its volume, run: %s && %s",
+		p.NewKubectl.retain(claim.Spec.VolumeName), remove)
+}
+
+// unlessNamed returns the refusal for a risk. Naming the object accepts the risk, which is then a note.
+func (p *planner) unlessNamed(o Object, m *Move, risk, remedy string) string {
+	if p.names(o) {
+		m.note("%s", risk)
+		return ""
+	}
+	return fmt.Sprintf("%s. %s, or name %s to move it regardless", risk, remedy, o)
+}
