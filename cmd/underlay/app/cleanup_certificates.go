@@ -15,17 +15,20 @@ import (
 
 // certificates adds the certificates that the cluster stored in Barbican, which are deleted after the
 // load balancers that use them.
-func (o *cleanupOptions) certificates(ctx context.Context, client *openstack.Client, project leftovers.Project, work *cleanupPlan) error {
+func (o *cleanupOptions) certificates(ctx context.Context, client *openstack.Client, project leftovers.Project, found leftovers.Found, work *cleanupPlan) error {
 	if o.clusterID == "" {
 		return nil
 	}
 	all, err := storedCertificates(ctx, client)
+	kept := found.KeptListeners(project)
 	var phase []chain
 	for _, c := range all {
 		switch cluster := (owner.Cluster{UID: o.clusterID}); {
 		case c.Owner != cluster.Tag():
 		case servedAfterHandover(project, cluster, c.Ref):
 			work.retained = append(work.retained, retained{"the certificate of Service " + owner.ServiceOfCertificate(c.Name), "a load balancer that was handed over still serves it", exitRemaining})
+		case leftovers.ListenerWith(kept, c.Ref) != nil:
+			work.retained = append(work.retained, retained{"the certificate of Service " + owner.ServiceOfCertificate(c.Name), "a listener that is kept still serves it", exitRemaining})
 		default:
 			phase = append(phase, chain{deleteCertificate(client, c.Ref, owner.ServiceOfCertificate(c.Name), c.Secret)})
 		}
@@ -51,10 +54,18 @@ func storedCertificates(ctx context.Context, client *openstack.Client) ([]tree.C
 	return all, nil
 }
 
+// deleteCertificate returns the task that deletes a certificate, unless a listener has it by then.
 func deleteCertificate(client *openstack.Client, ref, service, secret string) *task {
 	return &task{
 		text: fmt.Sprintf("delete the certificate of Service %s, from Secret %s, in Barbican", service, secret),
 		do: func(ctx context.Context) error {
+			listeners, err := client.Listeners(ctx, "")
+			if err != nil && !errors.Is(err, cloud.ErrUnsupported) {
+				return fmt.Errorf("list listeners: %w", err)
+			}
+			if l := leftovers.ListenerWith(listeners, ref); l != nil {
+				return fmt.Errorf("listener %s still has it", l.ID)
+			}
 			if err := client.DeleteCertificate(ctx, ref); !errors.Is(err, cloud.ErrNotFound) {
 				return err
 			}

@@ -2,83 +2,128 @@ package app
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
 	"underlay/internal/cloud"
-	"underlay/internal/step"
 	"underlay/internal/text"
+	"underlay/internal/tool/cleanup"
 	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/openstack"
+	"underlay/pkg/openstack/storage"
 )
 
-// listClusters prints the clusters that have objects in the project. unread is why volumes are not
-// included.
-func (o *cleanupOptions) listClusters(out io.Writer, clusters []leftovers.Cluster, volumes []volumeCount, unread error) error {
-	var verdict error
-	if len(clusters)+len(volumes) > 0 {
-		verdict = &ExitError{Code: exitRemaining}
-	}
-	if unread != nil && !errors.Is(unread, cloud.ErrDenied) {
-		verdict = &ExitError{Code: exitFailed}
-	}
-	if o.output == "json" {
-		if err := writeClusters(out, clusters, volumes, unread); err != nil {
-			return err
-		}
-		return verdict
-	}
-	p := newPage(out)
-	if len(clusters) == 0 {
-		p.print(out, "No cluster has a load balancer, a floating IP or a security group in this project.")
-	} else {
-		showClusters(out, p, clusters)
-	}
-	for _, v := range volumes {
-		p.print(out, "%s of the CSI driver's cluster %s: see them with --volume-cluster %s.", step.Count(v.Volumes, "volume"), text.Short(v.Cluster), text.Quote(v.Cluster))
-	}
-	if unread != nil {
-		p.print(out, "Volumes: %s.", listFailure(unread))
-	}
-	p.print(out, "Routes and address pairs carry no owner: add --cluster-cidr to look for them.")
-	return verdict
+// clusterList has the clusters that have objects in a project.
+type clusterList struct {
+	project  leftovers.Project
+	clusters []leftovers.Cluster
+	lives    map[leftovers.Selector]leftovers.Life
+	volumes  []cleanup.VolumeCluster
+	// noServers and noVolumes are why those could not be read.
+	noServers, noVolumes error
+	// atHand is the ID of the cluster that kube leads to, or "".
+	atHand string
+	kube   *kubeClient
 }
 
-func showClusters(out io.Writer, p *page, clusters []leftovers.Cluster) {
-	t := &table{head: []string{"CLUSTER ID", "NAME", "BALANCERS", "ADDRESSES", "GROUPS"}}
-	unproved := false
-	for _, c := range clusters {
-		t.add(cell{text: cmp.Or(c.UID, "-"), untruncated: true}, plain(strings.Join(c.Names, ",")),
-			plain(strconv.Itoa(c.Balancers)), plain(strconv.Itoa(c.FloatingIPs)), plain(strconv.Itoa(c.Groups)))
-		unproved = unproved || c.UID == ""
+// listClusters prints the clusters that have objects in the project.
+func (o *cleanupOptions) listClusters(ctx context.Context, out io.Writer, client *openstack.Client, store *storage.Client, project leftovers.Project) error {
+	l := &clusterList{clusters: leftovers.Clusters(project)}
+	l.project, l.noServers = cleanup.Survey(ctx, client, project)
+	l.lives = leftovers.Lives(l.project)
+	data, err := readData(ctx, store)
+	l.volumes, l.noVolumes = data.Clusters(l.project.Servers), err
+	l.kube, l.atHand, _ = o.identify(ctx) // the list needs no cluster
+	if o.output == "text" {
+		l.show(out, newPage(out))
+	} else if err := l.writeJSON(out); err != nil {
+		return err
 	}
-	t.write(out, p)
-	line(out, "\nNothing was removed. See what one cluster left with --cluster-id ID.")
-	if unproved {
+	switch {
+	case l.noVolumes != nil && !errors.Is(l.noVolumes, cloud.ErrDenied):
+		return &ExitError{Code: exitFailed}
+	case len(l.clusters)+len(l.volumes) > 0:
+		return &ExitError{Code: exitRemaining}
+	}
+	return nil
+}
+
+// serversUnknown reports whether it proves nothing that a cluster shows no living server.
+func (l *clusterList) serversUnknown(life leftovers.Life) bool {
+	blind := l.noServers != nil || life.Unread || !life.HadServers
+	return life.Servers().Len() == 0 && (blind || life.Heirs.Len() > 0)
+}
+
+func (l *clusterList) show(out io.Writer, p *page) {
+	if len(l.clusters) == 0 {
+		p.print(out, "No cluster has a load balancer, a floating IP or a security group in this project.")
+	} else {
+		l.showTable(out, p)
+		line(out, "")
+		l.showSignsOfLife(out, p)
+	}
+	for _, v := range l.volumes {
+		p.hang(out, "- ", describeVolumes(l.project, v)+" See them with --volume-cluster "+text.Quote(v.Name)+".")
+	}
+	if l.noVolumes != nil {
+		p.hang(out, "- ", "Volumes: "+listFailure(l.noVolumes)+".")
+	}
+	p.hang(out, "- ", "Routes and address pairs carry no owner: add --cluster-cidr to look for them.")
+	if len(l.clusters) > 0 {
+		line(out, "\nNothing was removed. See what one cluster left with --cluster-id ID.")
+	}
+	if slices.ContainsFunc(l.clusters, func(c leftovers.Cluster) bool { return c.UID == "" }) {
 		line(out, "Select a cluster that has no ID by its name: --cluster-name NAME --by-name.")
 	}
 }
 
-func writeClusters(out io.Writer, clusters []leftovers.Cluster, volumes []volumeCount, unread error) error {
-	type entry struct {
-		ID             string   `json:"id"`
-		Names          []string `json:"names"`
-		LoadBalancers  int      `json:"loadBalancers"`
-		FloatingIPs    int      `json:"floatingIPs"`
-		SecurityGroups int      `json:"securityGroups"`
+func (l *clusterList) showTable(out io.Writer, p *page) {
+	t := &table{head: []string{"CLUSTER ID", "NAME", "AGE", "SERVERS", "LBS", "FIPS", "SGS"}}
+	for _, c := range l.clusters {
+		life := l.lives[c.Selector()]
+		servers := strconv.Itoa(life.Servers().Len())
+		if l.serversUnknown(life) {
+			servers = "?"
+		}
+		t.add(cell{text: cmp.Or(c.UID, "-"), untruncated: true}, plain(strings.Join(c.Names, ",")), plain(cleanup.Age(life.Created)), plain(servers),
+			plain(strconv.Itoa(c.Balancers)), plain(strconv.Itoa(c.FloatingIPs)), plain(strconv.Itoa(c.Groups)))
 	}
-	entries := []entry{}
-	for _, c := range clusters {
-		entries = append(entries, entry{c.UID, append([]string{}, c.Names...), c.Balancers, c.FloatingIPs, c.Groups})
+	t.write(out, p)
+}
+
+// showSignsOfLife prints a line for each cluster that may live.
+func (l *clusterList) showSignsOfLife(out io.Writer, p *page) {
+	if l.atHand != "" {
+		p.hang(out, "- ", "Cluster "+l.atHand+" answers: it is that of "+l.kube.String()+".")
 	}
-	leftOut := ""
-	if unread != nil {
-		leftOut = listFailure(unread)
+	if l.noServers != nil {
+		p.hang(out, "- ", "Servers: "+listFailure(l.noServers)+".")
+		return
 	}
-	return writeIndented(out, struct {
-		Clusters []entry       `json:"clusters"`
-		Volumes  []volumeCount `json:"volumes"`
-		LeftOut  string        `json:"volumesLeftOut,omitempty"`
-	}{entries, append([]volumeCount{}, volumes...), leftOut})
+	for _, c := range l.clusters {
+		if life := l.lives[c.Selector()]; life.Servers().Len() > 0 || l.serversUnknown(life) {
+			p.hang(out, "- ", cleanup.Describe(l.project, c.Selector(), life))
+		}
+	}
+}
+
+// writeJSON writes the list for programs.
+func (l *clusterList) writeJSON(out io.Writer) error {
+	var volumes []volumeCount
+	for _, v := range l.volumes {
+		volumes = append(volumes, volumeCount{v.Name, len(v.Volumes), v.Created, l.project.ServerNames(v.Servers)})
+	}
+	document := newClustersDocument(l.clusters, volumes, l.noVolumes)
+	document.AtHand = l.atHand
+	for i, c := range l.clusters {
+		entry, life := &document.Clusters[i], l.lives[c.Selector()]
+		entry.Created = life.Created
+		entry.Servers = l.project.ServerNames(life.Servers())
+		entry.ServersUnknown = l.serversUnknown(life)
+	}
+	return writeIndented(out, document)
 }

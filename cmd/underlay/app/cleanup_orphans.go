@@ -9,6 +9,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/step"
+	"underlay/internal/tool/cleanup"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/leftovers"
@@ -57,13 +58,6 @@ func (s *orphanSearch) deleteCertificate(o assign.Orphan) *task {
 	t := deleteCertificate(s.state.cloud, o.ID, o.Service, o.Name)
 	remove := t.do
 	t.do = func(ctx context.Context) error {
-		listeners, err := s.state.cloud.Listeners(ctx, "")
-		if err != nil {
-			return fmt.Errorf("list listeners: %w", err)
-		}
-		if i := slices.IndexFunc(listeners, func(l tree.Listener) bool { return slices.Contains(l.Settings.Refs(), o.ID) }); i >= 0 {
-			return fmt.Errorf("listener %s still has it", listeners[i].ID)
-		}
 		orphans, _, err := s.find(ctx)
 		if err != nil {
 			return err
@@ -79,30 +73,38 @@ func (s *orphanSearch) deleteCertificate(o assign.Orphan) *task {
 // findOrphans returns the plan of --orphans.
 func (o *cleanupOptions) findOrphans(ctx context.Context) (*cleanupPlan, error) {
 	state, err := o.cluster().readCluster(ctx)
+	if errors.Is(err, errNoCluster) {
+		return nil, &ExitError{Code: exitRemaining, Err: fmt.Errorf("--orphans needs the running cluster: %w", err)}
+	}
 	if err != nil {
 		return nil, err
 	}
 	if o.clusterID != "" && o.clusterID != state.uid {
-		return nil, &ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster of --kubeconfig has the ID %s, not that of --cluster-id", state.uid)}
+		return nil, &ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster of the kubeconfig has the ID %s, not that of --cluster-id", state.uid)}
 	}
 	search := &orphanSearch{state: state, clusterName: o.clusterName, byName: o.byName}
+	if state.setup.Manager != nil {
+		search.clusterName = state.setup.ClusterName
+	}
 	if search.project, err = leftovers.ReadProject(ctx, state.cloud); err != nil {
 		return nil, err
 	}
 	if search.certificates, err = storedCertificates(ctx, state.cloud); err != nil {
 		return nil, err
 	}
-	names, err := serverNames(ctx, state.cloud)
-	if err != nil {
+	if search.project, err = cleanup.Survey(ctx, state.cloud, search.project); err != nil {
 		return nil, err
 	}
+	cluster := leftovers.Selector{UID: state.uid, Name: search.clusterName}
+	owners := leftovers.FindOwners(search.project, cluster, leftovers.Witness{Nodes: cleanup.ServersOf(state.nodes)})
+	search.project.Spared = leftovers.Spare(search.project, owners)
 	orphans, found, err := search.find(ctx)
 	if err != nil {
 		return nil, err
 	}
 	work, remover := &cleanupPlan{stepTimeout: o.timeout / stepsPerTimeout, orphans: true}, leftovers.NewRemover(state.cloud)
 	remover.Allow = search.allowStep
-	o.addFound(remover, found, portOwners(search.project, names), work)
+	o.addFound(remover, found, portOwners(search.project), work)
 	var certificates []chain
 	for _, orphan := range orphans {
 		if orphan.Kind == assign.OrphanCertificate {

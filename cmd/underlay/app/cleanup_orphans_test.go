@@ -47,7 +47,7 @@ func (w *tenant) certificate(service string) {
 	if err == nil {
 		_, err = client.StoreCertificate(w.t.Context(), tree.Certificate{
 			Name: owner.CertificateName(owner.Service{Namespace: "shop", Name: service}), Owner: blue.Tag(), Secret: service + "-tls", Digest: "1", Issued: time.Now(), Expires: time.Now(),
-		}, []byte("file"))
+		}, []byte{0x30, 3, 2, 1, 3}) // the least that passes for PKCS #12: a sequence with the version
 	}
 	if err != nil {
 		w.t.Fatal(err)

@@ -55,8 +55,8 @@ func (o *cleanupOptions) openRegion(ctx context.Context, out io.Writer, cfg *con
 
 // hasCluster reports whether a region has an object that the flags name by a unique ID.
 func (o *cleanupOptions) hasCluster(ctx context.Context, client *openstack.Client, project leftovers.Project) bool {
-	if o.router != "" {
-		if _, err := client.Router(ctx, o.router); err == nil {
+	if o.routerID() != "" {
+		if _, err := client.Router(ctx, o.routerID()); err == nil {
 			return true
 		}
 	}

@@ -55,6 +55,8 @@ type cleanupPlan struct {
 	unknownID string
 	// orphans: the plan is only about those.
 	orphans bool
+	// life has sentences on the age and the living servers of the cluster. They stand last, above the question.
+	life []string
 }
 
 func (w *cleanupPlan) all() []*task {
@@ -180,14 +182,18 @@ func (w *cleanupPlan) list(out io.Writer, p *page) {
 	for _, c := range all {
 		p.hang(out, fmt.Sprintf("%3d. ", c.number), c.text)
 		for _, detail := range c.details {
-			line(out, "       %s", p.paint(detail, color.Faint))
+			p.hang(out, "       ", detail)
 		}
 	}
 	if len(w.retained) > 0 {
 		line(out, "\n%s", p.paint("Left alone", color.Bold))
 	}
 	for _, kept := range w.retained {
-		p.hang(out, "     ", kept.What+": "+kept.Why)
+		p.hang(out, "   - ", kept.What+": "+kept.Why)
+	}
+	if len(all) > 0 && len(w.life) > 0 {
+		line(out, "")
+		p.hang(out, "", strings.Join(w.life, " "), color.Bold)
 	}
 }
 
@@ -233,7 +239,8 @@ func (w *cleanupPlan) writeJSON(out io.Writer) error {
 		left = append(left, kept{k.What, k.Why})
 	}
 	return writeIndented(out, struct {
-		Steps []entry `json:"steps"`
-		Kept  []kept  `json:"kept"`
-	}{entries, left})
+		Steps []entry  `json:"steps"`
+		Kept  []kept   `json:"kept"`
+		Life  []string `json:"signsOfLife,omitempty"`
+	}{entries, left, w.life})
 }

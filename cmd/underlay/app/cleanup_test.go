@@ -479,6 +479,10 @@ func TestCleanup_NoCluster(t *testing.T) {
 		{"id": blue.UID, "names": []any{"blue"}, "loadBalancers": 1.0, "floatingIPs": 1.0, "securityGroups": 1.0},
 		{"id": "", "names": []any{"old"}, "loadBalancers": 1.0, "floatingIPs": 1.0, "securityGroups": 1.0},
 	}
+	for _, cluster := range got.Clusters { // see TestCleanup_ShowsAgeAndServers
+		delete(cluster, "created")
+		delete(cluster, "servers")
+	}
 	if diff := cmp.Diff(want, got.Clusters); diff != "" {
 		t.Errorf("clusters (-want +got):\n%s", diff)
 	}

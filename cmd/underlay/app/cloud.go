@@ -45,6 +45,14 @@ type kubeClient struct {
 	namespace string
 }
 
+// String names where the cluster was found.
+func (k *kubeClient) String() string {
+	if k.context == "" {
+		return "this Pod"
+	}
+	return "context " + k.context
+}
+
 // errNoCluster replaces kubectl's attempt to reach localhost:8080.
 var errNoCluster = errors.New("no kubeconfig names a cluster: set KUBECONFIG, or pass --kubeconfig FILE or --context NAME")
 

@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"underlay/internal/testing/disk"
+	"underlay/internal/testing/kubetest"
 )
 
 func TestMain(m *testing.M) {
 	disk.Isolate()
+	kubetest.HideKubeconfig()
 	os.Exit(m.Run())
 }

@@ -108,7 +108,7 @@ func (o *clusterOptions) status(ctx context.Context, out io.Writer) error {
 	}
 	p := newPage(out)
 	showServices(out, p, status.Services)
-	showOrphans(out, p, status.Orphans)
+	showOrphans(out, p, status.Orphans, o.repeatFlags())
 	line(out, "")
 	showNodes(out, p, status.Nodes)
 	showVolumes(out, p, status.Volumes)

@@ -47,7 +47,8 @@ func unlessAbsent(err error) error {
 	return err
 }
 
-func showOrphans(out io.Writer, p *page, all []orphanStatus) {
+// showOrphans prints the orphans, and the command that removes them with the flags that find this cluster.
+func showOrphans(out io.Writer, p *page, all []orphanStatus, flags string) {
 	if len(all) == 0 {
 		return
 	}
@@ -57,5 +58,6 @@ func showOrphans(out io.Writer, p *page, all []orphanStatus) {
 	}
 	line(out, "")
 	t.write(out, p)
-	p.print(out, "%s without a Service. Create the Service again, or run: underlay cleanup --orphans", step.Count(len(all), "object"))
+	p.print(out, "%s without a Service. Create the Service again, or run:", step.Count(len(all), "object"))
+	line(out, "  underlay cleanup --orphans%s", flags)
 }

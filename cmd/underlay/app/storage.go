@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"underlay/internal/cloud"
-	"underlay/internal/text"
+	"underlay/internal/tool/cleanup"
 	"underlay/pkg/config"
 	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/storage"
@@ -19,75 +18,37 @@ func openStorage(cfg *config.Config, client *openstack.Client) *storage.Client {
 	return storage.New(client.Session(), storage.Options{IgnoreMicroversion: cfg.BlockStorage.IgnoreVolumeMicroversion})
 }
 
-// storedData has volumes with their snapshots and backups.
-type storedData struct {
-	volumes   []block.Volume
-	snapshots []block.Snapshot
-	backups   []block.Backup
-	// moved has the cluster of each volume that was handed over and does not match.
-	moved map[string]string
-	// others counts the volumes that do not match, by cluster.
-	others map[string]int
-}
-
-// readStoredData reads the volumes, snapshots and backups of the project whose metadata match.
-// Without Cinder there are none.
-func readStoredData(ctx context.Context, from *storage.Client, ours func(metadata map[string]string) bool) (*storedData, error) {
-	h := &storedData{moved: map[string]string{}, others: map[string]int{}}
-	volumes, err := readPages(func(marker string) ([]block.Volume, string, error) { return from.VolumePage(ctx, marker, 0) },
-		func(v block.Volume) bool {
-			if cluster := v.Metadata[block.MetadataCluster]; cluster != "" && !ours(v.Metadata) {
-				if h.others[cluster]++; v.Holder() != "" {
-					h.moved[v.ID] = cluster
-				}
-			}
-			return ours(v.Metadata)
-		})
+// readData reads the volumes, snapshots and backups of the project. Without Cinder there are none.
+func readData(ctx context.Context, from *storage.Client) (d cleanup.Data, err error) {
+	d.Volumes, err = readPages(func(marker string) ([]block.Volume, string, error) { return from.VolumePage(ctx, marker, 0) }, everything)
 	if errors.Is(err, cloud.ErrUnsupported) {
-		return h, nil
+		return d, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list volumes: %w", err)
+		return d, fmt.Errorf("list volumes: %w", err)
 	}
-	h.volumes = volumes
-	h.snapshots, err = readPages(func(marker string) ([]block.Snapshot, string, error) { return from.SnapshotPage(ctx, "", marker, 0) },
-		func(s block.Snapshot) bool { return ours(s.Metadata) || h.hasVolume(s.VolumeID) })
+	if d.Snapshots, err = readSnapshots(ctx, from, ""); err != nil {
+		return d, err
+	}
+	d.Backups, err = readPages(func(marker string) ([]block.Backup, string, error) { return from.BackupPage(ctx, "", marker, 0) }, everything)
+	if err != nil {
+		return d, fmt.Errorf("list backups: %w", err)
+	}
+	return d, nil
+}
+
+// readSnapshots reads the snapshots of a volume, or of all volumes for "".
+func readSnapshots(ctx context.Context, from *storage.Client, volumeID string) ([]block.Snapshot, error) {
+	all, err := readPages(func(marker string) ([]block.Snapshot, string, error) {
+		return from.SnapshotPage(ctx, volumeID, marker, 0)
+	}, everything)
 	if err != nil {
 		return nil, fmt.Errorf("list snapshots: %w", err)
 	}
-	h.backups, err = readPages(func(marker string) ([]block.Backup, string, error) { return from.BackupPage(ctx, "", marker, 0) },
-		func(b block.Backup) bool { return ours(b.Metadata) })
-	if err != nil {
-		return nil, fmt.Errorf("list backups: %w", err)
-	}
-	return h, nil
+	return all, nil
 }
 
-// spareMoved takes out the snapshots and backups of volumes that were handed over, and returns them as retained objects.
-// They may be the only copies of what the new cluster uses, or its own if both have the same --cluster.
-func (h *storedData) spareMoved() (spared []retained) {
-	spare := func(kind, id, name, volumeID string) bool {
-		to, moved := h.moved[volumeID]
-		if moved {
-			why := fmt.Sprintf("its volume was handed over to cluster %s. If that does not need it: %s",
-				text.Short(to), text.Commandf("openstack volume %s delete %s", kind, id))
-			spared = append(spared, retained{kind + " " + nameOrID(name, id), why, exitRemaining})
-		}
-		return moved
-	}
-	h.snapshots = slices.DeleteFunc(h.snapshots, func(s block.Snapshot) bool { return spare("snapshot", s.ID, s.Name, s.VolumeID) })
-	h.backups = slices.DeleteFunc(h.backups, func(b block.Backup) bool { return spare("backup", b.ID, b.Name, b.VolumeID) })
-	return spared
-}
-
-func (h *storedData) hasVolume(volumeID string) bool {
-	for _, v := range h.volumes {
-		if v.ID == volumeID {
-			return true
-		}
-	}
-	return false
-}
+func everything[T any](T) bool { return true }
 
 // readPages reads all pages of a list and returns the matching items.
 func readPages[T any](read func(marker string) ([]T, string, error), wanted func(T) bool) ([]T, error) {

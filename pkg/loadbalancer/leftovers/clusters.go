@@ -18,6 +18,11 @@ type Cluster struct {
 	Balancers, FloatingIPs, Groups int
 }
 
+// Selector selects the cluster: by its ID, else by its name.
+func (c Cluster) Selector() Selector {
+	return Selector{UID: c.UID, Name: cmp.Or(c.Names...)}.Key()
+}
+
 // Clusters lists the clusters that have something in the project: those with an
 // identity first, each by name.
 func Clusters(p Project) []Cluster {

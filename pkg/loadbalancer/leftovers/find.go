@@ -2,8 +2,10 @@ package leftovers
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"underlay/internal/lists"
 	"underlay/internal/owner"
@@ -21,6 +23,16 @@ type Project struct {
 	FloatingIPs []tree.FloatingIP
 	Groups      []tree.SecurityGroup
 	Ports       []tree.Port
+
+	// ReadProject leaves the following empty, and the members of Pools nil.
+
+	// Servers has the name of each living server by its ID. A server lives until it is deleted.
+	Servers map[string]string
+	// Created has the creation times of objects, members and servers; CIDRs has the prefixes of subnets. Both are by ID.
+	Created map[string]time.Time
+	CIDRs   map[string]netip.Prefix
+	// Spared has the reason for each object that stays even if it is selected, by ID. See Spare.
+	Spared map[string]string
 }
 
 // balancersWithParts returns the load balancers by name, each with its listeners and all its pools.
@@ -126,6 +138,8 @@ func (f *finder) balancer(b *tree.Balancer) {
 		}
 	case len(parts.others) > 0 || len(m.uids) > 1 || !generated(b):
 		f.removeFromShared(b, parts)
+	case f.whySpared(b) != "":
+		f.removeFromShared(b, parts)
 	default:
 		// One without identity on a load balancer that has it was created by openstack-cloud-controller-manager, for
 		// the same Service.
@@ -152,6 +166,9 @@ func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) 
 		if address.PortID == "" || address.PortID != job.VIPPortID || !selected(&address) {
 			continue
 		}
+		if f.keep("floating IP "+address.Address, f.Spared[address.ID]) {
+			continue
+		}
 		// Without a mark it cannot be identified after an interruption.
 		if m := markOfFloatingIP(&address); len(m.uids) == 0 && len(markOfBalancer(b).uids) > 0 {
 			description := owner.Cluster{Name: m.name, UID: f.selector.UID}.FloatingIPDescription(serviceOf(m.service))
@@ -169,6 +186,9 @@ func (f *finder) floatingIPs(selected func(*tree.FloatingIP) bool) {
 		switch {
 		case !selected(&address):
 		case address.PortID == "":
+			if f.keep("floating IP "+address.Address, cmp.Or(f.Spared[address.ID], f.whyAwaited(&address))) {
+				continue
+			}
 			f.found.Addresses = append(f.found.Addresses, Job{Steps: []step.Step{plan.DeleteFloatingIP{ID: address.ID, Address: address.Address}}})
 		case !f.deletedPorts[address.PortID]:
 			f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, Why: "it is attached to " + f.describePort(address.PortID), Left: true})
@@ -182,8 +202,11 @@ func (f *finder) groups(selected func(*tree.SecurityGroup) bool) {
 	slices.SortFunc(groups, func(a, b tree.SecurityGroup) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
 	})
-	ids := map[string]bool{}
+	ids, needed := map[string]bool{}, f.neededGroups(groups)
 	for _, group := range groups {
+		if f.keep("security group "+group.Name, cmp.Or(needed[group.ID], f.Spared[group.ID])) {
+			continue
+		}
 		ids[group.ID] = true
 		f.found.Groups = append(f.found.Groups, Job{Steps: []step.Step{plan.DeleteSecurityGroup{ID: group.ID, Name: group.Name}}})
 	}

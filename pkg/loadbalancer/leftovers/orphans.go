@@ -41,10 +41,10 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 	alive := assign.Alive(r.Cluster, r.Services)
 	for _, b := range project.balancersWithParts() {
 		p := groupParts(&b, func(service string) bool { return is[[2]string{b.ID, service}] })
-		if is[[2]string{assign.OrphanBalancer, b.ID}] {
+		if !is[[2]string{assign.OrphanBalancer, b.ID}] {
+			f.removeOrphanedParts(&b, p)
+		} else if !f.keep("load balancer "+b.Label(), f.whySpared(&b)) {
 			f.delete(&b, address)
-		} else if len(p.services) > 0 {
-			f.found.Shared = append(f.found.Shared, p.removal(&b))
 		}
 		for _, tag := range p.others {
 			if !generated(&b) && len(markOfBalancer(&b).uids) == 0 && r.MatchesBalancerName(tag) && !alive.HasBalancerName(tag) {
@@ -55,15 +55,20 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 	}
 	f.floatingIPs(address)
 	f.groups(func(g *tree.SecurityGroup) bool { return is[[2]string{assign.OrphanGroup, g.ID}] })
-	// Octavia cannot repair a load balancer that refers to a deleted certificate.
+	kept := f.found.KeptListeners(project)
 	inUse := func(o assign.Orphan) bool {
-		return o.Kind == assign.OrphanCertificate && slices.ContainsFunc(project.Listeners, func(l tree.Listener) bool {
-			services := servicesOf(l.Tags, l.Name)
-			goes := is[[2]string{assign.OrphanBalancer, l.BalancerID}] || len(services) > 0 && is[[2]string{l.BalancerID, services[0]}]
-			return !goes && slices.Contains(l.Settings.Refs(), o.ID)
-		})
+		return o.Kind == assign.OrphanCertificate && ListenerWith(kept, o.ID) != nil
 	}
 	return slices.DeleteFunc(orphans, inUse), f.found
+}
+
+// removeOrphanedParts removes the parts of vanished Services from a load balancer that stays.
+func (f *finder) removeOrphanedParts(b *tree.Balancer, p parts) {
+	p, spared := f.withoutSpared(b, p)
+	f.keep("a listener on load balancer "+b.Label(), spared)
+	if len(p.services) > 0 {
+		f.found.Shared = append(f.found.Shared, p.removal(b))
+	}
 }
 
 // marked returns the objects of the project, with the cluster's mark on those that are its own by adoption or by name.

@@ -18,6 +18,14 @@ type Selector struct {
 	Name string
 }
 
+// Key returns the selector by which Lives knows the cluster: the ID alone, if there is one.
+func (s Selector) Key() Selector {
+	if s.UID != "" {
+		s.Name = ""
+	}
+	return s
+}
+
 // mark is the owner of an object by its tags, name and description: cluster UIDs, the
 // cluster's name, and the Service as namespace/name.
 type mark struct {

@@ -93,6 +93,10 @@ func (f *finder) removeFromShared(b *tree.Balancer, p parts) {
 			kept.Why += ": if that was this cluster under another name, add --cluster-name " + text.Quote(name) + " --by-name"
 		}
 	}
+	p, spared := f.withoutSpared(b, p)
+	if spared != "" {
+		kept.Why, kept.Left = spared, true
+	}
 	f.found.Kept = append(f.found.Kept, kept)
 	if job := p.removal(b, owner.Cluster{UID: f.selector.UID}.Tag()); len(job.Steps) > 0 {
 		f.found.Balancers = append(f.found.Balancers, job)

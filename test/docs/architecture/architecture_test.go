@@ -55,7 +55,7 @@ var rules = []rule{
 	{
 		name:     "the small libraries know no feature",
 		from:     []string{"underlay/internal/..."},
-		except:   []string{"underlay/internal/testing/..."},
+		except:   []string{"underlay/internal/testing/...", "underlay/internal/tool/..."},
 		not:      []string{"underlay/pkg/..."},
 		breakage: "they could not be shared by the next feature",
 	},

@@ -37,6 +37,7 @@ func (s *balancerSuite) underlay(t *testing.T, args ...string) (string, int) {
 	}
 	command := exec.CommandContext(t.Context(), path, append(args, "--cloud-config", s.CloudConfPath())...)
 	var out, complaint bytes.Buffer
+	command.Env = append(command.Environ(), "KUBECONFIG="+s.Kubeconfig())
 	command.Stdout, command.Stderr = &out, &complaint
 	var exit *exec.ExitError
 	if err := command.Run(); err != nil && !errors.As(err, &exit) {

@@ -1,0 +1,125 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/container-storage-interface/spec/lib/go/csi"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"underlay/internal/cloud"
+	"underlay/internal/poll"
+	"underlay/internal/tool/cleanup"
+	"underlay/pkg/openstack/storage"
+	"underlay/pkg/volumes/block"
+	"underlay/pkg/volumes/controller"
+)
+
+// dataDeleter deletes volumes, snapshots and backups through the CSI driver.
+type dataDeleter struct {
+	store     *storage.Client
+	selection cleanup.Selection
+	drivers   map[string]*controller.Service // by cluster
+}
+
+func newDataDeleter(store *storage.Client, selection cleanup.Selection) (*dataDeleter, error) {
+	d := &dataDeleter{store: store, selection: selection, drivers: map[string]*controller.Service{}}
+	for _, name := range append([]string{selection.UID}, selection.Names...) {
+		driver, err := controller.New(map[string]controller.Cloud{"": store}, "", name, controller.LogOnly{}, controller.Options{})
+		if err != nil {
+			return nil, err
+		}
+		d.drivers[name] = driver
+	}
+	return d, nil
+}
+
+// chain returns the tasks that delete a family. Cinder wants the snapshots gone first. The backups go last, so that
+// they stay if the volume does.
+func (d *dataDeleter) chain(f *cleanup.Family) chain {
+	var c chain
+	for _, snapshot := range f.Snapshots {
+		c = append(c, d.deleteCopy(snapshot))
+	}
+	if f.Volume != nil {
+		c = append(c, d.deleteVolume(*f.Volume, f.Warnings))
+		for _, t := range c {
+			remove := t.do
+			t.do = func(ctx context.Context) error {
+				if err := d.checkStillFree(ctx, *f.Volume); err != nil {
+					return err
+				}
+				return remove(ctx)
+			}
+		}
+	}
+	for _, backup := range f.Backups {
+		c = append(c, d.deleteCopy(backup))
+	}
+	return c
+}
+
+// checkStillFree returns an error if a volume came into use after it was listed.
+func (d *dataDeleter) checkStillFree(ctx context.Context, listed block.Volume) error {
+	now, err := d.store.Volume(ctx, listed.ID)
+	switch {
+	case err != nil:
+		return cloud.IgnoreNotFound(err)
+	case !d.selection.Has(now.Metadata):
+		return errors.New("the volume was handed over or marked as another cluster's meanwhile")
+	case !sets.New(cleanup.AttachedTo(listed)...).HasAll(cleanup.AttachedTo(now)...):
+		return errors.New("the volume was attached meanwhile")
+	}
+	snapshots, err := readSnapshots(ctx, d.store, listed.ID)
+	if err != nil {
+		return err
+	}
+	if why := d.selection.Obstacle(now, snapshots); why != "" {
+		return fmt.Errorf("the volume is kept: %s", why)
+	}
+	return nil
+}
+
+func (d *dataDeleter) deleteVolume(v block.Volume, warnings []string) *task {
+	return &task{text: "delete " + volumeLabel(v) + " with its data", details: warnings, do: retryUnfinished(func(ctx context.Context) error {
+		_, err := d.drivers[v.Metadata[block.MetadataCluster]].DeleteVolume(ctx, &csi.DeleteVolumeRequest{VolumeId: v.ID})
+		return err
+	})}
+}
+
+func (d *dataDeleter) deleteCopy(c cleanup.Copy) *task {
+	return &task{text: "delete " + c.String(), do: retryUnfinished(func(ctx context.Context) error {
+		_, err := d.drivers[c.Cluster].DeleteSnapshot(ctx, &csi.DeleteSnapshotRequest{SnapshotId: c.ID})
+		return err
+	})}
+}
+
+// How often, and after which pause, an unfinished deletion is repeated: Cinder may show a volume as
+// available while it is still being read.
+const (
+	deletionTries = 5
+	deletionPause = 10 * time.Second
+)
+
+// retryUnfinished repeats a call of the CSI driver after Aborted and Unavailable, as the sidecars
+// of Kubernetes do.
+func retryUnfinished(ask func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		for try := 1; ; try++ {
+			answer := status.Convert(ask(ctx))
+			switch code := answer.Code(); {
+			case code == codes.OK:
+				return nil
+			case code != codes.Aborted && code != codes.Unavailable || try == deletionTries:
+				return errors.New(answer.Message())
+			}
+			if poll.Sleep(ctx, deletionPause) != nil {
+				return errors.New(answer.Message())
+			}
+		}
+	}
+}

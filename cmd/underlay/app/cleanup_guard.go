@@ -1,0 +1,161 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"syscall"
+
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"underlay/internal/smallfile"
+	"underlay/internal/tool/cleanup"
+	"underlay/pkg/loadbalancer/leftovers"
+)
+
+// guard reads the cluster at hand into o.atHand. It returns an error if that is the selected cluster and still runs.
+func (o *cleanupOptions) guard(ctx context.Context, out io.Writer, project leftovers.Project) error {
+	k, uid, err := o.reachCluster(ctx, out)
+	if err != nil || uid == "" {
+		return err
+	}
+	if o.kubeconfig != "" {
+		if err := o.checkOtherCluster(out, uid); err != nil {
+			return err
+		}
+	}
+	o.atHand = cleanup.ReadCluster(ctx, k.client, uid)
+	if o.clusterID != "" && o.clusterID != uid {
+		o.atHand.Stays = true
+		return nil
+	}
+	if o.kubeconfig != "" {
+		return nil // named, and forced
+	}
+	selected := o.clusterID == uid || leftovers.NamesOnly(project, o.clusterName, o.atHand.Nodes, o.atHand.Services)
+	sign, unknown := cleanup.RunningManager(ctx, k.client)
+	switch {
+	case unknown != nil:
+		o.note(out, "Warning: cannot see whether the controller manager of %s runs: %v", k, unknown)
+		o.atHand.Stays = o.clusterID == ""
+	case sign == "":
+	case !selected:
+		o.atHand.Stays = true
+	case o.force:
+		o.note(out, stillRunning, uid)
+	default:
+		return &ExitError{Code: exitRemaining, Err: fmt.Errorf("cluster %s is still running\n"+
+			"It is the cluster of %s, and its controller manager runs:\n%s.\n"+
+			"Nothing was removed. If you mean this cluster, stop the controller manager\n"+
+			"first; --orphans removes only what has no Service", uid, k, sign)}
+	}
+	return nil
+}
+
+const stillRunning = "Warning: cluster %s is still running. It recreates what is removed here until it is stopped."
+
+// reachCluster returns the cluster at hand with its ID; "" if the command may go on without. Only --kubeconfig demands
+// proof that a silent cluster is gone.
+func (o *cleanupOptions) reachCluster(ctx context.Context, out io.Writer) (*kubeClient, string, error) {
+	if o.kubeconfig != "" {
+		k, err := o.cluster().openKube()
+		if err != nil {
+			return nil, "", err
+		}
+		uid, err := clusterUID(ctx, k.client)
+		if err != nil {
+			return nil, "", o.checkUnknownCluster(out, err)
+		}
+		return k, uid, nil
+	}
+	k, uid, err := o.identify(ctx)
+	switch {
+	case k == nil && o.context != "":
+		return nil, "", fmt.Errorf("--context: %w", err)
+	case err != nil && !clientcmd.IsEmptyConfig(err):
+		o.note(out, "The kubeconfig's cluster could not be asked whether it is this one: %v", err)
+	}
+	return k, uid, nil
+}
+
+// identify returns the cluster at hand and its ID. The client is nil if the kubeconfig describes none.
+func (o *cleanupOptions) identify(ctx context.Context) (*kubeClient, string, error) {
+	k, err := o.openUnattended()
+	if err != nil {
+		return nil, "", err
+	}
+	uid, err := cleanup.Identify(ctx, k.client)
+	return k, uid, err
+}
+
+// openUnattended finds the cluster that kubectl would use. Unlike openKube it never asks for a login: the user has not
+// asked for this cluster, and standard input is for the confirmation.
+func (o *cleanupOptions) openUnattended() (*kubeClient, error) {
+	if o.connect != nil {
+		return o.cluster().openKube()
+	}
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath, rules.MigrationRules, rules.WarnIfAllMissing = o.kubeconfig, nil, false
+	if err := smallfile.Check(rules.GetLoadingPrecedence()...); err != nil {
+		return nil, err
+	}
+	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: o.context})
+	raw, err := loader.RawConfig()
+	if err != nil {
+		return nil, err
+	}
+	k := &kubeClient{context: cmp.Or(o.context, raw.CurrentContext)}
+	if k.rest, err = loader.ClientConfig(); err != nil {
+		return nil, err
+	}
+	if k.rest.ExecProvider != nil {
+		k.rest.ExecProvider.StdinUnavailable = true
+	}
+	k.rest.QPS = -1
+	k.client, err = kubernetes.NewForConfig(k.rest)
+	return k, err
+}
+
+// checkOtherCluster returns an error if the cluster of --kubeconfig, which answers, may be the one to clean up after.
+func (o *cleanupOptions) checkOtherCluster(out io.Writer, uid string) error {
+	switch {
+	case o.onlyByIdentity() && o.clusterID != uid:
+		return nil // a different cluster
+	case o.force:
+		o.note(out, stillRunning, uid)
+		return nil
+	default:
+		return &ExitError{Code: exitRemaining, Err: fmt.Errorf("cluster %s is still running and may be using these objects: "+
+			"delete its Services and stop its controllers first, or add --force; --orphans removes only what has no Service", uid)}
+	}
+}
+
+// onlyByIdentity reports whether only objects with the ID of the cluster are removed. A name or a
+// CIDR may be shared with another cluster.
+func (o *cleanupOptions) onlyByIdentity() bool {
+	byVolumeName := o.deleteVolumes && o.volumeCluster != "" && o.volumeCluster != o.clusterID
+	return o.clusterID != "" && !o.byName && len(o.ranges) == 0 && !byVolumeName
+}
+
+// checkUnknownCluster decides about a cluster whose ID could not be read.
+func (o *cleanupOptions) checkUnknownCluster(out io.Writer, err error) error {
+	switch {
+	case unreachable(err):
+		o.note(out, "The cluster does not respond and is treated as deleted: %v", err)
+		return nil
+	case o.force:
+		o.note(out, "Warning: cannot identify the cluster or determine whether it is running: %v", err)
+		return nil
+	default:
+		return &ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster may still be running and using these objects, "+
+			"but its ID could not be read: correct the kubeconfig, or add --force: %w", err)}
+	}
+}
+
+// unreachable reports whether nothing listens at the address of the cluster. Other errors do not
+// show that it is gone: a login may have expired, a server may be slow, and a name or an address
+// may be known in some networks only, such as behind a VPN.
+func unreachable(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) }

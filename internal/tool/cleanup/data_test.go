@@ -1,0 +1,56 @@
+package cleanup_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"underlay/internal/tool/cleanup"
+	"underlay/pkg/volumes/block"
+)
+
+func TestFamilies_StayAsOne(t *testing.T) {
+	type world struct {
+		cleanup.Data
+		cleanup.Selection
+	}
+	of := func(cluster string) map[string]string { return map[string]string{block.MetadataCluster: cluster} }
+	attached := []block.Attachment{{ServerID: "server"}}
+	atHand := func(id string) cleanup.Cluster {
+		return cleanup.Cluster{Stays: true, Volumes: map[string]*v1.PersistentVolume{id: {}}}
+	}
+	for want, change := range map[string]func(*world){
+		"":                     func(w *world) { w.Volumes[1].Attachments = attached },
+		"attached to server":   func(w *world) { w.Volumes[0].Attachments = attached },
+		"status is reserved":   func(w *world) { w.Volumes[0].Status = block.StatusReserved },
+		"group snapshot":       func(w *world) { w.Snapshots[0].GroupSnapshotID = "group" },
+		"does not belong":      func(w *world) { w.Snapshots[0].Metadata = nil },
+		"is not the cluster's": func(w *world) { w.Volumes[0].Metadata = nil },
+		"as PersistentVolume":  func(w *world) { w.AtHand = atHand("a") },
+		"kubeconfig's cluster uses": func(w *world) {
+			w.Volumes, w.AtHand = w.Volumes[1:], atHand("b")
+		},
+		"another cluster's server": func(w *world) {
+			w.Volumes[1].Attachments, w.Owners.Others = attached, sets.New("server")
+		},
+	} {
+		w := world{cleanup.Data{
+			Volumes:   []block.Volume{{ID: "a", Metadata: of("prod")}, {ID: "b", Metadata: of("prod")}},
+			Snapshots: []block.Snapshot{{ID: "hourly", VolumeID: "a", Metadata: of("prod")}},
+			Backups:   []block.Backup{{ID: "old", VolumeID: "a", Metadata: of("prod")}, {ID: "new", VolumeID: "a", Metadata: of("prod")}},
+		}, cleanup.Selection{Names: []string{"prod"}, Servers: map[string]string{"server": "node"}}}
+		change(&w)
+		got := "no family has both backups"
+		for _, family := range w.Families(w.Data) {
+			if fmt.Sprint(family.Backups) == "[backup new backup old]" {
+				got = family.Kept
+			}
+		}
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -1,0 +1,3 @@
+// Package cleanup keeps `underlay cleanup` from deleting what lives. It reads the signs of life in the cloud and in the
+// cluster at hand, and decides which routes and which data stay. pkg/loadbalancer/leftovers decides on load balancers.
+package cleanup

@@ -1,0 +1,106 @@
+package cleanup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+	"k8s.io/client-go/util/workqueue"
+
+	"underlay/internal/cloud"
+	"underlay/pkg/instances"
+	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/openstack"
+)
+
+// parallelReads is how many pools are read at the same time.
+const parallelReads = 8
+
+// Survey adds the signs of life to a project: servers, members and creation times. It takes six lists, and a call for
+// each pool. The only error is that the servers are unknown; the rest is then still read.
+func Survey(ctx context.Context, client *openstack.Client, p leftovers.Project) (leftovers.Project, error) {
+	p.Created, _ = client.CreationTimes(ctx) // an age may be unknown
+	p.Pools = slices.Clone(p.Pools)
+	var writing sync.Mutex
+	workqueue.ParallelizeUntil(ctx, parallelReads, len(p.Pools), func(i int) {
+		members, created, _ := client.DatedMembers(ctx, p.Pools[i].ID) // nil members count as unread
+		writing.Lock()
+		defer writing.Unlock()
+		p.Pools[i].Members = members
+		maps.Copy(p.Created, created)
+	})
+	p.CIDRs = readCIDRs(ctx, client)
+	var err error
+	p.Servers, err = readServers(ctx, client, p)
+	return p, err
+}
+
+// readCIDRs returns the CIDRs of the subnets by ID.
+func readCIDRs(ctx context.Context, client *openstack.Client) map[string]netip.Prefix {
+	subnets, _ := client.Subnets(ctx) // without its subnet, a member matches servers in any network
+	cidrs := map[string]netip.Prefix{}
+	for _, subnet := range subnets {
+		cidrs[subnet.ID], _ = netip.ParsePrefix(subnet.CIDR) // it is canonical
+	}
+	return cidrs
+}
+
+// readServers returns the names of the project's servers by ID. A server in a cell that does not respond has its ID for
+// a name. Nova's list may lack such a server, so the server of a port lives unless Nova denies that.
+func readServers(ctx context.Context, client *openstack.Client, p leftovers.Project) (map[string]string, error) {
+	servers, err := client.Servers(ctx, 0)
+	if err != nil {
+		return nil, fmt.Errorf("list servers: %w", err)
+	}
+	names := make(map[string]string, len(servers))
+	for _, s := range servers {
+		names[s.ID] = cmp.Or(s.Name, s.ID)
+	}
+	for _, port := range p.Ports {
+		unlisted := port.DeviceID != "" && names[port.DeviceID] == ""
+		if unlisted && strings.HasPrefix(port.DeviceOwner, "compute:") && !isDeleted(client.Server(ctx, port.DeviceID)) {
+			names[port.DeviceID] = port.DeviceID
+		}
+	}
+	return names, nil
+}
+
+func isDeleted(server instances.Server, err error) bool {
+	return errors.Is(err, cloud.ErrNotFound) || server.Status == "DELETED" || server.Status == "SOFT_DELETED"
+}
+
+// Age returns the time since a creation as kubectl shows it, or "?" for the zero time.
+func Age(created time.Time) string {
+	if created.IsZero() {
+		return "?"
+	}
+	return duration.ShortHumanDuration(max(time.Since(created), 0))
+}
+
+// Describe returns the sentences on a cluster's age and living servers.
+func Describe(p leftovers.Project, cluster leftovers.Selector, life leftovers.Life) string {
+	text := "Cluster " + cmp.Or(cluster.UID, cluster.Name)
+	if !life.Created.IsZero() {
+		text += " is " + Age(life.Created) + " old and"
+	}
+	switch {
+	case life.Servers().Len() > 0:
+		return text + " has " + p.DescribeServers(life.Servers()) + "."
+	case life.Unread:
+		return text + " may have living servers: they could not be read."
+	case !life.HadServers:
+		return text + " may have living servers: it has no member or security group that would show them."
+	case life.Heirs.Len() > 0:
+		return text + " has none of its first servers. Their addresses went to " + p.DescribeServers(life.Heirs) + "."
+	default:
+		return text + " has no living server."
+	}
+}

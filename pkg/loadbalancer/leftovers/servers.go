@@ -1,0 +1,163 @@
+package leftovers
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Life is what objects show of a cluster's age and of its living servers. The sets hold server IDs.
+type Life struct {
+	// Created is when the oldest object was created; zero if the cloud does not tell.
+	Created time.Time
+	// Members are the servers to which members lead. Carriers have a security group of the cluster on a port.
+	Members, Carriers sets.Set[string]
+	// Heirs are younger than the member that leads to them: they got the address of a deleted server.
+	Heirs sets.Set[string]
+	// HadServers: there is a member or a security group, so no living server is a sign of death.
+	HadServers bool
+	// Unread: the members of a pool could not be read.
+	Unread bool
+	// pods: a member is a pod, so Members may be few of the nodes.
+	pods bool
+}
+
+// Servers returns the cluster's living servers.
+func (l Life) Servers() sets.Set[string] { return l.Members.Union(l.Carriers) }
+
+// served returns the servers that get traffic.
+func (l Life) served() sets.Set[string] { return l.Members.Union(l.Heirs) }
+
+func (l Life) plus(other Life) Life {
+	older := !other.Created.IsZero() && other.Created.Before(l.Created)
+	if older || l.Created.IsZero() {
+		l.Created = other.Created
+	}
+	l.Members = l.Members.Union(other.Members)
+	l.Carriers = l.Carriers.Union(other.Carriers)
+	l.Heirs = l.Heirs.Union(other.Heirs)
+	l.HadServers = l.HadServers || other.HadServers
+	l.Unread = l.Unread || other.Unread
+	l.pods = l.pods || other.pods
+	return l
+}
+
+// Lives returns the Life of each cluster, by Cluster.Selector.
+func Lives(p Project) map[Selector]Life {
+	lives, adopters, index := map[Selector]Life{}, findAdopters(p.Balancers), indexServers(p)
+	add := func(m mark, life Life) {
+		for _, cluster := range m.clusters() {
+			lives[cluster] = lives[cluster].plus(life)
+		}
+	}
+	for _, b := range lists.Pointers(p.balancersWithParts()) {
+		add(markOfBalancer(b), Life{Created: p.Created[b.ID]})
+		for _, pool := range lists.Pointers(b.Pools) {
+			add(markOfPool(b, pool), index.ofPool(b, pool))
+		}
+	}
+	for _, address := range lists.Pointers(p.FloatingIPs) {
+		add(adopters.withAdopter(markOfFloatingIP(address)), Life{Created: p.Created[address.ID]})
+	}
+	for _, group := range lists.Pointers(p.Groups) {
+		life := Life{Created: p.Created[group.ID], Carriers: index.carriers[group.ID], HadServers: true}
+		add(adopters.withAdopter(markOfGroup(group)), life)
+	}
+	return lives
+}
+
+// markOfPool is the mark of the load balancer, unless the pool is of a Service that only shares the load balancer. Such
+// a pool has no more than a cluster's name.
+func markOfPool(b *tree.Balancer, pool *tree.Pool) mark {
+	services := servicesOf(pool.Tags, pool.Name)
+	if len(services) == 0 || slices.Contains(services, b.Name) {
+		return markOfBalancer(b)
+	}
+	return mark{name: owner.ClusterOfBalancerName(services[0])}
+}
+
+// serverIndex finds the living servers behind members and security groups.
+type serverIndex struct {
+	created   map[string]time.Time
+	cidrs     map[string]netip.Prefix
+	byAddress map[string][]*tree.Port
+	byPair    map[netip.Prefix][]*tree.Port
+	networkOf map[string]string           // by subnet
+	carriers  map[string]sets.Set[string] // by security group
+}
+
+func indexServers(p Project) *serverIndex {
+	x := &serverIndex{
+		created: p.Created, cidrs: p.CIDRs, byAddress: map[string][]*tree.Port{}, byPair: map[netip.Prefix][]*tree.Port{},
+		networkOf: map[string]string{}, carriers: map[string]sets.Set[string]{},
+	}
+	for _, port := range lists.Pointers(p.Ports) {
+		for _, ip := range port.FixedIPs {
+			x.networkOf[ip.SubnetID] = port.NetworkID
+		}
+		if p.Servers[port.DeviceID] == "" {
+			continue
+		}
+		for _, address := range port.Addresses() {
+			x.byAddress[address] = append(x.byAddress[address], port)
+		}
+		for _, pair := range port.AddressPairs {
+			if prefix, err := netip.ParsePrefix(pair.IPAddress); err == nil && prefix.Bits() > 0 {
+				x.byPair[prefix] = append(x.byPair[prefix], port)
+			}
+		}
+		for _, group := range port.SecurityGroupIDs {
+			if x.carriers[group] == nil {
+				x.carriers[group] = sets.New[string]()
+			}
+			x.carriers[group].Insert(port.DeviceID)
+		}
+	}
+	return x
+}
+
+func (x *serverIndex) ofPool(b *tree.Balancer, pool *tree.Pool) Life {
+	life := Life{
+		Members: sets.New[string](), Heirs: sets.New[string](),
+		HadServers: len(pool.Members) > 0, Unread: pool.Members == nil && len(pool.MemberIDs) > 0,
+	}
+	for _, member := range pool.Members {
+		subnet := cmp.Or(ptr.Deref(member.SubnetID, ""), b.VIP.SubnetID)
+		for _, port := range x.portsOf(member.Address, subnet) {
+			life.pods = life.pods || !slices.Contains(port.Addresses(), member.Address)
+			if added := x.created[member.ID]; !added.IsZero() && x.created[port.DeviceID].After(added) {
+				life.Heirs.Insert(port.DeviceID)
+			} else {
+				life.Members.Insert(port.DeviceID)
+			}
+		}
+	}
+	return life
+}
+
+// portsOf returns the ports that have a member's address, or else a pod CIDR with it. Networks may overlap, so the
+// member's subnet decides, unless the address lies outside and is reached through a router.
+func (x *serverIndex) portsOf(member, subnet string) []*tree.Port {
+	address, _ := netip.ParseAddr(member) // no prefix contains an invalid one
+	ports := x.byAddress[member]
+	if len(ports) == 0 {
+		for prefix, allowing := range x.byPair {
+			if prefix.Contains(address) {
+				ports = append(ports, allowing...)
+			}
+		}
+	}
+	near := lists.Filter(ports, func(port *tree.Port) bool { return port.NetworkID == x.networkOf[subnet] })
+	if len(near) > 0 || x.cidrs[subnet].Contains(address) {
+		return near
+	}
+	return x.byAddress[member]
+}

@@ -1,0 +1,162 @@
+package leftovers
+
+import (
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Spare returns the value for Project.Spared: the objects without a cluster's ID that others may need, and the floating
+// IPs that another cluster asks for. It is pure.
+func Spare(p Project, owners Owners) map[string]string {
+	s := &sparing{
+		Project: p, owners: owners, index: indexServers(p), reasons: map[string]string{},
+		sharedNames: sets.New[string](), kept: sets.New[string](), free: sets.New[string](), unread: sets.New[string](),
+	}
+	for _, b := range lists.Pointers(p.balancersWithParts()) {
+		s.balancer(b)
+	}
+	for _, group := range lists.Pointers(p.Groups) {
+		s.group(group)
+	}
+	for _, address := range lists.Pointers(p.FloatingIPs) {
+		s.floatingIP(address)
+	}
+	return s.reasons
+}
+
+type sparing struct {
+	Project
+	owners  Owners
+	index   *serverIndex
+	reasons map[string]string
+	// sharedNames are the cluster names of what is spared.
+	sharedNames sets.Set[string]
+	// kept and free are the Services that have something spared and something not, by the names of their load balancers.
+	kept, free sets.Set[string]
+	// unread are the Services whose members could not be read.
+	unread sets.Set[string]
+}
+
+const onlyByName = "only its name matches, and "
+
+func (s *sparing) balancer(b *tree.Balancer) {
+	m := markOfBalancer(b)
+	for _, pool := range lists.Pointers(b.Pools) {
+		if of := markOfPool(b, pool); len(of.uids) == 0 {
+			life, services := s.index.ofPool(b, pool), servicesOf(pool.Tags, pool.Name)
+			if len(services) == 0 {
+				services = []string{b.Name}
+			}
+			if life.Unread {
+				s.unread.Insert(services...)
+			}
+			s.note(pool.ID, s.poolReason(b, life), of.name, services...)
+		}
+	}
+	var why string
+	if user := s.userOf(b, s.owners.otherServices); user != nil && len(m.uids) == 0 {
+		why = onlyByName + "Service " + spec.ServiceOf(user).String() + " of the kubeconfig's cluster uses it"
+	}
+	s.note(b.ID, why, m.name, b.Name)
+}
+
+// note records why an object of some Services is spared; "" if it is not.
+func (s *sparing) note(id, why, cluster string, services ...string) {
+	if why == "" {
+		s.free.Insert(services...)
+		return
+	}
+	s.reasons[id] = why
+	s.sharedNames.Insert(cluster)
+	s.kept.Insert(services...)
+}
+
+// poolReason returns why a pool without a cluster's ID is spared, or "". On a load balancer that has an ID the pool is
+// presumed to be of that cluster; elsewhere one of its servers has to be.
+func (s *sparing) poolReason(b *tree.Balancer, life Life) string {
+	if life.Unread {
+		return onlyByName + "its members could not be read"
+	}
+	served := life.served()
+	marked := len(markOfBalancer(b).uids) > 0
+	if marked {
+		served = life.Members
+	}
+	strangers := served.Difference(s.owners.Own)
+	noneOwn := served.Len() > 0 && strangers.Equal(served)
+	presumedOwn := marked && !s.owners.hasWorkers
+	if slices.ContainsFunc(strangers.UnsortedList(), s.owners.Foreign) || noneOwn && !presumedOwn {
+		return s.serves(strangers)
+	}
+	return ""
+}
+
+func (s *sparing) serves(strangers sets.Set[string]) string {
+	return onlyByName + "it serves " + s.DescribeServers(strangers) + ". They may be another cluster's"
+}
+
+// group spares a group on the servers of others, unless the load balancer of its Service is free to go.
+func (s *sparing) group(group *tree.SecurityGroup) {
+	m := markOfGroup(group)
+	if len(m.uids) > 0 || m.name == "" {
+		return
+	}
+	service := owner.Cluster{Name: m.name}.BalancerName(serviceOf(m.service))
+	strangers := s.index.carriers[group.ID].Difference(s.owners.Own)
+	switch {
+	case s.kept.Has(service) && strangers.Len() > 0, s.unread.Has(service):
+		s.note(group.ID, "the load balancer of its Service is kept", m.name)
+	case !s.free.Has(service) && strangers.Len() > 0:
+		s.note(group.ID, s.serves(strangers), m.name)
+	}
+}
+
+func (s *sparing) floatingIP(address *tree.FloatingIP) {
+	asks := func(service *v1.Service) bool {
+		return slices.Contains(lists.Map(strings.Split(spec.AskedAddress(service), ","), strings.TrimSpace), address.Address)
+	}
+	m := markOfFloatingIP(address)
+	idle := len(m.uids) == 0 && address.PortID == ""
+	if user := lists.Find(s.owners.otherServices, asks); user != nil {
+		s.reasons[address.ID] = "Service " + spec.ServiceOf(user).String() + " of the kubeconfig's cluster asks for it"
+	} else if idle && s.sharedNames.Has(m.name) {
+		s.reasons[address.ID] = onlyByName + "another cluster may have that name"
+	}
+}
+
+// userOf returns the Service that names a load balancer or shows its floating IP, or nil. Without members to tell whose
+// the load balancer is, a Service of its name counts too.
+func (p Project) userOf(b *tree.Balancer, services []*v1.Service) *v1.Service {
+	hasMembers := slices.ContainsFunc(b.Pools, func(pool tree.Pool) bool { return len(pool.MemberIDs) > 0 })
+	public := lists.First(p.FloatingIPs, b.Behind)
+	return lists.Find(services, func(service *v1.Service) bool {
+		shows := public != nil && spec.ShownAddress(service) == public.Address
+		namesake := !hasMembers && spec.ServiceOf(service).MatchesBalancerName(b.Name)
+		return spec.BalancerID(service) == b.ID || shows || namesake
+	})
+}
+
+// NamesOnly reports whether a cluster name selects load balancers, and all are of the cluster with these nodes and
+// Services.
+func NamesOnly(p Project, name string, nodes sets.Set[string], services []*v1.Service) bool {
+	index, found := indexServers(p), false
+	for _, b := range lists.Pointers(p.balancersWithParts()) {
+		if !markOfBalancer(b).belongsTo(Selector{Name: name}) {
+			continue
+		}
+		servesNodes := func(pool tree.Pool) bool { return index.ofPool(b, &pool).Members.Intersection(nodes).Len() > 0 }
+		if p.userOf(b, services) == nil && !slices.ContainsFunc(b.Pools, servesNodes) {
+			return false
+		}
+		found = true
+	}
+	return found
+}
