@@ -111,23 +111,25 @@ func (f *claimFacts) topologyHop() Hop {
 	if f.nodes.err != nil {
 		return unknown(hopTopology, f.nodes.err)
 	}
-	if why := f.unschedulable(); why != "" {
-		return broken(hopTopology, "the pod cannot be scheduled", why,
-			text.Commandf("kubectl get nodes -L %s", block.TopologyZone), "kubectl get csinodes -o yaml | grep -E 'name:|count:|topologyKeys'", f.describe())
-	}
 	where, fits := f.fits()
-	if where == "" {
-		return ok(hopTopology, "any node")
-	}
 	found := 0
 	for i := range f.nodes.value {
-		if fits(&f.nodes.value[i]) {
+		if where != "" && fits(&f.nodes.value[i]) {
 			found++
 		}
 	}
-	if found == 0 {
-		return broken(hopTopology, "no node in "+where, "No node matches the topology of the volume, and a volume cannot change its zone.",
-			text.Commandf("kubectl get nodes -L %s", block.TopologyZone), "# add a node there, or restore a backup in the zone of the nodes")
+	listZones := text.Commandf("kubectl get nodes -L %s", block.TopologyZone)
+	if where != "" && found == 0 {
+		return broken(hopTopology, "no node in "+where, "No node matches the topology of the volume, and a volume cannot change its zone. "+
+			"If Cinder's zones are not those of the servers, new claims need ignore-volume-az=true in [BlockStorage].",
+			listZones, "# add a node there, set ignore-volume-az, or restore a backup in the zone of the nodes")
+	}
+	if why := f.unschedulable(); why != "" {
+		return broken(hopTopology, "the pod cannot be scheduled", why,
+			listZones, "kubectl get csinodes -o yaml | grep -E 'name:|count:|topologyKeys'", f.describe())
+	}
+	if where == "" {
+		return ok(hopTopology, "any node")
 	}
 	return ok(hopTopology, fmt.Sprintf("%s in %s", step.Count(found, "node"), where))
 }

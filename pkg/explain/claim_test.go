@@ -114,6 +114,10 @@ func TestClaim_EveryHop(t *testing.T) {
 		"no node in the zone": {func(_ *cluster, d *disk) {
 			d.volume.Spec.NodeAffinity.Required.NodeSelectorTerms[0].MatchExpressions[0].Values = []string{"north"}
 		}, want{"topology", "No node matches", block.TopologyZone}},
+		"no node in the zone, as the scheduler says": {func(_ *cluster, d *disk) {
+			d.volume.Spec.NodeAffinity.Required.NodeSelectorTerms[0].MatchExpressions[0].Values = []string{"north"}
+			d.pod.Status.Conditions = []v1.PodCondition{{Type: v1.PodScheduled, Status: v1.ConditionFalse, Message: "volume node affinity conflict"}}
+		}, want{"topology", "ignore-volume-az=true", block.TopologyZone}},
 		"no node in the zones of the class": {func(_ *cluster, d *disk) {
 			d.unbound()
 			d.class.AllowedTopologies = []v1.TopologySelectorTerm{{MatchLabelExpressions: []v1.TopologySelectorLabelRequirement{{Key: block.TopologyZone, Values: []string{"north"}}}}}

@@ -50,6 +50,8 @@ type server struct {
 	schedulerHints       map[string]any
 	volumes              []*serverVolume
 	hostStatus           string // "" is UP
+	// stalled: its guest does not run; see SetGuestStalled.
+	stalled bool
 }
 
 func newNova(c *Cloud) *nova {

@@ -19,6 +19,8 @@ type serverVolume struct {
 	attachment          *cinderAttachment
 	id, device, tag     string
 	deleteOnTermination bool
+	// ejectRequested: a stalled guest was asked to release the disk. ejected: a guest has done so.
+	ejectRequested, ejected bool
 }
 
 // volumeRules are what a cloud may have set otherwise.
@@ -305,8 +307,12 @@ func (n *nova) detachVolume(r *request, s *server) response {
 	if err := c.beginDetaching(v.volume); err != nil {
 		return novaError(http.StatusBadRequest, "Invalid input received: "+err.Error()+" (HTTP 400) (Request-ID: "+r.RequestID+")")
 	}
-	c.later(v.attachment, c.pace.Detach, func() {
-		if _, failed := c.fails(DetachVolume); failed {
+	pace := c.pace.Detach
+	if s.stalled {
+		pace, v.ejectRequested = guestPatience, true
+	}
+	c.later(v.attachment, pace, func() {
+		if _, failed := c.fails(DetachVolume); failed || s.stalled {
 			c.transitionTo(v.volume, cinderInUse)
 			return
 		}
@@ -324,7 +330,7 @@ func (n *nova) disconnect(v *serverVolume) {
 
 // unplug takes a volume's device from a server that has it by now.
 func (n *nova) unplug(v *serverVolume) {
-	if v.attachment.Status == cinderAttached {
+	if v.plugged() {
 		n.cloud.cinder.devices.detach(v.volume.ID)
 	}
 }

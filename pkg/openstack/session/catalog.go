@@ -29,6 +29,8 @@ type Service struct {
 	Kind    string   // in the catalog, and in OpenStack-API-Version
 	Aliases []string // legacy service types
 	Version string   // the path segment, e.g. "v2.0"
+	// Fallback is a service type that comes after all others, because old catalogs list a retired API under it; or "".
+	Fallback string
 	// Scoped: what follows the version in the catalog's URL (a project id) belongs to it.
 	Scoped bool
 	// Advice is what to do if the catalog has no such service.
@@ -45,9 +47,17 @@ type Service struct {
 
 // endpoints returns the service's endpoints of the place's interface, in all regions.
 func (s Service) endpoints(catalog []tokens.CatalogEntry, at place) []tokens.Endpoint {
+	found := endpointsOf(catalog, at, append([]string{s.Kind}, s.Aliases...))
+	if s.Fallback != "" {
+		found = append(found, endpointsOf(catalog, at, []string{s.Fallback})...)
+	}
+	return found
+}
+
+func endpointsOf(catalog []tokens.CatalogEntry, at place, types []string) []tokens.Endpoint {
 	var found []tokens.Endpoint
 	for _, entry := range catalog {
-		if entry.Type != s.Kind && !slices.Contains(s.Aliases, entry.Type) {
+		if !slices.Contains(types, entry.Type) {
 			continue
 		}
 		for _, e := range entry.Endpoints {

@@ -62,7 +62,7 @@ func New(on *session.Session, options Options) *Client {
 	c := &Client{
 		session: on,
 		cinder: session.Service{
-			Kind: "block-storage", Aliases: []string{"volumev3", "block-store"}, Version: "v3", Scoped: true,
+			Kind: "block-storage", Aliases: []string{"volumev3", "block-store"}, Fallback: "volume", Version: "v3", Scoped: true,
 			Minor: newestCinder, ClassifyError: refineCinder,
 			Advice: "ask the cloud's operator for Cinder",
 		},

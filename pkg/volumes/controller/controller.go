@@ -68,13 +68,14 @@ var (
 // project is one cloud with its pollers and caches.
 type project struct {
 	Cloud
-	volumes           *poller[block.Volume]
-	snapshots         *poller[block.Snapshot]
-	backups           *poller[block.Backup]
-	snapshotZones     *zoneCache
-	ambiguousAttaches *ambiguousAttaches
-	writes            *pendingWrites
-	startedRetypes    sync.Map // the requested types by volume ID, until their outcome is known
+	volumes            *poller[block.Volume]
+	snapshots          *poller[block.Snapshot]
+	backups            *poller[block.Backup]
+	snapshotZones      *zoneCache
+	ambiguousAttaches  *ambiguousAttaches
+	unfinishedDetaches unfinishedDetaches
+	writes             *pendingWrites
+	startedRetypes     sync.Map // the requested types by volume ID, until their outcome is known
 	// reportedBackups has the IDs of backups that a response to CreateSnapshot contained.
 	reportedBackups sync.Map
 }

@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -48,7 +49,20 @@ func (s *Service) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) 
 	if err := s.report(ctx, operation{"create " + o.name, eventNotCreated, claimSubject(o.metadata)}, err); err != nil {
 		return nil, err
 	}
+	c.warnOfZone(ctx, v)
 	return &csi.CreateVolumeResponse{Volume: s.describeCreated(o, v, r.GetVolumeContentSource())}, nil
+}
+
+// warnOfZone records an event if the class has put the volume into a zone outside the request's topology. That is no
+// error: an autoscaler may add the first node there for the Pod.
+func (c *creation) warnOfZone(ctx context.Context, v block.Volume) {
+	zones := c.request.zones
+	if !c.s.usesCinderZones() || len(zones) == 0 || inZones(v.AvailabilityZone, zones) {
+		return
+	}
+	c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventZoneHasNoNode, v.ID, fmt.Sprintf(
+		"Only nodes in zone %q can use volume %s, but the nodes for this claim are in %v. If all zones reach the same storage, "+
+			"set ignore-volume-az in [BlockStorage] and create the claim again; otherwise correct availability in the class, or add a node there", v.AvailabilityZone, v.ID, zones))
 }
 
 // run repeats until the volume is available or has failed.

@@ -5,8 +5,8 @@
 // makes at most one change, and waits for its end. Names and metadata in Cinder are the only
 // lasting state: a process that dies at any point is replaced by one that finds them and continues.
 // What a process keeps in memory saves calls or bridges the time in which the cloud does not show a
-// request yet (ambiguousAttaches, pendingWrites, startedRetypes); the sidecars repeat their calls
-// until the state is right, also after that memory is lost.
+// request (ambiguousAttaches, unfinishedDetaches, pendingWrites, startedRetypes); the sidecars repeat
+// their calls until the state is right, also after that memory is lost.
 //
 // An error about a state that may not end by itself carries its way out (obstacle). When the state
 // has lasted too long, report adds that to the error and records an event.

@@ -6,7 +6,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"underlay/internal/text"
 	"underlay/pkg/volumes/block"
 )
 
@@ -65,5 +64,5 @@ func checkStaysEncrypted(v block.Volume, desired modifyRequest) error {
 		return nil
 	}
 	return status.Errorf(codes.FailedPrecondition, "volume %s must stay encrypted, and Cinder does not show whether type %q is; if it is, allow the migration with: %s",
-		v.ID, desired.volumeType, text.Commandf("openstack volume unset --property %s %s", metadataEncryption, v.ID))
+		v.ID, desired.volumeType, clearMetadata(v, metadataEncryption))
 }

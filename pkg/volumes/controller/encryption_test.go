@@ -82,6 +82,6 @@ func TestEncrypted_NoMigrationToAnotherType(t *testing.T) {
 		id := must(w, p.CreateVolume, insisting(createRequest("pvc-1", 1), "luks")).GetVolume().GetVolumeId()
 		refused(w, p.ControllerModifyVolume, &csi.ControllerModifyVolumeRequest{
 			VolumeId: id, MutableParameters: map[string]string{"type": "plain", "migrationPolicy": "on-demand"},
-		}, codes.FailedPrecondition, "must stay encrypted", "openstack volume unset")
+		}, codes.FailedPrecondition, "must stay encrypted", "openstack volume set --property cinder.csi.openstack.org/encryption= "+id)
 	})
 }

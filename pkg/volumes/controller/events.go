@@ -70,6 +70,11 @@ var (
 		Meaning: "A snapshot, backup or group snapshot cannot be deleted, and that will not change by itself: Cinder has failed, or restored volumes or later backups need it. It still incurs costs.",
 		Advice:  followMessage,
 	}
+	eventZoneHasNoNode = telemetry.Event{
+		Reason: "VolumeZoneHasNoNode", Type: "Warning", Object: "PersistentVolumeClaim",
+		Meaning: "The parameter `availability` of the class has put the volume into a zone that none of the nodes for the claim is in. Its Pod stays Pending until a node is there.",
+		Advice:  "If Cinder's zones are not those of the servers, set `ignore-volume-az=true` in `[BlockStorage]`, and create the claim again. Otherwise correct the class, or add a node in that zone.",
+	}
 	eventDuplicate = telemetry.Event{
 		Reason: "VolumeDuplicateRemoved", Type: "Normal", Object: "PersistentVolumeClaim",
 		Meaning: "The cloud executed a request to create the volume twice, for example because a response was lost. The empty duplicate is deleted.",
@@ -92,7 +97,7 @@ var (
 func Events() []telemetry.Event {
 	return []telemetry.Event{
 		eventOrphan, eventHeld, eventNotAttached, eventNotCreated, eventVolumeNotDeleted, eventNotGrown, eventNotModified,
-		eventSnapshotNotCreated, eventSnapshotNotDeleted, eventDuplicate, eventHandedOver, eventUnknownParameter,
+		eventSnapshotNotCreated, eventSnapshotNotDeleted, eventDuplicate, eventHandedOver, eventUnknownParameter, eventZoneHasNoNode,
 	}
 }
 

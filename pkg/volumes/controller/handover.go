@@ -74,5 +74,11 @@ func (s *Service) checkNotHandedOver(ctx context.Context, v block.Volume) error 
 }
 
 func takeOver(v block.Volume) string {
-	return "If no other cluster uses it: " + string(text.Commandf("openstack volume unset --property %s %s", block.MetadataHolder, v.ID))
+	return "If no other cluster uses it: " + string(clearMetadata(v, block.MetadataHolder))
+}
+
+// clearMetadata returns the command that empties a key, which then counts as absent. `volume unset` gets 404 for the
+// driver's keys: it puts the key into the URL, and Cinder has no route for one with a slash.
+func clearMetadata(v block.Volume, key string) text.Command {
+	return text.Commandf("openstack volume set --property %s= %s", key, v.ID)
 }

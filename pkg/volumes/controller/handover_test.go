@@ -33,7 +33,7 @@ func TestHandedOver_OnlyTheNewCluster(t *testing.T) {
 		refused(w, old.ControllerExpandVolume, grow, codes.FailedPrecondition, "handed over")
 		refused(w, old.ControllerModifyVolume, &csi.ControllerModifyVolumeRequest{VolumeId: id, MutableParameters: map[string]string{"metadata/a": "b"}}, codes.FailedPrecondition, "handed over")
 		refused(w, cutOff.DeleteVolume, &csi.DeleteVolumeRequest{VolumeId: id}, codes.Unavailable)
-		refused(w, alone.DeleteVolume, &csi.DeleteVolumeRequest{VolumeId: id}, codes.FailedPrecondition, "openstack volume unset")
+		refused(w, alone.DeleteVolume, &csi.DeleteVolumeRequest{VolumeId: id}, codes.FailedPrecondition, "openstack volume set --property "+block.MetadataHolder+"= "+id)
 		old.delete(id)
 		old.wantEvent("VolumeHandedOver", id)
 		w.want(id, "available")

@@ -96,6 +96,10 @@ func (a *attachOperation) facts(v block.Volume) verdict.Facts {
 }
 
 func (a *attachOperation) run(ctx context.Context, v block.Volume) (block.Volume, error) {
+	v, err := a.finishDetach(ctx, v)
+	if err != nil {
+		return v, err
+	}
 	for {
 		rule, facts, err := a.decide(ctx, v)
 		if err != nil {
@@ -263,7 +267,7 @@ func (a *attachOperation) checkAttachAbandoned(ctx context.Context, v block.Volu
 	}
 	why := a.p.failureReason(ctx, v.ID)
 	if why == "" {
-		why = "Nova gives no reason; see the log of the server's hypervisor"
+		why = "Nova gives no reason; see the log of the server's hypervisor. A server of the machine type q35 may lack a free PCIe port (num_pcie_ports in Nova)"
 	}
 	return withRemedy(aborted("Nova began to attach volume %s to server %s and gave up: %s", v.ID, a.node, why), verdict.AttachFails(a.node))
 }

@@ -166,15 +166,20 @@ func (d *detachOperation) observe(ctx context.Context, v block.Volume) (verdict.
 	return facts, err
 }
 
-// detach sends the DELETE.
+// detach sends the DELETE. If Nova has given up on an earlier one, it says so, and leaves the next to the next call.
 func (d *detachOperation) detach(ctx context.Context, v block.Volume) error {
-	if d.requested {
+	here, _ := v.AttachedTo(d.node)
+	if gaveUp := d.p.unfinishedDetaches.gaveUp(here); gaveUp || d.requested {
 		return withRemedy(aborted("Nova began to detach volume %s from server %s and gave up; the server's guest may not be releasing the device", v.ID, d.node),
 			verdict.GuestKeepsDisk(d.node))
 	}
 	d.requested = true
 	_, err := sendPendingWrite(ctx, d.p.writes, "detach volume "+v.ID+" from server "+d.node, func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, d.p.Detach(ctx, d.node, v.ID)
+		err := d.p.Detach(ctx, d.node, v.ID)
+		if err == nil {
+			d.p.unfinishedDetaches.add(here)
+		}
+		return struct{}{}, err
 	})
 	switch {
 	case err == nil:
