@@ -106,7 +106,7 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 	case f.service.DeletionTimestamp != nil:
 		return f.deletionHop(b.ID)
 	case b.Provisioning == tree.Failed:
-		return broken(hopBalancer, evidence, "The last operation on it failed in Octavia. Underlay repairs it, with backoff; the logs of Octavia have the reason.", failover...)
+		return broken(hopBalancer, evidence, "The last operation on it failed in Octavia. Underlay repairs it, with backoff, unless it still serves all that the Service needs; the logs of Octavia have the reason.", failover...)
 	case b.Provisioning.Pending():
 		return waiting(hopBalancer, evidence+": an Octavia operation is in progress")
 	case b.AdminUp != nil && !*b.AdminUp:

@@ -17,7 +17,13 @@ import (
 // the Service web of two ports, with its floating IP.
 func (f *fixture) upstreamBalancer(annotated bool) (id, address string) {
 	f.t.Helper()
-	name := "kube_service_" + clusterName + "_shop_web"
+	return f.upstreamService("web", annotated)
+}
+
+// upstreamService is upstreamBalancer for a Service of any name.
+func (f *fixture) upstreamService(service string, annotated bool) (id, address string) {
+	f.t.Helper()
+	name := "kube_service_" + clusterName + "_shop_" + service
 	var listeners []any
 	for i, port := range []int{80, 443} {
 		var members []any
@@ -36,13 +42,13 @@ func (f *fixture) upstreamBalancer(annotated bool) (id, address string) {
 		})
 	}
 	b := f.cloud.AddLoadBalancer(simulator.Attributes{
-		"name": name, "description": "Kubernetes external service shop/web from cluster " + clusterName, "provider": "amphora",
+		"name": name, "description": "Kubernetes external service shop/" + service + " from cluster " + clusterName, "provider": "amphora",
 		"vip_subnet_id": f.cloud.Nodes.SubnetIDs[0], "tags": []string{name}, "listeners": listeners,
 	})
 	ip := f.cloud.AddFloatingIP(simulator.FloatingIPSpec{
-		NetworkID: f.cloud.External.ID, PortID: b.VIPPortID, Description: "Floating IP for Kubernetes external service shop/web from cluster " + clusterName,
+		NetworkID: f.cloud.External.ID, PortID: b.VIPPortID, Description: "Floating IP for Kubernetes external service shop/" + service + " from cluster " + clusterName,
 	})
-	f.service("web", func(s *v1.Service) {
+	f.service(service, func(s *v1.Service) {
 		s.Finalizers = []string{"service.kubernetes.io/load-balancer-cleanup"}
 		s.Status.LoadBalancer.Ingress = []v1.LoadBalancerIngress{{IP: ip.Address, IPMode: new(v1.LoadBalancerIPModeVIP)}}
 		if annotated {

@@ -53,6 +53,8 @@ type attempts struct {
 	partsFailed, probed, dead bool
 	// owned is the id of the load balancer, if it is the Service's own.
 	owned string
+	// adopting is the id of the load balancer for which this reconcile has the turn of retry.Adoptions.
+	adopting string
 }
 
 // held returns the error of a step that is not to be tried now: it has failed, or is still planned after it succeeded.
@@ -118,21 +120,6 @@ func (r *reconcile) escalate(seen *observation) []step.Step {
 		return []step.Step{probe}
 	}
 	return nil
-}
-
-// chooseRepair sets how a load balancer in ERROR is repaired, or returns an error while that has to wait.
-func (r *reconcile) chooseRepair(seen *observation) (err error) {
-	b := seen.actual.Balancer
-	if seen.desired.Gone || b == nil || b.Provisioning != tree.Failed {
-		return nil
-	}
-	if seen.desired.Recreate, err = r.repairs.Choose(&r.memory, b); err == nil && plan.Recreates(seen.desired, seen.actual) {
-		err = r.repairs.AllowRecreate(&r.memory, b)
-	}
-	if err != nil {
-		r.recordRepair(seen, nil)
-	}
-	return err
 }
 
 // prepareCreate lets a job ask for less where its request to create a load balancer has failed before.

@@ -69,6 +69,9 @@ type Controller struct {
 	inventory *inventory.Inventory
 	applier   *apply.Applier
 	repairs   retry.Repairs
+	adoptions retry.Adoptions
+	// firstAdoption looks for a tag of the previous leader that is still under way.
+	firstAdoption sync.Once
 	// locks are held while a Service asks for an address or writes a load balancer, in this order.
 	locks    keylock.Locks
 	records  records

@@ -173,7 +173,7 @@ func TestErrorStatus_Repaired(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		old := w.balancer("web")
 		address := w.get("web").Status.LoadBalancer.Ingress[0].IP
-		w.cloud.SetLoadBalancerStatus(old.ID, "ERROR")
+		w.takeDown(old.ID)
 		pass(8 * time.Minute)
 		if wrong := w.flaw("web"); wrong != "" {
 			t.Error(wrong)

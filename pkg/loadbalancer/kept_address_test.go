@@ -101,7 +101,7 @@ func TestKeptVIP_AutomaticSubnet(t *testing.T) {
 	for name, driver := range drivers {
 		for event, spoil := range map[string]func(w *fixture, id string){
 			"it is deleted":     func(w *fixture, id string) { w.cloud.DeleteLoadBalancer(id) },
-			"it goes to ERROR":  func(w *fixture, id string) { w.cloud.SetLoadBalancerStatus(id, "ERROR") },
+			"it goes to ERROR":  func(w *fixture, id string) { w.takeDown(id) },
 			"nothing goes awry": func(*fixture, string) {},
 		} {
 			t.Run(name+", "+event, func(t *testing.T) {
@@ -159,6 +159,7 @@ func TestKeptVIP_NoDeleteWithoutReplacement(t *testing.T) {
 		before := w.balancer("web").ID
 		w.cloud.SetLoadBalancerStatus(before, "ERROR")
 		refuse.Store(true)
+		w.join(2) // which it lacks
 		pass(6 * time.Hour)
 		if got := w.balancer("web").ID; got != before {
 			t.Errorf("load balancer %s took the place of %s", got, before)

@@ -38,6 +38,10 @@ type observation struct {
 	certain plan.Certain
 	// denied is what it asks for and others have a claim to.
 	denied error
+	// project are all load balancers, without their parts.
+	project []*tree.Balancer
+	// kept says why a load balancer in ERROR that serves gets no repair; nil for any other.
+	kept error
 }
 
 func (seen *observation) balancerID() string {
@@ -61,8 +65,17 @@ func (seen *observation) problem() error {
 	case seen.invalid != nil:
 		return cloud.Join(seen.invalid, seen.grant.Refused)
 	default:
-		return cloud.Join(seen.grant.Refused, seen.denied, plan.Check(seen.desired, seen.actual))
+		return cloud.Join(seen.grant.Refused, seen.denied, seen.kept, plan.Check(seen.desired, seen.actual))
 	}
+}
+
+// steps are those towards all that the Service wants, as far as its load balancer takes them.
+func (seen *observation) steps() []step.Step {
+	steps := plan.Plan(seen.desired, seen.actual)
+	if seen.kept != nil {
+		return plan.Beside(steps, &seen.actual)
+	}
+	return steps
 }
 
 // essentials are plan.Essentials on the load balancer that serves the Service: until its new one exists, a former one.
@@ -84,7 +97,7 @@ func (r *reconcile) observe(ctx context.Context) (*observation, error) {
 	if err != nil {
 		return nil, err
 	}
-	seen := &observation{grant: assign.Of(claims, r.service, r.leaving)}
+	seen := &observation{grant: assign.Of(claims, r.service, r.leaving), project: claims.Balancers}
 	seen.actual = seen.grant.Actual
 	seen.parts = r.memory.Watch(seen.actual.Balancer)
 	seen.actual.NeverCreated = seen.parts.NeverCreated

@@ -36,6 +36,7 @@ func TestOutage_ServingNotDeleted(t *testing.T) {
 			w.cloud.SetLoadBalancerStatus(b.ID, "ERROR")
 		}
 		w.cloud.FailLoadBalancerCreates(1000)
+		w.join(2) // which all of them lack
 		pass(5 * time.Hour)
 		left := 0
 		for _, b := range w.cloud.LoadBalancers() {

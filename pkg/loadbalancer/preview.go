@@ -13,7 +13,6 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/assign"
-	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
 )
 
@@ -70,10 +69,14 @@ func (r *reconcile) preview(ctx context.Context) Preview {
 	for _, n := range seen.notices {
 		p.Notices = append(p.Notices, n.Message)
 	}
-	if p.Err = seen.problem(); seen.plannable() {
-		p.Steps = plan.Plan(seen.desired, seen.actual)
+	if seen.plannable() {
+		if seen.needsRepair() && r.intact(seen) {
+			seen.kept = r.whyKept(seen.actual.Balancer, false)
+		}
+		p.Steps = seen.steps()
 	} else {
 		p.Steps = slices.Concat(seen.essentials())
 	}
+	p.Err = seen.problem()
 	return p
 }

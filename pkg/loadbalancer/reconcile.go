@@ -105,6 +105,7 @@ func (r *reconcile) run(ctx context.Context) result {
 	known.service = r.service
 	r.records.put(r.record, known)
 	seen, err := r.converge(ctx)
+	r.endTurn(seen)
 	return r.report(ctx, seen, err)
 }
 
@@ -265,9 +266,10 @@ func (r *reconcile) plan(seen *observation) ([]step.Step, error) {
 		return nil, seen.problem()
 	}
 	if err := r.chooseRepair(seen); err != nil {
+		r.recordRepair(seen, nil)
 		return nil, cloud.Join(seen.grant.Refused, err)
 	}
-	steps, failures := plan.Runnable(plan.Plan(seen.desired, seen.actual), &seen.actual, r.held)
+	steps, failures := plan.Runnable(r.paceAdoption(seen, seen.steps()), &seen.actual, r.held)
 	return steps, cloud.Join(append(failures, seen.problem())...)
 }
 

@@ -26,6 +26,8 @@ type record struct {
 	// unverified wrote TLS settings to before, the load balancer at that time. undo takes them back.
 	unverified, undo step.Step
 	before           *tree.Balancer
+	// edited: the Service has changed since this process first saw it.
+	edited bool
 	// failed: the last reconcile did. The rest is what has been reported.
 	failed    bool
 	renamed   string
@@ -96,6 +98,7 @@ func (rec *record) follow(listed *v1.Service) (changed bool) {
 		return false
 	}
 	if changed = spec.Differs(rec.service, listed); changed {
+		rec.edited = true
 		rec.memory.Release(func(error) bool { return true })
 	}
 	rec.service, rec.listed = listed, listed

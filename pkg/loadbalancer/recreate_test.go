@@ -42,7 +42,7 @@ func TestRecreate_ReasonLogged(t *testing.T) {
 			return "(replaces " + id + ", which no longer exists)"
 		},
 		"in ERROR": func(w *fixture, id string) string {
-			w.cloud.SetLoadBalancerStatus(id, "ERROR")
+			w.takeDown(id)
 			return "(replaces the one in ERROR)"
 		},
 	} {
@@ -90,7 +90,7 @@ func TestRecreate_EventNamesRepair(t *testing.T) {
 				if tt.before != nil {
 					tt.before(w)
 				}
-				w.cloud.SetLoadBalancerStatus(w.balancer("web").ID, "ERROR")
+				w.takeDown(w.balancer("web").ID)
 				pass(3 * time.Minute)
 				var got []string
 				for _, event := range containing(p.said(), " LoadBalancerFailed ") {

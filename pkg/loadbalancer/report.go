@@ -227,12 +227,14 @@ func (r *reconcile) recordNotice(reason, message string) {
 // recordRepair records an event for a load balancer in ERROR, with the repair that steps hold. Each kind of repair has
 // its own event: a recreation follows a denied failover at once.
 func (r *reconcile) recordRepair(seen *observation, steps []step.Step) {
-	b := seen.actual.Balancer
-	if b == nil || b.Provisioning != tree.Failed || seen.desired.Gone {
+	if !seen.needsRepair() {
 		return
 	}
+	b := seen.actual.Balancer
 	repair := "Underlay cannot repair it now"
 	switch {
+	case seen.kept != nil:
+		repair = "Underlay keeps it, because it serves"
 	case slices.ContainsFunc(steps, step.Is[plan.CreateLoadBalancer]):
 		repair = "Underlay deletes and recreates it"
 	case slices.ContainsFunc(steps, step.Is[plan.FailoverLoadBalancer]):
@@ -254,7 +256,7 @@ func (r *reconcile) recordState(seen *observation, failure error) {
 		return
 	}
 	r.records.put(r.record, summary{service: r.service, balancerID: b.ID, certificates: served})
-	if b.Provisioning == tree.Failed && len(r.done) == 0 {
+	if b.Provisioning == tree.Failed && (len(r.done) == 0 || seen.kept != nil) {
 		r.recordRepair(seen, nil)
 	} else if b.Provisioning == tree.Active && !r.partsFailed {
 		r.repairs.Healthy(&r.memory, slices.ContainsFunc(r.done, step.Is[plan.CreateLoadBalancer]))

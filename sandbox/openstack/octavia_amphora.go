@@ -13,12 +13,24 @@ import (
 // another load balancer helps: as in Octavia once a write of members has met the dead amphora, the
 // health manager does not replace it.
 func (c *Cloud) KillAmphora(loadBalancerID string) {
-	adminChange(c, "kill amphora", func(o *octavia) (*loadBalancer, error) {
+	c.breakAmphora(loadBalancerID, func(b *loadBalancer) { b.unreachable, b.dead = true, true })
+}
+
+// StopAmphoraAgent cuts Octavia off from the amphora of a load balancer, as an expired certificate
+// does. The amphora serves on, and the API shows no difference. Every change fails until a failover,
+// as FailLoadBalancerChange describes: also one of tags alone, for which Octavia sends the whole
+// configuration too (get_update_load_balancer_flow in octavia/controller/worker/v2/flows).
+func (c *Cloud) StopAmphoraAgent(loadBalancerID string) {
+	c.breakAmphora(loadBalancerID, func(b *loadBalancer) { b.unreachable = true })
+}
+
+func (c *Cloud) breakAmphora(loadBalancerID string, damage func(*loadBalancer)) {
+	adminChange(c, "break amphora", func(o *octavia) (*loadBalancer, error) {
 		b, found := lbFind[*loadBalancer](o, loadBalancerID)
 		if !found || b.provider == providerOVN {
 			return nil, lbMissing("Amphora of load balancer", loadBalancerID)
 		}
-		b.dead = true
+		damage(b)
 		return b, nil
 	})
 }
@@ -78,7 +90,7 @@ func (b *lbObjectBase) asServed() lbObjectBase {
 // takes reports whether what carries a load balancer would accept its configuration. The driver
 // does not call an amphora for a load balancer without listeners.
 func (o *octavia) takes(b *loadBalancer) bool {
-	return b.provider == providerOVN || len(b.listeners) == 0 || !b.dead && !o.haproxyRefuses(b)
+	return b.provider == providerOVN || len(b.listeners) == 0 || !b.unreachable && !o.haproxyRefuses(b)
 }
 
 // serve puts the configuration that the API shows into effect.

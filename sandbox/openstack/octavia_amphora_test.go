@@ -231,7 +231,7 @@ func TestAmphora_FailedChange(t *testing.T) {
 		{"DELETE", "/pools/{pool}/members/{member}", nil, "443 plain/10.0.0.101"},
 		{"PUT", "/pools/{pool}/members", object{"members": []any{memberAt("10.0.0.101"), memberAt("10.0.0.102")}}, "plain/10.0.0.101 plain/10.0.0.102"},
 	} {
-		for cause, spoil := range map[string]func(*simulator.Cloud, string){"dead": (*simulator.Cloud).KillAmphora, "once": (*simulator.Cloud).FailLoadBalancerChange} {
+		for cause, spoil := range map[string]func(*simulator.Cloud, string){"dead": (*simulator.Cloud).KillAmphora, "no agent": (*simulator.Cloud).StopAmphoraAgent, "once": (*simulator.Cloud).FailLoadBalancerChange} {
 			t.Run(tt.method+tt.path+"/"+cause, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b := newBalancing(t, simulator.Options{})
@@ -245,6 +245,21 @@ func TestAmphora_FailedChange(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAmphora_TagWithoutAgent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBalancing(t, simulator.Options{})
+		lb := b.AddLoadBalancer(b.twoPorts(b.bundle("P-256", "web")))
+		b.StopAmphoraAgent(lb.ID)
+		b.write("PUT", "/loadbalancers/"+lb.ID, object{"loadbalancer": object{"tags": []string{"mine"}}})
+		b.notActive(lb.ID, "balancer 80 443")
+		if got := b.ServedLoadBalancer(lb.ID); got.OperatingStatus != "ONLINE" || len(got.Tags) != 1 || len(got.Listeners) != 2 {
+			t.Errorf("got %+v, want it to show the tag and to serve both ports", got)
+		}
+		b.write("PUT", "/loadbalancers/"+lb.ID+"/failover", nil)
+		b.notActive(lb.ID, "")
+	})
 }
 
 func TestAmphora_OnlyFailoverHeals(t *testing.T) {

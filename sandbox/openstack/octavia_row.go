@@ -73,8 +73,8 @@ type loadBalancer struct {
 	change lbChange
 	// failing is the row whose next change goes wrong; the load balancer stands for any.
 	failing lbRow
-	// dead: its amphora does not answer.
-	dead bool
+	// unreachable: the agent of its amphora does not answer. dead: nor does its HAProxy.
+	unreachable, dead bool
 	// servedListeners and servedPools are those in effect; see serve.
 	servedListeners []*lbListener
 	servedPools     []*lbPool

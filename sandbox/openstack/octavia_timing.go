@@ -39,7 +39,7 @@ func (o *octavia) wait(b *loadBalancer, pace time.Duration, change lbChange) {
 	if b.failing != nil && (b.failing == lbRow(b) || change.writes(b.failing)) {
 		b.failing, change.fails = nil, true
 	}
-	if b.dead && !change.failover && b.Provisioning != lbPendingDelete {
+	if b.unreachable && !change.failover && b.Provisioning != lbPendingDelete {
 		pace += o.pace.Unreachable
 	}
 	b.due, b.change = now.Add(pace), change
@@ -110,7 +110,7 @@ func (o *octavia) finishFailover(b *loadBalancer, at time.Time) {
 	for _, v := range b.parts() {
 		v.base().Provisioning = lbPendingUpdate
 	}
-	b.dead = false
+	b.unreachable, b.dead = false, false
 	o.activate(b, at)
 	if o.takes(b) {
 		o.serve(b, at)

@@ -55,6 +55,7 @@ func (w *world) judgeServed(n network, s *v1.Service, obstacles obstacles) *brea
 		return newBreach("Progress", "%s shows no address", name)
 	case b == nil:
 		return newBreach("Address", "%s shows %s, where no load balancer is", name, address)
+	case w.keptInError(s, b): // its ports are judged like any others
 	case failed(partsOf(name, b)) != "" && (!all(wish.ports, obstacles.freeze) || b.ProvisioningStatus == "ERROR" && !w.invalid(s) && w.record(name).shares == ""):
 		return newBreach("Progress", "%s of %s stays in ERROR", failed(partsOf(name, b)), name)
 	}
@@ -80,6 +81,12 @@ func (w *world) judgeServed(n network, s *v1.Service, obstacles obstacles) *brea
 		}
 	}
 	return nil
+}
+
+// keptInError reports whether a load balancer is in ERROR, shows that it serves, and a Warning says that it is kept.
+func (w *world) keptInError(s *v1.Service, b *simulator.LoadBalancerState) bool {
+	warning := obstacle{words: []string{b.ID + ") is in ERROR; Underlay keeps it"}}
+	return b.ProvisioningStatus == "ERROR" && b.OperatingStatus != "OFFLINE" && warning.namedIn(w.warnings[s.UID])
 }
 
 // servesAt reports whether the Service is entitled to an address at which it has a listener.

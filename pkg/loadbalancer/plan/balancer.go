@@ -31,6 +31,9 @@ func (v *view) makeBalancer() []step.Step {
 	}
 	drop := DeleteLoadBalancer{ID: v.balancer.ID, Label: v.balancer.Label(), Cascade: true, For: &create,
 		Why: "it is in ERROR and is recreated with the same addresses"}
+	if lack := Lacks(v.desired, v.actual); lack != "" {
+		drop.Why += "; it lacks " + lack
+	}
 	return append(v.markAddresses(), drop, create)
 }
 

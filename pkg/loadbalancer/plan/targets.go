@@ -102,3 +102,15 @@ func PoolOf(s step.Step) (pool PoolRef, ok bool) {
 		return PoolRef{}, false
 	}
 }
+
+// Beside returns the steps of a plan that leave the Service's load balancer and its certificates as they are.
+func Beside(steps []step.Step, actual *tree.Actual) []step.Step {
+	targets := NewTargets(actual)
+	return lists.Filter(steps, func(s step.Step) bool {
+		_, octavia := targets.Of(s)
+		if octavia {
+			return targets.Former(s)
+		}
+		return !step.Is[DeleteCertificate](s)
+	})
+}

@@ -63,6 +63,13 @@ func (r *Repairs) Choose(m *Memory, b *tree.Balancer) (recreate bool, err error)
 	return false, errors.New(text)
 }
 
+// FailoverDenied reports whether the cloud has denied the failover of a load balancer like b.
+func (r *Repairs) FailoverDenied(b *tree.Balancer) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failoverDenied[b.Provider]
+}
+
 // AllowRecreate returns an error while a load balancer must not be deleted and recreated.
 func (r *Repairs) AllowRecreate(m *Memory, b *tree.Balancer) error {
 	r.mu.Lock()

@@ -29,8 +29,13 @@ var (
 	}
 	Failed = telemetry.Event{
 		Reason: "LoadBalancerFailed", Type: v1.EventTypeWarning, Object: "Service",
-		Meaning: "Octavia reports the load balancer in ERROR, or its amphora has taken no change for minutes. It is failed over where the cloud allows that, else recreated with the same addresses. The message says which, or that neither is possible now. A second attempt waits five minutes, and each further one twice as long, up to two hours.",
+		Meaning: "Octavia reports the load balancer in ERROR, or its amphora has taken no change for minutes. It is failed over where the cloud allows that, else recreated with the same addresses. One that serves and lacks nothing of its Service is never recreated. The message says what Underlay does. A second attempt waits five minutes, and each further one twice as long, up to two hours.",
 		Advice:  "Ask the cloud's operators for the cause. Use the ID in the message with `openstack loadbalancer show`.",
+	}
+	AdoptionPaused = telemetry.Event{
+		Reason: "LoadBalancerAdoptionPaused", Type: v1.EventTypeWarning, Object: "Service",
+		Meaning: "The load balancer comes from another controller, and does not get the cluster's tag while another load balancer of the cluster is in ERROR. Octavia reconfigures the amphora for a tag, which could put this load balancer into ERROR too. It serves meanwhile, and follows its Service and the nodes.",
+		Advice:  "Have the load balancer in ERROR repaired, and ask the cloud's operators if Octavia reaches the other amphorae. Underlay then goes on by itself.",
 	}
 	Incomplete = telemetry.Event{
 		Reason: "LoadBalancerIncomplete", Type: v1.EventTypeWarning, Object: "Service",
@@ -86,6 +91,6 @@ var (
 
 // Events are all events about load balancers.
 var Events = slices.Concat([]telemetry.Event{
-	NotSynced, Gone, AddressChanged, NameTaken, Failed, Incomplete, MembersRefused, Unhealthy, Repaired, Exposed,
+	NotSynced, Gone, AddressChanged, NameTaken, Failed, AdoptionPaused, Incomplete, MembersRefused, Unhealthy, Repaired, Exposed,
 	CertificateReplaced, CertificateExpires, CertificateLeft, PodsWait,
 }, spec.Events)

@@ -133,7 +133,16 @@ func (b *Balancer) Listener(key Key) *Listener {
 	return nil
 }
 
-// Serves reports whether the load balancer still passes traffic, even if Octavia's last operation failed.
+// Serves reports whether the load balancer still passes traffic, even if Octavia's last operation failed. Its operating
+// status is ERROR as soon as the members of one pool are down, which is no fault of the load balancer.
 func (b *Balancer) Serves() bool {
+	if b.Operating == Unhealthy {
+		return slices.ContainsFunc(b.AllPools(), (*Pool).HasMemberDown)
+	}
 	return b.Operating == Online || b.Operating == Degraded || b.Operating == NoMonitor
+}
+
+// HasMemberDown reports whether a member fails its health check.
+func (p *Pool) HasMemberDown() bool {
+	return slices.ContainsFunc(p.Members, func(m Member) bool { return m.Operating == Unhealthy })
 }

@@ -226,19 +226,34 @@ func (l *lab) balancerID(service string) string {
 // killAmphora ends the amphora that has the configuration of a Service's load balancer.
 func (l *lab) killAmphora(service string) {
 	l.t.Helper()
-	id := l.balancerID(service)
+	outer, _ := l.amphoraOf(l.balancerID(service))
+	must(l.t, syscall.Kill(outer, syscall.SIGKILL))
+}
+
+// amphoraOf returns the process that holds the amphora of a load balancer, and the first process within.
+func (l *lab) amphoraOf(id string) (outer, first int) {
+	l.t.Helper()
 	files, _ := filepath.Glob(filepath.Join(os.Getenv(amphorae), "*", "pid")) // the pattern is valid
 	for _, file := range files {
 		text, _ := os.ReadFile(file) // one that is gone has no process
 		pid, _ := strconv.Atoi(string(text))
-		first, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid))
-		if _, err := os.Stat(fmt.Sprintf("/proc/%s/root/var/lib/octavia/%s/haproxy.cfg", strings.TrimSpace(string(first)), id)); err != nil {
-			continue
+		for _, child := range childrenOf(pid) {
+			if _, err := os.Stat(fmt.Sprintf("/proc/%d/root/var/lib/octavia/%s/haproxy.cfg", child, id)); err == nil {
+				return pid, child
+			}
 		}
-		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
-			l.t.Fatal(err)
-		}
-		return
 	}
 	l.t.Fatalf("none of %d amphorae has load balancer %s", len(files), id)
+	return 0, 0
+}
+
+func childrenOf(pid int) []int {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid)) // one that is gone has none
+	var children []int
+	for field := range strings.FieldsSeq(string(text)) {
+		if child, err := strconv.Atoi(field); err == nil {
+			children = append(children, child)
+		}
+	}
+	return children
 }

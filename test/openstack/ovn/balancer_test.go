@@ -151,7 +151,7 @@ func (s *suite) onlyBalancer(t *testing.T) tenant.Balancer {
 // inError: Octavia's database alone can say so. What OVN forwards does not end with it.
 func inError(t *testing.T, s *suite) {
 	address, old := s.Address("web"), s.onlyBalancer(t)
-	statement := "UPDATE load_balancer SET provisioning_status = 'ERROR' WHERE id = '" + old.ID + "'"
+	statement := "UPDATE load_balancer SET provisioning_status = 'ERROR', operating_status = 'OFFLINE' WHERE id = '" + old.ID + "'"
 	client := exec.CommandContext(t.Context(), "chroot", os.Getenv("UNDERLAY_OPENSTACK_ROOT"), "/usr/bin/mariadb", "--no-defaults", "-uroot",
 		"-S", "/srv/underlay/run/mysqld.sock", "octavia", "-e", statement)
 	if out, err := client.CombinedOutput(); err != nil {
@@ -202,22 +202,10 @@ func nodeLeaves(t *testing.T, s *suite) {
 // takeOver: what openstack-cloud-controller-manager has made with lb-provider=ovn is
 // neither recreated nor interrupted.
 func takeOver(t *testing.T, s *suite) {
-	for _, c := range s.Controllers() {
-		if err := c.Stop(sandbox.StopGrace); err != nil {
-			t.Fatal(err)
-		}
-	}
+	s.stopControllers(t)
 	s.Serve("peer", nil, testcluster.TCP(80))
 	s.answer("peer", "node-1", "node-2")
-	port := s.Service("peer").Spec.Ports[0].NodePort
-	rule := tenant.Rule{
-		GroupID: s.cloud.Group, Direction: "ingress", EtherType: "IPv4", Protocol: "tcp",
-		PortMin: int(port), PortMax: int(port), RemoteCIDR: "0.0.0.0/0",
-	}
-	if err := s.cloud.AddRule(t.Context(), rule); err != nil { // its operator has done so
-		t.Fatal(err)
-	}
-	before, address := s.layout(t, port)
+	before, address := s.layout(t, "peer", "ovn", "SOURCE_IP_PORT")
 	s.served(t, "tcp", packets.OutsideAddress, address+":80", "node-1", "node-2")
 
 	watched, stop := context.WithCancel(t.Context())
@@ -243,6 +231,15 @@ func takeOver(t *testing.T, s *suite) {
 	s.Forget("peer")
 }
 
+func (s *suite) stopControllers(t *testing.T) {
+	t.Helper()
+	for _, c := range s.Controllers() {
+		if err := c.Stop(sandbox.StopGrace); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // watch asks until the context ends, and gives what was not answered.
 func (s *suite) watch(ctx context.Context, to string) (lost []string) {
 	for ctx.Err() == nil {
@@ -254,18 +251,26 @@ func (s *suite) watch(ctx context.Context, to string) (lost []string) {
 	return lost
 }
 
-// layout makes what kubernetes/cloud-provider-openstack makes for the Service "peer",
+// layout makes what kubernetes/cloud-provider-openstack makes for a Service with port 80,
 // with its floating IP.
-func (s *suite) layout(t *testing.T, nodePort int32) (tenant.Balancer, string) {
+func (s *suite) layout(t *testing.T, service, provider, method string) (tenant.Balancer, string) {
 	t.Helper()
-	const name = "kube_service_kubernetes_default_peer"
+	name := "kube_service_kubernetes_default_" + service
+	nodePort := s.Service(service).Spec.Ports[0].NodePort
+	rule := tenant.Rule{
+		GroupID: s.cloud.Group, Direction: "ingress", EtherType: "IPv4", Protocol: "tcp",
+		PortMin: int(nodePort), PortMax: int(nodePort), RemoteCIDR: "0.0.0.0/0",
+	}
+	if err := s.cloud.AddRule(t.Context(), rule); err != nil { // its operator has done so
+		t.Fatal(err)
+	}
 	type object = map[string]any
 	ports, err := s.cloud.Ports(t.Context(), s.cloud.Net.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var members []object
-	for _, node := range []string{"node-1", "node-2"} {
+	for node := range s.nodes {
 		for _, port := range ports {
 			if port.ID == s.Member(node).PortID {
 				members = append(members, object{
@@ -275,17 +280,17 @@ func (s *suite) layout(t *testing.T, nodePort int32) (tenant.Balancer, string) {
 		}
 	}
 	created, err := s.cloud.MakeBalancer(t.Context(), object{
-		"name": name, "description": "Kubernetes external service default/peer from cluster kubernetes", "provider": "ovn",
+		"name": name, "description": "Kubernetes external service default/" + service + " from cluster kubernetes", "provider": provider,
 		"vip_subnet_id": s.cloud.Net.SubnetID, "tags": []string{name}, "listeners": []object{{
 			"name": "listener_0_" + name, "protocol": "TCP", "protocol_port": 80, "tags": []string{name},
-			"default_pool": object{"name": "pool_0_" + name, "protocol": "TCP", "lb_algorithm": "SOURCE_IP_PORT", "members": members},
+			"default_pool": object{"name": "pool_0_" + name, "protocol": "TCP", "lb_algorithm": method, "members": members},
 		}},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	floating, err := s.cloud.MakeFloatingIP(t.Context(), s.cloud.External, created.PortID,
-		"Floating IP for Kubernetes external service default/peer from cluster kubernetes")
+		"Floating IP for Kubernetes external service default/"+service+" from cluster kubernetes")
 	if err != nil {
 		t.Fatal(err)
 	}

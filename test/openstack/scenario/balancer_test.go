@@ -162,7 +162,7 @@ func (on *tenant) vipPorts(ctx context.Context) (int, error) {
 // lost: with the word of its database, as no request can.
 func breakDown(t *testing.T, id string) {
 	t.Helper()
-	statement := "UPDATE load_balancer SET provisioning_status = 'ERROR' WHERE id = '" + id + "'"
+	statement := "UPDATE load_balancer SET provisioning_status = 'ERROR', operating_status = 'OFFLINE' WHERE id = '" + id + "'"
 	client := exec.CommandContext(t.Context(), "chroot", os.Getenv(root), "/usr/bin/mariadb", "--no-defaults", "-uroot",
 		"-S", "/srv/underlay/run/mysqld.sock", "octavia", "-e", statement)
 	if out, err := client.CombinedOutput(); err != nil {

@@ -51,7 +51,10 @@ func TestBalancers_Simulator(t *testing.T) {
 	on := newTenant(t, server.Client(), api.Account{
 		AuthURL: simulator.IdentityURL(server.URL), Username: "demo", Password: "simulated", Project: "demo", Region: "RegionOne",
 	})
-	tellOfBalancers(t, on, func(_ *testing.T, id string) { sim.SetLoadBalancerStatus(id, "ERROR") })
+	tellOfBalancers(t, on, func(_ *testing.T, id string) {
+		sim.SetLoadBalancerOperatingStatus(id, "OFFLINE")
+		sim.SetLoadBalancerStatus(id, "ERROR")
+	})
 }
 
 // balancerSuite is a world whose calls for load balancers are counted.
@@ -61,7 +64,7 @@ type balancerSuite struct {
 	// cluster is the identity that all has which the product makes.
 	cluster     string
 	certificate string
-	// fail puts a load balancer into ERROR; nil where nobody can.
+	// fail puts a load balancer into ERROR, and OFFLINE; nil where nobody can.
 	fail func(t *testing.T, id string)
 }
 

@@ -1,0 +1,93 @@
+package loadbalancer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// paceAdoption returns the steps that may be applied now. A load balancer gets the cluster's tag when it has its turn:
+// see retry.Adoptions. Until then it is written only for the sake of its Service.
+func (r *reconcile) paceAdoption(seen *observation, steps []step.Step) []step.Step {
+	b := seen.actual.Balancer
+	onlyMarks := func(s step.Step) bool {
+		update, ok := s.(plan.UpdateLoadBalancer)
+		return ok && update.ID == b.ID && update.VIPSecurityGroupIDs == nil
+	}
+	if !r.adopts(seen) || !slices.ContainsFunc(steps, onlyMarks) || r.takeTurn(seen) {
+		return steps
+	}
+	if r.edited || len(r.done) > 0 || plan.Lacks(seen.desired, seen.actual) != "" {
+		return slices.DeleteFunc(steps, onlyMarks)
+	}
+	return plan.Beside(steps, &seen.actual)
+}
+
+// adopts reports whether the Service's own load balancer has yet to get the cluster's tag, and may fail by that. The
+// provider ovn has no amphora, and underlay handover waits for the tag of a load balancer that it has just written.
+func (r *reconcile) adopts(seen *observation) bool {
+	b, tag := seen.actual.Balancer, r.cluster.Tag()
+	if b == nil || !seen.actual.Owned || seen.desired.Gone {
+		return false
+	}
+	tagged := slices.Contains(b.Tags, tag) || strings.Contains(b.Description, tag)
+	return !tagged && b.Provider != tree.OVN && !r.cluster.Awaits(b.Tags)
+}
+
+// takeTurn reports whether this reconcile may write the cluster's tag.
+func (r *reconcile) takeTurn(seen *observation) bool {
+	b := seen.actual.Balancer
+	if b.Provisioning != tree.Active {
+		return false
+	}
+	r.firstAdoption.Do(func() {
+		if busy := findMarked(r.cluster, seen.project, tree.PendingUpdate); busy != nil {
+			r.adoptions.Pause(busy.ID)
+		}
+	})
+	if failed := findMarked(r.cluster, seen.project, tree.Failed); failed != nil {
+		r.adoptions.Pause(failed.ID)
+		r.events.Event(r.service, signals.AdoptionPaused, failed.ID, fmt.Sprintf(
+			"Load balancer %s serves the Service, but does not get the cluster's tag while load balancer %s is in ERROR: even a tag reconfigures an amphora", b.ID, failed.ID))
+		return false
+	}
+	if !r.adoptions.Begin(keyOf(r.service), b.ID) {
+		return false
+	}
+	r.adopting = b.ID
+	r.request.changed = true // the tag is no repair of drift
+	return true
+}
+
+// findMarked returns a load balancer of the cluster with this status, or nil. Octavia stores a tag before it calls the
+// amphora, so the next process finds a failed adoption too.
+func findMarked(cluster owner.Cluster, project []*tree.Balancer, status tree.Provisioning) *tree.Balancer {
+	return lists.Find(project, func(b *tree.Balancer) bool {
+		return b.Provisioning == status && b.Provider != tree.OVN && cluster.Marked(b.Tags, b.Description)
+	})
+}
+
+// endTurn lets the next Service adopt its load balancer, if this reconcile had the turn. seen is nil if the state of
+// the cloud is unknown.
+func (r *reconcile) endTurn(seen *observation) {
+	active := seen != nil && seen.actual.Balancer != nil && seen.actual.Balancer.Provisioning == tree.Active
+	if active {
+		r.adoptions.Resume(seen.balancerID())
+	}
+	if r.adopting == "" {
+		return
+	}
+	if !active || seen.balancerID() != r.adopting {
+		r.adoptions.Pause(r.adopting)
+	}
+	if next := r.adoptions.End(); next != "" {
+		r.queue.add(next, 0)
+	}
+}

@@ -1,0 +1,114 @@
+package plan
+
+import (
+	"reflect"
+	"slices"
+
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Lacks names the first thing that the Service asks for and its load balancer does not have; "" if there is none. Only
+// that is a reason to put a serving load balancer at risk. These are no reason: tags, names, draining,
+// and settings that the load balancer has beyond its Service.
+//
+// A listener in ERROR counts as present, since a failed update of the load balancer marks every listener.
+func Lacks(desired tree.Desired, actual tree.Actual) string {
+	v := newView(desired, actual)
+	if v.balancer == nil {
+		return "a load balancer"
+	}
+	groups := changedSet(&differences{}, "", desired.Balancer.VIPSecurityGroupIDs, v.balancer.VIPSecurityGroupIDs)
+	if actual.Owned && groups != nil {
+		return "the security groups of the VIP"
+	}
+	for _, want := range lists.Pointers(desired.Balancer.Listeners) {
+		if what := v.portLacks(want); what != "" {
+			return what + " of port " + want.Key().String()
+		}
+	}
+	for _, l := range v.ownListeners() {
+		if !v.wanted(l) {
+			return "the removal of port " + l.Key().String()
+		}
+	}
+	return ""
+}
+
+func (v *view) portLacks(want *tree.Listener) string {
+	at := v.balancer.Listener(want.Key())
+	switch {
+	case at == nil, at.Provisioning == tree.PendingCreate:
+		return "the listener"
+	case !v.usable(at):
+		return "" // another Service has the port, and no repair changes that
+	case at.Protocol != want.Protocol:
+		return "the protocol"
+	case changedSet(&differences{}, "", want.Settings.AllowedCIDRs, at.Settings.AllowedCIDRs) != nil:
+		return "the source ranges"
+	case lacksListenerSetting(&want.Settings, &at.Settings):
+		return "a setting"
+	case want.Pool == nil:
+		return ""
+	case at.Pool != nil && v.lacksMonitor(want.Pool, at.Pool):
+		return "the health monitor"
+	default:
+		return poolLacks(want.Pool, at.Pool)
+	}
+}
+
+func lacksListenerSetting(want, at *tree.ListenerSettings) bool {
+	change := listenerChange(&differences{}, want, at)
+	for header, value := range change.InsertHeaders {
+		if at.InsertHeaders[header] != value {
+			return true
+		}
+	}
+	if !containsAll(at.SNIContainerRefs, change.SNIContainerRefs) || turnsOn(change.HSTS) {
+		return true
+	}
+	change.InsertHeaders, change.SNIContainerRefs, change.HSTS = nil, nil, nil
+	return !reflect.ValueOf(change).IsZero()
+}
+
+// lacksMonitor reports whether a pool needs another health monitor, or none. An adopted load balancer has served without
+// the monitors that Underlay adds unasked, so there only a monitor counts that takes members out.
+func (v *view) lacksMonitor(want, at *tree.Pool) bool {
+	adopted := !v.desired.Cluster.Marked(nil, v.balancer.Description)
+	if !at.HasMemberDown() && (adopted || want.Monitor == nil) {
+		return false
+	}
+	if want.Monitor == nil || at.Monitor == nil {
+		return (want.Monitor != nil) != (at.MonitorID != "")
+	}
+	d := differences{}
+	monitorChange(&d, want.Monitor, at.Monitor)
+	return want.Monitor.Type != at.Monitor.Type || !d.none()
+}
+
+func poolLacks(want, at *tree.Pool) string {
+	if at == nil || at.Protocol != want.Protocol || at.Provisioning == tree.Failed {
+		return "the pool"
+	}
+	change := poolChange(&differences{}, &want.Settings, &at.Settings)
+	if change.Method != nil || turnsOn(change.Persistence) || turnsOn(change.TLSEnabled) {
+		return "a setting"
+	}
+	monitored := at.MonitorID != ""
+	serves := func(want, at tree.Member) bool {
+		wrongCheck := monitored && differ(want.MonitorPort, at.MonitorPort)
+		wronglyDrained := turnsOn(want.Weight) && at.Weight != nil && *at.Weight == 0
+		inEffect := want.Target == at.Target && at.Provisioning != tree.Failed
+		return inEffect && !wrongCheck && !wronglyDrained
+	}
+	if want.Members != nil && !slices.EqualFunc(want.Members, at.Members, serves) {
+		return "the members"
+	}
+	return ""
+}
+
+// turnsOn reports whether a setting is written with another value than "none".
+func turnsOn[T comparable](setting *T) bool {
+	var none T
+	return setting != nil && *setting != none
+}
