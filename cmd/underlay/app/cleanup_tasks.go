@@ -193,7 +193,9 @@ func (w *cleanupPlan) list(out io.Writer, p *page) {
 	}
 	if len(all) > 0 && len(w.life) > 0 {
 		line(out, "")
-		p.hang(out, "", strings.Join(w.life, " "), color.Bold)
+		for _, sentence := range w.life {
+			p.hang(out, "", sentence, color.Bold)
+		}
 	}
 }
 

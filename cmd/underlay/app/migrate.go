@@ -40,28 +40,32 @@ func NewMigrateCommand() *cobra.Command {
 		Use:   "migrate",
 		Short: "Move a running cluster to Underlay or back by changing the images of its workloads",
 		Long: `Finds openstack-cloud-controller-manager and cinder-csi-plugin in the cluster,
-regardless of the names of their objects, Secrets and images. It checks the cloud.conf
-that they mount, and lists what would change in the objects, the cloud and the
-permissions, and what Underlay would refuse afterwards. Without --apply or --back it
-changes nothing.
+regardless of the names of their objects, Secrets and images. It says first
+whether anything that works would stop: a node, a route, a Service or a volume.
+Then it checks the cloud.conf that they mount, and lists what would change in
+the objects, the cloud and the permissions. Without --apply or --back it changes
+nothing.
 
-With --apply it grants missing permissions to their accounts, in separate Underlay
-roles, and changes the image in place, one object at a time. It then verifies that the
-new Pods run, that one of them is the leader, and that nodes and Services are healthy.
-If that fails or the command is interrupted, it reverts the object and prints the
-reason. After a crash, run it again to continue or to roll back.
+With --apply it grants missing permissions to their accounts, in separate
+Underlay roles, and changes the image in place, one object at a time. It then
+verifies that the new Pods run, that one of them is the leader, and that nodes
+and Services are healthy. If that fails or the command is interrupted, it
+reverts the object and prints the reason. After a crash, run it again to
+continue or to roll back.
 
 With --back it restores moved objects to their previous state.
 
---apply requires --force if an operator or a GitOps tool would revert the change
-immediately, or if Underlay would refuse some volumes. The command always prints how to
-make the change permanent. For a static Pod, it prints the lines to change in the
-manifest on the node.
+--apply requires --force if something that works would stop, or if an operator
+or a GitOps tool would revert the change immediately. The command always prints
+how to make the change permanent. For a static Pod, it prints the lines to
+change in the manifest on the node.
 
-Exit code: 0 nothing is left to do; 1 something could not be read, or a move failed and was
-rolled back; 2 something would change, or has to be corrected first.`,
+Exit code: 0 nothing is left to do; 1 something could not be read, or a move
+failed and was rolled back; 2 something would change, or has to be corrected
+first.`,
 		Example: `  underlay migrate
-  underlay migrate --ccm-image registry.example.org/underlay/openstack-cloud-controller-manager:v1 --only ccm --apply
+  underlay migrate --only ccm --apply \
+    --ccm-image registry.example.org/openstack-cloud-controller-manager:v1
   underlay migrate --back`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -76,7 +80,7 @@ rolled back; 2 something would change, or has to be corrected first.`,
 	flags.StringSliceVar(&o.only, "only", nil, "Move one part, ccm or csi, or one object, as NAMESPACE/NAME. May be repeated.")
 	flags.BoolVar(&o.apply, "apply", false, "Move, instead of printing what would change.")
 	flags.BoolVar(&o.rollback, "back", false, "Restore moved objects to their previous state.")
-	flags.BoolVar(&o.force, "force", false, "Move even if another tool would revert the change, a check was not possible, or Underlay would refuse some volumes.")
+	flags.BoolVar(&o.force, "force", false, "Move even if another tool would revert the change, a check was not possible, or something that works would stop.")
 	flags.StringVar(&o.cloudConfig, "cloud-config", "", "A copy of the controller manager's cloud.conf, if the file is stored on the nodes.")
 	flags.StringVar(&o.osCloud, "os-cloud", "", "Read the cloud with the credentials of this cloud in clouds.yaml instead of those in cloud.conf.")
 	flags.StringVar(&o.account, "account", "", "The Kubernetes user that the controller manager authenticates as, if its kubeconfig is stored on the nodes.")
@@ -204,7 +208,7 @@ func (o *migrateOptions) examine(ctx context.Context, client kubernetes.Interfac
 	if err != nil {
 		return nil, err
 	}
-	m := &migrationPlan{cluster: s, Parts: []*migrationPart{}}
+	m := &migrationPlan{cluster: s, Stops: []string{}, Unchecked: []string{}, Parts: []*migrationPart{}}
 	for _, program := range []migration.Program{migration.ControllerManager, migration.Driver} {
 		if !o.wanted(program) || len(o.chosen(found.Of(program))) == 0 && len(found.Of(program)) > 0 {
 			continue
@@ -213,6 +217,7 @@ func (o *migrateOptions) examine(ctx context.Context, client kubernetes.Interfac
 		if err != nil {
 			return nil, err
 		}
+		m.collectStops(part)
 		m.Parts = append(m.Parts, part)
 	}
 	if o.namespace != "" && !slices.ContainsFunc(m.Parts, func(part *migrationPart) bool { return len(part.Objects) > 0 }) {

@@ -25,7 +25,10 @@ import (
 // migrationPlan is what a move would do; its JSON keys are stable.
 type migrationPlan struct {
 	cluster *clusterState
-	Parts   []*migrationPart `json:"parts"`
+	// Stops are what works now and would stop. Unchecked are the reasons why there may be more.
+	Stops     []string         `json:"wouldStop"`
+	Unchecked []string         `json:"notChecked"`
+	Parts     []*migrationPart `json:"parts"`
 }
 
 // The states of a part.
@@ -334,6 +337,7 @@ func (o *migrateOptions) planCloudChanges(ctx context.Context, s *clusterState, 
 	if err != nil {
 		return fail(err)
 	}
+	f.findStops(ctx, &seen, predicted)
 	var statuses []serviceStatus
 	if setup.ServicesOff == "" {
 		if statuses, err = as.serviceStatuses(ctx, &seen); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/fatih/color"
 	rbacv1 "k8s.io/api/rbac/v1"
 
+	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/pkg/config"
 	"underlay/pkg/migration"
@@ -25,6 +26,10 @@ type migrationForecast struct {
 	Volumes     []volumeStatus `json:"volumes,omitempty"`
 	// Unread is the error if the cloud could not be read.
 	Unread string `json:"unread,omitempty"`
+	// RouteWarnings are about routes that stay although a setting speaks against them.
+	RouteWarnings []string `json:"routeWarnings,omitempty"`
+	// stops and unchecked go to the top of the plan.
+	stops, unchecked []string
 }
 
 // migrationService is one Service with the load balancer that is taken over.
@@ -44,6 +49,7 @@ func (f *migrationForecast) fill(name string, predicted *plannedChanges, statuse
 	for _, problem := range predicted.unrouted {
 		f.Routes = append(f.Routes, "cannot be routed: "+problem.Err.Error())
 	}
+	f.RouteWarnings = predicted.routeWarnings
 	balancers := map[string]string{}
 	for _, s := range statuses {
 		balancers[s.Service] = s.Balancer
@@ -74,7 +80,7 @@ func (m *migrationPlan) writeJSON(out io.Writer) error { return writeIndented(ou
 func (m *migrationPlan) exitError() error {
 	found := false
 	for _, part := range m.Parts {
-		if part.State == stateOld || part.State == stateUnderway || len(part.Problems) > 0 {
+		if part.moves() || len(part.Problems) > 0 {
 			return &ExitError{Code: exitMigrate}
 		}
 		found = found || part.State != stateNone
@@ -86,6 +92,7 @@ func (m *migrationPlan) exitError() error {
 }
 
 func (m *migrationPlan) show(out io.Writer, p *page) {
+	m.showStops(out, p)
 	for i, part := range m.Parts {
 		if i > 0 {
 			line(out, "")
@@ -99,7 +106,7 @@ func (m *migrationPlan) printNextStep(out io.Writer, p *page) {
 	ready, blocked := 0, 0
 	for _, part := range m.Parts {
 		switch {
-		case part.State != stateOld && part.State != stateUnderway:
+		case !part.moves():
 		case len(part.Problems)+len(part.Warnings) > 0:
 			blocked++
 		default:
@@ -232,5 +239,8 @@ func (f *migrationForecast) show(out io.Writer, p *page) {
 		for _, text := range f.Routes {
 			p.hang(out, "        ", text)
 		}
+	}
+	for _, warning := range lists.Abridged(f.RouteWarnings, 3) {
+		p.hang(out, "        ", "Note: "+warning, color.FgYellow)
 	}
 }

@@ -221,7 +221,7 @@ func TestMigrate_RefusedVolumes(t *testing.T) {
 	}, metav1.CreateOptions{})
 	create(err)
 	code, out := w.migrate(func(o *migrateOptions) { o.only, o.driverImage = []string{"csi"}, "registry.test/csi:v1" })
-	for _, want := range []string{"PersistentVolume shared", "Pod team/scratch", "it is stored on the nodes, at /etc/config/cloud.conf", "the mode Ephemeral", "Needs --force"} {
+	for _, want := range []string{"would not be mounted again. PersistentVolume shared", "Pod team/scratch", "it is stored on the nodes, at /etc/config/cloud.conf", "the mode Ephemeral", "Needs --force"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}

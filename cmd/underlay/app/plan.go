@@ -12,6 +12,7 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 
 	"underlay/internal/endpoints"
+	"underlay/internal/lists"
 	"underlay/internal/secrets"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer"
@@ -63,6 +64,8 @@ type plannedChanges struct {
 	services  []loadbalancer.Preview
 	noService string // why load balancers were skipped
 	assumed   string // why the controller manager's cloud.conf was not read
+	// routeWarnings are about routes that stay although a setting speaks against them.
+	routeWarnings []string
 }
 
 func (o *clusterOptions) plan(ctx context.Context, out io.Writer) error {
@@ -103,9 +106,12 @@ func (o *clusterOptions) planChanges(ctx context.Context, s *clusterState) (*pla
 		controller := routes.New(s.cloud, nodes, routes.NewConfigMapLedger(s.kubernetes), nil, routes.Options{
 			RouterID: s.config.Route.RouterID, AddressPairsOnly: s.config.Route.AddressPairsOnly, ClusterCIDRs: o.ranges, Region: s.config.Global.Region,
 		})
-		if f.routes, f.unrouted, err = controller.Plan(ctx); err != nil {
+		preview, err := controller.Preview(ctx)
+		if err != nil {
 			return nil, fmt.Errorf("plan routes: %w", err)
 		}
+		f.routes, f.unrouted = preview.Steps, preview.Problems
+		f.routeWarnings = lists.Map(preview.Warnings, routes.Warning.String)
 	}
 	if f.noService != "" {
 		return f, nil
@@ -182,9 +188,12 @@ func (f *plannedChanges) show(out io.Writer, p *page) {
 	switch {
 	case f.noRoutes != "":
 		line(out, "%s", p.paint("Routes were left out: "+f.noRoutes+".", color.Faint))
-	case len(f.routes)+len(f.unrouted) > 0:
+	case len(f.routes)+len(f.unrouted)+len(f.routeWarnings) > 0:
 		line(out, "%s", p.paint("Routes", color.Bold))
 		list(f.routes)
+		for _, warning := range f.routeWarnings {
+			p.hang(out, "     ", "Note: "+warning, color.FgYellow)
+		}
 		for _, problem := range f.unrouted {
 			p.hang(out, "     ", "Error: "+problem.Err.Error(), color.FgRed)
 		}
@@ -256,9 +265,10 @@ func (f *plannedChanges) writeJSON(out io.Writer) error {
 		Changes       int       `json:"changes"`
 		Routes        []string  `json:"routes"`
 		Unrouted      []string  `json:"unrouted"`
+		RouteWarnings []string  `json:"routeWarnings,omitempty"`
 		RoutesLeftOut string    `json:"routesLeftOut,omitempty"`
 		Services      []service `json:"services"`
 		LeftOut       string    `json:"servicesLeftOut,omitempty"`
 		Assumed       string    `json:"settingsAssumed,omitempty"`
-	}{f.stepCount(), texts(f.routes), unrouted, f.noRoutes, services, f.noService, f.assumed})
+	}{f.stepCount(), texts(f.routes), unrouted, f.routeWarnings, f.noRoutes, services, f.noService, f.assumed})
 }
