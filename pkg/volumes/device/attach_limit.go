@@ -33,15 +33,35 @@ func (h Host) AttachLimit(configured int) int {
 // Each virtio-blk disk needs a PCI slot, so a server takes far fewer than Nova would attach.
 // virtio-scsi disks share one slot.
 func (h Host) Capacity() int {
+	capacity, _ := h.ExplainCapacity()
+	return capacity
+}
+
+// ExplainCapacity returns Capacity, and tells an operator what bounds it and how to raise it.
+func (h Host) ExplainCapacity() (capacity int, reason string) {
 	disks := h.disks()
 	own := h.ownDisks(disks)
 	// The boot disk counts also if it was not recognized.
 	room := MaxVolumes - max(1, len(own))
+	reason = boundByNova
 	if bus := h.pciDevices(); len(bus) > 0 && countVirtioBlk(disks) > 0 {
 		room = min(room, virtioBlkSlots(bus)-countVirtioBlk(own))
+		reason = boundBySlots
+		if hasPorts(bus) {
+			reason = boundByPorts
+		}
 	}
-	return max(minVolumes, room)
+	return max(minVolumes, room), reason
 }
+
+// The reasons for a capacity.
+const (
+	boundByNova  = "Nova attaches at most 256 disks to a server, its own included"
+	boundBySlots = "each virtio-blk disk needs a free PCI slot; for more volumes, " + useSCSI
+	boundByPorts = "each virtio-blk disk of a q35 machine needs a free PCI Express port, and by default Nova leaves one; " +
+		"for more volumes, have the cloud's operator raise num_pcie_ports in [libvirt] of nova.conf and then hard reboot the server, or " + useSCSI
+	useSCSI = "create the server from an image with hw_disk_bus=scsi and hw_scsi_model=virtio-scsi"
+)
 
 // disks returns the names of the disks of this machine.
 func (h Host) disks() []string {

@@ -14,32 +14,49 @@ import (
 // specification 1.2, 5.2.6).
 const serialLimit = 20
 
-// Find returns the device of a volume. It returns ErrAbsent if there is none, and ErrConflict if
-// devices and links contradict each other.
+// Find returns the device of a volume. What a disk says of itself counts before sysfs and udev's links,
+// which can be stale. It returns ErrAbsent if there is no such device, and ErrConflict if several match,
+// or only a link does whose device has another serial.
 func (h Host) Find(volumeID string) (Disk, error) {
 	if !isValidID(volumeID) {
 		return Disk{}, fmt.Errorf("%w: %q is not a volume ID", ErrAbsent, volumeID)
 	}
-	found := map[string]string{}
-	sure, err := h.byLink(volumeID, found)
-	if err != nil {
+	s := search{host: h, volumeID: volumeID, found: map[string]string{}}
+	if err := s.byLink(); err != nil {
 		return Disk{}, err
 	}
 	// The other devices are read only if necessary: one whose storage hangs may block the read.
-	if !sure {
-		if err := h.bySerial(volumeID, found); err != nil {
+	if !s.confirmed {
+		if err := s.bySerial(); err != nil {
 			return Disk{}, err
 		}
 	}
-	names := slices.Sorted(maps.Keys(found))
-	switch len(names) {
-	case 0:
+	names := slices.Sorted(maps.Keys(s.found))
+	switch {
+	case s.wrongLink != nil && !s.confirmed:
+		return Disk{}, s.wrongLink
+	case len(names) == 0:
 		return Disk{}, fmt.Errorf("%w %s", ErrAbsent, volumeID)
-	case 1:
-		return h.disk(names[0], found[names[0]])
-	default:
+	case len(names) > 1:
 		return Disk{}, fmt.Errorf("%w %s: %s all match", ErrConflict, volumeID, strings.Join(names, ", "))
 	}
+	d, err := h.disk(names[0], s.found[names[0]])
+	if err != nil {
+		return d, err
+	}
+	return d, h.refresh(d, volumeID)
+}
+
+// search is the state of one Find.
+type search struct {
+	host     Host
+	volumeID string
+	// found has the matching devices by name, each with a description for logs.
+	found map[string]string
+	// confirmed is true if a device has the serial of the volume.
+	confirmed bool
+	// wrongLink is the error for a link whose device is not the volume.
+	wrongLink error
 }
 
 // maxIDLength is the limit of CSI for IDs in bytes (specification, "Size limits").
@@ -52,45 +69,63 @@ func isValidID(id string) bool {
 	})
 }
 
-// bySerial adds the devices with the serial of the volume to found, with a description for logs.
-func (h Host) bySerial(volumeID string, found map[string]string) error {
-	entries, err := os.ReadDir(filepath.Join(h.Sys, "block"))
+// bySerial adds the devices with the serial of the volume. SCSI disks that the kernel knows as other
+// volumes are asked last, and only until the volume is found.
+func (s *search) bySerial() error {
+	entries, err := os.ReadDir(filepath.Join(s.host.Sys, "block"))
 	if err != nil {
 		return fmt.Errorf("list the block devices: %w", err)
 	}
+	var unlikely []string
 	for _, entry := range entries {
-		if same, serial := h.identity(entry.Name(), volumeID); same == matchYes {
-			found[entry.Name()] = "serial " + serial
+		if s.host.isRecordedAsOther(entry.Name(), s.volumeID) {
+			unlikely = append(unlikely, entry.Name())
+		} else {
+			s.ask(entry.Name())
+		}
+	}
+	for _, name := range unlikely {
+		if !s.confirmed {
+			s.ask(name)
 		}
 	}
 	return nil
 }
 
-// byLink adds the devices to which links of the volume lead to found. sure is true if there is
-// exactly one and its serial confirms it.
-func (h Host) byLink(volumeID string, found map[string]string) (sure bool, err error) {
-	for _, link := range linkNames(volumeID) {
-		target, err := filepath.EvalSymlinks(filepath.Join(h.Links, link))
+// byLink adds the devices to which links of the volume lead, unless the device contradicts its link.
+func (s *search) byLink() error {
+	for _, link := range linkNames(s.volumeID) {
+		target, err := filepath.EvalSymlinks(filepath.Join(s.host.Links, link))
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}
 		if err != nil {
-			return false, fmt.Errorf("follow the link %s: %w", link, err)
+			return fmt.Errorf("follow the link %s: %w", link, err)
 		}
 		name := filepath.Base(target)
-		if _, err := os.Stat(h.block(name)); err != nil {
+		if _, err := os.Stat(s.host.block(name)); err != nil {
 			continue // a stale link
 		}
-		switch same, serial := h.identity(name, volumeID); {
+		switch same, serial := s.ask(name); {
 		case same == matchNo:
-			return false, fmt.Errorf("%w %s: the link %s leads to %s, whose serial is %s", ErrConflict, volumeID, link, name, serial)
-		case same == matchYes:
-			found[name], sure = "serial "+serial, true
-		case found[name] == "":
-			found[name] = "link " + link
+			s.wrongLink = fmt.Errorf("%w %s: the link %s leads to %s, whose serial is %s", ErrConflict, s.volumeID, link, name, serial)
+		case same == matchSilent:
+			s.wrongLink = silentDisk(name, s.volumeID)
+		case s.found[name] == "":
+			s.found[name] = "link " + link
 		}
 	}
-	return sure && len(found) == 1, nil
+	return nil
+}
+
+// ask returns the identity of a device, and adds the device if it is the volume.
+func (s *search) ask(name string) (identityMatch, string) {
+	same, serial := s.host.identity(name, s.volumeID)
+	if same == matchYes {
+		s.found[name] = "serial " + serial
+		s.confirmed = true
+	}
+	return same, serial
 }
 
 // linkNames returns the names of udev's links for a volume. libvirt sets the serial of a disk to
@@ -104,65 +139,4 @@ func linkNames(volumeID string) []string {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-// identityMatch is the result of comparing the serial of a device with a volume.
-type identityMatch int
-
-const (
-	matchUnknown identityMatch = iota // it has no serial
-	matchYes
-	matchNo
-)
-
-// identity compares the serial and the WWN of a device with the volume.
-func (h Host) identity(name, volumeID string) (identityMatch, string) {
-	serial := h.serial(name)
-	if h.hasWWID(name, volumeID) {
-		return matchYes, serial
-	}
-	switch {
-	case serial == "":
-		return matchUnknown, ""
-	case isSerialOf(serial, volumeID):
-		return matchYes, serial
-	default:
-		return matchNo, serial
-	}
-}
-
-func isSerialOf(serial, volumeID string) bool {
-	serial, volumeID = strings.ToLower(serial), strings.ToLower(volumeID)
-	if serial == volumeID || serial == strings.ReplaceAll(volumeID, "-", "") {
-		return true
-	}
-	return len(serial) == serialLimit && strings.HasPrefix(volumeID, serial)
-}
-
-// serial returns the serial of a device. virtio-blk and NVMe have a text file, SCSI has page 0x80
-// of the vital product data (SPC-4, 7.8.13).
-func (h Host) serial(name string) string {
-	for _, file := range []string{"serial", "device/serial"} {
-		if text, err := os.ReadFile(filepath.Join(h.block(name), file)); err == nil {
-			if s := strings.Trim(string(text), " \n\x00"); s != "" {
-				return s
-			}
-		}
-	}
-	page, err := os.ReadFile(filepath.Join(h.block(name), "device", "vpd_pg80"))
-	if err != nil || len(page) < 4 {
-		return ""
-	}
-	length := int(page[2])<<8 | int(page[3])
-	return strings.Trim(string(page[4:min(len(page), 4+length)]), " \x00")
-}
-
-// hasWWID reports whether the world wide name of a device is the ID of the volume.
-func (h Host) hasWWID(name, volumeID string) bool {
-	text, err := os.ReadFile(filepath.Join(h.block(name), "device", "wwid"))
-	if err != nil {
-		return false
-	}
-	wwid := strings.ToLower(strings.TrimSpace(string(text)))
-	return wwid == "naa."+strings.ReplaceAll(strings.ToLower(volumeID), "-", "")
 }

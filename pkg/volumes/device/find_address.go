@@ -54,7 +54,11 @@ func (h Host) FindAt(volumeID string, a Address) (Disk, error) {
 	case len(names) > 1:
 		return Disk{}, fmt.Errorf("%w %s: %s all have its address %s", ErrConflict, volumeID, strings.Join(names, ", "), a)
 	}
-	if same, serial := h.identity(names[0], volumeID); same == matchNo {
+	same, serial := h.identity(names[0], volumeID)
+	if same == matchSilent {
+		return Disk{}, silentDisk(names[0], volumeID)
+	}
+	if same == matchNo {
 		return Disk{}, fmt.Errorf("%w %s: its address %s leads to %s, whose serial is %s", ErrConflict, volumeID, a, names[0], serial)
 	}
 	d, err := h.disk(names[0], "address "+a.String())
@@ -65,7 +69,7 @@ func (h Host) FindAt(volumeID string, a Address) (Disk, error) {
 		return Disk{}, fmt.Errorf("%w %s: %s has its address %s, but is newer than the metadata may be", ErrAbsent, volumeID, d.Path, a)
 	}
 	d.Address = &a
-	return d, nil
+	return d, h.refresh(d, volumeID)
 }
 
 // numbersMatch reports whether the guest numbers the bus of an address as libvirt does. libvirt counts

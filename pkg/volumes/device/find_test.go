@@ -191,3 +191,17 @@ func TestRescan_AsksKernel(t *testing.T) {
 		}
 	}
 }
+
+func TestDiscover_SkipsATA(t *testing.T) {
+	for driver, want := range map[string]string{"ahci": "", "ata_piix": "", "sata_nv": "", "virtio_scsi": "- - -", "storvsc_host": "- - -"} {
+		sys := t.TempDir()
+		host := filepath.Join(sys, "class", "scsi_host", "host0")
+		files(t, host, map[string]string{"scan": "", "proc_name": driver + "\n"})
+		if err := (device.Host{Sys: sys}).Discover(); err != nil {
+			t.Error(err)
+		}
+		if got, err := os.ReadFile(filepath.Join(host, "scan")); err != nil || string(got) != want {
+			t.Errorf("%s: got %q and %v, want %q", driver, got, err, want)
+		}
+	}
+}

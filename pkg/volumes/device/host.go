@@ -35,6 +35,8 @@ func (h Host) Validate() error {
 var (
 	// ErrAbsent is returned if no device matches the volume. It may appear later.
 	ErrAbsent = errors.New("no device of this volume")
+	// ErrSilent is returned together with ErrAbsent for a SCSI disk that is gone, replaced or only slow.
+	ErrSilent = errors.New("no longer answers with a serial")
 	// ErrConflict is returned if devices and links contradict each other.
 	ErrConflict = errors.New("cannot tell which device is the volume")
 )

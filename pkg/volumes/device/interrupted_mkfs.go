@@ -32,7 +32,9 @@ func checkInterruptedMkfs(r io.ReaderAt, size int64, d Disk, kind string, at int
 		}
 		at = int64(i)
 	}
-	return fmt.Errorf("%w: a mkfs.%s was interrupted on this device, and the data at byte %d is not from it: the volume was used without a filesystem; if that data is not needed, run `blkdiscard --zeroout %s` on this node",
+	return fmt.Errorf("%w: a mkfs.%s was interrupted on this device, and the data at byte %d is not from it: the volume was used without a filesystem, or its filesystem is damaged; "+
+		"use it with volumeMode Block, or take a snapshot and repair it with e2fsck, xfs_repair or btrfs rescue; "+
+		"only if that data is not needed, run `blkdiscard --zeroout %s` on this node",
 		ErrNotBlank, kind, at, d.Path)
 }
 

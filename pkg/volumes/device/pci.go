@@ -67,7 +67,7 @@ func (h Host) pciDevices() []pciDevice {
 // for each free place. On a machine with ports (q35) libvirt plugs disks into ports only. On others
 // (i440fx) it uses the slots of the root bus and of bridges.
 func virtioBlkSlots(devices []pciDevice) int {
-	express := slices.ContainsFunc(devices, func(d pciDevice) bool { return d.kind == pciPort })
+	express := hasPorts(devices)
 	count, taken := map[pciKind]int{}, map[string]bool{}
 	for _, d := range devices {
 		count[d.kind]++
@@ -81,4 +81,9 @@ func virtioBlkSlots(devices []pciDevice) int {
 		places = rootBusSlots + bridgeSlots*count[pciBridge]
 	}
 	return places - len(taken) + count[pciVirtioBlk]
+}
+
+// hasPorts reports whether the machine has PCI Express, as q35 does.
+func hasPorts(devices []pciDevice) bool {
+	return slices.ContainsFunc(devices, func(d pciDevice) bool { return d.kind == pciPort })
 }

@@ -46,7 +46,8 @@ func (t Tools) probe(ctx context.Context, path string, noise bool) (string, erro
 	case errors.As(err, &exit) && exit.ExitStatus() == blkidNothing:
 		return "", nil
 	case errors.As(err, &exit) && exit.ExitStatus() == blkidAmbivalent:
-		return "", fmt.Errorf("%w: %s has the signatures of several filesystems; take a snapshot, list them with `wipefs %[2]s` on this node, and erase the outdated one", ErrNotBlank, path)
+		return "", fmt.Errorf("%w: %s has the signatures of several filesystems; take a snapshot, list them with `wipefs %[2]s` on this node, "+
+			"find the one that has the data with `e2fsck -n %[2]s` or `xfs_repair -n %[2]s`, and only then erase the outdated signature with `wipefs --backup -o OFFSET %[2]s`", ErrNotBlank, path)
 	case err != nil:
 		return "", fmt.Errorf("run blkid on %s: %w: %s", path, err, shortOutput(out))
 	}

@@ -8,7 +8,8 @@ import (
 
 // newXFSFeatures are features that recent versions of mkfs.xfs enable by default, with their
 // option. The node's kernel may be older than the mkfs.xfs in this image: nrext64 needs Linux 5.19,
-// the others 6.10.
+// the others 6.10. bigtime and inobtcount stay, so the filesystem needs 5.10: without bigtime, its
+// timestamps end in 2038.
 var newXFSFeatures = []struct{ option, feature string }{{"-i", "nrext64"}, {"-i", "exchange"}, {"-n", "parent"}}
 
 // disableNewFeatures returns the options that disable newXFSFeatures. mkfs.xfs refuses features

@@ -1,0 +1,121 @@
+package device
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"underlay/internal/blocking"
+)
+
+// inquiryTimeout is how long a SCSI disk gets to say who it is. A disk whose storage hangs may never answer,
+// and must not hold up the search for another volume.
+const inquiryTimeout = 5 * time.Second
+
+// inquiries are keyed by device node.
+var inquiries blocking.Calls[vitalData]
+
+// vitalData has the pages of vital product data that name a SCSI disk (SPC-4, 7.8). A page that the disk
+// lacks is empty.
+type vitalData struct{ serialPage, identificationPage []byte }
+
+// inquire sends INQUIRY commands to the disk at a path. They change nothing in the kernel or on the disk.
+func inquire(path string) (vitalData, error) {
+	return inquiries.Do(path, inquiryTimeout, func() (vitalData, error) {
+		f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
+		if err != nil {
+			return vitalData{}, err
+		}
+		defer func() { _ = f.Close() }()
+		serial, err := readPage(f, pageSerial)
+		if err != nil {
+			return vitalData{}, err
+		}
+		identification, err := readPage(f, pageIdentification)
+		return vitalData{serialPage: serial, identificationPage: identification}, err
+	})
+}
+
+// cannotSend reports whether an error of inquire means that this process cannot send SCSI commands to the
+// device, and so says nothing about the disk.
+func cannotSend(err error) bool {
+	causes := []error{os.ErrNotExist, os.ErrPermission, errors.ErrUnsupported, unix.ENOTTY, unix.EINVAL}
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
+
+// From SPC-4 and SAM-5.
+const (
+	opInquiry            = 0x12
+	enableVitalData      = 0x01
+	pageSerial           = 0x80
+	pageIdentification   = 0x83
+	pageLength           = 252 // older disks read only one byte of the length
+	statusCheckCondition = 0x02
+)
+
+// From include/scsi/sg.h of Linux.
+const (
+	sgIO         = 0x2285
+	sgFromDevice = -3
+	sgInfoCheck  = 0x1
+)
+
+// sgRequest is struct sg_io_hdr.
+type sgRequest struct {
+	interfaceID   int32
+	direction     int32
+	commandLength uint8
+	_             uint8  // mx_sb_len
+	_             uint16 // iovec_count
+	dataLength    uint32
+	data          *byte
+	command       *byte
+	_             uintptr   // sbp
+	_             [3]uint32 // timeout (the kernel's default), flags, pack_id
+	_             uintptr   // usr_ptr
+	status        uint8
+	_             [3]uint8 // masked_status, msg_status, sb_len_wr
+	hostStatus    uint16
+	_             uint16    // driver_status
+	_             [2]uint32 // resid, duration
+	info          uint32
+}
+
+// readPage returns a page of vital product data; nil if the disk refuses the request.
+func readPage(f *os.File, code byte) ([]byte, error) {
+	page := make([]byte, pageLength)
+	command := []byte{opInquiry, enableVitalData, code, 0, pageLength, 0}
+	request := sgRequest{
+		interfaceID: 'S', direction: sgFromDevice,
+		command: &command[0], commandLength: uint8(len(command)),
+		data: &page[0], dataLength: pageLength,
+	}
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), sgIO, uintptr(unsafe.Pointer(&request)))
+	switch {
+	case errno != 0:
+		return nil, fmt.Errorf("send INQUIRY: %w", errno)
+	case request.status == statusCheckCondition:
+		return nil, nil
+	case request.info&sgInfoCheck != 0:
+		return nil, fmt.Errorf("INQUIRY failed with status %#x and host status %#x", request.status, request.hostStatus)
+	case page[1] != code:
+		return nil, nil
+	}
+	return page, nil
+}
+
+// serialIn returns the serial in a page 0x80, or "".
+func serialIn(page []byte) string {
+	const header = 4
+	if len(page) < header {
+		return ""
+	}
+	length := int(page[2])<<8 | int(page[3])
+	return strings.Trim(string(page[header:min(len(page), header+length)]), " \x00")
+}
