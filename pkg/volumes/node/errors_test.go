@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc/status"
+
 	"underlay/internal/testing/disk"
 	"underlay/pkg/volumes/block"
 )
@@ -55,6 +57,37 @@ func TestErrors_NameTheWayOut(t *testing.T) {
 			w := attachVolume(t, small)
 			if err := call(w); err == nil || !strings.Contains(err.Error(), advice) {
 				t.Errorf("got %v", err)
+			}
+		})
+	}
+}
+
+// A filesystem has lost its first block. The command in the message brings its files back.
+func TestErrors_RepairBeforeErasure(t *testing.T) {
+	for kind, tc := range map[string]struct {
+		superblock     int64
+		repair, option string
+	}{
+		"ext4":  {0, "e2fsck", "-y"},
+		"xfs":   {0, "xfs_repair", ""},
+		"btrfs": {64 << 10, "btrfs rescue super-recover", "-y"},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			w := attachVolume(t, xfsSize)
+			c := mountCapability(kind)
+			w.must(w.stage(c), w.publish(c, w.target, false))
+			w.write("kept")
+			w.must(w.unpublish(w.target), w.unstage())
+			w.disk.Write(t, tc.superblock, make([]byte, 4096))
+			message := status.Convert(w.stage(c)).Message()
+			if first, _, _ := strings.Cut(message, "blkdiscard"); !strings.Contains(first, tc.repair+" "+w.disk.Path) {
+				t.Fatalf("got %q, want %s before blkdiscard", message, tc.repair)
+			}
+			// The exit status of a repair that has changed something is not 0.
+			t.Log(w.command("sh", "-c", tc.repair+" "+tc.option+" "+w.disk.Path+" 2>&1 | tail -n 3"))
+			w.must(w.stage(c), w.publish(c, w.target, false))
+			if got := w.read(); got != "kept" {
+				t.Errorf("got %q", got)
 			}
 		})
 	}

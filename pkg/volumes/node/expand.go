@@ -69,7 +69,7 @@ func (s *Service) expand(ctx context.Context, r *csi.NodeExpandVolumeRequest, wa
 		d, err = s.findByAddress(ctx, r.GetVolumeId(), err)
 	}
 	switch {
-	case errors.Is(err, device.ErrAbsent):
+	case errors.Is(err, device.ErrAbsent) && !errors.Is(err, device.ErrSilent): // NotFound is final, and silence may end
 		return 0, errorf(codes.NotFound, "%v%s", err, wayOut(err))
 	case err != nil:
 		return 0, err

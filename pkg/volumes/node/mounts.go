@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"k8s.io/klog/v2"
 	"k8s.io/mount-utils"
@@ -21,6 +20,8 @@ const mountTable = "/proc/self/mountinfo"
 // mountPoint is an entry of the mount table.
 type mountPoint struct {
 	path, root string
+	// kind is the type of the filesystem.
+	kind string
 	// number is the device of the filesystem; zero if it has none.
 	number   device.Number
 	readOnly bool
@@ -28,16 +29,6 @@ type mountPoint struct {
 	readOnlyFS bool
 	// errorFlag is true if the kernel has stopped writing after an error.
 	errorFlag bool
-}
-
-// failed reports whether the kernel has disabled a writable filesystem after an error: it made it read-only, or shut it
-// down, after which xfs returns EIO for everything.
-func (m mountPoint) failed() bool {
-	if m.errorFlag || m.readOnlyFS && !m.readOnly {
-		return true
-	}
-	_, err := os.Stat(m.path)
-	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ESHUTDOWN)
 }
 
 // listMounts returns the mount table of this namespace. The latest mount of a path is the last one.
@@ -50,7 +41,7 @@ func listMounts() ([]mountPoint, error) {
 	for i := range infos {
 		info := &infos[i]
 		m := mountPoint{
-			path: info.MountPoint, root: info.Root,
+			path: info.MountPoint, root: info.Root, kind: info.FsType,
 			number:     device.Number{Major: uint32(info.Major), Minor: uint32(info.Minor)},
 			readOnly:   slices.Contains(info.MountOptions, "ro"),
 			readOnlyFS: slices.Contains(info.SuperOptions, "ro"),

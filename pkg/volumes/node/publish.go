@@ -47,7 +47,7 @@ func (s *Service) publishMount(ctx context.Context, r *csi.NodePublishVolumeRequ
 	if _, err := os.Stat(req.staging); !isMounted && err != nil {
 		return errorf(codes.FailedPrecondition, "volume %s is not staged at %s: delete the Pods of this node that use it, so that the kubelet stages it again", req.volumeID, req.staging)
 	}
-	if !isMounted || !s.host.HasDevice(staged.number) || !req.readOnly && staged.failed() {
+	if !isMounted || !s.host.HasDevice(staged.number) || s.hasFailed(staged, req.readOnly) {
 		if staged, err = s.restage(ctx, r); err != nil {
 			return err
 		}
@@ -125,7 +125,10 @@ func (s *Service) checkStagedDevice(volumeID string, staged mountPoint) error {
 	d, err := s.host.Find(volumeID)
 	switch {
 	case errors.Is(err, device.ErrAbsent):
-		return nil // the link of udev is missing; staging has checked the device
+		// A disk without a serial has lost its link, or the volume is gone and the kernel has not noticed.
+		if mounted, ok := s.host.ByNumber(staged.number); ok {
+			return s.host.Confirm(mounted, volumeID)
+		}
 	case err != nil:
 		return err
 	case d.Number != staged.number:

@@ -14,6 +14,7 @@ import (
 	"k8s.io/mount-utils"
 
 	"underlay/internal/backoff"
+	"underlay/internal/blocking"
 	"underlay/internal/keylock"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/device"
@@ -54,9 +55,8 @@ type Service struct {
 	locks          keylock.Locks         // by volume ID
 	resizeFailures backoff.Keyed[string] // by volume ID
 	// published has the volumes that were published since they were last expanded.
-	published sync.Map
-	// limitWarning logs once that the configured limit is above the machine's capacity.
-	limitWarning sync.Once
+	published   sync.Map
+	writeProbes blocking.Calls[struct{}] // by staging path
 }
 
 const defaultDeviceWait = 60 * time.Second
@@ -138,15 +138,4 @@ func (s *Service) identify(ctx context.Context) (metadata.Machine, error) {
 		advice += ", or, if volumes can be attached in every zone, set --with-topology=false for both services"
 	}
 	return machine, errorf(codes.Unavailable, "read the metadata of this server: %v; %s", err, advice)
-}
-
-func (s *Service) attachLimit(ctx context.Context) int {
-	limit := s.host.AttachLimit(s.options.AttachLimit)
-	s.limitWarning.Do(func() {
-		if capacity := s.host.Capacity(); limit > capacity {
-			klog.FromContext(ctx).Info("node-volume-attach-limit is above what this machine appears to take; if volumes fail to attach, lower it or remove it",
-				"limit", limit, "capacity", capacity)
-		}
-	})
-	return limit
 }

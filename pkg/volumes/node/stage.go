@@ -92,7 +92,7 @@ func (s *Service) isStaged(ctx context.Context, d device.Disk, req stageRequest)
 		return false, err
 	case !isMounted:
 		return false, checkNoSymlink(req.path)
-	case m.number == d.Number && !req.readOnly && m.failed():
+	case m.number == d.Number && s.hasFailed(m, req.readOnly):
 		return false, s.unmountFailed(ctx, m, req.volumeID)
 	case m.number == d.Number:
 		return true, nil
@@ -134,9 +134,11 @@ func (s *Service) ensureFilesystem(ctx context.Context, d device.Disk, req stage
 		return s.checkExisting(ctx, d, content.Type, req)
 	case device.Blank, device.Unfinished:
 		return s.format(ctx, d, req)
-	default:
+	default: // also a filesystem that has lost its first block
 		return "", errorf(codes.FailedPrecondition,
-			"%s (volume %s) has data at byte %d and no filesystem that blkid knows: it is neither mounted nor formatted; use it with volumeMode Block, or, if the data is not needed, run `blkdiscard --zeroout %[1]s` on this node",
+			"%s (volume %s) has data at byte %d and no filesystem that blkid knows: it is neither mounted nor formatted; "+
+				"if it had a filesystem, take a snapshot, then repair it on this node with `e2fsck %[1]s` (ext4), `xfs_repair %[1]s` or `btrfs rescue super-recover %[1]s`; "+
+				"if it has raw data, use it with volumeMode Block; only if the data is not needed, run `blkdiscard --zeroout %[1]s`",
 			d.Path, req.volumeID, content.At)
 	}
 }
@@ -212,7 +214,7 @@ func (s *Service) mount(ctx context.Context, d device.Disk, kind string, req sta
 	if !isMounted || m.number != d.Number {
 		return fmt.Errorf("mount volume %s: %s has %s now, not %s", req.volumeID, req.path, m.number, d.Number)
 	}
-	if !req.readOnly && m.failed() { // a container that still runs keeps the old mount
+	if s.hasFailed(m, req.readOnly) { // a container that still runs keeps the old mount
 		return fmt.Errorf("mount volume %s: the kernel has stopped writing to its filesystem after an error, and something on this node still uses it: stop the containers that have it mounted, or reboot the node", req.volumeID)
 	}
 	klog.FromContext(ctx).Info("Mounted", "volume", req.volumeID, "device", d.Path, "identity", d.IdentifiedBy, "type", kind, "path", req.path, "flags", shown)

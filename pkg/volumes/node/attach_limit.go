@@ -1,0 +1,21 @@
+package node
+
+import (
+	"context"
+
+	"k8s.io/klog/v2"
+)
+
+// attachLimit returns the limit for the scheduler, and logs its reason. The kubelet asks once for each
+// registration. A configured limit holds also above the capacity, which is an estimate.
+func (s *Service) attachLimit(ctx context.Context) int {
+	limit := s.host.AttachLimit(s.options.AttachLimit)
+	capacity, reason := s.host.ExplainCapacity()
+	klog.FromContext(ctx).Info("The volume limit of this node", "limit", limit, "capacity", capacity, "reason", reason)
+	if limit > capacity {
+		// Contextual logging has no warnings.
+		klog.Warningf("Warning: node-volume-attach-limit is above what this machine appears to take: it is %d, and there is room for %d. "+
+			"Pods with further volumes are scheduled here and cannot start. Remove the key, so that each node counts its own room, or lower it", limit, capacity)
+	}
+	return limit
+}
