@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"underlay/internal/tool/cleanup"
 	"underlay/pkg/config"
 	"underlay/pkg/handover"
 	"underlay/pkg/loadbalancer"
@@ -152,12 +153,15 @@ func (o *handoverOptions) listOldClusters(ctx context.Context, s *clusterState, 
 	if err != nil {
 		return s.setup.Cloud.Explain(err)
 	}
-	clusters := slices.DeleteFunc(leftovers.Clusters(project), func(c leftovers.Cluster) bool { return c.UID == s.uid })
-	volumes, unread := countVolumes(ctx, s.storage)
-	volumes = slices.DeleteFunc(volumes, func(v volumeCount) bool { return v.Cluster == s.uid })
+	l := &clusterList{clusters: slices.DeleteFunc(leftovers.Clusters(project), func(c leftovers.Cluster) bool { return c.UID == s.uid })}
+	l.project, l.noServers = cleanup.Survey(ctx, s.cloud, project)
+	l.lives = leftovers.Lives(l.project)
+	data, err := readData(ctx, s.storage)
+	l.noVolumes = err
+	l.volumes = slices.DeleteFunc(data.Clusters(l.project.Servers), func(v cleanup.VolumeCluster) bool { return v.Name == s.uid })
 	if o.output == "text" {
-		showOldClusters(out, clusters, volumes, unread)
-	} else if err := writeClusters(out, clusters, volumes, unread); err != nil {
+		showOldClusters(out, l)
+	} else if err := l.writeJSON(out); err != nil {
 		return err
 	}
 	return &ExitError{Code: exitChanges}

@@ -1,18 +1,14 @@
 package app
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/fatih/color"
 
-	"underlay/internal/step"
 	"underlay/pkg/handover"
-	"underlay/pkg/loadbalancer/leftovers"
 )
 
 // handoverReport prints a plan, its progress and its result.
@@ -194,23 +190,21 @@ func (r *handoverReport) writeJSON() error {
 	}{moves, r.remarks()})
 }
 
-func showOldClusters(out io.Writer, clusters []leftovers.Cluster, volumes []volumeCount, unread error) {
-	p, t := newPage(out), &table{head: []string{"--from", "NAME", "BALANCERS", "ADDRESSES"}}
-	for _, c := range clusters {
-		names := strings.Join(c.Names, ",")
-		t.add(cell{text: cmp.Or(c.UID, names), untruncated: true}, plain(names), plain(strconv.Itoa(c.Balancers)), plain(strconv.Itoa(c.FloatingIPs)))
-	}
-	if len(clusters) == 0 {
+func showOldClusters(out io.Writer, l *clusterList) {
+	p := newPage(out)
+	if len(l.clusters) == 0 {
 		p.print(out, "No other cluster has a load balancer or a floating IP in this project.")
 	} else {
-		t.write(out, p)
+		l.showTable(out, p)
+		line(out, "")
+		l.showSignsOfLife(out, p)
 	}
-	for _, v := range volumes {
-		p.print(out, "%s of the CSI driver's cluster %s.", step.Count(v.Volumes, "volume"), v.Cluster)
+	for _, v := range l.volumes {
+		p.hang(out, "- ", describeVolumes(l.project, v))
 	}
-	if unread != nil {
-		p.print(out, "Volumes: %s.", listFailure(unread))
+	if l.noVolumes != nil {
+		p.hang(out, "- ", "Volumes: "+listFailure(l.noVolumes)+".")
 	}
 	line(out, "")
-	p.print(out, "Name the old cluster with --from-context or, if it is lost, with --from.")
+	p.print(out, "Name the old cluster with --from-context or, if it is lost, with --from ID and --from NAME. A cluster with living servers may not be lost.")
 }

@@ -61,6 +61,17 @@ func TestHandover_OutputAndExitCodes(t *testing.T) {
 	}
 }
 
+func TestHandover_ListShowsLivingServers(t *testing.T) {
+	w := newLiving(t)
+	neighbour := w.tenant.stack("red", "192.168.12.0/24", "10.245", 1)
+	w.service(neighbour, owner.Cluster{Name: "kubernetes", UID: "7c1f3a52-9d0e-4b6a-8f11-2a4c6e8b0d13"}, "web")
+	o, out := &handoverOptions{clusterOptions: *w.options()}, &bytes.Buffer{}
+	err := o.run(t.Context(), nil, out)
+	if codeOf(err) != exitChanges || !strings.Contains(out.String(), "AGE") || !strings.Contains(out.String(), neighbour.servers[0].Name) {
+		t.Errorf("got %v and\n%s", err, out)
+	}
+}
+
 func TestHandover_WarningsFirstAndCommandsWhole(t *testing.T) {
 	const command = "kubectl delete pvc -n a-long-namespace data-of-a-long-stateful-set-0 --context the-new-cluster"
 	out := &bytes.Buffer{}
