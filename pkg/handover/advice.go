@@ -46,7 +46,7 @@ func (p *planner) adviseMakingRoom(claim *v1.PersistentVolumeClaim) string {
 	if p.New.Volumes[claim.Spec.VolumeName] == nil {
 		return fmt.Sprintf("Pause GitOps, stop the claim's pods here, and run: %s", remove)
 	}
-	return fmt.Sprintf("Pause GitOps. The deletion of the claim ends once you have stopped its pods here. To delete the claim and keep its volume, run: %s && %s",
+	return fmt.Sprintf("To delete that claim and keep its volume, pause GitOps and, before you stop its pods here, run: %s && %s --wait=false",
 		p.NewKubectl.retain(claim.Spec.VolumeName), remove)
 }
 

@@ -176,7 +176,11 @@ func (p *planner) className(d *disk, claim *v1.PersistentVolumeClaim, m *Move) s
 			best, bestRank = name, rank
 		}
 	}
-	m.note("class %s is a guess, and a claim cannot change its class. If its manifest names another, add --storage-class", cmp.Or(best, `""`))
+	guess := "class " + best
+	if best == "" {
+		guess = "having no class"
+	}
+	m.note("%s is a guess, and a claim cannot change its class. If its manifest names another, add --storage-class", guess)
 	return best
 }
 
