@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -32,6 +33,7 @@ type DedupRecorder struct {
 
 	mu       sync.Mutex
 	recorded map[eventKey]time.Time
+	swept    time.Time // when old entries were last dropped; a call for each of many objects must not scan them all
 }
 
 // eventKey identifies an event. object has the UID, so that a recreated object gets its own events.
@@ -73,12 +75,11 @@ func (r *DedupRecorder) Due(object Object, reason, topic string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
-	for old, at := range r.recorded {
-		if now.Sub(at) >= r.period {
-			delete(r.recorded, old)
-		}
+	if now.Sub(r.swept) >= r.period {
+		maps.DeleteFunc(r.recorded, func(_ eventKey, at time.Time) bool { return now.Sub(at) >= r.period })
+		r.swept = now
 	}
-	if _, ok := r.recorded[key]; ok {
+	if at, ok := r.recorded[key]; ok && now.Sub(at) < r.period {
 		return false
 	}
 	r.recorded[key] = now

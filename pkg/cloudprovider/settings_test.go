@@ -329,6 +329,9 @@ func (p *process) reported() string {
 // carrier is the router that has the node's route, after a process that had to make it. Of one that had it before
 // somebody is told.
 func (n *settingNetworks) carrier(t *testing.T, conf string) (names string, err error) {
+	if !strings.Contains(conf, "router-id") {
+		n.ledger = nil // the recorded router would stay
+	}
 	n.run(t, conf, func(t *testing.T, process *process) {
 		podRoutes, _ := process.provider.Routes()
 		if _, err = podRoutes.ListRoutes(t.Context(), ""); err != nil {

@@ -77,6 +77,8 @@ func TestRouter_Interfaces(t *testing.T) {
 
 	router, err := w.client.Router(ctx, w.RouterID)
 	want := routes.Router{ID: w.RouterID, Name: "router", ProjectID: w.ProjectID(), Revision: w.Router(w.RouterID).Revision}
+	want.GatewayNetworkID = w.External.ID
+	want.GatewayIPs = []routes.FixedIP{{SubnetID: w.External.SubnetIDs[0], Address: w.Router(w.RouterID).GatewayAddress}}
 	if diff := gocmp.Diff(want, router); err != nil || diff != "" {
 		t.Errorf("router: %v (-want +got):\n%s", err, diff)
 	}

@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/nodeidentity"
+	"underlay/internal/podcidr"
 )
 
 // DesiredRoute is one pod CIDR of one node and its next hop.
@@ -63,7 +64,7 @@ type Desired struct {
 	candidates map[nodeCIDR][]DesiredRoute
 	// warnings and pools are set by keepWorking.
 	warnings []Warning
-	pools    map[pool]bool
+	pools    map[podcidr.Pool]bool
 	// early are the nodes that are being initialized and do not identify their server yet.
 	early map[string]bool
 	// visible counts the nodes with a visible port.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+
+	"underlay/internal/podcidr"
 )
 
 // The reasons of a Problem that keepWorking tells apart.
@@ -14,23 +16,9 @@ var (
 	errClaimed = errors.New("has the same CIDR")
 )
 
-// allocatorBits is how much shorter than its pod CIDRs a cluster CIDR is taken to be at most. For IPv6,
-// kube-controller-manager allows no more (clusterSubnetMaxDiff in pkg/controller/nodeipam/ipam/cidrset).
-const allocatorBits = 16
-
-// pool stands for the pod CIDRs that may have been cut from one cluster CIDR: of one size, and near each other.
-type pool struct {
-	around netip.Prefix
-	bits   int
-}
-
-func poolOf(prefix netip.Prefix) pool {
-	return pool{netip.PrefixFrom(prefix.Addr(), max(prefix.Bits()-allocatorBits, 0)).Masked(), prefix.Bits()}
-}
-
 // manages reports whether the prefix may be a pod CIDR of this cluster: by --cluster-cidr, or by the routes that nodes have.
 func (d *Desired) manages(prefix netip.Prefix) bool {
-	return inside(prefix, d.ClusterCIDRs) || d.pools[poolOf(prefix)]
+	return inside(prefix, d.ClusterCIDRs) || d.pools[podcidr.PoolOf(prefix)]
 }
 
 // keepWorking corrects the result of spec by what the cloud has. The rules of spec are for new routes: one that works
@@ -62,15 +50,15 @@ func (d *Desired) keepWorking(actual *Actual) {
 
 // findPools notes the pools of the pod CIDRs that work, or did so according to the ledger.
 func (d *Desired) findPools(existing existingRoutes) {
-	d.pools = map[pool]bool{}
+	d.pools = map[podcidr.Pool]bool{}
 	for _, candidates := range d.candidates {
-		if route, works := existing.working(candidates); works {
-			d.pools[poolOf(route.Prefix)] = true
+		if slices.ContainsFunc(candidates, existing.works) {
+			d.pools[podcidr.PoolOf(candidates[0].Prefix)] = true
 		}
 	}
 	for p := range existing.Written {
 		if d.PodCIDRs[p.prefix] != "" {
-			d.pools[poolOf(p.prefix)] = true
+			d.pools[podcidr.PoolOf(p.prefix)] = true
 		}
 	}
 }
@@ -108,16 +96,23 @@ type existingRoutes struct {
 	present map[pair]bool
 }
 
-// working returns the first of the candidates that is in use.
+// works reports whether the route and its pair exist. A recorded route whose port has lost the pair counts too, and so
+// gets the pair back.
+func (e existingRoutes) works(route DesiredRoute) bool {
+	allowed := e.allows(route.PortID, route.Prefix)
+	if e.PairsOnly {
+		return allowed
+	}
+	return e.present[route.pair()] && (allowed || e.Written[route.pair()])
+}
+
+// working returns the first of the candidates that works.
 func (e existingRoutes) working(candidates []DesiredRoute) (DesiredRoute, bool) {
 	for _, route := range candidates {
-		routed := e.present[route.pair()]
-		if e.PairsOnly {
-			routed = route.NextHop == candidates[0].NextHop // network plugins route to the node's first address
+		if e.PairsOnly && route.NextHop != candidates[0].NextHop {
+			break // network plugins route to the node's first address, so its port always needs the pair
 		}
-		// A recorded route whose port has lost the pair gets the pair back.
-		lostPair := !e.PairsOnly && e.Written[route.pair()]
-		if routed && (lostPair || e.allows(route.PortID, route.Prefix)) {
+		if e.works(route) {
 			return route, true
 		}
 	}

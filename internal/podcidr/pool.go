@@ -1,0 +1,19 @@
+// Package podcidr tells which pod CIDRs may belong to one cluster, where --cluster-cidr cannot be trusted.
+package podcidr
+
+import "net/netip"
+
+// allocatorBits is how much shorter than its pod CIDRs a cluster CIDR is taken to be at most: 65,536 nodes, or a /8 cut
+// into /24s.
+const allocatorBits = 16
+
+// Pool is equal for pod CIDRs that may have been cut from one cluster CIDR: of one size, and near each other.
+type Pool struct {
+	around netip.Prefix
+	bits   int
+}
+
+// PoolOf returns the pool of a pod CIDR.
+func PoolOf(cidr netip.Prefix) Pool {
+	return Pool{netip.PrefixFrom(cidr.Addr(), max(cidr.Bits()-allocatorBits, 0)).Masked(), cidr.Bits()}
+}
