@@ -2,6 +2,7 @@ package instances
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -39,41 +40,67 @@ type foundAddress struct {
 //   - Hostname: the server's metadata "hostname", if set.
 //
 // Link-local, loopback and unreadable addresses are dropped, and IPv6 as a whole with ipv6-support-disabled. Spelling
-// is canonical. An address appears once in a type. The order does not depend on the order of nics: addresses that the
-// Node shows already stay first in their type, as they are; then interface by interface as Nova lists them, IPv4 before
-// IPv6, ascending; over all that, address-sort-order.
+// is canonical. An address appears once in a type. A new Node gets them interface by interface as Nova lists them, IPv4
+// before IPv6, ascending; for a Node that has some, see shownAddresses.arrange. Over all that goes address-sort-order.
 //
 // Kubernetes uses the first InternalIP as the Node's primary address, and so do its clients: it must not change
 // because a network has another name.
 func addresses(server *Server, nics []nic, choice selection, present []v1.NodeAddress) []v1.NodeAddress {
-	fixed, floating := collect(server, nics, choice)
-	var internal, external []netip.Addr
-	for _, access := range []string{server.AccessIPv4, server.AccessIPv6} {
-		if addr, ok := choice.usable(access); ok {
-			external = append(external, addr)
-		}
+	shown := shownBy(present)
+	var result []v1.NodeAddress
+	for _, a := range shown.arrange(desiredAddresses(server, nics, choice, shown), interfacesOf(server, nics)) {
+		result = append(result, v1.NodeAddress{Type: a.kind, Address: a.addr.String()})
 	}
-	for _, at := range fixed {
-		switch {
-		case choice.public[at.network]:
-			external = append(external, at.addr)
-		case len(choice.internal) == 0 || choice.internal[at.network]:
-			internal = append(internal, at.addr)
-		}
-	}
-	for _, at := range floating {
-		external = append(external, at.addr)
-	}
-	result := slices.Concat(ordered(v1.NodeInternalIP, internal, present), ordered(v1.NodeExternalIP, external, present))
-	choice.sort(result)
+	choice.sort(result, len(shown) == 0)
 	if name := server.Metadata[hostnameKey]; name != "" {
 		result = append(result, v1.NodeAddress{Type: v1.NodeHostName, Address: name})
 	}
 	return result
 }
 
-// collect gathers the usable fixed and floating addresses, each once, sorted.
-func collect(server *Server, nics []nic, choice selection) (fixed, floating []foundAddress) {
+// desiredAddresses gives the server's addresses their types.
+func desiredAddresses(server *Server, nics []nic, choice selection, shown shownAddresses) []nodeAddress {
+	fixed, floating := collect(server, nics, choice, shown)
+	var desired []nodeAddress
+	for _, access := range []string{server.AccessIPv4, server.AccessIPv6} {
+		if addr, ok := choice.usable(access); ok {
+			desired = append(desired, nodeAddress{v1.NodeExternalIP, addr})
+		}
+	}
+	for _, at := range fixed {
+		if kind := cmp.Or(choice.keptType(at, fixed, shown), choice.typeOn(at.network)); kind != "" {
+			desired = append(desired, nodeAddress{kind, at.addr})
+		}
+	}
+	for _, at := range floating {
+		desired = append(desired, nodeAddress{v1.NodeExternalIP, at.addr})
+	}
+	if len(server.Addresses) == 0 && len(fixed) > 0 { // Nova has lost its copy of the ports, and so the floating IPs
+		for _, a := range shown {
+			if a.kind == v1.NodeExternalIP {
+				desired = append(desired, a)
+			}
+		}
+	}
+	return desired
+}
+
+// keptDespiteNames returns the addresses that the Node keeps although [Networking] does not name their networks.
+func keptDespiteNames(server *Server, nics []nic, choice selection, present []v1.NodeAddress) []string {
+	shown := shownBy(present)
+	fixed, _ := collect(server, nics, choice, shown)
+	var kept []string
+	for _, at := range fixed {
+		if at.network != "" && choice.keptType(at, fixed, shown) != "" {
+			kept = append(kept, fmt.Sprintf("%s on network %q", at.addr, at.network))
+		}
+	}
+	return kept
+}
+
+// collect gathers the usable fixed and floating addresses, each once, sorted. A port that is not active adds no address,
+// and loses none: ports are down while their server is stopped or migrates, and always with some network drivers.
+func collect(server *Server, nics []nic, choice selection, shown shownAddresses) (fixed, floating []foundAddress) {
 	type interfaceKey struct{ network, mac string }
 	ranks := map[interfaceKey]int{}
 	for _, a := range server.Addresses {
@@ -92,7 +119,7 @@ func collect(server *Server, nics []nic, choice selection) (fixed, floating []fo
 	}
 	for _, n := range nics {
 		for _, ip := range n.fixedIPs {
-			if addr, ok := choice.usable(ip); ok && n.active {
+			if addr, ok := choice.usable(ip); ok && (n.active || shown.has(addr)) {
 				fixed = append(fixed, foundAddress{addr: addr, network: n.network, rank: len(ranks)})
 			}
 		}
@@ -119,28 +146,7 @@ func (a foundAddress) compare(other foundAddress) int {
 	)
 }
 
-// ordered returns each address once under the type: first those that are already present, in their current order.
-func ordered(kind v1.NodeAddressType, addrs []netip.Addr, present []v1.NodeAddress) []v1.NodeAddress {
-	var result []v1.NodeAddress
-	for _, addr := range addrs {
-		if entry := (v1.NodeAddress{Type: kind, Address: addr.String()}); !slices.Contains(result, entry) {
-			result = append(result, entry)
-		}
-	}
-	place := func(a v1.NodeAddress) int {
-		at := slices.IndexFunc(present, func(p v1.NodeAddress) bool { return p.Type == kind && sameIP(p.Address, a.Address) })
-		if at < 0 {
-			return len(present)
-		}
-		return at
-	}
-	slices.SortStableFunc(result, func(a, b v1.NodeAddress) int { return cmp.Compare(place(a), place(b)) })
-	return result
-}
-
 // hasIP reports whether any of the addresses is an IP address, not only a name.
-func hasIP(addrs []v1.NodeAddress) bool {
-	return slices.ContainsFunc(addrs, func(a v1.NodeAddress) bool {
-		return a.Type == v1.NodeInternalIP || a.Type == v1.NodeExternalIP
-	})
-}
+func hasIP(addrs []v1.NodeAddress) bool { return slices.ContainsFunc(addrs, isIP) }
+
+func isIP(a v1.NodeAddress) bool { return a.Type == v1.NodeInternalIP || a.Type == v1.NodeExternalIP }

@@ -54,7 +54,7 @@ func (i *Instances) countServers(listed *serverIndex) serverCount {
 	evidence := i.collectEvidence(nodes)
 	for _, node := range nodes {
 		ids := i.serverIDs(node, evidence)
-		if len(ids) == 0 {
+		if len(ids) == 0 || abandoned(node) {
 			continue
 		}
 		now.known++
@@ -76,6 +76,12 @@ func (i *Instances) countServers(listed *serverIndex) serverCount {
 	defer i.mu.Unlock()
 	i.lastCount = now
 	return now
+}
+
+// abandoned reports whether the kubelet fell silent before its Node was initialized. Such a Node has never served, so
+// the brake does not count it.
+func abandoned(node *v1.Node) bool {
+	return uninitialized(node) && readiness(node) == v1.ConditionUnknown
 }
 
 // recount counts again after the brake held: its servers may be back, and their Nodes
@@ -133,5 +139,6 @@ func (i *Instances) forgetDeletedNodes() {
 	maps.DeleteFunc(i.matched, func(key, _ string) bool { return !living[key] })
 	maps.DeleteFunc(i.notFound, func(key string, _ missingServer) bool { return !living[key] })
 	maps.DeleteFunc(i.unmanaged, func(key string, _ bool) bool { return !living[key] })
+	maps.DeleteFunc(i.subports, func(key string, _ []nic) bool { return !living[key] })
 	maps.DeleteFunc(i.lookups, func(_ string, seen serverLookup) bool { return time.Since(seen.at) > lookupAge })
 }

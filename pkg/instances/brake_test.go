@@ -53,3 +53,22 @@ func TestBrake_AlertResolves(t *testing.T) {
 		cancel()
 	})
 }
+
+func TestBrake_AbandonedNodesDoNotCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newLifecycle(t, nil)
+		for n := range 5 {
+			w.joined(fmt.Sprint("live", n), ready(v1.ConditionTrue))
+		}
+		for n := range 12 {
+			s := w.cloud.Boot(fmt.Sprint("stale", n))
+			w.node(s.Name, systemUUID(s.ID), tainted, ready(v1.ConditionUnknown))
+			w.cloud.DeleteServer(s.ID)
+		}
+		deleted, _ := w.joined("deleted", ready(v1.ConditionUnknown))
+		w.cloud.DeleteServer(deleted.ID)
+		if got := w.passes(4); len(got) != 13 {
+			t.Errorf("removed %v, want the 13 nodes without a server", got)
+		}
+	})
+}

@@ -44,6 +44,11 @@ var (
 		Meaning: "The server has no address that is usable as a Node address; the Node is not initialized until it has one.",
 		Advice:  "Check the server's ports, and internal-network-name, public-network-name and ipv6-support-disabled in [Networking].",
 	})
+	eventAddressesKept = declare(telemetry.Event{
+		Reason: "NodeAddressesKept", Type: v1.EventTypeWarning, Object: "Node",
+		Meaning: "internal-network-name or public-network-name names none of the server's networks, as after a network was renamed. The Node keeps the addresses that it has; a new Node would not get them.",
+		Advice:  "Correct the name in [Networking] of cloud.conf, and restart the controller manager.",
+	})
 	eventForeignNodeIP = declare(telemetry.Event{
 		Reason: "NodeIPNotOnServer", Type: v1.EventTypeWarning, Object: "Node",
 		Meaning: "The kubelet was started with a --node-ip that is not one of the server's addresses; Kubernetes refuses to set the Node's addresses.",

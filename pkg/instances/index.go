@@ -74,6 +74,8 @@ type portIndex struct {
 	byDevice  map[string][]Port // a server's own ports
 	byTrunk   map[string][]Port // subports by their parent port's id
 	byNetwork map[string][]Port // servers' own ports by network id
+	// networkNames are those of subports' networks, by ID, as far as they were read.
+	networkNames map[string]string
 	// known are the ServerIDs from before the list was read. It may lack the ports of other servers.
 	known []string
 }
@@ -111,9 +113,12 @@ func (i *portIndex) hasSubports(server *Server) bool {
 }
 
 // networkName names a subport's network. Neutron's port shows only the id and
-// Nova's address map does not list subports, so the name is learned from any
+// Nova's address map does not list subports, so a name that was not read is learned from any
 // server that has a port of its own there; "" when there is none.
 func (i *portIndex) networkName(sub Port, servers *serverIndex) string {
+	if name := i.networkNames[sub.NetworkID]; name != "" {
+		return name
+	}
 	for _, p := range i.byNetwork[sub.NetworkID] {
 		if owner := servers.byID[p.DeviceID]; owner != nil {
 			if name := networkOf(p, owner); name != "" {

@@ -63,6 +63,7 @@ type Instances struct {
 	matched    map[string]string
 	notFound   map[string]missingServer // by Node key
 	unmanaged  map[string]bool          // Nodes that are not ours, by Node key
+	subports   map[string][]nic         // as last seen, by Node key
 	lookups    map[string]serverLookup  // by server id
 	burst      lookupBurst
 	listTime   time.Duration // how long the last list of servers took
@@ -90,6 +91,7 @@ func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.R
 		matched:       map[string]string{},
 		notFound:      map[string]missingServer{},
 		unmanaged:     map[string]bool{},
+		subports:      map[string][]nic{},
 		lookups:       map[string]serverLookup{},
 	}
 	i.servers = sharedread.New(i.readServers)

@@ -65,10 +65,11 @@ func (i *Instances) readPorts(ctx context.Context) (*portIndex, error) {
 	i.portsDenied = denied
 	i.mu.Unlock()
 	if news {
-		klog.FromContext(ctx).Error(err, "Cannot list ports; nodes get only the addresses that Nova reports, without trunk subports")
+		klog.FromContext(ctx).Error(err, "Cannot list ports; new nodes get only the addresses that Nova reports, without trunk subports")
 	}
 	index := indexPorts(ports)
 	index.known = known
+	index.networkNames = i.nameSubportNetworks(ctx, ports)
 	return index, nil
 }
 

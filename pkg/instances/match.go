@@ -24,16 +24,21 @@ func (e *ambiguousError) Error() string {
 }
 
 // find looks for the Node's server in the list: by system UUID and provider ID, as
-// nodeidentity says; else by exact name; else by hostname, without regard to case.
+// nodeidentity says; else by exact name; else by hostname, without regard to case. A server with the exact
+// name does not displace one that has the hostname and an address of the Node.
 // nil means not in this list, which does not mean that there is none.
 func (i *serverIndex) find(node *v1.Node) (*Server, error) {
 	if id := nodeidentity.Of(node).Server(i.has); id != "" {
 		return i.byID[id], nil
 	}
-	if named := i.byName[node.Name]; len(named) > 0 {
-		return choose(node, named)
+	named, hosts := i.byName[node.Name], i.byHost[strings.ToLower(node.Name)]
+	mine := nodeIPs(node)
+	hasNodeIP := func(s *Server) bool { return hasAny(s, mine) }
+	onlyHostFits := slices.ContainsFunc(hosts, hasNodeIP) && !slices.ContainsFunc(named, hasNodeIP)
+	if len(named) == 0 || onlyHostFits {
+		return choose(node, hosts)
 	}
-	return choose(node, i.byHost[strings.ToLower(node.Name)])
+	return choose(node, named)
 }
 
 // bySystemUUID returns the server that the Node's kubelet reports running on, or nil if no server in the list has its

@@ -71,7 +71,7 @@ func (i *Instances) readMetadata(ctx context.Context, node *v1.Node) (*cloudprov
 		return nil, fmt.Errorf("read the addresses of node %s: %w", node.Name, err)
 	}
 	i.syncLabels(ctx, node, server)
-	return i.buildMetadata(ctx, node, server, nics)
+	return i.buildMetadata(ctx, node, server, i.withHiddenSubports(node, server, nics))
 }
 
 // findServer returns the server, and how old the port list may be.
@@ -195,6 +195,10 @@ func (i *Instances) nics(ctx context.Context, server *Server, maxAge time.Durati
 // unnoticed.
 func (i *Instances) buildMetadata(ctx context.Context, node *v1.Node, server *Server, nics []nic) (*cloudprovider.InstanceMetadata, error) {
 	shown := addresses(server, nics, i.addrSelection, node.Status.Addresses)
+	if kept := keptDespiteNames(server, nics, i.addrSelection, node.Status.Addresses); len(kept) > 0 {
+		i.event(ctx, node, eventAddressesKept,
+			"The node keeps %s, although internal-network-name or public-network-name in [Networking] names no network of its server.", strings.Join(kept, ", "))
+	}
 	if !hasIP(shown) {
 		i.event(ctx, node, eventNoAddress, "Server %s (%s, %s) has no address that is usable as a node address.", server.Name, server.ID, server.Status)
 		if uninitialized(node) {

@@ -76,9 +76,42 @@ func (s selection) usable(text string) (netip.Addr, bool) {
 	return addr, addr.IsGlobalUnicast()
 }
 
-// sort puts addresses in the order of the first CIDR that holds them, ascending
-// within one; those that match none come last and keep their order among themselves.
-func (s selection) sort(addrs []v1.NodeAddress) {
+// byName reports whether the names of networks matter.
+func (s selection) byName() bool { return len(s.public)+len(s.internal) > 0 }
+
+// typeOn returns the type of the fixed addresses on a network, or "" if Nodes do not show them.
+func (s selection) typeOn(network string) v1.NodeAddressType {
+	switch {
+	case s.public[network]:
+		return v1.NodeExternalIP
+	case len(s.internal) == 0 || s.internal[network]:
+		return v1.NodeInternalIP
+	}
+	return ""
+}
+
+// keptType returns the type with which the Node shows a fixed address, if the names cannot overrule that; else "". They
+// cannot if the name of its network is unknown, or if they fit none of the server's networks, as after a renaming.
+func (s selection) keptType(at foundAddress, all []foundAddress, shown shownAddresses) v1.NodeAddressType {
+	inDoubt := func(names map[string]bool) bool {
+		fit := slices.ContainsFunc(all, func(other foundAddress) bool { return names[other.network] })
+		return len(names) > 0 && (at.network == "" || !fit)
+	}
+	switch {
+	case s.public[at.network] || s.internal[at.network]:
+	case shown.hasAs(v1.NodeInternalIP, at.addr):
+		if inDoubt(s.internal) {
+			return v1.NodeInternalIP
+		}
+	case shown.hasAs(v1.NodeExternalIP, at.addr) && inDoubt(s.public):
+		return v1.NodeExternalIP
+	}
+	return ""
+}
+
+// sort puts addresses in the order of the first CIDR that holds them; those that match none come last. Within one CIDR
+// they keep their order, except that those of a new Node ascend.
+func (s selection) sort(addrs []v1.NodeAddress, newNode bool) {
 	place := func(text string) (netip.Addr, int) {
 		addr, err := netip.ParseAddr(text)
 		at := slices.IndexFunc(s.order, func(prefix netip.Prefix) bool { return prefix.Contains(addr) })
@@ -90,6 +123,9 @@ func (s selection) sort(addrs []v1.NodeAddress) {
 	slices.SortStableFunc(addrs, func(a, b v1.NodeAddress) int {
 		x, first := place(a.Address)
 		y, second := place(b.Address)
+		if !newNode {
+			return cmp.Compare(first, second)
+		}
 		return cmp.Or(cmp.Compare(first, second), x.Compare(y))
 	})
 }

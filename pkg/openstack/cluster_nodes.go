@@ -27,6 +27,8 @@ func NodesOf(cluster kubernetes.Interface) func(context.Context) ([]session.Node
 			id := nodeidentity.Of(&list.Items[i])
 			nodes[i].Name = list.Items[i].Name
 			nodes[i].ServerIDs = append([]string{id.FromProviderID}, id.FromSystemUUID...)
+			provider, err := nodeidentity.ParseProviderID(list.Items[i].Spec.ProviderID)
+			nodes[i].Served = err == nil && provider.Region == ""
 		}
 		return nodes, nil
 	}

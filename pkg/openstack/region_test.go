@@ -61,6 +61,16 @@ func TestRegion_Choice(t *testing.T) {
 			node.Status.NodeInfo.SystemUUID = strings.ToUpper(s.ID)
 			return []*v1.Node{node}
 		}},
+		"a node joins from elsewhere": {elsewhere: []simulator.Server{database}, nodes: func(s simulator.Server) []*v1.Node {
+			joining := kubetest.NewNode(database.Name)
+			joining.Status.NodeInfo.SystemUUID = database.ID
+			return []*v1.Node{kubetest.Node(s), joining}
+		}},
+		"a node that another region serves": {elsewhere: []simulator.Server{database}, nodes: func(s simulator.Server) []*v1.Node {
+			regional := kubetest.Node(database)
+			regional.Spec.ProviderID = "openstack://Another/" + database.ID
+			return []*v1.Node{kubetest.Node(s), regional}
+		}},
 		"nodes in both": {
 			nodes:     func(s simulator.Server) []*v1.Node { return []*v1.Node{kubetest.Node(s), kubetest.Node(database)} },
 			elsewhere: []simulator.Server{database}, class: cloud.ErrUnsupported, message: `servers of the nodes in ["Another" "RegionOne"]`,

@@ -22,6 +22,8 @@ type Node struct {
 	Name string
 	// ServerIDs are the UUIDs that the server may have, the most likely first. Empty ones are ignored.
 	ServerIDs []string
+	// Served is true if a controller manager without a configured region may have written the node's provider ID.
+	Served bool
 }
 
 const (
@@ -176,6 +178,11 @@ func (r regionServers) countByID(nodes []Node) int {
 	return r.count(nodes, func(s briefServer) string { return s.ID }, func(n Node) []string { return n.ServerIDs })
 }
 
+// countServed is countByID for the nodes that are served.
+func (r regionServers) countServed(nodes []Node) int {
+	return r.countByID(slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !n.Served }))
+}
+
 // countByName returns how many of the nodes have the name of one of the servers.
 func (r regionServers) countByName(nodes []Node) int {
 	return r.count(nodes, func(s briefServer) string { return s.Name }, func(n Node) []string { return []string{n.Name} })
@@ -224,16 +231,19 @@ func (f *regionFinder) servers(ctx context.Context, grant *grant, region string,
 	return regionServers{region: region}
 }
 
-// chooseRegion takes the strongest evidence that any region has: the ID of a node's server, a node's name, any server
-// of the project. Only an ID is enough while another region does not answer.
+// chooseRegion takes the strongest evidence that any region has: the ID of a served node's server, that of any node's, a
+// node's name, any server of the project. So a node that joins from another region does not undo an earlier choice.
+// While a region does not answer, only the strongest kind of ID that the nodes have is enough.
 func chooseRegion(found []regionServers, nodes []Node) regionChoice {
 	silent := slices.IndexFunc(found, func(r regionServers) bool { return r.err != nil })
+	anyServed := slices.ContainsFunc(nodes, func(n Node) bool { return n.Served })
 	for _, evidence := range []struct {
 		what  string
 		proof bool
 		count func(regionServers, []Node) int
 	}{
-		{"servers of the nodes", true, regionServers.countByID},
+		{"servers of the nodes", true, regionServers.countServed},
+		{"servers of the nodes", !anyServed, regionServers.countByID},
 		{"servers with the names of nodes", false, regionServers.countByName},
 		{"servers of the project", false, func(r regionServers, _ []Node) int { return len(r.servers) }},
 	} {
