@@ -17,27 +17,33 @@ import (
 
 // The hops of a node.
 const (
-	hopKubelet   = "kubelet"
-	hopServer    = "server"
-	hopAddresses = "addresses"
-	hopPort      = "port"
-	hopRoute     = "route"
-	hopPairs     = "address pairs"
-	hopNetwork   = "NetworkUnavailable"
-	hopQuota     = "quota"
+	hopKubelet      = "kubelet"
+	hopServer       = "server"
+	hopAddresses    = "addresses"
+	hopPort         = "port"
+	hopRoute        = "route"
+	hopPairs        = "address pairs"
+	hopNetwork      = "NetworkUnavailable"
+	hopPodAddresses = "pod addresses"
+	hopQuota        = "quota"
 )
 
 const restartKubelet = "# on the node: systemctl restart kubelet"
 
 // chain checks every hop. It is a pure function.
-func (f *nodeFacts) chain(controller Hop) *Chain {
+func (f *nodeFacts) chain(controller Hop, strayPods []string) *Chain {
 	if f.foreign() {
 		return newChain(KindNode, f.node.Name, f.kubeletHop(), f.serverHop())
 	}
 	cidrs := podCIDRs(f.node)
-	return newChain(KindNode, f.node.Name,
+	hops := []Hop{
 		f.kubeletHop(), f.serverHop(), f.addressesHop(), f.portHop(), f.forwarding(), f.routeHop(cidrs), f.pairsHop(cidrs),
-		f.exchange(), f.networkHop(), f.quotaHop(), controller)
+		f.exchange(), f.networkHop(), f.quotaHop(), controller,
+	}
+	if len(strayPods) > 0 {
+		hops = append(hops, f.podAddressesHop(strayPods))
+	}
+	return newChain(KindNode, f.node.Name, hops...)
 }
 
 // foreign reports whether the node is a machine of another cloud or region.
@@ -264,7 +270,7 @@ func (f *nodeFacts) networkHop() Hop {
 	if c.Status != v1.ConditionTrue {
 		return ok(hopNetwork, "no: "+evidence)
 	}
-	if !f.config.Route.Present && c.Reason != "NoRouteCreated" || f.configAssumed {
+	if c.Reason != "NoRouteCreated" || f.configAssumed {
 		return affected(hopNetwork, "yes: "+evidence, "The node's network is not set up: "+cmp.Or(c.Message, evidence), text.Commandf("kubectl describe node %s", f.node.Name))
 	}
 	if !f.config.Route.Present {

@@ -25,6 +25,7 @@ type nodeFacts struct {
 	configAssumed bool
 	controller    program
 	node          *v1.Node
+	allNodes      []v1.Node
 	warnings      result[[]v1.Event]
 	// servers are the node's: one, none, or several of its name.
 	servers result[[]instances.Server]
@@ -57,14 +58,19 @@ func (r *Reader) Node(ctx context.Context, name string) (*Chain, error) {
 func (s *snapshot) nodeChain(ctx context.Context, node *v1.Node) *Chain {
 	var f *nodeFacts
 	var controller Hop
-	together(func() { f = s.node(ctx, node, false) }, func() { controller = s.controllerHop(ctx) })
-	return f.chain(controller)
+	var strays []string
+	together(
+		func() { f = s.node(ctx, node, false) },
+		func() { controller = s.controllerHop(ctx) },
+		func() { strays = s.strayPods(ctx, node) },
+	)
+	return f.chain(controller, strays)
 }
 
 // node reads the facts of a node. many: so it does for other nodes.
 func (s *snapshot) node(ctx context.Context, node *v1.Node, many bool) *nodeFacts {
 	return once(context.WithoutCancel(ctx), s, "node "+node.Name, func(context.Context) (*nodeFacts, error) { // its reads end with ctx, and then it does
-		f := &nodeFacts{config: s.Config, configAssumed: s.ConfigAssumed, controller: s.controller(), node: node}
+		f := &nodeFacts{config: s.Config, configAssumed: s.ConfigAssumed, controller: s.controller(), node: node, allNodes: s.nodes(ctx).value}
 		f.machine, f.forwarding, f.exchange = sync.OnceValue(f.machineHop), sync.OnceValue(f.routerHop), sync.OnceValue(f.groupsHop)
 		together(
 			func() { f.network = s.network(ctx) },

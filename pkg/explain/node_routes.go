@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	v1 "k8s.io/api/core/v1"
+
 	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/internal/text"
@@ -20,14 +22,20 @@ const defaultRouteLimit = 30
 // routed reports whether the packets for pods cross a router.
 func (f *nodeFacts) routed() bool { return f.config.Route.Present && !f.config.Route.AddressPairsOnly }
 
-// router returns the one that has a route for the node's pods, else the first one, or nil.
+// router returns the one that has a route for the node's pods, else for those of another node, else the first, or nil.
 func (f *nodeFacts) router() *neutron.RouterState {
-	for _, r := range f.routers.value {
-		if slices.ContainsFunc(r.Routes, func(route neutron.Route) bool { return slices.Contains(podCIDRs(f.node), prefixOf(route.Destination)) }) {
-			return r
+	if len(f.routers.value) < 2 {
+		return cmp.Or(f.routers.value...)
+	}
+	for _, node := range append([]*v1.Node{f.node}, Pointers(f.allNodes)...) {
+		cidrs := podCIDRs(node)
+		for _, r := range f.routers.value {
+			if slices.ContainsFunc(r.Routes, func(route neutron.Route) bool { return slices.Contains(cidrs, prefixOf(route.Destination)) }) {
+				return r
+			}
 		}
 	}
-	return cmp.Or(f.routers.value...)
+	return f.routers.value[0]
 }
 
 // owns reports whether the node or a port of its server has the address.
@@ -184,10 +192,14 @@ func (f *nodeFacts) cidrOf(target netip.Prefix) netip.Prefix {
 
 func (f *nodeFacts) routeTo(target netip.Prefix) Hop {
 	r, cidr := f.router(), f.cidrOf(target)
+	external := f.externalOverlap(cidr)
 	if !f.hasRoute(cidr) {
+		if external.Faulty() {
+			return external
+		}
 		return f.missingRoute(cidr)
 	}
-	hops := []Hop{ok(hopRoute, cidr.String()+" on "+routerName(r))}
+	hops := []Hop{ok(hopRoute, cidr.String()+" on "+routerName(r), f.outsideNote(cidr)), external.asAside()}
 	for _, route := range r.Routes {
 		switch to := prefixOf(route.Destination); {
 		case !within(to, cidr) || !to.Overlaps(target) || f.owns(route.NextHop):
@@ -247,7 +259,7 @@ func (f *nodeFacts) missingRoute(cidr netip.Prefix) Hop {
 	if f.full() || f.uninitialized() || f.server() == nil && f.servers.err == nil || f.detached(cidr) != "" {
 		return affected(hopRoute, evidence, "")
 	}
-	if len(f.clusterCIDRs) > 0 && !slices.ContainsFunc(f.clusterCIDRs, func(all netip.Prefix) bool { return within(cidr, all) }) {
+	if f.outsideClusterCIDRs(cidr) && !f.likeRoutedCIDR(cidr) {
 		return broken(hopRoute, evidence, "The node's pod CIDR is outside the controller manager's --cluster-cidr, so it gets no route.",
 			"# give it the --cluster-cidr of kube-controller-manager", f.controller.pods())
 	}
@@ -285,6 +297,8 @@ func (f *nodeFacts) pairsHop(targets []netip.Prefix) Hop {
 	for _, target := range targets {
 		port, cidr := f.blockingPort(target), f.cidrOf(target).String()
 		switch {
+		case port == nil && !f.routed(): // else the hop of the route has the note
+			hops = append(hops, ok(hopPairs, cidr+" allowed", f.outsideNote(f.cidrOf(target))))
 		case port == nil:
 			hops = append(hops, ok(hopPairs, cidr+" allowed"))
 		case f.uninitialized() || latestMessage(f.warnings.value, "AddressPairLimitReached") != "":

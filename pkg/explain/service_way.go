@@ -110,7 +110,7 @@ func (w *way) to(host *nodeFacts, pod netip.Prefix, port int) Hop {
 	case host.owns(pod.Addr().String()): // it is in the node's network
 		routed = true
 	case w.config.Route.Present:
-		add(unchecked(hopWay, "the address of a pod is not in the pod CIDR of its node"))
+		add(unchecked(hopWay, "the address of a pod is not in the pod CIDR of its node: see underlay explain node "+host.node.Name))
 	case host.configAssumed:
 		add(unchecked(hopWay, "cloud.conf could not be read"))
 	}

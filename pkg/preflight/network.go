@@ -163,6 +163,11 @@ func (p *project) podRoutes() Result {
 			return result(Fails, fmt.Sprintf("%s overlaps the router's subnet %s", cidr, i.CIDR), "# choose another --cluster-cidr")
 		}
 	}
+	for _, external := range p.externalRanges(r) {
+		if cidr := p.overlap(external); cidr.IsValid() {
+			return result(Fails, fmt.Sprintf("%s overlaps %s of the router's external network, where a node gets no route", cidr, external), "# choose another --cluster-cidr")
+		}
+	}
 	limit, known := defaultRouteLimit, "Neutron's default limit"
 	if quota, has := p.networkQuotas.value["router_route"]; has {
 		limit, known = quota.Limit, "the quota"
@@ -181,11 +186,11 @@ func (p *project) podRoutes() Result {
 		return result(Warning, fmt.Sprintf("the router already has %s for the cluster CIDR", step.Count(taken, "route")),
 			"# unless they are this cluster's, choose another --cluster-cidr", text.Commandf("openstack router show -c routes %s", r.ID))
 	case limit < 0:
-		return result(OK, "the router's routes have no limit")
+		return result(OK, "the router's routes have no limit"+p.outsideNote(r))
 	case room <= 0:
 		return result(Warning, fmt.Sprintf("the router has %s, and %s is %d", step.Count(len(r.Routes), "route"), known, limit), raise)
 	}
-	return result(OK, fmt.Sprintf("room for %s, at %s of %d routes", step.Count(room, "node"), known, limit))
+	return result(OK, fmt.Sprintf("room for %s, at %s of %d routes", step.Count(room, "node"), known, limit)+p.outsideNote(r))
 }
 
 // overlap returns the cluster CIDR that overlaps a CIDR. It is not valid if none does.

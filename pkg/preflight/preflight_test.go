@@ -32,6 +32,12 @@ func (p *project) secondRouter(gateway string) {
 	p.Subnet = other.SubnetIDs[0]
 }
 
+func (p *project) routeToNode(podCIDR string) {
+	node := p.Boot("node")
+	p.SetAddressPairs(node.PortIDs[0], simulator.AddressPairState{IPAddress: podCIDR})
+	p.SetRoutes(p.RouterID, []simulator.RouteState{{Destination: podCIDR, NextHop: node.Addresses[0]}})
+}
+
 // Each key is the beginning of the result that the change causes.
 var changes = map[string]func(p *project){
 	"pod routes ok room for 30 nodes":       func(*project) {},
@@ -63,6 +69,17 @@ var changes = map[string]func(p *project){
 	},
 	"load balancers unknown no answer": func(p *project) {
 		p.AddFault(simulator.Fault{Match: "GET /v2/lbaas/*", Kind: simulator.Hang})
+	},
+	"pod routes fails 203.0.0.0/16 overlaps 203.0.113.0/24 of the router's external": func(p *project) {
+		p.ClusterCIDRs[0] = netip.MustParsePrefix("203.0.0.0/16")
+	},
+	"pod routes ok room for 29 nodes, at Neutron's default limit of 30 routes; the router has 1 route to servers outside": func(p *project) {
+		p.routeToNode("10.42.0.0/24")
+	},
+	"router ok router, on": func(p *project) {
+		p.routeToNode("10.244.0.0/24")
+		p.secondRouter(p.External.ID)
+		p.Subnet = ""
 	},
 	"pod routes warning the router already": func(p *project) {
 		p.SetRoutes(p.RouterID, []simulator.RouteState{{Destination: "10.244.1.0/24", NextHop: "10.0.0.9"}})

@@ -167,7 +167,7 @@ func (p *project) readRouters(ctx context.Context, client *openstack.Client) (al
 	if len(all) == 0 {
 		p.foreignRouter = routes.DescribeForeignRouter(ctx, client, named, subnets)
 	}
-	return all, nil
+	return p.narrowToUsed(all), nil
 }
 
 // chosenSubnet returns the name or ID of the nodes' subnet, or "".

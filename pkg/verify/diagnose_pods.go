@@ -143,7 +143,7 @@ func (d *diagnosis) lostOnTheWayIn(c culprit, routed bool) Finding {
 	n, p := c.node, c.paths[0]
 	switch port, _ := d.port(n, p.ipv6()); {
 	case !routed:
-		return pluginCause(n)
+		return d.pluginCause(n)
 	case port == nil:
 		return Finding{Reason: DroppedOnTheWay,
 			Cause: "Requests to the node's pods are lost, and the cloud's side could not be read. Most often no security group rule admits the cluster CIDR by prefix: " +
@@ -156,7 +156,16 @@ func (d *diagnosis) lostOnTheWayIn(c culprit, routed bool) Finding {
 	}
 }
 
-func pluginCause(n *node) Finding {
+func (d *diagnosis) pluginCause(n *node) Finding {
+	for _, address := range n.server {
+		if d.routesOff || n.Spec.PodCIDR == "" || n.podCIDR(address).IsValid() {
+			continue
+		}
+		return Finding{Reason: DroppedOnTheWay,
+			Cause: "The node's pods have addresses outside its pod CIDR, which routes and address pairs do not carry. Without a tunnel, Cilium needs " +
+				"ipam.mode=kubernetes and Calico the IPAM HostLocal. With the CNI template, the node still has the configuration of an earlier pod CIDR.",
+			Fix: []text.Command{text.Commandf("underlay explain node %s", n.Name)}}
+	}
 	return Finding{Reason: DroppedOnTheWay,
 		Cause: "No route of the router is known for these pods, so the network plugin has to carry their packets. Its agent on the node does not work, " +
 			"the security groups do not admit its tunnel, or port security drops the pods' addresses.",
@@ -169,7 +178,7 @@ func (d *diagnosis) lostOnTheWayOut(c culprit, routed bool) Finding {
 	port, _ := d.port(n, c.paths[0].ipv6())
 	switch {
 	case !routed:
-		return pluginCause(n)
+		return d.pluginCause(n)
 	case c.side == confined:
 		return Finding{Reason: DroppedOnTheWay, Fix: []text.Command{"openstack security group rule list --egress --long", firewall},
 			Cause: "The egress rules of the node's security groups, or a firewall on the node, do not let its pods open connections."}

@@ -250,6 +250,14 @@ func TestDiagnose(t *testing.T) {
 	}
 }
 
+func TestDiagnose_PodsOutsidePodCIDR(t *testing.T) {
+	seen := (&network{noRoute: []int{1}}).observe(3)
+	seen.nodes[1].Spec.PodCIDR = "172.30.0.0/24"
+	if got := fmt.Sprint(diagnose(seen, rightFacts(3))); !strings.Contains(got, "ipam.mode=kubernetes") {
+		t.Errorf("got %s, want the plugin's IPAM as the cause", got)
+	}
+}
+
 // One fault, or two in a larger cluster: exactly the nodes at fault are named, each with its kind of fault.
 func TestBlame_NamesTheCulprits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

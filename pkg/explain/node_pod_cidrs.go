@@ -1,0 +1,100 @@
+package explain
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/lists"
+	"underlay/internal/neutron"
+	"underlay/internal/podcidr"
+	"underlay/internal/text"
+)
+
+// outsideClusterCIDRs is false if --cluster-cidr is not known.
+func (f *nodeFacts) outsideClusterCIDRs(cidr netip.Prefix) bool {
+	return len(f.clusterCIDRs) > 0 && !slices.ContainsFunc(f.clusterCIDRs, func(all netip.Prefix) bool { return within(cidr, all) })
+}
+
+// outsideNote is evidence for a pod CIDR that works although --cluster-cidr is wrong; else "".
+func (f *nodeFacts) outsideNote(cidr netip.Prefix) string {
+	if !f.outsideClusterCIDRs(cidr) {
+		return ""
+	}
+	return "it is outside the controller manager's --cluster-cidr, which should be that of kube-controller-manager"
+}
+
+// likeRoutedCIDR reports whether another node has a route for a pod CIDR of the same pool. The controller manager then
+// routes this one too, whatever --cluster-cidr says.
+func (f *nodeFacts) likeRoutedCIDR(cidr netip.Prefix) bool {
+	return slices.ContainsFunc(f.router().Routes, func(route neutron.Route) bool {
+		to := prefixOf(route.Destination)
+		hasCIDR := func(node *v1.Node) bool { return slices.Contains(podCIDRs(node), to) }
+		return to != cidr && podcidr.PoolOf(to) == podcidr.PoolOf(cidr) && first(f.allNodes, hasCIDR) != nil
+	})
+}
+
+// externalOverlap is broken for a pod CIDR with addresses of the router's external network.
+func (f *nodeFacts) externalOverlap(cidr netip.Prefix) Hop {
+	r := f.router()
+	var external []string
+	for i := range f.subnets.value {
+		if subnet := &f.subnets.value[i]; subnet.NetworkID == r.GatewayNetworkID {
+			external = append(external, subnet.CIDR)
+		}
+	}
+	for _, ip := range r.GatewayIPs {
+		external = append(external, ip.Address)
+	}
+	overlap := first(external, func(one *string) bool { return prefixOf(*one).Overlaps(cidr) })
+	if overlap == nil {
+		return ok(hopRoute)
+	}
+	return broken(hopRoute, cidr.String()+" overlaps "+*overlap+" of the external network",
+		"A route for this pod CIDR cuts everything behind the router off from hosts of its external network, so the controller manager writes none.",
+		"# give the cluster a CIDR outside the external network; until then, give the node another pod CIDR:",
+		text.Commandf("kubectl drain --ignore-daemonsets --delete-emptydir-data %s", f.node.Name), text.Commandf("kubectl delete node %s", f.node.Name),
+		"# on the node: rm -f /etc/cni/net.d/10-containerd-net.conflist", restartKubelet)
+}
+
+// strayPods describes the node's running pods whose addresses are outside its pod CIDRs. It finds none without pod
+// routes, or if pods cannot be listed.
+func (s *snapshot) strayPods(ctx context.Context, node *v1.Node) []string {
+	cidrs := podCIDRs(node)
+	if !s.Config.Route.Present || len(cidrs) == 0 {
+		return nil
+	}
+	q := query{what: "pods", narrow: metav1.ListOptions{FieldSelector: "spec.nodeName=" + node.Name}}
+	pods := list(ctx, s, q, func(ctx context.Context, namespace string, o metav1.ListOptions) (*v1.PodList, error) {
+		return s.Kubernetes.CoreV1().Pods(namespace).List(ctx, o)
+	}, func(l *v1.PodList) []v1.Pod { return l.Items })
+	var strays []string
+	for i := range pods.value {
+		pod := &pods.value[i]
+		if pod.Spec.NodeName != node.Name || pod.Spec.HostNetwork || pod.Status.Phase != v1.PodRunning {
+			continue
+		}
+		for _, ip := range pod.Status.PodIPs {
+			if !slices.ContainsFunc(cidrs, prefixOf(ip.IP).Overlaps) {
+				strays = append(strays, fmt.Sprintf("%s of pod %s/%s", ip.IP, pod.Namespace, pod.Name))
+			}
+		}
+	}
+	return strays
+}
+
+// podAddressesHop only warns, since a network plugin with a tunnel works with any addresses.
+func (f *nodeFacts) podAddressesHop(strays []string) Hop {
+	cidrs := strings.Join(lists.Map(podCIDRs(f.node), netip.Prefix.String), ", ")
+	return broken(hopPodAddresses, "outside "+cidrs+": "+joinTruncated(strays),
+		"Routes and address pairs carry only the node's pod CIDR, so other nodes reach these pods only through a tunnel. "+
+			"The network plugin hands out addresses by itself, or the node has the CNI configuration of an earlier pod CIDR.",
+		"# Cilium needs ipam.mode=kubernetes, Calico the IPAM HostLocal: docs/how-to/route-by-the-network-plugin.md",
+		"# with the CNI template: drain the node, remove /etc/cni/net.d/10-containerd-net.conflist, and reboot",
+		"# with a tunnel, pod routes are not needed: turn them off").asAside()
+}

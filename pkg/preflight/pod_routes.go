@@ -1,0 +1,69 @@
+package preflight
+
+import (
+	"net/netip"
+	"slices"
+
+	"underlay/internal/neutron"
+	"underlay/internal/step"
+	"underlay/pkg/routes"
+)
+
+// externalRanges returns the visible subnets of the router's external network, then its own addresses there, as CIDRs.
+func (p *project) externalRanges(r *router) []string {
+	var ranges []string
+	for i := range p.subnets.value {
+		if subnet := &p.subnets.value[i]; subnet.NetworkID == r.GatewayNetworkID {
+			ranges = append(ranges, subnet.CIDR)
+		}
+	}
+	for _, ip := range r.GatewayIPs {
+		if addr, err := netip.ParseAddr(ip.Address); err == nil {
+			ranges = append(ranges, netip.PrefixFrom(addr, addr.BitLen()).String())
+		}
+	}
+	return ranges
+}
+
+// workingRoutes counts the router's routes to servers whose ports allow the destination, as those of nodes do: inside
+// the cluster CIDRs, and outside.
+func (p *project) workingRoutes(r *router) (inside, outside int) {
+	for _, route := range r.Routes {
+		to, err := netip.ParsePrefix(route.Destination)
+		carries := func(port neutron.Port) bool {
+			allows := !port.PortSecurity || routes.CoveredBy(port.AddressPairs, to)
+			return port.OfServer() && allows && slices.Contains(port.Addresses(), route.NextHop)
+		}
+		switch {
+		case err != nil || to.Bits() == 0 || !slices.ContainsFunc(p.ports.value, carries):
+		case p.overlap(route.Destination).IsValid():
+			inside++
+		default:
+			outside++
+		}
+	}
+	return inside, outside
+}
+
+// narrowToUsed returns the only router with working routes in the cluster CIDRs, which the controller manager would
+// keep; else all.
+func (p *project) narrowToUsed(all []router) []router {
+	used := slices.DeleteFunc(slices.Clone(all), func(r router) bool {
+		inside, _ := p.workingRoutes(&r)
+		return inside == 0
+	})
+	if len(used) == 1 {
+		return used
+	}
+	return all
+}
+
+// outsideNote mentions routes that may show a wrong --cluster-cidr; "" without any. They may as well be another
+// cluster's, so they are no fault.
+func (p *project) outsideNote(r *router) string {
+	_, outside := p.workingRoutes(r)
+	if outside == 0 || len(p.ClusterCIDRs) == 0 {
+		return ""
+	}
+	return "; the router has " + step.Count(outside, "route") + " to servers outside --cluster-cidr: for nodes of this cluster, the routes stay and the flag is wrong"
+}
