@@ -1,6 +1,7 @@
 package cloudprovider
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -72,6 +73,8 @@ func runManager(t *testing.T, nodes, services int, test func(m *manager)) {
 type setup struct {
 	crowd  cloudtest.Crowd
 	config string
+	// flags default to routesOn.
+	flags RouteFlags
 }
 
 func (s setup) run(t *testing.T, nodes, services int, test func(m *manager)) {
@@ -107,7 +110,7 @@ func (m *manager) start() (stop func()) {
 	cfg := cloudtest.Config(t, m.cloud, "[Route]", m.setup.config)
 	client := cloudtest.Client(t, m.cloud, openstack.New, openstack.Options{})
 	p, err := New(cfg, client, m.api, record.NewFakeRecorder(100000), Options{
-		Routes: routesOn, ClusterName: "kubernetes", DeletionBrake: 25, MonitorPeriod: 5 * time.Second,
+		Routes: cmp.Or(m.setup.flags, routesOn), ClusterName: "kubernetes", DeletionBrake: 25, MonitorPeriod: 5 * time.Second,
 	})
 	if err != nil {
 		t.Fatal(err)
