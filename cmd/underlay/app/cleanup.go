@@ -251,7 +251,8 @@ func (o *cleanupOptions) routerID() string { return cmp.Or(o.router, o.configure
 // note prints a remark, except in JSON output.
 func (o *cleanupOptions) note(out io.Writer, format string, args ...any) {
 	if o.output == "text" {
-		newPage(out).print(out, format, args...)
+		p := newPage(out)
+		p.print(out, format, args...)
 		line(out, "")
 	}
 }

@@ -1,12 +1,9 @@
 package app
 
 import (
-	"context"
-	"io"
 	"time"
 
 	"underlay/pkg/loadbalancer/leftovers"
-	"underlay/pkg/openstack/storage"
 )
 
 // clustersDocument is the list of a project's clusters, as cleanup and handover write it. Its keys are stable.
@@ -48,21 +45,4 @@ func newClustersDocument(clusters []leftovers.Cluster, volumes []volumeCount, un
 		document.LeftOut = listFailure(unread)
 	}
 	return document
-}
-
-func writeClusters(out io.Writer, clusters []leftovers.Cluster, volumes []volumeCount, unread error) error {
-	return writeIndented(out, newClustersDocument(clusters, volumes, unread))
-}
-
-// countVolumes returns the number of volumes for each cluster of the CSI driver.
-func countVolumes(ctx context.Context, store *storage.Client) ([]volumeCount, error) {
-	data, err := readData(ctx, store)
-	if err != nil {
-		return nil, err
-	}
-	var all []volumeCount
-	for _, c := range data.Clusters(nil) {
-		all = append(all, volumeCount{Cluster: c.Name, Volumes: len(c.Volumes)})
-	}
-	return all, nil
 }

@@ -43,13 +43,14 @@ func FindOwners(p Project, selector Selector, w Witness) Owners {
 	if selector == (Selector{}) {
 		return o
 	}
-	lives, names := Lives(p), append(newFinder(p, selector).clusterNames, selector.Name)
+	lives := Lives(p)
+	names := sets.New(newFinder(p, selector).clusterNames...).Insert(selector.Name)
 	var identified, named Life // of other clusters
 	for cluster, life := range lives {
 		switch {
 		case cluster.UID != "" && cluster.UID != selector.UID:
 			identified = identified.plus(life)
-		case cluster.UID == "" && !slices.Contains(names, cluster.Name):
+		case cluster.UID == "" && !names.Has(cluster.Name):
 			named = named.plus(life)
 		}
 	}
