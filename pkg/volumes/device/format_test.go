@@ -38,7 +38,12 @@ func (b bench) volume() device.Volume { return device.Volume{ID: volumeID, Encry
 
 func newBench(t *testing.T, bytes int64) bench {
 	t.Helper()
-	b := bench{Disk: disk.New(t, bytes), tools: device.NewTools()}
+	return benchOn(t, disk.New(t, bytes))
+}
+
+func benchOn(t *testing.T, d *disk.Disk) bench {
+	t.Helper()
+	b := bench{Disk: d, tools: device.NewTools()}
 	b.host = loopHost(t, b.Disk)
 	var err error
 	if b.found, err = b.host.Find(volumeID); err != nil {
@@ -118,13 +123,13 @@ func TestFormat_ExistingUntouched(t *testing.T) {
 	}
 }
 
-// TestFormat_Unreadable: the file behind the device is shorter than
-// the device, so that the kernel gives an input/output error for the rest. blkid
+// TestFormat_Unreadable: the kernel gives an input/output error for each read. blkid
 // answers to that as to an empty device, which must not count.
 func TestFormat_Unreadable(t *testing.T) {
 	disk.Need(t)
-	b := newBench(t, 512<<20)
-	b.Resize(t, 0)
+	d := disk.New(t, 512<<20)
+	d.MakeUnreadable(t)
+	b := benchOn(t, d)
 	err := b.format(t, "ext4")
 	if err == nil || errors.Is(err, device.ErrNotBlank) {
 		t.Errorf("got %v, want what could not be read", err)

@@ -292,6 +292,13 @@ func TestPublish_ReadOnlyResumes(t *testing.T) {
 	}
 }
 
+func (v *attachedVolume) makeUnreadable() {
+	v.disk.MakeUnreadable(v.T)
+	v.host.Links = v.TempDir()
+	v.disk.Link(v.T, v.host.Links, volumeID)
+	v.restart()
+}
+
 // TestStage_NeverFormats: copies that are empty, and devices with something on them.
 func TestStage_NeverFormats(t *testing.T) {
 	for name, tc := range map[string]struct {
@@ -307,7 +314,7 @@ func TestStage_NeverFormats(t *testing.T) {
 		"data":                   {prepare: func(w *attachedVolume) { w.disk.Write(w.T, 1<<20, []byte("mine")) }, part: "data at byte 1048576"},
 		"another filesystem":     {prepare: func(w *attachedVolume) { w.command("mkfs.ext4", "-q", w.disk.Path) }, kind: "btrfs", part: "has ext4 on it, but btrfs was requested"},
 		"a partition table":      {prepare: func(w *attachedVolume) { w.command("sh", "-c", "echo ',,L' | sfdisk -q "+w.disk.Path) }, part: "partitions"},
-		"an unreadable device":   {prepare: func(w *attachedVolume) { w.disk.Resize(w.T, 0) }, part: "input/output error"},
+		"an unreadable device":   {prepare: (*attachedVolume).makeUnreadable, part: "input/output error"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := attachVolume(t, small)
