@@ -157,7 +157,7 @@ func replacedWithoutSerial(t *testing.T, s *server) {
 	a.wantData("first")
 }
 
-// moved: the kernel has a disk that is gone, and lacks the new one.
+// moved: the new LUN lies behind a gap, where the kernel's own scan ends.
 func moved(t *testing.T, s *server) {
 	v := s.usedVolume(t, scsi, "ext4", 3)
 	v.release()

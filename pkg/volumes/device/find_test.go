@@ -197,7 +197,8 @@ func TestDiscover_SkipsATA(t *testing.T) {
 		sys := t.TempDir()
 		host := filepath.Join(sys, "class", "scsi_host", "host0")
 		files(t, host, map[string]string{"scan": "", "proc_name": driver + "\n"})
-		if err := (device.Host{Sys: sys}).Discover(); err != nil {
+		files(t, sys, map[string]string{"bus/scsi/devices/0:0:0:0/block/sda/dev": "8:0"}) // it reports no LUNs
+		if err := (device.Host{Sys: sys, Dev: sys}).Discover(); err != nil {
 			t.Error(err)
 		}
 		if got, err := os.ReadFile(filepath.Join(host, "scan")); err != nil || string(got) != want {

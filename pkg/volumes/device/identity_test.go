@@ -60,3 +60,18 @@ func TestFind_SilentSCSIDisk(t *testing.T) {
 		t.Errorf("got %v, want %v", err, device.ErrAbsent)
 	}
 }
+
+func TestConfirm_BySerial(t *testing.T) {
+	h := device.Host{Sys: t.TempDir(), Dev: t.TempDir()}
+	files(t, h.Sys, map[string]string{
+		"block/same/device/vpd_pg80":            page80(volumeID),
+		"block/other/device/vpd_pg80":           page80("other"),
+		"block/silent/device/vpd_pg80":          page80(volumeID),
+		"block/silent/device/rescan/unwritable": "",
+	})
+	for name, want := range map[string]error{"same": nil, "nameless": nil, "other": device.ErrConflict, "silent": device.ErrSilent} {
+		if err := h.Confirm(device.Disk{Name: name}, volumeID); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", name, err, want)
+		}
+	}
+}

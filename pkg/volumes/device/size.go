@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 )
 
 // Size returns the size of a device in bytes, as the kernel sees it now.
@@ -41,25 +40,6 @@ func sizeOf(f *os.File) (int64, error) {
 func (h Host) Rescan(d Disk) error {
 	return writeSysfs(filepath.Join(h.block(d.Name), "device", "rescan"), "1")
 }
-
-// Discover makes the SCSI hosts look for new devices. It leaves out those for SATA and IDE: no volume is
-// plugged in there, and a scan resets their links.
-func (h Host) Discover() error {
-	hosts, err := filepath.Glob(filepath.Join(h.Sys, "class", "scsi_host", "*", "scan"))
-	if err != nil {
-		return fmt.Errorf("list the SCSI hosts: %w", err)
-	}
-	var errs []error
-	for _, host := range hosts {
-		if !ataDriver.MatchString(attribute(filepath.Dir(host), "proc_name")) {
-			errs = append(errs, writeSysfs(host, "- - -"))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// ataDriver matches the drivers of libata, such as ahci (q35) and ata_piix (i440fx).
-var ataDriver = regexp.MustCompile(`^(ahci|[ps]?ata_)`)
 
 // writeSysfs writes to a file of sysfs if it exists.
 func writeSysfs(path, text string) error {
