@@ -15,8 +15,9 @@ import (
 	"time"
 )
 
-// patience bounds one step of a guest. Emulation on a busy machine is a hundred times slower than a server.
-const patience = 15 * time.Minute
+// patience bounds one step of a guest. The longest test of a package takes three minutes there, and ten times
+// as long beside other labs.
+const patience = 45 * time.Minute
 
 // guest is a running QEMU. It is not safe for concurrent use.
 type guest struct {
