@@ -243,6 +243,13 @@ func (s *Service) DeleteSnapshot(ctx context.Context, r *csi.DeleteSnapshotReque
 	if c.group != "" {
 		return nil, invalidArgument("snapshot %s is part of the group snapshot %s and can only be deleted with it", c.id, c.group)
 	}
+	kept, err := s.keepsCopiesOf(ctx, p, c.volumeID)
+	if err != nil {
+		return nil, err
+	}
+	if kept {
+		return &csi.DeleteSnapshotResponse{}, nil
+	}
 	op := operation{"delete " + c.id, eventSnapshotNotDeleted, copySubject(c.name, c.metadata)}
 	if err := s.report(ctx, op, p.deleteWithSource(ctx, c)); err != nil {
 		return nil, err

@@ -1,0 +1,25 @@
+package controller
+
+import (
+	"context"
+
+	"k8s.io/klog/v2"
+)
+
+// keepsCopiesOf reports whether a volume was handed over to another cluster. Its snapshots and backups are then kept
+// with it: deleting the old namespace must not take them. Without access to Kubernetes, as in underlay cleanup, the
+// caller has decided that.
+func (s *Service) keepsCopiesOf(ctx context.Context, p *project, volumeID string) (bool, error) {
+	if volumeID == "" || s.options.PersistentVolumes == nil {
+		return false, nil
+	}
+	v, err := p.volume(ctx, volumeID)
+	if err != nil {
+		return false, readError(ctx, "read volume "+volumeID, err)
+	}
+	gone, err := s.handedOver(ctx, v)
+	if gone {
+		klog.FromContext(ctx).Info("The volume was handed over to another cluster, so its snapshot or backup is not deleted", "volume", volumeID)
+	}
+	return gone, err
+}
