@@ -3,9 +3,9 @@ package podcidr
 
 import "net/netip"
 
-// allocatorBits is how much shorter than its pod CIDRs a cluster CIDR is taken to be at most: 65,536 nodes, or a /8 cut
-// into /24s.
-const allocatorBits = 16
+// allocatorBits is how much shorter than its pod CIDRs a cluster CIDR is taken to be at most: 4,096 nodes, or a /12 cut
+// into /24s. A wider guess would route other private ranges to a node.
+const allocatorBits = 12
 
 // Pool is equal for pod CIDRs that may have been cut from one cluster CIDR: of one size, and near each other.
 type Pool struct {
