@@ -256,11 +256,7 @@ func (r *reconcile) recordState(seen *observation, failure error) {
 		return
 	}
 	r.records.put(r.record, summary{service: r.service, balancerID: b.ID, certificates: served})
-	if b.Provisioning == tree.Failed && (len(r.done) == 0 || seen.kept != nil) {
-		r.recordRepair(seen, nil)
-	} else if b.Provisioning == tree.Active && !r.partsFailed {
-		r.repairs.Healthy(&r.memory, slices.ContainsFunc(r.done, step.Is[plan.CreateLoadBalancer]))
-	}
+	r.recordProvisioning(seen, b)
 	r.recordLostAddress(seen, b)
 	renewed := slices.ContainsFunc(r.done, func(s step.Step) bool {
 		return !step.Is[plan.CreateLoadBalancer](s) && slices.ContainsFunc(served, func(c tree.Certificate) bool {
@@ -282,6 +278,15 @@ func (r *reconcile) recordState(seen *observation, failure error) {
 		r.recordHealth(b)
 	}
 	r.recordExpiries(served)
+}
+
+// recordProvisioning reports a load balancer that stays in ERROR, or notes that it needs no repair.
+func (r *reconcile) recordProvisioning(seen *observation, b *tree.Balancer) {
+	if b.Provisioning == tree.Failed && (len(r.done) == 0 || seen.kept != nil) {
+		r.recordRepair(seen, nil)
+	} else if b.Provisioning == tree.Active && !r.partsFailed {
+		r.repairs.Healthy(&r.memory, slices.ContainsFunc(r.done, step.Is[plan.CreateLoadBalancer]))
+	}
 }
 
 // recordLostAddress records an event if an internal load balancer was recreated without its address.
