@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"k8s.io/klog/v2"
 )
 
 // ExternalAPI is an optional part of Cloud. Without it, only the router's own addresses show its external network.
@@ -38,7 +40,8 @@ func (n externalNetwork) hasGatewayOn(subnetID string) bool {
 }
 
 // readExternal returns the router's external network: with one call if the gateway has changed, or after
-// attachmentCacheTTL. Called with observeMu held.
+// attachmentCacheTTL. If only that renewal fails, the known ranges hold for another period. Called with
+// observeMu held.
 func (c *Controller) readExternal(ctx context.Context, router Router) (externalNetwork, error) {
 	unchanged := c.external.id == router.GatewayNetworkID && slices.Equal(c.external.gateway, router.GatewayIPs)
 	if unchanged && time.Since(c.external.at) < attachmentCacheTTL {
@@ -47,6 +50,11 @@ func (c *Controller) readExternal(ctx context.Context, router Router) (externalN
 	network := externalNetwork{id: router.GatewayNetworkID, gateway: router.GatewayIPs, at: time.Now()}
 	if api, can := c.routers.(ExternalAPI); can && network.id != "" {
 		cidrs, err := api.NetworkCIDRs(ctx, network.id)
+		if err != nil && unchanged {
+			klog.FromContext(ctx).Info("The last known external subnets are used", "router", router.ID, "reason", err)
+			c.external.at = network.at
+			return c.external, nil
+		}
 		if err != nil && !isPermanent(err) {
 			return externalNetwork{}, fmt.Errorf("read the external subnets of router %s: %w", router.ID, err)
 		}
