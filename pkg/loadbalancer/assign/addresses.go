@@ -35,6 +35,7 @@ func (a *assigner) grantAddresses() {
 			a.grantFloatingIP(f)
 		}
 	}
+	a.spareReplaced()
 	slices.SortFunc(g.FloatingIPs, func(x, y tree.FloatingIP) int { return strings.Compare(x.ID, y.ID) })
 	if g.Lost = a.lost(ports); !g.Lost {
 		g.Shown = a.claim.Shown

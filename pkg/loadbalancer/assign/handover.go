@@ -22,6 +22,20 @@ func (a *assigner) followHandover() {
 	}
 }
 
+// spareReplaced keeps the floating IPs that an arriving load balancer replaces. The handover has marked them as kept,
+// but the list of floating IPs may be older than that mark.
+func (a *assigner) spareReplaced() {
+	g := &a.grant
+	if g.Balancer == nil || !a.Cluster.Awaits(g.Balancer.Tags) {
+		return
+	}
+	for _, f := range g.FloatingIPs {
+		if !g.Balancer.Behind(f) {
+			g.Spared = append(g.Spared, f.ID)
+		}
+	}
+}
+
 // giveUp decides about a Service that names a load balancer which this cluster has handed over. Until the Service is
 // deleted nothing is changed for it: its security group and its certificates serve until the other cluster has
 // replaced them.

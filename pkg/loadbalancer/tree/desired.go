@@ -103,7 +103,7 @@ type Actual struct {
 	FloatingIPs []FloatingIP
 	// Inherited is the id of one among them whose description is yet to be written; "" for none.
 	Inherited string
-	// Spared are the ids of those that other Services ask for or show, and that are therefore not released.
+	// Spared are the ids of those that are not released: other Services ask for or show them, or a handover replaces them.
 	Spared []string
 	// SecurityGroups are the groups of this Service: usually one.
 	SecurityGroups []SecurityGroup
