@@ -42,6 +42,14 @@ var networkCases = []contractCase{
 		c.call(t, http.MethodDelete, "network", "/v2.0/networks/"+id, nil).want(t, http.StatusNoContent)
 		c.call(t, http.MethodGet, "network", "/v2.0/networks/"+id, nil).want(t, http.StatusNotFound, "NetworkNotFound")
 	}},
+	{"network/several by id, without those that do not exist", func(t *testing.T, c *cloud) {
+		name := "contract-" + unique()
+		query := "id=" + c.make(t, "network", obj{"name": name}) + "&id=" + c.external(t) + "&id=" + nobody
+		a := c.call(t, http.MethodGet, "network", "/v2.0/networks?fields=id&fields=name&"+query, nil).want(t, http.StatusOK)
+		if got := a.texts("networks", "name"); len(got) != 2 || !slices.Contains(got, name) {
+			t.Errorf("got %q, want %s and the external network", got, name)
+		}
+	}},
 	{"network/one with ports in use stays: 409 NetworkInUse", func(t *testing.T, c *cloud) {
 		l := c.lan(t)
 		c.make(t, "port", obj{"network_id": l.network})

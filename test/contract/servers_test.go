@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+	"time"
 )
 
 var serverCases = []contractCase{
@@ -27,6 +28,13 @@ var serverCases = []contractCase{
 			if got := len(a.list("servers")); got != want {
 				t.Errorf("%s: got %d servers, want %d", filter, got, want)
 			}
+		}
+	}},
+	{"servers/the list has the time of creation, with a zone", func(t *testing.T, c *cloud) {
+		_, name, _ := c.sharedServer(t)
+		a := c.call(t, http.MethodGet, "compute", "/servers/detail?name="+name, nil).want(t, http.StatusOK)
+		if _, err := time.Parse(time.RFC3339, a.text("servers.0.created")); err != nil {
+			t.Error(err)
 		}
 	}},
 	{"servers/filters that cannot be are 400", func(t *testing.T, c *cloud) {

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 )
 
 var shapeCases = []contractCase{
@@ -21,6 +22,17 @@ var shapeCases = []contractCase{
 		p := c.created(t, "port", obj{"network_id": c.lan(t).network})
 		for _, name := range []string{"id", "network_id", "status", "project_id", "tenant_id", "revision_number", "created_at", "tags"} {
 			c.updatePort(t, p.text("port.id"), obj{name: p.at("port." + name)}).want(t, http.StatusBadRequest, "HTTPBadRequest")
+		}
+	}},
+	{"neutron/lists have the time of creation, with a zone", func(t *testing.T, c *cloud) {
+		for key, path := range map[string]string{
+			"security_groups": "/v2.0/security-groups?id=" + c.createdGroup(t).text("security_group.id"),
+			"floatingips":     "/v2.0/floatingips?id=" + c.make(t, "floatingip", obj{"floating_network_id": c.external(t)}),
+		} {
+			a := c.call(t, http.MethodGet, "network", path+"&fields=id&fields=created_at", nil).want(t, http.StatusOK)
+			if _, err := time.Parse(time.RFC3339, a.text(key+".0.created_at")); err != nil {
+				t.Errorf("%s: %v", key, err)
+			}
 		}
 	}},
 	{"neutron/booleans are read from text and numbers too", func(t *testing.T, c *cloud) {

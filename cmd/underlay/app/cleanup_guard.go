@@ -137,7 +137,8 @@ func (o *cleanupOptions) checkOtherCluster(out io.Writer, uid string) error {
 // CIDR may be shared with another cluster.
 func (o *cleanupOptions) onlyByIdentity() bool {
 	byVolumeName := o.deleteVolumes && o.volumeCluster != "" && o.volumeCluster != o.clusterID
-	return o.clusterID != "" && !o.byName && len(o.ranges) == 0 && !byVolumeName
+	byNameOrCIDR := o.byName || byVolumeName || len(o.ranges) > 0
+	return o.clusterID != "" && !byNameOrCIDR
 }
 
 // checkUnknownCluster decides about a cluster whose ID could not be read.
