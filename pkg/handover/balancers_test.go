@@ -346,7 +346,8 @@ func TestBalancer_ChangedAfterThePlan(t *testing.T) {
 
 // An earlier release gives its Service another load balancer.
 func TestBalancer_ReplacedInTheOldCluster(t *testing.T) {
-	for _, writes := range []int{2, 3} { // before and after the load balancer changes its cluster
+	// Before and after the load balancer changes its cluster; repeated, because IDs come in either order.
+	for _, writes := range slices.Repeat([]int{2, 3}, 6) {
 		withWeb(t, "green", func(w *fixture, address string) {
 			w.next.serve("web", 80)
 			w.run(command{from: w.old, killAfter: writes})

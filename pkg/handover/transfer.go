@@ -155,7 +155,8 @@ func (p *planner) chooseTags(t *transfer) {
 func (c *Clients) preview(ctx context.Context, transfers []*transfer) (map[string]loadbalancer.Preview, error) {
 	after := afterwards{Cloud: c.Cloud, balancers: map[string]*transfer{}}
 	for _, t := range transfers {
-		if !t.arrived && t.creator() != "" && t.Tags != nil {
+		movable := t.creator() != "" && t.Tags != nil
+		if movable && !t.arrived && !t.replaces(transfers) {
 			after.balancers[t.ID] = t
 		}
 	}
