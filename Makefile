@@ -10,6 +10,7 @@ REGISTRY ?= registry.example.org/underlay
 IMAGE    ?= $(REGISTRY)/openstack-cloud-controller-manager:$(VERSION)
 DRIVER_IMAGE ?= $(REGISTRY)/cinder-csi-plugin:$(VERSION)
 BIN      := bin
+
 PREFIX   ?= /usr/local
 INTO      = $(DESTDIR)$(PREFIX:~/%=$(HOME)/%)
 INSTALLED   := underlay openstack-cloud-controller-manager cinder-csi-plugin
@@ -21,70 +22,56 @@ COMPLETIONS := bash:bash-completion/completions/underlay zsh:zsh/site-functions/
 VARIANT            := -tags=grpcnotrace -gcflags=all=-dwarf=false
 export CGO_ENABLED ?= 0
 export GOFLAGS     := $(filter-out $(VARIANT),$(GOFLAGS)) $(VARIANT)
-# The compiler and the linker are faster when they collect garbage only near a limit. Tests do not inherit that.
-GO      := env GOGC=off GOMEMLIMIT=768MiB go
-flags    = -vet=off -timeout 40m -exec 'env -u GOMEMLIMIT GOGC=$(1)'
-SUMMARY := $(GO) tool -modfile=hack/tools/go.mod gotestsum --format=pkgname --format-hide-empty-pkg
-# TEST prints a line for each package. LAB prints all that its tests see.
-TEST    := $(SUMMARY) -- $(call flags,100) -count=1
-LAB     := $(GO) test $(call flags,100) -count=1 -v
-NO_CLOUD := env $(foreach name,$(filter OS_% UNDERLAY_OPENSTACK%,$(.VARIABLES)),-u $(name))
-TESTBED  = go run ./test/internal/cmd/testbed $(OPENSTACK_FLAGS)
 
-# UNIT are the packages that no lab runs. CONCURRENT are those that import sync; RACED those of them that are quick.
-UNIT       = $(shell go list ./... | grep -vE '^underlay/test/(conformance|contract|e2e|guests|install|nodes|openstack|internal/helm|internal/cmd/nodesctl)')
-importing  = $(shell go list -f '{{.ImportPath}} {{join .$(1) " "}} {{join .$(2) " "}} ' ./cmd/... ./internal/... ./pkg/... ./sandbox/openstack/... | grep -E ' ($(3)) ' | cut -d' ' -f1)
-# The tests of handover provoke a data race within the framework's service controller.
+# The compiler and the linker are faster when they collect garbage only near a limit. Tests get the GOGC of the argument.
+GO         := env GOGC=off GOMEMLIMIT=768MiB go
+test_flags  = -vet=off -timeout 40m -exec 'env -u GOMEMLIMIT GOGC=$(1)'
+
+# TEST prints a line for each package. LAB prints all that its tests see.
+SUMMARY := $(GO) tool -modfile=hack/tools/go.mod gotestsum --format=pkgname --format-hide-empty-pkg
+TEST    := $(SUMMARY) -- $(call test_flags,100) -count=1
+LAB     := $(GO) test $(call test_flags,100) -count=1 -v
+
+# NO_CLOUD hides the shell's cloud from a command. The others start a real OpenStack for a command, unless one is up.
+NO_CLOUD     := env $(foreach name,$(filter OS_% UNDERLAY_OPENSTACK%,$(.VARIABLES)),-u $(name))
+TESTBED       = go run ./test/internal/cmd/testbed $(OPENSTACK_FLAGS)
+WITH_OVN      = $(if $(UNDERLAY_OPENSTACK_NAMESPACES),,$(TESTBED) -with ovn,octavia run)
+WITH_L3AGENT  = $(if $(UNDERLAY_OPENSTACK_HOSTS),,$(TESTBED) -with l3agent run)
+WITH_AMPHORAE = $(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(TESTBED) -with ovn,octavia,barbican,amphora run)
+
+# UNIT are the packages that no lab runs.
+UNIT = $(shell go list ./... | grep -vE '^underlay/test/(conformance|contract|e2e|guests|install|nodes|openstack|internal/helm|internal/cmd/nodesctl)')
+
+# importing lists the packages in whose fields $(1) or $(2) of `go list` an import matches $(3).
+importing = $(shell go list -f '{{.ImportPath}} {{join .$(1) " "}} {{join .$(2) " "}} ' \
+	./cmd/... ./internal/... ./pkg/... ./sandbox/openstack/... | grep -E ' ($(3)) ' | cut -d' ' -f1)
+
+# CONCURRENT packages import sync; the RACED ones among them are quick. The tests of handover provoke a data race within
+# the framework's service controller.
 CONCURRENT = $(filter-out underlay/pkg/handover,$(call importing,Imports,Imports,sync|sync/atomic))
 RACED      = $(filter-out underlay/cmd/% underlay/pkg/loadbalancer,$(CONCURRENT))
-
-help: ## Show this list
-	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
-build: ## Build the binaries into bin/
-	$(GO) build -ldflags "$(LDFLAGS)" -o $(BIN)/ ./cmd/...
-image: build ## Write the container images to bin/*.tar, without an engine (ONLY= one program's; ARCH=)
-push: ## Build the container images and push them to REGISTRY (ONLY=, ARCH=; IMAGE_FLAGS=-h)
-image push:
-	@go run ./hack/image $(if $(filter push,$@),-push) -controller "$(IMAGE)" -driver "$(DRIVER_IMAGE)" -only "$(ONLY)" -arch "$(ARCH)" -ldflags "$(LDFLAGS)" -out $(BIN) $(IMAGE_FLAGS)
-release: ## Write a release to dist/ (REGISTRY= where the images will be; RELEASE_FLAGS=-h)
-	go run ./hack/release -version "$(VERSION)" -registry "$(REGISTRY)" -ldflags "$(LDFLAGS)" $(RELEASE_FLAGS)
-# Built only where a source is newer, so that sudo make install needs no Go after make build.
-$(BIN)/underlay: go.mod go.sum $(shell find cmd internal pkg sandbox -type f)
-	$(MAKE) build
-install: $(BIN)/underlay ## Install the binaries and shell completions below DESTDIR and PREFIX
-	install -d "$(INTO)/bin"
-	install $(INSTALLED:%=$(BIN)/%) "$(INTO)/bin/"
-	for one in $(PLUGINS); do ln -sf underlay "$(INTO)/bin/$$one"; done
-	for one in $(COMPLETIONS); do file="$(INTO)/share/$${one#*:}"; install -d "$${file%/*}"; \
-		$(BIN)/underlay completion "$${one%%:*}" >"$$file"; chmod 644 "$$file"; done
-uninstall: ## Remove what make install put there
-	for one in $(INSTALLED:%=bin/%) $(PLUGINS:%=bin/%) $(foreach one,$(COMPLETIONS),share/$(lastword $(subst :, ,$(one)))); do rm -f "$(INTO)/$$one"; done
-demo: ## Nodes, pod routes and a load balancer, on a real Kubernetes and a simulated OpenStack
-	$(GO) build -o $(BIN)/start-demo ./hack/demo
-	@$(BIN)/start-demo $(DEMO_FLAGS)
-kubernetes: build ## Build the real Kubernetes for demo and tests (once)
-	$(BIN)/underlay demo --build-only
-clean: ## Remove what was built here (not the Kubernetes cache)
-	rm -rf $(BIN) dist coverage.out
-
-lint: $(BIN)/golangci-lint ## Run the linters
-	GOGC=300 $< run ./...
-$(BIN)/golangci-lint: hack/tools/go.mod hack/tools/go.sum
-	cd hack/tools && $(GO) build -o $(CURDIR)/$@ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
-generate: ## Update the generated reference pages and the files for nodes
-	go run ./hack/docs && go run ./hack/nodefiles
-verify: lint ## Check that the tree is tidy, formatted, generated and linted, and keeps the released Go names
-	go mod tidy -diff && cd hack/tools && go mod tidy -diff
-	test -z "$$(gofmt -l cmd hack internal pkg sandbox test)"
-	go run ./hack/docs -check && go run ./hack/nodefiles -check
-	go run ./hack/apidiff
 
 # FULL must not reach the parts of test-full, one of which is test.
 ifneq ($(FULL),)
 unexport FULL
 MAKEOVERRIDES := $(filter-out FULL=% FULL:=%,$(MAKEOVERRIDES))
 endif
-test: kubernetes ## The quick tests, the same on every machine: no root, no cloud (FULL=yes: test-full)
+
+help:
+	@awk -F ':.*## ' ' \
+		/^##@ / { printf "%s%s\n", groups++ ? "\n" : "", substr($$0, 5) } \
+		/^[a-z0-9-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+##@ Every day
+
+build: ## Build the binaries into bin/
+	$(GO) build -ldflags "$(LDFLAGS)" -o $(BIN)/ ./cmd/...
+
+demo: ## Run Underlay on a real Kubernetes and a simulated OpenStack
+	$(GO) build -o $(BIN)/start-demo ./hack/demo
+	@$(BIN)/start-demo $(DEMO_FLAGS)
+
+test: kubernetes ## Run the quick tests: no root, no cloud (FULL=yes: test-full)
 ifneq ($(FULL),)
 	$(if $(NO_MICROMAMBA),@echo 'Left out because micromamba is not in PATH: $(NO_MICROMAMBA)')
 	$(if $(UNDERLAY_OPENSTACK),@echo 'Left out because the cloud of openstack.env is used: $(ON_TESTBEDS)')
@@ -92,98 +79,210 @@ ifneq ($(FULL),)
 else
 	@set -- $${CC:-gcc}; command -v "$$1" >/dev/null || { echo 'The race detector needs a C compiler (on Debian: apt-get install gcc libc6-dev).' >&2; exit 1; }
 	@$(NO_CLOUD) UNDERLAY_WITHOUT=all $(SUMMARY) --hide-summary=skipped --raw-command -- bash -c "status=0; \
-		go test -json $(call flags,300) -short -count=1 -p 3 ./test/e2e $(filter-out $(RACED),$(UNIT)) || status=1; \
-		CGO_ENABLED=1 go test -json $(call flags,300) -short -race $(RACED) && exit \$$status"
+		go test -json $(call test_flags,300) -short -count=1 -p 3 ./test/e2e $(filter-out $(RACED),$(UNIT)) || status=1; \
+		CGO_ENABLED=1 go test -json $(call test_flags,300) -short -race $(RACED) && exit \$$status"
 	@echo 'Skipped tests are large, or need root or a program: make test-full runs them.'
 endif
+
+verify: lint ## Check lint, format, generated files and released Go names
+	go mod tidy -diff && cd hack/tools && go mod tidy -diff
+	test -z "$$(gofmt -l cmd hack internal pkg sandbox test)"
+	go run ./hack/docs -check && go run ./hack/nodefiles -check
+	go run ./hack/apidiff
+
+IMAGE_ARGS = -controller "$(IMAGE)" -driver "$(DRIVER_IMAGE)" -only "$(ONLY)" -arch "$(ARCH)" \
+	-ldflags "$(LDFLAGS)" -out $(BIN) $(IMAGE_FLAGS)
+
+image: build ## Write the container images to bin/*.tar (ONLY=, ARCH=)
+	@go run ./hack/image $(IMAGE_ARGS)
+
+install: $(BIN)/underlay ## Install binaries and shell completions (DESTDIR=, PREFIX=)
+	install -d "$(INTO)/bin"
+	install $(INSTALLED:%=$(BIN)/%) "$(INTO)/bin/"
+	for one in $(PLUGINS); do ln -sf underlay "$(INTO)/bin/$$one"; done
+	for one in $(COMPLETIONS); do file="$(INTO)/share/$${one#*:}"; install -d "$${file%/*}"; \
+		$(BIN)/underlay completion "$${one%%:*}" >"$$file"; chmod 644 "$$file"; done
+
+# Built only where a source is newer, so that sudo make install needs no Go after make build.
+$(BIN)/underlay: go.mod go.sum $(shell find cmd internal pkg sandbox -type f)
+	$(MAKE) build
+
+##@ Build and release
+
+push: ## Push the images to REGISTRY (ONLY=, ARCH=, IMAGE_FLAGS=-h)
+	@go run ./hack/image -push $(IMAGE_ARGS)
+
+release: ## Write a release to dist/ (REGISTRY=, RELEASE_FLAGS=-h)
+	go run ./hack/release -version "$(VERSION)" -registry "$(REGISTRY)" -ldflags "$(LDFLAGS)" $(RELEASE_FLAGS)
+
+generate: ## Update the reference pages and the files for nodes
+	go run ./hack/docs && go run ./hack/nodefiles
+
+lint: $(BIN)/golangci-lint ## Run the linters
+	GOGC=300 $< run ./...
+
+$(BIN)/golangci-lint: hack/tools/go.mod hack/tools/go.sum
+	cd hack/tools && $(GO) build -o $(CURDIR)/$@ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+
+kubernetes: build ## Build the real Kubernetes for demo and tests (once)
+	$(BIN)/underlay demo --build-only
+
+uninstall: ## Remove what make install put there
+	for one in $(INSTALLED:%=bin/%) $(PLUGINS:%=bin/%) $(foreach one,$(COMPLETIONS),share/$(lastword $(subst :, ,$(one)))); do rm -f "$(INTO)/$$one"; done
+
+clean: ## Remove what was built here, but not the Kubernetes cache
+	rm -rf $(BIN) dist coverage.out
+
+##@ All tests (root on Debian)
+
 # Each part of test-full runs alone too. Its lists run beside each other; the parts of the first take turns at one test bed.
 PARTS := test-on-amphorae test-l3agent test-verify test-handover test-on-ml2 test-on-ovn \
-	| test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed test test-unit test-race test-guests | explore
+	| test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed \
+	test test-unit test-race test-guests \
+	| explore
+
 # FULL=yes needs no micromamba, and uses the cloud of openstack.env where the shell names one.
 NO_MICROMAMBA = $(shell command -v micromamba >/dev/null || echo test-kubernetes)
 ON_TESTBEDS   = $(filter test-on-% test-l3agent test-verify test-handover,$(PARTS))
 ON_CLOUD      = test-openstack test-contract test-nodes $(if $(UNDERLAY_OPENSTACK_NAMESPACES),test-ovn) test-dataplane
 WITH_CLOUD    = $(filter-out $(ON_TESTBEDS),$(PARTS:test-on-ovn=$(ON_CLOUD)))
-test-full: ## Every part below, and a long exploration; installs what they need (root on Debian)
+
+test-full: ## Install what the tests below need, and run them (PARTS=)
 	hack/packages buildah:buildah busybox:busybox chromium:chromium curl:curl dropbear:dropbear-bin nc.openbsd:netcat-openbsd \
 		qemu-system-x86_64:qemu-system-x86 wget:wget
 	CI=true TIME=$(or $(TIME),30m) hack/parts '$(PARTS)'
+
+##@ Tests without a cloud
+
+# Outside of CI, packages whose tests need disks are exempt from the minimum of coverage.
+NEED_DISKS = $(call importing,TestImports,XTestImports,underlay/internal/testing/disk)
+EXEMPT     = ^underlay/internal/testing/$(if $(CI),,$(subst $() ,,$(patsubst %,|^%$$,$(NEED_DISKS))))
+
 # Processes of one thread, one more than there are cores, cost less than processes of many threads.
-# Outside of CI, packages whose tests need disks are exempt from the minimum.
-test-unit: ## All tests of packages, the large ones too; fails below 80 % coverage
-	@$(NO_CLOUD) GOMAXPROCS=1 nice -n 5 $(SUMMARY) --format=standard-quiet -- $(call flags,300) -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -parallel 2 -cover $(UNIT) | \
-		go run ./hack/coverage -min 80 -only '^underlay/(pkg|internal|sandbox|cmd/[^/]*/app)' \
-		-except '^underlay/internal/testing/$(if $(CI),,$(subst $() ,,$(patsubst %,|^%$$,$(call importing,TestImports,XTestImports,underlay/internal/testing/disk))))'
+test-unit: ## All tests of packages; fails below 80 % coverage
+	@$(NO_CLOUD) GOMAXPROCS=1 nice -n 5 $(SUMMARY) --format=standard-quiet -- $(call test_flags,300) \
+		-p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -parallel 2 -cover $(UNIT) | \
+		go run ./hack/coverage -min 80 -only '^underlay/(pkg|internal|sandbox|cmd/[^/]*/app)' -except '$(EXEMPT)'
+
 cover: test-unit ## The same as test-unit
+
 test-race: ## All packages that import sync, with the race detector
-	@$(NO_CLOUD) CGO_ENABLED=1 nice -n 10 $(SUMMARY) --hide-summary=skipped -- $(call flags,300) -short -race $(CONCURRENT)
-test-e2e: ## The product between a real Kubernetes and the simulator, with the race detector (SHORT=1: fewer fixes of explain)
+	@$(NO_CLOUD) CGO_ENABLED=1 nice -n 10 $(SUMMARY) --hide-summary=skipped -- $(call test_flags,300) -short -race $(CONCURRENT)
+
+test-e2e: ## End to end on a real API server (SHORT=1: fewer cases)
 	$(NO_CLOUD) CGO_ENABLED=1 $(TEST) -race $(if $(SHORT),-skip FixEndsOutage) ./test/e2e
-test-simulator: ## The simulator with the openstack command, and its page in a browser
+
+test-simulator: ## The simulator with the openstack command, and in a browser
 	$(NO_CLOUD) $(TEST) ./sandbox/openstack/... ./test/contract/openstackclient ./test/e2e/livepage
-test-guides: ## The commands of the tutorial and the everyday guides, with every example
+
+test-guides: ## The commands of the tutorial and the everyday guides
 	$(NO_CLOUD) $(LAB) ./test/e2e/guides
-test-install: ## Manifests, charts, releases, upgrades and distributions, on a real Kubernetes
+
+test-install: ## Manifests, charts, releases, upgrades and distributions
 	$(NO_CLOUD) $(LAB) -p 2 -skip Containerfiles ./test/install/... ./test/internal/helm
-test-release: ## The README's installation and a release on real nodes; the Containerfiles (root)
-	$(NO_CLOUD) $(LAB) -p 1 -run '^Test(Release_OnNodes|Containerfiles)$$' ./test/nodes ./test/install/release
-test-kubernetes: ## The product, its charts and manifests on older Kubernetes (micromamba; VERSIONS=1.30)
+
+test-kubernetes: ## Older Kubernetes (needs micromamba; VERSIONS=1.30)
 	$(NO_CLOUD) hack/older-kubernetes $(VERSIONS)
-test-zed: ## The scenarios on OpenStack Zed, which it starts (root)
-	hack/older-openstack
-test-sanity: ## The CSI driver by csi-sanity, on real block devices (root)
-	$(NO_CLOUD) $(LAB) ./test/conformance/sanity/...
-test-guests: ## The node service in QEMU guests with Debian's kernels 6.1 and 6.12 (root)
-	$(NO_CLOUD) $(LAB) -timeout 90m ./test/guests
-test-storage: ## The CSI driver by Kubernetes' external storage suite, on real nodes (root; CASES= a pattern)
-	$(NO_CLOUD) $(LAB) -timeout 120m -run '^TestStorage$$/($(CASES))' ./test/conformance/kubernetes
-test-services: ## Load balancers by the same suite, on real amphorae; starts an OpenStack unless one is up (root; CASES=)
-	$(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(TESTBED) -with ovn,octavia,barbican,amphora run) $(LAB) -timeout 120m -run '^TestLoadBalancers_$(PROTOCOL)/($(CASES))' ./test/conformance/kubernetes
-test-contract: ## What we rely on of OpenStack: the simulator, and the cloud of openstack.env (SHORT=1: not that)
-	$(TEST) $(if $(SHORT),-short) ./test/contract
-test-openstack: ## Scenarios on the simulator and the cloud of openstack.env (SHORT=1: each on one, few nodes)
-	$(LAB) $(if $(SHORT),-short) ./test/openstack/scenario
-test-nodes: ## Real kubelets, pods and packets, on the cloud of openstack.env or the simulator (root)
-	$(LAB) -p 1 -timeout 60m -skip 'Release_|Flannel|OVN|L3Agent' ./test/nodes ./test/internal/cmd/nodesctl
-test-dataplane: ## The same nodes move from flannel to routes, and lose no packet (root)
-	$(LAB) -run Flannel ./test/nodes
-test-neutron: ## What depends on Neutron's plugin, on the cloud of openstack.env (root)
-	$(LAB) -run 'RealOpenStack|StaticPod' -skip 'RealOpenStack/^(attachments|auth|barbican|cinder|keystone|nova|octavia|servers?|tls)$$' ./test/contract ./test/nodes
-test-ovn: ## Packets and load balancers over OVN; starts an OpenStack unless one is up (root)
-	$(if $(UNDERLAY_OPENSTACK_NAMESPACES),,$(TESTBED) -with ovn,octavia run) $(LAB) -p 1 -run '^TestOVN_|OnOVN$$' ./test/openstack/ovn ./test/nodes
-test-l3agent: ## Packets through Neutron's own L3 agent; starts an OpenStack unless one is up (root)
-	$(if $(UNDERLAY_OPENSTACK_HOSTS),,$(TESTBED) -with l3agent run) $(LAB) -p 1 -timeout 60m -run '^TestRoutes$$|OnL3Agent$$' ./test/openstack/l3agent ./test/nodes
-test-verify: ## underlay verify against real faults, on the L3 agent and on OVN; starts each OpenStack (root)
-	$(TESTBED) -with l3agent run $(LAB) -timeout 60m -run '^TestVerify_L3Agent' ./test/nodes
-	$(TESTBED) -with ovn,octavia,cinder -loop-devices run $(LAB) -timeout 60m -run '^TestVerify_OVN' ./test/nodes
-test-amphora: ## Requests through real amphorae; starts an OpenStack unless one is up (root)
-	$(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(TESTBED) -with ovn,octavia,barbican,amphora run) $(LAB) -timeout 90m -run '^TestAmphora_' ./test/openstack/ovn
-test-handover: ## An address and a volume move between two clusters; starts an OpenStack unless one is up (root)
-	UNDERLAY_HANDOVER=yes $(TESTBED) -with ovn,octavia,cinder -loop-devices run $(LAB) -run '^TestHandover_' ./test/openstack/ovn
-test-on-ovn: ## Starts an OpenStack with OVN and all services for the parts that use a cloud (root)
-	$(TESTBED) -with ovn,octavia,barbican,cinder -loop-devices run hack/parts test-openstack 'test-nodes | test-ovn test-contract' test-dataplane
-test-on-amphorae: ## Starts an OpenStack with real amphorae for test-amphora and test-services (root)
-	$(TESTBED) -with ovn,octavia,barbican,amphora run hack/parts 'test-amphora | test-services'
-test-on-ml2: ## Starts an OpenStack without OVN for test-neutron (root)
-	$(TESTBED) run hack/parts test-neutron
-explore: ## Search for histories that break a promise (TIME=30m; SEED= repeats a run)
+
+explore: ## Search for histories that break a promise (TIME=30m, SEED=)
 	$(NO_CLOUD) $(LAB) -timeout 0 -run '^TestExplore$$' ./test/explore -time $(or $(TIME),5m) -seed $(or $(SEED),0) $(EXPLORE_FLAGS)
 
-openstack-up: ## Start a real OpenStack on this machine (root; OPENSTACK_FLAGS=-h)
+##@ Tests on real nodes and disks (root)
+
+test-nodes: ## Kubelets, pods and packets; uses openstack.env if it is read
+	$(LAB) -p 1 -timeout 60m -skip 'Release_|Flannel|OVN|L3Agent' ./test/nodes ./test/internal/cmd/nodesctl
+
+test-dataplane: ## The same nodes move from flannel to routes without loss
+	$(LAB) -run Flannel ./test/nodes
+
+test-release: ## The README's installation, a release, the Containerfiles
+	$(NO_CLOUD) $(LAB) -p 1 -run '^Test(Release_OnNodes|Containerfiles)$$' ./test/nodes ./test/install/release
+
+test-sanity: ## The CSI driver by csi-sanity
+	$(NO_CLOUD) $(LAB) ./test/conformance/sanity/...
+
+test-storage: ## The CSI driver by Kubernetes' storage suite (CASES=pattern)
+	$(NO_CLOUD) $(LAB) -timeout 120m -run '^TestStorage$$/($(CASES))' ./test/conformance/kubernetes
+
+test-guests: ## The node service in QEMU guests with Linux 6.1 and 6.12
+	$(NO_CLOUD) $(LAB) -timeout 150m ./test/guests
+
+##@ Tests on the simulator, and on the cloud of openstack.env if the shell has it
+
+test-contract: ## What Underlay expects of OpenStack (SHORT=1: simulator only)
+	$(TEST) $(if $(SHORT),-short) ./test/contract
+
+test-openstack: ## Scenarios (SHORT=1: each on one cloud, with few nodes)
+	$(LAB) $(if $(SHORT),-short) ./test/openstack/scenario
+
+test-neutron: ## What depends on Neutron's plugin (root)
+	$(LAB) -run 'RealOpenStack|StaticPod' -skip 'RealOpenStack/^(attachments|auth|barbican|cinder|keystone|nova|octavia|servers?|tls)$$' ./test/contract ./test/nodes
+
+##@ Tests that start a real OpenStack (root)
+
+test-ovn: ## Packets and load balancers over OVN
+	$(WITH_OVN) $(LAB) -p 1 -run '^TestOVN_|OnOVN$$' ./test/openstack/ovn ./test/nodes
+
+test-l3agent: ## Packets through Neutron's L3 agent
+	$(WITH_L3AGENT) $(LAB) -p 1 -timeout 60m -run '^TestRoutes$$|OnL3Agent$$' ./test/openstack/l3agent ./test/nodes
+
+test-amphora: ## Requests through real amphorae
+	$(WITH_AMPHORAE) $(LAB) -timeout 90m -run '^TestAmphora_' ./test/openstack/ovn
+
+test-services: ## Load balancers by Kubernetes' own suite (CASES=pattern)
+	$(WITH_AMPHORAE) $(LAB) -timeout 120m -run '^TestLoadBalancers_$(PROTOCOL)/($(CASES))' ./test/conformance/kubernetes
+
+test-verify: ## underlay verify against real faults
+	$(TESTBED) -with l3agent run $(LAB) -timeout 60m -run '^TestVerify_L3Agent' ./test/nodes
+	$(TESTBED) -with ovn,octavia,cinder -loop-devices run $(LAB) -timeout 60m -run '^TestVerify_OVN' ./test/nodes
+
+test-handover: ## An address and a volume move between two clusters
+	UNDERLAY_HANDOVER=yes $(TESTBED) -with ovn,octavia,cinder -loop-devices run $(LAB) -run '^TestHandover_' ./test/openstack/ovn
+
+test-zed: ## The scenarios on OpenStack Zed
+	hack/older-openstack
+
+test-on-ovn: ## Scenarios, contract and real nodes on one cloud with OVN
+	$(TESTBED) -with ovn,octavia,barbican,cinder -loop-devices run hack/parts test-openstack 'test-nodes | test-ovn test-contract' test-dataplane
+
+test-on-amphorae: ## test-amphora and test-services on one cloud
+	$(TESTBED) -with ovn,octavia,barbican,amphora run hack/parts 'test-amphora | test-services'
+
+test-on-ml2: ## test-neutron on a cloud without OVN
+	$(TESTBED) run hack/parts test-neutron
+
+##@ Labs to work in (root)
+
+openstack-up: ## Start a real OpenStack on this machine (OPENSTACK_FLAGS=-h)
+	$(TESTBED) up
+
 openstack-fetch: ## Only download and install its packages
-openstack-down: ## End it and remove its state; its packages stay
-openstack-up openstack-fetch openstack-down:
-	$(TESTBED) $(@:openstack-%=%)
-nodes-build: ## Build what real nodes run: kubelets, CSI sidecars, flannel (once)
-nodes-up: ## Start three real nodes on the simulator (root; NODES_FLAGS=-volumes)
-nodes-down: ## End them and remove all of it
-nodes-build nodes-up nodes-down:
-	$(GO) build -o $(BIN)/nodesctl ./test/internal/cmd/nodesctl && $(BIN)/nodesctl $(@:nodes-%=%) $(if $(filter nodes-up,$@),$(NODES_FLAGS))
-bench: ## Run the benchmarks
+	$(TESTBED) fetch
+
+openstack-down: ## End that OpenStack and remove its state; the packages stay
+	$(TESTBED) down
+
+NODESCTL = $(GO) build -o $(BIN)/nodesctl ./test/internal/cmd/nodesctl && $(BIN)/nodesctl
+
+nodes-up: ## Start three nodes on the simulator (NODES_FLAGS=-volumes)
+	$(NODESCTL) up $(NODES_FLAGS)
+
+nodes-build: ## Only build their kubelet, CSI sidecars and flannel (once)
+	$(NODESCTL) build
+
+nodes-down: ## End the nodes and remove their state
+	$(NODESCTL) down
+
+##@ Measurements
+
+bench: ## The benchmarks of the packages
 	go test -run '^$$' -bench . -benchmem ./pkg/... ./internal/... ./sandbox/...
-bench-scale: kubernetes ## Measure 500 Services on 50 nodes (15 minutes)
+
+bench-scale: kubernetes ## 500 Services on 50 nodes (15 minutes)
 	go run ./test/bench/scale $(BENCH_FLAGS)
-bench-dataplane: ## Measure pod routes against flannel's tunnel on real nodes (root; 10 minutes)
+
+bench-dataplane: ## Pod routes against flannel's tunnel (root; 10 minutes)
 	$(GO) build -o $(BIN)/bench-dataplane ./test/bench/dataplane && $(BIN)/bench-dataplane $(BENCH_FLAGS)
-bench-volumes: build ## Measure the CSI driver's memory, calls and time (7 minutes)
+
+bench-volumes: build ## The CSI driver's memory, calls and time (7 minutes)
 	go run ./test/bench/volumes $(BENCH_FLAGS)

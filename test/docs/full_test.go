@@ -65,7 +65,7 @@ func TestFull_RunsEachPartOnce(t *testing.T) {
 	skip.Large(t)
 	const (
 		quick      = "-short -count=1 -p 3 ./test/e2e"
-		guests     = "-timeout 90m ./test/guests"
+		guests     = "-timeout 150m ./test/guests"
 		amphorae   = "testbed -with ovn,octavia,barbican,amphora run"
 		kubernetes = "ran older-kubernetes"
 		scenarios  = "-v ./test/openstack/scenario"

@@ -105,3 +105,21 @@ func TestPartsRunInLists(t *testing.T) {
 		t.Errorf("one part that passes: %v\n%s", err, out)
 	}
 }
+
+func TestMakefile_Help(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "make", "--no-print-directory", "-C", root).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	help := string(out)
+	for _, match := range target.FindAllStringSubmatch(read(t, "Makefile"), -1) {
+		if name := match[1]; name != "help" && !strings.Contains(help, "\n  "+name+" ") {
+			t.Errorf("make help lacks %s", name)
+		}
+	}
+	for line := range strings.SplitSeq(help, "\n") {
+		if len(line) > 80 {
+			t.Errorf("wider than 80 columns: %s", line)
+		}
+	}
+}
