@@ -295,6 +295,13 @@ func (s *Service) DeleteVolumeGroupSnapshot(ctx context.Context, r *csi.DeleteVo
 	if err := p.checkSnapshotIDs(ctx, taken.ID, r.GetSnapshotIds()); err != nil {
 		return nil, err
 	}
+	kept, err := s.keepsGroupSnapshot(ctx, p, taken.ID)
+	if err != nil {
+		return nil, err
+	}
+	if kept {
+		return &csi.DeleteVolumeGroupSnapshotResponse{}, nil
+	}
 	op := operation{"delete " + taken.ID, eventSnapshotNotDeleted, groupSubject(taken.Name, "")}
 	if err := s.report(ctx, op, s.deleteGroupSnapshotAndWait(ctx, p, taken)); err != nil {
 		return nil, err

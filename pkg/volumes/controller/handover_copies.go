@@ -23,3 +23,20 @@ func (s *Service) keepsCopiesOf(ctx context.Context, p *project, volumeID string
 	}
 	return gone, err
 }
+
+// keepsGroupSnapshot is keepsCopiesOf for any volume of a group snapshot, which Cinder deletes only whole.
+func (s *Service) keepsGroupSnapshot(ctx context.Context, p *project, id string) (bool, error) {
+	if s.options.PersistentVolumes == nil {
+		return false, nil
+	}
+	parts, err := p.SnapshotsOfGroup(ctx, id)
+	if err != nil {
+		return false, readError(ctx, "list snapshots of group snapshot "+id, err)
+	}
+	for _, part := range parts {
+		if kept, err := s.keepsCopiesOf(ctx, p, part.VolumeID); kept || err != nil {
+			return kept, err
+		}
+	}
+	return false, nil
+}

@@ -1,6 +1,7 @@
 package controller_test
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -30,4 +31,29 @@ func TestHandedOver_KeepsItsCopies(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestHandedOver_KeepsItsGroupSnapshot(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newCloud(t, 1)
+		w.cloud.AddGroupType("consistent")
+		old := w.start(func(o *controller.Options) { o.PersistentVolumes = answering{cloud.ErrNotFound} })
+		next := w.start(func(o *controller.Options) { o.PersistentVolumes = answering{} })
+		stays, moves := old.create("pvc-1", 1).GetVolumeId(), old.create("pvc-2", 1).GetVolumeId()
+		id := must(w, old.CreateVolumeGroupSnapshot, &csi.CreateVolumeGroupSnapshotRequest{
+			Name: "daily", Parameters: map[string]string{"groupType": "consistent"}, SourceVolumeIds: []string{stays, moves},
+		}).GetGroupSnapshot().GetGroupSnapshotId()
+		if err := old.client.SetMetadata(t.Context(), moves, map[string]string{block.MetadataCluster: "uid", block.MetadataHolder: "pv-" + moves}); err != nil {
+			t.Fatal(err)
+		}
+
+		must(w, old.DeleteVolumeGroupSnapshot, &csi.DeleteVolumeGroupSnapshotRequest{GroupSnapshotId: id})
+		if _, err := old.client.GroupSnapshot(t.Context(), id); err != nil {
+			t.Errorf("after the old cluster's deletion: %v", err)
+		}
+		must(w, next.DeleteVolumeGroupSnapshot, &csi.DeleteVolumeGroupSnapshotRequest{GroupSnapshotId: id})
+		if _, err := next.client.GroupSnapshot(t.Context(), id); !errors.Is(err, cloud.ErrNotFound) {
+			t.Errorf("after the new cluster's deletion: got %v, want none found", err)
+		}
+	})
 }
