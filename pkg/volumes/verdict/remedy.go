@@ -144,7 +144,7 @@ func OfMapping(v block.Volume, serverID string) Remedy {
 			"`openstack volume set --state in-use --attached %s` and then `openstack server remove volume %[1]s %[2]s`", serverID, v.ID).held().since(v.UpdatedAt)
 	default: // nova/compute/manager.py, _delete_dangling_bdms
 		return remedy(briefly, "Nova has kept its record of an attachment that Cinder no longer has; drain the node and run `openstack server reboot --hard %s`, "+
-			"which removes the record from OpenStack 2023.2 on; on an older cloud replace the node: `openstack server delete %[1]s`", serverID).held()
+			"which removes most such records from OpenStack 2023.2 on; if this one stays, or on an older cloud, replace the node: `openstack server delete %[1]s`", serverID).held()
 	}
 }
 
