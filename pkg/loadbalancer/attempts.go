@@ -111,6 +111,9 @@ func (r *reconcile) escalate(seen *observation) []step.Step {
 		if steps, _ := r.plan(seen); len(steps) > 0 {
 			return steps
 		}
+		if seen.kept != nil {
+			r.recordRepair(seen, nil)
+		}
 		seen.actual.Balancer = b
 	}
 	if !seen.parts.Suspect {

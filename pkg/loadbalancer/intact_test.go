@@ -26,6 +26,14 @@ func (f *fixture) wantAmphoraKept(id string) {
 	}
 }
 
+func (f *fixture) allowClients(b simulator.LoadBalancerState, cidrs ...string) {
+	for _, l := range b.Listeners {
+		f.cloud.EditLoadBalancer(l.ID, simulator.Attributes{"allowed_cidrs": append([]string{}, cidrs...)})
+	}
+}
+
+func restrictClients(s *v1.Service) { s.Spec.LoadBalancerSourceRanges = []string{"192.0.2.0/24"} }
+
 func TestAdoption_FailedTagKeepsAmphora(t *testing.T) {
 	for name, tt := range map[string]struct {
 		options []fixtureOption
@@ -42,6 +50,13 @@ func TestAdoption_FailedTagKeepsAmphora(t *testing.T) {
 			w.cloud.EditLoadBalancer(b.Listeners[0].ID, simulator.Attributes{"tags": []string{}})
 			w.cloud.EditLoadBalancer(b.Pools[0].ID, simulator.Attributes{"session_persistence": map[string]any{"type": "SOURCE_IP"}})
 			w.cloud.EditLoadBalancer(b.Pools[0].Members[0].ID, simulator.Attributes{"name": "first", "weight": 5})
+		}},
+		"its listeners have no source ranges": {before: func(w *fixture, b simulator.LoadBalancerState) {
+			w.allowClients(b)
+		}},
+		"its source ranges are written in another way": {before: func(w *fixture, b simulator.LoadBalancerState) {
+			w.change("web", restrictClients)
+			w.allowClients(b, "192.0.2.0/24", "192.0.2.7/32")
 		}},
 		"the members of one port are down": {before: func(w *fixture, b simulator.LoadBalancerState) {
 			for _, m := range b.Pools[0].Members {
@@ -154,12 +169,10 @@ func TestAdoption_TakesTurnsWithoutPause(t *testing.T) {
 
 func TestRepair_RecreatesOnlyForALack(t *testing.T) {
 	for name, change := range map[string]func(*fixture){
-		"a node joins":  func(w *fixture) { w.join(2) },
-		"a node leaves": func(w *fixture) { w.leave(1) },
-		"another port":  func(w *fixture) { w.change("web", func(s *v1.Service) { s.Spec.Ports = []v1.ServicePort{tcp(81)} }) },
-		"source ranges": func(w *fixture) {
-			w.change("web", func(s *v1.Service) { s.Spec.LoadBalancerSourceRanges = []string{"192.0.2.0/24"} })
-		},
+		"a node joins":     func(w *fixture) { w.join(2) },
+		"a node leaves":    func(w *fixture) { w.leave(1) },
+		"another port":     func(w *fixture) { w.change("web", func(s *v1.Service) { s.Spec.Ports = []v1.ServicePort{tcp(81)} }) },
+		"source ranges":    func(w *fixture) { w.change("web", restrictClients) },
 		"a timeout":        func(w *fixture) { w.change("web", annotate("timeout-client-data", "90000")) },
 		"the protocol":     func(w *fixture) { w.change("web", annotate("proxy-protocol", "true")) },
 		"the Local policy": func(w *fixture) { w.change("web", local) },
@@ -197,4 +210,54 @@ func TestRepair_KeptBalancerFollowsExposure(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The agent has stopped, and a write leaves parts in ERROR under an ACTIVE load balancer.
+func TestRepair_FailedPartsCostTheAmphoraOnlyForALack(t *testing.T) {
+	failListener := func(w *fixture) { w.cloud.SetLoadBalancerStatus(w.balancer("web").Listeners[0].ID, "ERROR") }
+	for name, tt := range map[string]struct {
+		write         func(*fixture)
+		restart, kept bool
+	}{
+		"a node drains":                 {write: func(w *fixture) { w.changeNode(0, drain) }, kept: true},
+		"another's write":               {write: failListener, kept: true},
+		"another's write and a restart": {write: failListener, restart: true, kept: true},
+		"a timeout":                     {write: func(w *fixture) { w.change("web", annotate("timeout-client-data", "90000")) }},
+		"source ranges":                 {write: func(w *fixture) { w.change("web", restrictClients) }},
+		"source ranges and a restart":   {write: func(w *fixture) { w.change("web", restrictClients) }, restart: true},
+		"a node leaves and a restart":   {write: func(w *fixture) { w.leave(1) }, restart: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				w := newFixture(t, 2)
+				w.service("web", nil, tcp(80), tcp(443))
+				p := w.start()
+				defer func() { p.end() }()
+				pass(2 * time.Minute)
+				id := w.balancer("web").ID
+				w.cloud.StopAmphoraAgent(id)
+				tt.write(w)
+				pass(30 * time.Second)
+				if tt.restart {
+					p.end()
+					p = w.start()
+				}
+				pass(time.Hour)
+				if kept := w.balancer("web").ID == id; kept != tt.kept {
+					t.Fatalf("the load balancer was kept: got %v, want %v", kept, tt.kept)
+				}
+				if tt.kept {
+					events := strings.Join(p.said(), "\n")
+					if !strings.Contains(events, "Underlay keeps it") || !strings.Contains(events, "delete --cascade "+id) {
+						t.Errorf("want warnings with the way out, got %q", events)
+					}
+					w.join(2)
+					pass(time.Hour)
+				}
+				if wrong := w.flaw("web"); wrong != "" {
+					t.Error(wrong)
+				}
+			})
+		})
+	}
 }

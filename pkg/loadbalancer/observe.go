@@ -105,6 +105,7 @@ func (r *reconcile) observe(ctx context.Context) (*observation, error) {
 		r.certificates.Forget() // somebody may have deleted one that Octavia needs
 	}
 	r.verify(seen)
+	r.noteInEffect(seen.actual.Balancer)
 	var listErr error
 	seen.actual.Certificates, listErr = r.certificates.Stored(ctx, r.cluster, spec.HasCertificates(in))
 	if !r.leaving {

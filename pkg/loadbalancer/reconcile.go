@@ -249,6 +249,9 @@ func (r *reconcile) decide(ctx context.Context, seen *observation) ([]step.Step,
 		if repair := r.escalate(seen); len(repair) > 0 {
 			return repair, failure
 		}
+		if r.dead && seen.kept != nil {
+			return nil, cloud.Join(seen.kept, failure)
+		}
 	}
 	if len(steps) > 0 || failure == nil {
 		return steps, failure

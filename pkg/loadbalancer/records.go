@@ -26,6 +26,8 @@ type record struct {
 	// unverified wrote TLS settings to before, the load balancer at that time. undo takes them back.
 	unverified, undo step.Step
 	before           *tree.Balancer
+	// inEffect is the load balancer as its amphora last took it: see noteInEffect.
+	inEffect *tree.Balancer
 	// edited: the Service has changed since this process first saw it.
 	edited bool
 	// failed: the last reconcile did. The rest is what has been reported.

@@ -34,14 +34,31 @@ func (r *reconcile) chooseRepair(seen *observation) error {
 	return err
 }
 
+// noteInEffect remembers a load balancer whose parts are all settled. Octavia also shows the values of a change that has
+// failed, so only such an observation tells what the amphora serves. Until there is one, the first has to do.
+func (rec *record) noteInEffect(b *tree.Balancer) {
+	if b == nil || b.Provisioning.Pending() {
+		return
+	}
+	first := rec.inEffect == nil || rec.inEffect.ID != b.ID
+	settled := b.Provisioning == tree.Active && len(b.Unsettled()) == 0
+	if first || settled {
+		rec.inEffect = b
+	}
+}
+
 // intact reports whether a load balancer of the cluster that is in ERROR serves, and lacks nothing of its Service. A dead
-// one has failed to take a change of its parts, so Octavia shows more than is in effect.
+// one has failed to take a change of its parts, and is judged by what it had before.
 func (r *reconcile) intact(seen *observation) bool {
 	b := seen.actual.Balancer
 	if ours := seen.actual.Owned || r.cluster.Marked(b.Tags, b.Description); !ours {
 		return false // plan.Check refers to its owner
 	}
-	return !r.dead && b.Serves() && plan.Lacks(seen.desired, seen.actual) == ""
+	served := seen.actual
+	if r.dead {
+		served.Balancer = r.inEffect
+	}
+	return b.Serves() && plan.Lacks(seen.desired, served) == ""
 }
 
 // updateFailed reports whether ERROR comes from an update of the load balancer itself, which marks its listeners too.
@@ -56,16 +73,18 @@ func updateFailed(b *tree.Balancer) bool {
 func (r *reconcile) whyKept(b *tree.Balancer, attempted bool) error {
 	var why string
 	switch {
+	case r.dead:
+		why = "parts of it stay in ERROR, and their last change may not be in effect"
 	case updateFailed(b):
-		why = "an update has not reached its amphora"
+		why = "it is in ERROR after an update that has not reached its amphora"
 	case r.repairs.FailoverDenied(b):
-		why = "a failover is denied"
+		why = "it is in ERROR, and a failover is denied"
 	case attempted:
-		why = "the last repair has not helped"
+		why = "it is in ERROR, and the last repair has not helped"
 	default:
 		return nil
 	}
-	return fmt.Errorf("load balancer %s is in ERROR and takes no change: %s. It is kept, because Octavia reports that it serves. "+
+	return fmt.Errorf("load balancer %s takes no change: %s. It is kept, because Octavia reports that it serves. "+
 		"Ask the cloud's operators to repair it. If it does not answer, get a new one with the same addresses: %s",
 		b.Label(), why, text.Commandf("openstack loadbalancer delete --cascade %s", b.ID))
 }

@@ -83,10 +83,14 @@ func (w *world) judgeServed(n network, s *v1.Service, obstacles obstacles) *brea
 	return nil
 }
 
-// keptInError reports whether a load balancer is in ERROR, shows that it serves, and a Warning says that it is kept.
+// keptInError reports whether a load balancer (nil: none) takes no change, shows that it serves, and a Warning says that
+// it is kept.
 func (w *world) keptInError(s *v1.Service, b *simulator.LoadBalancerState) bool {
-	warning := obstacle{words: []string{b.ID + ") is in ERROR; Underlay keeps it"}}
-	return b.ProvisioningStatus == "ERROR" && b.OperatingStatus != "OFFLINE" && warning.namedIn(w.warnings[s.UID])
+	if !w.stuck(b) {
+		return false
+	}
+	warning := obstacle{words: []string{b.ID + ") is in ERROR; Underlay keeps it", b.ID + ") takes no change any more; Underlay keeps it"}}
+	return b.OperatingStatus != "OFFLINE" && warning.namedIn(w.warnings[s.UID])
 }
 
 // servesAt reports whether the Service is entitled to an address at which it has a listener.
@@ -215,7 +219,7 @@ func (w *world) backends(n network, s *v1.Service) backends {
 			b.must = append(b.must, node.Name)
 		}
 	}
-	if wish.local || len(b.may) == 0 {
+	if wish.local || len(b.may) == 0 || w.keptInError(s, n.balancerAt(shown(s))) {
 		b.may = append(b.may, drained...)
 	}
 	return b

@@ -48,7 +48,7 @@ func TestRepair_NarrowsFirstInError(t *testing.T) {
 
 // A load balancer that is kept in ERROR does not keep its Service from being served as it asks.
 func TestRepair_KeptInError(t *testing.T) {
-	for _, change := range []string{"wait 1m", "edit shop/web ranges=a", "hand shop/web unbind-group", "hand shop/web delete-members"} {
+	for _, change := range []string{"wait 1m", "node node-0 drain", "edit shop/web ranges=a", "hand shop/web unbind-group", "hand shop/web delete-members"} {
 		for _, amphora := range []string{"wait 1s", "break shop/web amphora"} {
 			t.Run(amphora+", "+change, func(t *testing.T) {
 				replay(t, fmt.Sprintf(`

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"net/netip"
 	"reflect"
 	"slices"
 
@@ -44,7 +45,7 @@ func (v *view) portLacks(want *tree.Listener) string {
 		return "" // another Service has the port, and no repair changes that
 	case at.Protocol != want.Protocol:
 		return "the protocol"
-	case changedSet(&differences{}, "", want.Settings.AllowedCIDRs, at.Settings.AllowedCIDRs) != nil:
+	case v.lacksRanges(want.Settings.AllowedCIDRs, at):
 		return "the source ranges"
 	case lacksListenerSetting(&want.Settings, &at.Settings):
 		return "a setting"
@@ -55,6 +56,43 @@ func (v *view) portLacks(want *tree.Listener) string {
 	default:
 		return poolLacks(want.Pool, at.Pool)
 	}
+}
+
+// lacksRanges reports whether a listener may admit other clients than the wanted ones. A listener whose own update has
+// failed may show a restriction that is not in effect.
+func (v *view) lacksRanges(want []string, at *tree.Listener) bool {
+	if want == nil || at.Settings.AllowedCIDRs == nil {
+		return false
+	}
+	wanted, shown := v.clients(want), v.clients(at.Settings.AllowedCIDRs)
+	ownUpdateFailed := at.Provisioning == tree.Failed && v.balancer.Provisioning != tree.Failed
+	if ownUpdateFailed && !covers(wanted, v.clients(nil)) {
+		return true
+	}
+	return !covers(wanted, shown) || !covers(shown, wanted)
+}
+
+// clients returns the ranges that allowed CIDRs admit. An empty list admits everybody, in the families of the VIPs.
+func (v *view) clients(allowed []string) (ranges []netip.Prefix) {
+	if len(allowed) == 0 {
+		allowed = lists.Map(v.balancer.VIPs(), func(vip tree.VIP) string { return vip.Address + "/0" })
+	}
+	for _, cidr := range allowed {
+		if prefix, err := netip.ParsePrefix(cidr); err == nil {
+			ranges = append(ranges, prefix)
+		}
+	}
+	return ranges
+}
+
+// covers reports whether each inner range lies within one of the outer ranges.
+func covers(outer, inner []netip.Prefix) bool {
+	for _, in := range inner {
+		if !slices.ContainsFunc(outer, func(out netip.Prefix) bool { return out.Bits() <= in.Bits() && out.Overlaps(in) }) {
+			return false
+		}
+	}
+	return true
 }
 
 func lacksListenerSetting(want, at *tree.ListenerSettings) bool {
