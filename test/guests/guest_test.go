@@ -32,7 +32,7 @@ func (i image) boot(t *testing.T, kernel string, hardware ...string) *guest {
 	t.Helper()
 	console := filepath.Join(t.TempDir(), "console")
 	qemu := exec.CommandContext(t.Context(), "qemu-system-x86_64",
-		"-nodefaults", "-no-reboot", "-display", "none", "-accel", "tcg", "-cpu", "Westmere", "-m", "2048",
+		"-nodefaults", "-no-reboot", "-display", "none", "-accel", "tcg", "-cpu", "Westmere", "-m", "3072",
 		"-kernel", filepath.Join(i.debian, "vmlinuz-"+kernel), "-initrd", i.initrd(t, kernel), "-append", commandLine(),
 		"-serial", "file:"+console, "-mon", "monitor,mode=control", "-device", "virtio-serial-pci",
 		"-device", "virtserialport,chardev=shell,name=shell", "-device", "virtserialport,chardev=csi,name=csi")

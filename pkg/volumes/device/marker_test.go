@@ -104,11 +104,12 @@ func TestMarker_AdviceWorks(t *testing.T) {
 // A mkfs that was killed before its first write leaves the marker and the signature in the noise.
 func TestMarker_OnNoiseWithAWeakSignature(t *testing.T) {
 	disk.Need(t)
+	const size = 320 << 20
+	content := noise(t, size)
 	for _, kind := range []string{"ext4", "xfs", "btrfs"} {
-		const size = 320 << 20
 		b := newBench(t, size)
 		b.encrypted = true
-		b.Write(t, 0, noise(t, size))
+		b.Write(t, 0, content)
 		b.Write(t, 0, []byte("\xc9\xc2\xd4\xc1")) // aix
 		b.Write(t, size-512, []byte("JM"))
 		killed(t, b, kind, "")
