@@ -24,7 +24,8 @@ func (r *reconcile) paceAdoption(seen *observation, steps []step.Step) []step.St
 	if !r.adopts(seen) || !slices.ContainsFunc(steps, onlyMarks) || r.takeTurn(seen) {
 		return steps
 	}
-	if r.edited || len(r.done) > 0 || plan.Lacks(seen.desired, seen.actual) != "" {
+	begun := len(plan.Beside(r.done, &seen.actual)) < len(r.done) // a change of the load balancer is to be finished
+	if r.edited || begun || plan.Lacks(seen.desired, seen.actual) != "" {
 		return slices.DeleteFunc(steps, onlyMarks)
 	}
 	return plan.Beside(steps, &seen.actual)

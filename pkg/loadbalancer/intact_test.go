@@ -101,10 +101,11 @@ func (f *fixture) countAdopted() (n int) {
 
 func TestAdoption_StopsAtFirstFailure(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		w := newFixture(t, 2)
+		w := newFixture(t, 2, configured("manage-security-groups=true"))
 		w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Update: 2 * time.Second, Unreachable: 10 * time.Minute})
 		for i := range 5 {
-			id, _ := w.upstreamService(fmt.Sprint("web-", i), true)
+			id, _ := w.upstreamService(fmt.Sprint("web-", i), i%2 == 0)
+			w.allowClients(w.cloud.LoadBalancer(id))
 			w.cloud.EditLoadBalancer(w.cloud.LoadBalancer(id).Listeners[0].ID, simulator.Attributes{"tags": []string{}})
 			w.cloud.StopAmphoraAgent(id)
 		}
@@ -115,7 +116,7 @@ func TestAdoption_StopsAtFirstFailure(t *testing.T) {
 			p.end()
 			events = p.said()
 		}
-		if got := w.writes(); len(got) != 1 {
+		if got := containing(w.writes(), "/lbaas/"); len(got) != 1 {
 			t.Errorf("want one tag, got:\n%s", strings.Join(got, "\n"))
 		}
 		if got := containing(events, " LoadBalancerAdoptionPaused "); len(got) < 4 {
