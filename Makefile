@@ -178,8 +178,11 @@ test-simulator: ## The simulator with the openstack command, and in a browser
 test-guides: ## The commands of the tutorial and the everyday guides
 	$(NO_CLOUD) $(LAB) ./test/e2e/guides
 
-test-install: ## Manifests, charts, releases, upgrades and distributions
-	$(NO_CLOUD) $(LAB) -p 2 -skip Containerfiles ./test/install/... ./test/internal/helm
+INSTALL_ALL   := ./test/install/... ./test/internal/helm
+INSTALL_SHORT := ./test/install/charts ./test/install/manifests ./test/install/upgrade
+
+test-install: ## Charts, manifests, upgrades (SHORT=1: only these), releases
+	$(NO_CLOUD) $(LAB) -p 2 -skip Containerfiles $(if $(SHORT),$(INSTALL_SHORT),$(INSTALL_ALL))
 
 test-kubernetes: ## Older Kubernetes (needs micromamba; VERSIONS=1.30)
 	$(NO_CLOUD) hack/older-kubernetes $(VERSIONS)
