@@ -22,6 +22,7 @@ const (
 	Scheduler         = "kube-scheduler"
 	Kubelet           = "kubelet"
 	Proxy             = "kube-proxy"
+	Kubeadm           = "kubeadm"
 	// NodeIPAM is the one controller of ControllerManager without which nodes get no pod
 	// CIDRs. It is built minutes sooner.
 	NodeIPAM = "node-ipam"
@@ -82,6 +83,7 @@ var programs = []program{
 	{name: Scheduler, pkg: "k8s.io/kubernetes/cmd/kube-scheduler", module: kubernetesModule},
 	{name: Kubelet, pkg: "k8s.io/kubernetes/cmd/kubelet", module: kubernetesModule},
 	{name: Proxy, pkg: "k8s.io/kubernetes/cmd/kube-proxy", module: kubernetesModule},
+	{name: Kubeadm, pkg: "k8s.io/kubernetes/cmd/kubeadm", module: kubernetesModule},
 	{name: NodeIPAM, pkg: "kubernetes/nodeipam", module: kubernetesModule, source: nodeIPAMSource},
 	{name: E2E, pkg: "kubernetes/e2e", module: kubernetesModule, source: e2eSource},
 	{name: Agnhost, pkg: "k8s.io/kubernetes/test/images/agnhost", module: kubernetesModule},

@@ -76,6 +76,9 @@ func (f facts) Agents() bool { return f.testbed.hasAgents() }
 // Amphorae reports whether they are real.
 func (f facts) Amphorae() bool { return f.testbed.hasAmphorae() }
 
+// Libvirt reports whether servers are virtual machines.
+func (f facts) Libvirt() bool { return f.testbed.hasLibvirt() }
+
 // Driver is Nova's for the hypervisor.
 func (f facts) Driver() string { return f.testbed.novaDriver() }
 
@@ -93,7 +96,7 @@ func (te *Testbed) configure(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read this machine's name: %w", err)
 	}
-	if err := te.write("/etc/hosts", "127.0.0.1 localhost "+hostname+"\n", 0o644); err != nil {
+	if err := te.write("/etc/hosts", "127.0.0.1 localhost "+hostname+" "+novaHost+"\n", 0o644); err != nil {
 		return err
 	}
 	for _, dir := range []string{logDir, runDir} {

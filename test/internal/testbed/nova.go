@@ -76,9 +76,11 @@ const (
 	ourDriver   = novaDrivers + "/underlay.py"
 )
 
-// novaDriver is what servers are made by: see drivers/underlay_testbed/nova.py.
+// novaDriver is what servers are made by: see nova.py and libvirt.py in drivers/underlay_testbed.
 func (te *Testbed) novaDriver() string {
 	switch {
+	case te.hasLibvirt():
+		return "underlay.LibvirtDriver"
 	case te.opts.LoopDevices && te.movesPackets():
 		return "underlay.NamespacesWithLoopDevices"
 	case te.opts.LoopDevices:
@@ -96,5 +98,9 @@ func (te *Testbed) placeNovaDriver() error {
 	if !ours {
 		return nil
 	}
-	return te.write(ourDriver, "from underlay_testbed.nova import "+class+"  # noqa: F401\n", 0o644)
+	module := "nova"
+	if te.hasLibvirt() {
+		module = "libvirt"
+	}
+	return te.write(ourDriver, "from underlay_testbed."+module+" import "+class+"  # noqa: F401\n", 0o644)
 }

@@ -43,7 +43,7 @@ func findRelease(name string, with []string) (release, error) {
 	if !known {
 		return release{}, fmt.Errorf("no release is named %q; there are %s and %s", name, DefaultRelease, Zed)
 	}
-	for _, part := range []string{withOVN, withAgents, withAmphora} {
+	for _, part := range variants {
 		if name != DefaultRelease && slices.Contains(with, part) {
 			return release{}, fmt.Errorf("%s needs the release %s", part, DefaultRelease)
 		}

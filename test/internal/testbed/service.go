@@ -43,7 +43,7 @@ type service struct {
 func services(with ...string) ([]service, error) {
 	all := []service{keystone(), placement(), glance(), neutron(), nova()}
 	for _, name := range with {
-		if name == withOVN || name == withAmphora || name == withAgents {
+		if slices.Contains(variants, name) {
 			continue
 		}
 		i := slices.IndexFunc(onRequest(), func(s service) bool { return s.name == name })
@@ -67,14 +67,23 @@ func services(with ...string) ([]service, error) {
 		}
 		giveAmphorae(all)
 	}
+	if slices.Contains(with, withLibvirt) {
+		if !slices.Contains(with, withOVN) {
+			return nil, errors.New("libvirt needs ovn as well")
+		}
+		moveOntoLibvirt(all)
+	}
 	return all, nil
 }
 
+// variants are the names in Options.With that change services, and add none.
+var variants = []string{withOVN, withAgents, withAmphora, withLibvirt}
+
 func onRequest() []service { return []service{barbican(), octavia(), cinder()} }
 
-// RequestNames are all that Options.With may name: services, data planes and amphorae.
+// RequestNames are all that Options.With may name: services and their variants.
 func RequestNames() []string {
-	names := []string{withOVN, withAgents, withAmphora}
+	names := slices.Clone(variants)
 	for _, s := range onRequest() {
 		names = append(names, s.name)
 	}

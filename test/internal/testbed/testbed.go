@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -102,6 +103,9 @@ func New(opts Options) (*Testbed, error) {
 			return nil, fmt.Errorf("no port is named %q; there are %s", name, strings.Join(portNames(), ", "))
 		}
 	}
+	if opts.LoopDevices && slices.Contains(opts.With, withLibvirt) {
+		return nil, errors.New("with libvirt, volumes are disks of the servers: leave out the loop devices")
+	}
 	all, err := services(opts.With...)
 	if err != nil {
 		return nil, err
@@ -145,6 +149,9 @@ func (te *Testbed) stages() []stage {
 	}...)
 	if te.hasAgents() {
 		all = append(all, stage{"two hosts with Open vSwitch and Neutron's agents", 5 * time.Minute, te.startHosts})
+	}
+	if te.hasLibvirt() {
+		all = append(all, stage{"libvirt", time.Minute, te.startLibvirt})
 	}
 	return append(all, []stage{
 		{"workers", 5 * time.Minute, te.startWorkers},
@@ -208,6 +215,9 @@ func (te *Testbed) lacks(recorded map[string]int, env string) []string {
 	}
 	if _, there := recorded[healthManager]; te.hasAmphorae() && !there {
 		missing = append(missing, withAmphora)
+	}
+	if _, there := recorded[libvirtProcess]; te.hasLibvirt() && !there {
+		missing = append(missing, withLibvirt)
 	}
 	if te.opts.LoopDevices && !strings.Contains(env, "'"+te.devices()+"'") {
 		missing = append(missing, "loop devices")
