@@ -25,6 +25,11 @@ func (c *cluster) join(ctx context.Context, p plane, from pod) (took time.Durati
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, c.removeNode(ctx, m)) }()
+	if p.boot != nil {
+		if err := p.boot(m, ctx); err != nil {
+			return 0, err
+		}
+	}
 
 	var created time.Time // creationTimestamp has whole seconds only
 	var podCIDR netip.Prefix

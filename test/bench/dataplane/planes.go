@@ -19,11 +19,15 @@ type plane struct {
 	title           string // over its columns
 	daemon          string // the name of its process on each node; "" when it has none
 	install, remove func(ctx context.Context, c *cluster) error
+	// boot is what a node that joins does beside manifests/node; nil for nothing.
+	boot func(*lab.Machine, context.Context) error
 }
 
 var (
 	routed = plane{name: "routes", title: "routes", install: installRoutes, remove: removeRoutes}
 	tunnel = plane{name: "flannel", title: "flannel vxlan", daemon: flannel.Daemon, install: onFlannel(flannel.VXLAN), remove: offFlannel(flannel.VXLAN)}
+	// onLink has the nodes route to each other without a daemon, by the script of `underlay node-config --on-link`.
+	onLink = plane{name: "on-link", title: "on-link routes", install: installOnLink, remove: removeOnLink, boot: (*lab.Machine).RouteOnLink}
 	// direct has the nodes route to each other, past the router: the ports' address pairs let the pods through.
 	direct = plane{name: "direct", title: "flannel host-gw", daemon: flannel.Daemon, install: onFlannel(flannel.HostGateway), remove: offFlannel(flannel.HostGateway)}
 )
@@ -32,7 +36,7 @@ var (
 // interest only where the router is a real one.
 func planesOf(options lab.Options) []plane {
 	if options.MovesPackets() {
-		return []plane{routed, direct, tunnel}
+		return []plane{routed, onLink, direct, tunnel}
 	}
 	return []plane{routed, tunnel}
 }
@@ -68,6 +72,26 @@ func installRoutes(ctx context.Context, c *cluster) error {
 
 func removeRoutes(ctx context.Context, c *cluster) error {
 	return c.everywhere(ctx, "rm "+networksFile+" && nft delete table ip pods")
+}
+
+// installOnLink leaves the router's routes, which no packet between the nodes reaches.
+func installOnLink(ctx context.Context, c *cluster) error {
+	if err := installRoutes(ctx, c); err != nil {
+		return err
+	}
+	for _, m := range c.Machines() {
+		if err := m.RouteOnLink(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func removeOnLink(ctx context.Context, c *cluster) error {
+	if err := c.everywhere(ctx, "ip route flush root "+lab.ClusterCIDR.String()+" dev "+machine.Interface); err != nil {
+		return err
+	}
+	return removeRoutes(ctx, c)
 }
 
 func onFlannel(backend string) func(context.Context, *cluster) error {

@@ -94,11 +94,25 @@ func (r result) spread(plane string, m metric) spread {
 
 // table is the result for people, at most 100 columns wide.
 func (r result) table() string {
+	const mostColumns = 3
+	columns := len(r.planes)
+	if columns > mostColumns {
+		columns = 2
+	}
+	var blocks []string
+	for planes := range slices.Chunk(r.planes, columns) {
+		blocks = append(blocks, r.block(planes))
+	}
+	return strings.Join(blocks, "\n") + fmt.Sprintf("%d rounds of each, in turns; %s\n", len(r.Rounds)/len(r.planes), r.Machine)
+}
+
+// block has a column for each of the planes.
+func (r result) block(planes []plane) string {
 	var text strings.Builder
-	width := 60 / len(r.planes)
+	width := 60 / len(planes)
 	row := func(head string, cell func(plane) string) {
 		fmt.Fprintf(&text, "%-40s", head)
-		for _, p := range r.planes {
+		for _, p := range planes {
 			fmt.Fprintf(&text, "%*s", width, cell(p))
 		}
 		text.WriteString("\n")
@@ -112,7 +126,6 @@ func (r result) table() string {
 			return three(figure(s.least), figure(s.middle), figure(s.most))
 		})
 	}
-	fmt.Fprintf(&text, "%d rounds of each, in turns; %s\n", len(r.Rounds)/len(r.planes), r.Machine)
 	return text.String()
 }
 

@@ -140,6 +140,33 @@ func TestOnLink_TwoNodes(t *testing.T) {
 	t.Log("another server takes over the pod CIDRs")
 }
 
+// TestOnLink_HundredNodes has more than three times the nodes that a router with Neutron's defaults has routes for.
+func TestOnLink_HundredNodes(t *testing.T) {
+	const size = 100
+	cloud := openCloud(t)
+	c := start(t, cloud, []netip.Prefix{packets.PodsCIDR}, []netip.Prefix{packets.NodesCIDR})
+	for last := 10; last <= size; last += 10 {
+		c.JoinAll(last-9, last)
+		t.Logf("%d nodes have joined", last)
+	}
+	c.settle()
+	var nodes []node
+	for number := 1; number <= size; number++ {
+		nodes = append(nodes, c.configure(number))
+	}
+
+	// All pairs would need more neighbor entries than one kernel allows by default for all of its namespaces.
+	began := time.Now()
+	for i, n := range nodes {
+		c.reaches(n, nodes[(i+1)%size])
+		if i > 0 {
+			c.reaches(nodes[0], n)
+		}
+	}
+	t.Logf("each pod reaches the next, and the first pod reaches all: %s", time.Since(began).Round(time.Millisecond))
+	c.settle()
+}
+
 // wantTwoHosts checks that packets go from host to host, where the cloud has two.
 func (c *cluster) wantTwoHosts() {
 	c.t.Helper()
