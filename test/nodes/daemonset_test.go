@@ -66,7 +66,7 @@ func TestDaemonSet(t *testing.T) {
 	})
 }
 
-// deployDaemonSet does what docs/how-to/deploy.md says, with this cloud.conf.
+// deployDaemonSet does what docs/how-to/deploy-without-helm.md says, with this cloud.conf.
 func (l *testLab) deployDaemonSet(cloudConf string) {
 	l.t.Helper()
 	conf := filepath.Join(l.t.TempDir(), "cloud.conf")

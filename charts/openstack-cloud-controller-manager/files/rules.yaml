@@ -1,4 +1,4 @@
-# Alerts for Prometheus: what somebody has to see to. docs/how-to/deploy.md says how to load
+# Alerts for Prometheus: what somebody has to see to. docs/how-to/monitor.md says how to load
 # them. runbook is the page of this tree that goes on from there.
 #
 # Only the leader has figures. The others say 0, which no rule here takes for trouble. Where

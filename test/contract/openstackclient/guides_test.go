@@ -59,9 +59,9 @@ func TestGuides_Credentials(t *testing.T) {
 		uses         string
 		serviceTypes map[string]string
 	}{
-		"deploy": {commands: guide.Block(t, "deploy.md", "The credential", create), uses: "nodes balancers"},
+		"deploy": {commands: guide.Block(t, "create-a-credential.md", "Create a credential", create), uses: "nodes balancers"},
 		"deploy without rules": {
-			guide.Block(t, "deploy.md", "The credential", "without-rules"), "nodes balancers certificates volumes",
+			guide.Block(t, "create-a-credential.md", "Create a credential", "without-rules"), "nodes balancers certificates volumes",
 			map[string]string{"compute": "", "load-balancer": "", "key-manager": "", "block-storage": "volume"},
 		},
 		"tls":           {commands: guide.Block(t, "end-tls-at-the-load-balancer.md", "Let Octavia read the certificate", create), uses: "nodes balancers certificates"},
@@ -106,14 +106,14 @@ func (l *commandLine) use(ctx context.Context, account config.Global, feature st
 	return err
 }
 
-// In a security group with only the rule for pods, each of the ways in deploy.md lets the first Service's load balancer in.
+// In a security group with only the rule for pods, each of the documented ways lets the first Service's load balancer in.
 func TestGuides_FirstService(t *testing.T) {
 	needClient(t)
-	forPods, _, _ := strings.Cut(guide.Block(t, "deploy.md", "The network", "security group"), "\n")
+	forPods, _, _ := strings.Cut(guide.Block(t, "turn-on-pod-routes.md", "The network", "security group"), "\n")
 	_, managed, _ := strings.Cut(guide.Block(t, "deploy.md", "cloud.conf", "[LoadBalancer]"), "[LoadBalancer]")
 	for provider, rules := range map[string]string{
-		"amphora": guide.Block(t, "deploy.md", "A first Service", "10.0.0.0/24"),
-		"ovn":     guide.Block(t, "deploy.md", "A first Service", "0.0.0.0/0"),
+		"amphora": guide.Block(t, "admit-load-balancers.md", "Admit load balancers to the nodes", "10.0.0.0/24"),
+		"ovn":     guide.Block(t, "admit-load-balancers.md", "Admit load balancers to the nodes", "0.0.0.0/0"),
 	} {
 		t.Run(provider, func(t *testing.T) {
 			t.Parallel()
@@ -178,7 +178,7 @@ func (l *commandLine) serve(t *testing.T, name string, nodePort int32, settings 
 func TestGuides_RulesBetweenNodes(t *testing.T) {
 	needClient(t)
 	w := newCommandLine(t)
-	w.shell(t, "openstack security group create GROUP\n"+guide.Block(t, "deploy.md", "The network", "security group")+
+	w.shell(t, "openstack security group create GROUP\n"+guide.Block(t, "turn-on-pod-routes.md", "The network", "security group")+
 		guide.Block(t, "route-by-the-network-plugin.md", "Security groups", "security group"))
 	groups, err := cloudtest.Client(t, w.cloud, openstack.New, session.Options{}).SecurityGroups(t.Context(), "nodes")
 	if err != nil || len(groups) != 1 {

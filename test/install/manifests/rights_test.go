@@ -220,7 +220,7 @@ func hasSource(events []v1.Event, part string) bool {
 }
 
 // readMetrics reads /metrics as a stranger and as somebody who may, in the way
-// that docs/how-to/deploy.md says.
+// that docs/how-to/deploy-without-helm.md says.
 func readMetrics(ctx context.Context, t *testing.T, client kubernetes.Interface, reader string, port int) {
 	t.Helper()
 	if _, err := client.CoreV1().ServiceAccounts("default").Create(ctx, &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: reader}}, metav1.CreateOptions{}); err != nil {

@@ -16,7 +16,13 @@ const Root = "../../.."
 // indentation, with continued lines joined. It ends the test if there is none.
 func Blocks(t testing.TB, page, heading string) [][]string {
 	t.Helper()
-	content, err := os.ReadFile(filepath.Join(Root, "docs/how-to", page))
+	return BlocksOf(t, filepath.Join(Root, "docs/how-to", page), heading)
+}
+
+// BlocksOf is Blocks for a page at any path.
+func BlocksOf(t testing.TB, page, heading string) [][]string {
+	t.Helper()
+	content, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}

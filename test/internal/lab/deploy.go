@@ -22,7 +22,7 @@ const (
 )
 
 // StaticPod grants the rights of manifests/static-pod/rbac and returns the files
-// that make a machine run the controller manager, as docs/how-to/deploy.md has them.
+// that make a machine run the controller manager, as docs/how-to/deploy-without-helm.md has them.
 func (l *Lab) StaticPod(ctx context.Context) ([]machine.File, error) {
 	if _, err := l.Kubectl(ctx, "apply", "-k", l.manifest("static-pod/rbac")); err != nil {
 		return nil, err

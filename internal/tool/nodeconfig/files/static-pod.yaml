@@ -1,6 +1,6 @@
 # A static pod for one control-plane node. The kubelet starts it from
 # /etc/kubernetes/manifests; what it reads lies in one folder of the node, owned by
-# user 65532: cloud.conf and kubeconfig (docs/how-to/deploy.md).
+# user 65532: cloud.conf and kubeconfig (docs/how-to/deploy-without-helm.md).
 apiVersion: v1
 kind: Pod
 metadata:

@@ -1,0 +1,17 @@
+# A template of servers.tf. cluster.sh replaces INSTALLED by the version of the image's kubeadm.
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+clusterName: ${name}
+kubernetesVersion: INSTALLED
+networking:
+  podSubnet: ${pod_cidr}
+apiServer:
+  certSANs: ["${api}"]
+controllerManager:
+  extraArgs:
+    - {name: cloud-provider, value: external}
+    - {name: configure-cloud-routes, value: "false"}
+---
+apiVersion: kubeproxy.config.k8s.io/v1alpha1
+kind: KubeProxyConfiguration
+mode: ${proxy_mode}

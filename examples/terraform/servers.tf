@@ -1,0 +1,80 @@
+# Node 0 is the control plane.
+resource "openstack_networking_port_v2" "node" {
+  count              = 1 + var.workers
+  name               = "${var.name}-${count.index}"
+  network_id         = openstack_networking_network_v2.nodes.id
+  security_group_ids = [openstack_networking_secgroup_v2.nodes.id]
+  depends_on         = [terraform_data.cleanup]
+  lifecycle {
+    # Underlay adds the node's pod CIDR. Without this line, every apply removes it.
+    ignore_changes = [allowed_address_pairs]
+  }
+}
+
+resource "openstack_networking_floatingip_v2" "api" {
+  pool    = var.external_network
+  port_id = openstack_networking_port_v2.node[0].id
+}
+
+resource "openstack_compute_keypair_v2" "admin" {
+  name       = var.name
+  public_key = file(pathexpand("${var.ssh_key}.pub"))
+}
+
+# No security_groups here: that list would remove the groups of Services at every apply.
+resource "openstack_compute_instance_v2" "node" {
+  count        = 1 + var.workers
+  name         = "${var.name}-${count.index}"
+  image_name   = var.image
+  flavor_name  = var.flavor
+  key_pair     = openstack_compute_keypair_v2.admin.name
+  user_data    = file("user-data")
+  config_drive = true
+  network {
+    port = openstack_networking_port_v2.node[count.index].id
+  }
+  lifecycle {
+    # Each would wipe all running nodes at once. New nodes get the new values.
+    ignore_changes = [image_name, user_data, key_pair]
+  }
+}
+
+locals {
+  control_plane = {
+    SSH_KEY  = pathexpand(var.ssh_key)
+    SSH_USER = var.ssh_user
+    API      = openstack_networking_floatingip_v2.api.address
+    API_ID   = openstack_compute_instance_v2.node[0].id
+  }
+}
+
+resource "terraform_data" "init" {
+  triggers_replace = openstack_compute_instance_v2.node[0].id
+  depends_on       = [openstack_networking_secgroup_rule_v2.admin, openstack_networking_secgroup_rule_v2.nodes]
+  provisioner "local-exec" {
+    command = "sh cluster.sh init"
+    environment = merge(local.control_plane, {
+      CONFIG = templatefile("kubeadm.yaml", {
+        name = var.name, api = local.control_plane.API, pod_cidr = local.pod_cidr, proxy_mode = var.proxy_mode
+      })
+    })
+  }
+}
+
+resource "terraform_data" "join" {
+  count            = var.workers
+  triggers_replace = openstack_compute_instance_v2.node[1 + count.index].id
+  depends_on       = [terraform_data.init]
+  provisioner "local-exec" {
+    command = "sh cluster.sh join"
+    environment = merge(local.control_plane, {
+      WORKER    = openstack_compute_instance_v2.node[1 + count.index].access_ip_v4
+      WORKER_ID = openstack_compute_instance_v2.node[1 + count.index].id
+    })
+  }
+}
+
+output "control_plane" {
+  description = "The address for SSH and the Kubernetes API."
+  value       = openstack_networking_floatingip_v2.api.address
+}

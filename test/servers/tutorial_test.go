@@ -1,0 +1,192 @@
+package servers_test
+
+import (
+	_ "embed"
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"underlay/internal/testing/skip"
+	"underlay/test/internal/api"
+	"underlay/test/internal/guide"
+	"underlay/test/internal/project"
+	"underlay/test/internal/testbed"
+)
+
+var onLink = flag.Bool("on-link", false, "use on-link routes instead of routes on the router")
+
+//go:embed testdata/web.yaml
+var web string
+
+const tutorialPage = top + "/docs/tutorial/cluster-without-an-overlay.md"
+
+// tutorial has the commands of the page.
+type tutorial struct{ userData, init, apply, controller, driver, verify, destroy string }
+
+func readTutorial(t *testing.T) tutorial {
+	t.Helper()
+	var commands []string
+	for _, heading := range []string{"1. The user data", "2. The cluster", "3. Underlay", "4. The proof", "Remove it all"} {
+		commands = append(commands, guide.BlocksOf(t, tutorialPage, heading)[0]...)
+	}
+	if len(commands) != 7 {
+		t.Fatalf("got %q, want six commands, and one that removes the cluster", commands)
+	}
+	return tutorial{commands[0], commands[1], commands[2], commands[3], commands[4], commands[5], commands[6]}
+}
+
+func TestTutorial_SixCommands(t *testing.T) {
+	page := readTutorial(t)
+	if !strings.HasPrefix(page.verify, "underlay verify") || !strings.HasSuffix(page.destroy, "tofu destroy") {
+		t.Errorf("got %q and %q, want the page to end with verify and destroy", page.verify, page.destroy)
+	}
+}
+
+// lab is a project with the tutorial's cluster.
+type lab struct {
+	*operator
+	page  tutorial
+	cloud *api.Client
+}
+
+func newLab(t *testing.T) *lab {
+	t.Helper()
+	skip.Large(t)
+	if os.Getenv("UNDERLAY_OPENSTACK_LIBVIRT") == "" {
+		skip.Missing(t, "servers", "needs an OpenStack with virtual machines; `make test-servers` starts one")
+	}
+	if runtime.GOARCH != "amd64" {
+		skip.Lacking(t, "servers", "an amd64 processor")
+	}
+	skip.Program(t, "servers", "openssh-client", "ssh")
+	skip.Program(t, "servers", "curl", "curl")
+	built := buildPrograms(t)
+	offer(t, login(t, "admin", "admin"), "node", buildImage(t, built))
+	name, release, err := project.Take(t.Context())
+	must(t, err)
+	t.Cleanup(release)
+	l := &lab{operator: newOperator(t, built, name), page: readTutorial(t), cloud: login(t, testbed.User, name)}
+	serveOutside(t, l.outside, l.cloud)
+	t.Cleanup(func() { l.afterFailure(l.page.destroy) })
+	return l
+}
+
+// TestTutorial_OnServers goes from an empty project to a verified cluster, through a power cut, and back.
+func TestTutorial_OnServers(t *testing.T) {
+	l := newLab(t)
+	l.wantEmptyProject()
+
+	l.createCluster()
+	l.installCharts()
+	l.verify()
+	l.wantIPVS()
+
+	l.sh("kubectl --kubeconfig kubeconfig apply -f - <<'YAML'\n" + web + "YAML")
+	content := l.fetchPage()
+	l.wantAdditions()
+	if out := l.sh(l.page.apply); !strings.Contains(out, "No changes.") {
+		t.Error("the second apply has changes")
+	}
+
+	l.rebootHard()
+	if got := l.fetchPage(); got != content {
+		t.Errorf("the volume has %q after the reboot, want %q", got, content)
+	}
+	l.verify()
+	l.wantIPVS()
+
+	l.sh(l.page.destroy)
+	l.wantEmptyProject()
+}
+
+func (l *lab) wantEmptyProject() {
+	l.t.Helper()
+	if found := contents(l.t, l.cloud); len(found) > 0 {
+		l.t.Fatalf("the project is not empty:\n%s", strings.Join(found, "\n"))
+	}
+	l.log("the project is empty")
+}
+
+func (l *lab) createCluster() {
+	variables := fmt.Sprintf(`image = "node"
+flavor = "node"
+external_network = "public"
+ssh_user = "debian"
+lb_provider = "ovn"
+proxy_mode = "ipvs"
+on_link = %t
+`, *onLink)
+	must(l.t, os.WriteFile(filepath.Join(l.dir, "terraform.tfvars"), []byte(variables), 0o644))
+	if *onLink {
+		l.page.userData = strings.Replace(l.page.userData, "node-config", "node-config --on-link", 1)
+	}
+	l.sh(l.page.userData)
+	l.sh(l.page.init)
+	l.sh("tofu fmt -check -diff *.tf")
+	l.sh(l.page.apply)
+	l.sh("kubectl --kubeconfig kubeconfig -n kube-system scale deployment coredns --replicas=0") // its image is a stand-in
+}
+
+// installCharts and verify give emulated machines more time than the page does.
+func (l *lab) installCharts() {
+	l.sh(l.page.controller + " --timeout 20m")
+	l.sh(l.page.driver + " --timeout 20m")
+}
+
+func (l *lab) verify() {
+	l.t.Helper()
+	out := l.sh(l.page.verify + " --pod-timeout 8m --timeout 10m")
+	for _, want := range []string{"on 2 nodes", "load balancer", "written on", "All checks passed"} {
+		if !strings.Contains(out, want) {
+			l.t.Fatalf("the report lacks %q", want)
+		}
+	}
+}
+
+func (l *lab) wantIPVS() {
+	l.t.Helper()
+	if out := l.sh(onControlPlane("ipvsadm --list --numeric")); !strings.Contains(out, "10.96.0.1:443") {
+		l.t.Error("IPVS does not have the Service of the API server")
+	}
+}
+
+// fetchPage returns what the load balancer of testdata/web.yaml serves.
+func (l *lab) fetchPage() string {
+	l.t.Helper()
+	return l.until("the Service answers", `address=$(kubectl --kubeconfig kubeconfig get service web -o 'jsonpath={..ingress[0].ip}')
+		curl --fail --silent --show-error --max-time 20 "http://${address:?}/" | grep .`)
+}
+
+// wantAdditions checks that the objects of the example have all that a second apply could remove.
+func (l *lab) wantAdditions() {
+	l.t.Helper()
+	routes := 2
+	if *onLink {
+		routes = 0
+	}
+	router := list(l.t, l.cloud, "network", "/v2.0/routers", "routers")[0]
+	if len(router.Routes) != routes {
+		l.t.Fatalf("got the routes %v, want %d", router.Routes, routes)
+	}
+	worker := list(l.t, l.cloud, "network", "/v2.0/ports?name=underlay-1", "ports")[0]
+	if len(worker.Pairs) != 1 || len(worker.Groups) != 2 {
+		l.t.Fatalf("the worker's port has %d address pairs and the groups %s, want one pair and a managed group", len(worker.Pairs), worker.Groups)
+	}
+}
+
+// rebootHard cuts the power of both servers, and waits until the pods of kube-system run again.
+func (l *lab) rebootHard() {
+	const bootIDs = `kubectl --kubeconfig kubeconfig --request-timeout 20s get nodes -o 'jsonpath={..bootID}'`
+	before := strings.Fields(l.until("the nodes name their boots", bootIDs))
+	for _, server := range list(l.t, l.cloud, "compute", "/servers", "servers") {
+		reboot := map[string]map[string]string{"reboot": {"type": "HARD"}}
+		must(l.t, l.cloud.Do(l.t.Context(), http.MethodPost, "compute", "/servers/"+server.ID+"/action", reboot, nil))
+	}
+	l.until("both nodes have booted again", "ids=$("+bootIDs+`); grep -vE '`+strings.Join(before, "|")+`' <<<"$ids"`)
+	l.until("all pods are ready", "kubectl --kubeconfig kubeconfig wait --for=condition=Ready --timeout=1m pods --all --all-namespaces")
+}
