@@ -47,3 +47,9 @@ func Quote(value string) string {
 	}
 	return "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
 }
+
+// shellWord matches a word with its quoted parts.
+var shellWord = regexp.MustCompile(`(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\.|[^\s\\])+`)
+
+// Words returns the words of the line as they are written, with their quotes.
+func (c Command) Words() []string { return shellWord.FindAllString(string(c), -1) }

@@ -16,6 +16,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"underlay/internal/tool/cleanup"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/leftovers"
 )
@@ -181,7 +183,7 @@ func (o *cleanupOptions) run(ctx context.Context, in io.Reader, out io.Writer) e
 	if err != nil {
 		return err
 	}
-	store := openStorage(cfg, client)
+	store := connect.Storage(cfg, client)
 	if o.ownerSelector == (leftovers.Selector{}) && len(o.ranges) == 0 && !o.strayPorts && o.volumeCluster == "" {
 		return o.listClusters(ctx, out, client, store, project)
 	}
@@ -212,23 +214,23 @@ func (o *cleanupOptions) execute(ctx context.Context, in io.Reader, out io.Write
 		}
 		return work.exitError()
 	}
-	p := newPage(out)
+	p := report.NewPage(out)
 	work.list(out, p)
 	switch {
 	case len(work.all()) == 0:
 		return work.exitError()
 	case o.yes:
 	case !isTerminal(in):
-		line(out, "\nNothing was removed. Add --yes to remove all this.")
+		report.Line(out, "\nNothing was removed. Add --yes to remove all this.")
 		return &ExitError{Code: exitRemaining}
 	case !confirmed(ctx, in, out):
-		line(out, "Nothing was removed.")
+		report.Line(out, "Nothing was removed.")
 		return &ExitError{Code: exitRemaining}
 	}
-	line(out, "")
-	work.run(ctx, func(c *task) { line(out, "%s", c.outcome(p)) })
-	line(out, "")
-	p.print(out, "%s", work.summary())
+	report.Line(out, "")
+	work.run(ctx, func(c *task) { report.Line(out, "%s", c.outcome(p)) })
+	report.Line(out, "")
+	p.Print(out, "%s", work.summary())
 	return work.exitError()
 }
 
@@ -251,9 +253,9 @@ func (o *cleanupOptions) routerID() string { return cmp.Or(o.router, o.configure
 // note prints a remark, except in JSON output.
 func (o *cleanupOptions) note(out io.Writer, format string, args ...any) {
 	if o.output == "text" {
-		p := newPage(out)
-		p.print(out, format, args...)
-		line(out, "")
+		p := report.NewPage(out)
+		p.Print(out, format, args...)
+		report.Line(out, "")
 	}
 }
 
@@ -276,7 +278,7 @@ func confirmed(ctx context.Context, in io.Reader, out io.Writer) bool {
 	}()
 	select {
 	case <-ctx.Done():
-		line(out, "")
+		report.Line(out, "")
 		return false
 	case answer := <-answers:
 		return answer == "yes"

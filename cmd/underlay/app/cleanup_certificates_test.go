@@ -12,7 +12,7 @@ import (
 
 func TestCleanup_Certificates(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	_, client, err := openCloud(w.conf, nil)
+	_, client, err := openCloud(w.Conf, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func TestCleanup_Certificates(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	w.cloud.AddSecret("somebody's", []byte("key"))
+	w.Cloud.AddSecret("somebody's", []byte("key"))
 	if code, out := w.cleanup("--cluster-id", blue.UID); code != exitRemaining || !strings.Contains(out, "certificate of Service shop/web, from Secret web-tls") {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}

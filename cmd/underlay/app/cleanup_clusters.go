@@ -12,6 +12,8 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/text"
 	"underlay/internal/tool/cleanup"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/storage"
@@ -27,7 +29,7 @@ type clusterList struct {
 	noServers, noVolumes error
 	// atHand is the ID of the cluster that kube leads to, or "".
 	atHand string
-	kube   *kubeClient
+	kube   *connect.Kube
 }
 
 // listClusters prints the clusters that have objects in the project.
@@ -39,7 +41,7 @@ func (o *cleanupOptions) listClusters(ctx context.Context, out io.Writer, client
 	l.volumes, l.noVolumes = data.Clusters(l.project.Servers), err
 	l.kube, l.atHand, _ = o.identify(ctx) // the list needs no cluster
 	if o.output == "text" {
-		l.show(out, newPage(out))
+		l.show(out, report.NewPage(out))
 	} else if err := l.writeJSON(out); err != nil {
 		return err
 	}
@@ -58,55 +60,55 @@ func (l *clusterList) serversUnknown(life leftovers.Life) bool {
 	return life.Servers().Len() == 0 && (blind || life.Heirs.Len() > 0)
 }
 
-func (l *clusterList) show(out io.Writer, p *page) {
+func (l *clusterList) show(out io.Writer, p *report.Page) {
 	if len(l.clusters) == 0 {
-		p.print(out, "No cluster has a load balancer, a floating IP or a security group in this project.")
+		p.Print(out, "No cluster has a load balancer, a floating IP or a security group in this project.")
 	} else {
 		l.showTable(out, p)
-		line(out, "")
+		report.Line(out, "")
 		l.showSignsOfLife(out, p)
 	}
 	for _, v := range l.volumes {
-		p.hang(out, "- ", describeVolumes(l.project, v)+" See them with --volume-cluster "+text.Quote(v.Name)+".")
+		p.Hang(out, "- ", describeVolumes(l.project, v)+" See them with --volume-cluster "+text.Quote(v.Name)+".")
 	}
 	if l.noVolumes != nil {
-		p.hang(out, "- ", "Volumes: "+listFailure(l.noVolumes)+".")
+		p.Hang(out, "- ", "Volumes: "+listFailure(l.noVolumes)+".")
 	}
-	p.hang(out, "- ", "Routes and address pairs carry no owner: add --cluster-cidr to look for them.")
+	p.Hang(out, "- ", "Routes and address pairs carry no owner: add --cluster-cidr to look for them.")
 	if len(l.clusters) > 0 {
-		line(out, "\nNothing was removed. See what one cluster left with --cluster-id ID.")
+		report.Line(out, "\nNothing was removed. See what one cluster left with --cluster-id ID.")
 	}
 	if slices.ContainsFunc(l.clusters, func(c leftovers.Cluster) bool { return c.UID == "" }) {
-		line(out, "Select a cluster that has no ID by its name: --cluster-name NAME --by-name.")
+		report.Line(out, "Select a cluster that has no ID by its name: --cluster-name NAME --by-name.")
 	}
 }
 
-func (l *clusterList) showTable(out io.Writer, p *page) {
-	t := &table{head: []string{"CLUSTER ID", "NAME", "AGE", "SERVERS", "LBS", "FIPS", "SGS"}}
+func (l *clusterList) showTable(out io.Writer, p *report.Page) {
+	t := &report.Table{Head: []string{"CLUSTER ID", "NAME", "AGE", "SERVERS", "LBS", "FIPS", "SGS"}}
 	for _, c := range l.clusters {
 		life := l.lives[c.Selector()]
 		servers := strconv.Itoa(life.Servers().Len())
 		if l.serversUnknown(life) {
 			servers = "?"
 		}
-		t.add(cell{text: cmp.Or(c.UID, "-"), untruncated: true}, plain(strings.Join(c.Names, ",")), plain(cleanup.Age(life.Created)), plain(servers),
-			plain(strconv.Itoa(c.Balancers)), plain(strconv.Itoa(c.FloatingIPs)), plain(strconv.Itoa(c.Groups)))
+		t.Add(report.Cell{Text: cmp.Or(c.UID, "-"), Untruncated: true}, report.Plain(strings.Join(c.Names, ",")), report.Plain(cleanup.Age(life.Created)), report.Plain(servers),
+			report.Plain(strconv.Itoa(c.Balancers)), report.Plain(strconv.Itoa(c.FloatingIPs)), report.Plain(strconv.Itoa(c.Groups)))
 	}
-	t.write(out, p)
+	t.Write(out, p)
 }
 
 // showSignsOfLife prints a line for each cluster that may live.
-func (l *clusterList) showSignsOfLife(out io.Writer, p *page) {
+func (l *clusterList) showSignsOfLife(out io.Writer, p *report.Page) {
 	if l.atHand != "" {
-		p.hang(out, "- ", "Cluster "+l.atHand+" answers: it is that of "+l.kube.String()+".")
+		p.Hang(out, "- ", "Cluster "+l.atHand+" answers: it is that of "+l.kube.String()+".")
 	}
 	if l.noServers != nil {
-		p.hang(out, "- ", "Servers: "+listFailure(l.noServers)+".")
+		p.Hang(out, "- ", "Servers: "+listFailure(l.noServers)+".")
 		return
 	}
 	for _, c := range l.clusters {
 		if life := l.lives[c.Selector()]; life.Servers().Len() > 0 || l.serversUnknown(life) {
-			p.hang(out, "- ", cleanup.Describe(l.project, c.Selector(), life))
+			p.Hang(out, "- ", cleanup.Describe(l.project, c.Selector(), life))
 		}
 	}
 }
@@ -125,5 +127,5 @@ func (l *clusterList) writeJSON(out io.Writer) error {
 		entry.Servers = l.project.ServerNames(life.Servers())
 		entry.ServersUnknown = l.serversUnknown(life)
 	}
-	return writeIndented(out, document)
+	return report.WriteJSON(out, document)
 }

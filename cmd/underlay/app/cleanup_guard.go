@@ -13,6 +13,7 @@ import (
 
 	"underlay/internal/smallfile"
 	"underlay/internal/tool/cleanup"
+	"underlay/internal/tool/connect"
 	"underlay/pkg/loadbalancer/leftovers"
 )
 
@@ -27,7 +28,7 @@ func (o *cleanupOptions) guard(ctx context.Context, out io.Writer, project lefto
 			return err
 		}
 	}
-	o.atHand = cleanup.ReadCluster(ctx, k.client, uid)
+	o.atHand = cleanup.ReadCluster(ctx, k.Client, uid)
 	if o.clusterID != "" && o.clusterID != uid {
 		o.atHand.Stays = true
 		return nil
@@ -36,7 +37,7 @@ func (o *cleanupOptions) guard(ctx context.Context, out io.Writer, project lefto
 		return nil // named, and forced
 	}
 	selected := o.clusterID == uid || leftovers.NamesOnly(project, o.clusterName, o.atHand.Nodes, o.atHand.Services)
-	sign, unknown := cleanup.RunningManager(ctx, k.client)
+	sign, unknown := cleanup.RunningManager(ctx, k.Client)
 	switch {
 	case unknown != nil:
 		o.note(out, "Warning: cannot see whether the controller manager of %s runs: %v", k, unknown)
@@ -59,13 +60,13 @@ const stillRunning = "Warning: cluster %s is still running. It recreates what is
 
 // reachCluster returns the cluster at hand with its ID; "" if the command may go on without. Only --kubeconfig demands
 // proof that a silent cluster is gone.
-func (o *cleanupOptions) reachCluster(ctx context.Context, out io.Writer) (*kubeClient, string, error) {
+func (o *cleanupOptions) reachCluster(ctx context.Context, out io.Writer) (*connect.Kube, string, error) {
 	if o.kubeconfig != "" {
-		k, err := o.cluster().openKube()
+		k, err := o.cluster().target().Kube()
 		if err != nil {
 			return nil, "", err
 		}
-		uid, err := clusterUID(ctx, k.client)
+		uid, err := connect.ClusterUID(ctx, k.Client)
 		if err != nil {
 			return nil, "", o.checkUnknownCluster(out, err)
 		}
@@ -82,20 +83,20 @@ func (o *cleanupOptions) reachCluster(ctx context.Context, out io.Writer) (*kube
 }
 
 // identify returns the cluster at hand and its ID. The client is nil if the kubeconfig describes none.
-func (o *cleanupOptions) identify(ctx context.Context) (*kubeClient, string, error) {
+func (o *cleanupOptions) identify(ctx context.Context) (*connect.Kube, string, error) {
 	k, err := o.openUnattended()
 	if err != nil {
 		return nil, "", err
 	}
-	uid, err := cleanup.Identify(ctx, k.client)
+	uid, err := cleanup.Identify(ctx, k.Client)
 	return k, uid, err
 }
 
 // openUnattended finds the cluster that kubectl would use. Unlike openKube it never asks for a login: the user has not
 // asked for this cluster, and standard input is for the confirmation.
-func (o *cleanupOptions) openUnattended() (*kubeClient, error) {
+func (o *cleanupOptions) openUnattended() (*connect.Kube, error) {
 	if o.connect != nil {
-		return o.cluster().openKube()
+		return o.cluster().target().Kube()
 	}
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath, rules.MigrationRules, rules.WarnIfAllMissing = o.kubeconfig, nil, false
@@ -107,15 +108,15 @@ func (o *cleanupOptions) openUnattended() (*kubeClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &kubeClient{context: cmp.Or(o.context, raw.CurrentContext)}
-	if k.rest, err = loader.ClientConfig(); err != nil {
+	k := &connect.Kube{Context: cmp.Or(o.context, raw.CurrentContext)}
+	if k.REST, err = loader.ClientConfig(); err != nil {
 		return nil, err
 	}
-	if k.rest.ExecProvider != nil {
-		k.rest.ExecProvider.StdinUnavailable = true
+	if k.REST.ExecProvider != nil {
+		k.REST.ExecProvider.StdinUnavailable = true
 	}
-	k.rest.QPS = -1
-	k.client, err = kubernetes.NewForConfig(k.rest)
+	k.REST.QPS = -1
+	k.Client, err = kubernetes.NewForConfig(k.REST)
 	return k, err
 }
 

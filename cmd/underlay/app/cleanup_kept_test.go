@@ -11,6 +11,8 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/tooltest"
+	"underlay/internal/tool/connect"
 	"underlay/pkg/volumes/block"
 	simulator "underlay/sandbox/openstack"
 )
@@ -18,7 +20,7 @@ import (
 func TestCleanupVolumes_BackupStaysWithVolume(t *testing.T) {
 	for name, keep := range map[string]func(w *tenant, id string){
 		"attached": func(w *tenant, id string) {
-			w.cloud.AttachVolumeOutOfBand(w.stack("blue", "192.168.11.0/24", "10.244", 1).servers[0].ID, id)
+			w.Cloud.AttachVolumeOutOfBand(w.AddStack("blue", "192.168.11.0/24", "10.244", 1).Servers[0].ID, id)
 		},
 		"with a user's snapshot": func(w *tenant, id string) { w.snapshot("by-hand", id, "") },
 		"another cluster's":      func(w *tenant, id string) { w.markVolume(id, block.MetadataCluster, "green") },
@@ -26,7 +28,7 @@ func TestCleanupVolumes_BackupStaysWithVolume(t *testing.T) {
 			w.markVolume(id, block.MetadataCluster, green.UID)
 			w.markVolume(id, block.MetadataHolder, "pv-"+id)
 		},
-		"being transferred": func(w *tenant, id string) { w.cloud.SetVolumeStatus(id, "awaiting-transfer") },
+		"being transferred": func(w *tenant, id string) { w.Cloud.SetVolumeStatus(id, "awaiting-transfer") },
 	} {
 		for _, when := range []string{"before", "at the question"} {
 			t.Run(name+" "+when, func(t *testing.T) {
@@ -51,9 +53,9 @@ func TestCleanupVolumes_BackupStaysWithVolume(t *testing.T) {
 func TestCleanupVolumes_BackupOutlivesFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBubbleTenant(t, simulator.Options{})
-		w.cloud.AddFault(simulator.Fault{Match: "DELETE /volumes/" + w.volumeWithCopies(), Kind: simulator.FailBefore, Status: http.StatusForbidden})
+		w.Cloud.AddFault(simulator.Fault{Match: "DELETE /volumes/" + w.volumeWithCopies(), Kind: simulator.FailBefore, Status: http.StatusForbidden})
 		w.purge(func() {})
-		if backups, _, err := openStorage(w.client()).BackupPage(t.Context(), "", "", 0); len(backups) != 1 {
+		if backups, _, err := connect.Storage(w.Client()).BackupPage(t.Context(), "", "", 0); len(backups) != 1 {
 			t.Errorf("got backups %v (%v)", backups, err)
 		}
 	})
@@ -61,30 +63,30 @@ func TestCleanupVolumes_BackupOutlivesFailure(t *testing.T) {
 
 // volumeWithCopies adds a volume of the cluster prod with a snapshot and a backup, in virtual time.
 func (w *tenant) volumeWithCopies() string {
-	w.t.Helper()
-	id := w.volume("pvc-1", "prod")
+	w.T.Helper()
+	id := w.Volume("pvc-1", "prod")
 	w.snapshot("hourly", id, "prod")
 	request := block.BackupRequest{Name: "daily", VolumeID: id, Metadata: map[string]string{block.MetadataCluster: "prod"}}
-	if _, err := openStorage(w.client()).CreateBackup(w.t.Context(), request); err != nil {
-		w.t.Fatal(err)
+	if _, err := connect.Storage(w.Client()).CreateBackup(w.T.Context(), request); err != nil {
+		w.T.Fatal(err)
 	}
 	time.Sleep(time.Minute)
 	return id
 }
 
 func (w *tenant) markVolume(id, key, value string) {
-	w.t.Helper()
-	if err := openStorage(w.client()).SetMetadata(w.t.Context(), id, map[string]string{key: value}); err != nil {
-		w.t.Fatal(err)
+	w.T.Helper()
+	if err := connect.Storage(w.Client()).SetMetadata(w.T.Context(), id, map[string]string{key: value}); err != nil {
+		w.T.Fatal(err)
 	}
 }
 
 func TestCleanupVolumes_HintsAtName(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	w.volume("pvc-1", "kubernetes")
+	w.Volume("pvc-1", "kubernetes")
 	for flag, want := range map[string]int{"--yes": 0, "--delete-volumes": exitRemaining} {
 		code, out := w.cleanup("--cluster-id", blue.UID, "--yes", flag)
-		if code != want || !strings.Contains(out, "--volume-cluster kubernetes") || len(w.volumeNames()) != 1 {
+		if code != want || !strings.Contains(out, "--volume-cluster kubernetes") || len(w.VolumeNames()) != 1 {
 			t.Errorf("%s: got exit code %d and\n%s", flag, code, out)
 		}
 	}
@@ -93,16 +95,16 @@ func TestCleanupVolumes_HintsAtName(t *testing.T) {
 func TestCleanupVolumes_RetainedAtHand(t *testing.T) {
 	for _, running := range []bool{true, false} {
 		w := newLiving(t)
-		w.cloud.SetVolumePace(simulator.VolumePace{})
+		w.Cloud.SetVolumePace(simulator.VolumePace{})
 		pv := &v1.PersistentVolume{}
 		pv.Name, pv.Spec.PersistentVolumeReclaimPolicy = "archive", v1.PersistentVolumeReclaimRetain
-		pv.Spec.CSI = &v1.CSIPersistentVolumeSource{Driver: block.DriverName, VolumeHandle: w.volume("pvc-1", "prod")}
-		kubetest.Create(t, w.kube.CoreV1().PersistentVolumes(), pv)
+		pv.Spec.CSI = &v1.CSIPersistentVolumeSource{Driver: block.DriverName, VolumeHandle: w.Volume("pvc-1", "prod")}
+		kubetest.Create(t, w.Kube.CoreV1().PersistentVolumes(), pv)
 		if running {
 			w.startManager()
 		}
 		_, out := w.cleanupAtHand("--volume-cluster", "prod", "--delete-volumes")
-		if kept := len(w.volumeNames()) == 1; kept != running || !strings.Contains(out, "PersistentVolume archive") {
+		if kept := len(w.VolumeNames()) == 1; kept != running || !strings.Contains(out, "PersistentVolume archive") {
 			t.Errorf("running %v: got\n%s", running, out)
 		}
 	}
@@ -110,8 +112,8 @@ func TestCleanupVolumes_RetainedAtHand(t *testing.T) {
 
 func TestCleanupVolumes_LeftByHandover(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	w.volume("released", "prod")
-	w.markVolume(w.volume("moved", green.UID), block.DriverName+"/handed-over-from", "prod")
+	w.Volume("released", "prod")
+	w.markVolume(w.Volume("moved", green.UID), block.DriverName+"/handed-over-from", "prod")
 	if _, out := w.cleanup("--volume-cluster", "prod", "--delete-volumes"); !strings.Contains(out, "was not handed over") {
 		t.Errorf("got\n%s", out)
 	}
@@ -120,13 +122,13 @@ func TestCleanupVolumes_LeftByHandover(t *testing.T) {
 // Until the new cluster replaces the members, the load balancer needs the old nodes' group.
 func TestCleanup_GroupStaysWithBalancer(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	b := w.serviceWithMembers(w.stack("blue", "192.168.11.0/24", "10.244", 1), blue, "web")
-	w.cloud.EditLoadBalancer(b.ID, simulator.Attributes{"tags": []string{b.Name, green.Arrival().Tag(), owner.FromTag(blue.UID)}})
-	if _, out := w.cleanup("--cluster-id", blue.UID, "--yes"); len(w.groupNames()) != 1 {
+	b := w.serviceWithMembers(w.AddStack("blue", "192.168.11.0/24", "10.244", 1), blue, "web")
+	w.Cloud.EditLoadBalancer(b.ID, simulator.Attributes{"tags": []string{b.Name, green.Arrival().Tag(), owner.FromTag(blue.UID)}})
+	if _, out := w.cleanup("--cluster-id", blue.UID, "--yes"); len(w.GroupNames()) != 1 {
 		t.Errorf("with the old members: got\n%s", out)
 	}
-	w.cloud.SetMembers(b.Pools[0].ID)
-	if _, out := w.cleanup("--cluster-id", blue.UID, "--yes"); len(w.groupNames()) != 0 {
+	w.Cloud.SetMembers(b.Pools[0].ID)
+	if _, out := w.cleanup("--cluster-id", blue.UID, "--yes"); len(w.GroupNames()) != 0 {
 		t.Errorf("without them: got\n%s", out)
 	}
 }
@@ -134,12 +136,12 @@ func TestCleanup_GroupStaysWithBalancer(t *testing.T) {
 func TestCleanup_CertificateStaysWithListener(t *testing.T) {
 	for cluster, want := range map[owner.Cluster]int{green: exitRemaining, blue: exitFailed} {
 		w := newTenant(t, simulator.Options{})
-		w.certificate("web")
-		_, client := w.client()
+		w.Certificate("web")
+		_, client := w.Client()
 		stored, _ := client.StoredCertificates(t.Context(), "")
-		b := w.service(w.stack("blue", "192.168.11.0/24", "10.244", 0), cluster, "web")
-		w.cloud.AddListener(b.ID, simulator.Attributes{"protocol": "TERMINATED_HTTPS", "protocol_port": 443, "default_tls_container_ref": stored[0].Ref})
-		w.cloud.AddFault(simulator.Fault{Match: "DELETE /v2/lbaas/loadbalancers/*", Kind: simulator.FailBefore, Status: http.StatusForbidden})
+		b := w.Service(w.AddStack("blue", "192.168.11.0/24", "10.244", 0), cluster, "web")
+		w.Cloud.AddListener(b.ID, simulator.Attributes{"protocol": "TERMINATED_HTTPS", "protocol_port": 443, "default_tls_container_ref": stored[0].Ref})
+		w.Cloud.AddFault(simulator.Fault{Match: "DELETE /v2/lbaas/loadbalancers/*", Kind: simulator.FailBefore, Status: http.StatusForbidden})
 		code, out := w.cleanup("--cluster-id", blue.UID, "--yes")
 		if left, _ := client.StoredCertificates(t.Context(), ""); len(left) != 1 || code != want {
 			t.Errorf("on a load balancer of %s: got exit code %d and\n%s", cluster.Name, code, out)
@@ -149,9 +151,9 @@ func TestCleanup_CertificateStaysWithListener(t *testing.T) {
 
 func TestCleanup_KeepsAddressOfSuccessor(t *testing.T) {
 	w := newLiving(t)
-	w.service(&stack{net: w.stack.net}, green, "old")
-	w.createService("new", func(s *v1.Service) { s.Spec.LoadBalancerIP = w.cloud.FloatingIPs()[0].Address })
-	if _, out := w.cleanupAtHand("--cluster-id", green.UID); len(w.balancerNames()) != 0 || len(w.cloud.FloatingIPs()) != 1 {
+	w.Service(&tooltest.Stack{Net: w.Stack.Net}, green, "old")
+	w.CreateService("new", func(s *v1.Service) { s.Spec.LoadBalancerIP = w.Cloud.FloatingIPs()[0].Address })
+	if _, out := w.cleanupAtHand("--cluster-id", green.UID); len(w.BalancerNames()) != 0 || len(w.Cloud.FloatingIPs()) != 1 {
 		t.Errorf("got\n%s", out)
 	}
 }

@@ -5,48 +5,49 @@ import (
 	"testing"
 
 	"underlay/internal/owner"
+	"underlay/internal/testing/tooltest"
 	simulator "underlay/sandbox/openstack"
 )
 
 // One start without --cluster-name has left a second tag on each load balancer.
 func TestCleanup_AnotherClusterName(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	s := w.stack("blue", "192.168.11.0/24", "10.244", 1)
+	s := w.AddStack("blue", "192.168.11.0/24", "10.244", 1)
 	for _, name := range []string{"web", "shop"} {
-		b := w.service(s, blue, name)
-		w.cloud.EditLoadBalancer(b.ID, simulator.Attributes{"tags": append(b.Tags, "kube_service_kubernetes_shop_"+name)})
+		b := w.Service(s, blue, name)
+		w.Cloud.EditLoadBalancer(b.ID, simulator.Attributes{"tags": append(b.Tags, "kube_service_kubernetes_shop_"+name)})
 	}
-	if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != 0 || len(w.balancerNames())+len(w.cloud.FloatingIPs()) > 0 {
+	if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != 0 || len(w.BalancerNames())+len(w.Cloud.FloatingIPs()) > 0 {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
 }
 
 func TestCleanup_SaysWhatIsLeft(t *testing.T) {
 	for name, c := range map[string]struct {
-		prepare func(*tenant, *stack)
+		prepare func(*tenant, *tooltest.Stack)
 		args    []string
 		code    int
 		text    string
 	}{
-		"used by another cluster": {func(w *tenant, s *stack) {
-			w.share(w.service(s, blue, "web").ID, "kube_service_green_shop_web", 81)
+		"used by another cluster": {func(w *tenant, s *tooltest.Stack) {
+			w.Share(w.Service(s, blue, "web").ID, "kube_service_green_shop_web", 81)
 		}, nil, exitRemaining, "--cluster-name green --by-name"},
-		"an address on a server": {func(w *tenant, s *stack) {
-			w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.external.ID, PortID: s.servers[0].PortIDs[0], Description: blue.FloatingIPDescription(shopWeb)})
+		"an address on a server": {func(w *tenant, s *tooltest.Stack) {
+			w.Cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.External.ID, PortID: s.Servers[0].PortIDs[0], Description: blue.FloatingIPDescription(shopWeb)})
 		}, nil, exitRemaining, "it is attached to"},
-		"a stray port": {func(w *tenant, s *stack) {
-			w.cloud.AddPort(simulator.PortSpec{NetworkID: s.net.ID, DeviceOwner: "Octavia", DeviceID: "lb-" + green.UID})
+		"a stray port": {func(w *tenant, s *tooltest.Stack) {
+			w.Cloud.AddPort(simulator.PortSpec{NetworkID: s.Net.ID, DeviceOwner: "Octavia", DeviceID: "lb-" + green.UID})
 		}, nil, exitRemaining, "--stray-ports"},
-		"kept by a Service": {func(w *tenant, _ *stack) {
-			w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.external.ID, Description: blue.KeptFloatingIPDescription(shopWeb)})
+		"kept by a Service": {func(w *tenant, _ *tooltest.Stack) {
+			w.Cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.External.ID, Description: blue.KeptFloatingIPDescription(shopWeb)})
 		}, nil, 0, "kept on request"},
-		"kept by the flag": {func(w *tenant, s *stack) { w.service(s, blue, "web") }, []string{"--keep-floating-ips"}, 0, "kept on request"},
-		"an unknown ID":    {func(w *tenant, s *stack) { w.service(s, green, "web") }, nil, 0, "cluster " + green.UID + " (green)"},
-		"a mistyped ID": {func(w *tenant, s *stack) { w.service(s, blue, "web") },
+		"kept by the flag": {func(w *tenant, s *tooltest.Stack) { w.Service(s, blue, "web") }, []string{"--keep-floating-ips"}, 0, "kept on request"},
+		"an unknown ID":    {func(w *tenant, s *tooltest.Stack) { w.Service(s, green, "web") }, nil, 0, "cluster " + green.UID + " (green)"},
+		"a mistyped ID": {func(w *tenant, s *tooltest.Stack) { w.Service(s, blue, "web") },
 			[]string{"--cluster-id", "1" + blue.UID[1:]}, exitRemaining, "did you mean"},
 	} {
 		w := newTenant(t, simulator.Options{})
-		c.prepare(w, w.stack("blue", "192.168.11.0/24", "10.244", 1))
+		c.prepare(w, w.AddStack("blue", "192.168.11.0/24", "10.244", 1))
 		for range 2 {
 			code, out := w.cleanup(append([]string{"--cluster-id", blue.UID, "--yes"}, c.args...)...)
 			if code != c.code || !strings.Contains(out, c.text) || strings.Contains(out, "Nothing is left") {
@@ -58,8 +59,8 @@ func TestCleanup_SaysWhatIsLeft(t *testing.T) {
 
 func TestCleanup_IDInUpperCase(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	w.service(w.stack("blue", "192.168.11.0/24", "10.244", 0), blue, "web")
-	if code, out := w.cleanup("--cluster-id", strings.ToUpper(blue.UID), "--yes"); code != 0 || len(w.balancerNames()) > 0 {
+	w.Service(w.AddStack("blue", "192.168.11.0/24", "10.244", 0), blue, "web")
+	if code, out := w.cleanup("--cluster-id", strings.ToUpper(blue.UID), "--yes"); code != 0 || len(w.BalancerNames()) > 0 {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
 }

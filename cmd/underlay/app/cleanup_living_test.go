@@ -17,6 +17,8 @@ import (
 	kubetesting "k8s.io/client-go/testing"
 
 	"underlay/internal/owner"
+	"underlay/internal/testing/tooltest"
+	"underlay/internal/tool/report"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -24,77 +26,73 @@ import (
 var unmarked = owner.Cluster{Name: "kubernetes"}
 
 // serviceWithMembers is service with the servers of the stack as members.
-func (w *tenant) serviceWithMembers(s *stack, c owner.Cluster, name string) simulator.LoadBalancerState {
-	b := w.service(s, c, name)
+func (w *tenant) serviceWithMembers(s *tooltest.Stack, c owner.Cluster, name string) simulator.LoadBalancerState {
+	b := w.Service(s, c, name)
 	w.addMembers(b.Pools[0].ID, s)
 	return b
 }
 
-func (w *tenant) addMembers(poolID string, s *stack) {
-	for _, server := range s.servers {
-		w.cloud.AddMember(poolID, simulator.Attributes{"address": server.Addresses[0], "protocol_port": 30080, "subnet_id": s.net.SubnetIDs[0]})
+func (w *tenant) addMembers(poolID string, s *tooltest.Stack) {
+	for _, server := range s.Servers {
+		w.Cloud.AddMember(poolID, simulator.Attributes{"address": server.Addresses[0], "protocol_port": 30080, "subnet_id": s.Net.SubnetIDs[0]})
 	}
 }
 
 // shareWithMembers is share with a pool of the servers of the stack.
-func (w *tenant) shareWithMembers(id, tag string, port int, s *stack) {
-	w.share(id, tag, port)
-	pool := w.cloud.AddPool(id, simulator.Attributes{"name": owner.PartName("pool", 0, tag), "protocol": "TCP", "lb_algorithm": "ROUND_ROBIN", "tags": []string{tag}})
+func (w *tenant) shareWithMembers(id, tag string, port int, s *tooltest.Stack) {
+	w.Share(id, tag, port)
+	pool := w.Cloud.AddPool(id, simulator.Attributes{"name": owner.PartName("pool", 0, tag), "protocol": "TCP", "lb_algorithm": "ROUND_ROBIN", "tags": []string{tag}})
 	w.addMembers(pool, s)
 }
 
 // successor boots a server of a new cluster in the network of an old one, with its route and pair.
-func (w *tenant) successor(old *stack, address string) *stack {
+func (w *tenant) successor(old *tooltest.Stack, address string) *tooltest.Stack {
 	const pods = "10.244.9.0/24"
-	server := w.cloud.AddServer(simulator.ServerSpec{Name: "next-0", Networks: []simulator.NIC{{NetworkID: old.net.ID, FixedIPs: []string{address}}}})
-	w.cloud.SetAddressPairs(server.PortIDs[0], simulator.AddressPairState{IPAddress: pods})
-	w.cloud.SetRoutes(old.router, append(w.cloud.Router(old.router).Routes, simulator.RouteState{Destination: pods, NextHop: address}))
-	return &stack{net: old.net, router: old.router, servers: []simulator.Server{server}}
-}
-
-func (w *tenant) configureRouter(s *stack) {
-	w.conf = w.write("cloud.conf", w.read(w.conf)+"\n[Route]\nrouter-id="+s.router+"\n")
+	server := w.Cloud.AddServer(simulator.ServerSpec{Name: "next-0", Networks: []simulator.NIC{{NetworkID: old.Net.ID, FixedIPs: []string{address}}}})
+	w.Cloud.SetAddressPairs(server.PortIDs[0], simulator.AddressPairState{IPAddress: pods})
+	w.Cloud.SetRoutes(old.Router, append(w.Cloud.Router(old.Router).Routes, simulator.RouteState{Destination: pods, NextHop: address}))
+	return &tooltest.Stack{Net: old.Net, Router: old.Router, Servers: []simulator.Server{server}}
 }
 
 // cleanupAtHand runs `cleanup --yes` while kubectl would use the cluster.
 func (w *living) cleanupAtHand(args ...string) (code int, out string) {
-	w.t.Helper()
+	w.T.Helper()
 	o, cmd := &cleanupOptions{connect: w.options().connect}, NewCleanupCommand()
 	cmd.ResetFlags()
 	o.flags(cmd)
-	if err := cmd.ParseFlags(append(args, "--yes", "--cloud-config", w.conf)); err != nil {
-		w.t.Fatal(err)
+	if err := cmd.ParseFlags(append(args, "--yes", "--cloud-config", w.Conf)); err != nil {
+		w.T.Fatal(err)
 	}
 	if err := o.check(); err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 	var text bytes.Buffer
-	err := o.run(withoutLogs(w.t.Context()), nil, &text)
-	return codeOf(err), fmt.Sprint(&text, err)
+	err := o.run(withoutLogs(w.T.Context()), nil, &text)
+	return report.ExitCode(err), fmt.Sprint(&text, err)
 }
 
 // startManager gives the cluster a controller manager with a ready Pod.
 func (w *living) startManager() {
-	w.t.Helper()
-	pod := &v1.Pod{Spec: v1.PodSpec{Containers: []v1.Container{{Image: oldManager, Args: []string{"/bin/openstack-cloud-controller-manager"}}}}}
+	w.T.Helper()
+	pod := &v1.Pod{Spec: v1.PodSpec{Containers: []v1.Container{{Image: tooltest.OldManager, Args: []string{"/bin/openstack-cloud-controller-manager"}}}}}
 	pod.Namespace, pod.Name = "kube-system", "manager"
 	pod.Status.Conditions = []v1.PodCondition{{Type: v1.PodReady, Status: v1.ConditionTrue}}
-	w.kube.PrependReactor("list", "pods", func(kubetesting.Action) (bool, runtime.Object, error) {
+	w.Kube.PrependReactor("list", "pods", func(kubetesting.Action) (bool, runtime.Object, error) {
 		return true, &v1.PodList{Items: []v1.Pod{*pod}}, nil
 	})
 }
 
 func (w *tenant) useKubeconfigOf(server *httptest.Server) {
-	w.t.Setenv("KUBECONFIG", w.write("kubeconfig", `{"apiVersion": "v1", "kind": "Config", "current-context": "prod",
+	w.T.Setenv("KUBECONFIG", w.WriteFile("kubeconfig", `{"apiVersion": "v1", "kind": "Config", "current-context": "prod",
 		"clusters": [{"name": "x", "cluster": {"server": "`+server.URL+`"}}], "contexts": [{"name": "prod", "context": {"cluster": "x"}}]}`))
 }
 
 func TestCleanup_ShowsAgeAndServers(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	old := w.stack("old", "192.168.11.0/24", "10.244", 2)
+	old := w.AddStack("old", "192.168.11.0/24", "10.244", 2)
 	w.serviceWithMembers(old, blue, "web")
-	w.serviceWithMembers(w.stack("new", "192.168.12.0/24", "10.244", 3), green, "web")
-	w.die(old)
+	w.serviceWithMembers(w.AddStack("new", "192.168.12.0/24", "10.244", 3), green, "web")
+	w.Die(old)
 	for args, want := range map[string]string{
 		"":                          `(?s)AGE +SERVERS.*blue +\d+s +0 .*green +\d+s +3 .*new-0, new-1, new-2`,
 		"-o json":                   `(?s)"created": "2.*"servers": \[\].*"new-0"`,
@@ -109,7 +107,7 @@ func TestCleanup_ShowsAgeAndServers(t *testing.T) {
 
 func TestCleanup_RefusesManagerOfKubeconfig(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	w.service(w.stack("blue", "192.168.11.0/24", "10.244", 1), blue, "web")
+	w.Service(w.AddStack("blue", "192.168.11.0/24", "10.244", 1), blue, "web")
 	api := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		out.Header().Set("Content-Type", "application/json")
 		switch {
@@ -126,11 +124,11 @@ func TestCleanup_RefusesManagerOfKubeconfig(t *testing.T) {
 	if _, out := w.cleanup(); !strings.Contains(out, "context prod") {
 		t.Errorf("the list does not mark the cluster:\n%s", out)
 	}
-	if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != exitRemaining || len(w.balancerNames()) != 1 {
+	if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != exitRemaining || len(w.BalancerNames()) != 1 {
 		t.Errorf("running: got exit code %d and\n%s", code, out)
 	}
 	api.Close()
-	if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != 0 || len(w.balancerNames()) != 0 {
+	if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != 0 || len(w.BalancerNames()) != 0 {
 		t.Errorf("unreachable: got exit code %d and\n%s", code, out)
 	}
 }
@@ -144,13 +142,13 @@ func TestCleanup_RunningClusterAtHand(t *testing.T) {
 		"--cluster-cidr 10.244.0.0/16":        {exitRemaining, 3},
 	} {
 		w := newLiving(t)
-		w.configureRouter(w.stack)
-		w.serviceWithMembers(w.stack, blue, "mail")
-		w.service(w.stack, unmarked, "web")
-		w.service(&stack{net: w.stack.net}, green, "web")
+		w.ConfigureRouter(w.Stack)
+		w.project().serviceWithMembers(w.Stack, blue, "mail")
+		w.Service(w.Stack, unmarked, "web")
+		w.Service(&tooltest.Stack{Net: w.Stack.Net}, green, "web")
 		w.startManager()
 		code, out := w.cleanupAtHand(strings.Fields(args)...)
-		if code != c.code || len(w.balancerNames()) != c.balancers || len(w.cloud.Router(w.stack.router).Routes) != 2 {
+		if code != c.code || len(w.BalancerNames()) != c.balancers || len(w.Cloud.Router(w.Stack.Router).Routes) != 2 {
 			t.Errorf("%s: got exit code %d and\n%s", args, code, out)
 		}
 	}
@@ -168,11 +166,11 @@ func TestCleanup_BeforeServersAreDeleted(t *testing.T) {
 		"by the default name, at hand": {unmarked, true},
 	} {
 		w := newLiving(t)
-		w.configureRouter(w.stack)
-		workers := &stack{net: w.stack.net, servers: w.stack.servers[1:]}
-		b := w.serviceWithMembers(workers, c.cluster, "web")
-		w.shareWithMembers(b.ID, "kube_service_"+c.cluster.Name+"_shop_guest", 81, workers)
-		run, args := w.cleanup, []string{"--cluster-id", blue.UID}
+		w.ConfigureRouter(w.Stack)
+		workers := &tooltest.Stack{Net: w.Stack.Net, Servers: w.Stack.Servers[1:]}
+		b := w.project().serviceWithMembers(workers, c.cluster, "web")
+		w.project().shareWithMembers(b.ID, "kube_service_"+c.cluster.Name+"_shop_guest", 81, workers)
+		run, args := w.project().cleanup, []string{"--cluster-id", blue.UID}
 		if c.atHand {
 			run = w.cleanupAtHand
 		}
@@ -180,7 +178,7 @@ func TestCleanup_BeforeServersAreDeleted(t *testing.T) {
 			args = []string{"--cluster-name", c.cluster.Name, "--by-name"}
 		}
 		code, out := run(append(args, "--cluster-cidr", "10.244.0.0/16", "--yes")...)
-		left := len(w.balancerNames()) + len(w.groupNames()) + len(w.cloud.FloatingIPs()) + len(w.cloud.Router(w.stack.router).Routes)
+		left := len(w.BalancerNames()) + len(w.GroupNames()) + len(w.Cloud.FloatingIPs()) + len(w.Cloud.Router(w.Stack.Router).Routes)
 		if code != 0 || left > 0 {
 			t.Errorf("%s: got exit code %d and\n%s", name, code, out)
 		}
@@ -190,18 +188,18 @@ func TestCleanup_BeforeServersAreDeleted(t *testing.T) {
 func TestCleanup_SparesSuccessorsRoutes(t *testing.T) {
 	for _, hasService := range []bool{false, true} {
 		w := newTenant(t, simulator.Options{})
-		old := w.stack("blue", "192.168.11.0/24", "10.244", 2)
-		w.configureRouter(old)
+		old := w.AddStack("blue", "192.168.11.0/24", "10.244", 2)
+		w.ConfigureRouter(old)
 		w.serviceWithMembers(old, blue, "web")
-		w.die(old)
+		w.Die(old)
 		next := w.successor(old, "192.168.11.99")
 		args := []string{"--cluster-id", blue.UID, "--cluster-cidr", "10.244.0.0/16", "--yes"}
 		if hasService {
 			w.serviceWithMembers(next, green, "web")
-			args = append(args, "--router", old.router)
+			args = append(args, "--router", old.Router)
 		}
 		_, out := w.cleanup(args...)
-		routes, pairs := w.cloud.Router(old.router).Routes, w.cloud.Port(next.servers[0].PortIDs[0]).AllowedAddressPairs
+		routes, pairs := w.Cloud.Router(old.Router).Routes, w.Cloud.Port(next.Servers[0].PortIDs[0]).AllowedAddressPairs
 		if len(routes) != 1 || len(pairs) != 1 || !strings.Contains(out, "next-0") {
 			t.Errorf("got routes %v, pairs %v and\n%s", routes, pairs, out)
 		}
@@ -212,17 +210,17 @@ func TestCleanup_SparesSuccessorsRoutes(t *testing.T) {
 func TestCleanup_ReusedAddressProvesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBubbleTenant(t, simulator.Options{})
-		w.cloud.SetVolumePace(simulator.VolumePace{})
-		old := w.stack("blue", "192.168.11.0/24", "10.244", 1)
+		w.Cloud.SetVolumePace(simulator.VolumePace{})
+		old := w.AddStack("blue", "192.168.11.0/24", "10.244", 1)
 		w.serviceWithMembers(old, blue, "web")
-		w.die(old)
+		w.Die(old)
 		time.Sleep(time.Hour)
-		next := w.successor(old, old.servers[0].Addresses[0])
-		w.cloud.AttachVolumeOutOfBand(next.servers[0].ID, w.volume("attached", "prod"))
-		w.volume("detached", "prod")
+		next := w.successor(old, old.Servers[0].Addresses[0])
+		w.Cloud.AttachVolumeOutOfBand(next.Servers[0].ID, w.Volume("attached", "prod"))
+		w.Volume("detached", "prod")
 		w.purge(func() {})
-		if len(w.volumeNames()) != 2 || len(w.balancerNames()) != 0 {
-			t.Errorf("got volumes %v and load balancers %v", w.volumeNames(), w.balancerNames())
+		if len(w.VolumeNames()) != 2 || len(w.BalancerNames()) != 0 {
+			t.Errorf("got volumes %v and load balancers %v", w.VolumeNames(), w.BalancerNames())
 		}
 	})
 }
@@ -230,27 +228,29 @@ func TestCleanup_ReusedAddressProvesNothing(t *testing.T) {
 func TestCleanup_ByNameSparesNeighbour(t *testing.T) {
 	for _, orphans := range []bool{false, true} {
 		w := newLiving(t)
-		neighbour := w.tenant.stack("other", "192.168.12.0/24", "10.245", 2)
-		w.serviceWithMembers(w.stack, unmarked, "old")
-		theirs := w.serviceWithMembers(neighbour, unmarked, "theirs")
-		w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.external.ID, Description: owner.FloatingIPPrefix + "shop/idle from cluster kubernetes"})
-		mine := w.cloud.AddLoadBalancer(simulator.Attributes{"name": "mine", "vip_subnet_id": w.stack.net.SubnetIDs[0]})
-		w.shareWithMembers(mine.ID, "kube_service_kubernetes_shop_a", 81, w.stack)
-		w.shareWithMembers(mine.ID, "kube_service_kubernetes_shop_b", 82, neighbour)
+		neighbour := w.AddStack("other", "192.168.12.0/24", "10.245", 2)
+		w.project().serviceWithMembers(w.Stack, unmarked, "old")
+		theirs := w.project().serviceWithMembers(neighbour, unmarked, "theirs")
+		w.Cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.External.ID, Description: owner.FloatingIPPrefix + "shop/idle from cluster kubernetes"})
+		mine := w.Cloud.AddLoadBalancer(simulator.Attributes{"name": "mine", "vip_subnet_id": w.Stack.Net.SubnetIDs[0]})
+		w.project().shareWithMembers(mine.ID, "kube_service_kubernetes_shop_a", 81, w.Stack)
+		w.project().shareWithMembers(mine.ID, "kube_service_kubernetes_shop_b", 82, neighbour)
 		run := func() (int, string) {
 			return w.removeOrphans(func(o *cleanupOptions) { o.clusterName, o.byName = unmarked.Name, true })
 		}
 		if !orphans {
-			w.die(w.stack)
-			run = func() (int, string) { return w.cleanup("--cluster-name", unmarked.Name, "--by-name", "--yes") }
+			w.Die(w.Stack)
+			run = func() (int, string) {
+				return w.project().cleanup("--cluster-name", unmarked.Name, "--by-name", "--yes")
+			}
 		}
 		for range 2 {
 			code, out := run()
-			got := slices.Concat(w.balancerNames(), w.groupNames(), w.cloud.LoadBalancer(mine.ID).Tags)
+			got := slices.Concat(w.BalancerNames(), w.GroupNames(), w.Cloud.LoadBalancer(mine.ID).Tags)
 			if want := []string{theirs.Name, "mine", "theirs", "kube_service_kubernetes_shop_b"}; !slices.Equal(got, want) {
 				t.Errorf("orphans %v: got %v, want %v", orphans, got, want)
 			}
-			if code != exitRemaining || len(w.cloud.FloatingIPs()) != 2 || !strings.Contains(out, "other-0") {
+			if code != exitRemaining || len(w.Cloud.FloatingIPs()) != 2 || !strings.Contains(out, "other-0") {
 				t.Errorf("orphans %v: got exit code %d and\n%s", orphans, code, out)
 			}
 		}
@@ -260,30 +260,30 @@ func TestCleanup_ByNameSparesNeighbour(t *testing.T) {
 // Were the dead cluster's objects removed, a second run would take the living cluster for the selected one.
 func TestCleanup_ByNameRefusesTwins(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	old, cluster := w.stack("blue", "192.168.11.0/24", "10.244", 1), owner.Cluster{Name: "blue"}
+	old, cluster := w.AddStack("blue", "192.168.11.0/24", "10.244", 1), owner.Cluster{Name: "blue"}
 	w.serviceWithMembers(old, cluster, "web")
-	w.die(old)
-	w.serviceWithMembers(w.stack("blue", "192.168.12.0/24", "10.244", 1), cluster, "web")
-	if code, out := w.cleanup("--cluster-name", "blue", "--by-name", "--yes"); code != exitRemaining || len(w.balancerNames()) != 2 {
+	w.Die(old)
+	w.serviceWithMembers(w.AddStack("blue", "192.168.12.0/24", "10.244", 1), cluster, "web")
+	if code, out := w.cleanup("--cluster-name", "blue", "--by-name", "--yes"); code != exitRemaining || len(w.BalancerNames()) != 2 {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
 }
 
 func TestCleanup_MembersUnreadable(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	s := w.stack("blue", "192.168.11.0/24", "10.244", 1)
+	s := w.AddStack("blue", "192.168.11.0/24", "10.244", 1)
 	w.serviceWithMembers(s, blue, "web")
 	theirs := w.serviceWithMembers(s, unmarked, "web")
-	w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/pools/*/members", Kind: simulator.FailBefore, Status: http.StatusForbidden})
+	w.Cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/pools/*/members", Kind: simulator.FailBefore, Status: http.StatusForbidden})
 	_, out := w.cleanup("--cluster-id", blue.UID, "--cluster-name", unmarked.Name, "--by-name", "--yes")
-	if !slices.Equal(w.balancerNames(), []string{theirs.Name}) || len(w.groupNames()) != 1 {
-		t.Errorf("got %v and\n%s", w.balancerNames(), out)
+	if !slices.Equal(w.BalancerNames(), []string{theirs.Name}) || len(w.GroupNames()) != 1 {
+		t.Errorf("got %v and\n%s", w.BalancerNames(), out)
 	}
 }
 
 func TestStatus_OrphanCommandRuns(t *testing.T) {
 	w, _ := withOrphans(t)
-	w.deployOld(w.conffile())
+	w.DeployOld(w.ConfText())
 	status := w.options()
 	status.cloudConfig, status.kubeconfig, status.context = "", "", "prod"
 	var out bytes.Buffer
@@ -294,8 +294,8 @@ func TestStatus_OrphanCommandRuns(t *testing.T) {
 	if !slices.Contains(args, "prod") {
 		t.Errorf("the command lacks the context: %v", args)
 	}
-	w.conf = ""
-	if code, out := w.cleanupAtHand(args...); code != 0 || len(w.balancerNames()) != 2 {
+	w.Conf = ""
+	if code, out := w.cleanupAtHand(args...); code != 0 || len(w.BalancerNames()) != 2 {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/internal/tool/cleanup"
+	"underlay/internal/tool/connect"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/leftovers"
@@ -20,7 +21,7 @@ var errNoOrphan = errors.New("the Services have changed, and one may use it now;
 
 // orphanSearch is one reading of the project, in which to look for the orphans of a running cluster.
 type orphanSearch struct {
-	state        *clusterState
+	state        *connect.Cluster
 	clusterName  string
 	byName       bool
 	project      leftovers.Project
@@ -30,11 +31,11 @@ type orphanSearch struct {
 // find compares the project with the Services as they are now. A Service is created before its objects, so whatever the
 // project had for one that exists is recognized.
 func (s *orphanSearch) find(ctx context.Context) ([]assign.Orphan, leftovers.Found, error) {
-	services, err := listServices(ctx, s.state.kubernetes)
+	services, err := connect.ListServices(ctx, s.state.Kubernetes)
 	if err != nil {
 		return nil, leftovers.Found{}, err
 	}
-	running := leftovers.Running{Cluster: owner.Cluster{Name: s.clusterName, UID: s.state.uid, Alias: explain.Alias(services)}, Services: services, ByName: s.byName}
+	running := leftovers.Running{Cluster: owner.Cluster{Name: s.clusterName, UID: s.state.UID, Alias: explain.Alias(services)}, Services: services, ByName: s.byName}
 	orphans, found := leftovers.FindOrphans(s.project, s.certificates, running)
 	return orphans, found, nil
 }
@@ -55,7 +56,7 @@ func (s *orphanSearch) allowStep(ctx context.Context, wanted step.Step) error {
 
 // deleteCertificate returns the task that deletes a certificate if no listener has it and it is still an orphan.
 func (s *orphanSearch) deleteCertificate(o assign.Orphan) *task {
-	t := deleteCertificate(s.state.cloud, o.ID, o.Service, o.Name)
+	t := deleteCertificate(s.state.Cloud, o.ID, o.Service, o.Name)
 	remove := t.do
 	t.do = func(ctx context.Context) error {
 		orphans, _, err := s.find(ctx)
@@ -73,36 +74,36 @@ func (s *orphanSearch) deleteCertificate(o assign.Orphan) *task {
 // findOrphans returns the plan of --orphans.
 func (o *cleanupOptions) findOrphans(ctx context.Context) (*cleanupPlan, error) {
 	state, err := o.cluster().readCluster(ctx)
-	if errors.Is(err, errNoCluster) {
+	if errors.Is(err, connect.ErrNoCluster) {
 		return nil, &ExitError{Code: exitRemaining, Err: fmt.Errorf("--orphans needs the running cluster: %w", err)}
 	}
 	if err != nil {
 		return nil, err
 	}
-	if o.clusterID != "" && o.clusterID != state.uid {
-		return nil, &ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster of the kubeconfig has the ID %s, not that of --cluster-id", state.uid)}
+	if o.clusterID != "" && o.clusterID != state.UID {
+		return nil, &ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster of the kubeconfig has the ID %s, not that of --cluster-id", state.UID)}
 	}
 	search := &orphanSearch{state: state, clusterName: o.clusterName, byName: o.byName}
-	if state.setup.Manager != nil {
-		search.clusterName = state.setup.ClusterName
+	if state.Setup.Manager != nil {
+		search.clusterName = state.Setup.ClusterName
 	}
-	if search.project, err = leftovers.ReadProject(ctx, state.cloud); err != nil {
+	if search.project, err = leftovers.ReadProject(ctx, state.Cloud); err != nil {
 		return nil, err
 	}
-	if search.certificates, err = storedCertificates(ctx, state.cloud); err != nil {
+	if search.certificates, err = storedCertificates(ctx, state.Cloud); err != nil {
 		return nil, err
 	}
-	if search.project, err = cleanup.Survey(ctx, state.cloud, search.project); err != nil {
+	if search.project, err = cleanup.Survey(ctx, state.Cloud, search.project); err != nil {
 		return nil, err
 	}
-	cluster := leftovers.Selector{UID: state.uid, Name: search.clusterName}
-	owners := leftovers.FindOwners(search.project, cluster, leftovers.Witness{Nodes: cleanup.ServersOf(state.nodes)})
+	cluster := leftovers.Selector{UID: state.UID, Name: search.clusterName}
+	owners := leftovers.FindOwners(search.project, cluster, leftovers.Witness{Nodes: cleanup.ServersOf(state.Nodes)})
 	search.project.Spared = leftovers.Spare(search.project, owners)
 	orphans, found, err := search.find(ctx)
 	if err != nil {
 		return nil, err
 	}
-	work, remover := &cleanupPlan{stepTimeout: o.timeout / stepsPerTimeout, orphans: true}, leftovers.NewRemover(state.cloud)
+	work, remover := &cleanupPlan{stepTimeout: o.timeout / stepsPerTimeout, orphans: true}, leftovers.NewRemover(state.Cloud)
 	remover.Allow = search.allowStep
 	o.addFound(remover, found, portOwners(search.project), work)
 	var certificates []chain

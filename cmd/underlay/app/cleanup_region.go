@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"underlay/internal/tool/report"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/locate"
@@ -48,7 +49,7 @@ func (o *cleanupOptions) openRegion(ctx context.Context, out io.Writer, cfg *con
 		return nil, errors.Join(append(unread, ambiguous)...)
 	}
 	if o.output == "text" {
-		line(out, "cloud.conf names no region. This is region %s.\n", ofCluster[0])
+		report.Line(out, "cloud.conf names no region. This is region %s.\n", ofCluster[0])
 	}
 	return clients[ofCluster[0]], nil
 }

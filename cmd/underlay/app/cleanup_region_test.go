@@ -16,18 +16,18 @@ func TestCleanup_WithoutRegion(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTenant(t, simulator.Options{})
-			s := w.stack("blue", "192.168.11.0/24", "10.244", 1)
+			s := w.AddStack("blue", "192.168.11.0/24", "10.244", 1)
 			cluster := blue
 			if name == "by name" {
 				cluster.UID = ""
 			}
-			w.service(s, cluster, "web")
-			w.die(s)
-			other := &cloudtest.OtherRegion{Next: w.cloud.Transport(), Servers: []simulator.Server{{ID: green.UID, Name: "green-0"}}}
-			w.conf = w.write("cloud.conf", other.Serve(t, w.cloud))
+			w.Service(s, cluster, "web")
+			w.Die(s)
+			other := &cloudtest.OtherRegion{Next: w.Cloud.Transport(), Servers: []simulator.Server{{ID: green.UID, Name: "green-0"}}}
+			w.Conf = w.WriteFile("cloud.conf", other.Serve(t, w.Cloud))
 			code, out := w.cleanup(append(args, "--yes")...)
-			if code != 0 || len(w.balancerNames()) > 0 || !strings.Contains(out, "This is region RegionOne") {
-				t.Errorf("got exit code %d, the load balancers %q and\n%s", code, w.balancerNames(), out)
+			if code != 0 || len(w.BalancerNames()) > 0 || !strings.Contains(out, "This is region RegionOne") {
+				t.Errorf("got exit code %d, the load balancers %q and\n%s", code, w.BalancerNames(), out)
 			}
 		})
 	}

@@ -176,23 +176,6 @@ func portsWithoutRouter(ctx context.Context, client *openstack.Client, ports []r
 	}), nil
 }
 
-// routersNear returns the routers on the subnets of the project's ports. An administrator also sees
-// routers of other projects.
-func routersNear(ctx context.Context, client *openstack.Client, ports []routes.Port) ([]string, error) {
-	var subnets []string
-	for _, port := range ports {
-		for _, ip := range port.FixedIPs {
-			subnets = append(subnets, ip.SubnetID)
-		}
-	}
-	slices.Sort(subnets)
-	ids, err := client.RoutersOn(ctx, slices.Compact(subnets))
-	if err != nil {
-		return nil, fmt.Errorf("find the routers of the project: %w", err)
-	}
-	return ids, nil
-}
-
 // findRouters returns the router with that ID, or all routers on subnets on which the project has a
 // port. A router that does not exist is left out.
 func findRouters(ctx context.Context, client *openstack.Client, id string) ([]routes.Router, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/fatih/color"
 
 	"underlay/internal/step"
+	"underlay/internal/tool/report"
 )
 
 // state is the progress of a task.
@@ -164,52 +165,52 @@ func (w *cleanupPlan) summary() string {
 }
 
 // list prints the plan.
-func (w *cleanupPlan) list(out io.Writer, p *page) {
+func (w *cleanupPlan) list(out io.Writer, p *report.Page) {
 	all := w.all()
 	switch {
 	case len(all) > 0:
 	case w.unknownID != "":
-		p.print(out, "No such cluster: no load balancer, floating IP or security group has the ID %s. It is cleaned up already, or the ID is wrong.", w.unknownID)
+		p.Print(out, "No such cluster: no load balancer, floating IP or security group has the ID %s. It is cleaned up already, or the ID is wrong.", w.unknownID)
 	case w.retainedExitCode() != 0:
-		line(out, "Nothing will be removed, but some objects remain.")
+		report.Line(out, "Nothing will be removed, but some objects remain.")
 	case len(w.retained) > 0:
-		line(out, "Nothing will be removed.")
+		report.Line(out, "Nothing will be removed.")
 	case w.orphans:
-		line(out, "The cluster has no orphans.")
+		report.Line(out, "The cluster has no orphans.")
 	default:
-		line(out, "Nothing is left.")
+		report.Line(out, "Nothing is left.")
 	}
 	for _, c := range all {
-		p.hang(out, fmt.Sprintf("%3d. ", c.number), c.text)
+		p.Hang(out, fmt.Sprintf("%3d. ", c.number), c.text)
 		for _, detail := range c.details {
-			p.hang(out, "       ", detail)
+			p.Hang(out, "       ", detail)
 		}
 	}
 	if len(w.retained) > 0 {
-		line(out, "\n%s", p.paint("Left alone", color.Bold))
+		report.Line(out, "\n%s", p.Paint("Left alone", color.Bold))
 	}
 	for _, kept := range w.retained {
-		p.hang(out, "   - ", kept.What+": "+kept.Why)
+		p.Hang(out, "   - ", kept.What+": "+kept.Why)
 	}
 	if len(all) > 0 && len(w.life) > 0 {
-		line(out, "")
+		report.Line(out, "")
 		for _, sentence := range w.life {
-			p.hang(out, "", sentence, color.Bold)
+			p.Hang(out, "", sentence, color.Bold)
 		}
 	}
 }
 
 // outcome returns the line with the result of a task.
-func (c *task) outcome(p *page) styled {
+func (c *task) outcome(p *report.Page) report.Styled {
 	number := fmt.Sprintf("%3d. ", c.number)
 	switch c.state {
 	case failed:
-		reason := styled(p.wrap("       ", strings.TrimPrefix(c.err.Error(), c.text+": ")))
-		return p.paint("✗", color.FgRed) + styled(p.wrap(number, c.text)) + "\n" + p.tint(reason, color.FgRed)
+		reason := report.Styled(p.Wrap("       ", strings.TrimPrefix(c.err.Error(), c.text+": ")))
+		return p.Paint("✗", color.FgRed) + report.Styled(p.Wrap(number, c.text)) + "\n" + p.Tint(reason, color.FgRed)
 	case skipped:
-		return p.paint("-", color.FgYellow) + styled(p.wrap(number, c.text+": skipped because an earlier step failed"))
+		return p.Paint("-", color.FgYellow) + report.Styled(p.Wrap(number, c.text+": skipped because an earlier step failed"))
 	default:
-		return p.paint("✓", color.FgGreen) + styled(p.wrap(number, c.text))
+		return p.Paint("✓", color.FgGreen) + report.Styled(p.Wrap(number, c.text))
 	}
 }
 
@@ -240,7 +241,7 @@ func (w *cleanupPlan) writeJSON(out io.Writer) error {
 	for _, k := range w.retained {
 		left = append(left, kept{k.What, k.Why})
 	}
-	return writeIndented(out, struct {
+	return report.WriteJSON(out, struct {
 		Steps []entry  `json:"steps"`
 		Kept  []kept   `json:"kept"`
 		Life  []string `json:"signsOfLife,omitempty"`

@@ -1,22 +1,13 @@
 package app
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
-	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
 
-	"underlay/internal/smallfile"
 	"underlay/pkg/config"
 	"underlay/pkg/locate"
 	"underlay/pkg/openstack"
@@ -33,75 +24,6 @@ func openCloud(path string, cluster kubernetes.Interface) (*config.Config, *open
 		return nil, nil, err
 	}
 	return cloud.Config, cloud.Client, nil
-}
-
-// kubeClient is a cluster, as a kubeconfig describes it.
-type kubeClient struct {
-	client kubernetes.Interface
-	rest   *rest.Config
-	// context is the name of the context; "" for the account of the Pod that runs this process.
-	context string
-	// namespace is that of -n, else that of the context, else "default".
-	namespace string
-}
-
-// String names where the cluster was found.
-func (k *kubeClient) String() string {
-	if k.context == "" {
-		return "this Pod"
-	}
-	return "context " + k.context
-}
-
-// errNoCluster replaces kubectl's attempt to reach localhost:8080.
-var errNoCluster = errors.New("no kubeconfig names a cluster: set KUBECONFIG, or pass --kubeconfig FILE or --context NAME")
-
-// openKube finds a cluster as kubectl does with these flags, each of which may be "". It makes no API call.
-func openKube(kubeconfig, contextName, namespace string) (*kubeClient, error) {
-	loader := (&genericclioptions.ConfigFlags{KubeConfig: &kubeconfig, Context: &contextName, Namespace: &namespace}).ToRawKubeConfigLoader()
-	if err := smallfile.Check(loader.ConfigAccess().GetLoadingPrecedence()...); err != nil {
-		return nil, fmt.Errorf("read kubeconfig: %w", err)
-	}
-	raw, err := loader.RawConfig()
-	if err != nil {
-		return nil, fmt.Errorf("read kubeconfig: %w", err)
-	}
-	k := &kubeClient{context: cmp.Or(contextName, raw.CurrentContext)}
-	if k.rest, err = loader.ClientConfig(); err != nil {
-		return nil, fmt.Errorf("read kubeconfig: %w", err)
-	}
-	chosen := raw.Contexts[k.context]
-	named := chosen != nil && raw.Clusters[chosen.Cluster] != nil && raw.Clusters[chosen.Cluster].Server != ""
-	if !named && k.rest.Host == clientcmd.ClusterDefaults.Server {
-		return nil, errNoCluster
-	}
-	if k.namespace, _, err = loader.Namespace(); err != nil {
-		return nil, fmt.Errorf("read kubeconfig: %w", err)
-	}
-	k.rest.QPS = -1
-	k.rest.Dial = (&net.Dialer{Timeout: clusterDial}).DialContext
-	if k.client, err = kubernetes.NewForConfig(k.rest); err != nil {
-		return nil, fmt.Errorf("create the Kubernetes client: %w", err)
-	}
-	return k, nil
-}
-
-// clusterResponseTimeout is how long the API server may take to respond, clusterDial how long it may take to
-// accept a connection.
-const (
-	clusterResponseTimeout = 15 * time.Second
-	clusterDial            = 10 * time.Second
-)
-
-// clusterUID returns the ID of a cluster: the UID of its kube-system namespace.
-func clusterUID(ctx context.Context, client kubernetes.Interface) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, clusterResponseTimeout)
-	defer cancel()
-	namespace, err := client.CoreV1().Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
-	if err != nil {
-		return "", fmt.Errorf("read namespace %s: %w", metav1.NamespaceSystem, err)
-	}
-	return string(namespace.UID), nil
 }
 
 // parseCIDRs reads --cluster-cidr, repeated or with commas.

@@ -1,10 +1,8 @@
 package app
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/netip"
 	"os"
@@ -12,17 +10,11 @@ import (
 
 	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
-	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 
-	"underlay/internal/text"
-	"underlay/pkg/config"
+	"underlay/internal/tool/connect"
 	"underlay/pkg/locate"
-	"underlay/pkg/openstack"
-	"underlay/pkg/openstack/storage"
 )
 
 // clusterOptions are the flags of the commands that read a running cluster.
@@ -70,32 +62,45 @@ func (o *clusterOptions) check() (err error) {
 	return errors.Join(err, checkFormat(o.output))
 }
 
-// given returns the flags that the user has set.
-func (o *clusterOptions) given() locate.Flags {
-	flags := locate.Flags{CloudConfig: o.cloudConfig, OSCloud: o.osCloud, Manager: o.manager, ClusterCIDRs: o.ranges, Only: o.flagsOnly}
+// target returns where the checked flags say that cluster and cloud are.
+func (o *clusterOptions) target() connect.Options {
+	target := connect.Options{
+		Kubeconfig: o.kubeconfig, Context: o.context, Namespace: o.namespace,
+		CloudConfig: o.cloudConfig, OSCloud: o.osCloud, Manager: o.manager,
+		ClusterCIDRs: o.ranges, FlagsOnly: o.flagsOnly, Dial: o.connect,
+	}
+	target.Stdin, target.Stderr = o.streams()
+	if o.cmd != nil {
+		target.Program = programOf(o.cmd)
+	}
 	if o.cmd == nil || o.cmd.Flags().Changed("cluster-name") {
-		flags.ClusterName = o.clusterName
+		target.ClusterName = o.clusterName
 	}
 	if o.routes || o.routesOff {
-		flags.ConfigureRoutes = new(!o.routesOff)
+		target.ConfigureRoutes = new(!o.routesOff)
 	}
-	return flags
+	return target
 }
 
-// repeatFlags returns the flags with which another command finds the same cluster and cloud, each after a space.
-func (o *clusterOptions) repeatFlags() string {
-	var all string
-	for _, flag := range [][2]string{
-		{"cloud-config", o.cloudConfig}, {"kubeconfig", o.kubeconfig}, {"context", o.context}, {"os-cloud", o.osCloud}, {"controller-manager", o.manager},
-	} {
-		if flag[1] != "" {
-			all += " --" + flag[0] + " " + text.Quote(flag[1])
-		}
+// programOf returns "kubectl underlay" if the tool runs as a plugin, else "".
+func programOf(cmd *cobra.Command) string {
+	return cmd.Root().Annotations[cobra.CommandDisplayNameAnnotation]
+}
+
+// open checks the flags, and finds the cluster and its cloud.
+func (o *clusterOptions) open(ctx context.Context) (*connect.Cluster, error) {
+	if err := o.check(); err != nil {
+		return nil, err
 	}
-	if o.cmd != nil && o.cmd.Flags().Changed("cluster-name") {
-		all += " --cluster-name " + text.Quote(o.clusterName)
+	return o.target().Open(ctx)
+}
+
+// readCluster is open, and also reads the cluster's ID, nodes and Services.
+func (o *clusterOptions) readCluster(ctx context.Context) (*connect.Cluster, error) {
+	if err := o.check(); err != nil {
+		return nil, err
 	}
-	return all
+	return o.target().Read(ctx)
 }
 
 // streams returns the standard input and the standard error of the command.
@@ -106,115 +111,9 @@ func (o *clusterOptions) streams() (io.Reader, io.Writer) {
 	return o.cmd.InOrStdin(), o.cmd.ErrOrStderr()
 }
 
-func (o *clusterOptions) machine() locate.Machine {
-	stdin, _ := o.streams()
-	return locate.ThisMachine(stdin)
-}
-
-// clusterState is a running cluster with clients for it and its cloud.
-type clusterState struct {
-	kubernetes kubernetes.Interface
-	rest       *rest.Config
-	// namespace is that of -n, else that of the context, else "default".
-	namespace string
-	// setup has the cluster's name and CIDRs, and the workloads.
-	setup *locate.Setup
-	// config and cloud are those of the controller manager; storage has the credentials of the CSI driver.
-	config  *config.Config
-	cloud   *openstack.Client
-	storage *storage.Client
-
-	// noLogin is why Keystone gave no token, if that was tried.
-	noLogin error
-
-	// The snapshot that read takes.
-	uid      string
-	nodes    []*v1.Node
-	services []*v1.Service
-}
-
-// open finds the cluster and its cloud, and prints to standard error what it took from where. It reads nothing from the
-// cloud. Afterwards o.clusterName and o.ranges are those in effect.
-func (o *clusterOptions) open(ctx context.Context) (*clusterState, error) {
-	if err := o.check(); err != nil {
-		return nil, err
-	}
-	k, err := o.openKube()
-	if err != nil {
-		return nil, err
-	}
-	_, stderr := o.streams()
-	ctx, cancel := context.WithTimeout(ctx, clusterResponseTimeout)
-	defer cancel()
-	setup, err := locate.Find(ctx, k.client, o.given(), o.machine())
-	if err != nil {
-		return nil, err
-	}
-	newPage(stderr).hang(stderr, "", setup.Sources(k.context))
-	o.clusterName, o.ranges = setup.ClusterName, setup.ClusterCIDRs
-	s := &clusterState{kubernetes: k.client, rest: k.rest, namespace: k.namespace}
-	s.use(setup)
-	return s, nil
-}
-
-func (s *clusterState) use(setup *locate.Setup) {
-	s.setup, s.config, s.cloud = setup, setup.Cloud.Config, setup.Cloud.Client
-	s.storage = openStorage(setup.Volumes.Config, setup.Volumes.Client)
-}
-
-// readCluster opens the cluster and reads its ID, nodes and Services.
-func (o *clusterOptions) readCluster(ctx context.Context) (*clusterState, error) {
-	s, err := o.open(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return s, s.read(ctx)
-}
-
-func (o *clusterOptions) openKube() (*kubeClient, error) {
-	if o.connect == nil {
-		return openKube(o.kubeconfig, o.context, o.namespace)
-	}
-	client, err := o.connect(o.kubeconfig)
-	return &kubeClient{client: client, context: o.context, namespace: cmp.Or(o.namespace, metav1.NamespaceDefault)}, err
-}
-
-func (o *clusterOptions) openKubernetes() (kubernetes.Interface, error) {
-	k, err := o.openKube()
-	if err != nil {
-		return nil, err
-	}
-	return k.client, nil
-}
-
-// read loads the current state of the cluster.
-func (s *clusterState) read(ctx context.Context) (err error) {
-	if s.uid, err = clusterUID(ctx, s.kubernetes); err != nil {
-		return err
-	}
-	nodes, err := s.kubernetes.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return fmt.Errorf("list nodes: %w", err)
-	}
-	for i := range nodes.Items {
-		s.nodes = append(s.nodes, &nodes.Items[i])
-	}
-	s.services, err = listServices(ctx, s.kubernetes)
-	return err
-}
-
-// listServices returns the Services of all namespaces. Without a resource version the answer is never an old one.
-func listServices(ctx context.Context, client kubernetes.Interface) ([]*v1.Service, error) {
-	list, err := client.CoreV1().Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("list Services: %w", err)
-	}
-	var services []*v1.Service
-	for i := range list.Items {
-		services = append(services, &list.Items[i])
-	}
-	return services, nil
-}
-
 // withoutLogs disables log output, which does not belong into the output of a command.
 func withoutLogs(ctx context.Context) context.Context { return klog.NewContext(ctx, logr.Discard()) }
+
+func (o *clusterOptions) patienceFlag(cmd *cobra.Command) {
+	cmd.Flags().DurationVar(&o.patience, "timeout", 0, "Give up on a service that is silent for this long. Default: request-timeout of cloud.conf, at least 1m.")
+}

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"underlay/internal/smallfile"
+	"underlay/internal/tool/connect"
 )
 
 // completionTimeout is how long a shell waits for the cluster after Tab.
@@ -62,9 +63,9 @@ func completeContext(cmd *cobra.Command, _ []string, prefix string) ([]string, c
 }
 
 // fromCluster completes with names from the cluster that the flags typed so far select.
-func fromCluster(names func(ctx context.Context, k *kubeClient, args []string, prefix string) []string) cobra.CompletionFunc {
+func fromCluster(names func(ctx context.Context, k *connect.Kube, args []string, prefix string) []string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		k, err := openKube(flagValue(cmd, "kubeconfig"), flagValue(cmd, "context"), flagValue(cmd, "namespace"))
+		k, err := connect.Options{Kubeconfig: flagValue(cmd, "kubeconfig"), Context: flagValue(cmd, "context"), Namespace: flagValue(cmd, "namespace")}.Kube()
 		if err != nil {
 			return matching(nil, prefix)
 		}
@@ -74,15 +75,15 @@ func fromCluster(names func(ctx context.Context, k *kubeClient, args []string, p
 	}
 }
 
-func namespaceNames(ctx context.Context, k *kubeClient, _ []string, _ string) []string {
-	return namesIn(k.client.CoreV1().Namespaces().List(ctx, metav1.ListOptions{}))
+func namespaceNames(ctx context.Context, k *connect.Kube, _ []string, _ string) []string {
+	return namesIn(k.Client.CoreV1().Namespaces().List(ctx, metav1.ListOptions{}))
 }
 
 // targetNames completes each form that explain takes: "web", "service web", "svc/web", "shop/web", "service shop/web".
-func targetNames(ctx context.Context, k *kubeClient, args []string, prefix string) (names []string) {
+func targetNames(ctx context.Context, k *connect.Kube, args []string, prefix string) (names []string) {
 	typed := prefix[:strings.LastIndex(prefix, "/")+1]
 	before := slices.Concat(args, strings.FieldsFunc(typed, func(r rune) bool { return r == '/' }))
-	kinds, namespace := []string{kindService, kindNode, kindClaim}, k.namespace
+	kinds, namespace := []string{kindService, kindNode, kindClaim}, k.Namespace
 	switch {
 	case len(before) == 0:
 		names = slices.Clone(kinds)
@@ -95,7 +96,7 @@ func targetNames(ctx context.Context, k *kubeClient, args []string, prefix strin
 		kinds, namespace = slices.DeleteFunc(kinds, func(kind string) bool { return kind == kindNode }), before[0]
 	}
 	for _, kind := range kinds {
-		for _, name := range namesOfKind(ctx, k.client, kind, namespace) {
+		for _, name := range namesOfKind(ctx, k.Client, kind, namespace) {
 			names = append(names, typed+name)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"underlay/internal/step"
 	"underlay/internal/text"
+	"underlay/internal/tool/report"
 	"underlay/pkg/config"
 	"underlay/pkg/preflight"
 )
@@ -72,11 +73,11 @@ Exit code: 0 the file can be used; 1 it has warnings, and --strict is given;
 			if cloud.on {
 				return cloud.run(cmd, args, output, strict)
 			}
-			report := readConfig(cmd.InOrStdin(), args[0])
-			if err := write(cmd.OutOrStdout(), args[0], report); err != nil {
+			checked := readConfig(cmd.InOrStdin(), args[0])
+			if err := write(cmd.OutOrStdout(), args[0], checked); err != nil {
 				return fmt.Errorf("write report: %w", err)
 			}
-			return verdict(report, strict)
+			return verdict(checked, strict)
 		},
 	}
 	command.Flags().BoolVar(&strict, "strict", false, "exit with 1 when there are warnings")
@@ -90,17 +91,17 @@ func readConfig(stdin io.Reader, file string) config.Report {
 	if file == "-" {
 		env := config.OSEnv()
 		env.Dir, env.InspectOnly = ".", true
-		_, report := config.Read(stdin, "stdin", env)
-		return report
+		_, checked := config.Read(stdin, "stdin", env)
+		return checked
 	}
 	return config.Inspect(file)
 }
 
-func verdict(report config.Report, strict bool) error {
+func verdict(checked config.Report, strict bool) error {
 	switch {
-	case report.Count(config.Error) > 0:
+	case checked.Count(config.Error) > 0:
 		return &ExitError{Code: exitErrors}
-	case strict && report.Count(config.Warning) > 0:
+	case strict && checked.Count(config.Warning) > 0:
 		return &ExitError{Code: exitWarnings}
 	default:
 		return nil
@@ -118,24 +119,30 @@ type checkDocument struct {
 	Cloud    []preflight.Result `json:"cloud,omitempty"`
 }
 
-func reportDocument(file string, report config.Report, cloud []preflight.Result) checkDocument {
+func reportDocument(file string, checked config.Report, cloud []preflight.Result) checkDocument {
 	return checkDocument{
-		file, report.Count(config.Error), report.Count(config.Warning), report.Count(config.Note),
-		append([]config.Problem{}, report.Problems...), append([]config.Setting{}, report.Settings...), cloud,
+		file, checked.Count(config.Error), checked.Count(config.Warning), checked.Count(config.Note),
+		append([]config.Problem{}, checked.Problems...), append([]config.Setting{}, checked.Settings...), cloud,
 	}
 }
 
-func writeReportJSON(out io.Writer, file string, report config.Report) error {
-	return writeIndented(out, reportDocument(file, report, nil))
+func writeReportJSON(out io.Writer, file string, checked config.Report) error {
+	return report.WriteJSON(out, reportDocument(file, checked, nil))
 }
 
-func writeReport(out io.Writer, file string, report config.Report) error {
-	p := newPage(out)
-	for _, problem := range report.Problems {
+// configPage collects the text of a report.
+type configPage struct {
+	*report.Page
+	text strings.Builder
+}
+
+func writeReport(out io.Writer, file string, checked config.Report) error {
+	p := &configPage{Page: report.NewPage(out)}
+	for _, problem := range checked.Problems {
 		p.problem(file, problem)
 	}
-	p.summary(file, report)
-	p.settings(report.Settings)
+	p.summary(file, checked)
+	p.settings(checked.Settings)
 	_, err := io.WriteString(out, p.text.String())
 	return err
 }
@@ -146,15 +153,15 @@ var severityInk = map[config.Severity]color.Attribute{
 
 const indent = "    "
 
-func (p *page) problem(file string, problem config.Problem) {
+func (p *configPage) problem(file string, problem config.Problem) {
 	ink := severityInk[problem.Severity]
 	place := strings.TrimSuffix(problem.Place(), ":")
 	if place == "" {
 		place = file
 	}
-	fmt.Fprintf(&p.text, "%s %s\n", p.paint(problem.Severity.String()+":", ink, color.Bold), p.paint(place, color.Bold))
+	fmt.Fprintf(&p.text, "%s %s\n", p.Paint(problem.Severity.String()+":", ink, color.Bold), p.Paint(place, color.Bold))
 	if problem.Excerpt != "" {
-		fmt.Fprintf(&p.text, "%s%s\n", indent, p.paint("| "+problem.Excerpt, color.Faint))
+		fmt.Fprintf(&p.text, "%s%s\n", indent, p.Paint("| "+problem.Excerpt, color.Faint))
 	}
 	p.paragraph(sentence(problem.Message), "")
 	if problem.Advice != "" {
@@ -176,7 +183,7 @@ func sentence(text string) string {
 }
 
 // paragraph writes words in lines of the page's width, after a bullet.
-func (p *page) paragraph(words, bullet string) {
+func (p *configPage) paragraph(words, bullet string) {
 	column := 0
 	for i, word := range strings.Fields(text.Line(words)) {
 		length := len([]rune(word))
@@ -184,7 +191,7 @@ func (p *page) paragraph(words, bullet string) {
 		case i == 0:
 			p.text.WriteString(indent + bullet)
 			column = len(indent) + len([]rune(bullet))
-		case p.width > 0 && column+1+length > p.width:
+		case p.Width > 0 && column+1+length > p.Width:
 			p.text.WriteString("\n" + indent + strings.Repeat(" ", len([]rune(bullet))))
 			column = len(indent) + len([]rune(bullet))
 		default:
@@ -197,18 +204,18 @@ func (p *page) paragraph(words, bullet string) {
 	p.text.WriteString("\n")
 }
 
-func (p *page) summary(file string, report config.Report) {
-	errs, warnings, notes := report.Count(config.Error), report.Count(config.Warning), report.Count(config.Note)
+func (p *configPage) summary(file string, checked config.Report) {
+	errs, warnings, notes := checked.Count(config.Error), checked.Count(config.Warning), checked.Count(config.Note)
 	counts := []string{step.Count(errs, "error"), step.Count(warnings, "warning"), step.Count(notes, "note")}
 	verdict, ink := "can be used", color.FgGreen
 	if errs > 0 {
 		verdict, ink = "cannot be used", color.FgRed
 	}
-	line(&p.text, "%s %s: %s.", file, p.paint(verdict, ink, color.Bold), strings.Join(counts, ", "))
+	report.Line(&p.text, "%s %s: %s.", file, p.Paint(verdict, ink, color.Bold), strings.Join(counts, ", "))
 }
 
 // settings writes the effective settings, one aligned table for all sections.
-func (p *page) settings(settings []config.Setting) {
+func (p *configPage) settings(settings []config.Setting) {
 	if len(settings) == 0 {
 		return
 	}
@@ -216,14 +223,14 @@ func (p *page) settings(settings []config.Setting) {
 	for _, s := range settings {
 		keys, values = max(keys, len([]rune(s.Key))), max(values, min(len([]rune(s.Value)), 48))
 	}
-	fmt.Fprintf(&p.text, "\n%s\n", p.paint("Effective settings", color.Bold))
+	fmt.Fprintf(&p.text, "\n%s\n", p.Paint("Effective settings", color.Bold))
 	section := ""
 	for _, s := range settings {
 		if title := (config.Problem{Section: s.Section, Subsection: s.Subsection}).Place(); title != section {
 			section = title
-			line(&p.text, "\n%s", title)
+			report.Line(&p.text, "\n%s", title)
 		}
-		origin := p.paint(s.Origin.String(), color.Faint)
-		line(&p.text, "  %-*s  %-*s  %s", keys, s.Key, values, s.Value, origin)
+		origin := p.Paint(s.Origin.String(), color.Faint)
+		report.Line(&p.text, "  %-*s  %-*s  %s", keys, s.Key, values, s.Value, origin)
 	}
 }

@@ -15,6 +15,8 @@ import (
 
 	"underlay/internal/smallfile"
 	"underlay/internal/step"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
 	"underlay/pkg/config"
 	"underlay/pkg/locate"
 	"underlay/pkg/openstack"
@@ -65,44 +67,44 @@ func (c *cloudCheck) read(stdin io.Reader, args []string) (string, *config.Confi
 	env := config.OSEnv()
 	env.Dir, env.InspectOnly = ".", true
 	if len(args) == 0 {
-		cfg, report, name := locate.Machine{Env: env}.Credentials(c.osCloud)
-		return name, cfg, report
+		cfg, checked, name := locate.Machine{Env: env}.Credentials(c.osCloud)
+		return name, cfg, checked
 	}
 	file := args[0]
 	if file == "-" {
-		cfg, report := config.Read(stdin, "stdin", env)
-		return file, cfg, report
+		cfg, checked := config.Read(stdin, "stdin", env)
+		return file, cfg, checked
 	}
 	content, err := smallfile.Read(file)
 	if err != nil {
 		return file, nil, config.Report{Problems: []config.Problem{{Severity: config.Error, File: file, Message: "cannot read the file: " + err.Error()}}}
 	}
 	env.Dir = filepath.Dir(file)
-	cfg, report := config.Read(bytes.NewReader(content), file, env)
-	return file, cfg, report
+	cfg, checked := config.Read(bytes.NewReader(content), file, env)
+	return file, cfg, checked
 }
 
 // run checks the file and, if it can be used, the cloud.
 func (c *cloudCheck) run(cmd *cobra.Command, args []string, output string, strict bool) error {
 	out := cmd.OutOrStdout()
-	name, cfg, report := c.read(cmd.InOrStdin(), args)
+	name, cfg, checked := c.read(cmd.InOrStdin(), args)
 	if output == "text" {
-		brief := report
+		brief := checked
 		brief.Settings = nil
 		if err := writeReport(out, name, brief); err != nil {
 			return fmt.Errorf("write report: %w", err)
 		}
 	}
 	var results []preflight.Result
-	if report.Err() == nil {
+	if checked.Err() == nil {
 		if output == "text" {
-			line(out, "\nReading the cloud at %s", cfg.Global.AuthURL)
+			report.Line(out, "\nReading the cloud at %s", cfg.Global.AuthURL)
 		}
 		results = c.check(withoutLogs(cmd.Context()), cfg)
 	}
 	if output == "text" {
-		showResults(out, newPage(out), results)
-	} else if err := writeIndented(out, reportDocument(name, report, results)); err != nil {
+		showResults(out, report.NewPage(out), results)
+	} else if err := report.WriteJSON(out, reportDocument(name, checked, results)); err != nil {
 		return fmt.Errorf("write report: %w", err)
 	}
 	switch {
@@ -111,7 +113,7 @@ func (c *cloudCheck) run(cmd *cobra.Command, args []string, output string, stric
 	case strict && preflight.Count(results, preflight.Warning) > 0:
 		return &ExitError{Code: exitWarnings}
 	}
-	return verdict(report, strict)
+	return verdict(checked, strict)
 }
 
 func (c *cloudCheck) check(ctx context.Context, cfg *config.Config) []preflight.Result {
@@ -120,33 +122,33 @@ func (c *cloudCheck) check(ctx context.Context, cfg *config.Config) []preflight.
 		return []preflight.Result{{Check: "login", State: preflight.Fails, Detail: err.Error()}}
 	}
 	c.options.Config = cfg
-	return preflight.Check(ctx, client, openStorage(cfg, client), c.options)
+	return preflight.Check(ctx, client, connect.Storage(cfg, client), c.options)
 }
 
 var resultInk = map[preflight.State]color.Attribute{
 	preflight.OK: color.FgGreen, preflight.Warning: color.FgYellow, preflight.Fails: color.FgRed, preflight.Unknown: color.FgYellow, preflight.Skipped: color.Faint,
 }
 
-func showResults(out io.Writer, p *page, all []preflight.Result) {
+func showResults(out io.Writer, p *report.Page, all []preflight.Result) {
 	if len(all) == 0 {
 		return
 	}
-	if p.width == 0 {
-		p.width = explainWidth
+	if p.Width == 0 {
+		p.Width = report.NarrowWidth
 	}
-	line(out, "")
+	report.Line(out, "")
 	for _, r := range all {
 		state := fmt.Sprintf("%-8s", r.State)
-		wrapped := p.wrap(state+fmt.Sprintf("%-18s", r.Check), r.Detail)
-		line(out, "%s%s", p.paint(state, resultInk[r.State]), styled(wrapped[len(state):]))
+		wrapped := p.Wrap(state+fmt.Sprintf("%-18s", r.Check), r.Detail)
+		report.Line(out, "%s%s", p.Paint(state, resultInk[r.State]), report.Styled(wrapped[len(state):]))
 		for _, fix := range r.Fix {
-			for _, part := range foldCommand(string(fix), p.width-len("    ")) {
-				line(out, "    %s", part)
+			for _, part := range report.FoldCommand(string(fix), p.Width-len("    ")) {
+				report.Line(out, "    %s", part)
 			}
 		}
 	}
 	fails, unknown := preflight.Count(all, preflight.Fails), preflight.Count(all, preflight.Unknown)
-	line(out, "")
-	p.print(out, "%d ok, %s, %d failed, %d unknown, %d skipped. Nothing was changed.",
+	report.Line(out, "")
+	p.Print(out, "%d ok, %s, %d failed, %d unknown, %d skipped. Nothing was changed.",
 		preflight.Count(all, preflight.OK), step.Count(preflight.Count(all, preflight.Warning), "warning"), fails, unknown, preflight.Count(all, preflight.Skipped))
 }

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
 	simulator "underlay/sandbox/openstack"
@@ -16,7 +18,7 @@ import (
 // purge deletes the storage of the CSI driver's cluster prod, while something
 // happens to it.
 func (w *tenant) purge(meanwhile func()) *cleanupPlan {
-	w.t.Helper()
+	w.T.Helper()
 	var happening sync.WaitGroup
 	defer happening.Wait()
 	return w.late(func() { happening.Go(meanwhile) }, func(o *cleanupOptions) { o.volumeCluster, o.deleteVolumes = "prod", true })
@@ -38,14 +40,14 @@ func (w *cleanupPlan) failures() string {
 func TestCleanupVolumes_RetriesRevertedDelete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBubbleTenant(t, simulator.Options{})
-		w.cloud.SetVolumePace(simulator.VolumePace{Delete: time.Minute})
-		id := w.volume("pvc-1", "prod")
+		w.Cloud.SetVolumePace(simulator.VolumePace{Delete: time.Minute})
+		id := w.Volume("pvc-1", "prod")
 		work := w.purge(func() {
 			time.Sleep(30 * time.Second)
-			w.cloud.SetVolumeStatus(id, "available")
+			w.Cloud.SetVolumeStatus(id, "available")
 		})
-		if err := work.exitError(); err != nil || len(w.cloud.Volumes()) > 0 {
-			t.Errorf("got %v, %s, volumes %+v", err, work.failures(), w.cloud.Volumes())
+		if err := work.exitError(); err != nil || len(w.Cloud.Volumes()) > 0 {
+			t.Errorf("got %v, %s, volumes %+v", err, work.failures(), w.Cloud.Volumes())
 		}
 	})
 }
@@ -54,12 +56,12 @@ func TestCleanupVolumes_RetriesRevertedDelete(t *testing.T) {
 func TestCleanupVolumes_GivesUpRevertedDelete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBubbleTenant(t, simulator.Options{})
-		w.cloud.SetVolumePace(simulator.VolumePace{Delete: time.Minute})
-		id := w.volume("pvc-1", "prod")
+		w.Cloud.SetVolumePace(simulator.VolumePace{Delete: time.Minute})
+		id := w.Volume("pvc-1", "prod")
 		work := w.purge(func() {
 			for range 20 {
 				time.Sleep(30 * time.Second)
-				w.cloud.SetVolumeStatus(id, "available")
+				w.Cloud.SetVolumeStatus(id, "available")
 			}
 		})
 		if !strings.Contains(work.failures(), "available again") {
@@ -72,8 +74,8 @@ func TestCleanupVolumes_GivesUpRevertedDelete(t *testing.T) {
 func TestCleanup_IncrementalBackupsNewestFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBubbleTenant(t, simulator.Options{})
-		store := openStorage(w.client())
-		id := w.volume("pvc-1", "prod")
+		store := connect.Storage(w.Client())
+		id := w.Volume("pvc-1", "prod")
 		for i := range 3 {
 			_, err := store.CreateBackup(t.Context(), block.BackupRequest{
 				Name: fmt.Sprintf("backup-%d", i), VolumeID: id, Incremental: i > 0, Metadata: map[string]string{block.MetadataCluster: "prod"},
@@ -94,12 +96,12 @@ func TestCleanup_IncrementalBackupsNewestFirst(t *testing.T) {
 func TestCleanupVolumes_DeletedServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBubbleTenant(t, simulator.Options{})
-		s := w.stack("blue", "192.168.11.0/24", "10.244", 1)
-		w.cloud.AttachVolumeOutOfBand(s.servers[0].ID, w.volume("pvc-1", "prod"))
-		w.cloud.SetAttachmentOrphans(true)
-		w.die(s)
+		s := w.AddStack("blue", "192.168.11.0/24", "10.244", 1)
+		w.Cloud.AttachVolumeOutOfBand(s.Servers[0].ID, w.Volume("pvc-1", "prod"))
+		w.Cloud.SetAttachmentOrphans(true)
+		w.Die(s)
 		work := w.purge(func() {})
-		if err := work.exitError(); err != nil || len(w.cloud.Volumes()) > 0 {
+		if err := work.exitError(); err != nil || len(w.Cloud.Volumes()) > 0 {
 			t.Errorf("got %v, kept %v, %s", err, work.retained, work.failures())
 		}
 	})
@@ -112,19 +114,19 @@ func TestCleanupVolumes_Groups(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newBubbleTenant(t, simulator.Options{})
-				w.cloud.AddGroupType("consistent")
-				group := w.group(openStorage(w.client()), w.volume("pvc-1", "prod"), w.volume("pvc-2", "prod"))
+				w.Cloud.AddGroupType("consistent")
+				group := w.group(connect.Storage(w.Client()), w.Volume("pvc-1", "prod"), w.Volume("pvc-2", "prod"))
 				if taken {
-					if _, err := openStorage(w.client()).CreateGroupSnapshot(t.Context(), "taken", group); err != nil {
+					if _, err := connect.Storage(w.Client()).CreateGroupSnapshot(t.Context(), "taken", group); err != nil {
 						t.Fatal(err)
 					}
 					time.Sleep(time.Minute)
 				}
 				work := w.purge(func() {})
-				if !taken && (work.exitError() != nil || len(w.cloud.Volumes()) > 0) {
+				if !taken && (work.exitError() != nil || len(w.Cloud.Volumes()) > 0) {
 					t.Errorf("got %v, kept %v, %s", work.exitError(), work.retained, work.failures())
 				}
-				if taken && (codeOf(work.exitError()) != exitRemaining || len(work.retained) != 2 || !strings.Contains(work.retained[0].Why, "group snapshot")) {
+				if taken && (report.ExitCode(work.exitError()) != exitRemaining || len(work.retained) != 2 || !strings.Contains(work.retained[0].Why, "group snapshot")) {
 					t.Errorf("got %v, kept %v, %s", work.exitError(), work.retained, work.failures())
 				}
 			})
@@ -134,18 +136,18 @@ func TestCleanupVolumes_Groups(t *testing.T) {
 
 // group puts volumes into a group as the CSI driver does.
 func (w *tenant) group(store *storage.Client, volumes ...string) string {
-	w.t.Helper()
-	made, err := store.CreateGroup(w.t.Context(), block.Group{
-		Name: "group-1", Type: "consistent", VolumeTypes: []string{w.cloud.Volumes()[0].Type},
+	w.T.Helper()
+	made, err := store.CreateGroup(w.T.Context(), block.Group{
+		Name: "group-1", Type: "consistent", VolumeTypes: []string{w.Cloud.Volumes()[0].Type},
 		Description: "Created by " + block.DriverName + " for group snapshots of cluster prod",
 	})
 	time.Sleep(time.Minute)
 	if err == nil {
-		err = store.SetGroupVolumes(w.t.Context(), made.ID, volumes, nil)
+		err = store.SetGroupVolumes(w.T.Context(), made.ID, volumes, nil)
 		time.Sleep(time.Minute)
 	}
 	if err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 	return made.ID
 }

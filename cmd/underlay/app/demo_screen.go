@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"underlay/internal/text"
+	"underlay/internal/tool/report"
 	sandbox "underlay/sandbox/cluster"
 )
 
@@ -198,11 +199,11 @@ func (s *screen) prose(lead string, ink []color.Attribute, text string) {
 }
 
 func (s *screen) folded(lead, text string) string {
-	p := &page{}
+	p := &report.Page{}
 	if s.live {
-		p.width = s.width
+		p.Width = s.width
 	}
-	return p.wrap(lead, text)
+	return p.Wrap(lead, text)
 }
 
 // cut shortens a text in its middle where the line behind so many columns has no room.
@@ -210,7 +211,7 @@ func (s *screen) cut(text string, behind int) string {
 	if !s.live {
 		return text
 	}
-	return shorten(text, max(s.width-1-behind, 12))
+	return report.Shorten(text, max(s.width-1-behind, 12))
 }
 
 // quote shows the end of a log.

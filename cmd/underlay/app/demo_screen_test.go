@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"underlay/internal/tool/report"
 )
 
 // What the demo says fits a terminal of 80 columns, and is whole where nobody
@@ -25,8 +27,8 @@ func TestDemo_FitsTerminal(t *testing.T) {
 		t.Errorf("got %d lines, want two of each text and one of the change", len(narrow))
 	}
 	for _, line := range narrow {
-		if length(line) >= 80 {
-			t.Errorf("%d columns: %q", length(line), line)
+		if report.Length(line) >= 80 {
+			t.Errorf("%d columns: %q", report.Length(line), line)
 		}
 	}
 	if last := narrow[len(narrow)-1]; !strings.HasSuffix(last, "df954e278a2e") || !strings.Contains(last, "openstack:///b7dea") {

@@ -16,7 +16,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"underlay/internal/text"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
 	"underlay/pkg/migration"
 )
@@ -107,14 +108,14 @@ func (o *explainOptions) explain(ctx context.Context, out io.Writer, args []stri
 	// Reserve part of the time for evaluating and printing.
 	ctx, cancel := context.WithTimeout(ctx, o.timeout*19/20)
 	defer cancel()
-	if s.setup.RoutesUnknown() {
+	if s.Setup.RoutesUnknown() {
 		reader.Config.Route.Present = reader.SeesPodRoutes(ctx)
 	}
 	if len(args) == 0 {
 		return o.explainCluster(ctx, out, reader)
 	}
 	elsewhere := asked.namespace == "" && o.namespace == ""
-	asked.namespace = cmp.Or(asked.namespace, s.namespace)
+	asked.namespace = cmp.Or(asked.namespace, s.Namespace)
 	chains, err := asked.follow(ctx, reader)
 	if errors.Is(err, explain.ErrNoObject) && elsewhere {
 		return errors.Join(err, suggestNamespace(ctx, reader.Kubernetes, asked.name))
@@ -125,33 +126,33 @@ func (o *explainOptions) explain(ctx context.Context, out io.Writer, args []stri
 	chain := chains[0]
 	for _, other := range chains[1:] {
 		_, stderr := o.streams()
-		narrowPage(stderr).hang(stderr, "", "At the same address, "+headline(other))
+		report.NarrowPage(stderr).Hang(stderr, "", "At the same address, "+headline(other))
 	}
 	for _, hop := range chain.Hops {
-		o.addFlags(hop.Fix)
+		o.target().SuggestAll(hop.Fix)
 	}
 	if o.output != "json" {
-		showChain(out, narrowPage(out), chain)
-	} else if err := writeIndented(out, chain); err != nil {
+		showChain(out, report.NarrowPage(out), chain)
+	} else if err := report.WriteJSON(out, chain); err != nil {
 		return err
 	}
 	return o.exit(chain.Broken != "", len(chain.Unread()) > 0)
 }
 
 func (o *explainOptions) explainCluster(ctx context.Context, out io.Writer, reader *explain.Reader) error {
-	if _, stderr := o.streams(); newPage(stderr).width > 0 { // a terminal
-		line(stderr, "Checking all nodes, load balancers and claims...")
+	if _, stderr := o.streams(); report.NewPage(stderr).Width > 0 { // a terminal
+		report.Line(stderr, "Checking all nodes, load balancers and claims...")
 	}
 	overview, err := reader.Namespace(ctx, o.namespace)
 	if err != nil {
 		return err
 	}
 	for _, finding := range overview.Findings {
-		o.addFlags(finding.Fix)
+		o.target().SuggestAll(finding.Fix)
 	}
 	if o.output != "json" {
-		showOverview(out, narrowPage(out), overview, o.namespace)
-	} else if err := writeIndented(out, overview); err != nil {
+		showOverview(out, report.NarrowPage(out), overview, o.namespace)
+	} else if err := report.WriteJSON(out, overview); err != nil {
 		return err
 	}
 	return o.exit(overview.Has(explain.Broken, explain.Degraded), overview.Has(explain.Unknown))
@@ -169,10 +170,10 @@ func (o *explainOptions) exit(broken, unread bool) error {
 }
 
 // newReader returns the reader for a cluster, with the names and flags that its programs run with.
-func newReader(s *clusterState) *explain.Reader {
-	setup, conf := s.setup, *s.config
+func newReader(s *connect.Cluster) *explain.Reader {
+	setup, conf := s.Setup, *s.Config
 	r := &explain.Reader{
-		Kubernetes: s.kubernetes, Cloud: s.cloud, Volumes: s.storage, Config: &conf, ConfigAssumed: setup.Cloud.Assumed != "",
+		Kubernetes: s.Kubernetes, Cloud: s.Cloud, Volumes: s.Storage, Config: &conf, ConfigAssumed: setup.Cloud.Assumed != "",
 		ClusterName: setup.ClusterName, ClusterCIDRs: setup.ClusterCIDRs, ServicesOff: setup.ServicesOff,
 	}
 	for _, running := range []*migration.Running{setup.Manager, setup.Driver, setup.NodeDriver} {
@@ -186,26 +187,6 @@ func newReader(s *clusterState) *explain.Reader {
 	}
 	conf.Route.Present = setup.ExpectsRoutes()
 	return r
-}
-
-// addFlags completes the lines of a fix, so that they reach the same cluster and cloud as this command.
-func (o *explainOptions) addFlags(fix []string) {
-	flag := func(name, value string) string {
-		if value == "" {
-			return ""
-		}
-		return " --" + name + " " + text.Quote(value)
-	}
-	for i, command := range fix {
-		switch program, rest, _ := strings.Cut(command, " "); program {
-		case "underlay":
-			fix[i] += o.repeatFlags()
-		case "kubectl":
-			fix[i] = program + flag("kubeconfig", o.kubeconfig) + flag("context", o.context) + " " + rest
-		case "openstack":
-			fix[i] = program + flag("os-cloud", o.osCloud) + " " + rest
-		}
-	}
 }
 
 // suggestNamespace names the Services of that name in other namespaces; nil if there are none.

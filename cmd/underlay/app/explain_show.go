@@ -1,28 +1,26 @@
 package app
 
 import (
-	"cmp"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/fatih/color"
 
 	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
 )
 
 // stateInk is the color of a state on a terminal.
 var stateInk = map[explain.State][]color.Attribute{
-	explain.OK: inkOK, explain.Broken: {color.FgRed, color.Bold}, explain.Affected: inkError,
-	explain.Degraded: inkWarning, explain.Waiting: inkWarning, explain.Unknown: inkWarning,
+	explain.OK: report.InkOK, explain.Broken: {color.FgRed, color.Bold}, explain.Affected: report.InkError,
+	explain.Degraded: report.InkWarning, explain.Waiting: report.InkWarning, explain.Unknown: report.InkWarning,
 }
 
 const (
-	// explainWidth is the most columns that explain uses, also in a pipe: its output is pasted into tickets and chats.
-	explainWidth = 80
 	// mostFixLines is how many lines of one fix the overview shows.
 	mostFixLines = 12
 	// allClear ends the first line of a result without a fault. Packets can be lost all the same.
@@ -31,16 +29,10 @@ const (
 	unseenFaults = "No API shows a route that a router has not applied, a firewall on a node or an MTU that is too large. To test with packets: underlay verify"
 )
 
-func narrowPage(out io.Writer) *page {
-	p := newPage(out)
-	p.width = min(cmp.Or(p.width, explainWidth), explainWidth)
-	return p
-}
-
 // showChain prints a line for each hop, marks the one to repair, and prints each cause with its fix.
-func showChain(out io.Writer, p *page, c *explain.Chain) {
-	p.hang(out, "", headline(c), color.Bold)
-	line(out, "")
+func showChain(out io.Writer, p *report.Page, c *explain.Chain) {
+	p.Hang(out, "", headline(c), color.Bold)
+	report.Line(out, "")
 	states, hops := 0, 0
 	for _, hop := range c.Hops {
 		states, hops = max(states, len(hop.State)), max(hops, len(hop.Hop))
@@ -57,22 +49,22 @@ func showChain(out io.Writer, p *page, c *explain.Chain) {
 		showState(out, p, fmt.Sprintf("%s %-*s  %-*s  ", mark, states, hop.State, hops, hop.Hop), hop.State, evidence)
 	}
 	for i, fault := range faults(c) {
-		line(out, "")
+		report.Line(out, "")
 		if i > 0 {
-			p.hang(out, "", "Also at: "+fault.Hop, color.Bold)
+			p.Hang(out, "", "Also at: "+fault.Hop, color.Bold)
 		}
 		showFix(out, p, "", fault.Cause, fault.Fix)
 	}
 	if at == nil && len(c.Unread()) == 0 && c.Kind != explain.KindClaim && c.Kind != explain.KindVolume {
-		line(out, "")
-		p.hang(out, "", unseenFaults, color.Faint)
+		report.Line(out, "")
+		p.Hang(out, "", unseenFaults, color.Faint)
 	}
 }
 
 // showState prints a text after a prefix that has a state.
-func showState(out io.Writer, p *page, lead string, state explain.State, text string) {
-	text = strings.TrimRight(p.wrap(lead, text), " ")
-	line(out, "%s", styled(strings.Replace(text, string(state), string(p.paint(string(state), stateInk[state]...)), 1)))
+func showState(out io.Writer, p *report.Page, lead string, state explain.State, text string) {
+	text = strings.TrimRight(p.Wrap(lead, text), " ")
+	report.Line(out, "%s", report.Styled(strings.Replace(text, string(state), string(p.Paint(string(state), stateInk[state]...)), 1)))
 }
 
 // faults returns a hop for each cause, that to repair first, with the fixes of all hops that have the cause.
@@ -95,48 +87,16 @@ func faults(c *explain.Chain) (all []explain.Hop) {
 	return all
 }
 
-func showFix(out io.Writer, p *page, indent, cause string, fix []string) {
+func showFix(out io.Writer, p *report.Page, indent, cause string, fix []string) {
 	if cause != "" {
-		p.hang(out, indent+"Cause: ", cause)
+		p.Hang(out, indent+"Cause: ", cause)
 	}
 	if len(fix) > 0 {
-		line(out, "%s", indent+"Fix:")
+		report.Line(out, "%s", indent+"Fix:")
 	}
 	for _, command := range fix {
-		for _, part := range foldCommand(command, p.width-len(indent)-len("  ")) {
-			line(out, "%s", indent+"  "+part)
-		}
+		p.Command(out, indent+"  ", text.Command(command))
 	}
-}
-
-// shellWord matches a word with its quoted parts.
-var shellWord = regexp.MustCompile(`(?:'[^']*'|\\.|[^\s'\\])+`)
-
-// foldCommand breaks a command or a comment into lines that a shell reads as the same. An option stays with its value.
-// Only a single word can make a line longer than width.
-func foldCommand(command string, width int) []string {
-	if length(command) <= width {
-		return []string{command}
-	}
-	end, next, words := ` \`, "  ", shellWord.FindAllString(command, -1)
-	if strings.HasPrefix(command, "#") {
-		end, next, words = "", "# ", strings.Fields(command)
-	}
-	lines, room := []string{words[0]}, width-len(end)
-	for i := 1; i < len(words); i++ {
-		word := words[i]
-		if i+1 < len(words) && word[0] == '-' && words[i+1][0] != '-' && length(next+word+" "+words[i+1]) <= room {
-			i++
-			word += " " + words[i]
-		}
-		if last := &lines[len(lines)-1]; length(*last+" "+word) <= room {
-			*last += " " + word
-		} else {
-			*last += end
-			lines = append(lines, next+word)
-		}
-	}
-	return lines
 }
 
 // headline returns the first line of the output, which summarizes the result.
@@ -157,16 +117,16 @@ func headline(c *explain.Chain) string {
 }
 
 // showOverview prints each finding with what it affects, its cause and its fix.
-func showOverview(out io.Writer, p *page, o *explain.Overview, namespace string) {
+func showOverview(out io.Writer, p *report.Page, o *explain.Overview, namespace string) {
 	name, nodes := "Cluster "+o.Name, step.Count(o.Checked[explain.KindNode], "node")+", "
 	if namespace != "" {
 		name, nodes = "Namespace "+namespace, ""
 	}
-	p.hang(out, "", overviewHeadline(name, o), color.Bold)
-	p.print(out, "Checked: %s%s with a load balancer, %s", nodes,
+	p.Hang(out, "", overviewHeadline(name, o), color.Bold)
+	p.Print(out, "Checked: %s%s with a load balancer, %s", nodes,
 		step.Count(o.Checked[explain.KindService], "Service"), step.Count(o.Checked[explain.KindClaim], "claim"))
 	for i, f := range o.Findings {
-		line(out, "")
+		report.Line(out, "")
 		number := fmt.Sprintf("%d. ", i+1)
 		indent, lead := strings.Repeat(" ", len(number)), number+string(f.State)+" at "+f.Hop+": "
 		if f.State == explain.None {
@@ -174,7 +134,7 @@ func showOverview(out io.Writer, p *page, o *explain.Overview, namespace string)
 		}
 		showState(out, p, lead, f.State, f.Evidence)
 		if names := objectNames(f.Objects); names != "" {
-			p.hang(out, indent+"Affects: ", names)
+			p.Hang(out, indent+"Affects: ", names)
 		}
 		fix := f.Fix
 		if more := len(fix) - mostFixLines; more > 1 {
@@ -183,8 +143,8 @@ func showOverview(out io.Writer, p *page, o *explain.Overview, namespace string)
 		showFix(out, p, indent, f.Cause, fix)
 	}
 	if !o.Has(explain.Broken, explain.Degraded, explain.Unknown) {
-		line(out, "")
-		p.hang(out, "", unseenFaults, color.Faint)
+		report.Line(out, "")
+		p.Hang(out, "", unseenFaults, color.Faint)
 	}
 }
 

@@ -8,29 +8,25 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	coordination "k8s.io/api/coordination/v1"
 	v1 "k8s.io/api/core/v1"
-	discovery "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	kubetesting "k8s.io/client-go/testing"
 
+	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
-	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
 
 // explain runs the command. What it would ask of DNS and of the load balancer stays in the test.
 func (w *living) explain(output string, args ...string) (code int, out string) {
-	w.t.Helper()
+	w.T.Helper()
 	o := &explainOptions{clusterOptions: *w.options(), timeout: 10 * time.Second}
 	o.output = output
 	o.resolve = func(_ context.Context, host string) ([]netip.Addr, error) {
@@ -46,26 +42,26 @@ func (w *living) explain(output string, args ...string) (code int, out string) {
 		o.exitCode, args = true, args[:at]
 	}
 	var text bytes.Buffer
-	err := o.explain(withoutLogs(w.t.Context()), &text, args)
+	err := o.explain(withoutLogs(w.T.Context()), &text, args)
 	if err != nil {
 		text.WriteString(err.Error())
 	}
-	return codeOf(err), text.String()
+	return report.ExitCode(err), text.String()
 }
 
 func TestExplain_Arguments(t *testing.T) {
 	w := newLiving(t)
-	w.serve()
-	address := w.cloud.FloatingIPs()[0].Address
+	w.Serve()
+	address := w.Cloud.FloatingIPs()[0].Address
 	for _, args := range [][]string{
-		{address}, {address + ":443"}, {"https://" + address + "/cart"}, {w.cloud.LoadBalancers()[0].VIPAddress},
+		{address}, {address + ":443"}, {"https://" + address + "/cart"}, {w.Cloud.LoadBalancers()[0].VIPAddress},
 		{"service", "shop/web"}, {"svc/web", "-n", "shop"}, {"service", "web", "-n", "shop"}, {"web", "-n", "shop"}, {"shop/web"}, {"svc/shop/web"}, {"Services", "shop/web"},
 	} {
 		if _, out := w.explain("text", args...); !strings.HasPrefix(out, "Service shop/web") {
 			t.Errorf("%v: got\n%s", args, out)
 		}
 	}
-	for _, args := range [][]string{{"node", "blue-0"}, {"no/blue-0"}, {"blue-0"}, {w.stack.servers[0].Addresses[0]}, {"10.244.0.9"}} {
+	for _, args := range [][]string{{"node", "blue-0"}, {"no/blue-0"}, {"blue-0"}, {w.Stack.Servers[0].Addresses[0]}, {"10.244.0.9"}} {
 		if _, out := w.explain("text", args...); !strings.HasPrefix(out, "Node blue-0") {
 			t.Errorf("%v: got\n%s", args, out)
 		}
@@ -93,11 +89,11 @@ func TestExplain_Arguments(t *testing.T) {
 // The first line names the hop, its line is marked, and cause and fix are below.
 func TestExplain_MarksBrokenHop(t *testing.T) {
 	w := newLiving(t)
-	w.serve()
-	w.kube.PrependReactor("list", "endpointslices", func(kubetesting.Action) (bool, runtime.Object, error) {
+	w.Serve()
+	w.Kube.PrependReactor("list", "endpointslices", func(kubetesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewServiceUnavailable("busy")
 	})
-	w.cloud.SetLoadBalancerStatus(w.cloud.LoadBalancers()[0].ID, "ERROR")
+	w.Cloud.SetLoadBalancerStatus(w.Cloud.LoadBalancers()[0].ID, "ERROR")
 	code, out := w.explain("text", "svc/web", "-n", "shop")
 	for _, want := range []string{
 		"Service shop/web is broken at: load balancer\n", "\n> broken    load balancer    ", "\n  unknown   pods", "\nCause: The last operation on it failed in Octavia", "\nFix:\n  openstack loadbalancer failover ",
@@ -120,30 +116,30 @@ func TestExplain_MarksBrokenHop(t *testing.T) {
 // have no fault and no unknown hop: nothing more may be needed.
 func TestExplain_Rights(t *testing.T) {
 	w := newLiving(t)
-	conf := w.conf
-	w.monitored()
-	w.healthy()
-	w.restrict()
-	w.monitored()
-	w.allowOnly("list nodes", "list services", "list persistentvolumes", "get namespaces")
-	w.cloud.ResetCalls()
+	conf := w.Conf
+	w.Monitored()
+	w.Healthy()
+	w.Restrict()
+	w.Monitored()
+	w.AllowOnly("list nodes", "list services", "list persistentvolumes", "get namespaces")
+	w.Cloud.ResetCalls()
 	for _, name := range []string{"svc/shop/web", "no/blue-0"} {
 		if code, out := w.explain("text", name); code != 0 || !strings.Contains(out, ": no fault was found. Not checked: ") {
 			t.Errorf("%s: got exit code %d and\n%s", name, code, out)
 		}
 	}
-	for _, call := range w.cloud.Calls() {
+	for _, call := range w.Cloud.Calls() {
 		if call.Method != http.MethodGet && call.Service != "identity" {
 			t.Errorf("it wrote: %s %s", call.Method, call.Path)
 		}
 	}
 	// A claim is known by its PersistentVolume.
-	w.conf = conf
-	id := w.volume("pvc-1", "prod")
+	w.Conf = conf
+	id := w.Volume("pvc-1", "prod")
 	pv := &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pvc-1"}, Spec: v1.PersistentVolumeSpec{
 		ClaimRef: &v1.ObjectReference{Namespace: "shop", Name: "data"}, PersistentVolumeSource: v1.PersistentVolumeSource{Cinder: &v1.CinderPersistentVolumeSource{VolumeID: id}},
 	}}
-	if err := w.kube.Tracker().Add(pv); err != nil {
+	if err := w.Kube.Tracker().Add(pv); err != nil {
 		t.Fatal(err)
 	}
 	if code, out := w.explain("text", "pvc/shop/data"); code != 1 || !strings.Contains(out, id+", available") || !strings.Contains(out, "volumeattachments") {
@@ -151,77 +147,37 @@ func TestExplain_Rights(t *testing.T) {
 	}
 }
 
-// monitored turns on what lets members be judged from outside.
-func (w *living) monitored() {
-	w.t.Helper()
-	w.conf = w.write("cloud.conf", w.read(w.conf)+"\n[LoadBalancer]\nmanage-security-groups=true\ncreate-monitor=true\n")
-}
-
-// allowOnly denies all other calls to Kubernetes.
-func (w *living) allowOnly(calls ...string) {
-	w.kube.PrependReactor("*", "*", func(a kubetesting.Action) (bool, runtime.Object, error) {
-		if slices.Contains(calls, a.GetVerb()+" "+a.GetResource().Resource) {
-			return false, nil, nil
-		}
-		return true, nil, apierrors.NewForbidden(schema.GroupResource{Resource: a.GetResource().Resource}, "", errors.New("not yours"))
-	})
-}
-
 // A service that does not answer is a hop that says so, within the time.
 func TestExplain_CloudTimeout(t *testing.T) {
 	w := newLiving(t)
-	w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/*", Kind: simulator.Hang})
+	w.Cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/*", Kind: simulator.Hang})
 	o := &explainOptions{clusterOptions: *w.options(), timeout: time.Second}
 	var out bytes.Buffer
 	err := o.explain(withoutLogs(t.Context()), &out, []string{"svc/shop/web"})
-	if codeOf(err) != 1 || !strings.Contains(out.String(), "could not be read: no answer in time") ||
+	if report.ExitCode(err) != 1 || !strings.Contains(out.String(), "could not be read: no answer in time") ||
 		strings.Count(out.String(), "no answer in time") != 1 || !strings.Contains(out.String(), "--timeout 30s") {
 		t.Errorf("got %v and\n%s", err, out.String())
 	}
 }
 
-// healthy serves the Service, and adds a pod, the rule for pods, and the lease of a controller manager.
-func (w *living) healthy() {
-	w.t.Helper()
-	w.serve()
-	s, err := w.options().open(w.t.Context())
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	group := w.cloud.Port(w.stack.servers[0].PortIDs[0]).SecurityGroups[0]
-	err = errors.Join(
-		s.cloud.CreateRules(w.t.Context(), group, "", []tree.RuleMatch{{Direction: "ingress", EtherType: "IPv4", RemotePrefix: "10.244.0.0/16"}}),
-		w.kube.Tracker().Add(&coordination.Lease{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "cloud-controller-manager"}, Spec: coordination.LeaseSpec{HolderIdentity: new("control-0")},
-		}),
-		w.kube.Tracker().Add(&discovery.EndpointSlice{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web", Labels: map[string]string{discovery.LabelServiceName: "web"}}, AddressType: discovery.AddressTypeIPv4,
-			Ports:     []discovery.EndpointPort{{Name: new("http"), Port: new(int32(8080))}, {Name: new("https"), Port: new(int32(8443))}},
-			Endpoints: []discovery.Endpoint{{Addresses: []string{"10.244.1.5"}, NodeName: new("blue-1")}},
-		}))
-	if err != nil {
-		w.t.Fatal(err)
-	}
-}
-
 func TestExplain_ClusterAndExitCode(t *testing.T) {
 	w := newLiving(t)
-	w.monitored()
-	w.healthy()
+	w.Monitored()
+	w.Healthy()
 	for _, args := range [][]string{{"--exit-code"}, {"shop/web", "--exit-code"}, {"blue-0", "--exit-code"}} {
 		if code, out := w.explain("text", args...); code != 0 || !strings.Contains(out, ": nothing is broken that the APIs show\n") || !strings.Contains(out, "underlay verify") {
 			t.Errorf("%v, healthy: got exit code %d and\n%s", args, code, out)
 		}
 	}
-	w.cloud.SetRoutes(w.stack.router, nil)
-	w.cloud.EditLoadBalancer(w.cloud.LoadBalancers()[0].Listeners[0].ID, simulator.Attributes{"admin_state_up": false})
+	w.Cloud.SetRoutes(w.Stack.Router, nil)
+	w.Cloud.EditLoadBalancer(w.Cloud.LoadBalancers()[0].Listeners[0].ID, simulator.Attributes{"admin_state_up": false})
 	for _, args := range [][]string{{}, {"shop/web"}, {"blue-0"}} {
 		code, out := w.explain("text", args...)
 		if flagged, _ := w.explain("text", append(args, "--exit-code")...); code != 0 || flagged != exitBroken || strings.Count(out, "Cause: The router has no route") != 1 {
 			t.Errorf("%v: got the exit codes %d and %d, and\n%s", args, code, flagged, out)
 		}
 		for one := range strings.Lines(out) {
-			if length(strings.TrimSuffix(one, "\n")) > 80 {
+			if report.Length(strings.TrimSuffix(one, "\n")) > 80 {
 				t.Errorf("%v: a long line: %s", args, one)
 			}
 		}
@@ -235,30 +191,9 @@ func TestExplain_ClusterAndExitCode(t *testing.T) {
 func TestExplain_FixesReachSameCluster(t *testing.T) {
 	o := &explainOptions{clusterOptions: clusterOptions{context: "my blue", osCloud: "north"}}
 	fix := []string{"kubectl get nodes", "openstack router list", "underlay verify", "# kubectl"}
-	o.addFlags(fix)
+	o.target().SuggestAll(fix)
 	want := []string{"kubectl --context 'my blue' get nodes", "openstack --os-cloud north router list", "underlay verify --context 'my blue' --os-cloud north", "# kubectl"}
 	if !slices.Equal(fix, want) {
 		t.Errorf("got %q", fix)
-	}
-}
-
-// A shell reads the same words from a folded command.
-func TestFoldCommand(t *testing.T) {
-	words := func(lines ...string) string {
-		out, err := exec.CommandContext(t.Context(), "sh", "-c", strings.Join(lines, "\n")).CombinedOutput()
-		if err != nil {
-			t.Fatalf("%q: %v: %s", lines, err, out)
-		}
-		return string(out)
-	}
-	for _, command := range []string{
-		`printf '<%s>' --route destination=10.244.0.0/24,gateway=10.0.0.7 'two  spaces and '\''a quote'\''' -o a='b c' last | cat`,
-		"# a long comment whose second line must not be run as a command",
-	} {
-		for _, width := range []int{10, 30, 50} {
-			if lines := foldCommand(command, width); len(lines) < 2 || words(lines...) != words(command) {
-				t.Errorf("in %d columns: got %q", width, lines)
-			}
-		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"underlay/internal/tool/cleanup"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
 	"underlay/pkg/config"
 	"underlay/pkg/handover"
 	"underlay/pkg/loadbalancer"
@@ -82,7 +84,7 @@ func (o *handoverOptions) run(ctx context.Context, args []string, out io.Writer)
 	if err != nil {
 		return err
 	}
-	if err := o.readRequest(args, s.namespace); err != nil {
+	if err := o.readRequest(args, s.Namespace); err != nil {
 		return err
 	}
 	clients, err := o.clients(s)
@@ -95,14 +97,14 @@ func (o *handoverOptions) run(ctx context.Context, args []string, out io.Writer)
 	}
 	state, err := clients.Observe(ctx, &o.request)
 	if err != nil {
-		return s.setup.Cloud.Explain(err)
+		return s.Setup.Cloud.Explain(err)
 	}
-	report := &handoverReport{Moves: handover.Plan(state, &o.request), unread: state.Unread, out: out, page: newPage(out), silent: o.output == "json"}
-	report.showPlan()
+	shown := &handoverReport{Moves: handover.Plan(state, &o.request), unread: state.Unread, out: out, page: report.NewPage(out), silent: o.output == "json"}
+	shown.showPlan()
 	if o.apply {
-		report.failures = clients.Apply(ctx, report.All, report.showStep)
+		shown.failures = clients.Apply(ctx, shown.All, shown.showStep)
 	}
-	return report.end()
+	return shown.end()
 }
 
 func (o *handoverOptions) readRequest(args []string, namespace string) error {
@@ -124,12 +126,12 @@ func (o *handoverOptions) readRequest(args []string, namespace string) error {
 	return nil
 }
 
-func (o *handoverOptions) clients(s *clusterState) (c *handover.Clients, err error) {
+func (o *handoverOptions) clients(s *connect.Cluster) (c *handover.Clients, err error) {
 	c = &handover.Clients{
-		Cloud: s.cloud, Storage: s.storage, New: s.kubernetes, Name: o.clusterName,
+		Cloud: s.Cloud, Storage: s.Storage, New: s.Kubernetes, Name: s.Setup.ClusterName,
 		Preview: func(ctx context.Context, api cloudapi.Cloud) ([]loadbalancer.Preview, error) {
-			if s.setup.ServicesOff != "" {
-				return nil, errors.New("this cluster keeps no load balancers: " + s.setup.ServicesOff)
+			if s.Setup.ServicesOff != "" {
+				return nil, errors.New("this cluster keeps no load balancers: " + s.Setup.ServicesOff)
 			}
 			return o.planServices(ctx, s, api)
 		},
@@ -141,24 +143,26 @@ func (o *handoverOptions) clients(s *clusterState) (c *handover.Clients, err err
 	if old.kubeconfig == "" {
 		old.kubeconfig = o.kubeconfig
 	}
-	if c.Old, err = old.openKubernetes(); err != nil {
+	k, err := old.target().Kube()
+	if err != nil {
 		return nil, fmt.Errorf("the old cluster: %w", err)
 	}
+	c.Old = k.Client
 	return c, nil
 }
 
 // listOldClusters prints what --from can name.
-func (o *handoverOptions) listOldClusters(ctx context.Context, s *clusterState, out io.Writer) error {
-	project, err := leftovers.ReadProject(ctx, s.cloud)
+func (o *handoverOptions) listOldClusters(ctx context.Context, s *connect.Cluster, out io.Writer) error {
+	project, err := leftovers.ReadProject(ctx, s.Cloud)
 	if err != nil {
-		return s.setup.Cloud.Explain(err)
+		return s.Setup.Cloud.Explain(err)
 	}
-	l := &clusterList{clusters: slices.DeleteFunc(leftovers.Clusters(project), func(c leftovers.Cluster) bool { return c.UID == s.uid })}
-	l.project, l.noServers = cleanup.Survey(ctx, s.cloud, project)
+	l := &clusterList{clusters: slices.DeleteFunc(leftovers.Clusters(project), func(c leftovers.Cluster) bool { return c.UID == s.UID })}
+	l.project, l.noServers = cleanup.Survey(ctx, s.Cloud, project)
 	l.lives = leftovers.Lives(l.project)
-	data, err := readData(ctx, s.storage)
+	data, err := readData(ctx, s.Storage)
 	l.noVolumes = err
-	l.volumes = slices.DeleteFunc(data.Clusters(l.project.Servers), func(v cleanup.VolumeCluster) bool { return v.Name == s.uid })
+	l.volumes = slices.DeleteFunc(data.Clusters(l.project.Servers), func(v cleanup.VolumeCluster) bool { return v.Name == s.UID })
 	if o.output == "text" {
 		showOldClusters(out, l)
 	} else if err := l.writeJSON(out); err != nil {

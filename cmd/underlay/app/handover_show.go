@@ -8,6 +8,7 @@ import (
 
 	"github.com/fatih/color"
 
+	"underlay/internal/tool/report"
 	"underlay/pkg/handover"
 )
 
@@ -19,7 +20,7 @@ type handoverReport struct {
 	failures []error
 
 	out  io.Writer
-	page *page
+	page *report.Page
 	// silent: only the result is printed, as JSON.
 	silent, begun bool
 }
@@ -64,20 +65,20 @@ func (r *handoverReport) showPlan() {
 		return
 	}
 	for _, remark := range r.remarks() {
-		r.page.hang(r.out, "", remark, color.FgYellow)
-		line(r.out, "")
+		r.page.Hang(r.out, "", remark, color.FgYellow)
+		report.Line(r.out, "")
 	}
 	for i := range r.All {
 		m := &r.All[i]
-		r.page.hang(r.out, "", strings.Join(recipients(m), ", "), color.Bold)
-		r.page.hang(r.out, "  ", m.What)
+		r.page.Hang(r.out, "", strings.Join(recipients(m), ", "), color.Bold)
+		r.page.Hang(r.out, "  ", m.What)
 		for _, first := range r.All {
 			if slices.Contains(m.After, first.ID) && len(first.Steps) > 0 {
-				r.page.hang(r.out, "  ", "after "+first.To[0].String())
+				r.page.Hang(r.out, "  ", "after "+first.To[0].String())
 			}
 		}
 		for n, s := range m.Steps {
-			r.page.hang(r.out, fmt.Sprintf("%3d. ", n+1), s.String())
+			r.page.Hang(r.out, fmt.Sprintf("%3d. ", n+1), s.String())
 		}
 		for _, note := range m.Notes {
 			r.showAdvice("  Note: ", note, color.FgYellow)
@@ -85,7 +86,7 @@ func (r *handoverReport) showPlan() {
 		if m.Refused != "" {
 			r.showAdvice("  Refused: ", m.Refused, color.FgRed)
 		} else if len(m.Steps) == 0 {
-			r.page.hang(r.out, "  ", "It has moved.", color.FgGreen)
+			r.page.Hang(r.out, "  ", "It has moved.", color.FgGreen)
 		}
 	}
 }
@@ -95,12 +96,12 @@ func (r *handoverReport) showPlan() {
 func (r *handoverReport) showAdvice(lead, advice string, ink color.Attribute) {
 	words, command, found := strings.Cut(advice, " run: ")
 	if !found {
-		r.page.hang(r.out, lead, advice+".", ink)
+		r.page.Hang(r.out, lead, advice+".", ink)
 		return
 	}
-	r.page.hang(r.out, lead, words+" run:", ink)
+	r.page.Hang(r.out, lead, words+" run:", ink)
 	for part := range strings.SplitAfterSeq(command, " && ") {
-		line(r.out, "    %s", strings.TrimSpace(part))
+		report.Line(r.out, "    %s", strings.TrimSpace(part))
 	}
 }
 
@@ -109,12 +110,12 @@ func (r *handoverReport) showStep(m *handover.Move, s handover.Step, err error) 
 		return
 	}
 	if !r.begun {
-		line(r.out, "")
+		report.Line(r.out, "")
 	}
 	if r.begun = true; err != nil {
-		r.page.hang(r.out, "failed  ", fmt.Sprintf("%s: %s: %s", m.To[0], s, err), color.FgRed)
+		r.page.Hang(r.out, "failed  ", fmt.Sprintf("%s: %s: %s", m.To[0], s, err), color.FgRed)
 	} else {
-		r.page.hang(r.out, "done    ", fmt.Sprintf("%s: %s", m.To[0], s))
+		r.page.Hang(r.out, "done    ", fmt.Sprintf("%s: %s", m.To[0], s))
 	}
 }
 
@@ -140,7 +141,7 @@ func (r *handoverReport) end() error {
 
 func (r *handoverReport) showSummary(counts map[state]int) {
 	if len(r.All) == 0 {
-		r.page.hang(r.out, "", "There is nothing to move. Run underlay handover alone to list the clusters.")
+		r.page.Hang(r.out, "", "There is nothing to move. Run underlay handover alone to list the clusters.")
 		return
 	}
 	var parts []string
@@ -158,8 +159,8 @@ func (r *handoverReport) showSummary(counts map[state]int) {
 	} else if counts[failed] > 0 {
 		summary += " Run the command again to go on."
 	}
-	line(r.out, "")
-	r.page.hang(r.out, "", summary)
+	report.Line(r.out, "")
+	r.page.Hang(r.out, "", summary)
 }
 
 func (r *handoverReport) writeJSON() error {
@@ -184,27 +185,27 @@ func (r *handoverReport) writeJSON() error {
 		}
 		moves = append(moves, one)
 	}
-	return writeIndented(r.out, struct {
+	return report.WriteJSON(r.out, struct {
 		Moves []move   `json:"moves"`
 		Notes []string `json:"notes"`
 	}{moves, r.remarks()})
 }
 
 func showOldClusters(out io.Writer, l *clusterList) {
-	p := newPage(out)
+	p := report.NewPage(out)
 	if len(l.clusters) == 0 {
-		p.print(out, "No other cluster has a load balancer or a floating IP in this project.")
+		p.Print(out, "No other cluster has a load balancer or a floating IP in this project.")
 	} else {
 		l.showTable(out, p)
-		line(out, "")
+		report.Line(out, "")
 		l.showSignsOfLife(out, p)
 	}
 	for _, v := range l.volumes {
-		p.hang(out, "- ", describeVolumes(l.project, v))
+		p.Hang(out, "- ", describeVolumes(l.project, v))
 	}
 	if l.noVolumes != nil {
-		p.hang(out, "- ", "Volumes: "+listFailure(l.noVolumes)+".")
+		p.Hang(out, "- ", "Volumes: "+listFailure(l.noVolumes)+".")
 	}
-	line(out, "")
-	p.print(out, "Name the old cluster with --from-context or, if it is lost, with --from ID and --from NAME. A cluster with living servers may not be lost.")
+	report.Line(out, "")
+	p.Print(out, "Name the old cluster with --from-context or, if it is lost, with --from ID and --from NAME. A cluster with living servers may not be lost.")
 }

@@ -12,6 +12,8 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
 	"underlay/pkg/handover"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/loadbalancer/tree"
@@ -22,16 +24,16 @@ import (
 func TestHandover_OutputAndExitCodes(t *testing.T) {
 	w := newLiving(t)
 	old := owner.Cluster{Name: "red", UID: "7c1f3a52-9d0e-4b6a-8f11-2a4c6e8b0d13"}
-	for _, network := range w.cloud.Networks() {
+	for _, network := range w.Cloud.Networks() {
 		if network.External {
-			w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: network.ID, Description: old.FloatingIPDescription(owner.Service{Namespace: "shop", Name: "api"})})
+			w.Cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: network.ID, Description: old.FloatingIPDescription(owner.Service{Namespace: "shop", Name: "api"})})
 			break
 		}
 	}
 	for claim, status := range map[string]string{"data": "available", "logs": "error"} {
-		w.cloud.AddVolume(simulator.VolumeSpec{Status: status, Metadata: map[string]string{block.MetadataCluster: "red", claimNamespace: "shop", claimName: claim}})
+		w.Cloud.AddVolume(simulator.VolumeSpec{Status: status, Metadata: map[string]string{block.MetadataCluster: "red", claimNamespace: "shop", claimName: claim}})
 	}
-	clusters := map[string]kubernetes.Interface{"new": w.kube, "old": kubetest.NewAPI(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: "7c1f3a52-9d0e-4b6a-8f11-2a4c6e8b0d13"}})}
+	clusters := map[string]kubernetes.Interface{"new": w.Kube, "old": kubetest.NewAPI(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: "7c1f3a52-9d0e-4b6a-8f11-2a4c6e8b0d13"}})}
 	for _, tt := range []struct {
 		args string
 		code int
@@ -53,9 +55,9 @@ func TestHandover_OutputAndExitCodes(t *testing.T) {
 		cmd.SetOut(out)
 		cmd.SetErr(&bytes.Buffer{})
 		cmd.SilenceUsage = true
-		cmd.SetArgs(append([]string{"--kubeconfig", "new", "--cloud-config", w.conf}, strings.Fields(tt.args)...))
+		cmd.SetArgs(append([]string{"--kubeconfig", "new", "--cloud-config", w.Conf}, strings.Fields(tt.args)...))
 		err := cmd.ExecuteContext(t.Context())
-		if codeOf(err) != tt.code || slices.ContainsFunc(tt.want, func(word string) bool { return !strings.Contains(out.String(), word) }) {
+		if report.ExitCode(err) != tt.code || slices.ContainsFunc(tt.want, func(word string) bool { return !strings.Contains(out.String(), word) }) {
 			t.Errorf("%s: got %v, want exit code %d and %q in\n%s", tt.args, err, tt.code, tt.want, out)
 		}
 	}
@@ -63,11 +65,11 @@ func TestHandover_OutputAndExitCodes(t *testing.T) {
 
 func TestHandover_ListShowsLivingServers(t *testing.T) {
 	w := newLiving(t)
-	neighbour := w.tenant.stack("red", "192.168.12.0/24", "10.245", 1)
-	w.service(neighbour, owner.Cluster{Name: "kubernetes", UID: "7c1f3a52-9d0e-4b6a-8f11-2a4c6e8b0d13"}, "web")
+	neighbour := w.AddStack("red", "192.168.12.0/24", "10.245", 1)
+	w.Service(neighbour, owner.Cluster{Name: "kubernetes", UID: "7c1f3a52-9d0e-4b6a-8f11-2a4c6e8b0d13"}, "web")
 	o, out := &handoverOptions{clusterOptions: *w.options()}, &bytes.Buffer{}
 	err := o.run(t.Context(), nil, out)
-	if codeOf(err) != exitChanges || !strings.Contains(out.String(), "AGE") || !strings.Contains(out.String(), neighbour.servers[0].Name) {
+	if report.ExitCode(err) != exitChanges || !strings.Contains(out.String(), "AGE") || !strings.Contains(out.String(), neighbour.Servers[0].Name) {
 		t.Errorf("got %v and\n%s", err, out)
 	}
 }
@@ -75,12 +77,12 @@ func TestHandover_ListShowsLivingServers(t *testing.T) {
 func TestHandover_WarningsFirstAndCommandsWhole(t *testing.T) {
 	const command = "kubectl delete pvc -n a-long-namespace data-of-a-long-stateful-set-0 --context the-new-cluster"
 	out := &bytes.Buffer{}
-	report := &handoverReport{out: out, page: &page{width: 80}, Moves: handover.Moves{
+	shown := &handoverReport{out: out, page: &report.Page{Width: 80}, Moves: handover.Moves{
 		Notes: []string{"The contexts are swapped."},
 		All:   []handover.Move{{Refused: "it is in the way, so run: kubectl patch pv one && " + command}},
 	}}
-	report.showPlan()
-	if got := out.String(); !strings.HasPrefix(got, report.Notes[0]) || !strings.HasSuffix(got, "\n    kubectl patch pv one &&\n    "+command+"\n") {
+	shown.showPlan()
+	if got := out.String(); !strings.HasPrefix(got, shown.Notes[0]) || !strings.HasSuffix(got, "\n    kubectl patch pv one &&\n    "+command+"\n") {
 		t.Errorf("got\n%s", got)
 	}
 }
@@ -100,10 +102,10 @@ func TestCleanup_CertificateAfterHandover(t *testing.T) {
 
 func TestCleanup_VolumeAfterHandover(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	w.cloud.SetVolumePace(simulator.VolumePace{})
-	moved := w.cloud.AddVolume(simulator.VolumeSpec{Name: "moved"})
+	w.Cloud.SetVolumePace(simulator.VolumePace{})
+	moved := w.Cloud.AddVolume(simulator.VolumeSpec{Name: "moved"})
 	mark := map[string]string{block.MetadataCluster: blue.UID, block.MetadataHolder: "pv-" + moved}
-	if err := openStorage(w.client()).SetMetadata(t.Context(), moved, mark); err != nil {
+	if err := connect.Storage(w.Client()).SetMetadata(t.Context(), moved, mark); err != nil {
 		t.Fatal(err)
 	}
 	w.snapshot("daily", moved, "prod")
@@ -111,7 +113,7 @@ func TestCleanup_VolumeAfterHandover(t *testing.T) {
 	if code != exitRemaining || !strings.Contains(out, "snapshot daily: its volume was handed over") {
 		t.Errorf("the old cluster: got exit code %d and\n%s", code, out)
 	}
-	if code, out = w.cleanup("--cluster-id", blue.UID, "--volume-cluster", "prod", "--delete-volumes", "--yes"); len(w.volumeNames()) > 0 {
+	if code, out = w.cleanup("--cluster-id", blue.UID, "--volume-cluster", "prod", "--delete-volumes", "--yes"); len(w.VolumeNames()) > 0 {
 		t.Errorf("the new cluster: got exit code %d and\n%s", code, out)
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/kubernetes"
 
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
 	"underlay/pkg/migration"
 )
 
@@ -163,14 +165,14 @@ func (o *migrateOptions) run(ctx context.Context, out io.Writer) error {
 	if err := o.checkFlags(); err != nil {
 		return err
 	}
-	k, err := o.openKube()
+	k, err := o.target().Kube()
 	if err != nil {
 		return err
 	}
-	if _, stderr := o.streams(); k.context != "" {
-		line(stderr, "Using context %s.", k.context)
+	if _, stderr := o.streams(); k.Context != "" {
+		report.Line(stderr, "Using context %s.", k.Context)
 	}
-	m, err := o.examine(ctx, k.client)
+	m, err := o.examine(ctx, k.Client)
 	if err != nil {
 		return err
 	}
@@ -181,14 +183,14 @@ func (o *migrateOptions) run(ctx context.Context, out io.Writer) error {
 		err = o.move(ctx, newScreen(io.Discard, true), m)
 		return errors.Join(m.writeJSON(out), err)
 	case o.apply:
-		m.show(out, newPage(out))
+		m.show(out, report.NewPage(out))
 		s := newScreen(out, false)
 		defer s.close()
 		return o.move(ctx, s, m)
 	case o.output == "json":
 		err = m.writeJSON(out)
 	default:
-		p := newPage(out)
+		p := report.NewPage(out)
 		m.show(out, p)
 		m.printNextStep(out, p)
 	}
@@ -200,8 +202,8 @@ func (o *migrateOptions) run(ctx context.Context, out io.Writer) error {
 
 // examine finds both programs and plans the move.
 func (o *migrateOptions) examine(ctx context.Context, client kubernetes.Interface) (*migrationPlan, error) {
-	s := &clusterState{kubernetes: client}
-	if err := s.read(ctx); err != nil {
+	s := &connect.Cluster{Kubernetes: client}
+	if err := s.Read(ctx); err != nil {
 		return nil, err
 	}
 	found, err := migration.Find(ctx, client)

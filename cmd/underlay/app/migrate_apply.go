@@ -61,7 +61,7 @@ func (m *migrationPlan) foundAny() error {
 // movePart moves the objects of one program, each after the previous one is healthy. If one fails, all are rolled back,
 // so that no program is left partly moved.
 func (o *migrateOptions) movePart(ctx context.Context, s *screen, m *migrationPlan, part *migrationPart) error {
-	client := m.cluster.kubernetes
+	client := m.cluster.Kubernetes
 	before, err := migration.TakeBaseline(ctx, client)
 	if err != nil {
 		return err
@@ -152,7 +152,7 @@ func (o *migrateOptions) rollBackAll(ctx context.Context, s *screen, m *migratio
 
 // restore restores one object and waits for its Pods.
 func (o *migrateOptions) restore(ctx context.Context, s *screen, m *migrationPlan, object *migrationObject) error {
-	client := m.cluster.kubernetes
+	client := m.cluster.Kubernetes
 	return s.step("back", func(say func(string)) (string, error) {
 		if err := object.running.Restore(ctx, client); err != nil {
 			return "", err

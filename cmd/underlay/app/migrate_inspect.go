@@ -16,6 +16,7 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/rights"
 	"underlay/internal/step"
+	"underlay/internal/tool/connect"
 	"underlay/pkg/config"
 	"underlay/pkg/locate"
 	"underlay/pkg/migration"
@@ -24,7 +25,7 @@ import (
 
 // migrationPlan is what a move would do; its JSON keys are stable.
 type migrationPlan struct {
-	cluster *clusterState
+	cluster *connect.Cluster
 	// Stops are what works now and would stop. Unchecked are the reasons why there may be more.
 	Stops     []string         `json:"wouldStop"`
 	Unchecked []string         `json:"notChecked"`
@@ -84,7 +85,7 @@ type migrationConfig struct {
 	Problems []config.Problem `json:"problems"`
 }
 
-func (o *migrateOptions) examinePart(ctx context.Context, s *clusterState, found *migration.Found, program migration.Program) (*migrationPart, error) {
+func (o *migrateOptions) examinePart(ctx context.Context, s *connect.Cluster, found *migration.Found, program migration.Program) (*migrationPart, error) {
 	part := &migrationPart{
 		program: program, Program: string(program), State: stateNone, Objects: []*migrationObject{}, Configs: []migrationConfig{},
 		Rights: []string{}, Refused: []string{}, Notes: []string{}, Problems: []string{}, Warnings: []string{},
@@ -123,18 +124,18 @@ func (p *migrationPart) state() string {
 }
 
 // explainAbsence adds notes about a program that does not run in this cluster.
-func (o *migrateOptions) explainAbsence(ctx context.Context, s *clusterState, part *migrationPart) error {
+func (o *migrateOptions) explainAbsence(ctx context.Context, s *connect.Cluster, part *migrationPart) error {
 	if part.program == migration.ControllerManager {
-		named := slices.ContainsFunc(s.nodes, func(n *v1.Node) bool { return strings.HasPrefix(n.Spec.ProviderID, "openstack://") })
+		named := slices.ContainsFunc(s.Nodes, func(n *v1.Node) bool { return strings.HasPrefix(n.Spec.ProviderID, "openstack://") })
 		lease := &migration.Lease{Namespace: metav1.NamespaceSystem, Name: "cloud-controller-manager"}
-		if holder, err := lease.Holder(ctx, s.kubernetes); err == nil && holder != "" {
+		if holder, err := lease.Holder(ctx, s.Kubernetes); err == nil && holder != "" {
 			part.Notes = append(part.Notes, "Its leader lease is held by "+holder+": it runs outside of this cluster, as with a hosted control plane. Change its image there.")
 		} else if named {
 			part.Notes = append(part.Notes, "The nodes have OpenStack provider IDs: it ran here earlier, or runs outside of this cluster.")
 		}
 		return nil
 	}
-	registered, err := s.kubernetes.StorageV1().CSINodes().List(ctx, metav1.ListOptions{})
+	registered, err := s.Kubernetes.StorageV1().CSINodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return fmt.Errorf("list CSINodes: %w", err)
 	}
@@ -166,8 +167,8 @@ func (p *migrationPart) countCandidates() {
 	}
 }
 
-func (o *migrateOptions) examineObject(ctx context.Context, s *clusterState, part *migrationPart, w *migration.Workload) *migrationObject {
-	running, err := o.machine().Open(ctx, s.kubernetes, w)
+func (o *migrateOptions) examineObject(ctx context.Context, s *connect.Cluster, part *migrationPart, w *migration.Workload) *migrationObject {
+	running, err := o.target().Machine().Open(ctx, s.Kubernetes, w)
 	object := &migrationObject{
 		running: running, Kind: w.Kind, Object: w.Meta.Namespace + "/" + w.Meta.Name, Images: w.Images(), Nodes: w.Nodes, Edits: []migration.Edit{},
 	}
@@ -237,7 +238,7 @@ func flagNotes(r *migration.Running) []string {
 
 // examineConfig checks the cloud.conf and, once, what the controller manager would do with it. It
 // returns flags that Underlay needs so that it does no more than the old one did.
-func (o *migrateOptions) examineConfig(ctx context.Context, s *clusterState, part *migrationPart, r *migration.Running) []string {
+func (o *migrateOptions) examineConfig(ctx context.Context, s *connect.Cluster, part *migrationPart, r *migration.Running) []string {
 	files := r.ConfigFiles()
 	if len(files) == 0 {
 		if r.Controls() {
@@ -253,7 +254,7 @@ func (o *migrateOptions) examineConfig(ctx context.Context, s *clusterState, par
 	checked := migrationConfig{From: strings.Join(from, " and ")}
 	elsewhere, copied := (*migration.OutsideAPIError)(nil), false
 	if errors.As(err, &elsewhere) && o.cloudConfig != "" && part.program == migration.ControllerManager {
-		cfg, report = o.machine().Load(o.cloudConfig)
+		cfg, report = o.target().Machine().Load(o.cloudConfig)
 		checked.From, err, copied = o.cloudConfig, nil, true
 	}
 	switch {
@@ -304,7 +305,7 @@ const cloudTimeout = 30 * time.Second
 
 // planCloudChanges returns what `underlay plan` and `underlay status` would print with the flags of
 // the running program.
-func (o *migrateOptions) planCloudChanges(ctx context.Context, s *clusterState, r *migration.Running, cfg *config.Config, copied, routesOff bool) *migrationForecast {
+func (o *migrateOptions) planCloudChanges(ctx context.Context, s *connect.Cluster, r *migration.Running, cfg *config.Config, copied, routesOff bool) *migrationForecast {
 	f := &migrationForecast{Services: []migrationService{}, Routes: []string{}}
 	fail := func(err error) *migrationForecast {
 		f.Unread = err.Error()
@@ -314,7 +315,7 @@ func (o *migrateOptions) planCloudChanges(ctx context.Context, s *clusterState, 
 	if routesOff {
 		flags.ConfigureRoutes = new(false)
 	}
-	setup, err := locate.Of(ctx, s.kubernetes, r, locate.Conf{Config: cfg, Local: copied}, flags, o.machine())
+	setup, err := locate.Of(ctx, s.Kubernetes, r, locate.Conf{Config: cfg, Local: copied}, flags, o.target().Machine())
 	if err != nil {
 		return fail(err)
 	}
@@ -324,7 +325,7 @@ func (o *migrateOptions) planCloudChanges(ctx context.Context, s *clusterState, 
 		return fail(fmt.Errorf("the cloud is not reachable from here: %w", setup.Cloud.Explain(err)))
 	}
 	seen := *s
-	seen.use(setup)
+	seen.Use(setup)
 	if r.Program == migration.Driver {
 		f.Volumes, err = volumeStatuses(ctx, &seen)
 		if err != nil {
@@ -332,7 +333,7 @@ func (o *migrateOptions) planCloudChanges(ctx context.Context, s *clusterState, 
 		}
 		return f
 	}
-	as := clusterOptions{clusterName: setup.ClusterName, ranges: setup.ClusterCIDRs}
+	as := clusterOptions{}
 	predicted, err := as.planChanges(ctx, &seen)
 	if err != nil {
 		return fail(err)
@@ -344,12 +345,12 @@ func (o *migrateOptions) planCloudChanges(ctx context.Context, s *clusterState, 
 			return fail(err)
 		}
 	}
-	f.fill(as.clusterName, predicted, statuses)
+	f.fill(setup.ClusterName, predicted, statuses)
 	return f
 }
 
 // examineRights finds what the account of the controller manager lacks for the features that it runs.
-func (o *migrateOptions) examineRights(ctx context.Context, s *clusterState, part *migrationPart) {
+func (o *migrateOptions) examineRights(ctx context.Context, s *connect.Cluster, part *migrationPart) {
 	for _, object := range part.Objects {
 		if object.other != "" || object.State == stateUnderlay {
 			continue
@@ -363,7 +364,7 @@ func (o *migrateOptions) examineRights(ctx context.Context, s *clusterState, par
 			continue
 		}
 		needed := object.running.Rights(part.Cloud != nil && part.Cloud.RoutesOff != "", part.Cloud != nil && part.Cloud.ServicesOff != "")
-		missing, err := rights.Lacking(ctx, s.kubernetes.AuthorizationV1().SubjectAccessReviews(), needed, subject)
+		missing, err := rights.Lacking(ctx, s.Kubernetes.AuthorizationV1().SubjectAccessReviews(), needed, subject)
 		if err != nil {
 			part.Notes = append(part.Notes, fmt.Sprintf("The permissions of %s could not be checked, so it is granted every right that Underlay uses: %v.", accountName(subject), err))
 			missing = needed

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	k8stesting "k8s.io/client-go/testing"
 
+	"underlay/internal/testing/tooltest"
 	"underlay/pkg/migration"
 )
 
@@ -22,23 +23,23 @@ const brokenManager = "registry.test/underlay/openstack-cloud-controller-manager
 
 // daemonSet is the one of deployOld as it is now.
 func (w *living) daemonSet() *appsv1.DaemonSet {
-	w.t.Helper()
-	found, err := w.kube.Tracker().Get(appsv1.SchemeGroupVersion.WithResource("daemonsets"), "cloud", "occm")
+	w.T.Helper()
+	found, err := w.Kube.Tracker().Get(appsv1.SchemeGroupVersion.WithResource("daemonsets"), "cloud", "occm")
 	if err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 	return found.(*appsv1.DaemonSet)
 }
 
 // runPods answers as a cluster in which the DaemonSet of deployOld has its Pod at once, which leads.
 func (w *living) runPods() {
-	w.kube.PrependReactor("*", "daemonsets", func(action k8stesting.Action) (bool, runtime.Object, error) {
+	w.Kube.PrependReactor("*", "daemonsets", func(action k8stesting.Action) (bool, runtime.Object, error) {
 		set := w.daemonSet()
 		set.Status.ObservedGeneration, set.Status.DesiredNumberScheduled = set.Generation, 1
-		err := w.kube.Tracker().Update(action.GetResource(), set, set.Namespace)
+		err := w.Kube.Tracker().Update(action.GetResource(), set, set.Namespace)
 		return err != nil, nil, err
 	})
-	w.kube.PrependReactor("list", "pods", func(action k8stesting.Action) (bool, runtime.Object, error) {
+	w.Kube.PrependReactor("list", "pods", func(action k8stesting.Action) (bool, runtime.Object, error) {
 		if action.GetNamespace() != "cloud" {
 			return false, nil, nil
 		}
@@ -52,7 +53,7 @@ func (w *living) runPods() {
 		}
 		return true, &v1.PodList{Items: []v1.Pod{pod}}, nil
 	})
-	w.kube.PrependReactor("get", "leases", func(k8stesting.Action) (bool, runtime.Object, error) {
+	w.Kube.PrependReactor("get", "leases", func(k8stesting.Action) (bool, runtime.Object, error) {
 		holder, seconds, now := "a Pod of "+w.daemonSet().Spec.Template.Spec.Containers[0].Image, int32(15), metav1.NewMicroTime(time.Now())
 		return true, &coordinationv1.Lease{Spec: coordinationv1.LeaseSpec{HolderIdentity: &holder, LeaseDurationSeconds: &seconds, RenewTime: &now}}, nil
 	})
@@ -60,13 +61,13 @@ func (w *living) runPods() {
 
 // wants checks what somebody sees.
 func (w *living) wants(code int, out string, want int, parts ...string) {
-	w.t.Helper()
+	w.T.Helper()
 	if code != want {
-		w.t.Errorf("got exit code %d, want %d:\n%s", code, want, out)
+		w.T.Errorf("got exit code %d, want %d:\n%s", code, want, out)
 	}
 	for _, part := range parts {
 		if !strings.Contains(out, part) {
-			w.t.Errorf("no %q in\n%s", part, out)
+			w.T.Errorf("no %q in\n%s", part, out)
 		}
 	}
 }
@@ -75,8 +76,8 @@ func apply(o *migrateOptions) { o.apply, o.only = true, []string{"ccm"} }
 
 func TestMigrate_ApplyAndRollback(t *testing.T) {
 	w := newLiving(t)
-	w.serve()
-	w.deployOld(w.conffile(), "--experimental=1")
+	w.Serve()
+	w.DeployOld(w.ConfText(), "--experimental=1")
 	w.runPods()
 	before := w.daemonSet().DeepCopy()
 
@@ -85,7 +86,7 @@ func TestMigrate_ApplyAndRollback(t *testing.T) {
 	if c := w.daemonSet().Spec.Template.Spec.Containers[0]; c.Image != newManager || slices.Contains(c.Args, "--experimental=1") {
 		t.Errorf("it has not moved: %+v", c)
 	}
-	if _, err := w.kube.RbacV1().ClusterRoles().Get(t.Context(), "underlay:cloud-controller-manager", metav1.GetOptions{}); err != nil {
+	if _, err := w.Kube.RbacV1().ClusterRoles().Get(t.Context(), "underlay:cloud-controller-manager", metav1.GetOptions{}); err != nil {
 		t.Errorf("the missing rights were not given: %v", err)
 	}
 	code, out = w.runMigrate(apply)
@@ -102,18 +103,18 @@ func TestMigrate_ApplyAndRollback(t *testing.T) {
 
 func TestMigrate_FailureRollsBack(t *testing.T) {
 	w := newLiving(t)
-	w.deployOld(w.conffile())
+	w.DeployOld(w.ConfText())
 	w.runPods()
 	code, out := w.runMigrate(apply, func(o *migrateOptions) { o.managerImage = brokenManager })
 	w.wants(code, out, 1, "Pod occm-x fails: CrashLoopBackOff", "The end of its log:", "DaemonSet cloud/occm is restored")
-	if image := w.daemonSet().Spec.Template.Spec.Containers[0].Image; image != oldManager {
+	if image := w.daemonSet().Spec.Template.Spec.Containers[0].Image; image != tooltest.OldManager {
 		t.Errorf("it was left with %s", image)
 	}
 }
 
 func TestMigrate_AppliesForPrograms(t *testing.T) {
 	w := newLiving(t)
-	w.deployOld(w.conffile())
+	w.DeployOld(w.ConfText())
 	w.runPods()
 	for _, tc := range []struct {
 		change func(*migrateOptions)
@@ -135,21 +136,21 @@ func TestMigrate_AppliesForPrograms(t *testing.T) {
 func TestMigrate_StaticPods(t *testing.T) {
 	w := newLiving(t)
 	for _, node := range []string{"cp-1", "cp-2"} {
-		if _, err := w.kube.CoreV1().Pods("kube-system").Create(t.Context(), &v1.Pod{
+		if _, err := w.Kube.CoreV1().Pods("kube-system").Create(t.Context(), &v1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "occm-" + node, Annotations: map[string]string{"kubernetes.io/config.mirror": "x"}},
 			Spec: v1.PodSpec{NodeName: node, Containers: []v1.Container{{
-				Name: "occm", Image: oldManager, Args: []string{"/bin/openstack-cloud-controller-manager", "--cloud-config=/etc/kubernetes/cloud.conf", "--experimental=1"},
+				Name: "occm", Image: tooltest.OldManager, Args: []string{"/bin/openstack-cloud-controller-manager", "--cloud-config=/etc/kubernetes/cloud.conf", "--experimental=1"},
 				VolumeMounts: []v1.VolumeMount{{Name: "c", MountPath: "/etc/kubernetes"}},
 			}}, Volumes: []v1.Volume{{Name: "c", VolumeSource: v1.VolumeSource{HostPath: &v1.HostPathVolumeSource{Path: "/etc/kubernetes"}}}}},
 		}, metav1.CreateOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	lines := []string{"static Pod kube-system/occm", "/etc/kubernetes/manifests", "cp-1, cp-2", "- image: " + oldManager, "+ image: " + newManager, "- --experimental=1"}
+	lines := []string{"static Pod kube-system/occm", "/etc/kubernetes/manifests", "cp-1, cp-2", "- image: " + tooltest.OldManager, "+ image: " + newManager, "- --experimental=1"}
 	code, out := w.migrate()
 	w.wants(code, out, exitMigrate, append(lines, "--cloud-config FILE")...)
-	code, out = w.migrate(func(o *migrateOptions) { o.cloudConfig = w.conf })
-	w.wants(code, out, exitMigrate, append(lines, "cloud.conf of "+w.conf+": can be used")...)
+	code, out = w.migrate(func(o *migrateOptions) { o.cloudConfig = w.Conf })
+	w.wants(code, out, exitMigrate, append(lines, "cloud.conf of "+w.Conf+": can be used")...)
 	code, out = w.migrate(apply)
 	w.wants(code, out, exitMigrate, append(lines, "Controller manager: not moved, see above")...)
 }
@@ -172,10 +173,10 @@ func TestMigrate_ManagedWorkload(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newLiving(t)
-			w.deployOld(w.conffile())
+			w.DeployOld(w.ConfText())
 			set := w.daemonSet().DeepCopy()
 			set.Annotations = tc.annotations
-			if _, err := w.kube.AppsV1().DaemonSets("cloud").Update(t.Context(), set, metav1.UpdateOptions{}); err != nil {
+			if _, err := w.Kube.AppsV1().DaemonSets("cloud").Update(t.Context(), set, metav1.UpdateOptions{}); err != nil {
 				t.Fatal(err)
 			}
 			w.runPods()
@@ -196,7 +197,7 @@ func TestMigrate_ManagedWorkload(t *testing.T) {
 
 func TestMigrateOnly(t *testing.T) {
 	w := newLiving(t)
-	w.deployOld(w.conffile())
+	w.DeployOld(w.ConfText())
 	for only, want := range map[string][]string{
 		"ccm":               {string(migration.ControllerManager)},
 		"csi":               {string(migration.Driver)},

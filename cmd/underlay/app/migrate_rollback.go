@@ -35,7 +35,7 @@ func (o *migrateOptions) rollBack(ctx context.Context, out io.Writer, m *migrati
 				continue
 			}
 			moved++
-			if err := tagPorts(ctx, s, m.cluster.kubernetes, object.running); err != nil {
+			if err := tagPorts(ctx, s, m.cluster.Kubernetes, object.running); err != nil {
 				problems = append(problems, fmt.Errorf("%s was not changed: %w", object.running, err))
 				continue
 			}

@@ -10,6 +10,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/step"
+	"underlay/internal/tool/report"
 	"underlay/pkg/config"
 	"underlay/pkg/migration"
 )
@@ -74,7 +75,7 @@ func accountName(subject rbacv1.Subject) string {
 }
 
 // writeJSON writes the plan for programs; its keys are stable.
-func (m *migrationPlan) writeJSON(out io.Writer) error { return writeIndented(out, m) }
+func (m *migrationPlan) writeJSON(out io.Writer) error { return report.WriteJSON(out, m) }
 
 // exitError returns the exit code of a dry run as an error.
 func (m *migrationPlan) exitError() error {
@@ -91,18 +92,18 @@ func (m *migrationPlan) exitError() error {
 	return nil
 }
 
-func (m *migrationPlan) show(out io.Writer, p *page) {
+func (m *migrationPlan) show(out io.Writer, p *report.Page) {
 	m.showStops(out, p)
 	for i, part := range m.Parts {
 		if i > 0 {
-			line(out, "")
+			report.Line(out, "")
 		}
 		part.show(out, p)
 	}
 }
 
 // printNextStep prints how to continue.
-func (m *migrationPlan) printNextStep(out io.Writer, p *page) {
+func (m *migrationPlan) printNextStep(out io.Writer, p *report.Page) {
 	ready, blocked := 0, 0
 	for _, part := range m.Parts {
 		switch {
@@ -116,27 +117,27 @@ func (m *migrationPlan) printNextStep(out io.Writer, p *page) {
 	switch {
 	case ready+blocked == 0:
 	case blocked > 0:
-		line(out, "")
-		p.print(out, "Nothing was changed. Correct the problems above and run the command again.")
+		report.Line(out, "")
+		p.Print(out, "Nothing was changed. Correct the problems above and run the command again.")
 	default:
-		line(out, "")
-		p.print(out, "Nothing was changed. Add --apply to move.")
+		report.Line(out, "")
+		p.Print(out, "Nothing was changed. Add --apply to move.")
 	}
 }
 
 // paragraph prints a heading with its lines; nothing without lines.
-func paragraph(out io.Writer, p *page, heading string, ink color.Attribute, lines []string) {
+func paragraph(out io.Writer, p *report.Page, heading string, ink color.Attribute, lines []string) {
 	if len(lines) == 0 {
 		return
 	}
-	line(out, "  %s", p.paint(heading, ink, color.Bold))
+	report.Line(out, "  %s", p.Paint(heading, ink, color.Bold))
 	for _, text := range lines {
-		p.hang(out, "    - ", text)
+		p.Hang(out, "    - ", text)
 	}
 }
 
-func (part *migrationPart) show(out io.Writer, p *page) {
-	line(out, "%s: %s", p.paint(title(part.program), color.Bold), part.State)
+func (part *migrationPart) show(out io.Writer, p *report.Page) {
+	report.Line(out, "%s: %s", p.Paint(title(part.program), color.Bold), part.State)
 	for _, o := range part.Objects {
 		o.show(out, p)
 	}
@@ -153,49 +154,49 @@ func (part *migrationPart) show(out io.Writer, p *page) {
 	paragraph(out, p, "To correct first", color.FgRed, part.Problems)
 }
 
-func (o *migrationObject) show(out io.Writer, p *page) {
-	line(out, "  %s %s  %s", o.Kind, p.paint(o.Object, color.Bold), strings.Join(o.Images, ", "))
+func (o *migrationObject) show(out io.Writer, p *report.Page) {
+	report.Line(out, "  %s %s  %s", o.Kind, p.Paint(o.Object, color.Bold), strings.Join(o.Images, ", "))
 	if o.State == stateUnderlay {
-		line(out, "    It runs Underlay.")
+		report.Line(out, "    It runs Underlay.")
 		return
 	}
 	if o.Kind == migration.StaticPod {
-		p.hang(out, "    ", "Its manifest is in the static Pod directory (/etc/kubernetes/manifests with kubeadm) on "+strings.Join(o.Nodes, ", ")+". Change these lines there, one node after the other:")
+		p.Hang(out, "    ", "Its manifest is in the static Pod directory (/etc/kubernetes/manifests with kubeadm) on "+strings.Join(o.Nodes, ", ")+". Change these lines there, one node after the other:")
 	}
 	for _, e := range o.Edits {
 		if e.What != "" {
-			p.hang(out, "    # ", e.What, color.Faint)
+			p.Hang(out, "    # ", e.What, color.Faint)
 		}
 		for _, text := range e.Old {
-			line(out, "    %s", p.paint("- "+text, color.FgRed))
+			report.Line(out, "    %s", p.Paint("- "+text, color.FgRed))
 		}
 		for _, text := range e.New {
-			line(out, "    %s", p.paint("+ "+text, color.FgGreen))
+			report.Line(out, "    %s", p.Paint("+ "+text, color.FgGreen))
 		}
 	}
 	if o.Manager != "" {
-		p.hang(out, "    ", "It belongs to "+o.Manager+". To make the change permanent:")
-		line(out, "      %s", o.Lasting)
+		p.Hang(out, "    ", "It belongs to "+o.Manager+". To make the change permanent:")
+		report.Line(out, "      %s", o.Lasting)
 	}
 }
 
-func (c *migrationConfig) show(out io.Writer, p *page) {
+func (c *migrationConfig) show(out io.Writer, p *report.Page) {
 	verdict, ink := "can be used", color.FgGreen
 	if !c.Usable {
 		verdict, ink = "cannot be used", color.FgRed
 	}
-	line(out, "  cloud.conf of %s: %s", c.From, p.paint(verdict, ink))
+	report.Line(out, "  cloud.conf of %s: %s", c.From, p.Paint(verdict, ink))
 	for _, problem := range c.Problems {
 		if problem.Severity == config.Note && problem.Advice == "" {
 			continue
 		}
-		p.hang(out, "    - ", problem.Severity.String()+": "+problem.Error(), severityInk[problem.Severity])
+		p.Hang(out, "    - ", problem.Severity.String()+": "+problem.Error(), severityInk[problem.Severity])
 	}
 }
 
-func (f *migrationForecast) show(out io.Writer, p *page) {
+func (f *migrationForecast) show(out io.Writer, p *report.Page) {
 	if f.Unread != "" {
-		p.hang(out, "  ", "Changes in the cloud could not be determined: "+f.Unread, color.FgYellow)
+		p.Hang(out, "  ", "Changes in the cloud could not be determined: "+f.Unread, color.FgYellow)
 		return
 	}
 	if f.Volumes != nil {
@@ -203,10 +204,10 @@ func (f *migrationForecast) show(out io.Writer, p *page) {
 		for i := range f.Volumes {
 			attached += min(len(f.Volumes[i].AttachedTo), 1)
 		}
-		line(out, "  It takes over %s, %d attached. None of them changes.", step.Count(len(f.Volumes), "volume"), attached)
+		report.Line(out, "  It takes over %s, %d attached. None of them changes.", step.Count(len(f.Volumes), "volume"), attached)
 		return
 	}
-	line(out, "  In the cloud, as cluster %s", f.ClusterName)
+	report.Line(out, "  In the cloud, as cluster %s", f.ClusterName)
 	for _, s := range f.Services {
 		text := "Service " + s.Service + ": "
 		switch {
@@ -215,32 +216,32 @@ func (f *migrationForecast) show(out io.Writer, p *page) {
 		case s.Error == "":
 			text += "no load balancer yet"
 		}
-		p.hang(out, "    - ", strings.TrimSuffix(text, ": "))
+		p.Hang(out, "    - ", strings.TrimSuffix(text, ": "))
 		for _, todo := range s.Steps {
-			p.hang(out, "        ", todo)
+			p.Hang(out, "        ", todo)
 		}
 		for _, notice := range s.Notices {
-			p.hang(out, "        ", "Note: "+notice, color.FgYellow)
+			p.Hang(out, "        ", "Note: "+notice, color.FgYellow)
 		}
 		if s.Error != "" {
-			p.hang(out, "        ", "Error: "+s.Error, color.FgRed)
+			p.Hang(out, "        ", "Error: "+s.Error, color.FgRed)
 		}
 	}
 	if f.ServicesOff != "" {
-		line(out, "    - Load balancers: none, %s", f.ServicesOff)
+		report.Line(out, "    - Load balancers: none, %s", f.ServicesOff)
 	}
 	switch {
 	case f.RoutesOff != "":
-		line(out, "    - Pod routes: none, %s", f.RoutesOff)
+		report.Line(out, "    - Pod routes: none, %s", f.RoutesOff)
 	case len(f.Routes) == 0:
-		line(out, "    - Pod routes: taken over, nothing changes")
+		report.Line(out, "    - Pod routes: taken over, nothing changes")
 	default:
-		line(out, "    - Pod routes: %s", fmt.Sprint(step.Count(len(f.Routes), "step")))
+		report.Line(out, "    - Pod routes: %s", fmt.Sprint(step.Count(len(f.Routes), "step")))
 		for _, text := range f.Routes {
-			p.hang(out, "        ", text)
+			p.Hang(out, "        ", text)
 		}
 	}
 	for _, warning := range lists.Abridged(f.RouteWarnings, 3) {
-		p.hang(out, "        ", "Note: "+warning, color.FgYellow)
+		p.Hang(out, "        ", "Note: "+warning, color.FgYellow)
 	}
 }

@@ -15,7 +15,9 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/internal/step"
+	"underlay/internal/tool/connect"
 	"underlay/internal/tool/migrate"
+	"underlay/internal/tool/report"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/leftovers"
@@ -24,35 +26,35 @@ import (
 )
 
 // findStops finds what works and would stop with Underlay's controller manager. One check that fails stops no other.
-func (f *migrationForecast) findStops(ctx context.Context, s *clusterState, predicted *plannedChanges) {
+func (f *migrationForecast) findStops(ctx context.Context, s *connect.Cluster, predicted *plannedChanges) {
 	note := func(stops []string, err error) {
 		f.stops = append(f.stops, stops...)
 		if err != nil {
 			f.unchecked = append(f.unchecked, err.Error())
 		}
 	}
-	f.stops = migrate.ClosingNodes(predicted.unrouted, s.nodes)
-	note(migrate.AddressStops(ctx, s.cloud, s.nodes, instances.Options{Networking: s.config.Networking, Region: s.config.Global.Region}))
+	f.stops = migrate.ClosingNodes(predicted.unrouted, s.Nodes)
+	note(migrate.AddressStops(ctx, s.Cloud, s.Nodes, instances.Options{Networking: s.Config.Networking, Region: s.Config.Global.Region}))
 	note(routeStops(ctx, s, predicted.routes))
 	note(serviceStops(ctx, s, predicted.services))
 }
 
-func routeStops(ctx context.Context, s *clusterState, steps []step.Step) ([]string, error) {
+func routeStops(ctx context.Context, s *connect.Cluster, steps []step.Step) ([]string, error) {
 	if len(steps) == 0 {
 		return nil, nil
 	}
-	ports, err := s.cloud.Ports(ctx, time.Minute)
+	ports, err := s.Cloud.Ports(ctx, time.Minute)
 	if err != nil {
 		return nil, fmt.Errorf("list ports: %w", err)
 	}
-	pods, err := s.kubernetes.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
+	pods, err := s.Kubernetes.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("list Pods: %w", err)
 	}
 	return migrate.RouteStops(steps, ports, pods.Items), nil
 }
 
-func serviceStops(ctx context.Context, s *clusterState, previews []loadbalancer.Preview) (stops []string, unread error) {
+func serviceStops(ctx context.Context, s *connect.Cluster, previews []loadbalancer.Preview) (stops []string, unread error) {
 	if len(previews) == 0 {
 		return nil, nil
 	}
@@ -66,8 +68,8 @@ func serviceStops(ctx context.Context, s *clusterState, previews []loadbalancer.
 			unread = fmt.Errorf("plan Service %s: %w", preview.Service, preview.Err)
 			preview.Err = nil
 		}
-		service := lists.Find(s.services, func(service *v1.Service) bool { return spec.ServiceOf(service) == preview.Service })
-		stops = append(stops, migrate.ServiceStops(service, preview, actual, s.nodes)...)
+		service := lists.Find(s.Services, func(service *v1.Service) bool { return spec.ServiceOf(service) == preview.Service })
+		stops = append(stops, migrate.ServiceStops(service, preview, actual, s.Nodes)...)
 	}
 	return stops, unread
 }
@@ -105,16 +107,16 @@ func (m *migrationPlan) collectStops(part *migrationPart) {
 func (p *migrationPart) moves() bool { return p.State == stateOld || p.State == stateUnderway }
 
 // showStops prints the answer to the operator's first question.
-func (m *migrationPlan) showStops(out io.Writer, p *page) {
+func (m *migrationPlan) showStops(out io.Writer, p *report.Page) {
 	if !slices.ContainsFunc(m.Parts, (*migrationPart).moves) {
 		return
 	}
 	list := func(heading string, ink color.Attribute, sentences []string) {
-		p.hang(out, "", heading, ink, color.Bold)
+		p.Hang(out, "", heading, ink, color.Bold)
 		for _, sentence := range sentences {
-			p.hang(out, "  - ", sentence)
+			p.Hang(out, "  - ", sentence)
 		}
-		line(out, "")
+		report.Line(out, "")
 	}
 	if len(m.Stops) > 0 {
 		list("This works now, and would stop after the move:", color.FgRed, m.Stops)

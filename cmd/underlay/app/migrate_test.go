@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -19,90 +18,49 @@ import (
 	"k8s.io/client-go/kubernetes"
 	k8stesting "k8s.io/client-go/testing"
 
+	"underlay/internal/testing/tooltest"
+	"underlay/internal/tool/report"
 	"underlay/pkg/migration"
 )
 
-const (
-	oldManager = "registry.k8s.io/provider-os/openstack-cloud-controller-manager:v1.36.0"
-	newManager = "registry.test/underlay/openstack-cloud-controller-manager:v1"
-)
-
-// deployOld has the controller manager of others run in the cluster, with the cloud.conf of the
-// tenant in a Secret of another name.
-func (w *living) deployOld(conf string, args ...string) {
-	w.t.Helper()
-	options := metav1.CreateOptions{}
-	if _, err := w.kube.CoreV1().Secrets("cloud").Create(w.t.Context(), &v1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "cloud", Name: "occm"}, Data: map[string][]byte{"conf": []byte(conf)},
-	}, options); err != nil {
-		w.t.Fatal(err)
-	}
-	labels := map[string]string{"app": "occm"}
-	if _, err := w.kube.AppsV1().DaemonSets("cloud").Create(w.t.Context(), &appsv1.DaemonSet{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "cloud", Name: "occm"},
-		Spec: appsv1.DaemonSetSpec{Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: v1.PodTemplateSpec{
-			ObjectMeta: metav1.ObjectMeta{Labels: labels},
-			Spec: v1.PodSpec{
-				ServiceAccountName: "occm",
-				Containers: []v1.Container{{
-					Name: "occm", Image: oldManager,
-					Args:         append([]string{"/bin/openstack-cloud-controller-manager", "--cloud-config=/etc/config/cloud.conf", "--cluster-name=$(NAME)", "--cloud-provider=openstack"}, args...),
-					Env:          []v1.EnvVar{{Name: "NAME", Value: blue.Name}},
-					VolumeMounts: []v1.VolumeMount{{Name: "c", MountPath: "/etc/config"}},
-				}},
-				Volumes: []v1.Volume{{Name: "c", VolumeSource: v1.VolumeSource{Secret: &v1.SecretVolumeSource{SecretName: "occm", Items: []v1.KeyToPath{{Key: "conf", Path: "cloud.conf"}}}}}},
-			},
-		}},
-	}, options); err != nil {
-		w.t.Fatal(err)
-	}
-}
-
-func (w *living) conffile() string {
-	w.t.Helper()
-	text, err := os.ReadFile(w.conf)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	return string(text)
-}
+const newManager = "registry.test/underlay/openstack-cloud-controller-manager:v1"
 
 // runMigrate runs the command; the account of the controller manager may not read namespaces.
 func (w *living) runMigrate(change ...func(*migrateOptions)) (code int, out string) {
-	w.t.Helper()
+	w.T.Helper()
 	o := &migrateOptions{clusterOptions: clusterOptions{
-		kubeconfig: "the test's own", output: "text", connect: func(string) (kubernetes.Interface, error) { return w.kube, nil },
+		kubeconfig: "the test's own", output: "text", connect: func(string) (kubernetes.Interface, error) { return w.Kube, nil },
 	}, managerImage: newManager, timeout: time.Minute}
 	for _, c := range change {
 		c(o)
 	}
-	w.kube.PrependReactor("create", "subjectaccessreviews", func(action k8stesting.Action) (bool, runtime.Object, error) {
+	w.Kube.PrependReactor("create", "subjectaccessreviews", func(action k8stesting.Action) (bool, runtime.Object, error) {
 		review := action.(k8stesting.CreateAction).GetObject().(*authorizationv1.SubjectAccessReview).DeepCopy()
 		review.Status.Allowed = review.Spec.ResourceAttributes.Resource != "namespaces"
 		return true, review, nil
 	})
 	var text bytes.Buffer
-	err := o.run(withoutLogs(w.t.Context()), &text)
+	err := o.run(withoutLogs(w.T.Context()), &text)
 	if err != nil {
 		text.WriteString("\nError: " + err.Error())
 	}
-	return codeOf(err), text.String()
+	return report.ExitCode(err), text.String()
 }
 
 // migrate looks, which must not write anything anywhere.
 func (w *living) migrate(change ...func(*migrateOptions)) (code int, out string) {
-	w.t.Helper()
-	w.cloud.ResetCalls()
-	w.kube.ClearActions()
+	w.T.Helper()
+	w.Cloud.ResetCalls()
+	w.Kube.ClearActions()
 	code, out = w.runMigrate(change...)
-	for _, call := range w.cloud.Calls() {
+	for _, call := range w.Cloud.Calls() {
 		if call.Method != http.MethodGet && call.Service != "identity" {
-			w.t.Errorf("a look wrote: %s %s", call.Method, call.Path)
+			w.T.Errorf("a look wrote: %s %s", call.Method, call.Path)
 		}
 	}
-	for _, action := range w.kube.Actions() {
+	for _, action := range w.Kube.Actions() {
 		if !slices.Contains([]string{"get", "list"}, action.GetVerb()) && action.GetResource().Resource != "subjectaccessreviews" {
-			w.t.Errorf("a look wrote: %s %s", action.GetVerb(), action.GetResource().Resource)
+			w.T.Errorf("a look wrote: %s %s", action.GetVerb(), action.GetResource().Resource)
 		}
 	}
 	return code, out
@@ -110,13 +68,13 @@ func (w *living) migrate(change ...func(*migrateOptions)) (code int, out string)
 
 func TestMigrate_Preview(t *testing.T) {
 	w := newLiving(t)
-	w.serve()
-	conf := w.conffile()
-	w.deployOld(conf, "--experimental=1")
+	w.Serve()
+	conf := w.ConfText()
+	w.DeployOld(conf, "--experimental=1")
 	code, out := w.migrate()
 	for _, want := range []string{
-		"DaemonSet cloud/occm", "- image: " + oldManager, "+ image: " + newManager, "- --experimental=1", "Nothing was changed.", "cloud.conf of Secret cloud/occm, conf: can be used",
-		"as cluster blue", "Service shop/web: load balancer " + w.cloud.LoadBalancers()[0].ID + " is taken over in place", "ServiceAccount cloud/occm may get namespaces kube-system",
+		"DaemonSet cloud/occm", "- image: " + tooltest.OldManager, "+ image: " + newManager, "- --experimental=1", "Nothing was changed.", "cloud.conf of Secret cloud/occm, conf: can be used",
+		"as cluster blue", "Service shop/web: load balancer " + w.Cloud.LoadBalancers()[0].ID + " is taken over in place", "ServiceAccount cloud/occm may get namespaces kube-system",
 		"CSI driver: not found",
 	} {
 		if !strings.Contains(out, want) {
@@ -126,7 +84,7 @@ func TestMigrate_Preview(t *testing.T) {
 	if code != exitMigrate {
 		t.Errorf("got exit code %d, want %d", code, exitMigrate)
 	}
-	if secret := setting(conf, "password"); secret == "" || strings.Contains(out, secret) {
+	if secret := tooltest.Setting(conf, "password"); secret == "" || strings.Contains(out, secret) {
 		t.Errorf("the password %q is shown, or there is none", secret)
 	}
 	code, out = w.migrate(func(o *migrateOptions) { o.output = "json" })
@@ -159,11 +117,11 @@ func TestMigrate_Corrections(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newLiving(t)
-			conf := w.conffile()
+			conf := w.ConfText()
 			if tc.conf != nil {
 				conf = tc.conf(conf)
 			}
-			w.deployOld(conf, tc.args...)
+			w.DeployOld(conf, tc.args...)
 			code, out := w.migrate(func(o *migrateOptions) {
 				if tc.change != nil {
 					tc.change(o)
@@ -181,7 +139,7 @@ func TestMigrate_NothingToMigrate(t *testing.T) {
 	if code, out := w.migrate(); code != 1 || strings.Count(out, "not found") != 2 {
 		t.Errorf("an empty cluster: got exit code %d and\n%s", code, out)
 	}
-	w.deployOld(w.conffile(), "--node-deletion-brake=30")
+	w.DeployOld(w.ConfText(), "--node-deletion-brake=30")
 	if code, out := w.migrate(); code != 0 || !strings.Contains(out, "It runs Underlay.") {
 		t.Errorf("flags of Underlay's own: got exit code %d and\n%s", code, out)
 	}
@@ -194,7 +152,7 @@ func TestMigrate_RefusedVolumes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, err := w.kube.AppsV1().Deployments("cloud").Create(t.Context(), &appsv1.Deployment{
+	_, err := w.Kube.AppsV1().Deployments("cloud").Create(t.Context(), &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "cloud", Name: "csi"},
 		Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{}, Template: v1.PodTemplateSpec{Spec: v1.PodSpec{Containers: []v1.Container{{
 			Name: "driver", Image: "registry.k8s.io/provider-os/cinder-csi-plugin:v1.36.0", Args: []string{"/bin/cinder-csi-plugin", "--endpoint=unix://csi/csi.sock", "--cloud-config=/etc/config/cloud.conf"},
@@ -202,7 +160,7 @@ func TestMigrate_RefusedVolumes(t *testing.T) {
 		}}, Volumes: []v1.Volume{{Name: "c", VolumeSource: v1.VolumeSource{HostPath: &v1.HostPathVolumeSource{Path: "/etc/config"}}}}}}},
 	}, metav1.CreateOptions{})
 	create(err)
-	_, err = w.kube.CoreV1().PersistentVolumes().Create(t.Context(), &v1.PersistentVolume{
+	_, err = w.Kube.CoreV1().PersistentVolumes().Create(t.Context(), &v1.PersistentVolume{
 		ObjectMeta: metav1.ObjectMeta{Name: "shared"},
 		Spec: v1.PersistentVolumeSpec{
 			AccessModes:            []v1.PersistentVolumeAccessMode{v1.ReadWriteMany},
@@ -210,12 +168,12 @@ func TestMigrate_RefusedVolumes(t *testing.T) {
 		},
 	}, metav1.CreateOptions{})
 	create(err)
-	_, err = w.kube.CoreV1().Pods("team").Create(t.Context(), &v1.Pod{
+	_, err = w.Kube.CoreV1().Pods("team").Create(t.Context(), &v1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "team", Name: "scratch"},
 		Spec:       v1.PodSpec{Volumes: []v1.Volume{{Name: "space", VolumeSource: v1.VolumeSource{CSI: &v1.CSIVolumeSource{Driver: "cinder.csi.openstack.org"}}}}},
 	}, metav1.CreateOptions{})
 	create(err)
-	_, err = w.kube.StorageV1().CSIDrivers().Create(t.Context(), &storagev1.CSIDriver{
+	_, err = w.Kube.StorageV1().CSIDrivers().Create(t.Context(), &storagev1.CSIDriver{
 		ObjectMeta: metav1.ObjectMeta{Name: "cinder.csi.openstack.org"},
 		Spec:       storagev1.CSIDriverSpec{VolumeLifecycleModes: []storagev1.VolumeLifecycleMode{storagev1.VolumeLifecycleEphemeral}},
 	}, metav1.CreateOptions{})
@@ -234,14 +192,14 @@ func TestMigrate_RefusedVolumes(t *testing.T) {
 // TestMigrate_RollbackTagsPorts: openstack-cloud-controller-manager finds the ports of a group by them.
 func TestMigrate_RollbackTagsPorts(t *testing.T) {
 	w := newLiving(t)
-	w.conf = w.write("cloud.conf", w.conffile()+"\n[LoadBalancer]\nmanage-security-groups=true\n")
-	w.serve()
-	w.deployOld(w.conffile())
-	found, err := migration.Find(t.Context(), w.kube)
+	w.Conf = w.WriteFile("cloud.conf", w.ConfText()+"\n[LoadBalancer]\nmanage-security-groups=true\n")
+	w.Serve()
+	w.DeployOld(w.ConfText())
+	found, err := migration.Find(t.Context(), w.Kube)
 	if err != nil {
 		t.Fatal(err)
 	}
-	running, err := found.Workloads[0].Open(t.Context(), w.kube)
+	running, err := found.Workloads[0].Open(t.Context(), w.Kube)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"underlay/internal/smallfile"
 	"underlay/internal/tool/nodeconfig"
+	"underlay/internal/tool/report"
 	"underlay/pkg/config"
 	"underlay/pkg/locate"
 )
@@ -98,11 +99,11 @@ func (c *nodeConfig) run(cmd *cobra.Command) error {
 		return err
 	}
 	for _, warning := range settings.Warnings() {
-		line(cmd.ErrOrStderr(), "Warning: %s", warning)
+		report.Line(cmd.ErrOrStderr(), "Warning: %s", warning)
 	}
 	if c.onLink {
-		line(cmd.ErrOrStderr(), "On-link routes need address-pairs-only=true and on-link=true in [Route] of cloud.conf.")
-		line(cmd.ErrOrStderr(), "They do not work with kube-proxy's strictARP, and load balancers need NodePorts.")
+		report.Line(cmd.ErrOrStderr(), "On-link routes need address-pairs-only=true and on-link=true in [Route] of cloud.conf.")
+		report.Line(cmd.ErrOrStderr(), "They do not work with kube-proxy's strictARP, and load balancers need NodePorts.")
 	}
 	if c.output == "files" {
 		return c.writeFolder(cmd.ErrOrStderr(), node)
@@ -175,12 +176,12 @@ func (c *nodeConfig) readCredentials(stderr io.Writer) (string, error) {
 	env.LookupEnv = nil
 	env.Dir = filepath.Dir(c.credentials)
 	env.InspectOnly = true
-	cfg, report := config.Read(bytes.NewReader(content), c.credentials, env)
-	if err := report.Err(); err != nil {
+	cfg, checked := config.Read(bytes.NewReader(content), c.credentials, env)
+	if err := checked.Err(); err != nil {
 		return "", fmt.Errorf("--with-credentials: the file would not work on a node: %w", err)
 	}
 	for _, file := range cfg.Global.WatchFiles {
-		line(stderr, "Warning: %s needs %s, which is not in the output", c.credentials, file)
+		report.Line(stderr, "Warning: %s needs %s, which is not in the output", c.credentials, file)
 	}
 	return string(content), nil
 }
@@ -189,12 +190,12 @@ func (c *nodeConfig) writeFolder(stderr io.Writer, node nodeconfig.Node) error {
 	if err := node.WriteFolder(c.dir); err != nil {
 		return fmt.Errorf("write into %s: %w", c.dir, err)
 	}
-	line(stderr, "Wrote %s. On a node, the files take effect at the next boot.", filepath.Join(c.dir, "etc"))
+	report.Line(stderr, "Wrote %s. On a node, the files take effect at the next boot.", filepath.Join(c.dir, "etc"))
 	for _, path := range []string{nodeconfig.StaticPodPath, nodeconfig.CloudConfPath, nodeconfig.OnLinkPath} {
 		written := slices.ContainsFunc(node.Files, func(file nodeconfig.Entry) bool { return file.Path == path })
 		_, err := os.Lstat(filepath.Join(c.dir, path))
 		if err == nil && !written {
-			line(stderr, "Warning: the folder still has an earlier %s", filepath.Join(c.dir, path))
+			report.Line(stderr, "Warning: the folder still has an earlier %s", filepath.Join(c.dir, path))
 		}
 	}
 	return nil
@@ -206,7 +207,7 @@ func (c *nodeConfig) printUserData(cmd *cobra.Command, node nodeconfig.Node) err
 		return err
 	}
 	if base64.StdEncoding.EncodedLen(len(userData)) > maxUserData {
-		line(cmd.ErrOrStderr(), "Warning: in base64 the output is more than the %d bytes that Nova takes as user data", maxUserData)
+		report.Line(cmd.ErrOrStderr(), "Warning: in base64 the output is more than the %d bytes that Nova takes as user data", maxUserData)
 	}
 	if _, err := cmd.OutOrStdout().Write(userData); err != nil {
 		return fmt.Errorf("write the user data: %w", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"underlay/internal/tool/nodeconfig"
+	"underlay/internal/tool/report"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/locate"
 	"underlay/pkg/openstack"
@@ -53,8 +54,8 @@ func (c *nodeConfig) open(stdin io.Reader) (*locate.Cloud, error) {
 	if os.Getenv("OS_CLOUD") == "" && os.Getenv("OS_AUTH_URL") == "" {
 		return nil, errNoNodeNetwork
 	}
-	cfg, report, from := machine.Credentials("")
-	if err := report.Err(); err != nil {
+	cfg, checked, from := machine.Credentials("")
+	if err := checked.Err(); err != nil {
 		return nil, fmt.Errorf("read the credentials of %s: %w", from, err)
 	}
 	client, err := openstack.New(cfg.Global, locate.ClientOptions(cfg, nil))
@@ -69,7 +70,7 @@ type nodeNetworkReader struct {
 
 func (r nodeNetworkReader) warnUnread(what string, err error) {
 	if err != nil {
-		line(r.stderr, "Warning: cannot read %s: %s", what, err)
+		report.Line(r.stderr, "Warning: cannot read %s: %s", what, err)
 	}
 }
 
@@ -84,7 +85,7 @@ func (r nodeNetworkReader) read(ctx context.Context, names []string) (nodeconfig
 		return network, err
 	}
 	for _, subnet := range chosen {
-		line(r.stderr, "The nodes are on %s.", subnet.Range())
+		report.Line(r.stderr, "The nodes are on %s.", subnet.Range())
 		network.Subnets = append(network.Subnets, subnet.Range())
 	}
 	network.IDs = nodeconfig.NetworkIDs(chosen)
@@ -92,10 +93,10 @@ func (r nodeNetworkReader) read(ctx context.Context, names []string) (nodeconfig
 		mtu, err := r.Client.NetworkMTU(ctx, id)
 		r.warnUnread("network "+id, err)
 		if mtu == 0 {
-			line(r.stderr, "Warning: the MTU of network %s is unknown, so pods get that of the node's interface", id)
+			report.Line(r.stderr, "Warning: the MTU of network %s is unknown, so pods get that of the node's interface", id)
 			continue
 		}
-		line(r.stderr, "Network %s has an MTU of %d.", id, mtu)
+		report.Line(r.stderr, "Network %s has an MTU of %d.", id, mtu)
 		network.MTUs = append(network.MTUs, mtu)
 	}
 	network.Neighbors = r.neighbors(ctx, all, chosen)

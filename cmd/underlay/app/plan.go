@@ -16,6 +16,8 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/secrets"
 	"underlay/internal/step"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/readiness"
@@ -75,16 +77,16 @@ func (o *clusterOptions) plan(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	var f *plannedChanges
-	w := o.waiter(s)
-	if err := w.login(ctx, s.setup.Cloud); err != nil {
+	w := connect.NewWaiter(s, o.patience, o.target().Remarks())
+	if err := w.Login(ctx, s.Setup.Cloud); err != nil {
 		return err
 	}
-	err = w.run(ctx, func(ctx context.Context) (err error) {
+	err = w.Run(ctx, func(ctx context.Context) (err error) {
 		f, err = o.planChanges(ctx, s)
 		return err
 	})
 	if err != nil {
-		return distinct(s.setup.Cloud, err)
+		return connect.Distinct(s.Setup.Cloud, err)
 	}
 	if o.namespace != "" {
 		f.services = slices.DeleteFunc(f.services, func(p loadbalancer.Preview) bool { return p.Service.Namespace != o.namespace })
@@ -97,18 +99,18 @@ func (o *clusterOptions) plan(ctx context.Context, out io.Writer) error {
 			return err
 		}
 	} else {
-		f.show(out, newPage(out))
+		f.show(out, report.NewPage(out))
 	}
 	return f.exitError()
 }
 
-func (o *clusterOptions) planChanges(ctx context.Context, s *clusterState) (*plannedChanges, error) {
-	f := &plannedChanges{noRoutes: s.setup.RoutesOff, noService: s.setup.ServicesOff, assumed: s.setup.Cloud.Assumed}
+func (o *clusterOptions) planChanges(ctx context.Context, s *connect.Cluster) (*plannedChanges, error) {
+	f := &plannedChanges{noRoutes: s.Setup.RoutesOff, noService: s.Setup.ServicesOff, assumed: s.Setup.Cloud.Assumed}
 	var err error
-	nodes := func() []*v1.Node { return s.nodes }
+	nodes := func() []*v1.Node { return s.Nodes }
 	if f.noRoutes == "" {
-		controller := routes.New(s.cloud, nodes, routes.NewConfigMapLedger(s.kubernetes), nil, routes.Options{
-			RouterID: s.config.Route.RouterID, AddressPairsOnly: s.config.Route.AddressPairsOnly, ClusterCIDRs: o.ranges, Region: s.config.Global.Region,
+		controller := routes.New(s.Cloud, nodes, routes.NewConfigMapLedger(s.Kubernetes), nil, routes.Options{
+			RouterID: s.Config.Route.RouterID, AddressPairsOnly: s.Config.Route.AddressPairsOnly, ClusterCIDRs: s.Setup.ClusterCIDRs, Region: s.Config.Global.Region,
 		})
 		preview, err := controller.Preview(ctx)
 		if err != nil {
@@ -120,31 +122,31 @@ func (o *clusterOptions) planChanges(ctx context.Context, s *clusterState) (*pla
 	if f.noService != "" {
 		return f, nil
 	}
-	f.services, err = o.planServices(ctx, s, s.cloud)
+	f.services, err = o.planServices(ctx, s, s.Cloud)
 	return f, err
 }
 
 // planServices returns what the controller manager would do for the Services in a cloud.
-func (o *clusterOptions) planServices(ctx context.Context, s *clusterState, api cloudapi.Cloud) ([]loadbalancer.Preview, error) {
+func (o *clusterOptions) planServices(ctx context.Context, s *connect.Cluster, api cloudapi.Cloud) ([]loadbalancer.Preview, error) {
 	options := loadbalancer.Options{
-		Config: s.config.LoadBalancer, Classes: s.config.LoadBalancerClasses, ClusterCIDRs: o.ranges, ClusterName: o.clusterName,
-		Certificates: s.cloud,
+		Config: s.Config.LoadBalancer, Classes: s.Config.LoadBalancerClasses, ClusterCIDRs: s.Setup.ClusterCIDRs, ClusterName: s.Setup.ClusterName,
+		Certificates: s.Cloud,
 		Secrets: func(ctx context.Context, namespace, name string) (*v1.Secret, error) {
-			return secrets.Get(ctx, s.kubernetes, namespace, name)
+			return secrets.Get(ctx, s.Kubernetes, namespace, name)
 		},
 	}
-	if s.setup.RoutesOff == "" && !s.config.Route.AddressPairsOnly {
+	if s.Setup.RoutesOff == "" && !s.Config.Route.AddressPairsOnly {
 		options.Endpoints = func(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {
-			all, err := endpoints.List(ctx, s.kubernetes, service)
+			all, err := endpoints.List(ctx, s.Kubernetes, service)
 			if err != nil {
 				return nil, err
 			}
-			return readiness.WithGatedPodsReady(ctx, s.kubernetes, service, all)
+			return readiness.WithGatedPodsReady(ctx, s.Kubernetes, service, all)
 		}
 	}
-	identity := func(context.Context) (string, error) { return s.uid, nil }
-	services := func() []*v1.Service { return s.services }
-	previews, err := loadbalancer.New(api, s.kubernetes, identity, func() []*v1.Node { return s.nodes }, services, options).Plan(ctx)
+	identity := func(context.Context) (string, error) { return s.UID, nil }
+	services := func() []*v1.Service { return s.Services }
+	previews, err := loadbalancer.New(api, s.Kubernetes, identity, func() []*v1.Node { return s.Nodes }, services, options).Plan(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("plan load balancers: %w", err)
 	}
@@ -181,47 +183,47 @@ func (f *plannedChanges) exitError() error {
 	}
 }
 
-func (f *plannedChanges) show(out io.Writer, p *page) {
+func (f *plannedChanges) show(out io.Writer, p *report.Page) {
 	number := 0
 	list := func(steps []step.Step) {
 		for _, s := range steps {
 			number++
-			p.hang(out, fmt.Sprintf("%3d. ", number), s.String())
+			p.Hang(out, fmt.Sprintf("%3d. ", number), s.String())
 		}
 	}
 	switch {
 	case f.noRoutes != "":
-		line(out, "%s", p.paint("Routes were left out: "+f.noRoutes+".", color.Faint))
+		report.Line(out, "%s", p.Paint("Routes were left out: "+f.noRoutes+".", color.Faint))
 	case len(f.routes)+len(f.unrouted)+len(f.routeWarnings) > 0:
-		line(out, "%s", p.paint("Routes", color.Bold))
+		report.Line(out, "%s", p.Paint("Routes", color.Bold))
 		list(f.routes)
 		for _, warning := range f.routeWarnings {
-			p.hang(out, "     ", "Note: "+warning, color.FgYellow)
+			p.Hang(out, "     ", "Note: "+warning, color.FgYellow)
 		}
 		for _, problem := range f.unrouted {
-			p.hang(out, "     ", "Error: "+problem.Err.Error(), color.FgRed)
+			p.Hang(out, "     ", "Error: "+problem.Err.Error(), color.FgRed)
 		}
 	}
 	if f.noService != "" {
-		line(out, "%s", p.paint("Load balancers were left out: "+f.noService+".", color.Faint))
+		report.Line(out, "%s", p.Paint("Load balancers were left out: "+f.noService+".", color.Faint))
 	}
 	for _, s := range f.services {
 		if len(s.Steps) == 0 && s.Err == nil && len(s.Notices) == 0 {
 			continue
 		}
-		line(out, "%s", p.paint("Service "+s.Service.String(), color.Bold))
+		report.Line(out, "%s", p.Paint("Service "+s.Service.String(), color.Bold))
 		list(s.Steps)
 		for _, notice := range s.Notices {
-			p.hang(out, "     ", "Note: "+notice, color.FgYellow)
+			p.Hang(out, "     ", "Note: "+notice, color.FgYellow)
 		}
 		if s.Err != nil {
-			p.hang(out, "     ", "Error: "+s.Err.Error(), color.FgRed)
+			p.Hang(out, "     ", "Error: "+s.Err.Error(), color.FgRed)
 		}
 	}
 	if f.assumed != "" {
-		p.hang(out, "", "The controller manager may have other settings, and do otherwise: "+f.assumed+". Pass its file with --cloud-config.", color.FgYellow)
+		p.Hang(out, "", "The controller manager may have other settings, and do otherwise: "+f.assumed+". Pass its file with --cloud-config.", color.FgYellow)
 	}
-	line(out, "%s", f.summary())
+	report.Line(out, "%s", f.summary())
 }
 
 func (f *plannedChanges) summary() string {
@@ -265,7 +267,7 @@ func (f *plannedChanges) writeJSON(out io.Writer) error {
 		}
 		services = append(services, entry)
 	}
-	return writeIndented(out, struct {
+	return report.WriteJSON(out, struct {
 		Changes       int       `json:"changes"`
 		Routes        []string  `json:"routes"`
 		Unrouted      []string  `json:"unrouted"`

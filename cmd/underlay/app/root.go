@@ -4,32 +4,17 @@ package app
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
+	"underlay/internal/tool/report"
 	"underlay/internal/version"
 )
 
-// ExitError ends the program with Code. Err is printed first if it is not nil; nil means that the
-// command has already printed its result.
-type ExitError struct {
-	Code int
-	Err  error
-}
-
-// Error returns the message, or the exit code if there is none.
-func (e *ExitError) Error() string {
-	if e.Err == nil {
-		return fmt.Sprintf("exit code %d", e.Code)
-	}
-	return e.Err.Error()
-}
-
-// Unwrap returns the cause.
-func (e *ExitError) Unwrap() error { return e.Err }
+// ExitError ends the program with an exit code.
+type ExitError = report.ExitError
 
 // Run executes a command line and returns the exit code: 0 for success, that of an ExitError, else
 // 1, also for invalid arguments.
@@ -59,11 +44,11 @@ func RunAs(ctx context.Context, program string, args []string, stdout, stderr io
 		return 0
 	case errors.As(err, &exit):
 		if exit.Err != nil {
-			printError(stderr, exit.Err)
+			report.PrintError(stderr, exit.Err)
 		}
 		return exit.Code
 	default:
-		printError(stderr, err)
+		report.PrintError(stderr, err)
 		return 1
 	}
 }

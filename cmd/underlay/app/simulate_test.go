@@ -21,7 +21,6 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/layer3/routers"
-
 	"sigs.k8s.io/yaml"
 
 	underlay "underlay/pkg/config"
@@ -167,7 +166,7 @@ func TestSimulate_WritesConfig(t *testing.T) {
 		if _, err := openstack.NewNetworkV2(client, gophercloud.EndpointOpts{Region: "RegionOne"}); err != nil {
 			t.Errorf("the network service: %v", err)
 		}
-		if report := report(t, filepath.Join(dir, "cloud.conf")); len(report.Problems) != 0 {
+		if report := checkedFile(t, filepath.Join(dir, "cloud.conf")); len(report.Problems) != 0 {
 			t.Errorf("cloud.conf: %v", report.Problems)
 		}
 		s.stop()
@@ -214,7 +213,7 @@ func cloudOf(t *testing.T, file, name string) gophercloud.AuthOptions {
 	}
 }
 
-func report(t *testing.T, file string) underlay.Report {
+func checkedFile(t *testing.T, file string) underlay.Report {
 	t.Helper()
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -9,9 +9,11 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/fatih/color"
 	"github.com/spf13/cobra"
 	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
 )
 
 // NewStatusCommand returns `underlay status`.
@@ -104,27 +106,27 @@ func (o *clusterOptions) status(ctx context.Context, out io.Writer) error {
 	}
 	status, unread := o.readStatus(ctx, s)
 	if o.output == "json" {
-		return errors.Join(writeIndented(out, status), unread)
+		return errors.Join(report.WriteJSON(out, status), unread)
 	}
-	p := newPage(out)
+	p := report.NewPage(out)
 	showServices(out, p, status.Services)
-	showOrphans(out, p, status.Orphans, o.repeatFlags())
-	line(out, "")
+	showOrphans(out, p, status.Orphans, o.target())
+	report.Line(out, "")
 	showNodes(out, p, status.Nodes)
 	showVolumes(out, p, status.Volumes)
-	showOutages(out, p, status.Outages, o.repeatFlags())
+	showOutages(out, p, status.Outages, o.target())
 	return unread
 }
 
 // readStatus returns each part even if others could not be read, or are slow: this command is used during outages.
-func (o *clusterOptions) readStatus(ctx context.Context, s *clusterState) (*clusterStatus, error) {
+func (o *clusterOptions) readStatus(ctx context.Context, s *connect.Cluster) (*clusterStatus, error) {
 	var status clusterStatus
 	var noBalancers, noRoutes, noVolumes error
 	var parts sync.WaitGroup
-	w := o.waiter(s)
-	s.noLogin = w.login(ctx, s.setup.Cloud)
+	w := connect.NewWaiter(s, o.patience, o.target().Remarks())
+	s.NoLogin = w.Login(ctx, s.Setup.Cloud)
 	parts.Go(func() {
-		noBalancers = w.run(ctx, func(ctx context.Context) error {
+		noBalancers = w.Run(ctx, func(ctx context.Context) error {
 			var noMembers, noOrphans error
 			balancers, unlisted := readBalancerState(ctx, s)
 			status.Services, noMembers = o.serviceStatusesOn(ctx, s, balancers)
@@ -133,12 +135,12 @@ func (o *clusterOptions) readStatus(ctx context.Context, s *clusterState) (*clus
 		})
 	})
 	parts.Go(func() {
-		noRoutes = w.run(ctx, func(ctx context.Context) (err error) {
+		noRoutes = w.Run(ctx, func(ctx context.Context) (err error) {
 			status.Nodes, err = nodeStatuses(ctx, s)
 			return err
 		})
 	})
-	noVolumes = w.run(ctx, func(ctx context.Context) (err error) {
+	noVolumes = w.Run(ctx, func(ctx context.Context) (err error) {
 		status.Volumes, err = volumeStatuses(ctx, s)
 		return err
 	})
@@ -150,124 +152,118 @@ func (o *clusterOptions) readStatus(ctx context.Context, s *clusterState) (*clus
 		status.Volumes = slices.DeleteFunc(status.Volumes, func(one volumeStatus) bool { return elsewhere(one.Claim) })
 	}
 	status.Outages = outagesOf(status.Services, status.Nodes)
-	return &status, distinct(s.setup.Cloud, noBalancers, noRoutes, s.setup.Volumes.Explain(noVolumes))
+	return &status, connect.Distinct(s.Setup.Cloud, noBalancers, noRoutes, s.Setup.Volumes.Explain(noVolumes))
 }
 
-var (
-	inkOK      = []color.Attribute{color.FgGreen}
-	inkError   = []color.Attribute{color.FgRed}
-	inkWarning = []color.Attribute{color.FgYellow}
-)
-
-func showServices(out io.Writer, p *page, all []serviceStatus) {
+func showServices(out io.Writer, p *report.Page, all []serviceStatus) {
 	if len(all) == 0 {
-		line(out, "No Service of type LoadBalancer.")
+		report.Line(out, "No Service of type LoadBalancer.")
 		return
 	}
-	t := &table{head: []string{"SERVICE", "ADDRESSES", "LISTENERS", "MEMBERS", "LOAD BALANCER"}}
+	t := &report.Table{Head: []string{"SERVICE", "ADDRESSES", "LISTENERS", "MEMBERS", "LOAD BALANCER"}}
 	for _, s := range all {
-		t.add(plain(s.Service), plain(orDash(s.Addresses)), plain(orDash(s.Listeners)), s.membersCell(), s.statusCell())
+		t.Add(report.Plain(s.Service), report.Plain(orDash(s.Addresses)), report.Plain(orDash(s.Listeners)), s.membersCell(), s.statusCell())
 	}
-	t.write(out, p)
+	t.Write(out, p)
 	for _, s := range all {
 		s.showRemarks(out, p)
 	}
 }
 
 // showRemarks prints what does not fit into the table.
-func (s *serviceStatus) showRemarks(out io.Writer, p *page) {
+func (s *serviceStatus) showRemarks(out io.Writer, p *report.Page) {
 	lead := s.Service + ": "
 	if s.Refused != "" {
-		p.hang(out, lead, s.Refused, inkError...)
+		p.Hang(out, lead, s.Refused, report.InkError...)
 	}
 	if len(s.Failed) > 0 {
-		p.hang(out, lead, "in ERROR: "+strings.Join(s.Failed, ", "), inkError...)
+		p.Hang(out, lead, "in ERROR: "+strings.Join(s.Failed, ", "), report.InkError...)
 	}
 	if s.Exposed {
-		p.hang(out, lead, "internal, but can be reached from outside at "+s.FloatingIP, inkError...)
+		p.Hang(out, lead, "internal, but can be reached from outside at "+s.FloatingIP, report.InkError...)
 	} else if s.FloatingIP != "" {
-		p.hang(out, lead, "internal, behind floating IP "+s.FloatingIP+" and limited to some clients", inkWarning...)
+		p.Hang(out, lead, "internal, behind floating IP "+s.FloatingIP+" and limited to some clients", report.InkWarning...)
 	}
 }
 
 // membersCell returns "2/3", in red if no member is healthy.
-func (s *serviceStatus) membersCell() cell {
+func (s *serviceStatus) membersCell() report.Cell {
 	text := fmt.Sprintf("%d/%d", s.Healthy, s.Members)
 	switch {
 	case s.Balancer == "":
-		return plain("-")
+		return report.Plain("-")
 	case s.Operating == statusUnknown:
-		return cell{text: statusUnknown, ink: inkWarning}
+		return report.Cell{Text: statusUnknown, Ink: report.InkWarning}
 	case s.Healthy == 0:
-		return cell{text: text, ink: inkError}
+		return report.Cell{Text: text, Ink: report.InkError}
 	case s.Healthy < s.Members:
-		return cell{text: text, ink: inkWarning}
+		return report.Cell{Text: text, Ink: report.InkWarning}
 	default:
-		return cell{text: text, ink: inkOK}
+		return report.Cell{Text: text, Ink: report.InkOK}
 	}
 }
 
 // statusCell returns the operating status, and the provisioning status if that is not ACTIVE.
-func (s *serviceStatus) statusCell() cell {
+func (s *serviceStatus) statusCell() report.Cell {
 	switch {
 	case s.Provisioning == statusUnknown:
-		return cell{text: statusUnknown, ink: inkWarning}
+		return report.Cell{Text: statusUnknown, Ink: report.InkWarning}
 	case s.Balancer == "" && s.Refused != "":
-		return cell{text: "refused", ink: inkError}
+		return report.Cell{Text: "refused", Ink: report.InkError}
 	case s.Balancer == "" && len(s.Faults) > 0:
-		return cell{text: "gone", ink: inkError}
+		return report.Cell{Text: "gone", Ink: report.InkError}
 	case s.Balancer == "":
-		return cell{text: "none yet", ink: inkWarning}
+		return report.Cell{Text: "none yet", Ink: report.InkWarning}
 	case s.Provisioning == "ERROR":
-		return cell{text: "ERROR", ink: inkError}
+		return report.Cell{Text: "ERROR", Ink: report.InkError}
 	case s.Provisioning != "ACTIVE":
-		return cell{text: s.Provisioning + ", " + s.Operating, ink: inkWarning}
+		return report.Cell{Text: s.Provisioning + ", " + s.Operating, Ink: report.InkWarning}
 	case len(s.Failed) > 0:
-		return cell{text: "parts in ERROR", ink: inkError}
+		return report.Cell{Text: "parts in ERROR", Ink: report.InkError}
 	case s.Operating == "ERROR":
-		return cell{text: "members fail", ink: inkError}
+		return report.Cell{Text: "members fail", Ink: report.InkError}
 	case len(s.Faults) > 0:
-		return cell{text: "not serving", ink: inkError}
+		return report.Cell{Text: "not serving", Ink: report.InkError}
 	case s.Operating == "ONLINE", s.Operating == "NO_MONITOR":
-		return cell{text: s.Operating, ink: inkOK}
+		return report.Cell{Text: s.Operating, Ink: report.InkOK}
 	default:
-		return cell{text: s.Operating, ink: inkWarning}
+		return report.Cell{Text: s.Operating, Ink: report.InkWarning}
 	}
 }
 
-func showNodes(out io.Writer, p *page, all []nodeStatus) {
+func showNodes(out io.Writer, p *report.Page, all []nodeStatus) {
 	if len(all) == 0 {
-		line(out, "No node.")
+		report.Line(out, "No node.")
 		return
 	}
-	t := &table{head: []string{"NODE", "READY", "POD CIDR", "ROUTE"}}
+	t := &report.Table{Head: []string{"NODE", "READY", "POD CIDR", "ROUTE"}}
 	for _, n := range all {
-		ready, cidr := cell{text: "yes", ink: inkOK}, n.CIDR
+		ready, cidr := report.Cell{Text: "yes", Ink: report.InkOK}, n.CIDR
 		if !n.Ready {
-			ready = cell{text: "no", ink: inkError}
+			ready = report.Cell{Text: "no", Ink: report.InkError}
 		}
 		if cidr == "" {
 			cidr = "-"
 		}
-		t.add(plain(n.Node), ready, plain(cidr), n.routeCell())
+		t.Add(report.Plain(n.Node), ready, report.Plain(cidr), n.routeCell())
 	}
-	t.write(out, p)
+	t.Write(out, p)
 }
 
-func (n *nodeStatus) routeCell() cell {
+func (n *nodeStatus) routeCell() report.Cell {
 	switch {
 	case n.CIDR == "":
-		return plain("-")
+		return report.Plain("-")
 	case n.NextHop == statusUnknown:
-		return cell{text: statusUnknown, ink: inkWarning}
+		return report.Cell{Text: statusUnknown, Ink: report.InkWarning}
 	case n.Mark != "":
-		return cell{text: n.Mark + ", via " + n.NextHop, ink: inkError}
+		return report.Cell{Text: n.Mark + ", via " + n.NextHop, Ink: report.InkError}
 	case n.OK:
-		return cell{text: "ok, via " + n.NextHop, ink: inkOK}
+		return report.Cell{Text: "ok, via " + n.NextHop, Ink: report.InkOK}
 	case n.NextHop != "":
-		return cell{text: "wrong, via " + n.NextHop, ink: inkError}
+		return report.Cell{Text: "wrong, via " + n.NextHop, Ink: report.InkError}
 	default:
-		return cell{text: "none", ink: inkWarning}
+		return report.Cell{Text: "none", Ink: report.InkWarning}
 	}
 }
 

@@ -8,7 +8,12 @@ import (
 	"io"
 
 	"underlay/internal/cloud"
+	"underlay/internal/owner"
 	"underlay/internal/step"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
+	"underlay/pkg/explain"
+	"underlay/pkg/loadbalancer/leftovers"
 )
 
 // orphanStatus is an object of the cluster whose Service is gone; see assign.Orphan.
@@ -21,20 +26,24 @@ type orphanStatus struct {
 
 // orphanStatuses returns the orphans of the cluster. b is nil if the load balancers were not read. Other kinds that the
 // credential may not list are left out: it has created none.
-func (o *clusterOptions) orphanStatuses(ctx context.Context, s *clusterState, b *balancerState) ([]orphanStatus, error) {
+func (o *clusterOptions) orphanStatuses(ctx context.Context, s *connect.Cluster, b *balancerState) ([]orphanStatus, error) {
 	all := []orphanStatus{}
 	if b == nil {
 		return all, nil
 	}
-	search := &orphanSearch{state: s, clusterName: o.clusterName, project: b.Project}
-	var noCertificates error
-	search.certificates, noCertificates = storedCertificates(ctx, s.cloud)
-	orphans, _, err := search.find(ctx)
+	certificates, noCertificates := s.Cloud.StoredCertificates(ctx, "")
+	// A Service is created before its objects, so the Services are read after the cloud.
+	services, err := connect.ListServices(ctx, s.Kubernetes)
+	if err != nil {
+		return all, fmt.Errorf("look for orphans: %w", err)
+	}
+	cluster := owner.Cluster{Name: s.Setup.ClusterName, UID: s.UID, Alias: explain.Alias(services)}
+	orphans, _ := leftovers.FindOrphans(b.Project, certificates, leftovers.Running{Cluster: cluster, Services: services})
 	for _, orphan := range orphans {
 		all = append(all, orphanStatus(orphan))
 	}
-	if err = errors.Join(err, noCertificates); err != nil {
-		return all, fmt.Errorf("look for orphans: %w", err)
+	if err = unlessAbsent(noCertificates); err != nil {
+		return all, fmt.Errorf("look for orphans: list certificates: %w", err)
 	}
 	return all, nil
 }
@@ -48,16 +57,16 @@ func unlessAbsent(err error) error {
 }
 
 // showOrphans prints the orphans, and the command that removes them with the flags that find this cluster.
-func showOrphans(out io.Writer, p *page, all []orphanStatus, flags string) {
+func showOrphans(out io.Writer, p *report.Page, all []orphanStatus, target connect.Options) {
 	if len(all) == 0 {
 		return
 	}
-	t := &table{head: []string{"ORPHAN", "OF SERVICE", "NAME", "ID"}}
+	t := &report.Table{Head: []string{"ORPHAN", "OF SERVICE", "NAME", "ID"}}
 	for _, o := range all {
-		t.add(cell{text: o.Kind, ink: inkWarning}, plain(cmp.Or(o.Service, "-")), plain(o.Name), cell{text: o.ID, untruncated: true})
+		t.Add(report.Cell{Text: o.Kind, Ink: report.InkWarning}, report.Plain(cmp.Or(o.Service, "-")), report.Plain(o.Name), report.Cell{Text: o.ID, Untruncated: true})
 	}
-	line(out, "")
-	t.write(out, p)
-	p.print(out, "%s without a Service. Create the Service again, or run:", step.Count(len(all), "object"))
-	line(out, "  underlay cleanup --orphans%s", flags)
+	report.Line(out, "")
+	t.Write(out, p)
+	p.Print(out, "%s without a Service. Create the Service again, or run:", step.Count(len(all), "object"))
+	p.Command(out, "  ", target.Suggest("underlay cleanup --orphans"))
 }

@@ -14,7 +14,9 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/neutron"
 	"underlay/internal/nodeidentity"
+	"underlay/internal/tool/connect"
 	"underlay/pkg/explain"
+	"underlay/pkg/openstack"
 	"underlay/pkg/routes"
 )
 
@@ -30,16 +32,16 @@ type podNetwork struct {
 
 // nodeStatuses returns the routes for all pod CIDRs, on the router of cloud.conf or else on the
 // routers of the project. With an error, it returns what could be read.
-func nodeStatuses(ctx context.Context, s *clusterState) ([]nodeStatus, error) {
+func nodeStatuses(ctx context.Context, s *connect.Cluster) ([]nodeStatus, error) {
 	all := []nodeStatus{}
-	if len(s.nodes) == 0 {
+	if len(s.Nodes) == 0 {
 		return all, nil
 	}
-	network, err := &podNetwork{}, s.noLogin
+	network, err := &podNetwork{}, s.NoLogin
 	if err == nil {
 		err = network.read(ctx, s)
 	}
-	for _, node := range s.nodes {
+	for _, node := range s.Nodes {
 		cidrs := node.Spec.PodCIDRs
 		if len(cidrs) == 0 {
 			cidrs = []string{node.Spec.PodCIDR}
@@ -56,20 +58,20 @@ func nodeStatuses(ctx context.Context, s *clusterState) ([]nodeStatus, error) {
 	return all, err
 }
 
-func (n *podNetwork) read(ctx context.Context, s *clusterState) (err error) {
-	if n.ports, err = s.cloud.Ports(ctx, time.Minute); err != nil {
+func (n *podNetwork) read(ctx context.Context, s *connect.Cluster) (err error) {
+	if n.ports, err = s.Cloud.Ports(ctx, time.Minute); err != nil {
 		return fmt.Errorf("list ports: %w", err)
 	}
-	ids := []string{s.config.Route.RouterID}
-	if s.config.Route.AddressPairsOnly {
+	ids := []string{s.Config.Route.RouterID}
+	if s.Config.Route.AddressPairsOnly {
 		ids, n.present = nil, directRoutes(n.ports)
 	} else if ids[0] == "" {
-		if ids, err = routersNear(ctx, s.cloud, n.ports); err != nil {
+		if ids, err = routersNear(ctx, s.Cloud, n.ports); err != nil {
 			return err
 		}
 	}
 	for _, id := range ids {
-		router, err := s.cloud.RouterState(ctx, id)
+		router, err := s.Cloud.RouterState(ctx, id)
 		if errors.Is(err, cloud.ErrNotFound) {
 			continue
 		} else if err != nil {
@@ -77,8 +79,8 @@ func (n *podNetwork) read(ctx context.Context, s *clusterState) (err error) {
 		}
 		n.routers, n.present = append(n.routers, router), append(n.present, staticRoutes(&router)...)
 	}
-	n.routeFix = explain.RouteCommandsFor(ctx, s.cloud)
-	if n.disabled, err = s.cloud.DisabledPorts(ctx); err != nil {
+	n.routeFix = explain.RouteCommandsFor(ctx, s.Cloud)
+	if n.disabled, err = s.Cloud.DisabledPorts(ctx); err != nil {
 		return fmt.Errorf("list ports: %w", err)
 	}
 	return nil
@@ -134,4 +136,21 @@ func directRoutes(ports []routes.Port) []routes.Route {
 		}
 	}
 	return all
+}
+
+// routersNear returns the routers on the subnets of the project's ports. An administrator also sees
+// routers of other projects.
+func routersNear(ctx context.Context, client *openstack.Client, ports []routes.Port) ([]string, error) {
+	var subnets []string
+	for _, port := range ports {
+		for _, ip := range port.FixedIPs {
+			subnets = append(subnets, ip.SubnetID)
+		}
+	}
+	slices.Sort(subnets)
+	ids, err := client.RoutersOn(ctx, slices.Compact(subnets))
+	if err != nil {
+		return nil, fmt.Errorf("find the routers of the project: %w", err)
+	}
+	return ids, nil
 }

@@ -15,6 +15,7 @@ import (
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/step"
+	"underlay/internal/tool/connect"
 	"underlay/pkg/config"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/assign"
@@ -40,41 +41,41 @@ type balancerState struct {
 }
 
 // balancedServices are the Services that want a load balancer of the controller manager.
-func (s *clusterState) balancedServices() []*v1.Service {
-	return slices.DeleteFunc(slices.Clone(s.services), func(service *v1.Service) bool {
-		return service.Spec.Type != v1.ServiceTypeLoadBalancer || service.Spec.LoadBalancerClass != nil || !s.config.LoadBalancer.Enabled
+func balancedServices(s *connect.Cluster) []*v1.Service {
+	return slices.DeleteFunc(slices.Clone(s.Services), func(service *v1.Service) bool {
+		return service.Spec.Type != v1.ServiceTypeLoadBalancer || service.Spec.LoadBalancerClass != nil || !s.Config.LoadBalancer.Enabled
 	})
 }
 
 // readBalancerState makes six list calls. It returns nil for a cluster that does not use Octavia, or if the load
 // balancers or listeners cannot be listed. With any other error it returns what could be read.
-func readBalancerState(ctx context.Context, s *clusterState) (*balancerState, error) {
-	if !s.config.LoadBalancer.Enabled {
+func readBalancerState(ctx context.Context, s *connect.Cluster) (*balancerState, error) {
+	if !s.Config.LoadBalancer.Enabled {
 		return nil, nil
 	}
-	if s.noLogin != nil {
-		return nil, s.noLogin
+	if s.NoLogin != nil {
+		return nil, s.NoLogin
 	}
 	b := &balancerState{
-		cloud: s.cloud, failedMonitors: map[string]bool{}, routers: map[string][]*neutron.RouterState{}, trees: map[string]*tree.Balancer{}, unread: map[string]error{},
+		cloud: s.Cloud, failedMonitors: map[string]bool{}, routers: map[string][]*neutron.RouterState{}, trees: map[string]*tree.Balancer{}, unread: map[string]error{},
 	}
 	var err error
-	if b.Balancers, err = s.cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{}); err != nil {
-		if unlessAbsent(err) == nil && len(s.balancedServices()) == 0 {
+	if b.Balancers, err = s.Cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{}); err != nil {
+		if unlessAbsent(err) == nil && len(balancedServices(s)) == 0 {
 			return nil, nil
 		}
 		return nil, fmt.Errorf("list load balancers: %w", err)
 	}
 	b.Balancers = slices.DeleteFunc(b.Balancers, func(one tree.Balancer) bool { return one.Provisioning == tree.Deleted })
-	if b.Listeners, err = s.cloud.Listeners(ctx, ""); err != nil {
+	if b.Listeners, err = s.Cloud.Listeners(ctx, ""); err != nil {
 		return nil, fmt.Errorf("list listeners: %w", err)
 	}
 	var noPools, noAddresses, noGroups error
-	b.Pools, noPools = s.cloud.Pools(ctx, "")
-	b.FloatingIPs, noAddresses = s.cloud.FloatingIPs(ctx, "")
+	b.Pools, noPools = s.Cloud.Pools(ctx, "")
+	b.FloatingIPs, noAddresses = s.Cloud.FloatingIPs(ctx, "")
 	b.addressesRead = noAddresses == nil
-	b.Groups, noGroups = s.cloud.SecurityGroups(ctx, "")
-	monitors, noMonitors := s.cloud.Monitors(ctx)
+	b.Groups, noGroups = s.Cloud.SecurityGroups(ctx, "")
+	monitors, noMonitors := s.Cloud.Monitors(ctx)
 	for _, m := range monitors {
 		b.failedMonitors[m.ID] = m.Provisioning == tree.Failed
 	}
@@ -85,8 +86,8 @@ func readBalancerState(ctx context.Context, s *clusterState) (*balancerState, er
 }
 
 // serviceStatuses returns the status of all Services with load balancers.
-func (o *clusterOptions) serviceStatuses(ctx context.Context, s *clusterState) ([]serviceStatus, error) {
-	if len(s.balancedServices()) == 0 {
+func (o *clusterOptions) serviceStatuses(ctx context.Context, s *connect.Cluster) ([]serviceStatus, error) {
+	if len(balancedServices(s)) == 0 {
 		return []serviceStatus{}, nil
 	}
 	b, unlisted := readBalancerState(ctx, s)
@@ -96,17 +97,17 @@ func (o *clusterOptions) serviceStatuses(ctx context.Context, s *clusterState) (
 
 // serviceStatusesOn is serviceStatuses with the lists already read; b is nil if they could not be. It makes one call for
 // each load balancer. With an error, it returns what could be read.
-func (o *clusterOptions) serviceStatusesOn(ctx context.Context, s *clusterState, b *balancerState) (all []serviceStatus, err error) {
+func (o *clusterOptions) serviceStatusesOn(ctx context.Context, s *connect.Cluster, b *balancerState) (all []serviceStatus, err error) {
 	all = []serviceStatus{}
 	in := &assign.Input{
-		Cluster: owner.Cluster{Name: o.clusterName, UID: s.uid, Alias: explain.Alias(s.services)},
-		Config:  s.config.LoadBalancer, Classes: s.config.LoadBalancerClasses, Services: s.services, Nodes: s.nodes,
+		Cluster: owner.Cluster{Name: s.Setup.ClusterName, UID: s.UID, Alias: explain.Alias(s.Services)},
+		Config:  s.Config.LoadBalancer, Classes: s.Config.LoadBalancerClasses, Services: s.Services, Nodes: s.Nodes,
 		Index: &assign.Index{},
 	}
 	if b != nil {
 		in.Balancers, in.FloatingIPs, in.Groups = explain.Pointers(b.Balancers), explain.Pointers(b.FloatingIPs), explain.Pointers(b.Groups)
 	}
-	for _, service := range s.balancedServices() {
+	for _, service := range balancedServices(s) {
 		one := serviceStatus{Service: service.Namespace + "/" + service.Name, Addresses: addressesOf(service), Listeners: []string{}}
 		if b == nil {
 			one.Provisioning = statusUnknown
@@ -115,7 +116,7 @@ func (o *clusterOptions) serviceStatusesOn(ctx context.Context, s *clusterState,
 		} else {
 			h := explain.HoldingOf(in, service)
 			b.describe(&one, h)
-			if h.Refused == nil && s.setup.ServicesOff == "" {
+			if h.Refused == nil && s.Setup.ServicesOff == "" {
 				one.Faults = b.faultsOf(ctx, service, h)
 			}
 			if unread := b.unread[one.Balancer]; unread != nil {

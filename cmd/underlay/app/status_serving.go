@@ -14,6 +14,8 @@ import (
 
 	"underlay/internal/neutron"
 	"underlay/internal/text"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -194,18 +196,18 @@ func outagesOf(services []serviceStatus, nodes []nodeStatus) []outage {
 	return all
 }
 
-// showOutages prints each with its fix. flags are for `underlay explain`.
-func showOutages(out io.Writer, p *page, all []outage, flags string) {
+// showOutages prints each with its fix.
+func showOutages(out io.Writer, p *report.Page, all []outage, target connect.Options) {
 	const named = 4
 	if len(all) > 0 {
-		line(out, "\n%s", p.paint("Not serving", color.FgRed, color.Bold))
+		report.Line(out, "\n%s", p.Paint("Not serving", color.FgRed, color.Bold))
 	}
 	for _, o := range all {
 		affects := strings.Join(o.Affects[:min(len(o.Affects), named)], ", ")
 		if len(o.Affects) > named {
 			affects += fmt.Sprintf(" and %d more", len(o.Affects)-named)
 		}
-		p.hang(out, "  ", affects+": "+o.Cause)
-		line(out, "    %s", cmp.Or(string(o.Fix), string(text.Commandf("underlay explain %s", o.Affects[0]))+flags))
+		p.Hang(out, "  ", affects+": "+o.Cause)
+		p.Command(out, "    ", target.Suggest(cmp.Or(o.Fix, text.Commandf("underlay explain %s", o.Affects[0]))))
 	}
 }

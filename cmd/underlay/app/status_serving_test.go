@@ -12,11 +12,11 @@ import (
 // The status of the Service has a host name, and its floating IP is deleted.
 func TestStatus_LostAddressBehindHostname(t *testing.T) {
 	w := newLiving(t)
-	w.edit(func(s *v1.Service) {
+	w.Edit(func(s *v1.Service) {
 		s.Annotations = map[string]string{"loadbalancer.openstack.org/hostname": "shop.example.org"}
 	})
-	w.healthy()
-	if err := floatingips.Delete(t.Context(), w.neutron, w.cloud.FloatingIPs()[0].ID).Err; err != nil {
+	w.Healthy()
+	if err := floatingips.Delete(t.Context(), w.Neutron, w.Cloud.FloatingIPs()[0].ID).Err; err != nil {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer

@@ -14,6 +14,8 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/nodeidentity"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
@@ -37,8 +39,8 @@ const statusUnknown = "unknown"
 
 // volumeStatuses returns the status of all PersistentVolumes on Cinder. With an error, it returns
 // what could be read.
-func volumeStatuses(ctx context.Context, s *clusterState) ([]volumeStatus, error) {
-	found, err := s.kubernetes.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
+func volumeStatuses(ctx context.Context, s *connect.Cluster) ([]volumeStatus, error) {
+	found, err := s.Kubernetes.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return []volumeStatus{}, fmt.Errorf("list PersistentVolumes: %w", err)
 	}
@@ -52,16 +54,16 @@ func volumeStatuses(ctx context.Context, s *clusterState) ([]volumeStatus, error
 	if len(all) == 0 {
 		return all, nil
 	}
-	if s.noLogin != nil && s.setup.Volumes == s.setup.Cloud {
-		return all, s.noLogin
+	if s.NoLogin != nil && s.Setup.Volumes == s.Setup.Cloud {
+		return all, s.NoLogin
 	}
-	store := s.storage
-	volumes, err := readPages(func(marker string) ([]block.Volume, string, error) { return store.VolumePage(ctx, marker, 0) },
+	store := s.Storage
+	volumes, err := connect.ReadPages(func(marker string) ([]block.Volume, string, error) { return store.VolumePage(ctx, marker, 0) },
 		func(block.Volume) bool { return true })
 	if err != nil {
 		return all, fmt.Errorf("list volumes: %w", err)
 	}
-	names := s.nodeNames()
+	names := nodeNames(s)
 	for i := range all {
 		at := slices.IndexFunc(volumes, func(v block.Volume) bool { return v.ID == all[i].ID })
 		if at >= 0 {
@@ -103,9 +105,9 @@ func boundClaim(pv *v1.PersistentVolume) string {
 }
 
 // nodeNames returns the names of the nodes by server ID.
-func (s *clusterState) nodeNames() map[string]string {
+func nodeNames(s *connect.Cluster) map[string]string {
 	names := map[string]string{}
-	for _, node := range s.nodes {
+	for _, node := range s.Nodes {
 		id := nodeidentity.Of(node)
 		for _, server := range append(id.FromSystemUUID, id.FromProviderID) {
 			if server != "" {
@@ -116,17 +118,17 @@ func (s *clusterState) nodeNames() map[string]string {
 	return names
 }
 
-func showVolumes(out io.Writer, p *page, all []volumeStatus) {
+func showVolumes(out io.Writer, p *report.Page, all []volumeStatus) {
 	if len(all) == 0 {
 		return
 	}
-	line(out, "")
-	t := &table{head: []string{"VOLUME", "CLAIM", "SIZE", "STATUS", "ATTACHED TO"}}
+	report.Line(out, "")
+	t := &report.Table{Head: []string{"VOLUME", "CLAIM", "SIZE", "STATUS", "ATTACHED TO"}}
 	for i := range all {
 		one := &all[i]
-		t.add(plain(one.Name), plain(cmp.Or(one.Claim, "-")), plain(one.size()), one.statusCell(), plain(orDash(one.AttachedTo)))
+		t.Add(report.Plain(one.Name), report.Plain(cmp.Or(one.Claim, "-")), report.Plain(one.size()), one.statusCell(), report.Plain(orDash(one.AttachedTo)))
 	}
-	t.write(out, p)
+	t.Write(out, p)
 }
 
 // size is "-" for a volume that is gone.
@@ -138,13 +140,13 @@ func (one *volumeStatus) size() string {
 }
 
 // statusCell returns the status of the volume with its color.
-func (one *volumeStatus) statusCell() cell {
+func (one *volumeStatus) statusCell() report.Cell {
 	switch {
 	case one.Status == string(block.StatusAvailable), one.Status == string(block.StatusInUse):
-		return cell{text: one.Status, ink: inkOK}
+		return report.Cell{Text: one.Status, Ink: report.InkOK}
 	case one.Status == string(block.StatusGone), strings.HasPrefix(one.Status, "error"):
-		return cell{text: one.Status, ink: inkError}
+		return report.Cell{Text: one.Status, Ink: report.InkError}
 	default:
-		return cell{text: one.Status, ink: inkWarning}
+		return report.Cell{Text: one.Status, Ink: report.InkWarning}
 	}
 }

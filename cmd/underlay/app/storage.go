@@ -7,20 +7,14 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/tool/cleanup"
-	"underlay/pkg/config"
-	"underlay/pkg/openstack"
+	"underlay/internal/tool/connect"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
 )
 
-// openStorage returns the client for Cinder in the same cloud. It makes no API call.
-func openStorage(cfg *config.Config, client *openstack.Client) *storage.Client {
-	return storage.New(client.Session(), storage.Options{IgnoreMicroversion: cfg.BlockStorage.IgnoreVolumeMicroversion})
-}
-
 // readData reads the volumes, snapshots and backups of the project. Without Cinder there are none.
 func readData(ctx context.Context, from *storage.Client) (d cleanup.Data, err error) {
-	d.Volumes, err = readPages(func(marker string) ([]block.Volume, string, error) { return from.VolumePage(ctx, marker, 0) }, everything)
+	d.Volumes, err = connect.ReadPages(func(marker string) ([]block.Volume, string, error) { return from.VolumePage(ctx, marker, 0) }, everything)
 	if errors.Is(err, cloud.ErrUnsupported) {
 		return d, nil
 	}
@@ -30,7 +24,7 @@ func readData(ctx context.Context, from *storage.Client) (d cleanup.Data, err er
 	if d.Snapshots, err = readSnapshots(ctx, from, ""); err != nil {
 		return d, err
 	}
-	d.Backups, err = readPages(func(marker string) ([]block.Backup, string, error) { return from.BackupPage(ctx, "", marker, 0) }, everything)
+	d.Backups, err = connect.ReadPages(func(marker string) ([]block.Backup, string, error) { return from.BackupPage(ctx, "", marker, 0) }, everything)
 	if err != nil {
 		return d, fmt.Errorf("list backups: %w", err)
 	}
@@ -39,7 +33,7 @@ func readData(ctx context.Context, from *storage.Client) (d cleanup.Data, err er
 
 // readSnapshots reads the snapshots of a volume, or of all volumes for "".
 func readSnapshots(ctx context.Context, from *storage.Client, volumeID string) ([]block.Snapshot, error) {
-	all, err := readPages(func(marker string) ([]block.Snapshot, string, error) {
+	all, err := connect.ReadPages(func(marker string) ([]block.Snapshot, string, error) {
 		return from.SnapshotPage(ctx, volumeID, marker, 0)
 	}, everything)
 	if err != nil {
@@ -49,26 +43,6 @@ func readSnapshots(ctx context.Context, from *storage.Client, volumeID string) (
 }
 
 func everything[T any](T) bool { return true }
-
-// readPages reads all pages of a list and returns the matching items.
-func readPages[T any](read func(marker string) ([]T, string, error), wanted func(T) bool) ([]T, error) {
-	var all []T
-	for marker := ""; ; {
-		page, next, err := read(marker)
-		if err != nil {
-			return nil, err
-		}
-		for _, one := range page {
-			if wanted(one) {
-				all = append(all, one)
-			}
-		}
-		if next == "" || next == marker {
-			return all, nil
-		}
-		marker = next
-	}
-}
 
 // The keys under which the CSI sidecars' volumes name their claims.
 const (

@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"underlay/internal/text"
+	"underlay/internal/tool/report"
 	"underlay/pkg/locate"
 	"underlay/pkg/verify"
 )
@@ -137,24 +138,22 @@ func (o *verifyOptions) verify(ctx context.Context, out, stderr io.Writer) error
 	defer stop()
 	verifier.Progress, verifier.GiveUp = display.update, giveUp
 	began := time.Now()
-	report, err := verifier.Run(ctx, o.run)
+	result, err := verifier.Run(ctx, o.run)
 	display.close()
 	if err != nil {
 		return err
 	}
-	for _, finding := range report.Findings {
+	for _, finding := range result.Findings {
 		for i, command := range finding.Fix {
-			if strings.HasPrefix(string(command), "underlay ") {
-				finding.Fix[i] += text.Command(o.repeatFlags())
-			}
+			finding.Fix[i] = o.target().Suggest(command)
 		}
 	}
 	if o.output == "json" {
-		err = writeIndented(out, report)
+		err = report.WriteJSON(out, result)
 	} else {
-		showReport(out, report, time.Since(began))
+		showReport(out, result, time.Since(began))
 	}
-	if code := map[verify.State]int{verify.Failed: 2, verify.Incomplete: 1}[report.Result]; err == nil && code != 0 {
+	if code := map[verify.State]int{verify.Failed: 2, verify.Incomplete: 1}[result.Result]; err == nil && code != 0 {
 		return &ExitError{Code: code}
 	}
 	return err
@@ -167,25 +166,28 @@ func (o *verifyOptions) verifier(ctx context.Context, stderr io.Writer) (*verify
 	var found *locate.CloudError
 	switch {
 	case err == nil:
-		found = &locate.CloudError{Manager: s.setup.Manager, Driver: s.setup.Driver, NodeDriver: s.setup.NodeDriver}
-		v.Kubernetes, v.Cloud, v.Explainer = s.kubernetes, s.cloud, newReader(s)
-		v.RoutesOff = s.config.Route.AddressPairsOnly
-		v.OnLink = s.config.Route.UsesOnLink()
+		found = &locate.CloudError{Manager: s.Setup.Manager, Driver: s.Setup.Driver, NodeDriver: s.Setup.NodeDriver}
+		v.Kubernetes, v.Cloud, v.Explainer = s.Kubernetes, s.Cloud, newReader(s)
+		o.run.ClusterCIDRs = s.Setup.ClusterCIDRs
+		v.RoutesOff = s.Config.Route.AddressPairsOnly
+		v.OnLink = s.Config.Route.UsesOnLink()
 	case errors.As(err, &found) && o.cloudConfig == "" && o.osCloud == "":
 		why, _, _ := strings.Cut(err.Error(), "\n")
-		p := newPage(stderr)
-		p.print(stderr, "Without the cloud, so causes are less exact: could not %s. Name it with --cloud-config or --os-cloud.", why)
-		if v.Kubernetes, err = o.openKubernetes(); err != nil {
+		p := report.NewPage(stderr)
+		p.Print(stderr, "Without the cloud, so causes are less exact: could not %s. Name it with --cloud-config or --os-cloud.", why)
+		k, err := o.target().Kube()
+		if err != nil {
 			return nil, err
 		}
+		v.Kubernetes, o.run.ClusterCIDRs = k.Client, o.ranges
 		if found.Manager != nil && len(o.ranges) == 0 {
-			o.ranges = found.Manager.Settings.ClusterCIDRs()
+			o.run.ClusterCIDRs = found.Manager.Settings.ClusterCIDRs()
 		}
 	default:
 		return nil, err
 	}
 	// Every node has the image of the driver's node service already.
-	o.run.Images, o.run.ClusterCIDRs = verify.ImagesOf(found.NodeDriver, found.Manager, found.Driver), o.ranges
+	o.run.Images = verify.ImagesOf(found.NodeDriver, found.Manager, found.Driver)
 	if o.image != "" {
 		o.run.Images = verify.ImagesNamed(o.image, o.run.Images)
 	}

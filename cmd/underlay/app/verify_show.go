@@ -13,11 +13,12 @@ import (
 
 	"underlay/internal/step"
 	"underlay/internal/text"
+	"underlay/internal/tool/report"
 	"underlay/pkg/verify"
 )
 
 var checkInk = map[verify.State][]color.Attribute{
-	verify.Passed: inkOK, verify.Failed: {color.FgRed, color.Bold}, verify.Running: inkWarning, verify.Waiting: {color.Faint},
+	verify.Passed: report.InkOK, verify.Failed: {color.FgRed, color.Bold}, verify.Running: report.InkWarning, verify.Waiting: {color.Faint},
 }
 
 const (
@@ -44,7 +45,7 @@ type checkDisplay struct {
 
 func newCheckDisplay(out io.Writer) *checkDisplay {
 	d := &checkDisplay{
-		out: out, live: newPage(out).width > 0 && os.Getenv("TERM") != "dumb", done: make(chan struct{}),
+		out: out, live: report.NewPage(out).Width > 0 && os.Getenv("TERM") != "dumb", done: make(chan struct{}),
 		since: map[string]time.Time{}, logged: map[string]time.Time{},
 	}
 	go func() {
@@ -86,7 +87,7 @@ func (d *checkDisplay) update(checks []verify.Check) {
 		}
 		if c.State != verify.Running && (changed || before[i] != c) || c.State == verify.Running && time.Since(d.logged[c.Name]) >= quietPeriod {
 			d.logged[c.Name] = time.Now()
-			line(d.out, "%s%s", checkLead(c), c.Detail)
+			report.Line(d.out, "%s%s", checkLead(c), c.Detail)
 		}
 	}
 	if d.live && d.checks != nil {
@@ -98,7 +99,7 @@ func checkLead(c verify.Check) string { return fmt.Sprintf("%-7s  %-14s  ", c.St
 
 // draw replaces what it drew before. No line is as wide as the terminal, so each takes one row.
 func (d *checkDisplay) draw() {
-	p := newPage(d.out)
+	p := report.NewPage(d.out)
 	var screen strings.Builder
 	if d.drawn > 0 {
 		fmt.Fprintf(&screen, "\r\x1b[%dA", d.drawn)
@@ -108,26 +109,26 @@ func (d *checkDisplay) draw() {
 		if waited := time.Since(d.since[c.Name]); c.State == verify.Running && waited >= time.Second {
 			clock = " (" + waited.Truncate(time.Second).String() + ")"
 		}
-		row := shorten(lead+shorten(c.Detail, max(2, p.width-1-length(lead+clock)))+clock, max(2, p.width-1))
-		screen.WriteString(strings.Replace(row, string(c.State), string(p.paint(string(c.State), checkInk[c.State]...)), 1) + "\x1b[K\n")
+		row := report.Shorten(lead+report.Shorten(c.Detail, max(2, p.Width-1-report.Length(lead+clock)))+clock, max(2, p.Width-1))
+		screen.WriteString(strings.Replace(row, string(c.State), string(p.Paint(string(c.State), checkInk[c.State]...)), 1) + "\x1b[K\n")
 	}
 	d.drawn = len(d.checks)
 	_, _ = io.WriteString(d.out, screen.String())
 }
 
 // showReport prints what follows the checks: causes, notes and the result.
-func showReport(out io.Writer, report *verify.Report, took time.Duration) {
-	p := newPage(out)
-	if p.width == 0 {
-		p.width = verifyWidth
+func showReport(out io.Writer, result *verify.Report, took time.Duration) {
+	p := report.NewPage(out)
+	if p.Width == 0 {
+		p.Width = verifyWidth
 	}
-	for _, f := range report.Findings {
-		line(out, "")
+	for _, f := range result.Findings {
+		report.Line(out, "")
 		title := f.Check
 		if len(f.Nodes) > 0 {
 			title += ": " + verify.Names(f.Nodes)
 		}
-		p.hang(out, "", title, color.Bold)
+		p.Hang(out, "", title, color.Bold)
 		for i, evidence := range f.Evidence {
 			lead := "  Seen:  "
 			if i > 0 {
@@ -136,23 +137,23 @@ func showReport(out io.Writer, report *verify.Report, took time.Duration) {
 			if len(f.Nodes) == 1 { // the title names it
 				evidence = strings.TrimPrefix(evidence, f.Nodes[0]+": ")
 			}
-			p.hang(out, lead, evidence)
+			p.Hang(out, lead, evidence)
 		}
 		showFix(out, p, "  ", f.Cause, shortFix(f.Fix))
 	}
-	line(out, "")
-	for _, note := range report.Notes {
-		p.hang(out, "Note: ", note)
+	report.Line(out, "")
+	for _, note := range result.Notes {
+		p.Hang(out, "Note: ", note)
 	}
 	took = took.Round(time.Second)
-	failed := slices.DeleteFunc(slices.Clone(report.Checks), func(c verify.Check) bool { return c.State != verify.Failed })
-	switch report.Result {
+	failed := slices.DeleteFunc(slices.Clone(result.Checks), func(c verify.Check) bool { return c.State != verify.Failed })
+	switch result.Result {
 	case verify.Passed:
-		p.hang(out, "", fmt.Sprintf("All checks passed (%s).", took), inkOK...)
+		p.Hang(out, "", fmt.Sprintf("All checks passed (%s).", took), report.InkOK...)
 	case verify.Failed:
-		p.hang(out, "", fmt.Sprintf("%s failed (%s).", step.Count(len(failed), "check"), took), inkError...)
+		p.Hang(out, "", fmt.Sprintf("%s failed (%s).", step.Count(len(failed), "check"), took), report.InkError...)
 	default:
-		p.hang(out, "", fmt.Sprintf("The run is incomplete (%s).", took), inkWarning...)
+		p.Hang(out, "", fmt.Sprintf("The run is incomplete (%s).", took), report.InkWarning...)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/text"
+	"underlay/internal/tool/report"
 	"underlay/pkg/verify"
 )
 
@@ -30,7 +31,7 @@ func runVerify(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	cmd.SetOut(&out)
 	cmd.SetErr(&errs)
 	cmd.SilenceUsage = true
-	return codeOf(cmd.ExecuteContext(t.Context())), out.String(), errs.String()
+	return report.ExitCode(cmd.ExecuteContext(t.Context())), out.String(), errs.String()
 }
 
 func TestVerify_BadFlags(t *testing.T) {
@@ -50,9 +51,9 @@ func TestVerify_WithoutCloud(t *testing.T) {
 			t.Errorf("got %d, want 1 and %q:\n%s%s", code, want, stderr, stdout)
 		}
 	}
-	var report verify.Report
+	var result verify.Report
 	_, stdout, _ = runVerify(t, "--image", "underlay:1", "-o", "json")
-	if err := json.Unmarshal([]byte(stdout), &report); err != nil || report.Result != verify.Incomplete || len(report.Findings) != 1 {
+	if err := json.Unmarshal([]byte(stdout), &result); err != nil || result.Result != verify.Incomplete || len(result.Findings) != 1 {
 		t.Errorf("got %v:\n%s", err, stdout)
 	}
 }

@@ -27,7 +27,7 @@ var rules = []rule{
 	{
 		name:     "only pkg/openstack and what is below it speak gophercloud",
 		from:     []string{"underlay/..."},
-		except:   []string{"underlay/pkg/openstack/..."},
+		except:   []string{"underlay/pkg/openstack/...", "underlay/internal/testing/tooltest"},
 		not:      []string{"github.com/gophercloud/..."},
 		breakage: "a second place would classify errors and count calls in its own way",
 	},

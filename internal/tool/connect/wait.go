@@ -1,4 +1,4 @@
-package app
+package connect
 
 import (
 	"context"
@@ -11,9 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"underlay/internal/cloud"
+	"underlay/internal/tool/report"
 	"underlay/pkg/locate"
 )
 
@@ -23,10 +22,6 @@ const defaultPatience = time.Minute
 // slowNotice is the silence after which the user is told what the command waits for.
 const slowNotice = 5 * time.Second
 
-func (o *clusterOptions) patienceFlag(cmd *cobra.Command) {
-	cmd.Flags().DurationVar(&o.patience, "timeout", 0, "Give up on a service that is silent for this long. Default: request-timeout of cloud.conf, at least 1m.")
-}
-
 // silentError means that no answer came for a time.
 type silentError struct{ after time.Duration }
 
@@ -34,30 +29,30 @@ func (e silentError) Error() string {
 	return fmt.Sprintf("the cloud did not answer for %s: try again, or wait longer with --timeout %s", e.after, 4*e.after)
 }
 
-// waiter ends reads that get no answers. Those that get some may take as long as they need.
-type waiter struct {
+// Waiter ends reads that get no answers. Those that get some may take as long as they need.
+type Waiter struct {
 	patience time.Duration
 	stderr   io.Writer
 	noticed  sync.Once
 }
 
-func (o *clusterOptions) waiter(s *clusterState) *waiter {
-	_, stderr := o.streams()
-	w := &waiter{patience: o.patience, stderr: stderr}
-	if w.patience <= 0 {
-		w.patience = max(s.config.Metadata.RequestTimeout, defaultPatience)
+// NewWaiter returns a Waiter that says on stderr what it waits for. A patience of 0 is the request-timeout of cloud.conf,
+// and at least a minute.
+func NewWaiter(s *Cluster, patience time.Duration, stderr io.Writer) *Waiter {
+	if patience <= 0 {
+		patience = max(s.Config.Metadata.RequestTimeout, defaultPatience)
 	}
-	return w
+	return &Waiter{patience: patience, stderr: stderr}
 }
 
-// run calls read. The error is a silentError if it was ended for want of an answer.
-func (w *waiter) run(ctx context.Context, read func(context.Context) error) error {
+// Run calls read. The error is a silentError if it was ended for want of an answer.
+func (w *Waiter) Run(ctx context.Context, read func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	end := time.AfterFunc(w.patience, func() { cancel(silentError{w.patience}) })
 	notice := time.AfterFunc(slowNotice, func() {
 		if ctx.Err() == nil {
-			w.noticed.Do(func() { line(w.stderr, "Waiting for the cloud, up to %s (--timeout).", w.patience) })
+			w.noticed.Do(func() { report.Line(w.stderr, "Waiting for the cloud, up to %s (--timeout).", w.patience) })
 		}
 	})
 	defer end.Stop()
@@ -72,16 +67,16 @@ func (w *waiter) run(ctx context.Context, read func(context.Context) error) erro
 	return err
 }
 
-// login gets a token. If that fails, no other call is worth making, and each would count against the account.
-func (w *waiter) login(ctx context.Context, c *locate.Cloud) error {
-	return c.Explain(w.run(ctx, func(ctx context.Context) error {
+// Login gets a token. If that fails, no other call is worth making, and each would count against the account.
+func (w *Waiter) Login(ctx context.Context, c *locate.Cloud) error {
+	return c.Explain(w.Run(ctx, func(ctx context.Context) error {
 		_, err := c.Client.Project(ctx)
 		return err
 	}))
 }
 
-// distinct joins errors, with the first one only of those that have the same cause, and with advice.
-func distinct(c *locate.Cloud, errs ...error) error {
+// Distinct joins errors, with the first one only of those that have the same cause, and with advice.
+func Distinct(c *locate.Cloud, errs ...error) error {
 	var kept []error
 	var causes []string
 	for _, err := range leaves(errs) {

@@ -19,12 +19,12 @@ import (
 // balancer are theirs.
 func TestStatus_SharedListeners(t *testing.T) {
 	w := newLiving(t)
-	w.serve()
+	w.Serve()
 	theirs := "kube_service_blue_shop_api"
-	id := w.cloud.LoadBalancers()[0].ID
-	w.cloud.AddListener(id, simulator.Attributes{"name": owner.PartName("listener", 0, theirs), "protocol": "TCP", "protocol_port": 81, "tags": []string{theirs}})
-	w.cloud.AddListener(id, simulator.Attributes{"name": owner.PartName("listener", 1, theirs), "protocol": "TCP", "protocol_port": 82})
-	w.cloud.AddListener(id, simulator.Attributes{"name": "by hand", "protocol": "TCP", "protocol_port": 83})
+	id := w.Cloud.LoadBalancers()[0].ID
+	w.Cloud.AddListener(id, simulator.Attributes{"name": owner.PartName("listener", 0, theirs), "protocol": "TCP", "protocol_port": 81, "tags": []string{theirs}})
+	w.Cloud.AddListener(id, simulator.Attributes{"name": owner.PartName("listener", 1, theirs), "protocol": "TCP", "protocol_port": 82})
+	w.Cloud.AddListener(id, simulator.Attributes{"name": "by hand", "protocol": "TCP", "protocol_port": 83})
 	s, err := w.options().readCluster(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -42,7 +42,7 @@ func TestStatus_SharedListeners(t *testing.T) {
 // --cluster-name hides none.
 func TestStatus_OtherClusterName(t *testing.T) {
 	w := newLiving(t)
-	w.serve()
+	w.Serve()
 	o := w.options()
 	o.clusterName = "kubernetes"
 	s, err := o.readCluster(t.Context())
@@ -60,23 +60,23 @@ func TestStatus_OtherClusterName(t *testing.T) {
 
 // statusOf returns the status of one Service, and the text of the command.
 func (w *living) statusOf(service string) (serviceStatus, string) {
-	w.t.Helper()
+	w.T.Helper()
 	var text bytes.Buffer
-	s, err := w.options().readCluster(w.t.Context())
+	s, err := w.options().readCluster(w.T.Context())
 	if err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
-	all, err := w.options().serviceStatuses(w.t.Context(), s)
-	if err := errors.Join(err, w.options().status(withoutLogs(w.t.Context()), &text)); err != nil {
-		w.t.Fatal(err)
+	all, err := w.options().serviceStatuses(w.T.Context(), s)
+	if err := errors.Join(err, w.options().status(withoutLogs(w.T.Context()), &text)); err != nil {
+		w.T.Fatal(err)
 	}
 	return all[slices.IndexFunc(all, func(s serviceStatus) bool { return s.Service == service })], text.String()
 }
 
 func TestStatus_RefusedService(t *testing.T) {
 	w := newLiving(t)
-	b := w.service(w.stack, blue, "web")
-	w.createService("other", func(s *v1.Service) {
+	b := w.Service(w.Stack, blue, "web")
+	w.CreateService("other", func(s *v1.Service) {
 		s.Annotations, s.Spec.Ports = map[string]string{spec.LoadBalancerID: b.ID}, []v1.ServicePort{{Protocol: v1.ProtocolTCP, Port: 80, NodePort: 30081}}
 	})
 	if got, text := w.statusOf("shop/other"); got.Balancer != "" || !strings.Contains(got.Refused, "TCP/80 belongs to") || !strings.Contains(text, got.Refused) {
@@ -86,14 +86,14 @@ func TestStatus_RefusedService(t *testing.T) {
 
 func TestStatus_InternalBehindFloatingIP(t *testing.T) {
 	w := newLiving(t)
-	b := w.service(w.stack, blue, "web")
-	w.share(b.ID, "kube_service_blue_shop_db", 5432)
-	w.createService("db", func(s *v1.Service) {
+	b := w.Service(w.Stack, blue, "web")
+	w.Share(b.ID, "kube_service_blue_shop_db", 5432)
+	w.CreateService("db", func(s *v1.Service) {
 		s.Annotations = map[string]string{spec.LoadBalancerID: b.ID, "service.beta.kubernetes.io/openstack-internal-load-balancer": "true"}
 		s.Spec.Ports = []v1.ServicePort{{Protocol: v1.ProtocolTCP, Port: 5432, NodePort: 30081}}
 	})
 	got, text := w.statusOf("shop/db")
-	if address := w.cloud.FloatingIPs()[0].Address; got.FloatingIP != address || !got.Exposed || !strings.Contains(text, "from outside at "+address) {
+	if address := w.Cloud.FloatingIPs()[0].Address; got.FloatingIP != address || !got.Exposed || !strings.Contains(text, "from outside at "+address) {
 		t.Errorf("got %+v and\n%s", got, text)
 	}
 	if web, _ := w.statusOf("shop/web"); web.FloatingIP != "" {
@@ -103,11 +103,11 @@ func TestStatus_InternalBehindFloatingIP(t *testing.T) {
 
 func TestStatus_PartsInError(t *testing.T) {
 	w := newLiving(t)
-	w.conf = w.write("cloud.conf", w.read(w.conf)+"\n[LoadBalancer]\ncreate-monitor=true\n")
-	w.serve()
-	b := w.cloud.LoadBalancers()[0]
+	w.Conf = w.WriteFile("cloud.conf", w.ReadFile(w.Conf)+"\n[LoadBalancer]\ncreate-monitor=true\n")
+	w.Serve()
+	b := w.Cloud.LoadBalancers()[0]
 	for _, id := range []string{b.Listeners[0].ID, b.Pools[0].ID, b.Pools[0].Monitor.ID, b.Pools[0].Members[0].ID} {
-		w.cloud.SetLoadBalancerStatus(id, "ERROR")
+		w.Cloud.SetLoadBalancerStatus(id, "ERROR")
 	}
 	got, text := w.statusOf("shop/web")
 	want := []string{"listener TCP/80", "pool of TCP/80", "health monitor of TCP/80", "1 member of TCP/80"}

@@ -1,0 +1,106 @@
+package connect
+
+import (
+	"context"
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"underlay/internal/tool/report"
+	"underlay/pkg/config"
+	"underlay/pkg/locate"
+	"underlay/pkg/openstack"
+	"underlay/pkg/openstack/storage"
+)
+
+// Cluster is a running cluster with clients for it and its cloud.
+type Cluster struct {
+	Kubernetes kubernetes.Interface
+	REST       *rest.Config
+	// Namespace is that of -n, else that of the context, else "default".
+	Namespace string
+	// Setup has the cluster's name and CIDRs as they are in effect, and the workloads.
+	Setup *locate.Setup
+	// Config and Cloud are those of the controller manager; Storage has the credentials of the CSI driver.
+	Config  *config.Config
+	Cloud   *openstack.Client
+	Storage *storage.Client
+
+	// NoLogin is why Keystone gave no token, if that was tried.
+	NoLogin error
+
+	// Read sets these.
+	UID      string
+	Nodes    []*v1.Node
+	Services []*v1.Service
+}
+
+// Open finds the cluster and its cloud, and prints to standard error what it took from where. It reads nothing from the
+// cloud.
+func (o Options) Open(ctx context.Context) (*Cluster, error) {
+	k, err := o.Kube()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, clusterResponseTimeout)
+	defer cancel()
+	flags := locate.Flags{
+		CloudConfig: o.CloudConfig, OSCloud: o.OSCloud, Manager: o.Manager, Only: o.FlagsOnly,
+		ClusterName: o.ClusterName, ClusterCIDRs: o.ClusterCIDRs, ConfigureRoutes: o.ConfigureRoutes,
+	}
+	setup, err := locate.Find(ctx, k.Client, flags, o.Machine())
+	if err != nil {
+		return nil, err
+	}
+	report.NewPage(o.Remarks()).Hang(o.Remarks(), "", setup.Sources(k.Context))
+	s := &Cluster{Kubernetes: k.Client, REST: k.REST, Namespace: k.Namespace}
+	s.Use(setup)
+	return s, nil
+}
+
+// Read opens the cluster and reads its ID, nodes and Services.
+func (o Options) Read(ctx context.Context) (*Cluster, error) {
+	s, err := o.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s, s.Read(ctx)
+}
+
+// Use makes the clients those of a setup.
+func (s *Cluster) Use(setup *locate.Setup) {
+	s.Setup, s.Config, s.Cloud = setup, setup.Cloud.Config, setup.Cloud.Client
+	s.Storage = Storage(setup.Volumes.Config, setup.Volumes.Client)
+}
+
+// Read reads the ID, the nodes and the Services.
+func (s *Cluster) Read(ctx context.Context) (err error) {
+	if s.UID, err = ClusterUID(ctx, s.Kubernetes); err != nil {
+		return err
+	}
+	nodes, err := s.Kubernetes.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return fmt.Errorf("list nodes: %w", err)
+	}
+	for i := range nodes.Items {
+		s.Nodes = append(s.Nodes, &nodes.Items[i])
+	}
+	s.Services, err = ListServices(ctx, s.Kubernetes)
+	return err
+}
+
+// ListServices returns the Services of all namespaces. Without a resource version the answer is never an old one.
+func ListServices(ctx context.Context, client kubernetes.Interface) ([]*v1.Service, error) {
+	list, err := client.CoreV1().Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list Services: %w", err)
+	}
+	var services []*v1.Service
+	for i := range list.Items {
+		services = append(services, &list.Items[i])
+	}
+	return services, nil
+}
