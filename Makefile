@@ -112,8 +112,17 @@ $(BIN)/underlay: go.mod go.sum $(shell find cmd internal pkg sandbox -type f)
 push: ## Push the images to REGISTRY (ONLY=, ARCH=, IMAGE_FLAGS=-h)
 	@go run ./hack/image -push $(IMAGE_ARGS)
 
+RELEASE_ARGS = -version "$(VERSION)" -registry "$(REGISTRY)" -ldflags "$(LDFLAGS)" \
+	$(if $(PLATFORMS),-platforms "$(PLATFORMS)") $(RELEASE_FLAGS)
+
 release: ## Write a release to dist/ (REGISTRY=, RELEASE_FLAGS=-h)
-	go run ./hack/release -version "$(VERSION)" -registry "$(REGISTRY)" -ldflags "$(LDFLAGS)" $(RELEASE_FLAGS)
+	go run ./hack/release $(RELEASE_ARGS)
+
+publish: ## Release, and push images and charts to REGISTRY (PLATFORMS=)
+	go run ./hack/release -publish -tag "$(TAG)" $(RELEASE_ARGS)
+
+attach: ## Attach dist/ to the GitHub release of TAG (needs gh)
+	hack/release/attach "$(TAG)" dist
 
 generate: ## Update the reference pages and the files for nodes
 	go run ./hack/docs && go run ./hack/nodefiles

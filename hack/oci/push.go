@@ -45,9 +45,13 @@ func (t Target) Push(ctx context.Context, images ...Image) (string, error) {
 		return "", err
 	}
 	manifest, _ := top.(remote.Taggable) // an image and an index both are
-	if err := remote.Push(t.tag, manifest, remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain)); err != nil {
+	if err := remote.Push(t.tag, manifest, loggedIn(ctx)...); err != nil {
 		return "", fmt.Errorf("push %s: %w", t.tag, err)
 	}
 	digest, err := top.Digest()
 	return digest.String(), err
+}
+
+func loggedIn(ctx context.Context) []remote.Option {
+	return []remote.Option{remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain)}
 }

@@ -7,9 +7,16 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"underlay/hack/oci"
+)
+
+// The names of the charts.
+const (
+	controllerChart = "openstack-cloud-controller-manager"
+	driverChart     = "openstack-cinder-csi"
 )
 
 // versions are the lines of a Chart.yaml with the chart's version and that of its image.
@@ -29,9 +36,16 @@ func (r *release) charts(folder string) error {
 			return err
 		}
 		name := filepath.Base(chart)
-		if err := r.archive(fmt.Sprintf("%s-%s.tgz", name, r.chartVersion()), name, files); err != nil {
+		archiveName := fmt.Sprintf("%s-%s.tgz", name, r.chartVersion())
+		if err := r.archive(archiveName, name, files); err != nil {
 			return err
 		}
+		archive, err := os.ReadFile(filepath.Join(r.out, archiveName))
+		if err != nil {
+			return err
+		}
+		metadata := slices.IndexFunc(files, func(f file) bool { return f.name == "Chart.yaml" })
+		r.packaged[name] = oci.Chart{Metadata: files[metadata].content, Archive: archive}
 	}
 	return nil
 }

@@ -40,6 +40,7 @@ func (r *release) image(name string, images []oci.Image) error {
 	if len(images) == 0 {
 		return nil
 	}
+	r.built[name] = images
 	for _, image := range images {
 		if err := r.writeImage(fmt.Sprintf("%s-%s-image-linux-%s.tar", name, r.version, image.Architecture), image); err != nil {
 			return err

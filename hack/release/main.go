@@ -1,5 +1,6 @@
 // Command release writes to a folder what a release has: the binaries as archives,
 // the container images, the Helm charts, the release notes and the checksums of all.
+// With -publish it also pushes the images and the charts to a registry.
 // The same commit gives the same bytes, with the same Go and the same packages of Debian.
 package main
 
@@ -28,6 +29,8 @@ type release struct {
 	version string
 	// registry is the part of the images' names that the version's user has to know.
 	registry string
+	// publish pushes the images and the charts to the registry, which with insecure may speak plain HTTP.
+	publish, insecure bool
 	// build are the arguments of go build.
 	build []string
 	// sources is an apt sources.list for the packages of Debian; "" is Debian's own.
@@ -38,24 +41,38 @@ type release struct {
 	made time.Time
 	// files are what out has got, by name.
 	files []string
+	// built has each image for all architectures, and packaged has the charts, both by name.
+	built    map[string][]oci.Image
+	packaged map[string]oci.Chart
 }
 
-// imagesOf are the architectures for which there are images.
-var imagesOf = []string{"amd64", "arm64"}
+func newRelease() *release {
+	return &release{built: map[string][]oci.Image{}, packaged: map[string]oci.Chart{}}
+}
+
+// imageArchitectures are those of the platforms for which there are images.
+func imageArchitectures(platforms []string) []string {
+	return slices.DeleteFunc([]string{"amd64", "arm64"}, func(a string) bool { return !slices.Contains(platforms, "linux/"+a) })
+}
 
 func main() {
-	var r release
+	r := newRelease()
 	flag.StringVar(&r.version, "version", version.Release, "The version, as vMAJOR.MINOR.PATCH.")
 	flag.StringVar(&r.registry, "registry", oci.ExampleRegistry, "Where the images will be, for their names and for the charts.")
+	flag.BoolVar(&r.publish, "publish", false, "Push the images and the charts, with what docker login or podman login stored.")
+	flag.BoolVar(&r.insecure, "insecure", false, "Allow a registry with plain HTTP.")
+	tag := flag.String("tag", "", "The git tag that is being released, which must be the version.")
 	flag.StringVar(&r.out, "out", "dist", "The folder to write to.")
 	ldflags := flag.String("ldflags", "", "The -ldflags of go build.")
 	flag.StringVar(&r.sources, "sources", "", "An apt sources.list for the packages of the images, such as one with a mirror or a snapshot. Default: Debian's own.")
 	platforms := flag.String("platforms", "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64", "For what to build, as OS/ARCHITECTURE.")
 	trimpath := flag.Bool("trimpath", true, "Leave the folders of this machine out of the binaries. Without, tests are quicker: they have built the same.")
 	flag.Parse()
+	// The name of a git repository may have capitals, and that of an image may not.
+	r.registry = strings.ToLower(strings.TrimSuffix(r.registry, "/"))
 	r.build = []string{fmt.Sprintf("-trimpath=%t", *trimpath), "-buildvcs=false", "-ldflags", *ldflags}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := r.run(ctx, strings.Split(*platforms, ","))
+	err := r.run(ctx, *tag, strings.Split(*platforms, ","))
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
@@ -63,19 +80,36 @@ func main() {
 	}
 }
 
-// run makes everything that this machine can, and returns what it cannot.
-func (r *release) run(ctx context.Context, platforms []string) error {
-	notes, err := notesOf("CHANGELOG.md", r.version)
-	if err != nil {
+// run writes the release and, if asked to, publishes it. A release that lacks a part is not published.
+func (r *release) run(ctx context.Context, tag string, platforms []string) error {
+	if err := r.checkTag(tag); err != nil {
 		return err
 	}
-	if err := errors.Join(os.MkdirAll(r.out, 0o755), removeReleased(r.out)); err != nil {
+	notes, err := notesOf("CHANGELOG.md", r.version)
+	if err != nil {
 		return err
 	}
 	if r.work, err = os.MkdirTemp("", "underlay-release-"); err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(r.work) }()
+	if !r.publish {
+		return r.write(ctx, platforms, notes)
+	}
+	if err := r.checkPublishable(ctx, imageArchitectures(platforms)); err != nil {
+		return err
+	}
+	if err := r.write(ctx, platforms, notes+r.installation()); err != nil {
+		return err
+	}
+	return r.push(ctx)
+}
+
+// write makes everything that this machine can, and returns what it cannot.
+func (r *release) write(ctx context.Context, platforms []string, notes string) error {
+	if err := errors.Join(os.MkdirAll(r.out, 0o755), removeReleased(r.out)); err != nil {
+		return err
+	}
 	r.made = commitTime(ctx)
 	fmt.Fprintln(os.Stderr, "Building", r.version+"; the first time, each platform takes minutes")
 	completions, err := r.completions(ctx)
@@ -88,8 +122,7 @@ func (r *release) run(ctx context.Context, platforms []string) error {
 			return fmt.Errorf("build for %s: %w", platform, err)
 		}
 	}
-	architectures := slices.DeleteFunc(slices.Clone(imagesOf), func(a string) bool { return !slices.Contains(platforms, "linux/"+a) })
-	missing := r.images(ctx, architectures)
+	missing := r.images(ctx, imageArchitectures(platforms))
 	if err := r.charts("charts"); err != nil {
 		return fmt.Errorf("package the charts: %w", err)
 	}

@@ -76,7 +76,8 @@ func TestChart_VersionAndRegistry(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := release{version: "v1.2.3", registry: "registry.test/team", out: t.TempDir(), made: time.Unix(1, 0)}
+	r := newRelease()
+	r.version, r.registry, r.out = "v1.2.3", "registry.test/team", t.TempDir()
 	files, err := r.chart(filepath.Join(charts, "web"))
 	if err != nil {
 		t.Fatal(err)

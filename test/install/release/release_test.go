@@ -19,7 +19,7 @@ const version = tree.Release
 
 // TestARelease goes the way of a user: checksums, archive, programs, completions, images.
 func TestARelease(t *testing.T) {
-	out := makeRelease(t)
+	out := runMake(t, "release", "REGISTRY=registry.test/team")
 	t.Run("its checksums verify", func(t *testing.T) {
 		if output := run(t, out, "sha256sum", "--check", "--strict", "SHA256SUMS"); strings.Count(output, ": OK") < 4 {
 			t.Errorf("got %s", output)
@@ -69,9 +69,7 @@ func TestARelease(t *testing.T) {
 		}
 	})
 	t.Run("helm takes its charts", func(t *testing.T) {
-		for chart, image := range map[string]string{
-			"openstack-cloud-controller-manager": "openstack-cloud-controller-manager", "openstack-cinder-csi": "cinder-csi-plugin",
-		} {
+		for chart, image := range imageOfChart {
 			archive := filepath.Join(out, chart+"-"+strings.TrimPrefix(version, "v")+".tgz")
 			// As Argo CD renders it, with the image that values for the other chart name.
 			old := "image: {repository: registry.k8s.io/provider-os/" + image + ", tag: v1.33.0}"
@@ -93,17 +91,17 @@ func TestARelease(t *testing.T) {
 	})
 }
 
-// makeRelease runs make release without VERSION, for this machine.
-func makeRelease(t *testing.T) string {
+// runMake runs make release or make publish without VERSION, for this machine, and returns the folder of the release.
+func runMake(t *testing.T, args ...string) string {
 	t.Helper()
 	out := t.TempDir()
-	flags := "-trimpath=false -platforms linux/" + runtime.GOARCH + " -out " + out + " -sources " + debiantest.Sources(t)
-	cmd := exec.CommandContext(t.Context(), "make", "release", "REGISTRY=registry.test/team", "RELEASE_FLAGS="+flags)
+	flags := "-trimpath=false -out " + out + " -sources " + debiantest.Sources(t)
+	cmd := exec.CommandContext(t.Context(), "make", append(args, "PLATFORMS=linux/"+runtime.GOARCH, "RELEASE_FLAGS="+flags)...)
 	cmd.Dir = "../../.."
 	// The caller may be a make with settings of its own, and test with cgo.
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "VERSION=") }), "MAKEFLAGS=", "MAKEOVERRIDES=", "CGO_ENABLED=0")
 	if text, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("make release: %v\n%s", err, text)
+		t.Fatalf("make %s: %v\n%s", args[0], err, text)
 	}
 	return out
 }
