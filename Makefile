@@ -124,6 +124,9 @@ publish: ## Release, and push images and charts to REGISTRY (PLATFORMS=)
 attach: ## Attach dist/ to the GitHub release of TAG (needs gh)
 	hack/release/attach "$(TAG)" dist
 
+vulncheck: ## Look for known vulnerabilities (needs the internet)
+	go tool -modfile=hack/tools/go.mod govulncheck $(or $(VULNCHECK_ARGS),./cmd/...)
+
 generate: ## Update the reference pages and the files for nodes
 	go run ./hack/docs && go run ./hack/nodefiles
 

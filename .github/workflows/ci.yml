@@ -4,6 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call: # by release.yml
 
 permissions:
   contents: read
@@ -16,11 +17,13 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # make verify compares with a released commit
+          persist-credentials: false
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x # go.mod names the oldest patch, without security fixes
+          check-latest: true
       - run: sudo apt-get update && sudo apt-get install -y debian-archive-keyring
       - run: make verify
       # CI=true would fail the tests that need root on Debian. .ci/run has those.
       - run: env -u CI make test
-      - run: make release RELEASE_FLAGS='-platforms linux/amd64'
+      - run: make release PLATFORMS=linux/amd64
