@@ -1,6 +1,6 @@
 # Values of the chart openstack-cloud-controller-manager. values.schema.json and README.md say the same.
 
-# The image. There is no public one: build it and push it to your registry.
+# The image. A published chart names its own; with the chart in the source tree, push one and name it.
 image:
   # The name in your registry.
   repository: registry.example.org/underlay/openstack-cloud-controller-manager

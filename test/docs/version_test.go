@@ -20,7 +20,7 @@ var updateVersion = flag.Bool("update", false, "Write the version of internal/ve
 var versionPlaces = []*regexp.Regexp{
 	regexp.MustCompile(`(/(?:openstack-cloud-controller-manager|cinder-csi-plugin):)(v0\.\d+\.\d+|latest)\b`),
 	regexp.MustCompile(`((?:VERSION|\?ref|image\.tag)=|(?:underlay|-manager|-plugin|-csi)-)(v?0\.\d+\.\d+)`),
-	regexp.MustCompile("(This is version |with the tag `)(v?0\\.\\d+\\.\\d+)"),
+	regexp.MustCompile("(This is version |with the tag `|git tag |git push origin )(v?0\\.\\d+\\.\\d+)"),
 	regexp.MustCompile(`(?m)^( *newTag: |version: |appVersion: )(v?0\.\d+\.\d+|latest)$`),
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/registry"
 
+	"underlay/hack/oci/debiantest"
 	"underlay/internal/version"
 	kube "underlay/sandbox/kubernetes"
 	"underlay/test/internal/helm"
@@ -33,8 +34,8 @@ func buildRelease(ctx context.Context, options lab.Options) error {
 	return err
 }
 
-// TestRelease_OnNodes installs the files of a release without a registry, and then with the commands of the README.
-// Each time, the release's underlay verify passes.
+// TestRelease_OnNodes installs the files of a release without a registry, and then with the commands of the README,
+// which publish to a registry and install the chart from there. Each time, the release's underlay verify passes.
 func TestRelease_OnNodes(t *testing.T) {
 	needNodes(t)
 	w := newLab(t, "release")
@@ -80,19 +81,27 @@ func TestRelease_OnNodes(t *testing.T) {
 	})
 	w.step("the commands of the README", func(w *testLab) {
 		readme, err := os.ReadFile(filepath.Join(built.Root, "README.md"))
-		commands := regexp.MustCompile("(?s)```\n(make push .*?)\n```").FindSubmatch(readme)
+		commands := regexp.MustCompile("(?s)```\n(make publish .*?)\n```").FindSubmatch(readme)
 		if err != nil || commands == nil {
-			w.t.Fatalf("the README has no commands that begin with make push: %v", err)
+			w.t.Fatalf("the README has no commands that begin with make publish: %v", err)
 		}
-		// The lab has no way to Debian's archive. The registry's address is a private one, and so needs no -insecure.
-		w.shell(home, "export ONLY=openstack-cloud-controller-manager ARCH="+runtime.GOARCH+"; cd "+built.Root+"\n"+strings.NewReplacer(
-			"registry.example.com", images, "=cloud.conf", "="+filepath.Join(home, "cloud.conf"),
-		).Replace(string(commands[1]))+routes)
+		// The lab has no way to Debian's archive, so the driver's image, which no node runs, gets stand-ins.
+		flags := "-trimpath=false -insecure -out " + w.t.TempDir() + " -sources " + debiantest.Sources(w.t)
+		inLab := strings.NewReplacer(
+			"make publish", "make -C "+built.Root+" publish RELEASE_FLAGS='"+flags+"'",
+			"linux/amd64", "linux/"+runtime.GOARCH,
+			"registry.example.com", images,
+		)
+		w.shell(home, inLab.Replace(string(commands[1]))+" --plain-http"+routes)
+		running := w.shell(home, "kubectl -n kube-system get daemonset/openstack-cloud-controller-manager -o jsonpath='{..image}'")
+		if !strings.HasPrefix(running, images+"/") {
+			w.t.Errorf("the published chart runs %s, want an image of %s", running, images)
+		}
 		verify(w)
 	})
 }
 
-// startRegistry starts one beside the API server, and returns its address.
+// startRegistry starts one beside the API server, since a node has a loopback of its own, and returns its address.
 func (l *testLab) startRegistry() string {
 	host, _, _ := strings.Cut(l.Address(), ":")
 	listener, err := net.Listen("tcp", host+":0")

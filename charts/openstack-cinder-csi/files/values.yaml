@@ -73,7 +73,7 @@ storageClass:
 csi:
   # The driver.
   plugin:
-    # Its image. There is no public one: build it and push it to your registry.
+    # Its image. A published chart names its own; with the chart in the source tree, push one and name it.
     image:
       # The name in your registry.
       repository: registry.example.org/underlay/cinder-csi-plugin

@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"underlay/internal/version"
 )
 
 var update = flag.Bool("update", false, "write docs/reference/distributions.md")
@@ -34,7 +36,7 @@ Its Pods start the program with ` + "`/bin/bash`" + `, from ` + "`/usr/bin`" + `
 them. Underlay's image has no shell. Build one on the image that the cluster has:
 
 ` + "```" + `
-FROM registry.example.com/team/openstack-cloud-controller-manager:v0.2.0 AS underlay
+FROM registry.example.com/team/openstack-cloud-controller-manager:` + version.Release + ` AS underlay
 FROM THE-IMAGE-THAT-RUNS-NOW
 COPY --from=underlay /bin/openstack-cloud-controller-manager /usr/bin/openstack-cloud-controller-manager
 ` + "```" + `
