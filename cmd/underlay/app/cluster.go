@@ -3,9 +3,9 @@ package app
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/netip"
-	"os"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -27,8 +27,6 @@ type clusterOptions struct {
 	routes, routesOff              bool
 	// patience is how long status and plan wait for an answer; 0 means the default.
 	patience time.Duration
-	// flagsOnly: nothing is taken from the controller manager or the environment in place of a flag.
-	flagsOnly bool
 	// cmd tells which flags were given, and has the streams. It may be nil.
 	cmd *cobra.Command
 	// connect opens the cluster. If it is nil, the kubeconfig is used.
@@ -67,11 +65,10 @@ func (o *clusterOptions) target() connect.Options {
 	target := connect.Options{
 		Kubeconfig: o.kubeconfig, Context: o.context, Namespace: o.namespace,
 		CloudConfig: o.cloudConfig, OSCloud: o.osCloud, Manager: o.manager,
-		ClusterCIDRs: o.ranges, FlagsOnly: o.flagsOnly, Dial: o.connect,
+		ClusterCIDRs: o.ranges, Dial: o.connect,
 	}
-	target.Stdin, target.Stderr = o.streams()
 	if o.cmd != nil {
-		target.Program = programOf(o.cmd)
+		target = withStreams(target, o.cmd)
 	}
 	if o.cmd == nil || o.cmd.Flags().Changed("cluster-name") {
 		target.ClusterName = o.clusterName
@@ -82,9 +79,17 @@ func (o *clusterOptions) target() connect.Options {
 	return target
 }
 
-// programOf returns "kubectl underlay" if the tool runs as a plugin, else "".
-func programOf(cmd *cobra.Command) string {
-	return cmd.Root().Annotations[cobra.CommandDisplayNameAnnotation]
+// withStreams returns a target with the streams of a command, and with the name by which the user calls the tool.
+func withStreams(target connect.Options, cmd *cobra.Command) connect.Options {
+	target.Stdin, target.Stderr = cmd.InOrStdin(), cmd.ErrOrStderr()
+	target.Program = cmd.Root().Annotations[cobra.CommandDisplayNameAnnotation]
+	return target
+}
+
+// streams returns the standard input and the standard error of the command.
+func (o *clusterOptions) streams() (io.Reader, io.Writer) {
+	target := o.target()
+	return target.Stdin, target.Remarks()
 }
 
 // open checks the flags, and finds the cluster and its cloud.
@@ -103,17 +108,36 @@ func (o *clusterOptions) readCluster(ctx context.Context) (*connect.Cluster, err
 	return o.target().Read(ctx)
 }
 
-// streams returns the standard input and the standard error of the command.
-func (o *clusterOptions) streams() (io.Reader, io.Writer) {
-	if o.cmd == nil {
-		return os.Stdin, io.Discard
-	}
-	return o.cmd.InOrStdin(), o.cmd.ErrOrStderr()
-}
-
 // withoutLogs disables log output, which does not belong into the output of a command.
 func withoutLogs(ctx context.Context) context.Context { return klog.NewContext(ctx, logr.Discard()) }
 
 func (o *clusterOptions) patienceFlag(cmd *cobra.Command) {
 	cmd.Flags().DurationVar(&o.patience, "timeout", 0, "Give up on a service that is silent for this long. Default: request-timeout of cloud.conf, at least 1m.")
+}
+
+// parseCIDRs reads --cluster-cidr, repeated or with commas.
+func parseCIDRs(texts []string) ([]netip.Prefix, error) {
+	var all []netip.Prefix
+	var problems []error
+	for _, text := range texts {
+		prefix, err := netip.ParsePrefix(text)
+		if err != nil {
+			problems = append(problems, fmt.Errorf("--cluster-cidr: %q is not a CIDR such as 10.244.0.0/16", text))
+			continue
+		}
+		if prefix.Bits() == 0 {
+			problems = append(problems, fmt.Errorf("--cluster-cidr: %s matches every address", text))
+			continue
+		}
+		all = append(all, prefix.Masked())
+	}
+	return all, errors.Join(problems...)
+}
+
+// checkFormat returns an error for an unknown value of --output.
+func checkFormat(output string) error {
+	if output != "text" && output != "json" {
+		return fmt.Errorf("unknown output format %q: use text or json", output)
+	}
+	return nil
 }

@@ -13,15 +13,6 @@ import (
 	"underlay/internal/tool/connect"
 )
 
-func TestPlan_FlagsOfController(t *testing.T) {
-	w := newLiving(t)
-	w.Serve()
-	w.DeployOld(w.ConfText())
-	if code, out := w.plan(func(o *clusterOptions) { o.cloudConfig, o.clusterName = "", "" }); code != 0 {
-		t.Errorf("got exit code %d and\n%s", code, out)
-	}
-}
-
 func TestMigrate_LifecycleOnly(t *testing.T) {
 	w := newLiving(t)
 	w.DeployOld(w.ConfText(), "--controllers=cloud-node-lifecycle")

@@ -159,7 +159,7 @@ func (o *migrateOptions) chosen(all []*migration.Workload) []*migration.Workload
 }
 
 // exitMigrate is the exit code if something would change or has to be corrected.
-const exitMigrate = exitChanges
+const exitMigrate = 2
 
 func (o *migrateOptions) run(ctx context.Context, out io.Writer) error {
 	if err := o.checkFlags(); err != nil {

@@ -17,6 +17,7 @@ import (
 	"underlay/internal/rights"
 	"underlay/internal/step"
 	"underlay/internal/tool/connect"
+	"underlay/internal/tool/plan"
 	"underlay/pkg/config"
 	"underlay/pkg/locate"
 	"underlay/pkg/migration"
@@ -334,7 +335,7 @@ func (o *migrateOptions) planCloudChanges(ctx context.Context, s *connect.Cluste
 		return f
 	}
 	as := clusterOptions{}
-	predicted, err := as.planChanges(ctx, &seen)
+	predicted, err := plan.Predict(ctx, &seen)
 	if err != nil {
 		return fail(err)
 	}

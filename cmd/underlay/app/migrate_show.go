@@ -10,6 +10,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/step"
+	"underlay/internal/tool/plan"
 	"underlay/internal/tool/report"
 	"underlay/pkg/config"
 	"underlay/pkg/migration"
@@ -42,20 +43,20 @@ type migrationService struct {
 	Error    string   `json:"error,omitempty"`
 }
 
-func (f *migrationForecast) fill(name string, predicted *plannedChanges, statuses []serviceStatus) {
-	f.ClusterName, f.RoutesOff, f.ServicesOff = name, predicted.noRoutes, predicted.noService
-	for _, s := range predicted.routes {
+func (f *migrationForecast) fill(name string, predicted *plan.Changes, statuses []serviceStatus) {
+	f.ClusterName, f.RoutesOff, f.ServicesOff = name, predicted.RoutesOff, predicted.ServicesOff
+	for _, s := range predicted.Routes {
 		f.Routes = append(f.Routes, s.String())
 	}
-	for _, problem := range predicted.unrouted {
+	for _, problem := range predicted.Unrouted {
 		f.Routes = append(f.Routes, "cannot be routed: "+problem.Err.Error())
 	}
-	f.RouteWarnings = predicted.routeWarnings
+	f.RouteWarnings = predicted.RouteWarnings
 	balancers := map[string]string{}
 	for _, s := range statuses {
 		balancers[s.Service] = s.Balancer
 	}
-	for _, p := range predicted.services {
+	for _, p := range predicted.Services {
 		one := migrationService{Service: p.Service.String(), Balancer: balancers[p.Service.String()], Steps: []string{}, Notices: p.Notices}
 		for _, s := range p.Steps {
 			one.Steps = append(one.Steps, s.String())

@@ -17,6 +17,7 @@ import (
 	"underlay/internal/step"
 	"underlay/internal/tool/connect"
 	"underlay/internal/tool/migrate"
+	"underlay/internal/tool/plan"
 	"underlay/internal/tool/report"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer"
@@ -26,17 +27,17 @@ import (
 )
 
 // findStops finds what works and would stop with Underlay's controller manager. One check that fails stops no other.
-func (f *migrationForecast) findStops(ctx context.Context, s *connect.Cluster, predicted *plannedChanges) {
+func (f *migrationForecast) findStops(ctx context.Context, s *connect.Cluster, predicted *plan.Changes) {
 	note := func(stops []string, err error) {
 		f.stops = append(f.stops, stops...)
 		if err != nil {
 			f.unchecked = append(f.unchecked, err.Error())
 		}
 	}
-	f.stops = migrate.ClosingNodes(predicted.unrouted, s.Nodes)
+	f.stops = migrate.ClosingNodes(predicted.Unrouted, s.Nodes)
 	note(migrate.AddressStops(ctx, s.Cloud, s.Nodes, instances.Options{Networking: s.Config.Networking, Region: s.Config.Global.Region}))
-	note(routeStops(ctx, s, predicted.routes))
-	note(serviceStops(ctx, s, predicted.services))
+	note(routeStops(ctx, s, predicted.Routes))
+	note(serviceStops(ctx, s, predicted.Services))
 }
 
 func routeStops(ctx context.Context, s *connect.Cluster, steps []step.Step) ([]string, error) {

@@ -23,9 +23,9 @@ const (
 	readTimeout = 30 * time.Second
 )
 
-// Cluster is the cluster at hand: the one that kubectl would use. The zero value is none. What the user may not list
+// clusterAtHand is the cluster at hand: the one that kubectl would use. The zero value is none. What the user may not list
 // is empty.
-type Cluster struct {
+type clusterAtHand struct {
 	UID string
 	// Nodes are the IDs of servers.
 	Nodes sets.Set[string]
@@ -37,9 +37,9 @@ type Cluster struct {
 	Stays bool
 }
 
-// Identify returns the ID of a cluster. It returns in time even if the kubeconfig's credential plugin, which client-go
+// identifyCluster returns the ID of a cluster. It returns in time even if the kubeconfig's credential plugin, which client-go
 // runs without a context, waits for a login.
-func Identify(ctx context.Context, client kubernetes.Interface) (string, error) {
+func identifyCluster(ctx context.Context, client kubernetes.Interface) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, firstAnswerTimeout)
 	defer cancel()
 	uid, failure := make(chan string, 1), make(chan error, 1)
@@ -61,13 +61,13 @@ func Identify(ctx context.Context, client kubernetes.Interface) (string, error) 
 	}
 }
 
-// ReadCluster reads what the cluster with that ID uses.
-func ReadCluster(ctx context.Context, client kubernetes.Interface, uid string) Cluster {
+// readClusterAtHand reads what the cluster with that ID uses.
+func readClusterAtHand(ctx context.Context, client kubernetes.Interface, uid string) clusterAtHand {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	c, core := Cluster{UID: uid, Volumes: map[string]*v1.PersistentVolume{}}, client.CoreV1()
+	c, core := clusterAtHand{UID: uid, Volumes: map[string]*v1.PersistentVolume{}}, client.CoreV1()
 	if nodes, err := core.Nodes().List(ctx, metav1.ListOptions{}); err == nil {
-		c.Nodes = ServersOf(lists.Pointers(nodes.Items))
+		c.Nodes = serversOf(lists.Pointers(nodes.Items))
 	}
 	if services, err := core.Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{}); err == nil {
 		c.Services = lists.Filter(lists.Pointers(services.Items), func(s *v1.Service) bool { return s.Spec.Type == v1.ServiceTypeLoadBalancer })
@@ -80,8 +80,8 @@ func ReadCluster(ctx context.Context, client kubernetes.Interface, uid string) C
 	return c
 }
 
-// ServersOf returns the IDs that the servers of the nodes may have.
-func ServersOf(nodes []*v1.Node) sets.Set[string] {
+// serversOf returns the IDs that the servers of the nodes may have.
+func serversOf(nodes []*v1.Node) sets.Set[string] {
 	servers := sets.New[string]()
 	for _, node := range nodes {
 		id := nodeidentity.Of(node)
@@ -91,7 +91,7 @@ func ServersOf(nodes []*v1.Node) sets.Set[string] {
 }
 
 // Witness returns what the cluster tells of who owns what.
-func (c Cluster) Witness() leftovers.Witness {
+func (c clusterAtHand) Witness() leftovers.Witness {
 	if c.Stays {
 		return leftovers.Witness{OtherNodes: c.Nodes, OtherServices: c.Services}
 	}

@@ -1,4 +1,4 @@
-package cleanup_test
+package cleanup
 
 import (
 	"testing"
@@ -10,7 +10,6 @@ import (
 
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
-	"underlay/internal/tool/cleanup"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -21,7 +20,7 @@ func TestIdentify_NeverHangs(t *testing.T) {
 			time.Sleep(time.Hour) // a login that ignores the context
 			return false, nil, nil
 		})
-		if _, err := cleanup.Identify(t.Context(), api); err == nil || time.Since(began) > 5*time.Second {
+		if _, err := identifyCluster(t.Context(), api); err == nil || time.Since(began) > 5*time.Second {
 			t.Errorf("got %v after %s", err, time.Since(began))
 		}
 		time.Sleep(time.Hour)
@@ -30,7 +29,7 @@ func TestIdentify_NeverHangs(t *testing.T) {
 
 func TestReadCluster_Witness(t *testing.T) {
 	server := cloudtest.New(simulator.Options{}, "10.0.0.0/24").Boot("node")
-	c := cleanup.ReadCluster(t.Context(), kubetest.NewAPI(kubetest.Node(server)), "uid")
+	c := readClusterAtHand(t.Context(), kubetest.NewAPI(kubetest.Node(server)), "uid")
 	for _, c.Stays = range []bool{false, true} {
 		if w := c.Witness(); w.Nodes.Has(server.ID) == c.Stays || w.OtherNodes.Has(server.ID) != c.Stays {
 			t.Errorf("stays %v: got %+v", c.Stays, w)

@@ -18,15 +18,15 @@ import (
 // metadataFrom in the metadata of a volume that was handed over is the --cluster that it had before.
 const metadataFrom = block.DriverName + "/handed-over-from"
 
-// Data are all volumes, snapshots and backups of a project, each oldest first.
-type Data struct {
+// projectData are all volumes, snapshots and backups of a project, each oldest first.
+type projectData struct {
 	Volumes   []block.Volume
 	Snapshots []block.Snapshot
 	Backups   []block.Backup
 }
 
-// VolumeCluster has the volumes with one value of the CSI driver's --cluster.
-type VolumeCluster struct {
+// volumeCluster has the volumes with one value of the CSI driver's --cluster.
+type volumeCluster struct {
 	Name    string
 	Volumes []block.Volume
 	// Created is that of the oldest volume. Servers are the living servers to which volumes are attached.
@@ -35,8 +35,8 @@ type VolumeCluster struct {
 }
 
 // Clusters groups the volumes of the CSI driver, sorted by name. servers are the living ones, by ID.
-func (d Data) Clusters(servers map[string]string) []VolumeCluster {
-	var all []VolumeCluster
+func (d projectData) Clusters(servers map[string]string) []volumeCluster {
+	var all []volumeCluster
 	nameOf := func(v block.Volume) string { return v.Metadata[block.MetadataCluster] }
 	for _, name := range lists.Unique(lists.Map(d.Volumes, nameOf)) {
 		if name == "" {
@@ -45,64 +45,64 @@ func (d Data) Clusters(servers map[string]string) []VolumeCluster {
 		volumes := lists.Filter(d.Volumes, func(v block.Volume) bool { return nameOf(v) == name })
 		attached := sets.New[string]()
 		for _, v := range volumes {
-			attached.Insert(AttachedTo(v)...)
+			attached.Insert(attachedTo(v)...)
 		}
-		all = append(all, VolumeCluster{name, volumes, volumes[0].CreatedAt, attached.Intersection(sets.KeySet(servers))})
+		all = append(all, volumeCluster{name, volumes, volumes[0].CreatedAt, attached.Intersection(sets.KeySet(servers))})
 	}
 	return all
 }
 
-// AttachedTo returns the IDs of the servers that Cinder shows for a volume, deleted ones too.
-func AttachedTo(v block.Volume) []string {
+// attachedTo returns the IDs of the servers that Cinder shows for a volume, deleted ones too.
+func attachedTo(v block.Volume) []string {
 	return lists.Map(v.Attachments, func(a block.Attachment) string { return a.ServerID })
 }
 
-// Copy is a snapshot or a backup.
-type Copy struct {
+// volumeCopy is a snapshot or a backup.
+type volumeCopy struct {
 	// Kind is "snapshot" or "backup". Cluster is the CSI driver's --cluster.
 	Kind, ID, Name, Cluster string
 }
 
-func (c Copy) String() string { return c.Kind + " " + cmp.Or(c.Name, c.ID) }
+func (c volumeCopy) String() string { return c.Kind + " " + cmp.Or(c.Name, c.ID) }
 
-// Family is a volume with the cluster's copies of it. It goes or stays as one.
-type Family struct {
+// volumeFamily is a volume with the cluster's copies of it. It goes or stays as one.
+type volumeFamily struct {
 	// Volume is nil if it no longer exists or is not the cluster's.
 	Volume    *block.Volume
-	Snapshots []Copy
+	Snapshots []volumeCopy
 	// Backups are newest first: an incremental backup needs the earlier ones.
-	Backups []Copy
+	Backups []volumeCopy
 	// Kept is why the family stays even with --delete-volumes, or "".
 	Kept string
 	// Warnings are reasons to think again before it is deleted.
 	Warnings []string
 }
 
-// Selection selects the data of one cluster.
-type Selection struct {
+// dataSelection selects the data of one cluster.
+type dataSelection struct {
 	// Names are values of the CSI driver's --cluster. UID is the cluster's ID, which a volume has after a handover.
 	Names []string
 	UID   string
 	// Servers are the names of the living servers, by ID.
 	Servers map[string]string
 	Owners  leftovers.Owners
-	AtHand  Cluster
+	AtHand  clusterAtHand
 }
 
 // Has reports whether the metadata are those of the cluster.
-func (s Selection) Has(metadata map[string]string) bool {
+func (s dataSelection) Has(metadata map[string]string) bool {
 	cluster := metadata[block.MetadataCluster]
 	arrived := s.UID != "" && cluster == s.UID && metadata[block.MetadataHolder] != ""
 	return arrived || slices.Contains(s.Names, cluster)
 }
 
 // Families returns the data of the cluster. It is pure.
-func (s Selection) Families(d Data) []*Family {
+func (s dataSelection) Families(d projectData) []*volumeFamily {
 	var ids []string
-	byVolume := map[string]*Family{}
-	family := func(id string) *Family {
+	byVolume := map[string]*volumeFamily{}
+	family := func(id string) *volumeFamily {
 		if byVolume[id] == nil {
-			byVolume[id] = &Family{}
+			byVolume[id] = &volumeFamily{}
 			ids = append(ids, id)
 		}
 		return byVolume[id]
@@ -117,13 +117,13 @@ func (s Selection) Families(d Data) []*Family {
 	for _, snapshot := range d.Snapshots {
 		if s.Has(snapshot.Metadata) {
 			f := family(snapshot.VolumeID)
-			f.Snapshots = append(f.Snapshots, Copy{"snapshot", snapshot.ID, snapshot.Name, snapshot.Metadata[block.MetadataCluster]})
+			f.Snapshots = append(f.Snapshots, volumeCopy{"snapshot", snapshot.ID, snapshot.Name, snapshot.Metadata[block.MetadataCluster]})
 		}
 	}
 	for _, backup := range slices.Backward(d.Backups) {
 		if s.Has(backup.Metadata) {
 			f := family(backup.VolumeID)
-			f.Backups = append(f.Backups, Copy{"backup", backup.ID, backup.Name, backup.Metadata[block.MetadataCluster]})
+			f.Backups = append(f.Backups, volumeCopy{"backup", backup.ID, backup.Name, backup.Metadata[block.MetadataCluster]})
 		}
 	}
 	shared := s.sharedNames(d)
@@ -147,11 +147,11 @@ func (s Selection) Families(d Data) []*Family {
 var claimedStatuses = []block.Status{block.StatusReserved, block.StatusAttaching, block.StatusAwaitingTransfer, block.StatusMaintenance}
 
 // Obstacle returns why a volume of the cluster may not be deleted, or "". snapshots may be those of all volumes.
-func (s Selection) Obstacle(v block.Volume, snapshots []block.Snapshot) string {
+func (s dataSelection) Obstacle(v block.Volume, snapshots []block.Snapshot) string {
 	if pv := s.AtHand.Volumes[v.ID]; pv != nil && s.AtHand.Stays {
 		return "the kubeconfig's cluster has it as PersistentVolume " + pv.Name
 	}
-	for _, server := range AttachedTo(v) {
+	for _, server := range attachedTo(v) {
 		if name := s.Servers[server]; name != "" {
 			return fmt.Sprintf("it is attached to server %s (%s)", name, server)
 		}
@@ -172,7 +172,7 @@ func (s Selection) Obstacle(v block.Volume, snapshots []block.Snapshot) string {
 
 // sharedNames returns why the data with a name stay, for each name that another cluster uses. Nothing tells whose a
 // detached volume of that name is.
-func (s Selection) sharedNames(d Data) map[string]string {
+func (s dataSelection) sharedNames(d projectData) map[string]string {
 	shared := map[string]string{}
 	for _, c := range d.Clusters(s.Servers) {
 		if user := s.OtherUser(c); user != "" && c.Name != s.UID {
@@ -183,7 +183,7 @@ func (s Selection) sharedNames(d Data) map[string]string {
 }
 
 // OtherUser names who uses one of the volumes and is not the selected cluster, or returns "".
-func (s Selection) OtherUser(c VolumeCluster) string {
+func (s dataSelection) OtherUser(c volumeCluster) string {
 	if server := lists.First(sets.List(c.Servers), s.Owners.Foreign); server != nil {
 		return "another cluster's server " + s.Servers[*server]
 	}
@@ -193,7 +193,7 @@ func (s Selection) OtherUser(c VolumeCluster) string {
 	return ""
 }
 
-func (s Selection) warnings(v block.Volume, d Data) []string {
+func (s dataSelection) warnings(v block.Volume, d projectData) []string {
 	var all []string
 	if pv := s.AtHand.Volumes[v.ID]; pv != nil && pv.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimRetain {
 		all = append(all, "Warning: its PersistentVolume "+pv.Name+" has the policy Retain")

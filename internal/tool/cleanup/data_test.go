@@ -1,4 +1,4 @@
-package cleanup_test
+package cleanup
 
 import (
 	"fmt"
@@ -8,19 +8,18 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"underlay/internal/tool/cleanup"
 	"underlay/pkg/volumes/block"
 )
 
 func TestFamilies_StayAsOne(t *testing.T) {
 	type world struct {
-		cleanup.Data
-		cleanup.Selection
+		projectData
+		dataSelection
 	}
 	of := func(cluster string) map[string]string { return map[string]string{block.MetadataCluster: cluster} }
 	attached := []block.Attachment{{ServerID: "server"}}
-	atHand := func(id string) cleanup.Cluster {
-		return cleanup.Cluster{Stays: true, Volumes: map[string]*v1.PersistentVolume{id: {}}}
+	atHand := func(id string) clusterAtHand {
+		return clusterAtHand{Stays: true, Volumes: map[string]*v1.PersistentVolume{id: {}}}
 	}
 	for want, change := range map[string]func(*world){
 		"":                     func(w *world) { w.Volumes[1].Attachments = attached },
@@ -37,14 +36,14 @@ func TestFamilies_StayAsOne(t *testing.T) {
 			w.Volumes[1].Attachments, w.Owners.Others = attached, sets.New("server")
 		},
 	} {
-		w := world{cleanup.Data{
+		w := world{projectData{
 			Volumes:   []block.Volume{{ID: "a", Metadata: of("prod")}, {ID: "b", Metadata: of("prod")}},
 			Snapshots: []block.Snapshot{{ID: "hourly", VolumeID: "a", Metadata: of("prod")}},
 			Backups:   []block.Backup{{ID: "old", VolumeID: "a", Metadata: of("prod")}, {ID: "new", VolumeID: "a", Metadata: of("prod")}},
-		}, cleanup.Selection{Names: []string{"prod"}, Servers: map[string]string{"server": "node"}}}
+		}, dataSelection{Names: []string{"prod"}, Servers: map[string]string{"server": "node"}}}
 		change(&w)
 		got := "no family has both backups"
-		for _, family := range w.Families(w.Data) {
+		for _, family := range w.Families(w.projectData) {
 			if fmt.Sprint(family.Backups) == "[backup new backup old]" {
 				got = family.Kept
 			}

@@ -30,10 +30,10 @@ const (
 	renewalsOfLife = 2
 )
 
-// RunningManager returns how the cluster's controller manager shows that it runs, or "" if it is stopped. An error means
+// runningManager returns how the cluster's controller manager shows that it runs, or "" if it is stopped. An error means
 // that neither is known. A killed controller manager leaves a fresh Lease, so a held Lease is watched until it is
 // renewed or runs out.
-func RunningManager(ctx context.Context, client kubernetes.Interface) (string, error) {
+func runningManager(ctx context.Context, client kubernetes.Interface) (string, error) {
 	var unread []error
 	for _, lease := range findLeases(ctx, client) {
 		renewed, err := isRenewed(ctx, client, lease)

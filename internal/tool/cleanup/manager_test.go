@@ -1,4 +1,4 @@
-package cleanup_test
+package cleanup
 
 import (
 	"errors"
@@ -14,7 +14,6 @@ import (
 	kubetesting "k8s.io/client-go/testing"
 
 	"underlay/internal/testing/kubetest"
-	"underlay/internal/tool/cleanup"
 )
 
 func TestRunningManager_Lease(t *testing.T) {
@@ -47,7 +46,7 @@ func TestRunningManager_Lease(t *testing.T) {
 						kubetest.Update(t, api.CoordinationV1().Leases("kube-system"), lease.Name, renew)
 					}
 				}()
-				sign, err := cleanup.RunningManager(t.Context(), api)
+				sign, err := runningManager(t.Context(), api)
 				if took := time.Since(began); err != nil || (sign != "") != c.want || took > c.within {
 					t.Errorf("got %q, %v after %s", sign, err, took)
 				}
@@ -62,7 +61,7 @@ func TestRunningManager_Workload(t *testing.T) {
 		manager := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "cloud", Name: "manager"}}
 		manager.Spec.Replicas, manager.Status.ReadyReplicas = &replicas, 1
 		manager.Spec.Template.Spec.Containers = []v1.Container{{Command: []string{"/bin/openstack-cloud-controller-manager", "--leader-elect=false"}}}
-		if got, err := cleanup.RunningManager(t.Context(), kubetest.NewAPI(manager)); got != want || err != nil {
+		if got, err := runningManager(t.Context(), kubetest.NewAPI(manager)); got != want || err != nil {
 			t.Errorf("%d replicas: got %q, %v", replicas, got, err)
 		}
 	}
@@ -71,7 +70,7 @@ func TestRunningManager_Workload(t *testing.T) {
 func TestRunningManager_Unreadable(t *testing.T) {
 	api := kubetest.NewAPI()
 	api.PrependReactor("*", "*", func(kubetesting.Action) (bool, runtime.Object, error) { return true, nil, errors.New("forbidden") })
-	if got, err := cleanup.RunningManager(t.Context(), api); got != "" || err == nil {
+	if got, err := runningManager(t.Context(), api); got != "" || err == nil {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -24,9 +24,9 @@ import (
 // parallelReads is how many pools are read at the same time.
 const parallelReads = 8
 
-// Survey adds the signs of life to a project: servers, members and creation times. It takes six lists, and a call for
+// survey adds the signs of life to a project: servers, members and creation times. It takes six lists, and a call for
 // each pool. The only error is that the servers are unknown; the rest is then still read.
-func Survey(ctx context.Context, client *openstack.Client, p leftovers.Project) (leftovers.Project, error) {
+func survey(ctx context.Context, client *openstack.Client, p leftovers.Project) (leftovers.Project, error) {
 	p.Created, _ = client.CreationTimes(ctx) // an age may be unknown
 	p.Pools = slices.Clone(p.Pools)
 	var writing sync.Mutex
@@ -77,19 +77,19 @@ func isDeleted(server instances.Server, err error) bool {
 	return errors.Is(err, cloud.ErrNotFound) || server.Status == "DELETED" || server.Status == "SOFT_DELETED"
 }
 
-// Age returns the time since a creation as kubectl shows it, or "?" for the zero time.
-func Age(created time.Time) string {
+// age returns the time since a creation as kubectl shows it, or "?" for the zero time.
+func age(created time.Time) string {
 	if created.IsZero() {
 		return "?"
 	}
 	return duration.ShortHumanDuration(max(time.Since(created), 0))
 }
 
-// Describe returns the sentences on a cluster's age and living servers.
-func Describe(p leftovers.Project, cluster leftovers.Selector, life leftovers.Life) string {
+// describeCluster returns the sentences on a cluster's age and living servers.
+func describeCluster(p leftovers.Project, cluster leftovers.Selector, life leftovers.Life) string {
 	text := "Cluster " + cmp.Or(cluster.UID, cluster.Name)
 	if !life.Created.IsZero() {
-		text += " is " + Age(life.Created) + " old and"
+		text += " is " + age(life.Created) + " old and"
 	}
 	switch {
 	case life.Servers().Len() > 0:

@@ -1,4 +1,4 @@
-package cleanup_test
+package cleanup
 
 import (
 	"testing"
@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"underlay/internal/testing/cloudtest"
-	"underlay/internal/tool/cleanup"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
@@ -29,8 +28,8 @@ func TestSurvey_AgeAndServers(t *testing.T) {
 				t.Fatal(err)
 			}
 			cloud.ResetCalls()
-			p, err = cleanup.Survey(t.Context(), client, p)
-			if got := cleanup.Describe(p, blue, leftovers.Lives(p)[blue]); got != "Cluster blue is 3d old and "+want || err != nil {
+			p, err = survey(t.Context(), client, p)
+			if got := describeCluster(p, blue, leftovers.Lives(p)[blue]); got != "Cluster blue is 3d old and "+want || err != nil {
 				t.Errorf("got %q (%v), want %q", got, err, want)
 			}
 			if calls := cloud.Calls(); len(calls) > 8 { // six lists, a pool, and Nova's versions

@@ -1,8 +1,7 @@
-package app
+package cleanup
 
 import (
 	"context"
-	"net/netip"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -19,18 +18,18 @@ import (
 
 // late lists what blue left, lets something happen while somebody reads the list,
 // and removes it then, within an hour.
-func (w *tenant) late(meanwhile func(), change ...func(*cleanupOptions)) *cleanupPlan {
+func (w *tenant) late(meanwhile func(), change ...func(*Options)) *removal {
 	w.T.Helper()
 	cfg, client := w.Client()
-	ctx, cancel := context.WithTimeout(withoutLogs(w.T.Context()), time.Hour)
+	ctx, cancel := context.WithTimeout(w.T.Context(), time.Hour)
 	defer cancel()
 	project, err := leftovers.ReadProject(ctx, client)
 	if err != nil {
 		w.T.Fatal(err)
 	}
-	o := &cleanupOptions{clusterID: blue.UID, ownerSelector: leftovers.Selector{UID: blue.UID}, timeout: time.Hour}
+	o := newJob(Options{ClusterID: blue.UID, Timeout: time.Hour})
 	for _, c := range change {
-		c(o)
+		c(&o.Options)
 	}
 	work, err := o.find(ctx, client, connect.Storage(cfg, client), project)
 	if err != nil {
@@ -82,7 +81,7 @@ func TestCleanup_StuckLoadBalancer(t *testing.T) {
 		w.Service(s, blue, "mail")
 		w.Die(s)
 		w.Cloud.SetLoadBalancerStatus(stuck.ID, "PENDING_UPDATE")
-		work := w.late(func() {}, func(o *cleanupOptions) { o.ranges = []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")} })
+		work := w.late(func() {}, func(o *Options) { o.CIDRs = podCIDRs })
 		if diff := cmp.Diff([]string{stuck.Name}, w.BalancerNames()); diff != "" {
 			t.Errorf("load balancers (-want +got):\n%s", diff)
 		}
@@ -108,7 +107,7 @@ func TestCleanup_LoadBalancerNowInUse(t *testing.T) {
 			if now := w.Cloud.LoadBalancer(b.ID); !slices.Contains(now.Tags, theirs) {
 				t.Errorf("got %q with tags %v, want that of the other cluster among them", now.ID, now.Tags)
 			}
-			if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != exitRemaining {
+			if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != exitRemaining {
 				t.Errorf("at the next run: got exit code %d and\n%s", code, out)
 			}
 			if now := w.Cloud.LoadBalancer(b.ID); !slices.Contains(now.Tags, theirs) || len(now.Listeners) != 0 {
@@ -123,7 +122,7 @@ func TestCleanup_ListenersUnreadable(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	w.Service(w.AddStack("blue", "192.168.11.0/24", "10.244", 0), blue, "web")
 	w.Cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/listeners", Status: 501})
-	if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != 1 || len(w.BalancerNames()) != 1 {
+	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != 1 || len(w.BalancerNames()) != 1 {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
 }

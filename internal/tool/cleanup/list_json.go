@@ -1,8 +1,10 @@
-package app
+package cleanup
 
 import (
+	"io"
 	"time"
 
+	"underlay/internal/tool/report"
 	"underlay/pkg/loadbalancer/leftovers"
 )
 
@@ -45,4 +47,21 @@ func newClustersDocument(clusters []leftovers.Cluster, volumes []volumeCount, un
 		document.LeftOut = listFailure(unread)
 	}
 	return document
+}
+
+// WriteJSON writes the list for programs.
+func (l *ClusterList) WriteJSON(out io.Writer) error {
+	var volumes []volumeCount
+	for _, v := range l.volumes {
+		volumes = append(volumes, volumeCount{v.Name, len(v.Volumes), v.Created, l.project.ServerNames(v.Servers)})
+	}
+	document := newClustersDocument(l.clusters, volumes, l.noVolumes)
+	document.AtHand = l.atHand
+	for i, c := range l.clusters {
+		entry, life := &document.Clusters[i], l.lives[c.Selector()]
+		entry.Created = life.Created
+		entry.Servers = l.project.ServerNames(life.Servers())
+		entry.ServersUnknown = l.serversUnknown(life)
+	}
+	return report.WriteJSON(out, document)
 }

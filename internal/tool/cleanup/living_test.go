@@ -1,7 +1,6 @@
-package app
+package cleanup
 
 import (
-	"bytes"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -18,7 +17,6 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/testing/tooltest"
-	"underlay/internal/tool/report"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -54,23 +52,6 @@ func (w *tenant) successor(old *tooltest.Stack, address string) *tooltest.Stack 
 	return &tooltest.Stack{Net: old.Net, Router: old.Router, Servers: []simulator.Server{server}}
 }
 
-// cleanupAtHand runs `cleanup --yes` while kubectl would use the cluster.
-func (w *living) cleanupAtHand(args ...string) (code int, out string) {
-	w.T.Helper()
-	o, cmd := &cleanupOptions{connect: w.options().connect}, NewCleanupCommand()
-	cmd.ResetFlags()
-	o.flags(cmd)
-	if err := cmd.ParseFlags(append(args, "--yes", "--cloud-config", w.Conf)); err != nil {
-		w.T.Fatal(err)
-	}
-	if err := o.check(); err != nil {
-		w.T.Fatal(err)
-	}
-	var text bytes.Buffer
-	err := o.run(withoutLogs(w.T.Context()), nil, &text)
-	return report.ExitCode(err), fmt.Sprint(&text, err)
-}
-
 // startManager gives the cluster a controller manager with a ready Pod.
 func (w *living) startManager() {
 	w.T.Helper()
@@ -93,14 +74,14 @@ func TestCleanup_ShowsAgeAndServers(t *testing.T) {
 	w.serviceWithMembers(old, blue, "web")
 	w.serviceWithMembers(w.AddStack("new", "192.168.12.0/24", "10.244", 3), green, "web")
 	w.Die(old)
-	for args, want := range map[string]string{
-		"":                          `(?s)AGE +SERVERS.*blue +\d+s +0 .*green +\d+s +3 .*new-0, new-1, new-2`,
-		"-o json":                   `(?s)"created": "2.*"servers": \[\].*"new-0"`,
-		"--cluster-id " + blue.UID:  `is \d+s old and has no living server`,
-		"--cluster-id " + green.UID: `is \d+s old and has 3 living servers: new-0`,
+	for want, options := range map[string]Options{
+		`(?s)AGE +SERVERS.*blue +\d+s +0 .*green +\d+s +3 .*new-0, new-1, new-2`: {},
+		`(?s)"created": "2.*"servers": \[\].*"new-0"`:                            {JSON: true},
+		`is \d+s old and has no living server`:                                   {ClusterID: blue.UID},
+		`is \d+s old and has 3 living servers: new-0`:                            {ClusterID: green.UID},
 	} {
-		if _, out := w.cleanup(strings.Fields(args)...); !regexp.MustCompile(want).MatchString(out) {
-			t.Errorf("%q: no %s in\n%s", args, want, out)
+		if _, out := w.cleanup(options); !regexp.MustCompile(want).MatchString(out) {
+			t.Errorf("no %s in\n%s", want, out)
 		}
 	}
 }
@@ -121,25 +102,28 @@ func TestCleanup_RefusesManagerOfKubeconfig(t *testing.T) {
 	}))
 	defer api.Close()
 	w.useKubeconfigOf(api)
-	if _, out := w.cleanup(); !strings.Contains(out, "context prod") {
+	if _, out := w.cleanup(Options{}); !strings.Contains(out, "context prod") {
 		t.Errorf("the list does not mark the cluster:\n%s", out)
 	}
-	if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != exitRemaining || len(w.BalancerNames()) != 1 {
+	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != exitRemaining || len(w.BalancerNames()) != 1 {
 		t.Errorf("running: got exit code %d and\n%s", code, out)
 	}
 	api.Close()
-	if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != 0 || len(w.BalancerNames()) != 0 {
+	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != 0 || len(w.BalancerNames()) != 0 {
 		t.Errorf("unreachable: got exit code %d and\n%s", code, out)
 	}
 }
 
 func TestCleanup_RunningClusterAtHand(t *testing.T) {
-	for args, c := range map[string]struct{ code, balancers int }{
-		"--cluster-id " + blue.UID:            {exitRemaining, 3},
-		"--force --cluster-id " + blue.UID:    {0, 2},
-		"--cluster-id " + green.UID:           {0, 2},
-		"--cluster-name kubernetes --by-name": {exitRemaining, 3},
-		"--cluster-cidr 10.244.0.0/16":        {exitRemaining, 3},
+	for name, c := range map[string]struct {
+		options         Options
+		code, balancers int
+	}{
+		"its ID":         {Options{ClusterID: blue.UID}, exitRemaining, 3},
+		"its ID, forced": {Options{ClusterID: blue.UID, Force: true}, 0, 2},
+		"another ID":     {Options{ClusterID: green.UID}, 0, 2},
+		"a name":         {Options{ClusterName: "kubernetes", ByName: true}, exitRemaining, 3},
+		"a CIDR":         {Options{CIDRs: podCIDRs}, exitRemaining, 3},
 	} {
 		w := newLiving(t)
 		w.ConfigureRouter(w.Stack)
@@ -147,9 +131,9 @@ func TestCleanup_RunningClusterAtHand(t *testing.T) {
 		w.Service(w.Stack, unmarked, "web")
 		w.Service(&tooltest.Stack{Net: w.Stack.Net}, green, "web")
 		w.startManager()
-		code, out := w.cleanupAtHand(strings.Fields(args)...)
+		code, out := w.cleanupAtHand(c.options)
 		if code != c.code || len(w.BalancerNames()) != c.balancers || len(w.Cloud.Router(w.Stack.Router).Routes) != 2 {
-			t.Errorf("%s: got exit code %d and\n%s", args, code, out)
+			t.Errorf("%s: got exit code %d and\n%s", name, code, out)
 		}
 	}
 }
@@ -170,14 +154,14 @@ func TestCleanup_BeforeServersAreDeleted(t *testing.T) {
 		workers := &tooltest.Stack{Net: w.Stack.Net, Servers: w.Stack.Servers[1:]}
 		b := w.project().serviceWithMembers(workers, c.cluster, "web")
 		w.project().shareWithMembers(b.ID, "kube_service_"+c.cluster.Name+"_shop_guest", 81, workers)
-		run, args := w.project().cleanup, []string{"--cluster-id", blue.UID}
+		run, options := w.project().cleanup, Options{ClusterID: c.cluster.UID, CIDRs: podCIDRs, Yes: true}
 		if c.atHand {
 			run = w.cleanupAtHand
 		}
 		if c.cluster.UID == "" {
-			args = []string{"--cluster-name", c.cluster.Name, "--by-name"}
+			options.ClusterName, options.ByName = c.cluster.Name, true
 		}
-		code, out := run(append(args, "--cluster-cidr", "10.244.0.0/16", "--yes")...)
+		code, out := run(options)
 		left := len(w.BalancerNames()) + len(w.GroupNames()) + len(w.Cloud.FloatingIPs()) + len(w.Cloud.Router(w.Stack.Router).Routes)
 		if code != 0 || left > 0 {
 			t.Errorf("%s: got exit code %d and\n%s", name, code, out)
@@ -193,12 +177,12 @@ func TestCleanup_SparesSuccessorsRoutes(t *testing.T) {
 		w.serviceWithMembers(old, blue, "web")
 		w.Die(old)
 		next := w.successor(old, "192.168.11.99")
-		args := []string{"--cluster-id", blue.UID, "--cluster-cidr", "10.244.0.0/16", "--yes"}
+		options := Options{ClusterID: blue.UID, CIDRs: podCIDRs, Yes: true}
 		if hasService {
 			w.serviceWithMembers(next, green, "web")
-			args = append(args, "--router", old.Router)
+			options.Router = old.Router
 		}
-		_, out := w.cleanup(args...)
+		_, out := w.cleanup(options)
 		routes, pairs := w.Cloud.Router(old.Router).Routes, w.Cloud.Port(next.Servers[0].PortIDs[0]).AllowedAddressPairs
 		if len(routes) != 1 || len(pairs) != 1 || !strings.Contains(out, "next-0") {
 			t.Errorf("got routes %v, pairs %v and\n%s", routes, pairs, out)
@@ -236,12 +220,12 @@ func TestCleanup_ByNameSparesNeighbour(t *testing.T) {
 		w.project().shareWithMembers(mine.ID, "kube_service_kubernetes_shop_a", 81, w.Stack)
 		w.project().shareWithMembers(mine.ID, "kube_service_kubernetes_shop_b", 82, neighbour)
 		run := func() (int, string) {
-			return w.removeOrphans(func(o *cleanupOptions) { o.clusterName, o.byName = unmarked.Name, true })
+			return w.removeOrphans(func(o *Options) { o.ClusterName, o.ByName = unmarked.Name, true })
 		}
 		if !orphans {
 			w.Die(w.Stack)
 			run = func() (int, string) {
-				return w.project().cleanup("--cluster-name", unmarked.Name, "--by-name", "--yes")
+				return w.project().cleanup(Options{ClusterName: unmarked.Name, ByName: true, Yes: true})
 			}
 		}
 		for range 2 {
@@ -264,7 +248,7 @@ func TestCleanup_ByNameRefusesTwins(t *testing.T) {
 	w.serviceWithMembers(old, cluster, "web")
 	w.Die(old)
 	w.serviceWithMembers(w.AddStack("blue", "192.168.12.0/24", "10.244", 1), cluster, "web")
-	if code, out := w.cleanup("--cluster-name", "blue", "--by-name", "--yes"); code != exitRemaining || len(w.BalancerNames()) != 2 {
+	if code, out := w.cleanup(Options{ClusterName: "blue", ByName: true, Yes: true}); code != exitRemaining || len(w.BalancerNames()) != 2 {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
 }
@@ -275,27 +259,8 @@ func TestCleanup_MembersUnreadable(t *testing.T) {
 	w.serviceWithMembers(s, blue, "web")
 	theirs := w.serviceWithMembers(s, unmarked, "web")
 	w.Cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/pools/*/members", Kind: simulator.FailBefore, Status: http.StatusForbidden})
-	_, out := w.cleanup("--cluster-id", blue.UID, "--cluster-name", unmarked.Name, "--by-name", "--yes")
+	_, out := w.cleanup(Options{ClusterID: blue.UID, ClusterName: unmarked.Name, ByName: true, Yes: true})
 	if !slices.Equal(w.BalancerNames(), []string{theirs.Name}) || len(w.GroupNames()) != 1 {
 		t.Errorf("got %v and\n%s", w.BalancerNames(), out)
-	}
-}
-
-func TestStatus_OrphanCommandRuns(t *testing.T) {
-	w, _ := withOrphans(t)
-	w.DeployOld(w.ConfText())
-	status := w.options()
-	status.cloudConfig, status.kubeconfig, status.context = "", "", "prod"
-	var out bytes.Buffer
-	if err := status.status(withoutLogs(t.Context()), &out); err != nil {
-		t.Fatal(err)
-	}
-	args := strings.Fields(regexp.MustCompile(`underlay cleanup (.*)`).FindStringSubmatch(out.String())[1])
-	if !slices.Contains(args, "prod") {
-		t.Errorf("the command lacks the context: %v", args)
-	}
-	w.Conf = ""
-	if code, out := w.cleanupAtHand(args...); code != 0 || len(w.BalancerNames()) != 2 {
-		t.Errorf("got exit code %d and\n%s", code, out)
 	}
 }

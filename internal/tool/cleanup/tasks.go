@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"context"
@@ -45,9 +45,9 @@ type retained struct {
 	Exit      int
 }
 
-// cleanupPlan has all tasks. The chains of a phase are independent. A phase starts after the
+// removal has all tasks. The chains of a phase are independent. A phase starts after the
 // previous one, also if that failed.
-type cleanupPlan struct {
+type removal struct {
 	phases   [][]chain
 	retained []retained
 	// stepTimeout bounds one step.
@@ -60,7 +60,7 @@ type cleanupPlan struct {
 	life []string
 }
 
-func (w *cleanupPlan) all() []*task {
+func (w *removal) all() []*task {
 	var all []*task
 	for _, phase := range w.phases {
 		for _, c := range phase {
@@ -75,7 +75,7 @@ func (w *cleanupPlan) all() []*task {
 const parallelChains = 8
 
 // run executes the plan and reports each task when it ends, one at a time.
-func (w *cleanupPlan) run(ctx context.Context, report func(*task)) {
+func (w *removal) run(ctx context.Context, ended func(*task)) {
 	var reporting sync.Mutex
 	for _, phase := range w.phases {
 		var running sync.WaitGroup
@@ -87,7 +87,7 @@ func (w *cleanupPlan) run(ctx context.Context, report func(*task)) {
 				c.run(ctx, w.stepTimeout, func(one *task) {
 					reporting.Lock()
 					defer reporting.Unlock()
-					report(one)
+					ended(one)
 				})
 			})
 		}
@@ -95,7 +95,7 @@ func (w *cleanupPlan) run(ctx context.Context, report func(*task)) {
 	}
 }
 
-func (c chain) run(ctx context.Context, patience time.Duration, report func(*task)) {
+func (c chain) run(ctx context.Context, patience time.Duration, ended func(*task)) {
 	broken := false
 	for _, one := range c {
 		if broken {
@@ -105,7 +105,7 @@ func (c chain) run(ctx context.Context, patience time.Duration, report func(*tas
 		} else {
 			one.state = done
 		}
-		report(one)
+		ended(one)
 	}
 }
 
@@ -116,7 +116,7 @@ func (c *task) within(ctx context.Context, patience time.Duration) error {
 }
 
 // count returns the number of tasks in a state.
-func (w *cleanupPlan) count(s state) int {
+func (w *removal) count(s state) int {
 	n := 0
 	for _, c := range w.all() {
 		if c.state == s {
@@ -127,15 +127,15 @@ func (w *cleanupPlan) count(s state) int {
 }
 
 // exitError returns the exit code as an error.
-func (w *cleanupPlan) exitError() error {
+func (w *removal) exitError() error {
 	rest := w.retainedExitCode()
 	switch {
 	case w.count(failed) > 0:
-		return &ExitError{Code: exitFailed}
+		return &report.ExitError{Code: exitFailed}
 	case len(w.all()) > w.count(done):
-		return &ExitError{Code: exitRemaining}
+		return &report.ExitError{Code: exitRemaining}
 	case rest != 0:
-		return &ExitError{Code: rest}
+		return &report.ExitError{Code: rest}
 	default:
 		return nil
 	}
@@ -143,7 +143,7 @@ func (w *cleanupPlan) exitError() error {
 
 // retainedExitCode is the exit code if all tasks succeeded: a script must not overlook data that
 // costs money.
-func (w *cleanupPlan) retainedExitCode() int {
+func (w *removal) retainedExitCode() int {
 	code := 0
 	for _, k := range w.retained {
 		if k.Exit != 0 && code != exitFailed {
@@ -153,7 +153,7 @@ func (w *cleanupPlan) retainedExitCode() int {
 	return code
 }
 
-func (w *cleanupPlan) summary() string {
+func (w *removal) summary() string {
 	text := fmt.Sprintf("%s done", step.Count(w.count(done), "step"))
 	if n := w.count(failed); n > 0 {
 		text += fmt.Sprintf(", %d failed, %d skipped as a result. Run it again when the cause is fixed", n, w.count(skipped))
@@ -165,7 +165,7 @@ func (w *cleanupPlan) summary() string {
 }
 
 // list prints the plan.
-func (w *cleanupPlan) list(out io.Writer, p *report.Page) {
+func (w *removal) list(out io.Writer, p *report.Page) {
 	all := w.all()
 	switch {
 	case len(all) > 0:
@@ -215,7 +215,7 @@ func (c *task) outcome(p *report.Page) report.Styled {
 }
 
 // writeJSON writes the plan as JSON. Its keys are stable.
-func (w *cleanupPlan) writeJSON(out io.Writer) error {
+func (w *removal) writeJSON(out io.Writer) error {
 	type entry struct {
 		Number  int      `json:"number"`
 		Step    string   `json:"step"`

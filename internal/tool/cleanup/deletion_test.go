@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"fmt"
@@ -17,15 +17,15 @@ import (
 
 // purge deletes the storage of the CSI driver's cluster prod, while something
 // happens to it.
-func (w *tenant) purge(meanwhile func()) *cleanupPlan {
+func (w *tenant) purge(meanwhile func()) *removal {
 	w.T.Helper()
 	var happening sync.WaitGroup
 	defer happening.Wait()
-	return w.late(func() { happening.Go(meanwhile) }, func(o *cleanupOptions) { o.volumeCluster, o.deleteVolumes = "prod", true })
+	return w.late(func() { happening.Go(meanwhile) }, func(o *Options) { o.VolumeCluster, o.DeleteVolumes = "prod", true })
 }
 
 // failures are what went wrong.
-func (w *cleanupPlan) failures() string {
+func (w *removal) failures() string {
 	var texts []string
 	for _, c := range w.all() {
 		if c.err != nil {

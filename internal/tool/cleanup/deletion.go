@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"context"
@@ -13,7 +13,6 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/poll"
-	"underlay/internal/tool/cleanup"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/controller"
@@ -22,11 +21,11 @@ import (
 // dataDeleter deletes volumes, snapshots and backups through the CSI driver.
 type dataDeleter struct {
 	store     *storage.Client
-	selection cleanup.Selection
+	selection dataSelection
 	drivers   map[string]*controller.Service // by cluster
 }
 
-func newDataDeleter(store *storage.Client, selection cleanup.Selection) (*dataDeleter, error) {
+func newDataDeleter(store *storage.Client, selection dataSelection) (*dataDeleter, error) {
 	d := &dataDeleter{store: store, selection: selection, drivers: map[string]*controller.Service{}}
 	for _, name := range append([]string{selection.UID}, selection.Names...) {
 		driver, err := controller.New(map[string]controller.Cloud{"": store}, "", name, controller.LogOnly{}, controller.Options{})
@@ -40,7 +39,7 @@ func newDataDeleter(store *storage.Client, selection cleanup.Selection) (*dataDe
 
 // chain returns the tasks that delete a family. Cinder wants the snapshots gone first. The backups go last, so that
 // they stay if the volume does.
-func (d *dataDeleter) chain(f *cleanup.Family) chain {
+func (d *dataDeleter) chain(f *volumeFamily) chain {
 	var c chain
 	for _, snapshot := range f.Snapshots {
 		c = append(c, d.deleteCopy(snapshot))
@@ -71,7 +70,7 @@ func (d *dataDeleter) checkStillFree(ctx context.Context, listed block.Volume) e
 		return cloud.IgnoreNotFound(err)
 	case !d.selection.Has(now.Metadata):
 		return errors.New("the volume was handed over or marked as another cluster's meanwhile")
-	case !sets.New(cleanup.AttachedTo(listed)...).HasAll(cleanup.AttachedTo(now)...):
+	case !sets.New(attachedTo(listed)...).HasAll(attachedTo(now)...):
 		return errors.New("the volume was attached meanwhile")
 	}
 	snapshots, err := readSnapshots(ctx, d.store, listed.ID)
@@ -91,7 +90,7 @@ func (d *dataDeleter) deleteVolume(v block.Volume, warnings []string) *task {
 	})}
 }
 
-func (d *dataDeleter) deleteCopy(c cleanup.Copy) *task {
+func (d *dataDeleter) deleteCopy(c volumeCopy) *task {
 	return &task{text: "delete " + c.String(), do: retryUnfinished(func(ctx context.Context) error {
 		_, err := d.drivers[c.Cluster].DeleteSnapshot(ctx, &csi.DeleteSnapshotRequest{SnapshotId: c.ID})
 		return err

@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/step"
-	"underlay/internal/tool/cleanup"
 	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/leftovers"
@@ -72,18 +72,18 @@ func (s *orphanSearch) deleteCertificate(o assign.Orphan) *task {
 }
 
 // findOrphans returns the plan of --orphans.
-func (o *cleanupOptions) findOrphans(ctx context.Context) (*cleanupPlan, error) {
-	state, err := o.cluster().readCluster(ctx)
+func (o *job) findOrphans(ctx context.Context) (*removal, error) {
+	state, err := o.runningCluster().Read(ctx)
 	if errors.Is(err, connect.ErrNoCluster) {
-		return nil, &ExitError{Code: exitRemaining, Err: fmt.Errorf("--orphans needs the running cluster: %w", err)}
+		return nil, &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("--orphans needs the running cluster: %w", err)}
 	}
 	if err != nil {
 		return nil, err
 	}
-	if o.clusterID != "" && o.clusterID != state.UID {
-		return nil, &ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster of the kubeconfig has the ID %s, not that of --cluster-id", state.UID)}
+	if o.ClusterID != "" && o.ClusterID != state.UID {
+		return nil, &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster of the kubeconfig has the ID %s, not that of --cluster-id", state.UID)}
 	}
-	search := &orphanSearch{state: state, clusterName: o.clusterName, byName: o.byName}
+	search := &orphanSearch{state: state, clusterName: o.ClusterName, byName: o.ByName}
 	if state.Setup.Manager != nil {
 		search.clusterName = state.Setup.ClusterName
 	}
@@ -93,17 +93,17 @@ func (o *cleanupOptions) findOrphans(ctx context.Context) (*cleanupPlan, error) 
 	if search.certificates, err = storedCertificates(ctx, state.Cloud); err != nil {
 		return nil, err
 	}
-	if search.project, err = cleanup.Survey(ctx, state.Cloud, search.project); err != nil {
+	if search.project, err = survey(ctx, state.Cloud, search.project); err != nil {
 		return nil, err
 	}
 	cluster := leftovers.Selector{UID: state.UID, Name: search.clusterName}
-	owners := leftovers.FindOwners(search.project, cluster, leftovers.Witness{Nodes: cleanup.ServersOf(state.Nodes)})
+	owners := leftovers.FindOwners(search.project, cluster, leftovers.Witness{Nodes: serversOf(state.Nodes)})
 	search.project.Spared = leftovers.Spare(search.project, owners)
 	orphans, found, err := search.find(ctx)
 	if err != nil {
 		return nil, err
 	}
-	work, remover := &cleanupPlan{stepTimeout: o.timeout / stepsPerTimeout, orphans: true}, leftovers.NewRemover(state.Cloud)
+	work, remover := &removal{stepTimeout: o.Timeout / stepsPerTimeout, orphans: true}, leftovers.NewRemover(state.Cloud)
 	remover.Allow = search.allowStep
 	o.addFound(remover, found, portOwners(search.project), work)
 	var certificates []chain

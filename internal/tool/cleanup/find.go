@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"cmp"
@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"underlay/internal/step"
-	"underlay/internal/tool/cleanup"
+	"underlay/internal/tool/report"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/loadbalancer/plan"
@@ -22,22 +22,22 @@ const stepsPerTimeout = 4
 
 // find returns the cleanup plan in order: security groups, load balancers with their addresses,
 // routes, volumes. It surveys the project, unless that is done.
-func (o *cleanupOptions) find(ctx context.Context, client *openstack.Client, store *storage.Client, project leftovers.Project) (_ *cleanupPlan, err error) {
+func (o *job) find(ctx context.Context, client *openstack.Client, store *storage.Client, project leftovers.Project) (_ *removal, err error) {
 	if project.Servers == nil {
-		if project, err = cleanup.Survey(ctx, client, project); err != nil {
+		if project, err = survey(ctx, client, project); err != nil {
 			return nil, err
 		}
 	}
-	owners := leftovers.FindOwners(project, o.ownerSelector, o.atHand.Witness())
+	owners := leftovers.FindOwners(project, o.selector(), o.atHand.Witness())
 	if owners.Twins {
-		return nil, &ExitError{Code: exitRemaining, Err: fmt.Errorf("two clusters seem to have the name %s\nIt selects %s.\n"+
+		return nil, &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("two clusters seem to have the name %s\nIt selects %s.\n"+
 			"Nothing was removed. Pass the living cluster with --context or KUBECONFIG,\nso that the two can be told apart",
-			o.clusterName, project.DescribeServers(owners.Own))}
+			o.ClusterName, project.DescribeServers(owners.Own))}
 	}
 	project.Spared = leftovers.Spare(project, owners)
-	work, remover := &cleanupPlan{stepTimeout: o.timeout / stepsPerTimeout}, leftovers.NewRemover(client)
-	if o.ownerSelector != (leftovers.Selector{}) {
-		found := leftovers.Find(project, o.ownerSelector)
+	work, remover := &removal{stepTimeout: o.Timeout / stepsPerTimeout}, leftovers.NewRemover(client)
+	if o.selector() != (leftovers.Selector{}) {
+		found := leftovers.Find(project, o.selector())
 		o.addFound(remover, found, portOwners(project), work)
 		if err := o.certificates(ctx, client, project, found, work); err != nil {
 			return nil, err
@@ -56,20 +56,20 @@ func (o *cleanupOptions) find(ctx context.Context, client *openstack.Client, sto
 }
 
 // describeLife returns the age and the living servers of what the ID and the name select.
-func (o *cleanupOptions) describeLife(project leftovers.Project, owners leftovers.Owners) []string {
-	lives, key := leftovers.Lives(project), o.ownerSelector.Key()
+func (o *job) describeLife(project leftovers.Project, owners leftovers.Owners) []string {
+	lives, key := leftovers.Lives(project), o.selector().Key()
 	life := lives[key]
 	life.Members = life.Members.Union(owners.Own)
-	sentences := []string{cleanup.Describe(project, key, life)}
-	byName := leftovers.Selector{Name: o.ownerSelector.Name}
+	sentences := []string{describeCluster(project, key, life)}
+	byName := leftovers.Selector{Name: o.selector().Name}
 	if named, found := lives[byName]; found && byName != key {
-		sentences = append(sentences, cleanup.Describe(project, byName, named))
+		sentences = append(sentences, describeCluster(project, byName, named))
 	}
 	return sentences
 }
 
 // addFound adds the jobs on load balancers and what belongs to them, and the objects that stay.
-func (o *cleanupOptions) addFound(remover *leftovers.Remover, found leftovers.Found, devices map[string]string, work *cleanupPlan) {
+func (o *job) addFound(remover *leftovers.Remover, found leftovers.Found, devices map[string]string, work *removal) {
 	for _, jobs := range found.Phases() {
 		var phase []chain
 		for _, job := range jobs {
@@ -81,7 +81,7 @@ func (o *cleanupOptions) addFound(remover *leftovers.Remover, found leftovers.Fo
 	}
 	for _, kept := range found.Kept {
 		thing := retained{What: kept.What, Why: kept.Why}
-		if kept.Left && (!o.keepAddresses || !strings.HasPrefix(kept.What, "floating IP ")) {
+		if kept.Left && (!o.KeepAddresses || !strings.HasPrefix(kept.What, "floating IP ")) {
 			thing.Exit = exitRemaining
 		}
 		work.retained = append(work.retained, thing)
@@ -90,17 +90,17 @@ func (o *cleanupOptions) addFound(remover *leftovers.Remover, found leftovers.Fo
 
 // noteUnknownID names the clusters that have objects, if --cluster-id is none of them and there is nothing to remove. A
 // wrong ID looks like that of a cluster that is cleaned up, so only one that resembles another is an error.
-func (o *cleanupOptions) noteUnknownID(clusters []leftovers.Cluster, work *cleanupPlan) {
-	if o.clusterID == "" || len(work.all()) > 0 || slices.ContainsFunc(clusters, func(c leftovers.Cluster) bool { return c.UID == o.clusterID }) {
+func (o *job) noteUnknownID(clusters []leftovers.Cluster, work *removal) {
+	if o.ClusterID == "" || len(work.all()) > 0 || slices.ContainsFunc(clusters, func(c leftovers.Cluster) bool { return c.UID == o.ClusterID }) {
 		return
 	}
 	for _, c := range clusters {
-		work.unknownID = o.clusterID
+		work.unknownID = o.ClusterID
 		other := retained{
 			What: fmt.Sprintf("cluster %s (%s)", cmp.Or(c.UID, "without an ID"), strings.Join(c.Names, ", ")),
 			Why:  fmt.Sprintf("it has %s, %s and %s", step.Count(c.Balancers, "load balancer"), step.Count(c.FloatingIPs, "floating IP"), step.Count(c.Groups, "security group")),
 		}
-		if config.Nearest(o.clusterID, []string{c.UID}) != "" {
+		if config.Nearest(o.ClusterID, []string{c.UID}) != "" {
 			other.Why, other.Exit = other.Why+"; did you mean this ID?", exitRemaining
 		}
 		work.retained = append(work.retained, other)
@@ -109,12 +109,12 @@ func (o *cleanupOptions) noteUnknownID(clusters []leftovers.Cluster, work *clean
 
 // addStrayPorts adds ports that Octavia left behind. They come last, since they may have a security
 // group of the cluster.
-func (o *cleanupOptions) addStrayPorts(remover *leftovers.Remover, project leftovers.Project, work *cleanupPlan) {
+func (o *job) addStrayPorts(remover *leftovers.Remover, project leftovers.Project, work *removal) {
 	var all []chain
 	for _, s := range leftovers.StrayPorts(project) {
-		if !o.strayPorts {
+		if !o.StrayPorts {
 			port := retained{What: "port " + s.PortID + " at " + s.Address, Why: "Octavia created it for a load balancer that does not exist; --stray-ports removes it"}
-			if !o.orphans && s.MayBeOf(project, o.ownerSelector) {
+			if !o.Orphans && s.MayBeOf(project, o.selector()) {
 				port.Exit = exitRemaining
 			}
 			work.retained = append(work.retained, port)
@@ -126,18 +126,18 @@ func (o *cleanupOptions) addStrayPorts(remover *leftovers.Remover, project lefto
 }
 
 // chain returns the tasks for a job on load balancers. devices has the owner of each port.
-func (o *cleanupOptions) chain(remover *leftovers.Remover, job leftovers.Job, devices map[string]string, work *cleanupPlan) chain {
+func (o *job) chain(remover *leftovers.Remover, job leftovers.Job, devices map[string]string, work *removal) chain {
 	var c chain
 	for _, s := range job.Steps {
 		one := &task{text: s.String(), do: func(ctx context.Context) error { return remover.Apply(ctx, job, s) }}
 		switch s := s.(type) {
 		case plan.DeleteFloatingIP:
-			if o.keepAddresses {
+			if o.KeepAddresses {
 				work.retained = append(work.retained, retained{What: "floating IP " + s.Address, Why: "kept on request: --keep-floating-ips"})
 				continue
 			}
 		case plan.DescribeFloatingIP:
-			if o.keepAddresses {
+			if o.KeepAddresses {
 				continue
 			}
 		case plan.SetPortGroups:

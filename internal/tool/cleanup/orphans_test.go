@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"bytes"
@@ -18,29 +18,9 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-func (w *living) orphanOptions(change ...func(*cleanupOptions)) *cleanupOptions {
-	w.T.Helper()
-	o := &cleanupOptions{cloudConfig: w.Conf, kubeconfig: "the test's own", orphans: true, yes: true, output: "text", timeout: time.Hour, connect: w.options().connect}
-	for _, c := range change {
-		c(o)
-	}
-	if err := o.check(); err != nil {
-		w.T.Fatal(err)
-	}
-	return o
-}
-
-// removeOrphans runs `cleanup --orphans --yes`.
-func (w *living) removeOrphans(change ...func(*cleanupOptions)) (code int, out string) {
-	w.T.Helper()
-	var text bytes.Buffer
-	code = report.ExitCode(w.orphanOptions(change...).run(withoutLogs(w.T.Context()), nil, &text))
-	return code, text.String()
-}
-
 func TestCleanupOrphans_RemovesJustThese(t *testing.T) {
 	w, web := withOrphans(t)
-	if code, out := w.removeOrphans(func(o *cleanupOptions) { o.yes = false }); code != exitRemaining || len(w.BalancerNames()) != 3 {
+	if code, out := w.removeOrphans(func(o *Options) { o.Yes = false }); code != exitRemaining || len(w.BalancerNames()) != 3 {
 		t.Fatalf("unconfirmed: got exit code %d and\n%s", code, out)
 	}
 	code, out := w.removeOrphans()
@@ -72,14 +52,14 @@ func TestCleanupOrphans_ChecksBeforeEachStep(t *testing.T) {
 		},
 	} {
 		w, _ := withOrphans(t)
-		o := w.orphanOptions()
-		work, err := o.findOrphans(withoutLogs(t.Context()))
+		o := newJob(Options{Target: w.named(), Orphans: true, Yes: true, Timeout: time.Hour})
+		work, err := o.findOrphans(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		meanwhile(w)
 		var out bytes.Buffer
-		if err := o.execute(withoutLogs(t.Context()), nil, &out, work); report.ExitCode(err) != exitFailed || work.count(done) > 0 {
+		if err := o.execute(t.Context(), &out, work); report.ExitCode(err) != exitFailed || work.count(done) > 0 {
 			t.Errorf("%s: got %v and\n%s", name, err, &out)
 		}
 	}
@@ -120,7 +100,7 @@ func TestCleanupOrphans_UsersLoadBalancer(t *testing.T) {
 	if code != exitRemaining || !strings.Contains(out, "--cluster-name blue --by-name") || len(w.Cloud.LoadBalancer(mine.ID).Listeners) != 3 {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
-	code, out = w.removeOrphans(func(o *cleanupOptions) { o.clusterName, o.byName = "blue", true })
+	code, out = w.removeOrphans(func(o *Options) { o.ClusterName, o.ByName = "blue", true })
 	now := w.Cloud.LoadBalancer(mine.ID)
 	if code != 0 || len(now.Listeners) != 2 || !slices.Equal(now.Tags, []string{"kube_service_blue_shop_web", "kube_service_green_shop_theirs"}) {
 		t.Errorf("by name: got exit code %d, tags %v and\n%s", code, now.Tags, out)
@@ -129,7 +109,7 @@ func TestCleanupOrphans_UsersLoadBalancer(t *testing.T) {
 
 func TestCleanupOrphans_AnotherClustersID(t *testing.T) {
 	w, _ := withOrphans(t)
-	if code, out := w.removeOrphans(func(o *cleanupOptions) { o.clusterID = green.UID }); code != exitRemaining || len(w.BalancerNames()) != 3 {
+	if code, out := w.removeOrphans(func(o *Options) { o.ClusterID = green.UID }); code != exitRemaining || len(w.BalancerNames()) != 3 {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
 }

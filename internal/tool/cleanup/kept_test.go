@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"net/http"
@@ -13,6 +13,8 @@ import (
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/tooltest"
 	"underlay/internal/tool/connect"
+	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/volumes/block"
 	simulator "underlay/sandbox/openstack"
 )
@@ -40,7 +42,7 @@ func TestCleanupVolumes_BackupStaysWithVolume(t *testing.T) {
 						meanwhile()
 						meanwhile = func() {}
 					}
-					work := w.late(meanwhile, func(o *cleanupOptions) { o.volumeCluster, o.deleteVolumes = "prod", true })
+					work := w.late(meanwhile, func(o *Options) { o.VolumeCluster, o.DeleteVolumes = "prod", true })
 					if work.count(done) > 0 || work.exitError() == nil {
 						t.Errorf("got %d deletions and %v", work.count(done), work.exitError())
 					}
@@ -84,10 +86,10 @@ func (w *tenant) markVolume(id, key, value string) {
 func TestCleanupVolumes_HintsAtName(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	w.Volume("pvc-1", "kubernetes")
-	for flag, want := range map[string]int{"--yes": 0, "--delete-volumes": exitRemaining} {
-		code, out := w.cleanup("--cluster-id", blue.UID, "--yes", flag)
+	for deletes, want := range map[bool]int{false: 0, true: exitRemaining} {
+		code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true, DeleteVolumes: deletes})
 		if code != want || !strings.Contains(out, "--volume-cluster kubernetes") || len(w.VolumeNames()) != 1 {
-			t.Errorf("%s: got exit code %d and\n%s", flag, code, out)
+			t.Errorf("--delete-volumes=%v: got exit code %d and\n%s", deletes, code, out)
 		}
 	}
 }
@@ -103,7 +105,7 @@ func TestCleanupVolumes_RetainedAtHand(t *testing.T) {
 		if running {
 			w.startManager()
 		}
-		_, out := w.cleanupAtHand("--volume-cluster", "prod", "--delete-volumes")
+		_, out := w.cleanupAtHand(Options{VolumeCluster: "prod", DeleteVolumes: true})
 		if kept := len(w.VolumeNames()) == 1; kept != running || !strings.Contains(out, "PersistentVolume archive") {
 			t.Errorf("running %v: got\n%s", running, out)
 		}
@@ -114,7 +116,7 @@ func TestCleanupVolumes_LeftByHandover(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	w.Volume("released", "prod")
 	w.markVolume(w.Volume("moved", green.UID), block.DriverName+"/handed-over-from", "prod")
-	if _, out := w.cleanup("--volume-cluster", "prod", "--delete-volumes"); !strings.Contains(out, "was not handed over") {
+	if _, out := w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true}); !strings.Contains(out, "was not handed over") {
 		t.Errorf("got\n%s", out)
 	}
 }
@@ -124,11 +126,11 @@ func TestCleanup_GroupStaysWithBalancer(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	b := w.serviceWithMembers(w.AddStack("blue", "192.168.11.0/24", "10.244", 1), blue, "web")
 	w.Cloud.EditLoadBalancer(b.ID, simulator.Attributes{"tags": []string{b.Name, green.Arrival().Tag(), owner.FromTag(blue.UID)}})
-	if _, out := w.cleanup("--cluster-id", blue.UID, "--yes"); len(w.GroupNames()) != 1 {
+	if _, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); len(w.GroupNames()) != 1 {
 		t.Errorf("with the old members: got\n%s", out)
 	}
 	w.Cloud.SetMembers(b.Pools[0].ID)
-	if _, out := w.cleanup("--cluster-id", blue.UID, "--yes"); len(w.GroupNames()) != 0 {
+	if _, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); len(w.GroupNames()) != 0 {
 		t.Errorf("without them: got\n%s", out)
 	}
 }
@@ -142,7 +144,7 @@ func TestCleanup_CertificateStaysWithListener(t *testing.T) {
 		b := w.Service(w.AddStack("blue", "192.168.11.0/24", "10.244", 0), cluster, "web")
 		w.Cloud.AddListener(b.ID, simulator.Attributes{"protocol": "TERMINATED_HTTPS", "protocol_port": 443, "default_tls_container_ref": stored[0].Ref})
 		w.Cloud.AddFault(simulator.Fault{Match: "DELETE /v2/lbaas/loadbalancers/*", Kind: simulator.FailBefore, Status: http.StatusForbidden})
-		code, out := w.cleanup("--cluster-id", blue.UID, "--yes")
+		code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true})
 		if left, _ := client.StoredCertificates(t.Context(), ""); len(left) != 1 || code != want {
 			t.Errorf("on a load balancer of %s: got exit code %d and\n%s", cluster.Name, code, out)
 		}
@@ -153,7 +155,38 @@ func TestCleanup_KeepsAddressOfSuccessor(t *testing.T) {
 	w := newLiving(t)
 	w.Service(&tooltest.Stack{Net: w.Stack.Net}, green, "old")
 	w.CreateService("new", func(s *v1.Service) { s.Spec.LoadBalancerIP = w.Cloud.FloatingIPs()[0].Address })
-	if _, out := w.cleanupAtHand("--cluster-id", green.UID); len(w.BalancerNames()) != 0 || len(w.Cloud.FloatingIPs()) != 1 {
+	if _, out := w.cleanupAtHand(Options{ClusterID: green.UID}); len(w.BalancerNames()) != 0 || len(w.Cloud.FloatingIPs()) != 1 {
 		t.Errorf("got\n%s", out)
+	}
+}
+
+func TestCleanup_CertificateAfterHandover(t *testing.T) {
+	const ref = "https://barbican.example/v1/secrets/1"
+	project := leftovers.Project{
+		Balancers: []tree.Balancer{{ID: "lb", Tags: []string{blue.Tag()}}},
+		Listeners: []tree.Listener{{BalancerID: "lb", Settings: tree.ListenerSettings{DefaultTLSContainerRef: new(ref)}}},
+	}
+	before := servedAfterHandover(project, blue, ref)
+	project.Balancers[0].Tags = []string{owner.Cluster{UID: "next"}.Tag(), owner.FromTag(blue.UID)}
+	if after := servedAfterHandover(project, blue, ref); before || !after {
+		t.Errorf("the certificate is kept: %v before the handover, %v after it", before, after)
+	}
+}
+
+func TestCleanup_VolumeAfterHandover(t *testing.T) {
+	w := newTenant(t, simulator.Options{})
+	w.Cloud.SetVolumePace(simulator.VolumePace{})
+	moved := w.Cloud.AddVolume(simulator.VolumeSpec{Name: "moved"})
+	mark := map[string]string{block.MetadataCluster: blue.UID, block.MetadataHolder: "pv-" + moved}
+	if err := connect.Storage(w.Client()).SetMetadata(t.Context(), moved, mark); err != nil {
+		t.Fatal(err)
+	}
+	w.snapshot("daily", moved, "prod")
+	code, out := w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true, Yes: true})
+	if code != exitRemaining || !strings.Contains(out, "snapshot daily: its volume was handed over") {
+		t.Errorf("the old cluster: got exit code %d and\n%s", code, out)
+	}
+	if code, out = w.cleanup(Options{ClusterID: blue.UID, VolumeCluster: "prod", DeleteVolumes: true, Yes: true}); len(w.VolumeNames()) > 0 {
+		t.Errorf("the new cluster: got exit code %d and\n%s", code, out)
 	}
 }

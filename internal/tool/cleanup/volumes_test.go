@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"strings"
@@ -43,11 +43,11 @@ func TestCleanupVolumes_KeptByDefault(t *testing.T) {
 	w.snapshot("by-hand", foreign, "")
 	w.Cloud.AddVolume(simulator.VolumeSpec{Name: "somebody's"})
 
-	code, out := w.cleanup()
+	code, out := w.cleanup(Options{})
 	if code != exitRemaining || !strings.Contains(out, "3 volumes of the CSI driver's cluster prod") || !strings.Contains(out, "1 volume of the CSI driver's cluster green") {
 		t.Errorf("the clusters: got exit code %d and\n%s", code, out)
 	}
-	if code, out = w.cleanup("--cluster-id", blue.UID, "--volume-cluster", "prod", "--yes"); code != exitRemaining || strings.Contains(out, "Nothing is left") {
+	if code, out = w.cleanup(Options{ClusterID: blue.UID, VolumeCluster: "prod", Yes: true}); code != exitRemaining || strings.Contains(out, "Nothing is left") {
 		t.Fatalf("got exit code %d and\n%s", code, out)
 	}
 	for _, want := range []string{"volume pvc-1 (3 GiB of claim shop/data): it holds data", "volume pvc-2", "snapshot snap-1"} {
@@ -62,13 +62,13 @@ func TestCleanupVolumes_KeptByDefault(t *testing.T) {
 	if diff := cmp.Diff(all, w.VolumeNames()); diff != "" {
 		t.Errorf("without --delete-volumes (-want +got):\n%s", diff)
 	}
-	if code, out = w.cleanup("--volume-cluster", "prod", "--delete-volumes"); code != exitRemaining || !strings.Contains(out, "delete volume pvc-1 (3 GiB of claim shop/data) with its data") {
+	if code, out = w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true}); code != exitRemaining || !strings.Contains(out, "delete volume pvc-1 (3 GiB of claim shop/data) with its data") {
 		t.Errorf("without --yes: got exit code %d and\n%s", code, out)
 	}
 	if diff := cmp.Diff(all, w.VolumeNames()); diff != "" {
 		t.Errorf("without --yes (-want +got):\n%s", diff)
 	}
-	code, out = w.cleanup("--volume-cluster", "prod", "--delete-volumes", "--yes")
+	code, out = w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true, Yes: true})
 	if code != exitRemaining || !strings.Contains(out, "Some objects remain") || !strings.Contains(out, "attached to server blue-0") || !strings.Contains(out, "its snapshot by-hand does not belong to the cluster") {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
@@ -84,11 +84,11 @@ func TestCleanupVolumes_Failure(t *testing.T) {
 	w.Cloud.SetVolumePace(simulator.VolumePace{})
 	w.Volume("pvc-1", blue.UID)
 	w.Cloud.FailNextVolumeWork(simulator.DeleteVolume, "")
-	code, out := w.cleanup("--cluster-id", blue.UID, "--delete-volumes", "--yes")
+	code, out := w.cleanup(Options{ClusterID: blue.UID, DeleteVolumes: true, Yes: true})
 	if code != 1 || !strings.Contains(out, "is error_deleting: Cinder could not delete the volume") {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
-	if code, out := w.cleanup("--delete-volumes", "--yes"); code != exitRemaining || !strings.Contains(out, "to select the volumes") {
+	if code, out := w.cleanup(Options{DeleteVolumes: true, Yes: true}); code != exitRemaining || !strings.Contains(out, "to select the volumes") {
 		t.Errorf("of nobody: got exit code %d and\n%s", code, out)
 	}
 }
@@ -100,7 +100,7 @@ func TestCleanupVolumes_UnnamedServer(t *testing.T) {
 	v := w.Volume("pvc-1", "prod")
 	w.Cloud.AttachVolumeOutOfBand(server.ID, v)
 	w.Cloud.SetCellDown(true, server.ID)
-	if code, out := w.cleanup("--volume-cluster", "prod", "--delete-volumes", "--yes"); code != exitRemaining || !strings.Contains(out, "attached to server "+server.ID) {
+	if code, out := w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true, Yes: true}); code != exitRemaining || !strings.Contains(out, "attached to server "+server.ID) {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
 }
@@ -110,10 +110,10 @@ func TestCleanupVolumes_Unreadable(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	w.Service(w.AddStack("blue", "192.168.11.0/24", "10.244", 0), blue, "web")
 	w.Cloud.AddFault(simulator.Fault{Match: "GET /volumes*", Kind: simulator.FailBefore, Status: 400})
-	if code, out := w.cleanup(); code != exitFailed {
+	if code, out := w.cleanup(Options{}); code != exitFailed {
 		t.Errorf("the clusters: got exit code %d and\n%s", code, out)
 	}
-	if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != exitFailed || len(w.BalancerNames()) != 0 {
+	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != exitFailed || len(w.BalancerNames()) != 0 {
 		t.Errorf("got exit code %d, load balancers %v and\n%s", code, w.BalancerNames(), out)
 	}
 }
@@ -121,7 +121,28 @@ func TestCleanupVolumes_Unreadable(t *testing.T) {
 func TestCleanup_MistypedVolumeCluster(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
 	w.Cloud.AddVolume(simulator.VolumeSpec{Name: "data", Metadata: map[string]string{block.MetadataCluster: "prod"}})
-	if _, out := w.cleanup("--volume-cluster", "prdo"); strings.Contains(out, "Nothing is left") || !strings.Contains(out, "--volume-cluster is prod") {
+	if _, out := w.cleanup(Options{VolumeCluster: "prdo"}); strings.Contains(out, "Nothing is left") || !strings.Contains(out, "--volume-cluster is prod") {
 		t.Errorf("got\n%s", out)
+	}
+}
+
+// Without the right to read volumes all else is cleaned up, and it is said that
+// nobody looked for them.
+func TestCleanup_VolumesForbidden(t *testing.T) {
+	w := newTenant(t, simulator.Options{})
+	w.Service(w.AddStack("blue", "192.168.11.0/24", "10.244", 0), blue, "web")
+	w.Volume("pvc-1", "prod")
+	w.Restrict()
+	if code, out := w.cleanup(Options{}); code != exitRemaining || !strings.Contains(out, blue.UID) || !strings.Contains(out, "could not be listed") {
+		t.Errorf("the clusters: got exit code %d and\n%s", code, out)
+	}
+	if code, out := w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true, Yes: true}); code != 1 || !strings.Contains(out, "list volumes") {
+		t.Errorf("with --delete-volumes: got exit code %d and\n%s", code, out)
+	}
+	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != 0 || !strings.Contains(out, "could not be listed") || len(w.BalancerNames()) != 0 {
+		t.Errorf("got exit code %d, load balancers %v and\n%s", code, w.BalancerNames(), out)
+	}
+	if code, out := w.cleanup(Options{ClusterID: blue.UID, VolumeCluster: "prod"}); code != 1 || strings.Contains(out, "Nothing is left") {
+		t.Errorf("with --volume-cluster: got exit code %d and\n%s", code, out)
 	}
 }

@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"context"
@@ -6,14 +6,13 @@ import (
 	"fmt"
 
 	"underlay/internal/cloud"
-	"underlay/internal/tool/cleanup"
 	"underlay/internal/tool/connect"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
 )
 
 // readData reads the volumes, snapshots and backups of the project. Without Cinder there are none.
-func readData(ctx context.Context, from *storage.Client) (d cleanup.Data, err error) {
+func readData(ctx context.Context, from *storage.Client) (d projectData, err error) {
 	d.Volumes, err = connect.ReadPages(func(marker string) ([]block.Volume, string, error) { return from.VolumePage(ctx, marker, 0) }, everything)
 	if errors.Is(err, cloud.ErrUnsupported) {
 		return d, nil

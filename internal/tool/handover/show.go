@@ -1,4 +1,4 @@
-package app
+package handover
 
 import (
 	"fmt"
@@ -8,27 +8,38 @@ import (
 
 	"github.com/fatih/color"
 
+	"underlay/internal/text"
+	"underlay/internal/tool/connect"
 	"underlay/internal/tool/report"
 	"underlay/pkg/handover"
 )
 
-// handoverReport prints a plan, its progress and its result.
-type handoverReport struct {
+// display prints a plan, its progress and its result.
+type display struct {
 	handover.Moves
 	unread []error
 	// failures has an entry for each move once they are applied.
 	failures []error
 
-	out  io.Writer
-	page *report.Page
+	// target completes the commands that are suggested.
+	target connect.Options
+	out    io.Writer
+	page   *report.Page
 	// silent: only the result is printed, as JSON.
 	silent, begun bool
 }
 
-// refused is the state of a move that cannot be made.
-const refused state = "refused"
+// state is how far a move is.
+type state string
 
-func (r *handoverReport) state(i int) state {
+const (
+	planned state = "planned"
+	done    state = "done"
+	failed  state = "failed"
+	refused state = "refused"
+)
+
+func (r *display) state(i int) state {
 	switch m := &r.All[i]; {
 	case m.Refused != "":
 		return refused
@@ -49,7 +60,7 @@ func recipients(m *handover.Move) []string {
 }
 
 // remarks are about the plan as a whole.
-func (r *handoverReport) remarks() []string {
+func (r *display) remarks() []string {
 	all := append([]string{}, r.Notes...)
 	for _, o := range r.Missing {
 		all = append(all, fmt.Sprintf("The old cluster has nothing for %s.", o))
@@ -60,7 +71,7 @@ func (r *handoverReport) remarks() []string {
 	return all
 }
 
-func (r *handoverReport) showPlan() {
+func (r *display) showPlan() {
 	if r.silent {
 		return
 	}
@@ -93,19 +104,21 @@ func (r *handoverReport) showPlan() {
 
 // showAdvice prints a note or a refusal. A command at its end gets lines of its own: wrapped like the text, it would
 // lose its --context when it is pasted.
-func (r *handoverReport) showAdvice(lead, advice string, ink color.Attribute) {
+func (r *display) showAdvice(lead, advice string, ink color.Attribute) {
 	words, command, found := strings.Cut(advice, " run: ")
 	if !found {
 		r.page.Hang(r.out, lead, advice+".", ink)
 		return
 	}
 	r.page.Hang(r.out, lead, words+" run:", ink)
+	// The command has the flags of its cluster, which may be the old one.
+	command = string(connect.Options{Program: r.target.Program}.Suggest(text.Command(command)))
 	for part := range strings.SplitAfterSeq(command, " && ") {
 		report.Line(r.out, "    %s", strings.TrimSpace(part))
 	}
 }
 
-func (r *handoverReport) showStep(m *handover.Move, s handover.Step, err error) {
+func (r *display) showStep(m *handover.Move, s handover.Step, err error) {
 	if r.silent {
 		return
 	}
@@ -120,7 +133,7 @@ func (r *handoverReport) showStep(m *handover.Move, s handover.Step, err error) 
 }
 
 // end prints the result, and returns the exit code.
-func (r *handoverReport) end() error {
+func (r *display) end() error {
 	counts := map[state]int{}
 	for i := range r.All {
 		counts[r.state(i)]++
@@ -132,16 +145,17 @@ func (r *handoverReport) end() error {
 	}
 	switch {
 	case counts[refused]+counts[failed]+len(r.Missing) > 0, len(r.All) == 0:
-		return &ExitError{Code: exitFailed}
+		return &report.ExitError{Code: exitFailed}
 	case counts[planned] > 0:
-		return &ExitError{Code: exitChanges}
+		return &report.ExitError{Code: exitChanges}
 	}
 	return nil
 }
 
-func (r *handoverReport) showSummary(counts map[state]int) {
+func (r *display) showSummary(counts map[state]int) {
 	if len(r.All) == 0 {
-		r.page.Hang(r.out, "", "There is nothing to move. Run underlay handover alone to list the clusters.")
+		r.page.Hang(r.out, "", "There is nothing to move. To list the clusters, run:")
+		r.page.Command(r.out, "  ", r.target.Suggest("underlay handover"))
 		return
 	}
 	var parts []string
@@ -163,7 +177,7 @@ func (r *handoverReport) showSummary(counts map[state]int) {
 	r.page.Hang(r.out, "", summary)
 }
 
-func (r *handoverReport) writeJSON() error {
+func (r *display) writeJSON() error {
 	type move struct {
 		To     []string `json:"to"`
 		ID     string   `json:"id"`
@@ -189,23 +203,4 @@ func (r *handoverReport) writeJSON() error {
 		Moves []move   `json:"moves"`
 		Notes []string `json:"notes"`
 	}{moves, r.remarks()})
-}
-
-func showOldClusters(out io.Writer, l *clusterList) {
-	p := report.NewPage(out)
-	if len(l.clusters) == 0 {
-		p.Print(out, "No other cluster has a load balancer or a floating IP in this project.")
-	} else {
-		l.showTable(out, p)
-		report.Line(out, "")
-		l.showSignsOfLife(out, p)
-	}
-	for _, v := range l.volumes {
-		p.Hang(out, "- ", describeVolumes(l.project, v))
-	}
-	if l.noVolumes != nil {
-		p.Hang(out, "- ", "Volumes: "+listFailure(l.noVolumes)+".")
-	}
-	report.Line(out, "")
-	p.Print(out, "Name the old cluster with --from-context or, if it is lost, with --from ID and --from NAME. A cluster with living servers may not be lost.")
 }

@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"cmp"
@@ -12,43 +12,43 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"underlay/internal/smallfile"
-	"underlay/internal/tool/cleanup"
 	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
 	"underlay/pkg/loadbalancer/leftovers"
 )
 
 // guard reads the cluster at hand into o.atHand. It returns an error if that is the selected cluster and still runs.
-func (o *cleanupOptions) guard(ctx context.Context, out io.Writer, project leftovers.Project) error {
+func (o *job) guard(ctx context.Context, out io.Writer, project leftovers.Project) error {
 	k, uid, err := o.reachCluster(ctx, out)
 	if err != nil || uid == "" {
 		return err
 	}
-	if o.kubeconfig != "" {
+	if o.Target.Kubeconfig != "" {
 		if err := o.checkOtherCluster(out, uid); err != nil {
 			return err
 		}
 	}
-	o.atHand = cleanup.ReadCluster(ctx, k.Client, uid)
-	if o.clusterID != "" && o.clusterID != uid {
+	o.atHand = readClusterAtHand(ctx, k.Client, uid)
+	if o.ClusterID != "" && o.ClusterID != uid {
 		o.atHand.Stays = true
 		return nil
 	}
-	if o.kubeconfig != "" {
+	if o.Target.Kubeconfig != "" {
 		return nil // named, and forced
 	}
-	selected := o.clusterID == uid || leftovers.NamesOnly(project, o.clusterName, o.atHand.Nodes, o.atHand.Services)
-	sign, unknown := cleanup.RunningManager(ctx, k.Client)
+	selected := o.ClusterID == uid || leftovers.NamesOnly(project, o.ClusterName, o.atHand.Nodes, o.atHand.Services)
+	sign, unknown := runningManager(ctx, k.Client)
 	switch {
 	case unknown != nil:
 		o.note(out, "Warning: cannot see whether the controller manager of %s runs: %v", k, unknown)
-		o.atHand.Stays = o.clusterID == ""
+		o.atHand.Stays = o.ClusterID == ""
 	case sign == "":
 	case !selected:
 		o.atHand.Stays = true
-	case o.force:
+	case o.Force:
 		o.note(out, stillRunning, uid)
 	default:
-		return &ExitError{Code: exitRemaining, Err: fmt.Errorf("cluster %s is still running\n"+
+		return &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("cluster %s is still running\n"+
 			"It is the cluster of %s, and its controller manager runs:\n%s.\n"+
 			"Nothing was removed. If you mean this cluster, stop the controller manager\n"+
 			"first; --orphans removes only what has no Service", uid, k, sign)}
@@ -60,9 +60,9 @@ const stillRunning = "Warning: cluster %s is still running. It recreates what is
 
 // reachCluster returns the cluster at hand with its ID; "" if the command may go on without. Only --kubeconfig demands
 // proof that a silent cluster is gone.
-func (o *cleanupOptions) reachCluster(ctx context.Context, out io.Writer) (*connect.Kube, string, error) {
-	if o.kubeconfig != "" {
-		k, err := o.cluster().target().Kube()
+func (o *job) reachCluster(ctx context.Context, out io.Writer) (*connect.Kube, string, error) {
+	if o.Target.Kubeconfig != "" {
+		k, err := o.Target.Kube()
 		if err != nil {
 			return nil, "", err
 		}
@@ -74,7 +74,7 @@ func (o *cleanupOptions) reachCluster(ctx context.Context, out io.Writer) (*conn
 	}
 	k, uid, err := o.identify(ctx)
 	switch {
-	case k == nil && o.context != "":
+	case k == nil && o.Target.Context != "":
 		return nil, "", fmt.Errorf("--context: %w", err)
 	case err != nil && !clientcmd.IsEmptyConfig(err):
 		o.note(out, "The kubeconfig's cluster could not be asked whether it is this one: %v", err)
@@ -83,32 +83,32 @@ func (o *cleanupOptions) reachCluster(ctx context.Context, out io.Writer) (*conn
 }
 
 // identify returns the cluster at hand and its ID. The client is nil if the kubeconfig describes none.
-func (o *cleanupOptions) identify(ctx context.Context) (*connect.Kube, string, error) {
+func (o *job) identify(ctx context.Context) (*connect.Kube, string, error) {
 	k, err := o.openUnattended()
 	if err != nil {
 		return nil, "", err
 	}
-	uid, err := cleanup.Identify(ctx, k.Client)
+	uid, err := identifyCluster(ctx, k.Client)
 	return k, uid, err
 }
 
-// openUnattended finds the cluster that kubectl would use. Unlike openKube it never asks for a login: the user has not
+// openUnattended finds the cluster that kubectl would use. Unlike Target.Kube it never asks for a login: the user has not
 // asked for this cluster, and standard input is for the confirmation.
-func (o *cleanupOptions) openUnattended() (*connect.Kube, error) {
-	if o.connect != nil {
-		return o.cluster().target().Kube()
+func (o *job) openUnattended() (*connect.Kube, error) {
+	if o.Target.Dial != nil {
+		return o.Target.Kube()
 	}
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.ExplicitPath, rules.MigrationRules, rules.WarnIfAllMissing = o.kubeconfig, nil, false
+	rules.ExplicitPath, rules.MigrationRules, rules.WarnIfAllMissing = o.Target.Kubeconfig, nil, false
 	if err := smallfile.Check(rules.GetLoadingPrecedence()...); err != nil {
 		return nil, err
 	}
-	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: o.context})
+	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: o.Target.Context})
 	raw, err := loader.RawConfig()
 	if err != nil {
 		return nil, err
 	}
-	k := &connect.Kube{Context: cmp.Or(o.context, raw.CurrentContext)}
+	k := &connect.Kube{Context: cmp.Or(o.Target.Context, raw.CurrentContext)}
 	if k.REST, err = loader.ClientConfig(); err != nil {
 		return nil, err
 	}
@@ -121,38 +121,38 @@ func (o *cleanupOptions) openUnattended() (*connect.Kube, error) {
 }
 
 // checkOtherCluster returns an error if the cluster of --kubeconfig, which answers, may be the one to clean up after.
-func (o *cleanupOptions) checkOtherCluster(out io.Writer, uid string) error {
+func (o *job) checkOtherCluster(out io.Writer, uid string) error {
 	switch {
-	case o.onlyByIdentity() && o.clusterID != uid:
+	case o.onlyByIdentity() && o.ClusterID != uid:
 		return nil // a different cluster
-	case o.force:
+	case o.Force:
 		o.note(out, stillRunning, uid)
 		return nil
 	default:
-		return &ExitError{Code: exitRemaining, Err: fmt.Errorf("cluster %s is still running and may be using these objects: "+
+		return &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("cluster %s is still running and may be using these objects: "+
 			"delete its Services and stop its controllers first, or add --force; --orphans removes only what has no Service", uid)}
 	}
 }
 
 // onlyByIdentity reports whether only objects with the ID of the cluster are removed. A name or a
 // CIDR may be shared with another cluster.
-func (o *cleanupOptions) onlyByIdentity() bool {
-	byVolumeName := o.deleteVolumes && o.volumeCluster != "" && o.volumeCluster != o.clusterID
-	byNameOrCIDR := o.byName || byVolumeName || len(o.ranges) > 0
-	return o.clusterID != "" && !byNameOrCIDR
+func (o *job) onlyByIdentity() bool {
+	byVolumeName := o.DeleteVolumes && o.VolumeCluster != "" && o.VolumeCluster != o.ClusterID
+	byNameOrCIDR := o.ByName || byVolumeName || len(o.CIDRs) > 0
+	return o.ClusterID != "" && !byNameOrCIDR
 }
 
 // checkUnknownCluster decides about a cluster whose ID could not be read.
-func (o *cleanupOptions) checkUnknownCluster(out io.Writer, err error) error {
+func (o *job) checkUnknownCluster(out io.Writer, err error) error {
 	switch {
 	case unreachable(err):
 		o.note(out, "The cluster does not respond and is treated as deleted: %v", err)
 		return nil
-	case o.force:
+	case o.Force:
 		o.note(out, "Warning: cannot identify the cluster or determine whether it is running: %v", err)
 		return nil
 	default:
-		return &ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster may still be running and using these objects, "+
+		return &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster may still be running and using these objects, "+
 			"but its ID could not be read: correct the kubeconfig, or add --force: %w", err)}
 	}
 }

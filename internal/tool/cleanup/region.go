@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 // openRegion returns a client for the region to clean up, if cloud.conf names none and the catalog has several. The
 // cluster's servers may be gone, and those of another cluster must not decide. So it is the region that has objects
 // with the cluster's ID or its router, else the only one in which the project has ports.
-func (o *cleanupOptions) openRegion(ctx context.Context, out io.Writer, cfg *config.Config, client *openstack.Client) (*openstack.Client, error) {
+func (o *job) openRegion(ctx context.Context, out io.Writer, cfg *config.Config, client *openstack.Client) (*openstack.Client, error) {
 	regions, err := client.UnchosenRegions(ctx)
 	if err != nil || len(regions) == 0 {
 		return client, err
@@ -48,18 +48,18 @@ func (o *cleanupOptions) openRegion(ctx context.Context, out io.Writer, cfg *con
 		ambiguous := fmt.Errorf("the catalog has the regions %q: set region in [Global] of cloud.conf to the region of the cluster", regions)
 		return nil, errors.Join(append(unread, ambiguous)...)
 	}
-	if o.output == "text" {
+	if !o.JSON {
 		report.Line(out, "cloud.conf names no region. This is region %s.\n", ofCluster[0])
 	}
 	return clients[ofCluster[0]], nil
 }
 
 // hasCluster reports whether a region has an object that the flags name by a unique ID.
-func (o *cleanupOptions) hasCluster(ctx context.Context, client *openstack.Client, project leftovers.Project) bool {
+func (o *job) hasCluster(ctx context.Context, client *openstack.Client, project leftovers.Project) bool {
 	if o.routerID() != "" {
 		if _, err := client.Router(ctx, o.routerID()); err == nil {
 			return true
 		}
 	}
-	return o.clusterID != "" && slices.ContainsFunc(leftovers.Clusters(project), func(c leftovers.Cluster) bool { return c.UID == o.clusterID })
+	return o.ClusterID != "" && slices.ContainsFunc(leftovers.Clusters(project), func(c leftovers.Cluster) bool { return c.UID == o.ClusterID })
 }

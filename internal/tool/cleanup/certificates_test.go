@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"strings"
@@ -12,10 +12,7 @@ import (
 
 func TestCleanup_Certificates(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	_, client, err := openCloud(w.Conf, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	_, client := w.Client()
 	for _, c := range []owner.Cluster{blue, green} {
 		_, err := client.StoreCertificate(t.Context(), tree.Certificate{
 			Name: owner.CertificateName(owner.Service{Namespace: "shop", Name: "web"}), Owner: c.Tag(), Secret: "web-tls", Digest: "1", Issued: time.Now(), Expires: time.Now(),
@@ -25,17 +22,17 @@ func TestCleanup_Certificates(t *testing.T) {
 		}
 	}
 	w.Cloud.AddSecret("somebody's", []byte("key"))
-	if code, out := w.cleanup("--cluster-id", blue.UID); code != exitRemaining || !strings.Contains(out, "certificate of Service shop/web, from Secret web-tls") {
+	if code, out := w.cleanup(Options{ClusterID: blue.UID}); code != exitRemaining || !strings.Contains(out, "certificate of Service shop/web, from Secret web-tls") {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
-	if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != 0 {
+	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != 0 {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
 	left, err := client.StoredCertificates(t.Context(), "")
 	if err != nil || len(left) != 1 || left[0].Owner != green.Tag() {
 		t.Errorf("left: %v (%v), want that of the other cluster", left, err)
 	}
-	if code, out := w.cleanup("--cluster-id", blue.UID, "--yes"); code != 0 || !strings.Contains(out, "Nothing is left.") {
+	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != 0 || !strings.Contains(out, "Nothing is left.") {
 		t.Errorf("again: got exit code %d and\n%s", code, out)
 	}
 }

@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"strings"
@@ -10,9 +10,9 @@ import (
 
 // The project's only servers are in the other region, and are not the cluster's.
 func TestCleanup_WithoutRegion(t *testing.T) {
-	for name, args := range map[string][]string{
-		"by ID":   {"--cluster-id", blue.UID},
-		"by name": {"--cluster-name", blue.Name, "--by-name"},
+	for name, options := range map[string]Options{
+		"by ID":   {ClusterID: blue.UID, Yes: true},
+		"by name": {ClusterName: blue.Name, ByName: true, Yes: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTenant(t, simulator.Options{})
@@ -25,7 +25,7 @@ func TestCleanup_WithoutRegion(t *testing.T) {
 			w.Die(s)
 			other := &cloudtest.OtherRegion{Next: w.Cloud.Transport(), Servers: []simulator.Server{{ID: green.UID, Name: "green-0"}}}
 			w.Conf = w.WriteFile("cloud.conf", other.Serve(t, w.Cloud))
-			code, out := w.cleanup(append(args, "--yes")...)
+			code, out := w.cleanup(options)
 			if code != 0 || len(w.BalancerNames()) > 0 || !strings.Contains(out, "This is region RegionOne") {
 				t.Errorf("got exit code %d, the load balancers %q and\n%s", code, w.BalancerNames(), out)
 			}

@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"context"
@@ -15,15 +15,15 @@ import (
 
 // certificates adds the certificates that the cluster stored in Barbican, which are deleted after the
 // load balancers that use them.
-func (o *cleanupOptions) certificates(ctx context.Context, client *openstack.Client, project leftovers.Project, found leftovers.Found, work *cleanupPlan) error {
-	if o.clusterID == "" {
+func (o *job) certificates(ctx context.Context, client *openstack.Client, project leftovers.Project, found leftovers.Found, work *removal) error {
+	if o.ClusterID == "" {
 		return nil
 	}
 	all, err := storedCertificates(ctx, client)
 	kept := found.KeptListeners(project)
 	var phase []chain
 	for _, c := range all {
-		switch cluster := (owner.Cluster{UID: o.clusterID}); {
+		switch cluster := (owner.Cluster{UID: o.ClusterID}); {
 		case c.Owner != cluster.Tag():
 		case servedAfterHandover(project, cluster, c.Ref):
 			work.retained = append(work.retained, retained{"the certificate of Service " + owner.ServiceOfCertificate(c.Name), "a load balancer that was handed over still serves it", exitRemaining})

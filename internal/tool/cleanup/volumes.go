@@ -1,4 +1,4 @@
-package app
+package cleanup
 
 import (
 	"cmp"
@@ -11,7 +11,6 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/internal/text"
-	"underlay/internal/tool/cleanup"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
@@ -19,39 +18,39 @@ import (
 
 // storageClusters returns the values of the CSI driver's --cluster to search for: the given one,
 // else the ID and the name of the cluster.
-func (o *cleanupOptions) storageClusters() []string {
-	all := []string{o.volumeCluster}
-	if o.volumeCluster == "" {
-		all = []string{o.ownerSelector.UID, o.ownerSelector.Name}
+func (o *job) storageClusters() []string {
+	all := []string{o.VolumeCluster}
+	if o.VolumeCluster == "" {
+		all = []string{o.selector().UID, o.selector().Name}
 	}
 	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
 }
 
 // volumes adds the volumes, snapshots and backups of the cluster to the retained objects, or to the
 // tasks with --delete-volumes. No other flag deletes data.
-func (o *cleanupOptions) volumes(ctx context.Context, store *storage.Client, project leftovers.Project, owners leftovers.Owners, work *cleanupPlan) error {
+func (o *job) volumes(ctx context.Context, store *storage.Client, project leftovers.Project, owners leftovers.Owners, work *removal) error {
 	clusters := o.storageClusters()
 	if len(clusters) == 0 {
 		return nil
 	}
 	data, err := readData(ctx, store)
-	if err != nil && o.deleteVolumes {
+	if err != nil && o.DeleteVolumes {
 		return err
 	}
 	if err != nil {
 		unread := retained{What: "volumes, snapshots and backups", Why: listFailure(err)}
-		if o.volumeCluster != "" || !errors.Is(err, cloud.ErrDenied) {
+		if o.VolumeCluster != "" || !errors.Is(err, cloud.ErrDenied) {
 			unread.Exit = exitFailed
 		}
 		work.retained = append(work.retained, unread)
 		return nil
 	}
-	selection := cleanup.Selection{Names: clusters, UID: o.ownerSelector.UID, Servers: project.Servers, Owners: owners, AtHand: o.atHand}
+	selection := dataSelection{Names: clusters, UID: o.selector().UID, Servers: project.Servers, Owners: owners, AtHand: o.atHand}
 	families := selection.Families(data)
 	for _, c := range data.Clusters(project.Servers) {
 		if !slices.Contains(clusters, c.Name) {
 			work.retained = append(work.retained, o.otherVolumes(c, project, selection, len(families) > 0)...)
-		} else if o.deleteVolumes {
+		} else if o.DeleteVolumes {
 			work.life = append(work.life, describeVolumes(project, c))
 		}
 	}
@@ -61,7 +60,7 @@ func (o *cleanupOptions) volumes(ctx context.Context, store *storage.Client, pro
 	}
 	var phase []chain
 	for _, family := range families {
-		if o.deleteVolumes && family.Kept == "" {
+		if o.DeleteVolumes && family.Kept == "" {
 			phase = append(phase, deleter.chain(family))
 		} else {
 			work.retained = append(work.retained, retainFamily(family)...)
@@ -73,9 +72,9 @@ func (o *cleanupOptions) volumes(ctx context.Context, store *storage.Client, pro
 
 // otherVolumes names volumes that the flags do not select, if the user may have meant them: the CSI driver's name of a
 // cluster is independent of its ID and of --cluster-name. found: the flags select other data.
-func (o *cleanupOptions) otherVolumes(c cleanup.VolumeCluster, project leftovers.Project, selection cleanup.Selection, found bool) []retained {
+func (o *job) otherVolumes(c volumeCluster, project leftovers.Project, selection dataSelection, found bool) []retained {
 	what := step.Count(len(c.Volumes), "volume")
-	if o.volumeCluster != "" {
+	if o.VolumeCluster != "" {
 		if found {
 			return nil
 		}
@@ -89,19 +88,19 @@ func (o *cleanupOptions) otherVolumes(c cleanup.VolumeCluster, project leftovers
 	namesakes := lists.Filter(leftovers.Clusters(project), func(other leftovers.Cluster) bool {
 		return other.UID == c.Name || slices.Contains(other.Names, c.Name)
 	})
-	hasName := slices.ContainsFunc(namesakes, func(other leftovers.Cluster) bool { return other.Selector() == o.ownerSelector.Key() })
+	hasName := slices.ContainsFunc(namesakes, func(other leftovers.Cluster) bool { return other.Selector() == o.selector().Key() })
 	likely := hasName || c.Servers.Intersection(selection.Owners.Own).Len() > 0
 	unclaimed := len(namesakes) == 0 && selection.OtherUser(c) == ""
-	onlyCandidate := unclaimed && !found && !o.byName
-	if o.deleteVolumes && (likely || onlyCandidate) {
+	onlyCandidate := unclaimed && !found && !o.ByName
+	if o.DeleteVolumes && (likely || onlyCandidate) {
 		hint.Exit = exitRemaining
 	}
 	return []retained{hint}
 }
 
 // describeVolumes returns a sentence on the age and the living servers of a cluster of the CSI driver.
-func describeVolumes(project leftovers.Project, c cleanup.VolumeCluster) string {
-	sentence := fmt.Sprintf("%s of the CSI driver's cluster %s, up to %s old", step.Count(len(c.Volumes), "volume"), text.Short(c.Name), cleanup.Age(c.Created))
+func describeVolumes(project leftovers.Project, c volumeCluster) string {
+	sentence := fmt.Sprintf("%s of the CSI driver's cluster %s, up to %s old", step.Count(len(c.Volumes), "volume"), text.Short(c.Name), age(c.Created))
 	switch {
 	case project.Servers == nil:
 		return sentence + "."
@@ -116,7 +115,7 @@ func describeVolumes(project leftovers.Project, c cleanup.VolumeCluster) string 
 func listFailure(err error) string { return "they could not be listed: " + err.Error() }
 
 // retainFamily returns a volume and its copies as retained objects.
-func retainFamily(f *cleanup.Family) []retained {
+func retainFamily(f *volumeFamily) []retained {
 	const notAsked = "it holds data; --delete-volumes deletes it"
 	var all []retained
 	if f.Volume != nil {

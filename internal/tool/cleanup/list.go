@@ -1,0 +1,131 @@
+package cleanup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"underlay/internal/cloud"
+	"underlay/internal/text"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
+	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/openstack"
+	"underlay/pkg/openstack/storage"
+)
+
+// ClusterList has the clusters that have objects in a project.
+type ClusterList struct {
+	project  leftovers.Project
+	clusters []leftovers.Cluster
+	lives    map[leftovers.Selector]leftovers.Life
+	volumes  []volumeCluster
+	// noServers and noVolumes are why those could not be read.
+	noServers, noVolumes error
+	// atHand is the ID of the cluster that kube leads to, or "".
+	atHand string
+	kube   *connect.Kube
+}
+
+// ListClusters reads the ages, the living servers and the volumes of the project's clusters. except is the ID of a
+// cluster to leave out, or "". What cannot be read is a part of the list.
+func ListClusters(ctx context.Context, client *openstack.Client, store *storage.Client, project leftovers.Project, except string) *ClusterList {
+	l := &ClusterList{clusters: leftovers.Clusters(project)}
+	l.project, l.noServers = survey(ctx, client, project)
+	l.lives = leftovers.Lives(l.project)
+	data, err := readData(ctx, store)
+	l.volumes, l.noVolumes = data.Clusters(l.project.Servers), err
+	if except != "" {
+		l.clusters = slices.DeleteFunc(l.clusters, func(c leftovers.Cluster) bool { return c.UID == except })
+		l.volumes = slices.DeleteFunc(l.volumes, func(v volumeCluster) bool { return v.Name == except })
+	}
+	return l
+}
+
+// listClusters prints the clusters that have objects in the project.
+func (o *job) listClusters(ctx context.Context, out io.Writer, client *openstack.Client, store *storage.Client, project leftovers.Project) error {
+	l := ListClusters(ctx, client, store, project, "")
+	l.kube, l.atHand, _ = o.identify(ctx) // the list needs no cluster
+	if !o.JSON {
+		l.showForCleanup(out, report.NewPage(out))
+	} else if err := l.WriteJSON(out); err != nil {
+		return err
+	}
+	switch {
+	case l.noVolumes != nil && !errors.Is(l.noVolumes, cloud.ErrDenied):
+		return &report.ExitError{Code: exitFailed}
+	case len(l.clusters)+len(l.volumes) > 0:
+		return &report.ExitError{Code: exitRemaining}
+	}
+	return nil
+}
+
+// Show prints the clusters, or the sentence none, and a line for the volumes of each cluster of the CSI driver. Such a
+// line ends with what hint returns for the driver's --cluster.
+func (l *ClusterList) Show(out io.Writer, p *report.Page, none string, hint func(volumeCluster string) string) {
+	if len(l.clusters) == 0 {
+		p.Hang(out, "", none)
+	} else {
+		l.showTable(out, p)
+		report.Line(out, "")
+		l.showSignsOfLife(out, p)
+	}
+	for _, v := range l.volumes {
+		p.Hang(out, "- ", describeVolumes(l.project, v)+hint(v.Name))
+	}
+	if l.noVolumes != nil {
+		p.Hang(out, "- ", "Volumes: "+listFailure(l.noVolumes)+".")
+	}
+}
+
+func (l *ClusterList) showForCleanup(out io.Writer, p *report.Page) {
+	hint := func(name string) string { return " See them with --volume-cluster " + text.Quote(name) + "." }
+	l.Show(out, p, "No cluster has a load balancer, a floating IP or a security group in this project.", hint)
+	p.Hang(out, "- ", "Routes and address pairs carry no owner: add --cluster-cidr to look for them.")
+	if len(l.clusters) > 0 {
+		report.Line(out, "\nNothing was removed. See what one cluster left with --cluster-id ID.")
+	}
+	if slices.ContainsFunc(l.clusters, func(c leftovers.Cluster) bool { return c.UID == "" }) {
+		report.Line(out, "Select a cluster that has no ID by its name: --cluster-name NAME --by-name.")
+	}
+}
+
+// serversUnknown reports whether it proves nothing that a cluster shows no living server.
+func (l *ClusterList) serversUnknown(life leftovers.Life) bool {
+	blind := l.noServers != nil || life.Unread || !life.HadServers
+	return life.Servers().Len() == 0 && (blind || life.Heirs.Len() > 0)
+}
+
+func (l *ClusterList) showTable(out io.Writer, p *report.Page) {
+	t := &report.Table{Head: []string{"CLUSTER ID", "NAME", "AGE", "SERVERS", "LBS", "FIPS", "SGS"}}
+	for _, c := range l.clusters {
+		life := l.lives[c.Selector()]
+		servers := strconv.Itoa(life.Servers().Len())
+		if l.serversUnknown(life) {
+			servers = "?"
+		}
+		t.Add(report.Cell{Text: cmp.Or(c.UID, "-"), Untruncated: true}, report.Plain(strings.Join(c.Names, ",")), report.Plain(age(life.Created)), report.Plain(servers),
+			report.Plain(strconv.Itoa(c.Balancers)), report.Plain(strconv.Itoa(c.FloatingIPs)), report.Plain(strconv.Itoa(c.Groups)))
+	}
+	t.Write(out, p)
+}
+
+// showSignsOfLife prints a line for each cluster that may live.
+func (l *ClusterList) showSignsOfLife(out io.Writer, p *report.Page) {
+	if l.atHand != "" {
+		p.Hang(out, "- ", "Cluster "+l.atHand+" answers: it is that of "+l.kube.String()+".")
+	}
+	if l.noServers != nil {
+		p.Hang(out, "- ", "Servers: "+listFailure(l.noServers)+".")
+		return
+	}
+	for _, c := range l.clusters {
+		if life := l.lives[c.Selector()]; life.Servers().Len() > 0 || l.serversUnknown(life) {
+			p.Hang(out, "- ", describeCluster(l.project, c.Selector(), life))
+		}
+	}
+}

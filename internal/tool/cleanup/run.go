@@ -1,0 +1,144 @@
+package cleanup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
+	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/locate"
+	"underlay/pkg/openstack"
+)
+
+// The exit codes of a clean-up.
+const (
+	exitFailed    = 1 // something could not be read or removed
+	exitRemaining = 2 // objects remain that were not selected for removal
+)
+
+// Run lists what the options select, asks on Target.Stdin, and removes it. Options that select nothing list the clusters
+// of the project. The error has the exit code, for report.ExitCode.
+func Run(ctx context.Context, options Options, out io.Writer) error {
+	if err := options.Check(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, options.Timeout)
+	defer cancel()
+	return newJob(options).run(ctx, out)
+}
+
+// job is one run of a clean-up.
+type job struct {
+	Options
+	// configuredRouter is the router-id of cloud.conf. The next cluster may have the same file.
+	configuredRouter string
+	// atHand is the cluster that the kubeconfig leads to.
+	atHand clusterAtHand
+}
+
+func newJob(options Options) *job {
+	if id, ok := config.ParseUUID(options.ClusterID); ok {
+		options.ClusterID = id
+	}
+	return &job{Options: options}
+}
+
+func (o *job) run(ctx context.Context, out io.Writer) error {
+	if o.Orphans {
+		work, err := o.findOrphans(ctx)
+		if err != nil {
+			return err
+		}
+		return o.execute(ctx, out, work)
+	}
+	cfg, client, err := o.openCloud()
+	if err != nil {
+		return err
+	}
+	o.configuredRouter = cfg.Route.RouterID
+	if client, err = o.openRegion(ctx, out, cfg, client); err != nil {
+		return err
+	}
+	project, err := leftovers.ReadProject(ctx, client)
+	if err != nil {
+		return err
+	}
+	store := connect.Storage(cfg, client)
+	if o.selectsNothing() {
+		return o.listClusters(ctx, out, client, store, project)
+	}
+	if project, err = survey(ctx, client, project); err != nil {
+		return err
+	}
+	if err := o.guard(ctx, out, project); err != nil {
+		return err
+	}
+	work, err := o.find(ctx, client, store, project)
+	if err != nil {
+		return err
+	}
+	return o.execute(ctx, out, work)
+}
+
+// execute prints the plan, asks for confirmation, executes it and prints the result.
+func (o *job) execute(ctx context.Context, out io.Writer, work *removal) error {
+	for i, c := range work.all() {
+		c.number = i + 1
+	}
+	if o.JSON {
+		if o.Yes {
+			work.run(ctx, func(*task) {})
+		}
+		if err := work.writeJSON(out); err != nil {
+			return err
+		}
+		return work.exitError()
+	}
+	p := report.NewPage(out)
+	work.list(out, p)
+	switch {
+	case len(work.all()) == 0:
+		return work.exitError()
+	case o.Yes:
+	case !isTerminal(o.Target.Stdin):
+		report.Line(out, "\nNothing was removed. Add --yes to remove all this.")
+		return &report.ExitError{Code: exitRemaining}
+	case !confirmed(ctx, o.Target.Stdin, out):
+		report.Line(out, "Nothing was removed.")
+		return &report.ExitError{Code: exitRemaining}
+	}
+	report.Line(out, "")
+	work.run(ctx, func(c *task) { report.Line(out, "%s", c.outcome(p)) })
+	report.Line(out, "")
+	p.Print(out, "%s", work.summary())
+	return work.exitError()
+}
+
+// routerID returns the router of --router, else that of cloud.conf, else "".
+func (o *job) routerID() string { return cmp.Or(o.Router, o.configuredRouter) }
+
+// note prints a remark, except in JSON output.
+func (o *job) note(out io.Writer, format string, args ...any) {
+	if !o.JSON {
+		p := report.NewPage(out)
+		p.Print(out, format, args...)
+		report.Line(out, "")
+	}
+}
+
+// openCloud reads the cloud.conf and returns a client. It looks nowhere else and makes no API call. Warnings are left to
+// `underlay config check`.
+func (o *job) openCloud() (*config.Config, *openstack.Client, error) {
+	if o.Target.CloudConfig == "" {
+		return nil, nil, errors.New("specify the cloud.conf that the cluster used: --cloud-config FILE")
+	}
+	given, err := locate.Given(locate.Flags{CloudConfig: o.Target.CloudConfig}, o.Target.Machine(), nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	return given.Config, given.Client, nil
+}

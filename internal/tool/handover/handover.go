@@ -1,0 +1,144 @@
+// Package handover is `underlay handover`: it connects pkg/handover to both clusters, and prints the plan and its progress.
+package handover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"underlay/internal/tool/cleanup"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/plan"
+	"underlay/internal/tool/report"
+	"underlay/pkg/config"
+	"underlay/pkg/handover"
+	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/leftovers"
+)
+
+// The exit codes of a handover.
+const (
+	exitFailed  = 1 // something is refused or has failed, or nothing was found
+	exitChanges = 2 // something would move, or no old cluster was named
+)
+
+// Options are the flags and the arguments of `underlay handover`, whose help describes them.
+type Options struct {
+	// Target is the new cluster.
+	Target connect.Options
+	// FromKubeconfig and FromContext name an old cluster that runs. From has IDs and names of one that is lost.
+	FromKubeconfig, FromContext string
+	From                        []string
+	// Objects are what moves, such as service/web. Without any, everything moves.
+	Objects      []string
+	StorageClass string
+	// Revoked: the old cluster can no longer reach the cloud.
+	Revoked     bool
+	Apply, JSON bool
+}
+
+// Run prints the plan and, with Apply, carries it out. If no old cluster is named, it lists the clusters of the project.
+// The error has the exit code, for report.ExitCode.
+func Run(ctx context.Context, o Options, out io.Writer) error {
+	s, err := o.Target.Read(ctx)
+	if err != nil {
+		return err
+	}
+	request, err := o.request(s.Namespace)
+	if err != nil {
+		return err
+	}
+	clients, err := o.clients(s)
+	if err != nil {
+		return err
+	}
+	byID := slices.ContainsFunc(request.Objects, func(o handover.Object) bool { return o.Kind == handover.Volume })
+	if clients.Old == nil && len(o.From) == 0 && !byID {
+		return o.listOldClusters(ctx, s, out)
+	}
+	state, err := clients.Observe(ctx, request)
+	if err != nil {
+		return s.Setup.Cloud.Explain(err)
+	}
+	shown := &display{Moves: handover.Plan(state, request), unread: state.Unread, target: o.Target, out: out, page: report.NewPage(out), silent: o.JSON}
+	shown.showPlan()
+	if o.Apply {
+		shown.failures = clients.Apply(ctx, shown.All, shown.showStep)
+	}
+	return shown.end()
+}
+
+// old returns where the old cluster is, if that runs.
+func (o Options) old() connect.Options {
+	return connect.Options{Kubeconfig: cmp.Or(o.FromKubeconfig, o.Target.Kubeconfig), Context: o.FromContext, Dial: o.Target.Dial}
+}
+
+// request returns what is asked for. namespace is that of the objects that name none.
+func (o Options) request(namespace string) (*handover.Request, error) {
+	request := &handover.Request{
+		From: slices.Clone(o.From), Namespace: o.Target.Namespace, StorageClass: o.StorageClass, Revoked: o.Revoked,
+		NewKubectl: handover.Kubectl{Kubeconfig: o.Target.Kubeconfig, Context: o.Target.Context},
+		OldKubectl: handover.Kubectl{Kubeconfig: o.old().Kubeconfig, Context: o.old().Context},
+	}
+	for _, from := range o.From {
+		if id, ok := config.ParseUUID(from); ok && id != from {
+			request.From = append(request.From, id)
+		}
+	}
+	for _, arg := range o.Objects {
+		object, err := handover.ParseObject(arg, namespace)
+		if err != nil {
+			return nil, err
+		}
+		request.Objects = append(request.Objects, object)
+	}
+	return request, nil
+}
+
+func (o Options) clients(s *connect.Cluster) (*handover.Clients, error) {
+	clients := &handover.Clients{
+		Cloud: s.Cloud, Storage: s.Storage, New: s.Kubernetes, Name: s.Setup.ClusterName,
+		Preview: func(ctx context.Context, api cloudapi.Cloud) ([]loadbalancer.Preview, error) {
+			if s.Setup.ServicesOff != "" {
+				return nil, errors.New("this cluster keeps no load balancers: " + s.Setup.ServicesOff)
+			}
+			return plan.Services(ctx, s, api)
+		},
+	}
+	if o.FromKubeconfig == "" && o.FromContext == "" {
+		return clients, nil
+	}
+	old, err := o.old().Kube()
+	if err != nil {
+		return nil, fmt.Errorf("the old cluster: %w", err)
+	}
+	clients.Old = old.Client
+	return clients, nil
+}
+
+// listOldClusters prints what --from can name.
+func (o Options) listOldClusters(ctx context.Context, s *connect.Cluster, out io.Writer) error {
+	project, err := leftovers.ReadProject(ctx, s.Cloud)
+	if err != nil {
+		return s.Setup.Cloud.Explain(err)
+	}
+	clusters := cleanup.ListClusters(ctx, s.Cloud, s.Storage, project, s.UID)
+	if !o.JSON {
+		showOldClusters(out, clusters)
+	} else if err := clusters.WriteJSON(out); err != nil {
+		return err
+	}
+	return &report.ExitError{Code: exitChanges}
+}
+
+func showOldClusters(out io.Writer, clusters *cleanup.ClusterList) {
+	p := report.NewPage(out)
+	noHint := func(string) string { return "" }
+	clusters.Show(out, p, "No other cluster has a load balancer or a floating IP in this project.", noHint)
+	report.Line(out, "")
+	p.Print(out, "Name the old cluster with --from-context or, if it is lost, with --from ID and --from NAME. A cluster with living servers may not be lost.")
+}
