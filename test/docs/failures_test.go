@@ -9,23 +9,44 @@ import (
 	"testing"
 )
 
-// TestNamedTestsExist: every test that the pages name is there.
-func TestNamedTestsExist(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "explanation", "differences.md"))
+// TestFailures_EachHasATest: the page says that each of its rows is tested, and testdata/failures.tsv says by what.
+func TestFailures_EachHasATest(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join(root, "docs", "explanation", "differences.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.CommandContext(t.Context(), "git", "-C", filepath.Join("..", ".."), "grep", "-h", "^func Test", "--", "*_test.go").Output()
+	list, err := os.ReadFile("testdata/failures.tsv")
+	if err != nil {
+		t.Fatal(err)
+	}
+	tests, err := exec.CommandContext(t.Context(), "git", "-C", root, "grep", "-h", "^func Test", "--", "*_test.go").Output()
 	if err != nil {
 		t.Fatalf("list the tests: %v", err)
 	}
-	named := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(string(page), -1)
-	if len(named) < 15 {
-		t.Fatalf("found only %d names of tests", len(named))
+	testOf := map[string]string{}
+	for line := range strings.Lines(string(list)) {
+		test, failure, _ := strings.Cut(strings.TrimSpace(line), "\t")
+		testOf[failure] = test
 	}
-	for _, name := range named {
-		if !strings.Contains(string(out), "func "+name[1]+"(") {
-			t.Errorf("there is no %s", name[1])
+	for _, row := range regexp.MustCompile(`(?m)^\| ([^|]+) \|`).FindAllStringSubmatch(string(page), -1) {
+		failure := row[1]
+		if failure != "Failure" && !strings.Contains(string(tests), "func "+testOf[failure]+"(") {
+			t.Errorf("%q has no test: got %q", failure, testOf[failure])
+		}
+		delete(testOf, failure)
+	}
+	for failure := range testOf {
+		t.Errorf("the page has no row %q", failure)
+	}
+}
+
+// TestUsersPages_NameNoTestsOrCommits: a user has releases. A command that measures a figure may select tests.
+func TestUsersPages_NameNoTestsOrCommits(t *testing.T) {
+	forUsers := regexp.MustCompile(`^(README|CHANGELOG|SECURITY|charts/|docs/(how-to|explanation|reference|tutorial)/)`)
+	named := regexp.MustCompile("`Test[A-Z]\\w+`|27f3a70|0ab5aaf|006ab96")
+	for _, p := range pages(t) {
+		if found := named.FindString(strings.Join(p.prose, "\n")); found != "" && forUsers.MatchString(p.path) {
+			t.Errorf("%s names %s", p.path, found)
 		}
 	}
 }
