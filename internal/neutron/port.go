@@ -1,5 +1,5 @@
 // Package neutron has the objects of Neutron that several features read from one shared list, and the one
-// evaluator of security groups.
+// evaluator of security groups and routes.
 package neutron
 
 import "strings"

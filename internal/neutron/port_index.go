@@ -7,7 +7,7 @@ import "sync"
 type PortIndex struct {
 	All []Port
 
-	byID, byAddress, byDevice, byGroup, byServerSubnet func() map[string][]*Port
+	byID, byAddress, byDevice, byGroup, byServerSubnet, byRouterSubnet func() map[string][]*Port
 }
 
 // IndexPorts returns the index of a list.
@@ -29,18 +29,22 @@ func IndexPorts(ports []Port) *PortIndex {
 		byAddress:      table((*Port).Addresses),
 		byDevice:       table(func(p *Port) []string { return []string{p.DeviceID} }),
 		byGroup:        table(func(p *Port) []string { return p.SecurityGroupIDs }),
-		byServerSubnet: table(serverSubnets),
+		byServerSubnet: table(subnetsIf((*Port).OfServer)),
+		byRouterSubnet: table(subnetsIf((*Port).OfRouter)),
 	}
 }
 
-func serverSubnets(p *Port) (ids []string) {
-	if !p.OfServer() {
-		return nil
+// subnetsIf returns a function that lists the subnets of a port that fits.
+func subnetsIf(fits func(*Port) bool) func(*Port) []string {
+	return func(p *Port) (ids []string) {
+		if !fits(p) {
+			return nil
+		}
+		for _, ip := range p.FixedIPs {
+			ids = append(ids, ip.SubnetID)
+		}
+		return ids
 	}
-	for _, ip := range p.FixedIPs {
-		ids = append(ids, ip.SubnetID)
-	}
-	return ids
 }
 
 // Port returns the port with the ID, or nil.
@@ -62,3 +66,9 @@ func (x *PortIndex) HasDevice(id string) bool { return len(x.byDevice()[id]) > 0
 
 // HasServersIn reports whether a server has an address in the subnet.
 func (x *PortIndex) HasServersIn(subnetID string) bool { return len(x.byServerSubnet()[subnetID]) > 0 }
+
+// OfDevice returns the ports of a server or a router.
+func (x *PortIndex) OfDevice(id string) []*Port { return x.byDevice()[id] }
+
+// InterfacesOn returns the ports of routers on a subnet.
+func (x *PortIndex) InterfacesOn(subnetID string) []*Port { return x.byRouterSubnet()[subnetID] }

@@ -10,7 +10,9 @@ type RouterState struct {
 	// GatewayNetworkID is its external network, or "". GatewayIPs are its addresses there.
 	GatewayNetworkID string
 	GatewayIPs       []FixedIP
-	Routes           []Route
+	// NoSNAT: the router has a gateway, and lets packets out with their private addresses (enable_snat=false).
+	NoSNAT bool
+	Routes []Route
 }
 
 // Route is a static route of a router, or a host route of a subnet, in Neutron's spelling.

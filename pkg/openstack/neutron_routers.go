@@ -123,6 +123,8 @@ func (c *Client) router(ctx context.Context, op session.Operation, id string,
 type externalGateway struct {
 	NetworkID string    `json:"network_id"`
 	FixedIPs  []fixedIP `json:"external_fixed_ips"`
+	// SNAT is absent without the extension ext-gw-mode, and then always on.
+	SNAT *bool `json:"enable_snat"`
 }
 
 func (g externalGateway) addresses() []routes.FixedIP {

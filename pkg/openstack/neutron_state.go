@@ -24,6 +24,7 @@ type neutronRouterState struct {
 func (r *neutronRouterState) state() *neutron.RouterState {
 	out := &neutron.RouterState{ID: r.ID, Name: r.Name, ProjectID: r.ProjectID, Disabled: isOff(r.AdminUp), Failed: r.Status == "ERROR", Routes: r.Routes}
 	out.GatewayNetworkID, out.GatewayIPs = r.Gateway.NetworkID, r.Gateway.addresses()
+	out.NoSNAT = isOff(r.Gateway.SNAT)
 	return out
 }
 

@@ -1,11 +1,9 @@
 package routes
 
 import (
-	"fmt"
-	"net"
 	"net/netip"
 
-	netutils "k8s.io/utils/net"
+	"underlay/internal/neutron"
 )
 
 // pair is a route in canonical form, so that different spellings of one route are equal.
@@ -32,60 +30,15 @@ func (p pair) compare(q pair) int {
 // canonical parses a route in any spelling. It returns false unless the destination is a CIDR and the next hop an
 // address.
 func (r Route) canonical() (pair, bool) {
-	prefix, err := parsePrefix(r.Destination)
+	prefix, err := neutron.ParsePrefix(r.Destination)
 	if err != nil {
 		return pair{}, false
 	}
-	hop, err := parseAddr(r.NextHop)
+	hop, err := neutron.ParseAddr(r.NextHop)
 	if err != nil {
 		return pair{}, false
 	}
 	return pair{prefix, hop}, true
-}
-
-// parsePrefix reads a CIDR as Kubernetes does (leading zeros are decimal) and
-// makes it canonical: host bits cleared, IPv4-mapped IPv6 as IPv4.
-func parsePrefix(s string) (netip.Prefix, error) {
-	prefix, err := netip.ParsePrefix(s)
-	if err != nil {
-		if prefix, err = parseSloppyPrefix(s); err != nil {
-			return netip.Prefix{}, err
-		}
-	}
-	return canonicalPrefix(prefix), nil
-}
-
-func canonicalPrefix(prefix netip.Prefix) netip.Prefix {
-	if prefix.Addr().Is4In6() && prefix.Bits() >= 96 {
-		prefix = netip.PrefixFrom(prefix.Addr().Unmap(), prefix.Bits()-96)
-	}
-	return prefix.Masked()
-}
-
-func parseSloppyPrefix(s string) (netip.Prefix, error) {
-	_, ipnet, err := netutils.ParseCIDRSloppy(s)
-	if err != nil {
-		return netip.Prefix{}, fmt.Errorf("read CIDR %q: %w", s, err)
-	}
-	addr, ok := netip.AddrFromSlice(ipnet.IP)
-	if !ok {
-		return netip.Prefix{}, fmt.Errorf("read CIDR %q: no address", s)
-	}
-	bits, _ := ipnet.Mask.Size()
-	return netip.PrefixFrom(addr, bits), nil
-}
-
-// parseAddr reads an address as Kubernetes does and makes it canonical.
-func parseAddr(s string) (netip.Addr, error) {
-	if addr, err := netip.ParseAddr(s); err == nil {
-		return addr.Unmap(), nil
-	}
-	ip := netutils.ParseIPSloppy(s)
-	if ip == nil {
-		return netip.Addr{}, &net.ParseError{Type: "IP address", Text: s}
-	}
-	addr, _ := netip.AddrFromSlice(ip)
-	return addr.Unmap(), nil
 }
 
 // family names the address family of an address for messages.

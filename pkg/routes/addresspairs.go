@@ -3,15 +3,14 @@ package routes
 import (
 	"net/netip"
 	"slices"
+
+	"underlay/internal/neutron"
 )
 
 // CoveredBy reports whether one of the pairs, with the port's own MAC address,
 // allows every address of the prefix.
 func CoveredBy(pairs []AddressPair, prefix netip.Prefix) bool {
-	return slices.ContainsFunc(pairs, func(p AddressPair) bool {
-		allowed, ok := prefixOf(p)
-		return ok && p.MACAddress == "" && covers(allowed, prefix)
-	})
+	return neutron.PairsCover(pairs, prefix)
 }
 
 // hasPair reports whether the pairs have exactly the prefix, with the port's own MAC address.
@@ -42,18 +41,6 @@ func mergePairs(pairs []AddressPair, ensure, remove []netip.Prefix) []AddressPai
 
 // isPair reports whether the pair has exactly the prefix, with the port's own MAC address.
 func isPair(p AddressPair, prefix netip.Prefix) bool {
-	own, ok := prefixOf(p)
+	own, ok := p.Prefix()
 	return ok && p.MACAddress == "" && own == prefix
-}
-
-// prefixOf reads the pair's address or CIDR.
-func prefixOf(p AddressPair) (netip.Prefix, bool) {
-	if prefix, err := parsePrefix(p.IPAddress); err == nil {
-		return prefix, true
-	}
-	addr, err := parseAddr(p.IPAddress)
-	if err != nil {
-		return netip.Prefix{}, false
-	}
-	return netip.PrefixFrom(addr, addr.BitLen()), true
 }

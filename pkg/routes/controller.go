@@ -77,7 +77,7 @@ var _ cloudprovider.Routes = (*Controller)(nil)
 func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Recorder, o Options) *Controller {
 	ranges := make([]netip.Prefix, len(o.ClusterCIDRs))
 	for i, prefix := range o.ClusterCIDRs {
-		ranges[i] = canonicalPrefix(prefix)
+		ranges[i] = neutron.CanonicalPrefix(prefix)
 	}
 	c := &Controller{
 		routers:     api,
@@ -234,7 +234,7 @@ func (c *Controller) node(name string) *v1.Node {
 // leftovers finds what DeleteRoute has to remove: routes that ListRoutes returned and no node needs. A route whose node
 // was deleted after it was listed is observed again, because its port may be gone too.
 func (c *Controller) leftovers(ctx context.Context, route *cloudprovider.Route) ([]leftover, error) {
-	prefix, err := parsePrefix(route.DestinationCIDR)
+	prefix, err := neutron.ParsePrefix(route.DestinationCIDR)
 	if err != nil {
 		return nil, err
 	}
@@ -267,7 +267,7 @@ func (c *Controller) stillWanted(name string, prefix netip.Prefix) bool {
 		return false
 	}
 	return slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool {
-		own, err := parsePrefix(cidr)
+		own, err := neutron.ParsePrefix(cidr)
 		return err == nil && own == prefix
 	})
 }
@@ -298,7 +298,7 @@ func (v *view) list() []*cloudprovider.Route {
 func hopsOf(route *cloudprovider.Route) []netip.Addr {
 	var hops []netip.Addr
 	for _, a := range route.TargetNodeAddresses {
-		if addr, err := parseAddr(a.Address); err == nil {
+		if addr, err := neutron.ParseAddr(a.Address); err == nil {
 			hops = append(hops, addr)
 		}
 	}

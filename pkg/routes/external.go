@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"k8s.io/klog/v2"
+
+	"underlay/internal/neutron"
 )
 
 // ExternalAPI is an optional part of Cloud. Without it, only the router's own addresses show its external network.
@@ -59,13 +61,13 @@ func (c *Controller) readExternal(ctx context.Context, router Router) (externalN
 			return externalNetwork{}, fmt.Errorf("read the external subnets of router %s: %w", router.ID, err)
 		}
 		for _, cidr := range cidrs {
-			if prefix, err := parsePrefix(cidr); err == nil {
+			if prefix, err := neutron.ParsePrefix(cidr); err == nil {
 				network.ranges = append(network.ranges, prefix)
 			}
 		}
 	}
 	for _, ip := range network.gateway {
-		if addr, err := parseAddr(ip.Address); err == nil {
+		if addr, err := neutron.ParseAddr(ip.Address); err == nil {
 			network.ranges = append(network.ranges, netip.PrefixFrom(addr, addr.BitLen()))
 		}
 	}

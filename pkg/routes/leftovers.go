@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 )
 
@@ -70,7 +71,7 @@ func FindLeftovers(router Router, attached []Interface, ports []Port, ranges []n
 func leftoverPairs(port *Port, ranges []netip.Prefix) []string {
 	var pairs []string
 	for _, p := range port.AddressPairs {
-		if prefix, ok := prefixOf(p); ok && p.MACAddress == "" && inside(prefix, ranges) {
+		if prefix, ok := p.Prefix(); ok && p.MACAddress == "" && inside(prefix, ranges) {
 			pairs = append(pairs, prefix.String())
 		}
 	}
@@ -110,7 +111,7 @@ func Clear(ctx context.Context, routers RouterAPI, ports PortAPI, s step.Step) e
 	case SetPairs:
 		var change pairChange
 		for _, cidr := range s.Remove {
-			if prefix, err := parsePrefix(cidr); err == nil {
+			if prefix, err := neutron.ParsePrefix(cidr); err == nil {
 				change.remove = append(change.remove, prefix)
 			}
 		}

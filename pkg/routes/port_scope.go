@@ -36,7 +36,7 @@ func (s *snapshot) portScope(ranges []netip.Prefix) neutron.Scope {
 	}
 	for _, node := range s.nodes {
 		for _, cidr := range node.Spec.PodCIDRs {
-			prefix, err := parsePrefix(cidr)
+			prefix, err := neutron.ParsePrefix(cidr)
 			podCIDRs[prefix] = true
 			for id, subnet := range s.attached.subnets {
 				if err == nil && subnet.Overlaps(prefix) && subnet.Bits() < prefix.Bits() {

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"underlay/internal/neutron"
 )
 
 // portIndex finds ports by address and by server. It is built from one port list and is read-only afterwards.
@@ -27,7 +29,7 @@ func indexPorts(ports []Port) *portIndex {
 			x.byDevice[device] = append(x.byDevice[device], p)
 		}
 		for _, fixed := range p.FixedIPs {
-			if addr, err := parseAddr(fixed.Address); err == nil && !slices.Contains(x.byAddress[addr], p) {
+			if addr, err := neutron.ParseAddr(fixed.Address); err == nil && !slices.Contains(x.byAddress[addr], p) {
 				x.byAddress[addr] = append(x.byAddress[addr], p)
 			}
 		}
@@ -46,10 +48,10 @@ type attachment struct {
 func attach(interfaces []Interface) attachment {
 	a := attachment{subnets: map[string]netip.Prefix{}, own: map[netip.Addr]bool{}}
 	for _, i := range interfaces {
-		if prefix, err := parsePrefix(i.CIDR); err == nil {
+		if prefix, err := neutron.ParsePrefix(i.CIDR); err == nil {
 			a.subnets[i.SubnetID] = prefix
 		}
-		if addr, err := parseAddr(i.Address); err == nil {
+		if addr, err := neutron.ParseAddr(i.Address); err == nil {
 			a.own[addr] = true
 		}
 	}
@@ -119,7 +121,7 @@ func (a attachment) holds(p *Port, addr netip.Addr) bool {
 		if !a.includes(fixed.SubnetID) && !a.external.hasGatewayOn(fixed.SubnetID) {
 			continue
 		}
-		if got, err := parseAddr(fixed.Address); err == nil && got == addr {
+		if got, err := neutron.ParseAddr(fixed.Address); err == nil && got == addr {
 			return true
 		}
 	}

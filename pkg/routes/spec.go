@@ -10,6 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/neutron"
 	"underlay/internal/nodeidentity"
 	"underlay/internal/podcidr"
 )
@@ -144,7 +145,7 @@ func (d *Desired) addForeign(node *v1.Node, internal []netip.Addr) {
 	for _, cidr := range node.Spec.PodCIDRs {
 		d.Foreign[node.Name] = true
 		d.addUnknown(node, internal)
-		if prefix, err := parsePrefix(cidr); err == nil && d.PodCIDRs[prefix] == "" {
+		if prefix, err := neutron.ParsePrefix(cidr); err == nil && d.PodCIDRs[prefix] == "" {
 			d.PodCIDRs[prefix], d.Unroutable[prefix] = node.Name, true
 		}
 	}
@@ -156,7 +157,7 @@ func (d *Desired) addAddresses(node *v1.Node, internal []netip.Addr, own []*Port
 	held := map[netip.Addr]bool{}
 	for _, port := range own {
 		for _, fixed := range port.FixedIPs {
-			if addr, err := parseAddr(fixed.Address); err == nil {
+			if addr, err := neutron.ParseAddr(fixed.Address); err == nil {
 				held[addr] = true
 				d.Addresses[addr] = node.Name
 			}
@@ -175,7 +176,7 @@ func (d *Desired) addAddresses(node *v1.Node, internal []netip.Addr, own []*Port
 // want computes the desired route for one pod CIDR, or the reason against one. errOutside means that there is no other
 // reason.
 func (d *Desired) want(node *v1.Node, cidr string, internal []netip.Addr, own []*Port, ports *portIndex, attached attachment) (DesiredRoute, error) {
-	prefix, err := parsePrefix(cidr)
+	prefix, err := neutron.ParsePrefix(cidr)
 	if err != nil {
 		return DesiredRoute{}, err
 	}
@@ -234,7 +235,7 @@ func routesToPorts(route DesiredRoute, internal []netip.Addr, own []*Port, onSub
 	var all []DesiredRoute
 	for _, port := range own {
 		for _, fixed := range port.FixedIPs {
-			addr, err := parseAddr(fixed.Address)
+			addr, err := neutron.ParseAddr(fixed.Address)
 			if err == nil && addr.Is4() == route.Prefix.Addr().Is4() && onSubnet(fixed.SubnetID) {
 				route.NextHop, route.PortID = addr, port.ID
 				all = append(all, route)
@@ -288,7 +289,7 @@ func internalIPs(node *v1.Node) []netip.Addr {
 		if a.Type != v1.NodeInternalIP {
 			continue
 		}
-		if addr, err := parseAddr(a.Address); err == nil && !slices.Contains(addrs, addr) {
+		if addr, err := neutron.ParseAddr(a.Address); err == nil && !slices.Contains(addrs, addr) {
 			addrs = append(addrs, addr)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/neutron"
 	"underlay/internal/nodeidentity/identitytest"
 )
 
@@ -273,7 +274,7 @@ func TestCanonicalSpelling(t *testing.T) {
 		"::ffff:10.244.1.0/120": "10.244.1.0/24",
 		"FD00:0244:0::1:0/64":   "fd00:244::/64",
 	} {
-		got, err := parsePrefix(text)
+		got, err := neutron.ParsePrefix(text)
 		if err != nil {
 			t.Errorf("%s: %v", text, err)
 			continue
@@ -283,7 +284,7 @@ func TestCanonicalSpelling(t *testing.T) {
 		}
 	}
 	for _, bad := range []string{"", "10.244.1.0", "10.244.1.0/33", "a.b.c.d/8"} {
-		if got, err := parsePrefix(bad); err == nil {
+		if got, err := neutron.ParsePrefix(bad); err == nil {
 			t.Errorf("%q: got %v, want an error", bad, got)
 		}
 	}
