@@ -30,11 +30,11 @@ type Admission struct {
 // Hop returns the hop of the security groups, as the path of the Service would have it. It reads nothing.
 func (a *Admission) Hop() Hop {
 	n := &network{clusterName: a.ClusterName}
-	n.ports.value, n.subnets.value, n.groups.value = a.Ports, a.Subnets, a.Groups
+	n.ports.Value, n.subnets.Value, n.groups.Value = a.Ports, a.Subnets, a.Groups
 	n.index(a.Nodes)
 	f := &serviceFacts{network: n, service: a.Service, config: &config.Config{}}
 	f.config.LoadBalancer.InternalLB = a.Internal
-	f.balancer.value = a.Balancer
+	f.balancer.Value = a.Balancer
 
 	var hops []Hop
 	var refusing []string

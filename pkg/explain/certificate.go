@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -24,8 +25,8 @@ var errNoCertificate = errors.New("no certificate")
 
 // certificates connects, as a client does, to the ports where TLS ends at the load balancer.
 // Barbican, which has the certificates, may not be read with the rights of cloud.conf.
-func (r *Reader) certificates(ctx context.Context, f *serviceFacts) map[int]*future[certificate] {
-	all := map[int]*future[certificate]{}
+func (r *Reader) certificates(ctx context.Context, f *serviceFacts) map[int]*snapshot.Future[certificate] {
+	all := map[int]*snapshot.Future[certificate]{}
 	if len(f.service.Status.LoadBalancer.Ingress) == 0 {
 		return all
 	}
@@ -36,7 +37,7 @@ func (r *Reader) certificates(ctx context.Context, f *serviceFacts) map[int]*fut
 			continue
 		}
 		port := l.Port
-		all[port] = begin(ctx, func(ctx context.Context) (certificate, error) {
+		all[port] = snapshot.Begin(ctx, func(ctx context.Context) (certificate, error) {
 			return r.readCertificate(ctx, cmp.Or(ingress.IP, ingress.Hostname), port, name)
 		})
 	}

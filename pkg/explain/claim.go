@@ -35,14 +35,14 @@ func (f *claimFacts) chain() *Chain {
 
 func (f *claimFacts) describe() text.Command {
 	if f.name == "" {
-		return text.Commandf("kubectl describe pv %s", f.persistent.value.Name)
+		return text.Commandf("kubectl describe pv %s", f.persistent.Value.Name)
 	}
 	return text.Commandf("kubectl -n %s describe pvc %s", f.namespace, f.name)
 }
 
 // claimHop checks a PersistentVolume without a claim.
 func (f *claimFacts) claimHop() Hop {
-	pv := f.persistent.value
+	pv := f.persistent.Value
 	if pv.Status.Phase == v1.VolumeFailed {
 		return broken(hopClaim, "none: the volume is Failed", cmp.Or(pv.Status.Message, "Kubernetes could not reclaim the volume."), f.describe(), f.driver.log(pv.Name))
 	}
@@ -51,7 +51,7 @@ func (f *claimFacts) claimHop() Hop {
 
 // makeDefault makes the class of Cinder the default, if there is just one.
 func (f *claimFacts) makeDefault() text.Command {
-	own := where(f.classes, func(c *storage.StorageClass) bool { return c.Provisioner == block.DriverName }).value
+	own := where(f.classes, func(c *storage.StorageClass) bool { return c.Provisioner == block.DriverName }).Value
 	if len(own) != 1 {
 		return "# give one of them the annotation storageclass.kubernetes.io/is-default-class=true"
 	}
@@ -66,15 +66,15 @@ func (f *claimFacts) className() string {
 	case f.claim != nil:
 		return f.claim.Annotations[v1.BetaStorageClassAnnotation]
 	}
-	return f.persistent.value.Spec.StorageClassName
+	return f.persistent.Value.Spec.StorageClassName
 }
 
 // class returns the StorageClass, or nil if there is none.
 func (f *claimFacts) class() *storage.StorageClass {
-	return first(f.classes.value, func(c *storage.StorageClass) bool { return c.Name == f.className() })
+	return first(f.classes.Value, func(c *storage.StorageClass) bool { return c.Name == f.className() })
 }
 
-func (f *claimFacts) bound() bool { return f.persistent.value != nil }
+func (f *claimFacts) bound() bool { return f.persistent.Value != nil }
 
 func (f *claimFacts) classHop() Hop {
 	name := f.className()
@@ -86,8 +86,8 @@ func (f *claimFacts) classHop() Hop {
 		return ok(hopClass, name)
 	case f.bound() || f.claim.Spec.VolumeName != "":
 		return ok(hopClass, cmp.Or(name, "none")+", which a claim with a volume does not need")
-	case f.classes.err != nil:
-		return unknown(hopClass, f.classes.err)
+	case f.classes.Err != nil:
+		return unknown(hopClass, f.classes.Err)
 	case name == "" && f.claim.Spec.StorageClassName != nil:
 		return broken(hopClass, "none", "The claim has an empty storageClassName, so it gets no default class and waits for a PersistentVolume without a class.",
 			"kubectl get storageclass", "# create such a PersistentVolume, or delete the claim and create it with a class")
@@ -101,20 +101,20 @@ func (f *claimFacts) classHop() Hop {
 // foreign reports whether another driver than Cinder's provides the volume.
 func (f *claimFacts) foreign() bool {
 	if f.bound() {
-		return VolumeID(f.persistent.value) == ""
+		return VolumeID(f.persistent.Value) == ""
 	}
 	return f.classHop().State == None
 }
 
 // topologyHop checks whether a node can have the volume, and its pod.
 func (f *claimFacts) topologyHop() Hop {
-	if f.nodes.err != nil {
-		return unknown(hopTopology, f.nodes.err)
+	if f.nodes.Err != nil {
+		return unknown(hopTopology, f.nodes.Err)
 	}
 	where, fits := f.fits()
 	found := 0
-	for i := range f.nodes.value {
-		if where != "" && fits(&f.nodes.value[i]) {
+	for i := range f.nodes.Value {
+		if where != "" && fits(&f.nodes.Value[i]) {
 			found++
 		}
 	}
@@ -137,8 +137,8 @@ func (f *claimFacts) topologyHop() Hop {
 // unschedulable returns the scheduler's message for a pod that cannot be scheduled. It ignores pods that only wait for
 // the volume to be created.
 func (f *claimFacts) unschedulable() string {
-	for i := range f.pods.value {
-		for _, c := range f.pods.value[i].Status.Conditions {
+	for i := range f.pods.Value {
+		for _, c := range f.pods.Value[i].Status.Conditions {
 			// With WaitForFirstConsumer the scheduler has chosen a node, and then says that binding has failed.
 			waits := strings.Contains(c.Message, "unbound immediate PersistentVolumeClaims") || !f.bound() && strings.Contains(c.Message, "binding volumes:")
 			if c.Type == v1.PodScheduled && c.Status == v1.ConditionFalse && c.Message != "" && !waits {
@@ -151,7 +151,7 @@ func (f *claimFacts) unschedulable() string {
 
 // fits describes where the volume can be, and reports whether a node is there.
 func (f *claimFacts) fits() (where string, node func(*v1.Node) bool) {
-	if pv := f.persistent.value; pv != nil {
+	if pv := f.persistent.Value; pv != nil {
 		if pv.Spec.NodeAffinity == nil || pv.Spec.NodeAffinity.Required == nil {
 			return "", nil
 		}
@@ -193,21 +193,21 @@ func zones(s *v1.NodeSelector) string {
 var briefStatuses = []block.Status{block.StatusReserved, block.StatusAttaching, block.StatusDetaching}
 
 func (f *claimFacts) volumeHop() Hop {
-	id := VolumeID(f.persistent.value)
+	id := VolumeID(f.persistent.Value)
 	switch {
-	case f.persistent.err != nil:
-		return unknown(hopVolume, f.persistent.err)
+	case f.persistent.Err != nil:
+		return unknown(hopVolume, f.persistent.Err)
 	case f.foreign():
 		return unchecked(hopVolume, "it is not Cinder's")
 	case !f.bound():
 		return f.noVolume()
-	case f.volume.err != nil:
-		return unknown(hopVolume, f.volume.err)
-	case f.volume.value == nil:
+	case f.volume.Err != nil:
+		return unknown(hopVolume, f.volume.Err)
+	case f.volume.Value == nil:
 		return broken(hopVolume, id+" does not exist", "The volume was deleted in Cinder, or belongs to another project. Its data is gone, unless there is a backup or a snapshot.",
 			"openstack volume backup list", "openstack volume snapshot list", "# then delete the claim and its PersistentVolume, and restore one of them")
 	}
-	v := f.volume.value
+	v := f.volume.Value
 	evidence := fmt.Sprintf("%s, %s, %d GiB", v.ID, v.Status, v.SizeGiB)
 	switch {
 	case strings.HasPrefix(string(v.Status), "error"):
@@ -215,7 +215,7 @@ func (f *claimFacts) volumeHop() Hop {
 			"openstack --os-volume-api-version 3.3 volume message list", "# operators: after inspecting the volume,", text.Commandf("openstack volume set --state %s %s", idleStatus(v), v.ID))
 	case f.claim != nil && f.claim.Status.Phase == v1.ClaimLost:
 		return broken(hopVolume, evidence, "The claim is Lost: its PersistentVolume is bound to another claim, or was handed over to another cluster.",
-			text.Commandf("kubectl describe pv %s", f.persistent.value.Name))
+			text.Commandf("kubectl describe pv %s", f.persistent.Value.Name))
 	case v.Status == block.StatusAvailable, v.Status == block.StatusInUse:
 		return f.sizeHop(evidence)
 	case slices.Contains(briefStatuses, v.Status) && !v.UpdatedAt.IsZero() && f.now.Sub(v.UpdatedAt) > stuckAfter:
@@ -235,17 +235,17 @@ func idleStatus(v *block.Volume) block.Status {
 
 // sizeHop checks whether a volume that works has the size that its claim asks for.
 func (f *claimFacts) sizeHop(evidence string) Hop {
-	why := cmp.Or(latestMessage(f.claimEvents.value, "VolumeResizeFailed"), latestMessage(f.podEvents.value, "FileSystemResizeFailed"))
+	why := cmp.Or(latestMessage(f.claimEvents.Value, "VolumeResizeFailed"), latestMessage(f.podEvents.Value, "FileSystemResizeFailed"))
 	if f.claim == nil || why == "" || f.claim.Spec.Resources.Requests.Storage().Cmp(*f.claim.Status.Capacity.Storage()) <= 0 {
 		return ok(hopVolume, evidence)
 	}
 	return broken(hopVolume, evidence+", and the claim asks for "+f.claim.Spec.Resources.Requests.Storage().String(), why,
-		append(quotaFix(why, ""), f.describe(), f.driver.log(f.volume.value.ID))...).asAside()
+		append(quotaFix(why, ""), f.describe(), f.driver.log(f.volume.Value.ID))...).asAside()
 }
 
 func (f *claimFacts) noVolume() Hop {
 	class := f.class()
-	why := latestMessage(f.claimEvents.value, "ProvisioningFailed")
+	why := latestMessage(f.claimEvents.Value, "ProvisioningFailed")
 	switch {
 	case f.claim.Spec.VolumeName != "":
 		return broken(hopVolume, "PersistentVolume "+f.claim.Spec.VolumeName+" does not exist", "The claim's PersistentVolume was deleted. The volume may still be in Cinder.",
@@ -254,7 +254,7 @@ func (f *claimFacts) noVolume() Hop {
 		return affected(hopVolume, "none yet", "")
 	case why != "":
 		return broken(hopVolume, "none yet", why, append(quotaFix(why, ""), f.describe(), f.driver.log(f.name))...)
-	case class != nil && class.VolumeBindingMode != nil && *class.VolumeBindingMode == storage.VolumeBindingWaitForFirstConsumer && len(f.pods.value) == 0:
+	case class != nil && class.VolumeBindingMode != nil && *class.VolumeBindingMode == storage.VolumeBindingWaitForFirstConsumer && len(f.pods.Value) == 0:
 		return waiting(hopVolume, "none yet: it is created when a pod that uses the claim is scheduled")
 	case f.now.Sub(f.claim.CreationTimestamp.Time) < time.Minute:
 		return waiting(hopVolume, "none yet: the claim is new")

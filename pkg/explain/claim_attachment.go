@@ -11,15 +11,15 @@ import (
 )
 
 // node returns the name of the node that the volume should be attached to, or "".
-func (f *claimFacts) node() string { return wantedNode(f.attachment.value, f.pods.value) }
+func (f *claimFacts) node() string { return wantedNode(f.attachment.Value, f.pods.Value) }
 
 func (f *claimFacts) attachmentHop() Hop {
-	v := f.volume.value
+	v := f.volume.Value
 	if v == nil {
 		return none(hopAttachment, "no volume found")
 	}
 	if len(v.Attachments) == 0 {
-		switch a := f.attachment.value; {
+		switch a := f.attachment.Value; {
 		case f.node() == "":
 			return none(hopAttachment, "no pod needs the volume")
 		case a != nil && a.Status.Attached && a.DeletionTimestamp == nil:
@@ -28,7 +28,7 @@ func (f *claimFacts) attachmentHop() Hop {
 		}
 		return affected(hopAttachment, "none yet", "")
 	}
-	node := nodeNamed(f.nodes.value, f.node())
+	node := f.target
 	var others []string
 	for _, a := range v.Attachments {
 		if node != nil && slices.Contains(serverIDs(node), a.ServerID) {
@@ -49,15 +49,15 @@ func (f *claimFacts) attachmentHop() Hop {
 			text.Commandf("openstack --os-volume-api-version 3.44 volume attachment delete %s", v.Attachments[0].ID))
 	}
 	return broken(hopAttachment, "to "+holder+", not to "+node.Name, "The volume can be attached to only one server at a time, and is attached to another one.",
-		text.Commandf("kubectl get volumeattachments | grep %s", f.persistent.value.Name),
+		text.Commandf("kubectl get volumeattachments | grep %s", f.persistent.Value.Name),
 		"# if no pod there uses it any more:", text.Commandf("openstack server remove volume %s %s", others[0], v.ID))
 }
 
 // holder returns the name of a server's node, or describes the server if it is not a node.
 func (f *claimFacts) holder(serverID string) string {
-	for i := range f.nodes.value {
-		if slices.Contains(serverIDs(&f.nodes.value[i]), serverID) {
-			return f.nodes.value[i].Name
+	for i := range f.nodes.Value {
+		if slices.Contains(serverIDs(&f.nodes.Value[i]), serverID) {
+			return f.nodes.Value[i].Name
 		}
 	}
 	return "server " + serverID
@@ -65,8 +65,8 @@ func (f *claimFacts) holder(serverID string) string {
 
 func (f *claimFacts) deletePods() []text.Command {
 	var all []text.Command
-	for i := range f.pods.value {
-		all = append(all, text.Commandf("kubectl -n %s delete pod %s", f.namespace, f.pods.value[i].Name))
+	for i := range f.pods.Value {
+		all = append(all, text.Commandf("kubectl -n %s delete pod %s", f.namespace, f.pods.Value[i].Name))
 	}
 	return all
 }
@@ -79,13 +79,13 @@ func (f *claimFacts) serverHop() Hop {
 
 func (f *claimFacts) checkServer() Hop {
 	name := f.node()
-	node := nodeNamed(f.nodes.value, name)
-	s := f.server.value
+	node := f.target
+	s := f.server.Value
 	switch {
 	case name == "":
 		return none(hopServer, "no pod needs the volume")
-	case f.nodes.err != nil || f.server.err != nil:
-		return unknown(hopServer, cmp.Or(f.nodes.err, f.server.err))
+	case f.nodes.Err != nil || f.server.Err != nil:
+		return unknown(hopServer, cmp.Or(f.nodes.Err, f.server.Err))
 	case node == nil:
 		return broken(hopServer, "node "+name+" does not exist", "The node was removed while it had the volume. Kubernetes detaches it within six minutes.", "kubectl get volumeattachments")
 	case s == nil:
@@ -113,18 +113,18 @@ func outOfService(name, status string) []text.Command {
 
 // requestHop checks the VolumeAttachment, by which Kubernetes asks for the volume on a node.
 func (f *claimFacts) requestHop() Hop {
-	a := f.attachment.value
+	a := f.attachment.Value
 	switch {
-	case f.attachment.err != nil:
-		return unknown(hopRequest, f.attachment.err)
-	case f.volume.value == nil:
+	case f.attachment.Err != nil:
+		return unknown(hopRequest, f.attachment.Err)
+	case f.volume.Value == nil:
 		return none(hopRequest, "no volume found")
 	case a == nil && f.node() == "":
 		return none(hopRequest, "no pod needs the volume")
 	case a == nil:
 		return affected(hopRequest, "none for "+f.node(), "kube-controller-manager has not requested an attachment to the pod's node.", f.describe())
 	}
-	log := f.driver.log(f.volume.value.ID)
+	log := f.driver.log(f.volume.Value.ID)
 	show := text.Commandf("kubectl describe volumeattachment %s", a.Name)
 	switch failed := a.Status.DetachError; {
 	case a.DeletionTimestamp != nil && failed != nil:
@@ -143,15 +143,15 @@ func (f *claimFacts) requestHop() Hop {
 
 // mountHop checks what the kubelet did, by the events of the pods.
 func (f *claimFacts) mountHop() Hop {
-	if f.pods.err != nil {
-		return unknown(hopMount, f.pods.err)
+	if f.pods.Err != nil {
+		return unknown(hopMount, f.pods.Err)
 	}
-	if len(f.pods.value) == 0 {
+	if len(f.pods.Value) == 0 {
 		return none(hopMount, "no pod uses the claim")
 	}
 	var started, waitingPods []string
-	for i := range f.pods.value {
-		if p := &f.pods.value[i]; p.Status.Phase == v1.PodRunning {
+	for i := range f.pods.Value {
+		if p := &f.pods.Value[i]; p.Status.Phase == v1.PodRunning {
 			started = append(started, p.Name)
 		} else {
 			waitingPods = append(waitingPods, p.Name)
@@ -160,24 +160,24 @@ func (f *claimFacts) mountHop() Hop {
 	if len(waitingPods) == 0 {
 		return ok(hopMount, joinTruncated(started)+" running")
 	}
-	log := f.nodePlugin.log(VolumeID(f.persistent.value))
+	log := f.nodePlugin.log(VolumeID(f.persistent.Value))
 	describe := text.Commandf("kubectl -n %s describe pod %s", f.namespace, waitingPods[0])
-	attached := f.attachment.value != nil && f.attachment.value.Status.Attached
-	failed := latestMessage(f.podEvents.value, "FailedMount", "FailedMapVolume")
-	holder := first(f.pods.value, func(p *v1.Pod) bool { return p.Spec.NodeName == f.node() })
-	away := first(f.pods.value, func(p *v1.Pod) bool {
+	attached := f.attachment.Value != nil && f.attachment.Value.Status.Attached
+	failed := latestMessage(f.podEvents.Value, "FailedMount", "FailedMapVolume")
+	holder := first(f.pods.Value, func(p *v1.Pod) bool { return p.Spec.NodeName == f.node() })
+	away := first(f.pods.Value, func(p *v1.Pod) bool {
 		return p.Spec.NodeName != "" && p.Spec.NodeName != f.node() && p.Status.Phase != v1.PodRunning
 	})
-	switch v := f.volume.value; {
+	switch v := f.volume.Value; {
 	case holder != nil && away != nil && attached && v != nil && !v.Multiattach: // Kubernetes says so in one event, which expires
 		return broken(hopMount, away.Name+" is on "+away.Spec.NodeName+", and "+holder.Name+" has the volume on "+f.node(), "The volume can be on one node at a time, and pods on two nodes use it.",
 			text.Commandf("kubectl -n %s get pod %s %s -o wide", f.namespace, holder.Name, away.Name), "# stop one of them. A Deployment with such a volume needs the strategy Recreate").degradedIf(len(started) > 0)
 	case failed != "" && attached:
 		return broken(hopMount, joinTruncated(waitingPods)+" cannot mount it", failed, describe, log)
-	case f.podEvents.err != nil:
-		return unknown(hopMount, f.podEvents.err)
-	case latestMessage(f.podEvents.value, "FailedAttachVolume") != "" || !attached:
-		return affected(hopMount, joinTruncated(waitingPods)+" waits for the volume", latestMessage(f.podEvents.value, "FailedAttachVolume"), describe)
+	case f.podEvents.Err != nil:
+		return unknown(hopMount, f.podEvents.Err)
+	case latestMessage(f.podEvents.Value, "FailedAttachVolume") != "" || !attached:
+		return affected(hopMount, joinTruncated(waitingPods)+" waits for the volume", latestMessage(f.podEvents.Value, "FailedAttachVolume"), describe)
 	}
 	return waiting(hopMount, joinTruncated(waitingPods)+" is starting")
 }

@@ -10,8 +10,10 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	storage "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/nodeidentity"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/instances"
 	"underlay/pkg/volumes/block"
 )
@@ -36,6 +38,8 @@ type claimFacts struct {
 	attachment result[*storage.VolumeAttachment]
 
 	volume result[*block.Volume]
+	// target is the node that needs the volume, or nil.
+	target *v1.Node
 	// server is the server of the node that needs the volume, or nil if either does not exist.
 	server result[*instances.Server]
 	// holderGone: the volume is attached to another server, which does not exist.
@@ -44,18 +48,17 @@ type claimFacts struct {
 
 // Claim follows the path of a PersistentVolumeClaim: from its class to the mount in the pod.
 func (r *Reader) Claim(ctx context.Context, namespace, name string) (*Chain, error) {
-	s := r.snapshot(false)
-	claims := s.claims(ctx, namespace, name)
-	f := &claimFacts{namespace: namespace, name: name}
-	f.claim = first(claims.value, func(c *v1.PersistentVolumeClaim) bool { return c.Name == name })
-	if claims.err != nil {
-		f.persistent.value = first(s.persistentVolumes(ctx, "").value, func(pv *v1.PersistentVolume) bool {
+	s := r.tracePath()
+	claim := s.read.Claim(ctx, namespace, name)
+	f := &claimFacts{namespace: namespace, name: name, claim: claim.Value}
+	if claim.Err != nil {
+		f.persistent.Value = first(s.read.PersistentVolumes(ctx).Value, func(pv *v1.PersistentVolume) bool {
 			ref := pv.Spec.ClaimRef
 			return ref != nil && ref.Namespace == namespace && ref.Name == name
 		})
 	}
-	if f.claim == nil && f.persistent.value == nil {
-		return nil, cmp.Or(claims.err, fmt.Errorf("find PersistentVolumeClaim %s/%s: %w", namespace, name, ErrNoObject))
+	if f.claim == nil && f.persistent.Value == nil {
+		return nil, cmp.Or(claim.Err, fmt.Errorf("find PersistentVolumeClaim %s/%s: %w", namespace, name, ErrNoObject))
 	}
 	s.readClaim(ctx, f)
 	return f.chain(), nil
@@ -63,11 +66,11 @@ func (r *Reader) Claim(ctx context.Context, namespace, name string) (*Chain, err
 
 // Volume follows the path of a PersistentVolume: that of its claim or, without one, as far as it goes.
 func (r *Reader) Volume(ctx context.Context, name string) (*Chain, error) {
-	s := r.snapshot(false)
-	volumes := s.persistentVolumes(ctx, name)
-	pv := first(volumes.value, func(pv *v1.PersistentVolume) bool { return pv.Name == name })
+	s := r.tracePath()
+	found := s.read.PersistentVolume(ctx, name)
+	pv := found.Value
 	if pv == nil {
-		return nil, cmp.Or(volumes.err, fmt.Errorf("find PersistentVolume %s: %w", name, ErrNoObject))
+		return nil, cmp.Or(found.Err, fmt.Errorf("find PersistentVolume %s: %w", name, ErrNoObject))
 	}
 	if ref := pv.Spec.ClaimRef; ref != nil && pv.Status.Phase != v1.VolumeReleased && pv.Status.Phase != v1.VolumeFailed {
 		if chain, err := r.Claim(ctx, ref.Namespace, ref.Name); !errors.Is(err, ErrNoObject) {
@@ -77,69 +80,73 @@ func (r *Reader) Volume(ctx context.Context, name string) (*Chain, error) {
 	return s.unclaimedChain(ctx, pv), nil
 }
 
-func (s *snapshot) unclaimedChain(ctx context.Context, pv *v1.PersistentVolume) *Chain {
-	f := &claimFacts{persistent: result[*v1.PersistentVolume]{value: pv}}
+func (s *tracer) unclaimedChain(ctx context.Context, pv *v1.PersistentVolume) *Chain {
+	f := &claimFacts{persistent: result[*v1.PersistentVolume]{Value: pv}}
 	s.readClaim(ctx, f)
 	return newChain(KindVolume, pv.Name, f.claimHop(), f.topologyHop(), f.volumeHop(), f.attachmentHop(), f.requestHop())
 }
 
 // readClaim completes facts that have the claim, or its PersistentVolume.
-func (s *snapshot) readClaim(ctx context.Context, f *claimFacts) {
+func (s *tracer) readClaim(ctx context.Context, f *claimFacts) {
 	f.now, f.driver, f.nodePlugin = s.now, s.driverController(), s.driverNode()
-	together(
-		func() { f.classes = s.classes(ctx) },
-		func() { f.nodes = s.nodes(ctx) },
+	snapshot.Together(
+		func() { f.classes = s.read.Classes(ctx) },
+		func() { f.nodes = s.read.Nodes(ctx) },
 		func() { s.readUsers(ctx, f) },
 		func() {
 			if c := f.claim; c != nil && c.Spec.VolumeName != "" {
-				all := s.persistentVolumes(ctx, c.Spec.VolumeName)
-				f.persistent = result[*v1.PersistentVolume]{first(all.value, func(pv *v1.PersistentVolume) bool { return pv.Name == c.Spec.VolumeName }), all.err}
+				f.persistent = s.read.PersistentVolume(ctx, c.Spec.VolumeName)
 			}
-			together(func() { f.attachment = s.attachment(ctx, f.persistent.value) }, func() { f.volume = s.volume(ctx, VolumeID(f.persistent.value)) })
+			snapshot.Together(func() { f.attachment = s.attachment(ctx, f.persistent.Value) }, func() { f.volume = s.read.Volume(ctx, VolumeID(f.persistent.Value)) })
 		},
 	)
-	if node := nodeNamed(f.nodes.value, f.node()); node != nil {
+	f.target = s.read.Node(ctx, f.node()).Value
+	if node := f.target; node != nil {
 		for _, id := range serverIDs(node) {
-			if f.server = s.server(ctx, id, false); f.server.value != nil || f.server.err != nil {
+			if f.server = s.read.Server(ctx, id, false); f.server.Value != nil || f.server.Err != nil {
 				break
 			}
 		}
-		if v := f.volume.value; v != nil && len(v.Attachments) == 1 && v.Attachments[0].ServerID != "" && !slices.Contains(serverIDs(node), v.Attachments[0].ServerID) {
-			holder := s.server(ctx, v.Attachments[0].ServerID, false)
-			f.holderGone = holder.value == nil && holder.err == nil
+		if v := f.volume.Value; v != nil && len(v.Attachments) == 1 && v.Attachments[0].ServerID != "" && !slices.Contains(serverIDs(node), v.Attachments[0].ServerID) {
+			holder := s.read.Server(ctx, v.Attachments[0].ServerID, false)
+			f.holderGone = holder.Value == nil && holder.Err == nil
 		}
 	}
 }
 
 // readUsers reads the pods that use the claim, and the warnings about both.
-func (s *snapshot) readUsers(ctx context.Context, f *claimFacts) {
+func (s *tracer) readUsers(ctx context.Context, f *claimFacts) {
 	if f.name == "" {
 		return
 	}
-	together(
-		func() { f.pods = where(s.pods(ctx, f.namespace, nil), func(p *v1.Pod) bool { return uses(p, f.name) }) },
-		func() { f.claimEvents = s.warnings(ctx, f.namespace, KindClaim, f.name) },
-		func() { f.podEvents = s.warnings(ctx, f.namespace, "Pod", "") },
+	claim := &metav1.ObjectMeta{Namespace: f.namespace, Name: f.name}
+	if f.claim != nil {
+		claim = &f.claim.ObjectMeta
+	}
+	snapshot.Together(
+		func() { f.pods = s.read.PodsUsing(ctx, f.namespace, f.name) },
+		func() { f.claimEvents = s.read.Warnings(ctx, KindClaim, claim) },
 	)
-	f.podEvents = where(f.podEvents, func(e *v1.Event) bool {
-		return first(f.pods.value, func(p *v1.Pod) bool { return p.Name == e.InvolvedObject.Name }) != nil
-	})
+	for _, pod := range Pointers(f.pods.Value) {
+		found := s.read.Warnings(ctx, "Pod", pod)
+		f.podEvents.Value = append(f.podEvents.Value, found.Value...)
+		f.podEvents.Err = cmp.Or(f.podEvents.Err, found.Err)
+	}
+	snapshot.LatestFirst(f.podEvents.Value)
 }
 
 // attachment reads the newest VolumeAttachment of a PersistentVolume: an older one is on its way out.
-func (s *snapshot) attachment(ctx context.Context, pv *v1.PersistentVolume) (newest result[*storage.VolumeAttachment]) {
+func (s *tracer) attachment(ctx context.Context, pv *v1.PersistentVolume) (newest result[*storage.VolumeAttachment]) {
 	if pv == nil {
 		return newest
 	}
-	all := where(s.attachments(ctx), func(a *storage.VolumeAttachment) bool {
-		return a.Spec.Source.PersistentVolumeName != nil && *a.Spec.Source.PersistentVolumeName == pv.Name
-	})
-	for i := range all.value {
-		if a := &all.value[i]; newest.value == nil || a.CreationTimestamp.After(newest.value.CreationTimestamp.Time) {
-			newest.value = a
+	all := s.read.Attachments(ctx, pv.Name)
+	for i := range all.Value {
+		if a := &all.Value[i]; newest.Value == nil || a.CreationTimestamp.After(newest.Value.CreationTimestamp.Time) {
+			newest.Value = a
 		}
 	}
-	newest.err = all.err
+	newest.Err = all.Err
 	return newest
 }
 
@@ -151,10 +158,6 @@ func serverIDs(node *v1.Node) []string {
 		return []string{id.FromProviderID}
 	}
 	return all
-}
-
-func nodeNamed(nodes []v1.Node, name string) *v1.Node {
-	return first(nodes, func(n *v1.Node) bool { return n.Name == name })
 }
 
 // wantedNode returns the node that needs the volume: that of the VolumeAttachment, else that of the pod.
@@ -169,13 +172,6 @@ func wantedNode(a *storage.VolumeAttachment, pods []v1.Pod) string {
 		return a.Spec.NodeName
 	}
 	return node
-}
-
-// uses reports whether a pod that has not ended uses the claim.
-func uses(p *v1.Pod, claim string) bool {
-	return p.Status.Phase != v1.PodSucceeded && p.Status.Phase != v1.PodFailed && slices.ContainsFunc(p.Spec.Volumes, func(v v1.Volume) bool {
-		return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim || v.Ephemeral != nil && p.Name+"-"+v.Name == claim
-	})
 }
 
 // VolumeID returns the ID of the Cinder volume of a PersistentVolume, or "" for another kind.

@@ -113,7 +113,11 @@ func (p program) start() []text.Command {
 }
 
 // controllerHop checks whether a controller manager runs, by its lease.
-func (s *snapshot) controllerHop(ctx context.Context) Hop {
+func (s *tracer) controllerHop(ctx context.Context) Hop {
+	return s.controllerRuns.get(func() Hop { return s.checkController(ctx) })
+}
+
+func (s *tracer) checkController(ctx context.Context) Hop {
 	p := s.controller()
 	stopped := func(evidence string) Hop {
 		return broken(hopController, evidence, "The controller manager does not run. What exists keeps working, but nothing is created, changed or repaired.", p.start()...).asAside()
@@ -121,27 +125,27 @@ func (s *snapshot) controllerHop(ctx context.Context) Hop {
 	wanted := ptr.Deref(s.Lease, migration.Lease{Namespace: metav1.NamespaceSystem, Name: "cloud-controller-manager"})
 	var leases result[[]coordination.Lease]
 	if !s.NoElection {
-		leases = s.leases(ctx, wanted.Namespace)
+		leases = s.read.Leases(ctx, wanted.Namespace)
 	}
-	lease, name := first(leases.value, func(l *coordination.Lease) bool { return l.Name == wanted.Name }), "lease "+wanted.Namespace+"/"+wanted.Name
+	lease, name := first(leases.Value, func(l *coordination.Lease) bool { return l.Name == wanted.Name }), "lease "+wanted.Namespace+"/"+wanted.Name
 	switch {
 	case lease != nil && ptr.Deref(lease.Spec.HolderIdentity, "") == "":
 		return stopped(name + " has no holder")
-	case lease != nil && expired(lease, s.clusterTime(lease, leases.value)):
+	case lease != nil && expired(lease, s.clusterTime(lease, leases.Value)):
 		return stopped(fmt.Sprintf("%s was last renewed %s ago", name, s.now.Sub(lease.Spec.RenewTime.Time).Round(time.Second)))
 	case lease != nil:
 		host, _, _ := strings.Cut(*lease.Spec.HolderIdentity, "_")
 		return ok(hopController, "runs on "+host)
 	case p.workload != nil && p.workload.Wanted == 0:
 		return stopped(p.workload.String() + " has no pods")
-	case leases.err != nil:
-		return unread(hopController, leases.err)
+	case leases.Err != nil:
+		return unread(hopController, leases.Err)
 	case s.NoElection && p.workload != nil && p.workload.Selector != nil:
-		pods := s.pods(ctx, p.workload.Meta.Namespace, p.workload.Selector.MatchLabels)
-		if pods.err != nil {
-			return unread(hopController, pods.err)
+		pods := s.read.Pods(ctx, p.workload.Meta.Namespace, p.workload.Selector.MatchLabels)
+		if pods.Err != nil {
+			return unread(hopController, pods.Err)
 		}
-		if at := first(pods.value, podReady); at != nil {
+		if at := first(pods.Value, podReady); at != nil {
 			return ok(hopController, "runs on "+at.Spec.NodeName)
 		}
 		return stopped("no pod of " + p.workload.String() + " is ready")
@@ -157,7 +161,7 @@ func expired(l *coordination.Lease, now time.Time) bool {
 
 // clusterTime is the present time, but no later than the control plane's own leases show: this machine's clock may be
 // ahead.
-func (s *snapshot) clusterTime(lease *coordination.Lease, all []coordination.Lease) time.Time {
+func (s *tracer) clusterTime(lease *coordination.Lease, all []coordination.Lease) time.Time {
 	var latest time.Time
 	for i := range all {
 		if l := &all[i]; l != lease && l.Namespace == metav1.NamespaceSystem && l.Spec.RenewTime != nil && l.Spec.RenewTime.After(latest) {

@@ -15,8 +15,8 @@ import (
 // have, and then a rule in a group that only nodes have. source is the rule's, which may be wider than the flow's.
 func (n *network) allow(port *neutron.Port, f neutron.Flow, source netip.Prefix) []text.Command {
 	var own, shared *tree.SecurityGroup
-	for i := range n.groups.value {
-		g := &n.groups.value[i]
+	for i := range n.groups.Value {
+		g := &n.groups.Value[i]
 		if managed(g) || !n.fits(g, port) { // the controller manager removes other rules from its groups
 			continue
 		}
@@ -41,7 +41,7 @@ func (n *network) allow(port *neutron.Port, f neutron.Flow, source netip.Prefix)
 // allowByOwnGroup is allow with a group that has the cluster's name, and is created if it does not exist.
 func (n *network) allowByOwnGroup(port *neutron.Port, f neutron.Flow, source netip.Prefix) []text.Command {
 	name := n.clusterName + "-nodes"
-	if g := first(n.groups.value, func(g *tree.SecurityGroup) bool { return g.Name == name }); g != nil && n.onlyNodesHave(g.ID) && n.fits(g, port) {
+	if g := first(n.groups.Value, func(g *tree.SecurityGroup) bool { return g.Name == name }); g != nil && n.onlyNodesHave(g.ID) && n.fits(g, port) {
 		return n.allowBy(g, port, f, source)
 	} else if g != nil {
 		name += "-" + port.ID[:min(8, len(port.ID))]
@@ -49,7 +49,7 @@ func (n *network) allowByOwnGroup(port *neutron.Port, f neutron.Flow, source net
 	create := text.Commandf("openstack security group create %s", name)
 	if n.filters[port.ID].Stateless {
 		create += " --stateless"
-	} else if slices.ContainsFunc(n.groups.value, func(g tree.SecurityGroup) bool { return g.Stateless }) {
+	} else if slices.ContainsFunc(n.groups.Value, func(g tree.SecurityGroup) bool { return g.Stateless }) {
 		create += " --stateful" // the cloud has both kinds, and either may be its default
 	}
 	if f.Direction == neutron.Egress { // a new group allows that
@@ -89,7 +89,7 @@ func (n *network) fits(g *tree.SecurityGroup, port *neutron.Port) bool {
 }
 
 func (n *network) onlyNodesHave(groupID string) bool {
-	return first(n.ports.value, func(p *neutron.Port) bool {
+	return first(n.ports.Value, func(p *neutron.Port) bool {
 		return n.filters[p.ID] == nil && slices.Contains(p.SecurityGroupIDs, groupID)
 	}) == nil
 }

@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -20,7 +21,7 @@ import (
 // node that has it, or whose pods do. A port other than 0 selects among the Services, also as a NodePort. A name that
 // no object has stands for its addresses.
 func (r *Reader) Locate(ctx context.Context, host string, port int) ([]Object, error) {
-	s := r.snapshot(true)
+	s := r.traceAll(metav1.NamespaceAll)
 	all, err := s.locate(ctx, host, port)
 	if !errors.Is(err, ErrNoObject) || prefixOf(host).IsValid() || !dnsName.MatchString(host) {
 		return all, err
@@ -34,12 +35,12 @@ func (r *Reader) Locate(ctx context.Context, host string, port int) ([]Object, e
 	return nil, err
 }
 
-func (s *snapshot) locate(ctx context.Context, host string, port int) ([]Object, error) {
+func (s *tracer) locate(ctx context.Context, host string, port int) ([]Object, error) {
 	var services result[[]v1.Service]
 	var nodes result[[]v1.Node]
-	together(func() { services = s.services(ctx, metav1.NamespaceAll, "") }, func() { nodes = s.nodes(ctx) })
+	snapshot.Together(func() { services = s.read.Services(ctx, metav1.NamespaceAll) }, func() { nodes = s.read.Nodes(ctx) })
 	found := func(has func(*v1.Service) bool) (all []Object) {
-		for _, service := range where(services, has).value {
+		for _, service := range where(services, has).Value {
 			if port == 0 || slices.ContainsFunc(service.Spec.Ports, func(p v1.ServicePort) bool { return int(p.Port) == port || int(p.NodePort) == port }) {
 				all = append(all, Object{KindService, service.Namespace + "/" + service.Name})
 			}
@@ -50,7 +51,7 @@ func (s *snapshot) locate(ctx context.Context, host string, port int) ([]Object,
 		return all, nil
 	}
 	address := prefixOf(host)
-	if n := first(nodes.value, func(n *v1.Node) bool { return hasAddress(n, host, address) }); n != nil {
+	if n := first(nodes.Value, func(n *v1.Node) bool { return hasAddress(n, host, address) }); n != nil {
 		if all := found(func(s *v1.Service) bool {
 			return port != 0 && slices.ContainsFunc(s.Spec.Ports, func(p v1.ServicePort) bool { return int(p.NodePort) == port })
 		}); len(all) > 0 {
@@ -69,7 +70,7 @@ func (s *snapshot) locate(ctx context.Context, host string, port int) ([]Object,
 	if port != 0 {
 		host = fmt.Sprintf("%s and the port %d", host, port)
 	}
-	return nil, fmt.Errorf("find a Service or node with the address %s: %w", host, cmp.Or(services.err, nodes.err, unlisted, ErrNoObject))
+	return nil, fmt.Errorf("find a Service or node with the address %s: %w", host, cmp.Or(services.Err, nodes.Err, unlisted, ErrNoObject))
 }
 
 // addressesOf returns the addresses and DNS names of a Service.
@@ -90,15 +91,15 @@ func hasAddress(n *v1.Node, host string, address netip.Prefix) bool {
 }
 
 // balancersAt returns the IDs of the load balancers with a VIP, or a floating IP on it.
-func (s *snapshot) balancersAt(ctx context.Context, address string) (ids []string, err error) {
+func (s *tracer) balancersAt(ctx context.Context, address string) (ids []string, err error) {
 	var balancers result[[]tree.Balancer]
 	var floating result[[]tree.FloatingIP]
-	together(func() { balancers = s.balancers(ctx, "") }, func() { floating = s.floatingIPs(ctx) })
-	ip := first(floating.value, func(ip *tree.FloatingIP) bool { return ip.Address == address && ip.PortID != "" })
-	for _, b := range Pointers(balancers.value) {
+	snapshot.Together(func() { balancers = s.read.Balancers(ctx, "") }, func() { floating = s.read.FloatingIPs(ctx) })
+	ip := first(floating.Value, func(ip *tree.FloatingIP) bool { return ip.Address == address && ip.PortID != "" })
+	for _, b := range Pointers(balancers.Value) {
 		if b.HasVIP(address) || ip != nil && ip.PortID == b.Public().PortID {
 			ids = append(ids, b.ID)
 		}
 	}
-	return ids, cmp.Or(balancers.err, floating.err)
+	return ids, cmp.Or(balancers.Err, floating.Err)
 }

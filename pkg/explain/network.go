@@ -13,6 +13,7 @@ import (
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/text"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -51,32 +52,34 @@ type peer struct {
 	subnet netip.Prefix
 }
 
-func (s *snapshot) network(ctx context.Context) *network {
-	var n network
-	var nodes []v1.Node
-	together(
-		func() { nodes = s.nodes(ctx).value }, func() { n.ports = s.ports(ctx) }, func() { n.subnets = s.subnets(ctx) }, func() { n.groups = s.groups(ctx) },
-		func() { n.disabledPorts = once(ctx, s, "disabled ports", s.Cloud.DisabledPorts) },
-		func() { n.disabledNetworks = once(ctx, s, "disabled networks", s.Cloud.DisabledNetworks) },
-		func() { n.routeFix = s.routeCommands(ctx) },
-	)
-	return once(context.WithoutCancel(ctx), s, "network", func(context.Context) (*network, error) {
-		n.clusterName, n.clusterCIDRs = s.ClusterName, s.ClusterCIDRs
+func (s *tracer) network(ctx context.Context) *network {
+	return s.sharedNetwork.get(func() *network {
+		n := &network{clusterName: s.ClusterName, clusterCIDRs: s.ClusterCIDRs}
+		var nodes []v1.Node
+		snapshot.Together(
+			func() { nodes = s.read.Nodes(ctx).Value },
+			func() { n.ports = s.read.Ports(ctx) },
+			func() { n.subnets = s.read.Subnets(ctx) },
+			func() { n.groups = s.read.Groups(ctx) },
+			func() { n.disabledPorts = s.read.DisabledPorts(ctx) },
+			func() { n.disabledNetworks = s.read.DisabledNetworks(ctx) },
+			func() { n.routeFix = s.routeCommands(ctx) },
+		)
 		n.index(nodes)
-		return &n, nil
-	}).value
+		return n
+	})
 }
 
 func (n *network) index(nodes []v1.Node) {
 	n.peersOf, n.filters, n.bare = map[string][]peer{}, map[string]*neutron.Filter{}, map[string]bool{}
-	for i := range n.ports.value {
-		if p := &n.ports.value[i]; p.OfRouter() {
+	for i := range n.ports.Value {
+		if p := &n.ports.Value[i]; p.OfRouter() {
 			n.interfaces = append(n.interfaces, p)
 		}
 	}
-	n.byGroups = tree.NewFilters(lists.Pointers(n.groups.value))
+	n.byGroups = tree.NewFilters(lists.Pointers(n.groups.Value))
 	for i := range nodes {
-		own := portsOf(&nodes[i], n.ports.value)
+		own := portsOf(&nodes[i], n.ports.Value)
 		for _, address := range internalIPs(&nodes[i]) {
 			port := first(own, func(p *neutron.Port) bool { return slices.Contains(p.Addresses(), address) })
 			if port == nil {
@@ -109,7 +112,7 @@ func (n *network) peerOf(node string, to *peer) *peer {
 }
 
 func (n *network) subnet(id string) *tree.Subnet {
-	return first(n.subnets.value, func(s *tree.Subnet) bool { return s.ID == id })
+	return first(n.subnets.Value, func(s *tree.Subnet) bool { return s.ID == id })
 }
 
 // cidr returns that of a subnet. It is not valid if the subnet is not visible.
@@ -139,13 +142,13 @@ func subnetOf(p *neutron.Port, address string) string {
 // disabledHop checks whether a port or its network is disabled. portID may be "".
 func (n *network) disabledHop(hop, portID, networkID string) Hop {
 	switch {
-	case slices.Contains(n.disabledPorts.value, portID):
+	case slices.Contains(n.disabledPorts.Value, portID):
 		return broken(hop, "port "+portID+" is disabled", "The port was disabled.", text.Commandf("openstack port set --enable %s", portID))
-	case slices.Contains(n.disabledNetworks.value, networkID):
+	case slices.Contains(n.disabledNetworks.Value, networkID):
 		return broken(hop, "network "+networkID+" is disabled", "The network was disabled. Depending on the cloud that stops all packets, or DHCP.",
 			text.Commandf("openstack network set --enable %s", networkID))
 	}
-	if err := cmp.Or(n.disabledPorts.err, n.disabledNetworks.err); err != nil {
+	if err := cmp.Or(n.disabledPorts.Err, n.disabledNetworks.Err); err != nil {
 		return unread(hop, err)
 	}
 	return ok(hop)
@@ -192,7 +195,7 @@ func (n *network) gatewayHop(subnet *tree.Subnet, own string) Hop {
 	switch {
 	case own == "" || subnet.Gateway == own || subnet.IPv6 || slices.ContainsFunc(subnet.HostRoutes, leadsThere): // IPv6 has router advertisements
 		return ok(hopRouter)
-	case subnet.Gateway != "" && first(n.ports.value, func(p *neutron.Port) bool { return addressOn(p, subnet.ID) == subnet.Gateway }) != nil:
+	case subnet.Gateway != "" && first(n.ports.Value, func(p *neutron.Port) bool { return addressOn(p, subnet.ID) == subnet.Gateway }) != nil:
 		return unchecked(hopRouter, "the gateway of "+subnet.CIDR+" is another device, "+subnet.Gateway)
 	}
 	return broken(hopRouter, "the gateway of "+subnet.CIDR+" is "+cmp.Or(subnet.Gateway, "none")+", and the router has "+own,

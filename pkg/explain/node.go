@@ -50,12 +50,12 @@ func (f *nodeFacts) chain(controller Hop, strayPods []string) *Chain {
 func (f *nodeFacts) foreign() bool {
 	id, err := nodeidentity.ParseProviderID(f.node.Spec.ProviderID)
 	elsewhere := err != nil && !strings.HasPrefix(f.node.Spec.ProviderID, "openstack:") || id.Region != "" && f.config.Global.Region != "" && id.Region != f.config.Global.Region
-	return f.node.Spec.ProviderID != "" && elsewhere && f.servers.err == nil && len(f.servers.value) == 0
+	return f.node.Spec.ProviderID != "" && elsewhere && f.servers.Err == nil && len(f.servers.Value) == 0
 }
 
 // machineHop checks whether packets for the node's address reach a running server.
 func (f *nodeFacts) machineHop() Hop {
-	if err := cmp.Or(f.ports.err, f.servers.err); err != nil {
+	if err := cmp.Or(f.ports.Err, f.servers.Err); err != nil {
 		return unread(hopNodes, err)
 	}
 	switch h := worst(f.serverHop(), f.addressesHop(), f.portHop()); {
@@ -87,7 +87,7 @@ func (f *nodeFacts) uninitialized() bool { return routes.Uninitialized(f.node) }
 func (f *nodeFacts) kubeletHop() Hop {
 	name := f.node.Name
 	if f.uninitialized() {
-		why := latestMessage(f.warnings.value, "NodeServerNotFound", "NodeServerAmbiguous", "NodeWithoutAddress", "NodeIPNotOnServer")
+		why := latestMessage(f.warnings.Value, "NodeServerNotFound", "NodeServerAmbiguous", "NodeWithoutAddress", "NodeIPNotOnServer")
 		return affected(hopKubelet, "tainted as uninitialized",
 			cmp.Or(why, "The controller manager has not initialized the node: it is not running, or the cloud refuses its calls."),
 			f.log())
@@ -111,10 +111,10 @@ func (f *nodeFacts) kubeletHop() Hop {
 }
 
 func (f *nodeFacts) server() *instances.Server {
-	if len(f.servers.value) != 1 || f.servers.err != nil {
+	if len(f.servers.Value) != 1 || f.servers.Err != nil {
 		return nil
 	}
-	return &f.servers.value[0]
+	return &f.servers.Value[0]
 }
 
 // console shows the end of the server's console, or is "" without a server.
@@ -131,11 +131,11 @@ func running(s *instances.Server) bool {
 }
 
 func (f *nodeFacts) serverHop() Hop {
-	if f.servers.err != nil {
-		return unknown(hopServer, f.servers.err)
+	if f.servers.Err != nil {
+		return unknown(hopServer, f.servers.Err)
 	}
 	named := nodeidentity.Of(f.node).FromProviderID
-	switch found := f.servers.value; {
+	switch found := f.servers.Value; {
 	case f.foreign():
 		return unchecked(hopServer, "the node is in another cloud or region")
 	case len(found) == 0 && named != "":
@@ -171,7 +171,7 @@ func (f *nodeFacts) addressesHop() Hop {
 		if s == nil || f.uninitialized() && len(s.Addresses) > 0 {
 			return affected(hopAddresses, "the node shows none yet", "")
 		}
-		return broken(hopAddresses, "the node shows none", cmp.Or(latestMessage(f.warnings.value, "NodeWithoutAddress"), "The server has no address that is usable as a node address."),
+		return broken(hopAddresses, "the node shows none", cmp.Or(latestMessage(f.warnings.Value, "NodeWithoutAddress"), "The server has no address that is usable as a node address."),
 			text.Commandf("openstack server show -c addresses %s", s.ID), "# check internal-network-name and public-network-name in [Networking] of cloud.conf")
 	}
 	if s == nil {
@@ -201,8 +201,8 @@ func (f *nodeFacts) has(s *instances.Server, address string) bool {
 
 // portHop checks the port that has the address of the node, and those to which the routes of its pods lead.
 func (f *nodeFacts) portHop() Hop {
-	if f.ports.err != nil {
-		return unknown(hopPort, f.ports.err)
+	if f.ports.Err != nil {
+		return unknown(hopPort, f.ports.Err)
 	}
 	s := f.server()
 	if s == nil {
@@ -210,14 +210,14 @@ func (f *nodeFacts) portHop() Hop {
 	}
 	own := internalIPs(f.node)
 	var port *instances.Port
-	for i := range f.ports.value {
-		p := &f.ports.value[i]
+	for i := range f.ports.Value {
+		p := &f.ports.Value[i]
 		if p.DeviceID == s.ID && (port == nil || len(own) > 0 && slices.Contains(p.Addresses(), own[0])) {
 			port = p
 		}
 	}
 	switch {
-	case port == nil && len(f.ports.value) == 0:
+	case port == nil && len(f.ports.Value) == 0:
 		return Hop{Hop: hopPort, State: Unknown, Evidence: "could not be read: no port is visible to these credentials"}
 	case port == nil:
 		return broken(hopPort, "the server has none", "The server was detached from its network.", f.reattach(s)...)
@@ -248,8 +248,8 @@ func (f *nodeFacts) checkPort(s *instances.Server, port *instances.Port) Hop {
 // reattach gives a server the port that has the node's address and no device, or else a new one with that address.
 func (f *nodeFacts) reattach(s *instances.Server) []text.Command {
 	for _, address := range internalIPs(f.node) {
-		holder := first(f.ports.value, func(p *instances.Port) bool { return slices.Contains(p.Addresses(), address) })
-		subnets := where(f.subnets, func(s *tree.Subnet) bool { return s.Contains(address) }).value
+		holder := first(f.ports.Value, func(p *instances.Port) bool { return slices.Contains(p.Addresses(), address) })
+		subnets := where(f.subnets, func(s *tree.Subnet) bool { return s.Contains(address) }).Value
 		switch {
 		case holder != nil && holder.DeviceID == "":
 			return []text.Command{text.Commandf("openstack server add port %s %s", s.ID, holder.ID)}

@@ -20,7 +20,7 @@ const (
 
 // groupsHop checks whether the node's ports exchange packets with the other nodes and, with pod routes, with their pods.
 func (f *nodeFacts) groupsHop() Hop {
-	if err := cmp.Or(f.ports.err, f.groups.err); err != nil {
+	if err := cmp.Or(f.ports.Err, f.groups.Err); err != nil {
 		return unread(hopGroups, err)
 	}
 	var hops []Hop
@@ -119,7 +119,7 @@ func (f *nodeFacts) podsToNode(self, other *peer, cidr netip.Prefix, direction s
 	}
 	between.RemoteGroups = other.port.SecurityGroupIDs
 	if byGroup, _, _ := own.CheckAll(between); byGroup == neutron.Admitted {
-		backend := neutron.BackendOf(f.ports.value, self.port.NetworkID)
+		backend := neutron.BackendOf(f.ports.Value, self.port.NetworkID)
 		if backend == neutron.Agents {
 			return Hop{}
 		}

@@ -11,17 +11,11 @@ import (
 
 // strictARP reports whether kube-proxy sets arp_ignore on nodes with on-link routes. It is false unless kubeadm's
 // ConfigMap can be read.
-func (s *snapshot) strictARP(ctx context.Context) bool {
-	if !s.Config.Route.UsesOnLink() {
-		return false
-	}
-	return once(ctx, s, "strictARP", func(ctx context.Context) (bool, error) {
-		listed, err := s.Kubernetes.CoreV1().ConfigMaps(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{FieldSelector: "metadata.name=kube-proxy"})
-		if err != nil {
-			return false, err
-		}
-		return first(listed.Items, setsStrictARP) != nil, nil
-	}).value
+func (s *tracer) strictARP(ctx context.Context) bool {
+	return s.Config.Route.UsesOnLink() && s.setsARPIgnore.get(func() bool {
+		configMap := s.read.ConfigMap(ctx, metav1.NamespaceSystem, "kube-proxy").Value
+		return configMap != nil && setsStrictARP(configMap)
+	})
 }
 
 func setsStrictARP(configMap *v1.ConfigMap) bool {

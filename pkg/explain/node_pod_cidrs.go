@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
@@ -43,8 +42,8 @@ func (f *nodeFacts) likeRoutedCIDR(cidr netip.Prefix) bool {
 func (f *nodeFacts) externalOverlap(cidr netip.Prefix) Hop {
 	r := f.router()
 	var external []string
-	for i := range f.subnets.value {
-		if subnet := &f.subnets.value[i]; subnet.NetworkID == r.GatewayNetworkID {
+	for i := range f.subnets.Value {
+		if subnet := &f.subnets.Value[i]; subnet.NetworkID == r.GatewayNetworkID {
 			external = append(external, subnet.CIDR)
 		}
 	}
@@ -64,19 +63,16 @@ func (f *nodeFacts) externalOverlap(cidr netip.Prefix) Hop {
 
 // strayPods describes the node's running pods whose addresses are outside its pod CIDRs. It finds none without pod
 // routes, or if pods cannot be listed.
-func (s *snapshot) strayPods(ctx context.Context, node *v1.Node) []string {
+func (s *tracer) strayPods(ctx context.Context, node *v1.Node) []string {
 	cidrs := podCIDRs(node)
 	if !s.Config.Route.Present || len(cidrs) == 0 {
 		return nil
 	}
-	q := query{what: "pods", narrow: metav1.ListOptions{FieldSelector: "spec.nodeName=" + node.Name}}
-	pods := list(ctx, s, q, func(ctx context.Context, namespace string, o metav1.ListOptions) (*v1.PodList, error) {
-		return s.Kubernetes.CoreV1().Pods(namespace).List(ctx, o)
-	}, func(l *v1.PodList) []v1.Pod { return l.Items })
+	pods := s.read.PodsOn(ctx, node.Name)
 	var strays []string
-	for i := range pods.value {
-		pod := &pods.value[i]
-		if pod.Spec.NodeName != node.Name || pod.Spec.HostNetwork || pod.Status.Phase != v1.PodRunning {
+	for i := range pods.Value {
+		pod := &pods.Value[i]
+		if pod.Spec.HostNetwork || pod.Status.Phase != v1.PodRunning {
 			continue
 		}
 		for _, ip := range pod.Status.PodIPs {

@@ -13,6 +13,7 @@ import (
 
 	"underlay/internal/neutron"
 	"underlay/internal/nodeidentity"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
 	"underlay/pkg/routes"
@@ -45,23 +46,22 @@ type nodeFacts struct {
 
 // Node follows the path of a node: from its kubelet to its route.
 func (r *Reader) Node(ctx context.Context, name string) (*Chain, error) {
-	s := r.snapshot(false)
-	nodes := s.nodes(ctx)
-	if nodes.err != nil {
-		return nil, nodes.err
+	s := r.tracePath()
+	node := s.read.Node(ctx, name)
+	if node.Err != nil {
+		return nil, node.Err
 	}
-	node := nodeNamed(nodes.value, name)
-	if node == nil {
+	if node.Value == nil {
 		return nil, fmt.Errorf("find node %s: %w", name, ErrNoObject)
 	}
-	return s.nodeChain(ctx, node), nil
+	return s.nodeChain(ctx, node.Value), nil
 }
 
-func (s *snapshot) nodeChain(ctx context.Context, node *v1.Node) *Chain {
+func (s *tracer) nodeChain(ctx context.Context, node *v1.Node) *Chain {
 	var f *nodeFacts
 	var controller Hop
 	var strays []string
-	together(
+	snapshot.Together(
 		func() { f = s.node(ctx, node, false) },
 		func() { controller = s.controllerHop(ctx) },
 		func() { strays = s.strayPods(ctx, node) },
@@ -70,71 +70,62 @@ func (s *snapshot) nodeChain(ctx context.Context, node *v1.Node) *Chain {
 }
 
 // node reads the facts of a node. many: so it does for other nodes.
-func (s *snapshot) node(ctx context.Context, node *v1.Node, many bool) *nodeFacts {
-	return once(context.WithoutCancel(ctx), s, "node "+node.Name, func(context.Context) (*nodeFacts, error) { // its reads end with ctx, and then it does
-		f := &nodeFacts{config: s.Config, configAssumed: s.ConfigAssumed, controller: s.controller(), node: node, allNodes: s.nodes(ctx).value}
+func (s *tracer) node(ctx context.Context, node *v1.Node, many bool) *nodeFacts {
+	return s.nodes.Get(node.Name, func() *nodeFacts {
+		f := &nodeFacts{config: s.Config, configAssumed: s.ConfigAssumed, controller: s.controller(), node: node, allNodes: s.read.Nodes(ctx).Value}
 		f.machine, f.forwarding, f.exchange = sync.OnceValue(f.machineHop), sync.OnceValue(f.routerHop), sync.OnceValue(f.groupsHop)
-		together(
+		snapshot.Together(
 			func() { f.network = s.network(ctx) },
 			func() { f.servers = s.serversOf(ctx, node, many) },
 			func() { f.strictARP = s.strictARP(ctx) },
 			func() { s.readRouters(ctx, f) },
-			func() { // events about nodes, which have no namespace, are in the default one
-				f.warnings = where(s.warnings(ctx, metav1.NamespaceDefault, KindNode, ""), func(e *v1.Event) bool { return e.InvolvedObject.Name == node.Name })
-			},
+			func() { f.warnings = s.read.Warnings(ctx, KindNode, node) },
 		)
-		return f, nil
-	}).value
+		return f
+	})
 }
 
 // serversOf reads the server of a node, which its system UUID or its provider ID names, else those
 // with its name.
-func (s *snapshot) serversOf(ctx context.Context, node *v1.Node, many bool) result[[]instances.Server] {
-	id := serverOf(node, s.ports(ctx).value)
+func (s *tracer) serversOf(ctx context.Context, node *v1.Node, many bool) result[[]instances.Server] {
+	id := serverOf(node, s.read.Ports(ctx).Value)
 	if id == "" {
-		return where(s.servers(ctx), func(s *instances.Server) bool { return s.Name == node.Name || s.Hostname == node.Name })
+		return s.read.ServersNamed(ctx, node.Name)
 	}
-	found := s.server(ctx, id, many)
-	if found.value == nil || found.err != nil {
-		return result[[]instances.Server]{err: found.err}
+	found := s.read.Server(ctx, id, many)
+	if found.Value == nil || found.Err != nil {
+		return result[[]instances.Server]{Err: found.Err}
 	}
-	return result[[]instances.Server]{value: []instances.Server{*found.value}}
+	return result[[]instances.Server]{Value: []instances.Server{*found.Value}}
 }
 
-func (s *snapshot) readRouters(ctx context.Context, f *nodeFacts) {
+func (s *tracer) readRouters(ctx context.Context, f *nodeFacts) {
 	named := s.Config.Route.RouterID
 	if named != "" {
-		go s.router(ctx, named) // it does not wait for the ports
+		go s.read.Router(ctx, named) // it does not wait for the ports
 	}
-	ports := s.ports(ctx)
-	f.own, f.attached = portsOf(f.node, ports.value), map[string][]string{}
+	ports := s.read.Ports(ctx)
+	f.own, f.attached = portsOf(f.node, ports.Value), map[string][]string{}
 	var subnets, ids []string
 	for i := range f.own {
 		for _, ip := range f.own[i].FixedIPs {
-			on := s.routerIDs(ctx, ip.SubnetID)
-			subnets, ids, f.attached[ip.SubnetID] = append(subnets, ip.SubnetID), append(ids, on.value...), on.value
-			f.routers.err = cmp.Or(f.routers.err, on.err)
+			on := s.read.RouterIDs(ctx, ip.SubnetID)
+			subnets, ids, f.attached[ip.SubnetID] = append(subnets, ip.SubnetID), append(ids, on.Value...), on.Value
+			f.routers.Err = cmp.Or(f.routers.Err, on.Err)
 		}
 	}
-	if f.routers.err = cmp.Or(ports.err, f.routers.err); named != "" {
-		ids, f.routers.err = []string{named}, nil
+	if f.routers.Err = cmp.Or(ports.Err, f.routers.Err); named != "" {
+		ids, f.routers.Err = []string{named}, nil
 	}
 	for _, id := range distinct(ids) {
-		found := s.router(ctx, id)
-		if f.routers.err = cmp.Or(f.routers.err, found.err); found.value != nil {
-			f.routers.value = append(f.routers.value, found.value)
+		found := s.read.Router(ctx, id)
+		if f.routers.Err = cmp.Or(f.routers.Err, found.Err); found.Value != nil {
+			f.routers.Value = append(f.routers.Value, found.Value)
 		}
 	}
-	if f.routers.err == nil && len(f.routers.value) == 0 && f.routed() {
-		f.foreignRouter, f.spareRouter = s.foreignRouter(ctx, cmp.Or(ids...), distinct(subnets)), s.onlyRouter(ctx)
+	if f.routers.Err == nil && len(f.routers.Value) == 0 && f.routed() {
+		f.foreignRouter, f.spareRouter = s.read.ForeignRouter(ctx, cmp.Or(ids...), distinct(subnets)), s.read.OnlyRouter(ctx)
 	}
-}
-
-// foreignRouter is routes.DescribeForeignRouter.
-func (s *snapshot) foreignRouter(ctx context.Context, id string, subnets []string) string {
-	return once(ctx, s, fmt.Sprint("owner of router ", id, subnets), func(ctx context.Context) (string, error) {
-		return routes.DescribeForeignRouter(ctx, s.Cloud, id, subnets), nil
-	}).value
 }
 
 func serverOf(node *v1.Node, ports []routes.Port) string {
@@ -146,12 +137,12 @@ func serverOf(node *v1.Node, ports []routes.Port) string {
 // portsOf are the ports of the node's server, else those that have its addresses.
 func portsOf(node *v1.Node, ports []routes.Port) []routes.Port {
 	server, own := serverOf(node, ports), internalIPs(node)
-	return where(result[[]routes.Port]{value: ports}, func(p *routes.Port) bool {
+	return where(result[[]routes.Port]{Value: ports}, func(p *routes.Port) bool {
 		if server != "" {
 			return p.DeviceID == server
 		}
 		return slices.ContainsFunc(p.FixedIPs, func(ip routes.FixedIP) bool { return slices.Contains(own, ip.Address) })
-	}).value
+	}).Value
 }
 
 func podCIDRs(node *v1.Node) []netip.Prefix {
@@ -214,9 +205,9 @@ func RouteTo(cidr string, own map[netip.Addr]bool, present []routes.Route) (hop 
 // SeesPodRoutes reports whether a router leads to the pod CIDR of a node. That stands in for a cloud.conf that cannot be
 // read.
 func (r *Reader) SeesPodRoutes(ctx context.Context) bool {
-	s := r.snapshot(true)
-	go s.ports(ctx) // it does not wait for the nodes
-	return slices.ContainsFunc(Pointers(s.nodes(ctx).value), func(node *v1.Node) bool {
+	s := r.traceAll(metav1.NamespaceAll)
+	go s.read.Ports(ctx) // it does not wait for the nodes
+	return slices.ContainsFunc(Pointers(s.read.Nodes(ctx).Value), func(node *v1.Node) bool {
 		f := &nodeFacts{config: s.Config, node: node}
 		s.readRouters(ctx, f)
 		return slices.ContainsFunc(podCIDRs(node), f.hasRoute)

@@ -24,18 +24,18 @@ func (f *nodeFacts) routed() bool { return f.config.Route.Present && !f.config.R
 
 // router returns the one that has a route for the node's pods, else for those of another node, else the first, or nil.
 func (f *nodeFacts) router() *neutron.RouterState {
-	if len(f.routers.value) < 2 {
-		return cmp.Or(f.routers.value...)
+	if len(f.routers.Value) < 2 {
+		return cmp.Or(f.routers.Value...)
 	}
 	for _, node := range append([]*v1.Node{f.node}, Pointers(f.allNodes)...) {
 		cidrs := podCIDRs(node)
-		for _, r := range f.routers.value {
+		for _, r := range f.routers.Value {
 			if slices.ContainsFunc(r.Routes, func(route neutron.Route) bool { return slices.Contains(cidrs, prefixOf(route.Destination)) }) {
 				return r
 			}
 		}
 	}
-	return f.routers.value[0]
+	return f.routers.Value[0]
 }
 
 // owns reports whether the node or a port of its server has the address.
@@ -82,8 +82,8 @@ func (f *nodeFacts) detached(cidr netip.Prefix) string {
 func (f *nodeFacts) routerHop() Hop {
 	r := f.router()
 	switch {
-	case f.routers.err != nil:
-		return unread(hopRouter, f.routers.err)
+	case f.routers.Err != nil:
+		return unread(hopRouter, f.routers.Err)
 	case r == nil:
 		return none(hopRouter, "none found")
 	}
@@ -148,8 +148,8 @@ func (f *nodeFacts) routeHop(targets []netip.Prefix) Hop {
 		return f.onLinkHop(targets)
 	case f.config.Route.AddressPairsOnly && len(targets) > 0:
 		return none(hopRoute, "the network plugin routes between the nodes")
-	case f.routers.err != nil:
-		return unknown(hopRoute, f.routers.err)
+	case f.routers.Err != nil:
+		return unknown(hopRoute, f.routers.Err)
 	case len(targets) == 0:
 		return broken(hopRoute, "the node has no pod CIDR", "kube-controller-manager allocates pod CIDRs: it has none left, or runs without --allocate-node-cidrs and --cluster-cidr.",
 			"kubectl get events --all-namespaces --field-selector reason=CIDRNotAvailable")
@@ -258,14 +258,14 @@ func (f *nodeFacts) missingRoute(cidr netip.Prefix) Hop {
 			evidence, fix = cidr.String()+" leads to "+route.NextHop, append(fix, f.routeFix.Remove(r.ID, route))
 		}
 	}
-	if f.full() || f.uninitialized() || f.server() == nil && f.servers.err == nil || f.detached(cidr) != "" {
+	if f.full() || f.uninitialized() || f.server() == nil && f.servers.Err == nil || f.detached(cidr) != "" {
 		return affected(hopRoute, evidence, "")
 	}
 	if f.outsideClusterCIDRs(cidr) && !f.likeRoutedCIDR(cidr) {
 		return broken(hopRoute, evidence, "The node's pod CIDR is outside the controller manager's --cluster-cidr, so it gets no route.",
 			"# give it the --cluster-cidr of kube-controller-manager", f.controller.pods())
 	}
-	add, why := f.addRoute(r.ID, cidr), latestMessage(f.warnings.value, "FailedToCreateRoute", "RoutesBlocked", "ForeignNextHop")
+	add, why := f.addRoute(r.ID, cidr), latestMessage(f.warnings.Value, "FailedToCreateRoute", "RoutesBlocked", "ForeignNextHop")
 	if fix = append(fix, add); add == "" || why != "" {
 		fix = append(fix, f.log())
 	}
@@ -286,8 +286,8 @@ func (f *nodeFacts) pairsHop(targets []netip.Prefix) Hop {
 	switch {
 	case !f.config.Route.Present:
 		return f.routesOff(hopPairs)
-	case f.ports.err != nil:
-		return unknown(hopPairs, f.ports.err)
+	case f.ports.Err != nil:
+		return unknown(hopPairs, f.ports.Err)
 	case len(targets) == 0:
 		return none(hopPairs, "no pod CIDR")
 	case len(f.own) == 0:
@@ -303,7 +303,7 @@ func (f *nodeFacts) pairsHop(targets []netip.Prefix) Hop {
 			hops = append(hops, ok(hopPairs, cidr+" allowed", f.outsideNote(f.cidrOf(target))))
 		case port == nil:
 			hops = append(hops, ok(hopPairs, cidr+" allowed"))
-		case f.uninitialized() || latestMessage(f.warnings.value, "AddressPairLimitReached") != "":
+		case f.uninitialized() || latestMessage(f.warnings.Value, "AddressPairLimitReached") != "":
 			hops = append(hops, affected(hopPairs, cidr+" is not allowed on port "+port.ID, ""))
 		default:
 			hops = append(hops, broken(hopPairs, cidr+" is not allowed on port "+port.ID, "Without an address pair Neutron drops the packets of the node's pods. A controller manager that runs writes it within a minute.",
@@ -319,8 +319,8 @@ func (f *nodeFacts) full() bool {
 	if r == nil || !f.routed() || !slices.ContainsFunc(podCIDRs(f.node), func(cidr netip.Prefix) bool { return !f.hasRoute(cidr) }) {
 		return false
 	}
-	other := latestMessage(f.warnings.value, "FailedToCreateRoute")
-	return latestMessage(f.warnings.value, "RouteLimitReached") != "" || len(r.Routes) == defaultRouteLimit && (other == "" || strings.Contains(other, "maximum"))
+	other := latestMessage(f.warnings.Value, "FailedToCreateRoute")
+	return latestMessage(f.warnings.Value, "RouteLimitReached") != "" || len(r.Routes) == defaultRouteLimit && (other == "" || strings.Contains(other, "maximum"))
 }
 
 func (f *nodeFacts) quotaHop() Hop {
@@ -328,13 +328,13 @@ func (f *nodeFacts) quotaHop() Hop {
 	for _, cidr := range podCIDRs(f.node) {
 		port = cmp.Or(port, f.blockingPort(cidr))
 	}
-	r, pairs := f.router(), latestMessage(f.warnings.value, "AddressPairLimitReached")
+	r, pairs := f.router(), latestMessage(f.warnings.Value, "AddressPairLimitReached")
 	switch {
 	case !f.config.Route.Present:
 		return f.routesOff(hopQuota)
 	case f.full():
 		return broken(hopQuota, fmt.Sprintf("%s on %s, and no room for this node's", step.Count(len(r.Routes), "route"), routerName(r)),
-			cmp.Or(latestMessage(f.warnings.value, "RouteLimitReached"), fmt.Sprintf("Neutron allows %d routes per router, unless the cloud's operators raise that.", defaultRouteLimit)),
+			cmp.Or(latestMessage(f.warnings.Value, "RouteLimitReached"), fmt.Sprintf("Neutron allows %d routes per router, unless the cloud's operators raise that.", defaultRouteLimit)),
 			text.Commandf("openstack router show -c routes %s", r.ID), "# remove unused routes, or ask the operators of the cloud to raise max_routes in neutron.conf, from 2026.2 on the quota router_route",
 			"# or do without routes on the router, by underlay node-config --on-link: docs/how-to/route-on-the-link.md")
 	case port != nil && pairs != "":

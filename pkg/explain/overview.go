@@ -8,6 +8,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/workqueue"
+
+	"underlay/internal/tool/snapshot"
 )
 
 // Overview is all that is broken in a cluster.
@@ -63,40 +65,39 @@ func (r *Reader) Cluster(ctx context.Context) (*Overview, error) {
 
 // Namespace is Cluster with the Services and claims of one namespace, and without the paths of nodes.
 func (r *Reader) Namespace(ctx context.Context, namespace string) (*Overview, error) {
-	s := r.snapshot(true)
-	s.namespace = namespace
+	s := r.traceAll(namespace)
 	var nodes result[[]v1.Node]
 	var services result[[]v1.Service]
 	var claims result[[]v1.PersistentVolumeClaim]
-	together(func() { nodes = s.nodes(ctx) }, func() { services = s.services(ctx, namespace, "") }, func() { claims = s.claims(ctx, namespace, "") })
-	if nodes.err != nil && namespace == metav1.NamespaceAll {
-		return nil, nodes.err
+	snapshot.Together(func() { nodes = s.read.Nodes(ctx) }, func() { services = s.read.Services(ctx, namespace) }, func() { claims = s.read.Claims(ctx, namespace) })
+	if nodes.Err != nil && namespace == metav1.NamespaceAll {
+		return nil, nodes.Err
 	}
 	paths := []func() *Chain{func() *Chain {
 		hops := []Hop{s.controllerHop(ctx)}
 		if namespace == metav1.NamespaceAll {
 			hops = append(hops, s.routePlanHop(ctx))
 		}
-		if services.err != nil {
-			hops = append(hops, unknown("Services", services.err))
+		if services.Err != nil {
+			hops = append(hops, unknown("Services", services.Err))
 		}
-		if claims.err != nil {
-			hops = append(hops, unread("claims", claims.err))
+		if claims.Err != nil {
+			hops = append(hops, unread("claims", claims.Err))
 		}
 		return newChain(KindCluster, r.ClusterName, hops...)
 	}}
 	if namespace == metav1.NamespaceAll {
-		for _, node := range Pointers(nodes.value) {
+		for _, node := range Pointers(nodes.Value) {
 			paths = append(paths, func() *Chain { return s.nodeChain(ctx, node) })
 		}
-		for _, pv := range Pointers(where(s.persistentVolumes(ctx, ""), unreclaimed).value) {
+		for _, pv := range Pointers(where(s.read.PersistentVolumes(ctx), unreclaimed).Value) {
 			paths = append(paths, func() *Chain { return s.unclaimedChain(ctx, pv) })
 		}
 	}
-	for _, service := range Pointers(where(services, hasBalancer).value) {
+	for _, service := range Pointers(where(services, hasBalancer).Value) {
 		paths = append(paths, func() *Chain { return s.readService(ctx, service).chain() })
 	}
-	for _, claim := range Pointers(claims.value) {
+	for _, claim := range Pointers(claims.Value) {
 		paths = append(paths, func() *Chain {
 			f := &claimFacts{namespace: claim.Namespace, name: claim.Name, claim: claim}
 			if s.readClaim(ctx, f); f.foreign() {

@@ -19,6 +19,7 @@ import (
 	"underlay/internal/secrets"
 	"underlay/internal/step"
 	"underlay/internal/text"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/readiness"
@@ -30,28 +31,34 @@ const planCommand = "underlay plan"
 
 var errConfigAssumed = errors.New("the cloud.conf of the controller manager is not known")
 
+// previews are those of a dry run, by the namespace and name of their Service.
+type previews map[string]result[loadbalancer.Preview]
+
 // preview returns what the controller manager would do for a Service now. Its error is one of reading.
-func (s *snapshot) preview(ctx context.Context, service *v1.Service) result[loadbalancer.Preview] {
+func (s *tracer) preview(ctx context.Context, service *v1.Service) result[loadbalancer.Preview] {
 	if s.ConfigAssumed {
-		return result[loadbalancer.Preview]{err: errConfigAssumed}
+		return result[loadbalancer.Preview]{Err: errConfigAssumed}
 	}
-	all := once(ctx, s, "previews", func(ctx context.Context) (map[string]result[loadbalancer.Preview], error) {
-		return s.dryRun(ctx, service)
-	})
-	if all.err != nil {
-		return result[loadbalancer.Preview]{err: all.err}
+	all := s.previews.get(func() *snapshot.Future[previews] {
+		return snapshot.Begin(ctx, func(ctx context.Context) (previews, error) { return s.dryRun(ctx, service) })
+	}).Await(ctx)
+	if all.Err != nil {
+		return result[loadbalancer.Preview]{Err: all.Err}
 	}
-	return all.value[service.Namespace+"/"+service.Name]
+	return all.Value[service.Namespace+"/"+service.Name]
 }
 
 // dryRun plans for one Service, or for all of the whole cluster.
-func (s *snapshot) dryRun(ctx context.Context, service *v1.Service) (map[string]result[loadbalancer.Preview], error) {
-	go s.balancers(ctx, "")                                        // these do not wait for each other
-	go once(ctx, s, "version", s.Cloud.APIVersion)                 // the client keeps it
-	go once(ctx, s, "external networks", s.Cloud.ExternalNetworks) // and these
-	services, nodes := s.allServices(ctx, service), s.nodes(ctx)
-	if nodes.err != nil {
-		return nil, nodes.err
+func (s *tracer) dryRun(ctx context.Context, service *v1.Service) (previews, error) {
+	go s.read.Balancers(ctx, "")    // these do not wait for each other
+	go s.read.Version(ctx)          // the client keeps it
+	go s.read.ExternalNetworks(ctx) // and these
+	services, nodes := s.allServices(ctx), s.read.Nodes(ctx)
+	if len(services) == 0 {
+		services = []*v1.Service{service}
+	}
+	if nodes.Err != nil {
+		return nil, nodes.Err
 	}
 	var unreadSecrets sync.Map // the error, by namespace
 	options := loadbalancer.Options{
@@ -66,30 +73,33 @@ func (s *snapshot) dryRun(ctx context.Context, service *v1.Service) (map[string]
 	}
 	if s.Config.Route.Present && !s.Config.Route.AddressPairsOnly {
 		options.Endpoints = func(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {
-			all := s.endpoints(ctx, service)
-			if all.err != nil {
-				return nil, all.err
+			all := s.read.Endpoints(ctx, service)
+			if all.Err != nil {
+				return nil, all.Err
 			}
-			return readiness.WithGatedPodsReady(ctx, s.Kubernetes, service, all.value)
+			return readiness.WithGatedPodsReady(ctx, s.Kubernetes, service, all.Value)
 		}
 	}
-	uid := func(ctx context.Context) (string, error) { found := s.clusterUID(ctx); return found.value, found.err }
-	listed, wanted := Pointers(nodes.value), []*v1.Service{service}
-	if s.whole {
+	uid := func(ctx context.Context) (string, error) {
+		found := s.read.ClusterUID(ctx)
+		return found.Value, found.Err
+	}
+	listed, wanted := Pointers(nodes.Value), []*v1.Service{service}
+	if s.ofAll {
 		wanted = services
 	}
-	controller := loadbalancer.New(dryRunCloud{s.Cloud, s}, s.Kubernetes, uid, func() []*v1.Node { return listed }, func() []*v1.Service { return services }, options)
-	previews, err := controller.PlanOnce(ctx, wanted)
-	all := map[string]result[loadbalancer.Preview]{}
-	for _, p := range previews {
-		one := result[loadbalancer.Preview]{value: p}
+	controller := loadbalancer.New(dryRunCloud{s.Cloud, s.read}, s.Kubernetes, uid, func() []*v1.Node { return listed }, func() []*v1.Service { return services }, options)
+	planned, err := controller.PlanOnce(ctx, wanted)
+	all := previews{}
+	for _, p := range planned {
+		one := result[loadbalancer.Preview]{Value: p}
 		if failure, _ := unreadSecrets.Load(p.Service.Namespace); failure != nil && (p.Err != nil || len(p.Steps) > 0) {
-			one.err, _ = failure.(error)
+			one.Err, _ = failure.(error)
 		} else if isReadError(p.Err) {
-			one.err = p.Err
+			one.Err = p.Err
 		}
-		if one.err != nil {
-			one.value = loadbalancer.Preview{}
+		if one.Err != nil {
+			one.Value = loadbalancer.Preview{}
 		}
 		all[p.Service.Namespace+"/"+p.Service.Name] = one
 	}
@@ -99,7 +109,7 @@ func (s *snapshot) dryRun(ctx context.Context, service *v1.Service) (map[string]
 func isReadError(err error) bool {
 	var status apierrors.APIStatus
 	var cloudErr *cloud.Error
-	return timedOut(err) || errors.As(err, &status) || errors.As(err, &cloudErr)
+	return snapshot.TimedOut(err) || errors.As(err, &status) || errors.As(err, &cloudErr)
 }
 
 // isAboutMembers reports whether a notice of a dry run says why a pool has no members.
@@ -113,7 +123,7 @@ func (f *serviceFacts) cosmetic(s step.Step) bool {
 	case plan.DescribeFloatingIP, plan.DescribePort:
 		return true
 	case plan.UpdateLoadBalancer:
-		failing := latestMessage(f.warnings.value, "SyncLoadBalancerFailed") != "" // a tag that is refused holds up all later steps
+		failing := latestMessage(f.warnings.Value, "SyncLoadBalancerFailed") != "" // a tag that is refused holds up all later steps
 		return s.VIPSecurityGroupIDs == nil && !failing
 	case plan.UpdateListener:
 		if l := f.listener(s.Key); l != nil && len(l.Settings.AllowedCIDRs) == 0 && len(f.clients()) == 0 && f.holding.FloatingIP == "" {
@@ -123,7 +133,7 @@ func (f *serviceFacts) cosmetic(s step.Step) bool {
 	case plan.UpdatePool:
 		return s.Settings == tree.PoolSettings{}
 	case plan.DeleteRule: // it may be one for the cluster's pods
-		return len(f.clusterCIDRs) == 0 && len(f.clients()) > 0 && f.balancer.value != nil && f.balancer.value.Provider == tree.OVN && s.Rule.RemotePrefix != "" && prefixOf(s.Rule.RemotePrefix).Addr().IsPrivate()
+		return len(f.clusterCIDRs) == 0 && len(f.clients()) > 0 && f.balancer.Value != nil && f.balancer.Value.Provider == tree.OVN && s.Rule.RemotePrefix != "" && prefixOf(s.Rule.RemotePrefix).Addr().IsPrivate()
 	}
 	return false
 }
@@ -131,22 +141,22 @@ func (f *serviceFacts) cosmetic(s step.Step) bool {
 // keptByAnother reports whether another controller manager than Underlay keeps the load balancer: one runs, does not
 // fail, and has not marked it.
 func (f *serviceFacts) keptByAnother() bool {
-	b := f.balancer.value
-	return b != nil && b.Tags != nil && f.running.State == OK && latestMessage(f.warnings.value, "SyncLoadBalancerFailed") == "" && owner.IsUnmarked(b.Name, b.Description, b.Tags)
+	b := f.balancer.Value
+	return b != nil && b.Tags != nil && f.running.State == OK && latestMessage(f.warnings.Value, "SyncLoadBalancerFailed") == "" && owner.IsUnmarked(b.Name, b.Description, b.Tags)
 }
 
 // planHop shows what the controller manager would change. path are the other hops: a step may be the repair of one.
 func (f *serviceFacts) planHop(path []Hop) Hop {
-	p := f.preview.value
+	p := f.preview.Value
 	steps := slices.DeleteFunc(slices.Clone(p.Steps), f.cosmetic)
 	var h Hop
 	switch {
-	case f.preview.err != nil && first(path, func(h *Hop) bool { return h.State == Unknown }) != nil:
+	case f.preview.Err != nil && first(path, func(h *Hop) bool { return h.State == Unknown }) != nil:
 		return none(hopPlan, "not made")
-	case errors.Is(f.preview.err, errConfigAssumed):
+	case errors.Is(f.preview.Err, errConfigAssumed):
 		return unchecked(hopPlan, errConfigAssumed.Error())
-	case f.preview.err != nil:
-		return unchecked(hopPlan, "it "+reason(f.preview.err))
+	case f.preview.Err != nil:
+		return unchecked(hopPlan, "it "+reason(f.preview.Err))
 	case f.keptByAnother():
 		return ok(hopPlan, "the load balancer has no mark of Underlay: underlay migrate shows what that would change")
 	case p.Err != nil:
@@ -181,32 +191,32 @@ func describeSteps(steps []step.Step) string {
 
 // routePlanHop shows the routes and address pairs that the controller manager would remove. Those that it would add are
 // missing on the path of a node.
-func (s *snapshot) routePlanHop(ctx context.Context) Hop {
-	nodes := s.nodes(ctx)
-	if !s.Config.Route.Present || len(s.ClusterCIDRs) == 0 || nodes.err != nil {
+func (s *tracer) routePlanHop(ctx context.Context) Hop {
+	nodes := s.read.Nodes(ctx)
+	if !s.Config.Route.Present || len(s.ClusterCIDRs) == 0 || nodes.Err != nil {
 		return none(hopPlan, "")
 	}
-	steps := begin(ctx, func(ctx context.Context) ([]step.Step, error) {
-		steps, _, err := routes.New(s.Cloud, func() []*v1.Node { return Pointers(nodes.value) }, routes.NewConfigMapLedger(s.Kubernetes), nil, routes.Options{
+	steps := snapshot.Begin(ctx, func(ctx context.Context) ([]step.Step, error) {
+		steps, _, err := routes.New(s.Cloud, func() []*v1.Node { return Pointers(nodes.Value) }, routes.NewConfigMapLedger(s.Kubernetes), nil, routes.Options{
 			RouterID: s.Config.Route.RouterID, AddressPairsOnly: s.Config.Route.AddressPairsOnly, ClusterCIDRs: s.ClusterCIDRs, Region: s.Config.Global.Region,
 		}).Plan(ctx)
 		return steps, err
-	}).await(ctx)
+	}).Await(ctx)
 	switch {
-	case apierrors.IsForbidden(steps.err), cloud.Forbidden(steps.err):
-		return unread(hopPlan, steps.err)
-	case steps.err != nil: // the paths of the nodes say why
+	case apierrors.IsForbidden(steps.Err), cloud.Forbidden(steps.Err):
+		return unread(hopPlan, steps.Err)
+	case steps.Err != nil: // the paths of the nodes say why
 		return none(hopPlan, "")
 	}
 	var cidrs []string
-	for i := range nodes.value {
-		for _, cidr := range podCIDRs(&nodes.value[i]) {
+	for i := range nodes.Value {
+		for _, cidr := range podCIDRs(&nodes.Value[i]) {
 			cidrs = append(cidrs, cidr.String())
 		}
 	}
 	var evidence []string
 	var fix []text.Command
-	for _, one := range steps.value {
+	for _, one := range steps.Value {
 		switch one := one.(type) {
 		case routes.RemoveRoutes:
 			for _, route := range one.Routes {

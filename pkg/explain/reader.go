@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"underlay/internal/neutron"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer/cloudapi"
@@ -63,6 +64,9 @@ type Reader struct {
 	// defaults apply.
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
+
+	// shared is the snapshot of On, or nil.
+	shared *snapshot.Snapshot
 }
 
 // The kinds of objects that have a path.
@@ -77,12 +81,8 @@ const (
 // ErrNoObject means that there is no such Service, node or claim.
 var ErrNoObject = errors.New("not found")
 
-const (
-	// listCacheTTL is the maximum age of a shared list. The process runs for only one command.
-	listCacheTTL = time.Minute
-	// clientTimeout is how long the names and the certificates of a Service may take together.
-	clientTimeout = time.Second
-)
+// clientTimeout is how long the names and the certificates of a Service may take together.
+const clientTimeout = time.Second
 
 func (r *Reader) resolve(ctx context.Context, host string) ([]netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(ctx, clientTimeout)

@@ -14,7 +14,15 @@ type RouteCommands struct{ wholeList bool }
 
 // RouteCommandsFor returns those that a cloud accepts, or the zero value if its extensions cannot be read.
 func RouteCommandsFor(ctx context.Context, api routes.RouterAPI) RouteCommands {
-	features, err := api.Features(ctx)
+	return routeCommandsWith(api.Features(ctx))
+}
+
+func (s *tracer) routeCommands(ctx context.Context) RouteCommands {
+	features := s.read.Features(ctx)
+	return routeCommandsWith(features.Value, features.Err)
+}
+
+func routeCommandsWith(features routes.Features, err error) RouteCommands {
 	return RouteCommands{wholeList: err == nil && !features.AtomicRoutes}
 }
 

@@ -101,8 +101,8 @@ func (f *serviceFacts) waitsForController(hop, evidence, cause string, reasons .
 	if f.running.Faulty() {
 		return broken(hop, evidence, f.running.Cause, f.controller.start()...)
 	}
-	why := latestMessage(f.warnings.value, append(reasons, "SyncLoadBalancerFailed")...)
-	if err := f.preview.value.Err; why == "" && err != nil && f.preview.err == nil {
+	why := latestMessage(f.warnings.Value, append(reasons, "SyncLoadBalancerFailed")...)
+	if err := f.preview.Value.Err; why == "" && err != nil && f.preview.Err == nil {
 		why = "The Service cannot have what it asks for: " + cloud.Text(err)
 	}
 	return broken(hop, evidence, cmp.Or(why, cause), f.byController(why)...)
@@ -110,7 +110,7 @@ func (f *serviceFacts) waitsForController(hop, evidence, cause string, reasons .
 
 // vips are the addresses of the load balancer, each with its port.
 func (f *serviceFacts) vips() []tree.VIP {
-	b := f.balancer.value
+	b := f.balancer.Value
 	if b == nil {
 		return nil
 	}

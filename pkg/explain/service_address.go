@@ -50,12 +50,12 @@ func (f *serviceFacts) addressHop() Hop {
 func (f *serviceFacts) noAddress() Hop {
 	b := f.balancer
 	switch {
-	case b.err != nil:
+	case b.Err != nil:
 		return affected(hopAddress, "the Service has none", "")
-	case b.value == nil || b.value.Provisioning != tree.Active || f.service.DeletionTimestamp != nil:
+	case b.Value == nil || b.Value.Provisioning != tree.Active || f.service.DeletionTimestamp != nil:
 		return affected(hopAddress, "the Service has none yet", "")
 	}
-	h := f.waitsForController(hopAddress, "the Service has none, and its load balancer has "+b.value.VIP.Address,
+	h := f.waitsForController(hopAddress, "the Service has none, and its load balancer has "+b.Value.VIP.Address,
 		"The controller manager has not written the address to the Service: it is not running, or its requests are rejected.", "NoFloatingNetwork")
 	h.State = Affected // perhaps by the router
 	return h
@@ -67,12 +67,12 @@ func (f *serviceFacts) ipHop(address string) Hop {
 	if slices.ContainsFunc(vips, func(v tree.VIP) bool { return sameAddress(v.Address, address) }) {
 		return f.vipAddressHop(address)
 	}
-	if f.floating.err != nil {
-		return unknown(hopAddress, f.floating.err)
+	if f.floating.Err != nil {
+		return unknown(hopAddress, f.floating.Err)
 	}
-	at := slices.IndexFunc(f.floating.value, func(ip tree.FloatingIP) bool { return sameAddress(ip.Address, address) })
-	if at < 0 && f.balancer.err != nil {
-		return unknown(hopAddress, f.balancer.err) // it may be the VIP
+	at := slices.IndexFunc(f.floating.Value, func(ip tree.FloatingIP) bool { return sameAddress(ip.Address, address) })
+	if at < 0 && f.balancer.Err != nil {
+		return unknown(hopAddress, f.balancer.Err) // it may be the VIP
 	}
 	if at < 0 && len(vips) == 0 {
 		return affected(hopAddress, address+" leads nowhere", "")
@@ -81,14 +81,14 @@ func (f *serviceFacts) ipHop(address string) Hop {
 		return f.waitsForController(hopAddress, address+": the project has no such floating IP",
 			"The floating IP was deleted, or moved to another project. The controller manager gives the Service another one within minutes, if it runs.")
 	}
-	ip := &f.floating.value[at]
-	if f.balancer.err != nil && ip.PortID != "" {
+	ip := &f.floating.Value[at]
+	if f.balancer.Err != nil && ip.PortID != "" {
 		return ok(hopAddress, "floating IP "+address+" on "+ip.FixedIP)
 	}
-	if len(vips) == 0 || f.vipPortGone.value {
+	if len(vips) == 0 || f.vipPortGone.Value {
 		return affected(hopAddress, "floating IP "+address+" leads nowhere", "")
 	}
-	public := f.balancer.value.Public()
+	public := f.balancer.Value.Public()
 	attach := text.Commandf("openstack floating ip set --port %s --fixed-ip-address %s %s", public.PortID, public.Address, ip.ID)
 	isVIP := func(v tree.VIP) bool {
 		return v.PortID == ip.PortID && (ip.FixedIP == "" || sameAddress(v.Address, ip.FixedIP))
@@ -128,21 +128,21 @@ func (f *serviceFacts) nameHop(name string) Hop {
 	found, own := f.names[name], f.publicAddresses()
 	fix := text.Commandf("# point %s to %s, then:", name, anyOf(own))
 	switch {
-	case errors.Is(found.err, errNoDNSName):
+	case errors.Is(found.Err, errNoDNSName):
 		return broken(hopAddress, fmt.Sprintf("%q is not a DNS name", text.Short(name)), "The annotation "+externalDNS+" takes DNS names, separated by commas.",
 			f.kubectl("edit")).asAside()
-	case found.err != nil && !noSuchName(found.err):
-		return Hop{Hop: hopAddress, State: Unknown, Evidence: name + " " + reason(found.err)}
-	case found.err != nil || len(found.value) == 0:
+	case found.Err != nil && !noSuchName(found.Err):
+		return Hop{Hop: hopAddress, State: Unknown, Evidence: name + " " + reason(found.Err)}
+	case found.Err != nil || len(found.Value) == 0:
 		h := broken(hopAddress, name+" has no address", "The name "+name+" does not resolve from this machine.", fix, text.Commandf("getent ahosts %s", name))
 		if !slices.ContainsFunc(f.service.Status.LoadBalancer.Ingress, func(i v1.LoadBalancerIngress) bool { return i.Hostname == name }) {
 			return h.asAside() // a name of external-dns may be known elsewhere only
 		}
 		return h
 	case len(own) == 0:
-		return ok(hopAddress, name+" has "+joined(found.value))
-	case !slices.ContainsFunc(found.value, func(a netip.Addr) bool { return slices.Contains(own, a.Unmap().String()) }):
-		h := broken(hopAddress, name+" leads to "+joined(found.value), "The name does not lead to the load balancer, unless a proxy in front of it does.", fix, text.Commandf("getent ahosts %s", name))
+		return ok(hopAddress, name+" has "+joined(found.Value))
+	case !slices.ContainsFunc(found.Value, func(a netip.Addr) bool { return slices.Contains(own, a.Unmap().String()) }):
+		h := broken(hopAddress, name+" leads to "+joined(found.Value), "The name does not lead to the load balancer, unless a proxy in front of it does.", fix, text.Commandf("getent ahosts %s", name))
 		return h.asAside()
 	}
 	return ok(hopAddress, name+" leads there")
@@ -186,9 +186,9 @@ func (f *serviceFacts) publicAddresses() []string {
 	var all []string
 	for _, vip := range f.vips() {
 		all = append(all, canonical(vip.Address))
-		for i := range f.floating.value {
-			if f.floating.value[i].PortID == vip.PortID {
-				all = append(all, canonical(f.floating.value[i].Address))
+		for i := range f.floating.Value {
+			if f.floating.Value[i].PortID == vip.PortID {
+				all = append(all, canonical(f.floating.Value[i].Address))
 			}
 		}
 	}

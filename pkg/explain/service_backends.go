@@ -67,7 +67,7 @@ func keyOf(p v1.ServicePort) tree.Key {
 
 // listener returns the listener of a port, or nil.
 func (f *serviceFacts) listener(key tree.Key) *tree.Listener {
-	return first(f.listeners.value, func(l *tree.Listener) bool { return l.Key() == key })
+	return first(f.listeners.Value, func(l *tree.Listener) bool { return l.Key() == key })
 }
 
 // local reports whether only nodes with a pod of the Service answer.
@@ -78,26 +78,26 @@ func (f *serviceFacts) local() bool {
 func (f *serviceFacts) backends() *backends {
 	m := &backends{}
 	nodes := map[string]*v1.Node{}
-	for i := range f.nodes.value {
-		for _, a := range f.nodes.value[i].Status.Addresses {
-			nodes[canonical(a.Address)] = &f.nodes.value[i]
+	for i := range f.nodes.Value {
+		for _, a := range f.nodes.Value[i].Status.Addresses {
+			nodes[canonical(a.Address)] = &f.nodes.Value[i]
 		}
 	}
 	podNodes, known := f.nodesWithPods()
 	for _, port := range f.service.Spec.Ports {
 		l := f.listener(keyOf(port))
-		if l == nil || l.Pool == nil || f.members.err != nil || f.foreign(l) {
+		if l == nil || l.Pool == nil || f.members.Err != nil || f.foreign(l) {
 			continue
 		}
 		pods, has := f.targets(port), map[string]bool{}
-		for _, member := range f.members.value[l.Pool.ID] {
+		for _, member := range f.members.Value[l.Pool.ID] {
 			b := backend{key: l.Key(), poolID: l.Pool.ID, member: member, expected: true, monitored: f.monitored(l)}
 			if port.NodePort == 0 {
 				f.placePod(&b, pods)
 			} else if n := nodes[member.Address]; n != nil {
 				b.node, b.host, b.leaving, b.expected = n, n, spec.Draining(n), !f.local() || known && podNodes[n.Name]
 			} else {
-				b.stray = f.nodes.err == nil
+				b.stray = f.nodes.Err == nil
 			}
 			m.all, has[b.label()], has[member.String()] = append(m.all, b), true, true
 		}
@@ -130,7 +130,7 @@ func (t *target) ready() bool { return ptr.Deref(t.Conditions.Ready, true) }
 
 // targets are those of a port of the Service, ready or not.
 func (f *serviceFacts) targets(port v1.ServicePort) (all []target) {
-	for _, slice := range f.endpoints.value {
+	for _, slice := range f.endpoints.Value {
 		p := first(slice.Ports, func(p *discovery.EndpointPort) bool { return ptr.Deref(p.Name, "") == port.Name && p.Port != nil })
 		for i := range slice.Endpoints {
 			if e := &slice.Endpoints[i]; p != nil && len(e.Addresses) > 0 {
@@ -145,7 +145,7 @@ func (f *serviceFacts) targets(port v1.ServicePort) (all []target) {
 func (f *serviceFacts) placePod(b *backend, pods []target) {
 	pod := first(pods, func(t *target) bool { return t.Target == b.member.Target })
 	if pod == nil {
-		b.stray = f.endpoints.err == nil
+		b.stray = f.endpoints.Err == nil
 		return
 	}
 	if host := f.hosts[ptr.Deref(pod.NodeName, "")]; host != nil {
@@ -171,8 +171,8 @@ func missingPods(pods []target, has map[string]bool) (names []string) {
 // missingFrom returns the nodes that should be members and are not.
 func (f *serviceFacts) missingFrom(has map[string]bool) []string {
 	var all []string
-	for i := range f.nodes.value {
-		n := &f.nodes.value[i]
+	for i := range f.nodes.Value {
+		n := &f.nodes.Value[i]
 		if !has[n.Name] && len(n.Status.Addresses) > 0 && !spec.Excluded(n) && !spec.Draining(n) && spec.Selects(f.service, f.config.LoadBalancer, n) {
 			all = append(all, n.Name)
 		}
@@ -183,12 +183,12 @@ func (f *serviceFacts) missingFrom(has map[string]bool) []string {
 // nodesWithPods are the nodes that have a ready pod of the Service, where that is known.
 func (f *serviceFacts) nodesWithPods() (map[string]bool, bool) {
 	found := map[string]bool{}
-	for _, e := range readyEndpoints(f.endpoints.value) {
+	for _, e := range readyEndpoints(f.endpoints.Value) {
 		if e.NodeName != nil {
 			found[*e.NodeName] = true
 		}
 	}
-	return found, f.endpoints.err == nil
+	return found, f.endpoints.Err == nil
 }
 
 // readyEndpoints are the pods that serve, each once.

@@ -16,20 +16,20 @@ import (
 
 // missingHop is a hop of a load balancer that is not there, or could not be read.
 func (f *serviceFacts) missingHop(hop string) Hop {
-	if f.balancer.err != nil {
-		return unknown(hop, f.balancer.err)
+	if f.balancer.Err != nil {
+		return unknown(hop, f.balancer.Err)
 	}
 	return none(hop, "no load balancer")
 }
 
 func (f *serviceFacts) vipHop() Hop {
-	b := f.balancer.value
+	b := f.balancer.Value
 	switch {
 	case b == nil:
 		return f.missingHop(hopVIP)
 	case b.VIP.PortID == "" || b.Provisioning == tree.PendingCreate:
 		return ok(hopVIP, b.VIP.Address)
-	case f.vipPortGone.value:
+	case f.vipPortGone.Value:
 		return broken(hopVIP, "port "+b.VIP.PortID+" of "+b.VIP.Address+" does not exist", "The VIP port was deleted, so nothing responds at this address.", f.rebuild()...)
 	}
 	var hops []Hop
@@ -42,7 +42,7 @@ func (f *serviceFacts) vipHop() Hop {
 // whenActive returns commands that change parts of the load balancer, unless Octavia would answer them with 409
 // (MUTABLE_STATUSES in octavia/common/constants.py).
 func (f *serviceFacts) whenActive(fix ...text.Command) []text.Command {
-	b := f.balancer.value
+	b := f.balancer.Value
 	if b.Provisioning == tree.Active {
 		return fix
 	}
@@ -54,7 +54,7 @@ func (f *serviceFacts) whenActive(fix ...text.Command) []text.Command {
 
 // rebuild gives the load balancer a VIP port again.
 func (f *serviceFacts) rebuild() []text.Command {
-	b := f.balancer.value
+	b := f.balancer.Value
 	if b.Provisioning.Pending() {
 		return f.whenActive()
 	}
@@ -69,10 +69,10 @@ func (f *serviceFacts) rebuild() []text.Command {
 }
 
 func (f *serviceFacts) vipPortHop(vip tree.VIP) Hop {
-	port := first(f.ports.value, func(p *tree.Port) bool { return p.ID == vip.PortID })
+	port := first(f.ports.Value, func(p *tree.Port) bool { return p.ID == vip.PortID })
 	switch {
-	case port == nil && cmp.Or(f.ports.err, f.vipPortGone.err) != nil:
-		return unknown(hopVIP, cmp.Or(f.ports.err, f.vipPortGone.err))
+	case port == nil && cmp.Or(f.ports.Err, f.vipPortGone.Err) != nil:
+		return unknown(hopVIP, cmp.Or(f.ports.Err, f.vipPortGone.Err))
 	case port == nil:
 		return ok(hopVIP, vip.Address+" on a port of another project")
 	case subnetOf(port, vip.Address) == "":
@@ -80,16 +80,16 @@ func (f *serviceFacts) vipPortHop(vip tree.VIP) Hop {
 			text.Commandf("openstack port set --fixed-ip ip-address=%s %s", vip.Address, port.ID))
 	}
 	bound := port.ID
-	if f.balancer.value.Provider != tree.OVN {
+	if f.balancer.Value.Provider != tree.OVN {
 		bound = "" // the VIP port of amphorae only reserves the address, and is always disabled
 	}
 	return worst(ok(hopVIP, vip.Address), f.disabledHop(hopVIP, bound, port.NetworkID), f.vipGroupsHop(vip, port))
 }
 
 func (f *serviceFacts) balancerHop(m *backends) Hop {
-	b := f.balancer.value
-	if f.balancer.err != nil {
-		return unknown(hopBalancer, f.balancer.err)
+	b := f.balancer.Value
+	if f.balancer.Err != nil {
+		return unknown(hopBalancer, f.balancer.Err)
 	}
 	if b == nil {
 		return f.noBalancer()
@@ -117,8 +117,8 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 
 // operatingHop checks what Octavia reports of a load balancer that should work.
 func (f *serviceFacts) operatingHop(m *backends, evidence string, failover []text.Command) Hop {
-	b := f.balancer.value
-	alone := len(f.listeners.value) == len(f.holding.Listeners) // else its status may be another Service's
+	b := f.balancer.Value
+	alone := len(f.listeners.Value) == len(f.holding.Listeners) // else its status may be another Service's
 	// An amphora reports a full listener as DEGRADED (octavia/amphorae/drivers/health/heartbeat_udp.py).
 	limited := slices.ContainsFunc(f.holding.Listeners, func(l tree.Listener) bool { return ptr.Deref(l.Settings.ConnectionLimit, -1) >= 0 })
 	switch {
@@ -140,7 +140,7 @@ func (f *serviceFacts) operatingHop(m *backends, evidence string, failover []tex
 // awaitsHeartbeat reports whether the load balancer has changed within Octavia's default heartbeat_timeout. Until its
 // next heartbeat, its operating status is that from before the change.
 func (f *serviceFacts) awaitsHeartbeat() bool {
-	age, known := f.age(f.balancer.value.UpdatedAt)
+	age, known := f.age(f.balancer.Value.UpdatedAt)
 	return known && age < time.Minute
 }
 
@@ -160,9 +160,9 @@ func (f *serviceFacts) noBalancer() Hop {
 		evidence = id + " does not exist"
 	}
 	_, invalid := spec.Read(spec.Input{
-		Service: f.service, Nodes: Pointers(f.nodes.value), Config: f.config.LoadBalancer, Classes: f.config.LoadBalancerClasses, Cluster: f.cluster, Endpoints: f.endpoints.value,
+		Service: f.service, Nodes: Pointers(f.nodes.Value), Config: f.config.LoadBalancer, Classes: f.config.LoadBalancerClasses, Cluster: f.cluster, Endpoints: f.endpoints.Value,
 	})
-	failed := latestMessage(f.warnings.value, "SyncLoadBalancerFailed") != "" || f.running.Faulty() || f.preview.value.Err != nil
+	failed := latestMessage(f.warnings.Value, "SyncLoadBalancerFailed") != "" || f.running.Faulty() || f.preview.Value.Err != nil
 	switch {
 	case f.service.DeletionTimestamp != nil:
 		return waiting(hopBalancer, evidence+": the Service is being deleted")

@@ -30,7 +30,7 @@ func (f *serviceFacts) wantedAt(vip tree.VIP) []netip.Prefix {
 // unwantedAtListener checks whether the listener admits clients that the Service does not. Allowed CIDRs that
 // the controller manager corrects are left to the hop of the plan.
 func (f *serviceFacts) unwantedAtListener(l *tree.Listener) Hop {
-	b := f.balancer.value
+	b := f.balancer.Value
 	if b.Provider == tree.OVN || len(b.VIPSecurityGroupIDs) > 0 { // security groups decide
 		return ok(hopListeners)
 	}
@@ -65,7 +65,7 @@ const (
 func (f *serviceFacts) unwantedAtNodes(m *backends) Hop {
 	confined := slices.ContainsFunc(f.vips(), f.confinedAt)
 	limited := confined || len(f.clients()) > 0
-	if f.balancer.value.Provider != tree.OVN || !limited {
+	if f.balancer.Value.Provider != tree.OVN || !limited {
 		return ok(hopGroups)
 	}
 	inside := f.inside()
@@ -106,7 +106,7 @@ func (f *serviceFacts) unwantedAtPort(port *neutron.Port, in neutron.Flow, wante
 // inside returns the addresses of the cluster itself.
 func (n *network) inside() *neutron.Inside {
 	in := &neutron.Inside{Pods: lists.Filter(n.clusterCIDRs, func(p netip.Prefix) bool { return p.Bits() > 0 })}
-	in.CloudSubnets = lists.Map(n.subnets.value, func(s tree.Subnet) netip.Prefix { return prefixOf(s.CIDR) })
+	in.CloudSubnets = lists.Map(n.subnets.Value, func(s tree.Subnet) netip.Prefix { return prefixOf(s.CIDR) })
 	for _, p := range n.peers {
 		if !slices.Contains(in.Subnets, p.subnet) {
 			in.Subnets = append(in.Subnets, p.subnet)

@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/spec"
@@ -16,81 +17,93 @@ import (
 )
 
 // holding returns what the Service has. Usually it names its own load balancer, and no other is looked at.
-func (s *snapshot) holding(ctx context.Context, service *v1.Service) (Holding, error) {
+func (s *tracer) holding(ctx context.Context, service *v1.Service) (Holding, error) {
 	id := spec.BalancerID(service)
-	in := &assign.Input{Config: s.Config.LoadBalancer, Classes: s.Config.LoadBalancerClasses, Services: []*v1.Service{service}}
-	in.Index = s.index(ctx, "one load balancer")
-	go s.parts(ctx, id) // they do not wait for the load balancer
-	if err := s.addBalancers(ctx, in, id); err != nil {
+	go s.read.Parts(ctx, id) // they do not wait for the load balancer
+	named, err := s.livingBalancers(ctx, id)
+	if err != nil {
 		return Holding{}, err
 	}
-	uid := s.clusterUID(ctx)
-	in.Cluster = owner.Cluster{Name: s.ClusterName, UID: uid.value}
-	if uid.err != nil && id != "" && len(in.Balancers) > 0 { // the user may not read it
-		in.Cluster.UID = owner.MarkedCluster(in.Balancers[0].Tags, in.Balancers[0].Description)
+	in := *s.ownInputs.get(func() *assign.Input { return s.newInput(ctx) })
+	if s.read.ClusterUID(ctx).Err != nil && id != "" && len(named) > 0 { // the user may not read it
+		in.Cluster.UID = owner.MarkedCluster(named[0].Tags, named[0].Description)
 	}
-	in.Nodes = sharedPointers(ctx, s, "nodes", s.nodes)
-	in.FloatingIPs = sharedPointers(ctx, s, "floating IPs", s.floatingIPs)
-	in.Groups = sharedPointers(ctx, s, "groups", s.groups)
-	_ = s.addTrees(ctx, in, service) // the hops of the parts report it
-	if assign.Of(in, service, false).Owned {
-		return HoldingOf(in, service), nil
+	in.Balancers, in.Services = named, []*v1.Service{service}
+	_ = s.addTrees(ctx, &in, service) // the hops of the parts report it
+	if assign.Of(&in, service, false).Owned {
+		return HoldingOf(&in, service), nil
 	}
-	if err := s.addBalancers(ctx, in, ""); err != nil {
+	return s.holdingInProject(ctx, service, &in)
+}
+
+// holdingInProject looks at all load balancers and Services. own is the input with what the Service names.
+func (s *tracer) holdingInProject(ctx context.Context, service *v1.Service, own *assign.Input) (Holding, error) {
+	project := s.project.get(func() result[*assign.Input] {
+		in := s.newInput(ctx)
+		var err error
+		in.Balancers, err = s.livingBalancers(ctx, "")
+		in.Services = s.allServices(ctx)
+		in.Cluster.Alias = Alias(in.Services)
+		return result[*assign.Input]{Value: in, Err: err}
+	})
+	if project.Err != nil {
+		return Holding{}, project.Err
+	}
+	in := *project.Value
+	in.Cluster.UID = own.Cluster.UID
+	if len(in.Services) == 0 {
+		in.Services = own.Services
+	}
+	if named := own.Balancers; spec.BalancerID(service) != "" && len(named) > 0 && !s.read.ListsBalancer(ctx, named[0].ID) {
+		in.Balancers = slices.Concat(named, in.Balancers)
+	}
+	if err := s.addTrees(ctx, &in, service); err != nil {
 		return Holding{}, err
 	}
-	in.Index = s.index(ctx, "the project")
-	in.Services = s.allServices(ctx, service)
-	in.Cluster.Alias = Alias(in.Services)
-	if err := s.addTrees(ctx, in, service); err != nil {
-		return Holding{}, err
-	}
-	return HoldingOf(in, service), nil
+	return HoldingOf(&in, service), nil
 }
 
-// index returns the index that all Services share for inputs of one extent.
-func (s *snapshot) index(ctx context.Context, extent string) *assign.Index {
-	return once(ctx, s, "index of "+extent, func(context.Context) (*assign.Index, error) { return &assign.Index{}, nil }).value
+// newInput returns what the inputs of all Services share. Its index knows each list by its slice.
+func (s *tracer) newInput(ctx context.Context) *assign.Input {
+	return &assign.Input{
+		Cluster:     owner.Cluster{Name: s.ClusterName, UID: s.read.ClusterUID(ctx).Value},
+		Config:      s.Config.LoadBalancer,
+		Classes:     s.Config.LoadBalancerClasses,
+		Nodes:       Pointers(s.read.Nodes(ctx).Value),
+		FloatingIPs: Pointers(s.read.FloatingIPs(ctx).Value),
+		Groups:      Pointers(s.read.Groups(ctx).Value),
+		Index:       &assign.Index{},
+	}
 }
 
-// sharedPointers is Pointers of a list, as the same slice for all Services: an assign.Index knows a list by that.
-func sharedPointers[T any](ctx context.Context, s *snapshot, what string, read func(context.Context) result[[]T]) []*T {
-	all := read(ctx).value
-	return once(ctx, s, "pointers to "+what, func(context.Context) ([]*T, error) { return Pointers(all), nil }).value
+// allServices returns those of the cluster; none for a user who may list only one namespace.
+func (s *tracer) allServices(ctx context.Context) []*v1.Service {
+	return Pointers(s.read.Services(ctx, metav1.NamespaceAll).Value)
 }
 
-// allServices returns those of the cluster. A user who may list only one namespace gets the one that is known.
-func (s *snapshot) allServices(ctx context.Context, known *v1.Service) []*v1.Service {
-	if all := s.services(ctx, metav1.NamespaceAll, ""); all.err == nil {
-		return Pointers(all.value)
+// livingBalancers returns the load balancer with an ID, or for "" all of the project, unless they are deleted.
+func (s *tracer) livingBalancers(ctx context.Context, id string) ([]*tree.Balancer, error) {
+	found := s.living.Get(id, func() result[[]*tree.Balancer] {
+		listed := s.read.Balancers(ctx, id)
+		living := lists.Filter(Pointers(listed.Value), func(b *tree.Balancer) bool { return b.Provisioning != tree.Deleted })
+		return result[[]*tree.Balancer]{Value: living, Err: listed.Err}
+	})
+	if found.Err != nil {
+		return nil, fmt.Errorf("list load balancers: %w", found.Err)
 	}
-	return []*v1.Service{known}
-}
-
-// addBalancers adds the load balancer with that ID, or all of the project.
-func (s *snapshot) addBalancers(ctx context.Context, in *assign.Input, id string) error {
-	found := s.balancers(ctx, id)
-	if found.err != nil {
-		return fmt.Errorf("list load balancers: %w", found.err)
-	}
-	known := in.Balancers
-	for _, b := range Pointers(found.value) {
-		if b.Provisioning != tree.Deleted && !slices.ContainsFunc(known, func(k *tree.Balancer) bool { return k.ID == b.ID }) {
-			in.Balancers = append(in.Balancers, b)
-		}
-	}
-	return nil
+	return found.Value, nil
 }
 
 // addTrees adds the parts of the Service's candidates, as far as they can be read, and what proves whose they are.
-func (s *snapshot) addTrees(ctx context.Context, in *assign.Input, service *v1.Service) (err error) {
+func (s *tracer) addTrees(ctx context.Context, in *assign.Input, service *v1.Service) (err error) {
 	in.Trees = map[string]*tree.Balancer{}
 	for _, b := range assign.Candidates(in, service) {
-		p := s.parts(ctx, b.ID)
-		in.Trees[b.ID], err = WithParts(*b, p.listeners.value, p.pools.value, p.members.value), cmp.Or(err, p.listeners.err)
+		p := s.read.Parts(ctx, b.ID)
+		in.Trees[b.ID] = WithParts(*b, p.Listeners.Value, p.Pools.Value, p.Members.Value)
+		err = cmp.Or(err, p.Listeners.Err)
 	}
 	if assign.NeedsProof(in) {
-		in.Ports, in.Subnets = s.ports(ctx).value, s.subnets(ctx).value
+		in.Ports, in.Subnets = s.read.Ports(ctx).Value, s.read.Subnets(ctx).Value
 	}
 	return err
 }

@@ -22,8 +22,8 @@ func (f *serviceFacts) groupsHop(m *backends) Hop {
 	if len(m.all) == 0 {
 		return none(hopGroups, "no member found")
 	}
-	if err := cmp.Or(f.ports.err, f.groups.err, f.subnets.err, f.nodes.err); err != nil {
-		if m.answering() && !m.failing() && !f.local() && f.balancer.value.Provider != tree.OVN {
+	if err := cmp.Or(f.ports.Err, f.groups.Err, f.subnets.Err, f.nodes.Err); err != nil {
+		if m.answering() && !m.failing() && !f.local() && f.balancer.Value.Provider != tree.OVN {
 			return ok(hopGroups, "the members answer, so they let the load balancer in")
 		}
 		return unknown(hopGroups, err)
@@ -93,7 +93,7 @@ func (f *serviceFacts) proxySubnetID(b *backend) string {
 // sources are the addresses from which connections reach a member. With the provider ovn they are the clients' own:
 // for an internal Service without source ranges, those of its subnet at least.
 func (f *serviceFacts) sources(b *backend) []netip.Prefix {
-	if f.balancer.value.Provider != tree.OVN || f.internal() && len(f.clients()) == 0 {
+	if f.balancer.Value.Provider != tree.OVN || f.internal() && len(f.clients()) == 0 {
 		return []netip.Prefix{f.proxySubnet(b)}
 	}
 	for _, vip := range f.vips() {
@@ -127,7 +127,7 @@ func (f *serviceFacts) admission(b *backend, at *peer, in neutron.Flow) Hop {
 		return unchecked(hopGroups, "the subnet of the load balancer is not visible")
 	}
 	proxy := in.Remote == f.proxySubnet(b)
-	if vip := first(f.ports.value, func(p *tree.Port) bool { return p.ID == f.balancer.value.VIP.PortID }); vip != nil && f.balancer.value.Provider != tree.OVN {
+	if vip := first(f.ports.Value, func(p *tree.Port) bool { return p.ID == f.balancer.Value.VIP.PortID }); vip != nil && f.balancer.Value.Provider != tree.OVN {
 		in.RemoteGroups = vip.SecurityGroupIDs // the ports of amphorae have them, too
 	}
 	own := f.filters[at.port.ID]
@@ -155,7 +155,7 @@ func (f *serviceFacts) admission(b *backend, at *peer, in neutron.Flow) Hop {
 		cause = "No security group on the port of the node lets the clients in. The provider ovn keeps their addresses."
 	}
 	name := owner.SecurityGroupName(owner.Service{Namespace: f.service.Namespace, Name: f.service.Name, UID: string(f.service.UID)})
-	if g := first(f.groups.value, func(g *tree.SecurityGroup) bool { return g.Name == name }); g != nil {
+	if g := first(f.groups.Value, func(g *tree.SecurityGroup) bool { return g.Name == name }); g != nil {
 		return broken(hopGroups, evidence, cause, f.allowBy(g, at.port, failed, in.Remote)...)
 	}
 	return broken(hopGroups, evidence, cause, f.allow(at.port, failed, in.Remote)...)
@@ -164,12 +164,12 @@ func (f *serviceFacts) admission(b *backend, at *peer, in neutron.Flow) Hop {
 // vipGroupsHop checks the groups that the user has chosen for the VIP. They may limit the clients, so only a port that
 // admits none is a fault, and the fix names none.
 func (f *serviceFacts) vipGroupsHop(vip tree.VIP, port *tree.Port) Hop {
-	ids := f.balancer.value.VIPSecurityGroupIDs
+	ids := f.balancer.Value.VIPSecurityGroupIDs
 	if len(ids) == 0 || len(f.keys()) == 0 {
 		return ok(hopVIP)
 	}
-	if f.groups.err != nil {
-		return unread(hopVIP, f.groups.err)
+	if f.groups.Err != nil {
+		return unread(hopVIP, f.groups.Err)
 	}
 	own := f.byGroups.OfGroups(ids...)
 	var hops []Hop

@@ -11,15 +11,15 @@ import (
 
 // membersHop checks the set of members, their settings, and the results of their health checks.
 func (f *serviceFacts) membersHop(m *backends) Hop {
-	b := f.balancer.value
+	b := f.balancer.Value
 	switch {
-	case f.members.err != nil:
-		return unknown(hopMembers, f.members.err)
+	case f.members.Err != nil:
+		return unknown(hopMembers, f.members.Err)
 	case b == nil:
 		return f.missingHop(hopMembers)
 	case b.Provisioning.Pending() && len(m.missing) > 0:
 		return waiting(hopMembers, joinTruncated(m.missing)+" will be added")
-	case len(m.all) == 0 && len(m.missing) == 0 && (len(f.holding.Listeners) == 0 || len(f.pools.value) == 0 || f.byPods() && len(readyEndpoints(f.endpoints.value)) == 0):
+	case len(m.all) == 0 && len(m.missing) == 0 && (len(f.holding.Listeners) == 0 || len(f.pools.Value) == 0 || f.byPods() && len(readyEndpoints(f.endpoints.Value)) == 0):
 		return affected(hopMembers, "none", "")
 	}
 	if h := worst(f.memberSetHop(m), f.memberSettingsHop(m)); h.State != OK {
@@ -58,13 +58,13 @@ func (f *serviceFacts) memberSetHop(m *backends) Hop {
 		return byController(joinTruncated(m.missing) + " missing")
 	case empty != nil:
 		h := byController("none for " + empty.String())
-		if why := first(f.preview.value.Notices, isAboutMembers); why != nil {
+		if why := first(f.preview.Value.Notices, isAboutMembers); why != nil {
 			return broken(hopMembers, h.Evidence, "The pool cannot have members: "+*why+".", f.kubectl("describe"))
 		}
 		return h
-	case len(stray) > 0 && len(readyEndpoints(f.endpoints.value)) > 0:
+	case len(stray) > 0 && len(readyEndpoints(f.endpoints.Value)) > 0:
 		return byController(joinTruncated(stray) + ": no node or pod of the Service")
-	case f.local() && len(readyEndpoints(f.endpoints.value)) > 0 && len(m.all) > 0 && !slices.ContainsFunc(m.all, func(b backend) bool { return b.expected }):
+	case f.local() && len(readyEndpoints(f.endpoints.Value)) > 0 && len(m.all) > 0 && !slices.ContainsFunc(m.all, func(b backend) bool { return b.expected }):
 		return broken(hopMembers, "none has a pod", "With externalTrafficPolicy Local, a node passes connections only to its own pods, and the pods run on nodes that are no members.",
 			f.listPods(), "kubectl get nodes -L node.kubernetes.io/exclude-from-external-load-balancers")
 	}
@@ -94,7 +94,7 @@ func (f *serviceFacts) memberSettingsHop(m *backends) Hop {
 		fault(" disabled", "These members were disabled.", "set --enable", func(b *backend) bool { return b.member.Disabled && !b.stray }),
 		fault(": weight 0", "Members with the weight 0 get no new connections.", "set --weight 1", func(b *backend) bool { return b.drained() && !b.leaving && !b.stray }),
 	)
-	if h.State == OK && len(offline) > 0 && f.balancer.value.Provisioning == tree.Active {
+	if h.State == OK && len(offline) > 0 && f.balancer.Value.Provisioning == tree.Active {
 		return unchecked(hopMembers, "Octavia has no report on "+joinTruncated(offline))
 	}
 	return h

@@ -11,8 +11,8 @@ import (
 
 // nodesHop checks the way from the load balancer to the nodes to which it sends, and their servers and ports.
 func (f *serviceFacts) nodesHop(m *backends) Hop {
-	if f.nodes.err != nil {
-		return unread(hopNodes, f.nodes.err)
+	if f.nodes.Err != nil {
+		return unread(hopNodes, f.nodes.Err)
 	}
 	var hops []Hop
 	seen := map[string]bool{}
@@ -42,7 +42,7 @@ func (f *serviceFacts) approachHop(b *backend) Hop {
 	if h := f.disabledHop(hopNodes, at.port.ID, at.port.NetworkID); h.Faulty() {
 		return host.lift(hopNodes, h)
 	}
-	balancer, routers := f.balancer.value, host.attached[subnet]
+	balancer, routers := f.balancer.Value, host.attached[subnet]
 	sources := []string{f.proxySubnetID(b)}
 	for _, vip := range f.vips() {
 		sources = append(sources, vip.SubnetID)
@@ -58,9 +58,9 @@ func (f *serviceFacts) approachHop(b *backend) Hop {
 	for _, id := range sources {
 		g := f.gateways[id]
 		switch {
-		case slices.ContainsFunc(g.value, func(r *neutron.RouterState) bool { return slices.Contains(routers, r.ID) }):
+		case slices.ContainsFunc(g.Value, func(r *neutron.RouterState) bool { return slices.Contains(routers, r.ID) }):
 			return ok(hopNodes)
-		case g.err != nil, len(routers) == 0, slices.ContainsFunc(g.value, func(r *neutron.RouterState) bool { return hasRouteTo(r.Routes, at) }),
+		case g.Err != nil, len(routers) == 0, slices.ContainsFunc(g.Value, func(r *neutron.RouterState) bool { return hasRouteTo(r.Routes, at) }),
 			f.subnet(id) != nil && hasRouteTo(f.subnet(id).HostRoutes, at):
 			return unchecked(hopNodes, unseen)
 		}

@@ -19,9 +19,9 @@ import (
 // listenersHop checks the listener of each port, and its certificate.
 func (f *serviceFacts) listenersHop() Hop {
 	switch {
-	case f.listeners.err != nil:
-		return unknown(hopListeners, f.listeners.err)
-	case f.balancer.value == nil:
+	case f.listeners.Err != nil:
+		return unknown(hopListeners, f.listeners.Err)
+	case f.balancer.Value == nil:
 		return f.missingHop(hopListeners)
 	}
 	hops := []Hop{}
@@ -35,7 +35,7 @@ func (f *serviceFacts) listenersHop() Hop {
 }
 
 func (f *serviceFacts) listenerHop(key tree.Key) Hop {
-	l, b := f.listener(key), f.balancer.value
+	l, b := f.listener(key), f.balancer.Value
 	switch {
 	case l == nil && b.Provisioning.Pending():
 		return waiting(hopListeners, key.String()+" does not exist yet")
@@ -104,13 +104,13 @@ func (f *serviceFacts) certificateHop(l *tree.Listener) Hop {
 	switch {
 	case !asked:
 		return ok(hopListeners, name+" with a certificate")
-	case seen.err != nil:
+	case seen.Err != nil:
 		return ok(hopListeners, name+" with a certificate that cannot be read from here")
-	case f.now.After(seen.value.until):
-		return broken(hopListeners, fmt.Sprintf("%s: the certificate of %s expired on %s", name, seen.value.name, seen.value.until.Format(time.DateOnly)),
+	case f.now.After(seen.Value.until):
+		return broken(hopListeners, fmt.Sprintf("%s: the certificate of %s expired on %s", name, seen.Value.name, seen.Value.until.Format(time.DateOnly)),
 			"Clients refuse the expired certificate.", f.renew()...)
 	}
-	return ok(hopListeners, fmt.Sprintf("%s, certificate of %s until %s", name, seen.value.name, seen.value.until.Format(time.DateOnly)))
+	return ok(hopListeners, fmt.Sprintf("%s, certificate of %s until %s", name, seen.Value.name, seen.Value.until.Format(time.DateOnly)))
 }
 
 // renew says where the load balancer takes its certificate from.
@@ -134,9 +134,9 @@ func servicesOf(l *tree.Listener) []string {
 // poolsHop checks the pools and their health monitors.
 func (f *serviceFacts) poolsHop(m *backends) Hop {
 	switch {
-	case f.pools.err != nil:
-		return unknown(hopPools, f.pools.err)
-	case f.balancer.value == nil:
+	case f.pools.Err != nil:
+		return unknown(hopPools, f.pools.Err)
+	case f.balancer.Value == nil:
 		return f.missingHop(hopPools)
 	}
 	var hops []Hop
@@ -158,11 +158,11 @@ func (f *serviceFacts) poolsHop(m *backends) Hop {
 func (f *serviceFacts) poolHop(l *tree.Listener, m *backends) Hop {
 	key, p := l.Key(), f.pool(l)
 	switch {
-	case p == nil && f.balancer.value.Provisioning.Pending():
+	case p == nil && f.balancer.Value.Provisioning.Pending():
 		return waiting(hopPools, key.String()+" has none yet")
 	case p == nil:
 		return f.waitsForController(hopPools, key.String()+" has none", "The listener has no pool, so it refuses every connection. The controller manager creates one within minutes, if it runs.")
-	case p.Provisioning == tree.Failed || p.Provisioning == tree.PendingCreate && f.balancer.value.Provisioning == tree.Active:
+	case p.Provisioning == tree.Failed || p.Provisioning == tree.PendingCreate && f.balancer.Value.Provisioning == tree.Active:
 		return broken(hopPools, fmt.Sprintf("the pool of %s is %s", key, p.Provisioning), "Octavia accepted the pool and did not create it. Underlay recreates it within minutes; if it stays so, delete it.",
 			f.whenActive(text.Commandf("openstack loadbalancer pool delete --wait %s", p.ID))...)
 	case p.Settings.AdminUp != nil && !*p.Settings.AdminUp:
@@ -175,10 +175,10 @@ func (f *serviceFacts) poolHop(l *tree.Listener, m *backends) Hop {
 func (f *serviceFacts) monitorHop(key tree.Key, p *tree.Pool, m *backends) Hop {
 	monitor, described := f.monitor(p)
 	idle := m.names(func(b *backend) bool {
-		return b.key == key && b.chosen() && !b.expected && (!b.monitored || b.member.Operating != tree.Unhealthy) && f.endpoints.err == nil
+		return b.key == key && b.chosen() && !b.expected && (!b.monitored || b.member.Operating != tree.Unhealthy) && f.endpoints.Err == nil
 	})
 	// A check by UDP takes silence for an answer, and kube-proxy is silent where it has no pod.
-	blind := monitor != nil && monitor.Type == "UDP-CONNECT" || p.MonitorID == "" && key.Transport != tree.TCP && f.balancer.value.Provider == tree.OVN
+	blind := monitor != nil && monitor.Type == "UDP-CONNECT" || p.MonitorID == "" && key.Transport != tree.TCP && f.balancer.Value.Provider == tree.OVN
 	switch {
 	case monitor != nil && monitor.Provisioning == tree.Failed:
 		return broken(hopPools, "the health monitor of "+key.String()+" is ERROR", "Octavia could not apply the health monitor. Underlay creates another one when this one is gone.",
@@ -198,7 +198,7 @@ func (f *serviceFacts) monitorHop(key tree.Key, p *tree.Pool, m *backends) Hop {
 }
 
 func (f *serviceFacts) pool(l *tree.Listener) *tree.Pool {
-	return first(f.pools.value, func(p *tree.Pool) bool { return l.Pool != nil && p.ID == l.Pool.ID })
+	return first(f.pools.Value, func(p *tree.Pool) bool { return l.Pool != nil && p.ID == l.Pool.ID })
 }
 
 // monitor returns the health monitor of a pool, as far as it could be read, with its description.
@@ -206,7 +206,7 @@ func (f *serviceFacts) monitor(p *tree.Pool) (*tree.Monitor, string) {
 	if p == nil || p.MonitorID == "" {
 		return nil, "no health monitor"
 	}
-	if m := first(f.monitors.value, func(m *tree.Monitor) bool { return m.ID == p.MonitorID && m.Delay != nil }); m != nil {
+	if m := first(f.monitors.Value, func(m *tree.Monitor) bool { return m.ID == p.MonitorID && m.Delay != nil }); m != nil {
 		return m, fmt.Sprintf("health monitor %s every %d s", m.Type, *m.Delay)
 	}
 	return nil, "health monitor " + p.MonitorID

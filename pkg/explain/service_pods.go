@@ -42,7 +42,7 @@ func (f *serviceFacts) nodePortsHop(m *backends) Hop {
 	}
 	silent := m.names(func(b *backend) bool { return b.fails() && b.node != nil })
 	switch {
-	case f.members.err != nil || len(m.all) == 0:
+	case f.members.Err != nil || len(m.all) == 0:
 		return none(hopNodePorts, evidence+"; no members found")
 	case len(silent) > 0:
 		return f.silence(hopNodePorts, evidence+": "+joinTruncated(silent)+" silent",
@@ -56,7 +56,7 @@ func (f *serviceFacts) nodePortsHop(m *backends) Hop {
 
 // listProxies is "" in a cluster without kube-proxy.
 func (f *serviceFacts) listProxies() text.Command {
-	if len(f.proxies.value) == 0 {
+	if len(f.proxies.Value) == 0 {
 		return ""
 	}
 	return text.Commandf("kubectl -n kube-system get pods -l %s -o wide", kubeProxy)
@@ -64,8 +64,8 @@ func (f *serviceFacts) listProxies() text.Command {
 
 // proxyHop checks kube-proxy by what Kubernetes knows: the state of the nodes, and of its pods.
 func (f *serviceFacts) proxyHop(m *backends) Hop {
-	if f.nodes.err != nil {
-		return unknown(hopProxy, f.nodes.err)
+	if f.nodes.Err != nil {
+		return unknown(hopProxy, f.nodes.Err)
 	}
 	hosts := f.hostsOf(m, func(*backend) bool { return true })
 	if len(hosts) == 0 {
@@ -103,11 +103,11 @@ func (f *serviceFacts) proxyPodsHop(hosts []*nodeFacts) Hop {
 	if _, other := f.service.Labels[proxyNameLabel]; other && !f.byPods() {
 		return unchecked(hopProxy, "kube-proxy ignores a Service with the label "+proxyNameLabel)
 	}
-	if len(f.proxies.value) == 0 || f.byPods() {
+	if len(f.proxies.Value) == 0 || f.byPods() {
 		return ok(hopProxy)
 	}
 	pods := map[string]*v1.Pod{}
-	for _, pod := range Pointers(f.proxies.value) {
+	for _, pod := range Pointers(f.proxies.Value) {
 		if pods[pod.Spec.NodeName] == nil || podReady(pod) {
 			pods[pod.Spec.NodeName] = pod
 		}
@@ -135,20 +135,20 @@ func (f *serviceFacts) proxyPodsHop(hosts []*nodeFacts) Hop {
 
 // podsHop checks whether pods are there and ready.
 func (f *serviceFacts) podsHop(m *backends) Hop {
-	if f.endpoints.err != nil {
+	if f.endpoints.Err != nil {
 		if m.answering() && !m.failing() {
 			return ok(hopPods, "the members answer, so pods do")
 		}
-		return unknown(hopPods, f.endpoints.err)
+		return unknown(hopPods, f.endpoints.Err)
 	}
 	s := f.service
-	found, total := len(readyEndpoints(f.endpoints.value)), len(endpointsOf(f.endpoints.value, func(*discovery.Endpoint) bool { return true }))
+	found, total := len(readyEndpoints(f.endpoints.Value)), len(endpointsOf(f.endpoints.Value, func(*discovery.Endpoint) bool { return true }))
 	selector := labels.Set(s.Spec.Selector).String()
 	list := f.listPods()
-	published := endpointsOf(f.endpoints.value, func(e *discovery.Endpoint) bool {
+	published := endpointsOf(f.endpoints.Value, func(e *discovery.Endpoint) bool {
 		return ptr.Deref(e.Conditions.Ready, true) && !ptr.Deref(e.Conditions.Serving, true)
 	})
-	if len(f.waiting.value) > 0 {
+	if len(f.waiting.Value) > 0 {
 		return f.waitingHop(found, total)
 	}
 	switch {
@@ -157,13 +157,13 @@ func (f *serviceFacts) podsHop(m *backends) Hop {
 	case found == 0 && selector == "":
 		return broken(hopPods, "none", "The Service has no selector and no endpoints.",
 			text.Commandf("kubectl -n %s get endpointslices -l kubernetes.io/service-name=%s", s.Namespace, s.Name))
-	case found == 0 && total == 0 && first(f.pods.value, podReady) != nil:
+	case found == 0 && total == 0 && first(f.pods.Value, podReady) != nil:
 		return worst(f.targetPortsHop(m, ""), broken(hopPods, "ready pods, and no endpoints",
 			"The pods have no address in the Service's IP family, or kube-controller-manager does not run.", list, f.kubectl("describe")))
-	case found == 0 && total == 0 && len(f.pods.value) == 0:
+	case found == 0 && total == 0 && len(f.pods.Value) == 0:
 		return broken(hopPods, "none", "No pod has the labels "+selector+".", list, text.Commandf("kubectl -n %s get pods --show-labels", s.Namespace))
 	case found == 0:
-		return broken(hopPods, fmt.Sprintf("0 of %d ready", max(total, len(f.pods.value))), "No pod of the Service is ready: their readiness probes fail, or they do not start.",
+		return broken(hopPods, fmt.Sprintf("0 of %d ready", max(total, len(f.pods.Value))), "No pod of the Service is ready: their readiness probes fail, or they do not start.",
 			list, text.Commandf("kubectl -n %s describe pods -l %s", s.Namespace, selector))
 	case len(published) > 0:
 		return broken(hopPods, fmt.Sprintf("%d of %d ready", found-len(published), total), "Pods that are not ready get connections, since the Service has publishNotReadyAddresses.",
@@ -177,7 +177,7 @@ func (f *serviceFacts) podsHop(m *backends) Hop {
 func (f *serviceFacts) waitingHop(found, total int) Hop {
 	var names []string
 	var longest time.Duration
-	for _, p := range f.waiting.value {
+	for _, p := range f.waiting.Value {
 		names, longest = append(names, p.Name), max(longest, f.now.Sub(p.Since))
 	}
 	evidence := fmt.Sprintf("%d of %d ready, waiting for the load balancer: %s", found, total, joinTruncated(names))

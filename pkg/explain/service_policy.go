@@ -22,12 +22,12 @@ import (
 // Source: https://kubernetes.io/docs/concepts/services-networking/network-policies/
 func (f *serviceFacts) policyHop(m *backends) Hop {
 	switch {
-	case f.policies.err != nil:
-		return unread(hopPolicy, f.policies.err)
-	case len(f.policies.value) == 0:
+	case f.policies.Err != nil:
+		return unread(hopPolicy, f.policies.Err)
+	case len(f.policies.Value) == 0:
 		return ok(hopPolicy, "the namespace has none")
-	case cmp.Or(f.pods.err, f.endpoints.err) != nil:
-		return unread(hopPolicy, cmp.Or(f.pods.err, f.endpoints.err))
+	case cmp.Or(f.pods.Err, f.endpoints.Err) != nil:
+		return unread(hopPolicy, cmp.Or(f.pods.Err, f.endpoints.Err))
 	}
 	var hops []Hop
 	pods := f.podsByName()
@@ -47,8 +47,8 @@ func (f *serviceFacts) policyHop(m *backends) Hop {
 
 func (f *serviceFacts) podsByName() map[string]*v1.Pod {
 	pods := map[string]*v1.Pod{}
-	for i := range f.pods.value {
-		pods[f.pods.value[i].Name] = &f.pods.value[i]
+	for i := range f.pods.Value {
+		pods[f.pods.Value[i].Name] = &f.pods.Value[i]
 	}
 	return pods
 }
@@ -72,8 +72,8 @@ func (f *serviceFacts) podSources(port v1.ServicePort, m *backends) (all []netip
 func (f *serviceFacts) podPolicyHop(pod *v1.Pod, transport tree.Protocol, port int, sources []netip.Prefix) Hop {
 	var names []string
 	var peers []networking.NetworkPolicyPeer
-	for i := range f.policies.value {
-		policy := &f.policies.value[i]
+	for i := range f.policies.Value {
+		policy := &f.policies.Value[i]
 		if !isolates(policy, pod) {
 			continue
 		}

@@ -16,9 +16,9 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/cloud-provider/service/helpers"
 
-	"underlay/internal/cloud"
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/readiness"
@@ -50,9 +50,12 @@ type serviceFacts struct {
 	// waiting are the pods that are ready except for the load balancer's readiness gate.
 	waiting result[[]readiness.WaitingPod]
 
-	holding  Holding
-	balancer result[*tree.Balancer]
-	parts
+	holding   Holding
+	balancer  result[*tree.Balancer]
+	listeners result[[]tree.Listener]
+	pools     result[[]tree.Pool]
+	// members are by pool.
+	members  result[map[string][]tree.Member]
 	monitors result[[]tree.Monitor]
 	floating result[[]tree.FloatingIP]
 	// vipPortGone is true if the VIP port does not exist in Neutron.
@@ -78,12 +81,12 @@ type gateways struct {
 
 // Service follows the path of a Service: from its address to its pods.
 func (r *Reader) Service(ctx context.Context, namespace, name string) (*Chain, error) {
-	s := r.snapshot(false)
-	found := s.services(ctx, namespace, name)
-	if found.err != nil {
-		return nil, found.err
+	s := r.tracePath()
+	found := s.read.Service(ctx, namespace, name)
+	if found.Err != nil {
+		return nil, found.Err
 	}
-	service := first(found.value, func(s *v1.Service) bool { return s.Name == name })
+	service := found.Value
 	if service == nil {
 		return nil, fmt.Errorf("find Service %s/%s: %w", namespace, name, ErrNoObject)
 	}
@@ -95,13 +98,13 @@ func hasBalancer(s *v1.Service) bool {
 	return s.Spec.LoadBalancerClass == nil && (s.Spec.Type == v1.ServiceTypeLoadBalancer || helpers.HasLBFinalizer(s))
 }
 
-func (s *snapshot) readService(ctx context.Context, service *v1.Service) *serviceFacts {
+func (s *tracer) readService(ctx context.Context, service *v1.Service) *serviceFacts {
 	f := &serviceFacts{now: s.now, config: s.Config, off: s.ServicesOff, controller: s.controller(), service: service}
 	reads := []func(){
 		func() { f.network = s.network(ctx) },
 		func() { s.readHosts(ctx, f) },
 		func() { s.readPods(ctx, f) },
-		func() { f.policies = s.policies(ctx, service.Namespace) },
+		func() { f.policies = s.read.Policies(ctx, service.Namespace) },
 	}
 	if hasBalancer(service) && f.enabled() {
 		reads = append(reads, func() { f.preview = s.preview(ctx, service) }, func() { f.running = s.controllerHop(ctx) })
@@ -110,62 +113,68 @@ func (s *snapshot) readService(ctx context.Context, service *v1.Service) *servic
 		reads = append(reads,
 			func() { s.readBalancer(ctx, f) },
 			func() { f.names = awaitAll(ctx, s.lookUp(ctx, service)) },
-			func() { f.warnings = s.warnings(ctx, service.Namespace, KindService, service.Name) },
-			func() { f.proxies = s.pods(ctx, metav1.NamespaceSystem, kubeProxy) },
-			func() { f.floating = s.floatingIPs(ctx) },
-			func() { f.monitors = s.monitors(ctx) },
-			func() { f.project = once(ctx, s, "project", s.Cloud.Project).value },
-			func() { f.cluster = owner.Cluster{Name: s.ClusterName, UID: s.clusterUID(ctx).value} },
+			func() { f.warnings = s.read.Warnings(ctx, KindService, service) },
+			func() { f.proxies = s.read.Pods(ctx, metav1.NamespaceSystem, kubeProxy) },
+			func() { f.floating = s.read.FloatingIPs(ctx) },
+			func() { f.monitors = s.read.Monitors(ctx) },
+			func() { f.project = s.read.Project(ctx).Value },
+			func() { f.cluster = owner.Cluster{Name: s.ClusterName, UID: s.read.ClusterUID(ctx).Value} },
 		)
 	}
-	together(reads...)
+	snapshot.Together(reads...)
 	return f
 }
 
 // kubeProxy is the label that kubeadm and most distributions give to the pods of kube-proxy.
 var kubeProxy = labels.Set{"k8s-app": "kube-proxy"}
 
-func (s *snapshot) readHosts(ctx context.Context, f *serviceFacts) {
-	go s.servers(ctx) // it does not wait for the ports
-	f.nodes, f.hosts = s.nodes(ctx), map[string]*nodeFacts{}
-	for i := range f.nodes.value {
-		f.hosts[f.nodes.value[i].Name] = s.node(ctx, &f.nodes.value[i], true)
-	}
+func (s *tracer) readHosts(ctx context.Context, f *serviceFacts) {
+	f.hosts = s.hosts.get(func() map[string]*nodeFacts {
+		go s.read.Servers(ctx) // it does not wait for the ports
+		hosts := map[string]*nodeFacts{}
+		for _, node := range Pointers(s.read.Nodes(ctx).Value) {
+			hosts[node.Name] = s.node(ctx, node, true)
+		}
+		return hosts
+	})
+	f.nodes = s.read.Nodes(ctx)
 }
 
-func (s *snapshot) readPods(ctx context.Context, f *serviceFacts) {
-	together(func() {
+func (s *tracer) readPods(ctx context.Context, f *serviceFacts) {
+	snapshot.Together(func() {
 		if len(f.service.Spec.Selector) > 0 {
-			f.pods = s.pods(ctx, f.service.Namespace, f.service.Spec.Selector)
+			f.pods = s.read.Pods(ctx, f.service.Namespace, f.service.Spec.Selector)
 		}
 	}, func() {
-		if f.endpoints = s.endpoints(ctx, f.service); f.byPods() {
-			f.waiting = begin(ctx, func(ctx context.Context) ([]readiness.WaitingPod, error) {
-				return readiness.Waiting(ctx, s.Kubernetes, f.service, f.endpoints.value)
-			}).await(ctx)
+		if f.endpoints = s.read.Endpoints(ctx, f.service); f.byPods() {
+			f.waiting = snapshot.Begin(ctx, func(ctx context.Context) ([]readiness.WaitingPod, error) {
+				return readiness.Waiting(ctx, s.Kubernetes, f.service, f.endpoints.Value)
+			}).Await(ctx)
 		}
 	})
 }
 
-func (s *snapshot) readBalancer(ctx context.Context, f *serviceFacts) {
-	f.holding, f.balancer.err = s.holding(ctx, f.service)
-	if err := f.balancer.err; err != nil {
-		f.listeners.err, f.pools.err, f.members.err = err, err, err
+func (s *tracer) readBalancer(ctx context.Context, f *serviceFacts) {
+	f.holding, f.balancer.Err = s.holding(ctx, f.service)
+	if err := f.balancer.Err; err != nil {
+		f.listeners.Err, f.pools.Err, f.members.Err = err, err, err
 	}
 	b := f.holding.Balancer
-	if f.balancer.value = b; b == nil {
+	if f.balancer.Value = b; b == nil {
 		return
 	}
-	f.parts, f.gateways = s.parts(ctx, b.ID), map[string]gateways{}
-	together(func() { f.vipPortGone = s.portGone(ctx, b.VIP.PortID) }, func() { f.certificates = awaitAll(ctx, s.certificates(ctx, f)) }, func() {
+	parts := s.read.Parts(ctx, b.ID)
+	f.listeners, f.pools, f.members = parts.Listeners, parts.Pools, parts.Members
+	f.gateways = map[string]gateways{}
+	snapshot.Together(func() { f.vipPortGone = s.read.PortGone(ctx, b.VIP.PortID) }, func() { f.certificates = awaitAll(ctx, s.certificates(ctx, f)) }, func() {
 		for _, vip := range b.VIPs() {
 			f.gateways[vip.SubnetID] = s.gateways(ctx, vip.SubnetID)
 		}
-		for _, members := range f.members.value {
+		for _, members := range f.members.Value {
 			for i := range members {
 				if id := members[i].SubnetID; id != nil {
 					if _, read := f.gateways[*id]; !read {
-						f.gateways[*id] = gateways{result: s.routersOn(ctx, *id)}
+						f.gateways[*id] = gateways{result: s.read.RoutersOn(ctx, *id)}
 					}
 				}
 			}
@@ -173,32 +182,17 @@ func (s *snapshot) readBalancer(ctx context.Context, f *serviceFacts) {
 	})
 }
 
-func (s *snapshot) gateways(ctx context.Context, subnetID string) (g gateways) {
+func (s *tracer) gateways(ctx context.Context, subnetID string) (g gateways) {
 	if subnetID == "" {
 		return gateways{hidden: true}
 	}
-	if g.result = s.routersOn(ctx, subnetID); g.err == nil && len(g.value) == 0 {
-		g.hidden = len(s.routerIDs(ctx, subnetID).value) > 0 || s.foreignRouter(ctx, "", []string{subnetID}) != ""
+	if g.result = s.read.RoutersOn(ctx, subnetID); g.Err == nil && len(g.Value) == 0 {
+		g.hidden = len(s.read.RouterIDs(ctx, subnetID).Value) > 0 || s.read.ForeignRouter(ctx, "", []string{subnetID}) != ""
 		if g.spare = s.Config.Route.RouterID; g.spare == "" && !g.hidden {
-			g.spare = s.onlyRouter(ctx)
+			g.spare = s.read.OnlyRouter(ctx)
 		}
 	}
 	return g
-}
-
-// portGone reports whether a port does not exist. The list has only the project's ports, so a port that is missing
-// from it is read by ID.
-func (s *snapshot) portGone(ctx context.Context, id string) result[bool] {
-	if id == "" || first(s.ports(ctx).value, func(p *tree.Port) bool { return p.ID == id }) != nil {
-		return result[bool]{}
-	}
-	return once(ctx, s, "port "+id, func(ctx context.Context) (bool, error) {
-		_, err := s.Cloud.Port(ctx, id)
-		if errors.Is(err, cloud.ErrNotFound) {
-			return true, nil
-		}
-		return false, err
-	})
 }
 
 // externalDNS is the annotation by which external-dns gives a Service its names.
@@ -210,15 +204,15 @@ var dnsName = regexp.MustCompile(`^[\pL\pN_][\pL\pM\pN_.-]{0,253}$`)
 var errNoDNSName = errors.New("not a DNS name")
 
 // lookUp resolves the names by which clients know the Service.
-func (r *Reader) lookUp(ctx context.Context, service *v1.Service) map[string]*future[[]netip.Addr] {
+func (r *Reader) lookUp(ctx context.Context, service *v1.Service) map[string]*snapshot.Future[[]netip.Addr] {
 	names := strings.Split(service.Annotations[externalDNS], ",")
 	for _, ingress := range service.Status.LoadBalancer.Ingress {
 		names = append(names, ingress.Hostname)
 	}
-	all := map[string]*future[[]netip.Addr]{}
+	all := map[string]*snapshot.Future[[]netip.Addr]{}
 	for _, name := range names {
 		if name = strings.TrimSpace(name); name != "" && all[name] == nil && !strings.Contains(name, "*") {
-			all[name] = begin(ctx, func(ctx context.Context) ([]netip.Addr, error) {
+			all[name] = snapshot.Begin(ctx, func(ctx context.Context) ([]netip.Addr, error) {
 				if !dnsName.MatchString(name) {
 					return nil, errNoDNSName
 				}

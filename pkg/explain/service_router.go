@@ -13,9 +13,9 @@ import (
 // routerHop checks the router between the clients and the VIPs.
 func (f *serviceFacts) routerHop() Hop {
 	switch {
-	case f.balancer.err != nil:
+	case f.balancer.Err != nil:
 		return none(hopRouter, "no load balancer found")
-	case f.balancer.value == nil:
+	case f.balancer.Value == nil:
 		return f.missingHop(hopRouter)
 	}
 	var hops []Hop
@@ -27,17 +27,17 @@ func (f *serviceFacts) routerHop() Hop {
 
 func (f *serviceFacts) routerOf(vip tree.VIP) Hop {
 	g, address := f.gateways[vip.SubnetID], prefixOf(vip.Address)
-	floating := first(f.floating.value, func(ip *tree.FloatingIP) bool { return ip.PortID == vip.PortID && sameAddress(ip.FixedIP, vip.Address) })
+	floating := first(f.floating.Value, func(ip *tree.FloatingIP) bool { return ip.PortID == vip.PortID && sameAddress(ip.FixedIP, vip.Address) })
 	// pending: the Service waits for a floating IP on this VIP.
 	pending := floating == nil && (len(f.service.Status.LoadBalancer.Ingress) == 0 || f.detachedIP() != nil) && !f.internal() && address.Addr().Is4() && address.Addr().IsPrivate()
 	switch {
-	case g.err != nil:
-		return unread(hopRouter, g.err)
-	case len(g.value) == 0:
+	case g.Err != nil:
+		return unread(hopRouter, g.Err)
+	case len(g.Value) == 0:
 		return f.withoutRouter(vip, floating != nil, pending || f.byPods())
 	}
-	r := g.value[0]
-	for _, other := range g.value {
+	r := g.Value[0]
+	for _, other := range g.Value {
 		if floating != nil && other.GatewayNetworkID == floating.NetworkID || floating == nil && r.GatewayNetworkID == "" {
 			r = other
 		}
@@ -67,7 +67,7 @@ func (f *serviceFacts) withoutRouter(vip tree.VIP, floating, needed bool) Hop {
 
 // detachedIP returns the floating IP in the Service's status if it has no port; else nil.
 func (f *serviceFacts) detachedIP() *tree.FloatingIP {
-	return first(f.floating.value, func(ip *tree.FloatingIP) bool {
+	return first(f.floating.Value, func(ip *tree.FloatingIP) bool {
 		return ip.PortID == "" && first(f.service.Status.LoadBalancer.Ingress, func(i *v1.LoadBalancerIngress) bool { return sameAddress(i.IP, ip.Address) }) != nil
 	})
 }
@@ -75,9 +75,9 @@ func (f *serviceFacts) detachedIP() *tree.FloatingIP {
 // refusesFloatingIP reports whether Neutron is known to refuse one on the VIP: its port has lost the address, or no
 // router with a gateway is on its subnet.
 func (f *serviceFacts) refusesFloatingIP(vip tree.VIP) bool {
-	port := first(f.ports.value, func(p *tree.Port) bool { return p.ID == vip.PortID })
+	port := first(f.ports.Value, func(p *tree.Port) bool { return p.ID == vip.PortID })
 	g := f.gateways[vip.SubnetID]
-	connected := first(g.value, func(r **neutron.RouterState) bool { return (*r).GatewayNetworkID != "" }) != nil
+	connected := first(g.Value, func(r **neutron.RouterState) bool { return (*r).GatewayNetworkID != "" }) != nil
 	return port != nil && subnetOf(port, vip.Address) == "" || !connected && f.routerOf(vip).State == Broken
 }
 
@@ -111,7 +111,7 @@ func (f *serviceFacts) repliesHop(r *neutron.RouterState, vip netip.Prefix) Hop 
 			return (*p).DeviceID == r.ID && first((*p).FixedIPs, func(ip *neutron.FixedIP) bool { return within(prefixOf(route.NextHop), f.cidr(ip.SubnetID)) }) != nil
 		})
 		if sameFamily(to, vip) && to.Bits() <= 1 && inner != nil {
-			exists := first(f.ports.value, func(p *neutron.Port) bool { return subnetOf(p, route.NextHop) != "" }) != nil
+			exists := first(f.ports.Value, func(p *neutron.Port) bool { return subnetOf(p, route.NextHop) != "" }) != nil
 			hops = append(hops, broken(hopRouter, to.String()+" leads to "+route.NextHop,
 				"A route on the router takes the replies to clients back into the project, where they are lost unless that device passes them on.", f.routeFix.Remove(r.ID, route)).degradedIf(exists))
 		}

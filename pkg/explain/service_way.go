@@ -10,6 +10,7 @@ import (
 
 	"underlay/internal/neutron"
 	"underlay/internal/step"
+	"underlay/internal/tool/snapshot"
 )
 
 // way checks how the connections to one port of a Service get from the nodes that receive them to its pods.
@@ -34,10 +35,10 @@ func (f *serviceFacts) wayHop(m *backends) Hop {
 	switch {
 	case f.served() && f.local() && !f.byPods():
 		return none(hopWay, "each node serves only its own pods")
-	case f.endpoints.err != nil:
+	case f.endpoints.Err != nil:
 		return unchecked(hopWay, "the pods are not known")
-	case f.nodes.err != nil:
-		return unread(hopWay, f.nodes.err)
+	case f.nodes.Err != nil:
+		return unread(hopWay, f.nodes.Err)
 	}
 	var hops []Hop
 	var hosts []string
@@ -94,7 +95,7 @@ func (w *way) to(host *nodeFacts, pod netip.Prefix, port int) Hop {
 	hops := []Hop{ok(hopWay)}
 	add := func(all ...Hop) {
 		for _, h := range all {
-			if h.State == Unknown && !timedOut(host.routers.err) { // the path of a Service needs no right to read routers
+			if h.State == Unknown && !snapshot.TimedOut(host.routers.Err) { // the path of a Service needs no right to read routers
 				h = unchecked(hopWay, h.Hop+" "+h.Evidence)
 			}
 			hops = append(hops, host.lift(hopWay, h))
@@ -150,8 +151,8 @@ func (w *way) entriesExchange(host *nodeFacts) Hop {
 
 // fromEntries checks the connections that other nodes pass on with their own address.
 func (w *way) fromEntries(host *nodeFacts, pod netip.Prefix, port int) Hop {
-	if w.groups.err != nil {
-		return unread(hopWay, w.groups.err)
+	if w.groups.Err != nil {
+		return unread(hopWay, w.groups.Err)
 	}
 	address, _ := host.nextHop(host.cidrOf(pod))
 	to := first(w.peersOf[host.node.Name], func(p *peer) bool { return p.address == pod || p.address == prefixOf(address) })

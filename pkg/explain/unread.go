@@ -1,20 +1,20 @@
 package explain
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"underlay/internal/cloud"
+	"underlay/internal/tool/snapshot"
 )
 
 // unknown is a hop that could not be read, with advice where the error has a usual cause.
 func unknown(hop string, err error) Hop {
 	h := Hop{Hop: hop, State: Unknown, Evidence: reason(err)}
 	switch {
-	case timedOut(err):
+	case snapshot.TimedOut(err):
 		h.Cause, h.Fix = "An API did not answer in time.", []string{"# run this command again with a longer time, such as --timeout 30s"}
 	case cloud.Unauthenticated(err) && errors.Is(err, cloud.ErrDenied) && !cloud.Forbidden(err):
 		h.Cause = "Keystone refuses the credentials: they are wrong, expired or deleted. A controller manager that has the same can change nothing either."
@@ -31,15 +31,11 @@ func unread(hop string, err error) Hop {
 	return unknown(hop, err)
 }
 
-func timedOut(err error) bool {
-	return errors.Is(err, errNoAnswer) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
-}
-
 // reason returns a short explanation of a read error.
 func reason(err error) string {
 	var status apierrors.APIStatus
 	switch {
-	case timedOut(err):
+	case snapshot.TimedOut(err):
 		return "could not be read: no answer in time"
 	case apierrors.IsForbidden(err) && errors.As(err, &status) && status.Status().Details != nil:
 		return fmt.Sprintf("could not be read: the kubeconfig's user may not list %s", status.Status().Details.Kind)

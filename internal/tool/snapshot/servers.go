@@ -1,0 +1,81 @@
+package snapshot
+
+import (
+	"context"
+	"fmt"
+
+	"underlay/internal/lists"
+	"underlay/pkg/instances"
+	"underlay/pkg/volumes/block"
+)
+
+func (s *Snapshot) servers(ctx context.Context) listed[instances.Server] {
+	return list(ctx, s, "servers", func(ctx context.Context) ([]instances.Server, error) { return s.Cloud.Servers(ctx, listCacheTTL) })
+}
+
+// Servers returns those of the project.
+func (s *Snapshot) Servers(ctx context.Context) Result[[]instances.Server] {
+	return s.servers(ctx).all()
+}
+
+// ServersNamed returns the servers with a name or host name.
+func (s *Snapshot) ServersNamed(ctx context.Context, name string) Result[[]instances.Server] {
+	names := func(server *instances.Server) []string { return lists.Unique([]string{server.Name, server.Hostname}) }
+	return s.servers(ctx).find(index[instances.Server]{"name", names}, name)
+}
+
+// Server returns a server, or nil if it does not exist. many: the caller asks for others too, so the list is tried
+// first. That the list lacks a server proves nothing.
+func (s *Snapshot) Server(ctx context.Context, id string, many bool) Result[*instances.Server] {
+	if many || s.Whole {
+		found := s.servers(ctx).one(by("ID", func(server *instances.Server) string { return server.ID }), id)
+		if found.Value != nil || found.Err != nil {
+			return found
+		}
+	}
+	return Once(ctx, s, "server "+id, func(ctx context.Context) (*instances.Server, error) {
+		found, err := s.Cloud.Server(ctx, id)
+		if err != nil {
+			return unlessGone[*instances.Server](nil, err)
+		}
+		return &found, nil
+	})
+}
+
+// volumePageSize is Cinder's default limit of a page.
+const volumePageSize = 1000
+
+// Volume returns a Cinder volume; nil for one that does not exist, or without an ID.
+func (s *Snapshot) Volume(ctx context.Context, id string) Result[*block.Volume] {
+	if id == "" {
+		return Result[*block.Volume]{}
+	}
+	if s.Whole { // the list lacks the volumes of other projects
+		found := list(ctx, s, "volumes", s.listVolumes).one(by("ID", func(v *block.Volume) string { return v.ID }), id)
+		if found.Value != nil || found.Err != nil {
+			return found
+		}
+	}
+	return Once(ctx, s, "volume "+id, func(ctx context.Context) (*block.Volume, error) {
+		found, err := s.Cinder.Volume(ctx, id)
+		if err != nil {
+			return unlessGone[*block.Volume](nil, fmt.Errorf("read the volume: %w", err))
+		}
+		return &found, nil
+	})
+}
+
+func (s *Snapshot) listVolumes(ctx context.Context) ([]block.Volume, error) {
+	var all []block.Volume
+	for marker := ""; ; {
+		page, next, err := s.Cinder.VolumePage(ctx, marker, volumePageSize)
+		if err != nil {
+			return nil, fmt.Errorf("list volumes: %w", err)
+		}
+		all = append(all, page...)
+		if next == "" || next == marker {
+			return all, nil
+		}
+		marker = next
+	}
+}

@@ -1,0 +1,147 @@
+// Package snapshot is the one reader of cluster and cloud for the commands that diagnose. A caller asks for the parts
+// that it needs. Each part is read once, for all who ask, and a part that cannot be read stops no other part.
+//
+//	snapshot.go  the reads in progress, and those that have failed
+//	listing.go   lists with indexes, so that a look-up costs no scan
+//	cluster.go   Kubernetes
+//	network.go   Neutron
+//	balancers.go Octavia
+//	servers.go   Nova and Cinder
+package snapshot
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/kubernetes"
+
+	"underlay/internal/neutron"
+	"underlay/pkg/instances"
+	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/tree"
+	"underlay/pkg/routes"
+	"underlay/pkg/volumes/block"
+)
+
+// Cloud has the reads of Neutron, Nova and Octavia.
+type Cloud interface {
+	routes.OwnerAPI
+	Project(ctx context.Context) (string, error)
+
+	Features(ctx context.Context) (routes.Features, error)
+	Ports(ctx context.Context, maxAge time.Duration) ([]neutron.Port, error)
+	Port(ctx context.Context, id string) (neutron.Port, error)
+	Subnets(ctx context.Context) ([]tree.Subnet, error)
+	ExternalNetworks(ctx context.Context) ([]tree.Network, error)
+	SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error)
+	FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error)
+	DisabledPorts(ctx context.Context) ([]string, error)
+	DisabledNetworks(ctx context.Context) ([]string, error)
+	RoutersOn(ctx context.Context, subnetIDs []string) ([]string, error)
+	RouterState(ctx context.Context, id string) (neutron.RouterState, error)
+	RouterStates(ctx context.Context) ([]neutron.RouterState, error)
+
+	Servers(ctx context.Context, maxAge time.Duration) ([]instances.Server, error)
+	Server(ctx context.Context, id string) (instances.Server, error)
+
+	APIVersion(ctx context.Context) (tree.Version, error)
+	LoadBalancers(ctx context.Context, query cloudapi.BalancerQuery) ([]tree.Balancer, error)
+	Listeners(ctx context.Context, balancerID string) ([]tree.Listener, error)
+	Pools(ctx context.Context, balancerID string) ([]tree.Pool, error)
+	Members(ctx context.Context, poolID string) ([]tree.Member, error)
+	Monitors(ctx context.Context) ([]tree.Monitor, error)
+}
+
+// Cinder has the reads of volumes.
+type Cinder interface {
+	Volume(ctx context.Context, id string) (block.Volume, error)
+	VolumePage(ctx context.Context, marker string, limit int) ([]block.Volume, string, error)
+}
+
+// Options say what a snapshot reads from, and how.
+type Options struct {
+	// Kubernetes is nil without a cluster. Its parts then fail with ErrNoCluster.
+	Kubernetes kubernetes.Interface
+	Cloud      Cloud
+	// Cinder may be nil if no volume is asked for.
+	Cinder Cinder
+	// Whole: the caller asks about most objects, so one list replaces the reads of single objects.
+	Whole bool
+	// Namespace narrows a whole snapshot, whose user may have no rights elsewhere; "" does not.
+	Namespace string
+	// Timeout bounds each read; 0 leaves that to the context.
+	Timeout time.Duration
+}
+
+// Snapshot makes each read once. Its methods wait for the answer or the end of their context, and are safe for
+// concurrent use. A read lasts no longer than the context of the first caller. Results must not be modified.
+type Snapshot struct {
+	Options
+
+	mu sync.Mutex
+	// reads has a *Future for each key.
+	reads map[string]outcome
+}
+
+// outcome is a read of any type.
+type outcome interface{ failure() error }
+
+// listCacheTTL is the maximum age of a list that the client shares. The process runs for only one command.
+const listCacheTTL = time.Minute
+
+// New returns a snapshot that has read nothing yet.
+func New(o Options) *Snapshot { return &Snapshot{Options: o, reads: map[string]outcome{}} }
+
+// Once returns the result of the first read with that key. The key names the part for people, as in "ports", and
+// always stands for the same type.
+func Once[T any](ctx context.Context, s *Snapshot, key string, read func(context.Context) (T, error)) Result[T] {
+	s.mu.Lock()
+	f, begun := s.reads[key].(*Future[T])
+	if !begun {
+		f = Begin(ctx, func(ctx context.Context) (T, error) { return within(ctx, s.Timeout, read) })
+		s.reads[key] = f
+	}
+	s.mu.Unlock()
+	return f.Await(ctx)
+}
+
+// within calls read. After a timeout, which 0 turns off, the error is that of the context.
+func within[T any](ctx context.Context, timeout time.Duration, read func(context.Context) (T, error)) (T, error) {
+	if timeout == 0 {
+		return read(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	value, err := read(ctx)
+	if err != nil && ctx.Err() != nil {
+		return value, ctx.Err()
+	}
+	return value, err
+}
+
+// Failure is a part that could not be read.
+type Failure struct {
+	Part string
+	Err  error
+}
+
+// Failures returns the reads that have ended with an error, sorted by their parts.
+func (s *Snapshot) Failures() []Failure {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var all []Failure
+	for _, key := range slices.Sorted(maps.Keys(s.reads)) {
+		if err := s.reads[key].failure(); err != nil {
+			all = append(all, Failure{Part: key, Err: err})
+		}
+	}
+	return all
+}
+
+// Project returns the ID of the project.
+func (s *Snapshot) Project(ctx context.Context) Result[string] {
+	return Once(ctx, s, "project", s.Cloud.Project)
+}
