@@ -207,29 +207,23 @@ func (p *project) overlap(cidr string) netip.Prefix {
 func (p *project) externalNetwork() Result {
 	const internal = "# or have only internal load balancers: internal-lb=true in [LoadBalancer]"
 	all, r, named := p.externals.value, p.router(), p.Config.LoadBalancer.FloatingNetworkID
-	label := func(id string) string {
-		if at := slices.IndexFunc(all, func(n tree.Network) bool { return n.ID == id }); at >= 0 {
-			return cmp.Or(all[at].Name, id)
-		}
-		return ""
-	}
 	switch {
 	case !p.needsFloatingIPs():
 		return result(Skipped, "load balancers are internal")
 	case p.externals.err != nil:
 		return unread(p.externals.err)
+	case named != "" && p.external(named) == nil:
+		return result(Fails, "floating-network-id "+named+" is no external network", "# correct it in [LoadBalancer], or remove the line", listExternal)
 	case len(all) == 0:
 		return result(Warning, "the project sees none, so load balancers get no floating IP", "# ask the cloud's operators for one", internal)
-	case named != "" && label(named) == "":
-		return result(Fails, "floating-network-id "+named+" is no external network", "# correct it in [LoadBalancer], or remove the line", "openstack network list --external")
-	case r == nil:
-		return result(Skipped, label(cmp.Or(named, all[0].ID))+" exists; whether a router leads there is not known")
+	case r == nil || !p.behindRouter(&sections(p.Config)[0]):
+		return result(Skipped, p.externalName(cmp.Or(named, all[0].ID))+" exists; whether a router leads there is not known")
 	case r.GatewayNetworkID == "":
 		return result(Fails, "router "+r.label()+" has no gateway, so no floating IP reaches a load balancer",
 			text.Commandf("openstack router set --external-gateway %s %s", cmp.Or(named, all[0].ID), r.ID), internal)
 	case named != "" && named != r.GatewayNetworkID:
-		return result(Fails, "floating-network-id is "+label(named)+", but router "+r.label()+" leads to "+cmp.Or(label(r.GatewayNetworkID), r.GatewayNetworkID),
+		return result(Fails, "floating-network-id is "+p.externalName(named)+", but router "+r.label()+" leads to "+p.externalName(r.GatewayNetworkID),
 			"# remove floating-network-id from [LoadBalancer]: the router's network is used then")
 	}
-	return result(OK, cmp.Or(label(r.GatewayNetworkID), r.GatewayNetworkID)+", behind router "+r.label())
+	return result(OK, p.externalName(r.GatewayNetworkID)+", behind router "+r.label())
 }

@@ -1,11 +1,13 @@
 // Package preflight reads a project before it has a cluster, and says what will work there. It writes nothing.
 //
-//	preflight.go  the checks in their order, and their results
-//	read.go       all calls to the cloud
-//	identity.go   login, roles and access rules
-//	network.go    extensions, router, pod routes and external network
-//	services.go   Nova, Octavia, Barbican and Cinder, and their quotas
-//	groups.go     security group rules for pods and NodePorts
+//	preflight.go     the checks in their order, and their results
+//	read.go          what is read of the cloud, in which order
+//	identity.go      login, roles and access rules
+//	network.go       extensions, router, pod routes and external network
+//	services.go      Nova, Octavia, Barbican and Cinder, and their quotas
+//	groups.go        security group rules for pods and NodePorts
+//	objects*.go      the networks, subnets, flavors, zones and certificates that cloud.conf names
+//	named_clouds.go  the further clouds of the CSI driver
 package preflight
 
 import (
@@ -56,10 +58,23 @@ type Options struct {
 	Subnet, Group string
 	// Timeout bounds each read.
 	Timeout time.Duration
+	// Connect returns the client for a [Global "name"] of Config. If it is nil, those clouds are not checked.
+	Connect func(config.Global) (*openstack.Client, error)
 }
 
+// OnlyNamedClouds reports whether a configuration is for the CSI driver alone, and has no cloud in [Global].
+func OnlyNamedClouds(c *config.Config) bool { return c.Global.AuthURL == "" && len(c.Clouds) > 0 }
+
 // Check returns the results of all checks. A check is left out if one before it has shown that it cannot be read.
+// The clients are those of [Global]; with OnlyNamedClouds they may be nil.
 func Check(ctx context.Context, client *openstack.Client, volumes *storage.Client, o Options) []Result {
+	if OnlyNamedClouds(o.Config) {
+		return namedClouds(ctx, o)
+	}
+	return append(checkProject(ctx, client, volumes, o), namedClouds(ctx, o)...)
+}
+
+func checkProject(ctx context.Context, client *openstack.Client, volumes *storage.Client, o Options) []Result {
 	p := &project{Options: o}
 	if p.identity = read(ctx, o.Timeout, client.Session().Identity); p.identity.err != nil || p.identity.value.Project == "" {
 		return []Result{p.login().named("login")}
@@ -97,7 +112,7 @@ func Check(ctx context.Context, client *openstack.Client, volumes *storage.Clien
 			all = append(all, c.judge().named(c.name))
 		}
 	}
-	return all
+	return append(all, p.objects()...)
 }
 
 // Count returns how many results have one of the states.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"underlay/internal/testing/cloudtest"
+	"underlay/pkg/config"
 	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/preflight"
@@ -19,6 +20,7 @@ import (
 type project struct {
 	*cloudtest.Cloud
 	preflight.Options
+	lastTrust simulator.Trust
 }
 
 func (p *project) credential(spec simulator.ApplicationCredentialSpec) {
@@ -102,11 +104,15 @@ func check(t *testing.T, change func(*project)) string {
 	synctest.Test(t, func(t *testing.T) {
 		p := &project{Cloud: cloudtest.New(simulator.Options{})}
 		p.Options = preflight.Options{Config: cloudtest.Config(t, p.Cloud), ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}, Timeout: 30 * time.Second}
+		p.Connect = func(g config.Global) (*openstack.Client, error) {
+			return openstack.New(g, openstack.Options{Transport: p.Transport()})
+		}
 		change(p)
-		client, err := openstack.New(p.Config.Global, openstack.Options{Transport: p.Transport()})
+		client, err := p.Connect(p.Config.Global)
 		if err != nil {
 			t.Fatal(err)
 		}
+		p.ResetCalls()
 		for _, r := range preflight.Check(t.Context(), client, storage.New(client.Session(), storage.Options{}), p.Options) {
 			fmt.Fprintf(&got, "\n%s %s %s", r.Check, r.State, r.Detail)
 			for _, line := range r.Fix {

@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/neutron"
+	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
@@ -43,10 +44,13 @@ type project struct {
 
 	features      answer[routes.Features]
 	subnets       answer[[]tree.Subnet]
+	networks      answer[[]tree.Network]
 	externals     answer[[]tree.Network]
 	ports         answer[[]neutron.Port]
 	groups        answer[[]tree.SecurityGroup]
 	networkQuotas answer[map[string]openstack.Quota]
+	// visibleSubnets include those that only an administrator sees.
+	visibleSubnets []tree.Subnet
 	// routers may be that of the nodes: the one of cloud.conf, else those on the candidate subnets.
 	routers answer[[]router]
 	// foreignRouter is the evidence that the router belongs to another project, or "".
@@ -59,6 +63,9 @@ type project struct {
 	balancerLimits answer[map[string]int]
 	certificates   answer[[]tree.Certificate]
 	volumes        answer[block.Limits]
+	// These are read only if cloud.conf names one. certificate is the name of default-tls-container-ref.
+	flavors, zones answer[[]openstack.Offer]
+	certificate    answer[string]
 }
 
 type router struct {
@@ -97,12 +104,30 @@ func (p *project) readOctavia(ctx context.Context, client *openstack.Client) {
 	p.certificates = read(ctx, p.Timeout, func(ctx context.Context) ([]tree.Certificate, error) {
 		return client.StoredCertificates(ctx, "underlay-config-check") // no certificate has this name: the answer is short
 	})
+	if p.names(func(keys *config.LoadBalancerClass) string { return keys.FlavorID }) {
+		p.flavors = read(ctx, p.Timeout, client.BalancerFlavors)
+	}
+	if p.names(func(keys *config.LoadBalancerClass) string { return keys.AvailabilityZone }) {
+		p.zones = read(ctx, p.Timeout, client.BalancerZones)
+	}
+	if collection, id := barbicanObject(&p.Config.LoadBalancer); id != "" {
+		p.certificate = read(ctx, p.Timeout, func(ctx context.Context) (string, error) { return client.KeyManagerName(ctx, collection, id) })
+	}
+}
+
+// names reports whether [LoadBalancer] or a class sets a key.
+func (p *project) names(key func(*config.LoadBalancerClass) string) bool {
+	return slices.ContainsFunc(sections(p.Config), func(s section) bool { return key(&s.own) != "" })
 }
 
 func (p *project) readNeutron(ctx context.Context, client *openstack.Client) {
 	if p.features = read(ctx, p.Timeout, client.Features); p.features.err != nil {
+		p.networks.err = p.features.err
+		p.externals.err = p.features.err
+		p.subnets.err = p.features.err
 		return
 	}
+	p.networks = read(ctx, p.Timeout, client.Networks)
 	p.externals = read(ctx, p.Timeout, client.ExternalNetworks)
 	p.ports = read(ctx, p.Timeout, func(ctx context.Context) ([]neutron.Port, error) { return client.Ports(ctx, 0) })
 	p.subnets = read(ctx, p.Timeout, func(ctx context.Context) ([]tree.Subnet, error) { return p.readSubnets(ctx, client) })
@@ -120,6 +145,7 @@ func (p *project) readSubnets(ctx context.Context, client *openstack.Client) ([]
 	if err != nil {
 		return nil, err
 	}
+	p.visibleSubnets = slices.Clone(all)
 	usable, err := client.UsableNetworks(ctx)
 	if cloud.Forbidden(err) { // the list of external networks reports a refusal
 		return all, nil
@@ -170,9 +196,12 @@ func (p *project) readRouters(ctx context.Context, client *openstack.Client) (al
 	return p.narrowToUsed(all), nil
 }
 
-// chosenSubnet returns the name or ID of the nodes' subnet, or "".
+// chosenSubnet returns the name or ID of the nodes' subnet, or "". A wrong member-subnet-id has its own check.
 func (p *project) chosenSubnet() string {
-	return cmp.Or(p.Subnet, p.Config.LoadBalancer.MemberSubnetID)
+	if members := p.subnetWithID(p.Config.LoadBalancer.MemberSubnetID); members != nil {
+		return cmp.Or(p.Subnet, members.ID)
+	}
+	return p.Subnet
 }
 
 // candidateSubnets are those that the nodes may be on.

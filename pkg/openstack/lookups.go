@@ -1,0 +1,54 @@
+package openstack
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"underlay/pkg/loadbalancer/tree"
+	"underlay/pkg/openstack/session"
+)
+
+// The calls of this file look up what cloud.conf names. The controllers make none of them, and of their access rules
+// only that for networks allows one.
+var (
+	opBalancerFlavorList = session.Operation{Name: "loadbalancer_flavor_list", Method: http.MethodGet}
+	opBalancerZoneList   = session.Operation{Name: "loadbalancer_zone_list", Method: http.MethodGet}
+	opSecretGet          = session.Operation{Name: "secret_get", Method: http.MethodGet}
+)
+
+// Offer is a flavor or an availability zone of Octavia. A zone has no ID.
+type Offer struct {
+	ID, Name string
+	Enabled  bool
+}
+
+// BalancerFlavors returns Octavia's flavors (https://docs.openstack.org/api-ref/load-balancer/v2/#flavors).
+func (c *Client) BalancerFlavors(ctx context.Context) ([]Offer, error) {
+	return session.Collect[Offer](ctx, c.session, session.Listing{
+		Op: opBalancerFlavorList, Service: octaviaService, Path: []string{"lbaas", "flavors"},
+	})
+}
+
+// BalancerZones returns Octavia's availability zones, which are not Nova's
+// (https://docs.openstack.org/api-ref/load-balancer/v2/#availability-zones).
+func (c *Client) BalancerZones(ctx context.Context) ([]Offer, error) {
+	return session.Collect[Offer](ctx, c.session, session.Listing{
+		Op: opBalancerZoneList, Service: octaviaService, Path: []string{"lbaas", "availabilityzones"}, Key: "availability_zones",
+	})
+}
+
+// Networks returns the ID and the name of every network that the credentials see.
+func (c *Client) Networks(ctx context.Context) ([]tree.Network, error) {
+	return session.Convert(ctx, c.session, session.Listing{
+		Op: opNetworkList, Service: network, Path: []string{"networks"}, Query: url.Values{"fields": {"id", "name"}},
+	}, func(n *neutronNetwork) *tree.Network { return &tree.Network{ID: n.ID, Name: n.Name} })
+}
+
+// KeyManagerName returns the name of an object in Barbican's collection "secrets" or "containers". It asks the Barbican
+// of the catalog, and reads no payload.
+func (c *Client) KeyManagerName(ctx context.Context, collection, id string) (string, error) {
+	var found struct{ Name string }
+	err := c.session.Send(ctx, session.Request{Op: opSecretGet, Service: keyManager, Path: []string{collection, id}, Into: &found})
+	return found.Name, err
+}
