@@ -10,6 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
@@ -36,7 +37,7 @@ func (r *run) checkBalancer(ctx context.Context) {
 	switch {
 	case ctx.Err() != nil:
 	case address == "":
-		r.seen.balancer = outcome{failure: err.Error()}
+		r.seen.balancer.failedBy(err, theService)
 		r.set(CheckBalancer, Failed, "it has no address")
 	case err != nil:
 		r.seen.balancer = outcome{failure: err.Error(), reached: true}
@@ -50,25 +51,27 @@ func (r *run) checkBalancer(ctx context.Context) {
 func (r *run) expose(ctx context.Context) (address string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout+requestTimeout)
 	defer cancel()
-	services := r.Kubernetes.CoreV1().Services(r.namespace.Name)
-	_, err = services.Create(ctx, &v1.Service{
-		ObjectMeta: metav1.ObjectMeta{Name: serviceName, Annotations: r.BalancerAnnotations},
+	services := r.Kubernetes.CoreV1().Services(r.home.namespace)
+	meta := r.meta(r.home.service())
+	meta.Annotations = labels.Merge(meta.Annotations, r.BalancerAnnotations)
+	_, err = create(ctx, services.Create, &v1.Service{
+		ObjectMeta: meta,
 		Spec: v1.ServiceSpec{
 			Type:     v1.ServiceTypeLoadBalancer,
-			Selector: map[string]string{roleLabel: string(roleServer)},
+			Selector: r.home.podsOf(roleServer),
 			Ports:    []v1.ServicePort{{Port: 80, Protocol: v1.ProtocolTCP, TargetPort: intstr.FromInt32(serverPort)}},
 		},
-	}, metav1.CreateOptions{})
+	})
 	if err != nil {
 		return "", fmt.Errorf("create the Service: %w", err)
 	}
 	var warning string
 	if r.until(ctx, r.Timeout, func(ctx context.Context) bool {
-		if service, err := services.Get(ctx, serviceName, metav1.GetOptions{}); err == nil && len(service.Status.LoadBalancer.Ingress) > 0 {
+		if service, err := services.Get(ctx, meta.Name, metav1.GetOptions{}); err == nil && len(service.Status.LoadBalancer.Ingress) > 0 {
 			ingress := service.Status.LoadBalancer.Ingress[0]
 			address = cmp.Or(ingress.IP, service.Annotations[addressAnnotation], ingress.Hostname)
 		}
-		if warning = cmp.Or(r.warnings(ctx)[serviceName], warning); warning != "" {
+		if warning = cmp.Or(r.warnings(ctx)[meta.Name], warning); warning != "" {
 			r.set(CheckBalancer, Running, "waiting for an address: %s", warning)
 		}
 		return address != ""
@@ -85,7 +88,7 @@ func (r *run) request(ctx context.Context, address string, times int) error {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
 		greeting, err := r.greet(ctx, net.JoinHostPort(address, "80"))
-		if err == nil && greeting.Run != r.namespace.Name {
+		if err == nil && greeting.Run != r.home.id {
 			return errors.New("the answer is not from a probe of this run")
 		}
 		return err

@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"underlay/internal/step"
 )
@@ -22,10 +23,10 @@ const (
 	namespaceGrace = 30 * time.Second
 )
 
-// cleanUp removes the namespace of this run and the abandoned ones, and reports whether nothing is left in the cloud or
+// cleanUp removes the objects of this run and of the abandoned ones, and reports whether nothing is left in the cloud or
 // on the nodes.
-func (r *run) cleanUp(ctx context.Context, abandoned []string) bool {
-	r.set(CheckCleanup, Running, "deleting namespace %s", r.namespace.Name)
+func (r *run) cleanUp(ctx context.Context, abandoned []home) bool {
+	r.set(CheckCleanup, Running, "deleting %s", r.home.anchor())
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -36,10 +37,10 @@ func (r *run) cleanUp(ctx context.Context, abandoned []string) bool {
 		}
 	}()
 	var removals []*removal
-	for _, name := range append([]string{r.namespace.Name}, abandoned...) {
-		removals = append(removals, &removal{run: r, name: name, began: time.Now()})
+	for _, h := range append([]home{r.home}, abandoned...) {
+		removals = append(removals, &removal{run: r, of: h, began: time.Now()})
 	}
-	left := []string{"namespace " + r.namespace.Name}
+	left := []string{r.home.anchor()}
 	clean := r.until(ctx, max(r.Timeout, podGrace+namespaceGrace), func(ctx context.Context) bool {
 		var now []string
 		for _, one := range removals {
@@ -56,7 +57,7 @@ func (r *run) cleanUp(ctx context.Context, abandoned []string) bool {
 	switch {
 	case !clean:
 		r.set(CheckCleanup, Failed, "not gone yet: %s", strings.Join(left, ", "))
-		r.note("See what is left with `kubectl describe namespace %s`. Kubernetes goes on deleting once the namespace is Terminating; until then the next run removes it.", r.namespace.Name)
+		r.noteWhatIsLeft()
 	case slices.ContainsFunc(removals, func(one *removal) bool { return one.stuck }):
 		r.set(CheckCleanup, Passed, "only the empty namespace is still terminating")
 	case len(abandoned) > 0:
@@ -67,14 +68,22 @@ func (r *run) cleanUp(ctx context.Context, abandoned []string) bool {
 	return clean
 }
 
-// removal is the removal of one namespace. Its contents are deleted directly, since the namespace controller waits five
+func (r *run) noteWhatIsLeft() {
+	if r.home.shared() {
+		r.note("See what is left with `kubectl -n %s get pod,service,pvc -l %s=%s`. The next run in this namespace removes it.", r.home.namespace, instanceLabel, r.home.id)
+		return
+	}
+	r.note("See what is left with `kubectl describe namespace %s`. Kubernetes goes on deleting once the namespace is Terminating; until then the next run removes it.", r.home.namespace)
+}
+
+// removal is the removal of one run's objects. They are deleted directly, since the namespace controller waits five
 // seconds first.
 type removal struct {
 	*run
-	name         string
+	of           home
 	began, empty time.Time
-	// deleted: the API server has accepted the deletion of the namespace. stuck: it is empty, and stays.
-	deleted, stuck bool
+	// deleting: the deletion has begun. stuck: the run's namespace is empty, and stays.
+	deleting, stuck bool
 }
 
 // advance deletes what is not being deleted yet, and returns what is still there.
@@ -82,55 +91,82 @@ func (m *removal) advance(ctx context.Context) []string {
 	if m.provisioning(ctx) {
 		return []string{"the volume, once it exists"}
 	}
-	if !m.deleted {
-		err := m.Kubernetes.CoreV1().Namespaces().Delete(ctx, m.name, metav1.DeleteOptions{})
-		if m.deleted = err == nil || apierrors.IsNotFound(err); !m.deleted {
-			return []string{fmt.Sprintf("namespace %s (%v)", m.name, err)}
+	if !m.deleting && !m.of.shared() {
+		err := m.Kubernetes.CoreV1().Namespaces().Delete(ctx, m.of.namespace, metav1.DeleteOptions{})
+		if err != nil && !apierrors.IsNotFound(err) {
+			return []string{fmt.Sprintf("%s (%v)", m.of.anchor(), err)}
 		}
 	}
+	m.deleting = true
 	if left := slices.Concat(m.balancer(ctx), m.volume(ctx), m.pods(ctx)); len(left) > 0 {
 		return left
 	}
+	if m.of.shared() {
+		return m.account(ctx)
+	}
+	return m.namespace(ctx)
+}
+
+func (m *removal) namespace(ctx context.Context) []string {
 	if m.empty.IsZero() {
 		m.empty = time.Now()
 	}
-	_, err := m.Kubernetes.CoreV1().Namespaces().Get(ctx, m.name, metav1.GetOptions{})
-	if m.stuck = !apierrors.IsNotFound(err) && time.Since(m.empty) > namespaceGrace; m.stuck || apierrors.IsNotFound(err) {
+	_, err := m.Kubernetes.CoreV1().Namespaces().Get(ctx, m.of.namespace, metav1.GetOptions{})
+	gone := apierrors.IsNotFound(err)
+	m.stuck = !gone && time.Since(m.empty) > namespaceGrace
+	if gone || m.stuck {
 		return nil
 	}
 	return []string{"the namespace"}
 }
 
-// mayHave reports whether the namespace may have what an option of this run asks for. Another run may have had any.
-func (m *removal) mayHave(asked bool) bool { return asked || m.name != m.namespace.Name }
+// account deletes the anchor in a shared namespace, last, so that the next run finds what a killed cleanup has left.
+// The anchor owns the copies of secrets, so Kubernetes deletes those that are not known here.
+func (m *removal) account(ctx context.Context) []string {
+	core := m.Kubernetes.CoreV1()
+	if m.of == m.home {
+		for _, name := range m.copiedSecrets {
+			_ = core.Secrets(m.of.namespace).Delete(ctx, name, metav1.DeleteOptions{})
+		}
+	}
+	err := core.ServiceAccounts(m.of.namespace).Delete(ctx, m.of.id, metav1.DeleteOptions{})
+	if err != nil && !apierrors.IsNotFound(err) {
+		return []string{fmt.Sprintf("%s (%v)", m.of.anchor(), err)}
+	}
+	return nil
+}
+
+// mayHave reports whether there may be what an option of this run asks for. Another run may have had any.
+func (m *removal) mayHave(asked bool) bool { return asked || m.of != m.home }
 
 // provisioning reports whether Cinder may be creating the volume. Its PersistentVolume would appear after the claim is
 // gone, and nobody would see it deleted.
 func (m *removal) provisioning(ctx context.Context) bool {
-	if !m.mayHave(m.Volume) || m.deleted || m.seen.volume.failure != "" || time.Since(m.began) > podGrace {
+	worthWaiting := m.seen.volume.failure == "" && time.Since(m.began) <= podGrace
+	if !m.mayHave(m.Volume) || m.deleting || !worthWaiting {
 		return false
 	}
-	claim, err := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.name).Get(ctx, claimName, metav1.GetOptions{})
+	claim, err := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.of.namespace).Get(ctx, m.of.claim(), metav1.GetOptions{})
 	return err == nil && claim.Spec.VolumeName == "" && claim.Annotations["volume.kubernetes.io/storage-provisioner"] != ""
 }
 
 // absent reports whether a read proves that there is nothing. What this user may not read, it has not created.
 func absent(err error) bool { return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) }
 
-// In what follows a failed deletion is repeated at the next call, and by the namespace controller.
+// In what follows a failed deletion is repeated at the next call, and by Kubernetes once the anchor is deleted.
 
 // balancer relies on the finalizer: the Service stays until its load balancer and floating IP are gone.
 func (m *removal) balancer(ctx context.Context) []string {
 	if !m.mayHave(m.Balancer) {
 		return nil
 	}
-	services := m.Kubernetes.CoreV1().Services(m.name)
-	service, err := services.Get(ctx, serviceName, metav1.GetOptions{})
+	services := m.Kubernetes.CoreV1().Services(m.of.namespace)
+	service, err := services.Get(ctx, m.of.service(), metav1.GetOptions{})
 	if absent(err) {
 		return nil
 	}
 	if err == nil && service.DeletionTimestamp == nil {
-		_ = services.Delete(ctx, serviceName, metav1.DeleteOptions{})
+		_ = services.Delete(ctx, m.of.service(), metav1.DeleteOptions{})
 	}
 	return []string{"the load balancer"}
 }
@@ -141,10 +177,10 @@ func (m *removal) volume(ctx context.Context) []string {
 		return nil
 	}
 	left := []string{"the volume"}
-	claims := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.name)
-	if claim, err := claims.Get(ctx, claimName, metav1.GetOptions{}); !absent(err) {
+	claims := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.of.namespace)
+	if claim, err := claims.Get(ctx, m.of.claim(), metav1.GetOptions{}); !absent(err) {
 		if err == nil && claim.DeletionTimestamp == nil {
-			_ = claims.Delete(ctx, claimName, metav1.DeleteOptions{})
+			_ = claims.Delete(ctx, m.of.claim(), metav1.DeleteOptions{})
 		}
 		return left
 	}
@@ -153,18 +189,22 @@ func (m *removal) volume(ctx context.Context) []string {
 		return left
 	}
 	if err == nil && slices.ContainsFunc(volumes.Items, func(pv v1.PersistentVolume) bool {
-		return pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.Namespace == m.name
+		claim := pv.Spec.ClaimRef
+		return claim != nil && claim.Namespace == m.of.namespace && claim.Name == m.of.claim()
 	}) {
 		return left
 	}
-	// The copy of the class has the name of the namespace, which also owns it.
-	_ = m.Kubernetes.StorageV1().StorageClasses().Delete(ctx, m.name, metav1.DeleteOptions{})
+	_ = m.Kubernetes.StorageV1().StorageClasses().Delete(ctx, m.of.id, metav1.DeleteOptions{})
 	return nil
 }
 
 func (m *removal) pods(ctx context.Context) []string {
-	pods := m.Kubernetes.CoreV1().Pods(m.name)
-	list, err := pods.List(ctx, metav1.ListOptions{})
+	pods := m.Kubernetes.CoreV1().Pods(m.of.namespace)
+	var ofRun metav1.ListOptions
+	if m.of.shared() {
+		ofRun.LabelSelector = labels.Set{managedBy: manager, instanceLabel: m.of.id}.String()
+	}
+	list, err := pods.List(ctx, ofRun)
 	if err != nil && !absent(err) {
 		return []string{"the pods"}
 	}

@@ -69,8 +69,8 @@ func (c *cluster) verifier() Verifier {
 			if c.requests++; c.lossy && c.requests%3 == 0 {
 				return probe.Greeting{}, errors.New("connection reset")
 			}
-			services, err := c.CoreV1().Services("").List(ctx, metav1.ListOptions{})
-			return probe.Greeting{Run: services.Items[0].Namespace}, err
+			services, err := c.CoreV1().Services("").List(ctx, metav1.ListOptions{LabelSelector: managedBy})
+			return probe.Greeting{Run: services.Items[0].Labels[instanceLabel]}, err
 		},
 	}
 }
@@ -107,9 +107,9 @@ func (c *cluster) runPods() {
 		switch {
 		case pod.DeletionTimestamp != nil:
 			_ = pods.Delete(ctx, pod.Name, *metav1.NewDeleteOptions(0))
-		case len(pod.Status.ContainerStatuses) > 0:
+		case len(pod.Status.ContainerStatuses) > 0, pod.Labels[managedBy] != manager:
 		case pod.Spec.NodeName == "":
-			if claim, err := c.CoreV1().PersistentVolumeClaims(pod.Namespace).Get(ctx, claimName, metav1.GetOptions{}); err == nil && claim.Spec.VolumeName != "" {
+			if claim, err := c.CoreV1().PersistentVolumeClaims(pod.Namespace).Get(ctx, pod.Spec.Volumes[0].PersistentVolumeClaim.ClaimName, metav1.GetOptions{}); err == nil && claim.Spec.VolumeName != "" {
 				pod.Spec.NodeName = pod.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms[0].MatchFields[0].Values[0]
 				_ = c.Tracker().Update(v1.SchemeGroupVersion.WithResource("pods"), &pod, pod.Namespace)
 			}
@@ -206,13 +206,13 @@ func (c *cluster) provision() {
 			claim.Spec.VolumeName = "pv"
 			_, _ = core.PersistentVolumes().Create(ctx, &v1.PersistentVolume{
 				ObjectMeta: metav1.ObjectMeta{Name: "pv", Finalizers: []string{"external-provisioner.volume.kubernetes.io/finalizer"}},
-				Spec:       v1.PersistentVolumeSpec{ClaimRef: &v1.ObjectReference{Namespace: claim.Namespace}, PersistentVolumeReclaimPolicy: *class.ReclaimPolicy},
+				Spec:       v1.PersistentVolumeSpec{ClaimRef: &v1.ObjectReference{Namespace: claim.Namespace, Name: claim.Name}, PersistentVolumeReclaimPolicy: *class.ReclaimPolicy},
 			}, metav1.CreateOptions{})
 		}
 		_, _ = core.PersistentVolumeClaims(claim.Namespace).Update(ctx, &claim, metav1.UpdateOptions{})
 	}
 	switch pv, err := core.PersistentVolumes().Get(ctx, "pv", metav1.GetOptions{}); {
-	case err != nil || len(claims.Items) > 0 || pv.Spec.PersistentVolumeReclaimPolicy != v1.PersistentVolumeReclaimDelete:
+	case err != nil || slices.Contains(names(claims.Items), pv.Spec.ClaimRef.Name) || pv.Spec.PersistentVolumeReclaimPolicy != v1.PersistentVolumeReclaimDelete:
 	case due(pv.DeletionTimestamp):
 		pv.Finalizers = nil
 		_, _ = core.PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{})

@@ -57,7 +57,9 @@ func fromHop(hop *explain.Hop) Finding {
 // the failure, without a warning that the cause repeats.
 func (d *diagnosis) fromOwnHop(hop *explain.Hop, failure string) (f Finding, evidence string) {
 	f = fromHop(hop)
-	f.Fix = filter(f.Fix, func(line text.Command) bool { return !strings.HasPrefix(string(line), "kubectl -n "+d.namespace+" ") })
+	f.Fix = filter(f.Fix, func(line text.Command) bool {
+		return !strings.HasPrefix(string(line), "kubectl -n "+d.home.namespace+" ")
+	})
 	if what, why, cut := strings.Cut(failure, ": "); cut && strings.Contains(f.Cause, why) {
 		return f, what
 	}
@@ -77,6 +79,8 @@ func (d *diagnosis) missingProbes() {
 		evidence := n.Name + ": " + n.problem
 		switch hop := brokenHop(d.chains[n.Name]); {
 		case n.problem == "":
+		case n.refusal != nil:
+			d.add(CheckProbes, n, n.refusal.demand, d.refusalCause(n.refusal, theProbes))
 		case n.imageAtFault:
 			d.add(CheckProbes, n, evidence, Finding{Reason: ImageUnusable,
 				Cause: "The image cannot be pulled, or has no probe. The images of Underlay's controller manager and CSI driver have one, in the releases that have this command.",
@@ -162,6 +166,8 @@ func (d *diagnosis) loadBalancer() {
 	}
 	f, evidence := Finding{Reason: BalancerUnusable}, d.balancer.failure
 	switch hop := brokenHop(d.service); {
+	case d.balancer.refusal != nil:
+		f, evidence = d.refusalCause(d.balancer.refusal, d.balancer.refused), d.balancer.refusal.demand
 	case d.balancer.reached && len(d.blamed) > 0:
 		f.Cause = "A node passes requests on to the pods of other nodes, which do not all get them. Repair pod to pod first."
 	case hop != nil:
@@ -183,6 +189,8 @@ func (d *diagnosis) movedVolume() {
 	}
 	f, evidence := Finding{Reason: VolumeUnusable}, d.volume.failure
 	switch hop := brokenHop(d.claim); {
+	case d.volume.refusal != nil:
+		f, evidence = d.refusalCause(d.volume.refusal, d.volume.refused), d.volume.refusal.demand
 	case d.volume.reached:
 		f.Cause = "The volume was mounted, and the file could not be written or did not come back the same. " +
 			"If permission is denied, the class or the provisioner names no fstype, so the kubelet ignores fsGroup. Otherwise the storage is at fault."

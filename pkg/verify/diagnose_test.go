@@ -91,6 +91,7 @@ func (w *network) toNode(from, to int) probe.Path {
 func routedNode(i int) *v1.Node {
 	n := &v1.Node{Spec: v1.NodeSpec{PodCIDR: podCIDR(i)}}
 	n.Name = nodeName(i)
+	n.Labels = map[string]string{v1.LabelHostname: n.Name}
 	n.Status.Addresses = []v1.NodeAddress{{Type: v1.NodeInternalIP, Address: nodeAddress(i).String()}}
 	n.Status.Conditions = []v1.NodeCondition{
 		{Type: v1.NodeReady, Status: v1.ConditionTrue}, {Type: v1.NodeNetworkUnavailable, Status: v1.ConditionFalse, Reason: "RouteCreated"},
@@ -325,7 +326,7 @@ func TestDiagnose_OwnObjectsAreGone(t *testing.T) {
 	refused := &explain.Chain{Hops: []explain.Hop{{
 		State: explain.Broken, Cause: "Failed: over quota", Fix: []string{"openstack quota show", "kubectl -n run describe it", "kubectl -n kube-system get pods"},
 	}}}
-	o := &observation{namespace: "run", balancer: outcome{failure: "no address: over quota"}, volume: outcome{failure: "no file: a timeout"}}
+	o := &observation{home: home{id: "run", namespace: "run"}, balancer: outcome{failure: "no address: over quota"}, volume: outcome{failure: "no file: a timeout"}}
 	var got []string
 	for _, f := range diagnose(o, &facts{service: refused, claim: refused}) {
 		got = append(got, fmt.Sprint(f.Evidence, f.Fix))

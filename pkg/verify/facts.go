@@ -41,6 +41,9 @@ type facts struct {
 	routesOff    bool
 	onLink       bool
 	clusterCIDRs []netip.Prefix
+	// options are those of the run, which a fix may change. allowance is read only after a refusal.
+	options   Options
+	allowance allowance
 	// ports are the servers' ports by their addresses, routers those on each subnet, and mtus those of the networks.
 	ports   map[netip.Addr]*neutron.Port
 	routers map[string][]*router
@@ -113,8 +116,14 @@ const (
 func (r *run) readFacts(ctx context.Context) *facts {
 	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
-	f := &facts{routesOff: r.RoutesOff, onLink: r.OnLink, clusterCIDRs: r.ClusterCIDRs}
+	f := &facts{routesOff: r.RoutesOff, onLink: r.OnLink, clusterCIDRs: r.ClusterCIDRs, options: r.Options}
 	var all sync.WaitGroup
+	if r.seen.hasRefusal() {
+		all.Go(func() { f.allowance = r.readAllowance(ctx) })
+	}
+	if r.seen.lostPackets() {
+		all.Go(func() { r.noteNetworkPolicies(ctx) })
+	}
 	if r.Explainer != nil {
 		all.Go(func() { r.readChains(ctx, f) })
 	}
@@ -131,10 +140,10 @@ func (r *run) readFacts(ctx context.Context) *facts {
 func (r *run) readChains(ctx context.Context, f *facts) {
 	var all sync.WaitGroup
 	if r.seen.balancer.failure != "" {
-		all.Go(func() { f.service, _ = r.Explainer.Service(ctx, r.namespace.Name, serviceName) })
+		all.Go(func() { f.service, _ = r.Explainer.Service(ctx, r.home.namespace, r.home.service()) })
 	}
 	if r.seen.volume.failure != "" {
-		all.Go(func() { f.claim, _ = r.Explainer.Claim(ctx, r.namespace.Name, claimName) })
+		all.Go(func() { f.claim, _ = r.Explainer.Claim(ctx, r.home.namespace, r.home.claim()) })
 	}
 	suspects := r.seen.suspects()
 	var mu sync.Mutex

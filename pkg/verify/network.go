@@ -65,7 +65,7 @@ func (r *run) checkNetwork(ctx context.Context) {
 	for i, j := range jobs {
 		switch {
 		case j.err != nil:
-			j.on.problem = j.err.Error()
+			j.on.fail(j.err)
 		case len(j.result.Pods) != len(toPods[i]) || len(j.result.Nodes) != len(toNodes[i]):
 			j.on.problem = "the probe's result is incomplete"
 		default:
@@ -102,6 +102,9 @@ func (r *run) askReceivers(ctx context.Context) {
 	r.set(CheckCleanup, Waiting, "after the search for the causes")
 	r.runJobs(ctx, roleAsker, jobs, r.PodTimeout+probeTimeout, func(int) {})
 	for _, j := range jobs {
+		if refused := refusalOf(j.err); refused != nil {
+			r.note("The causes are less exact, because the probes that tell lost requests from lost replies were refused by %s.", refused.by())
+		}
 		for _, p := range inbound[j.on] {
 			p.arrived = j.result != nil && slices.Contains(j.result.Arrivals, probe.Arrival{Node: p.from.Name, IPv6: p.ipv6()})
 		}

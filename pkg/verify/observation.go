@@ -41,8 +41,8 @@ func (p *path) String() string {
 
 // observation is all that the probes saw.
 type observation struct {
-	namespace string
-	nodes     []*node
+	home  home
+	nodes []*node
 	// pods, hosts and outside are the paths to pods, to nodes and to the egress address.
 	pods, hosts, outside []*path
 	egress               string
@@ -56,6 +56,34 @@ type outcome struct {
 	failure string
 	// reached: the load balancer has an address, or the volume was mounted.
 	reached bool
+	// refusal is set if the API server has not admitted the object that is named by refused.
+	refusal *refusal
+	refused string
+}
+
+// The objects of a run, as causes name them.
+const (
+	theProbes  = "the probes"
+	theService = "the Service"
+	theClaim   = "the claim"
+)
+
+// failedBy records a failure in which an object may have been refused.
+func (o *outcome) failedBy(err error, object string) {
+	o.failure = err.Error()
+	o.refusal = refusalOf(err)
+	o.refused = object
+}
+
+// hasRefusal reports whether the API server has not admitted an object.
+func (o *observation) hasRefusal() bool {
+	ofNode := slices.ContainsFunc(o.nodes, func(n *node) bool { return n.refusal != nil })
+	return ofNode || o.balancer.refusal != nil || o.volume.refusal != nil
+}
+
+// lostPackets reports whether a packet from or to a probe got no answer.
+func (o *observation) lostPackets() bool {
+	return o.balancer.reached || slices.ContainsFunc(slices.Concat(o.pods, o.hosts, o.outside), (*path).failed)
 }
 
 // serving returns the nodes whose server is ready.

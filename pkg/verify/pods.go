@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -10,8 +11,9 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/strategicpatch"
 
 	"underlay/pkg/verify/probe"
 )
@@ -48,21 +50,21 @@ func (r *run) lifetime() time.Duration {
 	return lifetime
 }
 
-// newPod returns a pod that passes the Pod Security Standard "restricted". It bypasses the scheduler and reserves
-// nothing, so that it also runs on a node that is full, cordoned or tainted.
+// newPod returns a pod that passes the Pod Security Standard "restricted". It bypasses the scheduler, so that
+// it also runs on a node that is cordoned or tainted.
 func (r *run) newPod(as role, suffix string, on *node, task probe.Task) *v1.Pod {
-	task.Run, task.Node, task.Timeout = r.namespace.Name, on.Name, cmp.Or(task.Timeout, probeTimeout)
+	task.Run, task.Node, task.Timeout = r.home.id, on.Name, cmp.Or(task.Timeout, probeTimeout)
 	argument, _ := json.Marshal(task) // a Task has nothing that fails
 	image := r.Images[on.image]
 	return &v1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: string(as) + suffix, Labels: map[string]string{managedBy: manager, roleLabel: string(as)}},
+		ObjectMeta: r.podMeta(as, suffix),
 		Spec: v1.PodSpec{
 			NodeName:                      on.Name,
 			Tolerations:                   []v1.Toleration{{Operator: v1.TolerationOpExists}},
 			RestartPolicy:                 v1.RestartPolicyNever,
 			ActiveDeadlineSeconds:         new(int64(r.lifetime().Seconds())),
 			TerminationGracePeriodSeconds: new(int64(1)),
-			ServiceAccountName:            account,
+			ServiceAccountName:            r.home.account(),
 			AutomountServiceAccountToken:  new(false),
 			EnableServiceLinks:            new(false),
 			ImagePullSecrets:              r.pullSecrets,
@@ -75,10 +77,7 @@ func (r *run) newPod(as role, suffix string, on *node, task probe.Task) *v1.Pod 
 				Command:                  []string{image.Program, probe.Flag, string(argument)},
 				TerminationMessagePath:   probe.MessagePath,
 				TerminationMessagePolicy: v1.TerminationMessageFallbackToLogsOnError,
-				Resources: v1.ResourceRequirements{
-					Requests: v1.ResourceList{v1.ResourceCPU: resource.MustParse("0"), v1.ResourceMemory: resource.MustParse("0")},
-					Limits:   v1.ResourceList{v1.ResourceMemory: resource.MustParse("128Mi")},
-				},
+				Resources:                r.resources(),
 				SecurityContext: &v1.SecurityContext{
 					AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
 					Capabilities: &v1.Capabilities{Drop: []v1.Capability{"ALL"}},
@@ -88,16 +87,47 @@ func (r *run) newPod(as role, suffix string, on *node, task probe.Task) *v1.Pod 
 	}
 }
 
+func (r *run) podMeta(as role, suffix string) metav1.ObjectMeta {
+	meta := r.meta(r.home.name(string(as) + suffix))
+	meta.Labels[roleLabel] = string(as)
+	return meta
+}
+
+// overridden returns the pod with the overrides. They cannot change the name and the labels by which the run finds it.
+func (o *Options) overridden(pod *v1.Pod) (*v1.Pod, error) {
+	if len(o.Overrides) == 0 {
+		return pod, nil
+	}
+	original, _ := json.Marshal(pod) // a Pod has nothing that fails
+	patched, err := strategicpatch.StrategicMergePatch(original, o.Overrides, &v1.Pod{})
+	if err != nil {
+		return nil, fmt.Errorf("apply --overrides: %w", err)
+	}
+	changed := &v1.Pod{}
+	decoder := json.NewDecoder(bytes.NewReader(patched))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(changed); err != nil {
+		return nil, fmt.Errorf("apply --overrides: %w", err)
+	}
+	changed.Name = pod.Name
+	changed.Labels = labels.Merge(changed.Labels, pod.Labels)
+	return changed, nil
+}
+
 func (r *run) createPod(ctx context.Context, pod *v1.Pod) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_, err := r.Kubernetes.CoreV1().Pods(r.namespace.Name).Create(ctx, pod, metav1.CreateOptions{})
+	pod, err := r.overridden(pod)
+	if err != nil {
+		return err
+	}
+	_, err = create(ctx, r.Kubernetes.CoreV1().Pods(r.home.namespace).Create, pod)
 	return err
 }
 
 // listPods returns the pods of a role by their names; none after an error, which the next call may not have.
 func (r *run) listPods(ctx context.Context, as role) map[string]*v1.Pod {
-	list, err := r.Kubernetes.CoreV1().Pods(r.namespace.Name).List(ctx, metav1.ListOptions{LabelSelector: roleLabel + "=" + string(as)})
+	list, err := r.Kubernetes.CoreV1().Pods(r.home.namespace).List(ctx, metav1.ListOptions{LabelSelector: r.home.podsOf(as).String()})
 	if err != nil {
 		return nil
 	}
@@ -156,7 +186,7 @@ func describe(pod *v1.Pod) string {
 func (r *run) warnings(ctx context.Context) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	list, err := r.Kubernetes.CoreV1().Events(r.namespace.Name).List(ctx, metav1.ListOptions{FieldSelector: "type=" + v1.EventTypeWarning})
+	list, err := r.Kubernetes.CoreV1().Events(r.home.namespace).List(ctx, metav1.ListOptions{FieldSelector: "type=" + v1.EventTypeWarning})
 	if err != nil {
 		return nil
 	}
@@ -169,39 +199,4 @@ func (r *run) warnings(ctx context.Context) map[string]string {
 		}
 	}
 	return latest
-}
-
-// job is a probe that ends with a result.
-type job struct {
-	on     *node
-	pod    *v1.Pod
-	result *probe.Result
-	err    error
-}
-
-// runJobs runs probes of one role until each has a result or an error. progress hears how many have.
-func (r *run) runJobs(ctx context.Context, as role, jobs []*job, timeout time.Duration, progress func(done int)) {
-	each(jobs, func(j *job) { j.err = r.createPod(ctx, j.pod) })
-	open := func(j *job) bool { return j.result == nil && j.err == nil }
-	if r.until(ctx, timeout, func(ctx context.Context) bool {
-		pods, done := r.listPods(ctx, as), 0
-		for _, j := range jobs {
-			if j.pod = cmp.Or(pods[j.pod.Name], j.pod); open(j) && ended(j.pod) {
-				j.result, j.err = resultOf(j.pod)
-			}
-			if !open(j) {
-				done++
-			}
-		}
-		progress(done)
-		return done == len(jobs)
-	}) {
-		return
-	}
-	warnings := r.warnings(ctx)
-	for _, j := range jobs {
-		if open(j) {
-			j.err = fmt.Errorf("no result after %s: %s", timeout, cmp.Or(warnings[j.pod.Name], describe(j.pod)))
-		}
-	}
 }

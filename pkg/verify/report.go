@@ -65,6 +65,11 @@ const (
 	BalancerUnusable Reason = "BalancerUnusable"
 	VolumeUnusable   Reason = "VolumeUnusable"
 
+	// The API server has not admitted an object of the run. RefusedByQuota is also for a LimitRange.
+	RefusedByQuota  Reason = "RefusedByQuota"
+	RefusedByPolicy Reason = "RefusedByPolicy"
+	RefusedByRights Reason = "RefusedByRights"
+
 	OnLinkUnreachable   Reason = "OnLinkUnreachable"
 	OnLinkRoutesMissing Reason = "OnLinkRoutesMissing"
 )

@@ -42,6 +42,15 @@ type Options struct {
 	PodTimeout, Timeout time.Duration
 	// ClusterCIDRs are used in fixes. They may be unknown.
 	ClusterCIDRs []netip.Prefix
+
+	// Namespace is an existing one for the run's objects; with "" the run creates its own.
+	Namespace string
+	// Labels and Annotations are put on every object that the run creates.
+	Labels, Annotations map[string]string
+	// Requests and Limits of each probe are added to the defaults: no requests, and a limit of 128Mi of memory.
+	Requests, Limits v1.ResourceList
+	// Overrides is a strategic merge patch in JSON for every pod, or empty.
+	Overrides []byte
 }
 
 // Verifier runs the checks. Only Kubernetes is required.
@@ -68,11 +77,15 @@ type Verifier struct {
 type run struct {
 	Verifier
 	Options
-	namespace *v1.Namespace
+	home      home
+	anchorUID types.UID
+	// quotasBefore are those of a shared namespace, before the run has taken anything of them.
+	quotasBefore []v1.ResourceQuota
 	// class is the StorageClass of the volume, if there is to be one.
 	class *storagev1.StorageClass
-	// pullSecrets are the names of the copies in the namespace.
-	pullSecrets []v1.LocalObjectReference
+	// pullSecrets are those that the probes use, and copiedSecrets those of them that the run has created.
+	pullSecrets   []v1.LocalObjectReference
+	copiedSecrets []string
 	// seen is written by the checks, each in its own fields.
 	seen observation
 
@@ -90,13 +103,14 @@ func (v Verifier) Run(ctx context.Context, o Options) (*Report, error) {
 	if err := r.prepare(ctx); err != nil {
 		return nil, err
 	}
-	r.report.Namespace, r.seen.namespace = r.namespace.Name, r.namespace.Name
+	r.report.Namespace = r.home.namespace
+	r.seen.home = r.home
 
 	var background sync.WaitGroup
 	alive, stop := context.WithCancel(ctx)
 	defer stop()
 	background.Go(func() { r.keepAlive(alive) })
-	var abandoned []string
+	var abandoned []home
 	var search sync.WaitGroup
 	search.Go(func() { abandoned = r.findAbandoned(ctx) })
 
@@ -136,8 +150,11 @@ func (o *Options) checks() []Check {
 // requestTimeout is how long a step that waits for nothing but the API server may take.
 const requestTimeout = 30 * time.Second
 
-// prepare reads what the run needs, and creates the namespace last.
+// prepare reads what the run needs, and creates the anchor last.
 func (r *run) prepare(ctx context.Context) error {
+	if _, err := r.overridden(&v1.Pod{}); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	list, err := r.Kubernetes.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: r.Selector})
@@ -167,7 +184,10 @@ func (r *run) prepare(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.createNamespace(ctx)
+	if r.Namespace != "" {
+		r.quotasBefore = r.listQuotas(ctx, r.Namespace)
+	}
+	return r.settle(ctx)
 }
 
 // check runs all checks, those that do not depend on each other at the same time.

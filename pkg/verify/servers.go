@@ -26,6 +26,14 @@ type node struct {
 	// problem is why the node has no server, or why its sender has no result. imageAtFault: no image would start.
 	problem      string
 	imageAtFault bool
+	// refusal is set if the problem is that the API server has not admitted a probe.
+	refusal *refusal
+}
+
+// fail records why a probe has not run on the node.
+func (n *node) fail(err error) {
+	n.problem = err.Error()
+	n.refusal = refusalOf(err)
 }
 
 func (n *node) ready() bool {
@@ -84,7 +92,7 @@ func (r *run) startServers(ctx context.Context) {
 	for i, n := range r.seen.nodes {
 		switch {
 		case err != nil:
-			n.problem = err.Error()
+			n.fail(err)
 		case !n.ready():
 			n.problem = "the node is not Ready"
 		default:
@@ -125,7 +133,7 @@ func (r *run) createServer(ctx context.Context, s *starting) {
 		PeriodSeconds: 1, TimeoutSeconds: 3,
 	}
 	if err := r.createPod(ctx, s.pod); err != nil {
-		s.problem = err.Error()
+		s.fail(err)
 	}
 }
 
@@ -148,7 +156,7 @@ func (r *run) advanceServer(ctx context.Context, s *starting, impatient bool) {
 		}
 	case unusable && next < len(r.Images):
 		s.firstFailure = cmp.Or(s.firstFailure, failure)
-		_ = r.Kubernetes.CoreV1().Pods(r.namespace.Name).Delete(ctx, s.pod.Name, metav1.DeleteOptions{}) // else the cleanup does
+		_ = r.Kubernetes.CoreV1().Pods(r.home.namespace).Delete(ctx, s.pod.Name, metav1.DeleteOptions{}) // else the cleanup does
 		s.image = next
 		r.createServer(ctx, s)
 	case ended(s.pod) || unusable && impatient:

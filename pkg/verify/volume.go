@@ -55,14 +55,20 @@ func (r *run) chooseClass(ctx context.Context) (*storagev1.StorageClass, error) 
 // checkVolume writes a file on one node and reads it on another.
 func (r *run) checkVolume(ctx context.Context) {
 	r.set(CheckVolume, Running, "creating one of class %s", r.class.Name)
-	writer, reader, err := r.moveVolume(ctx)
+	var writer, reader string
+	deadline := time.Now().Add(r.Timeout)
+	object, err := theClaim, r.createClaim(ctx)
+	if err == nil {
+		object = theProbes
+		writer, reader, err = r.moveVolume(ctx, deadline)
+	}
 	switch {
 	case ctx.Err() != nil:
 	case writer == "":
-		r.seen.volume.failure = err.Error()
+		r.seen.volume.failedBy(err, object)
 		r.set(CheckVolume, Failed, "not written")
 	case err != nil:
-		r.seen.volume.failure = err.Error()
+		r.seen.volume.failedBy(err, object)
 		r.set(CheckVolume, Failed, "written on %s, and not read back", writer)
 	case writer == reader:
 		r.set(CheckVolume, Passed, "written and read on %s, the only node in its zone", writer)
@@ -72,11 +78,7 @@ func (r *run) checkVolume(ctx context.Context) {
 }
 
 // moveVolume returns the nodes that have written and read the file.
-func (r *run) moveVolume(ctx context.Context) (writer, reader string, err error) {
-	deadline := time.Now().Add(r.Timeout)
-	if err := r.createClaim(ctx); err != nil {
-		return "", "", err
-	}
+func (r *run) moveVolume(ctx context.Context, deadline time.Time) (writer, reader string, err error) {
 	nodes := r.withDriver(ctx)
 	inZone := map[string]int{}
 	for _, n := range nodes {
@@ -129,22 +131,23 @@ func (r *run) createClaim(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	class := r.class.DeepCopy()
-	class.ObjectMeta = metav1.ObjectMeta{
-		Name: r.namespace.Name, Labels: map[string]string{managedBy: manager},
-		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: r.namespace.Name, UID: r.namespace.UID}},
+	class.ObjectMeta = r.meta(r.home.id)
+	class.OwnerReferences = nil // nothing in a namespace can own a StorageClass
+	if !r.home.shared() {
+		class.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: r.home.id, UID: r.anchorUID}}
 	}
 	class.ReclaimPolicy = new(v1.PersistentVolumeReclaimDelete)
 	if _, err := r.Kubernetes.StorageV1().StorageClasses().Create(ctx, class, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("copy StorageClass %s: %w", r.class.Name, err)
 	}
-	_, err := r.Kubernetes.CoreV1().PersistentVolumeClaims(r.namespace.Name).Create(ctx, &v1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Name: claimName},
+	_, err := create(ctx, r.Kubernetes.CoreV1().PersistentVolumeClaims(r.home.namespace).Create, &v1.PersistentVolumeClaim{
+		ObjectMeta: r.meta(r.home.claim()),
 		Spec: v1.PersistentVolumeClaimSpec{
 			StorageClassName: &class.Name,
 			AccessModes:      []v1.PersistentVolumeAccessMode{v1.ReadWriteOnce},
 			Resources:        v1.VolumeResourceRequirements{Requests: v1.ResourceList{v1.ResourceStorage: resource.MustParse("1Gi")}},
 		},
-	}, metav1.CreateOptions{})
+	})
 	if err != nil {
 		return fmt.Errorf("create the claim: %w", err)
 	}
@@ -166,19 +169,22 @@ func (r *run) useVolume(ctx context.Context, as role, task probe.Task, deadline 
 	spec := &j.pod.Spec
 	spec.NodeName = ""
 	spec.Affinity = &v1.Affinity{NodeAffinity: &v1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &v1.NodeSelector{NodeSelectorTerms: terms}}}
-	spec.Volumes = []v1.Volume{{Name: claimName, VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claimName}}}}
+	spec.Volumes = []v1.Volume{{Name: claimName, VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: r.home.claim()}}}}
 	spec.Containers[0].VolumeMounts = []v1.VolumeMount{{Name: claimName, MountPath: mountPath}}
 
 	r.runJobs(ctx, as, []*job{j}, time.Until(deadline).Round(time.Second), func(int) {
 		if as != roleWriter || j.pod.Spec.NodeName != "" {
 			return
 		}
-		if warning := r.warnings(ctx)[claimName]; warning != "" {
+		if warning := r.warnings(ctx)[r.home.claim()]; warning != "" {
 			r.set(CheckVolume, Running, "creating it: %s", warning)
 		}
 	})
+	if refusalOf(j.err) != nil {
+		return nil, j.err
+	}
 	if j.err != nil {
-		if warning := r.warnings(ctx)[claimName]; warning != "" && j.pod.Spec.NodeName == "" {
+		if warning := r.warnings(ctx)[r.home.claim()]; warning != "" && j.pod.Spec.NodeName == "" {
 			return nil, errors.New(warning)
 		}
 		return nil, j.err
