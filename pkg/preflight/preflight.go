@@ -140,7 +140,7 @@ func unread(err error) Result {
 	case errors.Is(err, context.DeadlineExceeded):
 		return result(Unknown, "no answer in time", "# try again, with a longer --timeout")
 	case errors.Is(err, cloud.ErrDenied):
-		return result(Fails, cloud.Text(err), "# use credentials that allow this call: docs/how-to/deploy.md has roles and access rules")
+		return result(Fails, cloud.Text(err), "# use credentials that allow this call: docs/how-to/create-a-credential.md has roles and access rules")
 	case errors.Is(err, cloud.ErrUnsupported):
 		return result(Fails, notInCatalog(err), "# check the region and the interface (os-endpoint-type) against:", "openstack catalog list")
 	}

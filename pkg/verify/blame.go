@@ -3,6 +3,8 @@ package verify
 import (
 	"cmp"
 	"slices"
+
+	"underlay/internal/lists"
 )
 
 // side is how a node fails. An earlier one is the likelier where two explain the same.
@@ -48,7 +50,7 @@ func blame(paths []*path, reachesNodes map[*node]bool) (culprits []culprit, unex
 	}
 	var suspects []*culprit
 	known := map[suspicion]*culprit{}
-	dead := filter(paths, (*path).dead)
+	dead := lists.Filter(paths, (*path).dead)
 	for _, p := range dead {
 		for _, s := range suspectsOf(p, passed) {
 			key := suspicion{s.node, s.side}
@@ -88,7 +90,7 @@ func blame(paths []*path, reachesNodes map[*node]bool) (culprits []culprit, unex
 			count(c, -1)
 		}
 	}
-	return culprits, filter(dead, func(p *path) bool { return explained[p] == 0 })
+	return culprits, lists.Filter(dead, func(p *path) bool { return explained[p] == 0 })
 }
 
 // suspectsOf returns the faults that would explain a dead path, and that no other path disproves.
@@ -122,21 +124,34 @@ func (o *observation) culprits() (all []culprit, unexplained []*path) {
 	for _, ipv6 := range []bool{false, true} {
 		between := func(p *path) bool { return p.ipv6() == ipv6 && !p.local() && !broken[p.from] && !broken[p.to] }
 		reachesNodes := map[*node]bool{}
-		for _, p := range filter(o.hosts, func(p *path) bool { return between(p) && !p.silent() }) {
+		for _, p := range lists.Filter(o.hosts, func(p *path) bool { return between(p) && !p.silent() }) {
 			reachesNodes[p.from] = true
 		}
-		culprits, rest := blame(filter(o.pods, between), reachesNodes)
+		culprits, rest := blame(lists.Filter(o.pods, between), reachesNodes)
 		all, unexplained = append(all, culprits...), append(unexplained, rest...)
 	}
 	return all, unexplained
 }
 
-// suspects are the nodes about which the APIs are asked.
-func (o *observation) suspects() []*node {
-	all := filter(o.nodes, func(n *node) bool { return !n.ready() })
+// suspects are the nodes about which the APIs are asked first, and bystanders the other ends of lost paths.
+func (o *observation) suspects() (suspects, bystanders []*node) {
+	asked := map[*node]bool{}
+	ask := func(into *[]*node, n *node) {
+		if !asked[n] {
+			asked[n] = true
+			*into = append(*into, n)
+		}
+	}
+	for _, n := range lists.Filter(o.nodes, func(n *node) bool { return !n.ready() }) {
+		ask(&suspects, n)
+	}
 	culprits, _ := o.culprits()
 	for _, c := range culprits {
-		all = appendNew(all, c.node)
+		ask(&suspects, c.node)
 	}
-	return all
+	for _, p := range slices.Concat(lists.Filter(o.pods, (*path).dead), lists.Filter(o.hosts, (*path).silent)) {
+		ask(&bystanders, p.from)
+		ask(&bystanders, p.to)
+	}
+	return suspects, bystanders
 }

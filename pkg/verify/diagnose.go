@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/text"
 	"underlay/pkg/explain"
 )
@@ -57,7 +58,7 @@ func fromHop(hop *explain.Hop) Finding {
 // the failure, without a warning that the cause repeats.
 func (d *diagnosis) fromOwnHop(hop *explain.Hop, failure string) (f Finding, evidence string) {
 	f = fromHop(hop)
-	f.Fix = filter(f.Fix, func(line text.Command) bool {
+	f.Fix = lists.Filter(f.Fix, func(line text.Command) bool {
 		return !strings.HasPrefix(string(line), "kubectl -n "+d.home.namespace+" ")
 	})
 	if what, why, cut := strings.Cut(failure, ": "); cut && strings.Contains(f.Cause, why) {
@@ -96,7 +97,7 @@ func (d *diagnosis) missingProbes() {
 }
 
 func (d *diagnosis) sourceAddresses() {
-	for _, p := range filter(d.pods, (*path).masqueraded) {
+	for _, p := range lists.Filter(d.pods, (*path).masqueraded) {
 		d.add(CheckSource, p.from, fmt.Sprintf("%s: sent from %s, seen as %s", p, p.Local, p.Seen), Finding{Reason: Masqueraded,
 			Cause: "Packets between pods are masqueraded. NetworkPolicies and logs see a node in place of the sender.",
 			Fix: []text.Command{
@@ -112,7 +113,7 @@ func (d *diagnosis) packetSizes() {
 	for _, p := range d.pods {
 		sendsFull[p.from] = sendsFull[p.from] || !p.local() && p.UDP == "" && !p.short()
 	}
-	short := filter(d.pods, (*path).short)
+	short := lists.Filter(d.pods, (*path).short)
 	passes := 0
 	if len(short) > 0 {
 		passes = slices.MinFunc(short, func(a, b *path) int { return a.Largest - b.Largest }).Largest
@@ -146,8 +147,8 @@ func (d *diagnosis) packetSizes() {
 }
 
 func (d *diagnosis) podToNode() {
-	for _, p := range filter(d.hosts, (*path).silent) {
-		if d.blamed[p.from] || d.blamed[p.to] {
+	for _, p := range lists.Filter(d.hosts, (*path).silent) {
+		if d.blamed[p.from] || d.blamed[p.to] || d.blameVisible(CheckNodes, p, "tcp") {
 			continue
 		}
 		f, blocked := d.blockedByGroups(p, "tcp")

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/text"
 )
 
@@ -14,7 +15,7 @@ func (d *diagnosis) blameStrayPods(c culprit) bool {
 	ipv6 := c.paths[0].ipv6()
 	var strays []*node
 	for _, p := range c.paths {
-		ends := filter([]*node{p.from, p.to}, func(n *node) bool { return d.hasStrayPods(n, ipv6) })
+		ends := lists.Filter([]*node{p.from, p.to}, func(n *node) bool { return d.hasStrayPods(n, ipv6) })
 		if len(ends) == 0 {
 			return false
 		}
@@ -50,7 +51,7 @@ func (d *diagnosis) hasProvenCause(c culprit) bool {
 	if d.hopAtFault(c) != nil {
 		return true
 	}
-	requests := filter(c.paths, func(p *path) bool { return p.to == c.node && !p.arrived })
+	requests := c.lostRequests()
 	if d.follow(requests).arrives {
 		return true
 	}

@@ -6,12 +6,13 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/text"
 	"underlay/pkg/verify/probe"
 )
 
 func (d *diagnosis) wayOut() {
-	failed := filter(d.outside, func(p *path) bool { return p.TCP != "" })
+	failed := lists.Filter(d.outside, func(p *path) bool { return p.TCP != "" })
 	someConnect := len(failed) < len(d.outside)
 	for _, p := range failed {
 		if d.blamed[p.from] && someConnect {
@@ -106,7 +107,7 @@ func (d *diagnosis) masquerade(n *node, ipv6 bool) []text.Command {
 		family = "ip6"
 	}
 	inside := []string{cidr}
-	for _, subnet := range filter(d.subnets, func(subnet netip.Prefix) bool { return !d.onLink && subnet.Addr().Is6() == ipv6 }) {
+	for _, subnet := range lists.Filter(d.subnets, func(subnet netip.Prefix) bool { return !d.onLink && subnet.Addr().Is6() == ipv6 }) {
 		inside = append(inside, subnet.String())
 	}
 	return []text.Command{

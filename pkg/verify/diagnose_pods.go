@@ -7,6 +7,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/text"
 	"underlay/pkg/explain"
 	"underlay/pkg/routes"
@@ -21,14 +23,14 @@ func (d *diagnosis) podToPod() {
 	}
 	culprits, unexplained := d.culprits()
 	for _, c := range culprits {
-		if d.blameStrayPods(c) {
-			continue
+		if !d.blameStrayPods(c) {
+			d.blameCulprit(c)
 		}
-		d.blamed[c.node] = true
-		f, evidence := d.causeOf(c)
-		d.add(CheckPods, c.node, c.node.Name+": "+evidence, f)
 	}
 	for _, p := range unexplained {
+		if d.blameVisible(CheckPods, p, "udp") {
+			continue
+		}
 		f, blocked := d.blockedByGroups(p, "udp")
 		if !blocked || p.arrived {
 			f = Finding{Reason: DroppedOnTheWay,
@@ -37,10 +39,13 @@ func (d *diagnosis) podToPod() {
 		}
 		d.add(CheckPods, p.to, p.String()+": no answer", f)
 	}
-	for _, p := range filter(d.pods, func(p *path) bool { return p.failed() && !p.dead() }) {
-		protocol, evidence := "tcp", ": UDP passes, and TCP does not"
+	for _, p := range lists.Filter(d.pods, func(p *path) bool { return p.failed() && !p.dead() }) {
+		protocol, evidence := "tcp", "UDP passes, and TCP does not"
 		if p.UDP != "" {
-			protocol, evidence = "udp", ": TCP passes, and UDP does not"
+			protocol, evidence = "udp", "TCP passes, and UDP does not"
+		}
+		if d.blameGroups(CheckPods, p, protocol, evidence) {
+			continue
 		}
 		f, blocked := d.blockedByGroups(p, protocol)
 		if !blocked || p.local() {
@@ -48,7 +53,7 @@ func (d *diagnosis) podToPod() {
 				Cause: "One protocol is dropped: by a firewall on a node, a cluster-wide network policy or a stateless security group. With a tunnel, checksum offloading can do the same.",
 				Fix:   []text.Command{text.Commandf("ssh %s sudo nft list ruleset", p.to.Name)}}
 		}
-		d.add(CheckPods, p.to, p.String()+evidence, f)
+		d.add(CheckPods, p.to, p.String()+": "+evidence, f)
 	}
 }
 
@@ -65,35 +70,62 @@ var symptoms = map[side]string{
 	confined: "its pods' replies arrive, and their requests do not",
 }
 
-// causeOf takes first what the API shows, then what the traces show, and then what is left.
-func (d *diagnosis) causeOf(c culprit) (f Finding, evidence string) {
+// blameCulprit takes first what is shown of the culprit, then what the APIs show of the other ends of its paths, and
+// only for the remaining paths a guess.
+func (d *diagnosis) blameCulprit(c culprit) {
+	f, evidence, shown := d.shownCause(c)
+	if !shown {
+		c.paths = lists.Filter(c.paths, func(p *path) bool { return !d.blameVisible(CheckPods, p, "udp") })
+		if len(c.paths) == 0 {
+			return
+		}
+		f = d.likelyCause(c)
+	}
+	d.blamed[c.node] = true
+	d.add(CheckPods, c.node, c.node.Name+": "+evidence, f)
+}
+
+// lostRequests returns the culprit's paths whose requests have not arrived at its pods.
+func (c culprit) lostRequests() []*path {
+	return lists.Filter(c.paths, func(p *path) bool { return p.to == c.node && !p.arrived })
+}
+
+// shownCause returns the cause that the API or a trace shows at the culprit. The evidence is set also without one.
+func (d *diagnosis) shownCause(c culprit) (f Finding, evidence string, shown bool) {
 	n, ipv6 := c.node, c.paths[0].ipv6()
 	evidence = symptoms[c.side]
 	if hop := d.hopAtFault(c); hop != nil {
-		return fromHop(hop), fmt.Sprintf("%s; %s: %s", evidence, hop.Hop, hop.Evidence)
+		return fromHop(hop), fmt.Sprintf("%s; %s: %s", evidence, hop.Hop, hop.Evidence), true
 	}
-	requests := filter(c.paths, func(p *path) bool { return p.to == n && !p.arrived })
-	routed := d.routed(n, ipv6)
 	if c.side == mute || c.side == confined {
-		return d.lostOnTheWayOut(c, routed), evidence
+		return Finding{}, evidence, false
 	}
-	t := d.follow(requests)
-	switch {
+	requests, routed := c.lostRequests(), d.routed(n, ipv6)
+	switch t := d.follow(requests); {
 	case t.arrives:
-		return droppedOnNode(n), "packets for its pods get as far as the node"
+		return droppedOnNode(n), "packets for its pods get as far as the node", true
 	case routed && t.astray != "" && c.side == deaf:
-		return d.routeCause(n, ipv6, t), t.astray
+		return d.routeCause(n, ipv6, t), t.astray, true
 	}
-	// Security groups let replies in, so they are not why one was lost. Nor do they see into a tunnel.
+	// A missing rule for requests is not why a reply was lost. Nor do security groups see into a tunnel.
 	if len(requests) == len(c.paths) && (routed || d.paired(requests[0])) {
-		if f, blocked := d.blockedByGroups(requests[0], "udp"); blocked {
-			return f, evidence
-		}
+		f, shown = d.blockedByGroups(requests[0], "udp")
 	}
-	if routed && c.side == deaf && (len(requests) < len(c.paths) || d.router(n, ipv6) != nil) {
-		return d.routeCause(n, ipv6, t), evidence
+	return f, evidence, shown
+}
+
+func (d *diagnosis) likelyCause(c culprit) Finding {
+	n, ipv6 := c.node, c.paths[0].ipv6()
+	requests, routed := c.lostRequests(), d.routed(n, ipv6)
+	repliesLost := len(requests) < len(c.paths)
+	routerSuspected := repliesLost || d.router(n, ipv6) != nil
+	switch {
+	case c.side == mute || c.side == confined:
+		return d.lostOnTheWayOut(c, routed)
+	case routed && c.side == deaf && routerSuspected:
+		return d.routeCause(n, ipv6, d.follow(requests))
 	}
-	return d.lostOnTheWayIn(c, routed), evidence
+	return d.lostOnTheWayIn(c, routed)
 }
 
 // hopsOf are the hops of a node's chain that can cause each fault, by their names in explain.
@@ -103,20 +135,7 @@ var hopsOf = map[side][]string{
 }
 
 // hopAtFault returns the first hop that is broken according to the API and fits what the packets did, or nil.
-func (d *diagnosis) hopAtFault(c culprit) *explain.Hop {
-	chain := d.chains[c.node.Name]
-	if chain == nil {
-		return nil
-	}
-	for _, state := range []explain.State{explain.Broken, explain.Degraded} {
-		for i := range chain.Hops {
-			if hop := &chain.Hops[i]; hop.State == state && slices.Contains(hopsOf[c.side], hop.Hop) {
-				return hop
-			}
-		}
-	}
-	return nil
-}
+func (d *diagnosis) hopAtFault(c culprit) *explain.Hop { return d.faultyHop(c.node, hopsOf[c.side]) }
 
 // routed reports whether packets for the node's pods take a route of the router. Without the cloud, the node's condition
 // tells.
@@ -153,7 +172,7 @@ func (d *diagnosis) lostOnTheWayIn(c culprit, routed bool) Finding {
 		return Finding{Reason: DroppedOnTheWay,
 			Cause: "Requests to the node's pods are lost, and the cloud's side could not be read. Most often no security group rule admits the cluster CIDR by prefix: " +
 				"with OVN, a rule with a remote group admits no pods. Otherwise routes or address pairs are missing.",
-			Fix: []text.Command{text.Commandf("underlay explain node %s", n.Name), d.admitCommand(p, "GROUP")}}
+			Fix: []text.Command{text.Commandf("underlay explain node %s", n.Name), d.admitCommand(neutron.Ingress, p.source(), "GROUP")}}
 	default:
 		return Finding{Reason: DroppedOnNode,
 			Cause: "The security groups that can be read admit pods. A firewall on the node drops the requests, or the agent on its hypervisor has not applied the rules.",

@@ -149,6 +149,7 @@ func setRules(f *facts, rules ...tree.RuleMatch) {
 		rule.Direction, rule.EtherType = "ingress", "IPv4"
 		group.Rules = append(group.Rules, tree.Rule{RuleMatch: rule})
 	}
+	group.Rules = append(group.Rules, tree.Rule{RuleMatch: tree.RuleMatch{Direction: "egress", EtherType: "IPv4"}})
 	f.groups["nodes"] = group
 }
 

@@ -145,15 +145,19 @@ func (r *run) readChains(ctx context.Context, f *facts) {
 	if r.seen.volume.failure != "" {
 		all.Go(func() { f.claim, _ = r.Explainer.Claim(ctx, r.home.namespace, r.home.claim()) })
 	}
-	suspects := r.seen.suspects()
 	var mu sync.Mutex
 	f.chains = map[string]*explain.Chain{}
-	each(suspects[:min(len(suspects), maxExplained)], func(n *node) {
-		chain, _ := r.Explainer.Node(ctx, n.Name)
-		mu.Lock()
-		defer mu.Unlock()
-		f.chains[n.Name] = chain
-	})
+	explainNodes := func(nodes []*node) {
+		each(nodes[:min(len(nodes), maxExplained-len(f.chains))], func(n *node) {
+			chain, _ := r.Explainer.Node(ctx, n.Name)
+			mu.Lock()
+			defer mu.Unlock()
+			f.chains[n.Name] = chain
+		})
+	}
+	suspects, bystanders := r.seen.suspects()
+	explainNodes(suspects)
+	explainNodes(bystanders)
 	all.Wait()
 }
 

@@ -3,6 +3,7 @@ package verify
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"underlay/internal/clusterapi"
@@ -47,45 +48,115 @@ func (f *facts) clusterCIDR(address netip.Addr) string {
 	return "CLUSTER_CIDR"
 }
 
-func (f *facts) admitCommand(p *path, group string) text.Command {
-	return text.Commandf("openstack security group rule create --ingress --ethertype %s --protocol any --remote-ip %s %s",
-		etherType(p.ipv6()), f.clusterCIDR(p.source()), group)
+// rangeOf returns the range that a rule for an address should have: the nodes' subnet, else the cluster CIDR.
+func (f *facts) rangeOf(address netip.Addr) string {
+	if subnet := lists.First(f.subnets, func(s netip.Prefix) bool { return s.Contains(address) }); subnet != nil {
+		return subnet.String()
+	}
+	return f.clusterCIDR(address)
+}
+
+func (f *facts) admitCommand(direction string, remote netip.Addr, group string) text.Command {
+	return text.Commandf("openstack security group rule create --%s --ethertype %s --protocol any --remote-ip %s %s",
+		direction, etherType(remote.Is6()), f.rangeOf(remote), group)
 }
 
 // admitFix is admitCommand, with what makes the rule last in a group of Cluster API.
-func (f *facts) admitFix(p *path, group string) []text.Command {
-	pods, _ := netip.ParsePrefix(f.clusterCIDR(p.source())) // invalid for the placeholder
-	flow := neutron.Flow{Direction: neutron.Ingress, Ports: neutron.AllPorts, Remote: pods}
-	return append([]text.Command{f.admitCommand(p, group)}, clusterapi.DeclareRule(f.groups[group].Name, flow)...)
+func (f *facts) admitFix(dropped neutron.Flow, group string) []text.Command {
+	remote := dropped.Remote.Addr()
+	whole, _ := netip.ParsePrefix(f.rangeOf(remote)) // invalid for the placeholder
+	flow := neutron.Flow{Direction: dropped.Direction, Ports: neutron.AllPorts, Remote: whole}
+	return append([]text.Command{f.admitCommand(dropped.Direction, remote, group)}, clusterapi.DeclareRule(f.groups[group].Name, flow)...)
 }
 
-// blockedByGroups returns the cause if the receiver's security groups explain the loss of a request.
-func (f *facts) blockedByGroups(p *path, protocol string) (Finding, bool) {
-	port, _ := f.port(p.to, p.ipv6())
+// leg is a request or a reply at the port of one end of a path.
+type leg struct {
+	at, peer *node
+	flow     neutron.Flow
+	reply    bool
+}
+
+func only(address netip.Addr) netip.Prefix { return netip.PrefixFrom(address, address.BitLen()) }
+
+// arrival returns the request at the receiver's port.
+func (f *facts) arrival(p *path, protocol string) leg {
+	source := p.source()
+	if f.onLink && p.toNode() { // such packets are masqueraded
+		source = inFamily(p.from.internalIPs(), p.ipv6())
+	}
+	return leg{at: p.to, peer: p.from, flow: neutron.FlowTo(protocol, int(p.address.Port()), only(source))}
+}
+
+// legs returns those at which a path may have been cut, in the order in which packets pass them.
+func (f *facts) legs(p *path, protocol string) []leg {
+	in := f.arrival(p, protocol)
+	out := leg{at: p.from, peer: p.to, flow: in.flow}
+	out.flow.Direction = neutron.Egress
+	out.flow.Remote = only(p.address.Addr())
+	replies := []leg{
+		{at: p.to, peer: p.from, flow: in.flow.Replies(), reply: true},
+		{at: p.from, peer: p.to, flow: out.flow.Replies(), reply: true},
+	}
+	if p.arrived {
+		return replies
+	}
+	return append([]leg{out, in}, replies...)
+}
+
+// drop is a leg that no rule is known to admit.
+type drop struct {
+	Finding
+	// certain is false if an address group or an unknown backend decides.
+	certain bool
+}
+
+// dropAt returns why the security groups of a port drop a leg, or nil.
+func (f *facts) dropAt(l leg) *drop {
+	remote := l.flow.Remote.Addr()
+	port, _ := f.port(l.at, remote.Is6())
 	if port == nil || !port.PortSecurity {
-		return Finding{}, false
+		return nil
 	}
 	groups := f.filterOf(port)
-	request := neutron.FlowTo(protocol, int(p.address.Port()), netip.PrefixFrom(p.source(), p.source().BitLen()))
-	verdict := groups.OneWay(request)
-	if verdict == neutron.Admitted || groups.Hidden {
-		return Finding{}, false
+	peer, _ := f.port(l.peer, remote.Is6())
+	asMember := l.flow
+	asMember.RemoteGroups = cmp.Or(peer, port).SecurityGroupIDs
+	router := f.router(l.at, remote.Is6())
+	// The firewalls of Neutron's agents count the address pairs of a group's ports as members.
+	if slices.Contains(l.peer.internalIPs(), remote) || router.is(legacy, highlyAvailable, distributed) {
+		l.flow = asMember
+	}
+	verdict := groups.OneWay(l.flow)
+	tracked := l.reply && !groups.Stateless
+	if verdict == neutron.Admitted || groups.Hidden || tracked {
+		return nil
 	}
 
-	sender, _ := f.port(p.from, p.ipv6())
-	request.RemoteGroups = cmp.Or(sender, port).SecurityGroupIDs
-	byGroup := lists.Find(groups.Matching(request), func(r *neutron.Rule) bool { return r.RemoteGroupID != "" })
-	fix := f.admitFix(p, f.groupForRule(port))
-	switch {
-	case byGroup != nil && f.router(p.to, p.ipv6()).is(legacy, highlyAvailable, distributed):
-		return Finding{}, false // the firewalls of Neutron's agents count the address pairs of a group's ports as members
-	case byGroup != nil:
-		return Finding{Reason: RemoteGroupRule, Fix: f.admitFix(p, byGroup.GroupID),
-			Cause: "Only a security group rule with a remote group applies. With OVN such a rule admits the nodes' own addresses, and not those of their pods."}, true
-	case verdict == neutron.Unseen:
-		return Finding{Reason: NoRuleForPods, Fix: fix,
-			Cause: "Only a security group rule with an address group could admit the addresses of pods, and their requests are lost. The address group probably lacks them."}, true
-	default:
-		return Finding{Reason: NoRuleForPods, Cause: "No security group rule on the node's port admits the addresses of pods.", Fix: fix}, true
+	byGroup := lists.Find(groups.Matching(asMember), func(r *neutron.Rule) bool { return r.RemoteGroupID != "" })
+	if byGroup != nil && groups.OneWay(asMember) == neutron.Admitted {
+		return &drop{certain: router.is(ovn), Finding: Finding{Reason: RemoteGroupRule, Fix: f.admitFix(l.flow, byGroup.GroupID),
+			Cause: "Only a security group rule with a remote group applies. With OVN such a rule admits the nodes' own addresses, and not those of their pods."}}
 	}
+	return &drop{certain: verdict != neutron.Unseen, Finding: Finding{Reason: NoRuleForPods, Cause: l.missingRule(verdict), Fix: f.admitFix(l.flow, f.groupForRule(port))}}
+}
+
+// missingRule is the cause for a leg that no rule admits.
+func (l leg) missingRule(verdict neutron.Verdict) string {
+	switch {
+	case verdict == neutron.Unseen:
+		return "Only a security group rule with an address group could admit the addresses of pods, and their requests are lost. The address group probably lacks them."
+	case l.reply:
+		return "The security groups on the node's port are stateless, and have no " + l.flow.Direction + " rule for the replies."
+	case l.flow.Direction == neutron.Egress:
+		return "No security group rule on the node's port lets packets out to other nodes and their pods."
+	}
+	return "No security group rule on the node's port admits the addresses of pods."
+}
+
+// blockedByGroups returns the cause if the receiver's security groups explain the loss of a request, or may do so.
+func (f *facts) blockedByGroups(p *path, protocol string) (Finding, bool) {
+	if dropped := f.dropAt(f.arrival(p, protocol)); dropped != nil {
+		return dropped.Finding, true
+	}
+	return Finding{}, false
 }

@@ -8,6 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"underlay/internal/lists"
 	"underlay/pkg/migration"
 )
 
@@ -27,9 +28,9 @@ func pathOf(p migration.Program) string { return "/bin/" + string(p) }
 // ImagesOf returns the images of workloads, which may be nil. Those that look like Underlay's come first, and otherwise
 // the order stays.
 func ImagesOf(workloads ...*migration.Running) []Image {
-	workloads = filter(workloads, func(w *migration.Running) bool { return w != nil })
+	workloads = lists.Filter(workloads, func(w *migration.Running) bool { return w != nil })
 	var images []Image
-	for _, w := range appendNew(filter(workloads, func(w *migration.Running) bool { return w.IsUnderlay("") }), workloads...) {
+	for _, w := range appendNew(lists.Filter(workloads, func(w *migration.Running) bool { return w.IsUnderlay("") }), workloads...) {
 		c := w.Container()
 		if slices.ContainsFunc(images, func(known Image) bool { return known.Name == c.Image }) {
 			continue

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/pkg/verify/probe"
 )
@@ -21,6 +22,9 @@ type path struct {
 
 func (p *path) ipv6() bool  { return p.address.Addr().Is6() }
 func (p *path) local() bool { return p.from == p.to }
+
+// toNode reports whether the address is the receiving node's own.
+func (p *path) toNode() bool { return slices.Contains(p.to.internalIPs(), p.address.Addr()) }
 
 // For a path to a pod: failed means that a protocol got no answer, and dead that none did.
 func (p *path) failed() bool { return p.TCP != "" || p.UDP != "" }
@@ -88,11 +92,7 @@ func (o *observation) lostPackets() bool {
 
 // serving returns the nodes whose server is ready.
 func (o *observation) serving() []*node {
-	return filter(o.nodes, func(n *node) bool { return n.server != nil })
-}
-
-func filter[T any](all []T, keep func(T) bool) []T {
-	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return !keep(one) })
+	return lists.Filter(o.nodes, func(n *node) bool { return n.server != nil })
 }
 
 func (o *observation) record(from *node, toPods, toNodes []*path, result *probe.Result, egress string) {
@@ -152,7 +152,7 @@ func (o *observation) networkChecks() []Check {
 // answered returns the paths to pods that a further check can use. None, if they all stay within a node: that would
 // say nothing about the network between the nodes.
 func (o *observation) answered(usable func(*path) bool) []*path {
-	paths := filter(o.pods, usable)
+	paths := lists.Filter(o.pods, usable)
 	if len(o.serving()) > 1 && !slices.ContainsFunc(paths, func(p *path) bool { return !p.local() }) {
 		return nil
 	}
@@ -160,7 +160,7 @@ func (o *observation) answered(usable func(*path) bool) []*path {
 }
 
 func judge(name string, paths []*path, bad func(*path) bool, passed, failed string) Check {
-	switch n := len(filter(paths, bad)); {
+	switch n := len(lists.Filter(paths, bad)); {
 	case len(paths) == 0:
 		return Check{name, Skipped, "no path to check"}
 	case n > 0:

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/lists"
 	"underlay/pkg/verify/probe"
 	"underlay/pkg/volumes/block"
 )
@@ -89,7 +90,7 @@ func (r *run) moveVolume(ctx context.Context, deadline time.Time) (writer, reade
 		return "", "", fmt.Errorf("no file was written: %w", err)
 	}
 	r.set(CheckVolume, Running, "written on %s, moving it", first.Name)
-	others := filter(nodes, func(n *node) bool { return n != first && zoneOf(n) == zoneOf(first) })
+	others := lists.Filter(nodes, func(n *node) bool { return n != first && zoneOf(n) == zoneOf(first) })
 	if len(others) == 0 {
 		others = []*node{first}
 	}
@@ -102,7 +103,7 @@ func (r *run) moveVolume(ctx context.Context, deadline time.Time) (writer, reade
 
 // preferred returns those with a property, or all if none has it.
 func preferred[T any](all []T, has func(T) bool) []T {
-	if some := filter(all, has); len(some) > 0 {
+	if some := lists.Filter(all, has); len(some) > 0 {
 		return some
 	}
 	return all
@@ -157,7 +158,7 @@ func (r *run) createClaim(ctx context.Context) error {
 // useVolume runs a probe with the volume on one of the nodes, and returns on which. The scheduler chooses, since it
 // knows where the class may have volumes.
 func (r *run) useVolume(ctx context.Context, as role, task probe.Task, deadline time.Time, nodes []*node) (*node, error) {
-	nodes = filter(nodes, func(n *node) bool { return n.image == nodes[0].image })
+	nodes = lists.Filter(nodes, func(n *node) bool { return n.image == nodes[0].image })
 	nodes = nodes[:min(len(nodes), maxCandidates)]
 	var terms []v1.NodeSelectorTerm
 	for _, n := range nodes {
