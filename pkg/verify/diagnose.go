@@ -85,7 +85,7 @@ func (d *diagnosis) missingProbes() {
 		case n.imageAtFault:
 			d.add(CheckProbes, n, evidence, Finding{Reason: ImageUnusable,
 				Cause: "The image cannot be pulled, or has no probe. The images of Underlay's controller manager and CSI driver have one, in the releases that have this command.",
-				Fix:   []text.Command{"underlay verify --image IMAGE --image-pull-secret NAMESPACE/NAME"}})
+				Fix:   []text.Command{"# name an image with --image IMAGE, or its pull secret with --image-pull-secret NAMESPACE/NAME"}})
 		case !n.ready() && hop != nil:
 			d.add(CheckProbes, n, evidence, fromHop(hop))
 		default:

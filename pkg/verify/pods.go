@@ -93,6 +93,12 @@ func (r *run) podMeta(as role, suffix string) metav1.ObjectMeta {
 	return meta
 }
 
+// CheckOverrides returns an error if Overrides is no patch for a pod.
+func (o *Options) CheckOverrides() error {
+	_, err := o.overridden(&v1.Pod{})
+	return err
+}
+
 // overridden returns the pod with the overrides. They cannot change the name and the labels by which the run finds it.
 func (o *Options) overridden(pod *v1.Pod) (*v1.Pod, error) {
 	if len(o.Overrides) == 0 {

@@ -152,7 +152,7 @@ const requestTimeout = 30 * time.Second
 
 // prepare reads what the run needs, and creates the anchor last.
 func (r *run) prepare(ctx context.Context) error {
-	if _, err := r.overridden(&v1.Pod{}); err != nil {
+	if err := r.CheckOverrides(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

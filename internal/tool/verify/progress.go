@@ -1,18 +1,15 @@
-package app
+package verify
 
 import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/fatih/color"
 
-	"underlay/internal/step"
-	"underlay/internal/text"
 	"underlay/internal/tool/report"
 	"underlay/pkg/verify"
 )
@@ -21,12 +18,8 @@ var checkInk = map[verify.State][]color.Attribute{
 	verify.Passed: report.InkOK, verify.Failed: {color.FgRed, color.Bold}, verify.Running: report.InkWarning, verify.Waiting: {color.Faint},
 }
 
-const (
-	// verifyWidth is the width of the text where there is no terminal to say it.
-	verifyWidth = 80
-	// quietPeriod is how long a check runs before a log gets a line about it, and the time between two such lines.
-	quietPeriod = 10 * time.Second
-)
+// quietPeriod is how long a check runs before a log gets a line about it, and the time between two such lines.
+const quietPeriod = 10 * time.Second
 
 // checkDisplay shows the checks while they run. A terminal has a line for each that is redrawn; anything else gets a
 // line for each result, and now and then one for what takes long.
@@ -85,7 +78,9 @@ func (d *checkDisplay) update(checks []verify.Check) {
 		if d.live || c.State == verify.Waiting {
 			continue
 		}
-		if c.State != verify.Running && (changed || before[i] != c) || c.State == verify.Running && time.Since(d.logged[c.Name]) >= quietPeriod {
+		hasNewResult := c.State != verify.Running && (changed || before[i] != c)
+		takesLong := c.State == verify.Running && time.Since(d.logged[c.Name]) >= quietPeriod
+		if hasNewResult || takesLong {
 			d.logged[c.Name] = time.Now()
 			report.Line(d.out, "%s%s", checkLead(c), c.Detail)
 		}
@@ -114,58 +109,4 @@ func (d *checkDisplay) draw() {
 	}
 	d.drawn = len(d.checks)
 	_, _ = io.WriteString(d.out, screen.String())
-}
-
-// showReport prints what follows the checks: causes, notes and the result.
-func showReport(out io.Writer, result *verify.Report, took time.Duration) {
-	p := report.NewPage(out)
-	if p.Width == 0 {
-		p.Width = verifyWidth
-	}
-	for _, f := range result.Findings {
-		report.Line(out, "")
-		title := f.Check
-		if len(f.Nodes) > 0 {
-			title += ": " + verify.Names(f.Nodes)
-		}
-		p.Hang(out, "", title, color.Bold)
-		for i, evidence := range f.Evidence {
-			lead := "  Seen:  "
-			if i > 0 {
-				lead = "         "
-			}
-			if len(f.Nodes) == 1 { // the title names it
-				evidence = strings.TrimPrefix(evidence, f.Nodes[0]+": ")
-			}
-			p.Hang(out, lead, evidence)
-		}
-		showFix(out, p, "  ", f.Cause, shortFix(f.Fix))
-	}
-	report.Line(out, "")
-	for _, note := range result.Notes {
-		p.Hang(out, "Note: ", note)
-	}
-	took = took.Round(time.Second)
-	failed := slices.DeleteFunc(slices.Clone(result.Checks), func(c verify.Check) bool { return c.State != verify.Failed })
-	switch result.Result {
-	case verify.Passed:
-		p.Hang(out, "", fmt.Sprintf("All checks passed (%s).", took), report.InkOK...)
-	case verify.Failed:
-		p.Hang(out, "", fmt.Sprintf("%s failed (%s).", step.Count(len(failed), "check"), took), report.InkError...)
-	default:
-		p.Hang(out, "", fmt.Sprintf("The run is incomplete (%s).", took), report.InkWarning...)
-	}
-}
-
-// shortFix leaves out the middle of a long fix, which has a line for each node. Its end stays: that may undo a step,
-// such as disabling the router.
-func shortFix(fix []text.Command) (lines []string) {
-	const first, last = 7, 5
-	for _, command := range fix {
-		lines = append(lines, string(command))
-	}
-	if len(lines) <= first+last+1 {
-		return lines
-	}
-	return slices.Replace(lines, first, len(lines)-last, fmt.Sprintf("# and %d more lines: see --output json", len(lines)-first-last))
 }

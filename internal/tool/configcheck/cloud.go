@@ -1,0 +1,92 @@
+package configcheck
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fatih/color"
+
+	"underlay/internal/step"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
+	"underlay/pkg/config"
+	"underlay/pkg/locate"
+	"underlay/pkg/openstack"
+	"underlay/pkg/preflight"
+)
+
+func (c *Command) checkCloud(ctx context.Context, conf *config.Config) []preflight.Result {
+	o := c.Preflight
+	o.Config = conf
+	o.Connect = func(cloud config.Global) (*openstack.Client, error) {
+		return openstack.New(cloud, locate.ClientOptions(conf, nil))
+	}
+	if preflight.OnlyNamedClouds(conf) {
+		return preflight.Check(ctx, nil, nil, o)
+	}
+	client, err := o.Connect(conf.Global)
+	if err != nil {
+		return []preflight.Result{{Check: "login", State: preflight.Fails, Detail: err.Error()}}
+	}
+	results := preflight.Check(ctx, client, connect.Storage(conf, client), o)
+	for _, r := range results {
+		for i, line := range r.Fix {
+			r.Fix[i] = c.Target.Suggest(line)
+		}
+	}
+	return results
+}
+
+// showEndpoints says where the credentials are about to be sent.
+func showEndpoints(out io.Writer, conf *config.Config) {
+	report.Line(out, "")
+	if !preflight.OnlyNamedClouds(conf) {
+		report.Line(out, "Reading the cloud at %s", conf.Global.AuthURL)
+	}
+	for _, name := range slices.Sorted(maps.Keys(conf.Clouds)) {
+		report.Line(out, "Reading the cloud %s at %s", name, conf.Clouds[name].AuthURL)
+	}
+}
+
+var resultInk = map[preflight.State]color.Attribute{
+	preflight.OK: color.FgGreen, preflight.Warning: color.FgYellow, preflight.Fails: color.FgRed, preflight.Unknown: color.FgYellow, preflight.Skipped: color.Faint,
+}
+
+// The widths of the columns before a result's detail.
+const stateWidth, checkWidth = 8, 18
+
+func showResults(out io.Writer, p *report.Page, all []preflight.Result) {
+	if len(all) == 0 {
+		return
+	}
+	if p.Width == 0 {
+		p.Width = report.NarrowWidth
+	}
+	report.Line(out, "")
+	for _, r := range all {
+		showResult(out, p, r)
+	}
+	count := func(state preflight.State) int { return preflight.Count(all, state) }
+	report.Line(out, "")
+	p.Print(out, "%d ok, %s, %d failed, %d unknown, %d skipped. Nothing was changed.",
+		count(preflight.OK), step.Count(count(preflight.Warning), "warning"), count(preflight.Fails), count(preflight.Unknown), count(preflight.Skipped))
+}
+
+// showResult begins the detail on the next line if the name of the check is wider than its column.
+func showResult(out io.Writer, p *report.Page, r preflight.Result) {
+	state := p.Paint(fmt.Sprintf("%-*s", stateWidth, r.State), resultInk[r.State])
+	margin := strings.Repeat(" ", stateWidth+checkWidth)
+	detail := p.Wrap(margin, r.Detail)
+	if report.Length(r.Check) < checkWidth {
+		report.Line(out, "%s%-*s%s", state, checkWidth, r.Check, report.Styled(detail[len(margin):]))
+	} else {
+		report.Line(out, "%s%s\n%s", state, r.Check, report.Styled(detail))
+	}
+	for _, line := range r.Fix {
+		p.Command(out, indent, line)
+	}
+}

@@ -1,0 +1,141 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"os/signal"
+	"regexp"
+	"strings"
+	"time"
+
+	"underlay/internal/text"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
+	"underlay/pkg/locate"
+	"underlay/pkg/verify"
+)
+
+// Command is one call of `underlay verify`.
+type Command struct {
+	Flags
+	Target connect.Options
+	JSON   bool
+	// Explainer returns what finds the faults that the APIs show.
+	Explainer func(*connect.Cluster) verify.Explainer
+}
+
+var exitCodes = map[verify.State]int{verify.Failed: 2, verify.Incomplete: 1}
+
+// Run verifies the cluster, and prints the report. With JSON, the progress goes to standard error.
+func (c *Command) Run(ctx context.Context, out io.Writer) error {
+	options, err := c.options()
+	if err != nil {
+		return err
+	}
+	verifier, err := c.find(ctx, &options)
+	if err != nil {
+		return err
+	}
+	progressTo := out
+	if c.JSON {
+		progressTo = c.Target.Remarks()
+	}
+	display := newCheckDisplay(progressTo)
+	giveUp, stop := secondInterrupt(ctx)
+	defer stop()
+	verifier.Progress = display.update
+	verifier.GiveUp = giveUp
+	began := time.Now()
+	result, err := verifier.Run(ctx, options)
+	display.close()
+	if err != nil {
+		return err
+	}
+
+	c.completeCommands(result)
+	if c.JSON {
+		err = report.WriteJSON(out, result)
+	} else {
+		showReport(out, result, time.Since(began))
+	}
+	if code := exitCodes[result.Result]; err == nil && code != 0 {
+		return &report.ExitError{Code: code}
+	}
+	return err
+}
+
+// quotedCommand matches a command within a note.
+var quotedCommand = regexp.MustCompile("`[^`]+`")
+
+// completeCommands gives the commands of fixes and notes the user's flags.
+func (c *Command) completeCommands(result *verify.Report) {
+	for _, finding := range result.Findings {
+		for i, line := range finding.Fix {
+			finding.Fix[i] = c.Target.Suggest(c.repeat(line))
+		}
+	}
+	for i, note := range result.Notes {
+		result.Notes[i] = quotedCommand.ReplaceAllStringFunc(note, func(quoted string) string {
+			return "`" + string(c.Target.Suggest(text.Command(strings.Trim(quoted, "`")))) + "`"
+		})
+	}
+}
+
+// find finds the cluster and, if it can, the cloud. It gives the options their images and cluster CIDRs.
+func (c *Command) find(ctx context.Context, o *verify.Options) (*verify.Verifier, error) {
+	cluster, err := c.Target.Open(ctx)
+	if err == nil {
+		setup, route := cluster.Setup, cluster.Config.Route
+		o.ClusterCIDRs = setup.ClusterCIDRs
+		o.Images = c.images(verify.ImagesOf(setup.NodeDriver, setup.Manager, setup.Driver))
+		return &verify.Verifier{
+			Kubernetes: cluster.Kubernetes, Cloud: cluster.Cloud, Explainer: c.Explainer(cluster),
+			RoutesOff: route.AddressPairsOnly, OnLink: route.UsesOnLink(),
+		}, nil
+	}
+
+	found, onlyCloud := errors.AsType[*locate.CloudError](err)
+	named := c.Target.CloudConfig != "" || c.Target.OSCloud != ""
+	if !onlyCloud || named {
+		return nil, err
+	}
+	why, _, _ := strings.Cut(err.Error(), "\n")
+	remarks := c.Target.Remarks()
+	report.NewPage(remarks).Print(remarks, "Without the cloud, so causes are less exact: could not %s. Name it with --cloud-config or --os-cloud.", why)
+	kube, err := c.Target.Kube()
+	if err != nil {
+		return nil, err
+	}
+	o.ClusterCIDRs = c.Target.ClusterCIDRs
+	if found.Manager != nil && len(o.ClusterCIDRs) == 0 {
+		o.ClusterCIDRs = found.Manager.Settings.ClusterCIDRs()
+	}
+	o.Images = c.images(verify.ImagesOf(found.NodeDriver, found.Manager, found.Driver))
+	return &verify.Verifier{Kubernetes: kube.Client}, nil
+}
+
+// images returns that of --image, else those that run. That of the driver's node service comes first: every node has it already.
+func (c *Command) images(running []verify.Image) []verify.Image {
+	if c.Image != "" {
+		return verify.ImagesNamed(c.Image, running)
+	}
+	return running
+}
+
+// secondInterrupt returns a channel that is closed at an interrupt after the context has ended.
+func secondInterrupt(ctx context.Context) (again <-chan struct{}, stop func()) {
+	second, stop := context.WithCancel(context.WithoutCancel(ctx))
+	go func() {
+		select {
+		case <-ctx.Done():
+			interrupted, release := signal.NotifyContext(second, os.Interrupt)
+			defer release()
+			<-interrupted.Done()
+			stop()
+		case <-second.Done():
+		}
+	}()
+	return second.Done(), stop
+}

@@ -1,0 +1,76 @@
+package verify
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fatih/color"
+
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/internal/tool/report"
+	"underlay/pkg/verify"
+)
+
+// showReport prints what follows the checks: causes, notes and the result.
+func showReport(out io.Writer, result *verify.Report, took time.Duration) {
+	p := report.NewPage(out)
+	if p.Width == 0 {
+		p.Width = report.NarrowWidth
+	}
+	for _, f := range result.Findings {
+		report.Line(out, "")
+		title := f.Check
+		if len(f.Nodes) > 0 {
+			title += ": " + verify.Names(f.Nodes)
+		}
+		p.Hang(out, "", title, color.Bold)
+		for i, evidence := range f.Evidence {
+			lead := "  Seen:  "
+			if i > 0 {
+				lead = "         "
+			}
+			if len(f.Nodes) == 1 { // the title names it
+				evidence = strings.TrimPrefix(evidence, f.Nodes[0]+": ")
+			}
+			p.Hang(out, lead, evidence)
+		}
+		p.Hang(out, "  Cause: ", f.Cause)
+		if len(f.Fix) > 0 {
+			report.Line(out, "  Fix:")
+		}
+		for _, line := range shortFix(f.Fix) {
+			p.Command(out, "    ", text.Command(line))
+		}
+	}
+	report.Line(out, "")
+	for _, note := range result.Notes {
+		p.Hang(out, "Note: ", note)
+	}
+	took = took.Round(time.Second)
+	failed := slices.DeleteFunc(slices.Clone(result.Checks), func(c verify.Check) bool { return c.State != verify.Failed })
+	switch result.Result {
+	case verify.Passed:
+		p.Hang(out, "", fmt.Sprintf("All checks passed (%s).", took), report.InkOK...)
+	case verify.Failed:
+		p.Hang(out, "", fmt.Sprintf("%s failed (%s).", step.Count(len(failed), "check"), took), report.InkError...)
+	default:
+		p.Hang(out, "", fmt.Sprintf("The run is incomplete (%s).", took), report.InkWarning...)
+	}
+}
+
+// shortFix leaves out the middle of a long fix, which has a line for each node. Its end stays: that may undo a step,
+// such as disabling the router.
+func shortFix(fix []text.Command) (lines []string) {
+	const first, last = 7, 5
+	for _, command := range fix {
+		lines = append(lines, string(command))
+	}
+	if len(lines) <= first+last+1 {
+		return lines
+	}
+	return slices.Replace(lines, first, len(lines)-last, fmt.Sprintf("# and %d more lines: see --output json", len(lines)-first-last))
+}
