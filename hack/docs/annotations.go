@@ -17,8 +17,9 @@ A name stands for ` + "`" + spec.Prefix + "NAME`" + ` unless it is written whole
 - 🔁 marks what kubernetes/cloud-provider-openstack v1.36.0 has too. It ignores the others.
 - 🔌 marks what can also be set for one port, as ` + "`port.PORT.NAME`" + `, with the port's name or number. The name wins over the number, and both win over the annotation for the Service. Kubernetes allows 63 characters after the slash.
 - A default in ` + "`code`" + ` is a value, or the key of [cloud.conf](cloud-conf.md) that decides; "class" is the Service's ` + "`[LoadBalancerClass]`" + `.
-- An unknown name is a warning. So is a value that cannot be read, which [holds back its own setting](../explanation/compatibility.md#values-that-cannot-be-read), or the Service if it decides exposure.
+- An unknown name is a warning. So is a value that cannot be read, which [holds back its own setting](../explanation/compatibility.md#values-that-cannot-be-read). If the value decides who can connect, it holds back all changes of the Service's ports and settings.
 - Defaults do not replace [what an adopted load balancer has](../explanation/compatibility.md#what-stays).
+- "Needs" gives the oldest version of Octavia's API that has the setting, and the providers that lack it.
 - What Octavia or the provider cannot do is left out with a warning. It is an error if that would admit more clients or weaken TLS.
 `
 

@@ -19,7 +19,7 @@ var (
 	}
 	AddressChanged = telemetry.Event{
 		Reason: "LoadBalancerAddressChanged", Type: v1.EventTypeWarning, Object: "Service",
-		Meaning: "The load balancer of an internal Service was recreated, and the cloud refused its previous address: another port took that while it was free.",
+		Meaning: "The load balancer of an internal Service was recreated, and the cloud refused its previous address: another port took the address while it was free.",
 		Advice:  "Give the Service's clients the new address. With `port-id`, a port of your own keeps the address between two load balancers.",
 	}
 	NameTaken = telemetry.Event{
@@ -39,7 +39,7 @@ var (
 	}
 	Incomplete = telemetry.Event{
 		Reason: "LoadBalancerIncomplete", Type: v1.EventTypeWarning, Object: "Service",
-		Meaning: "Octavia reports the load balancer as ACTIVE, but has left the parts named in the message in PENDING_CREATE for more than two minutes, so they serve no traffic or run no health checks. They are deleted and created again, a health monitor together with its pool. The provider `ovn` of Wallaby and Xena does this to all parts that are created together with a load balancer; its first Yoga and Zed releases do it to health monitors, and those of `amphora` to listeners. Or a change has failed and left parts in ERROR, as with a dead amphora: they are written again, and `LoadBalancerFailed` follows if that does not help.",
+		Meaning: "Octavia reports the load balancer as ACTIVE, but has left the parts named in the message in PENDING_CREATE for more than two minutes, so they serve no traffic or run no health checks. They are deleted and created again, a health monitor together with its pool. The provider `ovn` of Wallaby and Xena does this to all parts that are created together with a load balancer; its first Yoga and Zed releases do it to health monitors, and those of `amphora` to listeners. The event also appears when a change has failed and left parts in ERROR, as with a dead amphora. Those parts are written again, and `LoadBalancerFailed` follows if that does not help.",
 		Advice:  "None, unless it recurs: then ask the cloud's operators to check the provider's log for this load balancer.",
 	}
 	MembersRefused = telemetry.Event{

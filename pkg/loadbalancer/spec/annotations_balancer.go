@@ -41,7 +41,7 @@ var (
 	class = balancerGroup.declare(Annotation{Name: "class", Kind: Text, Upstream: true,
 		Meaning: "A `[LoadBalancerClass \"name\"]` of cloud.conf."})
 	balancerID = balancerGroup.declare(Annotation{Name: "load-balancer-id", Kind: UUID, Upstream: true,
-		Meaning: "The load balancer that serves the Service. The controller writes it. Set it on a new Service to share an existing load balancer, among at most `max-shared-lb` Services. Only the Service that it was created for attaches a floating IP; the others show its existing address."})
+		Meaning: "The load balancer that serves the Service. The controller writes it. Set it on a new Service to share an existing load balancer, among at most `max-shared-lb` Services. Only the Service for which the load balancer was created attaches a floating IP; the others show its existing address."})
 	_ = balancerGroup.declare(Annotation{Name: "load-balancer-address", Kind: Text, Upstream: true, Written: true,
 		Meaning: "The address of the Service, written by the controller for other programs."})
 	_ = balancerGroup.declare(Annotation{Name: "load-balancer-settings", Kind: Text, Written: true,

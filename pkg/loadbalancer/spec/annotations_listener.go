@@ -80,7 +80,7 @@ var (
 		Meaning: "The method of that request."})
 	monitorProtocol = monitorGroup.declare(Annotation{Name: "health-monitor-protocol", Kind: Enum, Values: []string{"tcp", "http", "https"}, PerPort: true, Needs: "not `ovn`",
 		Default: "`tcp`; with one of the three above, what the members speak",
-		Meaning: "How the members of a TCP port are checked. `https` does not verify their certificates. They are taken to speak it with `tls-to-members`, on a port whose `protocol` annotation is `https`, " +
+		Meaning: "How the members of a TCP port are checked. `https` does not verify their certificates. Underlay assumes that the members speak HTTPS with `tls-to-members`, on a port whose `protocol` annotation is `https`, " +
 			"and on a plain TCP port whose `appProtocol` is `https` or, without one, whose number is 443."})
 	monitorDelay = monitorGroup.declare(Annotation{Name: "health-monitor-delay", Kind: Int, Min: 1, PerPort: true, Default: "`monitor-delay`", Upstream: true,
 		Meaning: "Seconds between two checks of a member."})
@@ -91,5 +91,5 @@ var (
 	monitorDown = monitorGroup.declare(Annotation{Name: "health-monitor-max-retries-down", Kind: Int, Min: 1, Max: 10, PerPort: true, Default: "`monitor-max-retries-down`", Upstream: true,
 		Meaning: "Consecutive failed checks that mark a member unhealthy. An amphora counts a member as healthy until then, and starts counting again at every change of the load balancer. " +
 			"So with `externalTrafficPolicy: Local`, nodes without a pod get requests for up to a minute after the policy is turned on or a pool is replaced; these requests are slow, because the amphora tries another node. " +
-			"With 1 that ends at the first check, but a restart of kube-proxy also takes its node out until the next one."})
+			"With the value 1, such nodes are taken out at the first check, but a restart of kube-proxy also takes its node out until the next check."})
 )

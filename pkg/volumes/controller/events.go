@@ -21,7 +21,7 @@ type LogOnly struct{}
 func (LogOnly) Event(context.Context, Subject, telemetry.Event, string, string) {}
 
 // followMessage is the advice for every event of an obstacle.
-const followMessage = "Follow the message: it has the command that gets out, and says if only the cloud operator may run it. The request is repeated and then succeeds."
+const followMessage = "Follow the message: it has the command that removes the obstacle, and says if only the cloud operator may run it. The request is repeated and then succeeds."
 
 var (
 	eventOrphan = telemetry.Event{
