@@ -20,7 +20,9 @@ import (
 // Preview is what would be done for one Service.
 type Preview struct {
 	Service owner.Service
-	Steps   []step.Step
+	// BalancerID is the load balancer that the Service has, or "".
+	BalancerID string
+	Steps      []step.Step
 	// Notices are about settings without effect, Err is why the Service is not served.
 	Notices []string
 	Err     error
@@ -65,6 +67,9 @@ func (c *Controller) planOf(ctx context.Context, services []*v1.Service) ([]Prev
 func (c *Controller) preview(ctx context.Context, rec *record, q query) Preview {
 	p := Preview{Service: spec.ServiceOf(q.Service)}
 	seen, err := c.observeOnce(ctx, rec, q)
+	if seen != nil {
+		p.BalancerID = seen.balancerID()
+	}
 	if err != nil {
 		p.Err = err
 		return p

@@ -13,15 +13,6 @@ import (
 	"underlay/internal/tool/connect"
 )
 
-func TestMigrate_LifecycleOnly(t *testing.T) {
-	w := newLiving(t)
-	w.DeployOld(w.ConfText(), "--controllers=cloud-node-lifecycle")
-	_, out := w.migrate()
-	if !strings.Contains(out, "Load balancers: none, --controllers=") || strings.Contains(out, "shop/web") || strings.Contains(out, "configure-cloud-routes") || strings.Contains(out, "Rights to grant") {
-		t.Errorf("got\n%s", out)
-	}
-}
-
 func TestComplete_Targets(t *testing.T) {
 	k := &connect.Kube{Client: newLiving(t).Kube, Namespace: "shop"}
 	kubetest.Create(t, k.Client.CoreV1().PersistentVolumes(), &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "data"}})

@@ -1,40 +1,24 @@
 package app
 
 import (
-	"bytes"
-	"encoding/base64"
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"underlay/internal/smallfile"
 	"underlay/internal/tool/nodeconfig"
-	"underlay/internal/tool/report"
-	"underlay/pkg/config"
-	"underlay/pkg/locate"
 )
-
-// maxUserData is how many bytes of user data Nova takes, counted in base64.
-const maxUserData = 65535
 
 var nodeConfigFormats = []string{"cloud-init", "ignition", "files"}
 
 // nodeConfig has the flags of `underlay node-config`.
 type nodeConfig struct {
-	clusterCIDRs, serviceCIDRs, subnets []string
-	mtu                                 int
-	onLink                              bool
-	masks                               nodeconfig.OnLink
-	cloud                               locate.Flags
-	timeout                             time.Duration
-	image, clusterName, credentials     string
-	output, dir                         string
+	nodeconfig.Options
+	onLink bool
+	output string
 }
 
 // NewNodeConfigCommand returns `underlay node-config`, which prints what a node needs for pod routes.
@@ -60,164 +44,67 @@ Exit code: 0 the output is complete; 1 an error, such as ranges that overlap.`,
 		Example: "  underlay node-config --cluster-cidr 10.244.0.0/16 --cloud-config cloud.conf\n" +
 			"  underlay node-config --cluster-cidr 10.244.0.0/16 --subnet nodes -o ignition\n" +
 			"  underlay node-config --cluster-cidr 10.244.0.0/16 --subnet 10.0.0.0/24 --dir node",
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return c.run(cmd) },
+		Args:    cobra.NoArgs,
+		PreRunE: func(cmd *cobra.Command, _ []string) error { return c.checkFlags(cmd) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return nodeconfig.Run(withoutLogs(cmd.Context()), c.options(cmd), cmd.OutOrStdout())
+		},
 	}
 	flags := command.Flags()
-	flags.StringSliceVar(&c.clusterCIDRs, "cluster-cidr", nil, "the CIDR of the pods; for dual stack two, the primary family first")
-	flags.StringSliceVar(&c.serviceCIDRs, "service-cidr", nil, "the CIDRs of the Services, which are only checked for overlaps")
-	flags.StringSliceVar(&c.subnets, "subnet", nil, "name, ID or CIDR of each subnet of the nodes; default those of the project's only network")
-	flags.IntVar(&c.mtu, "mtu", 0, "upper limit of the pods' MTU, in bytes; without it pods have the network's")
+	flags.StringSliceVar(&c.ClusterCIDRs, "cluster-cidr", nil, "the CIDR of the pods; for dual stack two, the primary family first")
+	flags.StringSliceVar(&c.ServiceCIDRs, "service-cidr", nil, "the CIDRs of the Services, which are only checked for overlaps")
+	flags.StringSliceVar(&c.Subnets, "subnet", nil, "name, ID or CIDR of each subnet of the nodes; default those of the project's only network")
+	flags.IntVar(&c.MTU, "mtu", 0, "upper limit of the pods' MTU, in bytes; without it pods have the network's")
 	flags.BoolVar(&c.onLink, "on-link", false, "give the node routes to all pod CIDRs, so that the router needs none; default on-link of --cloud-config")
-	flags.IntVar(&c.masks.MaskIPv4, "node-cidr-mask-size-ipv4", nodeconfig.DefaultMaskIPv4, "with --on-link: the prefix length of a node's pod CIDR, as kube-controller-manager has it")
-	flags.IntVar(&c.masks.MaskIPv6, "node-cidr-mask-size-ipv6", nodeconfig.DefaultMaskIPv6, "with --on-link: the same for IPv6")
-	flags.StringVar(&c.cloud.CloudConfig, "cloud-config", "", "the cloud.conf with which to read the cloud, or - for standard input")
-	flags.StringVar(&c.cloud.OSCloud, "os-cloud", "", "the cloud in clouds.yaml to read; default OS_CLOUD, or an openrc")
-	flags.DurationVar(&c.timeout, "timeout", time.Minute, "how long to wait for the cloud in all")
-	flags.StringVar(&c.image, "static-pod", "", "for a control-plane node: add the controller manager as a static pod with this `IMAGE`")
-	flags.StringVar(&c.clusterName, "cluster-name", "kubernetes", "with --static-pod: the name of the cluster")
-	flags.StringVar(&c.credentials, "with-credentials", "", "add this `FILE` as the static pod's cloud.conf; pods can read user data")
+	flags.IntVar(&c.Masks.MaskIPv4, "node-cidr-mask-size-ipv4", nodeconfig.DefaultMaskIPv4, "with --on-link: the prefix length of a node's pod CIDR, as kube-controller-manager has it")
+	flags.IntVar(&c.Masks.MaskIPv6, "node-cidr-mask-size-ipv6", nodeconfig.DefaultMaskIPv6, "with --on-link: the same for IPv6")
+	flags.StringVar(&c.Cloud.CloudConfig, "cloud-config", "", "the cloud.conf with which to read the cloud, or - for standard input")
+	flags.StringVar(&c.Cloud.OSCloud, "os-cloud", "", "the cloud in clouds.yaml to read; default OS_CLOUD, or an openrc")
+	flags.DurationVar(&c.Timeout, "timeout", time.Minute, "how long to wait for the cloud in all")
+	flags.StringVar(&c.Image, "static-pod", "", "for a control-plane node: add the controller manager as a static pod with this `IMAGE`")
+	flags.StringVar(&c.ClusterName, "cluster-name", "kubernetes", "with --static-pod: the name of the cluster")
+	flags.StringVar(&c.Credentials, "with-credentials", "", "add this `FILE` as the static pod's cloud.conf; pods can read user data")
 	flags.StringVarP(&c.output, "output", "o", "cloud-init", "cloud-init, ignition or files")
-	flags.StringVar(&c.dir, "dir", "", "the folder to write the files into; implies --output files")
+	flags.StringVar(&c.Dir, "dir", "", "the folder to write the files into; implies --output files")
 	_ = command.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(nodeConfigFormats, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
 	return command
 }
 
-func (c *nodeConfig) run(cmd *cobra.Command) error {
-	if c.dir != "" && !cmd.Flags().Changed("output") {
+func (c *nodeConfig) checkFlags(cmd *cobra.Command) error {
+	if c.Dir != "" && !cmd.Flags().Changed("output") {
 		c.output = "files"
 	}
-	if err := c.checkFlags(cmd); err != nil {
-		return err
-	}
-	settings, err := c.settings(cmd)
-	if err != nil {
-		return err
-	}
-	node, err := nodeconfig.Build(settings)
-	if err != nil {
-		return err
-	}
-	for _, warning := range settings.Warnings() {
-		report.Line(cmd.ErrOrStderr(), "Warning: %s", warning)
-	}
-	if c.onLink {
-		report.Line(cmd.ErrOrStderr(), "On-link routes need address-pairs-only=true and on-link=true in [Route] of cloud.conf.")
-		report.Line(cmd.ErrOrStderr(), "They do not work with kube-proxy's strictARP, and load balancers need NodePorts.")
-	}
-	if c.output == "files" {
-		return c.writeFolder(cmd.ErrOrStderr(), node)
-	}
-	return c.printUserData(cmd, node)
-}
-
-func (c *nodeConfig) checkFlags(cmd *cobra.Command) error {
 	switch {
-	case len(c.clusterCIDRs) == 0:
+	case len(c.ClusterCIDRs) == 0:
 		return nodeconfig.ErrNoPods
 	case !slices.Contains(nodeConfigFormats, c.output):
 		return fmt.Errorf("unknown output format %q: use cloud-init, ignition or files", c.output)
-	case c.output == "files" && c.dir == "":
+	case c.output == "files" && c.Dir == "":
 		return errors.New("--output files needs --dir FOLDER")
-	case c.output != "files" && c.dir != "":
+	case c.output != "files" && c.Dir != "":
 		return fmt.Errorf("--dir and --output %s are mutually exclusive", c.output)
-	case c.image == "" && cmd.Flags().Changed("cluster-name"):
+	case c.Image == "" && cmd.Flags().Changed("cluster-name"):
 		return errors.New("--cluster-name needs --static-pod")
-	case c.clusterName == "":
+	case c.ClusterName == "":
 		return errors.New("--cluster-name: must not be empty")
-	case c.timeout <= 0:
+	case c.Timeout <= 0:
 		return errors.New("--timeout: must be more than 0")
 	}
 	return nil
 }
 
-func (c *nodeConfig) settings(cmd *cobra.Command) (nodeconfig.Settings, error) {
-	pods, podsErr := nodeconfig.ParseRanges("--cluster-cidr", c.clusterCIDRs)
-	services, servicesErr := nodeconfig.ParseRanges("--service-cidr", c.serviceCIDRs)
-	cloudConf, credentialsErr := c.readCredentials(cmd.ErrOrStderr())
-	if err := errors.Join(podsErr, servicesErr, credentialsErr); err != nil {
-		return nodeconfig.Settings{}, err
-	}
-	network, err := c.network(cmd)
-	if err != nil {
-		return nodeconfig.Settings{}, err
-	}
-	onLink, err := c.onLinkSettings(cmd)
-	return nodeconfig.Settings{
-		Pods: pods, Services: services, Network: network, MTU: c.mtu, OnLink: onLink,
-		Image: c.image, ClusterName: c.clusterName, CloudConf: cloudConf,
-	}, err
-}
-
-// onLinkSettings returns nil for routes on the router.
-func (c *nodeConfig) onLinkSettings(cmd *cobra.Command) (*nodeconfig.OnLink, error) {
-	if c.onLink {
-		return &c.masks, nil
+// options returns the checked flags.
+func (c *nodeConfig) options(cmd *cobra.Command) nodeconfig.Options {
+	o := c.Options
+	o.Stdin, o.Stderr = cmd.InOrStdin(), cmd.ErrOrStderr()
+	o.Ignition = c.output == "ignition"
+	if cmd.Flags().Changed("on-link") {
+		o.OnLink = &c.onLink
 	}
 	for _, flag := range []string{"node-cidr-mask-size-ipv4", "node-cidr-mask-size-ipv6"} {
 		if cmd.Flags().Changed(flag) {
-			return nil, fmt.Errorf("--%s needs --on-link", flag)
+			o.MaskFlag = cmp.Or(o.MaskFlag, flag)
 		}
 	}
-	return nil, nil
-}
-
-// readCredentials returns the file of --with-credentials, or "". The file must be valid without this shell's variables,
-// which the node lacks.
-func (c *nodeConfig) readCredentials(stderr io.Writer) (string, error) {
-	if c.credentials == "" {
-		return "", nil
-	}
-	content, err := smallfile.Read(c.credentials)
-	if err != nil {
-		return "", fmt.Errorf("--with-credentials: %w", err)
-	}
-	env := config.OSEnv()
-	env.LookupEnv = nil
-	env.Dir = filepath.Dir(c.credentials)
-	env.InspectOnly = true
-	cfg, checked := config.Read(bytes.NewReader(content), c.credentials, env)
-	if err := checked.Err(); err != nil {
-		return "", fmt.Errorf("--with-credentials: the file would not work on a node: %w", err)
-	}
-	for _, file := range cfg.Global.WatchFiles {
-		report.Line(stderr, "Warning: %s needs %s, which is not in the output", c.credentials, file)
-	}
-	return string(content), nil
-}
-
-func (c *nodeConfig) writeFolder(stderr io.Writer, node nodeconfig.Node) error {
-	if err := node.WriteFolder(c.dir); err != nil {
-		return fmt.Errorf("write into %s: %w", c.dir, err)
-	}
-	report.Line(stderr, "Wrote %s. On a node, the files take effect at the next boot.", filepath.Join(c.dir, "etc"))
-	for _, path := range []string{nodeconfig.StaticPodPath, nodeconfig.CloudConfPath, nodeconfig.OnLinkPath} {
-		written := slices.ContainsFunc(node.Files, func(file nodeconfig.Entry) bool { return file.Path == path })
-		_, err := os.Lstat(filepath.Join(c.dir, path))
-		if err == nil && !written {
-			report.Line(stderr, "Warning: the folder still has an earlier %s", filepath.Join(c.dir, path))
-		}
-	}
-	return nil
-}
-
-func (c *nodeConfig) printUserData(cmd *cobra.Command, node nodeconfig.Node) error {
-	userData, err := c.userData(node)
-	if err != nil {
-		return err
-	}
-	if base64.StdEncoding.EncodedLen(len(userData)) > maxUserData {
-		report.Line(cmd.ErrOrStderr(), "Warning: in base64 the output is more than the %d bytes that Nova takes as user data", maxUserData)
-	}
-	if _, err := cmd.OutOrStdout().Write(userData); err != nil {
-		return fmt.Errorf("write the user data: %w", err)
-	}
-	return nil
-}
-
-func (c *nodeConfig) userData(node nodeconfig.Node) ([]byte, error) {
-	if c.output == "ignition" {
-		return node.Ignition()
-	}
-	return node.CloudInit("underlay node-config")
+	return o
 }

@@ -16,6 +16,7 @@ var clusterFlags = []string{"cloud-config", "kubeconfig", "context", "os-cloud",
 // carriedFlags are the user's flags that a suggested command gets, by the first words of the command.
 var carriedFlags = map[string][]string{
 	"kubectl":           {"kubeconfig", "context"},
+	"helm":              {"kubeconfig", "kube-context"},
 	"openstack":         {"os-cloud"},
 	"underlay explain":  clusterFlags,
 	"underlay handover": clusterFlags,
@@ -32,7 +33,7 @@ var carriedFlags = map[string][]string{
 // separators are the words that end a command of a line.
 var separators = []string{"&&", "||", "|", ";", ">", ">>", "#"}
 
-// Suggest completes a line for a shell, so that its commands underlay, kubectl and openstack reach the same cluster and
+// Suggest completes a line for a shell, so that its commands underlay, kubectl, helm and openstack reach the same cluster and
 // cloud as this process. A flag that a command has already stays, and a comment does not change.
 func (o Options) Suggest(line text.Command) text.Command {
 	var completed []string
@@ -100,6 +101,7 @@ func (o Options) given(flag string) string {
 	return map[string]string{
 		"kubeconfig":         o.Kubeconfig,
 		"context":            o.Context,
+		"kube-context":       o.Context,
 		"cloud-config":       o.CloudConfig,
 		"os-cloud":           o.OSCloud,
 		"controller-manager": o.Manager,

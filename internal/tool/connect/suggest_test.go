@@ -21,6 +21,7 @@ func TestSuggest_CarriesFlags(t *testing.T) {
 		"underlay cleanup --cluster-id a":       "underlay cleanup --cluster-id a" + context,
 		"underlay migrate --context=old --back": "underlay migrate --context=old --back --os-cloud north",
 		"underlay config check cloud.conf":      "underlay config check cloud.conf",
+		"helm upgrade ccm chart":                "helm --kube-context 'my blue' upgrade ccm chart",
 		"openstack router list > routers":       "openstack --os-cloud north router list > routers",
 		"kubectl get a && kubectl get b | head": "kubectl" + context + " get a && kubectl" + context + " get b | head",
 		"sleep 1; kubectl get a # kubectl":      "sleep 1; kubectl" + context + " get a # kubectl",

@@ -1,3 +1,6 @@
-// Package migrate finds what works today and would stop if Underlay took over a cluster. Each finding is one sentence
-// for the operator. A step that only adds, tags or removes what is dead is no finding.
+// Package migrate is `underlay migrate`: it plans the move of a cluster to Underlay, carries it out and takes it back.
+// pkg/migration finds and changes the workloads.
+//
+// The files stops*.go find what works today and would stop after the move. Each such finding is one sentence for the
+// operator.
 package migrate

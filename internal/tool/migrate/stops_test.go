@@ -1,4 +1,4 @@
-package migrate_test
+package migrate
 
 import (
 	"errors"
@@ -11,7 +11,6 @@ import (
 	"underlay/internal/step"
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
-	"underlay/internal/tool/migrate"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/leftovers"
@@ -78,8 +77,8 @@ func TestServiceStops(t *testing.T) {
 		"opens port 30080":        {plan.DeleteRule{Rule: rule}},
 	} {
 		preview, nodes := loadbalancer.Preview{Steps: steps}, []*v1.Node{nodeAt("node", "10.0.0.1")}
-		expect(t, migrate.ServiceStops(served, preview, actual, nodes), want)
-		expect(t, migrate.ServiceStops(pending, preview, actual, nodes), "")
+		expect(t, serviceStops(served, preview, actual, nodes), want)
+		expect(t, serviceStops(pending, preview, actual, nodes), "")
 	}
 }
 
@@ -87,7 +86,7 @@ func TestClosingNodes_OnlyOpenOnes(t *testing.T) {
 	closed := nodeAt("closed", "10.0.0.2")
 	closed.Status.Conditions = []v1.NodeCondition{{Type: v1.NodeNetworkUnavailable, Status: v1.ConditionTrue}}
 	problems := []routes.Problem{{Node: "open", Err: errors.New("route")}, {Node: "closed", Err: errors.New("route")}}
-	expect(t, migrate.ClosingNodes(problems, []*v1.Node{nodeAt("open", "10.0.0.1"), closed}), "Node open would take no new pods")
+	expect(t, closingNodes(problems, []*v1.Node{nodeAt("open", "10.0.0.1"), closed}), "Node open would take no new pods")
 }
 
 func TestRouteStops_OnlyWithPods(t *testing.T) {
@@ -99,7 +98,7 @@ func TestRouteStops_OnlyWithPods(t *testing.T) {
 		}},
 		"pair 10.244.1.0/24": routes.SetPairs{PortID: "port", Remove: []string{"10.244.1.0/24", "10.244.2.0/24"}},
 	} {
-		expect(t, migrate.RouteStops([]step.Step{s}, ports, pods), want)
+		expect(t, routeStops([]step.Step{s}, ports, pods), want)
 	}
 }
 
@@ -109,7 +108,7 @@ func TestAddressStops(t *testing.T) {
 	changed.Status.Addresses = nodeAt("", "10.9.9.9").Status.Addresses
 	cloud.DeleteServer(gone.ID)
 	client := cloudtest.Client(t, cloud, openstack.New, openstack.Options{})
-	got, err := migrate.AddressStops(t.Context(), client, []*v1.Node{same, changed, kubetest.Node(gone)}, instances.Options{})
+	got, err := nodeAddressStops(t.Context(), client, []*v1.Node{same, changed, kubetest.Node(gone)}, instances.Options{})
 	if err != nil {
 		t.Error(err)
 	}

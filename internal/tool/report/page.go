@@ -25,11 +25,12 @@ type Page struct {
 // NarrowWidth is the most columns of output that is pasted into tickets and chats, also in a pipe.
 const NarrowWidth = 80
 
-// The colors of what is well, what fails and what needs a look.
+// The colors of what is well, what fails, what needs a look and what matters less.
 var (
 	InkOK      = []color.Attribute{color.FgGreen}
 	InkError   = []color.Attribute{color.FgRed}
 	InkWarning = []color.Attribute{color.FgYellow}
+	InkFaint   = []color.Attribute{color.Faint}
 )
 
 // NewPage returns the page for a writer: with the width and the colors of a terminal, if the writer is one.

@@ -1,0 +1,101 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"underlay/internal/tool/report"
+	sandbox "underlay/sandbox/cluster"
+	kube "underlay/sandbox/kubernetes"
+)
+
+// environment is what a shell needs to talk to the demo.
+func (d *demo) environment() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "export KUBECONFIG=%s\n", d.cluster.Kubeconfig())
+	fmt.Fprintf(&b, "export PATH=%s:$PATH\n", d.programFolder())
+	fmt.Fprintf(&b, "export OS_CLIENT_CONFIG_FILE=%s OS_CLOUD=%s\n", d.cluster.CloudsYAMLPath(), d.cluster.CloudName())
+	return b.String()
+}
+
+// programFolder is the user's way to underlay and kubectl.
+func (d *demo) programFolder() string { return filepath.Join(d.dir, "bin") }
+
+// offer links a program into the program folder.
+func (d *demo) offer(name, path string) error {
+	return errors.Join(os.MkdirAll(d.programFolder(), 0o700), os.Symlink(path, filepath.Join(d.programFolder(), name)))
+}
+
+// offerKubectl puts a kubectl of the cluster's version into the program folder. Where it has to
+// be built first, that happens while the user looks around.
+func (d *demo) offerKubectl(ctx context.Context) {
+	building := false
+	found, err := kube.Build(ctx, func(p kube.Progress) {
+		if p.Phase != kube.Found && !building {
+			building = true
+			d.screen.Line("   kubectl is being built, which takes a minute or two. Your own works, too.")
+		}
+	}, kube.Kubectl)
+	if err == nil {
+		err = d.offer(kube.Kubectl, found[kube.Kubectl])
+	}
+	switch {
+	case ctx.Err() != nil:
+	case err != nil:
+		d.screen.Line("   There is no kubectl: " + err.Error())
+	case building:
+		d.screen.Line("   kubectl is ready.")
+	}
+}
+
+// showUsage prints how to use the running cluster.
+func (d *demo) showUsage(ctx context.Context) error {
+	file := filepath.Join(d.dir, "env")
+	if err := os.WriteFile(file, []byte(d.environment()), 0o600); err != nil {
+		return fmt.Errorf("write the environment: %w", err)
+	}
+	self, err := os.Executable()
+	if err == nil {
+		err = d.offer("underlay", self)
+	}
+	if err != nil {
+		return fmt.Errorf("link underlay: %w", err)
+	}
+	if d.options.Kubeconfig == "" {
+		d.background.Go(func() { d.offerKubectl(ctx) })
+	}
+	d.screen.section("It is yours")
+	d.screen.Line("   In another terminal:")
+	d.screen.Line("")
+	d.screen.Line("     " + d.screen.Paint(strong, "source "+file))
+	d.screen.Line("")
+	route := "destination=10.244.0.0/24,gateway=192.168.11.10"
+	if observation, err := d.cluster.Observe(ctx); err == nil && len(observation.Routes) > 0 {
+		route = "destination=" + observation.Routes[0].Destination + ",gateway=" + observation.Routes[0].NextHop
+	}
+	for _, try := range [][2]string{
+		{"kubectl get nodes -o wide", "the nodes, with their addresses from Nova"},
+		{"underlay explain " + serviceName, "each hop from the Service's address to its web servers"},
+		{"openstack router show " + sandbox.RouterName + " -c routes", "the routes"},
+		{"openstack router unset --route " + route + " " + sandbox.RouterName, "a route removed by hand is soon back"},
+		{"kubectl get service " + serviceName, "the Service with its address"},
+		{"openstack loadbalancer delete --cascade " + d.shownService.balancer, "a load balancer removed by hand is recreated, with its address, within 90 seconds"},
+		{"kubectl delete node " + nodeName(1), "its route goes"},
+	} {
+		d.screen.Line("     " + try[0])
+		d.screen.Prose("       ", report.InkFaint, try[1])
+	}
+	d.screen.Line("")
+	d.screen.Line("   Service    " + d.screen.Paint(link, "http://"+d.shownService.localAddress+"/") + "  " + d.shownService.addresses + ":80, as reached from here")
+	d.screen.Line("   Live page  " + d.screen.Paint(link, d.cluster.URL+"/"))
+	d.screen.Line("   Logs       " + d.cluster.LogDir())
+	d.screen.Line("")
+	d.screen.Prose("   ", nil, "What happens shows below. Type + and Enter to have another node join, - and Enter for the newest to leave.")
+	d.screen.Line("   " + d.screen.Paint(strong, "Ctrl-C stops everything."))
+	d.screen.Line("")
+	return nil
+}
