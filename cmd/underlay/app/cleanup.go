@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"underlay/internal/tool/cleanup"
+	"underlay/internal/tool/help"
 )
 
 // cleanupOptions are the flags of `underlay cleanup`.
@@ -92,6 +93,9 @@ func (o *cleanupOptions) flags(cmd *cobra.Command) {
 	flags.BoolVarP(&o.Yes, "yes", "y", false, "Remove without asking.")
 	flags.DurationVar(&o.Timeout, "timeout", time.Hour, "Give up after this time, and on any one step after a quarter of it.")
 	flags.StringVarP(&o.output, "output", "o", "text", "text or json; json removes only with --yes.")
+	help.Section(flags, "Flags that select what is removed",
+		"cluster-id", "cluster-name", "by-name", "orphans", "cluster-cidr", "router", "keep-floating-ips", "stray-ports", "volume-cluster", "delete-volumes")
+	help.Section(flags, targetSection, "cloud-config", "kubeconfig", "context", "os-cloud", "controller-manager")
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cleanup.Invalid(err) })
 }
 

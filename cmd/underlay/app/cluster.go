@@ -14,6 +14,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/tool/connect"
+	"underlay/internal/tool/help"
 	"underlay/pkg/locate"
 )
 
@@ -33,6 +34,9 @@ type clusterOptions struct {
 	connect func(kubeconfig string) (kubernetes.Interface, error)
 }
 
+// targetSection is the title of the flags that most commands share.
+const targetSection = "Flags that find the cluster and its cloud"
+
 // flags adds the flags that say where cluster and cloud are, and --output.
 func (o *clusterOptions) flags(cmd *cobra.Command) {
 	o.kubeFlags(cmd)
@@ -43,6 +47,7 @@ func (o *clusterOptions) flags(cmd *cobra.Command) {
 	flags.StringVar(&o.clusterName, "cluster-name", locate.DefaultClusterName, "The controller manager's --cluster-name, instead of the one that it runs with.")
 	flags.StringSliceVar(&o.clusterCIDR, "cluster-cidr", nil, "The controller manager's --cluster-cidr, instead of the one that it runs with.")
 	flags.StringVarP(&o.output, "output", "o", "text", "text or json.")
+	help.Section(flags, targetSection, "cloud-config", "os-cloud", "controller-manager", "cluster-name", "cluster-cidr")
 }
 
 // kubeFlags adds the flags that say where the cluster is.
@@ -53,6 +58,7 @@ func (o *clusterOptions) kubeFlags(cmd *cobra.Command) {
 	flags.StringVar(&o.kubeconfig, "kubeconfig", "", "Path of the kubeconfig file. Default: the same as kubectl.")
 	flags.StringVar(&o.context, "context", "", "The context of the kubeconfig. Default: its current one.")
 	flags.StringVarP(&o.namespace, "namespace", "n", "", "The namespace. Default: that of the kubeconfig's context.")
+	help.Section(flags, targetSection, "kubeconfig", "context")
 }
 
 func (o *clusterOptions) check() (err error) {

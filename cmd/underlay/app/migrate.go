@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"underlay/internal/tool/help"
 	"underlay/internal/tool/migrate"
 )
 
@@ -72,5 +73,6 @@ first.`,
 	flags.DurationVar(&o.run.Timeout, "timeout", 5*time.Minute, "Revert an object if its new Pods make no progress for this long.")
 	flags.DurationVar(&o.run.Watch, "watch", 20*time.Second, "How long everything must stay healthy before a move is complete.")
 	flags.StringVarP(&o.output, "output", "o", "text", "text or json.")
+	help.Section(flags, targetSection, "cloud-config", "os-cloud")
 	return cmd
 }

@@ -1,4 +1,5 @@
-// Package app is the command line of underlay, one file a subcommand.
+// Package app is the command line of underlay, with the flags and the wiring of each command. The work is in
+// internal/tool and sandbox.
 package app
 
 import (
@@ -9,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"underlay/internal/tool/help"
 	"underlay/internal/tool/report"
 	"underlay/internal/version"
 )
@@ -57,7 +59,7 @@ func RunAs(ctx context.Context, program string, args []string, stdout, stderr io
 func NewRootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "underlay",
-		Short:         "Kubernetes on OpenStack without an overlay network",
+		Short:         "Set up, diagnose, move and clean up Kubernetes clusters on OpenStack",
 		Version:       version.Get(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -66,7 +68,20 @@ func NewRootCommand() *cobra.Command {
 	// Overrides the flag that the controller manager's packages add to every command in the process.
 	root.PersistentFlags().Bool("version", false, "")
 	_ = root.PersistentFlags().MarkHidden("version") // the flag exists
-	root.AddCommand(NewCleanupCommand(), NewConfigCommand(), NewDemoCommand(), NewExplainCommand(), NewHandoverCommand(), NewMigrateCommand(), NewNodeConfigCommand(), NewPlanCommand(), NewSimulateCommand(), NewStatusCommand(), NewVerifyCommand())
+	addTask(root, "Set up a cluster", NewConfigCommand(), NewNodeConfigCommand())
+	addTask(root, "Find what is wrong", NewStatusCommand(), NewExplainCommand(), NewVerifyCommand(), NewPlanCommand())
+	addTask(root, "Move or remove a cluster", NewMigrateCommand(), NewHandoverCommand(), NewCleanupCommand())
+	addTask(root, "Try it without a cloud", NewDemoCommand(), NewSimulateCommand())
+	help.Install(root)
 	addCompletions(root)
 	return root
+}
+
+// addTask adds commands that the help lists under one title.
+func addTask(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title})
+	for _, command := range commands {
+		command.GroupID = title
+	}
+	root.AddCommand(commands...)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"underlay/internal/tool/help"
 	"underlay/sandbox/simulate"
 )
 
@@ -58,4 +59,7 @@ func simulateFlags(cmd *cobra.Command, o *simulate.Options) {
 	flags.StringVar(&o.VolumeDevices, "volume-devices", "",
 		"Keep volumes as sparse files in this folder, and expose attached volumes as local block devices (requires Linux and root). The command owns the folder and empties it at startup and on exit.")
 	flags.StringArrayVar(&o.Faults, "fault", nil, "Make calls fail, as MATCH:WHAT[:KEY=VALUE...]. May be repeated.")
+	help.Section(flags, "Flags for Neutron", "atomic-routes", "address-pairs", "port-security", "max-routes", "route-quota")
+	help.Section(flags, "Flags for Octavia", "octavia-version", "load-balancer-create", "load-balancer-update", "traffic")
+	help.Section(flags, "Flags for a slow or failing cloud", "latency", "rate-limit", "fault")
 }
