@@ -93,7 +93,7 @@ func (p *project) podRules() Result {
 	}
 	subnets := p.nodeSubnets()
 	onAgents := len(subnets) > 0 && !slices.ContainsFunc(subnets, func(s tree.Subnet) bool {
-		return neutron.BackendOf(p.ports.value, s.NetworkID) != neutron.Agents
+		return neutron.BackendOf(p.ports.Value, s.NetworkID) != neutron.Agents
 	})
 	var needed []traffic
 	for _, cidr := range p.ClusterCIDRs {
@@ -115,8 +115,8 @@ func (p *project) nodePortRules() Result {
 		return result(OK, "each Service gets its own: manage-security-groups")
 	}
 	sources := p.nodeSubnets()
-	if at := slices.IndexFunc(p.subnets.value, func(s tree.Subnet) bool { return s.ID == lb.SubnetID }); at >= 0 && !slices.ContainsFunc(sources, func(s tree.Subnet) bool { return s.ID == lb.SubnetID }) {
-		sources = append(sources, p.subnets.value[at])
+	if at := slices.IndexFunc(p.subnets.Value, func(s tree.Subnet) bool { return s.ID == lb.SubnetID }); at >= 0 && !slices.ContainsFunc(sources, func(s tree.Subnet) bool { return s.ID == lb.SubnetID }) {
+		sources = append(sources, p.subnets.Value[at])
 	}
 	var needed []traffic
 	for _, subnet := range sources {
@@ -142,7 +142,7 @@ const blocks = "not admitted"
 // judgeGroups checks the group of the options. Without one it checks the servers on the nodes' subnets, and if there are
 // none yet, looks for a group that would do.
 func (p *project) judgeGroups(needed []traffic, admitted string) Result {
-	if err := cmp.Or(p.groups.err, p.ports.err); err != nil {
+	if err := cmp.Or(p.groups.Err, p.ports.Err); err != nil {
 		return unread(err)
 	}
 	choices, open := p.groupChoices()
@@ -196,11 +196,11 @@ func (p *project) judgeGroups(needed []traffic, admitted string) Result {
 
 // groupChoices returns the sets of groups that the nodes may have, and whether a server's port filters nothing.
 func (p *project) groupChoices() (choices [][]tree.SecurityGroup, open bool) {
-	all := slices.DeleteFunc(slices.Clone(p.groups.value), func(g tree.SecurityGroup) bool {
+	all := slices.DeleteFunc(slices.Clone(p.groups.Value), func(g tree.SecurityGroup) bool {
 		return strings.HasPrefix(g.Name, owner.SecurityGroupPrefix) || p.Group != "" && g.ID != p.Group && g.Name != p.Group
 	})
 	seen, subnets := map[string]bool{}, p.nodeSubnets()
-	for _, port := range p.ports.value {
+	for _, port := range p.ports.Value {
 		onSubnet := slices.ContainsFunc(port.FixedIPs, func(ip neutron.FixedIP) bool {
 			return slices.ContainsFunc(subnets, func(s tree.Subnet) bool { return s.ID == ip.SubnetID })
 		})

@@ -16,17 +16,17 @@ const newCredential text.Command = "openstack application credential create unde
 const balancerRole, secretRole = "load-balancer_member", "creator"
 
 func (p *project) login() Result {
-	switch err := p.identity.err; {
+	switch err := p.identity.Err; {
 	case errors.Is(err, cloud.ErrDenied):
 		return result(Fails, "Keystone refuses the credentials: "+cloud.Text(err), refusedLogin(p.Config.Global.Method())...)
 	case err != nil:
 		r := unread(err)
 		r.Fix = append(r.Fix[:0:0], "# check the auth URL and the CA file, and that this machine reaches Keystone")
 		return r
-	case p.identity.value.Project == "":
+	case p.identity.Value.Project == "":
 		return result(Fails, "the token has no project", "# name one: tenant-name in [Global], project_name in clouds.yaml, or OS_PROJECT_NAME")
 	}
-	return result(OK, "project "+p.identity.value.Project+", by "+string(p.Config.Global.Method()))
+	return result(OK, "project "+p.identity.Value.Project+", by "+string(p.Config.Global.Method()))
 }
 
 // refusedLogin lists what may be wrong: Keystone gives the same answer for all of it.
@@ -39,7 +39,7 @@ func refusedLogin(by config.Method) []text.Command {
 
 // roles judges by the default policies. Which policy a cloud has cannot be read, and no write is tried.
 func (p *project) roles() Result {
-	roles := p.identity.value.Roles
+	roles := p.identity.Value.Roles
 	has := func(names ...string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(roles, name) })
 	}
@@ -63,19 +63,19 @@ func (p *project) roles() Result {
 func (p *project) grant(role string) []text.Command {
 	return []text.Command{
 		"# an administrator grants it; then recreate any application credential",
-		text.Commandf("openstack role add --user %s --project %s %s", p.identity.value.User, p.identity.value.Project, role),
+		text.Commandf("openstack role add --user %s --project %s %s", p.identity.Value.User, p.identity.Value.Project, role),
 	}
 }
 
 // withoutAdmin creates a credential with the roles that the cluster needs. Keystone refuses one that the user lacks.
 func (p *project) withoutAdmin() []text.Command {
 	create := newCredential + " --role member"
-	if slices.Contains(p.identity.value.Roles, "reader") { // in a credential of Zed, member does not imply it
+	if slices.Contains(p.identity.Value.Roles, "reader") { // in a credential of Zed, member does not imply it
 		create += " --role reader"
 	}
 	var missing []string
 	for _, role := range []string{balancerRole, secretRole} {
-		if slices.Contains(p.identity.value.Roles, role) {
+		if slices.Contains(p.identity.Value.Roles, role) {
 			create += text.Commandf(" --role %s", role)
 		} else {
 			missing = append(missing, role)
@@ -89,7 +89,7 @@ func (p *project) withoutAdmin() []text.Command {
 
 // refusedFor reports whether a policy has refused a member who lacks the role. Access rules refuse with 401 instead.
 func (p *project) refusedFor(role string, err error) bool {
-	roles := p.identity.value.Roles
+	roles := p.identity.Value.Roles
 	member := slices.Contains(roles, "member") || slices.Contains(roles, "_member_")
 	return errors.Is(err, cloud.ErrDenied) && !cloud.Unauthenticated(err) && member && !slices.Contains(roles, role)
 }
@@ -104,15 +104,15 @@ func (p *project) accessRules() Result {
 	}
 	lb := &p.Config.LoadBalancer
 	need(p.wantsRoutes() || lb.Enabled && lb.ManageSecurityGroups, "PUT /v2.0/ports/ID")
-	need(p.needsRouter() && p.features.value.AtomicRoutes, "PUT /v2.0/routers/ID/add_extraroutes", "PUT /v2.0/routers/ID/remove_extraroutes")
-	need(p.needsRouter() && !p.features.value.AtomicRoutes, "PUT /v2.0/routers/ID")
+	need(p.needsRouter() && p.features.Value.AtomicRoutes, "PUT /v2.0/routers/ID/add_extraroutes", "PUT /v2.0/routers/ID/remove_extraroutes")
+	need(p.needsRouter() && !p.features.Value.AtomicRoutes, "PUT /v2.0/routers/ID")
 	need(lb.Enabled, "POST /v2.0/lbaas/loadbalancers", "DELETE /v2.0/lbaas/loadbalancers/ID", "POST /v2.0/lbaas/listeners",
 		"POST /v2.0/lbaas/pools", "PUT /v2.0/lbaas/pools/ID/members", "POST /v2.0/lbaas/healthmonitors")
 	need(lb.Enabled && !lb.InternalLB, "POST /v2.0/floatingips", "DELETE /v2.0/floatingips/ID")
 	need(lb.Enabled && lb.ManageSecurityGroups, "POST /v2.0/security-groups", "POST /v2.0/security-group-rules")
 	calls = slices.DeleteFunc(calls, func(call string) bool {
 		method, path, _ := strings.Cut(call, " ")
-		return p.identity.value.Allows(method, path)
+		return p.identity.Value.Allows(method, path)
 	})
 	if len(calls) > 0 {
 		return result(Fails, "they do not allow the controller manager's "+strings.Join(calls, ", "), newCredential+" --access-rules manifests/examples/access-rules.json")

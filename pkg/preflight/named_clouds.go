@@ -35,20 +35,18 @@ func namedCloud(ctx context.Context, o Options, name string) Result {
 	if err != nil {
 		return result(Fails, err.Error(), "# correct the section")
 	}
-	p := &project{Options: o}
-	p.identity = read(ctx, o.Timeout, client.Session().Identity)
+	p := logIn(ctx, client, o)
 	if login := p.login(); login.State != OK {
 		return login
 	}
-	volumes := storage.New(client.Session(), storage.Options{IgnoreMicroversion: own.BlockStorage.IgnoreVolumeMicroversion})
-	p.volumes = read(ctx, o.Timeout, volumes.Limits)
-	switch err := p.volumes.err; {
+	p.readCinder(ctx, storage.New(client.Session(), storage.Options{IgnoreMicroversion: own.BlockStorage.IgnoreVolumeMicroversion}))
+	switch err := p.volumes.Err; {
 	case cloud.Forbidden(err):
 		return notChecked(err, "openstack limits show --absolute")
 	case errors.Is(err, cloud.ErrUnsupported):
 		return unread(err)
 	}
 	r := p.volumesCheck()
-	r.Detail = "project " + p.identity.value.Project + "; " + r.Detail
+	r.Detail = "project " + p.identity.Value.Project + "; " + r.Detail
 	return r
 }

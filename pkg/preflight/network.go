@@ -26,10 +26,10 @@ func (p *project) needsFloatingIPs() bool {
 }
 
 func (p *project) extensions() Result {
-	has := p.features.value
+	has := p.features.Value
 	switch {
-	case p.features.err != nil:
-		return unread(p.features.err)
+	case p.features.Err != nil:
+		return unread(p.features.Err)
 	case !p.wantsRoutes():
 		return result(Skipped, routesOff)
 	case p.needsRouter() && !has.Routes:
@@ -49,11 +49,11 @@ func (r *router) label() string { return cmp.Or(r.Name, r.ID) }
 func (p *project) routerCheck() Result {
 	r := p.router()
 	switch {
-	case p.routers.err != nil:
-		return unread(p.routers.err)
+	case p.routers.Err != nil:
+		return unread(p.routers.Err)
 	case p.chosenSubnet() != "" && len(p.candidateSubnets()) == 0:
 		return result(Fails, "the project sees no subnet "+p.chosenSubnet(), "openstack subnet list")
-	case len(p.routers.value) > 1:
+	case len(p.routers.Value) > 1:
 		return p.severalRouters()
 	case r == nil:
 		return p.noRouter()
@@ -61,7 +61,7 @@ func (p *project) routerCheck() Result {
 		return result(Fails, r.label()+" is disabled", text.Commandf("openstack router set --enable %s", r.ID))
 	case r.Failed:
 		return result(Fails, r.label()+" is in ERROR", "# give its ID to the cloud's operators", text.Commandf("openstack router show %s", r.ID))
-	case r.ProjectID != "" && r.ProjectID != p.identity.value.Project:
+	case r.ProjectID != "" && r.ProjectID != p.identity.Value.Project:
 		return p.routerOfOthers(r)
 	case len(p.nodeSubnets()) == 0:
 		return result(Fails, r.label()+" has no interface on the nodes' subnet", text.Commandf("openstack router add subnet %s %s", r.ID, p.subnetWord()))
@@ -76,7 +76,7 @@ func (p *project) routerCheck() Result {
 // routerOfOthers judges a router that the credentials see although another project owns it.
 func (p *project) routerOfOthers(r *router) Result {
 	detail := r.label() + " belongs to another project, " + r.ProjectID
-	own := text.Commandf("openstack router list --project %s", p.identity.value.Project)
+	own := text.Commandf("openstack router list --project %s", p.identity.Value.Project)
 	switch {
 	case len(p.nodeSubnets()) == 0:
 		return result(Fails, detail+", and has no interface on the nodes' subnet", "# correct router-id in [Route], or remove the line", own)
@@ -96,8 +96,8 @@ func (p *project) subnetWord() string {
 
 func (p *project) severalRouters() Result {
 	var names []string
-	for i := range p.routers.value {
-		names = append(names, p.routers.value[i].label()+" ("+p.routers.value[i].ID+")")
+	for i := range p.routers.Value {
+		names = append(names, p.routers.Value[i].label()+" ("+p.routers.Value[i].ID+")")
 	}
 	list := strings.Join(names, ", ")
 	switch {
@@ -122,7 +122,7 @@ func (p *project) noRouter() Result {
 		return result(Skipped, "none is needed")
 	}
 	create := text.Command("openstack router create kubernetes")
-	if external := p.externals.value; len(external) > 0 {
+	if external := p.externals.Value; len(external) > 0 {
 		create = text.Commandf("openstack router create --external-gateway %s kubernetes", cmp.Or(p.Config.LoadBalancer.FloatingNetworkID, external[0].ID))
 	}
 	state := Fails
@@ -140,7 +140,7 @@ func (p *project) noRouter() Result {
 // freeRange returns a private range that overlaps neither the pods nor a subnet that the project sees.
 func (p *project) freeRange() string {
 	for _, cidr := range []string{"192.168.10.0/24", "172.20.0.0/24", "10.10.0.0/24"} {
-		if !p.overlap(cidr).IsValid() && !slices.ContainsFunc(p.subnets.value, func(s tree.Subnet) bool {
+		if !p.overlap(cidr).IsValid() && !slices.ContainsFunc(p.subnets.Value, func(s tree.Subnet) bool {
 			other, _ := netip.ParsePrefix(s.CIDR) // an invalid one overlaps nothing
 			return other.Overlaps(netip.MustParsePrefix(cidr))
 		}) {
@@ -171,7 +171,7 @@ func (p *project) podRoutes() Result {
 		}
 	}
 	limit, known := defaultRouteLimit, "Neutron's default limit"
-	if quota, has := p.networkQuotas.value["router_route"]; has {
+	if quota, has := p.networkQuotas.Value["router_route"]; has {
 		limit, known = quota.Limit, "the quota"
 	}
 	const raise = "# docs/how-to/raise-the-route-limit.md"
@@ -206,12 +206,12 @@ func (p *project) overlap(cidr string) netip.Prefix {
 
 func (p *project) externalNetwork() Result {
 	const internal = "# or have only internal load balancers: internal-lb=true in [LoadBalancer]"
-	all, r, named := p.externals.value, p.router(), p.Config.LoadBalancer.FloatingNetworkID
+	all, r, named := p.externals.Value, p.router(), p.Config.LoadBalancer.FloatingNetworkID
 	switch {
 	case !p.needsFloatingIPs():
 		return result(Skipped, "load balancers are internal")
-	case p.externals.err != nil:
-		return unread(p.externals.err)
+	case p.externals.Err != nil:
+		return unread(p.externals.Err)
 	case named != "" && p.external(named) == nil:
 		return result(Fails, "floating-network-id "+named+" is no external network", "# correct it in [LoadBalancer], or remove the line", listExternal)
 	case len(all) == 0:

@@ -31,16 +31,16 @@ func (p *project) publicNetworks() Result {
 
 // networksNamed looks up the names of a key of [Networking]. ifNone is the state when no name fits.
 func (p *project) networksNamed(key text.Command, names []string, ifNone State, addressType string) Result {
-	if p.networks.err != nil {
-		return notChecked(p.networks.err, listNetworks)
+	if p.networks.Err != nil {
+		return notChecked(p.networks.Err, listNetworks)
 	}
-	visible := lists.Map(p.networks.value, func(n tree.Network) string { return n.Name })
+	visible := lists.Map(p.networks.Value, func(n tree.Network) string { return n.Name })
 	missing := lists.Filter(names, func(name string) bool { return !slices.Contains(visible, name) })
 	onHiddenNetwork := func(port neutron.Port) bool { return port.OfServer() && p.network(port.NetworkID) == nil }
 	switch {
 	case len(missing) == 0:
 		return result(OK, strings.Join(names, ", "))
-	case slices.ContainsFunc(p.ports.value, onHiddenNetwork):
+	case slices.ContainsFunc(p.ports.Value, onHiddenNetwork):
 		return result(Skipped, "not checked: servers are on a network whose name these credentials do not see", "openstack server list -c Name -c Networks")
 	}
 	detail := "the project sees no network " + strings.Join(missing, ", ") + butHas(visible)
@@ -53,7 +53,7 @@ func (p *project) networksNamed(key text.Command, names []string, ifNone State, 
 
 // network returns a visible network, or nil.
 func (p *project) network(id string) *tree.Network {
-	return lists.First(p.networks.value, func(n tree.Network) bool { return n.ID == id })
+	return lists.First(p.networks.Value, func(n tree.Network) bool { return n.ID == id })
 }
 
 // subnetWithID returns a visible subnet, or nil.
@@ -63,12 +63,12 @@ func (p *project) subnetWithID(id string) *tree.Subnet {
 
 // externalWith returns the external network that has a subnet, or nil. A cloud may hide the subnet itself.
 func (p *project) externalWith(subnetID string) *tree.Network {
-	return lists.First(p.externals.value, func(n tree.Network) bool { return slices.Contains(n.SubnetIDs, subnetID) })
+	return lists.First(p.externals.Value, func(n tree.Network) bool { return slices.Contains(n.SubnetIDs, subnetID) })
 }
 
 // usesSubnet reports whether the project has a port on a subnet. Some clouds let a project use subnets that it does not see.
 func (p *project) usesSubnet(id string) bool {
-	return slices.ContainsFunc(p.ports.value, func(port neutron.Port) bool {
+	return slices.ContainsFunc(p.ports.Value, func(port neutron.Port) bool {
 		return slices.ContainsFunc(port.FixedIPs, func(ip neutron.FixedIP) bool { return ip.SubnetID == id })
 	})
 }
@@ -78,11 +78,11 @@ func describeSubnet(s tree.Subnet) string { return cmp.Or(s.Name, s.ID) + " (" +
 func (p *project) vipNetwork(s *section) Result {
 	id := s.own.NetworkID
 	switch found := p.network(id); {
-	case p.networks.err != nil:
-		return notChecked(p.networks.err, text.Commandf("openstack network show %s", id))
+	case p.networks.Err != nil:
+		return notChecked(p.networks.Err, text.Commandf("openstack network show %s", id))
 	case found != nil:
 		return result(OK, cmp.Or(found.Name, id))
-	case slices.ContainsFunc(p.ports.value, func(port neutron.Port) bool { return port.NetworkID == id }):
+	case slices.ContainsFunc(p.ports.Value, func(port neutron.Port) bool { return port.NetworkID == id }):
 		return result(OK, "the project has ports on "+id)
 	case p.subnetWithID(id) != nil:
 		return result(Fails, id+" is a subnet, and no network", s.correct("network-id"), listNetworks)
@@ -102,8 +102,8 @@ func (p *project) vipSubnet(s *section) Result {
 
 func (p *project) subnet(s *section, key text.Command, id string) Result {
 	switch found, external := p.subnetWithID(id), p.externalWith(id); {
-	case p.subnets.err != nil:
-		return notChecked(p.subnets.err, text.Commandf("openstack subnet show %s", id))
+	case p.subnets.Err != nil:
+		return notChecked(p.subnets.Err, text.Commandf("openstack subnet show %s", id))
 	case found != nil:
 		return result(OK, describeSubnet(*found))
 	case external != nil:
@@ -118,7 +118,7 @@ func (p *project) subnet(s *section, key text.Command, id string) Result {
 
 // external returns an external network, or nil.
 func (p *project) external(id string) *tree.Network {
-	return lists.First(p.externals.value, func(n tree.Network) bool { return n.ID == id })
+	return lists.First(p.externals.Value, func(n tree.Network) bool { return n.ID == id })
 }
 
 // externalName names a network that may be external.
@@ -158,8 +158,8 @@ func (p *project) floatingNetworkOfClass(s *section) Result {
 	switch gateway := p.gatewayOf(s); {
 	case !p.needsFloatingIPs():
 		return result(Skipped, internalOnly)
-	case p.externals.err != nil:
-		return notChecked(p.externals.err, listExternal)
+	case p.externals.Err != nil:
+		return notChecked(p.externals.Err, listExternal)
 	case p.external(id) == nil:
 		return result(Fails, id+" is no external network", s.correct("floating-network-id"), listExternal)
 	case gateway != "" && gateway != id:
@@ -212,7 +212,7 @@ func (p *project) floatingSubnet(s *section, choice subnetChoice) Result {
 	if choiceOf(&s.own) != choice {
 		fix = "# the class takes " + choice.key() + " from [LoadBalancer]: give the class its own"
 	}
-	switch err := cmp.Or(p.externals.err, p.subnets.err); {
+	switch err := cmp.Or(p.externals.Err, p.subnets.Err); {
 	case !p.needsFloatingIPs():
 		return result(Skipped, internalOnly)
 	case err != nil:

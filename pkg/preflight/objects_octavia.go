@@ -8,6 +8,7 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/internal/text"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
@@ -40,18 +41,18 @@ func (p *project) zone(s *section) Result {
 	return p.offer(s, zoneKind, s.own.AvailabilityZone, p.zones)
 }
 
-func (p *project) offer(s *section, kind offerKind, wanted string, offered answer[[]openstack.Offer]) Result {
-	capabilities := tree.Capabilities{Version: p.version.value, Provider: s.provider()}
-	found := lists.First(offered.value, func(o openstack.Offer) bool { return kind.identity(o) == wanted })
+func (p *project) offer(s *section, kind offerKind, wanted string, offered snapshot.Result[[]openstack.Offer]) Result {
+	capabilities := tree.Capabilities{Version: p.version.Value, Provider: s.provider()}
+	found := lists.First(offered.Value, func(o openstack.Offer) bool { return kind.identity(o) == wanted })
 	switch {
-	case p.balancers.err != nil:
+	case p.balancers.Err != nil:
 		return result(Skipped, "not checked: Octavia cannot be read")
-	case p.version.err == nil && !capabilities.Has(kind.feature):
-		return result(Warning, "it is ignored: with API "+p.version.value.String()+", the provider "+s.provider()+" takes no "+kind.noun, "# remove "+kind.key)
-	case offered.err != nil:
-		return notChecked(offered.err, kind.list)
+	case p.version.Err == nil && !capabilities.Has(kind.feature):
+		return result(Warning, "it is ignored: with API "+p.version.Value.String()+", the provider "+s.provider()+" takes no "+kind.noun, "# remove "+kind.key)
+	case offered.Err != nil:
+		return notChecked(offered.Err, kind.list)
 	case found == nil:
-		enabled := lists.Filter(offered.value, func(o openstack.Offer) bool { return o.Enabled })
+		enabled := lists.Filter(offered.Value, func(o openstack.Offer) bool { return o.Enabled })
 		names := lists.Map(enabled, func(o openstack.Offer) string { return o.Name })
 		return result(Fails, "Octavia has no "+kind.noun+" "+wanted+butHas(names), s.correct(kind.key), kind.list)
 	case !found.Enabled:
@@ -80,12 +81,12 @@ func (p *project) defaultCertificate() Result {
 		list, show = "openstack secret container list", text.Commandf("openstack secret container get %s", lb.DefaultTLSContainerRef)
 	}
 	fix := new(section).correct("default-tls-container-ref")
-	switch err := p.certificate.err; {
+	switch err := p.certificate.Err; {
 	case lb.ContainerStore != "barbican":
 		return result(Skipped, "not checked: container-store is "+lb.ContainerStore)
 	case id == "":
 		return result(Fails, "it does not end in containers/ID or secrets/ID", fix, list)
-	case p.balancers.err != nil:
+	case p.balancers.Err != nil:
 		return result(Skipped, "not checked: Octavia cannot be read")
 	case errors.Is(err, cloud.ErrUnsupported):
 		return result(Fails, "the catalog has no Barbican"+p.inRegion(), "# if Octavia has another store, write container-store=external into [LoadBalancer]")
@@ -94,5 +95,5 @@ func (p *project) defaultCertificate() Result {
 	case err != nil:
 		return notChecked(err, show)
 	}
-	return result(OK, cmp.Or(p.certificate.value, id))
+	return result(OK, cmp.Or(p.certificate.Value, id))
 }

@@ -9,8 +9,8 @@ import (
 
 // onLinkRoutes checks what routes on the nodes need of the cloud. They need no router.
 func (p *project) onLinkRoutes() Result {
-	if p.subnets.err != nil {
-		return unread(p.subnets.err)
+	if p.subnets.Err != nil {
+		return unread(p.subnets.Err)
 	}
 	subnets := p.nodeSubnets()
 	for _, subnet := range subnets {

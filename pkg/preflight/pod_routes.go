@@ -6,14 +6,13 @@ import (
 
 	"underlay/internal/neutron"
 	"underlay/internal/step"
-	"underlay/pkg/routes"
 )
 
 // externalRanges returns the visible subnets of the router's external network, then its own addresses there, as CIDRs.
 func (p *project) externalRanges(r *router) []string {
 	var ranges []string
-	for i := range p.subnets.value {
-		if subnet := &p.subnets.value[i]; subnet.NetworkID == r.GatewayNetworkID {
+	for i := range p.subnets.Value {
+		if subnet := &p.subnets.Value[i]; subnet.NetworkID == r.GatewayNetworkID {
 			ranges = append(ranges, subnet.CIDR)
 		}
 	}
@@ -31,11 +30,10 @@ func (p *project) workingRoutes(r *router) (inside, outside int) {
 	for _, route := range r.Routes {
 		to, err := netip.ParsePrefix(route.Destination)
 		carries := func(port neutron.Port) bool {
-			allows := !port.PortSecurity || routes.CoveredBy(port.AddressPairs, to)
-			return port.OfServer() && allows && slices.Contains(port.Addresses(), route.NextHop)
+			return port.OfServer() && port.Carries(to) && slices.Contains(port.Addresses(), route.NextHop)
 		}
 		switch {
-		case err != nil || to.Bits() == 0 || !slices.ContainsFunc(p.ports.value, carries):
+		case err != nil || to.Bits() == 0 || !slices.ContainsFunc(p.ports.Value, carries):
 		case p.overlap(route.Destination).IsValid():
 			inside++
 		default:

@@ -75,12 +75,12 @@ func Check(ctx context.Context, client *openstack.Client, volumes *storage.Clien
 }
 
 func checkProject(ctx context.Context, client *openstack.Client, volumes *storage.Client, o Options) []Result {
-	p := &project{Options: o}
-	if p.identity = read(ctx, o.Timeout, client.Session().Identity); p.identity.err != nil || p.identity.value.Project == "" {
+	p := logIn(ctx, client, o)
+	if p.identity.Err != nil || p.identity.Value.Project == "" {
 		return []Result{p.login().named("login")}
 	}
 	p.read(ctx, client, volumes)
-	if errors.Is(p.nova, cloud.ErrUnsupported) && errors.Is(p.features.err, cloud.ErrUnsupported) {
+	if errors.Is(p.nova, cloud.ErrUnsupported) && errors.Is(p.features.Err, cloud.ErrUnsupported) {
 		// Every cloud has Nova and Neutron. The region or the interface is wrong, for the other services too.
 		return []Result{p.login().named("login"), p.roles().named("roles"), p.servers().named("servers")}
 	}
@@ -93,7 +93,7 @@ func checkProject(ctx context.Context, client *openstack.Client, volumes *storag
 	}{
 		{"login", true, p.login},
 		{"roles", true, p.roles},
-		{"access rules", p.identity.value.Allows != nil, p.accessRules},
+		{"access rules", p.identity.Value.Allows != nil, p.accessRules},
 		{"servers", true, p.servers},
 		{"extensions", true, p.extensions},
 		{"router", p.hasNeutron(), p.routerCheck},

@@ -69,6 +69,9 @@ var changes = map[string]func(p *project){
 	"pod rules ok group default admits": func(p *project) {
 		p.AddPort(simulator.PortSpec{NetworkID: p.Nodes.ID, DeviceID: "dhcp1-" + p.Nodes.ID, DeviceOwner: "network:dhcp"})
 	},
+	"load balancers unknown GET": func(p *project) {
+		p.AddFault(simulator.Fault{Match: "GET /v2/lbaas/*", Status: http.StatusNotFound})
+	},
 	"load balancers unknown no answer": func(p *project) {
 		p.AddFault(simulator.Fault{Match: "GET /v2/lbaas/*", Kind: simulator.Hang})
 	},

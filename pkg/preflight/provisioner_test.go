@@ -13,7 +13,7 @@ import (
 func TestGroups_OfClusterAPI(t *testing.T) {
 	p := &project{}
 	p.Config = &config.Config{}
-	p.groups.value = []tree.SecurityGroup{{ID: "workers", Name: "k8s-cluster-default-blue-secgroup-worker"}}
+	p.groups.Value = []tree.SecurityGroup{{ID: "workers", Name: "k8s-cluster-default-blue-secgroup-worker"}}
 	got := fmt.Sprint(p.judgeGroups([]traffic{
 		{remote: netip.MustParsePrefix("10.244.0.0/16")}, {protocol: "tcp", remote: netip.MustParsePrefix("10.0.0.0/24")},
 	}, "").Fix)

@@ -3,16 +3,14 @@ package preflight
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"sync"
-	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/session"
@@ -21,51 +19,36 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// answer is what a read has returned.
-type answer[T any] struct {
-	value T
-	err   error
-}
-
-func read[T any](ctx context.Context, timeout time.Duration, call func(context.Context) (T, error)) answer[T] {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	value, err := call(ctx)
-	if err != nil && ctx.Err() != nil {
-		err = ctx.Err()
-	}
-	return answer[T]{value, err}
-}
-
 // project is what the cloud has.
 type project struct {
 	Options
-	identity answer[session.Identity]
+	snapshot *snapshot.Snapshot
+	identity snapshot.Result[session.Identity]
 
-	features      answer[routes.Features]
-	subnets       answer[[]tree.Subnet]
-	networks      answer[[]tree.Network]
-	externals     answer[[]tree.Network]
-	ports         answer[[]neutron.Port]
-	groups        answer[[]tree.SecurityGroup]
-	networkQuotas answer[map[string]openstack.Quota]
+	features      snapshot.Result[routes.Features]
+	subnets       snapshot.Result[[]tree.Subnet]
+	networks      snapshot.Result[[]tree.Network]
+	externals     snapshot.Result[[]tree.Network]
+	ports         snapshot.Result[[]neutron.Port]
+	groups        snapshot.Result[[]tree.SecurityGroup]
+	networkQuotas snapshot.Result[map[string]openstack.Quota]
 	// visibleSubnets include those that only an administrator sees.
 	visibleSubnets []tree.Subnet
 	// routers may be that of the nodes: the one of cloud.conf, else those on the candidate subnets.
-	routers answer[[]router]
+	routers snapshot.Result[[]router]
 	// foreignRouter is the evidence that the router belongs to another project, or "".
 	foreignRouter string
 
 	nova           error
-	balancers      answer[[]tree.Balancer]
-	version        answer[tree.Version]
-	providers      answer[[]string]
-	balancerLimits answer[map[string]int]
-	certificates   answer[[]tree.Certificate]
-	volumes        answer[block.Limits]
+	balancers      snapshot.Result[[]tree.Balancer]
+	version        snapshot.Result[tree.Version]
+	providers      snapshot.Result[[]string]
+	balancerLimits snapshot.Result[map[string]int]
+	certificates   snapshot.Result[[]tree.Certificate]
+	volumes        snapshot.Result[block.Limits]
 	// These are read only if cloud.conf names one. certificate is the name of default-tls-container-ref.
-	flavors, zones answer[[]openstack.Offer]
-	certificate    answer[string]
+	flavors, zones snapshot.Result[[]openstack.Offer]
+	certificate    snapshot.Result[string]
 }
 
 type router struct {
@@ -73,45 +56,57 @@ type router struct {
 	interfaces []routes.Interface
 }
 
-func (p *project) hasNeutron() bool { return p.features.err == nil }
+func (p *project) hasNeutron() bool { return p.features.Err == nil }
 
-func (p *project) hasOctavia() bool { return p.Config.LoadBalancer.Enabled && p.balancers.err == nil }
+func (p *project) hasOctavia() bool { return p.Config.LoadBalancer.Enabled && p.balancers.Err == nil }
+
+// logIn returns a project of which only the identity is read.
+func logIn(ctx context.Context, client *openstack.Client, o Options) *project {
+	p := &project{Options: o, snapshot: snapshot.New(snapshot.Options{Cloud: client, Timeout: o.Timeout})}
+	p.identity = snapshot.Once(ctx, p.snapshot, "identity", client.Session().Identity)
+	return p
+}
 
 // read asks all services at once. After a service has failed its first call, it gets no other.
 func (p *project) read(ctx context.Context, client *openstack.Client, volumes *storage.Client) {
-	var services sync.WaitGroup
-	services.Go(func() { p.readNeutron(ctx, client) })
-	services.Go(func() {
-		p.nova = read(ctx, p.Timeout, func(ctx context.Context) (struct{}, error) { return struct{}{}, client.Readable(ctx) }).err
-	})
-	services.Go(func() { p.volumes = read(ctx, p.Timeout, volumes.Limits) })
-	if p.Config.LoadBalancer.Enabled {
-		services.Go(func() { p.readOctavia(ctx, client) })
-	}
-	services.Wait()
+	snapshot.Together(
+		func() { p.readNeutron(ctx, client) },
+		func() { p.readNova(ctx, client) },
+		func() { p.readCinder(ctx, volumes) },
+		func() { p.readOctavia(ctx, client) })
+}
+
+func (p *project) readNova(ctx context.Context, client *openstack.Client) {
+	p.nova = snapshot.Once(ctx, p.snapshot, "a server", func(ctx context.Context) (struct{}, error) { return struct{}{}, client.Readable(ctx) }).Err
+}
+
+func (p *project) readCinder(ctx context.Context, volumes *storage.Client) {
+	p.volumes = snapshot.Once(ctx, p.snapshot, "limits of Cinder", volumes.Limits)
 }
 
 func (p *project) readOctavia(ctx context.Context, client *openstack.Client) {
-	p.balancers = read(ctx, p.Timeout, func(ctx context.Context) ([]tree.Balancer, error) {
-		return client.LoadBalancers(ctx, cloudapi.BalancerQuery{})
-	})
-	if p.balancers.err != nil {
+	if !p.Config.LoadBalancer.Enabled {
 		return
 	}
-	p.version = read(ctx, p.Timeout, client.APIVersion)
-	p.providers = read(ctx, p.Timeout, client.Providers)
-	p.balancerLimits = read(ctx, p.Timeout, client.BalancerLimits)
-	p.certificates = read(ctx, p.Timeout, func(ctx context.Context) ([]tree.Certificate, error) {
+	s := p.snapshot
+	p.balancers = s.Balancers(ctx, "")
+	if p.balancers.Err != nil {
+		return
+	}
+	p.version = s.Version(ctx)
+	p.providers = snapshot.Once(ctx, s, "providers", client.Providers)
+	p.balancerLimits = snapshot.Once(ctx, s, "limits of Octavia", client.BalancerLimits)
+	p.certificates = snapshot.Once(ctx, s, "a certificate", func(ctx context.Context) ([]tree.Certificate, error) {
 		return client.StoredCertificates(ctx, "underlay-config-check") // no certificate has this name: the answer is short
 	})
 	if p.names(func(keys *config.LoadBalancerClass) string { return keys.FlavorID }) {
-		p.flavors = read(ctx, p.Timeout, client.BalancerFlavors)
+		p.flavors = snapshot.Once(ctx, s, "flavors of Octavia", client.BalancerFlavors)
 	}
 	if p.names(func(keys *config.LoadBalancerClass) string { return keys.AvailabilityZone }) {
-		p.zones = read(ctx, p.Timeout, client.BalancerZones)
+		p.zones = snapshot.Once(ctx, s, "zones of Octavia", client.BalancerZones)
 	}
 	if collection, id := barbicanObject(&p.Config.LoadBalancer); id != "" {
-		p.certificate = read(ctx, p.Timeout, func(ctx context.Context) (string, error) { return client.KeyManagerName(ctx, collection, id) })
+		p.certificate = snapshot.Once(ctx, s, "default certificate", func(ctx context.Context) (string, error) { return client.KeyManagerName(ctx, collection, id) })
 	}
 }
 
@@ -121,77 +116,81 @@ func (p *project) names(key func(*config.LoadBalancerClass) string) bool {
 }
 
 func (p *project) readNeutron(ctx context.Context, client *openstack.Client) {
-	if p.features = read(ctx, p.Timeout, client.Features); p.features.err != nil {
-		p.networks.err = p.features.err
-		p.externals.err = p.features.err
-		p.subnets.err = p.features.err
+	s := p.snapshot
+	p.features = s.Features(ctx)
+	if p.features.Err != nil {
+		p.networks.Err = p.features.Err
+		p.externals.Err = p.features.Err
+		p.subnets.Err = p.features.Err
 		return
 	}
-	p.networks = read(ctx, p.Timeout, client.Networks)
-	p.externals = read(ctx, p.Timeout, client.ExternalNetworks)
-	p.ports = read(ctx, p.Timeout, func(ctx context.Context) ([]neutron.Port, error) { return client.Ports(ctx, 0) })
-	p.subnets = read(ctx, p.Timeout, func(ctx context.Context) ([]tree.Subnet, error) { return p.readSubnets(ctx, client) })
-	p.groups = read(ctx, p.Timeout, func(ctx context.Context) ([]tree.SecurityGroup, error) { return client.SecurityGroups(ctx, "") })
-	p.networkQuotas = read(ctx, p.Timeout, client.NetworkQuotas)
-	if p.routers.err = cmp.Or(p.subnets.err, p.externals.err); p.routers.err == nil {
-		p.routers = read(ctx, p.Timeout, func(ctx context.Context) ([]router, error) { return p.readRouters(ctx, client) })
+	p.networks = snapshot.Once(ctx, s, "networks", client.Networks)
+	p.externals = s.ExternalNetworks(ctx)
+	p.ports = s.Ports(ctx)
+	p.subnets.Value, p.subnets.Err = p.readSubnets(ctx, client)
+	p.groups = s.Groups(ctx)
+	p.networkQuotas = s.NetworkQuotas(ctx)
+	p.routers.Err = cmp.Or(p.subnets.Err, p.externals.Err)
+	if p.routers.Err == nil {
+		p.routers.Value, p.routers.Err = p.readRouters(ctx, client)
 	}
 }
 
 // readSubnets leaves out what only an administrator sees, unless the project has a port there or an option has its ID.
 // The ports must have been read.
 func (p *project) readSubnets(ctx context.Context, client *openstack.Client) ([]tree.Subnet, error) {
-	all, err := client.Subnets(ctx)
-	if err != nil {
-		return nil, err
+	all := p.snapshot.Subnets(ctx)
+	if all.Err != nil {
+		return nil, all.Err
 	}
-	p.visibleSubnets = slices.Clone(all)
-	usable, err := client.UsableNetworks(ctx)
-	if cloud.Forbidden(err) { // the list of external networks reports a refusal
-		return all, nil
-	} else if err != nil {
-		return nil, err
+	p.visibleSubnets = all.Value
+	usable := snapshot.Once(ctx, p.snapshot, "usable networks", client.UsableNetworks)
+	if cloud.Forbidden(usable.Err) { // the list of external networks reports a refusal
+		return all.Value, nil
+	}
+	if usable.Err != nil {
+		return nil, usable.Err
 	}
 	related := map[string]bool{}
-	for _, id := range usable {
+	for _, id := range usable.Value {
 		related[id] = true
 	}
-	for i := range p.ports.value {
-		related[p.ports.value[i].NetworkID] = true
+	for i := range p.ports.Value {
+		related[p.ports.Value[i].NetworkID] = true
 	}
-	return slices.DeleteFunc(all, func(s tree.Subnet) bool {
-		return !related[s.NetworkID] && s.ID != p.chosenSubnet() && s.ID != p.Config.LoadBalancer.SubnetID
+	chosen := p.chosenSubnet()
+	return lists.Filter(all.Value, func(s tree.Subnet) bool {
+		return related[s.NetworkID] || s.ID == chosen || s.ID == p.Config.LoadBalancer.SubnetID
 	}), nil
 }
 
 func (p *project) readRouters(ctx context.Context, client *openstack.Client) (all []router, err error) {
-	var subnets []string
-	for _, subnet := range p.candidateSubnets() {
-		subnets = append(subnets, subnet.ID)
-	}
+	subnets := lists.Map(p.candidateSubnets(), func(s tree.Subnet) string { return s.ID })
 	named := p.Config.Route.RouterID
-	ids := []string{named}
-	if named == "" {
-		if ids, err = client.RoutersOn(ctx, subnets); err != nil {
-			return nil, fmt.Errorf("find routers: %w", err)
-		}
+	ids := snapshot.Result[[]string]{Value: []string{named}}
+	if named == "" { // one call for all: a project may see many subnets without a router
+		ids = snapshot.Once(ctx, p.snapshot, "routers on the candidate subnets", func(ctx context.Context) ([]string, error) { return client.RoutersOn(ctx, subnets) })
 	}
-	for _, id := range ids {
-		var r router
-		if r.RouterState, err = client.RouterState(ctx, id); errors.Is(err, cloud.ErrNotFound) {
+	if ids.Err != nil {
+		return nil, fmt.Errorf("find routers: %w", ids.Err)
+	}
+	for _, id := range ids.Value {
+		state := p.snapshot.Router(ctx, id)
+		if state.Err != nil {
+			return nil, fmt.Errorf("router %s: %w", id, state.Err)
+		}
+		if state.Value == nil {
 			named = id
 			continue
 		}
-		if err == nil {
-			r.interfaces, err = client.Interfaces(ctx, id)
+		interfaces := snapshot.Once(ctx, p.snapshot, "interfaces of router "+id, func(ctx context.Context) ([]routes.Interface, error) { return client.Interfaces(ctx, id) })
+		if interfaces.Err != nil {
+			return nil, fmt.Errorf("read router %s: %w", id, interfaces.Err)
 		}
-		if err != nil {
-			return nil, fmt.Errorf("read router %s: %w", id, err)
-		}
-		all = append(all, r)
+		all = append(all, router{RouterState: *state.Value, interfaces: interfaces.Value})
 	}
 	if len(all) == 0 {
-		p.foreignRouter = routes.DescribeForeignRouter(ctx, client, named, subnets)
+		p.foreignRouter = p.snapshot.ForeignRouter(ctx, named, subnets)
 	}
 	return p.narrowToUsed(all), nil
 }
@@ -206,20 +205,20 @@ func (p *project) chosenSubnet() string {
 
 // candidateSubnets are those that the nodes may be on.
 func (p *project) candidateSubnets() []tree.Subnet {
-	return slices.DeleteFunc(slices.Clone(p.subnets.value), func(s tree.Subnet) bool {
+	return slices.DeleteFunc(slices.Clone(p.subnets.Value), func(s tree.Subnet) bool {
 		if chosen := p.chosenSubnet(); chosen != "" {
 			return s.ID != chosen && s.Name != chosen
 		}
-		return slices.ContainsFunc(p.externals.value, func(n tree.Network) bool { return n.ID == s.NetworkID })
+		return slices.ContainsFunc(p.externals.Value, func(n tree.Network) bool { return n.ID == s.NetworkID })
 	})
 }
 
 // router returns that of the nodes, or nil if there is none or there are several.
 func (p *project) router() *router {
-	if len(p.routers.value) != 1 {
+	if len(p.routers.Value) != 1 {
 		return nil
 	}
-	return &p.routers.value[0]
+	return &p.routers.Value[0]
 }
 
 // nodeSubnets are the candidate subnets on the router. Without a router it is the only candidate, or none.

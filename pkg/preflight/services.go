@@ -28,7 +28,7 @@ func (p *project) inRegion() string {
 }
 
 func (p *project) loadBalancers() Result {
-	switch err := p.balancers.err; {
+	switch err := p.balancers.Err; {
 	case !p.Config.LoadBalancer.Enabled:
 		return result(Skipped, "cloud.conf turns them off")
 	case errors.Is(err, cloud.ErrUnsupported):
@@ -37,17 +37,17 @@ func (p *project) loadBalancers() Result {
 		return result(Fails, "Octavia refuses these credentials: up to OpenStack 2024.2 it requires the role "+balancerRole, p.grant(balancerRole)...)
 	case err != nil:
 		return unread(err)
-	case p.version.err != nil:
+	case p.version.Err != nil:
 		return result(OK, "Octavia lists them")
 	}
-	return result(OK, "Octavia, API "+p.version.value.String())
+	return result(OK, "Octavia, API "+p.version.Value.String())
 }
 
 func (p *project) providersCheck() Result {
-	if p.providers.err != nil {
-		return unreadExtra(p.providers.err, "openstack loadbalancer provider list")
+	if p.providers.Err != nil {
+		return unreadExtra(p.providers.Err, "openstack loadbalancer provider list")
 	}
-	offered, provider := p.providers.value, p.Config.LoadBalancer.LBProvider
+	offered, provider := p.providers.Value, p.Config.LoadBalancer.LBProvider
 	list := strings.Join(offered, ", ")
 	missing := func(name, section string) Result {
 		fix := text.Command("# ask the cloud's operators for a provider")
@@ -68,7 +68,7 @@ func (p *project) providersCheck() Result {
 }
 
 func (p *project) certificatesCheck() Result {
-	switch err := p.certificates.err; {
+	switch err := p.certificates.Err; {
 	case p.Config.LoadBalancer.LBProvider == tree.OVN:
 		return result(Skipped, "the provider ovn does not terminate TLS")
 	case errors.Is(err, cloud.ErrUnsupported):
@@ -80,7 +80,7 @@ func (p *project) certificatesCheck() Result {
 			"# that needs the role creator up to OpenStack 2024.2, and the rules of manifests/examples/access-rules-tls.json")
 	case err != nil:
 		return unread(err)
-	case p.identity.value.Delegated && p.version.err == nil && openstack.MayNeedPasswordForTLS(p.version.value):
+	case p.identity.Value.Delegated && p.version.Err == nil && openstack.MayNeedPasswordForTLS(p.version.Value):
 		return result(OK, "Barbican lists them; but "+openstack.OldTLSAdvice) // no warning: the cloud may have the fix
 	}
 	return result(OK, "Barbican lists them")
@@ -110,7 +110,7 @@ func (p *project) judgeQuotas(state State, set text.Command, all ...quota) Resul
 	}
 	switch {
 	case len(full) > 0:
-		return result(state, "used up: "+strings.Join(full, ", "), "# delete what is unused, or have an administrator run:", set+flags+text.Commandf(" %s", p.identity.value.Project))
+		return result(state, "used up: "+strings.Join(full, ", "), "# delete what is unused, or have an administrator run:", set+flags+text.Commandf(" %s", p.identity.Value.Project))
 	case len(left) == 0:
 		return result(OK, "no limits")
 	}
@@ -118,12 +118,12 @@ func (p *project) judgeQuotas(state State, set text.Command, all ...quota) Resul
 }
 
 func (p *project) networkQuotasCheck() Result {
-	if p.networkQuotas.err != nil {
-		return unreadExtra(p.networkQuotas.err, "openstack quota show --usage --network")
+	if p.networkQuotas.Err != nil {
+		return unreadExtra(p.networkQuotas.Err, "openstack quota show --usage --network")
 	}
 	var all []quota
 	add := func(needed bool, resource, what string, flag text.Command) {
-		if q, has := p.networkQuotas.value[resource]; has && needed {
+		if q, has := p.networkQuotas.Value[resource]; has && needed {
 			all = append(all, quota{what, q, flag})
 		}
 	}
@@ -136,16 +136,16 @@ func (p *project) networkQuotasCheck() Result {
 
 // balancerQuotas knows what is used only of load balancers. Of their parts it finds the limits that allow none.
 func (p *project) balancerQuotas() Result {
-	if p.balancerLimits.err != nil {
-		return unreadExtra(p.balancerLimits.err, text.Commandf("openstack loadbalancer quota show %s", p.identity.value.Project))
+	if p.balancerLimits.Err != nil {
+		return unreadExtra(p.balancerLimits.Err, text.Commandf("openstack loadbalancer quota show %s", p.identity.Value.Project))
 	}
 	var all []quota
-	if limit, has := p.balancerLimits.value["load_balancer"]; has {
-		existing := slices.DeleteFunc(slices.Clone(p.balancers.value), func(b tree.Balancer) bool { return b.Provisioning == tree.Deleted })
+	if limit, has := p.balancerLimits.Value["load_balancer"]; has {
+		existing := slices.DeleteFunc(slices.Clone(p.balancers.Value), func(b tree.Balancer) bool { return b.Provisioning == tree.Deleted })
 		all = append(all, quota{"load balancers", openstack.Quota{Limit: limit, Used: len(existing)}, "--loadbalancer"})
 	}
 	for _, part := range []string{"listener", "pool", "member", "health_monitor"} {
-		if limit, has := p.balancerLimits.value[part]; has && limit == 0 && (part != "health_monitor" || p.Config.LoadBalancer.CreateMonitor) {
+		if limit, has := p.balancerLimits.Value[part]; has && limit == 0 && (part != "health_monitor" || p.Config.LoadBalancer.CreateMonitor) {
 			all = append(all, quota{what: strings.ReplaceAll(part, "_", " ") + "s", flag: text.Command("--" + strings.ReplaceAll(part, "_", ""))})
 		}
 	}
@@ -154,7 +154,7 @@ func (p *project) balancerQuotas() Result {
 
 // volumesCheck never fails: cloud.conf does not say whether the cluster will have the CSI driver.
 func (p *project) volumesCheck() Result {
-	switch err := p.volumes.err; {
+	switch err := p.volumes.Err; {
 	case errors.Is(err, cloud.ErrUnsupported):
 		return result(Skipped, "the catalog has no Cinder"+p.inRegion())
 	case cloud.Forbidden(err):
@@ -163,7 +163,7 @@ func (p *project) volumesCheck() Result {
 	case err != nil:
 		return unread(err)
 	}
-	l := p.volumes.value
+	l := p.volumes.Value
 	return p.judgeQuotas(Warning, "openstack quota set",
 		quota{"volumes", openstack.Quota{Limit: int(l.MaxVolumes), Used: int(l.UsedVolumes)}, "--volumes"},
 		quota{"GiB", openstack.Quota{Limit: int(l.MaxGigabytes), Used: int(l.UsedGigabytes)}, "--gigabytes"})

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	v1 "k8s.io/api/core/v1"
+	networking "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 )
@@ -34,17 +35,13 @@ func (r *run) readAllowance(ctx context.Context) allowance {
 }
 
 // noteNetworkPolicies names the policies that select the probes. No probe can tell their drops from a fault.
-func (r *run) noteNetworkPolicies(ctx context.Context) {
-	list, err := r.Kubernetes.NetworkingV1().NetworkPolicies(r.home.namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return
-	}
+func (r *run) noteNetworkPolicies(policies []networking.NetworkPolicy) {
 	var names []string
-	for i := range list.Items {
-		selector, err := metav1.LabelSelectorAsSelector(&list.Items[i].Spec.PodSelector)
+	for i := range policies {
+		selector, err := metav1.LabelSelectorAsSelector(&policies[i].Spec.PodSelector)
 		selects := func(as role) bool { return selector.Matches(labels.Set(r.podMeta(as, "").Labels)) }
 		if err == nil && (selects(roleServer) || selects(roleSender)) {
-			names = append(names, list.Items[i].Name)
+			names = append(names, policies[i].Name)
 		}
 	}
 	if len(names) > 0 {

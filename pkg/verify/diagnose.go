@@ -7,6 +7,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/text"
+	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
 )
 
@@ -14,7 +15,7 @@ import (
 type diagnosis struct {
 	*observation
 	*facts
-	found findings
+	found report.Findings
 	// blamed are the nodes that have a cause for lost packets. What else fails there follows from it.
 	blamed map[*node]bool
 }
@@ -30,17 +31,16 @@ func diagnose(o *observation, f *facts) []Finding {
 	d.wayOut()
 	d.loadBalancer()
 	d.movedVolume()
-	return d.found
+	return lists.Map(d.found.All(), viewOf)
 }
 
 // add records a cause for a check. n may be nil.
 func (d *diagnosis) add(check string, n *node, evidence string, f Finding) {
-	f.Check = check
-	name := ""
+	found := report.Finding{Check: check, State: string(Failed), Reason: string(f.Reason), Evidence: []string{evidence}, Cause: f.Cause, Fix: f.Fix}
 	if n != nil {
-		name = n.Name
+		found.Affects = []string{n.Name}
 	}
-	d.found.add(name, evidence, f)
+	d.found.Add(check+": "+f.Cause, found)
 }
 
 // fromHop returns the cause that explain has found at a hop.

@@ -34,6 +34,8 @@ func (d *diagnosis) egressCause(p *path, someConnect bool) Finding {
 	target, _ := netip.ParseAddrPort(d.egress) // invalid for a name
 	ipv6 := target.Addr().Is6() || !inFamily(n.server, false).IsValid()
 	r := d.router(n, ipv6)
+	mayBeTheRouter := r != nil && !someConnect
+	translates := r.is(legacy, highlyAvailable) || r.is(distributed) && len(p.Trace.Hops) > 2
 	switch {
 	case p.TCP == probe.NoSuchName:
 		return Finding{Reason: NameNotResolved, Cause: "Pods cannot resolve the name: it does not exist, or the cluster's DNS does not work.",
@@ -42,13 +44,13 @@ func (d *diagnosis) egressCause(p *path, someConnect bool) Finding {
 		return Finding{Reason: TargetSilent, Cause: "The connection is refused: nothing listens at that port, or a firewall rejects it."}
 	case d.repliedFromOutside(p.Trace, r):
 		return Finding{Reason: TargetSilent, Cause: "Packets get past the router, and replies come back from there. The address does not answer, or a firewall further out drops them."}
-	case r != nil && r.gateway == "" && !someConnect:
+	case mayBeTheRouter && r.GatewayNetworkID == "":
 		return Finding{Reason: NoGateway, Cause: "The nodes' router has no external gateway.",
 			Fix: []text.Command{"openstack network list --external", text.Commandf("# connect the router %s to one of them with: openstack router set --external-gateway", r.ID)}}
-	case r != nil && !r.snat && !someConnect && !ipv6:
+	case mayBeTheRouter && r.NoSNAT && !ipv6:
 		return Finding{Reason: NoSNAT, Cause: "SNAT is turned off on the nodes' router, so replies find no way back.",
-			Fix: []text.Command{"# by default only the operators of the cloud may do this:", text.Commandf("openstack router set --external-gateway %s --enable-snat %s", r.gateway, r.ID)}}
-	case !ipv6 && (r.is(legacy, highlyAvailable) || r.is(distributed) && len(p.Trace.Hops) > 2):
+			Fix: []text.Command{"# by default only the operators of the cloud may do this:", text.Commandf("openstack router set --external-gateway %s --enable-snat %s", r.GatewayNetworkID, r.ID)}}
+	case translates && !ipv6:
 		return Finding{Reason: TargetSilent, Fix: []text.Command{"openstack security group rule list --egress --long"},
 			Cause: "The router translates the addresses of these packets. So the address does not answer, or egress rules or a firewall drop them."}
 	}

@@ -2,7 +2,6 @@ package verify
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
@@ -11,7 +10,6 @@ import (
 	"underlay/internal/neutron"
 	"underlay/internal/text"
 	"underlay/pkg/explain"
-	"underlay/pkg/routes"
 )
 
 func (d *diagnosis) podToPod() {
@@ -145,10 +143,7 @@ func (d *diagnosis) routed(n *node, ipv6 bool) bool {
 		return false
 	}
 	if r := d.router(n, ipv6); r != nil {
-		return slices.ContainsFunc(r.Routes, func(route routes.Route) bool {
-			to, err := netip.ParsePrefix(route.Destination)
-			return err == nil && to == cidr
-		})
+		return len(r.table.To(cidr)) > 0
 	}
 	return slices.ContainsFunc(n.Status.Conditions, func(c v1.NodeCondition) bool {
 		return c.Type == v1.NodeNetworkUnavailable && c.Reason == "RouteCreated"
@@ -158,7 +153,7 @@ func (d *diagnosis) routed(n *node, ipv6 bool) bool {
 // paired reports whether the sender's port lets its pods' own addresses out, which a tunnel would not need.
 func (d *diagnosis) paired(p *path) bool {
 	port, _ := d.port(p.from, p.ipv6())
-	return port != nil && routes.CoveredBy(port.AddressPairs, netip.PrefixFrom(p.source(), p.source().BitLen()))
+	return port != nil && neutron.PairsCover(port.AddressPairs, only(p.source()))
 }
 
 func (d *diagnosis) lostOnTheWayIn(c culprit, routed bool) Finding {

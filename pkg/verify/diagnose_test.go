@@ -15,7 +15,6 @@ import (
 	_ "underlay/internal/testing/seeded"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/tree"
-	"underlay/pkg/routes"
 	"underlay/pkg/verify/probe"
 )
 
@@ -126,7 +125,7 @@ func (w *network) observe(nodes int) *observation {
 
 // rightFacts are those of a cloud whose API shows no fault.
 func rightFacts(nodes int) *facts {
-	r := &router{Router: routes.Router{ID: "router"}, gateway: "public", snat: true}
+	r := &router{RouterState: neutron.RouterState{ID: "router", GatewayNetworkID: "public"}}
 	f := &facts{
 		subnets:      []netip.Prefix{netip.MustParsePrefix("192.168.0.0/16")},
 		clusterCIDRs: []netip.Prefix{clusterCIDR}, ports: map[netip.Addr]*neutron.Port{}, routers: map[string][]*router{"subnet": {r}},
@@ -134,12 +133,13 @@ func rightFacts(nodes int) *facts {
 	}
 	setRules(f, tree.RuleMatch{RemotePrefix: clusterCIDR.String()})
 	for i := range nodes {
-		r.Routes = append(r.Routes, routes.Route{Destination: podCIDR(i), NextHop: nodeAddress(i).String()})
+		r.Routes = append(r.Routes, neutron.Route{Destination: podCIDR(i), NextHop: nodeAddress(i).String()})
 		f.ports[nodeAddress(i)] = &neutron.Port{
 			ID: "port-" + nodeName(i), NetworkID: "network", PortSecurity: true, SecurityGroupIDs: []string{"nodes"},
 			FixedIPs: []neutron.FixedIP{{SubnetID: "subnet", Address: nodeAddress(i).String()}}, AddressPairs: []neutron.AddressPair{{IPAddress: podCIDR(i)}},
 		}
 	}
+	r.table = neutron.NewRouteTable(r.Routes)
 	return f
 }
 
@@ -192,7 +192,7 @@ func TestDiagnose(t *testing.T) {
 		"no route works on a legacy router":            {network{noRoute: all}, func(f *facts) { kind(legacy)(f); remoteGroup(f) }, "pod to pod: RouteNotApplied n0 n1 n2", ""},
 		"stopped agent, distributed":                   {network{noRoute: []int{1}}, kind(distributed), "pod to pod: RouteNotApplied n1", "agent list --agent-type l3"},
 		"a route that OVN lacks":                       {network{noRoute: []int{1}}, kind(ovn), "pod to pod: RouteNotApplied n1", "lr-route-list neutron-router"},
-		"SNAT off, distributed":                        {network{egress: everyNode(probe.Path{TCP: probe.Timeout, Trace: via(snatHost)})}, func(f *facts) { kind(distributed)(f); theRouter(f).snat = false }, "egress: NoSNAT n0 n1 n2", "turned off"},
+		"SNAT off, distributed":                        {network{egress: everyNode(probe.Path{TCP: probe.Timeout, Trace: via(snatHost)})}, func(f *facts) { kind(distributed)(f); theRouter(f).NoSNAT = true }, "egress: NoSNAT n0 n1 n2", "turned off"},
 		"a silent address, distributed":                {network{egress: everyNode(probe.Path{TCP: probe.Timeout, Trace: via(snatHost)})}, kind(distributed), "egress: TargetSilent n0 n1 n2", ""},
 		"a distributed router refuses pods":            {network{egress: everyNode(probe.Path{TCP: probe.Unreachable})}, kind(distributed), "egress: NoSNAT n0 n1 n2", "The router refuses"},
 		"a legacy router has SNAT":                     {network{egress: vanishes}, kind(legacy), "egress: TargetSilent n0 n1 n2", ""},
@@ -219,7 +219,7 @@ func TestDiagnose(t *testing.T) {
 		"packets get to the node":                      {network{noRoute: []int{1}, trace: via(nodeAddress(1))}, ha, "pod to pod: DroppedOnNode n1", "as far as the node"},
 		"a node does not forward":                      {network{cut: [][2]int{{1, 1}, {0, 1}, {1, 2}}}, nil, "pod to pod: DroppedOnNode n1", "ip_forward"},
 		"two hypervisors":                              {network{cut: [][2]int{{0, 1}}}, nil, "pod to pod: DroppedOnTheWay n0 n1", "between them"},
-		"a tunnel":                                     {network{noRoute: []int{1}}, func(f *facts) { theRouter(f).Routes = nil }, "pod to pod: DroppedOnTheWay n1", "network plugin"},
+		"a tunnel":                                     {network{noRoute: []int{1}}, func(f *facts) { theRouter(f).table = neutron.NewRouteTable(nil) }, "pod to pod: DroppedOnTheWay n1", "network plugin"},
 		"masquerading":                                 {network{masquerading: []int{2}}, nil, "source address: Masqueraded n2", "seen as 192.168.1.2"},
 		"MTU above the network's":                      {network{carries: map[int]int{0: 1442, 1: 1442, 2: 1442}}, func(f *facts) { f.mtus["network"] = 1442 }, "full MTU: MTUTooLarge n0 n1 n2", "which is 1442"},
 		"MTU of one interface":                         {network{carries: map[int]int{1: 1400}}, nil, "full MTU: MTUTooLarge n1", `"mtu": 1400`},
@@ -228,8 +228,8 @@ func TestDiagnose(t *testing.T) {
 		"no SNAT on OVN":                               {network{egress: vanishes}, nil, "egress: NoSNAT n0 n1 n2", "ip saddr 10.0.0.0/8 ip daddr != '{ 10.0.0.0/8, 192.168.0.0/16 }'"},
 		"no SNAT, distributed":                         {network{egress: vanishes}, kind(distributed), "egress: NoSNAT n0 n1 n2", "because a distributed router"},
 		"one node does not masquerade":                 {network{egress: map[int]probe.Path{2: vanishes[2]}}, noCloud, "egress: NoSNAT n2", "other nodes get out"},
-		"SNAT off":                                     {network{egress: vanishes}, func(f *facts) { theRouter(f).snat = false }, "egress: NoSNAT n0 n1 n2", "--external-gateway public --enable-snat"},
-		"no gateway":                                   {network{egress: vanishes}, func(f *facts) { theRouter(f).gateway = "" }, "egress: NoGateway n0 n1 n2", ""},
+		"SNAT off":                                     {network{egress: vanishes}, func(f *facts) { theRouter(f).NoSNAT = true }, "egress: NoSNAT n0 n1 n2", "--external-gateway public --enable-snat"},
+		"no gateway":                                   {network{egress: vanishes}, func(f *facts) { theRouter(f).GatewayNetworkID = "" }, "egress: NoGateway n0 n1 n2", ""},
 		"an HA router has SNAT":                        {network{egress: vanishes}, ha, "egress: TargetSilent n0 n1 n2", ""},
 		"a silent address":                             {network{egress: everyNode(probe.Path{TCP: probe.Timeout, Trace: via(netip.MustParseAddr("203.0.113.1"))})}, nil, "egress: TargetSilent n0 n1 n2", "from 203.0.113.1"},
 		"a closed port":                                {network{egress: everyNode(probe.Path{TCP: probe.Refused})}, nil, "egress: TargetSilent n0 n1 n2", "refused"},

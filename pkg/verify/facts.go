@@ -1,16 +1,11 @@
 package verify
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"net/netip"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
-	"underlay/internal/cloud"
 	"underlay/internal/neutron"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/tree"
@@ -44,11 +39,12 @@ type facts struct {
 	// options are those of the run, which a fix may change. allowance is read only after a refusal.
 	options   Options
 	allowance allowance
-	// ports are the servers' ports by their addresses, routers those on each subnet, and mtus those of the networks.
-	ports   map[netip.Addr]*neutron.Port
-	routers map[string][]*router
-	mtus    map[string]int
-	groups  map[string]tree.SecurityGroup
+	// ports are the servers' ports by their addresses, routers those on each subnet, and mtus and backends those of the networks.
+	ports    map[netip.Addr]*neutron.Port
+	routers  map[string][]*router
+	mtus     map[string]int
+	backends map[string]neutron.Backend
+	groups   map[string]tree.SecurityGroup
 	// subnets are the ranges of the nodes' subnets.
 	subnets []netip.Prefix
 	// chains are those of the suspected nodes, by name.
@@ -58,11 +54,9 @@ type facts struct {
 
 // router is a router on a subnet of the nodes.
 type router struct {
-	routes.Router
-	kind routerKind
-	// gateway is its external network, or "".
-	gateway string
-	snat    bool
+	neutron.RouterState
+	table *neutron.RouteTable
+	kind  routerKind
 }
 
 // routerKind is what forwards a router's packets. Only administrators are shown that; a member tells it from ports.
@@ -106,141 +100,16 @@ func (f *facts) router(n *node, ipv6 bool) *router {
 	return nil
 }
 
-const (
-	// factsTimeout is how long the cloud may take for all of them.
-	factsTimeout = 20 * time.Second
-	// maxExplained bounds the nodes whose chains are read. So many failures have few causes.
-	maxExplained = 32
-)
-
-func (r *run) readFacts(ctx context.Context) *facts {
-	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
-	defer cancel()
-	f := &facts{routesOff: r.RoutesOff, onLink: r.OnLink, clusterCIDRs: r.ClusterCIDRs, options: r.Options}
-	var all sync.WaitGroup
-	if r.seen.hasRefusal() {
-		all.Go(func() { f.allowance = r.readAllowance(ctx) })
+// backend returns what filters the packets of a port of a node.
+func (f *facts) backend(n *node, ipv6 bool) neutron.Backend {
+	switch router := f.router(n, ipv6); {
+	case router.is(ovn):
+		return neutron.OVN
+	case router.is(legacy, highlyAvailable, distributed):
+		return neutron.Agents
 	}
-	if r.seen.lostPackets() {
-		all.Go(func() { r.noteNetworkPolicies(ctx) })
+	if port, _ := f.port(n, ipv6); port != nil {
+		return f.backends[port.NetworkID]
 	}
-	if r.Explainer != nil {
-		all.Go(func() { r.readChains(ctx, f) })
-	}
-	if r.Cloud != nil {
-		if err := f.readCloud(ctx, r.Cloud, r.seen.nodes); err != nil && !errors.Is(ctx.Err(), context.Canceled) {
-			r.note("The causes may be incomplete, because the cloud could not be read: %s", cloud.Text(err))
-		}
-	}
-	all.Wait()
-	return f
-}
-
-// readChains leaves out a chain that cannot be read. The reason is that of readCloud.
-func (r *run) readChains(ctx context.Context, f *facts) {
-	var all sync.WaitGroup
-	if r.seen.balancer.failure != "" {
-		all.Go(func() { f.service, _ = r.Explainer.Service(ctx, r.home.namespace, r.home.service()) })
-	}
-	if r.seen.volume.failure != "" {
-		all.Go(func() { f.claim, _ = r.Explainer.Claim(ctx, r.home.namespace, r.home.claim()) })
-	}
-	var mu sync.Mutex
-	f.chains = map[string]*explain.Chain{}
-	explainNodes := func(nodes []*node) {
-		each(nodes[:min(len(nodes), maxExplained-len(f.chains))], func(n *node) {
-			chain, _ := r.Explainer.Node(ctx, n.Name)
-			mu.Lock()
-			defer mu.Unlock()
-			f.chains[n.Name] = chain
-		})
-	}
-	suspects, bystanders := r.seen.suspects()
-	explainNodes(suspects)
-	explainNodes(bystanders)
-	all.Wait()
-}
-
-// readCloud reads as much as it can.
-func (f *facts) readCloud(ctx context.Context, from Cloud, nodes []*node) error {
-	f.ports, f.routers, f.mtus, f.groups = map[netip.Addr]*neutron.Port{}, map[string][]*router{}, map[string]int{}, map[string]tree.SecurityGroup{}
-	ports, err := from.Ports(ctx, time.Minute)
-	if err != nil {
-		return err
-	}
-	f.indexPorts(ports, nodes)
-	groups, err := from.SecurityGroups(ctx, "")
-	subnets, errSubnets := from.Subnets(ctx)
-	problems := []error{err, errSubnets}
-	for _, group := range groups {
-		f.groups[group.ID] = group
-	}
-	for _, n := range nodes {
-		for _, ipv6 := range []bool{false, true} {
-			port, subnetID := f.port(n, ipv6)
-			if _, known := f.routers[subnetID]; port == nil || known {
-				continue
-			}
-			var errMTU, errRouters error
-			f.mtus[port.NetworkID], errMTU = from.NetworkMTU(ctx, port.NetworkID)
-			f.routers[subnetID], errRouters = readRouters(ctx, from, subnetID, plainKinds[neutron.BackendOf(ports, port.NetworkID)])
-			problems = append(problems, errMTU, errRouters)
-		}
-	}
-	for _, subnet := range subnets {
-		_, ofNodes := f.routers[subnet.ID]
-		if cidr, err := netip.ParsePrefix(subnet.CIDR); err == nil && ofNodes {
-			f.subnets = appendNew(f.subnets, cidr)
-		}
-	}
-	return cmp.Or(problems...)
-}
-
-// indexPorts keeps the ports of the nodes' servers. Another network of the project may have the same addresses.
-func (f *facts) indexPorts(ports []neutron.Port, nodes []*node) {
-	byAddress := map[netip.Addr][]*neutron.Port{}
-	for i := range ports {
-		for _, ip := range ports[i].Addresses() {
-			if address, err := netip.ParseAddr(ip); err == nil && ports[i].OfServer() {
-				byAddress[address] = append(byAddress[address], &ports[i])
-			}
-		}
-	}
-	for _, n := range nodes {
-		for _, address := range n.internalIPs() {
-			own := preferred(byAddress[address], func(p *neutron.Port) bool { return strings.HasSuffix(n.Spec.ProviderID, "/"+p.DeviceID) })
-			if len(own) == 1 {
-				f.ports[address] = own[0]
-			}
-		}
-	}
-}
-
-func readRouters(ctx context.Context, from Cloud, subnetID string, plain routerKind) ([]*router, error) {
-	ids, err := from.RoutersOn(ctx, []string{subnetID})
-	if err != nil {
-		return nil, err
-	}
-	var all []*router
-	for _, id := range ids {
-		one := &router{kind: plain}
-		var errRouter, errSNAT error
-		one.Router, errRouter = from.Router(ctx, id)
-		if errors.Is(errRouter, cloud.ErrNotFound) {
-			continue // it is another project's
-		}
-		one.gateway, one.snat, errSNAT = from.RouterSNAT(ctx, id)
-		owners, errOwners := from.RouterInterfaceOwners(ctx, id)
-		if err := cmp.Or(errRouter, errSNAT, errOwners); err != nil {
-			return all, err
-		}
-		switch {
-		case slices.Contains(owners, neutron.DistributedInterface):
-			one.kind = distributed
-		case slices.Contains(owners, neutron.HAInterface):
-			one.kind = highlyAvailable
-		}
-		all = append(all, one)
-	}
-	return all, nil
+	return neutron.UnknownBackend
 }

@@ -121,9 +121,9 @@ func (f *facts) dropAt(l leg) *drop {
 	peer, _ := f.port(l.peer, remote.Is6())
 	asMember := l.flow
 	asMember.RemoteGroups = cmp.Or(peer, port).SecurityGroupIDs
-	router := f.router(l.at, remote.Is6())
+	backend := f.backend(l.at, remote.Is6())
 	// The firewalls of Neutron's agents count the address pairs of a group's ports as members.
-	if slices.Contains(l.peer.internalIPs(), remote) || router.is(legacy, highlyAvailable, distributed) {
+	if slices.Contains(l.peer.internalIPs(), remote) || backend == neutron.Agents {
 		l.flow = asMember
 	}
 	verdict := groups.OneWay(l.flow)
@@ -134,7 +134,7 @@ func (f *facts) dropAt(l leg) *drop {
 
 	byGroup := lists.Find(groups.Matching(asMember), func(r *neutron.Rule) bool { return r.RemoteGroupID != "" })
 	if byGroup != nil && groups.OneWay(asMember) == neutron.Admitted {
-		return &drop{certain: router.is(ovn), Finding: Finding{Reason: RemoteGroupRule, Fix: f.admitFix(l.flow, byGroup.GroupID),
+		return &drop{certain: backend == neutron.OVN, Finding: Finding{Reason: RemoteGroupRule, Fix: f.admitFix(l.flow, byGroup.GroupID),
 			Cause: "Only a security group rule with a remote group applies. With OVN such a rule admits the nodes' own addresses, and not those of their pods."}}
 	}
 	return &drop{certain: verdict != neutron.Unseen, Finding: Finding{Reason: NoRuleForPods, Cause: l.missingRule(verdict), Fix: f.admitFix(l.flow, f.groupForRule(port))}}

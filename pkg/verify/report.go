@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"underlay/internal/text"
+	"underlay/internal/tool/report"
 )
 
 // The names of the checks, in the order of the report.
@@ -96,37 +97,10 @@ type Report struct {
 	Notes []string `json:"notes"`
 }
 
-// findings collects causes, each once.
-type findings []Finding
-
-// maxEvidence bounds the evidence of a cause that many nodes share.
-const maxEvidence = 3
-
-// add records that a node has a cause. node may be "".
-func (all *findings) add(node, evidence string, f Finding) {
-	f.Cause = text.Message(f.Cause)
-	at := slices.IndexFunc(*all, func(known Finding) bool { return known.Check == f.Check && known.Cause == f.Cause })
-	if at < 0 {
-		at = len(*all)
-		*all = append(*all, Finding{Check: f.Check, Reason: f.Reason, Cause: f.Cause, Nodes: []string{}, Evidence: []string{}, Fix: []text.Command{}})
-	}
-	known := &(*all)[at]
-	if node != "" {
-		known.Nodes = appendNew(known.Nodes, node)
-		slices.Sort(known.Nodes)
-	}
-	if len(known.Evidence) < maxEvidence {
-		known.Evidence = appendNew(known.Evidence, text.Message(evidence))
-	}
-	// A line that only this node needs stands where it does in its own fix.
-	next := len(known.Fix)
-	for _, line := range slices.Backward(f.Fix) {
-		if at := slices.Index(known.Fix, line); at >= 0 {
-			next = at
-		} else {
-			known.Fix = slices.Insert(known.Fix, next, line)
-		}
-	}
+// viewOf returns a finding as the report has it.
+func viewOf(f report.Finding) Finding {
+	slices.Sort(f.Affects)
+	return Finding{Check: f.Check, Reason: Reason(f.Reason), Nodes: f.Affects, Evidence: f.Evidence, Cause: f.Cause, Fix: f.Fix}
 }
 
 func appendNew[T comparable](all []T, more ...T) []T {

@@ -302,20 +302,37 @@ func TestRun_ReadsTheCloud(t *testing.T) {
 			cloud.AddFault(simulator.Fault{Match: "*", Status: 503})
 		}, "pod to pod: RouteNotApplied n2", "the cloud could not be read"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c, o := newCluster(t, 3), options()
-				o.Egress, o.ClusterCIDRs = "198.51.100.2:80", []netip.Prefix{clusterCIDR}
-				cloud, v := c.onCloud()
-				test.change(c, cloud)
-				report := c.run(t.Context(), v, o)
-				c.want(report, Failed, test.want)
-				if got := fmt.Sprint(report.Findings, report.Notes); !strings.Contains(got, test.says) {
-					t.Errorf("got %s, want %q in it", got, test.says)
-				}
+		for _, narrow := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", narrow ", narrow), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c, o := newCluster(t, 3), options()
+					o.Egress, o.ClusterCIDRs = "198.51.100.2:80", []netip.Prefix{clusterCIDR}
+					cloud, v := c.onCloud()
+					if narrow {
+						v.Cloud = struct{ Cloud }{v.Cloud}
+					}
+					test.change(c, cloud)
+					report := c.run(t.Context(), v, o)
+					c.want(report, Failed, test.want)
+					if got := fmt.Sprint(report.Findings, report.Notes); !strings.Contains(got, test.says) {
+						t.Errorf("got %s, want %q in it", got, test.says)
+					}
+				})
 			})
-		})
+		}
 	}
+}
+
+func TestRun_SharesReadsWithExplain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5)
+		c.noRule = []int{0, 1, 2, 3, 4}
+		cloud, v := c.onCloud()
+		c.run(t.Context(), v, options())
+		if lists := cloud.Count("GET /v2.0/security-groups"); lists != 1 {
+			t.Errorf("the security groups were listed %d times", lists)
+		}
+	})
 }
 
 func TestRun_NoCallToTheCloudWithoutFailure(t *testing.T) {

@@ -71,3 +71,15 @@ func TestShowResults_FixesFold(t *testing.T) {
 		t.Errorf("got\n%s", &out)
 	}
 }
+
+func TestShowResults_EachCauseOnce(t *testing.T) {
+	refused := func(check string, list text.Command) preflight.Result {
+		return preflight.Result{Check: check, State: preflight.Skipped, Detail: "not checked", Fix: []text.Command{"# by hand:", list}}
+	}
+	var out bytes.Buffer
+	showResults(&out, &report.Page{}, []preflight.Result{refused("flavor-id", "list flavors"), refused("availability-zone", "list zones")})
+	if got := out.String(); strings.Count(got, "not checked") != 1 || !strings.Contains(got, "skipped flavor-id, availability-zone\n") ||
+		!strings.Contains(got, "    # by hand:\n    list flavors\n    list zones\n") {
+		t.Errorf("got\n%s", got)
+	}
+}

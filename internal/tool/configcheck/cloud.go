@@ -67,8 +67,8 @@ func showResults(out io.Writer, p *report.Page, all []preflight.Result) {
 		p.Width = report.NarrowWidth
 	}
 	report.Line(out, "")
-	for _, r := range all {
-		showResult(out, p, r)
+	for _, f := range findingsOf(all) {
+		showFinding(out, p, f)
 	}
 	count := func(state preflight.State) int { return preflight.Count(all, state) }
 	report.Line(out, "")
@@ -76,17 +76,31 @@ func showResults(out io.Writer, p *report.Page, all []preflight.Result) {
 		count(preflight.OK), step.Count(count(preflight.Warning), "warning"), count(preflight.Fails), count(preflight.Unknown), count(preflight.Skipped))
 }
 
-// showResult begins the detail on the next line if the name of the check is wider than its column.
-func showResult(out io.Writer, p *report.Page, r preflight.Result) {
-	state := p.Paint(fmt.Sprintf("%-*s", stateWidth, r.State), resultInk[r.State])
-	margin := strings.Repeat(" ", stateWidth+checkWidth)
-	detail := p.Wrap(margin, r.Detail)
-	if report.Length(r.Check) < checkWidth {
-		report.Line(out, "%s%-*s%s", state, checkWidth, r.Check, report.Styled(detail[len(margin):]))
-	} else {
-		report.Line(out, "%s%s\n%s", state, r.Check, report.Styled(detail))
+// findingsOf returns one finding for all checks that need a fix for the same cause, and one for each other check.
+func findingsOf(results []preflight.Result) []report.Finding {
+	var all report.Findings
+	for _, r := range results {
+		key := r.Check
+		if len(r.Fix) > 0 {
+			key = string(r.State) + ": " + r.Detail
+		}
+		all.Add(key, report.Finding{Check: r.Check, State: string(r.State), Cause: r.Detail, Fix: r.Fix, Affects: []string{r.Check}})
 	}
-	for _, line := range r.Fix {
+	return all.All()
+}
+
+// showFinding begins the cause on a line of its own if the names of the checks are wider than their column.
+func showFinding(out io.Writer, p *report.Page, f report.Finding) {
+	state := p.Paint(fmt.Sprintf("%-*s", stateWidth, f.State), resultInk[preflight.State(f.State)])
+	margin := strings.Repeat(" ", stateWidth+checkWidth)
+	checks, cause := strings.Join(f.Affects, ", "), p.Wrap(margin, f.Cause)
+	if report.Length(checks) < checkWidth {
+		report.Line(out, "%s%-*s%s", state, checkWidth, checks, report.Styled(cause[len(margin):]))
+	} else {
+		report.Line(out, "%s%s", state, report.Styled(p.Wrap(margin[:stateWidth], checks)[stateWidth:]))
+		report.Line(out, "%s", report.Styled(cause))
+	}
+	for _, line := range f.Fix {
 		p.Command(out, indent, line)
 	}
 }
