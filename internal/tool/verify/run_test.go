@@ -34,7 +34,6 @@ func withoutCloud(t *testing.T, stderr *bytes.Buffer) (*Command, *fake.Clientset
 	t.Setenv("OS_CLOUD", "")
 	t.Setenv("OS_AUTH_URL", "")
 	kube := kubetest.NewAPI(kubetest.NewNode("node-1", "10.244.0.0/24"))
-	probetest.Run(t, kube, probetest.Lossless)
 	dial := func(string) (kubernetes.Interface, error) { return kube, nil }
 	return &Command{Flags: defaults(), Target: connect.Options{Context: "prod", Dial: dial, Stderr: stderr}}, kube
 }
@@ -42,7 +41,8 @@ func withoutCloud(t *testing.T, stderr *bytes.Buffer) (*Command, *fake.Clientset
 func TestRun_WithoutCloud(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out, stderr bytes.Buffer
-		c, _ := withoutCloud(t, &stderr)
+		c, kube := withoutCloud(t, &stderr)
+		probetest.Run(t, kube, probetest.Lossless)
 		err := c.Run(t.Context(), &out)
 		if err != nil || !strings.Contains(out.String(), "All checks passed") || !strings.Contains(stderr.String(), "Without the cloud") {
 			t.Errorf("got %v\n%s%s", err, &stderr, &out)
