@@ -151,18 +151,22 @@ clean: ## Remove what was built here, but not the Kubernetes cache
 PARTS := test-on-amphorae test-l3agent test-verify test-handover test-onlink test-on-ml2 test-on-ovn \
 	| test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed \
 	test test-unit test-race test-guests test-node-config \
-	| explore
+	| explore \
+	test-servers
+
+# ALONE are the parts that start after all others have ended, because their virtual machines need both cores.
+ALONE := test-servers
 
 # FULL=yes needs no micromamba, and uses the cloud of openstack.env where the shell names one.
-NO_MICROMAMBA = $(shell command -v micromamba >/dev/null || echo test-kubernetes)
-ON_TESTBEDS   = $(filter test-on-% test-l3agent test-verify test-handover test-onlink,$(PARTS))
+NO_MICROMAMBA = $(shell command -v micromamba >/dev/null || echo test-kubernetes test-servers)
+ON_TESTBEDS   = $(filter test-on-% test-l3agent test-verify test-handover test-onlink test-servers,$(PARTS))
 ON_CLOUD      = test-openstack test-contract test-nodes $(if $(UNDERLAY_OPENSTACK_NAMESPACES),test-ovn) test-dataplane
 WITH_CLOUD    = $(filter-out $(ON_TESTBEDS),$(PARTS:test-on-ovn=$(ON_CLOUD)))
 
 test-full: ## Install what the tests below need, and run them (PARTS=)
 	hack/packages buildah:buildah busybox:busybox chromium:chromium curl:curl dropbear:dropbear-bin nc.openbsd:netcat-openbsd \
-		qemu-system-x86_64:qemu-system-x86 systemd-analyze:systemd wget:wget
-	CI=true TIME=$(or $(TIME),30m) hack/parts '$(PARTS)'
+		qemu-system-x86_64:qemu-system-x86 ssh:openssh-client systemd-analyze:systemd wget:wget
+	CI=true TIME=$(or $(TIME),30m) hack/parts '$(filter-out $(ALONE),$(PARTS))' $(filter $(ALONE),$(PARTS))
 
 ##@ Tests without a cloud
 
@@ -257,6 +261,9 @@ test-verify: ## underlay verify against real faults
 test-onlink: ## On-link routes on OVN and ML2/OVS
 	$(TESTBED) -with ovn,octavia run $(LAB) -p 1 -timeout 60m -run '^TestOnLink_' ./test/openstack/onlink ./test/nodes
 	$(TESTBED) -with l3agent run $(LAB) -run '^TestOnLink_TwoNodes$$' ./test/openstack/onlink
+
+test-servers: ## The Terraform example and the tutorial on virtual machines
+	$(TESTBED) -with ovn,octavia,cinder,libvirt run $(LAB) -timeout 120m ./test/servers $(SERVERS_FLAGS)
 
 test-handover: ## An address and a volume move between two clusters
 	UNDERLAY_HANDOVER=yes $(TESTBED) -with ovn,octavia,cinder -loop-devices run $(LAB) -run '^TestHandover_' ./test/openstack/ovn

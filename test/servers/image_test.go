@@ -67,7 +67,7 @@ func buildImage(t *testing.T, built programs) string {
 // at each start. A starved guest measures its clock wrongly, so it is told the frequency.
 func commandLine() string {
 	line := "root=LABEL=root rw console=ttyS0 quiet nokaslr norandmaps mitigations=off nowatchdog init_on_alloc=0 cryptomgr.notests " +
-		"no_timer_check modprobe.blacklist=psmouse,floppy,uhci_hcd systemd.ssh_auto=no systemd.default_timeout_start_sec=900"
+		"no_timer_check highres=off audit=0 psi=0 modprobe.blacklist=psmouse,floppy,uhci_hcd systemd.ssh_auto=no systemd.default_timeout_start_sec=900"
 	cpus, _ := os.ReadFile("/proc/cpuinfo")
 	if mhz := regexp.MustCompile(`cpu MHz\s*: (\d+)`).FindSubmatch(cpus); mhz != nil {
 		line += fmt.Sprintf(" tsc=reliable tsc_early_khz=%s000", mhz[1])

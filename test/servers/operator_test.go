@@ -36,6 +36,7 @@ func newOperator(t *testing.T, built programs, project string) *operator {
 	home := t.TempDir()
 	o := &operator{t: t, dir: filepath.Join(home, "examples/terraform"), outside: packets.NewHost(t, "outside", packets.Outside), began: time.Now()}
 	must(t, os.CopyFS(filepath.Join(home, "charts"), os.DirFS(top+"/charts")))
+	must(t, os.CopyFS(filepath.Join(home, "testdata"), os.DirFS("testdata")))
 	copyExample(t, o.dir)
 	bin := filepath.Join(home, "bin")
 	must(t, os.Mkdir(bin, 0o755))

@@ -1,7 +1,6 @@
 package servers_test
 
 import (
-	_ "embed"
 	"flag"
 	"fmt"
 	"net/http"
@@ -19,9 +18,6 @@ import (
 )
 
 var onLink = flag.Bool("on-link", false, "use on-link routes instead of routes on the router")
-
-//go:embed testdata/web.yaml
-var web string
 
 const tutorialPage = top + "/docs/tutorial/cluster-without-an-overlay.md"
 
@@ -86,7 +82,7 @@ func TestTutorial_OnServers(t *testing.T) {
 	l.verify()
 	l.wantIPVS()
 
-	l.sh("kubectl --kubeconfig kubeconfig apply -f - <<'YAML'\n" + web + "YAML")
+	l.sh("kubectl --kubeconfig kubeconfig create --validate=false -f ~/testdata/web.yaml")
 	content := l.fetchPage()
 	l.wantAdditions()
 	if out := l.sh(l.page.apply); !strings.Contains(out, "No changes.") {
@@ -128,14 +124,16 @@ on_link = %t
 	l.sh(l.page.userData)
 	l.sh(l.page.init)
 	l.sh("tofu fmt -check -diff *.tf")
+	l.sh("cat ~/testdata/kubeadm.yaml >>kubeadm.yaml")
 	l.sh(l.page.apply)
 	l.sh("kubectl --kubeconfig kubeconfig -n kube-system scale deployment coredns --replicas=0") // its image is a stand-in
 }
 
 // installCharts and verify give emulated machines more time than the page does.
 func (l *lab) installCharts() {
-	l.sh(l.page.controller + " --timeout 20m")
-	l.sh(l.page.driver + " --timeout 20m")
+	const slow = " --timeout 20m --disable-openapi-validation --values ~/testdata/"
+	l.sh(l.page.controller + slow + "controller-manager.yaml")
+	l.sh(l.page.driver + slow + "driver.yaml")
 }
 
 func (l *lab) verify() {

@@ -24,7 +24,7 @@ write /usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf <<'UNIT'
 EnvironmentFile=-/var/lib/kubelet/kubeadm-flags.env
 EnvironmentFile=-/etc/default/kubelet
 ExecStart=
-ExecStart=/usr/bin/kubelet --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf \
+ExecStart=/usr/bin/kubelet --housekeeping-interval=60s --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf \
   --kubeconfig=/etc/kubernetes/kubelet.conf --config=/var/lib/kubelet/config.yaml $KUBELET_KUBEADM_ARGS $KUBELET_EXTRA_ARGS
 UNIT
 echo KUBELET_EXTRA_ARGS= | write /etc/default/kubelet
@@ -42,6 +42,36 @@ version = 2
   SystemdCgroup = true
 TOML
 printf '%s\n' overlay nf_conntrack ip_vs ip_vs_rr | write /etc/modules-load.d/kubernetes.conf
+
+# Under emulation, each switch between processes empties QEMU's caches. These settings make switches rare,
+# without which the API server does not start in time.
+write /etc/systemd/system.conf.d/emulated.conf <<'UNIT'
+[Manager]
+TimerSlackNSec=10ms
+DefaultEnvironment=GOMAXPROCS=1 GOGC=400
+UNIT
+write /etc/tmpfiles.d/emulated.conf <<'FILES'
+w /sys/kernel/debug/sched/features - - - - NO_WAKEUP_PREEMPTION
+w /sys/kernel/debug/sched/base_slice_ns - - - - 20000000
+FILES
+
+# slim POD FLAG... writes a patch for a static pod of kubeadm. Its probes would make a TLS handshake every second.
+slim() {
+	local pod=$1 container=/spec/containers/0 flag
+	shift
+	{
+		echo "- {op: add, path: $container/env, value: [{name: GOMAXPROCS, value: '1'}, {name: GOGC, value: '400'}]}"
+		for flag in "$@"; do echo "- {op: add, path: $container/command/-, value: '$flag'}"; done
+	} | write "/etc/kubernetes-patches/$pod+json.yaml"
+	echo "spec: {containers: [{name: $pod, livenessProbe: null, readinessProbe: null, startupProbe: null}]}" |
+		write "/etc/kubernetes-patches/$pod+strategic.yaml"
+}
+slim etcd --heartbeat-interval=500 --election-timeout=2500 --log-level=error
+slim kube-apiserver --enable-priority-and-fairness=false --disable-admission-plugins=ValidatingAdmissionPolicy,MutatingAdmissionPolicy \
+	--etcd-count-metric-poll-period=0
+slim kube-controller-manager --leader-elect=false --node-monitor-grace-period=10m --node-monitor-period=20s \
+	--controllers=-validatingadmissionpolicy-status-controller,-resourcequota-controller,-horizontal-pod-autoscaler-controller
+slim kube-scheduler --leader-elect=false
 
 # The cloud has no metadata service and no DNS.
 write /etc/cloud/cloud.cfg.d/90-lab.cfg <<'YAML'
@@ -76,6 +106,6 @@ rmdir root/images
 
 cp root/boot/vmlinuz-* kernel
 cp root/boot/initrd.img-* initrd
-rm -r root/boot/* root/usr/lib/modules/*/kernel/{sound,drivers/{gpu,infiniband,media,net/{wireless,ethernet}}}
+rm -r root/boot/{vmlinuz,initrd}* root/usr/lib/modules/*/kernel/{sound,drivers/{gpu,infiniband,media,net/{wireless,ethernet}}}
 # cloud-init grows the filesystem to the flavor's disk.
 mkfs.ext4 -q -L root -d root disk "$(($(du -sm root | cut -f1) + 300))M"
