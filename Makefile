@@ -149,7 +149,7 @@ clean: ## Remove what was built here, but not the Kubernetes cache
 
 # Each part of test-full runs alone too. Its lists run beside each other; the parts of the first take turns at one test bed.
 PARTS := test-on-amphorae test-l3agent test-verify test-handover test-onlink test-on-ml2 test-on-ovn \
-	| test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed \
+	| test-disks test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed \
 	test test-unit test-race test-guests test-node-config \
 	| explore \
 	test-servers
@@ -219,6 +219,9 @@ test-dataplane: ## The same nodes move from flannel to routes without loss
 
 test-release: ## The README's installation, a release, the Containerfiles
 	$(NO_CLOUD) $(LAB) -p 1 -run '^Test(Release_OnNodes|Containerfiles)$$' ./test/nodes ./test/install/release
+
+test-disks: ## The packages whose tests format and mount loop devices
+	$(NO_CLOUD) $(TEST) $(NEED_DISKS)
 
 test-sanity: ## The CSI driver by csi-sanity
 	$(NO_CLOUD) $(LAB) ./test/conformance/sanity/...
