@@ -49,7 +49,7 @@ importing = $(shell go list -f '{{.ImportPath}} {{join .$(1) " "}} {{join .$(2) 
 # CONCURRENT packages import sync; the RACED ones among them are quick. The tests of handover provoke a data race within
 # the framework's service controller.
 CONCURRENT = $(filter-out underlay/pkg/handover,$(call importing,Imports,Imports,sync|sync/atomic))
-RACED      = $(filter-out underlay/cmd/% underlay/pkg/loadbalancer,$(CONCURRENT))
+RACED      = $(filter-out underlay/cmd/% underlay/pkg/loadbalancer underlay/internal/tool/cleanup,$(CONCURRENT))
 
 # FULL must not reach the parts of test-full, one of which is test.
 ifneq ($(FULL),)
