@@ -178,12 +178,13 @@ func (fi *Filter) Unwanted(f Flow, wanted func(*Rule) bool) (Verdict, *Rule) {
 	return Refused, nil
 }
 
-// AdmitsPublic reports whether some client with a public address may open the flow.
+// AdmitsPublic reports whether some client with a public address may open the flow, and gets the replies.
 func (fi *Filter) AdmitsPublic(f Flow) bool {
-	return slices.ContainsFunc(fi.Matching(f), func(r *Rule) bool {
+	return slices.ContainsFunc(slices.Concat(fi.Matching(f), fi.Matching(f.Replies())), func(r *Rule) bool {
 		one := f
 		one.Remote = r.Remote
-		return Within(r.Remote, f.Remote) && !r.Remote.Addr().IsPrivate() && fi.OneWay(one) == Admitted
+		verdict, _ := fi.Check(one)
+		return Within(r.Remote, f.Remote) && !r.Remote.Addr().IsPrivate() && verdict == Admitted
 	})
 }
 

@@ -58,6 +58,15 @@ func (t *RouteTable) Around(prefix netip.Prefix, minBits int) (found []TableRout
 	return found
 }
 
+// Defaults returns the routes for all addresses in the family of like, or for a half of them, as a VPN sets them.
+func (t *RouteTable) Defaults(like netip.Prefix) []TableRoute {
+	lower, upper := "::/1", "8000::/1"
+	if like.Addr().Is4() {
+		lower, upper = "0.0.0.0/1", "128.0.0.0/1"
+	}
+	return slices.Concat(t.Around(netip.MustParsePrefix(lower), 0), t.To(netip.MustParsePrefix(upper)))
+}
+
 // Delivery is what a router does with the packets for the pod CIDR of a node.
 type Delivery struct {
 	// Routed: a route for the CIDR leads to the node.

@@ -83,3 +83,15 @@ func TestPort_Carries(t *testing.T) {
 		t.Error("a port without port security carries nothing")
 	}
 }
+
+func TestRouteTable_Defaults(t *testing.T) {
+	var routes []neutron.Route
+	for _, to := range []string{"128.0.0.0/1", "0.0.0.0/0", "0.0.0.0/2", "::/0"} {
+		routes = append(routes, neutron.Route{Destination: to})
+	}
+	for like, want := range map[string][]string{"10.0.0.1/32": {"0.0.0.0/0", "128.0.0.0/1"}, "fd00::1/128": {"::/0"}} {
+		if got := destinations(neutron.NewRouteTable(routes).Defaults(netip.MustParsePrefix(like))); !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", like, got, want)
+		}
+	}
+}

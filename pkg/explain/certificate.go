@@ -27,7 +27,7 @@ var errNoCertificate = errors.New("no certificate")
 // Barbican, which has the certificates, may not be read with the rights of cloud.conf.
 func (r *Reader) certificates(ctx context.Context, f *serviceFacts) map[int]*snapshot.Future[certificate] {
 	all := map[int]*snapshot.Future[certificate]{}
-	if len(f.service.Status.LoadBalancer.Ingress) == 0 {
+	if len(f.service.Status.LoadBalancer.Ingress) == 0 || r.OnlyAPIs {
 		return all
 	}
 	ingress, name := f.service.Status.LoadBalancer.Ingress[0], f.hostname()

@@ -41,6 +41,8 @@ type Hop struct {
 	partial bool
 	// aside: its fault is not why another hop fails.
 	aside bool
+	// lossless: its fault loses no packet.
+	lossless bool
 	// doubt: no API shows these credentials whether packets pass.
 	doubt bool
 	// node names the node whose own fault this hop repeats, or is "".
@@ -178,13 +180,30 @@ func (h Hop) asAside() Hop {
 	return h.degradedIf(true)
 }
 
+// asWarning is asAside for a fault that loses no packet.
+func (h Hop) asWarning() Hop {
+	h.lossless = true
+	return h.asAside()
+}
+
+// losslessIf marks a degraded hop whose fault loses no packet.
+func (h Hop) losslessIf(all bool) Hop {
+	h.lossless = all
+	return h
+}
+
+// loses reports whether the hop has a fault at which some or all packets are lost.
+func (h *Hop) loses() bool { return h.State == Broken || h.State == Degraded && !h.lossless }
+
 // severity orders hops, the worst last.
 func (h *Hop) severity() int {
 	if h.doubt {
 		return 1
 	}
-	return map[State]int{Waiting: 2, Unknown: 3, Affected: 4, Degraded: 5, Broken: 6}[h.State]
+	return severities[h.State]
 }
+
+var severities = map[State]int{Waiting: 2, Unknown: 3, Affected: 4, Degraded: 5, Broken: 6}
 
 // worst returns the first of the worst hops, with the evidence and the fixes of all that have its cause.
 func worst(hops ...Hop) Hop {
@@ -192,9 +211,12 @@ func worst(hops ...Hop) Hop {
 	var evidence, fix []string
 	for i := range hops {
 		if other := &hops[i]; other.severity() == h.severity() && other.Cause == h.Cause {
-			evidence, fix = appendNew(evidence, other.Evidence), appendNew(fix, other.Fix...)
+			evidence = append(evidence, other.Evidence)
+			fix = append(fix, other.Fix...)
 		}
+		h.lossless = h.lossless && !hops[i].loses()
 	}
+	evidence, fix = withoutRepeats(evidence), withoutRepeats(fix)
 	const most = 3
 	if h.severity() > 0 && len(evidence) > most {
 		evidence = append(evidence[:most], "…")
@@ -209,13 +231,14 @@ func inParallel(hops []Hop) Hop {
 	return h.degradedIf(h.partial || slices.ContainsFunc(hops, func(other Hop) bool { return other.State != h.State }))
 }
 
-func appendNew(all []string, more ...string) []string {
-	for _, one := range more {
-		if !slices.Contains(all, one) {
-			all = append(all, one)
-		}
-	}
-	return all
+// withoutRepeats keeps the first of equal texts, in place.
+func withoutRepeats(texts []string) []string {
+	seen := map[string]bool{}
+	return slices.DeleteFunc(texts, func(one string) bool {
+		repeated := seen[one]
+		seen[one] = true
+		return repeated
+	})
 }
 
 // distinct returns the texts sorted, each once.

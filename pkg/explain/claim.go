@@ -11,6 +11,7 @@ import (
 	storage "k8s.io/api/storage/v1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
+	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/internal/text"
 	"underlay/pkg/volumes/block"
@@ -112,12 +113,9 @@ func (f *claimFacts) topologyHop() Hop {
 		return unknown(hopTopology, f.nodes.Err)
 	}
 	where, fits := f.fits()
-	found := 0
-	for i := range f.nodes.Value {
-		if where != "" && fits(&f.nodes.Value[i]) {
-			found++
-		}
-	}
+	found := f.nodesIn.Get(f.topology(), func() int {
+		return len(lists.Filter(Pointers(f.nodes.Value), func(n *v1.Node) bool { return where != "" && fits(n) }))
+	})
 	listZones := text.Commandf("kubectl get nodes -L %s", block.TopologyZone)
 	if where != "" && found == 0 {
 		return broken(hopTopology, "no node in "+where, "No node matches the topology of the volume, and a volume cannot change its zone. "+
@@ -147,6 +145,14 @@ func (f *claimFacts) unschedulable() string {
 		}
 	}
 	return ""
+}
+
+// topology is the same text for all claims that the same nodes fit.
+func (f *claimFacts) topology() string {
+	if f.bound() {
+		return f.persistent.Value.Spec.NodeAffinity.String()
+	}
+	return "class " + f.className()
 }
 
 // fits describes where the volume can be, and reports whether a node is there.
@@ -190,7 +196,7 @@ func zones(s *v1.NodeSelector) string {
 }
 
 // briefStatuses end within seconds, whatever the size of the volume.
-var briefStatuses = []block.Status{block.StatusReserved, block.StatusAttaching, block.StatusDetaching}
+var briefStatuses = []block.Status{block.StatusReserved, block.StatusAttaching, block.StatusDetaching, block.StatusExtending}
 
 func (f *claimFacts) volumeHop() Hop {
 	id := VolumeID(f.persistent.Value)
@@ -231,16 +237,6 @@ func idleStatus(v *block.Volume) block.Status {
 		return block.StatusInUse
 	}
 	return block.StatusAvailable
-}
-
-// sizeHop checks whether a volume that works has the size that its claim asks for.
-func (f *claimFacts) sizeHop(evidence string) Hop {
-	why := cmp.Or(latestMessage(f.claimEvents.Value, "VolumeResizeFailed"), latestMessage(f.podEvents.Value, "FileSystemResizeFailed"))
-	if f.claim == nil || why == "" || f.claim.Spec.Resources.Requests.Storage().Cmp(*f.claim.Status.Capacity.Storage()) <= 0 {
-		return ok(hopVolume, evidence)
-	}
-	return broken(hopVolume, evidence+", and the claim asks for "+f.claim.Spec.Resources.Requests.Storage().String(), why,
-		append(quotaFix(why, ""), f.describe(), f.driver.log(f.volume.Value.ID))...).asAside()
 }
 
 func (f *claimFacts) noVolume() Hop {

@@ -133,6 +133,8 @@ func (f *claimFacts) requestHop() Hop {
 		return waiting(hopRequest, "the volume is being detached from "+a.Spec.NodeName)
 	case a.Status.Attached:
 		return ok(hopRequest, "attached to "+a.Spec.NodeName)
+	case f.attachmentHop().State == Broken:
+		return affected(hopRequest, "the volume cannot be attached to "+a.Spec.NodeName, "")
 	case a.Status.AttachError != nil:
 		return broken(hopRequest, "the volume cannot be attached to "+a.Spec.NodeName, a.Status.AttachError.Message, show, log)
 	case f.now.Sub(a.CreationTimestamp.Time) < time.Minute:

@@ -30,6 +30,8 @@ type claimFacts struct {
 	persistent result[*v1.PersistentVolume]
 	classes    result[[]storage.StorageClass]
 	nodes      result[[]v1.Node]
+	// nodesIn counts the nodes of a topology, once for all claims.
+	nodesIn *snapshot.Memo[string, int]
 	// pods are those that use the claim.
 	pods        result[[]v1.Pod]
 	claimEvents result[[]v1.Event]
@@ -89,6 +91,7 @@ func (s *tracer) unclaimedChain(ctx context.Context, pv *v1.PersistentVolume) *C
 // readClaim completes facts that have the claim, or its PersistentVolume.
 func (s *tracer) readClaim(ctx context.Context, f *claimFacts) {
 	f.now, f.driver, f.nodePlugin = s.now, s.driverController(), s.driverNode()
+	f.nodesIn = &s.nodesIn
 	snapshot.Together(
 		func() { f.classes = s.read.Classes(ctx) },
 		func() { f.nodes = s.read.Nodes(ctx) },

@@ -120,7 +120,7 @@ func (s *tracer) controllerHop(ctx context.Context) Hop {
 func (s *tracer) checkController(ctx context.Context) Hop {
 	p := s.controller()
 	stopped := func(evidence string) Hop {
-		return broken(hopController, evidence, "The controller manager does not run. What exists keeps working, but nothing is created, changed or repaired.", p.start()...).asAside()
+		return broken(hopController, evidence, "The controller manager does not run. What exists keeps working, but nothing is created, changed or repaired.", p.start()...).asWarning()
 	}
 	wanted := ptr.Deref(s.Lease, migration.Lease{Namespace: metav1.NamespaceSystem, Name: "cloud-controller-manager"})
 	var leases result[[]coordination.Lease]
@@ -172,16 +172,4 @@ func (s *tracer) clusterTime(lease *coordination.Lease, all []coordination.Lease
 		return s.now
 	}
 	return latest
-}
-
-// quotaFix shows the quotas if a message is about one; else it is nil. project may be "".
-func quotaFix(message, project string) []text.Command {
-	if message = strings.ToLower(message); !strings.Contains(message, "quota") && !strings.Contains(message, "limit reached") {
-		return nil
-	}
-	fix := []text.Command{"openstack quota show"}
-	if project != "" {
-		fix = append(fix, text.Commandf("openstack loadbalancer quota show %s", project))
-	}
-	return append(fix, "# delete what is not used, or ask the operators of the cloud for more")
 }

@@ -11,8 +11,12 @@ import (
 func latestMessage(events []v1.Event, reasons ...string) string {
 	for i := range events {
 		if slices.Contains(reasons, events[i].Reason) {
-			return events[i].Reason + ": " + strings.Join(strings.Fields(events[i].Message), " ")
+			return describeEvent(&events[i])
 		}
 	}
 	return ""
 }
+
+func describeEvent(e *v1.Event) string { return e.Reason + ": " + oneLine(e.Message) }
+
+func oneLine(message string) string { return strings.Join(strings.Fields(message), " ") }

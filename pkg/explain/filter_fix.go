@@ -15,9 +15,8 @@ import (
 // have, and then a rule in a group that only nodes have. source is the rule's, which may be wider than the flow's.
 func (n *network) allow(port *neutron.Port, f neutron.Flow, source netip.Prefix) []text.Command {
 	var own, shared *tree.SecurityGroup
-	for i := range n.groups.Value {
-		g := &n.groups.Value[i]
-		if managed(g) || !n.fits(g, port) { // the controller manager removes other rules from its groups
+	for _, g := range n.usersGroups { // the controller manager removes other rules from its own groups
+		if !n.fits(g, port) {
 			continue
 		}
 		switch {
@@ -41,7 +40,7 @@ func (n *network) allow(port *neutron.Port, f neutron.Flow, source netip.Prefix)
 // allowByOwnGroup is allow with a group that has the cluster's name, and is created if it does not exist.
 func (n *network) allowByOwnGroup(port *neutron.Port, f neutron.Flow, source netip.Prefix) []text.Command {
 	name := n.clusterName + "-nodes"
-	if g := first(n.groups.Value, func(g *tree.SecurityGroup) bool { return g.Name == name }); g != nil && n.onlyNodesHave(g.ID) && n.fits(g, port) {
+	if g := n.groupsByName[name]; g != nil && n.onlyNodesHave(g.ID) && n.fits(g, port) {
 		return n.allowBy(g, port, f, source)
 	} else if g != nil {
 		name += "-" + port.ID[:min(8, len(port.ID))]
@@ -49,7 +48,7 @@ func (n *network) allowByOwnGroup(port *neutron.Port, f neutron.Flow, source net
 	create := text.Commandf("openstack security group create %s", name)
 	if n.filters[port.ID].Stateless {
 		create += " --stateless"
-	} else if slices.ContainsFunc(n.groups.Value, func(g tree.SecurityGroup) bool { return g.Stateless }) {
+	} else if n.someStateless {
 		create += " --stateful" // the cloud has both kinds, and either may be its default
 	}
 	if f.Direction == neutron.Egress { // a new group allows that
@@ -89,25 +88,35 @@ func (n *network) fits(g *tree.SecurityGroup, port *neutron.Port) bool {
 }
 
 func (n *network) onlyNodesHave(groupID string) bool {
-	return first(n.ports.Value, func(p *neutron.Port) bool {
-		return n.filters[p.ID] == nil && slices.Contains(p.SecurityGroupIDs, groupID)
-	}) == nil
+	return n.nodesOnly.Get(groupID, func() bool {
+		return !slices.ContainsFunc(n.portIndex.WithGroup(groupID), func(p *neutron.Port) bool { return n.filters[p.ID] == nil })
+	})
+}
+
+type groupOnNetwork struct{ groupID, networkID string }
+
+// spread says which nodes have a group. used: some node has it. without are the IDs of the nodes' ports on one network
+// that have only other groups of the user's.
+type spread struct {
+	used    bool
+	without []string
 }
 
 // otherNodesHave reports whether every other node that has groups of the user's has this one, and there is such a node.
 // A group of only some nodes, as for the control plane, would open ports that were closed.
 func (n *network) otherNodesHave(groupID string, port *neutron.Port) bool {
-	found := false
-	for _, p := range n.peers {
-		has := slices.Contains(p.port.SecurityGroupIDs, groupID)
-		found = found || has
-		neighbor := p.port.ID != port.ID && p.port.NetworkID == port.NetworkID
-		hasUsersGroups := p.port.PortSecurity && !n.bare[p.port.ID]
-		if !has && neighbor && hasUsersGroups {
-			return false
+	found := n.spreads.Get(groupOnNetwork{groupID, port.NetworkID}, func() (s spread) {
+		for _, p := range n.peers {
+			has := slices.Contains(p.port.SecurityGroupIDs, groupID)
+			hasUsersGroups := p.port.PortSecurity && !n.bare[p.port.ID]
+			s.used = s.used || has
+			if !has && hasUsersGroups && p.port.NetworkID == port.NetworkID {
+				s.without = append(s.without, p.port.ID)
+			}
 		}
-	}
-	return found
+		return s
+	})
+	return found.used && !slices.ContainsFunc(found.without, func(id string) bool { return id != port.ID })
 }
 
 func addGroup(group string, port *neutron.Port) text.Command {
@@ -137,18 +146,31 @@ func (n *network) podRange(cidr netip.Prefix) netip.Prefix {
 		return n.clusterCIDRs[at].Masked()
 	}
 	const mostBits = 12 // by which it may be wider than a node's
-	all := cidr
+	all := around(cidr, n.podRanges.Get(cidr.Addr().Is4(), func() netip.Prefix { return n.aroundPodCIDRs(cidr) }))
+	if cidr.Bits()-all.Bits() > mostBits {
+		return cidr
+	}
+	return all
+}
+
+// aroundPodCIDRs returns the smallest CIDR around the nodes' pod CIDRs in the family of like. It is not valid without any.
+func (n *network) aroundPodCIDRs(like netip.Prefix) (all netip.Prefix) {
 	for _, p := range n.peers {
-		for _, other := range podCIDRs(p.node) {
-			for sameFamily(other, cidr) && !within(other, all) {
-				if cidr.Bits()-all.Bits() == mostBits || all.Bits() == 0 {
-					return cidr
-				}
-				all = netip.PrefixFrom(all.Addr(), all.Bits()-1).Masked()
+		for _, cidr := range podCIDRs(p.node) {
+			if sameFamily(cidr, like) {
+				all = around(cidr, all)
 			}
 		}
 	}
 	return all
+}
+
+// around widens a CIDR until it has the other one, if that is of its family.
+func around(cidr, other netip.Prefix) netip.Prefix {
+	for sameFamily(cidr, other) && !within(other, cidr) {
+		cidr = netip.PrefixFrom(cidr.Addr(), cidr.Bits()-1).Masked()
+	}
+	return cidr
 }
 
 func showRules(groupID string) text.Command {

@@ -8,10 +8,12 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
+	"underlay/internal/podcidr"
 	"underlay/internal/text"
 	"underlay/internal/tool/snapshot"
 	"underlay/pkg/loadbalancer/tree"
@@ -28,11 +30,9 @@ type network struct {
 	subnets result[[]tree.Subnet]
 	groups  result[[]tree.SecurityGroup]
 	// disabledPorts and disabledNetworks are IDs.
-	disabledPorts, disabledNetworks result[[]string]
+	disabledPorts, disabledNetworks result[sets.Set[string]]
 	routeFix                        RouteCommands
 
-	// interfaces are the ports of routers.
-	interfaces []*neutron.Port
 	// peers are the internal addresses of nodes that a port has, peersOf the same by node.
 	peers   []peer
 	peersOf map[string][]peer
@@ -41,6 +41,27 @@ type network struct {
 	byGroups *tree.Filters
 	// bare are those of them that filter, and have no group but those that the controller manager manages.
 	bare map[string]bool
+
+	// The rest answers in constant time what the path of every node, Service or pod would search a list for.
+	nodes         []v1.Node
+	nodeAt        map[string]*v1.Node
+	portIndex     *neutron.PortIndex
+	subnetsByID   map[string]*tree.Subnet
+	peerSubnets   sets.Set[string]
+	groupsByName  map[string]*tree.SecurityGroup
+	usersGroups   []*tree.SecurityGroup
+	someStateless bool
+
+	ownAddresses lazy[*neutron.Inside]
+	tables       snapshot.Memo[*neutron.RouterState, *neutron.RouteTable]
+	routedPools  snapshot.Memo[*neutron.RouterState, map[podcidr.Pool][]netip.Prefix]
+	backendOf    snapshot.Memo[string, neutron.Backend]
+	links        snapshot.Memo[string, link]
+	neighborsAt  snapshot.Memo[side, []*peer]
+	strangersAt  snapshot.Memo[gate, []*peer]
+	podRanges    snapshot.Memo[bool, netip.Prefix]
+	nodesOnly    snapshot.Memo[string, bool]
+	spreads      snapshot.Memo[groupOnNetwork, spread]
 }
 
 // peer is an address of a node.
@@ -61,8 +82,8 @@ func (s *tracer) network(ctx context.Context) *network {
 			func() { n.ports = s.read.Ports(ctx) },
 			func() { n.subnets = s.read.Subnets(ctx) },
 			func() { n.groups = s.read.Groups(ctx) },
-			func() { n.disabledPorts = s.read.DisabledPorts(ctx) },
-			func() { n.disabledNetworks = s.read.DisabledNetworks(ctx) },
+			func() { n.disabledPorts = asSet(s.read.DisabledPorts(ctx)) },
+			func() { n.disabledNetworks = asSet(s.read.DisabledNetworks(ctx)) },
 			func() { n.routeFix = s.routeCommands(ctx) },
 		)
 		n.index(nodes)
@@ -70,27 +91,67 @@ func (s *tracer) network(ctx context.Context) *network {
 	})
 }
 
+func asSet(ids result[[]string]) result[sets.Set[string]] {
+	return result[sets.Set[string]]{Value: sets.New(ids.Value...), Err: ids.Err}
+}
+
 func (n *network) index(nodes []v1.Node) {
+	n.nodes = nodes
+	n.portIndex = neutron.IndexPorts(n.ports.Value)
+	n.subnetsByID = map[string]*tree.Subnet{}
+	for _, subnet := range Pointers(n.subnets.Value) {
+		n.subnetsByID[subnet.ID] = subnet
+	}
+	n.indexGroups()
+	n.indexPeers()
+}
+
+func (n *network) indexGroups() {
+	groups := Pointers(n.groups.Value)
+	n.byGroups = tree.NewFilters(groups)
+	n.usersGroups = lists.Filter(groups, func(g *tree.SecurityGroup) bool { return !managed(g) })
+	n.groupsByName = map[string]*tree.SecurityGroup{}
+	for _, g := range groups {
+		n.groupsByName[g.Name] = cmp.Or(n.groupsByName[g.Name], g)
+		n.someStateless = n.someStateless || g.Stateless
+	}
+}
+
+func (n *network) indexPeers() {
 	n.peersOf, n.filters, n.bare = map[string][]peer{}, map[string]*neutron.Filter{}, map[string]bool{}
-	for i := range n.ports.Value {
-		if p := &n.ports.Value[i]; p.OfRouter() {
-			n.interfaces = append(n.interfaces, p)
+	n.nodeAt, n.peerSubnets = map[string]*v1.Node{}, sets.New[string]()
+	for _, node := range Pointers(n.nodes) {
+		for _, a := range node.Status.Addresses {
+			n.nodeAt[canonical(a.Address)] = node
 		}
-	}
-	n.byGroups = tree.NewFilters(lists.Pointers(n.groups.Value))
-	for i := range nodes {
-		own := portsOf(&nodes[i], n.ports.Value)
-		for _, address := range internalIPs(&nodes[i]) {
-			port := first(own, func(p *neutron.Port) bool { return slices.Contains(p.Addresses(), address) })
-			if port == nil {
-				continue
+		own := portsOf(node, n.portIndex)
+		for _, address := range internalIPs(node) {
+			if port := first(own, func(p *neutron.Port) bool { return slices.Contains(p.Addresses(), address) }); port != nil {
+				n.addPeer(node, port, address)
 			}
-			p := peer{node: &nodes[i], port: port, address: prefixOf(address), subnet: cmp.Or(n.cidr(subnetOf(port, address)), prefixOf(address))}
-			n.peers, n.peersOf[p.node.Name] = append(n.peers, p), append(n.peersOf[p.node.Name], p)
-			n.filters[port.ID] = n.byGroups.OfPort(port)
-			n.bare[port.ID] = port.PortSecurity && !slices.ContainsFunc(port.SecurityGroupIDs, n.usersGroup)
 		}
 	}
+}
+
+func (n *network) addPeer(node *v1.Node, port *neutron.Port, address string) {
+	p := peer{node: node, port: port, address: prefixOf(address), subnet: cmp.Or(n.cidr(subnetOf(port, address)), prefixOf(address))}
+	n.peers = append(n.peers, p)
+	n.peersOf[node.Name] = append(n.peersOf[node.Name], p)
+	n.filters[port.ID] = n.byGroups.OfPort(port)
+	n.bare[port.ID] = port.PortSecurity && !slices.ContainsFunc(port.SecurityGroupIDs, n.usersGroup)
+	for _, ip := range port.FixedIPs {
+		n.peerSubnets.Insert(ip.SubnetID)
+	}
+}
+
+// backend returns what filters the packets of a port.
+func (n *network) backend(port *neutron.Port) neutron.Backend {
+	return n.backendOf.Get(port.NetworkID, func() neutron.Backend { return neutron.BackendOf(n.ports.Value, port.NetworkID) })
+}
+
+// table returns the routes of a router.
+func (n *network) table(r *neutron.RouterState) *neutron.RouteTable {
+	return n.tables.Get(r, func() *neutron.RouteTable { return neutron.NewRouteTable(r.Routes) })
 }
 
 const unseenGroups = "a security group of another project, or an address group, decides"
@@ -111,9 +172,7 @@ func (n *network) peerOf(node string, to *peer) *peer {
 		first(n.peersOf[node], func(p *peer) bool { return sameFamily(p.address, to.address) }))
 }
 
-func (n *network) subnet(id string) *tree.Subnet {
-	return first(n.subnets.Value, func(s *tree.Subnet) bool { return s.ID == id })
-}
+func (n *network) subnet(id string) *tree.Subnet { return n.subnetsByID[id] }
 
 // cidr returns that of a subnet. It is not valid if the subnet is not visible.
 func (n *network) cidr(subnetID string) netip.Prefix {
@@ -142,9 +201,9 @@ func subnetOf(p *neutron.Port, address string) string {
 // disabledHop checks whether a port or its network is disabled. portID may be "".
 func (n *network) disabledHop(hop, portID, networkID string) Hop {
 	switch {
-	case slices.Contains(n.disabledPorts.Value, portID):
+	case n.disabledPorts.Value.Has(portID):
 		return broken(hop, "port "+portID+" is disabled", "The port was disabled.", text.Commandf("openstack port set --enable %s", portID))
-	case slices.Contains(n.disabledNetworks.Value, networkID):
+	case n.disabledNetworks.Value.Has(networkID):
 		return broken(hop, "network "+networkID+" is disabled", "The network was disabled. Depending on the cloud that stops all packets, or DHCP.",
 			text.Commandf("openstack network set --enable %s", networkID))
 	}
@@ -167,7 +226,7 @@ func (n *network) forwardingHop(r *neutron.RouterState, subnetID string, address
 	}
 	hops := []Hop{ok(hopRouter, routerName(r))}
 	own := ""
-	for _, p := range n.interfaces {
+	for _, p := range n.portIndex.InterfacesOn(subnetID) {
 		if at := addressOn(p, subnetID); p.DeviceID == r.ID && at != "" {
 			own = at
 			if h := n.disabledHop(hopRouter, p.ID, p.NetworkID); h.Faulty() {
@@ -181,9 +240,9 @@ func (n *network) forwardingHop(r *neutron.RouterState, subnetID string, address
 	if subnet == nil {
 		return worst(hops...)
 	}
-	for _, route := range r.Routes {
-		if to := prefixOf(route.Destination); within(address, to) && to.Bits() > prefixOf(subnet.CIDR).Bits() && prefixOf(route.NextHop) != address {
-			hops = append(hops, broken(hopRouter, to.String()+" leads to "+route.NextHop, "A route on the router takes the packets for an address of its own subnet elsewhere.", n.routeFix.Remove(r.ID, route)))
+	for _, route := range n.table(r).Around(address, prefixOf(subnet.CIDR).Bits()+1) {
+		if prefixOf(route.NextHop) != address {
+			hops = append(hops, broken(hopRouter, route.To.String()+" leads to "+route.NextHop, "A route on the router takes the packets for an address of its own subnet elsewhere.", n.routeFix.Remove(r.ID, route.Route)))
 		}
 	}
 	return worst(append(hops, n.gatewayHop(subnet, own))...)
@@ -191,11 +250,12 @@ func (n *network) forwardingHop(r *neutron.RouterState, subnetID string, address
 
 // gatewayHop checks whether the ports of a subnet send to a router. own is its address there, or "" if that is not visible.
 func (n *network) gatewayHop(subnet *tree.Subnet, own string) Hop {
+	isGateway := func(p *neutron.Port) bool { return addressOn(p, subnet.ID) == subnet.Gateway }
 	leadsThere := func(r neutron.Route) bool { return sameAddress(r.NextHop, own) }
 	switch {
 	case own == "" || subnet.Gateway == own || subnet.IPv6 || slices.ContainsFunc(subnet.HostRoutes, leadsThere): // IPv6 has router advertisements
 		return ok(hopRouter)
-	case subnet.Gateway != "" && first(n.ports.Value, func(p *neutron.Port) bool { return addressOn(p, subnet.ID) == subnet.Gateway }) != nil:
+	case subnet.Gateway != "" && slices.ContainsFunc(n.portIndex.WithAddress(subnet.Gateway), isGateway):
 		return unchecked(hopRouter, "the gateway of "+subnet.CIDR+" is another device, "+subnet.Gateway)
 	}
 	return broken(hopRouter, "the gateway of "+subnet.CIDR+" is "+cmp.Or(subnet.Gateway, "none")+", and the router has "+own,

@@ -25,6 +25,7 @@ const (
 	hopPairs        = "address pairs"
 	hopNetwork      = "NetworkUnavailable"
 	hopPodAddresses = "pod addresses"
+	hopEgress       = "egress"
 	hopQuota        = "quota"
 )
 
@@ -42,6 +43,9 @@ func (f *nodeFacts) chain(controller Hop, strayPods []string) *Chain {
 	}
 	if len(strayPods) > 0 {
 		hops = append(hops, f.podAddressesHop(strayPods))
+	}
+	if f.lacksSNAT() {
+		hops = append(hops, f.egressHop())
 	}
 	return newChain(KindNode, f.node.Name, hops...)
 }
@@ -105,7 +109,7 @@ func (f *nodeFacts) kubeletHop() Hop {
 	if f.node.Spec.ProviderID == "" {
 		return broken(hopKubelet, "Ready, without a provider ID",
 			"The kubelet runs without --cloud-provider=external, so the node is not initialized: it has no instance type and zone labels, and is not removed when its server is deleted.",
-			text.Commandf("kubectl taint nodes %s node.cloudprovider.kubernetes.io/uninitialized=true:NoSchedule", name)).degradedIf(true)
+			text.Commandf("kubectl taint nodes %s node.cloudprovider.kubernetes.io/uninitialized=true:NoSchedule", name)).degradedIf(true).losslessIf(true)
 	}
 	return ok(hopKubelet, "Ready, initialized")
 }
@@ -159,7 +163,7 @@ func (f *nodeFacts) serverHop() Hop {
 	case named != "" && named != s.ID:
 		return broken(hopServer, evidence+", and the provider ID names "+named,
 			"The machine was rebuilt under the name of the old node. The provider ID is immutable: the node has to register again.",
-			text.Commandf("kubectl drain --ignore-daemonsets --delete-emptydir-data %s", f.node.Name), text.Commandf("kubectl delete node %s", f.node.Name), restartKubelet).degradedIf(true)
+			text.Commandf("kubectl drain --ignore-daemonsets --delete-emptydir-data %s", f.node.Name), text.Commandf("kubectl delete node %s", f.node.Name), restartKubelet).degradedIf(true).losslessIf(true)
 	}
 	return ok(hopServer, evidence)
 }
@@ -210,9 +214,8 @@ func (f *nodeFacts) portHop() Hop {
 	}
 	own := internalIPs(f.node)
 	var port *instances.Port
-	for i := range f.ports.Value {
-		p := &f.ports.Value[i]
-		if p.DeviceID == s.ID && (port == nil || len(own) > 0 && slices.Contains(p.Addresses(), own[0])) {
+	for _, p := range f.portIndex.OfDevice(s.ID) {
+		if port == nil || len(own) > 0 && slices.Contains(p.Addresses(), own[0]) {
 			port = p
 		}
 	}
@@ -248,7 +251,7 @@ func (f *nodeFacts) checkPort(s *instances.Server, port *instances.Port) Hop {
 // reattach gives a server the port that has the node's address and no device, or else a new one with that address.
 func (f *nodeFacts) reattach(s *instances.Server) []text.Command {
 	for _, address := range internalIPs(f.node) {
-		holder := first(f.ports.Value, func(p *instances.Port) bool { return slices.Contains(p.Addresses(), address) })
+		holder := cmp.Or(f.portIndex.WithAddress(address)...)
 		subnets := where(f.subnets, func(s *tree.Subnet) bool { return s.Contains(address) }).Value
 		switch {
 		case holder != nil && holder.DeviceID == "":

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"underlay/internal/lists"
 	"underlay/internal/neutron"
 )
 
@@ -52,34 +53,74 @@ func (f *nodeFacts) entrances() (all []*peer) {
 	return all
 }
 
-// neighbors returns an address of each other node, but for those that have lost their groups: that is their own fault.
-func (n *network) neighbors(self *peer) (all []*peer) {
-	for _, name := range slices.Sorted(maps.Keys(n.peersOf)) {
-		if p := n.peerOf(name, self); p != nil && name != self.node.Name && !n.bare[p.port.ID] {
-			all = append(all, p)
+// side is from where a node reaches the others: that decides which of their addresses it uses.
+type side struct {
+	networkID string
+	ipv4      bool
+}
+
+// gate is what decides which packets of other nodes pass a port. Most nodes have the same.
+type gate struct {
+	side
+	filter *neutron.Filter
+}
+
+func (p *peer) side() side { return side{p.port.NetworkID, p.address.Addr().Is4()} }
+
+// neighbors returns an address of each node, also of self's, but for those that have lost their groups: that is their
+// own fault.
+func (n *network) neighbors(self *peer) []*peer {
+	return n.neighborsAt.Get(self.side(), func() (all []*peer) {
+		for _, name := range slices.Sorted(maps.Keys(n.peersOf)) {
+			if p := n.peerOf(name, self); p != nil && !n.bare[p.port.ID] {
+				all = append(all, p)
+			}
+		}
+		return all
+	})
+}
+
+// strangers returns the first neighbors with which a port is not known to exchange all packets. They are found once for
+// all nodes with the same gate, so self may be among them.
+func (f *nodeFacts) strangers(self *peer) []*peer {
+	return f.strangersAt.Get(gate{self.side(), f.filters[self.port.ID]}, func() (found []*peer) {
+		for _, other := range f.neighbors(self) {
+			if len(f.refusals(self, other)) > 0 {
+				found = append(found, other)
+			}
+			if len(found) > mostRefusals {
+				break
+			}
+		}
+		return found
+	})
+}
+
+// refusals returns a hop for each kind of packet between two nodes that is not known to pass the port of the first.
+func (f *nodeFacts) refusals(self, other *peer) []Hop {
+	hops := []Hop{f.nodeToNode(self, other, neutron.Ingress), f.nodeToNode(self, other, neutron.Egress)}
+	for _, cidr := range podCIDRs(other.node) {
+		if f.config.Route.Present && sameFamily(cidr, self.address) {
+			hops = append(hops, f.podsToNode(self, other, cidr, neutron.Ingress), f.podsToNode(self, other, cidr, neutron.Egress))
 		}
 	}
-	return all
+	return slices.DeleteFunc(hops, func(h Hop) bool { return h.Hop == "" })
 }
 
 func (f *nodeFacts) exchangeHop(self *peer) Hop {
+	isOther := func(p *peer) bool { return p.node.Name != self.node.Name }
+	if len(self.port.SecurityGroupIDs) == 0 && !slices.ContainsFunc(f.neighbors(self), isOther) {
+		in := neutron.Flow{Direction: neutron.Ingress, Protocol: "tcp", Ports: neutron.AllPorts, Remote: self.subnet}
+		return broken(hopGroups, "the port has none", causeNoGroup, f.allow(self.port, in, self.subnet)...)
+	}
 	evidence := "they admit the other nodes"
 	if f.config.Route.Present {
 		evidence += " and their pods"
 	}
-	hops, others := []Hop{ok(hopGroups, evidence)}, f.neighbors(self)
-	if len(others) == 0 && len(self.port.SecurityGroupIDs) == 0 {
-		in := neutron.Flow{Direction: neutron.Ingress, Protocol: "tcp", Ports: neutron.AllPorts, Remote: self.subnet}
-		return broken(hopGroups, "the port has none", causeNoGroup, f.allow(self.port, in, self.subnet)...)
-	}
-	for _, other := range others {
-		hops = append(hops, f.nodeToNode(self, other, neutron.Ingress), f.nodeToNode(self, other, neutron.Egress))
-		for _, cidr := range podCIDRs(other.node) {
-			if f.config.Route.Present && sameFamily(cidr, self.address) {
-				hops = append(hops, f.podsToNode(self, other, cidr, neutron.Ingress), f.podsToNode(self, other, cidr, neutron.Egress))
-			}
-		}
-		if hops = slices.DeleteFunc(hops, func(h Hop) bool { return h.Hop == "" }); len(hops) > mostRefusals {
+	hops := []Hop{ok(hopGroups, evidence)}
+	for _, other := range lists.Filter(f.strangers(self), isOther) {
+		hops = append(hops, f.refusals(self, other)...)
+		if len(hops) > mostRefusals {
 			break
 		}
 	}
@@ -119,7 +160,7 @@ func (f *nodeFacts) podsToNode(self, other *peer, cidr netip.Prefix, direction s
 	}
 	between.RemoteGroups = other.port.SecurityGroupIDs
 	if byGroup, _, _ := own.CheckAll(between); byGroup == neutron.Admitted {
-		backend := neutron.BackendOf(f.ports.Value, self.port.NetworkID)
+		backend := f.backend(self.port)
 		if backend == neutron.Agents {
 			return Hop{}
 		}

@@ -6,7 +6,10 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/yaml"
+
+	"underlay/internal/lists"
 )
 
 // strictARP reports whether kube-proxy sets arp_ignore on nodes with on-link routes. It is false unless kubeadm's
@@ -39,9 +42,8 @@ func (f *nodeFacts) onLinkHop(targets []netip.Prefix) Hop {
 }
 
 func (f *nodeFacts) onLinkTo(cidr netip.Prefix) Hop {
-	near, far := f.nodesByLink(cidr)
-	switch {
-	case len(far) > len(near): // the fault is with the smaller side
+	switch far := f.majorityElsewhere(cidr); {
+	case len(far) > 0: // the fault is with the smaller side
 		return broken(hopRoute, "on another network than "+joinTruncated(far),
 			"On-link routes reach only the nodes of one network.",
 			"# move the node to the network of the others, or use routes on the router: docs/how-to/route-on-the-link.md")
@@ -55,22 +57,45 @@ func (f *nodeFacts) onLinkTo(cidr netip.Prefix) Hop {
 	return none(hopRoute, "on-link: "+cidr.String()+" via "+cidr.Addr().Next().String()+", if the nodes have their routes")
 }
 
-// nodesByLink returns the other nodes that share the network of the port for a pod CIDR, and those that do not.
-// Nodes without a known port are in neither list.
-func (f *nodeFacts) nodesByLink(cidr netip.Prefix) (near, far []string) {
+// link has the nodes with an address on a network, and the names of those without. Nodes without a known port are in
+// neither.
+type link struct {
+	near sets.Set[string]
+	far  []string
+}
+
+// majorityElsewhere returns the nodes that do not share the network of the port for a pod CIDR, if they outnumber the
+// other nodes that do.
+func (f *nodeFacts) majorityElsewhere(cidr netip.Prefix) []string {
 	_, port := f.nextHop(cidr)
 	if port == nil {
-		return nil, nil
+		return nil
 	}
-	for _, other := range Pointers(f.allNodes) {
-		addresses := f.peersOf[other.Name]
-		switch {
-		case other.Name == f.node.Name || len(addresses) == 0:
-		case first(addresses, func(p *peer) bool { return p.port.NetworkID == port.NetworkID }) != nil:
-			near = append(near, other.Name)
-		default:
-			far = append(far, other.Name)
+	l := f.linkOf(port.NetworkID)
+	near, far := l.near.Len(), l.far
+	if l.near.Has(f.node.Name) {
+		near--
+	} else { // the node does not show the port's address
+		far = lists.Filter(far, func(name string) bool { return name != f.node.Name })
+	}
+	if len(far) <= near {
+		return nil
+	}
+	return far
+}
+
+func (n *network) linkOf(networkID string) link {
+	return n.links.Get(networkID, func() link {
+		l := link{near: sets.New[string]()}
+		for _, node := range Pointers(n.nodes) {
+			switch addresses := n.peersOf[node.Name]; {
+			case len(addresses) == 0:
+			case first(addresses, func(p *peer) bool { return p.port.NetworkID == networkID }) != nil:
+				l.near.Insert(node.Name)
+			default:
+				l.far = append(l.far, node.Name)
+			}
 		}
-	}
-	return near, far
+		return l
+	})
 }

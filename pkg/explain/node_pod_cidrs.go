@@ -31,10 +31,21 @@ func (f *nodeFacts) outsideNote(cidr netip.Prefix) string {
 // likeRoutedCIDR reports whether another node has a route for a pod CIDR of the same pool. The controller manager then
 // routes this one too, whatever --cluster-cidr says.
 func (f *nodeFacts) likeRoutedCIDR(cidr netip.Prefix) bool {
-	return slices.ContainsFunc(f.router().Routes, func(route neutron.Route) bool {
-		to := prefixOf(route.Destination)
-		hasCIDR := func(node *v1.Node) bool { return slices.Contains(podCIDRs(node), to) }
-		return to != cidr && podcidr.PoolOf(to) == podcidr.PoolOf(cidr) && first(f.allNodes, hasCIDR) != nil
+	return slices.ContainsFunc(f.routedCIDRs(f.router())[podcidr.PoolOf(cidr)], func(other netip.Prefix) bool { return other != cidr })
+}
+
+// routedCIDRs returns the nodes' pod CIDRs for which a router has a route, by pool.
+func (n *network) routedCIDRs(r *neutron.RouterState) map[podcidr.Pool][]netip.Prefix {
+	return n.routedPools.Get(r, func() map[podcidr.Pool][]netip.Prefix {
+		pools := map[podcidr.Pool][]netip.Prefix{}
+		for _, node := range Pointers(n.nodes) {
+			for _, cidr := range podCIDRs(node) {
+				if len(n.table(r).To(cidr)) > 0 {
+					pools[podcidr.PoolOf(cidr)] = append(pools[podcidr.PoolOf(cidr)], cidr)
+				}
+			}
+		}
+		return pools
 	})
 }
 
@@ -92,5 +103,5 @@ func (f *nodeFacts) podAddressesHop(strays []string) Hop {
 			"The network plugin hands out addresses by itself, or the node has the CNI configuration of an earlier pod CIDR.",
 		"# Cilium needs ipam.mode=kubernetes, Calico the IPAM HostLocal: docs/how-to/route-by-the-network-plugin.md",
 		"# with the CNI template: drain the node, remove /etc/cni/net.d/10-containerd-net.conflist, and reboot",
-		"# with a tunnel, pod routes are not needed: turn them off").asAside()
+		"# with a tunnel, pod routes are not needed: turn them off").asWarning()
 }

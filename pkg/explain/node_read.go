@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/nodeidentity"
 	"underlay/internal/tool/snapshot"
@@ -26,7 +27,6 @@ type nodeFacts struct {
 	configAssumed bool
 	controller    program
 	node          *v1.Node
-	allNodes      []v1.Node
 	warnings      result[[]v1.Event]
 	// servers are the node's: one, none, or several of its name.
 	servers result[[]instances.Server]
@@ -72,7 +72,7 @@ func (s *tracer) nodeChain(ctx context.Context, node *v1.Node) *Chain {
 // node reads the facts of a node. many: so it does for other nodes.
 func (s *tracer) node(ctx context.Context, node *v1.Node, many bool) *nodeFacts {
 	return s.nodes.Get(node.Name, func() *nodeFacts {
-		f := &nodeFacts{config: s.Config, configAssumed: s.ConfigAssumed, controller: s.controller(), node: node, allNodes: s.read.Nodes(ctx).Value}
+		f := &nodeFacts{config: s.Config, configAssumed: s.ConfigAssumed, controller: s.controller(), node: node}
 		f.machine, f.forwarding, f.exchange = sync.OnceValue(f.machineHop), sync.OnceValue(f.routerHop), sync.OnceValue(f.groupsHop)
 		snapshot.Together(
 			func() { f.network = s.network(ctx) },
@@ -88,7 +88,7 @@ func (s *tracer) node(ctx context.Context, node *v1.Node, many bool) *nodeFacts 
 // serversOf reads the server of a node, which its system UUID or its provider ID names, else those
 // with its name.
 func (s *tracer) serversOf(ctx context.Context, node *v1.Node, many bool) result[[]instances.Server] {
-	id := serverOf(node, s.read.Ports(ctx).Value)
+	id := serverOf(node, s.read.PortIndex(ctx).Value)
 	if id == "" {
 		return s.read.ServersNamed(ctx, node.Name)
 	}
@@ -104,7 +104,7 @@ func (s *tracer) readRouters(ctx context.Context, f *nodeFacts) {
 	if named != "" {
 		go s.read.Router(ctx, named) // it does not wait for the ports
 	}
-	ports := s.read.Ports(ctx)
+	ports := s.read.PortIndex(ctx)
 	f.own, f.attached = portsOf(f.node, ports.Value), map[string][]string{}
 	var subnets, ids []string
 	for i := range f.own {
@@ -128,21 +128,24 @@ func (s *tracer) readRouters(ctx context.Context, f *nodeFacts) {
 	}
 }
 
-func serverOf(node *v1.Node, ports []routes.Port) string {
-	return nodeidentity.Of(node).Server(func(id string) bool {
-		return slices.ContainsFunc(ports, func(p routes.Port) bool { return p.DeviceID == id })
-	})
+func serverOf(node *v1.Node, ports *neutron.PortIndex) string {
+	return nodeidentity.Of(node).Server(ports.HasDevice)
 }
 
 // portsOf are the ports of the node's server, else those that have its addresses.
-func portsOf(node *v1.Node, ports []routes.Port) []routes.Port {
-	server, own := serverOf(node, ports), internalIPs(node)
-	return where(result[[]routes.Port]{Value: ports}, func(p *routes.Port) bool {
-		if server != "" {
-			return p.DeviceID == server
+func portsOf(node *v1.Node, ports *neutron.PortIndex) []neutron.Port {
+	if server := serverOf(node, ports); server != "" {
+		return lists.Values(ports.OfDevice(server))
+	}
+	var found []*neutron.Port
+	for _, address := range internalIPs(node) {
+		for _, port := range ports.WithAddress(address) {
+			if !slices.Contains(found, port) {
+				found = append(found, port)
+			}
 		}
-		return slices.ContainsFunc(p.FixedIPs, func(ip routes.FixedIP) bool { return slices.Contains(own, ip.Address) })
-	}).Value
+	}
+	return lists.Values(found)
 }
 
 func podCIDRs(node *v1.Node) []netip.Prefix {
@@ -167,8 +170,8 @@ func internalIPs(node *v1.Node) []string {
 func AddressesOf(node *v1.Node, ports []routes.Port) map[netip.Addr]bool {
 	own := map[netip.Addr]bool{}
 	texts := internalIPs(node)
-	if server := serverOf(node, ports); server != "" {
-		for _, p := range portsOf(node, ports) {
+	if index := neutron.IndexPorts(ports); serverOf(node, index) != "" {
+		for _, p := range portsOf(node, index) {
 			for _, ip := range p.FixedIPs {
 				texts = append(texts, ip.Address)
 			}
@@ -189,17 +192,9 @@ func RouteTo(cidr string, own map[netip.Addr]bool, present []routes.Route) (hop 
 	if err != nil {
 		return "", false
 	}
-	for _, route := range present {
-		prefix, err := netip.ParsePrefix(route.Destination)
-		if err != nil || prefix.Masked() != want.Masked() {
-			continue
-		}
-		hop = route.NextHop
-		if address, err := netip.ParseAddr(hop); err == nil && own[address.Unmap()] {
-			return hop, true
-		}
-	}
-	return hop, false
+	table := neutron.NewRouteTable(lists.Map(present, func(r routes.Route) neutron.Route { return neutron.Route(r) }))
+	delivery := table.Deliver(want, func(address netip.Addr) bool { return own[address] })
+	return delivery.NextHop, delivery.Routed
 }
 
 // SeesPodRoutes reports whether a router leads to the pod CIDR of a node. That stands in for a cloud.conf that cannot be
@@ -207,8 +202,9 @@ func RouteTo(cidr string, own map[netip.Addr]bool, present []routes.Route) (hop 
 func (r *Reader) SeesPodRoutes(ctx context.Context) bool {
 	s := r.traceAll(metav1.NamespaceAll)
 	go s.read.Ports(ctx) // it does not wait for the nodes
+	onlyRoutes := &network{}
 	return slices.ContainsFunc(Pointers(s.read.Nodes(ctx).Value), func(node *v1.Node) bool {
-		f := &nodeFacts{config: s.Config, node: node}
+		f := &nodeFacts{network: onlyRoutes, config: s.Config, node: node}
 		s.readRouters(ctx, f)
 		return slices.ContainsFunc(podCIDRs(node), f.hasRoute)
 	})

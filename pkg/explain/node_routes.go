@@ -7,8 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	v1 "k8s.io/api/core/v1"
-
+	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/internal/text"
@@ -24,18 +23,15 @@ func (f *nodeFacts) routed() bool { return f.config.Route.Present && !f.config.R
 
 // router returns the one that has a route for the node's pods, else for those of another node, else the first, or nil.
 func (f *nodeFacts) router() *neutron.RouterState {
-	if len(f.routers.Value) < 2 {
-		return cmp.Or(f.routers.Value...)
+	all := f.routers.Value
+	if len(all) < 2 {
+		return cmp.Or(all...)
 	}
-	for _, node := range append([]*v1.Node{f.node}, Pointers(f.allNodes)...) {
-		cidrs := podCIDRs(node)
-		for _, r := range f.routers.Value {
-			if slices.ContainsFunc(r.Routes, func(route neutron.Route) bool { return slices.Contains(cidrs, prefixOf(route.Destination)) }) {
-				return r
-			}
-		}
+	routesNode := func(r *neutron.RouterState) bool {
+		return slices.ContainsFunc(podCIDRs(f.node), func(cidr netip.Prefix) bool { return len(f.table(r).To(cidr)) > 0 })
 	}
-	return f.routers.Value[0]
+	routesOthers := func(r *neutron.RouterState) bool { return len(f.routedCIDRs(r)) > 0 }
+	return cmp.Or(lists.Find(all, routesNode), lists.Find(all, routesOthers), all[0])
 }
 
 // owns reports whether the node or a port of its server has the address.
@@ -49,10 +45,8 @@ func (f *nodeFacts) nextHop(cidr netip.Prefix) (address string, port *neutron.Po
 	r, candidates := f.router(), internalIPs(f.node)
 	if r != nil {
 		var routed, attached []string
-		for _, route := range r.Routes {
-			if prefixOf(route.Destination) == cidr {
-				routed = append(routed, canonical(route.NextHop))
-			}
+		for _, route := range f.table(r).To(cidr) {
+			routed = append(routed, canonical(route.NextHop))
 		}
 		for _, p := range f.peersOf[f.node.Name] {
 			if address := p.address.Addr().String(); slices.Contains(f.attached[subnetOf(p.port, address)], r.ID) {
@@ -117,10 +111,16 @@ func (f *nodeFacts) routerHop() Hop {
 	return h
 }
 
-func (f *nodeFacts) hasRoute(cidr netip.Prefix) bool {
+// delivery is what the node's router does with the packets for a pod CIDR. Without a router it is empty.
+func (f *nodeFacts) delivery(cidr netip.Prefix) neutron.Delivery {
 	r := f.router()
-	return r != nil && slices.ContainsFunc(r.Routes, func(route neutron.Route) bool { return prefixOf(route.Destination) == cidr && f.owns(route.NextHop) })
+	if r == nil {
+		return neutron.Delivery{}
+	}
+	return f.table(r).Deliver(cidr, func(address netip.Addr) bool { return f.owns(address.String()) })
 }
+
+func (f *nodeFacts) hasRoute(cidr netip.Prefix) bool { return f.delivery(cidr).Routed }
 
 // addRoute is "" if the node has no address for the CIDR.
 func (f *nodeFacts) addRoute(routerID string, cidr netip.Prefix) text.Command {
@@ -201,16 +201,16 @@ func (f *nodeFacts) routeTo(target netip.Prefix) Hop {
 		}
 		return f.missingRoute(cidr)
 	}
-	hops := []Hop{ok(hopRoute, cidr.String()+" on "+routerName(r), f.outsideNote(cidr)), external.asAside()}
-	for _, route := range r.Routes {
-		switch to := prefixOf(route.Destination); {
-		case !within(to, cidr) || !to.Overlaps(target) || f.owns(route.NextHop):
+	hops := []Hop{ok(hopRoute, cidr.String()+" on "+routerName(r), f.outsideNote(cidr)), external.asWarning()}
+	for _, route := range f.delivery(cidr).Astray {
+		switch to := route.To; {
+		case !to.Overlaps(target):
 		case to == cidr:
 			hops = append(hops, broken(hopRoute, cidr.String()+" also leads to "+route.NextHop,
-				"The route has a second next hop, and the router sends some or all packets there.", f.routeFix.Remove(r.ID, route)).degradedIf(true))
+				"The route has a second next hop, and the router sends some or all packets there.", f.routeFix.Remove(r.ID, route.Route)).degradedIf(true))
 		default:
 			hops = append(hops, broken(hopRoute, to.String()+" leads to "+route.NextHop,
-				"A route with a longer prefix takes packets for the node's pods elsewhere.", f.routeFix.Remove(r.ID, route)).degradedIf(!within(target, to)))
+				"A route with a longer prefix takes packets for the node's pods elsewhere.", f.routeFix.Remove(r.ID, route.Route)).degradedIf(!within(target, to)))
 		}
 	}
 	return worst(append(hops, f.shadowingSubnets(r, cidr, target)...)...)
@@ -218,17 +218,17 @@ func (f *nodeFacts) routeTo(target netip.Prefix) Hop {
 
 // shadowingSubnets finds subnets of the router that have addresses of the pods, or tell their ports another way there.
 func (f *nodeFacts) shadowingSubnets(r *neutron.RouterState, cidr, target netip.Prefix) (hops []Hop) {
-	for _, port := range f.interfaces {
+	for _, port := range f.portIndex.OfDevice(r.ID) {
 		for _, ip := range port.FixedIPs {
 			subnet := f.subnet(ip.SubnetID)
-			if port.DeviceID != r.ID || subnet == nil {
+			if !port.OfRouter() || subnet == nil {
 				continue
 			}
 			if to := prefixOf(subnet.CIDR); within(to, cidr) && to.Overlaps(target) {
 				hops = append(hops, broken(hopRoute, "the router has the subnet "+subnet.CIDR, "A subnet of the router has addresses of the node's pods, and gets their packets.",
 					"# this cuts that subnet off from the router:", text.Commandf("openstack router remove subnet %s %s", r.ID, subnet.ID)).degradedIf(!within(target, to)))
 			}
-			if first(f.peers, func(p *peer) bool { return addressOn(p.port, subnet.ID) != "" }) == nil {
+			if !f.peerSubnets.Has(subnet.ID) {
 				continue
 			}
 			for _, route := range subnet.HostRoutes {
@@ -253,10 +253,9 @@ func overridden(all []neutron.Route, to, target netip.Prefix) bool {
 func (f *nodeFacts) missingRoute(cidr netip.Prefix) Hop {
 	r, evidence := f.router(), "none for "+cidr.String()
 	var fix []text.Command
-	for _, route := range r.Routes {
-		if prefixOf(route.Destination) == cidr {
-			evidence, fix = cidr.String()+" leads to "+route.NextHop, append(fix, f.routeFix.Remove(r.ID, route))
-		}
+	for _, route := range f.table(r).To(cidr) {
+		evidence = cidr.String() + " leads to " + route.NextHop
+		fix = append(fix, f.routeFix.Remove(r.ID, route.Route))
 	}
 	if f.full() || f.uninitialized() || f.server() == nil && f.servers.Err == nil || f.detached(cidr) != "" {
 		return affected(hopRoute, evidence, "")
@@ -275,7 +274,7 @@ func (f *nodeFacts) missingRoute(cidr netip.Prefix) Hop {
 // blockingPort is the port of the node that drops the packets of a pod CIDR or of a pod in it, or nil.
 func (f *nodeFacts) blockingPort(target netip.Prefix) *neutron.Port {
 	_, port := f.nextHop(f.cidrOf(target))
-	if port == nil || !port.PortSecurity || routes.CoveredBy(port.AddressPairs, target) {
+	if port == nil || port.Carries(target) {
 		return nil
 	}
 	return port

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -12,8 +13,11 @@ import (
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/secrets"
@@ -54,8 +58,11 @@ func (s *tracer) dryRun(ctx context.Context, service *v1.Service) (previews, err
 	go s.read.Version(ctx)          // the client keeps it
 	go s.read.ExternalNetworks(ctx) // and these
 	services, nodes := s.allServices(ctx), s.read.Nodes(ctx)
-	if len(services) == 0 {
+	if len(services) == 0 { // the user may list only one namespace
 		services = []*v1.Service{service}
+		if s.ofAll {
+			services = Pointers(s.read.Services(ctx, s.namespace).Value)
+		}
 	}
 	if nodes.Err != nil {
 		return nil, nodes.Err
@@ -86,7 +93,7 @@ func (s *tracer) dryRun(ctx context.Context, service *v1.Service) (previews, err
 	}
 	listed, wanted := Pointers(nodes.Value), []*v1.Service{service}
 	if s.ofAll {
-		wanted = services
+		wanted = lists.Filter(services, func(one *v1.Service) bool { return s.namespace == metav1.NamespaceAll || one.Namespace == s.namespace })
 	}
 	controller := loadbalancer.New(dryRunCloud{s.Cloud, s.read}, s.Kubernetes, uid, func() []*v1.Node { return listed }, func() []*v1.Service { return services }, options)
 	planned, err := controller.PlanOnce(ctx, wanted)
@@ -179,7 +186,7 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 	}) != nil:
 		return affected(hopPlan, h.Evidence, "")
 	}
-	return h.asAside()
+	return h.asWarning()
 }
 
 func describeSteps(steps []step.Step) string {
@@ -208,11 +215,9 @@ func (s *tracer) routePlanHop(ctx context.Context) Hop {
 	case steps.Err != nil: // the paths of the nodes say why
 		return none(hopPlan, "")
 	}
-	var cidrs []string
+	cidrs := sets.New[netip.Prefix]()
 	for i := range nodes.Value {
-		for _, cidr := range podCIDRs(&nodes.Value[i]) {
-			cidrs = append(cidrs, cidr.String())
-		}
+		cidrs.Insert(podCIDRs(&nodes.Value[i])...)
 	}
 	var evidence []string
 	var fix []text.Command
@@ -220,7 +225,7 @@ func (s *tracer) routePlanHop(ctx context.Context) Hop {
 		switch one := one.(type) {
 		case routes.RemoveRoutes:
 			for _, route := range one.Routes {
-				if !slices.Contains(cidrs, prefixOf(route.Destination).String()) {
+				if !cidrs.Has(prefixOf(route.Destination)) {
 					evidence = append(evidence, "route "+route.Destination)
 					fix = append(fix, s.routeCommands(ctx).Remove(one.RouterID, neutron.Route(route)))
 				}
@@ -234,5 +239,5 @@ func (s *tracer) routePlanHop(ctx context.Context) Hop {
 	if len(fix) == 0 {
 		return ok(hopPlan)
 	}
-	return broken(hopPlan, "it would remove "+joinTruncated(evidence), "Routes or address pairs are left that no node needs. A controller manager that runs removes them within a minute.", fix...).asAside()
+	return broken(hopPlan, "it would remove "+joinTruncated(evidence), "Routes or address pairs are left that no node needs. A controller manager that runs removes them within a minute.", fix...).asWarning()
 }

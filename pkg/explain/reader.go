@@ -64,6 +64,10 @@ type Reader struct {
 	// defaults apply.
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
+	// OnlyAPIs: no name is looked up, and no load balancer is connected to.
+	OnlyAPIs bool
+	// Progress, if not nil, is told how much of the work for a whole cluster is done. Its calls follow each other.
+	Progress func(done, total int)
 
 	// shared is the snapshot of On, or nil.
 	shared *snapshot.Snapshot

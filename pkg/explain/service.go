@@ -42,8 +42,8 @@ func (f *serviceFacts) chain() *Chain {
 	switch {
 	case f.served():
 		hops = []Hop{
-			f.addressHop(), f.routerHop(), f.vipHop(), f.balancerHop(m), f.listenersHop(), f.poolsHop(m), f.membersHop(m),
-			f.nodesHop(m), f.groupsHop(m), f.nodePortsHop(m), f.proxyHop(m), f.wayHop(m), f.policyHop(m), f.podsHop(m),
+			f.addressHop(), f.routerHop(), f.vipHop(), f.balancerHop(m), f.listenersHop(), f.poolsHop(m), f.unlessScaledToZero(f.membersHop(m)),
+			f.nodesHop(m), f.groupsHop(m), f.unlessScaledToZero(f.nodePortsHop(m)), f.proxyHop(m), f.wayHop(m), f.policyHop(m), f.podsHop(m),
 		}
 	case f.service.Spec.Type == v1.ServiceTypeExternalName:
 		hops = []Hop{unchecked(hopAddress, "the Service is only another name for "+f.service.Spec.ExternalName)}
@@ -102,6 +102,7 @@ func (f *serviceFacts) waitsForController(hop, evidence, cause string, reasons .
 		return broken(hop, evidence, f.running.Cause, f.controller.start()...)
 	}
 	why := latestMessage(f.warnings.Value, append(reasons, "SyncLoadBalancerFailed")...)
+	why = cmp.Or(why, f.fullQuota(quotaFloatingIPs, quotaGroups, quotaRules))
 	if err := f.preview.Value.Err; why == "" && err != nil && f.preview.Err == nil {
 		why = "The Service cannot have what it asks for: " + cloud.Text(err)
 	}

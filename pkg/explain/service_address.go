@@ -17,19 +17,12 @@ import (
 
 // addressHop checks the first address or name that does not lead to the load balancer.
 func (f *serviceFacts) addressHop() Hop {
-	ingress := f.service.Status.LoadBalancer.Ingress
-	if len(ingress) == 0 {
+	if len(f.service.Status.LoadBalancer.Ingress) == 0 {
 		return f.noAddress()
 	}
-	if shown := f.service.Annotations[spec.LoadBalancerAddress]; ingress[0].IP == "" && prefixOf(shown).IsSingleIP() { // the status has only a name
-		ingress = []v1.LoadBalancerIngress{{IP: shown}}
-	}
 	var evidence []string
-	for _, i := range ingress {
-		if i.IP == "" {
-			continue
-		}
-		h := f.ipHop(i.IP)
+	for _, address := range f.shownAddresses() {
+		h := f.ipHop(address)
 		if h.State != OK {
 			return h
 		}
@@ -45,6 +38,30 @@ func (f *serviceFacts) addressHop() Hop {
 	}
 	names.Evidence = strings.Join(evidence, "; ")
 	return names
+}
+
+// shownAddresses are the IP addresses that the Service shows: in its status or, where that has only a name, in an
+// annotation or in the name.
+func (f *serviceFacts) shownAddresses() []string {
+	var all []string
+	for _, ingress := range f.service.Status.LoadBalancer.Ingress {
+		address := cmp.Or(ingress.IP, spec.ShownAddress(f.service), addressInName(ingress.Hostname))
+		if prefixOf(address).IsSingleIP() {
+			all = append(all, address)
+		}
+	}
+	return withoutRepeats(all)
+}
+
+// addressInName returns the IP address in a name such as 203.0.113.7.nip.io, or "". Only the name has the address of
+// a Service that has lost its annotations.
+func addressInName(hostname string) string {
+	labels := strings.SplitN(hostname, ".", 5)
+	address, err := netip.ParseAddr(strings.Join(labels[:min(len(labels), 4)], "."))
+	if err != nil {
+		return ""
+	}
+	return address.String()
 }
 
 func (f *serviceFacts) noAddress() Hop {
@@ -120,7 +137,7 @@ func (f *serviceFacts) vipAddressHop(address string) Hop {
 	}
 	return broken(hopAddress, evidence, "The Service is internal, but can be reached from outside at "+h.FloatingIP+".",
 		"# if it shares its load balancer, give it one of its own. Its events say how:",
-		f.kubectl("describe")).asAside()
+		f.kubectl("describe")).asWarning()
 }
 
 // nameHop checks a DNS name. A different target may be intended: a proxy, or split-horizon DNS.
@@ -130,20 +147,20 @@ func (f *serviceFacts) nameHop(name string) Hop {
 	switch {
 	case errors.Is(found.Err, errNoDNSName):
 		return broken(hopAddress, fmt.Sprintf("%q is not a DNS name", text.Short(name)), "The annotation "+externalDNS+" takes DNS names, separated by commas.",
-			f.kubectl("edit")).asAside()
+			f.kubectl("edit")).asWarning()
 	case found.Err != nil && !noSuchName(found.Err):
 		return Hop{Hop: hopAddress, State: Unknown, Evidence: name + " " + reason(found.Err)}
 	case found.Err != nil || len(found.Value) == 0:
 		h := broken(hopAddress, name+" has no address", "The name "+name+" does not resolve from this machine.", fix, text.Commandf("getent ahosts %s", name))
 		if !slices.ContainsFunc(f.service.Status.LoadBalancer.Ingress, func(i v1.LoadBalancerIngress) bool { return i.Hostname == name }) {
-			return h.asAside() // a name of external-dns may be known elsewhere only
+			return h.asWarning() // a name of external-dns may be known elsewhere only
 		}
 		return h
 	case len(own) == 0:
 		return ok(hopAddress, name+" has "+joined(found.Value))
 	case !slices.ContainsFunc(found.Value, func(a netip.Addr) bool { return slices.Contains(own, a.Unmap().String()) }):
 		h := broken(hopAddress, name+" leads to "+joined(found.Value), "The name does not lead to the load balancer, unless a proxy in front of it does.", fix, text.Commandf("getent ahosts %s", name))
-		return h.asAside()
+		return h.asWarning()
 	}
 	return ok(hopAddress, name+" leads there")
 }

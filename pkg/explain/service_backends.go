@@ -9,6 +9,7 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 	"k8s.io/utils/ptr"
 
+	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -77,12 +78,6 @@ func (f *serviceFacts) local() bool {
 
 func (f *serviceFacts) backends() *backends {
 	m := &backends{}
-	nodes := map[string]*v1.Node{}
-	for i := range f.nodes.Value {
-		for _, a := range f.nodes.Value[i].Status.Addresses {
-			nodes[canonical(a.Address)] = &f.nodes.Value[i]
-		}
-	}
 	podNodes, known := f.nodesWithPods()
 	for _, port := range f.service.Spec.Ports {
 		l := f.listener(keyOf(port))
@@ -90,11 +85,12 @@ func (f *serviceFacts) backends() *backends {
 			continue
 		}
 		pods, has := f.targets(port), map[string]bool{}
+		podAt := byTarget(pods)
 		for _, member := range f.members.Value[l.Pool.ID] {
 			b := backend{key: l.Key(), poolID: l.Pool.ID, member: member, expected: true, monitored: f.monitored(l)}
 			if port.NodePort == 0 {
-				f.placePod(&b, pods)
-			} else if n := nodes[member.Address]; n != nil {
+				f.placePod(&b, podAt[member.Target])
+			} else if n := f.nodeAt[member.Address]; n != nil {
 				b.node, b.host, b.leaving, b.expected = n, n, spec.Draining(n), !f.local() || known && podNodes[n.Name]
 			} else {
 				b.stray = f.nodes.Err == nil
@@ -141,9 +137,17 @@ func (f *serviceFacts) targets(port v1.ServicePort) (all []target) {
 	return all
 }
 
-// placePod completes a member that should be a pod.
-func (f *serviceFacts) placePod(b *backend, pods []target) {
-	pod := first(pods, func(t *target) bool { return t.Target == b.member.Target })
+// byTarget returns the first pod at each address and port.
+func byTarget(pods []target) map[tree.Target]*target {
+	all := map[tree.Target]*target{}
+	for _, pod := range Pointers(pods) {
+		all[pod.Target] = cmp.Or(all[pod.Target], pod)
+	}
+	return all
+}
+
+// placePod completes a member that should be a pod. pod is nil if the Service has none at its address.
+func (f *serviceFacts) placePod(b *backend, pod *target) {
 	if pod == nil {
 		b.stray = f.endpoints.Err == nil
 		return
@@ -233,6 +237,17 @@ func (ba *backends) serving() bool {
 	return slices.ContainsFunc(ba.all, func(b backend) bool {
 		return b.takes() && b.member.Provisioning != tree.Failed && (b.member.Operating == tree.Online || b.member.Operating == tree.NoMonitor)
 	})
+}
+
+// othersServe reports whether each port has a member that serves, and the load balancer sends to no stray one unchecked.
+func (f *serviceFacts) othersServe(m *backends) bool {
+	for _, key := range f.keys() {
+		ofPort := backends{all: lists.Filter(m.all, func(b backend) bool { return b.key == key })}
+		if !ofPort.serving() {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(m.all, func(b backend) bool { return b.stray && b.chosen() && !b.monitored })
 }
 
 // names are those of the members that fit, each once.

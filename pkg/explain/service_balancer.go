@@ -69,7 +69,7 @@ func (f *serviceFacts) rebuild() []text.Command {
 }
 
 func (f *serviceFacts) vipPortHop(vip tree.VIP) Hop {
-	port := first(f.ports.Value, func(p *tree.Port) bool { return p.ID == vip.PortID })
+	port := f.portIndex.Port(vip.PortID)
 	switch {
 	case port == nil && cmp.Or(f.ports.Err, f.vipPortGone.Err) != nil:
 		return unknown(hopVIP, cmp.Or(f.ports.Err, f.vipPortGone.Err))
@@ -122,6 +122,8 @@ func (f *serviceFacts) operatingHop(m *backends, evidence string, failover []tex
 	// An amphora reports a full listener as DEGRADED (octavia/amphorae/drivers/health/heartbeat_udp.py).
 	limited := slices.ContainsFunc(f.holding.Listeners, func(l tree.Listener) bool { return ptr.Deref(l.Settings.ConnectionLimit, -1) >= 0 })
 	switch {
+	case f.scaledToZero() && b.Operating != tree.Offline:
+		return ok(hopBalancer, evidence)
 	case m.failing():
 		return affected(hopBalancer, evidence, "")
 	case b.Operating == tree.Degraded && alone && limited && !slices.ContainsFunc(m.all, func(b backend) bool { return b.member.Operating == tree.Unhealthy }):

@@ -8,6 +8,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/text"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -45,10 +46,10 @@ func (f *serviceFacts) unwantedAtListener(l *tree.Listener) Hop {
 			switch {
 			case !sameFamily(p, address):
 			case f.confinedAt(vip) && spec.IPv6Internet(p):
-				return broken(hopListeners, evidence, causeGlobalAddress, "# list the clients in spec.loadBalancerSourceRanges:", f.kubectl("edit")).asAside()
+				return broken(hopListeners, evidence, causeGlobalAddress, "# list the clients in spec.loadBalancerSourceRanges:", f.kubectl("edit")).asWarning()
 			case l.Settings.AllowedCIDRs == nil && !neutron.Covered(p, f.clientsAt(address)):
 				return broken(hopListeners, evidence, "The listener admits clients outside the Service's source ranges: this Octavia has no allowed CIDRs.",
-					f.kubectl("describe")).asAside()
+					f.kubectl("describe")).asWarning()
 			}
 		}
 	}
@@ -68,7 +69,8 @@ func (f *serviceFacts) unwantedAtNodes(m *backends) Hop {
 	if f.balancer.Value.Provider != tree.OVN || !limited {
 		return ok(hopGroups)
 	}
-	inside := f.inside()
+	inside := f.ownAddresses.get(f.inside)
+	var covered snapshot.Memo[[2]netip.Prefix, bool] // by remote and proxy subnet: every member asks the same
 	hops := []Hop{ok(hopGroups)}
 	for _, b := range lists.Pointers(m.all) {
 		if !b.takes() || b.host == nil || f.entrance(b) == nil {
@@ -78,7 +80,7 @@ func (f *serviceFacts) unwantedAtNodes(m *backends) Hop {
 		clients := append(f.clientsAt(address), f.proxySubnet(b))
 		wanted := func(remote netip.Prefix) bool {
 			outside := confined && spec.IPv6Internet(remote)
-			return !outside && inside.Covers(remote, clients)
+			return !outside && covered.Get([2]netip.Prefix{remote, f.proxySubnet(b)}, func() bool { return inside.Covers(remote, clients) })
 		}
 		if !wanted(everywhere(address)) {
 			hops = append(hops, f.unwantedAtPort(f.entrance(b).port, flowTo(b.key.Transport, b.member.Port, everywhere(address)), wanted))
@@ -96,10 +98,10 @@ func (f *serviceFacts) unwantedAtPort(port *neutron.Port, in neutron.Flow, wante
 		return unchecked(hopGroups, unseenGroups)
 	case rule == nil:
 		return broken(hopGroups, "port "+port.ID+" has no port security", causeOpenNodes,
-			text.Commandf("openstack port show %s", port.ID), "# turn port security on, with groups that admit the cluster's own traffic").asAside()
+			text.Commandf("openstack port show %s", port.ID), "# turn port security on, with groups that admit the cluster's own traffic").asWarning()
 	default:
 		return broken(hopGroups, fmt.Sprintf("rule %s admits %s to %s", rule.ID, rule.Remote, in), causeOpenNodes,
-			showRules(rule.GroupID), "# narrow or delete the rule once no other Service depends on it").asAside()
+			showRules(rule.GroupID), "# narrow or delete the rule once no other Service depends on it").asWarning()
 	}
 }
 

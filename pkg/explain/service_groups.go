@@ -56,6 +56,9 @@ func (f *serviceFacts) groupsHop(m *backends) Hop {
 	h := inParallel(hops)
 	if h.Faulty() {
 		h.Evidence = joinTruncated(distinct(refusing)) + ": " + h.Evidence
+		if why := f.fullGroupQuota(); why != "" {
+			return broken(hopGroups, h.Evidence, why, quotaFix(why, "")...).degradedIf(h.State == Degraded)
+		}
 		return h
 	}
 	return worst(h, f.unwantedAtNodes(m))
@@ -127,7 +130,7 @@ func (f *serviceFacts) admission(b *backend, at *peer, in neutron.Flow) Hop {
 		return unchecked(hopGroups, "the subnet of the load balancer is not visible")
 	}
 	proxy := in.Remote == f.proxySubnet(b)
-	if vip := first(f.ports.Value, func(p *tree.Port) bool { return p.ID == f.balancer.Value.VIP.PortID }); vip != nil && f.balancer.Value.Provider != tree.OVN {
+	if vip := f.portIndex.Port(f.balancer.Value.VIP.PortID); vip != nil && f.balancer.Value.Provider != tree.OVN {
 		in.RemoteGroups = vip.SecurityGroupIDs // the ports of amphorae have them, too
 	}
 	own := f.filters[at.port.ID]
@@ -155,7 +158,7 @@ func (f *serviceFacts) admission(b *backend, at *peer, in neutron.Flow) Hop {
 		cause = "No security group on the port of the node lets the clients in. The provider ovn keeps their addresses."
 	}
 	name := owner.SecurityGroupName(owner.Service{Namespace: f.service.Namespace, Name: f.service.Name, UID: string(f.service.UID)})
-	if g := first(f.groups.Value, func(g *tree.SecurityGroup) bool { return g.Name == name }); g != nil {
+	if g := f.groupsByName[name]; g != nil {
 		return broken(hopGroups, evidence, cause, f.allowBy(g, at.port, failed, in.Remote)...)
 	}
 	return broken(hopGroups, evidence, cause, f.allow(at.port, failed, in.Remote)...)

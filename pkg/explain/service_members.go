@@ -23,7 +23,7 @@ func (f *serviceFacts) membersHop(m *backends) Hop {
 		return affected(hopMembers, "none", "")
 	}
 	if h := worst(f.memberSetHop(m), f.memberSettingsHop(m)); h.State != OK {
-		return h.degradedIf(m.serving())
+		return h.degradedIf(m.serving()).losslessIf(f.othersServe(m))
 	}
 	if silent := m.names((*backend).fails); len(silent) > 0 {
 		evidence := joinTruncated(silent) + ": no answer to health checks"

@@ -60,7 +60,7 @@ func (f *serviceFacts) approachHop(b *backend) Hop {
 		switch {
 		case slices.ContainsFunc(g.Value, func(r *neutron.RouterState) bool { return slices.Contains(routers, r.ID) }):
 			return ok(hopNodes)
-		case g.Err != nil, len(routers) == 0, slices.ContainsFunc(g.Value, func(r *neutron.RouterState) bool { return hasRouteTo(r.Routes, at) }),
+		case g.Err != nil, len(routers) == 0, slices.ContainsFunc(g.Value, func(r *neutron.RouterState) bool { return len(f.table(r).Around(at.address, 0)) > 0 }),
 			f.subnet(id) != nil && hasRouteTo(f.subnet(id).HostRoutes, at):
 			return unchecked(hopNodes, unseen)
 		}

@@ -51,7 +51,7 @@ func (f *serviceFacts) listenerHop(key tree.Key) Hop {
 	case l.Settings.AdminUp != nil && !*l.Settings.AdminUp:
 		return broken(hopListeners, key.String()+" is disabled", "The listener was disabled.", f.whenActive(text.Commandf("openstack loadbalancer listener set --enable --wait %s", l.ID))...)
 	}
-	if h := worst(f.allowedHop(l), f.unwantedAtListener(l), f.clientProtocolHop(l), f.certificateHop(l)); h.State != OK || l.L7Policies == 0 {
+	if h := worst(f.allowedHop(l), f.unwantedAtListener(l), f.clientProtocolHop(l), f.timeoutsHop(l), f.certificateHop(l)); h.State != OK || l.L7Policies == 0 {
 		return h
 	}
 	return unchecked(hopListeners, key.String()+" has L7 policies, which may reject or redirect requests")
@@ -182,10 +182,10 @@ func (f *serviceFacts) monitorHop(key tree.Key, p *tree.Pool, m *backends) Hop {
 	switch {
 	case monitor != nil && monitor.Provisioning == tree.Failed:
 		return broken(hopPools, "the health monitor of "+key.String()+" is ERROR", "Octavia could not apply the health monitor. Underlay creates another one when this one is gone.",
-			f.whenActive(text.Commandf("openstack loadbalancer healthmonitor delete --wait %s", monitor.ID))...).degradedIf(true)
+			f.whenActive(text.Commandf("openstack loadbalancer healthmonitor delete --wait %s", monitor.ID))...).degradedIf(true).losslessIf(len(idle) == 0)
 	case monitor != nil && monitor.Disabled:
 		return broken(hopPools, "the health monitor of "+key.String()+" is disabled", "The health monitor was disabled, so members that do not answer get connections, too.",
-			f.whenActive(text.Commandf("openstack loadbalancer healthmonitor set --enable --wait %s", monitor.ID))...).asAside()
+			f.whenActive(text.Commandf("openstack loadbalancer healthmonitor set --enable --wait %s", monitor.ID))...).asAside().losslessIf(len(idle) == 0)
 	case blind && len(idle) > 0:
 		return broken(hopPools, key.String()+" is also sent to "+joinTruncated(idle)+", without a pod", "With externalTrafficPolicy Local, only nodes with a pod answer, and this load balancer cannot tell them from the others.",
 			"# run a pod on every node. Else, if the pods need not see the addresses of clients:",
@@ -206,7 +206,7 @@ func (f *serviceFacts) monitor(p *tree.Pool) (*tree.Monitor, string) {
 	if p == nil || p.MonitorID == "" {
 		return nil, "no health monitor"
 	}
-	if m := first(f.monitors.Value, func(m *tree.Monitor) bool { return m.ID == p.MonitorID && m.Delay != nil }); m != nil {
+	if m := first(f.monitors, func(m *tree.Monitor) bool { return m.ID == p.MonitorID && m.Delay != nil }); m != nil {
 		return m, fmt.Sprintf("health monitor %s every %d s", m.Type, *m.Delay)
 	}
 	return nil, "health monitor " + p.MonitorID

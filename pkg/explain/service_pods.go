@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
 
-	"underlay/internal/step"
 	"underlay/internal/text"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/spec"
 )
@@ -47,90 +47,34 @@ func (f *serviceFacts) nodePortsHop(m *backends) Hop {
 	case len(silent) > 0:
 		return f.silence(hopNodePorts, evidence+": "+joinTruncated(silent)+" silent",
 			"The health checks of Octavia get no answer, though security groups let them in. On the node, kube-proxy or a firewall refuses them, or the pods do not answer.",
-			m, f.listProxies())
+			m, f.proxy.list())
 	case !m.answering():
 		return ok(hopNodePorts, evidence+"; no health monitor probes them")
 	}
 	return ok(hopNodePorts, evidence+", according to Octavia's health checks")
 }
 
-// listProxies is "" in a cluster without kube-proxy.
-func (f *serviceFacts) listProxies() text.Command {
-	if len(f.proxies.Value) == 0 {
-		return ""
+// selectsNoPod reports whether the Service has a selector, and all pods that match it are leaving or have ended.
+func (f *serviceFacts) selectsNoPod() bool {
+	stays := func(p *v1.Pod) bool {
+		return p.DeletionTimestamp == nil && p.Status.Phase != v1.PodSucceeded && p.Status.Phase != v1.PodFailed
 	}
-	return text.Commandf("kubectl -n kube-system get pods -l %s -o wide", kubeProxy)
+	return len(f.service.Spec.Selector) > 0 && f.pods.Err == nil && first(f.pods.Value, stays) == nil
 }
 
-// proxyHop checks kube-proxy by what Kubernetes knows: the state of the nodes, and of its pods.
-func (f *serviceFacts) proxyHop(m *backends) Hop {
-	if f.nodes.Err != nil {
-		return unknown(hopProxy, f.nodes.Err)
-	}
-	hosts := f.hostsOf(m, func(*backend) bool { return true })
-	if len(hosts) == 0 {
-		return none(hopProxy, "no node that should answer")
-	}
-	var down []string
-	for _, host := range hosts {
-		if !ready(host.node) {
-			down = append(down, host.node.Name)
-		}
-	}
-	if len(down) > 0 {
-		h := affected(hopProxy, joinTruncated(down)+" not Ready", "The kubelet of the node is not reporting, so the state of its pods is unknown.", text.Commandf("underlay explain node %s", down[0]))
-		if h.node = down[0]; slices.ContainsFunc(down, func(name string) bool { return f.hosts[name].machine().State != Broken }) {
-			h.State = Broken
-		}
-		return h.degradedIf(len(down) < len(hosts))
-	}
-	h := f.proxyPodsHop(hosts)
-	if h.State != OK {
-		return h
-	}
-	h.Evidence = step.Count(len(hosts), "node") + " Ready" + h.Evidence
-	if check := f.service.Spec.HealthCheckNodePort; f.local() && check != 0 {
-		h.Evidence += fmt.Sprintf("; Octavia probes it on port %d", check)
+// scaledToZero reports whether the Service has no pod because none is wanted.
+func (f *serviceFacts) scaledToZero() bool {
+	all := f.workloads
+	wantsPods := slices.ContainsFunc(all.Value, func(w snapshot.Workload) bool { return w.Replicas > 0 })
+	return all.Err == nil && len(all.Value) > 0 && !wantsPods
+}
+
+// unlessScaledToZero returns a hop that fails for want of pods as one with nothing to check, if no pod is wanted.
+func (f *serviceFacts) unlessScaledToZero(h Hop) Hop {
+	if h.State == Affected && f.scaledToZero() {
+		return none(h.Hop, h.Evidence+"; no pod is wanted")
 	}
 	return h
-}
-
-// proxyNameLabel gives a Service to another proxy than kube-proxy.
-const proxyNameLabel = "service.kubernetes.io/service-proxy-name"
-
-// proxyPodsHop checks the pods of kube-proxy. A cluster that has none runs it in another way, or replaces it.
-func (f *serviceFacts) proxyPodsHop(hosts []*nodeFacts) Hop {
-	if _, other := f.service.Labels[proxyNameLabel]; other && !f.byPods() {
-		return unchecked(hopProxy, "kube-proxy ignores a Service with the label "+proxyNameLabel)
-	}
-	if len(f.proxies.Value) == 0 || f.byPods() {
-		return ok(hopProxy)
-	}
-	pods := map[string]*v1.Pod{}
-	for _, pod := range Pointers(f.proxies.Value) {
-		if pods[pod.Spec.NodeName] == nil || podReady(pod) {
-			pods[pod.Spec.NodeName] = pod
-		}
-	}
-	var failing, without []string
-	for _, host := range hosts {
-		switch pod := pods[host.node.Name]; {
-		case pod == nil && host.node.Labels[v1.LabelOSStable] != "windows": // there it has other labels
-			without = append(without, host.node.Name)
-		case pod != nil && !podReady(pod):
-			failing = append(failing, pod.Name)
-		}
-	}
-	serves := len(failing)+len(without) < len(hosts)
-	switch {
-	case len(failing) > 0:
-		return broken(hopProxy, joinTruncated(failing)+" not ready", "Without kube-proxy a node cannot forward traffic to the pods.",
-			text.Commandf("kubectl -n kube-system describe pod %s", failing[0]), text.Commandf("kubectl -n kube-system logs %s", failing[0])).degradedIf(serves)
-	case len(without) > 0:
-		return broken(hopProxy, "none on "+joinTruncated(without), "The node has no pod of kube-proxy, as others do. Unless the network plugin replaces it there, nothing forwards traffic to the pods.",
-			"# compare its node selector and tolerations with the node:", text.Commandf("kubectl -n kube-system describe daemonset -l %s", kubeProxy)).degradedIf(serves)
-	}
-	return ok(hopProxy, ", kube-proxy too")
 }
 
 // podsHop checks whether pods are there and ready.
@@ -152,6 +96,8 @@ func (f *serviceFacts) podsHop(m *backends) Hop {
 		return f.waitingHop(found, total)
 	}
 	switch {
+	case found == 0 && f.scaledToZero():
+		return none(hopPods, f.workloads.Value[0].Kind+" "+f.workloads.Value[0].Name+" is scaled to zero")
 	case found == 0 && s.Namespace == v1.NamespaceDefault && s.Name == "kubernetes":
 		return unchecked(hopPods, "the API server answers, but publishes no endpoints for this Service")
 	case found == 0 && selector == "":
@@ -161,7 +107,11 @@ func (f *serviceFacts) podsHop(m *backends) Hop {
 		return worst(f.targetPortsHop(m, ""), broken(hopPods, "ready pods, and no endpoints",
 			"The pods have no address in the Service's IP family, or kube-controller-manager does not run.", list, f.kubectl("describe")))
 	case found == 0 && total == 0 && len(f.pods.Value) == 0:
-		return broken(hopPods, "none", "No pod has the labels "+selector+".", list, text.Commandf("kubectl -n %s get pods --show-labels", s.Namespace))
+		evidence := "none"
+		if err := f.workloads.Err; err != nil {
+			evidence += "; whether they are scaled to zero " + reason(err)
+		}
+		return broken(hopPods, evidence, "No pod has the labels "+selector+".", list, text.Commandf("kubectl -n %s get pods --show-labels", s.Namespace))
 	case found == 0:
 		return broken(hopPods, fmt.Sprintf("0 of %d ready", max(total, len(f.pods.Value))), "No pod of the Service is ready: their readiness probes fail, or they do not start.",
 			list, text.Commandf("kubectl -n %s describe pods -l %s", s.Namespace, selector))

@@ -2,8 +2,10 @@ package explain
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
@@ -12,9 +14,11 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
+	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/internal/text"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -32,7 +36,7 @@ func (f *serviceFacts) policyHop(m *backends) Hop {
 	var hops []Hop
 	pods := f.podsByName()
 	for _, port := range f.service.Spec.Ports {
-		sources := f.podSources(port, m)
+		sources := &policySources{all: f.podSources(port, m)}
 		for _, t := range f.targets(port) {
 			if pod := pods[endpointName(t.Endpoint)]; pod != nil && t.ready() && !pod.Spec.HostNetwork {
 				hops = append(hops, f.podPolicyHop(pod, keyOf(port).Transport, t.Port, sources))
@@ -69,8 +73,16 @@ func (f *serviceFacts) podSources(port v1.ServicePort, m *backends) (all []netip
 	return slices.DeleteFunc(slices.Compact(all), func(p netip.Prefix) bool { return !p.IsValid() })
 }
 
-func (f *serviceFacts) podPolicyHop(pod *v1.Pod, transport tree.Protocol, port int, sources []netip.Prefix) Hop {
-	var names []string
+// policySources are the sources of one port's connections.
+type policySources struct {
+	all []netip.Prefix
+	// admitted counts those that a list of rules admits. Most pods have the same rules.
+	admitted snapshot.Memo[string, int]
+}
+
+func (f *serviceFacts) podPolicyHop(pod *v1.Pod, transport tree.Protocol, port int, from *policySources) Hop {
+	sources := from.all
+	var names, rules []string
 	var peers []networking.NetworkPolicyPeer
 	for i := range f.policies.Value {
 		policy := &f.policies.Value[i]
@@ -78,10 +90,11 @@ func (f *serviceFacts) podPolicyHop(pod *v1.Pod, transport tree.Protocol, port i
 			continue
 		}
 		names = append(names, policy.Name)
-		for _, rule := range policy.Spec.Ingress {
+		for number, rule := range policy.Spec.Ingress {
 			if len(rule.Ports) > 0 && !slices.ContainsFunc(rule.Ports, func(p networking.NetworkPolicyPort) bool { return namesPort(p, pod, transport, port) }) {
 				continue
 			}
+			rules = append(rules, fmt.Sprint(policy.Name, "/", number))
 			if peers = append(peers, rule.From...); len(rule.From) == 0 {
 				return ok(hopPolicy, policy.Name+" admits everybody")
 			}
@@ -96,7 +109,9 @@ func (f *serviceFacts) podPolicyHop(pod *v1.Pod, transport tree.Protocol, port i
 	if len(sources) > 0 && sources[0].Bits() > 0 {
 		advice = text.Commandf("# add an ingress rule for the port %s with the ipBlock %s", key, f.widened(sources[0]))
 	}
-	admitted := len(slices.DeleteFunc(slices.Clone(sources), func(source netip.Prefix) bool { return !blocksAdmit(peers, source) }))
+	admitted := from.admitted.Get(strings.Join(rules, " "), func() int {
+		return len(lists.Filter(sources, func(source netip.Prefix) bool { return blocksAdmit(peers, source) }))
+	})
 	switch {
 	case len(peers) == 0:
 		return broken(hopPolicy, joinTruncated(names)+": nobody may connect to "+key.String(),
@@ -112,7 +127,11 @@ func (f *serviceFacts) podPolicyHop(pod *v1.Pod, transport tree.Protocol, port i
 
 // widened returns the subnet of a node's address; any other prefix is returned as it is.
 func (n *network) widened(source netip.Prefix) netip.Prefix {
-	if p := first(n.peers, func(p *peer) bool { return p.address == source }); p != nil {
+	node := n.nodeAt[source.Addr().String()]
+	if node == nil {
+		return source
+	}
+	if p := first(n.peersOf[node.Name], func(p *peer) bool { return p.address == source }); p != nil {
 		return p.subnet
 	}
 	return source

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -79,11 +80,16 @@ func (f *serviceFacts) declaredPortHop(index int, pods []*v1.Pod, m *backends) H
 			text.Commandf("%s --show-labels", f.listPods()), "# add a label to the selector of the Service that only the right pods have").degradedIf(true)
 	}
 	var declared []string
+	forClients := false
 	for _, p := range slices.Concat(declaredPorts(pods[0], tree.TCP), declaredPorts(pods[0], tree.UDP), declaredPorts(pods[0], tree.SCTP)) {
 		declared = append(declared, fmt.Sprintf("%s/%d", cmp.Or(p.Protocol, v1.ProtocolTCP), p.ContainerPort))
+		forClients = forClients || !isPrivate(pods[0], p)
 	}
-	if len(declared) == 0 {
+	switch {
+	case len(declared) == 0:
 		return ok(hopPods, "they declare no ports, so targetPort cannot be compared")
+	case !forClients:
+		return ok(hopPods, "they declare only ports for metrics or probes, so targetPort cannot be compared")
 	}
 	cause := "No container declares the Service's targetPort. Unless the pods listen there all the same, they refuse every connection."
 	return broken(hopPods, fmt.Sprintf("targetPort is %s/%d, and they declare %s", key.Transport, number, joinTruncated(declared)), cause, f.retarget(index, pods)...).
@@ -116,6 +122,12 @@ func listens(pod *v1.Pod, transport tree.Protocol, port int32) bool {
 // privatePort matches the names of ports that are rarely meant for the clients of a Service.
 var privatePort = regexp.MustCompile(`metric|prom|health|admin|debug|pprof|stat|manage|probe|monitor`)
 
+// isPrivate reports whether a port of a pod is rarely meant for the clients of a Service.
+func isPrivate(pod *v1.Pod, port v1.ContainerPort) bool {
+	scraped := pod.Annotations["prometheus.io/port"] == strconv.Itoa(int(port.ContainerPort))
+	return privatePort.MatchString(port.Name) || scraped && port.Name == ""
+}
+
 // retarget sets targetPort to the one port of the pods that the Service does not use yet. Where there is a choice, it
 // is the user's: the wrong port would be published.
 func (f *serviceFacts) retarget(index int, pods []*v1.Pod) []text.Command {
@@ -127,7 +139,7 @@ func (f *serviceFacts) retarget(index int, pods []*v1.Pod) []text.Command {
 			})
 		})
 	}
-	if len(free) != 1 || privatePort.MatchString(free[0].Name) {
+	if len(free) != 1 || isPrivate(pods[0], free[0]) {
 		return []text.Command{
 			text.Commandf("kubectl -n %s get pods -l %s -o custom-columns='NAME:.metadata.name,PORTS:.spec.containers[*].ports'", f.service.Namespace, labels.Set(f.service.Spec.Selector)),
 			"# set targetPort of the Service to the port on which they serve",

@@ -3,6 +3,7 @@ package explain
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -41,6 +42,31 @@ func (f *serviceFacts) clientProtocolHop(l *tree.Listener) Hop {
 		"# this passes TLS on to the pods, without X-Forwarded headers:", f.annotatePort(l, "protocol", "https"))
 }
 
+// timeoutsHop finds timeouts for data that were meant as seconds. 0 stands for the cloud's default.
+func (f *serviceFacts) timeoutsHop(l *tree.Listener) Hop {
+	const second = 1000
+	hops := []Hop{ok(hopListeners)}
+	for _, timeout := range []struct {
+		name         string
+		milliseconds int
+	}{
+		{"timeout-client-data", ptr.Deref(l.Settings.TimeoutClientData, 0)},
+		{"timeout-member-data", ptr.Deref(l.Settings.TimeoutMemberData, 0)},
+	} {
+		if l.Key().Transport != tree.TCP || timeout.milliseconds == 0 || timeout.milliseconds >= second {
+			continue
+		}
+		name := timeout.name
+		if ofPort := fmt.Sprintf("port.%d.%s", l.Port, name); f.service.Annotations[spec.Prefix+ofPort] != "" {
+			name = ofPort
+		}
+		hops = append(hops, broken(hopListeners, fmt.Sprintf("%s has a %s of %d ms", l.Key(), timeout.name, timeout.milliseconds),
+			"The timeouts are in milliseconds, so the listener closes every connection that pauses for less than a second.",
+			"# if seconds were meant:", f.annotate(name, strconv.Itoa(timeout.milliseconds*second))).asAside())
+	}
+	return worst(hops...)
+}
+
 // memberProtocolHop checks whether a pool speaks what the pods expect. Only the name and the number of a port tell that.
 func (f *serviceFacts) memberProtocolHop(l *tree.Listener, p *tree.Pool) Hop {
 	target := f.portOf(l).TargetPort
@@ -64,5 +90,5 @@ func (f *serviceFacts) silence(hop, evidence, cause string, m *backends, fix ...
 			", or a firewall on the node refuses the check. The request is HTTP/1.0 without a Host header."
 		try = text.Commandf("# from another node: curl --max-time 3 -ik --http1.0 -H Host: %s", strings.ToLower(monitor.Type)+"://"+b.member.String()+*monitor.URLPath)
 	}
-	return affected(hop, evidence, cause, slices.Concat([]text.Command{try}, fix, []text.Command{verifyCommand})...).degradedIf(m.serving())
+	return affected(hop, evidence, cause, slices.Concat([]text.Command{try}, fix, []text.Command{verifyCommand})...).degradedIf(m.serving()).losslessIf(f.othersServe(m))
 }

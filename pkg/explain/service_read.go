@@ -12,8 +12,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
 	networking "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/cloud-provider/service/helpers"
 
 	"underlay/internal/neutron"
@@ -23,6 +21,7 @@ import (
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/tree"
+	"underlay/pkg/openstack"
 )
 
 // serviceFacts holds the data used to check the path of a Service.
@@ -46,7 +45,9 @@ type serviceFacts struct {
 	pods      result[[]v1.Pod]
 	policies  result[[]networking.NetworkPolicy]
 	warnings  result[[]v1.Event]
-	proxies   result[[]v1.Pod]
+	proxy     *proxy
+	// workloads are those that would make the pods. They are read only if there is no pod.
+	workloads result[[]snapshot.Workload]
 	// waiting are the pods that are ready except for the load balancer's readiness gate.
 	waiting result[[]readiness.WaitingPod]
 
@@ -55,8 +56,10 @@ type serviceFacts struct {
 	listeners result[[]tree.Listener]
 	pools     result[[]tree.Pool]
 	// members are by pool.
-	members  result[map[string][]tree.Member]
-	monitors result[[]tree.Monitor]
+	members result[map[string][]tree.Member]
+	// monitors are those of the pools.
+	monitors []tree.Monitor
+	// floating has the floating IPs that the Service shows, and those on its VIPs.
 	floating result[[]tree.FloatingIP]
 	// vipPortGone is true if the VIP port does not exist in Neutron.
 	vipPortGone result[bool]
@@ -65,6 +68,8 @@ type serviceFacts struct {
 	// preview is the controller manager's dry run.
 	preview result[loadbalancer.Preview]
 
+	// quotas are read only if the dry run takes some of them.
+	quotas result[map[string]openstack.Quota]
 	// names has the addresses of the DNS names, certificates when those of the ports expire.
 	names        map[string]result[[]netip.Addr]
 	certificates map[int]result[certificate]
@@ -114,19 +119,47 @@ func (s *tracer) readService(ctx context.Context, service *v1.Service) *serviceF
 			func() { s.readBalancer(ctx, f) },
 			func() { f.names = awaitAll(ctx, s.lookUp(ctx, service)) },
 			func() { f.warnings = s.read.Warnings(ctx, KindService, service) },
-			func() { f.proxies = s.read.Pods(ctx, metav1.NamespaceSystem, kubeProxy) },
-			func() { f.floating = s.read.FloatingIPs(ctx) },
-			func() { f.monitors = s.read.Monitors(ctx) },
+			func() { f.proxy = s.proxy(ctx) },
+			func() { s.read.FloatingIPs(ctx) }, // these two do not wait for the load balancer
+			func() { s.read.Monitors(ctx) },
 			func() { f.project = s.read.Project(ctx).Value },
 			func() { f.cluster = owner.Cluster{Name: s.ClusterName, UID: s.read.ClusterUID(ctx).Value} },
 		)
 	}
 	snapshot.Together(reads...)
+	if f.served() {
+		f.floating = s.floatingIPsOf(ctx, f)
+		f.monitors = s.monitorsOf(ctx, f.pools.Value)
+	}
+	if len(f.demand()) > 0 {
+		f.quotas = s.read.NetworkQuotas(ctx)
+	}
 	return f
 }
 
-// kubeProxy is the label that kubeadm and most distributions give to the pods of kube-proxy.
-var kubeProxy = labels.Set{"k8s-app": "kube-proxy"}
+func (s *tracer) floatingIPsOf(ctx context.Context, f *serviceFacts) result[[]tree.FloatingIP] {
+	own := result[[]tree.FloatingIP]{Err: s.read.FloatingIPs(ctx).Err}
+	for _, vip := range f.vips() {
+		if vip.PortID != "" {
+			own.Value = append(own.Value, s.read.FloatingIPsOn(ctx, vip.PortID).Value...)
+		}
+	}
+	for _, address := range f.shownAddresses() {
+		if ip := s.read.FloatingIP(ctx, canonical(address)).Value; ip != nil {
+			own.Value = append(own.Value, *ip)
+		}
+	}
+	return own
+}
+
+func (s *tracer) monitorsOf(ctx context.Context, pools []tree.Pool) (all []tree.Monitor) {
+	for _, pool := range Pointers(pools) {
+		if monitor := s.read.Monitor(ctx, pool.MonitorID).Value; monitor != nil {
+			all = append(all, *monitor)
+		}
+	}
+	return all
+}
 
 func (s *tracer) readHosts(ctx context.Context, f *serviceFacts) {
 	f.hosts = s.hosts.get(func() map[string]*nodeFacts {
@@ -144,6 +177,9 @@ func (s *tracer) readPods(ctx context.Context, f *serviceFacts) {
 	snapshot.Together(func() {
 		if len(f.service.Spec.Selector) > 0 {
 			f.pods = s.read.Pods(ctx, f.service.Namespace, f.service.Spec.Selector)
+		}
+		if f.selectsNoPod() {
+			f.workloads = s.read.Workloads(ctx, f.service.Namespace, f.service.Spec.Selector)
 		}
 	}, func() {
 		if f.endpoints = s.read.Endpoints(ctx, f.service); f.byPods() {
@@ -205,6 +241,9 @@ var errNoDNSName = errors.New("not a DNS name")
 
 // lookUp resolves the names by which clients know the Service.
 func (r *Reader) lookUp(ctx context.Context, service *v1.Service) map[string]*snapshot.Future[[]netip.Addr] {
+	if r.OnlyAPIs {
+		return nil
+	}
 	names := strings.Split(service.Annotations[externalDNS], ",")
 	for _, ingress := range service.Status.LoadBalancer.Ingress {
 		names = append(names, ingress.Hostname)

@@ -2,9 +2,11 @@ package explain
 
 import (
 	"net/netip"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/tree"
@@ -75,7 +77,7 @@ func (f *serviceFacts) detachedIP() *tree.FloatingIP {
 // refusesFloatingIP reports whether Neutron is known to refuse one on the VIP: its port has lost the address, or no
 // router with a gateway is on its subnet.
 func (f *serviceFacts) refusesFloatingIP(vip tree.VIP) bool {
-	port := first(f.ports.Value, func(p *tree.Port) bool { return p.ID == vip.PortID })
+	port := f.portIndex.Port(vip.PortID)
 	g := f.gateways[vip.SubnetID]
 	connected := first(g.Value, func(r **neutron.RouterState) bool { return (*r).GatewayNetworkID != "" }) != nil
 	return port != nil && subnetOf(port, vip.Address) == "" || !connected && f.routerOf(vip).State == Broken
@@ -105,15 +107,13 @@ func (f *serviceFacts) disabledOutside(ip *tree.FloatingIP) Hop {
 // repliesHop checks whether routes take the replies to clients on the internet back into the project.
 func (f *serviceFacts) repliesHop(r *neutron.RouterState, vip netip.Prefix) Hop {
 	hops := []Hop{ok(hopRouter)}
-	for _, route := range r.Routes {
-		to := prefixOf(route.Destination)
-		inner := first(f.interfaces, func(p **neutron.Port) bool {
-			return (*p).DeviceID == r.ID && first((*p).FixedIPs, func(ip *neutron.FixedIP) bool { return within(prefixOf(route.NextHop), f.cidr(ip.SubnetID)) }) != nil
-		})
-		if sameFamily(to, vip) && to.Bits() <= 1 && inner != nil {
-			exists := first(f.ports.Value, func(p *neutron.Port) bool { return subnetOf(p, route.NextHop) != "" }) != nil
-			hops = append(hops, broken(hopRouter, to.String()+" leads to "+route.NextHop,
-				"A route on the router takes the replies to clients back into the project, where they are lost unless that device passes them on.", f.routeFix.Remove(r.ID, route)).degradedIf(exists))
+	for _, route := range f.table(r).Defaults(vip) {
+		hasNextHop := func(ip neutron.FixedIP) bool { return within(prefixOf(route.NextHop), f.cidr(ip.SubnetID)) }
+		leadsThere := func(p *neutron.Port) bool { return p.OfRouter() && slices.ContainsFunc(p.FixedIPs, hasNextHop) }
+		if slices.ContainsFunc(f.portIndex.OfDevice(r.ID), leadsThere) {
+			exists := len(f.portIndex.WithAddress(canonical(route.NextHop))) > 0
+			hops = append(hops, broken(hopRouter, route.To.String()+" leads to "+route.NextHop,
+				"A route on the router takes the replies to clients back into the project, where they are lost unless that device passes them on.", f.routeFix.Remove(r.ID, route.Route)).degradedIf(exists))
 		}
 	}
 	return worst(hops...)
@@ -122,13 +122,13 @@ func (f *serviceFacts) repliesHop(r *neutron.RouterState, vip netip.Prefix) Hop 
 // hostRoutesHop checks whether the VIP's subnet sends the replies to clients on the internet past the router.
 func (f *serviceFacts) hostRoutesHop(r *neutron.RouterState, vip tree.VIP) Hop {
 	subnet := f.subnet(vip.SubnetID)
-	own := first(f.interfaces, func(p **neutron.Port) bool { return (*p).DeviceID == r.ID && addressOn(*p, vip.SubnetID) != "" })
+	own := lists.Find(f.portIndex.InterfacesOn(vip.SubnetID), func(p *neutron.Port) bool { return p.DeviceID == r.ID })
 	if subnet == nil || own == nil {
 		return ok(hopRouter)
 	}
 	hops := []Hop{ok(hopRouter)}
 	for _, route := range subnet.HostRoutes {
-		if to := prefixOf(route.Destination); to.IsValid() && to.Bits() <= 1 && subnetOf(*own, route.NextHop) == "" {
+		if to := prefixOf(route.Destination); to.IsValid() && to.Bits() <= 1 && subnetOf(own, route.NextHop) == "" {
 			hops = append(hops, broken(hopRouter, "a host route sends "+to.String()+" to "+route.NextHop,
 				"A host route of the subnet takes the replies to clients past the router, where they are lost unless that device passes them on.", removeHostRoute(subnet, route)...).degradedIf(true))
 		}

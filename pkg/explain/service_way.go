@@ -6,11 +6,14 @@ import (
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
+	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/internal/tool/snapshot"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // way checks how the connections to one port of a Service get from the nodes that receive them to its pods.
@@ -22,6 +25,16 @@ type way struct {
 	direct  bool
 	// checked has the hop of each flow at a port, since many pods share them.
 	checked map[portFlow]Hop
+	// These spare each pod a look at every entry.
+	isEntry  sets.Set[*nodeFacts]
+	cutOff   lazy[[]*nodeFacts]
+	examples snapshot.Memo[gatePort, []*nodeFacts]
+}
+
+// gatePort is a port number behind a gate.
+type gatePort struct {
+	gate
+	port int
 }
 
 type portFlow struct {
@@ -43,10 +56,10 @@ func (f *serviceFacts) wayHop(m *backends) Hop {
 	var hops []Hop
 	var hosts []string
 	for _, port := range f.service.Spec.Ports {
-		w := f.wayOf(port, m)
+		w, families := f.wayOf(port, m), m.families(keyOf(port))
 		for _, t := range f.targets(port) {
 			host, address := f.hosts[ptr.Deref(t.NodeName, "")], prefixOf(t.Address)
-			used := !f.served() || slices.ContainsFunc(m.all, func(b backend) bool { return b.key == keyOf(port) && sameFamily(prefixOf(b.member.Address), address) })
+			used := !f.served() || families.Has(everywhere(address))
 			switch {
 			case !t.ready() || !used:
 			case host != nil:
@@ -75,15 +88,25 @@ func (f *serviceFacts) wayHop(m *backends) Hop {
 	return h
 }
 
+// families returns the address families of a port's members, each as the prefix of all its addresses.
+func (ba *backends) families(key tree.Key) sets.Set[netip.Prefix] {
+	all := sets.New[netip.Prefix]()
+	for _, b := range Pointers(ba.all) {
+		if b.key == key {
+			all.Insert(everywhere(prefixOf(b.member.Address)))
+		}
+	}
+	return all
+}
+
 func (f *serviceFacts) wayOf(port v1.ServicePort, m *backends) *way {
 	w := &way{serviceFacts: f, port: port, direct: f.served() && port.NodePort == 0, checked: map[portFlow]Hop{}}
 	if f.served() {
 		w.entries = f.hostsOf(m, func(b *backend) bool { return b.key == keyOf(port) && b.node != nil })
-		return w
+	} else {
+		w.entries = lists.Map(slices.Sorted(maps.Keys(f.hosts)), func(name string) *nodeFacts { return f.hosts[name] })
 	}
-	for _, name := range slices.Sorted(maps.Keys(f.hosts)) {
-		w.entries = append(w.entries, f.hosts[name])
-	}
+	w.isEntry = sets.New(w.entries...)
 	return w
 }
 
@@ -134,19 +157,57 @@ func (w *way) to(host *nodeFacts, pod netip.Prefix, port int) Hop {
 
 // inHopOfNodes reports whether the hop of the nodes has checked a pod's node already.
 func (w *way) inHopOfNodes(host *nodeFacts) bool {
-	getsConnections := w.direct || slices.Contains(w.entries, host)
+	getsConnections := w.direct || w.isEntry.Has(host)
 	return w.served() && getsConnections
 }
 
 // entriesExchange checks whether the nodes that pass connections on are part of the cluster's network.
 func (w *way) entriesExchange(host *nodeFacts) Hop {
+	cutOff := w.cutOff.get(func() []*nodeFacts {
+		all := lists.Filter(w.entries, func(entry *nodeFacts) bool { return w.served() && entry.exchange().Faulty() })
+		return all[:min(len(all), mostRefusals+1)]
+	})
 	hops := []Hop{ok(hopWay)}
-	for _, entry := range w.entries {
-		if h := entry.exchange(); w.served() && entry != host && h.Faulty() {
-			hops = append(hops, entry.lift(hopWay, h).degradedIf(true))
+	for _, entry := range cutOff {
+		if entry != host {
+			hops = append(hops, entry.lift(hopWay, entry.exchange()).degradedIf(true))
 		}
 	}
 	return worst(hops...)
+}
+
+// entryKind is all that decides what becomes of the connections that an entry passes on.
+type entryKind struct {
+	filter           *neutron.Filter
+	arrival          neutron.Verdict
+	bare, routerDown bool
+}
+
+// exampleEntries returns a few entries of each kind, for the connections to a port number at a node.
+func (w *way) exampleEntries(to *peer, port int) []*nodeFacts {
+	return w.examples.Get(gatePort{gate{to.side(), w.filters[to.port.ID]}, port}, func() (examples []*nodeFacts) {
+		taken := map[entryKind]int{}
+		for _, entry := range w.entries {
+			from := w.peerOf(entry.node.Name, to)
+			if from == nil {
+				continue
+			}
+			kind := entryKind{filter: w.filters[from.port.ID], bare: w.bare[from.port.ID], routerDown: entry.routed() && entry.forwarding().Faulty()}
+			kind.arrival, _ = w.filters[to.port.ID].Check(w.arrival(from, port))
+			taken[kind]++
+			if taken[kind] <= mostRefusals+1 { // one of them may be the pod's own node
+				examples = append(examples, entry)
+			}
+		}
+		return examples
+	})
+}
+
+// arrival is the flow from an entry, as the node of a pod sees it.
+func (w *way) arrival(from *peer, port int) neutron.Flow {
+	in := flowTo(keyOf(w.port).Transport, port, from.address)
+	in.RemoteGroups = from.port.SecurityGroupIDs
+	return in
 }
 
 // fromEntries checks the connections that other nodes pass on with their own address.
@@ -160,13 +221,13 @@ func (w *way) fromEntries(host *nodeFacts, pod netip.Prefix, port int) Hop {
 		return ok(hopWay)
 	}
 	hops := []Hop{}
-	for _, entry := range w.entries {
-		from := w.peerOf(entry.node.Name, to)
-		if entry == host || from == nil {
+	for _, entry := range w.exampleEntries(to, port) {
+		if entry == host {
 			continue
 		}
-		in, out := flowTo(keyOf(w.port).Transport, port, from.address), flowTo(keyOf(w.port).Transport, port, pod)
-		in.RemoteGroups, out.Direction = from.port.SecurityGroupIDs, neutron.Egress
+		from := w.peerOf(entry.node.Name, to)
+		in, out := w.arrival(from, port), flowTo(keyOf(w.port).Transport, port, pod)
+		out.Direction, out.RemoteGroups = neutron.Egress, w.backend(to.port).GroupsOfPods(to.port)
 		if pod == to.address {
 			out.RemoteGroups = to.port.SecurityGroupIDs
 		}

@@ -17,12 +17,16 @@ type tracer struct {
 	now  time.Time
 	// ofAll: it follows the paths of all objects.
 	ofAll bool
+	// namespace narrows these objects; "" does not.
+	namespace string
 
 	sharedNetwork  lazy[*network]
 	controllerRuns lazy[Hop]
 	setsARPIgnore  lazy[bool]
 	hosts          lazy[map[string]*nodeFacts]
 	nodes          snapshot.Memo[string, *nodeFacts]
+	sharedProxy    lazy[*proxy]
+	nodesIn        snapshot.Memo[string, int]
 	living         snapshot.Memo[string, result[[]*tree.Balancer]]
 	project        lazy[result[*assign.Input]]
 	ownInputs      lazy[*assign.Input]
@@ -46,7 +50,7 @@ func (r *Reader) traceAll(namespace string) *tracer {
 
 func (r *Reader) trace(o snapshot.Options) *tracer {
 	o.Kubernetes, o.Cloud, o.Cinder = r.Kubernetes, r.Cloud, r.Volumes
-	return &tracer{Reader: r, read: cmp.Or(r.shared, snapshot.New(o)), now: time.Now(), ofAll: o.Whole}
+	return &tracer{Reader: r, read: cmp.Or(r.shared, snapshot.New(o)), now: time.Now(), ofAll: o.Whole, namespace: o.Namespace}
 }
 
 // lazy is a value that is computed when it is first needed. The zero value is ready.

@@ -15,7 +15,7 @@ func unknown(hop string, err error) Hop {
 	h := Hop{Hop: hop, State: Unknown, Evidence: reason(err)}
 	switch {
 	case snapshot.TimedOut(err):
-		h.Cause, h.Fix = "An API did not answer in time.", []string{"# run this command again with a longer time, such as --timeout 30s"}
+		h.Cause, h.Fix = "An API did not answer in time.", []string{"# run this command again with a longer time, such as --timeout 30s for one path, or 10m for a cluster"}
 	case cloud.Unauthenticated(err) && errors.Is(err, cloud.ErrDenied) && !cloud.Forbidden(err):
 		h.Cause = "Keystone refuses the credentials: they are wrong, expired or deleted. A controller manager that has the same can change nothing either."
 		h.Fix = []string{"openstack application credential list", "# write valid ones into cloud.conf, or use others here with --os-cloud"}

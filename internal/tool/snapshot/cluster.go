@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	coordination "k8s.io/api/coordination/v1"
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
@@ -145,32 +147,93 @@ func (s *Snapshot) pods(ctx context.Context, namespace string, narrow metav1.Lis
 	}, func(l *v1.PodList) []v1.Pod { return l.Items })
 }
 
-var podsByLabel = index[v1.Pod]{"label", func(p *v1.Pod) (keys []string) {
-	for key, value := range p.Labels {
-		keys = append(keys, key+"="+value)
-	}
-	return keys
-}}
+// labelsOf returns the namespace of an item, and the labels that a selector sees.
+type labelsOf[T any] func(*T) (namespace string, all labels.Set)
 
-// Pods returns the pods that have the labels, in a namespace or for "" in all.
-func (s *Snapshot) Pods(ctx context.Context, namespace string, having labels.Set) Result[[]v1.Pod] {
-	selector := labels.SelectorFromSet(having)
-	all := s.pods(ctx, namespace, metav1.ListOptions{LabelSelector: selector.String()})
-	if len(having) == 0 {
-		return inNamespace(all, namespace)
-	}
-	var candidates [][]*v1.Pod
+// withLabels returns the items that have some labels, in a namespace or for "" in all. It looks only at the items with the
+// rarest of the labels.
+func withLabels[T any](l listed[T], namespace string, having labels.Set, of labelsOf[T]) Result[[]T] {
+	byLabel := index[T]{"label", func(item *T) (keys []string) {
+		own, all := of(item)
+		for key, value := range all {
+			keys = append(keys, "/"+key+"="+value, own+"/"+key+"="+value)
+		}
+		return keys
+	}}
+	var candidates [][]*T
 	for key, value := range having {
-		candidates = append(candidates, all.lookUp(podsByLabel, key+"="+value))
+		candidates = append(candidates, l.lookUp(byLabel, namespace+"/"+key+"="+value))
 	}
-	found := Result[[]v1.Pod]{Err: all.Err}
-	for _, pod := range slices.MinFunc(candidates, func(a, b []*v1.Pod) int { return len(a) - len(b) }) {
-		inScope := namespace == metav1.NamespaceAll || pod.Namespace == namespace
-		if inScope && selector.Matches(labels.Set(pod.Labels)) {
-			found.Value = append(found.Value, *pod)
+	selector := labels.SelectorFromSet(having)
+	found := Result[[]T]{Err: l.Err}
+	for _, item := range slices.MinFunc(candidates, func(a, b []*T) int { return len(a) - len(b) }) {
+		if _, all := of(item); selector.Matches(all) {
+			found.Value = append(found.Value, *item)
 		}
 	}
 	return found
+}
+
+func labelsOfPod(p *v1.Pod) (string, labels.Set) { return p.Namespace, p.Labels }
+
+// Pods returns the pods that have the labels, in a namespace or for "" in all.
+func (s *Snapshot) Pods(ctx context.Context, namespace string, having labels.Set) Result[[]v1.Pod] {
+	all := s.pods(ctx, namespace, metav1.ListOptions{LabelSelector: labels.SelectorFromSet(having).String()})
+	if len(having) == 0 {
+		return inNamespace(all, namespace)
+	}
+	return withLabels(all, namespace, having, labelsOfPod)
+}
+
+// PodsWithOneOf is Pods for a label with one of several values. It costs one call.
+func (s *Snapshot) PodsWithOneOf(ctx context.Context, namespace, key string, values []string) Result[[]v1.Pod] {
+	all := s.pods(ctx, namespace, metav1.ListOptions{LabelSelector: key + " in (" + strings.Join(values, ",") + ")"})
+	found := Result[[]v1.Pod]{Err: all.Err}
+	for _, value := range values {
+		found.Value = append(found.Value, withLabels(all, namespace, labels.Set{key: value}, labelsOfPod).Value...)
+	}
+	return found
+}
+
+// Workload is a Deployment or a StatefulSet.
+type Workload struct {
+	Kind, Namespace, Name string
+	Replicas              int32
+	// PodLabels are those of its template.
+	PodLabels labels.Set
+}
+
+// Workloads returns those of a namespace whose pods have the labels, of which there must be one.
+func (s *Snapshot) Workloads(ctx context.Context, namespace string, having labels.Set) Result[[]Workload] {
+	of := func(w *Workload) (string, labels.Set) { return w.Namespace, w.PodLabels }
+	var deployments, statefulSets Result[[]Workload]
+	Together(
+		func() { deployments = withLabels(s.deployments(ctx, namespace), namespace, having, of) },
+		func() { statefulSets = withLabels(s.statefulSets(ctx, namespace), namespace, having, of) },
+	)
+	return Result[[]Workload]{Value: slices.Concat(deployments.Value, statefulSets.Value), Err: cmp.Or(deployments.Err, statefulSets.Err)}
+}
+
+func (s *Snapshot) deployments(ctx context.Context, namespace string) listed[Workload] {
+	q := query{what: "Deployments", namespace: namespace}
+	return listObjects(ctx, s, q, func(ctx context.Context, namespace string, o metav1.ListOptions) (*appsv1.DeploymentList, error) {
+		return s.Kubernetes.AppsV1().Deployments(namespace).List(ctx, o)
+	}, func(l *appsv1.DeploymentList) []Workload {
+		return lists.Map(l.Items, func(d appsv1.Deployment) Workload {
+			return Workload{"Deployment", d.Namespace, d.Name, ptr.Deref(d.Spec.Replicas, 1), d.Spec.Template.Labels}
+		})
+	})
+}
+
+func (s *Snapshot) statefulSets(ctx context.Context, namespace string) listed[Workload] {
+	q := query{what: "StatefulSets", namespace: namespace}
+	return listObjects(ctx, s, q, func(ctx context.Context, namespace string, o metav1.ListOptions) (*appsv1.StatefulSetList, error) {
+		return s.Kubernetes.AppsV1().StatefulSets(namespace).List(ctx, o)
+	}, func(l *appsv1.StatefulSetList) []Workload {
+		return lists.Map(l.Items, func(set appsv1.StatefulSet) Workload {
+			return Workload{"StatefulSet", set.Namespace, set.Name, ptr.Deref(set.Spec.Replicas, 1), set.Spec.Template.Labels}
+		})
+	})
 }
 
 // PodsOn returns the pods of a node.

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"underlay/internal/lists"
 	"underlay/pkg/instances"
@@ -41,6 +42,9 @@ func (s *Snapshot) Server(ctx context.Context, id string, many bool) Result[*ins
 		return &found, nil
 	})
 }
+
+// OfVolumes reports whether the part is one of Cinder.
+func (f Failure) OfVolumes() bool { return f.Part == "volumes" || strings.HasPrefix(f.Part, "volume ") }
 
 // volumePageSize is Cinder's default limit of a page.
 const volumePageSize = 1000

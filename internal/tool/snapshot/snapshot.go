@@ -108,8 +108,12 @@ func Once[T any](ctx context.Context, s *Snapshot, key string, read func(context
 	return f.Await(ctx)
 }
 
-// within calls read. After a timeout, which 0 turns off, the error is that of the context.
+// within calls read, unless the context has ended. After a timeout, which 0 turns off, the error is that of the context.
 func within[T any](ctx context.Context, timeout time.Duration, read func(context.Context) (T, error)) (T, error) {
+	if err := ctx.Err(); err != nil {
+		var none T
+		return none, err
+	}
 	if timeout == 0 {
 		return read(ctx)
 	}

@@ -3,11 +3,13 @@ package snapshot_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	coordination "k8s.io/api/coordination/v1"
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
@@ -143,10 +145,24 @@ func TestPods_ByLabelNodeAndClaim(t *testing.T) {
 		ctx := t.Context()
 		expect(t, "two labels", podNames(value(t, s.Pods(ctx, "shop", labels.Set{"app": "web", "tier": "front"}))), "front")
 		expect(t, "all namespaces", podNames(value(t, s.Pods(ctx, "", labels.Set{"tier": "front"}))), "front other")
+		expect(t, "one of two values", podNames(value(t, s.PodsWithOneOf(ctx, "test", "tier", []string{"back", "front"}))), "other")
 		expect(t, "no label", podNames(value(t, s.Pods(ctx, "shop", nil))), "front job")
 		expect(t, "node", podNames(value(t, s.PodsOn(ctx, "a"))), "front other")
 		expect(t, "claim", podNames(value(t, s.PodsUsing(ctx, "shop", "data"))), "front")
 		expect(t, "ephemeral claim", podNames(value(t, s.PodsUsing(ctx, "shop", "front-tmp"))), "front")
+	})
+}
+
+func TestWorkloads_ByLabelsOfPods(t *testing.T) {
+	inBothScopes(t, func(t *testing.T, o snapshot.Options) {
+		web := v1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels.Set{"app": "web"}}}
+		s := newWorld(
+			&appsv1.Deployment{ObjectMeta: meta("shop", "front"), Spec: appsv1.DeploymentSpec{Template: web}},
+			&appsv1.Deployment{ObjectMeta: meta("shop", "other")},
+			&appsv1.StatefulSet{ObjectMeta: meta("shop", "back"), Spec: appsv1.StatefulSetSpec{Template: web, Replicas: new(int32(0))}},
+		).snapshot(t, o)
+		found := lists.Map(value(t, s.Workloads(t.Context(), "shop", web.Labels)), func(w snapshot.Workload) string { return fmt.Sprint(w.Kind, "/", w.Name, "=", w.Replicas) })
+		expect(t, "workloads", strings.Join(found, " "), "Deployment/front=1 StatefulSet/back=0")
 	})
 }
 

@@ -1,0 +1,152 @@
+package explain
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/lists"
+	"underlay/internal/step"
+	"underlay/internal/text"
+)
+
+// proxy is the program that forwards connections from a node's NodePorts to the pods.
+type proxy struct {
+	// name is "kube-proxy", or that of a network plugin. app is its value of appLabel.
+	name, app, namespace string
+	// pods has a pod of it on each node, a ready one if possible. Without any, the cluster runs it in another way.
+	pods map[string]*v1.Pod
+}
+
+// appLabel is the label by which kubeadm, most distributions and the network plugins mark their agents.
+const appLabel = "k8s-app"
+
+const kubeProxy = "kube-proxy"
+
+// replacements are the network plugins that can replace kube-proxy, by their value of appLabel.
+var replacements = map[string]string{"cilium": "Cilium", "calico-node": "Calico", "kube-router": "kube-router"}
+
+// proxy finds the pods of kube-proxy or, in a cluster without any, those of a replacement.
+func (s *tracer) proxy(ctx context.Context) *proxy {
+	return s.sharedProxy.get(func() *proxy {
+		apps := append([]string{kubeProxy}, slices.Sorted(maps.Keys(replacements))...)
+		var found result[[]v1.Pod]
+		if s.read.Namespace == metav1.NamespaceAll { // Calico's operator has its own namespace
+			found = s.read.PodsWithOneOf(ctx, metav1.NamespaceAll, appLabel, apps)
+		}
+		if s.read.Namespace != metav1.NamespaceAll || found.Err != nil {
+			found = s.read.PodsWithOneOf(ctx, metav1.NamespaceSystem, appLabel, apps)
+		}
+		return proxyOf(Pointers(found.Value))
+	})
+}
+
+// proxyOf returns the program of the first pod. Pods of kube-proxy outside kube-system serve a nested cluster.
+func proxyOf(pods []*v1.Pod) *proxy {
+	pods = lists.Filter(pods, func(pod *v1.Pod) bool {
+		return pod.Labels[appLabel] != kubeProxy || pod.Namespace == metav1.NamespaceSystem
+	})
+	if len(pods) == 0 {
+		return &proxy{}
+	}
+	app := pods[0].Labels[appLabel]
+	p := &proxy{name: cmp.Or(replacements[app], app), app: app, namespace: pods[0].Namespace, pods: map[string]*v1.Pod{}}
+	for _, pod := range pods {
+		same := pod.Labels[appLabel] == app && pod.Namespace == p.namespace
+		if same && (p.pods[pod.Spec.NodeName] == nil || podReady(pod)) {
+			p.pods[pod.Spec.NodeName] = pod
+		}
+	}
+	return p
+}
+
+// list is "" for a program without pods.
+func (p *proxy) list() text.Command {
+	if len(p.pods) == 0 {
+		return ""
+	}
+	return text.Commandf("kubectl -n %s get pods -l %s -o wide", p.namespace, appLabel+"="+p.app)
+}
+
+// causes returns why a node fails whose pod of the program is not ready, and why one fails that has none.
+func (p *proxy) causes() (notReady, missing string) {
+	if p.app == kubeProxy {
+		return "Without kube-proxy a node cannot forward traffic to the pods.",
+			"The node has no pod of kube-proxy, as others do. Unless the network plugin replaces it there, nothing forwards traffic to the pods."
+	}
+	replaces := "The cluster has no pod of kube-proxy, so " + p.name + " probably replaces it. "
+	return replaces + "A node whose agent is not ready learns of no new Service or pod, and forwards nothing after a restart.",
+		replaces + "A node without its agent forwards no traffic to the pods."
+}
+
+// proxyHop checks kube-proxy by what Kubernetes knows: the state of the nodes, and of its pods.
+func (f *serviceFacts) proxyHop(m *backends) Hop {
+	if f.nodes.Err != nil {
+		return unknown(hopProxy, f.nodes.Err)
+	}
+	hosts := f.hostsOf(m, func(*backend) bool { return true })
+	if len(hosts) == 0 {
+		return none(hopProxy, "no node that should answer")
+	}
+	var down []string
+	for _, host := range hosts {
+		if !ready(host.node) {
+			down = append(down, host.node.Name)
+		}
+	}
+	if len(down) > 0 {
+		h := affected(hopProxy, joinTruncated(down)+" not Ready", "The kubelet of the node is not reporting, so the state of its pods is unknown.", text.Commandf("underlay explain node %s", down[0]))
+		if h.node = down[0]; slices.ContainsFunc(down, func(name string) bool { return f.hosts[name].machine().State != Broken }) {
+			h.State = Broken
+		}
+		return h.degradedIf(len(down) < len(hosts))
+	}
+	h := f.proxyPodsHop(hosts)
+	if h.State != OK {
+		return h
+	}
+	h.Evidence = step.Count(len(hosts), "node") + " Ready" + h.Evidence
+	if check := f.service.Spec.HealthCheckNodePort; f.local() && check != 0 {
+		h.Evidence += fmt.Sprintf("; Octavia probes it on port %d", check)
+	}
+	return h
+}
+
+// proxyNameLabel gives a Service to another proxy than kube-proxy.
+const proxyNameLabel = "service.kubernetes.io/service-proxy-name"
+
+// proxyPodsHop checks the pods of kube-proxy, or of its replacement.
+func (f *serviceFacts) proxyPodsHop(hosts []*nodeFacts) Hop {
+	if _, other := f.service.Labels[proxyNameLabel]; other && !f.byPods() {
+		return unchecked(hopProxy, "kube-proxy ignores a Service with the label "+proxyNameLabel)
+	}
+	p := f.proxy
+	if len(p.pods) == 0 || f.byPods() {
+		return ok(hopProxy)
+	}
+	var failing, without []string
+	for _, host := range hosts {
+		switch pod := p.pods[host.node.Name]; {
+		case pod == nil && host.node.Labels[v1.LabelOSStable] != "windows": // there it has other labels
+			without = append(without, host.node.Name)
+		case pod != nil && !podReady(pod):
+			failing = append(failing, pod.Name)
+		}
+	}
+	serves := len(failing)+len(without) < len(hosts)
+	notReady, missing := p.causes()
+	switch {
+	case len(failing) > 0:
+		return broken(hopProxy, joinTruncated(failing)+" not ready", notReady,
+			text.Commandf("kubectl -n %s describe pod %s", p.namespace, failing[0]), text.Commandf("kubectl -n %s logs %s", p.namespace, failing[0])).degradedIf(serves)
+	case len(without) > 0:
+		return broken(hopProxy, "none on "+joinTruncated(without), missing,
+			"# compare its node selector and tolerations with the node:", text.Commandf("kubectl -n %s describe daemonset -l %s", p.namespace, appLabel+"="+p.app)).degradedIf(serves)
+	}
+	return ok(hopProxy, ", "+p.name+" too")
+}

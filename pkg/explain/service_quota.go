@@ -1,0 +1,79 @@
+package explain
+
+import (
+	"fmt"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/plan"
+)
+
+// The resources of Neutron's quotas that the steps for a Service take.
+const (
+	quotaGroups      = "security_group"
+	quotaRules       = "security_group_rule"
+	quotaFloatingIPs = "floatingip"
+)
+
+var quotaNames = map[string]string{quotaGroups: "security groups", quotaRules: "security group rules", quotaFloatingIPs: "floating IPs"}
+
+// demand returns how much of each resource the controller manager would take for the Service now.
+func (f *serviceFacts) demand() map[string]int {
+	demand := map[string]int{}
+	for _, one := range f.preview.Value.Steps {
+		switch one := one.(type) {
+		case plan.CreateSecurityGroup:
+			demand[quotaGroups]++
+		case plan.CreateRules:
+			demand[quotaRules] += len(one.Rules)
+		case plan.CreateFloatingIP:
+			demand[quotaFloatingIPs]++
+		}
+	}
+	return demand
+}
+
+// fullQuota is a cause if the quota of one of the resources has no room for the Service; else "".
+func (f *serviceFacts) fullQuota(resources ...string) string {
+	demand := f.demand()
+	for _, resource := range resources {
+		quota, known := f.quotas.Value[resource]
+		limited := known && quota.Limit >= 0
+		if limited && demand[resource] > 0 && quota.Used+demand[resource] > quota.Limit {
+			return fmt.Sprintf("The project's quota of %s is used up (%d of %d), so the controller manager cannot create what the Service needs.",
+				quotaNames[resource], quota.Used, quota.Limit)
+		}
+	}
+	return ""
+}
+
+// fullGroupQuota is fullQuota for the Service's security group. Where the quotas are not known, an event tells.
+func (f *serviceFacts) fullGroupQuota() string {
+	if f.quotas.Err == nil && f.preview.Err == nil {
+		return f.fullQuota(quotaGroups, quotaRules)
+	}
+	refusal := first(f.warnings.Value, func(e *v1.Event) bool { return aboutQuota(e.Message) && strings.Contains(e.Message, quotaGroups) })
+	if refusal == nil {
+		return ""
+	}
+	return describeEvent(refusal)
+}
+
+func aboutQuota(message string) bool {
+	message = strings.ToLower(message)
+	return strings.Contains(message, "quota") || strings.Contains(message, "limit reached")
+}
+
+// quotaFix shows the quotas if a message is about one; else it is nil. project may be "".
+func quotaFix(message, project string) []text.Command {
+	if !aboutQuota(message) {
+		return nil
+	}
+	fix := []text.Command{"openstack quota show"}
+	if project != "" {
+		fix = append(fix, text.Commandf("openstack loadbalancer quota show %s", project))
+	}
+	return append(fix, "# delete what is not used, or ask the operators of the cloud for more")
+}
