@@ -42,7 +42,7 @@ func TestCleanup_FlagsReachOptions(t *testing.T) {
 }
 
 func TestCleanup_RemovesOnlyWithYes(t *testing.T) {
-	w := newLiving(t)
+	w := tooltest.NewLiving(t)
 	w.Service(w.Stack, blue, "web")
 	args := []string{"cleanup", "--cloud-config", w.Conf, "--cluster-id", blue.UID}
 	if code, out := run(t, append(args, "-o", "json")...); code != 2 || len(w.BalancerNames()) != 1 {

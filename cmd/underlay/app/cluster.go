@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"time"
 
@@ -90,28 +89,6 @@ func withStreams(target connect.Options, cmd *cobra.Command) connect.Options {
 	target.Stdin, target.Stderr = cmd.InOrStdin(), cmd.ErrOrStderr()
 	target.Program = cmd.Root().Annotations[cobra.CommandDisplayNameAnnotation]
 	return target
-}
-
-// streams returns the standard input and the standard error of the command.
-func (o *clusterOptions) streams() (io.Reader, io.Writer) {
-	target := o.target()
-	return target.Stdin, target.Remarks()
-}
-
-// open checks the flags, and finds the cluster and its cloud.
-func (o *clusterOptions) open(ctx context.Context) (*connect.Cluster, error) {
-	if err := o.check(); err != nil {
-		return nil, err
-	}
-	return o.target().Open(ctx)
-}
-
-// readCluster is open, and also reads the cluster's ID, nodes and Services.
-func (o *clusterOptions) readCluster(ctx context.Context) (*connect.Cluster, error) {
-	if err := o.check(); err != nil {
-		return nil, err
-	}
-	return o.target().Read(ctx)
 }
 
 // withoutLogs disables log output, which does not belong into the output of a command.

@@ -16,6 +16,7 @@ import (
 
 	"underlay/internal/smallfile"
 	"underlay/internal/tool/connect"
+	"underlay/internal/tool/diagnosis"
 )
 
 // completionTimeout is how long a shell waits for the cluster after Tab.
@@ -83,17 +84,17 @@ func namespaceNames(ctx context.Context, k *connect.Kube, _ []string, _ string) 
 func targetNames(ctx context.Context, k *connect.Kube, args []string, prefix string) (names []string) {
 	typed := prefix[:strings.LastIndex(prefix, "/")+1]
 	before := slices.Concat(args, strings.FieldsFunc(typed, func(r rune) bool { return r == '/' }))
-	kinds, namespace := []string{kindService, kindNode, kindClaim}, k.Namespace
+	kinds, namespace := []string{diagnosis.KindService, diagnosis.KindNode, diagnosis.KindClaim}, k.Namespace
 	switch {
 	case len(before) == 0:
 		names = slices.Clone(kinds)
-	case len(args) < 2 && kindNames[strings.ToLower(before[0])] != "":
-		kinds, before = []string{kindNames[strings.ToLower(before[0])]}, before[1:]
+	case len(args) < 2 && diagnosis.KindOf(before[0]) != "":
+		kinds, before = []string{diagnosis.KindOf(before[0])}, before[1:]
 	case len(args) > 0:
 		return nil
 	}
 	if len(before) > 0 {
-		kinds, namespace = slices.DeleteFunc(kinds, func(kind string) bool { return kind == kindNode }), before[0]
+		kinds, namespace = slices.DeleteFunc(kinds, func(kind string) bool { return kind == diagnosis.KindNode }), before[0]
 	}
 	for _, kind := range kinds {
 		for _, name := range namesOfKind(ctx, k.Client, kind, namespace) {
@@ -106,11 +107,11 @@ func targetNames(ctx context.Context, k *connect.Kube, args []string, prefix str
 func namesOfKind(ctx context.Context, client kubernetes.Interface, kind, namespace string) []string {
 	core, cached := client.CoreV1(), metav1.ListOptions{ResourceVersion: "0"}
 	switch kind {
-	case kindService:
+	case diagnosis.KindService:
 		return namesIn(core.Services(namespace).List(ctx, cached))
-	case kindNode:
+	case diagnosis.KindNode:
 		return namesIn(core.Nodes().List(ctx, cached))
-	case kindVolume:
+	case diagnosis.KindVolume:
 		return namesIn(core.PersistentVolumes().List(ctx, cached))
 	}
 	return namesIn(core.PersistentVolumeClaims(namespace).List(ctx, cached))

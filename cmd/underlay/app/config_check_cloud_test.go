@@ -5,11 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"underlay/internal/testing/tooltest"
 	"underlay/internal/tool/configcheck"
 )
 
 func TestConfigCheck_Cloud(t *testing.T) {
-	w := newLiving(t)
+	w := tooltest.NewLiving(t)
 	for format, want := range map[string]string{"text": "--remote-ip 10.244.0.0/16", "json": `"check": "pod rules"`} {
 		var out bytes.Buffer
 		code := Run(t.Context(), []string{"config", "check", "--cloud", "--cluster-cidr=10.244.0.0/16", "-o", format, w.Conf}, &out, &out)

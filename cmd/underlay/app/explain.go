@@ -1,32 +1,17 @@
 package app
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/netip"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
-	"underlay/internal/tool/connect"
-	"underlay/internal/tool/report"
-	"underlay/pkg/explain"
-	"underlay/pkg/migration"
+	"underlay/internal/tool/diagnosis"
 )
-
-// exitBroken is the exit code of `underlay explain --exit-code` when something is broken or degraded.
-const exitBroken = 2
-
-// overviewTimeout is the default of --timeout for a whole cluster.
-const overviewTimeout = 2 * time.Minute
 
 // explainOptions are the flags of `underlay explain`.
 type explainOptions struct {
@@ -81,129 +66,27 @@ func NewExplainCommand() *cobra.Command {
   underlay explain node worker-3
   underlay explain 203.0.113.3 --exit-code`,
 		Args: cobra.MaximumNArgs(2),
+		PreRunE: func(_ *cobra.Command, args []string) error {
+			return errors.Join(diagnosis.CheckTarget(args), o.check())
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 && !cmd.Flags().Changed("timeout") {
-				o.timeout = overviewTimeout
+				o.timeout = 0
 			}
 			return o.explain(withoutLogs(cmd.Context()), cmd.OutOrStdout(), args)
 		},
 	}
 	o.flags(cmd)
-	cmd.Flags().DurationVar(&o.timeout, "timeout", 3*time.Second, "How long to wait for responses. Hops that are not read by then are unknown. For a whole cluster the default is 2m.")
+	cmd.Flags().DurationVar(&o.timeout, "timeout", 3*time.Second, "How long to wait for responses. Hops that are not read by then are unknown. By default a whole cluster is read until no answer has come for 2m.")
 	cmd.Flags().BoolVar(&o.exitCode, "exit-code", false, "Exit with 2 if something is broken or degraded.")
 	return cmd
 }
 
 func (o *explainOptions) explain(ctx context.Context, out io.Writer, args []string) error {
-	asked, err := parseTarget(args)
-	if err = errors.Join(err, checkFormat(o.output)); err != nil {
+	if err := o.check(); err != nil {
 		return err
 	}
-	s, err := o.open(ctx)
-	if err != nil {
-		return err
-	}
-	reader := newReader(s)
-	reader.Resolve, reader.Dial = o.resolve, o.dial
-	// Reserve part of the time for evaluating and printing.
-	ctx, cancel := context.WithTimeout(ctx, o.timeout*19/20)
-	defer cancel()
-	if s.Setup.RoutesUnknown() {
-		reader.Config.Route.Present = reader.SeesPodRoutes(ctx)
-	}
-	if len(args) == 0 {
-		return o.explainCluster(ctx, out, reader)
-	}
-	elsewhere := asked.namespace == "" && o.namespace == ""
-	asked.namespace = cmp.Or(asked.namespace, s.Namespace)
-	chains, err := asked.follow(ctx, reader)
-	if errors.Is(err, explain.ErrNoObject) && elsewhere {
-		return errors.Join(err, suggestNamespace(ctx, reader.Kubernetes, asked.name))
-	}
-	if err != nil {
-		return err
-	}
-	chain := chains[0]
-	for _, other := range chains[1:] {
-		_, stderr := o.streams()
-		report.NarrowPage(stderr).Hang(stderr, "", "At the same address, "+headline(other))
-	}
-	for _, hop := range chain.Hops {
-		o.target().SuggestAll(hop.Fix)
-	}
-	if o.output != "json" {
-		showChain(out, report.NarrowPage(out), chain)
-	} else if err := report.WriteJSON(out, chain); err != nil {
-		return err
-	}
-	return o.exit(chain.Broken != "", len(chain.Unread()) > 0)
-}
-
-func (o *explainOptions) explainCluster(ctx context.Context, out io.Writer, reader *explain.Reader) error {
-	if _, stderr := o.streams(); report.NewPage(stderr).Width > 0 { // a terminal
-		report.Line(stderr, "Checking all nodes, load balancers and claims...")
-	}
-	overview, err := reader.Namespace(ctx, o.namespace)
-	if err != nil {
-		return err
-	}
-	for _, finding := range overview.Findings {
-		o.target().SuggestAll(finding.Fix)
-	}
-	if o.output != "json" {
-		showOverview(out, report.NarrowPage(out), overview, o.namespace)
-	} else if err := report.WriteJSON(out, overview); err != nil {
-		return err
-	}
-	return o.exit(overview.Has(explain.Broken, explain.Degraded), overview.Has(explain.Unknown))
-}
-
-// exit returns the exit code as an error without a text: the output has said it all.
-func (o *explainOptions) exit(broken, unread bool) error {
-	switch {
-	case broken && o.exitCode:
-		return &ExitError{Code: exitBroken}
-	case unread:
-		return &ExitError{Code: 1}
-	}
-	return nil
-}
-
-// newReader returns the reader for a cluster, with the names and flags that its programs run with.
-func newReader(s *connect.Cluster) *explain.Reader {
-	setup, conf := s.Setup, *s.Config
-	r := &explain.Reader{
-		Kubernetes: s.Kubernetes, Cloud: s.Cloud, Volumes: s.Storage, Config: &conf, ConfigAssumed: setup.Cloud.Assumed != "",
-		ClusterName: setup.ClusterName, ClusterCIDRs: setup.ClusterCIDRs, ServicesOff: setup.ServicesOff,
-	}
-	for _, running := range []*migration.Running{setup.Manager, setup.Driver, setup.NodeDriver} {
-		if running != nil {
-			r.Workloads = append(r.Workloads, running.Workload)
-		}
-	}
-	if m := setup.Manager; m != nil {
-		r.Lease = m.Lease()
-		r.NoElection = r.Lease == nil
-	}
-	conf.Route.Present = setup.ExpectsRoutes()
-	return r
-}
-
-// suggestNamespace names the Services of that name in other namespaces; nil if there are none.
-func suggestNamespace(ctx context.Context, client kubernetes.Interface, name string) error {
-	found, err := client.CoreV1().Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + name})
-	if err != nil {
-		return nil //nolint:nilerr // it is only a suggestion
-	}
-	var others []string
-	for i := range found.Items {
-		if found.Items[i].Name == name {
-			others = append(others, found.Items[i].Namespace+"/"+name)
-		}
-	}
-	if len(others) == 0 {
-		return nil
-	}
-	slices.Sort(others)
-	return fmt.Errorf("found in another namespace: %s", strings.Join(others, ", "))
+	return diagnosis.Explain(ctx, out, args, diagnosis.Options{
+		Target: o.target(), JSON: o.output == "json", Timeout: o.timeout, ExitCode: o.exitCode, Resolve: o.resolve, Dial: o.dial,
+	})
 }

@@ -10,11 +10,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/tooltest"
 	"underlay/internal/tool/connect"
 )
 
 func TestComplete_Targets(t *testing.T) {
-	k := &connect.Kube{Client: newLiving(t).Kube, Namespace: "shop"}
+	k := &connect.Kube{Client: tooltest.NewLiving(t).Kube, Namespace: "shop"}
 	kubetest.Create(t, k.Client.CoreV1().PersistentVolumes(), &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "data"}})
 	for typed, want := range map[string][]string{"w": {"web"}, "no ": {"blue-0", "blue-1"}, "svc/": {"svc/web"}, "service shop/": {"shop/web"}, "pvc ": nil, "pv ": {"data"}} {
 		words := strings.Split(typed, " ")

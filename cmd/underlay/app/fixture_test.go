@@ -11,31 +11,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apiserver/pkg/endpoints/request"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"underlay/internal/testing/tooltest"
-	simulator "underlay/sandbox/openstack"
 )
 
 var blue = tooltest.Blue
-
-// living is the shared fixture, with methods that run the commands of this package.
-type living struct{ *tooltest.Living }
-
-func newLiving(t *testing.T) *living { return &living{tooltest.NewLiving(t)} }
-
-func withOrphans(t *testing.T) (*living, simulator.LoadBalancerState) {
-	w, web := tooltest.WithOrphans(t)
-	return &living{w}, web
-}
-
-func (w *living) options() *clusterOptions {
-	return &clusterOptions{
-		cloudConfig: w.Conf, kubeconfig: "the test's own", clusterName: blue.Name, output: "text", clusterCIDR: []string{"10.244.0.0/16"}, routes: true,
-		connect: func(string) (kubernetes.Interface, error) { return w.Kube, nil },
-	}
-}
 
 // run runs a command line as a script does.
 func run(t *testing.T, args ...string) (code int, out string) {

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"underlay/internal/tool/connect"
+	"underlay/internal/tool/diagnosis"
 	tool "underlay/internal/tool/verify"
 	"underlay/pkg/verify"
 )
@@ -61,7 +62,7 @@ was interrupted, no probe started, or something could not be removed.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			command := tool.Command{
 				Flags: o.own, Target: o.target(), JSON: o.output == "json",
-				Explainer: func(cluster *connect.Cluster) verify.Explainer { return newReader(cluster) },
+				Explainer: func(cluster *connect.Cluster) verify.Explainer { return diagnosis.Reader(cluster) },
 			}
 			return command.Run(withoutLogs(cmd.Context()), cmd.OutOrStdout())
 		},

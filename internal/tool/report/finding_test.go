@@ -1,6 +1,9 @@
 package report_test
 
 import (
+	"bytes"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -32,5 +35,23 @@ func TestFindings_EachCauseOnce(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, found.All()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestPage_Findings(t *testing.T) {
+	long := report.Finding{Check: "route", State: "broken", Evidence: []string{"none"}, Cause: "It was removed."}
+	for i := range 14 {
+		long.Affects = append(long.Affects, fmt.Sprint("n", i))
+		long.Fix = append(long.Fix, text.Commandf("add %s", i))
+	}
+	var out bytes.Buffer
+	(&report.Page{}).Findings(&out, []report.Finding{long, {Check: "router", Evidence: []string{"not checked"}}})
+	for _, want := range []string{
+		"\n1. broken at route: none\n   Affects: n0, n1, n2, n3, n4, n5 and 8 more\n   Cause: It was removed.\n   Fix:\n     add 0\n",
+		"     add 11\n     # --output json has 2 more lines\n\n2. router: not checked\n",
+	} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("no %q in\n%s", want, &out)
+		}
 	}
 }

@@ -1,8 +1,6 @@
-package app
+package status
 
 import (
-	"bytes"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/owner"
+	"underlay/internal/testing/tooltest"
 	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
 )
@@ -25,14 +24,7 @@ func TestStatus_SharedListeners(t *testing.T) {
 	w.Cloud.AddListener(id, simulator.Attributes{"name": owner.PartName("listener", 0, theirs), "protocol": "TCP", "protocol_port": 81, "tags": []string{theirs}})
 	w.Cloud.AddListener(id, simulator.Attributes{"name": owner.PartName("listener", 1, theirs), "protocol": "TCP", "protocol_port": 82})
 	w.Cloud.AddListener(id, simulator.Attributes{"name": "by hand", "protocol": "TCP", "protocol_port": 83})
-	s, err := w.options().readCluster(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := w.options().serviceStatuses(t.Context(), s)
-	if err != nil {
-		t.Fatal(err)
-	}
+	got := w.read(w.options()).Services
 	if diff := cmp.Diff([]string{"TCP/80", "TCP/83", "TCP/443"}, got[0].Listeners); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -44,38 +36,23 @@ func TestStatus_OtherClusterName(t *testing.T) {
 	w := newLiving(t)
 	w.Serve()
 	o := w.options()
-	o.clusterName = "kubernetes"
-	s, err := o.readCluster(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := o.serviceStatuses(t.Context(), s)
-	if err != nil {
-		t.Fatal(err)
-	}
+	o.Target.ClusterName = "kubernetes"
+	got := w.read(o).Services
 	if diff := cmp.Diff([]string{"TCP/80", "TCP/443"}, got[0].Listeners); diff != "" || got[0].Members != 4 {
 		t.Errorf("got %d members; listeners (-want +got):\n%s", got[0].Members, diff)
 	}
 }
 
 // statusOf returns the status of one Service, and the text of the command.
-func (w *living) statusOf(service string) (serviceStatus, string) {
+func (w *living) statusOf(service string) (Service, string) {
 	w.T.Helper()
-	var text bytes.Buffer
-	s, err := w.options().readCluster(w.T.Context())
-	if err != nil {
-		w.T.Fatal(err)
-	}
-	all, err := w.options().serviceStatuses(w.T.Context(), s)
-	if err := errors.Join(err, w.options().status(withoutLogs(w.T.Context()), &text)); err != nil {
-		w.T.Fatal(err)
-	}
-	return all[slices.IndexFunc(all, func(s serviceStatus) bool { return s.Service == service })], text.String()
+	all := w.read(w.options()).Services
+	return all[slices.IndexFunc(all, func(s Service) bool { return s.Service == service })], w.text(w.options())
 }
 
 func TestStatus_RefusedService(t *testing.T) {
 	w := newLiving(t)
-	b := w.Service(w.Stack, blue, "web")
+	b := w.Service(w.Stack, tooltest.Blue, "web")
 	w.CreateService("other", func(s *v1.Service) {
 		s.Annotations, s.Spec.Ports = map[string]string{spec.LoadBalancerID: b.ID}, []v1.ServicePort{{Protocol: v1.ProtocolTCP, Port: 80, NodePort: 30081}}
 	})
@@ -86,7 +63,7 @@ func TestStatus_RefusedService(t *testing.T) {
 
 func TestStatus_InternalBehindFloatingIP(t *testing.T) {
 	w := newLiving(t)
-	b := w.Service(w.Stack, blue, "web")
+	b := w.Service(w.Stack, tooltest.Blue, "web")
 	w.Share(b.ID, "kube_service_blue_shop_db", 5432)
 	w.CreateService("db", func(s *v1.Service) {
 		s.Annotations = map[string]string{spec.LoadBalancerID: b.ID, "service.beta.kubernetes.io/openstack-internal-load-balancer": "true"}

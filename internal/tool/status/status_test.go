@@ -1,4 +1,4 @@
-package app
+package status
 
 import (
 	"bytes"
@@ -24,9 +24,9 @@ func TestStatus_ServicesAndNodes(t *testing.T) {
 	status := func(output string) string {
 		t.Helper()
 		o := w.options()
-		o.output = output
+		o.JSON = output == "json"
 		var text bytes.Buffer
-		if err := o.status(withoutLogs(t.Context()), &text); err != nil {
+		if err := run(t.Context(), o, &text); err != nil {
 			t.Fatal(err)
 		}
 		return text.String()
@@ -34,31 +34,33 @@ func TestStatus_ServicesAndNodes(t *testing.T) {
 	if out := status("text"); !strings.Contains(out, "none yet") {
 		t.Errorf("before there is a load balancer: got\n%s", out)
 	}
-	w.Serve()
+	w.Monitored()
+	w.Healthy()
 	for _, pool := range w.Cloud.LoadBalancers()[0].Pools {
 		w.Cloud.SetMemberOperatingStatus(pool.Members[0].ID, "ERROR")
 	}
 	w.Cloud.SetRoutes(w.Stack.Router, []simulator.RouteState{{Destination: "10.244.0.0/24", NextHop: w.Stack.Servers[1].Addresses[0]}})
 	var got struct {
-		Services []serviceStatus
-		Nodes    []nodeStatus
+		Services []Service
+		Nodes    []Node
 	}
 	if err := json.Unmarshal([]byte(status("json")), &got); err != nil {
 		t.Fatal(err)
 	}
 	got.Services[0].Operating = ""
-	want := []serviceStatus{{
+	want := []Service{{
 		Service: "shop/web", Addresses: []string{w.Cloud.FloatingIPs()[0].Address}, Balancer: w.Cloud.LoadBalancers()[0].ID,
-		Provisioning: "ACTIVE", Listeners: []string{"TCP/80", "TCP/443"}, Healthy: 2, Members: 4,
+		Provisioning: "ACTIVE", Listeners: []string{"TCP/80", "TCP/443"}, Healthy: 2, Members: 4, Faults: []Fault{{Hop: "node to pod"}},
 	}}
-	if diff := cmp.Diff(want, got.Services); diff != "" {
+	hopOnly := cmp.Transformer("hop", func(f Fault) string { return f.Hop })
+	if diff := cmp.Diff(want, got.Services, hopOnly); diff != "" {
 		t.Errorf("Services (-want +got):\n%s\n%s", diff, status("text"))
 	}
-	wantNodes := []nodeStatus{
-		{Node: "blue-0", Ready: true, CIDR: "10.244.0.0/24", NextHop: w.Stack.Servers[1].Addresses[0]},
-		{Node: "blue-1", Ready: true, CIDR: "10.244.1.0/24"},
+	wantNodes := []Node{
+		{Node: "blue-0", Ready: true, CIDR: "10.244.0.0/24", NextHop: w.Stack.Servers[1].Addresses[0], Fault: Fault{Hop: "route"}},
+		{Node: "blue-1", Ready: true, CIDR: "10.244.1.0/24", Fault: Fault{Hop: "route"}},
 	}
-	if diff := cmp.Diff(wantNodes, got.Nodes); diff != "" {
+	if diff := cmp.Diff(wantNodes, got.Nodes, hopOnly); diff != "" {
 		t.Errorf("nodes (-want +got):\n%s", diff)
 	}
 }
@@ -66,19 +68,12 @@ func TestStatus_ServicesAndNodes(t *testing.T) {
 // Where the network plugin routes, a node is well when its port lets the pods through.
 func TestStatus_AddressPairsOnly(t *testing.T) {
 	w := newLiving(t)
-	s, err := w.options().readCluster(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Config.Route.AddressPairsOnly = true
+	w.Conf = w.WriteFile("cloud.conf", w.ConfText()+"\n[Route]\naddress-pairs-only=true\n")
 	port := w.Cloud.Port(w.Stack.Servers[0].PortIDs[0])
-	w.Cloud.SetAddressPairs(port.ID, simulator.AddressPairState{IPAddress: "10.244.0.0/24"})
+	w.Cloud.SetRoutes(w.Stack.Router, nil)
 	w.Cloud.SetAddressPairs(w.Stack.Servers[1].PortIDs[0])
-	got, err := nodeStatuses(t.Context(), s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(got) < 2 || !got[0].OK || got[0].NextHop != port.FixedIPs[0].Address || got[1].OK {
+	got := w.read(w.options()).Nodes
+	if len(got) < 2 || !got[0].OK || got[0].NextHop != port.FixedIPs[0].Address || got[1].OK || got[1].Fault.Hop != "address pairs" {
 		t.Errorf("got %+v, want only the first node's pods let through", got)
 	}
 }
@@ -97,15 +92,9 @@ func TestStatus_NodeByServer(t *testing.T) {
 	}
 	for _, hop := range []string{w.Stack.Servers[0].Addresses[0], "FD00:10:0::5"} {
 		w.Cloud.SetRoutes(w.Stack.Router, []simulator.RouteState{{Destination: "10.244.0.0/24", NextHop: hop}})
-		s, err := w.options().readCluster(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		got, err := nodeStatuses(t.Context(), s)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if want := (nodeStatus{Node: "blue-0", Ready: true, CIDR: "10.244.0.0/24", NextHop: hop, OK: true}); got[0] != want {
+		got := w.read(w.options()).Nodes
+		got[0].Fault = Fault{} // the server lacks the node's addresses
+		if want := (Node{Node: "blue-0", Ready: true, CIDR: "10.244.0.0/24", NextHop: hop, OK: true}); got[0] != want {
 			t.Errorf("got %+v, want %+v", got[0], want)
 		}
 	}
@@ -116,30 +105,30 @@ func TestStatus_WithoutOctavia(t *testing.T) {
 	w := newLiving(t)
 	w.Cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/loadbalancers", Kind: simulator.FailBefore, Status: 403})
 	var out bytes.Buffer
-	err := w.options().status(withoutLogs(t.Context()), &out)
-	if report.ExitCode(err) != 1 || !strings.Contains(out.String(), "blue-0") || !strings.Contains(out.String(), statusUnknown) {
+	err := run(t.Context(), w.options(), &out)
+	if report.ExitCode(err) != 1 || !strings.Contains(out.String(), "blue-0") || !strings.Contains(out.String(), Unknown) {
 		t.Errorf("got %v and\n%s", err, out.String())
 	}
 }
 
-// One load balancer's status cannot be read: its members are not told as failed.
+// The members cannot be read: they are not told as failed.
 func TestStatus_Unknowns(t *testing.T) {
 	w := newLiving(t)
 	w.Serve()
-	w.Cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/loadbalancers/*/status", Kind: simulator.FailBefore, Status: 403})
+	w.Cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/pools/*/members", Kind: simulator.FailBefore, Status: 403})
 	var out bytes.Buffer
-	err := w.options().status(withoutLogs(t.Context()), &out)
-	if report.ExitCode(err) != 1 || !strings.Contains(out.String(), statusUnknown) || strings.Contains(out.String(), "0/0") {
+	err := run(t.Context(), w.options(), &out)
+	if report.ExitCode(err) != 1 || !strings.Contains(out.String(), Unknown) || strings.Contains(out.String(), "0/0") {
 		t.Errorf("got %v and\n%s", err, out.String())
 	}
 }
 
 func TestStatus_NotServing(t *testing.T) {
 	for want, spoil := range map[string]func(w *living) error{
-		"service/shop/web, node/blue-0, node/blue-1: router blue-router is disabled": func(w *living) error {
+		"router blue-router is disabled\n   Affects: service/shop/web, node/blue-0, node/blue-1": func(w *living) error {
 			return routers.Update(w.T.Context(), w.Neutron, w.Stack.Router, routers.UpdateOpts{AdminStateUp: new(false)}).Err
 		},
-		"does not exist in the project": func(w *living) error {
+		"The floating IP was deleted": func(w *living) error {
 			return floatingips.Delete(w.T.Context(), w.Neutron, w.Cloud.FloatingIPs()[0].ID).Err
 		},
 		"listener set --enable": func(w *living) error {
@@ -157,12 +146,13 @@ func TestStatus_NotServing(t *testing.T) {
 		},
 	} {
 		w := newLiving(t)
-		w.Serve()
+		w.Monitored()
+		w.Healthy()
 		if err := spoil(w); err != nil {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		if err := w.options().status(withoutLogs(t.Context()), &out); err != nil {
+		if err := run(t.Context(), w.options(), &out); err != nil {
 			report.PrintError(&out, err)
 		}
 		if strings.Count(out.String(), want) != 1 {
@@ -175,9 +165,9 @@ func TestStatus_SilentCloud(t *testing.T) {
 	w := newLiving(t)
 	w.Cloud.AddFault(simulator.Fault{Match: "GET /v2*/*", Kind: simulator.Hang})
 	o := w.options()
-	o.patience = 200 * time.Millisecond
+	o.Patience = 200 * time.Millisecond
 	var out bytes.Buffer
-	if err := o.status(withoutLogs(t.Context()), &out); err == nil || strings.Count(err.Error(), "--timeout") != 1 || !strings.Contains(out.String(), "blue-0") {
+	if err := run(t.Context(), o, &out); err == nil || strings.Count(err.Error(), "--timeout") != 1 || !strings.Contains(out.String(), "blue-0") {
 		t.Errorf("got %v and\n%s", err, &out)
 	}
 }
@@ -195,9 +185,9 @@ func TestStatus_VolumesForbidden(t *testing.T) {
 	w.Restrict()
 	for _, output := range []string{"text", "json"} {
 		o := w.options()
-		o.output = output
+		o.JSON = output == "json"
 		var out bytes.Buffer
-		err := o.status(withoutLogs(t.Context()), &out)
+		err := run(t.Context(), o, &out)
 		if report.ExitCode(err) != 1 || !strings.Contains(out.String(), "shop/web") || !strings.Contains(out.String(), "blue-0") || !strings.Contains(out.String(), "pvc-1") {
 			t.Errorf("got %v and\n%s", err, out.String())
 		}
@@ -231,17 +221,17 @@ func TestStatus_ShowsVolumes(t *testing.T) {
 	show := func(output string) string {
 		var text bytes.Buffer
 		o := w.options()
-		o.output = output
-		if err := o.status(withoutLogs(t.Context()), &text); err != nil {
+		o.JSON = output == "json"
+		if err := run(t.Context(), o, &text); err != nil {
 			t.Fatal(err)
 		}
 		return text.String()
 	}
-	var got struct{ Volumes []volumeStatus }
+	var got struct{ Volumes []Volume }
 	if err := json.Unmarshal([]byte(show("json")), &got); err != nil {
 		t.Fatal(err)
 	}
-	want := []volumeStatus{
+	want := []Volume{
 		{Name: "a", Claim: "shop/data", ID: used, Status: "in-use", SizeGiB: 3, AttachedTo: []string{"blue-0"}},
 		{Name: "b", ID: broken, Status: "error_extending", SizeGiB: 3, AttachedTo: []string{}},
 		{Name: "c", ID: gone, Status: "gone", AttachedTo: []string{}},
@@ -259,7 +249,7 @@ func TestStatus_ShowsVolumes(t *testing.T) {
 func TestStatus_VolumesFitTerminal(t *testing.T) {
 	var out bytes.Buffer
 	terminal := &report.Page{Width: 80}
-	showVolumes(&out, terminal, []volumeStatus{
+	showVolumes(&out, terminal, []Volume{
 		{Name: "pvc-0b9a4c5e-6a3f-4c2f-8d9a-37f0b1c5f3a1", Claim: "production/data-postgres-1", Status: "error_extending", SizeGiB: 1000, AttachedTo: []string{"node-1"}},
 		{Name: "pvc-0b9a4c5e-6a3f-4c2f-8d9a-37f0b1c5f3a2", Claim: "production/data-postgres-2", Status: "gone", AttachedTo: []string{}},
 	})
@@ -277,10 +267,10 @@ func TestStatus_Orphans(t *testing.T) {
 	w, _ := withOrphans(t)
 	o := w.options()
 	var text, document bytes.Buffer
-	err := o.status(withoutLogs(t.Context()), &text)
-	o.output = "json"
-	var status struct{ Orphans []orphanStatus }
-	if err := errors.Join(err, o.status(withoutLogs(t.Context()), &document), json.Unmarshal(document.Bytes(), &status)); err != nil {
+	err := run(t.Context(), o, &text)
+	o.JSON = true
+	var status struct{ Orphans []Orphan }
+	if err := errors.Join(err, run(t.Context(), o, &document), json.Unmarshal(document.Bytes(), &status)); err != nil {
 		t.Fatal(err)
 	}
 	var got []string

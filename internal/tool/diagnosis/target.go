@@ -1,4 +1,4 @@
-package app
+package diagnosis
 
 import (
 	"cmp"
@@ -22,20 +22,29 @@ type target struct {
 	port int
 }
 
-// The kinds and their accepted spellings.
+// The kinds of objects, as the command line has them.
 const (
-	kindService = "service"
-	kindNode    = "node"
-	kindClaim   = "pvc"
-	kindVolume  = "pv"
+	KindService = "service"
+	KindNode    = "node"
+	KindClaim   = "pvc"
+	KindVolume  = "pv"
 	kindAddress = "address"
 )
 
 var kindNames = map[string]string{
-	"service": kindService, "services": kindService, "svc": kindService,
-	"node": kindNode, "nodes": kindNode, "no": kindNode,
-	"pvc": kindClaim, "pvcs": kindClaim, "persistentvolumeclaim": kindClaim, "persistentvolumeclaims": kindClaim, "claim": kindClaim,
-	"pv": kindVolume, "pvs": kindVolume, "persistentvolume": kindVolume, "persistentvolumes": kindVolume,
+	"service": KindService, "services": KindService, "svc": KindService,
+	"node": KindNode, "nodes": KindNode, "no": KindNode,
+	"pvc": KindClaim, "pvcs": KindClaim, "persistentvolumeclaim": KindClaim, "persistentvolumeclaims": KindClaim, "claim": KindClaim,
+	"pv": KindVolume, "pvs": KindVolume, "persistentvolume": KindVolume, "persistentvolumes": KindVolume,
+}
+
+// KindOf returns the kind that a word stands for, or "".
+func KindOf(word string) string { return kindNames[strings.ToLower(word)] }
+
+// CheckTarget returns an error unless the arguments can name an object.
+func CheckTarget(args []string) error {
+	_, err := parseTarget(args)
+	return err
 }
 
 // parseTarget reads what people type: "service web", "svc/web", "service shop/web", "shop/web", "web",
@@ -49,7 +58,7 @@ func parseTarget(args []string) (target, error) {
 	}
 	parts := strings.Split(strings.Join(args, "/"), "/")
 	t := target{}
-	if kind, known := kindNames[strings.ToLower(parts[0])]; known && len(parts) > 1 {
+	if kind := KindOf(parts[0]); kind != "" && len(parts) > 1 {
 		t.kind, parts = kind, parts[1:]
 	} else if len(args) > 1 {
 		return t, fmt.Errorf("unsupported kind %s: use service, node, pvc or pv", args[0])
@@ -58,7 +67,7 @@ func parseTarget(args []string) (target, error) {
 	if len(parts) == 2 {
 		t.namespace = parts[0]
 	}
-	if len(parts) > 2 || t.name == "" || (t.kind == kindNode || t.kind == kindVolume) && len(parts) > 1 {
+	if len(parts) > 2 || t.name == "" || (t.kind == KindNode || t.kind == KindVolume) && len(parts) > 1 {
 		return t, fmt.Errorf("%q is not a valid name: use a form such as %s", strings.Join(args, " "), "service shop/web, node worker-3 or pvc/data-0 -n shop")
 	}
 	return t, nil
@@ -82,20 +91,20 @@ func parseAddress(arg string) (target, bool) {
 func (t target) follow(ctx context.Context, r *explain.Reader) ([]*explain.Chain, error) {
 	one := func(chain *explain.Chain, err error) ([]*explain.Chain, error) { return []*explain.Chain{chain}, err }
 	switch t.kind {
-	case kindService:
+	case KindService:
 		return one(r.Service(ctx, t.namespace, t.name))
-	case kindNode:
+	case KindNode:
 		return one(r.Node(ctx, t.name))
-	case kindClaim:
+	case KindClaim:
 		return one(r.Claim(ctx, t.namespace, t.name))
-	case kindVolume:
+	case KindVolume:
 		return one(r.Volume(ctx, t.name))
 	case kindAddress:
 		return t.followAddress(ctx, r)
 	}
-	kinds := []string{kindService, kindNode, kindClaim, kindVolume}
+	kinds := []string{KindService, KindNode, KindClaim, KindVolume}
 	if strings.Contains(t.name, ".") { // it may be a DNS name
-		kinds = []string{kindNode, kindAddress, kindClaim, kindVolume}
+		kinds = []string{KindNode, kindAddress, KindClaim, KindVolume}
 	}
 	for _, t.kind = range kinds {
 		if chains, err := t.follow(ctx, r); !errors.Is(err, explain.ErrNoObject) {
@@ -108,9 +117,9 @@ func (t target) follow(ctx context.Context, r *explain.Reader) ([]*explain.Chain
 func (t target) followAddress(ctx context.Context, r *explain.Reader) (all []*explain.Chain, err error) {
 	objects, err := r.Locate(ctx, t.name, t.port)
 	for _, object := range objects {
-		one := target{kind: kindNode, name: object.Name}
+		one := target{kind: KindNode, name: object.Name}
 		if object.Kind == explain.KindService {
-			one.kind = kindService
+			one.kind = KindService
 			one.namespace, one.name, _ = strings.Cut(object.Name, "/")
 		}
 		chains, err := one.follow(ctx, r)

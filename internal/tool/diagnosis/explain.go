@@ -1,0 +1,158 @@
+// Package diagnosis is the command explain: it finds the object that the user names, lets package explain follow its
+// path, and prints the result.
+package diagnosis
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
+	"underlay/pkg/explain"
+)
+
+// ExitBroken is the exit code with Options.ExitCode when something is broken or degraded.
+const ExitBroken = 2
+
+// overviewPatience is the silence after which a whole cluster is given up, unless there is a timeout.
+const overviewPatience = 2 * time.Minute
+
+// Options are the flags of the command.
+type Options struct {
+	Target connect.Options
+	JSON   bool
+	// Timeout bounds all reads. With 0, a whole cluster is read as long as answers come: the client's rate limit makes
+	// the time grow with the number of pools.
+	Timeout  time.Duration
+	ExitCode bool
+	// Resolve and Dial are those of explain.Reader.
+	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
+	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// Explain prints the path of the object that the arguments name, or without any all that is broken.
+func Explain(ctx context.Context, out io.Writer, args []string, o Options) error {
+	asked, err := parseTarget(args)
+	if err != nil {
+		return err
+	}
+	cluster, err := o.Target.Open(ctx)
+	if err != nil {
+		return err
+	}
+	reader := Reader(cluster)
+	reader.Resolve, reader.Dial = o.Resolve, o.Dial
+	if len(args) == 0 {
+		return o.explainCluster(ctx, out, cluster, reader)
+	}
+	ctx, cancel := o.withTimeout(ctx)
+	defer cancel()
+	SettleRoutes(ctx, cluster, reader)
+	anywhere := asked.namespace == "" && o.Target.Namespace == ""
+	asked.namespace = cmp.Or(asked.namespace, cluster.Namespace)
+	chains, err := asked.follow(ctx, reader)
+	if errors.Is(err, explain.ErrNoObject) && anywhere {
+		return errors.Join(err, suggestNamespace(ctx, reader.Kubernetes, asked.name))
+	}
+	if err != nil {
+		return err
+	}
+	return o.printChains(out, chains)
+}
+
+// withTimeout keeps a part of the time for evaluating and printing.
+func (o *Options) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, o.Timeout*19/20)
+}
+
+// printChains prints the first of the paths at an address, and names the others.
+func (o *Options) printChains(out io.Writer, chains []*explain.Chain) error {
+	chain, stderr := chains[0], o.Target.Remarks()
+	for _, other := range chains[1:] {
+		report.NarrowPage(stderr).Hang(stderr, "", "At the same address, "+headline(other))
+	}
+	for _, hop := range chain.Hops {
+		o.Target.SuggestAll(hop.Fix)
+	}
+	if !o.JSON {
+		showChain(out, report.NarrowPage(out), chain, o.Target)
+	} else if err := report.WriteJSON(out, chain); err != nil {
+		return err
+	}
+	return o.exit(chain.Broken != "", len(chain.Unread()) > 0)
+}
+
+func (o *Options) explainCluster(ctx context.Context, out io.Writer, cluster *connect.Cluster, reader *explain.Reader) error {
+	overview, err := o.readOverview(ctx, cluster, reader)
+	if err != nil {
+		return err
+	}
+	for _, finding := range overview.Findings {
+		o.Target.SuggestAll(finding.Fix)
+	}
+	if !o.JSON {
+		showOverview(out, report.NarrowPage(out), overview, o.Target)
+	} else if err := report.WriteJSON(out, overview); err != nil {
+		return err
+	}
+	return o.exit(overview.Has(explain.Broken, explain.Degraded), overview.Has(explain.Unknown))
+}
+
+func (o *Options) readOverview(ctx context.Context, cluster *connect.Cluster, reader *explain.Reader) (overview *explain.Overview, err error) {
+	stderr := o.Target.Remarks()
+	defer ShowProgress(stderr, reader)()
+	read := func(ctx context.Context) (err error) {
+		SettleRoutes(ctx, cluster, reader)
+		overview, err = reader.Namespace(ctx, o.Target.Namespace)
+		return err
+	}
+	if o.Timeout == 0 {
+		err = connect.NewWaiter(cluster, overviewPatience, stderr).Run(ctx, read)
+		return overview, err
+	}
+	ctx, cancel := o.withTimeout(ctx)
+	defer cancel()
+	err = read(ctx)
+	return overview, err
+}
+
+// exit returns the exit code as an error without a text: the output has said it all.
+func (o *Options) exit(broken, unread bool) error {
+	switch {
+	case broken && o.ExitCode:
+		return &report.ExitError{Code: ExitBroken}
+	case unread:
+		return &report.ExitError{Code: 1}
+	}
+	return nil
+}
+
+// suggestNamespace names the Services of that name in other namespaces; nil if there are none.
+func suggestNamespace(ctx context.Context, client kubernetes.Interface, name string) error {
+	found, err := client.CoreV1().Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + name})
+	if err != nil {
+		return nil //nolint:nilerr // it is only a suggestion
+	}
+	var others []string
+	for i := range found.Items {
+		if found.Items[i].Name == name {
+			others = append(others, found.Items[i].Namespace+"/"+name)
+		}
+	}
+	if len(others) == 0 {
+		return nil
+	}
+	slices.Sort(others)
+	return fmt.Errorf("found in another namespace: %s", strings.Join(others, ", "))
+}

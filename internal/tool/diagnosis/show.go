@@ -1,0 +1,146 @@
+package diagnosis
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/fatih/color"
+
+	"underlay/internal/lists"
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/report"
+	"underlay/pkg/explain"
+)
+
+const (
+	// allClear ends the first line of a result without a fault. Packets can be lost all the same.
+	allClear = ": nothing is broken that the APIs show"
+)
+
+// showChain prints a line for each hop, marks the one to repair, and prints each cause with its fix.
+func showChain(out io.Writer, p *report.Page, c *explain.Chain, target connect.Options) {
+	p.Hang(out, "", headline(c), color.Bold)
+	report.Line(out, "")
+	states, hops := 0, 0
+	for _, hop := range c.Hops {
+		states, hops = max(states, len(hop.State)), max(hops, len(hop.Hop))
+	}
+	at := c.BrokenHop()
+	for i := range c.Hops {
+		hop, mark, evidence := &c.Hops[i], " ", c.Hops[i].Evidence
+		if hop == at {
+			mark = ">"
+		}
+		if same := slices.IndexFunc(c.Hops[:i], func(h explain.Hop) bool { return h.Evidence == evidence }); same >= 0 && hop.State == explain.Unknown {
+			evidence = "as " + c.Hops[same].Hop
+		}
+		p.State(out, fmt.Sprintf("%s %-*s  %-*s  ", mark, states, hop.State, hops, hop.Hop), string(hop.State), evidence)
+	}
+	for i, fault := range faults(c) {
+		report.Line(out, "")
+		if i > 0 {
+			p.Hang(out, "", "Also at: "+fault.Check, color.Bold)
+		}
+		p.Fix(out, "", fault.Cause, fault.Fix)
+	}
+	if at == nil && len(c.Unread()) == 0 && c.Kind != explain.KindClaim && c.Kind != explain.KindVolume {
+		showUnseen(out, p, target)
+	}
+}
+
+// showUnseen follows a result without a fault.
+func showUnseen(out io.Writer, p *report.Page, target connect.Options) {
+	report.Line(out, "")
+	p.Hang(out, "", "No API shows a route that a router has not applied, a firewall on a node or an MTU that is too large. To test with packets:", color.Faint)
+	p.Command(out, "  ", target.Suggest("underlay verify"))
+}
+
+// faults returns each cause once, that to repair first, with the fixes of all hops that have the cause.
+func faults(c *explain.Chain) []report.Finding {
+	hops := lists.Pointers(c.Hops)
+	if at := c.BrokenHop(); at != nil {
+		hops = append([]*explain.Hop{at}, hops...)
+	}
+	var causes report.Findings
+	for _, hop := range hops {
+		if hop.Cause != "" {
+			causes.Add(hop.Cause, report.Finding{Check: hop.Hop, Cause: hop.Cause, Fix: Commands(hop.Fix)})
+		}
+	}
+	return causes.All()
+}
+
+// Commands returns the lines of a fix, which package explain has built as commands.
+func Commands(fix []string) []text.Command {
+	return lists.Map(fix, func(line string) text.Command { return text.Command(line) })
+}
+
+// headline returns the first line of the output, which summarizes the result.
+func headline(c *explain.Chain) string {
+	name := c.Kind + " " + c.Name
+	waits := slices.IndexFunc(c.Hops, func(h explain.Hop) bool { return h.State == explain.Waiting })
+	switch at := c.BrokenHop(); {
+	case at != nil:
+		return name + " is " + string(at.State) + " at: " + at.Hop
+	case len(c.Unread()) > 0:
+		return name + ": no readable hop is broken. Could not read: " + strings.Join(c.Unread(), ", ")
+	case waits >= 0:
+		return name + " is waiting at: " + c.Hops[waits].Hop
+	case len(c.Unchecked) > 0:
+		return name + ": no fault was found. Not checked: " + strings.Join(c.Unchecked, ", ")
+	}
+	return name + allClear
+}
+
+// showOverview prints each finding with what it affects, its cause and its fix.
+func showOverview(out io.Writer, p *report.Page, o *explain.Overview, target connect.Options) {
+	name, nodes := "Cluster "+o.Name, step.Count(o.Checked[explain.KindNode], "node")+", "
+	if target.Namespace != "" {
+		name, nodes = "Namespace "+target.Namespace, ""
+	}
+	p.Hang(out, "", overviewHeadline(name, o), color.Bold)
+	p.Print(out, "Checked: %s%s with a load balancer, %s", nodes,
+		step.Count(o.Checked[explain.KindService], "Service"), step.Count(o.Checked[explain.KindClaim], "claim"))
+	p.Findings(out, lists.Map(o.Findings, printable))
+	if !o.Has(explain.Broken, explain.Degraded, explain.Unknown) {
+		showUnseen(out, p, target)
+	}
+}
+
+func overviewHeadline(name string, o *explain.Overview) string {
+	found := slices.DeleteFunc(slices.Clone(o.Findings), func(f explain.Finding) bool { return f.State != explain.Broken && f.State != explain.Degraded })
+	switch {
+	case len(found) == 1:
+		return name + " has 1 fault"
+	case len(found) > 1:
+		return fmt.Sprintf("%s has %d faults, the worst first", name, len(found))
+	case len(o.Findings) > 0:
+		return name + ": no fault was found, but not all could be checked"
+	}
+	return name + allClear
+}
+
+func printable(f explain.Finding) report.Finding {
+	found := report.Finding{Check: f.Hop, Evidence: []string{f.Evidence}, Cause: f.Cause, Fix: Commands(f.Fix), Affects: ObjectNames(f.Objects, "svc")}
+	if f.State != explain.None {
+		found.State = string(f.State)
+	}
+	return found
+}
+
+// ObjectNames names objects as the command takes them, Services first. service is the word for their kind.
+func ObjectNames(objects []explain.ObjectState, service string) []string {
+	names := []string{}
+	for _, kind := range [][2]string{{explain.KindService, service}, {explain.KindClaim, KindClaim}, {explain.KindVolume, KindVolume}, {explain.KindNode, KindNode}} {
+		for _, o := range objects {
+			if o.Kind == kind[0] {
+				names = append(names, kind[1]+"/"+o.Name)
+			}
+		}
+	}
+	return names
+}

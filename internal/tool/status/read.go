@@ -1,0 +1,193 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/diagnosis"
+	"underlay/internal/tool/report"
+	"underlay/internal/tool/snapshot"
+	"underlay/pkg/explain"
+)
+
+// Options are the flags of the command.
+type Options struct {
+	// Target.Namespace narrows the Services, orphans and volumes.
+	Target connect.Options
+	JSON   bool
+	// Patience is the silence after which the command gives up; 0 means the default.
+	Patience time.Duration
+}
+
+// Run prints the status of a cluster. If some part cannot be read, it prints the others, and returns the error: this
+// command is used during outages.
+func Run(ctx context.Context, out io.Writer, o Options) error {
+	cluster, err := o.Target.Open(ctx)
+	if err != nil {
+		return err
+	}
+	r, unread := Read(ctx, cluster, o)
+	switch {
+	case r == nil:
+		return unread
+	case o.JSON:
+		return errors.Join(report.WriteJSON(out, r), unread)
+	}
+	r.show(out, report.NewPage(out), o.Target)
+	return unread
+}
+
+// Read returns the status of a cluster, and why parts of it are unknown. The report is nil only if the cluster's ID, nodes
+// or Services cannot be read.
+func Read(ctx context.Context, cluster *connect.Cluster, o Options) (*Report, error) {
+	reader := diagnosis.Reader(cluster)
+	defer diagnosis.ShowProgress(o.Target.Remarks(), reader)()
+	s := newReading(reader, o.Target.Namespace)
+	waiter := connect.NewWaiter(cluster, o.Patience, o.Target.Remarks())
+	if err := s.readCluster(ctx); err != nil {
+		return nil, err
+	}
+	setup := cluster.Setup
+	noLogin := waiter.Login(ctx, setup.Cloud)
+	var noVolumes, noRest error
+	snapshot.Together(func() {
+		if noLogin != nil && setup.Volumes == setup.Cloud {
+			_ = s.readVolumes(ended(ctx)) // noLogin is the cause
+			return
+		}
+		noVolumes = setup.Volumes.Explain(waiter.Run(ctx, s.readVolumes))
+	}, func() {
+		if noLogin != nil {
+			return
+		}
+		noRest = waiter.Run(ctx, func(ctx context.Context) error {
+			diagnosis.SettleRoutes(ctx, cluster, s.reader)
+			return s.readPaths(ctx)
+		})
+	})
+	if noLogin != nil {
+		_ = s.readPaths(ended(ctx)) // noLogin is the cause
+	}
+	s.report.suggest(o.Target)
+	return &s.report, connect.Distinct(setup.Cloud, noLogin, noRest, noVolumes)
+}
+
+// ended returns a context in which a snapshot gives what it has, and makes no call.
+func ended(ctx context.Context) context.Context {
+	ctx, cancel := context.WithCancel(ctx)
+	cancel()
+	return ctx
+}
+
+// Of is Read with the clients of a reader, for as long as the context lasts.
+func Of(ctx context.Context, reader *explain.Reader, namespace string) (*Report, error) {
+	s := newReading(reader, namespace)
+	if err := s.readCluster(ctx); err != nil {
+		return nil, err
+	}
+	return &s.report, errors.Join(s.readPaths(ctx), s.readVolumes(ctx))
+}
+
+// reading fills a report from one snapshot.
+type reading struct {
+	reader    *explain.Reader
+	read      *snapshot.Snapshot
+	namespace string
+	report    Report
+}
+
+func newSnapshot(reader *explain.Reader) *snapshot.Snapshot {
+	return snapshot.New(snapshot.Options{Kubernetes: reader.Kubernetes, Cloud: reader.Cloud, Cinder: reader.Volumes, Whole: true})
+}
+
+func newReading(reader *explain.Reader, namespace string) *reading {
+	s := &reading{read: newSnapshot(reader), namespace: namespace}
+	s.reader = reader.On(s.read)
+	s.reader.OnlyAPIs = true
+	return s
+}
+
+// firstAnswerTimeout is how long the API server may take for its first answer.
+const firstAnswerTimeout = 15 * time.Second
+
+// readCluster reads the objects that the tables list. Only the volumes may be missing.
+func (s *reading) readCluster(ctx context.Context) error {
+	first, cancel := context.WithTimeout(ctx, firstAnswerTimeout)
+	defer cancel()
+	if err := s.read.ClusterUID(first).Err; errors.Is(err, snapshot.ErrNoAnswer) {
+		return fmt.Errorf("reach the API server: %w", err)
+	} else if err != nil {
+		return err
+	}
+	var noNodes, noServices error
+	snapshot.Together(
+		func() { noNodes = s.read.Nodes(ctx).Err },
+		func() { noServices = s.read.Services(ctx, metav1.NamespaceAll).Err },
+		func() { s.read.PersistentVolumes(ctx) },
+	)
+	return cmp.Or(noNodes, noServices)
+}
+
+func (s *reading) readVolumes(ctx context.Context) (err error) {
+	s.report.Volumes, err = readVolumes(ctx, s.read, s.namespace)
+	return err
+}
+
+// readPaths fills in all but the volumes.
+func (s *reading) readPaths(ctx context.Context) error {
+	var noSurvey, noOrphans error
+	snapshot.Together(
+		func() { noSurvey = s.survey(ctx) },
+		func() { s.report.Orphans, noOrphans = readOrphans(ctx, s.reader, s.read, s.namespace) },
+	)
+	return errors.Join(noSurvey, noOrphans, s.failures(ctx))
+}
+
+// survey fills in the Services, the nodes and the faults. The error is why a cell of the tables is unknown.
+func (s *reading) survey(ctx context.Context) error {
+	survey, err := s.reader.Survey(ctx, s.namespace)
+	if err != nil {
+		return err
+	}
+	r := &s.report
+	r.Services, r.Nodes = lists.Map(survey.Services, newService), lists.Map(survey.Routes, newNode)
+	r.Outages, r.Warnings = lists.Map(survey.Outages, newOutage), lists.Map(survey.Warnings, newOutage)
+	var noBalancer, noRoute error
+	for _, service := range lists.Pointers(survey.Services) {
+		noBalancer = cmp.Or(noBalancer, service.Unread, service.UnreadMembers)
+	}
+	for i, route := range lists.Pointers(survey.Routes) {
+		if r.Nodes[i].NextHop == Unknown {
+			noRoute = cmp.Or(noRoute, route.Unread)
+		}
+	}
+	slices.SortFunc(r.Services, func(x, y Service) int { return strings.Compare(x.Service, y.Service) })
+	slices.SortStableFunc(r.Nodes, func(x, y Node) int { return strings.Compare(x.Node, y.Node) })
+	return errors.Join(noBalancer, noRoute)
+}
+
+// failures returns the errors of the reads behind the verdicts. The tables need fewer rights than the verdicts, so what
+// is refused or does not exist is only not checked. The volumes have other credentials, and report for themselves.
+func (s *reading) failures(ctx context.Context) error {
+	all := []error{ctx.Err()}
+	for _, failure := range s.read.Failures() {
+		refused := absent(failure.Err) || apierrors.IsForbidden(failure.Err)
+		missing := errors.Is(failure.Err, cloud.ErrNotFound) || apierrors.IsNotFound(failure.Err)
+		if !refused && !missing && !failure.OfVolumes() {
+			all = append(all, failure.Err)
+		}
+	}
+	return errors.Join(all...)
+}

@@ -1,0 +1,77 @@
+// Package status is the command status: tables of what the Services, nodes and volumes of a cluster have in the cloud.
+// It judges nothing itself. Its verdicts are those of package explain, on the same snapshot.
+package status
+
+import (
+	"slices"
+	"strings"
+
+	"underlay/internal/lists"
+	"underlay/internal/text"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/diagnosis"
+	"underlay/pkg/explain"
+)
+
+// Report is what status shows. Its JSON keys are stable.
+type Report struct {
+	Services []Service `json:"services"`
+	Nodes    []Node    `json:"nodes"`
+	Volumes  []Volume  `json:"volumes"`
+	Orphans  []Orphan  `json:"orphans"`
+	// Outages are the causes of lost packets, and Warnings the faults that lose none. Each has the worst first.
+	Outages  []Outage `json:"notServing"`
+	Warnings []Outage `json:"warnings"`
+}
+
+// Unknown is the status of what could not be read.
+const Unknown = "unknown"
+
+// Fault is a hop of explain that is broken or degraded.
+type Fault struct {
+	Cause string `json:"cause"`
+	// Fix is the fix if that is a single command; else "".
+	Fix      text.Command  `json:"fix,omitempty"`
+	State    explain.State `json:"state"`
+	Hop      string        `json:"hop"`
+	Evidence string        `json:"evidence"`
+}
+
+// Outage is a fault with the objects that it affects, such as "service/shop/web".
+type Outage struct {
+	Fault
+	FixLines []text.Command `json:"fixLines"`
+	Affects  []string       `json:"affects"`
+}
+
+func newFault(h explain.Hop) Fault {
+	f := Fault{Cause: h.Cause, State: h.State, Hop: h.Hop, Evidence: h.Evidence}
+	if len(h.Fix) == 1 && !strings.HasPrefix(h.Fix[0], "#") {
+		f.Fix = text.Command(h.Fix[0])
+	}
+	return f
+}
+
+func newOutage(f explain.Finding) Outage {
+	return Outage{
+		Fault:    newFault(explain.Hop{Hop: f.Hop, State: f.State, Evidence: f.Evidence, Cause: f.Cause, Fix: f.Fix}),
+		FixLines: diagnosis.Commands(f.Fix),
+		Affects:  diagnosis.ObjectNames(f.Objects, diagnosis.KindService),
+	}
+}
+
+// suggest completes every command, so that it reaches the same cluster and cloud.
+func (r *Report) suggest(target connect.Options) {
+	for _, outage := range slices.Concat(lists.Pointers(r.Outages), lists.Pointers(r.Warnings)) {
+		outage.Fix = target.Suggest(outage.Fix)
+		outage.FixLines = lists.Map(outage.FixLines, target.Suggest)
+	}
+	for _, service := range lists.Pointers(r.Services) {
+		for _, fault := range lists.Pointers(service.Faults) {
+			fault.Fix = target.Suggest(fault.Fix)
+		}
+	}
+	for _, node := range lists.Pointers(r.Nodes) {
+		node.Fault.Fix = target.Suggest(node.Fault.Fix)
+	}
+}
