@@ -119,11 +119,12 @@ func (f *facts) dropAt(l leg) *drop {
 	}
 	groups := f.filterOf(port)
 	peer, _ := f.port(l.peer, remote.Is6())
+	peer = cmp.Or(peer, port)
 	asMember := l.flow
-	asMember.RemoteGroups = cmp.Or(peer, port).SecurityGroupIDs
+	asMember.RemoteGroups = peer.SecurityGroupIDs
 	backend := f.backend(l.at, remote.Is6())
-	// The firewalls of Neutron's agents count the address pairs of a group's ports as members.
-	if slices.Contains(l.peer.internalIPs(), remote) || backend == neutron.Agents {
+	l.flow.RemoteGroups = backend.GroupsOfPods(peer)
+	if slices.Contains(l.peer.internalIPs(), remote) {
 		l.flow = asMember
 	}
 	verdict := groups.OneWay(l.flow)

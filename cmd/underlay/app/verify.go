@@ -5,16 +5,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"underlay/internal/tool/connect"
-	"underlay/internal/tool/diagnosis"
-	tool "underlay/internal/tool/verify"
-	"underlay/pkg/verify"
+	"underlay/internal/tool/verify"
 )
 
 // verifyOptions are the flags of `underlay verify`.
 type verifyOptions struct {
 	clusterOptions
-	own tool.Flags
+	own verify.Flags
 }
 
 // NewVerifyCommand returns `underlay verify`.
@@ -60,10 +57,7 @@ was interrupted, no probe started, or something could not be removed.`,
 			return errors.Join(o.check(), o.own.Check())
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			command := tool.Command{
-				Flags: o.own, Target: o.target(), JSON: o.output == "json",
-				Explainer: func(cluster *connect.Cluster) verify.Explainer { return diagnosis.Reader(cluster) },
-			}
+			command := verify.Command{Flags: o.own, Target: o.target(), JSON: o.output == "json"}
 			return command.Run(withoutLogs(cmd.Context()), cmd.OutOrStdout())
 		},
 	}
@@ -76,8 +70,8 @@ was interrupted, no probe started, or something could not be removed.`,
 	flags.StringVarP(&own.Selector, "selector", "l", "", "Check only the nodes with these labels.")
 	flags.StringVar(&own.Image, "image", "", "An image of Underlay's controller manager or CSI driver for the probes. Default: those that the cluster runs.")
 	flags.StringSliceVar(&own.PullSecrets, "image-pull-secret", nil, "A pull secret to use beside those of the running images, as NAMESPACE/NAME.")
-	flags.DurationVar(&own.PodTimeout, "pod-timeout", tool.DefaultPodTimeout, "How long a probe may take to start.")
-	flags.DurationVar(&own.Timeout, "timeout", tool.DefaultTimeout, "How long the load balancer and the volume may take to work, and again to be deleted.")
+	flags.DurationVar(&own.PodTimeout, "pod-timeout", verify.DefaultPodTimeout, "How long a probe may take to start.")
+	flags.DurationVar(&own.Timeout, "timeout", verify.DefaultTimeout, "How long the load balancer and the volume may take to work, and again to be deleted.")
 	flags.StringArrayVar(&own.Labels, "label", nil, "A label of every object that the run creates, as KEY=VALUE. May be repeated.")
 	flags.StringArrayVar(&own.Annotations, "annotation", nil, "An annotation of every object that the run creates, as KEY=VALUE. May be repeated.")
 	flags.StringToStringVar(&own.Requests, "requests", nil, "The requests of each probe, as in cpu=10m,memory=32Mi. Default: 0 of both.")

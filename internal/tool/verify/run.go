@@ -12,6 +12,7 @@ import (
 
 	"underlay/internal/text"
 	"underlay/internal/tool/connect"
+	"underlay/internal/tool/diagnosis"
 	"underlay/internal/tool/report"
 	"underlay/pkg/locate"
 	"underlay/pkg/verify"
@@ -22,8 +23,6 @@ type Command struct {
 	Flags
 	Target connect.Options
 	JSON   bool
-	// Explainer returns what finds the faults that the APIs show.
-	Explainer func(*connect.Cluster) verify.Explainer
 }
 
 var exitCodes = map[verify.State]int{verify.Failed: 2, verify.Incomplete: 1}
@@ -91,7 +90,7 @@ func (c *Command) find(ctx context.Context, o *verify.Options) (*verify.Verifier
 		o.ClusterCIDRs = setup.ClusterCIDRs
 		o.Images = c.images(verify.ImagesOf(setup.NodeDriver, setup.Manager, setup.Driver))
 		return &verify.Verifier{
-			Kubernetes: cluster.Kubernetes, Cloud: cluster.Cloud, Explainer: c.Explainer(cluster),
+			Kubernetes: cluster.Kubernetes, Cloud: cluster.Cloud, Explainer: diagnosis.Reader(cluster),
 			RoutesOff: route.AddressPairsOnly, OnLink: route.UsesOnLink(),
 		}, nil
 	}

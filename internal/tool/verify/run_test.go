@@ -78,7 +78,7 @@ probes: node-1
 func TestRun_FindsTheCloud(t *testing.T) {
 	w := tooltest.NewLiving(t)
 	probetest.Run(t, w.Kube, probetest.Lossless)
-	c := &Command{Flags: defaults(), Target: w.Target(), JSON: true, Explainer: func(*connect.Cluster) verify.Explainer { return nil }}
+	c := &Command{Flags: defaults(), Target: w.Target(), JSON: true}
 	var out bytes.Buffer
 	var result verify.Report
 	if err := errors.Join(c.Run(t.Context(), &out), json.Unmarshal(out.Bytes(), &result)); err != nil || result.Result != verify.Passed {

@@ -38,13 +38,7 @@ func showReport(out io.Writer, result *verify.Report, took time.Duration) {
 			}
 			p.Hang(out, lead, evidence)
 		}
-		p.Hang(out, "  Cause: ", f.Cause)
-		if len(f.Fix) > 0 {
-			report.Line(out, "  Fix:")
-		}
-		for _, line := range shortFix(f.Fix) {
-			p.Command(out, "    ", text.Command(line))
-		}
+		p.Fix(out, "  ", f.Cause, shortFix(f.Fix))
 	}
 	report.Line(out, "")
 	for _, note := range result.Notes {
@@ -64,13 +58,11 @@ func showReport(out io.Writer, result *verify.Report, took time.Duration) {
 
 // shortFix leaves out the middle of a long fix, which has a line for each node. Its end stays: that may undo a step,
 // such as disabling the router.
-func shortFix(fix []text.Command) (lines []string) {
+func shortFix(fix []text.Command) []text.Command {
 	const first, last = 7, 5
-	for _, command := range fix {
-		lines = append(lines, string(command))
+	if len(fix) <= first+last+1 {
+		return fix
 	}
-	if len(lines) <= first+last+1 {
-		return lines
-	}
-	return slices.Replace(lines, first, len(lines)-last, fmt.Sprintf("# and %d more lines: see --output json", len(lines)-first-last))
+	gap := text.Commandf("# and %s more lines: see --output json", len(fix)-first-last)
+	return slices.Concat(fix[:first], []text.Command{gap}, fix[len(fix)-last:])
 }
