@@ -205,7 +205,7 @@ func TestClaim_StuckGrowth(t *testing.T) {
 		"just asked": {func(d *disk) {
 			d.claim.ManagedFields = []metav1.ManagedFieldsEntry{{
 				Manager: "kubectl", Operation: metav1.ManagedFieldsOperationUpdate, APIVersion: "v1", FieldsType: "FieldsV1", Time: new(metav1.Now()),
-				FieldsV1: &metav1.FieldsV1{Raw: []byte(`{"f:spec":{"f:resources":{"f:requests":{"f:storage":{}}}}}`)},
+				FieldsV1: metav1.NewFieldsV1(`{"f:spec":{"f:resources":{"f:requests":{"f:storage":{}}}}}`),
 			}}
 		}, want{cause: "it is growing"}},
 		"Cinder refuses":   {condition(v1.PersistentVolumeClaimControllerResizeError, 0, "limit reached: gigabytes"), want{"volume", "gigabytes", "openstack quota show"}},
