@@ -165,7 +165,7 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 	case f.preview.Err != nil:
 		return unchecked(hopPlan, "it "+reason(f.preview.Err))
 	case f.keptByAnother():
-		return ok(hopPlan, "the load balancer has no mark of Underlay: underlay migrate shows what that would change")
+		return ok(hopPlan, "the load balancer has no mark of Underlay; underlay migrate shows what that would change")
 	case p.Err != nil:
 		h = broken(hopPlan, "the Service is not kept up to date", "The Service cannot have what it asks for: "+cloud.Text(p.Err), f.kubectl("describe"), f.kubectl("edit"))
 	case len(steps) > 0:

@@ -15,7 +15,11 @@ import (
 type Kubectl struct{ Kubeconfig, Context string }
 
 func (k Kubectl) command(format text.Command, args ...any) text.Command {
-	command := text.Commandf("kubectl "+format, args...)
+	return k.complete(text.Commandf("kubectl "+format, args...))
+}
+
+// complete adds the flags to a command of kubectl or underlay.
+func (k Kubectl) complete(command text.Command) text.Command {
 	if k.Kubeconfig != "" {
 		command += text.Commandf(" --kubeconfig %s", k.Kubeconfig)
 	}

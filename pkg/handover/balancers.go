@@ -152,7 +152,8 @@ func (p *planner) refuseServices(t *transfer) string {
 		case service == nil && !p.names(o):
 			return fmt.Sprintf("this cluster has no Service %s of type LoadBalancer. Create it, or name %s to move the load balancer ahead of it", s, o)
 		case service != nil && p.keptByAnother(service, t):
-			return fmt.Sprintf("the load balancer that Service %s has here has no mark, so this cluster's controller manager is not Underlay. Run underlay migrate first", s)
+			return fmt.Sprintf("the load balancer that Service %s has here has no mark, so this cluster's controller manager is not Underlay. Move this cluster to Underlay first. To see that move, run: %s",
+				s, p.NewKubectl.complete("underlay migrate"))
 		case service != nil && p.Old != nil && p.Old.hasReadyPod(s) && !p.New.hasReadyPod(s) && !p.names(o):
 			return fmt.Sprintf("Service %s has ready pods in the old cluster and none here. Start them, or name %s to move it regardless", s, o)
 		}

@@ -241,6 +241,9 @@ func TestBalancer_OfAnotherControllerManager(t *testing.T) {
 			w.next.start()
 			w.next.serve("web", 80)
 			w.refuse(from("blue"), "server "+w.old.servers[0].ID, "not Underlay", "--old-credentials-revoked")
+			running := command{from: w.old}
+			running.From, running.OldKubectl.Context = []string{"blue"}, "old"
+			w.refuse(running, "not Underlay", "run: underlay migrate --context old")
 			c := from("blue")
 			if c.Revoked = parts[0] == legacy; !c.Revoked {
 				w.old.lose()
@@ -298,7 +301,8 @@ func TestBalancer_Refusals(t *testing.T) {
 				w.check(w.client(w.cloud.Transport()).DeleteFloatingIP(w.Context(), f.ID))
 			}
 		},
-		"this cluster's controller manager is not Underlay": func(w *fixture, _ *command) {
+		"To see that move, run: underlay migrate --context new": func(w *fixture, c *command) {
+			c.NewKubectl.Context = "new"
 			w.next.serve("web", 80)
 			w.next.stop()
 			w.cloud.EditLoadBalancer(w.next.balancerID("web"), simulator.Attributes{"tags": []string{"kube_service_blue_shop_web"}, "description": "Kubernetes external service shop/web from cluster blue"})

@@ -107,7 +107,11 @@ const orRevoke = "or revoke its credentials and add --old-credentials-revoked"
 
 // notUnderlay is the refusal of an object without a mark while the old cluster may run.
 func (p *planner) notUnderlay() string {
-	return p.running + ", and its controller manager marks nothing, so it is not Underlay and would take this back. Run underlay migrate there first, " + orRevoke
+	advice := p.running + ", and its controller manager marks nothing, so it is not Underlay and would take this back. Move it to Underlay first, " + orRevoke
+	if p.Old == nil { // no flag is known that leads there
+		return advice
+	}
+	return fmt.Sprintf("%s. To see that move, run: %s", advice, p.OldKubectl.complete("underlay migrate"))
 }
 
 // guesses says where the plan rests on less than facts. network are the moves of addresses.
@@ -132,7 +136,7 @@ func (p *planner) unclaimedHints() (hints []string) {
 		unclaimed := d.oldVolume != nil && !d.claimed && d.Status != block.StatusGone
 		omitted := d.newVolume == nil && p.chooses(d.claim) && !p.isChosen(d)
 		if unclaimed && omitted {
-			hints = append(hints, fmt.Sprintf("PersistentVolume %s of the old cluster (%s) has no claim, and stays behind: underlay cleanup --delete-volumes may delete its volume. To move it, name volume/%s.",
+			hints = append(hints, fmt.Sprintf("PersistentVolume %s of the old cluster (%s) has no claim, and stays behind, so underlay cleanup --delete-volumes may delete its volume. To move it, name volume/%s.",
 				d.oldVolume.Name, d.history(), d.ID))
 		}
 	}

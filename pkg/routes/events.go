@@ -36,7 +36,7 @@ var (
 	eventRouteLimit = telemetry.Event{
 		Reason: "RouteLimitReached", Type: v1.EventTypeWarning, Object: "Node",
 		Meaning: "The router has reached its route limit, so the node's route cannot be added. The message gives the number of routes on the router, of this cluster's routes among them, of routes needed and of routes refused, and the limit if the cloud reports it.",
-		Advice:  "Raise max_routes in neutron.conf (from 2026.2 on the quota router_route), remove unused routes, or use on-link routes (`underlay node-config --on-link`), which need none on the router. Underlay retries when a route is freed, and every five minutes.",
+		Advice:  "Raise max_routes in neutron.conf (from 2026.2 on the quota router_route), remove unused routes, or use on-link routes (`underlay node-config --on-link --cluster-cidr CIDR`), which need none on the router. Underlay retries when a route is freed, and every five minutes.",
 	}
 	eventPairLimit = telemetry.Event{
 		Reason: "AddressPairLimitReached", Type: v1.EventTypeWarning, Object: "Node",

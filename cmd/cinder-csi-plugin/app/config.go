@@ -12,6 +12,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/smallfile"
+	"underlay/internal/text"
 	"underlay/pkg/config"
 )
 
@@ -31,9 +32,21 @@ func load(ctx context.Context, paths []string, credentials bool, chosen ...strin
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
-		return nil, fmt.Errorf("read the cloud configuration: %w\ncheck it with: underlay config check %s", err, strings.Join(paths, " "))
+		return nil, fmt.Errorf("read the cloud configuration: %w\ncheck it with: %s", err, checkCommand(paths))
 	}
 	return cfg, nil
+}
+
+// checkCommand returns the command that checks the files as one configuration. `config check` takes one file.
+func checkCommand(paths []string) text.Command {
+	if len(paths) == 1 {
+		return text.Commandf("underlay config check %s", paths[0])
+	}
+	join := text.Command("awk 1") // unlike cat, it ends the last line of each file
+	for _, path := range paths {
+		join += text.Commandf(" %s", path)
+	}
+	return join + " | underlay config check -"
 }
 
 // isUsed reports whether the problem is in a part of the configuration that this program uses.

@@ -18,6 +18,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/rights"
+	"underlay/internal/text"
 	"underlay/internal/version"
 	provider "underlay/pkg/cloudprovider"
 	"underlay/pkg/config"
@@ -114,7 +115,7 @@ func loadConfig(path string) (*config.Config, error) {
 	}
 	report.Problems = slices.DeleteFunc(report.Problems, isCSIProblem)
 	if err := report.Err(); err != nil {
-		return nil, fmt.Errorf("read the cloud configuration: %w\ncheck it with: underlay config check %s", err, path)
+		return nil, fmt.Errorf("read the cloud configuration: %w\ncheck it with: %s", err, text.Commandf("underlay config check %s", path))
 	}
 	return cfg, nil
 }

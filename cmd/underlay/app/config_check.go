@@ -11,8 +11,6 @@ import (
 	"underlay/internal/tool/configcheck"
 )
 
-var severityInk = configcheck.SeverityInk
-
 // NewConfigCommand returns `underlay config`, which inspects a cloud.conf.
 func NewConfigCommand() *cobra.Command {
 	command := &cobra.Command{

@@ -10,6 +10,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/step"
+	"underlay/internal/tool/configcheck"
 	"underlay/internal/tool/report"
 	"underlay/pkg/config"
 	"underlay/pkg/migration"
@@ -128,8 +129,6 @@ func (o *objectMove) show(out io.Writer, p *report.Page) {
 	}
 }
 
-var severityInk = map[config.Severity]color.Attribute{config.Error: color.FgRed, config.Warning: color.FgYellow, config.Note: color.FgCyan}
-
 func (c *checkedConfig) show(out io.Writer, p *report.Page) {
 	verdict, ink := "can be used", color.FgGreen
 	if !c.Usable {
@@ -140,7 +139,7 @@ func (c *checkedConfig) show(out io.Writer, p *report.Page) {
 		if problem.Severity == config.Note && problem.Advice == "" {
 			continue
 		}
-		p.Hang(out, "    - ", problem.Severity.String()+": "+problem.Error(), severityInk[problem.Severity])
+		p.Hang(out, "    - ", problem.Severity.String()+": "+problem.Error(), configcheck.SeverityInk[problem.Severity])
 	}
 }
 

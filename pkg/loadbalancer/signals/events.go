@@ -90,7 +90,7 @@ var (
 	PodsWait = telemetry.Event{
 		Reason: "PodsWaitForLoadBalancer", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "Pods with the readiness gate `loadbalancer.openstack.org/member` have been ready for more than a minute, except for the load balancer; the message says why. They count as unready until then, and a rolling update keeps the old pods.",
-		Advice:  "Follow the reason in the message; `underlay explain service` shows the path. Do not use the gate on pods that must become ready regardless of the load balancer.",
+		Advice:  "Follow the reason in the message; `underlay explain service NAMESPACE/NAME` shows the path. Do not use the gate on pods that must become ready regardless of the load balancer.",
 	}
 )
 

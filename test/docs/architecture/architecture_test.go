@@ -53,6 +53,26 @@ var rules = []rule{
 		breakage: "a package would link the flags and the wiring of a whole program",
 	},
 	{
+		name:     "the work of a command knows no flags",
+		from:     []string{"underlay/internal/tool/...", "underlay/sandbox/..."},
+		except:   []string{"underlay/internal/tool/help"},
+		not:      []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "underlay/cmd/..."},
+		breakage: "it could no longer be called or tested without a command line",
+	},
+	{
+		name:     "the tool's output knows no command",
+		from:     []string{"underlay/internal/tool/report"},
+		not:      []string{"underlay/pkg/...", "underlay/internal/tool/..."},
+		breakage: "the commands could not share it",
+	},
+	{
+		name:     "the servers never link the tool",
+		from:     []string{"underlay/cmd/openstack-cloud-controller-manager/...", "underlay/cmd/cinder-csi-plugin/..."},
+		not:      []string{"underlay/internal/tool/..."},
+		deep:     true,
+		breakage: "what runs in the cluster would carry the operator's commands",
+	},
+	{
 		name:     "the small libraries know no feature",
 		from:     []string{"underlay/internal/..."},
 		except:   []string{"underlay/internal/testing/...", "underlay/internal/tool/..."},
@@ -121,6 +141,9 @@ func TestRules_CanFail(t *testing.T) {
 		"underlay/sandbox/openstack":         "underlay/internal/cloud",
 		"underlay/cmd/cinder-csi-plugin/app": "k8s.io/client-go/kubernetes",
 
+		"underlay/internal/tool/cleanup": "github.com/spf13/cobra",
+		"underlay/internal/tool/report":  "underlay/pkg/explain",
+		"underlay/cmd/cinder-csi-plugin": "underlay/internal/tool/report",
 		"underlay/pkg/volumes/cluster":   "k8s.io/api/core/v1",
 		"underlay/pkg/openstack/session": "k8s.io/client-go/rest",
 		"underlay/pkg/openstack/storage": "underlay/pkg/volumes/controller",

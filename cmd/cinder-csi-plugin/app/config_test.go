@@ -1,0 +1,26 @@
+package app
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"testing"
+)
+
+// The suggested command gives `underlay config check` one file, with the lines of all.
+func TestCheckCommand_RunsAsPrinted(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := errors.Join(os.WriteFile("my cloud.conf", []byte("[Global]"), 0o600), os.WriteFile("more.conf", []byte("[BlockStorage]"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	const tool = `underlay() { [ $# = 3 ] && cat "$3"; }; `
+	for want, paths := range map[string][]string{
+		"[Global]":                   {"my cloud.conf"},
+		"[Global]\n[BlockStorage]\n": {"my cloud.conf", "more.conf"},
+	} {
+		command := checkCommand(paths)
+		if got, err := exec.CommandContext(t.Context(), "sh", "-c", tool+string(command)).Output(); err != nil || string(got) != want {
+			t.Errorf("%s: got %q (%v), want %q", command, got, err, want)
+		}
+	}
+}
