@@ -27,7 +27,7 @@ type clusterOptions struct {
 	routes, routesOff              bool
 	// patience is how long status and plan wait for an answer; 0 means the default.
 	patience time.Duration
-	// cmd tells which flags were given, and has the streams. It may be nil.
+	// cmd tells which flags were given, and has the streams.
 	cmd *cobra.Command
 	// connect opens the cluster. If it is nil, the kubeconfig is used.
 	connect func(kubeconfig string) (kubernetes.Interface, error)
@@ -72,16 +72,13 @@ func (o *clusterOptions) target() connect.Options {
 		CloudConfig: o.cloudConfig, OSCloud: o.osCloud, Manager: o.manager,
 		ClusterCIDRs: o.ranges, Dial: o.connect,
 	}
-	if o.cmd != nil {
-		target = withStreams(target, o.cmd)
-	}
-	if o.cmd == nil || o.cmd.Flags().Changed("cluster-name") {
+	if o.cmd.Flags().Changed("cluster-name") {
 		target.ClusterName = o.clusterName
 	}
 	if o.routes || o.routesOff {
 		target.ConfigureRoutes = new(!o.routesOff)
 	}
-	return target
+	return withStreams(target, o.cmd)
 }
 
 // withStreams returns a target with the streams of a command, and with the name by which the user calls the tool.

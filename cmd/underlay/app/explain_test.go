@@ -10,7 +10,7 @@ import (
 )
 
 func TestExplain_FixesReachSameCluster(t *testing.T) {
-	o := &explainOptions{clusterOptions: clusterOptions{context: "my blue", osCloud: "north"}}
+	o := &explainOptions{clusterOptions: clusterOptions{cmd: NewExplainCommand(), context: "my blue", osCloud: "north"}}
 	fix := []string{"kubectl get nodes", "openstack router list", "underlay verify", "# kubectl"}
 	o.target().SuggestAll(fix)
 	want := []string{"kubectl --context 'my blue' get nodes", "openstack --os-cloud north router list", "underlay verify --context 'my blue' --os-cloud north", "# kubectl"}

@@ -8,6 +8,7 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/tool/connect"
 	"underlay/internal/tool/plan"
+	"underlay/internal/tool/status"
 	"underlay/pkg/config"
 	"underlay/pkg/locate"
 	"underlay/pkg/migration"
@@ -21,8 +22,8 @@ type forecast struct {
 	// RoutesOff is why Underlay does not manage pod routes in this cluster.
 	RoutesOff string `json:"routesLeftOut,omitempty"`
 	// ServicesOff is the same for load balancers.
-	ServicesOff string   `json:"servicesLeftOut,omitempty"`
-	Volumes     []volume `json:"volumes,omitempty"`
+	ServicesOff string          `json:"servicesLeftOut,omitempty"`
+	Volumes     []status.Volume `json:"volumes,omitempty"`
 	// Unread is the error if the cloud could not be read.
 	Unread string `json:"unread,omitempty"`
 	// RouteWarnings are about routes that stay although a setting speaks against them.
@@ -88,7 +89,7 @@ func (o *Options) planCloudChanges(ctx context.Context, s *connect.Cluster, r *m
 	seen := *s
 	seen.Use(setup)
 	if r.Program == migration.Driver {
-		f.Volumes, err = readVolumes(ctx, &seen)
+		f.Volumes, err = status.Volumes(ctx, &seen)
 		if err != nil {
 			return fail(err)
 		}

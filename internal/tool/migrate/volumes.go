@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/tool/connect"
+	"underlay/internal/tool/status"
 	"underlay/pkg/explain"
 	"underlay/pkg/migration"
 	"underlay/pkg/volumes/block"
@@ -29,7 +31,7 @@ func (p *programMove) examineVolumes(ctx context.Context, s *connect.Cluster, fo
 		pv := &volumes.Items[i]
 		filesystem := pv.Spec.VolumeMode == nil || *pv.Spec.VolumeMode == v1.PersistentVolumeFilesystem
 		if explain.VolumeID(pv) != "" && filesystem && slices.Contains(pv.Spec.AccessModes, v1.ReadWriteMany) {
-			p.Refused = append(p.Refused, fmt.Sprintf("PersistentVolume %s (claim %s) is a filesystem with ReadWriteMany: use ReadWriteOnce, or share files with another driver.", pv.Name, orNone(boundClaim(pv))))
+			p.Refused = append(p.Refused, fmt.Sprintf("PersistentVolume %s (claim %s) is a filesystem with ReadWriteMany: use ReadWriteOnce, or share files with another driver.", pv.Name, cmp.Or(status.ClaimOf(pv), "none")))
 		}
 	}
 	if len(p.Refused) > 0 {
@@ -40,11 +42,4 @@ func (p *programMove) examineVolumes(ctx context.Context, s *connect.Cluster, fo
 		p.Notes = append(p.Notes, "The CSIDriver object still lists the mode Ephemeral. The field is immutable, and the entry is harmless.")
 	}
 	return nil
-}
-
-func orNone(text string) string {
-	if text == "" {
-		return "none"
-	}
-	return text
 }
