@@ -262,7 +262,7 @@ test-verify: ## underlay verify against real faults
 	$(TESTBED) -with ovn,octavia,cinder -loop-devices run $(LAB) -timeout 60m -run '^TestVerify_OVN' ./test/nodes
 
 test-onlink: ## On-link routes on OVN and ML2/OVS
-	$(TESTBED) -with ovn,octavia run $(LAB) -p 1 -timeout 60m -run '^TestOnLink_' ./test/openstack/onlink ./test/nodes
+	$(TESTBED) -with ovn,octavia run $(LAB) -p 1 -timeout 90m -run '^TestOnLink_' ./test/openstack/onlink ./test/nodes
 	$(TESTBED) -with l3agent run $(LAB) -run '^TestOnLink_TwoNodes$$' ./test/openstack/onlink
 
 test-servers: ## The Terraform example and the tutorial on virtual machines

@@ -26,7 +26,9 @@ func (c *cluster) join(ctx context.Context, p plane, from pod) (took time.Durati
 	}
 	defer func() { err = errors.Join(err, c.removeNode(ctx, m)) }()
 	if p.boot != nil {
-		if err := p.boot(m, ctx); err != nil {
+		// The step fails until the machine has its address.
+		err := c.until(ctx, m.Name+" is configured", func(ctx context.Context) (bool, error) { return true, p.boot(m, ctx) })
+		if err != nil {
 			return 0, err
 		}
 	}
