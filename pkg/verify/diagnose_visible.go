@@ -61,8 +61,12 @@ func (d *diagnosis) blameGroups(check string, p *path, protocol, symptom string)
 	}
 	for _, l := range d.legs(p, protocol) {
 		if dropped := d.dropAt(l); dropped != nil && dropped.certain {
-			d.blamed[l.at] = d.blamed[l.at] || p.dead()
-			d.add(check, l.at, p.String()+": "+symptom, dropped.Finding)
+			atFault := l.at
+			if dropped.ofPeer {
+				atFault = l.peer
+			}
+			d.blamed[atFault] = d.blamed[atFault] || p.dead()
+			d.add(check, atFault, p.String()+": "+symptom, dropped.Finding)
 			return true
 		}
 	}

@@ -108,6 +108,8 @@ type drop struct {
 	Finding
 	// certain is false if an address group or an unknown backend decides.
 	certain bool
+	// ofPeer: the fault is that of the node at the other end.
+	ofPeer bool
 }
 
 // dropAt returns why the security groups of a port drop a leg, or nil.
@@ -133,12 +135,29 @@ func (f *facts) dropAt(l leg) *drop {
 		return nil
 	}
 
+	mayBeMember := backend == neutron.Agents || slices.Contains(l.peer.internalIPs(), remote)
+	if lacking := admittingGroup(groups, l.flow, port); lacking != "" && mayBeMember {
+		return &drop{certain: true, ofPeer: true, Finding: Finding{Reason: NoRuleForPods,
+			Cause: "The node's port lacks the security group by which the other nodes admit each other and their pods.",
+			Fix:   []text.Command{text.Commandf("openstack port set --security-group %s %s", lacking, peer.ID)}}}
+	}
 	byGroup := lists.Find(groups.Matching(asMember), func(r *neutron.Rule) bool { return r.RemoteGroupID != "" })
 	if byGroup != nil && groups.OneWay(asMember) == neutron.Admitted {
 		return &drop{certain: backend == neutron.OVN, Finding: Finding{Reason: RemoteGroupRule, Fix: f.admitFix(l.flow, byGroup.GroupID),
 			Cause: "Only a security group rule with a remote group applies. With OVN such a rule admits the nodes' own addresses, and not those of their pods."}}
 	}
 	return &drop{certain: verdict != neutron.Unseen, Finding: Finding{Reason: NoRuleForPods, Cause: l.missingRule(verdict), Fix: f.admitFix(l.flow, f.groupForRule(port))}}
+}
+
+// admittingGroup returns a group of the port whose members' flow the port admits, or "".
+func admittingGroup(groups *neutron.Filter, flow neutron.Flow, port *neutron.Port) string {
+	for _, id := range port.SecurityGroupIDs {
+		flow.RemoteGroups = []string{id}
+		if groups.OneWay(flow) == neutron.Admitted {
+			return id
+		}
+	}
+	return ""
 }
 
 // missingRule is the cause for a leg that no rule admits.
@@ -156,7 +175,7 @@ func (l leg) missingRule(verdict neutron.Verdict) string {
 
 // blockedByGroups returns the cause if the receiver's security groups explain the loss of a request, or may do so.
 func (f *facts) blockedByGroups(p *path, protocol string) (Finding, bool) {
-	if dropped := f.dropAt(f.arrival(p, protocol)); dropped != nil {
+	if dropped := f.dropAt(f.arrival(p, protocol)); dropped != nil && !dropped.ofPeer {
 		return dropped.Finding, true
 	}
 	return Finding{}, false

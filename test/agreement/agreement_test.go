@@ -26,6 +26,9 @@ import (
 
 var seeds = flag.Uint64("seeds", 300, "how many random clusters are broken")
 
+// foundFaults are the seeds beyond the default that have found a fault. They always run.
+var foundFaults = []uint64{389, 520}
+
 // trial is a world after its changes, with what the model and explain say of it.
 type trial struct {
 	*model
@@ -38,7 +41,10 @@ type trial struct {
 
 func TestAgreement(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range *seeds {
+	for seed := range max(*seeds, slices.Max(foundFaults)+1) {
+		if seed >= *seeds && !slices.Contains(foundFaults, seed) {
+			continue
+		}
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(klog.NewContext(t.Context(), logr.Discard()), t, seed)
