@@ -76,8 +76,9 @@ func (w *Tenant) Service(s *Stack, c owner.Cluster, name string) simulator.LoadB
 		w.T.Fatal(err)
 	}
 	for _, server := range s.Servers {
-		had := append(w.Cloud.Port(server.PortIDs[0]).SecurityGroups, group.ID)
-		if _, err := ports.Update(w.T.Context(), w.Neutron, server.PortIDs[0], ports.UpdateOpts{SecurityGroups: &had}).Extract(); err != nil {
+		all := w.Cloud.Port(server.PortIDs[0]).SecurityGroups
+		all = append(all, group.ID)
+		if _, err := ports.Update(w.T.Context(), w.Neutron, server.PortIDs[0], ports.UpdateOpts{SecurityGroups: &all}).Extract(); err != nil {
 			w.T.Fatal(err)
 		}
 	}
