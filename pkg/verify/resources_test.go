@@ -9,11 +9,16 @@ import (
 )
 
 func TestFit_MeetsEveryCondition(t *testing.T) {
-	fitted := 0
+	if _, fits := (allowance{quotas: []v1.ResourceQuota{*quota("requests.cpu=20 limits.cpu=20", "")}}).fit(2); !fits {
+		t.Fatal("two probes do not fit into 20 processors")
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		pods := rapid.Int64Range(1, 20).Draw(t, "pods")
-		least, most := rapid.Int64Range(0, 700).Draw(t, "min"), rapid.Int64Range(1, 2000).Draw(t, "max")
-		requests, limits := rapid.Int64Range(0, 20000).Draw(t, "requests"), rapid.Int64Range(0, 20000).Draw(t, "limits")
+		// rapid prefers small numbers, with which nothing fits. So the bounds count down from the top.
+		least := rapid.Int64Range(0, 700).Draw(t, "min")
+		most := 2000 - rapid.Int64Range(0, 1999).Draw(t, "below max")
+		requests := 20000 - rapid.Int64Range(0, 20000).Draw(t, "below requests")
+		limits := 20000 - rapid.Int64Range(0, 20000).Draw(t, "below limits")
 		ratio := rapid.Int64Range(1, 10).Draw(t, "ratio")
 		cpu := func(milli int64) v1.ResourceList { return amounts(fmt.Sprintf("cpu=%dm", milli)) }
 		a := allowance{
@@ -32,11 +37,6 @@ func TestFit_MeetsEveryCondition(t *testing.T) {
 			t.Fatalf("%v is refused", wanted)
 		case !fits && admitted(max(least, (smallest+ratio-1)/ratio), smallest):
 			t.Fatal("nothing was found, although the smallest probe is admitted")
-		case fits:
-			fitted++
 		}
 	})
-	if fitted == 0 {
-		t.Error("nothing has fitted")
-	}
 }
