@@ -121,6 +121,9 @@ func (c *ControlPlane) startAll(ctx context.Context) (err error) {
 // Kubeconfig is the administrator's kubeconfig file.
 func (c *ControlPlane) Kubeconfig() string { return c.path("admin.kubeconfig") }
 
+// KubectlCache is a folder for kubectl's --cache-dir. The default, in the home folder, would outlast the control plane.
+func (c *ControlPlane) KubectlCache() string { return c.path("kubectl-cache") }
+
 // CertificateAuthority is the file with the authority that signs every user and
 // the API server; kubelets ask it whom to believe.
 func (c *ControlPlane) CertificateAuthority() string { return c.path("pki/ca.crt") }

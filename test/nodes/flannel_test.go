@@ -284,7 +284,8 @@ func (l *testLab) runKubectl(text string, node *lab.Machine) {
 	}
 	cmd := exec.CommandContext(l.t.Context(), "bash", "-euo", "pipefail", "-c", text)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "KUBECONFIG="+l.Cluster.Kubeconfig(), "PATH="+filepath.Dir(built.Binaries[kube.Kubectl])+":"+os.Getenv("PATH"))
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+l.Cluster.Kubeconfig(), "KUBECACHEDIR="+l.Cluster.KubectlCache(),
+		"PATH="+filepath.Dir(built.Binaries[kube.Kubectl])+":"+os.Getenv("PATH"))
 	if node != nil {
 		cmd.Env = append(cmd.Env, "NODE="+node.Name)
 	}

@@ -68,7 +68,7 @@ func (wa *watch) follow(pods []pod) {
 func (wa *watch) start(in pod) *watcher {
 	wa.w.t.Helper()
 	created := &watcher{cmd: exec.CommandContext(wa.w.t.Context(), built.Binaries[kube.Kubectl],
-		"--kubeconfig", wa.w.Cluster.Kubeconfig(), "exec", "-i", in.Name, "--", "/probe", "watch")}
+		"--kubeconfig", wa.w.Cluster.Kubeconfig(), "--cache-dir", wa.w.Cluster.KubectlCache(), "exec", "-i", in.Name, "--", "/probe", "watch")}
 	var err error
 	if created.input, err = created.cmd.StdinPipe(); err != nil {
 		wa.w.t.Fatal(err)

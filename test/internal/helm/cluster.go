@@ -31,6 +31,8 @@ type Cluster struct {
 
 	version Version
 	kubectl string
+	// cache is the folder of kubectl's --cache-dir.
+	cache string
 }
 
 // shared is the control plane of all tests of this process; Main ends it.
@@ -96,7 +98,7 @@ func start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	shared.cluster = Cluster{Client: client, Config: config, Kubeconfig: plane.Kubeconfig(), kubectl: binaries[kube.Kubectl]}
+	shared.cluster = Cluster{Client: client, Config: config, Kubeconfig: plane.Kubeconfig(), kubectl: binaries[kube.Kubectl], cache: plane.KubectlCache()}
 	return shared.cluster.define(ctx)
 }
 
@@ -202,7 +204,7 @@ func (c Cluster) Validate(t testing.TB, r Release, command string, flags ...stri
 func (c Cluster) runKubectl(ctx context.Context, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, c.kubectl, append(args, "--kubeconfig="+c.Kubeconfig)...).CombinedOutput()
+	out, err := exec.CommandContext(ctx, c.kubectl, append(args, "--kubeconfig="+c.Kubeconfig, "--cache-dir="+c.cache)...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("kubectl %s: %w: %s", args[0], err, out)
 	}

@@ -183,7 +183,7 @@ func run(t testing.TB, v Version, kubeconfig string, args ...string) ([]byte, er
 	home := t.TempDir()
 	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Env = append(os.Environ(), "HELM_CACHE_HOME="+home, "HELM_CONFIG_HOME="+home, "HELM_DATA_HOME="+home, "HELM_DRIVER=secret",
-		"KUBECONFIG="+kubeconfig)
+		"KUBECONFIG="+kubeconfig, "KUBECACHEDIR="+home)
 	var output bytes.Buffer
 	cmd.Stderr = &output
 	out, err := cmd.Output()

@@ -50,7 +50,7 @@ func (l *Lab) StaticPod(ctx context.Context) ([]machine.File, error) {
 func (l *Lab) Kubectl(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := l.Interruptible(ctx)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, l.opts.Binaries[kube.Kubectl], append([]string{"--kubeconfig", l.Cluster.Kubeconfig()}, args...)...)
+	cmd := exec.CommandContext(ctx, l.opts.Binaries[kube.Kubectl], append([]string{"--kubeconfig", l.Cluster.Kubeconfig(), "--cache-dir", l.Cluster.KubectlCache()}, args...)...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return string(out), fmt.Errorf("kubectl %s: %w: %s", strings.Join(args, " "), err, out)
