@@ -158,12 +158,12 @@ func (p *project) judgeGroups(needed []traffic, admitted string) Result {
 		return slices.DeleteFunc(slices.Clone(needed), func(t traffic) bool { return t.passes(groups) })
 	}
 	best := slices.MinFunc(choices, func(a, b []tree.SecurityGroup) int { return cmp.Compare(len(lacking(a)), len(lacking(b))) })
-	names := "a port without groups"
-	group := tree.SecurityGroup{ID: "GROUP"}
-	if len(best) > 0 {
-		names = "group " + groupNames(best)
-		group = best[0]
+	if len(best) == 0 {
+		whats := slices.Compact(lists.Map(needed, func(t traffic) string { return t.what }))
+		return result(Fails, blocks+" by a port without groups: "+strings.Join(whats, ", "), "openstack security group list",
+			"# give the nodes one of these or a new one; for its rules, name it: --security-group NAME")
 	}
+	names, group := "group "+groupNames(best), best[0]
 	missing := lacking(best)
 	if len(missing) == 0 {
 		if len(choices) > 1 {

@@ -37,7 +37,7 @@ func (p *project) extensions() Result {
 			"# ask the cloud's operators for it, or let the network plugin route: address-pairs-only=true in [Route]")
 	case !has.AddressPairs:
 		return result(Warning, "Neutron lacks allowed-address-pairs, so ports with port security drop the packets of pods",
-			"# for each node:", "openstack port set --no-security-group --disable-port-security PORT")
+			"# turn port security off on the port of each node:", "# openstack port set --no-security-group --disable-port-security PORT")
 	case p.needsRouter():
 		return result(OK, "extraroute, allowed-address-pairs")
 	}
@@ -64,7 +64,7 @@ func (p *project) routerCheck() Result {
 	case r.ProjectID != "" && r.ProjectID != p.identity.Value.Project:
 		return p.routerOfOthers(r)
 	case len(p.nodeSubnets()) == 0:
-		return result(Fails, r.label()+" has no interface on the nodes' subnet", text.Commandf("openstack router add subnet %s %s", r.ID, p.subnetWord()))
+		return result(Fails, r.label()+" has no interface on the nodes' subnet", p.addSubnetTo(r.ID))
 	}
 	var cidrs []string
 	for _, subnet := range p.nodeSubnets() {
@@ -86,12 +86,12 @@ func (p *project) routerOfOthers(r *router) Result {
 	return result(OK, detail)
 }
 
-// subnetWord names the nodes' subnet in a command.
-func (p *project) subnetWord() string {
+// addSubnetTo returns the command that puts the nodes' subnet on a router, or a comment that asks for the subnet.
+func (p *project) addSubnetTo(router string) text.Command {
 	if all := p.candidateSubnets(); len(all) == 1 {
-		return all[0].ID
+		return text.Commandf("openstack router add subnet %s %s", router, all[0].ID)
 	}
-	return "SUBNET"
+	return "# for the command that connects the nodes' subnet, name it: --subnet NAME"
 }
 
 func (p *project) severalRouters() Result {
@@ -134,7 +134,7 @@ func (p *project) noRouter() Result {
 			text.Commandf("openstack subnet create --network kubernetes --subnet-range %s kubernetes", p.freeRange()),
 			create, "openstack router add subnet kubernetes kubernetes")
 	}
-	return result(state, "none has an interface on a subnet for the nodes", create, text.Commandf("openstack router add subnet kubernetes %s", p.subnetWord()))
+	return result(state, "none has an interface on a subnet for the nodes", create, p.addSubnetTo("kubernetes"))
 }
 
 // freeRange returns a private range that overlaps neither the pods nor a subnet that the project sees.

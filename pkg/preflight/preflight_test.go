@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"underlay/internal/testing/cloudtest"
+	"underlay/internal/testing/fixtest"
 	"underlay/pkg/config"
 	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/storage"
@@ -66,6 +67,15 @@ var changes = map[string]func(p *project){
 	"pod rules fails not admitted by group default: packets from pods (with OVN,": func(p *project) {
 		p.AddPort(simulator.PortSpec{NetworkID: p.Nodes.ID, DeviceID: "ovnmeta-" + p.Nodes.ID, DeviceOwner: "network:distributed"})
 	},
+	"pod rules fails not admitted by a port without groups": func(p *project) {
+		port := p.Boot("node").PortIDs[0]
+		p.SetPortSecurity(port, false) // takes the groups away
+		p.SetPortSecurity(port, true)
+	},
+	"router fails none has an interface on a subnet for the nodes": func(p *project) {
+		p.DetachSubnet(p.RouterID, p.Nodes.SubnetIDs[0])
+		p.AddNetwork(simulator.NetworkSpec{Name: "other", Subnets: []string{"192.168.0.0/24"}})
+	},
 	"pod rules ok group default admits": func(p *project) {
 		p.AddPort(simulator.PortSpec{NetworkID: p.Nodes.ID, DeviceID: "dhcp1-" + p.Nodes.ID, DeviceOwner: "network:dhcp"})
 	},
@@ -121,6 +131,7 @@ func check(t *testing.T, change func(*project)) string {
 			for _, line := range r.Fix {
 				fmt.Fprintf(&got, "\n\t%s", line)
 			}
+			fixtest.RunsAsPrinted(t, r.Fix)
 			if preflight.Count([]preflight.Result{r}, preflight.Fails, preflight.Warning) > 0 && len(r.Fix) == 0 {
 				t.Errorf("%s has no fix", r.Check)
 			}

@@ -145,7 +145,8 @@ func (p *project) balancerQuotas() Result {
 		all = append(all, quota{"load balancers", openstack.Quota{Limit: limit, Used: len(existing)}, "--loadbalancer"})
 	}
 	for _, part := range []string{"listener", "pool", "member", "health_monitor"} {
-		if limit, has := p.balancerLimits.Value[part]; has && limit == 0 && (part != "health_monitor" || p.Config.LoadBalancer.CreateMonitor) {
+		needed := part != "health_monitor" || p.Config.LoadBalancer.CreateMonitor
+		if limit, has := p.balancerLimits.Value[part]; has && limit == 0 && needed {
 			all = append(all, quota{what: strings.ReplaceAll(part, "_", " ") + "s", flag: text.Command("--" + strings.ReplaceAll(part, "_", ""))})
 		}
 	}

@@ -98,10 +98,14 @@ func (d *diagnosis) missingProbes() {
 
 func (d *diagnosis) sourceAddresses() {
 	for _, p := range lists.Filter(d.pods, (*path).masqueraded) {
+		pods := text.Command("the cluster CIDR")
+		if cidr := rangeWith(d.clusterCIDRs, p.source()); cidr.IsValid() {
+			pods = text.Commandf("%s", cidr)
+		}
 		d.add(CheckSource, p.from, fmt.Sprintf("%s: sent from %s, seen as %s", p, p.Local, p.Seen), Finding{Reason: Masqueraded,
 			Cause: "Packets between pods are masqueraded. NetworkPolicies and logs see a node in place of the sender.",
 			Fix: []text.Command{
-				text.Commandf("# exclude %s from masquerading on these nodes, in their", d.clusterCIDR(p.source())),
+				text.Commandf("# exclude %s from masquerading on these nodes, in their", pods),
 				"# firewall rules and in the network plugin (\"ipMasq\": false)",
 			}})
 	}

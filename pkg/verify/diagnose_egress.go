@@ -104,11 +104,15 @@ func (d *diagnosis) noSNAT(p *path, r *router, ipv6, someConnect bool) Finding {
 // masquerade returns the commands for the rule of manifests/node/masquerade.nft: pods keep their addresses towards pods
 // and, unless the routes are on-link, towards nodes.
 func (d *diagnosis) masquerade(n *node, ipv6 bool) []text.Command {
-	family, cidr := text.Command("ip"), d.clusterCIDR(inFamily(n.server, ipv6))
+	cidr := rangeWith(d.clusterCIDRs, inFamily(n.server, ipv6))
+	if !cidr.IsValid() {
+		return []text.Command{askForClusterCIDR}
+	}
+	family := text.Command("ip")
 	if ipv6 {
 		family = "ip6"
 	}
-	inside := []string{cidr}
+	inside := []string{cidr.String()}
 	for _, subnet := range lists.Filter(d.subnets, func(subnet netip.Prefix) bool { return !d.onLink && subnet.Addr().Is6() == ipv6 }) {
 		inside = append(inside, subnet.String())
 	}

@@ -167,7 +167,7 @@ func (d *diagnosis) lostOnTheWayIn(c culprit, routed bool) Finding {
 		return Finding{Reason: DroppedOnTheWay,
 			Cause: "Requests to the node's pods are lost, and the cloud's side could not be read. Most often no security group rule admits the cluster CIDR by prefix: " +
 				"with OVN, a rule with a remote group admits no pods. Otherwise routes or address pairs are missing.",
-			Fix: []text.Command{text.Commandf("underlay explain node %s", n.Name), d.admitCommand(neutron.Ingress, p.source(), "GROUP")}}
+			Fix: []text.Command{text.Commandf("underlay explain node %s", n.Name), "openstack security group rule list --ingress --long"}}
 	default:
 		return Finding{Reason: DroppedOnNode,
 			Cause: "The security groups that can be read admit pods. A firewall on the node drops the requests, or the agent on its hypervisor has not applied the rules.",

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"underlay/internal/neutron"
+	"underlay/internal/testing/fixtest"
 	_ "underlay/internal/testing/seeded"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/tree"
@@ -174,6 +175,13 @@ func TestDiagnose(t *testing.T) {
 	snatHost := netip.MustParseAddr("192.168.0.224")
 	remoteGroup := func(f *facts) { setRules(f, tree.RuleMatch{RemoteGroupID: "nodes"}) }
 	noCloud := func(f *facts) { *f = facts{} }
+	withoutGroups := func(nodes ...int) func(*facts) {
+		return func(f *facts) {
+			for _, i := range nodes {
+				f.ports[nodeAddress(i)].SecurityGroupIDs = nil
+			}
+		}
+	}
 	hop := func(name string, state explain.State) func(*facts) {
 		return func(f *facts) {
 			f.chains["n1"] = &explain.Chain{Hops: []explain.Hop{{Hop: name, State: state, Cause: "Because.", Fix: []string{"repair it"}}}}
@@ -213,6 +221,9 @@ func TestDiagnose(t *testing.T) {
 		"remote group":                                 {network{noRule: all}, remoteGroup, "pod to pod: RemoteGroupRule n0 n1 n2", "--remote-ip 10.0.0.0/8 nodes"},
 		"remote group, no cloud":                       {network{noRule: all}, noCloud, "pod to pod: DroppedOnTheWay n0 n1 n2", "remote group"},
 		"no rule":                                      {network{noRule: []int{2}}, func(f *facts) { setRules(f) }, "pod to pod: NoRuleForPods n2", ""},
+		"no rule, no cluster CIDR":                     {network{noRule: []int{2}}, func(f *facts) { setRules(f); f.clusterCIDRs = nil }, "pod to pod: NoRuleForPods n2", "--cluster-cidr CIDR"},
+		"a port without groups":                        {network{noRule: []int{2}}, withoutGroups(2), "pod to pod: NoRuleForPods n2", "openstack port set --security-group nodes port-n2"},
+		"no port has a group":                          {network{noRule: all}, withoutGroups(all...), "pod to pod: NoRuleForPods n0 n1 n2", "underlay explain node n"},
 		"rule for TCP only":                            {network{noUDP: true}, func(f *facts) { setRules(f, tree.RuleMatch{Protocol: "tcp"}) }, "pod to pod: NoRuleForPods n0 n1 n2", "UDP does not"},
 		"UDP dropped":                                  {network{noUDP: true}, nil, "pod to pod: DroppedOnTheWay n0 n1 n2", "One protocol"},
 		"firewall on the node":                         {network{noRule: []int{2}}, nil, "pod to pod: DroppedOnNode n2", "ssh n2"},
@@ -247,6 +258,9 @@ func TestDiagnose(t *testing.T) {
 			}
 			if c.says != "" && !strings.Contains(fmt.Sprint(findings[0]), c.says) {
 				t.Errorf("got %+v, want %q in it", findings[0], c.says)
+			}
+			for _, finding := range findings {
+				fixtest.RunsAsPrinted(t, finding.Fix)
 			}
 		})
 	}

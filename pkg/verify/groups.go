@@ -24,11 +24,22 @@ func (f *facts) filterOf(port *neutron.Port) *neutron.Filter {
 	})...)
 }
 
-// groupForRule returns the group of a port in which a new rule belongs, or a placeholder. The groups of load balancers
-// come and go.
-func (f *facts) groupForRule(port *neutron.Port) string {
-	lasting := lists.Filter(port.SecurityGroupIDs, func(id string) bool { return !strings.HasPrefix(f.groups[id].Name, owner.SecurityGroupPrefix) })
-	return cmp.Or(cmp.Or(lasting...), cmp.Or(port.SecurityGroupIDs...), "GROUP")
+// lastingGroup returns the first group of a port that is not a load balancer's, which would come and go; "" without any.
+func (f *facts) lastingGroup(port *neutron.Port) string {
+	return cmp.Or(lists.Filter(port.SecurityGroupIDs, func(id string) bool {
+		return !strings.HasPrefix(f.groups[id].Name, owner.SecurityGroupPrefix)
+	})...)
+}
+
+// noRuleFix returns the commands that let a leg through a port that has no rule for it. peer is the port at the other end.
+func (f *facts) noRuleFix(l leg, port, peer *neutron.Port) []text.Command {
+	if group := cmp.Or(f.lastingGroup(port), cmp.Or(port.SecurityGroupIDs...)); group != "" {
+		return f.admitFix(l.flow, group)
+	}
+	if group := f.lastingGroup(peer); group != "" {
+		return []text.Command{text.Commandf("openstack port set --security-group %s %s", group, port.ID)}
+	}
+	return []text.Command{"# the port has no security group; this prints the commands for one:", text.Commandf("underlay explain node %s", l.at.Name)}
 }
 
 func etherType(ipv6 bool) string {
@@ -38,35 +49,28 @@ func etherType(ipv6 bool) string {
 	return "IPv4"
 }
 
-// clusterCIDR returns the cluster CIDR that has an address, or a placeholder.
-func (f *facts) clusterCIDR(address netip.Addr) string {
-	for _, cidr := range f.clusterCIDRs {
-		if cidr.Contains(address) {
-			return cidr.String()
-		}
+// askForClusterCIDR stands in for the commands that would name an unknown cluster CIDR.
+const askForClusterCIDR text.Command = "# for the commands, run this again with the range of all pods: --cluster-cidr CIDR"
+
+// rangeWith returns the first range that has an address. Without any, the result is not valid.
+func rangeWith(ranges []netip.Prefix, address netip.Addr) netip.Prefix {
+	if found := lists.First(ranges, func(r netip.Prefix) bool { return r.Contains(address) }); found != nil {
+		return *found
 	}
-	return "CLUSTER_CIDR"
+	return netip.Prefix{}
 }
 
-// rangeOf returns the range that a rule for an address should have: the nodes' subnet, else the cluster CIDR.
-func (f *facts) rangeOf(address netip.Addr) string {
-	if subnet := lists.First(f.subnets, func(s netip.Prefix) bool { return s.Contains(address) }); subnet != nil {
-		return subnet.String()
-	}
-	return f.clusterCIDR(address)
-}
-
-func (f *facts) admitCommand(direction string, remote netip.Addr, group string) text.Command {
-	return text.Commandf("openstack security group rule create --%s --ethertype %s --protocol any --remote-ip %s %s",
-		direction, etherType(remote.Is6()), f.rangeOf(remote), group)
-}
-
-// admitFix is admitCommand, with what makes the rule last in a group of Cluster API.
+// admitFix returns the command that admits the nodes' subnet or the cluster CIDR, whichever has the remote end of a flow,
+// and what makes the rule last in a group of Cluster API.
 func (f *facts) admitFix(dropped neutron.Flow, group string) []text.Command {
-	remote := dropped.Remote.Addr()
-	whole, _ := netip.ParsePrefix(f.rangeOf(remote)) // invalid for the placeholder
-	flow := neutron.Flow{Direction: dropped.Direction, Ports: neutron.AllPorts, Remote: whole}
-	return append([]text.Command{f.admitCommand(dropped.Direction, remote, group)}, clusterapi.DeclareRule(f.groups[group].Name, flow)...)
+	remote := rangeWith(slices.Concat(f.subnets, f.clusterCIDRs), dropped.Remote.Addr())
+	if !remote.IsValid() {
+		return []text.Command{askForClusterCIDR}
+	}
+	create := text.Commandf("openstack security group rule create --%s --ethertype %s --protocol any --remote-ip %s %s",
+		dropped.Direction, etherType(remote.Addr().Is6()), remote, group)
+	flow := neutron.Flow{Direction: dropped.Direction, Ports: neutron.AllPorts, Remote: remote}
+	return append([]text.Command{create}, clusterapi.DeclareRule(f.groups[group].Name, flow)...)
 }
 
 // leg is a request or a reply at the port of one end of a path.
@@ -146,7 +150,7 @@ func (f *facts) dropAt(l leg) *drop {
 		return &drop{certain: backend == neutron.OVN, Finding: Finding{Reason: RemoteGroupRule, Fix: f.admitFix(l.flow, byGroup.GroupID),
 			Cause: "Only a security group rule with a remote group applies. With OVN such a rule admits the nodes' own addresses, and not those of their pods."}}
 	}
-	return &drop{certain: verdict != neutron.Unseen, Finding: Finding{Reason: NoRuleForPods, Cause: l.missingRule(verdict), Fix: f.admitFix(l.flow, f.groupForRule(port))}}
+	return &drop{certain: verdict != neutron.Unseen, Finding: Finding{Reason: NoRuleForPods, Cause: l.missingRule(verdict), Fix: f.noRuleFix(l, port, peer)}}
 }
 
 // admittingGroup returns a group of the port whose members' flow the port admits, or "".

@@ -16,6 +16,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/lists"
+	"underlay/internal/testing/fixtest"
 	"underlay/internal/testing/probetest"
 	"underlay/internal/tool/status"
 	"underlay/pkg/explain"
@@ -139,6 +140,11 @@ func (tr *trial) explainAgrees() {
 	case len(tr.fate.lost) == 0 && at != nil && at.State == explain.Broken:
 		tr.t.Errorf("explain: the Service is broken, although every packet arrives%s", brief(tr.service))
 	}
+	for _, chain := range append([]*explain.Chain{tr.service}, tr.chains...) {
+		for _, hop := range chain.Hops {
+			fixtest.RunsAsPrinted(tr.t, hop.Fix)
+		}
+	}
 	tr.count("a Service loses packets", len(tr.fate.lost) > 0)
 	tr.count("a harmless change", len(tr.history) > 0 && tr.service.Healthy())
 }
@@ -192,6 +198,7 @@ func (tr *trial) configCheckAgrees() {
 		if fails != (judged && !want) {
 			tr.t.Errorf("config check: the model contradicts: %s %s: %s", r.State, r.Check, r.Detail)
 		}
+		fixtest.RunsAsPrinted(tr.t, r.Fix)
 		delete(works, r.Check)
 		tr.count(r.Check+" fails", fails)
 	}
@@ -219,6 +226,7 @@ func (tr *trial) verifyAgrees() {
 	}
 	for _, f := range report.Findings {
 		tr.count(string(f.Reason), true)
+		fixtest.RunsAsPrinted(tr.t, f.Fix)
 		for _, name := range f.Nodes {
 			node := slices.Index(lists.Map(tr.chains, func(c *explain.Chain) string { return c.Name }), name)
 			if !explains(tr.chains[node], f) {
