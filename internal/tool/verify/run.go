@@ -14,6 +14,7 @@ import (
 	"underlay/internal/tool/connect"
 	"underlay/internal/tool/diagnosis"
 	"underlay/internal/tool/report"
+	"underlay/pkg/explain"
 	"underlay/pkg/locate"
 	"underlay/pkg/verify"
 )
@@ -90,7 +91,7 @@ func (c *Command) find(ctx context.Context, o *verify.Options) (*verify.Verifier
 		o.ClusterCIDRs = setup.ClusterCIDRs
 		o.Images = c.images(verify.ImagesOf(setup.NodeDriver, setup.Manager, setup.Driver))
 		return &verify.Verifier{
-			Kubernetes: cluster.Kubernetes, Cloud: cluster.Cloud, Explainer: diagnosis.Reader(cluster),
+			Kubernetes: cluster.Kubernetes, Cloud: cluster.Cloud, Explainer: explainer(ctx, cluster),
 			RoutesOff: route.AddressPairsOnly, OnLink: route.UsesOnLink(),
 		}, nil
 	}
@@ -113,6 +114,18 @@ func (c *Command) find(ctx context.Context, o *verify.Options) (*verify.Verifier
 	}
 	o.Images = c.images(verify.ImagesOf(found.NodeDriver, found.Manager, found.Driver))
 	return &verify.Verifier{Kubernetes: kube.Client}, nil
+}
+
+// settleTimeout is how long a silent cloud can delay the probes.
+const settleTimeout = 10 * time.Second
+
+// explainer returns the reader that the command explain would use.
+func explainer(ctx context.Context, cluster *connect.Cluster) *explain.Reader {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	reader := diagnosis.Reader(cluster)
+	diagnosis.SettleRoutes(ctx, cluster, reader)
+	return reader
 }
 
 // images returns that of --image, else those that run. That of the driver's node service comes first: every node has it already.

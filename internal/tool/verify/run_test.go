@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/fake"
@@ -23,6 +25,7 @@ import (
 	"underlay/internal/tool/connect"
 	"underlay/internal/tool/report"
 	"underlay/pkg/verify"
+	simulator "underlay/sandbox/openstack"
 )
 
 func defaults() Flags {
@@ -87,6 +90,31 @@ func TestRun_FindsTheCloud(t *testing.T) {
 	c.Target.CloudConfig = "missing.conf"
 	if err := c.Run(t.Context(), &out); err == nil || !strings.Contains(err.Error(), "missing.conf") {
 		t.Errorf("with a named cloud that cannot be read: got %v", err)
+	}
+}
+
+// The controller manager's cloud.conf cannot be read, so only the other node's route shows that there are pod routes.
+func TestRun_MissingRouteWithoutCloudConf(t *testing.T) {
+	w := tooltest.NewLiving(t)
+	w.DeployOld("", "--cluster-cidr=10.244.0.0/16")
+	if err := w.Kube.CoreV1().Secrets("cloud").Delete(t.Context(), "occm", metav1.DeleteOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	address := strings.TrimSuffix(tooltest.Setting(w.ConfText(), "auth-url"), simulator.IdentityURL(""))
+	t.Setenv("OS_CLIENT_CONFIG_FILE", w.WriteFile("clouds.yaml", w.Cloud.CloudsYAML(address)))
+	w.Cloud.SetRoutes(w.Stack.Router, []simulator.RouteState{{Destination: "10.244.0.0/24", NextHop: w.Stack.Servers[0].Addresses[0]}})
+	unrouted := netip.MustParsePrefix("10.244.1.0/24")
+	probetest.Run(t, w.Kube, func(from netip.Addr, to netip.AddrPort, _ v1.Protocol) (arrives, answered bool) {
+		sender, receiver := unrouted.Contains(from), unrouted.Contains(to.Addr())
+		return sender || !receiver, sender == receiver
+	})
+
+	c := &Command{Flags: defaults(), Target: connect.Options{Kubeconfig: "the test's own", OSCloud: "simulator", Dial: w.Target().Dial}, JSON: true}
+	var out bytes.Buffer
+	var result verify.Report
+	err := c.Run(t.Context(), &out)
+	if json.Unmarshal(out.Bytes(), &result) != nil || len(result.Findings) != 1 || result.Findings[0].Reason != verify.VisibleInAPI {
+		t.Errorf("got %v, want the cause that explain has\n%s", err, &out)
 	}
 }
 
