@@ -45,6 +45,8 @@ type Hop struct {
 	lossless bool
 	// doubt: no API shows these credentials whether packets pass.
 	doubt bool
+	// unread: the doubt comes from a read that has failed or was refused.
+	unread bool
 	// node names the node whose own fault this hop repeats, or is "".
 	node string
 }

@@ -49,7 +49,7 @@ func (f *serviceFacts) wayHop(m *backends) Hop {
 	case f.served() && f.local() && !f.byPods():
 		return none(hopWay, "each node serves only its own pods")
 	case f.endpoints.Err != nil:
-		return unchecked(hopWay, "the pods are not known")
+		return uncheckedByError(hopWay, "the pods", f.endpoints.Err)
 	case f.nodes.Err != nil:
 		return unread(hopWay, f.nodes.Err)
 	}

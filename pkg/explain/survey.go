@@ -20,6 +20,8 @@ type Survey struct {
 	// Outages are the faults at which packets are lost, and Warnings all others. Together they are the faults of an
 	// Overview.
 	Outages, Warnings []Finding
+	// Unread names the hops that a failed or refused read has left without a verdict, sorted.
+	Unread []string
 }
 
 // ServiceSurvey is the load balancer of a Service.
@@ -65,6 +67,7 @@ func (r *Reader) Survey(ctx context.Context, namespace string) (*Survey, error) 
 	survey := &Survey{
 		Outages:  summarize(chainsOf(paths), func(_ *Chain, h *Hop) bool { return h.loses() }),
 		Warnings: summarize(chainsOf(paths), func(_ *Chain, h *Hop) bool { return h.Faulty() && !h.loses() }),
+		Unread:   unreadHops(chainsOf(paths)),
 	}
 	for _, p := range paths {
 		switch {
@@ -75,6 +78,18 @@ func (r *Reader) Survey(ctx context.Context, namespace string) (*Survey, error) 
 		}
 	}
 	return survey, nil
+}
+
+func unreadHops(chains []*Chain) []string {
+	names := []string{}
+	for _, c := range chains {
+		for _, h := range Pointers(c.Hops) {
+			if h.State == Unknown || h.unread {
+				names = append(names, h.Hop)
+			}
+		}
+	}
+	return lists.Unique(names)
 }
 
 // balances reports whether cloud.conf gives a Service a load balancer.

@@ -26,9 +26,16 @@ func unknown(hop string, err error) Hop {
 // unread is unknown for a read that needs more rights than status. Without these the hop is only not checked.
 func unread(hop string, err error) Hop {
 	if apierrors.IsForbidden(err) || cloud.Forbidden(err) {
-		return unchecked(hop, "it "+reason(err))
+		return uncheckedByError(hop, "it", err)
 	}
 	return unknown(hop, err)
+}
+
+// uncheckedByError is a hop that is not checked because its subject could not be read.
+func uncheckedByError(hop, subject string, err error) Hop {
+	h := unchecked(hop, subject+" "+reason(err))
+	h.unread = true
+	return h
 }
 
 // reason returns a short explanation of a read error.

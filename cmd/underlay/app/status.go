@@ -26,8 +26,8 @@ floating IP, and listeners, pools, health monitors and members that are in ERROR
 
 The verdicts are those of underlay explain. "Not serving" has each cause of lost packets
 once, with what it affects and its fix; "Warnings" has the faults that lose none. Only
-explain also resolves DNS names and reads certificates. What the user or the credentials
-may not read is not checked.
+explain also resolves DNS names and reads certificates. "Not checked" names the hops
+that could not be read, or that the user or the credentials may not read.
 
 A member is healthy if it is not in ERROR and Octavia reports ONLINE, or NO_MONITOR when
 there is no health monitor. A route is "ok" if it leads to the node, and to no other, and

@@ -22,6 +22,8 @@ type Report struct {
 	// Outages are the causes of lost packets, and Warnings the faults that lose none. Each has the worst first.
 	Outages  []Outage `json:"notServing"`
 	Warnings []Outage `json:"warnings"`
+	// NotChecked names the hops of explain that could not be read.
+	NotChecked []string `json:"notChecked,omitempty"`
 }
 
 // Unknown is the status of what could not be read.

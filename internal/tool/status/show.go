@@ -26,6 +26,16 @@ func (r *Report) show(out io.Writer, p *report.Page, target connect.Options) {
 	showVolumes(out, p, r.Volumes)
 	showOutages(out, p, p.Paint("Not serving", color.FgRed, color.Bold), r.Outages)
 	showOutages(out, p, p.Paint("Warnings", color.FgYellow, color.Bold), r.Warnings)
+	showNotChecked(out, p, r.NotChecked, target)
+}
+
+func showNotChecked(out io.Writer, p *report.Page, hops []string, target connect.Options) {
+	if len(hops) == 0 {
+		return
+	}
+	report.Line(out, "")
+	p.Print(out, "Not checked: %s. To see which read has failed or needs a right:", strings.Join(hops, ", "))
+	p.Command(out, "  ", target.Suggest("underlay explain"))
 }
 
 // showOutages prints faults as explain does, and as narrow.

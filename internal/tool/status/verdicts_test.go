@@ -140,6 +140,19 @@ func TestStatus_FewRights(t *testing.T) {
 	}
 }
 
+// A table that says ONLINE must not pass for a verdict on what could not be read.
+func TestStatus_NamesWhatIsNotChecked(t *testing.T) {
+	w := newHealthy(t)
+	if text := w.text(w.options()); strings.Contains(text, "Not checked") {
+		t.Errorf("with all rights: got\n%s", text)
+	}
+	w.AllowOnly("list nodes", "list services", "list persistentvolumes", "get namespaces")
+	_, note, _ := strings.Cut(w.text(w.options()), "Not checked")
+	if !strings.Contains(note, "node to pod") || !strings.Contains(note, "underlay explain") {
+		t.Errorf("with few rights: got %q", note)
+	}
+}
+
 func TestStatus_SilentNova(t *testing.T) {
 	w := newHealthy(t)
 	w.Cloud.AddFault(simulator.Fault{Match: "GET */servers/detail", Kind: simulator.Hang})
