@@ -242,6 +242,7 @@ func idleStatus(v *block.Volume) block.Status {
 func (f *claimFacts) noVolume() Hop {
 	class := f.class()
 	why := latestMessage(f.claimEvents.Value, "ProvisioningFailed")
+	waitsForPod := class != nil && class.VolumeBindingMode != nil && *class.VolumeBindingMode == storage.VolumeBindingWaitForFirstConsumer
 	switch {
 	case f.claim.Spec.VolumeName != "":
 		return broken(hopVolume, "PersistentVolume "+f.claim.Spec.VolumeName+" does not exist", "The claim's PersistentVolume was deleted. The volume may still be in Cinder.",
@@ -250,7 +251,7 @@ func (f *claimFacts) noVolume() Hop {
 		return affected(hopVolume, "none yet", "")
 	case why != "":
 		return broken(hopVolume, "none yet", why, append(quotaFix(why, ""), f.describe(), f.driver.log(f.name))...)
-	case class != nil && class.VolumeBindingMode != nil && *class.VolumeBindingMode == storage.VolumeBindingWaitForFirstConsumer && len(f.pods.Value) == 0:
+	case waitsForPod && len(f.pods.Value) == 0:
 		return waiting(hopVolume, "none yet: it is created when a pod that uses the claim is scheduled")
 	case f.now.Sub(f.claim.CreationTimestamp.Time) < time.Minute:
 		return waiting(hopVolume, "none yet: the claim is new")

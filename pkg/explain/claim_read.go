@@ -110,7 +110,9 @@ func (s *tracer) readClaim(ctx context.Context, f *claimFacts) {
 				break
 			}
 		}
-		if v := f.volume.Value; v != nil && len(v.Attachments) == 1 && v.Attachments[0].ServerID != "" && !slices.Contains(serverIDs(node), v.Attachments[0].ServerID) {
+		v := f.volume.Value
+		hasOneServer := v != nil && len(v.Attachments) == 1 && v.Attachments[0].ServerID != ""
+		if hasOneServer && !slices.Contains(serverIDs(node), v.Attachments[0].ServerID) {
 			holder := s.read.Server(ctx, v.Attachments[0].ServerID, false)
 			f.holderGone = holder.Value == nil && holder.Err == nil
 		}

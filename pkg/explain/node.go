@@ -53,8 +53,10 @@ func (f *nodeFacts) chain(controller Hop, strayPods []string) *Chain {
 // foreign reports whether the node is a machine of another cloud or region.
 func (f *nodeFacts) foreign() bool {
 	id, err := nodeidentity.ParseProviderID(f.node.Spec.ProviderID)
-	elsewhere := err != nil && !strings.HasPrefix(f.node.Spec.ProviderID, "openstack:") || id.Region != "" && f.config.Global.Region != "" && id.Region != f.config.Global.Region
-	return f.node.Spec.ProviderID != "" && elsewhere && f.servers.Err == nil && len(f.servers.Value) == 0
+	otherCloud := err != nil && f.node.Spec.ProviderID != "" && !strings.HasPrefix(f.node.Spec.ProviderID, "openstack:")
+	otherRegion := id.Region != "" && f.config.Global.Region != "" && id.Region != f.config.Global.Region
+	noServer := f.servers.Err == nil && len(f.servers.Value) == 0
+	return (otherCloud || otherRegion) && noServer
 }
 
 // machineHop checks whether packets for the node's address reach a running server.

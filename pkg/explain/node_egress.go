@@ -15,7 +15,8 @@ func (f *nodeFacts) lacksSNAT() bool {
 	hasFloatingIP := slices.ContainsFunc(f.node.Status.Addresses, func(a v1.NodeAddress) bool {
 		return a.Type == v1.NodeExternalIP && prefixOf(a.Address).Addr().Is4()
 	})
-	return r != nil && r.NoSNAT && !hasFloatingIP && slices.ContainsFunc(internalIPs(f.node), isPrivateIPv4)
+	snatOff := r != nil && r.NoSNAT
+	return snatOff && !hasFloatingIP && slices.ContainsFunc(internalIPs(f.node), isPrivateIPv4)
 }
 
 func isPrivateIPv4(address string) bool {

@@ -257,7 +257,9 @@ func (f *nodeFacts) missingRoute(cidr netip.Prefix) Hop {
 		evidence = cidr.String() + " leads to " + route.NextHop
 		fix = append(fix, f.routeFix.Remove(r.ID, route.Route))
 	}
-	if f.full() || f.uninitialized() || f.server() == nil && f.servers.Err == nil || f.detached(cidr) != "" {
+	serverGone := f.server() == nil && f.servers.Err == nil
+	nodeUnroutable := f.uninitialized() || serverGone || f.detached(cidr) != ""
+	if f.full() || nodeUnroutable {
 		return affected(hopRoute, evidence, "")
 	}
 	if f.outsideClusterCIDRs(cidr) && !f.likeRoutedCIDR(cidr) {
@@ -319,7 +321,9 @@ func (f *nodeFacts) full() bool {
 		return false
 	}
 	other := latestMessage(f.warnings.Value, "FailedToCreateRoute")
-	return latestMessage(f.warnings.Value, "RouteLimitReached") != "" || len(r.Routes) == defaultRouteLimit && (other == "" || strings.Contains(other, "maximum"))
+	noOtherCause := other == "" || strings.Contains(other, "maximum")
+	atDefaultLimit := len(r.Routes) == defaultRouteLimit && noOtherCause
+	return atDefaultLimit || latestMessage(f.warnings.Value, "RouteLimitReached") != ""
 }
 
 func (f *nodeFacts) quotaHop() Hop {

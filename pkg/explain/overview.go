@@ -129,7 +129,8 @@ func (c *Chain) repeats(h *Hop) bool { return h.Hop == hopController && c.Kind !
 // reports returns true if a hop of the chain belongs into the overview.
 func (c *Chain) reports(h *Hop) bool {
 	firstWait := c.Kind == KindService && h == c.first(Waiting)
-	return h.Faulty() || h.State == Unknown || h.doubt || firstWait
+	noVerdict := h.State == Unknown || h.doubt
+	return h.Faulty() || noVerdict || firstWait
 }
 
 // rank is greater for what is worse: by state, then by the Services that it stops, then by all that it affects.

@@ -139,8 +139,10 @@ func (f *serviceFacts) cosmetic(s step.Step) bool {
 		return s.Pool == nil && reflect.ValueOf(s.Settings).IsZero()
 	case plan.UpdatePool:
 		return s.Settings == tree.PoolSettings{}
-	case plan.DeleteRule: // it may be one for the cluster's pods
-		return len(f.clusterCIDRs) == 0 && len(f.clients()) > 0 && f.balancer.Value != nil && f.balancer.Value.Provider == tree.OVN && s.Rule.RemotePrefix != "" && prefixOf(s.Rule.RemotePrefix).Addr().IsPrivate()
+	case plan.DeleteRule:
+		limitedByRules := len(f.clients()) > 0 && f.balancer.Value != nil && f.balancer.Value.Provider == tree.OVN
+		mayBeForPods := len(f.clusterCIDRs) == 0 && s.Rule.RemotePrefix != "" && prefixOf(s.Rule.RemotePrefix).Addr().IsPrivate()
+		return limitedByRules && mayBeForPods
 	}
 	return false
 }
@@ -149,7 +151,9 @@ func (f *serviceFacts) cosmetic(s step.Step) bool {
 // fail, and has not marked it.
 func (f *serviceFacts) keptByAnother() bool {
 	b := f.balancer.Value
-	return b != nil && b.Tags != nil && f.running.State == OK && latestMessage(f.warnings.Value, "SyncLoadBalancerFailed") == "" && owner.IsUnmarked(b.Name, b.Description, b.Tags)
+	managerWorks := f.running.State == OK && latestMessage(f.warnings.Value, "SyncLoadBalancerFailed") == ""
+	unmarked := b != nil && b.Tags != nil && owner.IsUnmarked(b.Name, b.Description, b.Tags)
+	return managerWorks && unmarked
 }
 
 // planHop shows what the controller manager would change. path are the other hops: a step may be the repair of one.
@@ -163,7 +167,7 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 	case errors.Is(f.preview.Err, errConfigAssumed):
 		return unchecked(hopPlan, errConfigAssumed.Error())
 	case f.preview.Err != nil:
-		return unchecked(hopPlan, "it "+reason(f.preview.Err))
+		return uncheckedByError(hopPlan, "it", f.preview.Err)
 	case f.keptByAnother():
 		return ok(hopPlan, "the load balancer has no mark of Underlay; underlay migrate shows what that would change")
 	case p.Err != nil:

@@ -76,12 +76,17 @@ func (f *serviceFacts) local() bool {
 	return f.service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal
 }
 
+// hasOwnPool reports whether a listener, which may be nil, is the Service's and has a pool.
+func (f *serviceFacts) hasOwnPool(l *tree.Listener) bool {
+	return l != nil && l.Pool != nil && !f.foreign(l)
+}
+
 func (f *serviceFacts) backends() *backends {
 	m := &backends{}
 	podNodes, known := f.nodesWithPods()
 	for _, port := range f.service.Spec.Ports {
 		l := f.listener(keyOf(port))
-		if l == nil || l.Pool == nil || f.members.Err != nil || f.foreign(l) {
+		if !f.hasOwnPool(l) || f.members.Err != nil {
 			continue
 		}
 		pods, has := f.targets(port), map[string]bool{}

@@ -23,7 +23,8 @@ func (f *serviceFacts) groupsHop(m *backends) Hop {
 		return none(hopGroups, "no member found")
 	}
 	if err := cmp.Or(f.ports.Err, f.groups.Err, f.subnets.Err, f.nodes.Err); err != nil {
-		if m.answering() && !m.failing() && !f.local() && f.balancer.Value.Provider != tree.OVN {
+		allAnswer := m.answering() && !m.failing()
+		if allAnswer && !f.local() && f.balancer.Value.Provider != tree.OVN {
 			return ok(hopGroups, "the members answer, so they let the load balancer in")
 		}
 		return unknown(hopGroups, err)

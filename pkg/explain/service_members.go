@@ -19,7 +19,7 @@ func (f *serviceFacts) membersHop(m *backends) Hop {
 		return f.missingHop(hopMembers)
 	case b.Provisioning.Pending() && len(m.missing) > 0:
 		return waiting(hopMembers, joinTruncated(m.missing)+" will be added")
-	case len(m.all) == 0 && len(m.missing) == 0 && (len(f.holding.Listeners) == 0 || len(f.pools.Value) == 0 || f.byPods() && len(readyEndpoints(f.endpoints.Value)) == 0):
+	case len(m.all) == 0 && len(m.missing) == 0 && f.cannotHaveMembers():
 		return affected(hopMembers, "none", "")
 	}
 	if h := worst(f.memberSetHop(m), f.memberSettingsHop(m)); h.State != OK {
@@ -43,6 +43,13 @@ func (f *serviceFacts) membersHop(m *backends) Hop {
 	return ok(hopMembers, fmt.Sprintf("%d of %d answer", answer, total))
 }
 
+// cannotHaveMembers reports whether there is no pool, or no pod that could be a member.
+func (f *serviceFacts) cannotHaveMembers() bool {
+	noPool := len(f.holding.Listeners) == 0 || len(f.pools.Value) == 0
+	noPod := f.byPods() && len(readyEndpoints(f.endpoints.Value)) == 0
+	return noPool || noPod
+}
+
 // memberSetHop checks whether the members are the nodes or pods that serve.
 func (f *serviceFacts) memberSetHop(m *backends) Hop {
 	byController := func(evidence string) Hop {
@@ -50,9 +57,10 @@ func (f *serviceFacts) memberSetHop(m *backends) Hop {
 	}
 	stray := m.names(func(b *backend) bool { return b.stray && b.chosen() })
 	empty := first(f.keys(), func(key *tree.Key) bool {
-		l := f.listener(*key)
-		return l != nil && l.Pool != nil && !f.foreign(l) && !slices.ContainsFunc(m.all, func(b backend) bool { return b.key == *key })
+		return f.hasOwnPool(f.listener(*key)) && !slices.ContainsFunc(m.all, func(b backend) bool { return b.key == *key })
 	})
+	hasPods := len(readyEndpoints(f.endpoints.Value)) > 0
+	noMemberHasPod := len(m.all) > 0 && !slices.ContainsFunc(m.all, func(b backend) bool { return b.expected })
 	switch {
 	case len(m.missing) > 0:
 		return byController(joinTruncated(m.missing) + " missing")
@@ -62,9 +70,9 @@ func (f *serviceFacts) memberSetHop(m *backends) Hop {
 			return broken(hopMembers, h.Evidence, "The pool cannot have members: "+*why+".", f.kubectl("describe"))
 		}
 		return h
-	case len(stray) > 0 && len(readyEndpoints(f.endpoints.Value)) > 0:
+	case len(stray) > 0 && hasPods:
 		return byController(joinTruncated(stray) + ": no node or pod of the Service")
-	case f.local() && len(readyEndpoints(f.endpoints.Value)) > 0 && len(m.all) > 0 && !slices.ContainsFunc(m.all, func(b backend) bool { return b.expected }):
+	case f.local() && hasPods && noMemberHasPod:
 		return broken(hopMembers, "none has a pod", "With externalTrafficPolicy Local, a node passes connections only to its own pods, and the pods run on nodes that are no members.",
 			f.listPods(), "kubectl get nodes -L node.kubernetes.io/exclude-from-external-load-balancers")
 	}

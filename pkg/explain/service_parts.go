@@ -175,10 +175,14 @@ func (f *serviceFacts) poolHop(l *tree.Listener, m *backends) Hop {
 func (f *serviceFacts) monitorHop(key tree.Key, p *tree.Pool, m *backends) Hop {
 	monitor, described := f.monitor(p)
 	idle := m.names(func(b *backend) bool {
-		return b.key == key && b.chosen() && !b.expected && (!b.monitored || b.member.Operating != tree.Unhealthy) && f.endpoints.Err == nil
+		takenOut := b.monitored && b.member.Operating == tree.Unhealthy
+		getsClients := b.key == key && b.chosen() && !takenOut
+		return getsClients && !b.expected && f.endpoints.Err == nil
 	})
 	// A check by UDP takes silence for an answer, and kube-proxy is silent where it has no pod.
-	blind := monitor != nil && monitor.Type == "UDP-CONNECT" || p.MonitorID == "" && key.Transport != tree.TCP && f.balancer.Value.Provider == tree.OVN
+	checksByUDP := monitor != nil && monitor.Type == "UDP-CONNECT"
+	wouldCheckByUDP := p.MonitorID == "" && key.Transport != tree.TCP && f.balancer.Value.Provider == tree.OVN
+	blind := checksByUDP || wouldCheckByUDP
 	switch {
 	case monitor != nil && monitor.Provisioning == tree.Failed:
 		return broken(hopPools, "the health monitor of "+key.String()+" is ERROR", "Octavia could not apply the health monitor. Underlay creates another one when this one is gone.",

@@ -45,18 +45,19 @@ func (f *serviceFacts) targetPortHop(index int, m *backends) Hop {
 		}
 		served = served || t.ready()
 	}
+	noEndpoints := len(f.endpoints.Value) > 0 && len(readyEndpoints(f.endpoints.Value)) == 0
 	switch {
 	case !served && len(f.service.Spec.Selector) == 0:
 		return broken(hopPods, "no endpoint has the port "+cmp.Or(port.Name, "without a name"), "The ports of the EndpointSlices need the names of the Service's ports.",
 			text.Commandf("kubectl -n %s describe endpointslices -l kubernetes.io/service-name=%s", f.service.Namespace, f.service.Name))
-	case !served && port.TargetPort.Type != intstr.String && len(f.endpoints.Value) > 0 && len(readyEndpoints(f.endpoints.Value)) == 0:
-		return ok(hopPods) // there are no endpoints at all
+	case !served && port.TargetPort.Type != intstr.String && noEndpoints:
+		return ok(hopPods)
 	case !served:
 		return broken(hopPods, "none has the targetPort "+port.TargetPort.String(), "No container has the port that targetPort names.", f.retarget(index, Pointers(f.pods.Value))...)
 	case port.TargetPort.Type == intstr.String:
 		return ok(hopPods)
 	case f.pods.Err != nil:
-		return unchecked(hopPods, "targetPort "+reason(f.pods.Err))
+		return uncheckedByError(hopPods, "targetPort", f.pods.Err)
 	}
 	return f.declaredPortHop(index, pods, m)
 }

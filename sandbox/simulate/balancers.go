@@ -17,8 +17,10 @@ const NewestOctavia = 30
 
 // checkBalancers validates the options of Octavia and reports each result through the given function.
 func (o *Options) checkBalancers(check func(ok bool, format string, args ...any)) {
-	minor, err := strconv.Atoi(strings.TrimPrefix(o.OctaviaVersion, "2."))
-	check(o.OctaviaVersion == "" || err == nil && strings.HasPrefix(o.OctaviaVersion, "2.") && minor >= 0 && minor <= NewestOctavia,
+	digits, isVersion2 := strings.CutPrefix(o.OctaviaVersion, "2.")
+	minor, err := strconv.Atoi(digits)
+	knownMinor := err == nil && minor >= 0 && minor <= NewestOctavia
+	check(o.OctaviaVersion == "" || isVersion2 && knownMinor,
 		"--octavia-version: %q is not one of 2.0 to 2.%d", o.OctaviaVersion, NewestOctavia)
 	check(o.BalancerCreate >= 0 && o.BalancerUpdate >= 0, "--load-balancer-create and --load-balancer-update: must be 0 or more")
 }

@@ -16,7 +16,7 @@ import (
 	"underlay/pkg/verify/probe"
 )
 
-// Network says whether a request from a pod arrives, and whether its reply does too.
+// Network reports whether a request from a pod arrives, and whether its reply does too.
 type Network func(from netip.Addr, to netip.AddrPort, protocol v1.Protocol) (arrives, answered bool)
 
 // Lossless is a network that delivers everything.

@@ -47,7 +47,8 @@ func showChain(out io.Writer, p *report.Page, c *explain.Chain, target connect.O
 		}
 		p.Fix(out, "", fault.Cause, fault.Fix)
 	}
-	if at == nil && len(c.Unread()) == 0 && c.Kind != explain.KindClaim && c.Kind != explain.KindVolume {
+	ofStorage := c.Kind == explain.KindClaim || c.Kind == explain.KindVolume
+	if at == nil && len(c.Unread()) == 0 && !ofStorage {
 		showUnseen(out, p, target)
 	}
 }

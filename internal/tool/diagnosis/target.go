@@ -67,7 +67,11 @@ func parseTarget(args []string) (target, error) {
 	if len(parts) == 2 {
 		t.namespace = parts[0]
 	}
-	if len(parts) > 2 || t.name == "" || (t.kind == KindNode || t.kind == KindVolume) && len(parts) > 1 {
+	mostParts := 2
+	if t.kind == KindNode || t.kind == KindVolume { // these have no namespace
+		mostParts = 1
+	}
+	if len(parts) > mostParts || t.name == "" {
 		return t, fmt.Errorf("%q is not a valid name: use a form such as %s", strings.Join(args, " "), "service shop/web, node worker-3 or pvc/data-0 -n shop")
 	}
 	return t, nil

@@ -32,7 +32,7 @@ func Install(root *cobra.Command) {
 
 // Write prints the help of a command. Only a single word can make a line wider than the page.
 //
-// The paragraphs of Long are wrapped anew. In Long, an indented line is a row of a table, with two spaces or more after
+// The paragraphs of Long are wrapped to fit. In Long, an indented line is a row of a table, with two spaces or more after
 // its first column, or else a command. Example has commands, which are folded so that they run as printed.
 func Write(out io.Writer, p *report.Page, cmd *cobra.Command) {
 	w := writer{out: out, page: p}

@@ -27,7 +27,8 @@ func FoldCommand(command string, width int) []string {
 	lines, room := []string{words[0]}, width-len(end)
 	for i := 1; i < len(words); i++ {
 		word := words[i]
-		if i+1 < len(words) && word[0] == '-' && words[i+1][0] != '-' && Length(next+word+" "+words[i+1]) <= room {
+		hasValue := word[0] == '-' && i+1 < len(words) && words[i+1][0] != '-'
+		if hasValue && Length(next+word+" "+words[i+1]) <= room {
 			i++
 			word += " " + words[i]
 		}

@@ -77,7 +77,8 @@ func (t *Table) widths(room int) []int {
 	for ; room > 0 && sum > room; sum-- {
 		widest := -1
 		for i := range widths {
-			if !whole[i] && widths[i] > 8 && (widest < 0 || widths[i] > widths[widest]) {
+			canShrink := !whole[i] && widths[i] > 8
+			if canShrink && (widest < 0 || widths[i] > widths[widest]) {
 				widest = i
 			}
 		}
