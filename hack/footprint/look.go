@@ -207,11 +207,14 @@ func ancestors() []string {
 	return family
 }
 
-// folders are those in which tests work. TMPDIR is the run's own.
+// folders are those in which tests work, and those that kubectl keeps for each API server. TMPDIR is the run's own.
 func (f footprint) folders() error {
 	patterns := []string{"/var/tmp/underlay*", "/tmp/underlay*"}
 	if own := os.Getenv("TMPDIR"); own != "" {
 		patterns = append(patterns, own+"/*")
+	}
+	if home, err := os.UserHomeDir(); err == nil {
+		patterns = append(patterns, filepath.Join(home, ".kube", "cache", "discovery", "*"))
 	}
 	for _, pattern := range patterns {
 		found, err := filepath.Glob(pattern)
