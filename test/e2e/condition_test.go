@@ -55,7 +55,7 @@ func (c *cluster) kubectlWait(service string) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	wait := exec.CommandContext(c.t.Context(), binaries[kube.Kubectl], "--kubeconfig", c.Kubeconfig(), "--cache-dir", c.KubectlCache(),
+	wait := exec.CommandContext(c.t.Context(), binaries[kube.Kubectl], "--kubeconfig", c.Kubeconfig(), "--cache-dir", c.ControlPlane().KubectlCache(),
 		"wait", "--for=condition=LoadBalancerReady", "--timeout=2m", "service/"+service)
 	if out, err := wait.CombinedOutput(); err != nil {
 		c.t.Fatalf("kubectl wait: %v\n%s%+v", err, out, c.Service(service).Status)

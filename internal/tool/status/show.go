@@ -17,16 +17,17 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// show prints the tables, and below them the faults.
+// show prints the tables. Below them it prints the faults as explain does, and as narrow.
 func (r *Report) show(out io.Writer, p *report.Page, target connect.Options) {
 	showServices(out, p, r.Services)
 	showOrphans(out, p, r.Orphans, target)
 	report.Line(out, "")
 	showNodes(out, p, r.Nodes)
 	showVolumes(out, p, r.Volumes)
-	showOutages(out, p, p.Paint("Not serving", color.FgRed, color.Bold), r.Outages)
-	showOutages(out, p, p.Paint("Warnings", color.FgYellow, color.Bold), r.Warnings)
-	showNotChecked(out, p, r.NotChecked, target)
+	narrow := &report.Page{Colored: p.Colored, Width: min(cmp.Or(p.Width, report.NarrowWidth), report.NarrowWidth)}
+	showOutages(out, narrow, p.Paint("Not serving", color.FgRed, color.Bold), r.Outages)
+	showOutages(out, narrow, p.Paint("Warnings", color.FgYellow, color.Bold), r.Warnings)
+	showNotChecked(out, narrow, r.NotChecked, target)
 }
 
 func showNotChecked(out io.Writer, p *report.Page, hops []string, target connect.Options) {
@@ -38,14 +39,12 @@ func showNotChecked(out io.Writer, p *report.Page, hops []string, target connect
 	p.Command(out, "  ", target.Suggest("underlay explain"))
 }
 
-// showOutages prints faults as explain does, and as narrow.
 func showOutages(out io.Writer, p *report.Page, heading report.Styled, all []Outage) {
 	if len(all) == 0 {
 		return
 	}
 	report.Line(out, "\n%s", heading)
-	narrow := &report.Page{Colored: p.Colored, Width: min(cmp.Or(p.Width, report.NarrowWidth), report.NarrowWidth)}
-	narrow.Findings(out, lists.Map(all, func(o Outage) report.Finding {
+	p.Findings(out, lists.Map(all, func(o Outage) report.Finding {
 		return report.Finding{Check: o.Hop, State: string(o.State), Evidence: []string{o.Evidence}, Cause: o.Cause, Fix: o.FixLines, Affects: o.Affects}
 	}))
 }

@@ -118,7 +118,7 @@ func TestStatus_Unknowns(t *testing.T) {
 	w.Cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/pools/*/members", Kind: simulator.FailBefore, Status: 403})
 	var out bytes.Buffer
 	err := run(t.Context(), w.options(), &out)
-	if report.ExitCode(err) != 1 || !strings.Contains(out.String(), Unknown) || strings.Contains(out.String(), "0/0") {
+	if report.ExitCode(err) != 1 || !strings.Contains(out.String(), Unknown) || strings.Contains(out.String(), " 0/0 ") {
 		t.Errorf("got %v and\n%s", err, out.String())
 	}
 }

@@ -103,7 +103,7 @@ func (w *World) end() {
 // Apply installs a folder of manifests, by the command that a user uses.
 func (w *World) Apply(manifests string) {
 	w.t.Helper()
-	apply := exec.CommandContext(w.t.Context(), w.state.kubectl, "--kubeconfig", w.Kubeconfig(), "--cache-dir", w.KubectlCache(), "apply", "-k", manifests)
+	apply := exec.CommandContext(w.t.Context(), w.state.kubectl, "--kubeconfig", w.Kubeconfig(), "--cache-dir", w.ControlPlane().KubectlCache(), "apply", "-k", manifests)
 	if out, err := apply.CombinedOutput(); err != nil {
 		w.t.Fatalf("apply %s: %v\n%s", manifests, err, out)
 	}

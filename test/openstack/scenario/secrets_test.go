@@ -181,7 +181,7 @@ func (s *balancerSuite) kubectl(t *testing.T, command string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := exec.CommandContext(t.Context(), opts.Binaries[kube.Kubectl], append(words[1:], "--kubeconfig", s.Kubeconfig(), "--cache-dir", s.KubectlCache())...)
+	run := exec.CommandContext(t.Context(), opts.Binaries[kube.Kubectl], append(words[1:], "--kubeconfig", s.Kubeconfig(), "--cache-dir", s.ControlPlane().KubectlCache())...)
 	if out, err := run.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", command, err, out)
 	}
