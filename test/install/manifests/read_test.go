@@ -81,6 +81,7 @@ func run(ctx context.Context, t *testing.T, name string, args ...string) []byte 
 	t.Helper()
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, name, args...)
+	cmd.Env = append(os.Environ(), "KUBECACHEDIR="+t.TempDir())
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {

@@ -91,6 +91,7 @@ func (s Suite) execute(ctx context.Context, args []string) (specs []spec, log st
 	report := strings.TrimSuffix(log, filepath.Ext(log)) + ".json"
 	own := []string{"-ginkgo.no-color", "-ginkgo.silence-skips", "-ginkgo.timeout=30m", "-ginkgo.json-report=" + report}
 	cmd := exec.CommandContext(ctx, s.Program, slices.Concat(own, s.Args, args)...)
+	cmd.Env = append(os.Environ(), "KUBECACHEDIR="+filepath.Join(s.Logs, "kubectl-cache")) // the suite runs kubectl
 	cmd.Stdout, cmd.Stderr = output, output
 	ended := errors.Join(cmd.Run(), output.Close())
 	text, err := os.ReadFile(report)
