@@ -40,7 +40,7 @@ WITH_L3AGENT  = $(if $(UNDERLAY_OPENSTACK_HOSTS),,$(TESTBED) -with l3agent run)
 WITH_AMPHORAE = $(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(TESTBED) -with ovn,octavia,barbican,amphora run)
 
 # UNIT are the packages that no lab runs.
-UNIT = $(shell go list ./... | grep -vE '^underlay/test/(conformance|contract|e2e|guests|install|nodeconfig|nodes|openstack|internal/helm|internal/cmd/nodesctl)')
+UNIT = $(shell go list ./... | grep -vE '^underlay/test/(conformance|contract|e2e|guests|install|nodeconfig|nodes|openstack|servers|internal/helm|internal/cmd/nodesctl)')
 
 # importing lists the packages in whose fields $(1) or $(2) of `go list` an import matches $(3).
 importing = $(shell go list -f '{{.ImportPath}} {{join .$(1) " "}} {{join .$(2) " "}} ' \
@@ -79,7 +79,7 @@ ifneq ($(FULL),)
 else
 	@set -- $${CC:-gcc}; command -v "$$1" >/dev/null || { echo 'The race detector needs a C compiler (on Debian: apt-get install gcc libc6-dev).' >&2; exit 1; }
 	@$(NO_CLOUD) UNDERLAY_WITHOUT=all $(SUMMARY) --hide-summary=skipped --raw-command -- bash -c "status=0; \
-		go test -json $(call test_flags,300) -short -count=1 -p 3 ./test/e2e $(filter-out $(RACED),$(UNIT)) || status=1; \
+		go test -json $(call test_flags,300) -short -count=1 -p 3 ./test/e2e ./test/servers $(filter-out $(RACED),$(UNIT)) || status=1; \
 		CGO_ENABLED=1 go test -json $(call test_flags,300) -short -race $(RACED) && exit \$$status"
 	@echo 'Skipped tests are large, or need root or a program: make test-full runs them.'
 endif
