@@ -261,6 +261,9 @@ func TestOf_Admission(t *testing.T) {
 		"another cluster's, on it": {"api", changes{apiShares, ofTwin}, "shares:lb ip", ""},
 		"restrict, same namespace": {"api", changes{restricted, apiNames}, "shares:lb ip", ""},
 		"restrict, other":          {"api", changes{restricted, apiElsewhere, apiNames}, "", "restrict=sharing"},
+		"restrict, name's end":     {"api", changes{restricted, func(s *scene) { s.api.Namespace = "hop" }, apiNames}, "", "restrict=sharing"},
+		"restrict, name's start":   {"api", changes{restricted, func(s *scene) { s.api.Namespace = "sho" }, apiNames}, "", "restrict=sharing"},
+		"restrict, cluster's name": {"api", changes{restricted, func(s *scene) { s.api.Namespace = "blue" }, apiNames}, "", "restrict=sharing"},
 		"restrict, on it already":  {"api", changes{restricted, apiElsewhere, apiShares}, "shares:lb ip outside", ""},
 		"copy with a port of it":   {"api", changes{apiIsCopy, apiAt80}, "", ""},
 		"recreated, with its name": {"api", changes{apiElsewhere, func(s *scene) {
