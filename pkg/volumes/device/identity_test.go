@@ -28,8 +28,7 @@ func staleSCSIDisk(t *testing.T, h device.Host, serial string) *disk.Disk {
 
 func TestFind_StaleSCSISerial(t *testing.T) {
 	disk.Need(t)
-	successor := "1" + volumeID[1:]
-	for id, want := range map[string]error{volumeID: device.ErrConflict, successor: nil} {
+	for id, want := range map[string]error{volumeID: device.ErrConflict, successorID: nil} {
 		h := device.Host{Sys: t.TempDir(), Dev: "/dev", Links: t.TempDir()}
 		d := staleSCSIDisk(t, h, volumeID)
 		d.Link(t, h.Links, volumeID)

@@ -110,8 +110,10 @@ type sgRequest struct {
 }
 
 // send sends a command that reads up to length bytes. The answer has that length, or is nil if the disk
-// refuses the command.
-func send(path string, command []byte, length uint32) ([]byte, error) {
+// refuses the command. Tests replace it, because loop devices take no SCSI commands.
+var send = sendByIoctl
+
+func sendByIoctl(path string, command []byte, length uint32) ([]byte, error) {
 	return commands.Do(path+string(command), commandTimeout, func() ([]byte, error) {
 		f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 		if err != nil {
