@@ -10,18 +10,18 @@ import (
 )
 
 // isStable reports whether the exported names of a package have to stay.
-func isStable(path string) bool {
-	if strings.HasPrefix(path, "underlay/pkg/loadbalancer/") {
+func (r release) isStable(path string) bool {
+	if r.unstable != "" && strings.HasPrefix(path, r.unstable) {
 		return false
 	}
 	return !slices.Contains(strings.Split(path, "/"), "internal")
 }
 
 // incompatible lists the changes that could break a program which imports the stable packages.
-func incompatible(released, current *module) []string {
+func (r release) incompatible(released, current *module) []string {
 	var all []string
 	for path, p := range released.packages {
-		if isStable(path) {
+		if r.isStable(path) {
 			all = append(all, packageChanges(p, current)...)
 			all = append(all, aliasChanges(p, current)...)
 		}

@@ -1,5 +1,5 @@
-// Command apidiff fails if an exported Go name of the release was removed or changed.
-// Run it in the root of the repository. It reads the release from git's history.
+// Command apidiff fails if an exported Go name of a release was removed or changed.
+// Run it in the root of the repository. It reads the releases from git's history.
 package main
 
 import (
@@ -14,14 +14,27 @@ import (
 	"strings"
 )
 
-// release is the commit whose exported names other programs may rely on.
-const release = "006ab963ee0e1df361a7c97863a76db7396da8a7"
+// release is a commit whose exported names in pkg and sandbox other programs may rely on.
+type release struct {
+	commit string
+	// unstable is a prefix of import paths for which the release made no promise, or "".
+	unstable string
+}
+
+var releases = []release{
+	{commit: "006ab963ee0e1df361a7c97863a76db7396da8a7", unstable: "underlay/pkg/loadbalancer/"},
+	{commit: "ebc20bb06dfbc5df7bd1066336a21d976f86325b"},
+}
 
 var errNoHistory = errors.New("the exported Go names were NOT checked")
 
 func main() {
-	err := check(context.Background(), ".", release)
-	os.Exit(report(os.Stderr, err, os.Getenv("CI") == "true"))
+	code := 0
+	for _, r := range releases {
+		err := check(context.Background(), ".", r)
+		code = max(code, report(os.Stderr, err, os.Getenv("CI") == "true"))
+	}
+	os.Exit(code)
 }
 
 // report prints the result and returns the exit code. Like a test that cannot run,
@@ -38,7 +51,8 @@ func report(out io.Writer, err error, inCI bool) int {
 }
 
 // check compares the working tree of a repository with one of its commits.
-func check(ctx context.Context, repository, commit string) error {
+func check(ctx context.Context, repository string, r release) error {
+	commit := r.commit
 	if _, err := output(ctx, repository, "git", "cat-file", "-e", commit+"^{commit}"); err != nil {
 		return fmt.Errorf("%w: %w\nIn a shallow clone, run: git fetch --depth=1 origin %s", errNoHistory, err, commit)
 	}
@@ -58,7 +72,7 @@ func check(ctx context.Context, repository, commit string) error {
 	if err != nil {
 		return fmt.Errorf("load the working tree: %w", err)
 	}
-	if broken := incompatible(released, current); len(broken) > 0 {
+	if broken := r.incompatible(released, current); len(broken) > 0 {
 		return fmt.Errorf("exported Go names of %.8s were removed or changed; keep them, and add new names beside them:\n  %s",
 			commit, strings.Join(broken, "\n  "))
 	}

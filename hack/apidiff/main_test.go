@@ -18,8 +18,9 @@ var edits = []struct{ dir, released, current, want string }{
 	{"pkg/comparable", "type T struct{}", "type T struct{ s []int }", "T: old is comparable, new is not"},
 	{"pkg/constant", "const C = 1", "const C = 2", "C: value changed from 1 to 2"},
 	{"pkg/gone", "func F() {}", "", "package removed"},
+	{"pkg/loadbalancer/internal/fate", "func F() {}", "", ""},
+	{"pkg/loadbalancer/plan", "func F() {}", "", "package removed"},
 	{"pkg/loadbalancer", "func F() {}", "func G() {}", "F: removed"},
-	{"pkg/loadbalancer/plan", "func F() {}", "", ""},
 	{"pkg/method", "type I interface{}", "type I interface{ M() }", "I.M: added"},
 	{"pkg/volumes/node", `import "io"; var V io.Reader`, `import "io"; var V io.Writer`, "V: changed from io.Reader to io.Writer"},
 	{"sandbox/pace", "func F() {}", "func F(...int) {}", "F: changed from func() to func(...int)"},
@@ -29,7 +30,9 @@ const alias = `import "underlay/internal/neutron"; type Port = neutron.Port`
 
 func TestCheck_NamesEachBreak(t *testing.T) {
 	repository := releasedRepository(t)
-	if err := check(t.Context(), repository, "HEAD"); err != nil {
+	latest := releases[len(releases)-1]
+	latest.commit = "HEAD"
+	if err := check(t.Context(), repository, latest); err != nil {
 		t.Fatalf("unchanged tree: %v", err)
 	}
 	var want []string
@@ -40,7 +43,7 @@ func TestCheck_NamesEachBreak(t *testing.T) {
 		}
 	}
 	var out strings.Builder
-	if code := report(&out, check(t.Context(), repository, "HEAD"), false); code != 1 {
+	if code := report(&out, check(t.Context(), repository, latest), false); code != 1 {
 		t.Errorf("got exit code %d, want 1", code)
 	}
 	got := strings.Split(strings.TrimSpace(out.String()), "\n  ")[1:]
@@ -51,7 +54,7 @@ func TestCheck_NamesEachBreak(t *testing.T) {
 
 func TestCheck_WithoutHistory(t *testing.T) {
 	for name, dir := range map[string]string{"shallow clone": releasedRepository(t), "unpacked archive": t.TempDir()} {
-		err := check(t.Context(), dir, release)
+		err := check(t.Context(), dir, releases[0])
 		for inCI, want := range map[bool]int{false: 0, true: 1} {
 			var out strings.Builder
 			if got := report(&out, err, inCI); got != want || !strings.Contains(out.String(), "git fetch") {
