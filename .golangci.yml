@@ -35,6 +35,8 @@ linters:
       forbid:
         - pattern: ^(fmt\.Print(|f|ln)|print|println)$
           msg: write to the command's own output or the contextual log
+        - pattern: ^rand\.(N|IntN|Int64N|Float64|Perm|Shuffle)$
+          msg: use backoff.Jitter or a seeded source, or tests fail by chance
         - pattern: ^panic$
           msg: return an error
     nolintlint:

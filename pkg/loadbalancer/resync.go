@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -38,6 +37,7 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 	defer timer.Stop()
 	reported := map[assign.Orphan]bool{}
 	var idleCheck time.Time
+	var jitter backoff.Jitter
 	for failures := 0; ; {
 		select {
 		case <-ctx.Done():
@@ -69,7 +69,7 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 			pause = backoff.Delay(resyncPeriod/2, maxResyncPause, failures)
 			failures++
 		}
-		timer.Reset(pause + rand.N(pause/10))
+		timer.Reset(pause + jitter.Below(pause/10))
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -226,7 +225,7 @@ func (t *table) recordAccepted(added []pair) {
 // pause waits a little longer each attempt, with jitter, or until ctx ends.
 func pause(ctx context.Context, attempt int) error {
 	base := backoff.Delay(100*time.Millisecond, 3200*time.Millisecond, attempt)
-	if poll.Sleep(ctx, base/2+rand.N(base/2)) != nil {
+	if poll.Sleep(ctx, base/2+new(backoff.Jitter).Below(base/2)) != nil {
 		return context.Cause(ctx)
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"time"
@@ -40,8 +39,6 @@ type retry struct {
 	// jitter returns a duration in [0, ceiling); tests make it deterministic.
 	jitter func(ceiling time.Duration) time.Duration
 }
-
-func fullJitter(ceiling time.Duration) time.Duration { return rand.N(ceiling) }
 
 // RoundTrip implements http.RoundTripper.
 func (re *retry) RoundTrip(r *http.Request) (*http.Response, error) {

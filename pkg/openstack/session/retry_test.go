@@ -223,20 +223,6 @@ func TestPauses(t *testing.T) {
 	}
 }
 
-func TestRetry_JitterCeiling(t *testing.T) {
-	seen := map[time.Duration]bool{}
-	for range 1000 {
-		pause := fullJitter(time.Second)
-		if pause < 0 || pause >= time.Second {
-			t.Fatalf("got %v, want less than a second", pause)
-		}
-		seen[pause] = true
-	}
-	if len(seen) < 500 {
-		t.Errorf("got %d different pauses of 1000, want chance", len(seen))
-	}
-}
-
 // The caller's context ends everything at once, at whatever point it is.
 func TestRetry_Cancelled(t *testing.T) {
 	points := []struct {

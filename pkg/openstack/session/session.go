@@ -10,6 +10,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 	"k8s.io/klog/v2"
 
+	"underlay/internal/backoff"
 	"underlay/internal/sharedread"
 	"underlay/pkg/config"
 )
@@ -59,7 +60,7 @@ func (o Options) withDefaults() Options {
 		o.UserAgent = "underlay"
 	}
 	if o.jitter == nil {
-		o.jitter = fullJitter
+		o.jitter = new(backoff.Jitter).Below
 	}
 	if o.watch == nil {
 		o.watch = watchDirectories
