@@ -65,11 +65,14 @@ func TestLook(t *testing.T) {
 	if err := os.Mkdir(left, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	sleeper := exec.CommandContext(t.Context(), "sleep", "600")
+	sleeper := exec.CommandContext(t.Context(), "sh", "-c", "echo; read line")
+	_, _ = sleeper.StdinPipe()
+	output, _ := sleeper.StdoutPipe()
 	if err := sleeper.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = sleeper.Wait() }) // it is killed with the test's context
+	_, _ = output.Read(make([]byte, 1))      // /proc lacks its environment until it runs
 	after, err := look(t.Context())
 	if err != nil {
 		t.Fatal(err)

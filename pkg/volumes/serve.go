@@ -36,12 +36,20 @@ type Options struct {
 const stopTimeout = 20 * time.Second
 
 // Serve serves until ctx ends, then lets calls in progress finish. It returns early if a socket
-// cannot be served or the kubelet refuses the driver.
+// cannot be served or the kubelet refuses the driver. Once the driver answers on its socket, /healthz
+// takes connections too.
 func Serve(ctx context.Context, o Options) error {
 	registerMetrics()
 	path, err := SocketPath(o.Endpoint)
 	if err != nil {
 		return err
+	}
+	var web net.Listener
+	if o.HTTP != "" {
+		if web, err = new(net.ListenConfig).Listen(ctx, "tcp", o.HTTP); err != nil {
+			return fmt.Errorf("listen for /healthz and /metrics: %w", err)
+		}
+		defer func() { _ = web.Close() }()
 	}
 	s := &serving{ended: make(chan error, 3)}
 	defer s.stop(ctx)
@@ -53,8 +61,8 @@ func Serve(ctx context.Context, o Options) error {
 			return err
 		}
 	}
-	if o.HTTP != "" {
-		if err := s.http(ctx, o.HTTP, path); err != nil {
+	if web != nil {
+		if err := s.http(web, path); err != nil {
 			return err
 		}
 	}
@@ -124,16 +132,12 @@ func (s *serving) run(server *grpc.Server, l net.Listener) {
 	}()
 }
 
-func (s *serving) http(ctx context.Context, address, path string) error {
+func (s *serving) http(l net.Listener, path string) error {
 	conn, err := dial(path)
 	if err != nil {
 		return fmt.Errorf("connect to the driver's own socket: %w", err)
 	}
 	s.conn = conn
-	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
-	if err != nil {
-		return fmt.Errorf("listen for /healthz and /metrics: %w", err)
-	}
 	s.web = &http.Server{Handler: health(conn), ReadHeaderTimeout: probeTimeout, WriteTimeout: 2 * probeTimeout}
 	go func() {
 		if err := s.web.Serve(l); !errors.Is(err, http.ErrServerClosed) {

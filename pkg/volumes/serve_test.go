@@ -24,6 +24,7 @@ import (
 	"k8s.io/klog/v2"
 	registration "k8s.io/kubelet/pkg/apis/pluginregistration/v1"
 
+	"underlay/internal/testing/porttest"
 	"underlay/pkg/volumes"
 )
 
@@ -234,18 +235,8 @@ func TestRegistration_Kubelet(t *testing.T) {
 	}
 }
 
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
-}
-
 func TestHealthAndMetrics(t *testing.T) {
-	d := start(t, volumes.Options{Node: &fickle{}, HTTP: freeAddress(t)})
+	d := start(t, volumes.Options{Node: &fickle{}, HTTP: porttest.Reserve(t).Loopback()})
 	conn := connect(t, d.path())
 	for range 2 {
 		if err := stage(t, conn, "good"); err != nil {
@@ -286,9 +277,20 @@ func TestHealthAndMetrics(t *testing.T) {
 	if err != nil || answer.Header.Get("Content-Encoding") != "" || answer.Body.Close() != nil {
 		t.Errorf("got %v, %v, want an answer that is not compressed", answer, err)
 	}
-	taken := volumes.Options{Endpoint: "unix://" + filepath.Join(t.TempDir(), "s"), HTTP: d.options.HTTP}
-	if err := volumes.Serve(t.Context(), taken); err == nil || !strings.Contains(err.Error(), "listen for /healthz") {
+}
+
+func TestServe_HealthBeforeSocket(t *testing.T) {
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	d := start(t, volumes.Options{HTTP: taken.Addr().String()})
+	if err := <-d.ended; err == nil || !strings.Contains(err.Error(), "listen for /healthz") {
 		t.Errorf("an address that is taken: got %v", err)
+	}
+	if _, err := os.Stat(filepath.Dir(d.path())); !os.IsNotExist(err) {
+		t.Errorf("the driver opened its socket before the port of /healthz: %v", err)
 	}
 }
 

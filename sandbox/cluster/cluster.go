@@ -17,6 +17,7 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
+	"underlay/internal/localport"
 	kube "underlay/sandbox/kubernetes"
 	simulator "underlay/sandbox/openstack"
 )
@@ -108,7 +109,11 @@ func OpenCloud(ctx context.Context, opts Options) (*Cluster, error) {
 		opts.Cloud.Name = "simulator"
 	}
 	if opts.Listen == "" {
-		opts.Listen = "127.0.0.1:0"
+		port, err := localport.Reserve(ctx) // OpenAPI may need it again
+		if err != nil {
+			return nil, fmt.Errorf("open the sandbox: %w", err)
+		}
+		opts.Listen = port.Loopback()
 	}
 	dir, err := filepath.Abs(opts.Dir)
 	if err != nil {

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"underlay/internal/localport"
 )
 
 // startOrder is also the reverse of the order in which Stop goes.
@@ -49,36 +51,19 @@ func Listen(ctx context.Context, address string) (net.Listener, error) {
 	return config.Listen(ctx, "tcp", address)
 }
 
-// FreePorts returns TCP ports on 127.0.0.1 that nobody listens on. Linux gives them to nobody else for a minute.
+// FreePorts returns TCP ports that nobody listens on. Linux gives them to nobody else until a minute after ctx has ended.
 func FreePorts(ctx context.Context, n int) ([]int, error) {
+	held, release := context.WithCancel(context.WithoutCancel(ctx))
+	context.AfterFunc(ctx, func() { time.AfterFunc(time.Minute, release) })
 	var found []int
 	for range n {
-		listener, err := Listen(ctx, "127.0.0.1:0")
+		port, err := localport.Reserve(held)
 		if err != nil {
-			return nil, fmt.Errorf("find a free port: %w", err)
+			return nil, err
 		}
-		defer func() { _ = listener.Close() }() // all are held until all are found: no port twice
-		if err := reserve(ctx, listener); err != nil {
-			return nil, fmt.Errorf("reserve a port: %w", err)
-		}
-		found = append(found, listener.Addr().(*net.TCPAddr).Port)
+		found = append(found, port.Number)
 	}
 	return found, nil
-}
-
-// reserve leaves a connection of the listener's port in TIME_WAIT. The kernel then passes the port over when it chooses
-// one, and a server that names it can still listen there.
-func reserve(ctx context.Context, listener net.Listener) error {
-	client, err := new(net.Dialer).DialContext(ctx, "tcp", listener.Addr().String())
-	if err != nil {
-		return err
-	}
-	defer func() { _ = client.Close() }() // the side that closes first waits
-	server, err := listener.Accept()
-	if err != nil {
-		return err
-	}
-	return server.Close()
 }
 
 // start starts one component and waits until it answers its health check.

@@ -49,10 +49,6 @@ type ControlPlane struct {
 	running   map[string]*Process
 }
 
-// startAttempts covers the moment between choosing a free port and listening
-// on it, in which another process may take it.
-const startAttempts = 3
-
 // Start starts a control plane and waits until it answers. On an error
 // nothing keeps running.
 func Start(ctx context.Context, opts Options) (*ControlPlane, error) {
@@ -83,16 +79,11 @@ func Start(ctx context.Context, opts Options) (*ControlPlane, error) {
 			return nil, fmt.Errorf("write the audit policy: %w", err)
 		}
 	}
-	for attempt := 1; ; attempt++ {
-		err := c.startAll(ctx)
-		if err == nil {
-			return c, nil
-		}
+	if err := c.startAll(ctx); err != nil {
 		_ = c.Stop() // the error above is the one to report
-		if attempt == startAttempts || !strings.Contains(err.Error(), "address already in use") {
-			return nil, fmt.Errorf("start the control plane: %w", err)
-		}
+		return nil, fmt.Errorf("start the control plane: %w", err)
 	}
+	return c, nil
 }
 
 func (c *ControlPlane) startAll(ctx context.Context) (err error) {

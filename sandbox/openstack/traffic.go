@@ -1,6 +1,7 @@
 package openstack
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,8 +22,10 @@ import (
 // TERMINATED_HTTPS is not forwarded.
 type Traffic struct {
 	// Listen returns the address and port on this machine for a listener, e.g. "127.0.0.1:18080";
-	// "" leaves it out. It may be called often.
+	// "" leaves it out. It may be called often. Port 0 is any free one, which the listener then keeps.
 	Listen func(LoadBalancerState, ListenerState) string
+	// Listening is called with the address of a listener when it first takes traffic there. May be nil.
+	Listening func(LoadBalancerState, ListenerState, string)
 	// Member returns where a member can be reached from here; nil uses its own address and port.
 	Member func(MemberState) string
 	// Report is called with errors to listen; nil ignores them.
@@ -35,7 +38,7 @@ const trafficSyncInterval = 100 * time.Millisecond
 // ProxyTraffic carries the traffic of every load balancer until the context
 // ends. It is for a cloud in real time only: it opens sockets.
 func (c *Cloud) ProxyTraffic(ctx context.Context, t Traffic) {
-	p := &trafficProxy{cloud: c, Traffic: t, open: map[trafficKey]io.Closer{}}
+	p := &trafficProxy{cloud: c, Traffic: t, open: map[trafficKey]io.Closer{}, bound: map[trafficKey]string{}}
 	defer p.close()
 	ticker := time.NewTicker(trafficSyncInterval)
 	defer ticker.Stop()
@@ -52,10 +55,17 @@ func (c *Cloud) ProxyTraffic(ctx context.Context, t Traffic) {
 // trafficKey is one socket: of which listener, over what and where.
 type trafficKey struct{ balancer, listener, network, address string }
 
+// servedListener is a listener with its load balancer.
+type servedListener struct {
+	balancer LoadBalancerState
+	listener ListenerState
+}
+
 type trafficProxy struct {
 	Traffic
 	cloud *Cloud
 	open  map[trafficKey]io.Closer
+	bound map[trafficKey]string // the addresses of sockets, of closed ones too
 	turn  atomic.Uint64
 	work  sync.WaitGroup
 }
@@ -64,27 +74,30 @@ type trafficProxy struct {
 func (p *trafficProxy) follow(ctx context.Context) {
 	wanted := p.wanted()
 	for key, socket := range p.open {
-		if !wanted[key] {
+		if _, stays := wanted[key]; !stays {
 			_ = socket.Close()
 			delete(p.open, key)
 		}
 	}
-	for key := range wanted {
+	for key, served := range wanted {
 		if p.open[key] != nil {
 			continue
 		}
-		socket, err := p.listen(ctx, key)
+		socket, address, err := p.listen(ctx, key)
 		if err != nil {
 			p.report(fmt.Errorf("listen at %s for listener %s: %w", key.address, key.listener, err))
 			continue
 		}
-		p.open[key] = socket
+		if p.bound[key] == "" && p.Listening != nil {
+			p.Listening(served.balancer, served.listener, address.String())
+		}
+		p.open[key], p.bound[key] = socket, address.String()
 	}
 }
 
 // wanted are the sockets that the listeners of now need.
-func (p *trafficProxy) wanted() map[trafficKey]bool {
-	wanted := map[trafficKey]bool{}
+func (p *trafficProxy) wanted() map[trafficKey]servedListener {
+	wanted := map[trafficKey]servedListener{}
 	for _, b := range p.cloud.LoadBalancers() {
 		for _, l := range p.cloud.ServedLoadBalancer(b.ID).Listeners {
 			network := map[string]string{"TCP": "tcp", "UDP": "udp"}[lbL4[l.Protocol]]
@@ -92,7 +105,7 @@ func (p *trafficProxy) wanted() map[trafficKey]bool {
 				continue
 			}
 			if at := p.Listen(b, l); at != "" {
-				wanted[trafficKey{b.ID, l.ID, network, at}] = true
+				wanted[trafficKey{b.ID, l.ID, network, at}] = servedListener{b, l}
 			}
 		}
 	}
@@ -105,22 +118,23 @@ func (p *trafficProxy) report(err error) {
 	}
 }
 
-func (p *trafficProxy) listen(ctx context.Context, key trafficKey) (io.Closer, error) {
+func (p *trafficProxy) listen(ctx context.Context, key trafficKey) (io.Closer, net.Addr, error) {
+	address := cmp.Or(p.bound[key], key.address)
 	var config net.ListenConfig
 	if key.network == "udp" {
-		socket, err := config.ListenPacket(ctx, key.network, key.address)
+		socket, err := config.ListenPacket(ctx, key.network, address)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		p.work.Go(func() { p.serveUDP(ctx, key, socket) })
-		return socket, nil
+		return socket, socket.LocalAddr(), nil
 	}
-	socket, err := config.Listen(ctx, key.network, key.address)
+	socket, err := config.Listen(ctx, key.network, address)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	p.work.Go(func() { p.serveTCP(ctx, key, socket) })
-	return socket, nil
+	return socket, socket.Addr(), nil
 }
 
 // close ends everything and waits for it.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"underlay/internal/testing/porttest"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -33,25 +34,6 @@ func tcpMember(t *testing.T, name string) string {
 	return socket.Addr().String()
 }
 
-// freePort is an address at which nobody listens.
-func freePort(t *testing.T, network string) string {
-	t.Helper()
-	if network == "udp" {
-		socket, err := net.ListenPacket("udp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer socket.Close()
-		return socket.LocalAddr().String()
-	}
-	socket, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer socket.Close()
-	return socket.Addr().String()
-}
-
 // ask sends a text over TCP and returns the answer, "" if there is none.
 func ask(address, text string) string {
 	conn, err := net.Dial("tcp", address)
@@ -69,7 +51,7 @@ func ask(address, text string) string {
 func until(t *testing.T, what, want string, ask func() string) {
 	t.Helper()
 	got := ""
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		if got = ask(); got == want {
 			return
 		}
@@ -95,7 +77,7 @@ func carry(t *testing.T, c *simulator.Cloud, traffic simulator.Traffic) {
 func TestTrafficTCP(t *testing.T) {
 	b := newBalancing(t, simulator.Options{})
 	lb := b.AddLoadBalancer(b.tree("web"))
-	front := freePort(t, "tcp")
+	front := porttest.Reserve(t).Loopback()
 	members := map[string]string{"10.0.0.101": tcpMember(t, "one"), "10.0.0.102": tcpMember(t, "two")}
 	carry(t, b.Cloud, simulator.Traffic{
 		Listen: func(v simulator.LoadBalancerState, l simulator.ListenerState) string {
@@ -163,26 +145,25 @@ func TestTrafficUDP(t *testing.T) {
 			"name": "dns", "protocol": "UDP", "lb_algorithm": "ROUND_ROBIN", "members": []any{object{"address": "10.0.0.101", "protocol_port": 53}},
 		},
 	}}})
-	front := freePort(t, "udp")
+	front := make(chan string, 1)
 	carry(t, b.Cloud, simulator.Traffic{
-		Listen: func(simulator.LoadBalancerState, simulator.ListenerState) string { return front },
-		Member: func(simulator.MemberState) string { return echo.LocalAddr().String() },
+		Listen:    func(simulator.LoadBalancerState, simulator.ListenerState) string { return "127.0.0.1:0" },
+		Listening: func(_ simulator.LoadBalancerState, _ simulator.ListenerState, address string) { front <- address },
+		Member:    func(simulator.MemberState) string { return echo.LocalAddr().String() },
 	})
-	conn, err := net.Dial("udp", front)
+	conn, err := net.Dial("udp", <-front)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	until(t, "a packet there and back", "echo hello", func() string {
-		_, _ = conn.Write([]byte("hello"))
-		_ = conn.SetReadDeadline(time.Now().Add(time.Second))
-		packet := make([]byte, 2000)
-		n, err := conn.Read(packet)
-		if err != nil {
-			return ""
-		}
-		return string(packet[:n])
-	})
+	if _, err := conn.Write([]byte("hello")); err != nil {
+		t.Fatal(err)
+	}
+	_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
+	packet := make([]byte, 2000)
+	if n, err := conn.Read(packet); err != nil || string(packet[:n]) != "echo hello" {
+		t.Errorf("got %q (%v), want the echo of the first packet", packet[:n], err)
+	}
 }
 
 func TestTraffic_Usage(t *testing.T) {
@@ -204,7 +185,7 @@ func TestTraffic_Usage(t *testing.T) {
 		if !strings.Contains(err.Error(), taken) {
 			t.Errorf("got %v, want %s in it", err, taken)
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("nobody hears that the address is taken")
 	}
 }

@@ -4,10 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"strconv"
 	"strings"
-	"sync"
 
 	simulator "underlay/sandbox/openstack"
 )
@@ -36,55 +34,11 @@ func (o *Options) proxyTraffic(ctx context.Context, out io.Writer, cloud *simula
 		<-ctx.Done()
 		return
 	}
-	d := listenerAddresses{out: out, at: map[string]string{}}
 	cloud.ProxyTraffic(ctx, simulator.Traffic{
-		Listen: func(b simulator.LoadBalancerState, l simulator.ListenerState) string { return d.of(ctx, b, l) },
-		Report: func(err error) { d.say("Traffic: %v", err) },
+		Listen: func(simulator.LoadBalancerState, simulator.ListenerState) string { return "127.0.0.1:0" },
+		Listening: func(b simulator.LoadBalancerState, l simulator.ListenerState, address string) {
+			_, _ = fmt.Fprintf(out, "Traffic: %s %s/%d of %s is at %s\n", b.VIPAddress, l.Protocol, l.Port, b.Name, address)
+		},
+		Report: func(err error) { _, _ = fmt.Fprintf(out, "Traffic: %v\n", err) },
 	})
-}
-
-// listenerAddresses are the addresses at which listeners are reached, by their ids.
-type listenerAddresses struct {
-	mu  sync.Mutex
-	out io.Writer
-	at  map[string]string
-}
-
-func (d *listenerAddresses) of(ctx context.Context, b simulator.LoadBalancerState, l simulator.ListenerState) string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if at, known := d.at[l.ID]; known {
-		return at
-	}
-	at, err := freeAddress(ctx, l.Protocol == "UDP")
-	if err != nil {
-		_, _ = fmt.Fprintf(d.out, "Traffic: no address for listener %s: %v\n", l.ID, err)
-	} else {
-		_, _ = fmt.Fprintf(d.out, "Traffic: %s %s/%d of %s is at %s\n", b.VIPAddress, l.Protocol, l.Port, b.Name, at)
-	}
-	d.at[l.ID] = at
-	return at
-}
-
-func (d *listenerAddresses) say(format string, args ...any) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	_, _ = fmt.Fprintf(d.out, format+"\n", args...)
-}
-
-// freeAddress returns an unused local address.
-func freeAddress(ctx context.Context, udp bool) (string, error) {
-	var config net.ListenConfig
-	if udp {
-		socket, err := config.ListenPacket(ctx, "udp", "127.0.0.1:0")
-		if err != nil {
-			return "", err
-		}
-		return socket.LocalAddr().String(), socket.Close()
-	}
-	socket, err := config.Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	return socket.Addr().String(), socket.Close()
 }

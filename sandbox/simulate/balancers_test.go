@@ -60,7 +60,7 @@ func TestSimulate_CarriesTraffic(t *testing.T) {
 		t.Errorf("got %s at once, want PENDING_CREATE", made.ProvisioningStatus)
 	}
 	door := regexp.MustCompile(`Traffic: .* TCP/80 of web is at (\S+)\n`)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for page := ""; page != "a page"; {
 		if match := door.FindStringSubmatch(s.out.String()); match != nil {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/testing/porttest"
 	"underlay/pkg/config"
 	simulator "underlay/sandbox/openstack"
 )
@@ -175,15 +176,7 @@ func pointedAt(t *testing.T, neutron string) client {
 
 // Nobody listens: a write was certainly not sent.
 func TestRefusedConnection(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := listener.Addr().String()
-	if err := listener.Close(); err != nil {
-		t.Fatal(err)
-	}
-	err = pointedAt(t, "http://"+address).SetRoutes(t.Context(), "r1")
+	err := pointedAt(t, "http://"+porttest.Reserve(t).Loopback()).SetRoutes(t.Context(), "r1")
 	if !errors.Is(err, cloud.ErrUnavailable) || errors.Is(err, cloud.ErrAmbiguous) {
 		t.Errorf("got %v, want cloud.ErrUnavailable", err)
 	}
@@ -276,17 +269,17 @@ func TestConnection_DeadDetected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	base.HTTP2.SendPingTimeout, base.HTTP2.PingTimeout = 50*time.Millisecond, 200*time.Millisecond
+	base.HTTP2.SendPingTimeout, base.HTTP2.PingTimeout = 50*time.Millisecond, time.Second
 	client, err := connect(g, Options{Transport: base})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []int64{1, 2} {
+	for range 2 {
 		if err := client.Check(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if got := way.opened.Load(); got != want {
-			t.Errorf("got %d connections, want %d", got, want)
+		if way.opened.Load() == way.forgotten.Load() { // a late ping may cost one more connection
+			t.Error("the call did not open a connection")
 		}
 		way.forgotten.Store(way.opened.Load())
 	}

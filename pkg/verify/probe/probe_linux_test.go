@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"net"
 	"net/netip"
 	"os"
@@ -24,14 +25,21 @@ const patient = time.Minute
 
 var loopback = netip.MustParseAddr("127.0.0.1")
 
-// reservePort returns a port of the loopback address at which nothing listens for TCP.
-func reservePort(t *testing.T) netip.AddrPort {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+// listenOnBoth opens a port of the loopback address for TCP and UDP, until the test ends.
+func listenOnBoth(t *testing.T) (net.Listener, *net.UDPConn) {
+	for range 100 { // the kernel chooses a port for one protocol only
+		tcp, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { tcp.Close() })
+		if udp, err := net.ListenUDP("udp", (*net.UDPAddr)(tcp.Addr().(*net.TCPAddr))); err == nil {
+			t.Cleanup(func() { udp.Close() })
+			return tcp, udp
+		}
 	}
-	defer listener.Close()
-	return netip.MustParseAddrPort(listener.Addr().String())
+	t.Fatal("no port is free for both protocols")
+	return nil, nil
 }
 
 // do runs the probe as the kubelet does.
@@ -53,22 +61,23 @@ func do(t *testing.T, task Task) Result {
 
 // startServer returns the address of a server that listens.
 func startServer(t *testing.T) netip.AddrPort {
-	for range 10 { // another process may take the port
-		address := reservePort(t)
-		running, ended := context.WithCancel(t.Context())
-		go func() {
-			defer ended()
-			_ = (&Task{Run: "run", Node: "b", Serve: address.Port(), Timeout: time.Hour}).serve(running)
-		}()
-		t.Cleanup(func() { <-running.Done() })
-		for ; running.Err() == nil; time.Sleep(5 * time.Millisecond) {
-			if greeting, _ := Greet(running, address.String()); greeting.Run == "run" {
-				return address
-			}
-		}
+	tcp, udp := listenOnBoth(t)
+	s := &server{task: &Task{Run: "run", Node: "b"}}
+	go s.answer(t.Context(), tcp, udp)
+	return netip.MustParseAddrPort(tcp.Addr().String())
+}
+
+func TestServe_UntilTimeout(t *testing.T) {
+	if err := (&Task{Timeout: time.Millisecond}).serve(t.Context()); err != nil {
+		t.Error(err)
 	}
-	t.Fatal("no server has started")
-	return netip.AddrPort{}
+}
+
+func TestServe_PortTaken(t *testing.T) {
+	task := &Task{Serve: startServer(t).Port(), Timeout: patient}
+	if err := task.serve(t.Context()); !errors.Is(err, unix.EADDRINUSE) {
+		t.Errorf("got %v, want %v", err, unix.EADDRINUSE)
+	}
 }
 
 func TestProbe_ReachesAServer(t *testing.T) {
@@ -92,12 +101,13 @@ func TestProbe_ServerOfAnotherRun(t *testing.T) {
 }
 
 func TestExpire_ReadsTheICMPError(t *testing.T) {
-	conn, err := net.ListenUDP("udp4", &net.UDPAddr{IP: loopback.AsSlice()})
+	// A connected socket holds its port, which is closed to all other senders.
+	conn, err := net.Dial("udp4", startServer(t).String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	closed := conn.LocalAddr().(*net.UDPAddr).AddrPort()
-	conn.Close()
+	defer conn.Close()
 	if got, want := expire(closed, 1, 2*time.Second), (icmpError{from: loopback, errno: unix.ECONNREFUSED}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

@@ -49,7 +49,7 @@ type server struct {
 func (t *Task) serve(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
-	address, s := ":"+strconv.Itoa(int(t.Serve)), &server{task: t}
+	address := ":" + strconv.Itoa(int(t.Serve))
 	// UDP comes first: the open TCP port tells the kubelet that the pod is ready.
 	udp, err := net.ListenUDP("udp", &net.UDPAddr{Port: int(t.Serve)})
 	if err != nil {
@@ -60,6 +60,11 @@ func (t *Task) serve(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("serve: %w", err)
 	}
+	return (&server{task: t}).answer(ctx, tcp, udp)
+}
+
+// answer serves until ctx ends. The caller closes udp.
+func (s *server) answer(ctx context.Context, tcp net.Listener, udp *net.UDPConn) error {
 	go s.acknowledge(udp)
 	web := &http.Server{Handler: s, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second}
 	context.AfterFunc(ctx, func() { _ = web.Close() })

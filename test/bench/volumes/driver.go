@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -19,6 +18,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/yaml"
 
+	"underlay/internal/localport"
 	"underlay/internal/testing/process"
 	simulator "underlay/sandbox/openstack"
 )
@@ -48,10 +48,11 @@ func startDriver(ctx context.Context, s settings, w *testCloud, dir, name string
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	address, err := freeAddress(ctx)
+	port, err := localport.Reserve(ctx)
 	if err != nil {
 		return nil, err
 	}
+	address := port.Loopback()
 	conf, socket := filepath.Join(dir, "cloud.conf"), filepath.Join(dir, "csi.sock")
 	if err := os.WriteFile(conf, []byte(w.CloudConf(w.url)), 0o600); err != nil {
 		return nil, err
@@ -112,14 +113,6 @@ func argsOf(folder string, manifests []string, replaced map[string]string) ([]st
 		}
 	}
 	return args, nil
-}
-
-func freeAddress(ctx context.Context) (string, error) {
-	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	return l.Addr().String(), l.Close()
 }
 
 // ready waits until the driver answers.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"underlay/internal/testing/porttest"
 	"underlay/test/internal/tenant"
 )
 
@@ -163,17 +164,6 @@ func loopback(t *testing.T) *amphora {
 	return a
 }
 
-// freePort is one that nobody listens at.
-func freePort(t *testing.T) int {
-	t.Helper()
-	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = listener.Close() }()
-	return listener.Addr().(*net.TCPAddr).Port
-}
-
 func TestAmphora_TCP(t *testing.T) {
 	behind, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -191,7 +181,7 @@ func TestAmphora_TCP(t *testing.T) {
 			_ = conn.Close()
 		}
 	}()
-	a, port := loopback(t), freePort(t)
+	a, port := loopback(t), porttest.Reserve(t).Number
 	b := tenant.Balancer{
 		Address: "127.0.0.1", AdminUp: true, Listeners: []tenant.Listener{{Protocol: "TCP", Port: port, PoolID: "p", AdminUp: true}},
 		Pools: []tenant.Pool{{ID: "p", Protocol: "PROXY", Serving: []tenant.Member{
@@ -225,7 +215,7 @@ func TestAmphora_HTTPHeaders(t *testing.T) {
 		_, _ = fmt.Fprintf(w, "%s for=%s port=%s proto=%s", r.Host, r.Header["X-Forwarded-For"], r.Header["X-Forwarded-Port"], r.Header["X-Forwarded-Proto"])
 	}))
 	t.Cleanup(behind.Close)
-	a, port := loopback(t), freePort(t)
+	a, port := loopback(t), porttest.Reserve(t).Number
 	b := tenant.Balancer{
 		Address: "127.0.0.1", AdminUp: true, Pools: []tenant.Pool{{ID: "p", Protocol: "HTTP", Serving: []tenant.Member{
 			{ID: "m", Address: "127.0.0.1", Port: int(portOf(strings.TrimPrefix(behind.URL, "http://")).Port()), Weight: 1, AdminUp: true},
@@ -274,16 +264,17 @@ func TestAmphora_UDP(t *testing.T) {
 			_, _ = behind.WriteTo(append([]byte("got "), buffer[:n]...), from)
 		}
 	}()
-	a, port := loopback(t), freePort(t)
+	a := loopback(t)
 	if err := a.apply(t.Context(), tenant.Balancer{
-		Address: "127.0.0.1", AdminUp: true, Listeners: []tenant.Listener{{Protocol: "UDP", Port: port, PoolID: "p", AdminUp: true}},
+		Address: "127.0.0.1", AdminUp: true, Listeners: []tenant.Listener{{Protocol: "UDP", PoolID: "p", AdminUp: true}},
 		Pools: []tenant.Pool{{ID: "p", Protocol: "UDP", Serving: []tenant.Member{
 			{ID: "m", Address: "127.0.0.1", Port: behind.LocalAddr().(*net.UDPAddr).Port, Weight: 1, AdminUp: true},
 		}}},
 	}); err != nil {
 		t.Fatal(err)
 	}
-	conn, err := (&net.Dialer{}).DialContext(t.Context(), "udp", fmt.Sprint("127.0.0.1:", port))
+	front := a.sockets["UDP 127.0.0.1:0"].Closer.(net.PacketConn).LocalAddr()
+	conn, err := (&net.Dialer{}).DialContext(t.Context(), "udp", front.String())
 	if err != nil {
 		t.Fatal(err)
 	}
