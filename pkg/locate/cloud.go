@@ -25,6 +25,8 @@ type Machine struct {
 	Env      config.Env
 	Stdin    io.Reader
 	Hostname string
+	// Transport replaces the network between this machine and the cloud. May be nil.
+	Transport http.RoundTripper
 }
 
 // ThisMachine returns the machine of this process.
@@ -283,6 +285,9 @@ func ClientOptions(cfg *config.Config, cluster kubernetes.Interface) openstack.O
 func (o opener) connect(cloud *Cloud, global config.Global, transport http.RoundTripper) (err error) {
 	options := ClientOptions(cloud.Config, o.cluster)
 	options.Transport = transport
+	if o.machine.Transport != nil {
+		options.Transport = o.machine.Transport
+	}
 	if cloud.Client, err = openstack.New(global, options); err != nil {
 		return fmt.Errorf("create the OpenStack client: %w", err)
 	}

@@ -3,6 +3,7 @@ package tooltest
 import (
 	"context"
 	"errors"
+	"net/http"
 	"net/netip"
 	"slices"
 	"testing"
@@ -33,12 +34,28 @@ type Living struct {
 	*Tenant
 	Kube  *fake.Clientset
 	Stack *Stack
+
+	transport http.RoundTripper
 }
 
 // NewLiving returns the cluster Blue, whose Service shop/web has no load balancer yet.
 func NewLiving(t *testing.T) *Living {
 	t.Helper()
-	w := &Living{Tenant: NewTenant(t, simulator.Options{}), Kube: kubetest.NewAPI()}
+	return newLiving(t, NewTenant(t, simulator.Options{}))
+}
+
+// NewBubbleLiving is NewLiving for tests in virtual time. Only the options of Target reach its cloud.
+func NewBubbleLiving(t *testing.T) *Living {
+	t.Helper()
+	w := newLiving(t, NewBubbleTenant(t, simulator.Options{}))
+	w.Conf = w.WriteFile("cloud.conf", w.Cloud.CloudConf(simulator.Endpoint))
+	w.transport = w.Cloud.Transport()
+	return w
+}
+
+func newLiving(t *testing.T, tenant *Tenant) *Living {
+	t.Helper()
+	w := &Living{Tenant: tenant, Kube: kubetest.NewAPI()}
 	w.Stack = w.AddStack("blue", "192.168.11.0/24", "10.244", 2)
 	create := func(err error) {
 		if err != nil {
@@ -80,7 +97,8 @@ func (w *Living) Target() connect.Options {
 	return connect.Options{
 		CloudConfig: w.Conf, Kubeconfig: "the test's own", ClusterName: Blue.Name,
 		ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}, ConfigureRoutes: new(true),
-		Dial: func(string) (kubernetes.Interface, error) { return w.Kube, nil },
+		Dial:      func(string) (kubernetes.Interface, error) { return w.Kube, nil },
+		Transport: w.transport,
 	}
 }
 

@@ -4,6 +4,7 @@ package connect
 
 import (
 	"io"
+	"net/http"
 	"net/netip"
 	"os"
 
@@ -33,14 +34,18 @@ type Options struct {
 	Stderr io.Writer
 	// Dial returns the client for a kubeconfig. If it is nil, the kubeconfig is read.
 	Dial func(kubeconfig string) (kubernetes.Interface, error)
+	// Transport is that of Machine. May be nil.
+	Transport http.RoundTripper
 }
 
 // Machine returns the files, the variables and the standard input of this process.
 func (o Options) Machine() locate.Machine {
+	machine := locate.ThisMachine(o.Stdin)
 	if o.Stdin == nil {
-		return locate.ThisMachine(os.Stdin)
+		machine.Stdin = os.Stdin
 	}
-	return locate.ThisMachine(o.Stdin)
+	machine.Transport = o.Transport
+	return machine
 }
 
 // Remarks returns the writer for what is no part of a command's result.

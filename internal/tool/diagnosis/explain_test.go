@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -154,15 +155,17 @@ func TestExplain_Rights(t *testing.T) {
 
 // A service that does not answer is a hop that says so, within the time.
 func TestExplain_CloudTimeout(t *testing.T) {
-	w := newLiving(t)
-	w.Cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/*", Kind: simulator.Hang})
-	o := Options{Target: w.Target(), Timeout: time.Second}
-	var out bytes.Buffer
-	err := Explain(klog.NewContext(t.Context(), logr.Discard()), &out, []string{"svc/shop/web"}, o)
-	if report.ExitCode(err) != 1 || !strings.Contains(out.String(), "could not be read: no answer in time") ||
-		strings.Count(out.String(), "no answer in time") != 1 || !strings.Contains(out.String(), "--timeout 30s") {
-		t.Errorf("got %v and\n%s", err, out.String())
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := &living{tooltest.NewBubbleLiving(t)}
+		w.Cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/*", Kind: simulator.Hang})
+		o := Options{Target: w.Target(), Timeout: time.Second}
+		var out bytes.Buffer
+		err := Explain(klog.NewContext(t.Context(), logr.Discard()), &out, []string{"svc/shop/web"}, o)
+		if report.ExitCode(err) != 1 || !strings.Contains(out.String(), "could not be read: no answer in time") ||
+			strings.Count(out.String(), "no answer in time") != 1 || !strings.Contains(out.String(), "--timeout 30s") {
+			t.Errorf("got %v and\n%s", err, out.String())
+		}
+	})
 }
 
 func TestExplain_ClusterAndExitCode(t *testing.T) {

@@ -3,11 +3,13 @@ package migrate
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/tooltest"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -45,17 +47,19 @@ func TestMigrate_SaysFirstWhatStops(t *testing.T) {
 		},
 	} {
 		t.Run(want, func(t *testing.T) {
-			w := newLiving(t)
-			w.ConfigureRouter(w.Stack)
-			w.Serve()
-			w.DeployOld(w.ConfText(), "--cluster-cidr=10.244.0.0/16")
-			prepare(w)
-			for format, rest := range map[string]string{"text": "Controller manager: to move", "json": `"parts"`} {
-				code, out := w.migrate(func(o *Options) { o.JSON, o.Apply = format == "json", true })
-				if first, _, _ := strings.Cut(out, rest); !strings.Contains(first, want) || code != exitChanges {
-					t.Fatalf("got exit code %d and\n%s", code, out)
+			synctest.Test(t, func(t *testing.T) {
+				w := &living{tooltest.NewBubbleLiving(t)}
+				w.ConfigureRouter(w.Stack)
+				w.Serve()
+				w.DeployOld(w.ConfText(), "--cluster-cidr=10.244.0.0/16")
+				prepare(w)
+				for format, rest := range map[string]string{"text": "Controller manager: to move", "json": `"parts"`} {
+					code, out := w.migrate(func(o *Options) { o.JSON, o.Apply = format == "json", true })
+					if first, _, _ := strings.Cut(out, rest); !strings.Contains(first, want) || code != exitChanges {
+						t.Fatalf("got exit code %d and\n%s", code, out)
+					}
 				}
-			}
+			})
 		})
 	}
 }

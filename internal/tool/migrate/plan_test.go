@@ -35,7 +35,7 @@ func newLiving(t *testing.T) *living { return &living{tooltest.NewLiving(t)} }
 // runMigrate runs the command; the account of the controller manager may not read namespaces.
 func (w *living) runMigrate(change ...func(*Options)) (code int, out string) {
 	w.T.Helper()
-	o := Options{Target: connect.Options{Dial: w.Target().Dial}, ManagerImage: newManager, Timeout: time.Minute}
+	o := Options{Target: connect.Options{Dial: w.Target().Dial, Transport: w.Target().Transport}, ManagerImage: newManager, Timeout: time.Minute}
 	for _, c := range change {
 		c(&o)
 	}

@@ -23,6 +23,7 @@ import (
 func (o *Options) rollBack(ctx context.Context, out io.Writer, m *movePlan) error {
 	s := report.NewScreen(out, false)
 	if o.JSON {
+		s.Close()
 		s = report.NewScreen(io.Discard, true)
 	}
 	defer s.Close()

@@ -38,7 +38,9 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 	case o.Back:
 		return o.rollBack(ctx, out, m)
 	case o.Apply && o.JSON:
-		err = o.move(ctx, report.NewScreen(io.Discard, true), m)
+		s := report.NewScreen(io.Discard, true)
+		defer s.Close()
+		err = o.move(ctx, s, m)
 		return errors.Join(m.writeJSON(out), err)
 	case o.Apply:
 		m.show(out, report.NewPage(out))

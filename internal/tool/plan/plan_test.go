@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -147,15 +148,17 @@ func TestPlan_FlagsOfController(t *testing.T) {
 }
 
 func TestPlan_AnnotationsStayText(t *testing.T) {
-	for _, key := range []string{"class", "lb-provider", "port-description"} {
-		w := tooltest.NewLiving(t)
-		w.Serve()
-		kubetest.Update(t, w.Kube.CoreV1().Services("shop"), "web", func(s *v1.Service) {
-			s.Annotations = map[string]string{"loadbalancer.openstack.org/" + key: tooltest.Unruly}
-		})
-		for _, format := range []string{"text", "json"} {
-			_, out := runPlan(w, func(o *Options) { o.JSON = format == "json" })
-			tooltest.CheckOutput(t, key+" as "+format, out)
+	synctest.Test(t, func(t *testing.T) {
+		for _, key := range []string{"class", "lb-provider", "port-description"} {
+			w := tooltest.NewBubbleLiving(t)
+			w.Serve()
+			kubetest.Update(t, w.Kube.CoreV1().Services("shop"), "web", func(s *v1.Service) {
+				s.Annotations = map[string]string{"loadbalancer.openstack.org/" + key: tooltest.Unruly}
+			})
+			for _, format := range []string{"text", "json"} {
+				_, out := runPlan(w, func(o *Options) { o.JSON = format == "json" })
+				tooltest.CheckOutput(t, key+" as "+format, out)
+			}
 		}
-	}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -14,6 +15,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/tooltest"
 	"underlay/internal/tool/report"
 	"underlay/pkg/volumes/block"
 	simulator "underlay/sandbox/openstack"
@@ -162,14 +164,16 @@ func TestStatus_NotServing(t *testing.T) {
 }
 
 func TestStatus_SilentCloud(t *testing.T) {
-	w := newLiving(t)
-	w.Cloud.AddFault(simulator.Fault{Match: "GET /v2*/*", Kind: simulator.Hang})
-	o := w.options()
-	o.Patience = 200 * time.Millisecond
-	var out bytes.Buffer
-	if err := run(t.Context(), o, &out); err == nil || strings.Count(err.Error(), "--timeout") != 1 || !strings.Contains(out.String(), "blue-0") {
-		t.Errorf("got %v and\n%s", err, &out)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := &living{tooltest.NewBubbleLiving(t)}
+		w.Cloud.AddFault(simulator.Fault{Match: "GET /v2*/*", Kind: simulator.Hang})
+		o := w.options()
+		o.Patience = 200 * time.Millisecond
+		var out bytes.Buffer
+		if err := run(t.Context(), o, &out); err == nil || strings.Count(err.Error(), "--timeout") != 1 || !strings.Contains(out.String(), "blue-0") {
+			t.Errorf("got %v and\n%s", err, &out)
+		}
+	})
 }
 
 // The same of status: Services and nodes are shown, and volumes as far as

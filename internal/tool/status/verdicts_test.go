@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/layer3/floatingips"
@@ -16,6 +17,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/tooltest"
 	"underlay/internal/tool/report"
 	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
@@ -95,25 +97,27 @@ func TestStatus_VerdictsOfExplain(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newLiving(t)
-			if tt.before != nil {
-				tt.before(w)
-			}
-			w.Monitored()
-			w.Healthy()
-			if tt.damage != nil {
-				tt.damage(w)
-			}
-			got, text := w.read(w.options()), w.text(w.options())
-			t.Log("\n" + text)
-			if hopsOf(got.Outages) != tt.outages || hopsOf(got.Warnings) != tt.warnings {
-				t.Errorf("got the outages %q and the warnings %q, want %q and %q", hopsOf(got.Outages), hopsOf(got.Warnings), tt.outages, tt.warnings)
-			}
-			for _, want := range tt.shows {
-				if !strings.Contains(text, want) {
-					t.Errorf("no %q", want)
+			synctest.Test(t, func(t *testing.T) {
+				w := &living{tooltest.NewBubbleLiving(t)}
+				if tt.before != nil {
+					tt.before(w)
 				}
-			}
+				w.Monitored()
+				w.Healthy()
+				if tt.damage != nil {
+					tt.damage(w)
+				}
+				got, text := w.read(w.options()), w.text(w.options())
+				t.Log("\n" + text)
+				if hopsOf(got.Outages) != tt.outages || hopsOf(got.Warnings) != tt.warnings {
+					t.Errorf("got the outages %q and the warnings %q, want %q and %q", hopsOf(got.Outages), hopsOf(got.Warnings), tt.outages, tt.warnings)
+				}
+				for _, want := range tt.shows {
+					if !strings.Contains(text, want) {
+						t.Errorf("no %q", want)
+					}
+				}
+			})
 		})
 	}
 }
@@ -154,15 +158,19 @@ func TestStatus_NamesWhatIsNotChecked(t *testing.T) {
 }
 
 func TestStatus_SilentNova(t *testing.T) {
-	w := newHealthy(t)
-	w.Cloud.AddFault(simulator.Fault{Match: "GET */servers/detail", Kind: simulator.Hang})
-	o := w.options()
-	o.Patience = 5 * time.Second
-	var out bytes.Buffer
-	err := run(t.Context(), o, &out)
-	if report.ExitCode(err) != 1 || !strings.Contains(out.String(), "4/4") || strings.Count(out.String(), "ok, via") != 2 {
-		t.Errorf("got %v and\n%s", err, &out)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := &living{tooltest.NewBubbleLiving(t)}
+		w.Monitored()
+		w.Healthy()
+		w.Cloud.AddFault(simulator.Fault{Match: "GET */servers/detail", Kind: simulator.Hang})
+		o := w.options()
+		o.Patience = 5 * time.Second
+		var out bytes.Buffer
+		err := run(t.Context(), o, &out)
+		if report.ExitCode(err) != 1 || !strings.Contains(out.String(), "4/4") || strings.Count(out.String(), "ok, via") != 2 {
+			t.Errorf("got %v and\n%s", err, &out)
+		}
+	})
 }
 
 func TestStatus_OneFailedLogin(t *testing.T) {
