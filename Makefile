@@ -11,17 +11,28 @@ IMAGE    ?= $(REGISTRY)/openstack-cloud-controller-manager:$(VERSION)
 DRIVER_IMAGE ?= $(REGISTRY)/cinder-csi-plugin:$(VERSION)
 BIN      := bin
 
+DEMO_PROGRAMS := underlay openstack-cloud-controller-manager
+DEMO_PACKAGES := ./cmd/openstack-cloud-controller-manager ./hack/demo/run-demo
+
 PREFIX   ?= /usr/local
 INTO      = $(DESTDIR)$(PREFIX:~/%=$(HOME)/%)
 INSTALLED   := underlay openstack-cloud-controller-manager cinder-csi-plugin
 PLUGINS     := kubectl-underlay kubectl_complete-underlay
 COMPLETIONS := bash:bash-completion/completions/underlay zsh:zsh/site-functions/_underlay fish:fish/vendor_completions.d/underlay.fish
 
-# Build, lint and tests share one variant of every dependency, as does internal/gocommand. grpcnotrace drops
+# Build and labs share one variant of every dependency, as does internal/gocommand. grpcnotrace drops
 # templates for which the linker would keep every exported method. Binaries are stripped, and need no DWARF.
 VARIANT            := -tags=grpcnotrace -gcflags=all=-dwarf=false
 export CGO_ENABLED ?= 0
 export GOFLAGS     := $(filter-out $(VARIANT),$(GOFLAGS)) $(VARIANT)
+
+# Demo, make test and lint share a second variant, in which only the standard library is optimized. Nothing that is
+# installed, released or measured is built with it.
+QUICK_VARIANT := '-gcflags=all=-dwarf=false -N -l' -gcflags=std=-dwarf=false
+QUICK         := env GOFLAGS="$$GOFLAGS $(QUICK_VARIANT)"
+
+# A plain go test skips the labs.
+export UNDERLAY_LABS := all
 
 # The compiler and the linker are faster when they collect garbage only near a limit. Tests get the GOGC of the argument.
 GO         := env GOGC=off GOMEMLIMIT=768MiB go
@@ -41,6 +52,10 @@ WITH_AMPHORAE = $(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(TESTBED) -with ovn,octavi
 
 # UNIT are the packages that no lab runs.
 UNIT = $(shell go list ./... | grep -vE '^underlay/test/(conformance|contract|e2e|guests|install|nodeconfig|nodes|openstack|servers|internal/helm|internal/cmd/nodesctl)')
+
+# QUICK_TEST runs no labs but those on the Kubernetes of the demo. The slowest of QUICK_PACKAGES start first.
+QUICK_TEST     = $(NO_CLOUD) UNDERLAY_LABS=demo $(QUICK) $(SUMMARY) --hide-summary=skipped -- $(call test_flags,300)
+QUICK_PACKAGES = ./test/e2e ./pkg/loadbalancer ./internal/tool/cleanup ./test/agreement ./test/servers $(UNIT)
 
 # importing lists the packages in whose fields $(1) or $(2) of `go list` an import matches $(3).
 importing = $(shell go list -f '{{.ImportPath}} {{join .$(1) " "}} {{join .$(2) " "}} ' \
@@ -65,30 +80,32 @@ help:
 ##@ Every day
 
 build: ## Build the binaries into bin/
+	@for link in $(DEMO_PROGRAMS:%=$(BIN)/%); do [ ! -L $$link ] || rm $$link; done
 	$(GO) build -ldflags "$(LDFLAGS)" -o $(BIN)/ ./cmd/...
 
 demo: ## Run Underlay on a real Kubernetes and a simulated OpenStack
-	$(GO) build -o $(BIN)/start-demo ./hack/demo
-	@$(BIN)/start-demo $(DEMO_FLAGS)
+	@echo 'Building the simulated OpenStack, and downloading modules.'
+	@go list -deps ./cmd/... >/dev/null 2>&1 & trap "kill $$! 2>/dev/null || true" EXIT; \
+		$(QUICK) $(GO) build -o $(BIN)/start-demo ./hack/demo
+	@$(QUICK) $(BIN)/start-demo $(DEMO_FLAGS)
 
-test: kubernetes ## Run the quick tests: no root, no cloud (FULL=yes: test-full)
+test: ## Run the quick tests: no root, no cloud (FULL=yes: test-full)
 ifneq ($(FULL),)
 	$(if $(NO_MICROMAMBA),@echo 'Left out because micromamba is not in PATH: $(NO_MICROMAMBA)')
 	$(if $(UNDERLAY_OPENSTACK),@echo 'Left out because the cloud of openstack.env is used: $(ON_TESTBEDS)')
 	$(MAKE) test-full PARTS='$(filter-out $(NO_MICROMAMBA),$(if $(UNDERLAY_OPENSTACK),$(WITH_CLOUD),$(PARTS)))'
 else
-	@set -- $${CC:-gcc}; command -v "$$1" >/dev/null || { echo 'The race detector needs a C compiler (on Debian: apt-get install gcc libc6-dev).' >&2; exit 1; }
-	@$(NO_CLOUD) UNDERLAY_WITHOUT=all $(SUMMARY) --hide-summary=skipped --raw-command -- bash -c "status=0; \
-		go test -json $(call test_flags,300) -short -count=1 -p 3 ./test/e2e ./test/servers $(filter-out $(RACED),$(UNIT)) || status=1; \
-		CGO_ENABLED=1 go test -json $(call test_flags,300) -short -race $(RACED) && exit \$$status"
-	@echo 'Skipped tests are large, or need root or a program: make test-full runs them.'
+	@echo 'Building the programs and the tests; the first results take a minute or more.'
+	@$(MAKE) --silent build-demo DEMO_PACKAGES='$(DEMO_PROGRAMS:%=./cmd/%) ./hack/controlplane'
+	@$(BIN)/demo/controlplane
+	@$(QUICK_TEST) -short -count=1 -p 4 $(QUICK_PACKAGES)
+	@echo 'Skipped tests are slow, or need root or a program: make test-full runs them.'
 endif
 
 verify: lint ## Check lint, format, generated files and released Go names
 	go mod tidy -diff && cd hack/tools && go mod tidy -diff
 	test -z "$$(gofmt -l cmd hack internal pkg sandbox test)"
-	go run ./hack/docs -check && go run ./hack/nodefiles -check
-	go run ./hack/apidiff
+	@$(QUICK) bash -exc 'go run ./hack/docs -check; go run ./hack/nodefiles -check; go run ./hack/apidiff'
 
 IMAGE_ARGS = -controller "$(IMAGE)" -driver "$(DRIVER_IMAGE)" -only "$(ONLY)" -arch "$(ARCH)" \
 	-ldflags "$(LDFLAGS)" -out $(BIN) $(IMAGE_FLAGS)
@@ -96,15 +113,16 @@ IMAGE_ARGS = -controller "$(IMAGE)" -driver "$(DRIVER_IMAGE)" -only "$(ONLY)" -a
 image: build ## Write the container images to bin/*.tar (ONLY=, ARCH=)
 	@go run ./hack/image $(IMAGE_ARGS)
 
-install: $(BIN)/underlay ## Install binaries and shell completions (DESTDIR=, PREFIX=)
+install: $(BIN)/cinder-csi-plugin ## Install binaries and shell completions (DESTDIR=, PREFIX=)
 	install -d "$(INTO)/bin"
 	install $(INSTALLED:%=$(BIN)/%) "$(INTO)/bin/"
 	for one in $(PLUGINS); do ln -sf underlay "$(INTO)/bin/$$one"; done
 	for one in $(COMPLETIONS); do file="$(INTO)/share/$${one#*:}"; install -d "$${file%/*}"; \
 		$(BIN)/underlay completion "$${one%%:*}" >"$$file"; chmod 644 "$$file"; done
 
-# Built only where a source is newer, so that sudo make install needs no Go after make build.
-$(BIN)/underlay: go.mod go.sum $(shell find cmd internal pkg sandbox -type f)
+# Built only where a source is newer, so that sudo make install needs no Go after make build. install asks for
+# the driver, because the other two can be links to the demo's.
+$(BIN)/underlay $(BIN)/cinder-csi-plugin: go.mod go.sum $(shell find cmd internal pkg sandbox -type f)
 	$(MAKE) build
 
 ##@ Build and release
@@ -131,12 +149,16 @@ generate: ## Update the reference pages and the files for nodes
 	go run ./hack/docs && go run ./hack/nodefiles
 
 lint: $(BIN)/golangci-lint ## Run the linters
-	GOGC=300 $< run ./...
+	$(QUICK) GOGC=300 $< run ./...
 
 $(BIN)/golangci-lint: hack/tools/go.mod hack/tools/go.sum
 	cd hack/tools && $(GO) build -o $(CURDIR)/$@ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
-kubernetes: build ## Build the real Kubernetes for demo and tests (once)
+build-demo: ## Build the demo's binaries, unoptimized, into bin/demo/
+	$(QUICK) $(GO) build -ldflags "$(LDFLAGS)" -o $(BIN)/demo/ $(DEMO_PACKAGES)
+	@for one in $(DEMO_PROGRAMS); do [ -e $(BIN)/$$one ] || ln -sf demo/$$one $(BIN)/; done
+
+kubernetes: build ## Build the real Kubernetes for labs and benchmarks (once)
 	$(BIN)/underlay demo --build-only
 
 uninstall: ## Remove what make install put there
@@ -150,7 +172,7 @@ clean: ## Remove what was built here, but not the Kubernetes cache
 # Each part of test-full runs alone too. Its lists run beside each other; the parts of the first take turns at one test bed.
 PARTS := test-on-amphorae test-l3agent test-verify test-handover test-onlink test-on-ml2 test-on-ovn \
 	| test-disks test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed \
-	test test-unit test-race test-guests test-node-config \
+	test test-short test-plain test-unit test-race test-guests test-node-config \
 	| explore \
 	test-servers
 
@@ -181,6 +203,28 @@ test-unit: ## All tests of packages; fails below 80 % coverage
 		go run ./hack/coverage -min 80 -only '^underlay/(pkg|internal|sandbox|cmd/[^/]*/app)' -except '$(EXEMPT)'
 
 cover: test-unit ## The same as test-unit
+
+# SLOW packages have short tests that make test skips.
+SLOW = $(sort $(shell grep -rl --include='*_test.go' 'skip\.Slow' cmd hack internal pkg sandbox test | sed 's|/[^/]*$$||; s|^|underlay/|'))
+
+test-short: ## What make test leaves to CI: slow tests, the race detector
+	@set -- $${CC:-gcc}; command -v "$$1" >/dev/null || { echo 'The race detector needs a C compiler (on Debian: apt-get install gcc libc6-dev).' >&2; exit 1; }
+	@$(NO_CLOUD) UNDERLAY_WITHOUT=all $(SUMMARY) --hide-summary=skipped --raw-command -- bash -c "status=0; \
+		go test -json $(call test_flags,300) -short -count=1 -p 3 ./test/e2e ./sandbox/demo $(filter-out $(RACED),$(SLOW)) || status=1; \
+		CGO_ENABLED=1 go test -json $(call test_flags,300) -short -race $(RACED) && exit \$$status"
+
+# A lab that does not skip builds or installs something into the cache folder, which stays empty otherwise.
+LAB_PACKAGES = ./sandbox/cluster ./sandbox/demo ./sandbox/kubernetes $(filter-out $(UNIT),$(shell go list ./test/...))
+
+test-plain: ## The labs skip under a plain go test, and build nothing
+	@cache=$$(mktemp -d); trap 'rm -rf "$$cache"' EXIT; \
+		$(NO_CLOUD) UNDERLAY_LABS= GOCACHE="$$(go env GOCACHE)" XDG_CACHE_HOME="$$cache" $(QUICK) \
+		$(SUMMARY) --hide-summary=skipped -- $(call test_flags,300) -timeout 5m -count=1 $(LAB_PACKAGES); \
+		! find "$$cache" -mindepth 1 -maxdepth 2 | sed 's/^/A lab did not skip, and wrote /' | grep .
+
+flakes: ## make test, repeated and shuffled under load (TIME=20m)
+	@$(QUICK) $(GO) run ./hack/controlplane
+	@$(NO_CLOUD) UNDERLAY_LABS=demo $(QUICK) hack/flakes $(or $(TIME),20m) $(or $(PACKAGES),$(QUICK_PACKAGES))
 
 test-race: ## All packages that import sync, with the race detector
 	@$(NO_CLOUD) CGO_ENABLED=1 nice -n 10 $(SUMMARY) --hide-summary=skipped -- $(call test_flags,300) -short -race $(CONCURRENT)

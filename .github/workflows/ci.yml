@@ -26,4 +26,5 @@ jobs:
       - run: make verify
       # CI=true would fail the tests that need root on Debian. .ci/run has those.
       - run: env -u CI make test
+      - run: env -u CI make test-short
       - run: make release PLATFORMS=linux/amd64

@@ -1,5 +1,5 @@
 // Command demo is what `make demo` runs. It serves the live page of the simulated cloud while
-// Underlay compiles, and then becomes `underlay demo`, which serves the page at the same address.
+// Underlay compiles, and then becomes run-demo, which serves the page at the same address.
 // Its arguments are the flags of `underlay demo`.
 //
 // It imports the simulator alone: Kubernetes' libraries take minutes to compile.
@@ -21,27 +21,66 @@ import (
 	"syscall"
 	"time"
 
+	"underlay/internal/localport"
 	simulator "underlay/sandbox/openstack"
 )
 
 // progressPeriod is the time between two lines of progress.
 const progressPeriod = 15 * time.Second
 
+// anyPort is the default of --listen.
+const anyPort = "127.0.0.1:0"
+
 func main() {
-	flags := os.Args[1:]
-	build := exec.CommandContext(context.Background(), cmp.Or(os.Getenv("MAKE"), "make"), "--silent", "build")
-	build.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -v")
-	address, err := buildBehindPage(context.Background(), listenFlag(flags), build, os.Stdout)
-	if err == nil {
-		err = syscall.Exec("bin/underlay", slices.Concat([]string{"underlay", "demo"}, flags, []string{"--listen", address}), os.Environ())
-	}
+	err := run(context.Background(), os.Args[1:])
 	_, _ = fmt.Fprintln(os.Stderr, "Error:", err)
 	os.Exit(1)
 }
 
+// run returns only if it fails.
+func run(ctx context.Context, flags []string) error {
+	address := listenFlag(flags)
+	if address == anyPort {
+		port, err := localport.Reserve(ctx)
+		if err != nil {
+			return err
+		}
+		if err := port.KeepAcrossExec(); err != nil {
+			return err
+		}
+		address = port.Loopback()
+	}
+	build := exec.CommandContext(ctx, cmp.Or(os.Getenv("MAKE"), "make"), "--silent", "build-demo")
+	build.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -v")
+	stopDownload := downloadKubernetes(ctx, flags)
+	address, err := buildBehindPage(ctx, address, build, os.Stdout)
+	stopDownload()
+	if err != nil {
+		return err
+	}
+	return syscall.Exec("bin/demo/run-demo", slices.Concat([]string{"run-demo"}, flags, []string{"--listen", address}), os.Environ())
+}
+
+// downloadKubernetes fills Go's module cache in the background, unless the user has a Kubernetes. The demo
+// downloads what is still missing after stop, and reports errors.
+func downloadKubernetes(ctx context.Context, flags []string) (stop func()) {
+	hasCluster := slices.ContainsFunc(flags, func(flag string) bool { return strings.HasPrefix(flag, "--kubeconfig") })
+	if hasCluster || os.Getenv("KUBEBUILDER_ASSETS") != "" {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	download := exec.CommandContext(ctx, "go", "list", "-mod=readonly", "-modfile=sandbox/kubernetes/build/kubernetes.mod", "-deps",
+		"go.etcd.io/etcd/server/v3", "k8s.io/kubernetes/cmd/kube-apiserver")
+	_ = download.Start()
+	return func() {
+		cancel()
+		_ = download.Wait()
+	}
+}
+
 // listenFlag returns the last --listen of the flags, or its default.
 func listenFlag(flags []string) string {
-	address := "127.0.0.1:0"
+	address := anyPort
 	for i, flag := range flags {
 		if value, ok := strings.CutPrefix(flag, "--listen="); ok {
 			address = value

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"underlay/internal/testing/porttest"
 )
 
 func TestPage_ServedDuringBuild(t *testing.T) {
@@ -18,10 +20,11 @@ func TestPage_ServedDuringBuild(t *testing.T) {
 		t.Fatal(err)
 	}
 	screen, out := io.Pipe()
+	reserved := porttest.Reserve(t).Loopback()
 	freed := make(chan string, 1)
 	go func() {
 		defer out.Close()
-		address, err := buildBehindPage(t.Context(), "127.0.0.1:0", build, out)
+		address, err := buildBehindPage(t.Context(), reserved, build, out)
 		if err != nil {
 			t.Error(err)
 		}

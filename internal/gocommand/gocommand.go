@@ -14,6 +14,10 @@ import (
 // share the compiled packages that they have in common with this one.
 const Variant = "-tags=grpcnotrace -gcflags=all=-dwarf=false"
 
+// Quick is the GOFLAGS of make demo and make test. Only the standard library is optimized and inlined,
+// which saves a third of the compiler's time. It is not for programs that are released or measured.
+const Quick = "-tags=grpcnotrace '-gcflags=all=-dwarf=false -N -l' -gcflags=std=-dwarf=false"
+
 // collector makes the compiler and the linker collect garbage only near a memory limit, which saves
 // time on large packages. The Makefile has the same.
 var collector = []string{"GOGC=off", "GOMEMLIMIT=768MiB"}

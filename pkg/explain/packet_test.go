@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/skip"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
@@ -191,6 +192,7 @@ func (tr *trial) markDown(port int, address string) {
 // In random clusters with random faults, a lost packet is a hop to repair, a hop is broken only if packets are lost,
 // and without a change all is well.
 func TestService_AgreesWithPacketModel(t *testing.T) {
+	skip.Slow(t)
 	outages, harmless := 0, 0
 	for seed := range *seeds {
 		virtual(t, fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -36,6 +36,7 @@ func withWeb(t *testing.T, newName string, test func(w *fixture, address string)
 }
 
 func TestBalancer_OldClusterLetsGo(t *testing.T) {
+	skip.Slow(t)
 	for _, name := range []string{"blue", "green"} {
 		withWeb(t, name, func(w *fixture, address string) {
 			w.old.serve("guest", 81, "load-balancer-id", w.old.balancerID("web"))
@@ -80,6 +81,7 @@ func TestBalancer_ReleasedWithTheNewService(t *testing.T) {
 }
 
 func TestBalancer_KilledAfterEachWrite(t *testing.T) {
+	skip.Slow(t)
 	for writes, killed := 1, true; killed; writes++ {
 		withWeb(t, "blue", func(w *fixture, address string) {
 			w.old.serve("guest", 81, "load-balancer-id", w.old.balancerID("web"))

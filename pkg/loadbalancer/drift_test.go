@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
@@ -91,6 +92,7 @@ var drifts = []struct {
 // this controller has written the same ones, as soon as Octavia lets them. The change comes right
 // after a check, so that it waits longest for the next.
 func TestDrift_RepairedInTime(t *testing.T) {
+	skip.Slow(t)
 	for _, d := range drifts {
 		for _, when := range []string{"at rest", "after our own write"} {
 			t.Run(d.what+" "+when, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -30,6 +31,7 @@ func (f *fixture) told() []string {
 
 // One failure, tried again and again, is one event with a count.
 func TestEvents_OnePerFailure(t *testing.T) {
+	skip.Slow(t)
 	for name, spoil := range map[string]func(w *fixture){
 		"no floating IP is left":   func(w *fixture) { w.cloud.SetQuota(w.cloud.ProjectID(), "floatingip", 0) },
 		"no listener is left":      func(w *fixture) { w.cloud.SetLoadBalancerQuota("", "listener", 0) },

@@ -9,6 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -35,6 +36,7 @@ func (f *fixture) allowClients(b simulator.LoadBalancerState, cidrs ...string) {
 func restrictClients(s *v1.Service) { s.Spec.LoadBalancerSourceRanges = []string{"192.0.2.0/24"} }
 
 func TestAdoption_FailedTagKeepsAmphora(t *testing.T) {
+	skip.Slow(t)
 	for name, tt := range map[string]struct {
 		options []fixtureOption
 		before  func(*fixture, simulator.LoadBalancerState)
@@ -215,6 +217,7 @@ func TestRepair_KeptBalancerFollowsExposure(t *testing.T) {
 
 // The agent has stopped, and a write leaves parts in ERROR under an ACTIVE load balancer.
 func TestRepair_FailedPartsCostTheAmphoraOnlyForALack(t *testing.T) {
+	skip.Slow(t)
 	failListener := func(w *fixture) { w.cloud.SetLoadBalancerStatus(w.balancer("web").Listeners[0].ID, "ERROR") }
 	for name, tt := range map[string]struct {
 		write         func(*fixture)

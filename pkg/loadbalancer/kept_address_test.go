@@ -15,6 +15,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/subnets"
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -215,6 +216,7 @@ func TestKeptVIP_FailingProvider(t *testing.T) {
 
 // A network without port security cannot host an amphora, and retrying does not change that.
 func TestVIPNetwork_WithoutPortSecurity(t *testing.T) {
+	skip.Slow(t)
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 0)
 		w.cloud.Nodes = w.cloud.AddNetwork(simulator.NetworkSpec{Name: "open", Subnets: []string{"10.8.0.0/16"}, PortSecurity: new(false)})

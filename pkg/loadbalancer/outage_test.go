@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	k8stesting "k8s.io/client-go/testing"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -25,6 +26,7 @@ func (f *fixture) collecting(d time.Duration) {
 // TestOutage_ServingNotDeleted: load balancers in ERROR may go on serving, and an
 // Octavia that cannot build any is no reason to delete them.
 func TestOutage_ServingNotDeleted(t *testing.T) {
+	skip.Slow(t)
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		var old []string
 		for i := range 4 {

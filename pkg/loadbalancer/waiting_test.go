@@ -97,6 +97,7 @@ func TestWaiting_NewServiceGoesBeforeNodes(t *testing.T) {
 
 // More load balancers hang than the controller and the framework have workers.
 func TestWaiting_HangingHoldNoOther(t *testing.T) {
+	skip.Slow(t)
 	inBubble(t, func(t *testing.T) {
 		w, p := largeCluster(t, 2, 0)
 		defer p.end()

@@ -31,7 +31,7 @@ func FindController(ctx context.Context) (string, error) {
 		return beside, nil
 	}
 	if root, err := sourceRoot(ctx); err == nil {
-		return BuildController(ctx, filepath.Join(root, "bin"))
+		return BuildController(ctx, filepath.Join(root, "bin", "demo")) // bin has what make install installs
 	}
 	if installed, err := exec.LookPath(ControllerName); err == nil {
 		return installed, nil

@@ -25,6 +25,7 @@ var controller = sync.OnceValues(func() (string, error) { return sandbox.FindCon
 
 func open(t *testing.T, opts sandbox.Options) *sandbox.Cluster {
 	t.Helper()
+	skip.Lab(t)
 	var err error
 	if opts.Kubeconfig == "" {
 		if opts.Binaries, err = kube.Build(t.Context(), kube.LogProgress(os.Stderr)); err != nil {

@@ -30,6 +30,8 @@ type Options struct {
 	// Kubeconfig is a cluster to use instead of starting one. Listen is the address of the simulated OpenStack.
 	Kubeconfig, Listen string
 	StageTimeout       time.Duration
+	// BuildTool is for a program that is not underlay itself: the demo builds that beside the program.
+	BuildTool bool
 }
 
 // Defaults returns the options of a demo without flags.
@@ -114,6 +116,7 @@ func (d *demo) run(ctx context.Context) error {
 	if err := d.start(ctx); err != nil {
 		return err
 	}
+	awaitTool := d.prepareTool(ctx)
 	for _, stage := range d.stages() {
 		if err := d.runStage(ctx, stage); err != nil {
 			return err
@@ -122,7 +125,7 @@ func (d *demo) run(ctx context.Context) error {
 	if d.options.Once {
 		return nil
 	}
-	if err := d.showUsage(ctx); err != nil {
+	if err := d.showUsage(ctx, awaitTool); err != nil {
 		return err
 	}
 	return d.watch(ctx)

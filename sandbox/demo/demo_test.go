@@ -21,7 +21,6 @@ import (
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/skip"
 	"underlay/internal/tool/report"
-	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 )
 
@@ -43,9 +42,9 @@ func (t *transcript) String() string {
 	return t.text.String()
 }
 
-// await waits until the demo has written something, at most for two minutes.
+// await waits until the demo has written something, at most for ten minutes: the demo may have to compile.
 func (t *transcript) await(text string) bool {
-	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(10 * time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		if strings.Contains(t.String(), text) {
 			return true
 		}
@@ -68,6 +67,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestDemo_Once(t *testing.T) {
+	skip.Lab(t)
 	t.Parallel()
 	out, ended := demonstrate(t.Context(), strings.NewReader(""), func(o *Options) { o.Once, o.Nodes = true, 2 })
 	if err := ended(); err != nil {
@@ -121,10 +121,6 @@ func TestDemo_UserCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tool, err := sandbox.BuildCommand(t.Context(), t.TempDir(), "underlay")
-	if err != nil {
-		t.Fatal(err)
-	}
 	cluster, err := kube.Start(t.Context(), kube.Options{Dir: t.TempDir(), Binaries: binaries})
 	if err != nil {
 		t.Fatal(err)
@@ -137,12 +133,12 @@ func TestDemo_UserCluster(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	read, keyboard := io.Pipe()
-	out, ended := demonstrate(ctx, read, func(o *Options) { o.Nodes, o.Kubeconfig = 1, cluster.Kubeconfig() })
+	out, ended := demonstrate(ctx, read, func(o *Options) { o.Nodes, o.Kubeconfig, o.BuildTool = 1, cluster.Kubeconfig(), true })
 	if !out.await("Ctrl-C stops everything") {
 		t.Fatal(out)
 	}
 	state := regexp.MustCompile(`source (\S+)/env`).FindStringSubmatch(out.String())[1]
-	explain := exec.CommandContext(ctx, tool, "explain", "web", "--kubeconfig", cluster.Kubeconfig(), "--cloud-config", state+"/cloud.conf", "--cluster-cidr=10.244.0.0/16")
+	explain := exec.CommandContext(ctx, state+"/bin/underlay", "explain", "web", "--kubeconfig", cluster.Kubeconfig(), "--cloud-config", state+"/cloud.conf", "--cluster-cidr=10.244.0.0/16")
 	if explained, _ := explain.CombinedOutput(); !bytes.Contains(explained, []byte("nothing is broken")) {
 		t.Errorf("underlay explain web:\n%s", explained)
 	}
@@ -191,6 +187,7 @@ func TestDemo_Interrupted(t *testing.T) {
 }
 
 func TestDemo_BuildOnly(t *testing.T) {
+	skip.Lab(t)
 	t.Parallel()
 	out, ended := demonstrate(t.Context(), strings.NewReader(""), func(o *Options) { o.BuildOnly = true })
 	if err := ended(); err != nil {
@@ -202,6 +199,7 @@ func TestDemo_BuildOnly(t *testing.T) {
 }
 
 func TestDemo_CannotStart(t *testing.T) {
+	skip.Lab(t)
 	t.Parallel()
 	for want, change := range map[string]func(*Options){
 		"serve the simulated cloud": func(o *Options) { o.Listen = "256.0.0.1:0" },

@@ -20,11 +20,10 @@ const controllerLabel = "Cloud controller manager"
 // programs are what the demo needs of Kubernetes. kube-controller-manager is used where it is
 // there already; else the one controller that matters here is built, which takes minutes less.
 func programs() []string {
-	manager := kube.NodeIPAM
 	if kube.Available(kube.ControllerManager) {
-		manager = kube.ControllerManager
+		return []string{kube.Etcd, kube.APIServer, kube.ControllerManager}
 	}
-	return []string{kube.Etcd, kube.APIServer, manager}
+	return kube.DemoPrograms
 }
 
 // build builds the upstream programs that are missing.
@@ -41,8 +40,12 @@ func (d *demo) build(ctx context.Context, names ...string) error {
 			}
 			say(bar(p) + p.Describe())
 		}
+		build := kube.BuildQuick
+		if d.options.BuildOnly { // labs and benchmarks use these binaries too
+			build = kube.Build
+		}
 		var err error
-		if d.binaries, err = kube.Build(ctx, hint, names...); err != nil {
+		if d.binaries, err = build(ctx, hint, names...); err != nil {
 			return "", err
 		}
 		where := tilde(filepath.Dir(d.binaries[kube.APIServer]))

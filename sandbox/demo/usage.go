@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"underlay/internal/tool/report"
 	sandbox "underlay/sandbox/cluster"
@@ -34,7 +35,7 @@ func (d *demo) offer(name, path string) error {
 // be built first, that happens while the user looks around.
 func (d *demo) offerKubectl(ctx context.Context) {
 	building := false
-	found, err := kube.Build(ctx, func(p kube.Progress) {
+	found, err := kube.BuildQuick(ctx, func(p kube.Progress) {
 		if p.Phase != kube.Found && !building {
 			building = true
 			d.screen.Line("   kubectl is being built, which takes a minute or two. Your own works, too.")
@@ -52,15 +53,39 @@ func (d *demo) offerKubectl(ctx context.Context) {
 	}
 }
 
+// prepareTool begins to build underlay where that is needed. await returns the program's path.
+func (d *demo) prepareTool(ctx context.Context) (await func() (string, error)) {
+	if !d.options.BuildTool || d.options.Once {
+		return os.Executable
+	}
+	build := sync.OnceValues(func() (string, error) {
+		self, err := os.Executable()
+		if err != nil {
+			return "", err
+		}
+		return sandbox.BuildCommand(ctx, filepath.Dir(self), "underlay")
+	})
+	d.background.Go(func() { _, _ = build() })
+	return func() (path string, err error) {
+		d.screen.Line("")
+		err = d.screen.Step("The tool underlay", func(say func(string)) (string, error) {
+			say("building it")
+			path, err = build()
+			return tilde(path), err
+		})
+		return path, err
+	}
+}
+
 // showUsage prints how to use the running cluster.
-func (d *demo) showUsage(ctx context.Context) error {
+func (d *demo) showUsage(ctx context.Context, awaitTool func() (string, error)) error {
 	file := filepath.Join(d.dir, "env")
 	if err := os.WriteFile(file, []byte(d.environment()), 0o600); err != nil {
 		return fmt.Errorf("write the environment: %w", err)
 	}
-	self, err := os.Executable()
+	tool, err := awaitTool()
 	if err == nil {
-		err = d.offer("underlay", self)
+		err = d.offer("underlay", tool)
 	}
 	if err != nil {
 		return fmt.Errorf("link underlay: %w", err)

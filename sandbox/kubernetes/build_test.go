@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"bytes"
 	"context"
+	"debug/buildinfo"
 	"errors"
 	"os"
 	"os/exec"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"underlay/internal/gocommand"
 )
 
 // small is a program that builds in a second: it comes with the Go distribution.
@@ -43,10 +46,11 @@ func phases(heard []Progress) []Phase {
 
 func TestBuild_Once(t *testing.T) {
 	b, heard := newBuilder(t)
-	path, err := b.program(t.Context(), small)
+	binaries, err := b.provide(t.Context(), small)
 	if err != nil {
 		t.Fatal(err)
 	}
+	path := binaries[small.name]
 	if want := filepath.Join(b.Cache, "small", "v1.0.0", "bin", "test2json"); path != want {
 		t.Errorf("path: got %s, want %s", path, want)
 	}
@@ -60,7 +64,7 @@ func TestBuild_Once(t *testing.T) {
 
 	before := stat(t, path)
 	*heard = nil
-	if _, err := b.program(t.Context(), small); err != nil {
+	if _, err := b.provide(t.Context(), small); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff([]Phase{Found}, phases(*heard)); diff != "" {
@@ -69,8 +73,34 @@ func TestBuild_Once(t *testing.T) {
 	if !stat(t, path).ModTime().Equal(before.ModTime()) {
 		t.Error("the second build made the binary again")
 	}
-	if left, _ := filepath.Glob(path + ".*"); len(left) > 0 {
+	if left, _ := filepath.Glob(filepath.Join(b.home(small), "unfinished")); len(left) > 0 {
 		t.Errorf("temporary files are left: %v", left)
+	}
+}
+
+func TestBuild_QuickStaysApart(t *testing.T) {
+	b, _ := newBuilder(t)
+	var two []program
+	for _, name := range []string{"first", "second"} {
+		two = append(two, program{name: name + "-program", pkg: "small/" + name, module: small.module, source: []byte("package main\nfunc main() {}\n")})
+	}
+	for i, step := range []struct{ quick, wantOptimized bool }{{true, false}, {false, true}, {true, true}} {
+		b.Quick = step.quick
+		binaries, err := b.provide(t.Context(), two...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range two {
+			info, err := buildinfo.ReadFile(binaries[p.name])
+			if err != nil {
+				t.Fatal(err)
+			}
+			// A binary records only the last -gcflags.
+			optimized := strings.Contains(info.String(), "-gcflags=all=-dwarf=false\n")
+			if info.Path != p.pkg || optimized != step.wantOptimized {
+				t.Errorf("step %d, %+v: got as %s\n%s", i, step, p.name, info)
+			}
+		}
 	}
 }
 
@@ -89,7 +119,7 @@ func TestBuild_SharedBetweenProcesses(t *testing.T) {
 			unlock()
 		}
 	}
-	if _, err := b.program(t.Context(), small); err != nil {
+	if _, err := b.provide(t.Context(), small); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff([]Phase{Waiting, Found}, phases(*heard)); diff != "" {
@@ -106,7 +136,7 @@ func TestBuild_WaitCancelled(t *testing.T) {
 	defer unlock()
 	ctx, cancel := context.WithCancel(t.Context())
 	b.Progress = func(Progress) { cancel() }
-	if _, err := b.program(ctx, small); !errors.Is(err, context.Canceled) {
+	if _, err := b.provide(ctx, small); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want %v", err, context.Canceled)
 	}
 }
@@ -119,7 +149,7 @@ func TestBuild_CancelLeavesNothing(t *testing.T) {
 			cancel()
 		}
 	}
-	if _, err := b.program(ctx, small); !errors.Is(err, context.Canceled) {
+	if _, err := b.provide(ctx, small); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want %v", err, context.Canceled)
 	}
 	if left, _ := filepath.Glob(filepath.Join(b.Cache, "small", "v1.0.0", "bin", "*")); len(left) > 0 {
@@ -129,7 +159,7 @@ func TestBuild_CancelLeavesNothing(t *testing.T) {
 
 func TestBuild_FailureShowsOutput(t *testing.T) {
 	b, _ := newBuilder(t)
-	_, err := b.program(t.Context(), program{name: "nothing", pkg: "example.test/nothing", module: small.module})
+	_, err := b.provide(t.Context(), program{name: "nothing", pkg: "example.test/nothing", module: small.module})
 	if err == nil || !strings.Contains(err.Error(), "build nothing: ") || !strings.Contains(err.Error(), "example.test/nothing") {
 		t.Errorf("got %v, want the program's name and the go command's own words", err)
 	}
@@ -155,7 +185,7 @@ func TestBuild_PrefersAssets(t *testing.T) {
 func TestBuild_NoGoCommand(t *testing.T) {
 	b, _ := newBuilder(t)
 	t.Setenv("PATH", t.TempDir())
-	_, err := b.program(t.Context(), small)
+	_, err := b.provide(t.Context(), small)
 	if !errors.Is(err, exec.ErrNotFound) || !strings.Contains(err.Error(), "KUBEBUILDER_ASSETS") {
 		t.Errorf("got %v, want what to install or set", err)
 	}
@@ -262,8 +292,8 @@ func TestBuild_CountsStalePackages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	g := goCommand{dir: dir, reportProgress: func(Progress) {}}
-	if err := g.build(t.Context(), "fmt", "", os.DevNull, 0); err != nil {
+	g := goCommand{dir: dir, flags: gocommand.Quick, reportProgress: func(Progress) {}}
+	if err := g.build(t.Context(), []string{"fmt"}, "", os.DevNull, 0); err != nil {
 		t.Fatal(err)
 	}
 	if total, err := g.list(t.Context(), "counted"); total != 1 || err != nil {

@@ -26,6 +26,7 @@ import (
 // build makes the upstream programs; the first run on a machine takes minutes.
 func build(t *testing.T) kube.Binaries {
 	t.Helper()
+	skip.Lab(t)
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr))
 	if err != nil {
 		t.Fatal(err)

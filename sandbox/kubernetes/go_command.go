@@ -17,12 +17,13 @@ import (
 // into Progress.
 type goCommand struct {
 	dir            string
+	flags          string // GOFLAGS
 	reportProgress func(Progress)
 }
 
-// list downloads the modules and counts the packages of pkg that are not in Go's
+// list downloads the modules and counts the packages of programs that are not in Go's
 // build cache.
-func (g *goCommand) list(ctx context.Context, pkg string) (int, error) {
+func (g *goCommand) list(ctx context.Context, programs ...string) (int, error) {
 	var out bytes.Buffer
 	downloads := 0
 	onLine := func(line string) {
@@ -31,15 +32,16 @@ func (g *goCommand) list(ctx context.Context, pkg string) (int, error) {
 		}
 	}
 	look := func() Progress { return Progress{Phase: Downloading, Done: downloads} }
-	if err := g.run(ctx, &out, onLine, look, "list", "-deps", "-f", "{{if .Stale}}{{.ImportPath}}{{end}}", pkg); err != nil {
+	args := append([]string{"list", "-deps", "-f", "{{if .Stale}}{{.ImportPath}}{{end}}"}, programs...)
+	if err := g.run(ctx, &out, onLine, look, args...); err != nil {
 		return 0, err
 	}
 	return len(strings.Fields(out.String())), nil
 }
 
-// build compiles and links pkg into the file out. `go build -v` prints each
+// build compiles and links programs into the folder out. `go build -v` prints each
 // package when its compilation starts, and a package from the build cache not at all.
-func (g *goCommand) build(ctx context.Context, pkg, ldflags, out string, total int) error {
+func (g *goCommand) build(ctx context.Context, programs []string, ldflags, out string, total int) error {
 	done := 0
 	phase := Compiling
 	onLine := func(line string) {
@@ -47,18 +49,19 @@ func (g *goCommand) build(ctx context.Context, pkg, ldflags, out string, total i
 			return
 		}
 		done++
-		if line == pkg { // the main package is the last one
+		if done == total {
 			phase = Linking
 		}
 	}
 	look := func() Progress { return Progress{Phase: phase, Done: done, Total: total} }
-	return g.run(ctx, io.Discard, onLine, look, "build", "-v", "-ldflags", ldflags, "-o", out, pkg)
+	args := append([]string{"build", "-v", "-ldflags", ldflags, "-o", out}, programs...)
+	return g.run(ctx, io.Discard, onLine, look, args...)
 }
 
 // run executes one go command. onLine sees each line of its standard error;
 // look is asked for the state once a second. Both run on the caller's goroutine.
 func (g *goCommand) run(ctx context.Context, stdout io.Writer, onLine func(string), look func() Progress, args ...string) error {
-	cmd, clear := gocommand.New(ctx, []string{"CGO_ENABLED=0", "GOFLAGS=-mod=readonly " + gocommand.Variant, "GOWORK=off", "GOOS=", "GOARCH="}, args...)
+	cmd, clear := gocommand.New(ctx, []string{"CGO_ENABLED=0", "GOFLAGS=-mod=readonly " + g.flags, "GOWORK=off", "GOOS=", "GOARCH="}, args...)
 	defer clear()
 	cmd.Dir = g.dir
 	cmd.Stdout = stdout

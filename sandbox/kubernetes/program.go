@@ -3,6 +3,8 @@ package kubernetes
 import (
 	_ "embed" // the build module
 	"fmt"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -40,6 +42,9 @@ const (
 // Start needs, and kubectl for the user.
 var DefaultPrograms = []string{Etcd, APIServer, ControllerManager, Kubectl}
 
+// DemoPrograms are the fewest with which Start works.
+var DemoPrograms = []string{Etcd, APIServer, NodeIPAM}
+
 // module is a Go module that exists only to build upstream programs at pinned versions.
 type module struct {
 	name, version string
@@ -56,6 +61,12 @@ type program struct {
 	// source is the main file of a package that the build module itself has.
 	source []byte
 }
+
+// majorVersion is the end of an import path that go build leaves out of a binary's name.
+var majorVersion = regexp.MustCompile(`/v\d+$`)
+
+// output is the name that go build gives the binary.
+func (p program) output() string { return path.Base(majorVersion.ReplaceAllString(p.pkg, "")) }
 
 var (
 	//go:embed build/kubernetes.mod
@@ -94,7 +105,10 @@ func lookup(names []string) ([]program, error) {
 		names = DefaultPrograms
 	}
 	found := make([]program, 0, len(names))
-	for _, name := range names {
+	for i, name := range names {
+		if slices.Contains(names[:i], name) {
+			continue
+		}
 		at := slices.IndexFunc(programs, func(p program) bool { return p.name == name })
 		if at < 0 {
 			return nil, fmt.Errorf("build %s: no such program", name)

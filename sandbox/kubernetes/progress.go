@@ -22,7 +22,8 @@ const (
 // Progress is one look at a running Build. While a program is being made there
 // is one at least every second.
 type Progress struct {
-	Phase   Phase
+	Phase Phase
+	// Program is "kubernetes" while several programs are compiled together.
 	Program string
 	// Path is the binary, in Found and Built.
 	Path string

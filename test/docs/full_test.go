@@ -15,7 +15,7 @@ import (
 var hollowPrograms = []string{
 	"path/go", "path/gofmt", "path/gcc", "path/losetup", "path/tac", "hack/packages", "hack/older-kubernetes", "hack/older-openstack",
 	"hack/tools/go.mod", "hack/tools/go.sum", // older than the linter
-	"bin/golangci-lint", "bin/underlay", "bin/testbed", "bin/footprint", "bin/start-demo",
+	"bin/golangci-lint", "bin/underlay", "bin/testbed", "bin/footprint", "bin/start-demo", "bin/demo/controlplane", "path/ln",
 }
 
 // hollowProgram prints its command line. It fails where make calls itself without end, and on the word in $FAIL.
@@ -23,7 +23,7 @@ const hollowProgram = `#!/bin/sh
 echo "ran ${0##*/} $*" >&2
 [ "$1" != save ] || : >"$2"
 case "$*" in *"${FAIL:-nothing fails}"*) exit 1 ;; esac
-[ "${MAKELEVEL:-0}" -lt 4 ]
+[ "${MAKELEVEL:-0}" -lt 5 ]
 `
 
 // runHollow runs a shell command on the real Makefile, .ci/run and hack/parts, among hollow programs.
@@ -64,7 +64,7 @@ func runHollow(t *testing.T, command string, morePrograms ...string) (string, er
 func TestFull_RunsEachPartOnce(t *testing.T) {
 	skip.Large(t)
 	const (
-		quick      = "-short -count=1 -p 3 ./test/e2e"
+		quick      = "-short -count=1 -p 4 ./test/e2e"
 		guests     = "-timeout 150m ./test/guests"
 		amphorae   = "testbed -with ovn,octavia,barbican,amphora run"
 		kubernetes = "ran older-kubernetes"

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	shared "underlay/test/internal/testcluster"
 )
@@ -26,8 +27,13 @@ type cluster struct {
 // newWorld starts a cloud and a cluster; no controller yet.
 func newCluster(t *testing.T, opts sandbox.Options) *cluster {
 	t.Helper()
+	skip.DemoLab(t)
 	t.Parallel()
-	opts.Binaries, opts.Controller = binaries, controller
+	built, err := programs()
+	if err != nil {
+		t.Fatal(err)
+	}
+	opts.Binaries, opts.Controller = built.Binaries, built.Controller
 	if opts.NodeGrace == 0 {
 		opts.NodeGrace, opts.Heartbeat = 6*time.Second, time.Second
 	}

@@ -37,6 +37,7 @@ func confFlag(t *testing.T, text string) string {
 // TestFirstStart_Quiet has all that a healthy cluster may have: nodes that were there first, a router and a region
 // that cloud.conf does not name, and a node of another provider.
 func TestFirstStart_Quiet(t *testing.T) {
+	skip.Slow(t)
 	w := newCluster(t, sandbox.Options{})
 	twins := []simulator.Server{{ID: "11111111-1111-4111-8111-111111111111", Name: "node-1"}}
 	other := &cloudtest.OtherRegion{Next: w.Cloud.Transport(), Servers: twins}

@@ -8,26 +8,26 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"sync"
 	"testing"
 
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 )
 
-// What TestMain builds.
-var (
-	binaries   kube.Binaries
-	controller string
-)
+// folder has the product's binary.
+var folder string
 
 // buildFlags has -race under go test -race; a world that ends looks for what it finds.
 var buildFlags []string
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	dir, err := os.MkdirTemp("", "underlay-e2e-")
+	// These tests wait far more than they compute.
+	err := flag.Set("test.parallel", "5")
 	if err == nil {
-		err = prepare(dir)
+		folder, err = os.MkdirTemp("", "underlay-e2e-")
 	}
 	code := 1
 	if err != nil {
@@ -35,22 +35,23 @@ func TestMain(m *testing.M) {
 	} else {
 		code = m.Run()
 	}
-	if err := os.RemoveAll(dir); err != nil {
+	if err := os.RemoveAll(folder); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 	}
 	os.Exit(code)
 }
 
-func prepare(dir string) error {
-	// These tests wait far more than they compute.
-	if err := flag.Set("test.parallel", "5"); err != nil {
-		return err
+// programs are built by the first test that needs them. make test has only the Kubernetes of the demo, without kubectl
+// and kube-controller-manager: a test that needs one of these begins with skip.Lab.
+var programs = sync.OnceValues(func() (built sandbox.Options, err error) {
+	ctx, progress := context.Background(), kube.LogProgress(os.Stderr)
+	if skip.LabsRun() {
+		built.Binaries, err = kube.Build(ctx, progress)
+	} else {
+		built.Binaries, err = kube.BuildQuick(ctx, progress, kube.DemoPrograms...)
 	}
-	ctx := context.Background()
-	var err error
-	if binaries, err = kube.Build(ctx, kube.LogProgress(os.Stderr)); err != nil {
-		return err
+	if err == nil {
+		built.Controller, err = sandbox.BuildController(ctx, folder, buildFlags...)
 	}
-	controller, err = sandbox.BuildController(ctx, dir, buildFlags...)
-	return err
-}
+	return built, err
+})

@@ -85,6 +85,7 @@ func TestNode_ServerShutOff(t *testing.T) {
 }
 
 func TestNode_DualStack(t *testing.T) {
+	skip.Slow(t)
 	w := newCluster(t, sandbox.Options{
 		Subnets:      []string{"192.168.11.0/24", "fd00:11::/64"},
 		ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("fd00:10:244::/56")},
@@ -98,6 +99,7 @@ func TestNode_DualStack(t *testing.T) {
 }
 
 func TestNode_UnavailableUntilRouted(t *testing.T) {
+	skip.Lab(t)
 	w := newCluster(t, sandbox.Options{})
 	w.Lead(quick...)
 	w.Cloud.AddFault(simulator.Fault{Match: "PUT /v2.0/routers/*", Kind: simulator.FailBefore, Status: http.StatusServiceUnavailable})

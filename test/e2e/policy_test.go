@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/loadbalancer/spec"
 	sandbox "underlay/sandbox/cluster"
 	shared "underlay/test/internal/testcluster"
@@ -41,6 +42,7 @@ func (c *cluster) team(namespace string) typed.ServiceInterface {
 // TestAdmissionPolicy: a team cannot write what the shipped policy refuses, while the controller manager and Services
 // from before the policy go on.
 func TestAdmissionPolicy(t *testing.T) {
+	skip.Slow(t)
 	w := newCluster(t, sandbox.Options{})
 	team, exempt := w.team(metav1.NamespaceDefault), w.team(metav1.NamespaceSystem)
 	try := func(services typed.ServiceInterface, key, value string) error {

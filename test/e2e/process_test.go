@@ -17,12 +17,14 @@ import (
 )
 
 // TestLeader_CleanStop: by default a lease that is not
-// given up blocks the successor for 15 s.
+// given up blocks the successor until it expires.
 func TestLeader_CleanStop(t *testing.T) {
+	skip.Slow(t)
 	w := newCluster(t, sandbox.Options{})
-	first := w.Lead(quick...)
+	flags := append([]string{"--leader-elect-lease-duration=1h"}, quick...)
+	first := w.Lead(flags...)
 	old := w.Holder()
-	second := w.Start(quick...)
+	second := w.Start(flags...)
 	w.UntilLogged(second, 2*time.Minute, "Attempting to acquire leader lease")
 	w.JoinAll(1, 2)
 	w.Settled(time.Minute)
@@ -33,7 +35,7 @@ func TestLeader_CleanStop(t *testing.T) {
 		t.Errorf("exit code of a clean stop: got %d, want 0", code)
 	}
 	stopped := time.Now()
-	w.LedBy(second, old, 8*time.Second)
+	w.LedBy(second, old, 2*time.Minute)
 	t.Logf("the successor led after %s", time.Since(stopped).Round(100*time.Millisecond))
 	w.JoinAll(3, 3)
 	w.Remove("node-1")
@@ -209,6 +211,7 @@ func TestStart_MissingCloudConf(t *testing.T) {
 }
 
 func TestMetrics_Authorized(t *testing.T) {
+	skip.Slow(t)
 	w := newCluster(t, sandbox.Options{})
 	c := w.Lead(quick...)
 	status, _, err := c.Get(t.Context(), "/metrics")

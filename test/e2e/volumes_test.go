@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 )
 
@@ -28,6 +29,7 @@ const (
 // controller, the real garbage collection of pods, and an attacher as Kubernetes
 // has it. Without us the volume would be free six minutes after the pod.
 func TestVolume_DeletedServer(t *testing.T) {
+	skip.Lab(t)
 	w := newCluster(t, sandbox.Options{})
 	w.Lead(quick...)
 	w.JoinAll(1, 3)

@@ -16,6 +16,8 @@ import (
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/klog/v2"
+
+	"underlay/internal/testing/skip"
 )
 
 var (
@@ -81,6 +83,7 @@ func TestExplore(t *testing.T) {
 
 // TestReplay plays the histories that once broke a promise.
 func TestReplay(t *testing.T) {
+	skip.Slow(t)
 	for _, one := range strings.Split(string(must(os.ReadFile("testdata/found.txt"))), "\n== ")[1:] {
 		name, text, _ := strings.Cut(one, "\n")
 		t.Run(name, func(t *testing.T) { replay(t, text) })

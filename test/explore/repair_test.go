@@ -3,11 +3,14 @@ package explore
 import (
 	"fmt"
 	"testing"
+
+	"underlay/internal/testing/skip"
 )
 
 // While the controller is down, a load balancer stops serving and its Service is closed to some clients. The repair must
 // not let them back in.
 func TestRepair_NarrowsFirst(t *testing.T) {
+	skip.Slow(t)
 	for _, provider := range []string{"amphora", "ovn"} {
 		for _, damage := range []string{"unbind-group", "delete-group", "delete-members", "delete-listener", "delete-balancer", "detach-ip"} {
 			for _, edit := range []string{"ranges=a", "ranges=a proxy=v2", "ranges=a ports=8080", "ranges=a class=unknown", "internal=true class=unknown"} {

@@ -75,6 +75,9 @@ func run(ctx context.Context, m *testing.M) int {
 // outside prepares what needs the network, has the tests run enclosed, and checks
 // that nothing of them stays on this computer.
 func outside(ctx context.Context, m *testing.M) int {
+	if skip.Meant("nodes") {
+		return m.Run() // each test ends in needNodes
+	}
 	lacks = lab.Lacks(ctx)
 	if onFlannel() {
 		lacks = append(lacks, flannel.Lacks()...)
@@ -85,7 +88,7 @@ func outside(ctx context.Context, m *testing.M) int {
 	if onVolumes() {
 		lacks = append(lacks, lab.DriverLacks()...)
 	}
-	if len(lacks) > 0 || skip.Meant("nodes") {
+	if len(lacks) > 0 {
 		return m.Run() // each test ends in needNodes
 	}
 	if err := runChosen(ctx); err != nil {

@@ -1,5 +1,5 @@
-// Package skip ends tests that cannot run on this machine or cloud, with the reason.
-// With CI=true they fail instead, unless UNDERLAY_WITHOUT names what they need.
+// Package skip ends labs that nobody has asked for, and tests that cannot run on this machine or cloud, with the reason.
+// With CI=true the latter fail instead, unless UNDERLAY_WITHOUT names what they need.
 package skip
 
 import (
@@ -17,7 +17,7 @@ const Variable = "UNDERLAY_WITHOUT"
 // Meant reports whether tests that need name are skipped even where it is there.
 func Meant(name string) bool {
 	names := strings.Split(os.Getenv(Variable), ",")
-	return slices.Contains(names, name) || slices.Contains(names, "all")
+	return !LabsRun() || slices.Contains(names, name) || slices.Contains(names, "all")
 }
 
 // Allowed reports whether tests that need name may be skipped where it is missing.
@@ -27,6 +27,7 @@ func Allowed(name string) bool { return os.Getenv("CI") != "true" || Meant(name)
 // fails if not.
 func Missing(t testing.TB, name, reason string) {
 	t.Helper()
+	Lab(t)
 	if Allowed(name) {
 		t.Skip(reason)
 	} else {
@@ -37,6 +38,7 @@ func Missing(t testing.TB, name, reason string) {
 // Lacking ends a test that needs name if that is Meant, or if the machine lacks anything.
 func Lacking(t testing.TB, name string, lacks ...string) {
 	t.Helper()
+	Lab(t)
 	switch {
 	case Meant(name):
 		t.Skipf("needs %s, which %s excludes", name, Variable)
@@ -59,10 +61,18 @@ func Program(t testing.TB, name, debian string, programs ...string) string {
 	return ""
 }
 
-// Large skips a test with -short. It is for tests that take more than a few seconds.
+// Slow skips a test in make test. It is for tests that compute for some seconds, and that CI must run.
+func Slow(t testing.TB) {
+	t.Helper()
+	if os.Getenv(LabsVariable) == "demo" {
+		t.Skip("slow: run make test-short")
+	}
+}
+
+// Large skips a test with -short, and wherever labs skip. It is for tests that take too long for CI.
 func Large(t testing.TB) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("large: runs without -short")
+	if testing.Short() || !LabsRun() {
+		t.Skipf("large: run make %s", targetOf(packageFolder))
 	}
 }

@@ -18,6 +18,7 @@ func (r *recorder) Fatalf(f string, args ...any) { r.result = "fail: " + fmt.Spr
 
 func TestProgram(t *testing.T) {
 	const here, absent = "sh", "no-such-program"
+	t.Setenv(LabsVariable, "all")
 	for _, test := range []struct{ ci, without, program, want string }{
 		{"", "", here, "runs"},
 		{"true", "disks", here, "runs"},

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/owner"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
@@ -190,6 +191,7 @@ func processorTime(t *testing.T, run func()) time.Duration {
 // With 40 times the size, quadratic work costs 40 times as much for each item. The tolerance is for sorting and the
 // processor's caches.
 func TestScale_Linear(t *testing.T) {
+	skip.Slow(t)
 	const tolerance = 5
 	ports := func(n int) size { return size{ports: n, nodes: 2} }
 	nodes := func(n int) size { return size{ports: 2, nodes: n} }

@@ -109,7 +109,7 @@ func TestFind_HangingDisk(t *testing.T) {
 		if !errors.Is(err, device.ErrConflict) || !strings.Contains(err.Error(), "/vdb") { // a file is no device
 			t.Errorf("got %v", err)
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("it waits for the disk that hangs")
 		if f, err := os.OpenFile(hangs, os.O_WRONLY, 0); err == nil {
 			_ = f.Close()

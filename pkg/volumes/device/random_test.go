@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"underlay/internal/testing/skip"
 	"underlay/pkg/volumes/device"
 )
 
@@ -26,6 +27,7 @@ func noise(t *testing.T, size int) []byte {
 // TestNoise: what has any order in it, in any place that is looked at, is not what
 // was never written.
 func TestIsRandom(t *testing.T) {
+	skip.Slow(t)
 	const size = 64 << 20
 	never := noise(t, size)
 	if is, err := device.IsRandom(bytes.NewReader(never), size); err != nil || !is {

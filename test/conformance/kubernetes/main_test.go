@@ -45,6 +45,7 @@ func enclose(t *testing.T, prepare func(*testing.T, *lab.Options), test func(*te
 		return
 	}
 	skip.Large(t)
+	skip.Lab(t) // finding what is lacking starts processes and mounts
 	skip.Lacking(t, "nodes", lacks(t)...)
 	enclosure, err := lab.OpenEnclosure(fmt.Sprintf("-suite-%d", os.Getpid()))
 	must(t, err)

@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/skip"
 	"underlay/test/internal/helm"
 )
 
@@ -15,11 +16,13 @@ import (
 const (
 	secondRelease = "0ab5aaf6fcd189ee4ea79a536b37705d757d9a8a"
 	thirdRelease  = "006ab963ee0e1df361a7c97863a76db7396da8a7"
+	fourthRelease = "ebc20bb06dfbc5df7bd1066336a21d976f86325b"
 )
 
 // asReleased returns the release with its chart as a commit has it.
 func asReleased(t *testing.T, release helm.Release, commit string) helm.Release {
 	t.Helper()
+	skip.Lab(t)
 	name := filepath.Base(release.Chart)
 	release.Chart = filepath.Join(t.TempDir(), name+".tgz")
 	git := exec.CommandContext(t.Context(), "git", "-C", "../../..", "archive", "--prefix="+name+"/", "--output="+release.Chart, commit+":charts/"+name)
@@ -100,6 +103,14 @@ func TestReleased_UpgradeAndBack(t *testing.T) {
 		},
 		{
 			thirdRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nclusterID: 20240131"),
+			[]string{"registry.test/csi:v1", `value: "20240131"`},
+		},
+		{
+			fourthRelease, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {name: 20240131}"),
+			[]string{"registry.test/ccm:v1", `value: "20240131"`},
+		},
+		{
+			fourthRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nclusterID: 20240131"),
 			[]string{"registry.test/csi:v1", `value: "20240131"`},
 		},
 	} {

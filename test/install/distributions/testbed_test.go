@@ -25,6 +25,7 @@ import (
 
 	"underlay/hack/oci"
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/routes"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
@@ -47,6 +48,7 @@ const claim = "data"
 // open builds the programs and starts the testbed.
 func open(t *testing.T) *testbed {
 	t.Helper()
+	skip.Lab(t)
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr), kube.Etcd, kube.APIServer, kube.ControllerManager)
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/rights"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/loadbalancer/readiness"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
@@ -30,6 +31,7 @@ const ownAccount = "system:serviceaccount:kube-system:cloud-controller-manager"
 // rights of manifests/rbac, and with those that distributions grant. The first case makes calls
 // of every kind that the controller manager makes, and its rights are those calls and no more.
 func TestRights_FeaturesDegrade(t *testing.T) {
+	skip.Lab(t)
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr))
 	if err != nil {
 		t.Fatal(err)

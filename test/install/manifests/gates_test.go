@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/yaml"
 
+	"underlay/internal/testing/skip"
 	kube "underlay/sandbox/kubernetes"
 )
 
@@ -20,6 +21,7 @@ var update = flag.Bool("update", false, "write the list of feature gates")
 // TestFeatureGates_Known compares the feature gates that the controller manager takes with
 // those of the Kubernetes that the tests run. Gates of former releases stay in the list.
 func TestFeatureGates_Known(t *testing.T) {
+	skip.Lab(t)
 	const list = "../../../cmd/openstack-cloud-controller-manager/app/gates.txt"
 	content, err := os.ReadFile(list)
 	if err != nil {

@@ -24,6 +24,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"underlay/internal/testing/skip"
 	"underlay/internal/version"
 	kube "underlay/sandbox/kubernetes"
 )
@@ -70,6 +71,7 @@ func decode(t *testing.T, name string, content []byte) []runtime.Object {
 // kubectl builds kubectl once, or finds it, and returns its path.
 func kubectl(t *testing.T) string {
 	t.Helper()
+	skip.Lab(t)
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr), kube.Kubectl)
 	if err != nil {
 		t.Fatal(err)

@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 )
@@ -126,6 +127,7 @@ func (d deployment) live(t *testing.T, world *sandbox.Cluster) {
 // open makes a world without nodes and without a controller.
 func open(t *testing.T) *sandbox.Cluster {
 	t.Helper()
+	skip.Lab(t)
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr))
 	if err != nil {
 		t.Fatal(err)

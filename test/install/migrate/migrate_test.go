@@ -20,6 +20,7 @@ import (
 
 	cli "underlay/cmd/underlay/app"
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/migration"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
@@ -34,6 +35,7 @@ type cluster struct {
 
 func open(t *testing.T) *cluster {
 	t.Helper()
+	skip.Lab(t)
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr))
 	if err != nil {
 		t.Fatal(err)

@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"underlay/internal/testing/skip"
 	kube "underlay/sandbox/kubernetes"
 )
 
 // TestManifests_GitURL: kubectl takes them from a tag, and what an overlay changes counts.
 func TestManifests_GitURL(t *testing.T) {
+	skip.Lab(t)
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr), kube.Kubectl)
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"underlay/hack/oci/debiantest"
+	"underlay/internal/testing/skip"
 	tree "underlay/internal/version"
 	"underlay/test/internal/helm"
 )
@@ -94,6 +95,7 @@ func TestARelease(t *testing.T) {
 // runMake runs make release or make publish without VERSION, for this machine, and returns the folder of the release.
 func runMake(t *testing.T, args ...string) string {
 	t.Helper()
+	skip.Lab(t)
 	out := t.TempDir()
 	flags := "-trimpath=false -out " + out + " -sources " + debiantest.Sources(t)
 	cmd := exec.CommandContext(t.Context(), "make", append(args, "PLATFORMS=linux/"+runtime.GOARCH, "RELEASE_FLAGS="+flags)...)

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"underlay/internal/testing/skip"
 )
 
 // baseline is the commit that was released first. What it can, clusters rely on.
@@ -23,10 +25,13 @@ const second = "0ab5aaf6fcd189ee4ea79a536b37705d757d9a8a"
 // third is the commit of 0.2.0.
 const third = "006ab963ee0e1df361a7c97863a76db7396da8a7"
 
+// fourth is the commit of 0.3.0.
+const fourth = "ebc20bb06dfbc5df7bd1066336a21d976f86325b"
+
 // eachRelease runs a subtest for each released commit.
 func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
 	t.Helper()
-	for _, commit := range []string{baseline, second, third} {
+	for _, commit := range []string{baseline, second, third, fourth} {
 		t.Run(commit[:7], func(t *testing.T) { test(t, commit) })
 	}
 }
@@ -34,6 +39,7 @@ func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
 // archive reads files of a release, or folders with all that is in them, out of the repository's history.
 func archive(t *testing.T, commit string, paths ...string) *tar.Reader {
 	t.Helper()
+	skip.Lab(t)
 	git := exec.CommandContext(t.Context(), "git", append([]string{"-C", "../../..", "archive", "--format=tar", commit}, paths...)...)
 	var said bytes.Buffer
 	git.Stderr = &said

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 	simulator "underlay/sandbox/openstack"
@@ -38,6 +39,7 @@ type cluster struct {
 // open starts a cluster with the rights that the manifests of a build give, and a line in [LoadBalancer].
 func open(t *testing.T, b build, setting string) *cluster {
 	t.Helper()
+	skip.Lab(t)
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr))
 	if err != nil {
 		t.Fatal(err)

@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"underlay/internal/testing/skip"
 	kube "underlay/sandbox/kubernetes"
 )
 
@@ -65,6 +66,7 @@ func Main(m *testing.M) int {
 // the kinds of the Prometheus operator.
 func Start(t testing.TB, v Version) Cluster {
 	t.Helper()
+	skip.Lab(t)
 	shared.Lock()
 	defer shared.Unlock()
 	if shared.plane == nil {

@@ -43,6 +43,8 @@ import (
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/yaml"
+
+	"underlay/internal/testing/skip"
 )
 
 // Version is a major version of helm.
@@ -174,6 +176,7 @@ const patience = 2 * time.Minute
 // what it says on the other.
 func run(t testing.TB, v Version, kubeconfig string, args ...string) ([]byte, error) {
 	t.Helper()
+	skip.Lab(t)
 	path, err := programs[v]()
 	if err != nil {
 		t.Fatal(err)

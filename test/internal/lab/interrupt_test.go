@@ -41,7 +41,7 @@ func TestInterrupt_CloudStaysInReach(t *testing.T) {
 	server := httptest.NewServer(simulator.New(simulator.Options{}))
 	defer server.Close()
 	for name, value := range map[string]string{
-		realCloud: simulator.IdentityURL(server.URL), skip.Variable: "",
+		realCloud: simulator.IdentityURL(server.URL), skip.Variable: "", skip.LabsVariable: "all",
 		"OS_USERNAME": "demo", "OS_PASSWORD": "simulated", "OS_PROJECT_NAME": "demo", "OS_REGION_NAME": "RegionOne",
 	} {
 		t.Setenv(name, value)

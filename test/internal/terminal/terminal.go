@@ -33,11 +33,7 @@ type Terminal struct {
 func Require(t *testing.T) {
 	t.Helper()
 	if skip.Meant("openstackclient") || exec.CommandContext(t.Context(), "openstack", "help", "loadbalancer", "list").Run() != nil {
-		const missing = "it needs python3-openstackclient and python3-octaviaclient"
-		if !skip.Allowed("openstackclient") {
-			t.Fatal(missing)
-		}
-		t.Skip(missing)
+		skip.Missing(t, "openstackclient", "it needs python3-openstackclient and python3-octaviaclient")
 	}
 }
 

@@ -3,6 +3,7 @@ package testcluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -11,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/testing/kubetest"
+	kube "underlay/sandbox/kubernetes"
 )
 
 // Annotation begins the annotations of load balancers.
@@ -132,10 +134,16 @@ func (w *World) Untainted(names ...string) {
 	w.Until(2*time.Minute, "nodes without taints", func(ctx context.Context) bool {
 		for _, name := range names {
 			node, err := w.Client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
-			if err != nil || len(node.Spec.Taints) > 0 {
+			if err != nil || slices.ContainsFunc(node.Spec.Taints, w.isRemovable) {
 				return false
 			}
 		}
 		return true
 	})
+}
+
+// isRemovable is false for the taints of conditions in a world without kube-controller-manager, which removes them.
+func (w *World) isRemovable(taint corev1.Taint) bool {
+	ofCondition := taint.Key == corev1.TaintNodeNotReady || taint.Key == corev1.TaintNodeNetworkUnavailable
+	return !ofCondition || w.ControlPlane().Process(kube.NodeIPAM) == nil
 }

@@ -14,6 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/cli-runtime/pkg/genericclioptions"
+	"k8s.io/cli-runtime/pkg/resource"
+
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 	"underlay/sandbox/pace"
@@ -100,12 +103,32 @@ func (w *World) end() {
 	}
 }
 
-// Apply installs a folder of manifests, by the command that a user uses.
+// Apply installs a folder of manifests, by the command that a user uses. A world without kubectl can only create objects.
 func (w *World) Apply(manifests string) {
 	w.t.Helper()
+	if w.state.kubectl == "" {
+		w.create(manifests)
+		return
+	}
 	apply := exec.CommandContext(w.t.Context(), w.state.kubectl, "--kubeconfig", w.Kubeconfig(), "--cache-dir", w.ControlPlane().KubectlCache(), "apply", "-k", manifests)
 	if out, err := apply.CombinedOutput(); err != nil {
 		w.t.Fatalf("apply %s: %v\n%s", manifests, err, out)
+	}
+}
+
+// create does what kubectl create -k does, with kubectl's library.
+func (w *World) create(manifests string) {
+	w.t.Helper()
+	flags := genericclioptions.NewConfigFlags(true)
+	flags.KubeConfig, flags.CacheDir = new(w.Kubeconfig()), new(w.ControlPlane().KubectlCache())
+	objects, err := resource.NewBuilder(flags).Unstructured().FilenameParam(false, &resource.FilenameOptions{Kustomize: manifests}).Do().Infos()
+	if err != nil {
+		w.t.Fatalf("read %s: %v", manifests, err)
+	}
+	for _, o := range objects {
+		if _, err := resource.NewHelper(o.Client, o.Mapping).WithFieldValidation("Strict").Create(o.Namespace, false, o.Object); err != nil {
+			w.t.Fatalf("create %s: %v", o.ObjectName(), err)
+		}
 	}
 }
 

@@ -41,6 +41,7 @@ func TestSettingsOfBalancersOnRealServices(t *testing.T) {
 
 // TestSettings_Simulator is the same suite where there is no real cloud.
 func TestSettings_Simulator(t *testing.T) {
+	skip.Lab(t)
 	t.Parallel()
 	sim := simulator.New(simulator.Options{})
 	sim.AddNetwork(simulator.NetworkSpec{Name: "public", External: true, Subnets: []string{"203.0.113.0/24"}})

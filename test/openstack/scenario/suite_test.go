@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
 	"underlay/test/internal/api"
@@ -66,6 +67,7 @@ func TestOnRealServices(t *testing.T) {
 // TestNodes_Simulator holds the scenarios themselves to their work where
 // there is no real cloud.
 func TestNodes_Simulator(t *testing.T) {
+	skip.Lab(t)
 	t.Parallel()
 	sim := simulator.New(simulator.Options{})
 	server := httptest.NewServer(sim)

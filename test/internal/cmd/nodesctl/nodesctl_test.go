@@ -65,6 +65,7 @@ func ownPlace(t *testing.T) {
 // TestUpExecDown is what run-real-nodes.md tells people to do, and a lab that is
 // killed in between.
 func TestUpExecDown(t *testing.T) {
+	skip.Lab(t) // finding what is lacking starts processes and mounts
 	skip.Lacking(t, "nodes", lab.Lacks(t.Context())...)
 	ownPlace(t)
 	t.Setenv("UNDERLAY_OPENSTACK", "") // a lab that is killed would leave servers there

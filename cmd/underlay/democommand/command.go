@@ -1,0 +1,40 @@
+// Package democommand has the flags of `underlay demo`. It is apart from the other commands, so that make demo can
+// start before those are compiled.
+package democommand
+
+import (
+	"github.com/spf13/cobra"
+
+	"underlay/sandbox/demo"
+)
+
+// New makes the command. The options are the defaults of its flags.
+func New(o demo.Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "demo",
+		Short: "Show pod routes and a load balancer on a real Kubernetes and a simulated OpenStack",
+		Long: `Starts a real Kubernetes control plane, a simulated OpenStack and the cloud
+controller manager on loopback ports, has nodes join and leave and a Service of
+type LoadBalancer served, and shows how the tenant router and the load balancer
+follow. Needs no root, no containers and no cloud.
+
+The first run builds Kubernetes from source, which needs the go command, 1.26 or
+newer, and takes several minutes; the binaries stay in the cache folder for the
+next runs. Set KUBEBUILDER_ASSETS to a folder with ready ones.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return demo.Run(cmd.Context(), o, cmd.InOrStdin(), cmd.OutOrStdout())
+		},
+	}
+	flags := cmd.Flags()
+	flags.BoolVar(&o.Once, "once", false, "Stop after the last stage; exit 0 only when everything was right at every stage.")
+	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "Nodes that join at first.")
+	flags.BoolVar(&o.Keep, "keep", false, "Keep the state folder with all logs at the end.")
+	flags.StringVar(&o.Kubeconfig, "kubeconfig", "", "Use this cluster instead of starting one. It must allocate pod CIDRs and have no nodes.")
+	flags.StringVar(&o.ClusterCIDR, "cluster-cidr", o.ClusterCIDR, "Where pod CIDRs come from.")
+	flags.StringVar(&o.Listen, "listen", o.Listen, "Address of the simulated OpenStack and its live page; port 0 = any free one.")
+	flags.BoolVar(&o.NoColor, "no-color", false, "Write plain text. Colors are also off when the output is no terminal, or NO_COLOR is set.")
+	flags.BoolVar(&o.BuildOnly, "build-only", false, "Build what the demo needs, and stop.")
+	flags.DurationVar(&o.StageTimeout, "stage-timeout", o.StageTimeout, "How long one stage may take until everything is right.")
+	return cmd
+}

@@ -1,0 +1,39 @@
+package docs_test
+
+import (
+	"strings"
+	"testing"
+
+	"underlay/internal/gocommand"
+)
+
+// The demo and the tests share their compiled packages with Kubernetes only if all have the same flags.
+func TestMakefile_OptimizesWhatIsShipped(t *testing.T) {
+	quick := gocommand.Variant + strings.TrimPrefix(gocommand.Quick, "-tags=grpcnotrace")
+	const showFlags = `printf '%s\n' '#!/bin/sh' '[ $1 = list ] || echo flags: $GOFLAGS >&2' >path/go; `
+	for targets, want := range map[string]string{
+		"build image push release publish bench": gocommand.Variant,
+		"demo build-demo test":                   quick,
+	} {
+		for target := range strings.FieldsSeq(targets) {
+			out, err := runHollow(t, showFlags+"make "+target)
+			all, asWanted := strings.Count(out, "flags: "), strings.Count(out, "flags: "+want+"\n")
+			if err != nil || all == 0 || asWanted != all {
+				t.Errorf("make %s: got %v and\n%swant %s", target, err, out, want)
+			}
+		}
+	}
+}
+
+func TestCI_RunsWhatMakeTestLeaves(t *testing.T) {
+	const cloud = "command -p mkdir -p .cache/underlay/openstack; : >.cache/underlay/openstack/openstack.env; "
+	out, err := runHollow(t, cloud+".ci/run")
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, want := range []string{"-short -race", "./test/e2e ./sandbox/demo", "test-disks: passed", "./test/install/upgrade", "./hack/apidiff"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %q in\n%s", want, out)
+		}
+	}
+}
