@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 	"underlay/test/internal/api"
 	"underlay/test/internal/testcluster"
@@ -75,6 +76,7 @@ func (s *balancerSuite) left(ctx context.Context) ([]something, error) {
 
 // TestSweep_EarlyEnd: the project of a real cloud is used again.
 func TestSweep_EarlyEnd(t *testing.T) {
+	skip.Lab(t)
 	t.Parallel()
 	sim := simulator.New(simulator.Options{})
 	sim.AddNetwork(simulator.NetworkSpec{Name: "public", External: true, Subnets: []string{"203.0.113.0/24"}})
