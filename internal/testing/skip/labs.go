@@ -18,7 +18,7 @@ func LabsRun() bool {
 		return labs == "all"
 	}
 	run := flag.Lookup("test.run")
-	chosen := run != nil && run.Value.String() != ""
+	chosen := run != nil && strings.Trim(run.Value.String(), "^$.*") != "" // a pattern for all tests or none chooses no lab
 	return chosen || os.Getenv("UNDERLAY_OPENSTACK") != ""
 }
 

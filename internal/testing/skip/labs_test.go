@@ -17,6 +17,8 @@ func TestLab_OnlyOnRequest(t *testing.T) {
 		{"all", "", "", runs, runs},
 		{"", "http://127.0.0.1/v3", "", runs, runs},
 		{"", "", "TestOne", runs, runs},
+		{"", "", "^$", unit, quick},
+		{"", "", ".", unit, quick},
 		{"demo", "", "TestOne", unit, runs},
 	} {
 		t.Setenv(LabsVariable, test.labs)
