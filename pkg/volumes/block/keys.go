@@ -23,6 +23,9 @@ const (
 	// MetadataCluster in the metadata of a volume, snapshot or backup is the cluster that created
 	// it (--cluster).
 	MetadataCluster = "cinder.csi.openstack.org/cluster"
+	// MetadataClusterID, beside MetadataCluster, is the ID of that cluster: the UID of its namespace kube-system.
+	// It is absent where the driver that created the object could not read the namespace.
+	MetadataClusterID = "underlay/cluster-id"
 
 	// MetadataFilesystem and MetadataAccessModes in the metadata of a volume say how it was requested, for the case
 	// that its PersistentVolume is lost: a filesystem type or RawBlock, and access modes of Kubernetes, separated by commas.
