@@ -146,15 +146,11 @@ func (d *volumeDevices) grow(id string, gib int) error {
 	return d.writeSysfsSize(held, gib)
 }
 
-// copyTo copies a file with its holes, as it is now.
+// copyTo copies a file with its holes, as it is now. Like Cinder, it does not see what the guest
+// still has in its cache.
 func (d *volumeDevices) copyTo(to, from string) error {
 	if d == nil {
 		return nil
-	}
-	if held := d.held[from]; held != nil {
-		if err := held.flush(); err != nil {
-			return fmt.Errorf("flush the device of volume %s: %w", from, err)
-		}
 	}
 	d.images[to] = true
 	if err := copySparse(d.image(to), d.image(from)); err != nil {

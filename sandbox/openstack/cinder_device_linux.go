@@ -80,9 +80,6 @@ func (l *loopDevice) resize() error {
 	return unix.IoctlSetInt(int(l.device.Fd()), unix.LOOP_SET_CAPACITY, 0)
 }
 
-// flush writes what the kernel holds back into the file.
-func (l *loopDevice) flush() error { return l.device.Sync() }
-
 // close lets go of the device, which ends it unless it is mounted.
 func (l *loopDevice) close() error { return l.device.Close() }
 

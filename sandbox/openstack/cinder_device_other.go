@@ -15,5 +15,4 @@ type loopDevice struct{ name, path, number string }
 func openLoop(string) (*loopDevice, error) { return nil, errNoLoops }
 func copySparse(string, string) error      { return errNoLoops }
 func (*loopDevice) resize() error          { return errNoLoops }
-func (*loopDevice) flush() error           { return errNoLoops }
 func (*loopDevice) close() error           { return errNoLoops }

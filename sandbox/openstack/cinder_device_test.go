@@ -2,6 +2,7 @@ package openstack_test
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -134,11 +135,25 @@ func TestVolumeDevices(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(where.Sys, "dev", "block", number)); err != nil {
 			t.Errorf("device by number: %v", err)
 		}
+		inSnapshot := func(at int64) string {
+			return readAt(t, filepath.Join(where.Images, s.make("snapshots", "snapshot", `{"volume_id":"`+id+`"}`)), at, 5)
+		}
+		// The kernel may write its cache at any moment, but not at each of these.
+		cached := false
+		for at := int64(1 << 20); at <= 5<<20 && !cached; at += 1 << 20 {
+			writeAt(t, device, at, "cache")
+			cached = inSnapshot(at) == ""
+		}
+		if !cached {
+			t.Error("snapshots have what is only in the guest's cache")
+		}
 		writeAt(t, device, 4096, "hello")
-		s.want(s.do("POST", "/snapshots", `{"snapshot":{"volume_id":"`+id+`"}}`), 202)
-		snapshot := at(s.do("GET", "/snapshots", "").body, "snapshots", 0, "id").(string)
-		if got := readAt(t, filepath.Join(where.Images, snapshot), 4096, 5); got != "hello" {
-			t.Errorf("snapshot of a device: got %q", got)
+		guest, err := os.Open(device)
+		if err == nil {
+			err = errors.Join(guest.Sync(), guest.Close())
+		}
+		if got := inSnapshot(4096); got != "hello" || err != nil {
+			t.Errorf("snapshot after a sync: got %q, %v", got, err)
 		}
 		s.want(s.do("POST", "/volumes/"+id+"/action", `{"os-extend":{"new_size":2}}`), 202)
 		s.wait(id, "in-use")
