@@ -14,8 +14,7 @@ const (
 	// filesystem must grow.
 	ContextResize = "cinder.csi.openstack.org/resizeRequired"
 	// ContextOrigin in a volume context is what the volume was created from, one of the Origin
-	// values. It is absent for an empty volume and for one that another driver created. A volume
-	// with an origin is never formatted.
+	// values. It is absent for an empty volume and for one that another driver created.
 	ContextOrigin = "cinder.csi.openstack.org/origin"
 	// ContextMkfs in a volume context has the options for mkfs as one line.
 	ContextMkfs = "mkfs-options"
@@ -52,10 +51,13 @@ const (
 // The keys of the PublishContext from ControllerPublishVolume: the device name of the hypervisor,
 // and the size of the volume in bytes, by which the node recognizes a device that has not grown
 // yet. PublishEncrypted is "true" if the volume type encrypts the volume, so that unwritten blocks
-// read as random data.
+// read as random data. PublishShared is "true" if other nodes may have the volume attached too, else
+// "false". A VolumeAttachment keeps its first context, so one from cinder-csi-plugin has only
+// PublishDevice, and one from an earlier release lacks PublishShared.
 const (
 	PublishDevice = "DevicePath"
 	PublishSize   = "cinder.csi.openstack.org/sizeBytes"
 
 	PublishEncrypted = "cinder.csi.openstack.org/encrypted"
+	PublishShared    = "cinder.csi.openstack.org/shared"
 )

@@ -36,6 +36,37 @@ func TestAttach_PublishContext(t *testing.T) {
 	})
 }
 
+func TestAttach_TellsWhetherShared(t *testing.T) {
+	const readers = csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY
+	for name, tc := range map[string]struct {
+		multiattach, outside bool
+		mode                 csi.VolumeCapability_AccessMode_Mode
+		want                 string
+	}{
+		"plain type, ReadOnlyMany":      {mode: readers, want: "false"},
+		"multiattach, ReadOnlyMany":     {multiattach: true, mode: readers, want: "true"},
+		"multiattach, one node":         {multiattach: true, mode: single, want: "false"},
+		"one node, and another by hand": {multiattach: true, outside: true, mode: single, want: "true"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				w := newCloud(t, 2)
+				w.cloud.AddVolumeType(simulator.VolumeTypeSpec{Name: "it", Multiattach: tc.multiattach})
+				v := w.cloud.AddVolume(simulator.VolumeSpec{Name: "pvc-1", Type: "it"})
+				if tc.outside {
+					w.cloud.AttachVolumeOutOfBand(w.nodes[0], v)
+					w.cloud.AttachVolumeOutOfBand(w.nodes[1], v)
+				}
+				r := publish(v, w.nodes[0])
+				r.VolumeCapability = mount(tc.mode)
+				if got := must(w, w.start().ControllerPublishVolume, r).GetPublishContext()[block.PublishShared]; got != tc.want {
+					t.Errorf("got %q, want %q", got, tc.want)
+				}
+			})
+		})
+	}
+}
+
 func TestAttach_InProgress(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)

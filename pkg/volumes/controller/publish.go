@@ -47,7 +47,10 @@ func (s *Service) ControllerPublishVolume(ctx context.Context, r *csi.Controller
 		return nil, err
 	}
 	attachment, _ := v.AttachedTo(a.node)
-	publishContext := map[string]string{block.PublishDevice: attachment.Device, block.PublishSize: strconv.FormatInt(v.SizeGiB*gib, 10)}
+	shared := v.Multiattach && a.multiNode || len(v.Attachments) > 1
+	publishContext := map[string]string{
+		block.PublishDevice: attachment.Device, block.PublishSize: strconv.FormatInt(v.SizeGiB*gib, 10), block.PublishShared: strconv.FormatBool(shared),
+	}
 	if v.Encrypted {
 		publishContext[block.PublishEncrypted] = "true"
 	}

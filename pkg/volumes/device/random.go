@@ -3,6 +3,7 @@ package device
 import (
 	"bytes"
 	"io"
+	"os"
 	"slices"
 )
 
@@ -26,6 +27,21 @@ func IsRandom(r io.ReaderAt, size int64) (bool, error) {
 		return random || repeated
 	})
 	return (random || repeated) && err == nil, err
+}
+
+// IsNoise is IsRandom for a device. One that cannot be read is not noise.
+func IsNoise(d Disk) bool {
+	f, err := os.Open(d.Path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }()
+	size, err := sizeOf(f)
+	if err != nil {
+		return false
+	}
+	noise, _ := IsRandom(f, size)
+	return noise
 }
 
 const (

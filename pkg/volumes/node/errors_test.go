@@ -43,7 +43,6 @@ func TestErrors_NameTheWayOut(t *testing.T) {
 			w.command("debugfs", "-w", "-R", "set_super_value state 2", w.disk.Path)
 			return w.stage(ext4)
 		},
-		"a claim without that source":      func(w *attachedVolume) error { return w.stage(ext4, block.ContextOrigin, block.OriginSnapshot) },
 		"mount it writable once":           func(w *attachedVolume) error { return w.stage(mountCapability("ext4", "ro")) },
 		"mkfs-options of the StorageClass": func(w *attachedVolume) error { return w.stage(ext4, block.ContextMkfs, "-b 3") },
 		"a wrong mount option":             func(w *attachedVolume) error { return w.stage(mountCapability("ext4", "noatiem")) },

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -92,10 +93,30 @@ func (s *Service) expand(ctx context.Context, r *csi.NodeExpandVolumeRequest, wa
 	if raw {
 		return device.Size(d.Path)
 	}
-	return s.tools.Grow(ctx, d, r.GetVolumePath(), wanted)
+	path, err := writableMount(d, r.GetVolumeId())
+	if err != nil {
+		return 0, err
+	}
+	return s.tools.Grow(ctx, d, path, wanted)
 }
 
-// checkMounted returns an error unless the volume is mounted at the path and writable.
+// writableMount returns the oldest writable mount of a device, which is the staged one. xfs and btrfs
+// grow only through such a mount, and the kubelet may name that of a Pod that only reads.
+func writableMount(d device.Disk, volumeID string) (string, error) {
+	all, err := listMounts()
+	if err != nil {
+		return "", err
+	}
+	for i, m := range all {
+		covers := func(later mountPoint) bool { return later.path == m.path }
+		if m.number == d.Number && !m.readOnly && !slices.ContainsFunc(all[i+1:], covers) {
+			return m.path, nil
+		}
+	}
+	return "", mountedReadOnly(volumeID)
+}
+
+// checkMounted returns an error unless the volume is mounted at the path and its filesystem is writable.
 func (s *Service) checkMounted(path, volumeID string, d device.Disk) error {
 	m, isMounted, err := mountAt(path)
 	switch {
@@ -105,8 +126,13 @@ func (s *Service) checkMounted(path, volumeID string, d device.Disk) error {
 		return errorf(codes.NotFound, "nothing is mounted at %s", path)
 	case m.number != d.Number:
 		return wrongDevice(path, m.number, volumeID, d.Number)
-	case m.readOnlyFS: // the kubelet continues to mount after this error
-		return errorf(codes.FailedPrecondition, "volume %s is mounted read-only: its filesystem grows when it is mounted writable", volumeID)
+	case m.readOnlyFS:
+		return mountedReadOnly(volumeID)
 	}
 	return nil
+}
+
+// mountedReadOnly is the error for a filesystem that cannot grow now. The kubelet continues to mount after it.
+func mountedReadOnly(volumeID string) error {
+	return errorf(codes.FailedPrecondition, "volume %s is mounted read-only: its filesystem grows when it is mounted writable", volumeID)
 }

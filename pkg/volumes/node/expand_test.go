@@ -64,3 +64,17 @@ func TestExpand_RawPathOfAnotherDevice(t *testing.T) {
 	_, err := w.expand(disk.New(t, small).Path, small, blockCapability())
 	want(t, "expand", err, codes.FailedPrecondition, "has device")
 }
+
+// The kubelet names the path of one Pod, which may have readOnly: true. The staged mount is writable.
+func TestExpand_ThroughAReadOnlyPod(t *testing.T) {
+	w, c := attachVolume(t, xfsSize), mountCapability("xfs")
+	w.must(w.stage(c), w.publish(c, w.target, true))
+	w.disk.Resize(t, 2*xfsSize)
+	w.disk.Rescan(t)
+	_, err := w.expand(w.target, 2*xfsSize, c)
+	var fs syscall.Statfs_t
+	w.must(err, syscall.Statfs(w.target, &fs))
+	if got := int64(fs.Blocks) * fs.Bsize; got <= xfsSize {
+		t.Errorf("the filesystem has %d bytes", got)
+	}
+}

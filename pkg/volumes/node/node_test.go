@@ -47,6 +47,8 @@ type attachedVolume struct {
 	host            device.Host
 	service         *node.Service
 	staging, target string
+	// publishContext is the controller's answer to the attachment.
+	publishContext map[string]string
 }
 
 // attachVolume skips the test where the machine cannot have block devices.
@@ -116,7 +118,7 @@ func withMode(c *csi.VolumeCapability, mode csi.VolumeCapability_AccessMode_Mode
 }
 
 func (v *attachedVolume) stage(c *csi.VolumeCapability, volumeContext ...string) error {
-	r := &csi.NodeStageVolumeRequest{VolumeId: volumeID, StagingTargetPath: v.staging, VolumeCapability: c, VolumeContext: map[string]string{}}
+	r := &csi.NodeStageVolumeRequest{VolumeId: volumeID, StagingTargetPath: v.staging, VolumeCapability: c, VolumeContext: map[string]string{}, PublishContext: v.publishContext}
 	for pair := range slices.Chunk(volumeContext, 2) {
 		r.VolumeContext[pair[0]] = pair[1]
 	}
@@ -126,7 +128,7 @@ func (v *attachedVolume) stage(c *csi.VolumeCapability, volumeContext ...string)
 
 func (v *attachedVolume) publish(c *csi.VolumeCapability, path string, readOnly bool) error {
 	_, err := v.service.NodePublishVolume(v.Context(), &csi.NodePublishVolumeRequest{
-		VolumeId: volumeID, StagingTargetPath: v.staging, TargetPath: path, VolumeCapability: c, Readonly: readOnly,
+		VolumeId: volumeID, StagingTargetPath: v.staging, TargetPath: path, VolumeCapability: c, Readonly: readOnly, PublishContext: v.publishContext,
 	})
 	return err
 }
@@ -299,7 +301,23 @@ func (v *attachedVolume) makeUnreadable() {
 	v.restart()
 }
 
-// TestStage_NeverFormats: copies that are empty, and devices with something on them.
+// The source of these copies was never mounted.
+func TestStage_BlankCopyIsFormatted(t *testing.T) {
+	for name, context := range map[string][]string{
+		"snapshot":          {block.ContextOrigin, block.OriginSnapshot},
+		"clone":             {block.ContextOrigin, block.OriginVolume},
+		"backup":            {block.ContextOrigin, block.OriginBackup},
+		"by another driver": {block.ContextResize, "true"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, c := attachVolume(t, xfsSize), mountCapability("xfs")
+			w.must(w.stage(c, context...), w.publish(c, w.target, false))
+			w.write("kept")
+		})
+	}
+}
+
+// TestStage_NeverFormats: devices with something on them.
 func TestStage_NeverFormats(t *testing.T) {
 	for name, tc := range map[string]struct {
 		prepare func(w *attachedVolume)
@@ -307,14 +325,13 @@ func TestStage_NeverFormats(t *testing.T) {
 		context []string
 		part    string
 	}{
-		"snapshot":               {context: []string{block.ContextOrigin, block.OriginSnapshot}, part: "created from a snapshot"},
-		"clone":                  {context: []string{block.ContextOrigin, block.OriginVolume}, part: "created from a volume"},
-		"restore":                {context: []string{block.ContextOrigin, block.OriginBackup}, part: "created from a backup"},
-		"copy by another driver": {context: []string{block.ContextResize, "true"}, part: "created from something"},
-		"data":                   {prepare: func(w *attachedVolume) { w.disk.Write(w.T, 1<<20, []byte("mine")) }, part: "data at byte 1048576"},
-		"another filesystem":     {prepare: func(w *attachedVolume) { w.command("mkfs.ext4", "-q", w.disk.Path) }, kind: "btrfs", part: "has ext4 on it, but btrfs was requested"},
-		"a partition table":      {prepare: func(w *attachedVolume) { w.command("sh", "-c", "echo ',,L' | sfdisk -q "+w.disk.Path) }, part: "partitions"},
-		"an unreadable device":   {prepare: (*attachedVolume).makeUnreadable, part: "input/output error"},
+		"a copy with data": {
+			prepare: func(w *attachedVolume) { w.disk.Write(w.T, 8<<20, []byte("mine")) }, context: []string{block.ContextOrigin, block.OriginSnapshot}, part: "data at byte 8388608",
+		},
+		"data":                 {prepare: func(w *attachedVolume) { w.disk.Write(w.T, 1<<20, []byte("mine")) }, part: "data at byte 1048576"},
+		"another filesystem":   {prepare: func(w *attachedVolume) { w.command("mkfs.ext4", "-q", w.disk.Path) }, kind: "btrfs", part: "has ext4 on it, but btrfs was requested"},
+		"a partition table":    {prepare: func(w *attachedVolume) { w.command("sh", "-c", "echo ',,L' | sfdisk -q "+w.disk.Path) }, part: "partitions"},
+		"an unreadable device": {prepare: (*attachedVolume).makeUnreadable, part: "input/output error"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := attachVolume(t, small)

@@ -3,6 +3,7 @@ package node_test
 import (
 	"math/rand/v2"
 	"os/exec"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -125,4 +126,16 @@ func TestNoise_FilesystemIsKept(t *testing.T) {
 	if got := w.command("blkid", "-p", "-s", "LABEL", "-o", "value", w.disk.Path); got != "mine" {
 		t.Errorf("got the label %q", got)
 	}
+}
+
+// cinder-csi-plugin does not say whether a volume that it has attached is encrypted.
+func TestNoise_UnknownEncryptionIsExplained(t *testing.T) {
+	w := attachVolume(t, noiseSize)
+	w.fillWithNoise(noiseSize)
+	w.unchanged(func() {
+		w.publishContext = map[string]string{block.PublishDevice: "/dev/vdb"}
+		want(t, "attached by cinder-csi-plugin", w.stage(mountCapability("ext4")), codes.FailedPrecondition, "until it is detached")
+		w.publishContext[block.PublishSize] = strconv.Itoa(noiseSize)
+		want(t, "known not to be encrypted", w.stage(mountCapability("ext4")), codes.FailedPrecondition, "has data at byte")
+	})
 }

@@ -3,15 +3,14 @@ package node_test
 import (
 	"os"
 	"path/filepath"
-	"strings"
+	"strconv"
 	"testing"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
-	"k8s.io/klog/v2"
-	"k8s.io/klog/v2/ktesting"
 
 	"underlay/internal/testing/disk"
+	"underlay/pkg/volumes/block"
 )
 
 // unchanged fails the test if do changes a byte of the device.
@@ -62,18 +61,39 @@ func (v *attachedVolume) must(errs ...error) {
 	}
 }
 
+// filesystems are the types that have a journal, with a size for each.
+var filesystems = map[string]int64{"ext3": 16 << 20, "ext4": 16 << 20, "xfs": xfsSize, "btrfs": 128 << 20}
+
+func readOnlyMany(kind string) *csi.VolumeCapability {
+	return withMode(mountCapability(kind), csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY)
+}
+
+// readerCapabilities are the ways to ask for a read-only filesystem.
+func readerCapabilities(kind string) []*csi.VolumeCapability {
+	return []*csi.VolumeCapability{
+		readOnlyMany(kind),
+		withMode(mountCapability("", "ro", "rw"), csi.VolumeCapability_AccessMode_SINGLE_NODE_READER_ONLY),
+		mountCapability(kind, "noatime,ro"),
+	}
+}
+
+// attachedAs is the publish context of a volume that other nodes may have too, or not.
+func attachedAs(shared bool) map[string]string {
+	return map[string]string{block.PublishShared: strconv.FormatBool(shared)}
+}
+
 func TestReadOnly_WritesNothing(t *testing.T) {
-	for kind, bytes := range map[string]int64{"ext3": 16 << 20, "ext4": 16 << 20, "xfs": xfsSize, "btrfs": 128 << 20} {
-		for state, dirty := range map[string]bool{"clean": false, "dirty": true} {
-			t.Run(kind+" "+state, func(t *testing.T) {
+	for kind, bytes := range filesystems {
+		for name, tc := range map[string]struct{ dirty, shared bool }{"clean": {}, "clean and shared": {shared: true}, "dirty and shared": {true, true}} {
+			t.Run(kind+" "+name, func(t *testing.T) {
 				w := attachVolume(t, bytes)
-				w.copyFilesystem(kind, bytes, dirty)
+				w.publishContext = attachedAs(tc.shared)
+				w.copyFilesystem(kind, bytes, tc.dirty)
 				w.unchanged(func() {
-					for _, c := range []*csi.VolumeCapability{
-						withMode(mountCapability(kind), csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY),
-						withMode(mountCapability("", "ro", "rw"), csi.VolumeCapability_AccessMode_SINGLE_NODE_READER_ONLY),
-						mountCapability(kind, "noatime,ro"),
-					} {
+					for _, c := range readerCapabilities(kind) {
+						if tc.dirty {
+							want(t, "the first call", w.stage(c), codes.Unavailable, "without replaying its journal because another node may have it")
+						}
 						w.twice("stage", func() error { return w.stage(c) })
 						w.twice("publish", func() error { return w.publish(c, w.target, false) })
 						if got := w.read(); got != "kept" {
@@ -89,7 +109,7 @@ func TestReadOnly_WritesNothing(t *testing.T) {
 				}
 				// The journal is intact, and the next writer replays it.
 				w.must(w.stage(mountCapability(kind)))
-				if _, err := os.Stat(filepath.Join(w.staging, "recent")); dirty && err != nil {
+				if _, err := os.Stat(filepath.Join(w.staging, "recent")); tc.dirty && err != nil {
 					t.Error(err)
 				}
 			})
@@ -97,18 +117,66 @@ func TestReadOnly_WritesNothing(t *testing.T) {
 	}
 }
 
-func TestReadOnly_SkippedJournalIsLogged(t *testing.T) {
-	for state, dirty := range map[string]bool{"clean": false, "dirty": true} {
-		t.Run(state, func(t *testing.T) {
-			w := attachVolume(t, small)
-			w.copyFilesystem("ext4", small, dirty)
-			log := ktesting.NewLogger(t, ktesting.NewConfig(ktesting.BufferLogs(true)))
-			_, err := w.service.NodeStageVolume(klog.NewContext(t.Context(), log), &csi.NodeStageVolumeRequest{
-				VolumeId: volumeID, StagingTargetPath: w.staging, VolumeCapability: mountCapability("ext4", "ro"),
+func TestReadOnly_SeesSyncedFiles(t *testing.T) {
+	for kind, bytes := range filesystems {
+		for _, c := range readerCapabilities(kind) {
+			t.Run(kind+" "+c.GetAccessMode().GetMode().String(), func(t *testing.T) {
+				w := attachVolume(t, bytes)
+				w.publishContext = attachedAs(false)
+				w.copyFilesystem(kind, bytes, true)
+				read := func() {
+					w.twice("stage", func() error { return w.stage(c) })
+					w.must(w.publish(c, w.target, false))
+					if got, err := os.ReadFile(filepath.Join(w.target, "recent")); string(got) != "new" {
+						t.Errorf("got %q, %v", got, err)
+					}
+					if os.WriteFile(filepath.Join(w.target, "file"), nil, 0o600) == nil || w.command("blockdev", "--getro", w.disk.Path) != "1" {
+						t.Error("the reader can write")
+					}
+					w.must(w.unpublish(w.target), w.unstage())
+				}
+				read()
+				w.unchanged(read) // the journal was replayed by the first reader
 			})
-			w.must(err)
-			if got := log.GetSink().(ktesting.Underlier).GetBuffer().String(); strings.Contains(got, "mount the volume writable once") != dirty {
-				t.Errorf("got the log %s", got)
+		}
+	}
+}
+
+// These publish contexts do not say whether other nodes may have the volume.
+func TestReadOnly_AttachedByAnEarlierDriver(t *testing.T) {
+	for name, context := range map[string]map[string]string{
+		"cinder-csi-plugin":  {block.PublishDevice: "/dev/vdb"},
+		"an earlier release": {block.PublishDevice: "/dev/vdb", block.PublishSize: strconv.Itoa(small)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := attachVolume(t, small)
+			w.publishContext = context
+			w.copyFilesystem("ext4", small, true)
+			w.unchanged(func() {
+				want(t, "for many nodes", w.stage(readOnlyMany("ext4")), codes.Unavailable, "until it is detached")
+				w.must(w.stage(readOnlyMany("ext4")), w.unstage())
+			})
+			w.must(w.stage(mountCapability("ext4", "ro")))
+			if _, err := os.Stat(filepath.Join(w.staging, "recent")); err != nil {
+				t.Errorf("for one node: %v", err)
+			}
+		})
+	}
+}
+
+func TestReadOnly_BlankCopy(t *testing.T) {
+	for _, kind := range []string{"ext4", "xfs"} {
+		t.Run(kind, func(t *testing.T) {
+			w, c := attachVolume(t, filesystems[kind]), readOnlyMany(kind)
+			w.unchanged(func() {
+				w.publishContext = attachedAs(true)
+				want(t, "a shared copy", w.stage(c, block.ContextOrigin, block.OriginSnapshot), codes.FailedPrecondition, "not formatted")
+				w.publishContext = attachedAs(false)
+				want(t, "no copy", w.stage(c), codes.FailedPrecondition, "fill a ReadWriteOnce claim")
+			})
+			w.must(w.stage(c, block.ContextOrigin, block.OriginSnapshot), w.publish(c, w.target, false))
+			if os.WriteFile(filepath.Join(w.target, "file"), nil, 0o600) == nil {
+				t.Error("the reader can write")
 			}
 		})
 	}

@@ -25,19 +25,25 @@ type stageRequest struct {
 	flags    []string
 	readOnly bool
 	// forReader is true if a read-only publication has caused the request. The volume is staged as
-	// before, since writers may follow, but never formatted.
+	// before, since writers may follow.
 	forReader bool
-	// origin is what the volume was created from; "" for an empty volume.
-	origin string
+	// shared is true if another node may have the volume attached.
+	shared bool
+	// isCopy is true if the volume was created from a snapshot, a backup or another volume.
+	isCopy bool
 	mkfs   []string
-	// size is the size of the volume in bytes when it was attached; 0 if unknown.
+	// size is the size of the volume in bytes when it was attached; 0 if cinder-csi-plugin attached it.
 	size int64
 	// encrypted is true if the volume type encrypts the volume.
 	encrypted bool
 }
 
+// mayWrite reports whether the driver may write to the device to make it usable. For a reader it
+// does so only if that cannot happen under the mount of another node.
+func (r *stageRequest) mayWrite() bool { return !r.readOnly || !r.shared }
+
 func (r *stageRequest) volume() device.Volume {
-	return device.Volume{ID: r.volumeID, Encrypted: r.encrypted, ReadOnly: r.readOnly}
+	return device.Volume{ID: r.volumeID, Encrypted: r.encrypted, ReadOnly: !r.mayWrite()}
 }
 
 func parseStageRequest(r *csi.NodeStageVolumeRequest) (stageRequest, error) {
@@ -56,10 +62,11 @@ func parseStageRequest(r *csi.NodeStageVolumeRequest) (stageRequest, error) {
 		kind:     r.GetVolumeCapability().GetMount().GetFsType(),
 		flags:    mountFlags(r.GetVolumeCapability()),
 		readOnly: isReadOnlyMode(r.GetVolumeCapability()),
-		origin:   originOf(r.GetVolumeContext()),
+		isCopy:   isCopy(r.GetVolumeContext()),
 		mkfs:     mkfsArguments(r.GetVolumeContext()),
 
 		encrypted: r.GetPublishContext()[block.PublishEncrypted] == "true",
+		shared:    isShared(r.GetPublishContext(), r.GetVolumeCapability()),
 	}
 	if w.kind != "" && !device.KnownType(w.kind) {
 		return w, errorf(codes.InvalidArgument, "%q is not a filesystem type", w.kind)
@@ -75,16 +82,19 @@ func parseStageRequest(r *csi.NodeStageVolumeRequest) (stageRequest, error) {
 	return w, nil
 }
 
-// originOf returns what the volume was created from. cinder-csi-plugin only says that the
-// filesystem must grow, which is the case for copies.
-func originOf(context map[string]string) string {
-	if origin := context[block.ContextOrigin]; origin != "" {
-		return origin
+// isShared reports whether another node may have the volume attached. If the controller service has
+// not said so, only the access mode can rule it out.
+func isShared(publishContext map[string]string, c *csi.VolumeCapability) bool {
+	if shared, err := strconv.ParseBool(publishContext[block.PublishShared]); err == nil {
+		return shared
 	}
-	if context[block.ContextResize] == "true" {
-		return "something"
-	}
-	return ""
+	return c.GetAccessMode().GetMode() == csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY
+}
+
+// isCopy reports whether the volume has a source. cinder-csi-plugin only says that the filesystem must
+// grow, which is the case for copies.
+func isCopy(context map[string]string) bool {
+	return context[block.ContextOrigin] != "" || context[block.ContextResize] == "true"
 }
 
 // publishRequest is a parsed NodePublishVolumeRequest.

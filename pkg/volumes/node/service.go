@@ -56,6 +56,7 @@ type Service struct {
 	resizeFailures backoff.Keyed[string] // by volume ID
 	// published has the volumes that were published since they were last expanded.
 	published   sync.Map
+	unmounted   sync.Map                 // an unmountedFilesystem by volume ID, until it is unstaged
 	writeProbes blocking.Calls[struct{}] // by staging path
 }
 

@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -59,7 +58,7 @@ func (s *Service) stage(ctx context.Context, d device.Disk, req stageRequest) er
 	}
 	// Only a volume that was created from another one has to grow here. If it cannot, the Pod starts after
 	// resizeTimeout anyway. For others the kubelet calls NodeExpandVolume.
-	if req.origin != "" && !errors.Is(err, device.ErrNotResizable) && !s.resizeStalled(req.volumeID, err) {
+	if req.isCopy && !errors.Is(err, device.ErrNotResizable) && !s.resizeStalled(req.volumeID, err) {
 		return fmt.Errorf("%w; after %s the volume is used with the current size of its filesystem", err, resizeTimeout)
 	}
 	klog.FromContext(ctx).Info("The filesystem could not grow and keeps its size", "volume", req.volumeID, "device", d.Path, "err", err)
@@ -78,9 +77,21 @@ func (s *Service) prepareAndMount(ctx context.Context, d device.Disk, req stageR
 	}
 	kind, err := s.ensureFilesystem(ctx, d, req)
 	if err != nil {
-		return err
+		return explainNoise(d, req, err)
 	}
 	return s.mount(ctx, d, kind, req)
+}
+
+// explainNoise returns refusal, or a better one for what looks like a new encrypted volume that
+// cinder-csi-plugin has attached. Its publish context does not say whether a volume is encrypted, and
+// noise on any other volume is data.
+func explainNoise(d device.Disk, req stageRequest, refusal error) error {
+	if req.size != 0 || req.encrypted || !device.IsNoise(d) {
+		return refusal
+	}
+	return errorf(codes.FailedPrecondition, "%s (volume %s) has no filesystem and reads as noise, as a new volume of an encrypting type does. "+
+		"It is not formatted, because the driver that attached it did not say whether it is encrypted: stop its Pods until it is detached, then start them again",
+		d.Path, req.volumeID)
 }
 
 // isStaged reports whether the volume is mounted at the staging path and usable. It unmounts a
@@ -170,25 +181,19 @@ func compatible(requested, found string) (string, bool) {
 	return requested, slices.Contains(extTypes, requested) && slices.Contains(extTypes, found)
 }
 
+// format creates the filesystem of a blank volume. Readers get one only on a copy, whose source was
+// never mounted: a tool that backs up every claim must find it empty.
 func (s *Service) format(ctx context.Context, d device.Disk, req stageRequest) (string, error) {
-	switch {
-	case req.origin != "":
-		return "", errorf(codes.FailedPrecondition, "volume %s was created from %s and has no filesystem: it is not formatted; use it with volumeMode Block, or create a claim without that source", req.volumeID, withArticle(req.origin))
-	case req.readOnly || req.forReader:
-		return "", errorf(codes.FailedPrecondition, "volume %s is empty and was requested read-only: it is not formatted; mount it writable once", req.volumeID)
+	isOwnCopy := req.isCopy && !req.shared
+	if (req.readOnly || req.forReader) && !isOwnCopy {
+		return "", errorf(codes.FailedPrecondition, "volume %s is empty and was requested read-only: it is not formatted; mount it writable once; "+
+			"no Pod can write to a ReadOnlyMany claim, so fill a ReadWriteOnce claim and name that as the dataSource", req.volumeID)
 	}
 	kind := req.kind
 	if kind == "" {
 		kind = device.DefaultType
 	}
 	return kind, s.tools.Format(ctx, s.host, d, device.FormatRequest{Volume: req.volume(), Type: kind, Options: req.mkfs})
-}
-
-func withArticle(origin string) string {
-	if origin == "something" {
-		return origin
-	}
-	return "a " + origin
 }
 
 // mount mounts the device and verifies the result.
@@ -202,8 +207,14 @@ func (s *Service) mount(ctx context.Context, d device.Disk, kind string, req sta
 		flags = append(flags, "nouuid")
 	}
 	shown := strings.Join(block.MaskMountFlags(flags), ",")
-	err := s.mounter.MountSensitive(d.Path, req.path, kind, nil, flags)
-	if err != nil && (!req.readOnly || !s.mountWithoutReplay(ctx, d, kind, flags, req)) {
+	var skippedJournal bool
+	var err error
+	if req.readOnly {
+		skippedJournal, err = s.mountForReaders(ctx, d, kind, flags, req)
+	} else {
+		err = s.mounter.MountSensitive(d.Path, req.path, kind, nil, flags)
+	}
+	if err != nil {
 		return fmt.Errorf("mount volume %s with the options %q: %w%s; `journalctl -k` on this node has the reason, such as a wrong mount option or a filesystem that needs repair",
 			req.volumeID, shown, err, s.host.HeldBy(d))
 	}
@@ -218,36 +229,8 @@ func (s *Service) mount(ctx context.Context, d device.Disk, kind string, req sta
 		return fmt.Errorf("mount volume %s: the kernel has stopped writing to its filesystem after an error, and something on this node still uses it: stop the containers that have it mounted, or reboot the node", req.volumeID)
 	}
 	klog.FromContext(ctx).Info("Mounted", "volume", req.volumeID, "device", d.Path, "identity", d.IdentifiedBy, "type", kind, "path", req.path, "flags", shown)
+	if skippedJournal {
+		return journalSkipped(req)
+	}
 	return nil
-}
-
-// NodeUnstageVolume unmounts the staging path and removes it.
-func (s *Service) NodeUnstageVolume(ctx context.Context, r *csi.NodeUnstageVolumeRequest) (*csi.NodeUnstageVolumeResponse, error) {
-	if err := checkVolumeAndPath(r.GetVolumeId(), "the staging path", r.GetStagingTargetPath()); err != nil {
-		return nil, err
-	}
-	unlock, err := s.lock(r.GetVolumeId())
-	if err != nil {
-		return nil, err
-	}
-	defer unlock()
-	staged, _, err := mountAt(r.GetStagingTargetPath())
-	if err != nil {
-		return nil, grpcError(err)
-	}
-	err = s.unmountAndRemove(ctx, r.GetStagingTargetPath())
-	if errors.Is(err, syscall.ENOTEMPTY) {
-		// Files in the directory below the mount do not belong to the volume.
-		klog.FromContext(ctx).Info("The staging path is not empty after unmounting", "path", r.GetStagingTargetPath())
-		err = nil
-	}
-	if err != nil {
-		return nil, grpcError(err)
-	}
-	if staged.readOnlyFS {
-		s.releaseProtection(ctx, staged.number)
-	}
-	s.resizeFailures.Reset(r.GetVolumeId())
-	s.published.Delete(r.GetVolumeId())
-	return &csi.NodeUnstageVolumeResponse{}, nil
 }
