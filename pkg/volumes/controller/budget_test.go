@@ -85,6 +85,37 @@ func TestBudget_FiftyAttaches(t *testing.T) {
 	})
 }
 
+// What waiting volumes cost must not grow with the project. cinder-csi-plugin reads 22 kB for two attachments.
+func TestBudget_AttachesInALargeProject(t *testing.T) {
+	for n, mostKB := range map[int]int{2: 22, 3: 33, 5: 120, 30: 700} {
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				w := newCloud(t, n)
+				for i := range 990 {
+					w.cloud.AddVolume(simulator.VolumeSpec{Name: fmt.Sprint("other-", i)})
+				}
+				p := w.start()
+				volumes := make([]string, n)
+				for i := range n {
+					volumes[i] = p.create(fmt.Sprintf("pvc-%d", i), 1).GetVolumeId()
+				}
+				w.cloud.ResetCalls()
+				began := time.Now()
+				each(n, func(i int) { p.attach(volumes[i], w.nodes[i]) })
+				took, read := time.Since(began), 0
+				for _, call := range w.cloud.Calls() {
+					read += call.Bytes
+				}
+				lists := w.cloud.Count("GET /volumes/detail")
+				t.Logf("read %d kB with %d lists in %v", read/1000, lists, took)
+				if read > mostKB*1000 || lists > 1 || took > 5*time.Second {
+					t.Errorf("want at most %d kB, one list and 5s", mostKB)
+				}
+			})
+		})
+	}
+}
+
 func TestBudget_ThousandVolumesPaged(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)

@@ -105,21 +105,18 @@ func newProject(c Cloud) *project {
 		snapshotZones:     newZoneCache(),
 		ambiguousAttaches: newAmbiguousAttaches(), writes: &pendingWrites{},
 		volumes: newPoller(resource[block.Volume]{
-			name: "volume", id: func(v block.Volume) string { return v.ID }, get: c.Volume,
-			list: func(ctx context.Context, marker string) ([]block.Volume, string, error) {
-				return c.VolumePage(ctx, marker, 0)
-			},
+			name: "volume", id: func(v block.Volume) string { return v.ID }, get: c.Volume, list: c.VolumePage,
 		}),
 		snapshots: newPoller(resource[block.Snapshot]{
 			name: "snapshot", id: func(s block.Snapshot) string { return s.ID }, get: c.Snapshot,
-			list: func(ctx context.Context, marker string) ([]block.Snapshot, string, error) {
-				return c.SnapshotPage(ctx, "", marker, 0)
+			list: func(ctx context.Context, marker string, limit int) ([]block.Snapshot, string, error) {
+				return c.SnapshotPage(ctx, "", marker, limit)
 			},
 		}),
 		backups: newPoller(resource[block.Backup]{
 			name: "backup", id: func(b block.Backup) string { return b.ID }, get: c.Backup,
-			list: func(ctx context.Context, marker string) ([]block.Backup, string, error) {
-				return c.BackupPage(ctx, "", marker, 0)
+			list: func(ctx context.Context, marker string, limit int) ([]block.Backup, string, error) {
+				return c.BackupPage(ctx, "", marker, limit)
 			},
 		}),
 	}

@@ -19,7 +19,7 @@ type resource[T any] struct {
 	name string
 	id   func(T) string
 	get  func(ctx context.Context, id string) (T, error)
-	list func(ctx context.Context, marker string) (page []T, next string, err error)
+	list func(ctx context.Context, marker string, limit int) (page []T, next string, err error)
 }
 
 // slowListBackoff is how long objects are read one by one after a list that timed out,
@@ -32,20 +32,34 @@ const (
 // maxFailures is how many reads of single objects may fail before the poll fails.
 const maxFailures = 3
 
-// poller polls one kind of object for all waiting RPCs. It reads few objects one by one and more of
-// them with the list, whichever needs fewer calls.
+// Cinder's list has no filter for several IDs, so it costs as much as the project has objects.
+const (
+	// readCost is what the read of one object costs, in entries of a list.
+	readCost = 10
+	// minListed is the number of waiters from which a list can save enough calls to be tried.
+	minListed = 4
+	// listCostAge is how long the cost of the list is remembered: a project may shrink.
+	listCostAge = 10 * time.Minute
+	// parallelReads is how many single objects are read at a time.
+	parallelReads = 8
+)
+
+// poller polls one kind of object for all waiting RPCs. It reads them one by one or with the list,
+// whichever costs less.
 type poller[T any] struct {
 	*poll.Poller[T]
 
 	resource resource[T]
-	pages    int // number of pages of the last complete list
+	// listCost is the cost of the last list in entries, and listed its time.
+	listCost int
+	listed   time.Time
 	// noListBefore is when the list may be used again after it failed.
 	noListBefore time.Time
 	firstIndex   int
 }
 
 func newPoller[T any](r resource[T]) *poller[T] {
-	p := &poller[T]{resource: r, pages: 1}
+	p := &poller[T]{resource: r}
 	p.Poller = poll.New(poll.Source[T]{
 		Name: r.name,
 		Read: p.read,
@@ -63,7 +77,7 @@ func (p *poller[T]) await(ctx context.Context, id string, settled func(T) bool) 
 
 // read reads the objects with these IDs, one by one or by pages.
 func (p *poller[T]) read(ctx context.Context, ids []string, tell func(string, T, error)) error {
-	if len(ids) > p.pages && time.Now().After(p.noListBefore) {
+	if p.isListCheaper(len(ids)) {
 		var err error
 		if ids, err = p.list(ctx, ids, tell); err != nil {
 			p.noListBefore = time.Now().Add(failedListBackoff)
@@ -73,31 +87,60 @@ func (p *poller[T]) read(ctx context.Context, ids []string, tell func(string, T,
 			return err
 		}
 	}
-	var failures []error
+	return p.readEach(ctx, ids, tell)
+}
+
+// isListCheaper reports whether the list may cost less than the reads for these waiters.
+func (p *poller[T]) isListCheaper(waiters int) bool {
+	knownToCostMore := p.listCost > waiters*readCost && time.Since(p.listed) < listCostAge
+	return waiters >= minListed && !knownToCostMore && time.Now().After(p.noListBefore)
+}
+
+// readEach reads the objects one by one, a few at a time.
+func (p *poller[T]) readEach(ctx context.Context, ids []string, tell func(string, T, error)) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	type answer struct {
+		id     string
+		object T
+		err    error
+	}
 	p.firstIndex++
-	for i := range ids {
-		id := ids[(i+p.firstIndex)%len(ids)] // rotate, so that a broken object does not block the others
-		object, err := p.resource.get(ctx, id)
-		if err == nil || errors.Is(err, cloud.ErrNotFound) {
-			tell(id, object, err)
-			continue
+	first := p.firstIndex % len(ids) // rotate, so that broken objects do not block the others
+	answers := make(chan answer)
+	var failures []error
+	for batch := range slices.Chunk(slices.Concat(ids[first:], ids[:first]), parallelReads) {
+		for _, id := range batch {
+			go func() {
+				object, err := p.resource.get(ctx, id)
+				answers <- answer{id, object, err}
+			}()
 		}
-		if failures = append(failures, err); len(failures) == maxFailures {
-			break
+		for range batch {
+			if a := <-answers; a.err == nil || errors.Is(a.err, cloud.ErrNotFound) {
+				tell(a.id, a.object, a.err)
+			} else {
+				failures = append(failures, a.err)
+			}
+		}
+		if len(failures) >= maxFailures {
+			return cloud.Join(failures[:maxFailures]...)
 		}
 	}
 	return cloud.Join(failures...)
 }
 
-// list reads pages until all IDs were seen. It returns those that were not, since an object can
-// move between pages while they are read.
+// list reads pages until all IDs were seen, or until it has cost as much as their single reads. It
+// returns the IDs that were not seen: an object can also move between pages while they are read.
 func (p *poller[T]) list(ctx context.Context, ids []string, tell func(string, T, error)) ([]string, error) {
 	left := map[string]bool{}
 	for _, id := range ids {
 		left[id] = true
 	}
-	for marker, pages := "", 1; ; pages++ {
-		page, next, err := p.resource.list(ctx, marker)
+	budget, cost := len(ids)*readCost, 0
+	for marker := ""; ; {
+		page, next, err := p.resource.list(ctx, marker, budget-cost)
 		if err != nil {
 			return nil, err
 		}
@@ -106,11 +149,18 @@ func (p *poller[T]) list(ctx context.Context, ids []string, tell func(string, T,
 			tell(id, object, nil)
 			delete(left, id)
 		}
-		if next == "" || len(left) == 0 {
-			p.pages = pages
-			return slices.Sorted(maps.Keys(left)), nil
+		cost += max(len(page), readCost)
+		switch {
+		case next == "" || len(left) == 0:
+			p.listCost = cost
+		case cost >= budget:
+			p.listCost = 2 * budget // a guess, so that not every further waiter tries again
+		default:
+			marker = next
+			continue
 		}
-		marker = next
+		p.listed = time.Now()
+		return slices.Sorted(maps.Keys(left)), nil
 	}
 }
 

@@ -23,7 +23,7 @@ func TestPoll_SlowList(t *testing.T) {
 				}
 				return block.Volume{ID: id, Status: block.StatusAvailable}, nil
 			},
-			list: func(ctx context.Context, _ string) ([]block.Volume, string, error) {
+			list: func(ctx context.Context, _ string, _ int) ([]block.Volume, string, error) {
 				pages++
 				select {
 				case <-ctx.Done():
@@ -35,13 +35,13 @@ func TestPoll_SlowList(t *testing.T) {
 		})
 		began := time.Now()
 		ended := make(chan error)
-		for _, id := range []string{"a", "b", "c"} {
+		for _, id := range []string{"a", "b", "c", "d"} {
 			go func() {
 				_, err := p.await(t.Context(), id, func(v block.Volume) bool { return v.Status == block.StatusAvailable })
 				ended <- err
 			}()
 		}
-		for range 3 {
+		for range 4 {
 			if err := <-ended; err != nil {
 				t.Error(err)
 			}
