@@ -87,6 +87,7 @@ func statusWaysOut() []wayOut {
 func otherWaysOut() []wayOut {
 	return []wayOut{
 		{"a quota is used up", verdict.QuotaUsedUp()},
+		{"a volume is larger than the limit for one; other quotas are named alike", verdict.QuotaTooLow("per-volume-gigabytes")},
 		{"a write is denied", verdict.Denied()},
 		{"a write fails again and again", verdict.CloudFails()},
 		{"Cinder gives up again and again", verdict.CinderFails()},

@@ -91,7 +91,7 @@ func (c *Client) CreateBackup(ctx context.Context, wanted block.BackupRequest) (
 	return block.Backup{
 		ID: resp.Backup.ID, Name: wanted.Name, Description: wanted.Description, VolumeID: wanted.VolumeID, SnapshotID: wanted.SnapshotID,
 		Status: block.SnapshotCreating, AvailabilityZone: wanted.AvailabilityZone, Metadata: wanted.Metadata,
-	}, err
+	}, withQuota(err)
 }
 
 // DeleteBackup implements controller.Backups. The deletion is asynchronous.

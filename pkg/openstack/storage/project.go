@@ -29,6 +29,7 @@ func (c *Client) Limits(ctx context.Context) (block.Limits, error) {
 				VolumesUsed   int64 `json:"totalVolumesUsed"`
 				Gigabytes     int64 `json:"maxTotalVolumeGigabytes"`
 				GigabytesUsed int64 `json:"totalGigabytesUsed"`
+				BackupsUsed   int64 `json:"totalBackupsUsed"`
 			}
 		}
 	}
@@ -36,7 +37,7 @@ func (c *Client) Limits(ctx context.Context) (block.Limits, error) {
 	absolute := resp.Limits.Absolute
 	return block.Limits{
 		MaxVolumes: absolute.Volumes, UsedVolumes: absolute.VolumesUsed,
-		MaxGigabytes: absolute.Gigabytes, UsedGigabytes: absolute.GigabytesUsed,
+		MaxGigabytes: absolute.Gigabytes, UsedGigabytes: absolute.GigabytesUsed, UsedBackups: absolute.BackupsUsed,
 	}, err
 }
 

@@ -69,7 +69,7 @@ func (c *Client) CreateSnapshot(ctx context.Context, wanted block.SnapshotReques
 	err := c.session.Send(ctx, session.Request{
 		Op: opSnapshotCreate, Service: c.cinder, Path: []string{"snapshots"}, Body: body{"snapshot": snapshot}, Into: &resp,
 	})
-	return resp.Snapshot.block(), err
+	return resp.Snapshot.block(), withQuota(err)
 }
 
 // DeleteSnapshot implements controller.Snapshots. The deletion is asynchronous.

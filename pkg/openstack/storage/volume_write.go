@@ -75,7 +75,7 @@ func (c *Client) CreateVolume(ctx context.Context, wanted block.VolumeRequest) (
 	})
 	created := resp.Volume.block()
 	created.SourceBackupID = wanted.SourceBackupID
-	return created, err
+	return created, withQuota(err)
 }
 
 // act runs an action on a volume.
@@ -90,7 +90,7 @@ func (c *Client) act(ctx context.Context, op session.Operation, id, action strin
 
 // ExtendVolume implements controller.Volumes.
 func (c *Client) ExtendVolume(ctx context.Context, id string, sizeGiB int64) error {
-	err := c.act(ctx, opVolumeExpand, id, "os-extend", body{"new_size": sizeGiB})
+	err := withQuota(c.act(ctx, opVolumeExpand, id, "os-extend", body{"new_size": sizeGiB}))
 	var cloudErr *cloud.Error
 	if !errors.As(err, &cloudErr) || !errors.Is(cloudErr.Class, cloud.ErrBusy) || !strings.HasSuffix(cloudErr.Message, "currently in-use.") {
 		return err

@@ -65,7 +65,18 @@ type Message struct {
 type Limits struct {
 	MaxVolumes, UsedVolumes     int64
 	MaxGigabytes, UsedGigabytes int64
+	UsedBackups                 int64
 }
+
+// QuotaError is Cinder's refusal of a write that would exceed a known quota. It has the text and the class of Err.
+type QuotaError struct {
+	// Quota is its name in `openstack quota set`, such as "per-volume-gigabytes".
+	Quota string
+	Err   error
+}
+
+func (e *QuotaError) Error() string { return e.Err.Error() }
+func (e *QuotaError) Unwrap() error { return e.Err }
 
 // Type is a volume type that the project may use.
 type Type struct {

@@ -45,7 +45,7 @@ func writeError(ctx context.Context, what string, err error) error {
 	refusal := status.Errorf(writeErrorCode(err), "%s: %v", what, err)
 	switch code := status.Code(refusal); {
 	case code == codes.ResourceExhausted:
-		return withRemedy(refusal, verdict.QuotaUsedUp())
+		return withRemedy(refusal, quotaRemedy(err))
 	case code == codes.PermissionDenied:
 		return withRemedy(refusal, verdict.Denied())
 	case isRetriable(code):
@@ -53,6 +53,14 @@ func writeError(ctx context.Context, what string, err error) error {
 	default: // the request is wrong, and the error says how
 		return refusal
 	}
+}
+
+// quotaRemedy returns the way out of a write that a quota has refused.
+func quotaRemedy(err error) verdict.Remedy {
+	if exceeded, ok := errors.AsType[*block.QuotaError](err); ok {
+		return verdict.QuotaTooLow(exceeded.Quota)
+	}
+	return verdict.QuotaUsedUp()
 }
 
 // volumeWriteError is writeError for a write to Cinder that the status of the volume allows.

@@ -106,7 +106,7 @@ func (e *expansion) extend(ctx context.Context, v block.Volume) error {
 		klog.FromContext(ctx).Info("Volume is being extended", "volume", v.ID, "fromGiB", v.SizeGiB, "toGiB", e.desired.minGiB)
 		return nil
 	case errors.Is(err, cloud.ErrQuota):
-		return withRemedy(sizeError("extend volume %s to %d GiB: ask for less, or have the limit raised: %v", v.ID, e.desired.minGiB, err), verdict.QuotaUsedUp())
+		return withRemedy(sizeError("extend volume %s to %d GiB: ask for less, or have the limit raised: %v", v.ID, e.desired.minGiB, err), quotaRemedy(err))
 	case errors.Is(err, cloud.ErrUnsupported):
 		return withRemedy(status.Errorf(codes.FailedPrecondition, "extend volume %s: this Cinder cannot extend an attached volume; scale the Pods down first: %v", v.ID, err), verdict.StopPods())
 	case errors.Is(err, cloud.ErrDenied) && len(v.Attachments) > 0: // the policy volume:extend_attached_volume

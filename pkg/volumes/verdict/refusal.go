@@ -7,6 +7,11 @@ func QuotaUsedUp() Remedy {
 	return remedy(0, "compare with `openstack limits show --absolute`; delete what is not needed, or the cloud operator can raise the quota, as in `openstack quota set --gigabytes 2000 PROJECT`")
 }
 
+// QuotaTooLow is QuotaUsedUp for a known quota, by its name in the command.
+func QuotaTooLow(quota string) Remedy {
+	return remedy(0, "compare with `openstack limits show --absolute` and `openstack quota show`; use less, or the cloud operator can run `openstack quota set --%s LIMIT PROJECT`", quota)
+}
+
 // Denied is for a write that the credentials do not allow.
 func Denied() Remedy {
 	return remedy(repeatedly, "give the driver credentials that allow the call, as from `openstack application credential create NAME`, or ask the cloud operator for the role")
