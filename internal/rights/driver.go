@@ -27,6 +27,10 @@ func Driver() []Right {
 			Rule: rule("storage.k8s.io", []string{"storageclasses", "csinodes", "volumeattributesclasses"}, "get", "list", "watch"),
 		},
 		{
+			Name: "volume-cluster-identity", Feature: Volumes, Without: "New volumes are not marked with the cluster's ID, so underlay cleanup finds them by name only.",
+			Rule: named("kube-system", rule("", []string{"namespaces"}, "get")),
+		},
+		{
 			Name: "attachments", Feature: Volumes, Without: "Volumes are not attached to nodes.",
 			Rule: rule("storage.k8s.io", []string{"volumeattachments"}, "get", "list", "watch", "patch"),
 		},

@@ -25,6 +25,11 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses, csinodes, volumeattributesclasses]
     verbs: [get, list, watch]
+  # The driver marks new volumes with the UID of kube-system, the cluster's ID.
+  - apiGroups: [""]
+    resources: [namespaces]
+    resourceNames: [kube-system]
+    verbs: [get]
   # external-attacher.
   - apiGroups: [storage.k8s.io]
     resources: [volumeattachments]

@@ -54,6 +54,11 @@ rules:
     resources: [storageclasses, csinodes, volumeattributesclasses]
     verbs: [get, list, watch]
   - {{- toYaml $events | nindent 4 }}
+  # The driver marks new volumes with the UID of kube-system, the cluster's ID.
+  - apiGroups: [""]
+    resources: [namespaces]
+    resourceNames: [kube-system]
+    verbs: [get]
   # A snapshot is held while a volume is made from it.
   - apiGroups: [snapshot.storage.k8s.io]
     resources: [volumesnapshots]

@@ -57,7 +57,7 @@ func newController(ctx context.Context, f *flags, cfg *config.Config) (*controll
 	if api == nil {
 		return controller.New(clients, first, f.cluster, controller.LogOnly{}, o)
 	}
-	o.PersistentVolumes = api
+	o.PersistentVolumes, o.Identity = api, api
 	if f.claimAnnotations {
 		o.Claims = api
 	}

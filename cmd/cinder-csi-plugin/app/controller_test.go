@@ -52,8 +52,8 @@ func TestController_Wiring(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := fmt.Sprint(created.Load()); !strings.Contains(got, "mine/1") || !strings.Contains(got, `"blue"`) {
-		t.Errorf("got the request %s, want the user agent and the cluster", got)
+	if got := fmt.Sprint(created.Load()); !strings.Contains(got, "mine/1") || !strings.Contains(got, `"blue"`) || !strings.Contains(got, `"underlay/cluster-id":"u-1"`) {
+		t.Errorf("got the request %s, want the user agent and the cluster's name and ID", got)
 	}
 	if got := volume.GetVolume().GetAccessibleTopology(); len(got) != 1 || len(got[0].GetSegments()) != 2 {
 		t.Errorf("got the topology %v, want the zone and the rack", got)

@@ -157,3 +157,19 @@ func TestInPod(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }
+
+func TestClusterID(t *testing.T) {
+	a := newAPI(t)
+	a.text = `{"kind": "Namespace", "metadata": {"uid": "u-1"}}`
+	if id, err := a.reader.ClusterID(t.Context()); id != "u-1" || err != nil || a.heard.URL.Path != "/api/v1/namespaces/kube-system" {
+		t.Errorf("got %q, %v from %s", id, err, a.heard.URL.Path)
+	}
+	a.text = `{}`
+	if _, err := a.reader.ClusterID(t.Context()); err == nil {
+		t.Error("got no error for an answer without a UID")
+	}
+	a.code = http.StatusForbidden
+	if _, err := a.reader.ClusterID(t.Context()); !errors.Is(err, cloud.ErrDenied) {
+		t.Errorf("got %v, want a denial", err)
+	}
+}

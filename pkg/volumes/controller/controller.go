@@ -42,6 +42,8 @@ type Options struct {
 	Claims Claims
 	// PersistentVolumes tell whether a volume was handed over to this cluster; nil without an API server.
 	PersistentVolumes PersistentVolumes
+	// Identity tells the ID of this cluster; nil without an API server.
+	Identity Identity
 }
 
 // Service implements csi.ControllerServer and csi.GroupControllerServer. It is safe for concurrent
@@ -54,6 +56,7 @@ type Service struct {
 	// defaultCloud is the key in projects for requests that select no cloud.
 	defaultCloud string
 	cluster      string
+	clusterID    *clusterID
 	events       EventRecorder
 	projects     map[string]*project
 	locks        keylock.Locks // by object, so that one RPC at a time works on it
@@ -78,6 +81,8 @@ type project struct {
 	startedRetypes     sync.Map // the requested types by volume ID, until their outcome is known
 	// reportedBackups has the IDs of backups that a response to CreateSnapshot contained.
 	reportedBackups sync.Map
+	// deletedSnapshots has the snapshots whose deletion was requested lately.
+	deletedSnapshots recentIDs
 }
 
 // New returns a Service. It makes no API call.
@@ -92,7 +97,7 @@ func New(clouds map[string]Cloud, defaultCloud, cluster string, events EventReco
 	if events == nil {
 		return nil, errors.New("create controller service: there is no event recorder")
 	}
-	s := &Service{options: o, defaultCloud: defaultCloud, cluster: cluster, events: events, projects: map[string]*project{}}
+	s := &Service{options: o, defaultCloud: defaultCloud, cluster: cluster, clusterID: newClusterID(o.Identity), events: events, projects: map[string]*project{}}
 	for name, c := range clouds {
 		s.projects[name] = newProject(c)
 	}
@@ -200,10 +205,12 @@ func (p *project) awaitVolumeFor(ctx context.Context, v block.Volume, long time.
 }
 
 // sameCluster reports whether an object was created for the cluster of the request, by its
-// metadata.
+// metadata. The IDs count only if both are known: an earlier call may have had none.
 func sameCluster(actual, desired map[string]string) bool {
 	cluster, ok := actual[block.MetadataCluster]
-	return ok && cluster == desired[block.MetadataCluster]
+	actualID, desiredID := actual[block.MetadataClusterID], desired[block.MetadataClusterID]
+	otherID := actualID != "" && desiredID != "" && actualID != desiredID
+	return ok && cluster == desired[block.MetadataCluster] && !otherID
 }
 
 // failureReason returns Cinder's messages about a failed operation, or "". All distinct messages

@@ -44,6 +44,7 @@ func (s *Service) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) 
 	if err := p.writes.wait(ctx, "create volume "+o.name); err != nil {
 		return nil, readError(ctx, "wait", err)
 	}
+	s.addClusterID(ctx, o.metadata)
 	c := &creation{s: s, p: p, request: o}
 	v, err := c.run(ctx)
 	if err := s.report(ctx, operation{"create " + o.name, eventNotCreated, claimSubject(o.metadata)}, err); err != nil {
@@ -96,9 +97,9 @@ func (c *creation) run(ctx context.Context) (block.Volume, error) {
 	}
 }
 
-// finish restores the metadata and deletes duplicates of a volume that is available.
+// finish completes the metadata and deletes duplicates of a volume that is available.
 func (c *creation) finish(ctx context.Context, v block.Volume, duplicates []block.Volume) error {
-	if err := c.restoreMetadata(ctx, v); err != nil {
+	if err := c.completeMetadata(ctx, v); err != nil {
 		return err
 	}
 	return c.deleteDuplicates(ctx, v, duplicates)

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"k8s.io/klog/v2"
 
 	"underlay/internal/owner"
 	"underlay/pkg/volumes/block"
@@ -41,14 +42,34 @@ func (s *Service) restoreDescription(backup string) string {
 	return owner.TruncateName("Restored from backup " + backup + " by " + block.DriverName + " for cluster " + s.cluster)
 }
 
-// isRestored reports whether this cluster restored the volume from the requested backup.
+// pluginDescription is the description of every volume that cinder-csi-plugin creates
+// (pkg/csi/cinder/openstack/openstack_volumes.go in kubernetes/cloud-provider-openstack).
+const pluginDescription = "Created by OpenStack Cinder CSI driver"
+
+// isRestored reports whether this cluster restored the volume of the requested name from the requested
+// backup. If cinder-csi-plugin began that, only Cinder shows the backup, and only after the restore.
 func (s *Service) isRestored(o *createRequest, v block.Volume) bool {
-	return o.sourceSnapshotID != "" && v.Description == s.restoreDescription(o.sourceSnapshotID)
+	switch {
+	case o.sourceSnapshotID == "" || v.SourceVolumeID+v.SourceSnapshotID != "":
+		return false
+	case v.Description == pluginDescription:
+		return v.SourceBackupID == o.sourceSnapshotID || v.Status == block.StatusCreating || v.Status == block.StatusRestoringBackup
+	default:
+		return v.Description == s.restoreDescription(o.sourceSnapshotID)
+	}
 }
 
-// restoreMetadata writes the requested metadata to a restored volume.
-func (c *creation) restoreMetadata(ctx context.Context, v block.Volume) error {
+// completeMetadata writes what an available volume lacks: all requested metadata after a restore, and
+// the cluster's ID if the call that created it had none.
+func (c *creation) completeMetadata(ctx context.Context, v block.Volume) error {
+	id := c.request.metadata[block.MetadataClusterID]
 	if !c.s.isRestored(c.request, v) {
+		if id == "" || id == v.Metadata[block.MetadataClusterID] {
+			return nil
+		}
+		if err := c.p.SetMetadata(ctx, v.ID, map[string]string{block.MetadataClusterID: id}); err != nil {
+			klog.FromContext(ctx).Info("The volume carries only the cluster's name, not its ID", "volume", v.ID, "err", err)
+		}
 		return nil
 	}
 	missing := maps.Clone(c.request.metadata)
@@ -56,6 +77,9 @@ func (c *creation) restoreMetadata(ctx context.Context, v block.Volume) error {
 		actual, ok := v.Metadata[key]
 		return ok && actual == value
 	})
+	if id != v.Metadata[block.MetadataClusterID] { // an empty value counts as absent, see clearMetadata
+		missing[block.MetadataClusterID] = id
+	}
 	if len(missing) == 0 {
 		return nil
 	}

@@ -133,7 +133,7 @@ var snapshotClass = parameterTable[copyRequest]{on: "VolumeSnapshotClass", rows:
 		},
 		func(o *copyRequest, _, value string) error { return appendMetadata(o.metadata, value) },
 	},
-	{Parameter{Name: "force-create", Meaning: "Accepted and ignored: snapshots of in-use volumes are always forced.", synonyms: []string{"force"}}, nil},
+	{Parameter{Name: "force-create", Meaning: "Accepted and ignored: snapshots of in-use volumes are always forced. cinder-csi-plugin needs `true` for them.", synonyms: []string{"force"}}, nil},
 	{Parameter{Name: "backup-max-duration-seconds-per-gb", Meaning: "Accepted and ignored: no request waits for a backup."}, nil},
 	{
 		Parameter{
@@ -190,7 +190,7 @@ var attributesClass = parameterTable[modifyRequest]{on: "VolumeAttributesClass",
 			synonyms: append([]string{"appendVolumeMetadata"}, metadataSynonyms...),
 		},
 		func(o *modifyRequest, key, value string) error {
-			if key == block.MetadataCluster || key == block.MetadataHolder {
+			if key == block.MetadataCluster || key == block.MetadataClusterID || key == block.MetadataHolder {
 				return invalidArgument("the metadata key %s marks the cluster that owns a volume and cannot be changed", key)
 			}
 			o.metadata[key] = value

@@ -60,6 +60,7 @@ func (s *Service) CreateSnapshot(ctx context.Context, r *csi.CreateSnapshotReque
 	}
 	defer done()
 	c.p = p
+	s.addClusterID(ctx, c.metadata)
 	take := c.backup
 	if !c.isBackup {
 		if err := c.checkAccessibility(ctx, r.GetAccessibilityRequirements()); err != nil {
@@ -249,6 +250,9 @@ func (s *Service) DeleteSnapshot(ctx context.Context, r *csi.DeleteSnapshotReque
 	}
 	if kept {
 		return &csi.DeleteSnapshotResponse{}, nil
+	}
+	if !c.backup && c.status != block.SnapshotGone {
+		p.deletedSnapshots.add(c.id)
 	}
 	op := operation{"delete " + c.id, eventSnapshotNotDeleted, copySubject(c.name, c.metadata)}
 	if err := s.report(ctx, op, p.deleteWithSource(ctx, c)); err != nil {

@@ -73,7 +73,7 @@ func (c volumeCopy) describe() *csi.Snapshot {
 }
 
 // volumeCopy returns a snapshot or a backup by ID. One that does not exist has SnapshotGone; Cinder
-// must have confirmed that for both.
+// must have confirmed that for both, unless the ID cannot be that of a backup.
 func (p *project) volumeCopy(ctx context.Context, id string) (volumeCopy, error) {
 	s, err := p.Snapshot(ctx, id)
 	if err == nil {
@@ -82,15 +82,27 @@ func (p *project) volumeCopy(ctx context.Context, id string) (volumeCopy, error)
 	if !errors.Is(err, cloud.ErrNotFound) {
 		return volumeCopy{}, readError(ctx, "read snapshot "+id, err)
 	}
+	gone := volumeCopy{id: id, status: block.SnapshotGone}
+	if p.deletedSnapshots.has(id) {
+		return gone, nil
+	}
 	b, err := p.Backup(ctx, id)
 	switch {
 	case err == nil:
 		return copyOfBackup(b), nil
-	case errors.Is(err, cloud.ErrNotFound):
-		return volumeCopy{id: id, status: block.SnapshotGone}, nil
+	case errors.Is(err, cloud.ErrNotFound), errors.Is(err, cloud.ErrDenied) && p.hasNoBackups(ctx):
+		return gone, nil
+	case errors.Is(err, cloud.ErrDenied):
+		return volumeCopy{}, readError(ctx, "there is no snapshot "+id+"; to rule out a backup with this ID, the driver's credentials must be allowed to read backups", err)
 	default:
 		return volumeCopy{}, readError(ctx, "read backup "+id, err)
 	}
+}
+
+// hasNoBackups reports whether the quota shows that the project has no backups. That needs no right to read them.
+func (p *project) hasNoBackups(ctx context.Context) bool {
+	limits, err := p.Limits(ctx)
+	return err == nil && limits.UsedBackups == 0
 }
 
 // awaitCopy waits until settled is true for the status, or the object is gone.

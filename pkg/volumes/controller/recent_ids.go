@@ -1,0 +1,30 @@
+package controller
+
+import (
+	"maps"
+	"sync"
+	"time"
+)
+
+// recentIDs remembers IDs for as long as a sidecar may take to call again. The zero value is ready to use.
+type recentIDs struct {
+	mu    sync.Mutex
+	added map[string]time.Time
+}
+
+func (r *recentIDs) add(id string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.added, func(_ string, at time.Time) bool { return time.Since(at) > forgetAfter })
+	if r.added == nil {
+		r.added = map[string]time.Time{}
+	}
+	r.added[id] = time.Now()
+}
+
+func (r *recentIDs) has(id string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, ok := r.added[id]
+	return ok
+}
