@@ -52,6 +52,8 @@ type programMove struct {
 	// Problems block the move. Warnings block it unless --force is given.
 	Problems []string `json:"problems"`
 	Warnings []string `json:"doubts"`
+	// readOnlyWriters has a sentence for each workload that could no longer write to a volume.
+	readOnlyWriters []string
 }
 
 // objectMove is one object whose Pods run the program.

@@ -18,7 +18,7 @@ import (
 )
 
 // examineVolumes finds volumes that Underlay's driver refuses: inline volumes, and filesystems that several nodes would
-// write to concurrently.
+// write to concurrently. It also finds writers that would get a read-only volume.
 func (p *programMove) examineVolumes(ctx context.Context, s *connect.Cluster, found *migration.Found) error {
 	for _, one := range found.InlineVolume {
 		p.Refused = append(p.Refused, fmt.Sprintf("Pod %s/%s has the inline volume %s: use a claim, or an ephemeral volume with a claim template.", one.Namespace, one.Pod, one.Volume))
@@ -36,6 +36,12 @@ func (p *programMove) examineVolumes(ctx context.Context, s *connect.Cluster, fo
 	}
 	if len(p.Refused) > 0 {
 		p.Warnings = append(p.Warnings, "Some volumes are refused afterwards: see above. They stay mounted until their Pods end.")
+	}
+	if err := p.findReadOnlyWriters(ctx, s.Kubernetes, volumes.Items); err != nil {
+		return err
+	}
+	if len(p.readOnlyWriters) > 0 {
+		p.Warnings = append(p.Warnings, "ReadOnlyMany claims are read-only afterwards: see the list at the top. Their writers fail from their next start on.")
 	}
 	driver, err := s.Kubernetes.StorageV1().CSIDrivers().Get(ctx, block.DriverName, metav1.GetOptions{})
 	if err == nil && slices.Contains(driver.Spec.VolumeLifecycleModes, storagev1.VolumeLifecycleEphemeral) {
