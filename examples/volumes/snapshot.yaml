@@ -5,6 +5,8 @@ metadata:
   name: cinder
 driver: cinder.csi.openstack.org
 deletionPolicy: Delete
+parameters:
+  force-create: "true" # only cinder-csi-plugin needs it, should you go back
 ---
 apiVersion: snapshot.storage.k8s.io/v1
 kind: VolumeSnapshot
