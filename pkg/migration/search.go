@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 
+	appsv1 "k8s.io/api/apps/v1"
+	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -28,6 +30,25 @@ func Find(ctx context.Context, client kubernetes.Interface) (*Found, error) {
 	}
 	f.sort()
 	return f, nil
+}
+
+// FindAmong is Find for objects that have been read.
+func FindAmong(daemonSets []appsv1.DaemonSet, deployments []appsv1.Deployment, statefulSets []appsv1.StatefulSet, pods []v1.Pod) *Found {
+	f := &Found{}
+	for i := range daemonSets {
+		f.addDaemonSet(&daemonSets[i])
+	}
+	for i := range deployments {
+		f.addDeployment(&deployments[i])
+	}
+	for i := range statefulSets {
+		f.addStatefulSet(&statefulSets[i])
+	}
+	for i := range pods {
+		f.addPod(&pods[i])
+	}
+	f.sort()
+	return f
 }
 
 // Search is a quick Find for readers. It lists the Pods outside of kube-system only if it finds no controller manager

@@ -15,8 +15,17 @@ func (s *Snapshot) Version(ctx context.Context) Result[tree.Version] {
 // balancers lists the load balancer with an ID, or for "" all.
 func (s *Snapshot) balancers(ctx context.Context, id string) listed[tree.Balancer] {
 	return list(ctx, s, "load balancers "+id, func(ctx context.Context) ([]tree.Balancer, error) {
-		return unlessGone(s.Cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id}))
+		found, err := s.Lists.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
+		return ofBalancer(id, found, err)
 	})
+}
+
+// ofBalancer is unlessGone for a list of one load balancer. A list of the project that is not found is not empty.
+func ofBalancer[T any](id string, found []T, err error) ([]T, error) {
+	if id == "" {
+		return found, err
+	}
+	return unlessGone(found, err)
 }
 
 var balancersByID = by("ID", func(b *tree.Balancer) string { return b.ID })
@@ -41,7 +50,10 @@ func (s *Snapshot) ListsBalancer(ctx context.Context, id string) bool {
 // lack the parts of another project's load balancer.
 func partsOf[T any](ctx context.Context, s *Snapshot, what, id string, read func(context.Context, string) ([]T, error), balancer func(*T) string) Result[[]T] {
 	of := func(id string) listed[T] {
-		return list(ctx, s, what+" "+id, func(ctx context.Context) ([]T, error) { return unlessGone(read(ctx, id)) })
+		return list(ctx, s, what+" "+id, func(ctx context.Context) ([]T, error) {
+			found, err := read(ctx, id)
+			return ofBalancer(id, found, err)
+		})
 	}
 	if !s.Whole || id == "" {
 		return of(id).all()

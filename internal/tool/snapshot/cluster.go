@@ -1,7 +1,6 @@
 package snapshot
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	coordination "k8s.io/api/coordination/v1"
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
@@ -35,7 +33,7 @@ type query struct {
 }
 
 // listObjects returns at least the objects of the query.
-func listObjects[T, L any](ctx context.Context, s *Snapshot, q query, call func(context.Context, string, metav1.ListOptions) (L, error), items func(L) []T) listed[T] {
+func listObjects[T any, L metav1.ListInterface](ctx context.Context, s *Snapshot, q query, call func(context.Context, string, metav1.ListOptions) (L, error), items func(L) []T) listed[T] {
 	namespace, options := q.namespace, q.narrow
 	if s.Whole {
 		options = metav1.ListOptions{FieldSelector: q.wide}
@@ -48,12 +46,39 @@ func listObjects[T, L any](ctx context.Context, s *Snapshot, q query, call func(
 		if s.Kubernetes == nil {
 			return nil, ErrNoCluster
 		}
-		answer, err := call(ctx, namespace, options)
+		all, err := listPages(ctx, s.Paged, options, func(ctx context.Context, o metav1.ListOptions) (L, error) { return call(ctx, namespace, o) }, items)
 		if err != nil {
 			return nil, fmt.Errorf("list %s: %w", q.what, err)
 		}
-		return items(answer), nil
+		return all, nil
 	})
+}
+
+// The size of a page of Kubernetes objects, and how long it may take.
+const (
+	pageSize    = 500
+	pageTimeout = 30 * time.Second
+)
+
+// listPages reads a list to its end. If it is not paged, that is one call.
+func listPages[T any, L metav1.ListInterface](ctx context.Context, paged bool, o metav1.ListOptions, call func(context.Context, metav1.ListOptions) (L, error), items func(L) []T) ([]T, error) {
+	var timeout time.Duration
+	if paged {
+		o.Limit, timeout = pageSize, pageTimeout
+	}
+	var pages [][]T
+	for {
+		page, err := within(ctx, timeout, func(ctx context.Context) (L, error) { return call(ctx, o) })
+		if err != nil {
+			return nil, err
+		}
+		if o.Continue = page.GetContinue(); o.Continue == "" && pages == nil {
+			return items(page), nil
+		}
+		if pages = append(pages, items(page)); o.Continue == "" {
+			return slices.Concat(pages...), nil
+		}
+	}
 }
 
 // object is a pointer to a Kubernetes object.
@@ -95,6 +120,13 @@ func (s *Snapshot) ClusterUID(ctx context.Context) Result[string] {
 	})
 }
 
+// Namespaces returns all of them.
+func (s *Snapshot) Namespaces(ctx context.Context) Result[[]v1.Namespace] {
+	return listObjects(ctx, s, query{what: "namespaces"}, func(ctx context.Context, _ string, o metav1.ListOptions) (*v1.NamespaceList, error) {
+		return s.Kubernetes.CoreV1().Namespaces().List(ctx, o)
+	}, func(l *v1.NamespaceList) []v1.Namespace { return l.Items }).all()
+}
+
 func (s *Snapshot) nodes(ctx context.Context) listed[v1.Node] {
 	return listObjects(ctx, s, query{what: "nodes"}, func(ctx context.Context, _ string, o metav1.ListOptions) (*v1.NodeList, error) {
 		return s.Kubernetes.CoreV1().Nodes().List(ctx, o)
@@ -126,13 +158,21 @@ func (s *Snapshot) Service(ctx context.Context, namespace, name string) Result[*
 	return withName(s.services(ctx, namespace, name), namespace, name)
 }
 
-// Endpoints returns the EndpointSlices of a Service.
-func (s *Snapshot) Endpoints(ctx context.Context, service *v1.Service) Result[[]*discovery.EndpointSlice] {
-	q := query{what: "EndpointSlices", namespace: service.Namespace}
-	q.narrow.LabelSelector = discovery.LabelServiceName + "=" + service.Name
-	all := listObjects(ctx, s, q, func(ctx context.Context, namespace string, o metav1.ListOptions) (*discovery.EndpointSliceList, error) {
+func (s *Snapshot) endpoints(ctx context.Context, namespace string, narrow metav1.ListOptions) listed[discovery.EndpointSlice] {
+	q := query{what: "EndpointSlices", namespace: namespace, narrow: narrow}
+	return listObjects(ctx, s, q, func(ctx context.Context, namespace string, o metav1.ListOptions) (*discovery.EndpointSliceList, error) {
 		return s.Kubernetes.DiscoveryV1().EndpointSlices(namespace).List(ctx, o)
 	}, func(l *discovery.EndpointSliceList) []discovery.EndpointSlice { return l.Items })
+}
+
+// AllEndpoints returns the EndpointSlices of all namespaces.
+func (s *Snapshot) AllEndpoints(ctx context.Context) Result[[]discovery.EndpointSlice] {
+	return s.endpoints(ctx, metav1.NamespaceAll, metav1.ListOptions{}).all()
+}
+
+// Endpoints returns the EndpointSlices of a Service.
+func (s *Snapshot) Endpoints(ctx context.Context, service *v1.Service) Result[[]*discovery.EndpointSlice] {
+	all := s.endpoints(ctx, service.Namespace, metav1.ListOptions{LabelSelector: discovery.LabelServiceName + "=" + service.Name})
 	byService := by("Service", func(e *discovery.EndpointSlice) string {
 		return e.Namespace + "/" + e.Labels[discovery.LabelServiceName]
 	})
@@ -193,47 +233,6 @@ func (s *Snapshot) PodsWithOneOf(ctx context.Context, namespace, key string, val
 		found.Value = append(found.Value, withLabels(all, namespace, labels.Set{key: value}, labelsOfPod).Value...)
 	}
 	return found
-}
-
-// Workload is a Deployment or a StatefulSet.
-type Workload struct {
-	Kind, Namespace, Name string
-	Replicas              int32
-	// PodLabels are those of its template.
-	PodLabels labels.Set
-}
-
-// Workloads returns those of a namespace whose pods have the labels, of which there must be one.
-func (s *Snapshot) Workloads(ctx context.Context, namespace string, having labels.Set) Result[[]Workload] {
-	of := func(w *Workload) (string, labels.Set) { return w.Namespace, w.PodLabels }
-	var deployments, statefulSets Result[[]Workload]
-	Together(
-		func() { deployments = withLabels(s.deployments(ctx, namespace), namespace, having, of) },
-		func() { statefulSets = withLabels(s.statefulSets(ctx, namespace), namespace, having, of) },
-	)
-	return Result[[]Workload]{Value: slices.Concat(deployments.Value, statefulSets.Value), Err: cmp.Or(deployments.Err, statefulSets.Err)}
-}
-
-func (s *Snapshot) deployments(ctx context.Context, namespace string) listed[Workload] {
-	q := query{what: "Deployments", namespace: namespace}
-	return listObjects(ctx, s, q, func(ctx context.Context, namespace string, o metav1.ListOptions) (*appsv1.DeploymentList, error) {
-		return s.Kubernetes.AppsV1().Deployments(namespace).List(ctx, o)
-	}, func(l *appsv1.DeploymentList) []Workload {
-		return lists.Map(l.Items, func(d appsv1.Deployment) Workload {
-			return Workload{"Deployment", d.Namespace, d.Name, ptr.Deref(d.Spec.Replicas, 1), d.Spec.Template.Labels}
-		})
-	})
-}
-
-func (s *Snapshot) statefulSets(ctx context.Context, namespace string) listed[Workload] {
-	q := query{what: "StatefulSets", namespace: namespace}
-	return listObjects(ctx, s, q, func(ctx context.Context, namespace string, o metav1.ListOptions) (*appsv1.StatefulSetList, error) {
-		return s.Kubernetes.AppsV1().StatefulSets(namespace).List(ctx, o)
-	}, func(l *appsv1.StatefulSetList) []Workload {
-		return lists.Map(l.Items, func(set appsv1.StatefulSet) Workload {
-			return Workload{"StatefulSet", set.Namespace, set.Name, ptr.Deref(set.Spec.Replicas, 1), set.Spec.Template.Labels}
-		})
-	})
 }
 
 // PodsOn returns the pods of a node.
@@ -371,6 +370,13 @@ func (s *Snapshot) Classes(ctx context.Context) Result[[]storage.StorageClass] {
 	return listObjects(ctx, s, query{what: "StorageClasses"}, func(ctx context.Context, _ string, o metav1.ListOptions) (*storage.StorageClassList, error) {
 		return s.Kubernetes.StorageV1().StorageClasses().List(ctx, o)
 	}, func(l *storage.StorageClassList) []storage.StorageClass { return l.Items }).all()
+}
+
+// CSINodes returns the drivers that are registered on each node.
+func (s *Snapshot) CSINodes(ctx context.Context) Result[[]storage.CSINode] {
+	return listObjects(ctx, s, query{what: "CSINodes"}, func(ctx context.Context, _ string, o metav1.ListOptions) (*storage.CSINodeList, error) {
+		return s.Kubernetes.StorageV1().CSINodes().List(ctx, o)
+	}, func(l *storage.CSINodeList) []storage.CSINode { return l.Items }).all()
 }
 
 // Attachments returns the VolumeAttachments of a PersistentVolume.

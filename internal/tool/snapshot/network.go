@@ -22,7 +22,7 @@ func (s *Snapshot) Features(ctx context.Context) Result[routes.Features] {
 // PortIndex returns the ports of the project. With an error, the index is empty.
 func (s *Snapshot) PortIndex(ctx context.Context) Result[*neutron.PortIndex] {
 	found := Once(ctx, s, "ports", func(ctx context.Context) (*neutron.PortIndex, error) {
-		ports, err := s.Cloud.Ports(ctx, listCacheTTL)
+		ports, err := s.Lists.Ports(ctx, s.maxAge())
 		return neutron.IndexPorts(ports), err
 	})
 	if found.Err != nil {
@@ -64,7 +64,7 @@ func (s *Snapshot) DisabledNetworks(ctx context.Context) Result[[]string] {
 
 // Subnets returns the visible subnets.
 func (s *Snapshot) Subnets(ctx context.Context) Result[[]tree.Subnet] {
-	return Once(ctx, s, "subnets", s.Cloud.Subnets)
+	return Once(ctx, s, "subnets", s.Lists.Subnets)
 }
 
 // ExternalNetworks returns the visible external networks.
@@ -73,7 +73,7 @@ func (s *Snapshot) ExternalNetworks(ctx context.Context) Result[[]tree.Network] 
 }
 
 func (s *Snapshot) groups(ctx context.Context) listed[tree.SecurityGroup] {
-	return list(ctx, s, "security groups", func(ctx context.Context) ([]tree.SecurityGroup, error) { return s.Cloud.SecurityGroups(ctx, "") })
+	return list(ctx, s, "security groups", func(ctx context.Context) ([]tree.SecurityGroup, error) { return s.Lists.SecurityGroups(ctx, "") })
 }
 
 // Groups returns the security groups of the project.
@@ -87,7 +87,7 @@ func (s *Snapshot) GroupsNamed(ctx context.Context, name string) Result[[]tree.S
 }
 
 func (s *Snapshot) floatingIPs(ctx context.Context) listed[tree.FloatingIP] {
-	return list(ctx, s, "floating IPs", func(ctx context.Context) ([]tree.FloatingIP, error) { return s.Cloud.FloatingIPs(ctx, "") })
+	return list(ctx, s, "floating IPs", func(ctx context.Context) ([]tree.FloatingIP, error) { return s.Lists.FloatingIPs(ctx, "") })
 }
 
 // FloatingIPs returns those of the project.

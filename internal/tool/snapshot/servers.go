@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"strings"
 
+	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/pkg/instances"
 	"underlay/pkg/volumes/block"
 )
 
 func (s *Snapshot) servers(ctx context.Context) listed[instances.Server] {
-	return list(ctx, s, "servers", func(ctx context.Context) ([]instances.Server, error) { return s.Cloud.Servers(ctx, listCacheTTL) })
+	return list(ctx, s, "servers", func(ctx context.Context) ([]instances.Server, error) { return s.Cloud.Servers(ctx, s.maxAge()) })
 }
 
 // Servers returns those of the project.
@@ -55,7 +56,7 @@ func (s *Snapshot) Volume(ctx context.Context, id string) Result[*block.Volume] 
 		return Result[*block.Volume]{}
 	}
 	if s.Whole { // the list lacks the volumes of other projects
-		found := list(ctx, s, "volumes", s.listVolumes).one(by("ID", func(v *block.Volume) string { return v.ID }), id)
+		found := s.volumes(ctx).one(by("ID", func(v *block.Volume) string { return v.ID }), id)
 		if found.Value != nil || found.Err != nil {
 			return found
 		}
@@ -69,17 +70,61 @@ func (s *Snapshot) Volume(ctx context.Context, id string) Result[*block.Volume] 
 	})
 }
 
-func (s *Snapshot) listVolumes(ctx context.Context) ([]block.Volume, error) {
-	var all []block.Volume
-	for marker := ""; ; {
-		page, next, err := s.Cinder.VolumePage(ctx, marker, volumePageSize)
-		if err != nil {
-			return nil, fmt.Errorf("list volumes: %w", err)
-		}
-		all = append(all, page...)
-		if next == "" || next == marker {
-			return all, nil
-		}
-		marker = next
+func (s *Snapshot) volumes(ctx context.Context) listed[block.Volume] {
+	return listOfCinder(ctx, s, "volumes", func(ctx context.Context, marker string) ([]block.Volume, string, error) {
+		return s.Cinder.VolumePage(ctx, marker, volumePageSize)
+	})
+}
+
+// Volumes returns those of the project, oldest first.
+func (s *Snapshot) Volumes(ctx context.Context) Result[[]block.Volume] { return s.volumes(ctx).all() }
+
+// A Cinder may also list snapshots and backups. The released interfaces of explain and handover do not promise that.
+type (
+	snapshotLister interface {
+		SnapshotPage(ctx context.Context, volumeID, marker string, limit int) ([]block.Snapshot, string, error)
 	}
+	backupLister interface {
+		BackupPage(ctx context.Context, volumeID, marker string, limit int) ([]block.Backup, string, error)
+	}
+)
+
+// VolumeSnapshots returns Cinder's snapshots of the project, oldest first.
+func (s *Snapshot) VolumeSnapshots(ctx context.Context) Result[[]block.Snapshot] {
+	lister, can := s.Cinder.(snapshotLister)
+	if !can {
+		return Result[[]block.Snapshot]{Err: cloud.ErrUnsupported}
+	}
+	return listOfCinder(ctx, s, "snapshots", func(ctx context.Context, marker string) ([]block.Snapshot, string, error) {
+		return lister.SnapshotPage(ctx, "", marker, 0)
+	}).all()
+}
+
+// Backups returns those of the project, oldest first.
+func (s *Snapshot) Backups(ctx context.Context) Result[[]block.Backup] {
+	lister, can := s.Cinder.(backupLister)
+	if !can {
+		return Result[[]block.Backup]{Err: cloud.ErrUnsupported}
+	}
+	return listOfCinder(ctx, s, "backups", func(ctx context.Context, marker string) ([]block.Backup, string, error) {
+		return lister.BackupPage(ctx, "", marker, 0)
+	}).all()
+}
+
+// listOfCinder is list for all pages of a list.
+func listOfCinder[T any](ctx context.Context, s *Snapshot, what string, read func(ctx context.Context, marker string) ([]T, string, error)) listed[T] {
+	return list(ctx, s, what, func(ctx context.Context) ([]T, error) {
+		var all []T
+		for marker := ""; ; {
+			page, next, err := read(ctx, marker)
+			if err != nil {
+				return nil, fmt.Errorf("list %s: %w", what, err)
+			}
+			all = append(all, page...)
+			if next == "" || next == marker {
+				return all, nil
+			}
+			marker = next
+		}
+	})
 }

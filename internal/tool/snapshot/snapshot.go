@@ -1,9 +1,11 @@
-// Package snapshot is the one reader of cluster and cloud for the commands that diagnose. A caller asks for the parts
-// that it needs. Each part is read once, for all who ask, and a part that cannot be read stops no other part.
+// Package snapshot is the one reader of cluster and cloud for the tool's commands. A caller asks for the parts that it
+// needs. Each part is read once, for all who ask, and a part that cannot be read stops no other part. A command that
+// writes plans from a snapshot, and reads the one object again before each write.
 //
 //	snapshot.go  the reads in progress, and those that have failed
 //	listing.go   lists with indexes, so that a look-up costs no scan
 //	cluster.go   Kubernetes
+//	workloads.go Deployments, StatefulSets and DaemonSets
 //	network.go   Neutron
 //	balancers.go Octavia
 //	servers.go   Nova and Cinder
@@ -26,18 +28,24 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
+// Lists are the reads of Cloud that a controller's client has too.
+type Lists interface {
+	Ports(ctx context.Context, maxAge time.Duration) ([]neutron.Port, error)
+	Subnets(ctx context.Context) ([]tree.Subnet, error)
+	SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error)
+	FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error)
+	LoadBalancers(ctx context.Context, query cloudapi.BalancerQuery) ([]tree.Balancer, error)
+}
+
 // Cloud has the reads of Neutron, Nova and Octavia.
 type Cloud interface {
+	Lists
 	routes.OwnerAPI
 	Project(ctx context.Context) (string, error)
 
 	Features(ctx context.Context) (routes.Features, error)
-	Ports(ctx context.Context, maxAge time.Duration) ([]neutron.Port, error)
 	Port(ctx context.Context, id string) (neutron.Port, error)
-	Subnets(ctx context.Context) ([]tree.Subnet, error)
 	ExternalNetworks(ctx context.Context) ([]tree.Network, error)
-	SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error)
-	FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error)
 	DisabledPorts(ctx context.Context) ([]string, error)
 	DisabledNetworks(ctx context.Context) ([]string, error)
 	RoutersOn(ctx context.Context, subnetIDs []string) ([]string, error)
@@ -48,7 +56,6 @@ type Cloud interface {
 	Server(ctx context.Context, id string) (instances.Server, error)
 
 	APIVersion(ctx context.Context) (tree.Version, error)
-	LoadBalancers(ctx context.Context, query cloudapi.BalancerQuery) ([]tree.Balancer, error)
 	Listeners(ctx context.Context, balancerID string) ([]tree.Listener, error)
 	Pools(ctx context.Context, balancerID string) ([]tree.Pool, error)
 	Members(ctx context.Context, poolID string) ([]tree.Member, error)
@@ -66,6 +73,8 @@ type Options struct {
 	// Kubernetes is nil without a cluster. Its parts then fail with ErrNoCluster.
 	Kubernetes kubernetes.Interface
 	Cloud      Cloud
+	// Lists stands in for Cloud, if the caller asks for no other part of the cloud.
+	Lists Lists
 	// Cinder may be nil if no volume is asked for.
 	Cinder Cinder
 	// Whole: the caller asks about most objects, so one list replaces the reads of single objects.
@@ -74,6 +83,10 @@ type Options struct {
 	Namespace string
 	// Timeout bounds each read; 0 leaves that to the context.
 	Timeout time.Duration
+	// Fresh: no list comes from the client's cache, which may hold only the ports of one cluster.
+	Fresh bool
+	// Paged: Kubernetes lists come in pages, each of which has a timeout of its own.
+	Paged bool
 }
 
 // Snapshot makes each read once. Its methods wait for the answer or the end of their context, and are safe for
@@ -92,8 +105,21 @@ type outcome interface{ failure() error }
 // listCacheTTL is the maximum age of a list that the client shares. The process runs for only one command.
 const listCacheTTL = time.Minute
 
+// maxAge is how old the client's lists of ports and servers may be.
+func (s *Snapshot) maxAge() time.Duration {
+	if s.Fresh {
+		return 0
+	}
+	return listCacheTTL
+}
+
 // New returns a snapshot that has read nothing yet.
-func New(o Options) *Snapshot { return &Snapshot{Options: o, reads: map[string]outcome{}} }
+func New(o Options) *Snapshot {
+	if o.Lists == nil {
+		o.Lists = o.Cloud
+	}
+	return &Snapshot{Options: o, reads: map[string]outcome{}}
+}
 
 // Once returns the result of the first read with that key. The key names the part for people, as in "ports", and
 // always stands for the same type.

@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/fake"
+	kubetesting "k8s.io/client-go/testing"
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
@@ -110,6 +111,24 @@ func TestFailures_StopNothingElse(t *testing.T) {
 		parts := lists.Map(s.Failures(), func(f snapshot.Failure) string { return f.Part })
 		expect(t, "failures", strings.Join(parts, ", "), "cluster UID, nodes, ports, subnets")
 	})
+}
+
+func TestPaged_ReadsAllPagesOrNone(t *testing.T) {
+	for _, lastPage := range []error{nil, errors.New("expired")} {
+		api := fake.NewSimpleClientset()
+		api.PrependReactor("list", "nodes", func(a kubetesting.Action) (bool, runtime.Object, error) {
+			asked := a.(kubetesting.ListActionImpl).ListOptions
+			page := &v1.NodeList{Items: make([]v1.Node, asked.Limit)}
+			if asked.Continue != "" {
+				return true, page, lastPage
+			}
+			page.Continue = "second"
+			return true, page, nil
+		})
+		got := snapshot.New(snapshot.Options{Kubernetes: api, Paged: true}).Nodes(t.Context())
+		expect(t, "error", errors.Is(got.Err, lastPage), true)
+		expect(t, "nodes", len(got.Value), map[bool]int{true: 1000}[lastPage == nil])
+	}
 }
 
 func TestAwait_EndsWithContext(t *testing.T) {
