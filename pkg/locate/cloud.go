@@ -100,13 +100,27 @@ func Given(flags Flags, machine Machine, cluster kubernetes.Interface) (*Cloud, 
 	return opener{flags: flags, machine: machine, cluster: cluster}.given()
 }
 
+// ErrNoLogin means that the environment names no cloud.
+var ErrNoLogin = errors.New("neither OS_CLOUD nor OS_AUTH_URL is set")
+
+// OfLogin returns the cloud of OS_CLOUD or an openrc, without a cloud.conf.
+func OfLogin(machine Machine) (*Cloud, error) {
+	o := opener{machine: machine}
+	if !o.hasEnvironment() {
+		return nil, ErrNoLogin
+	}
+	return o.ofEnvironment(&unreadError{cause: errNoConf})
+}
+
+var errNoConf = errors.New("no cloud.conf was given")
+
 func (o opener) given() (*Cloud, error) {
 	path := o.flags.CloudConfig
 	switch {
 	case path == "" && o.flags.OSCloud == "":
 		return nil, errors.New("specify the cloud.conf that the cluster used: --cloud-config FILE")
 	case path == "":
-		return o.ofEnvironment(&unreadError{cause: errors.New("no cloud.conf was given")})
+		return o.ofEnvironment(&unreadError{cause: errNoConf})
 	}
 	cfg, report := o.machine.Load(path)
 	err := o.problems(report)

@@ -34,16 +34,19 @@ project's clusters, each with its age and its living servers.
 kube-system namespace. --cluster-name with --by-name selects objects that carry
 only its name, as those of openstack-cloud-controller-manager do. --cluster-cidr
 selects routes and address pairs, which carry neither. What only a name or a
-CIDR selects is spared if it serves the living servers of others. Of a shared
-load balancer, only the cluster's listeners and pools are deleted.
+CIDR selects is spared if it serves a living server that is not proven to be the
+cluster's. Of a shared load balancer, only the cluster's listeners and pools are
+deleted. If a read fails, all stays that the read could have protected.
 
-The command refuses a cluster whose controller manager it sees running through
-the kubeconfig that kubectl would use. It goes on if no cluster answers there.
+The command logs in with --cloud-config, or as you do: with --os-cloud, OS_CLOUD
+or an openrc. It refuses a cluster whose controller manager it sees running
+through the kubeconfig that kubectl would use. It goes on if no cluster answers
+there.
 
-Volumes, snapshots and backups whose metadata names the cluster (the CSI
-driver's --cluster) are listed, and deleted only with --delete-volumes. A volume
-is kept, with its snapshots and backups, if it is attached, has a snapshot of
-others, or if another cluster is seen to use the same name.
+Volumes, snapshots and backups that carry the cluster's ID, or the name of
+--volume-cluster, are listed, and deleted only with --delete-volumes. A volume
+is kept, with its snapshots and backups, if it is attached or has a snapshot of
+others, or if only its name matches and anything points to a second cluster.
 
 --orphans is for a cluster that still runs, which it finds as underlay status
 does. It removes only the objects whose Service is gone, and reads the Services
@@ -52,11 +55,13 @@ again before each step.
 Octavia leaves a port behind for each load balancer whose creation it refused.
 Such a port carries no owner; it is only listed, unless --stray-ports is given.
 
-Exit code: 0 nothing is left, except what is kept on request; 1 something could
-not be read or removed; 2 objects remain (including volumes), the cluster still
-runs, or the arguments are invalid.`,
+Exit code: 0 nothing is left, except what is kept on request and volumes that no
+flag names; 1 something could not be read or removed; 2 objects remain, the
+cluster may still run, or the arguments are invalid.`,
 		Example: `  underlay cleanup --cloud-config cloud.conf
   underlay cleanup --cloud-config cloud.conf --cluster-cidr 10.244.0.0/16 \
+    --cluster-id 0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11
+  underlay cleanup --os-cloud prod --delete-volumes \
     --cluster-id 0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11
   underlay cleanup --cloud-config cloud.conf --cluster-name blue --by-name --yes
   underlay cleanup --orphans --context prod`,
@@ -74,22 +79,22 @@ runs, or the arguments are invalid.`,
 func (o *cleanupOptions) flags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.StringVar(&o.Target.CloudConfig, "cloud-config", "", "The cloud.conf that the cluster used.")
+	flags.StringVar(&o.Target.CloudConfig, "cloud-config", "", "The cloud.conf that the cluster used. Default: your own login, by OS_CLOUD or an openrc.")
 	flags.StringVar(&o.ClusterID, "cluster-id", "", "The cluster's ID: the UID of its kube-system namespace.")
 	flags.StringVar(&o.ClusterName, "cluster-name", "", "The cluster's --cluster-name. Requires --by-name or --orphans.")
 	flags.BoolVar(&o.ByName, "by-name", false, "Also select objects that have no cluster ID but are named after the cluster.")
 	flags.BoolVar(&o.Orphans, "orphans", false, "Remove only the objects whose Service is gone, from the running cluster of the kubeconfig.")
 	flags.StringSliceVar(&o.clusterCIDR, "cluster-cidr", nil, "Also remove routes and address pairs inside this CIDR. May be repeated.")
 	flags.StringVar(&o.Router, "router", "", "ID of the router with the routes. Default: the router in cloud.conf, else the only router with entries inside --cluster-cidr that no server uses.")
-	flags.BoolVar(&o.KeepAddresses, "keep-floating-ips", false, "Keep the floating IPs in the project.")
+	flags.BoolVar(&o.KeepAddresses, "keep-floating-ips", false, "Keep the floating IPs in the project, and mark them so that no later clean-up deletes them.")
 	flags.BoolVar(&o.StrayPorts, "stray-ports", false, "Also remove ports that Octavia created at least ten minutes ago for load balancers that do not exist.")
-	flags.StringVar(&o.VolumeCluster, "volume-cluster", "", "The CSI driver's --cluster. Default: the values of --cluster-id and --cluster-name.")
-	flags.BoolVar(&o.DeleteVolumes, "delete-volumes", false, "Also delete the volumes, snapshots and backups of --volume-cluster, with all data. Another cluster of the project may have the same name.")
+	flags.StringVar(&o.VolumeCluster, "volume-cluster", "", "The CSI driver's --cluster, for volumes without a cluster ID. Default: the values of --cluster-id and --cluster-name.")
+	flags.BoolVar(&o.DeleteVolumes, "delete-volumes", false, "Also delete the volumes, snapshots and backups of --cluster-id or --volume-cluster, with all data.")
 	flags.StringVar(&o.Target.Kubeconfig, "kubeconfig", "", "Refuse to run unless the cluster in this kubeconfig is gone or is certainly a different cluster. With --orphans: the cluster.")
 	flags.StringVar(&o.Target.Context, "context", "", "The context of the kubeconfig. Default: its current one.")
-	flags.StringVar(&o.Target.OSCloud, "os-cloud", "", "With --orphans: use the credentials of this cloud in clouds.yaml instead of those in cloud.conf.")
+	flags.StringVar(&o.Target.OSCloud, "os-cloud", "", "Use the credentials of this cloud in clouds.yaml instead of those in cloud.conf.")
 	flags.StringVar(&o.Target.Manager, "controller-manager", "", "With --orphans: the controller manager to read, as NAMESPACE/NAME, if the cluster has several.")
-	flags.BoolVar(&o.Force, "force", false, "Continue even if the cluster is still running.")
+	flags.BoolVar(&o.Force, "force", false, "Continue even if the cluster is still running, or may be.")
 	flags.BoolVarP(&o.Yes, "yes", "y", false, "Remove without asking.")
 	flags.DurationVar(&o.Timeout, "timeout", time.Hour, "Give up after this time, and on any one step after a quarter of it.")
 	flags.StringVarP(&o.output, "output", "o", "text", "text or json; json removes only with --yes.")

@@ -30,8 +30,9 @@ cluster go to the Services of the same name in this one, and its volumes become
 bound PersistentVolumes and claims here. The addresses stay, and no data is
 copied. A load balancer that a Service has got here meanwhile is replaced, and
 its floating IP is kept. A volume that is still attached is refused. So is a
-Service whose pods' volumes stay behind, or whose nodes here do not admit the
-load balancer, unless it is named as an argument.
+Service, unless it is named as an argument, if a volume of its namespace stays
+behind, if the nodes here do not admit the load balancer, or if underlay explain
+finds its way to the pods broken.
 
 Name an old cluster that runs with --from-context or --from-kubeconfig, and one
 that is lost with --from. With neither, the clusters of the project are listed.

@@ -60,7 +60,7 @@ func deleteCertificate(client *openstack.Client, ref, service, secret string) *t
 		text: fmt.Sprintf("delete the certificate of Service %s, from Secret %s, in Barbican", service, secret),
 		do: func(ctx context.Context) error {
 			listeners, err := client.Listeners(ctx, "")
-			if err != nil && !errors.Is(err, cloud.ErrUnsupported) {
+			if err != nil && !notInCatalog(err) {
 				return fmt.Errorf("list listeners: %w", err)
 			}
 			if l := leftovers.ListenerWith(listeners, ref); l != nil {

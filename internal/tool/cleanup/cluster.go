@@ -2,7 +2,10 @@ package cleanup
 
 import (
 	"context"
-	"fmt"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -12,6 +15,8 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/nodeidentity"
+	"underlay/internal/tool/connect"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/leftovers"
 )
@@ -19,13 +24,13 @@ import (
 const (
 	// firstAnswerTimeout is what a kubeconfig of a deleted cluster costs.
 	firstAnswerTimeout = 5 * time.Second
-	// readTimeout bounds each further reading of a cluster that has answered.
+	// readTimeout bounds each look for the controller manager.
 	readTimeout = 30 * time.Second
 )
 
-// clusterAtHand is the cluster at hand: the one that kubectl would use. The zero value is none. What the user may not list
-// is empty.
+// clusterAtHand is the cluster at hand: the one that kubectl would use. The zero value is none.
 type clusterAtHand struct {
+	// UID is "" if the cluster does not tell it.
 	UID string
 	// Nodes are the IDs of servers.
 	Nodes sets.Set[string]
@@ -33,8 +38,15 @@ type clusterAtHand struct {
 	Services []*v1.Service
 	// Volumes are by the ID in Cinder.
 	Volumes map[string]*v1.PersistentVolume
+	// These are why a list is empty. If the cluster stays, all stays that the list could have named.
+	NodesErr, ServicesErr, VolumesErr error
 	// Stays: it is not the cluster to clean up after, and nothing that it uses may go.
 	Stays bool
+}
+
+// snapshotOfCluster returns a reader of the whole cluster.
+func snapshotOfCluster(client kubernetes.Interface) *snapshot.Snapshot {
+	return snapshot.New(snapshot.Options{Kubernetes: client, Whole: true, Paged: true})
 }
 
 // identifyCluster returns the ID of a cluster. It returns in time even if the kubeconfig's credential plugin, which client-go
@@ -42,41 +54,39 @@ type clusterAtHand struct {
 func identifyCluster(ctx context.Context, client kubernetes.Interface) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, firstAnswerTimeout)
 	defer cancel()
-	uid, failure := make(chan string, 1), make(chan error, 1)
-	go func() {
-		namespace, err := client.CoreV1().Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
-		if err != nil {
-			failure <- fmt.Errorf("read namespace %s: %w", metav1.NamespaceSystem, err)
-			return
-		}
-		uid <- string(namespace.UID)
-	}()
-	select {
-	case id := <-uid:
-		return id, nil
-	case err := <-failure:
-		return "", err
-	case <-ctx.Done():
-		return "", fmt.Errorf("wait for the API server: %w", ctx.Err())
-	}
+	return connect.ClusterUID(ctx, snapshotOfCluster(client))
+}
+
+// isSilent reports whether the error of identifyCluster is one that a deleted cluster causes: nothing answers at its
+// address, or somebody else does. Any other error, such as a refusal or a failed login, may come from a living one.
+func isSilent(err error) bool {
+	var (
+		network  *net.OpError
+		stranger *tls.CertificateVerificationError
+		timeout  net.Error
+	)
+	hungUp := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	late := snapshot.TimedOut(err) || errors.As(err, &timeout) && timeout.Timeout()
+	return hungUp || late || errors.As(err, &network) || errors.As(err, &stranger)
 }
 
 // readClusterAtHand reads what the cluster with that ID uses.
 func readClusterAtHand(ctx context.Context, client kubernetes.Interface, uid string) clusterAtHand {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	c, core := clusterAtHand{UID: uid, Volumes: map[string]*v1.PersistentVolume{}}, client.CoreV1()
-	if nodes, err := core.Nodes().List(ctx, metav1.ListOptions{}); err == nil {
-		c.Nodes = serversOf(lists.Pointers(nodes.Items))
-	}
-	if services, err := core.Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{}); err == nil {
-		c.Services = lists.Filter(lists.Pointers(services.Items), func(s *v1.Service) bool { return s.Spec.Type == v1.ServiceTypeLoadBalancer })
-	}
-	if volumes, err := core.PersistentVolumes().List(ctx, metav1.ListOptions{}); err == nil {
-		for _, pv := range lists.Pointers(volumes.Items) {
+	c, read := clusterAtHand{UID: uid, Volumes: map[string]*v1.PersistentVolume{}}, snapshotOfCluster(client)
+	snapshot.Together(func() {
+		nodes := read.Nodes(ctx)
+		c.Nodes, c.NodesErr = serversOf(lists.Pointers(nodes.Value)), nodes.Err
+	}, func() {
+		services := read.Services(ctx, metav1.NamespaceAll)
+		c.Services = lists.Filter(lists.Pointers(services.Value), func(s *v1.Service) bool { return s.Spec.Type == v1.ServiceTypeLoadBalancer })
+		c.ServicesErr = services.Err
+	}, func() {
+		volumes := read.PersistentVolumes(ctx)
+		for _, pv := range lists.Pointers(volumes.Value) {
 			c.Volumes[explain.VolumeID(pv)] = pv
 		}
-	}
+		c.VolumesErr = volumes.Err
+	})
 	return c
 }
 
@@ -93,7 +103,7 @@ func serversOf(nodes []*v1.Node) sets.Set[string] {
 // Witness returns what the cluster tells of who owns what.
 func (c clusterAtHand) Witness() leftovers.Witness {
 	if c.Stays {
-		return leftovers.Witness{OtherNodes: c.Nodes, OtherServices: c.Services}
+		return leftovers.Witness{OtherNodes: c.Nodes, OtherServices: c.Services, OtherNodesErr: c.NodesErr, OtherServicesErr: c.ServicesErr}
 	}
 	return leftovers.Witness{Nodes: c.Nodes}
 }

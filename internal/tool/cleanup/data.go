@@ -25,7 +25,48 @@ type projectData struct {
 	Backups   []block.Backup
 }
 
-// volumeCluster has the volumes with one value of the CSI driver's --cluster.
+// dataMark says whose a volume, a snapshot or a backup is.
+type dataMark struct {
+	// Name is the CSI driver's --cluster. ID is the cluster's; "" from a driver that did not know it.
+	Name, ID string
+}
+
+func markOfVolume(v block.Volume) dataMark {
+	return dataMark{v.Metadata[block.MetadataCluster], v.ClusterID()}
+}
+
+// markOfCopy returns the mark of a snapshot or a backup of a volume, which is nil if it is gone. The ID of a copy
+// changes with that of a volume that is handed over.
+func markOfCopy(metadata map[string]string, of *block.Volume) dataMark {
+	m := dataMark{metadata[block.MetadataCluster], metadata[block.MetadataClusterID]}
+	if m.ID != "" && of != nil && of.Holder() != "" {
+		m.ID = of.ClusterID()
+	}
+	return m
+}
+
+// volumesByID returns the volumes.
+func (d projectData) volumesByID() map[string]*block.Volume {
+	volumes := map[string]*block.Volume{}
+	for _, v := range lists.Pointers(d.Volumes) {
+		volumes[v.ID] = v
+	}
+	return volumes
+}
+
+// Marks returns each mark that occurs.
+func (d projectData) Marks() sets.Set[dataMark] {
+	marks, volumes := sets.New(lists.Map(d.Volumes, markOfVolume)...), d.volumesByID()
+	for _, snapshot := range d.Snapshots {
+		marks.Insert(markOfCopy(snapshot.Metadata, volumes[snapshot.VolumeID]))
+	}
+	for _, backup := range d.Backups {
+		marks.Insert(markOfCopy(backup.Metadata, volumes[backup.VolumeID]))
+	}
+	return marks
+}
+
+// volumeCluster has the volumes with one value of the CSI driver's --cluster, or a part of them.
 type volumeCluster struct {
 	Name    string
 	Volumes []block.Volume
@@ -39,17 +80,32 @@ func (d projectData) Clusters(servers map[string]string) []volumeCluster {
 	var all []volumeCluster
 	nameOf := func(v block.Volume) string { return v.Metadata[block.MetadataCluster] }
 	for _, name := range lists.Unique(lists.Map(d.Volumes, nameOf)) {
-		if name == "" {
-			continue
+		if name != "" {
+			whole := volumeCluster{Name: name, Volumes: d.Volumes, Servers: sets.KeySet(servers)}
+			all = append(all, whole.Part(func(v block.Volume) bool { return nameOf(v) == name }))
 		}
-		volumes := lists.Filter(d.Volumes, func(v block.Volume) bool { return nameOf(v) == name })
-		attached := sets.New[string]()
-		for _, v := range volumes {
-			attached.Insert(attachedTo(v)...)
-		}
-		all = append(all, volumeCluster{name, volumes, volumes[0].CreatedAt, attached.Intersection(sets.KeySet(servers))})
 	}
 	return all
+}
+
+// Part returns the volumes that match, with their age and their servers.
+func (c volumeCluster) Part(matches func(block.Volume) bool) volumeCluster {
+	part := volumeCluster{Name: c.Name, Volumes: lists.Filter(c.Volumes, matches), Servers: sets.New[string]()}
+	for _, v := range slices.Backward(part.Volumes) {
+		part.Created = v.CreatedAt
+		part.Servers.Insert(lists.Filter(attachedTo(v), c.Servers.Has)...)
+	}
+	return part
+}
+
+// IDs returns the IDs of clusters that the volumes have, sorted.
+func (c volumeCluster) IDs() []string {
+	return lists.Filter(lists.Unique(lists.Map(c.Volumes, block.Volume.ClusterID)), func(id string) bool { return id != "" })
+}
+
+// WithID returns the volumes that have an ID, or for "" none.
+func (c volumeCluster) WithID(id string) volumeCluster {
+	return c.Part(func(v block.Volume) bool { return v.ClusterID() == id })
 }
 
 // attachedTo returns the IDs of the servers that Cinder shows for a volume, deleted ones too.
@@ -59,8 +115,9 @@ func attachedTo(v block.Volume) []string {
 
 // volumeCopy is a snapshot or a backup.
 type volumeCopy struct {
-	// Kind is "snapshot" or "backup". Cluster is the CSI driver's --cluster.
-	Kind, ID, Name, Cluster string
+	// Kind is "snapshot" or "backup".
+	Kind, ID, Name string
+	Mark           dataMark
 }
 
 func (c volumeCopy) String() string { return c.Kind + " " + cmp.Or(c.Name, c.ID) }
@@ -78,22 +135,44 @@ type volumeFamily struct {
 	Warnings []string
 }
 
+// Marks returns that of the volume, if there is one, and then those of the copies.
+func (f *volumeFamily) Marks() []dataMark {
+	marks := lists.Map(slices.Concat(f.Snapshots, f.Backups), func(c volumeCopy) dataMark { return c.Mark })
+	if f.Volume != nil {
+		marks = slices.Insert(marks, 0, markOfVolume(*f.Volume))
+	}
+	return marks
+}
+
 // dataSelection selects the data of one cluster.
 type dataSelection struct {
-	// Names are values of the CSI driver's --cluster. UID is the cluster's ID, which a volume has after a handover.
-	Names []string
-	UID   string
+	// Names are values of the CSI driver's --cluster. UID is the cluster's ID. Narrow: of the data with that ID, only
+	// those with one of the names are meant, and those that were handed over to it.
+	Names  []string
+	UID    string
+	Narrow bool
 	// Servers are the names of the living servers, by ID.
 	Servers map[string]string
 	Owners  leftovers.Owners
 	AtHand  clusterAtHand
+	// Neighbours are the other clusters that have load balancers, floating IPs or security groups.
+	Neighbours []neighbour
+	// WithPods are the living servers that have a pod CIDR.
+	WithPods sets.Set[string]
 }
 
-// Has reports whether the metadata are those of the cluster.
-func (s dataSelection) Has(metadata map[string]string) bool {
-	cluster := metadata[block.MetadataCluster]
-	arrived := s.UID != "" && cluster == s.UID && metadata[block.MetadataHolder] != ""
-	return arrived || slices.Contains(s.Names, cluster)
+// Has reports whether the mark is the cluster's. Where both have an ID, a name does not overrule it.
+func (s dataSelection) Has(m dataMark) bool {
+	named := slices.Contains(s.Names, m.Name)
+	if s.UID == "" || m.ID == "" {
+		return named
+	}
+	return m.ID == s.UID && (named || !s.Narrow || m.Name == s.UID)
+}
+
+// proves reports whether a mark that the selection has is one that no other cluster can have.
+func (s dataSelection) proves(m dataMark) bool {
+	return s.UID != "" && (m.ID == s.UID || m.Name == s.UID)
 }
 
 // Families returns the data of the cluster. It is pure.
@@ -107,32 +186,37 @@ func (s dataSelection) Families(d projectData) []*volumeFamily {
 		}
 		return byVolume[id]
 	}
-	volumes := map[string]*block.Volume{}
+	volumes := d.volumesByID()
 	for _, v := range lists.Pointers(d.Volumes) {
-		volumes[v.ID] = v
-		if s.Has(v.Metadata) {
+		if s.Has(markOfVolume(*v)) {
 			family(v.ID).Volume = v
 		}
 	}
 	for _, snapshot := range d.Snapshots {
-		if s.Has(snapshot.Metadata) {
+		if m := markOfCopy(snapshot.Metadata, volumes[snapshot.VolumeID]); s.Has(m) {
 			f := family(snapshot.VolumeID)
-			f.Snapshots = append(f.Snapshots, volumeCopy{"snapshot", snapshot.ID, snapshot.Name, snapshot.Metadata[block.MetadataCluster]})
+			f.Snapshots = append(f.Snapshots, volumeCopy{"snapshot", snapshot.ID, snapshot.Name, m})
 		}
 	}
 	for _, backup := range slices.Backward(d.Backups) {
-		if s.Has(backup.Metadata) {
+		if m := markOfCopy(backup.Metadata, volumes[backup.VolumeID]); s.Has(m) {
 			f := family(backup.VolumeID)
-			f.Backups = append(f.Backups, volumeCopy{"backup", backup.ID, backup.Name, backup.Metadata[block.MetadataCluster]})
+			f.Backups = append(f.Backups, volumeCopy{"backup", backup.ID, backup.Name, m})
 		}
 	}
 	shared := s.sharedNames(d)
+	doubt := func(m dataMark) string {
+		if s.proves(m) {
+			return ""
+		}
+		return shared[m.Name]
+	}
 	for id, f := range byVolume {
 		switch v := volumes[id]; {
 		case v == nil:
-			f.Kept = shared[slices.Concat(f.Snapshots, f.Backups)[0].Cluster]
+			f.Kept = cmp.Or(lists.Map(f.Marks(), doubt)...)
 		case f.Volume != nil:
-			f.Kept = cmp.Or(s.Obstacle(*v, d.Snapshots), shared[v.Metadata[block.MetadataCluster]])
+			f.Kept = cmp.Or(s.Obstacle(*v, d.Snapshots), doubt(markOfVolume(*v)))
 			f.Warnings = s.warnings(*v, d)
 		case v.Holder() != "":
 			f.Kept = "its volume was handed over to cluster " + text.Short(v.Metadata[block.MetadataCluster])
@@ -151,6 +235,9 @@ func (s dataSelection) Obstacle(v block.Volume, snapshots []block.Snapshot) stri
 	if pv := s.AtHand.Volumes[v.ID]; pv != nil && s.AtHand.Stays {
 		return "the kubeconfig's cluster has it as PersistentVolume " + pv.Name
 	}
+	if s.AtHand.VolumesErr != nil && s.AtHand.Stays {
+		return "the kubeconfig's cluster may use it: " + s.AtHand.VolumesErr.Error()
+	}
 	for _, server := range attachedTo(v) {
 		if name := s.Servers[server]; name != "" {
 			return fmt.Sprintf("it is attached to server %s (%s)", name, server)
@@ -161,34 +248,11 @@ func (s dataSelection) Obstacle(v block.Volume, snapshots []block.Snapshot) stri
 		case snapshot.VolumeID != v.ID:
 		case snapshot.GroupSnapshotID != "":
 			return "its snapshot " + name + " is part of group snapshot " + snapshot.GroupSnapshotID + ": delete that first"
-		case !s.Has(snapshot.Metadata):
+		case !s.Has(markOfCopy(snapshot.Metadata, &v)):
 			return "its snapshot " + name + " does not belong to the cluster"
 		case slices.Contains(claimedStatuses, v.Status): // the snapshot would be gone before Cinder refuses the volume
 			return "its status is " + string(v.Status)
 		}
-	}
-	return ""
-}
-
-// sharedNames returns why the data with a name stay, for each name that another cluster uses. Nothing tells whose a
-// detached volume of that name is.
-func (s dataSelection) sharedNames(d projectData) map[string]string {
-	shared := map[string]string{}
-	for _, c := range d.Clusters(s.Servers) {
-		if user := s.OtherUser(c); user != "" && c.Name != s.UID {
-			shared[c.Name] = "only the name " + text.Short(c.Name) + " matches, and " + user + " uses volumes of that name"
-		}
-	}
-	return shared
-}
-
-// OtherUser names who uses one of the volumes and is not the selected cluster, or returns "".
-func (s dataSelection) OtherUser(c volumeCluster) string {
-	if server := lists.First(sets.List(c.Servers), s.Owners.Foreign); server != nil {
-		return "another cluster's server " + s.Servers[*server]
-	}
-	if s.AtHand.Stays && slices.ContainsFunc(c.Volumes, func(v block.Volume) bool { return s.AtHand.Volumes[v.ID] != nil }) {
-		return "the kubeconfig's cluster"
 	}
 	return ""
 }
@@ -199,7 +263,7 @@ func (s dataSelection) warnings(v block.Volume, d projectData) []string {
 		all = append(all, "Warning: its PersistentVolume "+pv.Name+" has the policy Retain")
 	}
 	movedOut := func(other block.Volume) bool {
-		return other.Metadata[metadataFrom] == v.Metadata[block.MetadataCluster] && !s.Has(other.Metadata)
+		return other.Metadata[metadataFrom] == v.Metadata[block.MetadataCluster] && !s.Has(markOfVolume(other))
 	}
 	if slices.ContainsFunc(d.Volumes, movedOut) {
 		all = append(all, "Warning: it was not handed over, unlike other volumes of the cluster")

@@ -1,36 +1,31 @@
 package cleanup
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
-	"underlay/internal/cloud"
 	"underlay/internal/tool/connect"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
 )
 
 // readData reads the volumes, snapshots and backups of the project. Without Cinder there are none.
-func readData(ctx context.Context, from *storage.Client) (d projectData, err error) {
-	d.Volumes, err = connect.ReadPages(func(marker string) ([]block.Volume, string, error) { return from.VolumePage(ctx, marker, 0) }, everything)
-	if errors.Is(err, cloud.ErrUnsupported) {
-		return d, nil
+func readData(ctx context.Context, from *storage.Client) (projectData, error) {
+	read := snapshot.New(snapshot.Options{Cinder: from, Whole: true})
+	volumes := read.Volumes(ctx)
+	switch {
+	case notInCatalog(volumes.Err):
+		return projectData{}, nil
+	case volumes.Err != nil:
+		return projectData{}, volumes.Err
 	}
-	if err != nil {
-		return d, fmt.Errorf("list volumes: %w", err)
-	}
-	if d.Snapshots, err = readSnapshots(ctx, from, ""); err != nil {
-		return d, err
-	}
-	d.Backups, err = connect.ReadPages(func(marker string) ([]block.Backup, string, error) { return from.BackupPage(ctx, "", marker, 0) }, everything)
-	if err != nil {
-		return d, fmt.Errorf("list backups: %w", err)
-	}
-	return d, nil
+	snapshots, backups := read.VolumeSnapshots(ctx), read.Backups(ctx)
+	return projectData{volumes.Value, snapshots.Value, backups.Value}, cmp.Or(snapshots.Err, backups.Err)
 }
 
-// readSnapshots reads the snapshots of a volume, or of all volumes for "".
+// readSnapshots reads the snapshots of a volume as they are now.
 func readSnapshots(ctx context.Context, from *storage.Client, volumeID string) ([]block.Snapshot, error) {
 	all, err := connect.ReadPages(func(marker string) ([]block.Snapshot, string, error) {
 		return from.SnapshotPage(ctx, volumeID, marker, 0)

@@ -1,6 +1,7 @@
 package cleanup
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -22,7 +23,7 @@ func TestFamilies_StayAsOne(t *testing.T) {
 		return clusterAtHand{Stays: true, Volumes: map[string]*v1.PersistentVolume{id: {}}}
 	}
 	for want, change := range map[string]func(*world){
-		"":                     func(w *world) { w.Volumes[1].Attachments = attached },
+		"":                     func(w *world) { w.Volumes[1].Attachments, w.Owners.Own = attached, sets.New("server") },
 		"attached to server":   func(w *world) { w.Volumes[0].Attachments = attached },
 		"status is reserved":   func(w *world) { w.Volumes[0].Status = block.StatusReserved },
 		"group snapshot":       func(w *world) { w.Snapshots[0].GroupSnapshotID = "group" },
@@ -32,8 +33,10 @@ func TestFamilies_StayAsOne(t *testing.T) {
 		"kubeconfig's cluster uses": func(w *world) {
 			w.Volumes, w.AtHand = w.Volumes[1:], atHand("b")
 		},
-		"another cluster's server": func(w *world) {
-			w.Volumes[1].Attachments, w.Owners.Others = attached, sets.New("server")
+		"another cluster's server": func(w *world) { w.Volumes[1].Attachments = attached },
+		"may use it: etcd":         func(w *world) { w.AtHand = clusterAtHand{Stays: true, VolumesErr: errors.New("etcd")} },
+		"may use volumes of that name: etcd": func(w *world) {
+			w.Volumes, w.AtHand = nil, clusterAtHand{Stays: true, VolumesErr: errors.New("etcd")}
 		},
 	} {
 		w := world{projectData{

@@ -22,12 +22,19 @@ import (
 type dataDeleter struct {
 	store     *storage.Client
 	selection dataSelection
-	drivers   map[string]*controller.Service // by cluster
+	drivers   map[string]*controller.Service // by their --cluster
 }
 
-func newDataDeleter(store *storage.Client, selection dataSelection) (*dataDeleter, error) {
+// newDataDeleter returns the deleter of the families.
+func newDataDeleter(store *storage.Client, selection dataSelection, families []*volumeFamily) (*dataDeleter, error) {
 	d := &dataDeleter{store: store, selection: selection, drivers: map[string]*controller.Service{}}
-	for _, name := range append([]string{selection.UID}, selection.Names...) {
+	names := sets.New[string]()
+	for _, f := range families {
+		for _, m := range f.Marks() {
+			names.Insert(m.Name)
+		}
+	}
+	for name := range names {
 		driver, err := controller.New(map[string]controller.Cloud{"": store}, "", name, controller.LogOnly{}, controller.Options{})
 		if err != nil {
 			return nil, err
@@ -68,7 +75,7 @@ func (d *dataDeleter) checkStillFree(ctx context.Context, listed block.Volume) e
 	switch {
 	case err != nil:
 		return cloud.IgnoreNotFound(err)
-	case !d.selection.Has(now.Metadata):
+	case markOfVolume(now) != markOfVolume(listed):
 		return errors.New("the volume was handed over or marked as another cluster's meanwhile")
 	case !sets.New(attachedTo(listed)...).HasAll(attachedTo(now)...):
 		return errors.New("the volume was attached meanwhile")
@@ -92,7 +99,7 @@ func (d *dataDeleter) deleteVolume(v block.Volume, warnings []string) *task {
 
 func (d *dataDeleter) deleteCopy(c volumeCopy) *task {
 	return &task{text: "delete " + c.String(), do: retryUnfinished(func(ctx context.Context) error {
-		_, err := d.drivers[c.Cluster].DeleteSnapshot(ctx, &csi.DeleteSnapshotRequest{SnapshotId: c.ID})
+		_, err := d.drivers[c.Mark.Name].DeleteSnapshot(ctx, &csi.DeleteSnapshotRequest{SnapshotId: c.ID})
 		return err
 	})}
 }

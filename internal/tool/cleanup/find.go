@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/internal/tool/report"
 	"underlay/pkg/config"
@@ -34,7 +35,7 @@ func (o *job) find(ctx context.Context, client *openstack.Client, store *storage
 			"Nothing was removed. Pass the living cluster with --context or KUBECONFIG,\nso that the two can be told apart",
 			o.ClusterName, project.DescribeServers(owners.Own))}
 	}
-	project.Spared = leftovers.Spare(project, owners)
+	o.protect(&project, owners)
 	work, remover := &removal{stepTimeout: o.Timeout / stepsPerTimeout}, leftovers.NewRemover(client)
 	if o.selector() != (leftovers.Selector{}) {
 		found := leftovers.Find(project, o.selector())
@@ -55,6 +56,15 @@ func (o *job) find(ctx context.Context, client *openstack.Client, store *storage
 	return work, nil
 }
 
+// protect notes in the project what stays even if it is selected.
+func (o *job) protect(project *leftovers.Project, owners leftovers.Owners) {
+	var keepsAll string
+	if o.KeepAddresses {
+		keepsAll = "--keep-floating-ips"
+	}
+	project.Spared, project.Keep = leftovers.Spare(*project, owners), leftovers.Keep(*project, owners, keepsAll)
+}
+
 // describeLife returns the age and the living servers of what the ID and the name select.
 func (o *job) describeLife(project leftovers.Project, owners leftovers.Owners) []string {
 	lives, key := leftovers.Lives(project), o.selector().Key()
@@ -73,7 +83,7 @@ func (o *job) addFound(remover *leftovers.Remover, found leftovers.Found, device
 	for _, jobs := range found.Phases() {
 		var phase []chain
 		for _, job := range jobs {
-			if c := o.chain(remover, job, devices, work); len(c) > 0 {
+			if c := jobChain(remover, job, devices); len(c) > 0 {
 				phase = append(phase, c)
 			}
 		}
@@ -120,25 +130,20 @@ func (o *job) addStrayPorts(remover *leftovers.Remover, project leftovers.Projec
 			work.retained = append(work.retained, port)
 			continue
 		}
-		all = append(all, o.chain(remover, leftovers.Job{Steps: []step.Step{s}}, nil, work))
+		all = append(all, jobChain(remover, leftovers.Job{Steps: []step.Step{s}}, nil))
 	}
 	work.phases = append(work.phases, all)
 }
 
-// chain returns the tasks for a job on load balancers. devices has the owner of each port.
-func (o *job) chain(remover *leftovers.Remover, job leftovers.Job, devices map[string]string, work *removal) chain {
+// jobChain returns the tasks for a job on load balancers. devices has the owner of each port.
+func jobChain(remover *leftovers.Remover, job leftovers.Job, devices map[string]string) chain {
 	var c chain
 	for _, s := range job.Steps {
 		one := &task{text: s.String(), do: func(ctx context.Context) error { return remover.Apply(ctx, job, s) }}
 		switch s := s.(type) {
-		case plan.DeleteFloatingIP:
-			if o.KeepAddresses {
-				work.retained = append(work.retained, retained{What: "floating IP " + s.Address, Why: "kept on request: --keep-floating-ips"})
-				continue
-			}
 		case plan.DescribeFloatingIP:
-			if o.KeepAddresses {
-				continue
+			if strings.HasPrefix(s.Description, owner.KeptPrefix) {
+				one.text = "mark floating IP " + s.Address + " as kept"
 			}
 		case plan.SetPortGroups:
 			one.text = fmt.Sprintf("remove %s from port %s of %s", step.Count(len(s.Remove), "security group"), s.PortID, devices[s.PortID])

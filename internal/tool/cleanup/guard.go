@@ -17,28 +17,64 @@ import (
 	"underlay/pkg/loadbalancer/leftovers"
 )
 
-// guard reads the cluster at hand into o.atHand. It returns an error if that is the selected cluster and still runs.
+// guard reads the cluster at hand into o.atHand. It returns an error if that may be the selected cluster, and may run.
 func (o *job) guard(ctx context.Context, out io.Writer, project leftovers.Project) error {
-	k, uid, err := o.reachCluster(ctx, out)
-	if err != nil || uid == "" {
+	if o.Target.Kubeconfig != "" {
+		return o.guardNamed(ctx, out)
+	}
+	k, uid, err := o.identify(ctx)
+	switch {
+	case err == nil:
+		o.atHand = readClusterAtHand(ctx, k.Client, uid)
+		return o.checkManager(ctx, out, k, project)
+	case k == nil && o.Target.Context != "":
+		return fmt.Errorf("--context: %w", err)
+	case clientcmd.IsEmptyConfig(err):
+		return nil
+	}
+	o.note(out, "The kubeconfig's cluster could not be asked whether it is this one: %v", err)
+	if k == nil || isSilent(err) || o.Force {
+		return nil
+	}
+	if life := leftovers.Lives(project)[o.selector().Key()]; life.Unread || life.Servers().Len() > 0 {
+		return mayRun(k, err)
+	}
+	o.atHand = readClusterAtHand(ctx, k.Client, "")
+	o.atHand.Stays = true
+	return nil
+}
+
+// guardNamed is guard for the cluster of --kubeconfig, which demands proof that a silent cluster is gone.
+func (o *job) guardNamed(ctx context.Context, out io.Writer) error {
+	k, err := o.Target.Kube()
+	if err != nil {
 		return err
 	}
-	if o.Target.Kubeconfig != "" {
-		if err := o.checkOtherCluster(out, uid); err != nil {
-			return err
-		}
+	uid, err := connect.ClusterUID(ctx, snapshotOfCluster(k.Client))
+	if err != nil {
+		return o.checkUnknownCluster(out, err)
+	}
+	if err := o.checkOtherCluster(out, uid); err != nil {
+		return err
 	}
 	o.atHand = readClusterAtHand(ctx, k.Client, uid)
+	o.atHand.Stays = o.ClusterID != "" && o.ClusterID != uid
+	return nil
+}
+
+// checkManager decides whether the cluster at hand stays. If it is the selected one, its controller manager must be seen
+// to have stopped.
+func (o *job) checkManager(ctx context.Context, out io.Writer, k *connect.Kube, project leftovers.Project) error {
+	uid := o.atHand.UID
 	if o.ClusterID != "" && o.ClusterID != uid {
 		o.atHand.Stays = true
 		return nil
 	}
-	if o.Target.Kubeconfig != "" {
-		return nil // named, and forced
-	}
 	selected := o.ClusterID == uid || leftovers.NamesOnly(project, o.ClusterName, o.atHand.Nodes, o.atHand.Services)
 	sign, unknown := runningManager(ctx, k.Client)
 	switch {
+	case unknown != nil && o.ClusterID == uid && !o.Force:
+		return mayRun(k, unknown)
 	case unknown != nil:
 		o.note(out, "Warning: cannot see whether the controller manager of %s runs: %v", k, unknown)
 		o.atHand.Stays = o.ClusterID == ""
@@ -58,28 +94,10 @@ func (o *job) guard(ctx context.Context, out io.Writer, project leftovers.Projec
 
 const stillRunning = "Warning: cluster %s is still running. It recreates what is removed here until it is stopped."
 
-// reachCluster returns the cluster at hand with its ID; "" if the command may go on without. Only --kubeconfig demands
-// proof that a silent cluster is gone.
-func (o *job) reachCluster(ctx context.Context, out io.Writer) (*connect.Kube, string, error) {
-	if o.Target.Kubeconfig != "" {
-		k, err := o.Target.Kube()
-		if err != nil {
-			return nil, "", err
-		}
-		uid, err := connect.ClusterUID(ctx, k.Client)
-		if err != nil {
-			return nil, "", o.checkUnknownCluster(out, err)
-		}
-		return k, uid, nil
-	}
-	k, uid, err := o.identify(ctx)
-	switch {
-	case k == nil && o.Target.Context != "":
-		return nil, "", fmt.Errorf("--context: %w", err)
-	case err != nil && !clientcmd.IsEmptyConfig(err):
-		o.note(out, "The kubeconfig's cluster could not be asked whether it is this one: %v", err)
-	}
-	return k, uid, nil
+// mayRun is the refusal if a read has failed that could have shown the selected cluster running.
+func mayRun(k *connect.Kube, unread error) error {
+	return &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster may still be running: %s could not be read: %w\n"+
+		"Nothing was removed. Correct that, or add --force if the controller manager\nis stopped", k, unread)}
 }
 
 // identify returns the cluster at hand and its ID. The client is nil if the kubeconfig describes none.

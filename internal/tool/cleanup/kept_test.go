@@ -10,7 +10,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/owner"
-	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/tooltest"
 	"underlay/internal/tool/connect"
 	"underlay/pkg/loadbalancer/leftovers"
@@ -98,10 +97,7 @@ func TestCleanupVolumes_RetainedAtHand(t *testing.T) {
 	for _, running := range []bool{true, false} {
 		w := newLiving(t)
 		w.Cloud.SetVolumePace(simulator.VolumePace{})
-		pv := &v1.PersistentVolume{}
-		pv.Name, pv.Spec.PersistentVolumeReclaimPolicy = "archive", v1.PersistentVolumeReclaimRetain
-		pv.Spec.CSI = &v1.CSIPersistentVolumeSource{Driver: block.DriverName, VolumeHandle: w.Volume("pvc-1", "prod")}
-		kubetest.Create(t, w.Kube.CoreV1().PersistentVolumes(), pv)
+		w.retain("archive", w.Volume("pvc-1", "prod"))
 		if running {
 			w.startManager()
 		}
@@ -157,6 +153,52 @@ func TestCleanup_KeepsAddressOfSuccessor(t *testing.T) {
 	w.CreateService("new", func(s *v1.Service) { s.Spec.LoadBalancerIP = w.Cloud.FloatingIPs()[0].Address })
 	if _, out := w.cleanupAtHand(Options{ClusterID: green.UID}); len(w.BalancerNames()) != 0 || len(w.Cloud.FloatingIPs()) != 1 {
 		t.Errorf("got\n%s", out)
+	}
+	if _, out := w.project().cleanup(Options{ClusterID: green.UID, Yes: true}); len(w.Cloud.FloatingIPs()) != 1 {
+		t.Errorf("again, without the kubeconfig: got\n%s", out)
+	}
+}
+
+func TestCleanup_KeptAddressStaysKept(t *testing.T) {
+	byID, byName := Options{ClusterID: blue.UID}, Options{ClusterName: blue.Name, ByName: true}
+	nameless := owner.Cluster{Name: blue.Name}
+	for name, c := range map[string]struct {
+		prepare func(*tenant, *tooltest.Stack)
+		options Options
+	}{
+		"on its load balancer": {func(w *tenant, s *tooltest.Stack) { w.Service(s, blue, "web") }, byID},
+		"idle":                 {func(w *tenant, s *tooltest.Stack) { w.Cloud.DeleteLoadBalancer(w.Service(s, blue, "web").ID) }, byID},
+		"adopted": {func(w *tenant, s *tooltest.Stack) {
+			b := w.Service(s, nameless, "web")
+			w.Cloud.EditLoadBalancer(b.ID, simulator.Attributes{"tags": []string{b.Name, blue.Tag()}})
+		}, byID},
+		"on a load balancer that stays": {func(w *tenant, s *tooltest.Stack) {
+			w.Share(w.Service(s, blue, "web").ID, "kube_service_green_shop_web", 81)
+		}, byID},
+		"by name": {func(w *tenant, s *tooltest.Stack) { w.Service(s, nameless, "web") }, byName},
+	} {
+		w := newTenant(t, simulator.Options{})
+		c.prepare(w, w.AddStack("blue", "192.168.11.0/24", "10.244", 0))
+		c.options.Yes, c.options.KeepAddresses = true, true
+		_, first := w.cleanup(c.options)
+		for _, b := range w.Cloud.LoadBalancers() {
+			w.Cloud.DeleteLoadBalancer(b.ID)
+		}
+		c.options.KeepAddresses = false
+		if code, out := w.cleanup(c.options); code != 0 || len(w.Cloud.FloatingIPs()) != 1 || !strings.Contains(out, "kept on request") {
+			t.Errorf("%s: got\n%s\nand then exit code %d and\n%s", name, first, code, out)
+		}
+	}
+}
+
+func TestCleanupOrphans_KeptAddressStaysKept(t *testing.T) {
+	w := newLiving(t)
+	w.Service(w.Stack, blue, "old")
+	_, first := w.removeOrphans(func(o *Options) { o.KeepAddresses = true })
+	_, out := w.removeOrphans()
+	left := w.Cloud.FloatingIPs()
+	if len(left) != 1 || !blue.KeptFloatingIP(owner.Service{Namespace: "shop", Name: "old"}, left[0].Description) {
+		t.Errorf("got %+v after\n%s%s", left, first, out)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/tool/connect"
-	"underlay/pkg/loadbalancer/leftovers"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -23,7 +22,7 @@ func (w *tenant) late(meanwhile func(), change ...func(*Options)) *removal {
 	cfg, client := w.Client()
 	ctx, cancel := context.WithTimeout(w.T.Context(), time.Hour)
 	defer cancel()
-	project, err := leftovers.ReadProject(ctx, client)
+	project, err := ReadProject(ctx, snapshotOf(client))
 	if err != nil {
 		w.T.Fatal(err)
 	}
@@ -124,5 +123,20 @@ func TestCleanup_ListenersUnreadable(t *testing.T) {
 	w.Cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/listeners", Status: 501})
 	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != 1 || len(w.BalancerNames()) != 1 {
 		t.Errorf("got exit code %d and\n%s", code, out)
+	}
+}
+
+// The address is handed over while somebody reads the list.
+func TestCleanup_KeepsNoAddressOfOthers(t *testing.T) {
+	w := newTenant(t, simulator.Options{})
+	ip := w.Cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.External.ID, Description: blue.FloatingIPDescription(shopWeb)})
+	theirs := green.FloatingIPDescription(shopWeb)
+	work := w.late(func() {
+		if _, err := floatingips.Update(t.Context(), w.Neutron, ip.ID, floatingips.UpdateOpts{Description: &theirs}).Extract(); err != nil {
+			t.Fatal(err)
+		}
+	}, func(o *Options) { o.KeepAddresses = true })
+	if got := w.Cloud.FloatingIPs()[0].Description; got != theirs || work.count(failed) != 1 {
+		t.Errorf("got %q, %d steps failed", got, work.count(failed))
 	}
 }

@@ -42,6 +42,9 @@ func TestCleanup_SaysWhatIsLeft(t *testing.T) {
 		"kept by a Service": {func(w *tenant, _ *tooltest.Stack) {
 			w.Cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.External.ID, Description: blue.KeptFloatingIPDescription(shopWeb)})
 		}, Options{}, 0, "kept on request"},
+		"replaced by a handover": {func(w *tenant, _ *tooltest.Stack) {
+			w.Cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.External.ID, Description: blue.KeptFloatingIPDescription(shopWeb.Replaced())})
+		}, Options{}, 0, "the handover that replaced it"},
 		"kept by the flag": {func(w *tenant, s *tooltest.Stack) { w.Service(s, blue, "web") }, Options{KeepAddresses: true}, 0, "kept on request"},
 		"an unknown ID":    {func(w *tenant, s *tooltest.Stack) { w.Service(s, green, "web") }, Options{}, 0, "cluster " + green.UID + " (green)"},
 		"a mistyped ID": {func(w *tenant, s *tooltest.Stack) { w.Service(s, blue, "web") },

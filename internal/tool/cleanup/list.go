@@ -4,18 +4,21 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strconv"
 	"strings"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/text"
 	"underlay/internal/tool/connect"
 	"underlay/internal/tool/report"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/storage"
+	"underlay/pkg/volumes/block"
 )
 
 // ClusterList has the clusters that have objects in a project.
@@ -38,11 +41,11 @@ func ListClusters(ctx context.Context, client *openstack.Client, store *storage.
 	l.project, l.noServers = survey(ctx, client, project)
 	l.lives = leftovers.Lives(l.project)
 	data, err := readData(ctx, store)
-	l.volumes, l.noVolumes = data.Clusters(l.project.Servers), err
 	if except != "" {
 		l.clusters = slices.DeleteFunc(l.clusters, func(c leftovers.Cluster) bool { return c.UID == except })
-		l.volumes = slices.DeleteFunc(l.volumes, func(v volumeCluster) bool { return v.Name == except })
+		data.Volumes = lists.Filter(data.Volumes, func(v block.Volume) bool { return v.ClusterID() != except && markOfVolume(v).Name != except })
 	}
+	l.volumes, l.noVolumes = data.Clusters(l.project.Servers), err
 	return l
 }
 
@@ -76,6 +79,10 @@ func (l *ClusterList) Show(out io.Writer, p *report.Page, none string, hint func
 	}
 	for _, v := range l.volumes {
 		p.Hang(out, "- ", describeVolumes(l.project, v)+hint(v.Name))
+		for _, id := range v.IDs() {
+			part := v.WithID(id)
+			p.Hang(out, "  - ", fmt.Sprintf("%d with the cluster ID %s, %s.", len(part.Volumes), text.Short(id), describeUse(l.project, part)))
+		}
 	}
 	if l.noVolumes != nil {
 		p.Hang(out, "- ", "Volumes: "+listFailure(l.noVolumes)+".")

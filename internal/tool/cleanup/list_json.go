@@ -33,6 +33,8 @@ type volumeCount struct {
 	Volumes int       `json:"volumes"`
 	Created time.Time `json:"created,omitzero"`
 	Servers []string  `json:"servers,omitzero"`
+	// IDs are those of the clusters to which some of the volumes are known to belong.
+	IDs []string `json:"clusterIDs,omitempty"`
 }
 
 // newClustersDocument returns the list without signs of life. unread is why volumes are not included.
@@ -53,7 +55,7 @@ func newClustersDocument(clusters []leftovers.Cluster, volumes []volumeCount, un
 func (l *ClusterList) WriteJSON(out io.Writer) error {
 	var volumes []volumeCount
 	for _, v := range l.volumes {
-		volumes = append(volumes, volumeCount{v.Name, len(v.Volumes), v.Created, l.project.ServerNames(v.Servers)})
+		volumes = append(volumes, volumeCount{v.Name, len(v.Volumes), v.Created, l.project.ServerNames(v.Servers), v.IDs()})
 	}
 	document := newClustersDocument(l.clusters, volumes, l.noVolumes)
 	document.AtHand = l.atHand

@@ -264,3 +264,28 @@ func TestCleanup_MembersUnreadable(t *testing.T) {
 		t.Errorf("got %v and\n%s", w.BalancerNames(), out)
 	}
 }
+
+// The first run removes the load balancers, which were the proof that the cluster is dead.
+func TestCleanup_RepeatedSparesSuccessorsRoutes(t *testing.T) {
+	w := newTenant(t, simulator.Options{})
+	old := w.AddStack("blue", "192.168.11.0/24", "10.244", 2)
+	w.ConfigureRouter(old)
+	w.serviceWithMembers(old, blue, "web")
+	w.Die(old)
+	w.successor(old, "192.168.11.99")
+	for run := range 2 {
+		if _, out := w.cleanup(Options{ClusterID: blue.UID, CIDRs: podCIDRs, Yes: true}); len(w.Cloud.Router(old.Router).Routes) != 1 {
+			t.Errorf("run %d: got\n%s", run, out)
+		}
+	}
+}
+
+// Nothing shows whose the guest's servers are: the load balancer's own Service has no members.
+func TestCleanup_GuestOnLivingServersStays(t *testing.T) {
+	w := newTenant(t, simulator.Options{})
+	b := w.Service(w.AddStack("blue", "192.168.11.0/24", "10.244", 0), blue, "web")
+	w.shareWithMembers(b.ID, "kube_service_blue_shop_guest", 81, w.AddStack("other", "192.168.12.0/24", "10.245", 1))
+	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != exitRemaining || len(w.Cloud.LoadBalancer(b.ID).Listeners) != 1 {
+		t.Errorf("got exit code %d and\n%s", code, out)
+	}
+}

@@ -1,6 +1,7 @@
 package cleanup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/poll"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/migration"
 )
 
@@ -34,8 +36,9 @@ const (
 // that neither is known. A killed controller manager leaves a fresh Lease, so a held Lease is watched until it is
 // renewed or runs out.
 func runningManager(ctx context.Context, client kubernetes.Interface) (string, error) {
+	leases, unlisted := findLeases(ctx, client)
 	var unread []error
-	for _, lease := range findLeases(ctx, client) {
+	for _, lease := range leases {
 		renewed, err := isRenewed(ctx, client, lease)
 		if renewed {
 			return fmt.Sprintf("it renews the Lease %s/%s", lease.Namespace, lease.Name), nil
@@ -43,50 +46,65 @@ func runningManager(ctx context.Context, client kubernetes.Interface) (string, e
 		unread = append(unread, err)
 	}
 	// A Pod may run without leader election, or be about to take over.
-	for _, manager := range findManagers(ctx, client) {
+	managers, unsearched := findManagers(ctx, client)
+	for _, manager := range managers {
 		if manager.Ready > 0 && manager.Meta.DeletionTimestamp == nil {
 			return manager.String() + " is ready", nil
 		}
 	}
+	// Without the right to search, a Lease that nobody renews is the proof. One that does not exist is none.
+	if err := cmp.Or(unsearched, unlisted); err != nil && !hasLease(ctx, client, leases) {
+		unread = append(unread, err)
+	}
 	return "", errors.Join(unread...)
 }
 
-// findManagers returns the controller managers that should have Pods, without those that serve other clusters.
-func findManagers(ctx context.Context, client kubernetes.Interface) []*migration.Running {
+// findManagers returns the controller managers that should have Pods, without those that serve other clusters. With an
+// error, there may be more.
+func findManagers(ctx context.Context, client kubernetes.Interface) ([]*migration.Running, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	var managers []*migration.Running
-	found, _ := migration.Search(ctx, client) // without the right, the Lease tells
+	found, err := migration.Search(ctx, client)
 	for _, workload := range found.Of(migration.ControllerManager) {
 		manager, _ := workload.Open(ctx, client) // unreadable flags have their defaults
 		if manager.Other(ctx) == "" {
 			managers = append(managers, manager)
 		}
 	}
-	return managers
+	return managers, err
 }
 
-// findLeases returns the default Lease, those named like it, and those that the flags of a workload name.
-func findLeases(ctx context.Context, client kubernetes.Interface) []migration.Lease {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
+// findLeases returns the default Lease, those named like it, and those that the flags of a workload name. With an error,
+// there may be more.
+func findLeases(ctx context.Context, client kubernetes.Interface) ([]migration.Lease, error) {
 	leases := []migration.Lease{{Namespace: metav1.NamespaceSystem, Name: leaseName}}
 	add := func(lease *migration.Lease) {
 		if lease != nil && !slices.Contains(leases, *lease) {
 			leases = append(leases, *lease)
 		}
 	}
-	for _, manager := range findManagers(ctx, client) {
+	managers, unsearched := findManagers(ctx, client)
+	for _, manager := range managers {
 		add(manager.Lease())
 	}
-	if list, err := client.CoordinationV1().Leases(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{}); err == nil {
-		for _, lease := range list.Items {
-			if strings.HasPrefix(lease.Name, leaseName) {
-				add(&migration.Lease{Namespace: lease.Namespace, Name: lease.Name})
-			}
+	listed := snapshot.New(snapshot.Options{Kubernetes: client, Paged: true}).Leases(ctx, metav1.NamespaceSystem)
+	for _, lease := range listed.Value {
+		if strings.HasPrefix(lease.Name, leaseName) {
+			add(&migration.Lease{Namespace: lease.Namespace, Name: lease.Name})
 		}
 	}
-	return leases
+	return leases, cmp.Or(unsearched, listed.Err)
+}
+
+// hasLease reports whether one of the Leases is seen to exist.
+func hasLease(ctx context.Context, client kubernetes.Interface, leases []migration.Lease) bool {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	return slices.ContainsFunc(leases, func(lease migration.Lease) bool {
+		_, err := client.CoordinationV1().Leases(lease.Namespace).Get(ctx, lease.Name, metav1.GetOptions{})
+		return err == nil
+	})
 }
 
 func isRenewed(ctx context.Context, client kubernetes.Interface, lease migration.Lease) (bool, error) {

@@ -14,7 +14,7 @@ import (
 
 // Options are the flags of `underlay cleanup`, whose help describes them.
 type Options struct {
-	// Target has the cloud.conf, the cluster at hand and the input for the confirmation.
+	// Target has the cloud.conf or the login, the cluster at hand and the input for the confirmation.
 	Target connect.Options
 
 	// These select what is removed. VolumeCluster is the CSI driver's --cluster; Router has the routes inside CIDRs.
@@ -51,7 +51,7 @@ func (o Options) Check() error {
 	problem(o.DeleteVolumes && !selectsVolumes, "--delete-volumes needs --cluster-id, --by-name or --volume-cluster to select the volumes")
 	problem(o.ClusterID != "" && uuid.Validate(o.ClusterID) != nil,
 		"--cluster-id must be the UID of the cluster's kube-system namespace, such as 0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11; pass a name with --cluster-name")
-	problem(!o.Orphans && (o.Target.OSCloud != "" || o.Target.Manager != ""), "--os-cloud and --controller-manager need --orphans")
+	problem(!o.Orphans && o.Target.Manager != "", "--controller-manager needs --orphans")
 	problem(o.Orphans && onlyForDeadCluster, "--orphans cannot be combined with --cluster-cidr, --volume-cluster, --delete-volumes or --force")
 	problem(o.Timeout <= 0, "--timeout: must be more than 0")
 	return Invalid(errors.Join(problems...))

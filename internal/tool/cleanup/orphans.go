@@ -87,7 +87,7 @@ func (o *job) findOrphans(ctx context.Context) (*removal, error) {
 	if state.Setup.Manager != nil {
 		search.clusterName = state.Setup.ClusterName
 	}
-	if search.project, err = leftovers.ReadProject(ctx, state.Cloud); err != nil {
+	if search.project, err = ReadProject(ctx, state.Snapshot); err != nil {
 		return nil, err
 	}
 	if search.certificates, err = storedCertificates(ctx, state.Cloud); err != nil {
@@ -98,7 +98,7 @@ func (o *job) findOrphans(ctx context.Context) (*removal, error) {
 	}
 	cluster := leftovers.Selector{UID: state.UID, Name: search.clusterName}
 	owners := leftovers.FindOwners(search.project, cluster, leftovers.Witness{Nodes: serversOf(state.Nodes)})
-	search.project.Spared = leftovers.Spare(search.project, owners)
+	o.protect(&search.project, owners)
 	orphans, found, err := search.find(ctx)
 	if err != nil {
 		return nil, err

@@ -27,11 +27,11 @@ func (o *job) openRegion(ctx context.Context, out io.Writer, cfg *config.Config,
 	var unread []error
 	for _, region := range regions {
 		options := locate.ClientOptions(cfg, nil)
-		options.Region = region
+		options.Region, options.Transport = region, o.Target.Transport
 		if clients[region], err = openstack.New(cfg.Global, options); err != nil {
 			return nil, fmt.Errorf("create the OpenStack client: %w", err)
 		}
-		project, err := leftovers.ReadProject(ctx, clients[region])
+		project, err := ReadProject(ctx, snapshotOf(clients[region]))
 		switch {
 		case err != nil:
 			unread = append(unread, fmt.Errorf("region %q: %w", region, err))
@@ -45,7 +45,7 @@ func (o *job) openRegion(ctx context.Context, out io.Writer, cfg *config.Config,
 		ofCluster = inUse
 	}
 	if len(ofCluster) != 1 {
-		ambiguous := fmt.Errorf("the catalog has the regions %q: set region in [Global] of cloud.conf to the region of the cluster", regions)
+		ambiguous := fmt.Errorf("the catalog has the regions %q: set region in [Global] of cloud.conf, or OS_REGION_NAME for your own login, to the region of the cluster", regions)
 		return nil, errors.Join(append(unread, ambiguous)...)
 	}
 	if !o.JSON {

@@ -20,8 +20,8 @@ import (
 	"underlay/pkg/routes"
 )
 
-// addRoutes adds the routes and address pairs inside --cluster-cidr, but for those of other clusters' servers. --router
-// settles a doubt about a server, but does not overrule what shows it to be another cluster's.
+// addRoutes adds the routes and address pairs inside --cluster-cidr, but for those of strangers' servers. --router settles
+// a doubt about a server. It overrules neither what shows another cluster on the router, nor a read that could have.
 func (o *job) addRoutes(ctx context.Context, client *openstack.Client, project leftovers.Project, owners leftovers.Owners, work *removal) error {
 	if len(o.CIDRs) == 0 {
 		return nil
@@ -30,21 +30,37 @@ func (o *job) addRoutes(ctx context.Context, client *openstack.Client, project l
 	if err != nil {
 		return err
 	}
-	found, others := spareRoutes(found, func(server string) bool { return project.Servers[server] != "" && owners.Others.Has(server) })
-	found, doubtful := spareRoutes(found, func(server string) bool {
-		return project.Servers[server] != "" && o.Router == "" && owners.Foreign(server)
-	})
 	const what = "routes and address pairs"
+	found, others := spareRoutes(found, func(server string) bool { return project.Servers[server] != "" && owners.Others.Has(server) })
 	if others.Len() > 0 {
 		why := "a cluster that stays uses them on " + project.DescribeServers(others)
 		work.retained = append(work.retained, retained{what, why + ". Not even --router removes them", exitRemaining})
 	}
-	if doubtful.Len() > 0 {
-		why := "another cluster may use them on " + project.DescribeServers(doubtful)
-		work.retained = append(work.retained, retained{what, why + ". If not, add --router " + o.routerID(), exitRemaining})
+	// A router serves a pod CIDR to one cluster. So a server of the cluster vouches for the control plane beside it, and
+	// one of another cluster for a server that is joining.
+	contested := owners.Unread != nil || others.Len() > 0
+	vouched := found.Router.ID != "" && leadsTo(found, owners.Own.Has)
+	if contested || o.Router == "" && !vouched {
+		var doubtful sets.Set[string]
+		found, doubtful = spareRoutes(found, func(server string) bool { return project.Servers[server] != "" && owners.Foreign(server) })
+		if doubtful.Len() > 0 {
+			why := "another cluster may use them on " + project.DescribeServers(doubtful)
+			work.retained = append(work.retained, retained{what, why + ". " + o.adviseOnRoutes(owners.Unread, contested), exitRemaining})
+		}
 	}
 	work.phases = append(work.phases, routeChains(client, found, project.Servers))
 	return nil
+}
+
+// adviseOnRoutes says how the routes of servers go that may be a stranger's.
+func (o *job) adviseOnRoutes(unread error, contested bool) string {
+	switch {
+	case unread != nil:
+		return "That could not be checked: " + unread.Error()
+	case contested || o.routerID() == "":
+		return "If not, delete those servers"
+	}
+	return "If not, delete those servers first, or add --router " + o.routerID()
 }
 
 // routeChains returns the tasks for routes and address pairs, each with the server it led to.
@@ -136,9 +152,13 @@ func findRouteLeftoversOn(ctx context.Context, client *openstack.Client, routers
 
 // isUsed reports whether an existing server uses one of the routes or address pairs.
 func isUsed(r routes.Leftovers, servers map[string]string) bool {
-	there := func(id string) bool { return servers[id] != "" }
-	return slices.ContainsFunc(r.Routes, func(x routes.LeftoverRoute) bool { return there(x.DeviceID) }) ||
-		slices.ContainsFunc(r.Pairs, func(x routes.LeftoverPairs) bool { return there(x.DeviceID) })
+	return leadsTo(r, func(id string) bool { return servers[id] != "" })
+}
+
+// leadsTo reports whether one of the routes or address pairs is that of a matching server.
+func leadsTo(r routes.Leftovers, matches func(server string) bool) bool {
+	return slices.ContainsFunc(r.Routes, func(x routes.LeftoverRoute) bool { return matches(x.DeviceID) }) ||
+		slices.ContainsFunc(r.Pairs, func(x routes.LeftoverPairs) bool { return matches(x.DeviceID) })
 }
 
 // errWhichRouter returns the error for several candidates: two clusters of a project may have the

@@ -9,7 +9,6 @@ import (
 	"underlay/internal/tool/connect"
 	"underlay/internal/tool/report"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/locate"
 	"underlay/pkg/openstack"
 )
@@ -55,15 +54,21 @@ func (o *job) run(ctx context.Context, out io.Writer) error {
 		}
 		return o.execute(ctx, out, work)
 	}
-	cfg, client, err := o.openCloud()
+	given, err := o.openCloud()
 	if err != nil {
 		return err
 	}
+	return given.Explain(o.runIn(ctx, out, given.Config, given.Client))
+}
+
+// runIn is run for a cluster that is gone, in its cloud.
+func (o *job) runIn(ctx context.Context, out io.Writer, cfg *config.Config, client *openstack.Client) error {
 	o.configuredRouter = cfg.Route.RouterID
-	if client, err = o.openRegion(ctx, out, cfg, client); err != nil {
+	client, err := o.openRegion(ctx, out, cfg, client)
+	if err != nil {
 		return err
 	}
-	project, err := leftovers.ReadProject(ctx, client)
+	project, err := ReadProject(ctx, snapshotOf(client))
 	if err != nil {
 		return err
 	}
@@ -130,15 +135,18 @@ func (o *job) note(out io.Writer, format string, args ...any) {
 	}
 }
 
-// openCloud reads the cloud.conf and returns a client. It looks nowhere else and makes no API call. Warnings are left to
-// `underlay config check`.
-func (o *job) openCloud() (*config.Config, *openstack.Client, error) {
-	if o.Target.CloudConfig == "" {
-		return nil, nil, errors.New("specify the cloud.conf that the cluster used: --cloud-config FILE")
+// openCloud returns the cloud of the flags or, without them, of the operator's login. It never takes one from the cluster
+// at hand, and makes no API call. Warnings are left to `underlay config check`.
+func (o *job) openCloud() (*locate.Cloud, error) {
+	if o.Target.CloudConfig != "" || o.Target.OSCloud != "" {
+		return locate.Given(locate.Flags{CloudConfig: o.Target.CloudConfig, OSCloud: o.Target.OSCloud}, o.Target.Machine(), nil)
 	}
-	given, err := locate.Given(locate.Flags{CloudConfig: o.Target.CloudConfig}, o.Target.Machine(), nil)
-	if err != nil {
-		return nil, nil, err
+	own, err := locate.OfLogin(o.Target.Machine())
+	if errors.Is(err, locate.ErrNoLogin) {
+		return nil, errors.New("specify the cloud.conf that the cluster used: --cloud-config FILE\nor use your own login: --os-cloud NAME, OS_CLOUD or an openrc")
 	}
-	return given.Config, given.Client, nil
+	if err == nil {
+		report.Line(o.Target.Remarks(), "Using the credentials of %s.", own.Credentials)
+	}
+	return own, err
 }

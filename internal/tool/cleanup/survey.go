@@ -3,7 +3,6 @@ package cleanup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -15,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/client-go/util/workqueue"
 
-	"underlay/internal/cloud"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/openstack"
@@ -25,9 +24,11 @@ import (
 const parallelReads = 8
 
 // survey adds the signs of life to a project: servers, members and creation times. It takes six lists, and a call for
-// each pool. The only error is that the servers are unknown; the rest is then still read.
+// each pool. The only error is that the servers are unknown; the project says what else is.
 func survey(ctx context.Context, client *openstack.Client, p leftovers.Project) (leftovers.Project, error) {
-	p.Created, _ = client.CreationTimes(ctx) // an age may be unknown
+	read := snapshotOf(client)
+	var undated error
+	p.Created, undated = client.CreationTimes(ctx)
 	p.Pools = slices.Clone(p.Pools)
 	var writing sync.Mutex
 	workqueue.ParallelizeUntil(ctx, parallelReads, len(p.Pools), func(i int) {
@@ -37,44 +38,46 @@ func survey(ctx context.Context, client *openstack.Client, p leftovers.Project) 
 		p.Pools[i].Members = members
 		maps.Copy(p.Created, created)
 	})
-	p.CIDRs = readCIDRs(ctx, client)
-	var err error
-	p.Servers, err = readServers(ctx, client, p)
-	return p, err
-}
-
-// readCIDRs returns the CIDRs of the subnets by ID.
-func readCIDRs(ctx context.Context, client *openstack.Client) map[string]netip.Prefix {
-	subnets, _ := client.Subnets(ctx) // without its subnet, a member matches servers in any network
-	cidrs := map[string]netip.Prefix{}
-	for _, subnet := range subnets {
-		cidrs[subnet.ID], _ = netip.ParsePrefix(subnet.CIDR) // it is canonical
+	subnets := read.Subnets(ctx)
+	p.CIDRs = map[string]netip.Prefix{}
+	for _, subnet := range subnets.Value {
+		p.CIDRs[subnet.ID], _ = netip.ParsePrefix(subnet.CIDR) // it is canonical
 	}
-	return cidrs
+	if subnets.Err != nil {
+		p.Unread = fmt.Errorf("list subnets: %w", subnets.Err)
+	}
+	var err error
+	p.Servers, err = readServers(ctx, read, p)
+	for id := range p.Servers {
+		if undated != nil && p.Created[id].IsZero() { // the ages of other objects prove nothing
+			p.Unread = fmt.Errorf("read the ages of servers: %w", undated)
+		}
+	}
+	return p, err
 }
 
 // readServers returns the names of the project's servers by ID. A server in a cell that does not respond has its ID for
 // a name. Nova's list may lack such a server, so the server of a port lives unless Nova denies that.
-func readServers(ctx context.Context, client *openstack.Client, p leftovers.Project) (map[string]string, error) {
-	servers, err := client.Servers(ctx, 0)
-	if err != nil {
-		return nil, fmt.Errorf("list servers: %w", err)
+func readServers(ctx context.Context, read *snapshot.Snapshot, p leftovers.Project) (map[string]string, error) {
+	servers := read.Servers(ctx)
+	if servers.Err != nil {
+		return nil, fmt.Errorf("list servers: %w", servers.Err)
 	}
-	names := make(map[string]string, len(servers))
-	for _, s := range servers {
+	names := make(map[string]string, len(servers.Value))
+	for _, s := range servers.Value {
 		names[s.ID] = cmp.Or(s.Name, s.ID)
 	}
 	for _, port := range p.Ports {
 		unlisted := port.DeviceID != "" && names[port.DeviceID] == ""
-		if unlisted && strings.HasPrefix(port.DeviceOwner, "compute:") && !isDeleted(client.Server(ctx, port.DeviceID)) {
+		if unlisted && strings.HasPrefix(port.DeviceOwner, "compute:") && !isDeleted(read.Server(ctx, port.DeviceID, true)) {
 			names[port.DeviceID] = port.DeviceID
 		}
 	}
 	return names, nil
 }
 
-func isDeleted(server instances.Server, err error) bool {
-	return errors.Is(err, cloud.ErrNotFound) || server.Status == "DELETED" || server.Status == "SOFT_DELETED"
+func isDeleted(server snapshot.Result[*instances.Server]) bool {
+	return server.Err == nil && (server.Value == nil || slices.Contains([]string{"DELETED", "SOFT_DELETED"}, server.Value.Status))
 }
 
 // age returns the time since a creation as kubectl shows it, or "?" for the zero time.

@@ -45,16 +45,21 @@ func (o *job) volumes(ctx context.Context, store *storage.Client, project leftov
 		work.retained = append(work.retained, unread)
 		return nil
 	}
-	selection := dataSelection{Names: clusters, UID: o.selector().UID, Servers: project.Servers, Owners: owners, AtHand: o.atHand}
+	selection := dataSelection{
+		Names: clusters, UID: o.ClusterID, Narrow: o.VolumeCluster != "",
+		Servers: project.Servers, Owners: owners, AtHand: o.atHand,
+		Neighbours: findNeighbours(project, o.ClusterID), WithPods: serversWithPods(project),
+	}
 	families := selection.Families(data)
 	for _, c := range data.Clusters(project.Servers) {
-		if !slices.Contains(clusters, c.Name) {
-			work.retained = append(work.retained, o.otherVolumes(c, project, selection, len(families) > 0)...)
-		} else if o.DeleteVolumes {
-			work.life = append(work.life, describeVolumes(project, c))
+		selected := func(v block.Volume) bool { return selection.Has(markOfVolume(v)) }
+		if part := c.Part(selected); len(part.Volumes) > 0 && o.DeleteVolumes {
+			work.life = append(work.life, describeVolumes(project, part))
 		}
+		rest := c.Part(func(v block.Volume) bool { return !selected(v) })
+		work.retained = append(work.retained, o.otherVolumes(rest, project, selection, families)...)
 	}
-	deleter, err := newDataDeleter(store, selection)
+	deleter, err := newDataDeleter(store, selection, families)
 	if err != nil {
 		return err
 	}
@@ -63,24 +68,42 @@ func (o *job) volumes(ctx context.Context, store *storage.Client, project leftov
 		if o.DeleteVolumes && family.Kept == "" {
 			phase = append(phase, deleter.chain(family))
 		} else {
-			work.retained = append(work.retained, retainFamily(family)...)
+			work.retained = append(work.retained, retainFamily(family, o.exitFor(family, clusters))...)
 		}
 	}
 	work.phases = append(work.phases, phase)
 	return nil
 }
 
-// otherVolumes names volumes that the flags do not select, if the user may have meant them: the CSI driver's name of a
-// cluster is independent of its ID and of --cluster-name. found: the flags select other data.
-func (o *job) otherVolumes(c volumeCluster, project leftovers.Project, selection dataSelection, found bool) []retained {
-	what := step.Count(len(c.Volumes), "volume")
-	if o.VolumeCluster != "" {
-		if found {
-			return nil
-		}
-		return []retained{{What: what, Why: "their --volume-cluster is " + text.Short(c.Name)}}
+// exitFor returns the exit code for data that remain. Scripts pass --cluster-id alone to remove all but the data, so
+// data count only if a flag is about them, or gives their name.
+func (o *job) exitFor(f *volumeFamily, names []string) int {
+	named := slices.ContainsFunc(f.Marks(), func(m dataMark) bool { return slices.Contains(names, m.Name) })
+	if named || o.DeleteVolumes || o.VolumeCluster != "" {
+		return exitRemaining
 	}
-	if slices.ContainsFunc(c.Volumes, func(v block.Volume) bool { return v.Holder() != "" }) {
+	return 0
+}
+
+// otherVolumes names volumes that the flags do not select, if the user may have meant them: the CSI driver's name of a
+// cluster is independent of its ID and of --cluster-name. families are what the flags select.
+func (o *job) otherVolumes(c volumeCluster, project leftovers.Project, selection dataSelection, families []*volumeFamily) []retained {
+	found := len(families) > 0
+	if slices.Contains(selection.Names, c.Name) { // only their IDs keep them out
+		return lists.Map(c.IDs(), func(id string) retained {
+			return retained{What: step.Count(len(c.WithID(id).Volumes), "volume"), Why: "of cluster " + text.Short(id) + ", whose CSI driver has the same name"}
+		})
+	}
+	if o.ClusterID != "" && o.VolumeCluster == "" {
+		c = c.WithID("") // no flag selects those of another cluster
+	}
+	what := step.Count(len(c.Volumes), "volume")
+	switch {
+	case len(c.Volumes) == 0, o.VolumeCluster != "" && found:
+		return nil
+	case o.VolumeCluster != "":
+		return []retained{{What: what, Why: "their --volume-cluster is " + text.Short(c.Name)}}
+	case slices.ContainsFunc(c.Volumes, func(v block.Volume) bool { return v.Holder() != "" }):
 		return nil // the name is the ID of the cluster to which they were handed over
 	}
 	hint := retained{What: what, Why: "if the cluster's CSI driver had that name, add --volume-cluster " + text.Quote(c.Name)}
@@ -89,6 +112,7 @@ func (o *job) otherVolumes(c volumeCluster, project leftovers.Project, selection
 		return other.UID == c.Name || slices.Contains(other.Names, c.Name)
 	})
 	hasName := slices.ContainsFunc(namesakes, func(other leftovers.Cluster) bool { return other.Selector() == o.selector().Key() })
+	hasName = hasName || slices.ContainsFunc(families, func(f *volumeFamily) bool { return f.Marks()[0].Name == c.Name })
 	likely := hasName || c.Servers.Intersection(selection.Owners.Own).Len() > 0
 	unclaimed := len(namesakes) == 0 && selection.OtherUser(c) == ""
 	onlyCandidate := unclaimed && !found && !o.ByName
@@ -100,14 +124,19 @@ func (o *job) otherVolumes(c volumeCluster, project leftovers.Project, selection
 
 // describeVolumes returns a sentence on the age and the living servers of a cluster of the CSI driver.
 func describeVolumes(project leftovers.Project, c volumeCluster) string {
-	sentence := fmt.Sprintf("%s of the CSI driver's cluster %s, up to %s old", step.Count(len(c.Volumes), "volume"), text.Short(c.Name), age(c.Created))
+	return fmt.Sprintf("%s of the CSI driver's cluster %s, %s.", step.Count(len(c.Volumes), "volume"), text.Short(c.Name), describeUse(project, c))
+}
+
+// describeUse returns the age and the living servers of volumes.
+func describeUse(project leftovers.Project, c volumeCluster) string {
+	words := "up to " + age(c.Created) + " old"
 	switch {
 	case project.Servers == nil:
-		return sentence + "."
+		return words
 	case c.Servers.Len() == 0:
-		return sentence + ", on no living server."
+		return words + ", on no living server"
 	}
-	return sentence + ", on " + project.DescribeServers(c.Servers) + "."
+	return words + ", on " + project.DescribeServers(c.Servers)
 }
 
 // listFailure returns why volumes could not be listed. The credentials of the controller manager
@@ -115,11 +144,11 @@ func describeVolumes(project leftovers.Project, c volumeCluster) string {
 func listFailure(err error) string { return "they could not be listed: " + err.Error() }
 
 // retainFamily returns a volume and its copies as retained objects.
-func retainFamily(f *volumeFamily) []retained {
+func retainFamily(f *volumeFamily, exit int) []retained {
 	const notAsked = "it holds data; --delete-volumes deletes it"
 	var all []retained
 	if f.Volume != nil {
-		all = append(all, retained{volumeLabel(*f.Volume), cmp.Or(f.Kept, notAsked), exitRemaining})
+		all = append(all, retained{volumeLabel(*f.Volume), cmp.Or(f.Kept, notAsked), exit})
 	}
 	for _, c := range slices.Concat(f.Snapshots, f.Backups) {
 		var why string
@@ -131,7 +160,7 @@ func retainFamily(f *volumeFamily) []retained {
 		default:
 			why = fmt.Sprintf("%s. If nobody needs the %s: %s", f.Kept, c.Kind, text.Commandf("openstack volume %s delete %s", c.Kind, c.ID))
 		}
-		all = append(all, retained{c.String(), why, exitRemaining})
+		all = append(all, retained{c.String(), why, exit})
 	}
 	return all
 }

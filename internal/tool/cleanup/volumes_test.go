@@ -1,6 +1,7 @@
 package cleanup
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -62,17 +63,22 @@ func TestCleanupVolumes_KeptByDefault(t *testing.T) {
 	if diff := cmp.Diff(all, w.VolumeNames()); diff != "" {
 		t.Errorf("without --delete-volumes (-want +got):\n%s", diff)
 	}
+	byName := Options{VolumeCluster: "prod", DeleteVolumes: true, Yes: true}
+	if code, out = w.cleanup(byName); code != exitRemaining || !strings.Contains(out, "attached to server blue-0") || !slices.Equal(all, w.VolumeNames()) {
+		t.Errorf("while a server has one of them: got exit code %d and\n%s", code, out)
+	}
+	w.Die(s)
 	if code, out = w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true}); code != exitRemaining || !strings.Contains(out, "delete volume pvc-1 (3 GiB of claim shop/data) with its data") {
 		t.Errorf("without --yes: got exit code %d and\n%s", code, out)
 	}
 	if diff := cmp.Diff(all, w.VolumeNames()); diff != "" {
 		t.Errorf("without --yes (-want +got):\n%s", diff)
 	}
-	code, out = w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true, Yes: true})
-	if code != exitRemaining || !strings.Contains(out, "Some objects remain") || !strings.Contains(out, "attached to server blue-0") || !strings.Contains(out, "its snapshot by-hand does not belong to the cluster") {
+	code, out = w.cleanup(byName)
+	if code != exitRemaining || !strings.Contains(out, "Some objects remain") || !strings.Contains(out, "its snapshot by-hand does not belong to the cluster") {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
-	if diff := cmp.Diff([]string{"pvc-2", "pvc-3", "pvc-4", "somebody's"}, w.VolumeNames()); diff != "" {
+	if diff := cmp.Diff([]string{"pvc-3", "pvc-4", "somebody's"}, w.VolumeNames()); diff != "" {
 		t.Errorf("volumes (-want +got):\n%s", diff)
 	}
 }

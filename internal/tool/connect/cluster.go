@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -9,7 +10,9 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"underlay/internal/lists"
 	"underlay/internal/tool/report"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/config"
 	"underlay/pkg/locate"
 	"underlay/pkg/openstack"
@@ -28,6 +31,9 @@ type Cluster struct {
 	Config  *config.Config
 	Cloud   *openstack.Client
 	Storage *storage.Client
+
+	// Snapshot makes a command's first reads with these clients.
+	Snapshot *snapshot.Snapshot
 
 	// NoLogin is why Keystone gave no token, if that was tried.
 	NoLogin error
@@ -74,22 +80,22 @@ func (o Options) Read(ctx context.Context) (*Cluster, error) {
 func (s *Cluster) Use(setup *locate.Setup) {
 	s.Setup, s.Config, s.Cloud = setup, setup.Cloud.Config, setup.Cloud.Client
 	s.Storage = Storage(setup.Volumes.Config, setup.Volumes.Client)
+	s.Snapshot = snapshot.New(snapshot.Options{Kubernetes: s.Kubernetes, Cloud: s.Cloud, Cinder: s.Storage, Whole: true, Fresh: true, Paged: true})
+}
+
+// WithoutCloud returns a cluster whose cloud is not known yet.
+func WithoutCloud(client kubernetes.Interface) *Cluster {
+	return &Cluster{Kubernetes: client, Snapshot: snapshot.New(snapshot.Options{Kubernetes: client, Whole: true, Paged: true})}
 }
 
 // Read reads the ID, the nodes and the Services.
 func (s *Cluster) Read(ctx context.Context) (err error) {
-	if s.UID, err = ClusterUID(ctx, s.Kubernetes); err != nil {
+	if s.UID, err = ClusterUID(ctx, s.Snapshot); err != nil {
 		return err
 	}
-	nodes, err := s.Kubernetes.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return fmt.Errorf("list nodes: %w", err)
-	}
-	for i := range nodes.Items {
-		s.Nodes = append(s.Nodes, &nodes.Items[i])
-	}
-	s.Services, err = ListServices(ctx, s.Kubernetes)
-	return err
+	nodes, services := s.Snapshot.Nodes(ctx), s.Snapshot.Services(ctx, metav1.NamespaceAll)
+	s.Nodes, s.Services = lists.Pointers(nodes.Value), lists.Pointers(services.Value)
+	return cmp.Or(nodes.Err, services.Err)
 }
 
 // ListServices returns the Services of all namespaces. Without a resource version the answer is never an old one.

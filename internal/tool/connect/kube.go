@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"underlay/internal/smallfile"
+	"underlay/internal/tool/snapshot"
 )
 
 // Kube is a cluster, as a kubeconfig describes it.
@@ -80,12 +81,12 @@ const (
 )
 
 // ClusterUID returns the ID of a cluster: the UID of its kube-system namespace.
-func ClusterUID(ctx context.Context, client kubernetes.Interface) (string, error) {
+func ClusterUID(ctx context.Context, read *snapshot.Snapshot) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, clusterResponseTimeout)
 	defer cancel()
-	namespace, err := client.CoreV1().Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
-	if err != nil {
-		return "", fmt.Errorf("read namespace %s: %w", metav1.NamespaceSystem, err)
+	found := read.ClusterUID(ctx)
+	if snapshot.TimedOut(found.Err) {
+		return "", fmt.Errorf("wait for the API server: %w", found.Err)
 	}
-	return string(namespace.UID), nil
+	return found.Value, found.Err
 }

@@ -135,12 +135,12 @@ func (o *Options) explainAbsence(ctx context.Context, s *connect.Cluster, part *
 		}
 		return nil
 	}
-	registered, err := s.Kubernetes.StorageV1().CSINodes().List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return fmt.Errorf("list CSINodes: %w", err)
+	registered := s.Snapshot.CSINodes(ctx)
+	if registered.Err != nil {
+		return registered.Err
 	}
 	count := 0
-	for _, node := range registered.Items {
+	for _, node := range registered.Value {
 		for _, driver := range node.Spec.Drivers {
 			if driver.Name == block.DriverName {
 				count++

@@ -1,16 +1,19 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
 	"underlay/internal/tool/connect"
 	"underlay/internal/tool/report"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/migration"
 )
 
@@ -62,11 +65,11 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 
 // examine finds both programs and plans the move.
 func (o *Options) examine(ctx context.Context, client kubernetes.Interface) (*movePlan, error) {
-	s := &connect.Cluster{Kubernetes: client}
+	s := connect.WithoutCloud(client)
 	if err := s.Read(ctx); err != nil {
 		return nil, err
 	}
-	found, err := migration.Find(ctx, client)
+	found, err := findPrograms(ctx, s.Snapshot)
 	if err != nil {
 		return nil, err
 	}
@@ -86,4 +89,14 @@ func (o *Options) examine(ctx context.Context, client kubernetes.Interface) (*mo
 		return nil, fmt.Errorf("namespace %s has nothing to move: leave out --namespace", o.Target.Namespace)
 	}
 	return m, nil
+}
+
+// findPrograms returns the workloads that run the controller manager and the CSI driver.
+func findPrograms(ctx context.Context, read *snapshot.Snapshot) (*migration.Found, error) {
+	daemonSets, deployments, statefulSets := read.DaemonSets(ctx), read.Deployments(ctx), read.StatefulSets(ctx)
+	pods := read.Pods(ctx, metav1.NamespaceAll, nil)
+	if err := cmp.Or(daemonSets.Err, deployments.Err, statefulSets.Err, pods.Err); err != nil {
+		return nil, err
+	}
+	return migration.FindAmong(daemonSets.Value, deployments.Value, statefulSets.Value, pods.Value), nil
 }

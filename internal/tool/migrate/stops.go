@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/fatih/color"
 	v1 "k8s.io/api/core/v1"
@@ -44,26 +43,24 @@ func readRouteStops(ctx context.Context, s *connect.Cluster, steps []step.Step) 
 	if len(steps) == 0 {
 		return nil, nil
 	}
-	ports, err := s.Cloud.Ports(ctx, time.Minute)
-	if err != nil {
-		return nil, fmt.Errorf("list ports: %w", err)
+	ports := s.Snapshot.Ports(ctx)
+	if ports.Err != nil {
+		return nil, fmt.Errorf("list ports: %w", ports.Err)
 	}
-	pods, err := s.Kubernetes.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("list Pods: %w", err)
+	pods := s.Snapshot.Pods(ctx, metav1.NamespaceAll, nil)
+	if pods.Err != nil {
+		return nil, pods.Err
 	}
-	return routeStops(steps, ports, pods.Items), nil
+	return routeStops(steps, ports.Value, pods.Value), nil
 }
 
 func readServiceStops(ctx context.Context, s *connect.Cluster, previews []loadbalancer.Preview) (stops []string, unread error) {
 	if len(previews) == 0 {
 		return nil, nil
 	}
-	var actual leftovers.Project
-	var noListeners, noPools error
-	actual.Listeners, noListeners = s.Cloud.Listeners(ctx, "")
-	actual.Pools, noPools = s.Cloud.Pools(ctx, "")
-	if err := cmp.Or(noListeners, noPools); err != nil {
+	listeners, pools := s.Snapshot.Listeners(ctx, ""), s.Snapshot.Pools(ctx, "")
+	actual := leftovers.Project{Listeners: listeners.Value, Pools: pools.Value}
+	if err := cmp.Or(listeners.Err, pools.Err); err != nil {
 		unread = fmt.Errorf("list listeners and pools: %w", err)
 	}
 	for _, preview := range previews {

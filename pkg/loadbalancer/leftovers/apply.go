@@ -92,6 +92,10 @@ func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Bal
 	switch s := s.(type) {
 	case plan.DeleteFloatingIP:
 		return s, checkUnattached(ctx, r.cloud, s.ID, job.VIPPortID)
+	case plan.DescribeFloatingIP:
+		if job.BalancerID == "" {
+			return unlessRemarked(ctx, r.cloud, s)
+		}
 	case plan.SetPortGroups:
 		return onCurrentPort(ctx, r.cloud, s)
 	case DeleteStrayPort: // no plan of a Service has it, so the applier does not know it
@@ -122,6 +126,19 @@ func checkUnattached(ctx context.Context, c Cloud, id, vipPortID string) error {
 		return errors.New("it is now kept on request")
 	}
 	return nil
+}
+
+// unlessRemarked returns the step; nil if the floating IP is gone, and an error if it is another cluster's by now.
+func unlessRemarked(ctx context.Context, c Cloud, s plan.DescribeFloatingIP) (step.Step, error) {
+	all, err := c.FloatingIPs(ctx, "")
+	f := lists.First(all, func(f tree.FloatingIP) bool { return f.ID == s.ID })
+	if err != nil || f == nil {
+		return nil, err
+	}
+	if now := owner.DescribedCluster(f.Description); now != "" && now != owner.DescribedCluster(s.Description) {
+		return nil, errors.New("it now has the mark of another cluster")
+	}
+	return s, nil
 }
 
 // onCurrentPort returns the step for the port as it is now; nil if the port or its groups are gone.

@@ -5,6 +5,6 @@
 //
 // By default it finds only objects that carry the cluster's identity. Objects that carry only its name, as those of
 // kubernetes/cloud-provider-openstack do, are found on request. Objects with another cluster's identity are never
-// selected. A name is not unique, so what serves the living servers of others is spared, and what a remaining load
-// balancer needs stays with it.
+// selected. A name is not unique, so what serves a living server is spared unless that server is proven to be the
+// cluster's. What a remaining load balancer needs stays with it, and a floating IP that is kept is marked so.
 package leftovers

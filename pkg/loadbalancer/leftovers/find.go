@@ -31,8 +31,12 @@ type Project struct {
 	// Created has the creation times of objects, members and servers; CIDRs has the prefixes of subnets. Both are by ID.
 	Created map[string]time.Time
 	CIDRs   map[string]netip.Prefix
+	// Unread is why Created lacks a server, or CIDRs a subnet. A member may then seem to lead to a stranger's server.
+	Unread error
 	// Spared has the reason for each object that stays even if it is selected, by ID. See Spare.
 	Spared map[string]string
+	// Keep has the reason for each floating IP that is marked as kept if it is selected, by ID. See Keep.
+	Keep map[string]string
 }
 
 // balancersWithParts returns the load balancers by name, each with its listeners and all its pools.
@@ -72,7 +76,8 @@ type Kept struct {
 // Found is what is to be done, and what is left alone. The jobs of one kind are
 // independent; each kind is to wait for those before it.
 type Found struct {
-	// Shared remove orphans from load balancers that stay. A group may be the only evidence of who owns them.
+	// Shared change what stays. They remove orphans from load balancers, of whose owner a group may be the only
+	// evidence, and mark floating IPs as kept.
 	Shared []Job
 	// Ports remove groups from ports, with one write per port; Groups delete the groups. The load balancers may be the
 	// only evidence of who owns them.
@@ -114,11 +119,7 @@ func Find(project Project, selector Selector) Found {
 	for i := range balancers {
 		f.balancer(&balancers[i])
 	}
-	for _, address := range project.FloatingIPs {
-		if strings.HasPrefix(address.Description, owner.KeptPrefix) && describedMark(address.Description).belongsTo(Selector{UID: selector.UID}) {
-			f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, Why: "kept on request: its Service had keep-floatingip"})
-		}
-	}
+	f.noteKept()
 	f.floatingIPs(func(a *tree.FloatingIP) bool { return f.adopters.withAdopter(markOfFloatingIP(a)).belongsTo(selector) })
 	f.groups(func(g *tree.SecurityGroup) bool { return f.adopters.withAdopter(markOfGroup(g)).belongsTo(selector) })
 	return f.found
@@ -166,7 +167,7 @@ func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) 
 		if address.PortID == "" || address.PortID != job.VIPPortID || !selected(&address) {
 			continue
 		}
-		if f.keep("floating IP "+address.Address, f.Spared[address.ID]) {
+		if f.markKept(&address) {
 			continue
 		}
 		// Without a mark it cannot be identified after an interruption.
@@ -174,7 +175,9 @@ func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) 
 			description := owner.Cluster{Name: m.name, UID: f.selector.UID}.FloatingIPDescription(serviceOf(m.service))
 			job.Steps = slices.Insert(job.Steps, 0, step.Step(plan.DescribeFloatingIP{ID: address.ID, Address: address.Address, Description: description}))
 		}
-		job.Steps = append(job.Steps, plan.DeleteFloatingIP{ID: address.ID, Address: address.Address})
+		if !f.keep("floating IP "+address.Address, f.Spared[address.ID]) {
+			job.Steps = append(job.Steps, plan.DeleteFloatingIP{ID: address.ID, Address: address.Address})
+		}
 	}
 	f.found.Balancers = append(f.found.Balancers, job)
 }
@@ -185,12 +188,14 @@ func (f *finder) floatingIPs(selected func(*tree.FloatingIP) bool) {
 	for _, address := range addresses {
 		switch {
 		case !selected(&address):
+		case address.PortID != "" && f.deletedPorts[address.PortID]: // delete has decided
+		case f.markKept(&address):
 		case address.PortID == "":
 			if f.keep("floating IP "+address.Address, cmp.Or(f.Spared[address.ID], f.whyAwaited(&address))) {
 				continue
 			}
 			f.found.Addresses = append(f.found.Addresses, Job{Steps: []step.Step{plan.DeleteFloatingIP{ID: address.ID, Address: address.Address}}})
-		case !f.deletedPorts[address.PortID]:
+		default:
 			f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, Why: "it is attached to " + f.describePort(address.PortID), Left: true})
 		}
 	}

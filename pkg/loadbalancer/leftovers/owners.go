@@ -1,6 +1,8 @@
 package leftovers
 
 import (
+	"cmp"
+	"errors"
 	"slices"
 	"strings"
 
@@ -9,6 +11,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/spec"
 )
 
 // Witness is what Kubernetes tells of the selected cluster or of another one. Any field may be empty.
@@ -18,28 +21,30 @@ type Witness struct {
 	// OtherNodes and OtherServices are those of a cluster that is to stay.
 	OtherNodes    sets.Set[string]
 	OtherServices []*v1.Service
+	// OtherNodesErr and OtherServicesErr are why those could not be read. Any may then exist.
+	OtherNodesErr, OtherServicesErr error
 }
 
-// Owners tells the living servers of the selected cluster from those of others. A server may be in neither set.
+// Owners tells the living servers of the selected cluster from those of others.
 type Owners struct {
+	// Own are proven to be the cluster's, and Others to be another cluster's. A server may be in neither set.
 	Own, Others sets.Set[string]
 	// Twins: the name selects load balancers of two clusters, and the living one could pass for the selected one.
 	Twins bool
-	// complete: the cluster has no living server beyond Own.
-	complete bool
-	// hasWorkers: Own has the nodes that take the traffic of Services.
-	hasWorkers    bool
-	otherServices []*v1.Service
+	// Unread is a read that has failed, and could have shown any server to be another cluster's. Only nodes are Own then.
+	Unread error
+
+	witness Witness
 }
 
-// Foreign reports whether there are grounds to take a living server for another's.
-func (o Owners) Foreign(server string) bool {
-	return !o.Own.Has(server) && (o.complete || o.Others.Has(server))
-}
+// Foreign reports whether a living server counts as a stranger's. It does until it is proven to be the cluster's.
+func (o Owners) Foreign(server string) bool { return !o.Own.Has(server) }
+
+var errMembersUnread = errors.New("the members of a pool could not be read")
 
 // FindOwners sorts the living servers. Nodes weigh more than security groups, and those more than members. It is pure.
 func FindOwners(p Project, selector Selector, w Witness) Owners {
-	o := Owners{Others: w.OtherNodes, otherServices: w.OtherServices}
+	o := Owners{Others: w.OtherNodes, Unread: w.OtherNodesErr, witness: w}
 	if selector == (Selector{}) {
 		return o
 	}
@@ -55,7 +60,14 @@ func FindOwners(p Project, selector Selector, w Witness) Owners {
 		}
 	}
 	life, nodes := lives[selector.Key()], w.Nodes.Intersection(sets.KeySet(p.Servers))
-	traced := life.Members.Difference(identified.Servers()).Union(life.Carriers).Difference(w.OtherNodes)
+	if o.Unread = cmp.Or(o.Unread, p.Unread); life.Unread || identified.Unread || named.Unread {
+		o.Unread = cmp.Or(o.Unread, errMembersUnread)
+	}
+	// A port can outlive its server with the cluster's groups on it, so an heir is no proof.
+	traced := life.Members.Difference(identified.Servers()).Union(life.Carriers.Difference(life.Heirs)).Difference(w.OtherNodes)
+	if o.Unread != nil {
+		traced = nil
+	}
 	if selector.UID == "" {
 		if life.Servers().Intersection(nodes).Len() == 0 {
 			nodes = nil // the witness is an unrelated cluster
@@ -68,10 +80,26 @@ func FindOwners(p Project, selector Selector, w Witness) Owners {
 	}
 	o.Own = traced.Union(nodes)
 	o.Others = o.Others.Union(identified.Servers()).Union(named.Servers()).Difference(o.Own)
-	dead := life.HadServers && !life.Unread && o.Own.Len() == 0
-	o.complete = dead || nodes.Len() > 0
-	o.hasWorkers = o.Own.Len() > 0 && !life.pods
 	return o
+}
+
+// whyAskedFor names the Service of the cluster that stays which asks for an address, or returns "".
+func (o Owners) whyAskedFor(address string) string {
+	user := lists.Find(o.witness.OtherServices, func(service *v1.Service) bool {
+		return slices.Contains(lists.Map(strings.Split(spec.AskedAddress(service), ","), strings.TrimSpace), address)
+	})
+	if user == nil {
+		return ""
+	}
+	return "Service " + spec.ServiceOf(user).String() + " of the kubeconfig's cluster asks for it"
+}
+
+// whyMayBeUsed returns why any Service of the cluster that stays may use an object, or "".
+func (o Owners) whyMayBeUsed() string {
+	if o.witness.OtherServicesErr == nil {
+		return ""
+	}
+	return "a Service of the kubeconfig's cluster may use it: " + o.witness.OtherServicesErr.Error()
 }
 
 // namedAfter reports whether each server has the cluster's name in its own. The default name is evidence of nothing.

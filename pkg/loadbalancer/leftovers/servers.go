@@ -26,8 +26,6 @@ type Life struct {
 	HadServers bool
 	// Unread: the members of a pool could not be read.
 	Unread bool
-	// pods: a member is a pod, so Members may be few of the nodes.
-	pods bool
 }
 
 // Servers returns the cluster's living servers.
@@ -46,7 +44,6 @@ func (l Life) plus(other Life) Life {
 	l.Heirs = l.Heirs.Union(other.Heirs)
 	l.HadServers = l.HadServers || other.HadServers
 	l.Unread = l.Unread || other.Unread
-	l.pods = l.pods || other.pods
 	return l
 }
 
@@ -132,7 +129,6 @@ func (x *serverIndex) ofPool(b *tree.Balancer, pool *tree.Pool) Life {
 	for _, member := range pool.Members {
 		subnet := cmp.Or(ptr.Deref(member.SubnetID, ""), b.VIP.SubnetID)
 		for _, port := range x.portsOf(member.Address, subnet) {
-			life.pods = life.pods || !slices.Contains(port.Addresses(), member.Address)
 			if added := x.created[member.ID]; !added.IsZero() && x.created[port.DeviceID].After(added) {
 				life.Heirs.Insert(port.DeviceID)
 			} else {

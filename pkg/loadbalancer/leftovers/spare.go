@@ -1,8 +1,8 @@
 package leftovers
 
 import (
+	"cmp"
 	"slices"
-	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -14,7 +14,7 @@ import (
 )
 
 // Spare returns the value for Project.Spared: the objects without a cluster's ID that others may need, and the floating
-// IPs that another cluster asks for. It is pure.
+// IPs that another cluster asks for, or may ask for. It is pure.
 func Spare(p Project, owners Owners) map[string]string {
 	s := &sparing{
 		Project: p, owners: owners, index: indexServers(p), reasons: map[string]string{},
@@ -62,8 +62,12 @@ func (s *sparing) balancer(b *tree.Balancer) {
 		}
 	}
 	var why string
-	if user := s.userOf(b, s.owners.otherServices); user != nil && len(m.uids) == 0 {
+	switch user := s.userOf(b, s.owners.witness.OtherServices); {
+	case len(m.uids) > 0:
+	case user != nil:
 		why = onlyByName + "Service " + spec.ServiceOf(user).String() + " of the kubeconfig's cluster uses it"
+	case s.owners.whyMayBeUsed() != "":
+		why = onlyByName + s.owners.whyMayBeUsed()
 	}
 	s.note(b.ID, why, m.name, b.Name)
 }
@@ -79,21 +83,17 @@ func (s *sparing) note(id, why, cluster string, services ...string) {
 	s.kept.Insert(services...)
 }
 
-// poolReason returns why a pool without a cluster's ID is spared, or "". On a load balancer that has an ID the pool is
-// presumed to be of that cluster; elsewhere one of its servers has to be.
+// poolReason returns why a pool without a cluster's ID is spared, or "". On a load balancer that has an ID, a server
+// that only inherited a member's address is no reason.
 func (s *sparing) poolReason(b *tree.Balancer, life Life) string {
 	if life.Unread {
 		return onlyByName + "its members could not be read"
 	}
 	served := life.served()
-	marked := len(markOfBalancer(b).uids) > 0
-	if marked {
+	if len(markOfBalancer(b).uids) > 0 {
 		served = life.Members
 	}
-	strangers := served.Difference(s.owners.Own)
-	noneOwn := served.Len() > 0 && strangers.Equal(served)
-	presumedOwn := marked && !s.owners.hasWorkers
-	if slices.ContainsFunc(strangers.UnsortedList(), s.owners.Foreign) || noneOwn && !presumedOwn {
+	if strangers := served.Difference(s.owners.Own); strangers.Len() > 0 {
 		return s.serves(strangers)
 	}
 	return ""
@@ -120,13 +120,10 @@ func (s *sparing) group(group *tree.SecurityGroup) {
 }
 
 func (s *sparing) floatingIP(address *tree.FloatingIP) {
-	asks := func(service *v1.Service) bool {
-		return slices.Contains(lists.Map(strings.Split(spec.AskedAddress(service), ","), strings.TrimSpace), address.Address)
-	}
 	m := markOfFloatingIP(address)
 	idle := len(m.uids) == 0 && address.PortID == ""
-	if user := lists.Find(s.owners.otherServices, asks); user != nil {
-		s.reasons[address.ID] = "Service " + spec.ServiceOf(user).String() + " of the kubeconfig's cluster asks for it"
+	if why := cmp.Or(s.owners.whyAskedFor(address.Address), s.owners.whyMayBeUsed()); why != "" {
+		s.reasons[address.ID] = why
 	} else if idle && s.sharedNames.Has(m.name) {
 		s.reasons[address.ID] = onlyByName + "another cluster may have that name"
 	}

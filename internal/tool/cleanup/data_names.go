@@ -1,0 +1,139 @@
+package cleanup
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"underlay/internal/lists"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/locate"
+	"underlay/pkg/volumes/block"
+)
+
+// A name selects data only while nothing points to a second cluster with that name. This file looks for such signs.
+
+// neighbour is a cluster as its load balancers, floating IPs and security groups show it.
+type neighbour struct {
+	leftovers.Cluster
+	leftovers.Life
+}
+
+// findNeighbours returns the clusters of the project, but for the one with the ID.
+func findNeighbours(project leftovers.Project, except string) []neighbour {
+	var all []neighbour
+	lives := leftovers.Lives(project)
+	for _, c := range leftovers.Clusters(project) {
+		if c.UID == "" || c.UID != except {
+			all = append(all, neighbour{c, lives[c.Selector()]})
+		}
+	}
+	return all
+}
+
+// serversWithPods returns the living servers whose ports allow a range of addresses, as those of nodes with pod routes do.
+func serversWithPods(project leftovers.Project) sets.Set[string] {
+	servers := sets.New[string]()
+	for _, port := range lists.Pointers(project.Ports) {
+		for _, pair := range port.AddressPairs {
+			if prefix, err := netip.ParsePrefix(pair.IPAddress); err == nil && prefix.Bits() > 0 && !prefix.IsSingleIP() {
+				servers.Insert(port.DeviceID)
+			}
+		}
+	}
+	return servers.Intersection(sets.KeySet(project.Servers))
+}
+
+// mayHave reports whether the neighbour's CSI driver may have a name. Its volumes tell that. Without any, the driver may
+// have the name of the cluster, or the default.
+func (n neighbour) mayHave(name string, d projectData) bool {
+	own := lists.Filter(d.Volumes, func(v block.Volume) bool {
+		ofDriver := markOfVolume(v).Name != "" && v.Holder() == ""
+		return ofDriver && (n.UID != "" && v.ClusterID() == n.UID || n.Servers().HasAny(attachedTo(v)...))
+	})
+	if len(own) > 0 {
+		return slices.ContainsFunc(own, func(v block.Volume) bool { return markOfVolume(v).Name == name })
+	}
+	return name == locate.DefaultClusterName || slices.Contains(n.Names, name)
+}
+
+// sharedNames returns why data stay that only a name selects, for each name that a second cluster may have.
+func (s dataSelection) sharedNames(d projectData) map[string]string {
+	shared, groups := map[string]string{}, d.Clusters(s.Servers)
+	for _, name := range s.Names {
+		var volumes volumeCluster
+		if found := lists.First(groups, func(c volumeCluster) bool { return c.Name == name }); found != nil {
+			volumes = *found
+		}
+		if sign := cmp.Or(s.OtherUser(volumes), s.otherCluster(name, d), s.otherNodes(name, d)); sign != "" {
+			shared[name] = "only the name " + text.Short(name) + " matches, and " + sign
+		}
+	}
+	return shared
+}
+
+// OtherUser says who uses one of the volumes, or may do so, and is not proven to be the selected cluster; or "".
+func (s dataSelection) OtherUser(c volumeCluster) string {
+	if server := lists.First(sets.List(c.Servers), s.Owners.Foreign); server != nil {
+		return "volumes of that name are on " + s.Servers[*server] + ", which may be another cluster's server"
+	}
+	switch {
+	case !s.AtHand.Stays:
+	case s.AtHand.VolumesErr != nil:
+		return "the kubeconfig's cluster may use volumes of that name: " + s.AtHand.VolumesErr.Error()
+	case slices.ContainsFunc(c.Volumes, func(v block.Volume) bool { return s.AtHand.Volumes[v.ID] != nil }):
+		return "the kubeconfig's cluster uses volumes of that name"
+	}
+	return ""
+}
+
+// otherCluster says which cluster beside the selected one may have a name, or returns "". If no ID is selected, one
+// cluster without a sign of life is taken for the selected one.
+func (s dataSelection) otherCluster(name string, d projectData) string {
+	ids := sets.New(s.UID)
+	for m := range d.Marks() {
+		if m.Name == name {
+			ids.Insert(m.ID)
+		}
+	}
+	for _, n := range s.Neighbours {
+		if !n.mayHave(name, d) {
+			continue
+		}
+		strangers := n.Servers().Union(n.Heirs).Difference(s.Owners.Own)
+		if n.Unread || strangers.Len() > 0 {
+			return "cluster " + text.Short(cmp.Or(n.UID, n.Selector().Name)) + " may be running with that name"
+		}
+		ids.Insert(n.UID)
+	}
+	switch ids.Delete(""); {
+	case s.AtHand.Stays && ids.Has(s.AtHand.UID):
+		return "the kubeconfig's cluster has that name"
+	case ids.Len() < 2:
+		return ""
+	case s.UID == "":
+		return "several clusters have that name: choose one with --cluster-id"
+	}
+	return "cluster " + text.Short(sets.List(ids.Delete(s.UID))[0]) + " may have that name too"
+}
+
+// otherNodes says which strangers look like the nodes of a cluster that may have a name, or returns "". Such a cluster may
+// have no load balancer, and no volume in use.
+func (s dataSelection) otherNodes(name string, d projectData) string {
+	var n neighbour
+	if n.Members = s.WithPods.Difference(s.Owners.Own); !s.AtHand.Stays {
+		n.Members = n.Members.Difference(s.AtHand.Nodes)
+	}
+	names := lists.Unique(lists.Map(n.Members.UnsortedList(), func(id string) string { return s.Servers[id] }))
+	if slices.ContainsFunc(names, func(server string) bool { return strings.HasPrefix(server, name+"-") }) {
+		n.Names = []string{name}
+	}
+	if len(names) == 0 || !n.mayHave(name, d) {
+		return ""
+	}
+	return "server " + names[0] + " has a pod CIDR, so a cluster may be running with that name"
+}

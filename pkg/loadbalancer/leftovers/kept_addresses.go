@@ -1,0 +1,57 @@
+package leftovers
+
+import (
+	"strings"
+
+	"underlay/internal/owner"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Keep returns the value for Project.Keep: the floating IPs that another cluster asks for and, with a reason for all,
+// every other one too. It is pure.
+func Keep(p Project, owners Owners, all string) map[string]string {
+	reasons := map[string]string{}
+	for _, address := range p.FloatingIPs {
+		if why := owners.whyAskedFor(address.Address); why != "" {
+			reasons[address.ID] = why
+		} else if all != "" {
+			reasons[address.ID] = all
+		}
+	}
+	return reasons
+}
+
+// markKept adds the job that marks a selected floating IP as kept, and reports true, if it is to be kept. One that has
+// only the cluster's name is marked only where it would otherwise be deleted: it may be another cluster's.
+func (f *finder) markKept(address *tree.FloatingIP) bool {
+	m := markOfFloatingIP(address)
+	identified := len(f.adopters.withAdopter(m).uids) > 0
+	free := f.Spared[address.ID] == "" && (address.PortID == "" || f.deletedPorts[address.PortID])
+	if f.Keep[address.ID] == "" || !identified && !free {
+		return false
+	}
+	description := owner.AsKept(address.Description)
+	if !owner.HasClusterMark(description) && f.selector.UID != "" {
+		description = owner.Cluster{Name: m.name, UID: f.selector.UID}.KeptFloatingIPDescription(serviceOf(m.service))
+	}
+	mark := plan.DescribeFloatingIP{ID: address.ID, Address: address.Address, Description: description}
+	f.found.Shared = append(f.found.Shared, Job{Steps: []step.Step{mark}})
+	f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, Why: "kept on request: " + f.Keep[address.ID]})
+	return true
+}
+
+// noteKept lists the cluster's floating IPs that are marked as kept.
+func (f *finder) noteKept() {
+	for _, address := range f.FloatingIPs {
+		if !strings.HasPrefix(address.Description, owner.KeptPrefix) || !describedMark(owner.AsCreated(address.Description)).belongsTo(f.selector) {
+			continue
+		}
+		why := "kept on request: by keep-floatingip, a handover or an earlier clean-up"
+		if owner.WasReplaced(address.Description) {
+			why = "kept by the handover that replaced it"
+		}
+		f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, Why: why})
+	}
+}
