@@ -109,7 +109,7 @@ func (p *planner) useAddress(f tree.FloatingIP, s owner.Service, service *v1.Ser
 	var ask []Step
 	if spec.AskedAddress(service) != f.Address {
 		ask = []Step{askForAddress{s, f.Address}}
-		m.Refused = p.judgeVolumes(m)
+		m.Refused = cmp.Or(p.judgeVolumes(m), p.judgePaths(m))
 	}
 	if m.Refused != "" {
 		return
@@ -138,7 +138,7 @@ func (p *planner) serviceOfAddress(f tree.FloatingIP) (owner.Service, bool) {
 // hasOldMark reports whether the description of a floating IP names the old cluster, or a handover to this one.
 func (p *planner) hasOldMark(f tree.FloatingIP) bool {
 	if !owner.HasClusterMark(f.Description) {
-		name, _ := owner.ParseDescription(f.Description)
+		name, _ := owner.ParseDescription(owner.AsCreated(f.Description))
 		return p.isOld(name)
 	}
 	to, moving := owner.Destination(owner.DescribedCluster(f.Description))

@@ -17,6 +17,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/owner"
+	"underlay/internal/tool/snapshot"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/spec"
@@ -222,7 +223,7 @@ func (s awaitServices) checkCloud(ctx context.Context, c *Clients) (string, erro
 	}
 	var nodes map[string]*v1.Node
 	if err == nil {
-		err = list(ctx, "nodes", c.New.CoreV1().Nodes().List, &nodes)
+		err = index(snapshot.New(snapshot.Options{Kubernetes: c.New, Paged: true}).Nodes(ctx), &nodes) // as they are now
 	}
 	if err != nil {
 		return "", err

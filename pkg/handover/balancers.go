@@ -59,7 +59,7 @@ func (p *planner) balancerMoves(transfers []*transfer) (moves []Move) {
 			m.Refused = cmp.Or(
 				p.refuseBalancer(t, transfers), p.refuseUnsafe(t), p.judgeBalancerOwner(t, transfers, &m),
 				p.judgeVolumes(&m), p.refuseServices(t),
-				p.judgePreviews(t, &m), p.judgeNetwork(t, &m), p.judgeAdmission(t, &m),
+				p.judgePreviews(t, &m), p.judgeNetwork(t, &m), p.judgeAdmission(t, &m), p.judgePaths(&m),
 			)
 		}
 		if m.Refused != "" {

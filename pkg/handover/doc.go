@@ -4,7 +4,7 @@
 // [Clients.Observe] reads both clusters and the cloud, [Plan] is pure, and [Clients.Apply] runs its steps. Each step
 // leaves a state from which the next plan goes on, and in which neither cluster deletes what is moving:
 //
-//	a load balancer   the volumes of its pods move first
+//	a load balancer   the volumes of its namespace move first
 //	                  the floating IP that it replaces is marked as kept, and its own as nobody's
 //	                  one write gives it the mark of arrival (internal/owner): the old cluster lets go, the new one
 //	                  prefers it to any that the Service has, and replaces its members

@@ -66,7 +66,7 @@ func (p *planner) serverBehind(balancers ...*tree.Balancer) string {
 func (p *planner) serverWithVolume(clusters ...string) string {
 	attached := map[string]bool{}
 	for _, v := range p.Volumes {
-		if !slices.Contains(clusters, v.Metadata[block.MetadataCluster]) {
+		if !slices.Contains(clusters, v.Metadata[block.MetadataCluster]) && !slices.Contains(clusters, v.ClusterID()) {
 			continue
 		}
 		for _, a := range v.Attachments {
@@ -125,6 +125,13 @@ func (p *planner) namesake(name string) string {
 		return fmt.Sprintf("server %s of a cluster named %s still exists", server, text.Short(name))
 	}
 	ids := p.thirdClusters(func(b *tree.Balancer) bool { return clusterNameOf(b) == name })
+	for _, v := range p.Volumes {
+		id := v.ClusterID()
+		third := id != "" && id != p.New.UID && !p.isOld(id)
+		if third && v.Metadata[block.MetadataCluster] == name {
+			ids = lists.Unique(append(ids, id))
+		}
+	}
 	mayBeOld := len(ids) == 1 && !slices.ContainsFunc(p.From, isID)
 	if len(ids) == 0 || mayBeOld {
 		return ""
@@ -135,7 +142,7 @@ func (p *planner) namesake(name string) string {
 // judgeVolumeOwner notes that a volume may be a neighbour's. It returns a refusal unless the volume is named.
 func (p *planner) judgeVolumeOwner(d *disk, m *Move) string {
 	sign, volume := p.namesakes[d.Metadata[block.MetadataCluster]], Object{Kind: Volume, Name: d.ID}
-	if sign == "" || d.oldVolume != nil {
+	if sign == "" || d.oldVolume != nil || p.isOld(d.ClusterID()) {
 		return ""
 	}
 	m.note("%s. Names are not unique, so this volume may be that of another cluster", sign)

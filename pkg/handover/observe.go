@@ -5,19 +5,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
+	"slices"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/tools/pager"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/owner"
+	"underlay/internal/tool/snapshot"
+	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/inventory"
@@ -33,11 +34,6 @@ type Storage interface {
 	SetMetadata(ctx context.Context, id string, metadata map[string]string) error
 }
 
-// backupLister is a Storage that can list backups.
-type backupLister interface {
-	BackupPage(ctx context.Context, volumeID, marker string, limit int) ([]block.Backup, string, error)
-}
-
 // Clients reach the cloud and both clusters.
 type Clients struct {
 	Cloud   cloudapi.Cloud
@@ -48,6 +44,11 @@ type Clients struct {
 	Name string
 	// Preview returns what the new cluster's controller manager would do in a cloud.
 	Preview func(context.Context, cloudapi.Cloud) ([]loadbalancer.Preview, error)
+	// Survey asks explain about the new cluster's Services. If it is nil, their way to the pods is not judged.
+	Survey func(context.Context) (*explain.Survey, error)
+	// Snapshot reads the new cluster and the cloud, for a caller that shares these reads. It serves one Observe, and
+	// may be nil.
+	Snapshot *snapshot.Snapshot
 }
 
 // Cluster is what a plan knows of a cluster. Objects of a namespace are by namespace/name, others by name.
@@ -87,28 +88,34 @@ type State struct {
 	// PreviewErr is why that is unknown.
 	Previews   map[string]loadbalancer.Preview
 	PreviewErr error
+	// Survey is what explain says of the new cluster, if an address is to move. SurveyErr is why that is unknown.
+	Survey    *explain.Survey
+	SurveyErr error
 	// Unread are the kinds of objects that the credentials may not list, each with the reason.
 	Unread []error
 }
 
 // Observe reads the state. It writes nothing.
 func (c *Clients) Observe(ctx context.Context, r *Request) (*State, error) {
-	s := &State{}
+	s, read := &State{}, c.Snapshot
+	if read == nil {
+		read = snapshot.New(snapshot.Options{Kubernetes: c.New, Lists: c.Cloud, Cinder: c.Storage, Whole: true, Fresh: true, Paged: true})
+	}
 	var err error
-	if s.New, err = readCluster(ctx, c.New); err != nil {
+	if s.New, err = readCluster(ctx, read); err != nil {
 		return nil, fmt.Errorf("read this cluster: %w", err)
 	}
 	s.New.Name = c.Name
-	s.New.WorkloadsErr = cmp.Or(s.New.readPods(ctx, c.New), s.New.readTemplates(ctx, c.New))
+	s.New.WorkloadsErr = cmp.Or(s.New.readPods(ctx, read), s.New.readTemplates(ctx, read))
 	if c.Old != nil {
-		if s.Old, err = readOldCluster(ctx, c.Old); err != nil {
+		if s.Old, err = readOldCluster(ctx, snapshot.New(snapshot.Options{Kubernetes: c.Old, Whole: true, Paged: true})); err != nil {
 			return nil, fmt.Errorf("read the old cluster: %w; if it is lost, name it with --from alone", err)
 		}
 	}
 	if newPlanner(s, r).isOld(s.New.UID) {
 		return nil, fmt.Errorf("the old cluster is this one, %s: run the command with the kubeconfig of the new cluster", s.New.UID)
 	}
-	for _, err := range []error{c.readNetwork(ctx, s, r), c.readVolumes(ctx, s)} {
+	for _, err := range []error{c.readNetwork(ctx, read, s, r), readVolumes(ctx, read, s)} {
 		switch {
 		case errors.Is(err, cloud.ErrDenied) && !cloud.Unauthenticated(err):
 			s.Unread = append(s.Unread, err)
@@ -116,23 +123,23 @@ func (c *Clients) Observe(ctx context.Context, r *Request) (*State, error) {
 			return nil, err
 		}
 	}
+	if c.Survey != nil && slices.ContainsFunc(Plan(s, r).All, movesAddress) {
+		s.Survey, s.SurveyErr = c.Survey(ctx)
+	}
 	return s, nil
 }
 
-func readCluster(ctx context.Context, client kubernetes.Interface) (c Cluster, err error) {
-	core := client.CoreV1()
-	for _, read := range []func() error{
-		func() error { return list(ctx, "namespaces", core.Namespaces().List, &c.Namespaces) },
-		func() error { return list(ctx, "nodes", core.Nodes().List, &c.Nodes) },
-		func() error { return list(ctx, "Services", core.Services("").List, &c.Services) },
-		func() error {
-			return list(ctx, "EndpointSlices", client.DiscoveryV1().EndpointSlices("").List, &c.Endpoints)
-		},
-		func() error { return list(ctx, "PersistentVolumes", core.PersistentVolumes().List, &c.Volumes) },
-		func() error { return list(ctx, "claims", core.PersistentVolumeClaims("").List, &c.Claims) },
-		func() error { return list(ctx, "StorageClasses", client.StorageV1().StorageClasses().List, &c.Classes) },
+func readCluster(ctx context.Context, read *snapshot.Snapshot) (c Cluster, err error) {
+	for _, list := range []func() error{
+		func() error { return index(read.Namespaces(ctx), &c.Namespaces) },
+		func() error { return index(read.Nodes(ctx), &c.Nodes) },
+		func() error { return index(read.Services(ctx, metav1.NamespaceAll), &c.Services) },
+		func() error { return index(read.AllEndpoints(ctx), &c.Endpoints) },
+		func() error { return index(read.PersistentVolumes(ctx), &c.Volumes) },
+		func() error { return index(read.Claims(ctx, metav1.NamespaceAll), &c.Claims) },
+		func() error { return index(read.Classes(ctx), &c.Classes) },
 	} {
-		if err := read(); err != nil {
+		if err := list(); err != nil {
 			return c, err
 		}
 	}
@@ -147,61 +154,43 @@ func readCluster(ctx context.Context, client kubernetes.Interface) (c Cluster, e
 	return c, nil
 }
 
-func readOldCluster(ctx context.Context, client kubernetes.Interface) (*Cluster, error) {
-	c, err := readCluster(ctx, client)
+func readOldCluster(ctx context.Context, read *snapshot.Snapshot) (*Cluster, error) {
+	c, err := readCluster(ctx, read)
 	if err != nil {
 		return nil, err
 	}
-	c.WorkloadsErr = c.readTemplates(ctx, client)
-	return &c, c.readPods(ctx, client)
+	c.WorkloadsErr = c.readTemplates(ctx, read)
+	return &c, c.readPods(ctx, read)
 }
 
-// pageTimeout bounds one answer of an API server.
-const pageTimeout = 30 * time.Second
-
-// each visits all objects of a kind, page by page.
-func each[T metav1.Object, L runtime.Object](ctx context.Context, what string, read func(context.Context, metav1.ListOptions) (L, error), visit func(T)) error {
-	err := pager.New(func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-		ctx, cancel := context.WithTimeout(ctx, pageTimeout)
-		defer cancel()
-		return read(ctx, o)
-	}).EachListItem(ctx, metav1.ListOptions{}, func(item runtime.Object) error {
-		object, err := meta.Accessor(item)
-		if typed, ok := object.(T); ok {
-			visit(typed)
-		}
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("list %s: %w", what, err)
+// index stores a list by the keys of Cluster.
+func index[T any, P interface {
+	*T
+	metav1.Object
+}](listed snapshot.Result[[]T], into *map[string]*T) error {
+	*into = map[string]*T{}
+	for _, item := range lists.Pointers(listed.Value) {
+		(*into)[strings.TrimPrefix(P(item).GetNamespace()+"/"+P(item).GetName(), "/")] = item
 	}
-	return nil
-}
-
-func list[T metav1.Object, L runtime.Object](ctx context.Context, what string, read func(context.Context, metav1.ListOptions) (L, error), into *map[string]T) error {
-	*into = map[string]T{}
-	return each(ctx, what, read, func(o T) {
-		if o.GetNamespace() == "" {
-			(*into)[o.GetName()] = o
-		} else {
-			(*into)[o.GetNamespace()+"/"+o.GetName()] = o
-		}
-	})
+	return listed.Err
 }
 
 // readNetwork reads ports, floating IPs and load balancers. It sets the last two only if it can read both.
-func (c *Clients) readNetwork(ctx context.Context, s *State, r *Request) (err error) {
-	if s.Ports, err = c.Cloud.Ports(ctx, 0); err != nil {
-		return fmt.Errorf("list ports: %w", err)
+func (c *Clients) readNetwork(ctx context.Context, read *snapshot.Snapshot, s *State, r *Request) (err error) {
+	ports := read.Ports(ctx)
+	if ports.Err != nil {
+		return fmt.Errorf("list ports: %w", ports.Err)
 	}
-	addresses, err := c.Cloud.FloatingIPs(ctx, "")
-	if err != nil {
-		return fmt.Errorf("list floating IPs: %w", err)
+	s.Ports = ports.Value
+	addresses := read.FloatingIPs(ctx)
+	if addresses.Err != nil {
+		return fmt.Errorf("list floating IPs: %w", addresses.Err)
 	}
-	all, err := c.Cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{})
-	if err != nil {
-		return fmt.Errorf("list load balancers: %w", err)
+	listed := read.Balancers(ctx, "")
+	if listed.Err != nil {
+		return fmt.Errorf("list load balancers: %w", listed.Err)
 	}
+	all := slices.Clone(listed.Value)
 	p, parts := newPlanner(s, r), inventory.New(c.Cloud)
 	var balancers []*tree.Balancer
 	for i := range all {
@@ -216,48 +205,38 @@ func (c *Clients) readNetwork(ctx context.Context, s *State, r *Request) (err er
 		}
 		balancers = append(balancers, b)
 	}
-	s.Balancers, s.FloatingIPs = balancers, addresses
+	s.Balancers, s.FloatingIPs = balancers, addresses.Value
 	s.Previews, s.PreviewErr = c.preview(ctx, p.transfers())
 	if len(s.Previews) > 0 {
-		s.GroupsErr = c.readGroups(ctx, s)
+		s.GroupsErr = readGroups(ctx, read, s)
 	}
 	return nil
 }
 
-func (c *Clients) readGroups(ctx context.Context, s *State) (err error) {
-	if s.Subnets, err = c.Cloud.Subnets(ctx); err != nil {
-		return fmt.Errorf("list subnets: %w", err)
+func readGroups(ctx context.Context, read *snapshot.Snapshot, s *State) error {
+	subnets := read.Subnets(ctx)
+	if subnets.Err != nil {
+		return fmt.Errorf("list subnets: %w", subnets.Err)
 	}
-	if s.Groups, err = c.Cloud.SecurityGroups(ctx, ""); err != nil {
-		return fmt.Errorf("list security groups: %w", err)
+	s.Subnets = subnets.Value
+	groups := read.Groups(ctx)
+	if groups.Err != nil {
+		return fmt.Errorf("list security groups: %w", groups.Err)
 	}
+	s.Groups = groups.Value
 	return nil
 }
 
-func (c *Clients) readVolumes(ctx context.Context, s *State) error {
-	volumes, err := pages(func(marker string) ([]block.Volume, string, error) { return c.Storage.VolumePage(ctx, marker, 0) })
-	if err != nil {
-		return fmt.Errorf("list volumes: %w", err)
+func readVolumes(ctx context.Context, read *snapshot.Snapshot, s *State) error {
+	volumes := read.Volumes(ctx)
+	if volumes.Err != nil {
+		return volumes.Err
 	}
-	s.Volumes = volumes
-	s.Snapshots, err = pages(func(marker string) ([]block.Snapshot, string, error) {
-		return c.Storage.SnapshotPage(ctx, "", marker, 0)
-	})
-	if err != nil && !errors.Is(err, cloud.ErrDenied) { // they only make a note
-		return fmt.Errorf("list snapshots: %w", err)
+	snapshots := read.VolumeSnapshots(ctx)
+	s.Volumes, s.Snapshots = volumes.Value, snapshots.Value
+	if snapshots.Err != nil && !errors.Is(snapshots.Err, cloud.ErrDenied) { // they only make a note
+		return snapshots.Err
 	}
-	if store, ok := c.Storage.(backupLister); ok { // they only make a note, and many clouds have none
-		s.Backups, _ = pages(func(marker string) ([]block.Backup, string, error) { return store.BackupPage(ctx, "", marker, 0) })
-	}
+	s.Backups = read.Backups(ctx).Value // they only make a note, and many clouds have none
 	return nil
-}
-
-func pages[T any](read func(marker string) ([]T, string, error)) (all []T, _ error) {
-	for marker := ""; ; {
-		page, next, err := read(marker)
-		if all = append(all, page...); err != nil || next == "" || next == marker {
-			return all, err
-		}
-		marker = next
-	}
 }

@@ -41,6 +41,9 @@ func (m *Move) note(format string, args ...any) {
 	}
 }
 
+// movesAddress reports whether something is left to do for a Service.
+func movesAddress(m Move) bool { return m.To[0].Kind == Service && len(m.Steps) > 0 }
+
 // Moves is a plan. Its moves are independent of each other, but for Move.After.
 type Moves struct {
 	All []Move
@@ -118,7 +121,7 @@ func (p *planner) notUnderlay() string {
 func (p *planner) guesses(network []Move) (notes []string) {
 	for _, d := range p.disks() {
 		name := d.Metadata[block.MetadataCluster]
-		if d.oldVolume == nil && p.isOld(name) && !isID(name) {
+		if byName := p.isOld(name) && !isID(name) && !p.isOld(d.ClusterID()); byName && d.oldVolume == nil {
 			notes = append(notes, fmt.Sprintf("Volumes are chosen by the name %s, which other clusters may have too. Check each claim.", text.Short(name)))
 		}
 	}
@@ -166,6 +169,9 @@ func (p *planner) volumeHints() (hints []string) {
 		case here[v.ID] != nil, slices.ContainsFunc(chosen, func(d *disk) bool { return d.ID == v.ID }):
 		case v.Holder() == p.holderOf(v.ID) && from != "" && !p.isOld(from):
 			hints = append(hints, fmt.Sprintf("Volume %s has begun to move here. To finish that, add --from %s.", v.ID, text.Quote(from)))
+		case p.Old == nil && p.isOld(name) && p.isStrangers(v) && v.ClusterID() != p.New.UID:
+			hints = append(hints, fmt.Sprintf("Cluster %s has volumes named %s too. To move those, add --from %s.", text.Short(v.ClusterID()), text.Short(name), text.Quote(v.ClusterID())))
+		case v.ClusterID() != "" && (p.isOld(v.ClusterID()) || p.isStrangers(v)): // its ID has decided
 		case !named && name != "" && name != p.New.UID:
 			hints = append(hints, fmt.Sprintf("Volumes have only the name of their cluster. To move those of %s, add --from %s.", text.Short(name), text.Quote(name)))
 		}

@@ -87,8 +87,7 @@ func isKept(f tree.FloatingIP) bool { return strings.HasPrefix(f.Description, ow
 // setAside keeps the address for a name that no Service can have. A Service that is created again takes any floating IP
 // that is kept for it, and must find the one that has moved.
 func (r replacedAddress) setAside() markAddress {
-	nobody := owner.Service{Namespace: r.service.Namespace, Name: r.service.Name + "(replaced)"}
-	return markAddress{r.FloatingIP, r.cluster.KeptFloatingIPDescription(nobody), "as replaced"}
+	return markAddress{r.FloatingIP, r.cluster.KeptFloatingIPDescription(r.service.Replaced()), "as replaced"}
 }
 
 // ifIdle marks a floating IP unless it still leads somewhere, as to the Services that stay on a shared load balancer.

@@ -80,7 +80,8 @@ func (v markVolume) apply(ctx context.Context, c *Clients) error {
 		return err
 	}
 	return c.Storage.SetMetadata(ctx, v.ID, map[string]string{
-		block.MetadataCluster: v.to, block.MetadataHolder: v.holder, metadataFrom: v.Metadata[block.MetadataCluster],
+		block.MetadataCluster: v.to, block.MetadataClusterID: v.to, block.MetadataHolder: v.holder, metadataFrom: v.Metadata[block.MetadataCluster],
+		metadataFromID:    v.ClusterID(),
 		metadataNamespace: v.claim.Namespace, metadataClaim: v.claim.Name, "csi.storage.k8s.io/pv/name": v.holder,
 	})
 }

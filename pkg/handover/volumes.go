@@ -19,6 +19,7 @@ import (
 // Keys in the metadata of a volume. external-provisioner writes those of the claim.
 const (
 	metadataFrom      = block.DriverName + "/handed-over-from"
+	metadataFromID    = block.DriverName + "/handed-over-from-id"
 	metadataNamespace = "csi.storage.k8s.io/pvc/namespace"
 	metadataClaim     = "csi.storage.k8s.io/pvc/name"
 )
@@ -117,8 +118,8 @@ func (p *planner) volumeMoves() (moves []Move) {
 // disks returns the chosen volumes.
 func (p *planner) disks() []*disk { return lists.Filter(p.allDisks, p.isChosen) }
 
-// isChosen is true for the volumes of the old cluster's claims or, if it is lost, for those with its name. A volume that
-// its claim has released must be named.
+// isChosen is true for the volumes of the old cluster's claims or, if it is lost, for those with its ID or name. A
+// volume that its claim has released must be named.
 func (p *planner) isChosen(d *disk) bool {
 	switch {
 	case p.names(Object{Kind: Volume, Name: d.ID}):
@@ -126,10 +127,25 @@ func (p *planner) isChosen(d *disk) bool {
 	case d.oldVolume != nil && !d.claimed:
 		return p.names(d.claim) && p.Old.Claims[d.claim.key()] == nil
 	}
-	ofLost := p.Old == nil && d.newVolume == nil && p.isOld(d.Metadata[block.MetadataCluster])
-	begun := d.Holder() == d.holder && p.isOld(d.Metadata[metadataFrom])
+	ofLost := p.Old == nil && d.newVolume == nil && p.hasOldVolume(d.Volume) && !p.isStrangers(d.Volume)
+	begun := d.Holder() == d.holder && (p.isOld(d.Metadata[metadataFrom]) || p.isOld(d.Metadata[metadataFromID]))
 	old := d.claimed || ofLost || begun
 	return old && p.chooses(d.claim)
+}
+
+// hasOldVolume reports whether a volume has the old cluster's ID or name.
+func (p *planner) hasOldVolume(v block.Volume) bool {
+	return p.isOld(v.ClusterID()) || p.isOld(v.Metadata[block.MetadataCluster])
+}
+
+// isStrangers reports whether a volume was created by a cluster that is not the old one, whatever its name says.
+func (p *planner) isStrangers(v block.Volume) bool {
+	id := v.ClusterID()
+	if id == "" || v.Holder() != "" || p.isOld(id) {
+		return false
+	}
+	namedByID := isID(v.Metadata[block.MetadataCluster]) // as under Magnum
+	return id == p.New.UID || slices.ContainsFunc(p.From, isID) && !namedByID
 }
 
 // readDisks returns the volumes of the project, and those that only the old cluster knows.
@@ -298,6 +314,9 @@ func (p *planner) judgeAbandoned(pv *v1.PersistentVolume, claim *v1.PersistentVo
 }
 
 func (p *planner) noteRisks(d *disk, m *Move) {
+	if p.isUnmounted(d) {
+		m.note("no pod, Deployment or StatefulSet here mounts this claim")
+	}
 	if !p.Revoked && !respectsHandovers(d.Volume) {
 		m.note("an earlier or another CSI driver created it, and ignores handovers: revoke the old cluster's credentials before you restore that cluster from a backup")
 	}

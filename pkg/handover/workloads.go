@@ -8,17 +8,18 @@ import (
 	"strconv"
 	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/client-go/kubernetes"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/lists"
+	"underlay/internal/tool/snapshot"
 )
 
 // Workload is a pod, or the template of pods, with the claims that it mounts. Templates count because the pods of a
 // volume are stopped while it moves.
 type Workload struct {
+	// Name has the kind, as in "StatefulSet db".
+	Name      string
 	Namespace string
 	Labels    map[string]string
 	// Claims are names. Prefixes are those of a StatefulSet's claims, which end with the ordinal of their pod.
@@ -33,8 +34,8 @@ func (w Workload) mounts(claim Object) bool {
 	}))
 }
 
-func (c *Cluster) addWorkload(namespace string, podLabels map[string]string, pod *v1.PodSpec, prefixes ...string) {
-	w := Workload{Namespace: namespace, Labels: podLabels, Prefixes: prefixes}
+func (c *Cluster) addWorkload(kind string, meta *metav1.ObjectMeta, podLabels map[string]string, pod *v1.PodSpec, prefixes ...string) {
+	w := Workload{Name: kind + " " + meta.Name, Namespace: meta.Namespace, Labels: podLabels, Prefixes: prefixes}
 	for _, volume := range pod.Volumes {
 		if volume.PersistentVolumeClaim != nil {
 			w.Claims = append(w.Claims, volume.PersistentVolumeClaim.ClaimName)
@@ -46,13 +47,14 @@ func (c *Cluster) addWorkload(namespace string, podLabels map[string]string, pod
 }
 
 // readPods sets Users, and adds the pods that have not ended to Workloads.
-func (c *Cluster) readPods(ctx context.Context, client kubernetes.Interface) error {
+func (c *Cluster) readPods(ctx context.Context, read *snapshot.Snapshot) error {
 	c.Users = map[string]string{}
-	return each(ctx, "pods", client.CoreV1().Pods("").List, func(pod *v1.Pod) {
+	pods := read.Pods(ctx, metav1.NamespaceAll, nil)
+	for _, pod := range lists.Pointers(pods.Value) {
 		if pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed {
-			return
+			continue
 		}
-		c.addWorkload(pod.Namespace, pod.Labels, &pod.Spec)
+		c.addWorkload("pod", &pod.ObjectMeta, pod.Labels, &pod.Spec)
 		for _, volume := range pod.Spec.Volumes {
 			switch {
 			case volume.PersistentVolumeClaim != nil:
@@ -61,44 +63,45 @@ func (c *Cluster) readPods(ctx context.Context, client kubernetes.Interface) err
 				c.Users[pod.Namespace+"/"+pod.Name+"-"+volume.Name] = pod.Name
 			}
 		}
-	})
+	}
+	return pods.Err
 }
 
 // readTemplates adds StatefulSets and Deployments to Workloads, as far as they can be listed.
-func (c *Cluster) readTemplates(ctx context.Context, client kubernetes.Interface) error {
-	setsErr := each(ctx, "StatefulSets", client.AppsV1().StatefulSets("").List, func(set *appsv1.StatefulSet) {
+func (c *Cluster) readTemplates(ctx context.Context, read *snapshot.Snapshot) error {
+	sets, deployments := read.StatefulSets(ctx), read.Deployments(ctx)
+	for _, set := range lists.Pointers(sets.Value) {
 		prefixes := lists.Map(set.Spec.VolumeClaimTemplates, func(claim v1.PersistentVolumeClaim) string { return claim.Name + "-" + set.Name + "-" })
-		c.addWorkload(set.Namespace, set.Spec.Template.Labels, &set.Spec.Template.Spec, prefixes...)
-	})
-	deploymentsErr := each(ctx, "Deployments", client.AppsV1().Deployments("").List, func(d *appsv1.Deployment) {
-		c.addWorkload(d.Namespace, d.Spec.Template.Labels, &d.Spec.Template.Spec)
-	})
-	return cmp.Or(setsErr, deploymentsErr)
+		c.addWorkload("StatefulSet", &set.ObjectMeta, set.Spec.Template.Labels, &set.Spec.Template.Spec, prefixes...)
+	}
+	for _, d := range lists.Pointers(deployments.Value) {
+		c.addWorkload("Deployment", &d.ObjectMeta, d.Spec.Template.Labels, &d.Spec.Template.Spec)
+	}
+	return cmp.Or(sets.Err, deployments.Err)
 }
 
-// workloadsOf returns those that a Service selects. A cluster that is lost (nil) has none.
-func (c *Cluster) workloadsOf(o Object) []Workload {
+// workloadsIn returns those of a namespace. A cluster that is lost (nil) has none.
+func (c *Cluster) workloadsIn(namespace string) []Workload {
 	if c == nil {
 		return nil
 	}
-	service := c.Services[o.key()]
-	if service == nil || len(service.Spec.Selector) == 0 {
-		return nil
-	}
-	selector := labels.SelectorFromValidatedSet(service.Spec.Selector)
-	return lists.Filter(c.Workloads, func(w Workload) bool { return w.Namespace == o.Namespace && selector.Matches(labels.Set(w.Labels)) })
+	return lists.Filter(c.Workloads, func(w Workload) bool { return w.Namespace == namespace })
 }
 
-// judgeVolumes makes the move of an address wait for the volumes of its Services' pods, in either cluster. It returns
-// which volume stays behind, or "": clients would write to an empty one.
+// mounts reports whether a workload of the cluster mounts a claim.
+func (c *Cluster) mounts(claim Object) bool {
+	return c != nil && slices.ContainsFunc(c.Workloads, func(w Workload) bool { return w.mounts(claim) })
+}
+
+// judgeVolumes makes the move of an address wait for the volumes of its Services' namespaces: the pods behind a Service
+// often keep their data in others. It returns why clients would not reach those data, or "".
 func (p *planner) judgeVolumes(m *Move) string {
 	for _, o := range m.To {
-		workloads := slices.Concat(p.New.workloadsOf(o), p.Old.workloadsOf(o))
-		if len(workloads) > 0 && len(p.Unread) > 0 {
-			m.note("the pods of Service %s use claims, whose volumes could not be checked", o.key())
+		if len(p.Unread) > 0 && len(p.New.workloadsIn(o.Namespace))+len(p.Old.workloadsIn(o.Namespace)) > 0 {
+			m.note("pods in the namespace of Service %s use claims, whose volumes could not be checked", o.key())
 		}
 		for _, d := range p.allDisks {
-			if !slices.ContainsFunc(workloads, func(w Workload) bool { return w.mounts(d.claim) }) {
+			if d.claim.Namespace != o.Namespace {
 				continue
 			}
 			if refusal := p.judgeVolume(o, d, m); refusal != "" {
@@ -113,13 +116,39 @@ func (p *planner) judgeVolume(service Object, d *disk, m *Move) string {
 	move := lists.First(p.diskMoves, func(move Move) bool { return move.To[0] == d.claim && move.Refused == "" })
 	if move != nil && !p.isAbandoned(d) {
 		m.After = append(m.After, move.ID)
+		return p.judgeUnmounted(service, d, m)
+	}
+	refused := slices.ContainsFunc(p.diskMoves, func(move Move) bool { return move.ID == d.ID && move.Refused != "" })
+	needed := refused || p.New.mounts(d.claim) || p.Old.mounts(d.claim)
+	if !needed || !p.staysBehind(d) {
 		return ""
 	}
-	if !p.staysBehind(d) {
-		return ""
-	}
-	why := fmt.Sprintf("the pods of Service %s use %s, and volume %s of that claim does not move", service.key(), d.claim, d.ID)
+	why := fmt.Sprintf("the pods behind Service %s may use %s, and volume %s of that claim does not move", service.key(), d.claim, d.ID)
 	return p.unlessNamed(service, m, why, "Move the volume first")
+}
+
+// isUnmounted reports whether the new cluster is known to have no workload for the claim of a volume.
+func (p *planner) isUnmounted(d *disk) bool {
+	return p.New.WorkloadsErr == nil && !p.New.mounts(d.claim)
+}
+
+// judgeUnmounted returns a refusal if a volume that was in use moves to a claim that nothing mounts, while a workload
+// beside it gets none of the old data: that workload was probably renamed, and would start empty.
+func (p *planner) judgeUnmounted(service Object, d *disk, m *Move) string {
+	wasUsed := p.Old == nil || p.Old.mounts(d.claim) || len(p.Old.workloadsIn(service.Namespace)) == 0
+	if !wasUsed || !p.isUnmounted(d) {
+		return ""
+	}
+	empty := lists.First(p.New.workloadsIn(service.Namespace), func(w Workload) bool {
+		return !slices.ContainsFunc(p.allDisks, func(other *disk) bool {
+			return w.mounts(other.claim) && (p.isChosen(other) || other.Holder() == other.holder)
+		})
+	})
+	if empty == nil {
+		return ""
+	}
+	why := fmt.Sprintf("nothing here mounts %s, and %s has claims of other names, so it gets none of the old data", d.claim, empty.Name)
+	return p.unlessNamed(service, m, why, "Make it use that claim")
 }
 
 // staysBehind reports whether a volume that this plan does not move may have the old cluster's data for its claim. Of a

@@ -12,6 +12,9 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/pkg/openstack/storage"
+	"underlay/pkg/volumes/block"
+	simulator "underlay/sandbox/openstack"
 )
 
 func databasePod(claims ...string) v1.PodTemplateSpec {
@@ -97,14 +100,77 @@ func TestService_StaysIfItsVolumeFails(t *testing.T) {
 	})
 }
 
-func TestService_IgnoresOtherVolumes(t *testing.T) {
-	withDatabase(t, func(w *fixture, volume, address string) {
-		w.cloud.SetVolumeStatus(volume, "error")
-		w.next.provision("cache", xfs)
-		w.next.runDatabase("cache")
-		w.run(command{from: w.old})
+// The Service selects a web server, and the volume is that of the database behind it.
+func TestService_StaysWithItsNamespace(t *testing.T) {
+	for name, prepare := range map[string]func(w *fixture, volume string){
+		"the database runs":     func(w *fixture, _ string) { w.old.runDatabase("data") },
+		"nothing mounts it":     func(w *fixture, volume string) { w.cloud.SetVolumeStatus(volume, "error") },
+		"its claim is released": func(w *fixture, _ string) { w.old.retainAndRelease("data"); w.old.declareDatabase() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDatabase(t, func(w *fixture, volume, address string) {
+				for _, c := range []*cluster{w.old, w.next} {
+					c.edit("web", func(s *v1.Service) { s.Spec.Selector = map[string]string{"app": "web"} })
+				}
+				prepare(w, volume)
+				w.refuse(command{from: w.old}, "use pvc/shop/data", "name service/shop/web")
+				w.move(w.only(command{from: w.old}, "service/web"))
+				w.next.wantServed("web", address)
+			})
+		})
+	}
+}
+
+func TestService_IgnoresOtherNamespaces(t *testing.T) {
+	withDatabase(t, func(w *fixture, _, address string) {
+		w.cloud.AddVolume(simulator.VolumeSpec{Status: "error", Metadata: map[string]string{
+			block.MetadataCluster: "blue", "csi.storage.k8s.io/pvc/namespace": "mail", "csi.storage.k8s.io/pvc/name": "data",
+		}})
+		w.old.lose()
+		w.wantWords(w.run(from(w.old.uid, "blue")), "its status is error")
 		w.next.wantServed("web", address)
 	})
+}
+
+// Another Helm release gives the StatefulSet, and so its claims, another name.
+func TestService_StaysIfNothingMountsItsVolume(t *testing.T) {
+	withDatabase(t, func(w *fixture, _, address string) {
+		w.old.declareDatabase()
+		pod, claims := databasePod(), []v1.PersistentVolumeClaim{*claim("data", "1Gi", v1.ReadWriteOnce)}
+		kubetest.Create(w.T, w.next.kube.AppsV1().StatefulSets("shop"), &appsv1.StatefulSet{
+			ObjectMeta: pod.ObjectMeta, Spec: appsv1.StatefulSetSpec{Template: pod, VolumeClaimTemplates: claims},
+		})
+		w.wantWords(w.run(command{from: w.old}), "mounts this claim", "nothing here mounts pvc/shop/data, and StatefulSet db")
+		w.refuse(command{from: w.old}, "name service/shop/web")
+		w.old.wantServed("web", address)
+		w.next.declareDatabase()
+		w.move(command{from: w.old})
+		w.next.wantServed("web", address)
+	})
+}
+
+// A neighbour has the same name, and a claim of the same name.
+func TestVolume_OfLostClusterByID(t *testing.T) {
+	for name, names := range map[string][]string{"the ID": nil, "the ID and the name": {"blue"}} {
+		t.Run(name, func(t *testing.T) {
+			withData(t, func(w *fixture, volume string) {
+				store := storage.New(w.client(w.cloud.Transport()).Session(), storage.Options{})
+				w.check(store.SetMetadata(w.Context(), volume, map[string]string{block.MetadataClusterID: w.old.uid}))
+				w.cloud.AddVolume(simulator.VolumeSpec{Metadata: map[string]string{
+					block.MetadataCluster: "blue", block.MetadataClusterID: "7c1f3a52-9d0e-4b6a-8f11-2a4c6e8b0d13",
+					"csi.storage.k8s.io/pvc/namespace": "shop", "csi.storage.k8s.io/pvc/name": "data",
+				}})
+				w.old.lose()
+				c := from(append(names, w.old.uid)...)
+				w.move(c, volume)
+				w.wantWords(w.run(c), volume)
+				moved, err := store.Volume(w.Context(), volume)
+				if err != nil || moved.Metadata[block.MetadataClusterID] != w.next.uid {
+					t.Errorf("got %v (%v)", moved.Metadata, err)
+				}
+			})
+		})
+	}
 }
 
 func TestService_PodsMayNotBeListed(t *testing.T) {

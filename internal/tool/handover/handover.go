@@ -9,15 +9,18 @@ import (
 	"io"
 	"slices"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"underlay/internal/tool/cleanup"
 	"underlay/internal/tool/connect"
+	"underlay/internal/tool/diagnosis"
 	"underlay/internal/tool/plan"
 	"underlay/internal/tool/report"
 	"underlay/pkg/config"
+	"underlay/pkg/explain"
 	"underlay/pkg/handover"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/cloudapi"
-	"underlay/pkg/loadbalancer/leftovers"
 )
 
 // The exit codes of a handover.
@@ -101,12 +104,21 @@ func (o Options) request(namespace string) (*handover.Request, error) {
 
 func (o Options) clients(s *connect.Cluster) (*handover.Clients, error) {
 	clients := &handover.Clients{
-		Cloud: s.Cloud, Storage: s.Storage, New: s.Kubernetes, Name: s.Setup.ClusterName,
+		Cloud: s.Cloud, Storage: s.Storage, New: s.Kubernetes, Name: s.Setup.ClusterName, Snapshot: s.Snapshot,
 		Preview: func(ctx context.Context, api cloudapi.Cloud) ([]loadbalancer.Preview, error) {
 			if s.Setup.ServicesOff != "" {
 				return nil, errors.New("this cluster keeps no load balancers: " + s.Setup.ServicesOff)
 			}
 			return plan.Services(ctx, s, api)
+		},
+		Survey: func(ctx context.Context) (*explain.Survey, error) {
+			reader := diagnosis.Reader(s).On(s.Snapshot)
+			reader.OnlyAPIs = true
+			diagnosis.SettleRoutes(ctx, s, reader)
+			if len(o.Objects) > 0 { // they may name other namespaces
+				return reader.Survey(ctx, metav1.NamespaceAll)
+			}
+			return reader.Survey(ctx, o.Target.Namespace)
 		},
 	}
 	if o.FromKubeconfig == "" && o.FromContext == "" {
@@ -122,7 +134,7 @@ func (o Options) clients(s *connect.Cluster) (*handover.Clients, error) {
 
 // listOldClusters prints what --from can name.
 func (o Options) listOldClusters(ctx context.Context, s *connect.Cluster, out io.Writer) error {
-	project, err := leftovers.ReadProject(ctx, s.Cloud)
+	project, err := cleanup.ReadProject(ctx, s.Snapshot)
 	if err != nil {
 		return s.Setup.Cloud.Explain(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	discovery "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
@@ -80,5 +81,39 @@ func TestHandover_WarningsFirstAndCommandsWhole(t *testing.T) {
 	shown.showPlan()
 	if got := out.String(); !strings.HasPrefix(got, shown.Notes[0]) || !strings.HasSuffix(got, "\n    kubectl patch pv one &&\n    "+command+"\n") {
 		t.Errorf("got\n%s", got)
+	}
+}
+
+func TestHandover_AsksExplain(t *testing.T) {
+	const uid = "7c1f3a52-9d0e-4b6a-8f11-2a4c6e8b0d13"
+	for name, c := range map[string]struct {
+		options Options
+		port    int32
+		code    int
+	}{
+		"healthy": {Options{FromKubeconfig: "old"}, 8080, exitChanges},
+		"broken":  {Options{FromKubeconfig: "old"}, 80, exitFailed},
+		"named":   {Options{FromKubeconfig: "old", Objects: []string{"service/shop/web"}}, 80, exitChanges},
+		"lost":    {Options{From: []string{uid}}, 80, exitChanges},
+	} {
+		w := tooltest.NewLiving(t)
+		w.Conf = w.WriteFile("cloud.conf", w.ConfText()+"\n[LoadBalancer]\nmanage-security-groups=true\n")
+		w.Edit(func(s *v1.Service) { s.Spec.Selector, s.Spec.Ports = map[string]string{"app": "web"}, s.Spec.Ports[:1] })
+		w.Healthy()
+		pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web", Labels: map[string]string{"app": "web"}}}
+		pod.Spec.Containers = []v1.Container{{Name: "web", Ports: []v1.ContainerPort{{ContainerPort: c.port}}}}
+		kubetest.Create(t, w.Kube.CoreV1().Pods("shop"), pod)
+		kubetest.Update(t, w.Kube.DiscoveryV1().EndpointSlices("shop"), "web", func(slice *discovery.EndpointSlice) {
+			slice.Endpoints[0].TargetRef = &v1.ObjectReference{Kind: "Pod", Name: pod.Name}
+		})
+		w.Service(&tooltest.Stack{Net: w.Stack.Net}, owner.Cluster{Name: "red", UID: uid}, "web")
+		clusters := map[string]kubernetes.Interface{"new": w.Kube, "old": kubetest.NewAPI(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: uid}})}
+		o, out := c.options, &bytes.Buffer{}
+		o.Target = w.Target()
+		o.Target.Kubeconfig, o.Target.Dial = "new", func(name string) (kubernetes.Interface, error) { return clusters[name], nil }
+		err := Run(t.Context(), o, out)
+		if report.ExitCode(err) != c.code || strings.Contains(out.String(), "targetPort") != (c.port != 8080) {
+			t.Errorf("%s: got %v and\n%s", name, err, out)
+		}
 	}
 }
