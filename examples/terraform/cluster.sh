@@ -38,6 +38,12 @@ init() {
   admin=$(control_plane sudo cat /etc/kubernetes/admin.conf)
   printf '%s\n' "$admin" | sed "s|server: .*|server: https://$API:6443|" >kubeconfig
   id=$(kubectl --kubeconfig kubeconfig get namespace kube-system -o 'jsonpath={.metadata.uid}')
+  # The cluster of a replaced control plane has left its objects in the project.
+  if [ -s cluster-id ] && [ "$(cat cluster-id)" != "$id" ]; then
+    touch former-cluster-ids
+    cat cluster-id former-cluster-ids >former-cluster-ids.new
+    mv former-cluster-ids.new former-cluster-ids
+  fi
   echo "$id" >cluster-id
 }
 
@@ -49,15 +55,24 @@ join() {
   fi
 }
 
-# With the kubeconfig, underlay refuses while the cluster still runs. Volumes stay unless DELETE_VOLUMES is yes.
+# With the kubeconfig, underlay refuses while the cluster still runs.
+remove() {
+  KUBECONFIG=kubeconfig underlay cleanup --cloud-config cloud.conf --yes --cluster-id "$@"
+}
+
+# Volumes stay unless DELETE_VOLUMES is yes. Only the ID selects them: other clusters may have the same name.
 cleanup() {
-  [ -e cluster-id ] || return 0
-  set -- --cloud-config cloud.conf --cluster-id "$(cat cluster-id)" --yes
-  if [ "${DELETE_VOLUMES:-}" = yes ]; then
-    set -- "$@" --volume-cluster "$NAME" --delete-volumes
-  fi
-  KUBECONFIG=kubeconfig underlay cleanup "$@"
-  rm -f cluster-id kubeconfig known_hosts
+  # The newest cluster goes first: a load balancer that was handed over to it may need what an earlier one made.
+  for id in $(cat cluster-id former-cluster-ids 2>/dev/null); do
+    remove "$id"
+    if [ "${DELETE_VOLUMES:-}" = yes ]; then
+      # Exit code 2: some volumes stay, as the output says. They do not hold the network.
+      remove "$id" --delete-volumes || [ $? = 2 ]
+    else
+      echo "Volumes stay. To delete them later: underlay cleanup --cluster-id $id --delete-volumes"
+    fi
+  done
+  rm -f former-cluster-ids cluster-id kubeconfig known_hosts
 }
 
 case $1 in

@@ -1,4 +1,4 @@
-# Node 0 is the control plane.
+# Port 0 is that of the control plane.
 resource "openstack_networking_port_v2" "node" {
   count              = 1 + var.workers
   name               = "${var.name}-${count.index}"
@@ -21,21 +21,43 @@ resource "openstack_compute_keypair_v2" "admin" {
   public_key = file(pathexpand("${var.ssh_key}.pub"))
 }
 
-# No security_groups here: that list would remove the groups of Services at every apply.
+# The control plane. No security_groups here: that list would remove the groups of Services at every apply.
 resource "openstack_compute_instance_v2" "node" {
-  count        = 1 + var.workers
-  name         = "${var.name}-${count.index}"
+  count        = 1
+  name         = "${var.name}-0"
   image_name   = var.image
   flavor_name  = var.flavor
   key_pair     = openstack_compute_keypair_v2.admin.name
   user_data    = file("user-data")
   config_drive = true
   network {
-    port = openstack_networking_port_v2.node[count.index].id
+    port = openstack_networking_port_v2.node[0].id
   }
   lifecycle {
     # Each would wipe all running nodes at once. New nodes get the new values.
     ignore_changes = [image_name, user_data, key_pair]
+  }
+}
+
+# A new control plane is a new cluster. Unlike the server, this is replaced also after the server was deleted by hand.
+resource "terraform_data" "cluster" {
+  triggers_replace = openstack_compute_instance_v2.node[0].id
+}
+
+resource "openstack_compute_instance_v2" "worker" {
+  count        = var.workers
+  name         = "${var.name}-${1 + count.index}"
+  image_name   = var.image
+  flavor_name  = var.flavor
+  key_pair     = openstack_compute_keypair_v2.admin.name
+  user_data    = file("user-data")
+  config_drive = true
+  network {
+    port = openstack_networking_port_v2.node[1 + count.index].id
+  }
+  lifecycle {
+    ignore_changes       = [image_name, user_data, key_pair]
+    replace_triggered_by = [terraform_data.cluster]
   }
 }
 
@@ -63,13 +85,13 @@ resource "terraform_data" "init" {
 
 resource "terraform_data" "join" {
   count            = var.workers
-  triggers_replace = openstack_compute_instance_v2.node[1 + count.index].id
+  triggers_replace = openstack_compute_instance_v2.worker[count.index].id
   depends_on       = [terraform_data.init]
   provisioner "local-exec" {
     command = "sh cluster.sh join"
     environment = merge(local.control_plane, {
-      WORKER    = openstack_compute_instance_v2.node[1 + count.index].access_ip_v4
-      WORKER_ID = openstack_compute_instance_v2.node[1 + count.index].id
+      WORKER    = openstack_compute_instance_v2.worker[count.index].access_ip_v4
+      WORKER_ID = openstack_compute_instance_v2.worker[count.index].id
     })
   }
 }

@@ -45,11 +45,9 @@ resource "terraform_data" "cloud_conf" {
 
 # Destroyed after the servers and before the network: it removes what the cluster has made in the project.
 resource "terraform_data" "cleanup" {
-  input      = var.name
   depends_on = [terraform_data.cloud_conf, openstack_networking_router_interface_v2.nodes]
   provisioner "local-exec" {
-    when        = destroy
-    command     = "sh cluster.sh cleanup"
-    environment = { NAME = self.input }
+    when    = destroy
+    command = "sh cluster.sh cleanup"
   }
 }

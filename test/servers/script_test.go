@@ -1,0 +1,43 @@
+package servers_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// The script runs with stand-ins for ssh, kubectl and underlay. The control plane was replaced twice, and init repeated.
+func TestScript_CleansUpEveryCluster(t *testing.T) {
+	const remove = "cleanup --cloud-config cloud.conf --yes --cluster-id "
+	for variable, want := range map[string][]string{
+		"DELETE_VOLUMES=": {remove + "3", remove + "2", remove + "1"},
+		"DELETE_VOLUMES=yes": {
+			remove + "3", remove + "3 --delete-volumes", remove + "2", remove + "2 --delete-volumes", remove + "1", remove + "1 --delete-volumes",
+		},
+	} {
+		dir := t.TempDir()
+		copyExample(t, dir)
+		for name, script := range map[string]string{
+			"ssh":      "true",
+			"kubectl":  `printf %s "$CLUSTER"`,
+			"underlay": `echo "$*" >>calls; case $* in *--delete-volumes) exit 2 ;; esac`,
+		} {
+			must(t, os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script+"\n"), 0o755))
+		}
+		cmd := exec.CommandContext(t.Context(), "sh", "-ec", `
+			for cluster in 1 2 2 3; do CLUSTER=$cluster sh cluster.sh init; done
+			sh cluster.sh cleanup
+			sh cluster.sh cleanup`)
+		cmd.Dir, cmd.Env = dir, []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "API=api", "API_ID=id", "SSH_KEY=key", "SSH_USER=user", variable}
+		run(t, cmd)
+		calls, err := os.ReadFile(filepath.Join(dir, "calls"))
+		must(t, err)
+		if diff := cmp.Diff(want, strings.Split(strings.TrimSpace(string(calls)), "\n")); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", variable, diff)
+		}
+	}
+}
