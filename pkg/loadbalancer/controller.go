@@ -98,7 +98,7 @@ func New(api cloudapi.Cloud, kube kubernetes.Interface, readUID func(context.Con
 		inventory:    inventory.New(api),
 		events:       telemetry.NewDedupRecorder(o.Events, telemetry.EventLifetime),
 		census:       certificates.Census{Barbican: o.Certificates},
-		records:      records{byKey: map[string]*record{}, public: map[string]summary{}},
+		records:      records{byKey: map[string]*record{}, public: map[string]summary{}, exits: map[string]exit{}},
 		nodesChanged: make(chan struct{}, 1),
 	}
 	c.identity = &identity.Source{Name: o.ClusterName, ReadUID: readUID, Services: services, Inventory: c.inventory}

@@ -7,6 +7,7 @@
 //	reconcile.go                           repeats the rounds, and applies their plans
 //	wait.go, turns.go                      what a round returns when Octavia or another Service is at work
 //	guard.go                               the one way in which an address is taken, moved or released
+//	ending.go                              whether a Service has ended, without which nothing of it is removed
 //	report.go                              the last round becomes status, condition, events and metrics
 //
 // The work is in the packages below:

@@ -23,6 +23,8 @@ var (
 	errStopping = errors.New("the controller manager is stopping; the next leader will continue")
 	// errUnfinished ends a call whose worker other Services need.
 	errUnfinished = errors.New("the cloud has not finished yet")
+	// errWantedAgain ends a deletion that the Service has taken back.
+	errWantedAgain = errors.New("the Service wants its load balancer again")
 )
 
 // EnsureLoadBalancer returns when the cloud has applied everything that the Service asks for, or with what it has not.
@@ -64,7 +66,7 @@ func (c *Controller) UpdateLoadBalancer(ctx context.Context, _ string, service *
 }
 
 // EnsureLoadBalancerDeleted returns nil when all cloud objects of the Service are deleted, except those that it is
-// configured to keep.
+// configured to keep. Nothing is deleted for a Service that was not seen to end.
 func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, _ string, service *v1.Service) (err error) {
 	if service.Spec.LoadBalancerClass != nil && !c.mayHaveBalancer(service) {
 		return cloudprovider.ImplementedElsewhere
@@ -73,8 +75,11 @@ func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, _ string, se
 	c.callers.enter()
 	defer c.callers.leave()
 	result := c.await(ctx, service, request{priority: forService, leaving: service}, c.callers.crowded)
-	if result.err != nil && !result.serving {
+	switch {
+	case result.err != nil && !result.serving:
 		return cloud.ForEvent(fmt.Errorf("delete load balancer of Service %s: %w", keyOf(service), result.err))
+	case !assign.Wants(service) && c.services.now().wants(service):
+		return errWantedAgain // after nil, the framework would take the finalizer and the status
 	}
 	return nil
 }

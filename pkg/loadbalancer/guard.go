@@ -43,6 +43,16 @@ func (c *Controller) guardAddresses(ctx context.Context, seen *observation, s st
 	return call()
 }
 
+// whileEnded returns the call of a step, which in a removal is made only if the Service still wants nothing.
+func (c *Controller) whileEnded(seen *observation, call func() error) func() error {
+	return func() error {
+		if seen.query.leaving && !c.hasEnded(seen.query.Service) {
+			return apply.ErrOutdated
+		}
+		return call()
+	}
+}
+
 // grantAgain decides with the current Services and the cached lists, which have every write of this process.
 func (c *Controller) grantAgain(ctx context.Context, seen *observation, s step.Step) (_ assign.Grant, err error) {
 	q, in := &seen.query, *seen.grant.Input

@@ -42,20 +42,40 @@ func (c *Controller) SecretChanged(namespace, name string) {
 }
 
 // ServiceHandler schedules what the framework does not see: a Service that is deleted without the finalizer, or whose
-// status somebody has changed. Without it, the next resync does.
+// status somebody has changed. Without it, the next resync does. It also tells a deleted Service from a lost one.
 func (c *Controller) ServiceHandler() cache.ResourceEventHandler {
-	changed := func(object any) {
-		if key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(object); err == nil && c.records.summary(key).service != nil {
-			c.queue.add(key, forService, debounce)
+	changed := func(service *v1.Service) {
+		if c.records.summary(keyOf(service)).service != nil {
+			c.queue.add(keyOf(service), forService, debounce)
 		}
 	}
-	return cache.ResourceEventHandlerFuncs{DeleteFunc: changed, UpdateFunc: func(before, after any) {
-		was, ok := before.(*v1.Service)
-		is, also := after.(*v1.Service)
-		if ok && also && statusOverwritten(was, is) {
-			changed(is)
+	// watched is false for a Service that is only missing from a new list.
+	left := func(object any, watched bool) {
+		if last, ok := object.(*v1.Service); ok {
+			c.records.noteExit(last, !assign.Wants(last) || watched && canLeave(last))
+			changed(last)
 		}
-	}}
+	}
+	return cache.ResourceEventHandlerFuncs{
+		DeleteFunc: func(object any) {
+			if missing, ok := object.(cache.DeletedFinalStateUnknown); ok {
+				left(missing.Obj, false)
+			} else {
+				left(object, true)
+			}
+		},
+		UpdateFunc: func(before, after any) {
+			was, ok := before.(*v1.Service)
+			is, also := after.(*v1.Service)
+			switch {
+			case !ok || !also:
+			case was.UID != is.UID:
+				left(was, false)
+			case statusOverwritten(was, is):
+				changed(is)
+			}
+		},
+	}
 }
 
 // NodeHandler schedules an update of all members when a node comes or goes, or changes in something that they depend on.

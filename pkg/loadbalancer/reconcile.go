@@ -124,7 +124,7 @@ func (c *Controller) beginJob(r *reconcile, seen *observation, steps []step.Step
 		Actual: &seen.actual, Steps: steps, Certificates: &r.record.certificates,
 		Obsolete: func() bool { return !seen.query.leaving && isEdited(c.services.now()) },
 		Guard: func(ctx context.Context, s step.Step, call func() error) error {
-			return c.guardAddresses(ctx, seen, s, call)
+			return c.guardAddresses(ctx, seen, s, c.whileEnded(seen, call))
 		},
 	}
 	r.attempts.prepareCreate(&planned)

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/retry"
@@ -60,6 +61,31 @@ type records struct {
 	mu     sync.Mutex
 	byKey  map[string]*record
 	public map[string]summary
+	// exits say how the Service of a record has left the informer's cache.
+	exits map[string]exit
+}
+
+// exit is how a Service has left the informer's cache. deleted is false for one that was lost.
+type exit struct {
+	uid     types.UID
+	deleted bool
+}
+
+// noteExit remembers how a Service has left, if it has a record.
+func (r *records) noteExit(service *v1.Service, deleted bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if known := r.public[keyOf(service)].service; known != nil && known.UID == service.UID {
+		r.exits[keyOf(service)] = exit{uid: service.UID, deleted: deleted}
+	}
+}
+
+// wasDeleted returns what noteExit has noted for a Service.
+func (r *records) wasDeleted(service *v1.Service) (deleted, known bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	e, known := r.exits[keyOf(service)]
+	return e.deleted, known && e.uid == service.UID
 }
 
 // get returns a record, or nil.
@@ -88,6 +114,7 @@ func (r *records) forget(key string) {
 	defer r.mu.Unlock()
 	delete(r.byKey, key)
 	delete(r.public, key)
+	delete(r.exits, key)
 }
 
 // summary returns the zero value for a Service without a record.
@@ -151,5 +178,6 @@ func (rec *record) learn(seen *observation) {
 // forget drops all that is remembered of a Service.
 func (c *Controller) forget(rec *record) {
 	rec.setNotReady("")
+	c.repairs.Healthy(&rec.memory, false)
 	c.records.forget(keyOf(rec.service))
 }

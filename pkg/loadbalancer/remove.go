@@ -20,6 +20,12 @@ var errNoOctavia = errors.New("the cloud has no load balancers")
 // remove is one round towards the end of all that a Service has in the cloud: it observes, plans, and begins to apply.
 // The last round finds no step that can be applied.
 func (c *Controller) remove(ctx context.Context, r *reconcile) outcome {
+	if news := c.awaitHandler(r); news != nil {
+		return waitingFor(news)
+	}
+	if !c.hasEnded(r.record.service) {
+		return failed(errNotEnded)
+	}
 	q, err := c.queryToRemove(ctx, r)
 	if err != nil {
 		return c.removalFailed(r, err)

@@ -55,7 +55,6 @@ func (c *Controller) reportRemoval(ctx context.Context, r *reconcile, end outcom
 	case ctx.Err() != nil:
 		res.err = errStopping
 	case end.err == nil, errors.Is(end.err, errNoOctavia):
-		c.repairs.Healthy(&rec.memory, false)
 		res.err = c.removeTraces(ctx, rec, end.seen)
 	default:
 		var patch servicePatch

@@ -15,7 +15,7 @@ import (
 )
 
 // task is the work for one request, and the one way to a write. It cleans up after the Service that its key had, if
-// that is gone or no longer wants a load balancer, and then serves the Service that the key has.
+// that has ended, and then serves the Service that the key has.
 type task struct {
 	controller *Controller
 	key        string
@@ -42,12 +42,9 @@ func (t *task) advance(ctx context.Context) (result, wait) {
 		if end.wait != nil {
 			return result{}, end.wait
 		}
-		removal := c.reportRemoval(ctx, t.removing, end)
-		// What cannot be removed goes to a new Service of the same name, as it would after a restart.
-		if removal.err != nil && t.wanted() == nil {
+		if removal := t.endRemoving(ctx, end); removal.err != nil {
 			return removal, nil
 		}
-		c.forget(t.removing.record)
 		t.removing = nil
 	}
 
@@ -87,7 +84,7 @@ func (t *task) beginRemoving() *reconcile {
 	rec := c.records.get(t.key)
 	switch listed := services.byKey[t.key]; {
 	case rec != nil:
-	case t.request.leaving != nil:
+	case t.request.leaving != nil && !assign.Wants(t.request.leaving): // the framework also names one that it misses
 		rec = c.newRecord(t.request.leaving)
 	case listed != nil && leftBehind(listed):
 		rec = c.newRecord(listed)
@@ -98,6 +95,22 @@ func (t *task) beginRemoving() *reconcile {
 	rec.memory.Release(func(err error) bool { return errors.Is(err, plan.ErrPostponed) }) // nobody would return to them
 	c.records.add(rec)
 	return newReconcile(rec, t.request)
+}
+
+// endRemoving reports the end of a removal. The result has an error if the removal is to be tried again.
+func (t *task) endRemoving(ctx context.Context, end outcome) result {
+	c := t.controller
+	if errors.Is(end.err, errNotEnded) {
+		c.spare(ctx, t.removing.record)
+		return result{}
+	}
+	removal := c.reportRemoval(ctx, t.removing, end)
+	// What cannot be removed goes to a new Service of the same name, as it would after a restart.
+	if removal.err != nil && t.wanted() == nil {
+		return removal
+	}
+	c.forget(t.removing.record)
+	return result{}
 }
 
 // beginServing returns the reconcile that serves; nil if there is no Service to serve.

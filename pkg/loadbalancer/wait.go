@@ -32,8 +32,8 @@ type pending struct {
 	since time.Time
 	// err is why the last wait could not read the cloud.
 	err error
-	// awaitedCreate: see earlierCreate.
-	awaitedCreate bool
+	// awaitedCreate and awaitedHandler: see earlierCreate and awaitHandler.
+	awaitedCreate, awaitedHandler bool
 }
 
 // stuckError says that Octavia does not finish a change of a load balancer.
