@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/pkg/explain"
 	simulator "underlay/sandbox/openstack"
@@ -124,6 +125,35 @@ func TestClaim_NoFixThatHarmsOrDoesNothing(t *testing.T) {
 				chain, err := w.reader().Claim(t.Context(), "shop", "data-0")
 				if w.check(chain, err, want{hop: tt.hop}); strings.Contains(show(chain), tt.unwanted) {
 					t.Errorf("got %s", show(chain))
+				}
+			})
+		})
+	}
+}
+
+func TestService_DeletionIsAdvisedOnlyWithAReplacement(t *testing.T) {
+	for name, tt := range map[string]struct {
+		before func(*cluster)
+		want   string
+	}{
+		"plain": {before: func(*cluster) {}, want: "delete --cascade"},
+		"the Service is invalid": {want: "would not be served again", before: func(w *cluster) {
+			w.change("web", func(s *v1.Service) {
+				metav1.SetMetaDataAnnotation(&s.ObjectMeta, "loadbalancer.openstack.org/class", "gold")
+			})
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newCluster(t, 2)
+				w.service()
+				tt.before(w)
+				w.cloud.DeletePort(w.balancer().VIPPortID)
+				chain, err := w.reader().Service(t.Context(), "shop", "web")
+				w.must(err)
+				got := show(chain)
+				if !strings.Contains(got, tt.want) || name != "plain" && strings.Contains(got, "delete --cascade") {
+					t.Errorf("want %q, got %s", tt.want, got)
 				}
 			})
 		})

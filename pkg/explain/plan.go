@@ -97,6 +97,7 @@ func (s *tracer) dryRun(ctx context.Context, service *v1.Service) (previews, err
 	}
 	controller := loadbalancer.New(dryRunCloud{s.Cloud, s.read}, s.Kubernetes, uid, func() []*v1.Node { return listed }, func() []*v1.Service { return services }, options)
 	planned, err := controller.PlanOnce(ctx, wanted)
+	s.planner.Store(controller)
 	all := previews{}
 	for _, p := range planned {
 		one := result[loadbalancer.Preview]{Value: p}
@@ -111,6 +112,14 @@ func (s *tracer) dryRun(ctx context.Context, service *v1.Service) (previews, err
 		all[p.Service.Namespace+"/"+p.Service.Name] = one
 	}
 	return all, err
+}
+
+// whyNotDelete returns what speaks against deleting a Service's load balancer by hand, or nil. It follows preview.
+func (s *tracer) whyNotDelete(ctx context.Context, service *v1.Service) error {
+	if planner := s.planner.Load(); planner != nil {
+		return planner.CheckDeletion(ctx, service)
+	}
+	return errors.New("it is not known what the controller manager would create")
 }
 
 func isReadError(err error) bool {

@@ -58,14 +58,17 @@ func (f *serviceFacts) rebuild() []text.Command {
 	if b.Provisioning.Pending() {
 		return f.whenActive()
 	}
+	failover := text.Commandf("openstack loadbalancer failover --wait %s", b.ID)
 	remove := text.Commandf("openstack loadbalancer delete --cascade %s", b.ID)
-	if b.Provider == tree.OVN { // it has no failover
-		return []text.Command{"# the Service gets a new load balancer, perhaps with another address:", remove}
+	switch {
+	case f.irreplaceable != nil && b.Provider == tree.OVN: // it has no failover
+		return []text.Command{text.Commandf("# only a new load balancer helps, but do not delete this one yet: %s", f.irreplaceable)}
+	case f.irreplaceable != nil:
+		return []text.Command{failover, text.Commandf("# most clouds allow that only to administrators. Do not delete the load balancer: %s", f.irreplaceable)}
+	case b.Provider == tree.OVN:
+		return []text.Command{"# the Service gets a new load balancer:", remove}
 	}
-	return []text.Command{
-		text.Commandf("openstack loadbalancer failover --wait %s", b.ID),
-		"# most clouds allow that only to administrators. Else the Service gets a new one, perhaps with another address, after:", "# " + remove,
-	}
+	return []text.Command{failover, "# most clouds allow that only to administrators. Else the Service gets a new one after:", "# " + remove}
 }
 
 func (f *serviceFacts) vipPortHop(vip tree.VIP) Hop {
@@ -106,7 +109,7 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 	case f.service.DeletionTimestamp != nil:
 		return f.deletionHop(b.ID)
 	case b.Provisioning == tree.Failed:
-		return broken(hopBalancer, evidence, "The last operation on it failed in Octavia. Underlay repairs it, with backoff, unless it still serves all that the Service needs; the logs of Octavia have the reason.", failover...)
+		return broken(hopBalancer, evidence, "The last operation on it failed in Octavia. Underlay repairs it, with backoff, unless it lacks nothing and has connections, or only an update has failed; the logs of Octavia have the reason.", failover...)
 	case b.Provisioning.Pending():
 		return waiting(hopBalancer, evidence+": an Octavia operation is in progress")
 	case b.AdminUp != nil && !*b.AdminUp:

@@ -63,6 +63,8 @@ type serviceFacts struct {
 	floating result[[]tree.FloatingIP]
 	// vipPortGone is true if the VIP port does not exist in Neutron.
 	vipPortGone result[bool]
+	// irreplaceable is why a load balancer without its VIP port must not be deleted, or nil.
+	irreplaceable error
 	// gateways are the routers on the subnets of the VIPs and the members, by subnet.
 	gateways map[string]gateways
 	// preview is the controller manager's dry run.
@@ -130,6 +132,9 @@ func (s *tracer) readService(ctx context.Context, service *v1.Service) *serviceF
 	if f.served() {
 		f.floating = s.floatingIPsOf(ctx, f)
 		f.monitors = s.monitorsOf(ctx, f.pools.Value)
+	}
+	if f.vipPortGone.Value {
+		f.irreplaceable = s.whyNotDelete(ctx, service)
 	}
 	if len(f.demand()) > 0 {
 		f.quotas = s.read.NetworkQuotas(ctx)

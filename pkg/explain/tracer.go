@@ -3,9 +3,11 @@ package explain
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"underlay/internal/tool/snapshot"
+	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -31,6 +33,8 @@ type tracer struct {
 	project        lazy[result[*assign.Input]]
 	ownInputs      lazy[*assign.Input]
 	previews       lazy[*snapshot.Future[previews]]
+	// planner has made the previews; nil before, and where they cannot be made.
+	planner atomic.Pointer[loadbalancer.Controller]
 }
 
 // On returns a reader that takes all from one snapshot, so that several paths share their reads.

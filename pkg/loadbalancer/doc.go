@@ -8,6 +8,8 @@
 //	wait.go, turns.go                      what a round returns when Octavia or another Service is at work
 //	guard.go                               the one way in which an address is taken, moved or released
 //	ending.go                              whether a Service has ended, without which nothing of it is removed
+//	repair.go, keep.go, traffic.go         a load balancer in ERROR is failed over, recreated, or kept on evidence
+//	rehearsal.go                           what would follow the deletion of a load balancer
 //	report.go                              the last round becomes status, condition, events and metrics
 //
 // The work is in the packages below:

@@ -84,8 +84,8 @@ func (c *Controller) recordRepair(seen *observation, steps []step.Step) {
 	repair := "Underlay cannot repair it now"
 	switch {
 	case seen.kept != nil:
-		repair = "Underlay keeps it, because it serves"
-	case hasStep[plan.CreateLoadBalancer](steps):
+		repair = "Underlay keeps it, because " + seen.keptBecause
+	case hasStep[plan.CreateLoadBalancer](steps), slices.ContainsFunc(steps, replaces):
 		repair = "Underlay deletes and recreates it"
 	case hasStep[plan.FailoverLoadBalancer](steps):
 		repair = "Underlay fails it over"

@@ -49,8 +49,11 @@ type observation struct {
 	project []*tree.Balancer
 	// groups are all security groups of the project, where those were read.
 	groups []*tree.SecurityGroup
-	// kept says why a load balancer in ERROR that serves gets no repair; nil for any other.
-	kept error
+	// kept says why a load balancer in ERROR gets no repair; nil for any other. keptBecause is the short form.
+	kept        error
+	keptBecause string
+	// replacement deletes a shared load balancer that is to be recreated; else it is nil.
+	replacement step.Step
 }
 
 func (seen *observation) balancerID() string {
@@ -74,6 +77,9 @@ func (seen *observation) problem() error {
 
 // steps are those towards all that the Service wants, as far as its load balancer takes them.
 func (seen *observation) steps() []step.Step {
+	if seen.replacement != nil {
+		return []step.Step{seen.replacement}
+	}
 	steps := plan.Plan(seen.desired, seen.actual)
 	if seen.kept != nil {
 		return plan.Beside(steps, &seen.actual)

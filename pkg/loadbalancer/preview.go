@@ -2,6 +2,7 @@ package loadbalancer
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -81,8 +82,8 @@ func (c *Controller) preview(ctx context.Context, rec *record, q query) Preview 
 		p.Notices = append(p.Notices, n.Message)
 	}
 	if seen.plannable() {
-		if seen.needsRepair() && rec.intact(seen) {
-			seen.kept = c.whyKept(seen, false)
+		if seen.needsRepair() && rec.reasonToKeep(seen) != "" {
+			c.keepOrFailOver(ctx, rec, seen, rec.reasonToKeep(seen), false)
 		}
 		p.Steps = seen.steps()
 	} else {
@@ -90,6 +91,24 @@ func (c *Controller) preview(ctx context.Context, rec *record, q query) Preview 
 	}
 	p.Err = seen.problem()
 	return p
+}
+
+// CheckDeletion is a dry run for deleting a Service's load balancer by hand. It returns nil if every Service on it would
+// be served again, at its address and to no more clients.
+func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) error {
+	cluster, err := c.identity.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	rec := c.newRecord(service)
+	seen, err := c.observeOnce(ctx, rec, c.newQuery(rec, cluster, c.services.now(), c.readMembers(ctx, service), time.Now().Add(-maxListAge)))
+	switch {
+	case err != nil:
+		return err
+	case seen.actual.Balancer == nil || !seen.mayDelete():
+		return errors.New("it was not created for a Service of this cluster")
+	}
+	return c.whyNotDelete(ctx, seen)
 }
 
 // observeOnce returns the observation of the first round of serve or remove.

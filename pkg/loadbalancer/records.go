@@ -27,6 +27,7 @@ type record struct {
 	group        groupWatch
 	// inEffect is the load balancer as its amphora last took it: see noteInEffect.
 	inEffect *tree.Balancer
+	traffic  trafficWatch
 	// edited: the Service has changed since this process first saw it.
 	edited   bool
 	reported reported

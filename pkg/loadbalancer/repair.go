@@ -1,13 +1,15 @@
 package loadbalancer
 
 import (
+	"context"
 	"errors"
-	"fmt"
 	"slices"
+	"strings"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/internal/owner"
 	"underlay/internal/step"
-	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/plan"
@@ -23,91 +25,98 @@ func (seen *observation) needsRepair() bool {
 	return b.Provisioning == tree.Failed || seen.actual.Unresponsive
 }
 
-// chooseRepair sets how a load balancer in ERROR is repaired, or returns an error while that has to wait. An intact
-// one is never recreated: it is failed over, or kept as it is.
-func (c *Controller) chooseRepair(rec *record, seen *observation) error {
+// chooseRepair sets how a load balancer in ERROR is repaired, or returns an error while that has to wait. Unless it is
+// kept, the first attempt is a failover, and the others recreate it.
+func (c *Controller) chooseRepair(ctx context.Context, rec *record, seen *observation) error {
+	if seen.dependsOnTraffic() {
+		c.watchTraffic(ctx, &rec.traffic, seen.balancerID())
+	}
 	if !seen.needsRepair() {
 		return nil
 	}
-	b := seen.actual.Balancer
-	recreate, err := c.repairs.Choose(&rec.memory, b)
-	if rec.intact(seen) {
-		seen.kept = c.whyKept(seen, err != nil)
+	recreate, err := c.repairs.Choose(&rec.memory, seen.actual.Balancer)
+	if because := rec.reasonToKeep(seen); because != "" {
+		c.keepOrFailOver(ctx, rec, seen, because, err != nil)
+		if rec.lacksSomething(seen) {
+			return seen.kept // the steps beside the load balancer could open what the Service has closed
+		}
 		return nil
 	}
-	seen.desired.Recreate = recreate
-	if err == nil && plan.Recreates(seen.desired, seen.actual) {
-		err = c.repairs.AllowRecreate(&rec.memory, b)
+	switch {
+	case err != nil, !recreate, !seen.mayDelete():
+		return err
+	case seen.shared():
+		return c.replaceShared(ctx, rec, seen)
+	default:
+		return c.replaceOwn(rec, seen)
 	}
+}
+
+// replaceOwn lets the plan recreate a load balancer that serves no other Service.
+func (c *Controller) replaceOwn(rec *record, seen *observation) error {
+	onlySilent := seen.actual.Balancer.Serves() && !rec.lacksSomething(seen)
+	if harm := opened(seen, &seen.desired.Balancer); harm != nil && onlySilent {
+		return seen.keepDespiteSilence(harm)
+	}
+	err := c.allowRecreate(rec, seen)
+	seen.desired.Recreate = err == nil
 	return err
 }
 
-// noteInEffect remembers a load balancer whose parts are all settled. Octavia also shows the values of a change that has
-// failed, so only such an observation tells what the amphora serves. Until there is one, the first has to do.
-func (rec *record) noteInEffect(b *tree.Balancer) {
-	if b == nil || b.Provisioning.Pending() {
-		return
+// replaceShared plans the deletion of a shared load balancer. Its Services then restore it like any that is missing.
+func (c *Controller) replaceShared(ctx context.Context, rec *record, seen *observation) error {
+	next := c.rehearse(ctx, seen)
+	if next.harm != nil {
+		return seen.keepDespiteSilence(next.harm)
 	}
-	first := rec.inEffect == nil || rec.inEffect.ID != b.ID
-	settled := b.Provisioning == tree.Active && len(b.Unsettled()) == 0
-	if first || settled {
-		rec.inEffect = b
+	if err := c.allowRecreate(rec, seen); err != nil {
+		return err
 	}
+	seen.replacement = plan.DeleteShared(seen.actual.Balancer, *next.create)
+	return nil
 }
 
-// intact reports whether a load balancer of the cluster that is in ERROR serves, and lacks nothing of its Service. An
-// unresponsive one has failed to take a change of its parts, and is judged by what it had before.
-func (rec *record) intact(seen *observation) bool {
+// allowRecreate returns an error while other load balancers come first.
+func (c *Controller) allowRecreate(rec *record, seen *observation) error {
+	if seen.failedCreate() != nil {
+		c.repairs.InheritTrial(*c.started.Load())
+	}
+	return c.repairs.AllowRecreate(&rec.memory, seen.actual.Balancer)
+}
+
+// failedCreate returns another load balancer of the cluster that Octavia has failed to create, or nil.
+func (seen *observation) failedCreate() *tree.Balancer {
+	return lists.Find(seen.project, func(b *tree.Balancer) bool {
+		neverServed := b.Provisioning == tree.Failed && b.Operating == tree.Offline
+		return neverServed && b.ID != seen.balancerID() && seen.query.Cluster.Marked(b.Tags, b.Description)
+	})
+}
+
+// ours reports whether the cluster may repair the load balancer. For any other, plan.Check refers to its owner.
+func (seen *observation) ours() bool {
 	b := seen.actual.Balancer
-	if ours := seen.actual.Owned || seen.query.Cluster.Marked(b.Tags, b.Description); !ours {
-		return false // plan.Check refers to its owner
-	}
-	served := seen.actual
-	if seen.actual.Unresponsive {
-		served.Balancer = rec.inEffect
-	}
-	return b.Serves() && plan.Lacks(seen.desired, served) == ""
+	return seen.actual.Owned || seen.query.Cluster.Marked(b.Tags, b.Description)
 }
 
-// updateFailed reports whether ERROR comes from an update of the load balancer itself, which marks its listeners too.
-// Its amphora then runs on with the previous configuration. A failover would delete that amphora, and the cause may keep
-// the next one from starting.
-func updateFailed(b *tree.Balancer) bool {
-	return len(b.Listeners) > 0 && !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.Provisioning != tree.Failed })
+// mayDelete reports whether the load balancer was created for the Service, or for another and serves this one too.
+func (seen *observation) mayDelete() bool {
+	ofAService := seen.ours() && strings.HasPrefix(seen.actual.Balancer.Name, owner.ServicePrefix)
+	return seen.actual.Owned || ofAService && plan.Serves(seen.desired, seen.actual)
 }
 
-// whyKept says why an intact load balancer stays in ERROR, and how that ends; nil if it is to be failed over. attempted:
-// the last repair was too recent for another.
-func (c *Controller) whyKept(seen *observation, attempted bool) error {
-	b := seen.actual.Balancer
-	var why string
-	switch {
-	case seen.actual.Unresponsive:
-		why = "parts of it stay in ERROR, and their last change may not be in effect"
-	case updateFailed(b):
-		why = "it is in ERROR after an update that has not reached its amphora"
-	case c.repairs.FailoverDenied(b):
-		why = "it is in ERROR, and a failover is denied"
-	case attempted:
-		why = "it is in ERROR, and the last repair has not helped"
-	default:
-		return nil
-	}
-	return fmt.Errorf("load balancer %s takes no change: %s. It is kept, because Octavia reports that it serves. "+
-		"Ask the cloud's operators to repair it. If it does not answer, get a new one with the same addresses: %s",
-		b.Label(), why, text.Commandf("openstack loadbalancer delete --cascade %s", b.ID))
-}
+// shared reports whether the load balancer is not the Service's alone.
+func (seen *observation) shared() bool { return !plan.Alone(seen.desired, seen.actual) }
 
 // planForFailedParts handles parts that stay in ERROR although they were written again. If not even a listener takes a
 // write that changes nothing, the amphora is unresponsive, and Octavia will not replace it: the failed change has taken
 // it out of the health checks. Then the load balancer is repaired like one in ERROR.
-func (c *Controller) planForFailedParts(r *reconcile, seen *observation) []step.Step {
+func (c *Controller) planForFailedParts(ctx context.Context, r *reconcile, seen *observation) []step.Step {
 	if seen.invalid != nil || !seen.parts.Failed || seen.parts.Pending > 0 {
 		return nil
 	}
 	if r.attempts.probed() && seen.probeFailed() {
 		seen.actual.Unresponsive = true
-		steps, _ := c.planAll(r, seen)
+		steps, _ := c.planAll(ctx, r, seen)
 		return steps
 	}
 	if !seen.parts.Suspect {
@@ -140,9 +149,10 @@ func (c *Controller) noteRepair(r *reconcile, seen *observation, result apply.Re
 	return false
 }
 
-func isRepair(s step.Step) bool {
-	if drop, ok := s.(plan.DeleteLoadBalancer); ok {
-		return drop.For != nil
-	}
-	return step.Is[plan.FailoverLoadBalancer](s)
+func isRepair(s step.Step) bool { return replaces(s) || step.Is[plan.FailoverLoadBalancer](s) }
+
+// replaces reports whether a step deletes a load balancer so that it is created again.
+func replaces(s step.Step) bool {
+	drop, ok := s.(plan.DeleteLoadBalancer)
+	return ok && drop.For != nil
 }

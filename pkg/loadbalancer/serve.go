@@ -39,7 +39,7 @@ func (c *Controller) serve(ctx context.Context, r *reconcile) outcome {
 	}
 	c.recordFindings(ctx, r, seen)
 
-	steps, failure := c.planToServe(r, seen)
+	steps, failure := c.planToServe(ctx, r, seen)
 	routine := failure == nil && plan.Routine(steps)
 	if !routine && r.renewLists() {
 		return nextRound() // somebody may just have made what the Service names
@@ -124,15 +124,15 @@ func (c *Controller) desireServed(ctx context.Context, rec *record, seen *observ
 
 // planToServe returns the steps to apply now, and what is not as asked. If the plan is stuck, or the Service invalid,
 // those are the essentials: what is to be closed is, and the members follow.
-func (c *Controller) planToServe(r *reconcile, seen *observation) ([]step.Step, error) {
+func (c *Controller) planToServe(ctx context.Context, r *reconcile, seen *observation) ([]step.Step, error) {
 	if undo := r.record.tls.undo; undo != nil {
 		return []step.Step{undo}, nil
 	}
-	steps, failure := c.planAll(r, seen)
+	steps, failure := c.planAll(ctx, r, seen)
 	if seen.closesFirst(steps) {
 		return steps, failure
 	}
-	if repair := c.planForFailedParts(r, seen); len(repair) > 0 {
+	if repair := c.planForFailedParts(ctx, r, seen); len(repair) > 0 {
 		return repair, failure
 	}
 	if seen.actual.Unresponsive && seen.kept != nil {
@@ -150,11 +150,11 @@ func (c *Controller) planToServe(r *reconcile, seen *observation) ([]step.Step, 
 }
 
 // planAll returns the steps towards all that the Service wants, without those that wait for a failed one.
-func (c *Controller) planAll(r *reconcile, seen *observation) ([]step.Step, error) {
+func (c *Controller) planAll(ctx context.Context, r *reconcile, seen *observation) ([]step.Step, error) {
 	if !seen.plannable() {
 		return nil, seen.problem()
 	}
-	if err := c.chooseRepair(r.record, seen); err != nil {
+	if err := c.chooseRepair(ctx, r.record, seen); err != nil {
 		c.recordRepair(seen, nil)
 		return nil, cloud.Join(seen.grant.Refused, err)
 	}

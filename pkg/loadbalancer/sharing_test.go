@@ -56,7 +56,7 @@ func TestSharing_LeaveWhileJoining(t *testing.T) {
 	}
 }
 
-// A shared load balancer in ERROR can only be repaired by the operators of the
+// A shared load balancer in ERROR that has traffic is left to the operators of the
 // cloud, where only they may fail it over: the Services say so, and go when all go.
 func TestSharing_ErrorStatus(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {

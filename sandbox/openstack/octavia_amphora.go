@@ -8,8 +8,8 @@ import (
 // What carries a load balancer's traffic. Octavia's API stores a change before its worker hands it
 // to the amphora, so after a change that failed the API shows a configuration that nobody serves.
 
-// KillAmphora ends the amphora of a load balancer. Nothing is served then, though the API shows no
-// difference, and every change fails as FailLoadBalancerChange describes. Only a failover or
+// KillAmphora ends the amphora of a load balancer. Nothing is served then, though only its statistics
+// show that, and every change fails as FailLoadBalancerChange describes. Only a failover or
 // another load balancer helps: as in Octavia once a write of members has met the dead amphora, the
 // health manager does not replace it.
 func (c *Cloud) KillAmphora(loadBalancerID string) {

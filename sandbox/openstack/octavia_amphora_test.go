@@ -329,3 +329,28 @@ func TestMember_OnlineBeforeFirstCheck(t *testing.T) {
 		after(time.Second, "ERROR")
 	})
 }
+
+func TestAmphora_StatisticsNeedClientsAndLife(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(c *simulator.Cloud, id string)
+		want   int
+	}{
+		"no agent": {(*simulator.Cloud).StopAmphoraAgent, 6},
+		"ERROR":    {func(c *simulator.Cloud, id string) { c.SetLoadBalancerStatus(id, "ERROR") }, 6},
+		"dead":     {(*simulator.Cloud).KillAmphora, 0},
+		"idle":     {func(c *simulator.Cloud, id string) { c.SetLoadBalancerIdle(id, true) }, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBalancing(t, simulator.Options{})
+				id := b.AddLoadBalancer(b.twoPorts(b.bundle("P-256", "web"))).ID
+				b.call("GET", "/loadbalancers/"+id+"/stats", nil)
+				tt.change(b.Cloud, id)
+				time.Sleep(time.Minute)
+				if got := at(b.call("GET", "/loadbalancers/"+id+"/stats", nil).body, "stats", "total_connections"); fmt.Sprint(got) != fmt.Sprint(tt.want) {
+					t.Errorf("got %v connections in a minute, want %d", got, tt.want)
+				}
+			})
+		})
+	}
+}

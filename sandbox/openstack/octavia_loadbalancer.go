@@ -24,18 +24,12 @@ func (o *octavia) registerLoadBalancers(t routeTable) {
 		})
 	}
 	o.on(t, "GET /loadbalancers/{id}/stats", 0, http.StatusOK, func(r *request) (any, error) {
-		if _, err := lbNamed[*loadBalancer](o, r, "id", "Load Balancer"); err != nil {
+		b, err := lbNamed[*loadBalancer](o, r, "id", "Load Balancer")
+		if err != nil {
 			return nil, err
 		}
-		return lbNoTraffic(), nil
+		return lbStatistics(b.countConnections()), nil
 	})
-}
-
-// lbNoTraffic are the statistics of what nobody has used.
-func lbNoTraffic() any {
-	return map[string]any{"stats": map[string]int{
-		"bytes_in": 0, "bytes_out": 0, "active_connections": 0, "total_connections": 0, "request_errors": 0,
-	}}
 }
 
 // lbNamed finds the row that a path names, which must be there and the caller's.

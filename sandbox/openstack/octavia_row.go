@@ -75,6 +75,7 @@ type loadBalancer struct {
 	failing lbRow
 	// unreachable: the agent of its amphora does not answer. dead: nor does its HAProxy.
 	unreachable, dead bool
+	traffic           lbTraffic
 	// servedListeners and servedPools are those in effect; see serve.
 	servedListeners []*lbListener
 	servedPools     []*lbPool

@@ -118,6 +118,11 @@ var treeCases = []contractCase{
 		c.octavia(t, http.MethodGet, b.path()+"/status", nil).want(t, http.StatusOK).
 			keys(t, "statuses.loadbalancer.listeners.0.pools.0", "id name operating_status provisioning_status members")
 	}},
+	{"octavia/the statistics are totals, and the open connections", func(t *testing.T, c *cloud) {
+		b := c.balancer(t, obj{"listeners": []obj{tcpListener(80, obj{"members": []obj{member(5, 1)}})}})
+		c.octavia(t, http.MethodGet, b.path()+"/stats", nil).want(t, http.StatusOK).
+			keys(t, "stats", "active_connections bytes_in bytes_out request_errors total_connections")
+	}},
 	{"octavia/deleted with its children only by cascade, and gone for good", func(t *testing.T, c *cloud) {
 		b := c.balancer(t, obj{"listeners": []obj{tcpListener(80, obj{"members": []obj{member(5, 1)}})}})
 		c.octavia(t, http.MethodDelete, b.path(), nil).refusal(t, http.StatusBadRequest, "it has children")

@@ -25,6 +25,7 @@ func (w *world) judgeWrite(before, after network, r *http.Request) *breach {
 		w.judgeClosed(before.finished(), after.finished()),
 		w.judgeMoved(before.finished(), after.finished()),
 		w.judgeKept(before.finished(), after.finished()),
+		w.judgeLivingShared(before, after),
 		w.judgeReleased(before, after),
 		w.judgeCertificate(after, r),
 		w.judgeRoutesKept(before, after),

@@ -258,7 +258,7 @@ func (w *world) sharingObstacles(n network, s *v1.Service, b *simulator.LoadBala
 	// A member of the project may not fail a load balancer over, and one that others use is not deleted for a repair.
 	shared := slices.ContainsFunc(b.Tags, func(tag string) bool { return serviceIn(tag) != "" && serviceIn(tag) != name }) || len(others) > 0
 	all.include(w.stuck(b) && (!owner || shared || len(partsOf(name, b).Pools) < len(b.Pools)), inError)
-	all.notice(w.dead[b.ID] && w.keptInError(s, b), everything, "LoadBalancerFailed", "If it does not answer") // Octavia shows a dead amphora as ONLINE
+	all.notice(w.dead[b.ID] && w.keptInError(s, b), everything, "LoadBalancerFailed", "only an update has failed", "cannot be replaced") // Octavia shows a dead amphora as ONLINE
 	joined := slices.DeleteFunc(slices.Clone(w.family(name)), func(other string) bool { return other == name || !tagged(b, other) })
 	all.add(max(len(others), len(joined)) >= maxShared-1 && len(partsOf(name, b).Listeners) == 0, changes, "max-shared-lb")
 	all.include(wish.internal && n.floatingIPOf(b) != nil, notConfined)

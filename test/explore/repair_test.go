@@ -67,3 +67,24 @@ func TestRepair_KeptInError(t *testing.T) {
 		}
 	}
 }
+
+// Octavia has failed to replace the amphora of a shared load balancer.
+func TestRepair_SharedWithDeadAmphora(t *testing.T) {
+	skip.Slow(t)
+	for _, kind := range []string{"ports=80", "ports=80 internal=true", "ports=80 ranges=a"} {
+		for _, change := range []string{"wait 1m", "delete shop/api", "delete shop/web", "edit shop/api ranges=a", "node node-2 join", "crash 2"} {
+			t.Run(kind+", "+change, func(t *testing.T) {
+				replay(t, fmt.Sprintf(`
+					amphora groups
+					create shop/web %s
+					wait 30s
+					create shop/api %[1]s ports=8080 share=shop/web
+					wait 30s
+					break shop/web amphora
+					break shop/web balancer
+					%s
+					wait 10m`, kind, change))
+			})
+		}
+	}
+}

@@ -12,7 +12,6 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/step"
-	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
@@ -20,7 +19,7 @@ import (
 )
 
 // ErrFailoverDenied means that the cloud does not let us fail load balancers over.
-var ErrFailoverDenied = errors.New("ask the cloud's operators to fail it over, or delete it so that its Services get a new one")
+var ErrFailoverDenied = errors.New("ask the cloud's operators to fail it over")
 
 // ErrAfterRefusal means that a request failed which replaced one that Octavia had refused.
 var ErrAfterRefusal = errors.New("without its listeners, which were refused")
@@ -44,7 +43,7 @@ func (r *run) applyOctavia(ctx context.Context, s step.Step, pool string) error 
 	case plan.FailoverLoadBalancer:
 		err := r.Cloud.FailoverLoadBalancer(ctx, s.ID)
 		if !cloud.Unauthenticated(err) && (errors.Is(err, cloud.ErrDenied) || errors.Is(err, cloud.ErrUnsupported)) {
-			return fmt.Errorf("%w; %w: %s", err, ErrFailoverDenied, text.Commandf("openstack loadbalancer delete --cascade %s", s.ID))
+			return fmt.Errorf("%w; %w", err, ErrFailoverDenied)
 		}
 		r.ended = true // it changes the statuses of all parts
 		return r.started(inventory.Failover, err)
@@ -154,7 +153,7 @@ func (r *run) withoutAutomatic(ctx context.Context, b tree.Balancer) tree.Balanc
 	return b
 }
 
-// checkReplacement tries to create the replacement of a load balancer in ERROR that still serves traffic. Octavia
+// checkReplacement tries to create the replacement of a load balancer in ERROR that may still serve. Octavia
 // validates the address, which is still in use, last. So a request that it refuses for another reason would also fail
 // after the deletion, and leave the Service without a load balancer.
 func (r *run) checkReplacement(ctx context.Context, s plan.DeleteLoadBalancer) error {
@@ -173,7 +172,7 @@ func (r *run) checkReplacement(ctx context.Context, s plan.DeleteLoadBalancer) e
 	case errors.Is(err, cloudapi.ErrAddressTaken), errors.Is(err, cloud.ErrQuota): // deleting the old one frees the address and the quota
 		return nil
 	default:
-		return fmt.Errorf("the load balancer is kept because it still serves traffic and a replacement cannot be created: %w", err)
+		return fmt.Errorf("the load balancer is kept because it may still serve and a replacement cannot be created: %w", err)
 	}
 }
 

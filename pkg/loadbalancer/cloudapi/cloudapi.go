@@ -117,6 +117,11 @@ type ConditionalCloud interface {
 	DeleteUnchangedFloatingIP(ctx context.Context, seen tree.FloatingIP) error
 }
 
+// StatisticsCloud is a Cloud that can read the statistics of a load balancer.
+type StatisticsCloud interface {
+	Statistics(ctx context.Context, balancerID string) (tree.Statistics, error)
+}
+
 // BalancerQuery selects load balancers; empty fields match all.
 type BalancerQuery struct {
 	ID, Name string

@@ -3,7 +3,6 @@ package plan
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"underlay/internal/lists"
 	"underlay/internal/step"
@@ -150,13 +149,10 @@ func (v *view) stillServes(former *tree.Balancer) bool {
 	return chosen.Fate == fate.Hold && chosen.From.ID == former.ID
 }
 
-// usersPort reports whether the VIP port was created by a user. Octavia names the ports that it creates and deletes
-// "octavia-lb-" or "ovn-lb-vip-" and the load balancer's id.
-// Source: octavia/network/drivers/neutron/allowed_address_pairs.py, allocate_vip;
-// ovn_octavia_provider/helper.py, create_vip_port.
+// usersPort reports whether the VIP port was created by a user.
 func (v *view) usersPort(id string) bool {
 	return id == v.desired.Balancer.VIP.PortID || slices.ContainsFunc(v.actual.Ports, func(p tree.Port) bool {
-		return p.ID == id && !strings.HasPrefix(p.Name, "octavia-lb-") && !strings.HasPrefix(p.Name, tree.OVNPort)
+		return p.ID == id && tree.OutlivesBalancer(p)
 	})
 }
 

@@ -3,6 +3,8 @@ package retry
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,22 +20,26 @@ const (
 	maxRepairDelay   = 2 * time.Hour
 	// recentCreate is how long after a create Octavia counts as able to create load balancers.
 	recentCreate = 2 * time.Minute
+	// maxRecreations is how many load balancers are recreated at a time while Octavia is able to.
+	maxRecreations = 2
+	// stalledAfter is when a recreation no longer holds up others, if Octavia has created a load balancer since.
+	stalledAfter = 10 * time.Minute
 	// repairResetAfter is the time without an attempt after which the backoff starts again.
 	repairResetAfter = 6 * time.Hour
 )
 
 // Repairs limits the attempts to repair load balancers in ERROR: one at once, then with exponential backoff. The first
-// is a failover where the cloud allows that, which keeps everything; all others recreate the load balancer. One that
-// still serves is recreated only as a trial, or after Octavia has created another: while Octavia cannot create any, the
-// others go on serving. The zero value is ready to use, and safe for concurrent use.
+// is a failover where the cloud allows that, which keeps everything; all others recreate the load balancer. Of those
+// that may still serve, one is recreated as a trial. The others follow when Octavia has created one, and only a few at a
+// time: a fault of the cloud can make all look dead. The zero value is ready to use, and safe for concurrent use.
 type Repairs struct {
 	mu sync.Mutex
 	// failoverDenied are the providers whose load balancers the cloud does not let us fail over.
 	failoverDenied map[string]bool
-	// trial is the Service whose load balancer is recreated first, and since is when that began. failedTrials counts
-	// those without success: each doubles the wait for the next.
-	trial        *Memory
-	since        time.Time
+	// underWay has the Services whose load balancers are being recreated, each with the time when that began. The key nil
+	// stands for an earlier process.
+	underWay map[*Memory]time.Time
+	// failedTrials counts the trials without success: each doubles the wait for the next.
 	failedTrials int
 	// created is when Octavia last created a load balancer.
 	created time.Time
@@ -74,16 +80,45 @@ func (r *Repairs) FailoverDenied(b *tree.Balancer) bool {
 func (r *Repairs) AllowRecreate(m *Memory, b *tree.Balancer) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch {
-	case !b.Serves(), r.trial == m, time.Since(r.created) < recentCreate && r.created.After(m.failedSince):
+	if _, begun := r.underWay[m]; begun || !b.Serves() {
 		return nil
-	case r.trial != nil && time.Since(r.since) < maxRepairDelay<<min(r.failedTrials, 10):
-		return fmt.Errorf("load balancer %s is in ERROR but still serves traffic; it is recreated after Octavia has successfully created another one", b.Name)
-	case r.trial != nil:
+	}
+	if len(r.underWay) > 0 && time.Since(r.lastBegun()) >= maxRepairDelay<<min(r.failedTrials, 10) {
+		r.underWay = nil
 		r.failedTrials++
 	}
-	r.trial, r.since = m, time.Now()
+	limit := 1
+	if time.Since(r.created) < recentCreate && r.created.After(m.failedSince) {
+		limit = maxRecreations
+	}
+	if len(r.underWay) >= limit {
+		return fmt.Errorf("load balancer %s is in ERROR; it is recreated after Octavia has successfully created another one", b.Name)
+	}
+	r.begin(m, time.Now())
 	return nil
+}
+
+// InheritTrial takes a load balancer that Octavia has failed to create for the trial of the previous process, unless
+// this one knows better. started is when this one did. So restarts do not cost one load balancer each.
+func (r *Repairs) InheritTrial(started time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	knowsNothing := len(r.underWay) == 0 && r.created.IsZero()
+	if knowsNothing && time.Since(started) < maxRepairDelay {
+		r.begin(nil, started)
+	}
+}
+
+func (r *Repairs) begin(m *Memory, at time.Time) {
+	if r.underWay == nil {
+		r.underWay = map[*Memory]time.Time{}
+	}
+	r.underWay[m] = at
+}
+
+// lastBegun needs a recreation that is under way.
+func (r *Repairs) lastBegun() time.Time {
+	return slices.MaxFunc(slices.Collect(maps.Values(r.underWay)), time.Time.Compare)
 }
 
 // Attempted notes an attempt to repair b, and its error. A first failover that the cloud denies does not count.
@@ -98,8 +133,11 @@ func (r *Repairs) Attempted(m *Memory, b *tree.Balancer, failoverDenied bool, er
 		return
 	}
 	m.repair.Fail(err, backoff.Delay(firstRepairDelay, maxRepairDelay, m.repair.Count))
-	if err == nil {
+	switch {
+	case err == nil:
 		m.holds, m.parts.since = nil, nil // what failed on the old amphorae may work now
+	case b.Serves() && !errors.Is(err, cloud.ErrAmbiguous):
+		delete(r.underWay, m) // it has not been deleted
 	}
 }
 
@@ -107,10 +145,10 @@ func (r *Repairs) Attempted(m *Memory, b *tree.Balancer, failoverDenied bool, er
 func (r *Repairs) Healthy(m *Memory, created bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if m.failedSince = (time.Time{}); created || r.trial == m {
-		r.trial = nil
-	}
+	m.failedSince = time.Time{}
+	delete(r.underWay, m)
 	if created {
 		r.created, r.failedTrials = time.Now(), 0
+		maps.DeleteFunc(r.underWay, func(of *Memory, began time.Time) bool { return of == nil || time.Since(began) > stalledAfter })
 	}
 }

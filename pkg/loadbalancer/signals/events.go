@@ -29,7 +29,7 @@ var (
 	}
 	Failed = telemetry.Event{
 		Reason: "LoadBalancerFailed", Type: v1.EventTypeWarning, Object: "Service",
-		Meaning: "Octavia reports the load balancer in ERROR, or its amphora has taken no change for minutes. It is failed over where the cloud allows that, else recreated with the same addresses. One that serves and lacks nothing of its Service is never recreated. The message says what Underlay does. A second attempt waits five minutes, and each further one twice as long, up to two hours.",
+		Meaning: "Octavia reports the load balancer in ERROR, or its amphora has taken no change for minutes. It is failed over where the cloud allows that, else recreated with the same addresses. One that lacks nothing of its Service is kept while it has connections, or if only an update has failed; otherwise it is recreated after five minutes. The message says what Underlay does. A second attempt waits five minutes, and each further one twice as long, up to two hours.",
 		Advice:  "Ask the cloud's operators for the cause. Use the ID in the message with `openstack loadbalancer show`.",
 	}
 	AdoptionPaused = telemetry.Event{

@@ -3,6 +3,7 @@ package tree
 import (
 	"cmp"
 	"net/netip"
+	"strings"
 
 	"underlay/internal/neutron"
 )
@@ -93,4 +94,12 @@ func (s *Subnet) Contains(address string) bool {
 	cidr, _ := netip.ParsePrefix(s.CIDR) // an invalid one contains nothing
 	at, err := netip.ParseAddr(address)
 	return err == nil && cidr.Contains(at.Unmap())
+}
+
+// OutlivesBalancer reports whether a VIP port was created by a user. Octavia names the ports that it creates and deletes
+// "octavia-lb-" or "ovn-lb-vip-" and the load balancer's id.
+// Source: octavia/network/drivers/neutron/allowed_address_pairs.py, allocate_vip;
+// ovn_octavia_provider/helper.py, create_vip_port.
+func OutlivesBalancer(p Port) bool {
+	return !strings.HasPrefix(p.Name, "octavia-lb-") && !strings.HasPrefix(p.Name, OVNPort)
 }

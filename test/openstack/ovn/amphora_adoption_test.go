@@ -33,7 +33,7 @@ func adoptionWithoutAgent(l *lab) {
 	})
 	l.stopControllers(l.t)
 	l.Lead()
-	time.Sleep(70 * time.Second) // the next process compares the cloud with the Services twice
+	time.Sleep(7 * time.Minute) // longer than the next process would wait for a dead one
 
 	for _, only := range watches {
 		only(allNodes...)

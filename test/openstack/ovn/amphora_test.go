@@ -38,6 +38,7 @@ func TestAmphora_Scenarios(t *testing.T) { runScenarios(t, amphoraScenarios) }
 // deadAmphoraScenarios mostly wait for Octavia to give up, so they run beside the others.
 var deadAmphoraScenarios = []scenario{
 	{"a dead amphora that a change has met is replaced, at the same address", deadAmphora},
+	{"after a failed failover a dead load balancer comes back, and one with traffic stays", failedFailover},
 	{"a failed tag of adoption loses no request, and is the last", adoptionWithoutAgent}, // last: it replaces the controller manager
 }
 

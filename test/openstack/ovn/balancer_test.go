@@ -151,12 +151,7 @@ func (s *suite) onlyBalancer(t *testing.T) tenant.Balancer {
 // inError: Octavia's database alone can say so. What OVN forwards does not end with it.
 func inError(t *testing.T, s *suite) {
 	address, old := s.Address("web"), s.onlyBalancer(t)
-	statement := "UPDATE load_balancer SET provisioning_status = 'ERROR', operating_status = 'OFFLINE' WHERE id = '" + old.ID + "'"
-	client := exec.CommandContext(t.Context(), "chroot", os.Getenv("UNDERLAY_OPENSTACK_ROOT"), "/usr/bin/mariadb", "--no-defaults", "-uroot",
-		"-S", "/srv/underlay/run/mysqld.sock", "octavia", "-e", statement)
-	if out, err := client.CombinedOutput(); err != nil {
-		t.Fatalf("write ERROR into Octavia's database: %v\n%s", err, out)
-	}
+	setInDatabase(t, old.ID, "provisioning_status = 'ERROR', operating_status = 'OFFLINE'")
 	s.touch("web")
 	s.Until(balancerTime, "there is another load balancer", func(ctx context.Context) bool {
 		all, err := s.cloud.Balancers(ctx, s.cloud.Net.ID)
@@ -164,6 +159,16 @@ func inError(t *testing.T, s *suite) {
 	})
 	s.served(t, "tcp", packets.OutsideAddress, address+":80", "node-1", "node-2", "node-3")
 	s.served(t, "udp", packets.OutsideAddress, address+":53", "node-1", "node-2", "node-3")
+}
+
+// setInDatabase writes columns of a load balancer, which the API does not allow.
+func setInDatabase(t *testing.T, id, columns string) {
+	t.Helper()
+	client := exec.CommandContext(t.Context(), "chroot", os.Getenv("UNDERLAY_OPENSTACK_ROOT"), "/usr/bin/mariadb", "--no-defaults", "-uroot",
+		"-S", "/srv/underlay/run/mysqld.sock", "octavia", "-e", "UPDATE load_balancer SET "+columns+" WHERE id = '"+id+"'")
+	if out, err := client.CombinedOutput(); err != nil {
+		t.Fatalf("write into Octavia's database: %v\n%s", err, out)
+	}
 }
 
 func deletedByHand(t *testing.T, s *suite) {

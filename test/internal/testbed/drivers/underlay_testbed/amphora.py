@@ -5,6 +5,7 @@ config drive, and plugs ports of Neutron into it. All that follows is Octavia's 
 
     AMPHORAE/<compute id>/address   where its agent answers: an address of loopback
     AMPHORAE/<compute id>/pid       a process in its network namespace; the amphora ends with it
+    AMPHORAE/no-failover            while this file exists, the health manager gets no new machine
 
 The interface: octavia/compute/compute_base.py, ComputeBase.
 """
@@ -24,6 +25,7 @@ import uuid
 from octavia.common import clients
 from octavia.common import constants
 from octavia.common import data_models
+from octavia.common import exceptions
 from oslo_config import cfg
 
 from underlay_testbed import octavia
@@ -51,6 +53,8 @@ def unplug(link):
 class Namespaces(octavia.Ports):
 
     def build(self, name="amphora", config_drive_files=None, **_):
+        if "health-manager" in sys.argv[0] and (AMPHORAE / "no-failover").exists():
+            raise exceptions.ComputeBuildException(fault="No valid host was found.")
         compute_id = str(uuid.uuid4())
         folder = AMPHORAE / compute_id
         (folder / "disk").mkdir(parents=True)

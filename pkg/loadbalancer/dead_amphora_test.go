@@ -1,0 +1,369 @@
+package loadbalancer_test
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/testing/skip"
+	simulator "underlay/sandbox/openstack"
+)
+
+// failFailover is what Octavia leaves when it cannot replace a dead amphora: ERROR on the load balancer alone.
+func (f *fixture) failFailover(id string) {
+	f.cloud.KillAmphora(id)
+	f.cloud.SetLoadBalancerStatus(id, "ERROR")
+}
+
+func (f *fixture) exists(balancerID string) bool { return f.cloud.LoadBalancer(balancerID).ID != "" }
+
+// wantServedAt fails unless the Services show the address, and one working load balancer there has their ports alone.
+func (f *fixture) wantServedAt(address string, names ...string) {
+	f.t.Helper()
+	var want, got []int
+	id := f.get(names[0]).Annotations[idKey]
+	for _, name := range names {
+		s := f.get(name)
+		if f.shows(name) != address || s.Annotations[idKey] != id {
+			f.t.Errorf("%s shows %s on %s, want %s on %s: %+v", name, f.shows(name), s.Annotations[idKey], address, id, s.Status.Conditions)
+		}
+		for _, port := range s.Spec.Ports {
+			want = append(want, int(port.Port))
+		}
+	}
+	b := f.cloud.ServedLoadBalancer(id)
+	for _, l := range b.Listeners {
+		got = append(got, l.Port)
+	}
+	slices.Sort(want)
+	slices.Sort(got)
+	attached := slices.ContainsFunc(f.cloud.FloatingIPs(), func(ip simulator.FloatingIPState) bool { return ip.Address == address && ip.PortID == b.VIPPortID })
+	if b.ProvisioningStatus != "ACTIVE" || !slices.Equal(got, want) || !attached && b.VIPAddress != address {
+		f.t.Errorf("got a load balancer that is %s and serves %v, want %v at %s: %+v", b.ProvisioningStatus, got, want, address, f.get(names[0]).Status.Conditions)
+	}
+}
+
+func TestRepair_DeadAmphoraComesBackAfterGrace(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(*v1.Service)
+		port   v1.ServicePort
+		status int // of the call for statistics; 0 is success
+		grace  time.Duration
+	}{
+		"public":                {port: tcp(80), grace: 5 * time.Minute},
+		"internal":              {change: internal, port: tcp(80), grace: 5 * time.Minute},
+		"UDP":                   {port: udp(53), grace: 5 * time.Minute},
+		"statistics are denied": {port: tcp(80), status: http.StatusForbidden, grace: 15 * time.Minute},
+		"statistics fail":       {port: tcp(80), status: http.StatusInternalServerError, grace: 15 * time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			life(t, 2, nil, tt.change, func(t *testing.T, w *fixture, p *process) {
+				id, address := w.balancer("web").ID, w.shows("web")
+				if tt.status != 0 {
+					w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/loadbalancers/*/stats", Kind: simulator.FailBefore, Status: tt.status})
+				}
+				w.failFailover(id)
+				if pass(tt.grace); !w.exists(id) {
+					t.Fatalf("the load balancer was deleted within %s", tt.grace)
+				}
+				pass(4 * time.Minute)
+				w.wantServedAt(address, "web")
+				if claims := containing(p.said(), "because it accepts"); len(claims) > 0 {
+					t.Errorf("got %q of a dead amphora", claims)
+				}
+			}, tt.port)
+		})
+	}
+}
+
+// One amphora of a pair has survived.
+func TestRepair_KeptWhileItHasTraffic(t *testing.T) {
+	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
+		id, address := w.balancer("web").ID, w.shows("web")
+		w.cloud.SetLoadBalancerStatus(id, "ERROR")
+		pass(20 * time.Minute)
+		w.cloud.SetLoadBalancerIdle(id, true)
+		pass(3 * time.Minute)
+		w.cloud.SetLoadBalancerIdle(id, false)
+		outage := w.cloud.Count("GET /v2/lbaas/loadbalancers/*/stats")
+		w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/loadbalancers/*/stats", Kind: simulator.FailBefore, Status: http.StatusInternalServerError})
+		pass(10 * time.Minute)
+		w.cloud.ClearFaults()
+		pass(20 * time.Minute)
+		w.wantAmphoraKept(id)
+		if len(containing(p.said(), "keeps it, because it accepts connections")) == 0 || outage > 2*23 {
+			t.Errorf("want the evidence in a warning, from at most two reads a minute; got %d in 23", outage)
+		}
+		w.cloud.KillAmphora(id)
+		pass(9 * time.Minute)
+		w.wantServedAt(address, "web")
+	})
+}
+
+func TestRepair_FailedUpdateNeedsNoTraffic(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 2)
+		id, _ := w.upstreamBalancer(true)
+		w.cloud.StopAmphoraAgent(id)
+		w.cloud.SetLoadBalancerIdle(id, true)
+		defer w.start().end()
+		pass(time.Hour)
+		w.wantAmphoraKept(id)
+	})
+}
+
+func TestRepair_DeadAmphoraIsNotReplacedByAMoreOpenOne(t *testing.T) {
+	t.Run("manual ranges are carried over", func(t *testing.T) {
+		inBubble(t, func(t *testing.T) {
+			w := newFixture(t, 2)
+			id, address := w.upstreamBalancer(true)
+			w.allowClients(w.cloud.LoadBalancer(id), "192.0.2.0/24")
+			defer w.start().end()
+			pass(time.Minute)
+			w.failFailover(id)
+			pass(15 * time.Minute)
+			w.wantServedAt(address, "web")
+			if l, _, _ := w.listenerAt(80); !slices.Equal(l.AllowedCIDRs, []string{"192.0.2.0/24"}) {
+				t.Errorf("the listener admits %v", l.AllowedCIDRs)
+			}
+		})
+	})
+	t.Run("a disabled listener stays so", func(t *testing.T) {
+		life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
+			b := w.balancer("web")
+			w.cloud.EditLoadBalancer(b.Listeners[0].ID, simulator.Attributes{"admin_state_up": false})
+			w.failFailover(b.ID)
+			pass(15 * time.Minute)
+			if events := p.said(); !w.exists(b.ID) || len(containing(events, "port TCP/80 is disabled")) == 0 {
+				t.Errorf("want the load balancer kept, and the cause named")
+			}
+		})
+	})
+}
+
+func TestRepair_SharedComesBackForAllServices(t *testing.T) {
+	skip.Slow(t)
+	both := []string{"web", "api"}
+	for name, tt := range map[string]struct {
+		change func(*v1.Service)
+		damage func(w *fixture, id string)
+		served []string
+	}{
+		"a failover has failed": {damage: (*fixture).failFailover, served: both},
+		"it is internal":        {change: internal, damage: (*fixture).failFailover, served: both},
+		"it is OFFLINE":         {damage: (*fixture).takeDown, served: both},
+		"a node joins":          {damage: func(w *fixture, id string) { w.cloud.KillAmphora(id); w.join(2) }, served: both},
+		"the guest is edited": {served: both, damage: func(w *fixture, id string) {
+			w.cloud.KillAmphora(id)
+			w.change("api", func(s *v1.Service) { s.Spec.Ports = []v1.ServicePort{tcp(82)} })
+		}},
+		"the guest is deleted":          {damage: func(w *fixture, id string) { w.failFailover(id); w.delete("api") }, served: both[:1]},
+		"the guest's deletion shows it": {damage: func(w *fixture, id string) { w.cloud.KillAmphora(id); w.delete("api") }, served: both[:1]},
+		"the owner is deleted":          {damage: func(w *fixture, id string) { w.failFailover(id); w.delete("web") }, served: both[1:]},
+		"the owner is gone": {served: both[1:], damage: func(w *fixture, id string) {
+			w.delete("web")
+			pass(time.Minute)
+			w.failFailover(id)
+		}},
+		"it lives, and all nodes are replaced": {served: both, damage: func(w *fixture, id string) {
+			w.cloud.SetLoadBalancerStatus(id, "ERROR")
+			w.join(2)
+			w.leave(0)
+			w.leave(1)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			life(t, 2, nil, tt.change, func(t *testing.T, w *fixture, _ *process) {
+				w.share("api", tt.change, tcp(81))
+				id, address := w.balancer("web").ID, w.shows("api")
+				tt.damage(w, id)
+				pass(30 * time.Minute)
+				w.wantServedAt(address, tt.served...)
+				if balancers, ips := len(w.cloud.LoadBalancers()), len(w.cloud.FloatingIPs()); balancers != 1 || ips > 1 || w.exists(id) {
+					t.Errorf("got %d load balancers and %d floating IPs, want a new one and at most one", balancers, ips)
+				}
+			})
+		})
+	}
+}
+
+func TestRepair_SharedIsKept(t *testing.T) {
+	skip.Slow(t)
+	for name, tt := range map[string]struct {
+		damage  func(w *fixture, id string)
+		warning string
+	}{
+		"it lives, and one Service wants a change": {warning: "because it accepts connections", damage: func(w *fixture, id string) {
+			w.cloud.SetLoadBalancerStatus(id, "ERROR")
+			w.change("web", annotate("timeout-client-data", "90000"))
+			w.delete("api")
+		}},
+		"it serves another cluster": {warning: "kube_service_green_shop_db, which is no Service of this cluster", damage: func(w *fixture, id string) {
+			w.cloud.AddListener(id, simulator.Attributes{"protocol": "TCP", "protocol_port": 5432, "tags": []string{"kube_service_green_shop_db"}})
+			w.failFailover(id)
+		}},
+		"its owner is invalid": {warning: "Service shop/web would not be served again", damage: func(w *fixture, id string) {
+			w.change("web", annotate("class", "gold"))
+			w.failFailover(id)
+		}},
+		"Octavia refuses another": {warning: "a replacement cannot be created", damage: func(w *fixture, id string) {
+			w.cloud.AddFault(simulator.Fault{Match: "POST /v2/lbaas/loadbalancers", Kind: simulator.FailBefore, Status: http.StatusForbidden})
+			w.failFailover(id)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
+				w.share("api", nil, tcp(81))
+				w.settle(time.Minute)
+				id := w.balancer("web").ID
+				tt.damage(w, id)
+				pass(30 * time.Minute)
+				if events := strings.Join(slices.Concat(p.said(), w.told()), "\n"); !w.exists(id) || !strings.Contains(events, tt.warning) {
+					t.Errorf("the load balancer is kept: %t; want that, and %q in:\n%s", w.exists(id), tt.warning, events)
+				}
+			})
+		})
+	}
+}
+
+func TestRepair_FaultOfTheCloudCostsOneLoadBalancer(t *testing.T) {
+	skip.Slow(t)
+	inBubble(t, func(t *testing.T) {
+		const services = 8
+		w := newFixture(t, 2)
+		for i := range services {
+			w.service(fmt.Sprint("web-", i), nil)
+		}
+		p := w.start()
+		w.settle(3 * time.Minute)
+		old := w.cloud.LoadBalancers()
+		for _, b := range old {
+			w.failFailover(b.ID)
+		}
+		w.cloud.FailLoadBalancerCreates(1000)
+		for range 3 {
+			pass(20 * time.Minute)
+			p.end()
+			p = w.start()
+		}
+		defer p.end()
+		left := func() (n int) {
+			for _, b := range old {
+				if w.cloud.LoadBalancer(b.ID).ProvisioningStatus == "ERROR" {
+					n++
+				}
+			}
+			return n
+		}
+		if left() != services-1 {
+			t.Errorf("after three processes %d of %d load balancers are left, want all but one", left(), services)
+		}
+		w.cloud.FailLoadBalancerCreates(0)
+		for range 20 * 60 / 5 {
+			pass(5 * time.Second)
+			working := slices.DeleteFunc(w.cloud.LoadBalancers(), func(b simulator.LoadBalancerState) bool { return b.ProvisioningStatus != "ACTIVE" })
+			if missing := services - left() - len(working); missing > 2 {
+				t.Fatalf("%d load balancers are being recreated at once", missing)
+			}
+		}
+		for i := range services {
+			if wrong := w.flaw(fmt.Sprint("web-", i)); wrong != "" {
+				t.Errorf("web-%d: %s", i, wrong)
+			}
+		}
+	})
+}
+
+// The load balancer is adopted, and its agent has stopped.
+func TestRepair_AdviceToDeleteIsSafe(t *testing.T) {
+	skip.Slow(t)
+	for name, tt := range map[string]struct {
+		conf    string
+		arrange func(w *fixture, b simulator.LoadBalancerState, address string)
+		// against is in the warning in place of the advice; "" if that is given.
+		against string
+	}{
+		"plain": {},
+		"the Service has the ranges": {arrange: func(w *fixture, b simulator.LoadBalancerState, _ string) {
+			w.change("web", restrictClients)
+			w.allowClients(b, "192.0.2.0/24")
+		}},
+		"it is shared": {arrange: func(w *fixture, b simulator.LoadBalancerState, address string) { w.upstreamGuest("api", b.ID, address) }},
+		"a listener is disabled": {against: "is disabled", arrange: func(w *fixture, b simulator.LoadBalancerState, _ string) {
+			w.cloud.EditLoadBalancer(b.Listeners[0].ID, simulator.Attributes{"admin_state_up": false})
+		}},
+		"a listener was added by hand": {against: "port TCP/8443, which no Service owns", arrange: func(w *fixture, b simulator.LoadBalancerState, _ string) {
+			w.cloud.AddListener(b.ID, simulator.Attributes{"protocol": "TCP", "protocol_port": 8443})
+		}},
+		"the provider of today refuses the Service": {conf: "lb-provider=ovn", against: "would not be served again", arrange: func(w *fixture, b simulator.LoadBalancerState, _ string) {
+			w.change("web", annotate("x-forwarded-for", "true"))
+			for _, l := range b.Listeners {
+				w.cloud.EditLoadBalancer(l.ID, simulator.Attributes{"protocol": "HTTP", "insert_headers": map[string]any{"X-Forwarded-For": "true"}})
+				w.cloud.EditLoadBalancer(l.DefaultPoolID, simulator.Attributes{"protocol": "HTTP"})
+			}
+		}},
+		"a guest is invalid": {against: "Service shop/api would not be served again", arrange: func(w *fixture, b simulator.LoadBalancerState, address string) {
+			w.upstreamGuest("api", b.ID, address)
+			w.change("api", annotate("class", "gold"))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				w := newFixture(t, 2, configured(tt.conf))
+				id, address := w.upstreamBalancer(true)
+				if tt.arrange != nil {
+					tt.arrange(w, w.cloud.LoadBalancer(id), address)
+				}
+				w.cloud.StopAmphoraAgent(id)
+				p := w.start()
+				defer p.end()
+				pass(10 * time.Minute)
+				events := strings.Join(slices.Concat(p.said(), w.told()), "\n")
+				if advised := strings.Contains(events, "delete --cascade"); advised != (tt.against == "") || !strings.Contains(events, tt.against) {
+					t.Fatalf("want advice to delete, or else %q, in:\n%s", tt.against, events)
+				}
+				if tt.against == "" {
+					w.cloud.DeleteLoadBalancer(id)
+					pass(5 * time.Minute)
+					w.wantServedAt(address, slices.DeleteFunc([]string{"web", "api"}, func(name string) bool { return w.get(name) == nil })...)
+				}
+			})
+		})
+	}
+}
+
+// Whoever follows a warning does not open a listener that was restricted by hand.
+func TestRepair_AdviceOpensNoManualRanges(t *testing.T) {
+	for _, port := range []int{80, 81} { // the owner's and the guest's
+		t.Run(fmt.Sprint(port), func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				w := newFixture(t, 2)
+				id, address := w.upstreamBalancer(true)
+				w.upstreamGuest("api", id, address)
+				restricted, _, _ := w.listenerAt(port)
+				w.cloud.EditLoadBalancer(restricted.ID, simulator.Attributes{"allowed_cidrs": []string{"192.0.2.0/24"}})
+				w.cloud.StopAmphoraAgent(id)
+				p := w.start()
+				defer p.end()
+				pass(10 * time.Minute)
+				events := strings.Join(slices.Concat(p.said(), w.told()), "\n")
+				if !strings.Contains(events, "delete --cascade") {
+					if !strings.Contains(events, "admits only 192.0.2.0/24") {
+						t.Errorf("no warning names the ranges:\n%s", events)
+					}
+					return
+				}
+				w.cloud.DeleteLoadBalancer(id)
+				pass(5 * time.Minute)
+				if l, _, _ := w.listenerAt(port); !slices.Equal(l.AllowedCIDRs, []string{"192.0.2.0/24"}) {
+					t.Errorf("after the advised deletion the listener admits %v", l.AllowedCIDRs)
+				}
+			})
+		})
+	}
+}

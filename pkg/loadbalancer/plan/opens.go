@@ -1,0 +1,50 @@
+package plan
+
+import (
+	"fmt"
+	"strings"
+
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Opens names a restriction of the Service's load balancer that would be missing on next, its replacement; "" if there
+// is none. A restriction that the Service itself gives up does not count.
+func Opens(desired tree.Desired, actual tree.Actual, next *tree.Balancer) string {
+	v := newView(desired, actual)
+	b := v.balancer
+	switch {
+	case b == nil:
+		return ""
+	case disabled(b.AdminUp):
+		return "it is disabled"
+	case len(b.VIPSecurityGroupIDs) > 0 && len(next.VIPSecurityGroupIDs) == 0 && desired.Balancer.VIPSecurityGroupIDs == nil:
+		return "its VIP has the security groups " + strings.Join(b.VIPSecurityGroupIDs, ", ")
+	}
+	for _, l := range lists.Pointers(next.Listeners) {
+		if what := v.portOpens(l); what != "" {
+			return fmt.Sprintf("port %s %s", l.Key(), what)
+		}
+	}
+	return ""
+}
+
+func (v *view) portOpens(next *tree.Listener) string {
+	at := v.balancer.Listener(next.Key())
+	if at == nil || !v.usable(at) {
+		return ""
+	}
+	if disabled(at.Settings.AdminUp) {
+		return "is disabled"
+	}
+	allowed := at.Settings.AllowedCIDRs
+	if want := v.desired.Balancer.Listener(next.Key()); want != nil && want.Settings.AllowedCIDRs != nil {
+		allowed = want.Settings.AllowedCIDRs
+	}
+	if clients := v.clients(allowed); covers(clients, v.clients(nil)) || covers(clients, v.clients(next.Settings.AllowedCIDRs)) {
+		return ""
+	}
+	return "admits only " + strings.Join(lists.Abridged(allowed, 3), ", ")
+}
+
+func disabled(adminUp *bool) bool { return adminUp != nil && !*adminUp }
