@@ -1,8 +1,10 @@
 package loadbalancer_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -366,4 +368,63 @@ func TestRepair_AdviceOpensNoManualRanges(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRepair_SharedOfAnyKindComesBack(t *testing.T) {
+	skip.Slow(t)
+	own := func(owner, guest func(*v1.Service)) func(*fixture) {
+		return func(w *fixture) {
+			w.service("web", owner)
+			w.settle(3 * time.Minute)
+			w.share("api", guest, tcp(81))
+		}
+	}
+	adopted := func(w *fixture) {
+		id, address := w.upstreamBalancer(true)
+		w.upstreamGuest("api", id, address)
+	}
+	for name, tt := range map[string]struct {
+		options []fixtureOption
+		create  func(*fixture)
+	}{
+		"managed groups":       {[]fixtureOption{configured("manage-security-groups=true")}, own(local, restrictClients)},
+		"source ranges":        {nil, own(restrictClients, restrictClients)},
+		"a kept floating IP":   {nil, own(annotate("keep-floatingip", "true"), nil)},
+		"deleted part by part": {[]fixtureOption{configured("cascade-delete=false")}, own(nil, nil)},
+		"adopted":              {nil, adopted},
+		"a named floating IP": {nil, func(w *fixture) {
+			address := w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID}).Address
+			own(func(s *v1.Service) { s.Spec.LoadBalancerIP = address }, nil)(w)
+		}},
+		"the user's port": {nil, func(w *fixture) {
+			port := w.cloud.AddPort(simulator.PortSpec{Name: "mine", NetworkID: w.cloud.Nodes.ID})
+			own(annotate("port-id", port), nil)(w)
+		}},
+		"access rules without statistics": {[]fixtureOption{withoutStatisticsRule}, own(nil, nil)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				w := newFixture(t, 2, tt.options...)
+				defer w.start().end()
+				tt.create(w)
+				pass(3 * time.Minute)
+				address := w.shows("api")
+				w.failFailover(w.balancer("web").ID)
+				pass(20 * time.Minute)
+				w.wantServedAt(address, "web", "api")
+			})
+		})
+	}
+}
+
+// withoutStatisticsRule gives the credential the shipped access rules, as releases before the statistics had them.
+func withoutStatisticsRule(w *fixture, _ *simulator.Options) {
+	content, err := os.ReadFile("../../manifests/examples/access-rules.json")
+	if err == nil {
+		err = json.Unmarshal(content, &w.rules)
+	}
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.rules = slices.DeleteFunc(w.rules, func(r simulator.AccessRule) bool { return strings.HasSuffix(r.Path, "/stats") })
 }

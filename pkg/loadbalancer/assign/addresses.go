@@ -262,7 +262,7 @@ func (a *assigner) lost(shown string) bool {
 	case shown == "", g.Balancer != nil && g.Balancer.HasVIP(shown):
 		return false
 	case f != nil && !a.idle(f):
-		return !slices.Contains(a.vipPorts(), f.PortID)
+		return !slices.Contains(a.vipPorts(), f.PortID) && !a.awaitsBalancerOn(f.PortID)
 	case g.Role == Retired:
 		return true
 	case g.Role == Follower:
@@ -280,6 +280,15 @@ func (a *assigner) lost(shown string) bool {
 		withGroup := rival != nil && shown != a.claim.Shown && a.inGroup(rival)
 		return rival != nil && !withGroup
 	}
+}
+
+// awaitsBalancerOn reports whether another Service is going to recreate the Service's load balancer on a user's port.
+func (a *assigner) awaitsBalancerOn(port string) bool {
+	if a.grant.Role != Follower || a.grant.Balancer != nil || a.balancerOnPort(port) != nil {
+		return false
+	}
+	leader := a.otherLeader()
+	return leader != nil && leader.claim.PortID == port
 }
 
 // inUse reports whether a load balancer is this cluster's, or one of its Services names it.
