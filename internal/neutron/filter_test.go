@@ -91,6 +91,27 @@ func TestInside_Covers(t *testing.T) {
 	}
 }
 
+func TestInside_GuessesClusterCIDR(t *testing.T) {
+	for _, c := range []struct {
+		cluster, remote  string
+		covers, mayCover bool
+	}{
+		{"", "10.244.0.0/16", true, true},
+		{"", "10.0.0.0/8", false, true},
+		{"fd00::/56", "10.0.0.0/8", false, true},
+		{"10.244.0.0/20", "10.244.0.0/16", false, false},
+		{"10.0.0.0/8", "10.0.0.0/8", true, true},
+	} {
+		inside := neutron.Inside{Pods: []netip.Prefix{cidr("10.244.1.0/24")}}
+		if c.cluster != "" {
+			inside.ClusterCIDRs = []netip.Prefix{cidr(c.cluster)}
+		}
+		if covers, may := inside.Covers(cidr(c.remote), nil), inside.MayCover(cidr(c.remote), nil); covers != c.covers || may != c.mayCover {
+			t.Errorf("%+v: got %t and %t", c, covers, may)
+		}
+	}
+}
+
 func TestPortIndex_Finds(t *testing.T) {
 	index := neutron.IndexPorts([]neutron.Port{
 		{ID: "a", DeviceID: "server", DeviceOwner: "compute:nova", SecurityGroupIDs: []string{"g"}, FixedIPs: []neutron.FixedIP{{SubnetID: "nodes", Address: "10.0.0.1"}}},

@@ -10,7 +10,9 @@ import (
 type Inside struct {
 	// Subnets are those of the nodes and of the load balancer's members.
 	Subnets []netip.Prefix
-	// Pods are the cluster CIDRs and the nodes' pod CIDRs.
+	// ClusterCIDRs are those that are known.
+	ClusterCIDRs []netip.Prefix
+	// Pods are the nodes' pod CIDRs.
 	Pods []netip.Prefix
 	// CloudSubnets are all that are visible.
 	CloudSubnets []netip.Prefix
@@ -29,19 +31,35 @@ func (in *Inside) AddPairs(port *Port) {
 // linkLocal addresses pass no router.
 var linkLocal = []netip.Prefix{netip.MustParsePrefix("169.254.0.0/16"), netip.MustParsePrefix("fe80::/10")}
 
-// Covers reports whether remote has only addresses of the cluster and of the clients. A range around the nodes' pod
-// CIDRs counts as the cluster CIDR, which may be unknown.
+// usualBits is the length of the usual cluster CIDR, by the length of an address.
+var usualBits = map[int]int{32: 16, 128: 48}
+
+// Covers reports whether remote has only addresses of the cluster and of the clients. A range of the usual size that
+// MayCover guesses to be the cluster CIDR counts.
 func (in *Inside) Covers(remote netip.Prefix, clients []netip.Prefix) bool {
-	if Covered(remote, slices.Concat(clients, in.Subnets, in.Pods, linkLocal)) {
-		return true
-	}
-	return in.mayBePods(remote) && slices.ContainsFunc(in.Pods, remote.Overlaps)
+	return in.knows(remote, clients) || in.guesses(remote) && remote.Bits() >= usualBits[remote.Addr().BitLen()]
+}
+
+// MayCover is Covers with any range around the nodes' pod CIDRs, while no cluster CIDR of its family is known.
+func (in *Inside) MayCover(remote netip.Prefix, clients []netip.Prefix) bool {
+	return in.knows(remote, clients) || in.guesses(remote)
+}
+
+func (in *Inside) knows(remote netip.Prefix, clients []netip.Prefix) bool {
+	return Covered(remote, slices.Concat(clients, in.Subnets, in.ClusterCIDRs, in.Pods, linkLocal))
+}
+
+func (in *Inside) guesses(remote netip.Prefix) bool {
+	known := slices.ContainsFunc(in.ClusterCIDRs, func(p netip.Prefix) bool { return p.Addr().Is4() == remote.Addr().Is4() })
+	return !known && in.mayBePods(remote) && slices.ContainsFunc(in.Pods, remote.Overlaps)
 }
 
 // sharedSpace (RFC 6598) is a common choice for pods.
 var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
+// Unrouted reports whether no address of the prefix is routed on the internet.
+func Unrouted(p netip.Prefix) bool { return Private(p) || Within(p, sharedSpace) }
+
 func (in *Inside) mayBePods(p netip.Prefix) bool {
-	unrouted := Private(p) || Within(p, sharedSpace)
-	return unrouted && !slices.ContainsFunc(in.CloudSubnets, p.Overlaps)
+	return Unrouted(p) && !slices.ContainsFunc(in.CloudSubnets, p.Overlaps)
 }

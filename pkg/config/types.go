@@ -88,6 +88,8 @@ type LoadBalancer struct {
 	// Tags, separated by commas, are put on every load balancer.
 	Tags           string
 	UseAppProtocol bool
+	// AllowUnenforcedRanges serves a new Service that the public reaches against its source ranges.
+	AllowUnenforcedRanges bool
 	// Restrict has values of Restriction, or "all". Use Restricts to read it.
 	Restrict []string
 	// WrittenDefaults are the keys for pools and monitors that the file sets to their default. Use Names to read it.

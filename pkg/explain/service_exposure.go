@@ -13,10 +13,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// confinedAt reports whether the VIP is a global IPv6 address at which the Service wants only clients inside.
+// confinedAt reports whether the VIP is a global IPv6 address at which the Service wants only clients inside: it
+// is internal, and names none.
 func (f *serviceFacts) confinedAt(vip tree.VIP) bool {
 	address := prefixOf(vip.Address)
-	return f.internal() && spec.GlobalIPv6(address) && slices.ContainsFunc(f.clientsAt(address), spec.IPv6Internet)
+	return f.internal() && spec.GlobalIPv6(address) && len(f.clients()) == 0
 }
 
 // wantedAt returns the clients that have to reach a VIP.
@@ -46,7 +47,7 @@ func (f *serviceFacts) unwantedAtListener(l *tree.Listener) Hop {
 			switch {
 			case !sameFamily(p, address):
 			case f.confinedAt(vip) && spec.IPv6Internet(p):
-				return broken(hopListeners, evidence, causeGlobalAddress, "# list the clients in spec.loadBalancerSourceRanges:", f.kubectl("edit")).asWarning()
+				return broken(hopListeners, evidence, causeGlobalAddress, "# list the clients in spec.loadBalancerSourceRanges, or ::/0 for all:", f.kubectl("edit")).asWarning()
 			case l.Settings.AllowedCIDRs == nil && !neutron.Covered(p, f.clientsAt(address)):
 				return broken(hopListeners, evidence, "The listener admits clients outside the Service's source ranges: this Octavia has no allowed CIDRs.",
 					f.kubectl("describe")).asWarning()
@@ -107,7 +108,7 @@ func (f *serviceFacts) unwantedAtPort(port *neutron.Port, in neutron.Flow, wante
 
 // inside returns the addresses of the cluster itself.
 func (n *network) inside() *neutron.Inside {
-	in := &neutron.Inside{Pods: lists.Filter(n.clusterCIDRs, func(p netip.Prefix) bool { return p.Bits() > 0 })}
+	in := &neutron.Inside{ClusterCIDRs: lists.Filter(n.clusterCIDRs, func(p netip.Prefix) bool { return p.Bits() > 0 })}
 	in.CloudSubnets = lists.Map(n.subnets.Value, func(s tree.Subnet) netip.Prefix { return prefixOf(s.CIDR) })
 	for _, p := range n.peers {
 		if !slices.Contains(in.Subnets, p.subnet) {

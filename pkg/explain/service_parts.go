@@ -70,6 +70,11 @@ func (f *serviceFacts) allowedHop(l *tree.Listener) Hop {
 	if !slices.ContainsFunc(wanted, func(p netip.Prefix) bool { return !neutron.Covered(p, allowed) }) {
 		return ok(hopListeners)
 	}
+	if len(f.clients()) == 0 && slices.Equal(spec.NotedClients(f.service, l.Key()), l.Settings.AllowedCIDRs) {
+		return broken(hopListeners, l.Key().String()+" allows only "+joinTruncated(l.Settings.AllowedCIDRs),
+			"The listener was limited by hand before it was adopted, and keeps that limit. The Service does not show it.",
+			"# list these clients in spec.loadBalancerSourceRanges:", f.kubectl("edit")).asWarning()
+	}
 	fix := text.Command("openstack loadbalancer listener set --wait")
 	for _, p := range wanted {
 		fix = text.Commandf("%s --allowed-cidr %s", fix, p)

@@ -1,6 +1,7 @@
 package explain_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -312,5 +313,20 @@ func TestService_InternalAtGlobalAddress(t *testing.T) {
 		w.cloud.EditLoadBalancer(w.balancer().Listeners[0].ID, simulator.Attributes{"allowed_cidrs": []any{"0.0.0.0/0", "::/0"}})
 		chain, err = w.reader().Service(t.Context(), "shop", "web")
 		w.check(chain, err, want{"listeners", "global IPv6 address", "edit service web"})
+	})
+}
+
+func TestService_NotedAllowedCIDRs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 2)
+		w.service()
+		l := w.balancer().Listeners[0]
+		w.cloud.EditLoadBalancer(l.ID, simulator.Attributes{"allowed_cidrs": []any{"198.51.100.0/24"}})
+		w.change("web", func(s *v1.Service) {
+			record := fmt.Sprintf(`{"noted":"shop/web","manual.source-ranges@TCP/%d":"198.51.100.0/24"}`, l.Port)
+			s.Annotations["loadbalancer.openstack.org/load-balancer-settings"] = record
+		})
+		chain, err := w.reader().Service(t.Context(), "shop", "web")
+		w.check(chain, err, want{"listeners", "keeps that limit", "edit service web"})
 	})
 }

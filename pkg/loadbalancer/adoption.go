@@ -1,6 +1,7 @@
 package loadbalancer
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,30 +11,48 @@ import (
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
 
+// recordAdoption writes the notes of a load balancer that is being adopted to its Service, before anything else happens.
+func (c *Controller) recordAdoption(ctx context.Context, rec *record, seen *observation) {
+	settings := seen.intent.SettingsAhead(seen.actual)
+	if settings == "" {
+		return
+	}
+	if noted := seen.intent.ManualSettings(); noted != "" {
+		c.events.Event(rec.service, signals.ManualSettingsNoted, noted, fmt.Sprintf(
+			"Load balancer %s has settings that the Service does not name, and keeps them: %s", seen.balancerID(), noted))
+	}
+	rec.settings = settings
+	var patch servicePatch
+	patch.annotate(rec.service, spec.LoadBalancerSettings, &settings)
+	c.publish(ctx, rec, &patch)
+}
+
 // paceAdoption returns the steps that may be applied now. A load balancer gets the cluster's tag when it has its turn:
-// see retry.Adoptions. Until then it is written only for the sake of its Service.
+// see retry.Adoptions. Until then it is written only for the sake of its Service and of the nodes.
 func (c *Controller) paceAdoption(r *reconcile, seen *observation, steps []step.Step) []step.Step {
 	b := seen.actual.Balancer
 	onlyMarks := func(s step.Step) bool {
 		update, ok := s.(plan.UpdateLoadBalancer)
 		return ok && update.ID == b.ID && update.VIPSecurityGroupIDs == nil
 	}
-	if !seen.adopts() || !slices.ContainsFunc(steps, onlyMarks) || c.beginAdoption(r, seen) {
+	if !seen.awaitsTag() || !slices.ContainsFunc(steps, onlyMarks) || c.beginAdoption(r, seen) {
 		return steps
 	}
 	begun := len(plan.Beside(r.attempts.done, &seen.actual)) < len(r.attempts.done) // a change of the load balancer is to be finished
-	if r.record.edited || begun || plan.Lacks(seen.desired, seen.actual) != "" {
+	needed := hasStep[plan.SetMembers](steps) || plan.Lacks(seen.desired, seen.actual) != ""
+	if r.record.edited || begun || needed {
 		return slices.DeleteFunc(steps, onlyMarks)
 	}
 	return plan.Beside(steps, &seen.actual)
 }
 
-// adopts reports whether the Service's own load balancer has yet to get the cluster's tag, and may fail by that. The
+// awaitsTag reports whether the Service's own load balancer has yet to get the cluster's tag, and may fail by that. The
 // provider ovn has no amphora, and underlay handover waits for the tag of a load balancer that it has just written.
-func (seen *observation) adopts() bool {
+func (seen *observation) awaitsTag() bool {
 	b, tag := seen.actual.Balancer, seen.query.Cluster.Tag()
 	if b == nil || !seen.actual.Owned || seen.desired.Gone {
 		return false

@@ -217,7 +217,8 @@ func (f *fixture) wantWeights(when string, want ...int) {
 	f.t.Helper()
 	got := map[string]int{}
 	for _, m := range f.balancer("web").Pools[0].Members {
-		got[m.Name] = m.Weight
+		name, _, _ := strings.Cut(m.Name, ",") // that of a drained member may have more
+		got[name] = m.Weight
 	}
 	for i, weight := range want {
 		if g, ok := got[nodeName(i)]; !ok || g != weight {

@@ -128,7 +128,7 @@ func (seen *observation) restrict(confined bool) {
 		seen.restrictExposed(confined)
 	}
 	if g.Outside {
-		seen.notices = append(seen.notices, spec.Notice{Reason: spec.SettingNotSupported, Message: fmt.Sprintf(
+		seen.notices = append(seen.notices, spec.Notice{Reason: spec.SettingNotSupported, Advice: true, Message: fmt.Sprintf(
 			"restrict=sharing in cloud.conf does not allow load balancer %s for this namespace; the Service stays on it, and could not return", b.ID)})
 	}
 }
@@ -152,7 +152,7 @@ func (seen *observation) restrictExposed(confined bool) {
 		seen.deny(errors.New(cause + " and cannot limit its clients; the Service is not served until the others have left"))
 		return
 	}
-	seen.notices = append(seen.notices, spec.Notice{Reason: signals.Exposed.Reason, Message: cause + ". " + effect})
+	seen.notices = append(seen.notices, spec.Notice{Reason: signals.Exposed.Reason, Message: cause + ". " + effect, Advice: confined && !inError})
 }
 
 func (seen *observation) deny(why error) { seen.denied = cloud.Join(seen.denied, why) }

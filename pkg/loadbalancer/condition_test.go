@@ -189,3 +189,82 @@ func TestEvents_CauseReturns(t *testing.T) {
 		}
 	})
 }
+
+// Each Service works as it did with the other controller, and has all that it demands.
+func TestCondition_AdviceLeavesItTrue(t *testing.T) {
+	dualStack := func(policy v1.IPFamilyPolicy) func(*fixture, string) {
+		return func(w *fixture, _ string) {
+			w.change("web", fourAndSix)
+			w.change("web", func(s *v1.Service) { s.Spec.IPFamilyPolicy = &policy })
+		}
+	}
+	for name, c := range map[string]struct {
+		prepare      func(w *fixture, id string)
+		reason, want string
+	}{
+		"session affinity": {func(w *fixture, id string) {
+			w.change("web", func(s *v1.Service) { s.Spec.SessionAffinity = v1.ServiceAffinityClientIP })
+			for _, pool := range w.cloud.LoadBalancer(id).Pools {
+				w.cloud.EditLoadBalancer(pool.ID, simulator.Attributes{"session_persistence": map[string]any{"type": "SOURCE_IP"}})
+			}
+		}, "SettingNotSupported", "True Served"},
+		"PreferDualStack":  {dualStack(v1.IPFamilyPolicyPreferDualStack), "SingleStack", "True Served"},
+		"RequireDualStack": {dualStack(v1.IPFamilyPolicyRequireDualStack), "SingleStack", "False SingleStack"},
+		"a later default flavor": {func(w *fixture, _ string) {
+			w.conf = "flavor-id=" + w.cloud.AddLoadBalancerFlavor("large", "amphora") + "\n"
+		}, "SettingIsFixed", "True Served"},
+		"a flavor of its own": {func(w *fixture, _ string) {
+			w.change("web", annotate("flavor-id", w.cloud.AddLoadBalancerFlavor("large", "amphora")))
+		}, "SettingIsFixed", "False SettingIsFixed"},
+		"a later default provider": {func(w *fixture, _ string) { w.conf = "lb-provider=ovn\n" }, "SettingIsFixed", "True Served"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				w := newFixture(t, 2)
+				id, _ := w.upstreamBalancer(true)
+				c.prepare(w, id)
+				p := w.start()
+				defer p.end()
+				pass(3 * time.Minute)
+				w.wantCondition("web", c.want, "")
+				if !p.heard(c.reason) {
+					t.Errorf("no warning %s", c.reason)
+				}
+			})
+		})
+	}
+}
+
+func TestCondition_TuningWithoutEffect(t *testing.T) {
+	life(t, 1, []string{"lb-provider=ovn"}, annotate("timeout-client-data", "7"), func(t *testing.T, w *fixture, _ *process) {
+		w.wantCondition("web", "True Served", "")
+	})
+}
+
+// The warning about a changed provider advises a deletion only if the replacement would serve the same clients.
+func TestEvents_AdviceToDelete(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(w *fixture, id string)
+		want    bool
+	}{
+		"plain":         {func(*fixture, string) {}, true},
+		"PROXY":         {func(w *fixture, _ string) { w.change("web", annotate("proxy-protocol", "true")) }, false},
+		"source ranges": {func(w *fixture, _ string) { w.change("web", fromOffice) }, false},
+		"manual ranges": {func(w *fixture, id string) { w.allowClients(w.cloud.LoadBalancer(id), "192.0.2.0/24") }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				w := newFixture(t, 2, configured(ovnWithGroups...))
+				id, _ := w.upstreamBalancer(true)
+				c.prepare(w, id)
+				p := w.start()
+				defer p.end()
+				pass(3 * time.Minute)
+				warnings := containing(p.said(), "SettingIsFixed")
+				if got := len(containing(slices.Clone(warnings), "delete")) > 0; got != c.want || len(warnings) == 0 {
+					t.Errorf("got %q, want a warning that advises a deletion: %v", warnings, c.want)
+				}
+			})
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package loadbalancer_test
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -9,6 +10,9 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/cloudtest"
+	"underlay/internal/testing/kubetest"
+	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -65,10 +69,117 @@ func TestRanges_OpenNodes(t *testing.T) {
 					t.Error("want a warning, and the Service still served")
 				}
 				w.readOnly()
-				w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
-				pass(3 * time.Minute)
-				p.refusedFor(cause)
+				w.wantCondition("web", "False SourceRangesNotEnforced", cause)
 			})
+		})
+	}
+}
+
+// The Service was served beside open NodePorts, so its repair opens nothing.
+func TestRanges_UnenforcedIsRepaired(t *testing.T) {
+	damages := map[string]func(w *fixture, id string){
+		"ERROR":   func(w *fixture, id string) { w.cloud.SetLoadBalancerStatus(id, "ERROR") },
+		"deleted": func(w *fixture, id string) { w.cloud.DeleteLoadBalancer(id) },
+		"deleted before the upgrade": func(w *fixture, id string) {
+			w.cloud.DeleteLoadBalancer(id)
+			if strings.Contains(w.conf, "manage-security-groups") { // no earlier release repaired the other
+				w.change("web", func(s *v1.Service) { s.Annotations[spec.LoadBalancerSettings] = `{"manage-security-groups":"true"}` })
+			}
+		},
+	}
+	for name, damage := range damages {
+		for _, conf := range [][]string{ovnWithGroups, {"lb-provider=ovn"}} {
+			t.Run(fmt.Sprint(name, conf), func(t *testing.T) {
+				life(t, 1, conf, nil, func(t *testing.T, w *fixture, p *process) {
+					w.openNodePorts("0.0.0.0/0")
+					w.change("web", fromOffice)
+					pass(3 * time.Minute)
+					address := w.shows("web")
+					p.end()
+					damage(w, w.balancer("web").ID)
+					w.join(1)
+					w.leave(0)
+					p = w.start()
+					defer p.end()
+					pass(20 * time.Minute)
+					if wrong := w.flaw("web"); wrong != "" || w.shows("web") != address {
+						t.Errorf("got the address %s, want %s; %s", w.shows("web"), address, wrong)
+					}
+					if len(containing(p.said(), "is not enforced")) == 0 {
+						t.Error("no warning")
+					}
+				})
+			})
+		}
+	}
+}
+
+func fromPrivateNetworks(s *v1.Service) {
+	internal(s)
+	s.Spec.LoadBalancerSourceRanges = []string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"}
+}
+
+// None of these Services admits a client from the internet that it wants to keep out, or the operator accepts that.
+func TestRanges_NewWithWarning(t *testing.T) {
+	for name, c := range map[string]struct {
+		conf      []string
+		rule      string
+		asks      func(*v1.Service)
+		condition string
+	}{
+		"one private host":         {ovnWithGroups, "10.200.0.5/32", fromOffice, "False SourceRangesNotEnforced"},
+		"the company's network":    {ovnWithGroups, "10.0.0.0/8", fromOffice, "False SourceRangesNotEnforced"},
+		"internal":                 {ovnWithGroups, "0.0.0.0/0", fromPrivateNetworks, "True Served"},
+		"internal, without groups": {[]string{"lb-provider=ovn"}, "0.0.0.0/0", fromPrivateNetworks, "True Served"},
+		"allowed":                  {append([]string{"allow-unenforced-ranges=true"}, ovnWithGroups...), "0.0.0.0/0", fromOffice, "False SourceRangesNotEnforced"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				w := newFixture(t, 2, configured(c.conf...))
+				w.openNodePorts(c.rule)
+				p := w.start()
+				defer p.end()
+				w.service("web", c.asks)
+				w.settle(3 * time.Minute)
+				w.wantCondition("web", c.condition, "")
+				if len(containing(p.said(), " enforced")) == 0 {
+					t.Error("no warning")
+				}
+			})
+		})
+	}
+}
+
+func TestRanges_InternalDoesNotBecomeOpen(t *testing.T) {
+	life(t, 1, ovnWithGroups, fromPrivateNetworks, func(t *testing.T, w *fixture, _ *process) {
+		w.openNodePorts("0.0.0.0/0")
+		pass(3 * time.Minute)
+		w.change("web", becomeExternal)
+		pass(3 * time.Minute)
+		w.wantCondition("web", "False Invalid", "allow-unenforced-ranges")
+		if got := w.cloud.FloatingIPs(); len(got) > 0 {
+			t.Errorf("got %+v, want no floating IP", got)
+		}
+	})
+}
+
+// The nodes' group opens the NodePorts to the company's network, which has no subnet that the project sees.
+func TestRanges_WideRuleAroundPods(t *testing.T) {
+	for _, pods := range []string{"172.20", "10.244"} {
+		inBubble(t, func(t *testing.T) {
+			w := newFixture(t, 0, configured(ovnWithGroups...))
+			w.cloud = cloudtest.New(simulator.Options{}, "192.168.0.0/24")
+			for i := range 2 {
+				kubetest.Create(t, w.kube.CoreV1().Nodes(), kubetest.Node(w.cloud.Boot(nodeName(i)), fmt.Sprintf("%s.%d.0/24", pods, i)))
+			}
+			w.openNodePorts("10.0.0.0/8")
+			p := w.start()
+			defer p.end()
+			w.service("web", fromOffice)
+			w.settle(3 * time.Minute)
+			if len(containing(p.said(), "10.0.0.0/8")) == 0 {
+				t.Errorf("pods in %s: no event names the rule", pods)
+			}
 		})
 	}
 }

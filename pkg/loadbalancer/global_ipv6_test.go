@@ -79,9 +79,21 @@ func TestGlobalIPv6_FollowsTheAnnotation(t *testing.T) {
 	})
 }
 
-// An earlier release left the Service open. It keeps its clients until its load balancer is recreated.
-func TestGlobalIPv6_OpenUntilRecreated(t *testing.T) {
-	for name, lose := range map[string]func(w *fixture, id string){
+// An earlier release left the Service open. It keeps its clients through edits and repairs.
+func TestGlobalIPv6_StaysOpen(t *testing.T) {
+	for name, happens := range map[string]func(w *fixture, id string){
+		"a port is added": func(w *fixture, _ string) {
+			w.change("web", func(s *v1.Service) { s.Spec.Ports = append(s.Spec.Ports, tcp(443)) })
+		},
+		"the port is renumbered": func(w *fixture, _ string) {
+			w.change("web", func(s *v1.Service) { s.Spec.Ports[0].Port = 8080 })
+		},
+		"ranges come and go": func(w *fixture, _ string) {
+			w.change("web", func(s *v1.Service) { s.Spec.LoadBalancerSourceRanges = []string{"2001:db8:a::/48"} })
+			pass(time.Minute)
+			w.checkAllowed(80, "2001:db8:a::/48")
+			w.change("web", func(s *v1.Service) { s.Spec.LoadBalancerSourceRanges = nil })
+		},
 		"deleted": func(w *fixture, id string) { w.cloud.DeleteLoadBalancer(id) },
 		"in ERROR": func(w *fixture, id string) {
 			w.cloud.SetLoadBalancerStatus(id, "ERROR")
@@ -90,13 +102,7 @@ func TestGlobalIPv6_OpenUntilRecreated(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			onGlobalIPv6(t, nil, func(t *testing.T, w *fixture, p *process) {
-				w.service("web", onlySix)
-				w.settle(2 * time.Minute)
-				p.end()
-				w.change("web", func(s *v1.Service) {
-					internal(s)
-					s.Annotations[spec.LoadBalancerSettings] = "{}"
-				})
+				w.leftOpen(p)
 				p = w.start()
 				defer p.end()
 				pass(3 * time.Minute)
@@ -104,12 +110,52 @@ func TestGlobalIPv6_OpenUntilRecreated(t *testing.T) {
 				if !p.heard("OpenAtGlobalAddress") {
 					t.Error("no warning")
 				}
-				lose(w, w.balancer("web").ID)
-				pass(10 * time.Minute)
-				w.checkAllowed(80, insideIPv6)
+				happens(w, w.balancer("web").ID)
+				pass(20 * time.Minute)
+				for _, port := range w.get("web").Spec.Ports {
+					w.checkAllowed(int(port.Port), "::/0")
+				}
+				w.wantCondition("web", "True Served", "")
 			})
 		})
 	}
+}
+
+// leftOpen ends the process with the internal Service web as 0.2.0 leaves it.
+func (f *fixture) leftOpen(p *process) {
+	f.service("web", onlySix)
+	f.settle(2 * time.Minute)
+	p.end()
+	f.change("web", func(s *v1.Service) {
+		internal(s)
+		s.Annotations[spec.LoadBalancerSettings] = "{}"
+	})
+}
+
+func TestGlobalIPv6_LostBeforeTheUpgrade(t *testing.T) {
+	onGlobalIPv6(t, nil, func(t *testing.T, w *fixture, p *process) {
+		w.leftOpen(p)
+		w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
+		defer w.start().end()
+		pass(3 * time.Minute)
+		w.checkAllowed(80, "::/0")
+	})
+}
+
+// A cloud with routed addresses needs no floating IPs, so it has internal-lb=true.
+func TestGlobalIPv6_WrittenRangeOpens(t *testing.T) {
+	onGlobalIPv6(t, []string{"internal-lb=true"}, func(t *testing.T, w *fixture, p *process) {
+		w.service("web", func(s *v1.Service) {
+			fourAndSix(s)
+			s.Spec.LoadBalancerSourceRanges = []string{"0.0.0.0/0", "::/0"}
+		})
+		w.settle(2 * time.Minute)
+		w.checkAllowed(80, "0.0.0.0/0 ::/0")
+		p.noWarning()
+		w.change("web", func(s *v1.Service) { s.Spec.LoadBalancerSourceRanges = nil })
+		pass(time.Minute)
+		w.checkAllowed(80, "0.0.0.0/0 "+insideIPv6)
+	})
 }
 
 func TestGlobalIPv6_OVNGroup(t *testing.T) {

@@ -105,11 +105,6 @@ func (c *Controller) publishBefore(ctx context.Context, rec *record, seen *obser
 	case seen.desired.Gone && len(rec.service.Status.LoadBalancer.Ingress) == 0:
 		patch.show(rec, seen, seen.grant.Refused) // while its tag still tells the refused Service from a copy
 	}
-	// On an adopted load balancer, a setting that was applied and never recorded would pass for one made by hand.
-	if ahead := seen.intent.SettingsAhead(seen.actual); ahead != "" {
-		rec.settings = ahead
-		patch.annotate(rec.service, spec.LoadBalancerSettings, &ahead)
-	}
 	c.publish(ctx, rec, &patch)
 }
 

@@ -19,7 +19,7 @@ type record struct {
 	// service is the last version that wanted a load balancer, with what we have written to it; listed is the
 	// informer's at that time. It lets us clean up after a Service that disappears.
 	service, listed *v1.Service
-	// settings is the last value of the settings annotation, for a Service that loses it.
+	// settings is the last value of the settings annotation, for a Service that loses it, or gets an older one.
 	settings     string
 	memory       retry.Memory
 	certificates certificates.Set

@@ -76,7 +76,7 @@ func (c *Controller) readPorts(ctx context.Context, seen *observation) (err erro
 		return err
 	}
 	if leftOut := plan.MatchGroups(group, &seen.actual, seen.groups); len(leftOut) > 0 {
-		seen.notices = append(seen.notices, spec.Notice{Reason: spec.NodesShutOut, Message: fmt.Sprintf(
+		seen.notices = append(seen.notices, spec.Notice{Reason: spec.NodesShutOut, Advice: true, Message: fmt.Sprintf(
 			"the managed security group cannot be added to %d of %d node ports, because some ports have stateful groups and others stateless ones: %s, …",
 			len(leftOut), len(leftOut)+len(group.PortIDs), leftOut[0])})
 	}

@@ -37,6 +37,7 @@ func (c *Controller) serve(ctx context.Context, r *reconcile) outcome {
 	if err := c.desireServed(ctx, r.record, seen); err != nil {
 		return r.readFailed(err)
 	}
+	c.recordAdoption(ctx, r.record, seen)
 	c.recordFindings(ctx, r, seen)
 
 	steps, failure := c.planToServe(ctx, r, seen)

@@ -56,10 +56,7 @@ func TestExplore(t *testing.T) {
 		}
 		return
 	}
-	first, count, began := *seed, shortRun, time.Now()
-	if first == 0 {
-		first = int(began.Unix()%1e6) * 1e6
-	}
+	first, count, began := firstSeed(), shortRun, time.Now()
 	if raceDetector() || testing.Short() {
 		count /= 15
 	}
@@ -79,6 +76,13 @@ func TestExplore(t *testing.T) {
 		}
 	}
 	fmt.Printf("explored %d histories from seed %d: %d steps, %d writes judged, %s\n", played, first, steps, writes, time.Since(began).Round(time.Second))
+}
+
+func firstSeed() int {
+	if *seed == 0 {
+		return int(time.Now().Unix()%1e6) * 1e6
+	}
+	return *seed
 }
 
 // TestReplay plays the histories that once broke a promise.

@@ -87,6 +87,7 @@ func (w *world) noteRest(n network) {
 		r.mayMove = r.mayMove || r.forged && w.lastShown[key(&s)] != shown(&s) // only the forger has promised this address
 		r.address, r.address6 = shown(&s), shownIn(&s, v1.IPv6Protocol)
 		r.forged = false
+		w.noteServed(n, &s)
 		if ready(&s) && len(w.obstacles(n, &s)) == 0 {
 			delete(w.warnings, s.UID) // a cause that returns needs a new Warning
 		}

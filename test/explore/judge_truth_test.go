@@ -110,7 +110,9 @@ func (w *world) judgeConditions(n network) *breach {
 		}
 	}
 	for _, f := range missing(n.flows(w.foreign), nil) {
-		if s := n.service(f.service); wishOf(s).served && ready(s) && w.unwanted(n, f) {
+		s := n.service(f.service)
+		demanded := !w.staysOpen(f.service, w.wish(s)) && !w.wish(s).admitsInternet()
+		if wishOf(s).served && ready(s) && w.unwanted(n, f) && demanded {
 			return newBreach("Truth", "the Service is ready, although %s is open", f)
 		}
 	}
@@ -131,12 +133,13 @@ func (w *world) judgeCondition(n network, s *v1.Service) *breach {
 	case ready(s) && len(unreadable(s)) > 0:
 		return newBreach("Truth", "%s is ready, although %v cannot be read", name, unreadable(s))
 	case ready(s):
-		// A Service without a monitor is as it asks, and has a Warning about the packets that it loses.
-		unwatched := slices.DeleteFunc(w.obstacles(n, s), func(o obstacle) bool { return !slices.Contains(o.reasons, "UnwatchedTraffic") })
-		if fault := w.judgeServed(n, s, unwatched); fault != nil {
+		if fault := w.judgeServed(n, s, w.advice(n, s)); fault != nil {
 			return &breach{"Truth", "ready " + fault.kind, "the Service is ready, although " + fault.text}
 		}
 		return nil
+	}
+	if c.Reason == "SingleStack" && len(w.obstacles(n, s)) == len(w.advice(n, s)) {
+		return newBreach("Truth", "%s is not ready because of a preference: %s", name, c.Message)
 	}
 	// A Warning may be about a setting that no packet shows.
 	warned := slices.ContainsFunc(w.currentWarnings(s), func(warning string) bool { return reasonOf(warning) == c.Reason })
@@ -147,6 +150,15 @@ func (w *world) judgeCondition(n network, s *v1.Service) *breach {
 		return newBreach("Truth", "at rest, the condition of %s is still "+c.Reason+": %s", name, c.Message)
 	}
 	return nil
+}
+
+// advice returns the obstacles with which a Service has all that it demands: it has no monitor, or lacks an IP family
+// that it only prefers.
+func (w *world) advice(n network, s *v1.Service) obstacles {
+	return slices.DeleteFunc(w.obstacles(n, s), func(o obstacle) bool {
+		preferred := o.scope == oneFamily && len(s.Spec.IPFamilies) > 1
+		return !preferred && o.scope != nothing && !slices.Contains(o.reasons, "UnwatchedTraffic")
+	})
 }
 
 func TestWarning_NamesCause(t *testing.T) {

@@ -89,21 +89,22 @@ func (w *world) judgeOpened(before, after network) *breach {
 
 // cannotClose reports whether the flow is one of a Service that was served before its clients had to be restricted, by
 // a load balancer that cannot restrict them, or has no use for any of the ranges. Such a Service stays in service, with
-// a Warning. A load balancer that is new or created again has no such excuse.
+// a Warning, and is repaired as open as it was. A new Service has no such excuse.
 func (w *world) cannotClose(n network, f flow) bool {
 	b := n.balancerAt(f.To)
 	// Nobody knows the clients of an inherited internal Service at a global address.
-	if ipv6(f.To) && w.inherited[listenerAt(b, f.Protocol, f.Port).ID] && w.wish(n.service(f.service)).internal {
+	now := w.wish(n.service(f.service))
+	if ipv6(f.To) && w.staysOpen(f.service, now) {
 		return true
 	}
-	now := w.wish(n.service(f.service))
 	unenforced := b.Provider == "ovn" && w.nodesAdmitAll()
 	unrestricted := unenforced || now.shutsOut(b)
 	served := slices.ContainsFunc(w.recent(f.service), func(wish wish) bool { return wish.served })
 	if !served || !unrestricted {
 		return false
 	}
-	if w.inherited[b.ID] {
+	harmless := now.admitsInternet() || w.record(f.service).servedAlike(now)
+	if w.inherited[b.ID] || unenforced && harmless {
 		return true
 	}
 	wasEnforced := b.Created.Before(w.nodesOpened.Add(calm + noticeTime))
@@ -113,6 +114,11 @@ func (w *world) cannotClose(n network, f flow) bool {
 	// An internal Service is served at its private address, whoever attaches a floating IP.
 	servedInside := public(f.To) && now.internal && w.record(f.service).wasOpen
 	return wasEnforced || wasWanted || servedInside
+}
+
+// staysOpen reports whether an internal Service that names no clients was inherited.
+func (w *world) staysOpen(name string, now wish) bool {
+	return w.adopted[name] && now.internal && len(now.ranges) == 0
 }
 
 // unwanted reports whether the flow comes from a client outside that its Service does not admit.
@@ -302,6 +308,7 @@ func (w *world) judgeStatus(before packet.Cluster, after network) *breach {
 				return newBreach("Address", "%s shows %s, which is the address of %s", name, address, key(&other))
 			}
 		}
+		w.noteServed(after, &s)
 		r.wasOpen = r.wasOpen || len(s.Spec.LoadBalancerSourceRanges) == 0
 		// The framework writes the status of a Service to its successor of the same name, too.
 		if w.lastShown[name] = address; !w.replaced(name) {

@@ -63,11 +63,16 @@ func (wish wish) admits(p packet.Packet) bool {
 
 func (wish wish) admitsClient(client string) bool {
 	if wish.internal && outside(client) {
-		// IPv6 has no private side: there, a narrow range is how an internal Service names clients in other networks.
-		names := func(cidr string) bool { return cidr != sourceRanges["all6"] && packet.Within(cidr, client) }
-		return ipv6(client) && slices.ContainsFunc(wish.ranges, names)
+		// IPv6 has no private side: there, a range is how an internal Service names clients in other networks.
+		return ipv6(client) && slices.ContainsFunc(wish.ranges, func(cidr string) bool { return packet.Within(cidr, client) })
 	}
 	return len(wish.ranges) == 0 || slices.ContainsFunc(wish.ranges, func(cidr string) bool { return packet.Within(cidr, client) })
+}
+
+// admitsInternet reports whether an external Service admits everybody in an IP family, and names nobody in the other.
+func (wish wish) admitsInternet() bool {
+	everybody := len(wish.ranges) == 1 && strings.HasSuffix(wish.ranges[0], "/0")
+	return everybody && !wish.internal
 }
 
 // hasFamilyOf reports whether the Service has the IP family of an address or a CIDR.
@@ -122,6 +127,10 @@ type record struct {
 	disturbed bool
 	// wasOpen: it got an address while it had no source ranges. This one lasts.
 	wasOpen bool
+	// onOVN: it was last served by the provider ovn, and insideOnly: as an internal Service. These last.
+	onOVN, insideOnly bool
+	// beforeEdit is the Service as it was before its last edit.
+	beforeEdit *v1.Service
 	// forged: its status or the controller's annotations were overwritten.
 	forged bool
 	// inherited is the load balancer that openstack-cloud-controller-manager served it with, and ignoredAddress a
@@ -133,6 +142,18 @@ type record struct {
 
 func (r *record) hasEdited(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(r.edited, name) })
+}
+
+// servedAlike reports whether a load balancer of the provider ovn opens no more than the last one of the Service did.
+func (r *record) servedAlike(now wish) bool { return r.onOVN && (now.internal || !r.insideOnly) }
+
+// noteServed follows a Service that shows the address of a load balancer.
+func (w *world) noteServed(n network, s *v1.Service) {
+	if b := n.balancerAt(shown(s)); b != nil {
+		r := w.record(key(s))
+		r.onOVN = b.Provider == "ovn"
+		r.insideOnly = !public(shown(s)) && !ipv6(shown(s)) && (r.insideOnly || w.wish(s).internal)
+	}
 }
 
 // leavesHost reports whether a guest has made an edit that may cost it its place.
@@ -167,6 +188,8 @@ type memory struct {
 	dead, poisoned map[string]bool
 	// inherited are the load balancers, listeners, floating IPs and groups of openstack-cloud-controller-manager, by ID.
 	inherited map[string]bool
+	// adopted are the names of the Services that had such a load balancer. What was noted outlives it.
+	adopted map[string]bool
 	// disabled are the members that a hand has disabled, by ID and by address.
 	disabled map[string]bool
 	// renamed: --cluster-name has changed.
@@ -194,7 +217,7 @@ func newMemory() memory {
 		left: map[string]bool{}, unwatched: map[string]bool{}, unsteady: map[string]bool{}, foreign: map[string]bool{},
 		certificates: map[string]int{}, stored: map[string]int{}, warnings: map[types.UID][]warning{}, events: map[string]*v1.Event{},
 		refusals: map[string]int{}, strays: map[string]time.Time{}, opened: map[string]time.Time{}, dead: map[string]bool{}, poisoned: map[string]bool{},
-		inherited: map[string]bool{}, disabled: map[string]bool{},
+		inherited: map[string]bool{}, adopted: map[string]bool{}, disabled: map[string]bool{},
 	}
 }
 

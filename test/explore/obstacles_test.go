@@ -16,8 +16,10 @@ import (
 type scope int
 
 const (
+	// nothing but Exposure.
+	nothing scope = iota
 	// members: no node or pod can serve the Service.
-	members scope = iota
+	members
 	// oneFamily of the Service has no address.
 	oneFamily
 	// onePort cannot be served or changed.
@@ -109,7 +111,8 @@ func refusedValues(s *v1.Service) []obstacle {
 func (w *world) mistakes(s *v1.Service) obstacles {
 	all := obstacles(refusedValues(s))
 	wish, ovn := w.wish(s), w.onOVN(s)
-	all.add((wish.http || ovn) && s.Annotations[proxyKey] == "v2", changes, "proxy-protocol")
+	all.add(ovn && s.Annotations[proxyKey] == "v2", changes, "proxy-protocol")
+	all.notice(wish.http && s.Annotations[proxyKey] == "v2", changes, "SettingHeldBack", "proxy-protocol")
 	all.add((wish.tls || wish.badCiphers) && !wish.has(v1.ProtocolTCP, 443), changes, "443")
 	all.add(wish.badCiphers && (ovn || !wish.tls), changes, "ciphers")
 	all.add(ovn && wish.http, changes, "x-forwarded-for")
@@ -127,11 +130,27 @@ func (w *world) invalid(s *v1.Service) bool {
 	if !wish.served {
 		return false
 	}
-	unenforced := len(wish.ranges) > 0 && w.cannotRestrict(s)
+	unenforced := len(wish.ranges) > 0 && w.cannotRestrict(s) && w.facesPublic(s)
 	onUsersPort := wish.port != "" && wish.address != "" && w.onOVN(s)
 	impossible := unenforced || onUsersPort
 	refused := impossible && shown(s) == ""
 	return refused || len(w.mistakes(s)) > 0
+}
+
+// facesPublic reports whether clients outside have a way to the Service.
+func (w *world) facesPublic(s *v1.Service) bool {
+	wish := w.wish(s)
+	return !wish.internal || wish.hasFamilyOf(insider6) || len(w.family(key(s))) > 1
+}
+
+// rangesObstacle is notEnforced. It stops only a Service that would newly be open to the public.
+func (w *world) rangesObstacle(s *v1.Service) obstacle {
+	o, r := notEnforced, w.record(key(s))
+	repairs := r.servedAlike(w.wish(s)) && shown(s) != "" && !r.forged
+	if repairs || !w.facesPublic(s) {
+		o.scope = nothing
+	}
+	return o
 }
 
 // home returns the load balancer that a Service is on, or nil.
@@ -152,7 +171,7 @@ func (w *world) obstacles(n network, s *v1.Service) obstacles {
 		all.include(w.lacks.barbican, obstacle{onePort, 443, []string{secretName, "Barbican"}, notUsed})
 		all.include(wish.badCiphers, obstacle{onePort, 443, []string{"ciphers", "443"}, nil})
 	}
-	all.include(len(wish.ranges) > 0 && w.cannotRestrict(s), notEnforced)
+	all.include(len(wish.ranges) > 0 && w.cannotRestrict(s), w.rangesObstacle(s))
 	w.memberObstacles(n, s, &all)
 	// The load balancer that the Service names, and the one that it is on, may differ.
 	named, home := n.balancer(s.Annotations[idKey]), w.home(n, s)
@@ -179,7 +198,7 @@ func (w *world) memberObstacles(n network, s *v1.Service, all *obstacles) {
 	b := n.balancerAt(shown(s))
 	inherited := b != nil && w.inherited[b.ID]
 	all.notice(inherited && ovn && w.split, members, "WrongMemberSubnet", "member-subnet-id") // all were declared in the VIP's subnet
-	getsNoMonitor := inherited && !w.monitored(s)
+	getsNoMonitor := (inherited || w.adopted[key(s)]) && !w.monitored(s)
 	unwatched := ovn || s.Annotations[monitorKey] == "false" || getsNoMonitor
 	all.notice(wish.local && unwatched, members, "UnwatchedTraffic", "may be lost")
 	if len(w.eligible(n, s)) > 0 {
@@ -200,6 +219,7 @@ func (w *world) familyObstacles(s *v1.Service, b *simulator.LoadBalancerState, a
 		all.include(true, notConfined)
 		all.notice(true, oneFamily, "SingleStack", "IPv6")
 	}
+	all.include(w.staysOpen(key(s), wish) && wish.hasFamilyOf(insider6), obstacle{scope: nothing, words: notConfined.words, reasons: notConfined.reasons})
 	if b == nil {
 		// A user's port gives one VIP, of the first family.
 		usable := slices.ContainsFunc(wish.ranges, func(cidr string) bool { return packet.Family(cidr) == wish.families[0] })

@@ -43,6 +43,8 @@ func (w *world) inherit(args []string) {
 	r.address, w.lastShown[name] = address, address
 	r.inherited = b.ID
 	w.inherited[b.ID] = true
+	w.adopted[name] = true
+	w.noteServed(w.network(), s)
 	r.edited = nil
 }
 

@@ -100,6 +100,13 @@ var edits = map[string]func(w *world, s *v1.Service, value string){
 			w.left[key(s)] = true
 		}
 	},
+	// As applying a copy does that was saved before the last edit.
+	"undo": func(w *world, s *v1.Service, _ string) {
+		if saved := w.record(key(s)).beforeEdit; saved != nil {
+			w.setInternal(s, saved.Annotations[internalKey])
+			s.Annotations, s.Spec = saved.Annotations, saved.Spec
+		}
+	},
 	// As kubectl replace does with the manifest that the user wrote.
 	"unannotate": func(w *world, s *v1.Service, _ string) {
 		r := w.record(key(s))
@@ -355,6 +362,7 @@ func (w *world) edit(args []string) {
 	}
 	old := s.DeepCopy()
 	w.apply(s, args[1:])
+	w.record(key(s)).beforeEdit = old.DeepCopy()
 	services := w.api.CoreV1().Services(s.Namespace)
 	// The class can change only together with the type.
 	if old.Spec.Type == v1.ServiceTypeLoadBalancer && s.Spec.Type == old.Spec.Type && (old.Spec.LoadBalancerClass == nil) != (s.Spec.LoadBalancerClass == nil) {

@@ -55,6 +55,8 @@ type outcome struct {
 	journal []string
 	// steps were played, and writes of the product judged.
 	steps, writes int
+	// end is what the Services have after the last step.
+	end endState
 }
 
 // world is a cloud, a cluster and its controller manager, and what the judge remembers about them.
@@ -96,6 +98,7 @@ func play(t *testing.T, h history) (o outcome) {
 			o.steps++
 		}
 		w.locked(func() { o.breach, o.writes, o.journal = w.breach, w.writes, w.journal.all() })
+		w.locked(func() { o.end = w.endState() })
 	})
 	return o
 }

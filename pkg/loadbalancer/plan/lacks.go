@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"underlay/internal/lists"
-	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -52,7 +51,7 @@ func (v *view) portLacks(want *tree.Listener) string {
 		return "a setting"
 	case want.Pool == nil:
 		return ""
-	case at.Pool != nil && v.lacksMonitor(want.Pool, at.Pool):
+	case at.Pool != nil && lacksMonitor(want.Pool, at.Pool):
 		return "the health monitor"
 	default:
 		return poolLacks(want.Pool, at.Pool)
@@ -110,11 +109,11 @@ func lacksListenerSetting(want, at *tree.ListenerSettings) bool {
 	return !reflect.ValueOf(change).IsZero()
 }
 
-// lacksMonitor reports whether a pool needs another health monitor, or none. An adopted load balancer has served with
-// the monitors that it has, so there only a monitor counts that takes members out.
-func (v *view) lacksMonitor(want, at *tree.Pool) bool {
-	adopted := !v.desired.Cluster.Marked(nil, v.balancer.Description) || owner.DescribesAdopted(v.balancer.Description)
-	if !at.HasMemberDown() && (adopted || want.Monitor == nil) {
+// lacksMonitor reports whether clients feel that a pool needs another health monitor, or none: its monitor takes members
+// out, or only kube-proxy can tell which members have a pod.
+func lacksMonitor(want, at *tree.Pool) bool {
+	asksKubeProxy := slices.ContainsFunc(want.Members, func(m tree.Member) bool { return turnsOn(m.MonitorPort) })
+	if !at.HasMemberDown() && !asksKubeProxy {
 		return false
 	}
 	if want.Monitor == nil || at.Monitor == nil {

@@ -32,6 +32,11 @@ var (
 		Meaning: "Octavia reports the load balancer in ERROR, or its amphora has taken no change for minutes. It is failed over where the cloud allows that, else recreated with the same addresses. One that lacks nothing of its Service is kept while it has connections, or if only an update has failed; otherwise it is recreated after five minutes. The message says what Underlay does. A second attempt waits five minutes, and each further one twice as long, up to two hours.",
 		Advice:  "Ask the cloud's operators for the cause. Use the ID in the message with `openstack loadbalancer show`.",
 	}
+	ManualSettingsNoted = telemetry.Event{
+		Reason: "ManualSettingsNoted", Type: v1.EventTypeNormal, Object: "Service",
+		Meaning: "The load balancer comes from another controller, and has the settings in the message, which neither the Service nor `cloud.conf` names. They count as if the Service named them. Later changes in the cloud are reverted, as on any load balancer.",
+		Advice:  "To change such a setting, name it in the Service.",
+	}
 	AdoptionPaused = telemetry.Event{
 		Reason: "LoadBalancerAdoptionPaused", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "The load balancer comes from another controller, and does not get the cluster's tag while another load balancer of the cluster is in ERROR. Octavia reconfigures the amphora for a tag, which could put this load balancer into ERROR too. It serves meanwhile, and follows its Service and the nodes.",
@@ -96,6 +101,6 @@ var (
 
 // Events are all events about load balancers.
 var Events = slices.Concat([]telemetry.Event{
-	NotSynced, Gone, AddressChanged, NameTaken, Failed, AdoptionPaused, Incomplete, MembersRefused, Unhealthy, Repaired, GroupRestored, Exposed,
+	NotSynced, Gone, AddressChanged, NameTaken, Failed, ManualSettingsNoted, AdoptionPaused, Incomplete, MembersRefused, Unhealthy, Repaired, GroupRestored, Exposed,
 	CertificateReplaced, CertificateExpires, CertificateLeft, PodsWait,
 }, spec.Events)

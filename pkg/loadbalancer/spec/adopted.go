@@ -2,30 +2,17 @@ package spec
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
 	"underlay/internal/owner"
-	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// On a load balancer that another controller created, Underlay writes only the settings that the Service or cloud.conf
-// names, or named at the last reconcile. This file knows which load balancers and settings those are.
-
-// Entries of lastApplied that are no annotations.
-const (
-	// adoptedID is the id of the load balancer, if that is adopted.
-	adoptedID = "adopted"
-	// The others are fields of the Service's spec.
-	rangesEntry        = "source-ranges"
-	affinityEntry      = "session-affinity"
-	affinityLimitEntry = "session-affinity-timeout"
-	checkPortEntry     = "health-check-node-port"
-)
+// adoptedID is the entry of lastApplied with the id of the load balancer, if that is adopted.
+const adoptedID = "adopted"
 
 // Adopted reports whether another controller created what the Service has on a load balancer, which may be nil. shared:
-// the Service does not own the load balancer.
+// the Service does not own the load balancer. That decides when notes are taken, and which parts keep their names and
+// addresses. It decides no setting.
 func (intent *Intent) Adopted(b *tree.Balancer, shared bool) bool {
 	switch {
 	case b == nil:
@@ -64,68 +51,4 @@ func (intent *Intent) leadsToNodePorts(pool *tree.Pool) bool {
 		}
 	}
 	return len(pool.Members) > 0
-}
-
-// annotation returns the annotation that names a setting; its key is "" if there is none.
-func (s scope) annotation(name string) setting[string] {
-	found := s.text(name, "")
-	if found.value == "" && declared[name].Kind == Enum {
-		return setting[string]{}
-	}
-	return found
-}
-
-// namedElsewhere lists the settings that cloud.conf, the class or the Service's spec names for all ports.
-func (intent *Intent) namedElsewhere(class *config.LoadBalancerClass) map[string]bool {
-	conf := &intent.config
-	return map[string]bool{
-		method:             class.LBMethod != "" || conf.Names("lb-method"),
-		monitorDelay:       conf.Names("monitor-delay"),
-		monitorTimeout:     conf.Names("monitor-timeout"),
-		monitorRetries:     conf.Names("monitor-max-retries"),
-		monitorDown:        conf.Names("monitor-max-retries-down"),
-		enableMonitor:      conf.CreateMonitor,
-		useAppProtocol:     conf.UseAppProtocol,
-		tlsContainer:       conf.DefaultTLSContainerRef != "",
-		rangesEntry:        len(intent.ranges.value) > 0,
-		affinityEntry:      intent.affinitySeconds > 0,
-		affinityLimitEntry: intent.affinitySeconds > 0 && intent.affinitySeconds != defaultAffinity,
-	}
-}
-
-// namedEntries are the entries of lastApplied by which the next reconcile of an adopted load balancer knows what to
-// undo. A port is recorded by its number, which its listener keeps when the port gets another name.
-func (intent *Intent) namedEntries() lastApplied {
-	const named = "named"
-	all := lastApplied{}
-	for name, is := range intent.namedElsewhere(intent.class) {
-		if is {
-			all[name] = named
-		}
-	}
-	for _, name := range []string{internalLB, ipMode, useAppProtocol} {
-		if intent.annotations.annotation(name).key != "" {
-			all[name] = named
-		}
-	}
-	for i := range intent.ports {
-		p := &intent.ports[i]
-		if p.checkPort != 0 {
-			all[checkPortEntry] = strconv.Itoa(p.checkPort)
-		}
-		for _, a := range Annotations {
-			if !a.PerPort || slices.Contains(resetOnRemoval, a.Name) {
-				continue
-			}
-			entry := a.Name
-			found, held := p.annotations.annotation(a.Name), p.annotations.heldKey(a.Name)
-			if found.own || strings.HasPrefix(held, portPrefix) {
-				entry = "port." + strconv.Itoa(p.key.Port) + "." + a.Name
-			}
-			if found.key != "" || held != "" && p.annotations.recorded(a.Name) {
-				all[entry] = named
-			}
-		}
-	}
-	return all
 }

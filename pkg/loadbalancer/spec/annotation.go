@@ -94,6 +94,8 @@ var (
 	// Annotations are those of all groups.
 	Annotations []Annotation
 	declared    = map[string]Annotation{}
+	// plainSettings are the rows of declarePlain.
+	plainSettings []portSetting
 )
 
 // declare adds an annotation to the group, and returns the name by which it is read.

@@ -1,5 +1,7 @@
 package spec
 
+import "underlay/pkg/loadbalancer/tree"
+
 // The annotations on listeners, TLS, pools and monitors. Most of them may be written for one port.
 
 // maxTimeout is the longest timeout that Octavia accepts, in milliseconds: 24 days.
@@ -21,16 +23,26 @@ var (
 		Meaning: "Add `http` or `https` as `X-Forwarded-Proto`. TCP ports without a protocol of their own become `http`."})
 	proxyProtocol = listenerGroup.declare(Annotation{Name: "proxy-protocol", Kind: Enum, Values: []string{"true", "false", "v1", "v2"}, Exact: true, PerPort: true, Default: "`false`", Upstream: true, Needs: "not `ovn`; `v2`: Octavia 2.22",
 		Meaning: "Send the client's address to the members with the PROXY protocol, version 1 (`true`, `v1`) or 2 (`v2`). UDP and SCTP ports are left as they are. Cannot be combined with `x-forwarded-…` on one port."})
-	connLimit = listenerGroup.declare(Annotation{Name: "connection-limit", Kind: Int, Min: -1, PerPort: true, Default: "-1", Upstream: true,
-		Meaning: "Maximum concurrent connections of a listener; -1 means no limit."})
-	clientData = listenerGroup.declare(Annotation{Name: "timeout-client-data", Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
-		Meaning: "Milliseconds without data from the client after which a connection is closed. 0 does not mean never: an amphora then uses the cloud's default, usually 50000."})
-	memberConnect = listenerGroup.declare(Annotation{Name: "timeout-member-connect", Kind: Int, Max: maxTimeout, PerPort: true, Default: "5000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
-		Meaning: "Milliseconds to connect to a member. With 0 an amphora uses the cloud's default, usually 5000."})
-	memberData = listenerGroup.declare(Annotation{Name: "timeout-member-data", Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
-		Meaning: "Milliseconds without data from the member after which a connection is closed. 0 does not mean never: an amphora then uses the cloud's default, usually 50000."})
-	tcpInspect = listenerGroup.declare(Annotation{Name: "timeout-tcp-inspect", Kind: Int, Max: maxTimeout, PerPort: true, Default: "0", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
-		Meaning: "Milliseconds to wait for more packets when content is inspected."})
+	connLimit = listenerGroup.declarePlain(
+		portSetting{field: numberField(func(l *tree.Listener) **int { return &l.Settings.ConnectionLimit })},
+		Annotation{Name: "connection-limit", Kind: Int, Min: -1, PerPort: true, Default: "-1", Upstream: true,
+			Meaning: "Maximum concurrent connections of a listener; -1 means no limit."})
+	clientData = listenerGroup.declarePlain(
+		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutClientData })},
+		Annotation{Name: "timeout-client-data", Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
+			Meaning: "Milliseconds without data from the client after which a connection is closed. 0 does not mean never: an amphora then uses the cloud's default, usually 50000."})
+	memberConnect = listenerGroup.declarePlain(
+		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutMemberConnect })},
+		Annotation{Name: "timeout-member-connect", Kind: Int, Max: maxTimeout, PerPort: true, Default: "5000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
+			Meaning: "Milliseconds to connect to a member. With 0 an amphora uses the cloud's default, usually 5000."})
+	memberData = listenerGroup.declarePlain(
+		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutMemberData })},
+		Annotation{Name: "timeout-member-data", Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
+			Meaning: "Milliseconds without data from the member after which a connection is closed. 0 does not mean never: an amphora then uses the cloud's default, usually 50000."})
+	tcpInspect = listenerGroup.declarePlain(
+		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutTCPInspect })},
+		Annotation{Name: "timeout-tcp-inspect", Kind: Int, Max: maxTimeout, PerPort: true, Default: "0", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
+			Meaning: "Milliseconds to wait for more packets when content is inspected."})
 )
 
 var (
@@ -41,12 +53,18 @@ var (
 	tlsSecrets = tlsGroup.declare(Annotation{Name: "tls-secrets", Kind: List, PerPort: true, Needs: "Barbican, not `ovn`",
 		Meaning: "The certificates: names of Secrets of the type `kubernetes.io/tls` in the Service's namespace. The first one is for clients that ask for no name or an unknown one; the others are selected by SNI. " +
 			"The load balancer is updated when the Secrets change. TCP ports without a protocol of their own become `terminated-https`. Cannot be combined with the two annotations above on one port."})
-	tlsVersions = tlsGroup.declare(Annotation{Name: "tls-versions", Kind: List, Values: []string{"SSLv3", "TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"}, PerPort: true, Default: "Octavia's", Needs: "Octavia 2.17, not `ovn`",
-		Meaning: "TLS versions that clients may use."})
-	tlsCiphers = tlsGroup.declare(Annotation{Name: "tls-ciphers", Kind: Text, MaxLength: 2048, PerPort: true, Default: "Octavia's", Needs: "Octavia 2.15, not `ovn`",
-		Meaning: "Ciphers in OpenSSL's notation, separated by colons; at most 2048 characters. In an amphora they apply up to TLS 1.2, and the list must select one of those."})
-	alpnProtocols = tlsGroup.declare(Annotation{Name: "alpn-protocols", Kind: List, Values: []string{"h2", "http/1.1", "http/1.0"}, PerPort: true, Default: "Octavia's", Needs: "Octavia 2.20, not `ovn`",
-		Meaning: "Protocols that ALPN offers, the preferred one first."})
+	tlsVersions = tlsGroup.declarePlain(
+		portSetting{onlyTLS: true, needs: tree.TLSVersions, protects: true, field: setField(func(l *tree.Listener) *[]string { return &l.Settings.TLSVersions })},
+		Annotation{Name: "tls-versions", Kind: List, Values: []string{"SSLv3", "TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"}, PerPort: true, Default: octaviasDefault, Needs: "Octavia 2.17, not `ovn`",
+			Meaning: "TLS versions that clients may use."})
+	tlsCiphers = tlsGroup.declarePlain(
+		portSetting{onlyTLS: true, needs: tree.TLSCiphers, protects: true, field: textField(func(l *tree.Listener) **string { return &l.Settings.TLSCiphers })},
+		Annotation{Name: "tls-ciphers", Kind: Text, MaxLength: 2048, PerPort: true, Default: octaviasDefault, Needs: "Octavia 2.15, not `ovn`",
+			Meaning: "Ciphers in OpenSSL's notation, separated by colons; at most 2048 characters. In an amphora they apply up to TLS 1.2, and the list must select one of those."})
+	alpnProtocols = tlsGroup.declarePlain(
+		portSetting{onlyTLS: true, needs: tree.ALPN, field: listField(func(l *tree.Listener) *[]string { return &l.Settings.ALPNProtocols })},
+		Annotation{Name: "alpn-protocols", Kind: List, Values: []string{"h2", "http/1.1", "http/1.0"}, PerPort: true, Default: octaviasDefault, Needs: "Octavia 2.20, not `ovn`",
+			Meaning: "Protocols that ALPN offers, the preferred one first."})
 	hstsMaxAge = tlsGroup.declare(Annotation{Name: "hsts-max-age", Kind: Int, PerPort: true, Default: "0", Needs: "Octavia 2.27, not `ovn`",
 		Meaning: "Seconds for which browsers are told to use HTTPS only (HTTP Strict Transport Security); 0 disables it."})
 	hstsSubdomains = tlsGroup.declare(Annotation{Name: "hsts-include-subdomains", Kind: Bool, PerPort: true, Default: "`false`", Needs: "Octavia 2.27, not `ovn`",
@@ -60,7 +78,7 @@ var (
 var (
 	method = poolGroup.declare(Annotation{Name: "lb-method", Kind: Enum, Values: []string{"ROUND_ROBIN", "LEAST_CONNECTIONS", "SOURCE_IP", "SOURCE_IP_PORT"}, PerPort: true, Default: "class, `lb-method`", Upstream: true,
 		Meaning: "How the pool chooses a member. With `ovn` it is `SOURCE_IP_PORT`, or `SOURCE_IP` if that is asked for and the load balancer has it already. " +
-			"With `sessionAffinity: ClientIP`, a TCP port of an amphora gets `SOURCE_IP` in place of the default `ROUND_ROBIN`, unless its pool is adopted or has affinity already: " +
+			"With `sessionAffinity: ClientIP`, a TCP port of an amphora gets `SOURCE_IP` in place of the default `ROUND_ROBIN`, unless its pool has affinity already: " +
 			"with any other method, a single amphora forgets its clients at every change of the load balancer. Clients can still move when members come or go. " +
 			"The affinity's `timeoutSeconds` applies only to UDP and SCTP ports of an amphora, where the default means 360 seconds."})
 	nodeSelector = poolGroup.declare(Annotation{Name: "node-selector", Kind: Labels, Default: "`node-selector`", Upstream: true,
@@ -69,7 +87,7 @@ var (
 
 var (
 	enableMonitor = monitorGroup.declare(Annotation{Name: "enable-health-monitor", Kind: Bool, PerPort: true, Default: "`create-monitor`; `true` with `externalTrafficPolicy: Local`", Upstream: true,
-		Meaning: "Let Octavia check the health of the members. With `externalTrafficPolicy: Local` the check asks kube-proxy whether the node has a pod of the Service. An adopted load balancer, and one of another provider than `amphora`, gets a monitor only if this annotation or `create-monitor` asks for one."})
+		Meaning: "Let Octavia check the health of the members. With `externalTrafficPolicy: Local` the check asks kube-proxy whether the node has a pod of the Service. A load balancer that was adopted with that policy and without a monitor, and one of another provider than `amphora`, gets a monitor only if this annotation or `create-monitor` asks for one."})
 	monitorPath = monitorGroup.declare(Annotation{Name: "health-monitor-http-path", Kind: Path, MaxLength: 2048, PerPort: true, Needs: "not `ovn`",
 		Meaning: "Check the members of TCP ports by a request for this path, such as `/healthz`, in place of a bare connection. The request is HTTP/1.0 without a `Host` header, after the PROXY header if the port has one. " +
 			"It turns the health monitor on, as do the three annotations below, unless `enable-health-monitor` is `false`. An empty value for a port exempts that port. " +

@@ -22,11 +22,13 @@ type leak struct {
 	cause string
 	// certain is false where what decides cannot be seen. That never stops a Service.
 	certain bool
+	// public: the clients are not only in private networks. Only such a leak of source ranges stops a Service.
+	public bool
 }
 
-// worse returns a certain leak before an uncertain one, and else the first.
+// worse returns a public leak before a private one, a certain leak before an uncertain one, and else the first.
 func worse(a, b leak) leak {
-	if b.certain && !a.certain {
+	if b.public && !a.public || b.certain && !a.certain {
 		return b
 	}
 	return cmp.Or(a, b)
@@ -50,56 +52,135 @@ func (r *resolver) ownListeners() []*tree.Listener {
 	})
 }
 
-// established reports whether the load balancer serves the Service today, and is not about to be replaced.
-func (r *resolver) established() bool {
-	b := r.facts.Balancer
-	if b == nil || b.Provisioning == tree.Failed || b.Provisioning == tree.PendingDelete {
-		return false
+// limitedBy is the entry of lastApplied that says what keeps unwanted clients from the load balancer, so that it is known
+// how open the Service was when its load balancer is lost.
+const (
+	limitedBy       = "clients-limited-by"
+	byListeners     = "listeners"
+	byNodes         = "nodes"
+	byNodesInternal = "nodes, internal"
+)
+
+// recordLimits sets limitedBy, unless nothing depends on it.
+func (r *resolver) recordLimits(applied lastApplied) {
+	switch {
+	case !r.caps.Has(tree.AllowedCIDRs) && r.internal:
+		applied[limitedBy] = byNodesInternal
+	case !r.caps.Has(tree.AllowedCIDRs):
+		applied[limitedBy] = byNodes
+	case r.hasRanges || r.internalAtGlobalVIP():
+		applied[limitedBy] = byListeners
 	}
-	servedByOwn := r.served && !r.facts.Shared
-	return servedByOwn || len(r.ownListeners()) > 0
 }
 
-// checkRanges looks whether the cloud enforces the source ranges. If not, a Service that is served continues with a
-// notice, and a load balancer that would be new is refused.
+// servedAlike reports whether the Service is or was served by a load balancer that lets in whoever this one does. To
+// keep or repair it then opens nothing.
+func (r *resolver) servedAlike() bool {
+	was := r.lastApplied[limitedBy]
+	onOwn := r.facts.Balancer != nil && r.served && !r.facts.Shared
+	switch {
+	case was == byNodesInternal && !r.internal:
+		return false
+	case onOwn, len(r.ownListeners()) > 0:
+		return true
+	case was == "": // a record from before this entry, or a Service that admitted everybody
+		return r.served && r.groupLimits()
+	default:
+		return r.served && was != byListeners
+	}
+}
+
+// mayServeOpen reports whether a Service may be served although the public gets in against its will.
+func (r *resolver) mayServeOpen() bool { return r.servedAlike() || r.config.AllowUnenforcedRanges }
+
+const adviceAllow = "; allow-unenforced-ranges=true in cloud.conf serves such a Service with a warning"
+
+// checkRanges looks whether the cloud enforces the source ranges. If not, the Service has a notice. It is refused only
+// if it would newly be open to the public.
 func (r *resolver) checkRanges() {
 	key := r.ranges.key
 	if key == "" || !r.ranges.restricted(r.vipFamilies...) {
 		return
 	}
+	reason, advice := SourceRangesNotEnforced, "let only the managed groups admit clients to the NodePorts, or use another provider with lb-provider"
 	if !r.caps.Has(tree.AllowedCIDRs) && !r.groupLimits() {
-		why := "it needs " + needs(sourceRanges) + ", but this is " + r.describeOctavia()
-		if r.served && r.established() {
-			r.notice(SettingNotSupported, "%s is not enforced, so any client can connect: %s", key, why)
-		} else {
-			r.reject(key, "", "cannot be enforced: "+why, "remove it, or choose another provider with lb-provider")
-		}
-		return
+		reason, advice = SettingNotSupported, "remove it, or choose another provider with lb-provider"
 	}
-	const advice = "let only the managed groups admit clients to the NodePorts, or use another provider with lb-provider"
+	if r.caps.Provider == tree.OVN && !r.groupLimits() {
+		advice = "set manage-security-groups=true in cloud.conf, or choose another provider with lb-provider"
+	}
 	switch found := r.rangesLeak(); {
 	case found.cause == "":
 		r.noticeClosedFamily()
 	case !found.certain:
-		r.notice(SourceRangesNotEnforced, "%s may not be enforced: %s", key, found.cause)
-	case r.established():
-		r.notice(SourceRangesNotEnforced, "%s is not enforced: %s; %s", key, found.cause, advice)
+		r.advise(reason, "%s may not be enforced: %s", key, found.cause)
+	case !found.public || r.mayServeOpen():
+		r.notice(reason, "%s is not enforced: %s; %s", key, found.cause, advice)
 	default:
-		r.reject(key, "", "cannot be enforced: "+found.cause, advice)
+		r.reject(key, "", "cannot be enforced: "+found.cause, advice+adviceAllow)
 	}
 }
 
+// rangesLeak returns the worst way in for clients outside the source ranges.
 func (r *resolver) rangesLeak() (found leak) {
-	if !r.groupLimits() {
+	if r.caps.Has(tree.AllowedCIDRs) {
 		return r.amphoraLeak()
 	}
-	inside := r.inside()
 	for _, family := range r.vipFamilies {
-		if clients := r.ranges.of(family); r.ranges.restricted(family) {
-			found = worse(found, r.nodesLeak(family, func(remote netip.Prefix) bool { return inside.Covers(remote, clients) }))
+		if r.ranges.restricted(family) {
+			found = worse(found, r.judged(r.familyLeak(family), family))
 		}
 	}
 	return found
+}
+
+// familyLeak is rangesLeak for one family of a load balancer without allowed CIDRs.
+func (r *resolver) familyLeak(family v1.IPFamily) leak {
+	switch {
+	case r.caps.Provider != tree.OVN:
+		return leak{cause: "it needs Octavia 2.12, but this is " + r.describeOctavia(), certain: true, public: true}
+	case !r.groupLimits():
+		return leak{cause: "the provider ovn limits no clients, and manage-security-groups is off", certain: true, public: true}
+	}
+	inside, clients := r.inside(), r.ranges.of(family)
+	public := r.nodesLeak(family, func(remote netip.Prefix) bool { return neutron.Unrouted(remote) || inside.Covers(remote, clients) })
+	public.public = public.certain
+	private := r.nodesLeak(family, func(remote netip.Prefix) bool { return inside.MayCover(remote, clients) })
+	guessed := r.nodesLeak(family, func(remote netip.Prefix) bool { return inside.Covers(remote, clients) })
+	if guessed.certain {
+		guessed = leak{cause: guessed.cause + ", which may be more than the pods; --cluster-cidr tells"}
+	}
+	return worse(worse(public, private), guessed)
+}
+
+// judged returns a leak with regard to who can reach the address of its family, and to whom the ranges keep out at all.
+func (r *resolver) judged(found leak, family v1.IPFamily) leak {
+	if !r.publicAt(family) {
+		allPrivate := !slices.ContainsFunc(ofFamily(neutron.PrivateRanges, family), func(p netip.Prefix) bool { return !neutron.Covered(p, r.ranges.of(family)) })
+		return leak{cause: found.cause, certain: found.certain && !allPrivate && !r.admitsInternet(family)}
+	}
+	if r.admitsInternet(family) {
+		return leak{cause: found.cause}
+	}
+	return found
+}
+
+// admitsInternet reports whether an external Service has no range of a family, and admits everybody in the other one.
+func (r *resolver) admitsInternet(family v1.IPFamily) bool {
+	otherIsOpen := len(r.vipFamilies) > 1 && !r.ranges.restricted(otherFamily(family))
+	return !r.internal && len(r.ranges.of(family)) == 0 && otherIsOpen
+}
+
+// publicAt reports whether the public can reach the load balancer in a family.
+func (r *resolver) publicAt(family v1.IPFamily) bool {
+	if family == v1.IPv6Protocol {
+		return r.hasGlobalVIP()
+	}
+	routed := func(vip tree.VIP) bool {
+		subnet := r.facts.subnet(vip.SubnetID)
+		return subnet != nil && !subnet.IPv6 && !neutron.Unrouted(tree.ParseRange(subnet.CIDR))
+	}
+	return !r.internal || r.exposed || slices.ContainsFunc(r.desired.Balancer.VIPs(), routed)
 }
 
 // amphoraLeak finds a cloud in which allowed CIDRs have no effect: for an amphora they are rules of a security group.

@@ -91,15 +91,26 @@ func TestRanges_ByTheNodesGroups(t *testing.T) {
 		edit exposureEdit
 		want string
 	}{
-		"open":                   {func(e *exposure) { e.nodeGroup("0.0.0.0/0") }, "refused"},
-		"open to an intranet":    {func(e *exposure) { e.nodeGroup("10.0.0.0/8") }, "refused"},
-		"open to pods":           {func(e *exposure) { e.nodeGroup("10.244.0.0/16") }, rules},
-		"open in another family": {func(e *exposure) { e.nodeGroup("::/0") }, rules},
-		"an address group":       {func(e *exposure) { e.nodeGroup("0.0.0.0/0").Rules[0].RemoteAddressGroupID = "office" }, spec.SourceRangesNotEnforced + rules},
-		"an orphaned group":      {func(e *exposure) { e.nodeGroup("0.0.0.0/0").Name = owner.SecurityGroupPrefix + "gone" }, "refused"},
-		"no groups in the cloud": {func(e *exposure) { e.facts.NoSecurityGroups = true }, "refused"},
-		"an adopted group":       {func(e *exposure) { e.facts.Groups = []tree.SecurityGroup{*e.nodeGroup("0.0.0.0/0")} }, "[192.0.2.0/24]"},
-		"a cluster CIDR of all":  {func(e *exposure) { e.ClusterCIDRs[0] = netip.MustParsePrefix("0.0.0.0/0") }, "[10.0.0.0/24 192.0.2.0/24]"},
+		"open":                          {func(e *exposure) { e.nodeGroup("0.0.0.0/0") }, "refused"},
+		"open to an intranet":           {func(e *exposure) { e.nodeGroup("10.0.0.0/8") }, spec.SourceRangesNotEnforced + rules},
+		"open to a public host":         {func(e *exposure) { e.nodeGroup("198.51.100.5/32") }, "refused"},
+		"open to pods":                  {func(e *exposure) { e.nodeGroup("10.244.0.0/16") }, rules},
+		"open in another family":        {func(e *exposure) { e.nodeGroup("::/0") }, rules},
+		"an address group":              {func(e *exposure) { e.nodeGroup("0.0.0.0/0").Rules[0].RemoteAddressGroupID = "office" }, spec.SourceRangesNotEnforced + rules},
+		"an orphaned group":             {func(e *exposure) { e.nodeGroup("0.0.0.0/0").Name = owner.SecurityGroupPrefix + "gone" }, "refused"},
+		"no groups in the cloud":        {func(e *exposure) { e.facts.NoSecurityGroups = true }, "refused"},
+		"a group of another controller": {func(e *exposure) { e.facts.Groups = []tree.SecurityGroup{*e.nodeGroup("0.0.0.0/0")} }, rules},
+		"adopted with these ranges": {func(e *exposure) {
+			e.facts.Groups = []tree.SecurityGroup{*e.nodeGroup("0.0.0.0/0")}
+			e.existing()
+			e.facts.Balancer.Description = "Kubernetes external service shop/web from cluster blue"
+		}, "[192.0.2.0/24]"},
+		"all of IPv4, and open in IPv6": {func(e *exposure) {
+			e.dual()
+			e.nodeGroup("::/0").Rules[0].EtherType = "IPv6"
+			e.Service.Spec.LoadBalancerSourceRanges = []string{"0.0.0.0/0"}
+		}, spec.SourceRangesNotEnforced + "[0.0.0.0/0 2001:db8::/64 fd00:244::/56]"},
+		"a cluster CIDR of all": {func(e *exposure) { e.ClusterCIDRs[0] = netip.MustParsePrefix("0.0.0.0/0") }, "[10.0.0.0/24 192.0.2.0/24]"},
 		"a hidden group": {func(e *exposure) {
 			e.nodeGroup("10.0.0.0/24")
 			e.facts.Ports[0].SecurityGroupIDs = []string{"foreign"}
@@ -127,7 +138,7 @@ func TestGlobalIPv6_Outcomes(t *testing.T) {
 		want  string
 	}{
 		"new":                    {nil, confined},
-		"ranges of everybody":    {[]exposureEdit{ranges("0.0.0.0/0", "::/0")}, confined},
+		"ranges of everybody":    {[]exposureEdit{ranges("0.0.0.0/0", "::/0")}, "[0.0.0.0/0 ::/0]"},
 		"named clients":          {[]exposureEdit{ranges("10.0.0.0/8", "2001:db8:5::/48")}, "[10.0.0.0/8 2001:db8:5::/48]"},
 		"no IPv6 range":          {[]exposureEdit{ranges("0.0.0.0/0")}, spec.AddressAdmitsNobody + "[0.0.0.0/0]"},
 		"open today":             {[]exposureEdit{(*exposure).existing, shown}, spec.OpenAtGlobalAddress + "[0.0.0.0/0 ::/0]"},
@@ -147,7 +158,7 @@ func TestGlobalIPv6_Outcomes(t *testing.T) {
 		"adopted, limited by hand": {[]exposureEdit{(*exposure).existing, func(e *exposure) {
 			e.facts.Balancer.Listeners[0].Pool = &tree.Pool{Protocol: tree.TCP}
 			e.facts.Balancer.Listeners[0].Settings.AllowedCIDRs = []string{"10.1.0.0/16"}
-		}}, "[10.1.0.0/16]"},
+		}}, spec.ManualSettingKept + "[10.1.0.0/16]"},
 		"unreadable networks": {[]exposureEdit{(*exposure).existing, func(e *exposure) {
 			e.Settings = `{"global-ipv6":"confined"}`
 			e.facts.UsableNetworks = nil

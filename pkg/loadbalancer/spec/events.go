@@ -12,14 +12,14 @@ func warning(e telemetry.Event) string {
 	return e.Reason
 }
 
-// NotAsAsked reports whether the notice means that the Service is not served as it asks: it is more open, a setting is
-// held back, or it has another address. Any other notice is advice.
+// NotAsAsked reports whether clients feel what the notice says, or the Service lacks something that it demands. Advice,
+// tuning without effect, preferences and later defaults of cloud.conf are neither.
 func (n Notice) NotAsAsked() bool {
 	switch n.Reason {
 	case UnknownAnnotation, UnwatchedTraffic, SubnetNotFound, SecurityGroupStays, AddressAdmitsNobody:
 		return false
 	default:
-		return true
+		return !n.Advice
 	}
 }
 
@@ -36,7 +36,10 @@ var (
 		Advice:  "Remove the setting, or apply it as the message says. A Service that is deleted and created again may get another address."})
 	UnwatchedTraffic = warning(telemetry.Event{Reason: "UnwatchedTraffic",
 		Meaning: "The Service has `externalTrafficPolicy: Local`, but no health monitor asks the nodes whether they have a pod of it. Traffic to nodes without one is lost. Or its monitor is new: an amphora counts all nodes as healthy until their checks have failed.",
-		Advice:  "With the provider `ovn`, set `enable-health-monitor: \"true\"`, so that at least the NodePort is checked, or use `externalTrafficPolicy: Cluster`. Else remove the annotation that turns the monitor off. An adopted load balancer, and one of a third-party provider, gets no monitor unasked: let it reach `healthCheckNodePort`, then set `enable-health-monitor: \"true\"`. If the monitor is only new, wait: the warning ends by itself."})
+		Advice:  "With the provider `ovn`, set `enable-health-monitor: \"true\"`, so that at least the NodePort is checked, or use `externalTrafficPolicy: Cluster`. Else remove the annotation that turns the monitor off. A load balancer that was adopted without a monitor, and one of a third-party provider, gets no monitor unasked: let it reach `healthCheckNodePort`, then set `enable-health-monitor: \"true\"`. If the monitor is only new, wait: the warning ends by itself."})
+	ManualSettingKept = warning(telemetry.Event{Reason: "ManualSettingKept",
+		Meaning: "When the load balancer was adopted, a port had allowed CIDRs or the PROXY protocol that the Service does not name. Underlay keeps them, also on a replacement, but a reader of the Service does not see them.",
+		Advice:  "Put the setting into the Service, as the message says. To get rid of it, name another value."})
 	NoFloatingNetwork = warning(telemetry.Event{Reason: "NoFloatingNetwork",
 		Meaning: "No external network with an IPv4 subnet is visible to the project, or no router connects the load balancer's subnet to one, or `floating-network-id` names the load balancer's own private network, so no floating IP can be created. A Service without a floating IP shows its internal address.",
 		Advice:  "Connect the subnet that the message names to a router with an external gateway; the Service gets a floating IP within half an hour. If no network is visible, set `floating-network-id`. Otherwise make the Service internal."})
@@ -45,10 +48,10 @@ var (
 		Advice:  "Restrict the clients with `spec.loadBalancerSourceRanges`, or delete the Service and create it again with the `subnet-id` of a private network. If the network is meant, remove the annotation that makes the Service internal: it gets no floating IP there anyway."})
 	OpenAtGlobalAddress = warning(telemetry.Event{Reason: "OpenAtGlobalAddress",
 		Meaning: "The Service is internal, but its load balancer has a global IPv6 address, which needs no floating IP, and nothing limits the clients there. Where the subnet is routed, anybody can connect.",
-		Advice:  "List the clients of both IP families in `spec.loadBalancerSourceRanges`. With the provider `ovn` that needs `manage-security-groups=true`, and nodes whose own groups do not open the NodePorts."})
+		Advice:  "List the clients of both IP families in `spec.loadBalancerSourceRanges`; `::/0` admits everybody. With the provider `ovn` that needs `manage-security-groups=true`, and nodes whose own groups do not open the NodePorts."})
 	SourceRangesNotEnforced = warning(telemetry.Event{Reason: "SourceRangesNotEnforced",
 		Meaning: "With the provider `ovn` the security groups of the nodes enforce the source ranges, and groups add up. The rule or the port in the message lets other clients in, or cannot be checked.",
-		Advice:  "Delete or narrow the rule, or turn port security on. The managed groups admit the clients of all Services of type `LoadBalancer`; Services of type `NodePort` need rules for their own ports."})
+		Advice:  "Delete or narrow the rule, or turn port security on. The managed groups admit the clients of all Services of type `LoadBalancer`; Services of type `NodePort` need rules for their own ports. A new Service that would be open to the public is refused, unless `allow-unenforced-ranges` in `cloud.conf` is true."})
 	AddressAdmitsNobody = warning(telemetry.Event{Reason: "AddressAdmitsNobody",
 		Meaning: "The load balancer has addresses of both IP families, and the Service has source ranges of one. No client can connect to the other address.",
 		Advice:  "Add a range of the other family: `::/0` or `0.0.0.0/0` admits all its clients."})

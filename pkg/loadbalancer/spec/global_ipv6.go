@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 
@@ -12,12 +11,18 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// A global IPv6 address needs no floating IP to be reached. So an internal Service admits only clients inside there. A
-// Service that was open before this was enforced may have clients anywhere: it stays open, with a notice.
+// A global IPv6 address needs no floating IP to be reached. So an internal Service without source ranges admits only
+// clients inside there. A Service that was open before this was enforced may have clients anywhere: it stays open, with a
+// notice.
 
-// globalIPv6 is the key in lastApplied which shows that the Service's global address was as it asked: "public" or
-// "confined". If that address is open and the Service internal, the Service was edited or the cloud has drifted.
-const globalIPv6 = "global-ipv6"
+// One of these entries of lastApplied has the state of the Service's global address. 0.3.0 confines every Service that
+// has the first, so the states that may be open need another.
+const (
+	// globalIPv6 is "public" or "confined".
+	globalIPv6 = "global-ipv6"
+	// ipv6Clients is "open" for a Service that stays open, and "as asked" where its ranges or groups decide.
+	ipv6Clients = "ipv6-clients"
+)
 
 // GlobalIPv6 reports whether the prefix has IPv6 addresses that may be routed on the internet.
 func GlobalIPv6(p netip.Prefix) bool {
@@ -45,10 +50,8 @@ func (r *resolver) hasGlobalVIP() bool {
 	return len(known) == 0 || slices.ContainsFunc(known, GlobalIPv6)
 }
 
-// internalAtGlobalVIP reports whether the source ranges of an internal Service leave a global address open.
-func (r *resolver) internalAtGlobalVIP() bool {
-	return r.internal && r.hasGlobalVIP() && slices.ContainsFunc(r.ranges.of(v1.IPv6Protocol), IPv6Internet)
-}
+// internalAtGlobalVIP reports whether the Service is internal at a global address, and names no clients.
+func (r *resolver) internalAtGlobalVIP() bool { return r.internal && !r.hasRanges && r.hasGlobalVIP() }
 
 // listenersLimit reports whether allowed CIDRs can limit the clients of each of the load balancer's families.
 func (r *resolver) listenersLimit() bool {
@@ -56,24 +59,36 @@ func (r *resolver) listenersLimit() bool {
 	return r.caps.Has(tree.AllowedCIDRs) && !r.hasVIPGroups() && inAllFamilies
 }
 
-// alwaysOpen reports whether the Service admits the IPv6 internet today, and is not known to have been otherwise.
-func (r *resolver) alwaysOpen() bool {
+// staysOpen reports whether the Service has admitted the IPv6 internet since before Underlay confined any. Until that is
+// recorded, the cloud shows it. It needs the backends.
+func (r *resolver) staysOpen() bool {
 	listeners := r.ownListeners()
-	if len(listeners) == 0 || r.lastApplied[globalIPv6] != "" || r.facts.Balancer.Provisioning == tree.PendingDelete {
-		return false
-	}
 	neverShown := !r.served && r.lastApplied == nil
-	if neverShown && !r.Adopted(r.facts.Balancer, r.facts.Shared) {
+	switch {
+	case r.lastApplied[ipv6Clients] == "open":
+		return r.served || len(listeners) > 0
+	case r.lastApplied[ipv6Clients] != "", r.lastApplied[globalIPv6] != "", r.hasRanges:
+		return false
+	case len(listeners) == 0: // lost under a release that would have recorded a confinement
+		byOlderRelease := r.lastApplied != nil && r.lastApplied[adoptedID] == ""
+		return byOlderRelease && GlobalIPv6(tree.ParseRange(r.knownAddresses[v1.IPv6Protocol]))
+	case neverShown && !r.Adopted(r.facts.Balancer, r.facts.Shared):
 		return false // it became internal while its load balancer was created
+	case r.groupLimits():
+		return slices.ContainsFunc(r.facts.Groups, r.groupAdmitsIPv6Internet)
+	case r.caps.Provider == tree.OVN:
+		return r.nodesLeak(v1.IPv6Protocol, notInternet).certain
+	default:
+		return slices.ContainsFunc(listeners, admitsIPv6Internet)
 	}
-	if r.groupLimits() {
-		return slices.ContainsFunc(r.facts.Groups, func(g tree.SecurityGroup) bool {
-			return slices.ContainsFunc(g.Rules, func(rule tree.Rule) bool {
-				return IPv6Internet(tree.ParseRange(rule.RemotePrefix)) && g.Manages(r.cluster, &rule)
-			})
-		})
-	}
-	return slices.ContainsFunc(listeners, admitsIPv6Internet)
+}
+
+func notInternet(remote netip.Prefix) bool { return !IPv6Internet(remote) }
+
+func (r *resolver) groupAdmitsIPv6Internet(g tree.SecurityGroup) bool {
+	return slices.ContainsFunc(g.Rules, func(rule tree.Rule) bool {
+		return IPv6Internet(tree.ParseRange(rule.RemotePrefix)) && g.Manages(r.cluster, &rule)
+	})
 }
 
 // admitsIPv6Internet reports whether the listener is for a port of the Service, and open at an IPv6 address.
@@ -83,49 +98,30 @@ func admitsIPv6Internet(l *tree.Listener) bool {
 	return open && l.Protocol != tree.Prometheus
 }
 
-// limitedByHand reports whether the adopted listeners keep the IPv6 internet out by allowed CIDRs that no setting names.
-// Only new listeners are confined then.
-func (r *resolver) limitedByHand() bool {
-	named := len(r.ranges.value) > 0 || r.lastApplied[rangesEntry] != "" || r.lastApplied[globalIPv6] == "confined"
-	if named || !r.internalAtGlobalVIP() || !r.listenersLimit() {
-		return false
-	}
-	listeners := r.ownListeners()
-	closed := len(listeners) > 0 && !slices.ContainsFunc(listeners, admitsIPv6Internet)
-	return closed && r.Adopted(r.facts.Balancer, r.facts.Shared)
-}
-
-// keepAllowedCIDRs leaves those of the existing ports as they are.
-func (r *resolver) keepAllowedCIDRs() {
-	for _, actual := range r.ownListeners() {
-		if l := r.desired.Balancer.Listener(actual.Key()); l != nil && l.Protocol != tree.Prometheus {
-			l.Settings.AllowedCIDRs = actual.Settings.AllowedCIDRs
-		}
-	}
-}
-
 // confinesIPv6 reports whether the controller limits the clients of the global address.
 func (r *resolver) confinesIPv6() bool {
 	can := r.listenersLimit() || r.groupLimits()
-	return can && r.internalAtGlobalVIP() && !r.alwaysOpen()
+	return can && r.internalAtGlobalVIP() && !r.staysOpen()
 }
 
-// Recording returns the intent whose Settings record the state of its global IPv6 address, if it has one.
-func (intent Intent) Recording(f Facts) Intent {
+// recordGlobalIPv6 records the state of the load balancer's global IPv6 address, if it has one.
+func (r *resolver) recordGlobalIPv6(applied lastApplied) {
 	global := func(vip tree.VIP) bool { return GlobalIPv6(tree.ParseRange(vip.Address)) }
-	if f.Balancer == nil || !slices.ContainsFunc(f.Balancer.VIPs(), global) {
-		return intent
+	if !slices.ContainsFunc(r.facts.Balancer.VIPs(), global) {
+		return
 	}
-	r := intent.resolver(f)
-	r.balancer()
-	intent.applied = maps.Clone(intent.applied)
-	switch {
-	case !r.internal:
-		intent.applied[globalIPv6] = "public"
-	case r.confinesIPv6() && !r.limitedByHand():
-		intent.applied[globalIPv6] = "confined"
+	if !r.internal {
+		applied[globalIPv6] = "public"
+		return
 	}
-	return intent
+	switch r.findBackends(); {
+	case r.staysOpen():
+		applied[ipv6Clients] = "open"
+	case r.confinesIPv6():
+		applied[globalIPv6] = "confined"
+	default:
+		applied[ipv6Clients] = "as asked"
+	}
 }
 
 // confinedRanges returns the source ranges with the clients inside in place of the IPv6 internet.
@@ -139,18 +135,7 @@ func (r *resolver) confinedRanges() []netip.Prefix {
 	inner = lists.Filter(inner, func(p netip.Prefix) bool { return GlobalIPv6(p) && !IPv6Internet(p) })
 	inner = append(inner, ofFamily(neutron.PrivateRanges, v1.IPv6Protocol)...)
 
-	allowed := r.ranges.of(v1.IPv4Protocol)
-	for _, asked := range r.ranges.of(v1.IPv6Protocol) {
-		if IPv6Internet(asked) {
-			allowed = append(allowed, intersect(asked, inner)...)
-		} else {
-			allowed = append(allowed, asked)
-		}
-	}
-	if len(ofFamily(allowed, v1.IPv6Protocol)) == 0 {
-		allowed = append(allowed, netip.MustParsePrefix("::1/128")) // no range at all would allow every client
-	}
-	return sortPrefixes(allowed)
+	return sortPrefixes(append(r.ranges.of(v1.IPv4Protocol), inner...))
 }
 
 // admittedToday are the visible subnets that the Service's listeners or its group name as clients.
@@ -167,7 +152,6 @@ func (r *resolver) admittedToday() []netip.Prefix {
 
 // globalLeak returns how the internet reaches the global address of an internal Service, after confinement.
 func (r *resolver) globalLeak() leak {
-	inside := func(remote netip.Prefix) bool { return !IPv6Internet(remote) }
 	ovn := r.caps.Provider == tree.OVN
 	byUsersGroups := !r.groupLimits() && (ovn || r.hasVIPGroups())
 	switch {
@@ -175,15 +159,15 @@ func (r *resolver) globalLeak() leak {
 		return leak{}
 	case byUsersGroups && r.facts.Filters == nil && !r.facts.NoSecurityGroups:
 		return leak{cause: "the security groups cannot be read"}
-	case r.groupLimits() && r.alwaysOpen():
+	case r.groupLimits() && r.staysOpen():
 		return leak{cause: "its security group admits all clients", certain: true}
 	case ovn:
-		return r.nodesLeak(v1.IPv6Protocol, inside)
+		return r.nodesLeak(v1.IPv6Protocol, notInternet)
 	case r.hasVIPGroups():
-		return r.vipGroupsLeak(inside)
+		return r.vipGroupsLeak(notInternet)
 	case !r.listenersLimit():
 		return leak{cause: r.describeOctavia() + " cannot limit the clients", certain: true}
-	case r.alwaysOpen():
+	case r.staysOpen():
 		return leak{cause: "its listeners admit all clients", certain: true}
 	default:
 		return r.amphoraLeak()
@@ -207,8 +191,14 @@ func (r *resolver) vipGroupsLeak(wanted func(netip.Prefix) bool) (found leak) {
 	return found
 }
 
-// withoutOpenIPv6 returns the intent without IPv6, if the Service has both families and its new load balancer would be
-// open at a global address.
+// mayStayOpenInIPv6 reports whether an internal Service is served at a global address that the public reaches.
+func (r *resolver) mayStayOpenInIPv6() bool {
+	hadAddress := r.facts.Balancer != nil || r.knownAddresses[v1.IPv6Protocol] != ""
+	return r.staysOpen() || r.servedAlike() && hadAddress || r.config.AllowUnenforcedRanges
+}
+
+// withoutOpenIPv6 returns the intent without IPv6, if the Service has both families and its new load balancer would
+// newly be open at a global address.
 func (intent Intent) withoutOpenIPv6(f Facts) Intent {
 	if !intent.internal || len(intent.families) < 2 || f.Balancer != nil {
 		return intent
@@ -217,50 +207,29 @@ func (intent Intent) withoutOpenIPv6(f Facts) Intent {
 	r.balancer()
 	r.vipSecurityGroups()
 	r.findBackends()
-	if found := r.globalLeak(); found.certain {
+	if found := r.globalLeak(); found.certain && !r.mayStayOpenInIPv6() {
 		intent.families = []v1.IPFamily{v1.IPv4Protocol}
 		intent.notices = slices.Clone(intent.notices)
-		intent.notice(SingleStack, "there is no IPv6 address: the Service is internal, and a global address would be open to anybody, because %s", found.cause)
+		intent.noticeSingleStack(v1.IPv6Protocol, "there is no IPv6 address: the Service is internal, and a global address would be open to anybody, because %s", found.cause)
 	}
 	return intent
 }
 
-// confineIPv6 keeps the internet from the global address of an internal Service. Where that fails, a Service that is
-// served continues with a notice, and a load balancer that would be new is refused.
+// confineIPv6 keeps the internet from the global address of an internal Service. Where that fails, the Service has a
+// notice. It is refused if it would newly be open.
 func (r *resolver) confineIPv6() {
 	switch found := r.globalLeak(); {
 	case found.cause == "":
 	case !found.certain:
-		r.notice(OpenAtGlobalAddress, "the Service is internal, but its global IPv6 address may be open to anybody: %s", found.cause)
-	case r.established(), r.listenersLimit(): // see confineReplacement
-		r.notice(OpenAtGlobalAddress, "the Service is internal, but its global IPv6 address is open to anybody: %s; list the clients in %s", found.cause, sourceRangesField)
+		r.advise(OpenAtGlobalAddress, "the Service is internal, but its global IPv6 address may be open to anybody: %s", found.cause)
+	case r.mayStayOpenInIPv6():
+		r.noticeOrAdvise(!r.staysOpen(), OpenAtGlobalAddress,
+			"the Service is internal, but its global IPv6 address is open to anybody: %s; list the clients in %s, or ::/0 for all", found.cause, sourceRangesField)
 	default:
-		r.reject(internalLB, "", "cannot be enforced at a global IPv6 address: "+found.cause, "close that way in, or choose a subnet of private addresses with "+subnetID)
+		r.reject(internalLB, "", "cannot be enforced at a global IPv6 address: "+found.cause,
+			"close that way in, or choose a subnet of private addresses with "+subnetID+adviceAllow)
 	}
 	if r.confinesIPv6() {
 		r.ranges.value = r.confinedRanges()
 	}
-}
-
-// confineReplacement limits the clients of what is new beside open listeners: further ports, and the load balancer that
-// may replace the open one. It needs the listeners.
-func (r *resolver) confineReplacement() {
-	if !r.internalAtGlobalVIP() || !r.listenersLimit() || !r.alwaysOpen() {
-		return
-	}
-	allowed := lists.Map(rangesIntent{value: r.confinedRanges()}.of(r.vipFamilies...), netip.Prefix.String)
-	for _, l := range lists.Pointers(r.desired.Balancer.Listeners) {
-		actual := r.actualListener(l.Key())
-		openToday := actual != nil && admitsIPv6Internet(actual)
-		unmanaged := actual != nil && l.Settings.AllowedCIDRs == nil
-		if admitsIPv6Internet(l) && !openToday && !unmanaged {
-			l.Settings.AllowedCIDRs = allowed
-		}
-	}
-	r.desired.ReplacementListeners = lists.Map(r.desired.Balancer.Listeners, func(l tree.Listener) tree.Listener {
-		if l.Protocol != tree.Prometheus {
-			l.Settings.AllowedCIDRs = allowed
-		}
-		return l
-	})
 }

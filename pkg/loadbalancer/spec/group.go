@@ -85,7 +85,7 @@ func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
 		}
 	}
 	if unknown = lists.Unique(unknown); len(unknown) > 0 {
-		r.notice(NodesShutOut, "the managed security group cannot be added to %d of %d nodes, because their address is on no port or on several: %s, …",
+		r.advise(NodesShutOut, "the managed security group cannot be added to %d of %d nodes, because their address is on no port or on several: %s, …",
 			len(unknown), len(r.nodes), unknown[0])
 	}
 	return ports
@@ -140,9 +140,12 @@ func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []net
 	return sortPrefixes(append(all, lists.Filter(cluster, r.mayAdmitUnasked)...))
 }
 
-// mayAdmitUnasked reports whether the Service's group may have a source that no setting names. An adopted group keeps
-// such sources, and gets no new one.
+// mayAdmitUnasked reports whether the Service's group may have a source that no setting names. A group that was adopted
+// with source ranges keeps such sources, and gets no new one.
 func (r *resolver) mayAdmitUnasked(source netip.Prefix) bool {
-	adopted := lists.Find(lists.Pointers(r.facts.Groups), (*tree.SecurityGroup).Adopted)
-	return adopted == nil || slices.ContainsFunc(adopted.Rules, func(rule tree.Rule) bool { return rule.RemotePrefix == source.String() })
+	theirs := lists.Find(lists.Pointers(r.facts.Groups), (*tree.SecurityGroup).Adopted)
+	if theirs == nil || !r.notes.has(onlyNamedSources) {
+		return true
+	}
+	return slices.ContainsFunc(theirs.Rules, func(rule tree.Rule) bool { return rule.RemotePrefix == source.String() })
 }

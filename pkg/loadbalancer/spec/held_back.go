@@ -183,27 +183,29 @@ func (k *keeper) holdBackNodes() {
 	k.backends = lists.Filter(k.backends, func(b backend) bool { return members.Has(b.address) })
 }
 
-// ignoredPadding reports whether an annotation is a switch with white space around it that has had no effect so far:
-// kubernetes/cloud-provider-openstack does not trim. To apply it in the move would change the Service's protocol or
-// take its public address.
+// paddingMatters are the switches that kubernetes/cloud-provider-openstack ignores with white space around them.
+var paddingMatters = []string{internalLB, Prefix + proxyProtocol, Prefix + forwardedFor, Prefix + enableMonitor}
+
+// ignoredPadding reports whether an annotation is such a switch, and has had no effect since before the adoption. To apply
+// it in the move would change the Service's protocol or take its public address.
 func ignoredPadding(in Input, key string) bool {
 	text := in.Service.Annotations[key]
 	trimmed := strings.TrimSpace(text)
-	if text == trimmed || trimmed == "" || len(in.Service.Status.LoadBalancer.Ingress) == 0 {
+	padded := text != trimmed && trimmed != "" && slices.Contains(paddingMatters, key)
+	if !padded || len(in.Service.Status.LoadBalancer.Ingress) == 0 {
 		return false
 	}
-	switch key {
-	case internalLB:
-		if trimmed != "true" || !isPublic(ShownAddress(in.Service)) {
-			return false
-		}
-	case Prefix + proxyProtocol, Prefix + forwardedFor, Prefix + enableMonitor:
+	if key == internalLB && (trimmed != "true" || !isPublic(ShownAddress(in.Service))) {
+		return false
+	}
+	switch record := in.lastApplied(); {
+	case record == nil:
+		return true
+	case record[notedFor] != "":
+		return slices.Contains(split(record[notePrefix+paddedKeys]), key)
 	default:
-		return false
+		return record[adoptedID] != "" && record[strings.TrimPrefix(key, Prefix)] == ""
 	}
-	record := in.lastApplied()
-	neverApplied := record[adoptedID] != "" && record[strings.TrimPrefix(key, Prefix)] == ""
-	return record == nil || neverApplied
 }
 
 func isPublic(text string) bool {
@@ -223,5 +225,5 @@ func (intent *Intent) publicNotice(actual tree.Actual) []Notice {
 	if address == "" {
 		return nil
 	}
-	return []Notice{{SettingHeldBack, fmt.Sprintf("%v. The Service is public now, at %s, and gets no new port until then", *unread, address)}}
+	return []Notice{{Reason: SettingHeldBack, Message: fmt.Sprintf("%v. The Service is public now, at %s, and gets no new port until then", *unread, address)}}
 }

@@ -83,9 +83,9 @@ func (r *resolver) noticeHTTPCheck(p *portIntent, monitor *tree.Monitor) {
 	switch check := p.monitor.http; {
 	case check == nil || monitor == nil:
 	case !r.caps.Has(tree.Layer7):
-		r.notice(SettingNotSupported, "%s has no effect on port %s: the provider ovn checks only whether a member accepts connections", check.key, p.key)
+		r.advise(SettingNotSupported, "%s has no effect on port %s: the provider ovn checks only whether a member accepts connections", check.key, p.key)
 	case p.checkPort != 0:
-		r.notice(SettingNotSupported, "%s has no effect on port %s: with externalTrafficPolicy: Local the health monitor asks kube-proxy whether a node has a ready pod; "+
+		r.advise(SettingNotSupported, "%s has no effect on port %s: with externalTrafficPolicy: Local the health monitor asks kube-proxy whether a node has a ready pod; "+
 			"put the path into the pods' readinessProbe", check.key, p.key)
 	}
 }

@@ -84,7 +84,7 @@ func (r *resolver) strayPodRanges() []netip.Prefix {
 
 // inside returns the addresses of the cluster itself. It needs the backends.
 func (r *resolver) inside() *neutron.Inside {
-	in := &neutron.Inside{Pods: append(r.clusterRanges(), r.strayPodRanges()...), CloudSubnets: cidrsOf(r.facts.Subnets)}
+	in := &neutron.Inside{ClusterCIDRs: r.clusterRanges(), Pods: r.strayPodRanges(), CloudSubnets: cidrsOf(r.facts.Subnets)}
 	subnets := sets.New[string]()
 	for _, m := range r.backends {
 		subnets.Insert(m.subnet)

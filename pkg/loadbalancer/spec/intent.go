@@ -10,6 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
+	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
 	"underlay/internal/owner"
@@ -30,7 +31,7 @@ type Input struct {
 	// Endpoints are the Service's, needed where UsesPodMembers. With externalTrafficPolicy=Local they are optional, and
 	// show which of the nodes that are Draining have no pod left.
 	Endpoints []*discovery.EndpointSlice
-	// Settings is what Intent.Settings gave last, for a Service that has lost the annotation.
+	// Settings is what Intent.Settings gave last, for a Service that has lost the annotation, or got an older one.
 	Settings string
 	// PodRoutes: pods are reached from outside the cluster by their own addresses.
 	PodRoutes bool
@@ -47,7 +48,11 @@ type Intent struct {
 	internal, keepFloatingIP bool
 	// families are the Service's, the preferred one first; never empty.
 	families []v1.IPFamily
-	hostname string
+	// prefersFamilies: the second family is welcome, and not required.
+	prefersFamilies bool
+	// hasRanges: the Service names source ranges. exposed: ranges are those of Confined.
+	hasRanges, exposed bool
+	hostname           string
 	// served: the Service shows an address already. knownAddresses are those in its status, by family.
 	served         bool
 	knownAddresses map[v1.IPFamily]string
@@ -75,6 +80,11 @@ type Intent struct {
 	affinitySeconds int
 	// lastApplied is the record of the last reconcile, applied that of this one.
 	lastApplied, applied lastApplied
+	notes                notes
+	// adopting: the notes were just taken, and the record lacks them.
+	adopting bool
+	// padded are the keys with ignoredPadding.
+	padded []string
 
 	notices []Notice
 }
@@ -96,11 +106,14 @@ type creationIntent struct {
 // others, which the Intent treats as unset. After an error only the steps of plan.Essentials may be applied.
 func Read(in Input) (Intent, error) {
 	held := heldBack{}
+	padded := lists.Filter(paddingMatters, func(key string) bool { return ignoredPadding(in, key) })
 	for { // each round removes a value, on which others may depend
 		r := &reader{texts: in.Service.Annotations, lastApplied: in.lastApplied(), held: held, served: len(in.Service.Status.LoadBalancer.Ingress) > 0}
 		intent := r.intent(in)
 		more := lists.Filter(r.problems, func(p Problem) bool { return !held.has(p.Key) && r.mayHold(in, p.Key) })
 		if len(more) == 0 {
+			intent.padded = padded
+			intent.readNotes()
 			intent.holdBack(held)
 			if !r.served && len(r.problems) > 0 { // a new Service that is refused gets no notices
 				r.problems = slices.AppendSeq(r.problems, maps.Values(held))
@@ -129,7 +142,7 @@ func (r *reader) intent(in Input) Intent {
 	}
 	w.internal = in.internal()
 	if internal := s.boolean(internalLB, in.Config.InternalLB); w.internal && !internal.value {
-		w.notice(SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.key)
+		w.advise(SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.key)
 	}
 	s.uuid(balancerID, "")
 	class := r.class(in)
@@ -139,6 +152,8 @@ func (r *reader) intent(in Input) Intent {
 	w.floating = s.floating(in.Config, class)
 	r.addresses(in.Service, &w)
 	w.ranges = s.ranges(in.Service)
+	w.hasRanges = len(w.ranges.value) > 0
+	w.prefersFamilies = ptr.Deref(in.Service.Spec.IPFamilyPolicy, "") == v1.IPFamilyPolicyPreferDualStack
 	in.Endpoints = w.endpoints(in)
 	w.readPorts(r, in, class)
 	w.prometheus = s.prometheus(in.Service)
@@ -267,6 +282,22 @@ func suggest(name string, names []string) string {
 	return "remove it, or see the annotation reference"
 }
 
+// notice adds a notice about something that clients feel, or that the Service demands and lacks.
 func (intent *Intent) notice(reason, format string, args ...any) {
-	intent.notices = append(intent.notices, Notice{Reason: reason, Message: fmt.Sprintf(format, args...)})
+	intent.noticeOrAdvise(true, reason, format, args...)
+}
+
+// advise adds a notice that is only advice.
+func (intent *Intent) advise(reason, format string, args ...any) {
+	intent.noticeOrAdvise(false, reason, format, args...)
+}
+
+func (intent *Intent) noticeOrAdvise(lacks bool, reason, format string, args ...any) {
+	intent.notices = append(intent.notices, Notice{Reason: reason, Message: fmt.Sprintf(format, args...), Advice: !lacks})
+}
+
+// noticeSingleStack adds the notice that the load balancer has no address of the Service's second family.
+func (intent *Intent) noticeSingleStack(missing v1.IPFamily, format string, args ...any) {
+	asksForAddress := intent.vip.addresses[missing].value != "" || missing == v1.IPv4Protocol && intent.floating.address.value != ""
+	intent.noticeOrAdvise(!intent.prefersFamilies || asksForAddress, SingleStack, format, args...)
 }

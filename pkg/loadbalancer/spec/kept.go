@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"k8s.io/utils/ptr"
 
@@ -13,15 +14,13 @@ import (
 
 // keeper puts the settings that stay as they are into the desired state, so that a part which is replaced keeps them too.
 //
-//	the setting is                             a port that exists has   a new port gets
-//	held back                                  what it has              what the other ports have
-//	not named, on an adopted load balancer     what it has              the default
-//	anything else                              what is asked            what is asked
+//	the setting is    a port that exists has   a new port gets
+//	held back         what it has              what the other ports have
+//	noted             the noted value          the default
+//	anything else     what is asked            what is asked
 type keeper struct {
 	*resolver
 	adopted bool
-	// elsewhere is Intent.namedElsewhere, on an adopted load balancer.
-	elsewhere map[string]bool
 	// existing are the Service's listeners, each with its pool if that is the Service's too; byKey indexes them.
 	existing []*tree.Listener
 	byKey    map[tree.Key]*tree.Listener
@@ -34,9 +33,6 @@ func (r *resolver) keeper() *keeper {
 	k := &keeper{
 		resolver: r, adopted: r.Adopted(r.facts.Balancer, r.facts.Shared),
 		byKey: map[tree.Key]*tree.Listener{}, portAt: map[tree.Key]*portIntent{}, idle: map[int][]*tree.Pool{},
-	}
-	if k.adopted {
-		k.elsewhere = r.namedElsewhere(r.class)
 	}
 	if r.facts.Balancer == nil {
 		return k
@@ -70,43 +66,75 @@ func (k *keeper) markAdopted() {
 	}
 }
 
-// unnamed reports whether the load balancer is adopted, and none of the settings is or was named for the port.
-func (k *keeper) unnamed(p *portIntent, names ...string) bool {
-	return k.adopted && !slices.ContainsFunc(names, func(name string) bool {
-		return k.elsewhere[name] || p.annotations.annotation(name).key != "" || p.annotations.wasApplied(name)
-	})
-}
-
 // holds reports whether one of the settings is held back for the port.
 func (p *portIntent) holds(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return p.annotations.heldKey(name) != "" })
 }
 
-// source returns the listener from which a port takes a setting; nil if it gets what is asked.
+// source returns the listener from which a port takes a setting that is held back; nil if it is not.
 func (k *keeper) source(p *portIntent, name string) *tree.Listener {
-	own := k.byKey[p.key]
-	switch {
-	case p.holds(name) && own == nil:
-		return k.sibling(p, name)
-	case p.holds(name), k.unnamed(p, name):
-		return own
-	default:
+	switch own := k.byKey[p.key]; {
+	case !p.holds(name):
 		return nil
+	case own == nil:
+		return k.sibling(p, name)
+	default:
+		return own
 	}
 }
 
 // sourcePool is source for a setting of the pool or its monitor.
 func (k *keeper) sourcePool(p *portIntent, name string) *tree.Pool {
-	if !p.holds(name) {
-		if k.unnamed(p, name) {
-			return k.ownPool(p)
+	from := k.source(p, name)
+	if from != nil && from.Pool == nil {
+		from = k.sibling(p, name)
+	}
+	return ptr.Deref(from, tree.Listener{}).Pool
+}
+
+// keepSettings gives a listener, with its pool and monitor, the values in portSettings that stay.
+func (k *keeper) keepSettings(p *portIntent, l *tree.Listener) {
+	if len(k.notes) == 0 && len(k.annotations.held) == 0 {
+		return
+	}
+	for _, row := range lists.Pointers(portSettings()) {
+		text, stays := k.staying(p, row)
+		if stays && row.appliesTo(l, k.caps) && k.fits(p, l, row.name, text) {
+			row.set(l, text)
 		}
-		return nil
 	}
-	if own := k.byKey[p.key]; own != nil && own.Pool != nil {
-		return own.Pool
+}
+
+// staying returns the value that a setting keeps, although the Service does not ask for it.
+func (k *keeper) staying(p *portIntent, row *portSetting) (text string, stays bool) {
+	if from := k.source(p, row.name); from != nil && (terminates(from) || !row.onlyTLS) {
+		if text, ok := row.get(&tree.Listener{Settings: from.Settings, Pool: k.sourcePool(p, row.name)}); ok {
+			return text, true
+		}
 	}
-	return ptr.Deref(k.sibling(p, name), tree.Listener{}).Pool
+	return k.notes.of(p.key, row.name)
+}
+
+// fits reports whether a value that stays works with the rest of a desired listener.
+func (k *keeper) fits(p *portIntent, l *tree.Listener, name, text string) bool {
+	switch name {
+	case monitorCodes:
+		return p.checkPort == 0 || strings.Contains(text, "200") // kube-proxy answers any request with 200
+	case affinityEntry:
+		return text == sourceIP || parsesHTTP(l.Protocol) || hasCookies(k.ownPool(p), l.Pool.Protocol)
+	case affinityLimitEntry, affinityGranularity:
+		return l.Pool.Settings.Persistence.Type == sourceIP
+	default:
+		return true
+	}
+}
+
+// hasCookies reports whether a pool, which may be nil, has the protocol, and persistence by cookies.
+func hasCookies(pool *tree.Pool, protocol tree.Protocol) bool {
+	if pool == nil || pool.Protocol != protocol {
+		return false
+	}
+	return strings.HasSuffix(ptr.Deref(pool.Settings.Persistence, tree.Persistence{}).Type, "COOKIE")
 }
 
 // ownPool is the pool that serves the port or, while its listener is being replaced, waits for it; or nil.
@@ -131,16 +159,10 @@ func (k *keeper) sibling(p *portIntent, name string) *tree.Listener {
 	return cmp.Or(lists.Find(alike, func(l *tree.Listener) bool { return l.Protocol == p.listener }), cmp.Or(alike...))
 }
 
-// keep replaces a value that the part has with the existing one, if that is known.
-func keep[T any](desired **T, actual *T) {
-	if *desired != nil && actual != nil {
-		*desired = actual
-	}
-}
-
-// asServed returns the intent with what the status depends on and the keeper has decided: the protocols, and the IP
-// mode of an adopted load balancer that terminates TLS, whose clients in the cluster have bypassed it so far.
+// asServed returns the intent with what the status depends on and the keeper has decided: the protocols, and the noted
+// IP mode.
 func (intent Intent) asServed(desired tree.Desired, actual tree.Actual) Intent {
+	intent = intent.withNotesOf(actual)
 	intent.ports = slices.Clone(intent.ports)
 	needsProxy := false
 	for _, p := range lists.Pointers(intent.ports) {
@@ -151,9 +173,7 @@ func (intent Intent) asServed(desired tree.Desired, actual tree.Actual) Intent {
 		}
 		needsProxy = needsProxy || isProxy(p.pool) || len(p.secrets) > 0
 	}
-	unnamed := intent.ipMode == "" && intent.lastApplied[ipMode] == ""
-	bypassed := intent.shownMode() == "vip" && !needsProxy
-	if unnamed && bypassed && intent.Adopted(actual.Balancer, !actual.Owned) {
+	if intent.notes.has(ipMode) && !needsProxy {
 		intent.ipMode = "vip"
 	}
 	return intent

@@ -1,10 +1,9 @@
 package spec
 
 import (
-	"maps"
 	"slices"
-	"strings"
 
+	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -28,6 +27,9 @@ func (k *keeper) keepProtocols(p *portIntent) {
 	from := k.protocolSource(p)
 	if from != nil && from.Protocol != p.listener && from.Protocol != tree.Prometheus {
 		p.speak(from)
+	}
+	if noted, found := k.notes.of(p.key, proxyProtocol); found {
+		p.pool = tree.Protocol(noted)
 	}
 	switch pool := k.sourcePool(p, proxyProtocol); {
 	case pool == nil:
@@ -64,21 +66,16 @@ func (k *keeper) refuseHeld(p *portIntent, name string) {
 // protocolSource returns the listener whose protocol the port keeps or takes, or nil. A value that is held back never
 // decides whether TLS is terminated.
 func (k *keeper) protocolSource(p *portIntent) *tree.Listener {
-	own := k.byKey[p.key]
-	unchosen := k.unnamed(p, protocol, useAppProtocol, tlsContainer, tlsSecrets)
+	own, from := k.byKey[p.key], k.notedProtocol(p)
 	switch {
 	case p.chosen || p.listener == tree.TerminatedHTTPS:
 		return nil
-	case terminates(own) && unchosen:
-		return own
+	case terminates(from):
+		return from
 	case terminates(own):
 		return nil
 	case p.holds(useAppProtocol):
 		return own
-	}
-	var from *tree.Listener
-	if unchosen && k.unnamed(p, forwardedFor, forwardedPort, forwardedProto) {
-		from = own
 	}
 	for _, h := range headers {
 		if p.holds(h.name) {
@@ -91,6 +88,17 @@ func (k *keeper) protocolSource(p *portIntent) *tree.Listener {
 		return nil
 	}
 	return from
+}
+
+// notedProtocol returns a listener with the noted protocol and certificate of a port, or nil.
+func (k *keeper) notedProtocol(p *portIntent) *tree.Listener {
+	if ref, found := k.notes.of(p.key, tlsContainer); found {
+		return &tree.Listener{Protocol: tree.TerminatedHTTPS, Settings: tree.ListenerSettings{DefaultTLSContainerRef: &ref, HSTS: &tree.HSTS{}}}
+	}
+	if noted, found := k.notes.of(p.key, protocol); found {
+		return &tree.Listener{Protocol: tree.Protocol(noted)}
+	}
+	return nil
 }
 
 func terminates(l *tree.Listener) bool { return l != nil && l.Protocol == tree.TerminatedHTTPS }
@@ -131,87 +139,32 @@ func (k *keeper) checkHeldTLS(p *portIntent) {
 	}
 }
 
-// keepListener gives a listener the settings that stay.
-func (k *keeper) keepListener(p *portIntent, s *tree.ListenerSettings) {
-	from := func(name string) tree.ListenerSettings {
-		if l := k.source(p, name); l != nil {
-			return l.Settings
-		}
-		if k.unnamed(p, name) {
-			return k.carriedSettings(p.key)
-		}
-		return tree.ListenerSettings{}
-	}
-	keep(&s.ConnectionLimit, from(connLimit).ConnectionLimit)
-	keep(&s.TimeoutClientData, from(clientData).TimeoutClientData)
-	keep(&s.TimeoutMemberConnect, from(memberConnect).TimeoutMemberConnect)
-	keep(&s.TimeoutMemberData, from(memberData).TimeoutMemberData)
-	keep(&s.TimeoutTCPInspect, from(tcpInspect).TimeoutTCPInspect)
-	wasConfined := k.lastApplied[globalIPv6] == "confined"
-	if actual := from(rangesEntry).AllowedCIDRs; actual != nil && !wasConfined && k.admitsAll(s.AllowedCIDRs) {
-		s.AllowedCIDRs = actual
-	}
-	if s.InsertHeaders != nil {
-		s.InsertHeaders = k.keptHeaders(p, s.InsertHeaders)
-	}
-	if p.listener == tree.TerminatedHTTPS {
-		k.keepTLS(p, s)
+// keepAllowedCIDRs gives a listener its noted allowed CIDRs. A port that was limited by hand is never served without them.
+func (k *keeper) keepAllowedCIDRs(p *portIntent, l *tree.Listener) {
+	text, isNoted := k.notes.of(p.key, rangesEntry)
+	noted := split(text)
+	switch {
+	case k.hasVIPGroups(), k.exposed:
+	case !isNoted:
+		k.keepOpenListener(p, l)
+	case !k.caps.Has(tree.AllowedCIDRs):
+		k.reject("port "+p.key.String(), text, "are allowed CIDRs that were set by hand, and that "+k.describeOctavia()+" cannot enforce",
+			"choose another provider with lb-provider, or list the clients in "+sourceRangesField)
+	case k.confinesIPv6() && slices.ContainsFunc(lists.Map(noted, tree.ParseRange), IPv6Internet):
+	default:
+		l.Settings.AllowedCIDRs = noted
 	}
 }
 
-// admitsAll reports whether allowed CIDRs are written, and are only the default. Security groups on the VIP port need an
-// empty list.
-func (k *keeper) admitsAll(cidrs []string) bool {
-	restricts := slices.ContainsFunc(cidrs, func(cidr string) bool { return !strings.HasSuffix(cidr, "/0") })
-	return cidrs != nil && !restricts && !k.hasVIPGroups()
-}
-
-// keptHeaders returns the asked headers with those that stay. Some, such as X-SSL-Client-CN, have no annotation.
-func (k *keeper) keptHeaders(p *portIntent, asked map[string]string) map[string]string {
-	all := map[string]string{}
-	if own := k.byKey[p.key]; k.adopted && own != nil && own.Protocol == p.listener {
-		maps.Copy(all, own.Settings.InsertHeaders)
-	}
-	for _, h := range headers {
-		value := asked[h.header]
-		if l := k.source(p, h.name); l != nil {
-			value = l.Settings.InsertHeaders[h.header]
-		}
-		all[h.header] = value
-	}
-	maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
-	return all
-}
-
-// keepTLS is keepListener for the settings of a listener that terminates TLS.
-func (k *keeper) keepTLS(p *portIntent, s *tree.ListenerSettings) {
-	if l := k.source(p, sniContainers); terminates(l) && k.unnamed(p, tlsSecrets) {
-		s.SNIContainerRefs = l.Settings.SNIContainerRefs
-	}
-	if l := k.source(p, tlsVersions); terminates(l) {
-		s.TLSVersions = l.Settings.TLSVersions
-	}
-	if l := k.source(p, tlsCiphers); terminates(l) {
-		s.TLSCiphers = l.Settings.TLSCiphers
-	}
-	if l := k.source(p, alpnProtocols); terminates(l) {
-		s.ALPNProtocols = l.Settings.ALPNProtocols
-	}
-	if s.HSTS == nil {
+// keepOpenListener spares a write to a listener that admits everybody by an empty list.
+func (k *keeper) keepOpenListener(p *portIntent, l *tree.Listener) {
+	own := k.byKey[p.key]
+	if own == nil || own.Settings.AllowedCIDRs == nil || l.Settings.AllowedCIDRs == nil {
 		return
 	}
-	from := func(name string) *tree.HSTS {
-		if l := k.source(p, name); terminates(l) && l.Settings.HSTS != nil {
-			return l.Settings.HSTS
-		}
-		return s.HSTS
+	if len(own.Settings.AllowedCIDRs) == 0 && !k.ranges.restricted(k.vipFamilies...) {
+		l.Settings.AllowedCIDRs = []string{}
 	}
-	hsts := tree.HSTS{MaxAge: from(hstsMaxAge).MaxAge}
-	if hsts.MaxAge > 0 {
-		hsts.IncludeSubdomains = from(hstsSubdomains).IncludeSubdomains
-		hsts.Preload = from(hstsPreload).Preload
-	}
-	s.HSTS = &hsts
 }
 
 // keptMetrics returns the listener for Prometheus as it is, while its port is held back. It yields to a port of the Service.

@@ -1,65 +1,82 @@
 package spec
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"k8s.io/utils/ptr"
 
+	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // httpCheckNames are the annotations that choose the type of a monitor, and turn it on.
 var httpCheckNames = []string{monitorProtocol, monitorPath, monitorCodes, monitorMethod}
 
-// chooseMonitor returns the port's health monitor, or nil. sameCheck: the members are checked where they are now. p is
-// the caller's copy.
-func (k *keeper) chooseMonitor(p *portIntent) (monitor *tree.Monitor, sameCheck bool) {
-	if pool := k.sourcePool(p, enableMonitor); pool != nil && p.holds(enableMonitor) {
+// chooseMonitor returns the port's health monitor, or nil. memberPort is where the members are checked, if that stays.
+// p is the caller's copy.
+func (k *keeper) chooseMonitor(p *portIntent) (monitor *tree.Monitor, memberPort *int) {
+	if pool := k.sourcePool(p, enableMonitor); pool != nil {
 		p.monitor.enabled = setting[bool]{value: pool.MonitorID != "", key: p.annotations.heldKey(enableMonitor)}
 	}
 	asked := p.monitor.enabled
 	if !asked.value && asked.key != "" {
-		return nil, false
+		return nil, nil
 	}
 	if from := k.checkSource(p); from != nil && from.Monitor != nil {
-		monitor = p.checkLike(from.Monitor)
-		sameCheck = true
-	} else if asked.value || k.monitorsUnasked(p) {
+		return p.checkLike(from.Monitor), monitorPortOf(from)
+	}
+	onlyKubeProxy := k.mustAskKubeProxy(p)
+	if _, noted := k.notes.of(p.key, enableMonitor); noted {
+		p.monitor.enabled.value = true
+	}
+	if p.monitor.enabled.value || k.monitorsUnasked(p) {
 		monitor = p.healthMonitor(k.caps)
 	}
-	if monitor != nil {
-		k.keepMonitorSettings(p, monitor)
+	if monitor == nil || onlyKubeProxy {
+		return monitor, nil
 	}
-	return monitor, sameCheck
+	return k.notedCheck(p, monitor)
 }
 
-// checkSource returns the pool whose kind of check the port keeps or takes, or nil.
-func (k *keeper) checkSource(p *portIntent) *tree.Pool {
-	own := k.ownPool(p)
-	switch {
-	case k.probesFormerPort(p, own):
-		return nil
-	case p.checkPort != 0 && p.monitor.enabled.value && !k.checksWithoutPort(own):
-		return nil // kube-proxy is to be asked
-	}
-	for _, name := range httpCheckNames {
-		if p.holds(name) && p.checkPort == 0 && p.annotations.annotation(monitorProtocol).key == "" {
-			return k.sourcePool(p, name)
+// mustAskKubeProxy reports whether a monitor is asked for with externalTrafficPolicy=Local, so that no other kind of check
+// stays. With provider-requires-serial-api-calls, kubernetes/cloud-provider-openstack checks the NodePorts instead.
+func (k *keeper) mustAskKubeProxy(p *portIntent) bool {
+	return p.checkPort != 0 && p.monitor.enabled.value && !k.config.ProviderRequiresSerialAPICalls
+}
+
+// notedCheck returns a monitor with the noted type, and the noted port of its members or nil.
+func (k *keeper) notedCheck(p *portIntent, asked *tree.Monitor) (monitor *tree.Monitor, memberPort *int) {
+	monitor = asked
+	if kind, noted := k.notes.of(p.key, monitorProtocol); noted {
+		monitor = p.timedMonitor(kind)
+		if kind == "HTTP" || kind == "HTTPS" {
+			monitor.HTTPMethod, monitor.URLPath, monitor.ExpectedCodes = new("GET"), new("/"), new("200")
 		}
 	}
-	stays := p.monitor.enabled.value || k.unnamed(p, enableMonitor)
-	if stays && k.unnamed(p, httpCheckNames...) {
-		return own
+	if port, noted := k.notes.of(p.key, checkedPort); noted {
+		memberPort = new(numberIn(port))
 	}
-	return nil
+	return monitor, memberPort
 }
 
-// checksWithoutPort reports whether a pool asks the NodePorts for kube-proxy's path. With
-// provider-requires-serial-api-calls, kubernetes/cloud-provider-openstack gives members no monitor port.
-func (k *keeper) checksWithoutPort(pool *tree.Pool) bool {
-	return k.config.ProviderRequiresSerialAPICalls && asksKubeProxyPath(pool) && probedPort(pool) == 0
+// checkSource returns the pool whose kind of check the port keeps or takes while that is held back, or nil.
+func (k *keeper) checkSource(p *portIntent) *tree.Pool {
+	decided := p.checkPort != 0 || p.annotations.annotation(monitorProtocol).key != ""
+	if decided || k.probesFormerPort(p, k.ownPool(p)) {
+		return nil
+	}
+	return cmp.Or(lists.Map(httpCheckNames, func(name string) *tree.Pool { return k.sourcePool(p, name) })...)
+}
+
+// monitorPortOf is the monitor port of a pool's members; nil if none shows it.
+func monitorPortOf(pool *tree.Pool) *int {
+	if len(pool.Members) == 0 {
+		return nil
+	}
+	return pool.Members[0].MonitorPort
 }
 
 func asksKubeProxyPath(pool *tree.Pool) bool {
@@ -93,8 +110,8 @@ func (k *keeper) probesFormerPort(p *portIntent, pool *tree.Pool) bool {
 }
 
 // monitorsUnasked reports whether a port with externalTrafficPolicy=Local has a monitor although nothing asks for one.
-// Unless one works already, it might fail every member: the nodes may admit an adopted load balancer only at the
-// NodePorts, and the drivers of VMware NSX and A10 ignore the members' monitor port.
+// Unless one works already, it might fail every member: the nodes may admit a load balancer that was adopted without
+// one only at the NodePorts, and the drivers of VMware NSX and A10 ignore the members' monitor port.
 func (k *keeper) monitorsUnasked(p *portIntent) bool {
 	own := k.ownPool(p)
 	switch {
@@ -104,7 +121,7 @@ func (k *keeper) monitorsUnasked(p *portIntent) bool {
 		return true
 	case k.caps.ThirdParty():
 		return false
-	case !k.adopted:
+	case !k.notes.has(unwatchedPorts):
 		return true
 	}
 	return k.byKey[p.key] == nil && slices.ContainsFunc(k.existing, func(l *tree.Listener) bool { return probedPort(l.Pool) == p.checkPort })
@@ -118,24 +135,4 @@ func (p *portIntent) checkLike(other *tree.Monitor) *tree.Monitor {
 		m.HTTPMethod, m.URLPath, m.ExpectedCodes = &check.method, &check.path, &check.codes
 	}
 	return m
-}
-
-// keepMonitorSettings gives a monitor the settings that stay.
-func (k *keeper) keepMonitorSettings(p *portIntent, m *tree.Monitor) {
-	from := func(name string) tree.Monitor {
-		if pool := k.sourcePool(p, name); pool != nil && pool.Monitor != nil {
-			return *pool.Monitor
-		}
-		return tree.Monitor{}
-	}
-	keep(&m.Delay, from(monitorDelay).Delay)
-	keep(&m.Timeout, from(monitorTimeout).Timeout)
-	keep(&m.MaxRetries, from(monitorRetries).MaxRetries)
-	keep(&m.MaxRetriesDown, from(monitorDown).MaxRetriesDown)
-	keep(&m.HTTPMethod, from(monitorMethod).HTTPMethod)
-	keep(&m.URLPath, from(monitorPath).URLPath)
-	codes := from(monitorCodes).ExpectedCodes
-	if p.checkPort == 0 || strings.Contains(ptr.Deref(codes, ""), "200") { // kube-proxy answers any request with 200
-		keep(&m.ExpectedCodes, codes)
-	}
 }

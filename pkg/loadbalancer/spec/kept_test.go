@@ -2,6 +2,7 @@ package spec_test
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -275,7 +276,6 @@ func TestAdopted_RecordedAhead(t *testing.T) {
 	l := newLiving(t, nil)
 	plain := l.reconcile()
 	l.disown()
-	l.reconcile()
 	l.in.Service.Annotations[spec.Prefix+"connection-limit"] = "7"
 	intent, desired, _ := resolve(t, l.in, l.facts())
 	l.in.Settings = intent.SettingsAhead(l.actual)
@@ -283,4 +283,46 @@ func TestAdopted_RecordedAhead(t *testing.T) {
 	clear(l.in.Service.Annotations)
 	l.reconcile()
 	l.wantListeners(plain, "after its removal")
+}
+
+// The certificate of a listener that terminates TLS by hand is renewed by hand.
+func TestAdopted_CertificateFollowsCloud(t *testing.T) {
+	l := newLiving(t, map[string]string{"default-tls-container-ref": cert})
+	l.reconcile()
+	l.disown()
+	clear(l.in.Service.Annotations)
+	l.reconcile()
+	l.actual.Balancer.Listeners[0].Settings.DefaultTLSContainerRef = new(other)
+	renewed := l.reconcile()
+	l.actual.Balancer.Listeners = nil
+	l.reconcile()
+	l.wantListeners(renewed, "recreated")
+	if got := at(renewed.Balancer.Listeners[0].Settings.DefaultTLSContainerRef); got != other {
+		t.Errorf("got the certificate %s, want %s", got, other)
+	}
+}
+
+// Kubernetes allows 256 KiB for the annotations of a Service.
+func TestAdopted_LongListsStay(t *testing.T) {
+	l := newLiving(t, nil)
+	for port := range int32(100) {
+		l.in.Service.Spec.Ports = append(l.in.Service.Spec.Ports, v1.ServicePort{Name: fmt.Sprint("p", port), Port: 1000 + port, NodePort: 31000 + port})
+	}
+	manual := l.reconcile()
+	for i := range manual.Balancer.Listeners {
+		var allowed []string
+		for host := range 200 {
+			allowed = append(allowed, fmt.Sprintf("10.%d.%d.0/24", i, host))
+		}
+		manual.Balancer.Listeners[i].Settings.AllowedCIDRs = allowed
+	}
+	l.actual = *made(manual)
+	l.disown()
+	for _, when := range []string{"adopted", "again"} {
+		l.reconcile()
+		l.wantListeners(manual, when)
+	}
+	if size := len(l.in.Settings); size > 100<<10 {
+		t.Errorf("the record has %d bytes", size)
+	}
 }

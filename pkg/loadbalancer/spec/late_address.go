@@ -74,13 +74,13 @@ func (intent *Intent) heldFloatingIP(actual tree.Actual) *tree.FloatingIP {
 // openstack-cloud-controller-manager gives none to a Service that prefers IPv6, even if the VIP is an IPv4 address.
 func (intent Intent) StaysPrivate(actual tree.Actual) *Notice {
 	b := actual.Balancer
-	adopted := actual.Owned && intent.Adopted(b, false)
-	if !adopted || intent.families[0] != v1.IPv6Protocol || intent.floating.address.key == Prefix+balancerIP {
+	noted := b != nil && actual.Owned && intent.withNotesOf(actual).notes.has(withoutFloatingIP)
+	if !noted || intent.floating.address.key == Prefix+balancerIP {
 		return nil
 	}
 	if !b.HasVIP(intent.knownAddresses[v1.IPv4Protocol]) || slices.ContainsFunc(actual.FloatingIPs, b.Behind) {
 		return nil
 	}
-	return &Notice{Reason: SettingIsFixed, Message: "the Service prefers IPv6, and was taken over without a floating IP, so it keeps the address " +
+	return &Notice{Reason: SettingIsFixed, Advice: true, Message: "the Service prefers IPv6, and was taken over without a floating IP, so it keeps the address " +
 		b.Public().Address + "; make the Service internal, or attach a floating IP to port " + b.Public().PortID}
 }

@@ -18,22 +18,9 @@ func (r *resolver) listeners() {
 	k.holdBackNodes()
 	all := k.keptMetrics()
 	for i := range r.ports {
-		p := new(r.ports[i])
-		k.keepProtocols(p)
-		if !r.supported(p) { // the Service is refused, and the port's members still follow the nodes
-			p.listener, p.pool, p.secrets = p.key.Transport, p.key.Transport, nil
+		if l := k.listener(r.ports[i]); l != nil {
+			all = append(all, *l)
 		}
-		if len(p.secrets) > 0 && !r.setCertificates(p) {
-			continue
-		}
-		l := tree.Listener{Name: p.listenerName, Protocol: p.listener, Port: p.key.Port, Settings: r.settings(p)}
-		k.keepListener(p, &l.Settings)
-		l.Pool = k.pool(p)
-		if r.caps.Has(tree.Tags) {
-			l.Tags, l.Pool.Tags = []string{r.name}, []string{r.name}
-		}
-		r.keepNames(&l)
-		all = append(all, l)
 	}
 	all = append(all, r.metricsListener()...)
 	slices.SortFunc(all, func(a, b tree.Listener) int { return a.Key().Compare(b.Key()) })
@@ -43,6 +30,27 @@ func (r *resolver) listeners() {
 		}
 	}
 	r.desired.Balancer.Listeners = all
+}
+
+// listener returns what a port is to have; nil while it waits for a certificate.
+func (k *keeper) listener(port portIntent) *tree.Listener {
+	p := &port
+	k.keepProtocols(p)
+	if !k.supported(p) { // the Service is refused, and the port's members still follow the nodes
+		p.listener, p.pool, p.secrets = p.key.Transport, p.key.Transport, nil
+	}
+	if len(p.secrets) > 0 && !k.setCertificates(p) {
+		return nil
+	}
+	l := &tree.Listener{Name: p.listenerName, Protocol: p.listener, Port: p.key.Port, Settings: k.settings(p)}
+	l.Pool = k.pool(p)
+	k.keepSettings(p, l)
+	k.keepAllowedCIDRs(p, l)
+	if k.caps.Has(tree.Tags) {
+		l.Tags, l.Pool.Tags = []string{k.name}, []string{k.name}
+	}
+	k.keepNames(l)
+	return l
 }
 
 // actualListener is the existing listener at a key, or nil.
@@ -102,38 +110,27 @@ func (r *resolver) supported(p *portIntent) bool {
 	return len(r.problems) == before
 }
 
-// limits handles the settings that this API version or provider may not support. Security settings are rejected; all
-// others are omitted.
-var limits = []struct {
-	name  string
-	needs tree.Feature
-	guard bool
-	clear func(*tree.ListenerSettings)
-}{
-	{clientData, tree.Timeouts, false, func(s *tree.ListenerSettings) { s.TimeoutClientData = nil }},
-	{memberConnect, tree.Timeouts, false, func(s *tree.ListenerSettings) { s.TimeoutMemberConnect = nil }},
-	{memberData, tree.Timeouts, false, func(s *tree.ListenerSettings) { s.TimeoutMemberData = nil }},
-	{tcpInspect, tree.Timeouts, false, func(s *tree.ListenerSettings) { s.TimeoutTCPInspect = nil }},
-	{alpnProtocols, tree.ALPN, false, func(s *tree.ListenerSettings) { s.ALPNProtocols = nil }},
-	{tlsVersions, tree.TLSVersions, true, func(s *tree.ListenerSettings) { s.TLSVersions = nil }},
-	{tlsCiphers, tree.TLSCiphers, true, func(s *tree.ListenerSettings) { s.TLSCiphers = nil }},
-	{hstsMaxAge, tree.HSTSHeader, true, func(s *tree.ListenerSettings) { s.HSTS = nil }},
-}
-
+// settings returns those of a port that this API version and provider support.
 func (r *resolver) settings(p *portIntent) tree.ListenerSettings {
-	s := p.settings
-	for _, l := range limits {
-		if r.caps.Has(l.needs) {
+	l := &tree.Listener{Settings: p.settings}
+	for _, row := range plainSettings {
+		if r.caps.Has(row.needs) {
 			continue
 		}
-		l.clear(&s)
-		if key := p.requestedBy[l.name]; key != "" && l.guard {
-			r.rejectUnsupported(l.name, key)
+		row.clear(l)
+		if key := p.requestedBy[row.name]; key != "" && row.protects {
+			r.rejectUnsupported(row.name, key)
 		} else {
-			r.ignoreUnsupported(l.name, key)
+			r.ignoreUnsupported(row.name, key)
+		}
+	}
+	if !r.caps.Has(tree.HSTSHeader) {
+		l.Settings.HSTS = nil
+		if key := p.requestedBy[hstsMaxAge]; key != "" {
+			r.rejectUnsupported(hstsMaxAge, key)
 		}
 	}
 	r.checkCiphers(p)
-	s.AllowedCIDRs = r.allowed()
-	return s
+	l.Settings.AllowedCIDRs = r.allowed()
+	return l.Settings
 }

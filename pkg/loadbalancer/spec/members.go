@@ -148,7 +148,8 @@ func (r *resolver) noticeMisplacedMembers() {
 				continue
 			}
 			if ovn || !slices.ContainsFunc(r.existingMembers(), answers) {
-				r.notice(WrongMemberSubnet, "node %s is a member in subnet %s, but its port is on network %s, so it may get no traffic; set %s to the subnet of the nodes",
+				fails := ovn || slices.ContainsFunc(r.existingMembers(), func(m *tree.Member) bool { return m.Operating == tree.Unhealthy })
+				r.noticeOrAdvise(fails, WrongMemberSubnet, "node %s is a member in subnet %s, but its port is on network %s, so it may get no traffic; set %s to the subnet of the nodes",
 					r.backends[at].name, *m.SubnetID, r.backends[at].port.NetworkID, Prefix+memberSubnetID)
 			}
 			return

@@ -82,7 +82,7 @@ func (k *keeper) markUnwatched(p *portIntent, monitor *tree.Monitor) {
 // without a pod is lost.
 func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 	if monitor == nil && p.monitor.enabled.value {
-		r.notice(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
+		r.advise(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
 	}
 	r.noticeHTTPCheck(p, monitor)
 	if p.checkPort == 0 || monitor != nil && monitor.Type == "HTTP" {

@@ -20,13 +20,13 @@ const (
 // pool returns the pool of a port, with its monitor and members. p is the caller's copy.
 func (k *keeper) pool(p *portIntent) *tree.Pool {
 	k.keepMethod(p)
-	monitor, sameCheck := k.chooseMonitor(p)
+	monitor, monitorPort := k.chooseMonitor(p)
 	pool := &tree.Pool{Name: p.poolName, Protocol: p.pool, Settings: k.poolSettings(p), Monitor: monitor, Members: k.members(p, monitor)}
 	if !k.caps.Has(tree.Weights) {
 		pool.Members = slices.DeleteFunc(pool.Members, func(m tree.Member) bool { return *m.Weight == 0 })
 	}
-	k.keepPool(p, pool)
-	k.keepMembers(p, pool.Members, sameCheck)
+	k.claimPool(p, pool)
+	k.keepMembers(p, pool.Members, monitorPort)
 	k.noticeMonitor(p, monitor)
 	k.markUnwatched(p, monitor)
 	return pool
@@ -59,7 +59,7 @@ func (r *resolver) method(p *portIntent) string {
 		chosen, why = usual, "SOURCE_IP_PORT is not supported by "+r.describeOctavia()+", so ROUND_ROBIN is used"
 	}
 	if why != "" && p.method.key != "" {
-		r.notice(SettingNotSupported, "%s has no effect: %s", p.method.key, why)
+		r.advise(SettingNotSupported, "%s has no effect: %s", p.method.key, why)
 	}
 	return chosen
 }
@@ -104,7 +104,7 @@ func (r *resolver) affinity(p *portIntent, s *tree.PoolSettings) {
 		s.Method = new(r.affinityMethod(p, *s.Method, sticky))
 	}
 	if r.affinitySeconds != defaultAffinity {
-		r.notice(SettingNotSupported, "%s has no effect on port %s: only UDP and SCTP ports of an amphora have such a timeout", affinityKey, p.key)
+		r.advise(SettingNotSupported, "%s has no effect on port %s: only UDP and SCTP ports of an amphora have such a timeout", affinityKey, p.key)
 	}
 }
 
@@ -116,7 +116,7 @@ func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.Poo
 	if chosen == sourceIP || byDefault && (sticky == nil || ptr.Deref(sticky.Method, "") != chosen) {
 		return sourceIP
 	}
-	r.notice(SettingNotSupported, "port %s: with the method %s, a single amphora forgets session affinity at every change of the load balancer; "+
+	r.advise(SettingNotSupported, "port %s: with the method %s, a single amphora forgets session affinity at every change of the load balancer; "+
 		"to keep it, set annotation %s: %s, which moves clients once", p.key, chosen, Prefix+method, sourceIP)
 	return chosen
 }
@@ -134,6 +134,6 @@ func (r *resolver) affinityTimeout(p *portIntent, sticky *tree.PoolSettings) int
 	case sticky == nil:
 		return r.affinitySeconds
 	}
-	r.notice(SettingNotSupported, "%s is not applied to port %s, whose pool got its affinity without a timeout; set spec.sessionAffinity to None and back", affinityKey, p.key)
+	r.advise(SettingNotSupported, "%s is not applied to port %s, whose pool got its affinity without a timeout; set spec.sessionAffinity to None and back", affinityKey, p.key)
 	return 0
 }

@@ -60,7 +60,7 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 		}
 		alone := s.withoutTCP(port)
 		p.chooseProtocols(alone, in.Config)
-		p.timeouts(s)
+		p.readPlain(s, false)
 		p.tls(alone, in.Config)
 		p.readHTTPCheck(alone)
 		p.key = tree.Key{Transport: p.listener.Transport(), Port: int(port.Port)}
@@ -121,26 +121,5 @@ func (s scope) withoutTCP(port v1.ServicePort) scope {
 func (r *reader) checkToken(key, token string) {
 	if x := r.ports; !x.names.Has(token) && !x.numbers.Has(token) && len(x.numbers) > 0 {
 		r.refuse(key, "", "the Service has no port "+strconv.Quote(text.Short(token)), "use "+config.Alternatives(sets.List(x.names.Union(x.numbers))))
-	}
-}
-
-// timeouts reads what every listener has.
-func (p *portIntent) timeouts(s scope) {
-	for _, t := range []struct {
-		name         string
-		field        **int
-		defaultValue int
-	}{
-		{connLimit, &p.settings.ConnectionLimit, -1},
-		{clientData, &p.settings.TimeoutClientData, 50000},
-		{memberConnect, &p.settings.TimeoutMemberConnect, 5000},
-		{memberData, &p.settings.TimeoutMemberData, 50000},
-		{tcpInspect, &p.settings.TimeoutTCPInspect, 0},
-	} {
-		got := s.integer(t.name, t.defaultValue)
-		*t.field = &got.value
-		if got.key != "" && got.value != t.defaultValue {
-			p.requestedBy[t.name] = got.key
-		}
 	}
 }

@@ -34,7 +34,11 @@ func (p Problem) Error() string {
 
 // Notice is a warning event about a setting that is not applied as requested, or about something else that the user
 // should know.
-type Notice struct{ Reason, Message string }
+type Notice struct {
+	Reason, Message string
+	// Advice: clients feel nothing, and the Service has all that it demands. See NotAsAsked.
+	Advice bool
+}
 
 // Problems returns the problems in an error of Read or Resolve.
 func Problems(err error) (all []Problem) {

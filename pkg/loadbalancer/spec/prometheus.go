@@ -39,7 +39,7 @@ func (r *resolver) metricsListener() []tree.Listener {
 		return nil
 	}
 	if !r.caps.Has(tree.PrometheusListeners) {
-		r.ignoreUnsupported(promPort, r.prometheus.port.key)
+		r.notice(SettingNotSupported, "%s", r.noEffect(promPort, r.prometheus.port.key))
 		return nil
 	}
 	l := tree.Listener{

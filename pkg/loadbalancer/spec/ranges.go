@@ -76,11 +76,12 @@ func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 	}
 	allowed = append(allowed, intent.ranges.of(v1.IPv6Protocol)...) // a floating IP does not lead there
 	intent.ranges.value = sortPrefixes(allowed)
+	intent.exposed = true
 	if byListeners {
 		return intent, r.amphoraLeak().cause == ""
 	}
 	r.findBackends()
 	inside := r.inside()
-	found := r.nodesLeak(v1.IPv4Protocol, func(remote netip.Prefix) bool { return private(remote) || inside.Covers(remote, inner) })
+	found := r.nodesLeak(v1.IPv4Protocol, func(remote netip.Prefix) bool { return private(remote) || inside.MayCover(remote, inner) })
 	return intent, !found.certain
 }

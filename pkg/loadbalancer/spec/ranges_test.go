@@ -15,9 +15,8 @@ func TestRanges_OtherFamilyClosed(t *testing.T) {
 		families []v1.IPFamily
 		ranges   string
 	}{
-		"the other family open":    {[]v1.IPFamily{v1.IPv4Protocol, v1.IPv6Protocol}, "10.0.0.0/8,::/0"},
-		"a family without a range": {[]v1.IPFamily{v1.IPv4Protocol, v1.IPv6Protocol}, "0.0.0.0/0"},
-		"only those of the other":  {[]v1.IPFamily{v1.IPv4Protocol}, "::/0"},
+		"the other family open":   {[]v1.IPFamily{v1.IPv4Protocol, v1.IPv6Protocol}, "10.0.0.0/8,::/0"},
+		"only those of the other": {[]v1.IPFamily{v1.IPv4Protocol}, "::/0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			in := input(web(), n)

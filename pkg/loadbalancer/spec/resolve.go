@@ -36,21 +36,18 @@ type resolver struct {
 //
 // Shared and Recreate are the controller's to set.
 func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
-	r := intent.withoutOpenIPv6(f).resolver(f)
+	r := intent.withNotes(f).withoutOpenIPv6(f).resolver(f)
 	r.balancer()
+	r.noticeFixedSettings()
 	r.noticeOtherFamily()
 	r.checkInternal()
 	r.noticeUnknownSubnets()
 	r.vipSecurityGroups()
 	r.findBackends()
 	r.checkRanges()
-	byHand := r.limitedByHand()
 	r.confineIPv6()
 	r.listeners()
-	if byHand {
-		r.keepAllowedCIDRs()
-	}
-	r.confineReplacement()
+	r.noticeManualSettings()
 	r.noticeMisplacedMembers()
 	r.floatingIP()
 	r.holdBackCreation()
@@ -133,7 +130,7 @@ func (r *resolver) ignoresTag(tag string) bool {
 	if !slices.Contains(r.creation.reservedTags, tag) || r.facts.Balancer != nil && slices.Contains(r.facts.Balancer.Tags, tag) {
 		return false
 	}
-	r.notice(SettingNotSupported, "%s: tag %q is not added, because the prefix %s is reserved; choose another prefix", Prefix+tags, text.Short(tag), reservedPrefix)
+	r.advise(SettingNotSupported, "%s: tag %q is not added, because the prefix %s is reserved; choose another prefix", Prefix+tags, text.Short(tag), reservedPrefix)
 	return true
 }
 
@@ -195,25 +192,21 @@ func (r *resolver) keepExisting(actual *tree.Balancer) {
 		r.vipFamilies = r.families[:1]
 	}
 	if len(r.families) > 1 && len(r.vipFamilies) < 2 && r.canHaveAdditionalVIP(otherFamily(r.vipFamilies[0])) {
-		r.notice(SingleStack, "the load balancer was created with one address, and a second one cannot be added later")
-	}
-	if actual.Name == r.name || !r.facts.Shared && r.service.MatchesBalancerName(actual.Name) { // also after another --cluster-name
-		r.noticeFixedSettings(actual)
-	}
-	advice := adviceRecreate
-	if r.facts.Shared {
-		advice = "and is shared; remove the request, or stop sharing"
-	}
-	for _, vip := range actual.VIPs() {
-		if wanted := r.vip.addresses[familyOfText(vip.Address)]; wanted.value != "" && wanted.value != vip.Address {
-			r.notice(SettingIsFixed, "%s asks for address %s, but the load balancer has %s, %s", wanted.key, wanted.value, vip.Address, advice)
-		}
+		r.noticeSingleStack(otherFamily(r.vipFamilies[0]), "the load balancer was created with one address, and a second one cannot be added later")
 	}
 }
 
-// noticeFixedSettings adds a notice for each annotation that an existing load
-// balancer cannot follow.
-func (r *resolver) noticeFixedSettings(actual *tree.Balancer) {
+// noticeFixedSettings adds a notice for each setting that the Service's own load balancer cannot follow.
+func (r *resolver) noticeFixedSettings() {
+	actual := r.facts.Balancer
+	if actual == nil {
+		return
+	}
+	r.noticeFixedAddresses(actual)
+	ownAfterRename := !r.facts.Shared && r.service.MatchesBalancerName(actual.Name)
+	if actual.Name != r.name && !ownAfterRename {
+		return
+	}
 	for _, p := range append(r.immutableSettings(tree.Actual{Balancer: actual}), immutableSetting{provider, r.creation.provider, actual.Provider}) {
 		if p.name != subnetID || !r.followsSubnet(actual) {
 			r.noticeIgnored(p)
@@ -221,11 +214,29 @@ func (r *resolver) noticeFixedSettings(actual *tree.Balancer) {
 	}
 }
 
+func (r *resolver) noticeFixedAddresses(actual *tree.Balancer) {
+	for _, vip := range actual.VIPs() {
+		wanted := r.vip.addresses[familyOfText(vip.Address)]
+		if wanted.value == "" || wanted.value == vip.Address {
+			continue
+		}
+		advice := "and is shared; remove the request, or stop sharing"
+		if !r.facts.Shared {
+			advice = r.howToApply(balancerIP)
+		}
+		r.notice(SettingIsFixed, "%s asks for address %s, but the load balancer has %s, %s", wanted.key, wanted.value, vip.Address, advice)
+	}
+}
+
 // ignoreUnsupported adds a notice for a setting that the Service works without.
 func (r *resolver) ignoreUnsupported(name, key string) {
 	if key != "" {
-		r.notice(SettingNotSupported, "%s has no effect: it needs %s, but this is %s", key, needs(name), r.describeOctavia())
+		r.advise(SettingNotSupported, "%s", r.noEffect(name, key))
 	}
+}
+
+func (r *resolver) noEffect(name, key string) string {
+	return fmt.Sprintf("%s has no effect: it needs %s, but this is %s", key, needs(name), r.describeOctavia())
 }
 
 // rejectUnsupported adds a problem for a setting that must not be ignored.

@@ -14,9 +14,6 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// tlsNames are the annotations that apply only to a listener that terminates TLS.
-var tlsNames = []string{sniContainers, tlsVersions, tlsCiphers, alpnProtocols, hstsMaxAge, hstsSubdomains, hstsPreload}
-
 // tls reads the settings of a listener that terminates TLS.
 func (p *portIntent) tls(s scope, conf config.LoadBalancer) {
 	from := s.certificates(conf)
@@ -25,7 +22,7 @@ func (p *portIntent) tls(s scope, conf config.LoadBalancer) {
 		if cert.own && cert.value != "" && p.listener.Transport() == tree.TCP {
 			s.reject(cert.key, cert.value, "needs a port that is terminated-https", "set the port's protocol, or remove it")
 		}
-		for _, name := range tlsNames {
+		for _, name := range tlsNames() {
 			if f := s.text(name, ""); f.own {
 				s.rejectMismatch(f.key, f.value, "needs a port that is terminated-https", "set the port's protocol, or remove it")
 			}
@@ -37,23 +34,9 @@ func (p *portIntent) tls(s scope, conf config.LoadBalancer) {
 	} else {
 		p.certificates(s, conf, from.ref, from.sni)
 	}
-	if versions := s.list(tlsVersions); len(versions.value) > 0 {
-		p.settings.TLSVersions, p.requestedBy[tlsVersions] = lists.Unique(versions.value), versions.key
-	} else if s.wasApplied(tlsVersions) {
-		p.settings.TLSVersions = []string{} // Octavia's own
-	}
-	if ciphers := s.text(tlsCiphers, ""); ciphers.value != "" {
-		if !cipherList.MatchString(ciphers.value) {
-			s.reject(ciphers.key, ciphers.value, "is not a list of ciphers", "use names in OpenSSL's notation, separated by colons")
-		}
-		p.settings.TLSCiphers, p.requestedBy[tlsCiphers] = &ciphers.value, ciphers.key
-	} else if s.wasApplied(tlsCiphers) {
-		p.settings.TLSCiphers = &ciphers.value
-	}
-	if alpn := s.list(alpnProtocols); len(alpn.value) > 0 {
-		p.settings.ALPNProtocols, p.requestedBy[alpnProtocols] = alpn.value, alpn.key
-	} else if s.wasApplied(alpnProtocols) {
-		p.settings.ALPNProtocols = []string{}
+	p.readPlain(s, true)
+	if ciphers := s.text(tlsCiphers, ""); ciphers.value != "" && !cipherList.MatchString(ciphers.value) {
+		s.reject(ciphers.key, ciphers.value, "is not a list of ciphers", "use names in OpenSSL's notation, separated by colons")
 	}
 	p.hsts(s)
 }
@@ -143,7 +126,7 @@ func (intent *Intent) checkTLSUsed(r *reader) {
 	if intent.terminatesTLS() {
 		return
 	}
-	for _, name := range tlsNames {
+	for _, name := range tlsNames() {
 		if f := r.service().text(name, ""); f.value != "" {
 			r.rejectMismatch(f.key, f.value, "has no effect: no port of the Service is terminated-https", "name a certificate with tls-secrets or default-tls-container-ref, or remove it")
 		}

@@ -147,11 +147,7 @@ func (r *resolver) stored(ref string) *tree.Certificate {
 
 // keepProtocol makes the port want the listener that is there.
 func (p *portIntent) keepProtocol(actual *tree.Listener) {
-	was := p.settings
-	p.settings = tree.ListenerSettings{
-		ConnectionLimit: was.ConnectionLimit, TimeoutClientData: was.TimeoutClientData, TimeoutMemberConnect: was.TimeoutMemberConnect,
-		TimeoutMemberData: was.TimeoutMemberData, TimeoutTCPInspect: was.TimeoutTCPInspect,
-	}
+	p.settings = ofAnyProtocol(p.settings)
 	p.listener, p.tlsToMembers = actual.Protocol, nil
 	if actual.Pool != nil && actual.Pool.Protocol != "" {
 		p.pool = actual.Pool.Protocol

@@ -125,7 +125,7 @@ func (r *resolver) additionalVIP(family v1.IPFamily) {
 	b := &r.desired.Balancer
 	vip := tree.VIP{SubnetID: cmp.Or(r.vip.additionalSubnet.value, r.subnetIn(r.facts.networkOf(b.VIP), family))}
 	if vip.SubnetID == "" {
-		r.notice(SingleStack, "there is no %s address: the VIP's network has no subnet of that family", family)
+		r.noticeSingleStack(family, "there is no %s address: the VIP's network has no subnet of that family", family)
 		return
 	}
 	if subnet := r.facts.subnet(vip.SubnetID); subnet != nil && familyOfSubnet(subnet) != family {
@@ -139,7 +139,7 @@ func (r *resolver) additionalVIP(family v1.IPFamily) {
 // canHaveAdditionalVIP reports whether this Octavia gives a second address, and adds a notice if not.
 func (r *resolver) canHaveAdditionalVIP(family v1.IPFamily) bool {
 	if !r.caps.Has(tree.AdditionalVIPs) {
-		r.notice(SingleStack, "there is no %s address: it needs %s, but this is %s", family, needs(additionalID), r.describeOctavia())
+		r.noticeSingleStack(family, "there is no %s address: it needs %s, but this is %s", family, needs(additionalID), r.describeOctavia())
 	}
 	return r.caps.Has(tree.AdditionalVIPs)
 }

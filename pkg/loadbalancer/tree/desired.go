@@ -15,7 +15,7 @@ type Desired struct {
 	// those of this Service only; its Tags are those that must be there (others
 	// may be there too).
 	Balancer Balancer
-	// ReplacementListeners, when not nil, are those of a load balancer that replaces one in ERROR: they admit fewer clients.
+	// ReplacementListeners, when not nil, are those of a load balancer that replaces one in ERROR. Package spec sets none.
 	ReplacementListeners []Listener
 	// Gone: the Service no longer wants a load balancer. In Balancer only VIP.PortID is set, if the user created that
 	// port: it outlives the load balancer, with the floating IP on it.

@@ -30,6 +30,12 @@ The tool in the column "Kept by" puts the old image back, so set Underlay's imag
 
 // openshift is the one distribution that wants another image.
 const openshift = `
+## Source ranges with ovn
+
+Gardener, Magnum's Cluster API driver and kubespray's Terraform open the NodePorts to everybody, so with the provider
+ovn nothing enforces source ranges. A new public Service that has some is refused, unless cloud.conf [allows
+that](../how-to/expose-a-service.md#admit-only-some-clients).
+
 ## OpenShift
 
 Its Pods start the program with ` + "`/bin/bash`" + `, from ` + "`/usr/bin`" + `, and mount authorities where Red Hat's images look for

@@ -88,9 +88,9 @@ func (g *Group) mark(a *Address) string {
 	switch {
 	case a.Fate == Ignore, !a.Created:
 		return ""
-	case a.Fate == Keep && g.marked(a.FloatingIP):
+	case a.Fate == Keep:
 		return cluster.KeptFloatingIPDescription(service)
-	case a.Fate == Keep, cluster.CreatedFloatingIP(service, a.Description):
+	case cluster.CreatedFloatingIP(service, a.Description):
 		return ""
 	case inherits, outlivesBalancer:
 		return cluster.FloatingIPDescription(service)

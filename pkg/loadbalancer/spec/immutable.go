@@ -1,0 +1,148 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"underlay/internal/lists"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// immutableSetting is a setting that applies only when the load balancer, or its floating IP, is created.
+type immutableSetting struct {
+	name   string
+	wanted setting[string]
+	actual string
+}
+
+func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
+	b, subnet, network := actual.Balancer, intent.vip.subnet, intent.vip.network
+	if subnet.key == "" && intent.vip.port.value != "" {
+		subnet.value = "" // the port decides
+	}
+	if network.key == "" && (intent.vip.port.value != "" || intent.vip.subnet.value != "") {
+		network.value = ""
+	}
+	all := []immutableSetting{{flavorID, intent.creation.flavor, b.FlavorID}, {zone, intent.creation.zone, b.AvailabilityZone}}
+	ofVIP := []immutableSetting{{subnetID, subnet, b.VIP.SubnetID}, {networkID, network, b.VIP.NetworkID}, {portID, intent.vip.port, b.VIP.PortID}}
+	all = append(all, lists.Filter(ofVIP, func(p immutableSetting) bool { return p.actual != "" })...)
+	if len(b.AdditionalVIPs) > 0 {
+		all = append(all, immutableSetting{additionalID, intent.vip.additionalSubnet, b.AdditionalVIPs[0].SubnetID})
+	}
+	if ip := lists.First(actual.FloatingIPs, actual.Balancer.Behind); ip != nil {
+		all = append(all, immutableSetting{floatNetworkID, intent.floating.network, ip.NetworkID})
+	}
+	return all
+}
+
+const (
+	adviceRecreate   = "which can only be chosen at creation; delete and recreate the Service to apply the change"
+	adviceReplace    = "which can only be chosen at creation; to apply the change, delete the load balancer in OpenStack: it is recreated with the same address, and the Service is down until then"
+	adviceNewAddress = "an attached floating IP is not replaced; make the Service internal and then external again to get a new one"
+)
+
+// from names the place where a setting is written.
+func (s setting[T]) from(name string) string {
+	if s.key != "" {
+		return "annotation " + s.key
+	}
+	return name + " in cloud.conf"
+}
+
+// noticeIgnored adds a notice if the load balancer differs from an immutable setting that is or was requested. Only an
+// annotation is a demand: cloud.conf has the defaults for new load balancers.
+func (r *resolver) noticeIgnored(p immutableSetting) {
+	sameProvider := p.name == provider && p.wanted.key == "" && tree.IsAmphora(p.wanted.value) && tree.IsAmphora(p.actual)
+	switch {
+	case p.wanted.value == p.actual, sameProvider, p.name == provider && p.actual == "":
+	case r.annotations.held.has(p.name):
+	case p.wanted.value != "":
+		r.noticeOrAdvise(p.wanted.key != "", SettingIsFixed, "%s asks for %s, but the load balancer has %s, %s",
+			p.wanted.from(p.name), text.Short(p.wanted.value), cmp.Or(p.actual, "none"), r.howToApply(p.name))
+	case r.lastApplied[p.name] == p.actual:
+		r.advise(SettingIsFixed, "%s was removed, but the load balancer still has %s, %s", p.name, p.actual, r.howToApply(p.name))
+	}
+}
+
+// howToApply advises a deletion only if the next load balancer would be built, and be no more open.
+func (r *resolver) howToApply(name string) string {
+	keepsService := name == flavorID || name == zone || name == provider
+	switch risk := r.riskOfReplacement(keepsService); {
+	case risk != "":
+		return "which can only be chosen at creation; keep the load balancer, because " + risk
+	case keepsService:
+		return adviceReplace
+	default:
+		return adviceRecreate
+	}
+}
+
+// riskOfReplacement says why a new load balancer would be refused, or might be more open; "" if neither holds.
+// keepsService: the Service and its notes stay.
+func (r *resolver) riskOfReplacement(keepsService bool) string {
+	old, next, without := r.facts.Balancer, r.Intent, r.facts
+	without.Balancer = nil
+	without.Shared = false
+	if !keepsService {
+		next.notes = nil
+	}
+	desired, _, err := next.Resolve(without)
+	if all := Problems(err); len(all) > 0 {
+		return "a new one would be refused (" + all[0].Key + ": " + all[0].Message + ")"
+	}
+	if len(old.VIPSecurityGroupIDs) > 0 && len(desired.Balancer.VIPSecurityGroupIDs) == 0 {
+		return "a new one would lack the security groups of its VIP"
+	}
+	byRanges := r.caps.Has(tree.AllowedCIDRs) && r.ranges.restricted(r.vipFamilies...)
+	for _, l := range r.ownListeners() {
+		want := desired.Balancer.Listener(l.Key())
+		losesLimit := want != nil && (byRanges || limitsClients(l)) && !limitsClients(want)
+		if losesLimit || l.L7Policies > 0 {
+			return "a new one might admit more clients at port " + l.Key().String()
+		}
+	}
+	return ""
+}
+
+// limitsClients reports whether a listener has allowed CIDRs that are not everybody.
+func limitsClients(l *tree.Listener) bool {
+	return slices.ContainsFunc(l.Settings.AllowedCIDRs, func(cidr string) bool { return tree.ParseRange(cidr).Bits() > 0 })
+}
+
+// AddressNotices returns notices for floating IP settings that have no effect because the existing floating IP is kept.
+func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, subnets []tree.Subnet) []Notice {
+	if public := intent.publicNotice(actual); public != nil || len(intent.annotations.held.among(chooseAddress)) > 0 {
+		return public
+	}
+	floating := desired.FloatingIP
+	if floating == nil || floating.Unusable || floating.Address != "" || actual.Balancer == nil || !actual.Owned {
+		return nil
+	}
+	ip := lists.First(actual.FloatingIPs, actual.Balancer.Behind)
+	if ip == nil {
+		return nil
+	}
+	mayContain := func(id string) bool { // nothing is known about a subnet that is not visible
+		s := Facts{Subnets: subnets}.subnet(id)
+		return s == nil || s.Contains(ip.Address)
+	}
+	demands := slices.ContainsFunc([]string{floatNetworkID, floatSubnetID, floatSubnet, floatSubnetTags}, func(name string) bool {
+		return intent.annotations.annotation(name).value != ""
+	})
+	say := func(format string, args ...any) []Notice {
+		return []Notice{{Reason: SettingIsFixed, Message: fmt.Sprintf(format, args...) + "; " + adviceNewAddress, Advice: !demands}}
+	}
+	switch network := intent.floating.network; {
+	case ip.NetworkID != "" && network.value != "" && network.value != ip.NetworkID:
+		return say("%s asks for %s, but floating IP %s is in network %s", network.from(floatNetworkID), network.value, ip.Address, ip.NetworkID)
+	case ip.NetworkID != "" && network.value == "" && floating.NetworkID != ip.NetworkID && intent.lastApplied[floatNetworkID] == ip.NetworkID:
+		return say("%s was removed, but floating IP %s is still in network %s", floatNetworkID, ip.Address, ip.NetworkID)
+	case floating.BlockedReason != "":
+		return say("%s", floating.BlockedReason)
+	case len(floating.SubnetIDs) > 0 && !slices.ContainsFunc(floating.SubnetIDs, mayContain):
+		return say("%s asks for a subnet other than that of floating IP %s", intent.floating.subnets.from(), ip.Address)
+	}
+	return nil
+}
