@@ -13,13 +13,14 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // ConditionReady is the type of the condition that says how a Service is. It is True when the cloud has applied all that
-// the Service asks for. Changes of nodes and pods leave it True while they are applied.
+// the Service demands. Changes of nodes and pods leave it True while they are applied.
 const ConditionReady = "LoadBalancerReady"
 
 // The reasons of ConditionReady. A Service that is served, but not as it asks, has the reason of its Warning.
@@ -48,7 +49,7 @@ func notReady(reason, message string) metav1.Condition {
 
 // conditionAfter returns the condition for the end of a reconcile.
 func conditionAfter(service *v1.Service, end outcome) metav1.Condition {
-	if end.err == nil {
+	if end.err == nil || end.onlyKept() {
 		return conditionOfServed(end.seen)
 	}
 	reason := reasonOfFailure(service, end)
@@ -56,6 +57,17 @@ func conditionAfter(service *v1.Service, end outcome) metav1.Condition {
 		return newCondition(metav1.ConditionUnknown, reason, cloud.Text(end.err))
 	}
 	return notReady(reason, cloud.Text(end.err))
+}
+
+// onlyKept reports whether the one failure is the ERROR of a load balancer that serves, and lacks nothing. That has a
+// warning and an alert of its own.
+func (o outcome) onlyKept() bool {
+	seen := o.seen
+	if seen == nil || seen.kept == nil || seen.actual.Unresponsive {
+		return false
+	}
+	serves := seen.keptBecause == showsLife || seen.keptBecause == onlyUpdateFails
+	return serves && o.err.Error() == seen.kept.Error() && plan.Lacks(seen.desired, seen.actual) == ""
 }
 
 func conditionOfServed(seen *observation) metav1.Condition {

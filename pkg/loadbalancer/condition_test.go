@@ -268,3 +268,19 @@ func TestEvents_AdviceToDelete(t *testing.T) {
 		})
 	}
 }
+
+func TestCondition_KeptInError(t *testing.T) {
+	life(t, 2, nil, nil, func(t *testing.T, w *fixture, _ *process) {
+		id := w.balancer("web").ID
+		w.cloud.SetLoadBalancerStatus(id, "ERROR")
+		pass(5 * time.Minute)
+		w.wantCondition("web", "True Served", id)
+	})
+	life(t, 2, nil, nil, func(t *testing.T, w *fixture, _ *process) {
+		id := w.balancer("web").ID
+		w.cloud.KillAmphora(id)
+		w.cloud.SetLoadBalancerStatus(id, "ERROR")
+		pass(3 * time.Minute)
+		w.wantCondition("web", "False Failed", "ERROR")
+	})
+}
