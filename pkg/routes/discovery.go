@@ -38,17 +38,16 @@ func newAttachmentCache(api RouterAPI) *attachmentCache {
 	return &attachmentCache{api: api}
 }
 
-// read returns the router's subnets, with at most two calls, or from the cache for attachmentCacheTTL. A next hop on
-// none of the subnets (doubt) triggers another read, at most once per attachmentMinGap. It reports whether it has read
-// them.
-func (c *attachmentCache) read(ctx context.Context, routerID string, doubt bool) (attached attachment, fresh bool, err error) {
+// read returns the router's subnets, with at most two calls, or from the cache for attachmentCacheTTL. A caller that
+// doubts them gives a shorter maxAge, which is honored once per attachmentMinGap. It reports whether it has read them.
+func (c *attachmentCache) read(ctx context.Context, routerID string, maxAge time.Duration) (attached attachment, fresh bool, err error) {
 	unlock, err := c.mu.Lock(ctx)
 	if err != nil {
 		return attachment{}, false, err
 	}
 	defer unlock()
 	if c.routerID == routerID {
-		again := doubt && time.Since(c.at) >= freshCacheTTL && time.Since(c.lastForcedRefresh) >= attachmentMinGap
+		again := maxAge < attachmentCacheTTL && time.Since(c.at) >= maxAge && time.Since(c.lastForcedRefresh) >= attachmentMinGap
 		if !again && time.Since(c.at) < attachmentCacheTTL {
 			return c.attached, false, nil
 		}
@@ -64,12 +63,12 @@ func (c *attachmentCache) read(ctx context.Context, routerID string, doubt bool)
 	return c.attached, true, nil
 }
 
-// refreshAttachment reads the router's subnets again, unless that was just done.
+// refreshAttachment reads the router's subnets again, after Neutron has refused a route.
 func (c *Controller) refreshAttachment(ctx context.Context) (attachment, error) {
 	c.table.mu.Lock()
 	id := c.table.id
 	c.table.mu.Unlock()
-	attached, _, err := c.attachments.read(ctx, id, true)
+	attached, _, err := c.attachments.read(ctx, id, 0)
 	return attached, err
 }
 

@@ -165,7 +165,7 @@ func (c *Controller) recordContested(v *view) {
 	}
 }
 
-// plannedRoutes are the pairs that the latest plan adds.
+// plannedRoutes are the pairs that the latest plan adds, as far as their next hops are certain.
 func (c *Controller) plannedRoutes() []pair {
 	v := c.latest.Load()
 	if v == nil {
@@ -173,7 +173,7 @@ func (c *Controller) plannedRoutes() []pair {
 	}
 	var pairs []pair
 	for i, w := range v.desired.Wants {
-		if !v.assessment.states[i].routed {
+		if !v.assessment.states[i].routed && v.nextHopsCertain(w.Node) {
 			pairs = append(pairs, w.pair())
 		}
 	}

@@ -3,6 +3,7 @@ package routes
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -66,21 +67,23 @@ func (g *Gate) Close(ctx context.Context, node *v1.Node) error {
 // Open marks the node's network available, with the framework's own texts (controllers/route/route_controller.go,
 // updateNetworkingCondition), so that it changes nothing afterwards. kube-controller-manager then removes the taint.
 func (g *Gate) Open(ctx context.Context, node *v1.Node) error {
-	current, err := g.nodes.Get(ctx, node.Name, metav1.GetOptions{})
-	if err != nil {
-		return fmt.Errorf("mark the network of node %s available: %w", node.Name, err)
-	}
-	if HadRoute(current) {
-		return nil
-	}
-	if current.UID != node.UID || !slices.Equal(current.Spec.PodCIDRs, node.Spec.PodCIDRs) {
-		return fmt.Errorf("mark the network of node %s available: the node was recreated or its pod CIDRs changed", node.Name)
-	}
-	_, err = g.patch(ctx, current, conditionPatch(current, v1.ConditionFalse, routeCreated, "RouteController created a route"), "status")
-	if err != nil {
+	// Several controllers write a node that has just joined.
+	if err := retry.OnError(gateBackoff, isConflict, func() error { return g.markAvailable(ctx, node) }); err != nil {
 		return fmt.Errorf("mark the network of node %s available: %w", node.Name, err)
 	}
 	return nil
+}
+
+func (g *Gate) markAvailable(ctx context.Context, node *v1.Node) error {
+	current, err := g.nodes.Get(ctx, node.Name, metav1.GetOptions{})
+	if err != nil || HadRoute(current) {
+		return err
+	}
+	if current.UID != node.UID || !slices.Equal(current.Spec.PodCIDRs, node.Spec.PodCIDRs) {
+		return errors.New("the node was recreated or its pod CIDRs changed")
+	}
+	_, err = g.patch(ctx, current, conditionPatch(current, v1.ConditionFalse, routeCreated, "RouteController created a route"), "status")
+	return err
 }
 
 // HadRoute reports whether a route controller has marked the node's network available, which means that its routes

@@ -125,6 +125,19 @@ func TestGate_NodeChanged(t *testing.T) {
 	}
 }
 
+func TestGate_OpensDespiteOtherWriters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kube := kubetest.NewAPI(newNode())
+		conflicts(kube, 2)
+		if err := routes.NewGate(kube).Open(t.Context(), newNode()); err != nil {
+			t.Fatal(err)
+		}
+		if got := condition(get(t, kube), v1.NodeNetworkUnavailable).Status; got != v1.ConditionFalse {
+			t.Errorf("NetworkUnavailable is %q, want False", got)
+		}
+	})
+}
+
 func TestGate_Forbidden(t *testing.T) {
 	t.Run("conflicts without end", func(t *testing.T) {
 		kube := kubetest.NewAPI(newNode())

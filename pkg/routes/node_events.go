@@ -2,6 +2,8 @@ package routes
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,21 +16,20 @@ import (
 )
 
 const (
-	// nodeDebounce is how long to wait for further node changes: nodes join in groups.
-	nodeDebounce = 300 * time.Millisecond
-	// nodeGatherLimit bounds how long a node waits for others that are being initialized.
-	nodeGatherLimit = 3 * time.Second
-	// nodeReconcileGap is the minimum time between two reconciles after node events. Many nodes that join one after the
-	// other are left to the framework's reconcile, so that they cost no more writes than it would make.
-	nodeReconcileGap = 10 * time.Second
+	// nodeDebounce is how long the first change waits for those that were made with it.
+	nodeDebounce = 20 * time.Millisecond
+	// nodeQuietTime is how long no node has to change until a group of joining nodes counts as complete.
+	nodeQuietTime = 300 * time.Millisecond
+	// nodeGatherLimit bounds how long the nodes of a group wait for further ones.
+	nodeGatherLimit = 4500 * time.Millisecond
 )
 
-// NodeHandler triggers a reconcile when a node is added, changed or deleted. The framework reconciles every ten
-// seconds; a node that joins alone has its routes within a second instead.
+// NodeHandler triggers a reconcile when a node with pod CIDRs is added or changed, and when a node is deleted. The
+// framework reconciles only every ten seconds.
 func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerFuncs{
 		AddFunc: func(added any) {
-			if node, ok := added.(*v1.Node); ok && routable(node) {
+			if node, ok := added.(*v1.Node); ok && len(node.Spec.PodCIDRs) > 0 {
 				c.trigger()
 			}
 		},
@@ -39,7 +40,7 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 				return
 			}
 			c.corrections.observe(was, is)
-			if routable(is) && (!routable(was) || nodeFingerprint(was) != nodeFingerprint(is)) {
+			if len(is.Spec.PodCIDRs) > 0 && nodeFingerprint(was) != nodeFingerprint(is) {
 				c.trigger()
 			}
 		},
@@ -59,12 +60,6 @@ func (c *Controller) trigger() {
 	}
 }
 
-// routable reports whether a node can have routes: it is initialized, and has
-// pod CIDRs and addresses.
-func routable(node *v1.Node) bool {
-	return len(node.Spec.PodCIDRs) > 0 && len(internalIPs(node)) > 0 && !Uninitialized(node)
-}
-
 // watchNodes reconciles after triggers until ctx ends. It begins when the framework lists routes, which it does once
 // the informer has all nodes: before that, the routes of nodes that are not cached yet would look left over.
 func (c *Controller) watchNodes(ctx context.Context) {
@@ -79,40 +74,44 @@ func (c *Controller) watchNodes(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if !c.gatherNodes(ctx) {
+		if poll.Sleep(ctx, nodeDebounce) != nil {
 			return
 		}
-		drainTriggers(c.triggers)
-		if c.reconcileNodes(ctx) && poll.Sleep(ctx, nodeReconcileGap) != nil {
-			return
+		c.takeTrigger()
+		// The first node does not wait for others. Those that follow it closely share one write.
+		for c.reconcileNodes(ctx) && c.gatherNodes(ctx) {
 		}
 	}
 }
 
-// gatherNodes waits for further changes: a moment, and a little longer while
-// nodes are being initialized. It returns false when ctx ends.
-func (c *Controller) gatherNodes(ctx context.Context) bool {
-	for range int(nodeGatherLimit / nodeDebounce) {
-		if poll.Sleep(ctx, nodeDebounce) != nil {
+// gatherNodes waits until nodes have stopped changing, and reports whether any has changed. It returns false when ctx
+// ends.
+func (c *Controller) gatherNodes(ctx context.Context) (changed bool) {
+	for range int(nodeGatherLimit / nodeQuietTime) {
+		if poll.Sleep(ctx, nodeQuietTime) != nil {
 			return false
 		}
-		if !c.initializing.any(c.nodes()) {
-			return true
+		if !c.takeTrigger() {
+			break
 		}
+		changed = true
 	}
-	return true
+	return changed
 }
 
-func drainTriggers(triggers <-chan struct{}) {
+// takeTrigger reports whether a trigger was pending.
+func (c *Controller) takeTrigger() bool {
 	select {
-	case <-triggers:
+	case <-c.triggers:
+		return true
 	default:
+		return false
 	}
 }
 
-// reconcileNodes applies the plan for all routable nodes, against the router as last seen, and marks the network
-// available on nodes whose routes all exist. It reports whether there was anything to write. Failures are left to the
-// framework's reconcile, which reports them in an event.
+// reconcileNodes applies the plan for all nodes whose next hops are certain, against the router as last seen, and marks
+// the network available on nodes whose routes all exist. It reports whether there was anything to write. Failures are
+// left to the framework's reconcile, which reports them in an event.
 func (c *Controller) reconcileNodes(ctx context.Context) (wrote bool) {
 	log := klog.FromContext(ctx)
 	v, err := c.observe(ctx, cached)
@@ -148,14 +147,13 @@ func (c *Controller) report(ctx context.Context, err error) {
 	}
 }
 
-// waiting returns the routable nodes whose network is not marked available, with the missing routes of each; none if
-// only the condition is missing. A node with an unroutable pod CIDR is left to the framework's reconcile, which reports
-// the reason.
+// waiting returns the nodes whose network is not marked available, with the missing routes of each; none if only the
+// condition is missing. A node with an unroutable pod CIDR or an uncertain next hop is left to the framework's
+// reconcile, which reports the reason.
 func (v *view) waiting() map[string][]DesiredRoute {
 	waiting := map[string][]DesiredRoute{}
 	for i, w := range v.desired.Wants {
 		switch {
-		case !routable(v.nodes[w.Node]):
 		case !v.assessment.states[i].healthy():
 			waiting[w.Node] = append(waiting[w.Node], w)
 		case !HadRoute(v.nodes[w.Node]) && waiting[w.Node] == nil:
@@ -165,7 +163,18 @@ func (v *view) waiting() map[string][]DesiredRoute {
 	for _, p := range v.desired.Problems {
 		delete(waiting, p.Node)
 	}
+	maps.DeleteFunc(waiting, func(name string, _ []DesiredRoute) bool { return !v.nextHopsCertain(name) })
 	return waiting
+}
+
+// nextHopsCertain reports whether the initialization of a node can no longer change its next hops: it shows its
+// addresses already, or there is only one to choose from. So most nodes get their routes without waiting for Nova.
+func (v *view) nextHopsCertain(name string) bool {
+	node := v.nodes[name]
+	if !Uninitialized(node) && len(internalIPs(node)) > 0 {
+		return true
+	}
+	return !slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool { return len(v.desired.candidates[nodeCIDR{name, cidr}]) != 1 })
 }
 
 // open marks the network available on a node whose routes exist. The framework would do the same at its next reconcile.

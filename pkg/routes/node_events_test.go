@@ -17,8 +17,7 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// soon is when a node that joins alone has its routes and an available network: the debounce, one port list and two
-// writes.
+// soon is when a node that joins alone has its routes and an available network: one port list and two writes.
 const soon = time.Second
 
 func TestNodeEvents_Join(t *testing.T) {
@@ -99,6 +98,42 @@ func TestNodeEvents_Initializing(t *testing.T) {
 		if output := p.warnings(); len(output) > 0 {
 			t.Errorf("events about a node that only needed a moment: %v", output)
 		}
+	})
+}
+
+// uninitialize returns a node as its kubelet registers it, and the function that initializes it.
+func (c *cluster) uninitialize(node *v1.Node) (registered *v1.Node, initialize func()) {
+	registered = node.DeepCopy()
+	registered.Spec.ProviderID, registered.Status.Addresses, registered.Spec.Taints = "", nil, []v1.Taint{uninitialized}
+	return registered, func() {
+		c.node(node.Name, func(n *v1.Node) {
+			n.Spec.ProviderID, n.Spec.Taints, n.Status.Addresses = node.Spec.ProviderID, nil, node.Status.Addresses
+		})
+	}
+}
+
+// The first address that the node shows is its next hop, so a node with two has to wait for its initialization.
+func TestNodeEvents_TwoAddressesWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t)
+		w.join(0, 1)
+		p := w.start()
+		defer p.end()
+		pass(reconcile + time.Second)
+		node := w.server(1)
+		w.cloud.SetPortFixedIPs(w.servers[node.Name].PortIDs[0], "10.0.7.7", "10.0.8.8")
+		node.Status.Addresses = []v1.NodeAddress{{Type: v1.NodeInternalIP, Address: "10.0.8.8"}, {Type: v1.NodeInternalIP, Address: "10.0.7.7"}}
+		registered, initialize := w.uninitialize(node)
+		w.register(registered)
+		w.join(2, 3) // whose write carries all routes that are certain
+		pass(2 * time.Second)
+		initialize()
+		pass(soon)
+		routes := w.cloud.Router(w.cloud.RouterID).Routes
+		if want := route(node.Spec.PodCIDR, "10.0.8.8"); len(routes) != 3 || !slices.Contains(routes, want) {
+			t.Errorf("got the routes %v, want three with %v", routes, want)
+		}
+		w.wantNetwork(v1.ConditionFalse)
 	})
 }
 

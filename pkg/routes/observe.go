@@ -226,7 +226,7 @@ func (c *Controller) readSnapshot(ctx context.Context, l freshness) (*snapshot, 
 		return nil, err
 	}
 	c.announceRouter(ctx, s.nodes)
-	if s.attached, _, err = c.attachments.read(ctx, id, false); err != nil {
+	if s.attached, _, err = c.attachments.read(ctx, id, attachmentCacheTTL); err != nil {
 		return nil, err
 	}
 	if s.external, err = c.readExternal(ctx, s.router); err != nil {
@@ -280,7 +280,7 @@ func (c *Controller) refresh(ctx context.Context, s *snapshot, v *view) (refresh
 	}
 	if !c.pairsOnly && slices.ContainsFunc(v.desired.Problems, func(p Problem) bool { return !p.Early }) {
 		var fresh bool
-		if s.attached, fresh, err = c.attachments.read(ctx, s.router.ID, true); err != nil {
+		if s.attached, fresh, err = c.attachments.read(ctx, s.router.ID, freshCacheTTL); err != nil {
 			return false, err
 		}
 		refreshed = refreshed || fresh

@@ -34,8 +34,7 @@ func (r DesiredRoute) pair() pair { return pair{r.Prefix, r.NextHop} }
 type Problem struct {
 	Node, CIDR string
 	Err        error
-	// Early is true while the node is being initialized: it does not identify its server yet, and no newer read of the
-	// cloud would help.
+	// Early is true while the node is being initialized, and no port is known to be its server's.
 	Early bool
 }
 
@@ -71,7 +70,7 @@ type Desired struct {
 	// visible counts the nodes with a visible port.
 	visible int
 	// unknown holds a key for each node that the port list does not explain;
-	// the key changes when the node's addresses do.
+	// the key changes with the node's addresses, and when it is initialized.
 	unknown map[string]bool
 }
 
@@ -131,13 +130,14 @@ func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attach
 		}
 		d.Wants = append(d.Wants, want)
 	}
-	if !explained && !early && len(node.Spec.PodCIDRs) > 0 {
+	identifiable := !early || len(nodeidentity.Of(node).FromSystemUUID) > 0 || namesServer(node, region)
+	if !explained && identifiable && len(node.Spec.PodCIDRs) > 0 {
 		d.addUnknown(node, internal)
 	}
 }
 
 func (d *Desired) addUnknown(node *v1.Node, internal []netip.Addr) {
-	d.unknown[fmt.Sprint(node.Name, node.UID, node.Spec.PodCIDRs, internal)] = true
+	d.unknown[fmt.Sprint(node.Name, node.UID, node.Spec.PodCIDRs, internal, Uninitialized(node))] = true
 }
 
 // addForeign protects the routes for the node's pod CIDRs. The node is unknown too: its port may be newer than the list.
