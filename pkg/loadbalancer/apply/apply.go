@@ -13,7 +13,6 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
-	"underlay/internal/keylock"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/inventory"
@@ -33,8 +32,7 @@ type Applier struct {
 	Inventory *inventory.Inventory
 	// Serial: the provider takes members one by one.
 	Serial bool
-	// ports are locked while their groups are written: many Services write the same ports.
-	ports keylock.Locks
+	ports  portWriter
 }
 
 // Certificates stores and deletes the certificates of one Service.
@@ -53,7 +51,8 @@ type Job struct {
 	Bare, AnyAddress bool
 	// Obsolete reports whether the Service has changed since the plan was made; nil: never.
 	Obsolete func() bool
-	// Guard makes the call of a step, unless the step has become wrong; nil: no step can.
+	// Guard makes the call of a step, unless the step has become wrong; nil: no step can. It is called concurrently
+	// for the groups of several ports.
 	Guard func(ctx context.Context, s step.Step, call func() error) error
 }
 
@@ -128,8 +127,10 @@ func (p Progress) Advance(ctx context.Context) (result Result, done bool) {
 			r.ended = true
 		case r.busy && r.waitsForLastWrite(octavia):
 			return Result{}, false
+		case len(r.furtherPorts()) > 1:
+			r.applyPorts(ctx, r.furtherPorts())
 		default:
-			r.applyNext(ctx, s, octavia)
+			r.note(ctx, s, r.guarded(ctx, s, octavia))
 		}
 	}
 	r.rereadGroup(ctx)
@@ -184,16 +185,18 @@ func (r *run) waitsForLastWrite(octavia bool) bool {
 	return octavia || r.work == inventory.Delete || r.updatesBalancer
 }
 
-// applyNext makes the next call of a step, and notes the outcome.
-func (r *run) applyNext(ctx context.Context, s step.Step, octavia bool) {
-	if err := r.guarded(ctx, s, octavia); err != nil {
+// note records the outcome of a step's call. Done stays a prefix of Steps, so it gets no step after a failed one.
+func (r *run) note(ctx context.Context, s step.Step, err error) {
+	if err == nil && r.members == nil {
+		klog.FromContext(ctx).Info("Applied", "step", s.String())
+	}
+	switch {
+	case r.result.Failed != nil:
+	case err != nil:
 		r.result.Failed = s
 		r.result.Err = fmt.Errorf("%s: %w", s, err)
 		r.ended = true
-		return
-	}
-	if r.members == nil {
-		klog.FromContext(ctx).Info("Applied", "step", s.String())
+	case r.members == nil:
 		r.result.Done = append(r.result.Done, s)
 	}
 }

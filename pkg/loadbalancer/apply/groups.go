@@ -3,13 +3,11 @@ package apply
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"underlay/internal/cloud"
 	"underlay/internal/step"
-	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -80,31 +78,4 @@ func (r *run) rereadGroup(ctx context.Context) {
 		}
 	}
 	r.Inventory.Groups.Invalidate()
-}
-
-// setPortGroups removes groups from a port and adds one, based on the port's latest state. A 404 means that either the
-// port or another group in the list is gone, since Neutron looks up the groups first; reading the ports again shows
-// which (neutron/db/securitygroups_db.py, _get_security_groups_on_port).
-func (r *run) setPortGroups(ctx context.Context, s plan.SetPortGroups) error {
-	release, err := r.ports.Lock(ctx, s.PortID)
-	if err != nil {
-		return err
-	}
-	defer release()
-	latest, err := r.Inventory.Ports(ctx, inventory.AnyAge, []string{s.PortID}, nil)
-	if err != nil {
-		return err
-	}
-	if len(latest) > 0 && latest[0].Revision > s.Revision {
-		s.GroupIDs, s.Revision = latest[0].SecurityGroupIDs, latest[0].Revision
-	}
-	added := ""
-	if s.Add != nil {
-		added = r.groupID(*s.Add)
-	}
-	err = r.Cloud.SetPortGroups(ctx, s.PortID, s.Revision, s.Groups(added))
-	if errors.Is(err, cloud.ErrNotFound) {
-		return fmt.Errorf("port %s or one of its groups is gone: %w", s.PortID, ErrOutdated)
-	}
-	return err
 }
