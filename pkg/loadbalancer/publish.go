@@ -112,14 +112,20 @@ func (c *Controller) publishBefore(ctx context.Context, rec *record, seen *obser
 // would later be mistaken for a request to share. seen may be nil.
 func (c *Controller) removeTraces(ctx context.Context, rec *record, seen *observation) error {
 	listed := c.services.now().versionOf(rec.service)
-	if listed == nil || listed.DeletionTimestamp != nil {
+	if listed == nil {
+		return nil
+	}
+	// After failures the framework pauses for minutes before it removes the finalizer, unless the Service changes.
+	awaited, _ := c.queue.awaited(keyOf(listed))
+	deleted, frameworkPauses := listed.DeletionTimestamp != nil, rec.reported.failed && !awaited
+	if deleted && !frameworkPauses {
 		return nil
 	}
 	var patch servicePatch
 	if conditionOf(listed) != nil || conditionOf(rec.service) != nil {
 		patch.Status.Conditions = []conditionPatch{{Type: ConditionReady, Directive: "delete"}}
 	}
-	if seen != nil && assign.Served(rec.service) {
+	if !deleted && seen != nil && assign.Served(rec.service) {
 		patch.annotate(rec.service, spec.LoadBalancerAddress, nil)
 		patch.annotate(rec.service, spec.LoadBalancerSettings, nil)
 		if seen.wroteBalancerID() {

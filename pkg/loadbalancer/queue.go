@@ -3,6 +3,7 @@ package loadbalancer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -20,6 +21,9 @@ const (
 	// A reconcile that failed is repeated after firstRetry, which doubles. After maxRetries the resync repeats it.
 	firstRetry = 5 * time.Second
 	maxRetries = 3
+	// outagePeriod is the time between further attempts while the cloud is down, so that a change is applied within a
+	// minute after its return.
+	outagePeriod = 30 * time.Second
 )
 
 // queueNames label the metrics of the workqueues.
@@ -42,6 +46,8 @@ type queue struct {
 	// inline has the keys whose callers do the work themselves.
 	inline  keylock.Locks
 	stopped chan struct{}
+	// created is when the first outagePeriod began.
+	created time.Time
 
 	mu sync.Mutex
 	// keys has a workqueue for each priority; nil until run. A key there only means that its entry may be due.
@@ -62,7 +68,7 @@ type entry struct {
 }
 
 func newQueue(begin func(string, request) work) *queue {
-	return &queue{begin: begin, entries: map[string]*entry{}, stopped: make(chan struct{})}
+	return &queue{begin: begin, entries: map[string]*entry{}, stopped: make(chan struct{}), created: time.Now()}
 }
 
 // add asks for a reconcile after a delay, because something has changed.
@@ -265,6 +271,8 @@ func (q *queue) finish(key string, result result) {
 	case len(e.current.waiters) == 0 && e.retries < maxRetries:
 		e.repeat(backoff.Delay(firstRetry, resyncPeriod, e.retries))
 		e.retries++
+	case isOutage(result.err):
+		e.repeat(outagePeriod - time.Since(q.created)%outagePeriod) // all Services together, so that they share their reads
 	}
 	if result.again > 0 && result.again < resyncPeriod {
 		e.repeat(result.again)
@@ -273,6 +281,11 @@ func (q *queue) finish(key string, result result) {
 	e.work = nil
 	e.busy = false
 	q.schedule(key, e)
+}
+
+// isOutage reports whether a reconcile has failed because the cloud did not answer, or answered that it is down.
+func isOutage(err error) bool {
+	return errors.Is(err, cloud.ErrUnavailable) || errors.Is(err, cloud.ErrAmbiguous)
 }
 
 // repeat asks for another reconcile after a delay.

@@ -50,3 +50,16 @@ func TestCensus_ShowsANewSetWhatAnEarlierOneLeft(t *testing.T) {
 		}
 	})
 }
+
+func TestCensus_ForgetsANameWithItsLastCertificate(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		if err := s.Delete(t.Context(), s.first); err != nil {
+			t.Fatal(err)
+		}
+		s.cloud.ResetCalls()
+		next := certificates.Set{Barbican: s.Barbican, Service: s.Service, Memory: s.Memory, Census: s.Census}
+		if _, err := next.Stored(t.Context(), blue, false); err != nil || s.cloud.Count("*") > 0 {
+			t.Errorf("got %d calls and the error %v, want none", s.cloud.Count("*"), err)
+		}
+	})
+}

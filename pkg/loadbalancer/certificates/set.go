@@ -63,15 +63,26 @@ func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) 
 	all, err := s.Barbican.StoredCertificates(ctx, owner.CertificateName(s.Service))
 	if err != nil {
 		err = fmt.Errorf("list certificates in Barbican: %w", err)
-		s.Memory.Hold(listKey, err, barbicanSchedule)
+		s.Memory.Hold(listKey, err, scheduleOf(err))
 		return nil, err
 	}
 	s.stored, s.listed = slices.DeleteFunc(all, func(c tree.Certificate) bool { return !cluster.IsTag(c.Owner) }), true
-	s.Census.note(owner.CertificateName(s.Service), len(s.stored) > 0)
+	s.updateCensus()
 	return slices.Clone(s.stored), nil
 }
 
-var barbicanSchedule = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
+// updateCensus tells the census whether the Service may have certificates, so that it keeps no name without one.
+func (s *Set) updateCensus() {
+	s.Census.note(owner.CertificateName(s.Service), !s.listed || len(s.stored) > 0)
+}
+
+// scheduleOf returns when a failed call to Barbican is repeated: after an outage within a minute.
+func scheduleOf(err error) retry.Schedule {
+	if errors.Is(err, cloud.ErrUnavailable) {
+		return retry.Schedule{First: 15 * time.Second, Limit: 30 * time.Second}
+	}
+	return retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
+}
 
 // Forget makes the next caller ask Barbican: somebody may have deleted a certificate.
 func (s *Set) Forget() { s.listed = false }
@@ -180,7 +191,7 @@ func (s *Set) Blame(refs []string, err error, schedule retry.Schedule) (blamed b
 // Store stores a pending certificate. If Barbican refuses it, Choose passes it over for a while.
 func (s *Set) Store(ctx context.Context, pendingRef string) error {
 	next := s.pending[pendingRef]
-	s.Census.note(next.Name, true)
+	defer s.updateCensus()
 	file, err := next.content.PKCS12()
 	if err == nil {
 		next.Ref, err = s.Barbican.StoreCertificate(ctx, next.Certificate, file)
@@ -191,7 +202,7 @@ func (s *Set) Store(ctx context.Context, pendingRef string) error {
 	case errors.Is(err, cloud.ErrAmbiguous):
 		s.Forget() // the next list shows whether it exists
 	default:
-		s.Memory.Hold(next.Digest, fmt.Errorf("store it in Barbican: %w", err), barbicanSchedule)
+		s.Memory.Hold(next.Digest, fmt.Errorf("store it in Barbican: %w", err), scheduleOf(err))
 	}
 	return err
 }
@@ -209,6 +220,7 @@ func (s *Set) Delete(ctx context.Context, ref string) error {
 		return err
 	}
 	s.stored = slices.DeleteFunc(s.stored, func(c tree.Certificate) bool { return c.Ref == ref })
+	s.updateCensus()
 	return err
 }
 
