@@ -180,5 +180,6 @@ func (rec *record) learn(seen *observation) {
 func (c *Controller) forget(rec *record) {
 	rec.setNotReady("")
 	c.repairs.Healthy(&rec.memory, false)
+	c.gates.Synced(rec.service.Namespace, rec.service.Name, nil)
 	c.records.forget(keyOf(rec.service))
 }

@@ -187,7 +187,8 @@ func (g *Gates) podChanged(before, after any) {
 	}
 }
 
-// Synced is called when the members of a Service are as they should be, or with the reason why not.
+// Synced is called when the members of a Service are as they should be, or with the reason why not. After a Service has
+// ended, a call without a reason drops the last one.
 func (g *Gates) Synced(namespace, name string, err error) {
 	if g == nil {
 		return
