@@ -29,7 +29,7 @@ func (x *Index) party(in *Input, service *v1.Service) *party {
 	if known := x.parties[service]; known != nil {
 		return known
 	}
-	if x.parties == nil || len(x.parties) > 2*len(x.services.items)+maxChanges { // most are old versions
+	if x.parties == nil || len(x.parties) > 2*len(x.services.items)+spare { // most are old versions
 		x.parties = map[*v1.Service]*party{}
 	}
 	x.parties[service] = &party{
@@ -41,37 +41,46 @@ func (x *Index) party(in *Input, service *v1.Service) *party {
 	return x.parties[service]
 }
 
-// maxChanges is how many objects of a list may be new before its index is built again.
-const maxChanges = 32
+// An index is built again when it has more than maxVersions times the objects of its list, and spare more.
+const (
+	maxVersions = 3
+	spare       = 32
+)
 
-// list finds the objects of one list by their keys. While a node joins, each write changes one load balancer in the list.
-// So a list shares the index of an earlier one, and has a small one for the difference. It is never modified.
+// list finds the objects of one list by their keys. Each write changes one object of a list, and callers come with
+// versions of different ages. So all versions share one index, which only grows. A list is never modified.
 type list[T any] struct {
-	items       []*T
-	base, added *byKey[T]
-	// listed says for each object of base whether items has it.
-	listed []bool
+	items []*T
+	index *byKey[T]
+	// positions are those of items in the index. listed has them as a set.
+	positions []int32
+	listed    []bool
 }
 
-// byKey has the positions of objects.
+// byKey has the positions of objects. It is safe for concurrent use.
 type byKey[T any] struct {
+	mu       sync.RWMutex
 	items    []*T
-	position map[*T]int
-	withKey  map[key][]int
+	position map[*T]int32
+	withKey  map[key][]int32
 }
 
-func newByKey[T any](items []*T, keysOf func(*T) []key) *byKey[T] {
-	x := &byKey[T]{items: items, position: make(map[*T]int, len(items)), withKey: make(map[key][]int, 3*len(items))}
-	for i, item := range items {
-		x.position[item] = i
-		keys := keysOf(item)
-		for j, k := range keys {
-			if k.text != "" && !slices.Contains(keys[:j], k) {
-				x.withKey[k] = append(x.withKey[k], i)
-			}
+// add returns the position of an object, which it indexes if it is new. The caller holds the lock.
+func (x *byKey[T]) add(item *T, keysOf func(*T) []key) int32 {
+	at, known := x.position[item]
+	if known {
+		return at
+	}
+	at = int32(len(x.items))
+	x.items = append(x.items, item)
+	x.position[item] = at
+	keys := keysOf(item)
+	for j, k := range keys {
+		if k.text != "" && !slices.Contains(keys[:j], k) {
+			x.withKey[k] = append(x.withKey[k], at)
 		}
 	}
-	return x
+	return at
 }
 
 // follow returns the list of items, and keeps it for the next call. An empty list replaces none, since callers leave out
@@ -83,49 +92,40 @@ func (l *list[T]) follow(items []*T, keysOf func(*T) []key) list[T] {
 	if len(items) == len(l.items) && &items[0] == &l.items[0] {
 		return *l
 	}
-	if l.base != nil {
-		if listed, added := l.base.compare(items); len(added) <= maxChanges {
-			*l = list[T]{items: items, base: l.base, added: newByKey(added, keysOf), listed: listed}
-			return *l
-		}
+	if l.index == nil || len(l.listed) > maxVersions*len(items)+spare {
+		*l = list[T]{index: &byKey[T]{position: make(map[*T]int32, len(items)), withKey: make(map[key][]int32, 3*len(items))}}
 	}
-	*l = list[T]{items: items, base: newByKey(items, keysOf), added: &byKey[T]{}, listed: slices.Repeat([]bool{true}, len(items))}
-	return *l
-}
-
-// compare returns which of the indexed objects are among items, and the items that are new.
-func (x *byKey[T]) compare(items []*T) (listed []bool, added []*T) {
-	listed = make([]bool, len(x.items))
+	l.index.mu.Lock()
+	defer l.index.mu.Unlock()
+	positions := make([]int32, len(items))
 	for i, item := range items {
-		if i < len(x.items) && x.items[i] == item {
-			listed[i] = true
-		} else if at, known := x.position[item]; known {
-			listed[at] = true
+		if i < len(l.items) && l.items[i] == item {
+			positions[i] = l.positions[i]
 		} else {
-			added = append(added, item)
+			positions[i] = l.index.add(item, keysOf)
 		}
 	}
-	return listed, added
+	listed := make([]bool, len(l.index.items))
+	for _, at := range positions {
+		listed[at] = true
+	}
+	*l = list[T]{items: items, index: l.index, positions: positions, listed: listed}
+	return *l
 }
 
 // find returns the objects that have one of the keys, each once, in no particular order.
 func (l *list[T]) find(keys ...key) (found []*T) {
-	if l.base == nil {
+	if l.index == nil {
 		return nil
 	}
-	add := func(item *T) {
-		if !slices.Contains(found, item) {
-			found = append(found, item)
-		}
-	}
+	l.index.mu.RLock()
+	defer l.index.mu.RUnlock()
 	for _, k := range keys {
-		for _, i := range l.base.withKey[k] {
-			if l.listed[i] {
-				add(l.base.items[i])
+		for _, at := range l.index.withKey[k] {
+			listed := int(at) < len(l.listed) && l.listed[at]
+			if item := l.index.items[at]; listed && !slices.Contains(found, item) {
+				found = append(found, item)
 			}
-		}
-		for _, i := range l.added.withKey[k] {
-			add(l.added.items[i])
 		}
 	}
 	return found

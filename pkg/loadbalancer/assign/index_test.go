@@ -67,6 +67,23 @@ func TestIndex_CostOfOneServiceIsConstant(t *testing.T) {
 	}
 }
 
+// While many Services are created, each decides by the lists that it read when it began.
+func TestIndex_OlderListsCostNoNewIndex(t *testing.T) {
+	allocations := func(s *scene) float64 {
+		older := *s
+		older.Balancers = s.Balancers[:len(s.Balancers)/2]
+		newer := *s
+		newer.Balancers = s.Balancers[len(s.Balancers)/2:]
+		return testing.AllocsPerRun(10, func() {
+			older.grant(s.web)
+			newer.grant(s.web)
+		})
+	}
+	if few, many := allocations(crowd(100)), allocations(crowd(1000)); many > 1.2*few {
+		t.Errorf("got %.0f allocations among 1,000 Services, and %.0f among 100", many, few)
+	}
+}
+
 // BenchmarkOf decides for all Services: at rest, and while each write changes the list of load balancers.
 func BenchmarkOf(b *testing.B) {
 	for _, writes := range []bool{false, true} {

@@ -60,8 +60,10 @@ type Inventory struct {
 	// others are the load balancers without the tag, as of the whole list at wholeListAt.
 	others      []tree.Balancer
 	wholeListAt time.Time
-	// readers counts the callers that are reading parts.
-	readers int
+	// readers counts the callers that are reading parts, by priority.
+	readers [cloud.Priorities]int
+	// partsListAt is when the parts of all load balancers were last listed, or will be next.
+	partsListAt time.Time
 	// gateways has one for each subnet that was asked about.
 	gateways map[string]*gateways
 }

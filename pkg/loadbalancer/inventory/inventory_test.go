@@ -11,6 +11,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/cloud"
 	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/inventory"
@@ -180,6 +181,37 @@ func TestWithParts_CallersShareLists(t *testing.T) {
 			t.Errorf("got %d calls, want one list of each kind", n)
 		}
 	})
+}
+
+// Load balancers change one after the other for ten seconds, as when many are created.
+func TestWithParts_LongListsAreRare(t *testing.T) {
+	const balancers, pause = 400, 4 * time.Second
+	for priority, longest := range map[cloud.Priority]time.Duration{cloud.Normal: pause + 2*time.Second, cloud.Urgent: 1200 * time.Millisecond} {
+		withFixture(t, func(t *testing.T, w *fixture) {
+			for range balancers {
+				w.cloud.AddLoadBalancer(attributes{"vip_subnet_id": w.cloud.Nodes.SubnetIDs[0], "tags": []string{tag}})
+			}
+			ctx := cloud.WithPriority(t.Context(), priority, nil)
+			var readers sync.WaitGroup
+			for _, b := range must(w.Balancers(ctx, time.Now(), tag, ""))[:50] {
+				w.Wrote(b.ID, "")
+				readers.Go(func() {
+					began := time.Now()
+					if must(w.WithParts(ctx, b)); time.Since(began) > longest {
+						t.Errorf("priority %d: waited %v, want at most %v", priority, time.Since(began), longest)
+					}
+				})
+				time.Sleep(200 * time.Millisecond)
+			}
+			readers.Wait()
+			lists := slices.DeleteFunc(w.cloud.Calls(), func(c simulator.Call) bool {
+				return !strings.HasSuffix(c.Path, "/listeners") || c.Query.Has("loadbalancer_id")
+			})
+			if priority == cloud.Normal && len(lists) > 4 {
+				t.Errorf("got %d lists of all listeners, want at most 4", len(lists))
+			}
+		})
+	}
 }
 
 func TestBalancers_CrowdedProject(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"underlay/internal/cloud"
 	"underlay/internal/poll"
 	"underlay/internal/sharedread"
 	"underlay/pkg/loadbalancer/tree"
@@ -24,6 +25,10 @@ const stampStep = time.Second
 
 // listPage is the smallest page size to expect where Octavia paginates.
 const listPage = 500
+
+// listPause is the time, for each load balancer, between two lists of all parts. So these lists cost the same each second
+// in a project of any size, and a longer one serves more callers.
+const listPause = 10 * time.Millisecond
 
 // parts are those of one load balancer. They are never modified.
 type parts struct {
@@ -160,8 +165,9 @@ func (i *Inventory) WithKnownParts(balancers []*tree.Balancer) []tree.Balancer {
 // readParts reads the parts of a load balancer by themselves or, if many callers are waiting, with those of all others.
 // Either way the reads begin at validFrom or later.
 func (i *Inventory) readParts(ctx context.Context, id string, e *entry) (*parts, error) {
-	i.addReader(1)
-	defer i.addReader(-1)
+	priority, _ := cloud.PriorityOf(ctx)
+	i.addReader(priority, 1)
+	defer i.addReader(priority, -1)
 	since := e.validFrom
 	if i.Once {
 		since = since.Add(-stampStep)
@@ -169,7 +175,10 @@ func (i *Inventory) readParts(ctx context.Context, id string, e *entry) (*parts,
 	if err := poll.Sleep(ctx, time.Until(since)); err != nil {
 		return nil, err
 	}
-	r := partReader{since: since, shared: !e.otherProject, many: i.addReader(0)}
+	r := partReader{since: since, shared: !e.otherProject, many: i.addReader(priority, 0)}
+	if r.shared && r.many {
+		i.awaitList(ctx, since)
+	}
 	listeners, err := readShared(ctx, r, i.listeners, id, func() ([]tree.Listener, error) { return i.cloud.Listeners(ctx, id) })
 	if err != nil {
 		return nil, err
@@ -191,12 +200,35 @@ func (i *Inventory) readParts(ctx context.Context, id string, e *entry) (*parts,
 	return now, nil
 }
 
-// addReader changes the number of readers, and reports whether whole lists are cheaper than their single reads.
-func (i *Inventory) addReader(n int) (many bool) {
+// addReader changes the number of readers of a priority, and reports whether whole lists are cheaper than their single
+// reads.
+func (i *Inventory) addReader(priority cloud.Priority, n int) (many bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.readers += n
-	return i.readers > 1+len(i.entries)/listPage
+	i.readers[priority] += n
+	return i.readers[priority] > 1+len(i.entries)/listPage
+}
+
+// awaitList returns when the parts of all load balancers may be listed as of since, or ctx ends. An urgent caller does not
+// wait.
+func (i *Inventory) awaitList(ctx context.Context, since time.Time) {
+	priority, hurry := cloud.PriorityOf(ctx)
+	if _, there := i.listeners.Peek(age(since)); there || priority == cloud.Urgent {
+		return
+	}
+	i.mu.Lock()
+	if i.partsListAt.Before(since) {
+		pause := time.Duration(len(i.entries)) * listPause
+		i.partsListAt = time.Now().Add(max(time.Until(i.partsListAt.Add(pause)), 0))
+	}
+	due := time.NewTimer(time.Until(i.partsListAt))
+	i.mu.Unlock()
+	defer due.Stop()
+	select {
+	case <-due.C:
+	case <-hurry:
+	case <-ctx.Done():
+	}
 }
 
 // partReader says which lists may serve the read of one load balancer.
