@@ -106,7 +106,11 @@ func (i *Instances) getKnownServer(ctx context.Context, node *v1.Node) *Server {
 func (i *Instances) searchServer(ctx context.Context, node *v1.Node) (*Server, time.Duration, error) {
 	var found *Server
 	var unclear error
-	for attempt, age := range []time.Duration{listCacheTTL, newerList(node)} {
+	for attempt := range 2 {
+		age := listCacheTTL
+		if attempt > 0 {
+			age = newerList(node) // as of now: the first attempt may have read such a list
+		}
 		listed, err := i.servers.Get(ctx, age)
 		if err != nil {
 			return nil, 0, err
