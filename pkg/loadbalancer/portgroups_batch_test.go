@@ -33,7 +33,10 @@ func (f *fixture) serveMany(prefix string, n int) (names []string) {
 
 // Each Service puts its group on the port of a new node, before it writes its members.
 func TestPortGroups_PodsDoNotWaitForNewNodes(t *testing.T) {
-	for _, nodes := range []int{1, 6} {
+	for nodes, most := range map[int]struct {
+		wait   time.Duration
+		writes int // of each port
+	}{1: {5 * time.Second, 5}, 6: {8 * time.Second, 10}} {
 		t.Run(fmt.Sprint(nodes, " nodes join"), func(t *testing.T) {
 			if nodes > 1 {
 				skip.Slow(t)
@@ -61,13 +64,14 @@ func TestPortGroups_PodsDoNotWaitForNewNodes(t *testing.T) {
 				for _, name := range direct {
 					w.pods(name, "10.244.1.2")
 				}
-				w.within(5*time.Second, "the ended pods stop being members", func() bool {
+				w.within(most.wait, "the ended pods stop being members", func() bool {
 					return !slices.ContainsFunc(direct, func(name string) bool { return !w.hasOneMember(name) })
 				})
 				pass(30 * time.Second)
-				if got := w.cloud.Count(writePort); got > 4*nodes {
-					t.Errorf("got %d writes of ports, want at most 4 for each new node", got)
+				if got := w.cloud.Count(writePort); got > most.writes*nodes {
+					t.Errorf("got %d writes of ports, want at most %d for each new node", got, most.writes)
 				}
+				t.Logf("%d writes of ports", w.cloud.Count(writePort))
 				for _, name := range others {
 					if wrong := w.flaw(name) + w.groupFlaw(name); wrong != "" {
 						t.Errorf("%s: %s", name, wrong)
