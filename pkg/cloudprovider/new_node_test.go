@@ -82,7 +82,7 @@ func TestNewNode_RoutedAtOnce(t *testing.T) {
 		"known only by its name": {withoutUUID: true, limit: time.Second + realistic.Calls["GET */servers/detail"]},
 	} {
 		t.Run(name, func(t *testing.T) {
-			setup{config: "[LoadBalancer]\nmanage-security-groups=true"}.run(t, 3, 5, func(m *manager) {
+			runManager(t, 3, 5, func(m *manager) {
 				m.cloud.SetLatency(realistic)
 				time.Sleep(41 * time.Second) // a second after the framework's reconcile
 				if c.before != nil {
