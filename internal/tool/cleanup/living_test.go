@@ -280,10 +280,11 @@ func TestCleanup_RepeatedSparesSuccessorsRoutes(t *testing.T) {
 	}
 }
 
-// Nothing shows whose the guest's servers are: the load balancer's own Service has no members.
+// Nothing shows whose the guest's servers are: the load balancer's own Service has neither members nor a security group.
 func TestCleanup_GuestOnLivingServersStays(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	b := w.Service(w.AddStack("blue", "192.168.11.0/24", "10.244", 0), blue, "web")
+	name, subnet := blue.BalancerName(shopWeb), w.AddStack("blue", "192.168.11.0/24", "10.244", 0).Net.SubnetIDs[0]
+	b := w.Cloud.AddLoadBalancer(simulator.Attributes{"name": name, "tags": []string{name, blue.Tag()}, "vip_subnet_id": subnet})
 	w.shareWithMembers(b.ID, "kube_service_blue_shop_guest", 81, w.AddStack("other", "192.168.12.0/24", "10.245", 1))
 	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != exitRemaining || len(w.Cloud.LoadBalancer(b.ID).Listeners) != 1 {
 		t.Errorf("got exit code %d and\n%s", code, out)

@@ -3,6 +3,7 @@ package leftovers_test
 import (
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -116,6 +118,38 @@ func TestNamesOnly(t *testing.T) {
 	for node, want := range map[string]bool{"blue-0": true, "other": false} {
 		if got := leftovers.NamesOnly(*p, "blue", sets.New(node), running("web").Services); got != want {
 			t.Errorf("with node %s: got %v", node, got)
+		}
+	}
+}
+
+// An address that has only the cluster's name is not marked while it may be a neighbour's.
+func TestKeep_MarksWhatIsTheClusters(t *testing.T) {
+	for name, c := range map[string]struct {
+		cluster owner.Cluster
+		member  string
+		marked  bool
+	}{
+		"by ID":                 {blue, "10.0.0.2", true},
+		"by name":               {upstream, "10.0.0.9", true},
+		"by name, a stranger's": {upstream, "10.0.0.2", false},
+	} {
+		p := inhabited()
+		made(p, c.cluster, "web", true)
+		addPool(p, "web", "subnet", c.member)
+		p.Keep = leftovers.Keep(*p, leftovers.Owners{}, "asked")
+		var marked, deleted bool
+		for _, job := range slices.Concat(findSparing(p, leftovers.Selector{UID: c.cluster.UID, Name: "blue"}, leftovers.Witness{}).Phases()...) {
+			for _, s := range job.Steps {
+				switch s := s.(type) {
+				case plan.DescribeFloatingIP:
+					marked = strings.HasPrefix(s.Description, owner.KeptPrefix)
+				case plan.DeleteFloatingIP:
+					deleted = true
+				}
+			}
+		}
+		if marked != c.marked || deleted {
+			t.Errorf("%s: marked %v, deleted %v", name, marked, deleted)
 		}
 	}
 }
