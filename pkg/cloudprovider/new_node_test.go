@@ -1,6 +1,7 @@
 package cloudprovider
 
 import (
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -79,10 +80,11 @@ func TestNewNode_RoutedAtOnce(t *testing.T) {
 			m.register("stray", "", "10.244.8.0/24")
 			time.Sleep(time.Second)
 		}},
-		"known only by its name": {withoutUUID: true, limit: time.Second + realistic.Calls["GET */servers/detail"]},
+		// It waits for the list of servers, and for one write of groups to its port.
+		"known only by its name": {withoutUUID: true, limit: 2900 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
-			runManager(t, 3, 5, func(m *manager) {
+			setup{config: "[LoadBalancer]\nmanage-security-groups=true"}.run(t, 3, 5, func(m *manager) {
 				m.cloud.SetLatency(realistic)
 				time.Sleep(41 * time.Second) // a second after the framework's reconcile
 				if c.before != nil {
@@ -94,6 +96,9 @@ func TestNewNode_RoutedAtOnce(t *testing.T) {
 					t.Errorf("want at most %v", c.limit)
 				}
 				time.Sleep(time.Minute)
+				if slices.ContainsFunc(m.cloud.Calls(), func(c simulator.Call) bool { return c.Status == http.StatusPreconditionFailed }) {
+					t.Error("the writes of address pairs and of groups have failed by each other")
+				}
 				if node := kubetest.Get(t, m.api.CoreV1().Nodes(), "new"); node.Spec.ProviderID == "" || kubetest.Condition(node, v1.NodeNetworkUnavailable) != v1.ConditionFalse {
 					t.Errorf("got the provider ID %q and the conditions %v, want an initialized and open node", node.Spec.ProviderID, node.Status.Conditions)
 				}

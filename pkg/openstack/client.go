@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"sync/atomic"
 
+	"underlay/internal/keylock"
 	"underlay/internal/sharedread"
 	"underlay/internal/telemetry"
 	"underlay/pkg/config"
@@ -36,6 +37,8 @@ type Client struct {
 	ownPorts    *sharedread.Value[clusterPorts]
 	scope       portScope
 	floatingIPs revisedList[neutronFloatingIP]
+	// portTurns orders the writes to the address pairs and the groups of a port.
+	portTurns keylock.Locks
 	// lastFloatingIPs are those of the last list of the project, for their revisions.
 	lastFloatingIPs atomic.Pointer[[]neutronFloatingIP]
 	groups          revisedList[neutronGroup]

@@ -155,13 +155,46 @@ func (c *Client) SetAddressPairs(ctx context.Context, portID string, revision in
 		setText(created, "mac_address", pair.MACAddress)
 		desired = append(desired, created)
 	}
-	return c.updatePort(ctx, opPortUpdate, portID, &revision, body{"allowed_address_pairs": desired})
+	samePairs := func(a, b neutron.Port) bool { return slices.Equal(a.AddressPairs, b.AddressPairs) }
+	return c.replaceInTurn(ctx, portID, revision, body{"allowed_address_pairs": desired}, samePairs)
 }
 
 // SetPortGroups implements cloudapi.Cloud.
 func (c *Client) SetPortGroups(ctx context.Context, portID string, revision int, groupIDs []string) error {
-	_, err := c.updatePort(ctx, opPortUpdate, portID, &revision, body{"security_groups": append([]string{}, groupIDs...)})
+	sameGroups := func(a, b neutron.Port) bool { return slices.Equal(a.SecurityGroupIDs, b.SecurityGroupIDs) }
+	_, err := c.replaceInTurn(ctx, portID, revision, body{"security_groups": append([]string{}, groupIDs...)}, sameGroups)
 	return err
+}
+
+// replaceInTurn replaces a field of a port, after the write of this client that is under way there. A new node's port gets
+// its address pairs and its groups at the same moment, and one would fail by the other's revision. So it takes the newer
+// revision if that has left the field the same.
+func (c *Client) replaceInTurn(ctx context.Context, id string, revision int, change body, same func(a, b neutron.Port) bool) (neutron.Port, error) {
+	unlock, free := c.portTurns.TryLock(id)
+	if !free {
+		before := c.cachedPort(id)
+		var err error
+		if unlock, err = c.portTurns.Lock(ctx, id); err != nil {
+			return neutron.Port{}, err
+		}
+		if now := c.cachedPort(id); before.Revision == revision && same(before, now) {
+			revision = max(revision, now.Revision)
+		}
+	}
+	defer unlock()
+	return c.updatePort(ctx, opPortUpdate, id, &revision, change)
+}
+
+// cachedPort returns a port as the shared lists have it, or the zero value. It makes no call.
+func (c *Client) cachedPort(id string) neutron.Port {
+	all, _ := c.ports.Peek(time.Hour)
+	own, _ := c.ownPorts.Peek(time.Hour)
+	for _, table := range []*portTable{own.table(), all.table()} {
+		if at, found := table.index[id]; found {
+			return table.ports[at]
+		}
+	}
+	return neutron.Port{}
 }
 
 // DescribePort implements cloudapi.Cloud.
