@@ -23,23 +23,23 @@ var (
 		Meaning: "Add `http` or `https` as `X-Forwarded-Proto`. TCP ports without a protocol of their own become `http`."})
 	proxyProtocol = listenerGroup.declare(Annotation{Name: "proxy-protocol", Kind: Enum, Values: []string{"true", "false", "v1", "v2"}, Exact: true, PerPort: true, Default: "`false`", Upstream: true, Needs: "not `ovn`; `v2`: Octavia 2.22",
 		Meaning: "Send the client's address to the members with the PROXY protocol, version 1 (`true`, `v1`) or 2 (`v2`). UDP and SCTP ports are left as they are. Cannot be combined with `x-forwarded-…` on one port."})
-	connLimit = listenerGroup.declarePlain(
+	_ = listenerGroup.declarePlain(
 		portSetting{field: numberField(func(l *tree.Listener) **int { return &l.Settings.ConnectionLimit })},
 		Annotation{Name: "connection-limit", Kind: Int, Min: -1, PerPort: true, Default: "-1", Upstream: true,
 			Meaning: "Maximum concurrent connections of a listener; -1 means no limit."})
-	clientData = listenerGroup.declarePlain(
+	_ = listenerGroup.declarePlain(
 		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutClientData })},
 		Annotation{Name: "timeout-client-data", Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
 			Meaning: "Milliseconds without data from the client after which a connection is closed. 0 does not mean never: an amphora then uses the cloud's default, usually 50000."})
-	memberConnect = listenerGroup.declarePlain(
+	_ = listenerGroup.declarePlain(
 		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutMemberConnect })},
 		Annotation{Name: "timeout-member-connect", Kind: Int, Max: maxTimeout, PerPort: true, Default: "5000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
 			Meaning: "Milliseconds to connect to a member. With 0 an amphora uses the cloud's default, usually 5000."})
-	memberData = listenerGroup.declarePlain(
+	_ = listenerGroup.declarePlain(
 		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutMemberData })},
 		Annotation{Name: "timeout-member-data", Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
 			Meaning: "Milliseconds without data from the member after which a connection is closed. 0 does not mean never: an amphora then uses the cloud's default, usually 50000."})
-	tcpInspect = listenerGroup.declarePlain(
+	_ = listenerGroup.declarePlain(
 		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutTCPInspect })},
 		Annotation{Name: "timeout-tcp-inspect", Kind: Int, Max: maxTimeout, PerPort: true, Default: "0", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
 			Meaning: "Milliseconds to wait for more packets when content is inspected."})
@@ -61,7 +61,7 @@ var (
 		portSetting{onlyTLS: true, needs: tree.TLSCiphers, protects: true, field: textField(func(l *tree.Listener) **string { return &l.Settings.TLSCiphers })},
 		Annotation{Name: "tls-ciphers", Kind: Text, MaxLength: 2048, PerPort: true, Default: octaviasDefault, Needs: "Octavia 2.15, not `ovn`",
 			Meaning: "Ciphers in OpenSSL's notation, separated by colons; at most 2048 characters. In an amphora they apply up to TLS 1.2, and the list must select one of those."})
-	alpnProtocols = tlsGroup.declarePlain(
+	_ = tlsGroup.declarePlain(
 		portSetting{onlyTLS: true, needs: tree.ALPN, field: listField(func(l *tree.Listener) *[]string { return &l.Settings.ALPNProtocols })},
 		Annotation{Name: "alpn-protocols", Kind: List, Values: []string{"h2", "http/1.1", "http/1.0"}, PerPort: true, Default: octaviasDefault, Needs: "Octavia 2.20, not `ovn`",
 			Meaning: "Protocols that ALPN offers, the preferred one first."})
