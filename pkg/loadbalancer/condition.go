@@ -67,7 +67,8 @@ func (o outcome) onlyKept() bool {
 		return false
 	}
 	serves := seen.keptBecause == showsLife || seen.keptBecause == onlyUpdateFails
-	return serves && o.err.Error() == seen.kept.Error() && plan.Lacks(seen.desired, seen.actual) == ""
+	complete := plan.Lacks(seen.desired, seen.actual) == "" && !seen.holdsLeavingService()
+	return serves && complete && o.err.Error() == seen.kept.Error()
 }
 
 func conditionOfServed(seen *observation) metav1.Condition {
