@@ -255,6 +255,7 @@ func balancerCalls(client *openstack.Client) map[string]func(context.Context) er
 		},
 	}
 	maps.Copy(calls, methodCalls(client, reflect.TypeFor[cloudapi.Cloud]()))
+	maps.Copy(calls, methodCalls(client, reflect.TypeFor[cloudapi.StatisticsCloud]()))
 	return calls
 }
 
