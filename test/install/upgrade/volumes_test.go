@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/proto"
 
+	"underlay/pkg/volumes/block"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 	simulator "underlay/sandbox/openstack"
@@ -108,6 +109,8 @@ func (s *storage) use(volume, snapshot string) []proto.Message {
 	s.must(err)
 	attached, err := s.ControllerPublishVolume(ctx, &csi.ControllerPublishVolumeRequest{VolumeId: made.Volume.VolumeId, NodeId: s.server, VolumeCapability: mounted})
 	s.must(err)
+	// No release has this key. A VolumeAttachment keeps its first context, and the node service works with either.
+	delete(attached.PublishContext, block.PublishShared)
 	taken, err := s.CreateSnapshot(ctx, &csi.CreateSnapshotRequest{SourceVolumeId: made.Volume.VolumeId, Name: snapshot})
 	s.must(err)
 	restored, err := s.CreateVolume(ctx, &csi.CreateVolumeRequest{
