@@ -121,7 +121,8 @@ func (p *planner) notUnderlay() string {
 func (p *planner) guesses(network []Move) (notes []string) {
 	for _, d := range p.disks() {
 		name := d.Metadata[block.MetadataCluster]
-		if byName := p.isOld(name) && !isID(name) && !p.isOld(d.ClusterID()); byName && d.oldVolume == nil {
+		byName := p.isOld(name) && !isID(name) && !p.isOld(d.ClusterID())
+		if byName && d.oldVolume == nil {
 			notes = append(notes, fmt.Sprintf("Volumes are chosen by the name %s, which other clusters may have too. Check each claim.", text.Short(name)))
 		}
 	}
@@ -165,11 +166,12 @@ func (p *planner) volumeHints() (hints []string) {
 		return p.isOld(v.Metadata[block.MetadataCluster]) || p.isOld(v.Metadata[metadataFrom])
 	})
 	for _, v := range p.Volumes {
+		ofThirdCluster := p.isStrangers(v) && v.ClusterID() != p.New.UID
 		switch name, from := v.Metadata[block.MetadataCluster], v.Metadata[metadataFrom]; {
 		case here[v.ID] != nil, slices.ContainsFunc(chosen, func(d *disk) bool { return d.ID == v.ID }):
 		case v.Holder() == p.holderOf(v.ID) && from != "" && !p.isOld(from):
 			hints = append(hints, fmt.Sprintf("Volume %s has begun to move here. To finish that, add --from %s.", v.ID, text.Quote(from)))
-		case p.Old == nil && p.isOld(name) && p.isStrangers(v) && v.ClusterID() != p.New.UID:
+		case p.Old == nil && p.isOld(name) && ofThirdCluster:
 			hints = append(hints, fmt.Sprintf("Cluster %s has volumes named %s too. To move those, add --from %s.", text.Short(v.ClusterID()), text.Short(name), text.Quote(v.ClusterID())))
 		case v.ClusterID() != "" && (p.isOld(v.ClusterID()) || p.isStrangers(v)): // its ID has decided
 		case !named && name != "" && name != p.New.UID:

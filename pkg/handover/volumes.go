@@ -127,7 +127,8 @@ func (p *planner) isChosen(d *disk) bool {
 	case d.oldVolume != nil && !d.claimed:
 		return p.names(d.claim) && p.Old.Claims[d.claim.key()] == nil
 	}
-	ofLost := p.Old == nil && d.newVolume == nil && p.hasOldVolume(d.Volume) && !p.isStrangers(d.Volume)
+	markedAsOld := p.hasOldVolume(d.Volume) && !p.isStrangers(d.Volume)
+	ofLost := p.Old == nil && d.newVolume == nil && markedAsOld
 	begun := d.Holder() == d.holder && (p.isOld(d.Metadata[metadataFrom]) || p.isOld(d.Metadata[metadataFromID]))
 	old := d.claimed || ofLost || begun
 	return old && p.chooses(d.claim)

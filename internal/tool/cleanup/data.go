@@ -167,7 +167,9 @@ func (s dataSelection) Has(m dataMark) bool {
 	if s.UID == "" || m.ID == "" {
 		return named
 	}
-	return m.ID == s.UID && (named || !s.Narrow || m.Name == s.UID)
+	handedOver := m.Name == s.UID
+	meant := named || handedOver || !s.Narrow
+	return m.ID == s.UID && meant
 }
 
 // proves reports whether a mark that the selection has is one that no other cluster can have.

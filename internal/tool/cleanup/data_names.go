@@ -53,7 +53,8 @@ func serversWithPods(project leftovers.Project) sets.Set[string] {
 func (n neighbour) mayHave(name string, d projectData) bool {
 	own := lists.Filter(d.Volumes, func(v block.Volume) bool {
 		ofDriver := markOfVolume(v).Name != "" && v.Holder() == ""
-		return ofDriver && (n.UID != "" && v.ClusterID() == n.UID || n.Servers().HasAny(attachedTo(v)...))
+		hasID := n.UID != "" && v.ClusterID() == n.UID
+		return ofDriver && (hasID || n.Servers().HasAny(attachedTo(v)...))
 	})
 	if len(own) > 0 {
 		return slices.ContainsFunc(own, func(v block.Volume) bool { return markOfVolume(v).Name == name })

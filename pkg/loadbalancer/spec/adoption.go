@@ -145,7 +145,8 @@ func (k *keeper) noteCheck(p *portIntent, own *tree.Pool) {
 	if own.Monitor == nil || k.probesFormerPort(p, own) {
 		return
 	}
-	asksKubeProxy := p.checkPort != 0 && (probedPort(own) == p.checkPort || asksKubeProxyPath(own) && len(own.Members) == 0)
+	onlyPathTells := asksKubeProxyPath(own) && len(own.Members) == 0
+	asksKubeProxy := p.checkPort != 0 && (probedPort(own) == p.checkPort || onlyPathTells)
 	if asksKubeProxy || k.mustAskKubeProxy(p) {
 		return
 	}

@@ -61,3 +61,17 @@ func missing(t *testing.T, file, kind string, listed []string) {
 		t.Errorf("found only %d constants of %s", found, kind)
 	}
 }
+
+func TestClusterID_NotInheritedFromABackup(t *testing.T) {
+	for name, c := range map[string]struct{ backup, restoredAs, want string }{
+		"created empty":                      {"", "", "id-1"},
+		"restored by this driver":            {"backup", "volume", "id-1"},
+		"restored by another, or by hand":    {"backup", "", ""},
+		"from a backup of a restored volume": {"backup", "earlier", ""},
+	} {
+		v := block.Volume{ID: "volume", SourceBackupID: c.backup, Metadata: map[string]string{block.MetadataClusterID: "id-1", block.MetadataRestoredAs: c.restoredAs}}
+		if got := v.ClusterID(); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

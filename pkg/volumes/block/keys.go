@@ -25,6 +25,9 @@ const (
 	// MetadataClusterID, beside MetadataCluster, is the ID of that cluster: the UID of its namespace kube-system.
 	// It is absent where the driver that created the object could not read the namespace.
 	MetadataClusterID = "underlay/cluster-id"
+	// MetadataRestoredAs in the metadata of a restored volume is the volume's own ID. It shows that MetadataClusterID was
+	// written after the restore, and was not copied from the backup.
+	MetadataRestoredAs = "underlay/restored-as"
 
 	// MetadataFilesystem and MetadataAccessModes in the metadata of a volume say how it was requested, for the case
 	// that its PersistentVolume is lost: a filesystem type or RawBlock, and access modes of Kubernetes, separated by commas.

@@ -145,6 +145,20 @@ func TestClusterID_CopiesDoNotInheritIt(t *testing.T) {
 	})
 }
 
+func TestClusterID_RestoredVolumeVouchesForIt(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newCloud(t, 0)
+		p := w.start(withID("id-1"))
+		backup := p.snapshot("snapshot-1", p.create("pvc-1", 1).GetVolumeId(), map[string]string{"type": "backup"}).GetSnapshotId()
+		p.ready(backup)
+		id := must(w, p.CreateVolume, fromSnapshot("pvc-2", 1, backup)).GetVolume().GetVolumeId()
+		restored := block.Volume{ID: id, SourceBackupID: backup, Metadata: w.cloud.Volume(id).Metadata}
+		if got := restored.ClusterID(); got != "id-1" {
+			t.Errorf("got the ID %q from %v, want id-1", got, restored.Metadata)
+		}
+	})
+}
+
 func TestClusterID_NotSetByClasses(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 0)

@@ -80,6 +80,9 @@ func (c *creation) completeMetadata(ctx context.Context, v block.Volume) error {
 	if id != v.Metadata[block.MetadataClusterID] { // an empty value counts as absent, see clearMetadata
 		missing[block.MetadataClusterID] = id
 	}
+	if id != "" && v.Metadata[block.MetadataRestoredAs] != v.ID {
+		missing[block.MetadataRestoredAs] = v.ID
+	}
 	if len(missing) == 0 {
 		return nil
 	}
