@@ -33,6 +33,7 @@ type neutronSubnet struct {
 	// AddressMode is null for IPv4 (neutron_lib/constants.py, IPV6_MODES).
 	AddressMode string          `json:"ipv6_address_mode"`
 	HostRoutes  []neutron.Route `json:"host_routes"`
+	NameServers []string        `json:"dns_nameservers"`
 }
 
 // ExternalNetworks implements cloudapi.Cloud. The networks
@@ -104,7 +105,7 @@ func (c *Client) listExternalNetworks(ctx context.Context) ([]tree.Network, erro
 func (c *Client) listSubnets(ctx context.Context) ([]tree.Subnet, error) {
 	found, err := session.Collect[neutronSubnet](ctx, c.session, session.Listing{
 		Op: opSubnetList, Service: network, Path: []string{"subnets"},
-		Query: url.Values{"fields": {"id", "name", "network_id", "cidr", "ip_version", "gateway_ip", "tags", "ipv6_address_mode", "host_routes"}},
+		Query: url.Values{"fields": {"id", "name", "network_id", "cidr", "ip_version", "gateway_ip", "tags", "ipv6_address_mode", "host_routes", "dns_nameservers"}},
 	})
 	if err != nil {
 		return nil, err
@@ -113,9 +114,10 @@ func (c *Client) listSubnets(ctx context.Context) ([]tree.Subnet, error) {
 	for _, s := range found {
 		out = append(out, tree.Subnet{
 			ID: s.ID, Name: s.Name, NetworkID: s.NetworkID, CIDR: canonicalPrefix(s.CIDR), IPv6: s.IPVersion == 6, Tags: sorted(s.Tags),
-			Gateway:    canonicalAddress(s.Gateway),
-			Automatic:  s.AddressMode == "slaac" || s.AddressMode == "dhcpv6-stateless",
-			HostRoutes: append([]neutron.Route(nil), s.HostRoutes...),
+			Gateway:     canonicalAddress(s.Gateway),
+			Automatic:   s.AddressMode == "slaac" || s.AddressMode == "dhcpv6-stateless",
+			HostRoutes:  append([]neutron.Route(nil), s.HostRoutes...),
+			NameServers: append([]string(nil), s.NameServers...),
 		})
 	}
 	slices.SortFunc(out, func(a, b tree.Subnet) int { return cmp.Compare(a.ID, b.ID) })

@@ -35,7 +35,7 @@ func (r *run) readAllowance(ctx context.Context) allowance {
 }
 
 // noteNetworkPolicies names the policies that select the probes. No probe can tell their drops from a fault.
-func (r *run) noteNetworkPolicies(policies []networking.NetworkPolicy) {
+func (r *run) noteNetworkPolicies(policies []networking.NetworkPolicy) (applies bool) {
 	var names []string
 	for i := range policies {
 		selector, err := metav1.LabelSelectorAsSelector(&policies[i].Spec.PodSelector)
@@ -47,4 +47,5 @@ func (r *run) noteNetworkPolicies(policies []networking.NetworkPolicy) {
 	if len(names) > 0 {
 		r.note("NetworkPolicy %s applies to the probes, and may be what drops their packets. Before any other fix, run them in a namespace without it: --namespace NAME.", Names(names))
 	}
+	return len(names) > 0
 }

@@ -38,6 +38,8 @@ type cluster struct {
 	// noBalancers and noVolumes stop their controllers. corrupt changes the data of volumes, and lossy drops every
 	// third request at load balancers.
 	noBalancers, noVolumes, corrupt, lossy bool
+	// outward is what the pods of a node see of names and of Keystone; nil for probes that do not know these checks.
+	outward func(node int) probe.Outward
 
 	// pods are all that have started.
 	pods     []v1.Pod
@@ -154,6 +156,9 @@ func (c *cluster) statusOf(pod *v1.Pod) v1.PodStatus {
 
 func (c *cluster) do(own int, task *probe.Task) probe.Result {
 	result := probe.Result{Egress: c.egress[own], Answered: task.Ask.IsValid()}
+	if task.Service != "" && c.outward != nil {
+		result.Outward = new(c.outward(own))
+	}
 	for _, to := range task.Pods {
 		receiver := c.number(func(i int) bool { return podAddress(i) == to.Addr() })
 		if result.Pods = append(result.Pods, c.toPod(own, receiver)); c.delivers(own, receiver, true) {

@@ -11,27 +11,35 @@ import (
 	"underlay/pkg/verify/probe"
 )
 
-func (d *diagnosis) wayOut() {
-	failed := lists.Filter(d.outside, func(p *path) bool { return p.TCP != "" })
-	someConnect := len(failed) < len(d.outside)
+// way is the attempts of the pods to connect to one address outside. fromHere is that of the tool.
+type way struct {
+	check, address string
+	paths          []*path
+	fromHere       probe.Failure
+}
+
+// lostOn names the causes of the attempts that have failed.
+func (d *diagnosis) lostOn(w way) {
+	failed := lists.Filter(w.paths, func(p *path) bool { return p.TCP != "" })
+	someConnect := len(failed) < len(w.paths)
 	for _, p := range failed {
 		if d.blamed[p.from] && someConnect {
 			continue
 		}
-		evidence := fmt.Sprintf("%s to %s: %s", p.from.Name, d.egress, p.TCP)
+		evidence := fmt.Sprintf("%s to %s: %s", p.from.Name, w.address, p.TCP)
 		if hops := p.Trace.Hops; p.Trace.NoRoute.IsValid() {
 			evidence += fmt.Sprintf("; %s has no route", p.Trace.NoRoute)
 		} else if len(hops) > 1 {
 			evidence += fmt.Sprintf("; the last reply is from %s", hops[len(hops)-1])
 		}
-		d.add(CheckEgress, p.from, evidence, d.egressCause(p, someConnect))
+		d.add(w.check, p.from, evidence, d.egressCause(w, p, someConnect))
 	}
 }
 
 // egressCause explains one node's failure. someConnect: the pods of another node have reached the address.
-func (d *diagnosis) egressCause(p *path, someConnect bool) Finding {
+func (d *diagnosis) egressCause(w way, p *path, someConnect bool) Finding {
 	n := p.from
-	target, _ := netip.ParseAddrPort(d.egress) // invalid for a name
+	target, _ := netip.ParseAddrPort(w.address) // invalid for a name
 	ipv6 := target.Addr().Is6() || !inFamily(n.server, false).IsValid()
 	r := d.router(n, ipv6)
 	mayBeTheRouter := r != nil && !someConnect
@@ -39,7 +47,7 @@ func (d *diagnosis) egressCause(p *path, someConnect bool) Finding {
 	switch {
 	case p.TCP == probe.NoSuchName:
 		return Finding{Reason: NameNotResolved, Cause: "Pods cannot resolve the name: it does not exist, or the cluster's DNS does not work.",
-			Fix: []text.Command{"kubectl -n kube-system get pods -l k8s-app=kube-dns -o wide", "# to check the way out without DNS, give --egress an IP address"}}
+			Fix: []text.Command{showDNSPods, "# to check the way out without DNS, give --egress an IP address"}}
 	case p.TCP == probe.Refused:
 		return Finding{Reason: TargetSilent, Cause: "The connection is refused: nothing listens at that port, or a firewall rejects it."}
 	case d.repliedFromOutside(p.Trace, r):
@@ -54,7 +62,7 @@ func (d *diagnosis) egressCause(p *path, someConnect bool) Finding {
 		return Finding{Reason: TargetSilent, Fix: []text.Command{"openstack security group rule list --egress --long"},
 			Cause: "The router translates the addresses of these packets. So the address does not answer, or egress rules or a firewall drop them."}
 	}
-	return d.noSNAT(p, r, ipv6, someConnect)
+	return d.noSNAT(w, p, r, ipv6, someConnect)
 }
 
 // repliedFromOutside reports whether somebody beyond the router has replied, and so was given an address to reply to.
@@ -70,7 +78,7 @@ func (d *diagnosis) repliedFromOutside(t probe.Trace, r *router) bool {
 
 // noSNAT is for packets that vanish at the router or behind it. A probe cannot send from its node's address, which would
 // prove the cause. So it takes a router that refuses the packets, or somebody else whom the address answers.
-func (d *diagnosis) noSNAT(p *path, r *router, ipv6, someConnect bool) Finding {
+func (d *diagnosis) noSNAT(w way, p *path, r *router, ipv6, someConnect bool) Finding {
 	var why string
 	switch {
 	case ipv6:
@@ -89,7 +97,7 @@ func (d *diagnosis) noSNAT(p *path, r *router, ipv6, someConnect bool) Finding {
 		f.Cause = "The router refuses the packets, since " + f.Cause
 	case someConnect:
 		f.Cause = "The pods of other nodes get out, so most likely " + f.Cause
-	case d.egressFromHere == "" || d.egressFromHere == probe.Refused:
+	case w.fromHere == "" || w.fromHere == probe.Refused:
 		f.Cause = "The address answers this machine, so most likely " + f.Cause
 	default:
 		f.Reason = TargetSilent
@@ -101,8 +109,8 @@ func (d *diagnosis) noSNAT(p *path, r *router, ipv6, someConnect bool) Finding {
 	return f
 }
 
-// masquerade returns the commands for the rule of manifests/node/masquerade.nft: pods keep their addresses towards pods
-// and, unless the routes are on-link, towards nodes.
+// masquerade returns the commands for the rules of manifests/node/masquerade.nft: pods keep their addresses towards pods
+// and, unless the routes are on-link, towards all in the nodes' subnets but name servers.
 func (d *diagnosis) masquerade(n *node, ipv6 bool) []text.Command {
 	cidr := rangeWith(d.clusterCIDRs, inFamily(n.server, ipv6))
 	if !cidr.IsValid() {
@@ -112,14 +120,20 @@ func (d *diagnosis) masquerade(n *node, ipv6 bool) []text.Command {
 	if ipv6 {
 		family = "ip6"
 	}
-	inside := []string{cidr.String()}
+	var subnets []string
 	for _, subnet := range lists.Filter(d.subnets, func(subnet netip.Prefix) bool { return !d.onLink && subnet.Addr().Is6() == ipv6 }) {
-		inside = append(inside, subnet.String())
+		subnets = append(subnets, subnet.String())
 	}
-	return []text.Command{
+	set := func(cidrs []string) string { return "{ " + strings.Join(cidrs, ", ") + " }" }
+	commands := []text.Command{
 		"# on these nodes, now and at every boot (pods.nft of underlay node-config):",
 		text.Commandf("sudo nft add table %s pods", family),
 		text.Commandf("sudo nft add chain %s pods postrouting '{ type nat hook postrouting priority srcnat; }'", family),
-		text.Commandf("sudo nft add rule %s pods postrouting %s saddr %s %s daddr != %s masquerade", family, family, cidr, family, "{ "+strings.Join(inside, ", ")+" }"),
+		text.Commandf("sudo nft add rule %s pods postrouting %s saddr %s %s daddr != %s masquerade", family, family, cidr, family, set(slices.Insert(slices.Clone(subnets), 0, cidr.String()))),
 	}
+	if len(subnets) == 0 {
+		return commands
+	}
+	return append(commands, text.Commandf("sudo nft add rule %s pods postrouting %s saddr %s %s daddr %s meta l4proto '{ tcp, udp }' th dport 53 masquerade",
+		family, family, cidr, family, set(subnets)))
 }

@@ -45,8 +45,11 @@ type facts struct {
 	mtus     map[string]int
 	backends map[string]neutron.Backend
 	groups   map[string]tree.SecurityGroup
-	// subnets are the ranges of the nodes' subnets.
-	subnets []netip.Prefix
+	// subnets are the ranges of the nodes' subnets. askDHCPAgent has the IDs of those whose name server is that agent.
+	subnets      []netip.Prefix
+	askDHCPAgent map[string]bool
+	// underPolicy: a NetworkPolicy applies to the probes.
+	underPolicy bool
 	// chains are those of the suspected nodes, by name.
 	chains         map[string]*explain.Chain
 	service, claim *explain.Chain

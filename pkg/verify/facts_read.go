@@ -50,7 +50,7 @@ func (r *run) readFacts(ctx context.Context) *facts {
 		all.Go(func() { f.allowance = r.readAllowance(ctx) })
 	}
 	if r.seen.lostPackets() {
-		all.Go(func() { r.noteNetworkPolicies(from.Policies(ctx, r.home.namespace).Value) })
+		all.Go(func() { f.underPolicy = r.noteNetworkPolicies(from.Policies(ctx, r.home.namespace).Value) })
 	}
 	if explainer != nil {
 		all.Go(func() { f.readChains(ctx, explainer, &r.seen) })
@@ -97,6 +97,7 @@ func (f *facts) readCloud(ctx context.Context, from *snapshot.Snapshot, api Clou
 	f.mtus = map[string]int{}
 	f.backends = map[string]neutron.Backend{}
 	f.groups = map[string]tree.SecurityGroup{}
+	f.askDHCPAgent = map[string]bool{}
 	ports := from.PortIndex(ctx)
 	if ports.Err != nil {
 		return ports.Err
@@ -126,6 +127,7 @@ func (f *facts) readCloud(ctx context.Context, from *snapshot.Snapshot, api Clou
 		_, ofNodes := f.routers[subnet.ID]
 		if cidr, err := netip.ParsePrefix(subnet.CIDR); err == nil && ofNodes {
 			f.subnets = appendNew(f.subnets, cidr)
+			f.askDHCPAgent[subnet.ID] = f.backends[subnet.NetworkID] == neutron.Agents && usesDHCPAgent(&subnet, ports.Value.All)
 		}
 	}
 	return cmp.Or(problems...)

@@ -54,6 +54,7 @@ func (r *run) checkNetwork(ctx context.Context) {
 	for i, n := range nodes {
 		toPods[i], toNodes[i] = plan(nodes, i)
 		task := probe.Task{Pods: addressesOf(toPods[i]), Nodes: addressesOf(toNodes[i]), Egress: r.Egress}
+		r.addOutward(&task)
 		jobs[i] = &job{on: n, pod: r.newPod(roleSender, fmt.Sprintf("-%d", i), n, task)}
 	}
 	r.runJobs(ctx, roleSender, jobs, r.PodTimeout+probeTime, func(done int) {
@@ -75,10 +76,21 @@ func (r *run) checkNetwork(ctx context.Context) {
 	for _, c := range r.seen.networkChecks() {
 		r.setCheck(c)
 	}
+	if len(r.seen.pods) > 0 {
+		r.setClearChecks()
+	}
 	r.askReceivers(ctx)
-	if slices.ContainsFunc(r.seen.outside, func(p *path) bool { return p.TCP == probe.Timeout || p.TCP == probe.Unreachable }) {
+	if slices.ContainsFunc(r.seen.outside, func(p *path) bool { return vanished(p.TCP) }) {
 		r.seen.egressFromHere, _ = r.connect(ctx, r.Egress, probeTimeout)
 	}
+	if slices.ContainsFunc(r.seen.outward, func(w outward) bool { return vanished(w.Keystone.TCP) }) {
+		r.seen.keystoneFromHere, _ = r.connect(ctx, r.Keystone.Address, probeTimeout)
+	}
+}
+
+// vanished reports whether a connection has failed without a reply from its address.
+func vanished(failure probe.Failure) bool {
+	return failure == probe.Timeout || failure == probe.Unreachable
 }
 
 // askReceivers finds out, for the paths without an answer, whether the request or the reply was lost. A server is asked

@@ -50,9 +50,12 @@ type observation struct {
 	// pods, hosts and outside are the paths to pods, to nodes and to the egress address.
 	pods, hosts, outside []*path
 	egress               string
-	// egressFromHere is the tool's own attempt, made only if a pod got no answer.
-	egressFromHere   probe.Failure
-	balancer, volume outcome
+	// outward has an entry for each sender that knows the checks DNS and Keystone.
+	outward []outward
+	dns     clusterDNS
+	// egressFromHere and keystoneFromHere are the tool's own attempts, made only if a pod got no answer.
+	egressFromHere, keystoneFromHere probe.Failure
+	balancer, volume                 outcome
 }
 
 // outcome is how the check of the load balancer or of the volume has failed, if it has.
@@ -87,7 +90,8 @@ func (o *observation) hasRefusal() bool {
 
 // lostPackets reports whether a packet from or to a probe got no answer.
 func (o *observation) lostPackets() bool {
-	return o.balancer.reached || slices.ContainsFunc(slices.Concat(o.pods, o.hosts, o.outside), (*path).failed)
+	lostOutward := slices.ContainsFunc(o.outward, func(w outward) bool { return w.lacksService() || w.lacksKeystone() })
+	return lostOutward || o.balancer.reached || slices.ContainsFunc(slices.Concat(o.pods, o.hosts, o.outside), (*path).failed)
 }
 
 // serving returns the nodes whose server is ready.
@@ -103,6 +107,9 @@ func (o *observation) record(from *node, toPods, toNodes []*path, result *probe.
 		p.Path = result.Nodes[i]
 	}
 	o.pods, o.hosts = append(o.pods, toPods...), append(o.hosts, toNodes...)
+	if result.Outward != nil {
+		o.outward = append(o.outward, outward{from, *result.Outward})
+	}
 	if o.egress = egress; egress != "" {
 		o.outside = append(o.outside, &path{from: from, Path: result.Egress})
 	}

@@ -44,6 +44,9 @@ const (
 // lifetime is longer than a run needs its pods. They end by themselves after it.
 func (r *run) lifetime() time.Duration {
 	lifetime := 3*(r.PodTimeout+probeTime) + time.Minute
+	if r.DNS {
+		lifetime += r.PodTimeout
+	}
 	if r.Balancer || r.Volume {
 		lifetime += r.Timeout + servingTimeout
 	}

@@ -16,6 +16,8 @@ const (
 	CheckSource   = "source address"
 	CheckMTU      = "full MTU"
 	CheckNodes    = "pod to node"
+	CheckDNS      = "DNS"
+	CheckKeystone = "Keystone"
 	CheckEgress   = "egress"
 	CheckBalancer = "load balancer"
 	CheckVolume   = "volume"
@@ -32,6 +34,8 @@ const (
 	Passed  State = "ok"
 	Failed  State = "failed"
 	Skipped State = "skipped"
+	// Warning: the check did not pass, which may be on purpose. It does not change the result of the run.
+	Warning State = "warning"
 	// Incomplete: the run was interrupted, could start no probe, or could not remove what it had created.
 	Incomplete State = "incomplete"
 )
@@ -71,6 +75,8 @@ const (
 	RefusedByPolicy Reason = "RefusedByPolicy"
 	RefusedByRights Reason = "RefusedByRights"
 
+	NameServerIgnoresPods Reason = "NameServerIgnoresPods"
+
 	OnLinkUnreachable   Reason = "OnLinkUnreachable"
 	OnLinkRoutesMissing Reason = "OnLinkRoutesMissing"
 )
@@ -93,6 +99,8 @@ type Report struct {
 	Namespace string    `json:"namespace"`
 	Checks    []Check   `json:"checks"`
 	Findings  []Finding `json:"findings"`
+	// Warnings are the causes of the checks in the state Warning.
+	Warnings []Finding `json:"warnings"`
 	// Notes say what was left out, and what could not be read.
 	Notes []string `json:"notes"`
 }

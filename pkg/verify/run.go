@@ -29,6 +29,9 @@ type Options struct {
 	PullSecrets []types.NamespacedName
 	// Selector chooses the nodes by their labels; "" for all.
 	Selector string
+	// DNS has the pods resolve a Service. Keystone, unless it is nil, is where they connect to.
+	DNS      bool
+	Keystone *Keystone
 	// Egress is a HOST:PORT that the pods connect to; "" for none.
 	Egress string
 	// Balancer adds a Service of type LoadBalancer, with these annotations.
@@ -99,7 +102,7 @@ func (v Verifier) Run(ctx context.Context, o Options) (*Report, error) {
 	if v.greet == nil {
 		v.greet, v.connect = probe.Greet, probe.Connect
 	}
-	r := &run{Verifier: v, Options: o, report: Report{Checks: o.checks(), Findings: []Finding{}, Notes: []string{}}}
+	r := &run{Verifier: v, Options: o, report: Report{Checks: o.checks(), Findings: []Finding{}, Warnings: []Finding{}, Notes: []string{}}}
 	if err := r.prepare(ctx); err != nil {
 		return nil, err
 	}
@@ -137,9 +140,13 @@ func (v Verifier) Run(ctx context.Context, o Options) (*Report, error) {
 }
 
 func (o *Options) checks() []Check {
-	unwanted := map[string]bool{CheckEgress: o.Egress == "", CheckBalancer: !o.Balancer, CheckVolume: !o.Volume}
+	unwanted := map[string]bool{
+		CheckDNS: !o.DNS, CheckKeystone: o.Keystone == nil, CheckEgress: o.Egress == "", CheckBalancer: !o.Balancer, CheckVolume: !o.Volume,
+	}
 	var all []Check
-	for _, name := range []string{CheckProbes, CheckPods, CheckSource, CheckMTU, CheckNodes, CheckEgress, CheckBalancer, CheckVolume, CheckCleanup} {
+	for _, name := range []string{
+		CheckProbes, CheckPods, CheckSource, CheckMTU, CheckNodes, CheckDNS, CheckKeystone, CheckEgress, CheckBalancer, CheckVolume, CheckCleanup,
+	} {
 		if !unwanted[name] {
 			all = append(all, Check{Name: name, State: Waiting})
 		}
@@ -203,18 +210,40 @@ func (r *run) check(ctx context.Context) {
 	if r.Volume {
 		all.Go(func() { r.checkVolume(ctx) })
 	}
+	if r.DNS {
+		r.awaitDNS(ctx)
+	}
 	r.checkNetwork(ctx)
 	all.Wait()
 }
 
 // diagnose names no cause after an interruption: it would be a guess from a part of the facts.
 func (r *run) diagnose(ctx context.Context) {
-	if ctx.Err() != nil || !slices.ContainsFunc(r.report.Checks, func(c Check) bool { return c.State == Failed }) {
+	needsCause := func(c Check) bool { return c.State == Failed || c.State == Running }
+	if ctx.Err() != nil || !slices.ContainsFunc(r.report.Checks, needsCause) {
 		return
 	}
 	r.set(CheckCleanup, Waiting, "after the search for the causes")
-	if f := r.readFacts(ctx); ctx.Err() == nil {
-		r.report.Findings = append(r.report.Findings, diagnose(&r.seen, f)...)
+	f := r.readFacts(ctx)
+	if ctx.Err() != nil {
+		return
+	}
+	warns := map[string]bool{}
+	if len(r.seen.outward) > 0 {
+		for _, c := range r.seen.outwardChecks(f) {
+			r.setCheck(c)
+			warns[c.Name] = c.State == Warning
+		}
+	}
+	for _, found := range diagnose(&r.seen, f) {
+		if warns[found.Check] {
+			r.report.Warnings = append(r.report.Warnings, found)
+		} else {
+			r.report.Findings = append(r.report.Findings, found)
+		}
+	}
+	if warns[CheckKeystone] {
+		r.note("Pods may have no way to Keystone on purpose, so that is only a warning. To demand the way, add --egress %s.", r.Keystone.Address)
 	}
 }
 

@@ -146,11 +146,16 @@ func (l *testLab) startVerify(args ...string) *toolRun {
 	return l.startTool(append([]string{"verify", "-o", "json"}, args...)...)
 }
 
-func (l *testLab) report(r *toolRun, wantCode int, want verify.State) verify.Report {
+func (l *testLab) readReport(r *toolRun, wantCode int) (report verify.Report) {
 	l.t.Helper()
 	l.endVerify(r, wantCode)
-	var report verify.Report
 	l.must(json.Unmarshal(r.stdout.Bytes(), &report))
+	return report
+}
+
+func (l *testLab) report(r *toolRun, wantCode int, want verify.State) verify.Report {
+	l.t.Helper()
+	report := l.readReport(r, wantCode)
 	if report.Result != want || len(report.Notes) > 0 {
 		l.t.Errorf("got the result %s and the notes %q, want %s and none", report.Result, report.Notes, want)
 	}
@@ -160,7 +165,8 @@ func (l *testLab) report(r *toolRun, wantCode int, want verify.State) verify.Rep
 func (l *testLab) wantPassed(args ...string) {
 	l.t.Helper()
 	for _, check := range l.report(l.startVerify(args...), 0, verify.Passed).Checks {
-		if check.State != verify.Passed {
+		needsDNS := check.Name == verify.CheckDNS || check.Name == verify.CheckKeystone // TestDNS_L3Agent has these
+		if check.State != verify.Passed && (!needsDNS || check.State != verify.Skipped) {
 			l.t.Errorf("got %+v", check)
 		}
 	}

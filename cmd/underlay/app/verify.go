@@ -27,6 +27,8 @@ func (o *verifyOptions) command() *cobra.Command {
   source address  the receiver sees the sender's own address
   full MTU        packets of the pods' MTU arrive unfragmented
   pod to node     the kubelet's port on the same three nodes
+  DNS             pods resolve a Service
+  Keystone        pods resolve its name and connect to it
   egress          with --egress: a TCP connection from every node's pods
   load balancer   with --load-balancer: requests from this machine
   volume          with --volume: written on one node, read on another
@@ -35,6 +37,9 @@ For what fails it prints the cause and the fix. The probes run without
 privileges, from the image of the CSI driver or the controller manager. The
 cloud is only read, and only after a failure; credentials are optional.
 
+Pods may have no way to Keystone on purpose. So that check fails only if the
+CSI controller needs the way, and otherwise ends in a warning.
+
 If a quota or an admission policy refuses the probes, the cause names it, and
 the fix has the flags that get through. --namespace uses an existing namespace.
 
@@ -42,10 +47,10 @@ Everything is removed at the end, also after Ctrl-C; a second Ctrl-C stops
 waiting for that. What a killed run has left is removed by the next one.
 
 With --output json, "result" is "ok", "failed" or "incomplete". Each of "checks"
-has "name", "state" and "detail"; each of "findings" has "check", "reason",
-"nodes", "evidence", "cause" and "fix", a list of shell lines.
+has "name", "state" and "detail"; each of "findings" and "warnings" has "check",
+"reason", "nodes", "evidence", "cause" and "fix", a list of shell lines.
 
-Exit code: 0 all checks passed; 2 a check failed; 1 the run is incomplete: it
+Exit code: 0 no check failed; 2 a check failed; 1 the run is incomplete: it
 was interrupted, no probe started, or something could not be removed.`,
 		Example: `  underlay verify
   underlay verify --egress example.org:443 --load-balancer --volume

@@ -120,6 +120,9 @@ func (k *kubelets) do(task *probe.Task, own netip.Addr) probe.Result {
 		}
 		result.Nodes = append(result.Nodes, path)
 	}
+	if task.Service != "" { // the Network has neither name servers nor an outside
+		result.Outward = &probe.Outward{}
+	}
 	if task.Ask.IsValid() {
 		result.Answered = true
 		result.Arrivals = k.arrivals[server{task.Run, task.Ask.Addr()}]

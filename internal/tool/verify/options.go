@@ -56,7 +56,7 @@ func (f *Flags) Check() error {
 // options returns those of a run, without what only the cluster knows.
 func (f *Flags) options() (verify.Options, error) {
 	o := verify.Options{
-		Egress: f.Egress, Selector: f.Selector, Namespace: f.Namespace, Overrides: []byte(f.Overrides),
+		DNS: true, Egress: f.Egress, Selector: f.Selector, Namespace: f.Namespace, Overrides: []byte(f.Overrides),
 		Balancer: f.Balancer || len(f.ServiceAnnotations) > 0, BalancerAnnotations: f.ServiceAnnotations,
 		Volume: f.Volume || f.StorageClass != "", StorageClass: f.StorageClass,
 		PodTimeout: f.PodTimeout, Timeout: f.Timeout,

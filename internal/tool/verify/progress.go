@@ -15,7 +15,8 @@ import (
 )
 
 var checkInk = map[verify.State][]color.Attribute{
-	verify.Passed: report.InkOK, verify.Failed: {color.FgRed, color.Bold}, verify.Running: report.InkWarning, verify.Waiting: {color.Faint},
+	verify.Passed: report.InkOK, verify.Failed: {color.FgRed, color.Bold}, verify.Waiting: {color.Faint},
+	verify.Running: report.InkWarning, verify.Warning: report.InkWarning,
 }
 
 // quietPeriod is how long a check runs before a log gets a line about it, and the time between two such lines.

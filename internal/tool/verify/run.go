@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -71,7 +72,7 @@ var quotedCommand = regexp.MustCompile("`[^`]+`")
 
 // completeCommands gives the commands of fixes and notes the user's flags.
 func (c *Command) completeCommands(result *verify.Report) {
-	for _, finding := range result.Findings {
+	for _, finding := range slices.Concat(result.Findings, result.Warnings) {
 		for i, line := range finding.Fix {
 			finding.Fix[i] = c.Target.Suggest(c.repeat(line))
 		}
@@ -90,6 +91,7 @@ func (c *Command) find(ctx context.Context, o *verify.Options) (*verify.Verifier
 		setup, route := cluster.Setup, cluster.Config.Route
 		o.ClusterCIDRs = setup.ClusterCIDRs
 		o.Images = c.images(verify.ImagesOf(setup.NodeDriver, setup.Manager, setup.Driver))
+		o.Keystone = c.keystone(setup)
 		return &verify.Verifier{
 			Kubernetes: cluster.Kubernetes, Cloud: cluster.Cloud, Explainer: explainer(ctx, cluster),
 			RoutesOff: route.AddressPairsOnly, OnLink: route.UsesOnLink(),
@@ -97,8 +99,7 @@ func (c *Command) find(ctx context.Context, o *verify.Options) (*verify.Verifier
 	}
 
 	found, onlyCloud := errors.AsType[*locate.CloudError](err)
-	named := c.Target.CloudConfig != "" || c.Target.OSCloud != ""
-	if !onlyCloud || named {
+	if !onlyCloud || c.namesCloud() {
 		return nil, err
 	}
 	why, _, _ := strings.Cut(err.Error(), "\n")
@@ -113,7 +114,19 @@ func (c *Command) find(ctx context.Context, o *verify.Options) (*verify.Verifier
 		o.ClusterCIDRs = found.Manager.Settings.ClusterCIDRs()
 	}
 	o.Images = c.images(verify.ImagesOf(found.NodeDriver, found.Manager, found.Driver))
+	o.Keystone = verify.KeystoneOf("", nil, nil)
 	return &verify.Verifier{Kubernetes: kube.Client}, nil
+}
+
+func (c *Command) namesCloud() bool { return c.Target.CloudConfig != "" || c.Target.OSCloud != "" }
+
+// keystone returns that of the CSI driver, or else of the controller manager. The operator's own login may have an
+// address that the driver does not need.
+func (c *Command) keystone(setup *locate.Setup) *verify.Keystone {
+	authURL := setup.Volumes.Config.Global.AuthURL
+	keystone := verify.KeystoneOf(authURL, setup.Manager, setup.Driver)
+	keystone.Needed = keystone.Needed && !c.namesCloud()
+	return keystone
 }
 
 // settleTimeout is how long a silent cloud can delay the probes.

@@ -21,7 +21,7 @@ func showReport(out io.Writer, result *verify.Report, took time.Duration) {
 	if p.Width == 0 {
 		p.Width = report.NarrowWidth
 	}
-	for _, f := range result.Findings {
+	for _, f := range slices.Concat(result.Findings, result.Warnings) {
 		report.Line(out, "")
 		title := f.Check
 		if len(f.Nodes) > 0 {
@@ -45,12 +45,17 @@ func showReport(out io.Writer, result *verify.Report, took time.Duration) {
 		p.Hang(out, "Note: ", note)
 	}
 	took = took.Round(time.Second)
-	failed := slices.DeleteFunc(slices.Clone(result.Checks), func(c verify.Check) bool { return c.State != verify.Failed })
-	switch result.Result {
-	case verify.Passed:
+	inState := map[verify.State]int{}
+	for _, c := range result.Checks {
+		inState[c.State]++
+	}
+	switch {
+	case result.Result == verify.Passed && inState[verify.Warning] > 0:
+		p.Hang(out, "", fmt.Sprintf("No check failed; %s (%s).", step.Count(inState[verify.Warning], "warning"), took), report.InkWarning...)
+	case result.Result == verify.Passed:
 		p.Hang(out, "", fmt.Sprintf("All checks passed (%s).", took), report.InkOK...)
-	case verify.Failed:
-		p.Hang(out, "", fmt.Sprintf("%s failed (%s).", step.Count(len(failed), "check"), took), report.InkError...)
+	case result.Result == verify.Failed:
+		p.Hang(out, "", fmt.Sprintf("%s failed (%s).", step.Count(inState[verify.Failed], "check"), took), report.InkError...)
 	default:
 		p.Hang(out, "", fmt.Sprintf("The run is incomplete (%s).", took), report.InkWarning...)
 	}

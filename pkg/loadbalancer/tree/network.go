@@ -85,8 +85,9 @@ type Subnet struct {
 	// Automatic: ports derive their address from their MAC address, and cannot request one.
 	Automatic bool
 	Tags      []string
-	// HostRoutes are those that DHCP gives to its ports.
-	HostRoutes []neutron.Route
+	// HostRoutes and NameServers are those that DHCP gives to its ports.
+	HostRoutes  []neutron.Route
+	NameServers []string
 }
 
 // Contains reports whether the address is in the subnet.

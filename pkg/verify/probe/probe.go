@@ -41,6 +41,9 @@ type Task struct {
 	Nodes []netip.AddrPort `json:"nodes,omitempty"`
 	// Egress is a HOST:PORT to connect to.
 	Egress string `json:"egress,omitempty"`
+	// Service is a name to resolve. Keystone is a HOST:PORT to resolve and to connect to.
+	Service  string `json:"service,omitempty"`
+	Keystone string `json:"keystone,omitempty"`
 	// Ask is a server to ask whose datagrams it has received.
 	Ask netip.AddrPort `json:"ask,omitzero"`
 	// Write and Read are files, whose content follows from Run.
@@ -53,6 +56,8 @@ type Result struct {
 	Pods   []Path `json:"pods,omitempty"`
 	Nodes  []Path `json:"nodes,omitempty"`
 	Egress Path   `json:"egress,omitzero"`
+	// Outward is nil if the task has neither Service nor Keystone, or if the probe is too old to know them.
+	Outward *Outward `json:"outward,omitempty"`
 	// Answered is true if the server of Task.Ask has answered, with Arrivals.
 	Answered bool      `json:"answered,omitempty"`
 	Arrivals []Arrival `json:"arrivals,omitempty"`
@@ -146,7 +151,10 @@ func (t *Task) do(ctx context.Context) *Result {
 		all.Go(func() { r.Nodes[i].TCP, _ = Connect(ctx, to.String(), t.Timeout) })
 	}
 	if t.Egress != "" {
-		all.Go(func() { r.Egress = t.toOutside(ctx) })
+		all.Go(func() { r.Egress = t.toOutside(ctx, t.Egress) })
+	}
+	if t.Service != "" || t.Keystone != "" {
+		all.Go(func() { r.Outward = t.outward(ctx) })
 	}
 	if t.Ask.IsValid() {
 		all.Go(func() { r.Arrivals, r.Answered = t.arrivals(ctx) })

@@ -131,6 +131,24 @@ func TestFailure_Kinds(t *testing.T) {
 	}
 }
 
+func TestLookupFailure_Kinds(t *testing.T) {
+	for err, want := range map[error]Failure{
+		&net.DNSError{IsNotFound: true}: NoSuchName, &net.DNSError{}: Refused,
+		&net.DNSError{IsTemporary: true}: Timeout, &net.DNSError{IsTimeout: true}: Timeout, context.DeadlineExceeded: Timeout,
+	} {
+		if got := lookupFailureOf(err); got != want {
+			t.Errorf("%#v: got %q, want %q", err, got, want)
+		}
+	}
+}
+
+func TestProbe_KeystoneByAddress(t *testing.T) {
+	got := do(t, Task{Timeout: patient, Keystone: startServer(t).String()}).Outward
+	if got == nil || got.KeystoneName != "" || got.Keystone.TCP != "" {
+		t.Errorf("got %+v, want a connection", got)
+	}
+}
+
 func TestSearch_FindsTheLargest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		mtu := rapid.IntRange(576, maxPacket).Draw(t, "mtu")
@@ -174,8 +192,10 @@ func TestProbe_BadTask(t *testing.T) {
 func TestResult_FitsATerminationMessage(t *testing.T) {
 	long := netip.MustParseAddr("fd00:1111:2222:3333:4444:5555:6666:7777")
 	worst := Path{TCP: Refused, UDP: Timeout, Local: long, Seen: long, MTU: 9000, Largest: 9000, Trace: Trace{Hops: slices.Repeat([]netip.Addr{long}, traceHops), NoRoute: long, NoHost: long}}
+	outside := Path{TCP: Refused, Trace: worst.Trace} // no server answers there
+	outward := &Outward{Service: NoSuchName, Keystone: outside}
 	for _, result := range []Result{
-		{Pods: slices.Repeat([]Path{worst}, 6), Nodes: slices.Repeat([]Path{{TCP: Refused}}, 6), Egress: worst},
+		{Pods: slices.Repeat([]Path{worst}, 6), Nodes: slices.Repeat([]Path{{TCP: Refused}}, 6), Egress: outside, Outward: outward},
 		{Answered: true, Arrivals: slices.Repeat([]Arrival{{Node: strings.Repeat("n", 253), IPv6: true}}, maxArrivals)},
 	} {
 		if message, _ := json.Marshal(result); len(message) > 4096 {

@@ -27,6 +27,11 @@ const (
 
 // persist tries until it succeeds or the time is over. A network plugin may need a moment for a new pod.
 func persist(ctx context.Context, timeout time.Duration, try func(context.Context) error) Failure {
+	return persistBy(ctx, timeout, failureOf, try)
+}
+
+// persistBy is persist with another reading of the errors.
+func persistBy(ctx context.Context, timeout time.Duration, read func(error) Failure, try func(context.Context) error) Failure {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	failure := Timeout
@@ -35,7 +40,7 @@ func persist(ctx context.Context, timeout time.Duration, try func(context.Contex
 		if err == nil {
 			return ""
 		}
-		if now := failureOf(err); now != Timeout {
+		if now := read(err); now != Timeout {
 			failure = now
 		}
 		select {
@@ -105,8 +110,8 @@ func (t *Task) arrivals(ctx context.Context) (arrivals []Arrival, answered bool)
 	return arrivals, failure == ""
 }
 
-func (t *Task) toOutside(ctx context.Context) Path {
-	failure, tried := Connect(ctx, t.Egress, t.Timeout)
+func (t *Task) toOutside(ctx context.Context, address string) Path {
+	failure, tried := Connect(ctx, address, t.Timeout)
 	path := Path{TCP: failure}
 	if failure != "" && failure != Refused && tried.IsValid() {
 		path.Trace = trace(tried, t.traceTime())
