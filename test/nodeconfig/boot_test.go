@@ -47,20 +47,6 @@ func TestMTU_FollowsInterface(t *testing.T) {
 	contains(t, m.read(templateFile), `"mtu": 1400,`)
 }
 
-func TestMasquerade_BothFamilies(t *testing.T) {
-	needBoot(t)
-	m := newMachine(t)
-	m.install(unpacked(t, "trixie") + "/usr/bin/containerd")
-	got := m.run(`boot 1442; start_containerd 10.244.1.0/24,fd44:0:0:1::/64; start_pod
-		for at in 203.0.113.2 10.0.0.1 10.244.9.2 2001:db8::2 fd00::1 fd44:0:0:9::2; do source_at $at; done
-		sysctl net.ipv6.conf.eth0.accept_ra
-		unit pods-masquerade.service ExecStop; echo "tables: [$(nft list tables)]"`)
-	contains(t, got,
-		"203.0.113.2 sees 10.0.0.5", "10.0.0.1 sees 10.244.1.2", "10.244.9.2 sees 10.244.1.2",
-		"2001:db8::2 sees fd00::5", "fd00::1 sees fd44:0:0:1::2", "fd44:0:0:9::2 sees fd44:0:0:1::2",
-		"accept_ra = 2", "tables: []")
-}
-
 func TestFolder_OwnerSetAtBoot(t *testing.T) {
 	needBoot(t)
 	contains(t, newMachine(t).run("boot 1442; stat -c '%u:%g %a' /etc/kubernetes/*/cloud.conf"), "65532:65532 600")
@@ -77,15 +63,21 @@ func TestUnits_Valid(t *testing.T) {
 	}
 }
 
-func TestCloudInit_InJinjaTemplate(t *testing.T) {
-	skip.Program(t, "cloud-init", "cloud-init", "cloud-init") // for the Python libraries that come with it
-	m := newMachine(t)
-	userData, err := dualStack(t, 0).CloudInit("a test")
-	check(t, err)
+// withCloudInit returns the command that gives the user data to a script of testdata, with cloud-init's library.
+func (m machine) withCloudInit(script string) string {
+	m.t.Helper()
+	skip.Program(m.t, "cloud-init", "cloud-init", "cloud-init") // for the Python libraries that come with it
+	userData, err := dualStack(m.t, 0).CloudInit("a test")
+	check(m.t, err)
 	m.write("user-data", string(userData))
-	script, err := filepath.Abs("testdata/cloud_init.py")
-	check(t, err)
-	m.run(fmt.Sprintf(`cd "$ROOT"; mkdir want; mv etc/* want
-		PYTHONPATH=%q python3 %q user-data
-		diff -r -x multi-user.target.wants want etc`, unpacked(t, "trixie")+"/usr/lib/python3/dist-packages", script))
+	path, err := filepath.Abs("testdata/" + script)
+	check(m.t, err)
+	return fmt.Sprintf(`PYTHONPATH=%q python3 %q "$ROOT/user-data"`, unpacked(m.t, "trixie")+"/usr/lib/python3/dist-packages", path)
+}
+
+func TestCloudInit_InJinjaTemplate(t *testing.T) {
+	m := newMachine(t)
+	m.run(`cd "$ROOT"; mkdir want; mv etc/* want
+		` + m.withCloudInit("cloud_init.py") + `
+		diff -r -x multi-user.target.wants want etc`)
 }

@@ -42,12 +42,16 @@ func Build(s Settings) (Node, error) {
 			newFile("/etc/underlay/containerd-pods.awk", texts["containerd-pods.awk"]),
 			newFile("/etc/underlay/pods-mtu.sh", texts["pods-mtu.sh"]),
 			newFile("/etc/underlay/pods-mtu.env", texts["pods-mtu.env"]),
+			newFile("/etc/underlay/pods-iptables.sh", texts["pods-iptables.sh"]),
+			newFile("/etc/underlay/pods-check.sh", texts["pods-check.sh"]),
 		},
 		Units: []Unit{
 			{Name: "kubelet.service", DropIns: []DropIn{{Name: "20-cloud-provider.conf", Content: texts["kubelet.conf"]}}},
 			{Name: "containerd.service", DropIns: []DropIn{{Name: "05-pods.conf", Content: texts["containerd-pods.conf"]}}},
 			{Name: "pods-masquerade.service", Enabled: new(true), Content: texts["pods-masquerade.service"]},
 			{Name: "pods-mtu.service", Enabled: new(true), Content: texts["pods-mtu.service"]},
+			{Name: "nftables.service", DropIns: []DropIn{{Name: "20-pods.conf", Content: texts["nftables.conf"]}}},
+			{Name: checkUnit, Enabled: new(true), Content: texts[checkUnit]},
 		},
 	}
 	if s.OnLink != nil {

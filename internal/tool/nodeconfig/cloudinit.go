@@ -46,8 +46,18 @@ func (n Node) commands() [][]string {
 	}
 	commands = append(commands, []string{"sysctl", "--system"}, []string{"systemctl", "daemon-reload"})
 	for _, name := range n.enabledUnits() {
-		commands = append(commands, []string{"systemctl", "enable", "--now", name})
+		if name == checkUnit {
+			commands = append(commands, []string{"systemctl", "enable", name}, []string{"trap", checkAtExit, "EXIT"})
+		} else {
+			commands = append(commands, []string{"systemctl", "enable", "--now", name})
+		}
 	}
-	// What runs already reads the new settings; what is not installed yet will.
-	return append(commands, []string{"systemctl", "try-restart", "containerd.service", "kubelet.service"})
+	return append(commands, []string{"sh", "-c", restartRunning})
 }
+
+// checkAtExit makes cloud-init report an error. All commands of all parts are one script, of which only the last
+// status counts, and a later part may install what the node still lacks.
+const checkAtExit = "systemctl restart " + checkUnit + " || { journalctl -b -o cat -u " + checkUnit + "; exit 1; }"
+
+// restartRunning has what runs already read the new settings. try-restart would fail for what is not installed yet.
+const restartRunning = "for unit in containerd kubelet; do ! systemctl -q is-active $unit || systemctl restart $unit || exit; done"

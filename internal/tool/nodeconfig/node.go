@@ -7,7 +7,11 @@ import (
 	"slices"
 )
 
-const unitFolder = "/etc/systemd/system/"
+const (
+	unitFolder = "/etc/systemd/system/"
+	// checkUnit fails if the node lacks something. No other unit depends on it.
+	checkUnit = "pods-check.service"
+)
 
 // Node is all that is put on a machine.
 type Node struct {

@@ -24,6 +24,8 @@ type values struct {
 	LimitMTU bool
 
 	ForwardIPv6, AcceptAdvertisements bool
+	// Iptables: the node has the script that masquerades without nft.
+	Iptables bool
 	// Private is the static pod's folder, or nil.
 	Private *Entry
 	OnLink  []linkRoutes
@@ -46,6 +48,7 @@ func (s Settings) values() values {
 		LimitMTU:             s.limitsMTU(),
 		ForwardIPv6:          s.hasIPv6Pods(),
 		AcceptAdvertisements: s.hasIPv6Pods(),
+		Iptables:             true,
 	}
 	if s.Pods[0].isIPv6() {
 		v.NodeIP = netip.IPv6Unspecified()
@@ -105,7 +108,7 @@ func Manifests() (map[string]string, error) {
 	manifests := map[string]string{}
 	for _, name := range []string{
 		"containerd.conf", "containerd.toml", "kubelet.conf", "kubelet.env",
-		"masquerade.nft", "pods-masquerade.service", "pods.conflist.template", "sysctl.conf",
+		"masquerade.nft", "nftables.conf", "pods-masquerade.service", "pods.conflist.template", "sysctl.conf",
 	} {
 		manifests[name] = texts[name]
 	}

@@ -13,6 +13,9 @@ import (
 // ProbeRef is the image of the pods, and of the sandbox that each pod begins with.
 const ProbeRef = "underlay.test/probe:1"
 
+// CoreDNSAddress is that of the Service kube-dns, with Options.CoreDNS.
+const CoreDNSAddress = "10.96.0.10"
+
 // cniFolders are where distributions have the CNI plugins.
 var cniFolders = []string{"/opt/cni/bin", "/usr/lib/cni", "/usr/libexec/cni"}
 
@@ -83,7 +86,6 @@ imageGCHighThresholdPercent: 100
 nodeStatusUpdateFrequency: 2s
 syncFrequency: 5s
 nodeLeaseDurationSeconds: 10
-resolvConf: ""
 `
 
 // nodeFiles are what a bootstrap such as kubeadm writes on every node.
@@ -109,8 +111,13 @@ func (l *Lab) nodeFiles(spec MachineSpec, cgroup string) ([]machine.File, error)
 		return nil, err
 	}
 	config := fmt.Appendf(nil, kubeletConfig, cgroup)
-	if l.opts.ClusterDNS {
-		config = fmt.Appendf(config, "clusterDomain: cluster.local\nclusterDNS: [%s]\n", l.address)
+	switch {
+	case l.opts.CoreDNS:
+		config = fmt.Appendf(config, "clusterDomain: cluster.local\nclusterDNS: [%s]\n", CoreDNSAddress)
+	case l.opts.ClusterDNS:
+		config = fmt.Appendf(config, "resolvConf: \"\"\nclusterDomain: cluster.local\nclusterDNS: [%s]\n", l.address)
+	default:
+		config = append(config, "resolvConf: \"\"\n"...)
 	}
 	files := []machine.File{
 		{Path: "/etc/containerd/config.toml", Content: []byte(containerd), Mode: 0o644},

@@ -33,7 +33,23 @@ boot() {
 
   /lib/systemd/systemd-sysctl /etc/sysctl.d/90-pods.conf
   systemd-tmpfiles --boot --create --remove /etc/tmpfiles.d/*.conf
-  for enabled in multi-user.target.wants/*; do unit "$enabled" ExecStart; done
+  for enabled in multi-user.target.wants/*; do
+    [ "${enabled##*/}" = pods-check.service ] || unit "$enabled" ExecStart
+  done
+}
+
+# check_node runs the unit that comes last at boot, and prints its exit code.
+check_node() {
+  prepare_containerd || true
+  unit pods-check.service ExecStart && echo 'exit code 0' || echo "exit code $?"
+}
+
+# hide PROGRAM... makes a node whose image lacks them.
+hide() {
+  mkdir -p /run/path
+  for folder in ${PATH//:/ }; do cp -sn "$folder"/* /run/path/ 2>/dev/null || true; done
+  for program; do rm -f "/run/path/$program"; done
+  PATH=/run/path
 }
 
 # start_containerd CIDRS also announces the pod CIDRs, by the CRI call UpdateRuntimeConfig.
@@ -65,14 +81,14 @@ start_pod() {
   ip -n pod address show dev eth0
 }
 
-# source_at ADDRESS prints the source with which a connection of the pod arrives in the world.
+# source_at ADDRESS [PORT] prints the source with which a connection of the pod arrives in the world.
 source_at() {
   ip netns exec world python3 -c '
 import socket, subprocess, sys
-at = sys.argv[1]
-server = socket.create_server((at, 80), family=socket.AF_INET6 if ":" in at else socket.AF_INET)
-subprocess.run(["ip", "netns", "exec", "pod", "bash", "-c", f": >/dev/tcp/{at}/80"], check=True, timeout=30)
-print(at, "sees", server.accept()[1][0])' "$1"
+at, port = sys.argv[1], int(sys.argv[2])
+server = socket.create_server((at, port), family=socket.AF_INET6 if ":" in at else socket.AF_INET)
+subprocess.run(["ip", "netns", "exec", "pod", "bash", "-c", f": >/dev/tcp/{at}/{port}"], check=True, timeout=30)
+print(at if port == 80 else f"{at} port {port}", "sees", server.accept()[1][0])' "$1" "${2:-80}"
 }
 
 # within SECONDS COMMAND... repeats a command until it succeeds.
