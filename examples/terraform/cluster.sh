@@ -16,7 +16,8 @@ worker() {
   ssh $options -o HostKeyAlias="$WORKER_ID" -i "$SSH_KEY" -o ProxyCommand="$jump" "$SSH_USER@$WORKER" "$@"
 }
 
-# booted NODE waits until cloud-init has applied the user data. Its exit code 2 means warnings.
+# booted NODE waits until cloud-init has applied the user data. Its exit code 2 means warnings. What pods-check has found
+# is judged later: it may be mended by now.
 booted() {
   tries=60
   until "$1" true; do
@@ -24,12 +25,23 @@ booted() {
     [ $tries -gt 0 ] || exit 1
     sleep 10
   done
-  "$1" 'sudo cloud-init status --wait >/dev/null || [ $? = 2 ] || sudo cloud-init status --long'
+  "$1" 'sudo cloud-init status --wait >/dev/null || [ $? = 2 ] || systemctl -q is-failed pods-check || sudo cloud-init status --long'
+}
+
+# prepare NODE installs what the image lacks. It fails with a sentence if the node's pods would be cut off.
+prepare() {
+  booted "$1"
+  "$1" "sudo sh -s '$REPOSITORY'" <install.sh
+  "$1" 'test ! -e /etc/underlay/pods-check.sh || sudo sh /etc/underlay/pods-check.sh'
+  if [ "$ON_LINK" = true ] && ! "$1" test -e /etc/underlay/pods-on-link.sh; then
+    echo 'on_link is true, and the server has no on-link routes. Make ./user-data with --on-link, and replace the server.' >&2
+    exit 1
+  fi
 }
 
 # A step that has failed can run again: each part is skipped if it has succeeded before.
 init() {
-  booted control_plane
+  prepare control_plane
   if ! control_plane test -e kubeadm.done; then
     version=$(control_plane kubeadm version -o short)
     printenv CONFIG | sed "s/: INSTALLED/: $version/" | control_plane 'cat >kubeadm.yaml'
@@ -48,7 +60,7 @@ init() {
 }
 
 join() {
-  booted worker
+  prepare worker
   if ! worker test -e kubeadm.done; then
     command=$(control_plane sudo kubeadm token create --ttl 30m --print-join-command)
     printf '%s\n' "$command" | worker 'sudo sh -s && touch kubeadm.done'

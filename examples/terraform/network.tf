@@ -8,9 +8,10 @@ resource "openstack_networking_network_v2" "nodes" {
 }
 
 resource "openstack_networking_subnet_v2" "nodes" {
-  name       = var.name
-  network_id = openstack_networking_network_v2.nodes.id
-  cidr       = local.node_cidr
+  name            = var.name
+  network_id      = openstack_networking_network_v2.nodes.id
+  cidr            = local.node_cidr
+  dns_nameservers = var.name_servers
 }
 
 resource "openstack_networking_router_v2" "cluster" {

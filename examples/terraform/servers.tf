@@ -21,6 +21,12 @@ resource "openstack_compute_keypair_v2" "admin" {
   public_key = file(pathexpand("${var.ssh_key}.pub"))
 }
 
+data "openstack_images_image_v2" "boot" {
+  count       = var.boot_volume_gb > 0 ? 1 : 0
+  name        = var.image
+  most_recent = true
+}
+
 # The control plane. No security_groups here: that list would remove the groups of Services at every apply.
 resource "openstack_compute_instance_v2" "node" {
   count        = 1
@@ -33,9 +39,19 @@ resource "openstack_compute_instance_v2" "node" {
   network {
     port = openstack_networking_port_v2.node[0].id
   }
+  dynamic "block_device" {
+    for_each = data.openstack_images_image_v2.boot
+    content {
+      source_type           = "image"
+      uuid                  = block_device.value.id
+      destination_type      = "volume"
+      volume_size           = var.boot_volume_gb
+      delete_on_termination = true
+    }
+  }
   lifecycle {
     # Each would wipe all running nodes at once. New nodes get the new values.
-    ignore_changes = [image_name, user_data, key_pair]
+    ignore_changes = [image_name, block_device, user_data, key_pair]
   }
 }
 
@@ -55,18 +71,30 @@ resource "openstack_compute_instance_v2" "worker" {
   network {
     port = openstack_networking_port_v2.node[1 + count.index].id
   }
+  dynamic "block_device" {
+    for_each = data.openstack_images_image_v2.boot
+    content {
+      source_type           = "image"
+      uuid                  = block_device.value.id
+      destination_type      = "volume"
+      volume_size           = var.boot_volume_gb
+      delete_on_termination = true
+    }
+  }
   lifecycle {
-    ignore_changes       = [image_name, user_data, key_pair]
+    ignore_changes       = [image_name, block_device, user_data, key_pair]
     replace_triggered_by = [terraform_data.cluster]
   }
 }
 
 locals {
   control_plane = {
-    SSH_KEY  = pathexpand(var.ssh_key)
-    SSH_USER = var.ssh_user
-    API      = openstack_networking_floatingip_v2.api.address
-    API_ID   = openstack_compute_instance_v2.node[0].id
+    SSH_KEY    = pathexpand(var.ssh_key)
+    SSH_USER   = var.ssh_user
+    API        = openstack_networking_floatingip_v2.api.address
+    API_ID     = openstack_compute_instance_v2.node[0].id
+    REPOSITORY = trimsuffix(var.kubernetes_repository, "/")
+    ON_LINK    = var.on_link
   }
 }
 

@@ -3,25 +3,26 @@ data "openstack_identity_auth_scope_v3" "you" {
 }
 
 resource "openstack_identity_application_credential_v3" "underlay" {
+  count = var.credential_id == null ? 1 : 0
   name  = "${var.name}-${openstack_networking_router_v2.cluster.id}"
   roles = var.roles
   lifecycle {
-    # Keystone adds the roles that these imply.
-    ignore_changes = [roles]
+    # Keystone adds the roles that these imply. A new name would replace the credential that the cluster uses.
+    ignore_changes = [roles, name]
   }
 }
 
 locals {
-  credential = openstack_identity_application_credential_v3.underlay
-  keystone   = one([for service in data.openstack_identity_auth_scope_v3.you.service_catalog : service if service.type == "identity"])
-  auth_urls  = [for endpoint in local.keystone.endpoints : endpoint.url if endpoint.interface == "public"]
+  created   = openstack_identity_application_credential_v3.underlay
+  keystone  = one([for service in data.openstack_identity_auth_scope_v3.you.service_catalog : service if service.type == "identity"])
+  auth_urls = [for endpoint in local.keystone.endpoints : endpoint.url if endpoint.interface == "public"]
 
   cloud_conf = <<-EOT
     [Global]
     auth-url=${local.auth_urls[0]}
-    region=${local.credential.region}
-    application-credential-id=${local.credential.id}
-    application-credential-secret="${local.credential.secret}"
+    region=${openstack_networking_router_v2.cluster.region}
+    application-credential-id=${coalesce(var.credential_id, one(local.created[*].id))}
+    application-credential-secret="${coalesce(one(local.created[*].secret), var.credential_secret)}"
 
     [Route]
     router-id=${openstack_networking_router_v2.cluster.id}

@@ -1,10 +1,10 @@
 variable "image" {
-  description = "Name of an image with cloud-init, containerd and kubeadm 1.31 or newer."
+  description = "Name of a stock image of Ubuntu 24.04 or Debian 13, or of any with cloud-init, containerd and kubeadm 1.31 or newer."
   type        = string
 }
 
 variable "flavor" {
-  description = "Name of a flavor with a root disk, 2 processors and 2 GiB of memory, or more."
+  description = "Name of a flavor with 2 processors and 2 GiB of memory, or more. A change resizes all servers at once."
   type        = string
 }
 
@@ -18,6 +18,22 @@ variable "ssh_user" {
   type        = string
 }
 
+variable "boot_volume_gb" {
+  description = "Size of a volume from which each new server boots, for flavors without a disk. 0 is the flavor's disk."
+  default     = 0
+}
+
+variable "name_servers" {
+  description = "Name servers of the nodes, where the cloud gives subnets none."
+  type        = list(string)
+  default     = null
+}
+
+variable "kubernetes_repository" {
+  description = "Where an image without kubeadm gets its packages. The address names the version."
+  default     = "https://pkgs.k8s.io/core:/stable:/v1.37/deb"
+}
+
 variable "ssh_key" {
   description = "Path of your private key. The public key is beside it, with .pub at the end."
   default     = "~/.ssh/id_ed25519"
@@ -29,7 +45,7 @@ variable "name" {
 }
 
 variable "workers" {
-  description = "Number of nodes besides the control plane."
+  description = "Number of nodes besides the control plane. Drain the last ones before you lower it."
   default     = 1
 }
 
@@ -38,8 +54,21 @@ variable "admin_cidr" {
   default     = "0.0.0.0/0"
 }
 
+variable "credential_id" {
+  description = "An existing application credential for the cluster. By default one is created, which needs a password or a token."
+  type        = string
+  default     = null
+}
+
+variable "credential_secret" {
+  description = "The secret of credential_id."
+  type        = string
+  default     = null
+  sensitive   = true
+}
+
 variable "roles" {
-  description = "Roles of the cluster's credential. The default is all of yours; administrators should name fewer."
+  description = "Roles of a credential that is created; a later change has no effect. The default is all of yours; administrators should name fewer."
   type        = list(string)
   default     = null
 }
@@ -50,7 +79,7 @@ variable "lb_provider" {
 }
 
 variable "proxy_mode" {
-  description = "Mode of kube-proxy: iptables, nftables or ipvs."
+  description = "Mode of kube-proxy: iptables, nftables or ipvs. A later change has no effect."
   default     = "iptables"
 }
 

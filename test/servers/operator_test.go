@@ -60,7 +60,7 @@ func newOperator(t *testing.T, built programs, project string) *operator {
 func copyExample(t *testing.T, dir string) {
 	t.Helper()
 	must(t, os.MkdirAll(dir, 0o755))
-	cp := exec.CommandContext(t.Context(), "sh", "-c", `cp *.tf *.tf.json cluster.sh kubeadm.yaml "$0"`, dir)
+	cp := exec.CommandContext(t.Context(), "sh", "-c", `cp *.tf *.tf.json *.sh kubeadm.yaml "$0"`, dir)
 	cp.Dir = top + "/examples/terraform"
 	run(t, cp)
 }

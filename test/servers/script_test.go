@@ -32,7 +32,7 @@ func TestScript_CleansUpEveryCluster(t *testing.T) {
 			for cluster in 1 2 2 3; do CLUSTER=$cluster sh cluster.sh init; done
 			sh cluster.sh cleanup
 			sh cluster.sh cleanup`)
-		cmd.Dir, cmd.Env = dir, []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "API=api", "API_ID=id", "SSH_KEY=key", "SSH_USER=user", variable}
+		cmd.Dir, cmd.Env = dir, []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "API=api", "API_ID=id", "SSH_KEY=key", "SSH_USER=user", "REPOSITORY=packages", "ON_LINK=false", variable}
 		run(t, cmd)
 		calls, err := os.ReadFile(filepath.Join(dir, "calls"))
 		must(t, err)
