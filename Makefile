@@ -170,7 +170,7 @@ clean: ## Remove what was built here, but not the Kubernetes cache
 ##@ All tests (root on Debian)
 
 # Each part of test-full runs alone too. Its lists run beside each other; the parts of the first take turns at one test bed.
-PARTS := test-on-amphorae test-l3agent test-verify test-handover test-onlink test-on-ml2 test-on-ovn \
+PARTS := test-on-amphorae test-l3agent test-verify test-dns test-handover test-onlink test-on-ml2 test-on-ovn \
 	| test-disks test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed \
 	test test-short test-plain test-unit test-race test-guests test-node-config \
 	| explore \
@@ -181,12 +181,12 @@ ALONE := test-servers
 
 # FULL=yes needs no micromamba, and uses the cloud of openstack.env where the shell names one.
 NO_MICROMAMBA = $(shell command -v micromamba >/dev/null || echo test-kubernetes test-servers)
-ON_TESTBEDS   = $(filter test-on-% test-l3agent test-verify test-handover test-onlink test-servers,$(PARTS))
+ON_TESTBEDS   = $(filter test-on-% test-l3agent test-verify test-dns test-handover test-onlink test-servers,$(PARTS))
 ON_CLOUD      = test-openstack test-contract test-nodes $(if $(UNDERLAY_OPENSTACK_NAMESPACES),test-ovn) test-dataplane
 WITH_CLOUD    = $(filter-out $(ON_TESTBEDS),$(PARTS:test-on-ovn=$(ON_CLOUD)))
 
 test-full: ## Install what the tests below need, and run them (PARTS=)
-	hack/packages buildah:buildah busybox:busybox chromium:chromium curl:curl dropbear:dropbear-bin nc.openbsd:netcat-openbsd \
+	hack/packages buildah:buildah busybox:busybox chromium:chromium curl:curl dropbear:dropbear-bin gpg:gpg gpg-agent:gpg-agent nc.openbsd:netcat-openbsd \
 		qemu-system-x86_64:qemu-system-x86 ssh:openssh-client systemd-analyze:systemd wget:wget
 	CI=true TIME=$(or $(TIME),30m) hack/parts '$(filter-out $(ALONE),$(PARTS))' $(filter $(ALONE),$(PARTS))
 
@@ -304,6 +304,9 @@ test-services: ## Load balancers by Kubernetes' own suite (CASES=pattern)
 test-verify: ## underlay verify against real faults
 	$(TESTBED) -with l3agent run $(LAB) -timeout 60m -run '^TestVerify_L3Agent' ./test/nodes
 	$(TESTBED) -with ovn,octavia,cinder -loop-devices run $(LAB) -timeout 60m -run '^TestVerify_OVN' ./test/nodes
+
+test-dns: ## Pods resolve names through CoreDNS and Neutron's DHCP agent
+	$(TESTBED) -with l3agent,dhcp run $(LAB) -run '^TestDNS_' ./test/nodes
 
 test-onlink: ## On-link routes on OVN and ML2/OVS
 	$(TESTBED) -with ovn,octavia run $(LAB) -p 1 -timeout 90m -run '^TestOnLink_' ./test/openstack/onlink ./test/nodes

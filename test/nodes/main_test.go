@@ -104,7 +104,7 @@ func withPolicies() bool { return chosen("TestDirectRouting") }
 func onVolumes() bool    { return chosen("TestVolumes") || chosen("TestVerify_OVN") }
 
 func withTool() bool {
-	return slices.ContainsFunc([]string{"TestVerify_L3Agent_HA", "TestVerify_L3Agent_Distributed", "TestVerify_OVN", "TestOnLink_OVNKubelets"}, chosen)
+	return slices.ContainsFunc([]string{"TestVerify_L3Agent_HA", "TestVerify_L3Agent_Distributed", "TestVerify_OVN", "TestOnLink_OVNKubelets", "TestDNS_L3Agent"}, chosen)
 }
 
 // chosen reports whether -run and -skip leave a test in.

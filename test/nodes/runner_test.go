@@ -19,6 +19,7 @@ import (
 
 	"underlay/internal/testing/skip"
 	kube "underlay/sandbox/kubernetes"
+	"underlay/test/internal/coredns"
 	"underlay/test/internal/flannel"
 	"underlay/test/internal/kuberouter"
 	"underlay/test/internal/lab"
@@ -93,6 +94,9 @@ func build(ctx context.Context, dir string) (lab.Options, error) {
 	}
 	if err == nil && withPolicies() {
 		err = kuberouter.BuildImage(ctx, dir, say)
+	}
+	if err == nil && chosen("TestDNS_L3Agent") {
+		err = coredns.BuildImage(ctx, dir, say)
 	}
 	if err == nil && chosen("TestRelease_OnNodes") {
 		err = buildRelease(ctx, options)

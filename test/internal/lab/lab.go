@@ -80,6 +80,8 @@ type Options struct {
 	RealAmphorae bool
 	// ClusterDNS makes pods ask this process for names, at port 53 of the API server's address.
 	ClusterDNS bool
+	// CoreDNS makes pods ask the Service at CoreDNSAddress, and gives them their node's name servers as kubeadm does.
+	CoreDNS bool
 	// NodeGrace replaces the constant of that name, unless it is 0.
 	NodeGrace time.Duration
 }

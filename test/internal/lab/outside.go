@@ -139,7 +139,7 @@ func stay(ctx context.Context, _ []byte) error {
 
 // Outside runs the probe's program on the computer outside.
 func (l *Lab) Outside(ctx context.Context, args ...string) (string, error) {
-	namespace, err := l.outsideNamespace()
+	namespace, err := l.OutsideNamespace()
 	if err != nil {
 		return "", err
 	}
@@ -159,7 +159,7 @@ func Unanswered(err error) bool {
 
 // ServeOutside has the computer outside answer as pods do, until stop is called.
 func (l *Lab) ServeOutside(ctx context.Context) (stop func(), err error) {
-	namespace, err := l.outsideNamespace()
+	namespace, err := l.OutsideNamespace()
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +173,8 @@ func (l *Lab) ServeOutside(ctx context.Context) (stop func(), err error) {
 	return server.Kill, nil
 }
 
-func (l *Lab) outsideNamespace() (string, error) {
+// OutsideNamespace is the file of the network namespace of the computer outside.
+func (l *Lab) OutsideNamespace() (string, error) {
 	if l.opts.MovesPackets() {
 		return l.opts.namespaceOf(outsideTask)
 	}

@@ -25,6 +25,8 @@ type Module struct {
 	Name string
 	// Mod and Sum are the content of go.mod and go.sum.
 	Mod, Sum []byte
+	// Main, unless it is nil, is the source of the module's own main package. Build then takes the module's path.
+	Main []byte
 	// Cgo is for programs with parts in C. They are linked statically.
 	Cgo bool
 }
@@ -38,7 +40,7 @@ func (m Module) Build(ctx context.Context, pkg, ldflags string, say func(string)
 		return "", fmt.Errorf("build %s: %w", name, err)
 	}
 	defer release()
-	inputs := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %t", m.Mod, m.Sum, pkg, ldflags, m.Cgo))
+	inputs := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %t%s", m.Mod, m.Sum, pkg, ldflags, m.Cgo, m.Main))
 	target := filepath.Join(dir, fmt.Sprintf("bin-%x", inputs[:6]), name)
 	if _, err := os.Stat(target); err == nil {
 		return target, nil
@@ -98,6 +100,9 @@ func (m Module) open() (dir string, release func(), err error) {
 	}
 	if err = unix.Flock(int(lock.Fd()), unix.LOCK_EX); err == nil {
 		err = errors.Join(os.WriteFile(filepath.Join(dir, "go.mod"), m.Mod, 0o644), os.WriteFile(filepath.Join(dir, "go.sum"), m.Sum, 0o644))
+	}
+	if err == nil && m.Main != nil {
+		err = os.WriteFile(filepath.Join(dir, "main.go"), m.Main, 0o644)
 	}
 	if err != nil {
 		return "", nil, errors.Join(err, lock.Close())

@@ -73,6 +73,9 @@ func (f facts) OVN() bool { return f.testbed.hasOVN() }
 // Agents reports whether the network is ML2/OVS with its agents, which forward packets.
 func (f facts) Agents() bool { return f.testbed.hasAgents() }
 
+// DHCP reports whether Neutron's DHCP agent runs.
+func (f facts) DHCP() bool { return f.testbed.hasDHCP() }
+
 // Amphorae reports whether they are real.
 func (f facts) Amphorae() bool { return f.testbed.hasAmphorae() }
 

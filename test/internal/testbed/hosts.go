@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -154,23 +156,34 @@ func (te *Testbed) startHosts(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := te.startNameServer(ctx, pids[outsideProcess]); err != nil {
+		return err
+	}
 	return te.write(namespacesDir+"/"+outsideProcess, strconv.Itoa(pids[outsideProcess]), 0o644)
 }
 
 // writeHostPrograms makes the folders that supervise wants. The agents wait for their bridges.
 func (te *Testbed) writeHostPrograms(host string) error {
 	dir := hostsDir + "/" + host
-	for name, source := range hostPrograms {
+	programs := maps.Clone(hostPrograms)
+	if te.hasDHCP() && host == novaHost {
+		programs[dhcpAgent] = dhcpAgentLine
+	}
+	for name, source := range programs {
 		line, err := te.render(service{}, "run", source)
 		if err != nil {
 			return err
 		}
 		script := fmt.Sprintf("#!/bin/sh\nexec %s >>%s/%s-%s.log 2>&1\n", line, logDir, host, name)
-		if err := te.write(dir+"/"+name+"/run", script, 0o755); err != nil {
+		err = te.write(dir+"/"+name+"/run", script, 0o755)
+		if strings.HasSuffix(name, "-agent") {
+			err = errors.Join(err, te.write(dir+"/"+name+"/down", "", 0o644))
+		}
+		if err != nil {
 			return err
 		}
 	}
-	return errors.Join(te.write(dir+"/ovs-agent/down", "", 0o644), te.write(dir+"/l3-agent/down", "", 0o644))
+	return nil
 }
 
 // cableHosts gives each host a link "public" to the computer outside, which is the switch of the
@@ -203,7 +216,7 @@ func (te *Testbed) startAgents(ctx context.Context, host string, pid int) error 
 			ovs-vsctl --timeout=60 add-br br-$link -- set bridge br-$link datapath_type=netdev fail-mode=secure -- add-port br-$link $link
 		done
 		ovs-appctl dpctl/ct-disable-tcp-seq-chk
-		svc -u "$1/ovs-agent" "$1/l3-agent"`
+		svc -u "$1"/*-agent`
 	dir := hostsDir + "/" + host
 	if err := te.write(dir+"/pid", strconv.Itoa(pid), 0o644); err != nil {
 		return err
@@ -214,10 +227,14 @@ func (te *Testbed) startAgents(ctx context.Context, host string, pid int) error 
 
 // awaitAgents waits until both agents of each host have reported: Neutron binds no port before.
 func awaitAgents(ctx context.Context, admin *api.Client) error {
+	return awaitReports(ctx, admin, 2*len(hostNames))
+}
+
+func awaitReports(ctx context.Context, admin *api.Client, want int) error {
 	for {
 		var seen struct{ Agents []struct{ Host string } }
 		err := admin.Do(ctx, http.MethodGet, "network", "/v2.0/agents", nil, &seen)
-		if err == nil && len(seen.Agents) == 2*len(hostNames) {
+		if err == nil && len(seen.Agents) >= want {
 			return nil
 		}
 		select {

@@ -61,6 +61,12 @@ func services(with ...string) ([]service, error) {
 		}
 		moveOntoAgents(all)
 	}
+	if slices.Contains(with, withDHCP) {
+		if !slices.Contains(with, withAgents) {
+			return nil, errors.New("dhcp needs l3agent as well")
+		}
+		giveDHCP(all)
+	}
 	if slices.Contains(with, withAmphora) {
 		if !slices.Contains(with, withOVN) || !slices.Contains(with, "octavia") {
 			return nil, errors.New("amphora needs ovn and octavia as well")
@@ -77,7 +83,7 @@ func services(with ...string) ([]service, error) {
 }
 
 // variants are the names in Options.With that change services, and add none.
-var variants = []string{withOVN, withAgents, withAmphora, withLibvirt}
+var variants = []string{withOVN, withAgents, withDHCP, withAmphora, withLibvirt}
 
 func onRequest() []service { return []service{barbican(), octavia(), cinder()} }
 

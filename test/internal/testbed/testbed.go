@@ -213,6 +213,9 @@ func (te *Testbed) lacks(recorded map[string]int, env string) []string {
 	if _, there := recorded[novaHost]; te.hasAgents() && !there {
 		missing = append(missing, withAgents)
 	}
+	if _, there := recorded[nameServerProcess]; te.hasDHCP() && !there {
+		missing = append(missing, withDHCP)
+	}
 	if _, there := recorded[healthManager]; te.hasAmphorae() && !there {
 		missing = append(missing, withAmphora)
 	}
