@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +21,10 @@ func TestDriver_Files(t *testing.T) {
 	check(t, err)
 	image, err := debian.Driver(ref, binary(t))
 	check(t, err)
-	files, _ := contents(t, loaded(t, archive(t, image)))
+	files, listing := contents(t, loaded(t, archive(t, image)))
+	if !slices.Contains(listing, "dtrwxrwxrwx tmp") {
+		t.Errorf("there is no /tmp to mount a config drive in: %q", listing)
+	}
 	for name, want := range map[string]string{
 		"bin/cinder-csi-plugin": "program", "usr/sbin/mkfs.xfs": "mkfs.xfs", "etc/os-release": "ID=debian",
 		"var/lib/dpkg/status.d/e2fsprogs": "Package: e2fsprogs", "etc/ssl/certs/ca-certificates.crt": "BEGIN CERTIFICATE",
@@ -72,14 +76,8 @@ func TestDriver_ProgramsRun(t *testing.T) {
 	check(t, err)
 	root := t.TempDir()
 	// resize2fs looks into the table of mounts, which every container has.
-	for _, file := range append(image.Files, oci.File{Path: "proc/mounts", Content: []byte("none / tmpfs rw 0 0\n")}) {
-		if file.Source != "" {
-			file.Content, err = os.ReadFile(file.Source)
-			check(t, err)
-		}
-		check(t, os.MkdirAll(filepath.Dir(filepath.Join(root, file.Path)), 0o755))
-		check(t, os.WriteFile(filepath.Join(root, file.Path), file.Content, file.Mode))
-	}
+	image.Files = append(image.Files, oci.File{Path: "proc/mounts", Content: []byte("none / tmpfs rw 0 0\n"), Mode: 0o444})
+	check(t, image.Unpack(root))
 	check(t, os.WriteFile(filepath.Join(root, "disk"), make([]byte, 8<<20), 0o600))
 	for _, command := range []string{
 		"mkfs.ext4 -q -F -m0 -E nodiscard /disk", "blkid -p -s TYPE -o value /disk", "fsck.ext4 -a /disk", "resize2fs /disk",

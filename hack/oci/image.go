@@ -7,10 +7,12 @@ import (
 	"archive/tar"
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -41,11 +43,51 @@ type File struct {
 	// Source is the file on this machine with the content. Without one, Content has it.
 	Source  string
 	Content []byte
-	Mode    os.FileMode
+	// Mode has os.ModeDir for an empty directory.
+	Mode os.FileMode
 }
 
 // name is the path as the layer has it.
 func (f File) name() string { return strings.TrimPrefix(path.Clean("/"+f.Path), "/") }
+
+func (f File) tarMode() int64 {
+	if f.Mode&os.ModeSticky != 0 {
+		return int64(f.Mode.Perm()) | 0o1000
+	}
+	return int64(f.Mode.Perm())
+}
+
+// Unpack writes the files of the image into a folder, as a container runtime would. Programs are links to their
+// sources where that is possible, so nothing may write to them.
+func (i Image) Unpack(root string) error {
+	for _, file := range i.Files {
+		if err := file.unpack(filepath.Join(root, file.name())); err != nil {
+			return fmt.Errorf("unpack %s: %w", file.Path, err)
+		}
+	}
+	return nil
+}
+
+func (f File) unpack(target string) error {
+	if f.Mode.IsDir() {
+		return errors.Join(os.MkdirAll(target, 0o755), os.Chmod(target, f.Mode))
+	}
+	if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
+		return err
+	}
+	if f.Source == "" {
+		return os.WriteFile(target, f.Content, f.Mode)
+	}
+	source, err := os.Lstat(f.Source)
+	if isProgram := f.Mode&0o111 != 0; isProgram && err == nil && source.Mode() == f.Mode && os.Link(f.Source, target) == nil {
+		return nil
+	}
+	content, err := os.ReadFile(f.Source)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(target, content, f.Mode)
+}
 
 // SearchPath is where the programs of an image find each other.
 const SearchPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -101,13 +143,20 @@ func writeTar(w io.Writer, files []File) error {
 				}
 			}
 		}
+		if file.Mode.IsDir() {
+			written[name+"/"] = true
+			if err := archive.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name + "/", Mode: file.tarMode()}); err != nil {
+				return err
+			}
+			continue
+		}
 		if file.Source != "" {
 			var err error
 			if file.Content, err = os.ReadFile(file.Source); err != nil {
 				return err
 			}
 		}
-		if err := archive.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: int64(file.Mode.Perm()), Size: int64(len(file.Content))}); err != nil {
+		if err := archive.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: file.tarMode(), Size: int64(len(file.Content))}); err != nil {
 			return err
 		}
 		if _, err := archive.Write(file.Content); err != nil {

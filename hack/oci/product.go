@@ -4,6 +4,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -93,6 +94,8 @@ func (d *Debian) Driver(ref, binary string) (Image, error) {
 	}
 	image := program(DriverName, ref, binary, d.architecture)
 	image.Files = slices.AppendSeq(image.Files, maps.Values(files))
+	// The node service mounts the config drive there, and manifests for the other driver bring no volume for it.
+	image.Files = append(image.Files, File{Path: "/tmp", Mode: os.ModeDir | os.ModeSticky | 0o777})
 	for _, tree := range d.packages {
 		if d.dir != "" && slices.ContainsFunc(image.Files, func(f File) bool { return strings.HasPrefix(f.Source, tree+"/") }) {
 			name := filepath.Base(tree)

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
 
 	authenticationv1 "k8s.io/api/authentication/v1"
@@ -24,6 +25,7 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	"underlay/hack/oci"
+	"underlay/internal/testing/skip"
 	kube "underlay/sandbox/kubernetes"
 )
 
@@ -124,19 +126,14 @@ func (te *testbed) fill(ctx context.Context, d *distribution, which workload, ro
 	if err := os.Chmod(root, 0o755); err != nil {
 		return err
 	}
-	for _, f := range image.Files {
-		if err := copyFile(filepath.Join(root, f.Path), f); err != nil {
-			return err
-		}
+	if err := image.Unpack(root); err != nil {
+		return err
 	}
 	files, err := d.files(which)
 	if err != nil {
 		return err
 	}
 	files["/etc/hosts"] = file{text: "127.0.0.1 localhost\n"}
-	if image.User == "" { // Debian's; the other has nothing but the program
-		files["/tmp/"] = file{}
-	}
 	if mounted, found := files["/etc/ssl/certs/ca-certificates.crt"]; !found || mounted.text == "" {
 		files["/etc/ssl/certs/ca-certificates.crt"] = file{text: d.publicAuthorities()}
 	}
@@ -166,25 +163,6 @@ func (te *testbed) fill(ctx context.Context, d *distribution, which workload, ro
 		}
 	}
 	return nil
-}
-
-// copyFile puts a file of an image in its place, without another copy where that can be.
-func copyFile(target string, f oci.File) error {
-	if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
-		return err
-	}
-	source, err := filepath.EvalSymlinks(f.Source)
-	if err != nil {
-		return err
-	}
-	if os.Link(source, target) == nil {
-		return nil
-	}
-	content, err := os.ReadFile(source)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(target, content, f.Mode)
 }
 
 // placeholder is what stands in testdata for something of this cloud and this cluster.
@@ -231,12 +209,17 @@ func (te *testbed) value(ctx context.Context, name, argument string) (string, er
 	return value, nil
 }
 
-// ours are the images that replace those of the distributions: true is the controller manager's.
-func ours(folder string) map[bool]oci.Image {
-	program := func(name string) oci.Image {
-		return oci.Image{Files: []oci.File{{Path: "/bin/" + name, Source: filepath.Join(folder, name), Mode: 0o755}}}
+// ours are the images that replace those of the distributions, as they are published: true is the controller manager's.
+func ours(t *testing.T, folder string) map[bool]oci.Image {
+	t.Helper()
+	skip.Lacking(t, "apt", oci.DebianLacks("")...)
+	debian, err := oci.FetchDebian(t.Context(), "", runtime.GOARCH)
+	if err != nil {
+		t.Fatal(err)
 	}
-	manager := program("openstack-cloud-controller-manager")
-	manager.User = oci.Controller("", "", runtime.GOARCH).User
-	return map[bool]oci.Image{true: manager, false: program("cinder-csi-plugin")}
+	driver, err := debian.Driver("", filepath.Join(folder, oci.DriverName))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return map[bool]oci.Image{true: oci.Controller("", filepath.Join(folder, oci.ControllerName), runtime.GOARCH), false: driver}
 }

@@ -55,11 +55,12 @@ func open(t *testing.T) *testbed {
 	}
 	dir := t.TempDir()
 	build(t, filepath.Join(dir, "bin"))
+	images := ours(t, filepath.Join(dir, "bin"))
 	forgetEnvironment(t)
 	p := testcluster.Start(t, sandbox.Options{Binaries: binaries, NodeGrace: 8 * time.Second, Heartbeat: 2 * time.Second})
 	secured := httptest.NewTLSServer(p.Cloud)
 	t.Cleanup(secured.Close)
-	w := &testbed{World: p, images: ours(filepath.Join(dir, "bin")), url: secured.URL}
+	w := &testbed{World: p, images: images, url: secured.URL}
 	if w.facts, err = w.learn(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secured.Certificate().Raw})); err != nil {
 		t.Fatal(err)
 	}
