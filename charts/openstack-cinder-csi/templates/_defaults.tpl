@@ -28,5 +28,6 @@ Completes the values in place and looks at the cluster, once. Every template beg
     {{- if $create }}{{ $_ = set .Installed.secret "render" true }}{{ end -}}
     {{- if .Installed.other }}{{ include "openstack-cinder-csi.checkSidecars" . }}{{ end -}}
     {{- include "openstack-cinder-csi.checkSnapshotController" . -}}
+    {{- $_ = set .Installed "sidecars" (include "openstack-cinder-csi.sidecars" . | fromJsonArray) -}}
   {{- end -}}
 {{- end -}}

@@ -18,9 +18,32 @@ too, so it does that seldom.
   {{- range $sidecars -}}
     {{- $args := list "--csi-address=/csi/csi.sock" "--leader-election" (printf "--timeout=%v" $.Values.timeout) (printf "--v=%v" $.Values.logVerbosityLevel) -}}
     {{- $extra := include "openstack-cinder-csi.extraArgs" (list $ (printf "csi.%s.extraArgs" .name) (index $.Values.csi .name).extraArgs) | fromJsonArray -}}
+    {{- $extra = include "openstack-cinder-csi.withoutRemovedGate" (list $ .name $extra) | fromJsonArray -}}
     {{- $_ := set . "args" (concat $args .args $extra) -}}
   {{- end -}}
   {{- toJson $sidecars -}}
+{{- end -}}
+
+{{/*
+The arguments of a sidecar as a JSON list, from the root, its name and those of the values. A sidecar exits on a
+feature gate that it does not know, and the values of an old release may have one that its version has removed.
+*/}}
+{{- define "openstack-cinder-csi.withoutRemovedGate" -}}
+  {{- $root := first . -}}
+  {{- $name := index . 1 -}}
+  {{- $removed := get (dict "provisioner" (list "HonorPVReclaimPolicy" "6.2.0") "resizer" (list "RecoverVolumeExpansionFailure" "2.3.0")) $name -}}
+  {{- $version := include "openstack-cinder-csi.sidecarImage" (list $root $name) | regexFind ":v?[0-9]+\\.[0-9]+\\.[0-9]+[^/]*$" | regexFind "[0-9]+\\.[0-9]+\\.[0-9]+" -}}
+  {{- $args := list -}}
+  {{- range last . -}}
+    {{- if and $removed $version (contains (print (first $removed) "=") .) (semverCompare (print ">=" (last $removed)) $version) -}}
+      {{- include "openstack-cinder-csi.note" (list $root (printf "csi-%s %s no longer has the feature gate %s, which is always on. It is left out: remove it from csi.%s.extraArgs." $name $version (first $removed) $name)) -}}
+      {{- $rest := regexReplaceAll (print (first $removed) "=\\w*,?") . "" | trimSuffix "," -}}
+      {{- if not (hasSuffix "feature-gates=" $rest) }}{{ $args = append $args $rest }}{{ end -}}
+    {{- else -}}
+      {{- $args = append $args . -}}
+    {{- end -}}
+  {{- end -}}
+  {{- toJson $args -}}
 {{- end -}}
 
 {{/*

@@ -10,6 +10,7 @@
   (printf "--http-endpoint=:%v" $port) -}}
 {{- if eq (toString .Values.pvcAnnotations) "true" }}{{ $args = append $args "--pvc-annotations" }}{{ end -}}
 {{- $args = include "openstack-cinder-csi.args" (list . "controllerPlugin" $args) | fromJsonArray -}}
+{{- include "openstack-cinder-csi.checkRemovedFlags" (list . .Installed.workload $args) -}}
 {{- $pod := dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 "seccompProfile" (dict "type" "RuntimeDefault") -}}
 {{- $container := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
 {{- $driver := $container -}}
@@ -109,7 +110,7 @@ spec:
             {{- range $files.mounts }}
             - {{- toYaml . | nindent 14 }}
             {{- end }}
-        {{- range include "openstack-cinder-csi.sidecars" . | fromJsonArray }}
+        {{- range .Installed.sidecars }}
         {{- $sidecar := index $.Values.csi .name }}
         - name: csi-{{ .name }}
           image: {{ include "openstack-cinder-csi.sidecarImage" (list $ .name) | quote }}

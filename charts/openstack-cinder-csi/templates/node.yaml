@@ -17,6 +17,7 @@
   "--registration-folder=/registration"
   (printf "--kubelet-registration-path=%s/csi.sock" $plugin)
   "--http-endpoint=127.0.0.1:9809")) | fromJsonArray -}}
+{{- include "openstack-cinder-csi.checkRemovedFlags" (list . .Installed.nodes $args) -}}
 {{- $port := include "openstack-cinder-csi.port" $args -}}
 {{- $mounts := list
   (dict "name" "socket-dir" "mountPath" "/csi")

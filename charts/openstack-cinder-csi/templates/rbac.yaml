@@ -147,7 +147,7 @@ subjects:
 {{- end }}
 {{- /* The sidecars elect leaders in the release's namespace, or where their arguments say. */ -}}
 {{- $namespaces := list .Release.Namespace -}}
-{{- range include "openstack-cinder-csi.sidecars" . | fromJsonArray -}}
+{{- range .Installed.sidecars -}}
   {{- range regexFindAll "-leader-election-namespace[=\n]\\S+" (join "\n" .args) -1 -}}
     {{- $namespaces = append $namespaces (regexFind "[^=\n]+$" .) -}}
   {{- end -}}

@@ -30,7 +30,8 @@ result may replace working pods and is unlikely to run, it stops.
   {{- $_ := set $installed "image" $image -}}
 
   {{- /* The other chart runs Underlay after underlay migrate, or if it was given that image. */ -}}
-  {{- $runsOther := and $installed.other (not (include "openstack-cloud-controller-manager.byHand" (list $installed.workload "image"))) (not (regexMatch "underlay|:v?0\\." $running)) -}}
+  {{- $moved := or (eq (dig "movedTo" nil $installed.move | toString) $running) (include "openstack-cloud-controller-manager.byHand" (list $installed.workload "image")) -}}
+  {{- $runsOther := and $installed.other (not $moved) (not (regexMatch "underlay|:v?0\\." $running)) -}}
   {{- $replaces := or $installed.workload $root.Release.IsUpgrade -}}
   {{- $public := regexMatch "^((registry\\.k8s\\.io|k8s\\.gcr\\.io)/provider-os|(docker\\.io/)?k8scloudprovider)/" $values.repository -}}
   {{- $example := hasPrefix "registry.example.org/" $image -}}

@@ -4,6 +4,7 @@ name, its component and its container:
 
   workload  the installed object, or nothing
   other     it is from a chart of kubernetes/cloud-provider-openstack, whose containers have no command
+  move      what underlay migrate has recorded on it
   blind     the cluster cannot be seen: helm template, Argo CD
   kept      the values that were taken from the installed release
   notes     what the user is told
@@ -28,7 +29,25 @@ name, its component and its container:
     {{- end -}}
   {{- end -}}
   {{- $_ := set $installed "blind" (and (not $found) (not (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" "cluster-admin"))) -}}
+  {{- $_ = set $installed "move" (dig "metadata" "annotations" "underlay/moved-from" "{}" $installed.workload | fromJson) -}}
   {{- $_ = set $root "Installed" $installed -}}
+{{- end -}}
+
+{{/*
+Stops where the values bring back a flag that underlay migrate has removed, from the root, the installed
+workload and the new arguments. The program would not start with it.
+*/}}
+{{- define "openstack-cloud-controller-manager.checkRemovedFlags" -}}
+  {{- $workload := index . 1 | default dict -}}
+  {{- $move := dig "metadata" "annotations" "underlay/moved-from" "{}" $workload | fromJson -}}
+  {{- range $before := (first .).Installed.other | ternary $move.containers list -}}
+    {{- $now := include "openstack-cloud-controller-manager.named" (list $workload.spec.template.spec.containers $before.name) | fromJson -}}
+    {{- range $before.args -}}
+      {{- if and (eq (toString $move.movedTo) (toString $now.image)) (hasPrefix "-" .) (has . (last $)) (not (has . ($now.args | default list))) -}}
+        {{- fail (printf "\n\nUnderlay does not have the flag %s, so underlay migrate has removed it. Remove it from the arguments in your values, too.\n" (first (splitList "=" .))) -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
 {{- end -}}
 
 {{/*

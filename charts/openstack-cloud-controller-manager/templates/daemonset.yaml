@@ -1,5 +1,6 @@
 {{- include "openstack-cloud-controller-manager.defaults" . -}}
 {{- $args := include "openstack-cloud-controller-manager.args" . | fromJsonArray -}}
+{{- include "openstack-cloud-controller-manager.checkRemovedFlags" (list . .Installed.workload $args) -}}
 {{- $config := get .Installed.secret.write "cloud.conf" -}}
 {{- $port := include "openstack-cloud-controller-manager.arg" (list $args "secure-port") | default "10258" -}}
 {{- $address := include "openstack-cloud-controller-manager.arg" (list $args "bind-address") -}}

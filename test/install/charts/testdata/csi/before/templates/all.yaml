@@ -66,10 +66,11 @@ spec:
         - name: liveness-probe
           image: registry.k8s.io/sig-storage/livenessprobe:v2.17.0
         - name: cinder-csi-plugin
-          image: {{ .Values.csi.plugin.image.repository }}:{{ .Chart.AppVersion }}
-          args: [/bin/cinder-csi-plugin, --endpoint=unix://csi/csi.sock]
+          image: {{ .Values.csi.plugin.image.repository }}:{{ .Values.csi.plugin.image.tag | default .Chart.AppVersion }}
+          args: [/bin/cinder-csi-plugin, --endpoint=$(CSI_ENDPOINT), --cloud-config=$(CLOUD_CONFIG)]
           ports: [{name: healthz, containerPort: 9808}]
           env:
+            - {name: CSI_ENDPOINT, value: "unix://csi/csi.sock"}
             - {name: CLOUD_CONFIG, value: /etc/kubernetes/{{ .Values.secret.filename }}}
             - {name: CLUSTER_NAME, value: {{ quote .Values.clusterID }}}
           volumeMounts:
@@ -105,8 +106,9 @@ spec:
         - name: node-driver-registrar
           image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.15.0
         - name: cinder-csi-plugin
-          image: {{ .Values.csi.plugin.image.repository }}:{{ .Chart.AppVersion }}
-          args: [/bin/cinder-csi-plugin, --endpoint=unix://csi/csi.sock]
+          image: {{ .Values.csi.plugin.image.repository }}:{{ .Values.csi.plugin.image.tag | default .Chart.AppVersion }}
+          args: [/bin/cinder-csi-plugin, --endpoint=$(CSI_ENDPOINT), --provide-controller-service=false]
+          env: [{name: CSI_ENDPOINT, value: "unix://csi/csi.sock"}]
           ports: [{name: healthz, containerPort: 9808}]
           volumeMounts: [{name: socket-dir, mountPath: /csi}]
       volumes:
