@@ -22,10 +22,12 @@ type container struct {
 	User *int64 `json:"user,omitempty"`
 	// Plain: the container has no securityContext.
 	Plain bool `json:"plain,omitempty"`
+	// Variables are those that Command and Args need. They are not restored.
+	Variables []string `json:"variables,omitempty"`
 }
 
 func containerOf(c *v1.Container) container {
-	one := container{Name: c.Name, Image: c.Image, Command: c.Command, Args: c.Args, Plain: c.SecurityContext == nil}
+	one := container{Name: c.Name, Image: c.Image, Command: c.Command, Args: c.Args, Plain: c.SecurityContext == nil, Variables: usedVariables(c)}
 	if c.SecurityContext != nil {
 		one.User = c.SecurityContext.RunAsUser
 	}
@@ -116,6 +118,9 @@ func (c *Change) container(r *Running, from *v1.Container, image string, more []
 		for _, line := range how.rest {
 			c.Notes = append(c.Notes, "The shell script of "+r.String()+" also does this, which is left out: "+line)
 		}
+	}
+	if keeps && !how.direct {
+		c.Notes = append(c.Notes, r.String()+" keeps its shell script: only the image of manifests/image/Containerfile.csi has a shell.")
 	}
 	unknown := func(name string) bool { return slices.Contains(r.Settings.Unknown, name) }
 	if !keeps || how.direct {

@@ -132,6 +132,7 @@ exec ` + program + ` ` + provider + ` 2>&1 \
 		"the driver's script stays": {
 			before:  v1.Container{Command: []string{"bash", "-c", "export DIR=/csi; exec " + driver + " --endpoint=unix://$DIR/csi.sock"}},
 			command: []string{"bash", "-c", "export DIR=/csi; exec " + driver + " --endpoint=unix://$DIR/csi.sock"},
+			notes:   []string{"only the image of manifests/image/Containerfile.csi has a shell."},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -8,7 +8,9 @@
 //	files.go       the files and variables that a container sees, as far as the API server has them
 //	change.go      what Underlay's image needs in the workload
 //	manager.go     the tool that manages the workload and would change it back
-//	patch.go       writes a change into the workload, and remembers the way back there
+//	helm.go        the commands that take a Helm release to Underlay's chart and back
+//	previous.go    the record of the way back, and whether it is still open
+//	patch.go       writes a change and its record into the workload
 //	rollout.go     whether the Pods of a workload run, and what keeps them from it
 //	baseline.go    leader, nodes, Services and attachments, before and after
 //

@@ -71,19 +71,6 @@ func (w *Workload) Manager(image string) *Manager {
 	return nil
 }
 
-// helm returns the command that upgrades the release to Underlay's chart and keeps its values.
-func (w *Workload) helm(image string) string {
-	chart, value := "openstack-cloud-controller-manager", "image"
-	if w.Program == Driver {
-		chart, value = "openstack-cinder-csi", "csi.plugin.image"
-	}
-	release := cmp.Or(w.Meta.Annotations["meta.helm.sh/release-name"], w.Meta.Labels["helm.toolkit.fluxcd.io/name"])
-	namespace := cmp.Or(w.Meta.Annotations["meta.helm.sh/release-namespace"], w.Meta.Namespace)
-	repository, tag := splitImage(image)
-	return string(text.Commandf("helm upgrade %s charts/%s --namespace %s --reset-then-reuse-values --set %s.repository=%s --set %s.tag=%s",
-		release, chart, namespace, value, repository, value, tag))
-}
-
 // splitImage splits an image into the repository and the tag with its digest.
 func splitImage(image string) (repository, tag string) {
 	slash := strings.LastIndexByte(image, '/')

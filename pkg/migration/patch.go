@@ -8,58 +8,25 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/util/retry"
 
 	"underlay/internal/rights"
 )
 
-// previousKey is the annotation of a workload that was moved. It is written together with the
-// image, so that no crash leaves one without the other.
-const previousKey = "underlay/moved-from"
-
-// Previous is the state of a workload before it was moved.
-type Previous struct {
-	Program Program `json:"program"`
-	// InProgress is true until the new Pods are confirmed to work.
-	InProgress bool        `json:"underway,omitempty"`
-	Containers []container `json:"containers"`
-}
-
-// previousOf reads the annotation; nil where there is none that can be read.
-func previousOf(meta *metav1.ObjectMeta) *Previous {
-	m := &Previous{}
-	if err := json.Unmarshal([]byte(meta.Annotations[previousKey]), m); err != nil || len(m.Containers) == 0 {
-		return nil
-	}
-	return m
-}
-
-// Previous returns the state of the workload before it was moved, or nil if it was not moved or has since been reverted
-// externally.
-func (w *Workload) Previous() *Previous {
-	previous := previousOf(&w.Meta)
-	if previous == nil {
-		return nil
-	}
-	for _, before := range previous.Containers {
-		for _, now := range w.Pod.Containers {
-			if now.Name == before.Name && now.Image != before.Image {
-				return previous
-			}
-		}
-	}
-	return nil
-}
-
 // IsUnderlay reports whether the workload runs Underlay already: that image, one with such a
-// name, or any with flags that only Underlay has.
+// name, or any in Underlay's chart or with flags that only Underlay has.
 func (r *Running) IsUnderlay(image string) bool {
+	if r.Meta.Annotations[ownChartKey] != "" {
+		return true
+	}
 	for _, f := range flagsOf()[r.Program] {
 		if _, given := r.Settings.Given[f.Name]; given && f.Own && f.Name != "user-agent" {
 			return true
@@ -78,9 +45,9 @@ var errConcurrentChange = errors.New("it was modified concurrently: run the comm
 
 // Move applies a change to the workload and records its previous state.
 func (w *Workload) Move(ctx context.Context, client kubernetes.Interface, change Change) error {
-	previous := &Previous{Program: w.Program, InProgress: true}
-	for _, at := range w.Containers {
-		previous.Containers = append(previous.Containers, containerOf(&w.Pod.Containers[at]))
+	previous := &Previous{Program: w.Program, InProgress: true, Containers: w.containers(), Sidecars: w.sidecars()}
+	if len(change.after) > 0 {
+		previous.MovedTo = change.after[0].Image
 	}
 	return w.write(ctx, client, change.after, previous)
 }
@@ -95,19 +62,28 @@ func (w *Workload) Confirm(ctx context.Context, client kubernetes.Interface) err
 	return w.write(ctx, client, nil, previous)
 }
 
-// Restore restores the previous state of the workload and removes the record of it.
+// Restore restores the previous state of the workload and removes the record of it. It refuses a workload that was
+// Rewritten.
 func (w *Workload) Restore(ctx context.Context, client kubernetes.Interface) error {
 	previous := w.Previous()
 	if previous == nil {
 		return fmt.Errorf("%s: no previous state is recorded", w)
 	}
+	if how := w.Rewritten(); how != "" {
+		return fmt.Errorf("%s was changed after the move: %s", w, how)
+	}
 	return w.write(ctx, client, previous.Containers, nil)
+}
+
+// UndoRestore gives the workload the containers and the record that it had when it was moved.
+func (w *Workload) UndoRestore(ctx context.Context, client kubernetes.Interface, moved *Workload) error {
+	return w.write(ctx, client, moved.containers(), moved.Previous())
 }
 
 // write changes the containers and the annotation in one request. It refuses when the
 // containers are not those that w knows. Afterwards w is the object as it is now.
 func (w *Workload) write(ctx context.Context, client kubernetes.Interface, wanted []container, previous *Previous) error {
-	err := retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+	err := retry.RetryOnConflict(busyWorkload, func() error {
 		now, err := w.Reload(ctx, client)
 		if err != nil {
 			return err
@@ -126,12 +102,46 @@ func (w *Workload) write(ctx context.Context, client kubernetes.Interface, wante
 	if err != nil {
 		return fmt.Errorf("change %s: %w", w, err)
 	}
-	now, err := w.Reload(ctx, client)
-	if err == nil {
-		*w = *now
-	}
-	return err
+	return w.ReleaseFields(ctx, client)
 }
+
+// OwnsFields reports whether the API server names this package as the author of fields of the workload. Whoever applies
+// other values to them on the server, as Helm 4 does, is refused with a conflict.
+func (w *Workload) OwnsFields() bool { return slices.ContainsFunc(w.Meta.ManagedFields, isOwnEntry) }
+
+func isOwnEntry(entry metav1.ManagedFieldsEntry) bool { return entry.Manager == fieldManager }
+
+// ReleaseFields gives up the fields that were written, and changes none. It needs a request of its own, because the API
+// server notes the author after it has applied a patch. Afterwards w is the object as it is now.
+func (w *Workload) ReleaseFields(ctx context.Context, client kubernetes.Interface) error {
+	err := retry.RetryOnConflict(busyWorkload, func() error {
+		now, err := w.Reload(ctx, client)
+		if err != nil {
+			return err
+		}
+		*w = *now
+		others := slices.DeleteFunc(slices.Clone(w.Meta.ManagedFields), isOwnEntry)
+		if !w.OwnsFields() || len(others) == 0 { // the API server ignores an empty list
+			return nil
+		}
+		patch, err := json.Marshal(metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{ResourceVersion: w.Meta.ResourceVersion, ManagedFields: others}})
+		if err != nil {
+			return err
+		}
+		if err := patchWorkload(ctx, client, w, patch); err != nil {
+			return err
+		}
+		w.Meta.ManagedFields = others
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("release the fields of %s: %w", w, err)
+	}
+	return nil
+}
+
+// busyWorkload outlasts the writes of the status that follow a change of the template.
+var busyWorkload = wait.Backoff{Steps: 12, Duration: 20 * time.Millisecond, Factor: 1.5}
 
 // patchOf is a strategic merge patch: what it does not name stays.
 func patchOf(now *Workload, wanted []container, previous *Previous) ([]byte, error) {
@@ -250,17 +260,4 @@ func (p Program) Grant(ctx context.Context, client kubernetes.Interface, subject
 		}
 	}
 	return nil
-}
-
-// remembered are the containers that the previous state names.
-func remembered(spec *v1.PodSpec, previous *Previous) []int {
-	var all []int
-	for i := range spec.Containers {
-		for _, c := range previous.Containers {
-			if c.Name == spec.Containers[i].Name {
-				all = append(all, i)
-			}
-		}
-	}
-	return all
 }

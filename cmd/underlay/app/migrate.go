@@ -37,7 +37,9 @@ and Services are healthy. If that fails or the command is interrupted, it
 reverts the object and prints the reason. After a crash, run it again to
 continue or to roll back.
 
-With --back it restores moved objects to their previous state.
+With --back it restores moved objects to their previous state. If the old
+program does not start, it returns to Underlay. After an upgrade to Underlay's
+chart it changes nothing, and prints the helm rollback that goes back.
 
 --apply requires --force if something that works would stop, or if an operator
 or a GitOps tool would revert the change immediately. The command always prints
@@ -66,7 +68,7 @@ first.`,
 	flags.StringSliceVar(&o.run.Only, "only", nil, "Move one part, ccm or csi, or one object, as NAMESPACE/NAME. May be repeated.")
 	flags.BoolVar(&o.run.Apply, "apply", false, "Move, instead of printing what would change.")
 	flags.BoolVar(&o.run.Back, "back", false, "Restore moved objects to their previous state.")
-	flags.BoolVar(&o.run.Force, "force", false, "Move even if another tool would revert the change, a check was not possible, or something that works would stop.")
+	flags.BoolVar(&o.run.Force, "force", false, "Move even if another tool would revert the change, a check was not possible, or something that works would stop. With --back: stay with the old program even if it fails.")
 	flags.StringVar(&o.cloudConfig, "cloud-config", "", "A copy of the controller manager's cloud.conf, if the file is stored on the nodes.")
 	flags.StringVar(&o.osCloud, "os-cloud", "", "Read the cloud with the credentials of this cloud in clouds.yaml instead of those in cloud.conf.")
 	flags.StringVar(&o.run.Account, "account", "", "The Kubernetes user that the controller manager authenticates as, if its kubeconfig is stored on the nodes.")

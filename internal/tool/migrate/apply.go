@@ -10,7 +10,6 @@ import (
 
 	"underlay/internal/poll"
 	"underlay/internal/step"
-	"underlay/internal/text"
 	"underlay/internal/tool/report"
 	"underlay/pkg/migration"
 )
@@ -20,6 +19,9 @@ func (o *Options) move(ctx context.Context, s *report.Screen, m *movePlan) error
 	blocked, lasting := false, []*objectMove{}
 	s.Line("")
 	for _, part := range m.Parts {
+		if err := releaseFields(ctx, s, m, part); err != nil {
+			return err
+		}
 		switch {
 		case part.State == stateNone:
 			continue
@@ -42,8 +44,11 @@ func (o *Options) move(ctx context.Context, s *report.Screen, m *movePlan) error
 		}
 	}
 	for _, object := range lasting {
-		s.Prose(" ", nil, object.Kind+" "+object.Object+" belongs to "+object.Manager+". To make the change permanent:")
-		s.Line("   " + text.Line(object.Lasting))
+		narrow := &report.Page{Width: report.NarrowWidth}
+		s.Line(narrow.Wrap(" ", object.Kind+" "+object.Object+" belongs to "+object.Manager+". To make the change permanent:"))
+		for _, line := range object.lastingLines("   ") {
+			s.Line(line)
+		}
 	}
 	if blocked {
 		return &report.ExitError{Code: exitChanges}
@@ -148,7 +153,7 @@ func (o *Options) rollBackAll(ctx context.Context, s *report.Screen, m *movePlan
 	defer cancel()
 	var problems []error
 	for _, object := range moved {
-		problems = append(problems, o.restore(ctx, s, m, object))
+		problems = append(problems, o.restore(ctx, s, m, object, false))
 		object.Result = "taken back"
 	}
 	if err := errors.Join(problems...); err != nil {
@@ -158,24 +163,52 @@ func (o *Options) rollBackAll(ctx context.Context, s *report.Screen, m *movePlan
 }
 
 // restore restores one object and waits for its Pods.
-func (o *Options) restore(ctx context.Context, s *report.Screen, m *movePlan, object *objectMove) error {
+func (o *Options) restore(ctx context.Context, s *report.Screen, m *movePlan, object *objectMove, failFast bool) error {
 	client := m.cluster.Kubernetes
 	return s.Step("back", func(say func(string)) (string, error) {
 		if err := object.running.Restore(ctx, client); err != nil {
 			return "", err
 		}
-		for {
-			now, err := object.running.Reload(ctx, client)
-			if err == nil {
-				var r migration.Rollout
-				if r, err = now.Rollout(ctx, client); err == nil && r.Done {
-					return object.running.String() + " is restored", nil
-				}
-				say(pods(r))
-			}
-			if poll.Sleep(ctx, time.Second) != nil {
-				return "", errors.Join(fmt.Errorf("the Pods of %s are not ready after %s", object.running, rollbackTimeout), err)
-			}
-		}
+		return object.running.String() + " is restored", awaitPods(ctx, client, object.running.Workload, failFast, say)
 	})
+}
+
+// errPodFails means that waiting for a Pod does not help.
+var errPodFails = errors.New("its Pod fails")
+
+// awaitPods waits until the Pods of a workload are those of its template, and ready. With failFast, a Pod that fails
+// ends the wait.
+func awaitPods(ctx context.Context, client kubernetes.Interface, w *migration.Workload, failFast bool, say func(string)) error {
+	for began := time.Now(); ; {
+		var r migration.Rollout
+		now, err := w.Reload(ctx, client)
+		if err == nil {
+			r, err = now.Rollout(ctx, client)
+			say(pods(r))
+		}
+		switch {
+		case r.Done:
+			return nil
+		case failFast && r.Failure != nil:
+			return fmt.Errorf("%s: %w: %s: %s", w, errPodFails, r.Failure.Pod, r.Failure.Reason)
+		case poll.Sleep(ctx, time.Second) != nil:
+			return errors.Join(fmt.Errorf("the Pods of %s are not ready after %s", w, time.Since(began).Round(time.Second)), err)
+		}
+	}
+}
+
+// releaseFields gives up the fields that an earlier release of the tool, or a killed command, still owns.
+func releaseFields(ctx context.Context, s *report.Screen, m *movePlan, part *programMove) error {
+	for _, object := range part.Objects {
+		if !object.running.OwnsFields() {
+			continue
+		}
+		err := s.Step("fields released", func(func(string)) (string, error) {
+			return object.running.String(), object.running.ReleaseFields(ctx, m.cluster.Kubernetes)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

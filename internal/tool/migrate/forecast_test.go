@@ -48,7 +48,7 @@ func TestMigrate_SaysFirstWhatStops(t *testing.T) {
 	} {
 		t.Run(want, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := &living{tooltest.NewBubbleLiving(t)}
+				w := &living{Living: tooltest.NewBubbleLiving(t)}
 				w.ConfigureRouter(w.Stack)
 				w.Serve()
 				w.DeployOld(w.ConfText(), "--cluster-cidr=10.244.0.0/16")

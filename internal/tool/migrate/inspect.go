@@ -74,6 +74,8 @@ type objectMove struct {
 	Manager string           `json:"keptBy,omitempty"`
 	// Lasting describes how to make the change permanent.
 	Lasting string `json:"lasting,omitempty"`
+	// Back are the commands that go back where --back cannot.
+	Back []string `json:"back,omitempty"`
 	// Result is what --apply or --back did.
 	Result string `json:"result,omitempty"`
 }
@@ -173,6 +175,9 @@ func (o *Options) examineObject(ctx context.Context, s *connect.Cluster, part *p
 		running: running, Kind: w.Kind, Object: w.Meta.Namespace + "/" + w.Meta.Name, Images: w.Images(), Nodes: w.Nodes, Edits: []migration.Edit{},
 	}
 	object.State = stateOf(running, o.image(part.program))
+	if w.OwnsFields() {
+		part.Notes = append(part.Notes, fmt.Sprintf("An earlier move still owns fields of %s, so Helm 4 cannot change them. --apply and --back release them.", w))
+	}
 	if object.State == stateUnderlay {
 		return object
 	}
@@ -212,7 +217,7 @@ func (o *Options) examineObject(ctx context.Context, s *connect.Cluster, part *p
 // stateOf returns whether an object runs Underlay, is being migrated, or has the old image.
 func stateOf(r *migration.Running, image string) string {
 	switch previous := r.Previous(); {
-	case previous != nil && previous.InProgress:
+	case previous != nil && previous.InProgress && r.Rewritten() == "":
 		return stateUnderway
 	case previous != nil, r.IsUnderlay(image):
 		return stateUnderlay

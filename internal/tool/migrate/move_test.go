@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -45,7 +46,7 @@ func (w *living) runPods() {
 			return false, nil, nil
 		}
 		pod := v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "cloud", Name: "occm-x", Labels: map[string]string{"app": "occm"}}}
-		if w.daemonSet().Spec.Template.Spec.Containers[0].Image == brokenManager {
+		if w.daemonSet().Spec.Template.Spec.Containers[0].Image == cmp.Or(w.broken, brokenManager) {
 			pod.Status.ContainerStatuses = []v1.ContainerStatus{{
 				Name: "occm", RestartCount: 3, State: v1.ContainerState{Waiting: &v1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}},
 			}}
@@ -147,7 +148,7 @@ func TestMigrate_StaticPods(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	lines := []string{"static Pod kube-system/occm", "/etc/kubernetes/manifests", "cp-1, cp-2", "- image: " + tooltest.OldManager, "+ image: " + newManager, "- --experimental=1"}
+	lines := []string{"static Pod kube-system/occm", "/etc/kubernetes/manifests", "cp-1, cp-2", "-   " + tooltest.OldManager, "+ image: " + newManager, "- --experimental=1"}
 	code, out := w.migrate()
 	w.wants(code, out, exitChanges, append(lines, "--cloud-config FILE")...)
 	code, out = w.migrate(func(o *Options) { o.Target.CloudConfig = w.Conf })

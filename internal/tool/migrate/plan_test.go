@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -28,9 +29,13 @@ import (
 const newManager = "registry.test/underlay/openstack-cloud-controller-manager:v1"
 
 // living is the shared fixture, with methods that run a migration.
-type living struct{ *tooltest.Living }
+type living struct {
+	*tooltest.Living
+	// broken is the image whose Pods fail, in place of brokenManager.
+	broken string
+}
 
-func newLiving(t *testing.T) *living { return &living{tooltest.NewLiving(t)} }
+func newLiving(t *testing.T) *living { return &living{Living: tooltest.NewLiving(t)} }
 
 // runMigrate runs the command; the account of the controller manager may not read namespaces.
 func (w *living) runMigrate(change ...func(*Options)) (code int, out string) {
@@ -46,10 +51,29 @@ func (w *living) runMigrate(change ...func(*Options)) (code int, out string) {
 	})
 	var text bytes.Buffer
 	err := Run(w.T.Context(), o, &text)
+	if !o.JSON {
+		w.checkWidth(text.String())
+	}
 	if err != nil {
 		text.WriteString("\nError: " + err.Error())
 	}
-	return report.ExitCode(err), text.String()
+	if o.JSON {
+		return report.ExitCode(err), text.String()
+	}
+	return report.ExitCode(err), foldedLine.ReplaceAllString(text.String(), " ")
+}
+
+// foldedLine matches what an indented line begins with, so that tests find a sentence wherever it was folded.
+var foldedLine = regexp.MustCompile(`( \\)?\n +`)
+
+// checkWidth fails the test for a line that is too wide, and could have been folded.
+func (w *living) checkWidth(out string) {
+	w.T.Helper()
+	for line := range strings.Lines(out) {
+		if words := strings.Fields(strings.Trim(line, " +-\\\n")); report.Length(strings.TrimSuffix(line, "\n")) > report.NarrowWidth && len(words) > 1 {
+			w.T.Errorf("a line is too wide:\n%s", line)
+		}
+	}
 }
 
 // migrate looks, which must not write anything anywhere.
@@ -78,7 +102,7 @@ func TestMigrate_Preview(t *testing.T) {
 	w.DeployOld(conf, "--experimental=1")
 	code, out := w.migrate()
 	for _, want := range []string{
-		"DaemonSet cloud/occm", "- image: " + tooltest.OldManager, "+ image: " + newManager, "- --experimental=1", "Nothing was changed.", "cloud.conf of Secret cloud/occm, conf: can be used",
+		"DaemonSet cloud/occm", "-   " + tooltest.OldManager, "+ image: " + newManager, "- --experimental=1", "Nothing was changed.", "cloud.conf of Secret cloud/occm, conf: can be used",
 		"as cluster blue", "Service shop/web: load balancer " + w.Cloud.LoadBalancers()[0].ID + " is taken over in place", "ServiceAccount cloud/occm may get namespaces kube-system",
 		"CSI driver: not found",
 	} {

@@ -5,116 +5,138 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
-	"strings"
 
-	"k8s.io/client-go/kubernetes"
-
-	"underlay/internal/owner"
-	"underlay/internal/step"
+	"underlay/internal/lists"
+	"underlay/internal/text"
 	"underlay/internal/tool/report"
-	"underlay/pkg/locate"
 	"underlay/pkg/migration"
-	"underlay/pkg/openstack/session"
 )
 
-// rollBack restores every migrated object, the driver first.
+// rollBack restores every moved object, the driver first. It changes nothing if one of them cannot be restored.
 func (o *Options) rollBack(ctx context.Context, out io.Writer, m *movePlan) error {
-	s := report.NewScreen(out, false)
+	shown := out
 	if o.JSON {
-		s.Close()
-		s = report.NewScreen(io.Discard, true)
+		shown = io.Discard
 	}
-	defer s.Close()
-	var problems []error
-	moved := 0
-	for _, part := range slices.Backward(m.Parts) {
-		for _, object := range part.Objects {
-			if object.running.Previous() == nil {
-				continue
-			}
-			moved++
-			if err := tagPorts(ctx, s, m.cluster.Kubernetes, object.running); err != nil {
-				problems = append(problems, fmt.Errorf("%s was not changed: %w", object.running, err))
-				continue
-			}
-			limited, cancel := context.WithTimeout(ctx, o.Timeout)
-			err := o.restore(limited, s, m, object)
-			cancel()
-			if object.Result = "as it was"; err != nil {
-				object.Result = "failed"
-			}
-			problems = append(problems, err)
-		}
+	err := o.refuseRewritten(ctx, shown, m)
+	if err == nil {
+		err = o.restoreParts(ctx, shown, m)
 	}
-	if moved == 0 {
-		problems = append(problems, errors.New("nothing here was moved by underlay migrate: apply the old manifests, or run helm rollback"))
-	}
-	err := errors.Join(problems...)
 	if o.JSON {
 		err = errors.Join(m.writeJSON(out), err)
 	}
 	return err
 }
 
-// Operations on the tags of ports (https://docs.openstack.org/api-ref/network/v2/#standard-attributes-tag-extension).
-var (
-	opGroupPorts   = session.Operation{Name: "port_list", Method: http.MethodGet}
-	opPortTag      = session.Operation{Name: "port_tag", Method: http.MethodPut, Idempotent: true}
-	networkService = session.Service{Kind: "network", Aliases: []string{"networking"}, Version: "v2.0"}
-)
-
-// taggedPort is a port with its tags. openstack-cloud-controller-manager expects security group IDs among them.
-type taggedPort struct {
-	ID     string   `json:"id"`
-	Tags   []string `json:"tags"`
-	Groups []string `json:"security_groups"`
+// movedObjects returns the objects that have a way back.
+func (p *programMove) movedObjects() []*objectMove {
+	return lists.Filter(p.Objects, func(object *objectMove) bool { return object.running.Previous() != nil })
 }
 
-// tagPorts adds the tags that openstack-cloud-controller-manager uses to find the ports of managed security groups.
-// Without them it cannot delete the Services of those groups.
-func tagPorts(ctx context.Context, s *report.Screen, cluster kubernetes.Interface, r *migration.Running) error {
-	if r.Program != migration.ControllerManager {
-		return nil
-	}
-	cfg, checked, err := r.Config(ctx)
-	if err != nil || checked.Err() != nil || !cfg.LoadBalancer.ManageSecurityGroups {
-		if elsewhere := (*migration.OutsideAPIError)(nil); errors.As(err, &elsewhere) {
-			s.Note("Its cloud.conf is stored on the nodes. With manage-security-groups=true, tag the ports manually: see section Back in docs/how-to/move-to-underlay.md.")
-		}
-		return nil
-	}
-	return s.Step("tags of ports", func(func(string)) (string, error) {
-		setup, err := locate.Of(ctx, cluster, r, locate.Conf{Config: cfg}, locate.Flags{}, locate.ThisMachine(nil))
-		if err != nil {
-			return "", err
-		}
-		client := setup.Cloud.Client
-		groups, err := client.SecurityGroups(ctx, "")
-		if err != nil {
-			return "", fmt.Errorf("list security groups: %w", err)
-		}
-		managed := map[string]bool{}
-		for _, group := range groups {
-			managed[group.ID] = strings.HasPrefix(group.Name, owner.SecurityGroupPrefix)
-		}
-		ports, err := session.Collect[taggedPort](ctx, client.Session(), session.Listing{Op: opGroupPorts, Service: networkService, Path: []string{"ports"}, ProjectScoped: true})
-		if err != nil {
-			return "", fmt.Errorf("list ports: %w", err)
-		}
-		count := 0
-		for _, port := range ports {
-			for _, group := range port.Groups {
-				if !managed[group] || slices.Contains(port.Tags, group) {
-					continue
-				}
-				if err := client.Session().Send(ctx, session.Request{Op: opPortTag, Service: networkService, Path: []string{"ports", port.ID, "tags", group}}); err != nil {
-					return "", fmt.Errorf("tag port %s: %w", port.ID, err)
-				}
-				count++
+// refuseRewritten returns an error, and prints the way back, if the old program would not run in some object.
+func (o *Options) refuseRewritten(ctx context.Context, out io.Writer, m *movePlan) error {
+	p := report.NarrowPage(out)
+	var commands []text.Command
+	refused, restorable := false, false
+	for _, part := range m.Parts {
+		for _, object := range part.movedObjects() {
+			how := object.running.Rewritten()
+			if how == "" {
+				restorable = true
+				continue
+			}
+			refused, object.Result = true, "refused"
+			p.Print(out, "%s was changed after the move: %s.", object.running, how)
+			for _, line := range object.running.HelmRollback(ctx, m.cluster.Kubernetes) {
+				command := o.Target.Suggest(text.Command(line))
+				object.Back, commands = append(object.Back, string(command)), append(commands, command)
+			}
+			if object.Back == nil {
+				p.Print(out, "Apply its old manifest.")
 			}
 		}
-		return step.Count(count, "tag") + " written", nil
-	})
+	}
+	if !refused {
+		return nil
+	}
+	if len(commands) > 0 {
+		p.Print(out, "Read the section Back in docs/how-to/move-to-underlay.md, and go back with:")
+	}
+	for i, command := range commands {
+		if !slices.Contains(commands[:i], command) { // a release has several objects
+			p.Command(out, "  ", command)
+		}
+	}
+	if restorable {
+		p.Print(out, "Then run this command again, for the other objects.")
+	}
+	return errors.New("nothing was changed: the old program would not run in these Pods")
+}
+
+func (o *Options) restoreParts(ctx context.Context, out io.Writer, m *movePlan) error {
+	s := report.NewScreen(out, false)
+	defer s.Close()
+	var problems []error
+	moved := 0
+	for _, part := range slices.Backward(m.Parts) {
+		moved += len(part.movedObjects())
+		problems = append(problems, releaseFields(ctx, s, m, part), o.restorePart(ctx, s, m, part))
+	}
+	if moved == 0 {
+		problems = append(problems, errors.New("nothing here was moved by underlay migrate\nApply the old manifests, or run helm rollback"))
+	}
+	return errors.Join(problems...)
+}
+
+// restorePart restores the objects of one program, and stops at the first that fails. If the old program does not
+// start, objects whose Pods worked get Underlay again, unless the user forces the way back.
+func (o *Options) restorePart(ctx context.Context, s *report.Screen, m *movePlan, part *programMove) error {
+	asFound := map[*objectMove]migration.Workload{}
+	for _, object := range part.movedObjects() {
+		if err := tagPorts(ctx, s, m.cluster.Kubernetes, object.running); err != nil {
+			return fmt.Errorf("%s was not changed: %w", object.running, err)
+		}
+		now, err := object.running.Rollout(ctx, m.cluster.Kubernetes)
+		worked := err == nil && now.Done && object.State == stateUnderlay
+		undoable := worked && !o.Force
+		if undoable {
+			asFound[object] = *object.running.Workload
+		}
+		limited, cancel := context.WithTimeout(ctx, o.Timeout)
+		err = o.restore(limited, s, m, object, undoable)
+		cancel()
+		if object.Result = "as it was"; err == nil {
+			continue
+		}
+		object.Result = "failed"
+		if errors.Is(err, errPodFails) {
+			err = errors.Join(err, o.undoRestore(ctx, s, m, part, asFound))
+		}
+		return err
+	}
+	return nil
+}
+
+// undoRestore gives objects what they had before --back. Its error says how they were left.
+func (o *Options) undoRestore(ctx context.Context, s *report.Screen, m *movePlan, part *programMove, asFound map[*objectMove]migration.Workload) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
+	defer cancel()
+	for _, object := range slices.Backward(part.Objects) {
+		moved, changed := asFound[object]
+		if !changed {
+			continue
+		}
+		object.Result = "failed"
+		err := s.Step("Underlay again", func(say func(string)) (string, error) {
+			if err := object.running.UndoRestore(ctx, m.cluster.Kubernetes, &moved); err != nil {
+				return "", err
+			}
+			return object.running.String(), awaitPods(ctx, m.cluster.Kubernetes, object.running.Workload, false, say)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("%s: it runs Underlay again. To go back all the same, add --force", title(part.program))
 }

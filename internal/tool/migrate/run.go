@@ -46,14 +46,14 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 		err = o.move(ctx, s, m)
 		return errors.Join(m.writeJSON(out), err)
 	case o.Apply:
-		m.show(out, report.NewPage(out))
+		m.show(out, report.NarrowPage(out))
 		s := report.NewScreen(out, false)
 		defer s.Close()
 		return o.move(ctx, s, m)
 	case o.JSON:
 		err = m.writeJSON(out)
 	default:
-		p := report.NewPage(out)
+		p := report.NarrowPage(out)
 		m.show(out, p)
 		m.printNextStep(out, p)
 	}

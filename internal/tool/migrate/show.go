@@ -104,7 +104,10 @@ func (part *programMove) show(out io.Writer, p *report.Page) {
 }
 
 func (o *objectMove) show(out io.Writer, p *report.Page) {
-	report.Line(out, "  %s %s  %s", o.Kind, p.Paint(o.Object, color.Bold), strings.Join(o.Images, ", "))
+	report.Line(out, "  %s %s", o.Kind, p.Paint(o.Object, color.Bold))
+	if len(o.Edits) == 0 { // or they name the image
+		p.Hang(out, "    ", strings.Join(o.Images, ", "))
+	}
 	if o.State == stateUnderlay {
 		report.Line(out, "    It runs Underlay.")
 		return
@@ -117,16 +120,39 @@ func (o *objectMove) show(out io.Writer, p *report.Page) {
 			p.Hang(out, "    # ", e.What, color.Faint)
 		}
 		for _, text := range e.Old {
-			report.Line(out, "    %s", p.Paint("- "+text, color.FgRed))
+			showEdit(out, p, "- ", text, color.FgRed)
 		}
 		for _, text := range e.New {
-			report.Line(out, "    %s", p.Paint("+ "+text, color.FgGreen))
+			showEdit(out, p, "+ ", text, color.FgGreen)
 		}
 	}
 	if o.Manager != "" {
 		p.Hang(out, "    ", "It belongs to "+o.Manager+". To make the change permanent:")
-		report.Line(out, "      %s", o.Lasting)
+		for _, line := range o.lastingLines("      ") {
+			report.Line(out, "%s", line)
+		}
 	}
+}
+
+// showEdit prints a line of YAML after its sign. An image that does not fit goes on a line of its own, as YAML allows.
+func showEdit(out io.Writer, p *report.Page, sign, yaml string, ink color.Attribute) {
+	const indent = "    "
+	lines := []string{yaml}
+	if image, isImage := strings.CutPrefix(yaml, "image: "); isImage && report.Length(indent+sign+yaml) > p.Width {
+		lines = []string{"image:", "  " + image}
+	}
+	for _, line := range lines {
+		report.Line(out, indent+"%s", p.Paint(sign+line, ink))
+	}
+}
+
+// lastingLines returns the advice in lines that fit a narrow page. A command is folded so that it runs as printed.
+func (o *objectMove) lastingLines(indent string) []string {
+	if !strings.HasPrefix(o.Lasting, "helm ") {
+		return strings.Split((&report.Page{Width: report.NarrowWidth}).Wrap(indent, o.Lasting), "\n")
+	}
+	lines := report.FoldCommand(o.Lasting, report.NarrowWidth-len(indent))
+	return lists.Map(lines, func(line string) string { return indent + line })
 }
 
 func (c *checkedConfig) show(out io.Writer, p *report.Page) {
@@ -134,7 +160,7 @@ func (c *checkedConfig) show(out io.Writer, p *report.Page) {
 	if !c.Usable {
 		verdict, ink = "cannot be used", color.FgRed
 	}
-	report.Line(out, "  cloud.conf of %s: %s", c.From, p.Paint(verdict, ink))
+	p.Hang(out, "  ", "cloud.conf of "+c.From+": "+verdict, ink)
 	for _, problem := range c.Problems {
 		if problem.Severity == config.Note && problem.Advice == "" {
 			continue
@@ -177,11 +203,11 @@ func (f *forecast) show(out io.Writer, p *report.Page) {
 		}
 	}
 	if f.ServicesOff != "" {
-		report.Line(out, "    - Load balancers: none, %s", f.ServicesOff)
+		p.Hang(out, "    - ", "Load balancers: none, "+f.ServicesOff)
 	}
 	switch {
 	case f.RoutesOff != "":
-		report.Line(out, "    - Pod routes: none, %s", f.RoutesOff)
+		p.Hang(out, "    - ", "Pod routes: none, "+f.RoutesOff)
 	case len(f.Routes) == 0:
 		report.Line(out, "    - Pod routes: taken over, nothing changes")
 	default:

@@ -16,12 +16,13 @@
 //	cluster.Uninstall(t, release)
 //
 // helm 3 and helm 4 are built from source once and kept in the user's cache folder.
-// UNDERLAY_HELM names a program to use in their place.
+// UNDERLAY_HELM names a program to use in place of both, UNDERLAY_HELM_V3 and UNDERLAY_HELM_V4 in place of one.
 package helm
 
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -160,7 +161,7 @@ var programs = map[Version]func() (string, error){
 }
 
 func program(v Version) (string, error) {
-	if own := os.Getenv("UNDERLAY_HELM"); own != "" {
+	if own := cmp.Or(os.Getenv("UNDERLAY_HELM_"+strings.ToUpper(string(v))), os.Getenv("UNDERLAY_HELM")); own != "" {
 		return own, nil
 	}
 	return build(context.Background(), v)
@@ -168,6 +169,19 @@ func program(v Version) (string, error) {
 
 // Program returns the path of a version's helm, for tests that run the commands of a guide.
 func Program(v Version) (string, error) { return programs[v]() }
+
+// Exec runs a command of helm against any cluster, and returns its output. An error has what helm says.
+func Exec(t testing.TB, v Version, kubeconfig string, args ...string) (string, error) {
+	t.Helper()
+	out, err := run(t, v, kubeconfig, args...)
+	return string(out), err
+}
+
+// Objects returns those of a manifest, as Rendered has them.
+func Objects(t testing.TB, manifest string) []runtime.Object {
+	t.Helper()
+	return decode(t, manifest)
+}
 
 // patience bounds one command: none waits for pods.
 const patience = 2 * time.Minute
