@@ -14,7 +14,7 @@ const (
 	Refused Verdict = iota
 	// Partly admits some of the remote addresses.
 	Partly
-	// Unseen means that an address group, or a security group that is not visible, decides.
+	// Unseen means that an address group, a security group that is not visible, or the cloud's firewall driver decides.
 	Unseen
 	Admitted
 )
@@ -35,9 +35,16 @@ func (r *Rule) concerns(f *Flow) bool {
 	return r.Direction == f.Direction && r.Remote.Overlaps(f.Remote) && inGroup
 }
 
-// matches reports whether the rule is for some packets of the flow.
+// protocolZero is every protocol to iptables, and the protocol with that number to OVN and to the firewall of Open vSwitch.
+// Source: neutron/common/ovn/acl.py; neutron/agent/linux/openvswitch_firewall/rules.py.
+const protocolZero = "0"
+
+// unseen reports whether Neutron's API does not show what the rule admits.
+func (r *Rule) unseen() bool { return r.RemoteAddressGroupID != "" || r.Protocol == protocolZero }
+
+// matches reports whether the rule may be for some packets of the flow.
 func (r *Rule) matches(f *Flow) bool {
-	anyProtocol := r.Protocol == "" || r.Protocol == "any" || r.Protocol == "0"
+	anyProtocol := r.Protocol == "" || r.Protocol == "any" || r.Protocol == protocolZero
 	ofProtocol := anyProtocol || r.Protocol == f.Protocol
 	return ofProtocol && r.Ports.overlaps(f.Ports) && r.concerns(f)
 }
@@ -117,7 +124,7 @@ func (fi *Filter) CheckAll(f Flow) (v Verdict, failed Flow, some bool) {
 // OneWay returns the verdict of the flow's worst port, without its replies.
 func (fi *Filter) OneWay(f Flow) Verdict {
 	admitsAll := func(r *Rule) bool {
-		whole := r.Ports == AllPorts && r.RemoteAddressGroupID == "" && Within(f.Remote, r.Remote)
+		whole := r.Ports == AllPorts && !r.unseen() && Within(f.Remote, r.Remote)
 		return whole && r.matches(&f)
 	}
 	if fi.Open || slices.ContainsFunc(fi.ofRanges, admitsAll) {
@@ -139,7 +146,7 @@ func (fi *Filter) at(port int, remote netip.Prefix, rules []*Rule) Verdict {
 	for _, r := range rules {
 		switch {
 		case port < r.Ports.From || port > r.Ports.To:
-		case r.RemoteAddressGroupID != "":
+		case r.unseen():
 			hidden = true
 		default:
 			prefixes = append(prefixes, r.Remote)
@@ -166,7 +173,7 @@ func (fi *Filter) Unwanted(f Flow, wanted func(*Rule) bool) (Verdict, *Rule) {
 	for _, r := range fi.Matching(f) {
 		switch {
 		case wanted(r):
-		case r.RemoteAddressGroupID != "":
+		case r.unseen():
 			unseen = r
 		default:
 			return Admitted, r

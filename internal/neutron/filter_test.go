@@ -44,6 +44,7 @@ func TestFilter_Verdicts(t *testing.T) {
 		"other traffic":         {with(plain, ingress("udp", "0.0.0.0/0", 80, 80), ingress("tcp", "0.0.0.0/0", 81, 90), ingress("tcp", "::/0", 80, 80), out), no, no},
 		"a remote group":        {with(plain, byGroup), no, no},
 		"an address group":      {with(plain, byAddresses), unseen, unseen},
+		"protocol 0":            {with(plain, ingress("0", "0.0.0.0/0", 1, 65535)), unseen, unseen},
 		"a hidden group":        {with(neutron.Filter{Hidden: true}, exact), yes, unseen},
 		"hidden and open":       {with(neutron.Filter{Hidden: true}, byAddresses, all), yes, yes},
 		"stateless":             {with(neutron.Filter{Stateless: true}, exact), no, no},

@@ -154,7 +154,7 @@ func (n *network) table(r *neutron.RouterState) *neutron.RouteTable {
 	return n.tables.Get(r, func() *neutron.RouteTable { return neutron.NewRouteTable(r.Routes) })
 }
 
-const unseenGroups = "a security group of another project, or an address group, decides"
+const unseenGroups = "a security group of another project, an address group, or a rule with protocol 0 decides"
 
 // managed reports whether the group is one of a Service.
 func managed(g *tree.SecurityGroup) bool { return strings.HasPrefix(g.Name, owner.SecurityGroupPrefix) }

@@ -168,7 +168,7 @@ func admittingGroup(groups *neutron.Filter, flow neutron.Flow, port *neutron.Por
 func (l leg) missingRule(verdict neutron.Verdict) string {
 	switch {
 	case verdict == neutron.Unseen:
-		return "Only a security group rule with an address group could admit the addresses of pods, and their requests are lost. The address group probably lacks them."
+		return "Only a security group rule with an address group or protocol 0 could admit the addresses of pods, and their requests are lost. That rule probably does not cover them."
 	case l.reply:
 		return "The security groups on the node's port are stateless, and have no " + l.flow.Direction + " rule for the replies."
 	case l.flow.Direction == neutron.Egress:

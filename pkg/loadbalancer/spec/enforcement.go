@@ -239,6 +239,9 @@ func (r *resolver) filterLeak(filter *neutron.Filter, flow neutron.Flow, wanted 
 		return leak{cause: "a security group that the project cannot see decides about " + flow.String()}
 	}
 	where := fmt.Sprintf("rule %s of security group %s", rule.ID, text.Short(cmp.Or(r.facts.Filters.Group(rule.GroupID).Name, rule.GroupID)))
+	if verdict == neutron.Unseen && rule.RemoteAddressGroupID == "" {
+		return leak{cause: fmt.Sprintf("%s has protocol %s, which on some clouds admits %s to %s", where, rule.Protocol, rule.Remote, flow)}
+	}
 	if verdict == neutron.Unseen {
 		return leak{cause: fmt.Sprintf("%s admits address group %s to %s", where, rule.RemoteAddressGroupID, flow)}
 	}
