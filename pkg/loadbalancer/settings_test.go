@@ -39,6 +39,8 @@ var elsewhereTested = map[string]string{
 	"load-balancer-id":       "it names what all others are about: sharing_test.go",
 	"load-balancer-address":  "the controller writes it",
 	"load-balancer-settings": "the controller writes it",
+	"listener-tags":          "the tags of parts are not compared here: tags_test.go",
+	"pool-tags":              "likewise",
 	"tls-secrets":            "each Service has references of its own: certificates_test.go",
 }
 
@@ -119,11 +121,12 @@ func (f *settingFixture) rows() map[string]settingRow {
 		"hostname":             {set: "www.example.org", change: "www.example.com"},
 		"ip-mode":              {set: "proxy", change: "vip"},
 
-		"class":             {set: "gold", change: "silver"},
-		"lb-provider":       {set: "ovn", change: "amphora", fixed: true},
-		"flavor-id":         {set: f.flavors[0], change: f.flavors[1], fixed: true},
-		"availability-zone": {set: "zone-0", change: "zone-1", fixed: true},
-		"tags":              {set: "red,green", change: "green,blue"},
+		"class":              {set: "gold", change: "silver"},
+		"lb-provider":        {set: "ovn", change: "amphora", fixed: true},
+		"flavor-id":          {set: f.flavors[0], change: f.flavors[1], fixed: true},
+		"availability-zone":  {set: "zone-0", change: "zone-1", fixed: true},
+		"tags":               {set: "red,green", change: "green,blue"},
+		"load-balancer-tags": {set: "red,green", change: "green,blue"},
 		"service.beta.kubernetes.io/load-balancer-source-ranges": {set: "192.0.2.0/24", change: "198.51.100.0/24"},
 		"vip-security-group-ids":                                 {set: f.groups[0], change: f.groups[1]},
 		"prometheus-port":                                        {set: "9090", change: "9091", beside: []string{"prometheus-source-ranges", "10.0.0.0/8"}},

@@ -86,7 +86,7 @@ func (v *view) updateListener(want, at *tree.Listener, ref *PoolRef) []step.Step
 		update.Pool = ref
 		d.add("switches to another pool")
 	}
-	update.Tags, update.Name = v.mark(&d, want.Name, want.Tags, at.Name, at.Tags)
+	update.Tags, update.Name = v.mark(&d, want.Name, retagged(at.Tags, want.Tags, v.desired.ObsoleteListenerTags), at.Name, at.Tags)
 	if at.Provisioning == tree.Failed {
 		update.Settings = want.Settings
 		d.add("it is in ERROR")
@@ -98,14 +98,20 @@ func (v *view) updateListener(want, at *tree.Listener, ref *PoolRef) []step.Step
 	return []step.Step{update}
 }
 
-// mark returns the tags that mark the owner of a part, or the name where the
+// retagged returns the tags that a part is to have: those of others stay.
+func retagged(actual, wanted, obsolete []string) []string {
+	kept := lists.Filter(actual, func(tag string) bool { return !slices.Contains(obsolete, tag) })
+	return append([]string{}, union(kept, wanted...)...) // nil would leave the last tag
+}
+
+// mark returns the wanted tags of a part if it has others, or the name where the
 // API has no tags. Numbers in names may differ: a port that moved up in its
 // Service keeps its listener.
 func (v *view) mark(d *differences, name string, wanted []string, actualName string, actual []string) ([]string, *string) {
 	switch {
-	case actual != nil && !containsAll(actual, wanted):
+	case actual != nil && (!containsAll(actual, wanted) || !containsAll(wanted, actual)):
 		d.add("tags")
-		return union(actual, wanted...), nil
+		return wanted, nil
 	case actual == nil && !v.markedOurs(nil, actualName) && name != "":
 		d.add("name")
 		return nil, &name

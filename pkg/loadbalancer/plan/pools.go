@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
@@ -57,9 +58,11 @@ func (v *view) updatePool(ref PoolRef, want, at *tree.Pool) []step.Step {
 	update := UpdatePool{Pool: ref, Settings: poolChange(&d, &want.Settings, &at.Settings)}
 	// A pool of openstack-cloud-controller-manager has no tag, but its name
 	// identifies the Service.
+	tags := lists.Filter(want.Tags, func(tag string) bool { return tag != v.desired.BalancerName })
 	if !v.markedOurs(at.Tags, at.Name) {
-		update.Tags, update.Name = v.mark(&d, want.Name, union(want.Tags, v.desired.BalancerName), at.Name, at.Tags)
+		tags = union(tags, v.desired.BalancerName)
 	}
+	update.Tags, update.Name = v.mark(&d, want.Name, retagged(at.Tags, tags, v.desired.ObsoletePoolTags), at.Name, at.Tags)
 	if at.Provisioning == tree.Failed {
 		update.Settings = want.Settings
 		d.add("it is in ERROR")
@@ -112,7 +115,7 @@ func (v *view) markAbandonedPools() []step.Step {
 		d := differences{}
 		update := UpdatePool{Pool: PoolRef{ID: p.ID, Key: v.keyOf(p)}}
 		update.Tags, update.Name = v.mark(&d, owner.PartName("pool", 0, v.desired.BalancerName),
-			[]string{v.desired.BalancerName}, p.Name, p.Tags)
+			union(p.Tags, v.desired.BalancerName), p.Name, p.Tags)
 		update.Why = cmp.Or(d.why(), "mark")
 		steps = append(steps, update)
 	}

@@ -81,7 +81,7 @@ func (r *reader) screen(in Input) {
 	texts, room := make(map[string]string, len(r.texts)), maxRecorded
 	for _, key := range slices.Sorted(maps.Keys(r.texts)) {
 		a, text, size := declared[nameOf(key)], strings.TrimSpace(r.texts[key]), 0
-		if a.Name == tags || resetsOnRemoval(a.Name) {
+		if a.Name == tags || slices.Contains(tagLists, a.Name) || resetsOnRemoval(a.Name) {
 			encoded, _ := json.Marshal(text) // strings always marshal
 			size = len(key) + len(encoded)
 		}

@@ -54,6 +54,12 @@ var (
 		Meaning: "Octavia availability zone. Applies only when the load balancer is created."})
 	tags = balancerGroup.declare(Annotation{Name: "tags", Kind: List, Default: "class, `tags`", Needs: "Octavia 2.5",
 		Meaning: "Tags of the load balancer, in addition to the ownership tags. The prefixes `kube_service_` and `underlay_` are reserved."})
+	balancerTags = balancerGroup.declare(Annotation{Name: "load-balancer-tags", Kind: List, Upstream: true, Needs: "Octavia 2.5",
+		Meaning: "More tags of the Service's own load balancer, beside those of `tags`, separated by commas or white space. A tag that you remove from the list is removed."})
+	listenerTags = balancerGroup.declare(Annotation{Name: "listener-tags", Kind: List, Upstream: true, Needs: "Octavia 2.5",
+		Meaning: "The same for the listeners of the Service."})
+	poolTags = balancerGroup.declare(Annotation{Name: "pool-tags", Kind: List, Upstream: true, Needs: "Octavia 2.5",
+		Meaning: "The same for the pools of the Service."})
 	sourceRanges = balancerGroup.declare(Annotation{Name: "service.beta.kubernetes.io/load-balancer-source-ranges", FullKey: true, Kind: CIDRs, Default: "everywhere", Upstream: true, Needs: "Octavia 2.12; with `ovn`: `manage-security-groups`",
 		Meaning: "Source ranges from which clients may connect. Used only if `spec.loadBalancerSourceRanges` is empty."})
 	vipGroups = balancerGroup.declare(Annotation{Name: "vip-security-group-ids", Kind: UUIDs, Needs: "Octavia 2.29, not `ovn`",

@@ -122,6 +122,9 @@ func (intent *Intent) holdBack(held heldBack) {
 	if held.has(tags) {
 		intent.creation.tags = nil // none is added, and obsoleteTags removes none
 	}
+	for _, name := range lists.Filter(tagLists, held.has) {
+		intent.addedTags[name], _ = parseTags(intent.lastApplied[name]) // a record that was tampered with adds none
+	}
 	if held.has(memberSubnetID) {
 		intent.vip.memberSetting.value = intent.lastApplied[memberSubnetID]
 		intent.vip.memberSubnet = cmp.Or(intent.lastApplied[memberSubnetID], intent.vip.memberSubnet)

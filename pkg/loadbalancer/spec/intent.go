@@ -65,6 +65,7 @@ type Intent struct {
 	class       *config.LoadBalancerClass
 
 	creation   creationIntent
+	addedTags  addedTags
 	vip        vipIntent
 	floating   floatingIntent
 	ranges     rangesIntent
@@ -148,6 +149,7 @@ func (r *reader) intent(in Input) Intent {
 	class := r.class(in)
 	w.class = class
 	w.creation = s.creation(in.Config, class, w.served)
+	w.addedTags = s.addedTags()
 	w.vip = s.vip(in.Config, class, !w.internal)
 	w.floating = s.floating(in.Config, class)
 	r.addresses(in.Service, &w)

@@ -97,7 +97,7 @@ func TestHeldBack_EveryAnnotation(t *testing.T) {
 		vip-security-group-ids class load-balancer-id protocol default-tls-container-ref sni-container-refs tls-secrets`)
 	creation := strings.Fields(`load-balancer-ip subnet-id network-id additional-subnet-id port-id member-subnet-id floating-network-id floating-subnet-id
 		floating-subnet lb-provider flavor-id availability-zone node-selector tls-versions tls-ciphers tls-to-members`)
-	nonsense := strings.Repeat("[? ", 100)
+	nonsense := strings.Repeat("[? ", 100) + "kube_service_" // no tag may begin so
 	for _, a := range spec.Annotations {
 		if a.Name == "floating-subnet-tags" { // any text is a tag
 			continue

@@ -30,6 +30,7 @@ func (r *resolver) listeners() {
 		}
 	}
 	r.desired.Balancer.Listeners = all
+	r.addTags()
 }
 
 // listener returns what a port is to have; nil while it waits for a certificate.
@@ -71,13 +72,17 @@ func (r *resolver) keepNames(l *tree.Listener) {
 	}
 	l.Name = cmp.Or(actual.Name, l.Name)
 	pool := actual.Pool
-	if l.Pool == nil || pool == nil || len(pool.Tags) == 0 && !r.namesService(pool.Name) {
+	if l.Pool == nil || pool == nil {
+		return
+	}
+	untagged := len(owner.ServicesOfPart(pool.Tags, "", r.name)) == 0
+	if untagged && !r.namesService(pool.Name) {
 		return
 	}
 	if key, taken := r.poolKeys[pool.Name]; pool.Name != "" && (!taken || key == l.Key()) { // no two pools of a tree have one name
 		l.Pool.Name = pool.Name
 	}
-	if len(pool.Tags) == 0 && pool.Protocol == l.Pool.Protocol {
+	if untagged && pool.Protocol == l.Pool.Protocol {
 		l.Pool.Tags = nil
 	}
 }

@@ -61,6 +61,7 @@ func (intent *Intent) asked(annotations map[string]string) lastApplied {
 	if len(intent.creation.tags) > 0 {
 		all[tags] = strings.Join(intent.creation.tags, ",")
 	}
+	intent.addedTags.record(all)
 	if intent.vip.memberSetting.value != "" {
 		all[memberSubnetID] = intent.vip.memberSetting.value
 	}
@@ -80,14 +81,6 @@ func (intent *Intent) noticeUnmanagedGroup() {
 		intent.notice(SecurityGroupStays, "%s was turned off: security group %s stays on the nodes that have it until the Service is deleted, and new nodes do not get it; "+
 			"to remove it earlier, allow the load balancer in the nodes' own groups, then remove the group from their ports and delete it", manageGroups, owner.SecurityGroupName(intent.service))
 	}
-}
-
-// obsoleteTags are tags that were applied to the load balancer and are no longer requested.
-func (intent *Intent) obsoleteTags() []string {
-	if intent.annotations.held.has(tags) {
-		return nil
-	}
-	return slices.DeleteFunc(split(intent.lastApplied[tags]), func(tag string) bool { return slices.Contains(intent.creation.tags, tag) || isOwnershipTag(tag) })
 }
 
 // memberSubnetChanged reports whether the last reconcile is known to have had another member-subnet-id.

@@ -30,6 +30,8 @@ type Desired struct {
 
 	// ObsoleteTags are removed from the Service's own load balancer.
 	ObsoleteTags []string
+	// ObsoleteListenerTags and ObsoletePoolTags are removed from the Service's listeners and pools.
+	ObsoleteListenerTags, ObsoletePoolTags []string
 	// PortDescription, when not nil, is written on the VIP port.
 	PortDescription *string
 	// FloatingIP is nil for an internal Service: an existing one is removed.
