@@ -76,6 +76,8 @@ replicaCount: 1
 nodeSelector: {}
 # Require the label node-role.kubernetes.io/control-plane, with any value, unless nodeSelector names it.
 controlPlaneOnly: true
+# The affinity of the pods. Required node terms replace the label that controlPlaneOnly requires.
+affinity: {}
 # Taints that the pods tolerate. Those that this controller or Cilium removes are always tolerated, and so is
 # every NoSchedule taint if a DaemonSet runs only on the control plane.
 tolerations:
@@ -87,6 +89,8 @@ tolerations:
     operator: Exists
 # The priority class. Empty: system-cluster-critical.
 priorityClassName: ""
+# Run on the network of the node. Turn it off only if pods get their network without this controller.
+hostNetwork: true
 # The DNS policy. Default: the resolvers of the node, which work before the cluster's DNS does.
 dnsPolicy: Default
 # Entries for /etc/hosts.
@@ -145,6 +149,9 @@ serviceMonitor:
   enabled: false
   # Its labels, by which Prometheus finds it.
   additionalLabels: {}
+  # How Prometheus logs in, such as {credentials: {name: SECRET, key: token}}. Empty: with the token file of its own
+  # pod, which Grafana Alloy and a hardened operator refuse.
+  authorization: {}
 # Alerts for the Prometheus operator.
 prometheusRule:
   # Create them.

@@ -29,6 +29,15 @@ extraRules: {}
 # later upgrades.
 keepInstalled: true
 
+# Newer fields of the CSIDriver object. An API server without their feature gates ignores or refuses them.
+csiDriver:
+  # Schedule no pod with a volume to a node until the driver has reported how many it takes. It needs the gate
+  # VolumeLimitScaling, and an autoscaler that knows the field: an older one may stop adding nodes.
+  preventPodSchedulingIfMissing: false
+  # How often the kubelet asks again how many volumes its node takes, as a new network port may use a slot: at least
+  # 10, or 0 for never. It needs the gate MutableCSINodeAllocatableCount.
+  nodeAllocatableUpdatePeriodSeconds: 0
+
 # Where the controller gets its cloud.conf.
 secret:
   # From a Secret in the release's namespace.

@@ -1,3 +1,4 @@
+{{- include "openstack-cinder-csi.defaults" . -}}
 {{- /* An installed object keeps its policy and its modes, which are immutable. The driver itself refuses inline volumes. */ -}}
 {{- $installed := lookup "storage.k8s.io/v1" "CSIDriver" "" "cinder.csi.openstack.org" -}}
 apiVersion: storage.k8s.io/v1
@@ -10,3 +11,10 @@ spec:
   fsGroupPolicy: {{ dig "spec" "fsGroupPolicy" "ReadWriteOnceWithFSType" $installed }}
   volumeLifecycleModes:
     {{- dig "spec" "volumeLifecycleModes" (list "Persistent" "Ephemeral") $installed | toYaml | nindent 4 }}
+  {{- if eq (toString .Values.csiDriver.preventPodSchedulingIfMissing) "true" }}
+  preventPodSchedulingIfMissing: true
+  {{- end }}
+  {{- with int64 .Values.csiDriver.nodeAllocatableUpdatePeriodSeconds }}
+  {{- if lt . 10 }}{{ fail "csiDriver.nodeAllocatableUpdatePeriodSeconds must be 0, or at least 10." }}{{ end }}
+  nodeAllocatableUpdatePeriodSeconds: {{ . }}
+  {{- end }}

@@ -38,7 +38,9 @@ annotations:
   {{- $args := list "--cloud-config=$(CLOUD_CONFIG)" "--cluster-name=$(CLUSTER_NAME)" -}}
   {{- with .Values.cluster.cidr }}{{ $args = concat $args (list (printf "--cluster-cidr=%s" .) "--configure-cloud-routes=true") }}{{ end -}}
   {{- with .Values.enabledControllers }}{{ $args = append $args (printf "--controllers=%s" (join "," .)) }}{{ end -}}
-  {{- $args = append $args (printf "--bind-address=%s" (ternary "0.0.0.0" "127.0.0.1" (eq (toString .Values.serviceMonitor.enabled) "true"))) -}}
+  {{- /* The kubelet reaches a pod with a network of its own only at the pod's address. */ -}}
+  {{- $reached := or (eq (toString .Values.serviceMonitor.enabled) "true") (ne (toString .Values.hostNetwork) "true") -}}
+  {{- $args = append $args (printf "--bind-address=%s" (ternary "0.0.0.0" "127.0.0.1" $reached)) -}}
   {{- if ne .Values.cloudCheckAddress (.Files.Get "files/values.yaml" | fromYaml).cloudCheckAddress -}}
     {{- $args = append $args (printf "--cloud-check-bind-address=%s" .Values.cloudCheckAddress) -}}
   {{- end -}}

@@ -11,7 +11,8 @@
   {{- $_ = set $values "extraInitContainers" $pod.initContainers -}}
   {{- if ne $workload.metadata.name .Chart.Name }}{{ $_ = set $values "nameOverride" $workload.metadata.name }}{{ end -}}
   {{- /* On the host's network ClusterFirst is the same as Default. */ -}}
-  {{- if ne $pod.dnsPolicy "ClusterFirst" }}{{ $_ = set $values "dnsPolicy" $pod.dnsPolicy }}{{ end -}}
+  {{- if or (ne $pod.dnsPolicy "ClusterFirst") (not $pod.hostNetwork) }}{{ $_ = set $values "dnsPolicy" $pod.dnsPolicy }}{{ end -}}
+  {{- if not $pod.hostNetwork }}{{ $_ = set $values "hostNetwork" false }}{{ end -}}
 
   {{- $volumes := list -}}
   {{- $mounts := list -}}
@@ -38,7 +39,10 @@
   {{- $selector := $pod.nodeSelector | default dict -}}
   {{- $affinity := dig "affinity" "nodeAffinity" dict $pod -}}
   {{- $values := dict -}}
-  {{- /* An affinity in a release of the other chart was added by hand, and Helm leaves it if this chart has none. */ -}}
+  {{- /* Helm leaves an affinity that was added by hand if this chart has none. */ -}}
+  {{- if and $root.Installed.other $pod.affinity (not (include "openstack-cloud-controller-manager.byHand" (list $root.Installed.workload "affinity"))) -}}
+    {{- $_ := set $values "affinity" $pod.affinity -}}
+  {{- end -}}
   {{- if or (omit $selector $role) $affinity }}{{ $_ := set $values "nodeSelector" $selector }}{{ end -}}
   {{- $required := or (hasKey $selector $role) (and (not $root.Installed.other) (contains $role (toJson $affinity))) -}}
   {{- if and (kindIs "invalid" (index $root.Values.nodeSelector $role)) (or (not $required) (and $root.Installed.other $affinity)) -}}

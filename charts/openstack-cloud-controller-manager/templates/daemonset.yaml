@@ -4,6 +4,7 @@
 {{- $config := get .Installed.secret.write "cloud.conf" -}}
 {{- $port := include "openstack-cloud-controller-manager.arg" (list $args "secure-port") | default "10258" -}}
 {{- $address := include "openstack-cloud-controller-manager.arg" (list $args "bind-address") -}}
+{{- $everywhere := has $address (list "" "0.0.0.0" "::") -}}
 {{- $resources := .Values.resources | default (dict "requests" (dict "cpu" "50m" "memory" "128Mi") "limits" (dict "memory" "1Gi")) -}}
 {{- $pod := .Values.podSecurityContext | default (dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 "seccompProfile" (dict "type" "RuntimeDefault")) -}}
 {{- $env := list (dict "name" "CLOUD_CONFIG" "value" "/etc/config/cloud.conf") (dict "name" "CLUSTER_NAME" "value" .Values.cluster.name) -}}
@@ -33,6 +34,7 @@
   {{- $volumes = prepend $volumes (dict "name" "cloud-config-volume" "secret" $secret) -}}
 {{- end -}}
 {{- $role := "node-role.kubernetes.io/control-plane" -}}
+{{- $onHost := eq (toString .Values.hostNetwork) "true" -}}
 {{- $deployment := eq .Values.kind "Deployment" -}}
 {{- $metadata := include "openstack-cloud-controller-manager.metadata" (list . (include "openstack-cloud-controller-manager.name" .) .Release.Namespace nil) | fromYaml -}}
 {{- $_ := set $metadata "annotations" (include "openstack-cloud-controller-manager.annotations" . | fromYaml) -}}
@@ -73,30 +75,30 @@ spec:
     spec:
       serviceAccountName: {{ .Values.serviceAccountName | quote }}
       priorityClassName: {{ .Values.priorityClassName | default "system-cluster-critical" | quote }}
+      {{- if $onHost }}
       # It must run before any pod network exists.
       hostNetwork: true
-      dnsPolicy: {{ .Values.dnsPolicy }}
-      {{- $requiresRole := and (eq (toString .Values.controlPlaneOnly) "true") (not (hasKey .Values.nodeSelector $role)) }}
-      {{- if $requiresRole }}
-      # The label's value differs: none with kubeadm, "true" with RKE2 and k3s.
-      affinity:
-        nodeAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            nodeSelectorTerms:
-              - matchExpressions:
-                  - key: {{ $role }}
-                    operator: Exists
-      {{- else if $deployment }}
-      affinity:
       {{- end }}
-      {{- if $deployment }}
-        # Two pods on one node would need the same ports of the host.
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  {{- include "openstack-cloud-controller-manager.selector" . | nindent 18 }}
+      dnsPolicy: {{ .Values.dnsPolicy }}
+      {{- $affinity := deepCopy (.Values.affinity | default dict) }}
+      {{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}
+      {{- $choosesNodes := or (hasKey .Values.nodeSelector $role) (get ($affinity.nodeAffinity | default dict) $required) }}
+      {{- $requiresRole := and (eq (toString .Values.controlPlaneOnly) "true") (not $choosesNodes) }}
+      {{- if $requiresRole }}
+        {{- /* The label's value differs: none with kubeadm, "true" with RKE2 and k3s. */}}
+        {{- $terms := list (dict "matchExpressions" (list (dict "key" $role "operator" "Exists"))) }}
+        {{- $_ = set $affinity "nodeAffinity" (set ($affinity.nodeAffinity | default dict) $required (dict "nodeSelectorTerms" $terms)) }}
+      {{- end }}
+      {{- if and $deployment $onHost }}
+        {{- /* Two pods on one node would need the same ports of the host. */}}
+        {{- $apart := $affinity.podAntiAffinity | default dict }}
+        {{- $own := dict "matchLabels" (include "openstack-cloud-controller-manager.selector" . | fromYaml) }}
+        {{- $terms := append (get $apart $required | default list) (dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $own) }}
+        {{- $_ = set $affinity "podAntiAffinity" (set $apart $required $terms) }}
+      {{- end }}
+      {{- with $affinity }}
+      affinity:
+        {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- $selector := dict }}
       {{- range $name, $value := .Values.nodeSelector }}{{ if not (kindIs "invalid" $value) }}{{ $_ := set $selector $name $value }}{{ end }}{{ end }}
@@ -157,17 +159,21 @@ spec:
           ports:
             - name: http
               containerPort: {{ $port }}
+              {{- if $onHost }}
               hostPort: {{ $port }}
+              {{- end }}
           {{- end }}
           {{- if .Values.livenessProbe }}
           livenessProbe:
             {{- toYaml .Values.livenessProbe | nindent 12 }}
-          {{- else if and (ne $port "0") (regexMatch "^[0-9a-f.:]*$" $address) }}
+          {{- else if and (ne $port "0") (regexMatch "^[0-9a-f.:]*$" $address) (or $onHost $everywhere) }}
           # Healthy means that this process works, not that the cloud answers: a cloud outage restarts nothing.
           livenessProbe:
             httpGet:
               scheme: HTTPS
-              host: {{ has $address (list "" "0.0.0.0" "::") | ternary "127.0.0.1" $address | quote }}
+              {{- if $onHost }}
+              host: {{ $everywhere | ternary "127.0.0.1" $address | quote }}
+              {{- end }}
               port: {{ $port }}
               path: /healthz
             initialDelaySeconds: 15

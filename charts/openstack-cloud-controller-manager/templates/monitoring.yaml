@@ -29,7 +29,12 @@ spec:
       # The certificate is the program's own.
       tlsConfig:
         insecureSkipVerify: true
+      {{- with .Values.serviceMonitor.authorization }}
+      authorization:
+        {{- toYaml . | nindent 8 }}
+      {{- else }}
       bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token
+      {{- end }}
 {{- end }}
 {{- if eq (toString .Values.prometheusRule.enabled) "true" }}
 ---

@@ -60,7 +60,10 @@ spec:
   template:
     metadata: {labels: {{ toJson (merge $pods (dict "heritage" "Helm" "chart" "openstack-cloud-controller-manager-2.36.0")) }}}
     spec:
-      hostNetwork: true
+      hostNetwork: {{ ne (toString .Values.hostNetwork) "false" }}
+      {{- with .Values.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
       dnsPolicy: {{ .Values.dnsPolicy }}
       serviceAccountName: {{ .Values.serviceAccountName }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
