@@ -33,7 +33,9 @@ type job struct {
 	// authorities are trusted beside the public ones.
 	authorities []byte
 	// compile builds a program into a file.
-	compile  func(ctx context.Context, program, architecture, binary string) error
+	compile func(ctx context.Context, program, architecture, binary string) error
+	// license adds the licences of what was compiled.
+	license  func(context.Context, oci.Image) (oci.Image, error)
 	progress io.Writer
 }
 
@@ -53,7 +55,7 @@ func main() {
 	flag.BoolVar(&j.insecure, "insecure", false, "Allow a registry with plain HTTP.")
 	flag.Parse()
 	j.refs = map[string]string{oci.ControllerName: *controller, oci.DriverName: *driver}
-	j.compile = compiler(*ldflags)
+	j.compile, j.license = compiler(*ldflags), oci.Licensed
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := j.choose(*only, *architectures)
 	if err == nil {
@@ -124,6 +126,9 @@ func (j *job) run(ctx context.Context) error {
 				if image, err = packages[architecture].Driver(j.refs[program], binary); err != nil {
 					return err
 				}
+			}
+			if image, err = j.license(ctx, image); err != nil {
+				return err
 			}
 			images = append(images, image.Trusting(j.authorities))
 		}

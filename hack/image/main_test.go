@@ -60,6 +60,7 @@ func newJob(t *testing.T, password string) (*job, *[]string) {
 			compiled = append(compiled, program+" "+architecture)
 			return os.WriteFile(binary, []byte(program+architecture), 0o600)
 		},
+		license: func(_ context.Context, image oci.Image) (oci.Image, error) { return image, nil }, // those are no Go programs
 	}, &compiled
 }
 

@@ -172,3 +172,32 @@ func TestNewTarget_Refused(t *testing.T) {
 		}
 	}
 }
+
+// TestLicensed builds a program, since the binary of a test names no modules.
+func TestLicensed(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "program")
+	check(t, exec.CommandContext(t.Context(), "go", "build", "-o", program, "underlay/hack/image").Run())
+	image, err := oci.Licensed(t.Context(), oci.Controller(ref, program, "amd64"))
+	check(t, err)
+	root := t.TempDir()
+	check(t, image.Unpack(root))
+	for _, module := range []string{"underlay", "github.com/google/go-containerregistry"} {
+		if text, err := os.ReadFile(filepath.Join(root, "usr/share/licenses", module, "LICENSE")); !bytes.Contains(text, []byte("Apache License")) {
+			t.Errorf("%s: got %.40q, %v, want its licence", module, text, err)
+		}
+	}
+}
+
+func TestImage_NamesItsRepositoryOnGitHub(t *testing.T) {
+	for ref, want := range map[string]string{"ghcr.io/team/underlay/web:v1": "https://github.com/team/underlay", "ghcr.io/team/web:v1": ""} {
+		tag, err := name.NewTag(ref)
+		check(t, err)
+		image, err := tarball.ImageFromPath(archive(t, oci.Controller(ref, binary(t), "amd64")), &tag)
+		check(t, err)
+		config, err := image.ConfigFile()
+		check(t, err)
+		if got := config.Config.Labels["org.opencontainers.image.source"]; got != want {
+			t.Errorf("%s: got the source %q, want %q", ref, got, want)
+		}
+	}
+}

@@ -27,8 +27,8 @@ type Chart struct {
 	Archive []byte
 }
 
-// PushChart uploads a chart as `helm push` does, and returns the digest. helm finds the chart only if the target ends
-// in NAME:VERSION of its Chart.yaml.
+// PushChart uploads a chart as `helm push` does, and returns the digest. helm finds the chart only if the target's
+// tag is the version of its Chart.yaml.
 func (t Target) PushChart(ctx context.Context, chart Chart) (string, error) {
 	digest, err := t.pushChart(ctx, chart)
 	if err != nil {
@@ -51,6 +51,7 @@ func (t Target) pushChart(ctx context.Context, chart Chart) (v1.Hash, error) {
 		return v1.Hash{}, err
 	}
 	manifest := chartManifest{SchemaVersion: 2, Type: types.OCIManifestSchema1, Config: *config, Layers: []v1.Descriptor{*content}}
+	manifest.Annotations = sourceOf(t.tag.String())
 	if err := remote.Put(t.tag, manifest, loggedIn(ctx)...); err != nil {
 		return v1.Hash{}, err
 	}
@@ -67,10 +68,11 @@ func (t Target) pushBlob(ctx context.Context, content []byte, mediaType types.Me
 
 // chartManifest is a manifest that remote.Put takes.
 type chartManifest struct {
-	SchemaVersion int             `json:"schemaVersion"`
-	Type          types.MediaType `json:"mediaType"`
-	Config        v1.Descriptor   `json:"config"`
-	Layers        []v1.Descriptor `json:"layers"`
+	SchemaVersion int               `json:"schemaVersion"`
+	Type          types.MediaType   `json:"mediaType"`
+	Config        v1.Descriptor     `json:"config"`
+	Layers        []v1.Descriptor   `json:"layers"`
+	Annotations   map[string]string `json:"annotations,omitempty"`
 }
 
 // RawManifest returns the bytes that the registry stores.

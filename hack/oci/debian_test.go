@@ -28,6 +28,7 @@ func TestDriver_Files(t *testing.T) {
 	for name, want := range map[string]string{
 		"bin/cinder-csi-plugin": "program", "usr/sbin/mkfs.xfs": "mkfs.xfs", "etc/os-release": "ID=debian",
 		"var/lib/dpkg/status.d/e2fsprogs": "Package: e2fsprogs", "etc/ssl/certs/ca-certificates.crt": "BEGIN CERTIFICATE",
+		"etc/debian_version": "12.", "usr/share/doc/e2fsprogs/copyright": "of e2fsprogs", "usr/share/common-licenses/GPL-2": "licence",
 	} {
 		if !strings.Contains(string(files[name]), want) {
 			t.Errorf("%s lacks %q", name, want)

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -106,7 +107,22 @@ func assemble(images []Image) (mutate.Appendable, error) {
 		platform := &v1.Platform{OS: "linux", Architecture: i.Architecture}
 		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: platform}})
 	}
+	if source := sourceOf(images[0].Ref); source != nil {
+		index, _ = mutate.Annotations(index, source).(v1.ImageIndex) // it returns the kind that it is given
+	}
 	return index, nil
+}
+
+var inGitHubRepository = regexp.MustCompile(`^ghcr\.io/([^/]+/[^/]+)/`)
+
+// sourceOf returns the label that links ghcr.io/OWNER/REPOSITORY/NAME to its repository, and nil for other names. Without
+// it, the repository's workflow may not write to a package that was first pushed by hand.
+func sourceOf(ref string) map[string]string {
+	found := inGitHubRepository.FindStringSubmatch(ref)
+	if found == nil {
+		return nil
+	}
+	return map[string]string{"org.opencontainers.image.source": "https://github.com/" + found[1]}
 }
 
 func (i Image) build() (v1.Image, error) {
@@ -121,7 +137,7 @@ func (i Image) build() (v1.Image, error) {
 	}
 	base, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
 		OS: "linux", Architecture: i.Architecture, RootFS: v1.RootFS{Type: "layers"},
-		Config: v1.Config{User: i.User, Entrypoint: i.Entrypoint, Cmd: i.Cmd, Env: []string{SearchPath}},
+		Config: v1.Config{User: i.User, Entrypoint: i.Entrypoint, Cmd: i.Cmd, Env: []string{SearchPath}, Labels: sourceOf(i.Ref)},
 	})
 	if err != nil {
 		return nil, err

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 
@@ -73,8 +71,14 @@ func (i Image) Trusting(authorities []byte) Image {
 	return i
 }
 
+// systemFiles are taken as they are, by their path in the image. Trivy tells Debian by /etc/debian_version, and checks no
+// package of a system that it cannot tell.
+var systemFiles = map[string]string{
+	"/etc/mke2fs.conf": "/etc/mke2fs.conf", "/etc/os-release": "/usr/lib/os-release", "/etc/debian_version": "/etc/debian_version",
+}
+
 // Driver returns the image of the CSI driver, with Debian's filesystem programs and their libraries. It records their
-// packages where image scanners look.
+// packages where image scanners look, with their licences.
 func (d *Debian) Driver(ref, binary string) (Image, error) {
 	files := map[string]File{}
 	for name, from := range DriverPrograms {
@@ -87,7 +91,7 @@ func (d *Debian) Driver(ref, binary string) (Image, error) {
 			return Image{}, err
 		}
 	}
-	for where, name := range map[string]string{"/etc/mke2fs.conf": "/etc/mke2fs.conf", "/etc/os-release": "/usr/lib/os-release"} {
+	for where, name := range systemFiles {
 		if source, found := d.packages.find(name); found {
 			files[where] = File{Path: where, Source: source, Mode: 0o644}
 		}
@@ -96,11 +100,7 @@ func (d *Debian) Driver(ref, binary string) (Image, error) {
 	image.Files = slices.AppendSeq(image.Files, maps.Values(files))
 	// The node service mounts the config drive there, and manifests for the other driver bring no volume for it.
 	image.Files = append(image.Files, File{Path: "/tmp", Mode: os.ModeDir | os.ModeSticky | 0o777})
-	for _, tree := range d.packages {
-		if d.dir != "" && slices.ContainsFunc(image.Files, func(f File) bool { return strings.HasPrefix(f.Source, tree+"/") }) {
-			name := filepath.Base(tree)
-			image.Files = append(image.Files, File{Path: "/var/lib/dpkg/status.d/" + name, Source: filepath.Join(d.dir, "controls", name), Mode: 0o644})
-		}
-	}
-	return image, nil
+	records, err := d.records(image.Files)
+	image.Files = append(image.Files, records...)
+	return image, err
 }

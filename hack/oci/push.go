@@ -2,11 +2,15 @@ package oci
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
+	"slices"
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 )
 
 // Target is a tag in a registry. Requests use what `docker login` or `podman login` has stored.
@@ -36,6 +40,13 @@ func (t Target) Check() error {
 		return fmt.Errorf("reach %s: %w", t.tag.Context(), err)
 	}
 	return nil
+}
+
+// IsRefusal reports whether an error of Check is the registry's answer about the name or the user, and no outage.
+func IsRefusal(err error) bool {
+	answer := (*transport.Error)(nil)
+	refusals := []int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}
+	return errors.As(err, &answer) && slices.Contains(refusals, answer.StatusCode)
 }
 
 // Push uploads the images, which become one if they are of several architectures, and returns the digest.

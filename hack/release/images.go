@@ -15,7 +15,7 @@ func (r *release) images(ctx context.Context, architectures []string) error {
 	for _, architecture := range architectures {
 		controllers = append(controllers, oci.Controller(r.ref(oci.ControllerName), r.binary("linux", architecture, oci.ControllerName), architecture))
 	}
-	if err := r.image(oci.ControllerName, controllers); err != nil {
+	if err := r.image(ctx, oci.ControllerName, controllers); err != nil {
 		return err
 	}
 	for _, architecture := range architectures {
@@ -29,16 +29,21 @@ func (r *release) images(ctx context.Context, architectures []string) error {
 		}
 		drivers = append(drivers, driver)
 	}
-	return r.image(oci.DriverName, drivers)
+	return r.image(ctx, oci.DriverName, drivers)
 }
 
 func (r *release) ref(name string) string { return r.registry + "/" + name + ":" + r.version }
 
 // image writes an archive for each architecture, which every tool loads, and one for
 // all of them, from which a registry gets an image for several platforms.
-func (r *release) image(name string, images []oci.Image) error {
+func (r *release) image(ctx context.Context, name string, images []oci.Image) (err error) {
 	if len(images) == 0 {
 		return nil
+	}
+	for i := range images {
+		if images[i], err = oci.Licensed(ctx, images[i]); err != nil {
+			return err
+		}
 	}
 	r.built[name] = images
 	for _, image := range images {

@@ -31,6 +31,8 @@ type release struct {
 	registry string
 	// publish pushes the images and the charts to the registry, which with insecure may speak plain HTTP.
 	publish, insecure bool
+	// flat: the registry takes no folder of charts.
+	flat bool
 	// build are the arguments of go build.
 	build []string
 	// sources is an apt sources.list for the packages of Debian; "" is Debian's own.

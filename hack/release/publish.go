@@ -16,8 +16,14 @@ import (
 // image, and helm would take the image's tags for versions of the chart.
 const chartFolder = "charts"
 
+// chartSuffix keeps them apart on a registry that allows only ACCOUNT/NAME, as Docker Hub does.
+const chartSuffix = "-chart"
+
 // chartRepository is where helm finds a chart, without oci:// and version.
 func (r *release) chartRepository(name string) string {
+	if r.flat {
+		return r.registry + "/" + name + chartSuffix
+	}
 	return r.registry + "/" + chartFolder + "/" + name
 }
 
@@ -38,7 +44,36 @@ func (r *release) checkPublishable(ctx context.Context, architectures []string) 
 	if len(architectures) == 0 {
 		return errors.New("the charts would have no images: add linux/amd64 or linux/arm64 to PLATFORMS")
 	}
-	refs := []string{r.ref(oci.ControllerName), r.ref(oci.DriverName), r.chartRef(controllerChart), r.chartRef(driverChart)}
+	if err := r.checkPush(r.ref(oci.ControllerName), r.ref(oci.DriverName)); err != nil {
+		return err
+	}
+	if err := r.placeCharts(); err != nil {
+		return err
+	}
+	for _, architecture := range architectures {
+		if _, err := oci.FetchDebian(ctx, r.sources, architecture); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// placeCharts puts the charts beside the images if the registry takes them only there.
+func (r *release) placeCharts() error {
+	inFolder := r.checkPush(r.chartRef(controllerChart), r.chartRef(driverChart))
+	if !oci.IsRefusal(inFolder) {
+		return inFolder
+	}
+	r.flat = true
+	if r.checkPush(r.chartRef(controllerChart), r.chartRef(driverChart)) != nil {
+		return inFolder
+	}
+	fmt.Fprintf(os.Stderr, "Note: the registry refuses %s/%s/NAME, so the charts go to %s.\n", r.registry, chartFolder, r.chartRepository("NAME"))
+	return nil
+}
+
+// checkPush returns an error unless the registry takes each of the names.
+func (r *release) checkPush(refs ...string) error {
 	for _, ref := range refs {
 		target, err := oci.NewTarget(ref, r.insecure)
 		if err != nil {
@@ -46,11 +81,6 @@ func (r *release) checkPublishable(ctx context.Context, architectures []string) 
 		}
 		if err := target.Check(); err != nil {
 			return fmt.Errorf("%w\nLog in with docker login or podman login; for plain HTTP add RELEASE_FLAGS=-insecure", err)
-		}
-	}
-	for _, architecture := range architectures {
-		if _, err := oci.FetchDebian(ctx, r.sources, architecture); err != nil {
-			return err
 		}
 	}
 	return nil

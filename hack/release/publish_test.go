@@ -85,6 +85,25 @@ func TestPush_ImagesBeforeCharts(t *testing.T) {
 	}
 }
 
+// TestPublish_RegistryWithoutFolders: Docker Hub allows only ACCOUNT/NAME.
+func TestPublish_RegistryWithoutFolders(t *testing.T) {
+	server := startRegistry(t, "/team/charts/")
+	r := builtRelease(t, server.address)
+	if err := r.placeCharts(); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.push(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	want := []string{"team/" + driverChart + "-chart:1.2.3", "team/" + controllerChart + "-chart:1.2.3"}
+	if diff := cmp.Diff(want, server.pushed()[2:]); diff != "" {
+		t.Errorf("tags (-want +got):\n%s", diff)
+	}
+	if notes := r.installation(); !strings.Contains(notes, "/team/"+driverChart+"-chart --version 1.2.3") {
+		t.Errorf("the notes name another place:%s", notes)
+	}
+}
+
 func TestPush_NoChartWithoutItsImage(t *testing.T) {
 	server := startRegistry(t, "/team/"+oci.ControllerName+"/")
 	if err := builtRelease(t, server.address).push(t.Context()); err == nil {
@@ -100,7 +119,7 @@ func TestPublish_RefusedBeforeBuilding(t *testing.T) {
 	for name, test := range map[string]struct{ registry, denied, tag, platform, want string }{
 		"another tag":          {tag: "v0.1.1", platform: "linux/amd64", want: "the tag is v0.1.1, but the version is v0.1.0"},
 		"no image":             {platform: "darwin/arm64", want: "add linux/amd64"},
-		"no right to a chart":  {denied: "/charts/", platform: "linux/amd64", want: "docker login"},
+		"no right to a chart":  {denied: "chart", platform: "linux/amd64", want: "docker login"},
 		"the example registry": {registry: oci.ExampleRegistry, platform: "linux/amd64", want: "set REGISTRY"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -20,7 +20,9 @@ import (
 func Sources(t testing.TB) string {
 	t.Helper()
 	skip.Lacking(t, "apt", oci.DebianLacks("sources.list")...)
-	packages := map[string]map[string][]byte{"base-files": {"usr/lib/os-release": []byte("ID=debian\n")}}
+	packages := map[string]map[string][]byte{"base-files": {
+		"usr/lib/os-release": []byte("ID=debian\n"), "etc/debian_version": []byte("12.0\n"), "usr/share/common-licenses/GPL-2": []byte("A licence\n"),
+	}}
 	for program, name := range oci.DriverPrograms {
 		if packages[name] == nil {
 			packages[name] = map[string][]byte{}
@@ -31,6 +33,7 @@ func Sources(t testing.TB) string {
 	var list strings.Builder
 	for name, files := range packages {
 		tree := filepath.Join(dir, name)
+		files["usr/share/doc/"+name+"/copyright"] = []byte("Copyright of " + name + "\n")
 		for path, content := range files {
 			write(t, filepath.Join(tree, path), content, 0o755)
 		}

@@ -31,7 +31,7 @@ var imageOfChart = map[string]string{
 
 // TestPublish_ToLoopback runs make publish as the workflow does, and uses the registry as a user does.
 func TestPublish_ToLoopback(t *testing.T) {
-	host := startRegistry(t)
+	host := startRegistry(t, "")
 	out := runMake(t, "publish", "REGISTRY="+host+"/Some-Team/Underlay", "TAG="+version)
 	published := host + "/some-team/underlay"
 	run(t, out, "sha256sum", "--check", "--strict", "SHA256SUMS")
@@ -86,12 +86,28 @@ func TestPublish_ToLoopback(t *testing.T) {
 	})
 }
 
-// startRegistry starts one on loopback that wants a password, and stores that as docker login does.
-func startRegistry(t *testing.T) (host string) {
+// TestPublish_WithoutFolders: the registry answers as Docker Hub does to a name that is not ACCOUNT/NAME.
+func TestPublish_WithoutFolders(t *testing.T) {
+	account := startRegistry(t, "/v2/account/charts/") + "/account"
+	runMake(t, "publish", "REGISTRY="+account)
+	for _, major := range []helm.Version{helm.V3, helm.V4} {
+		for chart, program := range imageOfChart {
+			url := "oci://" + account + "/" + chart + "-chart"
+			manifest := runHelm(t, major, t.TempDir(), "template", url, "--api-versions=apps/v1/DaemonSet")
+			if want := `image: "` + account + "/" + program + ":" + version + `"`; !strings.Contains(manifest, want) {
+				t.Errorf("helm %s: %s lacks %s", major, url, want)
+			}
+		}
+	}
+}
+
+// startRegistry starts one on loopback that wants a password, and stores that as docker login does. It answers 401 to
+// paths that begin with refused, unless that is "".
+func startRegistry(t *testing.T, refused string) (host string) {
 	t.Helper()
 	store := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, password, _ := r.BasicAuth(); password != "right" {
+		if _, password, _ := r.BasicAuth(); password != "right" || refused != "" && strings.HasPrefix(r.URL.Path, refused) {
 			w.Header().Set("WWW-Authenticate", `Basic realm="test"`)
 			w.WriteHeader(http.StatusUnauthorized)
 			return
