@@ -101,6 +101,7 @@ spec:
     metadata: {labels: {{ toJson $labels }}}
     spec:
       serviceAccount: csi-cinder-node-sa
+      tolerations: [{operator: Exists}]
       hostNetwork: true
       containers:
         - name: node-driver-registrar
