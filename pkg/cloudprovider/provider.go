@@ -66,6 +66,8 @@ type Options struct {
 	MonitorPeriod time.Duration
 	// Lease is this process's hold on the leader lease, if leader election is on.
 	Lease *lease.Holder
+	// AsLeader, if not nil, runs while this process leads. Stop ends its context, and waits for it.
+	AsLeader func(context.Context)
 }
 
 // Provider implements cloudprovider.Interface. Create it with New on every replica; only the leader's Initialize is
@@ -152,6 +154,9 @@ func (p *Provider) Initialize(_ cloudprovider.ControllerClientBuilder, stop <-ch
 	p.logBalancerSetup(log)
 	p.running.Go(func() { p.client.Run(ctx) })
 	p.running.Go(func() { p.instances.Run(ctx) })
+	if p.options.AsLeader != nil {
+		p.running.Go(func() { p.options.AsLeader(ctx) })
+	}
 	if p.routes != nil {
 		p.running.Go(func() { p.routes.Run(ctx) })
 	}

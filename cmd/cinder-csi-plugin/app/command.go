@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/spf13/cobra"
 	logsapi "k8s.io/component-base/logs/api/v1"
@@ -16,6 +17,7 @@ import (
 	"underlay/internal/logging"
 	"underlay/internal/version"
 	"underlay/pkg/volumes"
+	"underlay/pkg/volumes/cluster"
 )
 
 // NewCommand returns the command. It runs until its context ends.
@@ -48,7 +50,7 @@ func run(ctx context.Context, f *flags) error {
 	if !f.controller && !f.node {
 		return errors.New("--provide-controller-service and --provide-node-service are both false: there is nothing to serve")
 	}
-	cfg, err := load(ctx, f.cloudConfig, f.controller, f.cloudName...)
+	start, err := load(ctx, f.cloudConfig, f.controller, f.cloudName...)
 	if err != nil {
 		return err
 	}
@@ -56,19 +58,28 @@ func run(ctx context.Context, f *flags) error {
 		Endpoint: f.endpoint, Version: version.Get(), Topology: f.topology, HTTP: f.http,
 	}
 	if f.node {
-		if o.Node, err = newNode(f, cfg); err != nil {
+		if o.Node, err = newNode(f, start.Config); err != nil {
 			return fmt.Errorf("create the node service: %w", err)
 		}
 		if f.register {
 			o.Register = &volumes.Registration{Folder: f.registrationFolder, Path: f.registrationPath}
 		}
 	}
+	var api *cluster.Client
 	if f.controller {
-		service, err := newController(ctx, f, cfg)
+		if api, err = connectCluster(ctx, f); err != nil {
+			return fmt.Errorf("create the controller service: %w", err)
+		}
+		service, err := newController(ctx, f, start.Config, api)
 		if err != nil {
 			return fmt.Errorf("create the controller service: %w", err)
 		}
 		o.Controller, o.Groups = service, service
 	}
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	watching.Go(func() { watchEdits(f, start, api).Run(ctx) })
 	return volumes.Serve(ctx, o)
 }

@@ -93,7 +93,8 @@ func TestConfig_Read(t *testing.T) {
 		"wrong credentials only": {[]string{write(t, "[Global]\nauth-url=nowhere\n"+limits)}, false, []string{""}, 7, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg, err := load(t.Context(), tc.files, tc.credentials)
+			start, err := load(t.Context(), tc.files, tc.credentials)
+			cfg := start.Config
 			if tc.err != "" {
 				if err == nil || !strings.Contains(err.Error(), tc.err) || !strings.Contains(err.Error(), "underlay config check") {
 					t.Errorf("got %v, want %s", err, tc.err)

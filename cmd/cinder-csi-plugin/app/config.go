@@ -19,7 +19,7 @@ import (
 // load reads the configuration, logs warnings and notes, and returns all errors at once. Problems
 // in sections of the controller manager, or with clouds that are not selected, are only logged.
 // Credentials are checked only for the controller service.
-func load(ctx context.Context, paths []string, credentials bool, chosen ...string) (*config.Config, error) {
+func load(ctx context.Context, paths []string, credentials bool, chosen ...string) (config.Reading, error) {
 	cfg, report := read(paths)
 	var errs []error
 	for _, problem := range report.Problems {
@@ -32,9 +32,9 @@ func load(ctx context.Context, paths []string, credentials bool, chosen ...strin
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
-		return nil, fmt.Errorf("read the cloud configuration: %w\ncheck it with: %s", err, checkCommand(paths))
+		return config.Reading{}, fmt.Errorf("read the cloud configuration: %w\ncheck it with: %s", err, checkCommand(paths))
 	}
-	return cfg, nil
+	return config.Reading{Config: cfg, Problems: report.Problems}, nil
 }
 
 // checkCommand returns the command that checks the files as one configuration. `config check` takes one file.

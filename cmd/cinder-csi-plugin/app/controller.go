@@ -21,18 +21,14 @@ import (
 )
 
 // newController creates the controller service. It makes no API call: the cloud may be down while
-// this process starts.
-func newController(ctx context.Context, f *flags, cfg *config.Config) (*controller.Service, error) {
+// this process starts. api is nil without an API server.
+func newController(ctx context.Context, f *flags, cfg *config.Config, api *cluster.Client) (*controller.Service, error) {
 	clouds := globals(cfg)
 	first, err := defaultCloud(f.cloudName, clouds)
 	if err != nil {
 		return nil, err
 	}
 	o := controller.Options{Topology: f.topology, IgnoreVolumeZone: cfg.BlockStorage.IgnoreVolumeAZ}
-	api, err := connectCluster(ctx, f)
-	if err != nil {
-		return nil, err
-	}
 	clients := map[string]controller.Cloud{}
 	for name, g := range clouds {
 		if len(f.cloudName) > 0 && !slices.Contains(f.cloudName, name) {

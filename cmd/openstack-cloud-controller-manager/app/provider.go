@@ -37,10 +37,11 @@ func newProvider(cmd *cobra.Command, flags *flags, c *appconfig.CompletedConfig)
 		return nil, err
 	}
 	path := shared.CloudProvider.CloudConfigFile
-	cfg, err := loadConfig(path)
+	start, err := loadConfig(path)
 	if err != nil {
 		return nil, err
 	}
+	cfg := start.Config
 	client, err := openstack.New(cfg.Global, openstack.Options{
 		RequestTimeout: cfg.Metadata.RequestTimeout,
 		UserAgent:      userAgent(flags.userAgent),
@@ -67,6 +68,7 @@ func newProvider(cmd *cobra.Command, flags *flags, c *appconfig.CompletedConfig)
 		MonitorPeriod:      c.ComponentConfig.NodeLifecycleController.NodeMonitorPeriod.Duration,
 		DeletionBrake:      flags.deletionBrake,
 		Lease:              holder,
+		AsLeader:           watchEdits(c, path, start).Run,
 	})
 	if err != nil {
 		return nil, err
@@ -106,7 +108,7 @@ func userAgent(added []string) string {
 
 // loadConfig reads cloud.conf, logs warnings and notes, and returns all errors at once. Problems in
 // the sections of the CSI driver are only logged.
-func loadConfig(path string) (*config.Config, error) {
+func loadConfig(path string) (config.Reading, error) {
 	cfg, report := config.Load(path)
 	for _, problem := range report.Problems {
 		if problem.Severity != config.Error || isCSIProblem(problem) {
@@ -115,9 +117,9 @@ func loadConfig(path string) (*config.Config, error) {
 	}
 	report.Problems = slices.DeleteFunc(report.Problems, isCSIProblem)
 	if err := report.Err(); err != nil {
-		return nil, fmt.Errorf("read the cloud configuration: %w\ncheck it with: %s", err, text.Commandf("underlay config check %s", path))
+		return config.Reading{}, fmt.Errorf("read the cloud configuration: %w\ncheck it with: %s", err, text.Commandf("underlay config check %s", path))
 	}
-	return cfg, nil
+	return config.Reading{Config: cfg, Problems: report.Problems}, nil
 }
 
 // isCSIProblem reports whether the problem is in a part that only the CSI driver uses: further

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"strconv"
 	"time"
 
@@ -51,6 +52,7 @@ func (c *Client) Event(ctx context.Context, on Object, component, kind, reason, 
 	if namespace == "" {
 		namespace = "default"
 	}
+	host, _ := os.Hostname() // without a name, replicas are not told apart
 	now := time.Now().UTC()
 	at := now.Truncate(time.Second)
 	e := event{
@@ -58,7 +60,7 @@ func (c *Client) Event(ctx context.Context, on Object, component, kind, reason, 
 		Metadata:       map[string]string{"namespace": namespace, "name": on.Name + "." + strconv.FormatInt(now.UnixNano(), 16)},
 		InvolvedObject: reference(on),
 		Type:           kind, Reason: reason, Message: text.Fit(message, maxEventMessage),
-		Source:         map[string]string{"component": component},
+		Source:         map[string]string{"component": component, "host": host},
 		FirstTimestamp: at, LastTimestamp: at, Count: 1,
 	}
 	body, err := json.Marshal(e)
