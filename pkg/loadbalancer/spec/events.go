@@ -26,7 +26,7 @@ func (n Notice) NotAsAsked() bool {
 // The reasons of notices.
 var (
 	UnknownAnnotation = warning(telemetry.Event{Reason: "UnknownAnnotation",
-		Meaning: "The Service has an annotation that begins with `loadbalancer.openstack.org/` and is not known. It has no effect.",
+		Meaning: "The Service has an annotation that begins with `loadbalancer.openstack.org/` and is not known, or a known one whose prefix is missing or wrong. It has no effect.",
 		Advice:  "Correct its spelling, or remove it. The message suggests the closest known annotation."})
 	SettingNotSupported = warning(telemetry.Event{Reason: "SettingNotSupported",
 		Meaning: "The Service asks for something that this cloud's Octavia, or the provider of the load balancer, cannot do. The Service works without it.",
@@ -36,7 +36,7 @@ var (
 		Advice:  "Remove the setting, or apply it as the message says. A Service that is deleted and created again may get another address."})
 	UnwatchedTraffic = warning(telemetry.Event{Reason: "UnwatchedTraffic",
 		Meaning: "The Service has `externalTrafficPolicy: Local`, but no health monitor asks the nodes whether they have a pod of it. Traffic to nodes without one is lost. Or its monitor is new: an amphora counts all nodes as healthy until their checks have failed.",
-		Advice:  "With the provider `ovn`, set `enable-health-monitor: \"true\"`, so that at least the NodePort is checked, or use `externalTrafficPolicy: Cluster`. Else remove the annotation that turns the monitor off. A load balancer that was adopted without a monitor, and one of a third-party provider, gets no monitor unasked: let it reach `healthCheckNodePort`, then set `enable-health-monitor: \"true\"`. If the monitor is only new, wait: the warning ends by itself."})
+		Advice:  "With the provider `ovn`, set `loadbalancer.openstack.org/enable-health-monitor: \"true\"`, so that at least the NodePort is checked, or use `externalTrafficPolicy: Cluster`. Else remove the annotation that turns the monitor off. A load balancer that was adopted without a monitor, and one of a third-party provider, gets no monitor unasked: let it reach `healthCheckNodePort`, then set `loadbalancer.openstack.org/enable-health-monitor: \"true\"`. If the monitor is only new, wait: the warning ends by itself."})
 	ManualSettingKept = warning(telemetry.Event{Reason: "ManualSettingKept",
 		Meaning: "When the load balancer was adopted, a port had allowed CIDRs or the PROXY protocol that the Service does not name. Underlay keeps them, also on a replacement, but a reader of the Service does not see them.",
 		Advice:  "Put the setting into the Service, as the message says. To get rid of it, name another value."})
@@ -57,7 +57,7 @@ var (
 		Advice:  "Add a range of the other family: `::/0` or `0.0.0.0/0` admits all its clients."})
 	WrongMemberSubnet = warning(telemetry.Event{Reason: "WrongMemberSubnet",
 		Meaning: "Members are declared in a subnet from which the load balancer may not reach or check them: on an external network or, with the provider `ovn` and a health monitor, on another network than the node's port.",
-		Advice:  "Set the annotation `member-subnet-id` to the subnet of the nodes. The members are then replaced, which interrupts their connections."})
+		Advice:  "Set the annotation `loadbalancer.openstack.org/member-subnet-id` to the subnet of the nodes. The members are then replaced, which interrupts their connections."})
 	SubnetNotFound = warning(telemetry.Event{Reason: "SubnetNotFound",
 		Meaning: "The annotation in the message names a subnet that the project does not see. Octavia usually refuses the load balancer or its members then, or the load balancer ends in `ERROR`.",
 		Advice:  "Compare the ID with `openstack subnet list`."})

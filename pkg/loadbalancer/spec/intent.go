@@ -253,8 +253,8 @@ func isOwnershipTag(tag string) bool {
 	return strings.HasPrefix(tag, owner.ServicePrefix) || owner.TaggedCluster([]string{tag}) != ""
 }
 
-// unknown reports unknown keys with our prefix, since a typo would otherwise go unnoticed. For a whole Service that is
-// a notice, since other programs may use the prefix; for a port it is a problem.
+// unknown reports unknown keys with our prefix, and our names without it: they would otherwise go unnoticed. For a whole
+// Service that is a notice, since other programs may use the prefix; for a port it is a problem.
 func (r *reader) unknown(service *v1.Service, w *Intent) {
 	var names, perPort []string
 	for _, a := range Annotations {
@@ -273,6 +273,8 @@ func (r *reader) unknown(service *v1.Service, w *Intent) {
 			}
 		} else if name, ok := strings.CutPrefix(key, Prefix); ok && !slices.Contains(names, name) {
 			w.notice(UnknownAnnotation, "annotation %s is unknown and has no effect; %s", key, suggest(name, names))
+		} else if meant := meantKey(key); meant != "" && service.Annotations[meant] == "" {
+			w.notice(UnknownAnnotation, "annotation %s lacks the right prefix and has no effect; write %s", key, meant)
 		}
 	}
 }
