@@ -52,7 +52,7 @@ func (i usageText) print(out io.Writer, folder string) error {
 	i.devices.introduce(&b, i.url)
 	hint := ""
 	if folder == "" {
-		hint = " (save the text above as clouds.yaml, or start with --write-config DIR)"
+		hint = "\n(save the text above as clouds.yaml, or start with --write-config DIR)"
 	}
 	fmt.Fprintf(&b, `
 With the openstack client%s:

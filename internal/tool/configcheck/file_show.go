@@ -8,7 +8,6 @@ import (
 	"github.com/fatih/color"
 
 	"underlay/internal/step"
-	"underlay/internal/text"
 	"underlay/internal/tool/report"
 	"underlay/pkg/config"
 )
@@ -46,15 +45,15 @@ func (p *configPage) problem(file string, problem config.Problem) {
 	if place == "" {
 		place = file
 	}
-	fmt.Fprintf(&p.text, "%s %s\n", p.Paint(problem.Severity.String()+":", ink, color.Bold), p.Paint(place, color.Bold))
+	p.Line(&p.text, "%s %s", p.Paint(problem.Severity.String()+":", ink, color.Bold), p.Paint(place, color.Bold))
 	if problem.Excerpt != "" {
-		fmt.Fprintf(&p.text, "%s%s\n", indent, p.Paint("| "+problem.Excerpt, color.Faint))
+		p.Line(&p.text, "%s%s", indent, p.Paint("| "+problem.Excerpt, color.Faint))
 	}
-	p.paragraph(sentence(problem.Message), "")
+	p.Hang(&p.text, indent, sentence(problem.Message))
 	if problem.Advice != "" {
-		p.paragraph(sentence(problem.Advice), "→ ")
+		p.Hang(&p.text, indent+"→ ", sentence(problem.Advice))
 	}
-	p.text.WriteString("\n")
+	p.Line(&p.text, "")
 }
 
 // sentence capitalizes text, unless that would change a name, and ends it with punctuation.
@@ -69,28 +68,6 @@ func sentence(text string) string {
 	return text + "."
 }
 
-// paragraph writes words in lines of the page's width, after a bullet.
-func (p *configPage) paragraph(words, bullet string) {
-	column := 0
-	for i, word := range strings.Fields(text.Line(words)) {
-		length := len([]rune(word))
-		switch {
-		case i == 0:
-			p.text.WriteString(indent + bullet)
-			column = len(indent) + len([]rune(bullet))
-		case p.Width > 0 && column+1+length > p.Width:
-			p.text.WriteString("\n" + indent + strings.Repeat(" ", len([]rune(bullet))))
-			column = len(indent) + len([]rune(bullet))
-		default:
-			p.text.WriteString(" ")
-			column++
-		}
-		p.text.WriteString(word)
-		column += length
-	}
-	p.text.WriteString("\n")
-}
-
 func (p *configPage) summary(file string, checked config.Report) {
 	errs, warnings, notes := checked.Count(config.Error), checked.Count(config.Warning), checked.Count(config.Note)
 	counts := []string{step.Count(errs, "error"), step.Count(warnings, "warning"), step.Count(notes, "note")}
@@ -98,7 +75,7 @@ func (p *configPage) summary(file string, checked config.Report) {
 	if errs > 0 {
 		verdict, ink = "cannot be used", color.FgRed
 	}
-	report.Line(&p.text, "%s %s: %s.", file, p.Paint(verdict, ink, color.Bold), strings.Join(counts, ", "))
+	p.Line(&p.text, "%s %s: %s.", file, p.Paint(verdict, ink, color.Bold), strings.Join(counts, ", "))
 }
 
 // settings writes the effective settings, one aligned table for all sections.
@@ -106,18 +83,37 @@ func (p *configPage) settings(settings []config.Setting) {
 	if len(settings) == 0 {
 		return
 	}
-	keys, values := 0, 0
+	keys, values, origins := 0, 0, 0
 	for _, s := range settings {
 		keys, values = max(keys, len([]rune(s.Key))), max(values, min(len([]rune(s.Value)), 48))
+		origins = max(origins, report.Length(s.Origin.String()))
 	}
-	fmt.Fprintf(&p.text, "\n%s\n", p.Paint("Effective settings", color.Bold))
+	if p.Width > 0 {
+		values = min(values, max(p.Width-keys-origins-3*len(gap), shortValue))
+	}
+	p.Line(&p.text, "\n%s", p.Paint("Effective settings", color.Bold))
 	section := ""
 	for _, s := range settings {
 		if title := (config.Problem{Section: s.Section, Subsection: s.Subsection}).Place(); title != section {
 			section = title
-			report.Line(&p.text, "\n%s", title)
+			p.Line(&p.text, "\n%s", title)
 		}
-		origin := p.Paint(s.Origin.String(), color.Faint)
-		report.Line(&p.text, "  %-*s  %-*s  %s", keys, s.Key, values, s.Value, origin)
+		p.setting(s, keys, values)
 	}
+}
+
+// gap stands before each column. shortValue is the width that most values fit.
+const gap, shortValue = "  ", 12
+
+// setting prints a row with columns of these widths. What does not fit gets a line of its own.
+func (p *configPage) setting(s config.Setting, keys, values int) {
+	key, origin := fmt.Sprintf("%s%-*s%s", gap, keys, s.Key, gap), s.Origin.String()
+	row := fmt.Sprintf("%s%-*s%s", key, values, s.Value, gap)
+	if p.Width == 0 || report.Length(row+origin) <= p.Width {
+		p.Line(&p.text, "%s%s", row, p.Paint(origin, color.Faint))
+		return
+	}
+	p.Hang(&p.text, key, s.Value)
+	margin := min(len(key)+values+len(gap), p.Width-report.Length(origin))
+	p.Line(&p.text, "%s%s", strings.Repeat(" ", max(margin, 0)), p.Paint(origin, color.Faint))
 }

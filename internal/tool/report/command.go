@@ -1,6 +1,7 @@
 package report
 
 import (
+	"fmt"
 	"io"
 	"strings"
 
@@ -9,9 +10,20 @@ import (
 
 // Command prints a line for a shell after an indent, folded to the width of the page so that it runs as printed.
 func (p *Page) Command(out io.Writer, indent string, command text.Command) {
-	for _, part := range FoldCommand(string(command), p.Width-Length(indent)) {
-		Line(out, "%s", indent+part)
+	for _, line := range commandLines(indent, string(command), p.Width) {
+		_, _ = fmt.Fprintln(out, text.Line(line)) // Line would fold a long word in quotes
 	}
+}
+
+// commandLines folds a command behind an indent. A line whose one word is too long for that loses its indent.
+func commandLines(indent, command string, width int) []string {
+	lines := FoldCommand(command, width-Length(indent))
+	for i, line := range lines {
+		if lines[i] = indent + line; width > 0 && Length(lines[i]) > width {
+			lines[i] = strings.TrimLeft(line, " ")
+		}
+	}
+	return lines
 }
 
 // FoldCommand breaks a command or a comment into lines that a shell reads as the same. An option stays with its value.

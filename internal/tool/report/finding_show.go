@@ -55,7 +55,7 @@ func (p *Page) Findings(out io.Writer, all []Finding) {
 		p.State(out, lead, f.State, strings.Join(f.Evidence, "; "))
 		indent := strings.Repeat(" ", len(number))
 		if len(f.Affects) > 0 {
-			p.Hang(out, indent+"Affects: ", someOf(f.Affects))
+			p.Hang(out, indent+"Affects: ", SomeOf(f.Affects))
 		}
 		fix := f.Fix
 		if more := len(fix) - mostFixLines; more > 1 {
@@ -65,8 +65,8 @@ func (p *Page) Findings(out io.Writer, all []Finding) {
 	}
 }
 
-// someOf joins names, and counts those beyond a few.
-func someOf(names []string) string {
+// SomeOf joins names, and counts those beyond a few.
+func SomeOf(names []string) string {
 	if more := len(names) - mostObjects; more > 1 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:mostObjects], ", "), more)
 	}

@@ -41,18 +41,21 @@ func NewPage(out io.Writer) *Page {
 		return p
 	}
 	p.Colored = os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
-	if width, _, err := term.GetSize(int(file.Fd())); err == nil {
-		p.Width = min(width, 110)
-	}
+	p.Width = min(terminalWidth(out), 110)
 	return p
 }
 
 // Styled is text that a page has made. Its only control characters are the page's own colors and line breaks.
 type Styled string
 
-// Line prints one line. An argument that is not Styled cannot add a line or a control character to it. Write errors are
-// ignored.
+// Line prints one line, folded if it is wider than the terminal. An argument that is not Styled cannot add a line or a
+// control character to it. Write errors are ignored.
 func Line(out io.Writer, format string, args ...any) {
+	(&Page{Width: terminalWidth(out)}).Line(out, format, args...)
+}
+
+// Line is the function Line with the width of the page.
+func (p *Page) Line(out io.Writer, format string, args ...any) {
 	shown := make([]any, len(args))
 	for i, arg := range args {
 		switch arg.(type) {
@@ -62,12 +65,14 @@ func Line(out io.Writer, format string, args ...any) {
 			shown[i] = text.Line(fmt.Sprint(arg))
 		}
 	}
-	_, _ = fmt.Fprintf(out, format+"\n", shown...)
+	_, _ = fmt.Fprintln(out, fold(fmt.Sprintf(format, shown...), p.Width))
 }
+
+const errorLead = "Error: "
 
 // PrintError prints the error that ends a command. Joined errors keep their lines.
 func PrintError(out io.Writer, err error) {
-	for one := range strings.SplitSeq("Error: "+err.Error(), "\n") {
+	for one := range strings.SplitSeq(errorLead+err.Error(), "\n") {
 		Line(out, "%s", one)
 	}
 }
@@ -103,23 +108,7 @@ func (p *Page) Wrap(lead, s string) string {
 	if p.Width == 0 {
 		return lead + s
 	}
-	var b strings.Builder
-	b.WriteString(lead)
-	column, room := Length(lead), p.Width-1
-	for i, word := range strings.Fields(s) {
-		switch {
-		case i == 0:
-		case column+1+Length(word) > room:
-			b.WriteString("\n" + strings.Repeat(" ", Length(lead)))
-			column = Length(lead)
-		default:
-			b.WriteString(" ")
-			column++
-		}
-		b.WriteString(word)
-		column += Length(word)
-	}
-	return b.String()
+	return flow(lead, Length(lead), strings.Fields(s), p.Width-1)
 }
 
 // NarrowPage returns a page of at most NarrowWidth columns, also without a terminal.

@@ -140,6 +140,14 @@ func (s *Screen) Line(text string) {
 	}
 }
 
+// foldedLine is Line, folded to the width of a terminal.
+func (s *Screen) foldedLine(text string) {
+	if s.live {
+		text = fold(text, s.width)
+	}
+	s.Line(text)
+}
+
 // write writes one line; the lock is held.
 func (s *Screen) write(text string) { s.put("%s\n", strings.TrimRight(text, " ")) }
 
@@ -165,14 +173,14 @@ func (s *Screen) Step(label string, do func(say func(string)) (detail string, er
 	detail, err := do(say)
 	s.Status("")
 	if err != nil {
-		s.Line(fmt.Sprintf(" %s %s", s.Paint(InkError, "✗"), label))
+		s.foldedLine(fmt.Sprintf(" %s %s", s.Paint(InkError, "✗"), label))
 		return err
 	}
 	took := ""
 	if elapsed := time.Since(began); elapsed > 100*time.Millisecond {
 		took = "  " + s.Paint(InkFaint, Seconds(elapsed))
 	}
-	s.Line(fmt.Sprintf(" %s %-*s %s%s", s.Paint(InkOK, "✓"), labelWidth, label, detail, took))
+	s.foldedLine(fmt.Sprintf(" %s %-*s %s%s", s.Paint(InkOK, "✓"), labelWidth, label, detail, took))
 	return nil
 }
 
@@ -222,9 +230,9 @@ func (s *Screen) Failure(err error) {
 	s.Status("")
 	for i, line := range strings.Split(err.Error(), "\n") {
 		if i == 0 {
-			s.Line(" " + s.Paint(InkError, "✗ "+text.Line(line)))
+			s.foldedLine(" " + s.Paint(InkError, "✗ "+text.Line(line)))
 		} else {
-			s.Line("   " + text.Line(line))
+			s.foldedLine("   " + text.Line(line))
 		}
 	}
 }

@@ -3,6 +3,7 @@ package report
 import (
 	"io"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/fatih/color"
 
@@ -90,8 +91,13 @@ func (t *Table) widths(room int) []int {
 	return widths
 }
 
-// Length returns the number of characters of a text.
-func Length(text string) int { return len([]rune(text)) }
+// Length returns the number of characters of a text, without those that color it.
+func Length(text string) int {
+	if strings.Contains(text, "\x1b") {
+		text = colorCode.ReplaceAllString(text, "")
+	}
+	return utf8.RuneCountInString(text)
+}
 
 // Shorten removes the middle of a text, where names differ least.
 func Shorten(text string, width int) string {
