@@ -120,3 +120,16 @@ func (p AddressPair) Prefix() (netip.Prefix, bool) {
 	}
 	return netip.PrefixFrom(address, address.BitLen()), true
 }
+
+// RoutesInto returns the host routes of a subnet that take packets for a part of target, since no route with a longer
+// prefix has all of it.
+func RoutesInto(hostRoutes []Route, target netip.Prefix) (found []TableRoute) {
+	all := NewRouteTable(hostRoutes).sorted
+	for _, route := range all {
+		overrides := func(other TableRoute) bool { return other.To.Bits() > route.To.Bits() && Within(target, other.To) }
+		if route.To.Overlaps(target) && !slices.ContainsFunc(all, overrides) {
+			found = append(found, route)
+		}
+	}
+	return found
+}

@@ -174,6 +174,7 @@ func (p *project) podRoutes() Result {
 	if quota, has := p.networkQuotas.Value["router_route"]; has {
 		limit, known = quota.Limit, "the quota"
 	}
+	detours := p.detours(r)
 	const raise = "# docs/how-to/raise-the-route-limit.md"
 	room, taken := (limit-len(r.Routes))/max(len(p.ClusterCIDRs), 1), 0
 	for _, route := range r.Routes {
@@ -184,6 +185,8 @@ func (p *project) podRoutes() Result {
 	switch {
 	case limit >= 0 && room <= 0 && known == "the quota":
 		return result(Fails, fmt.Sprintf("the router has %s, and the quota is %d", step.Count(len(r.Routes), "route"), limit), raise)
+	case len(detours) > 0:
+		return detours[0]
 	case taken > 0:
 		return result(Warning, fmt.Sprintf("the router already has %s for the cluster CIDR", step.Count(taken, "route")),
 			"# unless they are this cluster's, choose another --cluster-cidr", text.Commandf("openstack router show -c routes %s", r.ID))

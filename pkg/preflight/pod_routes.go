@@ -1,11 +1,14 @@
 package preflight
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 
 	"underlay/internal/neutron"
 	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/routes"
 )
 
 // externalRanges returns the visible subnets of the router's external network, then its own addresses there, as CIDRs.
@@ -64,4 +67,23 @@ func (p *project) outsideNote(r *router) string {
 		return ""
 	}
 	return "; the router has " + step.Count(outside, "route") + " to servers outside --cluster-cidr: for nodes of this cluster, the routes stay and the flag is wrong"
+}
+
+// detours returns a warning for each host route of the nodes' subnets that takes packets for pods past the router.
+func (p *project) detours(r *router) (all []Result) {
+	for _, subnet := range p.nodeSubnets() {
+		for _, cidr := range p.ClusterCIDRs {
+			for _, route := range neutron.RoutesInto(subnet.HostRoutes, cidr) {
+				toRouter := slices.ContainsFunc(r.interfaces, func(i routes.Interface) bool { return i.Address == route.NextHop })
+				toNode := neutron.Within(route.To, cidr) && slices.Contains(r.Routes, route.Route)
+				if !toRouter && !toNode {
+					all = append(all, result(Warning,
+						fmt.Sprintf("a host route of the subnet %s sends %s to %s, so packets for pods miss the router", subnet.CIDR, route.To, route.NextHop),
+						"# choose another --cluster-cidr, or remove the route:",
+						text.Commandf("openstack subnet unset --host-route destination=%s,gateway=%s %s", route.Destination, route.NextHop, subnet.ID)))
+				}
+			}
+		}
+	}
+	return all
 }

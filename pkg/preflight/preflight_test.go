@@ -1,6 +1,7 @@
 package preflight_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/netip"
@@ -13,6 +14,7 @@ import (
 	"underlay/internal/testing/fixtest"
 	"underlay/pkg/config"
 	"underlay/pkg/openstack"
+	"underlay/pkg/openstack/session"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/preflight"
 	simulator "underlay/sandbox/openstack"
@@ -39,6 +41,19 @@ func (p *project) routeToNode(podCIDR string) {
 	node := p.Boot("node")
 	p.SetAddressPairs(node.PortIDs[0], simulator.AddressPairState{IPAddress: podCIDR})
 	p.SetRoutes(p.RouterID, []simulator.RouteState{{Destination: podCIDR, NextHop: node.Addresses[0]}})
+}
+
+func (p *project) hostRoutes(all ...map[string]string) {
+	client, err := p.Connect(p.Config.Global)
+	if err == nil {
+		err = client.Session().Send(context.Background(), session.Request{
+			Op: session.Operation{Name: "edit", Method: http.MethodPut}, Service: session.Service{Kind: "network", Version: "v2.0"},
+			Path: []string{"subnets", p.Nodes.SubnetIDs[0]}, Body: map[string]any{"subnet": map[string]any{"host_routes": all}},
+		})
+	}
+	if err != nil {
+		panic(err)
+	}
 }
 
 // Each key is the beginning of the result that the change causes.
@@ -87,6 +102,12 @@ var changes = map[string]func(p *project){
 	},
 	"pod routes fails 203.0.0.0/16 overlaps 203.0.113.0/24 of the router's external": func(p *project) {
 		p.ClusterCIDRs[0] = netip.MustParsePrefix("203.0.0.0/16")
+	},
+	"pod routes warning a host route": func(p *project) {
+		p.hostRoutes(map[string]string{"destination": "10.0.0.0/8", "nexthop": "10.0.0.200"})
+	},
+	"pod routes ok room for 30 nodes, at": func(p *project) {
+		p.hostRoutes(map[string]string{"destination": "10.0.0.0/8", "nexthop": "10.0.0.200"}, map[string]string{"destination": "10.244.0.0/16", "nexthop": "10.0.0.1"})
 	},
 	"pod routes ok room for 29 nodes, at Neutron's default limit of 30 routes; the router has 1 route to servers outside": func(p *project) {
 		p.routeToNode("10.42.0.0/24")
