@@ -34,7 +34,17 @@ credential in the environment is left alone.
 
 Underlay logs in with an application credential, or with a password or a token of Keystone itself. Any other ` + "`auth_type`" + `, such as ` + "`v3oidcpassword`" + `, is an error, and its password is not sent.
 
-Secrets are marked with 🔒, and are masked in all output. Credentials are [reloaded](../how-to/rotate-credentials.md) when their files change.
+Secrets are marked with 🔒, and are masked in all output.
+
+## When an edit takes effect
+
+` + "`[Global]`" + ` is [reloaded](../how-to/rotate-credentials.md) when its files change. Everything else needs a restart, and so do ` + "`region`" + ` in the controller manager and an added or removed ` + "`[Global \"name\"]`" + `:
+
+` + "```" + `
+kubectl -n kube-system rollout restart daemonset/openstack-cloud-controller-manager
+` + "```" + `
+
+Until then the program records the Warning [RestartNeeded](events.md#restartneeded) with the keys, and ` + "`underlay explain` and `underlay status`" + ` print the restart for your cluster. The Warning comes ten seconds after the pod sees the edit, which takes about a minute for a Secret, and never happens with ` + "`subPath`" + `. The CSI driver's node service has no access to the API, and only logs it.
 `
 
 func cloudConf(out *bytes.Buffer) {

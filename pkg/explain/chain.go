@@ -65,6 +65,8 @@ type Chain struct {
 	// Unchecked are the hops at which packets may be lost for a reason that cannot be seen.
 	Unchecked []string `json:"unchecked"`
 	Hops      []Hop    `json:"hops"`
+	// Warnings are those that are not the cause of a hop.
+	Warnings []Warning `json:"warnings,omitempty"`
 }
 
 // newChain finds the hop to repair.

@@ -30,8 +30,14 @@ const (
 
 // chain checks every hop. It is a pure function.
 func (f *claimFacts) chain() *Chain {
-	return newChain(KindClaim, f.namespace+"/"+f.name,
-		f.classHop(), f.topologyHop(), f.volumeHop(), f.attachmentHop(), f.serverHop(), f.requestHop(), f.mountHop())
+	hops := []Hop{f.classHop(), f.topologyHop(), f.volumeHop(), f.attachmentHop(), f.serverHop(), f.requestHop(), f.mountHop()}
+	switch {
+	case f.claim != nil && f.claim.DeletionTimestamp != nil:
+		hops = append([]Hop{f.deletionHop()}, hops...)
+	case f.awaitsBinding(): // the volume may be another claim's, with its attachment
+		hops = []Hop{f.bindingHop(), f.classHop(), f.volumeHop()}
+	}
+	return newChain(KindClaim, f.namespace+"/"+f.name, append(hops, f.driverHops...)...).warn(f.currentWarnings(), f.claimEvents.Err)
 }
 
 func (f *claimFacts) describe() text.Command {

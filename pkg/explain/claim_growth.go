@@ -12,7 +12,7 @@ import (
 
 // sizeHop checks whether a volume that works has the size that its claim asks for.
 func (f *claimFacts) sizeHop(evidence string) Hop {
-	if f.claim == nil || f.claim.Spec.Resources.Requests.Storage().Cmp(*f.claim.Status.Capacity.Storage()) <= 0 {
+	if !f.grows() {
 		return ok(hopVolume, evidence)
 	}
 	evidence += ", and the claim asks for " + f.claim.Spec.Resources.Requests.Storage().String()
@@ -38,6 +38,11 @@ func (f *claimFacts) sizeHop(evidence string) Hop {
 		return stuck("Nothing grows the volume: csi-resizer, a container of the CSI controller, is not running.", f.driver.pods())
 	}
 	return waiting(hopVolume, evidence+": it is growing")
+}
+
+// grows reports whether the claim has its volume, and asks for more.
+func (f *claimFacts) grows() bool {
+	return f.claim != nil && !f.awaitsBinding() && f.claim.Spec.Resources.Requests.Storage().Cmp(*f.claim.Status.Capacity.Storage()) > 0
 }
 
 // condition returns a condition of the claim if it is true; else nil.

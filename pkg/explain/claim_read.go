@@ -24,6 +24,8 @@ type claimFacts struct {
 	namespace, name string
 	// driver is the CSI controller.
 	driver, nodePlugin program
+	// driverHops say whether the driver runs, with the cloud.conf that it has now. Another driver's claim has none.
+	driverHops []Hop
 	// claim is nil if reading it is forbidden and only its PersistentVolume refers to it.
 	claim *v1.PersistentVolumeClaim
 	// persistent is the PersistentVolume, nil while there is none.
@@ -50,7 +52,10 @@ type claimFacts struct {
 
 // Claim follows the path of a PersistentVolumeClaim: from its class to the mount in the pod.
 func (r *Reader) Claim(ctx context.Context, namespace, name string) (*Chain, error) {
-	s := r.tracePath()
+	return r.tracePath().claimChain(ctx, namespace, name)
+}
+
+func (s *tracer) claimChain(ctx context.Context, namespace, name string) (*Chain, error) {
 	claim := s.read.Claim(ctx, namespace, name)
 	f := &claimFacts{namespace: namespace, name: name, claim: claim.Value}
 	if claim.Err != nil {
@@ -79,7 +84,8 @@ func (r *Reader) Volume(ctx context.Context, name string) (*Chain, error) {
 			return chain, err
 		}
 	}
-	return s.unclaimedChain(ctx, pv), nil
+	events := s.read.Warnings(ctx, KindVolume, pv)
+	return s.unclaimedChain(ctx, pv).warn(recentWarnings(events.Value, s.now), events.Err), nil
 }
 
 func (s *tracer) unclaimedChain(ctx context.Context, pv *v1.PersistentVolume) *Chain {
@@ -96,6 +102,7 @@ func (s *tracer) readClaim(ctx context.Context, f *claimFacts) {
 		func() { f.classes = s.read.Classes(ctx) },
 		func() { f.nodes = s.read.Nodes(ctx) },
 		func() { s.readUsers(ctx, f) },
+		func() { s.driverConfigHops(ctx) }, // it does not wait for the volume
 		func() {
 			if c := f.claim; c != nil && c.Spec.VolumeName != "" {
 				f.persistent = s.read.PersistentVolume(ctx, c.Spec.VolumeName)
@@ -103,6 +110,9 @@ func (s *tracer) readClaim(ctx context.Context, f *claimFacts) {
 			snapshot.Together(func() { f.attachment = s.attachment(ctx, f.persistent.Value) }, func() { f.volume = s.read.Volume(ctx, VolumeID(f.persistent.Value)) })
 		},
 	)
+	if !f.foreign() {
+		f.driverHops = append([]Hop{s.driverHop(ctx, f.node())}, s.driverConfigHops(ctx)...)
+	}
 	f.target = s.read.Node(ctx, f.node()).Value
 	if node := f.target; node != nil {
 		for _, id := range serverIDs(node) {

@@ -95,7 +95,7 @@ func TestClaim_Healthy(t *testing.T) {
 		chain, err := w.reader().Claim(t.Context(), "shop", "data-0")
 		golden(t, "claim", chain, err)
 		w.readOnly()
-		w.budget(2, 8)
+		w.budget(2, 9)
 		if _, err := w.reader().Claim(t.Context(), "shop", "data-9"); !errors.Is(err, explain.ErrNoObject) {
 			t.Errorf("a claim that does not exist: got %v", err)
 		}

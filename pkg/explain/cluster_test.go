@@ -143,7 +143,7 @@ func (cl *cluster) stopController() {
 // workload is one with names that no manifest of this project has.
 func workload(program migration.Program, kind, name string) *migration.Workload {
 	return &migration.Workload{
-		Program: program, Kind: kind, Meta: metav1.ObjectMeta{Namespace: "cloud", Name: name}, Wanted: 1, Containers: []int{0},
+		Program: program, Kind: kind, Meta: metav1.ObjectMeta{Namespace: "cloud", Name: name}, Wanted: 1, Ready: 1, Containers: []int{0},
 		Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"run": name}}, Pod: v1.PodSpec{Containers: []v1.Container{{Name: "main"}}},
 	}
 }

@@ -112,6 +112,10 @@ func (p program) start() []text.Command {
 	return []text.Command{p.pods(), p.logs("--tail=20")}
 }
 
+func (r *Reader) lease() migration.Lease {
+	return ptr.Deref(r.Lease, migration.Lease{Namespace: metav1.NamespaceSystem, Name: "cloud-controller-manager"})
+}
+
 // controllerHop checks whether a controller manager runs, by its lease.
 func (s *tracer) controllerHop(ctx context.Context) Hop {
 	return s.controllerRuns.get(func() Hop { return s.checkController(ctx) })
@@ -122,7 +126,7 @@ func (s *tracer) checkController(ctx context.Context) Hop {
 	stopped := func(evidence string) Hop {
 		return broken(hopController, evidence, "The controller manager does not run. What exists keeps working, but nothing is created, changed or repaired.", p.start()...).asWarning()
 	}
-	wanted := ptr.Deref(s.Lease, migration.Lease{Namespace: metav1.NamespaceSystem, Name: "cloud-controller-manager"})
+	wanted := s.lease()
 	var leases result[[]coordination.Lease]
 	if !s.NoElection {
 		leases = s.read.Leases(ctx, wanted.Namespace)

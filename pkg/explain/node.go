@@ -32,15 +32,16 @@ const (
 const restartKubelet = "# on the node: systemctl restart kubelet"
 
 // chain checks every hop. It is a pure function.
-func (f *nodeFacts) chain(controller Hop, strayPods []string) *Chain {
+func (f *nodeFacts) chain(controller []Hop, strayPods []string) *Chain {
 	if f.foreign() {
 		return newChain(KindNode, f.node.Name, f.kubeletHop(), f.serverHop())
 	}
 	cidrs := podCIDRs(f.node)
 	hops := []Hop{
 		f.kubeletHop(), f.serverHop(), f.addressesHop(), f.portHop(), f.forwarding(), f.routeHop(cidrs), f.pairsHop(cidrs),
-		f.exchange(), f.networkHop(), f.quotaHop(), controller,
+		f.exchange(), f.networkHop(), f.quotaHop(),
 	}
+	hops = append(hops, controller...)
 	if len(strayPods) > 0 {
 		hops = append(hops, f.podAddressesHop(strayPods))
 	}

@@ -60,13 +60,15 @@ func (r *Reader) Node(ctx context.Context, name string) (*Chain, error) {
 func (s *tracer) nodeChain(ctx context.Context, node *v1.Node) *Chain {
 	var f *nodeFacts
 	var controller Hop
+	var edit []Hop
 	var strays []string
 	snapshot.Together(
 		func() { f = s.node(ctx, node, false) },
 		func() { controller = s.controllerHop(ctx) },
+		func() { edit = s.configHops(ctx) },
 		func() { strays = s.strayPods(ctx, node) },
 	)
-	return f.chain(controller, strays)
+	return f.chain(append([]Hop{controller}, edit...), strays).warn(recentWarnings(f.warnings.Value, s.now), f.warnings.Err)
 }
 
 // node reads the facts of a node. many: so it does for other nodes.

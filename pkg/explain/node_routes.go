@@ -231,23 +231,15 @@ func (f *nodeFacts) shadowingSubnets(r *neutron.RouterState, cidr, target netip.
 			if !f.peerSubnets.Has(subnet.ID) {
 				continue
 			}
-			for _, route := range subnet.HostRoutes {
-				if to := prefixOf(route.Destination); to.Overlaps(target) && !sameAddress(route.NextHop, ip.Address) && !f.owns(route.NextHop) && !overridden(subnet.HostRoutes, to, target) {
-					hops = append(hops, broken(hopRoute, "a host route sends "+to.String()+" to "+route.NextHop, "The nodes' subnet has a host route that takes packets for pods past the router.",
-						removeHostRoute(subnet, route)...).degradedIf(true))
+			for _, route := range neutron.RoutesInto(subnet.HostRoutes, target) {
+				if !sameAddress(route.NextHop, ip.Address) && !f.owns(route.NextHop) {
+					hops = append(hops, broken(hopRoute, "a host route sends "+route.To.String()+" to "+route.NextHop, "The nodes' subnet has a host route that takes packets for pods past the router.",
+						removeHostRoute(subnet, route.Route)...).degradedIf(true))
 				}
 			}
 		}
 	}
 	return hops
-}
-
-// overridden reports whether a route with a longer prefix than to has the whole target.
-func overridden(all []neutron.Route, to, target netip.Prefix) bool {
-	return slices.ContainsFunc(all, func(r neutron.Route) bool {
-		other := prefixOf(r.Destination)
-		return other.Bits() > to.Bits() && within(target, other)
-	})
 }
 
 func (f *nodeFacts) missingRoute(cidr netip.Prefix) Hop {

@@ -24,7 +24,7 @@ func TestNode_Healthy(t *testing.T) {
 		chain, err := w.reader().Node(t.Context(), "worker-0")
 		golden(t, "node", chain, err)
 		w.readOnly()
-		w.budget(8, 4)
+		w.budget(8, 5)
 		if _, err := w.reader().Node(t.Context(), "worker-9"); !errors.Is(err, explain.ErrNoObject) {
 			t.Errorf("a node that does not exist: got %v", err)
 		}

@@ -21,6 +21,8 @@ type Overview struct {
 	Checked map[string]int `json:"checked"`
 	// Findings has each cause once, the worst first.
 	Findings []Finding `json:"findings"`
+	// Warnings are those that are not the cause of a finding, the latest first.
+	Warnings []Warning `json:"warnings,omitempty"`
 }
 
 // Finding is one cause, with all that it affects.
@@ -74,7 +76,7 @@ func (r *Reader) Namespace(ctx context.Context, namespace string) (*Overview, er
 			o.Checked[c.Kind]++
 		}
 	}
-	o.Findings = summarize(chains, (*Chain).reports)
+	o.Findings, o.Warnings = summarize(chains, (*Chain).reports), warningsOf(chains)
 	return o, nil
 }
 
@@ -123,8 +125,10 @@ func newFinding(found report.Finding, objects []ObjectState) Finding {
 	return f
 }
 
-// repeats reports whether a hop only repeats that of the cluster: the hop of the controller manager is in every chain.
-func (c *Chain) repeats(h *Hop) bool { return h.Hop == hopController && c.Kind != KindCluster }
+// repeats reports whether a hop only repeats that of the cluster: some are in many chains.
+func (c *Chain) repeats(h *Hop) bool {
+	return c.Kind != KindCluster && slices.Contains([]string{hopController, hopConfig, hopDriverConfig}, h.Hop)
+}
 
 // reports returns true if a hop of the chain belongs into the overview.
 func (c *Chain) reports(h *Hop) bool {

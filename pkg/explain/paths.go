@@ -2,6 +2,7 @@ package explain
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
@@ -114,7 +115,18 @@ func (r *Reader) progress(total int) func() {
 
 // clusterChain checks what concerns no single object. The errors are those of the lists of Services and claims.
 func (s *tracer) clusterChain(ctx context.Context, noServices, noClaims error) *Chain {
-	hops := []Hop{s.controllerHop(ctx)}
+	var warnings []Warning
+	var noWarnings error
+	snapshot.Together( // the hops below find their reads done
+		func() { warnings, noWarnings = s.otherWarnings(ctx) },
+		func() { s.controllerHop(ctx) },
+		func() { s.configHops(ctx) },
+		func() { s.driverConfigHops(ctx) },
+	)
+	hops := slices.Concat([]Hop{s.controllerHop(ctx)}, s.configHops(ctx), s.driverConfigHops(ctx))
+	if s.wantsDriver() {
+		hops = append(hops, s.driverHop(ctx, ""))
+	}
 	if s.namespace == metav1.NamespaceAll {
 		hops = append(hops, s.routePlanHop(ctx))
 	}
@@ -124,7 +136,7 @@ func (s *tracer) clusterChain(ctx context.Context, noServices, noClaims error) *
 	if noClaims != nil {
 		hops = append(hops, unread("claims", noClaims))
 	}
-	return newChain(KindCluster, s.ClusterName, hops...)
+	return newChain(KindCluster, s.ClusterName, hops...).warn(warnings, noWarnings)
 }
 
 // cinderClaimChain returns nil for a claim of another driver.

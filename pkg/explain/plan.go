@@ -181,9 +181,14 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 		return ok(hopPlan, "the load balancer has no mark of Underlay; underlay migrate shows what that would change")
 	case p.Err != nil:
 		h = broken(hopPlan, "the Service is not kept up to date", "The Service cannot have what it asks for: "+cloud.Text(p.Err), f.kubectl("describe"), f.kubectl("edit"))
+	case f.onlyGroupLeaves(steps):
+		return waiting(hopPlan, "a former member keeps the security group for 45 seconds, for open connections")
 	case len(steps) > 0:
-		h = f.waitsForController(hopPlan, describeSteps(steps), "The cloud differs from what the Service asks for. A controller manager that runs repairs that within 90 seconds.")
+		h = f.waitsForController(hopPlan, describeSteps(steps), causeDrift)
 		h.Fix = append(h.Fix, planCommand)
+		if h.Cause == causeDrift {
+			h.Fix = append(h.Fix, "# if cloud.conf was edited:", string(f.controller.restart()))
+		}
 	case p.HeldBack != nil:
 		h = broken(hopPlan, "a setting is held back", "The Service has a value that cannot be read: "+cloud.Text(p.HeldBack), f.kubectl("describe"), f.kubectl("edit"))
 	case len(p.Steps) > 0:
@@ -200,6 +205,19 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 		return affected(hopPlan, h.Evidence, "")
 	}
 	return h.asWarning()
+}
+
+const causeDrift = "The cloud differs from what the Service and cloud.conf ask for. A controller manager that runs repairs that within 90 seconds, " +
+	"but applies an edit of cloud.conf only when it restarts."
+
+// onlyGroupLeaves reports whether all steps take the Service's group off ports, which a working controller manager puts off.
+func (f *serviceFacts) onlyGroupLeaves(steps []step.Step) bool {
+	other := slices.ContainsFunc(steps, func(s step.Step) bool {
+		set, ok := s.(plan.SetPortGroups)
+		return !ok || set.Add != nil
+	})
+	managerWorks := !f.running.Faulty() && len(f.edit) == 0 && !f.syncFails()
+	return len(steps) > 0 && !other && managerWorks
 }
 
 func describeSteps(steps []step.Step) string {

@@ -79,10 +79,11 @@ const (
 	KindNode    = "Node"
 	KindClaim   = "PersistentVolumeClaim"
 	KindVolume  = "PersistentVolume"
+	KindPod     = "Pod"
 	KindCluster = "Cluster"
 )
 
-// ErrNoObject means that there is no such Service, node or claim.
+// ErrNoObject means that there is no such Service, node, claim or pod.
 var ErrNoObject = errors.New("not found")
 
 // clientTimeout is how long the names and the certificates of a Service may take together.

@@ -53,7 +53,7 @@ func (f *serviceFacts) chain() *Chain {
 	if hasBalancer(f.service) && f.enabled() {
 		hops = append(hops, f.planHop(hops), f.running)
 	}
-	return newChain(KindService, f.service.Namespace+"/"+f.service.Name, hops...)
+	return newChain(KindService, f.service.Namespace+"/"+f.service.Name, append(hops, f.edit...)...).warn(f.currentWarnings(), f.warnings.Err)
 }
 
 // enabled reports whether the controller manager keeps load balancers at all.
@@ -105,6 +105,9 @@ func (f *serviceFacts) waitsForController(hop, evidence, cause string, reasons .
 	why = cmp.Or(why, f.fullQuota(quotaFloatingIPs, quotaGroups, quotaRules))
 	if err := f.preview.Value.Err; why == "" && err != nil && f.preview.Err == nil {
 		why = "The Service cannot have what it asks for: " + cloud.Text(err)
+	}
+	if why == "" && len(f.edit) > 0 { // the dry run has the edited settings
+		return broken(hop, evidence, f.edit[0].Cause, commands(f.edit[0].Fix)...)
 	}
 	return broken(hop, evidence, cmp.Or(why, cause), f.byController(why)...)
 }

@@ -56,9 +56,6 @@ func (f *serviceFacts) nodePortsHop(m *backends) Hop {
 
 // selectsNoPod reports whether the Service has a selector, and all pods that match it are leaving or have ended.
 func (f *serviceFacts) selectsNoPod() bool {
-	stays := func(p *v1.Pod) bool {
-		return p.DeletionTimestamp == nil && p.Status.Phase != v1.PodSucceeded && p.Status.Phase != v1.PodFailed
-	}
 	return len(f.service.Spec.Selector) > 0 && f.pods.Err == nil && first(f.pods.Value, stays) == nil
 }
 
@@ -113,13 +110,23 @@ func (f *serviceFacts) podsHop(m *backends) Hop {
 		}
 		return broken(hopPods, evidence, "No pod has the labels "+selector+".", list, text.Commandf("kubectl -n %s get pods --show-labels", s.Namespace))
 	case found == 0:
-		return broken(hopPods, fmt.Sprintf("0 of %d ready", max(total, len(f.pods.Value))), "No pod of the Service is ready: their readiness probes fail, or they do not start.",
-			list, text.Commandf("kubectl -n %s describe pods -l %s", s.Namespace, selector))
+		return f.noneReady(fmt.Sprintf("0 of %d ready", max(total, len(f.pods.Value))), selector)
 	case len(published) > 0:
 		return broken(hopPods, fmt.Sprintf("%d of %d ready", found-len(published), total), "Pods that are not ready get connections, since the Service has publishNotReadyAddresses.",
 			list, text.Commandf("kubectl -n %s describe pod %s", s.Namespace, endpointName(published[0]))).degradedIf(true)
 	}
 	return f.targetPortsHop(m, fmt.Sprintf("%d of %d ready", found, total))
+}
+
+// noneReady is the hop of pods of which none is ready, with the reason in the status of one.
+func (f *serviceFacts) noneReady(evidence, selector string) Hop {
+	pod := worstPod(f.pods.Value)
+	if pod == nil {
+		return broken(hopPods, evidence, "No pod of the Service is ready: their readiness probes fail, or they do not start.",
+			f.listPods(), text.Commandf("kubectl -n %s describe pods -l %s", f.service.Namespace, selector))
+	}
+	trouble := troubleOf(pod)
+	return broken(hopPods, evidence+"; "+pod.Name+" "+trouble.evidence, "No pod of the Service is ready. "+trouble.cause, append([]text.Command{f.listPods()}, trouble.fix...)...)
 }
 
 // waitingHop checks pods that are ready except for the load balancer's readiness gate. During a rolling update this

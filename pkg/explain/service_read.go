@@ -36,6 +36,8 @@ type serviceFacts struct {
 	controller program
 	// running is the hop of the controller manager.
 	running Hop
+	// edit is the hop of an edit of cloud.conf that is not in effect, or empty.
+	edit    []Hop
 	service *v1.Service
 
 	nodes result[[]v1.Node]
@@ -115,6 +117,9 @@ func (s *tracer) readService(ctx context.Context, service *v1.Service) *serviceF
 	}
 	if hasBalancer(service) && f.enabled() {
 		reads = append(reads, func() { f.preview = s.preview(ctx, service) }, func() { f.running = s.controllerHop(ctx) })
+	}
+	if hasBalancer(service) { // also if the edit turns load balancers off
+		reads = append(reads, func() { f.edit = s.configHops(ctx) })
 	}
 	if f.served() {
 		reads = append(reads,

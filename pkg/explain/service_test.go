@@ -33,7 +33,7 @@ func TestService_Healthy(t *testing.T) {
 		chain, err := w.reader().Service(t.Context(), "shop", "web")
 		golden(t, "service", chain, err)
 		w.readOnly()
-		w.budget(18, 11)
+		w.budget(18, 12)
 	})
 }
 

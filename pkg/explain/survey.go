@@ -22,6 +22,8 @@ type Survey struct {
 	Outages, Warnings []Finding
 	// Unread names the hops that a failed or refused read has left without a verdict, sorted.
 	Unread []string
+	// Events are the warnings of an Overview.
+	Events []Warning
 }
 
 // ServiceSurvey is the load balancer of a Service.
@@ -68,6 +70,7 @@ func (r *Reader) Survey(ctx context.Context, namespace string) (*Survey, error) 
 		Outages:  summarize(chainsOf(paths), func(_ *Chain, h *Hop) bool { return h.loses() }),
 		Warnings: summarize(chainsOf(paths), func(_ *Chain, h *Hop) bool { return h.Faulty() && !h.loses() }),
 		Unread:   unreadHops(chainsOf(paths)),
+		Events:   warningsOf(chainsOf(paths)),
 	}
 	for _, p := range paths {
 		switch {

@@ -24,6 +24,9 @@ type tracer struct {
 
 	sharedNetwork  lazy[*network]
 	controllerRuns lazy[Hop]
+	controllerEdit lazy[[]Hop]
+	driverEdit     lazy[[]Hop]
+	driverOn       snapshot.Memo[string, Hop]
 	setsARPIgnore  lazy[bool]
 	hosts          lazy[map[string]*nodeFacts]
 	nodes          snapshot.Memo[string, *nodeFacts]

@@ -27,6 +27,8 @@ type Preview struct {
 	// Notices are about settings without effect, Err is why the Service is not served.
 	Notices []string
 	Err     error
+	// Warnings are the notices with the reasons of their events.
+	Warnings []spec.Notice
 	// HeldBack has the values that cannot be read, and hold back only their own settings. Each has a notice too.
 	HeldBack error
 }
@@ -78,6 +80,7 @@ func (c *Controller) preview(ctx context.Context, rec *record, q query) Preview 
 	if !q.leaving {
 		p.HeldBack = seen.intent.HeldBack()
 	}
+	p.Warnings = seen.notices
 	for _, n := range seen.notices {
 		p.Notices = append(p.Notices, n.Message)
 	}

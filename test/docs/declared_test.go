@@ -11,10 +11,12 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/component-base/metrics/legacyregistry"
 
+	"underlay/internal/confwatch"
 	"underlay/internal/owner"
 	"underlay/internal/telemetry"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/openstack"
 	"underlay/pkg/routes"
 	"underlay/pkg/volumes"
@@ -29,8 +31,8 @@ var runbooks = []struct {
 	others []string
 }{
 	{"docs/how-to/routes-do-not-work.md", slices.Concat(instances.Events, routes.Events), []string{"FailedToCreateRoute"}},
-	{"docs/how-to/load-balancers-do-not-work.md", signals.Events, []string{"Provisioning", "WaitingForNodes", "Failed", "NotChecked", "DeletionFailed"}},
-	{"docs/how-to/volumes-do-not-work.md", controller.Events(), nil},
+	{"docs/how-to/load-balancers-do-not-work.md", slices.Concat(signals.Events, confwatch.Events), []string{"Provisioning", "WaitingForNodes", "Failed", "NotChecked", "DeletionFailed"}},
+	{"docs/how-to/volumes-do-not-work.md", slices.Concat(controller.Events(), confwatch.Events), nil},
 }
 
 // TestRunbook_EveryWarning: a warning without a row leaves its reader alone.
@@ -105,5 +107,28 @@ func TestMetricsExist(t *testing.T) {
 	}
 	if len(named) < 10 {
 		t.Errorf("found only %d metrics", len(named))
+	}
+}
+
+// TestAnnotations_PrintedWhole: a reader copies an annotation as it stands, and searches for its whole name.
+func TestAnnotations_PrintedWhole(t *testing.T) {
+	reference, err := os.ReadFile(filepath.Join(root, "docs/reference/annotations.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var bare []string
+	for _, a := range spec.Annotations {
+		if !a.OnlyPort && !strings.Contains(string(reference), "`"+a.Key()+"`") {
+			t.Errorf("the reference lacks %s", a.Key())
+		}
+		if !a.FullKey {
+			bare = append(bare, a.Name)
+		}
+	}
+	withValue := regexp.MustCompile("`(" + strings.Join(bare, "|") + `): "`)
+	for _, p := range pages(t) {
+		if found := withValue.FindString(strings.Join(p.prose, "\n")); found != "" && strings.HasPrefix(p.path, "docs/") {
+			t.Errorf("%s: %s lacks its prefix", p.path, found)
+		}
 	}
 }

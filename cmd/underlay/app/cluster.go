@@ -25,6 +25,7 @@ type clusterOptions struct {
 	clusterCIDR                    []string
 	ranges                         []netip.Prefix
 	routes, routesOff              bool
+	allNamespaces                  bool
 	// patience is how long status and plan wait for an answer; 0 means the default.
 	patience time.Duration
 	// cmd tells which flags were given, and has the streams.
@@ -75,6 +76,9 @@ func (o *clusterOptions) target() connect.Options {
 	if o.cmd.Flags().Changed("cluster-name") {
 		target.ClusterName = o.clusterName
 	}
+	if o.allNamespaces {
+		target.Namespace = ""
+	}
 	if o.routes || o.routesOff {
 		target.ConfigureRoutes = new(!o.routesOff)
 	}
@@ -90,6 +94,10 @@ func withStreams(target connect.Options, cmd *cobra.Command) connect.Options {
 
 // withoutLogs disables log output, which does not belong into the output of a command.
 func withoutLogs(ctx context.Context) context.Context { return klog.NewContext(ctx, logr.Discard()) }
+
+func (o *clusterOptions) allNamespacesFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVarP(&o.allNamespaces, "all-namespaces", "A", false, "Show all namespaces, also with --namespace. This is the default.")
+}
 
 func (o *clusterOptions) patienceFlag(cmd *cobra.Command) {
 	cmd.Flags().DurationVar(&o.patience, "timeout", 0, "Give up on a service that is silent for this long. Default: request-timeout of cloud.conf, at least 1m.")

@@ -8,12 +8,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"underlay/internal/lists"
 	"underlay/internal/smallfile"
 	"underlay/internal/tool/connect"
 	"underlay/internal/tool/diagnosis"
@@ -77,7 +75,7 @@ func fromCluster(names func(ctx context.Context, k *connect.Kube, args []string,
 }
 
 func namespaceNames(ctx context.Context, k *connect.Kube, _ []string, _ string) []string {
-	return namesIn(k.Client.CoreV1().Namespaces().List(ctx, metav1.ListOptions{}))
+	return lists.Map(diagnosis.Items(k.Client.CoreV1().Namespaces().List(ctx, metav1.ListOptions{})), metav1.Object.GetName)
 }
 
 // targetNames completes each form that explain takes: "web", "service web", "svc/web", "shop/web", "service shop/web".
@@ -87,7 +85,7 @@ func targetNames(ctx context.Context, k *connect.Kube, args []string, prefix str
 	kinds, namespace := []string{diagnosis.KindService, diagnosis.KindNode, diagnosis.KindClaim}, k.Namespace
 	switch {
 	case len(before) == 0:
-		names = slices.Clone(kinds)
+		names = append(slices.Clone(kinds), diagnosis.KindPod)
 	case len(args) < 2 && diagnosis.KindOf(before[0]) != "":
 		kinds, before = []string{diagnosis.KindOf(before[0])}, before[1:]
 	case len(args) > 0:
@@ -97,36 +95,9 @@ func targetNames(ctx context.Context, k *connect.Kube, args []string, prefix str
 		kinds, namespace = slices.DeleteFunc(kinds, func(kind string) bool { return kind == diagnosis.KindNode }), before[0]
 	}
 	for _, kind := range kinds {
-		for _, name := range namesOfKind(ctx, k.Client, kind, namespace) {
-			names = append(names, typed+name)
+		for _, object := range diagnosis.List(ctx, k.Client, kind, namespace, metav1.ListOptions{ResourceVersion: "0"}) {
+			names = append(names, typed+object.GetName())
 		}
 	}
-	return names
-}
-
-func namesOfKind(ctx context.Context, client kubernetes.Interface, kind, namespace string) []string {
-	core, cached := client.CoreV1(), metav1.ListOptions{ResourceVersion: "0"}
-	switch kind {
-	case diagnosis.KindService:
-		return namesIn(core.Services(namespace).List(ctx, cached))
-	case diagnosis.KindNode:
-		return namesIn(core.Nodes().List(ctx, cached))
-	case diagnosis.KindVolume:
-		return namesIn(core.PersistentVolumes().List(ctx, cached))
-	}
-	return namesIn(core.PersistentVolumeClaims(namespace).List(ctx, cached))
-}
-
-// namesIn returns the names in the answer to a list call.
-func namesIn(list runtime.Object, err error) (names []string) {
-	if err != nil {
-		return nil
-	}
-	_ = meta.EachListItem(list, func(item runtime.Object) error { // it is a list
-		if object, is := item.(metav1.Object); is {
-			names = append(names, object.GetName())
-		}
-		return nil
-	})
 	return names
 }

@@ -33,12 +33,18 @@ in a namespace: each cause once, and the worst first.
            NetworkPolicy, pods, plan, controller manager
   Node     kubelet, server, addresses, port, router, route, address pairs,
            security groups, NetworkUnavailable, quota, controller manager
-  PVC, PV  class, topology, volume, attachment, server, VolumeAttachment, mount
+  PVC, PV  class, topology, volume, attachment, server, VolumeAttachment, mount,
+           CSI driver
+  Pod      node, each claim, pod
+
+Further hops appear when they have something to say, such as an edit of
+cloud.conf that waits for a restart. Underlay's warning events follow the
+faults. They do not change the exit code.
 
 Names are written as for kubectl: "service web -n shop", "svc/web",
-"service shop/web", "no/worker-3", "pvc/data-0", "pv/NAME". Without a kind it
-is the Service of that name, else the node, the claim or the volume. An address
-or a DNS name stands for the Service or node that has it.
+"service shop/web", "no/worker-3", "pod/db-0", "pvc/data-0", "pv/NAME". Without
+a kind it is the Service of that name, else the node, the claim, the volume or
+the pod. An address or a DNS name stands for the Service or node that has it.
 
 The command only reads, and sends no test packets: "underlay verify" does. It
 connects to the Service's address only if the load balancer terminates TLS, to
@@ -58,15 +64,19 @@ Exit code: 0 everything could be read; 1 something could not be read; with
 func NewExplainCommand() *cobra.Command {
 	o := &explainOptions{}
 	cmd := &cobra.Command{
-		Use:   "explain [[service|node|pvc|pv] NAME | ADDRESS]",
-		Short: "Show which hop on the way to a Service, a node or a volume is broken, with cause and fix",
+		Use:   "explain [[service|node|pod|pvc|pv] NAME | ADDRESS]",
+		Short: "Show which hop on the way to a Service, a node, a pod or a volume is broken, with cause and fix",
 		Long:  explainHelp,
 		Example: `  underlay explain
   underlay explain web -n shop
   underlay explain node worker-3
+  underlay explain pod/db-0 -n shop
   underlay explain 203.0.113.3 --exit-code`,
 		Args: cobra.MaximumNArgs(2),
 		PreRunE: func(_ *cobra.Command, args []string) error {
+			if o.allNamespaces && len(args) > 0 {
+				return errors.New("--all-namespaces takes no name: give the object's namespace with -n")
+			}
 			return errors.Join(diagnosis.CheckTarget(args), o.check())
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -77,6 +87,7 @@ func NewExplainCommand() *cobra.Command {
 		},
 	}
 	o.flags(cmd)
+	o.allNamespacesFlag(cmd)
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 3*time.Second, "How long to wait for responses. Hops that are not read by then are unknown. By default a whole cluster is read until no answer has come for 2m.")
 	cmd.Flags().BoolVar(&o.exitCode, "exit-code", false, "Exit with 2 if something is broken or degraded.")
 	return cmd

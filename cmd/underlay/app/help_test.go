@@ -53,7 +53,7 @@ func TestHelp_GroupsCommandsByTask(t *testing.T) {
 	_, others, _ := strings.Cut(shown, "Other commands:")
 	for _, cmd := range NewRootCommand().Commands() {
 		row := "\n  " + cmd.Name() + " "
-		if !strings.Contains(shown, row) || strings.Contains(others, row) {
+		if !strings.Contains(shown, row) || strings.Contains(others, row) != (cmd.Name() == "version") {
 			t.Errorf("%s belongs to no task in\n%s", cmd.Name(), shown)
 		}
 	}

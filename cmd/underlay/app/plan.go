@@ -34,6 +34,7 @@ something that is not possible, or a node cannot have a route; 2 something would
 		},
 	}
 	o.flags(cmd)
+	o.allNamespacesFlag(cmd)
 	o.patienceFlag(cmd)
 	cmd.Flags().Lookup("namespace").Usage = "Show only the Services of this namespace, and the routes. Default: all."
 	cmd.Flags().BoolVar(&o.routes, "configure-cloud-routes", false, "The controller manager's --configure-cloud-routes, if set. With it, routes need no [Route] section.")

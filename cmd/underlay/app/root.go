@@ -72,6 +72,7 @@ func NewRootCommand() *cobra.Command {
 	addTask(root, "Find what is wrong", NewStatusCommand(), NewExplainCommand(), NewVerifyCommand(), NewPlanCommand())
 	addTask(root, "Move or remove a cluster", NewMigrateCommand(), NewHandoverCommand(), NewCleanupCommand())
 	addTask(root, "Try it without a cloud", NewDemoCommand(), NewSimulateCommand())
+	root.AddCommand(newVersionCommand())
 	help.Install(root)
 	addCompletions(root)
 	return root

@@ -25,7 +25,8 @@ Lines below the Services name those that are refused, those that are internal be
 floating IP, and listeners, pools, health monitors and members that are in ERROR.
 
 The verdicts are those of underlay explain. "Not serving" has each cause of lost packets
-once, with what it affects and its fix; "Warnings" has the faults that lose none. Only
+once, with what it affects and its fix; "Warnings" has the faults that lose none, such as
+an edit of cloud.conf that waits for a restart. Underlay's warning events follow. Only
 explain also resolves DNS names and reads certificates. "Not checked" names the hops
 that could not be read, or that the user or the credentials may not read.
 
@@ -43,6 +44,7 @@ Exit code: 0 everything could be read; 1 something could not be read.`,
 		},
 	}
 	o.flags(cmd)
+	o.allNamespacesFlag(cmd)
 	o.patienceFlag(cmd)
 	cmd.Flags().Lookup("namespace").Usage = "Show only the Services and volumes of this namespace. Default: all."
 	return cmd

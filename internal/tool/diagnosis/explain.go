@@ -63,7 +63,7 @@ func Explain(ctx context.Context, out io.Writer, args []string, o Options) error
 	asked.namespace = cmp.Or(asked.namespace, cluster.Namespace)
 	chains, err := asked.follow(ctx, reader)
 	if errors.Is(err, explain.ErrNoObject) && anywhere {
-		return errors.Join(err, suggestNamespace(ctx, reader.Kubernetes, asked.name))
+		return errors.Join(err, suggestNamespace(ctx, reader.Kubernetes, asked))
 	}
 	if err != nil {
 		return err
@@ -138,16 +138,13 @@ func (o *Options) exit(broken, unread bool) error {
 	return nil
 }
 
-// suggestNamespace names the Services of that name in other namespaces; nil if there are none.
-func suggestNamespace(ctx context.Context, client kubernetes.Interface, name string) error {
-	found, err := client.CoreV1().Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + name})
-	if err != nil {
-		return nil //nolint:nilerr // it is only a suggestion
-	}
+// suggestNamespace names the objects of that name in other namespaces; nil if there are none. Without a kind they are
+// Services.
+func suggestNamespace(ctx context.Context, client kubernetes.Interface, asked target) error {
 	var others []string
-	for i := range found.Items {
-		if found.Items[i].Name == name {
-			others = append(others, found.Items[i].Namespace+"/"+name)
+	for _, object := range List(ctx, client, cmp.Or(asked.kind, KindService), metav1.NamespaceAll, metav1.ListOptions{FieldSelector: "metadata.name=" + asked.name}) {
+		if object.GetName() == asked.name {
+			others = append(others, object.GetNamespace()+"/"+asked.name)
 		}
 	}
 	if len(others) == 0 {

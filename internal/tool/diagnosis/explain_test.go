@@ -22,6 +22,7 @@ import (
 	kubetesting "k8s.io/client-go/testing"
 	"k8s.io/klog/v2"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/tooltest"
 	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
@@ -78,13 +79,14 @@ func TestExplain_Arguments(t *testing.T) {
 		}
 	}
 	for want, args := range map[string][]string{
-		"another namespace: shop/web":              {"service", "web"},
-		"a Service, node or PersistentVolumeClaim": {"nothing", "-n", "shop"},
-		"with the address 192.0.2.1":               {"192.0.2.1"},
-		"PersistentVolume pvc-9":                   {"pv/pvc-9"},
-		"unsupported kind pod":                     {"pod", "web-0"},
-		"is not a valid name":                      {"node", "shop/blue-0"},
-		"PersistentVolumeClaim shop/db":            {"pvc/db", "-n", "shop"},
+		"another namespace: shop/web":   {"service", "web"},
+		"a Service, node, claim or pod": {"nothing", "-n", "shop"},
+		"with the address 192.0.2.1":    {"192.0.2.1"},
+		"PersistentVolume pvc-9":        {"pv/pvc-9"},
+		"unsupported kind job":          {"job", "web-0"},
+		"find pod default/web-9":        {"pod/web-9"},
+		"is not a valid name":           {"node", "shop/blue-0"},
+		"PersistentVolumeClaim shop/db": {"pvc/db", "-n", "shop"},
 	} {
 		if code, out := w.explain("text", args...); code != 1 || !strings.Contains(out, want) {
 			t.Errorf("%v: got exit code %d and\n%s\nwant %q", args, code, out, want)
@@ -193,5 +195,36 @@ func TestExplain_ClusterAndExitCode(t *testing.T) {
 	var got explain.Overview
 	if _, out := w.explain("json"); json.Unmarshal([]byte(out), &got) != nil || len(got.Findings) != 2 || got.Findings[0].Hop != "route" || len(got.Findings[0].Objects) != 3 {
 		t.Errorf("got\n%s", out)
+	}
+}
+
+func TestExplain_ShowsWarnings(t *testing.T) {
+	w := newLiving(t)
+	w.Monitored()
+	w.Healthy()
+	w.Edit(func(s *v1.Service) { s.Annotations["loadbalancer.openstack.org/proxy-protocl"] = "v2" })
+	kubetest.Create(t, w.Kube.CoreV1().Events("shop"), &v1.Event{
+		ObjectMeta: metav1.ObjectMeta{Name: "web.1"}, InvolvedObject: v1.ObjectReference{Kind: "Service", Namespace: "shop", Name: "web"},
+		Type: v1.EventTypeWarning, Reason: "UnknownAnnotation", LastTimestamp: metav1.Now(),
+	})
+	for _, args := range [][]string{{"shop/web", "--exit-code"}, {"--exit-code"}} {
+		code, out := w.explain("text", args...)
+		if code != 0 || strings.Contains(out, "nothing is broken") || !strings.Contains(out, "see 1 warning below") || !strings.Contains(out, "proxy-protocl") {
+			t.Errorf("%v: got exit code %d and\n%s", args, code, out)
+		}
+	}
+}
+
+func TestExplain_TakesPod(t *testing.T) {
+	w := newLiving(t)
+	kubetest.Create(t, w.Kube.CoreV1().Pods("shop"), &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "db-0"}, Spec: v1.PodSpec{NodeName: "blue-0"}})
+	kubetest.Create(t, w.Kube.CoreV1().Services("pods"), &v1.Service{ObjectMeta: metav1.ObjectMeta{Name: "api"}, Spec: v1.ServiceSpec{Ports: []v1.ServicePort{{Port: 80}}}})
+	for args, want := range map[string]string{
+		"pod/db-0 -n shop": "Pod shop/db-0", "po shop/db-0": "Pod shop/db-0", "shop/db-0": "Pod shop/db-0",
+		"pod/db-0": "another namespace: shop/db-0", "pods/api": "Service pods/api",
+	} {
+		if _, out := w.explain("text", strings.Fields(args)...); !strings.Contains(out, want) {
+			t.Errorf("%s: no %q in\n%s", args, want, out)
+		}
 	}
 }

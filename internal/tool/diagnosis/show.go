@@ -47,6 +47,7 @@ func showChain(out io.Writer, p *report.Page, c *explain.Chain, target connect.O
 		}
 		p.Fix(out, "", fault.Cause, fault.Fix)
 	}
+	ShowWarnings(out, p, c.Warnings, "svc")
 	ofStorage := c.Kind == explain.KindClaim || c.Kind == explain.KindVolume
 	if at == nil && len(c.Unread()) == 0 && !ofStorage {
 		showUnseen(out, p, target)
@@ -92,7 +93,9 @@ func headline(c *explain.Chain) string {
 	case waits >= 0:
 		return name + " is waiting at: " + c.Hops[waits].Hop
 	case len(c.Unchecked) > 0:
-		return name + ": no fault was found. Not checked: " + strings.Join(c.Unchecked, ", ")
+		return name + ": no fault was found" + butWarnings(c.Warnings) + ". Not checked: " + strings.Join(c.Unchecked, ", ")
+	case len(c.Warnings) > 0:
+		return name + ": no fault was found" + butWarnings(c.Warnings)
 	}
 	return name + allClear
 }
@@ -107,6 +110,7 @@ func showOverview(out io.Writer, p *report.Page, o *explain.Overview, target con
 	p.Print(out, "Checked: %s%s with a load balancer, %s", nodes,
 		step.Count(o.Checked[explain.KindService], "Service"), step.Count(o.Checked[explain.KindClaim], "claim"))
 	p.Findings(out, lists.Map(o.Findings, printable))
+	ShowWarnings(out, p, o.Warnings, "svc")
 	if !o.Has(explain.Broken, explain.Degraded, explain.Unknown) {
 		showUnseen(out, p, target)
 	}
@@ -119,8 +123,12 @@ func overviewHeadline(name string, o *explain.Overview) string {
 		return name + " has 1 fault"
 	case len(found) > 1:
 		return fmt.Sprintf("%s has %d faults, the worst first", name, len(found))
-	case len(o.Findings) > 0:
+	case o.Has(explain.Unknown, explain.None):
 		return name + ": no fault was found, but not all could be checked"
+	case len(o.Warnings) > 0:
+		return name + ": no fault was found" + butWarnings(o.Warnings)
+	case len(o.Findings) > 0:
+		return name + ": no fault was found, and a change is in progress"
 	}
 	return name + allClear
 }

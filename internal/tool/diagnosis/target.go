@@ -20,6 +20,8 @@ type target struct {
 	kind, namespace, name string
 	// port is that of an address, or 0.
 	port int
+	// orNamespace is the word for the kind pod, if it can also be the namespace of NAMESPACE/NAME.
+	orNamespace string
 }
 
 // The kinds of objects, as the command line has them.
@@ -28,6 +30,7 @@ const (
 	KindNode    = "node"
 	KindClaim   = "pvc"
 	KindVolume  = "pv"
+	KindPod     = "pod"
 	kindAddress = "address"
 )
 
@@ -36,6 +39,7 @@ var kindNames = map[string]string{
 	"node": KindNode, "nodes": KindNode, "no": KindNode,
 	"pvc": KindClaim, "pvcs": KindClaim, "persistentvolumeclaim": KindClaim, "persistentvolumeclaims": KindClaim, "claim": KindClaim,
 	"pv": KindVolume, "pvs": KindVolume, "persistentvolume": KindVolume, "persistentvolumes": KindVolume,
+	"pod": KindPod, "pods": KindPod, "po": KindPod,
 }
 
 // KindOf returns the kind that a word stands for, or "".
@@ -59,9 +63,12 @@ func parseTarget(args []string) (target, error) {
 	parts := strings.Split(strings.Join(args, "/"), "/")
 	t := target{}
 	if kind := KindOf(parts[0]); kind != "" && len(parts) > 1 {
+		if kind == KindPod && len(args) == 1 && len(parts) == 2 {
+			t.orNamespace = parts[0]
+		}
 		t.kind, parts = kind, parts[1:]
 	} else if len(args) > 1 {
-		return t, fmt.Errorf("unsupported kind %s: use service, node, pvc or pv", args[0])
+		return t, fmt.Errorf("unsupported kind %s: use service, node, pod, pvc or pv", args[0])
 	}
 	t.name = parts[len(parts)-1]
 	if len(parts) == 2 {
@@ -103,19 +110,31 @@ func (t target) follow(ctx context.Context, r *explain.Reader) ([]*explain.Chain
 		return one(r.Claim(ctx, t.namespace, t.name))
 	case KindVolume:
 		return one(r.Volume(ctx, t.name))
+	case KindPod:
+		return t.followPod(ctx, r)
 	case kindAddress:
 		return t.followAddress(ctx, r)
 	}
-	kinds := []string{KindService, KindNode, KindClaim, KindVolume}
+	kinds := []string{KindService, KindNode, KindClaim, KindVolume, KindPod}
 	if strings.Contains(t.name, ".") { // it may be a DNS name
-		kinds = []string{KindNode, kindAddress, KindClaim, KindVolume}
+		kinds = []string{KindNode, kindAddress, KindClaim, KindVolume, KindPod}
 	}
 	for _, t.kind = range kinds {
 		if chains, err := t.follow(ctx, r); !errors.Is(err, explain.ErrNoObject) {
 			return chains, err
 		}
 	}
-	return nil, fmt.Errorf("find a Service, node or PersistentVolumeClaim named %s (namespace %s): %w", t.name, t.namespace, explain.ErrNoObject)
+	return nil, fmt.Errorf("find a Service, node, claim or pod named %s (namespace %s): %w", t.name, t.namespace, explain.ErrNoObject)
+}
+
+func (t target) followPod(ctx context.Context, r *explain.Reader) ([]*explain.Chain, error) {
+	chain, err := r.Pod(ctx, t.namespace, t.name)
+	if err != nil && t.orNamespace != "" {
+		if chains, other := (target{namespace: t.orNamespace, name: t.name}).follow(ctx, r); other == nil && chains[0].Name == t.orNamespace+"/"+t.name {
+			return chains, nil
+		}
+	}
+	return []*explain.Chain{chain}, err
 }
 
 func (t target) followAddress(ctx context.Context, r *explain.Reader) (all []*explain.Chain, err error) {

@@ -225,6 +225,11 @@ func (s *Snapshot) Pods(ctx context.Context, namespace string, having labels.Set
 	return withLabels(all, namespace, having, labelsOfPod)
 }
 
+// Pod returns a pod, or nil.
+func (s *Snapshot) Pod(ctx context.Context, namespace, name string) Result[*v1.Pod] {
+	return withName(s.pods(ctx, namespace, named(name)), namespace, name)
+}
+
 // PodsWithOneOf is Pods for a label with one of several values. It costs one call.
 func (s *Snapshot) PodsWithOneOf(ctx context.Context, namespace, key string, values []string) Result[[]v1.Pod] {
 	all := s.pods(ctx, namespace, metav1.ListOptions{LabelSelector: key + " in (" + strings.Join(values, ",") + ")"})
@@ -246,16 +251,21 @@ func (s *Snapshot) PodsUsing(ctx context.Context, namespace, claim string) Resul
 	return s.pods(ctx, namespace, metav1.ListOptions{}).find(index[v1.Pod]{"claim", claimsInUse}, namespace+"/"+claim)
 }
 
-func claimsInUse(p *v1.Pod) (claims []string) {
+func claimsInUse(p *v1.Pod) []string {
 	if p.Status.Phase == v1.PodSucceeded || p.Status.Phase == v1.PodFailed {
 		return nil
 	}
+	return lists.Map(ClaimsOf(p), func(name string) string { return p.Namespace + "/" + name })
+}
+
+// ClaimsOf returns the names of the claims of a pod, sorted.
+func ClaimsOf(p *v1.Pod) (claims []string) {
 	for _, v := range lists.Pointers(p.Spec.Volumes) {
 		switch {
 		case v.PersistentVolumeClaim != nil:
-			claims = append(claims, p.Namespace+"/"+v.PersistentVolumeClaim.ClaimName)
+			claims = append(claims, v.PersistentVolumeClaim.ClaimName)
 		case v.Ephemeral != nil:
-			claims = append(claims, p.Namespace+"/"+p.Name+"-"+v.Name)
+			claims = append(claims, p.Name+"-"+v.Name)
 		}
 	}
 	return lists.Unique(claims)
@@ -283,52 +293,6 @@ func (s *Snapshot) ConfigMap(ctx context.Context, namespace, name string) Result
 	return withName(listObjects(ctx, s, q, func(ctx context.Context, _ string, o metav1.ListOptions) (*v1.ConfigMapList, error) {
 		return s.Kubernetes.CoreV1().ConfigMaps(namespace).List(ctx, o)
 	}, func(l *v1.ConfigMapList) []v1.ConfigMap { return l.Items }), namespace, name)
-}
-
-// Warnings returns the warnings about an object of a kind, the latest first. Those about an earlier object of its name
-// are left out.
-func (s *Snapshot) Warnings(ctx context.Context, kind string, about metav1.Object) Result[[]v1.Event] {
-	q := query{what: "events", namespace: about.GetNamespace(), wide: "type=Warning"}
-	if q.namespace == "" { // events about an object without a namespace are in the default one
-		q.namespace = metav1.NamespaceDefault
-	}
-	q.narrow.FieldSelector = q.wide + ",involvedObject.kind=" + kind
-	if kind != "Node" && kind != "Pod" { // one path passes many of these
-		q.narrow.FieldSelector += ",involvedObject.name=" + about.GetName()
-	}
-	all := listObjects(ctx, s, q, func(ctx context.Context, namespace string, o metav1.ListOptions) (*v1.EventList, error) {
-		return s.Kubernetes.CoreV1().Events(namespace).List(ctx, o)
-	}, func(l *v1.EventList) []v1.Event { return l.Items })
-	byObject := by("object", func(e *v1.Event) string {
-		return e.InvolvedObject.Kind + "/" + e.Namespace + "/" + e.InvolvedObject.Name
-	})
-	found := all.find(byObject, kind+"/"+q.namespace+"/"+about.GetName())
-	found.Value = slices.DeleteFunc(found.Value, func(e v1.Event) bool { return e.Type != v1.EventTypeWarning || ofPredecessor(&e, about) })
-	LatestFirst(found.Value)
-	return found
-}
-
-// ofPredecessor reports whether an event names another UID than the object has. The kubelet and the route controller
-// give the name of a node as its UID.
-func ofPredecessor(e *v1.Event, of metav1.Object) bool {
-	named := string(e.InvolvedObject.UID)
-	return of.GetUID() != "" && !slices.Contains([]string{"", string(of.GetUID()), of.GetName()}, named)
-}
-
-// LatestFirst sorts events by the time at which they were last seen.
-func LatestFirst(events []v1.Event) {
-	slices.SortStableFunc(events, func(a, b v1.Event) int { return seenAt(&b).Compare(seenAt(&a)) })
-}
-
-func seenAt(e *v1.Event) time.Time {
-	at := e.LastTimestamp.Time
-	if e.Series != nil && e.Series.LastObservedTime.After(at) {
-		at = e.Series.LastObservedTime.Time
-	}
-	if e.EventTime.After(at) {
-		at = e.EventTime.Time
-	}
-	return at
 }
 
 func (s *Snapshot) claims(ctx context.Context, namespace, name string) listed[v1.PersistentVolumeClaim] {

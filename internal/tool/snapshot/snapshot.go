@@ -5,6 +5,7 @@
 //	snapshot.go  the reads in progress, and those that have failed
 //	listing.go   lists with indexes, so that a look-up costs no scan
 //	cluster.go   Kubernetes
+//	events.go    its events
 //	workloads.go Deployments, StatefulSets and DaemonSets
 //	network.go   Neutron
 //	balancers.go Octavia

@@ -164,7 +164,7 @@ func (s *reading) survey(ctx context.Context) error {
 	r := &s.report
 	r.Services, r.Nodes = lists.Map(survey.Services, newService), lists.Map(survey.Routes, newNode)
 	r.Outages, r.Warnings = lists.Map(survey.Outages, newOutage), lists.Map(survey.Warnings, newOutage)
-	r.NotChecked = survey.Unread
+	r.Events, r.NotChecked = survey.Events, survey.Unread
 	var noBalancer, noRoute error
 	for _, service := range lists.Pointers(survey.Services) {
 		noBalancer = cmp.Or(noBalancer, service.Unread, service.UnreadMembers)

@@ -22,6 +22,8 @@ type Report struct {
 	// Outages are the causes of lost packets, and Warnings the faults that lose none. Each has the worst first.
 	Outages  []Outage `json:"notServing"`
 	Warnings []Outage `json:"warnings"`
+	// Events are Underlay's warning events that are not the cause of a fault.
+	Events []explain.Warning `json:"warningEvents,omitempty"`
 	// NotChecked names the hops of explain that could not be read.
 	NotChecked []string `json:"notChecked,omitempty"`
 }

@@ -12,6 +12,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/internal/tool/connect"
+	"underlay/internal/tool/diagnosis"
 	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
 	"underlay/pkg/volumes/block"
@@ -27,6 +28,7 @@ func (r *Report) show(out io.Writer, p *report.Page, target connect.Options) {
 	narrow := &report.Page{Colored: p.Colored, Width: min(cmp.Or(p.Width, report.NarrowWidth), report.NarrowWidth)}
 	showOutages(out, narrow, p.Paint("Not serving", color.FgRed, color.Bold), r.Outages)
 	showOutages(out, narrow, p.Paint("Warnings", color.FgYellow, color.Bold), r.Warnings)
+	diagnosis.ShowWarnings(out, narrow, r.Events, diagnosis.KindService)
 	showNotChecked(out, narrow, r.NotChecked, target)
 }
 

@@ -1,0 +1,106 @@
+package explain
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/text"
+	"underlay/internal/tool/snapshot"
+)
+
+// The hops of a pod, beside one for each claim.
+const (
+	hopNode = "node"
+	hopPod  = "pod"
+)
+
+// Pod follows the paths of a pod's node and claims, with one hop for each, and then looks at its status.
+func (r *Reader) Pod(ctx context.Context, namespace, name string) (*Chain, error) {
+	s := r.tracePath()
+	found := s.read.Pod(ctx, namespace, name)
+	pod := found.Value
+	if pod == nil {
+		return nil, cmp.Or(found.Err, fmt.Errorf("find pod %s/%s: %w", namespace, name, ErrNoObject))
+	}
+	claims := snapshot.ClaimsOf(pod)
+	hops, chains := make([]Hop, 1+len(claims)), make([]*Chain, 1+len(claims))
+	reads := []func(){func() { hops[0], chains[0] = s.nodeOfPod(ctx, pod) }}
+	for i, claim := range claims {
+		reads = append(reads, func() { hops[1+i], chains[1+i] = s.claimOfPod(ctx, pod, claim) })
+	}
+	snapshot.Together(reads...)
+	chain := newChain(KindPod, namespace+"/"+name, append(hops, podHop(pod, hops, s.now))...)
+	return chain.warn(warningsOf(slices.DeleteFunc(chains, func(c *Chain) bool { return c == nil })), nil), nil
+}
+
+func (s *tracer) nodeOfPod(ctx context.Context, pod *v1.Pod) (Hop, *Chain) {
+	name := pod.Spec.NodeName
+	if name == "" {
+		return none(hopNode, "the pod is not scheduled"), nil
+	}
+	switch node := s.read.Node(ctx, name); {
+	case node.Err != nil:
+		return unread(hopNode, node.Err), nil
+	case node.Value == nil:
+		return broken(hopNode, name+" does not exist", "The node was removed. Kubernetes deletes its pods within a minute.", "kubectl get nodes"), nil
+	default:
+		chain := s.nodeChain(ctx, node.Value)
+		return chain.asHop(hopNode, name, text.Commandf("underlay explain node %s", name)), chain
+	}
+}
+
+func (s *tracer) claimOfPod(ctx context.Context, pod *v1.Pod, name string) (Hop, *Chain) {
+	switch chain, err := s.claimChain(ctx, pod.Namespace, name); {
+	case errors.Is(err, ErrNoObject):
+		return broken(hopClaim, name+" does not exist", "The pod names a claim that does not exist.", text.Commandf("kubectl -n %s get pvc", pod.Namespace)), nil
+	case err != nil:
+		return unread(hopClaim, err), nil
+	default:
+		return chain.asHop(hopClaim, name, text.Commandf("underlay explain pvc/%s -n %s", name, pod.Namespace)), chain
+	}
+}
+
+// asHop returns a whole path as one hop of another. show is the command that prints all of it.
+func (c *Chain) asHop(hop, name string, show text.Command) Hop {
+	at := cmp.Or(c.BrokenHop(), c.first(Unknown), c.first(Waiting))
+	switch {
+	case at == nil && len(c.Unchecked) > 0:
+		return unchecked(hop, strings.Join(c.Unchecked, ", ")+" of "+name)
+	case at == nil:
+		return ok(hop, name)
+	}
+	h := *at
+	h.Hop, h.Evidence = hop, name+", at "+at.Hop+": "+at.Evidence
+	if h.Faulty() {
+		h.Fix = append(slices.Clone(at.Fix), "# to see all hops:", string(show))
+	}
+	return h
+}
+
+// podHop checks the status of a pod. path are the hops of its node and claims.
+func podHop(p *v1.Pod, path []Hop, now time.Time) Hop {
+	switch {
+	case p.Status.Phase == v1.PodSucceeded:
+		return none(hopPod, "it has completed")
+	case p.DeletionTimestamp != nil:
+		return waiting(hopPod, "it is being deleted")
+	case podReady(p):
+		return ok(hopPod, "ready", p.Status.PodIP)
+	}
+	trouble := troubleOf(p)
+	evidence := "it " + trouble.evidence
+	switch {
+	case trouble.own:
+		return broken(hopPod, evidence, trouble.cause, trouble.fix...)
+	case first(path, (*Hop).loses) == nil && now.Sub(p.CreationTimestamp.Time) < startTime:
+		return waiting(hopPod, evidence)
+	}
+	return affected(hopPod, evidence, trouble.cause, trouble.fix...)
+}

@@ -1,0 +1,107 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/readiness"
+)
+
+// startTime is how long a pod may take to become ready before that is a fault.
+const startTime = time.Minute
+
+// podTrouble is why a pod is not ready, by its status.
+type podTrouble struct {
+	// evidence is a few words. The cause does not name the pod, so that replicas share it.
+	evidence, cause string
+	fix             []text.Command
+	// own: a container fails by itself. Other troubles may come from the node or a volume, or pass.
+	own bool
+}
+
+// troubleOf returns the trouble of a pod that is not ready.
+func troubleOf(p *v1.Pod) podTrouble {
+	describe := []text.Command{text.Commandf("kubectl -n %s describe pod %s", p.Namespace, p.Name)}
+	containers := slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses)
+	for _, c := range Pointers(containers) {
+		switch waits := c.State.Waiting; {
+		case crashes(c):
+			logs := text.Commandf("kubectl -n %s logs %s -c %s --tail=20", p.Namespace, p.Name, c.Name)
+			return podTrouble{"crashes", "The container " + c.Name + " crashes" + lastExit(c) + ".", []text.Command{logs}, true}
+		case waits != nil && !slices.Contains([]string{"", "ContainerCreating", "PodInitializing"}, waits.Reason):
+			return podTrouble{"is in " + waits.Reason, "The container " + c.Name + " cannot start: " + withMessage(waits.Reason, waits.Message), describe, true}
+		}
+	}
+	scheduled := podCondition(p, v1.PodScheduled)
+	probed := first(p.Status.ContainerStatuses, func(c *v1.ContainerStatus) bool { return c.State.Running != nil && !c.Ready })
+	switch gate := closedGate(p); {
+	case p.Status.Phase == v1.PodFailed:
+		return podTrouble{"has failed", "The pod has ended: " + withMessage(cmp.Or(p.Status.Reason, "Failed"), p.Status.Message), describe, true}
+	case scheduled.Status == v1.ConditionFalse:
+		return podTrouble{evidence: "is not scheduled", cause: "The pod is not scheduled: " + withMessage(scheduled.Reason, scheduled.Message), fix: describe}
+	case probed != nil:
+		return podTrouble{evidence: "fails its probe", cause: "The container " + probed.Name + " runs, and its startup or readiness probe does not succeed.", fix: describe}
+	case gate == readiness.Gate:
+		return podTrouble{evidence: "waits for its readiness gate", fix: describe, cause: "The readiness gate " + string(gate) + " is closed. It opens when a load balancer has the pod " +
+			"as a member, and never in a cluster whose Services all have NodePorts: there, remove the gate from the pod template."}
+	case gate != "":
+		return podTrouble{evidence: "waits for its readiness gate", cause: "The readiness gate " + string(gate) + " is closed.", fix: describe}
+	case p.Status.Phase == v1.PodPending:
+		return podTrouble{evidence: "has not started", cause: "The containers have not started. The events of the pod say what it waits for.", fix: describe}
+	}
+	return podTrouble{evidence: "is not ready", cause: "Its readiness probes fail, or its node does not report.", fix: describe}
+}
+
+func crashes(c *v1.ContainerStatus) bool {
+	backsOff := c.State.Waiting != nil && c.State.Waiting.Reason == "CrashLoopBackOff"
+	return backsOff || c.State.Terminated != nil && c.State.Terminated.ExitCode != 0
+}
+
+// lastExit says how a container has ended; "" if that is not known.
+func lastExit(c *v1.ContainerStatus) string {
+	exit := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
+	if exit == nil {
+		return ""
+	}
+	return fmt.Sprintf(" with exit code %d (%s)", exit.ExitCode, cmp.Or(exit.Reason, "Error"))
+}
+
+func withMessage(reason, message string) string {
+	if message == "" {
+		return reason + "."
+	}
+	return reason + ": " + oneLine(message)
+}
+
+// closedGate returns the readiness gate that alone keeps a pod from being ready, or "".
+func closedGate(p *v1.Pod) v1.PodConditionType {
+	closed := first(p.Spec.ReadinessGates, func(g *v1.PodReadinessGate) bool { return podCondition(p, g.ConditionType).Status != v1.ConditionTrue })
+	if closed == nil || podCondition(p, v1.PodReady).Reason != "ReadinessGatesNotReady" {
+		return ""
+	}
+	return closed.ConditionType
+}
+
+// podCondition returns a condition of the pod, or the zero value.
+func podCondition(p *v1.Pod, kind v1.PodConditionType) v1.PodCondition {
+	if c := first(p.Status.Conditions, func(c *v1.PodCondition) bool { return c.Type == kind }); c != nil {
+		return *c
+	}
+	return v1.PodCondition{}
+}
+
+// stays reports whether a pod is neither leaving nor has ended.
+func stays(p *v1.Pod) bool {
+	return p.DeletionTimestamp == nil && p.Status.Phase != v1.PodSucceeded && p.Status.Phase != v1.PodFailed
+}
+
+// worstPod returns a pod that stays and is not ready, if possible one that fails by itself; nil if there is none.
+func worstPod(pods []v1.Pod) *v1.Pod {
+	unready := func(p *v1.Pod) bool { return stays(p) && !podReady(p) }
+	return cmp.Or(first(pods, func(p *v1.Pod) bool { return unready(p) && troubleOf(p).own }), first(pods, unready))
+}
