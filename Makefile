@@ -180,7 +180,7 @@ PARTS := test-on-amphorae test-l3agent test-verify test-dns test-handover test-o
 ALONE := test-servers
 
 # FULL=yes needs no micromamba, and uses the cloud of openstack.env where the shell names one.
-NO_MICROMAMBA = $(shell command -v micromamba >/dev/null || echo test-kubernetes test-servers)
+NO_MICROMAMBA = $(shell command -v micromamba >/dev/null || echo test-ingress test-kubernetes test-servers)
 ON_TESTBEDS   = $(filter test-on-% test-l3agent test-verify test-dns test-handover test-onlink test-servers,$(PARTS))
 ON_CLOUD      = test-openstack test-contract test-nodes $(if $(UNDERLAY_OPENSTACK_NAMESPACES),test-ovn) test-dataplane
 WITH_CLOUD    = $(filter-out $(ON_TESTBEDS),$(PARTS:test-on-ovn=$(ON_CLOUD)))
@@ -253,7 +253,7 @@ explore: ## Search for histories that break a promise (TIME=30m, SEED=)
 ##@ Tests on real nodes and disks (root)
 
 test-nodes: ## Kubelets, pods and packets; uses openstack.env if it is read
-	$(LAB) -p 1 -timeout 60m -skip 'Release_|Flannel|OVN|L3Agent' ./test/nodes ./test/internal/cmd/nodesctl
+	$(LAB) -p 1 -timeout 60m -skip 'Release_|Flannel|OVN|L3Agent|Amphora' ./test/nodes ./test/internal/cmd/nodesctl
 
 test-node-config: ## The output of node-config with containerd 1.7 and 2.x
 	$(NO_CLOUD) $(LAB) ./test/nodeconfig
@@ -301,6 +301,9 @@ test-amphora: ## Requests through real amphorae
 test-services: ## Load balancers by Kubernetes' own suite (CASES=pattern)
 	$(WITH_AMPHORAE) $(LAB) -timeout 120m -run '^TestLoadBalancers_$(PROTOCOL)/($(CASES))' ./test/conformance/kubernetes
 
+test-ingress: ## Traefik behind a real amphora (needs micromamba)
+	$(WITH_AMPHORAE) $(LAB) -run '^TestIngress_' ./test/nodes
+
 test-verify: ## underlay verify against real faults
 	$(TESTBED) -with l3agent run $(LAB) -timeout 60m -run '^TestVerify_L3Agent' ./test/nodes
 	$(TESTBED) -with ovn,octavia,cinder -loop-devices run $(LAB) -timeout 60m -run '^TestVerify_OVN' ./test/nodes
@@ -324,8 +327,8 @@ test-zed: ## The scenarios on OpenStack Zed
 test-on-ovn: ## Scenarios, contract and real nodes on one cloud with OVN
 	$(TESTBED) -with ovn,octavia,barbican,cinder -loop-devices run hack/parts test-openstack 'test-nodes | test-ovn test-contract' test-dataplane
 
-test-on-amphorae: ## test-amphora and test-services on one cloud
-	$(TESTBED) -with ovn,octavia,barbican,amphora run hack/parts 'test-amphora | test-services'
+test-on-amphorae: ## test-amphora, test-services, test-ingress on one cloud
+	$(TESTBED) -with ovn,octavia,barbican,amphora run hack/parts 'test-amphora | test-services' $(filter-out $(NO_MICROMAMBA),test-ingress)
 
 test-on-ml2: ## test-neutron on a cloud without OVN
 	$(TESTBED) run hack/parts test-neutron

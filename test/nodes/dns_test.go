@@ -46,7 +46,7 @@ func TestDNS_L3Agent(t *testing.T) {
 	w.deployDaemonSet(strings.Replace(w.CloudConf(), w.Account.AuthURL, w.serveKeystoneOutside(), 1))
 	w.untilReady(resolvingNodes...)
 	w.untilRouterFollows()
-	w.deployCoreDNS()
+	w.applyText(string(coredns.Manifest))
 
 	w.step("pods resolve names and get out", (*testLab).wantResolved)
 	if t.Failed() {
@@ -125,12 +125,6 @@ func listenIn(ctx context.Context, namespace, address string) (listener net.List
 	}()
 	<-done
 	return listener, err
-}
-
-func (l *testLab) deployCoreDNS() {
-	manifest := filepath.Join(l.t.TempDir(), "coredns.yaml")
-	l.must(os.WriteFile(manifest, coredns.Manifest, 0o600))
-	l.kubectl("apply", "-f", manifest)
 }
 
 // restartCoreDNS ends its cache, and the connections that the kernel has translated before.

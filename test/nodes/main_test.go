@@ -26,6 +26,7 @@ import (
 	"underlay/test/internal/kuberouter"
 	"underlay/test/internal/lab"
 	"underlay/test/internal/reexec"
+	"underlay/test/internal/traefik"
 )
 
 // built is what the tests run; TestMain fills it in. flannelImage is an archive.
@@ -85,6 +86,9 @@ func outside(ctx context.Context, m *testing.M) int {
 	if withPolicies() {
 		lacks = append(lacks, kuberouter.Lacks()...)
 	}
+	if withTraefik() {
+		lacks = append(lacks, traefik.Lacks()...)
+	}
 	if onVolumes() {
 		lacks = append(lacks, lab.DriverLacks()...)
 	}
@@ -101,6 +105,7 @@ func outside(ctx context.Context, m *testing.M) int {
 // What takes long to build is built for the tests that need it.
 func onFlannel() bool    { return chosen("TestMoveFromFlannel") || chosen("TestDirectRouting") }
 func withPolicies() bool { return chosen("TestDirectRouting") }
+func withTraefik() bool  { return chosen("TestIngress_Amphora") }
 func onVolumes() bool    { return chosen("TestVolumes") || chosen("TestVerify_OVN") }
 
 func withTool() bool {

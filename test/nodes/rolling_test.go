@@ -68,7 +68,7 @@ func TestRollingUpdate(t *testing.T) {
 		})
 	})
 	w.step("without the gate some are", func(w *testLab) {
-		failed, all, _ := w.underLoad("plain", func() {
+		failed, all, _ := w.underLoad(pageAt(w.address("plain")), func() {
 			w.stopStaticPod("node-1")
 			w.replacePages("plain")
 		})
@@ -155,9 +155,13 @@ func (l *testLab) whileAway(do func()) {
 // noneLost fails where a request fails.
 func (l *testLab) noneLost(name string, during func()) {
 	l.t.Helper()
-	failed, all, pods := l.underLoad(name, during)
-	if pods < 4 {
-		l.t.Errorf("answers came from %d pods, want two old and two new ones", pods)
+	failed, all, answers := l.underLoad(pageAt(l.address(name)), during)
+	pods := map[string]bool{}
+	for _, answer := range answers {
+		pods[answer.pod] = true
+	}
+	if len(pods) < 4 {
+		l.t.Errorf("answers came from %d pods, want two old and two new ones", len(pods))
 	}
 	if len(failed) > 0 {
 		l.t.Errorf("%d of %d requests failed: %s", len(failed), all, strings.Join(failed[:min(5, len(failed))], "\n"))
@@ -165,16 +169,13 @@ func (l *testLab) noneLost(name string, during func()) {
 	l.log(fmt.Sprintf("%d requests to %s while its pods were replaced", all, name))
 }
 
-// underLoad returns which requests failed of all that clients made meanwhile, and how many pods
-// answered.
-func (l *testLab) underLoad(name string, during func()) (failed []string, all, pods int) {
+// underLoad returns which requests failed of all that clients made meanwhile, and the answers to the others.
+func (l *testLab) underLoad(page string, during func()) (failed []string, all int, answers []asked) {
 	l.t.Helper()
-	page := pageAt(l.address(name))
 	l.always("get", page, func([]asked) bool { return true })
 	ctx, stop := context.WithCancel(l.t.Context())
 	defer stop()
 	var mu sync.Mutex
-	answered := map[string]bool{}
 	var running sync.WaitGroup
 	for range clients {
 		running.Go(func() {
@@ -186,7 +187,7 @@ func (l *testLab) underLoad(name string, during func()) (failed []string, all, p
 				if err != nil {
 					failed = append(failed, fmt.Sprintf("%s: %v", began.Format(time.TimeOnly), err))
 				} else {
-					answered[got.pod] = true
+					answers = append(answers, got)
 				}
 				mu.Unlock()
 				time.Sleep(60 * time.Millisecond)
@@ -197,5 +198,5 @@ func (l *testLab) underLoad(name string, during func()) (failed []string, all, p
 	time.Sleep(2 * time.Second)
 	stop()
 	running.Wait()
-	return failed, all, len(answered)
+	return failed, all, answers
 }

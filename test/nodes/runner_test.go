@@ -24,6 +24,7 @@ import (
 	"underlay/test/internal/kuberouter"
 	"underlay/test/internal/lab"
 	"underlay/test/internal/project"
+	"underlay/test/internal/traefik"
 )
 
 // atOnce is how many tests run at a time on the simulator: they mostly wait. On a real cloud they
@@ -97,6 +98,9 @@ func build(ctx context.Context, dir string) (lab.Options, error) {
 	}
 	if err == nil && chosen("TestDNS_L3Agent") {
 		err = coredns.BuildImage(ctx, dir, say)
+	}
+	if err == nil && withTraefik() {
+		err = traefik.BuildImage(ctx, dir)
 	}
 	if err == nil && chosen("TestRelease_OnNodes") {
 		err = buildRelease(ctx, options)
