@@ -106,10 +106,10 @@ func TestWarnings_ShownWhileCurrent(t *testing.T) {
 	}
 	inCluster(t, "a setting, until it is corrected", func(t *testing.T, w *cluster) {
 		w.service(func(s *v1.Service) {
-			s.Annotations = map[string]string{spec.Prefix + "proxy-protocl": "v2", "keep-floatingip": "true"}
+			s.Annotations = map[string]string{spec.Prefix + "proxy-protokol": "v2", "keep-floatingip": "true"}
 		})
 		w.warn("shop", "Service", "web", spec.UnknownAnnotation, "one of them")
-		for _, key := range []string{spec.Prefix + "proxy-protocl", "keep-floatingip"} {
+		for _, key := range []string{spec.Prefix + "proxy-protokol", "keep-floatingip"} {
 			before := reasons(w)(w.reader().Service(t.Context(), "shop", "web"))
 			w.change("web", func(s *v1.Service) { delete(s.Annotations, key) })
 			if after := reasons(w)(w.reader().Service(t.Context(), "shop", "web")); !strings.Contains(before, key) || strings.Contains(after, key) {

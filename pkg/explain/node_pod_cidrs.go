@@ -100,8 +100,9 @@ func (f *nodeFacts) podAddressesHop(strays []string) Hop {
 	cidrs := strings.Join(lists.Map(podCIDRs(f.node), netip.Prefix.String), ", ")
 	return broken(hopPodAddresses, "outside "+cidrs+": "+joinTruncated(strays),
 		"Routes and address pairs carry only the node's pod CIDR, so other nodes reach these pods only through a tunnel. "+
-			"The network plugin hands out addresses by itself, or the node has the CNI configuration of an earlier pod CIDR.",
+			"The network plugin hands out addresses by itself, or the node has the CNI configuration of an earlier pod CIDR, "+
+			"or that of another package, such as podman.",
 		"# Cilium needs ipam.mode=kubernetes, Calico the IPAM HostLocal: docs/how-to/route-by-the-network-plugin.md",
-		"# with the CNI template: drain the node, remove /etc/cni/net.d/10-containerd-net.conflist, and reboot",
+		"# with the CNI template: drain the node, remove every file in /etc/cni/net.d, and reboot",
 		"# with a tunnel, pod routes are not needed: turn them off").asWarning()
 }

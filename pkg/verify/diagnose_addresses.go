@@ -32,7 +32,7 @@ func (d *diagnosis) blameStrayPods(c culprit) bool {
 		cidrs := strings.Join(appendNew([]string{n.Spec.PodCIDR}, n.Spec.PodCIDRs...), ", ")
 		d.add(CheckPods, n, fmt.Sprintf("%s: %s is outside %s", n.Name, inFamily(n.server, ipv6), cidrs), Finding{Reason: DroppedOnTheWay,
 			Cause: "The node's pods have addresses outside its pod CIDR, which routes and address pairs do not carry. Without a tunnel, Cilium needs " +
-				"ipam.mode=kubernetes and Calico the IPAM HostLocal. With the CNI template, the node still has the configuration of an earlier pod CIDR.",
+				"ipam.mode=kubernetes and Calico the IPAM HostLocal. With the CNI template, /etc/cni/net.d has the file of an earlier pod CIDR, or of another package.",
 			Fix: []text.Command{text.Commandf("underlay explain node %s", n.Name)}})
 	}
 	return true

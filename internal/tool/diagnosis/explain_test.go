@@ -202,14 +202,14 @@ func TestExplain_ShowsWarnings(t *testing.T) {
 	w := newLiving(t)
 	w.Monitored()
 	w.Healthy()
-	w.Edit(func(s *v1.Service) { s.Annotations["loadbalancer.openstack.org/proxy-protocl"] = "v2" })
+	w.Edit(func(s *v1.Service) { s.Annotations["loadbalancer.openstack.org/proxy-protokol"] = "v2" })
 	kubetest.Create(t, w.Kube.CoreV1().Events("shop"), &v1.Event{
 		ObjectMeta: metav1.ObjectMeta{Name: "web.1"}, InvolvedObject: v1.ObjectReference{Kind: "Service", Namespace: "shop", Name: "web"},
 		Type: v1.EventTypeWarning, Reason: "UnknownAnnotation", LastTimestamp: metav1.Now(),
 	})
 	for _, args := range [][]string{{"shop/web", "--exit-code"}, {"--exit-code"}} {
 		code, out := w.explain("text", args...)
-		if code != 0 || strings.Contains(out, "nothing is broken") || !strings.Contains(out, "see 1 warning below") || !strings.Contains(out, "proxy-protocl") {
+		if code != 0 || strings.Contains(out, "nothing is broken") || !strings.Contains(out, "see 1 warning below") || !strings.Contains(out, "proxy-protokol") {
 			t.Errorf("%v: got exit code %d and\n%s", args, code, out)
 		}
 	}
