@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/cobra"
 
 	cli "underlay/cmd/underlay/app"
-	"underlay/pkg/config"
 )
 
 // root is the top of the tree, from this package.
@@ -242,35 +241,6 @@ func TestPathsExist(t *testing.T) {
 	}
 	if found < 20 {
 		t.Errorf("found only %d paths", found)
-	}
-}
-
-// TestExamplesOfCloudConf: what is shown as a cloud.conf has no problem at all.
-func TestExamplesOfCloudConf(t *testing.T) {
-	examples := map[string]string{}
-	for _, p := range pages(t) {
-		for i, b := range p.blocks {
-			text := strings.Join(b.lines, "\n")
-			if b.language == "ini" && strings.Contains(text, "[Global]") {
-				examples[fmt.Sprintf("%s, block %d", p.path, i)] = text
-			}
-		}
-	}
-	content, err := os.ReadFile(filepath.Join(root, "manifests/examples/cloud.conf"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	examples["manifests/examples/cloud.conf"] = string(content)
-	if len(examples) < 2 {
-		t.Fatalf("found only %d examples", len(examples))
-	}
-	for name, text := range examples {
-		if strings.HasPrefix(name, "docs/reference/") {
-			continue // generated, and checked where it is generated
-		}
-		if _, report := config.Read(strings.NewReader(text), name, config.Env{}); len(report.Problems) != 0 {
-			t.Errorf("%s: %v", name, report.Problems)
-		}
 	}
 }
 

@@ -1,0 +1,27 @@
+package docs_test
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// TestPrintedLinks_LeadSomewhere: programs, charts and alerts name pages and headings. Released ones cannot be corrected,
+// so testdata/released-links.txt has theirs; a release adds its new ones there.
+func TestPrintedLinks_LeadSomewhere(t *testing.T) {
+	const link = `docs/(adr|developing|explanation|how-to|reference|tutorial)/[A-Za-z0-9-]+\.md(#[a-z0-9-]+)?`
+	today, err := exec.CommandContext(t.Context(), "git", "-C", root, "grep", "-IhoE", link, "--", ":!*.md").Output()
+	if err != nil {
+		t.Fatalf("list the links: %v", err)
+	}
+	anchors := map[string]map[string]bool{}
+	for _, p := range pages(t) {
+		anchors[p.path] = p.anchors()
+	}
+	for _, printed := range strings.Fields(read(t, "test/docs/testdata/released-links.txt") + string(today)) {
+		path, anchor, _ := strings.Cut(printed, "#")
+		if headings, exists := anchors[path]; !exists || anchor != "" && !headings[anchor] {
+			t.Errorf("%s leads nowhere", printed)
+		}
+	}
+}
