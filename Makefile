@@ -148,6 +148,11 @@ vulncheck: ## Look for known vulnerabilities (needs the internet)
 generate: ## Update the reference pages and the files for nodes
 	go run ./hack/docs && go run ./hack/nodefiles
 
+docs: ## Build the manual as a site into bin/site (needs mkdocs-material)
+	@command -v mkdocs >/dev/null || { echo 'This needs MkDocs with its theme Material (on Debian: apt-get install mkdocs mkdocs-material).' >&2; exit 1; }
+	PYTHONDONTWRITEBYTECODE=1 mkdocs build
+	@echo 'To read and search it: python3 -m http.server --bind 127.0.0.1 --directory $(BIN)/site'
+
 lint: $(BIN)/golangci-lint ## Run the linters
 	$(QUICK) GOGC=300 $< run ./...
 

@@ -40,3 +40,27 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
+
+  site:
+    needs: publish
+    if: ${{ !contains(github.ref_name, '-') }} # the site shows no pre-release
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    permissions:
+      contents: read
+      pages: write
+      id-token: write # GitHub Pages checks where the site comes from
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: sudo apt-get update && sudo apt-get install -y mkdocs mkdocs-material
+      - run: make docs SOURCE_URL="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME"
+      - uses: actions/upload-pages-artifact@v3
+        with:
+          path: bin/site
+      - id: deploy
+        uses: actions/deploy-pages@v4
