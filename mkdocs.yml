@@ -99,6 +99,11 @@ nav:
       - developing/architecture.md
       - Design:
           - Load balancers: developing/design-of-load-balancers.md
+          - Volumes: developing/design-of-volumes.md
+          - States of volumes: developing/volume-decisions.md
+          - Routes and nodes: developing/design-of-routes.md
+          - The tool's output: developing/design-of-the-tool.md
+          - Rarer failures: developing/rarer-failures.md
       - Decisions:
           - Overview: adr/README.md
           - adr/0001-observe-plan-apply.md
@@ -111,6 +116,7 @@ nav:
           - adr/0008-one-queue-for-load-balancers.md
           - adr/0009-request-bodies-by-hand.md
           - adr/0010-one-table-for-addresses.md
+      - developing/release.md
       - developing/what-is-proven.md
       - Simulate a cloud: how-to/simulate-a-cloud.md
       - developing/simulator-fidelity.md

@@ -1,4 +1,4 @@
-# A tag publishes: docs/how-to/publish.md. The work is in the Makefile, where it can be run and tested without GitHub.
+# A tag publishes: docs/developing/release.md. The work is in the Makefile, where it can be run and tested without GitHub.
 name: Release
 
 on:

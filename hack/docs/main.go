@@ -18,6 +18,7 @@ import (
 
 // pages maps the path of a generated file, below the root, to what writes it.
 var pages = map[string]func(*bytes.Buffer){
+	"docs/developing/volume-decisions.md": volumeDecisionsPage,
 	"docs/reference/annotations.md":       annotationsPage,
 	"docs/reference/cloud-conf.md":        cloudConf,
 	"docs/reference/commands.md":          commandsPage,

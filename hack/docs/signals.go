@@ -28,15 +28,9 @@ func eventsPage(b *bytes.Buffer) {
 	b.WriteString(eventsHead)
 	events := slices.Concat(routes.Events, instances.Events, signals.Events, controller.Events(), confwatch.Events)
 	slices.SortFunc(events, func(x, y telemetry.Event) int { return strings.Compare(x.Reason, y.Reason) })
-	first := map[string]string{} // the first event with each advice
 	for _, e := range events {
 		fmt.Fprintf(b, "\n## %s\n\n%s, on the %s.\n\n%s\n", e.Reason, e.Type, e.Object, e.Meaning)
-		switch other, repeated := first[e.Advice]; {
-		case slices.Contains([]string{"", "None.", "Nothing."}, e.Advice):
-		case repeated:
-			fmt.Fprintf(b, "\n**Action:** As for [%s](#%s).\n", other, strings.ToLower(other))
-		default:
-			first[e.Advice] = e.Reason
+		if !slices.Contains([]string{"", "None.", "Nothing."}, e.Advice) {
 			fmt.Fprintf(b, "\n**Action:** %s\n", e.Advice)
 		}
 	}

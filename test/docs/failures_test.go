@@ -3,18 +3,14 @@ package docs_test
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 )
 
-// TestFailures_EachHasATest: the page says that each of its rows is tested, and testdata/failures.tsv says by what.
+// TestFailures_EachHasATest: the pages say that each of their rows is tested, and testdata/failures.tsv says by what.
 func TestFailures_EachHasATest(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root, "docs", "explanation", "differences.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := read(t, "docs/explanation/differences.md") + read(t, "docs/developing/rarer-failures.md")
 	list, err := os.ReadFile("testdata/failures.tsv")
 	if err != nil {
 		t.Fatal(err)
@@ -28,7 +24,7 @@ func TestFailures_EachHasATest(t *testing.T) {
 		test, failure, _ := strings.Cut(strings.TrimSpace(line), "\t")
 		testOf[failure] = test
 	}
-	for _, row := range regexp.MustCompile(`(?m)^\| ([^|]+) \|`).FindAllStringSubmatch(string(page), -1) {
+	for _, row := range regexp.MustCompile(`(?m)^\| ([^|]+) \|`).FindAllStringSubmatch(page, -1) {
 		failure := row[1]
 		if failure != "Failure" && !strings.Contains(string(tests), "func "+testOf[failure]+"(") {
 			t.Errorf("%q has no test: got %q", failure, testOf[failure])

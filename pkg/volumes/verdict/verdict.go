@@ -5,7 +5,7 @@
 // A Remedy is the way out of a state that does not end by itself.
 //
 // The table is data, and the decision is a pure function that covers every state, also a status
-// that is unknown here. docs/reference/volume-states.md is generated from it.
+// that is unknown here. docs/developing/volume-decisions.md is generated from it.
 package verdict
 
 import (

@@ -36,8 +36,8 @@ import (
 )
 
 // skipped are the cases that csi-sanity leaves out of this driver, by a part of
-// the reason that it gives, and why that is right. docs/explanation/volumes.md shows
-// them.
+// the reason that it gives, and why that is right. docs/developing/design-of-volumes.md
+// shows them.
 var skipped = map[string]string{
 	"ControllerPublishVolume.readonly field not supported": "Nova has no read-only attachment: the node mounts read-only",
 	"NodeGetVolumeHealth not supported":                    "health is told by the controller, from what Cinder says; the node's part is alpha",

@@ -56,7 +56,7 @@ const (
 	Release Fate = "release"
 )
 
-// Of returns the fate in the first row that matches. docs/explanation/addresses.md has the same rows.
+// Of returns the fate in the first row that matches. docs/developing/design-of-load-balancers.md has the same rows.
 func Of(f Facts) Fate {
 	switch {
 	case f.Place == Elsewhere, f.Denied:
