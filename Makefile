@@ -148,7 +148,7 @@ vulncheck: ## Look for known vulnerabilities (needs the internet)
 generate: ## Update the reference pages and the files for nodes
 	go run ./hack/docs && go run ./hack/nodefiles
 
-docs: ## Build the manual as a site into bin/site (needs mkdocs-material)
+docs: ## Build the manual as a site into bin/site (needs mkdocs)
 	@command -v mkdocs >/dev/null || { echo 'This needs MkDocs with its theme Material (on Debian: apt-get install mkdocs mkdocs-material).' >&2; exit 1; }
 	PYTHONDONTWRITEBYTECODE=1 mkdocs build
 	@echo 'To read and search it: python3 -m http.server --bind 127.0.0.1 --directory $(BIN)/site'

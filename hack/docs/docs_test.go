@@ -42,7 +42,7 @@ func TestPages_AllAnnotations(t *testing.T) {
 	var page bytes.Buffer
 	annotationsPage(&page)
 	for _, a := range spec.Annotations {
-		if row := "\n|" + annotationName(a) + "|"; !strings.Contains(page.String(), row) {
+		if heading := "\n### " + annotationName(a) + "\n"; !strings.Contains(page.String(), heading) {
 			t.Errorf("the page does not have %s", a.Name)
 		}
 	}

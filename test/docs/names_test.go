@@ -41,7 +41,7 @@ func isAnnotation(key string) bool {
 		if port != "" {
 			return a.PerPort && key == port+a.Name
 		}
-		return key == a.Key()
+		return !a.OnlyPort && key == a.Key()
 	})
 }
 
@@ -72,20 +72,21 @@ func (p page) unknownNames() []string {
 	}
 	for _, key := range prefixed.FindAllString(text, -1) {
 		key = strings.ReplaceAll(key, `\`, "")
-		if !isAnnotation(key) && key != string(readiness.Gate) && key != spec.Prefix+"port.PORT.NAME" {
+		if !isAnnotation(key) && key != string(readiness.Gate) {
 			unknown = append(unknown, key)
 		}
 	}
 	return unknown
 }
 
-// problemsOfCloudConf reads a whole file, or some sections of one.
+// problemsOfCloudConf reads a whole file, or some sections of one. Sections may cause notes, as on-link always does.
 func problemsOfCloudConf(text string) []config.Problem {
-	if !strings.Contains(text, "[Global]") {
+	whole := strings.Contains(text, "[Global]")
+	if !whole {
 		text = login + text
 	}
 	_, report := config.Read(strings.NewReader(text), "cloud.conf", config.Env{})
-	return report.Problems
+	return slices.DeleteFunc(report.Problems, func(p config.Problem) bool { return !whole && p.Severity == config.Note })
 }
 
 // checkManifest returns what Underlay would refuse or ignore in an object.

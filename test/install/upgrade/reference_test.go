@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"underlay/pkg/loadbalancer/spec"
 )
 
 // pages are those of docs/reference that list names which users write down or programs read, with the
@@ -89,6 +91,17 @@ func TestReference_MissingDetected(t *testing.T) {
 	}
 }
 
+func TestReference_EntryCountsAsRow(t *testing.T) {
+	was := names("| Annotation | Value | Default |\n|---|---|---|\n| `one` | one of `x`, `y` | `x` |\n", false)
+	const entry = "### `" + spec.Prefix + "one`\n\n- Value: one of `x`,\n  `y`\n- Default: `x`\n"
+	if got := missing(was, names(entry, false)); len(got) != 0 {
+		t.Errorf("got %q, want nothing missing", got)
+	}
+	if got := missing(was, names(strings.Replace(entry, "Default: `x`", "Default: `y`", 1), false)); len(got) != 1 {
+		t.Errorf("got %q, want the changed default", got)
+	}
+}
+
 // says is what a page says of a name, by column.
 type says map[string]string
 
@@ -97,16 +110,25 @@ var (
 	heading  = regexp.MustCompile(`^## (underlay .+|\[.+\]|[A-Z]\w+)$`)
 	severity = regexp.MustCompile(`^(Normal|Warning), on the \w+`)
 	border   = regexp.MustCompile(`(?:^|[^\\])\|`)
+	item     = regexp.MustCompile(`^- (Value|Default): (.*)`)
 )
 
 // names are those that a reference page has: the first cell of each row of its tables, and headings that are names.
+// An annotation counts without its prefix, which the pages up to 0.3.0 left out.
 func names(page string, sections bool) map[string]says {
 	found := map[string]says{}
 	section := ""
 	var columns []string
-	for line := range strings.Lines(page) {
+	var entry says // of the last heading of the third level
+	for line := range strings.Lines(strings.NewReplacer(spec.Prefix, "", "\n  ", " ").Replace(page)) {
 		line = strings.TrimSpace(line)
 		switch {
+		case strings.HasPrefix(line, "### `"):
+			entry = says{}
+			found[words(line)[0]] = entry
+		case item.MatchString(line) && entry != nil:
+			match := item.FindStringSubmatch(line)
+			entry[match[1]] = match[2]
 		case strings.HasPrefix(line, "## "):
 			section = ""
 			if match := heading.FindStringSubmatch(line); match != nil && sections {
