@@ -33,6 +33,7 @@ nav:
       - how-to/expose-a-service.md
       - how-to/admit-load-balancers.md
       - how-to/choose-a-provider.md
+      - how-to/run-an-ingress-controller.md
       - Terminate TLS: how-to/end-tls-at-the-load-balancer.md
       - Use IPv6: how-to/use-ipv6.md
       - Send traffic straight to the pods: how-to/serve-pods-directly.md
