@@ -171,7 +171,8 @@ func (s *suite) within(t *testing.T, most budget) {
 		seen[fmt.Sprintf("%s %d", call.Pattern, call.Status)]++
 		switch {
 		case strings.HasSuffix(call.Pattern, "/auth/tokens"): // one a process, and one an hour
-		case call.Status == 0, call.Status >= http.StatusInternalServerError: // a busy cloud's; what is asked again counts
+		case call.Status == 0, call.Status >= http.StatusInternalServerError:
+			most.reads += 3 // the pass is repeated, and reads servers, ports and the router again
 		case call.Status == http.StatusPreconditionFailed:
 			most.reads++ // others wrote, so that there is more to read
 		case call.Pattern == "GET /servers/{id}":
