@@ -32,7 +32,7 @@ Each setting of ` + "`[Global]`" + ` comes from the first place that has it: the
 to authenticate are never mixed: where the file has a password, an application
 credential in the environment is left alone.
 
-Underlay logs in with an application credential, or with a password or a token of Keystone itself. Any other ` + "`auth_type`" + `, such as ` + "`v3oidcpassword`" + `, is an error, and its password is not sent.
+Underlay logs in with an application credential, with a password or a token of Keystone itself, or [through OpenID Connect](../how-to/log-in-without-a-secret.md). Any other ` + "`auth_type`" + `, such as ` + "`v3samlpassword`" + `, is an error, and its password is not sent.
 
 Secrets are marked with 🔒, and are masked in all output.
 

@@ -60,6 +60,8 @@ type Error struct {
 	RetryAfter time.Duration
 	// Barred is true for a 401 that the credential's access rules cause: a new token does not help.
 	Barred bool
+	// Login is true for a step of a login through OpenID Connect.
+	Login bool
 	// Cause is the error as the client library gave it; may be nil.
 	Cause error
 }
@@ -96,7 +98,7 @@ func (e *Error) Unwrap() []error {
 // nothing about the rights of the credentials.
 func Unauthenticated(err error) bool {
 	var cloudErr *Error
-	return errors.As(err, &cloudErr) && (cloudErr.Status == http.StatusUnauthorized || strings.HasSuffix(cloudErr.Request, "/auth/tokens"))
+	return errors.As(err, &cloudErr) && (cloudErr.Status == http.StatusUnauthorized || cloudErr.Login || strings.HasSuffix(cloudErr.Request, "/auth/tokens"))
 }
 
 // Forbidden reports whether the roles or the access rules of the credentials do not allow the call.

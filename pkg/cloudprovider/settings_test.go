@@ -65,6 +65,9 @@ func TestConfig_EveryKeyTakesEffect(t *testing.T) {
 			if strings.HasPrefix(section.Name, "LoadBalancer") || key.UsedBy&config.Controller == 0 || key.Retired != "" {
 				continue
 			}
+			if key.Method == config.ByOIDC {
+				continue // the simulator has no provider: federation_test.go of pkg/openstack/session
+			}
 			r, ok := rows[name]
 			if ok == (notHere[name] != "") {
 				t.Errorf("[%s] %s: want either a row or a reason for none", section.Name, key.Name)

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -9,6 +10,8 @@ import (
 // reading without errors, the fields of the other methods are empty.
 func (g Global) Method() Method {
 	switch {
+	case slices.Contains(oidcTypes, g.AuthType):
+		return ByOIDC
 	case g.ApplicationCredentialID != "" || g.ApplicationCredentialName != "" || g.ApplicationCredentialSecret != "":
 		return ByApplicationCredential
 	case g.TrustID != "":
@@ -45,7 +48,12 @@ func (a authChecker) credentials() {
 	a.endpoint()
 	a.alternatives()
 	a.trustee()
+	if a.g.Method() != ByOIDC {
+		a.withoutOIDC()
+	}
 	switch a.g.Method() {
+	case ByOIDC:
+		a.oidc()
 	case ByApplicationCredential:
 		a.applicationCredential()
 	case ByTrust:
@@ -221,7 +229,7 @@ func (a authChecker) project() {
 // domains sets the domain of each name: its own, else that of domain-id or domain-name, else that
 // of the other name, else Keystone's Default domain, whose ID is "default".
 func (a authChecker) domains() {
-	needsUser, needsTenant := a.g.Username != "", a.g.TenantName != ""
+	needsUser, needsTenant := a.g.Username != "" && a.g.Method() != ByOIDC, a.g.TenantName != ""
 	user, tenant := [2]string{"user-domain-id", "user-domain-name"}, [2]string{"tenant-domain-id", "tenant-domain-name"}
 	hasUser, hasTenant := a.inherit(user), a.inherit(tenant)
 	switch {

@@ -38,7 +38,7 @@ func (t authType) supported() bool {
 	if plainName(t.name) == "multifactor" && len(t.methods) == 1 {
 		return isSupportedPlugin(t.methods[0])
 	}
-	return t.name == "" || isSupportedPlugin(t.name)
+	return t.name == "" || isSupportedPlugin(t.name) || t.oidc() != ""
 }
 
 // bypassesKeystone reports whether the token of the plugin is for one fixed endpoint. token_endpoint is openstacksdk's
@@ -81,6 +81,9 @@ func authTypeOfEnvironment(env Env) authType {
 // authTypeInUse returns the type that describes the section's credentials. A type counts only for what its own source
 // contributes: OS_AUTH_TYPE of a shell says nothing about a user and a password in the file.
 func (b *block) authTypeInUse() authType {
+	if b.method() == ByOIDC {
+		return b.authTypes[FromFile]
+	}
 	ofSource := func(keys ...string) authType {
 		for _, key := range keys {
 			if b.has(key) {
@@ -103,8 +106,8 @@ func (b *block) authTypeInUse() authType {
 			return t
 		}
 		return authType{} // it is Keystone's, whichever way it was obtained
-	case !slices.ContainsFunc(user, b.has):
-		candidates = []authType{b.authTypes[FromFile], b.authTypes[FromClouds], b.authTypes[FromEnvironment]}
+	default:
+		candidates = append(candidates, b.authTypes[FromFile], b.authTypes[FromClouds], b.authTypes[FromEnvironment])
 	}
 	if at := slices.IndexFunc(candidates, func(t authType) bool { return t.name != "" }); at >= 0 {
 		return candidates[at]
@@ -112,7 +115,7 @@ func (b *block) authTypeInUse() authType {
 	return authType{}
 }
 
-// checkAuthType refuses credentials that are not Keystone's own, and reports whether they are. The password of a
+// checkAuthType refuses credentials of a type that is not supported, and reports whether it is. The password of a
 // single sign-on must not be sent to Keystone.
 func (r *reader) checkAuthType(b *block) bool {
 	t := b.authTypeInUse()
@@ -122,7 +125,7 @@ func (r *reader) checkAuthType(b *block) bool {
 	r.add(Problem{
 		Severity: Error, File: t.origin.Name, Line: t.origin.Line, Section: b.section.Name, Subsection: b.name,
 		Message: fmt.Sprintf("%s is %s, which Underlay does not support: it logs in with an application credential, "+
-			"or with a password or a token of Keystone itself", t.key, quote(clip(t.name))),
+			"a password or a token of Keystone itself, or %s", t.key, quote(clip(t.name)), Alternatives(oidcTypes)),
 		Advice: "create an application credential (openstack application credential create NAME) and use its ID and secret instead",
 	})
 	return false

@@ -13,7 +13,7 @@ const (
 	yamlPassword  = yamlUser + ", password: " + marker
 	confPassword  = "username=bob\npassword=" + marker + "\ntenant-id=p\n"
 	confKeystone  = "[Global]\nauth-url=https://k/v3\n"
-	singleSignOn  = "v3oidcpassword"
+	singleSignOn  = "v3samlpassword"
 	yamlFederated = "auth_type: " + singleSignOn
 )
 
@@ -40,8 +40,8 @@ func expectRefusal(t *testing.T, conf string, variables, files map[string]string
 
 // The names are keystoneauth's entry points, openstacksdk's aliases, and plugins of others.
 func TestAuthType_Plugins(t *testing.T) {
-	for name := range strings.FieldsSeq(`none None noauth http_basic admin_token token_endpoint v3oidcclientcredentials v3oidcpassword
-		v3oidcdeviceauthz v3oidcauthcode v3oidcaccesstoken v3oauth1 v3kerberos v3totp v3fedkerb v3tokenlessauth v3adfspassword
+	for name := range strings.FieldsSeq(`none None noauth http_basic admin_token token_endpoint
+		v3oidcdeviceauthz v3oidcauthcode v3oauth1 v3kerberos v3totp v3fedkerb v3tokenlessauth v3adfspassword
 		v3samlpassword v3multifactor v3oauth2clientcredential v3oauth2mtlsclientcredential v3websso`) {
 		for _, auth := range []string{yamlPassword, yamlUser, "project_id: p"} {
 			expectRefusal(t, useClouds, nil, map[string]string{"cwd/clouds.yaml": cloudWith("auth_type: "+name, auth)}, name)

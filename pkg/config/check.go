@@ -79,18 +79,23 @@ func checkUUID(_ *Key, text string) (string, []fault) {
 }
 
 // checkURL accepts an absolute http or https URL without a query.
-func checkURL(_ *Key, text string) (string, []fault) {
-	const advice = "write it as https://keystone.example.com:5000/v3"
+func checkURL(key *Key, text string) (string, []fault) {
+	advice, ofProvider := "write it as https://keystone.example.com:5000/v3", key.Method == ByOIDC
+	if ofProvider {
+		advice = "write it as https://login.example.com/PATH"
+	}
 	u, err := url.Parse(text)
 	switch {
 	case err != nil && strings.Contains(text, "@"):
 		return "", []fault{{Error, "the value is not a URL", advice}}
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "":
 		return "", invalid("%s is not an http or https URL", advice, redactURL(text))
+	case u.User != nil && ofProvider:
+		return "", []fault{{Error, "the URL contains a user name or password", "write the URL without them, and use client-id and client-secret"}}
 	case u.User != nil:
 		return "", []fault{{Error, "the URL contains a user name or password, which Keystone does not accept in a URL",
 			"write the URL without them, and use username and password"}}
-	case u.RawQuery != "" || u.Fragment != "":
+	case u.RawQuery != "" && !ofProvider || u.Fragment != "":
 		return "", invalid("%s has a query or fragment after the path", advice, redactURL(text))
 	}
 	return text, nil

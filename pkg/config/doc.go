@@ -13,6 +13,7 @@
 //	fallback.go     clouds.yaml and OS_* variables fill what [Global] leaves out
 //	convert.go      values → typed fields, with their defaults
 //	auth.go,
+//	oidc.go,
 //	files.go,
 //	combinations.go what the fields mean together
 //	settings.go     the effective settings, and where each one comes from

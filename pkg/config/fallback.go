@@ -47,6 +47,10 @@ func (b *block) fill(offers []fallback) {
 		taken["project domain"] = taken["project domain"] || taken["project"]
 	}
 	for _, o := range offers {
+		if o.key.Method == ByOIDC {
+			b.oidcOffers = append(b.oidcOffers, o)
+			continue
+		}
 		if b.has(o.key.Name) || o.key.Either != "" && taken[o.key.Either] || !b.allows(o.key, method) {
 			continue
 		}
@@ -62,6 +66,8 @@ func (b *block) method() Method {
 		return ByApplicationCredential
 	case b.has("trust-id"):
 		return ByTrust
+	case b.writesOIDC():
+		return ByOIDC
 	case b.has("password"):
 		return ByPassword
 	case b.has("token"):
@@ -73,8 +79,11 @@ func (b *block) method() Method {
 
 // allows reports whether a key may be set together with the selected method.
 func (b *block) allows(key *Key, method Method) bool {
-	if method == "" {
+	switch method {
+	case "":
 		return true
+	case ByOIDC:
+		return key.Method == "" || key.Method == ByPassword
 	}
 	switch key.Either {
 	case "user", "user domain", "domain":

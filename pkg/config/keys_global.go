@@ -15,6 +15,7 @@ const (
 	ByApplicationCredential Method = "application credential"
 	ByTrust                 Method = "trust"
 	ByToken                 Method = "token"
+	ByOIDC                  Method = "OpenID Connect"
 )
 
 const both = Controller | CSI
@@ -46,7 +47,7 @@ var globalSection = Section{
 	names: func(c *Config) []string {
 		return append([]string{""}, slices.Sorted(maps.Keys(c.Clouds))...)
 	},
-	Keys: slices.Concat(endpointKeys, rateLimitKeys, userKeys, projectKeys, credentialKeys, tlsKeys, cloudsKeys, retiredGlobalKeys),
+	Keys: slices.Concat(endpointKeys, rateLimitKeys, userKeys, projectKeys, credentialKeys, oidcKeys, tlsKeys, cloudsKeys, retiredGlobalKeys),
 }
 
 var endpointKeys = []Key{

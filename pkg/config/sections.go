@@ -27,8 +27,9 @@ type block struct {
 
 	// Only in [Global]:
 	authTypes  map[Source]authType
-	incomplete bool     // its clouds.yaml could not be used
-	suspect    *Problem // a mistake in its clouds.yaml that may be why something is missing
+	oidcOffers []fallback // for fillOIDC, in the order of their precedence
+	incomplete bool       // its clouds.yaml could not be used
+	suspect    *Problem   // a mistake in its clouds.yaml that may be why something is missing
 }
 
 // value is the unconverted text of a key.
@@ -65,6 +66,7 @@ func (r *reader) read(text []byte) {
 		if legible && b.section.Name == globalSection.Name {
 			r.fillFromClouds(b)
 			r.fillFromEnvironment(b)
+			r.fillOIDC(b)
 			r.checkLineEnds(b)
 			r.checkQuoting(b)
 		}
@@ -223,6 +225,9 @@ func (r *reader) set(b *block, s statement) {
 		say(Warning, "the comma after the double quotes is part of the value", "remove it")
 	}
 	b.store(key, r.value(s, key), say)
+	if key.Name == "auth-type" && !s.joined {
+		b.authTypes[FromFile] = authType{name: s.value, key: s.name, origin: b.values[key.Name].origin}
+	}
 }
 
 func (r *reader) value(s statement, key *Key) *value {
@@ -248,9 +253,6 @@ func (b *block) store(key *Key, v *value, say func(Severity, string, string)) {
 }
 
 func (r *reader) unknownKey(b *block, s statement) {
-	if strings.EqualFold(hyphens(s.name), "auth-type") && !s.joined { // it selects nothing, but says whose password this is
-		b.authTypes[FromFile] = authType{name: s.value, key: s.name, origin: Origin{Kind: FromFile, Name: r.name, Line: s.number}}
-	}
 	p := Problem{Severity: Warning, Line: s.number, Section: b.section.Name, Subsection: b.name, Key: s.name,
 		Message: "there is no such key, so the line is ignored", Advice: "remove the line", Excerpt: s.excerpt(nil)}
 	meant, home := b.section.suggest(s.name), sectionWithKey(b.section, hyphens(s.name))

@@ -32,6 +32,9 @@ type Global struct {
 	TLSInsecure                                            bool
 	UseClouds                                              bool
 	CloudsFile, Cloud                                      string
+	// AuthType is OIDCAccessToken, OIDCClientCredentials or OIDCPassword if OIDC is in use. No other value has an effect.
+	AuthType string
+	OIDC     OIDC
 	// WatchFiles are all files whose content went into these credentials; a
 	// change of any of them means: read the configuration again.
 	WatchFiles []string

@@ -21,6 +21,8 @@ func (c *Cloud) Explain(err error) error {
 	source := cmp.Or(c.Credentials, c.From, "cloud.conf")
 	untrusted := (*tls.CertificateVerificationError)(nil)
 	switch {
+	case errors.Is(err, cloud.ErrDenied) && answer.Login:
+		return fmt.Errorf("log in with the credentials of %s: %s\ncorrect that, or use other credentials with --os-cloud NAME", source, cloud.Text(answer))
 	case errors.Is(err, cloud.ErrDenied) && strings.HasSuffix(answer.Request, "/auth/tokens"):
 		return fmt.Errorf("log in with the credentials of %s: %s\nthey are wrong, expired or deleted: replace them there, or use others with --os-cloud NAME", source, cloud.Text(answer))
 	case errors.As(err, &untrusted) && c.UnreadCA != "":

@@ -198,7 +198,7 @@ func (o opener) ofEnvironment(missing *unreadError) (*Cloud, error) {
 	if missing.conf != nil {
 		cloud = &Cloud{Config: withCredentials(missing.conf, cfg), From: missing.from, Credentials: credentials}
 	}
-	return cloud, o.connect(cloud, cloud.Config.Global, nil)
+	return cloud, o.connect(cloud, cloud.Config.Global, podAccess{})
 }
 
 // Credentials returns a cloud.conf that has only the credentials of a cloud in clouds.yaml, or without a name those of
@@ -259,18 +259,24 @@ func (o opener) open(ctx context.Context, cfg *config.Config, from string, pod *
 	}
 	cloud, global := &Cloud{Config: cfg, From: from}, cfg.Global
 	global.WatchFiles = nil
+	access := podAccess{readToken: pod.ReadToken}
+	if file := global.OIDC.AccessTokenFile; global.AuthType == config.OIDCAccessToken && file != "" {
+		if _, err := pod.ReadToken(ctx, file); err != nil {
+			return nil, &unreadError{cause: fmt.Errorf("read access-token-file: %w", brief(err)), conf: cfg, from: from}
+		}
+	}
 	if _, err := pod.ReadFile(ctx, global.CAFile); global.CAFile != "" && err != nil {
 		cloud.UnreadCA = global.CAFile
 		if global.CAFile = o.machine.variable("OS_CACERT"); global.CertFile == "" {
-			return cloud, o.connect(cloud, global, nil)
+			return cloud, o.connect(cloud, global, access)
 		}
 	}
-	transport, err := pod.Transport(ctx, &cfg.Global)
-	if err != nil {
+	var err error
+	if access.transport, err = pod.Transport(ctx, &cfg.Global); err != nil {
 		return nil, &unreadError{cause: err, conf: cfg, from: from}
 	}
 	global.CAFile, global.CertFile, global.KeyFile = "", "", ""
-	return cloud, o.connect(cloud, global, transport)
+	return cloud, o.connect(cloud, global, access)
 }
 
 func (o opener) openLocal(cfg *config.Config, from string) (*Cloud, error) {
@@ -282,7 +288,7 @@ func (o opener) openLocal(cfg *config.Config, from string) (*Cloud, error) {
 		}
 		cloud.Config, cloud.Credentials = withCredentials(cfg, other), credentials
 	}
-	return cloud, o.connect(cloud, cloud.Config.Global, nil)
+	return cloud, o.connect(cloud, cloud.Config.Global, podAccess{})
 }
 
 // ClientOptions are those of every client of the tool. The nodes of cluster, which may be nil, tell the region if
@@ -295,10 +301,16 @@ func ClientOptions(cfg *config.Config, cluster kubernetes.Interface) openstack.O
 	return options
 }
 
-// connect gives the cloud its client. Without a transport, the files for TLS are read on this machine.
-func (o opener) connect(cloud *Cloud, global config.Global, transport http.RoundTripper) (err error) {
+// podAccess stands in for the files of a Pod. What is nil is read on this machine.
+type podAccess struct {
+	transport http.RoundTripper
+	readToken func(ctx context.Context, path string) ([]byte, error)
+}
+
+// connect gives the cloud its client.
+func (o opener) connect(cloud *Cloud, global config.Global, access podAccess) (err error) {
 	options := ClientOptions(cloud.Config, o.cluster)
-	options.Transport = transport
+	options.Transport, options.ReadToken = access.transport, access.readToken
 	if o.machine.Transport != nil {
 		options.Transport = o.machine.Transport
 	}

@@ -31,8 +31,11 @@ func (p *project) login() Result {
 
 // refusedLogin lists what may be wrong: Keystone gives the same answer for all of it.
 func refusedLogin(by config.Method) []text.Command {
-	if by == config.ByPassword {
+	switch by {
+	case config.ByPassword:
 		return []text.Command{"# check the user, the password, the project and their domains; the user needs a role in the project"}
+	case config.ByOIDC:
+		return []text.Command{"# docs/how-to/log-in-without-a-secret.md has the causes, and what to ask of the cloud's administrator"}
 	}
 	return []text.Command{"# they are wrong, expired or deleted. Log in as a member of the project, and create new ones:", newCredential}
 }

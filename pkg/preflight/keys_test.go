@@ -103,6 +103,9 @@ func mayNameObject(key *config.Key) bool {
 	if key.Kind == config.Enum {
 		return key.Open
 	}
+	if key.Method == config.ByOIDC {
+		return false // the login itself fails without its objects
+	}
 	return key.Retired == "" && !key.Secret && !slices.Contains(closed, key.Kind)
 }
 

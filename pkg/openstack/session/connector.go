@@ -103,21 +103,31 @@ var (
 // authenticate gets a token. Its errors never look like cloud.ErrNotFound: a
 // missing Keystone says nothing about the object that the caller wants.
 func (c *connector) authenticate(ctx context.Context) (*grant, error) {
-	provider := c.session.provider(c.transport)
-	keystone := &gophercloud.ServiceClient{ProviderClient: provider, Endpoint: c.identity, Type: "identity"}
+	if c.credentials.federation != nil {
+		return c.federate(ctx)
+	}
 	if c.credentials.bearer {
+		keystone := c.keystone()
 		ctx, created := c.session.Begin(ctx, opTokenGet)
 		token := c.credentials.options.TokenID
-		provider.TokenID = token
+		keystone.TokenID = token
 		result := tokens.Get(ctx, keystone, token)
 		if result.Err != nil {
 			return nil, c.explain(created.Classify(result.Err))
 		}
 		return c.granted(result.Result, token)
 	}
+	return c.create(ctx, c.credentials.options)
+}
+
+func (c *connector) keystone() *gophercloud.ServiceClient {
+	return &gophercloud.ServiceClient{ProviderClient: c.session.provider(c.transport), Endpoint: c.identity, Type: "identity"}
+}
+
+// create asks Keystone for a new token.
+func (c *connector) create(ctx context.Context, options gophercloud.AuthOptions) (*grant, error) {
 	ctx, created := c.session.Begin(ctx, opTokenCreate)
-	options := c.credentials.options
-	result := tokens.Create(ctx, keystone, &options)
+	result := tokens.Create(ctx, c.keystone(), &options)
 	if result.Err != nil {
 		return nil, c.explain(created.Classify(result.Err))
 	}

@@ -17,13 +17,18 @@ type credentials struct {
 	bearer bool
 	// renewable: a new token can be obtained when this one expires.
 	renewable bool
+	// federation is nil unless the login is through OpenID Connect. options then has only the scope.
+	federation *federation
 }
 
-// newCredentials chooses the method as the keys in the file do: a token first,
-// then an application credential, a trust, a password.
+// newCredentials chooses the method as the keys in the file do: OpenID Connect first,
+// then a token, an application credential, a trust, a password.
 func newCredentials(g config.Global) (credentials, error) {
 	out := credentials{renewable: true}
 	switch {
+	case g.Method() == config.ByOIDC:
+		out.options = gophercloud.AuthOptions{Scope: scopeOf(g)}
+		out.federation = &federation{OIDC: g.OIDC, authType: g.AuthType, username: g.Username, password: g.Password}
 	case g.Token != "":
 		out.options = gophercloud.AuthOptions{TokenID: g.Token, Scope: scopeOf(g)}
 		out.bearer = *out.options.Scope == gophercloud.AuthScope{}
@@ -57,7 +62,7 @@ func (c credentials) check() error {
 	}
 	options := c.options
 	scope, err := options.ToTokenV3ScopeMap()
-	if err != nil {
+	if err != nil || c.federation != nil {
 		return err
 	}
 	if c.options.Password == "" && c.options.TokenID == "" && c.options.ApplicationCredentialSecret == "" {
@@ -109,5 +114,5 @@ func domainOf(id, name string, g config.Global) (domainID, domainName string) {
 
 // secretsOf returns the values in the configuration that must be redacted.
 func secretsOf(g config.Global) []string {
-	return []string{g.Password, g.TrusteePassword, g.Token, g.ApplicationCredentialSecret}
+	return []string{g.Password, g.TrusteePassword, g.Token, g.ApplicationCredentialSecret, g.OIDC.ClientSecret, g.OIDC.AccessToken}
 }

@@ -28,8 +28,8 @@ const (
 	// minSecretLength is the length below which a text is not treated as a secret: redacting every "a" would only make
 	// messages unreadable.
 	minSecretLength = 4
-	keptCredentials = 12 // at most four per configuration
-	keptTokens      = 4
+	keptCredentials = 18 // at most six per configuration
+	keptTokens      = 12 // at most three per login
 )
 
 func (s *secrets) keepCredentials(values ...string) { s.keep(&s.credentials, keptCredentials, values) }

@@ -12,6 +12,7 @@ import (
 
 	"underlay/internal/backoff"
 	"underlay/internal/sharedread"
+	"underlay/internal/smallfile"
 	"underlay/pkg/config"
 )
 
@@ -38,6 +39,8 @@ type Options struct {
 	// Transport replaces the network; then the configuration's CA and
 	// certificates are not read.
 	Transport http.RoundTripper
+	// ReadToken reads access-token-file at each login; default: from this machine.
+	ReadToken func(ctx context.Context, path string) ([]byte, error)
 	// Reload reads the configuration again. Without it, changed files are not noticed.
 	Reload func() (config.Global, error)
 	// PollInterval is how often watched files are read even when the kernel reported no change; default 1 min.
@@ -58,6 +61,9 @@ func (o Options) withDefaults() Options {
 	o.ProbeInterval = orDefault(o.ProbeInterval, 2*time.Minute)
 	if o.UserAgent == "" {
 		o.UserAgent = "underlay"
+	}
+	if o.ReadToken == nil {
+		o.ReadToken = func(_ context.Context, path string) ([]byte, error) { return smallfile.Read(path) }
 	}
 	if o.jitter == nil {
 		o.jitter = new(backoff.Jitter).Below
