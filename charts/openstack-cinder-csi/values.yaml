@@ -58,6 +58,21 @@ secret:
   # The path of the file in the pods, if a volume of your own or an injector brings it. Empty: filename in /etc/config.
   path: ""
 
+# A token of the controller's ServiceAccount, to log in with: docs/how-to/log-in-without-a-secret.md.
+serviceAccountToken:
+  # The audience that Keystone expects. With it the token is at /var/run/secrets/openstack/token. Empty: no token.
+  audience: ""
+# For a control plane in a management cluster, with one release in each cluster:
+# docs/how-to/run-in-a-management-cluster.md.
+hosted:
+  # Which of the two this is: management gets the controller, workload its rights, the node service and the classes.
+  # Empty: one cluster has all.
+  cluster: ""
+  # In the management cluster: the Secret with a kubeconfig for the workload cluster.
+  kubeconfigSecret: ""
+  # Its key. The default is that of Cluster API.
+  kubeconfigKey: value
+
 # StorageClasses. Kubernetes does not allow a change of their parameters and binding mode.
 storageClass:
   # Create the classes csi-cinder-sc-delete and csi-cinder-sc-retain. They create a volume immediately, before a Pod

@@ -50,6 +50,20 @@ secret:
   # The Secret's name, in the namespace of the release.
   name: cloud-config
 
+# A token of the controller's ServiceAccount, to log in with: docs/how-to/log-in-without-a-secret.md.
+serviceAccountToken:
+  # The audience that Keystone expects. With it the token is at /var/run/secrets/openstack/token. Empty: no token.
+  audience: ""
+# For a control plane in a management cluster, with one release in each cluster:
+# docs/how-to/run-in-a-management-cluster.md.
+hosted:
+  # Which of the two this is: management gets the pods, workload their rights. Empty: one cluster has all.
+  cluster: ""
+  # In the management cluster: the Secret with a kubeconfig for the workload cluster.
+  kubeconfigSecret: ""
+  # Its key. The default is that of Cluster API.
+  kubeconfigKey: value
+
 # The controllers that run. "*" stands for all, and a name with "-" before it turns that one off.
 enabledControllers:
   - cloud-node

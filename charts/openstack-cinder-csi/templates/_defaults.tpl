@@ -18,6 +18,7 @@ Completes the values in place and looks at the cluster, once. Every template beg
     {{- include "openstack-cinder-csi.noteUnknown" . -}}
 
     {{- include "openstack-cinder-csi.strings" (list . .Values "" $defaults) -}}
+    {{- include "openstack-cinder-csi.planHosted" (list . .Values.secret.data) -}}
     {{- include "openstack-cinder-csi.planImage" (list . .Values.csi.plugin.image "csi.plugin.image" $defaults.csi.plugin.image.repository $program) -}}
 
     {{- $name := include "openstack-cinder-csi.secretName" . -}}
@@ -29,5 +30,18 @@ Completes the values in place and looks at the cluster, once. Every template beg
     {{- if .Installed.other }}{{ include "openstack-cinder-csi.checkSidecars" . }}{{ end -}}
     {{- include "openstack-cinder-csi.checkSnapshotController" . -}}
     {{- $_ = set .Installed "sidecars" (include "openstack-cinder-csi.sidecars" . | fromJsonArray) -}}
+  {{- end -}}
+{{- end -}}
+
+{{/* In a management cluster the controller takes nothing from its host. In the other, nodes have no cloud.conf to share. */}}
+{{- define "openstack-cinder-csi.hostedDefaults" -}}
+  {{- $defaults := (.Files.Get "files/values.yaml" | fromYaml).csi.plugin -}}
+  {{- $plugin := .Values.csi.plugin -}}
+  {{- if eq .Values.hosted.cluster "management" -}}
+    {{- if and (eq (toString .Values.secret.hostMount) "true") (not .Values.secret.hostPath) }}{{ $_ := set .Values.secret "enabled" true }}{{ end -}}
+    {{- include "openstack-cinder-csi.replaceDefaults" (list $defaults $plugin (dict "volumes" list)) -}}
+    {{- include "openstack-cinder-csi.replaceDefaults" (list $defaults.controllerPlugin $plugin.controllerPlugin (dict "tolerations" list)) -}}
+  {{- else if and (eq .Values.hosted.cluster "workload") (include "openstack-cinder-csi.nodesShare" .) -}}
+    {{- fail "hosted.cluster=workload has no cloud.conf to share. Write its sections [BlockStorage] and [Metadata] into csi.plugin.nodePlugin.cloudConfig." -}}
   {{- end -}}
 {{- end -}}

@@ -17,6 +17,8 @@ too, so it does that seldom.
   {{- end -}}
   {{- range $sidecars -}}
     {{- $args := list "--csi-address=/csi/csi.sock" "--leader-election" (printf "--timeout=%v" $.Values.timeout) (printf "--v=%v" $.Values.logVerbosityLevel) -}}
+    {{- /* By default a sidecar elects in the namespace of its pod, which the workload cluster may not have. */ -}}
+    {{- if $.Values.hosted.cluster }}{{ $args = concat $args (list "--kubeconfig=/etc/workload/kubeconfig" "--leader-election-namespace=kube-system") }}{{ end -}}
     {{- $extra := include "openstack-cinder-csi.extraArgs" (list $ (printf "csi.%s.extraArgs" .name) (index $.Values.csi .name).extraArgs) | fromJsonArray -}}
     {{- $extra = include "openstack-cinder-csi.withoutRemovedGate" (list $ .name $extra) | fromJsonArray -}}
     {{- $_ := set . "args" (concat $args .args $extra) -}}

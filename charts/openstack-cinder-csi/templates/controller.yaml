@@ -1,4 +1,5 @@
 {{- include "openstack-cinder-csi.defaults" . -}}
+{{- if ne .Values.hosted.cluster "workload" -}}
 {{- $own := .Values.csi.plugin.controllerPlugin -}}
 {{- $config := include "openstack-cinder-csi.cloudConfig" . | fromJson -}}
 {{- $port := eq (toString .Values.csi.plugin.httpEndpoint.enabled) "true" | ternary .Values.csi.plugin.httpEndpoint.port 9808 -}}
@@ -9,6 +10,9 @@
   "--provide-node-service=false"
   (printf "--http-endpoint=:%v" $port) -}}
 {{- if eq (toString .Values.pvcAnnotations) "true" }}{{ $args = append $args "--pvc-annotations" }}{{ end -}}
+{{- $logins := include "openstack-cinder-csi.logins" . | fromJson -}}
+{{- $hosted := eq .Values.hosted.cluster "management" -}}
+{{- if $hosted }}{{ $args = append $args "--kubeconfig=/etc/workload/kubeconfig" }}{{ end -}}
 {{- $args = include "openstack-cinder-csi.args" (list . "controllerPlugin" $args) | fromJsonArray -}}
 {{- include "openstack-cinder-csi.checkRemovedFlags" (list . .Installed.workload $args) -}}
 {{- $pod := dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 "seccompProfile" (dict "type" "RuntimeDefault") -}}
@@ -52,7 +56,12 @@ spec:
       {{- include "openstack-cinder-csi.podMetadata" (list . "controllerplugin" $own) | nindent 6 }}
     spec:
       serviceAccountName: csi-cinder-controller-sa
-      priorityClassName: {{ .Values.priorityClassName | default "system-cluster-critical" | quote }}
+      {{- if $hosted }}
+      automountServiceAccountToken: false
+      {{- end }}
+      {{- with .Values.priorityClassName | default (ternary "" "system-cluster-critical" $hosted) }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
       affinity:
         {{- with $own.affinity }}
         {{- toYaml . | nindent 8 }}
@@ -110,6 +119,9 @@ spec:
             {{- range $files.mounts }}
             - {{- toYaml . | nindent 14 }}
             {{- end }}
+            {{- range $logins }}
+            - {{- toYaml .mount | nindent 14 }}
+            {{- end }}
         {{- range .Installed.sidecars }}
         {{- $sidecar := index $.Values.csi .name }}
         - name: csi-{{ .name }}
@@ -136,12 +148,18 @@ spec:
           volumeMounts:
             - name: socket-dir
               mountPath: /csi
+            {{- with $logins.kubeconfig }}
+            - {{- toYaml .mount | nindent 14 }}
+            {{- end }}
         {{- end }}
       volumes:
         - name: socket-dir
           emptyDir: {}
         {{- range $files.volumes }}
         - {{- toYaml . | nindent 10 }}
+        {{- end }}
+        {{- range $logins }}
+        - {{- toYaml .volume | nindent 10 }}
         {{- end }}
 {{- if eq (toString $own.podDisruptionBudget.enabled) "true" }}
 ---
@@ -157,4 +175,5 @@ spec:
   selector:
     matchLabels:
       {{- include "openstack-cinder-csi.selector" (list . "controllerplugin") | nindent 6 }}
+{{- end }}
 {{- end }}

@@ -1,4 +1,5 @@
 {{- include "openstack-cinder-csi.defaults" . -}}
+{{- if ne .Values.hosted.cluster "management" -}}
 {{- /* An installed object keeps its policy and its modes, which are immutable. The driver itself refuses inline volumes. */ -}}
 {{- $installed := lookup "storage.k8s.io/v1" "CSIDriver" "" "cinder.csi.openstack.org" -}}
 apiVersion: storage.k8s.io/v1
@@ -18,3 +19,4 @@ spec:
   {{- if lt . 10 }}{{ fail "csiDriver.nodeAllocatableUpdatePeriodSeconds must be 0, or at least 10." }}{{ end }}
   nodeAllocatableUpdatePeriodSeconds: {{ . }}
   {{- end }}
+{{- end }}

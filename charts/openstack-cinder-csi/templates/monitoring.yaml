@@ -1,4 +1,5 @@
 {{- include "openstack-cinder-csi.defaults" . -}}
+{{- if ne .Values.hosted.cluster "workload" -}}
 {{- $name := include "openstack-cinder-csi.name" . -}}
 {{- $labels := include "openstack-cinder-csi.labels" (list . "controllerplugin") | fromYaml -}}
 {{- with .Values.csi.plugin.podMonitor }}
@@ -61,5 +62,6 @@ metadata:
     {{- merge (dict) (.additionalLabels | default dict) (dict "grafana_dashboard" "1") $labels | toYaml | nindent 4 }}
 data:
   underlay-volumes.json: {{ $.Files.Get "files/dashboard.json" | quote }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -1,4 +1,5 @@
 {{- include "openstack-cinder-csi.defaults" . -}}
+{{- if ne .Values.hosted.cluster "management" -}}
 {{- $own := .Values.csi.plugin.nodePlugin -}}
 {{- $kubelet := $own.kubeletDir | trimSuffix "/" -}}
 {{- $plugin := printf "%s/plugins/cinder.csi.openstack.org" $kubelet -}}
@@ -148,3 +149,4 @@ spec:
         {{- range $volumes }}
         - {{- toYaml . | nindent 10 }}
         {{- end }}
+{{- end }}

@@ -5,6 +5,7 @@ kind: ServiceAccount
 metadata:
   name: csi-cinder-controller-sa
   namespace: {{ quote .Release.Namespace }}
+{{- if ne .Values.hosted.cluster "management" }}
 ---
 # The node service asks the API server for nothing.
 apiVersion: v1
@@ -177,4 +178,5 @@ subjects:
   - kind: ServiceAccount
     name: csi-cinder-controller-sa
     namespace: {{ quote $.Release.Namespace }}
+{{- end }}
 {{- end }}

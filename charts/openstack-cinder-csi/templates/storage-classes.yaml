@@ -1,4 +1,5 @@
 {{- include "openstack-cinder-csi.defaults" . -}}
+{{- if ne .Values.hosted.cluster "management" -}}
 {{- if eq (toString .Values.storageClass.enabled) "true" }}
 {{- range $policy, $class := dict "delete" .Values.storageClass.delete "retain" .Values.storageClass.retain }}
 ---
@@ -13,5 +14,6 @@ metadata:
 provisioner: cinder.csi.openstack.org
 reclaimPolicy: {{ title $policy }}
 allowVolumeExpansion: {{ eq (toString $class.allowVolumeExpansion) "true" }}
+{{- end }}
 {{- end }}
 {{- end }}

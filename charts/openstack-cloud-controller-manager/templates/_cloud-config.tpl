@@ -27,7 +27,7 @@ content is somebody else's.
   {{- range $key, $value := index . 2 -}}
     {{- $path := printf "cloudConfig.%s.%s" (index $ 1) $key -}}
     {{- $secret := regexMatch "(?i)(password|secret|token)$" $key -}}
-    {{- $isText := or $secret (regexMatch "(?i)([-_](id|file|ref|zone|subnet|selector|suffix)|(user|[-_])name|region|cloud|tags)$" $key) -}}
+    {{- $isText := or $secret (regexMatch "(?i)([-_](id|file|ref|zone|subnet|selector|suffix)|(user|[-_])name|region|cloud|tags|auth-type|identity-provider|protocol|openid-scope)$" $key) -}}
     {{- range ternary $value (list $value) (kindIs "slice" $value) -}}
       {{- if kindIs "map" . -}}
         {{- include "openstack-cloud-controller-manager.note" (list $root (printf "%s is a section, not a key of cloud.conf, and has no effect." $path)) -}}

@@ -37,6 +37,9 @@ annotations:
 {{- define "openstack-cloud-controller-manager.args" -}}
   {{- $args := list "--cloud-config=$(CLOUD_CONFIG)" "--cluster-name=$(CLUSTER_NAME)" -}}
   {{- with .Values.cluster.cidr }}{{ $args = concat $args (list (printf "--cluster-cidr=%s" .) "--configure-cloud-routes=true") }}{{ end -}}
+  {{- if eq .Values.hosted.cluster "management" -}}
+    {{- range list "kubeconfig" "authentication-kubeconfig" "authorization-kubeconfig" }}{{ $args = append $args (printf "--%s=/etc/workload/kubeconfig" .) }}{{ end -}}
+  {{- end -}}
   {{- with .Values.enabledControllers }}{{ $args = append $args (printf "--controllers=%s" (join "," .)) }}{{ end -}}
   {{- /* The kubelet reaches a pod with a network of its own only at the pod's address. */ -}}
   {{- $reached := or (eq (toString .Values.serviceMonitor.enabled) "true") (ne (toString .Values.hostNetwork) "true") -}}

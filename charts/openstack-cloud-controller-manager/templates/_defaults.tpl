@@ -24,7 +24,8 @@ Completes the values in place and looks at the cluster, once. Every template beg
     {{- $_ = set .Values "serviceAccountName" (.Values.serviceAccountName | default "cloud-controller-manager") -}}
     {{- $_ = set .Values "clusterRoleName" (.Values.clusterRoleName | default "system:cloud-controller-manager") -}}
 
-    {{- include "openstack-cloud-controller-manager.planImage" (list . .Values.image "image" $defaults.image.repository $program) -}}
+    {{- include "openstack-cloud-controller-manager.planHosted" (list . (or .Values.cloudConfig.global .Values.cloudConfigContents)) -}}
+    {{- if ne .Values.hosted.cluster "workload" }}{{ include "openstack-cloud-controller-manager.planImage" (list . .Values.image "image" $defaults.image.repository $program) }}{{ end -}}
     {{- $create := and (eq (toString .Values.secret.enabled) "true") (eq (toString .Values.secret.create) "true") -}}
     {{- $files := dict -}}
     {{- if $create }}{{ with include "openstack-cloud-controller-manager.cloudConfig" . }}{{ $_ = set $files "cloud.conf" . }}{{ end }}{{ end -}}
@@ -33,5 +34,13 @@ Completes the values in place and looks at the cluster, once. Every template beg
       {{- include "openstack-cloud-controller-manager.note" (list . (printf "The values have no cloud.conf, so the Secret %s is not among these objects. If another chart created it, keep it from being pruned: annotate it with argocd.argoproj.io/sync-options=Prune=false." .Values.secret.name)) -}}
     {{- end -}}
     {{- if and .Installed.other (eq (toString .Values.keepInstalled) "true") }}{{ include "openstack-cloud-controller-manager.checkMove" . }}{{ end -}}
+  {{- end -}}
+{{- end -}}
+
+{{/* In a management cluster the pods are ordinary ones: several may share a node, and none prepares it. */}}
+{{- define "openstack-cloud-controller-manager.hostedDefaults" -}}
+  {{- if eq .Values.hosted.cluster "management" -}}
+    {{- $ordinary := dict "kind" "Deployment" "hostNetwork" false "controlPlaneOnly" false "dnsPolicy" "ClusterFirst" "tolerations" list -}}
+    {{- include "openstack-cloud-controller-manager.replaceDefaults" (list (.Files.Get "files/values.yaml" | fromYaml) .Values $ordinary) -}}
   {{- end -}}
 {{- end -}}

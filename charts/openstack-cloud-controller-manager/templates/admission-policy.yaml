@@ -1,6 +1,6 @@
 {{- include "openstack-cloud-controller-manager.defaults" . -}}
 {{- $values := .Values.admissionPolicy -}}
-{{- if eq (toString $values.enabled) "true" }}
+{{- if and (eq (toString $values.enabled) "true") (ne .Values.hosted.cluster "management") }}
 {{- $name := printf "%s-%s-services" .Release.Namespace .Release.Name }}
 {{- $spec := (.Files.Get "files/policy.yaml" | fromYaml).spec }}
 {{- $validations := list }}

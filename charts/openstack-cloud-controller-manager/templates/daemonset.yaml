@@ -1,4 +1,5 @@
 {{- include "openstack-cloud-controller-manager.defaults" . -}}
+{{- if ne .Values.hosted.cluster "workload" -}}
 {{- $args := include "openstack-cloud-controller-manager.args" . | fromJsonArray -}}
 {{- include "openstack-cloud-controller-manager.checkRemovedFlags" (list . .Installed.workload $args) -}}
 {{- $config := get .Installed.secret.write "cloud.conf" -}}
@@ -33,6 +34,11 @@
   {{- $mounts = prepend $mounts (dict "name" "cloud-config-volume" "mountPath" "/etc/config" "readOnly" true) -}}
   {{- $volumes = prepend $volumes (dict "name" "cloud-config-volume" "secret" $secret) -}}
 {{- end -}}
+{{- range include "openstack-cloud-controller-manager.logins" . | fromJson -}}
+  {{- $mounts = append $mounts .mount -}}
+  {{- $volumes = append $volumes .volume -}}
+{{- end -}}
+{{- $hosted := eq .Values.hosted.cluster "management" -}}
 {{- $role := "node-role.kubernetes.io/control-plane" -}}
 {{- $onHost := eq (toString .Values.hostNetwork) "true" -}}
 {{- $deployment := eq .Values.kind "Deployment" -}}
@@ -74,7 +80,12 @@ spec:
         {{- toYaml (merge (dict) (.Values.podAnnotations | default dict) (.Values.commonAnnotations | default dict) $checksum) | nindent 8 }}
     spec:
       serviceAccountName: {{ .Values.serviceAccountName | quote }}
-      priorityClassName: {{ .Values.priorityClassName | default "system-cluster-critical" | quote }}
+      {{- if $hosted }}
+      automountServiceAccountToken: false
+      {{- end }}
+      {{- with .Values.priorityClassName | default (ternary "" "system-cluster-critical" $hosted) }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
       {{- if $onHost }}
       # It must run before any pod network exists.
       hostNetwork: true
@@ -106,6 +117,9 @@ spec:
       nodeSelector:
         {{- toYaml . | nindent 8 }}
       {{- end }}
+      {{- if $hosted }}
+      tolerations: {{ toJson .Values.tolerations }}
+      {{- else }}
       tolerations:
         # This controller lifts them: the first for each node, the others by the route for which a node waits.
         - key: node.cloudprovider.kubernetes.io/uninitialized
@@ -128,6 +142,7 @@ spec:
         - operator: Exists
           effect: NoSchedule
         {{- end }}
+      {{- end }}
       # A clean stop finishes the writes under way and gives up the leader lease within 20 s.
       terminationGracePeriodSeconds: 30
       securityContext:
@@ -197,3 +212,4 @@ spec:
       volumes:
         {{- toYaml . | nindent 8 }}
       {{- end }}
+{{- end }}

@@ -1,4 +1,5 @@
 {{- include "openstack-cloud-controller-manager.defaults" . -}}
+{{- if ne .Values.hosted.cluster "workload" -}}
 {{- $name := include "openstack-cloud-controller-manager.name" . -}}
 {{- if eq (toString .Values.serviceMonitor.enabled) "true" }}
 apiVersion: v1
@@ -63,4 +64,5 @@ metadata:
   {{- include "openstack-cloud-controller-manager.metadata" (list . (printf "%s-dashboard" $name) .Release.Namespace (merge (dict) .Values.dashboard.additionalLabels (dict "grafana_dashboard" "1"))) | nindent 2 }}
 data:
   underlay.json: {{ .Files.Get "files/dashboard.json" | quote }}
+{{- end }}
 {{- end }}

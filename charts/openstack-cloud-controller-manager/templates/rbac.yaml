@@ -5,6 +5,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   {{- include "openstack-cloud-controller-manager.metadata" (list . .Values.serviceAccountName .Release.Namespace nil) | nindent 2 }}
+{{- if ne .Values.hosted.cluster "management" }}
 {{- /* The first name is the one that others know. What a distribution writes into that role takes nothing from the second. */}}
 {{- range $name := list .Values.clusterRoleName $own | uniq }}
 ---
@@ -49,3 +50,4 @@ subjects:
   - kind: ServiceAccount
     name: {{ .Values.serviceAccountName | quote }}
     namespace: {{ .Release.Namespace | quote }}
+{{- end }}

@@ -142,7 +142,7 @@ cloudConfig:
 
 // TestBothCharts_ReadValuesAlike: the templates that read values are the same in both charts, so that neither lacks what the other learnt.
 func TestBothCharts_ReadValuesAlike(t *testing.T) {
-	for _, file := range []string{"_values.tpl", "_installed.tpl", "_secret.tpl", "_image.tpl", "_numbers.tpl"} {
+	for _, file := range []string{"_values.tpl", "_installed.tpl", "_secret.tpl", "_image.tpl", "_numbers.tpl", "_hosted.tpl", "_logins.tpl"} {
 		var texts []string
 		for _, chart := range []string{controllerChart, driverChart} {
 			content, err := os.ReadFile(filepath.Join(chart, "templates", file))
