@@ -37,8 +37,8 @@ func TestFind_TokenOfPod(t *testing.T) {
 		forbidden  bool
 		sent, want string
 	}{
-		"projected":       {file: "/run/os/token", sent: "Bearer ccm.keystone", want: "refuses the token: it lacks the issuer's current key, or expects another issuer or audience\ncorrect that"},
-		"in a Secret":     {file: "/etc/config/token", sent: "Bearer of-the-secret", want: "refuses the token"},
+		"projected":       {file: "/run/os/token", sent: "Bearer ccm.keystone", want: "requires another audience or other claims\ncorrect that"},
+		"in a Secret":     {file: "/etc/config/token", sent: "Bearer of-the-secret", want: "requires another audience"},
 		"no right":        {file: "/run/os/token", forbidden: true, want: "create a token of ServiceAccount kube-system/ccm: forbidden\npass a copy"},
 		"on this machine": {file: local, want: "read access-token-file: open " + local},
 	} {

@@ -89,7 +89,7 @@ func (f *federation) refusalCause(answer gophercloud.ErrUnexpectedResponseCode, 
 		return "Keystone's web server redirects, as to a login for browsers: it has to accept bearer tokens at this path"
 	case answer.Actual != http.StatusUnauthorized && challenge == "":
 		return ""
-	case strings.Contains(challenge, "insufficient_scope"):
+	case !strings.Contains(challenge, "invalid_token"): // for a valid token, mod_auth_openidc 2.4.17 sends no challenge at all
 		return "Keystone's web server requires another audience or other claims" + c.describe()
 	}
 	cloudNow, err := http.ParseTime(answer.ResponseHeader.Get("Date"))

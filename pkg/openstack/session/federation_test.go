@@ -162,7 +162,7 @@ func expectCause(t *testing.T, c client, class error, want string, secrets ...st
 	}
 }
 
-// The responses of Apache and Keystone are those that test/oidc gets.
+// test/oidc has the real Apache and Keystone.
 func TestFederation_Causes(t *testing.T) {
 	apache := func(reason string, ahead time.Duration) federated {
 		return federated{exchange: func(*http.Request) *http.Response {
@@ -182,7 +182,8 @@ func TestFederation_Causes(t *testing.T) {
 		class error
 		want  string
 	}{
-		{apache("insufficient_scope", 0), 0, cloud.ErrDenied, `requires another audience or other claims; the token has the audience "nova"`},
+		{federated{exchange: always(http.StatusUnauthorized, "<html>")}, 0, cloud.ErrDenied, `another audience or other claims; the token has the audience "nova"`},
+		{apache("insufficient_scope", 0), 0, cloud.ErrDenied, "requires another audience"},
 		{apache("invalid_token", 0), 0, cloud.ErrDenied, "lacks the issuer's current key"},
 		{apache("invalid_token", 0), -2 * time.Hour, cloud.ErrDenied, "expired at 1999-12-31T23:00:00Z: it is not being renewed"},
 		{apache("invalid_token", 2*time.Hour), 0, cloud.ErrDenied, "passed by the cloud's clock but not by this machine's"},
