@@ -51,7 +51,7 @@ WITH_L3AGENT  = $(if $(UNDERLAY_OPENSTACK_HOSTS),,$(TESTBED) -with l3agent run)
 WITH_AMPHORAE = $(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(TESTBED) -with ovn,octavia,barbican,amphora run)
 
 # UNIT are the packages that no lab runs.
-UNIT = $(shell go list ./... | grep -vE '^underlay/test/(conformance|contract|e2e|guests|install|nodeconfig|nodes|openstack|servers|internal/helm|internal/cmd/nodesctl)')
+UNIT = $(shell go list ./... | grep -vE '^underlay/test/(conformance|contract|e2e|guests|install|nodeconfig|nodes|oidc|openstack|servers|internal/helm|internal/cmd/nodesctl)')
 
 # QUICK_TEST runs no labs but those on the Kubernetes of the demo. The slowest of QUICK_PACKAGES start first.
 QUICK_TEST     = $(NO_CLOUD) UNDERLAY_LABS=demo $(QUICK) $(SUMMARY) --hide-summary=skipped -- $(call test_flags,300)
@@ -176,7 +176,7 @@ clean: ## Remove what was built here, but not the Kubernetes cache
 
 # Each part of test-full runs alone too. Its lists run beside each other; the parts of the first take turns at one test bed.
 PARTS := test-on-amphorae test-l3agent test-verify test-dns test-handover test-onlink test-on-ml2 test-on-ovn \
-	| test-disks test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed \
+	| test-disks test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed test-oidc \
 	test test-short test-plain test-unit test-race test-guests test-node-config \
 	| explore \
 	test-servers
@@ -328,6 +328,9 @@ test-handover: ## An address and a volume move between two clusters
 
 test-zed: ## The scenarios on OpenStack Zed
 	hack/older-openstack
+
+test-oidc: ## Logins through OpenID Connect on a Keystone behind Apache
+	$(NO_CLOUD) $(LAB) ./test/oidc
 
 test-on-ovn: ## Scenarios, contract and real nodes on one cloud with OVN
 	$(TESTBED) -with ovn,octavia,barbican,cinder -loop-devices run hack/parts test-openstack 'test-nodes | test-ovn test-contract' test-dataplane
