@@ -79,10 +79,10 @@ func (b *block) method() Method {
 
 // allows reports whether a key may be set together with the selected method.
 func (b *block) allows(key *Key, method Method) bool {
-	switch method {
-	case "":
+	if method == "" {
 		return true
-	case ByOIDC:
+	}
+	if method == ByOIDC {
 		return key.Method == "" || key.Method == ByPassword
 	}
 	switch key.Either {

@@ -36,8 +36,9 @@ func refusedLogin(by config.Method) []text.Command {
 		return []text.Command{"# check the user, the password, the project and their domains; the user needs a role in the project"}
 	case config.ByOIDC:
 		return []text.Command{"# docs/how-to/log-in-without-a-secret.md has the causes, and what to ask of the cloud's administrator"}
+	default:
+		return []text.Command{"# they are wrong, expired or deleted. Log in as a member of the project, and create new ones:", newCredential}
 	}
-	return []text.Command{"# they are wrong, expired or deleted. Log in as a member of the project, and create new ones:", newCredential}
 }
 
 // roles judges by the default policies. Which policy a cloud has cannot be read, and no write is tried.

@@ -38,7 +38,8 @@ func debian(t *testing.T) string {
 	must(t, err)
 	must(t, os.Chmod(partial, 0o755))
 	t.Log("installing Keystone and Apache into", root, "this once")
-	out, err := exec.Command(mmdebstrap, "--variant=apt", "--keyring=/usr/share/keyrings/debian-archive-keyring.gpg", //nolint:noctx // killed, it would leave its mounts
+	// Without a context: killed, it would leave its mounts.
+	out, err := exec.Command(mmdebstrap, "--variant=apt", "--keyring=/usr/share/keyrings/debian-archive-keyring.gpg",
 		"--dpkgopt=force-unsafe-io", "--include="+packages, "trixie", partial).CombinedOutput()
 	if err != nil {
 		t.Fatalf("mmdebstrap: %v\n%s", err, out)
