@@ -61,6 +61,8 @@ nav:
   - Operate:
       - how-to/change-cloud-conf.md
       - how-to/rotate-credentials.md
+      - how-to/log-in-without-a-secret.md
+      - how-to/run-in-a-management-cluster.md
       - Monitor: how-to/monitor.md
       - how-to/upgrade-and-uninstall.md
       - Upgrade notes: how-to/upgrade-notes.md
