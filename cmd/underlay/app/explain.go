@@ -26,7 +26,7 @@ type explainOptions struct {
 const explainHelp = `Follows the path from the outside to the inside, and shows each hop with its
 state and the evidence. Below are the cause of each fault, and the fix as
 commands. Without a name it lists all that is broken in the cluster, or with -n
-in a namespace: each cause once, and the worst first.
+in a namespace: the worst first.
 
   Service  address, router, VIP port, load balancer, listeners, pools, members,
            nodes, security groups, NodePorts, kube-proxy, node to pod,
