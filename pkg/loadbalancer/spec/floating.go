@@ -86,7 +86,11 @@ func (r *resolver) floatingSubnet() string {
 
 // floatingIP sets the desired floating IP if there is an IPv4 VIP for it.
 func (r *resolver) floatingIP() {
+	if r.internal {
+		return
+	}
 	if !r.public() {
+		r.desired.ReservedAddress = r.floating.address.value
 		return
 	}
 	intent := &tree.DesiredFloatingIP{

@@ -36,6 +36,8 @@ type Desired struct {
 	PortDescription *string
 	// FloatingIP is nil for an internal Service: an existing one is removed.
 	FloatingIP *DesiredFloatingIP
+	// ReservedAddress is the floating IP that a public Service asks for, if its load balancer has no IPv4 address for one.
+	ReservedAddress string
 	// KnownAddress is the IPv4 address by which the Service is known, "" while it has none. An idle floating IP of that
 	// address belongs to the Service, unless it is marked for another owner.
 	KnownAddress string

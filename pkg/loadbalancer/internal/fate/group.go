@@ -158,6 +158,8 @@ func onPortOf(b *tree.Balancer, f *tree.FloatingIP) bool {
 func (g *Group) needs(f *tree.FloatingIP, c choice) bool {
 	attached := g.place(f) == Attached
 	switch {
+	case f.Address != "" && f.Address == g.Desired.ReservedAddress:
+		return true
 	case g.Desired.FloatingIP == nil, g.Desired.Gone:
 		return attached && !g.alone()
 	case f == c.asked:
