@@ -1,18 +1,36 @@
 // Package loadbalancer serves Services of type LoadBalancer with Octavia.
 //
-// Begin with serve.go and remove.go: each has one round of observing, planning and beginning to apply. Around them:
+// # From a new Service to Octavia
 //
-//	framework.go, handlers.go, resync.go   calls of the framework, changes in the cluster and a timer make requests
-//	queue.go, task.go                      requests go by priority; each removes or serves one Service
-//	reconcile.go                           repeats the rounds, and applies their plans
-//	wait.go, turns.go                      what a round returns when Octavia or another Service is at work
-//	guard.go                               the one way in which an address is taken, moved or released
-//	ending.go                              whether a Service has ended, without which nothing of it is removed
-//	repair.go, keep.go, traffic.go         a load balancer in ERROR is failed over, recreated, or kept on evidence
-//	rehearsal.go                           what would follow the deletion of a load balancer
-//	report.go                              the last round becomes status, condition, events and metrics
+//  1. The framework, which is the service controller of k8s.io/cloud-provider, gives the Service its finalizer and calls
+//     EnsureLoadBalancer (framework.go). The call makes a request: the wish that one Service be looked at. Changes of pods
+//     and Secrets (handlers.go) and a timer (resync.go) make requests too.
+//  2. The queue (queue.go) merges the requests for one Service, and starts them by priority. The work for one request is a
+//     task (task.go). It cleans up after an earlier Service of the name, if there is one, and then serves the present one.
+//     Each of the two is a reconcile (reconcile.go), which repeats one round until nothing is left to do.
+//  3. A round (serve.go; remove.go for a Service that has ended) begins with a query: the Service, its nodes and pods, and
+//     the other Services. Package inventory lists what the cloud has. Package assign returns the grant: those objects that
+//     this Service may use, since several Services can claim one address or share one load balancer.
+//  4. Package spec reads the annotations and cloud.conf into the intent, and resolves that against the cloud's networks
+//     into the desired state. The query, the grant, and the actual and desired states make up the observation (observe.go).
+//  5. Package plan compares the two states, and returns steps, each of which is one call of the cloud. For a new Service
+//     the first creates the load balancer.
+//  6. The steps become the reconcile's job, which package apply carries out. While Octavia works, the reconcile returns a
+//     wait (wait.go) to the queue, and holds no worker. Services that share a load balancer take turns (turns.go).
+//  7. The next round observes again, and so verifies the writes. A round without steps is the last, and becomes the
+//     Service's status, condition, events and metrics (report.go). EnsureLoadBalancer then returns.
 //
-// The work is in the packages below:
+// Between tasks, the process keeps a record of each Service (records.go): what has failed, and what was reported. What
+// has to outlast a restart is in the Service's annotations, and in the tags and descriptions of the cloud's objects.
+//
+// # Beside that way
+//
+//	guard.go                         the one way in which an address is taken, moved or released
+//	ending.go                        whether a Service has ended, without which nothing of it is removed
+//	repair.go, keep.go, traffic.go   a load balancer in ERROR is failed over, recreated, or kept on evidence
+//	rehearsal.go                     what would follow the deletion of a load balancer
+//
+// # The packages below
 //
 //	inventory       what the cloud has
 //	assign          what belongs to whom (pure)
