@@ -96,6 +96,7 @@ func needClient(t *testing.T) {
 
 func kubernetes(t *testing.T) kube.Binaries {
 	t.Helper()
+	skip.Lab(t)
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr))
 	if err != nil {
 		t.Fatal(err)
