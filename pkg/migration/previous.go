@@ -78,7 +78,7 @@ func (w *Workload) Rewritten() string {
 		how, _ := w.Program.read(words{command: before.Command, args: before.Args}) // a script is not direct
 		leftWithoutCommand := len(before.Command) == 0 && how.direct
 		if now == nil || leftWithoutCommand && len(now.Command) > 0 {
-			return "its container " + before.Name + " is defined anew"
+			return "its container " + before.Name + " is redefined"
 		}
 		for _, name := range before.Variables {
 			if !slices.ContainsFunc(now.Env, func(variable v1.EnvVar) bool { return variable.Name == name }) {

@@ -55,11 +55,11 @@ func TestRestore_AfterEdits(t *testing.T) {
 		"a released record":       {func(set *appsv1.DaemonSet) { set.Annotations["underlay/moved-from"] = releasedRecord }, ""},
 		"a used variable gone":    {func(set *appsv1.DaemonSet) { programIn(set).Env = nil }, "variable CSI_ENDPOINT"},
 		"a sidecar gone":          {func(set *appsv1.DaemonSet) { set.Spec.Template.Spec.Containers = []v1.Container{*programIn(set)} }, "container proxy"},
-		"Underlay's chart":        {asOwnChart, "defined anew"},
+		"Underlay's chart":        {asOwnChart, "redefined"},
 		"Underlay's chart after a released record": {func(set *appsv1.DaemonSet) {
 			asOwnChart(set)
 			set.Annotations["underlay/moved-from"] = releasedRecord
-		}, "defined anew"},
+		}, "redefined"},
 		"the old program's next version": {func(set *appsv1.DaemonSet) { programIn(set).Image = mirroredDriver + ":v1.37.0" }, "no previous state"},
 	} {
 		t.Run(name, func(t *testing.T) {
