@@ -143,10 +143,8 @@ func (p *Proxy) Hold(pattern string, free int) (release func()) {
 	})
 }
 
-// release is nil for a call that goes through.
+// release is nil for a call that goes through. The caller holds p.mu.
 func (p *Proxy) release(call *Call) <-chan struct{} {
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	if p.held == nil || !call.Is(p.held.pattern) {
 		return nil
 	}
@@ -183,8 +181,8 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	call := p.arrived(r, kind, "/"+rest)
-	if over := p.release(call); over != nil {
+	call, over := p.arrived(r, kind, "/"+rest)
+	if over != nil {
 		<-over
 		panic(http.ErrAbortHandler) //nolint:forbidigo // so net/http closes the connection without a word
 	}
@@ -212,7 +210,9 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	forward.ServeHTTP(w, r)
 }
 
-func (p *Proxy) arrived(r *http.Request, kind, path string) *Call {
+// arrived counts a call and decides in the same step whether the call is held, so a
+// release after the count never lets the call through. The channel is that of release.
+func (p *Proxy) arrived(r *http.Request, kind, path string) (*Call, <-chan struct{}) {
 	path = withoutIDs(path)
 	short := path
 	if kind == "compute" {
@@ -226,7 +226,7 @@ func (p *Proxy) arrived(r *http.Request, kind, path string) *Call {
 	defer p.mu.Unlock()
 	p.calls = append(p.calls, call)
 	p.kinds[Kind{kind, r.Method, path}] = true
-	return call
+	return call, p.release(call)
 }
 
 func (p *Proxy) answered(call *Call, status int) {
