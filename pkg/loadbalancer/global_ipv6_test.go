@@ -2,12 +2,14 @@ package loadbalancer_test
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
@@ -119,6 +121,29 @@ func TestGlobalIPv6_StaysOpen(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Only the Service that was open stays so, also if a restore has dropped its status. A copy of its manifest is new.
+func TestGlobalIPv6_CopyIsConfined(t *testing.T) {
+	onGlobalIPv6(t, nil, func(t *testing.T, w *fixture, p *process) {
+		w.leftOpen(p)
+		p = w.start()
+		pass(3 * time.Minute)
+		p.end()
+		original := w.get("web")
+		original.Status = v1.ServiceStatus{}
+		if _, err := w.kube.CoreV1().Services(original.Namespace).UpdateStatus(t.Context(), original, metav1.UpdateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		w.service("copy", func(s *v1.Service) {
+			onlySix(s)
+			s.Annotations = maps.Clone(original.Annotations)
+		}, tcp(81))
+		defer w.start().end()
+		pass(5 * time.Minute)
+		w.checkAllowed(80, "::/0")
+		w.checkAllowed(81, insideIPv6)
+	})
 }
 
 // leftOpen ends the process with the internal Service web as 0.2.0 leaves it.

@@ -66,7 +66,7 @@ func (r *resolver) staysOpen() bool {
 	neverShown := !r.served && r.lastApplied == nil
 	switch {
 	case r.lastApplied[ipv6Clients] == "open":
-		return r.served || len(listeners) > 0
+		return r.served || len(listeners) > 0 && r.isOpenInCloud() // a copy of the Service has the entry too
 	case r.lastApplied[ipv6Clients] != "", r.lastApplied[globalIPv6] != "", r.hasRanges:
 		return false
 	case len(listeners) == 0: // lost under a release that would have recorded a confinement
@@ -74,12 +74,19 @@ func (r *resolver) staysOpen() bool {
 		return byOlderRelease && GlobalIPv6(tree.ParseRange(r.knownAddresses[v1.IPv6Protocol]))
 	case neverShown && !r.Adopted(r.facts.Balancer, r.facts.Shared):
 		return false // it became internal while its load balancer was created
+	}
+	return r.isOpenInCloud()
+}
+
+// isOpenInCloud reports whether the Service's listeners admit the IPv6 internet now.
+func (r *resolver) isOpenInCloud() bool {
+	switch {
 	case r.groupLimits():
 		return slices.ContainsFunc(r.facts.Groups, r.groupAdmitsIPv6Internet)
 	case r.caps.Provider == tree.OVN:
 		return r.nodesLeak(v1.IPv6Protocol, notInternet).certain
 	default:
-		return slices.ContainsFunc(listeners, admitsIPv6Internet)
+		return slices.ContainsFunc(r.ownListeners(), admitsIPv6Internet)
 	}
 }
 
