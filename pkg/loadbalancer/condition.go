@@ -48,7 +48,7 @@ func notReady(reason, message string) metav1.Condition {
 }
 
 // conditionAfter returns the condition for the end of a reconcile.
-func conditionAfter(service *v1.Service, end outcome) metav1.Condition {
+func conditionAfter(service *v1.Service, end roundResult) metav1.Condition {
 	if end.err == nil || end.onlyKept() {
 		return conditionOfServed(end.seen)
 	}
@@ -61,7 +61,7 @@ func conditionAfter(service *v1.Service, end outcome) metav1.Condition {
 
 // onlyKept reports whether the one failure is the ERROR of a load balancer that serves, and lacks nothing. That has a
 // warning and an alert of its own.
-func (o outcome) onlyKept() bool {
+func (o roundResult) onlyKept() bool {
 	seen := o.seen
 	if seen == nil || seen.kept == nil || seen.actual.Unresponsive {
 		return false
@@ -80,7 +80,7 @@ func conditionOfServed(seen *observation) metav1.Condition {
 	return notReady(deviations[0].Reason, strings.Join(messages, "; and "))
 }
 
-func reasonOfFailure(service *v1.Service, end outcome) string {
+func reasonOfFailure(service *v1.Service, end roundResult) string {
 	_, invalid := errors.AsType[invalidError](end.err)
 	_, stuck := errors.AsType[stuckError](end.err)
 	hasAddress := len(service.Status.LoadBalancer.Ingress) > 0

@@ -5,8 +5,8 @@
 //  1. The framework, which is the service controller of k8s.io/cloud-provider, gives the Service its finalizer and calls
 //     EnsureLoadBalancer (framework.go). The call makes a request: the wish that one Service be looked at. Changes of pods
 //     and Secrets (handlers.go) and a timer (resync.go) make requests too.
-//  2. The queue (queue.go) merges the requests for one Service, and starts them by priority. The work for one request is a
-//     task (task.go). It cleans up after an earlier Service of the name, if there is one, and then serves the present one.
+//  2. The queue (queue.go) merges the requests for one Service, and starts them by priority. A task (task.go) answers
+//     one request. It cleans up after an earlier Service of the name, if there is one, and then serves the present one.
 //     Each of the two is a reconcile (reconcile.go), which repeats one round until nothing is left to do.
 //  3. A round (serve.go; remove.go for a Service that has ended) begins with a query: the Service, its nodes and pods, and
 //     the other Services. Package inventory lists what the cloud has. Package assign returns the grant: those objects that

@@ -21,7 +21,7 @@ import (
 )
 
 // stepFailed decides when a step is tried again: with the next plan, the next reconcile, or as a schedule says.
-func (c *Controller) stepFailed(ctx context.Context, r *reconcile, seen *observation, s step.Step, err error) outcome {
+func (c *Controller) stepFailed(ctx context.Context, r *reconcile, seen *observation, s step.Step, err error) roundResult {
 	log := klog.FromContext(ctx)
 	log.V(2).Info("A step failed", "err", err)
 	rec := r.record
@@ -59,7 +59,7 @@ func (c *Controller) stepFailed(ctx context.Context, r *reconcile, seen *observa
 
 // createFailed slows down the requests to create a load balancer where each could leave more behind. It awaits one that
 // got no response.
-func (c *Controller) createFailed(log klog.Logger, r *reconcile, s plan.CreateLoadBalancer, err error) outcome {
+func (c *Controller) createFailed(log klog.Logger, r *reconcile, s plan.CreateLoadBalancer, err error) roundResult {
 	key := retry.Key(s)
 	failures, _ := r.record.memory.Failures(key)
 	unanswered := errors.Is(err, cloud.ErrAmbiguous)
@@ -81,7 +81,7 @@ func (c *Controller) createFailed(log klog.Logger, r *reconcile, s plan.CreateLo
 }
 
 // holdBack keeps a failed step from the next plans, unless another look at the cloud may help.
-func (r *reconcile) holdBack(log klog.Logger, s step.Step, err error, schedule retry.Schedule) outcome {
+func (r *reconcile) holdBack(log klog.Logger, s step.Step, err error, schedule retry.Schedule) roundResult {
 	key := retry.Key(s)
 	refused := schedule != retry.Schedule{}
 	if !refused && r.attempts.replan(key, err) {

@@ -33,17 +33,11 @@ var queueNames = [cloud.Priorities]string{
 	forAll:     "load_balancer_background",
 }
 
-// work is what the queue does for one request.
-type work interface {
-	// advance goes on until it has the result, or something to wait for.
-	advance(ctx context.Context) (result, wait)
-}
-
-// queue does the work for each Service, one request after the other. Each priority has its own workers, and work that
-// waits has none.
+// queue runs the tasks of each Service, one after the other. Each priority has its own workers, and a task that waits
+// has none.
 type queue struct {
-	begin func(key string, r request) work
-	// inline has the keys whose callers do the work themselves.
+	begin func(key string, r request) *task
+	// inline has the keys whose callers run the task themselves.
 	inline  keylock.Locks
 	stopped chan struct{}
 	// created is when the first outagePeriod began.
@@ -57,17 +51,17 @@ type queue struct {
 
 // entry is the state of one key.
 type entry struct {
-	// current is the request that work is for. next is all that was asked since that began. Each may be nil.
+	// current is the request that the task is for. next is all that was asked since that began. Each may be nil.
 	current, next *request
-	work          work
-	// busy: the work advances or waits.
+	task          *task
+	// busy: the task advances or waits.
 	busy bool
 	// hurry makes the calls of the running advance urgent.
 	hurry   func()
 	retries int
 }
 
-func newQueue(begin func(string, request) work) *queue {
+func newQueue(begin func(string, request) *task) *queue {
 	return &queue{begin: begin, entries: map[string]*entry{}, stopped: make(chan struct{}), created: time.Now()}
 }
 
@@ -91,7 +85,7 @@ func (q *queue) put(key string, r request) {
 	q.schedule(key, e)
 }
 
-// raise gives the work under way for a key at least this priority, because another Service waits for it.
+// raise gives the task under way for a key at least this priority, because another Service waits for it.
 func (q *queue) raise(key string, priority cloud.Priority) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -122,7 +116,7 @@ func (q *queue) schedule(key string, e *entry) {
 	}
 }
 
-// ask returns where the result of the next reconcile of the key arrives. Until the queue runs, the caller does the work.
+// ask returns where the result of the next reconcile of the key arrives. Until the queue runs, the caller runs the task.
 func (q *queue) ask(ctx context.Context, key string, r request) chan result {
 	done := make(chan result, 1)
 	r.since = time.Now()
@@ -147,7 +141,7 @@ func (q *queue) runs() bool {
 	return q.keys != nil
 }
 
-// withdraw notes that a caller of ask no longer waits. The work goes on.
+// withdraw notes that a caller of ask no longer waits. The task goes on.
 func (q *queue) withdraw(key string, done chan result) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -162,7 +156,7 @@ func (q *queue) withdraw(key string, done chan result) {
 	}
 }
 
-// awaited reports whether a caller of ask waits for the work under way for a key, and for the next.
+// awaited reports whether a caller of ask waits for the task under way for a key, and for the next.
 func (q *queue) awaited(key string) (now, next bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -208,22 +202,22 @@ func (q *queue) dispatch(ctx context.Context, keys workqueue.TypedInterface[stri
 	}
 }
 
-// advance does the work that is due for a key, and returns what that waits for; nil if for nothing.
+// advance runs the task that is due for a key, and returns what the task waits for; nil if for nothing.
 func (q *queue) advance(ctx context.Context, key string) wait {
 	hurry := make(chan struct{})
-	work, priority := q.take(key, sync.OnceFunc(func() { close(hurry) }))
-	if work == nil {
+	task, priority := q.take(key, sync.OnceFunc(func() { close(hurry) }))
+	if task == nil {
 		return nil
 	}
-	result, waiting := work.advance(cloud.WithPriority(ctx, priority, hurry))
+	result, waiting := task.advance(cloud.WithPriority(ctx, priority, hurry))
 	if waiting == nil {
 		q.finish(key, result)
 	}
 	return waiting
 }
 
-// take marks a key as busy and returns its work; nil if none is due.
-func (q *queue) take(key string, hurry func()) (work, cloud.Priority) {
+// take marks a key as busy and returns its task; nil if none is due.
+func (q *queue) take(key string, hurry func()) (*task, cloud.Priority) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[key]
@@ -237,11 +231,11 @@ func (q *queue) take(key string, hurry func()) (work, cloud.Priority) {
 		}
 		e.current = e.next
 		e.next = nil
-		e.work = q.begin(key, *e.current)
+		e.task = q.begin(key, *e.current)
 	}
 	e.busy = true
 	e.hurry = hurry
-	return e.work, e.current.priority
+	return e.task, e.current.priority
 }
 
 // await hands a key back to the workers when its wait (nil: none) is over.
@@ -278,7 +272,7 @@ func (q *queue) finish(key string, result result) {
 		e.repeat(result.again)
 	}
 	e.current = nil
-	e.work = nil
+	e.task = nil
 	e.busy = false
 	q.schedule(key, e)
 }

@@ -47,8 +47,8 @@ func newReconcile(rec *record, req request) *reconcile {
 	return &reconcile{record: rec, request: req, since: req.since.Add(-listAge), attempts: newAttempts(&rec.memory)}
 }
 
-// outcome is how a round ends. With the zero value the next round follows at once.
-type outcome struct {
+// roundResult is how a round ends. With the zero value the next round follows at once.
+type roundResult struct {
 	// wait has to be over before the next round.
 	wait wait
 	// seen is the last observation, which has verified every write. err is what is not as asked; without an
@@ -57,16 +57,18 @@ type outcome struct {
 	err  error
 }
 
-func nextRound() outcome                                { return outcome{} }
-func waitingFor(w wait) outcome                         { return outcome{wait: w} }
-func failed(err error) outcome                          { return outcome{err: err} }
-func finished(seen *observation, failure error) outcome { return outcome{seen: seen, err: failure} }
+func nextRound() roundResult        { return roundResult{} }
+func waitingFor(w wait) roundResult { return roundResult{wait: w} }
+func failed(err error) roundResult  { return roundResult{err: err} }
+func finished(seen *observation, failure error) roundResult {
+	return roundResult{seen: seen, err: failure}
+}
 
-func (o outcome) isFinal() bool { return o.seen != nil || o.err != nil }
+func (r roundResult) isFinal() bool { return r.seen != nil || r.err != nil }
 
 // converge repeats a round, and applies the job that it begins, until the reconcile is over or has to wait.
-func (c *Controller) converge(ctx context.Context, r *reconcile, round func(context.Context, *reconcile) outcome) outcome {
-	var end outcome
+func (c *Controller) converge(ctx context.Context, r *reconcile, round func(context.Context, *reconcile) roundResult) roundResult {
+	var end roundResult
 	for !end.isFinal() && end.wait == nil {
 		switch {
 		case ctx.Err() != nil:
@@ -97,7 +99,7 @@ func (r *reconcile) renewLists() bool {
 }
 
 // readFailed ends a round whose observation has failed.
-func (r *reconcile) readFailed(err error) outcome {
+func (r *reconcile) readFailed(err error) roundResult {
 	if !r.attempts.replan("read", err) {
 		return failed(err)
 	}
@@ -107,7 +109,7 @@ func (r *reconcile) readFailed(err error) outcome {
 
 // beginJob makes steps the job of the reconcile. If they write another load balancer than the one whose turn it has, it
 // takes that turn instead: other Services may have written there since the observation.
-func (c *Controller) beginJob(r *reconcile, seen *observation, steps []step.Step) outcome {
+func (c *Controller) beginJob(r *reconcile, seen *observation, steps []step.Step) roundResult {
 	r.attempts.plans++
 	if r.attempts.plans > 32+8*len(seen.query.Service.Spec.Ports)+len(seen.query.Nodes) {
 		return failed(errors.New("the load balancer keeps changing"))
@@ -133,7 +135,7 @@ func (c *Controller) beginJob(r *reconcile, seen *observation, steps []step.Step
 }
 
 // advanceJob applies steps until Octavia has work to do, or the cloud has to be read again.
-func (c *Controller) advanceJob(ctx context.Context, r *reconcile) outcome {
+func (c *Controller) advanceJob(ctx context.Context, r *reconcile) roundResult {
 	job := r.job
 	result, done := job.Advance(ctx)
 	if !done {

@@ -19,7 +19,7 @@ var errNoOctavia = errors.New("the cloud has no load balancers")
 
 // remove is one round towards the end of all that a Service has in the cloud: it observes, plans, and begins to apply.
 // The last round finds no step that can be applied.
-func (c *Controller) remove(ctx context.Context, r *reconcile) outcome {
+func (c *Controller) remove(ctx context.Context, r *reconcile) roundResult {
 	if news := c.awaitHandler(r); news != nil {
 		return waitingFor(news)
 	}
@@ -98,7 +98,7 @@ func (c *Controller) earlierCreate(r *reconcile, q query) wait {
 
 // removalFailed ends a round that could not read the cloud. A cloud without Octavia has no load balancers. But if it has
 // served the Service, its catalog or cloud.conf is wrong for now, and the Service is the last record of what it has.
-func (c *Controller) removalFailed(r *reconcile, err error) outcome {
+func (c *Controller) removalFailed(r *reconcile, err error) roundResult {
 	service := r.record.service
 	mayHaveShown := len(service.Status.LoadBalancer.Ingress) > 0 || service.Spec.Type != v1.ServiceTypeLoadBalancer
 	recorded := mayHaveShown && spec.BalancerID(service) != ""

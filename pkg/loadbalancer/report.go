@@ -12,7 +12,7 @@ import (
 
 // reportServing turns the end of serve into the Service's status, annotations, condition and events, whatever asked
 // for the reconcile.
-func (c *Controller) reportServing(ctx context.Context, r *reconcile, end outcome) result {
+func (c *Controller) reportServing(ctx context.Context, r *reconcile, end roundResult) result {
 	rec := r.record
 	c.endAdoption(r, end.seen)
 	res := result{service: rec.service, serving: true, again: rec.memory.End(end.seen != nil)}
@@ -48,7 +48,7 @@ func (c *Controller) reportServing(ctx context.Context, r *reconcile, end outcom
 }
 
 // reportRemoval takes what we wrote from a Service that has nothing left in the cloud, or says what keeps it.
-func (c *Controller) reportRemoval(ctx context.Context, r *reconcile, end outcome) result {
+func (c *Controller) reportRemoval(ctx context.Context, r *reconcile, end roundResult) result {
 	rec := r.record
 	res := result{service: rec.service, err: end.err, again: rec.memory.End(end.seen != nil)}
 	switch {
@@ -68,14 +68,14 @@ func (c *Controller) reportRemoval(ctx context.Context, r *reconcile, end outcom
 
 // showsLack reports whether the end of a reconcile can show that the Service lacks something. A check for drift that
 // could not read the cloud does not.
-func (r *reconcile) showsLack(end outcome) bool {
+func (r *reconcile) showsLack(end roundResult) bool {
 	_, stuck := errors.AsType[stuckError](end.err)
 	observed := end.seen != nil || stuck
 	return observed || r.request.changed || len(r.attempts.done) > 0
 }
 
 // recordFailure records the event for a failure, unless the framework does. It reports whether the framework already has.
-func (c *Controller) recordFailure(ctx context.Context, r *reconcile, end outcome) (reported bool) {
+func (c *Controller) recordFailure(ctx context.Context, r *reconcile, end roundResult) (reported bool) {
 	rec := r.record
 	rec.reported.failed = end.err != nil
 	if end.err == nil {

@@ -58,7 +58,7 @@ func (r request) with(earlier *request) *request {
 func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
 func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.Time.Compare) }
 
-// result is the outcome of a request.
+// result is how a task ends.
 type result struct {
 	service *v1.Service
 	// serving: the Service wants a load balancer. status is what it shows; nil if there is nothing to show yet, or

@@ -16,7 +16,7 @@ var errUnwanted = errors.New("the Service no longer wants a load balancer")
 
 // serve is one round towards what a Service wants: it observes, plans, and begins to apply. The last round finds no
 // step that can be applied.
-func (c *Controller) serve(ctx context.Context, r *reconcile) outcome {
+func (c *Controller) serve(ctx context.Context, r *reconcile) roundResult {
 	q, err := c.queryToServe(ctx, r)
 	if err != nil {
 		return failed(err)

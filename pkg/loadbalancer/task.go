@@ -14,7 +14,7 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// task is the work for one request, and the one way to a write. It cleans up after the Service that its key had, if
+// task answers one request, and is the one way to a write. It cleans up after the Service that its key had, if
 // that has ended, and then serves the Service that the key has.
 type task struct {
 	controller *Controller
@@ -25,11 +25,12 @@ type task struct {
 	removing, serving *reconcile
 }
 
-func (c *Controller) newTask(key string, req request) work {
+func (c *Controller) newTask(key string, req request) *task {
 	req.since = earliest(req.since, time.Now()) // a retry may begin before its time
 	return &task{controller: c, key: key, request: req}
 }
 
+// advance goes on until it has the result, or something to wait for.
 func (t *task) advance(ctx context.Context) (result, wait) {
 	c := t.controller
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithValues("service", t.key))
@@ -98,7 +99,7 @@ func (t *task) beginRemoving() *reconcile {
 }
 
 // endRemoving reports the end of a removal. The result has an error if the removal is to be tried again.
-func (t *task) endRemoving(ctx context.Context, end outcome) result {
+func (t *task) endRemoving(ctx context.Context, end roundResult) result {
 	c := t.controller
 	if errors.Is(end.err, errNotEnded) {
 		c.spare(ctx, t.removing.record)

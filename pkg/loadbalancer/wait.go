@@ -68,7 +68,7 @@ func (seen *observation) busyBalancer(steps []step.Step) string {
 }
 
 // awaitOctavia ends a round with the wait for a load balancer that is PENDING, or has unfinished parts.
-func (c *Controller) awaitOctavia(r *reconcile, seen *observation, id string) outcome {
+func (c *Controller) awaitOctavia(r *reconcile, seen *observation, id string) roundResult {
 	pending := &r.pending
 	switch {
 	case pending.err != nil:
