@@ -98,7 +98,11 @@ func (e *Error) Unwrap() []error {
 // nothing about the rights of the credentials.
 func Unauthenticated(err error) bool {
 	var cloudErr *Error
-	return errors.As(err, &cloudErr) && (cloudErr.Status == http.StatusUnauthorized || cloudErr.Login || strings.HasSuffix(cloudErr.Request, "/auth/tokens"))
+	if !errors.As(err, &cloudErr) {
+		return false
+	}
+	askedForToken := cloudErr.Login || strings.HasSuffix(cloudErr.Request, "/auth/tokens")
+	return askedForToken || cloudErr.Status == http.StatusUnauthorized
 }
 
 // Forbidden reports whether the roles or the access rules of the credentials do not allow the call.

@@ -37,7 +37,8 @@ func (f *claimFacts) bindingHop() Hop {
 }
 
 func (f *claimFacts) isClaim(ref *v1.ObjectReference) bool {
-	return ref.Namespace == f.namespace && ref.Name == f.name && (ref.UID == "" || ref.UID == f.claim.UID)
+	hasName := ref.Namespace == f.namespace && ref.Name == f.name
+	return hasName && (ref.UID == "" || ref.UID == f.claim.UID)
 }
 
 // giveVolume reserves the PersistentVolume for the claim. Without a claimRef, any waiting claim could take it.

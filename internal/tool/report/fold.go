@@ -66,7 +66,9 @@ func flow(lead string, hang int, words []string, room int) string {
 	column, gap := Length(lead), ""
 	for _, word := range words {
 		length := Length(word)
-		if column+len(gap)+length > room && (gap != "" || column > 0 && length <= room) {
+		overflows := column+len(gap)+length > room
+		fitsWithoutLead := column > 0 && length <= room
+		if overflows && (gap != "" || fitsWithoutLead) {
 			column, gap = max(0, min(hang, room-length)), ""
 			b.WriteString("\n" + strings.Repeat(" ", column))
 		}
