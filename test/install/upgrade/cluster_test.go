@@ -39,6 +39,12 @@ type cluster struct {
 // open starts a cluster with the rights that the manifests of a build give, and a line in [LoadBalancer].
 func open(t *testing.T, b build, setting string) *cluster {
 	t.Helper()
+	return openOn(t, b, setting, sandbox.Options{})
+}
+
+// openOn is open on the networks of the options.
+func openOn(t *testing.T, b build, setting string, networks sandbox.Options) *cluster {
+	t.Helper()
 	skip.Lab(t)
 	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr))
 	if err != nil {
@@ -47,6 +53,7 @@ func open(t *testing.T, b build, setting string) *cluster {
 	w := &cluster{t: t, link: filepath.Join(t.TempDir(), sandbox.ControllerName)}
 	w.World = shared.New(t, b.tree, sandbox.Options{
 		Binaries: binaries, Controller: w.link, NodeGrace: 10 * time.Second, Heartbeat: time.Second,
+		Subnets: networks.Subnets, ClusterCIDRs: networks.ClusterCIDRs,
 	})
 	w.Cloud.SetQuota(w.Cloud.ProjectID(), "security_group", -1)
 	w.Cloud.SetQuota(w.Cloud.ProjectID(), "security_group_rule", -1)
