@@ -19,11 +19,14 @@ type release struct {
 	commit string
 	// unstable is a prefix of import paths for which the release made no promise, or "".
 	unstable string
+	// moved has the present folders of internal packages whose types occur in exported names. No other module can spell
+	// such a type, so its path may change.
+	moved map[string]string
 }
 
 var releases = []release{
 	{commit: "006ab963ee0e1df361a7c97863a76db7396da8a7", unstable: "underlay/pkg/loadbalancer/"},
-	{commit: "ebc20bb06dfbc5df7bd1066336a21d976f86325b"},
+	{commit: "ebc20bb06dfbc5df7bd1066336a21d976f86325b", moved: map[string]string{"internal/tool/snapshot": "internal/snapshot"}},
 }
 
 var errNoHistory = errors.New("the exported Go names were NOT checked")
@@ -63,6 +66,11 @@ func check(ctx context.Context, repository string, r release) error {
 	defer func() { _ = os.RemoveAll(releasedTree) }()
 	if err := unpack(ctx, repository, commit, releasedTree); err != nil {
 		return err
+	}
+	for from, to := range r.moved {
+		if err := movePackage(releasedTree, from, to); err != nil {
+			return fmt.Errorf("move %s in the release: %w", from, err)
+		}
 	}
 	released, err := load(ctx, releasedTree)
 	if err != nil {

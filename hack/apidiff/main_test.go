@@ -12,6 +12,8 @@ import (
 // edits are the packages of a small module, as released and as they are now. An empty text is no package.
 var edits = []struct{ dir, released, current, want string }{
 	{"internal/free", "func F() {}", "", ""},
+	{"internal/here", "", "type T int", ""},
+	{"internal/tool/here", "type T int", "", ""},
 	{"internal/neutron", "type Port struct{ ID int }; type Ports int", "type Port struct{}", "Port.ID: removed"},
 	{"pkg/added", "func F() {}", "func F() {}; func G() {}", ""},
 	{"pkg/alias", alias, alias, ""},
@@ -22,6 +24,7 @@ var edits = []struct{ dir, released, current, want string }{
 	{"pkg/loadbalancer/plan", "func F() {}", "", "package removed"},
 	{"pkg/loadbalancer", "func F() {}", "func G() {}", "F: removed"},
 	{"pkg/method", "type I interface{}", "type I interface{ M() }", "I.M: added"},
+	{"pkg/moved", `import "underlay/internal/tool/here"; var V here.T`, `import "underlay/internal/here"; var V here.T`, ""},
 	{"pkg/volumes/node", `import "io"; var V io.Reader`, `import "io"; var V io.Writer`, "V: changed from io.Reader to io.Writer"},
 	{"sandbox/pace", "func F() {}", "func F(...int) {}", "F: changed from func() to func(...int)"},
 }
@@ -31,10 +34,11 @@ const alias = `import "underlay/internal/neutron"; type Port = neutron.Port`
 func TestCheck_NamesEachBreak(t *testing.T) {
 	repository := releasedRepository(t)
 	latest := releases[len(releases)-1]
-	latest.commit = "HEAD"
+	latest.commit, latest.moved = "HEAD", nil
 	if err := check(t.Context(), repository, latest); err != nil {
 		t.Fatalf("unchanged tree: %v", err)
 	}
+	latest.moved = map[string]string{"internal/tool/here": "internal/here"}
 	var want []string
 	for _, edit := range edits {
 		writePackage(t, filepath.Join(repository, edit.dir), edit.current)

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 	"underlay/pkg/loadbalancer/tree"
 )
 

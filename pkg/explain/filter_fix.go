@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"underlay/internal/clusterapi"
+	"underlay/internal/advice"
 	"underlay/internal/neutron"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/tree"
@@ -25,7 +25,7 @@ func (n *network) allow(port *neutron.Port, f neutron.Flow, source netip.Prefix)
 		case slices.Contains(port.SecurityGroupIDs, g.ID):
 			shared = cmp.Or(shared, g)
 		case n.otherNodesHave(g.ID, port) && len(n.missingRules(g, f, source)) == 0:
-			return []text.Command{addGroup(g.ID, port)}
+			return []text.Command{advice.AddGroup(g.ID, port)}
 		}
 	}
 	if f.Direction == neutron.Egress || source.Addr().IsPrivate() {
@@ -52,16 +52,17 @@ func (n *network) allowByOwnGroup(port *neutron.Port, f neutron.Flow, source net
 		create += " --stateful" // the cloud has both kinds, and either may be its default
 	}
 	if f.Direction == neutron.Egress { // a new group allows that
-		return []text.Command{create, addGroup(name, port)}
+		return []text.Command{create, advice.AddGroup(name, port)}
 	}
-	return []text.Command{create, addRule(name, f, source), addGroup(name, port)}
+	f.Remote = source
+	return slices.Concat([]text.Command{create}, advice.Allow(f, name, name), []text.Command{advice.AddGroup(name, port)})
 }
 
 // allowBy returns the commands that let a flow through a port by one group.
 func (n *network) allowBy(g *tree.SecurityGroup, port *neutron.Port, f neutron.Flow, source netip.Prefix) []text.Command {
 	fix := n.missingRules(g, f, source)
 	if !slices.Contains(port.SecurityGroupIDs, g.ID) {
-		fix = append(fix, addGroup(g.ID, port))
+		fix = append(fix, advice.AddGroup(g.ID, port))
 	}
 	return fix
 }
@@ -74,9 +75,8 @@ func (n *network) missingRules(g *tree.SecurityGroup, f neutron.Flow, source net
 	}
 	for _, one := range flows {
 		if tree.FilterOf(g).OneWay(one) != neutron.Admitted {
-			fix = append(fix, addRule(g.ID, one, source))
 			one.Remote = source
-			fix = append(fix, clusterapi.DeclareRule(g.Name, one)...)
+			fix = append(fix, advice.Allow(one, g.ID, g.Name)...)
 		}
 	}
 	return fix
@@ -117,26 +117,6 @@ func (n *network) otherNodesHave(groupID string, port *neutron.Port) bool {
 		return s
 	})
 	return found.used && !slices.ContainsFunc(found.without, func(id string) bool { return id != port.ID })
-}
-
-func addGroup(group string, port *neutron.Port) text.Command {
-	return text.Commandf("openstack port set --security-group %s %s", group, port.ID)
-}
-
-// addRule allows a flow; for all ports, with every protocol.
-func addRule(group string, f neutron.Flow, source netip.Prefix) text.Command {
-	what := text.Commandf("--protocol %s --dst-port %s", f.Protocol, f.Ports.From)
-	switch {
-	case f.Ports == neutron.AllPorts:
-		what = "--protocol any"
-	case f.Ports.From != f.Ports.To:
-		what = text.Commandf("%s:%s", what, f.Ports.To)
-	}
-	family := "IPv4"
-	if !source.Addr().Is4() {
-		family = "IPv6"
-	}
-	return text.Commandf("openstack security group rule create --%s --ethertype %s %s --remote-ip %s %s", f.Direction, family, what, source, group)
 }
 
 // podRange returns the CIDR that a rule for a node's pods should name: the cluster's, else the smallest one around all

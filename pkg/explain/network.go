@@ -14,8 +14,8 @@ import (
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/podcidr"
+	"underlay/internal/snapshot"
 	"underlay/internal/text"
-	"underlay/internal/tool/snapshot"
 	"underlay/pkg/loadbalancer/tree"
 )
 

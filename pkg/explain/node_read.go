@@ -14,7 +14,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/nodeidentity"
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
 	"underlay/pkg/routes"

@@ -7,9 +7,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/finding"
 	"underlay/internal/lists"
 	"underlay/internal/text"
-	"underlay/internal/tool/report"
 )
 
 // Overview is all that is broken in a cluster.
@@ -82,7 +82,7 @@ func (r *Reader) Namespace(ctx context.Context, namespace string) (*Overview, er
 
 // summarize groups the chosen hops of all paths by their causes. Nodes come before what depends on them.
 func summarize(chains []*Chain, chosen func(*Chain, *Hop) bool) []Finding {
-	var causes report.Findings
+	var causes finding.Set
 	objects, ofNode := map[int][]ObjectState{}, map[string]*Hop{}
 	for _, c := range chains {
 		if c.Kind == KindNode {
@@ -96,7 +96,7 @@ func summarize(chains []*Chain, chosen func(*Chain, *Hop) bool) []Finding {
 			if h.Faulty() {
 				source = cmp.Or(ofNode[h.node], h)
 			}
-			at := causes.Add(cmp.Or(source.Cause, source.Evidence), report.Finding{
+			at := causes.Add(cmp.Or(source.Cause, source.Evidence), finding.Finding{
 				Check: h.Hop, State: string(h.State), Evidence: []string{h.Evidence}, Cause: h.Cause, Fix: commands(source.Fix),
 			})
 			objects[at] = append(objects[at], ObjectState{Object{c.Kind, c.Name}, h.Hop, h.State})
@@ -115,7 +115,7 @@ func commands(lines []string) []text.Command {
 }
 
 // newFinding returns the released view of a finding. The states of one object follow each other; its first counts.
-func newFinding(found report.Finding, objects []ObjectState) Finding {
+func newFinding(found finding.Finding, objects []ObjectState) Finding {
 	f := Finding{State: State(found.State), Hop: found.Check, Evidence: found.Evidence[0], Cause: found.Cause}
 	if slices.ContainsFunc(objects, func(s ObjectState) bool { return s.State == Broken }) {
 		f.State = Broken

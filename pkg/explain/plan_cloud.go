@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 )

@@ -11,8 +11,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/snapshot"
 	"underlay/internal/text"
-	"underlay/internal/tool/snapshot"
 )
 
 // The hops of a pod, beside one for each claim.

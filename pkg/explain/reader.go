@@ -10,7 +10,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"underlay/internal/neutron"
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer/cloudapi"

@@ -9,8 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/confwatch"
+	"underlay/internal/snapshot"
 	"underlay/internal/text"
-	"underlay/internal/tool/snapshot"
 	"underlay/pkg/volumes/block"
 )
 

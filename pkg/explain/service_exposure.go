@@ -7,8 +7,8 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/internal/snapshot"
 	"underlay/internal/text"
-	"underlay/internal/tool/snapshot"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )

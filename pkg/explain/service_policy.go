@@ -16,9 +16,9 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/internal/snapshot"
 	"underlay/internal/step"
 	"underlay/internal/text"
-	"underlay/internal/tool/snapshot"
 	"underlay/pkg/loadbalancer/tree"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/readiness"

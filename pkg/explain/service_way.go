@@ -11,8 +11,8 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/internal/snapshot"
 	"underlay/internal/step"
-	"underlay/internal/tool/snapshot"
 	"underlay/pkg/loadbalancer/tree"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/tree"

@@ -7,7 +7,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"underlay/internal/cloud"
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 )
 
 // unknown is a hop that could not be read, with advice where the error has a usual cause.

@@ -10,9 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"underlay/internal/lists"
+	"underlay/internal/snapshot"
 	"underlay/internal/telemetry"
 	"underlay/internal/text"
-	"underlay/internal/tool/snapshot"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/signals"

@@ -17,7 +17,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/owner"
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/spec"

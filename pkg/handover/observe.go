@@ -17,7 +17,7 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/internal/owner"
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/cloudapi"

@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/lists"
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 )
 
 // Workload is a pod, or the template of pods, with the claims that it mounts. Templates count because the pods of a

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"underlay/internal/clusterapi"
+	"underlay/internal/advice"
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
@@ -69,20 +69,6 @@ func (t traffic) refusedBy(groups []tree.SecurityGroup) []neutron.Flow {
 
 // passes reports whether a port with these groups admits the traffic.
 func (t traffic) passes(groups []tree.SecurityGroup) bool { return len(t.refusedBy(groups)) == 0 }
-
-// ruleFor returns the command that admits a flow.
-func ruleFor(flow neutron.Flow, group string) text.Command {
-	command := text.Commandf("openstack security group rule create --%s", flow.Direction)
-	if flow.Remote.Addr().Is6() {
-		command += " --ethertype IPv6"
-	}
-	if flow.Protocol != "" {
-		command += text.Commandf(" --protocol %s --dst-port %s:%s", flow.Protocol, flow.Ports.From, flow.Ports.To)
-	} else {
-		command += " --protocol any"
-	}
-	return command + text.Commandf(" --remote-ip %s %s", flow.Remote, group)
-}
 
 func (p *project) podRules() Result {
 	switch {
@@ -184,7 +170,7 @@ func (p *project) judgeGroups(needed []traffic, admitted string) Result {
 		}
 		whats = append(whats, t.what)
 		for _, flow := range refused {
-			lines := append([]text.Command{ruleFor(flow, group.ID)}, clusterapi.DeclareRule(group.Name, flow)...)
+			lines := advice.Allow(flow, group.ID, group.Name)
 			fix = append(fix, lists.Filter(lines, func(line text.Command) bool { return !slices.Contains(fix, line) })...)
 		}
 	}

@@ -7,8 +7,8 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/snapshot"
 	"underlay/internal/text"
-	"underlay/internal/tool/snapshot"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"

@@ -9,7 +9,7 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/finding"
 	"underlay/internal/lists"
 	"underlay/internal/text"
-	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
 )
 
@@ -15,7 +15,7 @@ import (
 type diagnosis struct {
 	*observation
 	*facts
-	found report.Findings
+	found finding.Set
 	// blamed are the nodes that have a cause for lost packets. What else fails there follows from it.
 	blamed map[*node]bool
 }
@@ -38,7 +38,7 @@ func diagnose(o *observation, f *facts) []Finding {
 
 // add records a cause for a check. n may be nil.
 func (d *diagnosis) add(check string, n *node, evidence string, f Finding) {
-	found := report.Finding{Check: check, State: string(Failed), Reason: string(f.Reason), Evidence: []string{evidence}, Cause: f.Cause, Fix: f.Fix}
+	found := finding.Finding{Check: check, State: string(Failed), Reason: string(f.Reason), Evidence: []string{evidence}, Cause: f.Cause, Fix: f.Fix}
 	if n != nil {
 		found.Affects = []string{n.Name}
 	}

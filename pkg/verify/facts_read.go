@@ -13,7 +13,7 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/tree"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"underlay/internal/clusterapi"
+	"underlay/internal/advice"
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
@@ -37,16 +37,9 @@ func (f *facts) noRuleFix(l leg, port, peer *neutron.Port) []text.Command {
 		return f.admitFix(l.flow, group)
 	}
 	if group := f.lastingGroup(peer); group != "" {
-		return []text.Command{text.Commandf("openstack port set --security-group %s %s", group, port.ID)}
+		return []text.Command{advice.AddGroup(group, port)}
 	}
 	return []text.Command{"# the port has no security group; this prints the commands for one:", text.Commandf("underlay explain node %s", l.at.Name)}
-}
-
-func etherType(ipv6 bool) string {
-	if ipv6 {
-		return "IPv6"
-	}
-	return "IPv4"
 }
 
 // askForClusterCIDR stands in for the commands that would name an unknown cluster CIDR.
@@ -67,10 +60,8 @@ func (f *facts) admitFix(dropped neutron.Flow, group string) []text.Command {
 	if !remote.IsValid() {
 		return []text.Command{askForClusterCIDR}
 	}
-	create := text.Commandf("openstack security group rule create --%s --ethertype %s --protocol any --remote-ip %s %s",
-		dropped.Direction, etherType(remote.Addr().Is6()), remote, group)
 	flow := neutron.Flow{Direction: dropped.Direction, Ports: neutron.AllPorts, Remote: remote}
-	return append([]text.Command{create}, clusterapi.DeclareRule(f.groups[group].Name, flow)...)
+	return advice.Allow(flow, group, f.groups[group].Name)
 }
 
 // leg is a request or a reply at the port of one end of a path.
@@ -143,7 +134,7 @@ func (f *facts) dropAt(l leg) *drop {
 	if lacking := admittingGroup(groups, l.flow, port); lacking != "" && mayBeMember {
 		return &drop{certain: true, ofPeer: true, Finding: Finding{Reason: NoRuleForPods,
 			Cause: "The node's port lacks the security group by which the other nodes admit each other and their pods.",
-			Fix:   []text.Command{text.Commandf("openstack port set --security-group %s %s", lacking, peer.ID)}}}
+			Fix:   []text.Command{advice.AddGroup(lacking, peer)}}}
 	}
 	byGroup := lists.Find(groups.Matching(asMember), func(r *neutron.Rule) bool { return r.RemoteGroupID != "" })
 	if byGroup != nil && groups.OneWay(asMember) == neutron.Admitted {

@@ -6,7 +6,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/routes"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/finding"
 	"underlay/internal/text"
-	"underlay/internal/tool/report"
 )
 
 // The names of the checks, in the order of the report.
@@ -106,7 +106,7 @@ type Report struct {
 }
 
 // viewOf returns a finding as the report has it.
-func viewOf(f report.Finding) Finding {
+func viewOf(f finding.Finding) Finding {
 	slices.Sort(f.Affects)
 	return Finding{Check: f.Check, Reason: Reason(f.Reason), Nodes: f.Affects, Evidence: f.Evidence, Cause: f.Cause, Fix: f.Fix}
 }

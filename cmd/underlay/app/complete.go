@@ -14,7 +14,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/smallfile"
 	"underlay/internal/tool/connect"
-	"underlay/internal/tool/diagnosis"
+	"underlay/internal/tool/explain"
 )
 
 // completionTimeout is how long a shell waits for the cluster after Tab.
@@ -75,27 +75,27 @@ func fromCluster(names func(ctx context.Context, k *connect.Kube, args []string,
 }
 
 func namespaceNames(ctx context.Context, k *connect.Kube, _ []string, _ string) []string {
-	return lists.Map(diagnosis.Items(k.Client.CoreV1().Namespaces().List(ctx, metav1.ListOptions{})), metav1.Object.GetName)
+	return lists.Map(explain.Items(k.Client.CoreV1().Namespaces().List(ctx, metav1.ListOptions{})), metav1.Object.GetName)
 }
 
 // targetNames completes each form that explain takes: "web", "service web", "svc/web", "shop/web", "service shop/web".
 func targetNames(ctx context.Context, k *connect.Kube, args []string, prefix string) (names []string) {
 	typed := prefix[:strings.LastIndex(prefix, "/")+1]
 	before := slices.Concat(args, strings.FieldsFunc(typed, func(r rune) bool { return r == '/' }))
-	kinds, namespace := []string{diagnosis.KindService, diagnosis.KindNode, diagnosis.KindClaim}, k.Namespace
+	kinds, namespace := []string{explain.KindService, explain.KindNode, explain.KindClaim}, k.Namespace
 	switch {
 	case len(before) == 0:
-		names = append(slices.Clone(kinds), diagnosis.KindPod)
-	case len(args) < 2 && diagnosis.KindOf(before[0]) != "":
-		kinds, before = []string{diagnosis.KindOf(before[0])}, before[1:]
+		names = append(slices.Clone(kinds), explain.KindPod)
+	case len(args) < 2 && explain.KindOf(before[0]) != "":
+		kinds, before = []string{explain.KindOf(before[0])}, before[1:]
 	case len(args) > 0:
 		return nil
 	}
 	if len(before) > 0 {
-		kinds, namespace = slices.DeleteFunc(kinds, func(kind string) bool { return kind == diagnosis.KindNode }), before[0]
+		kinds, namespace = slices.DeleteFunc(kinds, func(kind string) bool { return kind == explain.KindNode }), before[0]
 	}
 	for _, kind := range kinds {
-		for _, object := range diagnosis.List(ctx, k.Client, kind, namespace, metav1.ListOptions{ResourceVersion: "0"}) {
+		for _, object := range explain.List(ctx, k.Client, kind, namespace, metav1.ListOptions{ResourceVersion: "0"}) {
 			names = append(names, typed+object.GetName())
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"underlay/internal/tool/diagnosis"
+	"underlay/internal/tool/explain"
 )
 
 // explainOptions are the flags of `underlay explain`.
@@ -77,7 +77,7 @@ func NewExplainCommand() *cobra.Command {
 			if o.allNamespaces && len(args) > 0 {
 				return errors.New("--all-namespaces takes no name: give the object's namespace with -n")
 			}
-			return errors.Join(diagnosis.CheckTarget(args), o.check())
+			return errors.Join(explain.CheckTarget(args), o.check())
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 && !cmd.Flags().Changed("timeout") {
@@ -97,7 +97,7 @@ func (o *explainOptions) explain(ctx context.Context, out io.Writer, args []stri
 	if err := o.check(); err != nil {
 		return err
 	}
-	return diagnosis.Explain(ctx, out, args, diagnosis.Options{
+	return explain.Explain(ctx, out, args, explain.Options{
 		Target: o.target(), JSON: o.output == "json", Timeout: o.timeout, ExitCode: o.exitCode, Resolve: o.resolve, Dial: o.dial,
 	})
 }

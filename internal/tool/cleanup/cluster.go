@@ -15,8 +15,8 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/nodeidentity"
+	"underlay/internal/snapshot"
 	"underlay/internal/tool/connect"
-	"underlay/internal/tool/snapshot"
 	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/leftovers"
 )

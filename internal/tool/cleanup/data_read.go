@@ -5,8 +5,8 @@ import (
 	"context"
 	"fmt"
 
+	"underlay/internal/snapshot"
 	"underlay/internal/tool/connect"
-	"underlay/internal/tool/snapshot"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
 )

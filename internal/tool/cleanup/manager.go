@@ -16,7 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/poll"
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 	"underlay/pkg/migration"
 )
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"underlay/internal/cloud"
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/openstack"
 )

@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/client-go/util/workqueue"
 
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/openstack"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fatih/color"
 
+	"underlay/internal/finding"
 	"underlay/internal/step"
 	"underlay/internal/tool/connect"
 	"underlay/internal/tool/report"
@@ -77,20 +78,20 @@ func showResults(out io.Writer, p *report.Page, all []preflight.Result) {
 }
 
 // findingsOf returns one finding for all checks that need a fix for the same cause, and one for each other check.
-func findingsOf(results []preflight.Result) []report.Finding {
-	var all report.Findings
+func findingsOf(results []preflight.Result) []finding.Finding {
+	var all finding.Set
 	for _, r := range results {
 		key := r.Check
 		if len(r.Fix) > 0 {
 			key = string(r.State) + ": " + r.Detail
 		}
-		all.Add(key, report.Finding{Check: r.Check, State: string(r.State), Cause: r.Detail, Fix: r.Fix, Affects: []string{r.Check}})
+		all.Add(key, finding.Finding{Check: r.Check, State: string(r.State), Cause: r.Detail, Fix: r.Fix, Affects: []string{r.Check}})
 	}
 	return all.All()
 }
 
 // showFinding begins the cause on a line of its own if the names of the checks are wider than their column.
-func showFinding(out io.Writer, p *report.Page, f report.Finding) {
+func showFinding(out io.Writer, p *report.Page, f finding.Finding) {
 	state := p.Paint(fmt.Sprintf("%-*s", stateWidth, f.State), resultInk[preflight.State(f.State)])
 	margin := strings.Repeat(" ", stateWidth+checkWidth)
 	checks, cause := strings.Join(f.Affects, ", "), p.Wrap(margin, f.Cause)

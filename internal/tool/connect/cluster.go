@@ -11,8 +11,8 @@ import (
 	"k8s.io/client-go/rest"
 
 	"underlay/internal/lists"
+	"underlay/internal/snapshot"
 	"underlay/internal/tool/report"
-	"underlay/internal/tool/snapshot"
 	"underlay/pkg/config"
 	"underlay/pkg/locate"
 	"underlay/pkg/openstack"

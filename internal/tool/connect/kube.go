@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"underlay/internal/smallfile"
-	"underlay/internal/tool/snapshot"
+	"underlay/internal/snapshot"
 )
 
 // Kube is a cluster, as a kubeconfig describes it.

@@ -13,7 +13,6 @@ import (
 
 	"underlay/internal/tool/cleanup"
 	"underlay/internal/tool/connect"
-	"underlay/internal/tool/diagnosis"
 	"underlay/internal/tool/plan"
 	"underlay/internal/tool/report"
 	"underlay/pkg/config"
@@ -112,9 +111,9 @@ func (o Options) clients(s *connect.Cluster) (*handover.Clients, error) {
 			return plan.Services(ctx, s, api)
 		},
 		Survey: func(ctx context.Context) (*explain.Survey, error) {
-			reader := diagnosis.Reader(s).On(s.Snapshot)
+			reader := s.Reader().On(s.Snapshot)
 			reader.OnlyAPIs = true
-			diagnosis.SettleRoutes(ctx, s, reader)
+			s.SettleRoutes(ctx, reader)
 			if len(o.Objects) > 0 { // they may name other namespaces
 				return reader.Survey(ctx, metav1.NamespaceAll)
 			}

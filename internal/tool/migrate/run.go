@@ -11,9 +11,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"underlay/internal/snapshot"
 	"underlay/internal/tool/connect"
 	"underlay/internal/tool/report"
-	"underlay/internal/tool/snapshot"
 	"underlay/pkg/migration"
 )
 

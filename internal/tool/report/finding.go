@@ -1,109 +1,75 @@
 package report
 
 import (
-	"container/list"
-	"slices"
+	"fmt"
+	"io"
+	"strings"
 
+	"github.com/fatih/color"
+
+	"underlay/internal/finding"
+	"underlay/internal/lists"
 	"underlay/internal/text"
 )
 
-// Finding is one cause with all that it affects. Every command that diagnoses collects and prints findings of this
-// kind; the released JSON documents are views of them.
-type Finding struct {
-	// Check names the check or the hop that has found the cause. State is its word for the result, such as "broken".
-	Check, State string
-	// Reason identifies the cause for programs. It may be "".
-	Reason string
-	// Evidence is what was seen, Cause what that means. Each text is one line.
-	Evidence []string
-	Cause    string
-	// Fix has shell commands, and comments that begin with "#".
-	Fix []text.Command
-	// Affects names objects, in the order in which they were found.
-	Affects []string
+// stateInk is the color of a state on a terminal.
+var stateInk = map[string][]color.Attribute{
+	"ok": InkOK, "broken": {color.FgRed, color.Bold}, "affected": InkError,
+	"degraded": InkWarning, "waiting": InkWarning, "unknown": InkWarning,
 }
 
-// MostEvidence bounds the evidence of a cause that many objects share.
-const MostEvidence = 3
+const (
+	// mostFixLines is how many lines of one fix a list of findings shows.
+	mostFixLines = 12
+	// mostObjects is how many objects of one finding it names.
+	mostObjects = 6
+)
 
-// Findings collects causes, each once, in time that grows with what is added. The zero value is empty.
-type Findings struct {
-	all []*collected
-	// places are indexes of all, by key.
-	places map[string]int
+// State prints a text after a prefix that has a state, and gives the state its color.
+func (p *Page) State(out io.Writer, lead, state, s string) {
+	s = strings.TrimRight(p.Wrap(lead, s), " ")
+	Line(out, "%s", Styled(strings.Replace(s, state, string(p.Paint(state, stateInk[state]...)), 1)))
 }
 
-// collected is a finding that still grows.
-type collected struct {
-	Finding
-	affected map[string]bool
-	// fix has the lines in their order, and lines finds them there.
-	fix   list.List
-	lines map[text.Command]*list.Element
-}
-
-// Add records a finding, and returns its place in All. A finding with the key of an earlier one only adds its
-// evidence, its objects and the new lines of its fix to that.
-func (c *Findings) Add(key string, f Finding) int {
-	at, known := c.places[key]
-	if !known {
-		at = c.begin(key, f)
+// Fix prints a cause with the lines that repair it. Either may be empty.
+func (p *Page) Fix(out io.Writer, indent, cause string, fix []text.Command) {
+	if cause != "" {
+		p.Hang(out, indent+"Cause: ", cause)
 	}
-	into := c.all[at]
-	for _, evidence := range f.Evidence {
-		evidence = text.Message(evidence)
-		if len(into.Evidence) < MostEvidence && !slices.Contains(into.Evidence, evidence) {
-			into.Evidence = append(into.Evidence, evidence)
+	if len(fix) > 0 {
+		Line(out, "%s", indent+"Fix:")
+	}
+	for _, command := range fix {
+		p.Command(out, indent+"  ", command)
+	}
+}
+
+// Findings prints a numbered list, each entry after an empty line. A finding without a state only has evidence.
+func (p *Page) Findings(out io.Writer, all []finding.Finding) {
+	for i, f := range lists.Pointers(all) {
+		number := fmt.Sprintf("%d. ", i+1)
+		lead := number + f.Check + ": "
+		if f.State != "" {
+			lead = number + f.State + " at " + f.Check + ": "
 		}
-	}
-	for _, object := range f.Affects {
-		if !into.affected[object] {
-			into.affected[object] = true
-			into.Affects = append(into.Affects, object)
+		Line(out, "")
+		p.State(out, lead, f.State, strings.Join(f.Evidence, "; "))
+		indent := strings.Repeat(" ", len(number))
+		if len(f.Affects) > 0 {
+			p.Hang(out, indent+"Affects: ", SomeOf(f.Affects))
 		}
-	}
-	into.addFix(f.Fix)
-	return at
-}
-
-func (c *Findings) begin(key string, f Finding) int {
-	if c.places == nil {
-		c.places = map[string]int{}
-	}
-	c.places[key] = len(c.all)
-	c.all = append(c.all, &collected{
-		Finding:  Finding{Check: f.Check, State: f.State, Reason: f.Reason, Cause: text.Message(f.Cause), Evidence: []string{}, Affects: []string{}},
-		affected: map[string]bool{},
-		lines:    map[text.Command]*list.Element{},
-	})
-	return c.places[key]
-}
-
-// addFix puts a new line before the first known line that follows it in its own fix, else at the end.
-func (c *collected) addFix(fix []text.Command) {
-	var next *list.Element
-	for _, line := range slices.Backward(fix) {
-		switch {
-		case c.lines[line] != nil:
-		case next == nil:
-			c.lines[line] = c.fix.PushBack(line)
-		default:
-			c.lines[line] = c.fix.InsertBefore(line, next)
+		fix := f.Fix
+		if more := len(fix) - mostFixLines; more > 1 {
+			fix = append(fix[:mostFixLines:mostFixLines], text.Commandf("# --output json has %s more lines", more))
 		}
-		next = c.lines[line]
+		p.Fix(out, indent, f.Cause, fix)
 	}
 }
 
-// All returns the findings in the order in which their causes were first added. No list in them is nil.
-func (c *Findings) All() []Finding {
-	all := make([]Finding, len(c.all))
-	for i, one := range c.all {
-		all[i] = one.Finding
-		all[i].Fix = make([]text.Command, 0, one.fix.Len())
-		for e := one.fix.Front(); e != nil; e = e.Next() {
-			line, _ := e.Value.(text.Command)
-			all[i].Fix = append(all[i].Fix, line)
-		}
+// SomeOf joins names, and counts those beyond a few.
+func SomeOf(names []string) string {
+	if more := len(names) - mostObjects; more > 1 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:mostObjects], ", "), more)
 	}
-	return all
+	return strings.Join(names, ", ")
 }

@@ -15,10 +15,9 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/snapshot"
 	"underlay/internal/tool/connect"
-	"underlay/internal/tool/diagnosis"
 	"underlay/internal/tool/report"
-	"underlay/internal/tool/snapshot"
 	"underlay/pkg/explain"
 )
 
@@ -52,8 +51,8 @@ func Run(ctx context.Context, out io.Writer, o Options) error {
 // Read returns the status of a cluster, and why parts of it are unknown. The report is nil only if the cluster's ID, nodes
 // or Services cannot be read.
 func Read(ctx context.Context, cluster *connect.Cluster, o Options) (*Report, error) {
-	reader := diagnosis.Reader(cluster)
-	defer diagnosis.ShowProgress(o.Target.Remarks(), reader)()
+	reader := cluster.Reader()
+	defer connect.ShowProgress(o.Target.Remarks(), reader)()
 	s := newReading(reader, o.Target.Namespace)
 	waiter := connect.NewWaiter(cluster, o.Patience, o.Target.Remarks())
 	if err := s.readCluster(ctx); err != nil {
@@ -73,7 +72,7 @@ func Read(ctx context.Context, cluster *connect.Cluster, o Options) (*Report, er
 			return
 		}
 		noRest = waiter.Run(ctx, func(ctx context.Context) error {
-			diagnosis.SettleRoutes(ctx, cluster, s.reader)
+			cluster.SettleRoutes(ctx, s.reader)
 			return s.readPaths(ctx)
 		})
 	})

@@ -9,7 +9,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/text"
 	"underlay/internal/tool/connect"
-	"underlay/internal/tool/diagnosis"
+	explaincmd "underlay/internal/tool/explain"
 	"underlay/pkg/explain"
 )
 
@@ -59,8 +59,8 @@ func newFault(h explain.Hop) Fault {
 func newOutage(f explain.Finding) Outage {
 	return Outage{
 		Fault:    newFault(explain.Hop{Hop: f.Hop, State: f.State, Evidence: f.Evidence, Cause: f.Cause, Fix: f.Fix}),
-		FixLines: diagnosis.Commands(f.Fix),
-		Affects:  diagnosis.ObjectNames(f.Objects, diagnosis.KindService),
+		FixLines: explaincmd.Commands(f.Fix),
+		Affects:  explaincmd.ObjectNames(f.Objects, explaincmd.KindService),
 	}
 }
 

@@ -9,10 +9,11 @@ import (
 
 	"github.com/fatih/color"
 
+	"underlay/internal/finding"
 	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/internal/tool/connect"
-	"underlay/internal/tool/diagnosis"
+	explaincmd "underlay/internal/tool/explain"
 	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
 	"underlay/pkg/volumes/block"
@@ -28,7 +29,7 @@ func (r *Report) show(out io.Writer, p *report.Page, target connect.Options) {
 	narrow := &report.Page{Colored: p.Colored, Width: min(cmp.Or(p.Width, report.NarrowWidth), report.NarrowWidth)}
 	showOutages(out, narrow, p.Paint("Not serving", color.FgRed, color.Bold), r.Outages)
 	showOutages(out, narrow, p.Paint("Warnings", color.FgYellow, color.Bold), r.Warnings)
-	diagnosis.ShowWarnings(out, narrow, r.Events, diagnosis.KindService)
+	explaincmd.ShowWarnings(out, narrow, r.Events, explaincmd.KindService)
 	showNotChecked(out, narrow, r.NotChecked, target)
 }
 
@@ -46,8 +47,8 @@ func showOutages(out io.Writer, p *report.Page, heading report.Styled, all []Out
 		return
 	}
 	report.Line(out, "\n%s", heading)
-	p.Findings(out, lists.Map(all, func(o Outage) report.Finding {
-		return report.Finding{Check: o.Hop, State: string(o.State), Evidence: []string{o.Evidence}, Cause: o.Cause, Fix: o.FixLines, Affects: o.Affects}
+	p.Findings(out, lists.Map(all, func(o Outage) finding.Finding {
+		return finding.Finding{Check: o.Hop, State: string(o.State), Evidence: []string{o.Evidence}, Cause: o.Cause, Fix: o.FixLines, Affects: o.Affects}
 	}))
 }
 

@@ -11,9 +11,8 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/nodeidentity"
+	"underlay/internal/snapshot"
 	"underlay/internal/tool/connect"
-	"underlay/internal/tool/diagnosis"
-	"underlay/internal/tool/snapshot"
 	"underlay/pkg/explain"
 	"underlay/pkg/volumes/block"
 )
@@ -33,7 +32,7 @@ type Volume struct {
 
 // Volumes returns the status of all PersistentVolumes on Cinder. With an error, it returns what could be read.
 func Volumes(ctx context.Context, cluster *connect.Cluster) ([]Volume, error) {
-	return readVolumes(ctx, newSnapshot(diagnosis.Reader(cluster)), metav1.NamespaceAll)
+	return readVolumes(ctx, newSnapshot(cluster.Reader()), metav1.NamespaceAll)
 }
 
 // readVolumes is Volumes for the claims of a namespace, or for "" for all volumes.

@@ -13,7 +13,6 @@ import (
 
 	"underlay/internal/text"
 	"underlay/internal/tool/connect"
-	"underlay/internal/tool/diagnosis"
 	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
 	"underlay/pkg/locate"
@@ -136,8 +135,8 @@ const settleTimeout = 10 * time.Second
 func explainer(ctx context.Context, cluster *connect.Cluster) *explain.Reader {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
-	reader := diagnosis.Reader(cluster)
-	diagnosis.SettleRoutes(ctx, cluster, reader)
+	reader := cluster.Reader()
+	cluster.SettleRoutes(ctx, reader)
 	return reader
 }
 

@@ -53,6 +53,13 @@ var rules = []rule{
 		breakage: "a package would link the flags and the wiring of a whole program",
 	},
 	{
+		name:     "nothing in pkg knows the tool",
+		from:     []string{"underlay/pkg/..."},
+		not:      []string{"underlay/internal/tool/..."},
+		deep:     true,
+		breakage: "the tool is built on pkg, and neither could be read or changed without the other",
+	},
+	{
 		name:     "the work of a command knows no flags",
 		from:     []string{"underlay/internal/tool/...", "underlay/sandbox/..."},
 		except:   []string{"underlay/internal/tool/help"},
@@ -68,16 +75,23 @@ var rules = []rule{
 	{
 		name:     "the servers never link the tool",
 		from:     []string{"underlay/cmd/openstack-cloud-controller-manager/...", "underlay/cmd/cinder-csi-plugin/..."},
-		not:      []string{"underlay/internal/tool/..."},
+		not:      []string{"underlay/internal/tool/...", "underlay/internal/snapshot"},
 		deep:     true,
 		breakage: "what runs in the cluster would carry the operator's commands",
 	},
 	{
 		name:     "the small libraries know no feature",
 		from:     []string{"underlay/internal/..."},
-		except:   []string{"underlay/internal/testing/...", "underlay/internal/tool/..."},
+		except:   []string{"underlay/internal/testing/...", "underlay/internal/tool/...", "underlay/internal/snapshot"},
 		not:      []string{"underlay/pkg/..."},
 		breakage: "they could not be shared by the next feature",
+	},
+	{
+		name:     "the snapshot knows none of its readers",
+		from:     []string{"underlay/internal/snapshot"},
+		not:      []string{"underlay/pkg/explain", "underlay/pkg/verify/...", "underlay/pkg/handover", "underlay/pkg/preflight", "underlay/internal/tool/..."},
+		deep:     true,
+		breakage: "they could not share it",
 	},
 	{
 		name:     "the simulator shares no code with the cloud client",
@@ -144,6 +158,8 @@ func TestRules_CanFail(t *testing.T) {
 		"underlay/internal/tool/cleanup": "github.com/spf13/cobra",
 		"underlay/internal/tool/report":  "underlay/pkg/explain",
 		"underlay/cmd/cinder-csi-plugin": "underlay/internal/tool/report",
+		"underlay/pkg/explain":           "underlay/internal/tool/report",
+		"underlay/internal/snapshot":     "underlay/pkg/explain",
 		"underlay/pkg/volumes/cluster":   "k8s.io/api/core/v1",
 		"underlay/pkg/openstack/session": "k8s.io/client-go/rest",
 		"underlay/pkg/openstack/storage": "underlay/pkg/volumes/controller",

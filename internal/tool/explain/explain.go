@@ -1,6 +1,6 @@
-// Package diagnosis is the command explain: it finds the object that the user names, lets package explain follow its
-// path, and prints the result.
-package diagnosis
+// Package explain is the command of that name: it finds the object that the user names, lets pkg/explain follow the
+// object's path, and prints the result.
+package explain
 
 import (
 	"cmp"
@@ -51,14 +51,14 @@ func Explain(ctx context.Context, out io.Writer, args []string, o Options) error
 	if err != nil {
 		return err
 	}
-	reader := Reader(cluster)
+	reader := cluster.Reader()
 	reader.Resolve, reader.Dial = o.Resolve, o.Dial
 	if len(args) == 0 {
 		return o.explainCluster(ctx, out, cluster, reader)
 	}
 	ctx, cancel := o.withTimeout(ctx)
 	defer cancel()
-	SettleRoutes(ctx, cluster, reader)
+	cluster.SettleRoutes(ctx, reader)
 	anywhere := asked.namespace == "" && o.Target.Namespace == ""
 	asked.namespace = cmp.Or(asked.namespace, cluster.Namespace)
 	chains, err := asked.follow(ctx, reader)
@@ -111,9 +111,9 @@ func (o *Options) explainCluster(ctx context.Context, out io.Writer, cluster *co
 
 func (o *Options) readOverview(ctx context.Context, cluster *connect.Cluster, reader *explain.Reader) (overview *explain.Overview, err error) {
 	stderr := o.Target.Remarks()
-	defer ShowProgress(stderr, reader)()
+	defer connect.ShowProgress(stderr, reader)()
 	read := func(ctx context.Context) (err error) {
-		SettleRoutes(ctx, cluster, reader)
+		cluster.SettleRoutes(ctx, reader)
 		overview, err = reader.Namespace(ctx, o.Target.Namespace)
 		return err
 	}

@@ -1,4 +1,4 @@
-package diagnosis
+package explain
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"github.com/fatih/color"
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"underlay/internal/finding"
 	"underlay/internal/step"
 	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
@@ -28,11 +29,11 @@ func butWarnings(all []explain.Warning) string {
 // ShowWarnings prints each message once, with its objects. service is the word for their kind.
 func ShowWarnings(out io.Writer, p *report.Page, all []explain.Warning, service string) {
 	words := map[string]string{explain.KindService: service, explain.KindClaim: KindClaim, explain.KindVolume: KindVolume}
-	var messages report.Findings
+	var messages finding.Set
 	for _, w := range all {
 		object := cmp.Or(words[w.Object.Kind], strings.ToLower(w.Object.Kind)) + "/" + w.Object.Name
 		title := w.Reason + ", " + duration.ShortHumanDuration(max(time.Since(w.LastSeen), 0)) + " ago"
-		messages.Add(w.Reason+w.Message, report.Finding{Check: title, Cause: w.Message, Affects: []string{object}})
+		messages.Add(w.Reason+w.Message, finding.Finding{Check: title, Cause: w.Message, Affects: []string{object}})
 	}
 	found := messages.All()
 	for _, f := range found[:min(len(found), mostWarnings)] {

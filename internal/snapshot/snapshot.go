@@ -1,4 +1,4 @@
-// Package snapshot is the one reader of cluster and cloud for the tool's commands. A caller asks for the parts that it
+// Package snapshot is the one reader of cluster and cloud for diagnoses and plans. A caller asks for the parts that it
 // needs. Each part is read once, for all who ask, and a part that cannot be read stops no other part. A command that
 // writes plans from a snapshot, and reads the one object again before each write.
 //

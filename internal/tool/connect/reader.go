@@ -1,17 +1,16 @@
-package diagnosis
+package connect
 
 import (
 	"context"
 	"io"
 
-	"underlay/internal/tool/connect"
 	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
 	"underlay/pkg/migration"
 )
 
-// Reader returns the reader for a cluster, with the names and flags that its programs run with.
-func Reader(s *connect.Cluster) *explain.Reader {
+// Reader returns the reader of package explain, with the names and flags that the cluster's programs run with.
+func (s *Cluster) Reader() *explain.Reader {
 	setup, conf := s.Setup, *s.Config
 	r := &explain.Reader{
 		Kubernetes: s.Kubernetes, Cloud: s.Cloud, Volumes: s.Storage, Config: &conf, ConfigAssumed: setup.Cloud.Assumed != "",
@@ -31,8 +30,8 @@ func Reader(s *connect.Cluster) *explain.Reader {
 }
 
 // SettleRoutes lets the router say whether there are pod routes, if only a cloud.conf that cannot be read would.
-func SettleRoutes(ctx context.Context, cluster *connect.Cluster, reader *explain.Reader) {
-	if cluster.Setup.RoutesUnknown() {
+func (s *Cluster) SettleRoutes(ctx context.Context, reader *explain.Reader) {
+	if s.Setup.RoutesUnknown() {
 		reader.Config.Route.Present = reader.SeesPodRoutes(ctx)
 	}
 }

@@ -1,4 +1,4 @@
-package diagnosis
+package explain
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/fatih/color"
 
+	"underlay/internal/finding"
 	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/internal/text"
@@ -62,15 +63,15 @@ func showUnseen(out io.Writer, p *report.Page, target connect.Options) {
 }
 
 // faults returns each cause once, that to repair first, with the fixes of all hops that have the cause.
-func faults(c *explain.Chain) []report.Finding {
+func faults(c *explain.Chain) []finding.Finding {
 	hops := lists.Pointers(c.Hops)
 	if at := c.BrokenHop(); at != nil {
 		hops = append([]*explain.Hop{at}, hops...)
 	}
-	var causes report.Findings
+	var causes finding.Set
 	for _, hop := range hops {
 		if hop.Cause != "" {
-			causes.Add(hop.Cause, report.Finding{Check: hop.Hop, Cause: hop.Cause, Fix: Commands(hop.Fix)})
+			causes.Add(hop.Cause, finding.Finding{Check: hop.Hop, Cause: hop.Cause, Fix: Commands(hop.Fix)})
 		}
 	}
 	return causes.All()
@@ -133,8 +134,8 @@ func overviewHeadline(name string, o *explain.Overview) string {
 	return name + allClear
 }
 
-func printable(f explain.Finding) report.Finding {
-	found := report.Finding{Check: f.Hop, Evidence: []string{f.Evidence}, Cause: f.Cause, Fix: Commands(f.Fix), Affects: ObjectNames(f.Objects, "svc")}
+func printable(f explain.Finding) finding.Finding {
+	found := finding.Finding{Check: f.Hop, Evidence: []string{f.Evidence}, Cause: f.Cause, Fix: Commands(f.Fix), Affects: ObjectNames(f.Objects, "svc")}
 	if f.State != explain.None {
 		found.State = string(f.State)
 	}

@@ -24,9 +24,9 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/snapshot"
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
-	"underlay/internal/tool/snapshot"
 	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/storage"
 	simulator "underlay/sandbox/openstack"

@@ -1,0 +1,50 @@
+package advice_test
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"sigs.k8s.io/yaml"
+
+	"underlay/internal/advice"
+	"underlay/internal/neutron"
+)
+
+func TestAllow_Command(t *testing.T) {
+	pods, all := netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("::/0")
+	for want, flow := range map[string]neutron.Flow{
+		"--ingress --ethertype IPv4 --protocol any --remote-ip 10.244.0.0/16":              {Direction: neutron.Ingress, Ports: neutron.AllPorts, Remote: pods},
+		"--ingress --ethertype IPv6 --protocol udp --dst-port 53 --remote-ip ::/0":         neutron.FlowTo("UDP", 53, all),
+		"--egress --ethertype IPv6 --protocol tcp --dst-port 32768:60999 --remote-ip ::/0": neutron.FlowTo("TCP", 80, all).Replies(),
+	} {
+		want = "openstack security group rule create " + want + " id"
+		if got := advice.Allow(flow, "id", "nodes")[0]; string(got) != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestAllow_ClusterAPI(t *testing.T) {
+	for want, flow := range map[string]neutron.Flow{
+		`[{"direction":"egress","etherType":"IPv4","name":"egress-10.244.0.0/16","remoteIPPrefix":"10.244.0.0/16"}]`: {
+			Direction: neutron.Egress, Protocol: "tcp", Ports: neutron.AllPorts, Remote: netip.MustParsePrefix("10.244.0.0/16"),
+		},
+		`[{"direction":"ingress","etherType":"IPv6","name":"ingress---/0-udp-53-53","portRangeMax":53,"portRangeMin":53,` +
+			`"protocol":"udp","remoteIPPrefix":"::/0"}]`: neutron.FlowTo("udp", 53, netip.MustParsePrefix("::/0")),
+	} {
+		lines := advice.Allow(flow, "id", "k8s-cluster-default-blue-secgroup-controlplane")
+		got, err := yaml.YAMLToJSON([]byte(strings.TrimPrefix(string(lines[len(lines)-1]), "# ")))
+		if err != nil || string(got) != want {
+			t.Errorf("got %s, %v; want %s", got, err, want)
+		}
+	}
+}
+
+func TestAllow_OtherGroups(t *testing.T) {
+	for _, name := range []string{"", "k8s-cluster-blue", "k8s-cluster-default-blue-secgroup-worker-extra"} {
+		if got := advice.Allow(neutron.FlowTo("tcp", 80, netip.MustParsePrefix("10.0.0.0/8")), "id", name); len(got) != 1 {
+			t.Errorf("%q: got %q, want only the command", name, got)
+		}
+	}
+}
