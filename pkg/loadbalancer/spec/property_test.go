@@ -145,7 +145,9 @@ func TestProperty_Idempotent(t *testing.T) {
 			return
 		}
 		f.Balancer = made(desired).Balancer
-		f.Balancer.VIP.Address = map[bool]string{true: "fd00::100", false: "10.0.0.100"}[prefersIPv6(in)]
+		if prefersIPv6(in) { // made knows the family of only one subnet
+			f.Balancer.VIP.Address = "fd00::100"
+		}
 		again, _, err := w.Resolve(f)
 		if err != nil {
 			t.Fatalf("a second time: %v", err)
@@ -164,7 +166,7 @@ func prefersIPv6(in spec.Input) bool {
 }
 
 // TestProperty_RangesKept: where a Service restricts its clients, a listener or a
-// security group does, or the Service waits.
+// security group does, or the Service waits. Only one without a public address may be served with a warning instead.
 func TestProperty_RangesKept(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in, f := worlds(t)
@@ -173,8 +175,12 @@ func TestProperty_RangesKept(t *testing.T) {
 		if err != nil {
 			return
 		}
-		desired, _, err := w.Resolve(f)
+		desired, notices, err := w.Resolve(f)
 		if err != nil {
+			return
+		}
+		warned := slices.ContainsFunc(notices, func(n spec.Notice) bool { return strings.Contains(n.Message, "is not enforced") })
+		if warned && !isPublic(desired, f) {
 			return
 		}
 		for _, l := range desired.Balancer.Listeners {
@@ -190,5 +196,13 @@ func TestProperty_RangesKept(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+// isPublic reports whether a load balancer gets a floating IP, or a VIP outside the private ranges.
+func isPublic(desired tree.Desired, f spec.Facts) bool {
+	return desired.FloatingIP != nil || slices.ContainsFunc(f.Subnets, func(s tree.Subnet) bool {
+		hasVIP := slices.ContainsFunc(desired.Balancer.VIPs(), func(vip tree.VIP) bool { return vip.SubnetID == s.ID })
+		return hasVIP && !tree.ParseRange(s.CIDR).Addr().IsPrivate()
 	})
 }
