@@ -6,7 +6,10 @@ import (
 	"testing/synctest"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/lists"
+	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
 )
@@ -73,4 +76,33 @@ func TestService_InternalBehindFloatingIPOnOVN(t *testing.T) {
 			w.check(chain, err, want{hop: broken})
 		})
 	}
+}
+
+// The dry run and the controller's warning word one refusal differently.
+func TestService_AddressInUseIsOneFault(t *testing.T) {
+	inCluster(t, "another Service has the floating IP", func(t *testing.T, w *cluster) {
+		w.service()
+		s := newService("other")
+		s.UID, s.Annotations = "other", map[string]string{internal: "true"}
+		w.create(s, w.pods("other", 2), w.pod("other", 0), w.pod("other", 1))
+		w.serve(s)
+		w.change("other", func(s *v1.Service) {
+			delete(s.Annotations, internal)
+			s.Spec.LoadBalancerIP = w.cloud.FloatingIPs()[0].Address
+		})
+		s, err := w.kube.CoreV1().Services("shop").Get(t.Context(), "other", metav1.GetOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.Status = v1.ServiceStatus{}
+		if _, err := w.kube.CoreV1().Services("shop").UpdateStatus(t.Context(), s, metav1.UpdateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		w.warn("shop", "Service", "other", "SyncLoadBalancerFailed", "the floating IP is in use")
+		chain, err := w.reader().Service(t.Context(), "shop", "other")
+		w.check(chain, err, want{"address", "the floating IP is in use", "service other"})
+		if faulty := lists.Filter(chain.Hops, func(h explain.Hop) bool { return h.Faulty() }); len(faulty) != 1 {
+			t.Errorf("got %d faults, want 1:\n%s", len(faulty), show(chain))
+		}
+	})
 }

@@ -196,12 +196,17 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 	default:
 		return ok(hopPlan, "nothing would change")
 	}
+	tellsTheSame := func(other *Hop) bool {
+		if other.State != Affected {
+			return other.Faulty() && (p.Err == nil || other.State == Broken)
+		}
+		refusedAddress := p.Err != nil && other.Hop == hopAddress && other.Cause != "" // in the words of the warning
+		return refusedAddress || other.Cause == h.Cause
+	}
 	switch {
 	case first(path, func(h *Hop) bool { return h.State == Waiting && h.Hop == hopBalancer }) != nil:
 		return waiting(hopPlan, h.Evidence)
-	case first(path, func(other *Hop) bool {
-		return other.Faulty() && (p.Err == nil || other.State == Broken) || other.State == Affected && other.Cause == h.Cause
-	}) != nil:
+	case first(path, tellsTheSame) != nil:
 		return affected(hopPlan, h.Evidence, "")
 	}
 	return h.asWarning()
