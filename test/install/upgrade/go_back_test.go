@@ -46,6 +46,11 @@ func TestGoBack_NotedSettings(t *testing.T) {
 	w.calm()
 	w.untilLimit("adopted", tunedLimit)
 	w.untilLimit("named", tunedLimit)
+
+	w.takeOver(current)
+	w.calm()
+	w.untilLimit("replaced", -1) // the note is forgotten
+	w.untilLimit("adopted", tunedLimit)
 }
 
 func TestGoBack_OpenToEverybody(t *testing.T) {
@@ -69,23 +74,34 @@ func TestGoBack_OpenToEverybody(t *testing.T) {
 	w.Settled(time.Minute)
 	w.Untainted("node-1")
 	serveBoth("served")
+	serveBoth("lost")
+	for _, name := range w.services() {
+		w.Address(name)
+	}
 	address := w.Address("served-ranges")
-	w.Address("served-six")
 	w.calm()
 
 	w.takeOver(old)
 	w.UntilLogged(w.running, time.Minute, "allow-unenforced-ranges")
+	lost := w.balancerOf("lost-six")
+	w.Cloud.DeleteLoadBalancer(lost)
+	w.Cloud.DeleteLoadBalancer(w.balancerOf("lost-ranges"))
+	w.lead(old)
 	serveBoth("new")
-	refusal := w.UntilReady("new-ranges", metav1.ConditionFalse)
+	w.UntilReady("new-ranges", metav1.ConditionFalse)
+	w.UntilReady("lost-ranges", metav1.ConditionFalse)
 	w.Address("new-six")
+	w.Until(time.Minute, "lost-six is recreated", func(context.Context) bool {
+		return !slices.Contains([]string{"", lost}, w.Service("lost-six").Annotations[balancerID])
+	})
 	w.calm()
-	if got := w.Service("new-ranges").Status.LoadBalancer.Ingress; len(got) > 0 {
-		t.Errorf("new-ranges: got %+v with %q, want a refusal", got, refusal.Message)
+	if got := w.Cloud.LoadBalancers(); len(got) != 4 {
+		t.Errorf("got %d load balancers, want none for new-ranges and lost-ranges, and one for each of the other 4", len(got))
 	}
 	if got := w.Address("served-ranges"); got != address {
 		t.Errorf("served-ranges: got the address %s, want %s", got, address)
 	}
-	for name, wantOpen := range map[string]bool{"served-six": true, "new-six": false} {
+	for name, wantOpen := range map[string]bool{"served-six": true, "new-six": false, "lost-six": false} {
 		clients := w.Cloud.LoadBalancer(w.balancerOf(name)).Listeners[0].AllowedCIDRs
 		if isOpen := len(clients) == 0 || slices.Contains(clients, "::/0"); isOpen != wantOpen {
 			t.Errorf("%s: got the clients %v, want open to be %t", name, clients, wantOpen)
