@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"pgregory.net/rapid"
 
+	"underlay/internal/lists"
 	_ "underlay/internal/testing/seeded"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/spec"
@@ -145,6 +146,7 @@ func TestProperty_Idempotent(t *testing.T) {
 			return
 		}
 		f.Balancer = made(desired).Balancer
+		f.Balancer.Listeners = lists.Map(f.Balancer.Listeners, withMonitorID)
 		if prefersIPv6(in) { // made knows the family of only one subnet
 			f.Balancer.VIP.Address = "fd00::100"
 		}
@@ -158,6 +160,16 @@ func TestProperty_Idempotent(t *testing.T) {
 			t.Fatalf("(-first +second):\n%s", diff)
 		}
 	})
+}
+
+// withMonitorID returns a copy of a listener whose pool names its monitor, as a pool of Octavia does.
+func withMonitorID(l tree.Listener) tree.Listener {
+	if l.Pool != nil && l.Pool.Monitor != nil {
+		pool := *l.Pool
+		pool.MonitorID = "monitor"
+		l.Pool = &pool
+	}
+	return l
 }
 
 // prefersIPv6: the VIP that the cloud chooses is IPv6.
