@@ -71,6 +71,7 @@ type object struct {
 	Routes           []struct{ Destination string }
 	Groups           []json.RawMessage            `json:"security_groups"`
 	Pairs            []map[string]json.RawMessage `json:"allowed_address_pairs"`
+	NameServers      []string                     `json:"dns_nameservers"`
 	Keypair          struct{ Name string }
 }
 

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"testing"
 
 	kube "underlay/sandbox/kubernetes"
@@ -63,37 +64,59 @@ func buildImage(t *testing.T, built programs) string {
 	return dir
 }
 
+// slowMotion is how many seconds pass for each second of a guest's clock. Kubernetes has fixed periods and timeouts, such
+// as 10 seconds for a TLS handshake. An emulated control plane that misses them spends all its time on retries.
+const slowMotion = 4
+
 // commandLine turns off what is slow under emulation: with random addresses, QEMU translates each program again
-// at each start. A starved guest measures its clock wrongly, so it is told the frequency.
+// at each start. The guest is told a frequency that slows its clock. Its timer keeps the real pace, so the tick is periodic.
 func commandLine() string {
 	line := "root=LABEL=root rw console=ttyS0 quiet nokaslr norandmaps mitigations=off nowatchdog init_on_alloc=0 cryptomgr.notests " +
-		"no_timer_check highres=off audit=0 psi=0 modprobe.blacklist=psmouse,floppy,uhci_hcd systemd.ssh_auto=no systemd.default_timeout_start_sec=900"
+		"no_timer_check highres=off audit=0 psi=0 modprobe.blacklist=psmouse,floppy,uhci_hcd"
 	cpus, _ := os.ReadFile("/proc/cpuinfo")
 	if mhz := regexp.MustCompile(`cpu MHz\s*: (\d+)`).FindSubmatch(cpus); mhz != nil {
-		line += fmt.Sprintf(" tsc=reliable tsc_early_khz=%s000", mhz[1])
+		megahertz, _ := strconv.Atoi(string(mhz[1])) // only digits
+		line += fmt.Sprintf(" tsc=reliable nohz=off tsc_early_khz=%d", slowMotion*megahertz*1000)
 	}
 	return line
 }
 
-// offer does the part of the cloud's operator: all projects get an image and a flavor of this name, until the test ends.
-func offer(t *testing.T, admin *api.Client, name, dir string) {
+// Nova keeps 255 characters of an image's property with a server, and a hard reboot has only those.
+func TestCommandLine_SurvivesAReboot(t *testing.T) {
+	if line := commandLine(); len(line) > 255 {
+		t.Errorf("got %d characters, want at most 255: %s", len(line), line)
+	}
+}
+
+// nodeName is the name of the servers' image and flavor.
+const nodeName = "node"
+
+// offerNode does the part of the cloud's operator: all projects get the node's image and flavor, until the test ends.
+func offerNode(t *testing.T, built programs) {
 	t.Helper()
+	dir := buildImage(t, built)
+	admin := login(t, "admin", "admin")
 	upload(t, admin, filepath.Join(dir, "disk"), map[string]string{
-		"name":            name,
+		"name":            nodeName,
 		"kernel_id":       upload(t, admin, filepath.Join(dir, "kernel"), map[string]string{}),
 		"ramdisk_id":      upload(t, admin, filepath.Join(dir, "initrd"), map[string]string{}),
 		"os_command_line": commandLine(),
 	})
-	type flavor struct {
-		ID    string `json:"id"`
-		Name  string `json:"name"`
-		RAM   int    `json:"ram"`
-		VCPUs int    `json:"vcpus"`
-		Disk  int    `json:"disk"`
-	}
-	body := map[string]flavor{"flavor": {ID: name, Name: name, RAM: 3072, VCPUs: 2, Disk: 10}}
-	must(t, admin.Do(t.Context(), http.MethodPost, "compute", "/flavors", body, nil))
-	deleteLater(t, admin, "compute", "/flavors/"+name)
+	addFlavor(t, admin, flavor{ID: nodeName, Name: nodeName, RAM: 3072, VCPUs: 2, Disk: 10})
+}
+
+type flavor struct {
+	ID    string `json:"id"`
+	Name  string `json:"name"`
+	RAM   int    `json:"ram"`
+	VCPUs int    `json:"vcpus"`
+	Disk  int    `json:"disk"`
+}
+
+func addFlavor(t *testing.T, admin *api.Client, f flavor) {
+	t.Helper()
+	must(t, admin.Do(t.Context(), http.MethodPost, "compute", "/flavors", map[string]flavor{"flavor": f}, nil))
+	deleteLater(t, admin, "compute", "/flavors/"+f.ID)
 }
 
 // upload returns the ID of a new image in Glance.

@@ -9,6 +9,9 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"underlay/internal/testing/skip"
 	"underlay/test/internal/api"
@@ -50,7 +53,8 @@ type lab struct {
 	cloud *api.Client
 }
 
-func newLab(t *testing.T) *lab {
+// newLab takes a project of a cloud that has the image and the flavor of offer.
+func newLab(t *testing.T, offer func(*testing.T, programs)) *lab {
 	t.Helper()
 	skip.Large(t)
 	if os.Getenv("UNDERLAY_OPENSTACK_LIBVIRT") == "" {
@@ -62,7 +66,7 @@ func newLab(t *testing.T) *lab {
 	skip.Program(t, "servers", "openssh-client", "ssh")
 	skip.Program(t, "servers", "curl", "curl")
 	built := buildPrograms(t)
-	offer(t, login(t, "admin", "admin"), "node", buildImage(t, built))
+	offer(t, built)
 	name, release, err := project.Take(t.Context())
 	must(t, err)
 	t.Cleanup(release)
@@ -74,7 +78,7 @@ func newLab(t *testing.T) *lab {
 
 // TestTutorial_OnServers goes from an empty project to a verified cluster, through a power cut, and back.
 func TestTutorial_OnServers(t *testing.T) {
-	l := newLab(t)
+	l := newLab(t, offerNode)
 	l.wantEmptyProject()
 
 	l.createCluster()
@@ -108,16 +112,34 @@ func (l *lab) wantEmptyProject() {
 	l.log("the project is empty")
 }
 
-func (l *lab) createCluster() {
-	variables := fmt.Sprintf(`image = "node"
-flavor = "node"
+// untilProjectHas waits for Nova, which deletes a boot volume after its server.
+func (l *lab) untilProjectHas(want []string) {
+	l.t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(2 * time.Second) {
+		diff := cmp.Diff(want, contents(l.t, l.cloud))
+		if diff == "" {
+			return
+		}
+		if time.Now().After(deadline) {
+			l.t.Fatalf("the project (-want +got):\n%s", diff)
+		}
+	}
+}
+
+// setVariables writes the names of the lab's cloud, and more lines, into terraform.tfvars.
+func (l *lab) setVariables(more string) {
+	l.t.Helper()
+	names := fmt.Sprintf(`image = %[1]q
+flavor = %[1]q
 external_network = "public"
 ssh_user = "debian"
 lb_provider = "ovn"
-proxy_mode = "ipvs"
-on_link = %t
-`, *onLink)
-	must(l.t, os.WriteFile(filepath.Join(l.dir, "terraform.tfvars"), []byte(variables), 0o644))
+`, nodeName)
+	must(l.t, os.WriteFile(filepath.Join(l.dir, "terraform.tfvars"), []byte(names+more), 0o644))
+}
+
+func (l *lab) createCluster() {
+	l.setVariables(fmt.Sprintf("proxy_mode = \"ipvs\"\non_link = %t\n", *onLink))
 	if *onLink {
 		l.page.userData = strings.Replace(l.page.userData, "node-config", "node-config --on-link", 1)
 	}
