@@ -65,8 +65,14 @@ func (w *World) Edit(name string, change func(*corev1.Service)) {
 // Address waits until a Service has one.
 func (w *World) Address(name string) string {
 	w.t.Helper()
+	return w.AddressWithin(serviceTime, name)
+}
+
+// AddressWithin is Address for a load balancer that takes longer than usual.
+func (w *World) AddressWithin(limit time.Duration, name string) string {
+	w.t.Helper()
 	var address string
-	w.Until(serviceTime, name+" has an address", func(ctx context.Context) bool {
+	w.Until(limit, name+" has an address", func(ctx context.Context) bool {
 		for _, ingress := range w.service(ctx, name).Status.LoadBalancer.Ingress {
 			address = ingress.IP
 		}

@@ -64,7 +64,7 @@ func joinCost(t *testing.T, c *packets.Cloud, keys string) {
 		l.create(fmt.Sprint("web-", i), nil, 80, 443)
 	}
 	for i := range services {
-		l.Address(fmt.Sprint("web-", i))
+		l.AddressWithin(createTime, fmt.Sprint("web-", i))
 	}
 	l.settled()
 	quiet := func(what string, done func() bool) {
@@ -97,6 +97,9 @@ func joinCost(t *testing.T, c *packets.Cloud, keys string) {
 		t.Errorf("got %d calls besides polls, periodic reads and 503, want at most %d", calls, budget)
 	}
 }
+
+// createTime is enough for the 290 members of joinCost. On a slow machine, the provider ovn takes two seconds for each.
+const createTime = 20 * time.Minute
 
 const writeMembers = "PUT /v2.0/lbaas/pools/{id}/members"
 
