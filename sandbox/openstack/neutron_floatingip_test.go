@@ -150,3 +150,23 @@ func TestFloatingIP_StatusOutdatesRevision(t *testing.T) {
 		t.Errorf("with a revision that was read afterwards: %v", err)
 	}
 }
+
+// One PUT moves a floating IP between ports (_update_fip_assoc in neutron/db/l3_db.py).
+func TestFloatingIPs_Move(t *testing.T) {
+	b := newBench(t, simulator.Options{})
+	from, to := b.port(ports.CreateOpts{}), b.port(ports.CreateOpts{})
+	f, err := b.floating(floatingips.CreateOpts{PortID: from.ID})
+	if err != nil {
+		t.Fatalf("create floating IP: %v", err)
+	}
+	if err := floatingips.Update(t.Context(), b.client, f.ID, floatingips.UpdateOpts{PortID: &to.ID}).Err; err != nil {
+		t.Fatalf("move: %v", err)
+	}
+	if err := ports.Delete(t.Context(), b.client, from.ID).Err; err != nil {
+		t.Fatalf("delete the old port: %v", err)
+	}
+	f, err = floatingips.Get(t.Context(), b.client, f.ID).Extract()
+	if err != nil || f.PortID != to.ID || f.FixedIP != to.FixedIPs[0].IPAddress || f.Status != "ACTIVE" {
+		t.Errorf("got floating IP %+v, %v; want it on port %s", f, err, to.ID)
+	}
+}

@@ -18,7 +18,8 @@ type octavia struct {
 	minor int
 	pace  LoadBalancerPace
 	// failing is how many of the next load balancers end in ERROR.
-	failing int
+	failing   int
+	bootFault AmphoraBootFault
 	// serviceProject owns what the amphora driver makes for itself in Neutron.
 	serviceProject string
 

@@ -167,10 +167,10 @@ func (c *Cloud) AddLoadBalancer(attributes Attributes) LoadBalancerState {
 		if other := in.(lbBody).text("project_id"); other != "" {
 			project = other
 		}
-		failing := o.failing
-		o.failing = 0
+		failing, bootFault := o.failing, o.bootFault
+		o.failing, o.bootFault = 0, NoBootFault
 		b, err := o.createLoadBalancer(caller{project: project, admin: true}, project, in.(lbBody))
-		o.failing = failing
+		o.failing, o.bootFault = failing, bootFault
 		if err != nil {
 			return LoadBalancerState{}, err
 		}

@@ -335,10 +335,11 @@ func TestAmphora_StatisticsNeedClientsAndLife(t *testing.T) {
 		change func(c *simulator.Cloud, id string)
 		want   int
 	}{
-		"no agent": {(*simulator.Cloud).StopAmphoraAgent, 6},
-		"ERROR":    {func(c *simulator.Cloud, id string) { c.SetLoadBalancerStatus(id, "ERROR") }, 6},
-		"dead":     {(*simulator.Cloud).KillAmphora, 0},
-		"idle":     {func(c *simulator.Cloud, id string) { c.SetLoadBalancerIdle(id, true) }, 0},
+		"no agent":      {(*simulator.Cloud).StopAmphoraAgent, 6},
+		"ERROR":         {func(c *simulator.Cloud, id string) { c.SetLoadBalancerStatus(id, "ERROR") }, 6},
+		"no heartbeats": {(*simulator.Cloud).StopAmphoraHeartbeats, 0},
+		"dead":          {(*simulator.Cloud).KillAmphora, 0},
+		"idle":          {func(c *simulator.Cloud, id string) { c.SetLoadBalancerIdle(id, true) }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -19,7 +19,7 @@ func (o *octavia) registerListeners(t routeTable) {
 		if _, err := lbNamed[*lbListener](o, r, "id", "Listener"); err != nil {
 			return nil, err
 		}
-		return lbStatistics(0), nil
+		return lbStatistics(0, 0), nil
 	})
 }
 

@@ -28,7 +28,7 @@ func (o *octavia) registerLoadBalancers(t routeTable) {
 		if err != nil {
 			return nil, err
 		}
-		return lbStatistics(b.countConnections()), nil
+		return lbStatistics(b.countConnections(), b.traffic.active()), nil
 	})
 }
 
@@ -129,7 +129,7 @@ func (o *octavia) createLoadBalancer(c caller, project string, in lbBody) (*load
 	for _, v := range b.parts() {
 		o.rows[v.base().ID] = v
 	}
-	o.wait(b, o.pace.Create, lbChange{what: b, fails: o.failing > 0 || b.provider != providerOVN && o.lostSubnet(b)})
+	o.boot(b, lbChange{what: b, fails: o.failing > 0 || b.provider != providerOVN && o.lostSubnet(b)})
 	o.failing = max(o.failing-1, 0)
 	return b, nil
 }
@@ -203,12 +203,19 @@ func (o *octavia) failover(r *request) (any, error) {
 		return nil, lbMissing("Load Balancer", r.Vars["id"])
 	case !callerOf(r).admin:
 		return nil, errOctaviaPolicy
+	}
+	return nil, o.beginFailover(b)
+}
+
+func (o *octavia) beginFailover(b *loadBalancer) error {
+	switch {
 	case b.Provisioning != lbActive && b.Provisioning != lbError:
-		return nil, lbPendingState(b)
+		return lbPendingState(b)
 	case b.provider == providerOVN:
-		return nil, lbUnsupported(b.provider, "OVN provider does not support loadbalancer failover")
+		return lbUnsupported(b.provider, "OVN provider does not support loadbalancer failover")
 	}
 	b.Provisioning = lbPendingUpdate
-	o.wait(b, o.pace.Create, lbChange{what: b, failover: true})
-	return nil, nil
+	b.traffic.unallocated = true
+	o.boot(b, lbChange{what: b, failover: true})
+	return nil
 }

@@ -15,6 +15,8 @@ type lbChange struct {
 	failover bool
 	// fails: a test has asked for that.
 	fails bool
+	// releasesVIP is set for a create whose failure deletes the VIP port.
+	releasesVIP bool
 }
 
 // writes reports whether the change is one of a row.
@@ -62,6 +64,9 @@ func (o *octavia) revert(b *loadBalancer, change lbChange, at time.Time) {
 			mark(lbError, listeners...)
 		}
 		mark(lbError, b)
+		if change.releasesVIP {
+			o.unplug(b)
+		}
 		return
 	}
 	deleting := change.what.base().Provisioning == lbPendingDelete
@@ -79,6 +84,7 @@ func (o *octavia) revert(b *loadBalancer, change lbChange, at time.Time) {
 		mark(lbError, change.what)
 		return
 	}
+	b.traffic.unallocated = true // AmphoraePostNetworkPlug.revert
 	mark(lbActive, listeners...)
 	for _, m := range change.what.(*lbPool).members {
 		if m.Provisioning == lbPendingDelete {

@@ -111,6 +111,7 @@ func (o *octavia) finishFailover(b *loadBalancer, at time.Time) {
 		v.base().Provisioning = lbPendingUpdate
 	}
 	b.unreachable, b.dead = false, false
+	b.traffic.open, b.traffic.silent, b.traffic.unallocated = 0, false, false
 	o.activate(b, at)
 	if o.takes(b) {
 		o.serve(b, at)

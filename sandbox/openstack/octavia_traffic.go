@@ -11,6 +11,40 @@ type lbTraffic struct {
 	connections int
 	// counted is the time up to which connections has them; zero before the first read.
 	counted time.Time
+	// open is the number of open connections in the last heartbeat.
+	open int
+	// silent is set while the amphora's heartbeats are lost.
+	silent bool
+	// unallocated is set while the amphora's own status is not ALLOCATED.
+	unallocated bool
+}
+
+// active returns active_connections, which counts only ALLOCATED amphorae (octavia/common/stats.py).
+func (t *lbTraffic) active() int {
+	if t.unallocated {
+		return 0
+	}
+	return t.open
+}
+
+// StopAmphoraHeartbeats freezes the statistics of a load balancer until a failover succeeds. The amphora keeps
+// forwarding. Use FailOverLoadBalancer for the health manager's reaction.
+func (c *Cloud) StopAmphoraHeartbeats(loadBalancerID string) {
+	c.breakAmphora(loadBalancerID, func(b *loadBalancer) {
+		b.countConnections()
+		b.traffic.silent = true
+	})
+}
+
+// SetLoadBalancerOpenConnections sets the number of connections that are open but transfer nothing.
+// An amphora that is dead or has lost its heartbeats keeps showing its last number. Once a failover has begun,
+// or a write of a list of members has failed, the statistics show 0 even if the amphora still forwards.
+func (c *Cloud) SetLoadBalancerOpenConnections(id string, connections int) {
+	lbReported(c, id, func(b *loadBalancer) {
+		if !b.dead && !b.traffic.silent && b.provider != providerOVN {
+			b.traffic.open = connections
+		}
+	})
 }
 
 // SetLoadBalancerIdle takes the clients of a load balancer away, or brings them back. The statistics of an idle one
@@ -31,14 +65,14 @@ func (b *loadBalancer) countConnections() int {
 	passed := time.Since(t.counted).Truncate(lbHeartbeat)
 	t.counted = t.counted.Add(passed)
 	serves := !b.dead && len(b.servedListeners) > 0 && b.operating() != lbOffline
-	if serves && !t.idle && b.provider != providerOVN {
+	if serves && !t.idle && !t.silent && b.provider != providerOVN {
 		t.connections += int(passed / lbHeartbeat)
 	}
 	return t.connections
 }
 
-func lbStatistics(connections int) any {
+func lbStatistics(connections, active int) any {
 	return map[string]any{"stats": map[string]int{
-		"bytes_in": 100 * connections, "bytes_out": 1000 * connections, "active_connections": 0, "total_connections": connections, "request_errors": 0,
+		"bytes_in": 100 * connections, "bytes_out": 1000 * connections, "active_connections": active, "total_connections": connections, "request_errors": 0,
 	}}
 }
