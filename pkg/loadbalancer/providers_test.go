@@ -108,3 +108,24 @@ func TestProviders_DrainedNodeLeaves(t *testing.T) {
 		}
 	})
 }
+
+func TestOVN_IgnoredFlavorAndZoneAreAdvice(t *testing.T) {
+	ignored := annotate("flavor-id", "11111111-2222-4333-8444-555555555555", "availability-zone", "east")
+	life(t, 2, []string{"lb-provider=ovn"}, ignored, func(_ *testing.T, w *fixture, _ *process) {
+		pass(2 * time.Minute)
+		w.wantCondition("web", "True Served", "")
+	})
+}
+
+func TestOVN_MonitorEndsWarningAboutLocalPolicy(t *testing.T) {
+	life(t, 2, []string{"lb-provider=ovn"}, nil, func(t *testing.T, w *fixture, p *process) {
+		w.change("web", local)
+		pass(2 * time.Minute)
+		if len(containing(p.said(), "enable-health-monitor")) == 0 {
+			t.Error("no warning names the annotation")
+		}
+		w.change("web", annotate("enable-health-monitor", "true"))
+		pass(90 * time.Minute)
+		p.noWarning()
+	})
+}

@@ -199,7 +199,9 @@ func (w *world) memberObstacles(n network, s *v1.Service, all *obstacles) {
 	inherited := b != nil && w.inherited[b.ID]
 	all.notice(inherited && ovn && w.split, members, "WrongMemberSubnet", "member-subnet-id") // all were declared in the VIP's subnet
 	getsNoMonitor := (inherited || w.adopted[key(s)]) && !w.monitored(s)
-	unwatched := ovn || s.Annotations[monitorKey] == "false" || getsNoMonitor
+	notTCP := slices.ContainsFunc(s.Spec.Ports, func(p v1.ServicePort) bool { return p.Protocol != v1.ProtocolTCP })
+	uncheckedByOVN := ovn && (notTCP || !w.monitored(s))
+	unwatched := uncheckedByOVN || s.Annotations[monitorKey] == "false" || getsNoMonitor
 	all.notice(wish.local && unwatched, members, "UnwatchedTraffic", "may be lost")
 	if len(w.eligible(n, s)) > 0 {
 		return

@@ -37,7 +37,7 @@ func TestOVN_NoMonitorPort(t *testing.T) {
 	in.Config.LBProvider = "ovn"
 	_, d, notices := resolve(t, in, cloud(n))
 	pool := d.Balancer.Listeners[0].Pool
-	if pool.Members[0].MonitorPort != nil || pool.Monitor.Type != "TCP" || reasons(notices) != spec.UnwatchedTraffic {
+	if pool.Members[0].MonitorPort != nil || pool.Monitor.Type != "TCP" || len(notices) > 0 {
 		t.Errorf("got monitor %+v, member %+v, notices %q", pool.Monitor, pool.Members[0], reasons(notices))
 	}
 }

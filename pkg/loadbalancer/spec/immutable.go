@@ -55,9 +55,14 @@ func (s setting[T]) from(name string) string {
 // annotation is a demand: cloud.conf has the defaults for new load balancers.
 func (r *resolver) noticeIgnored(p immutableSetting) {
 	sameProvider := p.name == provider && p.wanted.key == "" && tree.IsAmphora(p.wanted.value) && tree.IsAmphora(p.actual)
+	unknownProvider := p.name == provider && p.actual == ""
+	if p.wanted.value == p.actual || sameProvider || unknownProvider || r.annotations.held.has(p.name) {
+		return
+	}
+	unsupported := p.name == flavorID && !r.caps.Has(tree.Flavors) || p.name == zone && !r.caps.Has(tree.AvailabilityZones)
 	switch {
-	case p.wanted.value == p.actual, sameProvider, p.name == provider && p.actual == "":
-	case r.annotations.held.has(p.name):
+	case unsupported: // a new load balancer would ignore it too
+		r.ignoreUnsupported(p.name, p.wanted.key)
 	case p.wanted.value != "":
 		r.noticeOrAdvise(p.wanted.key != "", SettingIsFixed, "%s asks for %s, but the load balancer has %s, %s",
 			p.wanted.from(p.name), text.Short(p.wanted.value), cmp.Or(p.actual, "none"), r.howToApply(p.name))

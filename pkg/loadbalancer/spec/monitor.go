@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -88,10 +89,12 @@ func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 	if p.checkPort == 0 || monitor != nil && monitor.Type == "HTTP" {
 		return
 	}
+	if !canProbeKubeProxy(p.key.Transport, r.caps) {
+		r.noticeNodePortCheck(p, monitor)
+		return
+	}
 	why := "annotation " + p.monitor.enabled.key + " turns the health monitor off"
 	switch {
-	case !canProbeKubeProxy(p.key.Transport, r.caps):
-		why = "health monitors of " + r.describeOctavia() + " cannot probe healthCheckNodePort"
 	case p.holds(enableMonitor):
 		why = "annotation " + p.annotations.heldKey(enableMonitor) + " cannot be read"
 	case p.monitor.enabled.key != "":
@@ -103,4 +106,18 @@ func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 			"(healthCheckNodePort), then set annotation %s: \"true\"", p.checkPort, Prefix+enableMonitor)
 	}
 	r.notice(UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)
+}
+
+// noticeNodePortCheck is noticeMonitor where a monitor can only check the NodePort. A node without a pod drops the probe,
+// which fails a TCP check. A UDP check counts no answer as success.
+func (r *resolver) noticeNodePortCheck(p *portIntent, monitor *tree.Monitor) {
+	remedy := "use externalTrafficPolicy: Cluster"
+	if p.key.Transport == tree.TCP {
+		if monitor != nil {
+			return
+		}
+		remedy = fmt.Sprintf("to check the NodePort instead, set annotation %s: \"true\"", cmp.Or(p.monitor.enabled.key, Prefix+enableMonitor))
+	}
+	r.notice(UnwatchedTraffic, "port %s: health monitors of %s cannot probe healthCheckNodePort, so traffic to nodes without a pod may be lost; %s",
+		p.key, r.describeOctavia(), remedy)
 }
