@@ -9,6 +9,7 @@ import (
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // status returns what the Service is to show, and the address behind that; "" if it keeps what it shows. A Service that
@@ -32,6 +33,10 @@ func (seen *observation) servesInPart(service *v1.Service, address string) bool 
 	if address == "" || seen.grant.Role != assign.Member || !plan.Serves(seen.desired, seen.actual) {
 		return false
 	}
+	isNew := len(service.Status.LoadBalancer.Ingress) == 0 && service.Annotations[spec.LoadBalancerAddress] != address
+	if isNew && !seen.canForward() {
+		return false // tools such as helm --wait take an address for success
+	}
 	if seen.invalid == nil {
 		return true
 	}
@@ -39,6 +44,13 @@ func (seen *observation) servesInPart(service *v1.Service, address string) bool 
 	needsAddress := len(service.Status.LoadBalancer.Ingress) == 0 || seen.statusMisleads(service)
 	safe := seen.certain.Ranges || service.Annotations[spec.LoadBalancerAddress] == address
 	return needsAddress && safe
+}
+
+// canForward reports whether the load balancer has started, and has the security group that it needs to reach the nodes.
+func (seen *observation) canForward() bool {
+	state := seen.actual.Balancer.Provisioning
+	started := state == tree.Active || state == tree.PendingUpdate
+	return started && !plan.LacksSecurityGroup(seen.desired, seen.actual)
 }
 
 // statusMisleads reports whether the Service has lost its first address, or is internal behind a floating IP.

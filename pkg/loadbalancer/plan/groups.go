@@ -39,6 +39,16 @@ func (v *view) managedGroups() managedGroups {
 	return m
 }
 
+// LacksSecurityGroup reports whether the managed security group, or one of its rules, has yet to be created.
+func LacksSecurityGroup(desired tree.Desired, actual tree.Actual) bool {
+	if desired.SecurityGroup == nil {
+		return false
+	}
+	v := newView(desired, actual)
+	group := v.managedGroups().keep
+	return group == nil || len(v.createRules(group)) > 0
+}
+
 // updateRules gives an existing group the rules that it lacks. With the provider ovn these rules enforce the source
 // ranges, so outdated rules are deleted immediately.
 func (v *view) updateRules() []step.Step {
