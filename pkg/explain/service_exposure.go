@@ -14,10 +14,13 @@ import (
 )
 
 // confinedAt reports whether the VIP is a global IPv6 address at which the Service wants only clients inside: it
-// is internal, and names none.
+// is internal, and names none or keeps the restriction of release 0.3.0.
 func (f *serviceFacts) confinedAt(vip tree.VIP) bool {
 	address := prefixOf(vip.Address)
-	return f.internal() && spec.GlobalIPv6(address) && len(f.clients()) == 0
+	if !f.internal() || !spec.GlobalIPv6(address) {
+		return false
+	}
+	return len(f.clients()) == 0 || spec.StaysConfined(f.service)
 }
 
 // wantedAt returns the clients that have to reach a VIP.

@@ -72,7 +72,7 @@ func (f *serviceFacts) allowedHop(l *tree.Listener) Hop {
 	}
 	if len(f.clients()) == 0 && slices.Equal(spec.NotedClients(f.service, l.Key()), l.Settings.AllowedCIDRs) {
 		return broken(hopListeners, l.Key().String()+" allows only "+joinTruncated(l.Settings.AllowedCIDRs),
-			"The listener was limited by hand before it was adopted, and keeps that limit. The Service does not show it.",
+			"The listener was adopted and limited by hand, and keeps that limit. The Service does not show it.",
 			"# list these clients in spec.loadBalancerSourceRanges:", f.kubectl("edit")).asWarning()
 	}
 	fix := text.Command("openstack loadbalancer listener set --wait")

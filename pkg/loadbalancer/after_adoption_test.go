@@ -79,7 +79,7 @@ func TestAdopted_RepairedWithItsNotes(t *testing.T) {
 		},
 		"changed later": func(w *fixture, b simulator.LoadBalancerState) {
 			for _, l := range b.Listeners {
-				w.cloud.EditLoadBalancer(l.ID, simulator.Attributes{"connection_limit": 5, "allowed_cidrs": []string{"192.0.2.0/24"}})
+				w.cloud.EditLoadBalancer(l.ID, simulator.Attributes{"connection_limit": 5, "allowed_cidrs": []string{"0.0.0.0/0"}})
 			}
 		},
 	} {

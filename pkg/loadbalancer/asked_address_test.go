@@ -117,3 +117,20 @@ func (a askedAddress) run(t *testing.T, set func(s *v1.Service, address string))
 		w.readOnly()
 	}
 }
+
+func TestRequestedAddress_UsedByAnotherService(t *testing.T) {
+	for name, kind := range map[string]func(*v1.Service){"public": touch, "internal": internal} {
+		t.Run(name, func(t *testing.T) {
+			life(t, 2, nil, kind, func(_ *testing.T, w *fixture, _ *process) {
+				address, id := w.shows("web"), w.balancer("web").ID
+				w.service("dns", func(s *v1.Service) { kind(s); s.Spec.LoadBalancerIP = address }, udp(53))
+				pass(2 * time.Minute)
+				w.wantCondition("dns", "False Failed", "in use by Service shop/web")
+				w.wantCondition("dns", "False Failed", idKey+`: "`+id)
+				w.change("dns", annotate("load-balancer-id", id))
+				pass(2 * time.Minute)
+				w.wantCondition("dns", "True Served", id)
+			})
+		})
+	}
+}

@@ -118,6 +118,9 @@ func (c *Controller) recordState(r *reconcile, seen *observation, failure error)
 		c.repairs.Healthy(&rec.memory, hasStep[plan.CreateLoadBalancer](done))
 	}
 	c.recordLostAddress(seen, done)
+	if seen.desired.FloatingIP == nil && hasStep[plan.DetachFloatingIP](done) {
+		c.recordKeptAddresses(seen)
+	}
 	if len(done) > 0 && !seen.parts.Failed {
 		c.recordUnaskedSteps(r, served, failure)
 	}
@@ -167,21 +170,6 @@ func renews(steps []step.Step, certificate tree.Certificate) bool {
 	return slices.Contains(steps, store) && slices.ContainsFunc(steps, func(s step.Step) bool {
 		return !step.Is[plan.CreateLoadBalancer](s) && slices.Contains(plan.Refs(s), certificate.Ref)
 	})
-}
-
-// recordLostAddress records an event if an internal load balancer was recreated without its address.
-func (c *Controller) recordLostAddress(seen *observation, done []step.Step) {
-	if seen.desired.FloatingIP != nil {
-		return
-	}
-	b := seen.actual.Balancer
-	for _, s := range done {
-		create, _ := s.(plan.CreateLoadBalancer)
-		if vip := create.Desired.VIP; vip.Kept && !b.HasVIP(vip.Address) {
-			c.events.Event(seen.query.Service, signals.AddressChanged, b.ID, fmt.Sprintf(
-				"The recreated load balancer %s has the address %s, because %s is taken", b.ID, b.VIP.Address, vip.Address))
-		}
-	}
 }
 
 // usesLocalNodes reports whether the members are nodes, of which only those with a pod answer.

@@ -212,3 +212,100 @@ func TestGlobalIPv6_OVNWithOpenNodes(t *testing.T) {
 		}
 	})
 }
+
+// leftConfined ends the process with the internal Service web confined, although its source ranges allow all clients.
+func (f *fixture) leftConfined(p *process, record string) {
+	f.service("web", func(s *v1.Service) { fourAndSix(s); internal(s) }, tcp(80), tcp(81))
+	f.settle(2 * time.Minute)
+	p.end()
+	f.change("web", withSourceRanges("0.0.0.0/0", "::/0"))
+	f.change("web", annotate("load-balancer-settings", record))
+}
+
+// confinedBy030 is the record of release 0.3.0, which read ::/0 as the clients inside the project.
+const confinedBy030 = `{"global-ipv6":"confined"}`
+
+func TestGlobalIPv6_ConfinedUntilRangesChange(t *testing.T) {
+	onGlobalIPv6(t, nil, func(t *testing.T, w *fixture, p *process) {
+		w.leftConfined(p, confinedBy030)
+		p = w.start()
+		pass(3 * time.Minute)
+		w.checkAllowed(80, "0.0.0.0/0 "+insideIPv6)
+		w.wantCondition("web", "True Served", "")
+		if !p.heard("IPv6ClientsRestricted") {
+			t.Error("no warning")
+		}
+		p.end()
+
+		w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
+		w.change("web", firstPortAt(8080))
+		w.change("web", withSourceRanges("10.0.0.0/8", "2001:db8:1::/48", "::/0"))
+		defer w.start().end()
+		pass(3 * time.Minute)
+		w.checkAllowed(8080, "10.0.0.0/8 2001:db8:1::/48 "+insideIPv6)
+
+		for _, cidr := range []string{"2000::/3", "::/0"} {
+			w.change("web", withSourceRanges(cidr))
+			pass(time.Minute)
+			w.checkAllowed(8080, cidr)
+		}
+	})
+}
+
+func TestGlobalIPv6_StateAtUpgrade(t *testing.T) {
+	const open, confined = "0.0.0.0/0 ::/0", "0.0.0.0/0 " + insideIPv6
+	openFirst := func(w *fixture) { w.restrictPort(80, "0.0.0.0/0", "::/0") }
+	openAll := func(w *fixture) { w.allowClients(w.balancer("web"), "0.0.0.0/0", "::/0") }
+	lose := func(w *fixture) { w.cloud.DeleteLoadBalancer(w.balancer("web").ID) }
+	for name, tt := range map[string]struct {
+		record         string
+		before         func(*fixture)
+		want80, want81 string
+	}{
+		"lost under 0.3.0":             {confinedBy030, lose, confined, confined},
+		"a port added under 0.3.0":     {"{}", openFirst, open, confined},
+		"the same without ranges":      {"{}", func(w *fixture) { openFirst(w); w.change("web", withSourceRanges()) }, open, confined},
+		"opened by 0.4.0, and lost":    {`{"ipv6-clients":"as asked","clients-limited-by":"listeners"}`, lose, open, open},
+		"opened by 0.4.0, no record":   {confinedBy030, openAll, open, open},
+		"edited after 0.4.0 was ended": {`{"global-ipv6":"confined","clients-limited-by":"listeners"}`, func(*fixture) {}, open, open},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onGlobalIPv6(t, nil, func(_ *testing.T, w *fixture, p *process) {
+				w.leftConfined(p, tt.record)
+				tt.before(w)
+				defer w.start().end()
+				pass(5 * time.Minute)
+				w.checkAllowed(80, tt.want80)
+				w.checkAllowed(81, tt.want81)
+			})
+		})
+	}
+}
+
+func TestGlobalIPv6_OVNGroupStaysConfined(t *testing.T) {
+	onGlobalIPv6(t, ovnWithGroups, func(_ *testing.T, w *fixture, p *process) {
+		w.leftConfined(p, confinedBy030)
+		w.cloud.ResetCalls()
+		defer w.start().end()
+		pass(5 * time.Minute)
+		w.readOnly()
+	})
+}
+
+func TestGlobalIPv6_WarnsOfChangedAddress(t *testing.T) {
+	for name, change := range map[string]func(*v1.Service){"public": fourAndSix, "internal": func(s *v1.Service) { fourAndSix(s); internal(s) }} {
+		t.Run(name, func(t *testing.T) {
+			onGlobalIPv6(t, nil, func(t *testing.T, w *fixture, p *process) {
+				w.service("web", change)
+				w.settle(2 * time.Minute)
+				before := w.get("web").Status.LoadBalancer.Ingress[1].IP
+				w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
+				w.cloud.AddPort(simulator.PortSpec{NetworkID: w.cloud.Nodes.ID, FixedIPs: []string{before}})
+				pass(10 * time.Minute)
+				if got := containing(containing(p.said(), "Warning LoadBalancerAddressChanged"), before); len(got) != 1 {
+					t.Errorf("got %q, want one warning about %s", got, before)
+				}
+			})
+		})
+	}
+}

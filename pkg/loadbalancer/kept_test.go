@@ -51,3 +51,69 @@ func TestKeptFloatingIP_Reused(t *testing.T) {
 		}
 	})
 }
+
+func TestKeptFloatingIP_Pinned(t *testing.T) {
+	withGuest := func(pause time.Duration) func(*fixture) {
+		return func(w *fixture) {
+			w.share("api", nil, tcp(81))
+			w.settle(time.Minute)
+			w.delete("web")
+			pass(pause)
+			w.delete("api")
+		}
+	}
+	after := func(edit func(*v1.Service)) func(*fixture) {
+		return func(w *fixture) {
+			w.change("web", edit)
+			pass(time.Minute)
+			w.delete("web")
+		}
+	}
+	for name, uninstall := range map[string]func(*fixture){
+		"by the field": after(touch),
+		"by the annotation": after(func(s *v1.Service) {
+			s.Annotations[prefix+"load-balancer-ip"], s.Spec.LoadBalancerIP = s.Spec.LoadBalancerIP, ""
+		}),
+		"another type":     after(func(s *v1.Service) { s.Spec.Type = v1.ServiceTypeNodePort }),
+		"internal":         after(internal),
+		"with its guest":   withGuest(0),
+		"before its guest": withGuest(3 * time.Minute),
+	} {
+		t.Run(name, func(t *testing.T) {
+			test := func(t *testing.T, w *fixture, p *process) {
+				t.Helper()
+				address := w.shows("web")
+				pin := func(s *v1.Service) { s.Spec.LoadBalancerIP = address }
+				w.change("web", pin)
+				uninstall(w)
+				pass(2 * time.Minute)
+				if !p.heard("FloatingIPKept") {
+					t.Error("no event says that the address stays")
+				}
+				w.service("web", pin)
+				pass(2 * time.Minute)
+				if got := w.get("web").Annotations[addressKey]; got != address {
+					t.Errorf("got the address %q, want %s", got, address)
+				}
+			}
+			life(t, 2, nil, nil, test)
+			adoptedLife(t, nil, test)
+		})
+	}
+}
+
+func TestKeptFloatingIP_ExplicitlyFalse(t *testing.T) {
+	for keptBefore, want := range map[string]int{"false": 0, "true": 1} {
+		life(t, 2, nil, annotate("keep-floatingip", keptBefore), func(t *testing.T, w *fixture, p *process) {
+			w.delete("web")
+			w.settle(time.Minute)
+			w.service("web", nil)
+			w.change("web", annotate("keep-floatingip", "false", "load-balancer-ip", w.shows("web")))
+			w.delete("web")
+			w.settle(time.Minute)
+			if left, events := w.cloud.FloatingIPs(), containing(p.said(), "FloatingIPKept"); len(left) != want || len(events) != want {
+				t.Errorf("kept before: %s: got %+v and %q, want %d of each", keptBefore, left, events, want)
+			}
+		})
+	}
+}

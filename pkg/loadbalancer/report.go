@@ -3,6 +3,7 @@ package loadbalancer
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"k8s.io/klog/v2"
 
@@ -27,6 +28,7 @@ func (c *Controller) reportServing(ctx context.Context, r *reconcile, end roundR
 
 	var patch servicePatch
 	if end.seen != nil {
+		end.err = end.seen.explainUsedVIPs(end.err)
 		res.status = patch.show(rec, end.seen, end.err)
 	}
 	if r.showsLack(end) {
@@ -47,6 +49,20 @@ func (c *Controller) reportServing(ctx context.Context, r *reconcile, end roundR
 	return res
 }
 
+// explainUsedVIPs adds to a failure which Services have the VIPs that a missing load balancer is to get. The cloud's
+// error does not say that.
+func (seen *observation) explainUsedVIPs(failure error) error {
+	if failure == nil || seen.actual.Balancer != nil {
+		return failure
+	}
+	for _, vip := range seen.desired.Balancer.VIPs() {
+		if use := seen.actual.Claims.To[vip.Address].InUse; use != "" {
+			failure = cloud.Join(fmt.Errorf("address %s: %s", vip.Address, use), failure)
+		}
+	}
+	return failure
+}
+
 // reportRemoval takes what we wrote from a Service that has nothing left in the cloud, or says what keeps it.
 func (c *Controller) reportRemoval(ctx context.Context, r *reconcile, end roundResult) result {
 	rec := r.record
@@ -55,6 +71,7 @@ func (c *Controller) reportRemoval(ctx context.Context, r *reconcile, end roundR
 	case ctx.Err() != nil:
 		res.err = errStopping
 	case end.err == nil, errors.Is(end.err, errNoOctavia):
+		c.recordKeptAddresses(end.seen)
 		res.err = c.removeTraces(ctx, rec, end.seen)
 	default:
 		var patch servicePatch

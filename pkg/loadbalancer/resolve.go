@@ -31,6 +31,7 @@ func (c *Controller) resolve(ctx context.Context, seen *observation, set *certif
 		return cloud.Join(seen.invalid, err)
 	}
 	facts.Shared = b != nil && !seen.actual.Owned
+	facts.Exposed = seen.exposed()
 	facts.Groups = seen.actual.SecurityGroups
 	facts.Services = seen.query.services
 	facts.StoredCertificates = seen.actual.Certificates

@@ -68,7 +68,9 @@ func (a *assigner) claimVIPs() {
 	}
 	for _, vip := range []string{a.claim.VIP, a.claim.VIP6} {
 		// A load balancer with the same address may be in another network: Neutron decides.
-		if vip != "" && len(a.balancersAt(vip)) == 0 {
+		if b := cmp.Or(a.balancersAt(vip)...); b != nil {
+			a.grant.Claims.To[vip] = tree.Claim{InUse: a.describeUse(b)}
+		} else if vip != "" {
 			a.grant.Claims.To[vip] = tree.Claim{Denied: a.whyNot(address{name: vip})}
 		}
 	}
@@ -99,6 +101,26 @@ func (a *assigner) whyNot(at address) string {
 	default:
 		return "goes to Service " + rival.who.String()
 	}
+}
+
+// describeUse returns Claim.InUse for an address of a load balancer, which may be nil.
+func (a *assigner) describeUse(b *tree.Balancer) string {
+	if b == nil || a.foreign(b) {
+		return ""
+	}
+	user := cmp.Or(a.otherNamed(b.Name), cmp.Or(a.others(key{byBalancer, b.ID})...))
+	if user == nil {
+		return ""
+	}
+	return fmt.Sprintf("it is in use by Service %s; choose another address or, to share that Service's load balancer, set annotation %s: %q",
+		user.who, spec.LoadBalancerID, b.ID)
+}
+
+// pinnedByOther returns Claim.Pinned.
+func (a *assigner) pinnedByOther(f *tree.FloatingIP) bool {
+	return slices.ContainsFunc(a.services.find(keyOfDescription(f.Description)), func(s *v1.Service) bool {
+		return spec.ServiceOf(s) != a.who && spec.PinnedAddress(s) == f.Address
+	})
 }
 
 func belongsTo(p *party) string { return "it belongs to Service " + p.who.String() }
@@ -159,8 +181,11 @@ func (a *assigner) claimFloatingIP(f *tree.FloatingIP, ofGuests string) tree.Cla
 	others := slices.DeleteFunc(a.claimants(at), func(p *party) bool { return p.who == a.who })
 	contestants := lists.Filter(others, func(p *party) bool { return a.contests(p, f) })
 	a.addNeighbours(contestants)
-	c := tree.Claim{Contested: len(contestants) > 0, Stranded: a.stranded(f)}
+	c := tree.Claim{Contested: len(contestants) > 0, Stranded: a.stranded(f), Pinned: a.pinnedByOther(f)}
 	if !a.idle(f) {
+		if f.Address == a.claim.FloatingIP {
+			c.InUse = a.describeUse(a.balancerOnPort(f.PortID))
+		}
 		serves := !a.leaving && a.grant.Balancer != nil && f.PortID == a.grant.Balancer.Public().PortID
 		if serves && a.titleTo(f) == tree.Heir {
 			c.Title = tree.Heir

@@ -19,8 +19,13 @@ var (
 	}
 	AddressChanged = telemetry.Event{
 		Reason: "LoadBalancerAddressChanged", Type: v1.EventTypeWarning, Object: "Service",
-		Meaning: "The load balancer of an internal Service was recreated, and the cloud refused its previous address: another port took the address while it was free.",
+		Meaning: "The load balancer was recreated, and the cloud refused its previous internal or IPv6 address: another port took the address while it was free.",
 		Advice:  "Give the Service's clients the new address. With `port-id`, a port of your own keeps the address between two load balancers.",
+	}
+	FloatingIPKept = telemetry.Event{
+		Reason: "FloatingIPKept", Type: v1.EventTypeNormal, Object: "Service",
+		Meaning: "The Service no longer uses a floating IP, which stays in the project although `keep-floatingip` is not `true`: the Service names the address, the address was kept earlier, or this cluster did not allocate it.",
+		Advice:  "If you no longer need the address, release it with the command in the message.",
 	}
 	NameTaken = telemetry.Event{
 		Reason: "LoadBalancerNameTaken", Type: v1.EventTypeWarning, Object: "Service",
@@ -34,7 +39,7 @@ var (
 	}
 	ManualSettingsNoted = telemetry.Event{
 		Reason: "ManualSettingsNoted", Type: v1.EventTypeNormal, Object: "Service",
-		Meaning: "The load balancer comes from another controller, and has the settings in the message, which neither the Service nor `cloud.conf` names. They count as if the Service named them. Later changes in the cloud are reverted, as on any load balancer.",
+		Meaning: "The load balancer comes from another controller, and has the settings in the message, which neither the Service nor `cloud.conf` names. They count as if the Service named them. Later changes in the cloud are reverted, as on any load balancer, except for restrictions of the allowed CIDRs.",
 		Advice:  "To change such a setting, name it in the Service.",
 	}
 	AdoptionPaused = telemetry.Event{
@@ -101,6 +106,6 @@ var (
 
 // Events are all events about load balancers.
 var Events = slices.Concat([]telemetry.Event{
-	NotSynced, Gone, AddressChanged, NameTaken, Failed, ManualSettingsNoted, AdoptionPaused, Incomplete, MembersRefused, Unhealthy, Repaired, GroupRestored, Exposed,
+	NotSynced, Gone, AddressChanged, FloatingIPKept, NameTaken, Failed, ManualSettingsNoted, AdoptionPaused, Incomplete, MembersRefused, Unhealthy, Repaired, GroupRestored, Exposed,
 	CertificateReplaced, CertificateExpires, CertificateLeft, PodsWait,
 }, spec.Events)

@@ -18,7 +18,7 @@ import (
 
 // Adoption is the moment at which Underlay first sees a load balancer of another controller. Each port is then compared
 // with what its Service would get, and a difference in a setting that nothing names is noted: see notes. From then on
-// the load balancer is served like any other.
+// the load balancer is served like any other, except for its allowed CIDRs: see manualRanges.
 
 // The names of settings in the Service's spec. In the record of 0.3.0 they are entries, like every annotation that was named.
 const (
@@ -28,21 +28,30 @@ const (
 	checkPortEntry     = "health-check-node-port"
 )
 
-// withNotes returns the intent with the notes for the load balancer, of whose facts it needs only the version and Shared.
+// withNotes returns the intent with the notes for the load balancer, of whose facts it needs only the version, Shared
+// and Exposed.
 func (intent Intent) withNotes(f Facts) Intent {
 	adopts := intent.adopts(f.Balancer, f.Shared)
-	if f.Balancer == nil || !adopts && !intent.notes.followCloud() {
+	if !adopts && (intent.notes == nil || intent.notesCurrent) {
 		return intent
 	}
-	r := intent.resolver(Facts{Version: f.Version, Balancer: f.Balancer, Shared: f.Shared})
-	r.balancer()
+	r := intent.resolver(Facts{Version: f.Version, Balancer: f.Balancer, Shared: f.Shared, Exposed: f.Exposed})
+	r.adopting = adopts
+	if f.Balancer != nil {
+		r.balancer()
+	}
 	k := r.keeper()
 	if adopts {
 		k.takeNotes()
-	} else {
+	} else if k.notes.followCloud() {
 		k.refreshNotes()
 	}
-	intent.notes = k.notes
+	updateManualRanges(k)
+	intent.notes, intent.notesCurrent = k.notes, true
+	if setsRanges := intent.hasRanges || f.Exposed; setsRanges {
+		intent.applied = maps.Clone(intent.applied)
+		intent.applied[rangesEntry] = "named" // as 0.3.0 records it
+	}
 	intent.adopting = intent.adopting || adopts
 	return intent
 }
@@ -118,7 +127,7 @@ func (k *keeper) noteProtocols(p *portIntent, own, plain *tree.Listener) {
 }
 
 func (k *keeper) noteAllowedCIDRs(p *portIntent, own *tree.Listener) {
-	allowed := rangesIntent{value: lists.Map(own.Settings.AllowedCIDRs, tree.ParseRange)}
+	allowed := parseRanges(own.Settings.AllowedCIDRs)
 	if allowed.restricted(k.vipFamilies...) && k.lastApplied[globalIPv6] != "confined" {
 		k.note(p, rangesEntry, strings.Join(own.Settings.AllowedCIDRs, ","))
 	}
@@ -263,7 +272,7 @@ func (r *resolver) noticeManualSettings() {
 	}
 }
 
-// NotedClients returns the allowed CIDRs that a port keeps from before its adoption; nil if it keeps none.
+// NotedClients returns the allowed CIDRs that were set by hand on a port of an adopted Service; nil if there are none.
 func NotedClients(service *v1.Service, port tree.Key) []string {
 	record := Input{Service: service}.lastApplied()
 	if allowed, found := record.notes(service.Namespace+"/"+service.Name).of(port, rangesEntry); found {

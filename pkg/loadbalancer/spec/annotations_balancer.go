@@ -27,7 +27,7 @@ var (
 	floatSubnetTags = addressGroup.declare(Annotation{Name: "floating-subnet-tags", Kind: List, Default: "class, `floating-subnet-tags`", Upstream: true,
 		Meaning: "Tags of the subnets that the floating IP may come from: any of them, all of them after `&`; a leading `!` negates."})
 	keepFloatingIP = addressGroup.declare(Annotation{Name: "keep-floatingip", Kind: Bool, Default: "`false`", Upstream: true,
-		Meaning: "Leave the floating IP in the project, detached, when the Service is deleted or becomes internal. The next Service with the same name reuses it; it is never deleted automatically. A value that cannot be read counts as `true`."})
+		Meaning: "Leave the floating IP in the project, detached, when the Service is deleted or becomes internal. The next Service with the same name reuses it; it is never deleted automatically. Without the annotation, an address is kept if the Service names it in `load-balancer-ip` or `spec.loadBalancerIP`; an explicit `false` turns that off. A value that cannot be read counts as `true`."})
 	portDescription = addressGroup.declare(Annotation{Name: "port-description", Kind: Text, MaxLength: maxText,
 		Meaning: "Description of the VIP port, to which the floating IP is attached. At most 255 characters."})
 	hostname = addressGroup.declare(Annotation{Name: "hostname", Kind: Hostname, Upstream: true,

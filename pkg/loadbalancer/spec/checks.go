@@ -23,7 +23,7 @@ func (intent Intent) Checks(f Facts) Checks {
 	r := intent.resolver(f)
 	r.balancer()
 	ovn := r.caps.Provider == tree.OVN
-	global := r.internalAtGlobalVIP()
+	global := r.internalAtGlobalVIP() || len(findLegacyConfinement(r)) > 0
 	restricted := r.ranges.restricted(r.vipFamilies...)
 	mayBeConfined := r.internal && f.UsableNetworks != nil
 	byManagedGroup := r.groupLimits() && (restricted || mayBeConfined)

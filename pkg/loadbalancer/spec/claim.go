@@ -9,6 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/lists"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -104,6 +105,21 @@ func ShownAddress(service *v1.Service) string { return knownAddresses(service)[v
 // AskedAddress is the text by which a Service asks for addresses, or "".
 func AskedAddress(service *v1.Service) string {
 	return cmp.Or(strings.TrimSpace(service.Annotations[Prefix+balancerIP]), strings.TrimSpace(service.Spec.LoadBalancerIP))
+}
+
+// PinnedAddress is the IPv4 address that a Service asks for, and that is therefore not released. It is "" if there is
+// none, or if keep-floatingip is explicitly false.
+func PinnedAddress(service *v1.Service) string {
+	if DeclinesToKeep(service) {
+		return ""
+	}
+	isIPv4 := func(text string) bool { return familyOfText(text) == v1.IPv4Protocol }
+	return canonicalIP(cmp.Or(lists.Filter(split(AskedAddress(service)), isIPv4)...))
+}
+
+// DeclinesToKeep reports whether keep-floatingip is explicitly false.
+func DeclinesToKeep(service *v1.Service) bool {
+	return strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) == "false"
 }
 
 // WithoutKnownAddresses returns the intent of a Service whose status shows addresses that are another's now.

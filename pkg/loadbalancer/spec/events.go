@@ -36,9 +36,9 @@ var (
 		Advice:  "Remove the setting, or apply it as the message says. A Service that is deleted and created again may get another address."})
 	UnwatchedTraffic = warning(telemetry.Event{Reason: "UnwatchedTraffic",
 		Meaning: "The Service has `externalTrafficPolicy: Local`, but no health monitor asks the nodes whether they have a pod of it. Traffic to nodes without one is lost. Or its monitor is new: an amphora counts all nodes as healthy until their checks have failed.",
-		Advice:  "With the provider `ovn`, set `loadbalancer.openstack.org/enable-health-monitor: \"true\"`, so that at least the NodePort is checked, or use `externalTrafficPolicy: Cluster`. Else remove the annotation that turns the monitor off. A load balancer that was adopted without a monitor, and one of a third-party provider, gets no monitor unasked: let it reach `healthCheckNodePort`, then set `loadbalancer.openstack.org/enable-health-monitor: \"true\"`. If the monitor is only new, wait: the warning ends by itself."})
+		Advice:  "With the provider `ovn`, set `loadbalancer.openstack.org/enable-health-monitor: \"true\"`, which checks the NodePort of TCP ports; for other ports, use `externalTrafficPolicy: Cluster`. Else remove the annotation that turns the monitor off. A load balancer that was adopted without a monitor, and one of a third-party provider, gets no monitor unasked: let it reach `healthCheckNodePort`, then set `loadbalancer.openstack.org/enable-health-monitor: \"true\"`. If the monitor is only new, wait: the warning ends by itself."})
 	ManualSettingKept = warning(telemetry.Event{Reason: "ManualSettingKept",
-		Meaning: "When the load balancer was adopted, a port had allowed CIDRs or the PROXY protocol that the Service does not name. Underlay keeps them, also on a replacement, but a reader of the Service does not see them.",
+		Meaning: "A port of an adopted load balancer has allowed CIDRs or the PROXY protocol that the Service does not name. Underlay keeps them, also on a replacement, but a reader of the Service does not see them.",
 		Advice:  "Put the setting into the Service, as the message says. To get rid of it, name another value."})
 	NoFloatingNetwork = warning(telemetry.Event{Reason: "NoFloatingNetwork",
 		Meaning: "No external network with an IPv4 subnet is visible to the project, or no router connects the load balancer's subnet to one, or `floating-network-id` names the load balancer's own private network, so no floating IP can be created. A Service without a floating IP shows its internal address.",
@@ -49,6 +49,9 @@ var (
 	OpenAtGlobalAddress = warning(telemetry.Event{Reason: "OpenAtGlobalAddress",
 		Meaning: "The Service is internal, but its load balancer has a global IPv6 address, which needs no floating IP, and nothing limits the clients there. Where the subnet is routed, anybody can connect.",
 		Advice:  "List the clients of both IP families in `spec.loadBalancerSourceRanges`; `::/0` admits everybody. With the provider `ovn` that needs `manage-security-groups=true`, and nodes whose own groups do not open the NodePorts."})
+	IPv6ClientsRestricted = warning(telemetry.Event{Reason: "IPv6ClientsRestricted",
+		Meaning: "Release 0.3.0 restricted this internal Service, or some of its ports, to IPv6 clients inside the project, even if the source ranges contain `::/0`. The restriction stays after an upgrade.",
+		Advice:  "Replace `::/0` in `spec.loadBalancerSourceRanges` with the ranges of the clients. To allow all IPv6 clients, use `2000::/3` and `fc00::/7`."})
 	SourceRangesNotEnforced = warning(telemetry.Event{Reason: "SourceRangesNotEnforced",
 		Meaning: "With the provider `ovn` the security groups of the nodes enforce the source ranges, and groups add up. The rule or the port in the message lets other clients in, or cannot be checked.",
 		Advice:  "Delete or narrow the rule, or turn port security on. The managed groups admit the clients of all Services of type `LoadBalancer`; Services of type `NodePort` need rules for their own ports. A new Service that would be open to the public is refused, unless `allow-unenforced-ranges` in `cloud.conf` is true."})

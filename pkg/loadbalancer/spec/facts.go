@@ -21,6 +21,8 @@ type Facts struct {
 	Balancer *tree.Balancer
 	// Shared: the Service uses Balancer but does not own it.
 	Shared bool
+	// Exposed: the Service is internal behind a floating IP, so its ranges are those of Intent.Confined.
+	Exposed bool
 	// The lists are needed as Needs says. Otherwise they may be nil, and settings are then believed.
 	ExternalNetworks []tree.Network
 	UsableNetworks   []string

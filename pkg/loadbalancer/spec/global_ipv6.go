@@ -50,8 +50,14 @@ func (r *resolver) hasGlobalVIP() bool {
 	return len(known) == 0 || slices.ContainsFunc(known, GlobalIPv6)
 }
 
-// internalAtGlobalVIP reports whether the Service is internal at a global address, and names no clients.
-func (r *resolver) internalAtGlobalVIP() bool { return r.internal && !r.hasRanges && r.hasGlobalVIP() }
+// internalAtGlobalVIP reports whether the Service is internal at a global address, and names no clients. The ranges
+// of a Service with a legacyConfinement do not count.
+func (r *resolver) internalAtGlobalVIP() bool {
+	if r.hasRanges {
+		return findLegacyConfinement(r).coversService()
+	}
+	return r.internal && r.hasGlobalVIP()
+}
 
 // listenersLimit reports whether allowed CIDRs can limit the clients of each of the load balancer's families.
 func (r *resolver) listenersLimit() bool {
@@ -100,9 +106,7 @@ func (r *resolver) groupAdmitsIPv6Internet(g tree.SecurityGroup) bool {
 
 // admitsIPv6Internet reports whether the listener is for a port of the Service, and open at an IPv6 address.
 func admitsIPv6Internet(l *tree.Listener) bool {
-	allowed := lists.Map(l.Settings.AllowedCIDRs, tree.ParseRange)
-	open := len(allowed) == 0 || slices.ContainsFunc(allowed, IPv6Internet)
-	return open && l.Protocol != tree.Prometheus
+	return parseRanges(l.Settings.AllowedCIDRs).allowsIPv6Internet() && l.Protocol != tree.Prometheus
 }
 
 // confinesIPv6 reports whether the controller limits the clients of the global address.
@@ -121,7 +125,9 @@ func (r *resolver) recordGlobalIPv6(applied lastApplied) {
 		applied[globalIPv6] = "public"
 		return
 	}
-	switch r.findBackends(); {
+	r.findBackends()
+	findLegacyConfinement(r).record(applied, r.internetRanges)
+	switch {
 	case r.staysOpen():
 		applied[ipv6Clients] = "open"
 	case r.confinesIPv6():
@@ -132,17 +138,30 @@ func (r *resolver) recordGlobalIPv6(applied lastApplied) {
 }
 
 // confinedRanges returns the source ranges with the clients inside in place of the IPv6 internet.
-func (r *resolver) confinedRanges() []netip.Prefix {
+func (r *resolver) confinedRanges(ranges rangesIntent) rangesIntent {
 	inner := r.innerRanges(v1.IPv6Protocol)
 	own := func(s tree.Subnet) bool { return s.ID == r.vipSubnet(v1.IPv6Protocol) || r.hasNodeAddress(s) }
 	inner = append(inner, cidrsOf(lists.Filter(r.facts.Subnets, own))...) // also on an external network
-	if r.facts.UsableNetworks == nil && r.lastApplied[globalIPv6] == "confined" {
+	wasConfined := r.lastApplied[globalIPv6] == "confined" || len(r.confined) > 0
+	if r.facts.UsableNetworks == nil && wasConfined {
 		inner = append(inner, r.admittedToday()...) // a list that cannot be read shuts nobody out
 	}
 	inner = lists.Filter(inner, func(p netip.Prefix) bool { return GlobalIPv6(p) && !IPv6Internet(p) })
 	inner = append(inner, ofFamily(neutron.PrivateRanges, v1.IPv6Protocol)...)
 
-	return sortPrefixes(append(r.ranges.of(v1.IPv4Protocol), inner...))
+	allowed := ranges.of(v1.IPv4Protocol)
+	for _, asked := range ranges.of(v1.IPv6Protocol) {
+		if IPv6Internet(asked) {
+			allowed = append(allowed, intersect(asked, inner)...)
+		} else {
+			allowed = append(allowed, asked)
+		}
+	}
+	if len(ofFamily(allowed, v1.IPv6Protocol)) == 0 {
+		allowed = append(allowed, netip.MustParsePrefix("::1/128")) // no range at all would allow every client
+	}
+	ranges.value = sortPrefixes(allowed)
+	return ranges
 }
 
 // admittedToday are the visible subnets that the Service's listeners or its group name as clients.
@@ -236,7 +255,9 @@ func (r *resolver) confineIPv6() {
 		r.reject(internalLB, "", "cannot be enforced at a global IPv6 address: "+found.cause,
 			"close that way in, or choose a subnet of private addresses with "+subnetID+adviceAllow)
 	}
+	r.confined = findLegacyConfinement(r)
+	r.confined.advise(&r.Intent)
 	if r.confinesIPv6() {
-		r.ranges.value = r.confinedRanges()
+		r.ranges = r.confinedRanges(r.ranges)
 	}
 }

@@ -46,13 +46,17 @@ type Intent struct {
 	podRoutes    bool
 
 	internal, keepFloatingIP bool
+	// pinnedAddress is the result of PinnedAddress.
+	pinnedAddress string
 	// families are the Service's, the preferred one first; never empty.
 	families []v1.IPFamily
 	// prefersFamilies: the second family is welcome, and not required.
 	prefersFamilies bool
 	// hasRanges: the Service names source ranges. exposed: ranges are those of Confined.
 	hasRanges, exposed bool
-	hostname           string
+	// internetRanges are the Service's source ranges for which IPv6Internet is true, separated by commas.
+	internetRanges string
+	hostname       string
 	// served: the Service shows an address already. knownAddresses are those in its status, by family.
 	served         bool
 	knownAddresses map[v1.IPFamily]string
@@ -84,6 +88,8 @@ type Intent struct {
 	notes                notes
 	// adopting: the notes were just taken, and the record lacks them.
 	adopting bool
+	// notesCurrent: the notes have been compared with the load balancer.
+	notesCurrent bool
 	// padded are the keys with ignoredPadding.
 	padded []string
 
@@ -135,6 +141,7 @@ func (r *reader) intent(in Input) Intent {
 	w := Intent{
 		cluster: in.Cluster, service: ServiceOf(in.Service), lastApplied: r.lastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
 		keepFloatingIP: s.boolean(keepFloatingIP, false).value,
+		pinnedAddress:  PinnedAddress(in.Service),
 		served:         r.served, annotations: s,
 		families: families(in.Service), knownAddresses: knownAddresses(in.Service), hostname: s.hostname(hostname).value, ipMode: s.enum(ipMode, "").value,
 	}
@@ -155,6 +162,7 @@ func (r *reader) intent(in Input) Intent {
 	r.addresses(in.Service, &w)
 	w.ranges = s.ranges(in.Service)
 	w.hasRanges = len(w.ranges.value) > 0
+	w.internetRanges = strings.Join(lists.Map(lists.Filter(w.ranges.value, IPv6Internet), netip.Prefix.String), ",")
 	w.prefersFamilies = ptr.Deref(in.Service.Spec.IPFamilyPolicy, "") == v1.IPFamilyPolicyPreferDualStack
 	in.Endpoints = w.endpoints(in)
 	w.readPorts(r, in, class)

@@ -16,7 +16,7 @@ import (
 //
 //	the setting is    a port that exists has   a new port gets
 //	held back         what it has              what the other ports have
-//	noted             the noted value          the default
+//	noted             the noted value          the default; for allowed CIDRs, see manualRanges
 //	anything else     what is asked            what is asked
 type keeper struct {
 	*resolver

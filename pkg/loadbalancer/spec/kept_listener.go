@@ -1,7 +1,7 @@
 package spec
 
 import (
-	"slices"
+	"net/netip"
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
@@ -142,15 +142,23 @@ func (k *keeper) checkHeldTLS(p *portIntent) {
 // keepAllowedCIDRs gives a listener its noted allowed CIDRs. A port that was limited by hand is never served without them.
 func (k *keeper) keepAllowedCIDRs(p *portIntent, l *tree.Listener) {
 	text, isNoted := k.notes.of(p.key, rangesEntry)
+	if k.hasVIPGroups() {
+		return
+	}
 	noted := split(text)
+	confine := func(ranges rangesIntent) {
+		l.Settings.AllowedCIDRs = lists.Map(k.confinedRanges(ranges).of(k.vipFamilies...), netip.Prefix.String)
+	}
 	switch {
-	case k.hasVIPGroups(), k.exposed:
-	case !isNoted:
+	case !isNoted && k.listenersLimit() && k.confined.covers(p.key):
+		confine(k.ranges)
+	case !isNoted, k.exposed:
 		k.keepOpenListener(p, l)
 	case !k.caps.Has(tree.AllowedCIDRs):
 		k.reject("port "+p.key.String(), text, "are allowed CIDRs that were set by hand, and that "+k.describeOctavia()+" cannot enforce",
 			"choose another provider with lb-provider, or list the clients in "+sourceRangesField)
-	case k.confinesIPv6() && slices.ContainsFunc(lists.Map(noted, tree.ParseRange), IPv6Internet):
+	case k.confinesIPv6() && parseRanges(noted).allowsIPv6Internet():
+		confine(parseRanges(noted))
 	default:
 		l.Settings.AllowedCIDRs = noted
 	}

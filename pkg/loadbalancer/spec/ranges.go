@@ -29,6 +29,15 @@ func (s scope) ranges(service *v1.Service) rangesIntent {
 	return rangesIntent{value: prefixes, key: sourceRangesField}
 }
 
+// parseRanges reads the allowed CIDRs of a listener.
+func parseRanges(cidrs []string) rangesIntent {
+	return rangesIntent{value: lists.Map(cidrs, tree.ParseRange)}
+}
+
+func (i rangesIntent) allowsIPv6Internet() bool {
+	return slices.ContainsFunc(i.of(v1.IPv6Protocol), IPv6Internet)
+}
+
 var anyAddressPrefix = map[v1.IPFamily]netip.Prefix{
 	v1.IPv4Protocol: netip.MustParsePrefix("0.0.0.0/0"),
 	v1.IPv6Protocol: netip.MustParsePrefix("::/0"),

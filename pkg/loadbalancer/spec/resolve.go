@@ -27,7 +27,9 @@ type resolver struct {
 	// backends are sorted by address. keptSubnets are those of the existing members that stay where they are.
 	backends    []backend
 	keptSubnets map[tree.Target]*string
-	desired     tree.Desired
+	// confined is set by confineIPv6.
+	confined legacyConfinement
+	desired  tree.Desired
 }
 
 // Resolve returns the Service's desired state in this cloud. Each notice should become a warning event. The error joins
@@ -73,6 +75,7 @@ func DesiredForDeletion(in Input) tree.Desired {
 		Cluster:  in.Cluster, Service: service, BalancerName: in.Cluster.BalancerName(service), Gone: true,
 		CascadeDelete:  in.Config.CascadeDelete,
 		KeepFloatingIP: keep != "" && keep != "false",
+		PinnedAddress:  PinnedAddress(in.Service),
 		Serial:         in.Config.ProviderRequiresSerialAPICalls,
 		KnownAddress:   ShownAddress(in.Service),
 	}
@@ -88,7 +91,7 @@ func (intent Intent) resolver(f Facts) *resolver {
 	}
 	r.desired = tree.Desired{
 		Cluster: intent.cluster, Service: intent.service, BalancerName: r.name, Capabilities: r.caps,
-		KeepFloatingIP: intent.keepFloatingIP, CascadeDelete: intent.config.CascadeDelete,
+		KeepFloatingIP: intent.keepFloatingIP, PinnedAddress: intent.pinnedAddress, CascadeDelete: intent.config.CascadeDelete,
 		Serial: intent.config.ProviderRequiresSerialAPICalls, KnownAddress: intent.knownAddresses[v1.IPv4Protocol],
 		ObsoleteTags: intent.obsoleteTags(), PortDescription: intent.floating.portDescription,
 	}

@@ -120,6 +120,7 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 		intent.notes = nil
 	}
 	all.setNotes(intent.recordName(), intent.notes)
+	all.setPorts(intent.ports, intent.notes)
 	if delete(all, sharedWith); actual.Balancer != nil && !actual.Owned {
 		all[sharedWith] = actual.Balancer.Label()
 	}
@@ -138,13 +139,17 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	return all.String()
 }
 
-// SettingsAhead is what the annotation LoadBalancerSettings has to say as soon as a load balancer is adopted; "" at any
-// other time. Until the notes are recorded, a setting that is applied and then removed would pass for one made by hand.
+// SettingsAhead is what the annotation LoadBalancerSettings has to say before an adopted load balancer is written; "" if
+// it can stay. Otherwise a setting that is applied and then removed would pass for one made by hand, and a manual
+// restriction would be lost with its listener.
 func (intent Intent) SettingsAhead(actual tree.Actual) string {
-	if intent = intent.withNotesOf(actual); !intent.adopting {
-		return ""
+	if intent = intent.withNotesOf(actual); intent.adopting {
+		return intent.Settings(actual, false)
 	}
-	return intent.Settings(actual, false)
+	if next := intent.lastApplied.withRangesOf(&intent); !maps.Equal(next, intent.lastApplied) {
+		return next.String()
+	}
+	return ""
 }
 
 // String is the value of the annotation. Every release reads it as an object of strings, and ignores unknown entries.

@@ -46,6 +46,8 @@ type Desired struct {
 
 	// KeepFloatingIP: the floating IP is kept when the Service is deleted.
 	KeepFloatingIP bool
+	// PinnedAddress is a floating IP that is kept even without KeepFloatingIP, because the Service names it; or "".
+	PinnedAddress string
 	// CascadeDelete: delete the whole tree in one call.
 	CascadeDelete bool
 	// Serial: the provider wants listeners and pools made one by one, never with

@@ -177,7 +177,7 @@ func (g *Group) unavailable(c choice) error {
 	case g.claim(wanted).Denied != "":
 		return addressError(wanted.Address, g.claim(wanted).Denied)
 	case g.place(wanted) == Elsewhere:
-		return addressError(wanted.Address, "it is in use on port "+wanted.PortID)
+		return addressError(wanted.Address, cmp.Or(g.claim(wanted).InUse, "it is in use on port "+wanted.PortID))
 	case g.balancer() != nil && g.tooEarlyToMove(wanted):
 		return addressError(wanted.Address, fmt.Sprintf("it stays on load balancer %s until load balancer %s works", g.abandonedWith(wanted).ID, g.balancer().ID))
 	default:

@@ -71,8 +71,9 @@ func Decide(g Group) Decision {
 }
 
 func (g *Group) facts(f *tree.FloatingIP, c choice) Facts {
+	kept := g.Desired.KeepFloatingIP || g.pins(f)
 	// Whoever gets the address next must find it marked as kept.
-	bequeathed := g.Desired.Gone && g.Desired.KeepFloatingIP && g.createdForService(f)
+	bequeathed := g.Desired.Gone && kept && g.createdForService(f)
 	return Facts{
 		Place:     g.place(f),
 		Denied:    g.claim(f).Denied != "" && !bequeathed,
@@ -81,9 +82,14 @@ func (g *Group) facts(f *tree.FloatingIP, c choice) Facts {
 		Needed:    g.needs(f, c),
 		Contested: g.claim(f).Contested || g.replacedByHandover(f),
 		Created:   g.created(f),
-		Kept:      g.Desired.KeepFloatingIP || g.replacedByHand(f, c),
+		Kept:      kept || g.claim(f).Pinned || g.replacedByHand(f, c),
 		Leaving:   g.Desired.Gone,
 	}
+}
+
+// pins reports whether the Service keeps a floating IP by naming its address.
+func (g *Group) pins(f *tree.FloatingIP) bool {
+	return f.Address != "" && f.Address == g.Desired.PinnedAddress
 }
 
 func (g *Group) floatingIPs() []*tree.FloatingIP { return lists.Pointers(g.Actual.FloatingIPs) }

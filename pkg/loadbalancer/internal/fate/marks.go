@@ -85,7 +85,11 @@ func (g *Group) mark(a *Address) string {
 	// Once its load balancer is gone, nothing else ties a floating IP to the Service.
 	releasedFirst := a.From != nil && a.Fate == Release
 	outlivesBalancer := a.Place == Vacated && !releasedFirst
+	// Without the mark, the last guest would release the address.
+	leftToGuests := g.Desired.Gone && g.Actual.Owned && a.Place == Elsewhere && onPortOf(g.Actual.Balancer, a.FloatingIP)
 	switch {
+	case leftToGuests && a.Created && g.pins(a.FloatingIP):
+		return cluster.KeptFloatingIPDescription(service)
 	case a.Fate == Ignore, !a.Created:
 		return ""
 	case a.Fate == Keep:

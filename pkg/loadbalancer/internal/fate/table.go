@@ -42,7 +42,7 @@ type Facts struct {
 type Fate string
 
 const (
-	// Ignore never writes the address.
+	// Ignore never attaches, detaches or releases the address.
 	Ignore Fate = "ignore"
 	// Attach leads the address to the group's load balancer. A VIP or a port is attached by creating the load balancer.
 	Attach Fate = "attach"

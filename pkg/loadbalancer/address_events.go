@@ -1,0 +1,82 @@
+package loadbalancer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	netutils "k8s.io/utils/net"
+
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// recordLostAddress records an event for each VIP that clients used, and that a recreated load balancer lacks.
+func (c *Controller) recordLostAddress(seen *observation, done []step.Step) {
+	b := seen.actual.Balancer
+	for _, old := range seen.previousVIPs(done) {
+		now := lists.First(b.VIPs(), func(vip tree.VIP) bool {
+			return netutils.IPFamilyOfString(vip.Address) == netutils.IPFamilyOfString(old)
+		})
+		if now != nil && !b.HasVIP(old) {
+			c.events.Event(seen.query.Service, signals.AddressChanged, b.ID+" "+old, fmt.Sprintf(
+				"The recreated load balancer %s has the address %s, because %s is taken", b.ID, now.Address, old))
+		}
+	}
+}
+
+// previousVIPs returns the VIPs at which clients reached the Service before its load balancer was recreated.
+func (seen *observation) previousVIPs(done []step.Step) (all []string) {
+	shown := spec.ShownAddresses(seen.query.Service)
+	for _, s := range done {
+		create, _ := s.(plan.CreateLoadBalancer)
+		for _, vip := range create.Desired.VIPs() {
+			usedByClients := seen.desired.FloatingIP == nil || slices.Contains(shown, vip.Address)
+			if vip.Kept && usedByClients {
+				all = append(all, vip.Address)
+			}
+		}
+	}
+	if seen.actual.MissingID != "" { // another Service or an earlier process may have recreated it
+		all = append(all, lists.Filter(shown, netutils.IsIPv6String)...)
+	}
+	return lists.Unique(all)
+}
+
+// recordKeptAddresses records an event for a floating IP that the Service has given up, and that stays in the project
+// although keep-floatingip does not ask for that. seen may be nil.
+func (c *Controller) recordKeptAddresses(seen *observation) {
+	if seen == nil || seen.desired.KeepFloatingIP {
+		return
+	}
+	for _, f := range seen.actual.FloatingIPs {
+		claim := seen.actual.Claims.To[f.Address]
+		attached := f.PortID != "" && f.PortID != seen.desired.Balancer.VIP.PortID
+		neededByOthers := attached || claim.Contested || claim.Denied != ""
+		if why := seen.whyKept(f); why != "" && !neededByOthers {
+			c.events.Event(seen.query.Service, signals.FloatingIPKept, f.Address, fmt.Sprintf(
+				"Floating IP %s stays in the project, because %s. To release it, run: %s", f.Address, why, text.Commandf("openstack floating ip delete %s", f.Address)))
+		}
+	}
+}
+
+// whyKept says why a floating IP was not released; "" if the user has no reason to expect a release.
+func (seen *observation) whyKept(f tree.FloatingIP) string {
+	markedAsKept := strings.HasPrefix(f.Description, owner.KeptPrefix)
+	switch {
+	case markedAsKept && f.Address == seen.desired.PinnedAddress:
+		return "the Service names this address"
+	case markedAsKept:
+		return `it was kept earlier, which keep-floatingip: "false" does not undo`
+	case spec.DeclinesToKeep(seen.query.Service):
+		return "this cluster did not allocate it for the Service"
+	default:
+		return ""
+	}
+}
