@@ -33,6 +33,7 @@ nav:
       - how-to/expose-a-service.md
       - how-to/admit-load-balancers.md
       - how-to/choose-a-provider.md
+      - how-to/replace-a-load-balancer.md
       - how-to/run-an-ingress-controller.md
       - Terminate TLS: how-to/end-tls-at-the-load-balancer.md
       - Use IPv6: how-to/use-ipv6.md
@@ -119,6 +120,7 @@ nav:
           - adr/0008-one-queue-for-load-balancers.md
           - adr/0009-request-bodies-by-hand.md
           - adr/0010-one-table-for-addresses.md
+          - adr/0011-build-the-replacement-first.md
       - developing/release.md
       - developing/what-is-proven.md
       - Simulate a cloud: how-to/simulate-a-cloud.md

@@ -56,6 +56,9 @@ var balancerKeys = []Key{
 	{Name: "cascade-delete", Kind: Bool, Default: "true", UsedBy: Controller,
 		Meaning: "Delete a load balancer and all its child objects in one call.",
 		field:   at(func(l *LoadBalancer) any { return &l.CascadeDelete })},
+	{Name: "disable-auto-replace", Kind: Bool, Default: "false", UsedBy: Controller,
+		Meaning: "Do not fail over or replace a broken load balancer automatically; only report it. The annotation `replace` still works, and a load balancer that is missing or never started is still created again.",
+		field:   at(func(l *LoadBalancer) any { return &l.DisableAutoReplace })},
 }
 
 var vipKeys = []Key{

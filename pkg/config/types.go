@@ -81,7 +81,7 @@ type LoadBalancer struct {
 	MonitorMaxRetries, MonitorMaxRetriesDown            int
 	ManageSecurityGroups, InternalLB                    bool
 	NodeSelector                                        string
-	CascadeDelete                                       bool
+	CascadeDelete, DisableAutoReplace                   bool
 	FlavorID, AvailabilityZone                          string
 	MaxSharedLB                                         int
 	EnableIngressHostname                               bool

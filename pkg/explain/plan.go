@@ -13,6 +13,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
@@ -27,6 +28,7 @@ import (
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/readiness"
+	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/routes"
 )
@@ -183,6 +185,10 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 		h = broken(hopPlan, "the Service is not kept up to date", "The Service cannot have what it asks for: "+cloud.Text(p.Err), f.kubectl("describe"), f.kubectl("edit"))
 	case f.onlyGroupLeaves(steps):
 		return waiting(hopPlan, "a former member keeps the security group for 45 seconds, for open connections")
+	case p.Repair != "" && len(steps) > 0 && f.isProvisioning():
+		return waiting(hopPlan, p.Repair)
+	case p.Repair != "" && len(steps) > 0:
+		h = f.waitsForController(hopPlan, describeSteps(steps), "The "+p.Repair+".", signals.NotReplaced.Reason)
 	case len(steps) > 0:
 		h = f.waitsForController(hopPlan, describeSteps(steps), causeDrift)
 		h.Fix = append(h.Fix, planCommand)
@@ -196,11 +202,17 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 	default:
 		return ok(hopPlan, "nothing would change")
 	}
+	return planFinding(h, path, p.Err != nil)
+}
+
+// planFinding returns a finding of the plan as a warning, unless another hop of the path accounts for it. refused: the
+// Service cannot have what it asks for.
+func planFinding(h Hop, path []Hop, refused bool) Hop {
 	tellsTheSame := func(other *Hop) bool {
 		if other.State != Affected {
-			return other.Faulty() && (p.Err == nil || other.State == Broken)
+			return other.Faulty() && (!refused || other.State == Broken)
 		}
-		refusedAddress := p.Err != nil && other.Hop == hopAddress && other.Cause != "" // in the words of the warning
+		refusedAddress := refused && other.Hop == hopAddress && other.Cause != "" // in the words of the warning
 		return refusedAddress || other.Cause == h.Cause
 	}
 	switch {
@@ -214,6 +226,12 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 
 const causeDrift = "The cloud differs from what the Service and cloud.conf ask for. A controller manager that runs repairs that within 90 seconds, " +
 	"but applies an edit of cloud.conf only when it restarts."
+
+// isProvisioning reports whether a running controller manager is changing the load balancer, and has had no failure.
+func (f *serviceFacts) isProvisioning() bool {
+	ready := meta.FindStatusCondition(f.service.Status.Conditions, loadbalancer.ConditionReady)
+	return ready != nil && ready.Reason == "Provisioning" && !f.running.Faulty()
+}
 
 // onlyGroupLeaves reports whether all steps take the Service's group off ports, which a working controller manager puts off.
 func (f *serviceFacts) onlyGroupLeaves(steps []step.Step) bool {

@@ -7,9 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -109,13 +111,27 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 	case f.service.DeletionTimestamp != nil:
 		return f.deletionHop(b.ID)
 	case b.Provisioning == tree.Failed:
-		return broken(hopBalancer, evidence, "The last operation on it failed in Octavia. Underlay repairs it, with backoff, unless it lacks nothing and has connections, or only an update has failed; the logs of Octavia have the reason.", failover...)
+		return broken(hopBalancer, evidence, "The last operation on it failed in Octavia, whose logs have the reason."+f.repairVerdict(), failover...)
 	case b.Provisioning.Pending():
 		return waiting(hopBalancer, evidence+": an Octavia operation is in progress")
 	case b.AdminUp != nil && !*b.AdminUp:
 		return broken(hopBalancer, evidence+", disabled", "The load balancer was disabled.", text.Commandf("openstack loadbalancer set --enable --wait %s", b.ID))
 	}
 	return f.operatingHop(m, evidence, failover)
+}
+
+// repairVerdict returns the sentences that say what becomes of a broken load balancer, or "". A running controller manager
+// has watched the statistics for minutes, so its condition comes before the dry run.
+func (f *serviceFacts) repairVerdict() string {
+	verdict := f.preview.Value.Repair
+	ready := meta.FindStatusCondition(f.service.Status.Conditions, loadbalancer.ConditionReady)
+	if ready != nil && !f.running.Faulty() && strings.HasPrefix(ready.Message, "load balancer "+f.balancer.Value.Label()+" is in ERROR.") {
+		verdict = ready.Message
+	}
+	if verdict == "" {
+		return ""
+	}
+	return " The " + verdict
 }
 
 // operatingHop checks what Octavia reports of a load balancer that should work.

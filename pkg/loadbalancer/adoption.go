@@ -15,7 +15,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// recordAdoption writes the notes of a load balancer that is being adopted to its Service, before anything else happens.
+// recordAdoption writes the notes of an adopted load balancer to its Service, before the load balancer is written.
 func (c *Controller) recordAdoption(ctx context.Context, rec *record, seen *observation) {
 	settings := seen.intent.SettingsAhead(seen.actual)
 	if settings == "" {

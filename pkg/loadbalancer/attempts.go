@@ -121,8 +121,14 @@ func (a *attempts) noteDone(planned, done []step.Step) {
 	}
 }
 
-// probed reports whether the last step was plan.Probe.
-func (a *attempts) probed() bool { return len(a.done) > 0 && isProbe(a.done[len(a.done)-1]) }
+// lastProbe returns the last step if that was plan.Probe; else nil.
+func (a *attempts) lastProbe() *plan.UpdateListener {
+	if len(a.done) == 0 || !isProbe(a.done[len(a.done)-1]) {
+		return nil
+	}
+	probe, _ := a.done[len(a.done)-1].(plan.UpdateListener)
+	return &probe
+}
 
 func isProbe(s step.Step) bool {
 	update, ok := s.(plan.UpdateListener)

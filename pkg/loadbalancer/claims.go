@@ -68,6 +68,9 @@ func (c *Controller) readClaims(ctx context.Context, q query) (in *assign.Input,
 		return nil, fmt.Errorf("list floating IPs: %w", err)
 	}
 	for _, b := range assign.Candidates(in, q.Service) {
+		if in.Trees[b.ID] = q.trees[b.ID]; in.Trees[b.ID] != nil {
+			continue
+		}
 		if in.Trees[b.ID], err = c.inventory.WithParts(ctx, b); err != nil {
 			return nil, err
 		}

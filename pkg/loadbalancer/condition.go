@@ -3,6 +3,7 @@ package loadbalancer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -13,7 +14,6 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/internal/text"
-	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -63,15 +63,16 @@ func conditionAfter(service *v1.Service, end roundResult) metav1.Condition {
 // warning and an alert of its own.
 func (o roundResult) onlyKept() bool {
 	seen := o.seen
-	if seen == nil || seen.kept == nil || seen.actual.Unresponsive {
+	if seen == nil || seen.broken == nil {
 		return false
 	}
-	serves := seen.keptBecause == showsLife || seen.keptBecause == onlyUpdateFails
-	complete := plan.Lacks(seen.desired, seen.actual) == "" && !seen.holdsLeavingService()
-	return serves && complete && o.err.Error() == seen.kept.Error()
+	return seen.servesDespiteError() && o.err.Error() == seen.broken.Error()
 }
 
 func conditionOfServed(seen *observation) metav1.Condition {
+	if seen.progress != "" {
+		return notReady(reasonProvisioning, seen.progress)
+	}
 	deviations := lists.Filter(seen.notices, spec.Notice.NotAsAsked)
 	if len(deviations) == 0 {
 		return newCondition(metav1.ConditionTrue, reasonServed, "load balancer "+seen.balancerID()+" is as the Service asks")
@@ -143,6 +144,26 @@ func (c *Controller) reportProgress(ctx context.Context, rec *record, seen *obse
 	var patch servicePatch
 	patch.setCondition(rec, notReady(reasonProvisioning, message))
 	c.publish(ctx, rec, &patch)
+}
+
+// reportRepair reports a broken load balancer or a failed write before any further work, which can take minutes.
+func (c *Controller) reportRepair(ctx context.Context, rec *record, seen *observation) {
+	var failure error
+	switch b := seen.actual.Balancer; {
+	case seen.health.Broken:
+		action := seen.repair.action()
+		c.events.Event(rec.service, signals.Failed, b.ID+" "+action, fmt.Sprintf("Load balancer %s (%s) %s; %s", b.Name, b.ID, seen.brokenState(), action))
+		if !seen.servesDespiteError() {
+			failure = seen.broken
+		}
+	case seen.parts.Failed && seen.isOutdatedFor(seen):
+		failure = fmt.Errorf("load balancer %s has parts in ERROR after a change that the Service needs", b.Label())
+	}
+	if failure != nil && !meta.IsStatusConditionFalse(rec.service.Status.Conditions, ConditionReady) {
+		var patch servicePatch
+		patch.setCondition(rec, notReady(reasonFailed, failure.Error()))
+		c.publish(ctx, rec, &patch)
+	}
 }
 
 // awaitsBalancer reports whether the Service is to get a load balancer that does not work yet.

@@ -241,15 +241,19 @@ func TestCondition_TuningWithoutEffect(t *testing.T) {
 	})
 }
 
-// The warning about a changed provider advises a deletion only if the replacement would serve the same clients.
-func TestEvents_AdviceToDelete(t *testing.T) {
+// The warning about a changed provider advises a replacement, which is refused unless it serves the same clients.
+func TestEvents_AdviceToReplace(t *testing.T) {
 	for name, c := range map[string]struct {
 		prepare func(w *fixture, id string)
 		want    bool
 	}{
 		"plain":         {func(*fixture, string) {}, true},
 		"PROXY":         {func(w *fixture, _ string) { w.change("web", annotate("proxy-protocol", "true")) }, false},
-		"source ranges": {func(w *fixture, _ string) { w.change("web", fromOffice) }, false},
+		"source ranges": {func(w *fixture, _ string) { w.change("web", fromOffice) }, true}, // the managed group enforces them
+		"source ranges, open nodes": {func(w *fixture, _ string) {
+			w.change("web", fromOffice)
+			w.openNodePorts("0.0.0.0/0")
+		}, false},
 		"manual ranges": {func(w *fixture, id string) { w.allowClients(w.cloud.LoadBalancer(id), "192.0.2.0/24") }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -261,8 +265,13 @@ func TestEvents_AdviceToDelete(t *testing.T) {
 				defer p.end()
 				pass(3 * time.Minute)
 				warnings := containing(p.said(), "SettingIsFixed")
-				if got := len(containing(slices.Clone(warnings), "delete")) > 0; got != c.want || len(warnings) == 0 {
-					t.Errorf("got %q, want a warning that advises a deletion: %v", warnings, c.want)
+				if len(containing(slices.Clone(warnings), "loadbalancer.openstack.org/replace")) == 0 {
+					t.Errorf("got %q, want a warning that names the annotation", warnings)
+				}
+				w.change("web", annotate("replace", "1"))
+				pass(15 * time.Minute)
+				if got := w.balancer("web").ID != id; got != c.want || p.heard("LoadBalancerNotReplaced") == c.want {
+					t.Errorf("replaced: got %v, want %v; events: %q", got, c.want, p.said())
 				}
 			})
 		})

@@ -21,6 +21,7 @@ import (
 	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/identity"
+	"underlay/pkg/loadbalancer/internal/health"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/retry"
@@ -63,7 +64,8 @@ type Controller struct {
 	queue     *queue
 	inventory *inventory.Inventory
 	applier   *apply.Applier
-	repairs   retry.Repairs
+	health    health.Tracker
+	replacer  *replacer
 	adoptions retry.Adoptions
 	// firstAdoption looks for a tag of the previous leader that is still under way.
 	firstAdoption sync.Once
@@ -104,6 +106,10 @@ func New(api cloudapi.Cloud, kube kubernetes.Interface, readUID func(context.Con
 	c.identity = &identity.Source{Name: o.ClusterName, ReadUID: readUID, Services: services, Inventory: c.inventory}
 	c.applier = &apply.Applier{Cloud: api, Inventory: c.inventory, Serial: o.Config.ProviderRequiresSerialAPICalls}
 	c.queue = newQueue(c.newTask)
+	c.replacer = &replacer{
+		inventory: c.inventory, queue: c.queue, events: c.events,
+		limiter: newBuildLimiter(func(service string) { c.queue.add(service, forService, 0) }),
+	}
 	c.callers = newCallers(cmp.Or(o.FrameworkWorkers, workers))
 	c.services.list = services
 	if o.Endpoints != nil && o.Pods != nil {
@@ -120,6 +126,7 @@ func (c *Controller) Run(ctx context.Context) {
 	running.Go(func() { c.resyncPeriodically(ctx) })
 	c.queue.run(ctx)
 	running.Wait()
+	c.replacer.waits.Wait()
 }
 
 // newGates connects the readiness gates of pods.

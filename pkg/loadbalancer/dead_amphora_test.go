@@ -55,13 +55,12 @@ func TestRepair_DeadAmphoraComesBackAfterGrace(t *testing.T) {
 		change func(*v1.Service)
 		port   v1.ServicePort
 		status int // of the call for statistics; 0 is success
-		grace  time.Duration
 	}{
-		"public":                {port: tcp(80), grace: 5 * time.Minute},
-		"internal":              {change: internal, port: tcp(80), grace: 5 * time.Minute},
-		"UDP":                   {port: udp(53), grace: 5 * time.Minute},
-		"statistics are denied": {port: tcp(80), status: http.StatusForbidden, grace: 15 * time.Minute},
-		"statistics fail":       {port: tcp(80), status: http.StatusInternalServerError, grace: 15 * time.Minute},
+		"public":                {port: tcp(80)},
+		"internal":              {change: internal, port: tcp(80)},
+		"UDP":                   {port: udp(53)},
+		"statistics are denied": {port: tcp(80), status: http.StatusForbidden},
+		"statistics fail":       {port: tcp(80), status: http.StatusInternalServerError},
 	} {
 		t.Run(name, func(t *testing.T) {
 			life(t, 2, nil, tt.change, func(t *testing.T, w *fixture, p *process) {
@@ -70,8 +69,8 @@ func TestRepair_DeadAmphoraComesBackAfterGrace(t *testing.T) {
 					w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/loadbalancers/*/stats", Kind: simulator.FailBefore, Status: tt.status})
 				}
 				w.failFailover(id)
-				if pass(tt.grace); !w.exists(id) {
-					t.Fatalf("the load balancer was deleted within %s", tt.grace)
+				if pass(5 * time.Minute); !w.exists(id) {
+					t.Fatal("the load balancer was deleted within the grace period")
 				}
 				pass(4 * time.Minute)
 				w.wantServedAt(address, "web")
@@ -104,18 +103,6 @@ func TestRepair_KeptWhileItHasTraffic(t *testing.T) {
 		w.cloud.KillAmphora(id)
 		pass(9 * time.Minute)
 		w.wantServedAt(address, "web")
-	})
-}
-
-func TestRepair_FailedUpdateNeedsNoTraffic(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		w := newFixture(t, 2)
-		id, _ := w.upstreamBalancer(true)
-		w.cloud.StopAmphoraAgent(id)
-		w.cloud.SetLoadBalancerIdle(id, true)
-		defer w.start().end()
-		pass(time.Hour)
-		w.wantAmphoraKept(id)
 	})
 }
 
@@ -200,10 +187,9 @@ func TestRepair_SharedIsKept(t *testing.T) {
 		damage  func(w *fixture, id string)
 		warning string
 	}{
-		"it lives, and one Service wants a change": {warning: "because it accepts connections", damage: func(w *fixture, id string) {
+		"a guest waits for its next load balancer": {warning: "shop/api needs it until", damage: func(w *fixture, id string) {
 			w.cloud.SetLoadBalancerStatus(id, "ERROR")
-			w.change("web", annotate("timeout-client-data", "90000"))
-			w.delete("api")
+			w.change("api", func(s *v1.Service) { delete(s.Annotations, idKey); annotate("flavor-id", clusterUID)(s) })
 		}},
 		"it serves another cluster": {warning: "kube_service_green_shop_db, which is no Service of this cluster", damage: func(w *fixture, id string) {
 			w.cloud.AddListener(id, simulator.Attributes{"protocol": "TCP", "protocol_port": 5432, "tags": []string{"kube_service_green_shop_db"}})
@@ -213,7 +199,7 @@ func TestRepair_SharedIsKept(t *testing.T) {
 			w.change("web", annotate("class", "gold"))
 			w.failFailover(id)
 		}},
-		"Octavia refuses another": {warning: "a replacement cannot be created", damage: func(w *fixture, id string) {
+		"Octavia refuses another": {warning: "The last attempt failed", damage: func(w *fixture, id string) {
 			w.cloud.AddFault(simulator.Fault{Match: "POST /v2/lbaas/loadbalancers", Kind: simulator.FailBefore, Status: http.StatusForbidden})
 			w.failFailover(id)
 		}},
@@ -233,10 +219,10 @@ func TestRepair_SharedIsKept(t *testing.T) {
 	}
 }
 
-func TestRepair_FaultOfTheCloudCostsOneLoadBalancer(t *testing.T) {
+func TestRepair_OneBuildAtATime(t *testing.T) {
 	skip.Slow(t)
 	inBubble(t, func(t *testing.T) {
-		const services = 8
+		const services = 4
 		w := newFixture(t, 2)
 		for i := range services {
 			w.service(fmt.Sprint("web-", i), nil)
@@ -248,30 +234,30 @@ func TestRepair_FaultOfTheCloudCostsOneLoadBalancer(t *testing.T) {
 			w.failFailover(b.ID)
 		}
 		w.cloud.FailLoadBalancerCreates(1000)
-		for range 3 {
-			pass(20 * time.Minute)
-			p.end()
-			p = w.start()
+		w.cloud.SetLoadBalancerPace(stockPace)
+		mostBuilds := func(d time.Duration) (most int) {
+			for began := time.Now(); time.Since(began) < d; pass(5 * time.Second) {
+				building := slices.DeleteFunc(w.cloud.LoadBalancers(), func(b simulator.LoadBalancerState) bool { return b.ProvisioningStatus != "PENDING_CREATE" })
+				most = max(most, len(building))
+			}
+			return most
+		}
+		for _, restart := range []bool{false, true, false} {
+			if got := mostBuilds(10 * time.Minute); got != 1 {
+				t.Errorf("got %d builds at once while creates fail, want 1", got)
+			}
+			if restart {
+				p.end()
+				p = w.start()
+			}
 		}
 		defer p.end()
-		left := func() (n int) {
-			for _, b := range old {
-				if w.cloud.LoadBalancer(b.ID).ProvisioningStatus == "ERROR" {
-					n++
-				}
-			}
-			return n
-		}
-		if left() != services-1 {
-			t.Errorf("after three processes %d of %d load balancers are left, want all but one", left(), services)
+		if slices.ContainsFunc(old, func(b simulator.LoadBalancerState) bool { return !w.exists(b.ID) }) {
+			t.Error("a load balancer was deleted")
 		}
 		w.cloud.FailLoadBalancerCreates(0)
-		for range 20 * 60 / 5 {
-			pass(5 * time.Second)
-			working := slices.DeleteFunc(w.cloud.LoadBalancers(), func(b simulator.LoadBalancerState) bool { return b.ProvisioningStatus != "ACTIVE" })
-			if missing := services - left() - len(working); missing > 2 {
-				t.Fatalf("%d load balancers are being recreated at once", missing)
-			}
+		if got := mostBuilds(12 * time.Minute); got < 2 {
+			t.Errorf("got %d builds at once after one has worked", got)
 		}
 		for i := range services {
 			if wrong := w.flaw(fmt.Sprint("web-", i)); wrong != "" {
@@ -282,10 +268,9 @@ func TestRepair_FaultOfTheCloudCostsOneLoadBalancer(t *testing.T) {
 }
 
 // The load balancer is adopted, and its agent has stopped.
-func TestRepair_AdviceToDeleteIsSafe(t *testing.T) {
+func TestRepair_AdviceIsSafe(t *testing.T) {
 	skip.Slow(t)
 	for name, tt := range map[string]struct {
-		conf    string
 		arrange func(w *fixture, b simulator.LoadBalancerState, address string)
 		// against is in the warning in place of the advice; "" if that is given.
 		against string
@@ -295,19 +280,11 @@ func TestRepair_AdviceToDeleteIsSafe(t *testing.T) {
 			w.change("web", restrictClients)
 			w.allowClients(b, "192.0.2.0/24")
 		}},
-		"it is shared": {arrange: func(w *fixture, b simulator.LoadBalancerState, address string) { w.upstreamGuest("api", b.ID, address) }},
 		"a listener is disabled": {against: "is disabled", arrange: func(w *fixture, b simulator.LoadBalancerState, _ string) {
 			w.cloud.EditLoadBalancer(b.Listeners[0].ID, simulator.Attributes{"admin_state_up": false})
 		}},
 		"a listener was added by hand": {against: "port TCP/8443, which no Service owns", arrange: func(w *fixture, b simulator.LoadBalancerState, _ string) {
 			w.cloud.AddListener(b.ID, simulator.Attributes{"protocol": "TCP", "protocol_port": 8443})
-		}},
-		"the provider of today refuses the Service": {conf: "lb-provider=ovn", against: "would not be served again", arrange: func(w *fixture, b simulator.LoadBalancerState, _ string) {
-			w.change("web", annotate("x-forwarded-for", "true"))
-			for _, l := range b.Listeners {
-				w.cloud.EditLoadBalancer(l.ID, simulator.Attributes{"protocol": "HTTP", "insert_headers": map[string]any{"X-Forwarded-For": "true"}})
-				w.cloud.EditLoadBalancer(l.DefaultPoolID, simulator.Attributes{"protocol": "HTTP"})
-			}
 		}},
 		"a guest is invalid": {against: "Service shop/api would not be served again", arrange: func(w *fixture, b simulator.LoadBalancerState, address string) {
 			w.upstreamGuest("api", b.ID, address)
@@ -316,7 +293,7 @@ func TestRepair_AdviceToDeleteIsSafe(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				w := newFixture(t, 2, configured(tt.conf))
+				w := newFixture(t, 2)
 				id, address := w.upstreamBalancer(true)
 				if tt.arrange != nil {
 					tt.arrange(w, w.cloud.LoadBalancer(id), address)
@@ -326,21 +303,20 @@ func TestRepair_AdviceToDeleteIsSafe(t *testing.T) {
 				defer p.end()
 				pass(10 * time.Minute)
 				events := strings.Join(slices.Concat(p.said(), w.told()), "\n")
-				if advised := strings.Contains(events, "delete --cascade"); advised != (tt.against == "") || !strings.Contains(events, tt.against) {
-					t.Fatalf("want advice to delete, or else %q, in:\n%s", tt.against, events)
+				if advised := strings.Contains(events, prefix+"replace="+id); advised != (tt.against == "") || !strings.Contains(events, tt.against) {
+					t.Fatalf("want advice to replace it, or else %q, in:\n%s", tt.against, events)
 				}
 				if tt.against == "" {
-					w.cloud.DeleteLoadBalancer(id)
+					w.change("web", annotate("replace", id))
 					pass(5 * time.Minute)
-					w.wantServedAt(address, slices.DeleteFunc([]string{"web", "api"}, func(name string) bool { return w.get(name) == nil })...)
+					w.wantServedAt(address, "web")
 				}
 			})
 		})
 	}
 }
 
-// Whoever follows a warning does not open a listener that was restricted by hand.
-func TestRepair_AdviceOpensNoManualRanges(t *testing.T) {
+func TestReplace_KeepsManualRanges(t *testing.T) {
 	for _, port := range []int{80, 81} { // the owner's and the guest's
 		t.Run(fmt.Sprint(port), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -350,20 +326,13 @@ func TestRepair_AdviceOpensNoManualRanges(t *testing.T) {
 				restricted, _, _ := w.listenerAt(port)
 				w.cloud.EditLoadBalancer(restricted.ID, simulator.Attributes{"allowed_cidrs": []string{"192.0.2.0/24"}})
 				w.cloud.StopAmphoraAgent(id)
-				p := w.start()
-				defer p.end()
+				defer w.start().end()
 				pass(10 * time.Minute)
-				events := strings.Join(slices.Concat(p.said(), w.told()), "\n")
-				if !strings.Contains(events, "delete --cascade") {
-					if !strings.Contains(events, "admits only 192.0.2.0/24") {
-						t.Errorf("no warning names the ranges:\n%s", events)
-					}
-					return
-				}
-				w.cloud.DeleteLoadBalancer(id)
+				w.change("web", annotate("replace", "1"))
 				pass(5 * time.Minute)
+				w.wantServedAt(address, "web", "api")
 				if l, _, _ := w.listenerAt(port); !slices.Equal(l.AllowedCIDRs, []string{"192.0.2.0/24"}) {
-					t.Errorf("after the advised deletion the listener admits %v", l.AllowedCIDRs)
+					t.Errorf("after the replacement the listener admits %v", l.AllowedCIDRs)
 				}
 			})
 		})

@@ -27,14 +27,17 @@
 //
 //	guard.go                         the one way in which an address is taken, moved or released
 //	ending.go                        whether a Service has ended, without which nothing of it is removed
-//	repair.go, keep.go, traffic.go   a load balancer in ERROR is failed over, recreated, or kept on evidence
-//	rehearsal.go                     what would follow the deletion of a load balancer
+//	repair.go                        the evidence on a load balancer that is broken, or is to be replaced on request
+//	blueprint.go, rehearsal.go       what its replacement would be, with the old or with the current settings
+//	replace.go, candidate.go         how the replacement is built, checked and put in place
 //
 // # The packages below
 //
 //	inventory       what the cloud has
 //	assign          what belongs to whom (pure)
 //	internal/fate   what becomes of each address (pure)
+//	internal/repair whether a load balancer is kept, failed over or replaced (pure)
+//	internal/health what Octavia does not report about a load balancer
 //	spec            what a Service wants (pure)
 //	plan            the steps from the one to the other (pure)
 //	apply           one API call for each step

@@ -74,29 +74,6 @@ func (c *Controller) recordNotice(service *v1.Service, reason, message string) {
 	}
 }
 
-// recordRepair records an event for a load balancer in ERROR, with the repair that steps hold. Each kind of repair has
-// its own event: a recreation follows a denied failover at once.
-func (c *Controller) recordRepair(seen *observation, steps []step.Step) {
-	if !seen.needsRepair() {
-		return
-	}
-	b := seen.actual.Balancer
-	repair := "Underlay cannot repair it now"
-	switch {
-	case seen.kept != nil:
-		repair = "Underlay keeps it, because " + seen.keptBecause
-	case hasStep[plan.CreateLoadBalancer](steps), slices.ContainsFunc(steps, replaces):
-		repair = "Underlay deletes and recreates it"
-	case hasStep[plan.FailoverLoadBalancer](steps):
-		repair = "Underlay fails it over"
-	}
-	state := "is in ERROR"
-	if seen.actual.Unresponsive {
-		state = "takes no change any more"
-	}
-	c.events.Event(seen.query.Service, signals.Failed, b.ID+" "+repair, fmt.Sprintf("Load balancer %s (%s) %s; %s", b.Name, b.ID, state, repair))
-}
-
 func hasStep[S step.Step](steps []step.Step) bool { return slices.ContainsFunc(steps, step.Is[S]) }
 
 // recordState records the events about what a reconcile has done and verified, and updates the summary.
@@ -111,12 +88,6 @@ func (c *Controller) recordState(r *reconcile, seen *observation, failure error)
 	served := certificates.Served(seen.actual.Certificates, b)
 	c.records.put(rec, summary{service: rec.service, balancerID: b.ID, certificates: served})
 
-	if len(done) == 0 || seen.kept != nil {
-		c.recordRepair(seen, nil)
-	}
-	if b.Provisioning == tree.Active && !seen.parts.Failed {
-		c.repairs.Healthy(&rec.memory, hasStep[plan.CreateLoadBalancer](done))
-	}
 	c.recordLostAddress(seen, done)
 	if seen.desired.FloatingIP == nil && hasStep[plan.DetachFloatingIP](done) {
 		c.recordKeptAddresses(seen)
@@ -124,7 +95,7 @@ func (c *Controller) recordState(r *reconcile, seen *observation, failure error)
 	if len(done) > 0 && !seen.parts.Failed {
 		c.recordUnaskedSteps(r, served, failure)
 	}
-	addedMonitor := hasStep[plan.CreateMonitor](done) && !hasStep[plan.CreateLoadBalancer](done)
+	addedMonitor := hasStep[plan.CreateMonitor](done) && !hasStep[plan.CreateLoadBalancer](done) && !r.repairs
 	if addedMonitor && usesLocalNodes(rec.service) && b.Provider != tree.OVN {
 		c.recordNotice(rec.service, spec.UnwatchedTraffic,
 			"a pool has a new health monitor: until its first checks have failed, about a minute, nodes without a pod get requests, which are slow")

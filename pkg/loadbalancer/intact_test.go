@@ -179,7 +179,7 @@ func TestRepair_RecreatesOnlyForALack(t *testing.T) {
 		"a timeout":        func(w *fixture) { w.change("web", annotate("timeout-client-data", "90000")) },
 		"the protocol":     func(w *fixture) { w.change("web", annotate("proxy-protocol", "true")) },
 		"the Local policy": func(w *fixture) { w.change("web", local) },
-		"it stops serving": func(w *fixture) { w.takeDown(w.balancer("web").ID) },
+		"it stops serving": func(w *fixture) { w.takeDown(w.balancer("web").ID); pass(5 * time.Minute) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			life(t, 2, nil, nil, func(t *testing.T, w *fixture, _ *process) {
@@ -252,8 +252,8 @@ func TestRepair_FailedPartsCostTheAmphoraOnlyForALack(t *testing.T) {
 				}
 				if tt.kept {
 					events := strings.Join(p.said(), "\n")
-					if !strings.Contains(events, "Underlay keeps it") || !strings.Contains(events, "delete --cascade "+id) {
-						t.Errorf("want warnings with the way out, got %q", events)
+					if !strings.Contains(events, "Underlay keeps it") || !strings.Contains(events, prefix+"replace="+id) {
+						t.Errorf("want warnings with the next step, got %q", events)
 					}
 					w.join(2)
 					pass(time.Hour)

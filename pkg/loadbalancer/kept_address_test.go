@@ -160,13 +160,13 @@ func TestKeptVIP_NoDeleteWithoutReplacement(t *testing.T) {
 		before := w.balancer("web").ID
 		w.cloud.SetLoadBalancerStatus(before, "ERROR")
 		refuse.Store(true)
-		w.join(2) // which it lacks
-		pass(6 * time.Hour)
+		w.cloud.SetLoadBalancerIdle(before, true)
+		pass(time.Hour)
 		if got := w.balancer("web").ID; got != before {
 			t.Errorf("load balancer %s took the place of %s", got, before)
 		}
 		refuse.Store(false)
-		pass(3 * time.Hour)
+		pass(10 * time.Minute)
 		if wrong := w.internalFlaw("web"); wrong != "" {
 			t.Error(wrong)
 		}

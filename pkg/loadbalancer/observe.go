@@ -3,6 +3,7 @@ package loadbalancer
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -12,6 +13,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/internal/health"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/spec"
@@ -29,6 +31,8 @@ type query struct {
 	leaving bool
 	// since is how new the lists of the project have to be.
 	since time.Time
+	// trees are load balancers with their parts that need no read, by id.
+	trees map[string]*tree.Balancer
 }
 
 // observation is the actual and the desired state of one Service.
@@ -49,11 +53,12 @@ type observation struct {
 	project []*tree.Balancer
 	// groups are all security groups of the project, where those were read.
 	groups []*tree.SecurityGroup
-	// kept says why a load balancer in ERROR gets no repair; nil for any other. keptBecause is the short form.
-	kept        error
-	keptBecause string
-	// replacement deletes a shared load balancer that is to be recreated; else it is nil.
-	replacement step.Step
+	health health.Status
+	repair assessment
+	// broken says what becomes of a load balancer that accepts no change; nil for any other.
+	broken error
+	// progress says why a working load balancer is being replaced, or is "".
+	progress string
 }
 
 func (seen *observation) balancerID() string {
@@ -71,20 +76,31 @@ func (seen *observation) problem() error {
 	case seen.invalid != nil:
 		return cloud.Join(seen.invalid, seen.grant.Refused)
 	default:
-		return cloud.Join(seen.grant.Refused, seen.denied, seen.kept, plan.Check(seen.desired, seen.actual))
+		return cloud.Join(seen.grant.Refused, seen.denied, seen.broken, plan.Check(seen.desired, seen.actual))
 	}
 }
 
 // steps are those towards all that the Service wants, as far as its load balancer takes them.
 func (seen *observation) steps() []step.Step {
-	if seen.replacement != nil {
-		return []step.Step{seen.replacement}
-	}
 	steps := plan.Plan(seen.desired, seen.actual)
-	if seen.kept != nil {
+	switch {
+	case seen.writable(), seen.desired.Gone:
+		return steps
+	case seen.isOutdatedFor(seen):
+		return nil // the steps beside the load balancer could open what the Service has closed
+	default:
 		return plan.Beside(steps, &seen.actual)
 	}
-	return steps
+}
+
+// essentials are plan.Essentials, as far as the load balancer takes them.
+func (seen *observation) essentials() (closing, members []step.Step) {
+	actual := seen.actual
+	if !seen.writable() {
+		actual.Balancer = new(*actual.Balancer)
+		actual.Balancer.Provisioning = tree.Failed
+	}
+	return plan.Essentials(seen.desired, actual, seen.certain)
 }
 
 // closesFirst reports whether steps begin with the removal of a floating IP from a Service that has become internal.
@@ -108,6 +124,10 @@ func (c *Controller) observe(ctx context.Context, rec *record, q query) (*observ
 		return nil, err
 	}
 	seen.parts = rec.memory.Watch(seen.actual.Balancer)
+	if b := seen.actual.Balancer; b != nil && slices.ContainsFunc(seen.grant.Standby, func(next *tree.Balancer) bool { return next.Origin().Replaces == b.ID }) {
+		c.health.Resume(b)
+	}
+	seen.health = c.health.Observe(seen.actual.Balancer)
 	seen.actual.NeverCreated = seen.parts.NeverCreated
 	return seen, nil
 }

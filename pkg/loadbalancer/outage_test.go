@@ -228,9 +228,9 @@ func TestFailover_Unsupported(t *testing.T) {
 		w.service("ovn", func(s *v1.Service) { s.Annotations[prefix+"lb-provider"] = "ovn" })
 		w.service("web", nil)
 		w.settle(3 * time.Minute)
-		w.cloud.SetLoadBalancerStatus(w.balancer("ovn").ID, "ERROR")
+		w.takeDown(w.balancer("ovn").ID)
 		pass(7 * time.Minute)
-		w.cloud.SetLoadBalancerStatus(w.balancer("web").ID, "ERROR")
+		w.takeDown(w.balancer("web").ID)
 		w.cloud.ResetCalls()
 		pass(7 * time.Minute)
 		if got := strings.Join(w.calls(), "\n"); !strings.Contains(got, "/failover") {

@@ -11,10 +11,11 @@ import (
 	"k8s.io/client-go/util/workqueue"
 	"k8s.io/cloud-provider/service/helpers"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/assign"
-	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/internal/repair"
 	"underlay/pkg/loadbalancer/spec"
 )
 
@@ -31,6 +32,8 @@ type Preview struct {
 	Warnings []spec.Notice
 	// HeldBack has the values that cannot be read, and hold back only their own settings. Each has a notice too.
 	HeldBack error
+	// Repair says what becomes of a load balancer that is broken or is being replaced; "" for any other.
+	Repair string
 }
 
 // Plan is the dry run: for each Service that this controller serves or is to clean up after, by name, what would be
@@ -79,18 +82,23 @@ func (c *Controller) preview(ctx context.Context, rec *record, q query) Preview 
 	}
 	if !q.leaving {
 		p.HeldBack = seen.intent.HeldBack()
+		c.assess(ctx, rec, seen)
+		if p.Repair = seen.progress; seen.broken != nil {
+			p.Repair = seen.broken.Error()
+		}
 	}
 	p.Warnings = seen.notices
 	for _, n := range seen.notices {
 		p.Notices = append(p.Notices, n.Message)
 	}
 	if seen.plannable() {
-		if seen.needsRepair() && rec.reasonToKeep(seen) != "" {
-			c.keepOrFailOver(ctx, rec, seen, rec.reasonToKeep(seen), false)
-		}
 		p.Steps = seen.steps()
 	} else {
-		p.Steps = slices.Concat(plan.Essentials(seen.desired, seen.actual, seen.certain))
+		p.Steps = slices.Concat(seen.essentials())
+	}
+	p.Steps = slices.Concat(p.Steps, lists.Map(seen.unusedStandby(), deleteStandby), seen.repair.steps())
+	if seen.repair.Action != repair.Keep {
+		seen.broken = nil // the steps repair it
 	}
 	p.Err = seen.problem()
 	return p
@@ -108,10 +116,21 @@ func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) err
 	switch {
 	case err != nil:
 		return err
-	case seen.actual.Balancer == nil || !seen.mayDelete():
-		return errors.New("it was not created for a Service of this cluster")
+	case seen.actual.Balancer == nil || !seen.hasJoined():
+		return errNotOurs
 	}
-	return c.whyNotDelete(ctx, seen)
+	all, err := c.observeSharers(ctx, seen)
+	if err != nil {
+		return err
+	}
+	if exposed := lists.Find(all, (*observation).exposed); exposed != nil {
+		return notServed(exposed, errors.New("it is internal, and may not join a load balancer with a floating IP"))
+	}
+	asked, err := c.decide(ctx, rec, seen, all, true)
+	if err == nil && asked.Action == repair.Keep {
+		return asked.blueprint.harm
+	}
+	return err
 }
 
 // observeOnce returns the observation of the first round of serve or remove.

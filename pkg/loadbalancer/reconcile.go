@@ -8,6 +8,7 @@ import (
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/inventory"
+	"underlay/pkg/loadbalancer/plan"
 )
 
 // maxListAge is the age at which the lists of the project are read again in any case.
@@ -20,8 +21,10 @@ type reconcile struct {
 	// since is how new the lists of the project have to be.
 	since time.Time
 	// members are those of the first write: later changes have added the key again.
-	members  members
-	attempts attempts
+	// After a job of a replacement, which can take long, staleMembers has them read again.
+	members      members
+	staleMembers bool
+	attempts     attempts
 	// job is the plan that is being applied, or nil.
 	job *job
 	// turn is the Service's place among those that change one load balancer, or nil.
@@ -30,6 +33,10 @@ type reconcile struct {
 	pending pending
 	// adopting is the id of the load balancer for which this reconcile has the turn of retry.Adoptions.
 	adopting string
+	// repairs: it has begun a job of a failover or a replacement.
+	repairs bool
+	// due is when a replacement can go on; zero if none waits.
+	due time.Time
 }
 
 // job is a plan while it is applied.
@@ -37,6 +44,8 @@ type job struct {
 	apply.Progress
 	seen  *observation
 	steps []step.Step
+	// repairs: it was a repairJob. noWait is that of apply.Job.
+	repairs, noWait bool
 }
 
 func newReconcile(rec *record, req request) *reconcile {
@@ -98,6 +107,19 @@ func (r *reconcile) renewLists() bool {
 	return older
 }
 
+// repeatAfter asks for another reconcile, unless the delay is over.
+func (r *reconcile) repeatAfter(delay time.Duration) {
+	if at := time.Now().Add(delay); delay > 0 && (r.due.IsZero() || at.Before(r.due)) {
+		r.due = at
+	}
+}
+
+// forgetFailedSteps is for a Service that has got other amphorae, on which those steps may work.
+func (r *reconcile) forgetFailedSteps() {
+	r.record.memory.Release(func(err error) bool { return errors.Is(err, errFailed) || errors.Is(err, errNoEffect) })
+	r.attempts.forgetApplied()
+}
+
 // readFailed ends a round whose observation has failed.
 func (r *reconcile) readFailed(err error) roundResult {
 	if !r.attempts.replan("read", err) {
@@ -110,6 +132,11 @@ func (r *reconcile) readFailed(err error) roundResult {
 // beginJob makes steps the job of the reconcile. If they write another load balancer than the one whose turn it has, it
 // takes that turn instead: other Services may have written there since the observation.
 func (c *Controller) beginJob(r *reconcile, seen *observation, steps []step.Step) roundResult {
+	return c.startJob(r, &job{seen: seen, steps: steps})
+}
+
+func (c *Controller) startJob(r *reconcile, job *job) roundResult {
+	seen, steps := job.seen, job.steps
 	r.attempts.plans++
 	if r.attempts.plans > 32+8*len(seen.query.Service.Spec.Ports)+len(seen.query.Nodes) {
 		return failed(errors.New("the load balancer keeps changing"))
@@ -123,14 +150,15 @@ func (c *Controller) beginJob(r *reconcile, seen *observation, steps []step.Step
 	r.pending.since = time.Time{}
 	isEdited := r.record.editCheck()
 	planned := apply.Job{
-		Actual: &seen.actual, Steps: steps, Certificates: &r.record.certificates,
+		Actual: &seen.actual, Steps: steps, Certificates: &r.record.certificates, NoWait: job.noWait,
 		Obsolete: func() bool { return !seen.query.leaving && isEdited(c.services.now()) },
 		Guard: func(ctx context.Context, s step.Step, call func() error) error {
 			return c.guardAddresses(ctx, seen, s, c.whileEnded(seen, call))
 		},
 	}
 	r.attempts.prepareCreate(&planned)
-	r.job = &job{Progress: c.applier.Begin(planned), seen: seen, steps: steps}
+	job.Progress = c.applier.Begin(planned)
+	r.job = job
 	return nextRound()
 }
 
@@ -145,10 +173,12 @@ func (c *Controller) advanceJob(ctx context.Context, r *reconcile) roundResult {
 	r.attempts.noteDone(job.steps, result.Done)
 	r.record.tls.noteJob(job.seen, result)
 	r.record.group.noteJob(job.seen, result)
+	r.staleMembers = job.repairs && !step.Is[plan.SetMembers](job.steps[len(job.steps)-1])
+	c.noteHealth(job, result)
 	switch {
 	case ctx.Err() != nil:
 		return failed(errStopping)
-	case c.noteRepair(r, job.seen, result):
+	case job.repairs && c.replacer.noteResult(r, job.seen, result):
 		return nextRound()
 	case result.Failed != nil:
 		return c.stepFailed(ctx, r, job.seen, result.Failed, result.Err)
@@ -156,4 +186,18 @@ func (c *Controller) advanceJob(ctx context.Context, r *reconcile) roundResult {
 		return failed(result.Err)
 	}
 	return nextRound()
+}
+
+// noteHealth records what a job has shown about the load balancer that it wrote.
+func (c *Controller) noteHealth(job *job, result apply.Result) {
+	target := job.seen.targetOf(job.steps)
+	if target == "" || target != job.seen.balancerID() {
+		return
+	}
+	if result.Waited > 0 {
+		c.health.Waited(target, result.Waited)
+	}
+	if hasStep[plan.FailoverLoadBalancer](result.Done) || step.Is[plan.FailoverLoadBalancer](result.Failed) {
+		c.health.FailedOver(job.seen.actual.Balancer, errors.Is(result.Err, apply.ErrFailoverDenied))
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -25,9 +26,7 @@ type record struct {
 	certificates certificates.Set
 	tls          tlsTrial
 	group        groupWatch
-	// inEffect is the load balancer as its amphora last took it: see noteInEffect.
-	inEffect *tree.Balancer
-	traffic  trafficWatch
+	builds       buildHistory
 	// edited: the Service has changed since this process first saw it.
 	edited   bool
 	reported reported
@@ -147,6 +146,8 @@ func (rec *record) follow(listed *v1.Service) (changed bool) {
 	if changed {
 		rec.reported.outdated = true
 		rec.edited = true
+		rec.builds.forgetFailures()
+		rec.builds.due = time.Time{}
 		rec.memory.Release(func(error) bool { return true })
 	}
 	rec.service = listed
@@ -173,13 +174,11 @@ func (rec *record) learn(seen *observation) {
 		rec.certificates.Forget() // somebody may have deleted one that Octavia needs
 	}
 	rec.tls.judge(seen, &rec.certificates, &rec.memory)
-	rec.noteInEffect(b)
 }
 
 // forget drops all that is remembered of a Service.
 func (c *Controller) forget(rec *record) {
 	rec.setNotReady("")
-	c.repairs.Healthy(&rec.memory, false)
 	c.gates.Synced(rec.service.Namespace, rec.service.Name, nil)
 	c.records.forget(keyOf(rec.service))
 }

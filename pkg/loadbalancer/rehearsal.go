@@ -7,95 +7,84 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
-	v1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
-	"underlay/internal/cloud"
 	"underlay/internal/lists"
-	"underlay/internal/owner"
-	"underlay/internal/step"
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/assign"
-	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// rehearsal is what would follow if a load balancer were deleted. Its Services then find it missing: one creates the
-// next, and the others join that.
-type rehearsal struct {
-	// create makes the next load balancer. It is set unless harm is.
-	create *plan.CreateLoadBalancer
-	// harm is why not even a dead load balancer may be deleted.
-	harm error
-	// loss is something that would not come back, but that a dead load balancer does not serve either.
-	loss error
-}
-
-// rehearse plans for each Service on a load balancer as if that were gone. It writes nothing.
-func (c *Controller) rehearse(ctx context.Context, seen *observation) (r rehearsal) {
-	b := seen.actual.Balancer
-	if stranger := seen.strangerOn(b); stranger != "" {
-		return rehearsal{harm: fmt.Errorf("it also serves %s, which is no Service of this cluster", stranger)}
-	}
-	var followers []*observation
-	for _, service := range seen.servicesOn(b) {
-		now, next, err := c.observeDeletion(ctx, seen, service)
-		switch {
-		case err != nil:
-			return rehearsal{harm: fmt.Errorf("the replacement for Service %s cannot be checked: %s", keyOf(service), cloud.Text(err))}
-		case next == nil:
-		case next.grant.Role == assign.Follower:
-			followers = append(followers, now)
-		default:
-			r.lead(now, next)
-		}
-	}
-	if r.create == nil {
-		return rehearsal{harm: cmp.Or(r.harm, r.loss, errors.New("no Service would create another"))}
-	}
-	for _, now := range followers {
-		next := now.joining(&r.create.Desired)
-		r.follow(now, next, c.desireServed(ctx, c.newRecord(now.query.Service), next))
-	}
-	r.loss = cmp.Or(r.loss, seen.handMade())
-	return r
-}
-
-// observeDeletion returns what a Service has now, and what it would find after the deletion of the load balancer in
-// seen. next is nil for a Service that is not served there.
-func (c *Controller) observeDeletion(ctx context.Context, seen *observation, service *v1.Service) (now, next *observation, err error) {
-	b, rec := seen.actual.Balancer, c.newRecord(service)
-	if now = seen; service.UID != seen.query.Service.UID {
-		q := c.newQuery(rec, seen.query.Cluster, serviceList{all: seen.query.services}, c.readMembers(ctx, service), seen.query.since)
-		if now, err = c.observe(ctx, rec, q); err != nil {
-			return nil, nil, err
-		}
-		if err := c.desireServed(ctx, rec, now); err != nil {
-			return nil, nil, err
-		}
-	}
-	if now.balancerID() != b.ID || !now.actual.Owned && !plan.Serves(now.desired, now.actual) {
-		return now, nil, nil
-	}
-	ports, err := c.inventory.Ports(ctx, inventory.AnyAge, []string{b.Public().PortID}, nil)
+// useCurrentSettings changes a blueprint to what its Services would get if their load balancer were created today. It
+// returns what they would lose by that, and writes nothing.
+func (c *Controller) useCurrentSettings(ctx context.Context, bp *blueprint) error {
+	creator, err := c.observeCreator(ctx, bp)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	portStays := slices.ContainsFunc(ports, tree.OutlivesBalancer)
-	in := withoutBalancer(*now.grant.Input, b, portStays)
-	grant := assign.Of(in, now.query.Service, false)
-	next = &observation{query: now.query, grant: grant, actual: grant.Actual, project: in.Balancers, groups: in.Groups}
-	return now, next, c.desireServed(ctx, rec, next)
+	created := plan.AtAddressesOf(creator.desired.Balancer, bp.old)
+	if err := bp.checkAddresses(&created, creator.desired.FloatingIP); err != nil {
+		return err
+	}
+	b := &bp.balancer
+	b.Provider, b.FlavorID, b.AvailabilityZone = created.Provider, created.FlavorID, created.AvailabilityZone
+	b.VIP, b.AdditionalVIPs = created.VIP, created.AdditionalVIPs
+	samePath := sameProvider(b.Provider, bp.old.Provider) && b.HasVIP(bp.old.VIP.Address) && len(b.VIPs()) == len(bp.old.VIPs())
+	for i, now := range bp.sharers {
+		next := creator
+		if now.query.Service != creator.query.Service {
+			next = now.joining(created)
+			err = c.desireServed(ctx, c.newRecord(now.query.Service), next)
+		}
+		if err = cmp.Or(err, next.invalid, now.intent.HeldBack(), regression(now, next)); err != nil {
+			return notServed(now, err)
+		}
+		if err := opened(now, b, next.desired); err != nil {
+			return err
+		}
+		if samePath {
+			continue // the members keep their weights and subnets
+		}
+		if err := c.checkNodeGroups(ctx, now, next); err != nil {
+			return notServed(now, err)
+		}
+		bp.desired[i] = onNewBalancer(next)
+	}
+	return nil
 }
 
-// withoutBalancer returns the cloud after the deletion of a load balancer. portStays: a user has created its VIP port.
-func withoutBalancer(in assign.Input, b *tree.Balancer, portStays bool) *assign.Input {
+// observeCreator returns the observation of the Service that would create the next load balancer, if this one were gone.
+func (c *Controller) observeCreator(ctx context.Context, bp *blueprint) (*observation, error) {
+	for _, now := range bp.sharers {
+		in := withoutBalancer(&now.grant, bp.usersPort != "")
+		grant := assign.Of(in, now.query.Service, false)
+		if grant.Role == assign.Follower {
+			continue
+		}
+		next := &observation{query: now.query, grant: grant, actual: grant.Actual, project: in.Balancers, groups: in.Groups}
+		if err := c.desireServed(ctx, c.newRecord(now.query.Service), next); err != nil {
+			return nil, notServed(now, err)
+		}
+		if err := next.problem(); err != nil {
+			return nil, notServed(now, err)
+		}
+		return next, nil
+	}
+	return nil, errors.New("no Service would create another")
+}
+
+// withoutBalancer returns the cloud without the granted load balancer. portStays: a user has created its VIP port.
+func withoutBalancer(grant *assign.Grant, portStays bool) *assign.Input {
+	in, b := *grant.Input, grant.Balancer
 	in.Index = nil
-	in.Balancers = lists.Filter(in.Balancers, func(other *tree.Balancer) bool { return other.ID != b.ID })
 	in.Trees = maps.Clone(in.Trees)
-	delete(in.Trees, b.ID)
+	for _, gone := range append([]*tree.Balancer{b}, grant.Standby...) {
+		in.Balancers = lists.Filter(in.Balancers, func(other *tree.Balancer) bool { return other.ID != gone.ID })
+		delete(in.Trees, gone.ID)
+	}
 	if portStays {
 		return &in
 	}
@@ -110,136 +99,113 @@ func withoutBalancer(in assign.Input, b *tree.Balancer, portStays bool) *assign.
 	return &in
 }
 
-// joining returns the observation of a guest that finds the load balancer which another Service has created for it.
-func (seen *observation) joining(created *tree.Balancer) *observation {
-	b, old := *created, seen.actual.Balancer
-	b.ID, b.Provider, b.VIP, b.AdditionalVIPs = "next", cmp.Or(b.Provider, old.Provider), old.VIP, old.AdditionalVIPs
-	b.Provisioning, b.Listeners = tree.Active, nil
+// joining returns the observation of a guest that finds the load balancer which another Service has created.
+func (seen *observation) joining(b tree.Balancer) *observation {
+	old := seen.actual.Balancer
+	if b.VIP.PortID != "" || b.HasVIP(old.VIP.Address) {
+		b.VIP = old.VIP
+	}
+	b.ID, b.Provider, b.Provisioning, b.Listeners = "next", cmp.Or(b.Provider, old.Provider), tree.Active, nil
 	next := &observation{query: seen.query, grant: seen.grant, actual: seen.grant.Actual, project: seen.project, groups: seen.groups}
 	next.actual.Balancer = &b
 	return next
 }
 
-// lead adds a Service that would not wait for another one.
-func (r *rehearsal) lead(now, next *observation) {
-	var steps []step.Step
-	if next.plannable() {
-		steps = next.steps()
+// checkAddresses returns an error if the Services would not keep their published addresses on the next load balancer.
+func (bp *blueprint) checkAddresses(next *tree.Balancer, floating *tree.DesiredFloatingIP) error {
+	if next.VIP.PortID != bp.usersPort {
+		return errors.New("its VIP port would change")
 	}
-	at := slices.IndexFunc(steps, step.Is[plan.CreateLoadBalancer])
-	if problem := next.problem(); problem != nil || at < 0 {
-		r.loss = notServed(now, cmp.Or(problem, errors.New("it would get no new load balancer")))
-		return
-	}
-	create, _ := steps[at].(plan.CreateLoadBalancer)
-	r.create = cmp.Or(r.create, &create)
-	r.harm = cmp.Or(r.harm, lostFloatingIP(now, next, steps), opened(now, &next.desired.Balancer))
-	if known := now.grant.Known; now.actual.Balancer.HasVIP(known) {
-		samePort := create.Desired.VIP.PortID == now.actual.Balancer.VIP.PortID
-		if !samePort && !create.Desired.HasVIP(known) {
-			r.loss = cmp.Or(r.loss, fmt.Errorf("the address %s would change", known))
+	for _, vip := range next.VIPs() {
+		if vip.Address != "" && !bp.old.HasVIP(vip.Address) {
+			return fmt.Errorf("its address would change to %s", vip.Address)
 		}
 	}
-}
-
-// follow adds a Service that would join the next load balancer. err is that of its observation there.
-func (r *rehearsal) follow(now, next *observation, err error) {
-	switch {
-	case err != nil:
-		r.harm = cmp.Or(r.harm, notServed(now, err))
-	case next.invalid != nil:
-		r.loss = cmp.Or(r.loss, notServed(now, next.invalid))
-	case now.exposed():
-		r.loss = cmp.Or(r.loss, notServed(now, errors.New("it is internal, and may not join a load balancer with a floating IP")))
-	default:
-		joined := r.create.Desired
-		joined.Listeners = next.desired.Balancer.Listeners
-		r.harm = cmp.Or(r.harm, opened(now, &joined))
+	for _, had := range bp.old.VIPs() {
+		stays := bp.usersPort != "" || slices.ContainsFunc(next.VIPs(), func(vip tree.VIP) bool {
+			sameNetwork := cmp.Or(vip.NetworkID, bp.old.VIP.NetworkID) == bp.old.VIP.NetworkID
+			return vip.Address == had.Address && cmp.Or(vip.SubnetID, had.SubnetID) == had.SubnetID && sameNetwork
+		})
+		if !stays && bp.sharers.publish(had.Address) {
+			return fmt.Errorf("the address %s would change", had.Address)
+		}
 	}
-}
-
-func notServed(now *observation, why error) error {
-	return fmt.Errorf("the Service %s would not be served again: %s", keyOf(now.query.Service), cloud.Text(why))
-}
-
-// opened returns an error if the next load balancer would admit clients that the Service's present one shuts out.
-func opened(now *observation, next *tree.Balancer) error {
-	if what := plan.Opens(now.desired, now.actual, next); what != "" {
-		return fmt.Errorf("a new one would be more open: %s, and Service %s does not ask for that", what, keyOf(now.query.Service))
+	for _, f := range lists.Filter(bp.sharers[0].actual.FloatingIPs, bp.old.Behind) {
+		if floating == nil || floating.Unusable || slices.Contains(floating.Unreachable, f.NetworkID) {
+			return fmt.Errorf("a new one would not get the floating IP %s", f.Address)
+		}
 	}
 	return nil
 }
 
-// lostFloatingIP returns an error if the steps of next do not lead the present floating IP to the new load balancer.
-func lostFloatingIP(now, next *observation, steps []step.Step) error {
-	held := lists.First(now.actual.FloatingIPs, func(f tree.FloatingIP) bool { return now.actual.Balancer.Behind(f) && f.Address == now.grant.Known })
-	if held = cmp.Or(held, lists.First(now.actual.FloatingIPs, now.actual.Balancer.Behind)); held == nil {
-		return nil
+// regression returns an error for something that the Service has now, and would not have on the next load balancer.
+func regression(now, next *observation) error {
+	for _, n := range next.notices {
+		matters := n.NotAsAsked() || n.Reason == spec.SourceRangesNotEnforced || n.Reason == spec.OpenAtGlobalAddress
+		if matters && !slices.ContainsFunc(now.notices, func(had spec.Notice) bool { return had.Reason == n.Reason && had.Advice == n.Advice }) {
+			return errors.New(n.Message)
+		}
 	}
-	attaches := slices.ContainsFunc(steps, func(s step.Step) bool {
-		attach, ok := s.(plan.AttachFloatingIP)
-		return ok && attach.ID == held.ID
-	})
-	if attaches || next.desired.Balancer.VIP.PortID == held.PortID {
-		return nil
-	}
-	return fmt.Errorf("a new one would not get the floating IP %s", held.Address)
-}
-
-// handMade returns an error for a part of the load balancer that no Service would create again.
-func (seen *observation) handMade() error {
-	for _, l := range lists.Pointers(seen.actual.Balancer.Listeners) {
+	for _, had := range lists.Pointers(now.desired.Balancer.Listeners) {
+		l := next.desired.Balancer.Listener(had.Key())
+		if l == nil {
+			return fmt.Errorf("port %s would be missing", had.Key())
+		}
+		hadPool, pool := ptr.Deref(had.Pool, tree.Pool{}), ptr.Deref(l.Pool, tree.Pool{})
 		switch {
-		case l.L7Policies > 0:
-			return fmt.Errorf("the L7 policies of port %s would be lost", l.Key())
-		case len(owner.ServicesOfPart(l.Tags, l.Name)) == 0 && seen.desired.Balancer.Listener(l.Key()) == nil:
-			return fmt.Errorf("port %s, which no Service owns, would be lost", l.Key())
+		case l.Protocol != had.Protocol, pool.Protocol != hadPool.Protocol:
+			return fmt.Errorf("port %s would get another protocol", had.Key())
+		case len(pool.Members) == 0 && len(hadPool.Members) > 0:
+			return fmt.Errorf("port %s would have no members", had.Key())
+		case pool.Monitor == nil && hadPool.Monitor != nil && usesLocalNodes(now.query.Service):
+			return fmt.Errorf("port %s would lose the health monitor that externalTrafficPolicy Local needs; set the annotation %senable-health-monitor to \"true\"", had.Key(), spec.Prefix)
 		}
 	}
 	return nil
 }
 
-// servicesOn returns the Services that want a load balancer, and have their name on this one. The observed one is first.
-func (seen *observation) servicesOn(b *tree.Balancer) []*v1.Service {
-	all := []*v1.Service{seen.query.Service}
-	for _, name := range lists.Unique(slices.Concat(slices.Concat(b.ServicesOfParts()...), b.Tags, []string{b.Name})) {
-		s := seen.serviceNamed(name)
-		if s != nil && assign.Wants(s) && !slices.ContainsFunc(all, func(other *v1.Service) bool { return other.UID == s.UID }) {
-			all = append(all, s)
-		}
+// checkNodeGroups returns an error if the nodes' own security groups would treat clients in another way behind the next
+// load balancer. Nodes see the address of an amphora, and with the provider ovn that of the client.
+func (c *Controller) checkNodeGroups(ctx context.Context, now, next *observation) error {
+	if c.options.Config.ManageSecurityGroups {
+		return nil
 	}
-	return all
+	before, _ := c.nodesAllow(ctx, *now)
+	after, flow := c.nodesAllow(ctx, *next)
+	seesPublic := func(seen *observation) bool {
+		return seen.desired.Capabilities.Provider == tree.OVN && seen.desired.FloatingIP != nil
+	}
+	blocked := after == neutron.Refused || after == neutron.Partly && seesPublic(next) && !seesPublic(now)
+	unfiltered := before == neutron.Partly && seesPublic(now) && !seesPublic(next)
+	switch {
+	case blocked && before != neutron.Refused:
+		return fmt.Errorf("the security groups of the nodes do not allow %s from %s; add a rule, or set manage-security-groups=true", flow, flow.Remote)
+	case unfiltered && len(now.query.Service.Spec.LoadBalancerSourceRanges) == 0:
+		return errors.New("the security groups of the nodes would no longer limit its clients; set spec.loadBalancerSourceRanges")
+	}
+	return nil
 }
 
-// strangerOn returns the name on a listener that may be another cluster's; "" if there is none. A Service that is gone
-// was ours if it has our cluster name, and no members or one of our nodes.
-func (seen *observation) strangerOn(b *tree.Balancer) string {
-	nodes := spec.NodeAddresses(seen.query.Nodes)
-	for _, l := range lists.Pointers(b.Listeners) {
-		ourMembers := l.Pool == nil || len(l.Pool.Members) == 0 ||
-			slices.ContainsFunc(l.Pool.Members, func(m tree.Member) bool { return nodes[m.Address] })
-		for _, name := range servicesOfListener(l) {
-			wasOurs := seen.query.Cluster.MatchesBalancerName(name) && ourMembers
-			if !wasOurs && seen.serviceNamed(name) == nil {
-				return name
+// nodesAllow checks the rules that a managed security group would have against the groups that the nodes have. It returns
+// the worst verdict with its flow, or Unseen if the groups cannot be read.
+func (c *Controller) nodesAllow(ctx context.Context, seen observation) (worst neutron.Verdict, flow neutron.Flow) {
+	seen.query.Config.ManageSecurityGroups = true
+	groups, err := c.inventory.Groups.Since(ctx, seen.query.since)
+	if err != nil || c.desireServed(ctx, c.newRecord(seen.query.Service), &seen) != nil || seen.desired.SecurityGroup == nil {
+		return neutron.Unseen, flow
+	}
+	worst = neutron.Admitted
+	filters, needed := tree.NewFilters(groups), seen.desired.SecurityGroup
+	for _, port := range lists.Pointers(seen.actual.Ports) {
+		if _, ofMember := slices.BinarySearch(needed.PortIDs, port.ID); !ofMember {
+			continue
+		}
+		for _, rule := range needed.Rules {
+			verdict, checked := filters.OfPort(port).Check(neutron.FlowTo(rule.Protocol, rule.PortMin, tree.ParseRange(rule.RemotePrefix)))
+			if verdict < worst && rule.PortMin != int(seen.query.Service.Spec.HealthCheckNodePort) {
+				worst, flow = verdict, checked
 			}
 		}
 	}
-	return ""
-}
-
-// serviceNamed returns the Service that a name on the observed load balancer stands for, or nil.
-func (seen *observation) serviceNamed(name string) *v1.Service {
-	if slices.Contains(seen.actual.Aliases[seen.balancerID()], name) {
-		return seen.query.Service
-	}
-	return lists.Find(seen.query.services, func(s *v1.Service) bool {
-		who := spec.ServiceOf(s)
-		underOtherClusterName := spec.BalancerID(s) == seen.balancerID() && who.MatchesBalancerName(name)
-		return underOtherClusterName || name == seen.query.Cluster.BalancerName(who)
-	})
-}
-
-func servicesOfListener(l *tree.Listener) []string {
-	return lists.Filter(owner.ServicesOfPart(l.Tags, l.Name), func(name string) bool { return strings.HasPrefix(name, owner.ServicePrefix) })
+	return worst, flow
 }

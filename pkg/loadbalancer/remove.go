@@ -3,14 +3,17 @@ package loadbalancer
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
 	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/inventory"
+	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
 )
 
@@ -49,7 +52,13 @@ func (c *Controller) remove(ctx context.Context, r *reconcile) roundResult {
 		return r.readFailed(err)
 	}
 
+	if unused := seen.unusedStandby(); len(unused) > 0 {
+		return c.removeStandby(r, seen.with(unused[0]))
+	}
 	steps, failure := r.attempts.runnable(seen, seen.steps())
+	if seen.awaitsRepair(steps) {
+		steps, failure = nil, fmt.Errorf("load balancer %s %s; %w", seen.actual.Balancer.Label(), seen.brokenState(), apply.ErrFailoverDenied)
+	}
 	if undo := r.record.tls.undo; undo != nil {
 		steps = []step.Step{undo}
 	}
@@ -58,6 +67,35 @@ func (c *Controller) remove(ctx context.Context, r *reconcile) roundResult {
 	}
 	if len(steps) == 0 {
 		return finished(seen, cloud.Join(failure, seen.problem()))
+	}
+	return c.beginJob(r, seen, steps)
+}
+
+// awaitsRepair reports whether the next step of a removal would lock a broken load balancer that other Services keep.
+func (seen *observation) awaitsRepair(steps []step.Step) bool {
+	if len(steps) == 0 || !seen.health.Broken {
+		return false
+	}
+	switch target, octavia := plan.NewTargets(&seen.actual).Of(steps[0]); {
+	case !octavia, target != seen.balancerID(), step.Is[plan.DeleteLoadBalancer](steps[0]):
+		return false
+	case step.Is[plan.FailoverLoadBalancer](steps[0]):
+		return !seen.health.CanFailOver || seen.query.Config.DisableAutoReplace
+	default:
+		return seen.health.Paused
+	}
+}
+
+// removeStandby is a round that deletes the unused load balancer of a replacement. That comes first: it may have parts
+// of other Services, and only the serving load balancer shows that they do not need it.
+func (c *Controller) removeStandby(r *reconcile, seen *observation) roundResult {
+	b := seen.actual.Balancer
+	if b.Provisioning.Pending() {
+		return c.awaitOctavia(r, seen, b.ID)
+	}
+	steps, failure := r.attempts.runnable(seen, []step.Step{deleteStandby(b)})
+	if len(steps) == 0 {
+		return finished(seen, failure)
 	}
 	return c.beginJob(r, seen, steps)
 }
@@ -123,6 +161,7 @@ func (c *Controller) desireRemoved(ctx context.Context, rec *record, seen *obser
 
 func (c *Controller) desireNothing(ctx context.Context, seen *observation) error {
 	seen.desired = spec.DesiredForDeletion(seen.query.Input)
+	seen.desired.CascadeDelete = seen.desired.CascadeDelete || seen.health.Unresponsive
 	seen.finishDesired()
 	return c.readPorts(ctx, seen)
 }

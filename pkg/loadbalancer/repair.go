@@ -1,94 +1,119 @@
 package loadbalancer
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"slices"
-	"strings"
+
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
-	"underlay/internal/owner"
 	"underlay/internal/step"
-	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/certificates"
+	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/internal/repair"
 	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// needsRepair reports whether the Service is to be served by a load balancer that is in ERROR, or unresponsive.
-func (seen *observation) needsRepair() bool {
+// assessment is the verdict on a load balancer, with what it was decided from. The zero value keeps the load balancer.
+type assessment struct {
+	repair.Verdict
+	evidence repair.Evidence
+	// blueprint is nil if nothing had to be decided, or could be. unchecked is the cause of the latter.
+	blueprint *blueprint
+	unchecked error
+	// leads: this Service creates and deletes the load balancers of a replacement. The others add their own parts.
+	leads bool
+	// candidate is the replacement that is being built, or nil. lacks is what it does not have yet.
+	candidate *tree.Balancer
+	lacks     string
+}
+
+// assess decides whether the Service's load balancer is kept, failed over or replaced. It writes nothing, and makes no
+// call for a healthy load balancer.
+func (c *Controller) assess(ctx context.Context, rec *record, seen *observation) {
 	b := seen.actual.Balancer
-	if b == nil || seen.desired.Gone {
-		return false
+	if b == nil || b.Provisioning == tree.PendingDelete {
+		return
 	}
-	return b.Provisioning == tree.Failed || seen.actual.Unresponsive
-}
-
-// chooseRepair sets how a load balancer in ERROR is repaired, or returns an error while that has to wait. Unless it is
-// kept, the first attempt is a failover, and the others recreate it.
-func (c *Controller) chooseRepair(ctx context.Context, rec *record, seen *observation) error {
-	if seen.dependsOnTraffic() {
-		c.watchTraffic(ctx, &rec.traffic, seen.balancerID())
+	if seen.parts.Failed && seen.ours() {
+		c.readTraffic(ctx, b, false) // the grace period begins with the first failure
 	}
-	if !seen.needsRepair() {
-		return nil
-	}
-	recreate, err := c.repairs.Choose(&rec.memory, seen.actual.Balancer)
-	if because := rec.reasonToKeep(seen); because != "" {
-		c.keepOrFailOver(ctx, rec, seen, because, err != nil)
-		if rec.lacksSomething(seen) {
-			return seen.kept // the steps beside the load balancer could open what the Service has closed
+	inProgress := len(seen.grant.Standby) > 0 || isDisplaced(b)
+	wanted := seen.health.Broken || seen.requestsReplacement() || inProgress
+	if wanted && seen.ours() {
+		var err error
+		if seen.repair, err = c.assessSharers(ctx, rec, seen); err != nil {
+			seen.repair = assessment{unchecked: err}
 		}
-		return nil
+		seen.keepRulesOfCandidate()
 	}
+	seen.explainRepair(&rec.builds)
+}
+
+func (c *Controller) assessSharers(ctx context.Context, rec *record, seen *observation) (assessment, error) {
+	all, err := c.observeSharers(ctx, seen)
+	if err != nil || len(all) == 0 {
+		return assessment{}, err
+	}
+	same, err := c.decide(ctx, rec, seen, all, false)
+	if err != nil || !all[0].requestsReplacement() {
+		return same, err
+	}
+	asked, err := c.decide(ctx, rec, seen, all, true)
+	// A request that is refused or fails must not hold up a repair with the old settings.
+	stalled := asked.Action == repair.Keep || rec.builds.requestFailed || same.candidate != nil
+	if stalled && asked.candidate == nil && same.Action != repair.Keep {
+		return same, nil
+	}
+	return asked, err
+}
+
+// decide collects the evidence, and returns the verdict on a repair or on a request.
+func (c *Controller) decide(ctx context.Context, rec *record, seen *observation, all sharers, requested bool) (a assessment, err error) {
+	if a.blueprint, err = c.newBlueprint(ctx, all, seen.health.InEffect, requested); err != nil {
+		return a, err
+	}
+	b, e := seen.actual.Balancer, &a.evidence
+	a.leads = all[0] == seen
+	*e = repair.Evidence{
+		Requested: requested, Displaced: isDisplaced(b), Disabled: c.options.Config.DisableAutoReplace,
+		Movable: a.blueprint.movable(),
+	}
+	a.findCandidate(seen, &rec.builds)
 	switch {
-	case err != nil, !recreate, !seen.mayDelete():
-		return err
-	case seen.shared():
-		return c.replaceShared(ctx, rec, seen)
-	default:
-		return c.replaceOwn(rec, seen)
+	case all.neverStarted():
+		e.State = repair.NeverStarted
+	case seen.health.Broken:
+		e.State = repair.Broken
+		e.Traffic = c.readTraffic(ctx, b, a.candidate != nil && a.lacks == "")
+		e.Outdated = len(all.leaving()) > 0 || slices.ContainsFunc(all, seen.isOutdatedFor)
+		e.Offline = !b.Serves()
+		e.NoMembers = all.haveLostMembers(seen.health.InEffect)
+		e.CanFailOver = seen.health.CanFailOver && b.Provider != tree.OVN
 	}
+	if e.Traffic != repair.Silent && !e.NoMembers && e.State != repair.NeverStarted {
+		a.blueprint.harm = cmp.Or(a.blueprint.harm, all.checkLeaving())
+	}
+	e.Unsafe = a.blueprint.harm != nil
+	e.Replacement = a.progress(&rec.builds)
+	a.Verdict = repair.Decide(*e)
+	if a.Action == repair.Keep || e.State == repair.NeverStarted {
+		a.candidate = nil
+	}
+	return a, nil
 }
 
-// replaceOwn lets the plan recreate a load balancer that serves no other Service.
-func (c *Controller) replaceOwn(rec *record, seen *observation) error {
-	onlySilent := seen.actual.Balancer.Serves() && !rec.lacksSomething(seen)
-	if harm := opened(seen, &seen.desired.Balancer); harm != nil && onlySilent {
-		return seen.keepDespiteSilence(harm)
-	}
-	err := c.allowRecreate(rec, seen)
-	seen.desired.Recreate = err == nil
-	return err
-}
-
-// replaceShared plans the deletion of a shared load balancer. Its Services then restore it like any that is missing.
-func (c *Controller) replaceShared(ctx context.Context, rec *record, seen *observation) error {
-	next := c.rehearse(ctx, seen)
-	if next.harm != nil {
-		return seen.keepDespiteSilence(next.harm)
-	}
-	if err := c.allowRecreate(rec, seen); err != nil {
-		return err
-	}
-	seen.replacement = plan.DeleteShared(seen.actual.Balancer, *next.create)
-	return nil
-}
-
-// allowRecreate returns an error while other load balancers come first.
-func (c *Controller) allowRecreate(rec *record, seen *observation) error {
-	if seen.failedCreate() != nil {
-		c.repairs.InheritTrial(*c.started.Load())
-	}
-	return c.repairs.AllowRecreate(&rec.memory, seen.actual.Balancer)
-}
-
-// failedCreate returns another load balancer of the cluster that Octavia has failed to create, or nil.
-func (seen *observation) failedCreate() *tree.Balancer {
-	return lists.Find(seen.project, func(b *tree.Balancer) bool {
-		neverServed := b.Provisioning == tree.Failed && b.Operating == tree.Offline
-		return neverServed && b.ID != seen.balancerID() && seen.query.Cluster.Marked(b.Tags, b.Description)
+func (c *Controller) readTraffic(ctx context.Context, b *tree.Balancer, fresh bool) repair.Traffic {
+	return c.health.Traffic(b, fresh, func() (tree.Statistics, error) {
+		if api, ok := c.applier.Cloud.(cloudapi.StatisticsCloud); ok {
+			return api.Statistics(ctx, b.ID)
+		}
+		return tree.Statistics{}, cloud.ErrUnsupported
 	})
 }
 
@@ -98,61 +123,88 @@ func (seen *observation) ours() bool {
 	return seen.actual.Owned || seen.query.Cluster.Marked(b.Tags, b.Description)
 }
 
-// mayDelete reports whether the load balancer was created for the Service, or for another and serves this one too.
-func (seen *observation) mayDelete() bool {
-	ofAService := seen.ours() && strings.HasPrefix(seen.actual.Balancer.Name, owner.ServicePrefix)
-	return seen.actual.Owned || ofAService && plan.Serves(seen.desired, seen.actual)
+// requestsReplacement reports whether the owner of the load balancer has a request that is not fulfilled yet.
+func (seen *observation) requestsReplacement() bool {
+	request, b := seen.query.Request(), seen.actual.Balancer
+	isNew := request != "" && request != seen.intent.FulfilledRequest(b)
+	arriving := b.Provisioning == tree.PendingCreate || seen.query.Cluster.Awaits(b.Tags)
+	return isNew && seen.actual.Owned && !arriving
 }
 
-// shared reports whether the load balancer is not the Service's alone.
-func (seen *observation) shared() bool { return !plan.Alone(seen.desired, seen.actual) }
+// isDisplaced reports whether a load balancer lacks the private address of the one that it has replaced.
+func isDisplaced(b *tree.Balancer) bool {
+	address := b.Origin().Restores
+	return address != "" && !b.HasVIP(address) && b.Provisioning != tree.PendingCreate
+}
 
-// planForFailedParts handles parts that stay in ERROR although they were written again. If not even a listener takes a
-// write that changes nothing, the amphora is unresponsive, and Octavia will not replace it: the failed change has taken
-// it out of the health checks. Then the load balancer is repaired like one in ERROR.
-func (c *Controller) planForFailedParts(ctx context.Context, r *reconcile, seen *observation) []step.Step {
-	if seen.invalid != nil || !seen.parts.Failed || seen.parts.Pending > 0 {
-		return nil
+// isOutdatedFor reports whether the configuration in effect lacks something that a Service needs.
+func (seen *observation) isOutdatedFor(one *observation) bool {
+	served := one.actual
+	if seen.health.Unresponsive || seen.parts.Failed {
+		served.Balancer = seen.health.InEffect
 	}
-	if r.attempts.probed() && seen.probeFailed() {
-		seen.actual.Unresponsive = true
-		steps, _ := c.planAll(ctx, r, seen)
-		return steps
+	return one.invalid == nil && plan.Lacks(one.desired, served) != ""
+}
+
+// neverStarted reports whether the load balancer is in ERROR, and cannot have had a client: Octavia has created none of
+// its listeners, or no Service has had an address.
+func (all sharers) neverStarted() bool {
+	b := all[0].actual.Balancer
+	listens := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.Provisioning != tree.PendingCreate })
+	known := b.Serves() || slices.ContainsFunc(all, func(one *observation) bool { return assign.Served(one.query.Service) })
+	return b.Provisioning == tree.Failed && (!listens || !known)
+}
+
+// haveLostMembers reports whether the Services have members, and the load balancer forwards to none of them, and to no
+// other node. inEffect is health.Status.InEffect.
+func (all sharers) haveLostMembers(inEffect *tree.Balancer) bool {
+	wanted := sets.New[string]()
+	for _, one := range all {
+		wanted.Insert(lists.Map(membersOf(&one.desired.Balancer), func(m tree.Member) string { return m.Address })...)
 	}
-	if !seen.parts.Suspect {
+	nodes := spec.NodeAddresses(all[0].query.Nodes)
+	applied := lists.Filter(membersOf(all[0].actual.Balancer), func(m tree.Member) bool { return m.Provisioning == tree.Active })
+	return len(wanted) > 0 && !slices.ContainsFunc(append(applied, membersOf(inEffect)...), func(m tree.Member) bool { return nodes[m.Address] || wanted.Has(m.Address) })
+}
+
+func membersOf(b *tree.Balancer) (members []tree.Member) {
+	for _, pool := range b.AllPools() {
+		members = append(members, pool.Members...)
+	}
+	return members
+}
+
+// writable reports whether the load balancer may be written now. A write to an unresponsive one locks it for minutes,
+// during which nobody can fail it over or delete it.
+func (seen *observation) writable() bool {
+	retry := seen.health.Unresponsive && !seen.health.Paused && seen.repair.candidate == nil
+	return !seen.health.Broken || retry
+}
+
+// probe returns a write that changes nothing, for parts that stay in ERROR although they were written again; else nil. If
+// that fails too, the amphora is unresponsive. Octavia does not replace it: the failed change has taken it out of the
+// health checks.
+func (r *reconcile) probe(seen *observation) step.Step {
+	suspect := seen.parts.Suspect && seen.parts.Pending == 0
+	if !suspect || seen.invalid != nil || !seen.writable() {
 		return nil
 	}
 	if probe := plan.Probe(seen.desired, seen.actual); probe != nil && r.record.memory.StepHeld(probe) == nil {
-		return []step.Step{probe}
+		return probe
 	}
 	return nil
 }
 
-// probeFailed reports whether a listener is in ERROR, and its TLS settings are not the cause.
-func (seen *observation) probeFailed() bool {
-	b := seen.actual.Balancer
-	goodTLS := seen.parts.TLSProven || certificates.AllStored(seen.actual.Certificates, b)
-	return goodTLS && slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.Provisioning == tree.Failed })
-}
-
-// noteRepair counts a failover or a recreation in a job as an attempt, and reports whether the cloud has refused it.
-func (c *Controller) noteRepair(r *reconcile, seen *observation, result apply.Result) (refused bool) {
-	switch b := seen.actual.Balancer; {
-	case seen.desired.Gone:
-	case isRepair(result.Failed) && !errors.Is(result.Err, cloud.ErrBusy):
-		c.repairs.Attempted(&r.record.memory, b, errors.Is(result.Err, apply.ErrFailoverDenied), result.Err)
-		return true
-	case slices.ContainsFunc(result.Done, isRepair):
-		c.repairs.Attempted(&r.record.memory, b, false, nil)
-		r.attempts.forgetApplied()
+// judgeProbe updates the health of the load balancer when Octavia has finished a probe.
+func (c *Controller) judgeProbe(r *reconcile, seen *observation) {
+	b, probed := seen.actual.Balancer, r.attempts.lastProbe()
+	if probed == nil || b == nil || b.Provisioning != tree.Active {
+		return
 	}
-	return false
-}
-
-func isRepair(s step.Step) bool { return replaces(s) || step.Is[plan.FailoverLoadBalancer](s) }
-
-// replaces reports whether a step deletes a load balancer so that it is created again.
-func replaces(s step.Step) bool {
-	drop, ok := s.(plan.DeleteLoadBalancer)
-	return ok && drop.For != nil
+	failed := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.ID == probed.ID && l.Provisioning == tree.Failed })
+	goodTLS := seen.parts.TLSProven || certificates.AllStored(seen.actual.Certificates, b)
+	if !failed || goodTLS {
+		c.health.Probed(b.ID, failed)
+		seen.health = c.health.Observe(b)
+	}
 }

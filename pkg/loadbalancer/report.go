@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"k8s.io/klog/v2"
 
@@ -16,7 +17,10 @@ import (
 func (c *Controller) reportServing(ctx context.Context, r *reconcile, end roundResult) result {
 	rec := r.record
 	c.endAdoption(r, end.seen)
-	res := result{service: rec.service, serving: true, again: rec.memory.End(end.seen != nil)}
+	res := result{service: rec.service, serving: true}
+	if r.repeatAfter(rec.memory.End(end.seen != nil)); !r.due.IsZero() {
+		res.again = max(time.Until(r.due), time.Millisecond)
+	}
 	switch {
 	case ctx.Err() != nil:
 		res.err = errStopping

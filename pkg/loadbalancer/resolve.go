@@ -22,6 +22,9 @@ func (c *Controller) resolve(ctx context.Context, seen *observation, set *certif
 	in := seen.query.Input
 	b := seen.actual.Balancer
 	seen.narrowIntent()
+	if trial := seen.trial(); trial != nil {
+		seen.intent = seen.intent.Like(trial)
+	}
 	needs := seen.intent.Needs()
 	if seen.exposed() {
 		needs.Subnets, needs.ExternalNetworks, needs.UsableNetworks = true, true, true
@@ -52,6 +55,9 @@ func (c *Controller) resolve(ctx context.Context, seen *observation, set *certif
 	}
 	if facts.Shared {
 		seen.desired.Shared = b.ID
+	}
+	if b == nil {
+		seen.setOriginOfNew()
 	}
 	seen.restrict(confined)
 	seen.notices = append(seen.notices, seen.intent.AddressNotices(seen.desired, seen.actual, facts.Subnets)...)

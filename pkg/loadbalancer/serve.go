@@ -37,13 +37,26 @@ func (c *Controller) serve(ctx context.Context, r *reconcile) roundResult {
 	if err := c.desireServed(ctx, r.record, seen); err != nil {
 		return r.readFailed(err)
 	}
+	c.judgeProbe(r, seen)
+	c.assess(ctx, r.record, seen)
+	if c.replacer.review(ctx, r, seen) {
+		return nextRound()
+	}
 	c.recordAdoption(ctx, r.record, seen)
-	c.recordFindings(ctx, r, seen)
 
-	steps, failure := c.planToServe(ctx, r, seen)
-	routine := failure == nil && plan.Routine(steps)
+	steps, failure := c.planToServe(r, seen)
+	var repair *repairJob
+	if !seen.comeBeforeRepair(steps) {
+		repair = c.replacer.next(r, seen)
+	}
+	c.recordFindings(ctx, r, seen)
+	routine := failure == nil && repair == nil && plan.Routine(steps)
 	if !routine && r.renewLists() {
 		return nextRound() // somebody may just have made what the Service names
+	}
+	c.reportRepair(ctx, r.record, seen)
+	if repair != nil {
+		return c.beginRepair(ctx, r, seen, repair)
 	}
 	if id := seen.busyBalancer(steps); id != "" {
 		c.reportProgress(ctx, r.record, seen)
@@ -58,8 +71,25 @@ func (c *Controller) serve(ctx context.Context, r *reconcile) roundResult {
 	}
 	c.reportProgress(ctx, r.record, seen)
 	c.publishBefore(ctx, r.record, seen, steps)
-	c.recordRepair(seen, steps)
 	return c.beginJob(r, seen, steps)
+}
+
+// comeBeforeRepair reports whether the steps for the serving load balancer are more urgent than its replacement.
+func (seen *observation) comeBeforeRepair(steps []step.Step) bool {
+	runNow := len(steps) > 0 && !seen.health.Broken && seen.busyBalancer(steps) == ""
+	return runNow || seen.closesFirst(steps)
+}
+
+// beginRepair is beginJob for a part of a failover or a replacement.
+func (c *Controller) beginRepair(ctx context.Context, r *reconcile, seen *observation, repair *repairJob) roundResult {
+	if isEdited := r.record.editCheck(); isEdited(c.services.now()) {
+		return nextRound()
+	}
+	r.request.changed, r.repairs = true, true
+	if b := seen.actual.Balancer; b != nil && b.Origin().Replaces == spec.BalancerID(r.record.service) {
+		c.publishBefore(ctx, r.record, seen, repair.steps)
+	}
+	return c.startJob(r, &job{seen: repair.seen, steps: repair.steps, repairs: true, noWait: repair.noWait})
 }
 
 // queryToServe takes the Service as it is now, with its nodes and pods.
@@ -82,7 +112,8 @@ func (c *Controller) queryToServe(ctx context.Context, r *reconcile) (query, err
 		r.attempts.forgetApplied()
 		c.records.put(rec, summary{service: rec.service, balancerID: c.records.summary(keyOf(rec.service)).balancerID})
 	}
-	if edited || len(r.attempts.done) == 0 {
+	if edited || len(r.attempts.done) == 0 || r.staleMembers {
+		r.staleMembers = false
 		r.members = c.readMembers(ctx, rec.service)
 	}
 	return c.newQuery(rec, cluster, services, r.members, r.listsSince()), nil
@@ -125,24 +156,21 @@ func (c *Controller) desireServed(ctx context.Context, rec *record, seen *observ
 
 // planToServe returns the steps to apply now, and what is not as asked. If the plan is stuck, or the Service invalid,
 // those are the essentials: what is to be closed is, and the members follow.
-func (c *Controller) planToServe(ctx context.Context, r *reconcile, seen *observation) ([]step.Step, error) {
+func (c *Controller) planToServe(r *reconcile, seen *observation) ([]step.Step, error) {
 	if undo := r.record.tls.undo; undo != nil {
 		return []step.Step{undo}, nil
 	}
-	steps, failure := c.planAll(ctx, r, seen)
+	steps, failure := c.planAll(r, seen)
 	if seen.closesFirst(steps) {
 		return steps, failure
 	}
-	if repair := c.planForFailedParts(ctx, r, seen); len(repair) > 0 {
-		return repair, failure
-	}
-	if seen.actual.Unresponsive && seen.kept != nil {
-		return nil, cloud.Join(seen.kept, failure)
+	if probe := r.probe(seen); probe != nil {
+		return []step.Step{probe}, failure
 	}
 	if len(steps) > 0 || failure == nil {
 		return steps, failure
 	}
-	closing, members := plan.Essentials(seen.desired, seen.actual, seen.certain)
+	closing, members := seen.essentials()
 	steps, _ = r.attempts.runnable(seen, closing)
 	if len(steps) == 0 {
 		steps, _ = r.attempts.runnable(seen, members)
@@ -151,13 +179,9 @@ func (c *Controller) planToServe(ctx context.Context, r *reconcile, seen *observ
 }
 
 // planAll returns the steps towards all that the Service wants, without those that wait for a failed one.
-func (c *Controller) planAll(ctx context.Context, r *reconcile, seen *observation) ([]step.Step, error) {
+func (c *Controller) planAll(r *reconcile, seen *observation) ([]step.Step, error) {
 	if !seen.plannable() {
 		return nil, seen.problem()
-	}
-	if err := c.chooseRepair(ctx, r.record, seen); err != nil {
-		c.recordRepair(seen, nil)
-		return nil, cloud.Join(seen.grant.Refused, err)
 	}
 	steps, failure := r.attempts.runnable(seen, c.paceAdoption(r, seen, seen.steps()))
 	return steps, cloud.Join(failure, seen.problem())

@@ -40,6 +40,7 @@ var elsewhereTested = map[string]string{
 	"load-balancer-address":  "the controller writes it",
 	"load-balancer-settings": "the controller writes it",
 	"listener-tags":          "the tags of parts are not compared here: tags_test.go",
+	"replace":                "it is a request, not a setting: replace_test.go",
 	"pool-tags":              "likewise",
 	"tls-secrets":            "each Service has references of its own: certificates_test.go",
 }
@@ -310,7 +311,7 @@ func wantEffects(t *testing.T, set, changed map[string]string) {
 func wayOut(events []string, name string) bool {
 	return slices.ContainsFunc(events, func(e string) bool {
 		says := func(words string) bool { return strings.Contains(e, words) }
-		return says(name) && slices.ContainsFunc([]string{"delete and recreate the Service", "delete the load balancer", "make the Service internal"}, says)
+		return says(name) && slices.ContainsFunc([]string{"create another Service", prefix + "replace", "make the Service internal"}, says)
 	})
 }
 

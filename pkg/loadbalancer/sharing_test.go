@@ -56,18 +56,18 @@ func TestSharing_LeaveWhileJoining(t *testing.T) {
 	}
 }
 
-// A shared load balancer in ERROR that has traffic is left to the operators of the
-// cloud, where only they may fail it over: the Services say so, and go when all go.
+// A shared load balancer in ERROR has traffic, and cannot be replaced. Its Services say so, and are deleted together.
 func TestSharing_ErrorStatus(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.share("api", nil, tcp(81))
 		w.settle(time.Minute)
 		shared := w.balancer("web").ID
 		w.cloud.SetLoadBalancerStatus(shared, "ERROR")
+		w.cloud.FailLoadBalancerCreates(1000)
 		pass(7 * time.Minute)
 		for _, name := range []string{"web", "api"} {
 			_, err := p.controller.EnsureLoadBalancer(t.Context(), clusterName, w.get(name), nil)
-			for _, want := range []string{"denied", "openstack loadbalancer delete --cascade " + shared} {
+			for _, want := range []string{"accepts connections", "-n shop web " + prefix + "replace=" + shared} {
 				if err == nil || !strings.Contains(err.Error(), want) {
 					t.Errorf("%s: got %v, want %q in it", name, err, want)
 				}
@@ -86,7 +86,6 @@ func TestSharing_ErrorStatus(t *testing.T) {
 	})
 }
 
-// The way out that the Services name.
 func TestSharing_ErrorDeletedManually(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.share("api", nil, tcp(81))
@@ -114,9 +113,8 @@ func TestSharing_LeaveInError(t *testing.T) {
 		if wrong := w.flaw("api"); wrong != "" {
 			t.Errorf("while the one that it left is in ERROR: %s", wrong)
 		}
-		w.cloud.SetLoadBalancerStatus(shared, "ACTIVE")
 		pass(7 * time.Minute)
-		if b := w.cloud.LoadBalancer(shared); len(b.Listeners) != 1 || len(b.Pools) != 1 {
+		if b := w.balancer("web"); len(b.Listeners) != 1 || len(b.Pools) != 1 {
 			t.Errorf("once it was repaired there are %d listeners and %d pools, want those of web alone", len(b.Listeners), len(b.Pools))
 		}
 	})

@@ -49,12 +49,21 @@ func (t *tlsTrial) noteJob(seen *observation, result apply.Result) {
 func (t *tlsTrial) judge(seen *observation, set *certificates.Set, memory *retry.Memory) {
 	s := t.unverified
 	b := seen.actual.Balancer
+	onStandby := t.before != nil && t.before.ID != seen.balancerID()
+	if onStandby {
+		b = lists.Find(seen.grant.Standby, func(b *tree.Balancer) bool { return b.ID == t.before.ID })
+	} else if seen.health.Unresponsive {
+		*t = tlsTrial{} // any write fails
+		return
+	}
 	busy := b != nil && b.Provisioning.Pending()
 	if s == nil || busy || seen.parts.Pending > 0 {
 		return
 	}
 	undo, harmful := plan.Undo(s, t.before, b)
-	*t = tlsTrial{undo: undo}
+	if *t = (tlsTrial{}); !onStandby { // a replacement that has failed is deleted
+		t.undo = undo
+	}
 	if harmful && !set.Blame(plan.Refs(s), errHarmful, retry.Harmful) && undo != nil {
 		memory.Hold(retry.Key(s), fmt.Errorf("%s: %w", s, errHarmful), retry.Harmful)
 	}

@@ -48,6 +48,7 @@ type octaviaListener struct {
 	HSTSPreload          bool                        `json:"hsts_preload"`
 	DefaultPool          string                      `json:"default_pool_id"`
 	L7Policies           []onlyID                    `json:"l7policies"`
+	ClientAuthentication string                      `json:"client_authentication"`
 	Balancers            []onlyID                    `json:"loadbalancers"`
 }
 
@@ -55,6 +56,7 @@ func (l octaviaListener) toTree(balancerID string) tree.Listener {
 	out := tree.Listener{
 		ID: l.ID, BalancerID: balancerID, Name: l.Name, Tags: sorted(l.Tags), Protocol: l.Protocol, Port: l.Port,
 		Settings: l.settings(), L7Policies: len(l.L7Policies), Provisioning: l.Provisioning,
+		RequiresClientCertificate: l.ClientAuthentication == "MANDATORY",
 	}
 	if out.BalancerID == "" {
 		out.BalancerID = firstID(l.Balancers)

@@ -237,6 +237,7 @@ func (g *generator) allEdits() []choice {
 		g.word(2, "tls="+secretName+" ports=80,443", "tls="+secretName+" ports=443", "tls"),
 		g.word(1, "ciphers=NONE-KNOWN tls="+secretName+" ports=80,443", "ciphers=NONE-KNOWN", "ciphers"),
 		g.word(2, "class=unknown", "class=unknown", "class", "timeout=soon", "timeout=9000", "timeout"),
+		g.word(3, "replace=1", "replace=2", "replace"),
 		g.word(1, "keep=true", "keep=true", "keep=yes", "keep"),
 		g.word(1, "port=reserved", "port=reserved", "port"),
 		g.word(1, "selector=pool=even", "selector=pool=odd", "selector"),

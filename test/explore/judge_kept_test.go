@@ -42,7 +42,7 @@ func (w *world) judgeKept(before, after network) *breach {
 			continue
 		}
 		damaged := r.disturbed || failed(was) != ""
-		if damaged || r.hasEdited("type", "share") || r.leavesHost() {
+		if damaged || r.hasEdited("type", "share") || w.requestsReplacement(serviceIn(was.Name)) || r.leavesHost() {
 			continue
 		}
 		if is == nil {

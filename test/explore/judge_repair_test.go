@@ -2,20 +2,19 @@ package explore
 
 import (
 	"slices"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 
 	simulator "underlay/sandbox/openstack"
+	"underlay/test/explore/packet"
 )
 
-// judgeRepaired: a load balancer whose amphora is dead does not stay in ERROR, shared or not, unless an update has put it
-// there or it cannot be replaced as it is.
+// judgeRepaired: a load balancer that shows an ERROR and whose amphora is dead is replaced, shared or not, if that is possible.
 func (w *world) judgeRepaired(n network) *breach {
 	for i := range n.Balancers {
 		b := &n.Balancers[i]
-		updateFailed := all(b.Listeners, func(l simulator.ListenerState) bool { return l.ProvisioningStatus == "ERROR" })
-		failoverFailed := w.dead[b.ID] && b.ProvisioningStatus == "ERROR" && !updateFailed
-		if failoverFailed && w.replaceable(n, b) {
+		if w.dead[b.ID] && b.ProvisioningStatus == "ERROR" && w.replaceable(n, b) {
 			return newBreach("Progress", "%s stays in ERROR, and its amphora is dead", b.Name)
 		}
 	}
@@ -43,21 +42,28 @@ func (w *world) replaceable(n network, b *simulator.LoadBalancerState) bool {
 	})
 }
 
-// judgeLivingShared: a shared load balancer in ERROR whose amphora still leads to a node is not deleted under its Services.
-func (w *world) judgeLivingShared(before, after network) *breach {
+// mayWait reports whether the repair of a Service's own load balancer may wait for a person: it has parts of others, the
+// quota is full, or it still works at an address that cannot move.
+func (w *world) mayWait(n network, name string, b *simulator.LoadBalancerState) bool {
+	pinned := n.floatingIPOf(b) == nil || len(packet.VIPs(b)) > 1 || b.VIPPortID == w.made.port
+	return len(partsOf(name, b).Pools) < len(b.Pools) || w.limited || pinned && !w.dead[b.ID]
+}
+
+// judgeLiving: a load balancer in ERROR whose amphora still leads to a node is not deleted while a Service publishes its address.
+func (w *world) judgeLiving(before, after network) *breach {
 	for i := range before.Balancers {
 		b := &before.Balancers[i]
 		is := after.balancer(b.ID)
 		deleted := b.ProvisioningStatus == "ERROR" && (is == nil || is.ProvisioningStatus == "PENDING_DELETE")
 		lives := b.Provider != "ovn" && !w.dead[b.ID] && b.OperatingStatus != "OFFLINE"
-		if !deleted || !lives || !leadsToNode(before, b) {
+		if !deleted || !lives || !leadsToNode(before, b) || w.requestsReplacement(serviceIn(b.Name)) {
 			continue
 		}
 		staying := slices.DeleteFunc(tenants(b, ""), func(name string) bool {
 			s := before.service(name)
 			return !wishOf(s).served || s.Annotations[idKey] != b.ID || before.balancerAt(shown(s)) != b
 		})
-		if len(staying) > 1 {
+		if len(staying) > 0 {
 			return newBreach("Continuity", "a write deletes %s, which serves %v", b.Name, staying)
 		}
 	}
@@ -71,4 +77,23 @@ func leadsToNode(n network, b *simulator.LoadBalancerState) bool {
 		})
 	}
 	return slices.ContainsFunc(b.Pools, func(p simulator.PoolState) bool { return slices.ContainsFunc(p.Members, isNode) })
+}
+
+const replaceKey = prefix + "replace"
+
+// requestsReplacement reports whether a Service has, or has had, the annotation.
+func (w *world) requestsReplacement(name string) bool {
+	return slices.ContainsFunc(w.wishes[name], func(wish wish) bool { return wish.replace })
+}
+
+// noteTrials allows downtime for the Services of a load balancer that is recreated on request, once its trial works.
+func (w *world) noteTrials(n network) {
+	for _, b := range n.Balancers {
+		owner := serviceIn(b.Name)
+		if strings.HasPrefix(b.Name, "underlay_trial_") && b.ProvisioningStatus == "ACTIVE" && w.requestsReplacement(owner) {
+			for _, name := range w.family(owner) {
+				w.record(name).disturbed = true
+			}
+		}
+	}
 }

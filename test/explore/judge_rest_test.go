@@ -20,7 +20,7 @@ const calm = 65 * time.Second
 func (w *world) patience() time.Duration {
 	switch {
 	case w.failures > 0:
-		return time.Duration(w.failures)*2*time.Hour + 35*time.Minute // the longest pause between repairs
+		return time.Duration(w.failures)*15*time.Minute + 35*time.Minute
 	case len(w.refusals) > 0:
 		return 35 * time.Minute // the longest pause after a refusal
 	case w.unadopted() > 0:
@@ -88,7 +88,7 @@ func (w *world) noteRest(n network) {
 		r.address, r.address6 = shown(&s), shownIn(&s, v1.IPv6Protocol)
 		r.forged = false
 		w.noteServed(n, &s)
-		if ready(&s) && len(w.obstacles(n, &s)) == 0 {
+		if ready(&s) && len(w.obstacles(n, &s)) == 0 && !w.stuck(w.home(n, &s)) {
 			delete(w.warnings, s.UID) // a cause that returns needs a new Warning
 		}
 		if len(w.obstacles(n, &s)) == 0 {

@@ -19,13 +19,14 @@ import (
 // the two, so every difference is the product's doing.
 func (w *world) judgeWrite(before, after network, r *http.Request) *breach {
 	w.noteCopies(before)
+	w.noteTrials(before)
 	return cmp.Or(
 		w.judgeForeign(before, after),
 		w.judgeOpened(before, after),
 		w.judgeClosed(before.finished(), after.finished()),
 		w.judgeMoved(before.finished(), after.finished()),
 		w.judgeKept(before.finished(), after.finished()),
-		w.judgeLivingShared(before, after),
+		w.judgeLiving(before, after),
 		w.judgeReleased(before, after),
 		w.judgeCertificate(after, r),
 		w.judgeRoutesKept(before, after),

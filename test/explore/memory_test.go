@@ -18,9 +18,9 @@ import (
 type wish struct {
 	uid types.UID
 	// served is false for a Service that is deleted, or has another type or class.
-	served, classed       bool
-	internal, pods, local bool
-	tls, http, keep       bool
+	served, classed          bool
+	internal, pods, local    bool
+	tls, http, keep, replace bool
 	// unclear: the annotation that makes a Service internal cannot be read. badCiphers: HAProxy refuses them.
 	unclear, badCiphers     bool
 	families                []v1.IPFamily
@@ -41,7 +41,7 @@ func wishOf(s *v1.Service) wish {
 		local: s.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal,
 		tls:   s.Annotations[secretsKey] != "", http: s.Annotations[httpKey] == "true",
 		unclear: !slices.Contains([]string{"", "true", "false"}, s.Annotations[internalKey]), families: s.Spec.IPFamilies,
-		badCiphers: s.Annotations[ciphersKey] != "", keep: s.Annotations[keepKey] != "",
+		badCiphers: s.Annotations[ciphersKey] != "", keep: s.Annotations[keepKey] != "", replace: s.Annotations[replaceKey] != "",
 		address: s.Spec.LoadBalancerIP, port: s.Annotations[portKey], selector: s.Annotations[selectorKey],
 		ranges: s.Spec.LoadBalancerSourceRanges, ports: s.Spec.Ports,
 	}

@@ -44,7 +44,7 @@ type obstacle struct {
 
 // The obstacles that can keep a Service more open than it asks.
 var (
-	inError     = obstacle{scope: everything, words: []string{"ERROR", "takes no change", "accepts it, but it has no effect"}, reasons: []string{"LoadBalancerFailed", "LoadBalancerIncomplete"}}
+	inError     = obstacle{scope: everything, words: []string{"ERROR", "accepts no changes", "accepts it, but it has no effect"}, reasons: []string{"LoadBalancerFailed", "LoadBalancerIncomplete"}}
 	notEnforced = obstacle{scope: changes, words: []string{"loadBalancerSourceRanges"}, reasons: []string{"SettingNotSupported", "SourceRangesNotEnforced"}}
 	notConfined = obstacle{scope: changes, words: []string{"internal"}, reasons: []string{"InternalServiceBesideFloatingIP", "OpenAtGlobalAddress"}}
 )
@@ -279,7 +279,7 @@ func (w *world) sharingObstacles(n network, s *v1.Service, b *simulator.LoadBala
 	owner, others := serviceIn(b.Name) == name, tenants(b, name)
 	// A member of the project may not fail a load balancer over, and one that others use is not deleted for a repair.
 	shared := slices.ContainsFunc(b.Tags, func(tag string) bool { return serviceIn(tag) != "" && serviceIn(tag) != name }) || len(others) > 0
-	all.include(w.stuck(b) && (!owner || shared || len(partsOf(name, b).Pools) < len(b.Pools)), inError)
+	all.include(w.stuck(b) && (!owner || shared || w.mayWait(n, name, b)), inError)
 	all.notice(w.dead[b.ID] && w.keptInError(s, b), everything, "LoadBalancerFailed", "only an update has failed", "cannot be replaced") // Octavia shows a dead amphora as ONLINE
 	joined := slices.DeleteFunc(slices.Clone(w.family(name)), func(other string) bool { return other == name || !tagged(b, other) })
 	all.add(max(len(others), len(joined)) >= maxShared-1 && len(partsOf(name, b).Listeners) == 0, changes, "max-shared-lb")
@@ -314,8 +314,11 @@ func (w *world) addressObstacles(n network, s *v1.Service, b *simulator.LoadBala
 	if wish.address == "" || shows(s, wish.address) || !wish.suits(wish.address) {
 		return
 	}
-	// A Service that is created again on an inherited load balancer takes that over, with its address.
-	succeeds := b != nil && w.inherited[b.ID] && w.record(name).inherited == ""
+	// A Service that is created again on an inherited load balancer takes that over, with its address, and keeps the
+	// address if the load balancer is recreated.
+	held := n.floatingIP(shown(s))
+	inherited := b != nil && w.inherited[b.ID] || held != nil && w.inherited[held.ID]
+	succeeds := inherited && w.record(name).inherited == ""
 	all.notice(w.asksLate(s) || succeeds, placement, "SettingIsFixed", wish.address)
 	ip := n.floatingIP(wish.address)
 	switch {

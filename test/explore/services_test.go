@@ -72,6 +72,7 @@ var edits = map[string]func(w *world, s *v1.Service, value string){
 	"tls":      annotation(secretsKey),
 	"http":     annotation(httpKey),
 	"selector": annotation(selectorKey),
+	"replace":  annotation(replaceKey),
 	"timeout":  annotation(timeoutKey),
 	"delay":    annotation(delayKey),
 	"class":    annotation(classKey), // cloud.conf has none, so that the Service is invalid

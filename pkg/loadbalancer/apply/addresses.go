@@ -33,6 +33,8 @@ func (r *run) applyAddress(ctx context.Context, s step.Step) error {
 			return ErrOutdated
 		}
 		return r.unreachable(r.updateFloatingIP(ctx, id, &vip, nil), s.NetworkID)
+	case plan.MoveFloatingIP:
+		return r.updateFloatingIP(ctx, s.ID, &s.To, nil)
 	case plan.DetachFloatingIP:
 		return r.updateFloatingIP(ctx, s.ID, &tree.VIP{}, nil)
 	case plan.DescribeFloatingIP:

@@ -15,6 +15,7 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/internal/health"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
@@ -49,6 +50,8 @@ type Job struct {
 	Certificates Certificates
 	// Bare creates a load balancer without its listeners, AnyAddress without its previous addresses.
 	Bare, AnyAddress bool
+	// NoWait ends the job as soon as Octavia has accepted a write.
+	NoWait bool
 	// Obsolete reports whether the Service has changed since the plan was made; nil: never.
 	Obsolete func() bool
 	// Guard makes the call of a step, unless the step has become wrong; nil: no step can. It is called concurrently
@@ -64,6 +67,8 @@ type Result struct {
 	Err    error
 	// Status is that of the load balancer after the last write to it; "" without one.
 	Status tree.Provisioning
+	// Waited is how long the job has waited for that write.
+	Waited time.Duration
 }
 
 // run is one job while it is applied.
@@ -123,7 +128,7 @@ func (p Progress) Advance(ctx context.Context) (result Result, done bool) {
 		s := r.Steps[len(r.result.Done)]
 		_, octavia := r.targets.Of(s)
 		switch {
-		case r.needsNewPlan(s):
+		case r.busy && r.NoWait, r.needsNewPlan(s):
 			r.ended = true
 		case r.busy && r.waitsForLastWrite(octavia):
 			return Result{}, false
@@ -132,6 +137,10 @@ func (p Progress) Advance(ctx context.Context) (result Result, done bool) {
 		default:
 			r.note(ctx, s, r.guarded(ctx, s, octavia))
 		}
+	}
+	if r.busy && r.NoWait {
+		r.busy = false
+		r.Inventory.Invalidate()
 	}
 	r.rereadGroup(ctx)
 	r.wroteRules = false
@@ -146,7 +155,9 @@ func (p Progress) Await(ctx context.Context) {
 	r := p.run
 	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
+	began := time.Now()
 	status, err := r.Inventory.Await(ctx, r.target, r.work)
+	r.result.Waited = time.Since(began)
 	if r.updatesBalancer {
 		r.Inventory.Invalidate()
 	}
@@ -157,7 +168,9 @@ func (p Progress) Await(ctx context.Context) {
 		r.result.Err = err
 	}
 	deleted := r.work == inventory.Delete && status == tree.Deleted
-	if status != tree.Active && !deleted {
+	// A change that fails leaves the load balancer ACTIVE too, and the next would take as long.
+	mayHaveFailed := r.work == inventory.Change && r.result.Waited >= health.SlowWrite
+	if mayHaveFailed || status != tree.Active && !deleted {
 		r.ended = true
 	}
 }
@@ -220,7 +233,7 @@ func (r *run) apply(ctx context.Context, s step.Step, octavia bool) error {
 		return r.Certificates.Store(ctx, s.PendingRef)
 	case plan.DeleteCertificate:
 		return r.Certificates.Delete(ctx, s.Ref)
-	case plan.CreateFloatingIP, plan.AttachFloatingIP, plan.DetachFloatingIP, plan.DescribeFloatingIP, plan.DeleteFloatingIP:
+	case plan.CreateFloatingIP, plan.AttachFloatingIP, plan.MoveFloatingIP, plan.DetachFloatingIP, plan.DescribeFloatingIP, plan.DeleteFloatingIP:
 		err := r.applyAddress(ctx, s)
 		if Stale(err) {
 			r.Inventory.FloatingIPs.Invalidate()

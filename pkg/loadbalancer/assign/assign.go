@@ -3,6 +3,7 @@
 //
 //	ownership.go   whose a load balancer is
 //	balancers.go   which load balancer serves a Service
+//	standby.go     which of two serves during a replacement
 //	group.go       what the Services on one load balancer owe each other
 //	claims.go      which of all Services holds an address
 //	addresses.go   what that means for one Service; package fate makes each address's fate of it
@@ -55,6 +56,8 @@ type Grant struct {
 	// Refused is why the Service cannot have the load balancer that it names. It stays on the one that it has, if any;
 	// without one it holds nothing.
 	Refused error
+	// Standby are the load balancers of a replacement that serve no clients: a new one, a trial, or the old one.
+	Standby []*tree.Balancer
 	// Unproven have the Service's name, but nothing proves that they are this cluster's. They are left alone.
 	Unproven []*tree.Balancer
 	// Copied: the annotation load-balancer-id was copied from another Service; it is no request to share.
@@ -107,6 +110,7 @@ func newAssigner(w *world, service *v1.Service) *assigner {
 	p := w.parse(service)
 	a := &assigner{world: w, party: *p, name: w.Cluster.BalancerName(p.who), legacy: owner.LegacyBalancerName(p.who)}
 	a.nodeSubnets = sync.OnceValue(func() map[string][]string { return spec.NodeSubnets(w.Nodes, w.Ports) })
+	a.followReplacement()
 	a.followHandover()
 	return a
 }
@@ -133,7 +137,10 @@ func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
 	} else if a.named != "" {
 		found = append(found, a.possibleSuccessors()...)
 	}
-	return sortedByID(found)
+	for _, b := range slices.Clone(found) {
+		found = append(found, a.standbyOf(b)...)
+	}
+	return sortedByID(append(found, a.strandedStandby()...))
 }
 
 // NeedsProof reports whether Of needs Input.Ports and Input.Subnets.
@@ -174,8 +181,10 @@ func Of(in *Input, service *v1.Service, leaving bool) Grant {
 	a.grant.Input = in
 	a.grant.Claims.To = map[string]tree.Claim{}
 
+	a.hideStandby()
 	a.recallAddress()
 	a.chooseBalancer()
+	a.grantStandby()
 	a.joinGroup()
 
 	a.claimPort()

@@ -249,27 +249,27 @@ func awaitsCleanUp(s *v1.Service) bool {
 
 // failed reports whether a load balancer or a part of it is in ERROR.
 func failed(b *tree.Balancer) bool {
-	return b.Provisioning == tree.Failed || slices.ContainsFunc(b.Unsettled(), func(p tree.Part) bool { return p.Provisioning == tree.Failed })
+	return b.Provisioning == tree.Failed || b.HasFailedParts()
 }
 
 // departing returns the Services that are gone and have left only a tag. On a load balancer in ERROR no Service can remove
-// its own parts. For a Service that leaves it, gone Services count with their parts, too, and for the owner also those
-// that are being deleted. A guest waits until the owner is gone, because the owner may want to keep the address.
+// its own parts. For a Service that leaves it, gone Services count with their parts, too. So do those that are being
+// deleted, also where only parts are in ERROR. A guest waits until the owner is gone, because the owner may want to
+// keep the address.
 func (a *assigner) departing(b *tree.Balancer) []string {
 	hasParts := usersOf(b)
 	stuck := a.leaving && b.Provisioning == tree.Failed
+	deletesForAll := a.leaving && failed(b) && (a.grant.Owned || a.serviceNamed(b.Name) == nil)
 	return lists.Filter(slices.Sorted(maps.Keys(hasParts)), func(name string) bool {
 		onlyTag := a.marked(b) && !hasParts[name] && name != b.Name
-		removable := onlyTag || stuck
-		if !removable || !a.Cluster.MatchesBalancerName(name) {
+		if !a.Cluster.MatchesBalancerName(name) {
 			return false
 		}
 		s := a.serviceNamed(name)
 		if s == nil {
-			return true
+			return onlyTag || stuck
 		}
-		wentToAnotherController := s.Spec.LoadBalancerClass != nil && !hasParts[name]
-		goesWithOwner := stuck && a.grant.Owned && !Wants(s)
-		return wentToAnotherController || goesWithOwner
+		wentToAnotherController := s.Spec.LoadBalancerClass != nil && !hasParts[name] && (onlyTag || stuck)
+		return wentToAnotherController || deletesForAll && !Wants(s)
 	})
 }

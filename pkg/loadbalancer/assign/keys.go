@@ -27,6 +27,8 @@ const (
 	byName
 	// byOwner is byName of the load balancer that a Service has shared.
 	byOwner
+	// byReplaced is the id of the load balancer that another was built to replace.
+	byReplaced
 )
 
 func serviceKeys(s *v1.Service) []key {
@@ -42,7 +44,7 @@ func serviceKeys(s *v1.Service) []key {
 }
 
 func balancerKeys(b *tree.Balancer) []key {
-	keys := []key{{byBalancer, b.ID}, keyOfName(b.Name)}
+	keys := []key{{byBalancer, b.ID}, keyOfName(b.Name), {byReplaced, b.Origin().Replaces}}
 	for _, vip := range b.VIPs() {
 		keys = append(keys, key{byAddress, vip.Address}, key{byAddress, vip.PortID})
 	}

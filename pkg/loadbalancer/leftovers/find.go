@@ -153,7 +153,8 @@ func (f *finder) balancer(b *tree.Balancer) {
 
 // generated reports whether a cluster created the load balancer, as opposed to a user who shared it with a Service.
 func generated(b *tree.Balancer) bool {
-	return strings.HasPrefix(b.Name, owner.ServicePrefix) || owner.IsLegacyBalancerName(b.Name) || describedMark(b.Description).name != ""
+	named := strings.HasPrefix(b.Name, owner.ServicePrefix) || owner.IsLegacyBalancerName(b.Name) || owner.IsTrialName(b.Name)
+	return named || describedMark(b.Description).name != ""
 }
 
 // delete removes a whole load balancer, then those of its floating IPs that are selected, so that a refused deletion

@@ -21,10 +21,7 @@ func (v *view) makeBalancer() []step.Step {
 	if old := cmp.Or(v.balancer, v.deleting); old != nil {
 		desired.VIP, desired.AdditionalVIPs = sameAddresses(&desired, old)
 	}
-	desired.Listeners = slices.DeleteFunc(slices.Clone(desired.Listeners), v.addedLater)
-	if !v.desired.Capabilities.Has(tree.MonitorsInFullyPopulatedCreate) {
-		desired.Listeners = lists.Map(desired.Listeners, withoutMonitor)
-	}
+	desired.Listeners = v.initialListeners()
 	create := CreateLoadBalancer{Desired: desired, Why: v.whyCreate()}
 	if !v.recreate() {
 		return []step.Step{create}
@@ -35,6 +32,15 @@ func (v *view) makeBalancer() []step.Step {
 		drop.Why += "; it lacks " + lack
 	}
 	return append(v.vacate(), drop, create)
+}
+
+// initialListeners are those in the request that creates the load balancer.
+func (v *view) initialListeners() []tree.Listener {
+	all := slices.DeleteFunc(slices.Clone(v.desired.Balancer.Listeners), v.addedLater)
+	if !v.desired.Capabilities.Has(tree.MonitorsInFullyPopulatedCreate) {
+		return lists.Map(all, withoutMonitor)
+	}
+	return all
 }
 
 // whyCreate names the load balancer that a new one replaces, and the reason; "" for none.

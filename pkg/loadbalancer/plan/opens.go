@@ -34,8 +34,11 @@ func (v *view) portOpens(next *tree.Listener) string {
 	if at == nil || !v.usable(at) {
 		return ""
 	}
-	if disabled(at.Settings.AdminUp) {
+	if disabled(at.Settings.AdminUp) || at.Pool != nil && disabled(at.Pool.Settings.AdminUp) {
 		return "is disabled"
+	}
+	if at.RequiresClientCertificate && next.Protocol == at.Protocol {
+		return "requires a client certificate"
 	}
 	allowed := at.Settings.AllowedCIDRs
 	if want := v.desired.Balancer.Listener(next.Key()); want != nil && want.Settings.AllowedCIDRs != nil {

@@ -32,6 +32,8 @@ func floatingIPOf(s step.Step) (address string, ok bool) {
 		return s.Intent.Address, true
 	case AttachFloatingIP:
 		return s.Address, true
+	case MoveFloatingIP:
+		return s.Address, true
 	case DetachFloatingIP:
 		return s.Address, true
 	case DescribeFloatingIP:
@@ -49,6 +51,9 @@ func StillRight(s step.Step, desired tree.Desired, planned, now tree.Actual) boo
 	if step.Is[CreateLoadBalancer](s) {
 		addresses, _ := AddressesOf(&desired, s)
 		return !slices.ContainsFunc(addresses, func(address string) bool { return now.Claims.To[address].Denied != "" })
+	}
+	if move, ok := s.(MoveFloatingIP); ok {
+		return !slices.ContainsFunc(now.FloatingIPs, func(f tree.FloatingIP) bool { return f.ID == move.ID && f.PortID != move.FromPortID })
 	}
 	actual := planned
 	actual.FloatingIPs = now.FloatingIPs

@@ -32,6 +32,8 @@ const (
 // is a failover where the cloud allows that, which keeps everything; all others recreate the load balancer. Of those
 // that may still serve, one is recreated as a trial. The others follow when Octavia has created one, and only a few at a
 // time: a fault of the cloud can make all look dead. The zero value is ready to use, and safe for concurrent use.
+//
+// Deprecated: The controller does not use it. It builds a replacement before it deletes a load balancer.
 type Repairs struct {
 	mu sync.Mutex
 	// failoverDenied are the providers whose load balancers the cloud does not let us fail over.

@@ -19,7 +19,7 @@ var (
 	}
 	AddressChanged = telemetry.Event{
 		Reason: "LoadBalancerAddressChanged", Type: v1.EventTypeWarning, Object: "Service",
-		Meaning: "The load balancer was recreated, and the cloud refused its previous internal or IPv6 address: another port took the address while it was free.",
+		Meaning: "The load balancer was recreated, and the cloud refused its previous private or IPv6 address: another port took the address while it was free.",
 		Advice:  "Give the Service's clients the new address. With `port-id`, a port of your own keeps the address between two load balancers.",
 	}
 	FloatingIPKept = telemetry.Event{
@@ -34,8 +34,18 @@ var (
 	}
 	Failed = telemetry.Event{
 		Reason: "LoadBalancerFailed", Type: v1.EventTypeWarning, Object: "Service",
-		Meaning: "Octavia reports the load balancer in ERROR, or its amphora has taken no change for minutes. It is failed over where the cloud allows that, else recreated with the same addresses. One that lacks nothing of its Service is kept while it has connections, or if only an update has failed; otherwise it is recreated after five minutes. The message says what Underlay does. A second attempt waits five minutes, and each further one twice as long, up to two hours.",
-		Advice:  "Ask the cloud's operators for the cause. Use the ID in the message with `openstack loadbalancer show`.",
+		Meaning: "Octavia reports the load balancer in ERROR, or its amphora accepts no changes. It may still forward traffic. The message says whether Underlay [keeps it, fails it over or replaces it](../explanation/load-balancers.md#a-load-balancer-that-serves-is-kept).",
+		Advice:  "The event `SyncLoadBalancerFailed` has the next step. Ask the cloud's operators for the cause, with the ID in the message.",
+	}
+	Replaced = telemetry.Event{
+		Reason: "LoadBalancerReplaced", Type: v1.EventTypeNormal, Object: "Service",
+		Meaning: "A new load balancer has taken the place of the one in the message, and open connections were closed. With a floating IP the event appears twice: the second replacement restores the private address.",
+		Advice:  "If the manifests of other Services name the old load balancer in `load-balancer-id`, update them.",
+	}
+	NotReplaced = telemetry.Event{
+		Reason: "LoadBalancerNotReplaced", Type: v1.EventTypeWarning, Object: "Service",
+		Meaning: "A replacement has failed, or would not serve the Service as the present load balancer does. The present one stays in place.",
+		Advice:  "Correct what the message names. Underlay retries a request until you remove the annotation `loadbalancer.openstack.org/replace`.",
 	}
 	ManualSettingsNoted = telemetry.Event{
 		Reason: "ManualSettingsNoted", Type: v1.EventTypeNormal, Object: "Service",
@@ -106,6 +116,7 @@ var (
 
 // Events are all events about load balancers.
 var Events = slices.Concat([]telemetry.Event{
-	NotSynced, Gone, AddressChanged, FloatingIPKept, NameTaken, Failed, ManualSettingsNoted, AdoptionPaused, Incomplete, MembersRefused, Unhealthy, Repaired, GroupRestored, Exposed,
+	NotSynced, Gone, AddressChanged, FloatingIPKept, NameTaken, Failed, Replaced, NotReplaced, ManualSettingsNoted, AdoptionPaused, Incomplete,
+	MembersRefused, Unhealthy, Repaired, GroupRestored, Exposed,
 	CertificateReplaced, CertificateExpires, CertificateLeft, PodsWait,
 }, spec.Events)

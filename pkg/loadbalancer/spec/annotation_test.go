@@ -129,7 +129,7 @@ func outcomeOf(t *testing.T, name, port string, with map[string]string, value *s
 // looks for what it changes.
 func TestAnnotations_EachHasEffect(t *testing.T) {
 	for _, a := range spec.Annotations {
-		if a.Written || a.Name == "load-balancer-id" { // the controller looks for that one
+		if a.Written || a.Name == "load-balancer-id" || a.Name == "replace" { // the controller looks for these
 			continue
 		}
 		sample, ok := samples[a.Name]

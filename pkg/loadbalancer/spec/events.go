@@ -33,7 +33,7 @@ var (
 		Advice:  "Remove the setting, or choose another provider with `lb-provider`. An unsupported security setting is an error instead, and a Service that has no address yet gets none."})
 	SettingIsFixed = warning(telemetry.Event{Reason: "SettingIsFixed",
 		Meaning: "An annotation differs from the load balancer in a setting that can only be chosen when a load balancer is created. Or a Service that was taken over keeps the address that it had, although it names another.",
-		Advice:  "Remove the setting, or apply it as the message says. A Service that is deleted and created again may get another address."})
+		Advice:  "Remove the setting, or apply it as the message says, for example by [a replacement](../how-to/replace-a-load-balancer.md)."})
 	UnwatchedTraffic = warning(telemetry.Event{Reason: "UnwatchedTraffic",
 		Meaning: "The Service has `externalTrafficPolicy: Local`, but no health monitor asks the nodes whether they have a pod of it. Traffic to nodes without one is lost. Or its monitor is new: an amphora counts all nodes as healthy until their checks have failed.",
 		Advice:  "With the provider `ovn`, set `loadbalancer.openstack.org/enable-health-monitor: \"true\"`, which checks the NodePort of TCP ports; for other ports, use `externalTrafficPolicy: Cluster`. Else remove the annotation that turns the monitor off. A load balancer that was adopted without a monitor, and one of a third-party provider, gets no monitor unasked: let it reach `healthCheckNodePort`, then set `loadbalancer.openstack.org/enable-health-monitor: \"true\"`. If the monitor is only new, wait: the warning ends by itself."})

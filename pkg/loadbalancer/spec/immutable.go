@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"underlay/internal/lists"
@@ -37,11 +38,7 @@ func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 	return all
 }
 
-const (
-	adviceRecreate   = "which can only be chosen at creation; delete and recreate the Service to apply the change"
-	adviceReplace    = "which can only be chosen at creation; to apply the change, delete the load balancer in OpenStack: it is recreated with the same address, and the Service is down until then"
-	adviceNewAddress = "an attached floating IP is not replaced; make the Service internal and then external again to get a new one"
-)
+const adviceNewAddress = "an attached floating IP is not replaced; make the Service internal and then external again to get a new one"
 
 // from names the place where a setting is written.
 func (s setting[T]) from(name string) string {
@@ -71,49 +68,15 @@ func (r *resolver) noticeIgnored(p immutableSetting) {
 	}
 }
 
-// howToApply advises a deletion only if the next load balancer would be built, and be no more open.
+// howToApply advises a replacement where that keeps the published addresses. The controller checks the rest on request.
 func (r *resolver) howToApply(name string) string {
-	keepsService := name == flavorID || name == zone || name == provider
-	switch risk := r.riskOfReplacement(keepsService); {
-	case risk != "":
-		return "which can only be chosen at creation; keep the load balancer, because " + risk
-	case keepsService:
-		return adviceReplace
-	default:
-		return adviceRecreate
+	const fixed = "which can only be chosen at creation; to apply the change, "
+	ofNetwork := name == subnetID || name == networkID
+	publishesVIP := slices.ContainsFunc(slices.Collect(maps.Values(r.knownAddresses)), r.facts.Balancer.HasVIP)
+	if slices.Contains([]string{flavorID, zone, provider}, name) || ofNetwork && !publishesVIP {
+		return fixed + "request a replacement with a new value of the annotation " + Replace
 	}
-}
-
-// riskOfReplacement says why a new load balancer would be refused, or might be more open; "" if neither holds.
-// keepsService: the Service and its notes stay.
-func (r *resolver) riskOfReplacement(keepsService bool) string {
-	old, next, without := r.facts.Balancer, r.Intent, r.facts
-	without.Balancer = nil
-	without.Shared = false
-	if !keepsService {
-		next.notes = nil
-	}
-	desired, _, err := next.Resolve(without)
-	if all := Problems(err); len(all) > 0 {
-		return "a new one would be refused (" + all[0].Key + ": " + all[0].Message + ")"
-	}
-	if len(old.VIPSecurityGroupIDs) > 0 && len(desired.Balancer.VIPSecurityGroupIDs) == 0 {
-		return "a new one would lack the security groups of its VIP"
-	}
-	byRanges := r.caps.Has(tree.AllowedCIDRs) && r.ranges.restricted(r.vipFamilies...)
-	for _, l := range r.ownListeners() {
-		want := desired.Balancer.Listener(l.Key())
-		losesLimit := want != nil && (byRanges || limitsClients(l)) && !limitsClients(want)
-		if losesLimit || l.L7Policies > 0 {
-			return "a new one might admit more clients at port " + l.Key().String()
-		}
-	}
-	return ""
-}
-
-// limitsClients reports whether a listener has allowed CIDRs that are not everybody.
-func limitsClients(l *tree.Listener) bool {
-	return slices.ContainsFunc(l.Settings.AllowedCIDRs, func(cidr string) bool { return tree.ParseRange(cidr).Bits() > 0 })
+	return fixed + "create another Service, and move the clients to its address"
 }
 
 // AddressNotices returns notices for floating IP settings that have no effect because the existing floating IP is kept.

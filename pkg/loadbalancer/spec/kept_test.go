@@ -99,7 +99,7 @@ func TestHeldBack_EveryAnnotation(t *testing.T) {
 		floating-subnet lb-provider flavor-id availability-zone node-selector tls-versions tls-ciphers tls-to-members`)
 	nonsense := strings.Repeat("[? ", 100) + "kube_service_" // no tag may begin so
 	for _, a := range spec.Annotations {
-		if a.Name == "floating-subnet-tags" { // any text is a tag
+		if a.Name == "floating-subnet-tags" || a.Name == "replace" { // any text is valid
 			continue
 		}
 		for _, key := range keysOf(a) {

@@ -130,6 +130,9 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 		} else if actual.MissingID != "" && intent.lastApplied[sharedWith] != "" {
 			all[replaces] = actual.MissingID
 		}
+		if digest := intent.FulfilledRequest(actual.Balancer); digest != "" {
+			all[replace] = digest
+		}
 		for _, p := range intent.immutableSettings(actual) {
 			if p.actual != "" && (p.wanted.value == p.actual || intent.lastApplied[p.name] == p.actual) {
 				all[p.name] = p.actual

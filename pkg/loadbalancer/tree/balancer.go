@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"underlay/internal/lists"
+	"underlay/internal/owner"
 )
 
 // Balancer is an Octavia load balancer with all its parts.
@@ -50,6 +51,9 @@ type VIP struct {
 
 // Label is its name or, without one, its id.
 func (b *Balancer) Label() string { return cmp.Or(b.Name, b.ID) }
+
+// Origin says which load balancer it replaces, and why.
+func (b *Balancer) Origin() owner.Origin { return owner.OriginOf(b.Tags, b.Description) }
 
 // VIPs returns all addresses, VIP first.
 func (b *Balancer) VIPs() []VIP { return append([]VIP{b.VIP}, b.AdditionalVIPs...) }

@@ -115,7 +115,8 @@ type Actual struct {
 	SecurityGroups []SecurityGroup
 	// Certificates are those that the controller stored for the Service.
 	Certificates []Certificate
-	// ServedElsewhere are the references of certificates that a load balancer has which was handed over to another cluster.
+	// ServedElsewhere are the references of certificates on a load balancer that is on standby, or was handed over to
+	// another cluster.
 	ServedElsewhere []string
 	// Ports are those that carry one of SecurityGroups or are to, and the VIP port where that is to be written.
 	Ports []Port

@@ -61,6 +61,8 @@ type Listener struct {
 	Pool *Pool
 	// L7Policies counts its L7 policies. It is only read.
 	L7Policies int
+	// RequiresClientCertificate is only read, too.
+	RequiresClientCertificate bool
 
 	Provisioning Provisioning
 }

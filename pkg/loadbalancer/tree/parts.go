@@ -1,6 +1,8 @@
 package tree
 
 import (
+	"slices"
+
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 )
@@ -36,6 +38,11 @@ func (b *Balancer) Unsettled() []Part {
 		parts = append(parts, pool.Unsettled()...)
 	}
 	return lists.Filter(parts, Part.unsettled)
+}
+
+// HasFailedParts reports whether a part is in ERROR.
+func (b *Balancer) HasFailedParts() bool {
+	return slices.ContainsFunc(b.Unsettled(), func(p Part) bool { return p.Provisioning == Failed })
 }
 
 // Unsettled is Balancer.Unsettled for a pool with its members and monitor.

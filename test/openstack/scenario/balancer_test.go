@@ -63,6 +63,7 @@ func (on *tenant) certificate(t *testing.T) string {
 type balancer struct {
 	ID, Name string
 	Status   string `json:"provisioning_status"`
+	Address  string `json:"vip_address"`
 	PortID   string `json:"vip_port_id"`
 	Tags     []string
 }

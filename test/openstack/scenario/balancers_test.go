@@ -81,7 +81,7 @@ var balancerScenarios = []struct {
 	{"a node joins the load balancer", joinBalancer},
 	{"two Services share a load balancer", shareBalancer},
 	{"a restart leaves load balancers alone", restartBalancer},
-	{"a load balancer in ERROR is recreated", recreateBalancer},
+	{"a load balancer in ERROR is replaced", replaceBalancer},
 	{"nothing of a Service is left", deleteBalancer},
 	{"a node joins five Services with one write for each pool", joinFiveServices},
 }
@@ -263,9 +263,9 @@ func restartBalancer(t *testing.T, s *balancerSuite) {
 	s.spent(t, 6, 0)
 }
 
-// recreateBalancer: a member of a project may not have Octavia fail over, so that it
-// is recreated, with its address.
-func recreateBalancer(t *testing.T, s *balancerSuite) {
+// replaceBalancer checks that a load balancer in ERROR is replaced, with its floating and private addresses.
+// A member of a project has no permission for a failover.
+func replaceBalancer(t *testing.T, s *balancerSuite) {
 	if s.fail == nil {
 		skip.Missing(t, "openstack", root+" is not set, and only Octavia's database can say ERROR")
 	}
@@ -276,9 +276,9 @@ func recreateBalancer(t *testing.T, s *balancerSuite) {
 	}
 	s.fail(t, old.ID)
 	s.Edit("web", func(v *corev1.Service) { v.Annotations["touched"] = "again" })
-	s.Until(octaviaTime, "there is another one", func(ctx context.Context) bool {
+	s.Until(2*octaviaTime, "a new load balancer has the private address", func(ctx context.Context) bool {
 		all, err := s.on.balancers(ctx)
-		return err == nil && len(all) == 1 && all[0].ID != old.ID
+		return err == nil && len(all) == 1 && all[0].ID != old.ID && all[0].Address == old.Address
 	})
 	s.becomes(t, shape...)
 	if got := s.Address("web"); got != address {

@@ -1,0 +1,73 @@
+package repair
+
+import (
+	"iter"
+	"reflect"
+	"testing"
+)
+
+// allEvidence yields every value of Evidence. A new field needs no change here unless it is an enumeration.
+func allEvidence(t *testing.T) iter.Seq[Evidence] {
+	sizes := map[string]int{"bool": 2, "State": int(NeverStarted) + 1, "Traffic": int(NotReported) + 1, "Progress": int(Ready) + 1}
+	return func(yield func(Evidence) bool) {
+		for n := 0; ; n++ {
+			var e Evidence
+			rest := n
+			for field, value := range reflect.ValueOf(&e).Elem().Fields() {
+				size := sizes[field.Type.Name()]
+				switch {
+				case size == 0:
+					t.Fatalf("the values of %s are unknown", field.Name)
+				case value.Kind() == reflect.Bool:
+					value.SetBool(rest%size == 1)
+				default:
+					value.SetInt(int64(rest % size))
+				}
+				rest /= size
+			}
+			if rest > 0 || !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+func TestDecide_AllEvidence(t *testing.T) {
+	if v := Decide(Evidence{}); v != (Verdict{}) || v.Action != Keep {
+		t.Errorf("without evidence: got %+v", v)
+	}
+	reasons := map[Reason]bool{}
+	for e := range allEvidence(t) {
+		v := Decide(e)
+		reasons[v.Reason] = true
+		rule := func(name string, applies, holds bool) {
+			if applies && !holds {
+				t.Fatalf("%s: got %+v for %+v", name, v, e)
+			}
+		}
+		deletes, served := v.Action == Move || v.Action == Recreate, e.State != NeverStarted
+		automatic := e.State == Broken && !e.Requested
+		allowed := automatic && !e.Unsafe && !e.Disabled
+		servesNobody, current := e.Traffic == Silent || e.NoMembers, !e.Outdated && !e.NoMembers
+
+		rule("a deletion needs a ready replacement", deletes && served, e.Replacement == Ready)
+		rule("an unsafe replacement is not built", e.Unsafe, v.Action == Keep || v.Action == FailOver)
+		rule("only a floating IP moves", v.Action == Move, e.Movable)
+		rule("an address that can move has no downtime", e.Movable && served, v.Action != Recreate)
+		rule("downtime needs evidence or a request", v.Action == Recreate && served && !e.Requested, automatic && servesNobody)
+		rule("an up-to-date one with traffic is kept", automatic && current && e.Traffic == Flowing, v.Action == Keep)
+		rule("a healthy one is kept", e.State == Healthy && !e.Requested && !e.Displaced, v == Verdict{})
+		rule("cloud.conf turns repairs off", automatic && e.Disabled, v.Action == Keep)
+		rule("a failover is only for a broken one", v.Action == FailOver, automatic && e.CanFailOver)
+		rule("the reason fits the action", true, (v.Action == Keep) == (v.Reason <= TurnedOff))
+
+		rule("a dead one is repaired", allowed && servesNobody, v.Action != Keep)
+		rule("an outdated one is repaired if its address can move", allowed && e.Outdated && e.Movable, v.Action != Keep)
+		rule("a safe request is followed", e.Requested && !e.Unsafe, deletes || v.Action == Build)
+		rule("a failed create is repeated", !served && !e.Unsafe, v.Action == Recreate)
+		rule("a ready replacement is used or deleted", e.Replacement == Ready, deletes || v.Action == Keep)
+	}
+	if len(reasons) != int(MayBeDown)+1 {
+		t.Errorf("got only the reasons %v", reasons)
+	}
+}

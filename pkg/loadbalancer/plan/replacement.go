@@ -1,0 +1,95 @@
+package plan
+
+import (
+	"slices"
+
+	"underlay/internal/lists"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// MoveFloatingIP takes a floating IP from a load balancer to its replacement, in one call.
+type MoveFloatingIP struct {
+	ID, Address, FromPortID string
+	To                      tree.VIP
+}
+
+func (s MoveFloatingIP) String() string {
+	return "move floating IP " + s.Address + " to the new load balancer, which ends open connections"
+}
+
+// Alone reports whether the load balancer is the Service's own, and serves no other Service.
+func Alone(desired tree.Desired, actual tree.Actual) bool {
+	return actual.Owned && len(newView(desired, actual).others) == 0
+}
+
+// AtAddressesOf returns a desired load balancer with the VIPs of an old one, unless it asks for others.
+func AtAddressesOf(desired tree.Balancer, old *tree.Balancer) tree.Balancer {
+	desired.VIP, desired.AdditionalVIPs = sameAddresses(&desired, old)
+	return desired
+}
+
+// AvailableListeners returns the desired listeners without those whose port another Service has.
+func AvailableListeners(desired tree.Desired, actual tree.Actual) []tree.Listener {
+	v := newView(desired, actual)
+	return slices.DeleteFunc(slices.Clone(desired.Balancer.Listeners), func(l tree.Listener) bool {
+		return v.balancer != nil && v.balancer.Listener(l.Key()) != nil && !v.usable(v.balancer.Listener(l.Key()))
+	})
+}
+
+// CreateReplacement returns the step that creates a desired load balancer, without the listeners that terminate TLS or
+// that the provider needs one by one.
+func CreateReplacement(desired tree.Desired, why string) CreateLoadBalancer {
+	b := desired.Balancer
+	b.Listeners = lists.Filter(newView(desired, tree.Actual{}).initialListeners(), func(l tree.Listener) bool { return l.Protocol != tree.TerminatedHTTPS })
+	return CreateLoadBalancer{Desired: b, Why: why}
+}
+
+// Prepare returns the steps that let actual.Balancer, a replacement, serve the Service. They remove nothing that the old
+// load balancer needs.
+func Prepare(desired tree.Desired, actual tree.Actual) []step.Step {
+	v := newView(desired, actual)
+	steps := slices.Concat(v.updateAllowedCIDRs(), v.allowBalancer(), v.ensureListeners(), v.dropParts())
+	return slices.DeleteFunc(v.withCertificates(steps), step.Is[DeleteCertificate])
+}
+
+// allowBalancer adds the managed security group and its rules where they are missing.
+func (v *view) allowBalancer() (steps []step.Step) {
+	if group := v.managedGroups().keep; group != nil {
+		steps = v.createRules(group)
+	}
+	return append(steps, v.ensureSecurityGroup()...)
+}
+
+// ReplacementLacks is Lacks for actual.Balancer, the replacement of old. A port that old does not serve either may be
+// missing, so that one refused port does not hold up the others.
+func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balancer) string {
+	wanted := desired.Balancer.Listeners
+	desired.Balancer.Listeners = lists.Filter(wanted, func(l tree.Listener) bool {
+		return old.Listener(l.Key()) != nil || actual.Balancer.Listener(l.Key()) != nil
+	})
+	if len(desired.Balancer.Listeners) == 0 {
+		desired.Balancer.Listeners = wanted
+	}
+	sameSources := actual.Balancer.Provider == old.Provider && actual.Balancer.VIP.SubnetID == old.VIP.SubnetID
+	if !sameSources && len(newView(desired, actual).allowBalancer()) > 0 {
+		return "the rules of the security group"
+	}
+	return Lacks(desired, actual)
+}
+
+// MarkFloatingIPs returns the steps that come before the Service's own load balancer is replaced. They mark the floating
+// IPs of another controller, which only that load balancer ties to the Service.
+func MarkFloatingIPs(desired tree.Desired, actual tree.Actual) []step.Step {
+	desired.Recreate, actual.Unresponsive = true, true
+	return newView(desired, actual).vacate()
+}
+
+// DeleteShared returns the step that deletes a shared load balancer in ERROR. next is the step that one of its Services
+// will plan afterwards.
+//
+// Deprecated: Build the replacement first, with CreateReplacement and Prepare.
+func DeleteShared(b *tree.Balancer, next CreateLoadBalancer) step.Step {
+	next.Desired = AtAddressesOf(next.Desired, b)
+	return DeleteLoadBalancer{ID: b.ID, Label: b.Label(), Cascade: true, For: &next, Why: "it is in ERROR, and is recreated for all its Services"}
+}

@@ -1,0 +1,189 @@
+package loadbalancer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"underlay/internal/cloud"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/internal/health"
+	"underlay/pkg/loadbalancer/internal/repair"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// reasons follow "because".
+var reasons = map[repair.Reason]string{
+	repair.NothingToDo:       "the Service may not replace it",
+	repair.HasTraffic:        "it accepts connections",
+	repair.MayHaveTraffic:    "it may still accept connections",
+	repair.AddressCannotMove: "it may still have clients, and its address cannot move to another load balancer",
+	repair.ReplacementUnsafe: "it cannot be replaced safely",
+	repair.TurnedOff:         "cloud.conf has disable-auto-replace=true",
+	repair.CreateFailed:      "it has never started",
+	repair.UserRequest:       "the Service requests that",
+	repair.RestoreAddress:    "it has a temporary private address",
+	repair.NoMembersLeft:     "none of its members is left",
+	repair.NoTraffic:         "its statistics show no traffic",
+	repair.NeedsChange:       "it lacks a change that a Service needs",
+	repair.MayBeDown:         "it may be down",
+}
+
+func (a *assessment) because() string {
+	if a.unchecked != nil {
+		return cloud.Text(a.unchecked)
+	}
+	return reasons[a.Reason]
+}
+
+// action says what Underlay does with the load balancer.
+func (a *assessment) action() string {
+	switch {
+	case a.Action == repair.Keep:
+		return "Underlay keeps it, because " + a.because()
+	case a.Action == repair.FailOver:
+		return "Underlay fails it over"
+	case a.evidence.State == repair.NeverStarted:
+		return "Underlay deletes and recreates it, because " + a.because()
+	default:
+		return "Underlay builds a replacement, because " + a.because()
+	}
+}
+
+// whyCreate is the reason in a step that creates the replacement. It names the settings that change.
+func (a *assessment) whyCreate() string {
+	old, next := a.blueprint.old, &a.blueprint.balancer
+	parts := []string{"replaces " + old.ID + ", because " + a.because()}
+	add := func(name, from, to string) {
+		if from != to {
+			parts = append(parts, fmt.Sprintf("%s changes from %s to %s", name, text.Short(cmp.Or(from, "the default")), text.Short(cmp.Or(to, "the default"))))
+		}
+	}
+	if !sameProvider(next.Provider, old.Provider) {
+		add("the provider", old.Provider, next.Provider)
+	}
+	add("the flavor", old.FlavorID, next.FlavorID)
+	add("the zone", old.AvailabilityZone, next.AvailabilityZone)
+	return strings.Join(parts, "; ")
+}
+
+// brokenState says how a load balancer is broken.
+func (seen *observation) brokenState() string {
+	if seen.health.Unresponsive {
+		return "accepts no changes"
+	}
+	return "is in ERROR"
+}
+
+// explainRepair turns the verdict into the error, the notices and the progress of an observation.
+func (seen *observation) explainRepair(history *buildHistory) {
+	a, b := &seen.repair, seen.actual.Balancer
+	notReplaced := func(advice bool, format string, args ...any) {
+		seen.notices = slices.Insert(seen.notices, 0, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: advice, Message: fmt.Sprintf(format, args...)})
+	}
+	if a.evidence.Requested {
+		seen.notices = slices.DeleteFunc(seen.notices, func(n spec.Notice) bool { return strings.Contains(n.Message, spec.Replace) })
+	}
+	switch {
+	case seen.health.Broken && (seen.ours() || seen.health.Unresponsive):
+		seen.broken = fmt.Errorf("load balancer %s %s. %s%s", b.Label(), seen.brokenState(), a.action(), a.nextStep(history))
+	case !seen.actual.Owned && seen.query.Request() != "":
+		notReplaced(true, "annotation %s has no effect, because the Service does not own load balancer %s; set it on the owner, or remove it", spec.Replace, b.ID)
+	case a.unchecked != nil:
+		notReplaced(!seen.requestsReplacement(), "load balancer %s is not replaced yet: %s", b.ID, a.because())
+	case a.leads && a.Reason == repair.ReplacementUnsafe:
+		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced: %s. Change that%s", b.ID, a.blueprint.harm, a.howToCancel())
+	case a.leads && a.Action != repair.Keep && history.err != nil:
+		notReplaced(!a.evidence.Requested, "load balancer %s still serves. %s. %s%s", b.ID, a.action(), lastAttempt(history.err), a.howToCancel())
+	case a.leads && a.awaitsDeletion(history):
+		old := a.holderOfAddress()
+		notReplaced(true, "load balancer %s serves, but cannot get the private address %s back while the unused load balancer %s is %s. If that lasts, ask the cloud's operators to delete it",
+			b.ID, old.VIP.Address, old.ID, old.Provisioning)
+	case a.leads && a.Action != repair.Keep:
+		seen.progress = fmt.Sprintf("load balancer %s is being replaced, because %s", b.ID, a.because())
+	}
+}
+
+// awaitsDeletion reports whether the private address has been held up for minutes by the load balancer that was replaced.
+func (a *assessment) awaitsDeletion(history *buildHistory) bool {
+	held := a.Reason == repair.RestoreAddress && a.candidate == nil && a.holderOfAddress() != nil
+	return held && time.Since(history.changed) > 3*time.Minute
+}
+
+func (a *assessment) howToCancel() string {
+	if a.evidence.Requested {
+		return ", or remove the annotation " + spec.Replace
+	}
+	return ", so that it gets the address " + a.blueprint.old.Origin().Restores + " back"
+}
+
+func lastAttempt(err error) string {
+	advice := "Check the settings, and ask the cloud's operators for the cause"
+	if errors.Is(err, cloud.ErrQuota) {
+		advice = "Raise the quota to make room for a second load balancer"
+	}
+	return fmt.Sprintf("The last attempt failed, and is repeated: %s. %s", cloud.Text(err), advice)
+}
+
+// nextStep returns further sentences about a broken load balancer: what happens next, and what the user can do.
+func (a *assessment) nextStep(history *buildHistory) string {
+	const askOperators = ". Ask the cloud's operators to repair it"
+	bp := a.blueprint
+	switch {
+	case bp == nil:
+		return askOperators
+	case a.Action != repair.Keep && history.err != nil:
+		return ". " + lastAttempt(history.err)
+	case a.Action != repair.Keep:
+		return ""
+	case bp.harm != nil:
+		return askOperators + ". Do not delete it: " + bp.harm.Error()
+	}
+	next := askOperators
+	if a.Reason != repair.TurnedOff && a.evidence.Traffic != repair.NotReported {
+		next = fmt.Sprintf(". It is replaced if its statistics show no traffic for %.0f minutes", health.GracePeriod.Minutes()) + next
+	}
+	if a.evidence.Traffic == repair.Unreadable {
+		next = ". Its statistics cannot be read; allow the credentials GET /v2.0/lbaas/loadbalancers/*/stats" + askOperators
+	}
+	if command := a.requestCommand(); command != "" && a.evidence.Movable {
+		next += ", or replace it now: " + string(command)
+	} else if command != "" {
+		next += ", or accept the downtime and recreate it now: " + string(command)
+	}
+	return next
+}
+
+// requestCommand returns the command that requests a replacement; "" if none would follow.
+func (a *assessment) requestCommand() text.Command {
+	if a.blueprint == nil || a.evidence.Unsafe || !a.blueprint.sharers[0].actual.Owned {
+		return ""
+	}
+	s := a.blueprint.sharers[0].query.Service
+	return text.Commandf("kubectl annotate service --overwrite -n %s %s %s", s.Namespace, s.Name, spec.Replace+"="+a.blueprint.old.ID)
+}
+
+// warnOfReplacement adds a notice for a step of a replacement that has failed.
+func (seen *observation) warnOfReplacement(err error) {
+	if !errors.Is(err, plan.ErrPostponed) {
+		seen.notices = append(seen.notices, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: true, Message: "a replacement is not finished: " + cloud.Text(err)})
+	}
+}
+
+// servesDespiteError reports whether a broken load balancer has all that the Service needs, and shows no sign of being down.
+func (seen *observation) servesDespiteError() bool {
+	a, b := &seen.repair, seen.actual.Balancer
+	if a.evidence.State != repair.Broken || a.evidence.Requested || seen.isOutdatedFor(seen) {
+		return false
+	}
+	// A failed update of the load balancer marks all its listeners, and the amphora runs on with its previous configuration.
+	updateFailed := seen.health.Unresponsive || !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.Provisioning != tree.Failed })
+	presumed := a.evidence.Traffic == repair.NotReported || a.evidence.Traffic == repair.Unknown && updateFailed
+	return a.evidence.Traffic == repair.Flowing || presumed && !a.evidence.Offline
+}

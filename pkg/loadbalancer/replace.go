@@ -1,0 +1,315 @@
+package loadbalancer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/internal/step"
+	"underlay/internal/telemetry"
+	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/internal/repair"
+	"underlay/pkg/loadbalancer/inventory"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/retry"
+	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+const (
+	// maxStandby limits the load balancers beside one that serves, where Octavia neither finishes nor deletes them.
+	maxStandby = 3
+	// maxRefusals is how often Octavia may refuse a private address until it is given up.
+	maxRefusals = 3
+	// partsPeriod is the time between two checks of a candidate that is ACTIVE before its parts are.
+	partsPeriod = 3 * time.Second
+)
+
+// replacer carries out the verdicts of package repair. No reconcile waits for a load balancer on standby to be created or
+// deleted, so the one that serves follows its pods meanwhile.
+type replacer struct {
+	inventory *inventory.Inventory
+	queue     *queue
+	events    *telemetry.DedupRecorder
+	limiter   *buildLimiter
+
+	// awaited has a key for each Service and load balancer that one of waits is for.
+	awaited sync.Map
+	waits   sync.WaitGroup
+}
+
+// repairJob is the next part of a failover or a replacement.
+type repairJob struct {
+	// seen has the load balancer that the steps write.
+	seen  *observation
+	steps []step.Step
+	// noWait is that of apply.Job.
+	noWait bool
+}
+
+// review updates what is known of the attempt under way, and reports whether it has failed.
+func (p *replacer) review(ctx context.Context, r *reconcile, seen *observation) (failed bool) {
+	a, history := &seen.repair, &r.record.builds
+	for _, b := range seen.grant.Standby {
+		p.wakeWhenSettled(ctx, keyOf(seen.query.Service), b)
+	}
+	if a.Reason == repair.NothingToDo && a.unchecked == nil && !seen.awaitsBalancer() {
+		history.forgetFailures()
+	}
+	if b := seen.actual.Balancer; b != nil && b.Provisioning == tree.Active && slices.Contains(history.rejected, b.Origin().Replaces) {
+		history.rejected = nil // it replaces one that never started
+		p.limiter.succeeded()
+	}
+	if !a.leads {
+		return false
+	}
+	if b := seen.failedCreate(history); b != nil {
+		history.reject(b.ID, seen.project)
+		history.fail(errNotStarted, a.blueprint.requested)
+		p.limiter.failed(keyOf(seen.query.Service))
+		return true
+	}
+	if a.candidate == nil {
+		return false
+	}
+	if history.watch(a.candidate, a.lacks == "") {
+		p.limiter.succeeded()
+	}
+	if err := a.defect(history); err != nil {
+		p.fail(r, a, err)
+		return true
+	}
+	if a.lacks == "" {
+		r.repeatAfter(a.warmUpLeft(history))
+	} else if a.candidate.Provisioning == tree.Active && len(a.candidate.Unsettled()) > 0 {
+		r.repeatAfter(max(partsPeriod, time.Since(history.changed)/2))
+	}
+	return false
+}
+
+// failedCreate returns a load balancer of the Service that has not started and is not in the history yet, or nil.
+func (seen *observation) failedCreate(history *buildHistory) *tree.Balancer {
+	failed := lists.Filter(seen.grant.Standby, func(b *tree.Balancer) bool {
+		return b.Provisioning == tree.Failed && b.Origin().Replaces == seen.balancerID()
+	})
+	if seen.repair.evidence.State == repair.NeverStarted {
+		failed = append(failed, seen.actual.Balancer)
+	}
+	return lists.Find(failed, func(b *tree.Balancer) bool { return !slices.Contains(history.rejected, b.ID) })
+}
+
+// fail ends an attempt. The next round deletes its candidate.
+func (p *replacer) fail(r *reconcile, a *assessment, err error) {
+	r.record.builds.fail(err, a.blueprint.requested)
+	p.limiter.failed(keyOf(r.record.service))
+	if a.candidate != nil && a.candidate.Provisioning != tree.PendingCreate {
+		r.record.builds.reject(a.candidate.ID, a.blueprint.sharers[0].project)
+	}
+}
+
+// wakeWhenSettled adds the Service to the queue when a load balancer is no longer PENDING.
+func (p *replacer) wakeWhenSettled(ctx context.Context, service string, b *tree.Balancer) {
+	if !b.Provisioning.Pending() {
+		return
+	}
+	if _, waiting := p.awaited.LoadOrStore(service+" "+b.ID, true); waiting {
+		return
+	}
+	p.waits.Go(func() {
+		ctx, cancel := context.WithTimeout(ctx, waitLimit)
+		defer cancel()
+		_, err := p.inventory.Await(ctx, b.ID, inventory.Unknown)
+		if p.awaited.Delete(service + " " + b.ID); err == nil {
+			p.queue.add(service, forService, 0)
+		}
+	})
+}
+
+// next returns the job that the verdict calls for now, or nil.
+func (p *replacer) next(r *reconcile, seen *observation) *repairJob {
+	a := &seen.repair
+	if job := p.deleteUnused(r, seen); job != nil {
+		return job
+	}
+	if job := p.prepare(r, seen); job != nil || !a.leads {
+		return job
+	}
+	locked := seen.actual.Balancer.Provisioning.Pending()
+	switch {
+	case a.givesUpAddress(&r.record.builds) && !locked:
+		return p.runnable(r, seen, a.giveUpAddress())
+	case a.Action == repair.Build && p.mayBuild(r, seen):
+		return &repairJob{seen: seen.with(nil), steps: []step.Step{a.build(&r.record.builds)}, noWait: true}
+	case a.Action == repair.Move:
+		return p.runnable(r, seen, a.move()...)
+	case a.Action == repair.FailOver && !locked:
+		return &repairJob{seen: seen, steps: a.steps()}
+	case a.Action == repair.Recreate && !locked:
+		return p.recreate(r, seen)
+	}
+	return nil
+}
+
+// runnable returns a job with the steps, unless one of them has failed recently.
+func (p *replacer) runnable(r *reconcile, seen *observation, steps ...step.Step) *repairJob {
+	for _, s := range steps {
+		if err := r.attempts.held(seen, s); err != nil {
+			seen.warnOfReplacement(err)
+			return nil
+		}
+	}
+	return &repairJob{seen: seen, steps: steps}
+}
+
+// deleteUnused returns the job that deletes a load balancer on standby which is of no use any more, or nil.
+func (p *replacer) deleteUnused(r *reconcile, seen *observation) *repairJob {
+	for _, b := range seen.unusedStandby() {
+		if moves := seen.moveFloatingIPs(b, seen.actual.Balancer); len(moves) > 0 {
+			return p.runnable(r, seen, moves...)
+		}
+		drop := deleteStandby(b)
+		held := r.record.memory.StepHeld(drop)
+		if tries, _ := r.record.memory.Failures(retry.Key(drop)); tries > 1 {
+			seen.warnOfReplacement(fmt.Errorf("load balancer %s is unused, and Octavia fails to delete it", b.ID))
+		}
+		if held == nil && !b.Provisioning.Pending() {
+			return &repairJob{seen: seen.with(b), steps: []step.Step{drop}, noWait: true}
+		}
+	}
+	return nil
+}
+
+// prepare returns the job that adds the Service's parts to the candidate, or nil.
+func (p *replacer) prepare(r *reconcile, seen *observation) *repairJob {
+	a := &seen.repair
+	if !seen.hasCandidate() || a.candidate.Provisioning != tree.Active || len(a.candidate.Unsettled()) > 0 {
+		return nil
+	}
+	on := a.onCandidate(seen)
+	steps, failure := r.attempts.runnable(on, plan.Prepare(on.desired, on.actual))
+	refused := failure != nil && !isOutage(failure)
+	switch {
+	case len(steps) > 0 && spec.UsesPodMembers(seen.query.Service):
+		return &repairJob{seen: on, steps: steps[:1]} // a change of pods waits for one write at most
+	case len(steps) > 0:
+		return &repairJob{seen: on, steps: steps}
+	case refused && a.leads && plan.ReplacementLacks(on.desired, on.actual, a.blueprint.inEffect) != "":
+		p.fail(r, a, failure)
+		r.repeatAfter(debounce)
+	case refused:
+		seen.warnOfReplacement(failure)
+	}
+	return nil
+}
+
+// mayBuild reports whether a load balancer may be created now.
+func (p *replacer) mayBuild(r *reconcile, seen *observation) bool {
+	a, history := &seen.repair, &r.record.builds
+	restores := a.restoresAddress(history)
+	if a.candidate != nil {
+		left := stalledAfter - time.Since(history.began)
+		if r.repeatAfter(left); left > 0 || a.candidate.Provisioning != tree.PendingCreate {
+			return false
+		}
+	}
+	switch {
+	case len(seen.grant.Standby) >= maxStandby, restores && a.holderOfAddress() != nil:
+		return false
+	case restores && (history.err == nil || history.requestFailed):
+		return true // before another port gets the address
+	case time.Now().Before(history.due):
+		r.repeatAfter(time.Until(history.due))
+		return false
+	}
+	building := lists.Filter(seen.project, func(b *tree.Balancer) bool {
+		replaces := b.Origin().Replaces
+		forAnother := replaces != "" && replaces != seen.balancerID() && sameProvider(a.blueprint.balancer.Provider, b.Provider)
+		return b.Provisioning == tree.PendingCreate && forAnother && seen.query.Cluster.Marked(b.Tags, b.Description)
+	})
+	return p.limiter.allow(keyOf(seen.query.Service), lists.Map(building, func(b *tree.Balancer) string { return b.ID }), a.Action == repair.Build && !restores)
+}
+
+// recreate returns the job that deletes the load balancer and creates another at its addresses, or nil.
+func (p *replacer) recreate(r *reconcile, seen *observation) *repairJob {
+	if seen.repair.candidate == nil && !p.mayBuild(r, seen) {
+		return nil
+	}
+	job := p.runnable(r, seen, seen.repair.recreate()...)
+	if job != nil {
+		p.limiter.vacate(keyOf(seen.query.Service))
+	}
+	return job
+}
+
+// noteResult records what became of a repairJob, and reports whether it has handled a failure.
+func (p *replacer) noteResult(r *reconcile, seen *observation, result apply.Result) (handled bool) {
+	for _, s := range result.Done {
+		p.noteDone(r, seen, s)
+	}
+	a, history := &seen.repair, &r.record.builds
+	switch result.Failed.(type) {
+	case plan.FailoverLoadBalancer:
+		return true // the next verdict does without it
+	case plan.CreateLoadBalancer:
+		p.limiter.requested(keyOf(r.record.service))
+		if a.Action != repair.Build {
+			return false // the Service has no load balancer now, and retries like a new one
+		}
+		refused := errors.Is(result.Err, cloud.ErrInvalid) || errors.Is(result.Err, cloudapi.ErrProvider)
+		if refused && a.Reason == repair.RestoreAddress {
+			history.refusals++
+		}
+		history.begin(r.record.service)
+		p.fail(r, a, errors.Unwrap(result.Err))
+		return true
+	case plan.MoveFloatingIP:
+		if a.Action == repair.Move && errors.Is(result.Err, cloud.ErrInvalid) {
+			p.fail(r, a, result.Err)
+			return true
+		}
+	}
+	return false
+}
+
+func (p *replacer) noteDone(r *reconcile, seen *observation, s step.Step) {
+	a, rec := &seen.repair, r.record
+	switch s := s.(type) {
+	case plan.FailoverLoadBalancer:
+		r.forgetFailedSteps()
+	case plan.CreateLoadBalancer:
+		p.limiter.requested(keyOf(rec.service))
+		rec.builds.begin(rec.service)
+		if rec.builds.refusals = 0; a.Action == repair.Recreate {
+			r.forgetFailedSteps()
+			p.recordReplaced(rec, a, "a new one at the same address")
+		}
+	case plan.MoveFloatingIP:
+		if a.Action == repair.Move {
+			r.forgetFailedSteps()
+			p.recordReplaced(rec, a, a.candidate.ID)
+		}
+	case plan.DeleteLoadBalancer:
+		rec.memory.Hold(retry.Key(s), plan.ErrPostponed, retry.Lacking) // a deletion that fails leaves it in ERROR
+		if a.blueprint != nil && seen.actual.Balancer.HasVIP(a.blueprint.old.Origin().Restores) {
+			p.limiter.vacate(keyOf(rec.service))
+		}
+	case plan.UpdateLoadBalancer:
+		b := a.blueprint.old
+		p.events.Event(rec.service, signals.AddressChanged, b.ID, fmt.Sprintf(
+			"Load balancer %s keeps the private address %s, because %s cannot be restored", b.ID, b.Public().Address, b.Origin().Restores))
+	}
+}
+
+func (p *replacer) recordReplaced(rec *record, a *assessment, by string) {
+	if old := a.blueprint.old; a.evidence.State != repair.NeverStarted {
+		rec.builds.forgetFailures()
+		p.events.Event(rec.service, signals.Replaced, old.ID, fmt.Sprintf("Load balancer %s was replaced by %s, because %s", old.ID, by, a.because()))
+	}
+}

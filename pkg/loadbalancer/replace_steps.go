@@ -1,0 +1,127 @@
+package loadbalancer
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"underlay/internal/lists"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/internal/repair"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// maxSingleListeners is how many listeners are added to a candidate one by one. More are created with it, which is
+// quicker, but Octavia leaves the VIP port behind if a quota has no room for them.
+const maxSingleListeners = 4
+
+// steps returns the outline of all that the verdict leads to, for a dry run.
+func (a *assessment) steps() (steps []step.Step) {
+	if !a.leads || a.Action == repair.Keep {
+		return nil
+	}
+	old := a.blueprint.old
+	if a.Action == repair.FailOver {
+		return []step.Step{plan.FailoverLoadBalancer{ID: old.ID, Label: old.Label(), Why: "it is in ERROR"}}
+	}
+	if a.Action == repair.Build && a.candidate == nil {
+		steps = append(steps, a.build(&buildHistory{}))
+	}
+	if !a.evidence.Movable || a.Action == repair.Recreate {
+		return append(steps, a.recreate()...)
+	}
+	steps = slices.Concat(steps, a.move(), []step.Step{deleteStandby(old)})
+	if !a.evidence.Displaced && a.blueprint.balancer.HasVIP(old.VIP.Address) {
+		steps = append(steps, plan.CreateReplacement(a.blueprint.final(), "restores the private address; the floating IP moves once more"))
+	}
+	return steps
+}
+
+// build returns the step that creates a candidate.
+func (a *assessment) build(history *buildHistory) step.Step {
+	desired := a.blueprint.temporary()
+	if a.restoresAddress(history) {
+		desired = a.blueprint.restored()
+	}
+	if history.err != nil || len(desired.Balancer.Listeners) <= maxSingleListeners {
+		desired.Balancer.Listeners = nil
+	}
+	return plan.CreateReplacement(desired, a.whyCreate())
+}
+
+// restoresAddress reports whether the next candidate gets the private address of an earlier load balancer. One that is built
+// for another reason gets it too, unless that would hold it up.
+func (a *assessment) restoresAddress(history *buildHistory) bool {
+	bp := a.blueprint
+	possible := a.evidence.Displaced && a.evidence.Movable && bp.balancer.HasVIP(bp.old.VIP.Address)
+	freeSoon := a.holderOfAddress() == nil || time.Since(history.changed) < claimPeriod
+	return a.Reason == repair.RestoreAddress || possible && freeSoon && history.err == nil
+}
+
+// holderOfAddress returns the load balancer on standby that has the private address to restore, or nil.
+func (a *assessment) holderOfAddress() *tree.Balancer {
+	return lists.Find(a.blueprint.sharers[0].grant.Standby, func(b *tree.Balancer) bool { return b.HasVIP(a.blueprint.old.Origin().Restores) })
+}
+
+// move returns the steps that let the candidate take over.
+func (a *assessment) move() []step.Step {
+	first := a.blueprint.sharers[0]
+	return append(plan.MarkFloatingIPs(first.desired, first.actual), first.moveFloatingIPs(a.blueprint.old, cmp.Or(a.candidate, &tree.Balancer{}))...)
+}
+
+// moveFloatingIPs returns the steps for all floating IPs of a load balancer, the published one first; none if to is nil.
+func (seen *observation) moveFloatingIPs(from, to *tree.Balancer) (steps []step.Step) {
+	for _, f := range slices.Concat(seen.grant.Input.FloatingIPs, seen.grant.Input.Unlisted) {
+		if to == nil || !from.Behind(*f) {
+			continue
+		}
+		at := len(steps)
+		if f.Address == seen.grant.Known {
+			at = 0
+		}
+		steps = slices.Insert(steps, at, step.Step(plan.MoveFloatingIP{ID: f.ID, Address: f.Address, FromPortID: f.PortID, To: to.Public()}))
+	}
+	return steps
+}
+
+// recreate returns the steps that delete the load balancer, and create another at its addresses.
+func (a *assessment) recreate() []step.Step {
+	first, old := a.blueprint.sharers[0], a.blueprint.old
+	return append(plan.MarkFloatingIPs(first.desired, first.actual),
+		plan.DeleteLoadBalancer{ID: old.ID, Label: old.Label(), Cascade: true, Why: "it is recreated at the same addresses, and its Services are down until then"},
+		plan.CreateReplacement(a.blueprint.final(), a.whyCreate()))
+}
+
+// unusedStandby returns the load balancers on standby that this Service has to delete.
+func (seen *observation) unusedStandby() []*tree.Balancer {
+	createsNone := seen.actual.Balancer == nil && seen.grant.Role != assign.Follower && seen.problem() != nil
+	lastToLeave := seen.query.leaving && (seen.actual.Balancer == nil || len(seen.servicesOn(seen.actual.Balancer)) == 1)
+	if !seen.repair.leads && !createsNone && !lastToLeave {
+		return nil
+	}
+	return lists.Filter(seen.grant.Standby, func(b *tree.Balancer) bool { return b != seen.repair.candidate })
+}
+
+func deleteStandby(b *tree.Balancer) step.Step {
+	return plan.DeleteLoadBalancer{ID: b.ID, Label: b.ID, Cascade: true, Why: "no published address leads to it"}
+}
+
+// givesUpAddress reports whether the private address of the previous load balancer is not going to be restored: it is
+// taken, or a Service has published the present one.
+func (a *assessment) givesUpAddress(history *buildHistory) bool {
+	bp := a.blueprint
+	restores := a.evidence.State == repair.Healthy && a.evidence.Displaced && !a.evidence.Requested
+	published := slices.ContainsFunc(bp.old.VIPs(), func(vip tree.VIP) bool { return bp.sharers.publish(vip.Address) })
+	return restores && (published || history.refusals >= maxRefusals)
+}
+
+// giveUpAddress returns the step that removes the record of that address.
+func (a *assessment) giveUpAddress() step.Step {
+	b := a.blueprint.old
+	origin := b.Origin()
+	origin.Restores = ""
+	tags, description := origin.Write(a.blueprint.sharers[0].query.Cluster, b.Tags, b.Description)
+	return plan.UpdateLoadBalancer{ID: b.ID, Label: b.Label(), Tags: tags, Description: &description, Why: "it keeps its private address"}
+}
