@@ -28,6 +28,9 @@ const third = "006ab963ee0e1df361a7c97863a76db7396da8a7"
 // fourth is the commit of 0.3.0.
 const fourth = "ebc20bb06dfbc5df7bd1066336a21d976f86325b"
 
+// fifth is the commit of 0.4.0.
+const fifth = "6c221a4fdd49146d2b59710a936c1b97a850a594"
+
 // eachRelease runs a subtest for each released commit.
 func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
 	t.Helper()

@@ -17,6 +17,7 @@ const Balancing = "load-balancer"
 // Balancer is a load balancer with all that is in it.
 type Balancer struct {
 	ID        string `json:"id"`
+	Provider  string `json:"provider"`
 	Address   string `json:"vip_address"`
 	PortID    string `json:"vip_port_id"`
 	Status    string `json:"provisioning_status"`

@@ -153,10 +153,7 @@ func inError(t *testing.T, s *suite) {
 	address, old := s.Address("web"), s.onlyBalancer(t)
 	setInDatabase(t, old.ID, "provisioning_status = 'ERROR', operating_status = 'OFFLINE'")
 	s.touch("web")
-	s.Until(balancerTime, "there is another load balancer", func(ctx context.Context) bool {
-		all, err := s.cloud.Balancers(ctx, s.cloud.Net.ID)
-		return err == nil && len(all) == 1 && all[0].ID != old.ID
-	})
+	s.untilReplaced(old)
 	s.served(t, "tcp", packets.OutsideAddress, address+":80", "node-1", "node-2", "node-3")
 	s.served(t, "udp", packets.OutsideAddress, address+":53", "node-1", "node-2", "node-3")
 }
