@@ -1,6 +1,7 @@
 package explore
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -96,4 +97,19 @@ func (w *world) noteTrials(n network) {
 			}
 		}
 	}
+}
+
+// predecessor returns the ID of the load balancer that b replaces, or "".
+func predecessor(b *simulator.LoadBalancerState) string {
+	for _, tag := range b.Tags {
+		if id, ok := strings.CutPrefix(tag, "underlay_replaces_"); ok {
+			return id
+		}
+	}
+	return ""
+}
+
+// balancerOrSuccessor returns the load balancer with the ID, else the one that has replaced it, or nil.
+func (n network) balancerOrSuccessor(id string) *simulator.LoadBalancerState {
+	return cmp.Or(n.balancer(id), find(n.Balancers, func(b *simulator.LoadBalancerState) bool { return id != "" && predecessor(b) == id }))
 }

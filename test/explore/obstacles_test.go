@@ -174,7 +174,8 @@ func (w *world) obstacles(n network, s *v1.Service) obstacles {
 	all.include(len(wish.ranges) > 0 && w.cannotRestrict(s), w.rangesObstacle(s))
 	w.memberObstacles(n, s, &all)
 	// The load balancer that the Service names, and the one that it is on, may differ.
-	named, home := n.balancer(s.Annotations[idKey]), w.home(n, s)
+	named, home := n.balancerOrSuccessor(s.Annotations[idKey]), w.home(n, s)
+	all.include(w.stuck(home) && w.mayWait(n, key(s), home), inError)
 	shares := w.record(key(s)).shares
 	all.add(shares != "" && named == nil, changes, "does not exist")
 	all.add(named != nil && named.ID == w.made.neighbour.Annotations[idKey], changes, "another cluster")
@@ -241,9 +242,10 @@ func (w *world) familyObstacles(s *v1.Service, b *simulator.LoadBalancerState, a
 }
 
 // predates reports whether a load balancer was created for something else than the Service's wish for an IP family. No
-// VIP can be added later.
+// VIP can be added later, and a repair adds none.
 func (w *world) predates(b *simulator.LoadBalancerState, s *v1.Service, family v1.IPFamily) bool {
-	if serviceIn(b.Name) != key(s) || w.inherited[b.ID] || b.VIPPortID == w.made.port {
+	older := w.inherited[b.ID] || predecessor(b) != ""
+	if serviceIn(b.Name) != key(s) || older || b.VIPPortID == w.made.port {
 		return true
 	}
 	return slices.ContainsFunc(w.wishesSince(key(s), b.Created.Add(-moment)), func(wish wish) bool {
@@ -279,7 +281,7 @@ func (w *world) sharingObstacles(n network, s *v1.Service, b *simulator.LoadBala
 	owner, others := serviceIn(b.Name) == name, tenants(b, name)
 	// A member of the project may not fail a load balancer over, and one that others use is not deleted for a repair.
 	shared := slices.ContainsFunc(b.Tags, func(tag string) bool { return serviceIn(tag) != "" && serviceIn(tag) != name }) || len(others) > 0
-	all.include(w.stuck(b) && (!owner || shared || w.mayWait(n, name, b)), inError)
+	all.include(w.stuck(b) && (!owner || shared), inError)
 	all.notice(w.dead[b.ID] && w.keptInError(s, b), everything, "LoadBalancerFailed", "only an update has failed", "cannot be replaced") // Octavia shows a dead amphora as ONLINE
 	joined := slices.DeleteFunc(slices.Clone(w.family(name)), func(other string) bool { return other == name || !tagged(b, other) })
 	all.add(max(len(others), len(joined)) >= maxShared-1 && len(partsOf(name, b).Listeners) == 0, changes, "max-shared-lb")

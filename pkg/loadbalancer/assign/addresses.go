@@ -119,7 +119,7 @@ func (a *assigner) describeUse(b *tree.Balancer) string {
 // pinnedByOther returns Claim.Pinned.
 func (a *assigner) pinnedByOther(f *tree.FloatingIP) bool {
 	return slices.ContainsFunc(a.services.find(keyOfDescription(f.Description)), func(s *v1.Service) bool {
-		return spec.ServiceOf(s) != a.who && spec.PinnedAddress(s) == f.Address
+		return spec.ServiceOf(s) != a.who && (spec.PinnedAddress(s) == f.Address || spec.AsksToKeep(s))
 	})
 }
 

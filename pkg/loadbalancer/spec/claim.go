@@ -117,6 +117,11 @@ func PinnedAddress(service *v1.Service) string {
 	return canonicalIP(cmp.Or(lists.Filter(split(AskedAddress(service)), isIPv4)...))
 }
 
+// AsksToKeep reports whether keep-floatingip is set, and is not false.
+func AsksToKeep(service *v1.Service) bool {
+	return strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) != "" && !DeclinesToKeep(service)
+}
+
 // DeclinesToKeep reports whether keep-floatingip is explicitly false.
 func DeclinesToKeep(service *v1.Service) bool {
 	return strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) == "false"

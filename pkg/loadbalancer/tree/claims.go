@@ -20,7 +20,8 @@ type Claim struct {
 	Contested bool
 	// Stranded: the floating IP is on a port that the group's load balancer has left.
 	Stranded bool
-	// Pinned: the floating IP was created for another Service, which names it and may be leaving at the same time.
+	// Pinned: the floating IP was created for another Service, which names it or has keep-floatingip, and may be
+	// leaving at the same time.
 	Pinned bool
 	// InUse names the other Service whose load balancer has the address, and says how to share it; "" if there is none.
 	InUse string
