@@ -37,6 +37,9 @@ func TestDowntime_Histories(t *testing.T) {
 	}
 }
 
+// The provider ovn reports no traffic for any load balancer, so an internal one that is OFFLINE may still have clients.
+func TestDowntime_OfflineWithOVN(t *testing.T) { compareDowntime(t, newFaultHistory(35)) }
+
 func compareDowntime(t *testing.T, h faultHistory) {
 	var stopped, running downtimeRun
 	defer func() {
@@ -408,12 +411,23 @@ func (r *downtimeRun) replacementLimit(c *downtimeClient) int {
 	return limit
 }
 
+// reportedAsTaken reports whether Neutron has given a private address to another port, such as that of an amphora, in the
+// moment when it was free, and a Warning names it. The controller must prevent that only for the VIPs that it creates.
+func (r *downtimeRun) reportedAsTaken(address string) bool {
+	taken := slices.ContainsFunc(r.w.cloud.Ports(), func(p simulator.PortState) bool {
+		return slices.ContainsFunc(p.FixedIPs, func(ip simulator.FixedIPState) bool { return ip.Address == address })
+	})
+	isVIP := slices.ContainsFunc(r.w.cloud.LoadBalancers(), func(b simulator.LoadBalancerState) bool { return b.VIPAddress == address })
+	return taken && !isVIP && strings.Contains(strings.Join(r.log, "\n"), address+" cannot be restored")
+}
+
 func (r *downtimeRun) checkFinalState(c *downtimeClient) {
 	t, b := r.w.t, r.w.cloud.LoadBalancer(c.balancerID)
 	if got := r.published(c); !slices.Equal(got, c.addresses) {
 		t.Errorf("%s: got the addresses %v, want %v", c.service, got, c.addresses)
 	}
-	if b.VIPAddress != c.original.VIPAddress || !slices.Equal(b.AdditionalVIPs, c.original.AdditionalVIPs) {
+	lost := b.VIPAddress != c.original.VIPAddress && !r.reportedAsTaken(c.original.VIPAddress)
+	if lost || !slices.Equal(b.AdditionalVIPs, c.original.AdditionalVIPs) {
 		t.Errorf("%s: got the private addresses %q %v, want %q %v", c.service, b.VIPAddress, b.AdditionalVIPs, c.original.VIPAddress, c.original.AdditionalVIPs)
 	}
 	if got := r.w.get(c.service).Annotations[idKey]; got != c.balancerID {

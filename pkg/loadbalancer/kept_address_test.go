@@ -101,8 +101,13 @@ func (f *fixture) automatic(nodes int) {
 func TestKeptVIP_AutomaticSubnet(t *testing.T) {
 	for name, driver := range drivers {
 		for event, spoil := range map[string]func(w *fixture, id string){
-			"it is deleted":     func(w *fixture, id string) { w.cloud.DeleteLoadBalancer(id) },
-			"it goes to ERROR":  func(w *fixture, id string) { w.takeDown(id) },
+			"it is deleted": func(w *fixture, id string) { w.cloud.DeleteLoadBalancer(id) },
+			"it goes to ERROR": func(w *fixture, id string) {
+				w.takeDown(id)
+				if driver.provider == "ovn" { // it has no statistics, so a person has to decide
+					w.change("web", annotate("replace", "1"))
+				}
+			},
 			"nothing goes awry": func(*fixture, string) {},
 		} {
 			t.Run(name+", "+event, func(t *testing.T) {

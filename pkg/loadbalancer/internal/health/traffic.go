@@ -79,8 +79,8 @@ func (t *Tracker) Traffic(b *tree.Balancer, fresh bool, read func() (tree.Statis
 			shown = e.traffic.shown
 		})
 	}
-	// Other providers, such as ovn, may report zeros for a busy load balancer. Their operating status has to agree.
-	if shown != repair.Flowing && !tree.IsAmphora(b.Provider) && b.Operating != tree.Offline {
+	// Other providers, such as ovn, may report zeros for a busy load balancer.
+	if shown != repair.Flowing && !tree.IsAmphora(b.Provider) {
 		return repair.NotReported
 	}
 	return shown
