@@ -89,6 +89,7 @@ func TestBudget_NodeChurn(t *testing.T) {
 					change()
 					pass(time.Minute)
 					w.budget(2*c.services*c.ports + 9 + resync)
+					w.wroteMembers(5 * c.services * c.ports)
 					all := slices.DeleteFunc(w.cloud.Calls(), func(c simulator.Call) bool { return c.Method == http.MethodGet })
 					last := all[len(all)-1].At.Sub(began)
 					if most := time.Duration(c.ports)*5*time.Second + 5*time.Second; last > most {
@@ -198,6 +199,14 @@ func TestHundredServicesAtOnce(t *testing.T) {
 		}
 		process.end()
 	})
+}
+
+// wroteMembers checks how many members Octavia had to create, update or delete since the last reset.
+func (f *fixture) wroteMembers(want int) {
+	f.t.Helper()
+	if got := f.cloud.MembersWritten(); got != want {
+		f.t.Errorf("got %d members written, want %d:\n%s", got, want, strings.Join(f.writes(), "\n"))
+	}
 }
 
 // readOnly checks that nothing was written since the last reset.

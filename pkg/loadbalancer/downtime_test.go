@@ -115,7 +115,7 @@ func (r *downtimeRun) setUp(t *testing.T, h faultHistory) {
 	*r = downtimeRun{w: w, history: h, nextNode: initialNodes, written: make(chan struct{}, 1)}
 	w.admin, w.through = h.admin, r.signalWrites
 	w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{
-		Create: 75 * time.Second, Update: 2 * time.Second, Delete: 5 * time.Second, Parts: 5 * time.Second, Unreachable: 10 * time.Minute,
+		Create: 75 * time.Second, Update: 2 * time.Second, Delete: 5 * time.Second, Parts: 5 * time.Second, Member: time.Second, Unreachable: 10 * time.Minute,
 	})
 	if slices.Contains(h.kinds, kindDualStack) {
 		dual(w)

@@ -111,7 +111,7 @@ func newFixture(t *testing.T, nodes int, options ...fixtureOption) *fixture {
 		w.cloud.SetQuota(w.cloud.ProjectID(), resource, -1)
 	}
 	w.cloud.SetLatency(simulator.LatencyProfile{Read: 20 * time.Millisecond, Write: 50 * time.Millisecond})
-	w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: 20 * time.Second, Update: 2 * time.Second, Delete: 5 * time.Second, Parts: 5 * time.Second})
+	w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: 20 * time.Second, Update: 2 * time.Second, Delete: 5 * time.Second, Parts: 5 * time.Second, Member: time.Second})
 	for i := range nodes {
 		w.join(i)
 	}

@@ -60,6 +60,7 @@ func (c *Cloud) ResetCalls() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.calls = nil
+	c.octavia.membersWritten = 0
 }
 
 func matchesCall(wanted, pattern, method, path string) bool {

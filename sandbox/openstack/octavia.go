@@ -30,6 +30,8 @@ type octavia struct {
 	rows map[string]lbRow
 	// backends are those that have failed health checks at some time.
 	backends map[lbBackend]lbAnswers
+	// membersWritten is the result of Cloud.MembersWritten.
+	membersWritten int
 	// count numbers the rows, for lists of things of the same instant.
 	count int
 	// quotas are the limits that differ from the defaults, by project and resource.

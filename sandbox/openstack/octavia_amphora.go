@@ -104,8 +104,9 @@ func (o *octavia) serve(b *loadBalancer, at time.Time) {
 		l.servedPool = l.pool
 	}
 	for _, p := range b.pools {
-		p.servedMembers, p.servedMonitor = p.members, p.monitor
-		for _, m := range p.members {
+		p.servedMembers = slices.DeleteFunc(slices.Clone(p.members), func(m *lbMember) bool { return m.notInOVN })
+		p.servedMonitor = p.monitor
+		for _, m := range p.servedMembers {
 			if p.monitor == nil {
 				m.checkedSince, m.down = time.Time{}, false
 			} else if m.checkedSince.IsZero() {

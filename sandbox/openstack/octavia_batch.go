@@ -2,6 +2,7 @@ package openstack
 
 import (
 	"net/http"
+	"slices"
 )
 
 // The members of a pool in one call: MembersController.put in
@@ -123,5 +124,7 @@ func (o *octavia) applyBatch(b memberBatch) error {
 	for _, m := range b.leaving {
 		m.Provisioning = lbPendingDelete
 	}
+	staying := slices.DeleteFunc(slices.Clone(b.pool.members), func(m *lbMember) bool { return b.changed[m] == nil })
+	o.writeMembers(b.pool.lb, slices.Concat(b.created, staying, b.leaving)...)
 	return nil
 }

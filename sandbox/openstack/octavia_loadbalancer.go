@@ -92,6 +92,7 @@ func (o *octavia) postLoadBalancer(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	o.writeMembers(b, b.knownMembers()...)
 	return map[string]any{"loadbalancer": o.fullView(b)}, nil
 }
 

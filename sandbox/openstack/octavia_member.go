@@ -123,6 +123,7 @@ func (o *octavia) postMember(r *request) (any, error) {
 	}
 	p.members = append(p.members, m)
 	o.rows[m.ID] = m
+	o.writeMembers(p.lb, m)
 	return map[string]any{"member": o.view(m)}, nil
 }
 
@@ -176,6 +177,7 @@ func (o *octavia) putMember(r *request) (any, error) {
 	}
 	m.set(in)
 	m.Provisioning = lbPendingUpdate
+	o.writeMembers(m.pool.lb, m)
 	return map[string]any{"member": o.view(m)}, nil
 }
 
@@ -188,5 +190,6 @@ func (o *octavia) deleteMember(r *request) (any, error) {
 		return nil, err
 	}
 	m.Provisioning = lbPendingDelete
+	o.writeMembers(m.pool.lb, m)
 	return nil, nil
 }

@@ -71,6 +71,8 @@ type loadBalancer struct {
 	// due is when the change that it is pending for will be done.
 	due    time.Time
 	change lbChange
+	// requests are the unfinished work of the provider ovn, sorted by time.
+	requests []ovnRequest
 	// failing is the row whose next change goes wrong; the load balancer stands for any.
 	failing lbRow
 	// unreachable: the agent of its amphora does not answer. dead: nor does its HAProxy.
@@ -117,6 +119,9 @@ type lbMember struct {
 	// checkedSince is when a health monitor began to check it; down is what that has found.
 	checkedSince time.Time
 	down         bool
+	// queued counts its unfinished requests of the provider ovn. notInOVN is true while its creation is among them.
+	queued   int
+	notInOVN bool
 }
 
 type lbMonitor struct {

@@ -15,6 +15,10 @@ type LoadBalancerPace struct {
 	// Parts is how long after a new load balancer of the provider ovn its listeners, pools and
 	// members are done: its driver reports each by itself.
 	Parts time.Duration
+	// Member is how long the provider ovn takes for each member of a call, one to two seconds in its release 8.0.0. It
+	// replaces Update for changes of members, and follows Parts in a new load balancer. At zero, all members of a call
+	// are done together.
+	Member time.Duration
 	// Unreachable is how much longer a change takes whose amphora is dead: ten minutes in a stock Octavia.
 	Unreachable time.Duration
 }
@@ -54,8 +58,10 @@ func (o *octavia) settle() {
 	now := time.Now()
 	for _, b := range slices.Clone(o.balancers) {
 		for !b.due.IsZero() && !now.Before(b.due) {
+			o.handleRequests(b, b.due)
 			o.finish(b)
 		}
+		o.handleRequests(b, now)
 		if len(o.backends) > 0 {
 			o.check(b, now)
 		}
@@ -87,6 +93,9 @@ func (o *octavia) finish(b *loadBalancer) {
 // activate ends a change that has succeeded. What it has not written stays in ERROR.
 func (o *octavia) activate(b *loadBalancer, at time.Time) {
 	for _, v := range b.parts() {
+		if m, isMember := v.(*lbMember); isMember && m.queued > 0 {
+			continue
+		}
 		switch base := v.base(); {
 		case base.Provisioning == lbPendingDelete:
 			o.drop(v)
@@ -159,6 +168,7 @@ func lbWithout[T comparable](rows []T, v T) []T {
 // Its row stays, DELETED, for a week: GET does not see it, POST of a child does.
 func (o *octavia) remove(b *loadBalancer) {
 	o.unplug(b)
+	b.requests = nil
 	for _, v := range b.parts() {
 		delete(o.rows, v.base().ID)
 	}

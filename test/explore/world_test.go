@@ -108,7 +108,7 @@ func newWorld(t *testing.T, words []string) *world {
 	logTo.Store(&w.journal)
 	w.choose(words)
 	w.buildCloud()
-	w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: 10 * time.Second, Update: 2 * time.Second, Delete: 4 * time.Second, Parts: 2 * time.Second})
+	w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: 10 * time.Second, Update: 2 * time.Second, Delete: 4 * time.Second, Parts: 2 * time.Second, Member: time.Second})
 	w.liftQuotas()
 	w.makeByHand()
 	if w.neighbour {
