@@ -295,7 +295,7 @@ test-neutron: ## What depends on Neutron's plugin (root)
 ##@ Tests that start a real OpenStack (root)
 
 test-ovn: ## Packets and load balancers over OVN (SHORT=1: no costs)
-	$(WITH_OVN) $(LAB) -p 1 -timeout 60m -run '^TestOVN_|OnOVN$$' $(if $(SHORT),-skip 'JoinCost|RouteTime') ./test/openstack/ovn ./test/nodes
+	$(WITH_OVN) $(LAB) -p 1 -timeout 60m -run '^TestOVN_|OnOVN$$' $(if $(SHORT),-skip 'Cost|RouteTime') ./test/openstack/ovn ./test/nodes
 
 test-l3agent: ## Packets through Neutron's L3 agent
 	$(WITH_L3AGENT) $(LAB) -p 1 -timeout 60m -run '^TestRoutes$$|OnL3Agent$$' ./test/openstack/l3agent ./test/nodes

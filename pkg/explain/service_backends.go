@@ -23,7 +23,7 @@ type backend struct {
 	node, host *v1.Node
 	// expected: it should answer. With externalTrafficPolicy Local, that is only where a pod is.
 	expected bool
-	// leaving: its node or pod is being removed, so it need not take connections. stray: it is no node and no pod.
+	// leaving: its node or pod is being removed or is down, so it need not take connections. stray: it is no node and no pod.
 	leaving, stray bool
 	// monitored: health checks decide whether it gets connections.
 	monitored bool

@@ -22,6 +22,8 @@ const (
 	// maxProviderFailures is how many creates may fail within the provider until the Service's previous address counts
 	// as their cause.
 	maxProviderFailures = 3
+	// maxPreemptions is how many jobs of one reconcile may end early because a node has left.
+	maxPreemptions = 10
 	// groupGrace is how long a node keeps the security group after it has stopped being a member, for open connections.
 	groupGrace = 45 * time.Second
 )

@@ -80,7 +80,9 @@ type Controller struct {
 	identity      *identity.Source
 	// started is the time of the framework's first call: from then on its service controller runs, and the Services
 	// are ours to serve.
-	started      atomic.Pointer[time.Time]
+	started atomic.Pointer[time.Time]
+	// lastUpdate is when UpdateLoadBalancer last returned, or nil.
+	lastUpdate   atomic.Pointer[time.Time]
 	nodesChanged chan struct{} // holds one while a change of nodes waits
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/owner"
+	"underlay/internal/poll"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
@@ -55,7 +56,14 @@ func (c *Controller) UpdateLoadBalancer(ctx context.Context, _ string, service *
 		return cloudprovider.ImplementedElsewhere
 	}
 	defer signals.Measure("loadbalancer_update")(&err)
+	// The framework's first calls wait for further node changes, as NodeHandler does.
+	if last := c.lastUpdate.Load(); last == nil || time.Since(*last) > debounce {
+		if err := poll.Sleep(ctx, debounce); err != nil {
+			return err
+		}
+	}
 	result := c.await(ctx, service, request{priority: forAll}, nil)
+	c.lastUpdate.Store(new(time.Now()))
 	switch {
 	case result.reported:
 		return cloudprovider.ImplementedElsewhere

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/cloud-provider/service/helpers"
 
@@ -29,7 +30,7 @@ func (c *Controller) needsEndpoints(service *v1.Service) bool {
 	if spec.UsesPodMembers(service) {
 		return true
 	}
-	return usesLocalNodes(service) && slices.ContainsFunc(c.listNodes(), spec.Draining)
+	return usesLocalNodes(service) && slices.ContainsFunc(c.listNodes(), func(n *v1.Node) bool { return spec.Draining(n) && !spec.Down(n) })
 }
 
 // SecretChanged schedules an update of the load balancers that serve the Secret's certificate. It does not block.
@@ -110,11 +111,25 @@ func statusOverwritten(was, is *v1.Service) bool {
 
 // memberChanged reports whether a node has changed in something that its members depend on.
 func (c *Controller) memberChanged(was, is *v1.Node) bool {
-	for _, state := range []func(*v1.Node) bool{spec.Excluded, spec.Draining, spec.OutOfService} {
+	for _, state := range []func(*v1.Node) bool{spec.Excluded, spec.Draining, spec.Down} {
 		if state(was) != state(is) {
 			return true
 		}
 	}
 	sameServer := was.Spec.ProviderID == is.Spec.ProviderID && slices.Equal(was.Status.Addresses, is.Status.Addresses)
 	return !sameServer || c.selectionChanged(was, is)
+}
+
+// anyNodeLeft reports whether a node that could get new connections before is now deleted, excluded or draining.
+func anyNodeLeft(before, now []*v1.Node) bool {
+	serving := func(nodes []*v1.Node) sets.Set[string] {
+		names := sets.New[string]()
+		for _, n := range nodes {
+			if !spec.Excluded(n) && !spec.Draining(n) {
+				names.Insert(n.Name)
+			}
+		}
+		return names
+	}
+	return !serving(now).IsSuperset(serving(before))
 }

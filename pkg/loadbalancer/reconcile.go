@@ -21,7 +21,7 @@ type reconcile struct {
 	// since is how new the lists of the project have to be.
 	since time.Time
 	// members are those of the first write: later changes have added the key again.
-	// After a job of a replacement, which can take long, staleMembers has them read again.
+	// After a job of a replacement, which can take long, or one that was preempted, staleMembers has them read again.
 	members      members
 	staleMembers bool
 	attempts     attempts
@@ -151,7 +151,8 @@ func (c *Controller) startJob(r *reconcile, job *job) roundResult {
 	isEdited := r.record.editCheck()
 	planned := apply.Job{
 		Actual: &seen.actual, Steps: steps, Certificates: &r.record.certificates, NoWait: job.noWait,
-		Obsolete: func() bool { return !seen.query.leaving && isEdited(c.services.now()) },
+		Obsolete:  func() bool { return !seen.query.leaving && isEdited(c.services.now()) },
+		Preempted: func() bool { return r.attempts.plans <= maxPreemptions && anyNodeLeft(seen.query.Nodes, c.listNodes()) },
 		Guard: func(ctx context.Context, s step.Step, call func() error) error {
 			return c.guardAddresses(ctx, seen, s, c.whileEnded(seen, call))
 		},
@@ -173,7 +174,7 @@ func (c *Controller) advanceJob(ctx context.Context, r *reconcile) roundResult {
 	r.attempts.noteDone(job.steps, result.Done)
 	r.record.tls.noteJob(job.seen, result)
 	r.record.group.noteJob(job.seen, result)
-	r.staleMembers = job.repairs && !step.Is[plan.SetMembers](job.steps[len(job.steps)-1])
+	r.staleMembers = result.Preempted || job.repairs && !step.Is[plan.SetMembers](job.steps[len(job.steps)-1])
 	c.noteHealth(job, result)
 	switch {
 	case ctx.Err() != nil:

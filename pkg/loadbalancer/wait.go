@@ -80,8 +80,9 @@ func (c *Controller) awaitOctavia(r *reconcile, seen *observation, id string) ro
 	}
 	c.leaveTurn(r)
 	if id == seen.balancerID() && seen.parts.Pending > 0 {
-		pause := min(seen.parts.Pending/2, poll.MaxInterval)
-		return waitingFor(func(ctx context.Context) { pending.err = poll.Sleep(ctx, pause) })
+		return waitingFor(c.unlessEdited(r.record, func(ctx context.Context) {
+			c.inventory.AwaitParts(ctx, seen.actual.Balancer, pending.since)
+		}))
 	}
 	return waitingFor(c.unlessEdited(r.record, func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, waitSlice)

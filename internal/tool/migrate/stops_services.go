@@ -16,6 +16,7 @@ import (
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -167,7 +168,7 @@ func (c *change) poolLosses(s plan.UpdatePool) []string {
 	)
 }
 
-// memberLosses ignores members of nodes that are gone, and nodes that stay members at another address or port.
+// memberLosses ignores members of nodes that are gone or down, and nodes that stay members at another address or port.
 func (c *change) memberLosses(s plan.SetMembers) []string {
 	if len(s.Members) == 0 {
 		return when(len(s.Removed) > 0, "lose all members of a pool")
@@ -177,7 +178,7 @@ func (c *change) memberLosses(s plan.SetMembers) []string {
 		addresses := ipsOf(node.Status.Addresses)
 		removed := slices.ContainsFunc(s.Removed, func(t tree.Target) bool { return slices.Contains(addresses, t.Address) })
 		stays := slices.ContainsFunc(s.Members, func(m tree.Member) bool { return slices.Contains(addresses, m.Address) })
-		if removed && !stays {
+		if removed && !stays && !spec.Down(node) {
 			lost = append(lost, node.Name)
 		}
 	}

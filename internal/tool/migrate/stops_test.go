@@ -51,10 +51,12 @@ func TestServiceStops(t *testing.T) {
 	removeMember := func(address string) step.Step {
 		return plan.SetMembers{Members: []tree.Member{{}}, Removed: []tree.Target{{Address: address}}}
 	}
+	shutOff := nodeAt("shut-off", "10.0.0.2")
+	shutOff.Spec.Taints = []v1.Taint{{Key: "node.cloudprovider.kubernetes.io/shutdown"}}
 	rule := tree.RuleMatch{PortMin: 30080, PortMax: 30080, RemotePrefix: "10.0.0.0/24"}
 	for want, steps := range map[string][]step.Step{
 		"": {
-			plan.UpdateLoadBalancer{Tags: []string{"tag"}}, plan.CreateListener{}, plan.DeletePool{ID: "unused"}, removeMember("10.0.0.9"),
+			plan.UpdateLoadBalancer{Tags: []string{"tag"}}, plan.CreateListener{}, plan.DeletePool{ID: "unused"}, removeMember("10.0.0.9"), removeMember("10.0.0.2"),
 			listener(tree.ListenerSettings{AllowedCIDRs: []string{"10.0.0.0/8"}, TimeoutClientData: new(200)}), pool(tree.PoolSettings{}),
 			plan.DeleteRule{Rule: rule}, plan.CreateRules{Rules: []tree.RuleMatch{{PortMin: 30080, PortMax: 30080}}},
 		},
@@ -76,7 +78,7 @@ func TestServiceStops(t *testing.T) {
 		"health monitor":          {plan.DeleteMonitor{}},
 		"opens port 30080":        {plan.DeleteRule{Rule: rule}},
 	} {
-		preview, nodes := loadbalancer.Preview{Steps: steps}, []*v1.Node{nodeAt("node", "10.0.0.1")}
+		preview, nodes := loadbalancer.Preview{Steps: steps}, []*v1.Node{nodeAt("node", "10.0.0.1"), shutOff}
 		expect(t, serviceStops(served, preview, actual, nodes), want)
 		expect(t, serviceStops(pending, preview, actual, nodes), "")
 	}

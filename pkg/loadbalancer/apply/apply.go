@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"k8s.io/klog/v2"
@@ -34,6 +35,8 @@ type Applier struct {
 	// Serial: the provider takes members one by one.
 	Serial bool
 	ports  portWriter
+	// singleWritesDenied logs that members can be written only in batches.
+	singleWritesDenied sync.Once
 }
 
 // Certificates stores and deletes the certificates of one Service.
@@ -54,6 +57,9 @@ type Job struct {
 	NoWait bool
 	// Obsolete reports whether the Service has changed since the plan was made; nil: never.
 	Obsolete func() bool
+	// Preempted reports whether a node has to be removed that the plan keeps; nil: never. It is called before the job adds a
+	// single member, and true ends the job.
+	Preempted func() bool
 	// Guard makes the call of a step, unless the step has become wrong; nil: no step can. It is called concurrently
 	// for the groups of several ports.
 	Guard func(ctx context.Context, s step.Step, call func() error) error
@@ -67,6 +73,8 @@ type Result struct {
 	Err    error
 	// Status is that of the load balancer after the last write to it; "" without one.
 	Status tree.Provisioning
+	// Preempted is true if Job.Preempted has ended the job.
+	Preempted bool
 	// Waited is how long the job has waited for that write.
 	Waited time.Duration
 }
@@ -87,6 +95,7 @@ type run struct {
 	updatesBalancer bool
 	// members is the change of members that needs further calls, or nil.
 	members memberChange
+	ovn     ovnPools
 	// wrote and added: the job has written to Octavia, and something other than a deletion. ended: it cannot go on.
 	wrote, added, ended bool
 	// The ids of what the job has created, to which later steps refer.
@@ -104,6 +113,7 @@ func (a *Applier) Begin(job Job) Progress {
 	r := &run{
 		Applier: a, Job: job,
 		targets: plan.NewTargets(job.Actual), balancer: job.Actual.Balancer, pools: map[tree.Key]string{},
+		ovn: newOVNPools(job.Actual.Balancer),
 	}
 	r.target, _ = r.targets.Of(job.Steps[0])
 	return Progress{r}
@@ -173,12 +183,23 @@ func (p Progress) Await(ctx context.Context) {
 	if mayHaveFailed || status != tree.Active && !deleted {
 		r.ended = true
 	}
+	if status == tree.Active && r.createdOVNParts() {
+		r.Inventory.AwaitParts(ctx, r.balancer, time.Now())
+	}
+}
+
+// createdOVNParts reports whether the last write has created a load balancer that is ACTIVE before its parts are.
+func (r *run) createdOVNParts() bool {
+	return r.work == inventory.Create && r.balancer.Provider == tree.OVN && len(r.balancer.Listeners) > 0
 }
 
 // needsNewPlan reports whether the cloud and the Service have to be read again before the next step.
 func (r *run) needsNewPlan(next step.Step) bool {
 	done := r.result.Done
-	if len(done) == 0 || r.members != nil {
+	if r.members != nil {
+		return r.isObsolete()
+	}
+	if len(done) == 0 {
 		return false
 	}
 	first, _ := r.targets.Of(done[0])
@@ -189,9 +210,12 @@ func (r *run) needsNewPlan(next step.Step) bool {
 	case octavia && r.pending():
 		return true
 	default:
-		return r.Obsolete != nil && r.Obsolete()
+		return r.isObsolete()
 	}
 }
+
+func (r *run) isPreempted() bool { return r.Preempted != nil && r.Preempted() }
+func (r *run) isObsolete() bool  { return r.Obsolete != nil && r.Obsolete() }
 
 // waitsForLastWrite reports whether a step, of Octavia or not, can be applied only after the write under way.
 func (r *run) waitsForLastWrite(octavia bool) bool {

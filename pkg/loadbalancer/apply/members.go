@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/cloud"
@@ -39,11 +40,24 @@ func (r *run) setMembers(ctx context.Context, pool string, s *plan.SetMembers) (
 	return err
 }
 
-// beginMembers writes all members in one call. Where that is not possible, it returns the change that takes more calls.
+// beginMembers returns the change that sets the members; nil if one call has done that.
 func (r *run) beginMembers(ctx context.Context, pool string, s *plan.SetMembers) (memberChange, error) {
+	if r.ovn.isSmallChange(s) {
+		return newSmallChange(poolChange{run: r, pool: pool, step: s}), nil
+	}
+	return r.beginAllMembers(ctx, pool, s)
+}
+
+// beginAllMembers writes all members in one call. Where that is not possible, it returns the change that takes more calls.
+func (r *run) beginAllMembers(ctx context.Context, pool string, s *plan.SetMembers) (memberChange, error) {
+	obsolete := r.ovn.obsolete(s)
+	delete(r.ovn, pool)
 	var refusal error
 	if !r.Serial {
 		refusal = r.changed(r.Cloud.SetMembers(ctx, pool, s.Members))
+		if refusal == nil {
+			r.Inventory.DeletingMembers(r.target, obsolete...)
+		}
 		if !refused(refusal) {
 			return nil, refusal
 		}
@@ -59,7 +73,7 @@ func (r *run) beginMembers(ctx context.Context, pool string, s *plan.SetMembers)
 	return newInBatches(change, current)
 }
 
-// poolChange is what both kinds of memberChange know.
+// poolChange is what all kinds of memberChange know.
 type poolChange struct {
 	run  *run
 	pool string
@@ -89,8 +103,10 @@ func (e *PartialError) Error() string {
 
 func (e *PartialError) Unwrap() []error { return []error{plan.ErrPartial, e.Cause} }
 
-func has(members []tree.Member, target tree.Target) bool {
-	return slices.ContainsFunc(members, func(m tree.Member) bool { return m.Target == target })
+// among returns a function that reports whether one of the members has the same target as its argument.
+func among(members []tree.Member) func(tree.Member) bool {
+	targets := sets.New(lists.Map(members, func(m tree.Member) tree.Target { return m.Target })...)
+	return func(m tree.Member) bool { return targets.Has(m.Target) }
 }
 
 // refused reports whether the error may be specific to a part of the request, so that a smaller one may be accepted.
@@ -110,8 +126,8 @@ type inBatches struct {
 }
 
 func newInBatches(change poolChange, current []tree.Member) (memberChange, error) {
-	stay := lists.Filter(change.step.Members, func(m tree.Member) bool { return has(current, m.Target) })
-	join := lists.Filter(change.step.Members, func(m tree.Member) bool { return !has(current, m.Target) })
+	stay := lists.Filter(change.step.Members, among(current))
+	join := slices.DeleteFunc(slices.Clone(change.step.Members), among(current))
 	if len(join) == 0 {
 		return nil, change.refusal
 	}
@@ -168,8 +184,8 @@ func halves(members []tree.Member) [][]tree.Member {
 	return [][]tree.Member{members[:(len(members)+1)/2], members[(len(members)+1)/2:]}
 }
 
-// oneByOne writes each differing member in its own call, for providers without batch updates. It adds members first,
-// so that the pool is never empty, unless the quota leaves no room.
+// oneByOne writes each differing member in its own call. It adds members first, so that the pool is never empty,
+// unless the quota leaves no room.
 type oneByOne struct {
 	poolChange
 	// ids are those of the members that the pool had.
@@ -181,10 +197,8 @@ func newOneByOne(change poolChange, current []tree.Member) *oneByOne {
 	c := &oneByOne{poolChange: change, ids: map[tree.Target]string{}}
 	for _, m := range current {
 		c.ids[m.Target] = m.ID
-		if !has(c.step.Members, m.Target) {
-			c.remove = append(c.remove, m)
-		}
 	}
+	c.remove = slices.DeleteFunc(slices.Clone(current), among(c.step.Members))
 	for _, m := range c.step.Members {
 		if c.ids[m.Target] == "" || slices.Contains(c.step.Changed, m.Target) {
 			c.write = append(c.write, m)

@@ -82,6 +82,8 @@ type entry struct {
 	validWhilePending bool
 	// written are the pools that this process has changed since.
 	written []string
+	// deleting has when the deletion of a member was accepted, by its ID; see DeletingMembers.
+	deleting map[string]time.Time
 	// created has the members of a new load balancer by pool, until its parts are read. createdAt is its stamp when it
 	// was first seen ACTIVE.
 	created   map[string][]tree.Member

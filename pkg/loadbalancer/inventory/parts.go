@@ -264,6 +264,7 @@ func (i *Inventory) readPool(ctx context.Context, r partReader, pool *tree.Pool,
 		members, err = i.cloud.Members(ctx, pool.ID)
 	}
 	pool.Members = append([]tree.Member{}, members...)
+	i.markDeleting(pool.BalancerID, pool.Members)
 	slices.SortFunc(pool.Members, func(a, b tree.Member) int { return a.Compare(b.Target) })
 	return err
 }

@@ -100,7 +100,7 @@ type (
 		ID, Name string
 		Why      string
 	}
-	// SetMembers replaces all members of a pool. Added, Removed and Changed are only for display.
+	// SetMembers replaces all members of a pool. Added, Removed and Changed summarize the difference.
 	SetMembers struct {
 		Pool                    PoolRef
 		Members                 []tree.Member

@@ -34,7 +34,7 @@ var (
 	}
 	Failed = telemetry.Event{
 		Reason: "LoadBalancerFailed", Type: v1.EventTypeWarning, Object: "Service",
-		Meaning: "Octavia reports the load balancer in ERROR, or its amphora accepts no changes. It may still forward traffic. The message says whether Underlay [keeps it, fails it over or replaces it](../explanation/load-balancers.md#a-load-balancer-that-serves-is-kept).",
+		Meaning: "Octavia reports the load balancer in ERROR, or its amphora accepts no changes. It may still forward traffic. The message reports whether Underlay [keeps it, fails it over or replaces it](../explanation/load-balancers.md#a-load-balancer-that-serves-is-kept).",
 		Advice:  "The event `SyncLoadBalancerFailed` has the next step. Ask the cloud's operators for the cause, with the ID in the message.",
 	}
 	Replaced = telemetry.Event{

@@ -162,7 +162,7 @@ func (l lastApplied) setPorts(ports []portIntent, all notes) {
 	}
 }
 
-// withRangesOf returns a copy of the record that has the intent's noted allowed CIDRs, and says whether the controller
+// withRangesOf returns a copy of the record that has the intent's noted allowed CIDRs, and records whether the controller
 // is about to write ranges of its own. It removes nothing, because the Service may be invalid.
 func (l lastApplied) withRangesOf(intent *Intent) lastApplied {
 	next, all := maps.Clone(l), l.notes(intent.recordName())

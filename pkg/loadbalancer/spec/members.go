@@ -31,9 +31,12 @@ func (r *resolver) findBackends() {
 		r.backends = append(r.backends, r.backendsOf(family)...)
 	}
 	slices.SortFunc(r.backends, func(x, y backend) int { return cmp.Compare(x.address, y.address) })
-	allDrain := !slices.ContainsFunc(r.backends, func(m backend) bool { return !m.draining })
-	for i := range r.backends {
-		if m := &r.backends[i]; allDrain || !m.draining { // a draining node is better than none
+	best := nodeDown
+	for _, m := range r.backends {
+		best = min(best, m.state)
+	}
+	for _, m := range lists.Pointers(r.backends) {
+		if m.state == best {
 			m.weight = 1
 		}
 	}
@@ -76,7 +79,7 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 		switch at, taken := index[m.address]; {
 		case !taken:
 			all, index[m.address] = append(all, m), len(all)
-		case all[at].leaving && !m.leaving, all[at].draining && !m.draining:
+		case all[at].leaving && !m.leaving, m.state < all[at].state:
 			all[at] = m
 		}
 	}

@@ -25,10 +25,21 @@ type node struct {
 	// addresses are canonical, the internal ones first.
 	addresses []string
 	podCIDRs  []string
-	// leaving: the node is being removed. draining: it gets no new connections of this Service.
-	leaving, draining bool
-	initialized       bool
+	// leaving: the node is being removed, or is down.
+	leaving     bool
+	state       nodeState
+	initialized bool
 }
+
+// nodeState ranks the nodes of one Service, the best first. New connections go to the nodes with the best state that any
+// of them has.
+type nodeState int
+
+const (
+	nodeServing nodeState = iota
+	nodeDraining
+	nodeDown
+)
 
 // ErrNoNodes is the Problem of a Service whose load balancer belongs in the subnet of a node, while no node is
 // initialized. No setting is at fault.
@@ -45,7 +56,7 @@ const (
 // initialized reports whether the cloud provider is done with a node. The framework removes the taint first, and writes
 // the addresses afterwards.
 func initialized(n *v1.Node) bool {
-	tainted := slices.ContainsFunc(n.Spec.Taints, func(t v1.Taint) bool { return t.Key == cloudproviderapi.TaintExternalCloudProvider })
+	tainted := hasTaint(n, cloudproviderapi.TaintExternalCloudProvider)
 	return !tainted && slices.ContainsFunc(n.Status.Addresses, func(a v1.NodeAddress) bool { return a.Type == v1.NodeInternalIP || a.Type == v1.NodeExternalIP })
 }
 
@@ -58,7 +69,7 @@ func (intent *Intent) awaitsNodes() bool {
 }
 
 // drainTaints mark a node that is being removed.
-var drainTaints = []string{"ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted", v1.TaintNodeOutOfService}
+var drainTaints = []string{"ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted"}
 
 // readNodes finds the future members and all nodes, by name. An excluded node counts only where pods are members: a pod
 // may run on any node.
@@ -71,7 +82,12 @@ func (intent *Intent) readNodes(s scope, in Input) {
 			continue
 		}
 		member := newNode(n)
-		member.draining = member.leaving && !servesLocalPods(in, n, withPods)
+		switch {
+		case Down(n):
+			member.state = nodeDown
+		case member.leaving && !servesLocalPods(in, n, withPods):
+			member.state = nodeDraining
+		}
 		intent.allNodes = append(intent.allNodes, member)
 		if !Excluded(n) && selected(n, selector.value) {
 			intent.nodes = append(intent.nodes, member)
@@ -87,7 +103,7 @@ func (intent *Intent) readNodes(s scope, in Input) {
 // The health monitor, or the Service's endpoints where they are known, tell when the pods are gone.
 // Source: KEP-3836, which drains nodes only for externalTrafficPolicy=Cluster.
 func servesLocalPods(in Input, n *v1.Node, withPods map[string]bool) bool {
-	if in.Service.Spec.ExternalTrafficPolicy != v1.ServiceExternalTrafficPolicyLocal || OutOfService(n) {
+	if in.Service.Spec.ExternalTrafficPolicy != v1.ServiceExternalTrafficPolicyLocal {
 		return false
 	}
 	return len(in.Endpoints) == 0 || withPods[n.Name]
@@ -163,15 +179,20 @@ func (n node) addressIn(family v1.IPFamily, subnet *tree.Subnet) string {
 	return cmp.Or(all...)
 }
 
-// Draining reports whether a node is being removed: it stays a member until it is deleted, and gets new connections
-// only for its own pods of a Service with externalTrafficPolicy=Local.
+// Draining reports whether a node is being removed, or is Down. A node that is being removed gets new connections only for
+// its own pods of a Service with externalTrafficPolicy=Local. A cordoned node is not draining: its pods keep running.
 func Draining(n *v1.Node) bool {
-	return n.DeletionTimestamp != nil || slices.ContainsFunc(n.Spec.Taints, func(t v1.Taint) bool { return slices.Contains(drainTaints, t.Key) })
+	return n.DeletionTimestamp != nil || hasTaint(n, drainTaints...) || Down(n)
 }
 
-// OutOfService reports whether a node is declared dead: it is Draining, and its own pods get no connections either.
-func OutOfService(n *v1.Node) bool {
-	return slices.ContainsFunc(n.Spec.Taints, func(t v1.Taint) bool { return t.Key == v1.TaintNodeOutOfService })
+// Down reports whether a node's server is shut off, or the node is OutOfService. Its own pods get no connections either.
+func Down(n *v1.Node) bool { return hasTaint(n, cloudproviderapi.TaintNodeShutdown) || OutOfService(n) }
+
+// OutOfService reports whether a node has the out-of-service taint.
+func OutOfService(n *v1.Node) bool { return hasTaint(n, v1.TaintNodeOutOfService) }
+
+func hasTaint(n *v1.Node, keys ...string) bool {
+	return slices.ContainsFunc(n.Spec.Taints, func(t v1.Taint) bool { return slices.Contains(keys, t.Key) })
 }
 
 // Excluded reports whether a label keeps the node out of all load balancers, as

@@ -107,6 +107,15 @@ func (c *Client) first(ctx context.Context, service, path, key string) (string, 
 	return list[0].ID, nil
 }
 
+// SetPower asks Nova to start or to stop a server, and does not wait.
+func (c *Client) SetPower(ctx context.Context, id string, on bool) error {
+	action := "os-stop"
+	if on {
+		action = "os-start"
+	}
+	return c.call(ctx, http.MethodPost, compute, "/servers/"+id+"/action", map[string]*struct{}{action: nil}, nil)
+}
+
 // DeleteServer deletes a server and waits until it is gone.
 func (c *Client) DeleteServer(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, bootTimeout)

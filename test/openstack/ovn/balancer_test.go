@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	sandbox "underlay/sandbox/cluster"
+	kube "underlay/sandbox/kubernetes"
 	"underlay/test/internal/packets"
 	"underlay/test/internal/tenant"
 	"underlay/test/internal/testcluster"
@@ -181,6 +182,24 @@ func deletedByHand(t *testing.T, s *suite) {
 // touch has the controller look at a Service at once, and not when it next looks for drift.
 func (s *suite) touch(service string) {
 	s.Edit(service, func(v *corev1.Service) { metav1.SetMetaDataAnnotation(&v.ObjectMeta, "touched", time.Now().String()) })
+}
+
+func nodeShutOff(t *testing.T, s *suite) {
+	address, member := s.Address("web"), s.Member("node-3")
+	must(t, s.cloud.SetPower(t.Context(), member.ServerID, false))
+	must(t, member.Node.Shutdown(t.Context()))
+	begun := time.Now()
+	s.served(t, "tcp", packets.OutsideAddress, address+":80", "node-1", "node-2")
+	s.served(t, "udp", packets.OutsideAddress, address+":53", "node-1", "node-2")
+	t.Logf("the node gets no requests %.0f s after it became NotReady", time.Since(begun).Seconds())
+
+	must(t, s.cloud.SetPower(t.Context(), member.ServerID, true))
+	restarted, err := kube.JoinNode(t.Context(), s.Client, member.Node.Spec)
+	must(t, err)
+	member.Node = restarted
+	begun = time.Now()
+	s.served(t, "tcp", packets.OutsideAddress, address+":80", "node-1", "node-2", "node-3")
+	t.Logf("it gets requests again after %.0f s", time.Since(begun).Seconds())
 }
 
 func nodeLeaves(t *testing.T, s *suite) {

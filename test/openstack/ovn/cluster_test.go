@@ -50,6 +50,7 @@ var scenarios = []struct {
 	{"a port of a load balancer removed by hand is back, and the others serve on", listenerDrift},
 	{"a load balancer deleted by hand is back at its address", deletedByHand},
 	{"a load balancer in ERROR is replaced, with its address, and serves", inError},
+	{"a node whose server is shut off gets no requests until it is back", nodeShutOff},
 	{"a node that leaves gets no requests", nodeLeaves},
 	{"a load balancer of openstack-cloud-controller-manager serves on when it is taken over", takeOver},
 	// The last one: when a load balancer with monitors is deleted, the provider's agent may report its members

@@ -1,0 +1,124 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"k8s.io/klog/v2"
+
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// ovnPools has the members of an ovn load balancer by pool ID, as far as a job knows them. That provider takes a second
+// or more for each member of a batch, changed or not, and removes members last (ovn_octavia_provider/driver.py,
+// member_batch_update).
+type ovnPools map[string][]tree.Member
+
+// newOVNPools returns no pools for nil, or for another provider.
+func newOVNPools(b *tree.Balancer) ovnPools {
+	pools := ovnPools{}
+	if b != nil && b.Provider == tree.OVN {
+		for _, pool := range b.AllPools() {
+			pools[pool.ID] = pool.Members
+		}
+	}
+	return pools
+}
+
+// isSmallChange reports whether a step changes no more members than it keeps, and needs no batch for a repair: only a
+// batch adds a member to OVN that Octavia has already.
+func (p ovnPools) isSmallChange(s *plan.SetMembers) bool {
+	current := p[s.Pool.ID]
+	staying := lists.Filter(current, among(s.Members))
+	if len(staying) == 0 || slices.ContainsFunc(staying, func(m tree.Member) bool { return m.Provisioning != tree.Active }) {
+		return false
+	}
+	added, removed := len(s.Members)-len(staying), len(current)-len(staying)
+	return added+removed+len(s.Changed) <= len(staying)-len(s.Changed)
+}
+
+// obsolete returns the IDs of the members that a step removes.
+func (p ovnPools) obsolete(s *plan.SetMembers) []string {
+	removed := slices.DeleteFunc(slices.Clone(p[s.Pool.ID]), among(s.Members))
+	return lists.Map(removed, func(m tree.Member) string { return m.ID })
+}
+
+// memberRef identifies a member.
+type memberRef struct{ pool, id string }
+
+// smallChange writes only the members that change. It begins with the removals, including those of the steps that
+// follow, because connections to a node that is gone fail for as long as it is a member.
+type smallChange struct {
+	poolChange
+	removals []memberRef
+	// rest adds and updates members after the removals.
+	rest *oneByOne
+}
+
+func newSmallChange(change poolChange) *smallChange {
+	c, r := &smallChange{poolChange: change}, change.run
+	seen := map[string]bool{}
+	for _, next := range r.Steps[len(r.result.Done):] {
+		s, ok := next.(plan.SetMembers)
+		if !ok || seen[s.Pool.ID] || !r.ovn.isSmallChange(&s) {
+			break
+		}
+		seen[s.Pool.ID] = true
+		for _, id := range r.ovn.obsolete(&s) {
+			c.removals = append(c.removals, memberRef{pool: s.Pool.ID, id: id})
+		}
+	}
+	return c
+}
+
+func (c *smallChange) next(ctx context.Context) (done bool, err error) {
+	done, err = c.write(ctx)
+	denied := errors.Is(err, cloud.ErrDenied)
+	batchMayWork := denied || refused(err) && !errors.Is(err, cloud.ErrQuota)
+	if !batchMayWork {
+		return done, err
+	}
+	r, cause := c.run, err
+	r.members, err = r.beginAllMembers(ctx, c.pool, c.step)
+	if denied && err == nil {
+		r.singleWritesDenied.Do(func() {
+			klog.FromContext(ctx).Error(cause, "Not allowed to write single members, so each change of a node rewrites all members, "+
+				"which is slow with the provider ovn; use the access rules in manifests/examples/access-rules.json")
+		})
+	}
+	return r.members == nil, err
+}
+
+func (c *smallChange) write(ctx context.Context) (done bool, err error) {
+	for len(c.removals) > 0 {
+		m := c.removals[0]
+		c.removals = c.removals[1:]
+		if err := c.remove(ctx, m); err == nil || m.pool == c.pool { // the step of another pool reports its own errors
+			return false, err
+		}
+	}
+	if c.rest == nil {
+		c.rest = newOneByOne(c.poolChange, c.run.ovn[c.pool])
+		delete(c.run.ovn, c.pool)
+	}
+	if len(c.rest.write) > 0 && c.run.isPreempted() {
+		c.run.ended, c.run.result.Preempted = true, true
+		return false, nil
+	}
+	return c.rest.next(ctx)
+}
+
+func (c *smallChange) remove(ctx context.Context, m memberRef) error {
+	r := c.run
+	err := r.changed(cloud.IgnoreNotFound(r.Cloud.DeleteMember(ctx, m.pool, m.id)))
+	r.Inventory.Wrote(r.target, m.pool)
+	if err == nil {
+		r.Inventory.DeletingMembers(r.target, m.id)
+		r.ovn[m.pool] = lists.Filter(r.ovn[m.pool], func(other tree.Member) bool { return other.ID != m.id })
+	}
+	return err
+}

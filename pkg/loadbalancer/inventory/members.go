@@ -1,0 +1,113 @@
+package inventory
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"k8s.io/klog/v2"
+
+	"underlay/internal/lists"
+	"underlay/internal/poll"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// The provider ovn reports a load balancer as ACTIVE after the first member of a call, and goes on with the others one at
+// a time (ovn_octavia_provider/helper.py, _get_current_operating_statuses).
+
+const (
+	// stallLimit ends a wait in which no member finishes.
+	stallLimit = 30 * time.Second
+	// maxMemberPause limits the delay that a wrong estimate can cause.
+	maxMemberPause = 20 * time.Second
+	// deletionLimit is how long an accepted deletion of a member is assumed to be in progress.
+	deletionLimit = 10 * time.Minute
+)
+
+// DeletingMembers records that the provider ovn has accepted the deletion of members. They count as PENDING_DELETE until
+// they are gone, although the provider sets them to ACTIVE whenever it adds another member.
+func (i *Inventory) DeletingMembers(balancerID string, ids ...string) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	e := i.entry(balancerID)
+	maps.DeleteFunc(e.deleting, func(_ string, since time.Time) bool { return time.Since(since) >= deletionLimit })
+	if e.deleting == nil {
+		e.deleting = map[string]time.Time{}
+	}
+	for _, id := range ids {
+		e.deleting[id] = time.Now()
+	}
+}
+
+// markDeleting applies DeletingMembers to members that have just been read.
+func (i *Inventory) markDeleting(balancerID string, members []tree.Member) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	deleting := i.entry(balancerID).deleting
+	for _, m := range lists.Pointers(members) {
+		if m.Provisioning == tree.Active && time.Since(deleting[m.ID]) < deletionLimit {
+			m.Provisioning = tree.PendingDelete
+		}
+	}
+}
+
+// AwaitParts waits for the unfinished parts of an ACTIVE load balancer; began is when the caller first waited for them.
+// It returns when the parts are worth reading again: after one pause or, if members are pending, when those have finished
+// or have stopped making progress. Each poll is one call.
+func (i *Inventory) AwaitParts(ctx context.Context, b *tree.Balancer, began time.Time) {
+	progress := memberProgress{began: began, measuredFrom: time.Now(), lastFinished: time.Now()}
+	for _, pool := range b.AllPools() {
+		progress.pending += countPending(pool.Members)
+	}
+	for poll.Sleep(ctx, progress.pause(time.Now())) == nil && progress.pending > 0 {
+		pools, err := i.cloud.StatusMembers(ctx, b.ID)
+		if err != nil {
+			klog.FromContext(ctx).V(2).Info("Cannot read the status of the load balancer; reading its parts instead", "err", err)
+			return
+		}
+		pending := 0
+		for _, members := range pools {
+			i.markDeleting(b.ID, members)
+			pending += countPending(members)
+		}
+		progress.update(pending, time.Now())
+		if pending == 0 || time.Since(progress.lastFinished) >= stallLimit {
+			i.Invalidate() // with its current stamp, the parts have to be read only once
+			return
+		}
+	}
+}
+
+func countPending(members []tree.Member) int {
+	return len(lists.Filter(members, func(m tree.Member) bool { return m.Provisioning.Pending() }))
+}
+
+// memberProgress estimates when the last pending member finishes.
+type memberProgress struct {
+	pending, finished int
+	began             time.Time
+	// measuredFrom is the last time at which none had finished, lastFinished that of the last poll that saw progress.
+	measuredFrom, lastFinished time.Time
+}
+
+func (p *memberProgress) update(pending int, now time.Time) {
+	switch {
+	case pending < p.pending:
+		p.finished += p.pending - pending
+		p.pending, p.lastFinished = pending, now
+	case p.finished == 0:
+		p.measuredFrom = now
+	}
+}
+
+// pause returns the time until the next poll. It grows with the age of the wait, but ends shortly before the estimate.
+func (p *memberProgress) pause(now time.Time) time.Duration {
+	age := now.Sub(p.began)
+	if p.finished == 0 {
+		return min(stampStep+age/2, poll.MaxInterval)
+	}
+	perMember := now.Sub(p.measuredFrom) / time.Duration(p.finished+1)
+	remaining := perMember * time.Duration(p.pending) * 9 / 10
+	stalled := now.Sub(p.lastFinished)
+	return max(min(remaining, 3*age, maxMemberPause), min(stalled/2, poll.MaxInterval), stampStep)
+}
