@@ -3,6 +3,7 @@ package ovn_test
 import (
 	"context"
 	"net/http"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,8 +15,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/uuid"
 
 	"underlay/internal/lists"
+	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/skip"
 	"underlay/test/internal/packets"
 	"underlay/test/internal/proxy"
@@ -27,14 +30,10 @@ func TestOVN_NodeChangeCost(t *testing.T) {
 	skip.Large(t)
 	c := openCloud(t)
 	between := counted(t, c)
-	l := &lab{suite: newSuiteWith(t, c, "lb-provider=ovn", packets.PodsCIDR), t: t, proxies: map[int32]bool{}}
-	l.Lead()
-	l.JoinAll(1, 24)
-	l.Settled(settleTime)
-	l.stopControllers(t)
-	m := &nodeChanges{lab: l, between: between, unregistered: map[int]*corev1.Node{}}
-	for n := 13; n <= 24; n++ {
-		m.unregister(n)
+	l := &lab{suite: newSuiteWith(t, c, "lb-provider=ovn\nsubnet-id="+c.Net.SubnetID, packets.PodsCIDR), t: t, proxies: map[int32]bool{}}
+	m := &nodeChanges{lab: l, between: between}
+	for n := 1; n <= 12; n++ {
+		m.register(n)
 	}
 	l.Lead("--controllers=service")
 
@@ -57,24 +56,25 @@ func TestOVN_NodeChangeCost(t *testing.T) {
 	m.measure("one of 24 nodes leaves", 2, func() { m.untilBackend(m.unregister(2), false) })
 }
 
-// nodeChanges deletes and recreates Nodes, whose servers stay.
+// nodeChanges creates and deletes Nodes without servers, which the provider does not need.
 type nodeChanges struct {
 	*lab
-	between      *proxy.Proxy
-	unregistered map[int]*corev1.Node
+	between *proxy.Proxy
+}
+
+func (m *nodeChanges) register(n int) *corev1.Node {
+	address := packets.NodesCIDR.Addr().As4()
+	address[3] = byte(100 + n)
+	return kubetest.Create(m.t, m.Client.CoreV1().Nodes(), &corev1.Node{
+		ObjectMeta: metav1.ObjectMeta{Name: "node-" + strconv.Itoa(n)},
+		Spec:       corev1.NodeSpec{ProviderID: "openstack:///" + string(uuid.NewUUID())},
+		Status:     corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: netip.AddrFrom4(address).String()}}},
+	})
 }
 
 func (m *nodeChanges) unregister(n int) *corev1.Node {
 	node := m.node(m.t, "node-"+strconv.Itoa(n))
 	must(m.t, m.Client.CoreV1().Nodes().Delete(m.t.Context(), node.Name, metav1.DeleteOptions{}))
-	node.ResourceVersion = ""
-	m.unregistered[n] = node
-	return node
-}
-
-func (m *nodeChanges) register(n int) *corev1.Node {
-	node, err := m.Client.CoreV1().Nodes().Create(m.t.Context(), m.unregistered[n], metav1.CreateOptions{})
-	must(m.t, err)
 	return node
 }
 
