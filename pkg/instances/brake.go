@@ -3,6 +3,7 @@ package instances
 import (
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -52,6 +53,7 @@ func (i *Instances) countServers(listed *serverIndex) serverCount {
 	now := serverCount{of: listed, at: time.Now(), percent: i.BrakePercent}
 	nodes := i.nodes()
 	evidence := i.collectEvidence(nodes)
+	var absent []*v1.Node
 	for _, node := range nodes {
 		ids := i.serverIDs(node, evidence)
 		if len(ids) == 0 || abandoned(node) {
@@ -61,11 +63,13 @@ func (i *Instances) countServers(listed *serverIndex) serverCount {
 		if listed.hasAny(ids) || listed.bySystemUUID(node) != nil {
 			continue
 		}
-		now.missing++
+		absent = append(absent, node)
 		if readiness(node) == v1.ConditionTrue {
 			now.reporting++
 		}
 	}
+	expected := scaledDown(absent, now.known)
+	now.known, now.missing = now.known-expected, len(absent)-expected
 	meters.missing.Set(float64(now.missing))
 	if now.percent > 0 {
 		meters.limit.Set(float64(now.limit()))
@@ -77,6 +81,34 @@ func (i *Instances) countServers(listed *serverIndex) serverCount {
 	i.lastCount = now
 	return now
 }
+
+// scaledDown returns how many of the Nodes with absent servers were removed on purpose. If all known servers are absent,
+// the list may be that of another project or region, and a cordon is not enough evidence.
+func scaledDown(absent []*v1.Node, known int) int {
+	mayExist := func(node *v1.Node) bool { return !markedForRemoval(node) || readiness(node) != v1.ConditionUnknown }
+	if len(absent) == known && slices.ContainsFunc(absent, mayExist) {
+		return 0
+	}
+	count := 0
+	for _, node := range absent {
+		if leaving(node) {
+			count++
+		}
+	}
+	return count
+}
+
+// removalTaints are set by cluster-autoscaler, Karpenter, and Karpenter before v1 on a Node whose server they will delete.
+var removalTaints = []string{"ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted", "karpenter.sh/disruption"}
+
+// markedForRemoval reports whether the Node is being deleted or has an autoscaler's taint.
+func markedForRemoval(node *v1.Node) bool {
+	return node.DeletionTimestamp != nil ||
+		slices.ContainsFunc(node.Spec.Taints, func(t v1.Taint) bool { return slices.Contains(removalTaints, t.Key) })
+}
+
+// leaving reports whether the Node is cordoned or marked for removal.
+func leaving(node *v1.Node) bool { return node.Spec.Unschedulable || markedForRemoval(node) }
 
 // abandoned reports whether the kubelet fell silent before its Node was initialized. Such a Node has never served, so
 // the brake does not count it.

@@ -17,7 +17,7 @@ func Metrics() []telemetry.Metric {
 var (
 	metricMissing = telemetry.Metric{
 		Name: "underlay_node_servers_missing", Type: "gauge",
-		Meaning: "Nodes whose servers were missing from Nova's server list at the last comparison.",
+		Meaning: "Nodes whose servers were missing from Nova's server list at the last comparison, except for those of a scale-down.",
 		Advice:  "More than underlay_node_deletion_brake_limit: Nodes are being kept; see the event NodeDeletionHeld.",
 	}
 	metricLimit = telemetry.Metric{
