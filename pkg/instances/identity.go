@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	cloudproviderapi "k8s.io/cloud-provider/api"
@@ -123,11 +124,16 @@ func uninitialized(node *v1.Node) bool {
 }
 
 // readiness returns the status of the Node's Ready condition, "" when it has none.
-func readiness(node *v1.Node) v1.ConditionStatus {
+func readiness(node *v1.Node) v1.ConditionStatus { return readyCondition(node).Status }
+
+// readinessChanged returns when the status of the Node's Ready condition last changed.
+func readinessChanged(node *v1.Node) time.Time { return readyCondition(node).LastTransitionTime.Time }
+
+func readyCondition(node *v1.Node) v1.NodeCondition {
 	for _, c := range node.Status.Conditions {
 		if c.Type == v1.NodeReady {
-			return c.Status
+			return c
 		}
 	}
-	return ""
+	return v1.NodeCondition{}
 }

@@ -22,6 +22,10 @@ const OutOfServiceValue = "server-deleted"
 // 20 seconds, and volumes are detached right after.
 const detachTimeout = 2 * time.Minute
 
+// podCollectionTime is how long a Node is kept after its taint even without volumes. If the pod garbage collector does
+// not see the taint in one of its runs, it waits another 40 seconds before it removes the pods.
+const podCollectionTime = 30 * time.Second
+
 // outOfService returns the Node's out-of-service taint, or nil. The taint tells Kubernetes that a machine will not come
 // back: its stuck pods are removed, and volumes detached without waiting for the machine to unmount them
 // (https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown). It works only
@@ -42,12 +46,15 @@ func taintedByUs(node *v1.Node) bool {
 	return taint != nil && taint.Value == OutOfServiceValue
 }
 
-// awaitingDetach reports whether a Node out of service still waits for its volumes to be
+// awaitingDetach reports whether a Node out of service still waits for its pods to be removed or its volumes to be
 // detached. It uses only the Node itself, so that a restart or another leader changes nothing.
 func awaitingDetach(node *v1.Node) bool {
 	taint := outOfService(node)
-	return taint != nil && taint.TimeAdded != nil && len(node.Status.VolumesAttached) > 0 &&
-		time.Since(taint.TimeAdded.Time).Abs() < detachTimeout
+	if taint == nil || taint.TimeAdded == nil {
+		return false
+	}
+	age := time.Since(taint.TimeAdded.Time).Abs()
+	return age < podCollectionTime || len(node.Status.VolumesAttached) > 0 && age < detachTimeout
 }
 
 // releaseVolumes is called when the Node's server is proven to be deleted, and reports whether the Node may be deleted,
@@ -81,11 +88,12 @@ func (i *Instances) releaseVolumes(ctx context.Context, node *v1.Node) (bool, er
 }
 
 // Run puts Nodes that are Ready again back into service, until ctx ends. It also recounts the servers that were missing
-// when the brake held, since the framework does not ask about Ready Nodes. It makes no call for other Nodes.
+// when the brake held, since the framework does not ask about Ready Nodes, and runs checkEarly.
 func (i *Instances) Run(ctx context.Context) {
-	var counting sync.WaitGroup
-	defer counting.Wait()
-	counting.Go(func() { wait.UntilWithContext(ctx, i.recount, max(minGap, i.MonitorPeriod)) })
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	loops.Go(func() { wait.UntilWithContext(ctx, i.checkEarly, earlyCheckPeriod) })
+	loops.Go(func() { wait.UntilWithContext(ctx, i.recount, max(minGap, i.MonitorPeriod)) })
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
 		for _, node := range i.nodes() {
 			if readiness(node) != v1.ConditionTrue {

@@ -112,6 +112,9 @@ func TestOutOfService_VolumesFirst(t *testing.T) {
 			t.Errorf("%d calls of the cloud, %d writes, %d events; want none, one, one", got, d.writes, d.count("NodeOutOfService"))
 		}
 		holds(0)(node)
+		if got := d.passes(1); got != nil {
+			t.Fatalf("removed %v within 30 s of the taint, which the pod garbage collector may not have seen", got)
+		}
 		if got := d.passes(1); !slices.Equal(got, []string{"n1"}) {
 			t.Errorf("removed %v without volumes, want n1", got)
 		}
@@ -150,7 +153,7 @@ func TestOutOfService_StoredOnNode(t *testing.T) {
 		d.passes(2)
 		d.again()
 		d.cloud.ResetCalls()
-		if got := d.passes(3); got != nil || d.cloud.Count("*") != 0 || d.writes != 1 {
+		if got := d.passes(5); got != nil || d.cloud.Count("*") != 0 || d.writes != 1 {
 			t.Fatalf("removed %v, %d calls, %d writes; want it kept without a call", got, d.cloud.Count("*"), d.writes)
 		}
 		holds(0)(node)
@@ -296,4 +299,29 @@ func TestBackInService(t *testing.T) {
 			})
 		})
 	}
+}
+
+// turns changes the Ready condition and records the time of the transition.
+func turns(status v1.ConditionStatus) func(*v1.Node) {
+	return func(n *v1.Node) {
+		n.Status.Conditions = []v1.NodeCondition{{Type: v1.NodeReady, Status: status, LastTransitionTime: metav1.Now()}}
+	}
+}
+
+func TestOutOfService_BeforeTheFrameworkAsks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisks(t)
+		_, lost := d.lost(1, turns(v1.ConditionUnknown))
+		d.joined("silent", holds(1), turns(v1.ConditionUnknown))
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(d.ctx, time.Minute)
+		defer cancel()
+		d.inst.Run(ctx)
+		if outOfService(lost) == "" || d.writes != 1 {
+			t.Fatalf("taints %v, %d writes; want only the deleted server's Node out of service", lost.Spec.Taints, d.writes)
+		}
+		if took, reads := lost.Spec.Taints[0].TimeAdded.Sub(began), d.cloud.Count(getServer); took != 4*time.Second || reads != 3 {
+			t.Errorf("tainted after %v and %d reads of servers, want 4s and 3", took, reads)
+		}
+	})
 }
