@@ -62,6 +62,8 @@ type Options struct {
 	// DeletionBrake is the share of all nodes, in percent, above which nodes
 	// whose servers are missing are kept; 0 turns the brake off.
 	DeletionBrake int
+	// FailoverGracePeriod is --node-failover-grace-period.
+	FailoverGracePeriod time.Duration
 	// MonitorPeriod is --node-monitor-period.
 	MonitorPeriod time.Duration
 	// Lease is this process's hold on the leader lease, if leader election is on.
@@ -113,11 +115,12 @@ func New(cfg *config.Config, client *openstack.Client, kube kubernetes.Interface
 	}
 	p := &Provider{options: options, config: cfg, client: client, kubernetes: kube, events: events, decision: decision, drain: newDrain()}
 	p.instances = instances.New(nodesClient{client}, p.listNodes, nodeWriter{options.As(nodeController).CoreV1().Nodes()}, events, instances.Options{
-		Networking:         cfg.Networking,
-		Region:             cfg.Global.Region,
-		RegionalProviderID: options.RegionalProviderID,
-		BrakePercent:       options.DeletionBrake,
-		MonitorPeriod:      options.MonitorPeriod,
+		Networking:          cfg.Networking,
+		Region:              cfg.Global.Region,
+		RegionalProviderID:  options.RegionalProviderID,
+		BrakePercent:        options.DeletionBrake,
+		MonitorPeriod:       options.MonitorPeriod,
+		FailoverGracePeriod: options.FailoverGracePeriod,
 	})
 	if len(decision.CIDRs) > 0 {
 		p.gate = routes.NewGate(options.As(nodeController))

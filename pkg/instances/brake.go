@@ -166,6 +166,7 @@ func (i *Instances) forgetDeletedNodes() {
 	for _, node := range nodes {
 		living[nodeKey(node)] = true
 	}
+	i.failover.retain(living)
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	maps.DeleteFunc(i.matched, func(key, _ string) bool { return !living[key] })

@@ -23,6 +23,16 @@ type Server struct {
 	ID, Name string
 	// Status is Nova's: ACTIVE, SHUTOFF, SUSPENDED, PAUSED, SHELVED_OFFLOADED, ERROR, …
 	Status string
+	// VMState is OS-EXT-STS:vm_state, and PowerState OS-EXT-STS:power_state. They are zero if the cloud hides them.
+	VMState    string
+	PowerState int
+	// TaskState is OS-EXT-STS:task_state: "" without a task, nil if the cloud hides it.
+	TaskState *string
+	// HostStatus is the state of the compute service. By default Nova shows it only to administrators.
+	HostStatus string
+	Locked     bool
+	// Updated is when Nova last changed the server's record, as it does for each start and stop.
+	Updated time.Time
 	// FlavorName is flavor.original_name (microversion 2.47 and later).
 	FlavorName string
 	Zone       string // OS-EXT-AZ:availability_zone

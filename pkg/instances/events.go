@@ -64,9 +64,19 @@ var (
 		Meaning: "The server of a NotReady Node no longer exists, and the Node still has volumes attached. It gets the taint node.kubernetes.io/out-of-service=server-deleted:NoExecute, so Kubernetes terminates its pods and detaches its volumes immediately instead of after six minutes. The Node is then removed, within two minutes at most.",
 		Advice:  "None. kubectl get volumeattachments shows what is still attached.",
 	})
+	eventFailover = declare(telemetry.Event{
+		Reason: "NodeFailover", Type: v1.EventTypeWarning, Object: "Node",
+		Meaning: "The server of a NotReady Node has been shut off for --node-failover-grace-period. The Node gets the taint node.kubernetes.io/out-of-service, so Kubernetes moves its pods and volumes to other nodes. The Node is kept.",
+		Advice:  "openstack server event list SERVER shows why the server stopped. Start it or delete it; the taint is removed automatically.",
+	})
+	eventFailoverHeld = declare(telemetry.Event{
+		Reason: "NodeFailoverHeld", Type: v1.EventTypeWarning, Object: "Node",
+		Meaning: "The server has been shut off for --node-failover-grace-period, but the Node is not put out of service: more than half of the workers are cordoned, down or were restarted, or RBAC does not allow the taint.",
+		Advice:  "None if you stopped the cluster. Otherwise start the server, or follow the message.",
+	})
 	eventBackInService = declare(telemetry.Event{
 		Reason: "NodeBackInService", Type: v1.EventTypeWarning, Object: "Node",
-		Meaning: "The Node was put out of service because Nova repeatedly reported its server as not found. Now the server exists again or the kubelet is reporting, possibly from a new machine with the same name. The taint is removed.",
-		Advice:  "Find out why Nova did not return the server for a while: check its cells, its database and the project in cloud.conf. The pods on the Node were terminated.",
+		Meaning: "The Node was put out of service because its server was shut off or repeatedly not found. Now the server is back, the kubelet is reporting (possibly from a new machine with the same name), or failover was turned off. The taint is removed.",
+		Advice:  "None after NodeFailover. Otherwise find out why Nova did not return the server for a while: check its cells, its database and the project in cloud.conf. The pods on the Node were terminated.",
 	})
 )

@@ -43,6 +43,9 @@ func (i *Instances) gone(ctx context.Context, node *v1.Node, ids []string) (bool
 	if seen.server != nil {
 		i.clearNotFound(key)
 		i.events.Reset(node, eventHeld.Reason)
+		if i.failover.keepsTaint(seen.server) {
+			return false, nil
+		}
 		return false, i.backInService(ctx, node)
 	}
 	if seen.held != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -37,6 +38,13 @@ func (i *Instances) ours(node *v1.Node) error {
 		return fmt.Errorf("region %q by its label, expected %q: %w", region, i.Region, errOtherRegion)
 	}
 	return nil
+}
+
+// managedNodes returns the Nodes that have a provider ID of this region.
+func (i *Instances) managedNodes() []*v1.Node {
+	return slices.DeleteFunc(slices.Clone(i.nodes()), func(node *v1.Node) bool {
+		return node.Spec.ProviderID == "" || i.ours(node) != nil
+	})
 }
 
 // candidateIDs returns the ids that the Node's server may have; the server is

@@ -34,6 +34,9 @@ type Options struct {
 	// (--node-monitor-period, default 5 s). Two 404s count as two only when
 	// they are about a period apart, and never less than 4 s.
 	MonitorPeriod time.Duration
+	// FailoverGracePeriod is how long the server of a NotReady Node must be shut off before the Node is put out of
+	// service; 0 turns that off.
+	FailoverGracePeriod time.Duration
 }
 
 // Writer updates Nodes. Each method makes one call and fails if the Node was recreated.
@@ -53,9 +56,10 @@ type Instances struct {
 	writer        Writer
 	addrSelection selection
 	// servers and ports are indexes of the client's lists, built once for all Nodes.
-	servers *sharedread.Value[*serverIndex]
-	ports   *sharedread.Value[*portIndex]
-	events  *telemetry.DedupRecorder
+	servers  *sharedread.Value[*serverIndex]
+	ports    *sharedread.Value[*portIndex]
+	events   *telemetry.DedupRecorder
+	failover *failover
 
 	mu sync.Mutex
 	// matched is, by Node key, the server that a Node without a provider ID
@@ -96,6 +100,10 @@ func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.R
 	}
 	i.servers = sharedread.New(i.readServers)
 	i.ports = sharedread.New(i.readPorts)
+	i.failover = &failover{
+		grace: opts.FailoverGracePeriod, started: time.Now(), timers: map[string]graceTimer{},
+		cloud: cloud, servers: i.servers, nodes: i.managedNodes, writer: writer, event: i.event,
+	}
 	return i
 }
 
@@ -135,14 +143,14 @@ func (i *Instances) InstanceExists(ctx context.Context, node *v1.Node) (bool, er
 }
 
 // InstanceShutdown reports whether the Node's server is off for good; see
-// isShutdown. It shares its call with InstanceExists.
+// isShutdown. It shares its call with InstanceExists, and passes the server on to failover.
 func (i *Instances) InstanceShutdown(ctx context.Context, node *v1.Node) (bool, error) {
 	if err := i.ours(node); err != nil {
 		i.logForeign(ctx, node, err)
 		return false, nil
 	}
 	if awaitingDetach(node) {
-		return false, nil // there is nothing to ask: its server is gone
+		return false, nil // its server is gone, or was already reported as shut down
 	}
 	ids, err := i.candidateIDs(ctx, node)
 	if err != nil {
@@ -155,10 +163,16 @@ func (i *Instances) InstanceShutdown(ctx context.Context, node *v1.Node) (bool, 
 	if err != nil {
 		return false, fmt.Errorf("read the status of node %s's server: %w", node.Name, err)
 	}
+	sameMachine := !systemUUIDDiffers(node, ids)
+	if sameMachine {
+		if err := i.failover.observe(ctx, node, seen.server); err != nil {
+			klog.FromContext(ctx).Error(err, "Cannot fail over from a shut-off server; will retry", "node", node.Name)
+		}
+	}
 	if seen.held != nil || seen.server != nil && !isShutdown(seen.server.Status) {
 		return false, nil
 	}
-	if !systemUUIDDiffers(node, ids) {
+	if sameMachine {
 		return seen.server != nil, nil
 	}
 	listed, err := i.servers.Get(ctx, listCacheTTL)

@@ -11,7 +11,7 @@ import (
 
 // Metrics lists all metrics of this package.
 func Metrics() []telemetry.Metric {
-	return []telemetry.Metric{metricMissing, metricLimit, metricGone, metricUnmanaged}
+	return []telemetry.Metric{metricMissing, metricLimit, metricGone, metricFailovers, metricUnmanaged}
 }
 
 var (
@@ -28,6 +28,11 @@ var (
 		Name: "underlay_node_servers_gone_total", Type: "counter",
 		Meaning: "Number of times a server was confirmed as deleted and Kubernetes was told to remove its Node.",
 	}
+	metricFailovers = telemetry.Metric{
+		Name: "underlay_node_failovers_total", Type: "counter",
+		Meaning: "Number of times a Node was put out of service because its server was shut off.",
+		Advice:  "The event NodeFailover names the server.",
+	}
 	metricUnmanaged = telemetry.Metric{
 		Name: "underlay_node_left_alone_total", Type: "counter",
 		Meaning: "Nodes that were ignored because they belong to another provider or region, or have a malformed provider ID. Each counts once.",
@@ -37,17 +42,17 @@ var (
 
 // meters are the live metrics of the process.
 var meters = struct {
-	once           sync.Once
-	missing, limit *metrics.Gauge
-	gone, alone    *metrics.Counter
+	once                   sync.Once
+	missing, limit         *metrics.Gauge
+	gone, alone, failovers *metrics.Counter
 }{
 	missing: metricMissing.Gauge(), limit: metricLimit.Gauge(),
-	gone: metricGone.Counter(), alone: metricUnmanaged.Counter(),
+	gone: metricGone.Counter(), alone: metricUnmanaged.Counter(), failovers: metricFailovers.Counter(),
 }
 
 // registerMetrics adds them to the registry that the controller manager serves at /metrics, once per process.
 func registerMetrics() {
 	meters.once.Do(func() {
-		legacyregistry.MustRegister(meters.missing, meters.limit, meters.gone, meters.alone)
+		legacyregistry.MustRegister(meters.missing, meters.limit, meters.gone, meters.alone, meters.failovers)
 	})
 }

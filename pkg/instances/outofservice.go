@@ -15,7 +15,7 @@ import (
 )
 
 // OutOfServiceValue is the value of the taint node.kubernetes.io/out-of-service when this package set it rather than an
-// operator.
+// operator. A shut-off server gets the same value, because version 0.4.0 would not remove another one after a rollback.
 const OutOfServiceValue = "server-deleted"
 
 // detachTimeout is how long a Node whose server is gone is kept for its volumes. The pod garbage collector runs every
@@ -38,6 +38,13 @@ func outOfService(node *v1.Node) *v1.Taint {
 		return nil
 	}
 	return &node.Spec.Taints[at]
+}
+
+// withOutOfService returns the Node's taints and this package's out-of-service taint.
+func withOutOfService(node *v1.Node) []v1.Taint {
+	return append(slices.Clone(node.Spec.Taints), v1.Taint{
+		Key: v1.TaintNodeOutOfService, Value: OutOfServiceValue, Effect: v1.TaintEffectNoExecute, TimeAdded: new(metav1.Now()),
+	})
 }
 
 // taintedByUs reports whether the Node has that taint from this package.
@@ -70,10 +77,7 @@ func (i *Instances) releaseVolumes(ctx context.Context, node *v1.Node) (bool, er
 		log.Info("Removing a node with attached volumes; Kubernetes detaches them in six minutes", "node", node.Name, "volumes", volumes)
 		return true, nil
 	}
-	now := metav1.Now()
-	err := i.writer.SetTaints(ctx, node, append(slices.Clone(node.Spec.Taints), v1.Taint{
-		Key: v1.TaintNodeOutOfService, Value: OutOfServiceValue, Effect: v1.TaintEffectNoExecute, TimeAdded: &now,
-	}))
+	err := i.writer.SetTaints(ctx, node, withOutOfService(node))
 	switch {
 	case apierrors.IsForbidden(err):
 		log.Error(err, "Not allowed to patch nodes; volumes of deleted servers are detached only six minutes after their nodes are removed", "node", node.Name, "volumes", volumes)
@@ -94,19 +98,21 @@ func (i *Instances) Run(ctx context.Context) {
 	defer loops.Wait()
 	loops.Go(func() { wait.UntilWithContext(ctx, i.checkEarly, earlyCheckPeriod) })
 	loops.Go(func() { wait.UntilWithContext(ctx, i.recount, max(minGap, i.MonitorPeriod)) })
-	wait.UntilWithContext(ctx, func(ctx context.Context) {
-		for _, node := range i.nodes() {
-			if readiness(node) != v1.ConditionTrue {
-				continue
-			}
-			if err := i.backInService(ctx, node); err != nil {
-				klog.FromContext(ctx).Error(err, "Cannot remove the out-of-service taint from a ready node; will retry")
-			}
-		}
-	}, max(minGap, i.MonitorPeriod))
+	wait.UntilWithContext(ctx, i.restoreReadyNodes, max(minGap, i.MonitorPeriod))
 }
 
-// backInService removes our taint from a Node that is running after all: Nova was wrong about its server. A taint that
+func (i *Instances) restoreReadyNodes(ctx context.Context) {
+	for _, node := range i.nodes() {
+		if readiness(node) != v1.ConditionTrue {
+			continue
+		}
+		if err := i.backInService(ctx, node); err != nil {
+			klog.FromContext(ctx).Error(err, "Cannot remove the out-of-service taint from a ready node; will retry")
+		}
+	}
+}
+
+// backInService removes our taint from a Node whose server was started, or was wrongly reported as deleted. A taint that
 // an operator set stays.
 func (i *Instances) backInService(ctx context.Context, node *v1.Node) error {
 	if !taintedByUs(node) {
@@ -119,6 +125,7 @@ func (i *Instances) backInService(ctx context.Context, node *v1.Node) error {
 		return fmt.Errorf("put node %s back into service: %w", node.Name, err)
 	}
 	i.events.Reset(node, eventOutOfService.Reason)
-	i.event(ctx, node, eventBackInService, "The machine is running after all, so the node is back in service. Its pods were terminated and its volumes may have been detached.")
+	i.events.Reset(node, eventFailover.Reason)
+	i.event(ctx, node, eventBackInService, "The node is back in service. Its pods were terminated and its volumes may have been detached.")
 	return nil
 }

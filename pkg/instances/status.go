@@ -35,6 +35,27 @@ func isShutdown(status string) bool {
 	return false
 }
 
+// Values of a server's extended status (nova/objects/fields.py).
+const (
+	vmStopped       = "stopped"
+	powerShutdown   = 4
+	taskPoweringOff = "powering-off"
+)
+
+// isPoweredOff reports whether the hypervisor has confirmed that the guest is off, and Nova is doing nothing with it.
+// The status alone is not enough: it is also SHUTOFF while a stopped server is started, rebooted or shelved.
+func isPoweredOff(s *Server) bool {
+	stopped := s.Status == statusShutoff && s.VMState == vmStopped && s.PowerState == powerShutdown
+	idle := s.TaskState != nil && *s.TaskState == "" && !s.Updated.IsZero()
+	unreachable := s.HostStatus == "DOWN" || s.HostStatus == "UNKNOWN"
+	return stopped && idle && !unreachable
+}
+
+// isStoppedOrStopping reports whether the server is shut down, or Nova was asked to stop it.
+func isStoppedOrStopping(s *Server) bool {
+	return isShutdown(s.Status) || s.TaskState != nil && *s.TaskState == taskPoweringOff
+}
+
 // isComplete reports whether a listed server has all its data: before that (just being built, its cell unreachable) a
 // newer list may have more.
 func isComplete(s *Server) bool {

@@ -32,6 +32,12 @@ type novaServer struct {
 	ID         string            `json:"id"`
 	Name       string            `json:"name"`
 	Status     string            `json:"status"`
+	VMState    string            `json:"OS-EXT-STS:vm_state"`
+	PowerState int               `json:"OS-EXT-STS:power_state"`
+	TaskState  json.RawMessage   `json:"OS-EXT-STS:task_state"` // null and absent differ
+	HostStatus string            `json:"host_status"`
+	Locked     bool              `json:"locked"`
+	Updated    string            `json:"updated"`
 	Zone       string            `json:"OS-EXT-AZ:availability_zone"`
 	Hostname   string            `json:"OS-EXT-SRV-ATTR:hostname"`
 	HostID     string            `json:"hostId"`
@@ -83,6 +89,13 @@ func (s novaServer) toInstanceServer() instances.Server {
 	out := instances.Server{
 		ID: s.ID, Name: s.Name, Status: s.Status, Zone: s.Zone, Hostname: s.Hostname, FlavorName: s.Flavor.Name,
 		HostID: s.HostID, AccessIPv4: s.AccessIPv4, AccessIPv6: s.AccessIPv6, Metadata: s.Metadata, Addresses: s.Addresses,
+		VMState: s.VMState, PowerState: s.PowerState, HostStatus: s.HostStatus, Locked: s.Locked,
+	}
+	if task := new(string); json.Unmarshal(s.TaskState, task) == nil {
+		out.TaskState = task
+	}
+	if updated, err := time.Parse(time.RFC3339, s.Updated); err == nil {
+		out.Updated = updated
 	}
 	if out.FlavorName == "" {
 		out.FlavorName = s.Flavor.ID

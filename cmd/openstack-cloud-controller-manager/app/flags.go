@@ -1,6 +1,8 @@
 package app
 
 import (
+	"time"
+
 	"github.com/spf13/pflag"
 	"k8s.io/cloud-provider/app"
 	"k8s.io/cloud-provider/names"
@@ -13,6 +15,7 @@ import (
 type flags struct {
 	userAgent     []string
 	deletionBrake int
+	failoverGrace time.Duration
 	checkAddress  string
 }
 
@@ -21,6 +24,8 @@ func (f *flags) addTo(set *pflag.FlagSet) {
 		"Text to add to the User-Agent of every OpenStack request. May be repeated.")
 	set.IntVar(&f.deletionBrake, "node-deletion-brake", instances.DefaultBrakePercent,
 		"Keep nodes whose servers are missing when more than this percentage of all nodes, and more than 3, are missing at once, or when all are missing and a node is ready. 0 disables this protection.")
+	set.DurationVar(&f.failoverGrace, "node-failover-grace-period", 0,
+		"Put a NotReady node out of service when its server has been shut off for this long, so that its pods and volumes move to other nodes. 0 disables failover.")
 	set.StringVar(&f.checkAddress, "cloud-check-bind-address", "127.0.0.1:10268",
 		"Address of the plain HTTP check GET /cloud, which returns 200 while the cloud responds and 503 otherwise. It is separate from /healthz, so that a cloud outage causes no restarts. Empty disables the check.")
 }

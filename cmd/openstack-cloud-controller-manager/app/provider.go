@@ -62,13 +62,14 @@ func newProvider(cmd *cobra.Command, flags *flags, c *appconfig.CompletedConfig)
 			ClusterCIDR:       shared.ClusterCIDR,
 			AllocateNodeCIDRs: shared.AllocateNodeCIDRs,
 		},
-		ClusterName:        shared.ClusterName,
-		ServiceWorkers:     int(c.ComponentConfig.ServiceController.ConcurrentServiceSyncs),
-		RegionalProviderID: os.Getenv("OS_CCM_REGIONAL") == "true",
-		MonitorPeriod:      c.ComponentConfig.NodeLifecycleController.NodeMonitorPeriod.Duration,
-		DeletionBrake:      flags.deletionBrake,
-		Lease:              holder,
-		AsLeader:           watchEdits(c, path, start).Run,
+		ClusterName:         shared.ClusterName,
+		ServiceWorkers:      int(c.ComponentConfig.ServiceController.ConcurrentServiceSyncs),
+		RegionalProviderID:  os.Getenv("OS_CCM_REGIONAL") == "true",
+		MonitorPeriod:       c.ComponentConfig.NodeLifecycleController.NodeMonitorPeriod.Duration,
+		DeletionBrake:       flags.deletionBrake,
+		FailoverGracePeriod: flags.failoverGrace,
+		Lease:               holder,
+		AsLeader:            watchEdits(c, path, start).Run,
 	})
 	if err != nil {
 		return nil, err

@@ -1,0 +1,73 @@
+package instances
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/nodeidentity"
+)
+
+// controlPlaneRoles are the roles that kubeadm, k3s and RKE give to control plane nodes.
+var controlPlaneRoles = []string{"control-plane", "controlplane", "master", "etcd"}
+
+func isControlPlane(node *v1.Node) bool {
+	return slices.ContainsFunc(controlPlaneRoles, func(role string) bool {
+		_, found := node.Labels["node-role.kubernetes.io/"+role]
+		return found
+	})
+}
+
+// stoppedNode is a Node whose server is powered off.
+type stoppedNode struct {
+	node   *v1.Node
+	server *Server
+	// observed is true if this process was already running when the server stopped.
+	observed bool
+}
+
+// facts compares the Node with the other Nodes of its region and their servers.
+func (s stoppedNode) facts(nodes []*v1.Node, listed *serverIndex, now time.Time) failoverFacts {
+	facts := failoverFacts{workers: 1, sinceLastStop: math.MaxInt64}
+	for _, other := range nodes {
+		server := listed.byID[nodeidentity.Of(other).FromProviderID]
+		scaledDown := server == nil && leaving(other)
+		if other.Name == s.node.Name || scaledDown {
+			continue
+		}
+		if server != nil && isStoppedOrStopping(server) && !taintedByUs(other) {
+			facts.sinceLastStop = min(facts.sinceLastStop, now.Sub(server.Updated))
+		}
+		if !s.countsAsWorker(other) {
+			continue
+		}
+		facts.workers++
+		if !other.Spec.Unschedulable && s.keptRunning(other, server) {
+			facts.available++
+		}
+	}
+	return facts
+}
+
+// countsAsWorker reports whether the other Node shows if the cluster was stopped. A Node that joined later does not,
+// nor does a control plane, which may be left running without its workers.
+func (s stoppedNode) countsAsWorker(other *v1.Node) bool {
+	if other.CreationTimestamp.After(readinessChanged(s.node)) {
+		return false
+	}
+	return isControlPlane(s.node) || !isControlPlane(other)
+}
+
+// keptRunning reports whether the other Node has been running ever since this one stopped.
+func (s stoppedNode) keptRunning(other *v1.Node, server *Server) bool {
+	if server == nil || isStoppedOrStopping(server) {
+		return false
+	}
+	if readiness(other) != v1.ConditionTrue || readinessChanged(other).After(readinessChanged(s.node)) {
+		return false
+	}
+	// A Node stays Ready if it restarts while the control plane is down. Then only Nova has a record of the restart.
+	return s.observed || !server.Updated.After(s.server.Updated)
+}
