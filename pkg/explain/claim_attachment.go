@@ -96,7 +96,11 @@ func (f *claimFacts) checkServer() Hop {
 		if !ready(node) {
 			state += ", the node not Ready"
 		}
-		return broken(hopServer, name+": "+state, "The server is not running, or its kubelet is not reporting. Its pods and volumes stay there until it is back, or out of service.",
+		if slices.ContainsFunc(node.Spec.Taints, isOutOfServiceTaint) && !running(s) {
+			return broken(hopServer, name+": "+state, "The server is not running."+failoverNote(node, s),
+				text.Commandf("underlay explain node %s", name), "kubectl get volumeattachments")
+		}
+		return broken(hopServer, name+": "+state, "The server is not running, or its kubelet is not reporting. Its pods and volumes stay there until it is back, or out of service."+failoverNote(node, s),
 			append([]text.Command{text.Commandf("underlay explain node %s", name)}, outOfService(name, s.Status)...)...)
 	}
 	return ok(hopServer, name+": "+s.ID+", "+s.Status)

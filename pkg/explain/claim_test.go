@@ -152,7 +152,8 @@ func TestClaim_EveryHop(t *testing.T) {
 			w.cloud.AttachVolumeOutOfBand(w.servers[1].ID, d.id)
 		}, want{"attachment", "attached to another one", "openstack server remove volume "}},
 
-		"the server is shut off": {func(w *cluster, _ *disk) { w.cloud.SetServerStatus(w.servers[0].ID, "SHUTOFF") }, want{"server", "is not running", "out-of-service=nodeshutdown"}},
+		"the server is shut off":   {func(w *cluster, _ *disk) { w.cloud.SetServerStatus(w.servers[0].ID, "SHUTOFF") }, want{"server", "--node-failover-grace-period", "out-of-service=nodeshutdown"}},
+		"the node has failed over": {func(w *cluster, _ *disk) { w.failOver() }, want{"server", "Underlay has put", "volumeattachments"}},
 		"the node is removed": {func(_ *cluster, d *disk) {
 			d.attachment.Spec.NodeName = "worker-7"
 			d.attached = false

@@ -203,7 +203,7 @@ func TestPod_LeadsToNodeAndClaims(t *testing.T) {
 		"nothing": {func(_ *cluster, d *disk) {
 			d.pod.Status.Conditions = []v1.PodCondition{{Type: v1.PodReady, Status: v1.ConditionTrue}}
 		}, want{cause: `"evidence": "data-0"`}},
-		"its node":   {func(w *cluster, _ *disk) { w.cloud.SetServerStatus(w.servers[0].ID, "SHUTOFF") }, want{"node", "", "underlay explain node worker-0"}},
+		"its node":   {func(w *cluster, _ *disk) { w.cloud.SetServerStatus(w.servers[0].ID, "SHUTOFF") }, want{"node", "--node-failover-grace-period", "underlay explain node worker-0"}},
 		"its volume": {func(w *cluster, d *disk) { d.waiting(); d.attached = false; w.cloud.RemoveVolume(d.id) }, want{"claim", "deleted in Cinder", "underlay explain pvc/data-0 -n shop"}},
 		"no claim":   {func(_ *cluster, d *disk) { d.waiting(); d.claim.Name = "other" }, want{"claim", "does not exist", "get pvc"}},
 	} {

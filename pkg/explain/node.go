@@ -162,7 +162,8 @@ func (f *nodeFacts) serverHop() Hop {
 		return Hop{Hop: hopServer, State: Unknown, Evidence: evidence + ": Nova's cell does not answer"}
 	case !running(s):
 		fix := map[string]text.Command{"SHUTOFF": "start", "PAUSED": "unpause", "SUSPENDED": "resume", "SHELVED": "unshelve", "SHELVED_OFFLOADED": "unshelve", "RESCUE": "unrescue"}[s.Status]
-		return broken(hopServer, evidence, "The server is not running, or is in a state in which it cannot act as a node.", text.Commandf("openstack server %s %s", cmp.Or(fix, "show"), s.ID))
+		return broken(hopServer, evidence, "The server is not running, or is in a state in which it cannot act as a node."+failoverNote(f.node, s),
+			text.Commandf("openstack server %s %s", cmp.Or(fix, "show"), s.ID))
 	case named != "" && named != s.ID:
 		return broken(hopServer, evidence+", and the provider ID names "+named,
 			"The machine was rebuilt under the name of the old node. The provider ID is immutable: the node has to register again.",

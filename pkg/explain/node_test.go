@@ -68,6 +68,14 @@ func condition(n *v1.Node, kind v1.NodeConditionType, status v1.ConditionStatus,
 	}
 }
 
+// failOver stops the first server and gives its Node the controller manager's taint.
+func (cl *cluster) failOver() {
+	cl.cloud.SetServerStatus(cl.servers[0].ID, "SHUTOFF")
+	cl.changeNode(func(n *v1.Node) {
+		n.Spec.Taints = []v1.Taint{{Key: v1.TaintNodeOutOfService, Value: "server-deleted", Effect: v1.TaintEffectNoExecute}}
+	})
+}
+
 // Every hop is broken in turn, and named with a cause and a fix that fit.
 func TestNode_EveryHop(t *testing.T) {
 	taint := func(n *v1.Node) {
@@ -88,6 +96,7 @@ func TestNode_EveryHop(t *testing.T) {
 
 		"the server is deleted":  {func(w *cluster) { w.cloud.DeleteServer(w.servers[0].ID) }, want{"server", "was deleted", "kubectl delete node worker-0"}},
 		"the server is shut off": {func(w *cluster) { w.cloud.SetServerStatus(w.servers[0].ID, "SHUTOFF") }, want{"server", "is not running", "openstack server start "}},
+		"it has failed over":     {(*cluster).failOver, want{"server", "Underlay has put the node out of service", "openstack server start "}},
 		"no server has the name": {func(w *cluster) {
 			w.cloud.DeleteServer(w.servers[0].ID)
 			w.changeNode(func(n *v1.Node) { taint(n); n.Spec.ProviderID = "" })
