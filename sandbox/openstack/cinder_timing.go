@@ -10,7 +10,7 @@ import (
 type VolumePace struct {
 	Create, Delete, Extend, Retype time.Duration
 	// Attach is from Nova's answer until the volume is in-use, Detach until it is
-	// available again.
+	// available again. A server does one of them at a time, and the others wait.
 	Attach, Detach time.Duration
 	// Forget is how long Nova still lists a volume after Cinder has said that it
 	// is available; 0 by default. A real Nova takes a moment.

@@ -52,6 +52,8 @@ type server struct {
 	hostStatus           string // "" is UP
 	// stalled: its guest does not run; see SetGuestStalled.
 	stalled bool
+	// volumesBusyUntil is when the queued attachments and detachments end.
+	volumesBusyUntil time.Time
 }
 
 func newNova(c *Cloud) *nova {

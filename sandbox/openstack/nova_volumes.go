@@ -265,7 +265,8 @@ func (n *nova) device(s *server) string {
 // connect is what the compute host does: the connection, then the guest's device.
 func (n *nova) connect(s *server, v *serverVolume) {
 	c := n.cloud.cinder
-	c.later(v.attachment, c.pace.Attach/2, func() {
+	queued := s.lockVolumes(c.now(), c.pace.Attach)
+	c.later(v.attachment, queued+c.pace.Attach/2, func() {
 		c.connect(v.attachment, map[string]any{"host": s.Host, "mountpoint": v.device})
 		c.later(v.attachment, c.pace.Attach-c.pace.Attach/2, func() {
 			reason, failed := c.fails(AttachVolume)
@@ -311,7 +312,7 @@ func (n *nova) detachVolume(r *request, s *server) response {
 	if s.stalled {
 		pace, v.ejectRequested = guestPatience, true
 	}
-	c.later(v.attachment, pace, func() {
+	c.later(v.attachment, s.lockVolumes(c.now(), pace)+pace, func() {
 		if _, failed := c.fails(DetachVolume); failed || s.stalled {
 			c.transitionTo(v.volume, cinderInUse)
 			return

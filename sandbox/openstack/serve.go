@@ -43,6 +43,7 @@ func (c *Cloud) serve(ctx context.Context, x *exchange) (outcome, error) {
 	r.CommitsBefore = len(c.octavia.lock.commits)
 	fault := c.faultFor(r.Pattern, r.Method, r.Path)
 	delay := c.latency.delay(time.Now(), s.kind, r.Pattern, r.Method, r.Path)
+	lockWait := c.nova.volumeLockWait(r)
 	retryAfter, admitted := c.limit.admit(time.Now())
 	c.mu.Unlock()
 
@@ -64,6 +65,15 @@ func (c *Cloud) serve(ctx context.Context, x *exchange) (outcome, error) {
 	}
 	if err := pause(ctx, delay); err != nil {
 		return outcome{}, err
+	}
+	if rest := lockWait - delay; rest > 0 {
+		unlocked := time.Now().Add(rest)
+		if err := pause(ctx, rest); err != nil {
+			if fault == nil || fault.Kind.acts() { // Nova has the request, and goes on without the caller
+				time.AfterFunc(time.Until(unlocked), func() { c.handle(r, s, match) })
+			}
+			return outcome{}, err
+		}
 	}
 	return c.act(ctx, at, r, s, match, fault)
 }
