@@ -3,6 +3,7 @@
 package poll
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,6 +54,11 @@ type Source[T any] struct {
 	// Queued is a kind of work that the cloud does for few objects at a time, so that it takes
 	// longer when many are awaited. The interval of such waits doubles. "" means none.
 	Queued OperationKind
+	// OneByOne reports whether Read would make a call for each of so many objects. Then a poll reads only
+	// those that are due. If it is nil, each poll reads all. It is never called concurrently with Read.
+	OneByOne func(objects int) bool
+	// AgeDivisor sets the backoff: the interval is the age of a wait divided by it. 0 means 3.
+	AgeDivisor int
 }
 
 // Poller polls one kind of object for all waiters, with one goroutine that runs while there are any. The interval grows
@@ -216,21 +222,32 @@ func (p *Poller[T]) next(x *wait[T], now time.Time) time.Time {
 	if elapsed < expected {
 		return now.Add(max(expected-elapsed, MinInterval))
 	}
-	gap := (elapsed - expected) / 3
+	gap := (elapsed - expected) / time.Duration(cmp.Or(p.source.AgeDivisor, 3))
 	if p.isQueued(x) && len(p.waits) >= busyThreshold {
 		gap = elapsed - expected
 	}
 	return now.Add(min(max(gap, MinInterval), MaxInterval))
 }
 
-// poll reads all awaited objects once and ends the waits that are complete.
+// toRead returns the waits that the next poll serves, by ID. The lock is held.
+func (p *Poller[T]) toRead() map[string][]*wait[T] {
+	waits := map[string][]*wait[T]{}
+	for x := range p.waits {
+		waits[x.id] = append(waits[x.id], x)
+	}
+	if p.source.OneByOne != nil && p.source.OneByOne(len(waits)) {
+		// Polls are at least MinInterval apart, so a wait that is due before the next one is served by this one.
+		isDue := func(x *wait[T]) bool { return time.Until(x.due) < MinInterval }
+		maps.DeleteFunc(waits, func(_ string, same []*wait[T]) bool { return !slices.ContainsFunc(same, isDue) })
+	}
+	return waits
+}
+
+// poll reads the awaited objects once and ends the waits that are complete.
 func (p *Poller[T]) poll(ctx context.Context) {
 	p.mu.Lock()
 	p.polled = time.Now()
-	asked := map[string][]*wait[T]{}
-	for x := range p.waits {
-		asked[x.id] = append(asked[x.id], x)
-	}
+	asked := p.toRead()
 	p.mu.Unlock()
 	if len(asked) == 0 {
 		return // all waiters have left in the meantime

@@ -398,3 +398,24 @@ func TestPoll_BoundedDelay(t *testing.T) {
 		})
 	})
 }
+
+func TestPoll_OneByOneReadsWhatIsDue(t *testing.T) {
+	for oneByOne, want := range map[bool]string{true: "700ms new", false: "700ms new old"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &site{began: time.Now()}
+			p := poll.New(poll.Source[bool]{Name: "thing", Read: s.read, OneByOne: func(int) bool { return oneByOne }})
+			var all sync.WaitGroup
+			for id, age := range map[string]time.Duration{"new": 0, "old": time.Minute} {
+				all.Go(func() {
+					if _, err := p.AwaitSince(t.Context(), id, "", time.Now().Add(-age), ready); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			all.Wait()
+			if s.reads[0] != want {
+				t.Errorf("reads %q, want %q first", s.reads, want)
+			}
+		})
+	}
+}

@@ -77,6 +77,7 @@ type project struct {
 	snapshotZones      *zoneCache
 	ambiguousAttaches  *ambiguousAttaches
 	unfinishedDetaches unfinishedDetaches
+	detachQueues       *detachQueues
 	writes             *pendingWrites
 	startedRetypes     sync.Map // the requested types by volume ID, until their outcome is known
 	// reportedBackups has the IDs of backups that a response to CreateSnapshot contained.
@@ -108,6 +109,7 @@ func newProject(c Cloud) *project {
 	return &project{
 		Cloud:             c,
 		snapshotZones:     newZoneCache(),
+		detachQueues:      newDetachQueues(c),
 		ambiguousAttaches: newAmbiguousAttaches(), writes: &pendingWrites{},
 		volumes: newPoller(resource[block.Volume]{
 			name: "volume", id: func(v block.Volume) string { return v.ID }, get: c.Volume, list: c.VolumePage,
@@ -177,6 +179,11 @@ func (p *project) volume(ctx context.Context, id string) (block.Volume, error) {
 // returned with StatusGone. On a timeout, the error has the last known status and its way out.
 func (p *project) awaitVolume(ctx context.Context, id string, settled func(block.Volume) bool) (block.Volume, error) {
 	v, err := p.volumes.await(ctx, id, settled)
+	return awaitedVolume(ctx, id, v, err)
+}
+
+// awaitedVolume converts the result of a wait to that of awaitVolume.
+func awaitedVolume(ctx context.Context, id string, v block.Volume, err error) (block.Volume, error) {
 	switch {
 	case errors.Is(err, cloud.ErrNotFound):
 		return block.Volume{ID: id, Status: block.StatusGone}, nil

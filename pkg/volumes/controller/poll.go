@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/klog/v2"
@@ -19,6 +20,7 @@ type resource[T any] struct {
 	name string
 	id   func(T) string
 	get  func(ctx context.Context, id string) (T, error)
+	// list is nil if there is none.
 	list func(ctx context.Context, marker string, limit int) (page []T, next string, err error)
 }
 
@@ -28,6 +30,9 @@ const (
 	slowListBackoff   = 2 * time.Minute
 	failedListBackoff = 20 * time.Second
 )
+
+// ageDivisor limits the delay that polling adds to an operation to a sixth of its duration.
+const ageDivisor = 6
 
 // maxFailures is how many reads of single objects may fail before the poll fails.
 const maxFailures = 3
@@ -56,13 +61,17 @@ type poller[T any] struct {
 	// noListBefore is when the list may be used again after it failed.
 	noListBefore time.Time
 	firstIndex   int
+	// unlisted is true if the latest poll reads objects one by one.
+	unlisted atomic.Bool
 }
 
 func newPoller[T any](r resource[T]) *poller[T] {
 	p := &poller[T]{resource: r}
 	p.Poller = poll.New(poll.Source[T]{
-		Name: r.name,
-		Read: p.read,
+		Name:       r.name,
+		Read:       p.read,
+		OneByOne:   func(objects int) bool { return !p.isListCheaper(objects) },
+		AgeDivisor: ageDivisor,
 		Retried: func(ctx context.Context, err error) {
 			klog.FromContext(ctx).V(2).Info("Polling the storage failed; will retry", "kind", r.name, "err", err)
 		},
@@ -77,6 +86,7 @@ func (p *poller[T]) await(ctx context.Context, id string, settled func(T) bool) 
 
 // read reads the objects with these IDs, one by one or by pages.
 func (p *poller[T]) read(ctx context.Context, ids []string, tell func(string, T, error)) error {
+	p.unlisted.Store(false)
 	if p.isListCheaper(len(ids)) {
 		var err error
 		if ids, err = p.list(ctx, ids, tell); err != nil {
@@ -87,11 +97,15 @@ func (p *poller[T]) read(ctx context.Context, ids []string, tell func(string, T,
 			return err
 		}
 	}
+	p.unlisted.Store(len(ids) > 0)
 	return p.readEach(ctx, ids, tell)
 }
 
 // isListCheaper reports whether the list may cost less than the reads for these waiters.
 func (p *poller[T]) isListCheaper(waiters int) bool {
+	if p.resource.list == nil {
+		return false
+	}
 	knownToCostMore := p.listCost > waiters*readCost && time.Since(p.listed) < listCostAge
 	return waiters >= minListed && !knownToCostMore && time.Now().After(p.noListBefore)
 }

@@ -65,6 +65,7 @@ func (s *Service) detachFrom(ctx context.Context, p *project, v block.Volume, no
 		return err
 	}
 	defer unlock()
+	defer p.detachQueues.join(node)()
 	op := operation{"detach " + v.ID + " from " + node, eventHeld, volumeSubject(v)}
 	return s.report(ctx, op, (&detachOperation{s: s, p: p, node: node}).run(ctx, v))
 }
@@ -77,6 +78,8 @@ type detachOperation struct {
 	// requested is true after this call has sent its DELETE, cleared after it has removed an
 	// orphaned attachment. It does each once.
 	requested, cleared bool
+	// removed is true if the last wait saw that Nova no longer lists the volume.
+	removed bool
 	// server is the server as last read, or the zero value. serverChecked is true after observe has
 	// read it, which it does once.
 	server        block.Server
@@ -144,7 +147,7 @@ func (d *detachOperation) observe(ctx context.Context, v block.Volume) (verdict.
 		d.p.ambiguousAttaches.remove(v.ID, d.node)
 		return facts, nil
 	}
-	if v.Status == block.StatusGone || d.cleared {
+	if v.Status == block.StatusGone || d.cleared || d.removed {
 		return facts, nil
 	}
 	known, err := d.p.attachedInNova(ctx, d.node, v.ID)
@@ -247,9 +250,16 @@ func (d *detachOperation) wait(ctx context.Context, v block.Volume) (block.Volum
 		facts := verdict.Facts{Status: string(v.Status), Attachment: verdict.AttachedHere}
 		return !here || verdict.Decide(verdict.Unpublish, facts).Action != verdict.Wait
 	}
-	seen, late, err := d.p.awaitVolumeFor(ctx, v, slowDetachAfter, settled)
-	if !late {
+	w := &detachWait{p: d.p, server: d.node, settled: settled, began: time.Now()}
+	defer func() { d.removed = w.removed }()
+	first, cancel := context.WithTimeout(ctx, slowDetachAfter)
+	defer cancel()
+	seen, err := w.await(first, v)
+	if err == nil || first.Err() == nil || ctx.Err() != nil {
 		return seen, err
+	}
+	if w.advanced { // the hypervisor works
+		return w.await(ctx, seen)
 	}
 	state, err := d.serverState(ctx)
 	if err != nil {
@@ -266,7 +276,7 @@ func (d *detachOperation) wait(ctx context.Context, v block.Volume) (block.Volum
 	if err != nil {
 		return seen, err
 	}
-	return d.p.awaitVolume(ctx, v.ID, settled)
+	return w.await(ctx, seen)
 }
 
 // pauseAndRead pauses and reads the volume again. Nova has no list of the attachments of several
