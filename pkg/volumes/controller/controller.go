@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -78,6 +79,7 @@ type project struct {
 	ambiguousAttaches  *ambiguousAttaches
 	unfinishedDetaches unfinishedDetaches
 	detachQueues       *detachQueues
+	migrationWaits     atomic.Int32
 	writes             *pendingWrites
 	startedRetypes     sync.Map // the requested types by volume ID, until their outcome is known
 	// reportedBackups has the IDs of backups that a response to CreateSnapshot contained.

@@ -75,6 +75,8 @@ type attachOperation struct {
 	// slow is true if the volume is detaching, or is being attached to an unknown server, for
 	// longer than usual.
 	slow bool
+	// migrated is true after the call has waited for a live migration, which it does once.
+	migrated bool
 	// orphans are attachments that Nova does not know.
 	orphans []block.Attachment
 	// holder is the other server that has the volume or that it is reserved for, if Nova was asked.
@@ -312,6 +314,10 @@ func (a *attachOperation) explainBusy(ctx context.Context, v block.Volume, cause
 	server, err := a.checkServer(ctx, v)
 	if err != nil {
 		return err
+	}
+	if !a.migrated && a.p.awaitLiveMigration(ctx, server) {
+		a.migrated, a.requested = true, false
+		return nil
 	}
 	remedy := verdict.OfServer(server)
 	switch mapped, isMapped := errors.AsType[*block.MappedError](cause); {
