@@ -102,6 +102,7 @@ spec:
             - --default-fstype=ext4
             - --extra-create-metadata
             - --timeout=3m
+            - --retry-interval-max=30s
             - --worker-threads=100
           resources:
             requests:
@@ -127,6 +128,7 @@ spec:
             - --csi-address=/csi/csi.sock
             - --leader-election
             - --timeout=3m
+            - --retry-interval-max=15s
             - --reconcile-sync=10m
             - --worker-threads=100
           resources:
@@ -151,6 +153,7 @@ spec:
             - --csi-address=/csi/csi.sock
             - --leader-election
             - --timeout=3m
+            - --retry-interval-max=30s
             - --handle-volume-inuse-error=false
           resources:
             requests:
@@ -175,6 +178,7 @@ spec:
             - --csi-address=/csi/csi.sock
             - --leader-election
             - --timeout=3m
+            - --retry-interval-max=30s
             - --extra-create-metadata
           resources:
             requests:

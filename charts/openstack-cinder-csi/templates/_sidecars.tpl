@@ -17,6 +17,9 @@ too, so it does that seldom.
   {{- end -}}
   {{- range $sidecars -}}
     {{- $args := list "--csi-address=/csi/csi.sock" "--leader-election" (printf "--timeout=%v" $.Values.timeout) (printf "--v=%v" $.Values.logVerbosityLevel) -}}
+    {{- /* The default is 5m. A volume that moves waits for the attacher twice. Early snapshotters lack the flag. */ -}}
+    {{- $early := and (eq .name "snapshotter") (regexMatch "^v?4\\.[01]\\." (toString $.Values.csi.snapshotter.image.tag)) -}}
+    {{- if not $early }}{{ $args = append $args (print "--retry-interval-max=" (eq .name "attacher" | ternary "15s" "30s")) }}{{ end -}}
     {{- /* By default a sidecar elects in the namespace of its pod, which the workload cluster may not have. */ -}}
     {{- if $.Values.hosted.cluster }}{{ $args = concat $args (list "--kubeconfig=/etc/workload/kubeconfig" "--leader-election-namespace=kube-system") }}{{ end -}}
     {{- $extra := include "openstack-cinder-csi.extraArgs" (list $ (printf "csi.%s.extraArgs" .name) (index $.Values.csi .name).extraArgs) | fromJsonArray -}}

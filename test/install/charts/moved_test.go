@@ -50,3 +50,19 @@ csi:
 	older := helm.Render(t, driverRelease(gates), "--set=csi.provisioner.image.tag=v5.3.0,csi.resizer.image.tag=v1.14.0")
 	hasTexts(t, "older sidecars", older, "HonorPVReclaimPolicy=true", "RecoverVolumeExpansionFailure=true")
 }
+
+func TestSidecars_RetryInterval(t *testing.T) {
+	controller, _ := driverPods(t, helm.Render(t, driverRelease(`
+csi:
+  provisioner: {extraArgs: [--retry-interval-max=2m]}
+  snapshotter: {image: {tag: v4.1.1}}`)).Objects)
+	last := map[string]string{}
+	for _, c := range controller.Containers {
+		for _, arg := range c.Args {
+			if value, found := strings.CutPrefix(arg, "--retry-interval-max="); found {
+				last[c.Name] = value
+			}
+		}
+	}
+	same(t, "longest pauses", last, map[string]string{"csi-provisioner": "2m", "csi-attacher": "15s", "csi-resizer": "30s"})
+}

@@ -233,6 +233,9 @@ func TestDriver_SidecarFlags(t *testing.T) {
 		if c.Name == "csi-attacher" && !strings.Contains(args, "--reconcile-sync=10m") {
 			t.Errorf("the attacher lists all volumes each minute: %s", args)
 		}
+		if strings.HasPrefix(c.Name, "csi-") && !strings.Contains(args, "--retry-interval-max=") {
+			t.Errorf("%s waits up to five minutes before it retries: %s", c.Name, args)
+		}
 		if c.Name == "csi-provisioner" && strings.Contains(args, "--strict-topology") {
 			t.Errorf("the provisioner names the chosen node's zone alone: %s", args)
 		}
