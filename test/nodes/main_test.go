@@ -106,7 +106,10 @@ func outside(ctx context.Context, m *testing.M) int {
 func onFlannel() bool    { return chosen("TestMoveFromFlannel") || chosen("TestDirectRouting") }
 func withPolicies() bool { return chosen("TestDirectRouting") }
 func withTraefik() bool  { return chosen("TestIngress_Amphora") }
-func onVolumes() bool    { return chosen("TestVolumes") || chosen("TestVerify_OVN") }
+
+func onVolumes() bool {
+	return slices.ContainsFunc([]string{"TestVolumes", "TestVerify_OVN", "TestRecovery_Deleted", "TestRecovery_ShutOff", "TestRecovery_CloudBusy"}, chosen)
+}
 
 func withTool() bool {
 	return slices.ContainsFunc([]string{"TestVerify_L3Agent_HA", "TestVerify_L3Agent_Distributed", "TestVerify_OVN", "TestOnLink_OVNKubelets", "TestDNS_L3Agent"}, chosen)

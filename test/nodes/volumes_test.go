@@ -37,7 +37,7 @@ func TestVolumes(t *testing.T) {
 	options := built
 	options.Name, options.Disks = "volumes", true
 	w := startLab(t, options)
-	w.startWithDisks()
+	w.startWithDisks(diskNodes)
 	w.step("a pod writes, and reads it on another node", writesAndMoves)
 	if t.Failed() {
 		return // nothing below can hold
@@ -64,10 +64,11 @@ func TestVolumes(t *testing.T) {
 	w.step("nothing of the volumes is left", nothingOfVolumes)
 }
 
-// startWithDisks boots the nodes and deploys the driver on them.
-func (l *testLab) startWithDisks() {
+// startWithDisks boots the nodes and deploys the driver on them. The controllers run on the first two, node-1 and
+// node-2; flags are for the controller manager.
+func (l *testLab) startWithDisks(nodes []string, flags ...string) {
 	l.t.Helper()
-	files, err := l.StaticPod(l.t.Context())
+	files, err := l.StaticPod(l.t.Context(), flags...)
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -84,9 +85,11 @@ func (l *testLab) startWithDisks() {
 	}
 	l.untilReady("node-1", "node-2")
 	// These will be lost: no controller runs there.
-	l.add(lab.MachineSpec{Name: "node-3", Images: images[:1]}, lab.MachineSpec{Name: "node-4", Images: images[:1]})
-	l.untilReady(diskNodes...)
-	l.untilDriverOn(diskNodes...)
+	for _, name := range nodes[2:] {
+		l.add(lab.MachineSpec{Name: name, Images: images[:1]})
+	}
+	l.untilReady(nodes...)
+	l.untilDriverOn(nodes...)
 }
 
 func (l *testLab) untilDriverOn(nodes ...string) {

@@ -102,6 +102,13 @@ func (o *Options) OpenRealCloud(ctx context.Context) error {
 	return nil
 }
 
+// Simulated returns the options without what OpenRealCloud has added.
+func (o Options) Simulated() Options {
+	o.Account, o.Relays, o.HasOctavia = nil, nil, false
+	o.Devices, o.Servers, o.CloudRoot, o.Hosts = "", "", "", ""
+	return o
+}
+
 // openRelays lets the real cloud be reached in this network namespace, until the process ends.
 func (o *Options) openRelays(ctx context.Context) error {
 	return openRelays(context.WithoutCancel(ctx), o.Relays)

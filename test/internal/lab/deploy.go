@@ -23,13 +23,17 @@ const (
 
 // StaticPod grants the rights of manifests/static-pod/rbac and returns the files
 // that make a machine run the controller manager, as docs/how-to/deploy-without-helm.md has them.
-func (l *Lab) StaticPod(ctx context.Context) ([]machine.File, error) {
+// flags are added to its arguments.
+func (l *Lab) StaticPod(ctx context.Context, flags ...string) ([]machine.File, error) {
 	if _, err := l.Kubectl(ctx, "apply", "-k", l.manifest("static-pod/rbac")); err != nil {
 		return nil, err
 	}
 	manifest, err := l.Kubectl(ctx, "kustomize", l.manifest("static-pod"))
 	if err != nil {
 		return nil, err
+	}
+	for _, flag := range flags {
+		manifest = strings.Replace(manifest, "- --v=2\n", "- --v=2\n    - "+flag+"\n", 1)
 	}
 	path, err := l.Cluster.KubeconfigFor("system:cloud-controller-manager")
 	if err != nil {

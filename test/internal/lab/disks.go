@@ -41,6 +41,9 @@ type disks struct {
 	foreign   []tenant.Volume // those that the project had before
 }
 
+// Simulator returns the simulated cloud of a lab with disks, or nil if the cloud is real.
+func (l *Lab) Simulator() *simulator.Cloud { return l.disks.simulated }
+
 // linkLength is how much of a volume's id the name of its link has, after "virtio-".
 const linkLength = 20
 

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	kube "underlay/sandbox/kubernetes"
+	"underlay/test/internal/l3agent"
 	"underlay/test/internal/machine"
 	"underlay/test/internal/reexec"
 	"underlay/test/internal/tenant"
@@ -24,6 +25,7 @@ type Machine struct {
 	// Dir has its logs (log/), and what it wrote.
 	Dir     string
 	process *kube.Process
+	boot    reexec.Child
 	cgroup  string
 	disks   string // the folder with the links to its disks; "" without
 }
@@ -93,7 +95,7 @@ func (l *Lab) Add(ctx context.Context, spec MachineSpec) (*Machine, error) {
 	if spec.ControlPlane {
 		images = append(images, l.opts.ControllerImage)
 	}
-	m.process, err = reexec.Start(ctx, reexec.Child{
+	m.boot = reexec.Child{
 		Task: machineTask, Name: "machine", Dir: m.Dir, Namespaces: isolation,
 		Spec: machine.Spec{
 			Name: spec.Name, Dir: m.Dir, Cgroup: m.cgroup, UUID: server.ID,
@@ -103,11 +105,8 @@ func (l *Lab) Add(ctx context.Context, spec MachineSpec) (*Machine, error) {
 			Images:   images, Files: slices.Concat(files, bootstrap, spec.Files), // a later one replaces an earlier one
 			Programs: programs(spec.Name, flags),
 		},
-	})
-	if err != nil {
-		return nil, err
 	}
-	if err := os.WriteFile(filepath.Join(m.Dir, MachinePID), []byte(strconv.Itoa(m.process.PID())), 0o644); err != nil {
+	if err := m.start(ctx); err != nil {
 		return nil, err
 	}
 	if l.opts.MovesPackets() {
@@ -119,6 +118,23 @@ func (l *Lab) Add(ctx context.Context, spec MachineSpec) (*Machine, error) {
 		return m, l.takeInterface(ctx, server.ID, m.process.PID())
 	}
 	return m, plug(ctx, l.router.PID(), m.process.PID(), server.Port, machine.Interface)
+}
+
+func (m *Machine) start(ctx context.Context) (err error) {
+	if m.process, err = reexec.Start(ctx, m.boot); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(m.Dir, MachinePID), []byte(strconv.Itoa(m.process.PID())), 0o644)
+}
+
+// PowerOn boots a machine of the simulated cloud again, with the files that it had at PowerOff.
+func (l *Lab) PowerOn(ctx context.Context, m *Machine) error {
+	// The kernel keeps the old interface for as long as sockets of the machine linger.
+	_ = batch(ctx, l.router.PID(), "link del "+l3agent.TapName(m.Port.ID))
+	if err := m.start(context.WithoutCancel(ctx)); err != nil {
+		return err
+	}
+	return plug(ctx, l.router.PID(), m.process.PID(), m.Port, machine.Interface)
 }
 
 // Machines are all that were added and not removed.
