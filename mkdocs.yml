@@ -45,6 +45,7 @@ nav:
   - Volumes:
       - how-to/use-volumes.md
       - how-to/use-an-existing-volume.md
+      - how-to/fail-over-from-a-stopped-server.md
       - how-to/back-up-with-velero.md
       - How it works: explanation/volumes.md
   - Pod network:
@@ -99,6 +100,7 @@ nav:
       - explanation/differences.md
       - explanation/scale.md
       - explanation/volumes-cost.md
+      - explanation/recovery-times.md
   - Develop:
       - developing/architecture.md
       - Design:
@@ -121,6 +123,7 @@ nav:
           - adr/0009-request-bodies-by-hand.md
           - adr/0010-one-table-for-addresses.md
           - adr/0011-build-the-replacement-first.md
+          - adr/0012-failover-from-a-shut-off-server.md
       - developing/release.md
       - developing/what-is-proven.md
       - Simulate a cloud: how-to/simulate-a-cloud.md
