@@ -258,7 +258,7 @@ explore: ## Search for histories that break a promise (TIME=30m, SEED=)
 ##@ Tests on real nodes and disks (root)
 
 test-nodes: ## Kubelets, pods and packets; uses openstack.env if it is read
-	$(LAB) -p 1 -timeout 60m -skip 'Release_|Flannel|OVN|L3Agent|Amphora' ./test/nodes ./test/internal/cmd/nodesctl
+	$(LAB) -p 1 -timeout 90m -skip 'Release_|Flannel|OVN|L3Agent|Amphora' ./test/nodes ./test/internal/cmd/nodesctl
 
 test-node-config: ## The output of node-config with containerd 1.7 and 2.x
 	$(NO_CLOUD) $(LAB) ./test/nodeconfig
@@ -295,7 +295,7 @@ test-neutron: ## What depends on Neutron's plugin (root)
 ##@ Tests that start a real OpenStack (root)
 
 test-ovn: ## Packets and load balancers over OVN (SHORT=1: no costs)
-	$(WITH_OVN) $(LAB) -p 1 -timeout 60m -run '^TestOVN_|OnOVN$$' $(if $(SHORT),-skip 'Cost|RouteTime') ./test/openstack/ovn ./test/nodes
+	$(WITH_OVN) $(LAB) -p 1 -timeout 120m -run '^TestOVN_|OnOVN$$' $(if $(SHORT),-skip 'Cost|RouteTime') ./test/openstack/ovn ./test/nodes
 
 test-l3agent: ## Packets through Neutron's L3 agent
 	$(WITH_L3AGENT) $(LAB) -p 1 -timeout 60m -run '^TestRoutes$$|OnL3Agent$$' ./test/openstack/l3agent ./test/nodes

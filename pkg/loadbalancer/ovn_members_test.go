@@ -2,6 +2,7 @@ package loadbalancer_test
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -151,7 +152,7 @@ func TestOVNMembers_OnlyBatchesAllowed(t *testing.T) {
 	onlyBatches := func(w *fixture, o *simulator.Options) {
 		withoutStatisticsRule(w, o)
 		w.rules = slices.DeleteFunc(w.rules, func(r simulator.AccessRule) bool {
-			createsMember := r.Method == "POST" && strings.HasSuffix(r.Path, "/members")
+			createsMember := r.Method == http.MethodPost && strings.HasSuffix(r.Path, "/members")
 			return createsMember || strings.HasSuffix(r.Path, "/members/*") || strings.HasSuffix(r.Path, "/status")
 		})
 	}
