@@ -47,6 +47,70 @@ func (t authType) bypassesKeystone() bool {
 	return slices.Contains([]string{"admintoken", "tokenendpoint"}, plainName(t.name))
 }
 
+// method returns the authentication method of the plugin and the key of its secret. Both are "" for an unsupported plugin.
+func (t authType) method() (method Method, secret string) {
+	name := plainName(t.name)
+	if name == "multifactor" && len(t.methods) == 1 {
+		name = plainName(t.methods[0])
+	}
+	switch name {
+	case "password":
+		return ByPassword, "password"
+	case "token":
+		return ByToken, "token"
+	case "applicationcredential":
+		return ByApplicationCredential, "application-credential-secret"
+	case plainName(OIDCPassword):
+		return ByOIDC, "password"
+	case plainName(OIDCClientCredentials):
+		return ByOIDC, "client-secret"
+	case plainName(OIDCAccessToken):
+		return ByOIDC, "access-token"
+	}
+	return "", ""
+}
+
+// excludes reports whether a key is a Keystone credential that the plugin does not use.
+func (t authType) excludes(key *Key) bool {
+	method, secret := t.method()
+	isCredential := slices.Contains([]Method{ByPassword, ByToken, ByApplicationCredential}, key.Method)
+	return isCredential && key.Method != method && key.Name != secret
+}
+
+// selectCredentials removes the credentials of other methods from the values of one source, if that source has the
+// plugin's secret. A shell often keeps the variables of an earlier login.
+func (t authType) selectCredentials(offers []fallback) []fallback {
+	method, secret := t.method()
+	if !slices.ContainsFunc(offers, func(o fallback) bool { return o.key.Name == secret }) {
+		return offers
+	}
+	return slices.DeleteFunc(offers, func(o fallback) bool { return t.excludes(o.key) || method == ByToken && o.key.Either == "user" })
+}
+
+// selectFileCredentials is selectCredentials for the keys of cloud.conf itself. An OpenID Connect login has its own checks.
+func (r *reader) selectFileCredentials(b *block) {
+	t := b.authTypes[FromFile]
+	if method, secret := t.method(); method == ByOIDC || !b.has(secret) {
+		return
+	}
+	for i := range b.section.Keys {
+		if key := &b.section.Keys[i]; b.has(key.Name) && t.excludes(key) {
+			r.addProblem(b, key.Name, Warning, "the key has no effect: auth-type selects another authentication method", "remove the line")
+			delete(b.values, key.Name)
+		}
+	}
+}
+
+// latestAuthType returns the type of the last source read so far that has one.
+func (b *block) latestAuthType() authType {
+	for _, source := range []Source{FromEnvironment, FromClouds, FromFile} {
+		if t := b.authTypes[source]; t.name != "" {
+			return t
+		}
+	}
+	return authType{}
+}
+
 // authTypeOfCloud returns the type of a cloud in clouds.yaml.
 func authTypeOfCloud(entries []entry) authType {
 	var t authType

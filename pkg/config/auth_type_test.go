@@ -100,3 +100,36 @@ func TestAuthType_Sources(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) { expectRefusal(t, test.conf, test.variables, test.files, test.want) })
 	}
 }
+
+func TestAuthType_SelectsMethod(t *testing.T) {
+	shell := func(authType string) map[string]string {
+		return map[string]string{
+			"OS_AUTH_URL": "https://k/v3", "OS_PROJECT_ID": "p", "OS_USERNAME": "alice", "OS_PASSWORD": marker, "OS_TOKEN": "issued",
+			"OS_APPLICATION_CREDENTIAL_ID": "a", "OS_APPLICATION_CREDENTIAL_SECRET": "s", "OS_AUTH_TYPE": authType,
+			"OS_IDENTITY_PROVIDER": "idp", "OS_PROTOCOL": "openid", "OS_CLIENT_ID": "c", "OS_DISCOVERY_ENDPOINT": "https://idp/d",
+		}
+	}
+	for name, c := range map[string]struct {
+		conf, clouds string
+		variables    map[string]string
+		want         config.Method
+	}{
+		"token":                     {variables: shell("token"), want: config.ByToken},
+		"password":                  {variables: shell("v3password"), want: config.ByPassword},
+		"application credential":    {variables: shell("v3applicationcredential"), want: config.ByApplicationCredential},
+		"OpenID Connect":            {variables: shell("v3oidcpassword"), want: config.ByOIDC},
+		"clouds.yaml":               {conf: useClouds, clouds: cloudWith("auth_type: v3token", yamlPassword+", token: t"), want: config.ByToken},
+		"cloud.conf":                {conf: confKeystone + confPassword + "token=t\nauth-type=token", want: config.ByToken},
+		"type of an earlier source": {conf: useClouds, clouds: cloudWith("auth_type: token", "project_id: p"), variables: shell(""), want: config.ByToken},
+		"its secret is missing":     {conf: useClouds, clouds: cloudWith("auth_type: token", yamlPassword), want: config.ByPassword},
+		"a shell beside cloud.conf": {conf: confKeystone + confPassword, variables: shell("token"), want: config.ByPassword},
+	} {
+		t.Run(name, func(t *testing.T) {
+			env, _ := environment(t, c.variables, map[string]string{"cwd/clouds.yaml": c.clouds})
+			cfg, report := config.Read(strings.NewReader(c.conf), "cloud.conf", env)
+			if got := cfg.Global.Method(); report.Err() != nil || got != c.want {
+				t.Errorf("got %s and %v, want %s", got, report.Err(), c.want)
+			}
+		})
+	}
+}

@@ -36,6 +36,9 @@ func (r *reader) fillFromEnvironment(b *block) {
 // the application credential of the shell that started the program.
 func (b *block) fill(offers []fallback) {
 	method := b.method()
+	if method == "" {
+		offers = b.latestAuthType().selectCredentials(offers)
+	}
 	taken := map[string]bool{}
 	for i := range b.section.Keys {
 		if key := &b.section.Keys[i]; b.has(key.Name) {

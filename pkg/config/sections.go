@@ -64,6 +64,7 @@ func (r *reader) read(text []byte) {
 	r.complete()
 	for _, b := range r.blocks {
 		if legible && b.section.Name == globalSection.Name {
+			r.selectFileCredentials(b)
 			r.fillFromClouds(b)
 			r.fillFromEnvironment(b)
 			r.fillOIDC(b)

@@ -32,7 +32,8 @@ type Global struct {
 	TLSInsecure                                            bool
 	UseClouds                                              bool
 	CloudsFile, Cloud                                      string
-	// AuthType is OIDCAccessToken, OIDCClientCredentials or OIDCPassword if OIDC is in use. No other value has an effect.
+	// AuthType is OIDCAccessToken, OIDCClientCredentials or OIDCPassword if OIDC is in use. Other values
+	// only select among the credentials while the file is read.
 	AuthType string
 	OIDC     OIDC
 	// WatchFiles are all files whose content went into these credentials; a
