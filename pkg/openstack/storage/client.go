@@ -54,7 +54,9 @@ type Client struct {
 	// neither backup metadata nor creating a volume from a backup.
 	backups session.Service
 	nova    session.Service
-	zones   *sharedread.Value[[]string]
+
+	zones       *sharedread.Value[[]zone]
+	serverZones *sharedread.Value[[]string]
 }
 
 // New returns a client that uses the session. It does not use the network.
@@ -72,8 +74,10 @@ func New(on *session.Session, options Options) *Client {
 	if options.IgnoreMicroversion {
 		c.cinder.Minor = 0
 	}
-	c.zones = sharedread.New(c.readZones)
+	c.zones = sharedread.New(func(ctx context.Context) ([]zone, error) { return c.readZones(ctx, c.cinder) })
+	c.serverZones = sharedread.New(c.readServerZones)
 	on.OnChange(c.zones.Invalidate)
+	on.OnChange(c.serverZones.Invalidate)
 	return c
 }
 
@@ -138,12 +142,6 @@ func (c *cinderTime) UnmarshalJSON(text []byte) error {
 		}
 	}
 	return nil
-}
-
-// Zones implements controller.Project.
-func (c *Client) Zones(ctx context.Context) ([]string, error) {
-	found, err := c.zones.Get(ctx, zonesAge)
-	return append([]string(nil), found...), err
 }
 
 // isNotFoundOrUnsupported reports whether the error is cloud.ErrNotFound or cloud.ErrUnsupported.

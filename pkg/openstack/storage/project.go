@@ -4,8 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"slices"
-	"time"
 
 	"underlay/pkg/openstack/session"
 	"underlay/pkg/volumes/block"
@@ -14,11 +12,7 @@ import (
 var (
 	opLimits      = session.Operation{Name: "limits_get", Method: http.MethodGet}
 	opMessageList = session.Operation{Name: "message_list", Method: http.MethodGet}
-	opZoneList    = session.Operation{Name: "availability_zone_list", Method: http.MethodGet}
 )
-
-// zonesAge is how long the list of zones is cached: zones are added very rarely.
-const zonesAge = 10 * time.Minute
 
 // Limits implements controller.Project.
 func (c *Client) Limits(ctx context.Context) (block.Limits, error) {
@@ -59,19 +53,4 @@ func (c *Client) Messages(ctx context.Context, resourceID string) ([]block.Messa
 	return convert(all, err, func(m message) block.Message {
 		return block.Message{ResourceID: m.Resource, Text: m.Text, EventID: m.Event}
 	})
-}
-
-// readZones lists the zones that can be used, by name.
-func (c *Client) readZones(ctx context.Context) ([]string, error) {
-	type zone struct {
-		Name  string                   `json:"zoneName"`
-		State struct{ Available bool } `json:"zoneState"`
-	}
-	all, err := session.Collect[zone](ctx, c.session, session.Listing{
-		Op: opZoneList, Service: c.cinder, Path: []string{"os-availability-zone"}, Key: "availabilityZoneInfo",
-	})
-	all = slices.DeleteFunc(all, func(z zone) bool { return !z.State.Available })
-	names, err := convert(all, err, func(z zone) string { return z.Name })
-	slices.Sort(names)
-	return names, err
 }

@@ -117,9 +117,7 @@ func (c *copyOperation) cleanUpRefused(ctx context.Context, cause error) error {
 	return cause
 }
 
-// hasBase reports whether the backup can be incremental. Cinder bases it on the backup with the
-// latest data before the snapshot and refuses if that one is not available (cinder/backup/api.py,
-// create). A backup that is still being created counts as available.
+// hasBase reports whether the backup of a snapshot should be incremental.
 func (c *copyOperation) hasBase(ctx context.Context, taken time.Time) (bool, error) {
 	if !c.incremental {
 		return false, nil
@@ -128,14 +126,24 @@ func (c *copyOperation) hasBase(ctx context.Context, taken time.Time) (bool, err
 	if err != nil {
 		return false, err
 	}
-	var latest block.Backup
-	for _, b := range all {
-		if b.DataAt.Before(taken) && (latest.ID == "" || b.DataAt.After(latest.DataAt)) {
-			latest = b
-		}
+	earlier := slices.DeleteFunc(all, func(b block.Backup) bool { return !b.DataAt.Before(taken) })
+	slices.SortStableFunc(earlier, func(a, b block.Backup) int { return b.DataAt.Compare(a.DataAt) })
+	return continuesChain(earlier, c.maxIncrementals), nil
+}
+
+// defaultMaxIncrementals lets a retention of five backups fit into Cinder's default quota of ten. An expired backup
+// stays until all incremental backups that are based on it have expired too.
+const defaultMaxIncrementals = 4
+
+// continuesChain reports whether another incremental backup may follow the earlier ones, which are sorted newest first.
+// Cinder bases it on the newest, and refuses if that one is not available (cinder/backup/api.py, create). A backup that
+// is still being created counts as available.
+func continuesChain(earlier []block.Backup, maxIncrementals int) bool {
+	incrementals := slices.IndexFunc(earlier, func(b block.Backup) bool { return !b.Incremental })
+	if incrementals < 0 || incrementals >= maxIncrementals {
+		return false
 	}
-	failed := latest.Status == block.SnapshotError || latest.Status == block.SnapshotErrorDeleting
-	return latest.ID != "" && !failed, nil
+	return !slices.Contains([]block.SnapshotStatus{block.SnapshotError, block.SnapshotErrorDeleting, block.SnapshotDeleting}, earlier[0].Status)
 }
 
 // backupsOf lists the backups of a volume.

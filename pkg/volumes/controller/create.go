@@ -44,6 +44,11 @@ func (s *Service) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) 
 	if err := p.writes.wait(ctx, "create volume "+o.name); err != nil {
 		return nil, readError(ctx, "wait", err)
 	}
+	if o.zone == "" {
+		if o.regional, err = s.isRegional(ctx, p, o.zones); err != nil {
+			return nil, err
+		}
+	}
 	s.addClusterID(ctx, o.metadata)
 	c := &creation{s: s, p: p, request: o}
 	v, err := c.run(ctx)
@@ -54,16 +59,27 @@ func (s *Service) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) 
 	return &csi.CreateVolumeResponse{Volume: s.describeCreated(o, v, r.GetVolumeContentSource())}, nil
 }
 
-// warnOfZone records an event if the class has put the volume into a zone outside the request's topology. That is no
-// error: an autoscaler may add the first node there for the Pod.
+// warnOfZone records an event if the volume is not in the zone that Kubernetes prefers. That is no error: the Pod may
+// run in the volume's zone instead, and an autoscaler may add the first node there.
 func (c *creation) warnOfZone(ctx context.Context, v block.Volume) {
 	zones := c.request.zones
-	if !c.s.usesCinderZones() || len(zones) == 0 || inZones(v.AvailabilityZone, zones) {
+	if !c.s.usesCinderZones() || c.request.regional || len(zones) == 0 {
 		return
 	}
-	c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventZoneHasNoNode, v.ID, fmt.Sprintf(
-		"Only nodes in zone %q can use volume %s, but the nodes for this claim are in %v. If all zones reach the same storage, "+
-			"set ignore-volume-az in [BlockStorage] and create the claim again; otherwise correct availability in the class, or add a node there", v.AvailabilityZone, v.ID, zones))
+	subject := claimSubject(c.request.metadata)
+	switch {
+	case !inZones(v.AvailabilityZone, zones):
+		c.s.recordEvent(ctx, subject, eventZoneHasNoNode, v.ID, fmt.Sprintf(
+			"Only nodes in zone %q can use volume %s, but the nodes for this PVC are in %v. If all zones reach the same storage, "+
+				"set ignore-volume-az in [BlockStorage] and recreate the PVC; otherwise correct availability in the StorageClass, or add a node there", v.AvailabilityZone, v.ID, zones))
+	case !inZones(v.AvailabilityZone, zones[:1]) && c.request.zone == "":
+		reason := "Cinder does not offer that zone"
+		if v.SourceVolumeID != "" || v.SourceSnapshotID != "" {
+			reason = "a clone or a restored snapshot stays in the zone of its source"
+		}
+		c.s.recordEvent(ctx, subject, eventInOtherZone, v.ID, fmt.Sprintf(
+			"Volume %s is in zone %q instead of the preferred zone %q, because %s. A Pod that cannot run in %[2]q stays Pending", v.ID, v.AvailabilityZone, zones[0], reason))
+	}
 }
 
 // run repeats until the volume is available or has failed.

@@ -22,8 +22,10 @@ type createRequest struct {
 	// zone is the parameter "availability" of the class, or "".
 	zone string
 	// zones are the zones that the topology allows, in order of preference; nil if it allows any.
-	zones       []string
-	topologies  []*csi.Topology
+	zones      []string
+	topologies []*csi.Topology
+	// regional is true if Cinder's only zone serves all of these zones.
+	regional    bool
 	mkfsOptions string
 	metadata    map[string]string
 	// sourceVolumeID and sourceSnapshotID are IDs; at most one is set.

@@ -91,6 +91,7 @@ func (p *project) keptForBackups(ctx context.Context, base volumeCopy, cause err
 	}
 	slices.Reverse(later)
 	labels := enumerate(later, func(b block.Backup) string { return fmt.Sprintf("%.60q (%s)", b.Name, b.ID) })
-	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s stays, since these incremental backups are based on it, newest first: %s: %v", base.id, labels, cause),
-		verdict.DeleteCopiesFirst("backup", later[0].ID))
+	remedy := verdict.DeleteCopiesFirst("backup", later[0].ID)
+	remedy.Text = "wait until your retention policy has deleted them, or " + remedy.Text
+	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s stays, since these incremental backups are based on it, newest first: %s: %v", base.id, labels, cause), remedy)
 }

@@ -33,6 +33,9 @@ func (s *Service) describeCreated(o *createRequest, v block.Volume, source *csi.
 	if s.options.IgnoreVolumeZone && s.options.Topology && len(o.topologies) > 0 {
 		d.AccessibleTopology = o.topologies
 	}
+	if o.regional {
+		d.AccessibleTopology = s.regionalTopology(o.topologies)
+	}
 	return d
 }
 

@@ -75,6 +75,11 @@ var (
 		Meaning: "The parameter `availability` of the class has put the volume into a zone that none of the nodes for the claim is in. Its Pod stays Pending until a node is there.",
 		Advice:  "If Cinder's zones are not those of the servers, set `ignore-volume-az=true` in `[BlockStorage]`, and create the claim again. Otherwise correct the class, or add a node in that zone.",
 	}
+	eventInOtherZone = telemetry.Event{
+		Reason: "VolumeInOtherZone", Type: "Warning", Object: "PersistentVolumeClaim",
+		Meaning: "The volume is not in the zone that Kubernetes preferred, because its source is in another zone or Cinder does not offer that zone. Its Pod can only run in the volume's zone.",
+		Advice:  "None, if the Pod runs. Otherwise restore a backup, which works in every zone.",
+	}
 	eventDuplicate = telemetry.Event{
 		Reason: "VolumeDuplicateRemoved", Type: "Normal", Object: "PersistentVolumeClaim",
 		Meaning: "The cloud executed a request to create the volume twice, for example because a response was lost. The empty duplicate is deleted.",
@@ -98,6 +103,7 @@ func Events() []telemetry.Event {
 	return []telemetry.Event{
 		eventOrphan, eventHeld, eventNotAttached, eventNotCreated, eventVolumeNotDeleted, eventNotGrown, eventNotModified,
 		eventSnapshotNotCreated, eventSnapshotNotDeleted, eventDuplicate, eventHandedOver, eventUnknownParameter, eventZoneHasNoNode,
+		eventInOtherZone,
 	}
 }
 

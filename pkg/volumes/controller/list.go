@@ -122,7 +122,11 @@ func (s *Service) GetCapacity(ctx context.Context, r *csi.GetCapacityRequest) (*
 		if err != nil {
 			return nil, readError(ctx, "list storage availability zones", err)
 		}
-		if len(there) > 0 && block.ZoneOf(zone, there) == "" {
+		regional, err := s.isRegional(ctx, p, []string{zone})
+		if err != nil {
+			return nil, err
+		}
+		if len(there) > 0 && block.ZoneOf(zone, there) == "" && !regional {
 			return answer, nil
 		}
 	}

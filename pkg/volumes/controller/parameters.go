@@ -128,6 +128,18 @@ var snapshotClass = parameterTable[copyRequest]{on: "VolumeSnapshotClass", rows:
 	},
 	{
 		Parameter{
+			Name: "maxIncrementalBackups", Default: strconv.Itoa(defaultMaxIncrementals), Ours: true,
+			Meaning: "With `incremental`: after this many incremental backups, the next one is a full backup, so that older backups can expire.",
+		},
+		func(o *copyRequest, _, value string) (err error) {
+			if o.maxIncrementals, err = strconv.Atoi(value); err != nil || o.maxIncrementals < 1 {
+				return invalidArgument("the parameter maxIncrementalBackups of a VolumeSnapshotClass is a number from 1, not %q", value)
+			}
+			return nil
+		},
+	},
+	{
+		Parameter{
 			Name: "appendVolumeMetadata", Default: "none", Ours: true, synonyms: append([]string{"appendSnapshotMetadata"}, metadataSynonyms...),
 			Meaning: "A JSON object of strings: Cinder metadata for the snapshots and backups, in addition to the driver's own.",
 		},

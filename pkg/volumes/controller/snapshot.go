@@ -24,7 +24,9 @@ type copyRequest struct {
 	zone string
 	// incremental is true if the backup should be based on the latest one of the volume.
 	incremental bool
-	metadata    map[string]string
+	// maxIncrementals is how many incremental backups follow a full one at most.
+	maxIncrementals int
+	metadata        map[string]string
 }
 
 // copyOperation is the state of one CreateSnapshot call, for a snapshot or a backup.
@@ -36,6 +38,8 @@ type copyOperation struct {
 	question verdict.Question
 	// requested is true after this call has sent its POST, which it sends once.
 	requested bool
+	// regional is true if Cinder's only zone serves all required zones.
+	regional bool
 }
 
 // CreateSnapshot takes a snapshot, or finds the one that an earlier call with this name has taken,
@@ -48,6 +52,7 @@ func (s *Service) CreateSnapshot(ctx context.Context, r *csi.CreateSnapshotReque
 	}
 	c := &copyOperation{s: s, copyRequest: copyRequest{
 		name: r.GetName(), volumeID: r.GetSourceVolumeId(), metadata: map[string]string{block.MetadataCluster: s.cluster},
+		maxIncrementals: defaultMaxIncrementals,
 	}}
 	unknown, err := snapshotClass.read(r.GetParameters(), &c.copyRequest)
 	s.warnUnknown(ctx, c.subject(), unknown)
@@ -75,6 +80,9 @@ func (s *Service) CreateSnapshot(ctx context.Context, r *csi.CreateSnapshotReque
 	answer, err := s.describeCopy(ctx, p, taken)
 	if err != nil {
 		return nil, err
+	}
+	if c.regional {
+		answer.AccessibleTopology = s.regionalTopology(r.GetAccessibilityRequirements().GetRequisite())
 	}
 	if taken.backup {
 		p.reportedBackups.Store(taken.id, true)

@@ -1,0 +1,78 @@
+package storage
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/pkg/openstack/session"
+)
+
+var (
+	opZoneList   = session.Operation{Name: "availability_zone_list", Method: http.MethodGet}
+	opServerList = session.Operation{Name: "server_list", Method: http.MethodGet}
+)
+
+// zonesAge is how long lists of zones are cached: zones are added very rarely.
+const zonesAge = 10 * time.Minute
+
+// zone is an availability zone of Cinder or Nova.
+type zone struct {
+	Name  string                   `json:"zoneName"`
+	State struct{ Available bool } `json:"zoneState"`
+}
+
+// Zones implements controller.Project.
+func (c *Client) Zones(ctx context.Context) ([]string, error) {
+	all, err := c.zones.Get(ctx, zonesAge)
+	return availableZones(all), err
+}
+
+// ComputeZones lists the availability zones of Nova. If the credentials may not read them, it returns the zones of the
+// project's servers.
+func (c *Client) ComputeZones(ctx context.Context) ([]string, error) {
+	all, err := c.readZones(ctx, c.nova)
+	if cloud.Forbidden(err) {
+		return c.readServerZones(ctx)
+	}
+	return availableZones(all), err
+}
+
+// HasRegionalStorage reports whether Cinder has a single zone, and the project has no server in a zone of that name.
+// A zone that is unavailable counts too, so that its outage does not move new volumes to another one.
+func (c *Client) HasRegionalStorage(ctx context.Context) (bool, error) {
+	all, err := c.zones.Get(ctx, zonesAge)
+	if err != nil || len(all) != 1 {
+		return false, err
+	}
+	used, err := c.serverZones.Get(ctx, zonesAge)
+	if err != nil && !cloud.Forbidden(err) {
+		return false, err
+	}
+	return !slices.Contains(used, all[0].Name), nil
+}
+
+// availableZones returns the sorted names of the zones that can be used.
+func availableZones(all []zone) []string {
+	available := lists.Filter(all, func(z zone) bool { return z.State.Available })
+	return lists.Unique(lists.Map(available, func(z zone) string { return z.Name }))
+}
+
+func (c *Client) readZones(ctx context.Context, service session.Service) ([]zone, error) {
+	return session.Collect[zone](ctx, c.session, session.Listing{
+		Op: opZoneList, Service: service, Path: []string{"os-availability-zone"}, Key: "availabilityZoneInfo",
+	})
+}
+
+func (c *Client) readServerZones(ctx context.Context) ([]string, error) {
+	type server struct {
+		ID   string `json:"id"`
+		Zone string `json:"OS-EXT-AZ:availability_zone"`
+	}
+	all, err := session.Collect[server](ctx, c.session, session.Listing{Op: opServerList, Service: c.nova, Path: []string{"servers", "detail"}, Key: "servers"})
+	scheduled := lists.Filter(all, func(s server) bool { return s.Zone != "" })
+	return lists.Unique(lists.Map(scheduled, func(s server) string { return s.Zone })), err
+}
