@@ -37,3 +37,11 @@ var PrivateRanges = []netip.Prefix{
 
 // Private reports whether all addresses of the prefix are private.
 func Private(p netip.Prefix) bool { return Covered(p, PrivateRanges) }
+
+// reservedIPv4 are further ranges that clouds use internally (RFC 6598, RFC 2544, RFC 1112).
+var reservedIPv4 = []netip.Prefix{netip.MustParsePrefix("100.64.0.0/10"), netip.MustParsePrefix("198.18.0.0/15"), netip.MustParsePrefix("240.0.0.0/4")}
+
+// PublicIPv4 reports whether the prefix has IPv4 addresses that can be routed on the internet.
+func PublicIPv4(p netip.Prefix) bool {
+	return p.Addr().Is4() && p.Addr().IsGlobalUnicast() && !Private(p) && !Covered(p, reservedIPv4)
+}

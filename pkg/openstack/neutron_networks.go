@@ -26,6 +26,7 @@ type neutronSubnet struct {
 	ID        string             `json:"id"`
 	Name      string             `json:"name"`
 	NetworkID string             `json:"network_id"`
+	ProjectID string             `json:"project_id"`
 	CIDR      string             `json:"cidr"`
 	IPVersion int                `json:"ip_version"`
 	Gateway   string             `json:"gateway_ip"`
@@ -105,8 +106,12 @@ func (c *Client) listExternalNetworks(ctx context.Context) ([]tree.Network, erro
 func (c *Client) listSubnets(ctx context.Context) ([]tree.Subnet, error) {
 	found, err := session.Collect[neutronSubnet](ctx, c.session, session.Listing{
 		Op: opSubnetList, Service: network, Path: []string{"subnets"},
-		Query: url.Values{"fields": {"id", "name", "network_id", "cidr", "ip_version", "gateway_ip", "tags", "ipv6_address_mode", "host_routes", "dns_nameservers"}},
+		Query: url.Values{"fields": {"id", "name", "network_id", "project_id", "cidr", "ip_version", "gateway_ip", "tags", "ipv6_address_mode", "host_routes", "dns_nameservers"}},
 	})
+	if err != nil {
+		return nil, err
+	}
+	project, err := c.session.Project(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -114,10 +119,11 @@ func (c *Client) listSubnets(ctx context.Context) ([]tree.Subnet, error) {
 	for _, s := range found {
 		out = append(out, tree.Subnet{
 			ID: s.ID, Name: s.Name, NetworkID: s.NetworkID, CIDR: canonicalPrefix(s.CIDR), IPv6: s.IPVersion == 6, Tags: sorted(s.Tags),
-			Gateway:     canonicalAddress(s.Gateway),
-			Automatic:   s.AddressMode == "slaac" || s.AddressMode == "dhcpv6-stateless",
-			HostRoutes:  append([]neutron.Route(nil), s.HostRoutes...),
-			NameServers: append([]string(nil), s.NameServers...),
+			Gateway:      canonicalAddress(s.Gateway),
+			Automatic:    s.AddressMode == "slaac" || s.AddressMode == "dhcpv6-stateless",
+			SharedPublic: s.ProjectID != project && neutron.PublicIPv4(tree.ParseRange(s.CIDR)),
+			HostRoutes:   append([]neutron.Route(nil), s.HostRoutes...),
+			NameServers:  append([]string(nil), s.NameServers...),
 		})
 	}
 	slices.SortFunc(out, func(a, b tree.Subnet) int { return cmp.Compare(a.ID, b.ID) })

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/tree"
@@ -22,7 +23,13 @@ func (p *project) wantsRoutes() bool { return p.Config.Route.Present || len(p.Cl
 func (p *project) needsRouter() bool { return p.wantsRoutes() && !p.Config.Route.AddressPairsOnly }
 
 func (p *project) needsFloatingIPs() bool {
-	return p.Config.LoadBalancer.Enabled && !p.Config.LoadBalancer.InternalLB
+	return p.Config.LoadBalancer.Enabled && !p.Config.LoadBalancer.InternalLB && !p.onSharedPublic()
+}
+
+// onSharedPublic reports whether the nodes are on shared subnets with public addresses, and without a router.
+func (p *project) onSharedPublic() bool {
+	subnets := lists.Filter(p.candidateSubnets(), func(s tree.Subnet) bool { return !s.IPv6 })
+	return len(p.routers.Value) == 0 && len(subnets) > 0 && !slices.ContainsFunc(subnets, func(s tree.Subnet) bool { return !s.SharedPublic })
 }
 
 func (p *project) extensions() Result {
@@ -114,6 +121,8 @@ func (p *project) noRouter() Result {
 	case p.foreignRouter != "" && p.needsRouter():
 		cause, advice, _ := strings.Cut(p.foreignRouter, "; ")
 		return result(Fails, cause, "# "+text.Command(advice)) // the advice is constant text
+	case p.onSharedPublic() && !p.needsRouter():
+		return result(Skipped, "none is needed: the nodes' subnet has public addresses")
 	case p.foreignRouter != "":
 		return result(Skipped, "it belongs to another project")
 	case named != "":
@@ -211,6 +220,8 @@ func (p *project) externalNetwork() Result {
 	const internal = "# or have only internal load balancers: internal-lb=true in [LoadBalancer]"
 	all, r, named := p.externals.Value, p.router(), p.Config.LoadBalancer.FloatingNetworkID
 	switch {
+	case p.onSharedPublic():
+		return result(OK, "none is needed: the nodes' subnet has public addresses, so internal Services are public there too")
 	case !p.needsFloatingIPs():
 		return result(Skipped, "load balancers are internal")
 	case p.externals.Err != nil:

@@ -151,7 +151,7 @@ func (p *project) gatewayOf(s *section) string {
 	return ""
 }
 
-const internalOnly = "it has no effect: load balancers are internal"
+const internalOnly = "it has no effect: load balancers get no floating IP"
 
 func (p *project) floatingNetworkOfClass(s *section) Result {
 	id := s.own.FloatingNetworkID

@@ -5,6 +5,7 @@
 //	identity.go      login, roles and access rules
 //	network.go       extensions, router, pod routes and external network
 //	services.go      Nova, Octavia, Barbican and Cinder, and their quotas
+//	zones.go         the availability zones of Nova and Cinder
 //	groups.go        security group rules for pods and NodePorts
 //	objects*.go      the networks, subnets, flavors, zones and certificates that cloud.conf names
 //	named_clouds.go  the further clouds of the CSI driver
@@ -107,6 +108,7 @@ func checkProject(ctx context.Context, client *openstack.Client, volumes *storag
 		{"network quotas", p.hasOctavia() && p.hasNeutron(), p.networkQuotasCheck},
 		{"Octavia quotas", p.hasOctavia(), p.balancerQuotas},
 		{"volumes", true, p.volumesCheck},
+		{"volume zones", p.hasNovaAndCinder(), func() Result { return p.volumeZones.check(p.Config.BlockStorage.IgnoreVolumeAZ) }},
 	} {
 		if c.readable {
 			all = append(all, c.judge().named(c.name))

@@ -46,6 +46,7 @@ type project struct {
 	balancerLimits snapshot.Result[map[string]int]
 	certificates   snapshot.Result[[]tree.Certificate]
 	volumes        snapshot.Result[block.Limits]
+	volumeZones    availabilityZones
 	// These are read only if cloud.conf names one. certificate is the name of default-tls-container-ref.
 	flavors, zones snapshot.Result[[]openstack.Offer]
 	certificate    snapshot.Result[string]
@@ -59,6 +60,8 @@ type router struct {
 func (p *project) hasNeutron() bool { return p.features.Err == nil }
 
 func (p *project) hasOctavia() bool { return p.Config.LoadBalancer.Enabled && p.balancers.Err == nil }
+
+func (p *project) hasNovaAndCinder() bool { return p.nova == nil && p.volumes.Err == nil }
 
 // logIn returns a project of which only the identity is read.
 func logIn(ctx context.Context, client *openstack.Client, o Options) *project {
@@ -74,6 +77,9 @@ func (p *project) read(ctx context.Context, client *openstack.Client, volumes *s
 		func() { p.readNova(ctx, client) },
 		func() { p.readCinder(ctx, volumes) },
 		func() { p.readOctavia(ctx, client) })
+	if p.hasNovaAndCinder() {
+		p.volumeZones = readZones(ctx, p.snapshot, volumes)
+	}
 }
 
 func (p *project) readNova(ctx context.Context, client *openstack.Client) {

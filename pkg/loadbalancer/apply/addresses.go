@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/plan"
@@ -68,6 +70,9 @@ func (r *run) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) err
 			r.Inventory.FloatingIPs.Put(created)
 			return nil
 		}
+		if intent.Optional && errors.Is(err, cloud.ErrQuota) && !r.mayRoutePublicSubnets(ctx) { // Neutron checks the quota before the router
+			err = errors.Join(cloudapi.ErrNoGateway, err)
+		}
 		failures = append(failures, err)
 		ofSubnet := errors.Is(err, cloud.ErrQuota) || errors.Is(err, cloud.ErrInvalid)
 		if !ofSubnet || errors.Is(err, cloudapi.ErrNoGateway) {
@@ -75,6 +80,12 @@ func (r *run) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) err
 		}
 	}
 	return cloud.Join(failures...)
+}
+
+// mayRoutePublicSubnets reports whether a floating IP leads to a public address, which shows that a router is there.
+func (r *run) mayRoutePublicSubnets(ctx context.Context) bool {
+	all, err := r.Cloud.FloatingIPs(ctx, "")
+	return err != nil || slices.ContainsFunc(all, func(f tree.FloatingIP) bool { return neutron.PublicIPv4(tree.ParseRange(f.FixedIP)) })
 }
 
 // unreachable tells the inventory if err says that no router connects the load balancer to the network. It returns err.

@@ -41,7 +41,7 @@ func (intent Intent) Checks(f Facts) Checks {
 // membersMayBeElsewhere reports whether a node is outside the chosen subnet, where that matters: see memberSubnet and
 // misplaced.
 func (r *resolver) membersMayBeElsewhere() bool {
-	external := r.facts.external(r.chosenSubnet())
+	external := r.facts.publicSubnet(r.chosenSubnet())
 	chosen := r.facts.subnet(r.chosenSubnet())
 	if chosen == nil {
 		return external

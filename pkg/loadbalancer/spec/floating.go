@@ -56,10 +56,10 @@ func (r *resolver) public() bool {
 	return !r.internal && slices.Contains(r.vipFamilies, v1.IPv4Protocol)
 }
 
-// needsNoFloatingIP reports whether a VIP in the subnet is on the external network that the Service wants: the one that
-// floating-network-id names, else any.
+// needsNoFloatingIP reports whether a VIP in the subnet is on the public network that the Service wants: the one that
+// it selects, else any external one.
 func (r *resolver) needsNoFloatingIP(subnetID string) bool {
-	return slices.ContainsFunc(r.facts.ExternalNetworks, func(n tree.Network) bool {
+	return r.floating.selectsSharedPublic(r.facts, subnetID) || slices.ContainsFunc(r.facts.ExternalNetworks, func(n tree.Network) bool {
 		wanted := cmp.Or(r.floating.network.value, n.ID) == n.ID
 		return wanted && n.External && slices.Contains(n.SubnetIDs, subnetID)
 	})
@@ -107,7 +107,10 @@ func (r *resolver) floatingIP() {
 	}
 	networks := r.facts.floatingNetworks()
 	intent.NetworkID = r.floatingNetwork(networks)
+	intent.Optional = intent.Address == "" && len(r.facts.Gateways.NetworkIDs) == 0 && r.facts.sharedPublic(r.floatingSubnet())
 	switch {
+	case intent.Optional && (intent.NetworkID == "" || slices.Contains(intent.Unreachable, intent.NetworkID)):
+		intent.Unusable, intent.NetworkID = true, ""
 	case intent.NetworkID != "":
 		r.floatingSubnets(intent)
 	case len(networks) == 0:
@@ -150,7 +153,8 @@ func (r *resolver) floatingIPIsUnusable(intent *tree.DesiredFloatingIP) bool {
 	vip := cmp.Or(r.facts.Balancer, &r.desired.Balancer).VIP
 	named := r.floating.network
 	inNamedNetwork := named.value != "" && r.facts.networkOf(vip) == named.value
-	if inNamedNetwork && len(r.facts.ExternalNetworks) > 0 && !r.facts.externalNetwork(named.value) {
+	isPublic := r.facts.externalNetwork(named.value) || r.facts.sharedPublic(r.floatingSubnet())
+	if inNamedNetwork && len(r.facts.ExternalNetworks) > 0 && !isPublic {
 		r.notice(NoFloatingNetwork, "%s names the load balancer's own network %s, which is not external, so there is no floating IP, and the Service shows its address in that network; "+
 			"name an external network, or make the Service internal", named.from(floatNetworkID), named.value)
 	}

@@ -108,7 +108,7 @@ func (r *resolver) misplaced(subnetID string, port *tree.Port) bool {
 	if port == nil || slices.ContainsFunc(port.FixedIPs, func(ip tree.FixedIP) bool { return ip.SubnetID == subnetID }) {
 		return false
 	}
-	if r.facts.external(subnetID) {
+	if r.facts.publicSubnet(subnetID) {
 		return !r.facts.externalNetwork(port.NetworkID)
 	}
 	subnet := r.facts.subnet(subnetID)

@@ -163,9 +163,8 @@ func (intent Intent) checksInternal() bool {
 	return intent.internal && (!intent.config.InternalLB || intent.vip.placedBy() != "" || intent.vip.additionalSubnet.value != "")
 }
 
-// checkInternal looks for a VIP of an internal Service on an external network, where it is reachable without a floating
-// IP. With internal-lb no such load balancer is created; one that exists, or a Service that is internal by its own
-// choice, gets a notice.
+// checkInternal looks for a VIP of an internal Service on a public network, where it is reachable without a floating
+// IP. With internal-lb no load balancer is created on an external network. All other cases get a notice.
 func (r *resolver) checkInternal() {
 	if !r.checksInternal() {
 		return
@@ -181,32 +180,32 @@ func (r *resolver) checkInternal() {
 		} else if i > 0 && r.config.InternalLB {
 			continue // it is in the network of the first
 		}
-		switch network := r.externalNetworkOf(vip); {
+		switch network := r.publicNetworkOf(vip); {
 		case network == "", key == "" && r.config.InternalLB:
-		case refuses:
+		case refuses && r.facts.externalNetwork(network):
 			r.reject(key, "", "puts the load balancer on external network "+network+", but internal-lb in cloud.conf makes all Services internal", "choose a private network, or remove it")
 		default:
-			r.notice(OnExternalNetwork, "the Service is internal, but its load balancer is on external network %s, where clients outside reach it without a floating IP; "+
+			r.notice(OnExternalNetwork, "the Service is internal, but its load balancer is on public network %s, where clients outside reach it without a floating IP; "+
 				"set spec.loadBalancerSourceRanges, or recreate the Service with the %s of a private network", network, subnetID)
 		}
 	}
 }
 
-// externalNetworkOf returns the external network that a VIP is or may get in, or "". With internal-lb, the subnets that
+// publicNetworkOf returns the public network that a VIP is or may get in, or "". With internal-lb, the subnets that
 // the operator has chosen do not count.
-func (r *resolver) externalNetworkOf(vip tree.VIP) string {
+func (r *resolver) publicNetworkOf(vip tree.VIP) string {
 	subnets := []string{vip.SubnetID}
 	if port := r.facts.port(vip.PortID); port != nil && vip.SubnetID == "" {
 		for _, ip := range port.FixedIPs {
 			subnets = append(subnets, ip.SubnetID)
 		}
 	}
-	for _, n := range r.facts.ExternalNetworks {
+	for _, n := range r.facts.publicNetworks() {
 		forbidden := func(id string) bool {
 			possible := slices.Contains(subnets, id) || vip.SubnetID == "" && vip.NetworkID == n.ID
 			return possible && (!r.config.InternalLB || !r.isOperatorsSubnet(n.ID, id))
 		}
-		if n.External && slices.ContainsFunc(n.SubnetIDs, forbidden) {
+		if slices.ContainsFunc(n.SubnetIDs, forbidden) {
 			return n.ID
 		}
 	}

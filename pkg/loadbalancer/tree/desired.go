@@ -64,6 +64,8 @@ type DesiredFloatingIP struct {
 	BlockedReason string
 	// Unusable: no floating IP can reach the load balancer, so none is attached. An existing one stays.
 	Unusable bool
+	// Optional: the load balancer's own address is public, so the Service uses that if Neutron refuses a floating IP.
+	Optional bool
 	// Unreachable are networks whose floating IPs cannot lead to the load balancer.
 	Unreachable []string
 	// SubnetIDs are tried in turn until one gives an address; empty: any.

@@ -84,7 +84,9 @@ type Subnet struct {
 	IPv6 bool
 	// Automatic: ports derive their address from their MAC address, and cannot request one.
 	Automatic bool
-	Tags      []string
+	// SharedPublic: another project shares the subnet, and it has public IPv4 addresses. Its network need not be external.
+	SharedPublic bool
+	Tags         []string
 	// HostRoutes and NameServers are those that DHCP gives to its ports.
 	HostRoutes  []neutron.Route
 	NameServers []string
