@@ -2,9 +2,10 @@ package neutron
 
 // RouterState is what decides whether a router forwards packets.
 type RouterState struct {
-	ID, Name  string
-	ProjectID string
-	Disabled  bool
+	ID, Name    string
+	Description string
+	ProjectID   string
+	Disabled    bool
 	// Failed: its status is ERROR.
 	Failed bool
 	// GatewayNetworkID is its external network, or "". GatewayIPs are its addresses there.

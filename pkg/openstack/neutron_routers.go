@@ -311,3 +311,10 @@ func (c *Client) ForeignSubnets(ctx context.Context, subnetIDs []string) (map[st
 	}
 	return owners, nil
 }
+
+// DescribeRouter replaces the description of a router.
+func (c *Client) DescribeRouter(ctx context.Context, id, description string) error {
+	return c.session.Send(ctx, session.Request{
+		Op: opRouterUpdate, Service: network, Path: []string{"routers", id}, Body: map[string]map[string]string{"router": {"description": description}},
+	})
+}

@@ -15,6 +15,7 @@ var opRouterStateList = session.Operation{Name: "router_list", Method: http.Meth
 
 type neutronRouterState struct {
 	ID, Name, Status string
+	Description      string
 	ProjectID        string          `json:"project_id"`
 	AdminUp          *bool           `json:"admin_state_up"`
 	Gateway          externalGateway `json:"external_gateway_info"`
@@ -24,7 +25,7 @@ type neutronRouterState struct {
 func (r *neutronRouterState) state() *neutron.RouterState {
 	out := &neutron.RouterState{ID: r.ID, Name: r.Name, ProjectID: r.ProjectID, Disabled: isOff(r.AdminUp), Failed: r.Status == "ERROR", Routes: r.Routes}
 	out.GatewayNetworkID, out.GatewayIPs = r.Gateway.NetworkID, r.Gateway.addresses()
-	out.NoSNAT = isOff(r.Gateway.SNAT)
+	out.Description, out.NoSNAT = r.Description, isOff(r.Gateway.SNAT)
 	return out
 }
 

@@ -3,7 +3,6 @@ package tooltest
 import (
 	"context"
 	"errors"
-	"net/http"
 	"net/netip"
 	"slices"
 	"testing"
@@ -34,8 +33,6 @@ type Living struct {
 	*Tenant
 	Kube  *fake.Clientset
 	Stack *Stack
-
-	transport http.RoundTripper
 }
 
 // NewLiving returns the cluster Blue, whose Service shop/web has no load balancer yet.
@@ -47,10 +44,7 @@ func NewLiving(t *testing.T) *Living {
 // NewBubbleLiving is NewLiving for tests in virtual time. Only the options of Target reach its cloud.
 func NewBubbleLiving(t *testing.T) *Living {
 	t.Helper()
-	w := newLiving(t, NewBubbleTenant(t, simulator.Options{}))
-	w.Conf = w.WriteFile("cloud.conf", w.Cloud.CloudConf(simulator.Endpoint))
-	w.transport = w.Cloud.Transport()
-	return w
+	return newLiving(t, NewBubbleTenant(t, simulator.Options{}))
 }
 
 func newLiving(t *testing.T, tenant *Tenant) *Living {
@@ -98,7 +92,7 @@ func (w *Living) Target() connect.Options {
 		CloudConfig: w.Conf, Kubeconfig: "the test's own", ClusterName: Blue.Name,
 		ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}, ConfigureRoutes: new(true),
 		Dial:      func(string) (kubernetes.Interface, error) { return w.Kube, nil },
-		Transport: w.transport,
+		Transport: w.Transport,
 	}
 }
 
@@ -155,13 +149,18 @@ func (w *Living) CreateService(name string, change func(*v1.Service)) {
 func WithOrphans(t *testing.T) (w *Living, web simulator.LoadBalancerState) {
 	t.Helper()
 	w = NewLiving(t)
+	return w, w.AddOrphans()
+}
+
+// AddOrphans adds the objects of WithOrphans, and returns the load balancer of shop/web.
+func (w *Living) AddOrphans() (web simulator.LoadBalancerState) {
 	web = w.Service(w.Stack, Blue, "web")
 	w.Share(web.ID, "kube_service_blue_shop_guest", 81)
 	w.Service(w.Stack, Blue, "old")
 	w.Service(w.Stack, Green, "theirs")
 	w.Certificate("web")
 	w.Certificate("old")
-	return w, web
+	return web
 }
 
 // OldManager is the image of DeployOld.

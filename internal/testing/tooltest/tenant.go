@@ -5,6 +5,7 @@ package tooltest
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -34,7 +35,9 @@ type Tenant struct {
 	Neutron  *gophercloud.ServiceClient
 	Conf     string // the path of a cloud.conf
 	External simulator.Network
-	services int
+	// Transport reaches the cloud of a tenant in virtual time. It is nil for one that listens on loopback.
+	Transport http.RoundTripper
+	services  int
 }
 
 // NewTenant returns a project whose cloud listens on loopback.
@@ -43,12 +46,12 @@ func NewTenant(t *testing.T, options simulator.Options) *Tenant {
 	w := NewBubbleTenant(t, options)
 	server := httptest.NewServer(w.Cloud)
 	t.Cleanup(server.Close)
-	w.Conf = w.WriteFile("cloud.conf", w.Cloud.CloudConf(server.URL))
+	w.Conf, w.Transport = w.WriteFile("cloud.conf", w.Cloud.CloudConf(server.URL)), nil
 	return w
 }
 
 // NewBubbleTenant is one whose cloud is reached without a socket, for tests in
-// virtual time: it has no cloud.conf for commands.
+// virtual time. Commands need its Transport.
 func NewBubbleTenant(t *testing.T, options simulator.Options) *Tenant {
 	t.Helper()
 	cloud := simulator.New(options)
@@ -70,10 +73,12 @@ func NewBubbleTenant(t *testing.T, options simulator.Options) *Tenant {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Tenant{
-		T: t, Cloud: cloud, Neutron: neutron,
+	w := &Tenant{
+		T: t, Cloud: cloud, Neutron: neutron, Transport: cloud.Transport(),
 		External: cloud.AddNetwork(simulator.NetworkSpec{Name: "public", External: true, Subnets: []string{"203.0.113.0/24"}}),
 	}
+	w.Conf = w.WriteFile("cloud.conf", text)
+	return w
 }
 
 // WriteFile writes a file into a folder of its own.

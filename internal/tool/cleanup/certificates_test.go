@@ -3,6 +3,7 @@ package cleanup
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"underlay/internal/owner"
@@ -11,28 +12,30 @@ import (
 )
 
 func TestCleanup_Certificates(t *testing.T) {
-	w := newTenant(t, simulator.Options{})
-	_, client := w.Client()
-	for _, c := range []owner.Cluster{blue, green} {
-		_, err := client.StoreCertificate(t.Context(), tree.Certificate{
-			Name: owner.CertificateName(owner.Service{Namespace: "shop", Name: "web"}), Owner: c.Tag(), Secret: "web-tls", Digest: "1", Issued: time.Now(), Expires: time.Now(),
-		}, []byte("file"))
-		if err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleTenant(t, simulator.Options{})
+		_, client := w.Client()
+		for _, c := range []owner.Cluster{blue, green} {
+			_, err := client.StoreCertificate(t.Context(), tree.Certificate{
+				Name: owner.CertificateName(owner.Service{Namespace: "shop", Name: "web"}), Owner: c.Tag(), Secret: "web-tls", Digest: "1", Issued: time.Now(), Expires: time.Now(),
+			}, []byte("file"))
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	w.Cloud.AddSecret("somebody's", []byte("key"))
-	if code, out := w.cleanup(Options{ClusterID: blue.UID}); code != exitRemaining || !strings.Contains(out, "certificate of Service shop/web, from Secret web-tls") {
-		t.Errorf("got exit code %d and\n%s", code, out)
-	}
-	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != 0 {
-		t.Errorf("got exit code %d and\n%s", code, out)
-	}
-	left, err := client.StoredCertificates(t.Context(), "")
-	if err != nil || len(left) != 1 || left[0].Owner != green.Tag() {
-		t.Errorf("left: %v (%v), want that of the other cluster", left, err)
-	}
-	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != 0 || !strings.Contains(out, "Nothing is left.") {
-		t.Errorf("again: got exit code %d and\n%s", code, out)
-	}
+		w.Cloud.AddSecret("somebody's", []byte("key"))
+		if code, out := w.cleanup(Options{ClusterID: blue.UID}); code != exitRemaining || !strings.Contains(out, "certificate of Service shop/web, from Secret web-tls") {
+			t.Errorf("got exit code %d and\n%s", code, out)
+		}
+		if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != 0 {
+			t.Errorf("got exit code %d and\n%s", code, out)
+		}
+		left, err := client.StoredCertificates(t.Context(), "")
+		if err != nil || len(left) != 1 || left[0].Owner != green.Tag() {
+			t.Errorf("left: %v (%v), want that of the other cluster", left, err)
+		}
+		if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != 0 || !strings.Contains(out, "Nothing is left.") {
+			t.Errorf("again: got exit code %d and\n%s", code, out)
+		}
+	})
 }

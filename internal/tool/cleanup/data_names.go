@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/locate"
@@ -35,17 +36,32 @@ func findNeighbours(project leftovers.Project, except string) []neighbour {
 	return all
 }
 
-// serversWithPods returns the living servers whose ports allow a range of addresses, as those of nodes with pod routes do.
-func serversWithPods(project leftovers.Project) sets.Set[string] {
-	servers := sets.New[string]()
+// defaultPodCIDRs are those of kubeadm with flannel, k3s and RKE2, Kubespray, Magnum and kOps.
+var defaultPodCIDRs = lists.Map([]string{"10.244.0.0/16", "10.42.0.0/16", "10.233.64.0/18", "10.100.0.0/16", "100.96.0.0/11"}, netip.MustParsePrefix)
+
+// serversWithPods returns the living servers whose ports allow a range of addresses, as those of nodes with pod routes
+// do. A VPN server or a gateway allows a range too. So the only such server of a network counts only if its range is
+// inside the given or a default pod CIDR.
+func serversWithPods(project leftovers.Project, clusterCIDRs []netip.Prefix) sets.Set[string] {
+	nodes, byNetwork, podCIDRs := sets.New[string](), map[string][]string{}, slices.Concat(clusterCIDRs, defaultPodCIDRs)
 	for _, port := range lists.Pointers(project.Ports) {
 		for _, pair := range port.AddressPairs {
-			if prefix, err := netip.ParsePrefix(pair.IPAddress); err == nil && prefix.Bits() > 0 && !prefix.IsSingleIP() {
-				servers.Insert(port.DeviceID)
+			prefix, err := netip.ParsePrefix(pair.IPAddress)
+			if isRange := err == nil && prefix.Bits() > 0 && !prefix.IsSingleIP(); !isRange || project.Servers[port.DeviceID] == "" {
+				continue
+			}
+			byNetwork[port.NetworkID] = append(byNetwork[port.NetworkID], port.DeviceID)
+			if neutron.Covered(prefix, podCIDRs) {
+				nodes.Insert(port.DeviceID)
 			}
 		}
 	}
-	return servers.Intersection(sets.KeySet(project.Servers))
+	for _, servers := range byNetwork {
+		if len(lists.Unique(servers)) > 1 {
+			nodes.Insert(servers...)
+		}
+	}
+	return nodes
 }
 
 // mayHave reports whether the neighbour's CSI driver may have a name. Its volumes tell that. Without any, the driver may
@@ -83,10 +99,9 @@ func (s dataSelection) OtherUser(c volumeCluster) string {
 		return "volumes of that name are on " + s.Servers[*server] + ", which may be another cluster's server"
 	}
 	switch {
-	case !s.AtHand.Stays:
-	case s.AtHand.VolumesErr != nil:
+	case s.AtHand.protectsAllVolumes():
 		return "the kubeconfig's cluster may use volumes of that name: " + s.AtHand.VolumesErr.Error()
-	case slices.ContainsFunc(c.Volumes, func(v block.Volume) bool { return s.AtHand.Volumes[v.ID] != nil }):
+	case slices.ContainsFunc(c.Volumes, s.AtHand.protectsVolume):
 		return "the kubeconfig's cluster uses volumes of that name"
 	}
 	return ""

@@ -48,11 +48,19 @@ func TestFamilies_StayAsOne(t *testing.T) {
 		got := "no family has both backups"
 		for _, family := range w.Families(w.projectData) {
 			if fmt.Sprint(family.Backups) == "[backup new backup old]" {
-				got = family.Kept
+				got = family.Decision.reason
 			}
 		}
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestDecision_KeepsByDefault(t *testing.T) {
+	for _, d := range []decision{new(volumeFamily).Decision, allOf(), allOf(mayDelete, decision{}), allOf(keep(""), mayDelete)} {
+		if d.deletable || d.Reason() == "" {
+			t.Errorf("got %+v, want it kept with a reason", d)
 		}
 	}
 }

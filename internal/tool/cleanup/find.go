@@ -45,7 +45,7 @@ func (o *job) find(ctx context.Context, client *openstack.Client, store *storage
 		}
 		work.life = o.describeLife(project, owners)
 	}
-	if err := o.addRoutes(ctx, client, project, owners, work); err != nil {
+	if err := o.addRoutes(ctx, client, store, project, owners, work); err != nil {
 		return nil, err
 	}
 	o.addStrayPorts(remover, project, work)

@@ -40,9 +40,11 @@ func newBubbleTenant(t *testing.T, options simulator.Options) *tenant {
 
 func newLiving(t *testing.T) *living { return &living{tooltest.NewLiving(t)} }
 
+func newBubbleLiving(t *testing.T) *living { return &living{tooltest.NewBubbleLiving(t)} }
+
 func withOrphans(t *testing.T) (*living, simulator.LoadBalancerState) {
-	w, web := tooltest.WithOrphans(t)
-	return &living{w}, web
+	w := newBubbleLiving(t)
+	return w, w.AddOrphans()
 }
 
 func (w *living) project() *tenant { return &tenant{w.Tenant} }
@@ -50,7 +52,7 @@ func (w *living) project() *tenant { return &tenant{w.Tenant} }
 // cleanup runs as a script does. The output ends with the error, if that has a text.
 func (w *tenant) cleanup(o Options) (code int, out string) {
 	w.T.Helper()
-	o.Target.CloudConfig, o.Timeout = w.Conf, time.Hour
+	o.Target.CloudConfig, o.Target.Transport, o.Timeout = w.Conf, w.Transport, time.Hour
 	var printed bytes.Buffer
 	err := Run(w.T.Context(), o, &printed)
 	if exit := (*report.ExitError)(nil); err != nil && (!errors.As(err, &exit) || exit.Err != nil) {
@@ -68,7 +70,7 @@ func (w *living) cleanupAtHand(o Options) (code int, out string) {
 
 // named is the cluster as --kubeconfig names it.
 func (w *living) named() connect.Options {
-	return connect.Options{CloudConfig: w.Conf, Kubeconfig: "the test's own", Dial: w.Target().Dial}
+	return connect.Options{CloudConfig: w.Conf, Kubeconfig: "the test's own", Dial: w.Target().Dial, Transport: w.Transport}
 }
 
 // removeOrphans runs `cleanup --orphans --yes`.

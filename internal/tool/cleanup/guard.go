@@ -3,10 +3,8 @@ package cleanup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"syscall"
 
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
@@ -23,6 +21,10 @@ func (o *job) guard(ctx context.Context, out io.Writer, project leftovers.Projec
 		return o.guardNamed(ctx, out)
 	}
 	k, uid, err := o.identify(ctx)
+	if isSlow(err) {
+		o.note(out, "Waiting for the login to %s, or for its API server.", k)
+		uid, err = connect.ClusterUID(ctx, snapshotOfCluster(k.Client))
+	}
 	switch {
 	case err == nil:
 		o.atHand = readClusterAtHand(ctx, k.Client, uid)
@@ -33,18 +35,40 @@ func (o *job) guard(ctx context.Context, out io.Writer, project leftovers.Projec
 		return nil
 	}
 	o.note(out, "The kubeconfig's cluster could not be asked whether it is this one: %v", err)
-	if k == nil || isSilent(err) || o.Force {
+	if k == nil || o.Force {
 		return nil
 	}
-	if life := leftovers.Lives(project)[o.selector().Key()]; life.Unread || life.Servers().Len() > 0 {
-		return mayRun(k, err)
+	return o.guardUnidentified(ctx, out, k, err, project)
+}
+
+// guardUnidentified is guard for a cluster whose ID could not be read.
+func (o *job) guardUnidentified(ctx context.Context, out io.Writer, k *connect.Kube, unread error, project leftovers.Project) error {
+	life := leftovers.Lives(project)[o.selector().Key()]
+	selectedHasServers := len(project.Servers) > 0 && (life.Unread || life.Servers().Len() > 0)
+	// --context says that the cluster uses this project, so any server may be its node.
+	if isGone(unread, selectedHasServers || o.Target.Context != "" && len(project.Servers) > 0) {
+		return nil
 	}
-	o.atHand = readClusterAtHand(ctx, k.Client, "")
+	if o.Target.Context == "" {
+		if len(project.Servers) == 0 && isLoginFailure(unread) {
+			return nil // it has no node in this project
+		}
+		o.note(out, "If %s does not use this project, repeat the command with KUBECONFIG=/dev/null.", k)
+	} else if isUnreachable(unread) {
+		o.note(out, "If the cluster of %s is deleted, add --force.", k)
+	}
+	if selectedHasServers {
+		return mayRun(k, unread)
+	}
+	o.atHand = clusterAtHand{NodesErr: unread, ServicesErr: unread, VolumesErr: unread}
+	if hasResponded(unread) { // other reads may succeed
+		o.atHand = readClusterAtHand(ctx, k.Client, "")
+	}
 	o.atHand.Stays = true
 	return nil
 }
 
-// guardNamed is guard for the cluster of --kubeconfig, which demands proof that a silent cluster is gone.
+// guardNamed is guard for the cluster of --kubeconfig, which is assumed to have nodes.
 func (o *job) guardNamed(ctx context.Context, out io.Writer) error {
 	k, err := o.Target.Kube()
 	if err != nil {
@@ -59,6 +83,7 @@ func (o *job) guardNamed(ctx context.Context, out io.Writer) error {
 	}
 	o.atHand = readClusterAtHand(ctx, k.Client, uid)
 	o.atHand.Stays = o.ClusterID != "" && o.ClusterID != uid
+	o.atHand.Selected = o.ClusterID == uid
 	return nil
 }
 
@@ -77,11 +102,13 @@ func (o *job) checkManager(ctx context.Context, out io.Writer, k *connect.Kube, 
 		return mayRun(k, unknown)
 	case unknown != nil:
 		o.note(out, "Warning: cannot see whether the controller manager of %s runs: %v", k, unknown)
-		o.atHand.Stays = o.ClusterID == ""
+		o.atHand.Stays, o.atHand.Selected = o.ClusterID == "", o.ClusterID == uid
 	case sign == "":
+		o.atHand.Selected = selected
 	case !selected:
 		o.atHand.Stays = true
 	case o.Force:
+		o.atHand.Selected = true
 		o.note(out, stillRunning, uid)
 	default:
 		return &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("cluster %s is still running\n"+
@@ -163,7 +190,7 @@ func (o *job) onlyByIdentity() bool {
 // checkUnknownCluster decides about a cluster whose ID could not be read.
 func (o *job) checkUnknownCluster(out io.Writer, err error) error {
 	switch {
-	case unreachable(err):
+	case isGone(err, true):
 		o.note(out, "The cluster does not respond and is treated as deleted: %v", err)
 		return nil
 	case o.Force:
@@ -174,8 +201,3 @@ func (o *job) checkUnknownCluster(out io.Writer, err error) error {
 			"but its ID could not be read: correct the kubeconfig, or add --force: %w", err)}
 	}
 }
-
-// unreachable reports whether nothing listens at the address of the cluster. Other errors do not
-// show that it is gone: a login may have expired, a server may be slow, and a name or an address
-// may be known in some networks only, such as behind a VPN.
-func unreachable(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) }

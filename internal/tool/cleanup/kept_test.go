@@ -83,123 +83,154 @@ func (w *tenant) markVolume(id, key, value string) {
 }
 
 func TestCleanupVolumes_HintsAtName(t *testing.T) {
-	w := newTenant(t, simulator.Options{})
-	w.Volume("pvc-1", "kubernetes")
-	for deletes, want := range map[bool]int{false: 0, true: exitRemaining} {
-		code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true, DeleteVolumes: deletes})
-		if code != want || !strings.Contains(out, "--volume-cluster kubernetes") || len(w.VolumeNames()) != 1 {
-			t.Errorf("--delete-volumes=%v: got exit code %d and\n%s", deletes, code, out)
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleTenant(t, simulator.Options{})
+		w.Volume("pvc-1", "kubernetes")
+		for deletes, want := range map[bool]int{false: 0, true: exitRemaining} {
+			code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true, DeleteVolumes: deletes})
+			if code != want || !strings.Contains(out, "--volume-cluster kubernetes") || len(w.VolumeNames()) != 1 {
+				t.Errorf("--delete-volumes=%v: got exit code %d and\n%s", deletes, code, out)
+			}
 		}
-	}
+	})
 }
 
+// A name does not prove that kubectl's cluster is the selected one, even if its controller manager is stopped.
 func TestCleanupVolumes_RetainedAtHand(t *testing.T) {
-	for _, running := range []bool{true, false} {
-		w := newLiving(t)
-		w.Cloud.SetVolumePace(simulator.VolumePace{})
-		w.retain("archive", w.Volume("pvc-1", "prod"))
-		if running {
-			w.startManager()
+	synctest.Test(t, func(t *testing.T) {
+		for _, c := range []struct {
+			running bool
+			id      string
+		}{{running: true}, {}, {id: blue.UID}} {
+			w := newBubbleLiving(t)
+			w.Cloud.SetVolumePace(simulator.VolumePace{})
+			w.retain("archive", w.Volume("pvc-1", "prod"))
+			if c.running {
+				w.startManager()
+			}
+			_, out := w.cleanupAtHand(Options{ClusterID: c.id, VolumeCluster: "prod", DeleteVolumes: true})
+			if kept := len(w.VolumeNames()) == 1; kept != (c.id == "") || !strings.Contains(out, "PersistentVolume archive") {
+				t.Errorf("%+v: got\n%s", c, out)
+			}
 		}
-		_, out := w.cleanupAtHand(Options{VolumeCluster: "prod", DeleteVolumes: true})
-		if kept := len(w.VolumeNames()) == 1; kept != running || !strings.Contains(out, "PersistentVolume archive") {
-			t.Errorf("running %v: got\n%s", running, out)
+	})
+}
+
+func TestCleanupVolumes_IDChangedAfterListing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleTenant(t, simulator.Options{})
+		id := w.volumeOf(alive, "data")
+		work := w.late(func() { w.markVolume(id, block.MetadataClusterID, dead.UID) }, func(o *Options) { o.DeleteVolumes = true })
+		if work.count(failed) != 1 || len(w.VolumeNames()) != 1 {
+			t.Errorf("got %d failed steps and the volumes %v", work.count(failed), w.VolumeNames())
 		}
-	}
+	})
 }
 
 func TestCleanupVolumes_LeftByHandover(t *testing.T) {
-	w := newTenant(t, simulator.Options{})
-	w.Volume("released", "prod")
-	w.markVolume(w.Volume("moved", green.UID), block.DriverName+"/handed-over-from", "prod")
-	if _, out := w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true}); !strings.Contains(out, "was not handed over") {
-		t.Errorf("got\n%s", out)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleTenant(t, simulator.Options{})
+		w.Volume("released", "prod")
+		w.markVolume(w.Volume("moved", green.UID), block.DriverName+"/handed-over-from", "prod")
+		if _, out := w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true}); !strings.Contains(out, "was not handed over") {
+			t.Errorf("got\n%s", out)
+		}
+	})
 }
 
 // Until the new cluster replaces the members, the load balancer needs the old nodes' group.
 func TestCleanup_GroupStaysWithBalancer(t *testing.T) {
-	w := newTenant(t, simulator.Options{})
-	b := w.serviceWithMembers(w.AddStack("blue", "192.168.11.0/24", "10.244", 1), blue, "web")
-	w.Cloud.EditLoadBalancer(b.ID, simulator.Attributes{"tags": []string{b.Name, green.Arrival().Tag(), owner.FromTag(blue.UID)}})
-	if _, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); len(w.GroupNames()) != 1 {
-		t.Errorf("with the old members: got\n%s", out)
-	}
-	w.Cloud.SetMembers(b.Pools[0].ID)
-	if _, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); len(w.GroupNames()) != 0 {
-		t.Errorf("without them: got\n%s", out)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleTenant(t, simulator.Options{})
+		b := w.serviceWithMembers(w.AddStack("blue", "192.168.11.0/24", "10.244", 1), blue, "web")
+		w.Cloud.EditLoadBalancer(b.ID, simulator.Attributes{"tags": []string{b.Name, green.Arrival().Tag(), owner.FromTag(blue.UID)}})
+		if _, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); len(w.GroupNames()) != 1 {
+			t.Errorf("with the old members: got\n%s", out)
+		}
+		w.Cloud.SetMembers(b.Pools[0].ID)
+		if _, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); len(w.GroupNames()) != 0 {
+			t.Errorf("without them: got\n%s", out)
+		}
+	})
 }
 
 func TestCleanup_CertificateStaysWithListener(t *testing.T) {
-	for cluster, want := range map[owner.Cluster]int{green: exitRemaining, blue: exitFailed} {
-		w := newTenant(t, simulator.Options{})
-		w.Certificate("web")
-		_, client := w.Client()
-		stored, _ := client.StoredCertificates(t.Context(), "")
-		b := w.Service(w.AddStack("blue", "192.168.11.0/24", "10.244", 0), cluster, "web")
-		w.Cloud.AddListener(b.ID, simulator.Attributes{"protocol": "TERMINATED_HTTPS", "protocol_port": 443, "default_tls_container_ref": stored[0].Ref})
-		w.Cloud.AddFault(simulator.Fault{Match: "DELETE /v2/lbaas/loadbalancers/*", Kind: simulator.FailBefore, Status: http.StatusForbidden})
-		code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true})
-		if left, _ := client.StoredCertificates(t.Context(), ""); len(left) != 1 || code != want {
-			t.Errorf("on a load balancer of %s: got exit code %d and\n%s", cluster.Name, code, out)
+	synctest.Test(t, func(t *testing.T) {
+		for cluster, want := range map[owner.Cluster]int{green: exitRemaining, blue: exitFailed} {
+			w := newBubbleTenant(t, simulator.Options{})
+			w.Certificate("web")
+			_, client := w.Client()
+			stored, _ := client.StoredCertificates(t.Context(), "")
+			b := w.Service(w.AddStack("blue", "192.168.11.0/24", "10.244", 0), cluster, "web")
+			w.Cloud.AddListener(b.ID, simulator.Attributes{"protocol": "TERMINATED_HTTPS", "protocol_port": 443, "default_tls_container_ref": stored[0].Ref})
+			w.Cloud.AddFault(simulator.Fault{Match: "DELETE /v2/lbaas/loadbalancers/*", Kind: simulator.FailBefore, Status: http.StatusForbidden})
+			code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true})
+			if left, _ := client.StoredCertificates(t.Context(), ""); len(left) != 1 || code != want {
+				t.Errorf("on a load balancer of %s: got exit code %d and\n%s", cluster.Name, code, out)
+			}
 		}
-	}
+	})
 }
 
 func TestCleanup_KeepsAddressOfSuccessor(t *testing.T) {
-	w := newLiving(t)
-	w.Service(&tooltest.Stack{Net: w.Stack.Net}, green, "old")
-	w.CreateService("new", func(s *v1.Service) { s.Spec.LoadBalancerIP = w.Cloud.FloatingIPs()[0].Address })
-	if _, out := w.cleanupAtHand(Options{ClusterID: green.UID}); len(w.BalancerNames()) != 0 || len(w.Cloud.FloatingIPs()) != 1 {
-		t.Errorf("got\n%s", out)
-	}
-	if _, out := w.project().cleanup(Options{ClusterID: green.UID, Yes: true}); len(w.Cloud.FloatingIPs()) != 1 {
-		t.Errorf("again, without the kubeconfig: got\n%s", out)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleLiving(t)
+		w.Service(&tooltest.Stack{Net: w.Stack.Net}, green, "old")
+		w.CreateService("new", func(s *v1.Service) { s.Spec.LoadBalancerIP = w.Cloud.FloatingIPs()[0].Address })
+		if _, out := w.cleanupAtHand(Options{ClusterID: green.UID}); len(w.BalancerNames()) != 0 || len(w.Cloud.FloatingIPs()) != 1 {
+			t.Errorf("got\n%s", out)
+		}
+		if _, out := w.project().cleanup(Options{ClusterID: green.UID, Yes: true}); len(w.Cloud.FloatingIPs()) != 1 {
+			t.Errorf("again, without the kubeconfig: got\n%s", out)
+		}
+	})
 }
 
 func TestCleanup_KeptAddressStaysKept(t *testing.T) {
-	byID, byName := Options{ClusterID: blue.UID}, Options{ClusterName: blue.Name, ByName: true}
-	nameless := owner.Cluster{Name: blue.Name}
-	for name, c := range map[string]struct {
-		prepare func(*tenant, *tooltest.Stack)
-		options Options
-	}{
-		"on its load balancer": {func(w *tenant, s *tooltest.Stack) { w.Service(s, blue, "web") }, byID},
-		"idle":                 {func(w *tenant, s *tooltest.Stack) { w.Cloud.DeleteLoadBalancer(w.Service(s, blue, "web").ID) }, byID},
-		"adopted": {func(w *tenant, s *tooltest.Stack) {
-			b := w.Service(s, nameless, "web")
-			w.Cloud.EditLoadBalancer(b.ID, simulator.Attributes{"tags": []string{b.Name, blue.Tag()}})
-		}, byID},
-		"on a load balancer that stays": {func(w *tenant, s *tooltest.Stack) {
-			w.Share(w.Service(s, blue, "web").ID, "kube_service_green_shop_web", 81)
-		}, byID},
-		"by name": {func(w *tenant, s *tooltest.Stack) { w.Service(s, nameless, "web") }, byName},
-	} {
-		w := newTenant(t, simulator.Options{})
-		c.prepare(w, w.AddStack("blue", "192.168.11.0/24", "10.244", 0))
-		c.options.Yes, c.options.KeepAddresses = true, true
-		_, first := w.cleanup(c.options)
-		for _, b := range w.Cloud.LoadBalancers() {
-			w.Cloud.DeleteLoadBalancer(b.ID)
+	synctest.Test(t, func(t *testing.T) {
+		byID, byName := Options{ClusterID: blue.UID}, Options{ClusterName: blue.Name, ByName: true}
+		nameless := owner.Cluster{Name: blue.Name}
+		for name, c := range map[string]struct {
+			prepare func(*tenant, *tooltest.Stack)
+			options Options
+		}{
+			"on its load balancer": {func(w *tenant, s *tooltest.Stack) { w.Service(s, blue, "web") }, byID},
+			"idle":                 {func(w *tenant, s *tooltest.Stack) { w.Cloud.DeleteLoadBalancer(w.Service(s, blue, "web").ID) }, byID},
+			"adopted": {func(w *tenant, s *tooltest.Stack) {
+				b := w.Service(s, nameless, "web")
+				w.Cloud.EditLoadBalancer(b.ID, simulator.Attributes{"tags": []string{b.Name, blue.Tag()}})
+			}, byID},
+			"on a load balancer that stays": {func(w *tenant, s *tooltest.Stack) {
+				w.Share(w.Service(s, blue, "web").ID, "kube_service_green_shop_web", 81)
+			}, byID},
+			"by name": {func(w *tenant, s *tooltest.Stack) { w.Service(s, nameless, "web") }, byName},
+		} {
+			w := newBubbleTenant(t, simulator.Options{})
+			c.prepare(w, w.AddStack("blue", "192.168.11.0/24", "10.244", 0))
+			c.options.Yes, c.options.KeepAddresses = true, true
+			_, first := w.cleanup(c.options)
+			for _, b := range w.Cloud.LoadBalancers() {
+				w.Cloud.DeleteLoadBalancer(b.ID)
+			}
+			c.options.KeepAddresses = false
+			if code, out := w.cleanup(c.options); code != 0 || len(w.Cloud.FloatingIPs()) != 1 || !strings.Contains(out, "kept on request") {
+				t.Errorf("%s: got\n%s\nand then exit code %d and\n%s", name, first, code, out)
+			}
 		}
-		c.options.KeepAddresses = false
-		if code, out := w.cleanup(c.options); code != 0 || len(w.Cloud.FloatingIPs()) != 1 || !strings.Contains(out, "kept on request") {
-			t.Errorf("%s: got\n%s\nand then exit code %d and\n%s", name, first, code, out)
-		}
-	}
+	})
 }
 
 func TestCleanupOrphans_KeptAddressStaysKept(t *testing.T) {
-	w := newLiving(t)
-	w.Service(w.Stack, blue, "old")
-	_, first := w.removeOrphans(func(o *Options) { o.KeepAddresses = true })
-	_, out := w.removeOrphans()
-	left := w.Cloud.FloatingIPs()
-	if len(left) != 1 || !blue.KeptFloatingIP(owner.Service{Namespace: "shop", Name: "old"}, left[0].Description) {
-		t.Errorf("got %+v after\n%s%s", left, first, out)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleLiving(t)
+		w.Service(w.Stack, blue, "old")
+		_, first := w.removeOrphans(func(o *Options) { o.KeepAddresses = true })
+		_, out := w.removeOrphans()
+		left := w.Cloud.FloatingIPs()
+		if len(left) != 1 || !blue.KeptFloatingIP(owner.Service{Namespace: "shop", Name: "old"}, left[0].Description) {
+			t.Errorf("got %+v after\n%s%s", left, first, out)
+		}
+	})
 }
 
 func TestCleanup_CertificateAfterHandover(t *testing.T) {
@@ -216,19 +247,21 @@ func TestCleanup_CertificateAfterHandover(t *testing.T) {
 }
 
 func TestCleanup_VolumeAfterHandover(t *testing.T) {
-	w := newTenant(t, simulator.Options{})
-	w.Cloud.SetVolumePace(simulator.VolumePace{})
-	moved := w.Cloud.AddVolume(simulator.VolumeSpec{Name: "moved"})
-	mark := map[string]string{block.MetadataCluster: blue.UID, block.MetadataHolder: "pv-" + moved}
-	if err := connect.Storage(w.Client()).SetMetadata(t.Context(), moved, mark); err != nil {
-		t.Fatal(err)
-	}
-	w.snapshot("daily", moved, "prod")
-	code, out := w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true, Yes: true})
-	if code != exitRemaining || !strings.Contains(out, "snapshot daily: its volume was handed over") {
-		t.Errorf("the old cluster: got exit code %d and\n%s", code, out)
-	}
-	if code, out = w.cleanup(Options{ClusterID: blue.UID, VolumeCluster: "prod", DeleteVolumes: true, Yes: true}); len(w.VolumeNames()) > 0 {
-		t.Errorf("the new cluster: got exit code %d and\n%s", code, out)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleTenant(t, simulator.Options{})
+		w.Cloud.SetVolumePace(simulator.VolumePace{})
+		moved := w.Cloud.AddVolume(simulator.VolumeSpec{Name: "moved"})
+		mark := map[string]string{block.MetadataCluster: blue.UID, block.MetadataHolder: "pv-" + moved}
+		if err := connect.Storage(w.Client()).SetMetadata(t.Context(), moved, mark); err != nil {
+			t.Fatal(err)
+		}
+		w.snapshot("daily", moved, "prod")
+		code, out := w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true, Yes: true})
+		if code != exitRemaining || !strings.Contains(out, "snapshot daily: its volume was handed over") {
+			t.Errorf("the old cluster: got exit code %d and\n%s", code, out)
+		}
+		if code, out = w.cleanup(Options{ClusterID: blue.UID, VolumeCluster: "prod", DeleteVolumes: true, Yes: true}); len(w.VolumeNames()) > 0 {
+			t.Errorf("the new cluster: got exit code %d and\n%s", code, out)
+		}
+	})
 }

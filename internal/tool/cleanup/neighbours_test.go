@@ -57,6 +57,9 @@ type history struct {
 	ownRouter, atHand bool
 	// seenByIDs: only the IDs of its volumes show alive. It is then taken for a cluster that is selected without an ID.
 	seenByIDs bool
+	// seenInCloud: alive has a load balancer. inherits: it uses volumes that dead has created.
+	// managed: its controller manager runs.
+	seenInCloud, inherits, managed bool
 	// safe has what must stay as it is, by a description.
 	safe map[string]bool
 }
@@ -76,7 +79,8 @@ func newHistory(t *testing.T, seed uint64) *history {
 	maps.DeleteFunc(h.safe, func(object string, _ bool) bool {
 		return before[object] && !strings.HasPrefix(object, "route") && !strings.HasPrefix(object, "pairs")
 	})
-	if h.chance(2) {
+	// Without any sign of a second cluster, the servers behind router-id count as those of the selected cluster.
+	if (h.ownRouter || h.atHand || h.seenInCloud) && h.chance(2) {
 		h.ConfigureRouter(h.old)
 	}
 	return h
@@ -92,6 +96,9 @@ func (h *history) addDead() {
 		h.old.Servers = []simulator.Server{h.Cloud.AddServer(simulator.ServerSpec{Name: "old-0", Networks: []simulator.NIC{{NetworkID: h.old.Net.ID}}})}
 	}
 	h.oldServers = h.old.Servers
+	if h.chance(3) {
+		h.Cloud.SetAddressPairs(w.overlay("vpn").Servers[0].PortIDs[0], simulator.AddressPairState{IPAddress: "10.8.0.0/24"})
+	}
 	for _, name := range []string{"web", "mail"}[:h.random.IntN(3)] {
 		w.serviceWithMembers(h.old, dead, name)
 	}
@@ -107,7 +114,9 @@ func (h *history) addDead() {
 // addAlive gives the neighbour its objects. At least one thing shows that it exists.
 func (h *history) addAlive() {
 	w, driver := h.project(), pick(h, alive, unmarked)
-	h.startManager()
+	if h.managed = !h.chance(3); h.managed {
+		h.startManager()
+	}
 	h.retain("archive", h.addData(pick(h, driver, unmarked), "archive"))
 	sign := h.random.IntN(5)
 	has := func(n int) bool { return sign == n || h.chance(4) }
@@ -125,6 +134,14 @@ func (h *history) addAlive() {
 	if identified {
 		w.volumeOf(alive, "new")
 	}
+	if h.inherits = h.chance(4); h.inherits {
+		h.retain("inherited-idle", h.addData(dead, "inherited-idle"))
+		if !h.atHand {
+			h.Cloud.AttachVolumeOutOfBand(pick(h, h.Stack.Servers...).ID, w.volumeOf(dead, "inherited"))
+		}
+	}
+	h.seenInCloud = balancer
+	h.log = append(h.log, fmt.Sprintf("the neighbour has a controller manager %v, inherited volumes %v", h.managed, h.inherits))
 	h.seenByIDs = !slices.Contains([]bool{routes, balancer, attached, h.atHand}, true)
 	h.log = append(h.log, fmt.Sprintf("own router %v; the neighbour has routes %v, a load balancer %v, an attached volume %v, an ID %v, kubectl %v",
 		h.ownRouter, routes, balancer, attached, identified, h.atHand))
@@ -166,10 +183,16 @@ func (h *history) commands() []Options {
 		{ClusterID: dead.UID, VolumeCluster: dead.Name},
 		{ClusterID: dead.UID, VolumeCluster: dead.Name, DeleteVolumes: true},
 		{ClusterID: dead.UID, VolumeCluster: dead.Name, DeleteVolumes: true, CIDRs: podCIDRs},
-		{ClusterName: dead.Name, ByName: true, CIDRs: podCIDRs},
+	}
+	byName := h.managed || !h.atHand // else kubectl points at a stopped cluster of that name, which selects it
+	if byName {
+		all = append(all, Options{ClusterName: dead.Name, ByName: true, CIDRs: podCIDRs})
 	}
 	if !h.seenByIDs {
-		all = append(all, Options{VolumeCluster: dead.Name, DeleteVolumes: true}, Options{ClusterName: dead.Name, ByName: true, DeleteVolumes: true})
+		all = append(all, Options{VolumeCluster: dead.Name, DeleteVolumes: true})
+	}
+	if !h.seenByIDs && byName {
+		all = append(all, Options{ClusterName: dead.Name, ByName: true, DeleteVolumes: true})
 	}
 	if h.ownRouter || h.atHand {
 		all = append(all, Options{ClusterID: dead.UID, CIDRs: podCIDRs, Router: h.old.Router})
@@ -209,6 +232,10 @@ func (h *history) run(o Options, faulty bool) {
 	h.log = append(h.log, fmt.Sprintf("with %d old servers: %+v", len(h.oldServers), o))
 	if o.Yes, o.Target.Transport = true, h.Cloud.Transport(); h.atHand {
 		o.Target.Dial = h.Target().Dial
+		if faulty && !o.Orphans && h.chance(4) {
+			o.Target.Dial, h.log = slowLogin.client, append(h.log, "the login is slow")
+			defer time.Sleep(2 * slowLogin.login)
+		}
 	}
 	code, out := h.project().cleanup(o)
 	h.log = append(h.log, fmt.Sprintf("%sexit code %d\n", out, code))
@@ -258,10 +285,11 @@ func (h *history) objects() map[string]bool {
 	return all
 }
 
-// checkGone checks that nothing has the ID of dead, but for the addresses that were kept.
+// checkGone checks that nothing has the ID of dead, but for the addresses that were kept and the data that alive may need.
 func (h *history) checkGone() {
 	left := lists.Filter(slices.Sorted(maps.Keys(h.objects())), func(object string) bool {
-		return strings.Contains(object, dead.UID) && !strings.Contains(object, owner.KeptPrefix)
+		keptData := h.inherits && strings.Contains(object, block.MetadataClusterID)
+		return !keptData && strings.Contains(object, dead.UID) && !strings.Contains(object, owner.KeptPrefix)
 	})
 	if len(left) > 0 {
 		h.T.Errorf("left %q after:\n%s", left, strings.Join(h.log, "\n"))

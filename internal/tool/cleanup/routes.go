@@ -17,12 +17,13 @@ import (
 	"underlay/internal/tool/report"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/openstack"
+	"underlay/pkg/openstack/storage"
 	"underlay/pkg/routes"
 )
 
 // addRoutes adds the routes and address pairs inside --cluster-cidr, but for those of strangers' servers. --router settles
 // a doubt about a server. It overrules neither what shows another cluster on the router, nor a read that could have.
-func (o *job) addRoutes(ctx context.Context, client *openstack.Client, project leftovers.Project, owners leftovers.Owners, work *removal) error {
+func (o *job) addRoutes(ctx context.Context, client *openstack.Client, store *storage.Client, project leftovers.Project, owners leftovers.Owners, work *removal) error {
 	if len(o.CIDRs) == 0 {
 		return nil
 	}
@@ -40,7 +41,12 @@ func (o *job) addRoutes(ctx context.Context, client *openstack.Client, project l
 	// one of another cluster for a server that is joining.
 	contested := owners.Unread != nil || others.Len() > 0
 	vouched := found.Router.ID != "" && leadsTo(found, owners.Own.Has)
-	if contested || o.Router == "" && !vouched {
+	inDoubt := contested || o.Router == "" && !vouched
+	if inDoubt && o.configuredRouter != "" && isUsed(found, project.Servers) {
+		check := successorCheck{client: client, store: store, project: project, selector: o.selector(), found: found}
+		inDoubt = check.run(ctx, work) || contested
+	}
+	if inDoubt {
 		var doubtful sets.Set[string]
 		found, doubtful = spareRoutes(found, func(server string) bool { return project.Servers[server] != "" && owners.Foreign(server) })
 		if doubtful.Len() > 0 {

@@ -42,69 +42,77 @@ func (w *living) retain(name, volumeID string) {
 // kubectl points at a running cluster with a detached volume. A read that fails does not show that it has none, nor that
 // its controller manager is stopped.
 func TestCleanupVolumes_UnreadClusterKeepsThem(t *testing.T) {
-	for _, resource := range []string{"persistentvolumes", "namespaces", "pods", "*"} {
-		for _, failure := range []error{nil, errForbidden, errEtcd} {
-			w := newLiving(t)
-			w.Cloud.SetVolumePace(simulator.VolumePace{})
-			w.retain("archive", w.Volume("pvc-1", "prod"))
-			w.startManager()
-			w.fail(resource, failure)
-			code, out := w.cleanupAtHand(Options{VolumeCluster: "prod", DeleteVolumes: true})
-			if code != exitRemaining || len(w.VolumeNames()) != 1 || failure != nil && !strings.Contains(out, "etcd") && !strings.Contains(out, "right") {
-				t.Errorf("%s, %v: got exit code %d and\n%s", resource, failure, code, out)
+	synctest.Test(t, func(t *testing.T) {
+		for _, resource := range []string{"persistentvolumes", "namespaces", "pods", "*"} {
+			for _, failure := range []error{nil, errForbidden, errEtcd} {
+				w := newBubbleLiving(t)
+				w.Cloud.SetVolumePace(simulator.VolumePace{})
+				w.retain("archive", w.Volume("pvc-1", "prod"))
+				w.startManager()
+				w.fail(resource, failure)
+				code, out := w.cleanupAtHand(Options{VolumeCluster: "prod", DeleteVolumes: true})
+				if code != exitRemaining || len(w.VolumeNames()) != 1 || failure != nil && !strings.Contains(out, "etcd") && !strings.Contains(out, "right") {
+					t.Errorf("%s, %v: got exit code %d and\n%s", resource, failure, code, out)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestCleanup_UnreadServicesKeepAddresses(t *testing.T) {
-	w := newLiving(t)
-	w.Service(&tooltest.Stack{Net: w.Stack.Net}, green, "old")
-	w.Service(&tooltest.Stack{Net: w.Stack.Net}, unmarked, "idle")
-	w.fail("services", errEtcd)
-	o := Options{ClusterID: green.UID, ClusterName: unmarked.Name, ByName: true}
-	if code, out := w.cleanupAtHand(o); code != exitRemaining || len(w.BalancerNames()) != 1 || len(w.Cloud.FloatingIPs()) != 2 {
-		t.Errorf("got exit code %d and\n%s", code, out)
-	}
-	w.Kube.ReactionChain = w.Kube.ReactionChain[1:]
-	if code, out := w.cleanupAtHand(o); code != 0 || len(w.BalancerNames())+len(w.Cloud.FloatingIPs()) > 0 {
-		t.Errorf("once they can be read: got exit code %d and\n%s", code, out)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleLiving(t)
+		w.Service(&tooltest.Stack{Net: w.Stack.Net}, green, "old")
+		w.Service(&tooltest.Stack{Net: w.Stack.Net}, unmarked, "idle")
+		w.fail("services", errEtcd)
+		o := Options{ClusterID: green.UID, ClusterName: unmarked.Name, ByName: true}
+		if code, out := w.cleanupAtHand(o); code != exitRemaining || len(w.BalancerNames()) != 1 || len(w.Cloud.FloatingIPs()) != 2 {
+			t.Errorf("got exit code %d and\n%s", code, out)
+		}
+		w.Kube.ReactionChain = w.Kube.ReactionChain[1:]
+		if code, out := w.cleanupAtHand(o); code != 0 || len(w.BalancerNames())+len(w.Cloud.FloatingIPs()) > 0 {
+			t.Errorf("once they can be read: got exit code %d and\n%s", code, out)
+		}
+	})
 }
 
 func TestCleanup_UnreadNodesKeepRoutes(t *testing.T) {
-	w := newLiving(t)
-	w.fail("nodes", errForbidden)
-	code, out := w.cleanupAtHand(Options{ClusterID: green.UID, CIDRs: podCIDRs, Router: w.Stack.Router})
-	if code != exitRemaining || len(w.Cloud.Router(w.Stack.Router).Routes) != 2 || !strings.Contains(out, "list nodes") {
-		t.Errorf("got exit code %d and\n%s", code, out)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleLiving(t)
+		w.fail("nodes", errForbidden)
+		code, out := w.cleanupAtHand(Options{ClusterID: green.UID, CIDRs: podCIDRs, Router: w.Stack.Router})
+		if code != exitRemaining || len(w.Cloud.Router(w.Stack.Router).Routes) != 2 || !strings.Contains(out, "list nodes") {
+			t.Errorf("got exit code %d and\n%s", code, out)
+		}
+	})
 }
 
 func TestCleanup_RefusesWhatMayRun(t *testing.T) {
-	released := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: leaseName}}
-	for name, c := range map[string]struct {
-		unread         string
-		lease, refused bool
-	}{
-		"its ID":                        {"namespaces", false, true},
-		"its Lease":                     {"leases", true, true},
-		"its pods":                      {"pods", false, true},
-		"its pods, but a Lease is free": {"pods", true, false},
-	} {
-		w := newLiving(t)
-		w.project().serviceWithMembers(w.Stack, blue, "web")
-		if c.lease {
-			kubetest.Create(t, w.Kube.CoordinationV1().Leases(released.Namespace), released.DeepCopy())
+	synctest.Test(t, func(t *testing.T) {
+		released := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: leaseName}}
+		for name, c := range map[string]struct {
+			unread         string
+			lease, refused bool
+		}{
+			"its ID":                        {"namespaces", false, true},
+			"its Lease":                     {"leases", true, true},
+			"its pods":                      {"pods", false, true},
+			"its pods, but a Lease is free": {"pods", true, false},
+		} {
+			w := newBubbleLiving(t)
+			w.project().serviceWithMembers(w.Stack, blue, "web")
+			if c.lease {
+				kubetest.Create(t, w.Kube.CoordinationV1().Leases(released.Namespace), released.DeepCopy())
+			}
+			w.fail(c.unread, errForbidden)
+			if code, out := w.cleanupAtHand(Options{ClusterID: blue.UID}); (code == exitRemaining) != c.refused || (len(w.BalancerNames()) == 1) != c.refused {
+				t.Errorf("%s: got exit code %d and\n%s", name, code, out)
+			}
+			if code, out := w.cleanupAtHand(Options{ClusterID: blue.UID, Force: true}); code != 0 || len(w.BalancerNames()) != 0 {
+				t.Errorf("%s, forced: got exit code %d and\n%s", name, code, out)
+			}
 		}
-		w.fail(c.unread, errForbidden)
-		if code, out := w.cleanupAtHand(Options{ClusterID: blue.UID}); (code == exitRemaining) != c.refused || (len(w.BalancerNames()) == 1) != c.refused {
-			t.Errorf("%s: got exit code %d and\n%s", name, code, out)
-		}
-		if code, out := w.cleanupAtHand(Options{ClusterID: blue.UID, Force: true}); code != 0 || len(w.BalancerNames()) != 0 {
-			t.Errorf("%s, forced: got exit code %d and\n%s", name, code, out)
-		}
-	}
+	})
 }
 
 // Without its age, a server that inherited the address of a member looks like that member.

@@ -48,7 +48,7 @@ func (o *job) volumes(ctx context.Context, store *storage.Client, project leftov
 	selection := dataSelection{
 		Names: clusters, UID: o.ClusterID, Narrow: o.VolumeCluster != "",
 		Servers: project.Servers, Owners: owners, AtHand: o.atHand,
-		Neighbours: findNeighbours(project, o.ClusterID), WithPods: serversWithPods(project),
+		Neighbours: findNeighbours(project, o.ClusterID), WithPods: serversWithPods(project, o.CIDRs),
 	}
 	families := selection.Families(data)
 	for _, c := range data.Clusters(project.Servers) {
@@ -65,7 +65,7 @@ func (o *job) volumes(ctx context.Context, store *storage.Client, project leftov
 	}
 	var phase []chain
 	for _, family := range families {
-		if o.DeleteVolumes && family.Kept == "" {
+		if o.DeleteVolumes && family.Decision.deletable {
 			phase = append(phase, deleter.chain(family))
 		} else {
 			work.retained = append(work.retained, retainFamily(family, o.exitFor(family, clusters))...)
@@ -145,20 +145,23 @@ func listFailure(err error) string { return "they could not be listed: " + err.E
 
 // retainFamily returns a volume and its copies as retained objects.
 func retainFamily(f *volumeFamily, exit int) []retained {
-	const notAsked = "it holds data; --delete-volumes deletes it"
+	reason := f.Decision.Reason()
+	if f.Decision.deletable {
+		reason = "it holds data; --delete-volumes deletes it"
+	}
 	var all []retained
 	if f.Volume != nil {
-		all = append(all, retained{volumeLabel(*f.Volume), cmp.Or(f.Kept, notAsked), exit})
+		all = append(all, retained{volumeLabel(*f.Volume), reason, exit})
 	}
 	for _, c := range slices.Concat(f.Snapshots, f.Backups) {
 		var why string
 		switch {
-		case f.Kept == "":
-			why = notAsked
+		case f.Decision.deletable:
+			why = reason
 		case f.Volume != nil:
 			why = "its volume is kept"
 		default:
-			why = fmt.Sprintf("%s. If nobody needs the %s: %s", f.Kept, c.Kind, text.Commandf("openstack volume %s delete %s", c.Kind, c.ID))
+			why = fmt.Sprintf("%s. If nobody needs the %s: %s", reason, c.Kind, text.Commandf("openstack volume %s delete %s", c.Kind, c.ID))
 		}
 		all = append(all, retained{c.String(), why, exit})
 	}
