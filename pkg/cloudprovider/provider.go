@@ -163,6 +163,11 @@ func (p *Provider) Initialize(_ cloudprovider.ControllerClientBuilder, stop <-ch
 	if p.routes != nil {
 		p.running.Go(func() { p.routes.Run(ctx) })
 	}
+	if p.decision.SettingMissing {
+		p.running.Go(func() {
+			routes.WarnIfTurnedOff(ctx, routes.NewConfigMapLedger(p.kubernetes), p.listNodes, p.events, p.decision.Reason)
+		})
+	}
 	if p.balancers != nil {
 		p.running.Go(func() { p.balancers.Run(ctx) })
 		p.running.Go(func() { p.secrets.Run(ctx) })

@@ -34,6 +34,8 @@ type routeDecision struct {
 	Reason string
 	// Surprising is true if the configuration asks for routes and they are disabled anyway.
 	Surprising bool
+	// SettingMissing is true if routes are disabled although no flag turns them off.
+	SettingMissing bool
 	// OnlyIfOurs is true if no router is named and the flags are those of a distribution that names
 	// one if the pods need routes. Routes are then enabled only if this cluster already has some.
 	OnlyIfOurs bool
@@ -59,11 +61,12 @@ func decideRoutes(flags RouteFlags, route config.Route) (routeDecision, error) {
 	case flags.ControllerOff:
 		return routeDecision{Reason: "--controllers leaves " + names.NodeRouteController + " out", Surprising: flags.Explicit && route.Present}, nil
 	case !route.Present && !flags.Explicit:
-		return routeDecision{Reason: "cloud.conf has no [Route] section; add one, with or without router-id, to turn pod routes on"}, nil
+		return routeDecision{Reason: "cloud.conf has no [Route] section; add one, with or without router-id, to turn pod routes on", SettingMissing: true}, nil
 	case strings.TrimSpace(flags.ClusterCIDR) == "":
 		return routeDecision{
-			Reason:     "--cluster-cidr is missing; set it to the same value as in kube-controller-manager",
-			Surprising: true,
+			Reason:         "--cluster-cidr is missing; set it to the same value as in kube-controller-manager",
+			Surprising:     true,
+			SettingMissing: true,
 		}, nil
 	}
 	cidrs, err := parseClusterCIDRs(flags.ClusterCIDR)

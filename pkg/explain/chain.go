@@ -43,6 +43,8 @@ type Hop struct {
 	aside bool
 	// lossless: its fault loses no packet.
 	lossless bool
+	// cannotStart: it says why a program of Underlay cannot start. An overview lists it first.
+	cannotStart bool
 	// doubt: no API shows these credentials whether packets pass.
 	doubt bool
 	// unread: the doubt comes from a read that has failed or was refused.

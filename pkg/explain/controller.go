@@ -105,7 +105,7 @@ func (p program) start() []text.Command {
 	case w == nil:
 		return []text.Command{text.Commandf("# start %s: no pod of it was found in this cluster", p.name)}
 	case w.Wanted == 0 && w.Kind == migration.DaemonSet:
-		return []text.Command{"# no node matches its node selector and tolerations:", text.Commandf("kubectl -n %s describe %s", w.Meta.Namespace, p.object())}
+		return []text.Command{"# no node matches its node selector and tolerations:", p.describe()}
 	case w.Wanted == 0:
 		return []text.Command{text.Commandf("kubectl -n %s scale %s --replicas=1", w.Meta.Namespace, p.object())}
 	}
@@ -116,15 +116,18 @@ func (r *Reader) lease() migration.Lease {
 	return ptr.Deref(r.Lease, migration.Lease{Namespace: metav1.NamespaceSystem, Name: "cloud-controller-manager"})
 }
 
-// controllerHop checks whether a controller manager runs, by its lease.
+// controllerHop checks whether a controller manager runs, by its pods and its lease.
 func (s *tracer) controllerHop(ctx context.Context) Hop {
 	return s.controllerRuns.get(func() Hop { return s.checkController(ctx) })
 }
 
 func (s *tracer) checkController(ctx context.Context) Hop {
 	p := s.controller()
+	if h := s.startupHop(ctx, hopController, p, managerStopped); h.cannotStart {
+		return h.asWarning()
+	}
 	stopped := func(evidence string) Hop {
-		return broken(hopController, evidence, "The controller manager does not run. What exists keeps working, but nothing is created, changed or repaired.", p.start()...).asWarning()
+		return broken(hopController, evidence, managerStopped, p.start()...).asWarning()
 	}
 	wanted := s.lease()
 	var leases result[[]coordination.Lease]

@@ -5,8 +5,6 @@ import (
 	"fmt"
 
 	v1 "k8s.io/api/core/v1"
-
-	"underlay/internal/text"
 )
 
 const hopDriver = "CSI driver"
@@ -14,19 +12,23 @@ const hopDriver = "CSI driver"
 // driverHop checks whether the CSI controller runs, and the node plugin on a node, or for "" on each. Pods are read only
 // if their workload lacks ready ones.
 func (s *tracer) driverHop(ctx context.Context, node string) Hop {
-	return s.driverOn.Get(node, func() Hop { return worst(s.driverControllerHop(ctx), s.nodePluginHop(ctx, node)).asWarning() })
+	return s.driverOn.Get(node, func() Hop {
+		return worst(s.driverRuns.get(func() Hop { return s.driverControllerHop(ctx) }), s.nodePluginHop(ctx, node)).asWarning()
+	})
 }
 
 func (s *tracer) driverControllerHop(ctx context.Context) Hop {
-	const effect = "No pod of the CSI controller is ready, so volumes may not be created, attached or resized. Mounted ones keep working."
 	p := s.driverController()
+	if h := s.startupHop(ctx, hopDriver, p, driverStopped); h.cannotStart {
+		return h
+	}
 	switch w := p.workload; {
 	case w == nil:
 		return unchecked(hopDriver, "no pod of the CSI controller was found")
 	case w.Ready > 0:
 		return ok(hopDriver, fmt.Sprintf("controller: %d of %d ready", w.Ready, w.Wanted))
 	case w.Wanted == 0:
-		return broken(hopDriver, w.String()+" has no pods", effect, p.start()...)
+		return broken(hopDriver, w.String()+" has no pods", driverStopped, p.start()...)
 	}
 	pods := s.podsOf(ctx, p)
 	switch pod := worstPod(pods.Value); {
@@ -35,11 +37,11 @@ func (s *tracer) driverControllerHop(ctx context.Context) Hop {
 	case first(pods.Value, podReady) != nil: // the workload's status follows
 		return ok(hopDriver, "controller: ready")
 	case pod != nil:
-		return s.driverPodHop(pod, effect)
+		return s.driverPodHop(pod, driverStopped)
 	case s.now.Sub(p.workload.Meta.CreationTimestamp.Time) < startTime:
 		return waiting(hopDriver, p.workload.String()+" is new")
 	}
-	return broken(hopDriver, p.workload.String()+" has no pods", effect, text.Commandf("kubectl -n %s describe %s", p.workload.Meta.Namespace, p.object()), p.pods())
+	return broken(hopDriver, p.workload.String()+" has no pods", driverStopped, p.describe(), p.pods())
 }
 
 func (s *tracer) nodePluginHop(ctx context.Context, node string) Hop {

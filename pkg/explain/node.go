@@ -32,16 +32,20 @@ const (
 const restartKubelet = "# on the node: systemctl restart kubelet"
 
 // chain checks every hop. It is a pure function.
-func (f *nodeFacts) chain(controller []Hop, strayPods []string) *Chain {
+func (f *nodeFacts) chain(controller Hop, edits []Hop, strayPods []string) *Chain {
 	if f.foreign() {
 		return newChain(KindNode, f.node.Name, f.kubeletHop(), f.serverHop())
 	}
 	cidrs := podCIDRs(f.node)
-	hops := []Hop{
-		f.kubeletHop(), f.serverHop(), f.addressesHop(), f.portHop(), f.forwarding(), f.routeHop(cidrs), f.pairsHop(cidrs),
-		f.exchange(), f.networkHop(), f.quotaHop(),
+	kubelet := f.kubeletHop()
+	if f.uninitialized() && controller.Faulty() {
+		kubelet.Cause, kubelet.Fix = controller.Cause, controller.Fix
 	}
-	hops = append(hops, controller...)
+	hops := []Hop{
+		kubelet, f.serverHop(), f.addressesHop(), f.portHop(), f.forwarding(), f.routeHop(cidrs), f.pairsHop(cidrs),
+		f.exchange(), f.networkHop(), f.quotaHop(), controller,
+	}
+	hops = append(hops, edits...)
 	if len(strayPods) > 0 {
 		hops = append(hops, f.podAddressesHop(strayPods))
 	}

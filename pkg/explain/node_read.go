@@ -25,6 +25,7 @@ type nodeFacts struct {
 	*network
 	config        *config.Config
 	configAssumed bool
+	routesDropped string
 	controller    program
 	node          *v1.Node
 	warnings      result[[]v1.Event]
@@ -68,13 +69,17 @@ func (s *tracer) nodeChain(ctx context.Context, node *v1.Node) *Chain {
 		func() { edit = s.configHops(ctx) },
 		func() { strays = s.strayPods(ctx, node) },
 	)
-	return f.chain(append([]Hop{controller}, edit...), strays).warn(recentWarnings(f.warnings.Value, s.now), f.warnings.Err)
+	// In an overview, the hop of the cluster says whether pod routes are still off.
+	warnings := lists.Filter(recentWarnings(f.warnings.Value, s.now), func(w Warning) bool {
+		return w.Reason != "PodRoutesOff" || !s.Config.Route.Present || s.RoutesDropped != "" && !s.ofAll
+	})
+	return f.chain(controller, edit, strays).warn(warnings, f.warnings.Err)
 }
 
 // node reads the facts of a node. many: so it does for other nodes.
 func (s *tracer) node(ctx context.Context, node *v1.Node, many bool) *nodeFacts {
 	return s.nodes.Get(node.Name, func() *nodeFacts {
-		f := &nodeFacts{config: s.Config, configAssumed: s.ConfigAssumed, controller: s.controller(), node: node}
+		f := &nodeFacts{config: s.Config, configAssumed: s.ConfigAssumed, routesDropped: s.RoutesDropped, controller: s.controller(), node: node}
 		f.machine, f.forwarding, f.exchange = sync.OnceValue(f.machineHop), sync.OnceValue(f.routerHop), sync.OnceValue(f.groupsHop)
 		snapshot.Together(
 			func() { f.network = s.network(ctx) },

@@ -139,6 +139,14 @@ func (f *nodeFacts) routesOff(hop string) Hop {
 	return none(hop, "pod routes are off")
 }
 
+// routesDroppedHop is a hop that fails because of Reader.RoutesDropped.
+func routesDroppedHop(hop, evidence, reason string) Hop {
+	return broken(hop, evidence, "The cluster has pod routes, but the controller manager no longer manages them: "+reason+
+		". Pods on new nodes cannot reach other nodes. A helm upgrade without the earlier values causes this.",
+		"# with Helm, set cluster.cidr again; otherwise restore --cluster-cidr and [Route]",
+		"# if you no longer use pod routes, set --configure-cloud-routes=false")
+}
+
 // routeHop checks whether the router sends the packets for pod CIDRs of the node, or for pods in them, there.
 func (f *nodeFacts) routeHop(targets []netip.Prefix) Hop {
 	switch {
@@ -254,6 +262,9 @@ func (f *nodeFacts) missingRoute(cidr netip.Prefix) Hop {
 	if f.full() || nodeUnroutable {
 		return affected(hopRoute, evidence, "")
 	}
+	if f.routesDropped != "" {
+		return routesDroppedHop(hopRoute, evidence, f.routesDropped)
+	}
 	if f.outsideClusterCIDRs(cidr) && !f.likeRoutedCIDR(cidr) {
 		return broken(hopRoute, evidence, "The node's pod CIDR is outside the controller manager's --cluster-cidr, so it gets no route.",
 			"# give it the --cluster-cidr of kube-controller-manager", f.controller.pods())
@@ -298,6 +309,8 @@ func (f *nodeFacts) pairsHop(targets []netip.Prefix) Hop {
 			hops = append(hops, ok(hopPairs, cidr+" allowed"))
 		case f.uninitialized() || latestMessage(f.warnings.Value, "AddressPairLimitReached") != "":
 			hops = append(hops, affected(hopPairs, cidr+" is not allowed on port "+port.ID, ""))
+		case f.routesDropped != "":
+			hops = append(hops, routesDroppedHop(hopPairs, cidr+" is not allowed on port "+port.ID, f.routesDropped))
 		default:
 			hops = append(hops, broken(hopPairs, cidr+" is not allowed on port "+port.ID, "Without an address pair Neutron drops the packets of the node's pods. A controller manager that runs writes it within a minute.",
 				text.Commandf("openstack port set --allowed-address ip-address=%s %s", cidr, port.ID)))

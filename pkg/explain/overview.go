@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/finding"
 	"underlay/internal/lists"
@@ -19,7 +20,7 @@ type Overview struct {
 	Name string `json:"name"`
 	// Checked counts the objects by kind: the nodes, the Services with a load balancer, and the claims of Cinder.
 	Checked map[string]int `json:"checked"`
-	// Findings has each cause once, the worst first.
+	// Findings has each cause once: first why a program of Underlay cannot start, then the worst first.
 	Findings []Finding `json:"findings"`
 	// Warnings are those that are not the cause of a finding, the latest first.
 	Warnings []Warning `json:"warnings,omitempty"`
@@ -84,6 +85,7 @@ func (r *Reader) Namespace(ctx context.Context, namespace string) (*Overview, er
 func summarize(chains []*Chain, chosen func(*Chain, *Hop) bool) []Finding {
 	var causes finding.Set
 	objects, ofNode := map[int][]ObjectState{}, map[string]*Hop{}
+	cannotStart := sets.New[int]()
 	for _, c := range chains {
 		if c.Kind == KindNode {
 			ofNode[c.Name] = c.BrokenHop()
@@ -100,14 +102,21 @@ func summarize(chains []*Chain, chosen func(*Chain, *Hop) bool) []Finding {
 				Check: h.Hop, State: string(h.State), Evidence: []string{h.Evidence}, Cause: h.Cause, Fix: commands(source.Fix),
 			})
 			objects[at] = append(objects[at], ObjectState{Object{c.Kind, c.Name}, h.Hop, h.State})
+			if h.cannotStart {
+				cannotStart.Insert(at)
+			}
 		}
 	}
-	findings := []Finding{}
+	leading, others := []Finding{}, []Finding{}
 	for at, found := range causes.All() {
-		findings = append(findings, newFinding(found, objects[at]))
+		if f := newFinding(found, objects[at]); cannotStart.Has(at) {
+			leading = append(leading, f)
+		} else {
+			others = append(others, f)
+		}
 	}
-	slices.SortStableFunc(findings, func(a, b Finding) int { return slices.Compare(b.rank(), a.rank()) })
-	return findings
+	slices.SortStableFunc(others, func(a, b Finding) int { return slices.Compare(b.rank(), a.rank()) })
+	return append(leading, others...)
 }
 
 func commands(lines []string) []text.Command {

@@ -80,7 +80,7 @@ func (s *tracer) dryRun(ctx context.Context, service *v1.Service) (previews, err
 			return secret, err
 		},
 	}
-	if s.Config.Route.Present && !s.Config.Route.AddressPairsOnly {
+	if s.Config.Route.Present && !s.Config.Route.AddressPairsOnly && s.RoutesDropped == "" {
 		options.Endpoints = func(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {
 			all := s.read.Endpoints(ctx, service)
 			if all.Err != nil {
@@ -253,6 +253,9 @@ func describeSteps(steps []step.Step) string {
 // routePlanHop shows the routes and address pairs that the controller manager would remove. Those that it would add are
 // missing on the path of a node.
 func (s *tracer) routePlanHop(ctx context.Context) Hop {
+	if s.RoutesDropped != "" {
+		return routesDroppedHop(hopRoute, "pod routes are no longer managed", s.RoutesDropped).asWarning()
+	}
 	nodes := s.read.Nodes(ctx)
 	if !s.Config.Route.Present || len(s.ClusterCIDRs) == 0 || nodes.Err != nil {
 		return none(hopPlan, "")

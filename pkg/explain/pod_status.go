@@ -24,6 +24,16 @@ type podTrouble struct {
 	own bool
 }
 
+// addEvent makes the message of a Warning event the cause, unless it is "".
+func (t *podTrouble) addEvent(message string) {
+	if message != "" {
+		t.cause, t.own = "The pod cannot start: "+message, true
+	}
+}
+
+// imageErrors are the reasons for which the kubelet cannot get an image.
+var imageErrors = []string{"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"}
+
 // troubleOf returns the trouble of a pod that is not ready.
 func troubleOf(p *v1.Pod) podTrouble {
 	describe := []text.Command{text.Commandf("kubectl -n %s describe pod %s", p.Namespace, p.Name)}
@@ -32,8 +42,15 @@ func troubleOf(p *v1.Pod) podTrouble {
 		switch waits := c.State.Waiting; {
 		case crashes(c):
 			logs := text.Commandf("kubectl -n %s logs %s -c %s --tail=20", p.Namespace, p.Name, c.Name)
-			return podTrouble{"crashes", "The container " + c.Name + " crashes" + lastExit(c) + ".", []text.Command{logs}, true}
+			evidence := "crashes"
+			if waits != nil {
+				evidence += " (" + waits.Reason + ")"
+			}
+			return podTrouble{evidence, "The container " + c.Name + " crashes" + lastExit(c) + ".", []text.Command{logs}, true}
 		case waits != nil && !slices.Contains([]string{"", "ContainerCreating", "PodInitializing"}, waits.Reason):
+			if slices.Contains(imageErrors, waits.Reason) {
+				describe = append(describe, "# correct the image name, push the image, or set imagePullSecrets")
+			}
 			return podTrouble{"is in " + waits.Reason, "The container " + c.Name + " cannot start: " + withMessage(waits.Reason, waits.Message), describe, true}
 		}
 	}

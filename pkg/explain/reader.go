@@ -50,6 +50,9 @@ type Reader struct {
 	Config *config.Config
 	// ConfigAssumed: its cloud.conf could not be read, and Config has only defaults. What depends on it is not checked.
 	ConfigAssumed bool
+	// RoutesDropped is the missing setting for which it no longer writes the pod routes that the cluster has, or "".
+	// Route.Present stays true then, because the nodes still need their routes.
+	RoutesDropped string
 	// ServicesOff is why its flags turn load balancers off, or "".
 	ServicesOff string
 	// ClusterName and ClusterCIDRs are its flags. Without the CIDRs, fixes name those of the nodes.

@@ -91,7 +91,7 @@ func (f *serviceFacts) kubectl(verb text.Command) text.Command {
 // byController is the fix of what only the controller manager can repair. why is its message, or "".
 func (f *serviceFacts) byController(why string) []text.Command {
 	if f.running.Faulty() {
-		return f.controller.start()
+		return commands(f.running.Fix)
 	}
 	return append(quotaFix(why, f.project), f.kubectl("describe"), f.log())
 }
@@ -99,7 +99,7 @@ func (f *serviceFacts) byController(why string) []text.Command {
 // waitsForController is a hop that only the controller manager can repair. Its message is the cause, if there is one.
 func (f *serviceFacts) waitsForController(hop, evidence, cause string, reasons ...string) Hop {
 	if f.running.Faulty() {
-		return broken(hop, evidence, f.running.Cause, f.controller.start()...)
+		return broken(hop, evidence, f.running.Cause, commands(f.running.Fix)...)
 	}
 	why := latestMessage(f.warnings.Value, append(reasons, "SyncLoadBalancerFailed")...)
 	why = cmp.Or(why, f.fullQuota(quotaFloatingIPs, quotaGroups, quotaRules))

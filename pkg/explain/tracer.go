@@ -24,6 +24,7 @@ type tracer struct {
 
 	sharedNetwork  lazy[*network]
 	controllerRuns lazy[Hop]
+	driverRuns     lazy[Hop]
 	controllerEdit lazy[[]Hop]
 	driverEdit     lazy[[]Hop]
 	driverOn       snapshot.Memo[string, Hop]

@@ -45,6 +45,8 @@ type Setup struct {
 	VolumeCluster string
 	// RoutesOff and ServicesOff say why the controller manager keeps no routes or no load balancers; "" if it does.
 	RoutesOff, ServicesOff string
+	// RoutesDropped: the ledger has routes, and they are off only because the controller manager lacks a setting.
+	RoutesDropped bool
 
 	// Manager is the controller manager, Driver the CSI driver's controller service, NodeDriver its node service. Each
 	// is nil if it was not found, and may have no Pods.
@@ -89,6 +91,7 @@ func Find(ctx context.Context, client kubernetes.Interface, flags Flags, machine
 	}
 	s.Volumes = s.findVolumes(ctx, o)
 	s.settle(ctx, client)
+	s.detectDroppedRoutes(ctx, client)
 	return s, nil
 }
 
@@ -173,6 +176,23 @@ func (s *Setup) settle(ctx context.Context, client kubernetes.Interface) {
 	}
 }
 
+// detectDroppedRoutes sets RoutesDropped.
+func (s *Setup) detectDroppedRoutes(ctx context.Context, client kubernetes.Interface) {
+	if s.Manager == nil || s.Manager.Settings.Given == nil || s.ExpectsRoutes() {
+		return
+	}
+	missing := s.RoutesOff
+	if lacksCIDR := s.Manager.Settings.Given["cluster-cidr"] == ""; lacksCIDR && (missing == noRouteSection || missing == sectionUnknown) {
+		missing = noClusterCIDR
+	}
+	if missing != noClusterCIDR && missing != noRouteSection {
+		return
+	}
+	if written, _ := routes.NewConfigMapLedger(client).Load(ctx); len(written) > 0 { // a ledger that cannot be read shows no routes
+		s.RoutesDropped, s.RoutesOff = true, missing
+	}
+}
+
 // ExpectsRoutes reports whether the nodes should have pod routes. Unlike RoutesOff, it trusts a [Route] section where the
 // controller manager's flags cannot be read. The section alone says little: Helm charts write an empty one.
 func (s *Setup) ExpectsRoutes() bool {
@@ -186,9 +206,10 @@ func (s *Setup) ExpectsRoutes() bool {
 // RoutesUnknown reports whether only the controller manager's cloud.conf could say if there are pod routes.
 func (s *Setup) RoutesUnknown() bool { return s.RoutesOff == sectionUnknown }
 
-// Values of RoutesOff that may be wrong.
+// Values of RoutesOff for a setting that is missing or unknown.
 const (
 	noClusterCIDR  = "--cluster-cidr is missing"
+	noRouteSection = "cloud.conf has no [Route] section"
 	sectionUnknown = "it is not known whether cloud.conf has a [Route] section"
 )
 
@@ -222,7 +243,7 @@ func (s *Setup) routesOff(running migration.Settings) string {
 	case !wanted && !s.Cloud.Config.Route.Present && s.Cloud.Assumed != "":
 		return sectionUnknown
 	case !wanted && !s.Cloud.Config.Route.Present:
-		return "cloud.conf has no [Route] section"
+		return noRouteSection
 	case len(s.ClusterCIDRs) == 0:
 		return noClusterCIDR
 	}

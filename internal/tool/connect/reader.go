@@ -2,10 +2,13 @@ package connect
 
 import (
 	"context"
+	"errors"
 	"io"
+	"strings"
 
 	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
+	"underlay/pkg/locate"
 	"underlay/pkg/migration"
 )
 
@@ -15,18 +18,50 @@ func (s *Cluster) Reader() *explain.Reader {
 	r := &explain.Reader{
 		Kubernetes: s.Kubernetes, Cloud: s.Cloud, Volumes: s.Storage, Config: &conf, ConfigAssumed: setup.Cloud.Assumed != "",
 		ClusterName: setup.ClusterName, ClusterCIDRs: setup.ClusterCIDRs, ServicesOff: setup.ServicesOff,
-	}
-	for _, running := range []*migration.Running{setup.Manager, setup.Driver, setup.NodeDriver} {
-		if running != nil {
-			r.Workloads = append(r.Workloads, running.Workload)
-		}
+		Workloads: workloads(setup.Manager, setup.Driver, setup.NodeDriver),
 	}
 	if m := setup.Manager; m != nil {
 		r.Lease = m.Lease()
 		r.NoElection = r.Lease == nil
 	}
-	conf.Route.Present = setup.ExpectsRoutes()
+	conf.Route.Present = setup.ExpectsRoutes() || setup.RoutesDropped
+	if setup.RoutesDropped {
+		r.RoutesDropped = setup.RoutesOff
+	}
 	return r
+}
+
+func workloads(programs ...*migration.Running) (all []*migration.Workload) {
+	for _, running := range programs {
+		if running != nil {
+			all = append(all, running.Workload)
+		}
+	}
+	return all
+}
+
+// StartupFailures is for an error of Open. If only the cloud could not be opened, it returns why Underlay's Pods cannot
+// start, which often has the same cause.
+func (o Options) StartupFailures(ctx context.Context, unopened error) []explain.Finding {
+	found, onlyCloud := errors.AsType[*locate.CloudError](unopened)
+	if !onlyCloud {
+		return nil
+	}
+	k, err := o.Kube()
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, clusterResponseTimeout)
+	defer cancel()
+	reader := &explain.Reader{Kubernetes: k.Client, Workloads: workloads(found.Manager, found.Driver, found.NodeDriver)}
+	return reader.StartupFailures(ctx)
+}
+
+// CloudNotChecked shortens an error of Open for a command that has printed StartupFailures. It omits the advice to pass
+// another cloud.conf, which would not repair the Pods.
+func CloudNotChecked(unopened error) error {
+	cause, _, _ := strings.Cut(unopened.Error(), "\n")
+	return errors.New("OpenStack was not checked: " + cause)
 }
 
 // SettleRoutes lets the router say whether there are pod routes, if only a cloud.conf that cannot be read would.

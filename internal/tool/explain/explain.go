@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"underlay/internal/lists"
 	"underlay/internal/tool/connect"
 	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
@@ -49,7 +50,7 @@ func Explain(ctx context.Context, out io.Writer, args []string, o Options) error
 	}
 	cluster, err := o.Target.Open(ctx)
 	if err != nil {
-		return err
+		return o.explainWithoutCloud(ctx, out, err)
 	}
 	reader := cluster.Reader()
 	reader.Resolve, reader.Dial = o.Resolve, o.Dial
@@ -69,6 +70,23 @@ func Explain(ctx context.Context, out io.Writer, args []string, o Options) error
 		return err
 	}
 	return o.printChains(out, chains)
+}
+
+// explainWithoutCloud prints why Underlay's pods cannot start, if that is so. It always returns an error.
+func (o *Options) explainWithoutCloud(ctx context.Context, out io.Writer, unopened error) error {
+	failures := o.Target.StartupFailures(ctx, unopened)
+	if len(failures) == 0 {
+		return unopened
+	}
+	for _, finding := range failures {
+		o.Target.SuggestAll(finding.Fix)
+	}
+	if o.JSON {
+		overview := explain.Overview{Kind: explain.KindCluster, Checked: map[string]int{}, Findings: failures}
+		return errors.Join(report.WriteJSON(out, overview), connect.CloudNotChecked(unopened))
+	}
+	ShowStartupFailures(out, report.NarrowPage(out), lists.Map(failures, printable))
+	return connect.CloudNotChecked(unopened)
 }
 
 // withTimeout keeps a part of the time for evaluating and printing.

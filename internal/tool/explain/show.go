@@ -117,6 +117,16 @@ func showOverview(out io.Writer, p *report.Page, o *explain.Overview, target con
 	}
 }
 
+// ShowStartupFailures prints why Underlay's pods cannot start, if there are any such findings.
+func ShowStartupFailures(out io.Writer, p *report.Page, all []finding.Finding) {
+	if len(all) == 0 {
+		return
+	}
+	p.Hang(out, "", "Underlay cannot start", color.FgRed, color.Bold)
+	p.Findings(out, all)
+	report.Line(out, "")
+}
+
 func overviewHeadline(name string, o *explain.Overview) string {
 	found := slices.DeleteFunc(slices.Clone(o.Findings), func(f explain.Finding) bool { return f.State != explain.Broken && f.State != explain.Degraded })
 	switch {

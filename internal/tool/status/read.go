@@ -35,7 +35,7 @@ type Options struct {
 func Run(ctx context.Context, out io.Writer, o Options) error {
 	cluster, err := o.Target.Open(ctx)
 	if err != nil {
-		return err
+		return runWithoutCloud(ctx, out, o, err)
 	}
 	r, unread := Read(ctx, cluster, o)
 	switch {
@@ -46,6 +46,20 @@ func Run(ctx context.Context, out io.Writer, o Options) error {
 	}
 	r.show(out, report.NewPage(out), o.Target)
 	return unread
+}
+
+// runWithoutCloud prints why Underlay's pods cannot start, if that is so. It always returns an error.
+func runWithoutCloud(ctx context.Context, out io.Writer, o Options, unopened error) error {
+	r := &Report{CannotStart: lists.Map(o.Target.StartupFailures(ctx, unopened), newOutage)}
+	if len(r.CannotStart) == 0 {
+		return unopened
+	}
+	r.suggest(o.Target)
+	if o.JSON {
+		return errors.Join(report.WriteJSON(out, r), connect.CloudNotChecked(unopened))
+	}
+	r.showCannotStart(out, report.NarrowPage(out))
+	return connect.CloudNotChecked(unopened)
 }
 
 // Read returns the status of a cluster, and why parts of it are unknown. The report is nil only if the cluster's ID, nodes
@@ -135,6 +149,7 @@ func (s *reading) readCluster(ctx context.Context) error {
 		func() { noNodes = s.read.Nodes(ctx).Err },
 		func() { noServices = s.read.Services(ctx, metav1.NamespaceAll).Err },
 		func() { s.read.PersistentVolumes(ctx) },
+		func() { s.report.CannotStart = lists.Map(s.reader.StartupFailures(ctx), newOutage) },
 	)
 	return cmp.Or(noNodes, noServices)
 }

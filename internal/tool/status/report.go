@@ -15,6 +15,9 @@ import (
 
 // Report is what status shows. Its JSON keys are stable.
 type Report struct {
+	// CannotStart is why the controller manager or the CSI controller has no ready pod.
+	CannotStart []Outage `json:"cannotStart,omitempty"`
+
 	Services []Service `json:"services"`
 	Nodes    []Node    `json:"nodes"`
 	Volumes  []Volume  `json:"volumes"`
@@ -66,7 +69,7 @@ func newOutage(f explain.Finding) Outage {
 
 // suggest completes every command, so that it reaches the same cluster and cloud.
 func (r *Report) suggest(target connect.Options) {
-	for _, outage := range slices.Concat(lists.Pointers(r.Outages), lists.Pointers(r.Warnings)) {
+	for _, outage := range slices.Concat(lists.Pointers(r.CannotStart), lists.Pointers(r.Outages), lists.Pointers(r.Warnings)) {
 		outage.Fix = target.Suggest(outage.Fix)
 		outage.FixLines = lists.Map(outage.FixLines, target.Suggest)
 	}

@@ -21,16 +21,26 @@ import (
 
 // show prints the tables. Below them it prints the faults as explain does, and as narrow.
 func (r *Report) show(out io.Writer, p *report.Page, target connect.Options) {
+	narrow := &report.Page{Colored: p.Colored, Width: min(cmp.Or(p.Width, report.NarrowWidth), report.NarrowWidth)}
+	r.showCannotStart(out, narrow)
 	showServices(out, p, r.Services)
 	showOrphans(out, p, r.Orphans, target)
 	report.Line(out, "")
 	showNodes(out, p, r.Nodes)
 	showVolumes(out, p, r.Volumes)
-	narrow := &report.Page{Colored: p.Colored, Width: min(cmp.Or(p.Width, report.NarrowWidth), report.NarrowWidth)}
-	showOutages(out, narrow, p.Paint("Not serving", color.FgRed, color.Bold), r.Outages)
-	showOutages(out, narrow, p.Paint("Warnings", color.FgYellow, color.Bold), r.Warnings)
+	showOutages(out, narrow, p.Paint("Not serving", color.FgRed, color.Bold), lists.Filter(r.Outages, r.hasOtherCause))
+	showOutages(out, narrow, p.Paint("Warnings", color.FgYellow, color.Bold), lists.Filter(r.Warnings, r.hasOtherCause))
 	explaincmd.ShowWarnings(out, narrow, r.Events, explaincmd.KindService)
 	showNotChecked(out, narrow, r.NotChecked, target)
+}
+
+func (r *Report) showCannotStart(out io.Writer, p *report.Page) {
+	explaincmd.ShowStartupFailures(out, p, lists.Map(r.CannotStart, Outage.printable))
+}
+
+// hasOtherCause reports whether a fault is not already printed as a reason why Underlay cannot start.
+func (r *Report) hasOtherCause(o Outage) bool {
+	return !slices.ContainsFunc(r.CannotStart, func(shown Outage) bool { return shown.Cause == o.Cause })
 }
 
 func showNotChecked(out io.Writer, p *report.Page, hops []string, target connect.Options) {
@@ -47,9 +57,11 @@ func showOutages(out io.Writer, p *report.Page, heading report.Styled, all []Out
 		return
 	}
 	report.Line(out, "\n%s", heading)
-	p.Findings(out, lists.Map(all, func(o Outage) finding.Finding {
-		return finding.Finding{Check: o.Hop, State: string(o.State), Evidence: []string{o.Evidence}, Cause: o.Cause, Fix: o.FixLines, Affects: o.Affects}
-	}))
+	p.Findings(out, lists.Map(all, Outage.printable))
+}
+
+func (o Outage) printable() finding.Finding {
+	return finding.Finding{Check: o.Hop, State: string(o.State), Evidence: []string{o.Evidence}, Cause: o.Cause, Fix: o.FixLines, Affects: o.Affects}
 }
 
 func showServices(out io.Writer, p *report.Page, all []Service) {
