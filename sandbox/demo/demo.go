@@ -66,7 +66,7 @@ func Run(ctx context.Context, o Options, in io.Reader, out io.Writer) error {
 	}
 	if err = errors.Join(err, d.stop(ctx, err)); err == nil && o.Once {
 		screen.Line("")
-		screen.Done("Every route, every address pair and the load balancer were right at every stage.")
+		screen.Done("Routes, address pairs, load balancer and volume were right at every stage.")
 	}
 	return d.end(err)
 }
@@ -91,6 +91,8 @@ type demo struct {
 	shownService serviceState
 	// endpoints are those of the Service, as last written.
 	endpoints []discovery.Endpoint
+	// volume is nil until it was created.
+	volume *volume
 }
 
 // end turns the outcome into the exit code; what went wrong has been shown.
@@ -111,7 +113,7 @@ func (d *demo) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer d.background.Wait()
 	defer cancel()
-	d.screen.title("Underlay", "pod routes without an overlay network, and load balancers",
+	d.screen.title("Underlay", "pod routes without an overlay network, load balancers and volumes",
 		"a real Kubernetes "+kube.KubernetesVersion+", a simulated OpenStack, one cloud controller manager")
 	if err := d.start(ctx); err != nil {
 		return err

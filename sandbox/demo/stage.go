@@ -15,6 +15,8 @@ import (
 type stage struct {
 	title string
 	do    func(ctx context.Context) error
+	// onlyVolume: the stage changes neither nodes nor the Service, and is complete when do returns.
+	onlyVolume bool
 }
 
 func nodeName(n int) string { return fmt.Sprintf("node-%d", n) }
@@ -37,6 +39,7 @@ func (d *demo) stages() []stage {
 		{title: step.Count(first, "node") + joins(first), do: join(1, first)},
 		{title: "One more joins: " + newcomer, do: join(first+1, first+1)},
 		{title: "A Service of type LoadBalancer: " + serviceName, do: d.serve},
+		{title: "A volume: " + volumeName, onlyVolume: true, do: func(ctx context.Context) error { return d.provision(ctx, leaver) }},
 		{title: "One leaves: " + leaver, do: func(ctx context.Context) error { return d.cluster.Leave(ctx, leaver) }},
 	}
 }
@@ -72,6 +75,10 @@ func (d *demo) runStage(ctx context.Context, stage stage) error {
 	if err != nil {
 		return fmt.Errorf("stage %q: %w", stage.title, err)
 	}
+	if stage.onlyVolume {
+		d.screen.Done("Cinder shows the volume in use on " + d.volume.node.Name + ".")
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, d.options.StageTimeout)
 	defer cancel()
 	last := before
@@ -84,6 +91,9 @@ func (d *demo) runStage(ctx context.Context, stage stage) error {
 		}
 	})
 	d.screen.Status("")
+	if err == nil && d.volume != nil {
+		err = d.volume.failOver(ctx, last, began)
+	}
 	if table := tableOf(before, last); !d.serving || !sameRoutes(before, last) {
 		d.screen.routeTable(table)
 	}

@@ -109,6 +109,7 @@ func (d *demo) showUsage(ctx context.Context, awaitTool func() (string, error)) 
 		{"openstack router unset --route " + route + " " + sandbox.RouterName, "a route removed by hand is soon back"},
 		{"kubectl get service " + serviceName, "the Service with its address"},
 		{"openstack loadbalancer delete --cascade " + d.shownService.balancer, "a load balancer removed by hand is recreated, with its address, within 90 seconds"},
+		{"openstack volume list", "the volume, and the node that it is attached to"},
 		{"kubectl delete node " + nodeName(1), "its route goes"},
 	} {
 		d.screen.Line("     " + try[0])

@@ -27,6 +27,7 @@ func (d *demo) watch(ctx context.Context) error {
 			}
 			last = now
 			_, _ = d.publishEndpoints(ctx, now), d.showServiceChanges(ctx, began) // what fails is done the next time
+			d.keepVolumeAttached(ctx, now, began)
 		}
 		select {
 		case <-ctx.Done():
@@ -43,6 +44,20 @@ func (d *demo) watch(ctx context.Context) error {
 		}
 	}
 	return err
+}
+
+// keepVolumeAttached moves the volume when its node leaves. After an error it leaves the volume to the user, who may
+// have changed it with the openstack command.
+func (d *demo) keepVolumeAttached(ctx context.Context, now sandbox.Observation, began time.Time) {
+	if d.volume == nil {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, actTimeout)
+	defer cancel()
+	if err := d.volume.failOver(limited, now, began); err != nil && ctx.Err() == nil {
+		d.screen.Note(err.Error())
+		d.volume = nil
+	}
 }
 
 // runInput does what a typed line says.

@@ -58,6 +58,8 @@ type Options struct {
 	// OctaviaVersion is the newest API version that Octavia speaks, e.g. "2.5";
 	// default "2.30".
 	OctaviaVersion string
+	// DisabledProviders are those of "amphora", "octavia" and "ovn" that Octavia does not offer. One must remain.
+	DisabledProviders []string
 	// MaxVolumeMicroversion is the newest that Cinder speaks; default "3.71".
 	MaxVolumeMicroversion string
 	// VolumeZones are the availability zones of Cinder; default those of Nova.

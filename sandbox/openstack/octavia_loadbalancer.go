@@ -106,7 +106,7 @@ func (o *octavia) createLoadBalancer(c caller, project string, in lbBody) (*load
 		func() error { return o.chooseVIP(c, b, in) },
 		func() (err error) { flavor, err = o.checkFlavor(in); return err },
 		func() error { return o.checkZone(in) },
-		func() (err error) { b.provider, err = chooseProvider(in, flavor); return err },
+		func() (err error) { b.provider, err = o.chooseProvider(in, flavor); return err },
 		func() error { return o.checkQuota("load_balancer", project, 1) },
 		func() error { return b.checkOptions(in, flavor) },
 	)

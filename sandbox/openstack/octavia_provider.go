@@ -15,15 +15,21 @@ const (
 	providerOVN     = "ovn"
 )
 
-// lbProviders are those that are enabled; the first is the default.
-var lbProviders = []struct{ name, description string }{
+type lbProvider struct{ name, description string }
+
+var lbProviders = []lbProvider{
 	{providerAmphora, "The Octavia Amphora driver."},
 	{providerOctavia, "Deprecated alias of the Octavia Amphora driver."},
 	{providerOVN, "Octavia OVN driver."},
 }
 
+// enabledProviders returns those that Octavia offers; the first is the default.
+func (o *octavia) enabledProviders() []lbProvider {
+	return slices.DeleteFunc(slices.Clone(lbProviders), func(p lbProvider) bool { return slices.Contains(o.cloud.options.DisabledProviders, p.name) })
+}
+
 // chooseProvider takes the body's or the flavor's, which must not differ.
-func chooseProvider(in lbBody, flavor *lbFlavor) (string, error) {
+func (o *octavia) chooseProvider(in lbBody, flavor *lbFlavor) (string, error) {
 	chosen := in.text("provider")
 	switch {
 	case flavor != nil && chosen != "" && chosen != flavor.profile.provider:
@@ -31,9 +37,9 @@ func chooseProvider(in lbBody, flavor *lbFlavor) (string, error) {
 	case flavor != nil:
 		chosen = flavor.profile.provider
 	case chosen == "":
-		chosen = lbProviders[0].name
+		chosen = o.enabledProviders()[0].name
 	}
-	for _, p := range lbProviders {
+	for _, p := range o.enabledProviders() {
 		if p.name == chosen {
 			return chosen, nil
 		}

@@ -66,7 +66,7 @@ func (o *octavia) registerDiscovery(t routeTable) {
 	t["GET /v2/lbaas"] = t["GET /v2"]
 	o.on(t, "GET /providers", 1, http.StatusOK, func(*request) (any, error) {
 		providers := []any{}
-		for _, p := range lbProviders {
+		for _, p := range o.enabledProviders() {
 			providers = append(providers, map[string]any{"name": p.name, "description": p.description})
 		}
 		return map[string]any{"providers": providers}, nil

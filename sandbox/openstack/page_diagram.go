@@ -30,6 +30,8 @@ type pictureNode struct {
 	Tone    string         `json:"tone"`
 	Stray   bool           `json:"stray,omitempty"`
 	Routes  []pictureRoute `json:"routes"`
+	// Volumes are the names of the attached volumes.
+	Volumes []string `json:"volumes,omitempty"`
 }
 
 type pictureRoute struct {
@@ -88,11 +90,18 @@ func (s *pageSnapshot) pictureNodes(r RouterState) []pictureNode {
 			}
 		}
 	}
+	volumes := map[string][]string{}
+	for _, v := range s.volumes {
+		for _, a := range v.Attachments {
+			volumes[a.ServerID] = append(volumes[a.ServerID], nameOrShortID(v.Name, v.ID))
+		}
+	}
 	nodes := []pictureNode{}
 	for _, v := range s.servers {
 		if address[v.ID] != "" {
 			nodes = append(nodes, pictureNode{
 				ID: v.ID, Name: v.Name, Address: address[v.ID], Status: v.Status, Tone: statusTone(v.Status), Routes: []pictureRoute{},
+				Volumes: volumes[v.ID],
 			})
 		}
 	}

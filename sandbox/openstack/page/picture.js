@@ -51,6 +51,7 @@ function title(node) {
   const lines = [`${node.name} ${node.address} ${node.status ?? ""}`];
   for (const r of node.routes ?? []) lines.push(`${r.destination} via ${r.nextHop}: passes its port: ${r.carries}`);
   if (!node.routes?.length) lines.push("no route leads here");
+  for (const name of node.volumes ?? []) lines.push(`volume ${name}`);
   const made = svg("title");
   made.textContent = lines.join("\n");
   return made;
@@ -137,7 +138,7 @@ export class Picture {
     if (plan.rows < 2) plan.left = (width - plan.columns * (plan.w + plan.gap) + plan.gap) / 2;
     const pills = Math.min(3, Math.max(1, ...nodes.map(n => n.routes?.length ?? 0)));
     plan.drop = plan.tiles ? 0 : 18 + pills * 25;
-    plan.h = plan.tiles ? 26 : 62;
+    plan.h = plan.tiles ? 26 : nodes.some(n => n.volumes) ? 84 : 62;
     plan.first = plan.top + (plan.tiles ? 62 : 34);
     plan.step = plan.drop + plan.h + (plan.tiles ? plan.gap : 24);
     plan.height = nodes.length ? plan.first + plan.rows * plan.step - (plan.tiles ? plan.gap - 14 : 20) : plan.top + 34;
@@ -185,7 +186,7 @@ export class Picture {
 
   place(node, plan, at, live) {
     const old = this.drawn.get(node.id), routes = new Set((old?.node.routes ?? []).map(r => r.destination));
-    const shape = JSON.stringify([node, plan.tiles, Math.round(plan.w), plan.drop, this.common]);
+    const shape = JSON.stringify([node, plan.tiles, Math.round(plan.w), plan.h, plan.drop, this.common]);
     const group = old?.group ?? svg("g");
     group.style.transform = `translate(${at.x}px, ${at.y}px)`;
     if (old?.shape === shape) return;
@@ -248,6 +249,15 @@ export class Picture {
     const status = node.status && node.status !== "ACTIVE" ? node.status : "";
     const full = node.address + (status && " " + status), room = inner + 6;
     parts.push(text(widthOf(full, "mono") > room ? fit(node.address, room, "mono") : full, 12, 47, "mono quiet"));
-    return parts;
+    return node.volumes ? [...parts, ...this.disk(node.volumes, inner)] : parts;
+  }
+
+  // disk draws the attached volumes as the last line of a card.
+  disk(volumes, width) {
+    const label = volumes.length === 1 ? `volume ${volumes[0]}` : `${volumes.length} volumes`;
+    return [
+      svg("path", { class: "disk", d: "M12 61v9a6 2.5 0 0 0 12 0v-9a6 2.5 0 0 0 -12 0a6 2.5 0 0 0 12 0" }),
+      text(fit(label, width - 18, "mono"), 30, 70, "mono"),
+    ];
   }
 }
