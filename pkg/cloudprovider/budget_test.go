@@ -36,10 +36,11 @@ import (
 // manager is a whole controller manager: the provider, and all controllers of the framework with
 // their default periods.
 type manager struct {
-	t     *testing.T
-	setup setup
-	cloud *cloudtest.Cloud
-	api   *fake.Clientset
+	t      *testing.T
+	setup  setup
+	cloud  *cloudtest.Cloud
+	api    *fake.Clientset
+	events *record.FakeRecorder
 }
 
 // slowServices lets the service controller have the nodes before the Services: its first node
@@ -109,7 +110,8 @@ func (m *manager) start() (stop func()) {
 	t := m.t
 	cfg := cloudtest.Config(t, m.cloud, "[Route]", m.setup.config)
 	client := cloudtest.Client(t, m.cloud, openstack.New, openstack.Options{})
-	p, err := New(cfg, client, m.api, record.NewFakeRecorder(100000), Options{
+	m.events = record.NewFakeRecorder(100000)
+	p, err := New(cfg, client, m.api, m.events, Options{
 		Routes: cmp.Or(m.setup.flags, routesOn), ClusterName: "kubernetes", DeletionBrake: 25, MonitorPeriod: 5 * time.Second,
 	})
 	if err != nil {
@@ -132,7 +134,10 @@ func (m *manager) start() (stop func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	balancers, err := service.New(p, m.api, slowServices{factory.Core().V1().Services()}, all, "kubernetes", utilfeature.DefaultFeatureGate)
+	var balancers *service.Controller
+	if cfg.LoadBalancer.Enabled {
+		balancers, err = service.New(p, m.api, slowServices{factory.Core().V1().Services()}, all, "kubernetes", utilfeature.DefaultFeatureGate)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,8 +145,12 @@ func (m *manager) start() (stop func()) {
 	factory.WaitForCacheSync(ctx.Done())
 	go initializer.RunWithContext(ctx, metrics)
 	go lifecycle.Run(ctx, metrics)
-	go routes.Run(ctx, 10*time.Second, metrics)
-	go balancers.Run(ctx, 100, metrics)
+	if routes != nil {
+		go routes.Run(ctx, 10*time.Second, metrics)
+	}
+	if cfg.LoadBalancer.Enabled {
+		go balancers.Run(ctx, 100, metrics)
+	}
 	return func() {
 		if err := p.Stop(context.Background()); err != nil {
 			t.Error(err)
