@@ -72,7 +72,8 @@ remove() {
   KUBECONFIG=kubeconfig underlay cleanup --cloud-config cloud.conf --yes --cluster-id "$@"
 }
 
-# Volumes stay unless DELETE_VOLUMES is yes. Only the ID selects them: other clusters may have the same name.
+# Volumes stay unless DELETE_VOLUMES is yes. Volumes without a cluster ID are selected by NAME, and underlay keeps those
+# if it sees a second cluster that may have that name.
 cleanup() {
   # The newest cluster goes first: a load balancer that was handed over to it may need what an earlier one made.
   for id in $(cat cluster-id former-cluster-ids 2>/dev/null); do
@@ -80,6 +81,7 @@ cleanup() {
     if [ "${DELETE_VOLUMES:-}" = yes ]; then
       # Exit code 2: some volumes stay, as the output says. They do not hold the network.
       remove "$id" --delete-volumes || [ $? = 2 ]
+      [ -z "${NAME:-}" ] || remove "$id" --volume-cluster "$NAME" --delete-volumes || [ $? = 2 ]
     else
       echo "Volumes stay. To delete them later: underlay cleanup --cluster-id $id --delete-volumes"
     fi

@@ -15,3 +15,8 @@ controllerManager:
 apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration
 mode: ${proxy_mode}
+---
+apiVersion: kubelet.config.k8s.io/v1beta1
+kind: KubeletConfiguration
+# cloud-init enables the swap disk of a flavor at every boot. Pods still use no swap.
+failSwapOn: false

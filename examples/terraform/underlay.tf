@@ -17,6 +17,8 @@ locals {
   keystone  = one([for service in data.openstack_identity_auth_scope_v3.you.service_catalog : service if service.type == "identity"])
   auth_urls = [for endpoint in local.keystone.endpoints : endpoint.url if endpoint.interface == "public"]
 
+  block_storage = var.ignore_volume_az ? "\n\n[BlockStorage]\nignore-volume-az=true" : ""
+
   cloud_conf = <<-EOT
     [Global]
     auth-url=${local.auth_urls[0]}
@@ -32,7 +34,7 @@ locals {
     [LoadBalancer]
     floating-network-id=${data.openstack_networking_network_v2.external.id}
     lb-provider=${var.lb_provider}
-    manage-security-groups=true
+    manage-security-groups=true${local.block_storage}
   EOT
 }
 
@@ -46,9 +48,11 @@ resource "terraform_data" "cloud_conf" {
 
 # Destroyed after the servers and before the network: it removes what the cluster has made in the project.
 resource "terraform_data" "cleanup" {
+  input      = var.name
   depends_on = [terraform_data.cloud_conf, openstack_networking_router_interface_v2.nodes]
   provisioner "local-exec" {
-    when    = destroy
-    command = "sh cluster.sh cleanup"
+    when        = destroy
+    command     = "sh cluster.sh cleanup"
+    environment = { NAME = self.input == null ? "" : self.input }
   }
 }

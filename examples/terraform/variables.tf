@@ -78,6 +78,12 @@ variable "lb_provider" {
   default     = "amphora"
 }
 
+variable "ignore_volume_az" {
+  description = "Let nodes in every zone use every volume. underlay config check --cloud says if the cloud needs it."
+  type        = bool
+  default     = false
+}
+
 variable "proxy_mode" {
   description = "Mode of kube-proxy: iptables, nftables or ipvs. A later change has no effect."
   default     = "iptables"
