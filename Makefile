@@ -16,7 +16,9 @@ DEMO_PACKAGES := ./cmd/openstack-cloud-controller-manager ./hack/demo/run-demo
 
 PREFIX   ?= /usr/local
 INTO      = $(DESTDIR)$(PREFIX:~/%=$(HOME)/%)
-INSTALLED   := underlay openstack-cloud-controller-manager cinder-csi-plugin
+# The CSI driver runs only on Linux.
+HOST_OS     := $(or $(GOOS),$(shell uname -s))
+INSTALLED   := underlay openstack-cloud-controller-manager $(if $(filter Linux linux,$(HOST_OS)),cinder-csi-plugin)
 PLUGINS     := kubectl-underlay kubectl_complete-underlay
 COMPLETIONS := bash:bash-completion/completions/underlay zsh:zsh/site-functions/_underlay fish:fish/vendor_completions.d/underlay.fish
 
@@ -81,7 +83,8 @@ help:
 
 build: ## Build the binaries into bin/
 	@for link in $(DEMO_PROGRAMS:%=$(BIN)/%); do [ ! -L $$link ] || rm $$link; done
-	$(GO) build -ldflags "$(LDFLAGS)" -o $(BIN)/ ./cmd/...
+	$(GO) build -ldflags "$(LDFLAGS)" -o $(BIN)/ $(INSTALLED:%=./cmd/%)
+	@touch $(BIN)/.built
 
 demo: ## Run Underlay on a real Kubernetes and a simulated OpenStack
 	@echo 'Building the simulated OpenStack, and downloading modules.'
@@ -113,7 +116,7 @@ IMAGE_ARGS = -controller "$(IMAGE)" -driver "$(DRIVER_IMAGE)" -only "$(ONLY)" -a
 image: build ## Write the container images to bin/*.tar (ONLY=, ARCH=)
 	@go run ./hack/image $(IMAGE_ARGS)
 
-install: $(BIN)/cinder-csi-plugin ## Install binaries and shell completions (DESTDIR=, PREFIX=)
+install: $(BIN)/.built ## Install binaries and shell completions (DESTDIR=, PREFIX=)
 	install -d "$(INTO)/bin"
 	install $(INSTALLED:%=$(BIN)/%) "$(INTO)/bin/"
 	for one in $(PLUGINS); do ln -sf underlay "$(INTO)/bin/$$one"; done
@@ -121,8 +124,8 @@ install: $(BIN)/cinder-csi-plugin ## Install binaries and shell completions (DES
 		$(BIN)/underlay completion "$${one%%:*}" >"$$file"; chmod 644 "$$file"; done
 
 # Built only where a source is newer, so that sudo make install needs no Go after make build. install asks for
-# the driver, because the other two can be links to the demo's.
-$(BIN)/underlay $(BIN)/cinder-csi-plugin: go.mod go.sum $(shell find cmd internal pkg sandbox -type f)
+# .built, because the programs can be links to the demo's.
+$(BIN)/.built $(BIN)/underlay $(BIN)/cinder-csi-plugin: go.mod go.sum $(shell find cmd internal pkg sandbox -type f)
 	$(MAKE) build
 
 ##@ Build and release
@@ -177,7 +180,7 @@ clean: ## Remove what was built here, but not the Kubernetes cache
 # Each part of test-full runs alone too. Its lists run beside each other; the parts of the first take turns at one test bed.
 PARTS := test-on-amphorae test-l3agent test-verify test-dns test-handover test-onlink test-on-ml2 test-on-ovn \
 	| test-disks test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed test-oidc \
-	test test-short test-plain test-unit test-race test-guests test-node-config \
+	test test-short test-plain test-darwin test-unit test-race test-guests test-node-config \
 	| explore \
 	test-servers
 
@@ -226,6 +229,9 @@ test-plain: ## The labs skip under a plain go test, and build nothing
 		$(NO_CLOUD) UNDERLAY_LABS= GOCACHE="$$(go env GOCACHE)" XDG_CACHE_HOME="$$cache" $(QUICK) \
 		$(SUMMARY) --hide-summary=skipped -- $(call test_flags,300) -timeout 5m -count=1 $(LAB_PACKAGES); \
 		! find "$$cache" -mindepth 1 -maxdepth 2 | sed 's/^/A lab did not skip, and wrote /' | grep .
+
+test-darwin: ## Compile the tree and its tests for macOS on arm64
+	GOOS=darwin GOARCH=arm64 $(QUICK) $(GO) list -export -test ./... >/dev/null
 
 flakes: ## make test, repeated and shuffled under load (TIME=20m)
 	@$(QUICK) $(GO) run ./hack/controlplane

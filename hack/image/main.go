@@ -47,7 +47,7 @@ func main() {
 	controller := flag.String("controller", "", "The full name of the controller manager's image.")
 	driver := flag.String("driver", "", "The full name of the CSI driver's image.")
 	only := flag.String("only", "", "Build one image: "+oci.ControllerName+" or "+oci.DriverName+".")
-	architectures := flag.String("arch", "", "The architectures, with commas. Default: this machine's, and amd64,arm64 with -push.")
+	architectures := flag.String("arch", "", "The architectures, with commas. Default: this machine's on Linux; amd64,arm64 on other systems and with -push.")
 	ldflags := flag.String("ldflags", "", "The -ldflags of go build.")
 	flag.StringVar(&j.sources, "sources", "", "An apt sources.list for the driver's packages, such as one with a mirror. Default: Debian's own.")
 	flag.StringVar(&j.out, "out", "bin", "The folder for the archives.")
@@ -78,7 +78,8 @@ func localAuthorities() []byte {
 	return nil
 }
 
-// choose applies -only and -arch. The nodes that pull from a registry may be of another architecture than this machine.
+// choose applies -only and -arch. The architecture of a Mac says nothing about the nodes, nor does that of a machine
+// that pushes to a registry.
 func (j *job) choose(only, architectures string) error {
 	if only != "" {
 		ref, known := j.refs[only]
@@ -90,7 +91,7 @@ func (j *job) choose(only, architectures string) error {
 	switch {
 	case architectures != "":
 		j.architectures = strings.Split(architectures, ",")
-	case j.push:
+	case j.push, runtime.GOOS != "linux":
 		j.architectures = []string{"amd64", "arm64"}
 	default:
 		j.architectures = []string{runtime.GOARCH}
@@ -116,7 +117,7 @@ func (j *job) run(ctx context.Context) error {
 	for _, program := range slices.Sorted(maps.Keys(j.refs)) {
 		var images []oci.Image
 		for _, architecture := range j.architectures {
-			j.printf("Building %s for %s\n", program, architecture)
+			j.printf("Building %s for linux/%s\n", program, architecture)
 			binary := filepath.Join(work, program+"-"+architecture)
 			if err := j.compile(ctx, program, architecture, binary); err != nil {
 				return fmt.Errorf("build %s for %s: %w", program, architecture, err)
@@ -191,7 +192,7 @@ func (j *job) deliver(ctx context.Context, program string, target oci.Target, im
 	archive := filepath.Join(j.out, program+".tar")
 	err := oci.WriteFile(archive, images...)
 	if err == nil {
-		j.printf("Wrote %s\n  %s\n", archive, j.refs[program])
+		j.printf("Wrote %s for linux/%s\n  %s\n", archive, strings.Join(j.architectures, " and linux/"), j.refs[program])
 	}
 	return err
 }

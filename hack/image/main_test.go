@@ -24,6 +24,7 @@ import (
 
 	"underlay/hack/oci"
 	"underlay/hack/oci/debiantest"
+	"underlay/internal/testing/skip"
 )
 
 func check(t *testing.T, err error) {
@@ -152,6 +153,7 @@ func TestOnly_ControllerNeedsNoDebian(t *testing.T) {
 func TestDriver_InstalledPrograms(t *testing.T) {
 	j, _ := newJob(t, "right")
 	t.Setenv("PATH", t.TempDir())
+	skip.UnlessLinux(t, "the filesystem programs of the host")
 	j.push, j.system = true, t.TempDir()
 	check(t, j.choose(oci.DriverName, runtime.GOARCH))
 	if err := j.run(t.Context()); err == nil || !strings.Contains(err.Error(), "no blkid, of the package util-linux") {

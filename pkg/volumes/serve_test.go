@@ -25,6 +25,7 @@ import (
 	registration "k8s.io/kubelet/pkg/apis/pluginregistration/v1"
 
 	"underlay/internal/testing/porttest"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/volumes"
 )
 
@@ -86,6 +87,7 @@ func start(t *testing.T, o volumes.Options) *driver {
 	t.Helper()
 	d := &driver{options: o, log: &text{}, ended: make(chan error, 1)}
 	if o.Endpoint == "" {
+		skip.UnlessLinux(t, "a temporary folder whose path fits a socket address")
 		d.options.Endpoint = "unix://" + filepath.Join(t.TempDir(), "csi", "csi.sock")
 	}
 	ctx, stop := context.WithCancel(klog.NewContext(context.Background(), d.log.log()))
@@ -182,6 +184,7 @@ func TestEndpoint_LegacyForms(t *testing.T) {
 }
 
 func TestSocketsOfOthers(t *testing.T) {
+	skip.UnlessLinux(t, "a temporary folder whose path fits a socket address")
 	left := filepath.Join(t.TempDir(), "csi.sock")
 	l, err := net.Listen("unix", left)
 	if err != nil {

@@ -45,7 +45,7 @@ func runHollow(t *testing.T, command string, morePrograms ...string) (string, er
 	for _, name := range slices.Concat(hollowPrograms, morePrograms) {
 		write(name, hollowProgram)
 	}
-	for _, name := range strings.Fields("bash cat cut dirname env find getconf grep make mktemp nice rm sed") {
+	for _, name := range strings.Fields("bash cat cut dirname env find getconf grep make mktemp nice rm sed touch uname") {
 		program, err := exec.LookPath(name)
 		if err != nil {
 			t.Fatal(err)
@@ -110,5 +110,14 @@ func TestFull_WithoutMicromamba(t *testing.T) {
 	out, err := runHollow(t, "FULL=yes .ci/run")
 	if err != nil || strings.Contains(out, "ran older-kubernetes") || !strings.Contains(out, "micromamba") {
 		t.Errorf("got %v, want the other parts and a note:\n%s", err, out)
+	}
+}
+
+func TestInstall_OnlyProgramsOfHost(t *testing.T) {
+	for system, wantsDriver := range map[string]bool{"Linux": true, "Darwin": false} {
+		out, err := runHollow(t, "make --dry-run --always-make install HOST_OS="+system+" -o go.mod -o go.sum")
+		if err != nil || !strings.Contains(out, "./cmd/underlay") || strings.Contains(out, "cinder-csi-plugin") != wantsDriver {
+			t.Errorf("%s: got %v and\n%s", system, err, out)
+		}
 	}
 }

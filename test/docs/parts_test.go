@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"underlay/internal/testing/skip"
 )
 
 // read returns a file of the repository.
@@ -75,6 +77,7 @@ esac
 // TestPartsRunInLists: all parts run whichever fails, the second list runs beside
 // the first, and the table and the exit status tell what came of each.
 func TestPartsRunInLists(t *testing.T) {
+	skip.UnlessLinux(t, "a current bash")
 	stand := filepath.Join(t.TempDir(), "make")
 	if err := os.WriteFile(stand, []byte(fakeMake), 0o755); err != nil {
 		t.Fatal(err)

@@ -1,3 +1,5 @@
+//go:build linux
+
 package guests_test
 
 import (

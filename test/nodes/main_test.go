@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package nodes shows the product at work on real nodes: three kubelets with
 // containerd and kube-proxy, each in namespaces of its own, a router that forwards
 // what the cloud's API says, and the controller manager as its manifests deploy it.

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package disk gives tests real block devices: loop devices over sparse files, and
 // the links that udev would make for them.
 package disk

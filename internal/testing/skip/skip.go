@@ -5,6 +5,7 @@ package skip
 import (
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -59,6 +60,14 @@ func Program(t testing.TB, name, debian string, programs ...string) string {
 	}
 	Lacking(t, name, "the program "+programs[0]+" (on Debian: apt-get install "+debian+")")
 	return ""
+}
+
+// UnlessLinux skips a test on other systems. need is what it needs of Linux.
+func UnlessLinux(t testing.TB, need string) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skipf("needs Linux for %s", need)
+	}
 }
 
 // Slow skips a test in make test. It is for tests that compute for some seconds, and that CI must run.

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // Address is where the hypervisor has put a disk, according to the server's metadata.
@@ -128,9 +126,8 @@ func (h Host) address(name string) string {
 // may have had its address. Device nodes have a time of birth from Linux 5.18 on; the time in sysfs is
 // that of the first access, which is never earlier.
 func (h Host) existedAt(d Disk, t time.Time) bool {
-	var stat unix.Statx_t
-	if err := unix.Statx(unix.AT_FDCWD, d.Path, 0, unix.STATX_BTIME, &stat); err == nil && stat.Mask&unix.STATX_BTIME != 0 {
-		return time.Unix(stat.Btime.Sec, int64(stat.Btime.Nsec)).Before(t)
+	if born, known := birthTime(d.Path); known {
+		return born.Before(t)
 	}
 	info, err := os.Stat(h.block(d.Name))
 	return err == nil && info.ModTime().Before(t)

@@ -3,8 +3,6 @@ package device
 import (
 	"fmt"
 	"os"
-
-	"golang.org/x/sys/unix"
 )
 
 // SyncFilesystem writes the cache of the filesystem that is mounted at a path to its disk.
@@ -14,7 +12,7 @@ func SyncFilesystem(path string) error {
 		return fmt.Errorf("sync the filesystem: %w", err)
 	}
 	defer func() { _ = f.Close() }()
-	if err := unix.Syncfs(int(f.Fd())); err != nil {
+	if err := syncfs(f); err != nil {
 		return fmt.Errorf("sync the filesystem at %s: %w", path, err)
 	}
 	return nil
@@ -28,7 +26,7 @@ func Flush(d Disk) error {
 		return fmt.Errorf("flush the device: %w", err)
 	}
 	defer func() { _ = f.Close() }()
-	if err := unix.IoctlSetInt(int(f.Fd()), unix.BLKFLSBUF, 0); err != nil {
+	if err := flushBuffers(f); err != nil {
 		return fmt.Errorf("flush %s: %w", d.Path, err)
 	}
 	if err := f.Sync(); err != nil {

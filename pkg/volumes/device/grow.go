@@ -67,5 +67,5 @@ func capacity(path string) (int64, error) {
 	if err := unix.Statfs(path, &s); err != nil {
 		return 0, fmt.Errorf("read the size of the filesystem at %s: %w", path, err)
 	}
-	return int64(s.Blocks) * s.Bsize, nil
+	return int64(s.Blocks * uint64(s.Bsize)), nil
 }

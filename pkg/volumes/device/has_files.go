@@ -5,8 +5,6 @@ import (
 	"io"
 	"os"
 	"slices"
-
-	"k8s.io/mount-utils"
 )
 
 // hasFiles reports whether there are files on a device with the marker of an unfinished mkfs. A
@@ -59,7 +57,7 @@ func (t Tools) listRoot(path, kind string) (names []string, err error) {
 	if kind == "xfs" {
 		flags = append(flags, "nouuid")
 	}
-	mounter := mount.NewWithoutSystemd("")
+	mounter := NewMounter()
 	if err := mounter.Mount(path, where, kind, flags); err != nil {
 		return nil, err
 	}

@@ -6,8 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // SetReadOnly makes the kernel refuse or allow writes to a device, as blockdev --setro does. The
@@ -22,7 +20,7 @@ func SetReadOnly(d Disk, readOnly bool) error {
 	if readOnly {
 		value = 1
 	}
-	if err := unix.IoctlSetPointerInt(int(f.Fd()), unix.BLKROSET, value); err != nil {
+	if err := setReadOnlyFlag(f, value); err != nil {
 		return fmt.Errorf("set read-only to %t on %s: %w", readOnly, d.Path, err)
 	}
 	return nil

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"k8s.io/klog/v2"
-	"k8s.io/mount-utils"
 
 	"underlay/internal/smallfile"
+	"underlay/pkg/volumes/device"
 )
 
 // The sources for search-order in [Metadata].
@@ -154,29 +154,29 @@ func parse(text []byte) (document, error) {
 
 // drive reads the config drive, which it mounts read-only for that.
 func (r *Reader) drive() (text []byte, err error) {
-	device := ""
+	path := ""
 	for _, candidate := range r.options.Drives {
 		if _, err := os.Stat(candidate); err == nil {
-			device = candidate
+			path = candidate
 			break
 		}
 	}
-	if device == "" {
+	if path == "" {
 		return nil, errors.New("there is none")
 	}
 	where, err := os.MkdirTemp("", "config-drive-")
 	if err != nil {
-		return nil, fmt.Errorf("create a directory to mount %s at: %w", device, err)
+		return nil, fmt.Errorf("create a directory to mount %s at: %w", path, err)
 	}
 	defer func() { err = errors.Join(err, os.Remove(where)) }()
-	mounter := mount.NewWithoutSystemd("")
+	mounter := device.NewMounter()
 	for _, kind := range r.options.Formats {
-		if err = mounter.Mount(device, where, kind, []string{"ro"}); err == nil {
+		if err = mounter.Mount(path, where, kind, []string{"ro"}); err == nil {
 			break
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("mount %s: %w", device, err)
+		return nil, fmt.Errorf("mount %s: %w", path, err)
 	}
 	defer func() { err = errors.Join(err, mounter.Unmount(where)) }()
 	return smallfile.Read(filepath.Join(where, file))

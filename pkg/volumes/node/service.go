@@ -73,7 +73,7 @@ func New(host device.Host, meta Metadata, o Options) (*Service, error) {
 	if o.DeviceWait == 0 {
 		o.DeviceWait = defaultDeviceWait
 	}
-	return &Service{host: host, metadata: meta, options: o, tools: device.NewTools(), mounter: mount.NewWithoutSystemd("")}, nil
+	return &Service{host: host, metadata: meta, options: o, tools: device.NewTools(), mounter: device.NewMounter()}, nil
 }
 
 // lock locks a volume for one request. The kubelet repeats a request that it has cut off while

@@ -48,7 +48,8 @@ func usageAt(path string) ([]*csi.VolumeUsage, error) {
 	if err := unix.Statfs(path, &fs); err != nil {
 		return nil, fmt.Errorf("read the usage of %s: %w", path, err)
 	}
-	total, free, available := int64(fs.Blocks)*fs.Bsize, int64(fs.Bfree)*fs.Bsize, int64(fs.Bavail)*fs.Bsize
+	blockSize := uint64(fs.Bsize)
+	total, free, available := int64(fs.Blocks*blockSize), int64(fs.Bfree*blockSize), int64(fs.Bavail*blockSize)
 	return []*csi.VolumeUsage{
 		{Unit: csi.VolumeUsage_BYTES, Total: total, Used: total - free, Available: available},
 		{Unit: csi.VolumeUsage_INODES, Total: int64(fs.Files), Used: int64(fs.Files - fs.Ffree), Available: int64(fs.Ffree)},

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command bench measures pod networking by routes against the same pods on
 // flannel's VXLAN, on the same real nodes in one run: `make bench-dataplane`.
 package main

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package kubernetes runs Kubernetes' own end-to-end suite against the product on real nodes.
 // docs/developing/conformance.md lists the cases that are left out.
 package kubernetes

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package sanity runs csi-sanity, the conformance tests of CSI drivers, over the
 // real program: its socket, its real client of OpenStack over HTTP to the simulator,
 // and real block devices that it formats and mounts. One access type is one package

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package flannel is the real flannel on the nodes of a lab: its daemon with the VXLAN and
 // host-gw backends and its CNI plugin, built from their source, and deployed as a
 // DaemonSet with the names that flannel's own manifest has. It is what pod routes

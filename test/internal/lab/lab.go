@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package lab is a small data centre within one computer, for tests and for
 // trying things out: an OpenStack, its tenant network with a router that forwards
 // real packets, a Kubernetes control plane, and machines with real kubelets. It

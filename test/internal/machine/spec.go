@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package machine makes a process and its namespaces look like a computer to the
 // kubelet: a root file system of its own, its own network interface, its own
 // processes, a host name and a system UUID. On it run containerd, the kubelet and

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package packets is what tests need to send packets through a real OpenStack with a data plane.
 // Servers are network namespaces, and pods are addresses in them; all that is between them is
 // the cloud's.

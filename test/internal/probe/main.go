@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command probe is what runs in the test's pods: a server that says who asked, a
 // client of it, the same with the PROXY protocol and over UDP, a ping that refuses to be fragmented, a watch that misses nothing, a
 // measure of latency, a reader and writer of files and devices, and the pause of a pod's sandbox. It is one static binary, so

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package reexec starts this very program again as a child with another task and
 // namespaces of its own: a machine, a router, or the place where all of them are.
 //

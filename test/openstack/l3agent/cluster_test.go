@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package l3agent_test sends packets through Neutron with ML2/OVS and its own L3 agent on two
 // hosts, as make test-l3agent starts them. Routes and address pairs are those of the product's
 // binary.

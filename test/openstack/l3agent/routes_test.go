@@ -1,3 +1,5 @@
+//go:build linux
+
 package l3agent_test
 
 import (

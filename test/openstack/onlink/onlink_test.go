@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package onlink_test sends packets over the routes of `underlay node-config --on-link`, through a real Neutron with
 // OVN or ML2/OVS. Servers and pods are network namespaces; the product's binary writes the address pairs.
 package onlink_test

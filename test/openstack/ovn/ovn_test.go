@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package ovn_test sends packets through a real OpenStack: Neutron with ML2/OVN and
 // Octavia's provider ovn, as make test-ovn starts them. Servers are network namespaces,
 // and so are the addresses of pods on them; all that is between them is the cloud's.

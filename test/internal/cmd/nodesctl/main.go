@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command nodesctl keeps a lab of real nodes for as long as somebody wants to look
 // at it: `make nodes-up`, `make nodes-down`.
 package main
