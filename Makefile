@@ -63,10 +63,10 @@ QUICK_PACKAGES = ./test/e2e ./pkg/loadbalancer ./internal/tool/cleanup ./test/ag
 importing = $(shell go list -f '{{.ImportPath}} {{join .$(1) " "}} {{join .$(2) " "}} ' \
 	./cmd/... ./internal/... ./pkg/... ./sandbox/openstack/... | grep -E ' ($(3)) ' | cut -d' ' -f1)
 
-# CONCURRENT packages import sync; the RACED ones among them are quick. The tests of handover provoke a data race within
+# CONCURRENT packages import sync; test-short runs the RACED ones. The tests of handover provoke a data race within
 # the framework's service controller.
 CONCURRENT = $(filter-out underlay/pkg/handover,$(call importing,Imports,Imports,sync|sync/atomic))
-RACED      = $(filter-out underlay/cmd/% underlay/pkg/loadbalancer underlay/internal/tool/cleanup,$(CONCURRENT))
+RACED      = $(filter-out underlay/cmd/%,$(CONCURRENT))
 
 # FULL must not reach the parts of test-full, one of which is test.
 ifneq ($(FULL),)
@@ -212,14 +212,14 @@ test-unit: ## All tests of packages; fails below 80 % coverage
 
 cover: test-unit ## The same as test-unit
 
-# SLOW packages have short tests that make test skips.
+# SLOW packages have short tests that make test skips. pkg/loadbalancer takes longest, so it starts first.
 SLOW = $(sort $(shell grep -rl --include='*_test.go' 'skip\.Slow' cmd hack internal pkg sandbox test | sed 's|/[^/]*$$||; s|^|underlay/|'))
 
 test-short: ## What make test leaves to CI: slow tests, the race detector
 	@set -- $${CC:-gcc}; command -v "$$1" >/dev/null || { echo 'The race detector needs a C compiler (on Debian: apt-get install gcc libc6-dev).' >&2; exit 1; }
 	@$(NO_CLOUD) UNDERLAY_WITHOUT=all $(SUMMARY) --hide-summary=skipped --raw-command -- bash -c "status=0; \
 		go test -json $(call test_flags,300) -short -count=1 -p 3 ./test/e2e ./sandbox/demo $(filter-out $(RACED),$(SLOW)) || status=1; \
-		CGO_ENABLED=1 go test -json $(call test_flags,300) -short -race $(RACED) && exit \$$status"
+		CGO_ENABLED=1 go test -json $(call test_flags,300) -short -race underlay/pkg/loadbalancer $(RACED) && exit \$$status"
 
 # A lab that does not skip builds or installs something into the cache folder, which stays empty otherwise.
 LAB_PACKAGES = ./sandbox/cluster ./sandbox/demo ./sandbox/kubernetes $(filter-out $(UNIT),$(shell go list ./test/...))

@@ -7,6 +7,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
@@ -26,6 +27,7 @@ func (c *cluster) confineNodes(cidr string) {
 }
 
 func TestAdmission_BySecurityGroups(t *testing.T) {
+	skip.Slow(t)
 	for name, tt := range map[string]struct {
 		provider, admitted, refusal string
 		managed                     bool

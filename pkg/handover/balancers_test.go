@@ -352,6 +352,7 @@ func TestBalancer_ChangedAfterThePlan(t *testing.T) {
 
 // An earlier release gives its Service another load balancer.
 func TestBalancer_ReplacedInTheOldCluster(t *testing.T) {
+	skip.Slow(t)
 	// Before and after the load balancer changes its cluster; repeated, because IDs come in either order.
 	for _, writes := range slices.Repeat([]int{2, 3}, 6) {
 		withWeb(t, "green", func(w *fixture, address string) {
@@ -432,6 +433,7 @@ func TestBalancer_OVNNeedsOneRouter(t *testing.T) {
 }
 
 func TestAddress_KeptAfterItsService(t *testing.T) {
+	skip.Slow(t)
 	for _, writes := range []int{1, 2, 3, 4} {
 		for _, exists := range []bool{true, false} {
 			withClusters(t, "green", func(w *fixture) {

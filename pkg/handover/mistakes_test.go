@@ -12,6 +12,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
@@ -70,6 +71,7 @@ func TestContexts_Swapped(t *testing.T) {
 }
 
 func TestReplacedAddress_OutlivesEverything(t *testing.T) {
+	skip.Slow(t)
 	for writes := range 7 {
 		withWeb(t, "green", func(w *fixture, address string) {
 			w.next.serve("web", 80, "keep-floatingip", "true")

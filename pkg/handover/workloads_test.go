@@ -12,6 +12,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/block"
 	simulator "underlay/sandbox/openstack"
@@ -51,6 +52,7 @@ func withDatabase(t *testing.T, test func(w *fixture, volume, address string)) {
 }
 
 func TestService_StaysWithItsVolumes(t *testing.T) {
+	skip.Slow(t)
 	faster := func(w *fixture) {
 		w.next.provision("data", xfs)
 		w.next.runDatabase("data")

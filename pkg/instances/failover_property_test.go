@@ -10,6 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/skip"
 	"underlay/pkg/instances"
 	simulator "underlay/sandbox/openstack"
 )
@@ -51,6 +52,7 @@ func (c checkedWriter) SetTaints(ctx context.Context, node *v1.Node, taints []v1
 
 // Only a server that was off for the whole grace period loses its volumes, and every node returns to service.
 func TestFailover_RandomHistories(t *testing.T) {
+	skip.Slow(t)
 	forSeeds(t, func(t *testing.T, r *rand.Rand) {
 		c := newFailoverCluster(t, 1, 6)
 		c.writer = checkedWriter{c}

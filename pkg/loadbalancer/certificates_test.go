@@ -240,6 +240,7 @@ func TestRenewalsConverge(t *testing.T) {
 }
 
 func TestCertificates_Deleted(t *testing.T) {
+	skip.Slow(t)
 	for name, change := range map[string]func(*fixture){
 		"the Service is deleted":          func(w *fixture) { w.delete("shop") },
 		"it is no load balancer any more": func(w *fixture) { w.change("shop", func(s *v1.Service) { s.Spec.Type = v1.ServiceTypeClusterIP }) },
@@ -277,6 +278,7 @@ func TestCertificates_Deleted(t *testing.T) {
 
 // TestCertificates_LastGoodKept: the served certificate is kept whatever happens to the Secret, and is updated once it is valid.
 func TestCertificates_LastGoodKept(t *testing.T) {
+	skip.Slow(t)
 	for name, tt := range map[string]struct {
 		spoil func(*v1.Secret)
 		want  string
@@ -404,6 +406,7 @@ func TestCertificates_NoBarbican(t *testing.T) {
 
 // A role may not allow a call of Barbican: 403.
 func TestBarbicanRefuses(t *testing.T) {
+	skip.Slow(t)
 	testBarbicanRefuses(t, func(w *fixture, call string) {
 		w.cloud.AddFault(simulator.Fault{Match: call, Kind: simulator.FailBefore, Status: http.StatusForbidden})
 	})
@@ -411,6 +414,7 @@ func TestBarbicanRefuses(t *testing.T) {
 
 // A credential's access rules may lack one: 401.
 func TestBarbicanRefuses_AccessRules(t *testing.T) {
+	skip.Slow(t)
 	testBarbicanRefuses(t, func(w *fixture, call string) {
 		var rules []simulator.AccessRule
 		for _, service := range []string{"compute", "network", "load-balancer", "key-manager"} {

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/component-base/metrics/legacyregistry"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -243,6 +244,7 @@ func TestCondition_TuningWithoutEffect(t *testing.T) {
 
 // The warning about a changed provider advises a replacement, which is refused unless it serves the same clients.
 func TestEvents_AdviceToReplace(t *testing.T) {
+	skip.Slow(t)
 	for name, c := range map[string]struct {
 		prepare func(w *fixture, id string)
 		want    bool

@@ -317,6 +317,7 @@ func TestRepair_AdviceIsSafe(t *testing.T) {
 }
 
 func TestReplace_KeepsManualRanges(t *testing.T) {
+	skip.Slow(t)
 	for _, port := range []int{80, 81} { // the owner's and the guest's
 		t.Run(fmt.Sprint(port), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

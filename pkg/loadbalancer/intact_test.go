@@ -102,6 +102,7 @@ func (f *fixture) countAdopted() (n int) {
 }
 
 func TestAdoption_StopsAtFirstFailure(t *testing.T) {
+	skip.Slow(t)
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2, configured("manage-security-groups=true"))
 		w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Update: 2 * time.Second, Unreachable: 10 * time.Minute})
@@ -171,6 +172,7 @@ func TestAdoption_TakesTurnsWithoutPause(t *testing.T) {
 }
 
 func TestRepair_RecreatesOnlyForALack(t *testing.T) {
+	skip.Slow(t)
 	for name, change := range map[string]func(*fixture){
 		"a node joins":     func(w *fixture) { w.join(2) },
 		"a node leaves":    func(w *fixture) { w.leave(1) },

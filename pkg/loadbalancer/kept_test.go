@@ -5,6 +5,8 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/testing/skip"
 )
 
 // A kept address is not released by the next Service with the same name.
@@ -53,6 +55,7 @@ func TestKeptFloatingIP_Reused(t *testing.T) {
 }
 
 func TestKeptFloatingIP_Pinned(t *testing.T) {
+	skip.Slow(t)
 	withGuest := func(pause time.Duration) func(*fixture) {
 		return func(w *fixture) {
 			w.share("api", nil, tcp(81))

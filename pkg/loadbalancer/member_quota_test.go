@@ -7,6 +7,8 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/testing/skip"
 )
 
 // serving counts the members that are current nodes, and those that are not.
@@ -26,6 +28,7 @@ func (f *fixture) serving(name string) (live, dead int) {
 // All four nodes are replaced while the cloud allows four members: the load balancer ends with
 // live nodes, as many as are allowed.
 func TestMemberQuota_DeadMembersRemoved(t *testing.T) {
+	skip.Slow(t)
 	for name, c := range map[string]struct {
 		after  int  // nodes that there are in the end
 		surge  int  // how many more nodes there are meanwhile

@@ -9,12 +9,14 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
 // The amphora forwards, and the cloud can start no other: its management network is down, its certificates have expired,
 // or it has no room.
 func TestRepair_KeptWhileCreatesFail(t *testing.T) {
+	skip.Slow(t)
 	for name, fault := range map[string]func(w *fixture, id string){
 		"heartbeats are lost, and the failover fails": func(w *fixture, id string) {
 			w.cloud.SetLoadBalancerIdle(id, true) // the statistics come with the heartbeats
@@ -98,6 +100,7 @@ func TestRepair_SeveralDeadAmphorae(t *testing.T) {
 
 // Octavia refuses a failover while a load balancer is PENDING_UPDATE.
 func TestRepair_RetriesLeaveItUnlocked(t *testing.T) {
+	skip.Slow(t)
 	life(t, 2, nil, internal, func(t *testing.T, w *fixture, _ *process) {
 		w.share("api", internal, tcp(81))
 		w.settle(time.Minute)
@@ -132,6 +135,7 @@ func TestRepair_DeadBeforeAdoption(t *testing.T) {
 
 // Octavia has lost its management network: the amphorae forward as before and take no change, and no new one starts.
 func TestRepair_JoiningNodeDeletesNothing(t *testing.T) {
+	skip.Slow(t)
 	const watched = 20 * time.Minute
 	for _, joins := range []bool{false, true} {
 		t.Run(fmt.Sprint("a node joins=", joins), func(t *testing.T) {
@@ -201,6 +205,7 @@ func TestRepair_KeepsManualListeners(t *testing.T) {
 
 // The adoption's tag fails on an amphora with a stopped agent. The amphora has traffic for an hour, and then dies.
 func TestRepair_DeathAfterFailedUpdate(t *testing.T) {
+	skip.Slow(t)
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)
 		id, _ := w.upstreamBalancer(true)
@@ -219,6 +224,7 @@ func TestRepair_DeathAfterFailedUpdate(t *testing.T) {
 // The credential has the access rules of 0.3.0. The load balancer is in ERROR and has clients, as when one amphora of a
 // pair could not be replaced. 0.3.0 kept it.
 func TestRepair_OldAccessRules(t *testing.T) {
+	skip.Slow(t)
 	for name, failingCreates := range map[string]int{"the cloud can build another": 0, "the cloud still starts no amphora": 100} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -170,6 +171,7 @@ func TestOVNMembers_OnlyBatchesAllowed(t *testing.T) {
 }
 
 func TestOVNMembers_Create(t *testing.T) {
+	skip.Slow(t)
 	for _, c := range []struct{ nodes, calls int }{{3, 25}, {12, 25}, {120, 65}} {
 		t.Run(fmt.Sprintf("%d nodes", c.nodes), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

@@ -119,6 +119,7 @@ func TestReplace_ChangesProvider(t *testing.T) {
 }
 
 func TestReplace_FailedRequestChangesNothing(t *testing.T) {
+	skip.Slow(t)
 	edit := func(pairs ...string) func(*fixture) {
 		return func(w *fixture) { w.change("web", annotate(pairs...)) }
 	}
