@@ -27,6 +27,7 @@ type release struct {
 var releases = []release{
 	{commit: "006ab963ee0e1df361a7c97863a76db7396da8a7", unstable: "underlay/pkg/loadbalancer/"},
 	{commit: "ebc20bb06dfbc5df7bd1066336a21d976f86325b", moved: map[string]string{"internal/tool/snapshot": "internal/snapshot"}},
+	{commit: "6c221a4fdd49146d2b59710a936c1b97a850a594"},
 }
 
 var errNoHistory = errors.New("the exported Go names were NOT checked")

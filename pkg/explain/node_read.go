@@ -194,6 +194,8 @@ func AddressesOf(node *v1.Node, ports []routes.Port) map[netip.Addr]bool {
 
 // RouteTo returns the next hop for a CIDR, "" without a route, and whether it is one of the
 // addresses. Such a route is preferred.
+//
+// Deprecated: Use [Reader.Survey], which also checks the router and the port.
 func RouteTo(cidr string, own map[netip.Addr]bool, present []routes.Route) (hop string, leads bool) {
 	want, err := netip.ParsePrefix(cidr)
 	if err != nil {

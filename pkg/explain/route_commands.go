@@ -13,6 +13,8 @@ import (
 type RouteCommands struct{ wholeList bool }
 
 // RouteCommandsFor returns those that a cloud accepts, or the zero value if its extensions cannot be read.
+//
+// Deprecated: Use the commands in the Fix of a [Hop].
 func RouteCommandsFor(ctx context.Context, api routes.RouterAPI) RouteCommands {
 	return routeCommandsWith(api.Features(ctx))
 }

@@ -81,4 +81,6 @@ func splitImage(image string) (repository, tag string) {
 }
 
 // ShellQuote quotes a value as one shell word.
+//
+// Deprecated: The commands that this package returns are quoted already.
 func ShellQuote(value string) string { return text.Quote(value) }

@@ -67,6 +67,8 @@ func (v *view) checkVIPs() error {
 }
 
 // Recreates reports whether the plan deletes and recreates the load balancer.
+//
+// Deprecated: The controller does not use it. Inspect the steps of the plan instead.
 func Recreates(desired tree.Desired, actual tree.Actual) bool {
 	return newView(desired, actual).recreate()
 }

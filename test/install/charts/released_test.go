@@ -17,6 +17,7 @@ const (
 	secondRelease = "0ab5aaf6fcd189ee4ea79a536b37705d757d9a8a"
 	thirdRelease  = "006ab963ee0e1df361a7c97863a76db7396da8a7"
 	fourthRelease = "ebc20bb06dfbc5df7bd1066336a21d976f86325b"
+	fifthRelease  = "6c221a4fdd49146d2b59710a936c1b97a850a594"
 )
 
 // asReleased returns the release with its chart as a commit has it.
@@ -113,6 +114,14 @@ func TestReleased_UpgradeAndBack(t *testing.T) {
 			fourthRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nclusterID: 20240131"),
 			[]string{"registry.test/csi:v1", `value: "20240131"`},
 		},
+		{
+			fifthRelease, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {cidr: 10.244.0.0/16}"),
+			[]string{"registry.test/ccm:v1", "--cluster-cidr=10.244.0.0/16"},
+		},
+		{
+			fifthRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nclusterID: shop"),
+			[]string{"registry.test/csi:v1", `value: "shop"`},
+		},
 	} {
 		t.Run(test.commit[:7]+" "+test.release.Name, func(t *testing.T) {
 			release := test.release
@@ -122,5 +131,18 @@ func TestReleased_UpgradeAndBack(t *testing.T) {
 			hasTexts(t, "this chart", cluster.Upgrade(t, release), test.texts...)
 			cluster.Rollback(t, release, 1)
 		})
+	}
+}
+
+func TestUpgrade_WarnsOfDroppedRoutes(t *testing.T) {
+	const image = "image: {repository: registry.test/ccm, tag: v1}\n"
+	cluster, routed := helm.Start(t, helm.V4), controllerRelease(image+"cluster: {cidr: 10.244.0.0/16}")
+	cluster.Install(t, routed)
+	defer cluster.Uninstall(t, routed)
+	for values, warns := range map[string]bool{"logVerbosityLevel: 4": true, "controllerExtraArgs: [--configure-cloud-routes=false]": false} {
+		out, err := cluster.Try(t, controllerRelease(image+values), "upgrade")
+		if err != nil || strings.Contains(out.Notes, "turns pod routes off") != warns {
+			t.Errorf("%s: got %v and\n%s", values, err, out.Notes)
+		}
 	}
 }

@@ -34,7 +34,7 @@ const fifth = "6c221a4fdd49146d2b59710a936c1b97a850a594"
 // eachRelease runs a subtest for each released commit.
 func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
 	t.Helper()
-	for _, commit := range []string{baseline, second, third, fourth} {
+	for _, commit := range []string{baseline, second, third, fourth, fifth} {
 		t.Run(commit[:7], func(t *testing.T) { test(t, commit) })
 	}
 }
