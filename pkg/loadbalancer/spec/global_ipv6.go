@@ -69,7 +69,8 @@ func (r *resolver) listenersLimit() bool {
 // recorded, the cloud shows it. It needs the backends.
 func (r *resolver) staysOpen() bool {
 	listeners := r.ownListeners()
-	neverShown := !r.served && r.lastApplied == nil
+	copied := r.lastApplied[notedFor] != "" && r.lastApplied[notedFor] != r.recordName()
+	neverShown := !r.served && (r.lastApplied == nil || copied)
 	switch {
 	case r.lastApplied[ipv6Clients] == "open":
 		return r.served || len(listeners) > 0 && r.isOpenInCloud() // a copy of the Service has the entry too
