@@ -64,7 +64,7 @@ func startKeystone(t *testing.T, root string, w *testcluster.World) *keystone {
 	fill := strings.NewReplacer("${STATE}", k.state, "${ADDRESS}", address, "KID#/etc/keystone", keyID(t, w)+"#"+k.state)
 	for name, content := range map[string]string{
 		"apache.conf":   read(t, "testdata/apache.conf") + guide(t, "AuthType"),
-		"keystone.conf": read(t, "testdata/keystone.conf") + guide(t, "[openid]"),
+		"keystone.conf": read(t, "testdata/keystone.conf") + guide(t, "[auth]"),
 		"blue.pub":      read(t, pki(w, "sa.pub")),
 		"error.log":     "",
 	} {
@@ -152,7 +152,8 @@ func (k *keystone) federate(project string) {
 	k.call(http.MethodPut, "/projects/"+project+"/groups/"+group+"/roles/"+member.Roles[0].ID, "{}")
 	k.call(http.MethodPut, "/OS-FEDERATION/identity_providers/blue", `{"identity_provider": {"enabled": true, "remote_ids": [%q]}}`, issuer)
 	k.call(http.MethodPut, "/OS-FEDERATION/mappings/blue", `{"mapping": {"rules": %s}}`, guide(k.t, "any_one_of"))
-	k.call(http.MethodPut, "/OS-FEDERATION/identity_providers/blue/protocols/openid", `{"protocol": {"mapping_id": "blue"}}`)
+	_, protocol, _ := strings.Cut(guide(k.t, "mapping_id"), " -d ")
+	k.call(http.MethodPut, "/OS-FEDERATION/identity_providers/blue/protocols/openid", "%s", strings.Trim(protocol, "'\n"))
 }
 
 // accepted reports whether Keystone has issued a token for a bearer token.
