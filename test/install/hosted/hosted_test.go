@@ -64,6 +64,9 @@ func TestHosted(t *testing.T) {
 	programs := build(t)
 	workload := testcluster.Start(t, sandbox.Options{Binaries: binaries})
 	management := startManagement(t, binaries, programs)
+	kubetest.Create(t, management.Client.CoreV1().Namespaces(), &v1.Namespace{
+		ObjectMeta: metav1.ObjectMeta{Name: tenant, Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}},
+	})
 	secrets := management.Client.CoreV1().Secrets(tenant)
 	kubetest.Create(t, secrets, &v1.Secret{ObjectMeta: named("cloud-config"), StringData: map[string]string{"cloud.conf": workload.CloudConf()}})
 
@@ -84,7 +87,7 @@ func TestHosted(t *testing.T) {
 	must(t, err)
 	workload.Settled(patience)
 	serveService(t, workload)
-	attachVolume(t, workload, member)
+	attachVolume(t, workload, member, "csi-cinder-sc-delete")
 	expectApart(t, workload, management.Client)
 	for _, pod := range pods {
 		for line := range strings.Lines(pod.Log()) {
@@ -110,7 +113,7 @@ func build(t *testing.T) map[string]string {
 	return programs
 }
 
-// startManagement starts a cluster whose namespace for the tenant admits only restricted pods.
+// startManagement starts an empty cluster that can run the programs.
 func startManagement(t *testing.T, binaries kube.Binaries, programs map[string]string) barepod.Host {
 	t.Helper()
 	plane, err := kube.Start(t.Context(), kube.Options{Dir: t.TempDir(), Binaries: binaries})
@@ -120,9 +123,6 @@ func startManagement(t *testing.T, binaries kube.Binaries, programs map[string]s
 	must(t, err)
 	client, err := kubernetes.NewForConfig(config)
 	must(t, err)
-	kubetest.Create(t, client.CoreV1().Namespaces(), &v1.Namespace{
-		ObjectMeta: metav1.ObjectMeta{Name: tenant, Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}},
-	})
 	return barepod.Host{Plane: plane, Client: client, Programs: programs}
 }
 
@@ -153,15 +153,16 @@ func serveService(t *testing.T, w *testcluster.World) {
 }
 
 // attachVolume stands in for the kubelet, which registers the driver, and for a pod, which asks for an attachment.
-func attachVolume(t *testing.T, w *testcluster.World, member *sandbox.Member) {
+func attachVolume(t *testing.T, w *testcluster.World, member *sandbox.Member, class string) {
 	t.Helper()
 	kubetest.Update(t, w.Client.CoreV1().Nodes(), member.Name, func(node *v1.Node) { node.Labels[zoneKey] = "nova" })
 	kubetest.Create(t, w.Client.StorageV1().CSINodes(), &storagev1.CSINode{ObjectMeta: named(member.Name), Spec: storagev1.CSINodeSpec{
 		Drivers: []storagev1.CSINodeDriver{{Name: driver, NodeID: member.ServerID, TopologyKeys: []string{zoneKey}}},
 	}})
 	claims := w.Client.CoreV1().PersistentVolumeClaims(metav1.NamespaceDefault)
-	claim := kubetest.Create(t, claims, &v1.PersistentVolumeClaim{ObjectMeta: named("data"), Spec: v1.PersistentVolumeClaimSpec{
-		AccessModes: []v1.PersistentVolumeAccessMode{v1.ReadWriteOnce}, StorageClassName: new("csi-cinder-sc-delete"),
+	scheduled := metav1.ObjectMeta{Name: "data", Annotations: map[string]string{"volume.kubernetes.io/selected-node": member.Name}}
+	claim := kubetest.Create(t, claims, &v1.PersistentVolumeClaim{ObjectMeta: scheduled, Spec: v1.PersistentVolumeClaimSpec{
+		AccessModes: []v1.PersistentVolumeAccessMode{v1.ReadWriteOnce}, StorageClassName: &class,
 		Resources: v1.VolumeResourceRequirements{Requests: v1.ResourceList{v1.ResourceStorage: resource.MustParse("1Gi")}},
 	}})
 	w.Until(patience, "the claim is bound", func(context.Context) bool {
