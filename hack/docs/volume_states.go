@@ -17,9 +17,9 @@ The CSI driver decides each request by the status that Cinder shows:
 - **act**: it makes the call.
 - **wait**: the status changes by itself, so it looks again later.
 - **clear**: it removes a failed or forgotten object, and looks again.
-- **refuse**: it answers with the reason, which the claim's events show.
+- **refuse**: it answers with the reason, which the PVC's events show.
 
-The table is for servers that work, and a volume that is attached only while it is ` + "`in-use` or `detaching`" + `; [other cases](../explanation/volumes.md#attaching-and-detaching) depend on the server. ` + "`gone`" + ` means that Cinder answers 404. The driver never acts on a status that it does not know. [States of a volume](../reference/volume-states.md) has the way out of a state that lasts.
+The table is for servers that work, and a volume that is attached only while it is ` + "`in-use` or `detaching`" + `; [other cases](../explanation/volumes.md#attaching-and-detaching) depend on the server. ` + "`gone`" + ` means that Cinder answers 404. The driver never acts on a status that it does not know. See also [Stuck volume states](../reference/volume-states.md).
 `
 
 // request is a column of a table of states.
@@ -33,7 +33,7 @@ func volumeDecisionsPage(b *bytes.Buffer) {
 	b.WriteString(volumeDecisionsHead)
 	states(b, "Volume", plain(block.Statuses()), []request{
 		{"Create", verdict.CreateVolume}, {"Clone", verdict.SourceVolume}, {"Attach", verdict.Publish}, {"Detach", verdict.Unpublish},
-		{"Grow", verdict.Expand}, {"Modify", verdict.Modify}, {"Snapshot", verdict.SnapshotVolume},
+		{"Resize", verdict.Expand}, {"Modify", verdict.Modify}, {"Snapshot", verdict.SnapshotVolume},
 		{"Group snapshot", verdict.GroupSnapshotVolumes}, {"Delete", verdict.DeleteVolume},
 	})
 	states(b, "Snapshot or backup", plain(block.SnapshotStatuses()), []request{

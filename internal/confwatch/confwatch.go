@@ -33,15 +33,13 @@ const objects = "controller manager's Lease or the CSIDriver"
 var (
 	RestartNeeded = telemetry.Event{
 		Reason: "RestartNeeded", Type: "Warning", Object: objects,
-		Meaning: "The keys in the message were edited in `cloud.conf`, and the program reads them only when it starts. " +
-			"The event is repeated every five minutes. `kubectl get events -A` shows it.",
-		Advice: "Restart the program. `underlay explain` prints the command.",
+		Meaning: "Changes to `cloud.conf` require a restart. The event repeats every five minutes and appears in `kubectl get events -A`.",
+		Advice:  "Run the restart command that `underlay explain` prints.",
 	}
 	Faulty = telemetry.Event{
 		Reason: "CloudConfFaulty", Type: "Warning", Object: objects,
-		Meaning: "An edit of `cloud.conf` has left a mistake in the lines that the message names. The program works on with its " +
-			"earlier settings. After an error it would not start again. The event is repeated every five minutes.",
-		Advice: "Run `underlay config check cloud.conf`, and correct the file.",
+		Meaning: "The updated `cloud.conf` has a problem. The controller keeps its previous settings, but an error prevents it from restarting. The event repeats every five minutes.",
+		Advice:  "Run `underlay config check cloud.conf`, and correct the file.",
 	}
 	Ended = telemetry.Event{
 		Reason: "CloudConfWarningEnded", Type: "Normal", Object: objects,

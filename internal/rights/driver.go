@@ -3,7 +3,7 @@ package rights
 // Driver returns the rights of the CSI driver's controller and of its sidecars, which share its
 // account. The node service needs none.
 func Driver() []Right {
-	const noVolumes, noSnapshots = "Volumes are not provisioned for new claims, or not deleted with their claims.", "Volume snapshots are not created."
+	const noVolumes, noSnapshots = "Volumes are not provisioned for new PVCs, or not deleted with their PVCs.", "Volume snapshots are not created."
 	const snapshots, groups = "snapshot.storage.k8s.io", "groupsnapshot.storage.k8s.io"
 	return []Right{
 		{
@@ -15,7 +15,7 @@ func Driver() []Right {
 			Rule: rule("", []string{"persistentvolumeclaims"}, "get", "list", "watch", "update"),
 		},
 		{
-			Name: "claim-status", Feature: Volumes, Without: "Claims do not show the new size of an expanded volume.",
+			Name: "claim-status", Feature: Volumes, Without: "PVCs do not show the new size of an expanded volume.",
 			Rule: rule("", []string{"persistentvolumeclaims/status"}, "patch"),
 		},
 		{
@@ -39,7 +39,7 @@ func Driver() []Right {
 			Rule: rule("storage.k8s.io", []string{"volumeattachments/status"}, "patch"),
 		},
 		{
-			Name: "volume-events", Feature: Events, Without: "Problems are not reported as events on claims, only in the log.",
+			Name: "volume-events", Feature: Events, Without: "Problems are not reported as events on PVCs, only in the log.",
 			Rule: rule("", []string{"events"}, "list", "watch", "create", "update", "patch"),
 		},
 		{

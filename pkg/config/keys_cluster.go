@@ -3,14 +3,14 @@ package config
 var networkingSection = func() Section {
 	s := Section{
 		Name:    "Networking",
-		Meaning: "Which addresses of a server its Node shows.",
+		Meaning: "Selects and orders the [node IP addresses](../how-to/choose-node-addresses.md).",
 		Synonyms: map[string]string{
 			"public-network-names": "public-network-name", "internal-network-names": "internal-network-name",
 			"private-network-name": "internal-network-name", "external-network-name": "public-network-name",
 		},
 		Keys: []Key{
 			{Name: "ipv6-support-disabled", Kind: Bool, Default: "false", UsedBy: Controller,
-				Meaning: "Leave IPv6 addresses out.",
+				Meaning: "Omit IPv6 addresses.",
 				field:   at(func(n *Networking) any { return &n.IPv6SupportDisabled })},
 			{Name: "public-network-name", Kind: Names, UsedBy: Controller,
 				Meaning: "Name of a Neutron network whose addresses are the node's ExternalIP, even if it is named as internal too.",
@@ -30,21 +30,19 @@ var networkingSection = func() Section {
 var routeSection = func() Section {
 	s := Section{
 		Name: "Route",
-		Meaning: "Pod routes on a Neutron router. The section turns them on, even when it is empty; without it there are none. " +
-			"They need `--cluster-cidr` too.",
+		Meaning: "Pod routes on a Neutron router. To enable them, set `--cluster-cidr` and either add this section, which can be empty, or pass `--configure-cloud-routes=true`. " +
+			"The chart value `cluster.cidr` sets both flags.",
 		Synonyms: map[string]string{"router": "router-id", "routerid": "router-id"},
 		Keys: []Key{
 			{Name: "router-id", Kind: UUID, UsedBy: Controller,
 				Meaning: "The router that gets the routes. If unset, the router on the nodes' subnet is used.",
 				field:   at(func(r *Route) any { return &r.RouterID })},
 			{Name: "address-pairs-only", Kind: Bool, Default: "false", UsedBy: Controller,
-				Meaning: "For network plugins that route between the nodes themselves, such as Cilium, Calico and flannel with `host-gw`: " +
-					"the nodes' ports allow the pods' addresses, and no router is modified. All nodes must be on one subnet.",
-				field: at(func(r *Route) any { return &r.AddressPairsOnly })},
+				Meaning: "Manage allowed address pairs but no routes, for [native routing](../how-to/route-by-the-network-plugin.md).",
+				field:   at(func(r *Route) any { return &r.AddressPairsOnly })},
 			{Name: "on-link", Kind: Bool, Default: "false", UsedBy: Controller,
-				Meaning: "With `address-pairs-only`: the nodes have the routes of `underlay node-config --on-link`, and no network plugin. " +
-					"`node-config`, `config check`, `explain` and `verify` follow it; what is written to the cloud stays the same.",
-				field: at(func(r *Route) any { return &r.OnLink })},
+				Meaning: "Tell the CLI that the nodes use [on-link routes](../how-to/route-on-the-link.md). Requires `address-pairs-only`.",
+				field:   at(func(r *Route) any { return &r.OnLink })},
 		},
 	}
 	s.holder, s.names = only(func(c *Config) *Route { return &c.Route })
@@ -58,7 +56,7 @@ var metadataSection = func() Section {
 		Keys: []Key{
 			{Name: "search-order", Kind: Words, Default: "configDrive,metadataService", UsedBy: both,
 				Values:  []string{"configDrive", "metadataService"},
-				Meaning: "Where a node's metadata is looked for, and in which order.",
+				Meaning: "The metadata sources to try, in order.",
 				field:   at(func(m *Metadata) any { return &m.SearchOrder })},
 			{Name: "request-timeout", Kind: Duration, Default: "90s", UsedBy: both,
 				Meaning: "Timeout of one HTTP request to any OpenStack service. Nova waits 60 seconds for an unresponsive cell before it responds without that cell.",
@@ -77,7 +75,7 @@ var blockStorageSection = func() Section {
 		Meaning: "Cinder volumes, for the CSI driver.",
 		Keys: []Key{
 			{Name: "node-volume-attach-limit", Kind: Int, Default: "256", UsedBy: CSI,
-				Meaning: "How many volumes of Pods a node may have attached. A value from 1 to 255 is used as it is, also above what the machine appears to take. With 256, each node counts its free slots.",
+				Meaning: "Maximum number of volumes per node. Values from 1 to 255 override the detected limit, even if they are higher. 256 enables detection.",
 				field:   at(func(b *BlockStorage) any { return &b.NodeVolumeAttachLimit })},
 			{Name: "rescan-on-resize", Kind: Bool, Default: "false", UsedBy: CSI,
 				Meaning: "Rescan the device for its new size before growing the file system.",

@@ -133,10 +133,10 @@ var credentialKeys = []Key{
 		Meaning: "ID of a Keystone trust: the user acts in the project that the trustor delegated.",
 		field:   at(func(g *Global) any { return &g.TrustID })},
 	{Name: "trustee-id", Kind: Text, UsedBy: both, Method: ByTrust,
-		Meaning: "ID of the trustee: takes the place of `user-id` together with `trust-id`.",
+		Meaning: "ID of the trustee: replaces `user-id` together with `trust-id`.",
 		field:   at(func(g *Global) any { return &g.TrusteeID })},
 	{Name: "trustee-password", Kind: Text, Secret: true, UsedBy: both, Method: ByTrust,
-		Meaning: "Password of the trustee: takes the place of `password` together with `trust-id`.",
+		Meaning: "Password of the trustee: replaces `password` together with `trust-id`.",
 		field:   at(func(g *Global) any { return &g.TrusteePassword })},
 	{Name: "token", Kind: Text, Secret: true, UsedBy: both, Method: ByToken, Env: []string{"OS_TOKEN", "OS_AUTH_TOKEN"}, Clouds: []string{"auth.token"},
 		Meaning: "A Keystone token. It cannot be renewed: everything stops when it expires, usually within an hour.",
@@ -160,15 +160,14 @@ var tlsKeys = []Key{
 
 var cloudsKeys = []Key{
 	{Name: "use-clouds", Kind: Bool, Default: "false", UsedBy: both,
-		Meaning: "Take what this section leaves out from a `clouds.yaml` and the `secure.yaml` beside it. " +
-			"Also on when `OS_CLOUD` is set and the section has neither `use-clouds` nor `auth-url`.",
-		field: at(func(g *Global) any { return &g.UseClouds })},
+		Meaning: "Read unset values from `clouds.yaml` and `secure.yaml`. Enabled by default if `OS_CLOUD` is set and `auth-url` is not.",
+		field:   at(func(g *Global) any { return &g.UseClouds })},
 	{Name: "clouds-file", Kind: Text, UsedBy: both,
 		Meaning: "The `clouds.yaml`. If unset, the file that `OS_CLIENT_CONFIG_FILE` names, else the first `clouds.yaml` of the working directory, " +
 			"`~/.config/openstack` and `/etc/openstack`.",
 		field: at(func(g *Global) any { return &g.CloudsFile })},
 	{Name: "cloud", Kind: Text, UsedBy: both, Env: []string{"OS_CLOUD"},
-		Meaning: "Name of the entry in `clouds.yaml`. May be left out where the file has one entry.",
+		Meaning: "Name of the entry in `clouds.yaml`. Optional if the file has one entry.",
 		field:   at(func(g *Global) any { return &g.Cloud })},
 }
 

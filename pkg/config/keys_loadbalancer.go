@@ -28,18 +28,18 @@ var loadBalancerSection = func() Section {
 
 var balancerKeys = []Key{
 	{Name: "enabled", Kind: Bool, Default: "true", UsedBy: Controller,
-		Meaning: "Serve Services of type LoadBalancer at all.",
+		Meaning: "Manage Services of type LoadBalancer.",
 		field:   at(func(l *LoadBalancer) any { return &l.Enabled })},
 	{Name: "lb-version", Kind: Enum, Values: []string{"v2"}, Open: true, UsedBy: Controller,
-		Meaning: "Version of the load balancer API. Only `v2` exists; best left out.",
+		Meaning: "Version of the load balancer API. Only `v2` is supported.",
 		field:   at(func(l *LoadBalancer) any { return &l.LBVersion })},
 	{Name: providerKey, Kind: Enum, Default: "amphora", UsedBy: Controller,
 		Values: []string{"amphora", "amphorav2", "octavia", "ovn", "f5"}, Open: true,
-		Meaning: "Octavia provider driver. Any name that the cloud lists is accepted; these are known to work.",
+		Meaning: "Octavia provider driver. Any provider that the cloud lists is accepted. Only `amphora` and `ovn` are tested.",
 		field:   at(func(l *LoadBalancer) any { return &l.LBProvider })},
 	{Name: methodKey, Kind: Enum, Default: "ROUND_ROBIN", UsedBy: Controller,
 		Values:  []string{"ROUND_ROBIN", "LEAST_CONNECTIONS", "SOURCE_IP", "SOURCE_IP_PORT"},
-		Meaning: "How a pool chooses a member. With the `ovn` provider it is `SOURCE_IP_PORT`, or `SOURCE_IP` if that is written here and the load balancer has it already.",
+		Meaning: "The default [load balancing algorithm](annotations.md#loadbalanceropenstackorglb-method).",
 		field:   at(func(l *LoadBalancer) any { return &l.LBMethod })},
 	{Name: "flavor-id", Kind: UUID, UsedBy: Controller, Needs: "Octavia 2.6",
 		Meaning: "Octavia flavor of new load balancers.",
@@ -111,7 +111,7 @@ var serviceKeys = []Key{
 		Meaning: "Open the NodePorts on the nodes' ports with a security group for each Service.",
 		field:   at(func(l *LoadBalancer) any { return &l.ManageSecurityGroups })},
 	{Name: "allow-unenforced-ranges", Kind: Bool, Default: "false", UsedBy: Controller,
-		Meaning: "Serve a new Service, with a warning, although the cloud cannot keep the public out as its source ranges or its being internal ask. For clusters with the provider `ovn` whose provisioner opens the NodePorts to everybody.",
+		Meaning: "Accept a new Service with a warning even if it is publicly reachable despite its source ranges or internal annotation.",
 		field:   at(func(l *LoadBalancer) any { return &l.AllowUnenforcedRanges })},
 	{Name: "node-selector", Kind: Labels, UsedBy: Controller,
 		Meaning: "A node must have all of these labels to become a member.",
@@ -135,10 +135,8 @@ var serviceKeys = []Key{
 		Meaning: "Where TLS containers are stored. With `external`, the reference is passed to Octavia without validation.",
 		field:   at(func(l *LoadBalancer) any { return &l.ContainerStore })},
 	{Name: "restrict", Kind: Words, Values: restrictValues, Adds: true, UsedBy: Controller,
-		Meaning: "Confine Services in a cluster that teams share. `sharing`: join only load balancers of the same namespace. " +
-			"`addresses`: take no floating IP that was created or kept for another namespace or cluster. `certificates`: only from `tls-secrets`. " +
-			"`members`: only addresses of the cluster's pods and nodes. `cloud-ids`: no annotations that name objects of the cloud. `all`: all of these. May be repeated.",
-		field: at(func(l *LoadBalancer) any { return &l.Restrict })},
+		Meaning: "[Restrictions for multi-tenant clusters](../how-to/share-a-cluster.md). May be repeated.",
+		field:   at(func(l *LoadBalancer) any { return &l.Restrict })},
 }
 
 var retiredBalancerKeys = []Key{
@@ -150,7 +148,7 @@ var loadBalancerClassSection = Section{
 	Name:   "LoadBalancerClass",
 	Naming: MustName,
 	Meaning: "`[LoadBalancerClass \"name\"]` defines networks and a type of load balancer that a Service selects with the annotation " +
-		"`loadbalancer.openstack.org/class: name`. What a class leaves out comes from `[LoadBalancer]`.",
+		"`loadbalancer.openstack.org/class: name`. Unset values are inherited from `[LoadBalancer]`.",
 	holder: func(c *Config, name string) any {
 		if c.LoadBalancerClasses == nil {
 			c.LoadBalancerClasses = map[string]*LoadBalancerClass{}

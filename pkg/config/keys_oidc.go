@@ -24,7 +24,7 @@ func inAuth(name string) []string { return []string{"auth." + name, name} }
 var oidcKeys = []Key{
 	{Name: "auth-type", Kind: Text, UsedBy: both, Method: ByOIDC, Env: authTypeVariables, Clouds: []string{"auth_type"},
 		Meaning: "`v3oidcaccesstoken`, `v3oidcclientcredentials` or `v3oidcpassword` for [a login through OpenID Connect](../how-to/log-in-without-a-secret.md). " +
-			"Keystone's own credentials need none.",
+			"Not required for other authentication methods.",
 		field: at(func(g *Global) any { return &g.AuthType })},
 	{Name: "identity-provider", Kind: Text, UsedBy: both, Method: ByOIDC, Env: []string{"OS_IDENTITY_PROVIDER"}, Clouds: inAuth("identity_provider"),
 		Meaning: "ID of the OpenID Connect provider in Keystone.",
@@ -51,7 +51,7 @@ var oidcKeys = []Key{
 		field:   at(func(g *Global) any { return &g.OIDC.DiscoveryEndpoint })},
 	{Name: "access-token-endpoint", Kind: URL, UsedBy: both, Method: ByOIDC,
 		Env: []string{"OS_ACCESS_TOKEN_ENDPOINT"}, Clouds: inAuth("access_token_endpoint"),
-		Meaning: "URL at which the provider issues tokens. With it `discovery-endpoint` is not read.",
+		Meaning: "URL at which the provider issues tokens. Overrides `discovery-endpoint`.",
 		field:   at(func(g *Global) any { return &g.OIDC.AccessTokenEndpoint })},
 	{Name: "openid-scope", Kind: Text, UsedBy: both, Method: ByOIDC, Env: []string{"OS_OPENID_SCOPE"}, Clouds: inAuth("openid_scope"),
 		Meaning: "The scopes that the client asks for, separated by spaces. If unset, `openid profile`.",

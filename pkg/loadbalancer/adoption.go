@@ -23,7 +23,7 @@ func (c *Controller) recordAdoption(ctx context.Context, rec *record, seen *obse
 	}
 	if noted := seen.intent.ManualSettings(); noted != "" {
 		c.events.Event(rec.service, signals.ManualSettingsNoted, noted, fmt.Sprintf(
-			"Load balancer %s has settings that the Service does not name, and keeps them: %s", seen.balancerID(), noted))
+			"Load balancer %s has settings that the Service does not specify, and keeps them: %s", seen.balancerID(), noted))
 	}
 	rec.settings = settings
 	var patch servicePatch

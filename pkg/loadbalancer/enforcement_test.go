@@ -47,7 +47,7 @@ func (p *process) noWarning() {
 // Security groups add up: beside an open rule, or on a port without port security, the managed group restricts nobody.
 func TestRanges_OpenNodes(t *testing.T) {
 	for cause, open := range map[string]func(*fixture){
-		"admits 0.0.0.0/0": func(w *fixture) { w.openNodePorts("0.0.0.0/0") },
+		"allows 0.0.0.0/0": func(w *fixture) { w.openNodePorts("0.0.0.0/0") },
 		"no port security": func(w *fixture) { w.cloud.SetPortSecurity(w.servers[nodeName(1)].PortIDs[0], false) },
 	} {
 		t.Run("new, "+cause, func(t *testing.T) {

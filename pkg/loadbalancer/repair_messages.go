@@ -103,7 +103,7 @@ func (seen *observation) explainRepair(history *buildHistory) {
 		notReplaced(!a.evidence.Requested, "load balancer %s still serves. %s. %s%s", b.ID, a.action(), lastAttempt(history.err), a.howToCancel())
 	case a.leads && a.awaitsDeletion(history):
 		old := a.holderOfAddress()
-		notReplaced(true, "load balancer %s serves, but cannot get the private address %s back while the unused load balancer %s is %s. If that lasts, ask the cloud's operators to delete it",
+		notReplaced(true, "load balancer %s serves, but cannot get the private address %s back while the unused load balancer %s is %s. If that lasts, ask your OpenStack administrator to delete it",
 			b.ID, old.VIP.Address, old.ID, old.Provisioning)
 	case a.leads && a.Action != repair.Keep:
 		seen.progress = fmt.Sprintf("load balancer %s is being replaced, because %s", b.ID, a.because())
@@ -124,7 +124,7 @@ func (a *assessment) howToCancel() string {
 }
 
 func lastAttempt(err error) string {
-	advice := "Check the settings, and ask the cloud's operators for the cause"
+	advice := "Check the settings, and ask your OpenStack administrator for the cause"
 	if errors.Is(err, cloud.ErrQuota) {
 		advice = "Raise the quota to make room for a second load balancer"
 	}
@@ -133,7 +133,7 @@ func lastAttempt(err error) string {
 
 // nextStep returns further sentences about a broken load balancer: what happens next, and what the user can do.
 func (a *assessment) nextStep(history *buildHistory) string {
-	const askOperators = ". Ask the cloud's operators to repair it"
+	const askOperators = ". Ask your OpenStack administrator to repair it"
 	bp := a.blueprint
 	switch {
 	case bp == nil:

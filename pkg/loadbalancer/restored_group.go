@@ -131,12 +131,12 @@ func (c *Controller) recordRestoredGroup(rec *record, seen *observation) {
 			"Likely cause: a clean-up script deletes groups that it does not know", rec.group.id))
 	}
 	if len(restored.ports) > 0 {
-		warn(fmt.Sprintf("Somebody removed security group %s from %s (%s), and Underlay put it back. "+
+		warn(fmt.Sprintf("Somebody removed security group %s from %s (%s), and Underlay restored it. "+
 			"Likely cause: Terraform declares security_groups on the server, or has changed security_group_ids of the port",
 			rec.group.id, step.Count(len(restored.ports), "port"), strings.Join(lists.Abridged(restored.ports, 3), ", ")))
 	}
 	if len(restored.rules) > 0 {
-		warn(fmt.Sprintf("Underlay put back %s that somebody had deleted from security group %s. "+
+		warn(fmt.Sprintf("Underlay restored %s that somebody had deleted from security group %s. "+
 			"Likely cause: a person or an audit script closes ports; set spec.loadBalancerSourceRanges instead",
 			step.Count(len(restored.rules), "rule"), rec.group.id))
 	}

@@ -15,7 +15,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-var errHarmful = errors.New("the load balancer refuses these TLS settings, so they were taken back; Octavia's log has the reason")
+var errHarmful = errors.New("the load balancer refuses these TLS settings, so they were reverted; Octavia's log has the reason")
 
 // tlsTrial follows a write of TLS settings, which Octavia accepts and HAProxy may refuse.
 type tlsTrial struct {

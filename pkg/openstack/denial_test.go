@@ -76,7 +76,7 @@ func TestDenial_MissingRole(t *testing.T) {
 
 			old.AddUser(simulator.UserSpec{Name: "plain", Password: "secret", ProjectName: "demo"})
 			wantDenied(t, c.call(t.Context(), loggedIn(t, old, config.Global{Username: "plain", Password: "secret", TenantName: "demo"})),
-				"requires the role "+c.role, "ask the cloud's operators", "!--role")
+				"requires the role "+c.role, "ask your OpenStack administrator", "!--role")
 
 			for what, client := range map[string]*Client{
 				"all roles, old policy": withCredential(t, old, simulator.ApplicationCredentialSpec{}),

@@ -20,38 +20,38 @@ import (
 var (
 	eventRouterFound = telemetry.Event{
 		Reason: "RouterFound", Type: v1.EventTypeNormal, Object: "Node",
-		Meaning: "[Route] has no router-id; the pod routes go to the only router on the nodes' subnets or, among several, to the one that the cluster uses already. Recorded on the node whose name sorts first.",
+		Meaning: "Underlay selected a router automatically. Reported on the first node by name.",
 		Advice:  "None. Set router-id in cloud.conf to pin the router.",
 	}
 	eventRouterChanged = telemetry.Event{
 		Reason: "RouterChanged", Type: v1.EventTypeWarning, Object: "Node",
-		Meaning: "Pod routes go to a different router now, because router-id in [Route] was changed or another router is on the nodes' subnets. Underlay leaves the routes on the former router as they are, since subnets may still have their gateway there. Recorded on the node whose name sorts first.",
-		Advice:  "When no subnet has its gateway on the former router, remove the pod routes there: `openstack router remove route ROUTER --route destination=CIDR,gateway=ADDRESS`. The message names the router.",
+		Meaning: "Pod routes now use a different router. The old routes are kept, because subnets may still use that router. Reported on the first node by name.",
+		Advice:  "Once the old router is unused, [remove its pod routes](../how-to/share-a-router.md#add-or-remove-static-routes).",
 	}
 	eventRoutesBlocked = telemetry.Event{
 		Reason: "RoutesBlocked", Type: v1.EventTypeWarning, Object: "Node",
-		Meaning: "No pod route can be written, for a reason that does not pass by itself: the router is missing, ambiguous or of another project, or Neutron denies access. Recorded on each node that waits for its route, else on the node whose name sorts first.",
-		Advice:  "Do what the message says. Routes that exist stay as they are.",
+		Meaning: "No routes can be added because the router is missing, ambiguous or inaccessible. Reported on each waiting node, or else the first node by name.",
+		Advice:  "Follow the message. Existing routes are not affected.",
 	}
 	eventRouteLimit = telemetry.Event{
 		Reason: "RouteLimitReached", Type: v1.EventTypeWarning, Object: "Node",
-		Meaning: "The router has reached its route limit, so the node's route cannot be added. The message gives the number of routes on the router, of this cluster's routes among them, of routes needed and of routes refused, and the limit if the cloud reports it.",
-		Advice:  "Raise max_routes in neutron.conf (from 2026.2 on the quota router_route), remove unused routes, or use on-link routes (`underlay node-config --on-link --cluster-cidr CIDR`), which need none on the router. Underlay retries when a route is freed, and every five minutes.",
+		Meaning: "The node's route cannot be added because the router is full.",
+		Advice:  "[Raise the route limit](../how-to/raise-the-route-limit.md) or use on-link routes.",
 	}
 	eventPairLimit = telemetry.Event{
 		Reason: "AddressPairLimitReached", Type: v1.EventTypeWarning, Object: "Node",
-		Meaning: "The node's port has as many allowed address pairs as Neutron permits, so pod traffic is dropped there.",
+		Meaning: "The node's port has reached Neutron's limit for allowed address pairs, so it drops pod traffic.",
 		Advice:  "Remove unused pairs from the port, allow one range that covers the cluster CIDR, raise max_allowed_address_pair in neutron.conf, or turn port security off on the port.",
 	}
 	eventRouteInDoubt = telemetry.Event{
 		Reason: "RouteInDoubt", Type: v1.EventTypeWarning, Object: "Node",
-		Meaning: "The node has its route and stays open, although something speaks against the route: the pod CIDR is outside --cluster-cidr, overlaps a subnet of the router or is another Node's too, or the node's port is not visible.",
-		Advice:  "Correct what the message names. For a pod CIDR outside the cluster CIDRs, give Underlay the --cluster-cidr of kube-controller-manager. In the other cases the route is not written again if it is lost.",
+		Meaning: "The node keeps its route, although its pod CIDR is outside --cluster-cidr or overlaps a subnet or another Node's CIDR, or its port is not visible.",
+		Advice:  "In the first case, use the same --cluster-cidr as kube-controller-manager. In the others, fix the cause, because a lost route would not be restored.",
 	}
 	eventForeignNextHop = telemetry.Event{
 		Reason: "ForeignNextHop", Type: v1.EventTypeWarning, Object: "Node",
-		Meaning: "The router has a second route for the node's pod CIDR. Its next hop is an existing port that belongs to no node, so part of the node's pod traffic goes there. The route is not removed, because it may be intentional.",
-		Advice:  "Remove the route that the message names, or give this cluster another cluster CIDR.",
+		Meaning: "A second route sends part of the node's pod traffic to a port outside the cluster. Underlay keeps it because it may be intentional.",
+		Advice:  "Remove that route, or use a different cluster CIDR.",
 	}
 )
 

@@ -22,7 +22,7 @@ var (
 	}
 	metricRoutesRepaired = telemetry.Metric{
 		Name: "underlay_routes_repaired_total", Type: "counter",
-		Meaning: "Pod routes that somebody removed from the router, and that were put back.",
+		Meaning: "Pod routes that were restored after an external deletion.",
 		Advice:  "Increasing: another client overwrites the router's routes; see the event RouteRestored.",
 	}
 )
@@ -34,7 +34,7 @@ var observed = []struct {
 }{
 	{telemetry.Metric{
 		Name: "underlay_routes_desired", Type: "gauge",
-		Meaning: "Routes that the nodes' pod CIDRs need.",
+		Meaning: "Number of required pod routes.",
 	}, func(v *view) float64 { return float64(len(v.desired.Wants) + len(v.desired.Problems)) }},
 	{telemetry.Metric{
 		Name: "underlay_routes_healthy", Type: "gauge",
@@ -58,7 +58,7 @@ var observed = []struct {
 	}, func(v *view) float64 { return float64(len(v.assessment.contested)) }},
 	{telemetry.Metric{
 		Name: "underlay_router_routes", Type: "gauge",
-		Meaning: "All routes on the router, whoever wrote them.",
+		Meaning: "Total number of routes on the router.",
 		Advice:  "Near max_routes, or the quota router_route: raise it before adding nodes.",
 	}, func(v *view) float64 { return float64(len(v.actual.Router.Routes)) }},
 	{telemetry.Metric{

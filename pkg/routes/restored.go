@@ -14,13 +14,13 @@ import (
 var (
 	eventPairRestored = telemetry.Event{
 		Reason: "AddressPairRestored", Type: v1.EventTypeWarning, Object: "Node",
-		Meaning: "Somebody removed the allowed address pair for the node's pod CIDR from its port, and Underlay put it back. In between, the port dropped the packets of the node's pods.",
-		Advice:  "In Terraform, give the port `ignore_changes = [allowed_address_pairs]`. In Cluster API, declare the cluster CIDR in the port's `allowedAddressPairs`.",
+		Meaning: "Underlay restored a deleted allowed address pair. Pod traffic was dropped in the meantime.",
+		Advice:  "Check your [Terraform or Cluster API settings](../how-to/live-with-a-provisioner.md).",
 	}
 	eventRouteRestored = telemetry.Event{
 		Reason: "RouteRestored", Type: v1.EventTypeWarning, Object: "Node",
-		Meaning: "Somebody removed the route for the node's pod CIDR from the router, and Underlay put it back. In between, the router did not reach the node's pods.",
-		Advice:  "Let other tools add and remove single routes, instead of writing the router's whole list. Give clusters that share the router cluster CIDRs that do not overlap.",
+		Meaning: "Underlay restored a deleted route. The node's pods were unreachable in the meantime.",
+		Advice:  "Check for tools that overwrite the router's routes, and for clusters with overlapping CIDRs.",
 	}
 )
 
@@ -45,7 +45,7 @@ func (c *Controller) notePairsWritten(ctx context.Context, before Port, written 
 	pairsRepaired.Inc()
 	klog.FromContext(ctx).Info("Restored address pairs that the node's port had lost", "node", node.Name, "port", before.ID)
 	c.recordEachTime(node, eventPairRestored, fmt.Sprintf(
-		"Somebody removed %s from the allowed address pairs of port %s, which cut the node's pods off until Underlay put it back. "+
+		"Somebody removed %s from the allowed address pairs of port %s, which made the node's pods unreachable until Underlay restored it. "+
 			"Likely cause: Terraform declares the port without ignore_changes = [allowed_address_pairs], "+
 			"or Cluster API without the cluster CIDR in allowedAddressPairs", strings.Join(restored, " and "), before.ID))
 }
@@ -64,7 +64,7 @@ func (c *Controller) noteRoutesWritten(ctx context.Context, routerID string, add
 	for node, routes := range restored {
 		klog.FromContext(ctx).Info("Restored routes that the router had lost", "node", node.Name, "router", routerID)
 		c.recordEachTime(node, eventRouteRestored, fmt.Sprintf(
-			"Somebody removed %s from router %s, which cut the node's pods off until Underlay put it back. "+
+			"Somebody removed %s from router %s, which made the node's pods unreachable until Underlay restored it. "+
 				"Likely cause: a provisioner or script writes the router's whole list of routes, "+
 				"or another cluster on the router has an overlapping cluster CIDR", strings.Join(routes, " and "), routerID))
 	}

@@ -100,7 +100,7 @@ func TestAdmission_Causes(t *testing.T) {
 		"a riddle":    {message: byPolicy + "no", cause: "house", fix: "# or --overrides for any other field of their pods"},
 		"a webhook": {
 			message: `admission webhook "validate.example.org" denied the request: unknown registry`,
-			cause:   "The admission webhook validate.example.org", fix: "# name a copy of the image that it admits: --image IMAGE",
+			cause:   "The admission webhook validate.example.org", fix: "# use a copy of the image that the policy allows: --image IMAGE",
 		},
 		"Pod Security": {message: `violates PodSecurity "restricted:latest": privileged`, cause: "Pod Security (restricted:latest)", fix: string(anotherNamespace)},
 		"rights":       {message: `User "me" cannot create resource "pods" in API group ""`, cause: "may not create the probes", fix: string(anotherNamespace)},

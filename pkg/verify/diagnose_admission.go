@@ -15,7 +15,7 @@ import (
 
 const (
 	verifyCommand    text.Command = "underlay verify"
-	anotherNamespace text.Command = "# or name a namespace that admits the probes: --namespace NAME"
+	anotherNamespace text.Command = "# or use a namespace that allows the probes: --namespace NAME"
 	// maxSelected bounds the nodes that a suggested selector names.
 	maxSelected = 12
 )
@@ -27,7 +27,7 @@ func (d *diagnosis) refusalCause(refused *refusal, object string) Finding {
 		return d.allowanceCause(refused, object)
 	case byRights:
 		return Finding{Reason: RefusedByRights, Cause: "These credentials may not create " + object + ".",
-			Fix: []text.Command{"# use a kubeconfig with that right,", anotherNamespace}}
+			Fix: []text.Command{"# use a kubeconfig with that permission,", anotherNamespace}}
 	case byPodSecurity:
 		return Finding{Reason: RefusedByPolicy,
 			Cause: fmt.Sprintf("Pod Security (%s) refuses %s. They meet the level restricted, so a mutating webhook or --overrides has changed them.", refused.name, object),
@@ -54,7 +54,7 @@ var (
 	}{
 		{regexp.MustCompile(`(?i)label`), "# add the label that it asks for: --label KEY=VALUE"},
 		{regexp.MustCompile(`(?i)annotation`), "# add the annotation that it asks for: --annotation KEY=VALUE"},
-		{regexp.MustCompile(`(?i)image|registr`), "# name a copy of the image that it admits: --image IMAGE"},
+		{regexp.MustCompile(`(?i)image|registr`), "# use a copy of the image that the policy allows: --image IMAGE"},
 	}
 )
 

@@ -47,7 +47,7 @@ func (d *diagnosis) egressCause(w way, p *path, someConnect bool) Finding {
 	switch {
 	case p.TCP == probe.NoSuchName:
 		return Finding{Reason: NameNotResolved, Cause: "Pods cannot resolve the name: it does not exist, or the cluster's DNS does not work.",
-			Fix: []text.Command{showDNSPods, "# to check the way out without DNS, give --egress an IP address"}}
+			Fix: []text.Command{showDNSPods, "# to check egress without DNS, give --egress an IP address"}}
 	case p.TCP == probe.Refused:
 		return Finding{Reason: TargetSilent, Cause: "The connection is refused: nothing listens at that port, or a firewall rejects it."}
 	case d.repliedFromOutside(p.Trace, r):
@@ -57,7 +57,7 @@ func (d *diagnosis) egressCause(w way, p *path, someConnect bool) Finding {
 			Fix: []text.Command{"openstack network list --external", text.Commandf("# connect the router %s to one of them with: openstack router set --external-gateway", r.ID)}}
 	case mayBeTheRouter && r.NoSNAT && !ipv6:
 		return Finding{Reason: NoSNAT, Cause: "SNAT is turned off on the nodes' router, so replies find no way back.",
-			Fix: []text.Command{"# by default only the operators of the cloud may do this:", text.Commandf("openstack router set --external-gateway %s --enable-snat %s", r.GatewayNetworkID, r.ID)}}
+			Fix: []text.Command{"# by default only an OpenStack administrator may do this:", text.Commandf("openstack router set --external-gateway %s --enable-snat %s", r.GatewayNetworkID, r.ID)}}
 	case translates && !ipv6:
 		return Finding{Reason: TargetSilent, Fix: []text.Command{"openstack security group rule list --egress --long"},
 			Cause: "The router translates the addresses of these packets. So the address does not answer, or egress rules or a firewall drop them."}
@@ -105,7 +105,7 @@ func (d *diagnosis) noSNAT(w way, p *path, r *router, ipv6, someConnect bool) Fi
 		f.Fix = append([]text.Command{"# only if a node reaches the address:"}, f.Fix...)
 		return f
 	}
-	f.Cause += " If they do already, the nodes themselves have no way out."
+	f.Cause += " If they do already, the nodes themselves have no egress."
 	return f
 }
 

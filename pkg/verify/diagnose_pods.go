@@ -33,7 +33,7 @@ func (d *diagnosis) podToPod() {
 		if !blocked || p.arrived {
 			f = Finding{Reason: DroppedOnTheWay,
 				Cause: "Both nodes reach others, and not each other. The fault is between them: their subnets' routers, or the link between their hypervisors.",
-				Fix:   []text.Command{"# give the operators of the cloud these pairs of servers"}}
+				Fix:   []text.Command{"# give your OpenStack administrator these pairs of servers"}}
 		}
 		d.add(CheckPods, p.to, p.String()+": no answer", f)
 	}

@@ -96,7 +96,7 @@ func (d *diagnosis) routeCause(n *node, ipv6 bool, t trail) Finding {
 		f := Finding{Reason: StaleRoute,
 			Cause: "The HA router keeps a stale route, although the API shows the right one. With keepalived 2.3, HA routers never remove a route, " +
 				"so writing it again does not help. A stopped L3 agent has the same effect.",
-			Fix: []text.Command{"# have the operators of the cloud check that the agents are alive:", agents}}
+			Fix: []text.Command{"# have your OpenStack administrator check that the agents are alive:", agents}}
 		if t.wrongNode != nil {
 			f.Fix = append(f.Fix, "# and remove the route on the hosts of those agents:", text.Commandf("sudo ip netns exec qrouter-%s ip route flush %s via %s",
 				r.ID, n.podCIDR(inFamily(n.server, ipv6)), inFamily(t.wrongNode.internalIPs(), ipv6)), "# or else")
@@ -109,11 +109,11 @@ func (d *diagnosis) routeCause(n *node, ipv6 bool, t trail) Finding {
 	if r.is(ovn) {
 		return Finding{Reason: RouteNotApplied,
 			Cause: "The API shows the right route, and the router does not use it. OVN's databases are behind Neutron's, or ovn-controller does not run on a hypervisor.",
-			Fix:   []text.Command{"# have the operators of the cloud check OVN's agents and routes:", "openstack network agent list", text.Commandf("ovn-nbctl lr-route-list neutron-%s", r.ID)}}
+			Fix:   []text.Command{"# have your OpenStack administrator check OVN's agents and routes:", "openstack network agent list", text.Commandf("ovn-nbctl lr-route-list neutron-%s", r.ID)}}
 	}
 	f := Finding{Reason: RouteNotApplied,
 		Cause: "The API shows the right route, and the router does not use it. Its L3 agent has stopped or has failed to write the route; the router stays ACTIVE then.",
-		Fix:   append([]text.Command{"# have the operators of the cloud check and start the agent:", agents, "# if the route stays wrong with the agent up,"}, rebuild...)}
+		Fix:   append([]text.Command{"# have your OpenStack administrator check and start the agent:", agents, "# if the route stays wrong with the agent up,"}, rebuild...)}
 	switch r.kind {
 	case ovnOrLegacy:
 		f.Cause += " With OVN, which has no such agent, its databases are behind Neutron's."

@@ -139,7 +139,7 @@ func (f *facts) dropAt(l leg) *drop {
 	byGroup := lists.Find(groups.Matching(asMember), func(r *neutron.Rule) bool { return r.RemoteGroupID != "" })
 	if byGroup != nil && groups.OneWay(asMember) == neutron.Admitted {
 		return &drop{certain: backend == neutron.OVN, Finding: Finding{Reason: RemoteGroupRule, Fix: f.admitFix(l.flow, byGroup.GroupID),
-			Cause: "Only a security group rule with a remote group applies. With OVN such a rule admits the nodes' own addresses, and not those of their pods."}}
+			Cause: "Only a security group rule with a remote group applies. With OVN such a rule matches node IPs but not pod IPs."}}
 	}
 	return &drop{certain: verdict != neutron.Unseen, Finding: Finding{Reason: NoRuleForPods, Cause: l.missingRule(verdict), Fix: f.noRuleFix(l, port, peer)}}
 }
@@ -165,7 +165,7 @@ func (l leg) missingRule(verdict neutron.Verdict) string {
 	case l.flow.Direction == neutron.Egress:
 		return "No security group rule on the node's port lets packets out to other nodes and their pods."
 	}
-	return "No security group rule on the node's port admits the addresses of pods."
+	return "No security group rule on the node's port allows traffic from pod IPs."
 }
 
 // blockedByGroups returns the cause if the receiver's security groups explain the loss of a request, or may do so.

@@ -102,7 +102,7 @@ func adviceForAnchor(err error) string {
 	case refused == nil:
 		return ""
 	case refused.gate == byPolicy, refused.gate == byWebhook:
-		return "\nAdd what the policy asks for with --label KEY=VALUE or --annotation KEY=VALUE, or name a namespace that admits the probes with --namespace NAME."
+		return "\nAdd what the policy asks for with --label KEY=VALUE or --annotation KEY=VALUE, or use a namespace that allows the probes with --namespace NAME."
 	}
-	return "\nName a namespace that admits the probes with --namespace NAME."
+	return "\nUse a namespace that allows the probes with --namespace NAME."
 }

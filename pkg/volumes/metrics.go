@@ -17,7 +17,7 @@ var table = struct{ calls, panics telemetry.Metric }{
 	panics: telemetry.Metric{
 		Name: "underlay_csi_panics_total", Type: "counter",
 		Meaning: "CSI calls that panicked and returned Aborted. Served by the CSI driver.",
-		Advice:  "Any: report it, with the stack in the log.",
+		Advice:  "Report a bug, and include the stack trace from the log.",
 	},
 }
 

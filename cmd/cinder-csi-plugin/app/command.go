@@ -26,9 +26,9 @@ func NewCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cinder-csi-plugin",
 		Short: "Provide OpenStack Cinder volumes to Kubernetes",
-		Long: `Serves the Container Storage Interface for OpenStack Cinder volumes. It runs as the
-controller service next to the Kubernetes CSI sidecars, and as the node service on every
-node. The node service needs no cloud credentials.`,
+		Long: `Runs the CSI driver for OpenStack Cinder volumes, either as the controller
+plugin with the Kubernetes CSI sidecars or as the node plugin on every node. The
+node plugin does not need OpenStack credentials.`,
 		Args:          cobra.NoArgs,
 		Version:       version.Get(),
 		SilenceUsage:  true,

@@ -111,7 +111,7 @@ func connectCluster(ctx context.Context, f *flags) (*cluster.Client, error) {
 		if f.claimAnnotations {
 			return nil, fmt.Errorf("--pvc-annotations: %w", err)
 		}
-		klog.FromContext(ctx).Info("No events are recorded on claims: the API server cannot be reached", "err", err)
+		klog.FromContext(ctx).Info("No events are recorded on PVCs: the API server cannot be reached", "err", err)
 	}
 	return client, nil
 }

@@ -32,7 +32,7 @@ type flags struct {
 func (f *flags) addTo(set *pflag.FlagSet) {
 	f.addUpstream(set)
 	set.BoolVar(&f.register, "self-register", false,
-		"Register the node service with the kubelet, as the node-driver-registrar sidecar does. Do not use together with that sidecar.")
+		"Register the node plugin with the kubelet, as the node-driver-registrar sidecar does. Do not use together with that sidecar.")
 	set.StringVar(&f.registrationFolder, "registration-folder", "/registration",
 		"Path of the kubelet's plugins_registry directory in this container. Used with --self-register.")
 	set.StringVar(&f.registrationPath, "kubelet-registration-path", "/var/lib/kubelet/plugins/"+block.DriverName+"/csi.sock",
@@ -49,7 +49,7 @@ func (f *flags) addUpstream(set *pflag.FlagSet) {
 	set.StringVar(&f.endpoint, "endpoint", "unix:///csi/csi.sock",
 		"The socket to serve on, as unix://PATH. unix://csi/csi.sock and unix:///csi/csi.sock are the same.")
 	set.StringSliceVar(&f.cloudConfig, "cloud-config", nil,
-		"Path of a cloud.conf. May be repeated: later files extend and override earlier ones. Optional for the node service.")
+		"Path of a cloud.conf. May be repeated: later files extend and override earlier ones. Optional for the node plugin.")
 	set.StringSliceVar(&f.cloudName, "cloud-name", nil,
 		`Name of a [Global "NAME"] section in cloud.conf. May be repeated; the first is used when a secret names no cloud. Default: all clouds, with [Global] first.`)
 	set.StringVar(&f.cluster, "cluster", "", "The cluster's name, which is written into the metadata of all volumes, snapshots and backups.")
@@ -58,16 +58,16 @@ func (f *flags) addUpstream(set *pflag.FlagSet) {
 		"Topology segments (KEY=VALUE) in addition to the availability zone. With several clouds, they apply only to nodes.")
 	set.StringVar(&f.http, "http-endpoint", "",
 		"Address of the plain HTTP server for /metrics and /healthz, which returns 200 while the driver responds on its socket. Empty disables the server.")
-	set.BoolVar(&f.controller, "provide-controller-service", true, "Serve the controller service.")
-	set.BoolVar(&f.node, "provide-node-service", true, "Serve the node service.")
+	set.BoolVar(&f.controller, "provide-controller-service", true, "Run the controller plugin.")
+	set.BoolVar(&f.node, "provide-node-service", true, "Run the node plugin.")
 	set.BoolVar(&f.claimAnnotations, "pvc-annotations", false,
-		"Read the affinity and anti-affinity annotations of claims, which place a new volume near or away from other volumes. Requires permission to get persistentvolumeclaims, and --extra-create-metadata on the external-provisioner.")
+		"Read the affinity and anti-affinity annotations of PVCs, which place a new volume near or away from other volumes. Requires permission to get persistentvolumeclaims, and --extra-create-metadata on the external-provisioner.")
 	set.StringVar(&f.kubeconfig, "kubeconfig", "",
-		"Path of the kubeconfig used to read claims (--pvc-annotations) and record events. The KUBECONFIG environment variable takes precedence and may list several files. If neither is set, the Pod's service account is used.")
+		"Path of the kubeconfig used to read PVCs (--pvc-annotations) and record events. The KUBECONFIG environment variable takes precedence and may list several files. If neither is set, the Pod's service account is used.")
 	set.StringVar(&f.master, "master", "", "URL of the API server. Overrides the address from the kubeconfig or the Pod's environment.")
 	set.Float32Var(&f.qps, "kube-api-qps", 0, "Maximum requests per second to the API server. 0 means no limit; each new volume needs one request.")
 	set.IntVar(&f.burst, "kube-api-burst", 10, "Maximum burst of requests to the API server before --kube-api-qps applies.")
-	set.Duration("min-resync-period", 12*time.Hour, "Has no effect: claims are read on demand.")
+	set.Duration("min-resync-period", 12*time.Hour, "Has no effect: PVCs are read on demand.")
 	set.StringArrayVar(&f.userAgent, "user-agent", nil,
 		"Text to add to the User-Agent of every OpenStack request. May be repeated.")
 	set.String("nodeid", "", "Has no effect.")

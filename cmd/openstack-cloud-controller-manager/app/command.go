@@ -58,10 +58,10 @@ func NewCommand(stop <-chan struct{}) *cobra.Command {
 	featureGates.Value = gateFlag{featureGates.Value, utilfeature.DefaultMutableFeatureGate}
 	featureGates.Usage = strings.Replace(featureGates.Usage, "Options are:", "Gates of other Kubernetes components are accepted and have no effect. Options are:", 1)
 	cmd.Use = "openstack-cloud-controller-manager"
-	cmd.Long = `Runs the cloud controllers of a Kubernetes cluster on OpenStack: it initializes nodes,
-writes each node's pod CIDR into the tenant router, creates a load balancer for each
-Service of type LoadBalancer, and removes nodes whose servers were deleted. It reads one
-cloud.conf (--cloud-config).`
+	cmd.Long = `Runs the Kubernetes cloud controllers for OpenStack. They initialize nodes,
+remove nodes whose servers were deleted, manage load balancers for Services of
+type LoadBalancer, and optionally manage pod routes. Pass the path of cloud.conf
+in --cloud-config.`
 	addDeprecatedFlags(cmd.Flags())
 	filterLogs(cmd)
 	runE := cmd.RunE

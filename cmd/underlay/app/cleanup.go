@@ -23,41 +23,37 @@ func NewCleanupCommand() *cobra.Command { return (&cleanupOptions{}).command() }
 func (o *cleanupOptions) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cleanup",
-		Short: "Remove what a cluster left in an OpenStack project",
-		Long: `Lists what a cluster left in the project, and removes it after confirmation:
-load balancers, floating IPs, security groups, certificates in Barbican and,
-with --cluster-cidr, router routes and allowed address pairs. The cluster does
-not have to exist. Without a flag that selects something, the command lists the
-project's clusters, each with its age and its living servers.
+		Short: "Delete the OpenStack resources that a cluster left behind",
+		Long: `Lists a cluster's load balancers, floating IPs, security groups and Barbican
+certificates, and deletes them after confirmation. The cluster does not have to
+exist. If you select no cluster, the command lists the clusters in the project.
 
---cluster-id selects objects that carry the cluster's ID, the UID of its
-kube-system namespace. --cluster-name with --by-name selects objects that carry
-only its name, as those of openstack-cloud-controller-manager do. --cluster-cidr
-selects routes and address pairs, which carry neither. What only a name or a
-CIDR selects is spared if it serves a living server that is not proven to be the
-cluster's. Of a shared load balancer, only the cluster's listeners and pools are
-deleted. If a read fails, all stays that the read could have protected.
+--cluster-id selects resources by the UID of the cluster's kube-system
+namespace. --cluster-name with --by-name selects resources that have only a
+cluster name, such as those created by upstream. --cluster-cidr selects routes
+and allowed address pairs. A resource that matches only by name or CIDR is kept
+if a server that may belong to another cluster uses it. On a shared load
+balancer, only this cluster's listeners and pools are deleted. Resources that
+could not be checked are kept.
 
-The command logs in with --cloud-config, or as you do: with --os-cloud, OS_CLOUD
-or an openrc. It refuses a cluster whose controller manager it sees running
-through the kubeconfig that kubectl would use. It goes on if no cluster answers
-there.
+The command authenticates with --cloud-config, --os-cloud, OS_CLOUD or an
+openrc. It stops if your kubectl context shows that the selected cluster's cloud
+controller manager is running. It continues if no API server responds.
 
-Volumes, snapshots and backups that carry the cluster's ID, or the name of
---volume-cluster, are listed, and deleted only with --delete-volumes. A volume
-is kept, with its snapshots and backups, if it is attached or has a snapshot of
-others, or if only its name matches and anything points to a second cluster.
+Volumes, snapshots and backups that match the cluster ID or --volume-cluster are
+deleted only with --delete-volumes. A volume and its snapshots and backups are
+kept if it is attached, has a snapshot that someone else created, or matches
+only by a name that another cluster may use.
 
---orphans is for a cluster that still runs, which it finds as underlay status
-does. It removes only the objects whose Service is gone, and reads the Services
-again before each step.
+Use --orphans on a running cluster to delete only the resources whose Service no
+longer exists. The Services are checked again before each step.
 
-Octavia leaves a port behind for each load balancer whose creation it refused.
-Such a port carries no owner; it is only listed, unless --stray-ports is given.
+Octavia leaves a port behind when it rejects a new load balancer. These ports
+have no owner, and are deleted only with --stray-ports.
 
-Exit code: 0 nothing is left, except what is kept on request and volumes that no
-flag names; 1 something could not be read or removed; 2 objects remain, the
-cluster may still run, or the arguments are invalid.`,
+Exit code: 0 only intentionally kept resources and unselected volumes remain; 1
+a request failed; 2 resources remain, the cluster may be running, or the
+arguments are invalid.`,
 		Example: `  underlay cleanup --cloud-config cloud.conf
   underlay cleanup --cloud-config cloud.conf --cluster-cidr 10.244.0.0/16 \
     --cluster-id 0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11
@@ -91,12 +87,12 @@ func (o *cleanupOptions) flags(cmd *cobra.Command) {
 	flags.StringVar(&o.VolumeCluster, "volume-cluster", "", "The CSI driver's --cluster, for volumes without a cluster ID. Default: the values of --cluster-id and --cluster-name.")
 	flags.BoolVar(&o.DeleteVolumes, "delete-volumes", false, "Also delete the volumes, snapshots and backups of --cluster-id or --volume-cluster, with all data.")
 	flags.StringVar(&o.Target.Kubeconfig, "kubeconfig", "", "Refuse to run unless the cluster in this kubeconfig is gone or is certainly a different cluster. With --orphans: the cluster.")
-	flags.StringVar(&o.Target.Context, "context", "", "The context of the kubeconfig. Default: its current one.")
+	flags.StringVar(&o.Target.Context, "context", "", "The kubeconfig context. Default: the current context.")
 	flags.StringVar(&o.Target.OSCloud, "os-cloud", "", "Use the credentials of this cloud in clouds.yaml instead of those in cloud.conf.")
 	flags.StringVar(&o.Target.Manager, "controller-manager", "", "With --orphans: the controller manager to read, as NAMESPACE/NAME, if the cluster has several.")
 	flags.BoolVar(&o.Force, "force", false, "Continue even if the cluster is still running, or may be.")
 	flags.BoolVarP(&o.Yes, "yes", "y", false, "Remove without asking.")
-	flags.DurationVar(&o.Timeout, "timeout", time.Hour, "Give up after this time, and on any one step after a quarter of it.")
+	flags.DurationVar(&o.Timeout, "timeout", time.Hour, "Overall timeout. Each step can take a quarter of it.")
 	flags.StringVarP(&o.output, "output", "o", "text", "text or json; json removes only with --yes.")
 	help.Section(flags, "Flags that select what is removed",
 		"cluster-id", "cluster-name", "by-name", "orphans", "cluster-cidr", "router", "keep-floating-ips", "stray-ports", "volume-cluster", "delete-volumes")

@@ -41,11 +41,11 @@ const targetSection = "Flags that find the cluster and its cloud"
 func (o *clusterOptions) flags(cmd *cobra.Command) {
 	o.kubeFlags(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&o.cloudConfig, "cloud-config", "", "A cloud.conf, or - for standard input. Default: that of the controller manager, else OS_CLOUD or an openrc.")
+	flags.StringVar(&o.cloudConfig, "cloud-config", "", "A cloud.conf, or - for standard input. Default: the cluster's cloud.conf, then OS_CLOUD or an openrc.")
 	flags.StringVar(&o.osCloud, "os-cloud", "", "Use the credentials of this cloud in clouds.yaml instead of those in cloud.conf.")
 	flags.StringVar(&o.manager, "controller-manager", "", "The controller manager to read, as NAMESPACE/NAME, if the cluster has several.")
-	flags.StringVar(&o.clusterName, "cluster-name", locate.DefaultClusterName, "The controller manager's --cluster-name, instead of the one that it runs with.")
-	flags.StringSliceVar(&o.clusterCIDR, "cluster-cidr", nil, "The controller manager's --cluster-cidr, instead of the one that it runs with.")
+	flags.StringVar(&o.clusterName, "cluster-name", locate.DefaultClusterName, "Override the detected cluster name.")
+	flags.StringSliceVar(&o.clusterCIDR, "cluster-cidr", nil, "Override the detected cluster CIDR.")
 	flags.StringVarP(&o.output, "output", "o", "text", "text or json.")
 	help.Section(flags, targetSection, "cloud-config", "os-cloud", "controller-manager", "cluster-name", "cluster-cidr")
 }
@@ -56,8 +56,8 @@ func (o *clusterOptions) kubeFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.SortFlags = false
 	flags.StringVar(&o.kubeconfig, "kubeconfig", "", "Path of the kubeconfig file. Default: the same as kubectl.")
-	flags.StringVar(&o.context, "context", "", "The context of the kubeconfig. Default: its current one.")
-	flags.StringVarP(&o.namespace, "namespace", "n", "", "The namespace. Default: that of the kubeconfig's context.")
+	flags.StringVar(&o.context, "context", "", "The kubeconfig context. Default: the current context.")
+	flags.StringVarP(&o.namespace, "namespace", "n", "", "The namespace. Default: the namespace of the current context.")
 	help.Section(flags, targetSection, "kubeconfig", "context")
 }
 
@@ -100,7 +100,7 @@ func (o *clusterOptions) allNamespacesFlag(cmd *cobra.Command) {
 }
 
 func (o *clusterOptions) patienceFlag(cmd *cobra.Command) {
-	cmd.Flags().DurationVar(&o.patience, "timeout", 0, "Give up on a service that is silent for this long. Default: request-timeout of cloud.conf, at least 1m.")
+	cmd.Flags().DurationVar(&o.patience, "timeout", 0, "Timeout for an unresponsive API. Default: request-timeout from cloud.conf, at least 1m.")
 }
 
 // parseCIDRs reads --cluster-cidr, repeated or with commas.

@@ -34,26 +34,24 @@ func newConfigCheckCommand() *cobra.Command {
 	o := &configCheckOptions{}
 	command := &cobra.Command{
 		Use:   "check FILE",
-		Short: "Check a cloud.conf and show the effective settings, or with --cloud what will work",
-		Long: `Check reads FILE as the controller manager and the CSI driver do, with the
-OS_* environment and clouds.yaml for what it leaves out. It reports every
-problem at once, then the effective settings and where each one comes from.
-Secrets are masked. FILE may be - for standard input. Only --cloud makes API calls.
+		Short: "Validate a cloud.conf and, optionally, the OpenStack project",
+		Long: `Validates FILE, taking unset values from OS_* variables and clouds.yaml as the
+controllers do. It reports all problems, followed by the effective settings and
+their sources. Secrets are masked. Use - to read from standard input.
 
-If FILE refers to a file by its path in the cluster's Pods, such as
-clouds-file=/etc/config/clouds.yaml, that file is also searched for next to FILE.
+If FILE refers to a path inside the pods, such as
+clouds-file=/etc/config/clouds.yaml, the command also looks next to FILE.
 
-With --cloud it reads the cloud with these credentials, and says what will work
-there: roles, access rules, extensions, router, pod routes, external network,
-providers, quotas, and the security group rules for pods and NodePorts. It looks
-up every network, subnet, flavor, zone, certificate and further cloud that FILE
-names. It needs no cluster and writes nothing. Each check is "ok", "warning",
-"fails", "unknown" (no answer) or "skipped", and each lack comes with its fix. A
-look-up that the credentials may not make is skipped. Without FILE it takes the
-credentials of --os-cloud, OS_CLOUD or an openrc. JSON has the checks under "cloud".
+With --cloud, it also checks the project's roles, access rules, extensions,
+router, external network, providers, quotas and security groups, and every
+resource that FILE references. These checks are read-only and need no cluster.
+Each result is "ok", "warning", "fails", "unknown" (no response) or "skipped",
+and problems include a fix. Lookups that the credentials do not allow are
+skipped. Without FILE, the credentials come from --os-cloud, OS_CLOUD or an
+openrc. In JSON output, the results are under "cloud".
 
-Exit code: 0 the file can be used; 1 it has warnings, and --strict is given;
-2 it has errors, or a check of the cloud fails or is unknown.`,
+Exit code: 0 the file is valid; 1 there are warnings and --strict is set; 2
+there are errors, or a cloud check failed or got no response.`,
 		Example: "  underlay config check /etc/kubernetes/cloud.conf\n  underlay config check --strict --output json cloud.conf\n" +
 			"  underlay config check --cloud --cluster-cidr 10.244.0.0/16 cloud.conf",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -74,12 +72,12 @@ Exit code: 0 the file can be used; 1 it has warnings, and --strict is given;
 	flags := command.Flags()
 	flags.BoolVar(&o.Strict, "strict", false, "exit with 1 when there are warnings")
 	flags.StringVarP(&o.output, "output", "o", "text", "text or json")
-	flags.BoolVar(&o.Cloud, "cloud", false, "also read the cloud with these credentials, and say what will work")
+	flags.BoolVar(&o.Cloud, "cloud", false, "also run read-only checks against OpenStack")
 	flags.StringVar(&o.Target.OSCloud, "os-cloud", "", "with --cloud and without FILE: the cloud in clouds.yaml; default OS_CLOUD, or an openrc")
 	flags.StringSliceVar(&o.clusterCIDR, "cluster-cidr", nil, "with --cloud: the CIDR of the pods")
 	flags.StringVar(&o.Preflight.Subnet, "subnet", "", "with --cloud: name or ID of the nodes' subnet, if the project has several")
 	flags.StringVar(&o.Preflight.Group, "security-group", "", "with --cloud: name or ID of the nodes' security group")
-	flags.DurationVar(&o.Preflight.Timeout, "timeout", 30*time.Second, "with --cloud: how long to wait for each answer")
+	flags.DurationVar(&o.Preflight.Timeout, "timeout", 30*time.Second, "with --cloud: timeout for each request")
 	command.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &ExitError{Code: configcheck.ExitErrors, Err: err} })
 	return command
 }

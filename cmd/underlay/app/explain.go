@@ -23,10 +23,9 @@ type explainOptions struct {
 	dial    func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-const explainHelp = `Follows the path from the outside to the inside, and shows each hop with its
-state and the evidence. Below are the cause of each fault, and the fix as
-commands. Without a name it lists all that is broken in the cluster, or with -n
-in a namespace: the worst first.
+const explainHelp = `Checks each component, or hop, on the path to a resource, and shows the cause of
+each problem with the commands that fix it. Without a name, it lists all
+problems in the cluster or in --namespace, starting with the most serious.
 
   Service  address, router, VIP port, load balancer, listeners, pools, members,
            nodes, security groups, NodePorts, kube-proxy, node to pod,
@@ -35,37 +34,35 @@ in a namespace: the worst first.
            security groups, NetworkUnavailable, quota, controller manager
   PVC, PV  class, topology, volume, attachment, server, VolumeAttachment, mount,
            CSI driver
-  Pod      node, each claim, pod
+  Pod      node, each PVC, pod
 
-Further hops appear when they have something to say, such as an edit of
-cloud.conf that waits for a restart. Underlay's warning events follow the
-faults. They do not change the exit code.
+Additional hops appear when relevant, such as a cloud.conf change that requires
+a restart. Warning events are listed last and do not affect the exit code.
 
-Names are written as for kubectl: "service web -n shop", "svc/web",
-"service shop/web", "no/worker-3", "pod/db-0", "pvc/data-0", "pv/NAME". Without
-a kind it is the Service of that name, else the node, the claim, the volume or
-the pod. An address or a DNS name stands for the Service or node that has it.
+Specify resources as for kubectl: "service web -n shop", "svc/web", "service
+shop/web", "no/worker-3", "pod/db-0", "pvc/data-0", "pv/NAME". A name without a
+kind is looked up as a Service, node, PVC, PV and pod, in that order. You can
+also pass the IP address or DNS name of a Service or node.
 
-The command only reads, and sends no test packets: "underlay verify" does. It
-connects to the Service's address only if the load balancer terminates TLS, to
-read the certificate. With the permissions of status it checks what it can.
+The command is read-only and skips checks that you lack permission for. It
+connects to a Service only to read a load balancer's TLS certificate. To send
+test traffic, use "underlay verify".
 
 A hop is "ok", "waiting" (an operation is in progress), "degraded" (partly
-broken), "broken", "affected" (it fails because of another hop), "unknown" (it
-could not be read), or "none" (there is nothing that can be checked). With
---output json, "broken" is the hop to repair, "" if there is none; "unchecked"
-lists the hops that may lose packets unseen; and each hop has "hop", "state",
-"evidence", "cause" and "fix", a list of shell lines.
+broken), "broken", "affected" (it fails because of another hop), "unknown" (a
+request failed) or "none" (not checked). With --output json, "broken" is the hop
+to repair or "", and "unchecked" lists the hops that could not be checked. Each
+hop has "hop", "state", "evidence", "cause" and "fix", a list of shell lines.
 
-Exit code: 0 everything could be read; 1 something could not be read; with
---exit-code, 2 something is broken or degraded.`
+Exit code: 0 success; 1 a request failed; with --exit-code, 2 something is
+broken or degraded.`
 
 // NewExplainCommand returns `underlay explain`.
 func NewExplainCommand() *cobra.Command {
 	o := &explainOptions{}
 	cmd := &cobra.Command{
 		Use:   "explain [[service|node|pod|pvc|pv] NAME | ADDRESS]",
-		Short: "Show which hop on the way to a Service, a node, a pod or a volume is broken, with cause and fix",
+		Short: "Diagnose a Service, node, pod or volume, and suggest fixes",
 		Long:  explainHelp,
 		Example: `  underlay explain
   underlay explain web -n shop
@@ -88,7 +85,7 @@ func NewExplainCommand() *cobra.Command {
 	}
 	o.flags(cmd)
 	o.allNamespacesFlag(cmd)
-	cmd.Flags().DurationVar(&o.timeout, "timeout", 3*time.Second, "How long to wait for responses. Hops that are not read by then are unknown. By default a whole cluster is read until no answer has come for 2m.")
+	cmd.Flags().DurationVar(&o.timeout, "timeout", 3*time.Second, "Timeout, after which unchecked hops are reported as unknown. By default, a cluster-wide check stops after 2m without a response.")
 	cmd.Flags().BoolVar(&o.exitCode, "exit-code", false, "Exit with 2 if something is broken or degraded.")
 	return cmd
 }

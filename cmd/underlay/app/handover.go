@@ -24,25 +24,26 @@ func NewHandoverCommand() *cobra.Command { return newHandoverCommand(&handoverOp
 func newHandoverCommand(o *handoverOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "handover [service/NAME | pvc/NAME | volume/ID]...",
-		Short: "Move addresses and volumes from an old cluster to this one",
-		Long: `Shows, and with --apply does: the load balancers and floating IPs of an old
-cluster go to the Services of the same name in this one, and its volumes become
-bound PersistentVolumes and claims here. The addresses stay, and no data is
-copied. A load balancer that a Service has got here meanwhile is replaced, and
-its floating IP is kept. A volume that is still attached is refused. So is a
-Service, unless it is named as an argument, if a volume of its namespace stays
-behind, if the nodes here do not admit the load balancer, or if underlay explain
-finds its way to the pods broken.
+		Short: "Transfer load balancers and volumes from another cluster",
+		Long: `Transfers an old cluster's load balancers and floating IPs to the Services with
+the same names in this cluster, and creates bound PersistentVolumes and PVCs for
+its volumes. Addresses do not change, and no data is copied. If a Service
+already has a load balancer here, it is replaced and its floating IP is kept.
+Without --apply, the command only shows its plan.
 
-Name an old cluster that runs with --from-context or --from-kubeconfig, and one
-that is lost with --from. With neither, the clusters of the project are listed.
-Without arguments everything moves, or with --namespace all that is in it.
+Attached volumes are skipped. A Service is skipped if a volume in its namespace
+is not transferred, or if the load balancer could not reach its pods. To
+override the checks for a Service, specify it as an argument.
 
-If it is interrupted, run it again.
+Select a running cluster with --from-context or --from-kubeconfig, or a lost
+cluster with --from. Otherwise, the command lists the clusters in the project.
+Without arguments, it transfers everything in the cluster or in --namespace.
 
-Exit code: 0 all that was chosen has moved; 1 something is refused or has
-failed, or nothing was found; 2 something would move with --apply, or no old
-cluster was named.`,
+If the command is interrupted, run it again.
+
+Exit code: 0 everything was transferred; 1 a resource was rejected, a request
+failed or nothing was found; 2 changes are pending, or no old cluster was
+specified.`,
 		Example: `  underlay handover --from-context blue
   underlay handover --from-context blue -n shop service/web pvc/data --apply
   underlay handover --from 0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11 --from blue`,
@@ -60,14 +61,14 @@ cluster was named.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&o.run.FromContext, "from-context", "", "The context of the old cluster, if that still runs.")
-	flags.StringVar(&o.run.FromKubeconfig, "from-kubeconfig", "", "The kubeconfig of the old cluster, if that still runs. Default with --from-context: that of this cluster.")
-	flags.StringArrayVar(&o.run.From, "from", nil, "The ID of the old cluster, or for objects without one its --cluster-name or its CSI driver's --cluster. May be repeated.")
-	flags.BoolVar(&o.run.Apply, "apply", false, "Move what is shown.")
-	flags.StringVar(&o.run.StorageClass, "storage-class", "", "The class of the new claims. Default: that in the old cluster, else a guess by the volume's type.")
-	flags.BoolVar(&o.run.Revoked, "old-credentials-revoked", false, "The old cluster can no longer reach the cloud, so also move what it would take back.")
-	flags.DurationVar(&o.timeout, "timeout", 15*time.Minute, "Give up after this time.")
+	flags.StringVar(&o.run.FromContext, "from-context", "", "The kubeconfig context of the old cluster, if it is running.")
+	flags.StringVar(&o.run.FromKubeconfig, "from-kubeconfig", "", "The kubeconfig of the old cluster. Default with --from-context: the same as --kubeconfig.")
+	flags.StringArrayVar(&o.run.From, "from", nil, "The old cluster's ID, or its name for resources without an ID. May be repeated.")
+	flags.BoolVar(&o.run.Apply, "apply", false, "Perform the transfer.")
+	flags.StringVar(&o.run.StorageClass, "storage-class", "", "The StorageClass of the new PVCs. Default: the original one, or inferred from the volume type.")
+	flags.BoolVar(&o.run.Revoked, "old-credentials-revoked", false, "Confirm that the old cluster cannot access OpenStack, and so cannot reclaim resources.")
+	flags.DurationVar(&o.timeout, "timeout", 15*time.Minute, "Overall timeout.")
 	o.flags(cmd)
-	flags.Lookup("namespace").Usage = "The namespace of the arguments; without any, move only this one. Default: that of the context; without arguments, all."
+	flags.Lookup("namespace").Usage = "The namespace to transfer from. Default: the context's namespace if you specify resources, otherwise all."
 	return cmd
 }

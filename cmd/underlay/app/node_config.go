@@ -26,21 +26,21 @@ func NewNodeConfigCommand() *cobra.Command {
 	var c nodeConfig
 	command := &cobra.Command{
 		Use:   "node-config --cluster-cidr CIDR",
-		Short: "Print what a node needs for pod routes, as cloud-init, Ignition or files",
-		Long: `Node-config prints the user data of a node with containerd and without a network
-plugin: forwarding, the CNI template, masquerading and the kubelet's flags. The
-node keeps its containerd configuration, and follows a new pod CIDR or MTU after
-a reboot.
+		Short: "Generate node configuration for pod routes",
+		Long: `Generates user data for a containerd node that uses pod routes instead of a
+network plugin. It configures forwarding, the CNI, masquerading and the kubelet.
+Existing containerd settings are preserved, and a changed pod CIDR or MTU takes
+effect after a reboot.
 
-The nodes' subnets, their address families and the MTU are read from the cloud of
---cloud-config, --os-cloud, OS_CLOUD or an openrc. If every --subnet is a CIDR and
-no flag names a cloud, no cloud is asked. The command needs no cluster and changes
-nothing in the cloud. The output has credentials only with --with-credentials.
+The subnets and the MTU are read from OpenStack with --cloud-config, --os-cloud,
+OS_CLOUD or an openrc. OpenStack is not contacted if every --subnet is a CIDR
+and you pass neither flag. The command needs no cluster and changes nothing. The
+output contains credentials only with --with-credentials.
 
-With --on-link the nodes route to each other's pods themselves, so the router's
-limit of routes does not apply. All nodes must be on one network.
+With --on-link, nodes route pod traffic directly to each other, so the router's
+route limit does not apply. All nodes must be on one network.
 
-Exit code: 0 the output is complete; 1 an error, such as ranges that overlap.`,
+Exit code: 0 success; 1 an error, such as overlapping ranges.`,
 		Example: "  underlay node-config --cluster-cidr 10.244.0.0/16 --cloud-config cloud.conf\n" +
 			"  underlay node-config --cluster-cidr 10.244.0.0/16 --subnet nodes -o ignition\n" +
 			"  underlay node-config --cluster-cidr 10.244.0.0/16 --subnet 10.0.0.0/24 --dir node",
@@ -51,21 +51,21 @@ Exit code: 0 the output is complete; 1 an error, such as ranges that overlap.`,
 		},
 	}
 	flags := command.Flags()
-	flags.StringSliceVar(&c.ClusterCIDRs, "cluster-cidr", nil, "the CIDR of the pods; for dual stack two, the primary family first")
+	flags.StringSliceVar(&c.ClusterCIDRs, "cluster-cidr", nil, "the cluster's pod CIDR; for dual-stack, list both with the primary family first")
 	flags.StringSliceVar(&c.ServiceCIDRs, "service-cidr", nil, "the CIDRs of the Services, which are only checked for overlaps")
-	flags.StringSliceVar(&c.Subnets, "subnet", nil, "name, ID or CIDR of each subnet of the nodes; default those of the project's only network")
-	flags.IntVar(&c.MTU, "mtu", 0, "upper limit of the pods' MTU, in bytes; without it pods have the network's")
-	flags.BoolVar(&c.onLink, "on-link", false, "give the node routes to all pod CIDRs, so that the router needs none; default on-link of --cloud-config")
-	flags.IntVar(&c.Masks.MaskIPv4, "node-cidr-mask-size-ipv4", nodeconfig.DefaultMaskIPv4, "with --on-link: the prefix length of a node's pod CIDR, as kube-controller-manager has it")
-	flags.IntVar(&c.Masks.MaskIPv6, "node-cidr-mask-size-ipv6", nodeconfig.DefaultMaskIPv6, "with --on-link: the same for IPv6")
+	flags.StringSliceVar(&c.Subnets, "subnet", nil, "name, ID or CIDR of each subnet of the nodes; defaults to the subnets of the project's only network")
+	flags.IntVar(&c.MTU, "mtu", 0, "maximum pod MTU in bytes; defaults to the network's MTU")
+	flags.BoolVar(&c.onLink, "on-link", false, "use on-link routes instead of the router; defaults to on-link in --cloud-config")
+	flags.IntVar(&c.Masks.MaskIPv4, "node-cidr-mask-size-ipv4", nodeconfig.DefaultMaskIPv4, "with --on-link: the IPv4 prefix length of each node's pod CIDR")
+	flags.IntVar(&c.Masks.MaskIPv6, "node-cidr-mask-size-ipv6", nodeconfig.DefaultMaskIPv6, "with --on-link: the IPv6 prefix length of each node's pod CIDR")
 	flags.StringVar(&c.Cloud.CloudConfig, "cloud-config", "", "the cloud.conf with which to read the cloud, or - for standard input")
 	flags.StringVar(&c.Cloud.OSCloud, "os-cloud", "", "the cloud in clouds.yaml to read; default OS_CLOUD, or an openrc")
-	flags.DurationVar(&c.Timeout, "timeout", time.Minute, "how long to wait for the cloud in all")
+	flags.DurationVar(&c.Timeout, "timeout", time.Minute, "overall timeout for OpenStack requests")
 	flags.StringVar(&c.Image, "static-pod", "", "for a control-plane node: add the controller manager as a static pod with this `IMAGE`")
 	flags.StringVar(&c.ClusterName, "cluster-name", "kubernetes", "with --static-pod: the name of the cluster")
 	flags.StringVar(&c.Credentials, "with-credentials", "", "add this `FILE` as the static pod's cloud.conf; pods can read user data")
 	flags.StringVarP(&c.output, "output", "o", "cloud-init", "cloud-init, ignition or files")
-	flags.StringVar(&c.Dir, "dir", "", "the folder to write the files into; implies --output files")
+	flags.StringVar(&c.Dir, "dir", "", "the output directory; implies --output files")
 	_ = command.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(nodeConfigFormats, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
 	return command
 }

@@ -11,19 +11,18 @@ func NewPlanCommand() *cobra.Command {
 	o := &clusterOptions{}
 	cmd := &cobra.Command{
 		Use:   "plan",
-		Short: "Show what the controller manager would change in the cloud now",
-		Long: `Compares the nodes and Services of a cluster with the cloud, as the controller
-manager does, and lists the steps that it would take: routes and address pairs
-where it has a --cluster-cidr and cloud.conf has a [Route] section, and the load
-balancer of each Service. It writes nothing, neither to the cloud nor to the cluster,
-and may run beside a controller manager or before the first one starts.
+		Short: "Preview the cloud controller manager's changes to OpenStack",
+		Long: `Compares the cluster's nodes and Services with OpenStack, and lists the changes
+that the cloud controller manager would make to routes, allowed address pairs
+and load balancers. The command is read-only.
 
-The flags and the cloud.conf are those of the controller manager in the cluster. Before
-there is one, pass those that it will have: a different --cluster-name selects different
-load balancers. To try a change, pass a changed copy of cloud.conf.
+It uses the flags and cloud.conf of the installed cloud controller manager. If
+there is none yet, pass the values that you plan to use, because --cluster-name
+affects which load balancers match. To preview a configuration change, pass an
+edited copy of cloud.conf.
 
-Exit code: 0 nothing would change; 1 something could not be read, a Service requests
-something that is not possible, or a node cannot have a route; 2 something would change.`,
+Exit code: 0 no changes; 1 a request failed, a Service is invalid, or a node
+cannot get a route; 2 changes are pending.`,
 		Example: "  underlay plan\n  underlay plan --cloud-config cloud.conf --cluster-name blue --cluster-cidr 10.244.0.0/16",
 		Args:    cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error { return o.check() },

@@ -59,7 +59,7 @@ func RunAs(ctx context.Context, program string, args []string, stdout, stderr io
 func NewRootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "underlay",
-		Short:         "Set up, diagnose, move and clean up Kubernetes clusters on OpenStack",
+		Short:         "Set up, diagnose, migrate and clean up Kubernetes clusters on OpenStack",
 		Version:       version.Get(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -69,8 +69,8 @@ func NewRootCommand() *cobra.Command {
 	root.PersistentFlags().Bool("version", false, "")
 	_ = root.PersistentFlags().MarkHidden("version") // the flag exists
 	addTask(root, "Set up a cluster", NewConfigCommand(), NewNodeConfigCommand())
-	addTask(root, "Find what is wrong", NewStatusCommand(), NewExplainCommand(), NewVerifyCommand(), NewPlanCommand())
-	addTask(root, "Move or remove a cluster", NewMigrateCommand(), NewHandoverCommand(), NewCleanupCommand())
+	addTask(root, "Troubleshoot a cluster", NewStatusCommand(), NewExplainCommand(), NewVerifyCommand(), NewPlanCommand())
+	addTask(root, "Migrate or delete a cluster", NewMigrateCommand(), NewHandoverCommand(), NewCleanupCommand())
 	addTask(root, "Try it without a cloud", NewDemoCommand(), NewSimulateCommand())
 	root.AddCommand(newVersionCommand())
 	help.Install(root)

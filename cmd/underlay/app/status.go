@@ -14,29 +14,25 @@ func NewStatusCommand() *cobra.Command {
 	o := &clusterOptions{}
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show each Service with its load balancer, each node with its route, and each volume",
-		Long: `Shows the Services of type LoadBalancer with their addresses, listeners, healthy and
-total members, and load balancer status in Octavia; the nodes with their pod CIDRs and
-routes; and the Cinder PersistentVolumes with their volume status and the nodes they are
-attached to. It also names orphans: load balancers, listeners, floating IPs, security
-groups and certificates of the cluster whose Service is gone. The command is read-only.
+		Short: "Show the status of load balancers, routes and volumes",
+		Long: `Shows LoadBalancer Services with their load balancers, nodes with their routes,
+and Cinder PersistentVolumes with their attachments. It also lists orphans:
+OpenStack resources whose Service no longer exists. The command is read-only.
 
-Lines below the Services name those that are refused, those that are internal behind a
-floating IP, and listeners, pools, health monitors and members that are in ERROR.
+Notes below the Services report rejected Services, internal Services behind a
+floating IP, and load balancer components in ERROR.
 
-The verdicts are those of underlay explain. "Not serving" has each cause of lost packets
-once, with what it affects and its fix; "Warnings" has the faults that lose none, such as
-an edit of cloud.conf that waits for a restart. Underlay's warning events follow. Only
-explain also resolves DNS names and reads certificates. "Not checked" names the hops
-that could not be read, or that the user or the credentials may not read.
+The command runs the checks of underlay explain, except for DNS names and
+certificates. "Not serving" lists problems that cause packet loss, and
+"Warnings" lists other problems, followed by warning events. "Not checked" lists
+checks that failed to run or were not permitted.
 
-A member is healthy if it is not in ERROR and Octavia reports ONLINE, or NO_MONITOR when
-there is no health monitor. A route is "ok" if it leads to the node, and to no other, and
-"off" if the controller manager keeps no pod routes. A
-volume that does not exist in Cinder is "gone". Anything that could not be read is
-"unknown".
+A member is healthy if it is not in ERROR and is ONLINE or NO_MONITOR. A route
+is "ok" if it points only to its node, and "off" if pod routes are disabled. A
+volume is "gone" if it does not exist in Cinder. A status is "unknown" if the
+request for it failed.
 
-Exit code: 0 everything could be read; 1 something could not be read.`,
+Exit code: 0 success; 1 a request failed.`,
 		Example: "  underlay status\n  underlay status --context prod -n shop",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

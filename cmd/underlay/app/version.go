@@ -10,7 +10,7 @@ import (
 func newVersionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
-		Short: "Print the version of this tool",
+		Short: "Print the CLI version",
 		Args:  cobra.NoArgs,
 		Run: func(cmd *cobra.Command, _ []string) {
 			report.Line(cmd.OutOrStdout(), "%s version %s", cmd.Root().DisplayName(), cmd.Root().Version)

@@ -106,7 +106,7 @@ func (o *Options) examinePart(ctx context.Context, s *connect.Cluster, found *mi
 	}
 	if image := o.image(program); image == "" {
 		part.Problems = append(part.Problems, fmt.Sprintf(
-			"Specify Underlay's image: %s IMAGE. There is no public image: docs/how-to/deploy.md describes how to build one and push it to your registry.", imageFlag(program)))
+			"Specify Underlay's image: %s IMAGE. There is no public image: docs/how-to/publish.md describes how to build one and push it to your registry.", imageFlag(program)))
 	}
 	if program == migration.Driver { // its sidecars stay, and it needs no right that they do not have
 		return part, part.examineVolumes(ctx, s, found)
@@ -324,7 +324,7 @@ func (o *Options) examineRights(ctx context.Context, s *connect.Cluster, part *p
 		needed := object.running.Rights(part.Cloud != nil && part.Cloud.RoutesOff != "", part.Cloud != nil && part.Cloud.ServicesOff != "")
 		missing, err := rights.Lacking(ctx, s.Kubernetes.AuthorizationV1().SubjectAccessReviews(), needed, subject)
 		if err != nil {
-			part.Notes = append(part.Notes, fmt.Sprintf("The permissions of %s could not be checked, so it is granted every right that Underlay uses: %v.", accountName(subject), err))
+			part.Notes = append(part.Notes, fmt.Sprintf("The permissions of %s could not be checked, so it is granted every permission that Underlay uses: %v.", accountName(subject), err))
 			missing = needed
 		}
 		object.subject, object.missing = subject, missing

@@ -41,7 +41,7 @@ func tagPorts(ctx context.Context, s *report.Screen, cluster kubernetes.Interfac
 	cfg, checked, err := r.Config(ctx)
 	if err != nil || checked.Err() != nil || !cfg.LoadBalancer.ManageSecurityGroups {
 		if elsewhere := (*migration.OutsideAPIError)(nil); errors.As(err, &elsewhere) {
-			s.Note("Its cloud.conf is stored on the nodes. With manage-security-groups=true, tag the ports manually: see section Back in docs/how-to/move-to-underlay.md.")
+			s.Note("Its cloud.conf is stored on the nodes. With manage-security-groups=true, tag the ports manually: see docs/how-to/move-to-underlay.md#roll-back.")
 		}
 		return nil
 	}

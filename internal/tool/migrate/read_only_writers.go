@@ -26,8 +26,8 @@ func (p *programMove) findReadOnlyWriters(ctx context.Context, client kubernetes
 		check := func(kind, name string, pod *v1.PodSpec) {
 			for _, claim := range writableClaims(name, pod) {
 				if slices.Contains(claims[namespace], claim) {
-					p.readOnlyWriters = append(p.readOnlyWriters, fmt.Sprintf("%s %s/%s could no longer write to the claim %s, which is ReadOnlyMany: "+
-						"mount it with readOnly: true if it only reads, and else use a ReadWriteOnce claim.", kind, namespace, name, claim))
+					p.readOnlyWriters = append(p.readOnlyWriters, fmt.Sprintf("%s %s/%s could no longer write to PVC %s, which is ReadOnlyMany: "+
+						"mount it with readOnly: true if it only reads, or use a ReadWriteOnce PVC.", kind, namespace, name, claim))
 				}
 			}
 		}
@@ -42,7 +42,7 @@ func (p *programMove) findReadOnlyWriters(ctx context.Context, client kubernetes
 		}
 		jobs, err := client.BatchV1().CronJobs(namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
-			p.Notes = append(p.Notes, fmt.Sprintf("It is not known whether a CronJob of namespace %s writes to a ReadOnlyMany claim, which would stop: %v.", namespace, err))
+			p.Notes = append(p.Notes, fmt.Sprintf("It is not known whether a CronJob of namespace %s writes to a ReadOnlyMany PVC, which would stop: %v.", namespace, err))
 			continue
 		}
 		for i := range jobs.Items {

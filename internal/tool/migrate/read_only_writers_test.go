@@ -89,7 +89,7 @@ func TestMigrate_WritersOfReadOnlyManyWouldStop(t *testing.T) {
 			t.Errorf("Pod %s: got listed %t in\n%s", name, got, out)
 		}
 	}
-	for _, want := range []string{"would stop", "CronJob team/nightly could no longer write", "ReadOnlyMany claims are read-only afterwards"} {
+	for _, want := range []string{"would stop", "CronJob team/nightly could no longer write", "ReadOnlyMany PVCs are read-only afterwards"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}

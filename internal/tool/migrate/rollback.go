@@ -61,7 +61,7 @@ func (o *Options) refuseRewritten(ctx context.Context, out io.Writer, m *movePla
 		return nil
 	}
 	if len(commands) > 0 {
-		p.Print(out, "Read the section Back in docs/how-to/move-to-underlay.md, and go back with:")
+		p.Print(out, "Read docs/how-to/move-to-underlay.md#roll-back and roll back with:")
 	}
 	for i, command := range commands {
 		if !slices.Contains(commands[:i], command) { // a release has several objects
@@ -138,5 +138,5 @@ func (o *Options) undoRestore(ctx context.Context, s *report.Screen, m *movePlan
 			return err
 		}
 	}
-	return fmt.Errorf("%s: it runs Underlay again. To go back all the same, add --force", title(part.program))
+	return fmt.Errorf("%s: it runs Underlay again. To roll back anyway, add --force", title(part.program))
 }

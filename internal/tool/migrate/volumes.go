@@ -21,7 +21,7 @@ import (
 // write to concurrently. It also finds writers that would get a read-only volume.
 func (p *programMove) examineVolumes(ctx context.Context, s *connect.Cluster, found *migration.Found) error {
 	for _, one := range found.InlineVolume {
-		p.Refused = append(p.Refused, fmt.Sprintf("Pod %s/%s has the inline volume %s: use a claim, or an ephemeral volume with a claim template.", one.Namespace, one.Pod, one.Volume))
+		p.Refused = append(p.Refused, fmt.Sprintf("Pod %s/%s has the inline volume %s: use a PVC, or an ephemeral volume with a claim template.", one.Namespace, one.Pod, one.Volume))
 	}
 	volumes, err := s.Kubernetes.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -41,7 +41,7 @@ func (p *programMove) examineVolumes(ctx context.Context, s *connect.Cluster, fo
 		return err
 	}
 	if len(p.readOnlyWriters) > 0 {
-		p.Warnings = append(p.Warnings, "ReadOnlyMany claims are read-only afterwards: see the list at the top. Their writers fail from their next start on.")
+		p.Warnings = append(p.Warnings, "ReadOnlyMany PVCs are read-only afterwards: see the list at the top. Their writers fail from their next start on.")
 	}
 	driver, err := s.Kubernetes.StorageV1().CSIDrivers().Get(ctx, block.DriverName, metav1.GetOptions{})
 	if err == nil && slices.Contains(driver.Spec.VolumeLifecycleModes, storagev1.VolumeLifecycleEphemeral) {

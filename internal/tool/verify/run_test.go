@@ -69,7 +69,7 @@ probes: node-1
     underlay verify --image underlay:1 --namespace ops --label team=net \
       --requests cpu=10m,memory=32Mi --limits cpu=500m,ephemeral-storage=1Gi \
       --context prod
-    # or name a namespace that admits the probes: --namespace NAME
+    # or use a namespace that allows the probes: --namespace NAME
     kubectl --context prod -n ops describe resourcequota,limitrange
 `
 		if err := c.Run(t.Context(), &out); report.ExitCode(err) != 1 || !strings.Contains(out.String(), want) {

@@ -19,7 +19,7 @@ import (
 )
 
 // ErrFailoverDenied means that the cloud does not let us fail load balancers over.
-var ErrFailoverDenied = errors.New("ask the cloud's operators to fail it over")
+var ErrFailoverDenied = errors.New("ask your OpenStack administrator to fail it over")
 
 // ErrAfterRefusal means that a request failed which replaced one that Octavia had refused.
 var ErrAfterRefusal = errors.New("without its listeners, which were refused")

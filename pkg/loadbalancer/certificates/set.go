@@ -238,7 +238,7 @@ func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tr
 				s.lookUp(ctx, ref)
 			}
 			if s.foreign[ref] != "" {
-				return fmt.Errorf("certificate %s belongs to a Service of another namespace; name a Secret of this one with tls-secrets", ref)
+				return fmt.Errorf("certificate %s belongs to a Service of another namespace; specify a Secret in this namespace with tls-secrets", ref)
 			}
 		}
 	}

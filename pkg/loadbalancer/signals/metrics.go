@@ -42,12 +42,12 @@ var (
 	}).Gauge()
 	balancersRepaired = declare(telemetry.Metric{
 		Name: "underlay_load_balancers_repaired_total", Type: "counter",
-		Meaning: "Load balancers that the resync found changed by somebody else and repaired.",
+		Meaning: "Load balancers that were repaired after an external change.",
 		Advice:  "If it grows, something else is modifying the load balancers of this cluster.",
 	}).Counter()
 	groupsRepaired = declare(telemetry.Metric{
 		Name: "underlay_security_groups_repaired_total", Type: "counter",
-		Meaning: "Repairs of a managed security group that somebody deleted, took off ports or deleted rules from.",
+		Meaning: "Managed security groups that were restored after an external change.",
 		Advice:  "If it grows, see the event SecurityGroupRestored.",
 	}).Counter()
 	orphansByKind = declare(telemetry.Metric{
@@ -62,7 +62,7 @@ var (
 	}).GaugeVec()
 	servicesNotReady = declare(telemetry.Metric{
 		Name: "underlay_service_not_ready", Type: "gauge", Labels: []string{"namespace", "service", "reason"},
-		Meaning: "1 for each Service that is not served as asked, with the reason of its condition LoadBalancerReady.",
+		Meaning: "1 for each Service whose LoadBalancerReady condition is not True.",
 		Advice:  "For more than a few minutes: read the message of the condition.",
 	}).GaugeVec()
 	podsWaiting = declare(telemetry.Metric{

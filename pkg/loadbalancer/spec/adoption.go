@@ -262,11 +262,11 @@ func (r *resolver) noticeManualSettings() {
 		ports := strings.Join(lists.Abridged(group.ports, 5), ", ")
 		switch group.name {
 		case rangesEntry:
-			r.advise(ManualSettingKept, "port %s admits only %s, which the Service does not name; list the clients in %s",
+			r.advise(ManualSettingKept, "port %s allows only %s, which the Service does not specify; list the clients in %s",
 				ports, strings.Join(lists.Abridged(split(group.value), 10), ", "), sourceRangesField)
 		case proxyProtocol:
 			version := map[bool]string{false: "v1", true: "v2"}[tree.Protocol(group.value) == tree.ProxyV2]
-			r.advise(ManualSettingKept, "port %s sends the PROXY protocol, which the Service does not name; set annotation %s to %s, or to false",
+			r.advise(ManualSettingKept, "port %s sends the PROXY protocol, which the Service does not specify; set annotation %s to %s, or to false",
 				ports, Prefix+proxyProtocol, version)
 		}
 	}

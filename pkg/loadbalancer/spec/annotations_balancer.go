@@ -4,10 +4,10 @@ package spec
 
 var (
 	internalLB = addressGroup.declare(Annotation{Name: "service.beta.kubernetes.io/openstack-internal-load-balancer", FullKey: true, Kind: Bool, Default: "`internal-lb`", Upstream: true,
-		Meaning: "Give the Service no floating IP. Where `internal-lb` is true, no Service can have one, or choose an external network for its VIP by an annotation or a class."})
+		Meaning: "Create an internal load balancer, which has no floating IP. If `internal-lb` is true, a Service cannot override it or select an external network for its VIP."})
 	balancerIP = addressGroup.declare(Annotation{Name: "load-balancer-ip", Kind: Addresses,
-		Meaning: "The addresses that the Service wants, at most one for each IP family. The IPv4 address of an external Service is a floating IP, every other address is the VIP itself. " +
-			"Takes precedence over `spec.loadBalancerIP`, which Kubernetes has deprecated and which means the same for one address."})
+		Meaning: "The requested addresses, at most one per IP family. For an external Service, the IPv4 address is the floating IP; all others are VIPs. " +
+			"Overrides the deprecated `spec.loadBalancerIP`."})
 	subnetID = addressGroup.declare(Annotation{Name: "subnet-id", Kind: UUID, Default: "class, `subnet-id`, else the subnet of a node", Upstream: true,
 		Meaning: "Subnet of the VIP. For an external Service with a class, the subnet of the class takes precedence. Applies only when the load balancer is created."})
 	networkID = addressGroup.declare(Annotation{Name: "network-id", Kind: UUID, Default: "class, `network-id`", Upstream: true,
@@ -27,11 +27,11 @@ var (
 	floatSubnetTags = addressGroup.declare(Annotation{Name: "floating-subnet-tags", Kind: List, Default: "class, `floating-subnet-tags`", Upstream: true,
 		Meaning: "Tags of the subnets that the floating IP may come from: any of them, all of them after `&`; a leading `!` negates."})
 	keepFloatingIP = addressGroup.declare(Annotation{Name: "keep-floatingip", Kind: Bool, Default: "`false`", Upstream: true,
-		Meaning: "Leave the floating IP in the project, detached, when the Service is deleted or becomes internal. The next Service with the same name reuses it; it is never deleted automatically. Without the annotation, an address is kept if the Service names it in `load-balancer-ip` or `spec.loadBalancerIP`; an explicit `false` turns that off. A value that cannot be read counts as `true`."})
+		Meaning: "Keep the floating IP when the Service is deleted or becomes internal. See the [release rules](../explanation/addresses.md#when-a-floating-ip-is-released)."})
 	portDescription = addressGroup.declare(Annotation{Name: "port-description", Kind: Text, MaxLength: maxText,
 		Meaning: "Description of the VIP port, to which the floating IP is attached. At most 255 characters."})
 	hostname = addressGroup.declare(Annotation{Name: "hostname", Kind: Hostname, Upstream: true,
-		Meaning: "Host name that the Service's status shows instead of the addresses."})
+		Meaning: "Hostname to publish in the Service's status instead of the IP addresses."})
 	ipMode = addressGroup.declare(Annotation{Name: "ip-mode", Kind: Enum, Values: []string{"vip", "proxy"}, Default: "`proxy` with the PROXY protocol and when the load balancer terminates TLS, else `vip`",
 		Meaning: "How clients within the cluster reach the address. With `vip` kube-proxy sends them to the pods directly, bypassing the load balancer; `proxy` is for Services that " +
 			"depend on the load balancer, for example for TLS termination."})
@@ -41,11 +41,11 @@ var (
 	class = balancerGroup.declare(Annotation{Name: "class", Kind: Text, Upstream: true,
 		Meaning: "A `[LoadBalancerClass \"name\"]` of cloud.conf."})
 	balancerID = balancerGroup.declare(Annotation{Name: "load-balancer-id", Kind: UUID, Upstream: true,
-		Meaning: "The load balancer that serves the Service. The controller writes it. Set it on a new Service to share an existing load balancer, among at most `max-shared-lb` Services. Only the Service for which the load balancer was created attaches a floating IP; the others show its existing address."})
+		Meaning: "The ID of the load balancer, set by Underlay. Set it on a new Service to [share a load balancer](../how-to/expose-a-service.md#share-a-load-balancer)."})
 	_ = balancerGroup.declare(Annotation{Name: "load-balancer-address", Kind: Text, Upstream: true, Written: true,
 		Meaning: "The address of the Service, written by the controller for other programs."})
 	_ = balancerGroup.declare(Annotation{Name: "load-balancer-settings", Kind: Text, Written: true,
-		Meaning: "The settings last applied to the load balancer, and how the Service shares it. The controller writes it so that it can reset a removed setting to its default."})
+		Meaning: "The last applied settings and sharing state. Underlay records them so that it can reset removed settings to their defaults."})
 	provider = balancerGroup.declare(Annotation{Name: "lb-provider", Kind: Text, MaxLength: 64, Default: "class, `lb-provider`",
 		Meaning: "Octavia provider driver. Applies only when the load balancer is created."})
 	flavorID = balancerGroup.declare(Annotation{Name: "flavor-id", Kind: UUID, Default: "class, `flavor-id`", Upstream: true, Needs: "Octavia 2.6, not `ovn`",
@@ -58,11 +58,12 @@ var (
 	tags = balancerGroup.declare(Annotation{Name: "tags", Kind: List, Default: "class, `tags`", Needs: "Octavia 2.5",
 		Meaning: "Tags of the load balancer, in addition to the ownership tags. The prefixes `kube_service_` and `underlay_` are reserved."})
 	balancerTags = balancerGroup.declare(Annotation{Name: "load-balancer-tags", Kind: List, Upstream: true, Needs: "Octavia 2.5",
-		Meaning: "More tags of the Service's own load balancer, beside those of `tags`, separated by commas or white space. A tag that you remove from the list is removed."})
+		Meaning: "Additional tags for a load balancer that the Service owns, separated by commas or whitespace. Tags that you remove from the list are deleted. " +
+			"Upstream v1.36.0 ignores this annotation."})
 	listenerTags = balancerGroup.declare(Annotation{Name: "listener-tags", Kind: List, Upstream: true, Needs: "Octavia 2.5",
-		Meaning: "The same for the listeners of the Service."})
+		Meaning: "Tags for the Service's listeners, in the format of `load-balancer-tags`. Upstream v1.36.0 ignores this annotation."})
 	poolTags = balancerGroup.declare(Annotation{Name: "pool-tags", Kind: List, Upstream: true, Needs: "Octavia 2.5",
-		Meaning: "The same for the pools of the Service."})
+		Meaning: "Tags for the Service's pools, in the format of `load-balancer-tags`. Upstream v1.36.0 ignores this annotation."})
 	sourceRanges = balancerGroup.declare(Annotation{Name: "service.beta.kubernetes.io/load-balancer-source-ranges", FullKey: true, Kind: CIDRs, Default: "everywhere", Upstream: true, Needs: "Octavia 2.12; with `ovn`: `manage-security-groups`",
 		Meaning: "Source ranges from which clients may connect. Used only if `spec.loadBalancerSourceRanges` is empty."})
 	vipGroups = balancerGroup.declare(Annotation{Name: "vip-security-group-ids", Kind: UUIDs, Needs: "Octavia 2.29, not `ovn`",

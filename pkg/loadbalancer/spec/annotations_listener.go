@@ -9,18 +9,18 @@ import "underlay/pkg/loadbalancer/tree"
 const maxTimeout = 24 * 24 * 60 * 60 * 1000
 
 var (
-	protocol = listenerGroup.declare(Annotation{Name: "protocol", Kind: Enum, Values: []string{"tcp", "udp", "sctp", "http", "https", "terminated-https"}, PerPort: true, OnlyPort: true, Default: "what the other annotations ask for, else the port's own",
+	protocol = listenerGroup.declare(Annotation{Name: "protocol", Kind: Enum, Values: []string{"tcp", "udp", "sctp", "http", "https", "terminated-https"}, PerPort: true, OnlyPort: true, Default: "derived from the other annotations or the port",
 		Meaning: "The listener's protocol. `http` parses requests, `terminated-https` terminates TLS with the port's certificate and forwards HTTP, `https` passes TLS through, " +
 			"`tcp`, `udp` and `sctp` forward traffic unchanged. It must match the port's `protocol`."})
 	useAppProtocol = listenerGroup.declare(Annotation{Name: "use-app-protocol", Kind: Bool, Default: "`use-app-protocol`",
 		Meaning: "Choose the listener's protocol by the port's `appProtocol`, unless an annotation of the port sets it: `http` and `kubernetes.io/ws` are `http`; `https` and `kubernetes.io/wss` are `terminated-https` " +
 			"with a certificate and `https` without; `tcp`, `tls`, `ssl`, `grpc`, `grpcs` and `kubernetes.io/h2c` are `tcp`. Other values have no effect."})
 	forwardedFor = listenerGroup.declare(Annotation{Name: "x-forwarded-for", Kind: Bool, PerPort: true, Default: "`false`", Upstream: true, Needs: "not `ovn`",
-		Meaning: "Add the client's address to requests as `X-Forwarded-For`. TCP ports without a protocol of their own become `http`."})
+		Meaning: "Add the client's address to requests as `X-Forwarded-For`. TCP ports then default to `http`."})
 	forwardedPort = listenerGroup.declare(Annotation{Name: "x-forwarded-port", Kind: Bool, PerPort: true, Default: "`false`", Needs: "not `ovn`",
-		Meaning: "Add the listener's port as `X-Forwarded-Port`. TCP ports without a protocol of their own become `http`."})
+		Meaning: "Add the listener's port as `X-Forwarded-Port`. TCP ports then default to `http`."})
 	forwardedProto = listenerGroup.declare(Annotation{Name: "x-forwarded-proto", Kind: Bool, PerPort: true, Default: "`false`", Needs: "not `ovn`",
-		Meaning: "Add `http` or `https` as `X-Forwarded-Proto`. TCP ports without a protocol of their own become `http`."})
+		Meaning: "Add `http` or `https` as `X-Forwarded-Proto`. TCP ports then default to `http`."})
 	proxyProtocol = listenerGroup.declare(Annotation{Name: "proxy-protocol", Kind: Enum, Values: []string{"true", "false", "v1", "v2"}, Exact: true, PerPort: true, Default: "`false`", Upstream: true, Needs: "not `ovn`; `v2`: Octavia 2.22",
 		Meaning: "Send the client's address to the members with the PROXY protocol, version 1 (`true`, `v1`) or 2 (`v2`). UDP and SCTP ports are left as they are. Cannot be combined with `x-forwarded-…` on one port."})
 	_ = listenerGroup.declarePlain(
@@ -30,7 +30,7 @@ var (
 	_ = listenerGroup.declarePlain(
 		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutClientData })},
 		Annotation{Name: "timeout-client-data", Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
-			Meaning: "Milliseconds without data from the client after which a connection is closed. 0 does not mean never: an amphora then uses the cloud's default, usually 50000."})
+			Meaning: "Client idle timeout in milliseconds. 0 selects the cloud's default rather than disabling the timeout."})
 	_ = listenerGroup.declarePlain(
 		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutMemberConnect })},
 		Annotation{Name: "timeout-member-connect", Kind: Int, Max: maxTimeout, PerPort: true, Default: "5000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
@@ -38,7 +38,7 @@ var (
 	_ = listenerGroup.declarePlain(
 		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutMemberData })},
 		Annotation{Name: "timeout-member-data", Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
-			Meaning: "Milliseconds without data from the member after which a connection is closed. 0 does not mean never: an amphora then uses the cloud's default, usually 50000."})
+			Meaning: "Backend idle timeout in milliseconds. 0 selects the cloud's default rather than disabling the timeout."})
 	_ = listenerGroup.declarePlain(
 		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutTCPInspect })},
 		Annotation{Name: "timeout-tcp-inspect", Kind: Int, Max: maxTimeout, PerPort: true, Default: "0", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
@@ -47,12 +47,12 @@ var (
 
 var (
 	tlsContainer = tlsGroup.declare(Annotation{Name: "default-tls-container-ref", Kind: Text, MaxLength: maxText, PerPort: true, Default: "`default-tls-container-ref`", Upstream: true, Needs: "not `ovn`",
-		Meaning: "The certificate: the reference of a Barbican container or secret. TCP ports without a protocol of their own become `terminated-https`. An empty value means no certificate and overrides cloud.conf."})
+		Meaning: "Reference to the certificate's Barbican container or secret. TCP ports then default to `terminated-https`. An empty value means no certificate and overrides cloud.conf."})
 	sniContainers = tlsGroup.declare(Annotation{Name: "sni-container-refs", Kind: List, PerPort: true, Needs: "not `ovn`",
-		Meaning: "Additional certificates, selected by the client's SNI: references like the one above. Without that annotation the first one is the default certificate."})
+		Meaning: "Barbican references of additional certificates, selected by SNI. The first is the default unless you set `default-tls-container-ref`."})
 	tlsSecrets = tlsGroup.declare(Annotation{Name: "tls-secrets", Kind: List, PerPort: true, Needs: "Barbican, not `ovn`",
-		Meaning: "The certificates: names of Secrets of the type `kubernetes.io/tls` in the Service's namespace. The first one is for clients that ask for no name or an unknown one; the others are selected by SNI. " +
-			"The load balancer is updated when the Secrets change. TCP ports without a protocol of their own become `terminated-https`. Cannot be combined with the two annotations above on one port."})
+		Meaning: "Names of [TLS Secrets](../how-to/end-tls-at-the-load-balancer.md) in the Service's namespace. TCP ports then default to `terminated-https`. " +
+			"Cannot be combined with Barbican references on one port."})
 	tlsVersions = tlsGroup.declarePlain(
 		portSetting{onlyTLS: true, needs: tree.TLSVersions, protects: true, field: setField(func(l *tree.Listener) *[]string { return &l.Settings.TLSVersions })},
 		Annotation{Name: "tls-versions", Kind: List, Values: []string{"SSLv3", "TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"}, PerPort: true, Default: octaviasDefault, Needs: "Octavia 2.17, not `ovn`",
@@ -77,27 +77,27 @@ var (
 
 var (
 	method = poolGroup.declare(Annotation{Name: "lb-method", Kind: Enum, Values: []string{"ROUND_ROBIN", "LEAST_CONNECTIONS", "SOURCE_IP", "SOURCE_IP_PORT"}, PerPort: true, Default: "class, `lb-method`", Upstream: true,
-		Meaning: "How the pool chooses a member. With `ovn` it is `SOURCE_IP_PORT`, or `SOURCE_IP` if that is asked for and the load balancer has it already. " +
-			"With `sessionAffinity: ClientIP`, a TCP port of an amphora gets `SOURCE_IP` in place of the default `ROUND_ROBIN`, unless its pool has affinity already: " +
-			"with any other method, a single amphora forgets its clients at every change of the load balancer. Clients can still move when members come or go. " +
-			"The affinity's `timeoutSeconds` applies only to UDP and SCTP ports of an amphora, where the default means 360 seconds."})
+		Meaning: "The load balancing algorithm. `ovn` uses `SOURCE_IP_PORT`, unless you request `SOURCE_IP` and the load balancer already has it. " +
+			"With `sessionAffinity: ClientIP`, amphora TCP pools that do not have affinity yet default to `SOURCE_IP`, because a single amphora otherwise loses its sessions at every update. " +
+			"Clients can still move when members change. The affinity's `timeoutSeconds` applies only to amphora UDP and SCTP ports, where the default means 360 seconds."})
 	nodeSelector = poolGroup.declare(Annotation{Name: "node-selector", Kind: Labels, Default: "`node-selector`", Upstream: true,
-		Meaning: "Labels that a node must have, all of them, to become a member: `name=value`, or a name alone. Empty: all nodes."})
+		Meaning: "Use only nodes that have all these labels, written as `name=value` or `name`. An empty value selects all nodes."})
 )
 
 var (
 	enableMonitor = monitorGroup.declare(Annotation{Name: "enable-health-monitor", Kind: Bool, PerPort: true, Default: "`create-monitor`; `true` with `externalTrafficPolicy: Local`", Upstream: true,
-		Meaning: "Let Octavia check the health of the members. With `externalTrafficPolicy: Local` the check asks kube-proxy whether the node has a pod of the Service. A load balancer that was adopted with that policy and without a monitor, and one of another provider than `amphora`, gets a monitor only if this annotation or `create-monitor` asks for one."})
+		Meaning: "Enable health checks. With `externalTrafficPolicy: Local`, they query kube-proxy for local pods. " +
+			"Adopted load balancers and providers other than `amphora` get a new monitor only if you set this or `create-monitor`."})
 	monitorPath = monitorGroup.declare(Annotation{Name: "health-monitor-http-path", Kind: Path, MaxLength: 2048, PerPort: true, Needs: "not `ovn`",
-		Meaning: "Check the members of TCP ports by a request for this path, such as `/healthz`, in place of a bare connection. The request is HTTP/1.0 without a `Host` header, after the PROXY header if the port has one. " +
-			"It turns the health monitor on, as do the three annotations below, unless `enable-health-monitor` is `false`. An empty value for a port exempts that port. " +
-			"With `externalTrafficPolicy: Local` it has no effect on nodes: kube-proxy is asked, which knows whether a pod is ready."})
+		Meaning: "The HTTP health check path for TCP ports. Requests use HTTP/1.0 without a `Host` header, and the PROXY protocol if enabled. " +
+			"This and the next three annotations enable the monitor unless `enable-health-monitor` is `false`. An empty per-port value exempts that port. " +
+			"Node checks ignore it with `externalTrafficPolicy: Local`."})
 	monitorCodes = monitorGroup.declare(Annotation{Name: "health-monitor-expected-codes", Kind: Codes, MaxLength: 64, PerPort: true, Default: "`200`", Needs: "not `ovn`",
 		Meaning: "The status codes of a healthy member: one, a list such as `200,204`, or a range such as `200-299`. Without a path, `/` is requested."})
 	monitorMethod = monitorGroup.declare(Annotation{Name: "health-monitor-http-method", Kind: Enum, Values: []string{"GET", "HEAD", "OPTIONS", "POST"}, PerPort: true, Default: "`GET`", Needs: "not `ovn`",
-		Meaning: "The method of that request."})
+		Meaning: "The HTTP method of the health check."})
 	monitorProtocol = monitorGroup.declare(Annotation{Name: "health-monitor-protocol", Kind: Enum, Values: []string{"tcp", "http", "https"}, PerPort: true, Needs: "not `ovn`",
-		Default: "`tcp`; with one of the three above, what the members speak",
+		Default: "`tcp`; the backend's protocol if an HTTP check is configured",
 		Meaning: "How the members of a TCP port are checked. `https` does not verify their certificates. Underlay assumes that the members speak HTTPS with `tls-to-members`, on a port whose `protocol` annotation is `https`, " +
 			"and on a plain TCP port whose `appProtocol` is `https` or, without one, whose number is 443."})
 	monitorDelay = monitorGroup.declare(Annotation{Name: "health-monitor-delay", Kind: Int, Min: 1, PerPort: true, Default: "`monitor-delay`", Upstream: true,
@@ -107,7 +107,7 @@ var (
 	monitorRetries = monitorGroup.declare(Annotation{Name: "health-monitor-max-retries", Kind: Int, Min: 1, Max: 10, PerPort: true, Default: "`monitor-max-retries`", Upstream: true,
 		Meaning: "Consecutive successful checks that mark a member healthy."})
 	monitorDown = monitorGroup.declare(Annotation{Name: "health-monitor-max-retries-down", Kind: Int, Min: 1, Max: 10, PerPort: true, Default: "`monitor-max-retries-down`", Upstream: true,
-		Meaning: "Consecutive failed checks that mark a member unhealthy. An amphora counts a member as healthy until then, and starts counting again at every change of the load balancer. " +
-			"So with `externalTrafficPolicy: Local`, nodes without a pod get requests for up to a minute after the policy is turned on or a pool is replaced; these requests are slow, because the amphora tries another node. " +
-			"With the value 1, such nodes are taken out at the first check, but a restart of kube-proxy also takes its node out until the next check."})
+		Meaning: "Consecutive failed checks that mark a member unhealthy. An amphora resets the count at every update. " +
+			"After you enable `externalTrafficPolicy: Local` or a pool is replaced, requests can be slow for up to a minute while it retries other nodes. " +
+			"A value of 1 shortens this, but also removes a node briefly when kube-proxy restarts."})
 )

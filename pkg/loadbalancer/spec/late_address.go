@@ -28,7 +28,7 @@ func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
 		intent.applied = maps.Clone(intent.applied)
 		intent.applied[ignoredAddress] = asked.value
 		intent.notices = slices.Clone(intent.notices)
-		intent.notice(SettingIsFixed, "%s asks for %s, but the Service was taken over with %s, and keeps that address; remove the field, or move the Service with: %s",
+		intent.notice(SettingIsFixed, "%s asks for %s, but the Service was migrated with %s, and keeps that address; remove the field, or move the Service with: %s",
 			asked.key, asked.value, held.Address, text.Commandf("kubectl annotate service --overwrite -n %s %s %s", intent.service.Namespace, intent.service.Name, Prefix+balancerIP+"="+asked.value))
 	} else if !differs && intent.lastApplied[ignoredAddress] != "" {
 		intent.lastApplied = maps.Clone(intent.lastApplied)

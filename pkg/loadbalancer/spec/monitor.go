@@ -99,7 +99,7 @@ func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 		why = "annotation " + p.annotations.heldKey(enableMonitor) + " cannot be read"
 	case p.monitor.enabled.key != "":
 	case r.caps.ThirdParty():
-		why = fmt.Sprintf("the provider %s gets no health monitor unasked; if it honors the monitor port of members, set annotation %s: \"true\"",
+		why = fmt.Sprintf("the provider %s gets no health monitor by default; if it honors the monitor port of members, set annotation %s: \"true\"",
 			text.Short(r.caps.Provider), Prefix+enableMonitor)
 	default:
 		why = fmt.Sprintf("another controller created the load balancer without a health monitor that asks kube-proxy, and none is added; allow the load balancer to reach the nodes' TCP port %d "+

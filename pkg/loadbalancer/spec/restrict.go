@@ -28,7 +28,7 @@ func (a Annotation) Restriction() config.Restriction {
 
 // restrictionAdvice says what to write in place of an annotation that restrict refuses.
 var restrictionAdvice = map[config.Restriction]string{
-	config.RestrictCertificates: "name a Secret with tls-secrets",
+	config.RestrictCertificates: "specify a Secret with tls-secrets",
 	config.RestrictCloudIDs:     "remove it, or choose a class of cloud.conf with the annotation class",
 }
 

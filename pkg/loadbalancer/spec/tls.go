@@ -73,7 +73,7 @@ func (p *portIntent) certificates(s scope, conf config.LoadBalancer, cert settin
 	p.setRefs(refs)
 	p.requestedBy[tlsContainer] = cmp.Or(cert.key, sni.key, "[LoadBalancer] "+tlsContainer)
 	if len(refs) == 0 {
-		s.reject(cmp.Or(s.enum(protocol, "").key, "appProtocol"), "terminated-https", "needs a certificate", "name it with tls-secrets or default-tls-container-ref")
+		s.reject(cmp.Or(s.enum(protocol, "").key, "appProtocol"), "terminated-https", "needs a certificate", "specify it with tls-secrets or default-tls-container-ref")
 	}
 }
 
@@ -128,7 +128,7 @@ func (intent *Intent) checkTLSUsed(r *reader) {
 	}
 	for _, name := range tlsNames() {
 		if f := r.service().text(name, ""); f.value != "" {
-			r.rejectMismatch(f.key, f.value, "has no effect: no port of the Service is terminated-https", "name a certificate with tls-secrets or default-tls-container-ref, or remove it")
+			r.rejectMismatch(f.key, f.value, "has no effect: no port of the Service is terminated-https", "specify a certificate with tls-secrets or default-tls-container-ref, or remove it")
 		}
 	}
 }

@@ -26,7 +26,7 @@ func TestCertificates_Sources(t *testing.T) {
 		"Secrets for the port win":               {map[string]string{refs: cert, "port.https." + secrets: "a"}, "[a]"},
 		"no name of a Secret":                    {map[string]string{secrets: "shop/a"}, `"shop/a" is not the name of a Secret`},
 		"a port that passes everything on":       {map[string]string{"port.https." + secrets: "a", "port.https.protocol": "tcp"}, "needs a port that is terminated-https"},
-		"a port without Secrets and certificate": {map[string]string{"port.https.protocol": "terminated-https"}, "name it with tls-secrets or default-tls-container-ref"},
+		"a port without Secrets and certificate": {map[string]string{"port.https.protocol": "terminated-https"}, "specify it with tls-secrets or default-tls-container-ref"},
 	} {
 		n := worker("n1", "10.0.0.11")
 		in := input(annotated(tt.annotations), n)

@@ -132,7 +132,7 @@ func (r *resolver) noticeOtherFamily() {
 	}
 	if r.facts.Shared && !r.translates() && len(r.ownListeners()) == 0 {
 		r.reject(LoadBalancerID, "", "names a load balancer without an "+string(r.families[0])+" address, and only a TCP proxy in front of nodes serves one IP family from the other",
-			"name another load balancer, or remove it")
+			"specify another load balancer, or remove it")
 		return
 	}
 	r.notice(SingleStack, "there is no %s address: the load balancer is in an %s subnet; recreate the Service with the %s of an %s subnet", r.families[0], actual, subnetID, r.families[0])

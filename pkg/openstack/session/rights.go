@@ -72,7 +72,7 @@ func (r rights) roleCause(legacyRole string) string {
 	if len(names) == 0 || len(missing) == 0 || slices.Contains(names, "admin") {
 		return ""
 	}
-	fix := "ask the cloud's operators for it"
+	fix := "ask your OpenStack administrator for it"
 	if r.Credential != nil {
 		fix = "create the application credential again without --role, as a user who has that role"
 	}
@@ -92,7 +92,7 @@ func (r rights) ruleCause(method, path string) string {
 	switch {
 	case r.allows(method, path):
 		return "the access rules of the application credential allow this call, so " + serviceType +
-			": ask the cloud's operators to set it, or use a credential without access rules"
+			": ask your OpenStack administrator to set it, or use a credential without access rules"
 	case r.allows(method, "/"+own):
 		return fmt.Sprintf("the access rules of the application credential do not cover the path prefix %s, or %s: %s",
 			strings.TrimSuffix(prefix, "/"), serviceType, current)

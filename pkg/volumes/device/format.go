@@ -35,7 +35,7 @@ func (t Tools) Format(ctx context.Context, h Host, d Disk, req FormatRequest) er
 	started := time.Now()
 	out, err := t.run.CommandContext(ctx, "mkfs."+req.Type, t.mkfsArguments(ctx, req.Type, d.Path, req.Options)...).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("run mkfs.%s on %s: %w: %s; if this repeats, check the filesystem type and mkfs-options of the StorageClass, and create the claim again", req.Type, d.Path, err, shortOutput(out))
+		return fmt.Errorf("run mkfs.%s on %s: %w: %s; if this repeats, check the filesystem type and mkfs-options of the StorageClass, and recreate the PVC", req.Type, d.Path, err, shortOutput(out))
 	}
 	if err := t.finishFormat(ctx, d, req); err != nil {
 		return fmt.Errorf("format %s for volume %s: %w", d.Path, req.Volume.ID, err)

@@ -174,7 +174,7 @@ func TestReadOnly_BlankCopy(t *testing.T) {
 				w.publishContext = attachedAs(true)
 				want(t, "a shared copy", w.stage(c, block.ContextOrigin, block.OriginSnapshot), codes.FailedPrecondition, "not formatted")
 				w.publishContext = attachedAs(false)
-				want(t, "no copy", w.stage(c), codes.FailedPrecondition, "fill a ReadWriteOnce claim")
+				want(t, "no copy", w.stage(c), codes.FailedPrecondition, "populate a ReadWriteOnce PVC")
 			})
 			w.must(w.stage(c, block.ContextOrigin, block.OriginSnapshot), w.publish(c, w.target, false))
 			if os.WriteFile(filepath.Join(w.target, "file"), nil, 0o600) == nil {

@@ -55,7 +55,7 @@ func GroupSnapshotNotDeleted(id string) Remedy {
 
 // DeleteVolumesFirst is for a volume or snapshot that the storage keeps for its clones.
 func DeleteVolumesFirst(id string) Remedy {
-	return remedy(0, "delete their claims, or those without a claim as in `openstack volume delete %s`; to keep them, ask the cloud operator to flatten them", id)
+	return remedy(0, "delete their PVCs, or those without a PVC as in `openstack volume delete %s`; to keep them, ask the cloud operator to flatten them", id)
 }
 
 // DeleteCopiesFirst is for an object that snapshots or backups need.
@@ -75,12 +75,12 @@ func LeaveGroup(groupID, volumeID string) Remedy {
 
 // StopPods is for a change that Cinder makes only to a detached volume.
 func StopPods() Remedy {
-	return remedy(0, "stop the Pods that use the claim until it is done, as in `kubectl -n NAMESPACE scale statefulset NAME --replicas=0`")
+	return remedy(0, "stop the Pods that use the PVC until it is done, as in `kubectl -n NAMESPACE scale statefulset NAME --replicas=0`")
 }
 
 // ChangeClass is for a retype that Cinder has given up.
 func ChangeClass() Remedy {
-	return remedy(0, "give the claim another volumeAttributesClassName: `kubectl -n NAMESPACE edit pvc CLAIM`")
+	return remedy(0, "give the PVC another volumeAttributesClassName: `kubectl -n NAMESPACE edit pvc CLAIM`")
 }
 
 // NovaRefuses is for an attachment that Nova rejects as invalid, as between availability zones.

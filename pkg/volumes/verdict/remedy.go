@@ -91,7 +91,7 @@ func OfVolume(v block.Volume) Remedy {
 	case block.StatusErrorExtending, block.StatusErrorBackingUp:
 		r = remedy(0, "the cloud operator can run `%s`", reset)
 	case block.StatusError, block.StatusErrorRestoring, block.StatusErrorManaging:
-		r = remedy(0, "if the data is intact, the cloud operator can run `%s`; otherwise restore a snapshot or backup into a new claim", reset)
+		r = remedy(0, "if the data is intact, the cloud operator can run `%s`; otherwise restore a snapshot or backup into a new PVC", reset)
 	default: // extending, or unknown here
 		r = remedy(slowly, "%s `%s`", ifIdle, reset)
 	}

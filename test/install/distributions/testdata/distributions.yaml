@@ -2,17 +2,17 @@
 # file replaces objects of an earlier one. host has files of the node that a Pod mounts. router: the pods' network is the tenant router, and
 # not an overlay. private: only what the distribution mounts knows the authority that signed the cloud's certificate. In files,
 # ${NAME} stands for what the cloud and the cluster have. read, owner and image are for docs/reference/distributions.md.
-- name: openstack-cloud-controller-manager, manifests
+- name: Upstream manifests
   objects: [rights-ccm, account-ccm, rights-csi, accounts-csi, manifests]
   read: kubernetes/cloud-provider-openstack v1.36.0
   owner: you, with `kubectl apply`
   image: "`kubectl set image`, and in your files"
-- name: the same, installed with v1.23
+- name: Upstream manifests from v1.23
   objects: [account-ccm, rights-csi, accounts-csi, manifests-old]
   read: kubernetes/cloud-provider-openstack v1.21.0 and v1.23.0
   owner: you, with `kubectl apply`
   image: "`kubectl set image`, and in your files"
-- name: openstack-cloud-controller-manager, Helm charts
+- name: Upstream Helm charts
   objects: [rights-ccm, account-ccm, rights-csi, accounts-csi, charts]
   read: kubernetes/cloud-provider-openstack, charts 2.36.0
   owner: Helm
@@ -57,7 +57,7 @@
       [Networking]
       internal-network-name=${NETWORK_NAME}
   read: openstack/magnum 2026.1
-  owner: nobody after the cluster was made
+  owner: nothing after cluster creation
   image: "`kubectl set image`"
 - name: Magnum, Cluster API driver
   objects: [rights-ccm, account-ccm, rights-csi, accounts-csi, magnum-cluster-api]
@@ -70,19 +70,19 @@
   private: true
   router: true
   read: gardener/gardener-extension-provider-openstack 97400dd (August 2026)
-  owner: Gardener, always
+  owner: Gardener, continuously
   image: the image vector of the extension
 - name: Gardener, with an overlay
   objects: [rights-csi, gardener, gardener-overlay]
   private: true
   read: the same
-  owner: Gardener, always
+  owner: Gardener, continuously
   image: the image vector of the extension
 - name: Azimuth, capi-helm-charts
   objects: [rights-ccm, rights-csi, azimuth]
   private: true
   read: azimuth-cloud/capi-helm-charts 2c557a9 (July 2026), stackhpc/capi-helm-charts 52a3408
-  owner: the addon provider of Cluster API, always
+  owner: the addon provider of Cluster API, continuously
   image: "`openstack.ccm.values` and `openstack.csiCinder.values` of the chart cluster-addons"
 - name: Sovereign Cloud Stack, cluster stacks
   objects: [rights-ccm, account-ccm, rights-csi, accounts-csi, scs]
@@ -94,18 +94,18 @@
   private: true
   host: {/etc/kubernetes/apiserver-url.env: "KUBERNETES_SERVICE_HOST='${API_SERVER_HOST}'\nKUBERNETES_SERVICE_PORT='${API_SERVER_PORT}'\n"}
   read: openshift/cluster-cloud-controller-manager-operator bc52198 (July 2026), openshift/csi-operator f7f9dc5 (August 2026)
-  owner: operators, always
-  image: "the image references of the operators, with [an image of its own](#openshift)"
+  owner: operators, continuously
+  image: "the image references of the operators, with [a custom image](#openshift)"
 - name: KubeOne
   objects: [rights-ccm, account-ccm, rights-csi, accounts-csi, kubeone]
   read: kubermatic/kubeone a3c4f6b (August 2026)
   owner: KubeOne, at every apply
-  image: an addon of yours in the place of `ccm-openstack` and `csi-openstack-cinder`
+  image: a custom addon that replaces `ccm-openstack` and `csi-openstack-cinder`
 - name: Kubermatic
   objects: [rights-csi, accounts-csi, kubermatic]
   private: true
   read: kubermatic/kubermatic 2974df5 (August 2026)
-  owner: Kubermatic, always
+  owner: Kubermatic, continuously
   image: "`userCluster.overwriteRegistry`, with the images under their old names"
 - name: Cluster API
   objects: [rights-ccm, account-ccm, rights-csi, accounts-csi, manifests, cluster-api]
@@ -121,16 +121,16 @@
   objects: [rights-csi, accounts-csi, kubernikus]
   router: true
   read: sapcc/kubernikus 612781f (June 2026)
-  owner: kubernikus, always
+  owner: kubernikus, continuously
   image: "`images` of the chart kube-master"
 - name: k0rdent
   objects: [rights-ccm, account-ccm, rights-csi, accounts-csi, k0rdent]
   read: k0rdent/kcm 8373a24 (August 2026)
   owner: k0s' Helm controller
-  image: a cluster template of yours, or `global.registry`
+  image: a custom cluster template, or `global.registry`
 - name: Charmed Kubernetes
   objects: [rights-ccm, account-ccm, rights-csi, accounts-csi, charmed]
   private: true
   read: charmed-kubernetes/openstack-cloud-controller-operator cc70435, charmed-kubernetes/cinder-csi-operator ef9b633
-  owner: the charms, always
+  owner: the charms, continuously
   image: "`image-registry` of the control plane's charm, with the images under their old names"
