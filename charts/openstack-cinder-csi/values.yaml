@@ -5,17 +5,15 @@
 nameOverride: ""
 # Has no effect.
 fullnameOverride: ""
-# The cluster's name, which is written into the metadata of all volumes. Use that of the controller manager's
-# --cluster-name.
+# The cluster name to record in volume metadata. Use the same name as the cloud controller manager.
 clusterID: kubernetes
 # How long the sidecars wait for a response from the driver.
 timeout: 3m
 # The log level of all containers.
 logVerbosityLevel: 2
-# Follow the affinity and anti-affinity annotations of claims.
+# Apply the affinity and anti-affinity annotations of PVCs.
 pvcAnnotations: false
-# The priority class of all pods. Empty: system-cluster-critical for the controller, system-node-critical on
-# nodes.
+# The priority class of all pods. Default: system-cluster-critical for the controller, system-node-critical on nodes.
 priorityClassName: ""
 # Secrets for the registries of all images.
 imagePullSecrets: []
@@ -25,52 +23,51 @@ extraLabels: {}
 commonAnnotations: {}
 # More rules for the ClusterRoles: a list for each of attacher, provisioner, resizer, snapshotter and nodeplugin.
 extraRules: {}
-# On the first upgrade to this chart, give each value that is not set what the installed pods have, and keep that in
-# later upgrades.
+# When you upgrade from another chart, copy unset values from the installed pods and preserve them in later upgrades.
 keepInstalled: true
 
 # Newer fields of the CSIDriver object. An API server without their feature gates ignores or refuses them.
 csiDriver:
-  # Schedule no pod with a volume to a node until the driver has reported how many it takes. It needs the gate
-  # VolumeLimitScaling, and an autoscaler that knows the field: an older one may stop adding nodes.
+  # Do not schedule pods with volumes until the node reports its attach limit. Requires the VolumeLimitScaling feature
+  # gate. Older autoscalers may stop adding nodes.
   preventPodSchedulingIfMissing: false
-  # How often the kubelet asks again how many volumes its node takes, as a new network port may use a slot: at least
-  # 10, or 0 for never. It needs the gate MutableCSINodeAllocatableCount.
+  # How often the kubelet refreshes the attach limit, which new network ports can reduce. Use at least 10, or 0 to
+  # disable. Requires the MutableCSINodeAllocatableCount feature gate.
   nodeAllocatableUpdatePeriodSeconds: 0
 
 # Where the controller gets its cloud.conf.
 secret:
-  # From a Secret in the release's namespace.
+  # Read cloud.conf from a Secret in the release's namespace.
   enabled: false
-  # Create that Secret from data.
+  # Create the Secret from secret.data.
   create: false
-  # The Secret's name. Empty: cloud-config.
+  # The Secret's name. Default: cloud-config.
   name: ""
   # The key of the Secret, or the file of the host.
   filename: cloud.conf
   # The files of the Secret that secret.create creates, by name.
   data: {}
-  # With enabled=false: from a folder of the host. With both false the file reaches the pods in another way, for
-  # instance by an injector.
+  # If enabled is false, read cloud.conf from the host. If both are false, provide the file yourself, for example with
+  # an injector.
   hostMount: true
-  # That folder. Empty: the one that the installed release uses, else /etc/config.
+  # The directory on the host. Defaults to that of the installed release, or /etc/config.
   hostPath: ""
-  # The path of the file in the pods, if a volume of your own or an injector brings it. Empty: filename in /etc/config.
+  # The path of cloud.conf if you provide it yourself. Defaults to filename in /etc/config.
   path: ""
 
 # A token of the controller's ServiceAccount, to log in with: docs/how-to/log-in-without-a-secret.md.
 serviceAccountToken:
-  # The audience that Keystone expects. With it the token is at /var/run/secrets/openstack/token. Empty: no token.
+  # The audience that Keystone expects. With it the token is at /var/run/secrets/openstack/token. Default: no token.
   audience: ""
 # For a control plane in a management cluster, with one release in each cluster:
 # docs/how-to/run-in-a-management-cluster.md.
 hosted:
-  # Which of the two this is: management gets the controller, workload its rights, the node service and the classes.
-  # Empty: one cluster has all.
+  # Set to management to install only the controller, or workload to install only RBAC, the node plugin and
+  # StorageClasses. Empty installs everything.
   cluster: ""
   # In the management cluster: the Secret with a kubeconfig for the workload cluster.
   kubeconfigSecret: ""
-  # Its key. The default is that of Cluster API.
+  # The kubeconfig's key in the Secret. The default matches Cluster API.
   kubeconfigKey: value
 
 # StorageClasses. Kubernetes does not allow a change of their parameters and binding mode.
@@ -78,17 +75,17 @@ storageClass:
   # Create the classes csi-cinder-sc-delete and csi-cinder-sc-retain. They create a volume immediately, before a Pod
   # that uses it is scheduled.
   enabled: true
-  # csi-cinder-sc-delete: a volume is deleted with its claim.
+  # The csi-cinder-sc-delete StorageClass, which deletes a volume with its PVC.
   delete:
-    # Use it for claims that name no class.
+    # Make this the default StorageClass.
     isDefault: false
-    # Allow claims to grow.
+    # Allow PVCs to be resized.
     allowVolumeExpansion: true
-  # csi-cinder-sc-retain: a volume stays when its claim is deleted.
+  # The csi-cinder-sc-retain StorageClass, which keeps a volume when its PVC is deleted.
   retain:
-    # Use it for claims that name no class.
+    # Make this the default StorageClass.
     isDefault: false
-    # Allow claims to grow.
+    # Allow PVCs to be resized.
     allowVolumeExpansion: true
   # Manifests of your own StorageClasses and VolumeSnapshotClasses. They are created with enabled=false, too.
   custom: ""
@@ -97,26 +94,25 @@ storageClass:
 csi:
   # The driver.
   plugin:
-    # Its image. A published chart names its own; with the chart in the source tree, push one and name it.
+    # The driver's image. Published charts set it; with the chart from the source tree, you must set it.
     image:
-      # The name in your registry.
+      # The image repository in your registry.
       repository: registry.example.org/underlay/cinder-csi-plugin
-      # The version. Empty: appVersion of the chart.
+      # The image tag. Defaults to the chart's appVersion.
       tag:
       # Always, IfNotPresent or Never.
       pullPolicy: IfNotPresent
-      # Refuse an image that is only an example name or is one of kubernetes/cloud-provider-openstack. Off: the pods run
-      # exactly what repository and tag name.
+      # Reject placeholder and upstream images. If false, repository and tag are used as given.
       check: true
-    # More arguments: a list, or a string with one list item per line, which may contain templates. For the controller
-    # and the nodes.
+    # Additional arguments for the controller and the node plugin, as a list or a templated string with one list item
+    # per line.
     extraArgs:
-    # More environment variables.
+    # Additional environment variables.
     extraEnv: []
-    # Requests and limits. Empty: 20m CPU and 64Mi to 256Mi for the controller, 10m and 32Mi on nodes without a limit:
-    # the check of a large filesystem runs there.
+    # Requests and limits. Default: 20m CPU and 64Mi to 256Mi for the controller, 10m and 32Mi on nodes without a
+    # limit: the check of a large filesystem runs there.
     resources: {}
-    # More volumes of all pods.
+    # Additional volumes for all pods.
     volumes:
       - name: cacert
         hostPath:
@@ -132,27 +128,27 @@ csi:
         readOnly: true
     # The controller serves /metrics and /healthz over plain HTTP, at port 9808.
     httpEndpoint:
-      # Use another port.
+      # Use a custom port.
       enabled: false
-      # That port.
+      # The custom port.
       port: 8080
     # A PodMonitor for the Prometheus operator.
     podMonitor:
-      # Create it.
+      # Whether to create this resource.
       enabled: false
-      # Its labels, by which Prometheus finds it.
+      # Labels that Prometheus uses to select the monitor.
       additionalLabels: {}
     # Alerts about volumes, for the Prometheus operator.
     prometheusRule:
-      # Create them.
+      # Whether to create the PrometheusRule.
       enabled: false
-      # Their labels, by which Prometheus finds them.
+      # Labels that Prometheus uses to select the rules.
       additionalLabels: {}
     # A dashboard for Grafana, in a ConfigMap that its sidecar finds by the label grafana_dashboard.
     dashboard:
-      # Create it.
+      # Whether to create this resource.
       enabled: false
-      # Additional labels for it.
+      # Additional labels for the ConfigMap.
       additionalLabels: {}
     # The controller.
     controllerPlugin:
@@ -164,51 +160,48 @@ csi:
         type: RollingUpdate
         # Limits of a RollingUpdate.
         rollingUpdate:
-          # How many pods may be missing.
+          # The maximum number of unavailable pods.
           maxUnavailable: 1
-          # How many additional pods there may be.
+          # The maximum number of additional pods.
           maxSurge: 0
       # Keeps a controller running while nodes are drained.
       podDisruptionBudget:
-        # Create it. Turn it off if you have one of your own for these pods: with two of them Kubernetes evicts
-        # no pod.
+        # Create the PodDisruptionBudget. Disable this if you have your own, because two budgets block all evictions.
         enabled: true
-      # The security context of the pods. Empty: an unprivileged user, or root if cloud.conf comes from the
-      # host.
+      # The security context of the pods. Default: an unprivileged user, or root if cloud.conf comes from the host.
       podSecurityContext: {}
-      # The security context of each container. Empty: a read-only filesystem and no capabilities.
+      # The security context of each container. Default: a read-only filesystem and no capabilities.
       securityContext: {}
       # Annotations of the pods.
       podAnnotations: {}
       # Labels of the pods.
       podLabels: {}
-      # The affinity of the pods. Empty: spread across nodes where possible.
+      # The affinity of the pods. Default: spread across nodes where possible.
       affinity: {}
-      # Labels that their nodes must have, in addition to kubernetes.io/os: linux.
+      # The node selector, in addition to kubernetes.io/os: linux.
       nodeSelector: {}
       # Taints that the pods tolerate.
       tolerations:
         - key: node-role.kubernetes.io/control-plane
           effect: NoSchedule
-      # Entries for their /etc/hosts.
+      # Additional entries for /etc/hosts.
       hostAliases: []
-      # More arguments: a list, or a string with one list item per line, which may contain templates. For the
-      # controller.
+      # Additional arguments for the controller, as a list or a templated string with one list item per line.
       extraArgs:
-    # The node service, on every node. It needs no credentials.
+    # The node plugin, which runs on every node and needs no credentials.
     nodePlugin:
-      # The folder of the kubelet.
+      # The kubelet's root directory.
       kubeletDir: /var/lib/kubelet
-      # The sections [BlockStorage] and [Metadata] of a cloud.conf, as text. Empty: those of the controller's
+      # The sections [BlockStorage] and [Metadata] of a cloud.conf, as text. Default: those of the controller's
       # cloud.conf. helm template and Argo CD cannot read an existing Secret; nodes then mount it.
       cloudConfig: ""
-      # Without cloudConfig: read the controller's cloud.conf itself, with its credentials, from the same source.
+      # If cloudConfig is empty, mount the controller's complete cloud.conf, including credentials.
       sharedCloudConfig: false
       # The DNS policy of the pods.
       dnsPolicy: Default
       # The security context of the pods.
       podSecurityContext: {}
-      # Has no effect. The node service mounts filesystems, so it is privileged.
+      # Has no effect. The node plugin is always privileged because it mounts filesystems.
       securityContext: {}
       # Annotations of the pods.
       podAnnotations: {}
@@ -216,96 +209,96 @@ csi:
       podLabels: {}
       # The affinity of the pods.
       affinity: {}
-      # Labels that their nodes must have, in addition to kubernetes.io/os: linux.
+      # The node selector, in addition to kubernetes.io/os: linux.
       nodeSelector: {}
       # Taints that the pods tolerate.
       tolerations:
         - operator: Exists
-      # Entries for their /etc/hosts.
+      # Additional entries for /etc/hosts.
       hostAliases: []
-      # More arguments: a list, or a string with one list item per line, which may contain templates. For the nodes.
+      # Additional arguments for the node plugin, as a list or a templated string with one list item per line.
       extraArgs:
-  # The sidecar that creates a volume for each claim.
+  # The sidecar that provisions a volume for each PVC.
   provisioner:
-    # Its image.
+    # The container image.
     image:
-      # The name.
+      # The image repository.
       repository: registry.k8s.io/sig-storage/csi-provisioner
-      # The version.
+      # The image tag.
       tag: v6.3.0
       # Always, IfNotPresent or Never.
       pullPolicy: IfNotPresent
-    # Requests and limits. Empty: 10m CPU, and 32Mi to 512Mi.
+    # Requests and limits. Default: 10m CPU, and 32Mi to 512Mi.
     resources: {}
-    # More arguments: a list, or a string with one list item per line, which may contain templates.
+    # Additional arguments, as a list or a templated string with one list item per line.
     extraArgs:
-    # More environment variables.
+    # Additional environment variables.
     extraEnv: []
-    # Tie volumes to the zones of nodes.
+    # Restrict volumes to nodes in their availability zone.
     topology: true
   # The sidecar that attaches volumes to the nodes of their Pods.
   attacher:
-    # Its image.
+    # The container image.
     image:
-      # The name.
+      # The image repository.
       repository: registry.k8s.io/sig-storage/csi-attacher
-      # The version.
+      # The image tag.
       tag: v4.13.0
       # Always, IfNotPresent or Never.
       pullPolicy: IfNotPresent
-    # Requests and limits. Empty: 10m CPU, and 32Mi to 512Mi.
+    # Requests and limits. Default: 10m CPU, and 32Mi to 512Mi.
     resources: {}
-    # More arguments: a list, or a string with one list item per line, which may contain templates.
+    # Additional arguments, as a list or a templated string with one list item per line.
     extraArgs:
-    # More environment variables.
+    # Additional environment variables.
     extraEnv: []
-  # The sidecar that grows volumes, and changes their VolumeAttributesClass.
+  # The sidecar that resizes volumes and applies VolumeAttributesClasses.
   resizer:
-    # Its image.
+    # The container image.
     image:
-      # The name.
+      # The image repository.
       repository: registry.k8s.io/sig-storage/csi-resizer
-      # The version.
+      # The image tag.
       tag: v2.3.0
       # Always, IfNotPresent or Never.
       pullPolicy: IfNotPresent
-    # Requests and limits. Empty: 10m CPU, and 32Mi to 512Mi.
+    # Requests and limits. Default: 10m CPU, and 32Mi to 512Mi.
     resources: {}
-    # More arguments: a list, or a string with one list item per line, which may contain templates.
+    # Additional arguments, as a list or a templated string with one list item per line.
     extraArgs:
-    # More environment variables.
+    # Additional environment variables.
     extraEnv: []
-    # More rules for its ClusterRole, for instance to read Secrets.
+    # Additional RBAC rules for the sidecar, for example to read Secrets.
     extraRbac:
   # The sidecar that creates snapshots. It needs the CRDs and the controller of external-snapshotter.
   snapshotter:
-    # Its image.
+    # The container image.
     image:
-      # The name.
+      # The image repository.
       repository: registry.k8s.io/sig-storage/csi-snapshotter
-      # The version.
+      # The image tag.
       tag: v8.7.0
       # Always, IfNotPresent or Never.
       pullPolicy: IfNotPresent
-    # Requests and limits. Empty: 10m CPU, and 32Mi to 512Mi.
+    # Requests and limits. Default: 10m CPU, and 32Mi to 512Mi.
     resources: {}
-    # More arguments: a list, or a string with one list item per line, which may contain templates.
+    # Additional arguments, as a list or a templated string with one list item per line.
     extraArgs:
-    # More environment variables.
+    # Additional environment variables.
     extraEnv: []
-    # Run it. Turn it off if the cluster has no such CRDs.
+    # Run the sidecar. Disable this if the snapshot CRDs are not installed.
     enabled: true
-    # More rules for its ClusterRole, for instance to read Secrets.
+    # Additional RBAC rules for the sidecar, for example to read Secrets.
     extraRbac:
-  # The liveness probe of the driver. It answers the kubelet itself, without a sidecar.
+  # The driver's liveness probe, which needs no sidecar.
   livenessprobe:
-    # After how many failures the driver is restarted.
+    # The number of failures before the driver is restarted.
     failureThreshold: 5
     # The delay before the first probe.
     initialDelaySeconds: 10
-    # How long an answer may take.
+    # The probe timeout.
     timeoutSeconds: 10
-    # How often it is probed.
+    # The interval between probes.
     periodSeconds: 10
     # Has no effect.
     image: {}
@@ -315,5 +308,5 @@ csi:
     extraArgs:
     # Has no effect.
     extraEnv: []
-  # Has no effect. The node service registers itself with the kubelet.
+  # Has no effect. The node plugin registers itself with the kubelet.
   nodeDriverRegistrar: {}

@@ -1,26 +1,24 @@
 # Values of the chart openstack-cloud-controller-manager. values.schema.json and README.md say the same.
 
-# The image. A published chart names its own; with the chart in the source tree, push one and name it.
+# The container image. Published charts set it; with the chart from the source tree, you must set it.
 image:
-  # The name in your registry.
+  # The image repository in your registry.
   repository: registry.example.org/underlay/openstack-cloud-controller-manager
-  # The version. Empty: appVersion of the chart.
+  # The image tag. Defaults to the chart's appVersion.
   tag: ""
   # Always, IfNotPresent or Never.
   pullPolicy: IfNotPresent
-  # Refuse an image that is only an example name or is one of kubernetes/cloud-provider-openstack. Off: the pods run
-  # exactly what repository and tag name.
+  # Reject placeholder and upstream images. If false, repository and tag are used as given.
   check: true
 # Secrets for the registry of the image.
 imagePullSecrets: []
 
 # The Kubernetes cluster.
 cluster:
-  # Its name, which is part of the names of its load balancers. A running cluster has to keep it.
+  # The cluster name, which is part of load balancer names. Do not change it for a running cluster.
   name: kubernetes
-  # The range of all pod CIDRs, as kube-controller-manager has it, such as 10.244.0.0/16. Dual-stack: one of each
-  # family, with a comma. With it each node gets a route on the tenant router. Empty: no pod routes, for clusters
-  # with an overlay network.
+  # The cluster CIDR of kube-controller-manager, such as 10.244.0.0/16, or two comma-separated CIDRs for dual-stack.
+  # Setting it enables pod routes. Leave it empty with an overlay network.
   cidr: ""
 
 # The sections of cloud.conf, with the keys of docs/reference/cloud-conf.md.
@@ -52,16 +50,16 @@ secret:
 
 # A token of the controller's ServiceAccount, to log in with: docs/how-to/log-in-without-a-secret.md.
 serviceAccountToken:
-  # The audience that Keystone expects. With it the token is at /var/run/secrets/openstack/token. Empty: no token.
+  # The audience that Keystone expects. With it the token is at /var/run/secrets/openstack/token. Default: no token.
   audience: ""
 # For a control plane in a management cluster, with one release in each cluster:
 # docs/how-to/run-in-a-management-cluster.md.
 hosted:
-  # Which of the two this is: management gets the pods, workload their rights. Empty: one cluster has all.
+  # Set to management to install only the pods, or workload to install only RBAC. Empty installs everything.
   cluster: ""
   # In the management cluster: the Secret with a kubeconfig for the workload cluster.
   kubeconfigSecret: ""
-  # Its key. The default is that of Cluster API.
+  # The kubeconfig's key in the Secret. The default matches Cluster API.
   kubeconfigKey: value
 
 # The controllers that run. "*" stands for all, and a name with "-" before it turns that one off.
@@ -70,20 +68,20 @@ enabledControllers:
   - cloud-node-lifecycle
   - route
   - service
-# More arguments: a list, or a string with one list item per line, which may contain templates.
+# Additional arguments, as a list or a templated string with one list item per line.
 controllerExtraArgs: {}
-# More environment variables.
+# Additional environment variables.
 extraEnv: []
 # The log level.
 logVerbosityLevel: 2
 # Write the region into the provider IDs of new nodes.
 regionalProviderIDs: false
-# The address of the plain HTTP check GET /cloud, which reports whether OpenStack responds. Empty: disabled.
+# The address of the plain HTTP check GET /cloud, which reports whether OpenStack responds. Default: disabled.
 cloudCheckAddress: 127.0.0.1:10268
 
 # DaemonSet, with a pod on each selected node, or Deployment.
 kind: DaemonSet
-# The pods of a Deployment. Each needs a node of its own.
+# The number of Deployment replicas. Each needs its own node.
 replicaCount: 1
 # Labels that the nodes must have. The label node-role.kubernetes.io/control-plane is required by default; set it to a
 # value or null here to override that.
@@ -101,27 +99,27 @@ tolerations:
     operator: Exists
   - key: CriticalAddonsOnly
     operator: Exists
-# The priority class. Empty: system-cluster-critical.
+# The priority class. Default: system-cluster-critical.
 priorityClassName: ""
-# Run on the network of the node. Turn it off only if pods get their network without this controller.
+# Use the host network. Disable this only if pod networking works without this controller.
 hostNetwork: true
 # The DNS policy. Default: the resolvers of the node, which work before the cluster's DNS does.
 dnsPolicy: Default
 # Entries for /etc/hosts.
 hostAliases: []
-# Requests and limits. Empty: 50m CPU, and 128Mi to 1Gi.
+# Requests and limits. Default: 50m CPU, and 128Mi to 1Gi.
 resources: {}
-# The liveness probe. Empty: GET /healthz, which does not depend on the cloud.
+# The liveness probe. Default: GET /healthz, which does not depend on the cloud.
 livenessProbe: {}
 # The readiness probe.
 readinessProbe: {}
-# The security context of the pods. Empty: an unprivileged user.
+# The security context of the pods. Default: an unprivileged user.
 podSecurityContext: {}
-# The security context of the container. Empty: a read-only filesystem and no capabilities.
+# The security context of the container. Default: a read-only filesystem and no capabilities.
 securityContext: {}
-# Containers that run first.
+# Additional init containers.
 extraInitContainers: []
-# More volumes.
+# Additional volumes.
 extraVolumes: []
 # Mounts of the extra volumes.
 extraVolumeMounts: []
@@ -135,46 +133,45 @@ commonAnnotations: {}
 # The name of the workload, instead of that of the chart. It is part of the selector, so an installed release has
 # to keep it.
 nameOverride: ""
-# The ServiceAccount. Empty: cloud-controller-manager.
+# The ServiceAccount. Default: cloud-controller-manager.
 serviceAccountName: ""
-# The ClusterRole. Empty: system:cloud-controller-manager. The release has another one with the rights that it needs and
-# a name of its own, for clusters that rewrite this one.
+# The ClusterRole name. Defaults to system:cloud-controller-manager. The chart also creates a second role, in case
+# your distribution overwrites this one.
 clusterRoleName: ""
-# More rules for that ClusterRole.
+# Additional RBAC rules for the ClusterRole.
 extraRules: []
-# On the first upgrade to this chart, give each value that is not set what the installed pods have, and keep that in
-# later upgrades.
+# When you upgrade from another chart, copy unset values from the installed pods and preserve them in later upgrades.
 keepInstalled: true
 
 # A ValidatingAdmissionPolicy for clusters that teams share: docs/how-to/share-a-cluster.md.
 admissionPolicy:
-  # Create it. It needs Kubernetes 1.30.
+  # Create the policy. Requires Kubernetes 1.30.
   enabled: false
-  # What it refuses: all, or some of sharing, addresses, certificates and cloud-ids.
+  # The restrictions to enforce: all, or any of sharing, addresses, certificates and cloud-ids.
   restrict: [all]
-  # The namespaces to which it does not apply.
+  # Namespaces that are exempt from the policy.
   exemptNamespaces: [kube-system]
-  # Deny, or Warn and Audit to refuse nothing.
+  # Deny to reject violations, or Warn and Audit to only report them.
   actions: [Deny]
 
 # Metrics for the Prometheus operator.
 serviceMonitor:
   # Create a ServiceMonitor, and serve /metrics on all addresses of the node. Clients need a token.
   enabled: false
-  # Its labels, by which Prometheus finds it.
+  # Labels that Prometheus uses to select the monitor.
   additionalLabels: {}
-  # How Prometheus logs in, such as {credentials: {name: SECRET, key: token}}. Empty: with the token file of its own
-  # pod, which Grafana Alloy and a hardened operator refuse.
+  # Credentials for Prometheus, such as {credentials: {name: SECRET, key: token}}. Defaults to its ServiceAccount
+  # token file, which Grafana Alloy and hardened operators reject.
   authorization: {}
 # Alerts for the Prometheus operator.
 prometheusRule:
-  # Create them.
+  # Whether to create the PrometheusRule.
   enabled: false
-  # Their labels, by which Prometheus finds them.
+  # Labels that Prometheus uses to select the rules.
   additionalLabels: {}
 # A dashboard for Grafana, in a ConfigMap that its sidecar finds by the label grafana_dashboard.
 dashboard:
-  # Create it.
+  # Whether to create this resource.
   enabled: false
-  # Additional labels for it.
+  # Additional labels for the ConfigMap.
   additionalLabels: {}
