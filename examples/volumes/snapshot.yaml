@@ -6,7 +6,7 @@ metadata:
 driver: cinder.csi.openstack.org
 deletionPolicy: Delete
 parameters:
-  force-create: "true" # only cinder-csi-plugin needs it, should you go back
+  force-create: "true" # needed only if you roll back to upstream
 ---
 apiVersion: snapshot.storage.k8s.io/v1
 kind: VolumeSnapshot

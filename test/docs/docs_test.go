@@ -87,13 +87,17 @@ var (
 	imageLink  = regexp.MustCompile(`(?:src|href)="([^"]+)"`)
 	inlineCode = regexp.MustCompile("`([^`]+)`")
 	mdLink     = regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`)
+	htmlAnchor = regexp.MustCompile(`<a id="([^"]+)">`)
 	notInSlug  = regexp.MustCompile(`[^\p{L}\p{N}_\- ]`)
 )
 
-// anchors are the ids that GitHub gives the page's headings.
+// anchors are the ids that GitHub gives the page's headings, and those that the page keeps for renamed headings.
 func (p page) anchors() map[string]bool {
 	found := map[string]bool{}
 	for _, line := range p.prose {
+		for _, match := range htmlAnchor.FindAllStringSubmatch(line, -1) {
+			found[match[1]] = true
+		}
 		hashes, title, ok := strings.Cut(line, " ")
 		if !ok || hashes == "" || strings.Trim(hashes, "#") != "" {
 			continue

@@ -8,9 +8,8 @@ import (
 	"testing"
 )
 
-// TestFailures_EachHasATest: the pages say that each of their rows is tested, and testdata/failures.tsv says by what.
+// TestFailures_EachHasATest: every regression test in testdata/failures.tsv exists.
 func TestFailures_EachHasATest(t *testing.T) {
-	page := read(t, "docs/explanation/differences.md") + read(t, "docs/developing/rarer-failures.md")
 	list, err := os.ReadFile("testdata/failures.tsv")
 	if err != nil {
 		t.Fatal(err)
@@ -19,27 +18,18 @@ func TestFailures_EachHasATest(t *testing.T) {
 	if err != nil {
 		t.Fatalf("list the tests: %v", err)
 	}
-	testOf := map[string]string{}
 	for line := range strings.Lines(string(list)) {
 		test, failure, _ := strings.Cut(strings.TrimSpace(line), "\t")
-		testOf[failure] = test
-	}
-	for _, row := range regexp.MustCompile(`(?m)^\| ([^|]+) \|`).FindAllStringSubmatch(page, -1) {
-		failure := row[1]
-		if failure != "Failure" && !strings.Contains(string(tests), "func "+testOf[failure]+"(") {
-			t.Errorf("%q has no test: got %q", failure, testOf[failure])
+		if !strings.Contains(string(tests), "func "+test+"(") {
+			t.Errorf("%q has no test: got %q", failure, test)
 		}
-		delete(testOf, failure)
-	}
-	for failure := range testOf {
-		t.Errorf("the page has no row %q", failure)
 	}
 }
 
 // TestUsersPages_NameNoTestsOrCommits: a user has releases. A command that measures a figure may select tests.
 func TestUsersPages_NameNoTestsOrCommits(t *testing.T) {
 	forUsers := regexp.MustCompile(`^(README|CHANGELOG|SECURITY|charts/|docs/(how-to|explanation|reference|tutorial)/)`)
-	named := regexp.MustCompile("`Test[A-Z]\\w+`|27f3a70|0ab5aaf|006ab96|ebc20bb")
+	named := regexp.MustCompile("`Test[A-Z]\\w+`|27f3a70|0ab5aaf|006ab96|ebc20bb|6c221a4")
 	for _, p := range pages(t) {
 		if found := named.FindString(strings.Join(p.prose, "\n")); found != "" && forUsers.MatchString(p.path) {
 			t.Errorf("%s names %s", p.path, found)

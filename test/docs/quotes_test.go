@@ -26,6 +26,7 @@ var quotedOfOthers = map[string]string{
 	"Subnet … not found":                             "Octavia",
 	"External network … is not reachable":            "Neutron",
 	"driver name cinder.csi.openstack.org not found": "kubelet",
+	"no such host":                                   "Go's resolver",
 	"File exists":                                    "mount",
 }
 

@@ -39,18 +39,18 @@ func TestMoveFromFlannel(t *testing.T) {
 	}
 
 	watch := w.startWatch(old)
-	page.follow(w, "1. Routes for every node", nil)
+	page.follow(w, "1. Create the routes", nil)
 	w.untilRouted(names...)
 	page.follow(w, "2. Prepare the nodes", nil)
 	pods := slices.Clone(old)
 	for i, name := range names {
-		page.follow(w, "3. Move a node", w.machine(name))
+		page.follow(w, "3. Migrate a node", w.machine(name))
 		if i == 0 {
 			w.reach(old)
 			w.log(name + " is moved for the first time")
-			page.follow(w, "Go back", w.machine(name))
+			page.follow(w, "Roll back", w.machine(name))
 			w.onFlannel(name)
-			page.follow(w, "3. Move a node", w.machine(name))
+			page.follow(w, "3. Migrate a node", w.machine(name))
 		}
 		newest := w.addPod("fresh-"+name, "fresh", name)
 		pods = append(pods, newest)

@@ -27,18 +27,21 @@ var onLink = flag.Bool("on-link", false, "use on-link routes instead of routes o
 const tutorialPage = top + "/docs/tutorial/cluster-without-an-overlay.md"
 
 // tutorial has the commands of the page.
-type tutorial struct{ userData, init, apply, controller, driver, verify, destroy string }
+type tutorial struct{ userData, init, apply, values, controller, driver, verify, destroy string }
 
 func readTutorial(t *testing.T) tutorial {
 	t.Helper()
+	const install = "3. Install Underlay" // its first block writes the values files
 	var commands []string
-	for _, heading := range []string{"1. The user data", "2. The cluster", "3. Underlay", "4. The proof", "Remove it all"} {
-		commands = append(commands, guide.BlocksOf(t, tutorialPage, heading)[0]...)
+	for _, heading := range []string{"1. Generate the user data", "2. Create the cluster", install, "4. Verify the cluster", "Delete the cluster"} {
+		blocks := guide.BlocksOf(t, tutorialPage, heading)
+		commands = append(commands, blocks[len(blocks)-1]...)
 	}
 	if len(commands) != 7 {
 		t.Fatalf("got %q, want six commands, and one that removes the cluster", commands)
 	}
-	return tutorial{commands[0], commands[1], commands[2], commands[3], commands[4], commands[5], commands[6]}
+	values := strings.Join(guide.BlocksOf(t, tutorialPage, install)[0], "\n") + "\n"
+	return tutorial{commands[0], commands[1], commands[2], values, commands[3], commands[4], commands[5], commands[6]}
 }
 
 func TestTutorial_SixCommands(t *testing.T) {
@@ -156,6 +159,7 @@ func (l *lab) createCluster() {
 // installCharts and verify give emulated machines more time than the page does.
 func (l *lab) installCharts() {
 	const slow = " --timeout 20m --disable-openapi-validation --values ~/testdata/"
+	l.sh(l.page.values)
 	l.sh(l.page.controller + slow + "controller-manager.yaml")
 	l.sh(l.page.driver + slow + "driver.yaml")
 }

@@ -17,12 +17,12 @@ type pace struct {
 }
 
 // paces are a cloud that takes no time, which shows what the driver takes itself,
-// and a middling one: calls as those of `underlay simulate --latency real`, work as
+// and a typical one: calls as those of `underlay simulate --latency real`, work as
 // that of a storage that makes volumes without copying.
 var paces = []pace{
 	{name: "immediate"},
 	{
-		name:  "middling",
+		name:  "typical",
 		calls: simulator.LatencyProfile{Read: 80 * time.Millisecond, Write: 350 * time.Millisecond, Workers: 16},
 		work: simulator.VolumePace{
 			Create: 2 * time.Second, Delete: 2 * time.Second, Extend: time.Second, Retype: 2 * time.Second,

@@ -37,8 +37,8 @@ var services = []struct {
 	name      string
 	manifests []string
 }{
-	{"controller service", []string{"controller.yaml"}},
-	{"node service", []string{"node.yaml"}},
+	{"controller", []string{"controller.yaml"}},
+	{"node plugin", []string{"node.yaml"}},
 	{"both in one process", []string{"controller.yaml", "node.yaml"}},
 }
 

@@ -67,7 +67,7 @@ func memoriesOf(ctx context.Context, s settings, dir, name string, manifests []s
 	if err != nil {
 		return found, err
 	}
-	if err := note("at rest", cpu); err != nil {
+	if err := note("idle", cpu); err != nil {
 		return found, err
 	}
 	if controls {

@@ -78,7 +78,7 @@ func (l *lifecycle) parts() []part {
 	return []part{
 		{"create", func(ctx context.Context) (err error) { l.volume, err = l.create(ctx, "pvc-1", nil); return err }},
 		{"attach", func(ctx context.Context) error { return l.attach(ctx, l.volume, l.node) }},
-		{"grow, attached", func(ctx context.Context) error { return l.grow(ctx) }},
+		{"resize, attached", func(ctx context.Context) error { return l.grow(ctx) }},
 		{"detach", func(ctx context.Context) error { return l.detach(ctx) }},
 		{"snapshot, until it is ready", func(ctx context.Context) error { return l.snap(ctx) }},
 		{"restore into a new volume", func(ctx context.Context) (err error) {

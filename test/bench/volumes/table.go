@@ -31,7 +31,7 @@ func (f *figures) forgetTimes() {
 // text is for people.
 func (f figures) text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "The driver's file has %.1f MiB.\n\n%-20s %-42s %8s %8s %8s %8s\n", f.Binary, "", "MiB of memory", "in all", "its own", "at most", "CPU s/min")
+	fmt.Fprintf(&b, "The driver's file has %.1f MiB.\n\n%-20s %-42s %8s %8s %8s %8s\n", f.Binary, "", "MiB of memory", "in all", "Anon", "Peak", "CPU s/min")
 	for _, m := range f.Memory {
 		fmt.Fprintf(&b, "%-20s %-42s %8.1f %8.1f %8.1f %8s\n", m.Service, m.When, m.Resident, m.Own, m.Peak, m.perMinute())
 	}
@@ -66,9 +66,9 @@ func (f figures) timed() bool {
 // markdown is for the page of the documentation: one row an operation, with the
 // paces beside each other, and no columns of times where they are not known.
 func (f figures) markdown() string {
-	head, timed := []string{"Service", "When", "Memory, MiB", "its own", "at most"}, f.timed()
+	head, timed := []string{"Service", "When", "Resident, MiB", "Anonymous, MiB", "Peak, MiB"}, f.timed()
 	if timed {
-		head = append(head, "CPU, seconds a minute")
+		head = append(head, "CPU seconds per minute")
 	}
 	var rows [][]string
 	for _, m := range f.Memory {
@@ -78,15 +78,15 @@ func (f figures) markdown() string {
 		}
 		rows = append(rows, row)
 	}
-	return fmt.Sprintf("The file has %.1f MiB.\n\n%s\n%s", f.Binary, markdownTable(2, head, rows), f.markdownOperations(timed))
+	return fmt.Sprintf("The binary size is %.1f MiB.\n\n%s\n%s", f.Binary, markdownTable(2, head, rows), f.markdownOperations(timed))
 }
 
 func mib(n float64) string { return fmt.Sprintf("%.0f", n) }
 
 func (f figures) markdownOperations(timed bool) string {
-	head := []string{"What is asked for"}
+	head := []string{"Operation"}
 	for _, p := range paces {
-		head = append(head, "Reads, writes on a cloud that is "+p.name)
+		head = append(head, "Reads, writes ("+p.name+" cloud)")
 		if timed {
 			head = append(head, "Seconds")
 		}

@@ -17,7 +17,7 @@ var sample = figures{
 	},
 	Operations: []operation{
 		{Name: "attach", Pace: "immediate", Reads: 2, Writes: 1, Seconds: 0.7},
-		{Name: "attach", Pace: "middling", Reads: 6, Writes: 1, Seconds: 4.8},
+		{Name: "attach", Pace: "typical", Reads: 6, Writes: 1, Seconds: 4.8},
 	},
 }
 
@@ -30,7 +30,7 @@ func TestTables_Figures(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, got)
 		}
 	}
-	for _, want := range []string{"20.4", "0.01", "middling", "4.8"} {
+	for _, want := range []string{"20.4", "0.01", "typical", "4.8"} {
 		if got := sample.text(); !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
 		}

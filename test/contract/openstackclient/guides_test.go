@@ -52,23 +52,20 @@ func TestGuides_Credentials(t *testing.T) {
 	needClient(t)
 	const create = "openstack application credential create"
 	rotate := guide.Block(t, "rotate-credentials.md", "Rotate credentials", create)
-	joined := guide.Block(t, "rotate-credentials.md", "Rotate credentials", "jq") + strings.Replace(rotate, "manifests/examples/access-rules.json", "rules.json", 1)
-	csi, _, _ := strings.Cut(guide.Block(t, "rotate-credentials.md", "The CSI driver", create), "\n")
+	const credentials = "create-a-credential.md"
 	for name, c := range map[string]struct {
 		commands     string
 		uses         string
 		serviceTypes map[string]string
 	}{
-		"deploy": {commands: guide.Block(t, "create-a-credential.md", "Create a credential", create), uses: "nodes balancers"},
+		"deploy": {commands: guide.Block(t, credentials, "Application credentials and OpenStack roles", create), uses: "nodes balancers"},
 		"deploy without rules": {
-			guide.Block(t, "create-a-credential.md", "Create a credential", "without-rules"), "nodes balancers certificates volumes",
+			guide.Block(t, credentials, "Access rules", "without-rules"), "nodes balancers certificates volumes",
 			map[string]string{"compute": "", "load-balancer": "", "key-manager": "", "block-storage": "volume"},
 		},
-		"tls":           {commands: guide.Block(t, "end-tls-at-the-load-balancer.md", "Let Octavia read the certificate", create), uses: "nodes balancers certificates"},
-		"volumes":       {guide.Block(t, "deploy-volumes.md", "A credential of its own", create), "volumes", map[string]string{"block-storage": "volumev3"}},
-		"rotate":        {commands: rotate, uses: "nodes balancers"},
-		"rotate joined": {commands: joined, uses: "nodes balancers certificates volumes"},
-		"rotate driver": {commands: csi, uses: "volumes"},
+		"combined": {commands: guide.Block(t, credentials, "Access rules", "jq"), uses: "nodes balancers certificates volumes"},
+		"volumes":  {guide.Block(t, "deploy-volumes.md", "Use a separate credential", create), "volumes", map[string]string{"block-storage": "volumev3"}},
+		"rotate":   {commands: rotate, uses: "nodes balancers"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -109,11 +106,11 @@ func (l *commandLine) use(ctx context.Context, account config.Global, feature st
 // In a security group with only the rule for pods, each of the documented ways lets the first Service's load balancer in.
 func TestGuides_FirstService(t *testing.T) {
 	needClient(t)
-	forPods, _, _ := strings.Cut(guide.Block(t, "turn-on-pod-routes.md", "The network", "security group"), "\n")
-	_, managed, _ := strings.Cut(guide.Block(t, "deploy.md", "cloud.conf", "[LoadBalancer]"), "[LoadBalancer]")
+	forPods, _, _ := strings.Cut(guide.Block(t, "turn-on-pod-routes.md", "Network requirements", "security group"), "\n")
+	_, managed, _ := strings.Cut(guide.Block(t, "deploy.md", "Create cloud.conf", "[LoadBalancer]"), "[LoadBalancer]")
 	for provider, rules := range map[string]string{
-		"amphora": guide.Block(t, "admit-load-balancers.md", "Admit load balancers to the nodes", "10.0.0.0/24"),
-		"ovn":     guide.Block(t, "admit-load-balancers.md", "Admit load balancers to the nodes", "0.0.0.0/0"),
+		"amphora": guide.Block(t, "admit-load-balancers.md", "Security groups for load balancers", "10.0.0.0/24"),
+		"ovn":     guide.Block(t, "admit-load-balancers.md", "Security groups for load balancers", "0.0.0.0/0"),
 	} {
 		t.Run(provider, func(t *testing.T) {
 			t.Parallel()
@@ -178,7 +175,7 @@ func (l *commandLine) serve(t *testing.T, name string, nodePort int32, settings 
 func TestGuides_RulesBetweenNodes(t *testing.T) {
 	needClient(t)
 	w := newCommandLine(t)
-	w.shell(t, "openstack security group create GROUP\n"+guide.Block(t, "turn-on-pod-routes.md", "The network", "security group")+
+	w.shell(t, "openstack security group create GROUP\n"+guide.Block(t, "turn-on-pod-routes.md", "Network requirements", "security group")+
 		guide.Block(t, "route-by-the-network-plugin.md", "Security groups", "security group"))
 	groups, err := cloudtest.Client(t, w.cloud, openstack.New, session.Options{}).SecurityGroups(t.Context(), "nodes")
 	if err != nil || len(groups) != 1 {

@@ -43,10 +43,10 @@ EOF`
 		"kubectl apply -f manifests/csi/storage-classes.yaml",
 		apply(shown[0]), apply(shown[1]), reaches("pvc/archive", "Bound"),
 		apply(shown[2]), provisioned, reaches("pvc/data", "Bound"),
-		guide.Block(t, page, "Keep a volume when its claim is deleted", "Retain"),
+		guide.Block(t, page, "Change the reclaim policy to Retain", "Retain"),
 		"kubectl delete pvc data", reaches("pv/$PV", "Released"),
 		`test "$(kubectl get pv $PV -o jsonpath='{.spec.persistentVolumeReclaimPolicy}')" = Retain`,
-		guide.Block(t, page, "Use a retained volume again", "claimRef"),
+		guide.Block(t, page, "Reuse a Released PersistentVolume", "claimRef"),
 		apply(shown[2]), reaches("pvc/data", "Bound"),
 	}, "\n"))
 }

@@ -53,25 +53,25 @@ func TestExposeAService(t *testing.T) {
 		return true
 	}
 	follow(t, servicesPage, prelude, []step{
-		{"Expose a Service", served(w, "web", exposed.public)},
-		{"Keep it internal", served(w, "internal", func(e exposed) bool { return e.floatingIP.ID == "" && e.address() == e.VIPAddress })},
-		{"Choose or keep the address", func(ctx context.Context) bool {
+		{"LoadBalancer Services", served(w, "web", exposed.public)},
+		{"Internal load balancer", served(w, "internal", func(e exposed) bool { return e.floatingIP.ID == "" && e.address() == e.VIPAddress })},
+		{"Static IP address", func(ctx context.Context) bool {
 			stay = nil
 			return served(w, "web", func(e exposed) bool {
 				return e.public() && e.address() == e.service.Annotations[testcluster.Annotation+"load-balancer-ip"] && remember(e)
 			})(ctx) && served(w, "kept", func(e exposed) bool { return e.public() && remember(e) })(ctx)
 		}},
-		{"Admit only some clients", served(w, "office", func(e exposed) bool {
+		{"Restrict access with loadBalancerSourceRanges", served(w, "office", func(e exposed) bool {
 			return slices.Equal(e.Listeners[0].AllowedCIDRs, []string{"198.51.100.0/24"})
 		})},
-		{"See the client's address", served(w, "forwarded", func(e exposed) bool {
+		{"Preserve the client source IP", served(w, "forwarded", func(e exposed) bool {
 			return e.Listeners[0].Protocol == "HTTP" && strings.EqualFold(e.Listeners[0].InsertHeaders["X-Forwarded-For"], "true")
 		})},
-		{"Keep idle connections open", served(w, "patient", func(e exposed) bool {
+		{"Idle timeouts", served(w, "patient", func(e exposed) bool {
 			set := e.Listeners[0].Attributes
 			return fmt.Sprint(set["timeout_client_data"], set["timeout_member_data"]) == "3600000 3600000"
 		})},
-		{"Check the members' health", served(w, "checked", func(e exposed) bool {
+		{"Health checks", served(w, "checked", func(e exposed) bool {
 			monitor := e.Pools[0].Monitor
 			return monitor != nil && monitor.Path == "/index.html" && monitor.Codes == "200-299" && monitor.Delay == 10 && monitor.MaxRetriesDown == 2
 		})},

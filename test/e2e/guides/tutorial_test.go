@@ -71,9 +71,9 @@ func TestTutorial(t *testing.T) {
 	own := shell(t, source+"\nkubectl get node node-1 -o jsonpath='{.spec.podCIDR}'")
 	const foreign = "203.0.113.0/24"
 	follow(t, "tutorial/first-cluster.md", source, []step{
-		{"3. Look around", func(context.Context) bool { return strings.Count(routes(), "10.244.") == 3 }},
-		{"4. Break something", func(context.Context) bool { return strings.Contains(routes(), own) }},
-		{"5. Add a route of your own", func(context.Context) bool { return strings.Contains(routes(), foreign) }},
+		{"3. Inspect the cluster", func(context.Context) bool { return strings.Count(routes(), "10.244.") == 3 }},
+		{"4. Delete a route", func(context.Context) bool { return strings.Contains(routes(), own) }},
+		{"5. Add your own route", func(context.Context) bool { return strings.Contains(routes(), foreign) }},
 		{"6. Remove a node", func(context.Context) bool {
 			now := routes()
 			return !strings.Contains(now, own) && strings.Contains(now, foreign)

@@ -45,14 +45,14 @@ func TestUseVolumes(t *testing.T) {
 		}
 	}
 	follow(t, volumesPage, prelude, []step{
-		{"Claim a volume", volume("data", func(v simulator.VolumeState) bool { return v.SizeGiB == 1 })},
-		{"Grow it", volume("data", func(v simulator.VolumeState) bool { return v.SizeGiB == 2 })},
-		{"Change its type or metadata", volume("data", func(v simulator.VolumeState) bool { return v.Metadata["tier"] == "gold" })},
-		{"Take a snapshot", func(context.Context) bool {
+		{"Create a PVC", volume("data", func(v simulator.VolumeState) bool { return v.SizeGiB == 1 })},
+		{"Resize a PVC (volume expansion)", volume("data", func(v simulator.VolumeState) bool { return v.SizeGiB == 2 })},
+		{"Change the volume type or metadata", volume("data", func(v simulator.VolumeState) bool { return v.Metadata["tier"] == "gold" })},
+		{"Create a VolumeSnapshot", func(context.Context) bool {
 			return shell(t, prelude+"\nkubectl get volumesnapshots -o jsonpath='{.items[*].status.restoreSize}'") == "2Gi 2Gi"
 		}},
-		{"Restore it", volume("restored", func(v simulator.VolumeState) bool { return v.SnapshotID != "" })},
-		{"Clone it", volume("clone", func(v simulator.VolumeState) bool { return v.SourceID != "" })},
+		{"Restore a snapshot or backup", volume("restored", func(v simulator.VolumeState) bool { return v.SnapshotID != "" })},
+		{"Clone a PVC", volume("clone", func(v simulator.VolumeState) bool { return v.SourceID != "" })},
 		{"Clean up", func(context.Context) bool { return len(w.Cloud.Volumes()) == 0 }},
 	})
 	if unknown := shell(t, prelude+"\nkubectl get events --field-selector reason=UnknownParameter -o name"); unknown != "" {

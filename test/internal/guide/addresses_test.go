@@ -181,9 +181,9 @@ func TestChangePlugin_NoAddressTwice(t *testing.T) {
 			n := newNode(t)
 			n.boot()
 			n.startPod()
-			n.follow("From routes to this mode", selected)
+			n.follow("From pod routes to native routing", selected)
 			n.want(selected.network)
-			n.follow("Back to routes", selected)
+			n.follow("From native routing to pod routes", selected)
 			n.want("pods")
 		})
 	}
@@ -206,12 +206,12 @@ func TestMoveFromFlannel_NoAddressTwice(t *testing.T) {
 	n.running = flannel
 	n.startPod()
 	n.running = plugin{}
-	_, conf, _ := strings.Cut(guide.Block(t, "move-from-flannel.md", "3. Move a node", "<<EOF"), "<<EOF\n")
+	_, conf, _ := strings.Cut(guide.Block(t, "move-from-flannel.md", "3. Migrate a node", "<<EOF"), "<<EOF\n")
 	conf, _, _ = strings.Cut(conf, "EOF\n")
 	n.write("etc/cni/net.d/05-pods.conflist", strings.ReplaceAll(conf, "$CIDR", podCIDR))
 	n.startPod()
 	n.want(flannel.network)
 
-	n.follow("From routes to this mode", calico) // 05-pods.conflist must not stay in front of it
+	n.follow("From pod routes to native routing", calico) // 05-pods.conflist must not stay in front of it
 	n.want(calico.network)
 }
