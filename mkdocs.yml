@@ -1,4 +1,4 @@
-# The manual as a site: make docs. The sidebar has the order of docs/README.md, and test/docs checks that no page is missing.
+# The manual as a site: make docs. test/docs checks that no page is missing from the sidebar.
 site_name: Underlay
 site_dir: bin/site
 strict: true
@@ -10,6 +10,10 @@ theme:
   font: false # the site loads nothing from other hosts
   features: [content.code.copy, navigation.top]
 
+plugins:
+  - search:
+      separator: '[\s\-,:;=/."()\[\]]+' # so that kubeletDir finds csi.plugin.nodePlugin.kubeletDir
+
 markdown_extensions:
   - sane_lists
   - pymdownx.highlight
@@ -17,99 +21,105 @@ markdown_extensions:
   - toc: {permalink: true}
 
 nav:
-  - Questions: README.md
-  - Start:
-      - Try it: tutorial/first-cluster.md
+  - Home: README.md
+  - Getting started:
+      - Project status: explanation/status.md
+      - tutorial/first-cluster.md
+      - Cluster with Terraform: tutorial/cluster-without-an-overlay.md
+      - Images and charts: how-to/publish.md
+      - Application credentials: how-to/create-a-credential.md
       - how-to/deploy.md
       - how-to/deploy-volumes.md
-      - how-to/deploy-without-helm.md
-      - how-to/create-a-credential.md
-      - how-to/publish.md
-      - A cluster from an empty project: tutorial/cluster-without-an-overlay.md
-      - Move from cloud-provider-openstack: how-to/move-to-underlay.md
+      - Install without Helm: how-to/deploy-without-helm.md
+      - Cluster installers: how-to/live-with-a-provisioner.md
+      - how-to/use-a-proxy.md
+  - Migration:
+      - Migrate from upstream: how-to/move-to-underlay.md
       - how-to/switch-to-underlays-manifests.md
-      - explanation/terms.md
+      - explanation/compatibility.md
+      - explanation/differences.md
   - Load balancers:
       - how-to/expose-a-service.md
-      - how-to/admit-load-balancers.md
+      - Security groups: how-to/admit-load-balancers.md
       - how-to/choose-a-provider.md
-      - how-to/replace-a-load-balancer.md
+      - Resize a load balancer: how-to/replace-a-load-balancer.md
       - how-to/run-an-ingress-controller.md
-      - Terminate TLS: how-to/end-tls-at-the-load-balancer.md
-      - Use IPv6: how-to/use-ipv6.md
-      - Send traffic straight to the pods: how-to/serve-pods-directly.md
-      - How it works:
-          - Changes and repairs: explanation/load-balancers.md
-          - explanation/addresses.md
-          - Limits: explanation/load-balancer-limits.md
+      - how-to/end-tls-at-the-load-balancer.md
+      - how-to/use-ipv6.md
+      - how-to/serve-pods-directly.md
+      - Reconciliation and repair: explanation/load-balancers.md
+      - Floating IPs and ownership: explanation/addresses.md
+      - Limitations: explanation/load-balancer-limits.md
   - Volumes:
-      - how-to/use-volumes.md
+      - PVCs and snapshots: how-to/use-volumes.md
       - how-to/use-an-existing-volume.md
-      - how-to/fail-over-from-a-stopped-server.md
       - how-to/back-up-with-velero.md
-      - How it works: explanation/volumes.md
-  - Pod network:
+      - Node failover: how-to/fail-over-from-a-stopped-server.md
+      - explanation/volumes.md
+  - Pod networking:
       - explanation/overlay-or-not.md
       - how-to/turn-on-pod-routes.md
-      - Configure the nodes: how-to/configure-nodes.md
-      - Route on the link: how-to/route-on-the-link.md
-      - how-to/raise-the-route-limit.md
-      - Let the network plugin route: how-to/route-by-the-network-plugin.md
+      - Node configuration: how-to/configure-nodes.md
+      - On-link routes: how-to/route-on-the-link.md
+      - how-to/route-by-the-network-plugin.md
       - how-to/move-from-flannel.md
+      - how-to/raise-the-route-limit.md
       - how-to/share-a-router.md
-      - How it works:
-          - explanation/packets.md
-          - explanation/routes.md
-  - Operate:
+      - explanation/packets.md
+      - explanation/routes.md
+  - Operations:
       - how-to/change-cloud-conf.md
       - how-to/rotate-credentials.md
-      - how-to/log-in-without-a-secret.md
-      - how-to/run-in-a-management-cluster.md
-      - Monitor: how-to/monitor.md
-      - how-to/upgrade-and-uninstall.md
-      - Upgrade notes: how-to/upgrade-notes.md
-      - how-to/live-with-a-provisioner.md
+      - OIDC authentication: how-to/log-in-without-a-secret.md
+      - Monitoring: how-to/monitor.md
+      - how-to/choose-node-addresses.md
+      - how-to/autoscale.md
+      - explanation/nodes.md
+      - Hosted control planes: how-to/run-in-a-management-cluster.md
       - how-to/share-a-cluster.md
       - how-to/serve-several-regions.md
+      - how-to/upgrade-and-uninstall.md
+      - how-to/upgrade-notes.md
       - how-to/restore-etcd.md
       - how-to/hand-over-to-a-new-cluster.md
       - how-to/clean-up-after-a-cluster.md
-      - How nodes are kept: explanation/nodes.md
-  - Repair:
-      - how-to/find-what-is-broken.md
-      - how-to/verify-a-cluster.md
+  - Troubleshooting:
+      - how-to/troubleshoot-installation.md
       - how-to/load-balancers-do-not-work.md
       - how-to/volumes-do-not-work.md
-      - Nodes or routes do not work: how-to/routes-do-not-work.md
+      - how-to/routes-do-not-work.md
       - how-to/use-the-tool.md
-      - Logs and output: explanation/logs-and-output.md
+      - how-to/find-what-is-broken.md
+      - how-to/verify-a-cluster.md
+      - explanation/logs-and-output.md
   - Reference:
       - Overview: reference/README.md
-      - Annotations: reference/annotations.md
+      - Service annotations: reference/annotations.md
       - cloud.conf: reference/cloud-conf.md
-      - Volume parameters: reference/volume-parameters.md
-      - Commands: reference/commands.md
-      - Flags of the controller manager: reference/flags.md
-      - Flags of the CSI driver: reference/csi-flags.md
+      - StorageClass parameters: reference/volume-parameters.md
+      - CCM Helm chart values: reference/ccm-chart.md
+      - CSI Helm chart values: reference/csi-chart.md
+      - CLI reference: reference/commands.md
+      - CCM flags: reference/flags.md
+      - CSI driver flags: reference/csi-flags.md
       - Events: reference/events.md
       - Metrics: reference/metrics.md
-      - States of a volume: reference/volume-states.md
-      - Distributions: reference/distributions.md
+      - Stuck volume states: reference/volume-states.md
+      - reference/distributions.md
+      - explanation/terms.md
       - explanation/promises.md
-      - Compatibility: explanation/compatibility.md
-      - explanation/differences.md
-      - explanation/scale.md
+      - CCM performance: explanation/scale.md
       - explanation/volumes-cost.md
       - explanation/recovery-times.md
-  - Develop:
+  - Development:
       - developing/architecture.md
       - Design:
           - Load balancers: developing/design-of-load-balancers.md
           - Volumes: developing/design-of-volumes.md
           - States of volumes: developing/volume-decisions.md
           - Routes and nodes: developing/design-of-routes.md
-          - The tool's output: developing/design-of-the-tool.md
-          - Rarer failures: developing/rarer-failures.md
+          - CLI output: developing/design-of-the-tool.md
+          - Regression tests: developing/rarer-failures.md
       - Decisions:
           - Overview: adr/README.md
           - adr/0001-observe-plan-apply.md
@@ -126,7 +136,7 @@ nav:
           - adr/0012-failover-from-a-shut-off-server.md
       - developing/release.md
       - developing/what-is-proven.md
-      - Simulate a cloud: how-to/simulate-a-cloud.md
+      - how-to/simulate-a-cloud.md
       - developing/simulator-fidelity.md
       - developing/test-against-real-openstack.md
       - developing/run-real-nodes.md

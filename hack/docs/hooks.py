@@ -1,13 +1,22 @@
 """Hooks for MkDocs, so that pages written for the repository's viewer read the same on the site."""
 
+import json
 import os
 import posixpath
 import re
+from pathlib import Path
 
 from pymdownx.slugs import slugify
 
 LINK = re.compile(r"\[([^\[\]]+)\]\((\.\./[^)\s]+)\)")
 LIST_ITEM = re.compile(r"(?:-|\d+\.) ")
+
+# The site shows each chart's README in place of a page that links to it.
+CHART_PAGES = {
+    "charts/openstack-cloud-controller-manager/README.md": "docs/reference/ccm-chart.md",
+    "charts/openstack-cinder-csi/README.md": "docs/reference/csi-chart.md",
+}
+NOT_SEARCHED = ("adr/", "developing/")
 
 
 def on_config(config):
@@ -15,16 +24,40 @@ def on_config(config):
     config["mdx_configs"]["toc"]["slugify"] = slugify(case="lower")
 
 
-def on_page_markdown(markdown, page, **_):
-    folder = posixpath.dirname("docs/" + page.file.src_uri)
-    return indent_lists(LINK.sub(lambda link: leave_manual(link, folder), markdown))
+def on_page_markdown(markdown, page, config, **_):
+    shown_at = written_at = "docs/" + page.file.src_uri
+    for readme, chart_page in CHART_PAGES.items():
+        if chart_page == shown_at:
+            written_at = readme
+            markdown = (Path(config["docs_dir"]).parent / readme).read_text(encoding="utf-8")
+    return indent_lists(LINK.sub(lambda link: site_link(link, written_at, shown_at), markdown))
 
 
-def leave_manual(link, folder):
-    """Points a link to a file outside of docs at SOURCE_URL. Without that, the text names the file."""
-    text, path = link[1], posixpath.normpath(posixpath.join(folder, link[2]))
+def on_page_content(html, page, **_):
+    """Omits the prefixes of annotations from the sidebar, which is too narrow for them."""
+    if page.file.src_uri == "reference/annotations.md":
+        for title in page.toc:
+            for group in title.children:
+                for annotation in group.children:
+                    annotation.title = annotation.title.rpartition("/")[2]
+    return html
+
+
+def on_post_build(config):
+    """Removes the maintainers' pages from the search index, so that they do not displace the guides."""
+    file = Path(config["site_dir"], "search", "search_index.json")
+    index = json.loads(file.read_text(encoding="utf-8"))
+    index["docs"] = [entry for entry in index["docs"] if not entry["location"].startswith(NOT_SEARCHED)]
+    file.write_text(json.dumps(index), encoding="utf-8")
+
+
+def site_link(link, written_at, shown_at):
+    """Points a link at its page on the site, or else at SOURCE_URL. Without that, the text names the file."""
+    text, path = link[1], posixpath.normpath(posixpath.join(posixpath.dirname(written_at), link[2]))
+    for readme, chart_page in CHART_PAGES.items():
+        path = path.replace(readme, chart_page)
     if path.startswith("docs/"):
-        return link[0]
+        return f"[{text}]({posixpath.relpath(path, posixpath.dirname(shown_at))})"
     if source := os.environ.get("SOURCE_URL"):
         return f"[{text}]({source}/{path})"
     path = path.partition("#")[0]
