@@ -82,7 +82,7 @@ func (o *Options) movePart(ctx context.Context, s *report.Screen, m *movePlan, p
 	for _, object := range part.Objects {
 		if len(object.missing) > 0 {
 			err := s.Step("rights", func(func(string)) (string, error) {
-				return accountName(object.subject) + " has the required permissions", part.program.Grant(ctx, client, object.subject)
+				return accountName(object.subject) + " is authorized", part.program.Grant(ctx, client, object.subject)
 			})
 			if err != nil {
 				return err

@@ -84,7 +84,7 @@ func TestMigrate_ApplyAndRollback(t *testing.T) {
 	before := w.daemonSet().DeepCopy()
 
 	code, out := w.runMigrate(apply)
-	w.wants(code, out, 0, "ServiceAccount cloud/occm has the required permissions", "Underlay serves 2 nodes and 1 load balancer")
+	w.wants(code, out, 0, "ServiceAccount cloud/occm is authorized", "Underlay serves 2 nodes and 1 load balancer")
 	if c := w.daemonSet().Spec.Template.Spec.Containers[0]; c.Image != newManager || slices.Contains(c.Args, "--experimental=1") {
 		t.Errorf("it has not moved: %+v", c)
 	}
