@@ -10,9 +10,7 @@ theme:
   font: false # the site loads nothing from other hosts
   features: [content.code.copy, navigation.top]
 
-plugins:
-  - search:
-      separator: '[\s\-,:;=/."()\[\]]+' # so that kubeletDir finds csi.plugin.nodePlugin.kubeletDir
+extra_css: [stylesheets/tables.css]
 
 markdown_extensions:
   - sane_lists
@@ -28,10 +26,10 @@ nav:
       - Cluster with Terraform: tutorial/cluster-without-an-overlay.md
       - Images and charts: how-to/publish.md
       - Application credentials: how-to/create-a-credential.md
-      - how-to/deploy.md
+      - Installation: how-to/deploy.md
       - how-to/deploy-volumes.md
-      - Install without Helm: how-to/deploy-without-helm.md
-      - Cluster installers: how-to/live-with-a-provisioner.md
+      - Kustomize and static pods: how-to/deploy-without-helm.md
+      - Terraform, Cluster API, k3s and others: how-to/live-with-a-provisioner.md
       - how-to/use-a-proxy.md
   - Migration:
       - Migrate from upstream: how-to/move-to-underlay.md
@@ -40,9 +38,9 @@ nav:
       - explanation/differences.md
   - Load balancers:
       - how-to/expose-a-service.md
-      - Security groups: how-to/admit-load-balancers.md
+      - Security groups (firewall): how-to/admit-load-balancers.md
       - how-to/choose-a-provider.md
-      - Resize a load balancer: how-to/replace-a-load-balancer.md
+      - Resize a load balancer (flavor): how-to/replace-a-load-balancer.md
       - how-to/run-an-ingress-controller.md
       - how-to/end-tls-at-the-load-balancer.md
       - how-to/use-ipv6.md
@@ -71,7 +69,7 @@ nav:
       - how-to/change-cloud-conf.md
       - how-to/rotate-credentials.md
       - OIDC authentication: how-to/log-in-without-a-secret.md
-      - Monitoring: how-to/monitor.md
+      - Prometheus monitoring: how-to/monitor.md
       - how-to/choose-node-addresses.md
       - how-to/autoscale.md
       - explanation/nodes.md

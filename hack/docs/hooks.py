@@ -10,6 +10,8 @@ from pymdownx.slugs import slugify
 
 LINK = re.compile(r"\[([^\[\]]+)\]\((\.\./[^)\s]+)\)")
 LIST_ITEM = re.compile(r"(?:-|\d+\.) ")
+NAME_CELL = re.compile(r"<tr>\n<td><code>[\w./-]{25,}")
+NESTED_FIELD = re.compile(r"\w\.([a-z]+[A-Z]\w*)")
 
 # The site shows each chart's README in place of a page that links to it.
 CHART_PAGES = {
@@ -43,11 +45,21 @@ def on_page_content(html, page, **_):
     return html
 
 
+def on_post_page(html, **_):
+    """Lets long names in tables wrap after dots and underscores. The search has already indexed them whole."""
+    return NAME_CELL.sub(lambda cell: re.sub(r"([._])", r"\1<wbr>", cell[0]), html)
+
+
 def on_post_build(config):
-    """Removes the maintainers' pages from the search index, so that they do not displace the guides."""
+    """Keeps the maintainers' pages and the events from displacing the guides in search results."""
     file = Path(config["site_dir"], "search", "search_index.json")
     index = json.loads(file.read_text(encoding="utf-8"))
     index["docs"] = [entry for entry in index["docs"] if not entry["location"].startswith(NOT_SEARCHED)]
+    for entry in index["docs"]:
+        if entry["location"].startswith("reference/events.html#"):  # a title of one word would outrank all others
+            entry["title"] += " (event reference: meaning and recommended action)"
+        # The search does not split at dots, so loadBalancerIP would not find spec.loadBalancerIP.
+        entry["text"] = " ".join([entry["text"], *sorted(set(NESTED_FIELD.findall(entry["text"])))])
     file.write_text(json.dumps(index), encoding="utf-8")
 
 
