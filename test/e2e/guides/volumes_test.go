@@ -46,7 +46,7 @@ func TestUseVolumes(t *testing.T) {
 	}
 	follow(t, volumesPage, prelude, []step{
 		{"Create a PVC", volume("data", func(v simulator.VolumeState) bool { return v.SizeGiB == 1 })},
-		{"Resize a PVC (volume expansion)", volume("data", func(v simulator.VolumeState) bool { return v.SizeGiB == 2 })},
+		{"Resize or expand a PVC (volume expansion)", volume("data", func(v simulator.VolumeState) bool { return v.SizeGiB == 2 })},
 		{"Change the volume type or metadata", volume("data", func(v simulator.VolumeState) bool { return v.Metadata["tier"] == "gold" })},
 		{"Create a VolumeSnapshot", func(context.Context) bool {
 			return shell(t, prelude+"\nkubectl get volumesnapshots -o jsonpath='{.items[*].status.restoreSize}'") == "2Gi 2Gi"
