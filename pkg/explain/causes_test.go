@@ -247,7 +247,7 @@ func TestClaim_EventOfPredecessor(t *testing.T) {
 			InvolvedObject: v1.ObjectReference{Kind: explain.KindClaim, Namespace: "shop", Name: "data-0", UID: "old"},
 		})
 		chain, err := w.reader().Claim(t.Context(), "shop", "data-0")
-		w.check(chain, err, want{cause: "the claim is new"})
+		w.check(chain, err, want{cause: "the PVC is new"})
 	})
 }
 

@@ -92,17 +92,17 @@ func (f *claimFacts) classHop() Hop {
 	case class != nil:
 		return ok(hopClass, name)
 	case f.bound() || f.claim.Spec.VolumeName != "":
-		return ok(hopClass, cmp.Or(name, "none")+", which a claim with a volume does not need")
+		return ok(hopClass, cmp.Or(name, "none")+", which a PVC with a volume does not need")
 	case f.classes.Err != nil:
 		return unknown(hopClass, f.classes.Err)
 	case name == "" && f.claim.Spec.StorageClassName != nil:
-		return broken(hopClass, "none", "The claim has an empty storageClassName, so it gets no default class and waits for a PersistentVolume without a class.",
-			"kubectl get storageclass", "# create such a PersistentVolume, or delete the claim and create it with a class")
+		return broken(hopClass, "none", "The PVC has an empty storageClassName, so it gets no default StorageClass and waits for a PersistentVolume without a StorageClass.",
+			"kubectl get storageclass", "# create such a PersistentVolume, or delete the PVC and create it with a StorageClass")
 	case name == "":
-		return broken(hopClass, "none", "The claim names no StorageClass, and the cluster has no default one.", "kubectl get storageclass", f.makeDefault())
+		return broken(hopClass, "none", "The PVC names no StorageClass, and the cluster has no default one.", "kubectl get storageclass", f.makeDefault())
 	}
-	return broken(hopClass, name+" does not exist", "The claim names a StorageClass that does not exist, and cannot be changed.", "kubectl get storageclass",
-		"# create that class, or delete the claim and create it with another one")
+	return broken(hopClass, name+" does not exist", "The PVC names a StorageClass that does not exist, and cannot be changed.", "kubectl get storageclass",
+		"# create that StorageClass, or delete the PVC and create it with another one")
 }
 
 // foreign reports whether another driver than Cinder's provides the volume.
@@ -125,7 +125,7 @@ func (f *claimFacts) topologyHop() Hop {
 	listZones := text.Commandf("kubectl get nodes -L %s", block.TopologyZone)
 	if where != "" && found == 0 {
 		return broken(hopTopology, "no node in "+where, "No node matches the topology of the volume, and a volume cannot change its zone. "+
-			"If Cinder's zones are not those of the servers, new claims need ignore-volume-az=true in [BlockStorage].",
+			"If Cinder's zones are not those of the servers, new PVCs need ignore-volume-az=true in [BlockStorage].",
 			listZones, "# add a node there, set ignore-volume-az, or restore a backup in the zone of the nodes")
 	}
 	if why := f.unschedulable(); why != "" {
@@ -158,7 +158,7 @@ func (f *claimFacts) topology() string {
 	if f.bound() {
 		return f.persistent.Value.Spec.NodeAffinity.String()
 	}
-	return "class " + f.className()
+	return "StorageClass " + f.className()
 }
 
 // fits describes where the volume can be, and reports whether a node is there.
@@ -217,22 +217,22 @@ func (f *claimFacts) volumeHop() Hop {
 		return unknown(hopVolume, f.volume.Err)
 	case f.volume.Value == nil:
 		return broken(hopVolume, id+" does not exist", "The volume was deleted in Cinder, or belongs to another project. Its data is gone, unless there is a backup or a snapshot.",
-			"openstack volume backup list", "openstack volume snapshot list", "# then delete the claim and its PersistentVolume, and restore one of them")
+			"openstack volume backup list", "openstack volume snapshot list", "# then delete the PVC and its PersistentVolume, and restore one of them")
 	}
 	v := f.volume.Value
 	evidence := fmt.Sprintf("%s, %s, %d GiB", v.ID, v.Status, v.SizeGiB)
 	switch {
 	case strings.HasPrefix(string(v.Status), "error"):
-		return broken(hopVolume, evidence, "The last operation on the volume failed in Cinder. Usually only the cloud's operators can reset the state.",
-			"openstack --os-volume-api-version 3.3 volume message list", "# operators: after inspecting the volume,", text.Commandf("openstack volume set --state %s %s", idleStatus(v), v.ID))
+		return broken(hopVolume, evidence, "The last operation on the volume failed in Cinder. Usually only your OpenStack administrator can reset the state.",
+			"openstack --os-volume-api-version 3.3 volume message list", "# administrator: after inspecting the volume,", text.Commandf("openstack volume set --state %s %s", idleStatus(v), v.ID))
 	case f.claim != nil && f.claim.Status.Phase == v1.ClaimLost:
-		return broken(hopVolume, evidence, "The claim is Lost: its PersistentVolume is bound to another claim, or was handed over to another cluster.",
+		return broken(hopVolume, evidence, "The PVC is Lost: its PersistentVolume is bound to another PVC, or was handed over to another cluster.",
 			text.Commandf("kubectl describe pv %s", f.persistent.Value.Name))
 	case v.Status == block.StatusAvailable, v.Status == block.StatusInUse:
 		return f.sizeHop(evidence)
 	case slices.Contains(briefStatuses, v.Status) && !v.UpdatedAt.IsZero() && f.now.Sub(v.UpdatedAt) > stuckAfter:
 		return broken(hopVolume, evidence, "The volume has had this status for more than ten minutes, and cannot be attached or detached.",
-			text.Commandf("openstack volume show %s", v.ID), f.driver.log(v.ID), "# give the ID to the operators of the cloud")
+			text.Commandf("openstack volume show %s", v.ID), f.driver.log(v.ID), "# give the ID to your OpenStack administrator")
 	}
 	return waiting(hopVolume, evidence+": a Cinder operation is in progress")
 }
@@ -251,16 +251,16 @@ func (f *claimFacts) noVolume() Hop {
 	waitsForPod := class != nil && class.VolumeBindingMode != nil && *class.VolumeBindingMode == storage.VolumeBindingWaitForFirstConsumer
 	switch {
 	case f.claim.Spec.VolumeName != "":
-		return broken(hopVolume, "PersistentVolume "+f.claim.Spec.VolumeName+" does not exist", "The claim's PersistentVolume was deleted. The volume may still be in Cinder.",
+		return broken(hopVolume, "PersistentVolume "+f.claim.Spec.VolumeName+" does not exist", "The PVC's PersistentVolume was deleted. The volume may still be in Cinder.",
 			text.Commandf("openstack volume list --name %s", f.claim.Spec.VolumeName), f.describe())
 	case f.classHop().State == Broken || f.topologyHop().State == Broken:
 		return affected(hopVolume, "none yet", "")
 	case why != "":
 		return broken(hopVolume, "none yet", why, append(quotaFix(why, ""), f.describe(), f.driver.log(f.name))...)
 	case waitsForPod && len(f.pods.Value) == 0:
-		return waiting(hopVolume, "none yet: it is created when a pod that uses the claim is scheduled")
+		return waiting(hopVolume, "none yet: it is created when a pod that uses the PVC is scheduled")
 	case f.now.Sub(f.claim.CreationTimestamp.Time) < time.Minute:
-		return waiting(hopVolume, "none yet: the claim is new")
+		return waiting(hopVolume, "none yet: the PVC is new")
 	}
-	return broken(hopVolume, "none yet", "The claim is not being provisioned: the CSI controller is not running, or waits for a pod that is not scheduled.", f.driver.pods(), f.describe())
+	return broken(hopVolume, "none yet", "The PVC is not being provisioned: the CSI controller is not running, or waits for a pod that is not scheduled.", f.driver.pods(), f.describe())
 }

@@ -153,7 +153,7 @@ func (f *claimFacts) mountHop() Hop {
 		return unknown(hopMount, f.pods.Err)
 	}
 	if len(f.pods.Value) == 0 {
-		return none(hopMount, "no pod uses the claim")
+		return none(hopMount, "no pod uses the PVC")
 	}
 	var started, waitingPods []string
 	for i := range f.pods.Value {

@@ -15,7 +15,7 @@ func (f *claimFacts) sizeHop(evidence string) Hop {
 	if !f.grows() {
 		return ok(hopVolume, evidence)
 	}
-	evidence += ", and the claim asks for " + f.claim.Spec.Resources.Requests.Storage().String()
+	evidence += ", and the PVC asks for " + f.claim.Spec.Resources.Requests.Storage().String()
 	controllerLog, nodeLog := f.driver.log(f.volume.Value.ID), f.nodePlugin.log(f.volume.Value.ID)
 	stuck := func(why string, fix ...text.Command) Hop {
 		return broken(hopVolume, evidence, why, slices.Concat(quotaFix(why, ""), []text.Command{f.describe()}, fix)...).asWarning()
@@ -31,11 +31,11 @@ func (f *claimFacts) sizeHop(evidence string) Hop {
 	case onNode != nil && !mounted:
 		return ok(hopVolume, evidence+": the filesystem grows when a pod mounts it")
 	case onNode != nil && f.now.Sub(onNode.LastTransitionTime.Time) > stuckAfter:
-		return stuck("The volume has grown, and for more than ten minutes its filesystem has not: the CSI node plugin does not run, or fails.", f.nodePlugin.pods(), nodeLog)
+		return stuck("The volume was resized more than ten minutes ago, but its filesystem was not: the CSI node plugin does not run, or fails.", f.nodePlugin.pods(), nodeLog)
 	case onNode == nil && inCinder != nil && f.now.Sub(inCinder.LastTransitionTime.Time) > stuckAfter:
 		return stuck("The volume has been growing for more than ten minutes: the CSI controller has stopped, or Cinder refuses.", f.driver.pods(), controllerLog)
 	case onNode == nil && inCinder == nil && f.now.Sub(f.lastEdit()) > time.Minute:
-		return stuck("Nothing grows the volume: csi-resizer, a container of the CSI controller, is not running.", f.driver.pods())
+		return stuck("The volume is not resized: csi-resizer, a container of the CSI controller, is not running.", f.driver.pods())
 	}
 	return waiting(hopVolume, evidence+": it is growing")
 }

@@ -21,19 +21,19 @@ func (f *claimFacts) bindingHop() Hop {
 	ref, describe := pv.Spec.ClaimRef, text.Commandf("kubectl describe pv %s", pv.Name)
 	if ref == nil || f.isClaim(ref) {
 		if why := latestMessage(f.claimEvents.Value, "VolumeMismatch", "FailedBinding"); why != "" && ref == nil {
-			return broken(hopClaim, "Pending: "+pv.Name+" does not fit", why, describe, "# delete the claim, and create it with the class, size and access modes of the volume")
+			return broken(hopClaim, "Pending: "+pv.Name+" does not fit", why, describe, "# delete the PVC, and create it with the StorageClass, size and access modes of the volume")
 		}
 		return waiting(hopClaim, "Pending: it is being bound to "+pv.Name)
 	}
 	evidence := fmt.Sprintf("Pending: %s is %s", pv.Name, pv.Status.Phase)
 	switch {
 	case pv.Status.Phase != v1.VolumeReleased:
-		return broken(hopClaim, evidence, "The PersistentVolume belongs to another claim, "+ref.Namespace+"/"+ref.Name+".", describe)
+		return broken(hopClaim, evidence, "The PersistentVolume belongs to another PVC, "+ref.Namespace+"/"+ref.Name+".", describe)
 	case pv.Spec.PersistentVolumeReclaimPolicy != v1.PersistentVolumeReclaimRetain:
-		return broken(hopClaim, evidence, "The PersistentVolume is being deleted, since its claim was deleted.", describe)
+		return broken(hopClaim, evidence, "The PersistentVolume is being deleted, since its PVC was deleted.", describe)
 	}
-	return broken(hopClaim, evidence, "The PersistentVolume is Released: its claimRef still names a deleted claim, so no other claim gets it.",
-		"# this gives the volume, with its data, to the new claim:", f.giveVolume(ref))
+	return broken(hopClaim, evidence, "The PersistentVolume is Released: its claimRef still names a deleted PVC, so no other PVC gets it.",
+		"# this gives the volume, with its data, to the new PVC:", f.giveVolume(ref))
 }
 
 func (f *claimFacts) isClaim(ref *v1.ObjectReference) bool {
@@ -65,6 +65,6 @@ func (f *claimFacts) deletionHop() Hop {
 	if pv.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimRetain {
 		return waiting(hopClaim, evidence+"; its volume is retained")
 	}
-	return broken(hopClaim, evidence, "The claim was deleted, which cannot be undone. When its last pod ends, the volume and its data are deleted too.",
-		"# to keep the volume for a new claim:", text.Commandf("kubectl patch pv %s -p %s", pv.Name, `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)).asWarning()
+	return broken(hopClaim, evidence, "The PVC was deleted, which cannot be undone. When its last pod ends, the volume and its data are deleted too.",
+		"# to keep the volume for a new PVC:", text.Commandf("kubectl patch pv %s -p %s", pv.Name, `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)).asWarning()
 }

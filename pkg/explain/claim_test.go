@@ -97,7 +97,7 @@ func TestClaim_Healthy(t *testing.T) {
 		w.readOnly()
 		w.budget(2, 9)
 		if _, err := w.reader().Claim(t.Context(), "shop", "data-9"); !errors.Is(err, explain.ErrNoObject) {
-			t.Errorf("a claim that does not exist: got %v", err)
+			t.Errorf("a PVC that does not exist: got %v", err)
 		}
 	})
 }

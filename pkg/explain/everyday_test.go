@@ -205,7 +205,7 @@ func TestPod_LeadsToNodeAndClaims(t *testing.T) {
 		}, want{cause: `"evidence": "data-0"`}},
 		"its node":   {func(w *cluster, _ *disk) { w.cloud.SetServerStatus(w.servers[0].ID, "SHUTOFF") }, want{"node", "--node-failover-grace-period", "underlay explain node worker-0"}},
 		"its volume": {func(w *cluster, d *disk) { d.waiting(); d.attached = false; w.cloud.RemoveVolume(d.id) }, want{"claim", "deleted in Cinder", "underlay explain pvc/data-0 -n shop"}},
-		"no claim":   {func(_ *cluster, d *disk) { d.waiting(); d.claim.Name = "other" }, want{"claim", "does not exist", "get pvc"}},
+		"no PVC":     {func(_ *cluster, d *disk) { d.waiting(); d.claim.Name = "other" }, want{"claim", "does not exist", "get pvc"}},
 	} {
 		inCluster(t, name, func(t *testing.T, w *cluster) {
 			d := w.disk()
@@ -234,7 +234,7 @@ func TestClaim_EverydayStates(t *testing.T) {
 	}{
 		"released":               {func(_ *cluster, d *disk) { pending(d, v1.VolumeReleased, "data-0") }, want{"claim", "is Released", `{"claimRef":{"uid":null}}`}},
 		"released by other name": {func(_ *cluster, d *disk) { pending(d, v1.VolumeReleased, "old") }, want{"claim", "is Released", `{"name":"data-0","uid":null}`}},
-		"another claim's":        {func(_ *cluster, d *disk) { pending(d, v1.VolumeBound, "old") }, want{"claim", "another claim, shop/old", "describe pv pvc-1"}},
+		"another PVC's":          {func(_ *cluster, d *disk) { pending(d, v1.VolumeBound, "old") }, want{"claim", "another PVC, shop/old", "describe pv pvc-1"}},
 		"it does not fit": {func(w *cluster, d *disk) {
 			pending(d, v1.VolumeAvailable, "")
 			d.volume.Spec.ClaimRef = nil
@@ -279,7 +279,7 @@ func TestDriver_Crashes(t *testing.T) {
 				Spec:       v1.PodSpec{NodeName: tt.node}, Status: v1.PodStatus{Phase: v1.PodPending},
 			}, tt.reason))
 			if got := w.overview(r); !strings.Contains(got, tt.cluster) || (got == "") != (tt.cluster == "") {
-				t.Errorf("without claims: got %q, want %q", got, tt.cluster)
+				t.Errorf("without PVCs: got %q, want %q", got, tt.cluster)
 			}
 			w.add(w.disk())
 			chain, err := r.Claim(t.Context(), "shop", "data-0")

@@ -110,8 +110,8 @@ func TestClaim_NoFixThatHarmsOrDoesNothing(t *testing.T) {
 		damage        func(*cluster, *disk)
 		hop, unwanted string
 	}{
-		"the claim refuses every class": {func(_ *cluster, d *disk) { d.unbound(); d.claim.Spec.StorageClassName = new("") }, "class", "is-default-class"},
-		"the server is only paused":     {func(w *cluster, _ *disk) { w.cloud.SetServerStatus(w.servers[0].ID, "PAUSED") }, "server", "kubectl taint"},
+		"the PVC refuses every class": {func(_ *cluster, d *disk) { d.unbound(); d.claim.Spec.StorageClassName = new("") }, "class", "is-default-class"},
+		"the server is only paused":   {func(w *cluster, _ *disk) { w.cloud.SetServerStatus(w.servers[0].ID, "PAUSED") }, "server", "kubectl taint"},
 		"only the kubelet has stopped": {func(w *cluster, _ *disk) {
 			w.changeNode(func(n *v1.Node) { n.Status.Conditions = nil })
 		}, "server", "kubectl taint"},

@@ -222,7 +222,7 @@ func (n *network) forwardingHop(r *neutron.RouterState, subnetID string, address
 		return broken(hopRouter, routerName(r)+" is disabled", "The router was disabled, and forwards nothing.", text.Commandf("openstack router set --enable %s", r.ID))
 	case r.Failed:
 		return broken(hopRouter, routerName(r)+" is in ERROR", "Neutron could not set the router up.",
-			text.Commandf("openstack router show %s", r.ID), "# give the ID to the operators of the cloud")
+			text.Commandf("openstack router show %s", r.ID), "# give the ID to your OpenStack administrator")
 	}
 	hops := []Hop{ok(hopRouter, routerName(r))}
 	own := ""

@@ -33,6 +33,6 @@ func (f *nodeFacts) egressHop() Hop {
 	}
 	return broken(hopEgress, evidence,
 		"With enable_snat=false, packets leave the router with the private addresses of nodes and pods. No reply comes back, unless the cloud routes their subnet.",
-		"# by default only the operators of the cloud may do this:",
+		"# by default only your OpenStack administrator may do this:",
 		text.Commandf("openstack router set --external-gateway %s --enable-snat %s", r.GatewayNetworkID, r.ID)).asAside()
 }

@@ -13,9 +13,9 @@ import (
 // The causes of what security groups refuse within the cluster.
 const (
 	causeNoGroup     = "The node's port has no security group but those of Services, so it drops what other nodes and their pods send."
-	causeNodesIn     = "No security group of the node admits the other nodes. They pass connections to its pods with their own address."
-	causePodsIn      = "No security group of the node admits the pods of other nodes."
-	causeRemoteGroup = "Only a rule with a remote group admits the pods of other nodes. With OVN such a rule does not match the addresses of pods."
+	causeNodesIn     = "No security group of the node allows the other nodes. They pass connections to its pods with their own address."
+	causePodsIn      = "No security group of the node allows the pods of other nodes."
+	causeRemoteGroup = "Only a rule with a remote group allows the pods of other nodes. With OVN such a rule does not match the addresses of pods."
 	causeOut         = "No security group of the node lets packets out to other nodes and their pods."
 )
 
@@ -113,7 +113,7 @@ func (f *nodeFacts) exchangeHop(self *peer) Hop {
 		in := neutron.Flow{Direction: neutron.Ingress, Protocol: "tcp", Ports: neutron.AllPorts, Remote: self.subnet}
 		return broken(hopGroups, "the port has none", causeNoGroup, f.allow(self.port, in, self.subnet)...)
 	}
-	evidence := "they admit the other nodes"
+	evidence := "they allow the other nodes"
 	if f.config.Route.Present {
 		evidence += " and their pods"
 	}
@@ -171,7 +171,7 @@ func (f *nodeFacts) podsToNode(self, other *peer, cidr netip.Prefix, direction s
 
 // refusal is a hop at which the port of a node refuses a flow within the cluster. source is that of the rule to add.
 func (n *network) refusal(hop string, at *peer, f neutron.Flow, source netip.Prefix, cause string) Hop {
-	evidence := "no rule admits " + f.String() + " from " + source.String()
+	evidence := "no rule allows " + f.String() + " from " + source.String()
 	if f.Direction == neutron.Egress {
 		evidence = "no rule allows " + f.String() + " to " + source.String()
 		if cause != causeRemoteGroup {

@@ -342,12 +342,12 @@ func (f *nodeFacts) quotaHop() Hop {
 		return f.routesOff(hopQuota)
 	case f.full():
 		return broken(hopQuota, fmt.Sprintf("%s on %s, and no room for this node's", step.Count(len(r.Routes), "route"), routerName(r)),
-			cmp.Or(latestMessage(f.warnings.Value, "RouteLimitReached"), fmt.Sprintf("Neutron allows %d routes per router, unless the cloud's operators raise that.", defaultRouteLimit)),
-			text.Commandf("openstack router show -c routes %s", r.ID), "# remove unused routes, or ask the operators of the cloud to raise max_routes in neutron.conf, from 2026.2 on the quota router_route",
+			cmp.Or(latestMessage(f.warnings.Value, "RouteLimitReached"), fmt.Sprintf("Neutron allows %d routes per router, unless your OpenStack administrator raises that.", defaultRouteLimit)),
+			text.Commandf("openstack router show -c routes %s", r.ID), "# remove unused routes, or ask your OpenStack administrator to raise max_routes in neutron.conf, from 2026.2 on the quota router_route",
 			"# or do without routes on the router, by underlay node-config --on-link: docs/how-to/route-on-the-link.md")
 	case port != nil && pairs != "":
 		return broken(hopQuota, fmt.Sprintf("port %s has %s, and no room", port.ID, step.Count(len(port.AddressPairs), "address pair")), pairs,
-			text.Commandf("openstack port show -c allowed_address_pairs %s", port.ID), "# remove unused pairs, or ask the operators of the cloud to raise max_allowed_address_pair")
+			text.Commandf("openstack port show -c allowed_address_pairs %s", port.ID), "# remove unused pairs, or ask your OpenStack administrator to raise max_allowed_address_pair")
 	case f.config.Route.UsesOnLink():
 		return none(hopQuota, "on-link routes need no room on the router")
 	case r == nil:

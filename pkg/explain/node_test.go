@@ -191,18 +191,18 @@ func TestNode_EveryHop(t *testing.T) {
 		"the port has no group":           {func(w *cluster) { w.setGroups(0) }, want{"security groups", "no security group", "openstack port set --security-group "}},
 		"another port has no group":       {func(w *cluster) { w.setGroups(1) }, want{}},
 		"no port has a group":             {func(w *cluster) { w.setGroups(0); w.setGroups(1) }, want{"security groups", "no security group", "security group create blue-nodes"}},
-		"only a remote group admits pods": {func(w *cluster) { w.revoke(forPods) }, want{"security groups", "remote group", "--protocol any --remote-ip 10.244.0.0/23 "}},
+		"only a remote group allows pods": {func(w *cluster) { w.revoke(forPods) }, want{"security groups", "remote group", "--protocol any --remote-ip 10.244.0.0/23 "}},
 		"a remote group on Neutron's agents": {func(w *cluster) {
 			w.revoke(forPods)
 			w.cloud.AddPort(simulator.PortSpec{NetworkID: w.cloud.Nodes.ID, DeviceID: "dhcp-1", DeviceOwner: "network:dhcp"})
 		}, want{}},
-		"nothing admits pods": {func(w *cluster) {
+		"nothing allows pods": {func(w *cluster) {
 			w.revoke(func(r simulator.SecurityRuleState) bool { return r.Direction == "ingress" })
 			w.allow(tree.RuleMatch{RemotePrefix: nodeCIDR})
-		}, want{"security groups", "admits the pods", "--ingress --ethertype IPv4 --protocol any --remote-ip 10.244.0.0/23 "}},
-		"nothing admits nodes": {func(w *cluster) { w.revoke(byGroup) }, want{"security groups", "admits the other nodes", "--remote-ip " + nodeCIDR}},
+		}, want{"security groups", "allows the pods", "--ingress --ethertype IPv4 --protocol any --remote-ip 10.244.0.0/23 "}},
+		"nothing allows nodes": {func(w *cluster) { w.revoke(byGroup) }, want{"security groups", "allows the other nodes", "--remote-ip " + nodeCIDR}},
 		"nothing gets out":     {func(w *cluster) { w.revoke(isEgress) }, want{"security groups", "lets packets out", "--egress"}},
-		"several rules admit the pods": {func(w *cluster) {
+		"several rules allow the pods": {func(w *cluster) {
 			w.revoke(forPods)
 			for _, protocol := range []string{"tcp", "udp"} {
 				w.allow(tree.RuleMatch{Protocol: protocol, RemotePrefix: "10.244.1.0/25"})
@@ -210,7 +210,7 @@ func TestNode_EveryHop(t *testing.T) {
 				w.allow(tree.RuleMatch{Protocol: protocol, RemotePrefix: "10.244.1.128/25", PortMin: 1000, PortMax: 65535})
 			}
 		}, want{}},
-		"an overlay without a rule": {func(w *cluster) { w.conf.Route.Present = false; w.revoke(byGroup) }, want{"security groups", "admits the other nodes", "--remote-ip " + nodeCIDR}},
+		"an overlay without a rule": {func(w *cluster) { w.conf.Route.Present = false; w.revoke(byGroup) }, want{"security groups", "allows the other nodes", "--remote-ip " + nodeCIDR}},
 		"an overlay with one port": {func(w *cluster) {
 			w.conf.Route.Present = false
 			w.revoke(byGroup)

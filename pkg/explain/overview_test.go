@@ -196,7 +196,7 @@ func TestVolume_WithAndWithoutClaim(t *testing.T) {
 		d.attached, d.attachment, d.pod = false, nil, nil
 		w.add(d)
 		if chain, err := w.reader().Volume(t.Context(), "pvc-1"); err != nil || chain.Name != "shop/data-0" {
-			t.Errorf("with a claim: got %+v and %v", chain, err)
+			t.Errorf("with a PVC: got %+v and %v", chain, err)
 		}
 		w.must(w.kube.CoreV1().PersistentVolumeClaims("shop").Delete(t.Context(), "data-0", metav1.DeleteOptions{}))
 		chain, err := w.reader().Volume(t.Context(), "pvc-1")
@@ -216,7 +216,7 @@ func TestCluster_FailedVolume(t *testing.T) {
 		pv := w.disk().volume
 		pv.Status = v1.PersistentVolumeStatus{Phase: v1.VolumeFailed, Message: "it has snapshots"}
 		w.create(pv)
-		if diff := cmp.Diff([]string{"broken claim: pvc-1"}, w.findings(t.Context())); diff != "" {
+		if diff := cmp.Diff([]string{"broken PVC: pvc-1"}, w.findings(t.Context())); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	})

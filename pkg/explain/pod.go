@@ -59,7 +59,7 @@ func (s *tracer) nodeOfPod(ctx context.Context, pod *v1.Pod) (Hop, *Chain) {
 func (s *tracer) claimOfPod(ctx context.Context, pod *v1.Pod, name string) (Hop, *Chain) {
 	switch chain, err := s.claimChain(ctx, pod.Namespace, name); {
 	case errors.Is(err, ErrNoObject):
-		return broken(hopClaim, name+" does not exist", "The pod names a claim that does not exist.", text.Commandf("kubectl -n %s get pvc", pod.Namespace)), nil
+		return broken(hopClaim, name+" does not exist", "The pod names a PVC that does not exist.", text.Commandf("kubectl -n %s get pvc", pod.Namespace)), nil
 	case err != nil:
 		return unread(hopClaim, err), nil
 	default:

@@ -100,14 +100,14 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 		return f.noBalancer()
 	}
 	evidence := fmt.Sprintf("%s, %s, %s", b.ID, b.Provisioning, b.Operating)
-	failover := []text.Command{text.Commandf("openstack loadbalancer failover --wait %s", b.ID), "# if that is denied, give the ID to the operators of the cloud"}
+	failover := []text.Command{text.Commandf("openstack loadbalancer failover --wait %s", b.ID), "# if that is denied, give the ID to your OpenStack administrator"}
 	if b.Provider == tree.OVN {
-		failover = []text.Command{text.Commandf("openstack loadbalancer status show %s", b.ID), "# give the ID to the operators of the cloud"}
+		failover = []text.Command{text.Commandf("openstack loadbalancer status show %s", b.ID), "# give the ID to your OpenStack administrator"}
 	}
 	switch {
 	case b.Provisioning.Pending() && f.stuck(b.UpdatedAt):
-		return broken(hopBalancer, evidence+" since "+b.UpdatedAt, "An Octavia operation has been pending for more than ten minutes and blocks all changes. Only the cloud's operators can end that.",
-			text.Commandf("openstack loadbalancer show %s", b.ID), "# give the ID to the operators of the cloud")
+		return broken(hopBalancer, evidence+" since "+b.UpdatedAt, "An Octavia operation has been pending for more than ten minutes and blocks all changes. Only your OpenStack administrator can end that.",
+			text.Commandf("openstack loadbalancer show %s", b.ID), "# give the ID to your OpenStack administrator")
 	case f.service.DeletionTimestamp != nil:
 		return f.deletionHop(b.ID)
 	case b.Provisioning == tree.Failed:

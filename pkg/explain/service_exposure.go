@@ -46,13 +46,13 @@ func (f *serviceFacts) unwantedAtListener(l *tree.Listener) Hop {
 			allowed = []netip.Prefix{everywhere(address)}
 		}
 		for _, p := range allowed {
-			evidence := fmt.Sprintf("%s admits %s at %s", l.Key(), p, vip.Address)
+			evidence := fmt.Sprintf("%s allows %s at %s", l.Key(), p, vip.Address)
 			switch {
 			case !sameFamily(p, address):
 			case f.confinedAt(vip) && spec.IPv6Internet(p):
 				return broken(hopListeners, evidence, causeGlobalAddress, "# list the clients in spec.loadBalancerSourceRanges, or ::/0 for all:", f.kubectl("edit")).asWarning()
 			case l.Settings.AllowedCIDRs == nil && !neutron.Covered(p, f.clientsAt(address)):
-				return broken(hopListeners, evidence, "The listener admits clients outside the Service's source ranges: this Octavia has no allowed CIDRs.",
+				return broken(hopListeners, evidence, "The listener allows clients outside the Service's source ranges: this Octavia has no allowed CIDRs.",
 					f.kubectl("describe")).asWarning()
 			}
 		}
@@ -102,9 +102,9 @@ func (f *serviceFacts) unwantedAtPort(port *neutron.Port, in neutron.Flow, wante
 		return unchecked(hopGroups, unseenGroups)
 	case rule == nil:
 		return broken(hopGroups, "port "+port.ID+" has no port security", causeOpenNodes,
-			text.Commandf("openstack port show %s", port.ID), "# turn port security on, with groups that admit the cluster's own traffic").asWarning()
+			text.Commandf("openstack port show %s", port.ID), "# turn port security on, with groups that allow the cluster's own traffic").asWarning()
 	default:
-		return broken(hopGroups, fmt.Sprintf("rule %s admits %s to %s", rule.ID, rule.Remote, in), causeOpenNodes,
+		return broken(hopGroups, fmt.Sprintf("rule %s allows %s to %s", rule.ID, rule.Remote, in), causeOpenNodes,
 			showRules(rule.GroupID), "# narrow or delete the rule once no other Service depends on it").asWarning()
 	}
 }

@@ -143,7 +143,7 @@ func (f *serviceFacts) admission(b *backend, at *peer, in neutron.Flow) Hop {
 	case v == neutron.Unseen:
 		return unchecked(hopGroups, unseenGroups)
 	case v == neutron.Partly && proxy && !b.fails():
-		return unchecked(hopGroups, "they admit a part of "+in.Remote.String()+", and the load balancer's own address there is not visible")
+		return unchecked(hopGroups, "they allow a part of "+in.Remote.String()+", and the load balancer's own address there is not visible")
 	case v == neutron.Partly && in.Remote.Bits() == 0 && own.AdmitsPublic(in):
 		return ok(hopGroups, "only for some clients")
 	}
@@ -182,7 +182,7 @@ func (f *serviceFacts) vipGroupsHop(vip tree.VIP, port *tree.Port) Hop {
 		in.RemoteGroups = own.RemoteGroups() // a client may be in any group
 		switch v, _ := own.Check(in); v {
 		case neutron.Refused:
-			hops = append(hops, broken(hopVIP, "port "+port.ID+" admits nobody to "+key.String(), "No security group of the VIP has a rule for this port of the Service.",
+			hops = append(hops, broken(hopVIP, "port "+port.ID+" allows nobody to "+key.String(), "No security group of the VIP has a rule for this port of the Service.",
 				showRules(ids[0]), "# add a rule there for the clients that may connect"))
 		case neutron.Unseen:
 			hops = append(hops, unchecked(hopVIP, unseenGroups))

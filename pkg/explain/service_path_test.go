@@ -100,7 +100,7 @@ func TestService_Path(t *testing.T) {
 			w.edit("router", w.cloud.RouterID, "external_gateway_info", nil)
 		}, want: want{"router", "not connected", "--external"}},
 		"the VIP port of OVN is disabled": {conf: ovn, damage: func(w *cluster) { w.disable("port", w.balancer().VIPPortID) }, want: want{"VIP port", "was disabled", "port set --enable "}},
-		"the groups of the VIP admit nobody": {damage: func(w *cluster) {
+		"the groups of the VIP allow nobody": {damage: func(w *cluster) {
 			g, err := w.client.CreateSecurityGroup(w.t.Context(), "vip", "", false)
 			w.must(err)
 			w.cloud.EditLoadBalancer(w.balancer().ID, simulator.Attributes{"vip_sg_ids": []any{g.ID}})
@@ -169,9 +169,9 @@ func TestService_Path(t *testing.T) {
 		"a route shadows a pod":       {damage: func(w *cluster) { w.route("10.244.0.0/25", "192.168.11.200") }, want: want{"node to pod", "longer prefix", "remove route"}},
 		"a route shadows no pod":      {damage: func(w *cluster) { w.route("10.244.0.128/25", "192.168.11.200") }},
 		"no address pair":             {damage: func(w *cluster) { w.cloud.SetAddressPairs(w.servers[1].PortIDs[0]) }, want: want{"node to pod", "address pair", "--allowed-address"}},
-		"nodes do not admit nodes":    {damage: func(w *cluster) { w.revoke(byGroup) }, want: want{"node to pod", "admits the other nodes", "--protocol any --remote-ip " + nodeCIDR}},
+		"nodes do not allow nodes":    {damage: func(w *cluster) { w.revoke(byGroup) }, want: want{"node to pod", "allows the other nodes", "--protocol any --remote-ip " + nodeCIDR}},
 		"nodes send nothing":          {damage: func(w *cluster) { w.revoke(isEgress) }, want: want{"node to pod", "lets packets out", "--egress"}},
-		"an overlay without a rule":   {damage: func(w *cluster) { w.conf.Route.Present = false; w.revoke(byGroup) }, want: want{"node to pod", "admits the other nodes", "--remote-ip"}},
+		"an overlay without a rule":   {damage: func(w *cluster) { w.conf.Route.Present = false; w.revoke(byGroup) }, want: want{"node to pod", "allows the other nodes", "--remote-ip"}},
 		"direct":                      {kind: direct, damage: nothing},
 		"direct, a pod is no member":  {kind: direct, damage: func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Pools[0].Members[0].ID) }, want: want{"members", "adds and removes", "logs"}},
 		"direct, the pods are silent": {kind: direct, damage: func(w *cluster) { w.members("ERROR") }, want: want{"members", "do not answer", "underlay verify"}},
@@ -195,15 +195,15 @@ func TestService_Path(t *testing.T) {
 			w.changePods(func(p *v1.Pod) { p.Spec.Containers[0].Ports[0].Name = "metrics" })
 		}, want: want{"pods", "targetPort", "# set targetPort"}},
 
-		"a policy admits nothing": {damage: func(w *cluster) { w.policy("deny") }, want: want{"NetworkPolicy", "isolates", "describe networkpolicy deny"}},
-		"another admits the ports": {damage: func(w *cluster) {
+		"a policy allows nothing": {damage: func(w *cluster) { w.policy("deny") }, want: want{"NetworkPolicy", "isolates", "describe networkpolicy deny"}},
+		"another allows the ports": {damage: func(w *cluster) {
 			w.policy("deny")
 			w.policy("web", toPorts(intstr.FromString("http"), intstr.FromInt32(8443)))
 		}},
-		"it admits the Service's": {damage: func(w *cluster) { w.policy("web", toPorts(intstr.FromInt32(80), intstr.FromInt32(443))) }, want: want{"NetworkPolicy", "no rule admits", "TCP/8080"}},
-		"it admits the nodes":     {damage: func(w *cluster) { w.policy("web", fromBlock(nodeCIDR)) }},
-		"it admits all but nodes": {damage: func(w *cluster) { w.policy("web", fromBlock("0.0.0.0/0", "192.168.0.0/16")) }, want: want{"NetworkPolicy", "admits others", "ipBlock " + nodeCIDR}},
-		"it admits clients, OVN":  {conf: ovn, kind: local, damage: func(w *cluster) { w.policy("web", fromBlock("198.51.100.0/24")) }},
+		"it allows the Service's": {damage: func(w *cluster) { w.policy("web", toPorts(intstr.FromInt32(80), intstr.FromInt32(443))) }, want: want{"NetworkPolicy", "no rule allows", "TCP/8080"}},
+		"it allows the nodes":     {damage: func(w *cluster) { w.policy("web", fromBlock(nodeCIDR)) }},
+		"it allows all but nodes": {damage: func(w *cluster) { w.policy("web", fromBlock("0.0.0.0/0", "192.168.0.0/16")) }, want: want{"NetworkPolicy", "allows others", "ipBlock " + nodeCIDR}},
+		"it allows clients, OVN":  {conf: ovn, kind: local, damage: func(w *cluster) { w.policy("web", fromBlock("198.51.100.0/24")) }},
 		"it is only for what leaves": {damage: func(w *cluster) {
 			w.create(&networking.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "out"}, Spec: networking.NetworkPolicySpec{PolicyTypes: []networking.PolicyType{networking.PolicyTypeEgress}}})
 		}},
@@ -260,7 +260,7 @@ func TestService_DualStack(t *testing.T) {
 		}
 		w.revoke(func(r simulator.SecurityRuleState) bool { return r.EtherType == "IPv6" && byGroup(r) })
 		chain, err := w.reader().Service(t.Context(), "shop", "web")
-		w.check(chain, err, want{"node to pod", "admits the other nodes", "--ethertype IPv6 --protocol any --remote-ip fd00:1::/64"})
+		w.check(chain, err, want{"node to pod", "allows the other nodes", "--ethertype IPv6 --protocol any --remote-ip fd00:1::/64"})
 		w.route("fd00:244::/80", w.servers[1].Addresses[1])
 		chain, err = w.reader().Node(t.Context(), "worker-0")
 		w.check(chain, err, want{"route", "longer prefix", "destination=fd00:244::/80,"})

@@ -96,7 +96,7 @@ func (f *serviceFacts) podPolicyHop(pod *v1.Pod, transport tree.Protocol, port i
 			}
 			rules = append(rules, fmt.Sprint(policy.Name, "/", number))
 			if peers = append(peers, rule.From...); len(rule.From) == 0 {
-				return ok(hopPolicy, policy.Name+" admits everybody")
+				return ok(hopPolicy, policy.Name+" allows everybody")
 			}
 		}
 	}
@@ -115,14 +115,14 @@ func (f *serviceFacts) podPolicyHop(pod *v1.Pod, transport tree.Protocol, port i
 	switch {
 	case len(peers) == 0:
 		return broken(hopPolicy, joinTruncated(names)+": nobody may connect to "+key.String(),
-			"A NetworkPolicy isolates the pods, and no rule admits their port. A network plugin that enforces policies drops the connections.", show, advice)
+			"A NetworkPolicy isolates the pods, and no rule allows their port. A network plugin that enforces policies drops the connections.", show, advice)
 	case admitted == len(sources):
 		return ok(hopPolicy, joinTruncated(names)+": only for some clients")
 	case admitted == 0 && !f.config.Route.Present && !f.local():
-		return unchecked(hopPolicy, joinTruncated(names)+" admits only some sources, and the network plugin chooses that of the load balancer's connections")
+		return unchecked(hopPolicy, joinTruncated(names)+" allows only some sources, and the network plugin chooses that of the load balancer's connections")
 	}
 	return broken(hopPolicy, joinTruncated(names)+": "+step.Count(len(sources)-admitted, "source")+" of the load balancer's connections may not connect to "+key.String(),
-		"A NetworkPolicy admits others, but not the addresses with which connections from the load balancer arrive.", show, advice).degradedIf(admitted > 0)
+		"A NetworkPolicy allows others, but not the addresses with which connections from the load balancer arrive.", show, advice).degradedIf(admitted > 0)
 }
 
 // widened returns the subnet of a node's address; any other prefix is returned as it is.

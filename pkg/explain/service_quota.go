@@ -75,5 +75,5 @@ func quotaFix(message, project string) []text.Command {
 	if project != "" {
 		fix = append(fix, text.Commandf("openstack loadbalancer quota show %s", project))
 	}
-	return append(fix, "# delete what is not used, or ask the operators of the cloud for more")
+	return append(fix, "# delete what is not used, or ask your OpenStack administrator for more")
 }

@@ -99,7 +99,7 @@ func (f *serviceFacts) connect(r *neutron.RouterState) []text.Command {
 func (f *serviceFacts) disabledOutside(ip *tree.FloatingIP) Hop {
 	h := f.disabledHop(hopRouter, "", ip.NetworkID)
 	if h.Faulty() {
-		h.Fix = append([]string{"# the external network usually belongs to the operators of the cloud:"}, h.Fix...)
+		h.Fix = append([]string{"# the external network usually belongs to your OpenStack administrator:"}, h.Fix...)
 	}
 	return h
 }

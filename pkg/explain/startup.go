@@ -49,7 +49,7 @@ func (s *tracer) startupHop(ctx context.Context, hop string, p program, effect s
 		trouble.addEvent(latestMessage(s.read.Warnings(ctx, p.workload.Kind, &p.workload.Meta).Value, "FailedCreate"))
 	}
 	if cause, fix := s.configProblem(ctx, p); cause != "" {
-		trouble.cause, trouble.fix, trouble.own = strings.TrimSpace(sentence(trouble.cause)+" "+cause), append(fix, trouble.fix...), true
+		trouble.cause, trouble.fix, trouble.own = strings.TrimSpace(cause+" "+trouble.cause), append(fix, trouble.fix...), true
 	}
 	if !trouble.own {
 		return ok(hop)

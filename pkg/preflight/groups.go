@@ -123,7 +123,7 @@ func (p *project) nodePortRules() Result {
 	return r
 }
 
-const blocks = "not admitted"
+const blocks = "not allowed"
 
 // judgeGroups checks the group of the options. Without one it checks the servers on the nodes' subnets, and if there are
 // none yet, looks for a group that would do.
@@ -155,7 +155,7 @@ func (p *project) judgeGroups(needed []traffic, admitted string) Result {
 		if len(choices) > 1 {
 			admitted += "; all nodes need it"
 		}
-		return result(OK, names+" admits "+admitted)
+		return result(OK, names+" allows "+admitted)
 	}
 	var whats []string
 	var fix []text.Command

@@ -41,7 +41,7 @@ func (p *project) extensions() Result {
 		return result(Skipped, routesOff)
 	case p.needsRouter() && !has.Routes:
 		return result(Fails, "Neutron lacks extraroute, so routers take no pod routes",
-			"# ask the cloud's operators for it, or let the network plugin route: address-pairs-only=true in [Route]")
+			"# ask your OpenStack administrator for it, or let the network plugin route: address-pairs-only=true in [Route]")
 	case !has.AddressPairs:
 		return result(Warning, "Neutron lacks allowed-address-pairs, so ports with port security drop the packets of pods",
 			"# turn port security off on the port of each node:", "# openstack port set --no-security-group --disable-port-security PORT")
@@ -67,7 +67,7 @@ func (p *project) routerCheck() Result {
 	case r.Disabled:
 		return result(Fails, r.label()+" is disabled", text.Commandf("openstack router set --enable %s", r.ID))
 	case r.Failed:
-		return result(Fails, r.label()+" is in ERROR", "# give its ID to the cloud's operators", text.Commandf("openstack router show %s", r.ID))
+		return result(Fails, r.label()+" is in ERROR", "# give its ID to your OpenStack administrator", text.Commandf("openstack router show %s", r.ID))
 	case r.ProjectID != "" && r.ProjectID != p.identity.Value.Project:
 		return p.routerOfOthers(r)
 	case len(p.nodeSubnets()) == 0:
@@ -229,7 +229,7 @@ func (p *project) externalNetwork() Result {
 	case named != "" && p.external(named) == nil:
 		return result(Fails, "floating-network-id "+named+" is no external network", "# correct it in [LoadBalancer], or remove the line", listExternal)
 	case len(all) == 0:
-		return result(Warning, "the project sees none, so load balancers get no floating IP", "# ask the cloud's operators for one", internal)
+		return result(Warning, "the project sees none, so load balancers get no floating IP", "# ask your OpenStack administrator for one", internal)
 	case r == nil || !p.behindRouter(&sections(p.Config)[0]):
 		return result(Skipped, p.externalName(cmp.Or(named, all[0].ID))+" exists; whether a router leads there is not known")
 	case r.GatewayNetworkID == "":

@@ -56,7 +56,7 @@ func (p *project) offer(s *section, kind offerKind, wanted string, offered snaps
 		names := lists.Map(enabled, func(o openstack.Offer) string { return o.Name })
 		return result(Fails, "Octavia has no "+kind.noun+" "+wanted+butHas(names), s.correct(kind.key), kind.list)
 	case !found.Enabled:
-		return result(Fails, "the cloud's operators have disabled the "+kind.noun+" "+found.Name, s.correct(kind.key), kind.list)
+		return result(Fails, "your OpenStack administrator has disabled the "+kind.noun+" "+found.Name, s.correct(kind.key), kind.list)
 	}
 	return result(OK, cmp.Or(found.Name, wanted))
 }

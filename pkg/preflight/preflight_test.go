@@ -59,10 +59,10 @@ func (p *project) hostRoutes(all ...map[string]string) {
 // Each key is the beginning of the result that the change causes.
 var changes = map[string]func(p *project){
 	"pod routes ok room for 30 nodes":       func(*project) {},
-	"pod rules fails not admitted":          func(p *project) { p.Boot("node") },
+	"pod rules fails not allowed":           func(p *project) { p.Boot("node") },
 	"pod rules fails the project has no":    func(p *project) { p.Group = "none" },
 	"pod rules skipped pod routes are off":  func(p *project) { p.ClusterCIDRs = nil },
-	"NodePort rules fails not admitted":     func(p *project) { p.Config.LoadBalancer.LBProvider = "ovn" },
+	"NodePort rules fails not allowed":      func(p *project) { p.Config.LoadBalancer.LBProvider = "ovn" },
 	"NodePort rules ok":                     func(p *project) { p.Config.LoadBalancer.ManageSecurityGroups = true },
 	"login fails Keystone refuses":          func(p *project) { p.Config.Global.Password = "wrong" },
 	"roles fails reader":                    func(p *project) { p.credential(simulator.ApplicationCredentialSpec{Roles: []string{"reader"}}) },
@@ -79,10 +79,10 @@ var changes = map[string]func(p *project){
 	"Octavia quotas fails used up: listene": func(p *project) { p.SetLoadBalancerQuota("", "listener", 0) },
 	"volumes warning used up":               func(p *project) { p.SetVolumeQuota("", "volumes", 0) },
 	"load balancers skipped":                func(p *project) { p.Config.LoadBalancer.Enabled = false },
-	"pod rules fails not admitted by group default: packets from pods (with OVN,": func(p *project) {
+	"pod rules fails not allowed by group default: packets from pods (with OVN,": func(p *project) {
 		p.AddPort(simulator.PortSpec{NetworkID: p.Nodes.ID, DeviceID: "ovnmeta-" + p.Nodes.ID, DeviceOwner: "network:distributed"})
 	},
-	"pod rules fails not admitted by a port without groups": func(p *project) {
+	"pod rules fails not allowed by a port without groups": func(p *project) {
 		port := p.Boot("node").PortIDs[0]
 		p.SetPortSecurity(port, false) // takes the groups away
 		p.SetPortSecurity(port, true)
@@ -91,7 +91,7 @@ var changes = map[string]func(p *project){
 		p.DetachSubnet(p.RouterID, p.Nodes.SubnetIDs[0])
 		p.AddNetwork(simulator.NetworkSpec{Name: "other", Subnets: []string{"192.168.0.0/24"}})
 	},
-	"pod rules ok group default admits": func(p *project) {
+	"pod rules ok group default allows": func(p *project) {
 		p.AddPort(simulator.PortSpec{NetworkID: p.Nodes.ID, DeviceID: "dhcp1-" + p.Nodes.ID, DeviceOwner: "network:dhcp"})
 	},
 	"load balancers unknown GET": func(p *project) {

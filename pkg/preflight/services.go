@@ -32,7 +32,7 @@ func (p *project) loadBalancers() Result {
 	case !p.Config.LoadBalancer.Enabled:
 		return result(Skipped, "cloud.conf turns them off")
 	case errors.Is(err, cloud.ErrUnsupported):
-		return result(Fails, "the catalog has no Octavia"+p.inRegion(), "# ask the cloud's operators for it, or write enabled=false into [LoadBalancer]")
+		return result(Fails, "the catalog has no Octavia"+p.inRegion(), "# ask your OpenStack administrator for it, or write enabled=false into [LoadBalancer]")
 	case p.refusedFor(balancerRole, err):
 		return result(Fails, "Octavia refuses these credentials: up to OpenStack 2024.2 it requires the role "+balancerRole, p.grant(balancerRole)...)
 	case err != nil:
@@ -50,7 +50,7 @@ func (p *project) providersCheck() Result {
 	offered, provider := p.providers.Value, p.Config.LoadBalancer.LBProvider
 	list := strings.Join(offered, ", ")
 	missing := func(name, section string) Result {
-		fix := text.Command("# ask the cloud's operators for a provider")
+		fix := text.Command("# ask your OpenStack administrator for a provider")
 		if len(offered) > 0 {
 			fix = text.Commandf("# write lb-provider=%s into ", offered[0]) + text.Command(section)
 		}

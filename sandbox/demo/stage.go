@@ -37,9 +37,9 @@ func (d *demo) stages() []stage {
 	newcomer, leaver := nodeName(first+1), nodeName(min(2, first))
 	return []stage{
 		{title: step.Count(first, "node") + joins(first), do: join(1, first)},
+		{title: "A volume: " + volumeName, onlyVolume: true, do: func(ctx context.Context) error { return d.provision(ctx, leaver) }},
 		{title: "One more joins: " + newcomer, do: join(first+1, first+1)},
 		{title: "A Service of type LoadBalancer: " + serviceName, do: d.serve},
-		{title: "A volume: " + volumeName, onlyVolume: true, do: func(ctx context.Context) error { return d.provision(ctx, leaver) }},
 		{title: "One leaves: " + leaver, do: func(ctx context.Context) error { return d.cluster.Leave(ctx, leaver) }},
 	}
 }

@@ -59,7 +59,7 @@ func newDriver(cloudConf string) (*controller.Service, error) {
 
 // provision creates the volume, and attaches it to a node.
 func (d *demo) provision(ctx context.Context, node string) error {
-	d.screen.Note("The real CSI controller does the work. The demo calls it in place of the CSI sidecars, and mounts nothing.")
+	d.screen.Note("The demo calls the real CSI controller in place of the CSI sidecars. Nothing is mounted.")
 	d.screen.Line("")
 	began := time.Now()
 	driver, err := newDriver(d.cluster.CloudConf())

@@ -38,12 +38,14 @@ could not be checked are kept.
 
 The command authenticates with --cloud-config, --os-cloud, OS_CLOUD or an
 openrc. It stops if your kubectl context shows that the selected cluster's cloud
-controller manager is running. It continues if no API server responds.
+controller manager is running. A slow or failed login does not count as a
+deleted cluster.
 
 Volumes, snapshots and backups that match the cluster ID or --volume-cluster are
 deleted only with --delete-volumes. A volume and its snapshots and backups are
 kept if it is attached, has a snapshot that someone else created, or matches
-only by a name that another cluster may use.
+only by a name that another cluster may use. If another cluster uses one of the
+selected volumes, all are kept.
 
 Use --orphans on a running cluster to delete only the resources whose Service no
 longer exists. The Services are checked again before each step.

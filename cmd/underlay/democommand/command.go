@@ -12,11 +12,11 @@ import (
 func New(o demo.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Show pod routes and a load balancer on a real Kubernetes and a simulated OpenStack",
+		Short: "Run pod routes, a load balancer and a volume on a simulated OpenStack",
 		Long: `Starts a real Kubernetes control plane, a simulated OpenStack and the cloud
-controller manager on loopback ports, has nodes join and leave and a Service of
-type LoadBalancer served, and shows how the tenant router and the load balancer
-follow. Needs no root, no containers and no cloud.
+controller manager on this machine. Nodes join, a volume is attached, a Service
+gets a load balancer, and a server is deleted. The demo calls the CSI controller
+in place of the CSI sidecars. It needs no root access, containers or cloud.
 
 The first run builds Kubernetes from source, which needs the go command, 1.26 or
 newer, and takes several minutes; the binaries stay in the cache folder for the

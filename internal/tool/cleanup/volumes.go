@@ -171,7 +171,7 @@ func retainFamily(f *volumeFamily, exit int) []retained {
 func volumeLabel(v block.Volume) string {
 	label := fmt.Sprintf("volume %s (%d GiB", cmp.Or(v.Name, v.ID), v.SizeGiB)
 	if claim := claimOf(v.Metadata); claim != "" {
-		label += " of claim " + claim
+		label += " of PVC " + claim
 	}
 	return label + ")"
 }

@@ -53,7 +53,7 @@ func TestCleanupVolumes_KeptByDefault(t *testing.T) {
 		if code, out = w.cleanup(Options{ClusterID: blue.UID, VolumeCluster: "prod", Yes: true}); code != exitRemaining || strings.Contains(out, "Nothing is left") {
 			t.Fatalf("got exit code %d and\n%s", code, out)
 		}
-		for _, want := range []string{"volume pvc-1 (3 GiB of claim shop/data): it holds data", "volume pvc-2", "snapshot snap-1"} {
+		for _, want := range []string{"volume pvc-1 (3 GiB of PVC shop/data): it holds data", "volume pvc-2", "snapshot snap-1"} {
 			if !strings.Contains(out, want) {
 				t.Errorf("no %q in\n%s", want, out)
 			}
@@ -70,7 +70,7 @@ func TestCleanupVolumes_KeptByDefault(t *testing.T) {
 			t.Errorf("while a server has one of them: got exit code %d and\n%s", code, out)
 		}
 		w.Die(s)
-		if code, out = w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true}); code != exitRemaining || !strings.Contains(out, "delete volume pvc-1 (3 GiB of claim shop/data) with its data") {
+		if code, out = w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true}); code != exitRemaining || !strings.Contains(out, "delete volume pvc-1 (3 GiB of PVC shop/data) with its data") {
 			t.Errorf("without --yes: got exit code %d and\n%s", code, out)
 		}
 		if diff := cmp.Diff(all, w.VolumeNames()); diff != "" {

@@ -73,7 +73,7 @@ func (s *Cluster) SettleRoutes(ctx context.Context, reader *explain.Reader) {
 
 // ShowProgress lets a reader of a whole cluster show its progress on a terminal. The result removes that line.
 func ShowProgress(stderr io.Writer, reader *explain.Reader) (remove func()) {
-	progress := report.NewPage(stderr).Progress(stderr, "Checking nodes, Services and claims")
+	progress := report.NewPage(stderr).Progress(stderr, "Checking nodes, Services and PVCs")
 	reader.Progress = progress.Set
 	return progress.Clear
 }

@@ -80,7 +80,7 @@ func TestExplain_Arguments(t *testing.T) {
 	}
 	for want, args := range map[string][]string{
 		"another namespace: shop/web":   {"service", "web"},
-		"a Service, node, claim or pod": {"nothing", "-n", "shop"},
+		"a Service, node, PVC or pod":   {"nothing", "-n", "shop"},
 		"with the address 192.0.2.1":    {"192.0.2.1"},
 		"PersistentVolume pvc-9":        {"pv/pvc-9"},
 		"unsupported kind job":          {"job", "web-0"},
@@ -151,7 +151,7 @@ func TestExplain_Rights(t *testing.T) {
 		t.Fatal(err)
 	}
 	if code, out := w.explain("text", "pvc/shop/data"); code != 1 || !strings.Contains(out, id+", available") || !strings.Contains(out, "volumeattachments") {
-		t.Errorf("a claim: got exit code %d and\n%s", code, out)
+		t.Errorf("a PVC: got exit code %d and\n%s", code, out)
 	}
 }
 

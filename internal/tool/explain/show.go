@@ -109,7 +109,7 @@ func showOverview(out io.Writer, p *report.Page, o *explain.Overview, target con
 	}
 	p.Hang(out, "", overviewHeadline(name, o), color.Bold)
 	p.Print(out, "Checked: %s%s with a load balancer, %s", nodes,
-		step.Count(o.Checked[explain.KindService], "Service"), step.Count(o.Checked[explain.KindClaim], "claim"))
+		step.Count(o.Checked[explain.KindService], "Service"), step.Count(o.Checked[explain.KindClaim], "PVC"))
 	p.Findings(out, lists.Map(o.Findings, printable))
 	ShowWarnings(out, p, o.Warnings, "svc")
 	if !o.Has(explain.Broken, explain.Degraded, explain.Unknown) {

@@ -124,7 +124,7 @@ func (t target) follow(ctx context.Context, r *explain.Reader) ([]*explain.Chain
 			return chains, err
 		}
 	}
-	return nil, fmt.Errorf("find a Service, node, claim or pod named %s (namespace %s): %w", t.name, t.namespace, explain.ErrNoObject)
+	return nil, fmt.Errorf("find a Service, node, PVC or pod named %s (namespace %s): %w", t.name, t.namespace, explain.ErrNoObject)
 }
 
 func (t target) followPod(ctx context.Context, r *explain.Reader) ([]*explain.Chain, error) {

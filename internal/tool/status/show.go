@@ -48,7 +48,7 @@ func showNotChecked(out io.Writer, p *report.Page, hops []string, target connect
 		return
 	}
 	report.Line(out, "")
-	p.Print(out, "Not checked: %s. To see which read has failed or needs a right:", strings.Join(hops, ", "))
+	p.Print(out, "Not checked: %s. To see which read has failed or needs a permission:", strings.Join(hops, ", "))
 	p.Command(out, "  ", target.Suggest("underlay explain"))
 }
 

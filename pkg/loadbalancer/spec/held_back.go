@@ -22,8 +22,8 @@ import (
 
 // SettingHeldBack is the reason of the notice about such a value.
 var SettingHeldBack = warning(telemetry.Event{Reason: "SettingHeldBack",
-	Meaning: "The value in the message cannot be read. Its setting stays as it is: a new port gets what the other ports have, a new load balancer the default. All else follows the Service, unless the value decides who can connect.",
-	Advice:  "Write the value as the message says, or remove it. A corrected value takes effect at once, so check first that the pods expect it, above all with `proxy-protocol`."})
+	Meaning: "An annotation has an invalid value, so its setting is not changed. A new port gets the value of the other ports, and a new load balancer gets the default. Other changes are applied, unless the annotation controls access.",
+	Advice:  "Correct or remove the annotation. The new value takes effect immediately, so check that the pods expect it, especially for `proxy-protocol`."})
 
 const addressField = "spec.loadBalancerIP"
 

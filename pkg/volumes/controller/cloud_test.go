@@ -123,7 +123,7 @@ type claims map[string]map[string]string
 func (c claims) Annotations(_ context.Context, claim controller.Claim) (map[string]string, error) {
 	found, ok := c[claim.Namespace+"/"+claim.Name]
 	if !ok {
-		return nil, fmt.Errorf("claim %v: %w", claim, cloud.ErrNotFound)
+		return nil, fmt.Errorf("PVC %v: %w", claim, cloud.ErrNotFound)
 	}
 	return found, nil
 }

@@ -56,7 +56,7 @@ func (c *clusterID) get(ctx context.Context) string {
 	default:
 		if c.failed.IsZero() {
 			klog.FromContext(ctx).Info("New volumes, snapshots and backups carry only the cluster's name, so underlay cleanup cannot tell them from those of "+
-				"another cluster with that name. For the ID, the driver needs the right to get the namespace kube-system", "err", err)
+				"another cluster with that name. For the ID, the driver needs permission to get the namespace kube-system", "err", err)
 		}
 		c.failed = time.Now()
 	}

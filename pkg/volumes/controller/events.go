@@ -21,13 +21,13 @@ type LogOnly struct{}
 func (LogOnly) Event(context.Context, Subject, telemetry.Event, string, string) {}
 
 // followMessage is the advice for every event of an obstacle.
-const followMessage = "Follow the message: it has the command that removes the obstacle, and says if only the cloud operator may run it. The request is repeated and then succeeds."
+const followMessage = "Apply the fix in the message. The request is retried automatically."
 
 var (
 	eventOrphan = telemetry.Event{
 		Reason: "VolumeAttachmentOrphaned", Type: "Warning", Object: "PersistentVolumeClaim",
 		Meaning: "Cinder still showed the volume as attached to a server that no longer exists in Nova. The attachment is removed, and the volume can be used elsewhere.",
-		Advice:  "Nothing. If it happens often, ask the cloud operator why servers are deleted without detaching their volumes.",
+		Advice:  "None. If it happens often, ask your OpenStack administrator why servers are deleted without detaching their volumes.",
 	}
 	eventHeld = telemetry.Event{
 		Reason: "VolumeHeld", Type: "Warning", Object: "PersistentVolumeClaim",
@@ -37,27 +37,27 @@ var (
 	}
 	eventNotAttached = telemetry.Event{
 		Reason: "VolumeNotAttached", Type: "Warning", Object: "PersistentVolumeClaim",
-		Meaning: "The volume cannot be attached to the node of its Pod, and that will not change by itself. The cause is the status of the volume or the node's server.",
+		Meaning: "The volume cannot be attached to the node of its Pod without intervention. The cause is the status of the volume or the node's server.",
 		Advice:  followMessage,
 	}
 	eventNotCreated = telemetry.Event{
 		Reason: "VolumeNotCreated", Type: "Warning", Object: "PersistentVolumeClaim",
-		Meaning: "The volume cannot be created, and that will not change by itself: a quota is used up, Cinder keeps failing, or the volume or its source stays in a status for too long.",
+		Meaning: "The volume cannot be created without intervention: a quota is used up, Cinder keeps failing, or the volume or its source stays in a status for too long.",
 		Advice:  followMessage,
 	}
 	eventVolumeNotDeleted = telemetry.Event{
 		Reason: "VolumeNotDeleted", Type: "Warning", Object: "PersistentVolume",
-		Meaning: "The volume cannot be deleted, and that will not change by itself: Cinder has failed, or snapshots, clones, a group or a server need it. It still incurs costs.",
+		Meaning: "The volume cannot be deleted without intervention: Cinder has failed, or snapshots, clones, a group or a server need it. It still incurs costs.",
 		Advice:  followMessage,
 	}
 	eventNotGrown = telemetry.Event{
 		Reason: "VolumeNotExtended", Type: "Warning", Object: "PersistentVolumeClaim",
-		Meaning: "The volume cannot be extended, and that will not change by itself. The data and the old size are unchanged.",
+		Meaning: "The volume cannot be resized without intervention. The data and the old size are unchanged.",
 		Advice:  followMessage,
 	}
 	eventNotModified = telemetry.Event{
 		Reason: "VolumeNotModified", Type: "Warning", Object: "PersistentVolumeClaim",
-		Meaning: "The volume cannot get the type or the metadata of its VolumeAttributesClass, and that will not change by itself.",
+		Meaning: "The volume cannot get the type or the metadata of its VolumeAttributesClass without intervention.",
 		Advice:  followMessage,
 	}
 	eventSnapshotNotCreated = telemetry.Event{
@@ -67,13 +67,13 @@ var (
 	}
 	eventSnapshotNotDeleted = telemetry.Event{
 		Reason: "SnapshotNotDeleted", Type: "Warning", Object: "VolumeSnapshot, VolumeSnapshotContent or VolumeGroupSnapshotContent",
-		Meaning: "A snapshot, backup or group snapshot cannot be deleted, and that will not change by itself: Cinder has failed, or restored volumes or later backups need it. It still incurs costs.",
+		Meaning: "A snapshot, backup or group snapshot cannot be deleted without intervention: Cinder has failed, or restored volumes or later backups need it. It still incurs costs.",
 		Advice:  followMessage,
 	}
 	eventZoneHasNoNode = telemetry.Event{
 		Reason: "VolumeZoneHasNoNode", Type: "Warning", Object: "PersistentVolumeClaim",
-		Meaning: "The parameter `availability` of the class has put the volume into a zone that none of the nodes for the claim is in. Its Pod stays Pending until a node is there.",
-		Advice:  "If Cinder's zones are not those of the servers, set `ignore-volume-az=true` in `[BlockStorage]`, and create the claim again. Otherwise correct the class, or add a node in that zone.",
+		Meaning: "The parameter `availability` of the StorageClass has put the volume into a zone that none of the nodes for the PVC is in. Its Pod stays Pending until a node is there.",
+		Advice:  "If Cinder's zones are not those of the servers, set `ignore-volume-az=true` in `[BlockStorage]`, and create the PVC again. Otherwise correct the StorageClass, or add a node in that zone.",
 	}
 	eventInOtherZone = telemetry.Event{
 		Reason: "VolumeInOtherZone", Type: "Warning", Object: "PersistentVolumeClaim",
@@ -83,18 +83,18 @@ var (
 	eventDuplicate = telemetry.Event{
 		Reason: "VolumeDuplicateRemoved", Type: "Normal", Object: "PersistentVolumeClaim",
 		Meaning: "The cloud executed a request to create the volume twice, for example because a response was lost. The empty duplicate is deleted.",
-		Advice:  "Nothing.",
+		Advice:  "None.",
 	}
 	eventHandedOver = telemetry.Event{
 		Reason: "VolumeHandedOver", Type: "Normal", Object: "PersistentVolume",
 		Meaning: "The volume was handed over to another cluster. The PersistentVolume is removed, and the volume stays.",
-		Advice:  "Nothing.",
+		Advice:  "None.",
 	}
 	eventUnknownParameter = telemetry.Event{
 		Reason: "UnknownParameter", Type: "Warning", Object: "PersistentVolumeClaim, VolumeSnapshot or VolumeGroupSnapshotContent",
-		Meaning: "The class has a parameter, or the claim an annotation of this driver, that the driver does not know. The message suggests the right name. " +
+		Meaning: "The driver does not recognize a parameter or a PVC annotation. The message suggests the correct name. " +
 			"The volume or snapshot is created without it; only a VolumeAttributesClass is refused.",
-		Advice: "Correct the name. The parameters of a class cannot be changed: delete the class and create it again. Existing volumes stay as they are.",
+		Advice: "Correct the name. Parameters are immutable, so recreate the object that has them. Existing volumes are not affected.",
 	}
 )
 

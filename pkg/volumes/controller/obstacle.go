@@ -75,7 +75,7 @@ func (s *Service) report(ctx context.Context, op operation, err error) error {
 	if r.Patience > 0 {
 		message += fmt.Sprintf(", for %d minutes now", lasted/time.Minute)
 	}
-	message += ". Way out: " + r.Text
+	message += ". Fix: " + r.Text
 	if r.Held && op.event == eventNotAttached {
 		op.event = eventHeld
 	}

@@ -31,7 +31,7 @@ var storageClass = parameterTable[createRequest]{on: "StorageClass", rows: slice
 	{
 		Parameter{
 			Name: "requireEncryption", Default: "false", Ours: true, synonyms: []string{"encrypted", "encryption", "encrypt", "luks"},
-			Meaning: "`true`: a claim gets an encrypted volume or none. It encrypts nothing: the volume type must, and the source of a clone or a restore must be encrypted too.",
+			Meaning: "If `true`, provisioning fails unless the volume is encrypted. The volume type provides the encryption. The source of a clone or a restore must be encrypted too.",
 		},
 		func(o *createRequest, _, value string) (err error) {
 			if o.encrypted, err = strconv.ParseBool(value); err != nil {
@@ -72,7 +72,7 @@ var storageClass = parameterTable[createRequest]{on: "StorageClass", rows: slice
 	{
 		Parameter{
 			Name: sidecarPrefix + "pv" + anyKey, Default: "none", unadvised: true,
-			Meaning: "Not for classes: with `--extra-create-metadata`, external-provisioner adds the names of claim and PersistentVolume. They become metadata of the volume.",
+			Meaning: "Set automatically: with `--extra-create-metadata`, external-provisioner adds the names of PVC and PersistentVolume. They become metadata of the volume.",
 		},
 		func(o *createRequest, key, value string) error {
 			o.metadata[sidecarPrefix+"pv"+key] = value
@@ -145,12 +145,12 @@ var snapshotClass = parameterTable[copyRequest]{on: "VolumeSnapshotClass", rows:
 		},
 		func(o *copyRequest, _, value string) error { return appendMetadata(o.metadata, value) },
 	},
-	{Parameter{Name: "force-create", Meaning: "Accepted and ignored: snapshots of in-use volumes are always forced. cinder-csi-plugin needs `true` for them.", synonyms: []string{"force"}}, nil},
+	{Parameter{Name: "force-create", Meaning: "Accepted and ignored: snapshots of in-use volumes are always forced. The upstream driver needs `true` for them.", synonyms: []string{"force"}}, nil},
 	{Parameter{Name: "backup-max-duration-seconds-per-gb", Meaning: "Accepted and ignored: no request waits for a backup."}, nil},
 	{
 		Parameter{
 			Name: sidecarPrefix + "volumesnapshot" + anyKey, Default: "none", unadvised: true,
-			Meaning: "Not for classes: with `--extra-create-metadata`, external-snapshotter adds the names of the VolumeSnapshot and its content. They become metadata of the snapshot.",
+			Meaning: "Set automatically: with `--extra-create-metadata`, external-snapshotter adds the names of the VolumeSnapshot and its content. They become metadata of the snapshot.",
 		},
 		func(o *copyRequest, key, value string) error {
 			o.metadata[sidecarPrefix+"volumesnapshot"+key] = value
@@ -167,7 +167,7 @@ var groupSnapshotClass = parameterTable[groupRequest]{on: "VolumeGroupSnapshotCl
 	{
 		Parameter{
 			Name: sidecarPrefix + "volumegroupsnapshotcontent/name", Default: "none", Ours: true, unadvised: true,
-			Meaning: "Not for classes: with `--extra-create-metadata`, external-snapshotter adds it. Events are recorded on this object.",
+			Meaning: "Set automatically: with `--extra-create-metadata`, external-snapshotter adds it. Events are recorded on this object.",
 		},
 		storeText(func(o *groupRequest) *string { return &o.content }),
 	},

@@ -164,7 +164,7 @@ func (c *copyOperation) step(ctx context.Context, taken volumeCopy, duplicates [
 		for _, x := range duplicates {
 			if x.status == block.SnapshotErrorDeleting {
 				c.s.recordEvent(ctx, c.subject(), eventSnapshotNotDeleted, x.id,
-					"The "+x.kind()+" "+x.name+" was taken twice, and Cinder could not delete the duplicate. Way out: "+verdict.NotDeleted("volume "+x.kind(), x.id).Text)
+					"The "+x.kind()+" "+x.name+" was taken twice, and Cinder could not delete the duplicate. Fix: "+verdict.NotDeleted("volume "+x.kind(), x.id).Text)
 				continue
 			}
 			if err := c.p.deleteCopyAndWait(ctx, x); err != nil {

@@ -212,7 +212,7 @@ func (c *creation) setSchedulerHints(ctx context.Context, w *block.VolumeRequest
 		return nil
 	}
 	if err != nil {
-		return readError(ctx, "read claim "+claim.Namespace+"/"+claim.Name, err)
+		return readError(ctx, "read PVC "+claim.Namespace+"/"+claim.Name, err)
 	}
 	var desired placement
 	unknown, err := claimAnnotations.read(annotations, &desired)
