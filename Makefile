@@ -178,10 +178,11 @@ clean: ## Remove what was built here, but not the Kubernetes cache
 ##@ All tests (root on Debian)
 
 # Each part of test-full runs alone too. Its lists run beside each other; the parts of the first take turns at one test bed.
+# test-unit plays the explorer's fixed histories. With TIME, it also searches for new ones.
 PARTS := test-on-amphorae test-l3agent test-verify test-dns test-handover test-onlink test-on-ml2 test-on-ovn \
 	| test-disks test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed test-oidc \
 	test test-short test-plain test-darwin test-unit test-race test-guests test-node-config \
-	| explore \
+	$(if $(TIME),| explore) \
 	test-servers
 
 # ALONE are the parts that start after all others have ended, because their virtual machines need both cores.
@@ -196,7 +197,7 @@ WITH_CLOUD    = $(filter-out $(ON_TESTBEDS),$(PARTS:test-on-ovn=$(ON_CLOUD)))
 test-full: ## Install what the tests below need, and run them (PARTS=)
 	hack/packages buildah:buildah busybox:busybox chromium:chromium curl:curl dropbear:dropbear-bin gpg:gpg gpg-agent:gpg-agent nc.openbsd:netcat-openbsd \
 		qemu-system-x86_64:qemu-system-x86 ssh:openssh-client systemd-analyze:systemd wget:wget
-	CI=true TIME=$(or $(TIME),30m) hack/parts '$(filter-out $(ALONE),$(PARTS))' $(filter $(ALONE),$(PARTS))
+	CI=true hack/parts '$(filter-out $(ALONE),$(PARTS))' $(filter $(ALONE),$(PARTS))
 
 ##@ Tests without a cloud
 

@@ -13,6 +13,7 @@ jobs:
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 150
+    continue-on-error: ${{ matrix.parts == 'explore' }} # new seeds also find the documented limitations
     strategy:
       fail-fast: false
       matrix:

@@ -49,7 +49,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: cinder-csi-plugin
-          image: registry.example.org/underlay/cinder-csi-plugin:v0.4.0
+          image: registry.example.org/underlay/cinder-csi-plugin:v0.5.0
           imagePullPolicy: IfNotPresent
           command: [/bin/cinder-csi-plugin]
           args:

@@ -23,7 +23,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: openstack-cloud-controller-manager
-      image: registry.example.org/underlay/openstack-cloud-controller-manager:v0.4.0
+      image: registry.example.org/underlay/openstack-cloud-controller-manager:v0.5.0
       imagePullPolicy: IfNotPresent
       command: [/bin/openstack-cloud-controller-manager]
       args:
