@@ -13,6 +13,7 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	v1 "k8s.io/api/core/v1"
+	discovery "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
@@ -22,6 +23,7 @@ import (
 	"underlay/internal/tool/cleanup"
 	cli "underlay/internal/tool/connect"
 	"underlay/pkg/config"
+	"underlay/pkg/explain"
 	"underlay/pkg/openstack"
 	"underlay/pkg/preflight"
 	"underlay/pkg/routes"
@@ -48,6 +50,7 @@ func TestFirstInstallation(t *testing.T) {
 				stop()
 				i.wantNodes()
 				i.wantService()
+				i.wantNoFault()
 				i.wantVolumes()
 				i.cleanUp()
 			})
@@ -136,6 +139,25 @@ func (i *installation) wantService() {
 	for range len(i.events.Events) {
 		if event := <-i.events.Events; strings.HasPrefix(event, v1.EventTypeWarning) {
 			i.t.Error(event)
+		}
+	}
+}
+
+func (i *installation) wantNoFault() {
+	i.must(i.api.Tracker().Add(&discovery.EndpointSlice{
+		ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Name: "web", Labels: map[string]string{discovery.LabelServiceName: "web-0"}},
+		AddressType: discovery.AddressTypeIPv4,
+		Ports:       []discovery.EndpointPort{{Name: new("p80"), Port: new(int32(8080))}, {Name: new("p443"), Port: new(int32(8080))}},
+		Endpoints:   []discovery.Endpoint{{Addresses: []string{"10.244.0.5"}, NodeName: new("node-0")}},
+	}))
+	cfg, client := i.connect()
+	cfg.Route.Present = len(i.podCIDRs) > 0
+	reader := explain.Reader{Kubernetes: i.api, Cloud: client, Config: cfg, ClusterName: "kubernetes", ClusterCIDRs: i.podCIDRs, OnlyAPIs: true}
+	overview, err := reader.Cluster(i.t.Context())
+	i.must(err)
+	for _, f := range overview.Findings {
+		if f.State != explain.None && cfg.LoadBalancer.Enabled {
+			i.t.Errorf("explain reports %+v", f)
 		}
 	}
 }

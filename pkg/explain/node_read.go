@@ -69,10 +69,9 @@ func (s *tracer) nodeChain(ctx context.Context, node *v1.Node) *Chain {
 		func() { edit = s.configHops(ctx) },
 		func() { strays = s.strayPods(ctx, node) },
 	)
-	// In an overview, the hop of the cluster says whether pod routes are still off.
-	warnings := lists.Filter(recentWarnings(f.warnings.Value, s.now), func(w Warning) bool {
-		return w.Reason != "PodRoutesOff" || !s.Config.Route.Present || s.RoutesDropped != "" && !s.ofAll
-	})
+	// The event is outdated once routes are managed again. An overview has a hop for it.
+	showRoutesOff := !s.Config.Route.Present || s.RoutesDropped != "" && !s.ofAll
+	warnings := lists.Filter(recentWarnings(f.warnings.Value, s.now), func(w Warning) bool { return w.Reason != "PodRoutesOff" || showRoutesOff })
 	return f.chain(controller, edit, strays).warn(warnings, f.warnings.Err)
 }
 

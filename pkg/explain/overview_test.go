@@ -216,7 +216,7 @@ func TestCluster_FailedVolume(t *testing.T) {
 		pv := w.disk().volume
 		pv.Status = v1.PersistentVolumeStatus{Phase: v1.VolumeFailed, Message: "it has snapshots"}
 		w.create(pv)
-		if diff := cmp.Diff([]string{"broken PVC: pvc-1"}, w.findings(t.Context())); diff != "" {
+		if diff := cmp.Diff([]string{"broken claim: pvc-1"}, w.findings(t.Context())); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	})

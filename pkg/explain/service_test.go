@@ -167,7 +167,7 @@ func TestService_EveryHop(t *testing.T) {
 		"the load balancer is stuck": {func(w *cluster) {
 			w.cloud.SetLoadBalancerStatus(w.balancer().ID, "PENDING_UPDATE")
 			time.Sleep(time.Hour)
-		}, want{"load balancer", "more than ten minutes", "operators"}},
+		}, want{"load balancer", "more than ten minutes", "administrator"}},
 		"the load balancer is disabled": {func(w *cluster) { edit(w, w.balancer().ID, off) }, want{"load balancer", "load balancer was disabled", "openstack loadbalancer set --enable "}},
 		"the amphorae are silent": {func(w *cluster) {
 			w.cloud.SetLoadBalancerOperatingStatus(w.balancer().ID, "OFFLINE")

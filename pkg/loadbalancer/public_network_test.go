@@ -1,6 +1,7 @@
 package loadbalancer_test
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -8,12 +9,14 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
 )
 
 // The only node is on a network that the provider shares, and that is not external.
 func TestSharedNetwork_PublicAddresses(t *testing.T) {
+	skip.Slow(t)
 	const public, direct = "198.51.100.0/24", "198.51.100."
 	provider := strings.Repeat("f", 32)
 	for name, c := range map[string]struct {
@@ -51,12 +54,17 @@ func TestSharedNetwork_PublicAddresses(t *testing.T) {
 				p := w.start()
 				w.service("web", c.change)
 				first := w.shows("web")
-				pass(90 * time.Minute) // Neutron is asked again after an hour
+				pass(70 * time.Minute) // Neutron is asked again after an hour
 				if got := w.shows("web"); got != first || !strings.HasPrefix(got, c.address) {
 					t.Errorf("got %s and then %s, want %s", first, got, c.address)
 				}
 				if events := strings.Join(p.said(), "\n"); strings.Contains(events, "Warning") != (c.warning != "") || !strings.Contains(events, c.warning) {
 					t.Errorf("want the warning %q, got:\n%s", c.warning, events)
+				}
+				w.cloud.AddFault(simulator.Fault{Match: "POST /v2.0/floatingips", Status: http.StatusServiceUnavailable})
+				pass(time.Hour)
+				if got := spec.ShownAddress(w.get("web")); got != first {
+					t.Errorf("while Neutron fails: got the address %q, want %s", got, first)
 				}
 				p.end()
 			})

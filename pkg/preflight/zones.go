@@ -23,7 +23,7 @@ func readZones(ctx context.Context, s *snapshot.Snapshot, client *storage.Client
 	}
 }
 
-// check says whether a PVC gets a volume in every zone of Nova. Like volumesCheck, it never fails.
+// check reports whether a PVC gets a volume in every zone of Nova. Like volumesCheck, it never fails.
 func (z availabilityZones) check(ignoreVolumeZone bool) Result {
 	if ignoreVolumeZone {
 		return result(OK, "nodes in every zone use every volume: ignore-volume-az is set")

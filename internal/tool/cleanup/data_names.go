@@ -47,7 +47,8 @@ func serversWithPods(project leftovers.Project, clusterCIDRs []netip.Prefix) set
 	for _, port := range lists.Pointers(project.Ports) {
 		for _, pair := range port.AddressPairs {
 			prefix, err := netip.ParsePrefix(pair.IPAddress)
-			if isRange := err == nil && prefix.Bits() > 0 && !prefix.IsSingleIP(); !isRange || project.Servers[port.DeviceID] == "" {
+			isRange := err == nil && prefix.Bits() > 0 && !prefix.IsSingleIP()
+			if !isRange || project.Servers[port.DeviceID] == "" {
 				continue
 			}
 			byNetwork[port.NetworkID] = append(byNetwork[port.NetworkID], port.DeviceID)

@@ -2,7 +2,7 @@ package cleanup
 
 import "cmp"
 
-// decision says whether data may be deleted. The zero value keeps them.
+// decision allows or forbids the deletion of data. The zero value keeps them.
 type decision struct {
 	deletable bool
 	reason    string

@@ -491,30 +491,28 @@ func TestConfirm_InterruptIsNo(t *testing.T) {
 
 // What the controller manager itself makes is what the cleanup finds: all of it.
 func TestCleanup_FindsAllCreated(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newBubbleLiving(t)
-		conf, err := os.ReadFile(w.Conf)
+	w := newLiving(t)
+	conf, err := os.ReadFile(w.Conf)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(w.Conf, append(conf, "\n[LoadBalancer]\nmanage-security-groups=true\ncreate-monitor=true\n"...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w.Serve()
+	if len(w.BalancerNames()) != 1 || len(w.Cloud.FloatingIPs()) != 1 || len(w.GroupNames()) != 1 {
+		t.Fatalf("got %v, %v, %v; want one of each", w.BalancerNames(), w.Cloud.FloatingIPs(), w.GroupNames())
+	}
+	w.Die(w.Stack)
+	if code, out := w.project().cleanup(Options{ClusterID: blue.UID, CIDRs: podCIDRs, Yes: true}); code != 0 {
+		t.Fatalf("got exit code %d and\n%s", code, out)
+	}
+	if left := append(w.BalancerNames(), w.GroupNames()...); len(left)+len(w.Cloud.FloatingIPs()) > 0 {
+		t.Errorf("left: %v, %v", left, w.Cloud.FloatingIPs())
+	}
+	for i, err := range w.Unstack(w.Stack) {
 		if err != nil {
-			t.Fatal(err)
+			t.Errorf("delete %d of the stack: %v", i, err)
 		}
-		if err := os.WriteFile(w.Conf, append(conf, "\n[LoadBalancer]\nmanage-security-groups=true\ncreate-monitor=true\n"...), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		w.Serve()
-		if len(w.BalancerNames()) != 1 || len(w.Cloud.FloatingIPs()) != 1 || len(w.GroupNames()) != 1 {
-			t.Fatalf("got %v, %v, %v; want one of each", w.BalancerNames(), w.Cloud.FloatingIPs(), w.GroupNames())
-		}
-		w.Die(w.Stack)
-		if code, out := w.project().cleanup(Options{ClusterID: blue.UID, CIDRs: podCIDRs, Yes: true}); code != 0 {
-			t.Fatalf("got exit code %d and\n%s", code, out)
-		}
-		if left := append(w.BalancerNames(), w.GroupNames()...); len(left)+len(w.Cloud.FloatingIPs()) > 0 {
-			t.Errorf("left: %v, %v", left, w.Cloud.FloatingIPs())
-		}
-		for i, err := range w.Unstack(w.Stack) {
-			if err != nil {
-				t.Errorf("delete %d of the stack: %v", i, err)
-			}
-		}
-	})
+	}
 }

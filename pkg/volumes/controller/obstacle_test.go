@@ -42,7 +42,7 @@ func (p *process) wantWayOut(r rpc, timeout time.Duration, reason string, words 
 		if err == nil || time.Since(began) > 45*time.Minute {
 			p.w.t.Fatalf("no way out after %v: %v", time.Since(began), err)
 		}
-		if !strings.Contains(err.Error(), "Way out") {
+		if !strings.Contains(err.Error(), "Fix") {
 			time.Sleep(pause)
 			continue
 		}
