@@ -32,6 +32,8 @@ var withoutEffect = map[string]string{
 	"manage-security-groups":             "a group that was made stays: TestSecurityGroups_Stay",
 	"restrict":                           "it only refuses: TestRestrict_*",
 	"container-store":                    "it says how references are checked",
+	"disable-auto-replace":               "it says what happens to a load balancer in ERROR",
+	"allow-unenforced-ranges":            "it only lifts a refusal",
 	"use-octavia":                        "retired",
 	"node-security-group":                "retired",
 }

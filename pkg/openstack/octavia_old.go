@@ -9,7 +9,7 @@ import (
 
 // OldTLSAdvice says what to do where MayNeedPasswordForTLS is true.
 const OldTLSAdvice = "Octavia 11.0.0 (Zed) and some older releases read no certificate for an application credential or a trust: " +
-	"there, log in with a password, or ask your OpenStack administrator for 11.0.1 or newer"
+	"there, log in with a password, or ask the cloud's operators for 11.0.1 or newer"
 
 // MayNeedPasswordForTLS reports whether Octavia may be one that exchanges the caller's token for another to reach
 // Barbican, which Keystone refuses for a delegated one (octavia, commit ce7f27e3). The API shows no patch level.

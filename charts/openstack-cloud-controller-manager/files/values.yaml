@@ -76,7 +76,7 @@ extraEnv: []
 logVerbosityLevel: 2
 # Write the region into the provider IDs of new nodes.
 regionalProviderIDs: false
-# The address of the plain HTTP check GET /cloud, which reports whether OpenStack responds. Default: disabled.
+# The address of the plain HTTP check GET /cloud, which reports whether OpenStack responds. An empty value disables it.
 cloudCheckAddress: 127.0.0.1:10268
 
 # DaemonSet, with a pod on each selected node, or Deployment.
@@ -103,7 +103,7 @@ tolerations:
 priorityClassName: ""
 # Use the host network. Disable this only if pod networking works without this controller.
 hostNetwork: true
-# The DNS policy. Default: the resolvers of the node, which work before the cluster's DNS does.
+# The DNS policy. The policy Default uses the resolvers of the node, which work before the cluster's DNS does.
 dnsPolicy: Default
 # Entries for /etc/hosts.
 hostAliases: []
