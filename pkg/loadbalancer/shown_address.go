@@ -49,7 +49,7 @@ func (seen *observation) servesInPart(service *v1.Service, address string) bool 
 // canForward reports whether the load balancer has started, and has the security group that it needs to reach the nodes.
 func (seen *observation) canForward() bool {
 	state := seen.actual.Balancer.Provisioning
-	started := state == tree.Active || state == tree.PendingUpdate
+	started := state == tree.Active || state == tree.PendingUpdate || seen.servesDespiteError()
 	return started && !plan.LacksSecurityGroup(seen.desired, seen.actual)
 }
 
