@@ -335,7 +335,9 @@ func (f *settingFixture) served(name string, anyAddress bool) string {
 		if err != nil {
 			f.t.Fatal(err)
 		}
-		fmt.Fprintf(&out, "  %s\n", strings.ReplaceAll(string(text), `,"`, ",\n   \""))
+		// Both values allow every IPv4 client, so the controller does not change one into the other.
+		line := strings.ReplaceAll(string(text), `"allowed_cidrs":["0.0.0.0/0"]`, `"allowed_cidrs":null`)
+		fmt.Fprintf(&out, "  %s\n", strings.ReplaceAll(line, `,"`, ",\n   \""))
 	}
 	tags := slices.DeleteFunc(slices.Clone(b.Tags), func(tag string) bool {
 		return strings.HasPrefix(tag, owner.ServicePrefix) || owner.TaggedCluster([]string{tag}) != ""
