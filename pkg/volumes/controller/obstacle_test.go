@@ -290,7 +290,7 @@ var obstacles = []struct {
 		s.cloud.SetLinkedClones(true)
 		id := s.snapshot("snapshot-1", s.v, nil).GetSnapshotId()
 		restored := must(s.w, s.CreateVolume, fromSnapshot("pvc-2", 1, id)).GetVolume().GetVolumeId()
-		return s.removeCopy(id), []string{restored + " (PersistentVolumeClaim shop/PVC)", "openstack volume delete " + restored}
+		return s.removeCopy(id), []string{restored + " (PersistentVolumeClaim shop/claim)", "openstack volume delete " + restored}
 	}},
 	{"snapshot fails to go", "SnapshotNotDeleted", func(s scene) (rpc, []string) {
 		id := s.snapshot("snapshot-1", s.v, nil).GetSnapshotId()
