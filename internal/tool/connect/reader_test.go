@@ -25,7 +25,7 @@ func TestReader_TakesSettingsOfManager(t *testing.T) {
 }
 
 func TestCloudNotChecked_OmitsAdvice(t *testing.T) {
-	got := connect.CloudNotChecked(errors.New("the Secret is missing\nPass --cloud-config."))
+	got := connect.CloudNotChecked(errors.New("the Secret is missing\npass --cloud-config"))
 	if want := "OpenStack was not checked: the Secret is missing"; got.Error() != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
