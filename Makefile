@@ -63,10 +63,13 @@ QUICK_PACKAGES = ./test/e2e ./pkg/loadbalancer ./internal/tool/cleanup ./test/ag
 importing = $(shell go list -f '{{.ImportPath}} {{join .$(1) " "}} {{join .$(2) " "}} ' \
 	./cmd/... ./internal/... ./pkg/... ./sandbox/openstack/... | grep -E ' ($(3)) ' | cut -d' ' -f1)
 
-# CONCURRENT packages import sync; test-short runs the RACED ones. The tests of handover provoke a data race within
-# the framework's service controller.
+# CONCURRENT packages import sync; test-short runs the RACED ones. The tests of handover are too slow for that.
 CONCURRENT = $(filter-out underlay/pkg/handover,$(call importing,Imports,Imports,sync|sync/atomic))
 RACED      = $(filter-out underlay/cmd/%,$(CONCURRENT))
+
+# The service controller of k8s.io/cloud-provider v0.37.2 writes its cache without a lock (controller.go:339), which any
+# test with node changes can hit. Only that package is left uninstrumented.
+RACE := -race -gcflags=k8s.io/cloud-provider/controllers/service=-race=false
 
 # FULL must not reach the parts of test-full, one of which is test.
 ifneq ($(FULL),)
@@ -220,7 +223,7 @@ test-short: ## What make test leaves to CI: slow tests, the race detector
 	@set -- $${CC:-gcc}; command -v "$$1" >/dev/null || { echo 'The race detector needs a C compiler (on Debian: apt-get install gcc libc6-dev).' >&2; exit 1; }
 	@$(NO_CLOUD) UNDERLAY_WITHOUT=all $(SUMMARY) --hide-summary=skipped --raw-command -- bash -c "status=0; \
 		go test -json $(call test_flags,300) -short -count=1 -p 3 ./test/e2e ./sandbox/demo $(filter-out $(RACED),$(SLOW)) || status=1; \
-		CGO_ENABLED=1 go test -json $(call test_flags,300) -short -race underlay/pkg/loadbalancer $(RACED) && exit \$$status"
+		CGO_ENABLED=1 go test -json $(call test_flags,300) -short $(RACE) underlay/pkg/loadbalancer $(RACED) && exit \$$status"
 
 # A lab that does not skip builds or installs something into the cache folder, which stays empty otherwise.
 LAB_PACKAGES = ./sandbox/cluster ./sandbox/demo ./sandbox/kubernetes $(filter-out $(UNIT),$(shell go list ./test/...))
@@ -239,7 +242,7 @@ flakes: ## make test, repeated and shuffled under load (TIME=20m)
 	@$(NO_CLOUD) UNDERLAY_LABS=demo $(QUICK) hack/flakes $(or $(TIME),20m) $(or $(PACKAGES),$(QUICK_PACKAGES))
 
 test-race: ## All packages that import sync, with the race detector
-	@$(NO_CLOUD) CGO_ENABLED=1 nice -n 10 $(SUMMARY) --hide-summary=skipped -- $(call test_flags,300) -short -race $(CONCURRENT)
+	@$(NO_CLOUD) CGO_ENABLED=1 nice -n 10 $(SUMMARY) --hide-summary=skipped -- $(call test_flags,300) -short $(RACE) $(CONCURRENT)
 
 test-e2e: ## End to end on a real API server (SHORT=1: fewer cases)
 	$(NO_CLOUD) CGO_ENABLED=1 $(TEST) -race $(if $(SHORT),-skip FixEndsOutage) ./test/e2e

@@ -15,7 +15,6 @@ import (
 // A served Service with invalid settings stays as it is, except that its members follow the nodes: otherwise replacing
 // the nodes one by one would leave it without members.
 func TestInvalidService_FollowsNodes(t *testing.T) {
-	// Not for the race detector: the framework's node sync reads, without a lock, what its workers write of Services that fail.
 	skip.Large(t)
 	for name, spoil := range map[string]func(*v1.Service){
 		"a class that is gone":    annotate("class", "gold"),
@@ -59,7 +58,7 @@ func TestInvalidService_FollowsNodes(t *testing.T) {
 }
 
 func TestRefusedSourceRanges_MembersFollowNodes(t *testing.T) {
-	skip.Large(t) // not for the race detector, as TestInvalidService_FollowsNodes
+	skip.Large(t)
 	life(t, 2, []string{"manage-security-groups=true"}, nil, func(t *testing.T, w *fixture, p *process) {
 		w.cloud.AddFault(simulator.Fault{Match: "PUT /v2/lbaas/listeners/*", Times: 1000, Kind: simulator.FailBefore, Status: 400})
 		w.change("web", func(s *v1.Service) { s.Spec.LoadBalancerSourceRanges = []string{"192.0.2.0/24"} })
