@@ -119,8 +119,8 @@ func TestReleased_UpgradeAndBack(t *testing.T) {
 			[]string{"registry.test/ccm:v1", "--cluster-cidr=10.244.0.0/16"},
 		},
 		{
-			fifthRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nclusterID: shop"),
-			[]string{"registry.test/csi:v1", `value: "shop"`},
+			fifthRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nclusterID: 20240131"),
+			[]string{"registry.test/csi:v1", `value: "20240131"`},
 		},
 	} {
 		t.Run(test.commit[:7]+" "+test.release.Name, func(t *testing.T) {
