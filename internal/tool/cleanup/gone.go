@@ -7,16 +7,21 @@ import (
 	"io"
 	"net"
 	"net/http/httptrace"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 
 	"underlay/internal/snapshot"
 	"underlay/internal/tool/connect"
+	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // firstAnswerTimeout is how long the command waits for the API server of a deleted cluster.
@@ -70,9 +75,32 @@ func isUnreachable(err error) bool {
 	return noConnection || certificate
 }
 
+// mayHaveNodes reports whether the project has a server that may be a node of the kubeconfig's cluster. Stopped servers of
+// the selected cluster do not count: a teardown may stop them first, and no controller manager runs on them.
+func (o *job) mayHaveNodes(project leftovers.Project, selected leftovers.Life) bool {
+	candidates := selected.Servers()
+	// --context says that the cluster uses this project, so any server may be its node.
+	if o.Target.Context != "" || selected.Unread {
+		candidates = sets.KeySet(project.Servers)
+	}
+	stopped := selected.Servers().Intersection(sets.New(project.Stopped...))
+	return !stopped.IsSuperset(candidates)
+}
+
+// hasDetachedAddress reports whether the API server's address is a floating IP of the project that has no port.
+func hasDetachedAddress(k *connect.Kube, project leftovers.Project) bool {
+	if k.REST == nil {
+		return false
+	}
+	server, _, err := rest.DefaultServerUrlFor(k.REST)
+	return err == nil && slices.ContainsFunc(project.FloatingIPs, func(ip tree.FloatingIP) bool {
+		return ip.Address == server.Hostname() && ip.PortID == ""
+	})
+}
+
 // isGone reports whether a cluster whose ID could not be read counts as deleted. It does if its address refuses
-// connections. An unreachable cluster may also be behind a VPN, so it counts only if no server may be one of its nodes.
-// A login that fails or is slow, and any response of the API server, never count.
-func isGone(err error, mayHaveNodes bool) bool {
-	return errors.Is(err, syscall.ECONNREFUSED) || isUnreachable(err) && !mayHaveNodes
+// connections. An unreachable cluster may also be behind a VPN, so it counts only if the cloud shows that it cannot be
+// serving. A login that fails or is slow, and any response of the API server, never count.
+func isGone(err error, mayBeServing bool) bool {
+	return errors.Is(err, syscall.ECONNREFUSED) || isUnreachable(err) && !mayBeServing
 }

@@ -15,6 +15,9 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"underlay/internal/tool/connect"
+	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -55,20 +58,24 @@ func TestCleanup_WhenClusterIsGone(t *testing.T) {
 	refused, dropped := unreadCluster{dial: dialFails(0, syscall.ECONNREFUSED)}, unreadCluster{dial: dialFails(30*time.Second, syscall.ETIMEDOUT)}
 	expired := unreadCluster{loginErr: errors.New("getting credentials: exec: exit code 1")}
 	for name, c := range map[string]struct {
-		cluster                           unreadCluster
-		context                           string
-		ownServers, otherServers, removed bool
+		cluster                                    unreadCluster
+		context                                    string
+		ownServers, stopped, otherServers, removed bool
 	}{
-		"refused":                             {cluster: refused, ownServers: true, removed: true},
-		"no connection":                       {cluster: dropped, otherServers: true, removed: true},
-		"no connection, servers live":         {cluster: dropped, ownServers: true},
-		"no connection, --context":            {cluster: dropped, context: "prod", otherServers: true},
-		"no connection, --context, no server": {cluster: dropped, context: "old", removed: true},
-		"slow login":                          {cluster: slowLogin},
-		"slow login, servers live":            {cluster: slowLogin, ownServers: true},
-		"slow API server":                     {cluster: unreadCluster{dial: dialHangs}, otherServers: true},
-		"expired login":                       {cluster: expired, otherServers: true},
-		"expired login, no server":            {cluster: expired, removed: true},
+		"refused":                                   {cluster: refused, ownServers: true, removed: true},
+		"no connection":                             {cluster: dropped, otherServers: true, removed: true},
+		"no connection, servers live":               {cluster: dropped, ownServers: true},
+		"no connection, --context":                  {cluster: dropped, context: "prod", otherServers: true},
+		"no connection, --context, no server":       {cluster: dropped, context: "old", removed: true},
+		"no connection, servers stopped":            {cluster: dropped, ownServers: true, stopped: true, otherServers: true, removed: true},
+		"no connection, --context, stopped":         {cluster: dropped, context: "old", ownServers: true, stopped: true, removed: true},
+		"no connection, --context, stopped, others": {cluster: dropped, context: "prod", ownServers: true, stopped: true, otherServers: true},
+		"slow login, servers stopped":               {cluster: slowLogin, ownServers: true, stopped: true},
+		"slow login":                                {cluster: slowLogin},
+		"slow login, servers live":                  {cluster: slowLogin, ownServers: true},
+		"slow API server":                           {cluster: unreadCluster{dial: dialHangs}, otherServers: true},
+		"expired login":                             {cluster: expired, otherServers: true},
+		"expired login, no server":                  {cluster: expired, removed: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -78,6 +85,9 @@ func TestCleanup_WhenClusterIsGone(t *testing.T) {
 				w.volumeOf(dead, "data")
 				if !c.ownServers {
 					w.Die(own)
+				}
+				if c.stopped {
+					w.Cloud.SetServerStatus(own.Servers[0].ID, "SHUTOFF")
 				}
 				if c.otherServers {
 					w.overlay("other")
@@ -92,6 +102,32 @@ func TestCleanup_WhenClusterIsGone(t *testing.T) {
 				time.Sleep(time.Hour) // logins end
 			})
 		})
+	}
+}
+
+// A script deletes the control plane and keeps its floating IP. A bastion host or the workers still exist.
+func TestGuard_AddressOfAPIServer(t *testing.T) {
+	project := leftovers.Project{
+		Servers:     map[string]string{"server": "bastion"},
+		FloatingIPs: []tree.FloatingIP{{Address: "192.0.2.1"}, {Address: "192.0.2.2", PortID: "port"}},
+	}
+	dropped := &net.OpError{Op: "dial", Err: syscall.ETIMEDOUT}
+	for _, c := range []struct {
+		server string
+		err    error
+		gone   bool
+	}{
+		{"https://192.0.2.1:6443", dropped, true},
+		{"192.0.2.1:6443", dropped, true},
+		{"https://192.0.2.1:6443", context.DeadlineExceeded, false},
+		{"https://192.0.2.2:6443", dropped, false},
+		{"https://192.0.2.10", dropped, false},
+	} {
+		o := newJob(Options{ClusterID: dead.UID, Target: connect.Options{Context: "old"}})
+		err := o.guardUnidentified(t.Context(), io.Discard, &connect.Kube{REST: &rest.Config{Host: c.server}}, c.err, project)
+		if err != nil || o.atHand.Stays == c.gone {
+			t.Errorf("%s, %v: got %v, and protected: %t", c.server, c.err, err, o.atHand.Stays)
+		}
 	}
 }
 

@@ -44,9 +44,7 @@ func (o *job) guard(ctx context.Context, out io.Writer, project leftovers.Projec
 // guardUnidentified is guard for a cluster whose ID could not be read.
 func (o *job) guardUnidentified(ctx context.Context, out io.Writer, k *connect.Kube, unread error, project leftovers.Project) error {
 	life := leftovers.Lives(project)[o.selector().Key()]
-	selectedHasServers := len(project.Servers) > 0 && (life.Unread || life.Servers().Len() > 0)
-	// --context says that the cluster uses this project, so any server may be its node.
-	if isGone(unread, selectedHasServers || o.Target.Context != "" && len(project.Servers) > 0) {
+	if isGone(unread, o.mayHaveNodes(project, life) && !hasDetachedAddress(k, project)) {
 		return nil
 	}
 	if o.Target.Context == "" {
@@ -57,7 +55,7 @@ func (o *job) guardUnidentified(ctx context.Context, out io.Writer, k *connect.K
 	} else if isUnreachable(unread) {
 		o.note(out, "If the cluster of %s is deleted, add --force.", k)
 	}
-	if selectedHasServers {
+	if selectedHasServers := len(project.Servers) > 0 && (life.Unread || life.Servers().Len() > 0); selectedHasServers {
 		return mayRun(k, unread)
 	}
 	o.atHand = clusterAtHand{NodesErr: unread, ServicesErr: unread, VolumesErr: unread}

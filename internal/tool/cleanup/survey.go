@@ -47,7 +47,7 @@ func survey(ctx context.Context, client *openstack.Client, p leftovers.Project) 
 		p.Unread = fmt.Errorf("list subnets: %w", subnets.Err)
 	}
 	var err error
-	p.Servers, err = readServers(ctx, read, p)
+	p.Servers, p.Stopped, err = readServers(ctx, read, p)
 	for id := range p.Servers {
 		if undated != nil && p.Created[id].IsZero() { // the ages of other objects prove nothing
 			p.Unread = fmt.Errorf("read the ages of servers: %w", undated)
@@ -56,16 +56,20 @@ func survey(ctx context.Context, client *openstack.Client, p leftovers.Project) 
 	return p, err
 }
 
-// readServers returns the names of the project's servers by ID. A server in a cell that does not respond has its ID for
-// a name. Nova's list may lack such a server, so the server of a port lives unless Nova denies that.
-func readServers(ctx context.Context, read *snapshot.Snapshot, p leftovers.Project) (map[string]string, error) {
+// readServers returns the names of the project's servers by ID, and the IDs of the stopped ones. A server in a cell that
+// does not respond has its ID for a name. Nova's list may lack such a server, so the server of a port lives unless Nova
+// denies that.
+func readServers(ctx context.Context, read *snapshot.Snapshot, p leftovers.Project) (names map[string]string, stopped []string, err error) {
 	servers := read.Servers(ctx)
 	if servers.Err != nil {
-		return nil, fmt.Errorf("list servers: %w", servers.Err)
+		return nil, nil, fmt.Errorf("list servers: %w", servers.Err)
 	}
-	names := make(map[string]string, len(servers.Value))
+	names = make(map[string]string, len(servers.Value))
 	for _, s := range servers.Value {
 		names[s.ID] = cmp.Or(s.Name, s.ID)
+		if slices.Contains([]string{"SHUTOFF", "SHELVED", "SHELVED_OFFLOADED"}, s.Status) {
+			stopped = append(stopped, s.ID)
+		}
 	}
 	for _, port := range p.Ports {
 		unlisted := port.DeviceID != "" && names[port.DeviceID] == ""
@@ -73,7 +77,7 @@ func readServers(ctx context.Context, read *snapshot.Snapshot, p leftovers.Proje
 			names[port.DeviceID] = port.DeviceID
 		}
 	}
-	return names, nil
+	return names, stopped, nil
 }
 
 func isDeleted(server snapshot.Result[*instances.Server]) bool {

@@ -28,6 +28,8 @@ type Project struct {
 
 	// Servers has the name of each living server by its ID. A server lives until it is deleted.
 	Servers map[string]string
+	// Stopped has the IDs of the servers that are shut off or shelved.
+	Stopped []string
 	// Created has the creation times of objects, members and servers; CIDRs has the prefixes of subnets. Both are by ID.
 	Created map[string]time.Time
 	CIDRs   map[string]netip.Prefix
