@@ -39,7 +39,7 @@ func (p *planner) adviseStopping(d *disk, pod string) string {
 	if d.oldVolume.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimRetain {
 		return why + ". Stop the pod first"
 	}
-	return fmt.Sprintf("%s. Stopping a pod can delete its claim and the volume, as in a StatefulSet with whenScaled: Delete. So before you stop the pod, run: %s",
+	return fmt.Sprintf("%s. Stopping a pod can delete its PVC and the volume, as in a StatefulSet with whenScaled: Delete. So before you stop the pod, run: %s",
 		why, p.OldKubectl.retain(d.oldVolume.Name))
 }
 
@@ -48,9 +48,9 @@ func (p *planner) adviseStopping(d *disk, pod string) string {
 func (p *planner) adviseMakingRoom(claim *v1.PersistentVolumeClaim) string {
 	remove := p.NewKubectl.command("delete pvc -n %s %s", claim.Namespace, claim.Name)
 	if p.New.Volumes[claim.Spec.VolumeName] == nil {
-		return fmt.Sprintf("Pause GitOps, stop the claim's pods here, and run: %s", remove)
+		return fmt.Sprintf("Pause GitOps, stop the PVC's pods here, and run: %s", remove)
 	}
-	return fmt.Sprintf("To delete that claim and keep its volume, pause GitOps and, before you stop its pods here, run: %s && %s --wait=false",
+	return fmt.Sprintf("To delete that PVC and keep its volume, pause GitOps and, before you stop its pods here, run: %s && %s --wait=false",
 		p.NewKubectl.retain(claim.Spec.VolumeName), remove)
 }
 

@@ -46,7 +46,7 @@ func (p *planner) newVolume(d *disk, claim *v1.PersistentVolumeClaim, m *Move) *
 	spec.CSI.VolumeAttributes[block.ContextResize], spec.CSI.VolumeAttributes[block.MetadataHolder] = "true", d.holder
 
 	if class != "" && p.New.Classes[class] == nil {
-		m.note("this cluster has no StorageClass %s, without which the claim cannot grow", class)
+		m.note("this cluster has no StorageClass %s, without which the PVC cannot grow", class)
 	}
 	switch {
 	case p.hasNodeFor(pv):
@@ -121,7 +121,7 @@ func (p *planner) specOfMetadata(d *disk, class *storagev1.StorageClass, claim *
 	case claim != nil:
 		spec.AccessModes, spec.VolumeMode = claim.Spec.AccessModes, cmp.Or(claim.Spec.VolumeMode, spec.VolumeMode)
 	default:
-		m.note("Cinder does not say how it was used: ReadWriteOnce and volumeMode Filesystem are a guess. For anything else, create its claim first")
+		m.note("Cinder does not say how it was used: ReadWriteOnce and volumeMode Filesystem are a guess. For anything else, create its PVC first")
 	}
 	// A volume with an origin is never formatted. On an encrypted one raw data cannot be told from unwritten blocks.
 	if d.SourceVolumeID+d.SourceSnapshotID+d.SourceBackupID != "" || d.Encrypted && !respectsHandovers(d.Volume) {
@@ -180,7 +180,7 @@ func (p *planner) className(d *disk, claim *v1.PersistentVolumeClaim, m *Move) s
 	if best == "" {
 		guess = "having no class"
 	}
-	m.note("%s is a guess, and a claim cannot change its class. If its manifest names another, add --storage-class", guess)
+	m.note("%s is a guess, and a PVC cannot change its class. If its manifest names another, add --storage-class", guess)
 	return best
 }
 

@@ -218,9 +218,9 @@ func TestVolume_ClaimDeletedAfterTheMove(t *testing.T) {
 	withData(t, func(w *fixture, volume string) {
 		w.move(from("blue"))
 		pv := w.next.retainAndRelease("data")
-		w.refuse(from("blue"), "claim here was deleted")
+		w.refuse(from("blue"), "PVC here was deleted")
 		w.next.provision("data", xfs)
-		w.refuse(from("blue"), `refused: "its claim here was deleted`, "kubectl delete pv "+pv.Name)
+		w.refuse(from("blue"), `refused: "its PVC here was deleted`, "kubectl delete pv "+pv.Name)
 		w.check(w.next.kube.CoreV1().PersistentVolumes().Delete(w.Context(), pv.Name, metav1.DeleteOptions{}))
 		w.next.retainAndRelease("data")
 		w.move(from("blue"))

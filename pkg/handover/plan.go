@@ -123,7 +123,7 @@ func (p *planner) guesses(network []Move) (notes []string) {
 		name := d.Metadata[block.MetadataCluster]
 		byName := p.isOld(name) && !isID(name) && !p.isOld(d.ClusterID())
 		if byName && d.oldVolume == nil {
-			notes = append(notes, fmt.Sprintf("Volumes are chosen by the name %s, which other clusters may have too. Check each claim.", text.Short(name)))
+			notes = append(notes, fmt.Sprintf("Volumes are chosen by the name %s, which other clusters may have too. Check each PVC.", text.Short(name)))
 		}
 	}
 	for _, c := range []*Cluster{&p.New, p.Old} {
@@ -140,7 +140,7 @@ func (p *planner) unclaimedHints() (hints []string) {
 		unclaimed := d.oldVolume != nil && !d.claimed && d.Status != block.StatusGone
 		omitted := d.newVolume == nil && p.chooses(d.claim) && !p.isChosen(d)
 		if unclaimed && omitted {
-			hints = append(hints, fmt.Sprintf("PersistentVolume %s of the old cluster (%s) has no claim, and stays behind, so underlay cleanup --delete-volumes may delete its volume. To move it, name volume/%s.",
+			hints = append(hints, fmt.Sprintf("PersistentVolume %s of the old cluster (%s) has no PVC, and stays behind, so underlay cleanup --delete-volumes may delete its volume. To move it, name volume/%s.",
 				d.oldVolume.Name, d.history(), d.ID))
 		}
 	}

@@ -41,7 +41,7 @@ type unbindOld struct {
 	to string
 }
 
-func (unbindOld) String() string { return "retain its old PersistentVolume, and unbind the old claim" }
+func (unbindOld) String() string { return "retain its old PersistentVolume, and unbind the old PVC" }
 
 func (o unbindOld) apply(ctx context.Context, c *Clients) error {
 	if err := c.checkFree(ctx, o.disk); err != nil {
@@ -124,9 +124,9 @@ type createClaim struct {
 
 func (cc createClaim) String() string {
 	if cc.withNamespace {
-		return "create namespace " + cc.Namespace + " and the claim"
+		return "create namespace " + cc.Namespace + " and the PVC"
 	}
-	return "create the claim"
+	return "create the PVC"
 }
 
 func (cc createClaim) apply(ctx context.Context, c *Clients) error {
@@ -149,7 +149,7 @@ type awaitBinding struct {
 	volume string
 }
 
-func (awaitBinding) String() string { return "wait until the claim is bound" }
+func (awaitBinding) String() string { return "wait until the PVC is bound" }
 
 func (b awaitBinding) apply(ctx context.Context, c *Clients) error {
 	return await(ctx, func() (string, error) {
@@ -158,9 +158,9 @@ func (b awaitBinding) apply(ctx context.Context, c *Clients) error {
 		case err != nil:
 			return "", err
 		case claim.Spec.VolumeName != "" && claim.Spec.VolumeName != b.volume:
-			return "", fmt.Errorf("the claim has got PersistentVolume %s meanwhile; run the command again", claim.Spec.VolumeName)
+			return "", fmt.Errorf("the PVC has got PersistentVolume %s meanwhile; run the command again", claim.Spec.VolumeName)
 		case claim.Status.Phase != v1.ClaimBound:
-			return "the claim is not bound; see its events", nil
+			return "the PVC is not bound; see its events", nil
 		}
 		return "", nil
 	})

@@ -194,11 +194,11 @@ func (p *planner) refuseDisk(d *disk, all []*disk) string {
 	case d.Status == block.StatusGone:
 		return "this project has no such volume, or these credentials may not list it"
 	case !d.claim.valid():
-		return "its metadata name no claim. Write a PersistentVolume for it by hand"
+		return "its metadata name no PVC. Write a PersistentVolume for it by hand"
 	case twin >= 0:
-		return fmt.Sprintf("volume %s was for a claim of the same name. Choose one with volume/ID", all[twin].ID)
+		return fmt.Sprintf("volume %s was for a PVC of the same name. Choose one with volume/ID", all[twin].ID)
 	case len(copies) > 1:
-		return fmt.Sprintf("the old cluster has %d PersistentVolumes for it, and could go on using it: %s. Set their reclaim policy to Retain, then delete all but that of this claim", len(copies), strings.Join(copies, ", "))
+		return fmt.Sprintf("the old cluster has %d PersistentVolumes for it, and could go on using it: %s. Set their reclaim policy to Retain, then delete all but that of this PVC", len(copies), strings.Join(copies, ", "))
 	case d.oldVolume != nil && d.Holder() != "" && d.Holder() != d.oldVolume.Name:
 		return fmt.Sprintf("the old cluster has handed it over to cluster %s", text.Short(d.Metadata[block.MetadataCluster]))
 	}
@@ -229,7 +229,7 @@ func (p *planner) refuseInUse(d *disk) string {
 	case whyBusy(d.Volume) != "":
 		return whyBusy(d.Volume)
 	case p.Old == nil && p.running != "" && !respectsHandovers(d.Volume):
-		return p.running + ", and its CSI driver may be one that would delete the volume with its claim. Name that cluster with --from-kubeconfig, " + orRevoke
+		return p.running + ", and its CSI driver may be one that would delete the volume with its PVC. Name that cluster with --from-kubeconfig, " + orRevoke
 	}
 	return ""
 }
@@ -254,7 +254,7 @@ func refuseTwice(d *disk, pv *v1.PersistentVolume) string {
 	if pv == nil || isUnbound(pv) && pv.Name != d.holder {
 		return ""
 	}
-	return fmt.Sprintf("this cluster already has PersistentVolume %s for it. Set its reclaim policy to Retain, then delete it and its claim", pv.Name)
+	return fmt.Sprintf("this cluster already has PersistentVolume %s for it. Set its reclaim policy to Retain, then delete it and its PVC", pv.Name)
 }
 
 // volumeSteps adds the steps that are left, or a refusal.
@@ -305,7 +305,7 @@ func (p *planner) isAbandoned(d *disk) bool {
 
 // judgeAbandoned says how the volume gets a claim again. That is a refusal if another claim of the name is without the data.
 func (p *planner) judgeAbandoned(pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim, m *Move) {
-	advice := fmt.Sprintf("its claim here was deleted after the move. To let the next handover bind the volume again, run: %s && %s",
+	advice := fmt.Sprintf("its PVC here was deleted after the move. To let the next handover bind the volume again, run: %s && %s",
 		p.NewKubectl.retain(pv.Name), p.NewKubectl.command("delete pv %s", pv.Name))
 	if claim == nil || len(m.Steps) > 0 {
 		m.note("%s", advice)
@@ -316,7 +316,7 @@ func (p *planner) judgeAbandoned(pv *v1.PersistentVolume, claim *v1.PersistentVo
 
 func (p *planner) noteRisks(d *disk, m *Move) {
 	if p.isUnmounted(d) {
-		m.note("no pod, Deployment or StatefulSet here mounts this claim")
+		m.note("no pod, Deployment or StatefulSet here mounts this PVC")
 	}
 	if !p.Revoked && !respectsHandovers(d.Volume) {
 		m.note("an earlier or another CSI driver created it, and ignores handovers: revoke the old cluster's credentials before you restore that cluster from a backup")
@@ -344,7 +344,7 @@ func (p *planner) refuseClaim(claim *v1.PersistentVolumeClaim, pv *v1.Persistent
 	why := ""
 	switch spec := claim.Spec; {
 	case claim.DeletionTimestamp != nil:
-		return "this cluster is still deleting its claim of that name. Stop the pods that use it"
+		return "this cluster is still deleting its PVC of that name. Stop the pods that use it"
 	case spec.VolumeName != "":
 		why = "has PersistentVolume " + spec.VolumeName
 	case claim.Annotations["volume.kubernetes.io/storage-provisioner"] != "":
@@ -358,5 +358,5 @@ func (p *planner) refuseClaim(claim *v1.PersistentVolumeClaim, pv *v1.Persistent
 	default:
 		return ""
 	}
-	return fmt.Sprintf("this cluster's claim of that name %s. %s", why, p.adviseMakingRoom(claim))
+	return fmt.Sprintf("this cluster's PVC of that name %s. %s", why, p.adviseMakingRoom(claim))
 }

@@ -146,7 +146,7 @@ func TestVolume_FromALivingCluster(t *testing.T) {
 		w.wantData(volume)
 		pvc, _ := w.next.claimed("data")
 		if diff := cmp.Diff(map[string]string{"meta.helm.sh/release-name": "db"}, pvc.Annotations); diff != "" || pvc.Labels["app"] != "db" || pvc.Spec.Resources.Requests.Storage().String() != "1500Mi" {
-			w.Errorf("got the claim %+v", pvc)
+			w.Errorf("got the PVC %+v", pvc)
 		}
 		if _, pv := w.old.claimed("data"); pv.Spec.PersistentVolumeReclaimPolicy != v1.PersistentVolumeReclaimRetain || pv.Spec.ClaimRef.Namespace != "kube-system" {
 			w.Errorf("the old PersistentVolume is %+v", pv.Spec)
@@ -203,7 +203,7 @@ func TestVolume_OldClusterRestored(t *testing.T) {
 		w.move(command{from: w.old})
 		kubetest.Update(w.T, w.old.kube.CoreV1().PersistentVolumes(), backup.Name, func(pv *v1.PersistentVolume) { pv.Annotations, pv.Spec = backup.Annotations, backup.Spec })
 		w.cloud.AttachVolumeOutOfBand(w.next.servers[0].ID, volume)
-		w.move(command{from: w.old}, "unbind the old claim")
+		w.move(command{from: w.old}, "unbind the old PVC")
 		if _, pv := w.old.claimed("data"); pv.Spec.PersistentVolumeReclaimPolicy != v1.PersistentVolumeReclaimRetain {
 			w.Errorf("the old PersistentVolume is %+v", pv.Spec)
 		}
@@ -308,7 +308,7 @@ func TestVolume_Refusals(t *testing.T) {
 		"asks for 3Gi":                  pending("3Gi", v1.ReadWriteOncePod),
 		"other access modes":            pending("1Gi", v1.ReadOnlyMany),
 		"Choose one with volume/ID":     func(w *fixture, _ string, c *command) { w.earlier("data"); *c = from("blue") },
-		"name no claim":                 func(w *fixture, _ string, c *command) { *c = w.only(command{}, "volume/"+w.earlier("")) },
+		"name no PVC":                 func(w *fixture, _ string, c *command) { *c = w.only(command{}, "volume/"+w.earlier("")) },
 		"already has PersistentVolume":  func(w *fixture, _ string, c *command) { *c = w.only(command{}, "volume/"+w.next.provision("own", xfs)) },
 		"would delete the volume": func(w *fixture, volume string, c *command) {
 			w.cloud.AttachVolumeOutOfBand(w.old.servers[0].ID, volume)

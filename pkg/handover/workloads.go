@@ -98,7 +98,7 @@ func (c *Cluster) mounts(claim Object) bool {
 func (p *planner) judgeVolumes(m *Move) string {
 	for _, o := range m.To {
 		if len(p.Unread) > 0 && len(p.New.workloadsIn(o.Namespace))+len(p.Old.workloadsIn(o.Namespace)) > 0 {
-			m.note("pods in the namespace of Service %s use claims, whose volumes could not be checked", o.key())
+			m.note("pods in the namespace of Service %s use PVCs, whose volumes could not be checked", o.key())
 		}
 		for _, d := range p.allDisks {
 			if d.claim.Namespace != o.Namespace {
@@ -123,7 +123,7 @@ func (p *planner) judgeVolume(service Object, d *disk, m *Move) string {
 	if !needed || !p.staysBehind(d) {
 		return ""
 	}
-	why := fmt.Sprintf("the pods behind Service %s may use %s, and volume %s of that claim does not move", service.key(), d.claim, d.ID)
+	why := fmt.Sprintf("the pods behind Service %s may use %s, and volume %s of that PVC does not move", service.key(), d.claim, d.ID)
 	return p.unlessNamed(service, m, why, "Move the volume first")
 }
 
@@ -147,8 +147,8 @@ func (p *planner) judgeUnmounted(service Object, d *disk, m *Move) string {
 	if empty == nil {
 		return ""
 	}
-	why := fmt.Sprintf("nothing here mounts %s, and %s has claims of other names, so it gets none of the old data", d.claim, empty.Name)
-	return p.unlessNamed(service, m, why, "Make it use that claim")
+	why := fmt.Sprintf("nothing here mounts %s, and %s has PVCs of other names, so it gets none of the old data", d.claim, empty.Name)
+	return p.unlessNamed(service, m, why, "Make it use that PVC")
 }
 
 // staysBehind reports whether a volume that this plan does not move may have the old cluster's data for its claim. Of a

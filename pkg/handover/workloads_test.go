@@ -107,7 +107,7 @@ func TestService_StaysWithItsNamespace(t *testing.T) {
 	for name, prepare := range map[string]func(w *fixture, volume string){
 		"the database runs":     func(w *fixture, _ string) { w.old.runDatabase("data") },
 		"nothing mounts it":     func(w *fixture, volume string) { w.cloud.SetVolumeStatus(volume, "error") },
-		"its claim is released": func(w *fixture, _ string) { w.old.retainAndRelease("data"); w.old.declareDatabase() },
+		"its PVC is released": func(w *fixture, _ string) { w.old.retainAndRelease("data"); w.old.declareDatabase() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			withDatabase(t, func(w *fixture, volume, address string) {
@@ -142,7 +142,7 @@ func TestService_StaysIfNothingMountsItsVolume(t *testing.T) {
 		kubetest.Create(w.T, w.next.kube.AppsV1().StatefulSets("shop"), &appsv1.StatefulSet{
 			ObjectMeta: pod.ObjectMeta, Spec: appsv1.StatefulSetSpec{Template: pod, VolumeClaimTemplates: claims},
 		})
-		w.wantWords(w.run(command{from: w.old}), "mounts this claim", "nothing here mounts pvc/shop/data, and StatefulSet db")
+		w.wantWords(w.run(command{from: w.old}), "mounts this PVC", "nothing here mounts pvc/shop/data, and StatefulSet db")
 		w.refuse(command{from: w.old}, "name service/shop/web")
 		w.old.wantServed("web", address)
 		w.next.declareDatabase()
