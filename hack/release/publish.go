@@ -115,19 +115,21 @@ func (r *release) push(ctx context.Context) error {
 
 // installation is the section of the release notes that says where the release is: no page of the tree knows that.
 func (r *release) installation() string {
-	install := func(release, chart string) string {
-		return fmt.Sprintf("helm -n kube-system install %s oci://%s --version %s", release, r.chartRepository(chart), r.chartVersion())
+	install := func(release, chart, values string) string {
+		return fmt.Sprintf("helm -n kube-system upgrade --install %s oci://%s --version %s -f %s", release, r.chartRepository(chart), r.chartVersion(), values)
 	}
 	return strings.Join([]string{
 		"",
 		"### Install",
 		"",
-		"The last command is for Cinder volumes only.",
+		"The last two commands are for Cinder volumes only. To upgrade, run only the `helm` commands, with your existing values files.",
 		"",
 		"```",
 		"kubectl -n kube-system create secret generic cloud-config --from-file=cloud.conf",
-		install("openstack-ccm", controllerChart),
-		install("cinder-csi", driverChart) + " --set secret.enabled=true",
+		"echo 'cluster: {name: kubernetes}' > values.yaml",
+		install("openstack-ccm", controllerChart, "values.yaml"),
+		"echo 'secret: {enabled: true}' > csi-values.yaml",
+		install("cinder-csi", driverChart, "csi-values.yaml"),
 		"```",
 		"",
 		fmt.Sprintf("The images are `%s` and `%s`.", r.ref(oci.ControllerName), r.ref(oci.DriverName)),

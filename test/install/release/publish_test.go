@@ -73,12 +73,18 @@ func TestPublish_ToLoopback(t *testing.T) {
 		})
 	}
 	t.Run("the commands of the notes work", func(t *testing.T) {
-		commands := regexp.MustCompile(`(?m)^helm (.*)$`).FindAllStringSubmatch(read(t, filepath.Join(out, "RELEASE_NOTES.md")), -1)
+		commands := regexp.MustCompile(`(?m)^echo '(.*)' > (.*)\nhelm (.*)$`).FindAllStringSubmatch(read(t, filepath.Join(out, "RELEASE_NOTES.md")), -1)
 		if len(commands) != len(imageOfChart) {
 			t.Fatalf("got %q, want one for each chart", commands)
 		}
 		for _, command := range commands {
-			output := runHelm(t, helm.V4, t.TempDir(), append(strings.Fields(command[1]), "--dry-run=client")...)
+			values := filepath.Join(t.TempDir(), command[2])
+			if err := os.WriteFile(values, []byte(command[1]), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			// Only install has a dry run that needs no cluster.
+			args := strings.NewReplacer("upgrade --install", "install", "-f "+command[2], "-f "+values).Replace(command[3])
+			output := runHelm(t, helm.V4, t.TempDir(), append(strings.Fields(args), "--dry-run=client")...)
 			if !strings.Contains(output, "secretName: ") || strings.Contains(output, "example name") {
 				t.Errorf("%s: got %s", command[0], output)
 			}
