@@ -18,6 +18,9 @@ import (
 // recordAdoption writes the notes of an adopted load balancer to its Service, before the load balancer is written.
 func (c *Controller) recordAdoption(ctx context.Context, rec *record, seen *observation) {
 	settings := seen.intent.SettingsAhead(seen.actual)
+	if settings == "" && rec.notesPending {
+		settings = rec.settings
+	}
 	if settings == "" {
 		return
 	}
@@ -29,6 +32,7 @@ func (c *Controller) recordAdoption(ctx context.Context, rec *record, seen *obse
 	var patch servicePatch
 	patch.annotate(rec.service, spec.LoadBalancerSettings, &settings)
 	c.publish(ctx, rec, &patch)
+	rec.notesPending = rec.service.Annotations[spec.LoadBalancerSettings] != settings
 }
 
 // paceAdoption returns the steps that may be applied now. A load balancer gets the cluster's tag when it has its turn:

@@ -139,10 +139,12 @@ func (c *Controller) newGates(api cloudapi.Cloud) *readiness.Gates {
 			return slices.DeleteFunc(slices.Clone(c.listServices()), func(s *v1.Service) bool { return !assign.Wants(s) || !spec.UsesPodMembers(s) })
 		},
 		Members: func(ctx context.Context, service *v1.Service) (map[string][]tree.Member, error) {
-			if id := c.records.summary(keyOf(service)).balancerID; id != "" {
-				return api.StatusMembers(ctx, id)
+			known := c.records.summary(keyOf(service))
+			if known.balancerID == "" {
+				return nil, nil
 			}
-			return nil, nil
+			pools, err := api.StatusMembers(ctx, known.balancerID)
+			return withoutUnrelatedPools(pools, known.poolPorts, service), err
 		},
 	})
 }

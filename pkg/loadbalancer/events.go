@@ -86,7 +86,7 @@ func (c *Controller) recordState(r *reconcile, seen *observation, failure error)
 		return
 	}
 	served := certificates.Served(seen.actual.Certificates, b)
-	c.records.put(rec, summary{service: rec.service, balancerID: b.ID, certificates: served})
+	c.records.put(rec, summary{service: rec.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b)})
 
 	c.recordLostAddress(seen, done)
 	if seen.desired.FloatingIP == nil && hasStep[plan.DetachFloatingIP](done) {

@@ -21,7 +21,9 @@ type record struct {
 	// informer's at that time. It lets us clean up after a Service that disappears.
 	service, listed *v1.Service
 	// settings is the last value of the settings annotation, for a Service that loses it, or gets an older one.
-	settings     string
+	settings string
+	// notesPending: recordAdoption could not write settings. For an invalid Service, nothing else writes them.
+	notesPending bool
 	memory       retry.Memory
 	certificates certificates.Set
 	tls          tlsTrial
@@ -54,6 +56,8 @@ type summary struct {
 	balancerID string
 	// certificates are those that it serves from Secrets.
 	certificates []tree.Certificate
+	// poolPorts has the port of each listener on the load balancer, by the ID of its pool.
+	poolPorts map[string]int
 }
 
 // records has a record for each Service that this process serves or cleans up after, by key.
