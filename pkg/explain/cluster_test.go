@@ -67,6 +67,8 @@ type cluster struct {
 	group string
 	// credentials are lines of [Global] for the reader.
 	credentials []string
+	// routesDropped is Reader.RoutesDropped.
+	routesDropped string
 	// names is what DNS says, dial how a load balancer is reached.
 	names map[string]string
 	dial  func(ctx context.Context, network, address string) (net.Conn, error)
@@ -179,6 +181,7 @@ func (cl *cluster) reader() *explain.Reader {
 	client := cloudtest.Client(cl.t, cl.cloud, openstack.New, openstack.Options{MaxAttempts: 1}, cl.credentials...)
 	return &explain.Reader{
 		Kubernetes: cl.kube, Cloud: client, Volumes: storage.New(client.Session(), storage.Options{}), Config: cl.conf, ClusterName: "blue",
+		RoutesDropped: cl.routesDropped,
 		Workloads: []*migration.Workload{
 			workload(migration.ControllerManager, migration.Deployment, "ccm"), workload(migration.Driver, migration.Deployment, "csi"), workload(migration.Driver, migration.DaemonSet, "csi-node"),
 		},

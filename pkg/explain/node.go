@@ -284,7 +284,7 @@ func (f *nodeFacts) networkHop() Hop {
 	if c.Reason != "NoRouteCreated" || f.configAssumed {
 		return affected(hopNetwork, "yes: "+evidence, "The node's network is not set up: "+cmp.Or(c.Message, evidence), text.Commandf("kubectl describe node %s", f.node.Name))
 	}
-	if !f.config.Route.Present {
+	if !f.config.Route.Present || f.routesDropped != "" {
 		return affected(hopNetwork, "yes: "+evidence, "Pod routes were turned off, and without them no controller resets the condition: no pod is scheduled here.",
 			text.Commandf("kubectl patch node %s --subresource=status --patch %s", f.node.Name,
 				`{"status":{"conditions":[{"type":"NetworkUnavailable","status":"False"}]}}`))

@@ -146,6 +146,10 @@ func TestNode_EveryHop(t *testing.T) {
 		"a condition that stays": {func(w *cluster) {
 			w.changeNode(func(n *v1.Node) { condition(n, v1.NodeNetworkUnavailable, v1.ConditionTrue, "NoRouteCreated") })
 		}, want{"NetworkUnavailable", "blocks scheduling", "logs"}},
+		"a condition after an upgrade dropped the routes": {func(w *cluster) {
+			w.routesDropped = "--cluster-cidr is missing"
+			w.changeNode(func(n *v1.Node) { condition(n, v1.NodeNetworkUnavailable, v1.ConditionTrue, "NoRouteCreated") })
+		}, want{"NetworkUnavailable", "turned off", "--subresource=status"}},
 		"a condition of before": {func(w *cluster) {
 			w.conf.Route.Present = false
 			w.changeNode(func(n *v1.Node) { condition(n, v1.NodeNetworkUnavailable, v1.ConditionTrue, "NoRouteCreated") })
