@@ -308,7 +308,7 @@ func TestVolume_Refusals(t *testing.T) {
 		"asks for 3Gi":                  pending("3Gi", v1.ReadWriteOncePod),
 		"other access modes":            pending("1Gi", v1.ReadOnlyMany),
 		"Choose one with volume/ID":     func(w *fixture, _ string, c *command) { w.earlier("data"); *c = from("blue") },
-		"name no PVC":                 func(w *fixture, _ string, c *command) { *c = w.only(command{}, "volume/"+w.earlier("")) },
+		"name no PVC":                   func(w *fixture, _ string, c *command) { *c = w.only(command{}, "volume/"+w.earlier("")) },
 		"already has PersistentVolume":  func(w *fixture, _ string, c *command) { *c = w.only(command{}, "volume/"+w.next.provision("own", xfs)) },
 		"would delete the volume": func(w *fixture, volume string, c *command) {
 			w.cloud.AttachVolumeOutOfBand(w.old.servers[0].ID, volume)

@@ -105,8 +105,8 @@ func TestService_StaysIfItsVolumeFails(t *testing.T) {
 // The Service selects a web server, and the volume is that of the database behind it.
 func TestService_StaysWithItsNamespace(t *testing.T) {
 	for name, prepare := range map[string]func(w *fixture, volume string){
-		"the database runs":     func(w *fixture, _ string) { w.old.runDatabase("data") },
-		"nothing mounts it":     func(w *fixture, volume string) { w.cloud.SetVolumeStatus(volume, "error") },
+		"the database runs":   func(w *fixture, _ string) { w.old.runDatabase("data") },
+		"nothing mounts it":   func(w *fixture, volume string) { w.cloud.SetVolumeStatus(volume, "error") },
 		"its PVC is released": func(w *fixture, _ string) { w.old.retainAndRelease("data"); w.old.declareDatabase() },
 	} {
 		t.Run(name, func(t *testing.T) {
