@@ -28,6 +28,10 @@ type cinder struct {
 	failing map[VolumeWork][]string
 	// linkedClones: the backend deletes nothing that a volume was created from.
 	linkedClones bool
+	// backupDriver stores the content of backups.
+	backupDriver backupDriver
+	// ceph: volumes are RBD images.
+	ceph bool
 	// count numbers the rows.
 	count int
 
@@ -53,6 +57,7 @@ func newCinder(c *Cloud) *cinder {
 		types:      []*cinderType{{ID: newID(), Name: defaultVolumeType, Description: "Default Volume Type", Public: true}},
 		groupTypes: []*cinderGroupType{{ID: newID(), Name: "default_cgsnapshot_type", Description: "Default group type for migrating cgsnapshot"}},
 	}
+	s.backupDriver = chunkedBackups{}
 	version, _ := parseMicroversion(c.options.MaxVolumeMicroversion)
 	s.newest = version[1]
 	for _, zone := range c.options.VolumeZones {

@@ -14,7 +14,7 @@ import (
 func (c *cinder) registerBackups(t routeTable) {
 	list := cinderList[*cinderBackup]{
 		cloud: c.cloud, links: "backups_links",
-		name: "backups", what: "Backup", table: &c.backups, brief: backupBrief, detail: c.backupDetail,
+		name: "backups", what: "Backup", table: &c.backups, brief: backupBrief, detail: backupDetail,
 		filters: map[string]func(*cinderBackup) string{"volume_id": func(b *cinderBackup) string { return b.volumeID }},
 		keys:    map[string]func(*cinderBackup) string{"volume_id": func(b *cinderBackup) string { return b.volumeID }},
 	}
@@ -22,7 +22,7 @@ func (c *cinder) registerBackups(t routeTable) {
 	c.on(t, "GET /backups", 0, http.StatusOK, list.serve)
 	c.on(t, "GET /backups/detail", 0, http.StatusOK, list.serve)
 	c.on(t, "GET /backups/{id}", 0, http.StatusOK, c.oneBackup(func(r *request, b *cinderBackup) (any, error) {
-		return map[string]any{"backup": c.backupDetail(r, b)}, nil
+		return map[string]any{"backup": backupDetail(r, b)}, nil
 	}))
 	c.on(t, "PUT /backups/{id}", 9, http.StatusOK, c.oneBackup(c.updateBackup))
 	c.on(t, "DELETE /backups/{id}", 0, http.StatusAccepted, c.oneBackup(c.deleteBackup))
@@ -44,13 +44,12 @@ func backupBrief(r *request, b *cinderBackup) map[string]any {
 	return map[string]any{"id": b.ID, "name": nullable(b.Name), "links": cinderLinks(r, "/backups/"+b.ID)}
 }
 
-func (c *cinder) backupDetail(r *request, b *cinderBackup) map[string]any {
-	dependent := slices.ContainsFunc(c.backups.rows, func(other *cinderBackup) bool { return other.parent == b.ID })
+func backupDetail(r *request, b *cinderBackup) map[string]any {
 	view := map[string]any{
-		"id": b.ID, "name": nullable(b.Name), "description": nullable(b.Description), "status": b.Status, "size": b.size, "object_count": 0,
+		"id": b.ID, "name": nullable(b.Name), "description": nullable(b.Description), "status": b.Status, "size": b.size, "object_count": b.objects,
 		"availability_zone": b.zone, "container": nullable(b.container), "created_at": cinderTime(b.Created), "updated_at": cinderTime(b.Updated),
 		"fail_reason": nullable(b.failReason), "volume_id": b.volumeID, "snapshot_id": nullable(b.snapshotID), "links": cinderLinks(r, "/backups/"+b.ID),
-		"is_incremental": b.parent != "", "has_dependent_backups": dependent, "data_timestamp": cinderTime(b.dataAt),
+		"is_incremental": b.parent != nil, "has_dependent_backups": b.dependents > 0, "data_timestamp": cinderTime(b.dataAt),
 	}
 	if r.since(43) {
 		view["metadata"] = maps.Clone(b.Metadata)
@@ -103,7 +102,7 @@ func (c *cinder) createBackup(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.checkCount(v.ProjectID, "backups", "BackupLimitExceeded", 1); err != nil {
+	if err := c.checkBackupQuota(v.ProjectID, v.size); err != nil {
 		return nil, err
 	}
 	b := &cinderBackup{
@@ -112,7 +111,7 @@ func (c *cinder) createBackup(r *request) (any, error) {
 	}
 	b.Name, b.Description = given(wanted.Name), given(wanted.Description)
 	maps.Copy(b.Metadata, wanted.Metadata)
-	b.volumeMetadata, b.dataAt = maps.Clone(v.Metadata), b.Created
+	b.dataAt = b.Created
 	if b.snapshotID != "" {
 		b.dataAt = source.base().Created
 	}
@@ -126,19 +125,19 @@ func (c *cinder) createBackup(r *request) (any, error) {
 		return nil, err
 	}
 	c.backups.add(b)
-	c.backUp(b, source, r.RequestID)
+	c.backUp(b, v, source, r.RequestID)
 	return map[string]any{"backup": backupBrief(r, b)}, nil
 }
 
 // backupSource is what is copied: the volume, in use only by force, or a snapshot of it.
-func (c *cinder) backupSource(r *request, v *cinderVolume, wanted *backupBody) (cinderRow, error) {
+func (c *cinder) backupSource(r *request, v *cinderVolume, wanted *backupBody) (cinderSource, error) {
 	if id := given(wanted.SnapshotID); id != "" {
 		n, err := c.snapshots.visible(r, "Snapshot", id)
 		switch {
 		case err != nil:
 			return nil, err
 		case n.volumeID != v.ID:
-			return nil, badCinderInput("Snapshot ", id, " does not belong to volume ", v.ID)
+			return nil, invalidVolume("Volume ", v.ID, " does not match with snapshot.volume_id ", n.volumeID, ".")
 		case n.Status != cinderAvailable:
 			return nil, cinderErrorf(http.StatusBadRequest, "Invalid snapshot: Snapshot to be backed up must be available, but the current status is \"",
 				n.Status, "\".")
@@ -154,8 +153,8 @@ func (c *cinder) backupSource(r *request, v *cinderVolume, wanted *backupBody) (
 	return v, nil
 }
 
-// chain finds the backup upon which an incremental one builds: that with the latest data, of a
-// snapshot with the latest from before it (cinder/backup/api.py, create).
+// chain finds the backup upon which an incremental one builds: the available one with the latest data,
+// of a snapshot with the latest from before it (cinder/backup/api.py, create).
 func (c *cinder) chain(b *cinderBackup, incremental bool) error {
 	if !incremental {
 		return nil
@@ -167,40 +166,56 @@ func (c *cinder) chain(b *cinderBackup, incremental bool) error {
 			continue
 		}
 		at := other.dataAt
-		if b.snapshotID != "" && !at.Before(b.dataAt) {
+		if other.Status != cinderAvailable || b.snapshotID != "" && !at.Before(b.dataAt) {
 			at = time.Time{}
 		}
 		if parent == nil || at.After(latest) {
 			parent, latest = other, at
 		}
 	}
-	switch {
-	case parent == nil:
+	if parent == nil || parent.Status != cinderAvailable {
 		return cinderErrorf(http.StatusBadRequest, "Invalid backup: No backups available to do an incremental backup.")
-	case parent.Status != cinderAvailable:
-		return cinderErrorf(http.StatusBadRequest, "Invalid backup: The parent backup must be available for incremental backup.")
-	default:
-		b.parent = parent.ID
-		return nil
 	}
+	b.parent = parent
+	return nil
 }
 
-// backUp copies; meanwhile the source is "backing-up".
-func (c *cinder) backUp(b *cinderBackup, source cinderRow, requestID string) {
+// backUp reads the source some time after the request; meanwhile the source is "backing-up". The size
+// of a backup is that of its volume, even if it is read from a smaller snapshot (cinder/backup/manager.py).
+func (c *cinder) backUp(b *cinderBackup, v *cinderVolume, source cinderSource, requestID string) {
 	source.base().previousStatus = source.base().Status
 	c.transitionTo(source, cinderBackingUp)
+	size := b.size
+	c.later(b, c.pace.Backup/2, func() {
+		b.content, b.sourceSize = source.read()
+		size, b.Updated = v.size, c.now()
+	})
 	c.later(b, c.pace.Backup, func() {
 		if source.base().Status == cinderBackingUp {
 			c.transitionTo(source, source.base().previousStatus)
 		}
 		if reason, failed := c.fails(CreateBackup); failed {
-			b.failReason = reason
-			c.transitionTo(b, cinderFailed)
-			c.addUserMessage(b.ProjectID, "VOLUME_BACKUP", b.ID, eventOther, reason, requestID)
+			c.backupDriver.abort(b)
+			c.failBackup(b, reason, reason, requestID)
 			return
 		}
+		if err := c.backupDriver.store(b); err != nil {
+			c.failBackup(b, err.Error(), "create backup:Backup driver failed to create backup.", requestID)
+			return
+		}
+		b.size, b.volume = size, backedUpVolume{v.Name, v.Description, v.kind, maps.Clone(v.Metadata)}
 		c.transitionTo(b, cinderAvailable)
+		if b.parent != nil {
+			b.parent.dependents++
+			b.parent.Updated = c.now()
+		}
 	})
+}
+
+func (c *cinder) failBackup(b *cinderBackup, reason, message, requestID string) {
+	b.failReason = reason
+	c.transitionTo(b, cinderFailed)
+	c.addUserMessage(b.ProjectID, "VOLUME_BACKUP", b.ID, eventOther, message, requestID)
 }
 
 func (c *cinder) updateBackup(r *request, b *cinderBackup) (any, error) {
@@ -209,10 +224,10 @@ func (c *cinder) updateBackup(r *request, b *cinderBackup) (any, error) {
 		return nil, errCinderBody
 	}
 	if wanted.Name != nil {
-		b.Name = *wanted.Name
+		b.Name, b.Updated = *wanted.Name, c.now()
 	}
 	if wanted.Description != nil {
-		b.Description = *wanted.Description
+		b.Description, b.Updated = *wanted.Description, c.now()
 	}
 	if wanted.Metadata != nil && r.since(43) {
 		b.Metadata = maps.Clone(wanted.Metadata)
@@ -224,7 +239,7 @@ func (c *cinder) deleteBackup(_ *request, b *cinderBackup) (any, error) {
 	switch {
 	case b.Status != cinderAvailable && b.Status != cinderFailed:
 		return nil, cinderErrorf(http.StatusBadRequest, "Invalid backup: Backup status must be available or error")
-	case slices.ContainsFunc(c.backups.rows, func(other *cinderBackup) bool { return other.parent == b.ID }):
+	case slices.ContainsFunc(c.backups.rows, func(other *cinderBackup) bool { return other.parent == b }):
 		return nil, cinderErrorf(http.StatusBadRequest, "Invalid backup: Incremental backups exist for this backup.")
 	}
 	c.transitionTo(b, cinderDeleting)
@@ -234,70 +249,15 @@ func (c *cinder) deleteBackup(_ *request, b *cinderBackup) (any, error) {
 			c.transitionTo(b, cinderBadDelete)
 			return
 		}
+		c.backupDriver.remove(b)
 		c.backups.remove(b.ID)
 		c.devices.remove(b.ID)
+		if b.parent != nil && b.parent.dependents > 0 { // even if b has failed and was never counted
+			b.parent.dependents--
+			b.parent.Updated = c.now()
+		}
 	})
 	return accepted(nil)
-}
-
-// restoreBackup writes a backup into a volume, a new one if none is named.
-func (c *cinder) restoreBackup(r *request, b *cinderBackup) (any, error) {
-	var wanted struct {
-		VolumeID *string `json:"volume_id"`
-		Name     *string `json:"name"`
-	}
-	if err := r.decode("restore", &wanted); err != nil {
-		return nil, errCinderBody
-	}
-	if b.Status != cinderAvailable {
-		return nil, cinderErrorf(http.StatusBadRequest, "Invalid backup: Backup status must be available")
-	}
-	v, err := c.restoreTarget(r, b, given(wanted.VolumeID), given(wanted.Name))
-	if err != nil {
-		return nil, err
-	}
-	c.transitionTo(v, cinderRestoring)
-	c.transitionTo(b, "restoring")
-	c.later(v, c.pace.Backup, func() {
-		c.transitionTo(b, cinderAvailable)
-		_, failed := c.fails(RestoreBackup)
-		if failed || c.devices.copyTo(v.ID, b.ID) != nil || c.devices.grow(v.ID, v.size) != nil {
-			c.transitionTo(v, cinderBadRestore)
-			return
-		}
-		c.transitionTo(v, cinderAvailable)
-	})
-	return map[string]any{"restore": map[string]any{"backup_id": b.ID, "volume_id": v.ID, "volume_name": v.Name}}, nil
-}
-
-func (c *cinder) restoreTarget(r *request, b *cinderBackup, id, name string) (*cinderVolume, error) {
-	if id != "" {
-		v, err := c.volume(r, id)
-		switch {
-		case err != nil:
-			return nil, err
-		case v.Status != cinderAvailable:
-			return nil, invalidVolume("Volume to be restored to must be available")
-		case v.size < b.size:
-			return nil, invalidVolume("volume size is too small to restore backup of its size")
-		}
-		return v, nil
-	}
-	if err := c.checkVolumeQuota(r.Token.ProjectID, b.size); err != nil {
-		return nil, err
-	}
-	v := &cinderVolume{
-		cinderBase: c.newBase(r.Token.ProjectID, r.Token.UserID, cinderCreating), size: b.size, kind: c.types[0], zone: b.zone,
-	}
-	if v.Name = name; name == "" {
-		v.Name = "restore_backup_" + b.ID
-	}
-	v.host = c.schedule(v, cinderHints{})
-	if err := c.devices.create(v); err != nil {
-		return nil, err
-	}
-	c.volumes.add(v)
-	return v, nil
 }
 
 // resetBackup is an admin's.

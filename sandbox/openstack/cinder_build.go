@@ -2,7 +2,6 @@ package openstack
 
 import (
 	"encoding/json"
-	"maps"
 	"net/http"
 	"regexp"
 	"slices"
@@ -90,40 +89,41 @@ func (c *cinder) build(v *cinderVolume, hints cinderHints, requestID string) {
 		})
 		return
 	}
-	pace := c.pace.Create
-	if v.backupID != "" {
-		pace += c.pace.Backup
-	}
-	if v.imageID != "" {
-		c.later(v, pace/2, func() { c.transitionTo(v, "downloading") })
-	}
-	c.later(v, pace, func() {
-		c.noteBackup(v)
-		if reason, failed := c.fails(CreateVolume); failed {
+	var content string
+	var found bool
+	c.later(v, c.pace.Create/2, func() {
+		if content, found = c.sourceContent(v); v.imageID != "" {
+			c.transitionTo(v, "downloading")
+		}
+	})
+	c.later(v, c.pace.Create, func() {
+		b := c.backups.byID[v.backupID]
+		switch reason, failed := c.fails(CreateVolume); {
+		case failed || !found || v.backupID != "" && b == nil:
 			c.transitionTo(v, cinderFailed)
 			c.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventCreateFailed, reason, requestID)
 			if reason != "" { // the scheduler tries again, and has nowhere left
 				c.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventNoBackend, noBackend, requestID)
 			}
-			return
+		case b != nil: // the volume stays "creating"
+			c.restore(cinderRestore{backup: b, volume: v, newVolume: true, requestID: requestID})
+		default:
+			v.content = content
+			c.transitionTo(v, cinderAvailable)
 		}
-		c.transitionTo(v, cinderAvailable)
 	})
 }
 
-// noteBackup gives a volume that was made from a backup the metadata that the
-// backup's volume had, in place of its own (cinder/backup/driver.py,
-// _restore_vol_meta), and notes the backup among them (cinder/backup/manager.py,
-// _finish_restore).
-func (c *cinder) noteBackup(v *cinderVolume) {
-	if v.backupID == "" {
-		return
+// sourceContent reads the snapshot or volume from which a volume is created. The API does not keep
+// it from being deleted before that.
+func (c *cinder) sourceContent(v *cinderVolume) (content string, found bool) {
+	if n := c.snapshots.byID[v.snapshotID]; n != nil {
+		return n.content, true
 	}
-	v.Metadata = map[string]string{}
-	if b := c.backups.byID[v.backupID]; b != nil {
-		maps.Copy(v.Metadata, b.volumeMetadata)
+	if source := c.volumes.byID[v.sourceID]; source != nil {
+		return source.content, true
 	}
-	v.Metadata["src_backup_id"] = v.backupID
+	return "", v.snapshotID == "" && v.sourceID == ""
 }
 
 // noBackend is the scheduler's message to the user.

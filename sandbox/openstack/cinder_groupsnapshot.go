@@ -1,6 +1,9 @@
 package openstack
 
-import "net/http"
+import (
+	"net/http"
+	"time"
+)
 
 // Group snapshots since 3.14, as cinder/api/v3/group_snapshots.py and
 // cinder/group/api.py (create_group_snapshot) have them.
@@ -74,7 +77,7 @@ func (c *cinder) createGroupSnapshot(r *request) (any, error) {
 	n := &cinderGroupSnapshot{cinderBase: c.newBase(g.ProjectID, r.Token.UserID, cinderCreating), groupID: g.ID}
 	n.Name, n.Description = given(wanted.Name), given(wanted.Description)
 	c.groupSnapshots.add(n)
-	for _, v := range volumes {
+	for i, v := range volumes {
 		part, err := c.take(v, n.Name, n.ID, r)
 		if err != nil {
 			c.dropGroupSnapshot(n)
@@ -82,6 +85,11 @@ func (c *cinder) createGroupSnapshot(r *request) (any, error) {
 		}
 		// The parts become available with the whole.
 		c.forgetWork(part)
+		delay := c.pace.Snapshot
+		if c.ceph { // RBD has no group snapshots, so Cinder takes them one by one
+			delay = delay * time.Duration(i+1) / time.Duration(len(volumes))
+		}
+		c.later(part, delay, func() { part.content = v.content })
 	}
 	c.later(n, c.pace.Snapshot, func() {
 		status := cinderAvailable

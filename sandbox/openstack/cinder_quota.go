@@ -105,6 +105,16 @@ func (c *cinder) checkGigabytes(projectID string, more int) error {
 		more, c.limit(projectID, "gigabytes"), used))
 }
 
+// checkBackupQuota refuses one more backup of a volume of a size.
+func (c *cinder) checkBackupQuota(projectID string, size int) error {
+	if used := c.usage(projectID)["backup_gigabytes"]; c.over(projectID, "backup_gigabytes", used, size) {
+		return overQuota("VolumeBackupSizeExceedsAvailableQuota", fmt.Sprintf(
+			"Requested backup exceeds allowed Backup gigabytes quota. Requested %dG, quota is %dG and %dG has been consumed.",
+			size, c.limit(projectID, "backup_gigabytes"), used))
+	}
+	return c.checkCount(projectID, "backups", "BackupLimitExceeded", 1)
+}
+
 // checkCount refuses more snapshots, backups or groups.
 func (c *cinder) checkCount(projectID, resource, class string, more int) error {
 	if !c.over(projectID, resource, c.usage(projectID)[resource], more) {

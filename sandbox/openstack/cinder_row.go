@@ -99,6 +99,7 @@ const (
 	cinderDeleting   = "deleting"
 	cinderBackingUp  = "backing-up"
 	cinderRestoring  = "restoring-backup"
+	backupRestoring  = "restoring"
 	cinderUpdating   = "updating"
 	cinderFailed     = "error"
 	cinderBadDelete  = "error_deleting"
@@ -119,6 +120,8 @@ type cinderVolume struct {
 	bootable, multiattach          bool
 	encrypted, readonly            bool
 	migration                      string
+	// content stands for the bytes; "" is an empty volume.
+	content string
 }
 
 // cinderAttachment ties a volume to a server. Its status is "reserved",
@@ -138,19 +141,32 @@ type cinderSnapshot struct {
 	volumeID, groupSnapshotID string
 	size                      int
 	kind                      *cinderType
+	content                   string
 }
 
 // cinderBackup is a backup of a volume or a snapshot.
 type cinderBackup struct {
 	cinderBase
 	volumeID, snapshotID, zone, failReason, container string
-	parent                                            string
-	size                                              int
-	encrypted                                         bool
+	// parent is nil for a full backup; dependents counts the finished backups that have this one as their parent.
+	parent        *cinderBackup
+	dependents    int
+	size, objects int
+	encrypted     bool
 	// dataAt is when the data were as they are in the backup.
 	dataAt time.Time
-	// volumeMetadata is what the volume had when the backup was made.
-	volumeMetadata map[string]string
+	// content is what was read from the source, which had sourceSize GiB.
+	content    string
+	sourceSize int
+	// volume is the volume's record as it was when the backup finished.
+	volume backedUpVolume
+}
+
+// backedUpVolume is what a backup keeps of its volume besides the content.
+type backedUpVolume struct {
+	name, description string
+	kind              *cinderType
+	metadata          map[string]string
 }
 
 // cinderGroup is a generic volume group.

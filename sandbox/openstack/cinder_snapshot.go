@@ -173,7 +173,7 @@ func (c *cinder) mayTakeSnapshot(v *cinderVolume, force bool) error {
 	return nil
 }
 
-// take makes a snapshot of what the volume holds now.
+// take makes a snapshot of what the volume holds when the snapshot becomes available.
 func (c *cinder) take(v *cinderVolume, name, groupSnapshotID string, r *request) (*cinderSnapshot, error) {
 	n := &cinderSnapshot{
 		cinderBase: c.newBase(v.ProjectID, r.Token.UserID, cinderCreating),
@@ -190,6 +190,7 @@ func (c *cinder) take(v *cinderVolume, name, groupSnapshotID string, r *request)
 			c.addUserMessage(n.ProjectID, "VOLUME_SNAPSHOT", n.ID, eventOther, reason, r.RequestID)
 			return
 		}
+		n.content = v.content
 		c.transitionTo(n, cinderAvailable)
 	})
 	return n, nil

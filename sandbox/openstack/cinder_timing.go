@@ -58,7 +58,7 @@ const (
 	DeleteSnapshot VolumeWork = "snapshot-delete"
 	CreateBackup   VolumeWork = "backup"
 	DeleteBackup   VolumeWork = "backup-delete"
-	// RestoreBackup leaves the volume in error_restoring, or in error if it was made for it.
+	// RestoreBackup leaves the volume in error_restoring, even if it was made for it.
 	RestoreBackup VolumeWork = "restore"
 	// CreateGroup and CreateGroupSnapshot leave it in error.
 	CreateGroup         VolumeWork = "group"

@@ -1,0 +1,43 @@
+package openstack
+
+import "errors"
+
+// backupDriver stores the content of backups, as a driver of cinder-backup does.
+type backupDriver interface {
+	// store keeps what was read for a backup. An error is the backup's fail_reason.
+	store(b *cinderBackup) error
+	// abort cleans up after a backup that has failed for another reason.
+	abort(b *cinderBackup)
+	// load returns what a restore writes.
+	load(job cinderRestore) (content string, found bool)
+	remove(b *cinderBackup)
+}
+
+// chunkedBackups is cinder/backup/chunkeddriver.py, on which the posix, NFS, Swift and S3 drivers
+// are built. No backup affects the content of another.
+type chunkedBackups struct{}
+
+// objectsPerGiB follows from the size of a chunk, which differs by driver.
+const objectsPerGiB = 20
+
+func (chunkedBackups) store(b *cinderBackup) error {
+	switch {
+	case b.parent == nil:
+		b.objects = b.sourceSize * objectsPerGiB
+	case b.size > b.parent.size:
+		return errors.New("Invalid backup: Volume size increased since the last backup. Do a full backup.") //nolint:staticcheck // Cinder's text
+	case b.sourceSize > b.parent.sourceSize: // the parent was read from a snapshot that was smaller than its volume
+		return errors.New("list index out of range")
+	case b.content != b.parent.content: // without a change there is no object
+		b.objects = 1
+	}
+	return nil
+}
+
+func (chunkedBackups) abort(*cinderBackup) {}
+
+func (chunkedBackups) load(job cinderRestore) (content string, found bool) {
+	return job.backup.content, true
+}
+
+func (chunkedBackups) remove(*cinderBackup) {}
