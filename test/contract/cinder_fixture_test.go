@@ -76,7 +76,7 @@ func (c *cloud) volumeStatus(t *testing.T, id string) string {
 // volumeSettles waits until nothing is being done to a volume, and gives its status.
 func (c *cloud) volumeSettles(t *testing.T, id string) (status string) {
 	t.Helper()
-	within(t, 4*time.Minute, "volume "+id+" comes to rest", func() bool { // a backup is written byte by byte
+	within(t, copyTime, "volume "+id+" comes to rest", func() bool {
 		status = c.volumeStatus(t, id)
 		return !strings.HasSuffix(status, "ing") && status != "reserved"
 	})
@@ -114,7 +114,11 @@ func (c *cloud) volumeSize(t *testing.T, id string) int {
 const (
 	otherType       = "other"
 	multiattachType = "multiattach"
+	encryptedType   = "encrypted"
 )
+
+// copyTime is how long a backup or restore may take: it reads or writes every byte.
+const copyTime = 4 * time.Minute
 
 // thing makes a snapshot, backup, group or the like and removes it at the end; the
 // answer is that of the POST. waits: until it is available.
@@ -135,7 +139,7 @@ func (c *cloud) thing(t *testing.T, kind, version string, spec obj, waits bool) 
 func (c *cloud) thingBecomes(t *testing.T, kind, version, id, status string) {
 	t.Helper()
 	var got string
-	within(t, 4*time.Minute, kind+" "+id+" is "+status, func() bool { // a backup reads and packs every byte
+	within(t, copyTime, kind+" "+id+" is "+status, func() bool {
 		got = c.cinder(t, http.MethodGet, "/"+kind+"s/"+id, nil, version).text(kind + ".status")
 		if got == "error" && status != "error" {
 			t.Fatalf("%s %s: got error, want %s", kind, id, status)

@@ -28,6 +28,8 @@ type cloud struct {
 	known   known
 	pool    pool
 	node    sharedServer
+	// backupDrivers begin with the default.
+	backupDrivers []backupDriver
 }
 
 // account is a user with a password in a project, all in the Default domain.

@@ -21,6 +21,10 @@ import (
 // OpenStack; OS_USERNAME, OS_PASSWORD, OS_PROJECT_NAME and OS_REGION_NAME say as whom.
 const realCloud = "UNDERLAY_OPENSTACK"
 
+// realStorage is the environment variable that is "ceph" if the real OpenStack keeps volumes and backups
+// in Ceph. Its zone "posix" then has the posix backup driver.
+const realStorage = "UNDERLAY_OPENSTACK_STORAGE"
+
 // contractCase is one behaviour. Cases run side by side: they make what they need
 // and remove it, and look at nothing else.
 type contractCase struct {
@@ -38,6 +42,8 @@ func (tc contractCase) services() []string {
 		return []string{"key-manager"}
 	case "cinder", "attachments":
 		return []string{"block-storage"}
+	case "encryption":
+		return []string{"block-storage", "key-manager"}
 	case "tls":
 		return []string{"load-balancer", "key-manager"}
 	}
@@ -51,7 +57,7 @@ func cases() []contractCase {
 		networkCases, subnetCases, portCases, pairCases, tagCases, listCases, revisionCases, shapeCases,
 		routerCases, interfaceCases, groupCases, floatingCases, quotaCases,
 		novaCases, serverCases,
-		cinderCases, volumeCases, snapshotCases, backupCases, volumeGroupCases, attachmentCases, serverVolumeCases, serverStateCases,
+		cinderCases, volumeCases, snapshotCases, backupCases, restoreCases, volumeGroupCases, attachmentCases, serverVolumeCases, serverStateCases,
 		balancerCases, treeCases, balancerListCases, vipCases, listenerCases, poolCases, memberCases, monitorCases, tlsCases, ovnCases,
 	)
 }
@@ -86,8 +92,17 @@ func TestSimulatorInProcess(t *testing.T) {
 	t.Cleanup(func() { calls.wantAllRules(t) })
 	runAll(t, &cloud{
 		name: "simulator", http: &http.Client{Transport: calls},
-		authURL: simulator.Endpoint + "/identity/v3", account: simulatorAccount(sim),
-	})
+		authURL: simulator.Endpoint + "/identity/v3", account: simulatorAccount(sim), backupDrivers: []backupDriver{chunkedDriver},
+	}, cases())
+}
+
+func TestSimulatorWithCeph(t *testing.T) {
+	sim := newSimulator()
+	sim.SetCeph(true)
+	runAll(t, &cloud{
+		name: "simulator with Ceph", http: &http.Client{Transport: sim.Transport()},
+		authURL: simulator.Endpoint + "/identity/v3", account: simulatorAccount(sim), backupDrivers: []backupDriver{cephDriver},
+	}, slices.DeleteFunc(cases(), func(tc contractCase) bool { return !slices.Contains(tc.services(), "block-storage") }))
 }
 
 func TestSimulatorOverHTTP(t *testing.T) {
@@ -96,8 +111,8 @@ func TestSimulatorOverHTTP(t *testing.T) {
 	t.Cleanup(server.Close)
 	runAll(t, &cloud{
 		name: "simulator over HTTP", http: server.Client(),
-		authURL: server.URL + "/identity/v3", account: simulatorAccount(sim),
-	})
+		authURL: server.URL + "/identity/v3", account: simulatorAccount(sim), backupDrivers: []backupDriver{chunkedDriver},
+	}, cases())
 }
 
 func TestRealOpenStack(t *testing.T) {
@@ -106,20 +121,24 @@ func TestRealOpenStack(t *testing.T) {
 	if url == "" || skip.Meant("openstack") {
 		skip.Missing(t, "openstack", "needs a real OpenStack in "+realCloud+"; `make openstack-up` starts one")
 	}
+	drivers := []backupDriver{chunkedDriver}
+	if os.Getenv(realStorage) == "ceph" {
+		drivers = []backupDriver{cephDriver, {name: chunkedDriver.name, zone: "posix"}}
+	}
 	runAll(t, &cloud{
-		name: "real OpenStack", http: http.DefaultClient, authURL: strings.TrimSuffix(url, "/"),
+		name: "real OpenStack", http: http.DefaultClient, backupDrivers: drivers, authURL: strings.TrimSuffix(url, "/"),
 		account: account{
 			Username: os.Getenv("OS_USERNAME"), Password: os.Getenv("OS_PASSWORD"),
 			Project: os.Getenv("OS_PROJECT_NAME"), Region: os.Getenv("OS_REGION_NAME"),
 		},
-	})
+	}, cases())
 }
 
-func runAll(t *testing.T, c *cloud) {
+func runAll(t *testing.T, c *cloud, all []contractCase) {
 	c.login(t)
 	t.Cleanup(func() { c.node.remove(c); c.empty(t) })
 	names := map[string]bool{}
-	for _, tc := range cases() {
+	for _, tc := range all {
 		if names[tc.name] {
 			t.Fatalf("two cases are named %q", tc.name)
 		}

@@ -197,6 +197,12 @@ func newSimulator() *simulator.Cloud {
 	sim.AddVolumeType(simulator.VolumeTypeSpec{Name: otherType})
 	sim.AddVolumeType(simulator.VolumeTypeSpec{Name: multiattachType, Multiattach: true})
 	sim.AddVolumeType(simulator.VolumeTypeSpec{Name: "nowhere", ExtraSpecs: map[string]string{"volume_backend_name": "nowhere"}})
+	sim.AddVolumeType(simulator.VolumeTypeSpec{Name: encryptedType, Encrypted: true})
+	sim.SetVolumePace(simulator.VolumePace{
+		Create: 200 * time.Millisecond, Delete: 100 * time.Millisecond, Extend: 100 * time.Millisecond, Retype: 200 * time.Millisecond,
+		Attach: 300 * time.Millisecond, Detach: 300 * time.Millisecond, Snapshot: 100 * time.Millisecond, Group: 100 * time.Millisecond,
+		Backup: 1500 * time.Millisecond, // long enough for a restore to be seen on a busy machine, and to change updated_at
+	})
 	sim.AddGroupType("plain")
 	sim.SetVolumeQuota("", "gigabytes", 3000)
 	sim.SetAttachLimit(11)
