@@ -51,6 +51,7 @@ nav:
   - Volumes:
       - PVCs and snapshots: how-to/use-volumes.md
       - how-to/use-an-existing-volume.md
+      - how-to/back-up-volumes.md
       - how-to/back-up-with-velero.md
       - Node failover: how-to/fail-over-from-a-stopped-server.md
       - explanation/volumes.md

@@ -233,7 +233,8 @@ func readVolumes(ctx context.Context, read *snapshot.Snapshot, s *State) error {
 		return volumes.Err
 	}
 	snapshots := read.VolumeSnapshots(ctx)
-	s.Volumes, s.Snapshots = volumes.Value, snapshots.Value
+	// A temporary volume has the metadata of the volume that is being backed up, and the old cluster deletes it.
+	s.Volumes, s.Snapshots = lists.Filter(volumes.Value, func(v block.Volume) bool { return !v.IsTemporary() }), snapshots.Value
 	if snapshots.Err != nil && !errors.Is(snapshots.Err, cloud.ErrDenied) { // they only make a note
 		return snapshots.Err
 	}

@@ -325,7 +325,7 @@ func (p *planner) noteRisks(d *disk, m *Move) {
 	if n := len(lists.Filter(p.Snapshots, func(s block.Snapshot) bool { return s.VolumeID == d.ID })); n > 0 {
 		copies = append(copies, step.Count(n, "snapshot"))
 	}
-	if n := len(lists.Filter(p.Backups, func(b block.Backup) bool { return b.VolumeID == d.ID })); n > 0 {
+	if n := len(lists.Filter(p.Backups, func(b block.Backup) bool { return b.SourceVolumeID() == d.ID })); n > 0 {
 		copies = append(copies, step.Count(n, "backup"))
 	}
 	if len(copies) > 0 {

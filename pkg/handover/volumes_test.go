@@ -177,6 +177,21 @@ func TestVolume_FromALostCluster(t *testing.T) {
 	})
 }
 
+// The temporary volume of a backup has the metadata of the PVC's volume.
+func TestVolume_DuringBackup(t *testing.T) {
+	withData(t, func(w *fixture, volume string) {
+		_, err := w.old.driver().CreateSnapshot(w.Context(), &csi.CreateSnapshotRequest{Name: "daily", SourceVolumeId: volume, Parameters: map[string]string{"type": "backup"}})
+		w.check(err)
+		w.move(from("blue"), "1 backup")
+		w.wantData(volume)
+		for _, v := range w.cloud.Volumes() {
+			if v.ID != volume && v.Metadata[block.MetadataHolder] != "" {
+				w.Errorf("volume %s was handed over", v.Name)
+			}
+		}
+	})
+}
+
 func TestVolume_KilledAfterEachWrite(t *testing.T) {
 	for _, lives := range []bool{true, false} {
 		for writes, killed := 1, true; killed; writes++ {

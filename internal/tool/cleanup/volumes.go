@@ -153,6 +153,9 @@ func retainFamily(f *volumeFamily, exit int) []retained {
 	if f.Volume != nil {
 		all = append(all, retained{volumeLabel(*f.Volume), reason, exit})
 	}
+	for _, v := range f.Temporary {
+		all = append(all, retained{volumeLabel(v), reason, exit})
+	}
 	for _, c := range slices.Concat(f.Snapshots, f.Backups) {
 		var why string
 		switch {
@@ -170,6 +173,9 @@ func retainFamily(f *volumeFamily, exit int) []retained {
 
 func volumeLabel(v block.Volume) string {
 	label := fmt.Sprintf("volume %s (%d GiB", cmp.Or(v.Name, v.ID), v.SizeGiB)
+	if v.IsTemporary() {
+		label += ", temporary copy for a backup"
+	}
 	if claim := claimOf(v.Metadata); claim != "" {
 		label += " of PVC " + claim
 	}

@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
+	"underlay/internal/cloud"
 	"underlay/pkg/openstack/session"
 	"underlay/pkg/volumes/block"
 )
@@ -14,6 +16,8 @@ var (
 	opBackupList   = session.Operation{Name: "backup_list", Method: http.MethodGet}
 	opBackupCreate = session.Operation{Name: "backup_create", Method: http.MethodPost}
 	opBackupDelete = session.Operation{Name: "backup_delete", Method: http.MethodDelete, Idempotent: true}
+	// A repeated restore would overwrite the volume again.
+	opBackupRestore = session.Operation{Name: "backup_restore", Method: http.MethodPost}
 )
 
 type cinderBackup struct {
@@ -32,6 +36,7 @@ type cinderBackup struct {
 	Incremental bool              `json:"is_incremental"`
 	DataAt      cinderTime        `json:"data_timestamp"`
 	KeyID       string            `json:"encryption_key_id"`
+	ObjectCount *int              `json:"object_count"`
 }
 
 func (b cinderBackup) block() block.Backup {
@@ -39,7 +44,7 @@ func (b cinderBackup) block() block.Backup {
 		ID: b.ID, Name: b.Name, Description: b.Description, VolumeID: b.Volume, SnapshotID: b.Snapshot,
 		Status: block.SnapshotStatus(b.Status), SizeGiB: b.Size, AvailabilityZone: b.Zone, FailReason: b.FailReason,
 		Metadata: b.Metadata, CreatedAt: b.CreatedAt.Time, UpdatedAt: b.UpdatedAt.Time, Incremental: b.Incremental, DataAt: b.DataAt.Time,
-		HasKey: b.KeyID != "",
+		HasKey: b.KeyID != "", ObjectCount: b.ObjectCount,
 	}
 }
 
@@ -92,6 +97,17 @@ func (c *Client) CreateBackup(ctx context.Context, wanted block.BackupRequest) (
 		ID: resp.Backup.ID, Name: wanted.Name, Description: wanted.Description, VolumeID: wanted.VolumeID, SnapshotID: wanted.SnapshotID,
 		Status: block.SnapshotCreating, AvailabilityZone: wanted.AvailabilityZone, Metadata: wanted.Metadata,
 	}, withQuota(err)
+}
+
+// RestoreBackup overwrites an available volume with the data of a backup. When it returns, the volume has the status
+// restoring-backup, or the restore has already ended.
+func (c *Client) RestoreBackup(ctx context.Context, backupID, volumeID string) error {
+	if err := cmp.Or(session.CheckID(backupID), session.CheckID(volumeID)); err != nil {
+		return &cloud.Error{Class: cloud.ErrNotFound, Request: opBackupRestore.Name, Message: err.Error()}
+	}
+	return c.session.Send(ctx, session.Request{
+		Op: opBackupRestore, Service: c.backups, Path: []string{"backups", backupID, "restore"}, Body: body{"restore": body{"volume_id": volumeID}},
+	})
 }
 
 // DeleteBackup implements controller.Backups. The deletion is asynchronous.

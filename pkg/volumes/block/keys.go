@@ -28,6 +28,13 @@ const (
 	// MetadataRestoredAs in the metadata of a restored volume is the volume's own ID. It shows that MetadataClusterID was
 	// written after the restore, and was not copied from the backup.
 	MetadataRestoredAs = "underlay/restored-as"
+	// MetadataSourceVolume in the metadata of a backup that was created from a temporary volume is the ID of the volume
+	// that was backed up.
+	MetadataSourceVolume = "underlay/source-volume"
+
+	// TemporaryDescription is the description of a volume that exists only while a backup is created from it. The
+	// metadata cannot mark such a volume, because every volume that is restored from the backup inherits them.
+	TemporaryDescription = "Temporary volume for a backup, created by " + DriverName
 
 	// MetadataFilesystem and MetadataAccessModes in the metadata of a volume say how it was requested, for the case
 	// that its PersistentVolume is lost: a filesystem type or RawBlock, and access modes of Kubernetes, separated by commas.

@@ -1,6 +1,9 @@
 package block
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // SnapshotStatus is the status of a snapshot, a backup or a group snapshot
 // (cinder/objects/fields.py, SnapshotStatus, BackupStatus, GroupSnapshotStatus).
@@ -68,6 +71,14 @@ type Backup struct {
 	// HasKey is true if the backup is of an encrypted volume, and Cinder shows that: from microversion 3.64, and not
 	// with one fixed key for the whole cloud (cinder/api/v3/views/backups.py).
 	HasKey bool
+	// ObjectCount is the number of files or objects that hold the data, or nil if Cinder does not show it.
+	ObjectCount *int
+}
+
+// SourceVolumeID returns the volume whose data the backup holds. VolumeID differs from it if the backup was created
+// from a temporary volume.
+func (b Backup) SourceVolumeID() string {
+	return cmp.Or(b.Metadata[MetadataSourceVolume], b.VolumeID)
 }
 
 // BackupRequest describes a backup to create. SnapshotID may be empty.

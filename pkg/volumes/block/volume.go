@@ -91,6 +91,12 @@ func (v Volume) Holder() string {
 	return ""
 }
 
+// IsTemporary reports whether the driver created the volume from a snapshot only to back it up. A volume that is
+// restored without a name inherits the description, but has no source snapshot.
+func (v Volume) IsTemporary() bool {
+	return v.Description == TemporaryDescription && v.SourceSnapshotID != ""
+}
+
 // Statuses returns all named statuses of a volume, including StatusGone.
 func Statuses() []Status {
 	return []Status{

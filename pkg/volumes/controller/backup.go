@@ -5,8 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
-	"time"
+	"strconv"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -17,9 +16,10 @@ import (
 	"underlay/pkg/volumes/verdict"
 )
 
-// backup repeats until the backup is started or has failed. It is created from a snapshot of the same name, so that the
-// volume can be attached and detached meanwhile. The snapshot is deleted when the backup is ready, has failed or is
-// deleted.
+// backup repeats until the backup is started or has failed. A snapshot of the same name fixes the point in time,
+// and lets the volume be attached and detached meanwhile. Cinder backs up a temporary volume that is created from the
+// snapshot or, where that is safe, the snapshot itself (see backup_driver.go). Both are deleted when the backup is
+// ready, has failed or is deleted.
 func (c *copyOperation) backup(ctx context.Context) (volumeCopy, error) {
 	c.question = verdict.CreateBackup
 	if err := c.p.writes.wait(ctx, "create backup "+c.name); err != nil {
@@ -45,7 +45,7 @@ func (c *copyOperation) backup(ctx context.Context) (volumeCopy, error) {
 			if _, reported := c.p.reportedBackups.Load(taken.id); reported {
 				return taken, err
 			}
-			klog.FromContext(ctx).Error(err, "The source snapshot of a backup is not deleted yet; the next call tries again", "backup", taken.id)
+			klog.FromContext(ctx).Error(err, "The temporary volume or snapshot of a backup is not deleted yet; the next call tries again", "backup", taken.id)
 			taken.status = block.SnapshotCreating // no response has returned its ID, so no caller could delete it
 			return taken, nil
 		}
@@ -75,7 +75,7 @@ func backupWriteError(ctx context.Context, what string, err error) error {
 	return writeError(ctx, what, err)
 }
 
-// requestBackup takes the snapshot, waits until it is ready, and sends the POST for the backup.
+// requestBackup takes the snapshot, waits until it is ready, and starts the backup.
 func (c *copyOperation) requestBackup(ctx context.Context) error {
 	temporary := *c
 	temporary.metadata = maps.Clone(c.metadata)
@@ -84,118 +84,94 @@ func (c *copyOperation) requestBackup(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if snapshot, err = c.p.awaitRestorable(ctx, snapshot); err != nil {
-		return c.cleanUpRefused(ctx, err)
+	if snapshot, err = c.p.awaitRestorable(ctx, snapshot); err == nil {
+		err = c.startBackup(ctx, snapshot)
 	}
-	incremental, err := c.hasBase(ctx, snapshot.created)
+	if err == nil || isRetriable(status.Code(err)) {
+		return err
+	}
+	// The sidecar may not call again, and nothing else refers to the snapshot.
+	if kept := c.p.deleteBackupSource(ctx, c.unstartedBackup()); kept != nil {
+		return abortedBy(kept, "%s; and its source is not deleted yet", status.Convert(err).Message())
+	}
+	return err
+}
+
+// unstartedBackup describes the requested backup while Cinder does not have it.
+func (c *copyOperation) unstartedBackup() volumeCopy {
+	return volumeCopy{backup: true, name: c.name, volumeID: c.volumeID, metadata: c.metadata}
+}
+
+// startBackup sends the POST for a backup of the snapshot's data. A temporary volume is safe with every backup driver.
+// The snapshot itself is backed up only for incremental backups, which need the same volume ID each time, and if Cinder
+// does not create the temporary volume.
+func (c *copyOperation) startBackup(ctx context.Context, snapshot volumeCopy) error {
+	source, err := c.p.existingVolume(ctx, c.volumeID)
 	if err != nil {
 		return err
 	}
-	c.requested = true
-	b, err := sendPendingWrite(ctx, c.p.writes, "create backup "+c.name, func(ctx context.Context) (block.Backup, error) {
-		return c.p.CreateBackup(ctx, block.BackupRequest{
-			Name: c.name, Description: "Created by " + block.DriverName, VolumeID: c.volumeID, SnapshotID: snapshot.id,
-			AvailabilityZone: c.zone, Force: true, Incremental: incremental, Metadata: c.metadata,
-		})
-	})
+	temporary, err := c.findTemporaryVolume(ctx, snapshot)
 	if err != nil {
-		return c.cleanUpRefused(ctx, backupWriteError(ctx, "create backup "+c.name, err))
+		return err
 	}
-	klog.FromContext(ctx).Info("Backup is being created", "backup", b.ID, "name", b.Name, "volume", c.volumeID, "snapshot", snapshot.id)
-	return nil
-}
-
-// cleanUpRefused returns the error of a refused backup. If the sidecar will not call again, it
-// deletes the snapshot first, since nothing else refers to it.
-func (c *copyOperation) cleanUpRefused(ctx context.Context, cause error) error {
-	if isRetriable(status.Code(cause)) {
-		return cause
-	}
-	if err := c.p.deleteBackupSource(ctx, volumeCopy{name: c.name, volumeID: c.volumeID, metadata: c.metadata}); err != nil {
-		return abortedBy(err, "%s; and its source snapshot is not deleted yet", status.Convert(cause).Message())
-	}
-	return cause
-}
-
-// hasBase reports whether the backup of a snapshot should be incremental.
-func (c *copyOperation) hasBase(ctx context.Context, taken time.Time) (bool, error) {
-	if !c.incremental {
-		return false, nil
-	}
-	all, err := c.p.backupsOf(ctx, c.volumeID)
-	if err != nil {
-		return false, err
-	}
-	earlier := slices.DeleteFunc(all, func(b block.Backup) bool { return !b.DataAt.Before(taken) })
-	slices.SortStableFunc(earlier, func(a, b block.Backup) int { return b.DataAt.Compare(a.DataAt) })
-	return continuesChain(earlier, c.maxIncrementals), nil
-}
-
-// defaultMaxIncrementals lets a retention of five backups fit into Cinder's default quota of ten. An expired backup
-// stays until all incremental backups that are based on it have expired too.
-const defaultMaxIncrementals = 4
-
-// continuesChain reports whether another incremental backup may follow the earlier ones, which are sorted newest first.
-// Cinder bases it on the newest, and refuses if that one is not available (cinder/backup/api.py, create). A backup that
-// is still being created counts as available.
-func continuesChain(earlier []block.Backup, maxIncrementals int) bool {
-	incrementals := slices.IndexFunc(earlier, func(b block.Backup) bool { return !b.Incremental })
-	if incrementals < 0 || incrementals >= maxIncrementals {
-		return false
-	}
-	return !slices.Contains([]block.SnapshotStatus{block.SnapshotError, block.SnapshotErrorDeleting, block.SnapshotDeleting}, earlier[0].Status)
-}
-
-// backupsOf lists the backups of a volume.
-func (p *project) backupsOf(ctx context.Context, volumeID string) ([]block.Backup, error) {
-	var all []block.Backup
-	for marker := ""; ; {
-		page, next, err := p.BackupPage(ctx, volumeID, marker, 0)
-		if err != nil {
-			return nil, readError(ctx, "list backups of volume "+volumeID, err)
-		}
-		all = append(all, slices.DeleteFunc(page, func(b block.Backup) bool { return b.VolumeID != volumeID })...)
-		if marker = next; marker == "" {
-			return all, nil
-		}
-	}
-}
-
-// deleteFinishedSource deletes the snapshot that a finished backup was created from. A snapshot that Cinder cannot
-// delete is skipped, so that the state of the backup is still reported; DeleteSnapshot tries again. After an early
-// failure of the backup the snapshot may stay in backing-up forever (cinder/scheduler/manager.py, create_backup).
-func (p *project) deleteFinishedSource(ctx context.Context, c volumeCopy) error {
-	switch {
-	case c.backup && c.status == block.SnapshotAvailable:
-		return p.deleteBackupSource(ctx, c, block.SnapshotErrorDeleting)
-	case c.backup && c.status == block.SnapshotError:
-		return p.deleteBackupSource(ctx, c, block.SnapshotErrorDeleting, block.SnapshotBackingUp)
-	default:
-		return nil
-	}
-}
-
-// deleteBackupSource deletes the snapshots that a backup was created from, except those in the given statuses.
-func (p *project) deleteBackupSource(ctx context.Context, backup volumeCopy, except ...block.SnapshotStatus) error {
-	found, err := p.SnapshotsNamed(ctx, backup.name)
-	if err != nil {
-		return readError(ctx, "look for snapshot "+backup.name, err)
-	}
-	for _, s := range found {
-		// The driver in kubernetes/cloud-provider-openstack does not mark them.
-		temporary := s.Metadata[metadataTemporary] != "" || s.ID == backup.source
-		if slices.Contains(except, s.Status) || !temporary || s.Name != backup.name || s.VolumeID != backup.volumeID ||
-			s.Metadata[block.MetadataCluster] != backup.metadata[block.MetadataCluster] {
-			continue
-		}
-		if s.Status == block.SnapshotBackingUp && backup.status == block.SnapshotError {
-			never := verdict.OfSnapshot(s)
-			never.Patience = 0
-			return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s failed before it started, and Cinder left its snapshot %s in backing-up", backup.id, s.ID), never)
-		}
-		if err := p.deleteCopyAndWait(ctx, copyOfSnapshot(s)); err != nil {
+	if c.incremental && temporary.Status == block.StatusGone {
+		if started, err := c.backUpSnapshot(ctx, source, snapshot); started || err != nil {
 			return err
 		}
 	}
+	temporary, err = c.ensureTemporaryVolume(ctx, temporary, source, snapshot)
+	switch {
+	case err == nil:
+		return c.sendBackup(ctx, block.BackupRequest{VolumeID: temporary.ID, Metadata: map[string]string{block.MetadataSourceVolume: source.ID}})
+	case isRetriable(status.Code(err)):
+		return err
+	}
+	if started, err := c.backUpSnapshot(ctx, source, snapshot); started || err != nil {
+		return err
+	}
+	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s needs a temporary volume of %d GiB, because Cinder's Ceph backup driver loses data without one: %s",
+		c.name, snapshot.sizeGiB, status.Convert(err).Message()), remedyOf(err))
+}
+
+// backUpSnapshot starts a backup of the snapshot itself. started is false, without an error, if that is not safe.
+func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume, snapshot volumeCopy) (started bool, err error) {
+	unlock, err := c.p.lockBackupsOf(ctx, source.ID)
+	if err != nil {
+		return false, err
+	}
+	defer unlock()
+	others, err := c.p.backupsOf(ctx, source.ID)
+	if err != nil {
+		return false, err
+	}
+	driver, err := c.p.detectDriver(ctx, others, cmp.Or(c.zone, source.AvailabilityZone))
+	if err != nil || driver == driverCeph {
+		return false, err
+	}
+	if other := others.changing(); other != nil && driver == driverUnknown {
+		return false, awaitOtherBackup(*other, "backup "+c.name+" starts")
+	}
+	return true, c.sendBackup(ctx, block.BackupRequest{
+		VolumeID: source.ID, SnapshotID: snapshot.id, Force: true,
+		Incremental: c.incremental && others.continuesChain(source, snapshot, c.maxIncrementals),
+		Metadata:    map[string]string{metadataSnapshotSize: strconv.FormatInt(snapshot.sizeGiB, 10)},
+	})
+}
+
+// sendBackup adds what all backups have to the request, and sends it.
+func (c *copyOperation) sendBackup(ctx context.Context, request block.BackupRequest) error {
+	metadata := maps.Clone(c.metadata)
+	delete(metadata, block.MetadataSourceVolume) // a VolumeSnapshotClass cannot set it
+	maps.Copy(metadata, request.Metadata)
+	request.Name, request.Description, request.AvailabilityZone, request.Metadata = c.name, "Created by "+block.DriverName, c.zone, metadata
+	c.requested = true
+	b, err := sendPendingWrite(ctx, c.p.writes, "create backup "+c.name, func(ctx context.Context) (block.Backup, error) {
+		return c.p.CreateBackup(ctx, request)
+	})
+	if err != nil {
+		return backupWriteError(ctx, "create backup "+c.name, err)
+	}
+	klog.FromContext(ctx).Info("Backup is being created", "backup", b.ID, "name", b.Name, "volume", c.volumeID,
+		"from", cmp.Or(request.SnapshotID, request.VolumeID), "incremental", request.Incremental)
 	return nil
 }

@@ -80,6 +80,12 @@ type Backups interface {
 	DeleteBackup(ctx context.Context, id string) error
 }
 
+// backupRestorer is an optional part of Cloud. Without it, Cinder creates each restored volume itself.
+type backupRestorer interface {
+	// RestoreBackup overwrites an available volume with the data of a backup, and does not wait for that.
+	RestoreBackup(ctx context.Context, backupID, volumeID string) error
+}
+
 // Groups reads and writes volume groups and their snapshots (microversions 3.13, 3.14).
 type Groups interface {
 	Group(ctx context.Context, id string) (block.Group, error)

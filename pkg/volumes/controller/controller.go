@@ -86,6 +86,11 @@ type project struct {
 	reportedBackups sync.Map
 	// deletedSnapshots has the snapshots whose deletion was requested lately.
 	deletedSnapshots recentIDs
+	postponed        postponedDeletions
+	// backupLocks are held from a check until the write that depends on it: by volume ID to create or delete a backup,
+	// and by backup ID to restore one.
+	backupLocks   keylock.Locks
+	restoreDenial restoreDenial
 }
 
 // New returns a Service. It makes no API call.

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,8 @@ type creation struct {
 	request *createRequest
 	// requested is true after this call has sent its POST, which it sends once.
 	requested bool
+	// restoreRequested is the same for the POST that restores a backup into the volume.
+	restoreRequested bool
 	// preferredZone is a zone that was requested although any zone is acceptable. anyZone is true
 	// after that failed; Cinder then chooses.
 	preferredZone string
@@ -97,7 +100,10 @@ func (c *creation) run(ctx context.Context) (block.Volume, error) {
 		}
 		switch rule.Action {
 		case verdict.Done:
-			return v, c.finish(ctx, v, duplicates)
+			if !c.awaitsRestore(v) {
+				return v, c.finish(ctx, v, duplicates)
+			}
+			err = c.restore(ctx, v)
 		case verdict.Act:
 			err = c.create(ctx)
 		case verdict.Wait:
@@ -149,28 +155,32 @@ func (c *creation) create(ctx context.Context) error {
 
 // wait waits until Cinder has finished creating the volume.
 func (c *creation) wait(ctx context.Context, id string) error {
-	_, err := c.p.awaitVolume(ctx, id, func(v block.Volume) bool {
-		return verdict.Decide(verdict.CreateVolume, verdict.Facts{Status: string(v.Status)}).Action != verdict.Wait
-	})
+	_, err := c.p.awaitVolume(ctx, id, creationSettled)
 	return err
+}
+
+// creationSettled reports whether the creation of a volume has succeeded or failed.
+func creationSettled(v block.Volume) bool {
+	return verdict.Decide(verdict.CreateVolume, verdict.Facts{Status: string(v.Status)}).Action != verdict.Wait
 }
 
 // deleteFailed deletes a volume that Cinder failed to create, and returns the reason. The error is
 // final only after the volume is gone.
 func (c *creation) deleteFailed(ctx context.Context, v block.Volume) error {
-	why := c.p.failureReason(ctx, v.ID)
-	if why == "" {
-		why = "Cinder gives no reason"
+	why, restoreFailed := c.p.failureReason(ctx, v.ID), v.Status == block.StatusErrorRestoring
+	if why == "" && c.s.isRestored(c.request, v) {
+		why = c.restoreFailure(ctx)
 	}
+	why = cmp.Or(why, "Cinder gives no reason")
 	if err := c.p.deleteAndWait(ctx, v); err != nil {
 		return abortedBy(err, "volume %s (%s) failed: %s; and it is not deleted yet", v.Name, v.ID, why)
 	}
 	klog.FromContext(ctx).Info("Deleted a volume that Cinder could not create", "volume", v.ID, "name", v.Name, "reason", why)
-	if c.retryInAnyZone() {
+	if !restoreFailed && c.retryInAnyZone() {
 		return nil
 	}
 	code := codes.FailedPrecondition
-	if c.canReschedule(ctx, v) {
+	if !restoreFailed && c.canReschedule(ctx, v) {
 		code = codes.ResourceExhausted
 	}
 	return withRemedy(status.Errorf(code, "Cinder could not create volume %s: %s", v.Name, why), verdict.CinderFails())

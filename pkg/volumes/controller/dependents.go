@@ -27,6 +27,8 @@ func enumerate[T any](all []T, label func(T) string) string {
 
 func snapshotLabel(s block.Snapshot) string { return fmt.Sprintf("%.60q (%s)", s.Name, s.ID) }
 
+func backupLabel(b block.Backup) string { return fmt.Sprintf("%.60q (%s)", b.Name, b.ID) }
+
 // keptForVolumes returns the error for a volume or snapshot that is available again after its
 // deletion, if volumes were created from it. That is how Cinder reports a backend whose clones
 // depend on their source (cinder/volume/manager.py, VolumeIsBusy and SnapshotIsBusy). Cinder has no
@@ -79,7 +81,7 @@ func deleteSnapshotFirst(s block.Snapshot) verdict.Remedy {
 // keptForBackups returns the error for a backup that incremental ones are based on: those that
 // follow it up to the next full one (cinder/backup/api.py, create). Cinder does not show the parent.
 func (p *project) keptForBackups(ctx context.Context, base volumeCopy, cause error) error {
-	all, _ := p.backupsOf(ctx, base.volumeID)
+	all, _ := p.backupsOf(ctx, base.stored.VolumeID)
 	slices.SortStableFunc(all, func(a, b block.Backup) int { return a.DataAt.Compare(b.DataAt) })
 	at := slices.IndexFunc(all, func(b block.Backup) bool { return b.ID == base.id })
 	later := all[at+1:]
@@ -90,8 +92,9 @@ func (p *project) keptForBackups(ctx context.Context, base volumeCopy, cause err
 		return nil
 	}
 	slices.Reverse(later)
-	labels := enumerate(later, func(b block.Backup) string { return fmt.Sprintf("%.60q (%s)", b.Name, b.ID) })
+	labels := enumerate(later, backupLabel)
 	remedy := verdict.DeleteCopiesFirst("backup", later[0].ID)
 	remedy.Text = "wait until your retention policy has deleted them, or " + remedy.Text
-	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s stays, since these incremental backups are based on it, newest first: %s: %v", base.id, labels, cause), remedy)
+	return p.postponed.add(base, withRemedy(status.Errorf(codes.FailedPrecondition,
+		"backup %s stays, since these incremental backups are based on it, newest first: %s: %v", base.id, labels, cause), remedy))
 }

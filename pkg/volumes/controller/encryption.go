@@ -39,7 +39,7 @@ func (c *creation) compareEncryption(ctx context.Context, v block.Volume, differ
 // Cinder restores a plain backup into a volume of an encrypting type as it is, and calls the result encrypted
 // (cinder/backup/driver.py, _restore_vol_base_meta).
 func (c *creation) checkCopyEncrypted(ctx context.Context, source volumeCopy) error {
-	if !c.request.encrypted || source.hasKey {
+	if !c.request.encrypted || source.stored.HasKey {
 		return nil
 	}
 	switch v, err := c.p.volume(ctx, source.volumeID); {

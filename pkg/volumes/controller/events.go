@@ -80,6 +80,11 @@ var (
 		Meaning: "The volume is not in the zone that Kubernetes preferred, because its source is in another zone or Cinder does not offer that zone. Its Pod can only run in the volume's zone.",
 		Advice:  "None, if the Pod runs. Otherwise restore a backup, which works in every zone.",
 	}
+	eventRestoreUncertain = telemetry.Event{
+		Reason: "RestoredDataUncertain", Type: "Warning", Object: "PersistentVolumeClaim",
+		Meaning: "A backup is restored under conditions in which Cinder's Ceph backup driver can return wrong data without an error. The message names the condition.",
+		Advice:  "Check the restored data before you rely on it. If the message names an access rule, add it to the driver's credentials.",
+	}
 	eventDuplicate = telemetry.Event{
 		Reason: "VolumeDuplicateRemoved", Type: "Normal", Object: "PersistentVolumeClaim",
 		Meaning: "The cloud executed a request to create the volume twice, for example because a response was lost. The empty duplicate is deleted.",
@@ -103,7 +108,7 @@ func Events() []telemetry.Event {
 	return []telemetry.Event{
 		eventOrphan, eventHeld, eventNotAttached, eventNotCreated, eventVolumeNotDeleted, eventNotGrown, eventNotModified,
 		eventSnapshotNotCreated, eventSnapshotNotDeleted, eventDuplicate, eventHandedOver, eventUnknownParameter, eventZoneHasNoNode,
-		eventInOtherZone,
+		eventInOtherZone, eventRestoreUncertain,
 	}
 }
 

@@ -3,8 +3,10 @@ package controller_test
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
+	"google.golang.org/grpc/codes"
 
 	"underlay/internal/cloud"
 	"underlay/pkg/volumes/block"
@@ -82,5 +84,22 @@ func TestGroupSnapshot_ListsSnapshotsOnce(t *testing.T) {
 		wantOneList("get")
 		must(w, p.DeleteVolumeGroupSnapshot, &csi.DeleteVolumeGroupSnapshotRequest{GroupSnapshotId: id, SnapshotIds: parts})
 		wantOneList("delete")
+	})
+}
+
+// The new cluster has no VolumeSnapshot for the backup, so nothing else would delete its temporary volume.
+func TestHandedOver_DuringBackup(t *testing.T) {
+	onCeph(t, func(w *testCloud, _ *process, volume string) {
+		old := w.start(func(o *controller.Options) { o.PersistentVolumes = answering{cloud.ErrNotFound} })
+		id := old.snapshot("daily", volume, fullBackup).GetSnapshotId()
+		if err := old.client.SetMetadata(w.t.Context(), volume, map[string]string{block.MetadataCluster: "uid", block.MetadataHolder: "pv-" + volume}); err != nil {
+			w.t.Fatal(err)
+		}
+		refused(w, old.DeleteSnapshot, deleteCopy(id), codes.FailedPrecondition, "backing-up")
+		time.Sleep(time.Minute)
+		must(w, old.DeleteSnapshot, deleteCopy(id))
+		if left := w.left(); len(left) != 2 || len(w.cloud.Backups()) != 1 {
+			w.t.Errorf("there is %q, want the volume and its backup", left)
+		}
 	})
 }

@@ -132,33 +132,41 @@ func (p *project) listCopies(ctx context.Context, volumeID, token string, most i
 	return p.backupsAfter(ctx, page, volumeID, marker, most)
 }
 
-// backupsAfter fills a page with backups. For a full page it only checks whether there are any.
+// backupsAfter fills a page with backups. For a full page it only checks whether there are any. Cinder cannot filter by
+// volume, because it files most backups under their temporary volumes.
 func (p *project) backupsAfter(ctx context.Context, page []volumeCopy, volumeID, marker string, most int) ([]volumeCopy, string, error) {
-	room := most - len(page)
-	full := most > 0 && room <= 0
-	if full {
-		room = 1
-	} else if most == 0 {
-		room = 0
-	}
-	backups, next, err := p.BackupPage(ctx, volumeID, marker, room)
-	if marker == "" && (errors.Is(err, cloud.ErrUnsupported) || errors.Is(err, cloud.ErrNotFound)) {
-		return page, "", nil // a cloud without backups
-	}
-	if err != nil {
-		return nil, "", pageError(ctx, "list backups", marker, err)
-	}
-	if full {
-		if len(backups) > 0 {
-			return page, tokenBackup, nil
+	for {
+		backups, next, err := p.BackupPage(ctx, "", marker, backupPageSize(volumeID, most-len(page), most))
+		if marker == "" && (errors.Is(err, cloud.ErrUnsupported) || errors.Is(err, cloud.ErrNotFound)) {
+			return page, "", nil // a cloud without backups
 		}
-		return page, "", nil
+		if err != nil {
+			return nil, "", pageError(ctx, "list backups", marker, err)
+		}
+		for _, b := range backups {
+			if volumeID != "" && b.SourceVolumeID() != volumeID {
+				continue
+			}
+			if most > 0 && len(page) >= most {
+				return page, tokenBackup + marker, nil
+			}
+			page, marker = append(page, copyOfBackup(b)), b.ID
+		}
+		switch {
+		case next == "":
+			return page, "", nil
+		case volumeID == "":
+			return page, tokenBackup + next, nil
+		}
+		marker = next
 	}
-	for _, b := range backups {
-		page = append(page, copyOfBackup(b))
+}
+
+// backupPageSize returns how many backups to read for a page of most entries that has room for more; 0 is the cloud's
+// own page size.
+func backupPageSize(volumeID string, room, most int) int {
+	if volumeID != "" || most == 0 {
+		return 0
 	}
-	if next != "" {
-		return page, tokenBackup + next, nil
-	}
-	return page, "", nil
+	return max(room, 1)
 }

@@ -100,7 +100,7 @@ var snapshotClass = parameterTable[copyRequest]{on: "VolumeSnapshotClass", rows:
 	{
 		Parameter{
 			Name: "type", Default: "snapshot", synonyms: []string{"snapshotType", "backup"},
-			Meaning: "`snapshot`, or `backup`: a copy outside the storage backend, created from a temporary snapshot of the same name.",
+			Meaning: "`snapshot`, or `backup`: a copy outside the storage backend, created through a temporary snapshot and volume.",
 		},
 		func(o *copyRequest, _, value string) error {
 			if value != "snapshot" && value != "backup" {
@@ -117,7 +117,7 @@ var snapshotClass = parameterTable[copyRequest]{on: "VolumeSnapshotClass", rows:
 	{
 		Parameter{
 			Name: "incremental", Default: "false", Ours: true, synonyms: []string{"incrementalBackup"},
-			Meaning: "`true`: a backup holds what has changed since the volume's latest backup; the first is a full one. A backup that others depend on cannot be deleted before them.",
+			Meaning: "`true`: a backup holds what has changed since the volume's latest backup; the first is a full one. A backup that others depend on cannot be deleted before them. On Ceph, all backups are full ones.",
 		},
 		func(o *copyRequest, _, value string) (err error) {
 			if o.incremental, err = strconv.ParseBool(value); err != nil {

@@ -238,6 +238,9 @@ func (s *Service) DeleteSnapshot(ctx context.Context, r *csi.DeleteSnapshotReque
 		return nil, err
 	}
 	defer done()
+	if c, refusal := s.recentRefusal(r.GetSnapshotId()); refusal != nil {
+		return nil, s.report(ctx, deleteOperation(c), refusal)
+	}
 	p, err = s.findCloud(ctx, p, r.GetSecrets(), func(ctx context.Context, p *project) (bool, error) {
 		c, err := p.volumeCopy(ctx, r.GetSnapshotId())
 		return c.status != block.SnapshotGone, err
@@ -256,26 +259,31 @@ func (s *Service) DeleteSnapshot(ctx context.Context, r *csi.DeleteSnapshotReque
 	if err != nil {
 		return nil, err
 	}
-	if kept {
+	if kept { // the new cluster has no VolumeSnapshot that would finish the backup
+		if err := s.report(ctx, deleteOperation(c), p.deleteBackupSource(ctx, c)); err != nil {
+			return nil, err
+		}
 		return &csi.DeleteSnapshotResponse{}, nil
 	}
 	if !c.backup && c.status != block.SnapshotGone {
 		p.deletedSnapshots.add(c.id)
 	}
-	op := operation{"delete " + c.id, eventSnapshotNotDeleted, copySubject(c.name, c.metadata)}
-	if err := s.report(ctx, op, p.deleteWithSource(ctx, c)); err != nil {
+	if err := s.report(ctx, deleteOperation(c), p.deleteWithSource(ctx, c)); err != nil {
 		return nil, err
 	}
 	p.reportedBackups.Delete(c.id)
+	p.postponed.remove(c)
 	return &csi.DeleteSnapshotResponse{}, nil
 }
 
-// deleteWithSource deletes a snapshot, or a backup and the snapshot that it was created from.
+func deleteOperation(c volumeCopy) operation {
+	return operation{"delete " + c.id, eventSnapshotNotDeleted, copySubject(c.name, c.metadata)}
+}
+
+// deleteWithSource deletes a snapshot, or a backup and what it was created from.
 func (p *project) deleteWithSource(ctx context.Context, c volumeCopy) error {
-	if c.backup { // first, because the source can be found only through the backup
-		if err := p.deleteBackupSource(ctx, c); err != nil {
-			return err
-		}
+	if err := p.deleteBackupSource(ctx, c); err != nil { // first, because the source can be found only through the backup
+		return err
 	}
 	return p.deleteCopyAndWait(ctx, c)
 }

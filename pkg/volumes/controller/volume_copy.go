@@ -24,8 +24,8 @@ type volumeCopy struct {
 	id, name, volumeID string
 	// backup is true for a backup, false for a snapshot.
 	backup bool
-	// hasKey is true for a backup that shows its encryption key.
-	hasKey  bool
+	// stored is the backup as Cinder has it. Its VolumeID may be that of a temporary volume, while volumeID never is.
+	stored  block.Backup
 	status  block.SnapshotStatus
 	sizeGiB int64
 	created time.Time
@@ -34,8 +34,8 @@ type volumeCopy struct {
 	// group is the ID of the group snapshot that a snapshot belongs to, or "".
 	group    string
 	metadata map[string]string
-	// reason is why a backup failed, if Cinder says so. source is the snapshot that the backup was created from, or "".
-	reason, source string
+	// reason is why a backup failed, if Cinder says so.
+	reason string
 	// remedy is the way out of the status.
 	remedy verdict.Remedy
 }
@@ -45,7 +45,7 @@ func copyOfSnapshot(s block.Snapshot) volumeCopy {
 }
 
 func copyOfBackup(b block.Backup) volumeCopy {
-	return volumeCopy{id: b.ID, name: b.Name, volumeID: b.VolumeID, backup: true, hasKey: b.HasKey, status: b.Status, sizeGiB: b.SizeGiB, created: b.CreatedAt, metadata: b.Metadata, reason: b.FailReason, source: b.SnapshotID, remedy: verdict.OfBackup(b)}
+	return volumeCopy{id: b.ID, name: b.Name, volumeID: b.SourceVolumeID(), backup: true, stored: b, status: b.Status, sizeGiB: b.SizeGiB, created: b.CreatedAt, metadata: b.Metadata, reason: b.FailReason, remedy: verdict.OfBackup(b)}
 }
 
 func (c volumeCopy) kind() string {
@@ -191,6 +191,14 @@ func (p *project) deleteCopy(ctx context.Context, c volumeCopy) error {
 	remove := p.DeleteSnapshot
 	if c.backup {
 		remove = p.DeleteBackup
+		unlock, err := p.lockBackupsOf(ctx, c.stored.VolumeID)
+		if err != nil {
+			return err
+		}
+		defer unlock()
+		if err := p.checkErasesNoOther(ctx, c); err != nil {
+			return err
+		}
 	}
 	err := remove(ctx, c.id)
 	switch {

@@ -75,9 +75,7 @@ func (c *creation) source(ctx context.Context, w *block.VolumeRequest) (volumeSo
 		return volumeSource{}, err
 	}
 	if snapshot.backup {
-		w.SourceBackupID = snapshot.id
-		w.Description = c.s.restoreDescription(snapshot.id)
-		return volumeSource{sizeGiB: snapshot.sizeGiB}, nil
+		return volumeSource{sizeGiB: snapshot.sizeGiB}, c.planRestore(ctx, snapshot, w)
 	}
 	w.SourceSnapshotID = snapshot.id
 	there := []volumeCopy{snapshot}

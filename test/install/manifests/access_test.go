@@ -120,7 +120,7 @@ func TestAccessRules_AllowNoOtherCalls(t *testing.T) {
 		"load-balancer": {"PUT /v2.0/octavia/amphorae/id/failover", "POST /v2.0/lbaas/l7policies", "PUT /v2.0/lbaas/quotas/id"},
 		"block-storage": {
 			"POST /v3/project/manageable_volumes", "POST /v3/project/os-volume-transfer", "POST /v3/types", "GET /v3/group_types",
-			"POST /v3/backups/id/restore", "GET /v3/project/backups/id/export_record", "POST /v3/snapshots/id/action", "PUT /v3/volumes/id",
+			"POST /v3/backups/id/action", "GET /v3/project/backups/id/export_record", "POST /v3/snapshots/id/action", "PUT /v3/volumes/id",
 		},
 		"key-manager": {"PUT /v1/secrets/id", "GET /v1/containers", "DELETE /v1/containers/id/secrets", "DELETE /v1/secrets/id/acl"},
 	}

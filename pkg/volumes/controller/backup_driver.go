@@ -1,0 +1,167 @@
+package controller
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"underlay/internal/lists"
+	"underlay/pkg/volumes/block"
+)
+
+// backupDriver is the family of Cinder's backup drivers that stores a backup. Cinder shows the driver only to
+// administrators, so it is derived from finished backups.
+type backupDriver int
+
+const (
+	driverUnknown backupDriver = iota
+	// driverChunked is posix, NFS, GlusterFS, Swift, S3 or GCS, which store each backup in its own objects
+	// (cinder/backup/chunkeddriver.py).
+	driverChunked
+	// driverCeph stores all backups that are created directly from snapshots of one volume in the same RBD image
+	// (cinder/backup/drivers/ceph.py, _full_backup). Such a backup fails while the image exists, and the deletion of any
+	// of them, even a failed one, removes the image.
+	driverCeph
+)
+
+// imageExists is part of the reason for which the Ceph driver fails a backup before it has written anything.
+const imageExists = "RBD image already exists"
+
+// driverOf returns the driver that a backup shows by itself. Only chunked drivers count objects, and they store none
+// for an incremental backup without changes. The Ceph driver always shows 0.
+func driverOf(b block.Backup) backupDriver {
+	switch {
+	case strings.Contains(b.FailReason, imageExists):
+		return driverCeph
+	case b.ObjectCount == nil || *b.ObjectCount > 0:
+		return driverChunked
+	case succeeded(b) && !b.Incremental:
+		return driverCeph
+	default:
+		return driverUnknown
+	}
+}
+
+// succeeded reports whether Cinder regards a backup as complete.
+func succeeded(b block.Backup) bool {
+	return b.Status == block.SnapshotAvailable || b.Status == block.SnapshotRestoring
+}
+
+// backupList has backups, oldest first. Its methods are pure.
+type backupList []block.Backup
+
+// driver returns the driver of the newest backup that shows one.
+func (l backupList) driver() backupDriver {
+	for _, b := range slices.Backward(l) {
+		if driver := driverOf(b); driver != driverUnknown {
+			return driver
+		}
+	}
+	return driverUnknown
+}
+
+// inZone returns the backups of an availability zone. Each zone has its own backup service.
+func (l backupList) inZone(zone string) backupList {
+	return lists.Filter(l, func(b block.Backup) bool { return b.AvailabilityZone == zone })
+}
+
+// fromSnapshots returns the backups that were created directly from a snapshot.
+func (l backupList) fromSnapshots() backupList {
+	return lists.Filter(l, func(b block.Backup) bool { return b.SnapshotID != "" })
+}
+
+// changing returns a backup from a snapshot that is being created or deleted, or nil.
+func (l backupList) changing() *block.Backup {
+	return lists.First(l.fromSnapshots(), func(b block.Backup) bool {
+		return b.Status == block.SnapshotCreating || b.Status == block.SnapshotDeleting
+	})
+}
+
+// driverOfMember returns the driver of one of a volume's backups. An incremental backup has that of its base.
+func (l backupList) driverOfMember(b block.Backup) backupDriver {
+	if driver := driverOf(b); driver != driverUnknown || !b.Incremental || !succeeded(b) {
+		return driver
+	}
+	return backupList(lists.Filter(l, func(other block.Backup) bool { return succeeded(other) && !other.DataAt.After(b.DataAt) })).driver()
+}
+
+// defaultMaxIncrementals lets a retention of five backups fit into Cinder's default quota of ten. An expired backup
+// stays until all incremental backups that are based on it have expired too.
+const defaultMaxIncrementals = 4
+
+// metadataSnapshotSize in the metadata of a backup from a snapshot is the size of the snapshot in GiB. Cinder gives the
+// backup the size of the volume, which may have been expanded in between.
+const metadataSnapshotSize = "underlay/snapshot-size"
+
+// continuesChain reports whether the backup of a snapshot may be an incremental one, given the backups of its volume.
+// Cinder bases it on the newest backup with earlier data. Depending on its release, it either refuses if that one is
+// not available, or skips it (cinder/backup/api.py, create). The backup then fails if its base is smaller
+// (cinder/backup/chunkeddriver.py, backup).
+func (l backupList) continuesChain(source block.Volume, snapshot volumeCopy, maxIncrementals int) bool {
+	earlier := lists.Filter(l, func(b block.Backup) bool { return b.DataAt.Before(snapshot.created) })
+	slices.SortStableFunc(earlier, func(a, b block.Backup) int { return b.DataAt.Compare(a.DataAt) })
+	incrementals := slices.IndexFunc(earlier, func(b block.Backup) bool { return !b.Incremental })
+	if incrementals < 0 || incrementals >= maxIncrementals {
+		return false
+	}
+	if !succeeded(earlier[0]) && earlier[0].Status != block.SnapshotCreating {
+		return false
+	}
+	for _, base := range earlier {
+		if dataSize(base) != source.SizeGiB {
+			return false
+		}
+		if base.Status == block.SnapshotAvailable {
+			break
+		}
+	}
+	return true
+}
+
+// dataSize returns how many GiB of its volume a backup covers.
+func dataSize(b block.Backup) int64 {
+	if size, err := strconv.ParseInt(b.Metadata[metadataSnapshotSize], 10, 64); err == nil {
+		return size
+	}
+	return b.SizeGiB
+}
+
+// backupsOf lists the backups that Cinder files under a volume, or for "" all of the project.
+func (p *project) backupsOf(ctx context.Context, volumeID string) (backupList, error) {
+	var all backupList
+	for marker := ""; ; {
+		page, next, err := p.BackupPage(ctx, volumeID, marker, 0)
+		if err != nil {
+			return nil, readError(ctx, "list backups", err)
+		}
+		all = append(all, lists.Filter(page, func(b block.Backup) bool { return volumeID == "" || b.VolumeID == volumeID })...)
+		if marker = next; marker == "" {
+			return all, nil
+		}
+	}
+}
+
+// detectDriver returns the driver that will store the next backup of a volume in a zone. It lists the backups of the
+// project only if those of the volume do not show it.
+func (p *project) detectDriver(ctx context.Context, ofVolume backupList, zone string) (backupDriver, error) {
+	if driver := ofVolume.inZone(zone).driver(); driver != driverUnknown {
+		return driver, nil
+	}
+	all, err := p.backupsOf(ctx, "")
+	if driver := all.inZone(zone).driver(); driver != driverUnknown || err != nil {
+		return driver, err
+	}
+	if ofVolume.fromSnapshots().driver() == driverCeph { // several zones may share one Ceph pool
+		return driverCeph, nil
+	}
+	return driverUnknown, nil
+}
+
+// lockBackupsOf keeps this process from creating or deleting other backups of a volume.
+func (p *project) lockBackupsOf(ctx context.Context, volumeID string) (unlock func(), err error) {
+	if unlock, err = p.backupLocks.Lock(ctx, volumeID); err != nil {
+		return nil, readError(ctx, "wait for another request for the backups of volume "+volumeID, err)
+	}
+	return unlock, nil
+}

@@ -1,0 +1,96 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"underlay/internal/lists"
+	"underlay/pkg/volumes/block"
+	"underlay/pkg/volumes/verdict"
+)
+
+// Release 0.5.0, earlier releases and the driver in kubernetes/cloud-provider-openstack create every backup directly
+// from a snapshot. On Ceph, those of one volume share an RBD image (see driverCeph). The checks here protect its data.
+
+// imageUsers returns those of a volume's backups that may use the shared image.
+func (l backupList) imageUsers() backupList {
+	return lists.Filter(l.fromSnapshots(), func(b block.Backup) bool { return l.driverOfMember(b) != driverChunked })
+}
+
+// imageOwner returns the backup whose data the shared image holds, or nil. That is the newest one that succeeded,
+// because a backup succeeds only if the image does not exist.
+func (l backupList) imageOwner() *block.Backup {
+	for _, b := range slices.Backward(l.imageUsers()) {
+		if succeeded(b) {
+			return &b
+		}
+	}
+	return nil
+}
+
+// mayEraseImage reports whether the deletion of a backup may remove the shared image. The Ceph driver removes it for
+// every backup of the volume that has no image of its own (cinder/backup/drivers/ceph.py, _try_delete_base_image).
+func mayEraseImage(b block.Backup) bool {
+	return driverOf(b) != driverChunked && (b.SnapshotID != "" || !succeeded(b))
+}
+
+// checkErasesNoOther returns an error if the deletion of a backup would erase the data of another one.
+func (p *project) checkErasesNoOther(ctx context.Context, c volumeCopy) error {
+	if !mayEraseImage(c.stored) {
+		return nil
+	}
+	all, err := p.backupsOf(ctx, c.stored.VolumeID)
+	if err != nil || all.driverOfMember(c.stored) == driverChunked {
+		return err
+	}
+	writing := lists.First(all.imageUsers(), func(b block.Backup) bool { return b.Status == block.SnapshotCreating })
+	if writing != nil && all.driver() != driverChunked {
+		return awaitOtherBackup(*writing, "backup "+c.id+" is deleted")
+	}
+	owner := all.imageOwner()
+	if owner == nil || owner.ID == c.id {
+		return nil
+	}
+	// Cinder keeps the owner as long as a failed incremental backup refers to it, so one of the two has to go first.
+	if owner.Status == block.SnapshotAvailable && p.postponed.has(owner.ID) {
+		return nil
+	}
+	return p.postponed.add(c, withRemedy(
+		status.Errorf(codes.FailedPrecondition, "backup %s stays, because Cinder's Ceph backup driver would erase the data of backup %s with it", c.id, backupLabel(*owner)),
+		verdict.Remedy{Text: "take a new backup of the PVC, and then delete the VolumeSnapshot of backup " + owner.ID +
+			" or wait until it expires (`kubectl get volumesnapshotcontents -o yaml` has the IDs); do not delete backup " + c.id + " in OpenStack before that"}))
+}
+
+// awaitOtherBackup returns the error for an operation that has to wait for another backup of the same volume.
+func awaitOtherBackup(other block.Backup, operation string) error {
+	return withRemedy(aborted("backup %s of the same volume is still %s; %s after that", backupLabel(other), other.Status, operation), verdict.OfBackup(other))
+}
+
+// checkOwnData returns an error if a restore of the backup, which is among those of its volume, would return the data of
+// another one. It returns a warning if that cannot be ruled out.
+func (l backupList) checkOwnData(b block.Backup) (warning string, err error) {
+	if b.SnapshotID == "" || l.driverOfMember(b) != driverCeph {
+		return "", nil
+	}
+	later := backupList(lists.Filter(l.imageUsers(), func(other block.Backup) bool { return other.CreatedAt.After(b.CreatedAt) }))
+	for _, other := range slices.Backward(later.inZone(b.AvailabilityZone)) {
+		if succeeded(other) && l.driverOfMember(other) == driverCeph {
+			return "", withRemedy(
+				status.Errorf(codes.FailedPrecondition, "backup %s has lost its data: Cinder's Ceph backup driver overwrote it with the later backup %s of the same volume", b.ID, backupLabel(other)),
+				verdict.Remedy{Text: "restore the VolumeSnapshot of backup " + other.ID + " or a newer one (`kubectl get volumesnapshotcontents -o yaml` has the IDs)"})
+		}
+	}
+	if other := later.changing(); other != nil {
+		return "", awaitOtherBackup(*other, "backup "+b.ID+" is restored")
+	}
+	// It may have failed after it wrote to the image, or be in another zone with the same pool.
+	if other := lists.First(later, func(other block.Backup) bool { return !strings.Contains(other.FailReason, imageExists) }); other != nil {
+		return fmt.Sprintf("Cinder's Ceph backup driver may have overwritten backup %s with the later backup %s of the same volume. Check the restored data", b.ID, backupLabel(*other)), nil
+	}
+	return "", nil
+}

@@ -1,0 +1,150 @@
+package controller_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"underlay/pkg/volumes/block"
+	simulator "underlay/sandbox/openstack"
+)
+
+// startOldBackup writes the name, without trailing digits, to the volume and starts its backup as release 0.5.0 and upstream do.
+func (p *process) startOldBackup(name, volume string, incremental bool) string {
+	p.w.t.Helper()
+	p.w.cloud.WriteVolume(volume, strings.TrimRight(name, "0123456789"))
+	snapshot := p.snapshot(name, volume, nil).GetSnapshotId()
+	b, err := p.client.CreateBackup(p.w.t.Context(), block.BackupRequest{
+		Name: name, VolumeID: volume, SnapshotID: snapshot, Incremental: incremental, Metadata: map[string]string{block.MetadataCluster: cluster},
+	})
+	if err != nil {
+		p.w.t.Fatal(err)
+	}
+	return b.ID
+}
+
+// oldBackup is startOldBackup, and waits until the backup is ready or has failed.
+func (p *process) oldBackup(name, volume string, incremental bool) string {
+	p.w.t.Helper()
+	id := p.startOldBackup(name, volume, incremental)
+	time.Sleep(time.Minute)
+	return p.storedBackup(id).ID // the simulator finishes its work at the next call
+}
+
+// erasedBackup returns a backup whose data release 0.5.0 erased when it deleted a failed one.
+func (p *process) erasedBackup(volume string) string {
+	p.w.t.Helper()
+	monday := p.oldBackup("monday", volume, false)
+	if err := p.client.DeleteBackup(p.w.t.Context(), p.oldBackup("tuesday", volume, false)); err != nil {
+		p.w.t.Fatal(err)
+	}
+	time.Sleep(time.Minute)
+	return monday
+}
+
+func TestOldBackups_FailedOneStays(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		monday, tuesday := p.oldBackup("monday", volume, false), p.oldBackup("tuesday", volume, false)
+		refused(w, p.DeleteSnapshot, deleteCopy(tuesday), codes.FailedPrecondition, "erase", monday, "take a new backup")
+		p.wantEvent("SnapshotNotDeleted", monday)
+		p.wantRestored(monday, "monday")
+		if p.hasEvent("RestoredDataUncertain") {
+			w.t.Errorf("got a warning, although the later backup wrote nothing: %q", p.events)
+		}
+		wednesday := p.backUp("wednesday", volume, incrementalBackup)
+		must(w, p.DeleteSnapshot, deleteCopy(monday))
+		must(w, p.DeleteSnapshot, deleteCopy(tuesday))
+		p.wantRestored(wednesday, "wednesday")
+	})
+}
+
+// A failed backup of the volume itself has no image, so its deletion removes the shared one too.
+func TestOldBackups_FailedManualOneStays(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		monday := p.oldBackup("monday", volume, false)
+		w.cloud.FailNextVolumeWork(simulator.CreateBackup, "the backend is away")
+		manual, err := p.client.CreateBackup(w.t.Context(), block.BackupRequest{Name: "manual", VolumeID: volume})
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		refused(w, p.DeleteSnapshot, deleteCopy(manual.ID), codes.FailedPrecondition, monday)
+	})
+}
+
+// Cinder keeps the first backup for the second, and the driver keeps the second for the first.
+func TestOldBackups_FailedIncrementalAndBase(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		before := w.left()
+		monday, tuesday := p.oldBackup("monday", volume, false), p.oldBackup("tuesday", volume, true)
+		refused(w, p.DeleteSnapshot, deleteCopy(tuesday), codes.FailedPrecondition, "erase")
+		refused(w, p.DeleteSnapshot, deleteCopy(monday), codes.FailedPrecondition, "based on it")
+		must(w, p.DeleteSnapshot, deleteCopy(tuesday))
+		must(w, p.DeleteSnapshot, deleteCopy(monday))
+		w.wantLeft(before)
+	})
+}
+
+func TestOldBackups_Overwritten(t *testing.T) {
+	for _, incremental := range []bool{false, true} {
+		onCeph(t, func(w *testCloud, p *process, volume string) {
+			monday := p.erasedBackup(volume)
+			wednesday := p.oldBackup("wednesday", volume, incremental)
+			refused(w, p.CreateVolume, fromSnapshot("restored", 1, monday), codes.FailedPrecondition, "overwrote", wednesday)
+			refused(w, p.DeleteSnapshot, deleteCopy(monday), codes.FailedPrecondition, wednesday)
+			p.wantRestored(wednesday, "wednesday")
+			must(w, p.DeleteSnapshot, deleteCopy(wednesday))
+			must(w, p.DeleteSnapshot, deleteCopy(monday))
+		})
+	}
+}
+
+func TestOldBackups_Erased(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		monday := p.erasedBackup(volume)
+		before := w.left()
+		refused(w, p.CreateVolume, fromSnapshot("restored", 1, monday), codes.FailedPrecondition, "erased")
+		w.wantLeft(before)
+	})
+}
+
+func TestOldBackups_OtherOneInProgress(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		monday := p.erasedBackup(volume)
+		w.cloud.SetVolumePace(simulator.VolumePace{Backup: time.Hour})
+		wednesday := p.startOldBackup("wednesday", volume, false)
+		refused(w, p.DeleteSnapshot, deleteCopy(monday), codes.Aborted, wednesday)
+		refused(w, p.CreateVolume, fromSnapshot("restored", 1, monday), codes.Aborted, wednesday)
+		time.Sleep(time.Hour)
+	})
+}
+
+func TestOldBackups_LaterOneFailedMidway(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		monday := p.erasedBackup(volume)
+		w.cloud.FailNextVolumeWork(simulator.CreateBackup, "the pool is full")
+		wednesday := p.oldBackup("wednesday", volume, false)
+		_, _ = once(w, p.CreateVolume, fromSnapshot("restored", 1, monday))
+		p.wantEvent("RestoredDataUncertain", monday, wednesday)
+	})
+}
+
+// An incremental backup without changes has no objects, like every backup on Ceph.
+func TestOldBackups_IndependentOnOtherDrivers(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		monday, tuesday := p.oldBackup("monday", volume, false), p.oldBackup("tuesday", volume, false)
+		unchanged := []string{p.oldBackup("tuesday2", volume, true), p.oldBackup("tuesday3", volume, true)}
+		w.cloud.FailNextVolumeWork(simulator.CreateBackup, "the backend is away")
+		must(w, p.DeleteSnapshot, deleteCopy(p.oldBackup("failed", volume, false)))
+		p.wantRestored(monday, "monday")
+		p.wantRestored(unchanged[0], "tuesday")
+		for _, id := range []string{monday, unchanged[1], unchanged[0], tuesday} {
+			must(w, p.DeleteSnapshot, deleteCopy(id))
+		}
+		if len(p.events) > 0 {
+			w.t.Errorf("got the events %q", p.events)
+		}
+	})
+}

@@ -1,0 +1,159 @@
+package controller_test
+
+import (
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"underlay/pkg/volumes/block"
+	simulator "underlay/sandbox/openstack"
+)
+
+const restoreCall = "POST /backups/*/restore"
+
+func (tc *testCloud) denyRestore() {
+	tc.cloud.AddFault(simulator.Fault{Match: restoreCall, Status: http.StatusForbidden})
+}
+
+// interruptRestore leaves the empty volume of a restore.
+func (p *process) interruptRestore(name, backup string) string {
+	p.w.t.Helper()
+	p.w.cloud.AddFault(simulator.Fault{Match: restoreCall, Kind: simulator.DropBefore})
+	defer p.w.cloud.ClearFaults()
+	if _, err := once(p.w, p.CreateVolume, fromSnapshot(name, 1, backup)); err == nil {
+		p.w.t.Fatal("the empty volume was returned")
+	}
+	return p.w.named(name)[0].ID
+}
+
+func TestRestore_ContinuesWithEmptyVolume(t *testing.T) {
+	onBothDrivers(t, func(w *testCloud, p *process, volume string) {
+		backup := p.backUp("monday", volume, fullBackup)
+		empty := p.interruptRestore("restored", backup)
+		w.cloud.SetVolumeStatus(empty, "maintenance")
+		refused(w, p.CreateVolume, fromSnapshot("restored", 1, backup), codes.Aborted, "has not restored")
+		w.cloud.SetVolumeStatus(empty, "available")
+		got := must(w, w.start().CreateVolume, fromSnapshot("restored", 1, backup)).GetVolume()
+		if got.GetVolumeId() != empty || w.cloud.ReadVolume(empty) != "monday" || got.GetVolumeContext()[block.ContextOrigin] != block.OriginBackup {
+			w.t.Errorf("got %v with %q, want volume %s with the backup", got, w.cloud.ReadVolume(empty), empty)
+		}
+	})
+}
+
+func TestRestore_NeverOverwritesReturnedVolume(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		request := fromSnapshot("restored", 1, p.backUp("monday", volume, fullBackup))
+		id := must(w, p.CreateVolume, request).GetVolume().GetVolumeId()
+		w.cloud.WriteVolume(id, "newer")
+		if err := p.client.SetMetadata(w.t.Context(), id, map[string]string{"src_backup_id": ""}); err != nil {
+			w.t.Fatal(err)
+		}
+		must(w, p.CreateVolume, request)
+		if got := w.cloud.ReadVolume(id); got != "newer" {
+			w.t.Errorf("the volume has %q after a repeated request", got)
+		}
+	})
+}
+
+// A request that Cinder executed twice has left an older, empty volume beside the restored one.
+func TestRestore_PrefersRestoredDuplicate(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		backup := p.backUp("monday", volume, fullBackup)
+		empty, _ := p.client.Volume(w.t.Context(), p.interruptRestore("restored", backup))
+		second, _ := p.client.CreateVolume(w.t.Context(), block.VolumeRequest{Name: empty.Name, Description: empty.Description, SizeGiB: 1, Metadata: empty.Metadata})
+		time.Sleep(time.Minute)
+		if err := p.client.RestoreBackup(w.t.Context(), backup, second.ID); err != nil {
+			w.t.Fatal(err)
+		}
+		if got := must(w, p.CreateVolume, fromSnapshot("restored", 1, backup)).GetVolume().GetVolumeId(); got != second.ID || len(w.named("restored")) != 1 {
+			w.t.Errorf("got %s of %+v, want only %s", got, w.named("restored"), second.ID)
+		}
+	})
+}
+
+func TestRestore_FinalErrorLeavesNoVolume(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		before := w.left()
+		backup := p.backUp("monday", volume, fullBackup)
+		w.cloud.FailNextVolumeWork(simulator.RestoreBackup, "the backend is away")
+		refused(w, p.CreateVolume, fromSnapshot("failed", 1, backup), codes.FailedPrecondition, "the restore of backup "+backup+" failed")
+		p.interruptRestore("interrupted", backup)
+		must(w, p.DeleteSnapshot, deleteCopy(backup))
+		refused(w, p.CreateVolume, fromSnapshot("interrupted", 1, backup), codes.NotFound)
+		w.wantLeft(before)
+	})
+}
+
+func TestRestore_OverwrittenMeanwhile(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		monday := p.erasedBackup(volume)
+		p.interruptRestore("restored", monday)
+		p.oldBackup("wednesday", volume, false)
+		refused(w, p.CreateVolume, fromSnapshot("restored", 1, monday), codes.FailedPrecondition, "overwrote")
+	})
+}
+
+func TestRestore_SeveralAtOnce(t *testing.T) {
+	onBothDrivers(t, func(w *testCloud, p *process, volume string) {
+		backup := p.backUp("monday", volume, fullBackup)
+		var wg sync.WaitGroup
+		for _, name := range []string{"a", "b", "c"} {
+			wg.Go(func() {
+				got, err := once(w, p.CreateVolume, fromSnapshot(name, 1, backup))
+				if err != nil || w.cloud.ReadVolume(got.GetVolume().GetVolumeId()) != "monday" {
+					w.t.Errorf("%s: got %v, %v", name, got, err)
+				}
+			})
+		}
+		wg.Wait()
+		if got := w.cloud.Count(restoreCall); got != 3 {
+			w.t.Errorf("got %d requests for three restores", got)
+		}
+	})
+}
+
+func TestRestore_Denied(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		w.denyRestore()
+		p.wantRestored(p.oldBackup("monday", volume, false), "monday")
+		p.wantRestored(p.backUp("tuesday", volume, fullBackup), "tuesday")
+		if len(p.events) > 0 || w.cloud.Count(restoreCall) != 1 {
+			w.t.Errorf("got %d denied calls and the events %q", w.cloud.Count(restoreCall), p.events)
+		}
+	})
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		w.denyRestore()
+		monday := p.oldBackup("monday", volume, false)
+		before := w.left()
+		refused(w, p.CreateVolume, fromSnapshot("restored", 1, monday), codes.FailedPrecondition, "POST /**/backups/*/restore")
+		w.wantLeft(before)
+		p.wantRestored(p.backUp("tuesday", volume, fullBackup), "tuesday")
+		p.wantEvent("RestoredDataUncertain", "POST /**/backups/*/restore")
+		w.cloud.ClearFaults()
+		time.Sleep(2 * time.Minute)
+		p.wantRestored(monday, "monday")
+	})
+}
+
+func TestRestore_Encrypted(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, _ string) {
+		w.cloud.AddVolumeType(simulator.VolumeTypeSpec{Name: "luks", Encrypted: true})
+		source := createRequest("secret", 1)
+		source.Parameters["type"] = "luks"
+		request := fromSnapshot("restored", 1, p.backUp("monday", must(w, p.CreateVolume, source).GetVolume().GetVolumeId(), fullBackup))
+		refused(w, p.CreateVolume, request, codes.FailedPrecondition, "volume type of its original volume")
+		request.Parameters["type"] = "luks"
+		w.denyRestore()
+		if _, err := once(w, p.CreateVolume, request); err == nil || !strings.Contains(err.Error(), "access rule") {
+			w.t.Errorf("got %v, want the missing rule", err)
+		}
+		w.cloud.ClearFaults()
+		if id := must(w, w.start().CreateVolume, request).GetVolume().GetVolumeId(); w.cloud.ReadVolume(id) != "monday" {
+			w.t.Errorf("the restored volume has %q", w.cloud.ReadVolume(id))
+		}
+	})
+}
