@@ -67,7 +67,7 @@ var cloudModels = map[string]cloudModel{
 		options: simulator.Options{
 			Zones: []string{"cern-geneva-a", "cern-geneva-b", "cern-geneva-c"}, VolumeZones: []string{"ceph-geneva-1", "ceph-geneva-2", "ceph-geneva-3"},
 		},
-		externals: []string{"public"}, advised: []string{"ignore-volume-az=true"},
+		externals: []string{"public"},
 	},
 	// https://github.com/safespring/docs, content/compute/getting-started.md, and
 	// https://www.safespring.com/blogg/2022/2022-03-network/. Assumed: one zone, and no Octavia.

@@ -2,6 +2,7 @@ package openstack
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -14,8 +15,8 @@ const cinderPool = 10000
 func (c *cinder) registerZones(t routeTable) {
 	c.on(t, "GET /os-availability-zone", 0, http.StatusOK, func(*request) (any, error) {
 		views := []any{}
-		for _, zone := range c.cloud.options.VolumeZones {
-			views = append(views, map[string]any{"zoneName": zone, "zoneState": map[string]bool{"available": true}})
+		for _, b := range slices.CompactFunc(slices.Clone(c.backends), func(a, b cinderBackend) bool { return a.zone == b.zone }) {
+			views = append(views, map[string]any{"zoneName": b.zone, "zoneState": map[string]bool{"available": c.enabled(b)}})
 		}
 		return map[string]any{"availabilityZoneInfo": views}, nil
 	})
@@ -29,8 +30,12 @@ func (c *cinder) registerZones(t routeTable) {
 		views := []any{}
 		for _, b := range c.backends {
 			host, _, _ := strings.Cut(b.host, "#")
+			status := "disabled"
+			if c.enabled(b) {
+				status = "enabled"
+			}
 			views = append(views, map[string]any{
-				"binary": "cinder-volume", "host": host, "zone": b.zone, "status": "enabled", "state": "up", "updated_at": nil,
+				"binary": "cinder-volume", "host": host, "zone": b.zone, "status": status, "state": "up", "updated_at": nil,
 			})
 		}
 		return map[string]any{"services": views}, nil
@@ -59,4 +64,22 @@ func (c *cinder) held(b cinderBackend) (size int) {
 		}
 	}
 	return size
+}
+
+// enabled reports whether the service of a backend takes new volumes.
+func (c *cinder) enabled(b cinderBackend) bool {
+	return slices.Contains(c.cloud.options.VolumeZones, b.zone)
+}
+
+// DisableVolumeZone disables all of Cinder's services in a zone. Cinder still lists the zone, as unavailable, and refuses
+// new volumes in it (cinder/volume/api.py, list_availability_zones). The first remaining zone becomes the default, so it
+// panics if none remains.
+func (c *Cloud) DisableVolumeZone(zone string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	remaining := slices.DeleteFunc(slices.Clone(c.options.VolumeZones), func(name string) bool { return name == zone })
+	if len(remaining) == 0 {
+		panic("openstack: cannot disable " + zone + ", which is Cinder's last zone")
+	}
+	c.options.VolumeZones = remaining
 }

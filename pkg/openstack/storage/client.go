@@ -11,6 +11,7 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/sharedread"
 	"underlay/pkg/openstack/session"
+	"underlay/pkg/volumes/block"
 )
 
 // The newest microversions that we use. For Cinder
@@ -55,8 +56,8 @@ type Client struct {
 	backups session.Service
 	nova    session.Service
 
-	zones       *sharedread.Value[[]zone]
-	serverZones *sharedread.Value[[]string]
+	zones     *sharedread.Value[[]zone]
+	novaZones *sharedread.Value[block.Zones]
 }
 
 // New returns a client that uses the session. It does not use the network.
@@ -75,9 +76,9 @@ func New(on *session.Session, options Options) *Client {
 		c.cinder.Minor = 0
 	}
 	c.zones = sharedread.New(func(ctx context.Context) ([]zone, error) { return c.readZones(ctx, c.cinder) })
-	c.serverZones = sharedread.New(c.readServerZones)
+	c.novaZones = sharedread.New(c.readNovaZones)
 	on.OnChange(c.zones.Invalidate)
-	on.OnChange(c.serverZones.Invalidate)
+	on.OnChange(c.novaZones.Invalidate)
 	return c
 }
 

@@ -9,6 +9,7 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/pkg/openstack/session"
+	"underlay/pkg/volumes/block"
 )
 
 var (
@@ -41,24 +42,48 @@ func (c *Client) ComputeZones(ctx context.Context) ([]string, error) {
 	return availableZones(all), err
 }
 
-// HasRegionalStorage reports whether Cinder has a single zone, and the project has no server in a zone of that name.
-// A zone that is unavailable counts too, so that its outage does not move new volumes to another one.
-func (c *Client) HasRegionalStorage(ctx context.Context) (bool, error) {
-	all, err := c.zones.Get(ctx, zonesAge)
-	if err != nil || len(all) != 1 {
-		return false, err
-	}
-	used, err := c.serverZones.Get(ctx, zonesAge)
+// AllZones returns the zones of Cinder, Nova and the project's servers. The result is cached.
+func (c *Client) AllZones(ctx context.Context) (block.Zones, error) {
+	volume, err := c.zones.Get(ctx, zonesAge)
 	if err != nil && !cloud.Forbidden(err) {
-		return false, err
+		return block.Zones{}, err
 	}
-	return !slices.Contains(used, all[0].Name), nil
+	zones, err := c.novaZones.Get(ctx, zonesAge)
+	zones.Volume = availableZones(volume)
+	zones.Disabled = zoneNames(lists.Filter(volume, func(z zone) bool { return !z.State.Available }))
+	return zones, err
+}
+
+// readNovaZones reads Compute and Servers. A list that is denied is no error, so that it is not requested again while the
+// result is cached.
+func (c *Client) readNovaZones(ctx context.Context) (block.Zones, error) {
+	compute, err := c.readZones(ctx, c.nova)
+	if err != nil && !cloud.Forbidden(err) && !isNotFoundOrUnsupported(err) {
+		return block.Zones{}, err
+	}
+	servers, err := c.readServerZones(ctx)
+	if err != nil && !cloud.Forbidden(err) {
+		return block.Zones{}, err
+	}
+	return block.Zones{Compute: zoneNames(compute), Servers: servers}, nil
+}
+
+// HasRegionalStorage reports whether Cinder has a single zone, and the project has no server in a zone of that name.
+//
+// Deprecated: Use AllZones and block.Zones.Restricts.
+func (c *Client) HasRegionalStorage(ctx context.Context) (bool, error) {
+	zones, err := c.AllZones(ctx)
+	all := slices.Concat(zones.Volume, zones.Disabled)
+	return err == nil && len(all) == 1 && !slices.Contains(zones.Servers, all[0]), err
 }
 
 // availableZones returns the sorted names of the zones that can be used.
 func availableZones(all []zone) []string {
-	available := lists.Filter(all, func(z zone) bool { return z.State.Available })
-	return lists.Unique(lists.Map(available, func(z zone) string { return z.Name }))
+	return zoneNames(lists.Filter(all, func(z zone) bool { return z.State.Available }))
+}
+
+func zoneNames(all []zone) []string {
+	return lists.Unique(lists.Map(all, func(z zone) string { return z.Name }))
 }
 
 func (c *Client) readZones(ctx context.Context, service session.Service) ([]zone, error) {

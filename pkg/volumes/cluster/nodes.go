@@ -29,3 +29,13 @@ func (c *Client) ServerIDs(ctx context.Context) ([]string, error) {
 	}
 	return ids, nil
 }
+
+// HasNodeIn implements controller.Nodes. It needs no right that external-provisioner does not have.
+func (c *Client) HasNodeIn(ctx context.Context, zoneLabel string) (bool, error) {
+	var page struct{ Items []struct{} }
+	query := map[string]string{"labelSelector": block.TopologyZone + "=" + zoneLabel, "limit": "1"}
+	if err := c.do(ctx, request{apiVersion: "v1", resource: "nodes", query: query}, &page); err != nil {
+		return false, fmt.Errorf("list Nodes: %w", err)
+	}
+	return len(page.Items) > 0, nil
+}

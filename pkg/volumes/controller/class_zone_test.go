@@ -22,7 +22,7 @@ func TestCreate_ZoneWithoutNodes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				w := newCloud(t, 1, func(o *simulator.Options) { o.Zones, o.VolumeZones = []string{"a", "b"}, []string{"nova"} })
+				w := newCloud(t, 1, func(o *simulator.Options) { o.Zones, o.VolumeZones = []string{"a", "b", "nova"}, []string{"nova", "a"} })
 				p := w.start(func(o *controller.Options) { o.IgnoreVolumeZone = tt.ignore })
 				var nodes []*csi.Topology
 				for _, zone := range tt.nodeZones {

@@ -45,6 +45,8 @@ type Options struct {
 	PersistentVolumes PersistentVolumes
 	// Identity tells the ID of this cluster; nil without an API server.
 	Identity Identity
+	// Nodes tell which zones have nodes; nil without an API server.
+	Nodes Nodes
 }
 
 // Service implements csi.ControllerServer and csi.GroupControllerServer. It is safe for concurrent

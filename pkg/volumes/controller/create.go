@@ -47,11 +47,6 @@ func (s *Service) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) 
 	if err := p.writes.wait(ctx, "create volume "+o.name); err != nil {
 		return nil, readError(ctx, "wait", err)
 	}
-	if o.zone == "" {
-		if o.regional, err = s.isRegional(ctx, p, o.zones); err != nil {
-			return nil, err
-		}
-	}
 	s.addClusterID(ctx, o.metadata)
 	c := &creation{s: s, p: p, request: o}
 	v, err := c.run(ctx)
@@ -93,6 +88,11 @@ func (c *creation) run(ctx context.Context) (block.Volume, error) {
 			return v, err
 		}
 		rule := verdict.Decide(verdict.CreateVolume, verdict.Facts{Status: string(v.Status)})
+		if rule.Action != verdict.Act {
+			if c.request.regional, err = c.isRegional(ctx, v.AvailabilityZone); err != nil {
+				return v, abortedBy(err, "volume %s (%s) exists, and its topology is not known yet", v.Name, v.ID)
+			}
+		}
 		if rule.Action != verdict.Act && rule.Action != verdict.Clear {
 			if err := c.compare(ctx, v); err != nil {
 				return v, err
@@ -198,10 +198,10 @@ func (c *creation) retryInAnyZone() bool {
 
 // canReschedule reports whether another node could succeed. After ResourceExhausted,
 // external-provisioner has a new node chosen without backoff (lib/controller,
-// ProvisioningReschedule). With a single zone, or that of the source, a claim that cannot be served
-// would therefore create a volume every few seconds.
+// ProvisioningReschedule). With a single zone, a regional one or that of the source, a claim that
+// cannot be served would therefore create a volume every few seconds.
 func (c *creation) canReschedule(ctx context.Context, v block.Volume) bool {
-	if !c.s.usesCinderZones() || c.request.zone != "" || v.SourceVolumeID+v.SourceSnapshotID != "" {
+	if !c.s.usesCinderZones() || c.request.zone != "" || c.request.regional || v.SourceVolumeID+v.SourceSnapshotID != "" {
 		return false
 	}
 	there, err := c.p.Zones(ctx)

@@ -24,7 +24,7 @@ type createRequest struct {
 	// zones are the zones that the topology allows, in order of preference; nil if it allows any.
 	zones      []string
 	topologies []*csi.Topology
-	// regional is true if Cinder's only zone serves all of these zones.
+	// regional is true if nodes in every zone can use the volume. It is known once the volume exists.
 	regional    bool
 	mkfsOptions string
 	metadata    map[string]string

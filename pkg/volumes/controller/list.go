@@ -122,12 +122,14 @@ func (s *Service) GetCapacity(ctx context.Context, r *csi.GetCapacityRequest) (*
 		if err != nil {
 			return nil, readError(ctx, "list storage availability zones", err)
 		}
-		regional, err := s.isRegional(ctx, p, []string{zone})
-		if err != nil {
-			return nil, err
-		}
-		if len(there) > 0 && block.ZoneOf(zone, there) == "" && !regional {
-			return answer, nil
+		if len(there) > 0 && block.ZoneOf(zone, there) == "" {
+			regional, err := s.regionalZones(ctx, p, there, []string{zone})
+			if err != nil {
+				return nil, err
+			}
+			if len(regional) == 0 {
+				return answer, nil
+			}
 		}
 	}
 	limits, err := p.Limits(ctx)

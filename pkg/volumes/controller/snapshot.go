@@ -38,7 +38,7 @@ type copyOperation struct {
 	question verdict.Question
 	// requested is true after this call has sent its POST, which it sends once.
 	requested bool
-	// regional is true if Cinder's only zone serves all required zones.
+	// regional is true if the snapshot can be used in every zone.
 	regional bool
 }
 

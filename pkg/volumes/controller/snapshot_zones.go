@@ -150,7 +150,7 @@ func (c *copyOperation) checkAccessibility(ctx context.Context, r *csi.TopologyR
 		}
 		zones = append(zones, zone)
 	}
-	if c.regional, err = c.s.isRegional(ctx, c.p, zones); err != nil || c.regional {
+	if c.regional, err = c.s.isRegional(ctx, c.p, v.AvailabilityZone, zoneRequest{nodes: zones}); err != nil || c.regional {
 		return err
 	}
 	return status.Errorf(codes.ResourceExhausted, "volume %s is in zone %q, so a snapshot of it cannot be used in %v; a backup can", c.volumeID, v.AvailabilityZone, zones)

@@ -109,66 +109,6 @@ func (p *project) awaitActionable(ctx context.Context, q verdict.Question, v blo
 	return v, nil
 }
 
-// usesCinderZones reports whether the topology of Kubernetes has Cinder's availability zones.
-func (s *Service) usesCinderZones() bool { return s.options.Topology && !s.options.IgnoreVolumeZone }
-
-// chooseZone returns the zone for the volume; "" lets Cinder choose.
-func (c *creation) chooseZone(ctx context.Context, sourceZone string) (string, error) {
-	wanted := c.allowedZones()
-	if c.s.options.IgnoreVolumeZone && len(wanted) == 0 {
-		return c.nearestZone(ctx, sourceZone), nil
-	}
-	if sourceZone != "" {
-		if c.allowsZone(ctx, sourceZone, wanted) {
-			return sourceZone, nil
-		}
-		return "", status.Errorf(codes.ResourceExhausted, "the source is in zone %q, from which Cinder cannot copy to %v", sourceZone, wanted)
-	}
-	if len(wanted) == 0 {
-		return "", nil
-	}
-	there, err := c.p.Zones(ctx)
-	if err != nil || len(there) == 0 || c.request.zone != "" { // Cinder may replace it (see zoneFallsBack)
-		return wanted[0], nil //nolint:nilerr // Cinder checks the zone too; ours is only the better message
-	}
-	for _, segment := range wanted {
-		if zone := block.ZoneOf(segment, there); zone != "" {
-			return zone, nil
-		}
-	}
-	return "", status.Errorf(codes.ResourceExhausted, "none of the zones %v is one of Cinder's, which are %v; if all zones reach the same storage, set ignore-volume-az in [BlockStorage]", wanted, there)
-}
-
-// allowsZone reports whether the request allows the volume to be in the zone.
-func (c *creation) allowsZone(ctx context.Context, zone string, wanted []string) bool {
-	return len(wanted) == 0 || inZones(zone, wanted) || c.zoneFallsBack(ctx)
-}
-
-// inZones reports whether a zone of Cinder is one of those that a request names.
-func inZones(zone string, wanted []string) bool {
-	return slices.Contains(wanted, zone) || slices.Contains(wanted, block.ZoneLabel(zone))
-}
-
-// nearestZone returns Cinder's zone with the name of the preferred zone of Kubernetes, if there is
-// one and no other choice applies. All nodes can use the volume, and those of that zone best. It is
-// only a preference: the backends of the volume type may not serve the zone.
-func (c *creation) nearestZone(ctx context.Context, sourceZone string) string {
-	if sourceZone != "" || len(c.request.zones) == 0 || c.anyZone {
-		return ""
-	}
-	there, err := c.p.Zones(ctx)
-	if err != nil {
-		return ""
-	}
-	for _, segment := range c.request.zones {
-		if zone := block.ZoneOf(segment, there); zone != "" {
-			c.preferredZone = zone
-			return zone
-		}
-	}
-	return ""
-}
-
 // checkMultiattach returns an error if the volume type does not support the access mode of the
 // request.
 func (c *creation) checkMultiattach(ctx context.Context) error {
