@@ -29,33 +29,54 @@ func cinder() service {
 			console("cinder-volume", "cinder.cmd.volume"),
 			console("cinder-backup", "cinder.cmd.backup"),
 		},
-		furnish: func(ctx context.Context, admin *api.Client) error {
-			if err := errors.Join(addVolumeTypes(ctx, admin), addEncryptedType(ctx, admin)); err != nil {
-				return err
-			}
-			return awaitStorage(ctx, admin)
-		},
+		furnish: furnishCinder(filesBackend),
+	}
+}
+
+// The backends of config/cinder/cinder.conf.
+const (
+	filesBackend = "files"
+	cephBackend  = "ceph"
+)
+
+// filesType is the volume type of the file backend, whichever backend is the default.
+const filesType = "files"
+
+// backendSpec is the extra spec by which a volume type chooses its backend.
+const backendSpec = "volume_backend_name"
+
+// furnishCinder adds the types, and waits for the backends. The first backend is the default.
+func furnishCinder(backends ...string) func(context.Context, *api.Client) error {
+	return func(ctx context.Context, admin *api.Client) error {
+		if err := errors.Join(addVolumeTypes(ctx, admin, backends[0]), addEncryptedType(ctx, admin, backends[0])); err != nil {
+			return err
+		}
+		return awaitStorage(ctx, admin, len(backends))
 	}
 }
 
 // volumeTypes are by name what a scheduler and a driver read of them. A volume of
-// the type "nowhere" finds no backend.
-var volumeTypes = map[string]map[string]string{
-	"plain":       {},
-	"other":       {"volume_backend_name": "files"},
-	"multiattach": {"multiattach": "<is> True"},
-	"nowhere":     {"volume_backend_name": "nowhere"},
+// the type "nowhere" finds no backend. "other" differs from "plain", so that a retype reaches the driver.
+func volumeTypes(backend string) map[string]map[string]string {
+	return map[string]map[string]string{
+		"plain":       {backendSpec: backend},
+		"other":       {backendSpec: backend, "thin_provisioning_support": "<is> True"},
+		"multiattach": {backendSpec: backend, "multiattach": "<is> True"},
+		filesType:     {backendSpec: filesBackend},
+		"nowhere":     {backendSpec: "nowhere"},
+	}
 }
 
 // addEncryptedType adds one whose volumes have a key each in Barbican, where there is one.
-func addEncryptedType(ctx context.Context, admin *api.Client) error {
+func addEncryptedType(ctx context.Context, admin *api.Client, backend string) error {
 	if admin.Endpoint("key-manager") == "" {
 		return nil
 	}
 	var created struct {
 		Type struct{ ID string } `json:"volume_type"`
 	}
-	err := admin.Do(ctx, http.MethodPost, "block-storage", "/types", object{"volume_type": object{"name": "encrypted"}}, &created)
+	wanted := object{"name": "encrypted", "extra_specs": object{backendSpec: backend}}
+	err := admin.Do(ctx, http.MethodPost, "block-storage", "/types", object{"volume_type": wanted}, &created)
 	if err != nil {
 		return fmt.Errorf("add volume type encrypted: %w", err)
 	}
@@ -66,8 +87,8 @@ func addEncryptedType(ctx context.Context, admin *api.Client) error {
 	return nil
 }
 
-func addVolumeTypes(ctx context.Context, admin *api.Client) error {
-	for name, specs := range volumeTypes {
+func addVolumeTypes(ctx context.Context, admin *api.Client, backend string) error {
+	for name, specs := range volumeTypes(backend) {
 		err := admin.Do(ctx, http.MethodPost, "block-storage", "/types", object{"volume_type": object{"name": name, "extra_specs": specs}}, nil)
 		if err != nil {
 			return fmt.Errorf("add volume type %s: %w", name, err)
@@ -83,8 +104,8 @@ func addVolumeTypes(ctx context.Context, admin *api.Client) error {
 	return nil
 }
 
-// awaitStorage waits until the scheduler knows of the backend, and the backups' service is up.
-func awaitStorage(ctx context.Context, admin *api.Client) error {
+// awaitStorage waits until the scheduler knows of so many backends, and as many backup services are up.
+func awaitStorage(ctx context.Context, admin *api.Client, backends int) error {
 	for {
 		var seen struct {
 			Services []struct{ Binary, State string }
@@ -94,7 +115,7 @@ func awaitStorage(ctx context.Context, admin *api.Client) error {
 		if err == nil {
 			err = admin.Do(ctx, http.MethodGet, "block-storage", "/scheduler-stats/get_pools", nil, &pools)
 		}
-		if err == nil && len(seen.Services) == 3 && len(pools.Pools) > 0 {
+		if err == nil && len(seen.Services) == 1+2*backends && len(pools.Pools) == backends {
 			return nil
 		}
 		select {

@@ -82,6 +82,12 @@ func (f facts) Amphorae() bool { return f.testbed.hasAmphorae() }
 // Libvirt reports whether servers are virtual machines.
 func (f facts) Libvirt() bool { return f.testbed.hasLibvirt() }
 
+// Ceph reports whether Cinder's default backend and backup driver are Ceph's.
+func (f facts) Ceph() bool { return f.testbed.hasCeph() }
+
+// CephID is the fsid of the Ceph cluster.
+func (f facts) CephID() string { return cephID }
+
 // Driver is Nova's for the hypervisor.
 func (f facts) Driver() string { return f.testbed.novaDriver() }
 

@@ -17,7 +17,8 @@ import (
 // packets from servers and from outside ("" without a data plane), and UNDERLAY_OPENSTACK_AMPHORAE to
 // kill an amphora ("" without real ones), and UNDERLAY_OPENSTACK_HOSTS to look into routers and
 // stop agents ("" without them), and UNDERLAY_OPENSTACK_LIBVIRT, the socket of libvirtd ("" without
-// virtual machines); every OpenStack client takes the rest.
+// virtual machines), and UNDERLAY_OPENSTACK_STORAGE, Cinder's default backend (ceph or files);
+// every OpenStack client takes the rest.
 func (te *Testbed) writeEnv(context.Context) error {
 	authURL := te.url("keystone") + "/v3"
 	var text strings.Builder
@@ -30,6 +31,7 @@ func (te *Testbed) writeEnv(context.Context) error {
 		{"UNDERLAY_OPENSTACK_AMPHORAE", te.amphorae()},
 		{"UNDERLAY_OPENSTACK_HOSTS", te.hosts()},
 		{"UNDERLAY_OPENSTACK_LIBVIRT", te.hypervisor()},
+		{"UNDERLAY_OPENSTACK_STORAGE", te.storage()},
 		{"OS_AUTH_URL", authURL},
 		{"OS_IDENTITY_API_VERSION", "3"},
 		{"OS_USERNAME", User},

@@ -13,7 +13,7 @@ import (
 const databaseSocket = runDir + "/mysqld.sock"
 
 // infrastructurePorts do not speak HTTP.
-var infrastructurePorts = map[string]bool{"rabbitmq": true, "epmd": true, "memcached": true}
+var infrastructurePorts = map[string]bool{"rabbitmq": true, "epmd": true, "memcached": true, withCeph: true}
 
 // startInfrastructure starts what the services stand on. Nothing of it survives
 // Down, so MariaDB need not write through to the disk.

@@ -29,6 +29,7 @@ var DefaultPorts = map[string]int{
 	"rabbitmq-distribution": 15674,
 	"epmd":                  14370,
 	"memcached":             11212,
+	"ceph":                  16800, // the monitor
 }
 
 func portNames() []string { return slices.Sorted(maps.Keys(DefaultPorts)) }

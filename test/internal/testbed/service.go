@@ -79,11 +79,17 @@ func services(with ...string) ([]service, error) {
 		}
 		moveOntoLibvirt(all)
 	}
+	if slices.Contains(with, withCeph) {
+		if !slices.Contains(with, "cinder") || slices.Contains(with, withLibvirt) {
+			return nil, errors.New("ceph needs cinder as well, and does not work with libvirt")
+		}
+		moveOntoCeph(all)
+	}
 	return all, nil
 }
 
 // variants are the names in Options.With that change services, and add none.
-var variants = []string{withOVN, withAgents, withDHCP, withAmphora, withLibvirt}
+var variants = []string{withOVN, withAgents, withDHCP, withAmphora, withLibvirt, withCeph}
 
 func onRequest() []service { return []service{barbican(), octavia(), cinder()} }
 

@@ -153,6 +153,9 @@ func (te *Testbed) stages() []stage {
 	if te.hasLibvirt() {
 		all = append(all, stage{"libvirt", time.Minute, te.startLibvirt})
 	}
+	if te.hasCeph() {
+		all = append(all, stage{"Ceph", 5 * time.Minute, te.startCeph})
+	}
 	return append(all, []stage{
 		{"workers", 5 * time.Minute, te.startWorkers},
 		{"nothing listens beyond this machine", time.Minute, te.checkSockets},
@@ -221,6 +224,9 @@ func (te *Testbed) lacks(recorded map[string]int, env string) []string {
 	}
 	if _, there := recorded[libvirtProcess]; te.hasLibvirt() && !there {
 		missing = append(missing, withLibvirt)
+	}
+	if _, there := recorded[cephOSD]; te.hasCeph() && !there {
+		missing = append(missing, withCeph)
 	}
 	if te.opts.LoopDevices && !strings.Contains(env, "'"+te.devices()+"'") {
 		missing = append(missing, "loop devices")

@@ -38,9 +38,9 @@ func TestVolumesOnRealServices(t *testing.T) {
 		skip.Missing(t, "openstack", "this OpenStack has no Cinder")
 	}
 	var fail func(simulator.VolumeWork) map[string]string
-	if os.Getenv(root) != "" { // the testbed, whose storage reads what it shall fail at
+	if os.Getenv(root) != "" { // the testbed, whose file backend reads what it shall fail at
 		fail = func(work simulator.VolumeWork) map[string]string {
-			return map[string]string{"appendVolumeMetadata": fmt.Sprintf(`{"testbed:fail": %q}`, work)}
+			return map[string]string{"type": "files", "appendVolumeMetadata": fmt.Sprintf(`{"testbed:fail": %q}`, work)}
 		}
 	}
 	if os.Getenv(devices) == "" {

@@ -1,7 +1,7 @@
 """Nova's fake hypervisor, with servers that have volumes or a network.
 
 Nova's own fake driver notes what there is and does nothing. LoopDevices has volumes
-that are devices of this machine: a volume of Cinder's "local" kind also becomes a loop device. A server finds its own in a folder
+that are devices of this machine: a volume's file or RBD image also becomes a loop device. A server finds its own in a folder
 of its own, as a guest of KVM would find virtio disks:
 
     DEVICES/<server>/by-id/virtio-<first 20 of the volume's id>   a link to /dev/loopN
@@ -22,12 +22,14 @@ import shutil
 from nova.virt import fake
 from oslo_concurrency import processutils
 
+from underlay_testbed import rbd
+
 DEVICES = "/srv/underlay/devices"
 NAMESPACES = "/srv/underlay/namespaces"
 HOST = os.environ.get("UNDERLAY_HOST")  # the folder of a host with Neutron's agents; none with OVN
 SWITCH = HOST + "/pid" if HOST else "/srv/underlay/run/ovs-vswitchd.pid"
 SERIAL_LENGTH = 20  # that of virtio-blk
-LOOP_MAJOR, CONTROL = 7, (10, 237)
+LOOP_MAJOR, CONTROL, FUSE = 7, (10, 237), (10, 229)
 LOOP_CTL_GET_FREE = 0x4C82
 TRIES = 10
 
@@ -54,7 +56,30 @@ def loop(file):
                 raise
 
 
+class Image:
+    """The loop device of an RBD image. It ends with this process at the latest, and so does its mount."""
+
+    def __init__(self, name, file):
+        node("/dev/fuse", 0o020000, FUSE)
+        rbd.export(name, file)
+        self.file, self.device = file, loop(file)
+        self.held = os.open(self.device, os.O_RDONLY)
+        processutils.execute("losetup", "-d", self.device)  # takes effect at the last close
+
+    def grow(self, size):
+        os.truncate(self.file, size)
+
+    def close(self):
+        os.fsync(self.held)
+        os.close(self.held)
+        rbd.close(self.file)
+
+
 class LoopDevices(fake.FakeDriver):
+
+    def __init__(self, *args, **kwargs):
+        super().__init__(*args, **kwargs)
+        self._images = {}  # by link
 
     @staticmethod
     def _folder(instance):
@@ -70,17 +95,28 @@ class LoopDevices(fake.FakeDriver):
         device = os.readlink(link)
         os.unlink(link)
         shutil.rmtree(os.path.join(self._folder(instance), "sys", "block", os.path.basename(device)), ignore_errors=True)
-        processutils.execute("losetup", "-d", device)
+        if link in self._images:
+            self._images.pop(link).close()
+        else:
+            processutils.execute("losetup", "-d", device)
+
+    def _connect(self, connection_info, instance, link):
+        """Gives the path of a new loop device of a volume."""
+        if connection_info["driver_volume_type"] != "rbd":
+            return loop(connection_info["data"]["device_path"])
+        file = os.path.join(self._folder(instance), os.path.basename(link))
+        self._images[link] = Image(connection_info["data"]["name"], file)
+        return self._images[link].device
 
     def attach_volume(self, context, connection_info, instance, mountpoint, *args, **kwargs):
         super().attach_volume(context, connection_info, instance, mountpoint, *args, **kwargs)
         link = self._link(connection_info, instance)
-        device = loop(connection_info["data"]["device_path"])
+        os.makedirs(os.path.dirname(link), exist_ok=True)
+        device = self._connect(connection_info, instance, link)
         block = os.path.join(self._folder(instance), "sys", "block", os.path.basename(device))
         os.makedirs(block)
         with open(os.path.join(block, "serial"), "w") as serial:
             serial.write(os.path.basename(link).removeprefix("virtio-"))
-        os.makedirs(os.path.dirname(link), exist_ok=True)
         os.symlink(device, link)
 
     def detach_volume(self, context, connection_info, instance, mountpoint, *args, **kwargs):
@@ -88,7 +124,10 @@ class LoopDevices(fake.FakeDriver):
         self._release(instance, self._link(connection_info, instance))
 
     def extend_volume(self, context, connection_info, instance, requested_size):
-        processutils.execute("losetup", "-c", os.readlink(self._link(connection_info, instance)))
+        link = self._link(connection_info, instance)
+        if link in self._images:
+            self._images[link].grow(requested_size)
+        processutils.execute("losetup", "-c", os.readlink(link))
 
     def destroy(self, context, instance, *args, **kwargs):
         super().destroy(context, instance, *args, **kwargs)
