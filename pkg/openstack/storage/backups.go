@@ -40,12 +40,14 @@ type cinderBackup struct {
 }
 
 func (b cinderBackup) block() block.Backup {
-	return block.Backup{
+	out := block.Backup{
 		ID: b.ID, Name: b.Name, Description: b.Description, VolumeID: b.Volume, SnapshotID: b.Snapshot,
 		Status: block.SnapshotStatus(b.Status), SizeGiB: b.Size, AvailabilityZone: b.Zone, FailReason: b.FailReason,
 		Metadata: b.Metadata, CreatedAt: b.CreatedAt.Time, UpdatedAt: b.UpdatedAt.Time, Incremental: b.Incremental, DataAt: b.DataAt.Time,
-		HasKey: b.KeyID != "", ObjectCount: b.ObjectCount,
+		HasKey: b.KeyID != "",
 	}
+	out.NoObjects = out.IsComplete() && b.ObjectCount != nil && *b.ObjectCount == 0
+	return out
 }
 
 func (c *Client) backupList() session.Listing {

@@ -19,11 +19,14 @@ func (c *Client) Limits(ctx context.Context) (block.Limits, error) {
 	var resp struct {
 		Limits struct {
 			Absolute struct {
-				Volumes       int64 `json:"maxTotalVolumes"`
-				VolumesUsed   int64 `json:"totalVolumesUsed"`
-				Gigabytes     int64 `json:"maxTotalVolumeGigabytes"`
-				GigabytesUsed int64 `json:"totalGigabytesUsed"`
-				BackupsUsed   int64 `json:"totalBackupsUsed"`
+				Volumes             int64 `json:"maxTotalVolumes"`
+				VolumesUsed         int64 `json:"totalVolumesUsed"`
+				Gigabytes           int64 `json:"maxTotalVolumeGigabytes"`
+				GigabytesUsed       int64 `json:"totalGigabytesUsed"`
+				Backups             int64 `json:"maxTotalBackups"`
+				BackupsUsed         int64 `json:"totalBackupsUsed"`
+				BackupGigabytes     int64 `json:"maxTotalBackupGigabytes"`
+				BackupGigabytesUsed int64 `json:"totalBackupGigabytesUsed"`
 			}
 		}
 	}
@@ -31,7 +34,9 @@ func (c *Client) Limits(ctx context.Context) (block.Limits, error) {
 	absolute := resp.Limits.Absolute
 	return block.Limits{
 		MaxVolumes: absolute.Volumes, UsedVolumes: absolute.VolumesUsed,
-		MaxGigabytes: absolute.Gigabytes, UsedGigabytes: absolute.GigabytesUsed, UsedBackups: absolute.BackupsUsed,
+		MaxGigabytes: absolute.Gigabytes, UsedGigabytes: absolute.GigabytesUsed,
+		MaxBackups: max(absolute.Backups, 0), UsedBackups: absolute.BackupsUsed,
+		MaxBackupGigabytes: max(absolute.BackupGigabytes, 0), UsedBackupGigabytes: absolute.BackupGigabytesUsed,
 	}, err
 }
 

@@ -65,7 +65,9 @@ type Message struct {
 type Limits struct {
 	MaxVolumes, UsedVolumes     int64
 	MaxGigabytes, UsedGigabytes int64
-	UsedBackups                 int64
+	// MaxBackups and MaxBackupGigabytes are 0 unless Cinder shows a limit.
+	MaxBackups, UsedBackups                 int64
+	MaxBackupGigabytes, UsedBackupGigabytes int64
 }
 
 // QuotaError is Cinder's refusal of a write that would exceed a known quota. It has the text and the class of Err.

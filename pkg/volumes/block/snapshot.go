@@ -71,8 +71,13 @@ type Backup struct {
 	// HasKey is true if the backup is of an encrypted volume, and Cinder shows that: from microversion 3.64, and not
 	// with one fixed key for the whole cloud (cinder/api/v3/views/backups.py).
 	HasKey bool
-	// ObjectCount is the number of files or objects that hold the data, or nil if Cinder does not show it.
-	ObjectCount *int
+	// NoObjects is true if the backup is complete, and Cinder counts 0 files or objects for its data.
+	NoObjects bool
+}
+
+// IsComplete reports whether Cinder has finished the backup and can restore it.
+func (b Backup) IsComplete() bool {
+	return b.Status == SnapshotAvailable || b.Status == SnapshotRestoring
 }
 
 // SourceVolumeID returns the volume whose data the backup holds. VolumeID differs from it if the backup was created

@@ -114,6 +114,11 @@ func (c *copyOperation) startBackup(ctx context.Context, snapshot volumeCopy) er
 	if err != nil {
 		return err
 	}
+	if temporary.Status == block.StatusGone {
+		if err := c.checkBackupQuota(ctx, snapshot.sizeGiB); err != nil {
+			return err
+		}
+	}
 	if c.incremental && temporary.Status == block.StatusGone {
 		if started, err := c.backUpSnapshot(ctx, source, snapshot); started || err != nil {
 			return err
@@ -131,6 +136,25 @@ func (c *copyOperation) startBackup(ctx context.Context, snapshot volumeCopy) er
 	}
 	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s needs a temporary volume of %d GiB, because Cinder's Ceph backup driver loses data without one: %s",
 		c.name, snapshot.sizeGiB, status.Convert(err).Message()), remedyOf(err))
+}
+
+// checkBackupQuota returns an error if Cinder would refuse the backup for its quota. The sidecar repeats the request
+// until there is room, and each attempt would copy the volume first. Limits that cannot be read are left to Cinder.
+func (c *copyOperation) checkBackupQuota(ctx context.Context, sizeGiB int64) error {
+	limits, _ := c.p.Limits(ctx)
+	for _, q := range []struct {
+		name                string
+		limit, used, needed int64
+	}{
+		{"backups", limits.MaxBackups, limits.UsedBackups, 1},
+		{"backup-gigabytes", limits.MaxBackupGigabytes, limits.UsedBackupGigabytes, sizeGiB},
+	} {
+		if q.limit > 0 && q.used+q.needed > q.limit {
+			return withRemedy(status.Errorf(codes.ResourceExhausted, "create backup %s: %v: the quota for %s is %d, %d are used, and the backup needs %d",
+				c.name, cloud.ErrQuota, q.name, q.limit, q.used, q.needed), verdict.QuotaTooLow(q.name))
+		}
+	}
+	return nil
 }
 
 // backUpSnapshot starts a backup of the snapshot itself. started is false, without an error, if that is not safe.

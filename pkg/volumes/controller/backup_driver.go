@@ -34,18 +34,13 @@ func driverOf(b block.Backup) backupDriver {
 	switch {
 	case strings.Contains(b.FailReason, imageExists):
 		return driverCeph
-	case b.ObjectCount == nil || *b.ObjectCount > 0:
+	case b.IsComplete() && !b.NoObjects:
 		return driverChunked
-	case succeeded(b) && !b.Incremental:
+	case b.NoObjects && !b.Incremental:
 		return driverCeph
 	default:
 		return driverUnknown
 	}
-}
-
-// succeeded reports whether Cinder regards a backup as complete.
-func succeeded(b block.Backup) bool {
-	return b.Status == block.SnapshotAvailable || b.Status == block.SnapshotRestoring
 }
 
 // backupList has backups, oldest first. Its methods are pure.
@@ -80,10 +75,10 @@ func (l backupList) changing() *block.Backup {
 
 // driverOfMember returns the driver of one of a volume's backups. An incremental backup has that of its base.
 func (l backupList) driverOfMember(b block.Backup) backupDriver {
-	if driver := driverOf(b); driver != driverUnknown || !b.Incremental || !succeeded(b) {
+	if driver := driverOf(b); driver != driverUnknown || !b.Incremental || !b.IsComplete() {
 		return driver
 	}
-	return backupList(lists.Filter(l, func(other block.Backup) bool { return succeeded(other) && !other.DataAt.After(b.DataAt) })).driver()
+	return backupList(lists.Filter(l, func(other block.Backup) bool { return other.IsComplete() && !other.DataAt.After(b.DataAt) })).driver()
 }
 
 // defaultMaxIncrementals lets a retention of five backups fit into Cinder's default quota of ten. An expired backup
@@ -105,7 +100,7 @@ func (l backupList) continuesChain(source block.Volume, snapshot volumeCopy, max
 	if incrementals < 0 || incrementals >= maxIncrementals {
 		return false
 	}
-	if !succeeded(earlier[0]) && earlier[0].Status != block.SnapshotCreating {
+	if !earlier[0].IsComplete() && earlier[0].Status != block.SnapshotCreating {
 		return false
 	}
 	for _, base := range earlier {

@@ -26,7 +26,7 @@ func (l backupList) imageUsers() backupList {
 // because a backup succeeds only if the image does not exist.
 func (l backupList) imageOwner() *block.Backup {
 	for _, b := range slices.Backward(l.imageUsers()) {
-		if succeeded(b) {
+		if b.IsComplete() {
 			return &b
 		}
 	}
@@ -36,7 +36,7 @@ func (l backupList) imageOwner() *block.Backup {
 // mayEraseImage reports whether the deletion of a backup may remove the shared image. The Ceph driver removes it for
 // every backup of the volume that has no image of its own (cinder/backup/drivers/ceph.py, _try_delete_base_image).
 func mayEraseImage(b block.Backup) bool {
-	return driverOf(b) != driverChunked && (b.SnapshotID != "" || !succeeded(b))
+	return driverOf(b) != driverChunked && (b.SnapshotID != "" || !b.IsComplete())
 }
 
 // checkErasesNoOther returns an error if the deletion of a backup would erase the data of another one.
@@ -79,7 +79,7 @@ func (l backupList) checkOwnData(b block.Backup) (warning string, err error) {
 	}
 	later := backupList(lists.Filter(l.imageUsers(), func(other block.Backup) bool { return other.CreatedAt.After(b.CreatedAt) }))
 	for _, other := range slices.Backward(later.inZone(b.AvailabilityZone)) {
-		if succeeded(other) && l.driverOfMember(other) == driverCeph {
+		if other.IsComplete() && l.driverOfMember(other) == driverCeph {
 			return "", withRemedy(
 				status.Errorf(codes.FailedPrecondition, "backup %s has lost its data: Cinder's Ceph backup driver overwrote it with the later backup %s of the same volume", b.ID, backupLabel(other)),
 				verdict.Remedy{Text: "restore the VolumeSnapshot of backup " + other.ID + " or a newer one (`kubectl get volumesnapshotcontents -o yaml` has the IDs)"})

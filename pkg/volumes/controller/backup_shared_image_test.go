@@ -74,15 +74,16 @@ func TestOldBackups_FailedManualOneStays(t *testing.T) {
 	})
 }
 
-// Cinder keeps the first backup for the second, and the driver keeps the second for the first.
+// Cinder keeps the first backup for the incremental one, and the driver keeps that for the first.
 func TestOldBackups_FailedIncrementalAndBase(t *testing.T) {
 	onCeph(t, func(w *testCloud, p *process, volume string) {
 		before := w.left()
-		monday, tuesday := p.oldBackup("monday", volume, false), p.oldBackup("tuesday", volume, true)
-		refused(w, p.DeleteSnapshot, deleteCopy(tuesday), codes.FailedPrecondition, "erase")
-		refused(w, p.DeleteSnapshot, deleteCopy(monday), codes.FailedPrecondition, "based on it")
-		must(w, p.DeleteSnapshot, deleteCopy(tuesday))
-		must(w, p.DeleteSnapshot, deleteCopy(monday))
+		monday, full, incremental := p.oldBackup("monday", volume, false), p.oldBackup("tuesday", volume, false), p.oldBackup("wednesday", volume, true)
+		refused(w, p.DeleteSnapshot, deleteCopy(incremental), codes.FailedPrecondition, "erase")
+		refused(w, p.DeleteSnapshot, deleteCopy(monday), codes.FailedPrecondition, "based on it", incremental)
+		for _, id := range []string{incremental, monday, full} {
+			must(w, p.DeleteSnapshot, deleteCopy(id))
+		}
 		w.wantLeft(before)
 	})
 }

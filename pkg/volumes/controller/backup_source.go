@@ -122,7 +122,7 @@ func (c *copyOperation) deleteFailedTemporaryVolume(ctx context.Context, v block
 // the backup its source may stay in backing-up forever (cinder/scheduler/manager.py, create_backup).
 func (p *project) deleteFinishedSource(ctx context.Context, c volumeCopy) error {
 	switch {
-	case c.backup && succeeded(c.stored):
+	case c.backup && c.stored.IsComplete():
 		return p.deleteBackupSource(ctx, c, block.SnapshotErrorDeleting)
 	case c.backup && c.status == block.SnapshotError:
 		return p.deleteBackupSource(ctx, c, block.SnapshotErrorDeleting, block.SnapshotBackingUp)
@@ -189,7 +189,7 @@ func (p *project) deleteAbandonedSources(ctx context.Context, volumeID string) b
 	for _, s := range lists.Filter(snapshots, func(s block.Snapshot) bool { return s.Metadata[metadataTemporary] != "" }) {
 		backups, _ := p.BackupsNamed(ctx, s.Name)
 		for _, b := range lists.Map(backups, copyOfBackup) {
-			finished := succeeded(b.stored) || b.status == block.SnapshotError
+			finished := b.stored.IsComplete() || b.status == block.SnapshotError
 			if finished && isSourceOf(s, b) && p.deleteBackupSource(ctx, b) == nil {
 				deleted = true
 			}

@@ -208,6 +208,22 @@ func TestBackup_FullVolumeQuota(t *testing.T) {
 	}
 }
 
+func TestBackup_FullBackupQuota(t *testing.T) {
+	for resource, flag := range map[string]string{"backups": "--backups", "backup_gigabytes": "--backup-gigabytes"} {
+		onPosix(t, func(w *testCloud, p *process, volume string) {
+			w.cloud.SetVolumeQuota(w.cloud.ProjectID(), resource, 1)
+			p.backUp("monday", volume, fullBackup)
+			before := w.left()
+			w.cloud.ResetCalls()
+			refused(w, p.CreateSnapshot, aCopy("backup", volume), codes.FailedPrecondition, "quota set "+flag)
+			if got := w.cloud.Count("POST /volumes"); got > 0 {
+				w.t.Errorf("%d volumes were created for a backup that has no room", got)
+			}
+			w.wantLeft(before)
+		})
+	}
+}
+
 // Until a backup of the project has finished, its driver is unknown. One backup from a snapshot is safe with each.
 func TestBackup_UnknownDriver(t *testing.T) {
 	onCeph(t, func(w *testCloud, p *process, volume string) {

@@ -79,15 +79,16 @@ func deleteSnapshotFirst(s block.Snapshot) verdict.Remedy {
 }
 
 // keptForBackups returns the error for a backup that incremental ones are based on: those that
-// follow it up to the next full one (cinder/backup/api.py, create). Cinder does not show the parent.
+// follow it up to the next full one that succeeded (cinder/backup/api.py, create). Cinder does not show the parent.
 func (p *project) keptForBackups(ctx context.Context, base volumeCopy, cause error) error {
 	all, _ := p.backupsOf(ctx, base.stored.VolumeID)
 	slices.SortStableFunc(all, func(a, b block.Backup) int { return a.DataAt.Compare(b.DataAt) })
 	at := slices.IndexFunc(all, func(b block.Backup) bool { return b.ID == base.id })
 	later := all[at+1:]
-	if full := slices.IndexFunc(later, func(b block.Backup) bool { return !b.Incremental }); full >= 0 {
+	if full := slices.IndexFunc(later, func(b block.Backup) bool { return !b.Incremental && b.IsComplete() }); full >= 0 {
 		later = later[:full]
 	}
+	later = lists.Filter(later, func(b block.Backup) bool { return b.Incremental })
 	if at < 0 || len(later) == 0 {
 		return nil
 	}
@@ -95,6 +96,5 @@ func (p *project) keptForBackups(ctx context.Context, base volumeCopy, cause err
 	labels := enumerate(later, backupLabel)
 	remedy := verdict.DeleteCopiesFirst("backup", later[0].ID)
 	remedy.Text = "wait until your retention policy has deleted them, or " + remedy.Text
-	return p.postponed.add(base, withRemedy(status.Errorf(codes.FailedPrecondition,
-		"backup %s stays, since these incremental backups are based on it, newest first: %s: %v", base.id, labels, cause), remedy))
+	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s stays, since these incremental backups are based on it, newest first: %s: %v", base.id, labels, cause), remedy)
 }

@@ -216,7 +216,7 @@ func (p *project) deleteCopy(ctx context.Context, c volumeCopy) error {
 		refusal := withRemedy(status.Errorf(codes.FailedPrecondition, "%s %s cannot be deleted while something else uses it: %v", c.kind(), c.id, err),
 			verdict.NotDeleted("volume "+c.kind(), c.id))
 		if c.backup {
-			return cmp.Or(p.keptForBackups(ctx, c, err), refusal)
+			return p.postponed.add(c, cmp.Or(p.keptForBackups(ctx, c, err), refusal))
 		}
 		return refusal
 	case c.backup:
