@@ -45,7 +45,7 @@ func (p *project) checkErasesNoOther(ctx context.Context, c volumeCopy) error {
 		return nil
 	}
 	all, err := p.backupsOf(ctx, c.stored.VolumeID)
-	if err != nil || all.driverOfMember(c.stored) == driverChunked {
+	if err != nil {
 		return err
 	}
 	writing := lists.First(all.imageUsers(), func(b block.Backup) bool { return b.Status == block.SnapshotCreating })

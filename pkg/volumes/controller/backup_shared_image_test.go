@@ -88,6 +88,26 @@ func TestOldBackups_FailedIncrementalAndBase(t *testing.T) {
 	})
 }
 
+func TestOldBackups_BaseStillNeeded(t *testing.T) {
+	for name, meanwhile := range map[string]func(p *process, base string){
+		"its deletion is no longer requested": func(*process, string) { time.Sleep(time.Hour) },
+		"it is being restored": func(p *process, base string) {
+			if err := p.client.RestoreBackup(p.w.t.Context(), base, p.create("target", 1).GetVolumeId()); err != nil {
+				p.w.t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onCeph(t, func(w *testCloud, p *process, volume string) {
+				monday, tuesday := p.oldBackup("monday", volume, false), p.oldBackup("tuesday", volume, true)
+				refused(w, p.DeleteSnapshot, deleteCopy(monday), codes.FailedPrecondition)
+				meanwhile(p, monday)
+				refused(w, p.DeleteSnapshot, deleteCopy(tuesday), codes.FailedPrecondition, "erase")
+			})
+		})
+	}
+}
+
 func TestOldBackups_Overwritten(t *testing.T) {
 	for _, incremental := range []bool{false, true} {
 		onCeph(t, func(w *testCloud, p *process, volume string) {
@@ -119,6 +139,17 @@ func TestOldBackups_OtherOneInProgress(t *testing.T) {
 		refused(w, p.DeleteSnapshot, deleteCopy(monday), codes.Aborted, wednesday)
 		refused(w, p.CreateVolume, fromSnapshot("restored", 1, monday), codes.Aborted, wednesday)
 		time.Sleep(time.Hour)
+		if err := p.client.DeleteBackup(w.t.Context(), wednesday); err != nil {
+			w.t.Fatal(err)
+		}
+		refused(w, p.CreateVolume, fromSnapshot("restored", 1, monday), codes.Aborted, "still deleting")
+	})
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		p.oldBackup("monday", volume, false)
+		w.cloud.FailNextVolumeWork(simulator.CreateBackup, "the backend is away")
+		failed := p.oldBackup("tuesday", volume, false)
+		p.startOldBackup("wednesday", volume, false)
+		must(w, p.DeleteSnapshot, deleteCopy(failed))
 	})
 }
 

@@ -189,8 +189,7 @@ func (p *project) deleteAbandonedSources(ctx context.Context, volumeID string) b
 	for _, s := range lists.Filter(snapshots, func(s block.Snapshot) bool { return s.Metadata[metadataTemporary] != "" }) {
 		backups, _ := p.BackupsNamed(ctx, s.Name)
 		for _, b := range lists.Map(backups, copyOfBackup) {
-			finished := b.stored.IsComplete() || b.status == block.SnapshotError
-			if finished && isSourceOf(s, b) && p.deleteBackupSource(ctx, b) == nil {
+			if isSourceOf(s, b) && p.deleteBackupSource(ctx, b) == nil { // refused while the backup reads it
 				deleted = true
 			}
 		}

@@ -3,8 +3,10 @@ package controller_test
 import (
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -237,6 +239,71 @@ func TestBackup_UnknownDriver(t *testing.T) {
 		p.ready(second)
 		p.wantRestored(first, "first")
 		p.wantRestored(second, "second")
+	})
+}
+
+func TestBackup_UnknownDriverConcurrently(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		var wg sync.WaitGroup
+		for _, name := range []string{"a", "b"} {
+			wg.Go(func() {
+				retryUntilDone(w, p.CreateSnapshot, &csi.CreateSnapshotRequest{Name: name, SourceVolumeId: volume, Parameters: incrementalBackup})
+			})
+		}
+		wg.Wait()
+		time.Sleep(time.Minute)
+		for _, b := range w.cloud.Backups() {
+			if b.Status != "available" {
+				w.t.Errorf("backup %s is %s", b.Name, b.Status)
+			}
+		}
+	})
+}
+
+func TestBackup_FailedOneShowsCeph(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		monday := p.oldBackup("monday", volume, false)
+		p.oldBackup("tuesday", volume, false)
+		must(w, p.DeleteSnapshot, deleteCopy(monday))
+		if b := p.storedBackup(p.backUp("wednesday", volume, incrementalBackup)); b.SnapshotID != "" {
+			w.t.Error("the backup is created directly from its snapshot")
+		}
+	})
+}
+
+// Each zone has its own backup service, which may or may not use the same Ceph pool.
+func TestBackup_DriverOfOtherZone(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := withVolumeZones(t, "a", "b")
+		w.cloud.SetCeph(true)
+		p := w.start()
+		first, second := p.create("first", 1).GetVolumeId(), p.create("second", 1).GetVolumeId()
+		p.oldBackup("in-a", first, false)
+		inB := map[string]string{"type": "backup", "incremental": "true", "availability": "b"}
+		id := p.backUp("same-volume", first, inB)
+		if p.storedBackup(id).SnapshotID != "" {
+			t.Error("the volume has a second backup from a snapshot")
+		}
+		must(w, p.DeleteSnapshot, deleteCopy(id))
+		if p.storedBackup(p.backUp("other-volume", second, inB)).SnapshotID == "" {
+			t.Error("the driver of zone a was assumed for zone b")
+		}
+	})
+}
+
+func TestBackup_LateRequests(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		w.cloud.WriteVolume(volume, "monday")
+		p.connection.next = &delayingGateway{next: p.connection.next, method: http.MethodPost, path: "/volumes"}
+		backup := retryUntilDone(w, p.CreateSnapshot, aCopy("backup", volume)).GetSnapshot().GetSnapshotId()
+		p.ready(backup)
+		p.connection.next = &delayingGateway{next: p.connection.next, method: http.MethodPost, path: "/restore"}
+		restored := retryUntilDone(w, p.CreateVolume, fromSnapshot("restored", 1, backup)).GetVolume().GetVolumeId()
+		w.cloud.WriteVolume(restored, "newer")
+		time.Sleep(5 * time.Minute)
+		if got, left := w.cloud.ReadVolume(restored), w.left(); got != "newer" || len(left) != 3 {
+			w.t.Errorf("the restored volume has %q, and there is %q", got, left)
+		}
 	})
 }
 

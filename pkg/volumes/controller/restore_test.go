@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"underlay/pkg/volumes/block"
+	"underlay/pkg/volumes/controller"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -85,6 +86,28 @@ func TestRestore_FinalErrorLeavesNoVolume(t *testing.T) {
 		must(w, p.DeleteSnapshot, deleteCopy(backup))
 		refused(w, p.CreateVolume, fromSnapshot("interrupted", 1, backup), codes.NotFound)
 		w.wantLeft(before)
+	})
+}
+
+// Another zone would not help, and the provisioner would try it without a pause.
+func TestRestore_FailureTriesNoOtherZone(t *testing.T) {
+	for _, ignoreZone := range []bool{false, true} {
+		inBubble(t, func(t *testing.T) {
+			w := withVolumeZones(t, "a", "b", "c")
+			p := w.start(func(o *controller.Options) { o.IgnoreVolumeZone = ignoreZone })
+			backup := p.backUp("monday", p.create("data", 1).GetVolumeId(), fullBackup)
+			w.cloud.FailNextVolumeWork(simulator.RestoreBackup, "the backend is away")
+			refused(w, p.CreateVolume, inTopology(fromSnapshot("restored", 1, backup), "a", "b"), codes.FailedPrecondition, "restore of backup")
+		})
+	}
+}
+
+// A gateway answers for Cinder, which never gets the request.
+func TestRestore_AcceptedWithoutEffect(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		backup := p.backUp("monday", volume, fullBackup)
+		w.cloud.AddFault(simulator.Fault{Match: restoreCall, Status: http.StatusAccepted})
+		refused(w, p.CreateVolume, fromSnapshot("restored", 1, backup), codes.Aborted, "has not restored")
 	})
 }
 
