@@ -177,7 +177,7 @@ func TestOptions_ReachEveryObject(t *testing.T) {
 		o.Overrides = []byte(`{"metadata":{"name":"mine","labels":null},"spec":{"tolerations":null,"containers":[{"name":"probe","workingDir":"/"}]}}`)
 		c.refuse("*", func(created runtime.Object) error {
 			object := created.(metav1.Object)
-			if object.GetName() != "pv" && (object.GetLabels()["team"] != "net" || object.GetAnnotations()["owner"] != "me") {
+			if object.GetName() != "pv-data" && (object.GetLabels()["team"] != "net" || object.GetAnnotations()["owner"] != "me") {
 				t.Errorf("%T %s lacks the label or the annotation", created, object.GetName())
 			}
 			return nil

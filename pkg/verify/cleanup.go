@@ -41,7 +41,7 @@ func (r *run) cleanUp(ctx context.Context, abandoned []home) bool {
 		removals = append(removals, &removal{run: r, of: h, began: time.Now()})
 	}
 	left := []string{r.home.anchor()}
-	clean := r.until(ctx, max(r.Timeout, podGrace+namespaceGrace), func(ctx context.Context) bool {
+	clean := r.until(ctx, r.cleanupTimeout(), func(ctx context.Context) bool {
 		var now []string
 		for _, one := range removals {
 			now = appendNew(now, one.advance(ctx)...)
@@ -58,6 +58,9 @@ func (r *run) cleanUp(ctx context.Context, abandoned []home) bool {
 	case !clean:
 		r.set(CheckCleanup, Failed, "not gone yet: %s", strings.Join(left, ", "))
 		r.noteWhatIsLeft()
+	case slices.ContainsFunc(removals, func(one *removal) bool { return one.unfinishedRestore }):
+		r.set(CheckCleanup, Failed, "Cinder may keep the volume of an unfinished restore")
+		return false
 	case slices.ContainsFunc(removals, func(one *removal) bool { return one.stuck }):
 		r.set(CheckCleanup, Passed, "only the empty namespace is still terminating")
 	case len(abandoned) > 0:
@@ -68,9 +71,22 @@ func (r *run) cleanUp(ctx context.Context, abandoned []home) bool {
 	return clean
 }
 
+// cleanupTimeout allows for a backup that is in progress, which cannot be deleted before it ends.
+func (r *run) cleanupTimeout() time.Duration {
+	timeout := max(r.Timeout, podGrace+namespaceGrace)
+	if r.SnapshotClass != "" {
+		return max(timeout, r.SnapshotTimeout)
+	}
+	return timeout
+}
+
 func (r *run) noteWhatIsLeft() {
 	if r.home.shared() {
-		r.note("See what is left with `kubectl -n %s get pod,service,pvc -l %s=%s`. The next run in this namespace removes it.", r.home.namespace, instanceLabel, r.home.id)
+		kinds := "pod,service,pvc"
+		if r.SnapshotClass != "" {
+			kinds += ",volumesnapshot"
+		}
+		r.note("See what is left with `kubectl -n %s get %s -l %s=%s`. The next run in this namespace removes it.", r.home.namespace, kinds, instanceLabel, r.home.id)
 		return
 	}
 	r.note("See what is left with `kubectl describe namespace %s`. Kubernetes goes on deleting once the namespace is Terminating; until then the next run removes it.", r.home.namespace)
@@ -84,12 +100,17 @@ type removal struct {
 	began, empty time.Time
 	// deleting: the deletion has begun. stuck: the run's namespace is empty, and stays.
 	deleting, stuck bool
+	// unfinishedRestore: the deletion began while Cinder was restoring a snapshot.
+	snapshotsGone, unfinishedRestore bool
 }
 
 // advance deletes what is not being deleted yet, and returns what is still there.
 func (m *removal) advance(ctx context.Context) []string {
 	if m.provisioning(ctx) {
 		return []string{"the volume, once it exists"}
+	}
+	if m.restoring(ctx) {
+		return []string{"the restored volume, once it exists"}
 	}
 	if !m.deleting && !m.of.shared() {
 		err := m.Kubernetes.CoreV1().Namespaces().Delete(ctx, m.of.namespace, metav1.DeleteOptions{})
@@ -98,7 +119,7 @@ func (m *removal) advance(ctx context.Context) []string {
 		}
 	}
 	m.deleting = true
-	if left := slices.Concat(m.balancer(ctx), m.volume(ctx), m.pods(ctx)); len(left) > 0 {
+	if left := slices.Concat(m.balancer(ctx), m.snapshots(ctx), m.volume(ctx), m.pods(ctx)); len(left) > 0 {
 		return left
 	}
 	if m.of.shared() {
@@ -147,7 +168,7 @@ func (m *removal) provisioning(ctx context.Context) bool {
 		return false
 	}
 	claim, err := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.of.namespace).Get(ctx, m.of.claim(), metav1.GetOptions{})
-	return err == nil && claim.Spec.VolumeName == "" && claim.Annotations["volume.kubernetes.io/storage-provisioner"] != ""
+	return err == nil && claim.Spec.VolumeName == "" && claim.Annotations[provisionerAnnotation] != ""
 }
 
 // absent reports whether a read proves that there is nothing. What this user may not read, it has not created.
@@ -178,10 +199,18 @@ func (m *removal) volume(ctx context.Context) []string {
 	}
 	left := []string{"the volume"}
 	claims := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.of.namespace)
-	if claim, err := claims.Get(ctx, m.of.claim(), metav1.GetOptions{}); !absent(err) {
+	names, claimed := []string{m.of.claim()}, false
+	if m.mayHave(m.SnapshotClass != "") {
+		names = append(names, m.of.restoredClaim())
+	}
+	for _, name := range names {
+		claim, err := claims.Get(ctx, name, metav1.GetOptions{})
 		if err == nil && claim.DeletionTimestamp == nil {
-			_ = claims.Delete(ctx, m.of.claim(), metav1.DeleteOptions{})
+			_ = claims.Delete(ctx, name, metav1.DeleteOptions{})
 		}
+		claimed = claimed || !absent(err)
+	}
+	if claimed {
 		return left
 	}
 	volumes, err := m.Kubernetes.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
@@ -190,7 +219,7 @@ func (m *removal) volume(ctx context.Context) []string {
 	}
 	if err == nil && slices.ContainsFunc(volumes.Items, func(pv v1.PersistentVolume) bool {
 		claim := pv.Spec.ClaimRef
-		return claim != nil && claim.Namespace == m.of.namespace && claim.Name == m.of.claim()
+		return claim != nil && claim.Namespace == m.of.namespace && slices.Contains(names, claim.Name)
 	}) {
 		return left
 	}

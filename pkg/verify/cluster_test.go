@@ -40,6 +40,8 @@ type cluster struct {
 	noBalancers, noVolumes, corrupt, lossy bool
 	// outward is what the pods of a node see of names and of Keystone; nil for probes that do not know these checks.
 	outward func(node int) probe.Outward
+	// snapshots is nil in a cluster without the snapshot API.
+	snapshots *snapshotter
 
 	// pods are all that have started.
 	pods     []v1.Pod
@@ -62,7 +64,7 @@ func options() Options {
 }
 
 func (c *cluster) verifier() Verifier {
-	return Verifier{
+	v := Verifier{
 		Kubernetes: c.Clientset,
 		connect: func(context.Context, string, time.Duration) (probe.Failure, netip.AddrPort) {
 			return probe.Timeout, netip.AddrPort{}
@@ -75,6 +77,10 @@ func (c *cluster) verifier() Verifier {
 			return probe.Greeting{Run: services.Items[0].Labels[instanceLabel]}, err
 		},
 	}
+	if c.snapshots != nil {
+		v.Dynamic = c.snapshots.api
+	}
+	return v
 }
 
 // run verifies while the cluster works.
@@ -88,6 +94,9 @@ func (c *cluster) run(ctx context.Context, v Verifier, o Options) *Report {
 			c.runPods()
 			c.serveServices()
 			c.provision()
+			if c.snapshots != nil {
+				c.snapshots.sync()
+			}
 		}
 	}()
 	report, err := v.Run(ctx, o)
@@ -115,6 +124,7 @@ func (c *cluster) runPods() {
 				pod.Spec.NodeName = pod.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms[0].MatchFields[0].Values[0]
 				_ = c.Tracker().Update(v1.SchemeGroupVersion.WithResource("pods"), &pod, pod.Namespace)
 			}
+		case c.snapshots != nil && !c.snapshots.mounts(&pod):
 		default:
 			c.pods = append(c.pods, pod)
 			pod.Status = c.statusOf(&pod)
@@ -147,6 +157,8 @@ func (c *cluster) statusOf(pod *v1.Pod) v1.PodStatus {
 		status.State.Terminated = &v1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", Message: "Error: unknown flag: --verify-probe\n"}
 	case task.Serve != 0:
 		status.Ready = true
+	case c.snapshots != nil && task.Write+task.Read == sparsePath:
+		status.State.Terminated = &v1.ContainerStateTerminated{Message: c.snapshots.runProbe(pod, task)}
 	default:
 		message, _ := json.Marshal(c.do(own, &task))
 		status.State.Terminated = &v1.ContainerStateTerminated{Message: string(message)}
@@ -207,22 +219,26 @@ func (c *cluster) provision() {
 			continue
 		}
 		claim.Annotations = map[string]string{"volume.kubernetes.io/storage-provisioner": block.DriverName}
-		if class, err := c.StorageV1().StorageClasses().Get(ctx, *claim.Spec.StorageClassName, metav1.GetOptions{}); err == nil && due(&claim.CreationTimestamp) {
-			claim.Spec.VolumeName = "pv"
+		class, err := c.StorageV1().StorageClasses().Get(ctx, *claim.Spec.StorageClassName, metav1.GetOptions{})
+		if err == nil && (claim.Spec.DataSource == nil || c.snapshots.restore(&claim)) && due(&claim.CreationTimestamp) {
+			claim.Spec.VolumeName = "pv-" + claim.Name
 			_, _ = core.PersistentVolumes().Create(ctx, &v1.PersistentVolume{
-				ObjectMeta: metav1.ObjectMeta{Name: "pv", Finalizers: []string{"external-provisioner.volume.kubernetes.io/finalizer"}},
+				ObjectMeta: metav1.ObjectMeta{Name: claim.Spec.VolumeName, Finalizers: []string{"external-provisioner.volume.kubernetes.io/finalizer"}},
 				Spec:       v1.PersistentVolumeSpec{ClaimRef: &v1.ObjectReference{Namespace: claim.Namespace, Name: claim.Name}, PersistentVolumeReclaimPolicy: *class.ReclaimPolicy},
 			}, metav1.CreateOptions{})
 		}
 		_, _ = core.PersistentVolumeClaims(claim.Namespace).Update(ctx, &claim, metav1.UpdateOptions{})
 	}
-	switch pv, err := core.PersistentVolumes().Get(ctx, "pv", metav1.GetOptions{}); {
-	case err != nil || slices.Contains(names(claims.Items), pv.Spec.ClaimRef.Name) || pv.Spec.PersistentVolumeReclaimPolicy != v1.PersistentVolumeReclaimDelete:
-	case due(pv.DeletionTimestamp):
-		pv.Finalizers = nil
-		_, _ = core.PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{})
-	default:
-		_ = core.PersistentVolumes().Delete(ctx, pv.Name, metav1.DeleteOptions{})
+	volumes, _ := core.PersistentVolumes().List(ctx, metav1.ListOptions{})
+	for _, pv := range volumes.Items {
+		switch {
+		case slices.Contains(names(claims.Items), pv.Spec.ClaimRef.Name) || pv.Spec.PersistentVolumeReclaimPolicy != v1.PersistentVolumeReclaimDelete:
+		case due(pv.DeletionTimestamp):
+			pv.Finalizers = nil
+			_, _ = core.PersistentVolumes().Update(ctx, &pv, metav1.UpdateOptions{})
+		default:
+			_ = core.PersistentVolumes().Delete(ctx, pv.Name, metav1.DeleteOptions{})
+		}
 	}
 }
 
@@ -235,7 +251,11 @@ func (c *cluster) left() []string {
 	claims, _ := c.CoreV1().PersistentVolumeClaims("").List(ctx, all)
 	volumes, _ := c.CoreV1().PersistentVolumes().List(ctx, all)
 	classes, _ := c.StorageV1().StorageClasses().List(ctx, metav1.ListOptions{LabelSelector: managedBy})
-	return slices.Concat(names(namespaces.Items), names(pods.Items), names(services.Items), names(claims.Items), names(volumes.Items), names(classes.Items))
+	left := slices.Concat(names(namespaces.Items), names(pods.Items), names(services.Items), names(claims.Items), names(volumes.Items), names(classes.Items))
+	if c.snapshots != nil {
+		return append(left, c.snapshots.left()...)
+	}
+	return left
 }
 
 func names[T any, P interface {

@@ -33,6 +33,7 @@ func diagnose(o *observation, f *facts) []Finding {
 	d.lostOn(way{CheckEgress, o.egress, o.outside, o.egressFromHere})
 	d.loadBalancer()
 	d.movedVolume()
+	d.restoredSnapshot()
 	return lists.Map(d.found.All(), viewOf)
 }
 

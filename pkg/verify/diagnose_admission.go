@@ -147,5 +147,8 @@ func (o *Options) podsFor(nodes int) int64 {
 	if o.Volume {
 		nodes++ // a writer and a reader
 	}
+	if o.SnapshotClass != "" {
+		return 2*int64(nodes) + 3 // a filler, a changer and a comparer
+	}
 	return 2 * int64(nodes)
 }

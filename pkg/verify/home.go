@@ -62,6 +62,10 @@ func (h home) account() string {
 func (h home) service() string { return h.name(serviceName) }
 func (h home) claim() string   { return h.name(claimName) }
 
+func (h home) firstSnapshot() string  { return h.name("first") }
+func (h home) secondSnapshot() string { return h.name("second") }
+func (h home) restoredClaim() string  { return h.name("restored") }
+
 // podsOf returns the labels that select the run's pods of a role, and no others.
 func (h home) podsOf(as role) labels.Set {
 	return labels.Set{instanceLabel: h.id, roleLabel: string(as)}
@@ -85,6 +89,16 @@ func (r *run) meta(name string) metav1.ObjectMeta {
 	}
 	if r.home.shared() && r.anchorUID != "" {
 		meta.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "ServiceAccount", Name: r.home.id, UID: r.anchorUID}}
+	}
+	return meta
+}
+
+// classMeta returns the metadata of the run's copy of a class, which nothing in a namespace can own.
+func (r *run) classMeta() metav1.ObjectMeta {
+	meta := r.meta(r.home.id)
+	meta.OwnerReferences = nil
+	if !r.home.shared() {
+		meta.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: r.home.id, UID: r.anchorUID}}
 	}
 	return meta
 }

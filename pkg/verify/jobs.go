@@ -30,6 +30,11 @@ func (j *job) queued() bool  { return quotaIsFull(j.err) }
 // quota has no room take the places of those that end.
 func (r *run) runJobs(ctx context.Context, as role, jobs []*job, timeout time.Duration, progress func(done int)) {
 	each(jobs, func(j *job) { j.err = r.createPod(ctx, j.pod) })
+	r.awaitJobs(ctx, as, jobs, timeout, progress)
+}
+
+// awaitJobs is runJobs for probes whose pods were requested already.
+func (r *run) awaitJobs(ctx context.Context, as role, jobs []*job, timeout time.Duration, progress func(done int)) {
 	lastRunning := time.Now()
 	if r.until(ctx, timeout, func(ctx context.Context) bool {
 		r.collectResults(ctx, as, jobs)

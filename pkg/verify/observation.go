@@ -56,6 +56,9 @@ type observation struct {
 	// egressFromHere and keystoneFromHere are the tool's own attempts, made only if a pod got no answer.
 	egressFromHere, keystoneFromHere probe.Failure
 	balancer, volume                 outcome
+	// volumeNode is the node that has read the volume.
+	volumeNode *node
+	snapshot   snapshotOutcome
 }
 
 // outcome is how the check of the load balancer or of the volume has failed, if it has.
@@ -73,6 +76,9 @@ const (
 	theProbes  = "the probes"
 	theService = "the Service"
 	theClaim   = "the claim"
+
+	theSnapshot      = "the VolumeSnapshot"
+	theSnapshotClass = "the copy of the VolumeSnapshotClass"
 )
 
 // failedBy records a failure in which an object may have been refused.
@@ -85,7 +91,7 @@ func (o *outcome) failedBy(err error, object string) {
 // hasRefusal reports whether the API server has not admitted an object.
 func (o *observation) hasRefusal() bool {
 	ofNode := slices.ContainsFunc(o.nodes, func(n *node) bool { return n.refusal != nil })
-	return ofNode || o.balancer.refusal != nil || o.volume.refusal != nil
+	return ofNode || o.balancer.refusal != nil || o.volume.refusal != nil || refusalOf(o.snapshot.err) != nil
 }
 
 // lostPackets reports whether a packet from or to a probe got no answer.

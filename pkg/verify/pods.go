@@ -29,6 +29,10 @@ const (
 	roleAsker  role = "asker"
 	roleWriter role = "writer"
 	roleReader role = "reader"
+
+	roleFiller   role = "filler"
+	roleChanger  role = "changer"
+	roleComparer role = "comparer"
 )
 
 const (
@@ -56,7 +60,7 @@ func (r *run) lifetime() time.Duration {
 // newPod returns a pod that passes the Pod Security Standard "restricted". It bypasses the scheduler, so that
 // it also runs on a node that is cordoned or tainted.
 func (r *run) newPod(as role, suffix string, on *node, task probe.Task) *v1.Pod {
-	task.Run, task.Node, task.Timeout = r.home.id, on.Name, cmp.Or(task.Timeout, probeTimeout)
+	task.Run, task.Node, task.Timeout = cmp.Or(task.Run, r.home.id), on.Name, cmp.Or(task.Timeout, probeTimeout)
 	argument, _ := json.Marshal(task) // a Task has nothing that fails
 	image := r.Images[on.image]
 	return &v1.Pod{
@@ -193,17 +197,22 @@ func describe(pod *v1.Pod) string {
 
 // warnings returns the latest warning about each object of the namespace, by its name; none if they cannot be read.
 func (r *run) warnings(ctx context.Context) map[string]string {
+	// A kubelet without a cluster DNS says so of every pod, and starts it.
+	return r.warningsIn(ctx, r.home.namespace, func(reason string) bool { return reason != "MissingClusterDNS" })
+}
+
+// warningsIn is warnings for any namespace, and for some reasons.
+func (r *run) warningsIn(ctx context.Context, namespace string, wanted func(reason string) bool) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	list, err := r.Kubernetes.CoreV1().Events(r.home.namespace).List(ctx, metav1.ListOptions{FieldSelector: "type=" + v1.EventTypeWarning})
+	list, err := r.Kubernetes.CoreV1().Events(namespace).List(ctx, metav1.ListOptions{FieldSelector: "type=" + v1.EventTypeWarning})
 	if err != nil {
 		return nil
 	}
 	slices.SortStableFunc(list.Items, func(a, b v1.Event) int { return a.LastTimestamp.Compare(b.LastTimestamp.Time) })
 	latest := map[string]string{}
 	for i := range list.Items {
-		// A kubelet without a cluster DNS says so of every pod, and starts it.
-		if event := &list.Items[i]; event.Reason != "MissingClusterDNS" {
+		if event := &list.Items[i]; wanted(event.Reason) {
 			latest[event.InvolvedObject.Name] = event.Message
 		}
 	}

@@ -21,6 +21,7 @@ const (
 	CheckEgress   = "egress"
 	CheckBalancer = "load balancer"
 	CheckVolume   = "volume"
+	CheckSnapshot = "snapshot"
 	CheckCleanup  = "cleanup"
 )
 
@@ -69,6 +70,10 @@ const (
 	TargetSilent     Reason = "TargetSilent"
 	BalancerUnusable Reason = "BalancerUnusable"
 	VolumeUnusable   Reason = "VolumeUnusable"
+
+	// SnapshotUnusable: a step of the snapshot check has failed. RestoredDataDiffers: all succeeded, with the wrong data.
+	SnapshotUnusable    Reason = "SnapshotUnusable"
+	RestoredDataDiffers Reason = "RestoredDataDiffers"
 
 	// The API server has not admitted an object of the run. RefusedByQuota is also for a LimitRange.
 	RefusedByQuota  Reason = "RefusedByQuota"

@@ -15,6 +15,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 
 	"underlay/internal/text"
@@ -40,6 +41,10 @@ type Options struct {
 	// Volume adds a volume of StorageClass, or of a class of the Cinder driver if that is "".
 	Volume       bool
 	StorageClass string
+	// SnapshotClass, unless it is "", adds snapshots of the volume and a restore, and implies Volume. SnapshotTimeout is
+	// how long it may take to create, delete or restore one; 0 means DefaultSnapshotTimeout.
+	SnapshotClass   string
+	SnapshotTimeout time.Duration
 	// PodTimeout is how long a probe may take to start; Timeout how long the load balancer or the volume may take to
 	// work, and to be deleted.
 	PodTimeout, Timeout time.Duration
@@ -56,9 +61,14 @@ type Options struct {
 	Overrides []byte
 }
 
+// DefaultSnapshotTimeout is enough for a backup of the run's volume on a busy cloud.
+const DefaultSnapshotTimeout = 15 * time.Minute
+
 // Verifier runs the checks. Only Kubernetes is required.
 type Verifier struct {
 	Kubernetes kubernetes.Interface
+	// Dynamic is required for Options.SnapshotClass, and removes the snapshots of killed runs.
+	Dynamic dynamic.Interface
 	// Cloud and Explainer are read only after a failure. Without them the diagnosis rests on the packets alone.
 	Cloud     Cloud
 	Explainer Explainer
@@ -85,7 +95,8 @@ type run struct {
 	// quotasBefore are those of a shared namespace, before the run has taken anything of them.
 	quotasBefore []v1.ResourceQuota
 	// class is the StorageClass of the volume, if there is to be one.
-	class *storagev1.StorageClass
+	class         *storagev1.StorageClass
+	snapshotClass *snapshotClass
 	// pullSecrets are those that the probes use, and copiedSecrets those of them that the run has created.
 	pullSecrets   []v1.LocalObjectReference
 	copiedSecrets []string
@@ -102,6 +113,8 @@ func (v Verifier) Run(ctx context.Context, o Options) (*Report, error) {
 	if v.greet == nil {
 		v.greet, v.connect = probe.Greet, probe.Connect
 	}
+	o.Volume = o.Volume || o.SnapshotClass != ""
+	o.SnapshotTimeout = cmp.Or(o.SnapshotTimeout, DefaultSnapshotTimeout)
 	r := &run{Verifier: v, Options: o, report: Report{Checks: o.checks(), Findings: []Finding{}, Warnings: []Finding{}, Notes: []string{}}}
 	if err := r.prepare(ctx); err != nil {
 		return nil, err
@@ -142,10 +155,11 @@ func (v Verifier) Run(ctx context.Context, o Options) (*Report, error) {
 func (o *Options) checks() []Check {
 	unwanted := map[string]bool{
 		CheckDNS: !o.DNS, CheckKeystone: o.Keystone == nil, CheckEgress: o.Egress == "", CheckBalancer: !o.Balancer, CheckVolume: !o.Volume,
+		CheckSnapshot: o.SnapshotClass == "",
 	}
 	var all []Check
 	for _, name := range []string{
-		CheckProbes, CheckPods, CheckSource, CheckMTU, CheckNodes, CheckDNS, CheckKeystone, CheckEgress, CheckBalancer, CheckVolume, CheckCleanup,
+		CheckProbes, CheckPods, CheckSource, CheckMTU, CheckNodes, CheckDNS, CheckKeystone, CheckEgress, CheckBalancer, CheckVolume, CheckSnapshot, CheckCleanup,
 	} {
 		if !unwanted[name] {
 			all = append(all, Check{Name: name, State: Waiting})
@@ -191,6 +205,11 @@ func (r *run) prepare(ctx context.Context) error {
 			return err
 		}
 	}
+	if r.SnapshotClass != "" {
+		if r.snapshotClass, err = r.readSnapshotClass(ctx); err != nil {
+			return err
+		}
+	}
 	if r.Namespace != "" {
 		r.quotasBefore = r.listQuotas(ctx, r.Namespace)
 	}
@@ -215,11 +234,16 @@ func (r *run) check(ctx context.Context) {
 	}
 	r.checkNetwork(ctx)
 	all.Wait()
+	if r.SnapshotClass != "" {
+		r.checkSnapshots(ctx)
+	}
 }
 
 // diagnose names no cause after an interruption: it would be a guess from a part of the facts.
 func (r *run) diagnose(ctx context.Context) {
-	needsCause := func(c Check) bool { return c.State == Failed || c.State == Running }
+	needsCause := func(c Check) bool {
+		return c.State == Failed || c.State == Running || c.Name == CheckSnapshot && c.State == Warning
+	}
 	if ctx.Err() != nil || !slices.ContainsFunc(r.report.Checks, needsCause) {
 		return
 	}
@@ -228,7 +252,7 @@ func (r *run) diagnose(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	warns := map[string]bool{}
+	warns := map[string]bool{CheckSnapshot: r.seen.snapshot.oldImage != ""}
 	if len(r.seen.outward) > 0 {
 		for _, c := range r.seen.outwardChecks(f) {
 			r.setCheck(c)

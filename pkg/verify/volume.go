@@ -25,6 +25,8 @@ const (
 	filePath  = mountPath + "/verify"
 	// maxCandidates bounds the nodes that the scheduler is offered for a pod with the volume.
 	maxCandidates = 50
+	// provisionerAnnotation is set on a claim once the provisioner is asked for its volume.
+	provisionerAnnotation = "volume.kubernetes.io/storage-provisioner"
 )
 
 // chooseClass returns the named class, else the default one if that is of the Cinder driver, else the first that is.
@@ -85,20 +87,22 @@ func (r *run) moveVolume(ctx context.Context, deadline time.Time) (writer, reade
 	for _, n := range nodes {
 		inZone[zoneOf(n)]++
 	}
-	first, err := r.useVolume(ctx, roleWriter, probe.Task{Write: filePath}, deadline, preferred(nodes, func(n *node) bool { return inZone[zoneOf(n)] > 1 }))
+	writing, err := r.useVolume(ctx, roleWriter, probe.Task{Write: filePath}, deadline, preferred(nodes, func(n *node) bool { return inZone[zoneOf(n)] > 1 }))
 	if err != nil {
 		return "", "", fmt.Errorf("no file was written: %w", err)
 	}
+	first := writing.on
 	r.set(CheckVolume, Running, "written on %s, moving it", first.Name)
 	others := lists.Filter(nodes, func(n *node) bool { return n != first && zoneOf(n) == zoneOf(first) })
 	if len(others) == 0 {
 		others = []*node{first}
 	}
-	second, err := r.useVolume(ctx, roleReader, probe.Task{Read: filePath}, deadline, others)
+	reading, err := r.useVolume(ctx, roleReader, probe.Task{Read: filePath}, deadline, others)
 	if err != nil {
 		return first.Name, "", fmt.Errorf("the file of %s was not read back: %w", first.Name, err)
 	}
-	return first.Name, second.Name, nil
+	r.seen.volumeNode = reading.on
+	return first.Name, reading.on.Name, nil
 }
 
 // preferred returns those with a property, or all if none has it.
@@ -132,19 +136,23 @@ func (r *run) createClaim(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	class := r.class.DeepCopy()
-	class.ObjectMeta = r.meta(r.home.id)
-	class.OwnerReferences = nil // nothing in a namespace can own a StorageClass
-	if !r.home.shared() {
-		class.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: r.home.id, UID: r.anchorUID}}
-	}
+	class.ObjectMeta = r.classMeta()
 	class.ReclaimPolicy = new(v1.PersistentVolumeReclaimDelete)
 	if _, err := r.Kubernetes.StorageV1().StorageClasses().Create(ctx, class, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("copy StorageClass %s: %w", r.class.Name, err)
 	}
+	return r.claimVolume(ctx, r.home.claim(), nil)
+}
+
+// claimVolume creates a claim of the run's class. source may be nil.
+func (r *run) claimVolume(ctx context.Context, name string, source *v1.TypedLocalObjectReference) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
 	_, err := create(ctx, r.Kubernetes.CoreV1().PersistentVolumeClaims(r.home.namespace).Create, &v1.PersistentVolumeClaim{
-		ObjectMeta: r.meta(r.home.claim()),
+		ObjectMeta: r.meta(name),
 		Spec: v1.PersistentVolumeClaimSpec{
-			StorageClassName: &class.Name,
+			StorageClassName: &r.home.id,
+			DataSource:       source,
 			AccessModes:      []v1.PersistentVolumeAccessMode{v1.ReadWriteOnce},
 			Resources:        v1.VolumeResourceRequirements{Requests: v1.ResourceList{v1.ResourceStorage: resource.MustParse("1Gi")}},
 		},
@@ -155,9 +163,9 @@ func (r *run) createClaim(ctx context.Context) error {
 	return nil
 }
 
-// useVolume runs a probe with the volume on one of the nodes, and returns on which. The scheduler chooses, since it
-// knows where the class may have volumes.
-func (r *run) useVolume(ctx context.Context, as role, task probe.Task, deadline time.Time, nodes []*node) (*node, error) {
+// newVolumePod returns a probe with a claim, for one of the nodes that have the image of the first. The scheduler
+// chooses, since it knows where the class may have volumes.
+func (r *run) newVolumePod(as role, claim string, task probe.Task, nodes []*node) *v1.Pod {
 	nodes = lists.Filter(nodes, func(n *node) bool { return n.image == nodes[0].image })
 	nodes = nodes[:min(len(nodes), maxCandidates)]
 	var terms []v1.NodeSelectorTerm
@@ -166,13 +174,18 @@ func (r *run) useVolume(ctx context.Context, as role, task probe.Task, deadline 
 			{Key: metav1.ObjectNameField, Operator: v1.NodeSelectorOpIn, Values: []string{n.Name}},
 		}})
 	}
-	j := &job{pod: r.newPod(as, "", nodes[0], task)}
-	spec := &j.pod.Spec
+	pod := r.newPod(as, "", nodes[0], task)
+	spec := &pod.Spec
 	spec.NodeName = ""
 	spec.Affinity = &v1.Affinity{NodeAffinity: &v1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &v1.NodeSelector{NodeSelectorTerms: terms}}}
-	spec.Volumes = []v1.Volume{{Name: claimName, VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: r.home.claim()}}}}
+	spec.Volumes = []v1.Volume{{Name: claimName, VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}}}
 	spec.Containers[0].VolumeMounts = []v1.VolumeMount{{Name: claimName, MountPath: mountPath}}
+	return pod
+}
 
+// useVolume runs a probe with the run's volume on one of the nodes. The job that it returns has the node and the result.
+func (r *run) useVolume(ctx context.Context, as role, task probe.Task, deadline time.Time, nodes []*node) (*job, error) {
+	j := &job{pod: r.newVolumePod(as, r.home.claim(), task, nodes)}
 	r.runJobs(ctx, as, []*job{j}, time.Until(deadline).Round(time.Second), func(int) {
 		if as != roleWriter || j.pod.Spec.NodeName != "" {
 			return
@@ -198,5 +211,6 @@ func (r *run) useVolume(ctx context.Context, as role, task probe.Task, deadline 
 		r.seen.volume.reached = true
 		return nil, fmt.Errorf("on %s: %s", nodes[at].Name, j.result.FileError)
 	}
-	return nodes[at], nil
+	j.on = nodes[at]
+	return j, nil
 }

@@ -32,6 +32,8 @@ func (o *verifyOptions) command() *cobra.Command {
   egress          with --egress: a TCP connection from every node's pods
   load balancer   with --load-balancer: requests from this machine
   volume          with --volume: written on one node, read on another
+  snapshot        with --snapshot-class: takes two snapshots or backups of that
+                  volume, deletes the second, restores the first and compares it
 
 Each failure is reported with its cause and a fix. The probes are unprivileged
 and use the installed Underlay image. OpenStack credentials are optional, and
@@ -54,6 +56,7 @@ Exit code: 0 no check failed; 1 the run was interrupted, no probe started, or
 cleanup failed; 2 a check failed.`,
 		Example: `  underlay verify
   underlay verify --egress example.org:443 --load-balancer --volume
+  underlay verify --snapshot-class cinder-backup
   underlay verify -l topology.kubernetes.io/zone=az1 -o json
   underlay verify -n ops --label team=network --limits cpu=200m`,
 		Args: cobra.NoArgs,
@@ -72,6 +75,8 @@ cleanup failed; 2 a check failed.`,
 	flags.StringToStringVar(&own.ServiceAnnotations, "service-annotation", nil, "An annotation for the test Service, as KEY=VALUE. Implies --load-balancer.")
 	flags.BoolVar(&own.Volume, "volume", false, "Also write to a volume of 1 GiB on one node, and read it on another.")
 	flags.StringVar(&own.StorageClass, "storage-class", "", "The StorageClass to test. Implies --volume. Default: the default StorageClass, or the first Cinder one.")
+	flags.StringVar(&own.SnapshotClass, "snapshot-class", "", "Also test that a snapshot or backup of this VolumeSnapshotClass restores its data. Implies --volume.")
+	flags.DurationVar(&own.SnapshotTimeout, "snapshot-timeout", verify.DefaultSnapshotTimeout, "Timeout for each step that takes, deletes or restores a snapshot, and for the cleanup.")
 	flags.StringVarP(&own.Selector, "selector", "l", "", "Check only the nodes with these labels.")
 	flags.StringVar(&own.Image, "image", "", "The Underlay image for the probes. Default: the installed images.")
 	flags.StringSliceVar(&own.PullSecrets, "image-pull-secret", nil, "An additional image pull secret, as NAMESPACE/NAME.")

@@ -35,6 +35,7 @@ func TestVerify_BadFlags(t *testing.T) {
 	for _, args := range [][]string{
 		{"--egress", "example.org"}, {"--egress", "a b:80"}, {"--selector", "a in"}, {"--timeout", "0s"}, {"--image-pull-secret", "name"},
 		{"--namespace", "Shop"}, {"--label", "team"}, {"--annotation", "a b=c"}, {"--requests", "gpu=1"}, {"--limits", "cpu=much"}, {"--overrides", "{"},
+		{"--snapshot-class", "a/b"}, {"--snapshot-timeout", "0s", "--snapshot-class", "backup"},
 	} {
 		if code, _, stderr := runVerify(t, args...); code != 1 || !strings.Contains(stderr, args[0]) {
 			t.Errorf("%v: got %d, %s", args, code, stderr)

@@ -23,10 +23,11 @@ import (
 	"underlay/pkg/verify"
 )
 
-// The defaults of --pod-timeout and --timeout.
+// The defaults of --pod-timeout, --timeout and --snapshot-timeout.
 const (
-	DefaultPodTimeout = time.Minute
-	DefaultTimeout    = 5 * time.Minute
+	DefaultPodTimeout      = time.Minute
+	DefaultTimeout         = 5 * time.Minute
+	DefaultSnapshotTimeout = verify.DefaultSnapshotTimeout
 )
 
 // Flags are those of the command, as the user has given them.
@@ -36,6 +37,8 @@ type Flags struct {
 	ServiceAnnotations  map[string]string
 	Volume              bool
 	StorageClass        string
+	SnapshotClass       string
+	SnapshotTimeout     time.Duration
 	Selector            string
 	Image               string
 	PullSecrets         []string
@@ -59,6 +62,7 @@ func (f *Flags) options() (verify.Options, error) {
 		DNS: true, Egress: f.Egress, Selector: f.Selector, Namespace: f.Namespace, Overrides: []byte(f.Overrides),
 		Balancer: f.Balancer || len(f.ServiceAnnotations) > 0, BalancerAnnotations: f.ServiceAnnotations,
 		Volume: f.Volume || f.StorageClass != "", StorageClass: f.StorageClass,
+		SnapshotClass: f.SnapshotClass, SnapshotTimeout: f.SnapshotTimeout,
 		PodTimeout: f.PodTimeout, Timeout: f.Timeout,
 	}
 	var errSecrets, errLabels, errAnnotations, errRequests, errLimits error
@@ -80,6 +84,12 @@ func (f *Flags) options() (verify.Options, error) {
 	}
 	if min(f.PodTimeout, f.Timeout) < time.Second || max(f.PodTimeout, f.Timeout) > time.Hour {
 		problems = append(problems, errors.New("--pod-timeout and --timeout must be between 1s and 1h"))
+	}
+	if f.SnapshotClass != "" && len(validation.IsDNS1123Subdomain(f.SnapshotClass)) > 0 {
+		problems = append(problems, fmt.Errorf("--snapshot-class: %q is no name of a VolumeSnapshotClass", text.Short(f.SnapshotClass)))
+	}
+	if f.SnapshotClass != "" && f.SnapshotTimeout < time.Second {
+		problems = append(problems, errors.New("--snapshot-timeout must be at least 1s"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.Requests)) {
 		if limit, has := o.Limits[name]; has && limit.Cmp(o.Requests[name]) < 0 {

@@ -35,6 +35,10 @@ func (f *Flags) repeat(line text.Command) text.Command {
 	add("--service-annotation", pairsOf(f.ServiceAnnotations)...)
 	turnOn("--volume", f.Volume)
 	add("--storage-class", f.StorageClass)
+	add("--snapshot-class", f.SnapshotClass)
+	if f.SnapshotClass != "" && f.SnapshotTimeout != DefaultSnapshotTimeout {
+		add("--snapshot-timeout", f.SnapshotTimeout.String())
+	}
 	add("--selector", f.Selector)
 	add("--image", f.Image)
 	add("--image-pull-secret", f.PullSecrets...)

@@ -3,6 +3,7 @@ package verify
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/signal"
@@ -10,6 +11,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
 
 	"underlay/internal/text"
 	"underlay/internal/tool/connect"
@@ -91,10 +95,10 @@ func (c *Command) find(ctx context.Context, o *verify.Options) (*verify.Verifier
 		o.ClusterCIDRs = setup.ClusterCIDRs
 		o.Images = c.images(verify.ImagesOf(setup.NodeDriver, setup.Manager, setup.Driver))
 		o.Keystone = c.keystone(setup)
-		return &verify.Verifier{
+		return withDynamic(cluster.REST, &verify.Verifier{
 			Kubernetes: cluster.Kubernetes, Cloud: cluster.Cloud, Explainer: explainer(ctx, cluster),
 			RoutesOff: route.AddressPairsOnly, OnLink: route.UsesOnLink(),
-		}, nil
+		})
 	}
 
 	found, onlyCloud := errors.AsType[*locate.CloudError](err)
@@ -114,7 +118,20 @@ func (c *Command) find(ctx context.Context, o *verify.Options) (*verify.Verifier
 	}
 	o.Images = c.images(verify.ImagesOf(found.NodeDriver, found.Manager, found.Driver))
 	o.Keystone = verify.KeystoneOf("", nil, nil)
-	return &verify.Verifier{Kubernetes: kube.Client}, nil
+	return withDynamic(kube.REST, &verify.Verifier{Kubernetes: kube.Client})
+}
+
+// withDynamic adds the client for snapshots. A cluster of connect.Options.Dial has no config.
+func withDynamic(config *rest.Config, v *verify.Verifier) (*verify.Verifier, error) {
+	if config == nil {
+		return v, nil
+	}
+	client, err := dynamic.NewForConfig(config)
+	if err != nil {
+		return nil, fmt.Errorf("create the Kubernetes client: %w", err)
+	}
+	v.Dynamic = client
+	return v, nil
 }
 
 func (c *Command) namesCloud() bool { return c.Target.CloudConfig != "" || c.Target.OSCloud != "" }

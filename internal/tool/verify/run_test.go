@@ -129,12 +129,13 @@ func TestCompleteCommands_InNotes(t *testing.T) {
 func TestRepeat_EveryFlag(t *testing.T) {
 	f := Flags{
 		Egress: "example.org:80", Balancer: true, ServiceAnnotations: map[string]string{"a": "b,c", "d": "e=f,g"}, Volume: true, StorageClass: "fast",
+		SnapshotClass: "backup", SnapshotTimeout: time.Hour,
 		Selector: "a in (b)", Image: "i", PullSecrets: []string{"n/s"}, PodTimeout: time.Hour, Timeout: time.Hour, Namespace: "ops",
 		Labels: []string{"a=b", "c=d"}, Annotations: []string{"e=f g"}, Requests: map[string]string{"cpu": "1", "memory": "1Gi"},
 		Limits: map[string]string{"cpu": "2"}, Overrides: `{"spec":{}}`,
 	}
 	want := text.Command(`underlay verify --egress example.org:80 --service-annotation a=b,c --service-annotation '"d=e=f,g"' --volume --storage-class fast ` +
-		`--selector 'a in (b)' --image i --image-pull-secret n/s --pod-timeout 1h0m0s --namespace ops --label a=b --label c=d --annotation 'e=f g' ` +
+		`--snapshot-class backup --snapshot-timeout 1h0m0s --selector 'a in (b)' --image i --image-pull-secret n/s --pod-timeout 1h0m0s --namespace ops --label a=b --label c=d --annotation 'e=f g' ` +
 		`--requests cpu=1,memory=1Gi --limits cpu=2 --overrides '{"spec":{}}' --load-balancer --timeout 15m`)
 	if got := f.repeat("underlay verify --load-balancer --timeout 15m"); got != want || f.Check() != nil {
 		t.Errorf("got\n%s\nwant\n%s\n%v", got, want, f.Check())
@@ -149,6 +150,8 @@ func TestFlags_Refused(t *testing.T) {
 		"--egress":                      func(f *Flags) { f.Egress = "example.org" },
 		"--selector":                    func(f *Flags) { f.Selector = "a in" },
 		"--timeout":                     func(f *Flags) { f.Timeout = 0 },
+		"--snapshot-class":              func(f *Flags) { f.SnapshotClass = "a/b" },
+		"--snapshot-timeout":            func(f *Flags) { f.SnapshotClass, f.SnapshotTimeout = "backup", 0 },
 		"--image-pull-secret":           func(f *Flags) { f.PullSecrets = []string{"name"} },
 		"--namespace":                   func(f *Flags) { f.Namespace = "a/b" },
 		"--label: verify sets":          func(f *Flags) { f.Labels = []string{"app.kubernetes.io/instance=a"} },

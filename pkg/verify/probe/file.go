@@ -12,7 +12,18 @@ import (
 // FileSize is the size of the file that a probe writes.
 const FileSize = 1 << 20
 
-func (t *Task) useFile() error {
+// useFile returns the blocks that it has written of a sparse file.
+func (t *Task) useFile() ([]int64, error) {
+	switch {
+	case t.Write != "" && t.Sparse:
+		return t.writeSparse()
+	case t.Read != "" && len(t.Blocks) > 0:
+		return nil, t.compareSparse()
+	}
+	return nil, t.useSmallFile()
+}
+
+func (t *Task) useSmallFile() error {
 	switch {
 	case t.Write != "":
 		file, err := os.Create(t.Write)

@@ -49,6 +49,10 @@ type Task struct {
 	// Write and Read are files, whose content follows from Run.
 	Write string `json:"write,omitempty"`
 	Read  string `json:"read,omitempty"`
+	// Sparse makes Write a large file of which only some blocks of 1 MiB are written, so that the device has both filled
+	// and empty ranges. The probe chooses the blocks unless Blocks has their numbers. With Read, only Blocks are compared.
+	Sparse bool    `json:"sparse,omitempty"`
+	Blocks []int64 `json:"blocks,omitempty"`
 }
 
 // Result is what a probe saw. Pods and Nodes are in the order of the task.
@@ -63,6 +67,8 @@ type Result struct {
 	Arrivals []Arrival `json:"arrivals,omitempty"`
 	// FileError is why the file could not be written, or was not read back.
 	FileError string `json:"fileError,omitempty"`
+	// Blocks are those that were written of a sparse file; none if the probe is too old to know Task.Sparse.
+	Blocks []int64 `json:"blocks,omitempty"`
 }
 
 // Failure is why there was no answer; "" if there was one.
@@ -159,7 +165,8 @@ func (t *Task) do(ctx context.Context) *Result {
 	if t.Ask.IsValid() {
 		all.Go(func() { r.Arrivals, r.Answered = t.arrivals(ctx) })
 	}
-	if err := t.useFile(); err != nil {
+	var err error
+	if r.Blocks, err = t.useFile(); err != nil {
 		r.FileError = err.Error()
 	}
 	all.Wait()

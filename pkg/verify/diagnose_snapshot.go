@@ -1,0 +1,46 @@
+package verify
+
+import (
+	"errors"
+
+	"underlay/internal/text"
+)
+
+const distrustSnapshots text.Command = "# do not rely on this class; upgrade the CSI driver, verify again, and take new snapshots"
+
+func (d *diagnosis) restoredSnapshot() {
+	if image := d.snapshot.oldImage; image != "" {
+		d.add(CheckSnapshot, nil, image+" wrote one file of 1 MiB", Finding{Reason: ImageUnusable,
+			Cause: "The probes' image is of an older release, which cannot write data with gaps. A restore that moves blocks may have gone unnoticed.",
+			Fix:   []text.Command{"# name an image of this command's release with --image IMAGE"}})
+	}
+	err := d.snapshot.err
+	if err == nil {
+		return
+	}
+	f := Finding{Reason: SnapshotUnusable}
+	switch refused := refusalOf(err); {
+	case errors.Is(err, errNoAccess):
+		f = Finding{Reason: RefusedByRights, Cause: "These credentials may not read or delete " + d.snapshot.object + ".",
+			Fix: []text.Command{"# use a kubeconfig with that permission"}}
+	case refused != nil:
+		f = d.refusalCause(refused, d.snapshot.object)
+	case errors.Is(err, errDiffers):
+		f.Reason = RestoredDataDiffers
+		f.Cause = "The snapshot was ready, and did not restore the data that the volume had when it was taken."
+		f.Fix = []text.Command{distrustSnapshots}
+	case errors.Is(err, errNotMounted):
+		f.Cause = "The snapshot was restored, and its volume was not attached or mounted. If the filesystem is damaged, the restore has corrupted it."
+		f.Fix = []text.Command{"underlay status", "# if the filesystem is damaged:", distrustSnapshots}
+	case errors.Is(err, errNoController):
+		f.Cause = "No snapshot controller handles VolumeSnapshots. It is a part of external-snapshotter, and is installed separately from the CSI driver."
+		f.Fix = []text.Command{"kubectl get deployments -A | grep snapshot-controller"}
+	case errors.Is(err, errTimedOut):
+		f.Cause = "The step did not end in time: Cinder is slow or fails, or the CSI driver or its csi-snapshotter does not run."
+		f.Fix = []text.Command{"underlay status", verifyCommand + text.Commandf(" --snapshot-timeout %s", 2*d.options.SnapshotTimeout)}
+	default:
+		f.Cause = "The step has failed, so snapshots of this class are not known to restore."
+		f.Fix = []text.Command{"# follow the message above; if the CSI driver is older than this command, upgrade it", "underlay status"}
+	}
+	d.add(CheckSnapshot, nil, err.Error(), f)
+}

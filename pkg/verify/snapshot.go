@@ -1,0 +1,260 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/lists"
+	"underlay/pkg/verify/probe"
+)
+
+const sparsePath = mountPath + "/sparse"
+
+// The failures of the snapshot check that have a cause of their own.
+var (
+	errNoController = errors.New("the VolumeSnapshot got no status")
+	errNoAccess     = errors.New("access was denied")
+	errTimedOut     = errors.New("not done")
+	errNotMounted   = errors.New("the restored volume could not be read")
+	errDiffers      = errors.New("the restored data differs")
+)
+
+// snapshotOutcome is how the snapshot check has ended.
+type snapshotOutcome struct {
+	// err is why it has failed, and object what it was creating then.
+	err    error
+	object string
+	// oldImage is set if the check has passed with a probe that cannot write sparse files.
+	oldImage string
+}
+
+// snapshotCheck restores a snapshot of the run's volume, after the volume has changed and a later snapshot was deleted.
+type snapshotCheck struct {
+	*run
+	// writer is the node that has written the file, and blocks are those of the file.
+	writer *node
+	blocks []int64
+	// progress names the current step.
+	progress string
+}
+
+// checkSnapshots runs after the volume check, whose volume it uses.
+func (r *run) checkSnapshots(ctx context.Context) {
+	switch {
+	case ctx.Err() != nil:
+		return
+	case r.seen.volume.failure != "":
+		r.set(CheckSnapshot, Skipped, "the volume does not work")
+		return
+	}
+	c := &snapshotCheck{run: r}
+	steps := []struct {
+		name, object string
+		do           func(context.Context) error
+	}{
+		{"copy the class", theSnapshotClass, c.copyClass},
+		{"write data", theProbes, c.write},
+		{"take the first snapshot", theSnapshot, c.takeFirst},
+		// A backup is still being made, and must not get this change.
+		{"change the data", theProbes, c.change},
+		{"finish the first snapshot", theSnapshot, c.finishFirst},
+		{"take the second snapshot", theSnapshot, c.takeSecond},
+		{"delete the second snapshot", theSnapshot, c.deleteSecond},
+		{"restore the first snapshot", theClaim, c.claimRestored},
+		{"restore the first snapshot", theProbes, c.compare},
+	}
+	for _, s := range steps {
+		c.progress = s.name
+		c.show("")
+		err := s.do(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			r.seen.snapshot = snapshotOutcome{err: fmt.Errorf("%s: %w", c.progress, err), object: s.object}
+			r.set(CheckSnapshot, Failed, "could not %s", c.progress)
+			return
+		}
+	}
+	if len(c.blocks) == 0 {
+		r.seen.snapshot.oldImage = r.Images[c.writer.image].Name
+		r.set(CheckSnapshot, Warning, "restored 1 MiB, but could not test data with gaps")
+		return
+	}
+	r.set(CheckSnapshot, Passed, "restored the first of two; all %d MiB match", len(c.blocks))
+}
+
+// show reports the current step, with what delays it, which may be "".
+func (c *snapshotCheck) show(delay string) {
+	if delay != "" {
+		delay = ": " + delay
+	}
+	c.set(CheckSnapshot, Running, "%s%s", c.progress, delay)
+}
+
+// copyClass creates a copy of the class that deletes its snapshots. The class itself might retain them.
+func (c *snapshotCheck) copyClass(ctx context.Context) error {
+	class := *c.snapshotClass
+	class.ObjectMeta, class.DeletionPolicy = c.classMeta(), "Delete"
+	return c.snapshotClasses().create(ctx, &class)
+}
+
+// A probe of an older release ignores Sparse and Blocks. It writes and compares a small file, whose content also
+// follows from Run.
+
+func (c *snapshotCheck) write(ctx context.Context) error {
+	task := probe.Task{Write: sparsePath, Sparse: true}
+	j, err := c.useVolume(ctx, roleFiller, task, time.Now().Add(c.Timeout), []*node{c.seen.volumeNode})
+	if err == nil {
+		c.writer, c.blocks = j.on, j.result.Blocks
+	}
+	return err
+}
+
+func (c *snapshotCheck) change(ctx context.Context) error {
+	task := probe.Task{Run: c.home.id + "-changed", Write: sparsePath, Sparse: true, Blocks: c.blocks}
+	_, err := c.useVolume(ctx, roleChanger, task, time.Now().Add(c.Timeout), []*node{c.writer})
+	return err
+}
+
+func (c *snapshotCheck) takeFirst(ctx context.Context) error {
+	return c.take(ctx, c.home.firstSnapshot(), func(s *snapshotStatus) bool { return s.CreationTime != nil || s.ReadyToUse })
+}
+
+func (c *snapshotCheck) finishFirst(ctx context.Context) error {
+	return c.awaitSnapshot(ctx, c.home.firstSnapshot(), isReady)
+}
+
+func (c *snapshotCheck) takeSecond(ctx context.Context) error {
+	return c.take(ctx, c.home.secondSnapshot(), isReady)
+}
+
+func isReady(s *snapshotStatus) bool { return s.ReadyToUse }
+
+func (c *snapshotCheck) take(ctx context.Context, name string, reached func(*snapshotStatus) bool) error {
+	snapshot := &volumeSnapshot{ObjectMeta: c.meta(name)}
+	snapshot.SetGroupVersionKind(snapshotVersion.WithKind("VolumeSnapshot"))
+	snapshot.Spec.Class, snapshot.Spec.Source.Claim = c.home.id, c.home.claim()
+	if err := c.volumeSnapshots(c.home.namespace).create(ctx, snapshot); err != nil {
+		return err
+	}
+	return c.awaitSnapshot(ctx, name, reached)
+}
+
+func (c *snapshotCheck) awaitSnapshot(ctx context.Context, name string, reached func(*snapshotStatus) bool) error {
+	began := time.Now()
+	return c.await(ctx, func(ctx context.Context) (bool, delay, error) {
+		switch snapshot, err := c.volumeSnapshots(c.home.namespace).get(ctx, name); {
+		case apierrors.IsForbidden(err):
+			return false, delay{}, fmt.Errorf("%w: %w", errNoAccess, err)
+		case apierrors.IsNotFound(err):
+			return false, delay{}, err
+		case err != nil:
+			return false, delay{message: err.Error()}, nil
+		case snapshot.Status != nil:
+			return reached(snapshot.Status), delayOf(snapshot.Status.Error.Message), nil
+		case time.Since(began) > min(c.Timeout, c.SnapshotTimeout/2):
+			return false, delay{}, fmt.Errorf("%w in %s", errNoController, time.Since(began).Round(time.Second))
+		}
+		return false, delay{message: "waiting for the snapshot controller"}, nil
+	})
+}
+
+func (c *snapshotCheck) deleteSecond(ctx context.Context) error {
+	name := c.home.secondSnapshot()
+	return c.await(ctx, func(ctx context.Context) (bool, delay, error) {
+		switch gone, err := c.deleteSnapshots(ctx, c.home.namespace, name); {
+		case apierrors.IsForbidden(err):
+			return false, delay{}, fmt.Errorf("%w: %w", errNoAccess, err)
+		case err != nil:
+			return false, delay{message: err.Error()}, nil
+		case gone:
+			return true, delay{}, nil
+		}
+		return false, delay{message: c.warningsIn(ctx, c.home.namespace, reasonIs("SnapshotNotDeleted"))[name]}, nil
+	})
+}
+
+func (c *snapshotCheck) claimRestored(ctx context.Context) error {
+	source := &v1.TypedLocalObjectReference{APIGroup: &snapshotVersion.Group, Kind: "VolumeSnapshot", Name: c.home.firstSnapshot()}
+	return c.claimVolume(ctx, c.home.restoredClaim(), source)
+}
+
+// compare creates its pod first, because the class may wait for a consumer.
+func (c *snapshotCheck) compare(ctx context.Context) error {
+	nodes := c.restoreNodes(ctx)
+	j := &job{pod: c.newVolumePod(roleComparer, c.home.restoredClaim(), probe.Task{Read: sparsePath, Blocks: c.blocks}, nodes)}
+	if err := c.createPod(ctx, j.pod); err != nil {
+		return err
+	}
+	err := c.await(ctx, func(ctx context.Context) (bool, delay, error) {
+		claim, err := c.Kubernetes.CoreV1().PersistentVolumeClaims(c.home.namespace).Get(ctx, c.home.restoredClaim(), metav1.GetOptions{})
+		if err != nil {
+			return false, delay{message: err.Error()}, nil //nolint:nilerr // the next poll may succeed
+		}
+		why := c.restoreDelay(ctx, c.home)
+		if why.message == "" && claim.Annotations[provisionerAnnotation] == "" {
+			why.message = c.warnings(ctx)[j.pod.Name] // the scheduler's
+		}
+		return claim.Spec.VolumeName != "", why, nil
+	})
+	if err != nil {
+		return err
+	}
+	c.progress = "compare the restored data"
+	c.awaitJobs(ctx, roleComparer, []*job{j}, c.Timeout, func(int) { c.show(c.warningsIn(ctx, c.home.namespace, reasonIs("FailedMount"))[j.pod.Name]) })
+	switch {
+	case j.err != nil:
+		return fmt.Errorf("%w: %w", errNotMounted, j.err)
+	case j.result.FileError != "":
+		return fmt.Errorf("%w: %s", errDiffers, j.result.FileError)
+	}
+	return nil
+}
+
+// restoreNodes returns the nodes for the restored volume. They have the writer's image, which can read its file.
+func (c *snapshotCheck) restoreNodes(ctx context.Context) []*node {
+	if mode := c.class.VolumeBindingMode; mode != nil && *mode == storagev1.VolumeBindingWaitForFirstConsumer {
+		return []*node{c.writer} // a snapshot can be restored only in the zone of its volume
+	}
+	// The provisioner chooses the zone.
+	others := lists.Filter(c.withDriver(ctx), func(n *node) bool { return n != c.writer })
+	return append([]*node{c.writer}, others...)
+}
+
+// await polls until a step is done. It fails after the snapshot timeout, or sooner if the driver keeps refusing.
+func (c *snapshotCheck) await(ctx context.Context, poll func(context.Context) (done bool, why delay, err error)) error {
+	var latest delay
+	var failure error
+	notRefused := time.Now()
+	if c.until(ctx, c.SnapshotTimeout, func(ctx context.Context) bool {
+		done, why, err := poll(ctx)
+		if ctx.Err() != nil {
+			return false
+		}
+		if latest, failure = why, err; done || err != nil {
+			return true
+		}
+		c.show(why.message)
+		switch {
+		case !why.refused:
+			notRefused = time.Now()
+		case time.Since(notRefused) > refusalPatience:
+			failure = errors.New(why.message)
+			return true
+		}
+		sleep(ctx, time.Second) // these steps take minutes
+		return false
+	}) {
+		return failure
+	}
+	return fmt.Errorf("%w after %s: %s", errTimedOut, c.SnapshotTimeout, cmp.Or(latest.message, "no error was reported"))
+}
