@@ -50,6 +50,8 @@ type server struct {
 	schedulerHints       map[string]any
 	volumes              []*serverVolume
 	hostStatus           string // "" is UP
+	// outage is nil while its compute service is up; see SetComputeServiceDown.
+	outage *hostOutage
 	// stalled: its guest does not run; see SetGuestStalled.
 	stalled bool
 	// volumesBusyUntil is when the queued attachments and detachments end.

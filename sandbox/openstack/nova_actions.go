@@ -141,6 +141,9 @@ func (n *nova) move(s *server, a action) response {
 	if !slices.Contains(a.from, now) {
 		return novaError(http.StatusConflict, "Cannot '"+a.name+"' instance "+s.ID+" while it is in vm_state "+now)
 	}
+	if s.outage != nil {
+		return s.moveWithoutHost(a)
+	}
 	n.setStatus(s, a.to)
 	return response{Status: http.StatusAccepted}
 }

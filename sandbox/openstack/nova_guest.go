@@ -1,6 +1,9 @@
 package openstack
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // guestPatience is how long Nova's libvirt driver waits for a guest to release a disk: eight attempts of 20 s
 // (nova/conf/libvirt.py, device_detach_attempts and device_detach_timeout), and libvirt's own wait in each.
@@ -31,9 +34,12 @@ func (c *Cloud) GuestHasDisk(serverID, volumeID string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.cinder.settle()
-	s := c.nova.byID[serverID]
+	s := c.nova.evenDeleted(serverID)
 	if s == nil {
 		return false
+	}
+	if s.outage != nil && slices.Contains(s.outage.disks, volumeID) {
+		return true
 	}
 	v := s.volumeOf(volumeID)
 	return v != nil && v.plugged()

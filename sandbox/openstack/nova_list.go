@@ -324,7 +324,7 @@ func (n *nova) filterValues(r *request, tests *[]func(*server) bool) {
 		"config_drive":      {admin || r.since(83), func(s *server) string { return map[bool]string{true: "True", false: "False"}[s.configDrive] }},
 		"access_ip_v4":      {admin, func(s *server) string { return s.AccessIPv4 }},
 		"access_ip_v6":      {admin, func(s *server) string { return s.AccessIPv6 }},
-		"task_state":        {admin || r.since(83), func(s *server) string { return fmt.Sprint(states[s.status()].task) }},
+		"task_state":        {admin || r.since(83), func(s *server) string { return fmt.Sprint(s.task()) }},
 	} {
 		wanted := r.Query.Get(key)
 		if wanted == "" || !filter.allowed {

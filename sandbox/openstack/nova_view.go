@@ -90,7 +90,7 @@ func (n *nova) detail(r *request, s *server) map[string]any {
 		"accessIPv4": s.AccessIPv4, "accessIPv6": s.AccessIPv6, "links": n.links(r, "/servers/"+s.ID),
 		"OS-DCF:diskConfig": cmp.Or(s.diskConfig, "MANUAL"), "config_drive": s.drive(), "key_name": nil,
 		"OS-EXT-AZ:availability_zone": s.Zone,
-		"OS-EXT-STS:vm_state":         inside.vm, "OS-EXT-STS:task_state": inside.task,
+		"OS-EXT-STS:vm_state":         inside.vm, "OS-EXT-STS:task_state": s.task(),
 		"OS-EXT-STS:power_state": inside.power, "OS-SRV-USG:terminated_at": nil,
 		"OS-SRV-USG:launched_at":               s.launched(),
 		"os-extended-volumes:volumes_attached": s.volumesAttached(r),

@@ -150,8 +150,8 @@ func (s *server) refuseState(action string, allowed []string) *response {
 		message = "Instance " + s.ID + " is locked"
 	case !slices.Contains(allowed, inside.vm):
 		message = "Cannot '" + action + "' instance " + s.ID + " while it is in vm_state " + inside.vm
-	case inside.task != nil:
-		message = fmt.Sprintf("Cannot '%s' instance %s while it is in task_state %v", action, s.ID, inside.task)
+	case s.task() != nil:
+		message = fmt.Sprintf("Cannot '%s' instance %s while it is in task_state %v", action, s.ID, s.task())
 	default:
 		return nil
 	}
@@ -184,6 +184,9 @@ func (n *nova) attachVolume(r *request, s *server) response {
 	v, refused := n.attachable(r, s, wanted.VolumeID)
 	if refused != nil {
 		return *refused
+	}
+	if s.outage != nil && !s.offloaded() { // _create_volume_bdm asks the host for a device name
+		return hostTimeout()
 	}
 	a, err := n.cloud.cinder.reserve(v, s.ID, r.Token)
 	if err != nil {
@@ -305,6 +308,9 @@ func (n *nova) detachVolume(r *request, s *server) response {
 		n.disconnect(v)
 		return response{Status: http.StatusAccepted}
 	}
+	if s.outage != nil { // check_instance_host
+		return novaError(http.StatusConflict, "Service is unavailable at this time.")
+	}
 	if err := c.beginDetaching(v.volume); err != nil {
 		return novaError(http.StatusBadRequest, "Invalid input received: "+err.Error()+" (HTTP 400) (Request-ID: "+r.RequestID+")")
 	}
@@ -340,6 +346,9 @@ func (n *nova) unplug(v *serverVolume) {
 func (n *nova) releaseVolumes(s *server) {
 	c := n.cloud.cinder
 	for _, v := range slices.Clone(s.volumes) {
+		if s.outage != nil && v.plugged() { // _local_delete
+			s.outage.disks = append(s.outage.disks, v.volume.ID)
+		}
 		s.dropVolume(v)
 		c.forgetWork(v.attachment)
 		if n.volumeRules.orphans {
