@@ -44,6 +44,13 @@ spec:
         # A node is not ready before its network is.
         - key: node.kubernetes.io/not-ready
           effect: NoSchedule
+        # It lifts these when a stopped server is back, which may be the only node that it can run on.
+        - key: node.cloudprovider.kubernetes.io/shutdown
+          effect: NoSchedule
+        # An administrator's out-of-service taint has another value, and still evicts the pod.
+        - key: node.kubernetes.io/out-of-service
+          value: server-deleted
+          effect: NoExecute
         # How distributions keep others off these nodes, with or without a value.
         - key: node-role.kubernetes.io/control-plane
           operator: Exists

@@ -51,7 +51,7 @@
 
   {{- $tolerations := ($root.Files.Get "files/values.yaml" | fromYaml).tolerations -}}
   {{- $any := list }}{{ range $tolerations }}{{ $any = append $any .key }}{{ end -}}
-  {{- $lifted := list "node.cloudprovider.kubernetes.io/uninitialized" "node.kubernetes.io/network-unavailable" "node.kubernetes.io/not-ready" -}}
+  {{- $lifted := list "node.cloudprovider.kubernetes.io/uninitialized" "node.kubernetes.io/network-unavailable" "node.kubernetes.io/not-ready" "node.cloudprovider.kubernetes.io/shutdown" -}}
   {{- range $pod.tolerations -}}
     {{- if not (or (has .key $any) (and (has .key $lifted) (eq (toString .effect) "NoSchedule"))) }}{{ $tolerations = append $tolerations . }}{{ end -}}
   {{- end -}}

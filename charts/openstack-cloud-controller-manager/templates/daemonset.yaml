@@ -129,6 +129,13 @@ spec:
           effect: NoSchedule
         - key: node.kubernetes.io/not-ready
           effect: NoSchedule
+        # It lifts these when a stopped server is back, which may be the only node that it can run on.
+        - key: node.cloudprovider.kubernetes.io/shutdown
+          effect: NoSchedule
+        # An administrator's out-of-service taint has another value, and still evicts the pod.
+        - key: node.kubernetes.io/out-of-service
+          value: server-deleted
+          effect: NoExecute
         {{- with .Values.tolerations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -8,6 +8,7 @@ import (
 	scheduling "k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/klog/v2"
 
+	"underlay/pkg/instances"
 	"underlay/test/internal/helm"
 )
 
@@ -32,6 +33,25 @@ func TestControllerChart_PluginTaints(t *testing.T) {
 		} {
 			if got := scheduling.TolerationsTolerateTaint(klog.Background(), pod.Tolerations, &taint, false); got != want {
 				t.Errorf("%q: tolerates %s: got %t, want %t", values, taint.ToString(), got, want)
+			}
+		}
+	}
+}
+
+// Only the controller manager removes these taints from a node whose server was started again.
+func TestControllerChart_OwnTaints(t *testing.T) {
+	const onWorkers = "controlPlaneOnly: false\ntolerations: []\n"
+	for kind, pod := range map[string]v1.PodSpec{
+		"DaemonSet":  helm.Find[*appsv1.DaemonSet](t, helm.Render(t, controllerRelease(onWorkers)).Objects, controllerName).Spec.Template.Spec,
+		"Deployment": helm.Find[*appsv1.Deployment](t, helm.Render(t, controllerRelease(onWorkers+"kind: Deployment")).Objects, controllerName).Spec.Template.Spec,
+	} {
+		for taint, want := range map[v1.Taint]bool{
+			{Key: "node.cloudprovider.kubernetes.io/shutdown", Effect: v1.TaintEffectNoSchedule}:                 true,
+			{Key: v1.TaintNodeOutOfService, Value: instances.OutOfServiceValue, Effect: v1.TaintEffectNoExecute}: true,
+			{Key: v1.TaintNodeOutOfService, Value: "nodeshutdown", Effect: v1.TaintEffectNoExecute}:              false,
+		} {
+			if got := scheduling.TolerationsTolerateTaint(klog.Background(), pod.Tolerations, &taint, false); got != want {
+				t.Errorf("%s: tolerates %s: got %t, want %t", kind, taint.ToString(), got, want)
 			}
 		}
 	}

@@ -148,6 +148,9 @@ func TestDaemonSet_ControlPlane(t *testing.T) {
 			{Key: "node.cilium.io/agent-not-ready", Value: "true", Effect: v1.TaintEffectNoExecute},
 			{Key: "example.org/network-not-ready", Effect: v1.TaintEffectNoSchedule},
 		}, true},
+		{"back after a failover", map[string]string{label: ""}, []v1.Taint{
+			{Key: v1.TaintNodeOutOfService, Value: "server-deleted", Effect: v1.TaintEffectNoExecute},
+		}, true},
 		{"a worker", nil, nil, false},
 	} {
 		node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1", Labels: c.labels}}
