@@ -2,6 +2,7 @@ package manifests_test
 
 import (
 	"context"
+	"errors"
 	"reflect"
 	"slices"
 	"testing"
@@ -71,6 +72,14 @@ func driverFailures(t *testing.T, rules []simulator.AccessRule, on cloudSetup, c
 	client := storage.New(connection, storage.Options{})
 	calls := methodCalls(client, reflect.TypeFor[controller.Cloud]())
 	calls["Check"] = func(ctx context.Context) error { return forbidden(client.Check(ctx)) }
+	calls["RestoreBackup"] = func(ctx context.Context) error { return forbidden(client.RestoreBackup(ctx, absent, absent)) }
+	calls["AllZones"] = func(ctx context.Context) error {
+		zones, err := client.AllZones(ctx)
+		if err == nil && len(zones.Compute) == 0 {
+			return errors.New("the zones of Nova are left out")
+		}
+		return forbidden(err)
+	}
 	if len(calls) < 35 {
 		t.Fatalf("found only %d calls", len(calls))
 	}
