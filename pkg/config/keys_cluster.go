@@ -81,7 +81,7 @@ var blockStorageSection = func() Section {
 				Meaning: "Rescan the device for its new size before growing the file system.",
 				field:   at(func(b *BlockStorage) any { return &b.RescanOnResize })},
 			{Name: "ignore-volume-az", Kind: Bool, Default: "false", UsedBy: CSI,
-				Meaning: "Do not restrict a volume to the nodes in its availability zone. Needed if Cinder has several zones whose names differ from those of Nova.",
+				Meaning: "Do not restrict a volume to the nodes in its availability zone. Not needed for zones of Cinder that Nova lacks.",
 				field:   at(func(b *BlockStorage) any { return &b.IgnoreVolumeAZ })},
 			{Name: "ignore-volume-microversion", Kind: Bool, Default: "false", UsedBy: CSI,
 				Meaning: "Use Cinder microversions only for backups. For very old clouds. Attached volumes then cannot be expanded.",

@@ -125,7 +125,7 @@ func (f *claimFacts) topologyHop() Hop {
 	listZones := text.Commandf("kubectl get nodes -L %s", block.TopologyZone)
 	if where != "" && found == 0 {
 		return broken(hopTopology, "no node in "+where, "No node matches the topology of the volume, and a volume cannot change its zone. "+
-			"If Cinder's zones are not those of the servers, new PVCs need ignore-volume-az=true in [BlockStorage].",
+			"If Nova has that zone too and volumes attach across zones, new PVCs need ignore-volume-az=true in [BlockStorage].",
 			listZones, "# add a node there, set ignore-volume-az, or restore a backup in the zone of the nodes")
 	}
 	if why := f.unschedulable(); why != "" {

@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/hypervisor"
 	"underlay/internal/text"
 )
 
@@ -91,6 +92,9 @@ func (f *claimFacts) checkServer() Hop {
 	case s == nil:
 		return broken(hopServer, "the server of node "+name+" does not exist", "The server was deleted. Underlay puts the node out of service, and Kubernetes then frees the volume.",
 			text.Commandf("underlay explain node %s", name), "kubectl get volumeattachments")
+	case hypervisor.IsDown(s.HostStatus):
+		serves := running(s) && ready(node)
+		return hypervisorDownHop(name+": "+s.Status, s).degradedIf(serves).losslessIf(serves)
 	case !running(s) || !ready(node):
 		state := s.Status
 		if !ready(node) {
@@ -100,7 +104,7 @@ func (f *claimFacts) checkServer() Hop {
 			return broken(hopServer, name+": "+state, "The server is not running."+failoverNote(node, s),
 				text.Commandf("underlay explain node %s", name), "kubectl get volumeattachments")
 		}
-		return broken(hopServer, name+": "+state, "The server is not running, or its kubelet is not reporting. Its pods and volumes stay there until it is back, or out of service."+failoverNote(node, s),
+		return broken(hopServer, name+": "+state, "The server is not running, or its kubelet is not reporting. Its pods and volumes stay there until it is back, or out of service."+failoverNote(node, s)+hiddenHypervisorNote(s),
 			append([]text.Command{text.Commandf("underlay explain node %s", name)}, outOfService(name, s.Status)...)...)
 	}
 	return ok(hopServer, name+": "+s.ID+", "+s.Status)

@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/hypervisor"
 	"underlay/internal/nodeidentity"
 	"underlay/internal/step"
 	"underlay/internal/text"
@@ -109,6 +110,9 @@ func (f *nodeFacts) kubeletHop() Hop {
 			if c.Type == v1.NodeReady {
 				why = cmp.Or(c.Message, c.Reason, string(c.Status))
 			}
+			if note := hiddenHypervisorNote(f.server()); c.Type == v1.NodeReady && c.Status == v1.ConditionUnknown && note != "" {
+				why = strings.TrimSuffix(why, ".") + "." + note
+			}
 		}
 		return affected(hopKubelet, "not Ready", "Kubernetes reports for the node: "+why,
 			text.Commandf("kubectl describe node %s", name), f.console(), "# on the node: journalctl -u kubelet --since -15min")
@@ -157,13 +161,16 @@ func (f *nodeFacts) serverHop() Hop {
 			text.Commandf("openstack server list --name %s", f.node.Name), "# give server and node the same name, or correct project and region in cloud.conf")
 	case len(found) > 1:
 		return broken(hopServer, step.Count(len(found), "server")+" of that name", "The name does not identify the node's server uniquely.",
-			text.Commandf("openstack server list --name %s", f.node.Name), "# rename or delete the others, or start the kubelet with --provider-id=openstack:///UUID")
+			text.Commandf("openstack server list --name %s", f.node.Name), "# rename the others, or start the kubelet with --provider-id=openstack:///UUID")
 	}
 	s := f.server()
 	evidence := s.ID + ", " + s.Status
 	switch {
 	case s.Status == "UNKNOWN":
 		return Hop{Hop: hopServer, State: Unknown, Evidence: evidence + ": Nova's cell does not answer"}
+	case hypervisor.IsDown(s.HostStatus):
+		serves := running(s) && ready(f.node)
+		return hypervisorDownHop(evidence, s).degradedIf(serves).losslessIf(serves)
 	case !running(s):
 		fix := map[string]text.Command{"SHUTOFF": "start", "PAUSED": "unpause", "SUSPENDED": "resume", "SHELVED": "unshelve", "SHELVED_OFFLOADED": "unshelve", "RESCUE": "unrescue"}[s.Status]
 		return broken(hopServer, evidence, "The server is not running, or is in a state in which it cannot act as a node."+failoverNote(f.node, s),

@@ -32,7 +32,7 @@ var (
 	eventAmbiguous = declare(telemetry.Event{
 		Reason: "NodeServerAmbiguous", Type: v1.EventTypeWarning, Object: "Node",
 		Meaning: "The Node has no provider ID, and several servers have its name. None is chosen.",
-		Advice:  "Rename or delete the other servers, or start the kubelet with --provider-id=openstack:///UUID.",
+		Advice:  "Rename the other servers, or start the kubelet with --provider-id=openstack:///UUID.",
 	})
 	eventReplaced = declare(telemetry.Event{
 		Reason: "NodeServerReplaced", Type: v1.EventTypeWarning, Object: "Node",
@@ -68,7 +68,7 @@ var (
 	eventFailover = declare(telemetry.Event{
 		Reason: "NodeFailover", Type: v1.EventTypeWarning, Object: "Node",
 		Meaning: "The server has been off for --node-failover-grace-period, so its pods and volumes are moved to other nodes.",
-		Advice:  "openstack server event list SERVER shows why the server stopped. Start it or delete it; the taint is removed automatically.",
+		Advice:  "openstack server event list SERVER shows why the server stopped. Start it, or delete it while it is SHUTOFF; the taint is removed automatically.",
 	})
 	eventFailoverHeld = declare(telemetry.Event{
 		Reason: "NodeFailoverHeld", Type: v1.EventTypeWarning, Object: "Node",

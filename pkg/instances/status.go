@@ -1,5 +1,7 @@
 package instances
 
+import "underlay/internal/hypervisor"
+
 // Nova's statuses that matter here. Source: Nova, nova/api/openstack/common.py
 // and the API guide, "Server concepts".
 const (
@@ -47,8 +49,7 @@ const (
 func isPoweredOff(s *Server) bool {
 	stopped := s.Status == statusShutoff && s.VMState == vmStopped && s.PowerState == powerShutdown
 	idle := s.TaskState != nil && *s.TaskState == "" && !s.Updated.IsZero()
-	unreachable := s.HostStatus == "DOWN" || s.HostStatus == "UNKNOWN"
-	return stopped && idle && !unreachable
+	return stopped && idle && !hypervisor.IsDown(s.HostStatus)
 }
 
 // isStoppedOrStopping reports whether the server is shut down, or Nova was asked to stop it.

@@ -1,12 +1,15 @@
 package storage
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"regexp"
 	"slices"
 	"strings"
 
 	"underlay/internal/cloud"
+	"underlay/internal/hypervisor"
 	"underlay/pkg/openstack/session"
 )
 
@@ -119,4 +122,14 @@ func refineNova(resp session.ErrorResponse) error {
 func mappedServers(message string) []string {
 	_, list, _ := strings.Cut(message, " is already attached to instances: ")
 	return uuid.FindAllString(list, -1)
+}
+
+// markHypervisorDown adds hypervisor.ErrDown to Nova's 409 for a server whose compute service is down
+// (nova/compute/api.py, check_instance_host).
+func markHypervisorDown(err error) error {
+	refusal, ok := errors.AsType[*cloud.Error](err)
+	if ok && errors.Is(err, cloud.ErrBusy) && strings.HasPrefix(refusal.Message, "Service is unavailable at this time") {
+		return fmt.Errorf("%w: %w", hypervisor.ErrDown, err)
+	}
+	return err
 }

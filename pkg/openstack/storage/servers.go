@@ -51,14 +51,14 @@ func (c *Client) Attach(ctx context.Context, serverID, volumeID string) error {
 			return &block.MappedError{ServerIDs: servers, Err: err}
 		}
 	}
-	return err
+	return markHypervisorDown(err)
 }
 
 // Detach implements controller.Attacher. cloud.ErrNotFound may refer to the server, the volume or the attachment.
 func (c *Client) Detach(ctx context.Context, serverID, volumeID string) error {
-	return c.byID(ctx, session.Request{
+	return markHypervisorDown(c.byID(ctx, session.Request{
 		Op: opVolumeDetach, Service: c.nova, Path: []string{"servers", serverID, "os-volume_attachments", volumeID},
-	})
+	}))
 }
 
 // ServerVolumes implements controller.Attacher.

@@ -40,7 +40,7 @@ func TestBudgets(t *testing.T) {
 		step("create: look, POST, look again", 1, 2+5, func() { volume = p.create("pvc-1", 1).GetVolumeId() })
 		step("create again", 0, 1, func() { p.create("pvc-1", 1) })
 		step("attach: look and POST", 1, 1+5, func() { p.attach(volume, w.nodes[0]) })
-		step("attach again: look", 0, 1, func() { p.attach(volume, w.nodes[0]) })
+		step("attach again: look, and two pages of the volumes in Nova", 2, 1, func() { p.attach(volume, w.nodes[0]) })
 		step("expand: look and POST", 1, 1+5, func() {
 			must(w, p.ControllerExpandVolume, &csi.ControllerExpandVolumeRequest{VolumeId: volume, CapacityRange: &csi.CapacityRange{RequiredBytes: 2 * gib}})
 		})

@@ -73,7 +73,7 @@ var (
 	eventZoneHasNoNode = telemetry.Event{
 		Reason: "VolumeZoneHasNoNode", Type: "Warning", Object: "PersistentVolumeClaim",
 		Meaning: "The parameter `availability` of the StorageClass has put the volume into a zone that none of the nodes for the PVC is in. Its Pod stays Pending until a node is there.",
-		Advice:  "If Cinder's zones are not those of the servers, set `ignore-volume-az=true` in `[BlockStorage]`, and create the PVC again. Otherwise correct the StorageClass, or add a node in that zone.",
+		Advice:  "If volumes attach across zones, set `ignore-volume-az=true` in `[BlockStorage]`, and create the PVC again. Otherwise correct the StorageClass, or add a node in that zone.",
 	}
 	eventInOtherZone = telemetry.Event{
 		Reason: "VolumeInOtherZone", Type: "Warning", Object: "PersistentVolumeClaim",

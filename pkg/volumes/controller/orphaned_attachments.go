@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/hypervisor"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/verdict"
 )
@@ -24,6 +25,16 @@ func (p *project) server(ctx context.Context, id string) (block.Server, error) {
 		return block.Server{}, readError(ctx, "read server "+id, err)
 	}
 	return server, nil
+}
+
+// serverAfterRefusal reads a server after Nova has refused a request for it. Most projects do not see host_status, so
+// only the refusal shows that the hypervisor is down.
+func (p *project) serverAfterRefusal(ctx context.Context, id string, refusal error) (block.Server, error) {
+	server, err := p.server(ctx, id)
+	if errors.Is(refusal, hypervisor.ErrDown) {
+		server.HostStatus = hypervisor.StatusUnknown
+	}
+	return server, err
 }
 
 // holder returns the first server of the attachments that exists, or the last if all are gone. It

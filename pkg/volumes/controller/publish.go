@@ -77,6 +77,8 @@ type attachOperation struct {
 	slow bool
 	// migrated is true after the call has waited for a live migration, which it does once.
 	migrated bool
+	// stale is the attachment to this server that only Cinder has, or nil.
+	stale *block.Attachment
 	// orphans are attachments that Nova does not know.
 	orphans []block.Attachment
 	// holder is the other server that has the volume or that it is reserved for, if Nova was asked.
@@ -86,8 +88,10 @@ type attachOperation struct {
 // facts returns what the volume alone shows.
 func (a *attachOperation) facts(v block.Volume) verdict.Facts {
 	f := verdict.Facts{Status: string(v.Status), Attachment: verdict.NotAttached}
-	_, here := v.AttachedTo(a.node)
+	attachment, here := v.AttachedTo(a.node)
 	switch {
+	case here && a.stale != nil && attachment.ID == a.stale.ID:
+		f.Attachment = verdict.Stale
 	case here:
 		f.Attachment = verdict.AttachedHere
 	case a.pending:
@@ -166,11 +170,15 @@ func (a *attachOperation) wait(ctx context.Context, v block.Volume) (block.Volum
 // the volume keeps them, or error_attaching, and shows no server.
 var attachingStatuses = []block.Status{block.StatusReserved, block.StatusAttaching}
 
-// decide looks up what to do. It asks Nova about the servers only if their attachments prevent the
-// operation or a detachment does not end.
+// decide looks up what to do. It asks Nova only about an attachment that this call has not requested, and about
+// servers whose attachments prevent the operation or whose detachment does not end.
 func (a *attachOperation) decide(ctx context.Context, v block.Volume) (verdict.Verdict, verdict.Facts, error) {
 	facts := a.facts(v)
 	rule := verdict.Decide(verdict.Publish, facts)
+	if rule.Action == verdict.Done && !a.requested {
+		err := a.confirmAttachment(ctx, v, &facts)
+		return verdict.Decide(verdict.Publish, facts), facts, err
+	}
 	stuck := rule.Action == verdict.Refuse || rule.Action == verdict.Wait && a.slow
 	if !stuck || a.cleared {
 		return rule, facts, nil
@@ -189,6 +197,21 @@ func (a *attachOperation) decide(ctx context.Context, v block.Volume) (verdict.V
 		err = a.findHolder(ctx, v, &facts)
 	}
 	return verdict.Decide(verdict.Publish, facts), facts, err
+}
+
+// confirmAttachment corrects the facts if Nova does not have the attachment that Cinder shows.
+func (a *attachOperation) confirmAttachment(ctx context.Context, v block.Volume, facts *verdict.Facts) error {
+	known, err := a.p.attachedInNova(ctx, a.node, v.ID)
+	if err != nil || known {
+		return err
+	}
+	server, err := a.p.server(ctx, a.node)
+	if facts.Server = verdict.Classify(server); err != nil || facts.Server == verdict.Building { // it lists no volumes yet
+		return err
+	}
+	here, _ := v.AttachedTo(a.node)
+	a.stale, a.orphans, a.pending, facts.Attachment = &here, []block.Attachment{here}, false, verdict.Stale
+	return nil
 }
 
 // findHolder finds the server for which a volume is reserved whose attachment is in progress or has
@@ -247,6 +270,9 @@ func (a *attachOperation) attach(ctx context.Context, v block.Volume) error {
 		return withRemedy(a.attachError(ctx, err), verdict.ServerFull(a.node))
 	case errors.Is(err, cloud.ErrAmbiguous): // also if the compute host does not answer Nova's API
 		a.p.ambiguousAttaches.add(v.ID, a.node)
+		if server, _ := a.p.server(ctx, a.node); verdict.Classify(server) == verdict.Down { // only for the advice
+			return withRemedy(a.attachError(ctx, err), verdict.OfServer(server))
+		}
 		return withRemedy(a.attachError(ctx, err), verdict.AttachFails(a.node))
 	default:
 		return a.attachError(ctx, err)
@@ -279,8 +305,8 @@ func (a *attachOperation) checkAttachAbandoned(ctx context.Context, v block.Volu
 
 // checkServer reads the server after Nova has refused to attach, and returns an error if its state
 // is the reason.
-func (a *attachOperation) checkServer(ctx context.Context, v block.Volume) (block.Server, error) {
-	server, err := a.p.server(ctx, a.node)
+func (a *attachOperation) checkServer(ctx context.Context, v block.Volume, cause error) (block.Server, error) {
+	server, err := a.p.serverAfterRefusal(ctx, a.node, cause)
 	if err != nil {
 		return server, err
 	}
@@ -294,7 +320,7 @@ func (a *attachOperation) checkServer(ctx context.Context, v block.Volume) (bloc
 
 // explainNotFound returns whether the server or the volume does not exist.
 func (a *attachOperation) explainNotFound(ctx context.Context, v block.Volume, cause error) error {
-	if _, err := a.checkServer(ctx, v); err != nil {
+	if _, err := a.checkServer(ctx, v, cause); err != nil {
 		return err
 	}
 	return a.attachError(ctx, cause)
@@ -311,7 +337,7 @@ func (a *attachOperation) explainBusy(ctx context.Context, v block.Volume, cause
 		a.pending, a.requested = true, false
 		return nil
 	}
-	server, err := a.checkServer(ctx, v)
+	server, err := a.checkServer(ctx, v, cause)
 	if err != nil {
 		return err
 	}

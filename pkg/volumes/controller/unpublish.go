@@ -226,11 +226,11 @@ func (d *detachOperation) removeOrphan(ctx context.Context, v block.Volume) erro
 }
 
 // explainBusy returns why Nova refuses to detach.
-func (d *detachOperation) explainBusy(ctx context.Context, v block.Volume, cause error) error {
-	state, err := d.serverState(ctx)
-	if err != nil {
+func (d *detachOperation) explainBusy(ctx context.Context, v block.Volume, cause error) (err error) {
+	if d.server, err = d.p.serverAfterRefusal(ctx, d.node, cause); err != nil {
 		return err
 	}
+	state := verdict.Classify(d.server)
 	rule := verdict.Decide(verdict.Unpublish, verdict.Facts{Status: string(v.Status), Attachment: verdict.AttachedHere, Server: state})
 	switch rule.Action {
 	case verdict.Refuse:

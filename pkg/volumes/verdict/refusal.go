@@ -100,7 +100,8 @@ func ServerFull(serverID string) Remedy {
 
 // DetachRefused is for a detachment that Nova refuses although neither server nor volume shows a reason.
 func DetachRefused(serverID, volumeID string) Remedy {
-	return remedy(repeatedly, "the cloud operator can run `openstack volume set --state in-use --attached %s`; or give the server up: `openstack server delete %s`", volumeID, serverID).held()
+	return remedy(repeatedly, "give the cloud operator the output of `openstack server event list %s`; "+
+		"if Cinder refuses the detachment, they can run `openstack volume set --state in-use --attached %s`", serverID, volumeID).held()
 }
 
 // GuestKeepsDisk is for a detachment that Nova gives up again and again.

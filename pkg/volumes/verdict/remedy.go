@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"underlay/internal/hypervisor"
 	"underlay/pkg/volumes/block"
 )
 
@@ -144,7 +145,7 @@ func OfMapping(v block.Volume, serverID string) Remedy {
 			"`openstack volume set --state in-use --attached %s` and then `openstack server remove volume %[1]s %[2]s`", serverID, v.ID).held().since(v.UpdatedAt)
 	default: // nova/compute/manager.py, _delete_dangling_bdms
 		return remedy(briefly, "Nova has kept its record of an attachment that Cinder no longer has; drain the node and run `openstack server reboot --hard %s`, "+
-			"which removes most such records from OpenStack 2023.2 on; if this one stays, or on an older cloud, replace the node: `openstack server delete %[1]s`", serverID).held()
+			"which removes most such records from OpenStack 2023.2 on; if this one stays, or on an older cloud, replace the node, but %s", serverID, hypervisor.DeletionWarning).held()
 	}
 }
 
@@ -152,6 +153,8 @@ func OfMapping(v block.Volume, serverID string) Remedy {
 // (nova/compute/api.py, check_instance_lock and check_instance_state).
 func OfServer(s block.Server) Remedy {
 	switch {
+	case hypervisor.IsDown(s.HostStatus): // the other commands need the hypervisor
+		return remedy(0, "%s", hypervisor.Advice(s.ID))
 	case s.Locked:
 		return remedy(0, "the server is locked; run `openstack server unlock %s`", s.ID)
 	case s.Status == block.ServerSuspended:
@@ -159,11 +162,11 @@ func OfServer(s block.Server) Remedy {
 	case s.Status == block.ServerRescue:
 		return remedy(0, "run `openstack server unrescue %s`", s.ID)
 	case s.Status == block.ServerError:
-		return remedy(0, "run `openstack server reboot --hard %s`, or give the server up: `openstack server delete %[1]s`", s.ID)
-	case Classify(s) == Down:
-		return remedy(0, "the cloud operator can repair the hypervisor or run `openstack server evacuate %s`; or give the server up: `openstack server delete %[1]s`", s.ID)
+		return remedy(0, "run `openstack server reboot --hard %s`; if that fails, deleting it frees its volumes, but %s", s.ID, hypervisor.DeletionWarning)
 	case s.Status == block.ServerBuild:
-		return remedy(2*slowly, "if Nova no longer builds the server, run `openstack server delete %s`", s.ID)
+		return remedy(2*slowly, "if Nova no longer builds the server, give the cloud operator the output of `openstack server event list %s`", s.ID)
+	case s.TaskState == "powering-off": // Nova accepts a request to stop a server whose hypervisor is down
+		return remedy(repeatedly, "if the server does not stop, its hypervisor may be down: %s", hypervisor.Advice(s.ID))
 	case s.TaskState != "":
 		return remedy(2*slowly, "if Nova no longer works on the server's task %s, the cloud operator can run `openstack server set --state active %s`", s.TaskState, s.ID)
 	default:

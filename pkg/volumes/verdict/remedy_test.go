@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"underlay/internal/hypervisor"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/verdict"
 )
@@ -93,6 +94,44 @@ func TestRemedy_CommandsNameTheirObjects(t *testing.T) {
 	} {
 		if !strings.Contains(r.Text, command+"`") || strings.Contains(r.Text, "%!") {
 			t.Errorf("got %q, want a command that ends with %q", r.Text, command)
+		}
+	}
+}
+
+// If the hypervisor is down, a deletion frees the volumes while the guest still writes to them.
+func TestRemedy_ServerDeletionHasCondition(t *testing.T) {
+	remedies := []verdict.Remedy{verdict.DetachRefused("S", "V"), verdict.GuestKeepsDisk("S")}
+	for _, status := range block.Statuses() {
+		remedies = append(remedies, verdict.OfMapping(block.Volume{ID: "V", Status: status}, "S"))
+	}
+	for _, status := range []block.ServerStatus{block.ServerActive, block.ServerBuild, block.ServerError, block.ServerSuspended, block.ServerRescue} {
+		remedies = append(remedies, verdict.OfServer(block.Server{ID: "S", Status: status}))
+	}
+	for _, r := range remedies {
+		replaces := strings.Contains(r.Text, "replace the node") || strings.Contains(r.Text, "delet")
+		if replaces && !strings.Contains(r.Text, hypervisor.DeletionWarning) || strings.Contains(r.Text, "%!") {
+			t.Errorf("got %q", r.Text)
+		}
+	}
+	for _, q := range verdict.Questions() {
+		for _, row := range verdict.Rows(q) {
+			aboutServer := row.Server != nil || row.Holder != nil
+			if aboutServer && row.Action == verdict.Refuse && strings.Contains(row.Reason, "delet") {
+				t.Errorf("%s: got %q", q, row.Reason)
+			}
+		}
+	}
+}
+
+func TestRemedy_HypervisorDownComesFirst(t *testing.T) {
+	for _, s := range []block.Server{
+		{Status: block.ServerError, HostStatus: "DOWN"},
+		{Status: block.ServerSuspended, HostStatus: "UNKNOWN"},
+		{Status: block.ServerActive, HostStatus: "UNKNOWN", Locked: true},
+		{Status: block.ServerActive, TaskState: "powering-off"},
+	} {
+		if got := verdict.OfServer(s).Text; !strings.Contains(got, hypervisor.Advice(s.ID)) {
+			t.Errorf("%+v: got %q", s, got)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"underlay/internal/hypervisor"
 	"underlay/pkg/volumes/block"
 )
 
@@ -118,9 +119,7 @@ func Classify(s block.Server) Server {
 	case block.ServerError, block.ServerSuspended, block.ServerRescue:
 		return Stuck
 	default:
-		// A host that has stopped reporting is UNKNOWN, and DOWN only after its operator has forced
-		// it down (nova/compute/api.py, get_instance_host_status).
-		if s.HostStatus == "DOWN" || s.HostStatus == "UNKNOWN" {
+		if hypervisor.IsDown(s.HostStatus) {
 			return Down
 		}
 		return ServerReady

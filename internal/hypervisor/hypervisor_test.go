@@ -1,0 +1,30 @@
+package hypervisor_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"underlay/internal/hypervisor"
+)
+
+func TestIsDown(t *testing.T) {
+	for status, want := range map[string]bool{"": false, "UP": false, "MAINTENANCE": false, "UNKNOWN": true, "DOWN": true} {
+		if got := hypervisor.IsDown(status); got != want {
+			t.Errorf("%q: got %t, want %t", status, got, want)
+		}
+	}
+}
+
+func TestAdvice_SameInManual(t *testing.T) {
+	page, err := os.ReadFile("../../docs/how-to/volumes-do-not-work.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	manual := strings.ToLower(strings.Join(strings.Fields(string(page)), " "))
+	for clause := range strings.SplitSeq(hypervisor.Advice("SERVER"), "; ") {
+		if !strings.Contains(strings.ReplaceAll(manual, "`shutoff`", "shutoff"), strings.ToLower(clause)) {
+			t.Errorf("the manual does not say %q", clause)
+		}
+	}
+}
