@@ -35,9 +35,6 @@ func (p *project) temporaryVolumes(ctx context.Context, backup volumeCopy) ([]bl
 
 // findTemporaryVolume returns the oldest temporary volume that was created from the snapshot, or one with StatusGone.
 func (c *copyOperation) findTemporaryVolume(ctx context.Context, snapshot volumeCopy) (block.Volume, error) {
-	if err := c.p.writes.wait(ctx, "create volume "+temporaryVolumeName(c.name)); err != nil {
-		return block.Volume{}, readError(ctx, "wait", err)
-	}
 	found, err := c.p.temporaryVolumes(ctx, c.unstartedBackup())
 	found = lists.Filter(found, func(v block.Volume) bool { return v.SourceSnapshotID == snapshot.id })
 	if len(found) == 0 {
