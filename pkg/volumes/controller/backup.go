@@ -172,6 +172,9 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 	if err != nil || driver == driverCeph {
 		return false, err
 	}
+	if driver == driverUnknown && source.Encrypted { // Ceph would cut off the end, see planCephRestore
+		return false, nil
+	}
 	if other := others.changing(); other != nil && driver == driverUnknown {
 		return false, awaitOtherBackup(*other, "backup "+c.name+" starts")
 	}

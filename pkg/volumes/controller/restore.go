@@ -39,24 +39,53 @@ func (c *creation) awaitsRestore(v block.Volume) bool {
 	return v.Description == c.s.targetDescription(backup) && !finished
 }
 
-// planRestore completes the request for a volume that gets the data of a backup.
-func (c *creation) planRestore(ctx context.Context, backup volumeCopy, request *block.VolumeRequest) error {
+// planRestore completes the request for a volume that gets the data of a backup, and returns the size that they need.
+func (c *creation) planRestore(ctx context.Context, backup volumeCopy, request *block.VolumeRequest) (sizeGiB int64, err error) {
 	driver, err := c.checkRestorable(ctx, backup)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	denial := c.p.restoreDenial.recent()
-	if denial == nil {
-		request.Description = c.s.targetDescription(backup.id)
-		return nil
+	if request.Description = c.s.targetDescription(backup.id); denial != nil {
+		request.SourceBackupID, request.Description = backup.id, c.s.restoreDescription(backup.id)
 	}
-	if driver == driverCeph {
-		if err := c.checkSingleStep(ctx, backup, denial); err != nil {
-			return err
-		}
+	if driver != driverCeph {
+		return backup.sizeGiB, nil
 	}
-	request.SourceBackupID, request.Description = backup.id, c.s.restoreDescription(backup.id)
-	return nil
+	return c.planCephRestore(ctx, backup, denial)
+}
+
+// planCephRestore returns the size of the volume that the Ceph driver needs, or an error if it would corrupt the data.
+// denial is why Cinder has to create the volume itself, or nil. That is correct only for a backup of an unencrypted RBD
+// volume that goes into another RBD volume, which the driver copies as a diff (cinder/backup/drivers/ceph.py,
+// _restore_volume). A project cannot see the backend of a volume, so that case gets a warning.
+//
+// The image of an encrypted volume is larger than the volume by its LUKS header, and the driver copies only as many bytes
+// as the target's size. It has done the same when it created a backup from a snapshot.
+func (c *creation) planCephRestore(ctx context.Context, backup volumeCopy, denial error) (sizeGiB int64, err error) {
+	encrypted, err := c.p.isEncrypted(ctx, backup)
+	if err != nil {
+		return 0, err
+	}
+	fromSnapshot := backup.stored.SnapshotID != ""
+	fix := "add the access rule `" + restoreRule + "` to the driver's application credential, or ask the cloud operator to allow backup:restore"
+	switch {
+	case denial != nil && (fromSnapshot || encrypted):
+		return 0, withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder's Ceph backup driver restores backup %s correctly only into an existing volume, and the driver may not request that: %v",
+			backup.id, denial), verdict.Remedy{Text: fix})
+	case denial != nil:
+		c.warnUncertain(ctx, restoreRule, "The driver may not restore backup "+backup.id+" into an existing volume. Without that, Cinder's Ceph backup driver "+
+			"restores it correctly only if the original and the new volume are in Ceph too. Fix: "+fix)
+	case encrypted && fromSnapshot:
+		c.warnUncertain(ctx, "encrypted "+backup.id, "Cinder's Ceph backup driver may have left the last 2 MiB of the encrypted volume out of backup "+backup.id+". Check the restored data")
+	case encrypted:
+		return backup.sizeGiB + 1, nil
+	}
+	return backup.sizeGiB, nil
+}
+
+func (c *creation) warnUncertain(ctx context.Context, topic, message string) {
+	c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventRestoreUncertain, topic, message)
 }
 
 // checkRestorable returns an error if another backup has overwritten this one, and otherwise its driver.
@@ -71,28 +100,9 @@ func (c *creation) checkRestorable(ctx context.Context, backup volumeCopy) (back
 	}
 	warning, err := all.checkOwnData(b)
 	if warning != "" {
-		c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventRestoreUncertain, b.ID, warning)
+		c.warnUncertain(ctx, b.ID, warning)
 	}
 	return all.driverOfMember(b), err
-}
-
-// checkSingleStep returns an error if the Ceph driver would corrupt a volume that Cinder creates from the backup. It
-// restores correctly only a backup of an unencrypted RBD volume into another RBD volume, which it copies as a diff
-// (cinder/backup/drivers/ceph.py, _restore_volume). A project cannot see the backend of a volume, so that case gets a
-// warning.
-func (c *creation) checkSingleStep(ctx context.Context, backup volumeCopy, denial error) error {
-	fix := "add the access rule `" + restoreRule + "` to the driver's application credential, or ask the cloud operator to allow backup:restore"
-	encrypted, err := c.p.isEncrypted(ctx, backup)
-	if err != nil {
-		return err
-	}
-	if backup.stored.SnapshotID != "" || encrypted {
-		return withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder's Ceph backup driver restores backup %s correctly only into an existing volume, and the driver may not request that: %v",
-			backup.id, denial), verdict.Remedy{Text: fix})
-	}
-	c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventRestoreUncertain, restoreRule, fmt.Sprintf(
-		"The driver may not restore backup %s into an existing volume. Without that, Cinder's Ceph backup driver restores it correctly only if the original and the new volume are in Ceph too. Fix: %s", backup.id, fix))
-	return nil
 }
 
 // isEncrypted reports whether a backup or, if it still exists, its volume shows encryption.

@@ -167,7 +167,8 @@ func TestRestore_Encrypted(t *testing.T) {
 		w.cloud.AddVolumeType(simulator.VolumeTypeSpec{Name: "luks", Encrypted: true})
 		source := createRequest("secret", 1)
 		source.Parameters["type"] = "luks"
-		request := fromSnapshot("restored", 1, p.backUp("monday", must(w, p.CreateVolume, source).GetVolume().GetVolumeId(), fullBackup))
+		volume := must(w, p.CreateVolume, source).GetVolume().GetVolumeId()
+		request := fromSnapshot("restored", 1, p.backUp("monday", volume, incrementalBackup))
 		refused(w, p.CreateVolume, request, codes.FailedPrecondition, "volume type of its original volume")
 		request.Parameters["type"] = "luks"
 		w.denyRestore()
@@ -175,8 +176,13 @@ func TestRestore_Encrypted(t *testing.T) {
 			w.t.Errorf("got %v, want the missing rule", err)
 		}
 		w.cloud.ClearFaults()
-		if id := must(w, w.start().CreateVolume, request).GetVolume().GetVolumeId(); w.cloud.ReadVolume(id) != "monday" {
-			w.t.Errorf("the restored volume has %q", w.cloud.ReadVolume(id))
+		p = w.start()
+		if got := must(w, p.CreateVolume, request).GetVolume(); w.cloud.ReadVolume(got.GetVolumeId()) != "monday" || got.GetCapacityBytes() != 2*gib {
+			w.t.Errorf("got %v with %q, want the backup in 2 GiB", got, w.cloud.ReadVolume(got.GetVolumeId()))
 		}
+		old := fromSnapshot("old", 1, p.oldBackup("tuesday", volume, false))
+		old.Parameters["type"] = "luks"
+		must(w, p.CreateVolume, old)
+		p.wantEvent("RestoredDataUncertain", "last 2 MiB")
 	})
 }

@@ -75,7 +75,8 @@ func (c *creation) source(ctx context.Context, w *block.VolumeRequest) (volumeSo
 		return volumeSource{}, err
 	}
 	if snapshot.backup {
-		return volumeSource{sizeGiB: snapshot.sizeGiB}, c.planRestore(ctx, snapshot, w)
+		sizeGiB, err := c.planRestore(ctx, snapshot, w)
+		return volumeSource{sizeGiB: sizeGiB}, err
 	}
 	w.SourceSnapshotID = snapshot.id
 	there := []volumeCopy{snapshot}
