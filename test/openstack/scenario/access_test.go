@@ -28,9 +28,14 @@ type accessRule struct {
 func driverRules(t *testing.T) []accessRule { return rulesOf(t, "access-rules-csi.json") }
 
 // rulesOf reads the rules of one of the manifests' examples.
-func rulesOf(t *testing.T, name string) (rules []accessRule) {
+func rulesOf(t *testing.T, name string) []accessRule {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(top, "manifests/examples", name))
+	return readRules(t, filepath.Join(top, "manifests/examples", name))
+}
+
+func readRules(t *testing.T, path string) (rules []accessRule) {
+	t.Helper()
+	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}

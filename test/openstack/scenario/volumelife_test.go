@@ -18,6 +18,9 @@ const (
 	atMicroversion = "OpenStack-API-Version: volume 3.60"
 )
 
+// filesType is the test bed's volume type for its file backend.
+const filesType = "files"
+
 // shown is what Cinder tells of a volume.
 type shown struct {
 	Status   string

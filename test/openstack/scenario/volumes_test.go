@@ -1,6 +1,7 @@
 package scenario_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -40,7 +41,7 @@ func TestVolumesOnRealServices(t *testing.T) {
 	var fail func(simulator.VolumeWork) map[string]string
 	if os.Getenv(root) != "" { // the testbed, whose file backend reads what it shall fail at
 		fail = func(work simulator.VolumeWork) map[string]string {
-			return map[string]string{"type": "files", "appendVolumeMetadata": fmt.Sprintf(`{"testbed:fail": %q}`, work)}
+			return map[string]string{"type": filesType, "appendVolumeMetadata": fmt.Sprintf(`{"testbed:fail": %q}`, work)}
 		}
 	}
 	if os.Getenv(devices) == "" {
@@ -83,6 +84,8 @@ type volumeSuite struct {
 	// fail has the storage fail at the work for the next volume, which is made with
 	// these parameters; nil where nobody can.
 	fail func(simulator.VolumeWork) map[string]string
+	// timeout replaces oneVolume.
+	timeout time.Duration
 	// nodes are the ids of node-1 and node-2.
 	nodes                            []string
 	volume, snapshot, restored, copy string
@@ -154,7 +157,7 @@ func ask[Q, A any](s *volumeSuite, method func(context.Context, Q, ...grpc.CallO
 var again = []codes.Code{codes.Aborted, codes.Unavailable, codes.DeadlineExceeded}
 
 func try[Q, A any](s *volumeSuite, method func(context.Context, Q, ...grpc.CallOption) (A, error), request Q) (A, error) {
-	ctx, cancel := context.WithTimeout(s.Context(), oneVolume)
+	ctx, cancel := context.WithTimeout(s.Context(), cmp.Or(s.timeout, oneVolume))
 	defer cancel()
 	for {
 		answer, err := method(ctx, request, grpc.WaitForReady(true))

@@ -32,7 +32,7 @@ func (s *volumeSuite) left(t *testing.T) (all []leftover) {
 			t.Error(err)
 		}
 		for _, one := range list[kind] {
-			if strings.HasPrefix(one.Name, s.mark) {
+			if strings.Contains(one.Name, s.mark) {
 				all = append(all, leftover{"/" + kind + "/" + one.ID, one.ID, one.Volumes})
 			}
 		}
