@@ -182,7 +182,7 @@ clean: ## Remove what was built here, but not the Kubernetes cache
 
 # Each part of test-full runs alone too. Its lists run beside each other; the parts of the first take turns at one test bed.
 # test-unit plays the explorer's fixed histories. With TIME, it also searches for new ones.
-PARTS := test-on-amphorae test-l3agent test-verify test-dns test-handover test-onlink test-on-ml2 test-on-ovn \
+PARTS := test-on-amphorae test-l3agent test-verify test-dns test-handover test-onlink test-on-ml2 test-on-ceph test-on-ovn \
 	| test-disks test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed test-oidc \
 	test test-short test-plain test-darwin test-unit test-race test-guests test-node-config \
 	$(if $(TIME),| explore) \
@@ -268,7 +268,7 @@ explore: ## Search for histories that break a promise (TIME=30m, SEED=)
 ##@ Tests on real nodes and disks (root)
 
 test-nodes: ## Kubelets, pods and packets; uses openstack.env if it is read
-	$(LAB) -p 1 -timeout 90m -skip 'Release_|Flannel|OVN|L3Agent|Amphora' ./test/nodes ./test/internal/cmd/nodesctl
+	$(LAB) -p 1 -timeout 90m -skip 'Release_|Flannel|OVN|L3Agent|Amphora|Verify_Snapshots' ./test/nodes ./test/internal/cmd/nodesctl
 
 test-node-config: ## The output of node-config with containerd 1.7 and 2.x
 	$(NO_CLOUD) $(LAB) ./test/nodeconfig
@@ -322,6 +322,7 @@ test-ingress: ## Traefik behind a real amphora (needs micromamba)
 test-verify: ## underlay verify against real faults
 	$(TESTBED) -with l3agent run $(LAB) -timeout 60m -run '^TestVerify_L3Agent' ./test/nodes
 	$(TESTBED) -with ovn,octavia,cinder -loop-devices run $(LAB) -timeout 60m -run '^TestVerify_OVN' ./test/nodes
+	$(TESTBED) -with cinder,ceph -loop-devices run $(LAB) -timeout 60m -run '^TestVerify_Snapshots' ./test/nodes
 
 test-dns: ## Pods resolve names through CoreDNS and Neutron's DHCP agent
 	$(TESTBED) -with l3agent,dhcp run $(LAB) -run '^TestDNS_' ./test/nodes
@@ -344,6 +345,10 @@ test-oidc: ## Logins through OpenID Connect on a Keystone behind Apache
 
 test-on-ovn: ## Scenarios, contract and real nodes on one cloud with OVN
 	$(TESTBED) -with ovn,octavia,barbican,cinder -loop-devices run hack/parts test-openstack 'test-nodes | test-ovn test-contract' test-dataplane
+
+test-on-ceph: ## Scenarios of volumes and backups, and Cinder's contract, on Ceph
+	$(TESTBED) -with barbican,cinder,ceph -loop-devices run $(LAB) -p 1 \
+		-run '^Test(VolumesOnRealServices|StorageClient|BackupDrivers)$$|^TestRealOpenStack$$/^(attachments|cinder)$$' ./test/openstack/scenario ./test/contract
 
 test-on-amphorae: ## test-amphora, test-services, test-ingress on one cloud
 	$(TESTBED) -with ovn,octavia,barbican,amphora run hack/parts 'test-amphora | test-services' $(filter-out $(NO_MICROMAMBA),test-ingress)

@@ -45,7 +45,7 @@ var packageFolder, _ = os.Getwd()
 var targets = map[string]string{
 	"test/conformance/kubernetes":   "test-storage test-services",
 	"test/conformance/sanity":       "test-sanity",
-	"test/contract":                 "test-on-ovn",
+	"test/contract":                 "test-on-ovn test-on-ceph",
 	"test/contract/openstackclient": "test-simulator",
 	"test/e2e":                      "test-e2e",
 	"test/e2e/guides":               "test-guides",
@@ -61,7 +61,7 @@ var targets = map[string]string{
 	"test/openstack/l3agent":        "test-l3agent",
 	"test/openstack/onlink":         "test-onlink",
 	"test/openstack/ovn":            "test-ovn test-amphora test-handover",
-	"test/openstack/scenario":       "test-openstack",
+	"test/openstack/scenario":       "test-openstack test-on-ceph",
 	"test/servers":                  "test-servers",
 }
 
