@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	historyCount = flag.Uint64("histories", 30, "how many histories TestHistories runs")
+	historyCount = flag.Uint64("histories", 50, "how many histories TestHistories runs")
 	firstSeed    = flag.Uint64("first-seed", 1, "the seed of the first history")
 )
 
