@@ -199,8 +199,8 @@ func (c *cinder) backUp(b *cinderBackup, v *cinderVolume, source cinderSource, r
 			c.failBackup(b, reason, reason, requestID)
 			return
 		}
-		if err := c.backupDriver.store(b); err != nil {
-			c.failBackup(b, err.Error(), "create backup:Backup driver failed to create backup.", requestID)
+		if reason := c.backupDriver.store(b); reason != "" {
+			c.failBackup(b, reason, "create backup:Backup driver failed to create backup.", requestID)
 			return
 		}
 		b.size, b.volume = size, backedUpVolume{v.Name, v.Description, v.kind, maps.Clone(v.Metadata)}

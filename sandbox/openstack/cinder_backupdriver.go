@@ -1,11 +1,9 @@
 package openstack
 
-import "errors"
-
 // backupDriver stores the content of backups, as a driver of cinder-backup does.
 type backupDriver interface {
-	// store keeps what was read for a backup. An error is the backup's fail_reason.
-	store(b *cinderBackup) error
+	// store keeps what was read for a backup. It returns "" if that has succeeded.
+	store(b *cinderBackup) (failReason string)
 	// abort cleans up after a backup that has failed for another reason.
 	abort(b *cinderBackup)
 	// load returns what a restore writes.
@@ -20,18 +18,18 @@ type chunkedBackups struct{}
 // objectsPerGiB follows from the size of a chunk, which differs by driver.
 const objectsPerGiB = 20
 
-func (chunkedBackups) store(b *cinderBackup) error {
+func (chunkedBackups) store(b *cinderBackup) (failReason string) {
 	switch {
 	case b.parent == nil:
 		b.objects = b.sourceSize * objectsPerGiB
 	case b.size > b.parent.size:
-		return errors.New("Invalid backup: Volume size increased since the last backup. Do a full backup.") //nolint:staticcheck // Cinder's text
+		return "Invalid backup: Volume size increased since the last backup. Do a full backup."
 	case b.sourceSize > b.parent.sourceSize: // the parent was read from a snapshot that was smaller than its volume
-		return errors.New("list index out of range")
+		return "list index out of range"
 	case b.content != b.parent.content: // without a change there is no object
 		b.objects = 1
 	}
-	return nil
+	return ""
 }
 
 func (chunkedBackups) abort(*cinderBackup) {}

@@ -1,9 +1,6 @@
 package openstack
 
-import (
-	"errors"
-	"fmt"
-)
+import "fmt"
 
 // SetCeph makes Cinder behave as with the RBD volume driver and the Ceph backup driver of 2025.1, faults included:
 //
@@ -57,41 +54,39 @@ func (d *cephBackups) imageName(b *cinderBackup) string {
 	}
 }
 
-func (d *cephBackups) store(b *cinderBackup) error {
+func (d *cephBackups) store(b *cinderBackup) (failReason string) {
 	if b.container == "" {
 		b.container = "backups"
 	}
 	if b.snapshotID != "" {
 		if d.images[sharedImage(b)] != nil {
-			return errors.New("[errno 17] RBD image already exists (error creating image)")
+			return "[errno 17] RBD image already exists (error creating image)"
 		}
 		d.images[sharedImage(b)] = &rbdImage{content: b.content}
-		return nil
+		return ""
 	}
 	name := d.imageName(b)
 	if b.parent == nil {
 		d.images[name] = &rbdImage{snapshots: map[string]string{}}
-	} else if err := d.checkParent(b.parent, name); err != nil {
+	} else if reason := d.checkParent(b.parent, name); reason != "" {
 		d.abort(b)
-		return err
+		return reason
 	}
 	image := d.images[name]
 	image.content, image.snapshots[b.ID], d.imageOf[b.ID] = b.content, b.content, name
-	return nil
+	return ""
 }
 
 // checkParent fails unless the image has the RBD snapshot of an incremental backup's parent.
-//
-//nolint:staticcheck // Cinder's texts
-func (d *cephBackups) checkParent(parent *cinderBackup, name string) error {
+func (d *cephBackups) checkParent(parent *cinderBackup, name string) (failReason string) {
 	image := d.images[name]
 	if image == nil {
-		return fmt.Errorf("Can't find base name image %s.", name)
+		return fmt.Sprintf("Can't find base name image %s.", name)
 	}
 	if _, found := image.snapshots[parent.ID]; !found {
-		return fmt.Errorf("Can't find snapshot from parent %s and base name image %s.", parent.ID, name)
+		return fmt.Sprintf("Can't find snapshot from parent %s and base name image %s.", parent.ID, name)
 	}
-	return nil
+	return ""
 }
 
 // abort deletes a failed backup of a volume from the pool, with the effects of remove.

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"underlay/internal/testing/skip"
 )
 
 // backupDriver is a driver of cinder-backup, which a request selects by its zone.
@@ -191,7 +193,10 @@ var restoreCases = []contractCase{
 		during.field(t, "volume.metadata", obj{})
 		c.restoreEnds(t, backup, volume, "available").field(t, "volume.metadata", obj{"src_backup_id": backup})
 	}},
-	{"encryption/a backup of an encrypted volume is restored only into its type", func(t *testing.T, c *cloud) {
+	{"cinder/a backup of an encrypted volume is restored only into its type", func(t *testing.T, c *cloud) {
+		if c.catalog["key-manager"] == "" {
+			skip.Missing(t, "openstack", "this OpenStack has no key-manager service")
+		}
 		backup := c.availableBackup(t, c.backupDrivers[0], c.volume(t, obj{"volume_type": encryptedType}), nil).text("backup.id")
 		c.restored(t, backup, nil, "error_restoring")
 		c.restored(t, backup, obj{"volume_type": encryptedType}, "available").field(t, "volume.encrypted", true)

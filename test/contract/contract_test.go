@@ -42,8 +42,6 @@ func (tc contractCase) services() []string {
 		return []string{"key-manager"}
 	case "cinder", "attachments":
 		return []string{"block-storage"}
-	case "encryption":
-		return []string{"block-storage", "key-manager"}
 	case "tls":
 		return []string{"load-balancer", "key-manager"}
 	}

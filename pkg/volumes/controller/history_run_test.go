@@ -241,7 +241,7 @@ func (r *historyRun) checkRefusal(what string, err error) {
 // mortalDriver is a process of the driver whose RPCs all end when it is killed.
 type mortalDriver struct {
 	*process
-	ctx  context.Context //nolint:containedctx // the lifetime of the process
+	ctx  context.Context
 	kill context.CancelFunc
 }
 
