@@ -79,7 +79,7 @@ func (c *Cloud) DisableVolumeZone(zone string) {
 	defer c.mu.Unlock()
 	remaining := slices.DeleteFunc(slices.Clone(c.options.VolumeZones), func(name string) bool { return name == zone })
 	if len(remaining) == 0 {
-		panic("openstack: cannot disable " + zone + ", which is Cinder's last zone")
+		panic("simulator: cannot disable " + zone + ", which is Cinder's last zone") //nolint:forbidigo // a bug of the program that asks for it
 	}
 	c.options.VolumeZones = remaining
 }

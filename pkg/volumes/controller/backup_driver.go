@@ -94,6 +94,9 @@ const metadataSnapshotSize = "underlay/snapshot-size"
 // not available, or skips it (cinder/backup/api.py, create). The backup then fails if its base is smaller
 // (cinder/backup/chunkeddriver.py, backup).
 func (l backupList) continuesChain(source block.Volume, snapshot volumeCopy, maxIncrementals int) bool {
+	if source.Status == block.StatusExtending { // it still shows the old size
+		return false
+	}
 	earlier := lists.Filter(l, func(b block.Backup) bool { return b.DataAt.Before(snapshot.created) })
 	slices.SortStableFunc(earlier, func(a, b block.Backup) int { return b.DataAt.Compare(a.DataAt) })
 	incrementals := slices.IndexFunc(earlier, func(b block.Backup) bool { return !b.Incremental })

@@ -372,6 +372,17 @@ func TestIncrementalBackups_AfterExpansion(t *testing.T) {
 	})
 }
 
+func TestIncrementalBackups_DuringExpansion(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		p.backUp("small", volume, incrementalBackup)
+		w.cloud.SetVolumePace(simulator.VolumePace{Snapshot: 2 * time.Second, Extend: 10 * time.Second, Backup: 30 * time.Second})
+		time.AfterFunc(time.Second, func() { _ = p.client.ExtendVolume(w.t.Context(), volume, 2) })
+		if p.storedBackup(p.backUp("growing", volume, incrementalBackup)).Incremental {
+			w.t.Error("the backup is based on a smaller one")
+		}
+	})
+}
+
 // Cinder skips a backup that is still being created, and would take the smaller one as the base.
 func TestIncrementalBackups_ExpandedAndOverlapping(t *testing.T) {
 	onPosix(t, func(_ *testCloud, p *process, volume string) {

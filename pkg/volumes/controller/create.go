@@ -136,6 +136,13 @@ func (c *creation) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if request.SourceBackupID != "" {
+		unlock, err := c.p.lockRestore(ctx, request.SourceBackupID)
+		if err != nil {
+			return err
+		}
+		defer unlock()
+	}
 	c.requested = true
 	v, err := sendPendingWrite(ctx, c.p.writes, "create volume "+c.request.name, func(ctx context.Context) (block.Volume, error) {
 		return c.p.CreateVolume(ctx, request)

@@ -130,11 +130,11 @@ func (c *creation) restore(ctx context.Context, v block.Volume) error {
 	if kept := c.p.deleteAndWait(ctx, v); kept != nil {
 		return abortedBy(kept, "%s; and the empty volume %s is not deleted yet", status.Convert(err).Message(), v.ID)
 	}
-	if status.Code(err) == codes.PermissionDenied && c.p.restoreDenial.recent() != nil {
-		c.requested = false // planRestore now tries the single step
-		return nil
+	if denied := c.p.restoreDenial.recent() != nil; !denied || status.Code(err) != codes.PermissionDenied {
+		return err
 	}
-	return err
+	c.requested = false // planRestore now tries the single step
+	return nil
 }
 
 // requestRestore sends the POST for the restore.
@@ -142,10 +142,9 @@ func (c *creation) requestRestore(ctx context.Context, v block.Volume) error {
 	if v.Status != block.StatusAvailable || c.restoreRequested {
 		return withRemedy(aborted("volume %s is %s, and Cinder has not restored backup %s into it", v.ID, v.Status, c.request.sourceSnapshotID), verdict.OfVolume(v))
 	}
-	// Cinder restores a backup into one volume at a time, but does not check that atomically.
-	unlock, err := c.p.backupLocks.Lock(ctx, c.request.sourceSnapshotID)
+	unlock, err := c.p.lockRestore(ctx, c.request.sourceSnapshotID)
 	if err != nil {
-		return readError(ctx, "wait for another restore of backup "+c.request.sourceSnapshotID, err)
+		return err
 	}
 	defer unlock()
 	backup, err := c.p.volumeCopy(ctx, c.request.sourceSnapshotID)
@@ -169,6 +168,15 @@ func (c *creation) requestRestore(ctx context.Context, v block.Volume) error {
 	}
 	klog.FromContext(ctx).Info("Backup is being restored", "backup", backup.id, "volume", v.ID)
 	return nil
+}
+
+// lockRestore keeps this process from starting another restore of a backup. Cinder accepts a second one until the status
+// of the backup has changed, and the end of the first then cancels it (cinder/backup/chunkeddriver.py, _restore_v1).
+func (p *project) lockRestore(ctx context.Context, backupID string) (unlock func(), err error) {
+	if unlock, err = p.backupLocks.Lock(ctx, backupID); err != nil {
+		return nil, readError(ctx, "wait for another restore of backup "+backupID, err)
+	}
+	return unlock, nil
 }
 
 // restoreBackup makes the call, and remembers if it is not allowed.

@@ -139,6 +139,24 @@ func TestRestore_SeveralAtOnce(t *testing.T) {
 	})
 }
 
+func TestRestore_DeniedAndOverlapping(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		w.denyRestore()
+		backup := p.backUp("monday", volume, fullBackup)
+		p.wantRestored(backup, "monday")
+		var wg sync.WaitGroup
+		for _, name := range []string{"a", "b"} {
+			wg.Go(func() {
+				if got, err := once(w, p.CreateVolume, fromSnapshot(name, 1, backup)); err != nil {
+					w.t.Errorf("%s: got %v, %v", name, got, err)
+				}
+			})
+			time.Sleep(time.Second)
+		}
+		wg.Wait()
+	})
+}
+
 func TestRestore_Denied(t *testing.T) {
 	onPosix(t, func(w *testCloud, p *process, volume string) {
 		w.denyRestore()
