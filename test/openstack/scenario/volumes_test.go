@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"underlay/internal/testing/skip"
+	"underlay/pkg/volumes/block"
 	simulator "underlay/sandbox/openstack"
 	"underlay/test/internal/api"
 )
@@ -98,6 +99,7 @@ var volumeScenarios = []struct {
 	run  func(*volumeSuite)
 }{
 	{"a volume is made once", (*volumeSuite).create},
+	{"nodes in another zone get a volume of the default zone", (*volumeSuite).otherZone},
 	{"a volume comes to a node", (*volumeSuite).attach},
 	{"a volume at one node does not come to another", (*volumeSuite).attachElsewhere},
 	{"a volume grows while it is in use", (*volumeSuite).expand},
@@ -215,6 +217,19 @@ func (s *volumeSuite) create() {
 	s.code("attach to no node", err, codes.NotFound)
 }
 
+// otherZone asks for a volume for nodes in a zone that Cinder lacks. The driver then reads Nova's zones.
+func (s *volumeSuite) otherZone() {
+	wanted := s.wanted("distant", 1, nil)
+	wanted.AccessibilityRequirements = &csi.TopologyRequirement{Requisite: []*csi.Topology{{Segments: map[string]string{block.TopologyZone: "elsewhere"}}}}
+	volume := ask(s, s.CreateVolume, wanted).GetVolume()
+	for _, topology := range volume.GetAccessibleTopology() {
+		if zone, restricted := topology.GetSegments()[block.TopologyZone]; restricted && zone != "elsewhere" {
+			s.Errorf("got %v, want a volume that the nodes can use", volume)
+		}
+	}
+	ask(s, s.DeleteVolume, &csi.DeleteVolumeRequest{VolumeId: volume.GetVolumeId()})
+}
+
 func (s *volumeSuite) code(what string, err error, want codes.Code) {
 	s.Helper()
 	if got := status.Code(err); got != want {
@@ -235,7 +250,7 @@ func (s *volumeSuite) attach() {
 	s.write(s.volume, s.nodes[0])
 	s.on.proxy.Reset()
 	ask(s, s.ControllerPublishVolume, s.publish(s.volume, s.nodes[0]))
-	s.spent(0)
+	s.spent(1) // Nova confirms the attachment that Cinder has
 }
 
 func (s *volumeSuite) attachElsewhere() {
