@@ -109,12 +109,14 @@ func onFlannel() bool    { return chosen("TestMoveFromFlannel") || chosen("TestD
 func withPolicies() bool { return chosen("TestDirectRouting") }
 func withTraefik() bool  { return chosen("TestIngress_Amphora") }
 
+func withReleasedDriver() bool { return chosen("TestVerify_Snapshots") && onCeph() }
+
 func onVolumes() bool {
-	return slices.ContainsFunc([]string{"TestVolumes", "TestVerify_OVN", "TestRecovery_Deleted", "TestRecovery_ShutOff", "TestRecovery_CloudBusy"}, chosen)
+	return slices.ContainsFunc([]string{"TestVolumes", "TestVerify_OVN", "TestVerify_Snapshots", "TestRecovery_Deleted", "TestRecovery_ShutOff", "TestRecovery_CloudBusy"}, chosen)
 }
 
 func withTool() bool {
-	return slices.ContainsFunc([]string{"TestVerify_L3Agent_HA", "TestVerify_L3Agent_Distributed", "TestVerify_OVN", "TestOnLink_OVNKubelets", "TestDNS_L3Agent"}, chosen)
+	return slices.ContainsFunc([]string{"TestVerify_L3Agent_HA", "TestVerify_L3Agent_Distributed", "TestVerify_OVN", "TestVerify_Snapshots", "TestOnLink_OVNKubelets", "TestDNS_L3Agent"}, chosen)
 }
 
 // chosen reports whether -run and -skip leave a test in.

@@ -110,6 +110,9 @@ func build(ctx context.Context, dir string) (lab.Options, error) {
 	if err == nil && onVolumes() {
 		err = lab.BuildDriver(ctx, &options, say)
 	}
+	if err == nil && withReleasedDriver() {
+		err = lab.BuildReleasedDriver(ctx, options)
+	}
 	if err == nil && withTool() {
 		err = lab.BuildTool(ctx, options)
 	}

@@ -78,6 +78,9 @@ func (l *testLab) startWithDisks(nodes []string, flags ...string) {
 		l.t.Fatal(err)
 	}
 	images := append([]string{built.DriverImage}, built.SidecarImages()...)
+	if withReleasedDriver() {
+		images = append(images, built.ReleasedDriverImage())
+	}
 	l.add(
 		lab.MachineSpec{Name: "node-1", ControlPlane: true, StaticPod: true, Files: files, Images: images},
 		lab.MachineSpec{Name: "node-2", Images: images},

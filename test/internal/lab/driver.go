@@ -36,7 +36,16 @@ func BuildDriver(ctx context.Context, opts *Options, say func(string)) error {
 	if ref == nil {
 		return errors.New("the manifests of the CSI driver ask for no image of cinder-csi-plugin")
 	}
-	binary, err := compile(ctx, opts.Root, opts.Dir, "./cmd/cinder-csi-plugin")
+	opts.DriverImage = filepath.Join(opts.Dir, "driver.tar")
+	if err := writeDriverImage(ctx, opts.Root, opts.Dir, string(ref[1]), opts.DriverImage); err != nil {
+		return err
+	}
+	return sidecars.Build(ctx, opts.Dir, say, string(text))
+}
+
+// writeDriverImage compiles the driver of a source tree into dir, and writes its image to an archive.
+func writeDriverImage(ctx context.Context, root, dir, ref, archive string) error {
+	binary, err := compile(ctx, root, dir, "./cmd/cinder-csi-plugin")
 	if err != nil {
 		return err
 	}
@@ -44,15 +53,11 @@ func BuildDriver(ctx context.Context, opts *Options, say func(string)) error {
 	if err != nil {
 		return err
 	}
-	image, err := debian.Driver(string(ref[1]), binary)
+	image, err := debian.Driver(ref, binary)
 	if err != nil {
 		return err
 	}
-	opts.DriverImage = filepath.Join(opts.Dir, "driver.tar")
-	if err := image.WriteFile(opts.DriverImage); err != nil {
-		return err
-	}
-	return sidecars.Build(ctx, opts.Dir, say, string(text))
+	return image.WriteFile(archive)
 }
 
 // SidecarImages are the archives of all sidecars, when BuildDriver has made them.
