@@ -160,7 +160,7 @@ func (c *snapshotCheck) awaitSnapshot(ctx context.Context, name string, reached 
 		case err != nil:
 			return false, delay{message: err.Error()}, nil
 		case snapshot.Status != nil:
-			return reached(snapshot.Status), delayOf(snapshot.Status.Error.Message), nil
+			return reached(snapshot.Status), snapshot.Status.delay(), nil
 		case time.Since(began) > min(c.Timeout, c.SnapshotTimeout/2):
 			return false, delay{}, fmt.Errorf("%w in %s", errNoController, time.Since(began).Round(time.Second))
 		}

@@ -47,7 +47,8 @@ type snapshotStatus struct {
 	CreationTime *metav1.Time `json:"creationTime,omitempty"`
 	ReadyToUse   bool         `json:"readyToUse"`
 	Error        struct {
-		Message string `json:"message"`
+		Message string       `json:"message"`
+		Time    *metav1.Time `json:"time,omitempty"`
 	} `json:"error"`
 }
 

@@ -181,6 +181,7 @@ func (s *snapshotter) syncSnapshot(snapshot *volumeSnapshot) {
 		return
 	case err != nil: // it stays in the status until the snapshot is ready
 		status.Error.Message = fmt.Sprintf("Failed to check and update snapshot content: failed to take snapshot of the volume 1: %q", err)
+		status.Error.Time = new(metav1.Now())
 	case age >= backupTime && !status.ReadyToUse:
 		status.ReadyToUse, status.Error.Message = true, ""
 		if s.lateCopy {

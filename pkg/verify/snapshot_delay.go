@@ -41,6 +41,14 @@ func delayOf(message string) delay {
 	return delay{message: description, refused: slices.Contains(refusalCodes, code)}
 }
 
+// delay returns the error of a snapshot. The sidecar keeps one until the snapshot is ready, so an error from before the
+// snapshot was taken is no longer a refusal.
+func (s *snapshotStatus) delay() delay {
+	why := delayOf(s.Error.Message)
+	why.refused = why.refused && !s.Error.Time.Before(s.CreationTime)
+	return why
+}
+
 // restoreDelay returns the provisioner's latest error for a run's restored claim.
 func (r *run) restoreDelay(ctx context.Context, of home) delay {
 	return delayOf(r.warningsIn(ctx, of.namespace, reasonIs("ProvisioningFailed"))[of.restoredClaim()])

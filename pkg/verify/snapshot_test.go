@@ -76,7 +76,7 @@ func TestSnapshot_Passes(t *testing.T) {
 
 func TestSnapshot_PassesDespite(t *testing.T) {
 	for name, change := range map[string]func(*snapshotter){
-		"a refusal that ends":        failing("first", 5*time.Second, "FailedPrecondition", "the volume is busy"),
+		"a refusal that ends":        failing("second", 5*time.Second, "FailedPrecondition", "the volume is busy"),
 		"timeouts of a long restore": failing("restored", 2*time.Minute, "DeadlineExceeded", "context deadline exceeded"),
 		"a long outage":              failing("second", 3*time.Minute, "Unavailable", "Cinder answers 503"),
 	} {
@@ -106,6 +106,14 @@ func TestSnapshot_Failures(t *testing.T) {
 			SnapshotUnusable, "compare the restored data: the restored volume could not be read: no result after 1m0s: journal superblock is corrupt"},
 		"a failed backup": {failing("second", time.Hour, "FailedPrecondition", `backup "b" failed: RBD image already exists`),
 			SnapshotUnusable, `take the second snapshot: backup "b" failed: RBD image already exists`},
+		"a backup that fails later": {func(s *snapshotter) {
+			s.failure = func(_ string, age time.Duration) error {
+				if age < backupTime/2 {
+					return nil
+				}
+				return driverErr("FailedPrecondition", "the pool is full")
+			}
+		}, SnapshotUnusable, "finish the first snapshot: the pool is full"},
 		"a refused restore": {failing("restored", time.Hour, "ResourceExhausted", "the quota is full"), SnapshotUnusable, "restore the first snapshot: the quota is full"},
 		"a timeout":         {failing("first", time.Hour, "Unavailable", "Cinder answers 503"), SnapshotUnusable, "take the first snapshot: not done after 5m0s: Cinder answers 503"},
 		"no controller":     {func(s *snapshotter) { s.noController = true }, SnapshotUnusable, "take the first snapshot: the VolumeSnapshot got no status in 1m1s"},
