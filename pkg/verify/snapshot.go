@@ -158,7 +158,7 @@ func (c *snapshotCheck) awaitSnapshot(ctx context.Context, name string, reached 
 		case apierrors.IsNotFound(err):
 			return false, delay{}, err
 		case err != nil:
-			return false, delay{message: err.Error()}, nil
+			return false, delay{message: err.Error()}, nil //nolint:nilerr // the next poll may succeed
 		case snapshot.Status != nil:
 			return reached(snapshot.Status), snapshot.Status.delay(), nil
 		case time.Since(began) > min(c.Timeout, c.SnapshotTimeout/2):
@@ -175,7 +175,7 @@ func (c *snapshotCheck) deleteSecond(ctx context.Context) error {
 		case apierrors.IsForbidden(err):
 			return false, delay{}, fmt.Errorf("%w: %w", errNoAccess, err)
 		case err != nil:
-			return false, delay{message: err.Error()}, nil
+			return false, delay{message: err.Error()}, nil //nolint:nilerr // the next poll may succeed
 		case gone:
 			return true, delay{}, nil
 		}

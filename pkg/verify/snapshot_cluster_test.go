@@ -124,7 +124,7 @@ func (s *snapshotter) snapshots() []volumeSnapshot {
 func (s *snapshotter) honorFinalizers(action kubetesting.Action) (bool, runtime.Object, error) {
 	found, err := s.api.Tracker().Get(action.GetResource(), action.GetNamespace(), action.(kubetesting.DeleteAction).GetName())
 	if err != nil || len(found.(metav1.Object).GetFinalizers()) == 0 {
-		return false, nil, nil
+		return false, nil, nil //nolint:nilerr // the default reactor returns it
 	}
 	found.(metav1.Object).SetDeletionTimestamp(new(metav1.Now()))
 	return true, nil, s.api.Tracker().Update(action.GetResource(), found, action.GetNamespace())
