@@ -346,7 +346,7 @@ test-oidc: ## Logins through OpenID Connect on a Keystone behind Apache
 test-on-ovn: ## Scenarios, contract and real nodes on one cloud with OVN
 	$(TESTBED) -with ovn,octavia,barbican,cinder -loop-devices run hack/parts test-openstack 'test-nodes | test-ovn test-contract' test-dataplane
 
-test-on-ceph: ## Scenarios of volumes and backups, and Cinder's contract, on Ceph
+test-on-ceph: ## Volumes, backups and Cinder's contract on Ceph
 	$(TESTBED) -with barbican,cinder,ceph -loop-devices run $(LAB) -p 1 \
 		-run '^Test(VolumesOnRealServices|StorageClient|BackupDrivers)$$|^TestRealOpenStack$$/^(attachments|cinder)$$' ./test/openstack/scenario ./test/contract
 
