@@ -8,6 +8,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	cloudprovider "k8s.io/cloud-provider"
 
+	"underlay/internal/nodestate"
 	"underlay/pkg/routes"
 )
 
@@ -22,7 +23,7 @@ type gatedInstances struct {
 // InstanceMetadata marks an uninitialized node NetworkUnavailable first.
 func (g gatedInstances) InstanceMetadata(ctx context.Context, node *v1.Node) (*cloudprovider.InstanceMetadata, error) {
 	metadata, err := g.InstancesV2.InstanceMetadata(ctx, node)
-	if err != nil || metadata == nil || !routes.Uninitialized(node) {
+	if err != nil || metadata == nil || !nodestate.Uninitialized(node) {
 		return metadata, err
 	}
 	// If that is forbidden, the node is initialized anyway; pods may then start before its route exists.

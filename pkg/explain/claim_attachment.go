@@ -8,6 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/hypervisor"
+	"underlay/internal/nodestate"
 	"underlay/internal/text"
 )
 
@@ -93,14 +94,14 @@ func (f *claimFacts) checkServer() Hop {
 		return broken(hopServer, "the server of node "+name+" does not exist", "The server was deleted. Underlay puts the node out of service, and Kubernetes then frees the volume.",
 			text.Commandf("underlay explain node %s", name), "kubectl get volumeattachments")
 	case hypervisor.IsDown(s.HostStatus):
-		serves := running(s) && ready(node)
+		serves := running(s) && nodestate.Ready(node)
 		return hypervisorDownHop(name+": "+s.Status, s).degradedIf(serves).losslessIf(serves)
-	case !running(s) || !ready(node):
+	case !running(s) || !nodestate.Ready(node):
 		state := s.Status
-		if !ready(node) {
+		if !nodestate.Ready(node) {
 			state += ", the node not Ready"
 		}
-		if slices.ContainsFunc(node.Spec.Taints, isOutOfServiceTaint) && !running(s) {
+		if nodestate.OutOfService(node) && !running(s) {
 			return broken(hopServer, name+": "+state, "The server is not running."+failoverNote(node, s),
 				text.Commandf("underlay explain node %s", name), "kubectl get volumeattachments")
 		}
@@ -113,7 +114,7 @@ func (f *claimFacts) checkServer() Hop {
 // outOfService frees the volumes of a node. It is only advice for a server that runs or can resume: that would lose its
 // disks while it writes.
 func outOfService(name, status string) []text.Command {
-	if !slices.Contains([]string{"SHUTOFF", "SHELVED", "SHELVED_OFFLOADED"}, status) {
+	if !nodestate.ServerStopped(status) {
 		return []text.Command{"# to move its volumes to another node, stop the server and run explain again"}
 	}
 	return []text.Command{"# only if the server should stay off:", text.Commandf("kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute --overwrite", name)}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/nodestate"
 )
 
 const hopDriver = "CSI driver"
@@ -57,7 +59,7 @@ func (s *tracer) nodePluginHop(ctx context.Context, node string) Hop {
 	pods := where(s.podsOf(ctx, p), func(pod *v1.Pod) bool { return node == "" || pod.Spec.NodeName == node })
 	pods = where(pods, func(pod *v1.Pod) bool { // a node that is down has a path of its own
 		host := s.read.Node(ctx, pod.Spec.NodeName).Value
-		return host == nil || ready(host)
+		return host == nil || nodestate.Ready(host)
 	})
 	switch pod := worstPod(pods.Value); {
 	case pods.Err != nil:

@@ -1,25 +1,22 @@
 package explain
 
 import (
-	"slices"
-
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/nodestate"
 	"underlay/pkg/instances"
 )
-
-func isOutOfServiceTaint(t v1.Taint) bool { return t.Key == v1.TaintNodeOutOfService }
 
 // failoverNote returns sentences, each after a space, on what happens to the pods of a shut-off server. For another
 // server it returns "".
 func failoverNote(node *v1.Node, server *instances.Server) string {
-	at := slices.IndexFunc(node.Spec.Taints, isOutOfServiceTaint)
+	taint := nodestate.OutOfServiceTaint(node)
 	switch {
 	case server.Status != "SHUTOFF":
 		return ""
-	case at >= 0 && node.Spec.Taints[at].Value == instances.OutOfServiceValue:
+	case taint != nil && taint.Value == instances.OutOfServiceValue:
 		return " Underlay has put the node out of service, so its pods and volumes move to other nodes. It returns to service when the server is started."
-	case at >= 0:
+	case taint != nil:
 		return " The node was put out of service manually. Remove that taint when the server runs again."
 	case server.Locked:
 		return " The server is locked, so its volumes cannot move to other nodes."

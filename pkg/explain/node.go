@@ -9,11 +9,11 @@ import (
 
 	"underlay/internal/hypervisor"
 	"underlay/internal/nodeidentity"
+	"underlay/internal/nodestate"
 	"underlay/internal/step"
 	"underlay/internal/text"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer/tree"
-	"underlay/pkg/routes"
 )
 
 // The hops of a node.
@@ -94,7 +94,7 @@ func (f *nodeFacts) lift(hop string, h Hop) Hop {
 func (f *nodeFacts) log() text.Command { return f.controller.log(f.node.Name) }
 
 // uninitialized reports whether the controller manager has yet to work on the node.
-func (f *nodeFacts) uninitialized() bool { return routes.Uninitialized(f.node) }
+func (f *nodeFacts) uninitialized() bool { return nodestate.Uninitialized(f.node) }
 
 func (f *nodeFacts) kubeletHop() Hop {
 	name := f.node.Name
@@ -104,15 +104,11 @@ func (f *nodeFacts) kubeletHop() Hop {
 			cmp.Or(why, "The controller manager has not initialized the node: it is not running, or the cloud refuses its calls."),
 			f.log())
 	}
-	if !ready(f.node) {
-		why := "no condition Ready"
-		for _, c := range f.node.Status.Conditions {
-			if c.Type == v1.NodeReady {
-				why = cmp.Or(c.Message, c.Reason, string(c.Status))
-			}
-			if note := hiddenHypervisorNote(f.server()); c.Type == v1.NodeReady && c.Status == v1.ConditionUnknown && note != "" {
-				why = strings.TrimSuffix(why, ".") + "." + note
-			}
+	if !nodestate.Ready(f.node) {
+		c := nodestate.ReadyCondition(f.node)
+		why := cmp.Or(c.Message, c.Reason, string(c.Status), "no condition Ready")
+		if note := hiddenHypervisorNote(f.server()); nodestate.Unreachable(f.node) && note != "" {
+			why = strings.TrimSuffix(why, ".") + "." + note
 		}
 		return affected(hopKubelet, "not Ready", "Kubernetes reports for the node: "+why,
 			text.Commandf("kubectl describe node %s", name), f.console(), "# on the node: journalctl -u kubelet --since -15min")
@@ -169,7 +165,7 @@ func (f *nodeFacts) serverHop() Hop {
 	case s.Status == "UNKNOWN":
 		return Hop{Hop: hopServer, State: Unknown, Evidence: evidence + ": Nova's cell does not answer"}
 	case hypervisor.IsDown(s.HostStatus):
-		serves := running(s) && ready(f.node)
+		serves := running(s) && nodestate.Ready(f.node)
 		return hypervisorDownHop(evidence, s).degradedIf(serves).losslessIf(serves)
 	case !running(s):
 		fix := map[string]text.Command{"SHUTOFF": "start", "PAUSED": "unpause", "SUSPENDED": "resume", "SHELVED": "unshelve", "SHELVED_OFFLOADED": "unshelve", "RESCUE": "unrescue"}[s.Status]

@@ -146,13 +146,6 @@ func (f *serviceFacts) waitingHop(found, total int) Hop {
 		f.kubectl("describe"), f.log()).degradedIf(found > 0)
 }
 
-// ready reports whether the node has the condition Ready.
-func ready(n *v1.Node) bool {
-	return slices.ContainsFunc(n.Status.Conditions, func(c v1.NodeCondition) bool {
-		return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue
-	})
-}
-
 func podReady(p *v1.Pod) bool {
 	return slices.ContainsFunc(p.Status.Conditions, func(c v1.PodCondition) bool {
 		return c.Type == v1.PodReady && c.Status == v1.ConditionTrue

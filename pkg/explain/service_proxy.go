@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/lists"
+	"underlay/internal/nodestate"
 	"underlay/internal/step"
 	"underlay/internal/text"
 )
@@ -95,7 +96,7 @@ func (f *serviceFacts) proxyHop(m *backends) Hop {
 	}
 	var down []string
 	for _, host := range hosts {
-		if !ready(host.node) {
+		if !nodestate.Ready(host.node) {
 			down = append(down, host.node.Name)
 		}
 	}

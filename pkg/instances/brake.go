@@ -8,6 +8,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
+
+	"underlay/internal/nodestate"
 )
 
 // toleratedMissing is how many servers may always be missing, however few Nodes
@@ -64,7 +66,7 @@ func (i *Instances) countServers(listed *serverIndex) serverCount {
 			continue
 		}
 		absent = append(absent, node)
-		if readiness(node) == v1.ConditionTrue {
+		if nodestate.Ready(node) {
 			now.reporting++
 		}
 	}
@@ -85,7 +87,7 @@ func (i *Instances) countServers(listed *serverIndex) serverCount {
 // scaledDown returns how many of the Nodes with absent servers were removed on purpose. If all known servers are absent,
 // the list may be that of another project or region, and a cordon is not enough evidence.
 func scaledDown(absent []*v1.Node, known int) int {
-	mayExist := func(node *v1.Node) bool { return !markedForRemoval(node) || readiness(node) != v1.ConditionUnknown }
+	mayExist := func(node *v1.Node) bool { return !nodestate.MarkedForRemoval(node) || !nodestate.Unreachable(node) }
 	if len(absent) == known && slices.ContainsFunc(absent, mayExist) {
 		return 0
 	}
@@ -98,22 +100,13 @@ func scaledDown(absent []*v1.Node, known int) int {
 	return count
 }
 
-// removalTaints are set by cluster-autoscaler, Karpenter, and Karpenter before v1 on a Node whose server they will delete.
-var removalTaints = []string{"ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted", "karpenter.sh/disruption"}
-
-// markedForRemoval reports whether the Node is being deleted or has an autoscaler's taint.
-func markedForRemoval(node *v1.Node) bool {
-	return node.DeletionTimestamp != nil ||
-		slices.ContainsFunc(node.Spec.Taints, func(t v1.Taint) bool { return slices.Contains(removalTaints, t.Key) })
-}
-
 // leaving reports whether the Node is cordoned or marked for removal.
-func leaving(node *v1.Node) bool { return node.Spec.Unschedulable || markedForRemoval(node) }
+func leaving(node *v1.Node) bool { return node.Spec.Unschedulable || nodestate.MarkedForRemoval(node) }
 
 // abandoned reports whether the kubelet fell silent before its Node was initialized. Such a Node has never served, so
 // the brake does not count it.
 func abandoned(node *v1.Node) bool {
-	return uninitialized(node) && readiness(node) == v1.ConditionUnknown
+	return nodestate.Uninitialized(node) && nodestate.Unreachable(node)
 }
 
 // recount counts again after the brake held: its servers may be back, and their Nodes

@@ -7,6 +7,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
 
+	"underlay/internal/nodestate"
 	"underlay/internal/poll"
 )
 
@@ -41,7 +42,7 @@ func (i *Instances) checkEarly(ctx context.Context) {
 func (i *Instances) releaseIfGone(ctx context.Context, node *v1.Node) bool {
 	id := i.knownServer(node)
 	holdsVolumes := len(node.Status.VolumesAttached) > 0 && outOfService(node) == nil
-	if id == "" || !holdsVolumes || readiness(node) != v1.ConditionUnknown {
+	if id == "" || !holdsVolumes || !nodestate.Unreachable(node) {
 		return false
 	}
 	gone, err := i.gone(ctx, node, []string{id})

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"underlay/internal/nodestate"
 	"underlay/internal/sharedread"
 )
 
@@ -85,11 +85,10 @@ func (f *failover) due(node *v1.Node, server *Server) bool {
 
 // canFailOver reports whether both Kubernetes and Nova show the machine as off, and Nova would detach its volumes.
 func canFailOver(node *v1.Node, server *Server) bool {
-	tainted := slices.ContainsFunc(node.Spec.Taints, func(t v1.Taint) bool { return t.Key == v1.TaintNodeOutOfService })
-	if tainted || node.Spec.ProviderID == "" || server == nil {
+	if nodestate.OutOfService(node) || node.Spec.ProviderID == "" || server == nil {
 		return false
 	}
-	return readiness(node) == v1.ConditionUnknown && isPoweredOff(server) && !server.Locked
+	return nodestate.Unreachable(node) && isPoweredOff(server) && !server.Locked
 }
 
 // postpone delays the next decision about the Node until there is a new list of servers.
@@ -129,7 +128,9 @@ func (f *failover) taint(ctx context.Context, stopped stoppedNode) error {
 }
 
 // keepsTaint reports whether the Node of this server stays out of service.
-func (f *failover) keepsTaint(server *Server) bool { return f.grace > 0 && isShutdown(server.Status) }
+func (f *failover) keepsTaint(server *Server) bool {
+	return f.grace > 0 && nodestate.ServerStopped(server.Status)
+}
 
 // retain drops the timers of all Nodes but those with these keys.
 func (f *failover) retain(keys map[string]bool) {

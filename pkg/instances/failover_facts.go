@@ -8,6 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/nodeidentity"
+	"underlay/internal/nodestate"
 )
 
 // controlPlaneRoles are the roles that kubeadm, k3s and RKE give to control plane nodes.
@@ -65,7 +66,7 @@ func (s stoppedNode) keptRunning(other *v1.Node, server *Server) bool {
 	if server == nil || isStoppedOrStopping(server) {
 		return false
 	}
-	if readiness(other) != v1.ConditionTrue || readinessChanged(other).After(readinessChanged(s.node)) {
+	if !nodestate.Ready(other) || readinessChanged(other).After(readinessChanged(s.node)) {
 		return false
 	}
 	// A Node stays Ready if it restarts while the control plane is down. Then only Nova has a record of the restart.

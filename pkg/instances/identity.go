@@ -8,10 +8,10 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	cloudproviderapi "k8s.io/cloud-provider/api"
 
 	"underlay/internal/label"
 	"underlay/internal/nodeidentity"
+	"underlay/internal/nodestate"
 )
 
 // errOtherRegion: the Node's server is in a region that this process does not serve.
@@ -121,27 +121,7 @@ func (i *Instances) rememberMatch(node *v1.Node, server *Server) {
 	i.matched[nodeKey(node)] = server.ID
 }
 
-// uninitialized reports whether the Node still waits for its cloud provider.
-func uninitialized(node *v1.Node) bool {
-	for _, taint := range node.Spec.Taints {
-		if taint.Key == cloudproviderapi.TaintExternalCloudProvider {
-			return true
-		}
-	}
-	return false
-}
-
-// readiness returns the status of the Node's Ready condition, "" when it has none.
-func readiness(node *v1.Node) v1.ConditionStatus { return readyCondition(node).Status }
-
 // readinessChanged returns when the status of the Node's Ready condition last changed.
-func readinessChanged(node *v1.Node) time.Time { return readyCondition(node).LastTransitionTime.Time }
-
-func readyCondition(node *v1.Node) v1.NodeCondition {
-	for _, c := range node.Status.Conditions {
-		if c.Type == v1.NodeReady {
-			return c
-		}
-	}
-	return v1.NodeCondition{}
+func readinessChanged(node *v1.Node) time.Time {
+	return nodestate.ReadyCondition(node).LastTransitionTime.Time
 }

@@ -10,6 +10,7 @@ import (
 	cloudprovider "k8s.io/cloud-provider"
 	"k8s.io/klog/v2"
 
+	"underlay/internal/nodestate"
 	"underlay/internal/sharedread"
 	"underlay/internal/telemetry"
 	"underlay/pkg/config"
@@ -169,7 +170,7 @@ func (i *Instances) InstanceShutdown(ctx context.Context, node *v1.Node) (bool, 
 			klog.FromContext(ctx).Error(err, "Cannot fail over from a shut-off server; will retry", "node", node.Name)
 		}
 	}
-	if seen.held != nil || seen.server != nil && !isShutdown(seen.server.Status) {
+	if seen.held != nil || seen.server != nil && !nodestate.ServerStopped(seen.server.Status) {
 		return false, nil
 	}
 	if sameMachine {
@@ -180,7 +181,7 @@ func (i *Instances) InstanceShutdown(ctx context.Context, node *v1.Node) (bool, 
 		return false, fmt.Errorf("look for the server that runs node %s: %w", node.Name, err)
 	}
 	if running := listed.bySystemUUID(node); running != nil {
-		return isShutdown(running.Status), nil
+		return nodestate.ServerStopped(running.Status), nil
 	}
 	return seen.server != nil, nil
 }

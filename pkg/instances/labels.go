@@ -7,6 +7,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/label"
+	"underlay/internal/nodestate"
 )
 
 // HostLabel is the Node label for the physical host of its server, as Nova shows it to the project: a hash that two
@@ -48,7 +49,7 @@ func outdatedLabels(node *v1.Node, server *Server) map[string]string {
 // Node's addresses do not wait for it.
 func (i *Instances) syncLabels(ctx context.Context, node *v1.Node, server *Server) {
 	outdated := outdatedLabels(node, server)
-	if len(outdated) == 0 || uninitialized(node) {
+	if len(outdated) == 0 || nodestate.Uninitialized(node) {
 		return
 	}
 	if err := i.writer.SetLabels(ctx, node, outdated); err != nil {

@@ -131,17 +131,3 @@ func TestNICs_IncludeTrunkSubports(t *testing.T) {
 		t.Errorf("nics (-want +got):\n%s", diff)
 	}
 }
-
-// TestShutdownStatuses: only a machine that can write nothing any more is shut down.
-func TestShutdownStatuses(t *testing.T) {
-	off := map[string]bool{"SHUTOFF": true, "SHELVED": true, "SHELVED_OFFLOADED": true, "SOFT_DELETED": true}
-	for _, status := range []string{
-		"ACTIVE", "BUILD", "DELETED", "ERROR", "HARD_REBOOT", "MIGRATING", "PASSWORD", "PAUSED", "REBOOT", "REBUILD",
-		"RESCUE", "RESIZE", "REVERT_RESIZE", "SHELVED", "SHELVED_OFFLOADED", "SHUTOFF", "SOFT_DELETED", "SUSPENDED",
-		"UNKNOWN", "VERIFY_RESIZE", "",
-	} {
-		if got := isShutdown(status); got != off[status] {
-			t.Errorf("isShutdown(%q) = %v, want %v", status, got, off[status])
-		}
-	}
-}

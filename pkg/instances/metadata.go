@@ -16,6 +16,7 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/label"
 	"underlay/internal/nodeidentity"
+	"underlay/internal/nodestate"
 	"underlay/internal/poll"
 )
 
@@ -38,13 +39,13 @@ func (i *Instances) InstanceMetadata(ctx context.Context, node *v1.Node) (*cloud
 	i.forgetDeletedNodes()
 	if err := i.ours(node); err != nil {
 		i.logForeign(ctx, node, err)
-		if uninitialized(node) {
+		if nodestate.Uninitialized(node) {
 			return nil, nil
 		}
 		return &cloudprovider.InstanceMetadata{ProviderID: node.Spec.ProviderID}, nil
 	}
 	found, err := i.readMetadata(ctx, node)
-	for began := time.Now(); uninitialized(node) && errors.Is(err, cloud.ErrUnavailable) && time.Since(began) < outageWait && poll.Sleep(ctx, outagePoll) == nil; {
+	for began := time.Now(); nodestate.Uninitialized(node) && errors.Is(err, cloud.ErrUnavailable) && time.Since(began) < outageWait && poll.Sleep(ctx, outagePoll) == nil; {
 		found, err = i.readMetadata(ctx, node)
 	}
 	return found, err
@@ -59,7 +60,7 @@ func (i *Instances) readMetadata(ctx context.Context, node *v1.Node) (*cloudprov
 	i.events.Reset(node, eventUnmatched.Reason, eventAmbiguous.Reason)
 	i.rememberMatch(node, server)
 	i.recordReplaced(ctx, node, server)
-	if node.Spec.ProviderID == "" && !uninitialized(node) {
+	if node.Spec.ProviderID == "" && !nodestate.Uninitialized(node) {
 		i.event(ctx, node, eventUntainted,
 			"The kubelet runs without --cloud-provider=external, so the node gets no provider ID, type and zone, and is not removed with its server %s.", server.ID)
 	}
@@ -86,7 +87,7 @@ func (i *Instances) findServer(ctx context.Context, node *v1.Node) (*Server, tim
 // returns nil if anything is unusual, which is for the list to decide.
 func (i *Instances) getKnownServer(ctx context.Context, node *v1.Node) *Server {
 	id := nodeidentity.Of(node).FromProviderID
-	if id == "" || uninitialized(node) || systemUUIDDiffers(node, []string{id}) || !i.serversAreCrowded() {
+	if id == "" || nodestate.Uninitialized(node) || systemUUIDDiffers(node, []string{id}) || !i.serversAreCrowded() {
 		return nil
 	}
 	if _, recent := i.servers.Peek(listCacheTTL); recent {
@@ -170,7 +171,7 @@ func (i *Instances) recordAmbiguous(ctx context.Context, node *v1.Node, err erro
 // metadataOfUnreachable returns the metadata of a server in an unreachable cell: the Node keeps its addresses; a new
 // one has to wait.
 func (i *Instances) metadataOfUnreachable(node *v1.Node, server *Server) (*cloudprovider.InstanceMetadata, error) {
-	if uninitialized(node) {
+	if nodestate.Uninitialized(node) {
 		return nil, fmt.Errorf("read server %s of node %s: its cell cannot be reached", server.ID, node.Name)
 	}
 	return &cloudprovider.InstanceMetadata{ProviderID: i.providerID(server)}, nil
@@ -205,7 +206,7 @@ func (i *Instances) buildMetadata(ctx context.Context, node *v1.Node, server *Se
 	}
 	if !hasIP(shown) {
 		i.event(ctx, node, eventNoAddress, "Server %s (%s, %s) has no address that is usable as a node address.", server.Name, server.ID, server.Status)
-		if uninitialized(node) {
+		if nodestate.Uninitialized(node) {
 			return nil, fmt.Errorf("initialize node %s: server %s has no usable address (status %s)", node.Name, server.ID, server.Status)
 		}
 		shown = nil

@@ -12,6 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
+
+	"underlay/internal/nodestate"
 )
 
 // OutOfServiceValue is the value of the taint node.kubernetes.io/out-of-service when this package set it rather than an
@@ -31,13 +33,10 @@ const podCollectionTime = 30 * time.Second
 // (https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown). It works only
 // while the Node exists: once that is deleted, kube-controller-manager waits six minutes for each volume.
 func outOfService(node *v1.Node) *v1.Taint {
-	at := slices.IndexFunc(node.Spec.Taints, func(t v1.Taint) bool {
-		return t.Key == v1.TaintNodeOutOfService && t.Effect == v1.TaintEffectNoExecute
-	})
-	if at < 0 {
-		return nil
+	if taint := nodestate.OutOfServiceTaint(node); taint != nil && taint.Effect == v1.TaintEffectNoExecute {
+		return taint
 	}
-	return &node.Spec.Taints[at]
+	return nil
 }
 
 // withOutOfService returns the Node's taints and this package's out-of-service taint.
@@ -103,7 +102,7 @@ func (i *Instances) Run(ctx context.Context) {
 
 func (i *Instances) restoreReadyNodes(ctx context.Context) {
 	for _, node := range i.nodes() {
-		if readiness(node) != v1.ConditionTrue {
+		if !nodestate.Ready(node) {
 			continue
 		}
 		if err := i.backInService(ctx, node); err != nil {

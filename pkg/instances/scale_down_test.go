@@ -18,10 +18,11 @@ func noSchedule(key string) func(*v1.Node) {
 }
 
 var removalMarks = map[string]func(*v1.Node){
-	"cordon":             cordoned,
-	"cluster-autoscaler": noSchedule("ToBeDeletedByClusterAutoscaler"),
-	"Karpenter":          noSchedule("karpenter.sh/disrupted"),
-	"deletion":           func(n *v1.Node) { n.DeletionTimestamp = new(metav1.Now()) },
+	"cordon":              cordoned,
+	"cluster-autoscaler":  noSchedule("ToBeDeletedByClusterAutoscaler"),
+	"Karpenter":           noSchedule("karpenter.sh/disrupted"),
+	"Karpenter before v1": noSchedule("karpenter.sh/disruption"),
+	"deletion":            func(n *v1.Node) { n.DeletionTimestamp = new(metav1.Now()) },
 }
 
 // withoutServers adds Nodes whose servers are not in the project.

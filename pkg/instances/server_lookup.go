@@ -5,9 +5,8 @@ import (
 	"errors"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
-
 	"underlay/internal/cloud"
+	"underlay/internal/nodestate"
 )
 
 const (
@@ -142,7 +141,7 @@ func (i *Instances) extendBurst(callBegan time.Time) {
 func (i *Instances) manyNotReady() bool {
 	unready := 0
 	for _, node := range i.nodes() {
-		if readiness(node) != v1.ConditionTrue {
+		if !nodestate.Ready(node) {
 			unready++
 		}
 	}

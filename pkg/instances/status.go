@@ -1,41 +1,21 @@
 package instances
 
-import "underlay/internal/hypervisor"
+import (
+	"underlay/internal/hypervisor"
+	"underlay/internal/nodestate"
+)
 
 // Nova's statuses that matter here. Source: Nova, nova/api/openstack/common.py
 // and the API guide, "Server concepts".
 const (
-	statusActive           = "ACTIVE"
-	statusBuild            = "BUILD"
-	statusShutoff          = "SHUTOFF"
-	statusShelved          = "SHELVED"
-	statusShelvedOffloaded = "SHELVED_OFFLOADED"
-	statusSoftDeleted      = "SOFT_DELETED"
+	statusActive      = "ACTIVE"
+	statusBuild       = "BUILD"
+	statusShutoff     = "SHUTOFF"
+	statusSoftDeleted = "SOFT_DELETED"
 	// statusUnknown is the status of a server in a cell that Nova cannot reach
 	// (microversion 2.69 and later); names and addresses are missing.
 	statusUnknown = "UNKNOWN"
 )
-
-// isShutdown reports whether the machine has stopped for good: nothing runs, no memory is kept, and no write can come
-// from it any more. The taint node.cloudprovider.kubernetes.io/shutdown tells operators and programs that it is safe to
-// detach the Node's volumes by force and to start its pods elsewhere, so a wrong "yes" costs data and a wrong "no" only
-// time.
-//
-//	SHUTOFF            yes: the domain is off.
-//	SHELVED            yes: off, with an image taken; unshelving boots it.
-//	SHELVED_OFFLOADED  yes: as SHELVED, and it is on no host.
-//	SOFT_DELETED       yes: off, waiting to be reclaimed; may be restored, so not gone.
-//	PAUSED, SUSPENDED  no: the memory is kept, with dirty pages and writes
-//	                   in progress; a resumed guest goes on writing to its volumes.
-//	RESCUE, ERROR,     no: something runs, or the state is unknown.
-//	UNKNOWN, others
-func isShutdown(status string) bool {
-	switch status {
-	case statusShutoff, statusShelved, statusShelvedOffloaded, statusSoftDeleted:
-		return true
-	}
-	return false
-}
 
 // Values of a server's extended status (nova/objects/fields.py).
 const (
@@ -54,7 +34,7 @@ func isPoweredOff(s *Server) bool {
 
 // isStoppedOrStopping reports whether the server is shut down, or Nova was asked to stop it.
 func isStoppedOrStopping(s *Server) bool {
-	return isShutdown(s.Status) || s.TaskState != nil && *s.TaskState == taskPoweringOff
+	return nodestate.ServerStopped(s.Status) || s.TaskState != nil && *s.TaskState == taskPoweringOff
 }
 
 // isComplete reports whether a listed server has all its data: before that (just being built, its cell unreachable) a

@@ -6,6 +6,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
+
+	"underlay/internal/nodestate"
 )
 
 // Nova lists neither the addresses of a trunk's subports nor the names of their networks.
@@ -44,7 +46,7 @@ func (i *Instances) withHiddenSubports(node *v1.Node, server *Server, nics []nic
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	key := nodeKey(node)
-	if len(nics) > 0 || len(server.Addresses) == 0 || uninitialized(node) {
+	if len(nics) > 0 || len(server.Addresses) == 0 || nodestate.Uninitialized(node) {
 		i.subports[key] = slices.DeleteFunc(slices.Clone(nics), func(n nic) bool {
 			return slices.ContainsFunc(n.fixedIPs, func(ip string) bool { return listsAddress(server, ip) })
 		})

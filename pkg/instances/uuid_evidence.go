@@ -4,6 +4,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/nodeidentity"
+	"underlay/internal/nodestate"
 )
 
 // evidence shows whether the system UUIDs of this cluster's Nodes are the UUIDs of their servers.
@@ -38,5 +39,5 @@ func (i *Instances) collectEvidence(nodes []*v1.Node) evidence {
 //   - some Node confirms it, or the Node was never initialized: it waits for
 //     an external cloud provider, and no pod without a toleration for the taint runs there.
 func (e evidence) trusts(node *v1.Node) bool {
-	return readiness(node) == v1.ConditionUnknown && !e.contradicted && (e.confirmed || uninitialized(node))
+	return nodestate.Unreachable(node) && !e.contradicted && (e.confirmed || nodestate.Uninitialized(node))
 }

@@ -11,8 +11,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-	cloudproviderapi "k8s.io/cloud-provider/api"
 
+	"underlay/internal/nodestate"
 	"underlay/pkg/volumes/block"
 )
 
@@ -36,7 +36,7 @@ func TakeBaseline(ctx context.Context, client kubernetes.Interface) (*Baseline, 
 		return nil, fmt.Errorf("list nodes: %w", err)
 	}
 	for i := range nodes.Items {
-		if node := &nodes.Items[i]; !uninitialized(node) && node.DeletionTimestamp == nil {
+		if node := &nodes.Items[i]; !nodestate.Uninitialized(node) && node.DeletionTimestamp == nil {
 			o.providers[node.Name] = node.Spec.ProviderID
 		}
 	}
@@ -74,10 +74,6 @@ func TakeBaseline(ctx context.Context, client kubernetes.Interface) (*Baseline, 
 		}
 	}
 	return o, nil
-}
-
-func uninitialized(node *v1.Node) bool {
-	return slices.ContainsFunc(node.Spec.Taints, func(t v1.Taint) bool { return t.Key == cloudproviderapi.TaintExternalCloudProvider })
 }
 
 // Counts returns the number of nodes, Services with an address, and attached volumes.

@@ -14,6 +14,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"underlay/internal/nodestate"
 )
 
 // Rollout is the rollout status of a workload's Pods.
@@ -142,9 +144,7 @@ func absentNodes(ctx context.Context, client kubernetes.Interface) (map[string]b
 	}
 	absent := map[string]bool{}
 	for _, node := range nodes.Items {
-		absent[node.Name] = slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
-			return c.Type == v1.NodeReady && c.Status == v1.ConditionUnknown
-		})
+		absent[node.Name] = nodestate.Unreachable(&node)
 	}
 	return absent, nil
 }

@@ -2,13 +2,13 @@ package routes
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
-	cloudproviderapi "k8s.io/cloud-provider/api"
+
+	"underlay/internal/nodestate"
 )
 
 // initializeTime is how long a node may take to be initialized before other nodes stop waiting for it.
@@ -44,9 +44,7 @@ func (n *initializingNodes) any(nodes []*v1.Node) bool {
 }
 
 // Uninitialized reports whether the node still has the taint of an external cloud provider.
-func Uninitialized(node *v1.Node) bool {
-	return slices.ContainsFunc(node.Spec.Taints, func(t v1.Taint) bool { return t.Key == cloudproviderapi.TaintExternalCloudProvider })
-}
+func Uninitialized(node *v1.Node) bool { return nodestate.Uninitialized(node) }
 
 // nodeFingerprint covers all fields of a node that its routes depend on.
 func nodeFingerprint(node *v1.Node) string {

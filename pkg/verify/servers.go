@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"underlay/internal/nodestate"
 	"underlay/internal/step"
 	"underlay/pkg/verify/probe"
 )
@@ -36,9 +37,7 @@ func (n *node) fail(err error) {
 	n.refusal = refusalOf(err)
 }
 
-func (n *node) ready() bool {
-	return slices.ContainsFunc(n.Status.Conditions, func(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue })
-}
+func (n *node) ready() bool { return nodestate.Ready(n.Node) }
 
 // internalIPs returns the node's own addresses.
 func (n *node) internalIPs() []netip.Addr {

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/client-go/util/workqueue"
 
+	"underlay/internal/nodestate"
 	"underlay/internal/snapshot"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer/leftovers"
@@ -67,7 +68,7 @@ func readServers(ctx context.Context, read *snapshot.Snapshot, p leftovers.Proje
 	names = make(map[string]string, len(servers.Value))
 	for _, s := range servers.Value {
 		names[s.ID] = cmp.Or(s.Name, s.ID)
-		if slices.Contains([]string{"SHUTOFF", "SHELVED", "SHELVED_OFFLOADED"}, s.Status) {
+		if nodestate.ServerStopped(s.Status) {
 			stopped = append(stopped, s.ID)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/nodestate"
 	"underlay/pkg/instances"
-	"underlay/pkg/routes"
 )
 
 // nodeAddressStops returns the addresses that initialized nodes would lose. It writes nothing. With an error, it returns
@@ -21,7 +21,7 @@ import (
 func nodeAddressStops(ctx context.Context, api instances.Cloud, nodes []*v1.Node, options instances.Options) (stops []string, unread error) {
 	provider := instances.New(api, func() []*v1.Node { return nodes }, noWrites{}, nil, options)
 	for _, node := range nodes {
-		if routes.Uninitialized(node) {
+		if nodestate.Uninitialized(node) {
 			continue
 		}
 		metadata, err := provider.InstanceMetadata(ctx, node)

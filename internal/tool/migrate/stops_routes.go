@@ -9,6 +9,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/internal/nodestate"
 	"underlay/internal/step"
 	"underlay/pkg/routes"
 )
@@ -25,11 +26,11 @@ func closingNodes(problems []routes.Problem, nodes []*v1.Node) []string {
 }
 
 func isOpen(node *v1.Node) bool {
-	return !routes.Uninitialized(node) && !slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
-		closed := c.Type == v1.NodeNetworkUnavailable && c.Status == v1.ConditionTrue
-		down := c.Type == v1.NodeReady && c.Status != v1.ConditionTrue
-		return closed || down
+	closed := slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
+		return c.Type == v1.NodeNetworkUnavailable && c.Status == v1.ConditionTrue
 	})
+	down := nodestate.ReadyCondition(node).Status != "" && !nodestate.Ready(node)
+	return !nodestate.Uninitialized(node) && !closed && !down
 }
 
 // routeStops returns the routes and address pairs that the steps remove although pods run behind them. The pods decide,

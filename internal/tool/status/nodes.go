@@ -2,10 +2,8 @@ package status
 
 import (
 	"cmp"
-	"slices"
 
-	v1 "k8s.io/api/core/v1"
-
+	"underlay/internal/nodestate"
 	"underlay/pkg/explain"
 )
 
@@ -29,7 +27,7 @@ type Node struct {
 var marks = map[string]string{"port": "port down", "router": "router fails", "route": "shadowed", "address pairs": "no address pair"}
 
 func newNode(found explain.RouteSurvey) Node {
-	n := Node{Node: found.Node.Name, Ready: isReady(found.Node)}
+	n := Node{Node: found.Node.Name, Ready: nodestate.Ready(found.Node)}
 	if len(found.Outages) > 0 {
 		n.Fault = newFault(*cmp.Or(found.Fault, &found.Outages[0]))
 	}
@@ -52,10 +50,4 @@ func newNode(found explain.RouteSurvey) Node {
 		n.NextHop = found.NextHop
 	}
 	return n
-}
-
-func isReady(node *v1.Node) bool {
-	return slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
-		return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue
-	})
 }

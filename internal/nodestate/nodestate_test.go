@@ -1,0 +1,82 @@
+package nodestate_test
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/nodestate"
+)
+
+func tainted(key string, effects ...v1.TaintEffect) *v1.Node {
+	node := &v1.Node{Spec: v1.NodeSpec{Taints: []v1.Taint{{Key: "example.com/gpu", Effect: v1.TaintEffectNoExecute}}}}
+	for _, effect := range effects {
+		node.Spec.Taints = append(node.Spec.Taints, v1.Taint{Key: key, Effect: effect})
+	}
+	return node
+}
+
+func withReady(status v1.ConditionStatus) *v1.Node {
+	return &v1.Node{Status: v1.NodeStatus{Conditions: []v1.NodeCondition{
+		{Type: v1.NodeDiskPressure, Status: v1.ConditionTrue}, {Type: v1.NodeReady, Status: status},
+	}}}
+}
+
+func TestPredicates_HoldOnlyForTheirNodes(t *testing.T) {
+	predicates := map[string]func(*v1.Node) bool{
+		"Uninitialized": nodestate.Uninitialized, "Ready": nodestate.Ready, "Unreachable": nodestate.Unreachable,
+		"ShutDown": nodestate.ShutDown, "OutOfService": nodestate.OutOfService, "MarkedForRemoval": nodestate.MarkedForRemoval,
+	}
+	const noSchedule = v1.TaintEffectNoSchedule
+	for name, c := range map[string]struct {
+		node *v1.Node
+		want string
+	}{
+		"new":                        {&v1.Node{}, ""},
+		"cordoned":                   {&v1.Node{Spec: v1.NodeSpec{Unschedulable: true}}, ""},
+		"ready":                      {withReady(v1.ConditionTrue), "Ready"},
+		"not ready":                  {withReady(v1.ConditionFalse), ""},
+		"silent":                     {withReady(v1.ConditionUnknown), "Unreachable"},
+		"uninitialized":              {tainted("node.cloudprovider.kubernetes.io/uninitialized", noSchedule), "Uninitialized"},
+		"shut down":                  {tainted("node.cloudprovider.kubernetes.io/shutdown", noSchedule), "ShutDown"},
+		"out of service":             {tainted(v1.TaintNodeOutOfService, v1.TaintEffectNoExecute), "OutOfService"},
+		"out of service, NoSchedule": {tainted(v1.TaintNodeOutOfService, noSchedule), "OutOfService"},
+		"deleted":                    {&v1.Node{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: &metav1.Time{}}}, "MarkedForRemoval"},
+		"Cluster Autoscaler":         {tainted("ToBeDeletedByClusterAutoscaler", noSchedule), "MarkedForRemoval"},
+		"only a candidate":           {tainted("DeletionCandidateOfClusterAutoscaler", v1.TaintEffectPreferNoSchedule), ""},
+		"Karpenter":                  {tainted("karpenter.sh/disrupted", noSchedule), "MarkedForRemoval"},
+		"Karpenter before v1":        {tainted("karpenter.sh/disruption", noSchedule), "MarkedForRemoval"},
+	} {
+		for _, predicate := range slices.Sorted(maps.Keys(predicates)) {
+			if got := predicates[predicate](c.node); got != (predicate == c.want) {
+				t.Errorf("%s: %s is %t", name, predicate, got)
+			}
+		}
+	}
+}
+
+func TestOutOfServiceTaint_PrefersTheOneThatEvicts(t *testing.T) {
+	for _, effects := range [][]v1.TaintEffect{
+		{v1.TaintEffectNoSchedule, v1.TaintEffectNoExecute}, {v1.TaintEffectNoExecute, v1.TaintEffectNoSchedule},
+	} {
+		if got := nodestate.OutOfServiceTaint(tainted(v1.TaintNodeOutOfService, effects...)); got.Effect != v1.TaintEffectNoExecute {
+			t.Errorf("of %v: got %s", effects, got.Effect)
+		}
+	}
+}
+
+func TestServerStopped_OnlyWithoutMemory(t *testing.T) {
+	for want, statuses := range map[bool][]string{
+		true:  {"SHUTOFF", "SHELVED", "SHELVED_OFFLOADED", "SOFT_DELETED"},
+		false: {"ACTIVE", "BUILD", "ERROR", "HARD_REBOOT", "MIGRATING", "PASSWORD", "PAUSED", "REBOOT", "REBUILD", "RESCUE", "RESIZE", "REVERT_RESIZE", "SUSPENDED", "UNKNOWN", "VERIFY_RESIZE", ""},
+	} {
+		for _, status := range statuses {
+			if got := nodestate.ServerStopped(status); got != want {
+				t.Errorf("%q: got %t", status, got)
+			}
+		}
+	}
+}
