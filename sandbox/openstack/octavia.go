@@ -18,8 +18,13 @@ type octavia struct {
 	minor int
 	pace  LoadBalancerPace
 	// failing is how many of the next load balancers end in ERROR.
-	failing   int
-	bootFault AmphoraBootFault
+	failing    int
+	bootFaults bootFaults
+	manager    healthManager
+	// maxBody is the size of the largest request body in bytes; 0 is no limit.
+	maxBody int
+	// qosPolicies has the project of each of Neutron's QoS policies, by ID.
+	qosPolicies map[string]string
 	// serviceProject owns what the amphora driver makes for itself in Neutron.
 	serviceProject string
 
@@ -46,7 +51,7 @@ func newOctavia(c *Cloud) *octavia {
 	o := &octavia{
 		cloud: c, minor: octaviaNewest, pace: DefaultLoadBalancerPace(), serviceProject: newHexID(),
 		gone: map[string]string{}, rows: map[string]lbRow{}, quotas: map[string]map[string]int{},
-		backends: map[lbBackend]lbAnswers{},
+		backends: map[lbBackend]lbAnswers{}, bootFaults: bootFaults{}, qosPolicies: map[string]string{}, maxBody: DefaultOctaviaRequestLimit,
 	}
 	if c.options.OctaviaVersion != "" {
 		o.setVersion(c.options.OctaviaVersion)
@@ -75,7 +80,8 @@ func (o *octavia) service() *service {
 			}
 			return path
 		},
-		fault: octaviaFault,
+		screen: o.checkSize,
+		fault:  octaviaFault,
 	}
 }
 

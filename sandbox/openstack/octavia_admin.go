@@ -167,10 +167,10 @@ func (c *Cloud) AddLoadBalancer(attributes Attributes) LoadBalancerState {
 		if other := in.(lbBody).text("project_id"); other != "" {
 			project = other
 		}
-		failing, bootFault := o.failing, o.bootFault
-		o.failing, o.bootFault = 0, NoBootFault
+		failing, faults := o.failing, o.bootFaults
+		o.failing, o.bootFaults = 0, nil
 		b, err := o.createLoadBalancer(caller{project: project, admin: true}, project, in.(lbBody))
-		o.failing, o.bootFault = failing, bootFault
+		o.failing, o.bootFaults = failing, faults
 		if err != nil {
 			return LoadBalancerState{}, err
 		}

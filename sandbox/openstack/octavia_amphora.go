@@ -10,8 +10,7 @@ import (
 
 // KillAmphora ends the amphora of a load balancer. Nothing is served then, though only its statistics
 // show that, and every change fails as FailLoadBalancerChange describes. Only a failover or
-// another load balancer helps: as in Octavia once a write of members has met the dead amphora, the
-// health manager does not replace it.
+// another load balancer helps; see StartHealthManager.
 func (c *Cloud) KillAmphora(loadBalancerID string) {
 	c.breakAmphora(loadBalancerID, func(b *loadBalancer) { b.unreachable, b.dead = true, true })
 }
@@ -37,7 +36,7 @@ func (c *Cloud) breakAmphora(loadBalancerID string, damage func(*loadBalancer)) 
 
 // ServedLoadBalancer is like LoadBalancer, but with the listeners and pools that really serve: those
 // of the last change that succeeded, and none without a working amphora. A listener without a
-// default certificate has no others either, and so no TLS.
+// default certificate has no others either, and so no TLS. After BootWithoutNodes the pools have no members.
 func (c *Cloud) ServedLoadBalancer(id string) LoadBalancerState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,6 +68,9 @@ func (b *loadBalancer) asServed() *loadBalancer {
 			member := *m
 			member.lbObjectBase, member.pool = m.asServed(), pool
 			pool.members = append(pool.members, &member)
+		}
+		if b.isolated {
+			pool.members = nil
 		}
 		if m := p.servedMonitor; m != nil {
 			pool.monitor = &lbMonitor{lbObjectBase: m.asServed(), pool: pool}

@@ -56,11 +56,22 @@ func (o *octavia) check(b *loadBalancer, now time.Time) {
 	}
 }
 
+// restartChecks makes all members new, as they are for a new amphora.
+func (b *loadBalancer) restartChecks() {
+	for _, p := range b.pools {
+		for _, m := range p.members {
+			m.checkedSince, m.down = time.Time{}, false
+		}
+	}
+}
+
 // foundDown reports whether the health manager knows by now that a member is down.
 func (o *octavia) foundDown(m *lbMember, monitor lbBody, now time.Time) bool {
 	address := cmp.Or(m.served.text("monitor_address"), m.served.text("address"))
 	backend, known := o.backends[lbBackend{address, cmp.Or(m.served.number("monitor_port"), m.served.number("protocol_port"))}]
-	if !known {
+	if m.pool.lb.isolated {
+		backend = lbAnswers{since: m.checkedSince}
+	} else if !known {
 		if backend, known = o.backends[lbBackend{address, 0}]; !known {
 			return false
 		}

@@ -3,6 +3,7 @@ package openstack
 import (
 	"net/http"
 	"strings"
+	"time"
 )
 
 // Load balancers as octavia/api/v2/controllers/load_balancer.py has them.
@@ -130,7 +131,7 @@ func (o *octavia) createLoadBalancer(c caller, project string, in lbBody) (*load
 	for _, v := range b.parts() {
 		o.rows[v.base().ID] = v
 	}
-	o.boot(b, lbChange{what: b, fails: o.failing > 0 || b.provider != providerOVN && o.lostSubnet(b)})
+	o.boot(b, lbChange{what: b, fails: o.failing > 0 || b.provider != providerOVN && o.lostSubnet(b)}, time.Now())
 	o.failing = max(o.failing-1, 0)
 	return b, nil
 }
@@ -158,8 +159,8 @@ func (o *octavia) putLoadBalancer(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if in.text("vip_qos_policy_id") != "" {
-		return nil, errNoQoS
+	if err := o.checkQoSUpdate(callerOf(r), b, in); err != nil {
+		return nil, err
 	}
 	if err := o.checkSecurityGroups(callerOf(r), in); err != nil {
 		return nil, err
@@ -169,9 +170,12 @@ func (o *octavia) putLoadBalancer(r *request) (any, error) {
 	}
 	b.set(in)
 	b.Provisioning = lbPendingUpdate
-	o.wait(b, o.pace.Update, lbChange{what: b})
+	o.wait(b, time.Now(), o.pace.Update, lbChange{what: b})
 	return map[string]any{"loadbalancer": o.view(b)}, nil
 }
+
+// locked reports whether a load balancer is PENDING, and so can be neither deleted nor failed over.
+func (b *loadBalancer) locked() bool { return b.Provisioning != lbActive && b.Provisioning != lbError }
 
 // lbPendingState is LBPendingStateError.
 func lbPendingState(b *loadBalancer) error {
@@ -187,11 +191,11 @@ func (o *octavia) deleteLoadBalancer(r *request) (any, error) {
 	if cascade != true && len(b.listeners)+len(b.pools) > 0 {
 		return nil, lbInvalid("Cannot delete Load Balancer %s - it has children", b.ID)
 	}
-	if b.Provisioning != lbActive && b.Provisioning != lbError {
+	if b.locked() {
 		return nil, lbPendingState(b)
 	}
 	b.Provisioning = lbPendingDelete
-	o.wait(b, o.pace.Delete, lbChange{what: b})
+	o.wait(b, time.Now(), o.pace.Delete, lbChange{what: b})
 	return nil, nil
 }
 
@@ -205,18 +209,18 @@ func (o *octavia) failover(r *request) (any, error) {
 	case !callerOf(r).admin:
 		return nil, errOctaviaPolicy
 	}
-	return nil, o.beginFailover(b)
+	return nil, o.beginFailover(b, time.Now())
 }
 
-func (o *octavia) beginFailover(b *loadBalancer) error {
+func (o *octavia) beginFailover(b *loadBalancer, at time.Time) error {
 	switch {
-	case b.Provisioning != lbActive && b.Provisioning != lbError:
+	case b.locked():
 		return lbPendingState(b)
 	case b.provider == providerOVN:
 		return lbUnsupported(b.provider, "OVN provider does not support loadbalancer failover")
 	}
 	b.Provisioning = lbPendingUpdate
 	b.traffic.unallocated = true
-	o.boot(b, lbChange{what: b, failover: true})
+	o.boot(b, lbChange{what: b, failover: true}, at)
 	return nil
 }

@@ -17,6 +17,8 @@ type lbChange struct {
 	fails bool
 	// releasesVIP is set for a create whose failure deletes the VIP port.
 	releasesVIP bool
+	// isolates is set for a failover whose new amphora reaches no member.
+	isolates bool
 }
 
 // writes reports whether the change is one of a row.
@@ -70,6 +72,7 @@ func (o *octavia) revert(b *loadBalancer, change lbChange, at time.Time) {
 		return
 	}
 	deleting := change.what.base().Provisioning == lbPendingDelete
+	updating := change.what.base().Provisioning == lbPendingUpdate
 	var locked []lbRow // by the API, and released whatever happens
 	for _, v := range b.parts() {
 		if v.base().Provisioning == lbPendingUpdate {
@@ -80,11 +83,13 @@ func (o *octavia) revert(b *loadBalancer, change lbChange, at time.Time) {
 		mark(lbError, listeners...)
 	}
 	mark(lbActive, locked...)
+	if _, isMember := change.what.(*lbMember); change.batch || isMember && !updating {
+		b.traffic.unallocated = true // AmphoraePostNetworkPlug.revert
+	}
 	if !change.batch {
 		mark(lbError, change.what)
 		return
 	}
-	b.traffic.unallocated = true // AmphoraePostNetworkPlug.revert
 	mark(lbActive, listeners...)
 	for _, m := range change.what.(*lbPool).members {
 		if m.Provisioning == lbPendingDelete {

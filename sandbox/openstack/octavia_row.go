@@ -77,7 +77,11 @@ type loadBalancer struct {
 	failing lbRow
 	// unreachable: the agent of its amphora does not answer. dead: nor does its HAProxy.
 	unreachable, dead bool
-	traffic           lbTraffic
+	// isolated is set if its amphora reaches no member.
+	isolated bool
+	// staleAt is when the health manager will consider its amphora failed; zero while it accepts its heartbeats.
+	staleAt time.Time
+	traffic lbTraffic
 	// servedListeners and servedPools are those in effect; see serve.
 	servedListeners []*lbListener
 	servedPools     []*lbPool

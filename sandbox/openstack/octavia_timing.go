@@ -34,21 +34,21 @@ func DefaultLoadBalancerPace() LoadBalancerPace {
 func (c *Cloud) SetLoadBalancerPace(pace LoadBalancerPace) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.octavia.settle()
 	c.octavia.pace = pace
 }
 
 // wait lets a change take its time.
-func (o *octavia) wait(b *loadBalancer, pace time.Duration, change lbChange) {
-	now := time.Now()
+func (o *octavia) wait(b *loadBalancer, start time.Time, pace time.Duration, change lbChange) {
 	if b.failing != nil && (b.failing == lbRow(b) || change.writes(b.failing)) {
 		b.failing, change.fails = nil, true
 	}
 	if b.unreachable && !change.failover && b.Provisioning != lbPendingDelete {
 		pace += o.pace.Unreachable
 	}
-	b.due, b.change = now.Add(pace), change
+	b.due, b.change = start.Add(pace), change
 	if b.Provisioning != lbPendingCreate {
-		b.Updated = now
+		b.Updated = start
 	}
 }
 
@@ -57,15 +57,19 @@ func (o *octavia) wait(b *loadBalancer, pace time.Duration, change lbChange) {
 func (o *octavia) settle() {
 	now := time.Now()
 	for _, b := range slices.Clone(o.balancers) {
+		o.watchHeartbeats(b, o.manager.settled, now)
 		for !b.due.IsZero() && !now.Before(b.due) {
-			o.handleRequests(b, b.due)
+			at := b.due
+			o.handleRequests(b, at)
 			o.finish(b)
+			o.watchHeartbeats(b, at, now)
 		}
 		o.handleRequests(b, now)
-		if len(o.backends) > 0 {
+		if len(o.backends) > 0 || b.isolated {
 			o.check(b, now)
 		}
 	}
+	o.manager.settled = now
 }
 
 // finish ends what a load balancer is pending for.
@@ -109,7 +113,7 @@ func (o *octavia) activate(b *loadBalancer, at time.Time) {
 }
 
 // finishFailover gives a load balancer a new amphora. All parts become ACTIVE even if that refuses
-// the configuration, and serves nothing (AmpListenersUpdate in tasks/amphora_driver_tasks.py).
+// the configuration, serves nothing and is itself in ERROR (AmpListenersUpdate in tasks/amphora_driver_tasks.py).
 func (o *octavia) finishFailover(b *loadBalancer, at time.Time) {
 	// allocate_vip in octavia/network/drivers/neutron/allowed_address_pairs.py rebuilds a VIP port that is missing.
 	if _, there := o.cloud.neutron.ports.rows[b.vip.portID]; !there && (o.cloud.neutron.networks.rows[b.vip.networkID] == nil || o.createVIPPort(b) != nil) {
@@ -119,13 +123,15 @@ func (o *octavia) finishFailover(b *loadBalancer, at time.Time) {
 	for _, v := range b.parts() {
 		v.base().Provisioning = lbPendingUpdate
 	}
-	b.unreachable, b.dead = false, false
+	b.unreachable, b.dead, b.isolated = false, false, b.change.isolates
+	b.restartChecks()
 	b.traffic.open, b.traffic.silent, b.traffic.unallocated = 0, false, false
 	o.activate(b, at)
 	if o.takes(b) {
 		o.serve(b, at)
 	} else {
 		b.serveNothing()
+		b.traffic.unallocated = true
 	}
 }
 
@@ -190,6 +196,6 @@ func (o *octavia) beginChange(b *loadBalancer, change lbChange, others []lbRow) 
 	for _, v := range others {
 		v.base().Provisioning, v.base().Updated = lbPendingUpdate, time.Now()
 	}
-	o.wait(b, o.pace.Update, change)
+	o.wait(b, time.Now(), o.pace.Update, change)
 	return nil
 }

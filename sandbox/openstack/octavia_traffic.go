@@ -28,7 +28,7 @@ func (t *lbTraffic) active() int {
 }
 
 // StopAmphoraHeartbeats freezes the statistics of a load balancer until a failover succeeds. The amphora keeps
-// forwarding. Use FailOverLoadBalancer for the health manager's reaction.
+// forwarding. Use StartHealthManager or FailOverLoadBalancer for the health manager's reaction.
 func (c *Cloud) StopAmphoraHeartbeats(loadBalancerID string) {
 	c.breakAmphora(loadBalancerID, func(b *loadBalancer) {
 		b.countConnections()
@@ -38,7 +38,7 @@ func (c *Cloud) StopAmphoraHeartbeats(loadBalancerID string) {
 
 // SetLoadBalancerOpenConnections sets the number of connections that are open but transfer nothing.
 // An amphora that is dead or has lost its heartbeats keeps showing its last number. Once a failover has begun,
-// or a write of a list of members has failed, the statistics show 0 even if the amphora still forwards.
+// or adding or removing members has failed, the statistics show 0 even if the amphora still forwards.
 func (c *Cloud) SetLoadBalancerOpenConnections(id string, connections int) {
 	lbReported(c, id, func(b *loadBalancer) {
 		if !b.dead && !b.traffic.silent && b.provider != providerOVN {

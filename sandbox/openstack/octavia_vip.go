@@ -13,8 +13,6 @@ import (
 // octavia/network/drivers/neutron/allowed_address_pairs.py. Octavia looks for what a
 // request names with the token of who makes it (_get_resource in neutron/base.py there).
 
-var errNoQoS = lbInvalid("VIP QoS policy is not allowed in this deployment.")
-
 // chooseVIP finds the network, the subnet and, with a port, the address.
 func (o *octavia) chooseVIP(c caller, b *loadBalancer, in lbBody) error {
 	b.vip = lbVIP{
@@ -38,8 +36,10 @@ func (o *octavia) chooseVIP(c caller, b *loadBalancer, in lbBody) error {
 	if err != nil {
 		return err
 	}
-	if in.text("vip_qos_policy_id") != "" {
-		return errNoQoS
+	if id := in.text("vip_qos_policy_id"); id != "" {
+		if err := o.checkQoSPolicy(c, id); err != nil {
+			return err
+		}
 	}
 	if err := o.chooseAdditional(b, in.objects("additional_vips")); err != nil {
 		return err

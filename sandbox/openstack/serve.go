@@ -142,6 +142,11 @@ func (c *Cloud) handle(r *request, s *service, match *compiled) outcome {
 }
 
 func (c *Cloud) answer(r *request, s *service, match *compiled) response {
+	if s.screen != nil {
+		if refused := s.screen(r); refused != nil {
+			return *refused
+		}
+	}
 	_, _, known := s.routes.find(r.Method, r.Path)
 	if !known && s.missing != nil {
 		return s.missing(r)

@@ -94,6 +94,8 @@ type service struct {
 	public map[string]bool
 	// resolve turns the path after the prefix into the path that patterns match.
 	resolve func(path string) string
+	// screen may refuse any request, before authentication; nil refuses none.
+	screen func(r *request) *response
 	// missing answers a path that no pattern knows, before authentication; nil
 	// leaves it to authentication and a plain 404.
 	missing func(r *request) response
