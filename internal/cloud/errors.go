@@ -34,6 +34,8 @@ var (
 	// ErrInvalid: the cloud refuses the request as it stands (400, 409 for a permanent conflict). Sending it again
 	// unchanged cannot succeed.
 	ErrInvalid = errors.New("refused as invalid")
+	// ErrTooLarge is an ErrInvalid: the request exceeds the size that the service accepts (413). Smaller ones may succeed.
+	ErrTooLarge = fmt.Errorf("%w for its size", ErrInvalid)
 	// ErrUnavailable: the cloud did not do it and may do it later (429, 500,
 	// 502, 503, 504 on reads, no connection).
 	ErrUnavailable = errors.New("unavailable")

@@ -34,6 +34,8 @@ func octaviaClass(resp session.ErrorResponse) error {
 		return classifyOctaviaNotFound(resp)
 	case http.StatusConflict:
 		return octaviaConflict(resp)
+	case http.StatusRequestEntityTooLarge: // a full quota is a 403 here (octavia/api/app.py, _wrap_app)
+		return cloud.ErrTooLarge
 	case http.StatusServiceUnavailable:
 		// "Project busy": another call of the project had the lock (a check of the
 		// quota). Nothing was done.
@@ -107,6 +109,16 @@ func explainRefusal(err error) error {
 	}
 	if strings.HasPrefix(cloudErr.Message, "Provider '") && strings.Contains(cloudErr.Message, "' is not enabled") {
 		cloudErr.Message += " (set lb-provider, in cloud.conf or as the Service's annotation, to a name from `openstack loadbalancer provider list`)"
+	}
+	return err
+}
+
+// explainListenerSize adds the remedy to Octavia's refusal of a listener that is too large. Its lists can only be written
+// as a whole, so no smaller request can replace that one.
+func explainListenerSize(err error) error {
+	if cloudErr, ok := errors.AsType[*cloud.Error](err); ok && errors.Is(err, cloud.ErrTooLarge) {
+		cloudErr.Message += " (the source ranges, certificate references and tags of a port must fit into one request, which is 114,688 bytes by default; " +
+			"use fewer, or ask your OpenStack administrator to raise max_request_body_size of Octavia)"
 	}
 	return err
 }

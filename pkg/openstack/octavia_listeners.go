@@ -176,7 +176,7 @@ func (c *Client) CreateListener(ctx context.Context, balancerID, poolID string, 
 		Op: opListenerCreate, Path: []string{"lbaas", "listeners"}, Parent: balancerID, Body: body{"listener": wanted}, Into: &resp,
 	})
 	if err != nil {
-		return tree.Listener{}, err
+		return tree.Listener{}, explainListenerSize(err)
 	}
 	return resp.Listener.toTree(balancerID), nil
 }
@@ -188,9 +188,9 @@ func (c *Client) UpdateListener(ctx context.Context, id string, change cloudapi.
 	setList(wanted, "tags", change.Tags)
 	setOrClear(wanted, "default_pool_id", change.PoolID)
 	setListener(wanted, change.Settings)
-	return c.sendOctavia(ctx, session.Request{
+	return explainListenerSize(c.sendOctavia(ctx, session.Request{
 		Op: opListenerUpdate, Path: []string{"lbaas", "listeners", id}, Body: body{"listener": wanted},
-	})
+	}))
 }
 
 // DeleteListener implements cloudapi.Cloud.

@@ -2,6 +2,7 @@ package openstack
 
 import (
 	"context"
+	"net/url"
 	"fmt"
 	"net/http"
 	"slices"
@@ -124,12 +125,21 @@ func (c *Client) StatusMembers(ctx context.Context, balancerID string) (map[stri
 // SetMembers implements cloudapi.Cloud. A nil field gets Octavia's default, also in existing members: weight
 // 1, its own port for the monitor (octavia/api/v2/types/member.py, MemberPOST). The name stays when it is "".
 func (c *Client) SetMembers(ctx context.Context, poolID string, members []tree.Member) error {
+	return c.putMembers(ctx, poolID, members, nil)
+}
+
+// AddMembers creates or updates members in one call, and leaves the other members of the pool. It needs Octavia 2.11.
+func (c *Client) AddMembers(ctx context.Context, poolID string, members []tree.Member) error {
+	return c.putMembers(ctx, poolID, members, url.Values{"additive_only": {"true"}})
+}
+
+func (c *Client) putMembers(ctx context.Context, poolID string, members []tree.Member, query url.Values) error {
 	wanted := make([]body, 0, len(members))
 	for _, member := range members {
 		wanted = append(wanted, changedMember(member))
 	}
 	return c.sendOctavia(ctx, session.Request{
-		Op: opMembersSet, Path: []string{"lbaas", "pools", poolID, "members"}, Body: body{"members": wanted},
+		Op: opMembersSet, Path: []string{"lbaas", "pools", poolID, "members"}, Query: query, Body: body{"members": wanted},
 	})
 }
 

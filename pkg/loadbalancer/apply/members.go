@@ -66,10 +66,14 @@ func (r *run) beginAllMembers(ctx context.Context, pool string, s *plan.SetMembe
 	if err != nil {
 		return nil, err
 	}
-	change := poolChange{run: r, pool: pool, step: s, refusal: refusal}
-	if r.Serial {
+	change := poolChange{run: r, pool: pool, step: s}
+	switch {
+	case r.Serial:
 		return newOneByOne(change, current), nil
+	case errors.Is(refusal, cloud.ErrTooLarge):
+		return newLargePoolChange(ctx, change, current)
 	}
+	change.refusal = refusal
 	return newInBatches(change, current)
 }
 
