@@ -7,9 +7,6 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// adoptedID is the entry of lastApplied with the id of the load balancer, if that is adopted.
-const adoptedID = "adopted"
-
 // Adopted reports whether another controller created what the Service has on a load balancer, which may be nil. shared:
 // the Service does not own the load balancer. That decides when notes are taken, and which parts keep their names and
 // addresses. It decides no setting.
@@ -17,7 +14,7 @@ func (intent *Intent) Adopted(b *tree.Balancer, shared bool) bool {
 	switch {
 	case b == nil:
 		return false
-	case b.ID != "" && intent.lastApplied[adoptedID] == b.ID:
+	case b.ID != "" && intent.lastApplied.Adopted.Is(b.ID):
 		return true
 	case !shared && owner.DescribesAdopted(b.Description):
 		return true

@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"encoding/json"
 	"maps"
 	"math"
 	"slices"
@@ -13,19 +12,19 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // Adoption is the moment at which Underlay first sees a load balancer of another controller. Each port is then compared
-// with what its Service would get, and a difference in a setting that nothing names is noted: see notes. From then on
+// with what its Service would get, and a difference in a setting that nothing names is noted: see stored.Notes. From then on
 // the load balancer is served like any other, except for its allowed CIDRs: see manualRanges.
 
-// The names of settings in the Service's spec. In the record of 0.3.0 they are entries, like every annotation that was named.
+// The names of settings in the Service's spec. 0.3.0 stores them as entries, like every annotation that was named.
 const (
-	rangesEntry        = "source-ranges"
+	rangesEntry        = stored.SourceRanges
 	affinityEntry      = "session-affinity"
 	affinityLimitEntry = "session-affinity-timeout"
-	checkPortEntry     = "health-check-node-port"
 )
 
 // withNotes returns the intent with the notes for the load balancer, of whose facts it needs only the version, Shared
@@ -43,14 +42,13 @@ func (intent Intent) withNotes(f Facts) Intent {
 	k := r.keeper()
 	if adopts {
 		k.takeNotes()
-	} else if k.notes.followCloud() {
+	} else if anyFollowsCloud(k.notes) {
 		k.refreshNotes()
 	}
 	updateManualRanges(k)
 	intent.notes, intent.notesCurrent = k.notes, true
 	if setsRanges := intent.hasRanges || f.Exposed; setsRanges {
-		intent.applied = maps.Clone(intent.applied)
-		intent.applied[rangesEntry] = "named" // as 0.3.0 records it
+		intent.applied.SourceRanges.Set(stored.Named)
 	}
 	intent.adopting = intent.adopting || adopts
 	return intent
@@ -71,11 +69,11 @@ func (intent *Intent) adopts(b *tree.Balancer, shared bool) bool {
 		return true
 	}
 	replacement := intent.cluster.Marked(b.Tags, b.Description) && !intent.cluster.Awaits(b.Tags)
-	return intent.lastApplied[adoptedID] != b.ID && !replacement
+	return !intent.lastApplied.Adopted.Is(b.ID) && !replacement
 }
 
 func (k *keeper) takeNotes() {
-	k.notes = notes{}
+	k.notes = stored.Notes{}
 	for _, p := range lists.Pointers(k.ports) {
 		k.notePort(p)
 	}
@@ -86,7 +84,7 @@ func (k *keeper) takeNotes() {
 // note notes a value, unless the setting is named, or was at the last reconcile.
 func (k *keeper) note(p *portIntent, name, value string) {
 	if !k.names(p, name) && !slices.ContainsFunc(decidedBy(name), p.annotations.wasApplied) {
-		k.notes[noteKey{name, p.key.String()}] = value
+		k.notes[stored.NoteKey{Name: name, Port: p.key.String()}] = value
 	}
 }
 
@@ -97,7 +95,7 @@ func (k *keeper) notePort(p *portIntent) {
 		return
 	}
 	if own == nil {
-		own = &tree.Listener{Protocol: plain.Protocol, Settings: k.carriedSettings(p.key), Pool: k.ownPool(p)}
+		own = &tree.Listener{Protocol: plain.Protocol, Settings: k.lastApplied.ReplacedListener(p.key), Pool: k.ownPool(p)}
 	}
 	k.noteProtocols(p, own, plain)
 	k.noteAllowedCIDRs(p, own)
@@ -128,7 +126,7 @@ func (k *keeper) noteProtocols(p *portIntent, own, plain *tree.Listener) {
 
 func (k *keeper) noteAllowedCIDRs(p *portIntent, own *tree.Listener) {
 	allowed := parseRanges(own.Settings.AllowedCIDRs)
-	if allowed.restricted(k.vipFamilies...) && k.lastApplied[globalIPv6] != "confined" {
+	if allowed.restricted(k.vipFamilies...) && !k.lastApplied.GlobalIPv6.Is(stored.Confined) {
 		k.note(p, rangesEntry, strings.Join(own.Settings.AllowedCIDRs, ","))
 	}
 }
@@ -145,7 +143,7 @@ func (k *keeper) notePool(p *portIntent, own, plain *tree.Pool) {
 		return k.weightOf(&m) != 1 || m.Backup || checkedApart
 	})
 	if tuned && !p.servedByPods {
-		k.note(p, tunedMembers, "weights and roles")
+		k.note(p, stored.TunedMembers, "weights and roles")
 	}
 }
 
@@ -171,7 +169,7 @@ func (k *keeper) noteCheck(p *portIntent, own *tree.Pool) {
 	}
 	port := ptr.Deref(monitorPortOf(own), 0)
 	if port != 0 || p.checkPort != 0 && own.Monitor.Type == "HTTP" {
-		k.note(p, checkedPort, strconv.Itoa(port))
+		k.note(p, stored.CheckedPort, strconv.Itoa(port))
 	}
 }
 
@@ -179,30 +177,31 @@ func (k *keeper) noteCheck(p *portIntent, own *tree.Pool) {
 func (k *keeper) noteService() {
 	note := func(is bool, name, value string) {
 		if is {
-			k.notes[noteKey{name: name}] = value
+			k.notes[stored.NoteKey{Name: name}] = value
 		}
 	}
 	unwatched := func(l *tree.Listener) bool { return l.Pool != nil && l.Pool.Monitor == nil }
-	note(slices.ContainsFunc(k.existing, unwatched), unwatchedPorts, "true")
+	note(slices.ContainsFunc(k.existing, unwatched), stored.UnwatchedPorts, "true")
 	// Clients in the cluster have bypassed TLS so far.
-	bypassed := k.shownMode() == "vip" && k.lastApplied[ipMode] == ""
+	namedMode, _ := k.lastApplied.Annotation(stored.AnnotationKey{Name: ipMode})
+	bypassed := k.shownMode() == "vip" && namedMode == ""
 	note(bypassed && slices.ContainsFunc(k.existing, terminates), ipMode, "vip")
 	showsVIP := k.facts.Balancer.HasVIP(k.knownAddresses[v1.IPv4Protocol])
-	note(k.families[0] == v1.IPv6Protocol && showsVIP, withoutFloatingIP, "true")
-	note(k.groupLimits(), onlyNamedSources, "true")
-	note(true, paddedKeys, strings.Join(k.padded, ","))
+	note(k.families[0] == v1.IPv6Protocol && showsVIP, stored.WithoutFloatingIP, "true")
+	note(k.groupLimits(), stored.OnlyNamedSources, "true")
+	note(true, stored.PaddedKeys, strings.Join(k.padded, ","))
 }
 
 // followsCloud reports whether a note has the value that the listener has now: certificates are renewed by hand, and
 // Octavia's defaults cannot be told from manual values.
 func followsCloud(name, value string) bool {
 	isCertificate := name == tlsContainer || name == sniContainers
-	return isCertificate || declared[name].Default == octaviasDefault || value == inCloud
+	return isCertificate || declared[name].Default == octaviasDefault || value == stored.InCloud
 }
 
-func (all notes) followCloud() bool {
+func anyFollowsCloud(all stored.Notes) bool {
 	for key, value := range all {
-		if followsCloud(key.name, value) {
+		if followsCloud(key.Name, value) {
 			return true
 		}
 	}
@@ -217,7 +216,7 @@ func (k *keeper) refreshNotes() {
 		portSetting{name: rangesEntry, field: setField(func(l *tree.Listener) *[]string { return &l.Settings.AllowedCIDRs })})
 	for _, l := range k.existing {
 		for _, row := range rows {
-			key := noteKey{row.name, l.Key().String()}
+			key := stored.NoteKey{Name: row.name, Port: l.Key().String()}
 			if value, noted := k.notes[key]; !noted || !followsCloud(row.name, value) {
 				continue
 			}
@@ -228,29 +227,12 @@ func (k *keeper) refreshNotes() {
 	}
 }
 
-// carriedSettings returns the settings of a listener that 0.3.0 has deleted to give the port another protocol; none if
-// the record has no such entry.
-func (intent *Intent) carriedSettings(key tree.Key) tree.ListenerSettings {
-	var c struct {
-		AllowedCIDRs    []string `json:"cidrs"`
-		ConnectionLimit *int     `json:"limit"`
-		Timeouts        [4]*int  `json:"timeouts"`
-	}
-	if json.Unmarshal([]byte(intent.lastApplied["replaced-listener."+key.String()]), &c) != nil {
-		return tree.ListenerSettings{}
-	}
-	return tree.ListenerSettings{
-		AllowedCIDRs: c.AllowedCIDRs, ConnectionLimit: c.ConnectionLimit,
-		TimeoutClientData: c.Timeouts[0], TimeoutMemberConnect: c.Timeouts[1], TimeoutMemberData: c.Timeouts[2], TimeoutTCPInspect: c.Timeouts[3],
-	}
-}
-
 // ManualSettings describes the noted settings of the ports, such as "connection-limit=77 (TCP/80)"; "" for none.
 func (intent Intent) ManualSettings() string {
 	var all []string
-	for _, group := range intent.notes.grouped() {
-		if group.ports[0] != "" && declared[group.name].Default != octaviasDefault {
-			all = append(all, group.name+"="+text.Short(group.value)+" ("+strings.Join(lists.Abridged(group.ports, 5), ", ")+")")
+	for _, group := range intent.notes.Grouped() {
+		if group.Ports[0] != "" && declared[group.Name].Default != octaviasDefault {
+			all = append(all, group.Name+"="+text.Short(group.Value)+" ("+strings.Join(lists.Abridged(group.Ports, 5), ", ")+")")
 		}
 	}
 	return strings.Join(all, "; ")
@@ -258,14 +240,14 @@ func (intent Intent) ManualSettings() string {
 
 // noticeManualSettings advises to name the noted settings that decide whether a client gets through.
 func (r *resolver) noticeManualSettings() {
-	for _, group := range r.notes.grouped() {
-		ports := strings.Join(lists.Abridged(group.ports, 5), ", ")
-		switch group.name {
+	for _, group := range r.notes.Grouped() {
+		ports := strings.Join(lists.Abridged(group.Ports, 5), ", ")
+		switch group.Name {
 		case rangesEntry:
 			r.advise(ManualSettingKept, "port %s allows only %s, which the Service does not specify; list the clients in %s",
-				ports, strings.Join(lists.Abridged(split(group.value), 10), ", "), sourceRangesField)
+				ports, strings.Join(lists.Abridged(split(group.Value), 10), ", "), sourceRangesField)
 		case proxyProtocol:
-			version := map[bool]string{false: "v1", true: "v2"}[tree.Protocol(group.value) == tree.ProxyV2]
+			version := map[bool]string{false: "v1", true: "v2"}[tree.Protocol(group.Value) == tree.ProxyV2]
 			r.advise(ManualSettingKept, "port %s sends the PROXY protocol, which the Service does not specify; set annotation %s to %s, or to false",
 				ports, Prefix+proxyProtocol, version)
 		}
@@ -274,8 +256,8 @@ func (r *resolver) noticeManualSettings() {
 
 // NotedClients returns the allowed CIDRs that were set by hand on a port of an adopted Service; nil if there are none.
 func NotedClients(service *v1.Service, port tree.Key) []string {
-	record := Input{Service: service}.lastApplied()
-	if allowed, found := record.notes(service.Namespace+"/"+service.Name).of(port, rangesEntry); found {
+	last := Input{Service: service}.lastApplied()
+	if allowed, found := last.Notes(service.Namespace+"/"+service.Name).Of(port, rangesEntry); found {
 		return split(allowed)
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/stored"
 )
 
 const (
@@ -33,8 +34,8 @@ type reader struct {
 	problems
 	texts map[string]string
 	ports portIndex
-	// lastApplied is the record of the last reconcile.
-	lastApplied lastApplied
+	// lastApplied is what the last reconcile has stored.
+	lastApplied stored.Settings
 	// served: the Service shows an address.
 	served bool
 	// held are not among the texts. refused are keys whose problems hold back the whole Service.

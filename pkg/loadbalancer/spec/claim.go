@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -55,12 +56,12 @@ func ClaimOf(in Input) Claim {
 		PortID:     intent.vip.port.value,
 		Ignored:    intent.ignoredBefore(),
 		Shown:      cmp.Or(shown...),
-		SharedWith: intent.lastApplied[sharedWith],
-		Replaces:   intent.lastApplied[replaces],
+		SharedWith: intent.lastApplied.SharedWith.Value(),
+		Replaces:   intent.lastApplied.Replaces.Value(),
 	}
 	if len(in.Service.Status.LoadBalancer.Ingress) > 0 { // a copy has the annotations, too
 		recorded := in.Service.Annotations[LoadBalancerAddress]
-		c.HadPortID = intent.lastApplied[portID]
+		c.HadPortID = intent.lastApplied.PortID.Value()
 		c.Recorded = recorded == c.Shown || slices.Contains(shown, recorded)
 	}
 	for i := range intent.ports {
@@ -87,9 +88,7 @@ func MentionsOf(service *v1.Service) Mentions {
 		port, _ := config.ParseUUID(text)
 		m.Addresses = append(m.Addresses, port)
 	}
-	if settings := service.Annotations[LoadBalancerSettings]; strings.Contains(settings, sharedWith) {
-		m.SharedWith = readLastApplied(settings)[sharedWith]
-	}
+	m.SharedWith = stored.SharedWith(service.Annotations[LoadBalancerSettings])
 	return m
 }
 

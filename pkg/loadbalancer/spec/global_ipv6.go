@@ -8,21 +8,13 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // A global IPv6 address needs no floating IP to be reached. So an internal Service without source ranges admits only
 // clients inside there. A Service that was open before this was enforced may have clients anywhere: it stays open, with a
 // notice.
-
-// One of these entries of lastApplied has the state of the Service's global address. 0.3.0 confines every Service that
-// has the first, so the states that may be open need another.
-const (
-	// globalIPv6 is "public" or "confined".
-	globalIPv6 = "global-ipv6"
-	// ipv6Clients is "open" for a Service that stays open, and "as asked" where its ranges or groups decide.
-	ipv6Clients = "ipv6-clients"
-)
 
 // GlobalIPv6 reports whether the prefix has IPv6 addresses that may be routed on the internet.
 func GlobalIPv6(p netip.Prefix) bool {
@@ -69,16 +61,15 @@ func (r *resolver) listenersLimit() bool {
 // recorded, the cloud shows it. It needs the backends.
 func (r *resolver) staysOpen() bool {
 	listeners := r.ownListeners()
-	copied := r.lastApplied[notedFor] != "" && r.lastApplied[notedFor] != r.recordName()
-	neverShown := !r.served && (r.lastApplied == nil || copied)
+	last := &r.lastApplied
+	neverShown := !r.served && (!last.Exists() || last.CopiedTo(r.namespacedName()))
 	switch {
-	case r.lastApplied[ipv6Clients] == "open":
+	case last.IPv6Clients.Is(stored.Open):
 		return r.served || len(listeners) > 0 && r.isOpenInCloud() // a copy of the Service has the entry too
-	case r.lastApplied[ipv6Clients] != "", r.lastApplied[globalIPv6] != "", r.hasRanges:
+	case last.IPv6Clients.HasValue(), last.GlobalIPv6.HasValue(), r.hasRanges:
 		return false
-	case len(listeners) == 0: // lost under a release that would have recorded a confinement
-		byOlderRelease := r.lastApplied != nil && r.lastApplied[adoptedID] == ""
-		return byOlderRelease && GlobalIPv6(tree.ParseRange(r.knownAddresses[v1.IPv6Protocol]))
+	case len(listeners) == 0: // the load balancer is lost
+		return last.PredatesIPv6State() && GlobalIPv6(tree.ParseRange(r.knownAddresses[v1.IPv6Protocol]))
 	case neverShown && !r.Adopted(r.facts.Balancer, r.facts.Shared):
 		return false // it became internal while its load balancer was created
 	}
@@ -117,24 +108,24 @@ func (r *resolver) confinesIPv6() bool {
 }
 
 // recordGlobalIPv6 records the state of the load balancer's global IPv6 address, if it has one.
-func (r *resolver) recordGlobalIPv6(applied lastApplied) {
+func (r *resolver) recordGlobalIPv6(applied *stored.Settings) {
 	global := func(vip tree.VIP) bool { return GlobalIPv6(tree.ParseRange(vip.Address)) }
 	if !slices.ContainsFunc(r.facts.Balancer.VIPs(), global) {
 		return
 	}
 	if !r.internal {
-		applied[globalIPv6] = "public"
+		applied.GlobalIPv6.Set(stored.Public)
 		return
 	}
 	r.findBackends()
 	findLegacyConfinement(r).record(applied, r.internetRanges)
 	switch {
 	case r.staysOpen():
-		applied[ipv6Clients] = "open"
+		applied.IPv6Clients.Set(stored.Open)
 	case r.confinesIPv6():
-		applied[globalIPv6] = "confined"
+		applied.GlobalIPv6.Set(stored.Confined)
 	default:
-		applied[ipv6Clients] = "as asked"
+		applied.IPv6Clients.Set(stored.AsAsked)
 	}
 }
 
@@ -143,7 +134,7 @@ func (r *resolver) confinedRanges(ranges rangesIntent) rangesIntent {
 	inner := r.innerRanges(v1.IPv6Protocol)
 	own := func(s tree.Subnet) bool { return s.ID == r.vipSubnet(v1.IPv6Protocol) || r.hasNodeAddress(s) }
 	inner = append(inner, cidrsOf(lists.Filter(r.facts.Subnets, own))...) // also on an external network
-	wasConfined := r.lastApplied[globalIPv6] == "confined" || len(r.confined) > 0
+	wasConfined := r.lastApplied.GlobalIPv6.Is(stored.Confined) || len(r.confined) > 0
 	if r.facts.UsableNetworks == nil && wasConfined {
 		inner = append(inner, r.admittedToday()...) // a list that cannot be read shuts nobody out
 	}

@@ -12,6 +12,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -144,7 +145,7 @@ func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []net
 // with source ranges keeps such sources, and gets no new one.
 func (r *resolver) mayAdmitUnasked(source netip.Prefix) bool {
 	theirs := lists.Find(lists.Pointers(r.facts.Groups), (*tree.SecurityGroup).Adopted)
-	if theirs == nil || !r.notes.has(onlyNamedSources) {
+	if theirs == nil || !r.notes.Has(stored.OnlyNamedSources) {
 		return true
 	}
 	return slices.ContainsFunc(theirs.Rules, func(rule tree.Rule) bool { return rule.RemotePrefix == source.String() })

@@ -14,6 +14,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/telemetry"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -109,13 +110,14 @@ func (r *reader) mayHold(in Input, key string) bool {
 // holdBack adds a notice for each value that is held back, and keeps the settings whose present state the Service
 // itself shows. For those of ports, see keeper.
 func (intent *Intent) holdBack(held heldBack) {
+	kept := map[stored.AnnotationKey]string{}
 	for key, p := range held {
 		intent.notice(SettingHeldBack, "%v. Until then %s", p, heldEffect(key))
-		entry := strings.TrimPrefix(key, Prefix)
-		if value, found := intent.lastApplied[entry]; found {
-			intent.applied[entry] = value
+		if value, found := intent.lastApplied.Annotation(storedKey(key)); found {
+			kept[storedKey(key)] = value
 		}
 	}
+	intent.applied.AddAnnotations(kept)
 	if held.has(keepFloatingIP) {
 		intent.keepFloatingIP = true
 	}
@@ -123,14 +125,14 @@ func (intent *Intent) holdBack(held heldBack) {
 		intent.creation.tags = nil // none is added, and obsoleteTags removes none
 	}
 	for _, name := range lists.Filter(tagLists, held.has) {
-		intent.addedTags[name], _ = parseTags(intent.lastApplied[name]) // a record that was tampered with adds none
+		intent.addedTags[name], _ = parseTags(string(tagsEntry(&intent.lastApplied, name).Value())) // an entry that was tampered with adds none
 	}
 	if held.has(memberSubnetID) {
-		intent.vip.memberSetting.value = intent.lastApplied[memberSubnetID]
-		intent.vip.memberSubnet = cmp.Or(intent.lastApplied[memberSubnetID], intent.vip.memberSubnet)
+		intent.vip.memberSetting.value = intent.lastApplied.MemberSubnetID.Value()
+		intent.vip.memberSubnet = cmp.Or(intent.lastApplied.MemberSubnetID.Value(), intent.vip.memberSubnet)
 	}
 	if held.has(subnetID) {
-		intent.vip.subnet.value = cmp.Or(intent.lastApplied[subnetID], intent.vip.subnet.value)
+		intent.vip.subnet.value = cmp.Or(intent.lastApplied.SubnetID.Value(), intent.vip.subnet.value)
 	}
 	derived := intent.config.EnableIngressHostname && strings.HasSuffix(intent.shownIngress.Hostname, intent.config.IngressHostnameSuffix)
 	if held.has(hostname) && !derived {
@@ -201,14 +203,7 @@ func ignoredPadding(in Input, key string) bool {
 	if key == internalLB && (trimmed != "true" || !isPublic(ShownAddress(in.Service))) {
 		return false
 	}
-	switch record := in.lastApplied(); {
-	case record == nil:
-		return true
-	case record[notedFor] != "":
-		return slices.Contains(split(record[notePrefix+paddedKeys]), key)
-	default:
-		return record[adoptedID] != "" && record[strings.TrimPrefix(key, Prefix)] == ""
-	}
+	return in.lastApplied().NeverAppliedPadded(key, storedKey(key))
 }
 
 func isPublic(text string) bool {

@@ -8,6 +8,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -38,6 +39,20 @@ func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 	return all
 }
 
+// entry returns the entry that has the setting's value if that was requested; nil for the provider, which has none.
+func (p immutableSetting) entry(s *stored.Settings) *stored.Entry[string] {
+	return map[string]*stored.Entry[string]{
+		flavorID: &s.FlavorID, zone: &s.AvailabilityZone, subnetID: &s.SubnetID, networkID: &s.NetworkID, portID: &s.PortID,
+		additionalID: &s.AdditionalSubnetID, floatNetworkID: &s.FloatingNetworkID,
+	}[p.name]
+}
+
+// wasRequested reports whether the last reconcile has stored the setting's actual value as requested.
+func (intent *Intent) wasRequested(p immutableSetting) bool {
+	entry := p.entry(&intent.lastApplied)
+	return entry != nil && entry.Is(p.actual)
+}
+
 const adviceNewAddress = "an attached floating IP is not replaced; make the Service internal and then external again to get a new one"
 
 // from names the place where a setting is written.
@@ -63,7 +78,7 @@ func (r *resolver) noticeIgnored(p immutableSetting) {
 	case p.wanted.value != "":
 		r.noticeOrAdvise(p.wanted.key != "", SettingIsFixed, "%s asks for %s, but the load balancer has %s, %s",
 			p.wanted.from(p.name), text.Short(p.wanted.value), cmp.Or(p.actual, "none"), r.howToApply(p.name))
-	case r.lastApplied[p.name] == p.actual:
+	case r.wasRequested(p):
 		r.advise(SettingIsFixed, "%s was removed, but the load balancer still has %s, %s", p.name, p.actual, r.howToApply(p.name))
 	}
 }
@@ -102,10 +117,12 @@ func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, su
 	say := func(format string, args ...any) []Notice {
 		return []Notice{{Reason: SettingIsFixed, Message: fmt.Sprintf(format, args...) + "; " + adviceNewAddress, Advice: !demands}}
 	}
-	switch network := intent.floating.network; {
+	network := intent.floating.network
+	removed := network.value == "" && intent.lastApplied.FloatingNetworkID.Is(ip.NetworkID)
+	switch {
 	case ip.NetworkID != "" && network.value != "" && network.value != ip.NetworkID:
 		return say("%s asks for %s, but floating IP %s is in network %s", network.from(floatNetworkID), network.value, ip.Address, ip.NetworkID)
-	case ip.NetworkID != "" && network.value == "" && floating.NetworkID != ip.NetworkID && intent.lastApplied[floatNetworkID] == ip.NetworkID:
+	case ip.NetworkID != "" && removed && floating.NetworkID != ip.NetworkID:
 		return say("%s was removed, but floating IP %s is still in network %s", floatNetworkID, ip.Address, ip.NetworkID)
 	case floating.BlockedReason != "":
 		return say("%s", floating.BlockedReason)

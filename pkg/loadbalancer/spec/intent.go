@@ -16,6 +16,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/text"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -83,10 +84,10 @@ type Intent struct {
 	whyNoNodes string
 	// affinitySeconds is 0 without session affinity.
 	affinitySeconds int
-	// lastApplied is the record of the last reconcile, applied that of this one.
-	lastApplied, applied lastApplied
-	notes                notes
-	// adopting: the notes were just taken, and the record lacks them.
+	// lastApplied is what the last reconcile has stored, and applied what this one is going to store.
+	lastApplied, applied stored.Settings
+	notes                stored.Notes
+	// adopting: the notes were just taken, and lastApplied lacks them.
 	adopting bool
 	// notesCurrent: the notes have been compared with the load balancer.
 	notesCurrent bool

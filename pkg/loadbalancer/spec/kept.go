@@ -112,7 +112,7 @@ func (k *keeper) staying(p *portIntent, row *portSetting) (text string, stays bo
 			return text, true
 		}
 	}
-	return k.notes.of(p.key, row.name)
+	return k.notes.Of(p.key, row.name)
 }
 
 // fits reports whether a value that stays works with the rest of a desired listener.
@@ -173,7 +173,7 @@ func (intent Intent) asServed(desired tree.Desired, actual tree.Actual) Intent {
 		}
 		needsProxy = needsProxy || isProxy(p.pool) || len(p.secrets) > 0
 	}
-	if intent.notes.has(ipMode) && !needsProxy {
+	if intent.notes.Has(ipMode) && !needsProxy {
 		intent.ipMode = "vip"
 	}
 	return intent

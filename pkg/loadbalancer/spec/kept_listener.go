@@ -28,7 +28,7 @@ func (k *keeper) keepProtocols(p *portIntent) {
 	if from != nil && from.Protocol != p.listener && from.Protocol != tree.Prometheus {
 		p.speak(from)
 	}
-	if noted, found := k.notes.of(p.key, proxyProtocol); found {
+	if noted, found := k.notes.Of(p.key, proxyProtocol); found {
 		p.pool = tree.Protocol(noted)
 	}
 	switch pool := k.sourcePool(p, proxyProtocol); {
@@ -92,10 +92,10 @@ func (k *keeper) protocolSource(p *portIntent) *tree.Listener {
 
 // notedProtocol returns a listener with the noted protocol and certificate of a port, or nil.
 func (k *keeper) notedProtocol(p *portIntent) *tree.Listener {
-	if ref, found := k.notes.of(p.key, tlsContainer); found {
+	if ref, found := k.notes.Of(p.key, tlsContainer); found {
 		return &tree.Listener{Protocol: tree.TerminatedHTTPS, Settings: tree.ListenerSettings{DefaultTLSContainerRef: &ref, HSTS: &tree.HSTS{}}}
 	}
-	if noted, found := k.notes.of(p.key, protocol); found {
+	if noted, found := k.notes.Of(p.key, protocol); found {
 		return &tree.Listener{Protocol: tree.Protocol(noted)}
 	}
 	return nil
@@ -141,7 +141,7 @@ func (k *keeper) checkHeldTLS(p *portIntent) {
 
 // keepAllowedCIDRs gives a listener its noted allowed CIDRs. A port that was limited by hand is never served without them.
 func (k *keeper) keepAllowedCIDRs(p *portIntent, l *tree.Listener) {
-	text, isNoted := k.notes.of(p.key, rangesEntry)
+	text, isNoted := k.notes.Of(p.key, rangesEntry)
 	if k.hasVIPGroups() {
 		return
 	}

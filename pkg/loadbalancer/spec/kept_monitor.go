@@ -3,12 +3,12 @@ package spec
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -29,7 +29,7 @@ func (k *keeper) chooseMonitor(p *portIntent) (monitor *tree.Monitor, memberPort
 		return p.checkLike(from.Monitor), monitorPortOf(from)
 	}
 	onlyKubeProxy := k.mustAskKubeProxy(p)
-	if _, noted := k.notes.of(p.key, enableMonitor); noted {
+	if _, noted := k.notes.Of(p.key, enableMonitor); noted {
 		p.monitor.enabled.value = true
 	}
 	if p.monitor.enabled.value || k.monitorsUnasked(p) {
@@ -50,13 +50,13 @@ func (k *keeper) mustAskKubeProxy(p *portIntent) bool {
 // notedCheck returns a monitor with the noted type, and the noted port of its members or nil.
 func (k *keeper) notedCheck(p *portIntent, asked *tree.Monitor) (monitor *tree.Monitor, memberPort *int) {
 	monitor = asked
-	if kind, noted := k.notes.of(p.key, monitorProtocol); noted {
+	if kind, noted := k.notes.Of(p.key, monitorProtocol); noted {
 		monitor = p.timedMonitor(kind)
 		if kind == "HTTP" || kind == "HTTPS" {
 			monitor.HTTPMethod, monitor.URLPath, monitor.ExpectedCodes = new("GET"), new("/"), new("200")
 		}
 	}
-	if port, noted := k.notes.of(p.key, checkedPort); noted {
+	if port, noted := k.notes.Of(p.key, stored.CheckedPort); noted {
 		memberPort = new(numberIn(port))
 	}
 	return monitor, memberPort
@@ -99,14 +99,14 @@ func probedPort(pool *tree.Pool) int {
 // member would fail.
 func (k *keeper) probesFormerPort(p *portIntent, pool *tree.Pool) bool {
 	if asksKubeProxyPath(pool) && len(pool.Members) == 0 { // no member shows the port
-		return p.checkPort == 0 && k.lastApplied[checkPortEntry] != ""
+		return p.checkPort == 0 && k.lastApplied.HealthCheckNodePort.HasValue()
 	}
 	port := probedPort(pool)
 	if port == 0 || port == p.checkPort {
 		return false
 	}
 	byController := strings.HasPrefix(pool.Monitor.Name, "monitor_")
-	return byController || k.lastApplied[checkPortEntry] == strconv.Itoa(port)
+	return byController || k.lastApplied.HealthCheckNodePort.Is(stored.NumberOf(port))
 }
 
 // monitorsUnasked reports whether a port with externalTrafficPolicy=Local has a monitor although nothing asks for one.
@@ -121,7 +121,7 @@ func (k *keeper) monitorsUnasked(p *portIntent) bool {
 		return true
 	case k.caps.ThirdParty():
 		return false
-	case !k.notes.has(unwatchedPorts):
+	case !k.notes.Has(stored.UnwatchedPorts):
 		return true
 	}
 	return k.byKey[p.key] == nil && slices.ContainsFunc(k.existing, func(l *tree.Listener) bool { return probedPort(l.Pool) == p.checkPort })

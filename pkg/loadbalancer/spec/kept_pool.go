@@ -7,12 +7,13 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // keepMethod gives the port the method that stays, as if an annotation named it. p is the caller's copy.
 func (k *keeper) keepMethod(p *portIntent) {
-	kept, stays := k.notes.of(p.key, method)
+	kept, stays := k.notes.Of(p.key, method)
 	if pool := k.sourcePool(p, method); pool != nil && pool.Settings.Method != nil {
 		kept, stays = *pool.Settings.Method, true
 	}
@@ -32,7 +33,7 @@ func (k *keeper) claimPool(p *portIntent, desired *tree.Pool) {
 // its address, so that it keeps its state at another NodePort. monitorPort is where members are checked, if that stays.
 func (k *keeper) keepMembers(p *portIntent, members []tree.Member, monitorPort *int) {
 	existing := ptr.Deref(k.ownPool(p), tree.Pool{}).Members
-	_, tuned := k.notes.of(p.key, tunedMembers)
+	_, tuned := k.notes.Of(p.key, stored.TunedMembers)
 	for _, m := range lists.Pointers(members) {
 		i, found := slices.BinarySearchFunc(existing, m.Address, func(at tree.Member, address string) int { return cmp.Compare(at.Address, address) })
 		at := &tree.Member{}
@@ -74,7 +75,7 @@ func setWeight(m *tree.Member, weight int) {
 // weightOf is the weight of an existing member while its node is not drained.
 func (k *keeper) weightOf(m *tree.Member) int {
 	weight := cmp.Or(ptr.Deref(m.Weight, 1), m.DrainedFrom)
-	drainedByOlderRelease := weight == 0 && k.lastApplied != nil && k.lastApplied[adoptedID] == ""
+	drainedByOlderRelease := weight == 0 && k.lastApplied.PredatesAdoptedEntry()
 	if drainedByOlderRelease {
 		return 1
 	}

@@ -2,7 +2,6 @@ package spec
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 
@@ -11,11 +10,9 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
-
-// ignoredAddress records the value of spec.loadBalancerIP that a Service had, without effect, when it was taken over.
-const ignoredAddress = "ignored-address"
 
 // KeepingAddress returns the intent without a late spec.loadBalancerIP. openstack-cloud-controller-manager reads that
 // field only while the VIP has no floating IP, so clients use another address than the Service names. The value stays
@@ -25,14 +22,12 @@ func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
 	differs := intent.asksByField() && held != nil && held.Address != asked.value
 	if differs && intent.cameWithRequest(actual, held) {
 		intent.floating.address = setting[string]{}
-		intent.applied = maps.Clone(intent.applied)
-		intent.applied[ignoredAddress] = asked.value
+		intent.applied.IgnoredAddress.Set(asked.value)
 		intent.notices = slices.Clone(intent.notices)
 		intent.notice(SettingIsFixed, "%s asks for %s, but the Service was migrated with %s, and keeps that address; remove the field, or move the Service with: %s",
 			asked.key, asked.value, held.Address, text.Commandf("kubectl annotate service --overwrite -n %s %s %s", intent.service.Namespace, intent.service.Name, Prefix+balancerIP+"="+asked.value))
-	} else if !differs && intent.lastApplied[ignoredAddress] != "" {
-		intent.lastApplied = maps.Clone(intent.lastApplied)
-		delete(intent.lastApplied, ignoredAddress)
+	} else if !differs && intent.lastApplied.IgnoredAddress.HasValue() {
+		intent.lastApplied.IgnoredAddress.Remove()
 	}
 	return intent
 }
@@ -44,13 +39,13 @@ func (intent *Intent) asksByField() bool {
 
 // ignoredBefore reports whether the last reconcile has ignored the floating IP that the Service asks for.
 func (intent *Intent) ignoredBefore() bool {
-	return intent.asksByField() && intent.lastApplied[ignoredAddress] == intent.floating.address.value
+	return intent.asksByField() && intent.lastApplied.IgnoredAddress.Is(intent.floating.address.value)
 }
 
 // cameWithRequest reports whether the Service has asked for its floating IP since before the takeover. Without a record
 // the cloud's objects tell, also after the tag of adoption.
 func (intent *Intent) cameWithRequest(actual tree.Actual, held *tree.FloatingIP) bool {
-	if intent.lastApplied != nil {
+	if intent.lastApplied.Exists() {
 		return intent.ignoredBefore()
 	}
 	unmarkedAddress := strings.HasPrefix(held.Description, owner.FloatingIPPrefix) && !owner.HasClusterMark(held.Description)
@@ -74,7 +69,7 @@ func (intent *Intent) heldFloatingIP(actual tree.Actual) *tree.FloatingIP {
 // openstack-cloud-controller-manager gives none to a Service that prefers IPv6, even if the VIP is an IPv4 address.
 func (intent Intent) StaysPrivate(actual tree.Actual) *Notice {
 	b := actual.Balancer
-	noted := b != nil && actual.Owned && intent.withNotesOf(actual).notes.has(withoutFloatingIP)
+	noted := b != nil && actual.Owned && intent.withNotesOf(actual).notes.Has(stored.WithoutFloatingIP)
 	if !noted || intent.floating.address.key == Prefix+balancerIP {
 		return nil
 	}

@@ -10,16 +10,8 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
-)
-
-// The entries of lastApplied that store a legacyConfinement.
-const (
-	// confinedPorts is a list of ports, or everyPort.
-	confinedPorts = "confined-ports"
-	everyPort     = "all"
-	// confinedWith has the Service's internetRanges at the time of the upgrade.
-	confinedWith = "confined-ranges"
 )
 
 // legacyConfinement lists the ports of an internal Service that 0.3.0 closed to the IPv6 internet, and that the current
@@ -27,31 +19,31 @@ const (
 // open Service. These ports stay confined until the Service's internetRanges change.
 type legacyConfinement []string
 
-func (c legacyConfinement) coversService() bool { return slices.Contains(c, everyPort) }
+func (c legacyConfinement) coversService() bool { return slices.Contains(c, stored.EveryPort) }
 
 func (c legacyConfinement) covers(port tree.Key) bool {
 	return c.coversService() || slices.Contains(c, port.String())
 }
 
-// findLegacyConfinement reads the confinement from the record or, at the upgrade, from the cloud.
+// findLegacyConfinement reads the confinement from the stored settings or, at the upgrade, from the cloud.
 func findLegacyConfinement(r *resolver) legacyConfinement {
 	if !r.internal || r.hasRanges && r.internetRanges == "" || !r.hasGlobalVIP() {
 		return nil
 	}
-	record := r.lastApplied
-	if upgraded := record[limitedBy] != "" || record[ipv6Clients] != "" || record[notedFor] != ""; upgraded { // entries since 0.4.0
-		recorded := legacyConfinement(split(record[confinedPorts]))
-		openedSince := recorded.coversService() && record[ipv6Clients] != ""
-		if openedSince || record[confinedWith] != r.internetRanges {
+	last := &r.lastApplied
+	if last.WrittenSince040() {
+		recorded := legacyConfinement(last.ConfinedPorts.Value().Items())
+		openedSince := recorded.coversService() && last.IPv6Clients.HasValue()
+		if openedSince || !last.ConfinedRanges.Is(stored.List(r.internetRanges)) {
 			return nil
 		}
 		return recorded
 	}
-	if r.hasRanges && record[globalIPv6] == "confined" && !r.isOpenInCloud() {
-		return legacyConfinement{everyPort}
+	if r.hasRanges && last.GlobalIPv6.Is(stored.Confined) && !r.isOpenInCloud() {
+		return legacyConfinement{stored.EveryPort}
 	}
 	confinedByDefault := !r.hasRanges && !r.staysOpen()
-	newlyInternal := !r.served || record[globalIPv6] == "public"
+	newlyInternal := !r.served || last.GlobalIPv6.Is(stored.Public)
 	if confinedByDefault || newlyInternal {
 		return nil
 	}
@@ -59,10 +51,10 @@ func findLegacyConfinement(r *resolver) legacyConfinement {
 }
 
 // record stores the confinement, if there is one.
-func (c legacyConfinement) record(applied lastApplied, internetRanges string) {
+func (c legacyConfinement) record(applied *stored.Settings, internetRanges string) {
 	if len(c) > 0 {
-		applied[confinedPorts] = strings.Join(c, ",")
-		applied[confinedWith] = internetRanges
+		applied.ConfinedPorts.Set(stored.ListOf(c))
+		applied.ConfinedRanges.Set(stored.List(internetRanges))
 	}
 }
 
@@ -94,5 +86,5 @@ func looksConfined(l *tree.Listener) bool {
 // StaysConfined reports whether the controller keeps ports of a Service closed to the IPv6 internet because release
 // 0.3.0 did, whatever the source ranges allow.
 func StaysConfined(service *v1.Service) bool {
-	return Input{Service: service}.lastApplied()[confinedPorts] != ""
+	return Input{Service: service}.lastApplied().ConfinedPorts.HasValue()
 }

@@ -4,18 +4,14 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
-
-// notedPorts is the entry of lastApplied with the Service's ports and their NodePorts, as in "TCP/80=30080,UDP/53=30053".
-// It exists while allowed CIDRs are noted, and distinguishes a new port from one whose listener is missing.
-const notedPorts = "noted-ports"
 
 // manualRanges updates the noted allowed CIDRs of an adopted Service that sets no source ranges. The operator maintains
 // these lists in the cloud, so a restriction found on a listener replaces the note. A listener that allows all clients
@@ -30,11 +26,11 @@ type manualRanges struct {
 
 // updateManualRanges replaces the keeper's notes with a copy that has the current allowed CIDRs.
 func updateManualRanges(k *keeper) {
-	m := manualRanges{keeper: k, allowed: map[string]string{}, previous: k.lastApplied.ports(), current: nodePortsOf(k.ports)}
+	m := manualRanges{keeper: k, allowed: map[string]string{}, previous: k.lastApplied.NotedPorts.Value().ByPort(), current: nodePortsOf(k.ports)}
 	if !k.adopting {
-		m.allowed = k.lastApplied.notes(k.recordName()).ranges()
+		m.allowed = k.lastApplied.Notes(k.namespacedName()).Ranges()
 	}
-	maps.Copy(m.allowed, k.notes.ranges())
+	maps.Copy(m.allowed, k.notes.Ranges())
 	if !k.adopted && len(m.allowed) == 0 {
 		return
 	}
@@ -46,7 +42,7 @@ func updateManualRanges(k *keeper) {
 			allowed = cmp.Or(m.inherited(p), allowed)
 		}
 		if allowed != "" && !k.names(p, rangesEntry) {
-			k.notes[noteKey{rangesEntry, p.key.String()}] = allowed
+			k.notes[stored.NoteKey{Name: rangesEntry, Port: p.key.String()}] = allowed
 		}
 	}
 }
@@ -72,20 +68,14 @@ func (m manualRanges) readListeners() {
 
 // controllerSetRanges reports whether the listeners may have source ranges that the controller wrote.
 func (m manualRanges) controllerSetRanges() bool {
-	k, record := m.keeper, m.keeper.lastApplied
-	if k.facts.Exposed || record[rangesEntry] != "" {
-		return true
-	}
-	// 0.4.0 recorded only limitedBy, which an internal Service at a global IPv6 address has without source ranges too.
-	cannotConfine := record[ipv6Clients] != "" && !k.listenersLimit()
-	forIPv6 := record[globalIPv6] == "confined" || record[ipv6Clients] == "open" || cannotConfine
-	return record[limitedBy] == byListeners && !forIPv6
+	k := m.keeper
+	return k.facts.Exposed || k.lastApplied.ControllerSetRanges(k.listenersLimit())
 }
 
 // controllerConfined reports whether a listener's allowed CIDRs are the result of confinedRanges.
 func (m manualRanges) controllerConfined(l *tree.Listener) bool {
 	noted, actual := parseRanges(split(m.allowed[l.Key().String()])), parseRanges(l.Settings.AllowedCIDRs)
-	needsConfinement := m.keeper.lastApplied[globalIPv6] == "confined" && noted.allowsIPv6Internet()
+	needsConfinement := m.keeper.lastApplied.GlobalIPv6.Is(stored.Confined) && noted.allowsIPv6Internet()
 	restrictsIPv4 := slices.Contains(m.keeper.vipFamilies, v1.IPv4Protocol) && actual.restricted(v1.IPv4Protocol)
 	editedIPv4 := restrictsIPv4 && !slices.Equal(actual.of(v1.IPv4Protocol), noted.of(v1.IPv4Protocol))
 	return needsConfinement && looksConfined(l) && !editedIPv4
@@ -107,7 +97,7 @@ func (m manualRanges) inherited(p *portIntent) string {
 		}
 	}
 	distinct := lists.Unique(lists.Map(slices.Collect(maps.Keys(m.previous)), func(old string) string { return m.allowed[old] }))
-	if knownToBeNew := m.keeper.lastApplied[notedPorts] != ""; knownToBeNew && len(distinct) == 1 {
+	if knownToBeNew := m.keeper.lastApplied.NotedPorts.HasValue(); knownToBeNew && len(distinct) == 1 {
 		return distinct[0]
 	}
 	return ""
@@ -132,52 +122,34 @@ func nodePortsOf(ports []portIntent) map[string]int {
 	return all
 }
 
-// ranges returns the noted allowed CIDRs by port.
-func (all notes) ranges() map[string]string {
-	byPort := map[string]string{}
-	for key, value := range all {
-		if key.name == rangesEntry {
-			byPort[key.port] = value
-		}
+// recordPorts stores the ports with their NodePorts while allowed CIDRs are noted.
+func (intent *Intent) recordPorts(applied *stored.Settings) {
+	if len(intent.notes.Ranges()) == 0 {
+		applied.NotedPorts.Remove()
+		return
 	}
-	return byPort
+	applied.NotedPorts.Set(stored.NodePortsOf(lists.Map(intent.ports, func(p portIntent) stored.NodePort {
+		return stored.NodePort{Port: p.key.String(), Number: int(p.port.NodePort)}
+	})))
 }
 
-// ports parses the entry notedPorts.
-func (l lastApplied) ports() map[string]int {
-	all := map[string]int{}
-	for _, pair := range split(l[notedPorts]) {
-		port, nodePort, _ := strings.Cut(pair, "=")
-		all[port] = numberIn(nodePort)
-	}
-	return all
-}
-
-// setPorts writes the entry notedPorts, or removes it if no allowed CIDRs are noted.
-func (l lastApplied) setPorts(ports []portIntent, all notes) {
-	delete(l, notedPorts)
-	if len(all.ranges()) > 0 {
-		pairs := lists.Map(ports, func(p portIntent) string { return p.key.String() + "=" + strconv.Itoa(int(p.port.NodePort)) })
-		l[notedPorts] = strings.Join(pairs, ",")
-	}
-}
-
-// withRangesOf returns a copy of the record that has the intent's noted allowed CIDRs, and records whether the controller
-// is about to write ranges of its own. It removes nothing, because the Service may be invalid.
-func (l lastApplied) withRangesOf(intent *Intent) lastApplied {
-	next, all := maps.Clone(l), l.notes(intent.recordName())
-	if all == nil {
+// lastAppliedWithRanges returns lastApplied with the intent's noted allowed CIDRs, and with whether the controller is
+// about to write ranges of its own. It removes nothing, because the Service may be invalid.
+func (intent *Intent) lastAppliedWithRanges() stored.Settings {
+	next := intent.lastApplied
+	notes := next.Notes(intent.namespacedName())
+	if notes == nil {
 		return next
 	}
-	for port, allowed := range intent.notes.ranges() {
-		all[noteKey{rangesEntry, port}] = allowed
+	for port, allowed := range intent.notes.Ranges() {
+		notes[stored.NoteKey{Name: rangesEntry, Port: port}] = allowed
 	}
-	next.setNotes(intent.recordName(), all)
-	if named := intent.applied[rangesEntry]; named != "" {
-		next[rangesEntry] = named
+	next.SetNotes(intent.namespacedName(), notes)
+	if intent.applied.SourceRanges.HasValue() {
+		next.SourceRanges = intent.applied.SourceRanges
 	}
-	if intent.applied[globalIPv6] == "confined" {
-		next[globalIPv6] = "confined"
+	if intent.applied.GlobalIPv6.Is(stored.Confined) {
+		next.GlobalIPv6.Set(stored.Confined)
 	}
 	return next
 }

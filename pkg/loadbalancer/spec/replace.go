@@ -25,7 +25,7 @@ func (in Input) Request() string {
 // FulfilledRequest returns the digest of the last request that a load balancer of the Service has fulfilled, or "". The
 // load balancer and the Service both record it, because either can lose its record.
 func (intent *Intent) FulfilledRequest(b *tree.Balancer) string {
-	return cmp.Or(b.Origin().Request, intent.lastApplied[replace])
+	return cmp.Or(b.Origin().Request, intent.lastApplied.FulfilledRequest.Value())
 }
 
 // Like returns the intent whose next load balancer gets the provider, flavor and availability zone of b.

@@ -68,7 +68,7 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 // keep-floatingip is invalid the address is kept: a released address may be lost forever.
 func DesiredForDeletion(in Input) tree.Desired {
 	service := ServiceOf(in.Service)
-	port, _ := config.ParseUUID(cmp.Or(in.lastApplied()[portID], strings.TrimSpace(in.Service.Annotations[PortID])))
+	port, _ := config.ParseUUID(cmp.Or(in.lastApplied().PortID.Value(), strings.TrimSpace(in.Service.Annotations[PortID])))
 	return tree.Desired{
 		Balancer: tree.Balancer{VIP: tree.VIP{PortID: port}},
 		Cluster:  in.Cluster, Service: service, BalancerName: in.Cluster.BalancerName(service), Gone: true,

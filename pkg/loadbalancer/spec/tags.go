@@ -7,6 +7,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -39,11 +40,25 @@ func parseTags(text string) (parsed []string, advice string) {
 	return parsed, ""
 }
 
-// record notes the lists, so that a tag is removed when it leaves its list.
-func (a addedTags) record(applied lastApplied) {
+// tagsEntry returns the entry of the annotation tags, or of one of tagLists.
+func tagsEntry(s *stored.Settings, name string) *stored.Entry[stored.List] {
+	switch name {
+	case balancerTags:
+		return &s.BalancerTags
+	case listenerTags:
+		return &s.ListenerTags
+	case poolTags:
+		return &s.PoolTags
+	default:
+		return &s.Tags
+	}
+}
+
+// record stores the lists, so that a tag is removed when it leaves its list.
+func (a addedTags) record(applied *stored.Settings) {
 	for name, list := range a {
 		if len(list) > 0 {
-			applied[name] = strings.Join(list, ",")
+			tagsEntry(applied, name).Set(stored.ListOf(list))
 		}
 	}
 }
@@ -53,7 +68,7 @@ func (intent *Intent) droppedTags(name string, wanted []string) []string {
 	if intent.annotations.held.has(name) {
 		return nil
 	}
-	return slices.DeleteFunc(split(intent.lastApplied[name]), func(tag string) bool { return slices.Contains(wanted, tag) || isOwnershipTag(tag) })
+	return slices.DeleteFunc(tagsEntry(&intent.lastApplied, name).Value().Items(), func(tag string) bool { return slices.Contains(wanted, tag) || isOwnershipTag(tag) })
 }
 
 // obsoleteTags are tags that were applied to the load balancer and are no longer requested.

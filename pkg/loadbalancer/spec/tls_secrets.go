@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -69,19 +70,19 @@ func (intent Intent) Secrets() []string {
 // HasCertificates reports whether the Service names Secrets with certificates or did so at its last reconcile: some of
 // them may be in Barbican.
 func HasCertificates(in Input) bool {
-	had := func(record string) bool { return len(secretsIn(readLastApplied(record), Prefix)) > 0 }
-	return len(secretsIn(in.Service.Annotations, "")) > 0 || had(in.Service.Annotations[LoadBalancerSettings]) || had(in.Settings)
+	had := func(settings string) bool { return stored.Parse(settings).HasTLSSecrets() }
+	return len(secretsIn(in.Service.Annotations)) > 0 || had(in.Service.Annotations[LoadBalancerSettings]) || had(in.Settings)
 }
 
 // NamesSecret reports whether the Service asks for the certificate in a Secret of its namespace.
 func NamesSecret(service *v1.Service, secret string) bool {
-	return slices.Contains(secretsIn(service.Annotations, ""), secret)
+	return slices.Contains(secretsIn(service.Annotations), secret)
 }
 
-// secretsIn returns the Secrets that annotations name, whose keys lack a prefix.
-func secretsIn(annotations map[string]string, prefix string) (names []string) {
+// secretsIn returns the Secrets that annotations name.
+func secretsIn(annotations map[string]string) (names []string) {
 	for key, text := range annotations {
-		if nameOf(prefix+key) == tlsSecrets {
+		if nameOf(key) == tlsSecrets {
 			names = append(names, split(text)...)
 		}
 	}

@@ -83,14 +83,14 @@ func (r *resolver) firstVIP() (tree.VIP, v1.IPFamily) {
 // nor its class chooses a subnet: cloud.conf or the first node may have changed. It is nil if there is none, or in doubt.
 func (r *resolver) formerSubnet() *tree.Subnet {
 	chooses := r.vip.placedBy() != "" || len(r.vip.addresses) > 0
-	if chooses || r.lastApplied[sharedWith] != "" {
+	if chooses || r.lastApplied.SharedWith.HasValue() {
 		return nil
 	}
 	found := lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool {
 		if !s.Contains(r.knownAddresses[r.families[0]]) || r.facts.external(s.ID) {
 			return false
 		}
-		return s.ID == r.lastApplied[subnetID] || r.hasNodeAddress(s)
+		return r.lastApplied.SubnetID.Is(s.ID) || r.hasNodeAddress(s)
 	})
 	if len(found) != 1 || found[0].ID == r.vip.subnet.value {
 		return nil

@@ -1,0 +1,33 @@
+package stored
+
+// Entry is the value of one entry. The zero value is an absent entry, which differs from an empty one. An Entry keeps
+// any text, so a value that a later release has added to an enumeration is written back unchanged.
+type Entry[T ~string] struct {
+	value   T
+	present bool
+}
+
+// Value returns the value; "" if the entry is absent.
+func (e Entry[T]) Value() T { return e.value }
+
+// HasValue reports whether the entry is neither absent nor empty.
+func (e Entry[T]) HasValue() bool { return e.value != "" }
+
+// Is reports whether Value returns the value.
+func (e Entry[T]) Is(value T) bool { return e.value == value }
+
+// Set makes the entry present, also with an empty value.
+func (e *Entry[T]) Set(value T) { *e = Entry[T]{value: value, present: true} }
+
+// Remove makes the entry absent.
+func (e *Entry[T]) Remove() { *e = Entry[T]{} }
+
+// field is an Entry of any type, for the parser and the encoder.
+type field interface {
+	text() (text string, present bool)
+	setText(text string)
+}
+
+func (e *Entry[T]) text() (text string, present bool) { return string(e.value), e.present }
+
+func (e *Entry[T]) setText(text string) { e.Set(T(text)) }

@@ -1,0 +1,29 @@
+package stored
+
+import (
+	"encoding/json"
+
+	"underlay/pkg/loadbalancer/tree"
+)
+
+const replacedListenerPrefix = "replaced-listener."
+
+// replacedListener is a JSON object with the settings of a listener. Only 0.3.0 writes it.
+type replacedListener string
+
+// ReplacedListener returns the settings of a listener that 0.3.0 has deleted to give the port another protocol; none if
+// the entry is absent or damaged.
+func (s Settings) ReplacedListener(port tree.Key) tree.ListenerSettings {
+	var l struct {
+		AllowedCIDRs    []string `json:"cidrs"`
+		ConnectionLimit *int     `json:"limit"`
+		Timeouts        [4]*int  `json:"timeouts"`
+	}
+	if json.Unmarshal([]byte(s.replacedListeners[port.String()]), &l) != nil {
+		return tree.ListenerSettings{}
+	}
+	return tree.ListenerSettings{
+		AllowedCIDRs: l.AllowedCIDRs, ConnectionLimit: l.ConnectionLimit,
+		TimeoutClientData: l.Timeouts[0], TimeoutMemberConnect: l.Timeouts[1], TimeoutMemberData: l.Timeouts[2], TimeoutTCPInspect: l.Timeouts[3],
+	}
+}
