@@ -9,6 +9,8 @@ const (
 	replacesPrefix = "underlay_replaces_"
 	addressPrefix  = "underlay_restores_"
 	requestPrefix  = "underlay_request_"
+	formerPrefix   = "underlay_former_"
+	earlierPrefix  = "underlay_fulfilled_"
 	trialPrefix    = "underlay_trial_"
 )
 
@@ -21,6 +23,35 @@ type Origin struct {
 	Restores string
 	// Request is the digest of the last request for a replacement that it fulfills.
 	Request string
+	// FormerIDs are the load balancers before Replaces, and EarlierRequests the digests before Request. Only tags have room
+	// for them.
+	FormerIDs, EarlierRequests History
+}
+
+const (
+	// maxFormerIDs limits FormerIDs. The first one always stays.
+	maxFormerIDs = 24
+	// maxEarlierRequests limits EarlierRequests. The latest ones stay.
+	maxEarlierRequests = 100
+)
+
+// Successor returns the origin of the load balancer that replaces the one with this origin and ID.
+func (o Origin) Successor(id string) Origin {
+	former := o.FormerIDs.Items()
+	if o.Replaces != "" {
+		former = append(former, o.Replaces)
+	}
+	if excess := len(former) - maxFormerIDs; excess > 0 {
+		former = slices.Delete(former, 1, 1+excess)
+	}
+	return Origin{Replaces: id, FormerIDs: NewHistory(former)}
+}
+
+// Fulfilling returns the origin with a request ("": none), and with those that were fulfilled before, the oldest first.
+func (o Origin) Fulfilling(request string, before []string) Origin {
+	earlier := slices.DeleteFunc(slices.Clone(before), func(digest string) bool { return digest == request })
+	o.Request, o.EarlierRequests = request, NewHistory(earlier[max(len(earlier)-maxEarlierRequests, 0):])
+	return o
 }
 
 // OriginOf reads the origin of a load balancer. tags are nil where the API has none.
@@ -37,6 +68,7 @@ func OriginOf(tags []string, description string) (o Origin) {
 			o.Request = digest
 		}
 	}
+	o.FormerIDs, o.EarlierRequests = historyIn(tags, formerPrefix), historyIn(tags, earlierPrefix)
 	return o
 }
 
@@ -46,6 +78,7 @@ func (o Origin) Write(c Cluster, tags []string, description string) ([]string, s
 		func(tag string) bool { return !isOriginTag(tag) })
 	if tags != nil {
 		tags = append(slices.DeleteFunc(slices.Clone(tags), isOriginTag), own...)
+		tags = append(tags, slices.Concat(o.FormerIDs.tags(formerPrefix), o.EarlierRequests.tags(earlierPrefix))...)
 		slices.Sort(tags)
 		return tags, description
 	}

@@ -1,6 +1,7 @@
 package owner_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -36,4 +37,29 @@ func FuzzOrigin(f *testing.F) {
 			t.Errorf("%q does not have %+v", written, want)
 		}
 	})
+}
+
+func TestOrigin_HistoryIsBounded(t *testing.T) {
+	id := func(i int) string { return fmt.Sprintf("5d8c5c1e-8f1e-4a39-9a56-%012d", 999-i) }
+	tags, digests := []string{"cost=7"}, []string{}
+	var origin owner.Origin
+	const rounds = 150
+	for i := range rounds {
+		digests = append(digests, fmt.Sprintf("%016x", 999-i))
+		want := origin.Successor(id(i)).Fulfilling(digests[i], append(origin.EarlierRequests.Items(), digests[max(i-1, 0)]))
+		tags, _ = want.Write(owner.Cluster{}, tags, "")
+		slices.Reverse(tags) // Octavia keeps no order
+		if origin = owner.OriginOf(tags, ""); origin != want {
+			t.Fatalf("got %+v from %q, want %+v", origin, tags, want)
+		}
+	}
+	if got := origin.FormerIDs.Items(); len(got) != 24 || got[0] != id(0) || got[23] != id(rounds-2) {
+		t.Errorf("got the IDs %q, want the first and the latest", got)
+	}
+	if got := origin.EarlierRequests.Items(); !slices.Equal(got, digests[rounds-101:rounds-1]) {
+		t.Errorf("got the requests %q, want the latest 100", got)
+	}
+	if len(tags) > 16 || slices.ContainsFunc(tags, func(tag string) bool { return len(tag) > owner.MaxName }) {
+		t.Errorf("got too many or too long tags: %q", tags)
+	}
 }
