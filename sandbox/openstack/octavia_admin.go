@@ -190,12 +190,24 @@ func (c *Cloud) AddListener(loadBalancerID string, attributes Attributes) string
 		if err != nil {
 			return "", err
 		}
+		policies := in.(lbBody).objects("l7policies")
 		l, err := o.newListener(b, in.(lbBody))
 		if err != nil {
 			return "", err
 		}
+		rows := []lbRow{l}
+		for _, policy := range policies {
+			p, err := o.newPolicy(l, policy)
+			if err != nil {
+				return "", err
+			}
+			l.policies, rows = append(l.policies, p), append(rows, p)
+			for _, rule := range p.rules {
+				rows = append(rows, rule)
+			}
+		}
 		b.listeners = append(b.listeners, l)
-		o.addActiveRows(b, l)
+		o.addActiveRows(b, rows...)
 		return l.ID, nil
 	})
 }
