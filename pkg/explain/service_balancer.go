@@ -120,13 +120,16 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 	return f.operatingHop(m, evidence, failover)
 }
 
+// reasonFailed is that of the condition LoadBalancerReady after a failure in the cloud.
+const reasonFailed = "Failed"
+
 // repairVerdict returns the sentences that say what becomes of a broken load balancer, or "". A running controller manager
 // has watched the statistics for minutes, so its condition comes before the dry run.
 func (f *serviceFacts) repairVerdict() string {
 	verdict := f.preview.Value.Repair
 	ready := meta.FindStatusCondition(f.service.Status.Conditions, loadbalancer.ConditionReady)
-	if ready != nil && !f.running.Faulty() && strings.HasPrefix(ready.Message, "load balancer "+f.balancer.Value.Label()+" is in ERROR.") {
-		verdict = ready.Message
+	if ready != nil && !f.running.Faulty() && ready.Reason == reasonFailed {
+		return " The controller manager reports: " + ready.Message
 	}
 	if verdict == "" {
 		return ""

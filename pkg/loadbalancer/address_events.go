@@ -1,6 +1,7 @@
 package loadbalancer
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,16 +19,20 @@ import (
 )
 
 // recordLostAddress records an event for each VIP that clients used, and that a recreated load balancer lacks.
-func (c *Controller) recordLostAddress(seen *observation, done []step.Step) {
+func (c *Controller) recordLostAddress(ctx context.Context, seen *observation, done []step.Step) {
 	b := seen.actual.Balancer
 	for _, old := range seen.previousVIPs(done) {
 		now := lists.First(b.VIPs(), func(vip tree.VIP) bool {
 			return netutils.IPFamilyOfString(vip.Address) == netutils.IPFamilyOfString(old)
 		})
-		if now != nil && !b.HasVIP(old) {
-			c.events.Event(seen.query.Service, signals.AddressChanged, b.ID+" "+old, fmt.Sprintf(
-				"The recreated load balancer %s has the address %s, because %s is taken", b.ID, now.Address, old))
+		if now == nil || b.HasVIP(old) {
+			continue
 		}
+		message := fmt.Sprintf("The recreated load balancer %s has the address %s, because %s is taken", b.ID, now.Address, old)
+		if automatic, err := c.automaticAddress(ctx, b); err == nil && automatic == now.Address {
+			message = fmt.Sprintf("The recreated load balancer %s has the address %s instead of %s, because %s", b.ID, now.Address, old, assignsAutomatically)
+		}
+		c.events.Event(seen.query.Service, signals.AddressChanged, b.ID+" "+old, message)
 	}
 }
 
@@ -37,16 +42,23 @@ func (seen *observation) previousVIPs(done []step.Step) (all []string) {
 	for _, s := range done {
 		create, _ := s.(plan.CreateLoadBalancer)
 		for _, vip := range create.Desired.VIPs() {
-			usedByClients := seen.desired.FloatingIP == nil || slices.Contains(shown, vip.Address)
+			usedByClients := seen.desired.FloatingIP == nil || slices.Contains(shown, vip.Address) || netutils.IsIPv6String(vip.Address)
 			if vip.Kept && usedByClients {
 				all = append(all, vip.Address)
 			}
 		}
 	}
-	if seen.actual.MissingID != "" { // another Service or an earlier process may have recreated it
+	replaced := seen.actual.MissingID != "" || seen.replacesNamed()
+	if replaced { // another Service or an earlier process may have recreated it
 		all = append(all, lists.Filter(shown, netutils.IsIPv6String)...)
 	}
 	return lists.Unique(all)
+}
+
+// replacesNamed reports whether the Service still has the ID of the load balancer that its present one has replaced.
+func (seen *observation) replacesNamed() bool {
+	named := spec.BalancerID(seen.query.Service)
+	return named != "" && seen.actual.Balancer != nil && seen.actual.Balancer.Origin().Replaces == named
 }
 
 // recordKeptAddresses records an event for a floating IP that the Service has given up, and that stays in the project

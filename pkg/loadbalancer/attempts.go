@@ -32,8 +32,10 @@ var (
 	errNoEffect = errors.New("Octavia or Neutron accepts it, but it has no effect")                   //nolint:staticcheck // names
 	errFailed   = errors.New("Octavia accepts it, but cannot apply it, and leaves the part in ERROR") //nolint:staticcheck // a name
 	// The schedules for plan.Probe, and for requests to create a load balancer that fail for a cause that may end.
-	probes      = retry.Schedule{First: 5 * time.Minute, Limit: 30 * time.Minute}
-	lostCreates = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
+	// urgentCreates is for a Service that is down meanwhile.
+	probes        = retry.Schedule{First: 5 * time.Minute, Limit: 30 * time.Minute}
+	lostCreates   = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
+	urgentCreates = retry.Schedule{First: failurePause, Limit: 5 * time.Minute}
 )
 
 // attempts is what one reconcile has tried.
@@ -43,6 +45,8 @@ type attempts struct {
 	done             []step.Step
 	applied, replans map[string]int
 	plans, outages   int
+	// probeKey is the retry.Key of the last plan.Probe, or "".
+	probeKey string
 }
 
 func newAttempts(memory *retry.Memory) attempts {
@@ -106,7 +110,7 @@ func (a *attempts) noteDone(planned, done []step.Step) {
 	for _, s := range done {
 		a.applied[retry.Key(s)]++
 		a.memory.Applied(s)
-		if isProbe(s) {
+		if a.isProbe(s) {
 			a.memory.Hold(retry.Key(s), plan.ErrPostponed, probes)
 		}
 		switch s := s.(type) {
@@ -125,16 +129,17 @@ func (a *attempts) noteDone(planned, done []step.Step) {
 
 // lastProbe returns the last step if that was plan.Probe; else nil.
 func (a *attempts) lastProbe() *plan.UpdateListener {
-	if len(a.done) == 0 || !isProbe(a.done[len(a.done)-1]) {
+	if len(a.done) == 0 || !a.isProbe(a.done[len(a.done)-1]) {
 		return nil
 	}
 	probe, _ := a.done[len(a.done)-1].(plan.UpdateListener)
 	return &probe
 }
 
-func isProbe(s step.Step) bool {
-	update, ok := s.(plan.UpdateListener)
-	return ok && update.Why == plan.WhyProbe
+// isProbe reports whether the step is the one that reconcile.probe has returned last.
+func (a *attempts) isProbe(s step.Step) bool {
+	_, ok := s.(plan.UpdateListener)
+	return ok && a.probeKey != "" && retry.Key(s) == a.probeKey
 }
 
 // replan reports whether a call that failed is worth another look at the cloud.

@@ -33,6 +33,9 @@ type blueprint struct {
 	requested bool
 	// harm is why it must not replace old, or nil.
 	harm error
+	// automaticAddress is a VIP of old that no other port can get, or "".
+	automaticAddress string
+	invalidGuests    invalidGuests
 }
 
 var errNotOurs = errors.New("it was not created for a Service of this cluster")
@@ -55,6 +58,12 @@ func (c *Controller) newBlueprint(ctx context.Context, all sharers, inEffect *tr
 		bp.usersPort = old.VIP.PortID
 	}
 	bp.balancer.VIP.PortID = bp.usersPort
+	if bp.usersPort == "" {
+		if bp.automaticAddress, err = c.automaticAddress(ctx, old); err != nil && requested {
+			return nil, err
+		}
+	}
+	bp.planInvalidGuests()
 	if bp.harm = bp.check(); requested {
 		bp.request = first.query.Request()
 	}
@@ -68,7 +77,7 @@ func (c *Controller) newBlueprint(ctx context.Context, all sharers, inEffect *tr
 func (all sharers) identity() tree.Balancer {
 	first := all[0]
 	b, old, cluster := first.desired.Balancer, first.actual.Balancer, first.query.Cluster
-	b.Listeners = nil
+	b.Listeners, b.VIPQoSPolicyID = nil, old.VIPQoSPolicyID
 	if !plan.Alone(first.desired, first.actual) && strings.HasPrefix(old.Name, owner.ServicePrefix) {
 		b.Name = old.Name // guests know it by this name
 	}
@@ -124,6 +133,9 @@ func (bp *blueprint) check() error {
 		return fmt.Errorf("it also serves %s, which is no Service of this cluster", stranger)
 	}
 	for i, now := range bp.sharers {
+		if bp.isInvalidGuest(i) {
+			continue
+		}
 		if now.invalid != nil {
 			return notServed(now, now.invalid)
 		}
@@ -177,7 +189,7 @@ func (bp *blueprint) final() tree.Desired {
 		b.Listeners = append(b.Listeners, bp.desired[i].Balancer.Listeners...)
 	}
 	slices.SortFunc(b.Listeners, func(x, y tree.Listener) int { return x.Key().Compare(y.Key()) })
-	setOrigin(&desired, owner.Origin{Replaces: bp.old.ID, Restores: bp.old.Origin().Restores, Request: bp.request})
+	setOrigin(&desired, bp.origin(bp.old.Origin().Restores))
 	return desired
 }
 
@@ -185,7 +197,7 @@ func (bp *blueprint) final() tree.Desired {
 func (bp *blueprint) temporary() tree.Desired {
 	desired := bp.final()
 	b, private := &desired.Balancer, bp.old.Public().Address
-	origin := owner.Origin{Replaces: bp.old.ID, Request: bp.request}
+	origin := bp.origin("")
 	if b.HasVIP(private) {
 		origin.Restores = cmp.Or(bp.old.Origin().Restores, private)
 	}
@@ -206,8 +218,15 @@ func (bp *blueprint) temporary() tree.Desired {
 func (bp *blueprint) restored() tree.Desired {
 	desired := bp.final()
 	desired.Balancer.VIP.Address, desired.Balancer.VIP.Kept = bp.old.Origin().Restores, false
-	setOrigin(&desired, owner.Origin{Replaces: bp.old.ID, Request: bp.request})
+	setOrigin(&desired, bp.origin(""))
 	return desired
+}
+
+// origin returns that of the replacement, which has yet to restore the given private address ("": none).
+func (bp *blueprint) origin(restores string) owner.Origin {
+	origin := bp.old.Origin().Successor(bp.old.ID)
+	origin.Restores = restores
+	return origin.Fulfilling(bp.request, bp.sharers[0].intent.FulfilledRequests(bp.old))
 }
 
 // matches reports whether a load balancer on standby was built from a blueprint like this one.
@@ -246,13 +265,14 @@ func (seen *observation) trial() *tree.Balancer {
 // setOriginOfNew completes the desired state of a Service without a load balancer. A new one has the current settings, and
 // so fulfills any request.
 func (seen *observation) setOriginOfNew() {
-	origin := owner.Origin{Request: seen.query.Request()}
+	origin := owner.Origin{}.Fulfilling(seen.query.Request(), seen.intent.FulfilledRequests(&tree.Balancer{}))
 	if trial := seen.trial(); trial != nil {
 		origin = trial.Origin()
 		deleted := tree.Balancer{VIP: trial.Public()}
 		deleted.VIP.Address, origin.Restores = origin.Restores, ""
 		deleted.AdditionalVIPs = []tree.VIP{deleted.VIP}
 		seen.desired.Balancer = plan.AtAddressesOf(seen.desired.Balancer, &deleted)
+		seen.desired.Balancer.VIPQoSPolicyID = trial.VIPQoSPolicyID
 	}
 	setOrigin(&seen.desired, origin)
 }

@@ -1,16 +1,13 @@
 package loadbalancer
 
 import (
-	"maps"
+	"errors"
 	"slices"
-	"sync"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
-
 	"underlay/internal/backoff"
+	"underlay/internal/cloud"
 	"underlay/internal/lists"
-	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -20,57 +17,87 @@ const (
 	failurePause = 15 * time.Second
 	// buildResetAfter is the time without a build after which the backoff starts again.
 	buildResetAfter = 30 * time.Minute
-	// stalledAfter is when a build no longer holds up others. Octavia waits ten minutes for a new amphora.
+	// stalledAfter is when a build that does not end is repeated. Octavia waits ten minutes for a new amphora.
 	stalledAfter = 10 * time.Minute
-	// workingFor is how long after a success Octavia counts as able to create load balancers.
-	workingFor = 5 * time.Minute
-	// claimPeriod is how long it may take until a granted build is listed, or a freed address is requested again.
-	claimPeriod = time.Minute
+	// slowAfter is when a build no longer holds up those of other Services, or one with other settings.
+	slowAfter = 3 * time.Minute
 )
 
-// The time between the starts of two builds, for a Service that has clients, and for one that has never had an address.
+// The time between the starts of two builds: for a Service that may be down, for one that is served meanwhile, and for one
+// that has never had an address.
 var (
+	urgentBuilds = retry.Schedule{First: failurePause, Limit: time.Minute}
 	repairBuilds = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
 	firstBuilds  = retry.Schedule{First: 5 * time.Minute, Limit: 9*time.Minute + 30*time.Second}
 )
 
 // buildHistory is what a Service remembers of its attempts to build a load balancer in place of another.
 type buildHistory struct {
-	count      int
-	began, due time.Time
-	// err is why the last attempt failed, or nil. requestFailed: the user had requested that one.
-	err           error
-	requestFailed bool
+	count int
+	// began is when the last attempt began, and failed when it failed; zero if it has not. requested: it was for a request.
+	began, failed time.Time
+	requested     bool
+	// edited: the Service has changed since the last attempt began.
+	edited bool
+	// err is the last failure, or nil. notCreated: Octavia refused that load balancer, or could not start it.
+	err        error
+	notCreated bool
 	// refusals counts the consecutive requests for the former private address that Octavia has refused.
 	refusals int
+	// refusedPolicy is a QoS policy that Octavia does not accept from these credentials, or "".
+	refusedPolicy string
+	// passed is when a new load balancer was last seen ready.
+	passed time.Time
 	// rejected are the IDs of new load balancers that have failed.
 	rejected []string
 
 	// candidate is the ID of the load balancer that the other fields are about. stamp is its updated_at, which was first
-	// seen at changed. started: it was seen ACTIVE. completeSince is when it first lacked nothing.
+	// seen at changed. started: it was seen ACTIVE. completeSince is when it last got something that it lacked.
 	candidate, stamp       string
 	started                bool
 	changed, completeSince time.Time
 }
 
-// begin notes a request to create a load balancer.
-func (h *buildHistory) begin(service *v1.Service) {
-	schedule := firstBuilds
-	if assign.Served(service) {
-		schedule = repairBuilds
-	}
+// begin notes an attempt that has begun at the given time.
+func (h *buildHistory) begin(at time.Time, requested bool) {
 	if time.Since(h.began) > buildResetAfter {
 		h.count = 0
 	}
-	h.began = time.Now()
-	h.due = h.began.Add(backoff.Delay(schedule.First, schedule.Limit, h.count))
 	h.count++
+	h.began, h.failed, h.requested, h.edited = at, time.Time{}, requested, false
 }
 
-// fail notes the failure of an attempt. The pause lets other Services have their turn.
-func (h *buildHistory) fail(err error, requested bool) {
-	h.err, h.requestFailed = err, requested
-	h.due = latest(h.due, time.Now().Add(failurePause))
+// fail notes the failure of an attempt.
+func (h *buildHistory) fail(err error, requested, notCreated bool) {
+	h.err, h.notCreated = err, notCreated
+	h.failed, h.requested, h.edited = time.Now(), requested, false
+}
+
+// untilNext returns the time until the next attempt, which begins at least pause after a failure.
+func (h *buildHistory) untilNext(schedule retry.Schedule, pause time.Duration) time.Duration {
+	if h.edited {
+		return 0
+	}
+	due := h.failed.Add(pause)
+	if h.count > 0 {
+		due = latest(due, h.began.Add(backoff.Delay(schedule.First, schedule.Limit, h.count-1)))
+	}
+	return time.Until(due)
+}
+
+// isTurnOfRequest reports whether a request is tried now, rather than a repair with the old settings. The two alternate:
+// each keeps its turn until its attempt has failed or is slow.
+func (h *buildHistory) isTurnOfRequest() bool {
+	if h.edited || h.began.IsZero() && h.failed.IsZero() {
+		return true
+	}
+	over := !h.failed.IsZero() || time.Since(h.began) > slowAfter
+	return h.requested != over
+}
+
+// needsTest reports whether no new load balancer has been ready recently, although the quota has room for one.
+func (h *buildHistory) needsTest() bool {
+	return time.Since(h.passed) > workingFor && !errors.Is(h.err, cloud.ErrQuota)
 }
 
 // reject remembers a load balancer that has failed, and forgets those that no longer exist.
@@ -82,117 +109,27 @@ func (h *buildHistory) reject(id string, project []*tree.Balancer) {
 }
 
 // forgetFailures is for a Service that was edited, or needs no further attempt.
-func (h *buildHistory) forgetFailures() { h.err, h.requestFailed, h.refusals = nil, false, 0 }
+func (h *buildHistory) forgetFailures() { h.err, h.notCreated, h.refusals = nil, false, 0 }
 
-// watch notes the state of the candidate, and reports whether it is ACTIVE for the first time.
-func (h *buildHistory) watch(b *tree.Balancer, complete bool) (started bool) {
+// watch notes the state of a candidate, and reports whether it is ACTIVE for the first time.
+func (h *buildHistory) watch(a *assessment) (started bool) {
+	b := a.candidate
 	if h.candidate != b.ID {
 		h.candidate, h.started, h.changed, h.completeSince = b.ID, false, time.Now(), time.Time{}
 	}
 	if h.began.IsZero() { // an earlier process has created it
-		h.began = time.Now()
+		h.began, h.requested = time.Now(), a.blueprint.requested
 	}
 	if h.stamp != b.UpdatedAt {
 		h.stamp, h.changed = b.UpdatedAt, time.Now()
 	}
-	if complete && h.completeSince.IsZero() {
+	switch complete := a.lacks == ""; {
+	case complete && h.completeSince.IsZero():
 		h.completeSince = time.Now()
+	case !complete && time.Since(h.began) < stalledAfter: // pods that change all the time must not put the move off indefinitely
+		h.completeSince = time.Time{}
 	}
 	started = !h.started && b.Provisioning == tree.Active
 	h.started = h.started || started
 	return started
-}
-
-// buildLimiter lets one Service at a time build a replacement, and all of them once one has started.
-// Services are named by their keys. It is safe for concurrent use.
-type buildLimiter struct {
-	// wake is called for a Service that may ask again.
-	wake func(service string)
-
-	mu sync.Mutex
-	// worked is when a replacement last became ACTIVE; zero after a failure.
-	worked time.Time
-	// building has since when replacements are being created, by ID. granted has when Services were allowed to begin one.
-	building, granted map[string]time.Time
-	// vacating has since when Services are between the deletion of a load balancer and the request for its address.
-	vacating map[string]time.Time
-	waiting  map[string]bool
-}
-
-func newBuildLimiter(wake func(service string)) *buildLimiter {
-	return &buildLimiter{wake: wake, granted: map[string]time.Time{}, vacating: map[string]time.Time{}, waiting: map[string]bool{}}
-}
-
-// allow reports whether the Service may create a load balancer now. building are the IDs of the cluster's replacements in
-// PENDING_CREATE. anyAddress: the new one could get an address that another Service has just freed.
-func (l *buildLimiter) allow(service string, building []string, anyAddress bool) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	known := l.building
-	l.building = map[string]time.Time{}
-	busy := claimedByOthers(l.granted, service)
-	for _, id := range building {
-		if l.building[id] = known[id]; known[id].IsZero() {
-			l.building[id] = time.Now()
-		}
-		busy = busy || time.Since(l.building[id]) < stalledAfter
-	}
-	oneAtATime := time.Since(l.worked) > workingFor
-	mayTakeAddress := anyAddress && claimedByOthers(l.vacating, service)
-	if busy && oneAtATime || mayTakeAddress {
-		l.waiting[service] = true
-		return false
-	}
-	l.granted[service] = time.Now()
-	return true
-}
-
-func claimedByOthers(claims map[string]time.Time, service string) bool {
-	maps.DeleteFunc(claims, func(_ string, at time.Time) bool { return time.Since(at) > claimPeriod })
-	_, own := claims[service]
-	return len(claims) > 1 || len(claims) == 1 && !own
-}
-
-// succeeded notes that a replacement has become ACTIVE.
-func (l *buildLimiter) succeeded() {
-	l.release(func() bool { l.worked = time.Now(); return true })
-}
-
-// failed notes that the build of a Service has failed.
-func (l *buildLimiter) failed(service string) {
-	l.release(func() bool {
-		l.worked = time.Time{}
-		delete(l.granted, service)
-		return true
-	})
-}
-
-// vacate notes that the Service deletes a load balancer, and is going to request its address.
-func (l *buildLimiter) vacate(service string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.vacating[service] = time.Now()
-}
-
-// requested ends vacate.
-func (l *buildLimiter) requested(service string) {
-	l.release(func() bool {
-		_, had := l.vacating[service]
-		delete(l.vacating, service)
-		return had && !claimedByOthers(l.vacating, service)
-	})
-}
-
-// release makes a change, and wakes the waiting Services if that returns true.
-func (l *buildLimiter) release(change func() bool) {
-	var waiting []string
-	l.mu.Lock()
-	if change() {
-		waiting = slices.Sorted(maps.Keys(l.waiting))
-		clear(l.waiting)
-	}
-	l.mu.Unlock()
-	for _, service := range waiting {
-		l.wake(service)
-	}
 }

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/utils/ptr"
-
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/internal/repair"
 	"underlay/pkg/loadbalancer/plan"
@@ -19,12 +17,8 @@ import (
 // A candidate is a new load balancer on standby. Each Service adds its own parts to it, and the first of the sharers
 // decides when it is ready.
 
-const (
-	// heartbeatPeriod is how long an amphora may take to report its health checks.
-	heartbeatPeriod = 10 * time.Second
-	// maxWarmUp limits the wait for the first health checks.
-	maxWarmUp = 2 * time.Minute
-)
+// guestWait is how long a replacement waits for the ports of a guest, if the old load balancer serves nobody.
+const guestWait = 90 * time.Second
 
 // findCandidate chooses among the load balancers on standby, and checks what the choice lacks.
 func (a *assessment) findCandidate(seen *observation, history *buildHistory) {
@@ -44,15 +38,25 @@ func (a *assessment) findCandidate(seen *observation, history *buildHistory) {
 		a.lacks = "changes that Octavia has not finished"
 		return
 	}
-	for _, one := range bp.sharers {
+	for i, one := range bp.sharers {
+		if i > 0 && !plan.Serves(one.desired, one.actual) {
+			continue // it can add its ports after the move
+		}
 		on := a.onCandidate(one)
 		if one != seen {
 			on.desired.Balancer.Listeners = lists.Map(on.desired.Balancer.Listeners, withAnyCertificate)
 		}
 		if what := plan.ReplacementLacks(on.desired, on.actual, bp.inEffect); what != "" {
 			a.lacks = what + " for Service " + keyOf(one.query.Service)
+			a.guestIsLate = i > 0 && history.candidate == best.ID && time.Since(history.changed) > guestWait
+			return
 		}
 	}
+}
+
+// hasStarted reports whether there is a candidate that Octavia has created.
+func (a *assessment) hasStarted() bool {
+	return a.candidate != nil && a.candidate.Provisioning != tree.PendingCreate
 }
 
 // withAnyCertificate is for the listener of another Service, whose own reconcile knows which certificates were refused.
@@ -107,34 +111,11 @@ func (a *assessment) progress(history *buildHistory) repair.Progress {
 	switch {
 	case a.candidate == nil:
 		return repair.Absent
-	case a.lacks != "", a.warmUpLeft(history) > 0, a.failsHealthChecks():
+	case a.lacks != "", a.warmUpLeft(history) > 0, a.failingPort != nil:
 		return repair.Building
 	default:
 		return repair.Ready
 	}
-}
-
-// warmUpLeft returns how long the health monitors of the candidate still need. A new load balancer counts all members as
-// healthy, so one that still serves keeps the traffic until the first checks have run.
-func (a *assessment) warmUpLeft(history *buildHistory) (left time.Duration) {
-	if a.evidence.State != repair.Healthy && a.evidence.Traffic != repair.Flowing {
-		return 0
-	}
-	for _, pool := range a.candidate.AllPools() {
-		if m := pool.Monitor; m != nil {
-			seconds := ptr.Deref(m.Delay, 0)*ptr.Deref(m.MaxRetriesDown, 0) + ptr.Deref(m.Timeout, 0)
-			left = max(left, min(time.Duration(seconds)*time.Second+heartbeatPeriod, maxWarmUp))
-		}
-	}
-	if history.candidate == a.candidate.ID && !history.completeSince.IsZero() {
-		left -= time.Since(history.completeSince)
-	}
-	return left
-}
-
-// failsHealthChecks reports whether a pool of the candidate has no healthy member, unlike the working load balancer.
-func (a *assessment) failsHealthChecks() bool {
-	return a.evidence.State == repair.Healthy && a.candidate.Operating == tree.Unhealthy && a.blueprint.old.Operating != tree.Unhealthy
 }
 
 // defect returns why the candidate is not going to be ready, or nil.
@@ -146,8 +127,8 @@ func (a *assessment) defect(history *buildHistory) error {
 		return errors.New("parts of the new load balancer went to ERROR")
 	case a.lacks != "" && time.Since(history.changed) > stalledAfter:
 		return fmt.Errorf("the new load balancer still lacks %s", a.lacks)
-	case a.lacks == "" && a.warmUpLeft(history) <= 0 && a.failsHealthChecks():
-		return errors.New("all members of a pool fail the health check of the new load balancer")
+	case a.failingPort != nil:
+		return fmt.Errorf("all members of port %s fail the health check of the new load balancer", a.failingPort)
 	default:
 		return nil
 	}

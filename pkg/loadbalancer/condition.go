@@ -66,7 +66,8 @@ func (o roundResult) onlyKept() bool {
 	if seen == nil || seen.broken == nil {
 		return false
 	}
-	return seen.servesDespiteError() && o.err.Error() == seen.broken.Error()
+	_, several := o.err.(interface{ Unwrap() []error }) //nolint:errorlint // cloud.Join returns a single error as it is
+	return seen.servesDespiteError() && !several && errors.Is(o.err, seen.broken)
 }
 
 func conditionOfServed(seen *observation) metav1.Condition {

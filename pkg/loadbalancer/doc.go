@@ -30,6 +30,8 @@
 //	repair.go                        the evidence on a load balancer that is broken, or is to be replaced on request
 //	blueprint.go, rehearsal.go       what its replacement would be, with the old or with the current settings
 //	replace.go, candidate.go         how the replacement is built, checked and put in place
+//	builds.go, build_limiter.go      when a Service may try to build one
+//	stopped_nodes.go                 the wait for an amphora that may have stopped together with a node
 //
 // # The packages below
 //
@@ -38,6 +40,7 @@
 //	internal/fate   what becomes of each address (pure)
 //	internal/repair whether a load balancer is kept, failed over or replaced (pure)
 //	internal/health what Octavia does not report about a load balancer
+//	internal/stored the format of the annotation load-balancer-settings (pure)
 //	spec            what a Service wants (pure)
 //	plan            the steps from the one to the other (pure)
 //	apply           one API call for each step

@@ -40,6 +40,9 @@ func (c *Controller) recordFindings(ctx context.Context, r *reconcile, seen *obs
 	if b == nil {
 		return
 	}
+	if seen.replacesNamed() && b.Provisioning == tree.Active {
+		c.recordLostAddress(ctx, seen, nil) // while the Service still shows it
+	}
 	// At once: with a dead amphora each further attempt takes ten minutes.
 	if seen.parts.Failed && len(r.attempts.done) > 0 && r.record.tls.undo == nil {
 		c.events.Event(service, signals.Incomplete, b.ID, fmt.Sprintf(
@@ -77,7 +80,7 @@ func (c *Controller) recordNotice(service *v1.Service, reason, message string) {
 func hasStep[S step.Step](steps []step.Step) bool { return slices.ContainsFunc(steps, step.Is[S]) }
 
 // recordState records the events about what a reconcile has done and verified, and updates the summary.
-func (c *Controller) recordState(r *reconcile, seen *observation, failure error) {
+func (c *Controller) recordState(ctx context.Context, r *reconcile, seen *observation, failure error) {
 	rec := r.record
 	done := r.attempts.done
 	b := seen.actual.Balancer
@@ -88,7 +91,7 @@ func (c *Controller) recordState(r *reconcile, seen *observation, failure error)
 	served := certificates.Served(seen.actual.Certificates, b)
 	c.records.put(rec, summary{service: rec.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b)})
 
-	c.recordLostAddress(seen, done)
+	c.recordLostAddress(ctx, seen, done)
 	if seen.desired.FloatingIP == nil && hasStep[plan.DetachFloatingIP](done) {
 		c.recordKeptAddresses(seen)
 	}

@@ -12,6 +12,7 @@ import (
 	"underlay/internal/step"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/inventory"
@@ -65,8 +66,16 @@ func (c *Controller) createFailed(log klog.Logger, r *reconcile, s plan.CreateLo
 	unanswered := errors.Is(err, cloud.ErrAmbiguous)
 	lostAgain := unanswered && failures+r.attempts.replans[key] > 0
 	leavesPort := errors.Is(err, apply.ErrAfterRefusal) || errors.Is(err, cloudapi.ErrAddressTaken)
+	isDown := assign.Served(r.record.service)
 	schedule := retry.ScheduleOf(err)
-	if lostAgain || leavesPort || schedule == retry.Lacking {
+	switch lacking := schedule == retry.Lacking; {
+	case leavesPort:
+		schedule = lostCreates
+	case isDown && lacking:
+		schedule = urgentBuilds
+	case isDown && (lostAgain || schedule == retry.Invalid):
+		schedule = urgentCreates
+	case lostAgain, lacking:
 		schedule = lostCreates
 	}
 	if !unanswered {

@@ -46,6 +46,7 @@ type job struct {
 	steps []step.Step
 	// repairs: it was a repairJob. noWait is that of apply.Job.
 	repairs, noWait bool
+	began           time.Time
 }
 
 func newReconcile(rec *record, req request) *reconcile {
@@ -159,7 +160,7 @@ func (c *Controller) startJob(r *reconcile, job *job) roundResult {
 	}
 	r.attempts.prepareCreate(&planned)
 	job.Progress = c.applier.Begin(planned)
-	r.job = job
+	job.began, r.job = time.Now(), job
 	return nextRound()
 }
 
@@ -179,7 +180,7 @@ func (c *Controller) advanceJob(ctx context.Context, r *reconcile) roundResult {
 	switch {
 	case ctx.Err() != nil:
 		return failed(errStopping)
-	case job.repairs && c.replacer.noteResult(r, job.seen, result):
+	case job.repairs && c.replacer.noteResult(r, job, result):
 		return nextRound()
 	case result.Failed != nil:
 		return c.stepFailed(ctx, r, job.seen, result.Failed, result.Err)

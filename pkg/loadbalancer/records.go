@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -29,6 +28,7 @@ type record struct {
 	tls          tlsTrial
 	group        groupWatch
 	builds       buildHistory
+	amphora      amphoraWait
 	// edited: the Service has changed since this process first saw it.
 	edited   bool
 	reported reported
@@ -151,7 +151,7 @@ func (rec *record) follow(listed *v1.Service) (changed bool) {
 		rec.reported.outdated = true
 		rec.edited = true
 		rec.builds.forgetFailures()
-		rec.builds.due = time.Time{}
+		rec.builds.edited = true
 		rec.memory.Release(func(error) bool { return true })
 	}
 	rec.service = listed

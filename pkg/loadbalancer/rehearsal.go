@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	netutils "k8s.io/utils/net"
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
@@ -34,6 +35,12 @@ func (c *Controller) useCurrentSettings(ctx context.Context, bp *blueprint) erro
 	b.VIP, b.AdditionalVIPs = created.VIP, created.AdditionalVIPs
 	samePath := sameProvider(b.Provider, bp.old.Provider) && b.HasVIP(bp.old.VIP.Address) && len(b.VIPs()) == len(bp.old.VIPs())
 	for i, now := range bp.sharers {
+		if bp.isInvalidGuest(i) {
+			if !samePath {
+				bp.desired[i].Balancer.Listeners = nil
+			}
+			continue
+		}
 		next := creator
 		if now.query.Service != creator.query.Service {
 			next = now.joining(created)
@@ -136,6 +143,28 @@ func (bp *blueprint) checkAddresses(next *tree.Balancer, floating *tree.DesiredF
 		}
 	}
 	return nil
+}
+
+// assignsAutomatically says why a load balancer cannot get the address of another.
+const assignsAutomatically = "its subnet assigns addresses automatically (SLAAC)"
+
+// automaticAddress returns a VIP whose subnet derives addresses from the MAC address of the port, or "". Neutron refuses to
+// give such an address to another port.
+func (c *Controller) automaticAddress(ctx context.Context, b *tree.Balancer) (string, error) {
+	vips := lists.Filter(b.VIPs(), func(vip tree.VIP) bool { return netutils.IsIPv6String(vip.Address) })
+	if len(vips) == 0 {
+		return "", nil
+	}
+	subnets, err := c.applier.Cloud.Subnets(ctx)
+	if err != nil {
+		return "", fmt.Errorf("list subnets: %w", err)
+	}
+	for _, vip := range vips {
+		if slices.ContainsFunc(subnets, func(s tree.Subnet) bool { return s.ID == vip.SubnetID && s.Automatic }) {
+			return vip.Address, nil
+		}
+	}
+	return "", nil
 }
 
 // regression returns an error for something that the Service has now, and would not have on the next load balancer.

@@ -3,6 +3,7 @@ package loadbalancer
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -15,6 +16,7 @@ import (
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/internal/repair"
 	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -28,9 +30,15 @@ type assessment struct {
 	unchecked error
 	// leads: this Service creates and deletes the load balancers of a replacement. The others add their own parts.
 	leads bool
-	// candidate is the replacement that is being built, or nil. lacks is what it does not have yet.
-	candidate *tree.Balancer
-	lacks     string
+	// candidate is the replacement that is being built, or nil. lacks is what it does not have yet. guestIsLate: that is
+	// only a guest's part, and has not come for guestWait.
+	candidate   *tree.Balancer
+	lacks       string
+	guestIsLate bool
+	// failingPort is a port that the candidate cannot take over, because its members fail the health check; or nil.
+	failingPort *tree.Key
+	// openRequest is the assessment of a request that waits for this repair, or nil.
+	openRequest *assessment
 }
 
 // assess decides whether the Service's load balancer is kept, failed over or replaced. It writes nothing, and makes no
@@ -65,56 +73,97 @@ func (c *Controller) assessSharers(ctx context.Context, rec *record, seen *obser
 		return same, err
 	}
 	asked, err := c.decide(ctx, rec, seen, all, true)
-	// A request that is refused or fails must not hold up a repair with the old settings.
-	stalled := asked.Action == repair.Keep || rec.builds.requestFailed || same.candidate != nil
-	if stalled && asked.candidate == nil && same.Action != repair.Keep {
+	if repairGoesFirst(&same, &asked, &rec.builds) {
+		asked.unchecked = err
+		same.openRequest = &asked
 		return same, nil
 	}
 	return asked, err
 }
 
+// repairGoesFirst chooses between a repair with the old settings and a request. Either may be the one that cannot succeed,
+// so neither holds up the other.
+func repairGoesFirst(same, asked *assessment, history *buildHistory) bool {
+	switch {
+	case !same.canProceed():
+		return false
+	case !asked.canProceed():
+		return true
+	case asked.hasStarted(), same.hasStarted():
+		return !asked.hasStarted()
+	default:
+		return !history.isTurnOfRequest()
+	}
+}
+
+func (a *assessment) canProceed() bool { return a.Action != repair.Keep && !a.atStandbyLimit() }
+
 // decide collects the evidence, and returns the verdict on a repair or on a request.
-func (c *Controller) decide(ctx context.Context, rec *record, seen *observation, all sharers, requested bool) (a assessment, err error) {
-	if a.blueprint, err = c.newBlueprint(ctx, all, seen.health.InEffect, requested); err != nil {
-		return a, err
+func (c *Controller) decide(ctx context.Context, rec *record, seen *observation, all sharers, requested bool) (assessment, error) {
+	bp, err := c.newBlueprint(ctx, all, seen.health.InEffect, requested)
+	if err != nil {
+		return assessment{}, err
 	}
-	b, e := seen.actual.Balancer, &a.evidence
-	a.leads = all[0] == seen
-	*e = repair.Evidence{
-		Requested: requested, Displaced: isDisplaced(b), Disabled: c.options.Config.DisableAutoReplace,
-		Movable: a.blueprint.movable(),
-	}
-	a.findCandidate(seen, &rec.builds)
+	a := assessment{blueprint: bp, leads: all[0] == seen}
+	b, e, history := seen.actual.Balancer, &a.evidence, &rec.builds
+	*e = repair.Evidence{Requested: requested, Displaced: isDisplaced(b), Disabled: c.options.Config.DisableAutoReplace, Movable: bp.movable()}
+	a.findCandidate(seen, history)
 	switch {
 	case all.neverStarted():
 		e.State = repair.NeverStarted
 	case seen.health.Broken:
 		e.State = repair.Broken
-		e.Traffic = c.readTraffic(ctx, b, a.candidate != nil && a.lacks == "")
+		e.Traffic = c.readTraffic(ctx, b, a.candidate != nil && a.lacks == "" || a.guestIsLate)
 		e.Outdated = len(all.leaving()) > 0 || slices.ContainsFunc(all, seen.isOutdatedFor)
 		e.Offline = !b.Serves()
 		e.NoMembers = all.haveLostMembers(seen.health.InEffect)
 		e.CanFailOver = seen.health.CanFailOver && b.Provider != tree.OVN
+		e.Untested = hasMonitor(b) && history.needsTest()
 	}
-	if e.Traffic != repair.Silent && !e.NoMembers && e.State != repair.NeverStarted {
-		a.blueprint.harm = cmp.Or(a.blueprint.harm, all.checkLeaving())
+	if a.guestIsLate && e.ServesNobody() {
+		a.lacks = ""
 	}
-	e.Unsafe = a.blueprint.harm != nil
-	e.Replacement = a.progress(&rec.builds)
+	if b.VIPQoSPolicyID == history.refusedPolicy {
+		bp.balancer.VIPQoSPolicyID = ""
+	}
+	bp.harm = cmp.Or(bp.harm, a.harmToClients())
+	e.Unsafe = bp.harm != nil
+	if err := c.checkCandidate(ctx, &a, history); err != nil {
+		return assessment{}, err
+	}
+	e.Replacement = a.progress(history)
 	a.Verdict = repair.Decide(*e)
+	if a.Action == repair.Keep {
+		bp.harm = cmp.Or(bp.harm, bp.invalidGuests.err) // a request would be rejected
+	}
 	if a.Action == repair.Keep || e.State == repair.NeverStarted {
 		a.candidate = nil
 	}
 	return a, nil
 }
 
+// harmToClients returns what the clients of the old load balancer would lose by a replacement, if it has any; else nil.
+func (a *assessment) harmToClients() error {
+	bp, e := a.blueprint, &a.evidence
+	harm := bp.invalidGuests.veto(e.Requested, e.ServesNobody())
+	if !e.ServesNobody() {
+		harm = cmp.Or(harm, bp.sharers.checkLeaving())
+	}
+	if e.Requested && e.ServesAsAsked() && bp.automaticAddress != "" {
+		harm = cmp.Or(harm, fmt.Errorf("the address %s would change, because %s", bp.automaticAddress, assignsAutomatically))
+	}
+	return harm
+}
+
 func (c *Controller) readTraffic(ctx context.Context, b *tree.Balancer, fresh bool) repair.Traffic {
-	return c.health.Traffic(b, fresh, func() (tree.Statistics, error) {
-		if api, ok := c.applier.Cloud.(cloudapi.StatisticsCloud); ok {
-			return api.Statistics(ctx, b.ID)
-		}
-		return tree.Statistics{}, cloud.ErrUnsupported
-	})
+	return c.health.Traffic(b, fresh, func() (tree.Statistics, error) { return c.readStatistics(ctx, b) })
+}
+
+func (c *Controller) readStatistics(ctx context.Context, b *tree.Balancer) (tree.Statistics, error) {
+	if api, ok := c.applier.Cloud.(cloudapi.StatisticsCloud); ok {
+		return api.Statistics(ctx, b.ID)
+	}
+	return tree.Statistics{}, cloud.ErrUnsupported
 }
 
 // ours reports whether the cluster may repair the load balancer. For any other, plan.Check refers to its owner.
@@ -125,10 +174,9 @@ func (seen *observation) ours() bool {
 
 // requestsReplacement reports whether the owner of the load balancer has a request that is not fulfilled yet.
 func (seen *observation) requestsReplacement() bool {
-	request, b := seen.query.Request(), seen.actual.Balancer
-	isNew := request != "" && request != seen.intent.FulfilledRequest(b)
+	b := seen.actual.Balancer
 	arriving := b.Provisioning == tree.PendingCreate || seen.query.Cluster.Awaits(b.Tags)
-	return isNew && seen.actual.Owned && !arriving
+	return seen.actual.Owned && !arriving && seen.intent.HasOpenRequest(b)
 }
 
 // isDisplaced reports whether a load balancer lacks the private address of the one that it has replaced.
@@ -190,6 +238,7 @@ func (r *reconcile) probe(seen *observation) step.Step {
 		return nil
 	}
 	if probe := plan.Probe(seen.desired, seen.actual); probe != nil && r.record.memory.StepHeld(probe) == nil {
+		r.attempts.probeKey = retry.Key(probe)
 		return probe
 	}
 	return nil

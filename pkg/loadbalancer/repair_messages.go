@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/internal/health"
 	"underlay/pkg/loadbalancer/internal/repair"
@@ -87,8 +88,8 @@ func (seen *observation) explainRepair(history *buildHistory) {
 	notReplaced := func(advice bool, format string, args ...any) {
 		seen.notices = slices.Insert(seen.notices, 0, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: advice, Message: fmt.Sprintf(format, args...)})
 	}
-	if a.evidence.Requested {
-		seen.notices = slices.DeleteFunc(seen.notices, func(n spec.Notice) bool { return strings.Contains(n.Message, spec.Replace) })
+	if asked := a.openRequest; asked != nil {
+		notReplaced(false, "the requested replacement of load balancer %s waits for a repair with the present settings: %s", b.ID, asked.whyWaiting())
 	}
 	switch {
 	case seen.health.Broken && (seen.ours() || seen.health.Unresponsive):
@@ -99,6 +100,8 @@ func (seen *observation) explainRepair(history *buildHistory) {
 		notReplaced(!seen.requestsReplacement(), "load balancer %s is not replaced yet: %s", b.ID, a.because())
 	case a.leads && a.Reason == repair.ReplacementUnsafe:
 		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced: %s. Change that%s", b.ID, a.blueprint.harm, a.howToCancel())
+	case a.leads && a.atStandbyLimit():
+		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced yet. %s", b.ID, a.tooManyUnused())
 	case a.leads && a.Action != repair.Keep && history.err != nil:
 		notReplaced(!a.evidence.Requested, "load balancer %s still serves. %s. %s%s", b.ID, a.action(), lastAttempt(history.err), a.howToCancel())
 	case a.leads && a.awaitsDeletion(history):
@@ -108,6 +111,23 @@ func (seen *observation) explainRepair(history *buildHistory) {
 	case a.leads && a.Action != repair.Keep:
 		seen.progress = fmt.Sprintf("load balancer %s is being replaced, because %s", b.ID, a.because())
 	}
+}
+
+// whyWaiting says why a request is not being carried out.
+func (a *assessment) whyWaiting() string {
+	switch {
+	case a.unchecked != nil:
+		return cloud.Text(a.unchecked)
+	case a.blueprint.harm != nil:
+		return a.blueprint.harm.Error()
+	default:
+		return "no load balancer with the new settings has started yet"
+	}
+}
+
+func (a *assessment) tooManyUnused() string {
+	ids := lists.Map(a.blueprint.sharers[0].grant.Standby, func(b *tree.Balancer) string { return b.ID })
+	return "Octavia has neither started nor deleted the load balancers of earlier attempts. If that lasts, ask your OpenStack administrator to delete them: " + strings.Join(ids, ", ")
 }
 
 // awaitsDeletion reports whether the private address has been held up for minutes by the load balancer that was replaced.
@@ -138,6 +158,8 @@ func (a *assessment) nextStep(history *buildHistory) string {
 	switch {
 	case bp == nil:
 		return askOperators
+	case a.atStandbyLimit():
+		return ". " + a.tooManyUnused()
 	case a.Action != repair.Keep && history.err != nil:
 		return ". " + lastAttempt(history.err)
 	case a.Action != repair.Keep:
@@ -152,17 +174,24 @@ func (a *assessment) nextStep(history *buildHistory) string {
 	if a.evidence.Traffic == repair.Unreadable {
 		next = ". Its statistics cannot be read; allow the credentials GET /v2.0/lbaas/loadbalancers/*/stats" + askOperators
 	}
-	if command := a.requestCommand(); command != "" && a.evidence.Movable {
-		next += ", or replace it now: " + string(command)
-	} else if command != "" {
-		next += ", or accept the downtime and recreate it now: " + string(command)
+	switch command := string(a.requestCommand()); {
+	case command == "":
+		return next
+	case a.evidence.Movable:
+		return next + ", or replace it now: " + command
+	case bp.automaticAddress != "":
+		return next + ", or accept the downtime and a new IPv6 address, and recreate it now: " + command
+	default:
+		return next + ", or accept the downtime and recreate it now: " + command
 	}
-	return next
 }
 
 // requestCommand returns the command that requests a replacement; "" if none would follow.
 func (a *assessment) requestCommand() text.Command {
 	if a.blueprint == nil || a.evidence.Unsafe || !a.blueprint.sharers[0].actual.Owned {
+		return ""
+	}
+	if a.blueprint.automaticAddress != "" && a.evidence.ServesAsAsked() {
 		return ""
 	}
 	s := a.blueprint.sharers[0].query.Service

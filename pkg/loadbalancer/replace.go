@@ -1,10 +1,12 @@
 package loadbalancer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,7 +14,9 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/internal/telemetry"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/internal/repair"
 	"underlay/pkg/loadbalancer/inventory"
@@ -24,8 +28,9 @@ import (
 )
 
 const (
-	// maxStandby limits the load balancers beside one that serves, where Octavia neither finishes nor deletes them.
-	maxStandby = 3
+	// maxStandbyOfKind and maxStandby limit the load balancers beside one that serves, where Octavia neither finishes nor
+	// deletes them.
+	maxStandbyOfKind, maxStandby = 3, 6
 	// maxRefusals is how often Octavia may refuse a private address until it is given up.
 	maxRefusals = 3
 	// partsPeriod is the time between two checks of a candidate that is ACTIVE before its parts are.
@@ -59,28 +64,36 @@ func (p *replacer) review(ctx context.Context, r *reconcile, seen *observation) 
 	a, history := &seen.repair, &r.record.builds
 	for _, b := range seen.grant.Standby {
 		p.wakeWhenSettled(ctx, keyOf(seen.query.Service), b)
+		if b.Provisioning == tree.PendingCreate {
+			p.limiter.sawPending(b.ID)
+		}
 	}
 	if a.Reason == repair.NothingToDo && a.unchecked == nil && !seen.awaitsBalancer() {
 		history.forgetFailures()
 	}
 	if b := seen.actual.Balancer; b != nil && b.Provisioning == tree.Active && slices.Contains(history.rejected, b.Origin().Replaces) {
 		history.rejected = nil // it replaces one that never started
-		p.limiter.succeeded()
+		p.limiter.succeeded(kindOf(b))
 	}
 	if !a.leads {
 		return false
 	}
 	if b := seen.failedCreate(history); b != nil {
 		history.reject(b.ID, seen.project)
-		history.fail(errNotStarted, a.blueprint.requested)
-		p.limiter.failed(keyOf(seen.query.Service))
+		if b == seen.actual.Balancer || a.blueprint.matches(b) {
+			history.fail(errNotStarted, a.blueprint.requested, true)
+		}
+		p.limiter.failed(keyOf(seen.query.Service), kindOf(b))
 		return true
+	}
+	if a.evidence.Replacement == repair.Ready {
+		history.passed = time.Now()
 	}
 	if a.candidate == nil {
 		return false
 	}
-	if history.watch(a.candidate, a.lacks == "") {
-		p.limiter.succeeded()
+	if history.watch(a) {
+		p.limiter.succeeded(kindOf(a.candidate))
 	}
 	if err := a.defect(history); err != nil {
 		p.fail(r, a, err)
@@ -107,9 +120,9 @@ func (seen *observation) failedCreate(history *buildHistory) *tree.Balancer {
 
 // fail ends an attempt. The next round deletes its candidate.
 func (p *replacer) fail(r *reconcile, a *assessment, err error) {
-	r.record.builds.fail(err, a.blueprint.requested)
-	p.limiter.failed(keyOf(r.record.service))
-	if a.candidate != nil && a.candidate.Provisioning != tree.PendingCreate {
+	r.record.builds.fail(err, a.blueprint.requested, !a.hasStarted())
+	p.limiter.failed(keyOf(r.record.service), kindOf(&a.blueprint.balancer))
+	if a.hasStarted() {
 		r.record.builds.reject(a.candidate.ID, a.blueprint.sharers[0].project)
 	}
 }
@@ -132,10 +145,10 @@ func (p *replacer) wakeWhenSettled(ctx context.Context, service string, b *tree.
 	})
 }
 
-// next returns the job that the verdict calls for now, or nil.
-func (p *replacer) next(r *reconcile, seen *observation) *repairJob {
+// next returns the job that the verdict calls for now, or nil. failure is what holds up the Service's own plan.
+func (p *replacer) next(r *reconcile, seen *observation, failure error) *repairJob {
 	a := &seen.repair
-	if job := p.deleteUnused(r, seen); job != nil {
+	if job := cmp.Or(p.deleteUnused(r, seen), p.useQuotaOfTrial(r, seen, failure)); job != nil {
 		return job
 	}
 	if job := p.prepare(r, seen); job != nil || !a.leads {
@@ -186,6 +199,22 @@ func (p *replacer) deleteUnused(r *reconcile, seen *observation) *repairJob {
 	return nil
 }
 
+// useQuotaOfTrial returns the job that deletes the trial and creates the load balancer in its place, if somebody has taken
+// the quota that the deletion of the old one freed; else nil.
+func (p *replacer) useQuotaOfTrial(r *reconcile, seen *observation, failure error) *repairJob {
+	trial := seen.trial()
+	if trial == nil || !errors.Is(failure, cloud.ErrQuota) || !hasStep[plan.CreateLoadBalancer](seen.steps()) {
+		return nil
+	}
+	bare := seen.desired
+	bare.Balancer.Listeners = nil
+	drop := deleteStandby(trial)
+	if r.record.memory.StepHeld(drop) != nil {
+		return nil
+	}
+	return &repairJob{seen: seen.with(trial), steps: []step.Step{drop, plan.CreateReplacement(bare, "replaces "+trial.Origin().Replaces+", with the quota of the trial")}}
+}
+
 // prepare returns the job that adds the Service's parts to the candidate, or nil.
 func (p *replacer) prepare(r *reconcile, seen *observation) *repairJob {
 	a := &seen.repair
@@ -220,20 +249,55 @@ func (p *replacer) mayBuild(r *reconcile, seen *observation) bool {
 		}
 	}
 	switch {
-	case len(seen.grant.Standby) >= maxStandby, restores && a.holderOfAddress() != nil:
+	case a.atStandbyLimit(), restores && a.holderOfAddress() != nil:
 		return false
-	case restores && (history.err == nil || history.requestFailed):
+	case restores && (history.err == nil || history.requested):
 		return true // before another port gets the address
-	case time.Now().Before(history.due):
-		r.repeatAfter(time.Until(history.due))
+	}
+	service, neverStarted := seen.query.Service, a.evidence.State == repair.NeverStarted
+	var pause time.Duration
+	if !neverStarted { // else its load balancer holds the quota, and the deletion is pause enough
+		pause = p.limiter.pauseAfterFailure(keyOf(service))
+	}
+	if wait := history.untilNext(a.buildSchedule(history), pause); wait > 0 {
+		r.repeatAfter(wait)
 		return false
 	}
+	if neverStarted && assign.Served(service) {
+		return true // its clients have no load balancer at all
+	}
+	kind := kindOf(&a.blueprint.balancer)
 	building := lists.Filter(seen.project, func(b *tree.Balancer) bool {
+		if b.Provisioning != tree.PendingCreate || kindOf(b) != kind {
+			return false
+		}
 		replaces := b.Origin().Replaces
-		forAnother := replaces != "" && replaces != seen.balancerID() && sameProvider(a.blueprint.balancer.Provider, b.Provider)
-		return b.Provisioning == tree.PendingCreate && forAnother && seen.query.Cluster.Marked(b.Tags, b.Description)
+		return replaces != "" && replaces != seen.balancerID() && seen.query.Cluster.Marked(b.Tags, b.Description)
 	})
-	return p.limiter.allow(keyOf(seen.query.Service), lists.Map(building, func(b *tree.Balancer) string { return b.ID }), a.Action == repair.Build && !restores)
+	return p.limiter.allow(keyOf(service), kind, lists.Map(building, func(b *tree.Balancer) string { return b.ID }), a.Action == repair.Build && !restores)
+}
+
+// buildSchedule returns the time between two builds.
+func (a *assessment) buildSchedule(history *buildHistory) retry.Schedule {
+	awaitsQuota := a.evidence.State == repair.Broken && errors.Is(history.err, cloud.ErrQuota)
+	switch {
+	case !assign.Served(a.blueprint.sharers[0].query.Service):
+		return firstBuilds
+	case history.notCreated && (a.evidence.MayBeDown() || awaitsQuota):
+		return urgentBuilds
+	default:
+		return repairBuilds
+	}
+}
+
+// atStandbyLimit reports whether another load balancer is needed, and there are too many unused ones.
+func (a *assessment) atStandbyLimit() bool {
+	if a.Action != repair.Build || a.hasStarted() {
+		return false
+	}
+	all, kind := a.blueprint.sharers[0].grant.Standby, kindOf(&a.blueprint.balancer)
+	ofKind := lists.Filter(all, func(b *tree.Balancer) bool { return kindOf(b) == kind })
+	return len(ofKind) >= maxStandbyOfKind || len(all) >= maxStandby
 }
 
 // recreate returns the job that deletes the load balancer and creates another at its addresses, or nil.
@@ -249,11 +313,11 @@ func (p *replacer) recreate(r *reconcile, seen *observation) *repairJob {
 }
 
 // noteResult records what became of a repairJob, and reports whether it has handled a failure.
-func (p *replacer) noteResult(r *reconcile, seen *observation, result apply.Result) (handled bool) {
+func (p *replacer) noteResult(r *reconcile, job *job, result apply.Result) (handled bool) {
 	for _, s := range result.Done {
-		p.noteDone(r, seen, s)
+		p.noteDone(r, job, s)
 	}
-	a, history := &seen.repair, &r.record.builds
+	a := &job.seen.repair
 	switch result.Failed.(type) {
 	case plan.FailoverLoadBalancer:
 		return true // the next verdict does without it
@@ -262,12 +326,7 @@ func (p *replacer) noteResult(r *reconcile, seen *observation, result apply.Resu
 		if a.Action != repair.Build {
 			return false // the Service has no load balancer now, and retries like a new one
 		}
-		refused := errors.Is(result.Err, cloud.ErrInvalid) || errors.Is(result.Err, cloudapi.ErrProvider)
-		if refused && a.Reason == repair.RestoreAddress {
-			history.refusals++
-		}
-		history.begin(r.record.service)
-		p.fail(r, a, errors.Unwrap(result.Err))
+		p.noteRefusal(r, a, errors.Unwrap(result.Err))
 		return true
 	case plan.MoveFloatingIP:
 		if a.Action == repair.Move && errors.Is(result.Err, cloud.ErrInvalid) {
@@ -278,14 +337,33 @@ func (p *replacer) noteResult(r *reconcile, seen *observation, result apply.Resu
 	return false
 }
 
-func (p *replacer) noteDone(r *reconcile, seen *observation, s step.Step) {
-	a, rec := &seen.repair, r.record
+// noteRefusal records that the call to create a candidate has failed.
+func (p *replacer) noteRefusal(r *reconcile, a *assessment, err error) {
+	history, policy := &r.record.builds, a.blueprint.balancer.VIPQoSPolicyID
+	refused := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloudapi.ErrProvider)
+	switch {
+	case policy != "" && strings.Contains(err.Error(), policy): // Octavia names a policy that the project cannot read
+		history.refusedPolicy = policy
+	case refused && a.Reason == repair.RestoreAddress:
+		history.refusals++
+	case errors.Is(err, cloud.ErrQuota) && a.evidence.State == repair.Broken:
+		p.limiter.lackedQuota(keyOf(r.record.service))
+	}
+	history.begin(time.Now(), a.blueprint.requested)
+	p.fail(r, a, err)
+}
+
+func (p *replacer) noteDone(r *reconcile, job *job, s step.Step) {
+	seen, a, rec := job.seen, &job.seen.repair, r.record
 	switch s := s.(type) {
 	case plan.FailoverLoadBalancer:
 		r.forgetFailedSteps()
 	case plan.CreateLoadBalancer:
 		p.limiter.requested(keyOf(rec.service))
-		rec.builds.begin(rec.service)
+		if a.Action == repair.Recreate && a.evidence.State != repair.NeverStarted {
+			rec.builds.count = 0 // the outage begins now
+		}
+		rec.builds.begin(job.began, a.evidence.Requested)
 		if rec.builds.refusals = 0; a.Action == repair.Recreate {
 			r.forgetFailedSteps()
 			p.recordReplaced(rec, a, "a new one at the same address")
@@ -311,5 +389,10 @@ func (p *replacer) recordReplaced(rec *record, a *assessment, by string) {
 	if old := a.blueprint.old; a.evidence.State != repair.NeverStarted {
 		rec.builds.forgetFailures()
 		p.events.Event(rec.service, signals.Replaced, old.ID, fmt.Sprintf("Load balancer %s was replaced by %s, because %s", old.ID, by, a.because()))
+	}
+	if old := a.blueprint.old; old.VIPQoSPolicyID != a.blueprint.balancer.VIPQoSPolicyID {
+		p.events.Event(rec.service, signals.Incomplete, old.VIPQoSPolicyID, fmt.Sprintf(
+			"The replacement of load balancer %s lacks its QoS policy %s, which the credentials cannot read. Set it again with: %s. For later replacements, allow GET /v2.0/qos/policies/*",
+			old.ID, old.VIPQoSPolicyID, text.Commandf("openstack loadbalancer set --vip-qos-policy-id %s %s", old.VIPQoSPolicyID, old.Name)))
 	}
 }

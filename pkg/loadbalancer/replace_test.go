@@ -142,6 +142,23 @@ func TestReplace_FailedRequestChangesNothing(t *testing.T) {
 		"a listener made by hand": {why: "port TCP/6443", arrange: func(w *fixture) {
 			w.cloud.AddListener(w.balancer("web").ID, simulator.Attributes{"protocol": "TCP", "protocol_port": 6443})
 		}},
+		"an L7 policy": {change: annotate("x-forwarded-for", "true"), why: "L7 policies of port TCP/80", arrange: func(w *fixture) {
+			b := w.balancer("web")
+			l := b.Listeners[0]
+			w.cloud.DeleteLoadBalancerPart(l.ID)
+			w.cloud.AddListener(b.ID, simulator.Attributes{
+				"name": l.Name, "tags": l.Tags, "protocol": l.Protocol, "protocol_port": l.Port, "default_pool_id": l.DefaultPoolID,
+				"l7policies": []simulator.Attributes{{"action": "REJECT"}},
+			})
+		}},
+		"a subnet without a router": {why: "would not get the floating IP", arrange: func(w *fixture) {
+			isolated := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "isolated", Subnets: []string{"10.5.0.0/24"}}).SubnetIDs[0]
+			w.service("first", annotate("subnet-id", isolated)) // Neutron refuses its floating IP
+			pass(time.Minute)
+			w.delete("first")
+			pass(time.Minute)
+			w.change("web", annotate("subnet-id", isolated))
+		}},
 		"client certificates": {why: "requires a client certificate", arrange: func(w *fixture) {
 			w.cloud.EditLoadBalancer(w.balancer("web").Listeners[0].ID, simulator.Attributes{"client_authentication": "MANDATORY"})
 		}},

@@ -40,7 +40,7 @@ func (c *Controller) reportServing(ctx context.Context, r *reconcile, end roundR
 	}
 	c.publish(ctx, rec, &patch)
 	if end.seen != nil {
-		c.recordState(r, end.seen, end.err)
+		c.recordState(ctx, r, end.seen, end.err)
 		c.forgetEndedCauses(rec, end.seen, end.err)
 	}
 	c.gates.Synced(rec.service.Namespace, rec.service.Name, end.err)

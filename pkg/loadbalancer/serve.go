@@ -45,9 +45,12 @@ func (c *Controller) serve(ctx context.Context, r *reconcile) roundResult {
 	c.recordAdoption(ctx, r.record, seen)
 
 	steps, failure := c.planToServe(r, seen)
+	if c.awaitsAmphora(ctx, r, seen, steps) {
+		steps = nil
+	}
 	var repair *repairJob
 	if !seen.comeBeforeRepair(steps) {
-		repair = c.replacer.next(r, seen)
+		repair = c.replacer.next(r, seen, failure)
 	}
 	c.recordFindings(ctx, r, seen)
 	routine := failure == nil && repair == nil && plan.Routine(steps)

@@ -18,8 +18,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// sharers are the observations of all Services that stay on one load balancer: the owner, then the others by name. The
-// first one manages a replacement for all.
+// sharers are the observations of all Services that stay on one load balancer: the owner, the valid guests by name, and
+// the invalid ones. The first one manages a replacement for all.
 type sharers []*observation
 
 // observeSharers observes the other Services on the load balancer in seen. It reads no load balancer again.
@@ -42,19 +42,23 @@ func (c *Controller) observeSharers(ctx context.Context, seen *observation) (all
 		}
 	}
 	rank := func(one *observation) string {
-		if one.actual.Owned {
-			return ""
+		switch {
+		case one.actual.Owned:
+			return "1"
+		case one.invalid == nil:
+			return "2" + keyOf(one.query.Service)
+		default:
+			return "3" + keyOf(one.query.Service)
 		}
-		return keyOf(one.query.Service)
 	}
 	slices.SortFunc(all, func(a, b *observation) int { return cmp.Compare(rank(a), rank(b)) })
 	return all, nil
 }
 
-// hasJoined reports whether the Service owns its load balancer, has a listener there, or has a tag and could get one.
+// hasJoined reports whether the Service owns its load balancer, or has a listener or a tag there.
 func (seen *observation) hasJoined() bool {
 	tagged := len(seen.actual.Aliases[seen.balancerID()]) > 0
-	return seen.actual.Owned || plan.Serves(seen.desired, seen.actual) || tagged && seen.invalid == nil
+	return seen.actual.Owned || plan.Serves(seen.desired, seen.actual) || tagged
 }
 
 // publish reports whether one of the Services has the address in its status.

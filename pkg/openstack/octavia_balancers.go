@@ -42,6 +42,7 @@ type octaviaBalancer struct {
 	VIPPort          string             `json:"vip_port_id"`
 	VIPAddress       string             `json:"vip_address"`
 	VIPGroups        optional[[]string] `json:"vip_sg_ids"`
+	VIPQoSPolicy     string             `json:"vip_qos_policy_id"`
 	AdminUp          *bool              `json:"admin_state_up"`
 	Provisioning     tree.Provisioning  `json:"provisioning_status"`
 	Operating        tree.Operating     `json:"operating_status"`
@@ -63,7 +64,7 @@ func (b octaviaBalancer) toTree() tree.Balancer {
 		VIP: tree.VIP{
 			NetworkID: b.VIPNetwork, SubnetID: b.VIPSubnet, PortID: b.VIPPort, Address: canonicalAddress(b.VIPAddress),
 		},
-		VIPSecurityGroupIDs: sorted(b.VIPGroups), AdminUp: b.AdminUp,
+		VIPSecurityGroupIDs: sorted(b.VIPGroups), VIPQoSPolicyID: b.VIPQoSPolicy, AdminUp: b.AdminUp,
 		Provisioning: b.Provisioning, Operating: b.Operating, UpdatedAt: b.UpdatedAt,
 	}
 	for _, vip := range b.AdditionalVIPs {
@@ -103,7 +104,7 @@ func newBalancer(desired tree.Balancer) body {
 		"name": desired.Name, "description": desired.Description, "provider": desired.Provider,
 		"flavor_id": desired.FlavorID, "availability_zone": desired.AvailabilityZone,
 		"vip_network_id": desired.VIP.NetworkID, "vip_subnet_id": desired.VIP.SubnetID,
-		"vip_port_id": desired.VIP.PortID, "vip_address": desired.VIP.Address,
+		"vip_port_id": desired.VIP.PortID, "vip_address": desired.VIP.Address, "vip_qos_policy_id": desired.VIPQoSPolicyID,
 	} {
 		setText(out, key, value)
 	}

@@ -64,7 +64,8 @@ func (r *recorder) wantAllRules(t *testing.T) {
 		for _, rule := range rules {
 			// Nova's addresses have the project in them or not; the cloud says which.
 			rule.Path = strings.Replace(strings.Replace(rule.Path, "v2.1/*/", "v2.1/", 1), "v2.1/", "v2.1**/", 1)
-			if !r.covers(rule) {
+			byOctavia := strings.Contains(rule.Path, "/qos/")
+			if !byOctavia && !r.covers(rule) {
 				t.Errorf("no case calls %s %s, which %s allows", rule.Method, rule.Path, file)
 			}
 		}

@@ -29,6 +29,8 @@ const (
 	byOwner
 	// byReplaced is the id of the load balancer that another was built to replace.
 	byReplaced
+	// byFormer is the id of any earlier load balancer in a series of replacements.
+	byFormer
 )
 
 func serviceKeys(s *v1.Service) []key {
@@ -44,7 +46,11 @@ func serviceKeys(s *v1.Service) []key {
 }
 
 func balancerKeys(b *tree.Balancer) []key {
-	keys := []key{{byBalancer, b.ID}, keyOfName(b.Name), {byReplaced, b.Origin().Replaces}}
+	origin := b.Origin()
+	keys := []key{{byBalancer, b.ID}, keyOfName(b.Name), {byReplaced, origin.Replaces}}
+	for _, id := range origin.FormerIDs.Items() {
+		keys = append(keys, key{byFormer, id})
+	}
 	for _, vip := range b.VIPs() {
 		keys = append(keys, key{byAddress, vip.Address}, key{byAddress, vip.PortID})
 	}

@@ -1,6 +1,7 @@
 package assign
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -47,10 +48,16 @@ func (w *world) onStandby(b *tree.Balancer) bool {
 	return unused || slices.ContainsFunc(w.replacementsOf(b.ID), w.hasTakenOver)
 }
 
-// followReplacement lets a replacement that has taken over stand for the load balancer that the Service names.
+// followReplacement lets a replacement that has taken over stand for the load balancer that the Service names, also after
+// several replacements.
 func (a *assigner) followReplacement() {
 	serves := func(b *tree.Balancer) bool { return b.Provisioning != tree.PendingDelete && a.hasTakenOver(b) }
-	if next := lists.Find(a.replacementsOf(a.named), serves); next != nil {
+	next := lists.Find(a.replacementsOf(a.named), serves)
+	if named := a.balancer(a.named); named == nil || named.Provisioning == tree.PendingDelete {
+		later := lists.Filter(sortedByID(a.balancers.find(key{byFormer, a.named})), a.marked)
+		next = cmp.Or(lists.Find(later, func(b *tree.Balancer) bool { return serves(b) && !a.onStandby(b) }), next)
+	}
+	if next != nil {
 		a.named = next.ID
 	}
 }

@@ -62,7 +62,7 @@ var (
 	Incomplete = telemetry.Event{
 		Reason: "LoadBalancerIncomplete", Type: v1.EventTypeWarning, Object: "Service",
 		Meaning: "Parts of an ACTIVE load balancer are in ERROR, or have been in PENDING_CREATE for over two minutes. Underlay updates or recreates them. " +
-			"Known causes are a failed amphora and provider bugs from Wallaby to early Zed releases.",
+			"Known causes are a failed amphora and provider bugs from Wallaby to early Zed releases. The event also reports a QoS policy that could not be copied to a replacement.",
 		Advice: "If this recurs, ask your OpenStack administrator to check the provider's log.",
 	}
 	MembersRefused = telemetry.Event{

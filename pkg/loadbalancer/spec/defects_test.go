@@ -204,7 +204,7 @@ func TestMembers_LeavingNodesDrain(t *testing.T) {
 	deleted := worker("deleted", "10.0.0.21")
 	deleted.DeletionTimestamp = &metav1.Time{Time: time.Unix(1, 0)}
 	nodes := []*v1.Node{worker("stays", "10.0.0.20"), deleted}
-	for i, key := range []string{"ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted", "node.kubernetes.io/out-of-service"} {
+	for i, key := range []string{"ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted", "karpenter.sh/disruption", "node.kubernetes.io/out-of-service"} {
 		n := worker(key, "10.0.0.3"+string(rune('0'+i)))
 		n.Spec.Taints = []v1.Taint{{Key: key}}
 		nodes = append(nodes, n)
@@ -218,7 +218,7 @@ func TestMembers_LeavingNodesDrain(t *testing.T) {
 		weights[m.Name] = at(m.Weight)
 	}
 	want := map[string]string{
-		"stays": "1", "deleted": "0", "ToBeDeletedByClusterAutoscaler": "0", "karpenter.sh/disrupted": "0",
+		"stays": "1", "deleted": "0", "ToBeDeletedByClusterAutoscaler": "0", "karpenter.sh/disrupted": "0", "karpenter.sh/disruption": "0",
 		"node.kubernetes.io/out-of-service": "0", "tainted": "1",
 	}
 	if diff := cmp.Diff(want, weights); diff != "" {

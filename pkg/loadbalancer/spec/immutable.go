@@ -75,6 +75,7 @@ func (r *resolver) noticeIgnored(p immutableSetting) {
 	switch {
 	case unsupported: // a new load balancer would ignore it too
 		r.ignoreUnsupported(p.name, p.wanted.key)
+	case r.replacementApplies(p.name) && !r.facts.Shared && r.HasOpenRequest(r.facts.Balancer): // the controller reports on that
 	case p.wanted.value != "":
 		r.noticeOrAdvise(p.wanted.key != "", SettingIsFixed, "%s asks for %s, but the load balancer has %s, %s",
 			p.wanted.from(p.name), text.Short(p.wanted.value), cmp.Or(p.actual, "none"), r.howToApply(p.name))
@@ -83,12 +84,17 @@ func (r *resolver) noticeIgnored(p immutableSetting) {
 	}
 }
 
-// howToApply advises a replacement where that keeps the published addresses. The controller checks the rest on request.
-func (r *resolver) howToApply(name string) string {
-	const fixed = "which can only be chosen at creation; to apply the change, "
+// replacementApplies reports whether a replacement would apply a setting and keep the published addresses. The controller
+// checks the rest on request.
+func (r *resolver) replacementApplies(name string) bool {
 	ofNetwork := name == subnetID || name == networkID
 	publishesVIP := slices.ContainsFunc(slices.Collect(maps.Values(r.knownAddresses)), r.facts.Balancer.HasVIP)
-	if slices.Contains([]string{flavorID, zone, provider}, name) || ofNetwork && !publishesVIP {
+	return slices.Contains([]string{flavorID, zone, provider}, name) || ofNetwork && !publishesVIP
+}
+
+func (r *resolver) howToApply(name string) string {
+	const fixed = "which can only be chosen at creation; to apply the change, "
+	if r.replacementApplies(name) {
 		return fixed + "request a replacement with a new value of the annotation " + Replace
 	}
 	return fixed + "create another Service, and move the clients to its address"

@@ -80,8 +80,9 @@ type Intent struct {
 	poolKeys map[string]tree.Key
 	// nodes are the future members; allNodes are used to locate the cluster's subnets.
 	nodes, allNodes []node
-	// whyNoNodes is the cause if nodes is empty.
-	whyNoNodes string
+	// If nodes is empty, whyNoNodes is the cause, and anyNodeInitialized counts the excluded nodes too.
+	whyNoNodes         string
+	anyNodeInitialized bool
 	// affinitySeconds is 0 without session affinity.
 	affinitySeconds int
 	// lastApplied is what the last reconcile has stored, and applied what this one is going to store.

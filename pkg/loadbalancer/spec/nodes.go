@@ -8,11 +8,11 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	cloudproviderapi "k8s.io/cloud-provider/api"
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
 	"underlay/internal/nodeidentity"
+	"underlay/internal/nodestate"
 	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
@@ -47,29 +47,19 @@ var ErrNoNodes error = noNodes
 
 var noNodes = Problem{Key: "nodes", Message: "none is initialized yet", Advice: "the load balancer is created in the subnet of the first node"}
 
-// The values of whyNoNodes in a cluster that waits for its first nodes.
-const (
-	noNode            = "the cluster has no node"
-	noNodeInitialized = "no node is initialized yet"
-)
-
 // initialized reports whether the cloud provider is done with a node. The framework removes the taint first, and writes
 // the addresses afterwards.
 func initialized(n *v1.Node) bool {
-	tainted := hasTaint(n, cloudproviderapi.TaintExternalCloudProvider)
-	return !tainted && slices.ContainsFunc(n.Status.Addresses, func(a v1.NodeAddress) bool { return a.Type == v1.NodeInternalIP || a.Type == v1.NodeExternalIP })
+	return !nodestate.Uninitialized(n) && slices.ContainsFunc(n.Status.Addresses, func(a v1.NodeAddress) bool { return a.Type == v1.NodeInternalIP || a.Type == v1.NodeExternalIP })
 }
 
 // awaitsNodes reports whether the cluster's first nodes that could be members are still to come.
 func (intent *Intent) awaitsNodes() bool {
 	if len(intent.allNodes) == 0 {
-		return intent.whyNoNodes == noNode || intent.whyNoNodes == noNodeInitialized
+		return !intent.anyNodeInitialized
 	}
 	return !slices.ContainsFunc(intent.allNodes, func(n node) bool { return n.initialized })
 }
-
-// drainTaints mark a node that is being removed.
-var drainTaints = []string{"ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted"}
 
 // readNodes finds the future members and all nodes, by name. An excluded node counts only where pods are members: a pod
 // may run on any node.
@@ -95,6 +85,7 @@ func (intent *Intent) readNodes(s scope, in Input) {
 	}
 	if len(intent.nodes) == 0 {
 		intent.whyNoNodes = whyNoNodes(in.Nodes, selector)
+		intent.anyNodeInitialized = slices.ContainsFunc(in.Nodes, initialized)
 	}
 }
 
@@ -127,9 +118,9 @@ func whyNoNodes(all []*v1.Node, selector setting[map[string]string]) string {
 	wanted := fmt.Sprintf("the labels %q of %s", text.Short(labels.Set(selector.value).String()), selector.from(nodeSelector))
 	switch {
 	case len(all) == 0:
-		return noNode
+		return "the cluster has no node"
 	case !slices.ContainsFunc(all, initialized):
-		return noNodeInitialized
+		return "no node is initialized yet"
 	case !slices.ContainsFunc(all, func(n *v1.Node) bool { return !Excluded(n) }):
 		return "every node has the label " + v1.LabelNodeExcludeBalancers
 	case slices.ContainsFunc(all, func(n *v1.Node) bool { return selected(n, selector.value) }):
@@ -182,18 +173,14 @@ func (n node) addressIn(family v1.IPFamily, subnet *tree.Subnet) string {
 // Draining reports whether a node is being removed, or is Down. A node that is being removed gets new connections only for
 // its own pods of a Service with externalTrafficPolicy=Local. A cordoned node is not draining: its pods keep running.
 func Draining(n *v1.Node) bool {
-	return n.DeletionTimestamp != nil || hasTaint(n, drainTaints...) || Down(n)
+	return nodestate.MarkedForRemoval(n) || Down(n)
 }
 
 // Down reports whether a node's server is shut off, or the node is OutOfService. Its own pods get no connections either.
-func Down(n *v1.Node) bool { return hasTaint(n, cloudproviderapi.TaintNodeShutdown) || OutOfService(n) }
+func Down(n *v1.Node) bool { return nodestate.ShutDown(n) || OutOfService(n) }
 
 // OutOfService reports whether a node has the out-of-service taint.
-func OutOfService(n *v1.Node) bool { return hasTaint(n, v1.TaintNodeOutOfService) }
-
-func hasTaint(n *v1.Node, keys ...string) bool {
-	return slices.ContainsFunc(n.Spec.Taints, func(t v1.Taint) bool { return slices.Contains(keys, t.Key) })
-}
+func OutOfService(n *v1.Node) bool { return nodestate.OutOfService(n) }
 
 // Excluded reports whether a label keeps the node out of all load balancers, as
 // the framework reads it (cloud-provider, controllers/service,

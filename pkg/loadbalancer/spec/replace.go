@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 	"strings"
+
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -13,13 +16,36 @@ import (
 var Replace = Prefix + replace
 
 // Request returns the digest of the annotation Replace; "" without one.
-func (in Input) Request() string {
-	value := strings.TrimSpace(in.Service.Annotations[Replace])
-	if value == "" {
+func (in Input) Request() string { return requestDigest(in.Service.Annotations[Replace]) }
+
+const digestBytes = 8
+
+func requestDigest(value string) string {
+	if value = strings.TrimSpace(value); value == "" {
 		return ""
 	}
 	sum := sha256.Sum256([]byte(value))
-	return hex.EncodeToString(sum[:8])
+	return hex.EncodeToString(sum[:digestBytes])
+}
+
+// HasOpenRequest reports whether the annotation Replace has a value that no load balancer of the Service has fulfilled. b is
+// the present one.
+func (intent *Intent) HasOpenRequest(b *tree.Balancer) bool {
+	request := requestDigest(intent.annotations.annotation(replace).value)
+	return request != "" && !slices.Contains(intent.FulfilledRequests(b), request)
+}
+
+// FulfilledRequests is FulfilledRequest with the earlier requests, the oldest first.
+func (intent *Intent) FulfilledRequests(b *tree.Balancer) []string {
+	origin, last := b.Origin(), &intent.lastApplied
+	all := slices.Concat(last.EarlierRequests.Value().Items(), origin.EarlierRequests.Items(), []string{last.FulfilledRequest.Value(), origin.Request})
+	seen := sets.New[string]()
+	return slices.DeleteFunc(all, func(digest string) bool {
+		decoded, err := hex.DecodeString(digest)
+		repeated := seen.Has(digest)
+		seen.Insert(digest)
+		return repeated || err != nil || len(decoded) != digestBytes
+	})
 }
 
 // FulfilledRequest returns the digest of the last request that a load balancer of the Service has fulfilled, or "". The

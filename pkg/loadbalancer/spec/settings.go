@@ -130,6 +130,10 @@ func (intent *Intent) recordOwnBalancer(applied *stored.Settings, actual tree.Ac
 	if digest := intent.FulfilledRequest(actual.Balancer); digest != "" {
 		applied.FulfilledRequest.Set(digest)
 	}
+	origin := owner.Origin{}.Fulfilling(applied.FulfilledRequest.Value(), intent.FulfilledRequests(actual.Balancer))
+	if origin.EarlierRequests != "" {
+		applied.EarlierRequests.Set(stored.ListOf(origin.EarlierRequests.Items()))
+	}
 	for _, p := range intent.immutableSettings(actual) {
 		if p.actual != "" && (p.wanted.value == p.actual || intent.wasRequested(p)) {
 			p.entry(applied).Set(p.actual)

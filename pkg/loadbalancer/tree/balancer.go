@@ -24,7 +24,9 @@ type Balancer struct {
 	AdditionalVIPs []VIP
 	// VIPSecurityGroupIDs are the tenant's own groups on the VIP port (API 2.29).
 	VIPSecurityGroupIDs []string
-	AdminUp             *bool
+	// VIPQoSPolicyID is set by hand. A replacement gets that of the old load balancer.
+	VIPQoSPolicyID string
+	AdminUp        *bool
 
 	Provisioning Provisioning
 	Operating    Operating

@@ -189,8 +189,9 @@ func failures(t *testing.T, rules []simulator.AccessRule, on cloudSetup) map[str
 	// Octavia looks for what it is told with the product's token.
 	groups := simulated.Port(server.PortIDs[0]).SecurityGroups
 	for name, wanted := range map[string]tree.Balancer{
-		"on a subnet":  {Name: "a", VIP: tree.VIP{SubnetID: network.SubnetIDs[0]}},
-		"on a network": {Name: "b", VIP: tree.VIP{NetworkID: network.ID}, VIPSecurityGroupIDs: groups},
+		"on a subnet":       {Name: "a", VIP: tree.VIP{SubnetID: network.SubnetIDs[0]}},
+		"on a network":      {Name: "b", VIP: tree.VIP{NetworkID: network.ID}, VIPSecurityGroupIDs: groups},
+		"with a QoS policy": {Name: "c", VIP: tree.VIP{SubnetID: network.SubnetIDs[0]}, VIPQoSPolicyID: simulated.AddQoSPolicy("")},
 	} {
 		calls["a load balancer "+name] = func(ctx context.Context) error { _, err := client.CreateLoadBalancer(ctx, wanted); return err }
 	}

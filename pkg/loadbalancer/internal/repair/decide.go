@@ -66,7 +66,25 @@ type Evidence struct {
 	Disabled bool
 	// CanFailOver: a failover has not been denied, and none was tried recently.
 	CanFailOver bool
+	// Untested: a new load balancer could show whether new amphorae reach the members, and none has done so recently. A
+	// failover cannot be undone.
+	Untested    bool
 	Replacement Progress
+}
+
+// ServesNobody reports whether the load balancer has never started, or shows no sign of serving a client.
+func (e Evidence) ServesNobody() bool {
+	return e.State == NeverStarted || e.Traffic == Silent || e.NoMembers
+}
+
+// ServesAsAsked reports whether the load balancer is healthy, or is known to have clients and all that its Services need.
+func (e Evidence) ServesAsAsked() bool {
+	return e.State == Healthy || e.Traffic == Flowing && !e.Outdated
+}
+
+// MayBeDown reports whether the load balancer is not healthy, and nothing shows that clients get through it.
+func (e Evidence) MayBeDown() bool {
+	return e.State != Healthy && (e.Traffic != Flowing || e.NoMembers)
 }
 
 // Action is what is done with a load balancer.
@@ -120,12 +138,15 @@ func Decide(e Evidence) Verdict {
 	why, wanted := e.cause()
 	automatic := e.State == Broken && why != UserRequest
 	// A failover keeps all parts and addresses, so it does not wait for the end of the grace period.
-	worthFailover := automatic && (wanted || e.Traffic == Quiet)
+	failsOver := automatic && e.CanFailOver && (wanted || e.Traffic == Quiet)
+	testsFirst := e.Untested && !e.Unsafe && !e.NoMembers
 	downtimeAllowed := why == UserRequest || why == NoMembersLeft || why == NoTraffic
 	switch {
 	case automatic && e.Disabled && why != HasTraffic:
 		return Verdict{Keep, TurnedOff}
-	case worthFailover && e.CanFailOver && e.Replacement == Absent:
+	case failsOver && testsFirst && e.Replacement != Ready:
+		return Verdict{Build, reasonToTest(why, wanted)}
+	case failsOver && e.Replacement == Absent:
 		return Verdict{FailOver, MayBeDown}
 	case !wanted:
 		return Verdict{Keep, why}
@@ -142,6 +163,13 @@ func Decide(e Evidence) Verdict {
 	default:
 		return Verdict{Recreate, why}
 	}
+}
+
+func reasonToTest(why Reason, wanted bool) Reason {
+	if wanted {
+		return why
+	}
+	return MayBeDown
 }
 
 // cause reports whether another load balancer is wanted, and the reason for either answer.

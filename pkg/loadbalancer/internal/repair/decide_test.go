@@ -59,6 +59,7 @@ func TestDecide_AllEvidence(t *testing.T) {
 		rule("a healthy one is kept", e.State == Healthy && !e.Requested && !e.Displaced, v == Verdict{})
 		rule("cloud.conf turns repairs off", automatic && e.Disabled, v.Action == Keep)
 		rule("a failover is only for a broken one", v.Action == FailOver, automatic && e.CanFailOver)
+		rule("a failover of one that may forward waits for a test", v.Action == FailOver && !e.Unsafe && !e.NoMembers, !e.Untested)
 		rule("the reason fits the action", true, (v.Action == Keep) == (v.Reason <= TurnedOff))
 
 		rule("a dead one is repaired", allowed && servesNobody, v.Action != Keep)

@@ -27,6 +27,8 @@ type Settings struct {
 	Replaces Entry[string]
 	// FulfilledRequest is the digest of the last value of the annotation replace that a replacement has fulfilled.
 	FulfilledRequest Entry[string]
+	// EarlierRequests are the digests of the values before that one, the oldest first.
+	EarlierRequests Entry[List]
 
 	// LimitedBy tells how open the Service was, after its load balancer is lost.
 	LimitedBy Entry[Limiter]
@@ -80,6 +82,7 @@ var fields = map[string]func(*Settings) field{
 	sharedWithKey:            func(s *Settings) field { return &s.SharedWith },
 	"replaces":               func(s *Settings) field { return &s.Replaces },
 	"replace":                func(s *Settings) field { return &s.FulfilledRequest },
+	"earlier-requests":       func(s *Settings) field { return &s.EarlierRequests },
 	"clients-limited-by":     func(s *Settings) field { return &s.LimitedBy },
 	"global-ipv6":            func(s *Settings) field { return &s.GlobalIPv6 },
 	"ipv6-clients":           func(s *Settings) field { return &s.IPv6Clients },

@@ -1,0 +1,65 @@
+package loadbalancer
+
+import (
+	"slices"
+
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// invalidGuests is what a replacement does to the guests whose Service is invalid.
+type invalidGuests struct {
+	// err names one that has a port on the old load balancer, or is nil.
+	err error
+	// losePorts: the replacement lacks a port of one of them, until that Service is corrected.
+	losePorts bool
+}
+
+// isInvalidGuest reports whether the sharer with this index is an invalid Service that does not lead the replacement.
+func (bp *blueprint) isInvalidGuest(i int) bool { return i > 0 && bp.sharers[i].invalid != nil }
+
+// planInvalidGuests gives each invalid guest the ports that it has, if its mistake does not affect them, and else none.
+func (bp *blueprint) planInvalidGuests() {
+	for i, guest := range bp.sharers {
+		if !bp.isInvalidGuest(i) {
+			continue
+		}
+		desired := &bp.desired[i]
+		desired.SecurityGroup = nil // it stays as it is
+		desired.Balancer.Listeners = lists.Filter(desired.Balancer.Listeners, func(l tree.Listener) bool { return bp.old.Listener(l.Key()) != nil })
+		if !plan.Serves(guest.desired, guest.actual) {
+			continue
+		}
+		bp.invalidGuests.err = notServed(guest, guest.invalid)
+		if !bp.describesItsPorts(guest, *desired) {
+			desired.Balancer.Listeners = nil
+			bp.invalidGuests.losePorts = true
+		}
+	}
+}
+
+// describesItsPorts reports whether the desired state of an invalid guest has the listeners that it has now, and allows no
+// other clients.
+func (bp *blueprint) describesItsPorts(guest *observation, desired tree.Desired) bool {
+	if !guest.certain.Members || !guest.certain.Ranges || opened(guest, &bp.balancer, desired) != nil {
+		return false
+	}
+	desired.Balancer.Listeners = slices.Clone(desired.Balancer.Listeners)
+	for _, l := range lists.Pointers(desired.Balancer.Listeners) {
+		if l.Pool != nil {
+			l.Pool = new(*l.Pool)
+			l.Pool.Members = nil // they may follow the nodes
+		}
+	}
+	return plan.Lacks(desired, guest.actual) == ""
+}
+
+// veto returns why the guests forbid the replacement, or nil. They have nothing to lose on a load balancer that serves
+// nobody, or from a repair that keeps their ports.
+func (g invalidGuests) veto(requested, servesNobody bool) error {
+	if servesNobody || !requested && !g.losePorts {
+		return nil
+	}
+	return g.err
+}

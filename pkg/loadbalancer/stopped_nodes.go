@@ -1,0 +1,95 @@
+package loadbalancer
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/lists"
+	"underlay/internal/nodestate"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// An amphora may have stopped together with a node, on the same compute host. Octavia fails it over a minute after its last
+// heartbeat, unless the load balancer is locked, and a write to a stopped amphora locks it for ten minutes
+// (octavia/controller/healthmanager/health_manager.py, health_check). So the members on a stopped node are taken out only
+// when the amphora is known to run, or Octavia has had its time.
+
+const (
+	// failoverWait is a little more than the default heartbeat_timeout and health_check_interval of Octavia.
+	failoverWait = 75 * time.Second
+	// firstStatisticsPause is the time between the first two reads of the statistics. Later pauses double.
+	firstStatisticsPause = 5 * time.Second
+)
+
+// amphoraWait is the wait of one Service before it takes out the members on stopped nodes. The zero value has not begun.
+type amphoraWait struct {
+	began time.Time
+	// first are the first statistics that could be read. They come with the heartbeats, so they change only while an amphora runs.
+	first   *tree.Statistics
+	running bool
+}
+
+// awaitsAmphora reports whether the steps have to wait, and schedules the next check if so.
+func (c *Controller) awaitsAmphora(ctx context.Context, r *reconcile, seen *observation, steps []step.Step) bool {
+	w, b := &r.record.amphora, seen.actual.Balancer
+	if b == nil || !tree.IsAmphora(b.Provider) || !onlyForStoppedNodes(steps, &seen.query) {
+		*w = amphoraWait{}
+		return false
+	}
+	if w.began.IsZero() {
+		w.began = time.Now()
+	}
+	waited := time.Since(w.began)
+	if w.running || waited >= failoverWait {
+		return false
+	}
+	switch now, err := c.readStatistics(ctx, b); {
+	case err != nil: // the wait ends by its time
+	case w.first == nil:
+		w.first = &now
+	case now != *w.first:
+		w.running = true
+		return false
+	}
+	r.repeatAfter(min(max(waited, firstStatisticsPause), failoverWait-waited))
+	return true
+}
+
+// onlyForStoppedNodes reports whether the steps take out members on stopped nodes, and write nothing else to the load
+// balancer.
+func onlyForStoppedNodes(steps []step.Step, q *query) bool {
+	if !hasStep[plan.SetMembers](steps) {
+		return false
+	}
+	stopped := stoppedAddresses(q)
+	elsewhere := func(t tree.Target) bool { return !stopped[t.Address] }
+	return !slices.ContainsFunc(steps, func(s step.Step) bool {
+		if set, ok := s.(plan.SetMembers); ok {
+			return len(set.Added) > 0 || slices.ContainsFunc(slices.Concat(set.Changed, set.Removed), elsewhere)
+		}
+		return !step.Is[plan.SetPortGroups](s)
+	})
+}
+
+// stoppedAddresses returns those of the nodes that are down or do not report, and of the Service's pods on them.
+func stoppedAddresses(q *query) map[string]bool {
+	nodes := lists.Filter(q.Nodes, func(n *v1.Node) bool { return spec.Down(n) || nodestate.Unreachable(n) })
+	names := sets.New(lists.Map(nodes, (*v1.Node).GetName)...)
+	addresses := spec.NodeAddresses(nodes)
+	for _, slice := range q.Endpoints {
+		for _, e := range lists.Pointers(slice.Endpoints) {
+			if len(e.Addresses) > 0 && names.Has(ptr.Deref(e.NodeName, "")) {
+				addresses[e.Addresses[0]] = true
+			}
+		}
+	}
+	return addresses
+}
