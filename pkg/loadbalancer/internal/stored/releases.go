@@ -10,6 +10,7 @@ func (s Settings) PredatesAdoptedEntry() bool { return s.exists && !s.Adopted.Ha
 
 // PredatesIPv6State reports whether 0.2.0 wrote the settings of a Service that has a global IPv6 address. That release
 // left every such address open. Later releases store the state of the address, or that the load balancer is adopted.
+// The exception is an internal Service that had source ranges under 0.3.0: it has neither, and the result is true.
 func (s Settings) PredatesIPv6State() bool {
 	hasState := s.GlobalIPv6.HasValue() || s.IPv6Clients.HasValue()
 	return s.PredatesAdoptedEntry() && !hasState

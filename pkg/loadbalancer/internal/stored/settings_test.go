@@ -1,0 +1,120 @@
+package stored
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"underlay/pkg/loadbalancer/tree"
+)
+
+var port80 = tree.Key{Transport: tree.TCP, Port: 80}
+
+func TestMerge_OtherWins(t *testing.T) {
+	for _, c := range []struct {
+		base, other, want string
+		exists            bool
+	}{
+		{`{"adopted":"a","tags":"t"}`, `{"adopted":"","later":"1"}`, `{"adopted":"","later":"1","tags":"t"}`, true},
+		{"damaged", "{}", "{}", true},
+		{"{}", "damaged", "{}", true},
+		{"", "", "{}", false},
+	} {
+		if got := Parse(c.base).Merge(Parse(c.other)); got.String() != c.want || got.Exists() != c.exists {
+			t.Errorf("%q with %q: got %s, exists: %t", c.base, c.other, got, got.Exists())
+		}
+	}
+}
+
+func TestSettings_CopyIsIndependent(t *testing.T) {
+	const text = `{"manual.ip-mode":"vip","noted":"shop/web","tls-ciphers":"a"}`
+	original := Parse(text)
+	copied := original
+	copied.AddAnnotations(map[AnnotationKey]string{{Name: "tls-ciphers"}: "b"})
+	copied.SetNotes("shop/other", Notes{{Name: "ip-mode"}: "proxy"})
+	if got := original.String(); got != text {
+		t.Errorf("the original has become %s", got)
+	}
+}
+
+func TestAddAnnotations_UsesFields(t *testing.T) {
+	s := Parse(`{"tls-ciphers":"a"}`)
+	s.AddAnnotations(map[AnnotationKey]string{{Name: "subnet-id"}: "b", {Port: "80", Name: "subnet-id"}: "c"})
+	if want := `{"port.80.subnet-id":"c","subnet-id":"b","tls-ciphers":"a"}`; s.String() != want || !s.SubnetID.Is("b") {
+		t.Errorf("got %s with SubnetID %q", s, s.SubnetID.Value())
+	}
+}
+
+func TestHasTLSSecrets(t *testing.T) {
+	for text, want := range map[string]bool{
+		`{"tls-secrets":"a"}`: true, `{"port.https.tls-secrets":"a"}`: true, `{"tls-secrets":" ,"}`: false, `{"tls-ciphers":"a"}`: false,
+	} {
+		if got := Parse(text).HasTLSSecrets(); got != want {
+			t.Errorf("%s: got %t", text, got)
+		}
+	}
+}
+
+func TestNotes_BelongToOneService(t *testing.T) {
+	notes := Notes{{"connection-limit", "TCP/80"}: "7", {"connection-limit", "TCP/443"}: "7", {"connection-limit", "UDP/53"}: "8", {Name: "ip-mode"}: "vip"}
+	var s Settings
+	s.SetNotes("shop/web", notes)
+	const want = `{"manual.connection-limit@TCP/443,TCP/80":"7","manual.connection-limit@UDP/53":"8","manual.ip-mode":"vip","noted":"shop/web"}`
+	if got := s.String(); got != want {
+		t.Errorf("got %s\nwant %s", got, want)
+	}
+	if diff := cmp.Diff(notes, s.Notes("shop/web")); diff != "" || s.CopiedTo("shop/web") {
+		t.Errorf("the Service has lost notes (-want +got):\n%s", diff)
+	}
+	if !notes.Has("ip-mode") || notes.Has("connection-limit") {
+		t.Error("Has does not report exactly the notes about the whole Service")
+	}
+	if got := s.Notes("shop/copy"); got != nil || !s.CopiedTo("shop/copy") {
+		t.Errorf("a copy has the notes %v", got)
+	}
+	if s.SetNotes("shop/web", nil); s.String() != "{}" || s.CopiedTo("shop/copy") {
+		t.Errorf("got %s without notes", s)
+	}
+}
+
+func TestNotes_LongValuesStayInTheCloud(t *testing.T) {
+	long := strings.Repeat("x", maxNoted)
+	var s Settings
+	s.SetNotes("shop/web", Notes{{"a", "TCP/80"}: long, {"b", "TCP/80"}: "y"})
+	notes := s.Notes("shop/web")
+	if got, found := notes.Of(port80, "a"); got != long || !found {
+		t.Errorf("got %d bytes of a value that fits", len(got))
+	}
+	if got, found := notes.Of(port80, "b"); got != InCloud || found {
+		t.Errorf("got %q, %t for a value beyond the limit", got, found)
+	}
+}
+
+func TestNotes_Ranges(t *testing.T) {
+	notes := Notes{{SourceRanges, "TCP/80"}: "192.0.2.0/24", {"connection-limit", "TCP/443"}: "7"}
+	if diff := cmp.Diff(map[string]string{"TCP/80": "192.0.2.0/24"}, notes.Ranges()); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestNodePorts_ByPort(t *testing.T) {
+	want := map[string]int{"TCP/80": 30080, "UDP/53": 0, "TCP/81": 0}
+	if diff := cmp.Diff(want, NodePorts("TCP/80=30080, UDP/53=x,,TCP/81").ByPort()); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestReplacedListener(t *testing.T) {
+	for entry, want := range map[string]tree.ListenerSettings{
+		`{"cidrs":["192.0.2.0/24"],"limit":7,"timeouts":[1,2,3,null]}`: {
+			AllowedCIDRs: []string{"192.0.2.0/24"}, ConnectionLimit: new(7), TimeoutClientData: new(1), TimeoutMemberConnect: new(2), TimeoutMemberData: new(3),
+		},
+		`{"cidrs":["192.0.2.0/24"],"limit":"damaged"}`: {},
+	} {
+		s := fromEntries(map[string]string{"replaced-listener.TCP/80": entry})
+		if diff := cmp.Diff(want, s.ReplacedListener(port80)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", entry, diff)
+		}
+	}
+}
