@@ -114,6 +114,7 @@ nav:
       - developing/architecture.md
       - Design:
           - Load balancers: developing/design-of-load-balancers.md
+          - Stored settings of a Service: developing/load-balancer-settings.md
           - Volumes: developing/design-of-volumes.md
           - States of volumes: developing/volume-decisions.md
           - Routes and nodes: developing/design-of-routes.md
