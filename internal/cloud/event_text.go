@@ -55,3 +55,10 @@ func walk(err error, visit func(*Error)) {
 		}
 	}
 }
+
+// TextHasClass is errors.Is for an error that has reached this process only as the message of an event or a condition. It
+// finds the class as Error and Text write it, before the status or the message. The names of the classes must therefore
+// stay the same in all releases.
+func TextHasClass(message string, class error) bool {
+	return strings.Contains(message, class.Error()+" (") || strings.Contains(message, class.Error()+": ")
+}

@@ -30,3 +30,17 @@ func TestEventText_NoRequestIDs(t *testing.T) {
 		t.Error("no error became one")
 	}
 }
+
+func TestTextHasClass_FindsOnlyTheClassOfTheError(t *testing.T) {
+	classes := []error{ErrQuota, ErrBusy, ErrInvalid, ErrUnavailable}
+	for _, class := range classes {
+		for _, status := range []int{0, 409} {
+			message := Text(&Error{Class: class, Request: "POST /v2.0/floatingips", Status: status, Message: "No."})
+			for _, asked := range classes {
+				if got := TextHasClass(message, asked); got != errors.Is(class, asked) {
+					t.Errorf("%q has the class %q: got %t", message, asked, got)
+				}
+			}
+		}
+	}
+}

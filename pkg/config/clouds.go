@@ -117,7 +117,7 @@ func (r *reader) cloudsFile(b *block) (string, map[string]map[string]any) {
 			continue
 		}
 		if err != nil {
-			r.addProblem(b, key, Error, "cannot read "+file+": "+cause(err), readAdvice(err, "check its permissions"))
+			r.addUnreadable(b, key, file, "cannot read "+file+": "+cause(err), readAdvice(err, "check its permissions"))
 			return "", nil
 		}
 		if !b.has("clouds-file") {
@@ -173,7 +173,7 @@ func (r *reader) blameCloudsFile(b *block) bool {
 
 // blameInvisible is blameCloudsFile for the one mistake that changes the names of the clouds.
 func (r *reader) blameInvisible(b *block) bool {
-	return b.suspect != nil && b.suspect.Message == invisibleCharacter.message && r.blameCloudsFile(b)
+	return b.suspect != nil && b.suspect.Kind == invisibleInCloudsFile && r.blameCloudsFile(b)
 }
 
 // cloudName returns the name of the entry to use: that of cloud or OS_CLOUD, or the only one.
@@ -199,7 +199,9 @@ func (r *reader) cloudName(b *block, file string, clouds map[string]map[string]a
 		return name
 	}
 	if !r.blameInvisible(b) {
-		r.addProblem(b, "cloud", Error, fmt.Sprintf("there is no cloud %s in %s", quote(clip(name)), file), advice)
+		p := b.problem("cloud", Error, fmt.Sprintf("there is no cloud %s in %s", quote(clip(name)), file), advice)
+		p.Kind = UnknownCloud
+		r.add(p)
 	}
 	return ""
 }
@@ -221,7 +223,7 @@ func (r *reader) entryBeside(b *block, own entry, base, top, name string) (entry
 		return entry{}, false
 	}
 	if err != nil {
-		r.add(Problem{Severity: Error, File: file, Message: "cannot read the file: " + cause(err), Advice: readAdvice(err, "check its permissions")})
+		r.add(Problem{Severity: Error, File: file, UnreadableFile: file, Message: "cannot read the file: " + cause(err), Advice: readAdvice(err, "check its permissions")})
 		return entry{}, true
 	}
 	return entry{file, r.parseClouds(b, file, text, top)[name]}, true

@@ -58,11 +58,19 @@ func findMistake(lines []string, among ...mistake) *Problem {
 		}
 		for _, m := range among {
 			if m.pattern.MatchString(text) {
-				return &Problem{Severity: Error, Line: i + 1, Message: m.message, Advice: m.advice}
+				return m.problemAt(i + 1)
 			}
 		}
 	}
 	return nil
+}
+
+func (m mistake) problemAt(line int) *Problem {
+	p := &Problem{Severity: Error, Line: line, Message: m.message, Advice: m.advice}
+	if m.pattern == invisibleCharacter.pattern {
+		p.Kind = invisibleInCloudsFile
+	}
+	return p
 }
 
 // yamlLines returns the lines of a file; none of one in UTF-16, which YAML allows.

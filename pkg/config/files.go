@@ -93,7 +93,7 @@ func (r *reader) content(b *block, key, file string) []byte {
 	}
 	text, err := r.env.ReadFile(file)
 	if err != nil {
-		r.addProblem(b, key, Error, "cannot read the file: "+cause(err),
+		r.addUnreadable(b, key, file, "cannot read the file: "+cause(err),
 			readAdvice(err, "check the path and its permissions; if it is a path in the cluster's Pods, put the file next to this one"))
 		return nil
 	}

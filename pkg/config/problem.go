@@ -53,7 +53,24 @@ type Problem struct {
 	Advice string `json:"advice,omitempty"`
 	// Excerpt is the line as written, with whatever may be secret masked.
 	Excerpt string `json:"excerpt,omitempty"`
+	// Kind is set for the problems that a caller may want to report in its own way.
+	Kind ProblemKind `json:"-"`
+	// UnreadableFile is the path for which Env.ReadFile has failed, if that is the problem.
+	UnreadableFile string `json:"-"`
 }
+
+// ProblemKind identifies a problem independently of its message. It is zero for most problems.
+type ProblemKind int
+
+// The kinds of problems.
+const (
+	// CloudsFileAsConfig means that the configuration is a clouds.yaml instead of a cloud.conf.
+	CloudsFileAsConfig ProblemKind = iota + 1
+	// UnknownCloud means that clouds.yaml has no cloud of the chosen name. The advice lists its clouds.
+	UnknownCloud
+	// invisibleInCloudsFile is the kind of the mistake invisibleCharacter.
+	invisibleInCloudsFile
+)
 
 // Place returns where the problem is: `cloud.conf:12: [Route] router-id`.
 func (p Problem) Place() string {

@@ -55,7 +55,7 @@ func (r *reader) read(text []byte) {
 	case utf16(text):
 		r.add(Problem{Severity: Error, Message: "the file is UTF-16", Advice: "save it as UTF-8"})
 	case isCloudsFile(text, lines):
-		r.add(Problem{Severity: Error, Message: "the file is a clouds.yaml, not a cloud.conf",
+		r.add(Problem{Severity: Error, Kind: CloudsFileAsConfig, Message: "the file is a clouds.yaml, not a cloud.conf",
 			Advice: "use a cloud.conf that names it, with the three lines [Global], use-clouds=true and clouds-file=PATH"})
 	default:
 		legible = true
@@ -309,6 +309,18 @@ func (r *reader) add(p Problem) {
 
 // addProblem reports a problem with a key of a block, at the position of its value.
 func (r *reader) addProblem(b *block, key string, severity Severity, message, advice string) {
+	r.add(b.problem(key, severity, message, advice))
+}
+
+// addUnreadable reports that the file which a key leads to cannot be read.
+func (r *reader) addUnreadable(b *block, key, file, message, advice string) {
+	p := b.problem(key, Error, message, advice)
+	p.UnreadableFile = file
+	r.add(p)
+}
+
+// problem returns a problem at the place where a key is set.
+func (b *block) problem(key string, severity Severity, message, advice string) Problem {
 	p := Problem{Severity: severity, Section: b.section.Name, Subsection: b.name, Key: key, Line: b.line, Message: message, Advice: advice}
 	if v := b.values[key]; v != nil && v.origin.Kind != FromDefault {
 		p.File, p.Line, p.Excerpt = v.origin.Name, v.origin.Line, v.excerpt
@@ -322,5 +334,5 @@ func (r *reader) addProblem(b *block, key string, severity Severity, message, ad
 			p.Message, p.Advice = "the multi-line value is not valid", "write it on one line, in double quotes"
 		}
 	}
-	r.add(p)
+	return p
 }

@@ -61,6 +61,24 @@ func TestService_FullQuotaByEvent(t *testing.T) {
 	})
 }
 
+func TestService_QuotaCommandsOnlyForRefusals(t *testing.T) {
+	for message, want := range map[string]bool{
+		"Quota has been met for resources: LoadBalancer":             true,
+		"POST /v2/lbaas/loadbalancers: limit reached (403): Refused": true,
+		"secret shop/quota-api-tls does not exist":                   false,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newCluster(t, 1)
+			w.service()
+			w.cloud.DeleteLoadBalancer(w.balancer().ID)
+			w.warn("shop", "Service", "web", "SyncLoadBalancerFailed", message)
+			if fix := w.web().BrokenHop().Fix; slices.Contains(fix, "openstack quota show") != want {
+				t.Errorf("%s: got %q", message, fix)
+			}
+		})
+	}
+}
+
 func TestService_ScaledToZero(t *testing.T) {
 	template := v1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": "web", "tier": "front"}}}
 	name := metav1.ObjectMeta{Namespace: "shop", Name: "front"}

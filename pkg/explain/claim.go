@@ -256,7 +256,7 @@ func (f *claimFacts) noVolume() Hop {
 	case f.classHop().State == Broken || f.topologyHop().State == Broken:
 		return affected(hopVolume, "none yet", "")
 	case why != "":
-		return broken(hopVolume, "none yet", why, append(quotaFix(why, ""), f.describe(), f.driver.log(f.name))...)
+		return broken(hopVolume, "none yet", why, append(quotaFix(why), f.describe(), f.driver.log(f.name))...)
 	case waitsForPod && len(f.pods.Value) == 0:
 		return waiting(hopVolume, "none yet: it is created when a pod that uses the PVC is scheduled")
 	case f.now.Sub(f.claim.CreationTimestamp.Time) < time.Minute:

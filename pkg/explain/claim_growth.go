@@ -18,7 +18,7 @@ func (f *claimFacts) sizeHop(evidence string) Hop {
 	evidence += ", and the PVC asks for " + f.claim.Spec.Resources.Requests.Storage().String()
 	controllerLog, nodeLog := f.driver.log(f.volume.Value.ID), f.nodePlugin.log(f.volume.Value.ID)
 	stuck := func(why string, fix ...text.Command) Hop {
-		return broken(hopVolume, evidence, why, slices.Concat(quotaFix(why, ""), []text.Command{f.describe()}, fix)...).asWarning()
+		return broken(hopVolume, evidence, why, slices.Concat(quotaFix(why), []text.Command{f.describe()}, fix)...).asWarning()
 	}
 	if why := cmp.Or(f.refusal(v1.PersistentVolumeClaimControllerResizeError), latestMessage(f.claimEvents.Value, "VolumeResizeFailed")); why != "" && f.awaitsNode() == nil {
 		return stuck(why, controllerLog)

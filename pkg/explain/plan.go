@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
@@ -29,6 +28,7 @@ import (
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/routes"
 )
@@ -131,9 +131,7 @@ func isReadError(err error) bool {
 }
 
 // isAboutMembers reports whether a notice of a dry run says why a pool has no members.
-func isAboutMembers(notice *string) bool {
-	return strings.HasPrefix(*notice, "no node can serve") || strings.Contains(*notice, "has no NodePort")
-}
+func isAboutMembers(notice *spec.Notice) bool { return notice.Reason == spec.NoMembers }
 
 // cosmetic reports whether a step changes nothing for packets.
 func (f *serviceFacts) cosmetic(s step.Step) bool {
@@ -190,11 +188,7 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 	case p.Repair != "" && len(steps) > 0:
 		h = f.waitsForController(hopPlan, describeSteps(steps), "The "+p.Repair+".", signals.NotReplaced.Reason)
 	case len(steps) > 0:
-		h = f.waitsForController(hopPlan, describeSteps(steps), causeDrift)
-		h.Fix = append(h.Fix, planCommand)
-		if h.Cause == causeDrift {
-			h.Fix = append(h.Fix, "# if cloud.conf was edited:", string(f.controller.restart()))
-		}
+		h = f.driftHop(steps)
 	case p.HeldBack != nil:
 		h = broken(hopPlan, "a setting is held back", "The Service has a value that cannot be read: "+cloud.Text(p.HeldBack), f.kubectl("describe"), f.kubectl("edit"))
 	case len(p.Steps) > 0:
@@ -203,6 +197,15 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 		return ok(hopPlan, "nothing would change")
 	}
 	return planFinding(h, path, p.Err != nil)
+}
+
+// driftHop is the hop for steps that the controller manager has not applied.
+func (f *serviceFacts) driftHop(steps []step.Step) Hop {
+	cause, fix := f.controllerProblem()
+	if cause != "" {
+		return broken(hopPlan, describeSteps(steps), cause, append(fix, planCommand)...)
+	}
+	return broken(hopPlan, describeSteps(steps), causeDrift, append(fix, planCommand, "# if cloud.conf was edited:", f.controller.restart())...)
 }
 
 // planFinding returns a finding of the plan as a warning, unless another hop of the path accounts for it. refused: the

@@ -88,28 +88,38 @@ func (f *serviceFacts) kubectl(verb text.Command) text.Command {
 	return text.Commandf("kubectl -n %s %s service %s", f.service.Namespace, verb, f.service.Name)
 }
 
-// byController is the fix of what only the controller manager can repair. why is its message, or "".
-func (f *serviceFacts) byController(why string) []text.Command {
+// byController is the fix of what only the controller manager can repair.
+func (f *serviceFacts) byController() []text.Command {
 	if f.running.Faulty() {
 		return commands(f.running.Fix)
 	}
-	return append(quotaFix(why, f.project), f.kubectl("describe"), f.log())
+	return []text.Command{f.kubectl("describe"), f.log()}
 }
 
-// waitsForController is a hop that only the controller manager can repair. Its message is the cause, if there is one.
+// waitsForController is a hop that only the controller manager can repair. Its problem is the cause, if one is known.
 func (f *serviceFacts) waitsForController(hop, evidence, cause string, reasons ...string) Hop {
-	if f.running.Faulty() {
-		return broken(hop, evidence, f.running.Cause, commands(f.running.Fix)...)
+	problem, fix := f.controllerProblem(reasons...)
+	return broken(hop, evidence, cmp.Or(problem, cause), fix...)
+}
+
+// controllerProblem returns why the controller manager does not repair the Service, or "" if that is not known. It also
+// returns the fix in either case. reasons are those of further events that can have the cause.
+func (f *serviceFacts) controllerProblem(reasons ...string) (cause string, fix []text.Command) {
+	warning := latestMessage(f.warnings.Value, append(reasons, "SyncLoadBalancerFailed")...)
+	full := f.fullQuota(quotaFloatingIPs, quotaGroups, quotaRules)
+	switch {
+	case f.running.Faulty():
+		return f.running.Cause, f.byController()
+	case full != "", refusedByQuota(warning):
+		return cmp.Or(warning, full), append(quotaCommands(f.project), f.byController()...)
+	case warning != "":
+		return warning, f.byController()
+	case f.preview.Value.Err != nil && f.preview.Err == nil:
+		return "The Service cannot have what it asks for: " + cloud.Text(f.preview.Value.Err), f.byController()
+	case len(f.edit) > 0: // the dry run has the edited settings
+		return f.edit[0].Cause, commands(f.edit[0].Fix)
 	}
-	why := latestMessage(f.warnings.Value, append(reasons, "SyncLoadBalancerFailed")...)
-	why = cmp.Or(why, f.fullQuota(quotaFloatingIPs, quotaGroups, quotaRules))
-	if err := f.preview.Value.Err; why == "" && err != nil && f.preview.Err == nil {
-		why = "The Service cannot have what it asks for: " + cloud.Text(err)
-	}
-	if why == "" && len(f.edit) > 0 { // the dry run has the edited settings
-		return broken(hop, evidence, f.edit[0].Cause, commands(f.edit[0].Fix)...)
-	}
-	return broken(hop, evidence, cmp.Or(why, cause), f.byController(why)...)
+	return "", f.byController()
 }
 
 // vips are the addresses of the load balancer, each with its port.

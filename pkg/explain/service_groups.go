@@ -58,7 +58,7 @@ func (f *serviceFacts) groupsHop(m *backends) Hop {
 	if h.Faulty() {
 		h.Evidence = joinTruncated(distinct(refusing)) + ": " + h.Evidence
 		if why := f.fullGroupQuota(); why != "" {
-			return broken(hopGroups, h.Evidence, why, quotaFix(why, "")...).degradedIf(h.State == Degraded)
+			return broken(hopGroups, h.Evidence, why, quotaCommands("")...).degradedIf(h.State == Degraded)
 		}
 		return h
 	}

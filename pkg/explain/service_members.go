@@ -66,8 +66,8 @@ func (f *serviceFacts) memberSetHop(m *backends) Hop {
 		return byController(joinTruncated(m.missing) + " missing")
 	case empty != nil:
 		h := byController("none for " + empty.String())
-		if why := first(f.preview.Value.Notices, isAboutMembers); why != nil {
-			return broken(hopMembers, h.Evidence, "The pool cannot have members: "+*why+".", f.kubectl("describe"))
+		if why := first(f.preview.Value.Warnings, isAboutMembers); why != nil {
+			return broken(hopMembers, h.Evidence, "The pool cannot have members: "+why.Message+".", f.kubectl("describe"))
 		}
 		return h
 	case len(stray) > 0 && hasPods:

@@ -121,7 +121,7 @@ func (f *serviceFacts) certificateHop(l *tree.Listener) Hop {
 // renew says where the load balancer takes its certificate from.
 func (f *serviceFacts) renew() []text.Command {
 	if spec.HasCertificates(spec.Input{Service: f.service}) {
-		return append([]text.Command{"# renew it in the Secret that the annotation tls-secrets names. If it is new there, see why it is not used:"}, f.byController("")...)
+		return append([]text.Command{"# renew it in the Secret that the annotation tls-secrets names. If it is new there, see why it is not used:"}, f.byController()...)
 	}
 	return []text.Command{"# store the renewed certificate, and name it in the annotation loadbalancer.openstack.org/default-tls-container-ref:", f.kubectl("edit")}
 }

@@ -2,10 +2,12 @@ package explain
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/cloud"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/plan"
 )
@@ -54,23 +56,32 @@ func (f *serviceFacts) fullGroupQuota() string {
 	if f.quotas.Err == nil && f.preview.Err == nil {
 		return f.fullQuota(quotaGroups, quotaRules)
 	}
-	refusal := first(f.warnings.Value, func(e *v1.Event) bool { return aboutQuota(e.Message) && strings.Contains(e.Message, quotaGroups) })
+	refusal := first(f.warnings.Value, func(e *v1.Event) bool { return refusedByQuota(e.Message) && strings.Contains(e.Message, quotaGroups) })
 	if refusal == nil {
 		return ""
 	}
 	return describeEvent(refusal)
 }
 
-func aboutQuota(message string) bool {
-	message = strings.ToLower(message)
-	return strings.Contains(message, "quota") || strings.Contains(message, "limit reached")
+// quotaRefusal matches the refusals of Neutron, Octavia and Cinder, which other controllers quote too.
+var quotaRefusal = regexp.MustCompile(`Quota exceeded|Quota has been met|exceeds allowed .* quota|Maximum number of \w+ allowed`)
+
+// refusedByQuota reports whether an event or a condition quotes a refusal of the cloud because of a quota. Kubernetes and
+// the CSI sidecars write these with one reason for all errors, and Octavia's and Cinder's quotas are not read here.
+func refusedByQuota(message string) bool {
+	return quotaRefusal.MatchString(message) || cloud.TextHasClass(message, cloud.ErrQuota)
 }
 
-// quotaFix shows the quotas if a message is about one; else it is nil. project may be "".
-func quotaFix(message, project string) []text.Command {
-	if !aboutQuota(message) {
+// quotaFix is quotaCommands if the message of a volume's event or condition has a refusal because of a quota; else nil.
+func quotaFix(message string) []text.Command {
+	if !refusedByQuota(message) {
 		return nil
 	}
+	return quotaCommands("")
+}
+
+// quotaCommands show the quotas. With a project, they include those of Octavia.
+func quotaCommands(project string) []text.Command {
 	fix := []text.Command{"openstack quota show"}
 	if project != "" {
 		fix = append(fix, text.Commandf("openstack loadbalancer quota show %s", project))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"regexp"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -67,9 +66,6 @@ func sentence(words string) string {
 	return strings.TrimSuffix(words, ".") + "."
 }
 
-// secretFile matches what Running.Where returns for a file from a Secret.
-var secretFile = regexp.MustCompile(`^Secret (\S+)/(\S+), (\S+)$`)
-
 // configProblem returns why a program cannot load its cloud.conf; "" if it can, or if the file cannot be read from here.
 func (s *tracer) configProblem(ctx context.Context, p program) (cause string, fix []text.Command) {
 	running, err := p.workload.Open(ctx, s.Kubernetes)
@@ -77,9 +73,9 @@ func (s *tracer) configProblem(ctx context.Context, p program) (cause string, fi
 		return "", nil
 	}
 	for _, file := range running.ConfigFiles() {
-		source := secretFile.FindStringSubmatch(running.Where(ctx, file))
-		if _, err := running.ReadFile(ctx, file); errors.Is(err, fs.ErrNotExist) && source != nil {
-			namespace, name, key := source[1], source[2], source[3]
+		source := running.Source(ctx, file)
+		if _, err := running.ReadFile(ctx, file); errors.Is(err, fs.ErrNotExist) && source.Secret != "" && source.Key != "" {
+			namespace, name, key := running.Meta.Namespace, source.Secret, source.Key
 			return "The namespace " + namespace + " has no Secret " + name + " with the key " + key + ".", []text.Command{
 				text.Commandf("kubectl -n %s create secret generic %s --from-file=%s=cloud.conf --dry-run=client -o yaml | kubectl apply --server-side -f -", namespace, name, key),
 			}

@@ -123,9 +123,9 @@ func (o opener) given() (*Cloud, error) {
 		return o.ofEnvironment(&unreadError{cause: errNoConf})
 	}
 	cfg, report := o.machine.Load(path)
-	err := o.problems(report)
-	switch {
-	case err != nil && strings.Contains(err.Error(), "is a clouds.yaml"):
+	isCloudsFile := slices.ContainsFunc(report.Problems, func(p config.Problem) bool { return p.Kind == config.CloudsFileAsConfig })
+	switch err := o.problems(report); {
+	case isCloudsFile:
 		return nil, fmt.Errorf("--cloud-config %s: this is a clouds.yaml, not a cloud.conf\nuse it with: OS_CLIENT_CONFIG_FILE=%[1]s underlay ... --os-cloud NAME", text.Quote(path))
 	case err != nil:
 		return nil, fmt.Errorf("read the cloud configuration: %w\ncheck it with: underlay config check %s", err, text.Quote(path))
@@ -147,8 +147,7 @@ func (o opener) problems(report config.Report) error {
 func (o opener) ofPod(ctx context.Context, r *migration.Running) (*Cloud, error) {
 	var places []string
 	for _, file := range r.ConfigFiles() {
-		place, _, _ := strings.Cut(r.Where(ctx, file), ", ")
-		places = append(places, place)
+		places = append(places, r.Source(ctx, file).Place)
 	}
 	if len(places) == 0 {
 		return nil, &unreadError{cause: fmt.Errorf("%s has no --cloud-config that can be read", r)}
@@ -230,7 +229,7 @@ func (o opener) environment() (*config.Config, string, error) {
 			continue
 		}
 		if p.File == from { // its advice is about lines of a cloud.conf
-			if !strings.HasPrefix(p.Advice, "the file has") {
+			if p.Kind != config.UnknownCloud {
 				p.Advice = ""
 			}
 			problems = append(problems, errors.New(strings.TrimSuffix(p.Message+"; "+p.Advice, "; ")))

@@ -31,36 +31,60 @@ func (r *Running) ConfigFiles() []string {
 	return files
 }
 
+// FileSource is where a file in the container comes from.
+type FileSource struct {
+	// Place describes an object, a volume or a path: "Secret kube-system/cloud-config".
+	Place string
+	// Key is the name of the file in that object or volume, or "".
+	Key string
+	// Secret is the name of the Secret, if the place is one. It is in the workload's namespace.
+	Secret string
+}
+
 // Where describes the source of a file in the container: "Secret kube-system/cloud-config, cloud.conf".
 func (r *Running) Where(ctx context.Context, file string) string {
+	source := r.Source(ctx, file)
+	if source.Key == "" {
+		return source.Place
+	}
+	return source.Place + ", " + source.Key
+}
+
+// Source returns the source of a file in the container.
+func (r *Running) Source(ctx context.Context, file string) FileSource {
 	mount, below := r.pod.mount(path.Clean(file))
 	if mount == nil {
-		return file
+		return FileSource{Place: file}
 	}
 	at := slices.IndexFunc(r.Pod.Volumes, func(v v1.Volume) bool { return v.Name == mount.Name })
 	if at < 0 {
-		return file
+		return FileSource{Place: file}
 	}
 	v, name := &r.Pod.Volumes[at], path.Join(mount.SubPath, below)
-	object := func(kind, name string) string { return kind + " " + r.Meta.Namespace + "/" + name }
+	inSecret := func(secret string, items []v1.KeyToPath) FileSource {
+		return FileSource{Place: "Secret " + r.Meta.Namespace + "/" + secret, Key: keyAt(items, name), Secret: secret}
+	}
+	inConfigMap := func(configMap string, items []v1.KeyToPath) FileSource {
+		return FileSource{Place: "ConfigMap " + r.Meta.Namespace + "/" + configMap, Key: keyAt(items, name)}
+	}
 	switch {
 	case v.Secret != nil:
-		return object("Secret", v.Secret.SecretName) + ", " + keyAt(v.Secret.Items, name)
+		return inSecret(v.Secret.SecretName, v.Secret.Items)
 	case v.ConfigMap != nil:
-		return object("ConfigMap", v.ConfigMap.Name) + ", " + keyAt(v.ConfigMap.Items, name)
+		return inConfigMap(v.ConfigMap.Name, v.ConfigMap.Items)
 	case v.Projected != nil:
 		for _, source := range slices.Backward(v.Projected.Sources) {
 			switch {
 			case source.Secret != nil && pick(r.pod.secret(ctx, source.Secret.Name), source.Secret.Items, name) != nil:
-				return object("Secret", source.Secret.Name) + ", " + keyAt(source.Secret.Items, name)
+				return inSecret(source.Secret.Name, source.Secret.Items)
 			case source.ConfigMap != nil && pick(r.pod.configMap(ctx, source.ConfigMap.Name), source.ConfigMap.Items, name) != nil:
-				return object("ConfigMap", source.ConfigMap.Name) + ", " + keyAt(source.ConfigMap.Items, name)
+				return inConfigMap(source.ConfigMap.Name, source.ConfigMap.Items)
 			}
 		}
 	case v.HostPath != nil:
-		return path.Join(v.HostPath.Path, name) + " on the nodes"
+		return FileSource{Place: path.Join(v.HostPath.Path, name) + " on the nodes"}
 	}
-	return "volume " + v.Name + ", " + name
+	return FileSource{Place: "volume " + v.Name, Key: name}
 }
 
 // Config reads the cloud.conf that the program has, with the files that it names and the
@@ -82,12 +106,14 @@ func (r *Running) Config(ctx context.Context) (*config.Config, config.Report, er
 		name = path.Base(files[0])
 	}
 	var far []*OutsideAPIError
+	outsideAPI := map[string]bool{}
 	env := config.Env{LookupEnv: r.pod.lookup, CloudsDirs: []string{".", "/etc/openstack"}, ReadFile: func(file string) ([]byte, error) {
 		content, err := r.pod.read(ctx, file)
 		if here := (*OutsideAPIError)(nil); errors.As(err, &here) {
-			far = append(far, here)
+			far, outsideAPI[file] = append(far, here), true
 		}
 		if err != nil && file == systemCABundle {
+			outsideAPI[file] = true
 			return nil, &OutsideAPIError{volume: "the image"}
 		}
 		return content, err
@@ -95,8 +121,7 @@ func (r *Running) Config(ctx context.Context) (*config.Config, config.Report, er
 	cfg, report := config.Read(&text, name, env)
 	for i := range report.Problems {
 		p := &report.Problems[i]
-		distant := strings.Contains(p.Message, (&OutsideAPIError{volume: "the image"}).Error()) ||
-			slices.ContainsFunc(far, func(e *OutsideAPIError) bool { return strings.Contains(p.Message, e.Error()) })
+		distant := outsideAPI[p.UnreadableFile]
 		if distant && slices.Contains([]string{"ca-file", "cert-file", "key-file"}, p.Key) {
 			p.Severity, p.Advice = config.Note, "it stays mounted as it is"
 		} else if distant && p.Severity == config.Error && len(far) > 0 {

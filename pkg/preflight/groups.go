@@ -116,18 +116,12 @@ func (p *project) nodePortRules() Result {
 	if len(needed) == 0 {
 		return result(Skipped, "the nodes' subnet is not known", "# name it: --subnet NAME")
 	}
-	r := p.judgeGroups(needed, "load balancers to the TCP NodePorts")
-	if r.State == Fails && strings.HasPrefix(r.Detail, blocks) {
-		r.Fix = append([]text.Command{"# write manage-security-groups=true into [LoadBalancer], or run:"}, r.Fix...)
-	}
-	return r
+	return p.judgeGroups(needed, "load balancers to the TCP NodePorts", "# write manage-security-groups=true into [LoadBalancer], or run:")
 }
 
-const blocks = "not allowed"
-
 // judgeGroups checks the group of the options. Without one it checks the servers on the nodes' subnets, and if there are
-// none yet, looks for a group that would do.
-func (p *project) judgeGroups(needed []traffic, admitted string) Result {
+// none yet, looks for a group that would do. The fix of missing rules begins with the alternative.
+func (p *project) judgeGroups(needed []traffic, admitted string, alternative ...text.Command) Result {
 	if err := cmp.Or(p.groups.Err, p.ports.Err); err != nil {
 		return unread(err)
 	}
@@ -146,8 +140,9 @@ func (p *project) judgeGroups(needed []traffic, admitted string) Result {
 	best := slices.MinFunc(choices, func(a, b []tree.SecurityGroup) int { return cmp.Compare(len(lacking(a)), len(lacking(b))) })
 	if len(best) == 0 {
 		whats := slices.Compact(lists.Map(needed, func(t traffic) string { return t.what }))
-		return result(Fails, blocks+" by a port without groups: "+strings.Join(whats, ", "), "openstack security group list",
-			"# give the nodes one of these or a new one; for its rules, name it: --security-group NAME")
+		fix := slices.Concat(alternative, []text.Command{"openstack security group list",
+			"# give the nodes one of these or a new one; for its rules, name it: --security-group NAME"})
+		return result(Fails, "not allowed by a port without groups: "+strings.Join(whats, ", "), fix...)
 	}
 	names, group := "group "+groupNames(best), best[0]
 	missing := lacking(best)
@@ -158,7 +153,7 @@ func (p *project) judgeGroups(needed []traffic, admitted string) Result {
 		return result(OK, names+" allows "+admitted)
 	}
 	var whats []string
-	var fix []text.Command
+	fix := slices.Clone(alternative)
 	for _, t := range missing {
 		asMember := t
 		if asMember.ofNodes = true; t.ofPods && asMember.passes(best) {
@@ -177,7 +172,7 @@ func (p *project) judgeGroups(needed []traffic, admitted string) Result {
 	if len(choices) > 1 {
 		fix = append(fix, "# if the nodes will have another group, name it: --security-group NAME")
 	}
-	return result(Fails, blocks+" by "+names+": "+strings.Join(slices.Compact(whats), ", "), fix...)
+	return result(Fails, "not allowed by "+names+": "+strings.Join(slices.Compact(whats), ", "), fix...)
 }
 
 // groupChoices returns the sets of groups that the nodes may have, and whether a server's port filters nothing.

@@ -91,7 +91,7 @@ func (o *job) addFound(remover *leftovers.Remover, found leftovers.Found, device
 	}
 	for _, kept := range found.Kept {
 		thing := retained{What: kept.What, Why: kept.Why}
-		if kept.Left && (!o.KeepAddresses || !strings.HasPrefix(kept.What, "floating IP ")) {
+		if kept.Left && (!o.KeepAddresses || !kept.FloatingIP) {
 			thing.Exit = exitRemaining
 		}
 		work.retained = append(work.retained, thing)

@@ -73,6 +73,8 @@ type Job struct {
 type Kept struct {
 	What, Why string
 	Left      bool
+	// FloatingIP is true if it is a floating IP.
+	FloatingIP bool
 }
 
 // Found is what is to be done, and what is left alone. The jobs of one kind are
@@ -178,7 +180,7 @@ func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) 
 			description := owner.Cluster{Name: m.name, UID: f.selector.UID}.FloatingIPDescription(serviceOf(m.service))
 			job.Steps = slices.Insert(job.Steps, 0, step.Step(plan.DescribeFloatingIP{ID: address.ID, Address: address.Address, Description: description}))
 		}
-		if !f.keep("floating IP "+address.Address, f.Spared[address.ID]) {
+		if !f.keepAddress(address.Address, f.Spared[address.ID]) {
 			job.Steps = append(job.Steps, plan.DeleteFloatingIP{ID: address.ID, Address: address.Address})
 		}
 	}
@@ -194,12 +196,12 @@ func (f *finder) floatingIPs(selected func(*tree.FloatingIP) bool) {
 		case address.PortID != "" && f.deletedPorts[address.PortID]: // delete has decided
 		case f.markKept(&address):
 		case address.PortID == "":
-			if f.keep("floating IP "+address.Address, cmp.Or(f.Spared[address.ID], f.whyAwaited(&address))) {
+			if f.keepAddress(address.Address, cmp.Or(f.Spared[address.ID], f.whyAwaited(&address))) {
 				continue
 			}
 			f.found.Addresses = append(f.found.Addresses, Job{Steps: []step.Step{plan.DeleteFloatingIP{ID: address.ID, Address: address.Address}}})
 		default:
-			f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, Why: "it is attached to " + f.describePort(address.PortID), Left: true})
+			f.keepAddress(address.Address, "it is attached to "+f.describePort(address.PortID))
 		}
 	}
 }

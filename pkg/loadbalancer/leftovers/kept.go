@@ -21,6 +21,14 @@ func (f *finder) keep(what, why string) bool {
 	return why != ""
 }
 
+// keepAddress is keep for a floating IP.
+func (f *finder) keepAddress(address, why string) bool {
+	if why != "" {
+		f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address, Why: why, Left: true, FloatingIP: true})
+	}
+	return why != ""
+}
+
 // whySpared returns why a load balancer may not be deleted whole, or "".
 func (f *finder) whySpared(b *tree.Balancer) string {
 	why := f.Spared[b.ID]

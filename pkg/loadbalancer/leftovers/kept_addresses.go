@@ -38,7 +38,7 @@ func (f *finder) markKept(address *tree.FloatingIP) bool {
 	}
 	mark := plan.DescribeFloatingIP{ID: address.ID, Address: address.Address, Description: description}
 	f.found.Shared = append(f.found.Shared, Job{Steps: []step.Step{mark}})
-	f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, Why: "kept on request: " + f.Keep[address.ID]})
+	f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, FloatingIP: true, Why: "kept on request: " + f.Keep[address.ID]})
 	return true
 }
 
@@ -52,6 +52,6 @@ func (f *finder) noteKept() {
 		if owner.WasReplaced(address.Description) {
 			why = "kept by the handover that replaced it"
 		}
-		f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, Why: why})
+		f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, FloatingIP: true, Why: why})
 	}
 }
