@@ -23,10 +23,25 @@ func (p *project) wantsRoutes() bool { return p.Config.Route.Present || len(p.Cl
 func (p *project) needsRouter() bool { return p.wantsRoutes() && !p.Config.Route.AddressPairsOnly }
 
 func (p *project) needsFloatingIPs() bool {
-	return p.Config.LoadBalancer.Enabled && !p.Config.LoadBalancer.InternalLB && !p.onSharedPublic()
+	return p.Config.LoadBalancer.Enabled && !p.Config.LoadBalancer.InternalLB
 }
 
-// onSharedPublic reports whether the nodes are on shared subnets with public addresses, and without a router.
+// usesFloatingIPQuota reports whether the controller manager requests floating IPs. On a shared network with public
+// addresses it does, unless floating-network-id names that network or there is no external one.
+func (p *project) usesFloatingIPQuota() bool {
+	named := p.Config.LoadBalancer.FloatingNetworkID
+	noneExternal := named == "" && p.externals.Err == nil && len(p.externals.Value) == 0
+	publishesVIPs := p.isSharedPublic(named) || noneExternal && p.onSharedPublic()
+	return p.needsFloatingIPs() && !publishesVIPs
+}
+
+// isSharedPublic reports whether the nodes may be on this network, which is shared and has public addresses.
+func (p *project) isSharedPublic(networkID string) bool {
+	return slices.ContainsFunc(p.candidateSubnets(), func(s tree.Subnet) bool { return s.SharedPublic && s.NetworkID == networkID })
+}
+
+// onSharedPublic reports whether the nodes are on shared subnets with public addresses, and no router is visible. That
+// is only a guess that they need none: it may replace a warning, but never a failure.
 func (p *project) onSharedPublic() bool {
 	subnets := lists.Filter(p.candidateSubnets(), func(s tree.Subnet) bool { return !s.IPv6 })
 	return len(p.routers.Value) == 0 && len(subnets) > 0 && !slices.ContainsFunc(subnets, func(s tree.Subnet) bool { return !s.SharedPublic })
@@ -121,7 +136,7 @@ func (p *project) noRouter() Result {
 	case p.foreignRouter != "" && p.needsRouter():
 		cause, advice, _ := strings.Cut(p.foreignRouter, "; ")
 		return result(Fails, cause, "# "+text.Command(advice)) // the advice is constant text
-	case p.onSharedPublic() && !p.needsRouter():
+	case p.onSharedPublic() && !p.needsRouter() && named == "":
 		return result(Skipped, "none is needed: the nodes' subnet has public addresses")
 	case p.foreignRouter != "":
 		return result(Skipped, "it belongs to another project")
@@ -220,8 +235,8 @@ func (p *project) externalNetwork() Result {
 	const internal = "# or have only internal load balancers: internal-lb=true in [LoadBalancer]"
 	all, r, named := p.externals.Value, p.router(), p.Config.LoadBalancer.FloatingNetworkID
 	switch {
-	case p.onSharedPublic():
-		return result(OK, "none is needed: the nodes' subnet has public addresses, so internal Services are public there too")
+	case p.isSharedPublic(named), named == "" && p.onSharedPublic():
+		return result(OK, "none is needed: the nodes' subnet has public addresses, so internal Services may be public there too")
 	case !p.needsFloatingIPs():
 		return result(Skipped, "load balancers are internal")
 	case p.externals.Err != nil:

@@ -160,6 +160,8 @@ func (p *project) floatingNetworkOfClass(s *section) Result {
 		return result(Skipped, internalOnly)
 	case p.externals.Err != nil:
 		return notChecked(p.externals.Err, listExternal)
+	case p.isSharedPublic(id):
+		return result(OK, "the nodes' shared network, where load balancers need no floating IP")
 	case p.external(id) == nil:
 		return result(Fails, id+" is no external network", s.correct("floating-network-id"), listExternal)
 	case gateway != "" && gateway != id:

@@ -128,7 +128,7 @@ func (p *project) networkQuotasCheck() Result {
 		}
 	}
 	add(true, "port", "ports", "--ports")
-	add(p.needsFloatingIPs(), "floatingip", "floating IPs", "--floating-ips")
+	add(p.usesFloatingIPQuota(), "floatingip", "floating IPs", "--floating-ips")
 	add(p.Config.LoadBalancer.ManageSecurityGroups, "security_group", "security groups", "--secgroups")
 	add(p.Config.LoadBalancer.ManageSecurityGroups, "security_group_rule", "rules", "--secgroup-rules")
 	return p.judgeQuotas(Fails, "openstack quota set", all...)
