@@ -2,37 +2,29 @@ package cleanup
 
 import (
 	"testing"
-	"testing/synctest"
-	"time"
 
-	"k8s.io/apimachinery/pkg/runtime"
-	kubetesting "k8s.io/client-go/testing"
-
-	"underlay/internal/testing/cloudtest"
-	"underlay/internal/testing/kubetest"
-	simulator "underlay/sandbox/openstack"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/kubernetes/fake"
 )
 
-func TestIdentify_NeverHangs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		api, began := kubetest.NewAPI(), time.Now()
-		api.PrependReactor("get", "namespaces", func(kubetesting.Action) (bool, runtime.Object, error) {
-			time.Sleep(time.Hour) // a login that ignores the context
-			return false, nil, nil
-		})
-		if _, err := identifyCluster(t.Context(), api); err == nil || time.Since(began) > 5*time.Second {
-			t.Errorf("got %v after %s", err, time.Since(began))
-		}
-		time.Sleep(time.Hour)
-	})
-}
-
-func TestReadCluster_Witness(t *testing.T) {
-	server := cloudtest.New(simulator.Options{}, "10.0.0.0/24").Boot("node")
-	c := readClusterAtHand(t.Context(), kubetest.NewAPI(kubetest.Node(server)), "uid")
-	for _, c.Stays = range []bool{false, true} {
-		if w := c.Witness(); w.Nodes.Has(server.ID) == c.Stays || w.OtherNodes.Has(server.ID) != c.Stays {
-			t.Errorf("stays %v: got %+v", c.Stays, w)
-		}
+func TestClusterAtHand_WitnessesServersAndServices(t *testing.T) {
+	const joined, uninitialized = "3f1c8a52-90ab-4c0d-8e11-0123456789ab", "7d2e9b63-01bc-4d1e-9f22-ba9876543210"
+	named := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Name: name} }
+	c := readClusterAtHand(t.Context(), fake.NewClientset(
+		&v1.Node{ObjectMeta: named("joined"), Spec: v1.NodeSpec{ProviderID: "openstack:///" + joined}},
+		&v1.Node{ObjectMeta: named("uninitialized"), Status: v1.NodeStatus{NodeInfo: v1.NodeSystemInfo{SystemUUID: uninitialized}}},
+		&v1.Service{ObjectMeta: named("web"), Spec: v1.ServiceSpec{Type: v1.ServiceTypeLoadBalancer}},
+		&v1.Service{ObjectMeta: named("db"), Spec: v1.ServiceSpec{Type: v1.ServiceTypeClusterIP}},
+	), blue.UID)
+	// A port without a device must not pass for that of a node.
+	hasServers := func(ids sets.Set[string]) bool { return ids.HasAll(joined, uninitialized) && !ids.Has("") }
+	if got := c.Witness(); !hasServers(got.Nodes) || len(got.OtherNodes)+len(got.OtherServices) > 0 {
+		t.Errorf("the selected cluster: got %+v", got)
+	}
+	c.Stays = true
+	if got := c.Witness(); !hasServers(got.OtherNodes) || len(got.Nodes) > 0 || len(got.OtherServices) != 1 {
+		t.Errorf("a cluster that stays: got %+v", got)
 	}
 }

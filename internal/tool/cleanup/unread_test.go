@@ -59,6 +59,24 @@ func TestCleanupVolumes_UnreadClusterKeepsThem(t *testing.T) {
 	})
 }
 
+// A stopped controller manager does not show that the kubeconfig's cluster is the selected one.
+func TestCleanupVolumes_UnreadStoppedClusterKeepsThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleLiving(t)
+		w.Cloud.SetVolumePace(simulator.VolumePace{})
+		w.retain("archive", w.Volume("pvc-1", "prod"))
+		w.fail("persistentvolumes", errForbidden)
+		o := Options{VolumeCluster: "prod", DeleteVolumes: true}
+		if code, out := w.cleanupAtHand(o); code != exitRemaining || len(w.VolumeNames()) != 1 || !strings.Contains(out, "right") {
+			t.Errorf("got exit code %d and\n%s", code, out)
+		}
+		o.ClusterID = blue.UID
+		if code, out := w.cleanupAtHand(o); code != 0 || len(w.VolumeNames()) != 0 {
+			t.Errorf("with the ID of the kubeconfig's cluster: got exit code %d and\n%s", code, out)
+		}
+	})
+}
+
 func TestCleanup_UnreadServicesKeepAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBubbleLiving(t)

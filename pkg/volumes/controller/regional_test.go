@@ -12,6 +12,7 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
 
+	"underlay/internal/lists"
 	"underlay/pkg/config"
 	"underlay/pkg/openstack/session"
 	"underlay/pkg/openstack/storage"
@@ -130,6 +131,7 @@ var zoneCases = map[string]zoneCase{
 	"unrelated server in nova":     {nova: "a nova", cinder: "nova", servers: "nova", nodes: "a", requested: "a", want: "nova"},
 	"the same without API server":  {nova: "a nova", cinder: "nova", servers: "nova", requested: "a", want: "nova"},
 	"the same, unreadable nodes":   {nova: "a nova", cinder: "nova", servers: "nova", nodes: "unreadable", requested: "a", want: "refused"},
+	"no server, unreadable nodes":  {cinder: "nova", nodes: "unreadable", requested: "a", want: "nova"},
 	"other node in nova":           {nova: "a nova", cinder: "nova", servers: "nova", nodes: "a nova", requested: "a", want: "refused"},
 	"nova is one of several pairs": {nova: "a nova", cinder: "a nova", requested: "a", class: "nova", want: "nova only"},
 
@@ -138,6 +140,7 @@ var zoneCases = map[string]zoneCase{
 	"source has the label of another": {cinder: "x y", requested: "x", source: "y", want: "refused"},
 	"no topology, node in the zone":   {cinder: "nova", nodes: "nova", want: "nova only"},
 	"no topology, no node there":      {cinder: "nova", nodes: "a", want: "nova"},
+	"no topology, zone of Nova":       {cinder: "b", nodes: "a", want: "b only"},
 	"no topology, no API server":      {cinder: "nova", want: "nova only"},
 
 	"Nova's zones denied":                {cinder: "x y", allowed: "/**/servers/*", requested: "a", want: "x"},
@@ -223,6 +226,33 @@ func TestRegionalStorage_Topology(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Without a topology, the scheduler could place a Pod on a node of the other cloud.
+func TestRegionalStorage_StaysInItsCloud(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w, other := withVolumeZones(t, "nova"), withVolumeZones(t, "nova")
+		p := w.startAs(cluster, map[string]controller.Cloud{"second": other.start().client})
+		v := must(w, p.CreateVolume, inTopology(createRequest("data", 1), "a", "b")).GetVolume()
+		snapshot := must(w, p.CreateSnapshot, &csi.CreateSnapshotRequest{Name: "daily", SourceVolumeId: v.GetVolumeId(), AccessibilityRequirements: topology("a", "b")}).GetSnapshot()
+		for what, at := range map[string][]*csi.Topology{"volume": v.GetAccessibleTopology(), "snapshot": snapshot.GetAccessibleTopology()} {
+			zones := lists.Map(at, func(t *csi.Topology) string { return t.GetSegments()[block.TopologyZone] })
+			if !slices.Equal(zones, []string{"a", "b"}) {
+				t.Errorf("the %s is accessible in %v, want the requested zones", what, at)
+			}
+		}
+	})
+}
+
+func TestRegionalStorage_NotWithIgnoreVolumeZone(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := withVolumeZones(t, "nova")
+		p := w.startAs(cluster, map[string]controller.Cloud{}, func(o *controller.Options) { o.IgnoreVolumeZone = true })
+		at := must(w, p.CreateVolume, inTopology(createRequest("data", 1), "a")).GetVolume().GetAccessibleTopology()
+		if len(at) != 1 || at[0].GetSegments()[block.TopologyZone] != "a" {
+			t.Errorf("the volume is accessible in %v, want the requested zone", at)
+		}
+	})
 }
 
 func TestRegionalStorage_Capacity(t *testing.T) {
