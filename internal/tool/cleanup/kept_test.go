@@ -18,6 +18,15 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
+func TestKeepAddresses_ExcusesOnlyFloatingIPs(t *testing.T) {
+	var work removal
+	o := &job{Options: Options{KeepAddresses: true}}
+	o.addFound(nil, leftovers.Found{Kept: []leftovers.Kept{{Left: true, FloatingIP: true}, {Left: true}}}, nil, &work)
+	if work.retained[0].Exit != 0 || work.retained[1].Exit != exitRemaining {
+		t.Errorf("got %+v", work.retained)
+	}
+}
+
 func TestCleanupVolumes_BackupStaysWithVolume(t *testing.T) {
 	for name, keep := range map[string]func(w *tenant, id string){
 		"attached": func(w *tenant, id string) {
