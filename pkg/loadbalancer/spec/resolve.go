@@ -36,7 +36,7 @@ type resolver struct {
 // a Problem for each setting that can be neither applied nor omitted; then only the steps of plan.Essentials may be
 // applied.
 //
-// Shared and Recreate are the controller's to set.
+// Shared is the controller's to set.
 func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r := intent.withNotes(f).withoutOpenIPv6(f).resolver(f)
 	r.balancer()

@@ -15,7 +15,9 @@ type Desired struct {
 	// those of this Service only; its Tags are those that must be there (others
 	// may be there too).
 	Balancer Balancer
-	// ReplacementListeners, when not nil, are those of a load balancer that replaces one in ERROR. Package spec sets none.
+	// ReplacementListeners, when not nil, are those of a load balancer that replaces one in ERROR.
+	//
+	// Deprecated: The controller does not set it. Put the listeners of a replacement into Balancer.
 	ReplacementListeners []Listener
 	// Gone: the Service no longer wants a load balancer. In Balancer only VIP.PortID is set, if the user created that
 	// port: it outlives the load balancer, with the floating IP on it.
@@ -24,6 +26,8 @@ type Desired struct {
 	DepartingServices []string
 	// Recreate allows the plan to delete the Service's own load balancer in ERROR and to
 	// recreate it with the same VIP and floating IP. Without it the plan uses a failover.
+	//
+	// Deprecated: Build the replacement first, with plan.CreateReplacement and plan.Prepare.
 	Recreate bool
 	// Shared is the id of the load balancer that the Service uses without owning it; "": own.
 	Shared string
@@ -62,9 +66,9 @@ type DesiredFloatingIP struct {
 	NetworkID string
 	// BlockedReason says why none can be created; "" where one can.
 	BlockedReason string
-	// Unusable: no floating IP can reach the load balancer, so none is attached. An existing one stays.
+	// Unusable: no floating IP can reach the load balancer, or clients use its VIP, so none is attached. An existing one stays.
 	Unusable bool
-	// Optional: the load balancer's own address is public, so the Service uses that if Neutron refuses a floating IP.
+	// Optional: the load balancer's own address may be public, so the Service uses that if Neutron finds no router.
 	Optional bool
 	// Unreachable are networks whose floating IPs cannot lead to the load balancer.
 	Unreachable []string
