@@ -16,7 +16,6 @@ import (
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/internal/repair"
-	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
 )
 
@@ -97,10 +96,6 @@ func (c *Controller) preview(ctx context.Context, rec *record, q query) Preview 
 	} else {
 		p.Steps = slices.Concat(seen.essentials())
 	}
-	p.Steps = slices.DeleteFunc(p.Steps, func(s step.Step) bool { // the controller has tried this, and Neutron has refused
-		create, is := s.(plan.CreateFloatingIP)
-		return is && create.Intent.Optional && assign.Served(q.Service)
-	})
 	p.Steps = slices.Concat(p.Steps, lists.Map(seen.unusedStandby(), deleteStandby), seen.repair.steps())
 	if seen.repair.Action != repair.Keep {
 		seen.broken = nil // the steps repair it

@@ -5,12 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
-	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/plan"
@@ -70,22 +68,17 @@ func (r *run) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) err
 			r.Inventory.FloatingIPs.Put(created)
 			return nil
 		}
-		if intent.Optional && errors.Is(err, cloud.ErrQuota) && !r.mayRoutePublicSubnets(ctx) { // Neutron checks the quota before the router
-			err = errors.Join(cloudapi.ErrNoGateway, err)
-		}
 		failures = append(failures, err)
 		ofSubnet := errors.Is(err, cloud.ErrQuota) || errors.Is(err, cloud.ErrInvalid)
 		if !ofSubnet || errors.Is(err, cloudapi.ErrNoGateway) {
 			break
 		}
 	}
-	return cloud.Join(failures...)
-}
-
-// mayRoutePublicSubnets reports whether a floating IP leads to a public address, which shows that a router is there.
-func (r *run) mayRoutePublicSubnets(ctx context.Context) bool {
-	all, err := r.Cloud.FloatingIPs(ctx, "")
-	return err != nil || slices.ContainsFunc(all, func(f tree.FloatingIP) bool { return neutron.PublicIPv4(tree.ParseRange(f.FixedIP)) })
+	err := cloud.Join(failures...)
+	if intent.Optional && !s.Unattached && errors.Is(err, cloud.ErrQuota) { // Neutron checks the quota first, so a router may be missing too
+		return fmt.Errorf("%w; if clients reach the load balancer's network without a floating IP, set floating-network-id to %s", err, r.balancer.VIP.NetworkID)
+	}
+	return err
 }
 
 // unreachable tells the inventory if err says that no router connects the load balancer to the network. It returns err.

@@ -41,13 +41,13 @@ func (intent Intent) Checks(f Facts) Checks {
 // membersMayBeElsewhere reports whether a node is outside the chosen subnet, where that matters: see memberSubnet and
 // misplaced.
 func (r *resolver) membersMayBeElsewhere() bool {
-	external := r.facts.publicSubnet(r.chosenSubnet())
+	public := r.facts.external(r.chosenSubnet()) || r.facts.sharedPublic(r.chosenSubnet())
 	chosen := r.facts.subnet(r.chosenSubnet())
 	if chosen == nil {
-		return external
+		return public
 	}
 	outside := func(n node) bool { return !slices.ContainsFunc(n.addresses, chosen.Contains) }
-	matters := external || r.caps.Provider == tree.OVN
+	matters := public || r.caps.Provider == tree.OVN
 	if matters && slices.ContainsFunc(r.nodes, outside) {
 		return true
 	}

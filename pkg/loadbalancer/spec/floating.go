@@ -101,6 +101,10 @@ func (r *resolver) floatingIP() {
 	if r.floatingIPIsUnusable(intent) {
 		return
 	}
+	if r.keepsPublishedVIP() {
+		intent.Unusable = true
+		return
+	}
 	if r.inVIPNetwork(intent.Address) {
 		r.rejectFloatingIP(intent, Problem{r.floating.address.key, intent.Address, "is in the load balancer's network, which has no floating IPs",
 			"make the Service internal with " + internalLB + ", or use the address of a floating IP"})

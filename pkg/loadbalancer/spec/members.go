@@ -73,7 +73,7 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 		held := r.facts.portOf(n, m.address)
 		m.port = held.port
 		m.subnet = cmp.Or(configured, held.subnet, home)
-		if corrects && r.misplaced(m.subnet, m.port) {
+		if corrects && (r.misplaced(m.subnet, m.port) || r.mayBeUnrouted(m.subnet, m.port)) {
 			m.subnet = held.subnet
 		}
 		switch at, taken := index[m.address]; {
@@ -105,14 +105,25 @@ func (r *resolver) adoptedAddresses(family v1.IPFamily) sets.Set[string] {
 // network. As a rule no route leads there from an external network. The provider ovn looks for the port of a monitored
 // member in the subnet's network (ovn_octavia_provider/helper.py, _get_member_lsp).
 func (r *resolver) misplaced(subnetID string, port *tree.Port) bool {
-	if port == nil || slices.ContainsFunc(port.FixedIPs, func(ip tree.FixedIP) bool { return ip.SubnetID == subnetID }) {
+	if !outsideSubnet(port, subnetID) {
 		return false
 	}
-	if r.facts.publicSubnet(subnetID) {
+	if r.facts.external(subnetID) {
 		return !r.facts.externalNetwork(port.NetworkID)
 	}
 	subnet := r.facts.subnet(subnetID)
 	return r.caps.Provider == tree.OVN && subnet != nil && subnet.NetworkID != port.NetworkID
+}
+
+// mayBeUnrouted reports whether a member in the subnet would be misplaced if that is as public as its addresses are. The
+// subnet of the node's port works in either case.
+func (r *resolver) mayBeUnrouted(subnetID string, port *tree.Port) bool {
+	return outsideSubnet(port, subnetID) && r.facts.sharedPublic(subnetID) && !r.facts.externalNetwork(port.NetworkID)
+}
+
+// outsideSubnet reports whether a port is known to have no address in the subnet.
+func outsideSubnet(port *tree.Port, subnetID string) bool {
+	return port != nil && !slices.ContainsFunc(port.FixedIPs, func(ip tree.FixedIP) bool { return ip.SubnetID == subnetID })
 }
 
 // correctsSubnet reports whether misplaced new members get the subnet of their node's port. member-subnet-id is obeyed.
@@ -139,24 +150,40 @@ func (r *resolver) existingMembers() (all []*tree.Member) {
 
 // noticeMisplacedMembers adds a notice for the first member that stays misplaced. It needs the listeners.
 func (r *resolver) noticeMisplacedMembers() {
-	ovn := r.caps.Provider == tree.OVN
-	answers := func(m *tree.Member) bool { return m.Operating == tree.Online }
 	for _, l := range r.desired.Balancer.Listeners {
-		if l.Pool == nil || (ovn && l.Pool.Monitor == nil) {
+		if l.Pool == nil || (r.caps.Provider == tree.OVN && l.Pool.Monitor == nil) {
 			continue
 		}
 		for _, m := range l.Pool.Members {
 			at, isNode := slices.BinarySearchFunc(r.backends, m.Address, func(b backend, address string) int { return cmp.Compare(b.address, address) })
-			if !isNode || m.SubnetID == nil || !r.misplaced(*m.SubnetID, r.backends[at].port) {
+			if !isNode || m.SubnetID == nil {
 				continue
 			}
-			if ovn || !slices.ContainsFunc(r.existingMembers(), answers) {
-				fails := ovn || slices.ContainsFunc(r.existingMembers(), func(m *tree.Member) bool { return m.Operating == tree.Unhealthy })
-				r.noticeOrAdvise(fails, WrongMemberSubnet, "node %s is a member in subnet %s, but its port is on network %s, so it may get no traffic; set %s to the subnet of the nodes",
-					r.backends[at].name, *m.SubnetID, r.backends[at].port.NetworkID, Prefix+memberSubnetID)
+			if b := &r.backends[at]; r.misplaced(*m.SubnetID, b.port) || r.mayBeUnrouted(*m.SubnetID, b.port) {
+				r.noticeMemberSubnet(b, *m.SubnetID)
+				return
 			}
-			return
 		}
+	}
+}
+
+// noticeMemberSubnet adds the notice unless the health checks show that members get traffic. If the subnet is only
+// guessed to be unrouted, it needs failed health checks, and is advice.
+func (r *resolver) noticeMemberSubnet(b *backend, subnetID string) {
+	existing := r.existingMembers()
+	answers := slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Online })
+	fails := !answers && slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Unhealthy })
+	say := func(lacks bool) {
+		r.noticeOrAdvise(lacks, WrongMemberSubnet, "node %s is a member in subnet %s, but its port is on network %s, so it may get no traffic; set %s to the subnet of the nodes",
+			b.name, subnetID, b.port.NetworkID, Prefix+memberSubnetID)
+	}
+	switch certain := r.misplaced(subnetID, b.port); {
+	case certain && r.caps.Provider == tree.OVN:
+		say(true)
+	case certain && !answers:
+		say(fails)
+	case fails:
+		say(false)
 	}
 }
 

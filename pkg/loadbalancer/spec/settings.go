@@ -91,6 +91,7 @@ func (intent Intent) Recording(f Facts) Intent {
 	r.balancer()
 	r.recordLimits(&intent.applied)
 	r.recordGlobalIPv6(&intent.applied)
+	r.recordFloatingIPRequest(&intent.applied)
 	return intent
 }
 
@@ -101,6 +102,9 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	all := intent.applied
 	if !complete {
 		all = all.Merge(intent.lastApplied)
+	}
+	if intent.applied.FloatingIPRequest.Is(stored.NoFloatingIP) { // the Service shows its VIP even if something else has failed
+		all.FloatingIPRequest.Set(stored.NoFloatingIP)
 	}
 	if intent.Adopted(actual.Balancer, !actual.Owned) {
 		all.Adopted.Set(actual.Balancer.ID)

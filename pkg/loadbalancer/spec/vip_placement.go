@@ -37,7 +37,12 @@ func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 		wanted = r.floating.address
 	}
 	if vip.Address = wanted.value; vip.Address == "" {
-		if had := r.knownAddresses[family]; !public || subnet != nil && subnet.Contains(had) {
+		had := r.knownAddresses[family]
+		inChosenSubnet := subnet != nil && subnet.Contains(had)
+		inSharedNetwork := vip.SubnetID == "" && slices.ContainsFunc(r.facts.subnetsIn(vip.NetworkID, family), func(s tree.Subnet) bool {
+			return s.Contains(had) && r.facts.sharedPublic(s.ID)
+		})
+		if !public || inChosenSubnet || inSharedNetwork {
 			vip.Address, vip.Kept = had, had != ""
 		}
 		return
@@ -182,10 +187,12 @@ func (r *resolver) checkInternal() {
 		}
 		switch network := r.publicNetworkOf(vip); {
 		case network == "", key == "" && r.config.InternalLB:
-		case refuses && r.facts.externalNetwork(network):
+		case !r.facts.externalNetwork(network):
+			r.adviseOnSharedNetwork(network)
+		case refuses:
 			r.reject(key, "", "puts the load balancer on external network "+network+", but internal-lb in cloud.conf makes all Services internal", "choose a private network, or remove it")
 		default:
-			r.notice(OnExternalNetwork, "the Service is internal, but its load balancer is on public network %s, where clients outside reach it without a floating IP; "+
+			r.notice(OnExternalNetwork, "the Service is internal, but its load balancer is on external network %s, where clients outside reach it without a floating IP; "+
 				"set spec.loadBalancerSourceRanges, or recreate the Service with the %s of a private network", network, subnetID)
 		}
 	}

@@ -41,6 +41,10 @@ type Settings struct {
 	// ConfinedRanges are the source ranges that covered the IPv6 internet at the upgrade from 0.3.0. It may be empty.
 	ConfinedRanges Entry[List]
 
+	// FloatingIPRequest is what the Service asked for when it was last served on a shared subnet with public addresses.
+	// It tells why the Service shows its VIP there.
+	FloatingIPRequest Entry[FloatingIPRequest]
+
 	// Adopted is the ID of the load balancer, if another controller created it.
 	Adopted Entry[string]
 	// IgnoredAddress is the value that spec.loadBalancerIP had, without effect, at the adoption.
@@ -88,6 +92,7 @@ var fields = map[string]func(*Settings) field{
 	"ipv6-clients":           func(s *Settings) field { return &s.IPv6Clients },
 	"confined-ports":         func(s *Settings) field { return &s.ConfinedPorts },
 	"confined-ranges":        func(s *Settings) field { return &s.ConfinedRanges },
+	"floating-ip-request":    func(s *Settings) field { return &s.FloatingIPRequest },
 	"adopted":                func(s *Settings) field { return &s.Adopted },
 	"ignored-address":        func(s *Settings) field { return &s.IgnoredAddress },
 	SourceRanges:             func(s *Settings) field { return &s.SourceRanges },

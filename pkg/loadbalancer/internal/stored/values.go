@@ -42,6 +42,17 @@ const (
 	AsAsked IPv6Clients = "as asked"
 )
 
+// FloatingIPRequest is the ID in the annotation floating-network-id, or one of the following values.
+type FloatingIPRequest string
+
+// The other values of Settings.FloatingIPRequest.
+const (
+	// NoFloatingIP means that the Service is internal.
+	NoFloatingIP FloatingIPRequest = "none"
+	// AnyNetwork means that the Service is external, and has no such annotation.
+	AnyNetwork FloatingIPRequest = "any"
+)
+
 // Origin says where the value of a setting comes from.
 type Origin string
 
