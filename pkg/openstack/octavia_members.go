@@ -2,9 +2,9 @@ package openstack
 
 import (
 	"context"
-	"net/url"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
