@@ -34,6 +34,7 @@ func (c *Controller) readGrant(ctx context.Context, q query) (*observation, erro
 		return nil, err
 	}
 	grant := assign.Of(in, q.Service, q.leaving)
+	q.Input = q.Using(grant.Actual)
 	return &observation{query: q, grant: grant, actual: grant.Actual, project: in.Balancers, groups: in.Groups}, nil
 }
 

@@ -14,20 +14,6 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// limitRequests makes Octavia refuse requests of more bytes, so that a few members are too many.
-func limitRequests(bytes int64) fixtureOption {
-	return func(w *fixture, _ *simulator.Options) {
-		w.through = func(next http.RoundTripper) http.RoundTripper {
-			return tripper(func(r *http.Request) (*http.Response, error) {
-				if r.ContentLength > bytes {
-					return answer(r, http.StatusRequestEntityTooLarge, `{"message": "Request is too large."}`), nil
-				}
-				return next.RoundTrip(r)
-			})
-		}
-	}
-}
-
 // podRange returns the addresses of the pods from first up to end.
 func podRange(first, end int) (addresses []string) {
 	for i := first; i < end; i++ {
@@ -44,10 +30,16 @@ func (f *fixture) wantMemberAddresses(when string, want []string) {
 	}
 }
 
+// acceptedWrites counts the writes since the last reset, without those that were too large.
+func (f *fixture) acceptedWrites() int {
+	tooLarge := lists.Filter(f.cloud.Calls(), func(c simulator.Call) bool { return c.Status == http.StatusRequestEntityTooLarge })
+	return len(f.writes()) - len(tooLarge)
+}
+
 func TestLargePool_ChangesInFewWrites(t *testing.T) {
 	skip.Slow(t)
 	inBubble(t, func(t *testing.T) {
-		w := newFixture(t, 2, limitRequests(114688))
+		w := newFixture(t, 2)
 		w.pods("web", podRange(0, 2000)...)
 		defer w.start().end()
 		w.service("web", withoutNodePorts)
@@ -63,8 +55,8 @@ func TestLargePool_ChangesInFewWrites(t *testing.T) {
 			w.pods("web", podRange(step.first, step.end)...)
 			pass(30 * time.Second)
 			w.wantMemberAddresses(step.name, podRange(step.first, step.end))
-			if w.wantCondition("web", "True Served", ""); len(w.writes()) > step.writes {
-				t.Errorf("%s: got %d writes, want %d", step.name, len(w.writes()), step.writes)
+			if w.wantCondition("web", "True Served", ""); w.acceptedWrites() > step.writes {
+				t.Errorf("%s: got %d writes, want %d", step.name, w.acceptedWrites(), step.writes)
 			}
 		}
 	})
@@ -73,18 +65,18 @@ func TestLargePool_ChangesInFewWrites(t *testing.T) {
 func TestLargePool_FollowsNodes(t *testing.T) {
 	for name, tt := range map[string]struct {
 		conf, version string
-		limit         int64
-		// puts is whether Octavia gets batches.
-		puts bool
+		limit         int
+		batches       bool
 	}{
-		"amphora":                   {limit: 2500, puts: true},
-		"too many to list":          {limit: 1200, puts: true},
+		"amphora":                   {limit: 2500, batches: true},
+		"too many to list":          {limit: 1200, batches: true},
 		"without additive batches":  {limit: 2500, version: "2.10"},
 		"ovn writes single members": {limit: 2500, conf: "lb-provider=ovn"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				w := newFixture(t, 30, limitRequests(tt.limit), configured(tt.conf))
+				w := newFixture(t, 30, configured(tt.conf))
+				w.cloud.SetOctaviaRequestLimit(tt.limit)
 				if tt.version != "" {
 					w.cloud.SetOctaviaVersion(tt.version)
 				}
@@ -97,8 +89,8 @@ func TestLargePool_FollowsNodes(t *testing.T) {
 				}
 				w.service("web", nil)
 				want("at first")
-				if puts := w.cloud.Count("PUT /v2/lbaas/pools/*/members") > 0; puts != tt.puts {
-					t.Errorf("got batches: %t", puts)
+				if singles := w.cloud.Count("POST /v2/lbaas/pools/*/members"); (singles == 0) != tt.batches {
+					t.Errorf("got %d single members", singles)
 				}
 				for i := range 5 {
 					w.leave(i)
@@ -117,30 +109,34 @@ func TestLargePool_FollowsNodes(t *testing.T) {
 
 // The list that removes members omits most fields of those that stay.
 func TestLargePool_RemovalKeepsSettings(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		w := newFixture(t, 30, limitRequests(2500))
-		defer w.start().end()
-		w.service("web", local)
-		pass(2 * time.Minute)
-		w.setTaints(29, "ToBeDeletedByClusterAutoscaler")
-		pass(time.Minute)
-		before := w.balancer("web").Pools[0].Members
-		w.cloud.ResetCalls()
-		for i := range 3 {
-			w.leave(i)
-		}
-		pass(time.Minute)
-		settings := func(m simulator.MemberState) string { return fmt.Sprint(m.Name, m.SubnetID, m.Weight, m.MonitorPort) }
-		want := lists.Map(lists.Filter(before, func(m simulator.MemberState) bool { return m.Name >= nodeName(3) }), settings)
-		if got := lists.Map(w.balancer("web").Pools[0].Members, settings); !slices.Equal(got, want) || len(w.writes()) != 1 {
-			t.Errorf("got %q after %q, want %q after one write", got, w.writes(), want)
-		}
-	})
+	for _, policy := range []func(*v1.Service){nil, local} { // a weight of 0, and a monitor port
+		inBubble(t, func(t *testing.T) {
+			w := newFixture(t, 30)
+			w.cloud.SetOctaviaRequestLimit(2500)
+			defer w.start().end()
+			w.service("web", policy)
+			pass(2 * time.Minute)
+			w.setTaints(29, "ToBeDeletedByClusterAutoscaler")
+			pass(time.Minute)
+			before := w.balancer("web").Pools[0].Members
+			w.cloud.ResetCalls()
+			for i := range 3 {
+				w.leave(i)
+			}
+			pass(time.Minute)
+			settings := func(m simulator.MemberState) string { return fmt.Sprint(m.Name, m.SubnetID, m.Weight, m.MonitorPort) }
+			want := lists.Map(lists.Filter(before, func(m simulator.MemberState) bool { return m.Name >= nodeName(3) }), settings)
+			if got := lists.Map(w.balancer("web").Pools[0].Members, settings); !slices.Equal(got, want) || w.acceptedWrites() != 1 {
+				t.Errorf("got %q after %q, want %q after one write", got, w.writes(), want)
+			}
+		})
+	}
 }
 
 func TestLargePool_FullQuota(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		w := newFixture(t, 2, limitRequests(2500))
+		w := newFixture(t, 2)
+		w.cloud.SetOctaviaRequestLimit(2500)
 		w.cloud.SetLoadBalancerQuota(w.cloud.ProjectID(), "member", 45)
 		w.pods("web", podRange(0, 60)...)
 		defer w.start().end()
@@ -158,7 +154,8 @@ func TestLargePool_FullQuota(t *testing.T) {
 // Source ranges can only be written as a whole.
 func TestLargeListener_ConditionNamesTheCause(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		w := newFixture(t, 1, limitRequests(2500))
+		w := newFixture(t, 1)
+		w.cloud.SetOctaviaRequestLimit(2500)
 		defer w.start().end()
 		w.service("web", withRanges(200))
 		pass(2 * time.Minute)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -125,6 +126,7 @@ func (c *Controller) removeTraces(ctx context.Context, rec *record, seen *observ
 	if conditionOf(listed) != nil || conditionOf(rec.service) != nil {
 		patch.Status.Conditions = []conditionPatch{{Type: ConditionReady, Directive: "delete"}}
 	}
+	patch.setExemptions(slices.Concat(listed.Status.Conditions, rec.service.Status.Conditions), nil)
 	if !deleted && seen != nil && assign.Served(rec.service) {
 		patch.annotate(rec.service, spec.LoadBalancerAddress, nil)
 		patch.annotate(rec.service, spec.LoadBalancerSettings, nil)

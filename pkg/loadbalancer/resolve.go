@@ -1,7 +1,9 @@
 package loadbalancer
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -49,7 +51,7 @@ func (c *Controller) resolve(ctx context.Context, seen *observation, set *certif
 	seen.desired, seen.notices, problems = seen.intent.Resolve(facts)
 	seen.certain = plan.Certain{Members: !spec.MembersUndetermined(in, seen.invalid) && seen.query.endpointsErr == nil, Ranges: !spec.RangesUndetermined(cloud.Join(seen.invalid, problems))}
 	if seen.invalid == nil {
-		seen.invalid = cloud.Join(problems, set.CheckForeign(ctx, seen.desired.Balancer.Listeners, b))
+		seen.invalid = cloud.Join(problems, seen.checkCertificates(ctx, set))
 	} else if assign.Served(in.Service) && spec.RangesUndetermined(problems) { // no other mistake may hide that the Service stays open
 		seen.invalid = cloud.Join(seen.invalid, problems)
 	}
@@ -61,6 +63,30 @@ func (c *Controller) resolve(ctx context.Context, seen *observation, set *certif
 	}
 	seen.restrict(confined)
 	seen.notices = append(seen.notices, seen.intent.AddressNotices(seen.desired, seen.actual, facts.Subnets)...)
+	return nil
+}
+
+// checkCertificates returns an error if the Service asks for the certificate of another namespace. While Barbican cannot
+// tell, a new port is left out and the others are served. It is an error too if that would remove a listener, or leave none.
+func (seen *observation) checkCertificates(ctx context.Context, set *certificates.Set) error {
+	var unchecked error
+	without := seen.desired
+	without.Balancer.Listeners = nil
+	for _, l := range seen.desired.Balancer.Listeners {
+		err := set.CheckForeign(ctx, []tree.Listener{l}, seen.actual.Balancer)
+		if _, ofCloud := errors.AsType[*cloud.Error](err); ofCloud {
+			unchecked = cmp.Or(unchecked, err)
+		} else if err != nil {
+			return err
+		} else {
+			without.Balancer.Listeners = append(without.Balancer.Listeners, l)
+		}
+	}
+	if unchecked == nil || len(without.Balancer.Listeners) == 0 || hasStep[plan.DeleteListener](plan.Plan(without, seen.actual)) {
+		return unchecked
+	}
+	seen.desired = without
+	seen.deny(unchecked)
 	return nil
 }
 

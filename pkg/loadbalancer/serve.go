@@ -43,6 +43,7 @@ func (c *Controller) serve(ctx context.Context, r *reconcile) roundResult {
 		return nextRound()
 	}
 	c.recordAdoption(ctx, r.record, seen)
+	c.recordExemptions(ctx, r.record, seen)
 
 	steps, failure := c.planToServe(r, seen)
 	if c.awaitsAmphora(ctx, r, seen, steps) {

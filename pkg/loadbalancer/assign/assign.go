@@ -72,6 +72,8 @@ type Grant struct {
 	Known string
 	// Lost are the addresses that the Service shows and no longer has.
 	Lost []string
+	// ExemptAddresses are the floating IPs that restrict=addresses would refuse if the Service did not have them already.
+	ExemptAddresses []string
 	// Departing are the names of other Services on the load balancer that no longer need it.
 	Departing []string
 	// Neighbours are the Services that may be waiting for what the Service has or gives up.

@@ -101,7 +101,7 @@ func (w *world) rank(p *party, at address) rank {
 // shows reports whether a Service is known by an address. A port counts while it has the address of a lost load balancer.
 func (w *world) shows(p *party, at address) bool {
 	if !at.port {
-		return slices.Contains(spec.ShownAddresses(p.service), at.name)
+		return slices.Contains(spec.ShownAddresses(p.service), at.name) && w.mayTake(p, at.floating)
 	}
 	if !p.hasStatus() || w.balancer(p.named) != nil {
 		return false
@@ -188,8 +188,14 @@ func (p *party) reportedInvalid() bool {
 	return ready != nil && ready.Reason == "Invalid"
 }
 
-// mayTake reports whether restrict=addresses lets a Service have a floating IP; true for nil.
+// mayTake reports whether restrict=addresses lets a Service have a floating IP, whether it asks for it or shows it; true
+// for nil.
 func (w *world) mayTake(p *party, f *tree.FloatingIP) bool {
+	return w.openTo(p, f) || spec.HadAddress(p.service, f.Address)
+}
+
+// openTo is mayTake for a Service that has never had the floating IP.
+func (w *world) openTo(p *party, f *tree.FloatingIP) bool {
 	if f == nil || !w.Config.Restricts(config.RestrictAddresses) || !describesService(f) {
 		return true
 	}
@@ -212,6 +218,5 @@ func describesService(f *tree.FloatingIP) bool {
 func (w *world) contests(p *party, f *tree.FloatingIP) bool {
 	offBalancer := f.PortID == "" || w.balancer(p.named) == nil
 	waits := p.wasGuest() && p.claim.Shown == f.Address && offBalancer
-	asksForIt := p.claim.FloatingIP == f.Address && w.mayTake(p, f)
-	return waits || asksForIt
+	return (waits || p.claim.FloatingIP == f.Address) && w.mayTake(p, f)
 }

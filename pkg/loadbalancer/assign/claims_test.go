@@ -80,6 +80,16 @@ func TestClaims_RestrictComparesWholeNamespace(t *testing.T) {
 	check(t, map[string]row{"shop-prod": {"api", changes{restricted, ipIdle, webGone, ofShopProd, apiAsks}, "", "restrict=addresses"}})
 }
 
+// Where the status has a host name, the address is in an annotation that anybody can write.
+func TestClaims_RestrictIgnoresRecordedAddress(t *testing.T) {
+	apiRecords := func(s *scene) {
+		s.api.Status.LoadBalancer.Ingress = []v1.LoadBalancerIngress{{Hostname: "api.example.org"}}
+		s.api.Annotations[spec.LoadBalancerAddress] = public
+		s.api.Annotations[spec.LoadBalancerSettings] = `{"shared-with":"kube_service_blue_other_gone"}`
+	}
+	check(t, map[string]row{"the namespace asks": {"db", changes{restricted, ipIdle, webGone, apiElsewhere, apiRecords, dbAsks}, "ip", ""}})
+}
+
 func TestOf_PrivateListeners(t *testing.T) {
 	everybody := func(s *scene) { s.lb.Listeners[1].Settings.AllowedCIDRs = []string{"0.0.0.0/0"} }
 	left := func(s *scene) { s.api.Spec.LoadBalancerClass = new("other") }

@@ -1,6 +1,7 @@
 package certificates
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -226,7 +227,7 @@ func (s *Set) Delete(ctx context.Context, ref string) error {
 
 // CheckForeign returns an error if a new reference among the listeners is that of a certificate which a controller
 // stored for a Service of another namespace. It has that namespace's private key, and is deleted at its renewal. b is
-// the Service's load balancer, or nil.
+// the Service's load balancer, or nil. If Barbican cannot tell, the error wraps that of the cloud.
 func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tree.Balancer) error {
 	for i := range listeners {
 		for _, ref := range listeners[i].Settings.Refs() {
@@ -235,7 +236,9 @@ func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tr
 				continue
 			}
 			if _, known := s.foreign[ref]; !known {
-				s.lookUp(ctx, ref)
+				if err := s.lookUp(ctx, ref); err != nil {
+					return fmt.Errorf("port %s waits until it is known which namespace certificate %s belongs to: %w", listeners[i].Key(), ref, err)
+				}
 			}
 			if s.foreign[ref] != "" {
 				return fmt.Errorf("certificate %s belongs to a Service of another namespace; specify a Secret in this namespace with tls-secrets", ref)
@@ -245,11 +248,19 @@ func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tr
 	return nil
 }
 
+const lookUpKey = "look up certificates"
+
 // lookUp finds out whose a certificate is. Credentials that may not list certificates have stored none.
-func (s *Set) lookUp(ctx context.Context, ref string) {
+func (s *Set) lookUp(ctx context.Context, ref string) error {
+	memory := cmp.Or(s.Memory, &retry.Memory{})
+	if err := memory.Held(lookUpKey); err != nil {
+		return err
+	}
 	all, err := s.Barbican.StoredCertificates(ctx, "")
-	if errors.Is(err, cloud.ErrUnavailable) || ctx.Err() != nil {
-		return
+	if err != nil && !cloud.Forbidden(err) && !errors.Is(err, cloud.ErrUnsupported) {
+		err = fmt.Errorf("list certificates in Barbican: %w", err)
+		memory.Hold(lookUpKey, err, scheduleOf(err))
+		return err
 	}
 	if s.foreign == nil {
 		s.foreign = map[string]string{}
@@ -261,4 +272,5 @@ func (s *Set) lookUp(ctx context.Context, ref string) {
 			s.foreign[ref] = service
 		}
 	}
+	return nil
 }

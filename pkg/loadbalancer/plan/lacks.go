@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -87,8 +89,9 @@ func (v *view) clients(allowed []string) (ranges []netip.Prefix) {
 
 // covers reports whether each inner range lies within one of the outer ranges.
 func covers(outer, inner []netip.Prefix) bool {
+	listed := sets.New(outer...)
 	for _, in := range inner {
-		if !slices.ContainsFunc(outer, func(out netip.Prefix) bool { return out.Bits() <= in.Bits() && out.Overlaps(in) }) {
+		if !listed.Has(in) && !slices.ContainsFunc(outer, func(out netip.Prefix) bool { return out.Bits() <= in.Bits() && out.Overlaps(in) }) {
 			return false
 		}
 	}

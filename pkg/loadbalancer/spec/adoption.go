@@ -31,7 +31,8 @@ const (
 // and Exposed.
 func (intent Intent) withNotes(f Facts) Intent {
 	adopts := intent.adopts(f.Balancer, f.Shared)
-	if !adopts && (intent.notes == nil || intent.notesCurrent) {
+	upToDate := !adopts && (intent.notes == nil || intent.notesCurrent)
+	if upToDate || intent.oversized {
 		return intent
 	}
 	r := intent.resolver(Facts{Version: f.Version, Balancer: f.Balancer, Shared: f.Shared, Exposed: f.Exposed})

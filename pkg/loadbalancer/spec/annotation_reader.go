@@ -41,6 +41,10 @@ type reader struct {
 	// held are not among the texts. refused are keys whose problems hold back the whole Service.
 	held    heldBack
 	refused []string
+	// exemptions are the values that restrict does not refuse.
+	exemptions exemptions
+	// oversized: the Service exceeds a limit of checkSize.
+	oversized bool
 }
 
 // refuse is reject for a value that can be read, and must neither be applied nor be left out.
@@ -86,13 +90,13 @@ func (r *reader) screen(in Input) {
 			encoded, _ := json.Marshal(text) // strings always marshal
 			size = len(key) + len(encoded)
 		}
-		switch by := a.Restriction(); {
+		switch {
+		case !r.exemptions.allows(&in.Config, a.Name, text):
+			r.refuse(key, text, notAllowed(a.Restriction()), restrictionAdvice[a.Restriction()])
 		case a.MaxLength > 0 && utf8.RuneCountInString(text) > a.MaxLength:
 			r.reject(key, text, "is too long", fmt.Sprintf("the cloud accepts at most %d characters", a.MaxLength))
 		case size > room:
 			r.reject(key, text, "is too long", fmt.Sprintf("the annotations that %s records may have %d KiB together", LoadBalancerSettings, maxRecorded>>10))
-		case by != "" && in.Config.Restricts(by) && text != "": // an empty value names nothing
-			r.refuse(key, text, "is not allowed in this cluster (restrict="+string(by)+" in cloud.conf)", restrictionAdvice[by])
 		case ignoredPadding(in, key):
 			r.reject(key, r.texts[key], "has white space around it", "remove the white space to apply it")
 		default:

@@ -61,7 +61,7 @@ var (
 		portSetting{onlyTLS: true, needs: tree.TLSCiphers, protects: true, field: textField(func(l *tree.Listener) **string { return &l.Settings.TLSCiphers })},
 		Annotation{Name: "tls-ciphers", Kind: Text, MaxLength: 2048, PerPort: true, Default: octaviasDefault, Needs: "Octavia 2.15, not `ovn`",
 			Meaning: "Ciphers in OpenSSL's notation, separated by colons; at most 2048 characters. In an amphora they apply up to TLS 1.2, and the list must select one of those."})
-	_ = tlsGroup.declarePlain(
+	alpnProtocols = tlsGroup.declarePlain(
 		portSetting{onlyTLS: true, needs: tree.ALPN, field: listField(func(l *tree.Listener) *[]string { return &l.Settings.ALPNProtocols })},
 		Annotation{Name: "alpn-protocols", Kind: List, Values: []string{"h2", "http/1.1", "http/1.0"}, PerPort: true, Default: octaviasDefault, Needs: "Octavia 2.20, not `ovn`",
 			Meaning: "Protocols that ALPN offers, the preferred one first."})

@@ -32,6 +32,9 @@ func (r *resolver) securityGroup() {
 		families = lists.Unique(append(families, r.memberFamilies(&r.ports[i])...))
 	}
 	for _, family := range families {
+		if r.oversized {
+			break // its rules stay as they are
+		}
 		allow := func(transport tree.Protocol, port int, sources []netip.Prefix) {
 			for _, source := range sources {
 				intent.Rules = append(intent.Rules, tree.RuleMatch{

@@ -36,6 +36,9 @@ type Input struct {
 	Settings string
 	// PodRoutes: pods are reached from outside the cluster by their own addresses.
 	PodRoutes bool
+
+	// actual is what Using was given.
+	actual tree.Actual
 }
 
 // Intent is a parsed Service: everything that can be known without the cloud.
@@ -94,6 +97,9 @@ type Intent struct {
 	notesCurrent bool
 	// padded are the keys with ignoredPadding.
 	padded []string
+	// exemptions and oversized are those of the reader.
+	exemptions exemptions
+	oversized  bool
 
 	notices []Notice
 }
@@ -114,10 +120,11 @@ type creationIntent struct {
 // Read parses a Service. Most invalid values are held back, with a notice. The error joins a Problem for each of the
 // others, which the Intent treats as unset. After an error only the steps of plan.Essentials may be applied.
 func Read(in Input) (Intent, error) {
-	held := heldBack{}
+	held, exempt := heldBack{}, in.exemptions()
 	padded := lists.Filter(paddingMatters, func(key string) bool { return ignoredPadding(in, key) })
 	for { // each round removes a value, on which others may depend
 		r := &reader{texts: in.Service.Annotations, lastApplied: in.lastApplied(), held: held, served: len(in.Service.Status.LoadBalancer.Ingress) > 0}
+		r.exemptions = exempt
 		intent := r.intent(in)
 		more := lists.Filter(r.problems, func(p Problem) bool { return !held.has(p.Key) && r.mayHold(in, p.Key) })
 		if len(more) == 0 {
@@ -139,6 +146,7 @@ func Read(in Input) (Intent, error) {
 // intent reads the Service once.
 func (r *reader) intent(in Input) Intent {
 	r.screen(in)
+	r.checkSize(&in)
 	s := r.service()
 	w := Intent{
 		cluster: in.Cluster, service: ServiceOf(in.Service), lastApplied: r.lastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
@@ -170,6 +178,8 @@ func (r *reader) intent(in Input) Intent {
 	w.readPorts(r, in, class)
 	w.prometheus = s.prometheus(in.Service)
 	w.readNodes(s, in)
+	r.checkNodeCount(&w)
+	w.exemptions, w.oversized = r.exemptions, r.oversized
 	w.affinitySeconds = affinitySeconds(in.Service)
 	r.unknown(in.Service, &w)
 	w.applied = w.asked(r.texts)

@@ -30,12 +30,17 @@ func (r *resolver) listeners() {
 		}
 	}
 	r.desired.Balancer.Listeners = all
-	r.addTags()
+	if !r.oversized {
+		r.addTags()
+	}
 }
 
 // listener returns what a port is to have; nil while it waits for a certificate.
 func (k *keeper) listener(port portIntent) *tree.Listener {
 	p := &port
+	if k.oversized {
+		return k.unchangedListener(p)
+	}
 	k.keepProtocols(p)
 	if !k.supported(p) { // the Service is refused, and the port's members still follow the nodes
 		p.listener, p.pool, p.secrets = p.key.Transport, p.key.Transport, nil
@@ -136,6 +141,9 @@ func (r *resolver) settings(p *portIntent) tree.ListenerSettings {
 		}
 	}
 	r.checkCiphers(p)
-	l.Settings.AllowedCIDRs = r.allowed()
+	if r.allowedCIDRs == nil {
+		r.allowedCIDRs = r.allowed()
+	}
+	l.Settings.AllowedCIDRs = r.allowedCIDRs
 	return l.Settings
 }

@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"strconv"
+	"sync"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -48,7 +49,10 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 		r.reject("spec.ports", "", "the Service has no port", "add at least one")
 	}
 	r.ports = indexPorts(in.Service)
-	pods := podsByPort(in.Endpoints)
+	var pods map[string][]pod
+	if UsesPodMembers(in.Service) {
+		pods = podsByPort(in.Endpoints)
+	}
 	intent.ports, intent.poolKeys = make([]portIntent, 0, len(in.Service.Spec.Ports)), map[string]tree.Key{}
 	for i, port := range in.Service.Spec.Ports {
 		s := scope{r, r.ports.tokens(port)}
@@ -75,10 +79,17 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 }
 
 // portIndex has the names and numbers of a Service's ports, as annotations spell them.
-type portIndex struct{ names, numbers, tcpNumbers sets.Set[string] }
+type portIndex struct {
+	names, numbers, tcpNumbers sets.Set[string]
+	// advice lists some of them.
+	advice func() string
+}
 
 func indexPorts(service *v1.Service) portIndex {
-	x := portIndex{sets.New[string](), sets.New[string](), sets.New[string]()}
+	x := portIndex{names: sets.New[string](), numbers: sets.New[string](), tcpNumbers: sets.New[string]()}
+	x.advice = sync.OnceValue(func() string {
+		return "use " + config.Alternatives(lists.Abridged(sets.List(x.names.Union(x.numbers)), 20))
+	})
 	for _, port := range service.Spec.Ports {
 		number := strconv.Itoa(int(port.Port))
 		x.numbers.Insert(number)
@@ -120,6 +131,6 @@ func (s scope) withoutTCP(port v1.ServicePort) scope {
 // checkToken rejects an annotation for a port that the Service does not have.
 func (r *reader) checkToken(key, token string) {
 	if x := r.ports; !x.names.Has(token) && !x.numbers.Has(token) && len(x.numbers) > 0 {
-		r.refuse(key, "", "the Service has no port "+strconv.Quote(text.Short(token)), "use "+config.Alternatives(sets.List(x.names.Union(x.numbers))))
+		r.refuse(key, "", "the Service has no port "+strconv.Quote(text.Short(token)), x.advice())
 	}
 }

@@ -29,7 +29,9 @@ type resolver struct {
 	keptSubnets map[tree.Target]*string
 	// confined is set by confineIPv6.
 	confined legacyConfinement
-	desired  tree.Desired
+	// allowedCIDRs is the result of allowed, which all listeners share.
+	allowedCIDRs []string
+	desired      tree.Desired
 }
 
 // Resolve returns the Service's desired state in this cloud. Each notice should become a warning event. The error joins
@@ -39,6 +41,7 @@ type resolver struct {
 // Shared is the controller's to set.
 func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r := intent.withNotes(f).withoutOpenIPv6(f).resolver(f)
+	r.checkNotes()
 	r.balancer()
 	r.noticeFixedSettings()
 	r.noticeOtherFamily()
@@ -53,6 +56,7 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r.noticeMisplacedMembers()
 	r.floatingIP()
 	r.holdBackCreation()
+	r.checkRestrictions()
 	r.securityGroup()
 	if slices.Contains(r.problems, noNodes) {
 		r.notices = nil // they would be about a subnet that is not known yet

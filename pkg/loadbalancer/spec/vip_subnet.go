@@ -90,7 +90,7 @@ func (r *resolver) formerSubnet() *tree.Subnet {
 		if !s.Contains(r.knownAddresses[r.families[0]]) || r.facts.external(s.ID) {
 			return false
 		}
-		return r.lastApplied.SubnetID.Is(s.ID) || r.hasNodeAddress(s)
+		return r.lastApplied.SubnetID.Is(s.ID) && r.exemptions.allows(&r.config, subnetID, s.ID) || r.hasNodeAddress(s)
 	})
 	if len(found) != 1 || found[0].ID == r.vip.subnet.value {
 		return nil

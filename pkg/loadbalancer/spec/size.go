@@ -1,0 +1,124 @@
+package spec
+
+import (
+	"fmt"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// The limits of one Service, which keep it from using up the memory that all Services share. Each port has its own copy
+// of the source ranges, of some other lists, and of the members. docs/explanation/load-balancer-limits.md states them.
+const (
+	maxPorts   = 10_000
+	maxEntries = 250_000
+	maxMembers = 500_000
+)
+
+// copiedLists are the annotations, beside the source ranges, whose items each port gets.
+var copiedLists = []string{sniContainers, tlsSecrets, tlsVersions, alpnProtocols, listenerTags, poolTags}
+
+// rejectSize adds the problem of a Service that exceeds a limit. Resolve then only computes the members of its
+// existing ports.
+func (r *reader) rejectSize(advice, format string, args ...any) {
+	r.oversized = true
+	r.reject("spec.ports", "", "the Service is too large: "+fmt.Sprintf(format, args...), advice)
+}
+
+// checkSize comes before anything is read for each port. It shortens what exceeds a limit, so that the rest can be read.
+func (r *reader) checkSize(in *Input) {
+	ports := len(in.Service.Spec.Ports)
+	if ports > maxPorts {
+		r.rejectSize("divide it into several Services", "it has %d ports, and the limit is %d", ports, maxPorts)
+	}
+	if UsesPodMembers(in.Service) {
+		targets, members := countPodMembers(in)
+		if ports = max(ports, targets); members > maxMembers {
+			r.rejectSize("divide it into several Services", "its ports have %d endpoints together, and the limit is %d", members, maxMembers)
+			in.Endpoints = nil
+		}
+	}
+	entries := r.entriesPerPort(in.Service)
+	if ports*entries <= maxEntries {
+		return
+	}
+	r.rejectSize("merge ranges, or divide it into several Services",
+		"%d ports with %d source ranges, certificates and tags each are %d entries, and the limit is %d", ports, entries, ports*entries, maxEntries)
+	for _, name := range copiedLists {
+		if items := split(r.texts[Prefix+name]); len(items) > 0 {
+			r.texts[Prefix+name] = items[0][:min(len(items[0]), maxText)]
+		}
+	}
+}
+
+// checkNodeCount is checkSize for the nodes that become members.
+func (r *reader) checkNodeCount(intent *Intent) {
+	ports := 0
+	for i := range intent.ports {
+		if !intent.ports[i].servedByPods {
+			ports++
+		}
+	}
+	if members := ports * len(intent.nodes); members > maxMembers {
+		r.rejectSize("choose fewer nodes with "+nodeSelector+", or divide it into several Services",
+			"%d ports with %d nodes each are %d members, and the limit is %d", ports, len(intent.nodes), members, maxMembers)
+	}
+}
+
+// countPodMembers returns the number of distinct ports in the EndpointSlices, and that of their endpoints at all ports.
+func countPodMembers(in *Input) (targets, members int) {
+	type target struct {
+		name   string
+		number int32
+	}
+	all := sets.New[target]()
+	for _, slice := range in.Endpoints {
+		members += len(slice.Ports) * len(slice.Endpoints)
+		for _, port := range slice.Ports {
+			all.Insert(target{ptr.Deref(port.Name, ""), ptr.Deref(port.Port, 0)})
+		}
+	}
+	return len(all), members
+}
+
+// entriesPerPort returns the most list items that one port can get from the Service as a whole. A new port may inherit
+// the noted list of another.
+func (r *reader) entriesPerPort(service *v1.Service) int {
+	entries := len(service.Spec.LoadBalancerSourceRanges)
+	if entries == 0 {
+		entries = countItems(r.texts[sourceRanges])
+	}
+	for _, name := range copiedLists {
+		entries += countItems(r.texts[Prefix+name])
+	}
+	longest := map[string]int{}
+	for _, group := range r.lastApplied.Notes(ServiceOf(service).String()).Grouped() {
+		longest[group.Name] = max(longest[group.Name], countItems(group.Value)-1) // a single value is no list
+	}
+	for _, items := range longest {
+		entries += items
+	}
+	return entries
+}
+
+// countItems counts the items of a list. An item that is too long for the cloud counts as several.
+func countItems(list string) int {
+	return max(len(strings.Fields(strings.ReplaceAll(list, ",", " "))), len(list)/maxText)
+}
+
+// unchangedListener returns a port of an oversized Service as it is, with the members that it should have; nil if it has no
+// listener.
+func (k *keeper) unchangedListener(p *portIntent) *tree.Listener {
+	own := k.byKey[p.key]
+	if own == nil {
+		return nil
+	}
+	l := &tree.Listener{Name: own.Name, Tags: own.Tags, Protocol: own.Protocol, Port: own.Port, Settings: own.Settings}
+	p.keepProtocol(own)
+	l.Pool = k.pool(p)
+	return l
+}
