@@ -78,6 +78,18 @@ func TestAdmissionPolicy(t *testing.T) {
 	if err := try(team, spec.Prefix+"subnet-id", " "); err != nil {
 		t.Errorf("an empty value: %v", err)
 	}
+	for _, entry := range []string{"default-tls-container-ref", "sni-container-refs", `sni-cont\u0061iner-refs`} {
+		if err := try(team, spec.LoadBalancerSettings, `{"manual.`+entry+`@TCP/80":"x"}`); !refused(err, "certificates") {
+			t.Errorf("a stored %s: got %v", entry, err)
+		}
+	}
+	if err := try(team, spec.LoadBalancerSettings, `{"port-description":"a \u0026 b","tls-secrets":"web"}`); err != nil {
+		t.Errorf("settings in an exported manifest: %v", err)
+	}
+	w.Apply("../../manifests/admission-policy/keep-floatingip")
+	w.Until(time.Minute, "the policy for kept floating IPs applies", func(context.Context) bool {
+		return refused(try(team, spec.Prefix+"keep-floatingip", "true"), "keep-floatingip") && try(team, spec.Prefix+"keep-floatingip", "false") == nil
+	})
 
 	w.Lead(quick...)
 	w.JoinAll(1, 1)

@@ -27,6 +27,11 @@ spec:
         ).map(key, key.substring(size('loadbalancer.openstack.org/')))
     - name: certificates
       expression: variables.written.filter(name, name.matches('^(port[.][^.]*[.])?(default-tls-container-ref|sni-container-refs)$'))
+    # Whether this request writes a load-balancer-settings that stores a reference to Barbican, also with escaped letters.
+    - name: storesCertificate
+      expression: |-
+        'load-balancer-settings' in variables.written &&
+          variables.now['loadbalancer.openstack.org/load-balancer-settings'].matches(r'container-ref|\\u00(2[dD]|[67])')
     - name: cloudIDs
       expression: |-
         variables.written.filter(name, name in [
@@ -41,6 +46,9 @@ spec:
       reason: Forbidden
     - expression: "!('load-balancer-address' in variables.written) || variables.trusted"
       message: "addresses: only the controller manager and administrators may write the annotation load-balancer-address; remove it"
+      reason: Forbidden
+    - expression: "!variables.storesCertificate || variables.trusted"
+      message: "certificates: only the controller manager and administrators may write a reference to Barbican into the annotation load-balancer-settings; remove it"
       reason: Forbidden
     - expression: size(variables.certificates) == 0
       message: "certificates: references to Barbican are not allowed"

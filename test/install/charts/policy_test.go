@@ -34,7 +34,7 @@ func TestAdmissionPolicy_Chart(t *testing.T) {
 	same(t, "binding", binding.Spec, wantBinding.Spec)
 
 	policy, binding = render("{enabled: true, restrict: [members, cloud-ids], exemptNamespaces: [], actions: [Warn]}")
-	same(t, "validations", policy.Spec.Validations, wantPolicy.Spec.Validations[3:])
+	same(t, "validations", policy.Spec.Validations, wantPolicy.Spec.Validations[4:])
 	same(t, "binding", binding.Spec, admission.ValidatingAdmissionPolicyBindingSpec{PolicyName: name, ValidationActions: []admission.ValidationAction{admission.Warn}})
 
 	if _, err := helm.TryRender(t, controllerRelease("admissionPolicy: {enabled: true, restrict: [sharing, cloudids]}")); err == nil {

@@ -33,7 +33,7 @@ import (
 const root = "../../../manifests"
 
 // bases are the folders that documents tell users to render or apply.
-var bases = []string{"rbac", "daemonset", "static-pod", "static-pod/rbac", "csi", "another-region", "admission-policy"}
+var bases = []string{"rbac", "daemonset", "static-pod", "static-pod/rbac", "csi", "another-region", "admission-policy", "admission-policy/keep-floatingip"}
 
 // image is what stands in the manifests until somebody writes their own.
 const image = "registry.example.org/underlay/openstack-cloud-controller-manager:" + version.Release

@@ -1,0 +1,6 @@
+# kubectl apply -k manifests/admission-policy/keep-floatingip
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - policy.yaml
+  - binding.yaml
