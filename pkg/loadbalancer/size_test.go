@@ -99,6 +99,17 @@ func TestSize_ManyRangesAreServed(t *testing.T) {
 	}, tcp(80), tcp(443))
 }
 
+func TestSize_HugeCreateIsNotSent(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 1)
+		defer w.start().end()
+		w.service("web", withRanges(5000), ports(11)...)
+		if pass(3 * time.Second); w.creates() != 1 || len(w.cloud.LoadBalancers()) != 1 {
+			t.Errorf("got %d requests, want one without listeners", w.creates())
+		}
+	})
+}
+
 // A load balancer that does not fit into one request gets its ports one by one.
 func TestSize_ManyPortsAreServed(t *testing.T) {
 	inBubble(t, func(t *testing.T) {

@@ -104,7 +104,7 @@ func (r *run) poolID(ref *plan.PoolRef) string {
 func (r *run) createBalancer(ctx context.Context, desired tree.Balancer) error {
 	log, populated := klog.FromContext(ctx), len(desired.Listeners) > 0
 	desired = r.withoutAutomatic(ctx, desired)
-	if r.Bare {
+	if r.Bare || countEntries(desired.Listeners) > maxEntriesInCreate {
 		desired.Listeners = nil
 	}
 	if r.AnyAddress {
@@ -134,6 +134,20 @@ func (r *run) createBalancer(ctx context.Context, desired tree.Balancer) error {
 		}
 	}
 	return r.started(inventory.Create, nil)
+}
+
+// maxEntriesInCreate bounds the members and source ranges in the request that creates a load balancer. A larger one takes
+// hundreds of megabytes to encode, and is many times what Octavia accepts by default.
+const maxEntriesInCreate = 50_000
+
+func countEntries(listeners []tree.Listener) (entries int) {
+	for i := range listeners {
+		l := &listeners[i]
+		if entries += len(l.Settings.AllowedCIDRs); l.Pool != nil {
+			entries += len(l.Pool.Members)
+		}
+	}
+	return entries
 }
 
 // withoutAutomatic drops the kept addresses in subnets that assign addresses automatically: there Neutron refuses every
