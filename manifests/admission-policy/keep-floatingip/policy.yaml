@@ -19,7 +19,7 @@ spec:
   validations:
     # Every value but false keeps the address, also an invalid one.
     - expression: |-
-        variables.now in ['', 'false', variables.before] ||
+        variables.now in ['', 'false'] || variables.now == variables.before ||
           authorizer.group('').resource('services').subresource('status').check('patch').allowed()
       message: "keep-floatingip: only administrators may keep a floating IP beyond its Service; remove the annotation"
       reason: Forbidden
