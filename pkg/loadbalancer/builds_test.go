@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"underlay/internal/owner"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -53,7 +54,7 @@ func TestBuilds_RequestLeavesBrokenZone(t *testing.T) {
 				old := w.balancer("web").ID
 				w.cloud.SetZoneBootFault("az1", simulator.BootWithoutAgent)
 				w.failFailover(old)
-				pass(20 * time.Minute)
+				w.within(20*time.Minute, "a second attempt begins", func() bool { return w.creates() == 2 })
 				w.change("web", annotate(append(change, "replace", "1")...))
 				if pass(2 * time.Minute); w.inUse("web").ID == old {
 					t.Errorf("the Service is still on its dead load balancer: %+v", w.get("web").Status.Conditions)
@@ -65,15 +66,17 @@ func TestBuilds_RequestLeavesBrokenZone(t *testing.T) {
 
 func TestBuilds_RepairOvertakesHangingRequest(t *testing.T) {
 	inZones(t, []string{"web"}, func(t *testing.T, w *fixture) {
-		old := w.balancer("web").ID
+		old, slow := w.balancer("web").ID, stockPace
+		slow.Create = 4 * time.Minute // longer than the repair's turn
+		w.cloud.SetLoadBalancerPace(slow)
 		w.cloud.SetZoneBootFault("az2", simulator.BootWithoutAgent)
 		w.change("web", annotate("availability-zone", "az2", "replace", "1"))
 		w.failFailover(old)
-		if pass(9 * time.Minute); w.inUse("web").ID == old {
+		if pass(11 * time.Minute); w.inUse("web").ID == old {
 			t.Errorf("the Service is still on its dead load balancer: %+v", w.get("web").Status.Conditions)
 		}
 		w.cloud.SetZoneBootFault("az2", simulator.NoBootFault)
-		if pass(20 * time.Minute); w.inUse("web").AvailabilityZone != "az2" {
+		if pass(25 * time.Minute); w.inUse("web").AvailabilityZone != "az2" {
 			t.Errorf("the request was not fulfilled: %+v", w.get("web").Status.Conditions)
 		}
 	})
@@ -90,6 +93,18 @@ func TestBuilds_RequestAndRepairAlternate(t *testing.T) {
 		w.cloud.SetZoneBootFault("az2", simulator.NoBootFault)
 		if pass(13 * time.Minute); w.inUse("web").AvailabilityZone != "az2" {
 			t.Errorf("the request was not fulfilled: %+v", w.get("web").Status.Conditions)
+		}
+	})
+}
+
+func TestBuilds_RequestOvertakesStuckRepair(t *testing.T) {
+	inZones(t, []string{"web"}, func(t *testing.T, w *fixture) {
+		w.failFailover(w.balancer("web").ID)
+		w.hangCreates(30 * time.Minute)
+		w.cloud.FailLoadBalancerCreates(1)
+		w.change("web", annotate("availability-zone", "az2", "replace", "1"))
+		if pass(5 * time.Minute); w.inUse("web").AvailabilityZone != "az2" {
+			t.Errorf("the request was not repeated: %+v", w.get("web").Status.Conditions)
 		}
 	})
 }
@@ -246,6 +261,19 @@ func TestBuilds_PromptAfterDeletion(t *testing.T) {
 	}
 }
 
+// After a restart, only the trial tells which settings and address the load balancer had.
+func TestBuilds_TrialStaysIfQuotaIsNotTheCause(t *testing.T) {
+	life(t, 2, nil, internal, func(t *testing.T, w *fixture, _ *process) {
+		w.change("web", annotate("replace", "1"))
+		pass(10 * time.Second)
+		w.cloud.AddFault(simulator.Fault{Match: "POST /v2/lbaas/loadbalancers", Kind: simulator.FailBefore, Status: http.StatusForbidden})
+		pass(3 * time.Minute)
+		if all := w.cloud.LoadBalancers(); len(all) != 1 || !owner.IsTrialName(all[0].Name) {
+			t.Errorf("got %+v, want the trial", all)
+		}
+	})
+}
+
 // The only other build of this kind hangs.
 func TestBuilds_DeletedDoesNotWaitForOthers(t *testing.T) {
 	life(t, 2, nil, internal, func(t *testing.T, w *fixture, _ *process) {
@@ -274,6 +302,12 @@ func TestBuilds_PaceFollowsUrgency(t *testing.T) {
 	}{
 		"the load balancer is dead": {(*fixture).failFailover, 18, 21},
 		"the load balancer serves":  {requestReplacement, 3, 5},
+		"a repair waits for quota": {func(w *fixture, id string) {
+			w.cloud.SetLoadBalancerQuota("", "load_balancer", 1)
+			w.cloud.SetLoadBalancerStatus(id, "ERROR")
+			w.join(2)
+		}, 18, 21},
+		"the Service is new": {func(w *fixture, _ string) { w.service("new", nil) }, 2, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			life(t, 2, nil, nil, func(t *testing.T, w *fixture, _ *process) {

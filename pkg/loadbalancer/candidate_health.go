@@ -59,7 +59,10 @@ func (c *Controller) checkCandidate(ctx context.Context, a *assessment, history 
 	if err != nil || len(next.failing(nil)) == 0 {
 		return err
 	}
-	old, err := c.readChecks(ctx, a.blueprint.old)
+	var old checkResults
+	if !a.evidence.NoMembers { // else its results are about other members
+		old, err = c.readChecks(ctx, a.blueprint.old)
+	}
 	if err == nil {
 		a.failingPort = a.portToLose(old, next)
 	}

@@ -1,6 +1,7 @@
 package loadbalancer_test
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"testing"
@@ -85,6 +86,7 @@ func TestCandidateHealth_ComparedByPort(t *testing.T) {
 		"without traffic, one of each Service": {damage: loseHeartbeats, after: []int{81, 82}},
 		"without members, one of each Service": {damage: replaceNodes, after: []int{81, 82}, replaced: true},
 		"without members, all ports":           {damage: replaceNodes, after: []int{80, 81, 82}},
+		"without members, all ports on both":   {damage: replaceNodes, before: []int{80, 81, 82}, after: []int{80, 81, 82}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			life(t, 2, monitored, nil, func(t *testing.T, w *fixture, _ *process) {
@@ -114,6 +116,25 @@ func TestCandidateHealth_NewMemberIsCheckedToo(t *testing.T) {
 		pass(2 * time.Minute)
 		if w.wantCondition("web", "False LoadBalancerNotReplaced", "port TCP/80 fail the health check"); !w.exists(old) {
 			t.Error("the load balancer was replaced")
+		}
+	})
+}
+
+func TestCandidateHealth_ChangingPodsDoNotStopIt(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 2, configured(monitored...))
+		w.pods("web", "10.244.0.2")
+		w.service("web", withoutNodePorts)
+		defer w.start().end()
+		w.settle(time.Minute)
+		old := w.balancer("web").ID
+		requestReplacement(w, old)
+		for i := 0; i < 40 && w.exists(old); i++ {
+			w.pods("web", fmt.Sprint("10.244.1.", i+2))
+			pass(20 * time.Second)
+		}
+		if w.exists(old) {
+			t.Errorf("the load balancer is not replaced: %+v", w.get("web").Status.Conditions)
 		}
 	})
 }

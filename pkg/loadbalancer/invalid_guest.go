@@ -1,8 +1,6 @@
 package loadbalancer
 
 import (
-	"slices"
-
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
@@ -42,17 +40,25 @@ func (bp *blueprint) planInvalidGuests() {
 // describesItsPorts reports whether the desired state of an invalid guest has the listeners that it has now, and allows no
 // other clients.
 func (bp *blueprint) describesItsPorts(guest *observation, desired tree.Desired) bool {
-	if !guest.certain.Members || !guest.certain.Ranges || opened(guest, &bp.balancer, desired) != nil {
+	if !guest.certain.Members || opened(guest, &bp.balancer, desired) != nil {
 		return false
 	}
-	desired.Balancer.Listeners = slices.Clone(desired.Balancer.Listeners)
-	for _, l := range lists.Pointers(desired.Balancer.Listeners) {
-		if l.Pool != nil {
+	actual := guest.actual
+	actual.Balancer = new(*bp.old)
+	actual.Balancer.Listeners, desired.Balancer.Listeners = onlySettings(bp.old.Listeners), onlySettings(desired.Balancer.Listeners)
+	return plan.Lacks(desired, actual) == ""
+}
+
+// onlySettings returns copies of listeners without their members, which follow the nodes, and without the statuses that a
+// failed write of the members leaves.
+func onlySettings(listeners []tree.Listener) []tree.Listener {
+	return lists.Map(listeners, func(l tree.Listener) tree.Listener {
+		if l.Provisioning = tree.Active; l.Pool != nil {
 			l.Pool = new(*l.Pool)
-			l.Pool.Members = nil // they may follow the nodes
+			l.Pool.Members, l.Pool.Provisioning = nil, tree.Active
 		}
-	}
-	return plan.Lacks(desired, guest.actual) == ""
+		return l
+	})
 }
 
 // veto returns why the guests forbid the replacement, or nil. They have nothing to lose on a load balancer that serves

@@ -31,10 +31,24 @@ func TestInvalidGuest_DoesNotHoldUpRepair(t *testing.T) {
 		// served are the ports of the new load balancer; nil if the old one is kept.
 		served []int
 	}{
-		"dead":                               {mistake: misspelled, damage: (*fixture).failFailover, served: []int{80, 81}},
-		"dead and internal":                  {both: internal, mistake: misspelled, damage: (*fixture).failFailover, served: []int{80, 81}},
-		"dead, with a request":               {mistake: misspelled, damage: withRequest, served: []int{80, 81}},
-		"dead, and the ranges are unknown":   {mistake: badRanges, damage: (*fixture).failFailover, served: []int{80}},
+		"dead":                             {mistake: misspelled, damage: (*fixture).failFailover, served: []int{80, 81}},
+		"dead and internal":                {both: internal, mistake: misspelled, damage: (*fixture).failFailover, served: []int{80, 81}},
+		"dead, with a request":             {mistake: misspelled, damage: withRequest, served: []int{80, 81}},
+		"dead, and the ranges are unknown": {mistake: badRanges, damage: (*fixture).failFailover, served: []int{80}},
+		"dead, and the members are unknown": {mistake: misspelled, served: []int{80}, damage: func(w *fixture, id string) {
+			w.changeNode(0, func(n *v1.Node) { // the class would choose between them
+				n.Status.Addresses = append(n.Status.Addresses, v1.NodeAddress{Type: v1.NodeInternalIP, Address: "10.9.0.2"})
+			})
+			w.failFailover(id)
+		}},
+		"dead, and the protocol is another": {mistake: annotate("class", "misspelled", "proxy-protocol", "true"), damage: (*fixture).failFailover, served: []int{80}},
+		"outdated, and the guest's write fails": {mistake: misspelled, served: []int{80, 81}, damage: func(w *fixture, id string) {
+			w.cloud.StopAmphoraAgent(id)
+			w.change("api", annotate("node-selector", "absent=true"))
+			w.changeNode(0, func(n *v1.Node) { n.Labels = map[string]string{"absent": "true"} })
+			pass(time.Second)
+			w.join(2)
+		}},
 		"outdated":                           {mistake: misspelled, damage: outdate, served: []int{80, 81}},
 		"outdated, and a port would be lost": {mistake: badRanges, damage: outdate},
 		"healthy, with a request":            {mistake: misspelled, damage: requestReplacement},
@@ -74,6 +88,22 @@ func TestInvalidGuest_DoesNotHoldUpRepair(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The provider ovn would not enforce the guest's source ranges.
+func TestInvalidGuest_OmittedOnOtherProvider(t *testing.T) {
+	life(t, 2, nil, nil, func(t *testing.T, w *fixture, _ *process) {
+		w.share("api", restrictClients, tcp(81))
+		w.settle(time.Minute)
+		w.change("api", annotate("class", "misspelled"))
+		w.failFailover(w.balancer("web").ID)
+		w.cloud.SetAmphoraBootFault(simulator.BootWithoutHost)
+		w.change("web", annotate("lb-provider", "ovn", "replace", "1"))
+		pass(7 * time.Minute)
+		if b := w.inUse("web"); b.Provider != "ovn" || len(b.Listeners) != 1 || w.cloud.Count("POST /v2/lbaas/listeners") > 3 {
+			t.Errorf("got %s with %d listeners after:\n%s", b.Provider, len(b.Listeners), strings.Join(w.writes(), "\n"))
+		}
+	})
 }
 
 // The owner is gone, and the guest that is first by name is invalid.

@@ -80,9 +80,7 @@ func (p *replacer) review(ctx context.Context, r *reconcile, seen *observation) 
 	}
 	if b := seen.failedCreate(history); b != nil {
 		history.reject(b.ID, seen.project)
-		if b == seen.actual.Balancer || a.blueprint.matches(b) {
-			history.fail(errNotStarted, a.blueprint.requested, true)
-		}
+		history.fail(errNotStarted, a.blueprint.requested, true)
 		p.limiter.failed(keyOf(seen.query.Service), kindOf(b))
 		return true
 	}
@@ -360,9 +358,6 @@ func (p *replacer) noteDone(r *reconcile, job *job, s step.Step) {
 		r.forgetFailedSteps()
 	case plan.CreateLoadBalancer:
 		p.limiter.requested(keyOf(rec.service))
-		if a.Action == repair.Recreate && a.evidence.State != repair.NeverStarted {
-			rec.builds.count = 0 // the outage begins now
-		}
 		rec.builds.begin(job.began, a.evidence.Requested)
 		if rec.builds.refusals = 0; a.Action == repair.Recreate {
 			r.forgetFailedSteps()

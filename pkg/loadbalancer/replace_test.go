@@ -124,6 +124,14 @@ func TestReplace_FailedRequestChangesNothing(t *testing.T) {
 		return func(w *fixture) { w.change("web", annotate(pairs...)) }
 	}
 	toOVN := edit("lb-provider", "ovn")
+	toIsolatedSubnet := func(w *fixture) {
+		isolated := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "isolated", Subnets: []string{"10.5.0.0/24"}}).SubnetIDs[0]
+		w.service("first", annotate("subnet-id", isolated)) // Neutron refuses its floating IP
+		pass(time.Minute)
+		w.delete("first")
+		pass(time.Minute)
+		w.change("web", annotate("subnet-id", isolated))
+	}
 	for name, tt := range map[string]struct {
 		change  func(*v1.Service)
 		arrange func(*fixture)
@@ -151,13 +159,10 @@ func TestReplace_FailedRequestChangesNothing(t *testing.T) {
 				"l7policies": []simulator.Attributes{{"action": "REJECT"}},
 			})
 		}},
-		"a subnet without a router": {why: "would not get the floating IP", arrange: func(w *fixture) {
-			isolated := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "isolated", Subnets: []string{"10.5.0.0/24"}}).SubnetIDs[0]
-			w.service("first", annotate("subnet-id", isolated)) // Neutron refuses its floating IP
-			pass(time.Minute)
-			w.delete("first")
-			pass(time.Minute)
-			w.change("web", annotate("subnet-id", isolated))
+		"a subnet without a router": {why: "would not get the floating IP", arrange: toIsolatedSubnet},
+		"the same, with a named network": {why: "would not get the floating IP", arrange: func(w *fixture) {
+			w.change("web", annotate("floating-network-id", w.cloud.External.ID))
+			toIsolatedSubnet(w)
 		}},
 		"client certificates": {why: "requires a client certificate", arrange: func(w *fixture) {
 			w.cloud.EditLoadBalancer(w.balancer("web").Listeners[0].ID, simulator.Attributes{"client_authentication": "MANDATORY"})

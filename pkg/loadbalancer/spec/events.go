@@ -46,8 +46,9 @@ var (
 			"The Service publishes its internal address.",
 		Advice: "Connect the subnet to a router with an external gateway, and wait up to 30 minutes. Alternatively, set `floating-network-id` or make the Service internal."})
 	OnExternalNetwork = warning(telemetry.Event{Reason: "OnExternalNetwork",
-		Meaning: "The Service is internal, but its load balancer is on an external network or a shared network with public addresses. It is reachable there without a floating IP.",
-		Advice:  "Set `spec.loadBalancerSourceRanges`, or recreate the Service with the `subnet-id` of a private network. If the Service should be public, remove the internal annotation."})
+		Meaning: "The Service is internal, but its load balancer is on an external network or a shared network with public addresses. It is reachable there without a floating IP. " +
+			"A shared network may also be private, so the Service stays ready there, and source ranges end the warning.",
+		Advice: "Set `spec.loadBalancerSourceRanges`, or recreate the Service with the `subnet-id` of a private network. If the Service should be public, remove the internal annotation."})
 	OpenAtGlobalAddress = warning(telemetry.Event{Reason: "OpenAtGlobalAddress",
 		Meaning: "An internal Service has a global IPv6 address and no source ranges in effect, so it may be publicly reachable.",
 		Advice:  "[Set source ranges](../how-to/use-ipv6.md#internal-ipv6-services) for both IP families."})
