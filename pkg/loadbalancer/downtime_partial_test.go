@@ -2,6 +2,7 @@ package loadbalancer_test
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -54,8 +55,19 @@ func newPartialOutage(seed uint64) faultHistory {
 		}
 		h.events = append(h.events, e)
 	}
+	h.events = slices.DeleteFunc(h.events, h.movesBetweenIsolatedAmphorae)
 	h.sortEvents()
 	return h
+}
+
+// movesBetweenIsolatedAmphorae reports whether an event requests an amphora that reaches no node, in place of one that
+// reaches none since Octavia's own failover. That looks like a Service whose pods are down, so the controller fulfills the
+// request, and no client can tell.
+func (h faultHistory) movesBetweenIsolatedAmphorae(e historyEvent) bool {
+	toIsolated := h.creates == createsNoNodes && e.moveTo != nil && h.scope.includes(*e.moveTo)
+	return toIsolated && slices.ContainsFunc(h.balancers, func(b historyBalancer) bool {
+		return e.concerns(b.kind) && b.fault == faultDead && h.scope.includes(b.placement)
+	})
 }
 
 func (d historyDice) balancer(kind serviceKind) historyBalancer {

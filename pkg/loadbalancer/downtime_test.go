@@ -42,6 +42,7 @@ var quickSeeds = []uint64{
 	503, // two creates fail after an internal load balancer was deleted
 	707, // a request leaves the zone in which a create hangs
 	211, // a request hangs in one zone while a load balancer in another needs a repair
+	11,  // all nodes are replaced, and new amphorae reach none of them
 	507, // a dead load balancer has a guest with an invalid annotation
 }
 
