@@ -186,3 +186,103 @@ func TestReplace_KeepsQoSPolicy(t *testing.T) {
 		})
 	}
 }
+
+func TestReplace_KeepsUsersPort(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 2)
+		port := w.cloud.AddPort(simulator.PortSpec{Name: "mine", NetworkID: w.cloud.Nodes.ID})
+		w.service("web", annotate("port-id", port))
+		defer w.start().end()
+		w.settle(time.Minute)
+		old, address := w.balancer("web"), w.shows("web")
+		w.cloud.ResetCalls()
+		w.change("web", annotate("replace", "1"))
+		pass(3 * time.Minute)
+		if b := w.wantReplaced(old, address, "web"); b.VIPPortID != port || w.cloud.Count("PUT /v2.0/floatingips/*") > 0 {
+			t.Errorf("got the port %s, want the floating IP to stay on %s:\n%s", b.VIPPortID, port, strings.Join(w.writes(), "\n"))
+		}
+	})
+}
+
+// The owner has a floating IP, and its internal guest publishes the VIP.
+func TestReplace_KeepsVIPOfGuest(t *testing.T) {
+	life(t, 2, nil, internal, func(t *testing.T, w *fixture, _ *process) {
+		w.share("api", internal, tcp(81))
+		w.settle(time.Minute)
+		old := w.balancer("web")
+		w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID, PortID: old.VIPPortID})
+		w.change("web", becomeExternal)
+		pass(2 * time.Minute)
+		if w.shows("web") == old.VIPAddress {
+			t.Fatalf("the owner is not public: %+v", w.get("web").Status)
+		}
+		w.change("web", annotate("replace", "1"))
+		for range 90 {
+			pass(2 * time.Second)
+			if b := w.inUse("web"); b.ID != "" && b.VIPAddress != old.VIPAddress {
+				t.Fatalf("the load balancer moved from %s to %s", old.VIPAddress, b.VIPAddress)
+			}
+		}
+	})
+}
+
+// The new load balancer has the guest's tag, and may have its port.
+func TestReplace_GuestLeavesMeanwhile(t *testing.T) {
+	life(t, 2, nil, nil, func(t *testing.T, w *fixture, _ *process) {
+		w.share("api", nil, tcp(81))
+		w.settle(time.Minute)
+		old := w.balancer("web").ID
+		w.change("web", annotate("replace", "1"))
+		pass(5 * time.Second)
+		w.delete("api")
+		w.within(3*time.Minute, "the floating IP moves", func() bool { return w.inUse("web").ID != old })
+		if tags := w.inUse("web").Tags; len(containing(tags, "_shop_api")) > 0 {
+			t.Errorf("got the tags %q", tags)
+		}
+	})
+}
+
+func TestReplace_DiscardsNewOneWithFailedParts(t *testing.T) {
+	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
+		old, address := w.balancer("web"), w.shows("web")
+		w.change("web", annotate("replace", "1"))
+		pass(5 * time.Second)
+		for _, b := range w.cloud.LoadBalancers() {
+			if b.ID != old.ID {
+				w.cloud.FailLoadBalancerChange(b.ID)
+			}
+		}
+		pass(5 * time.Minute)
+		if w.wantReplaced(old, address, "web"); len(containing(p.said(), "parts of the new load balancer went to ERROR")) == 0 {
+			t.Error("the first attempt did not fail")
+		}
+	})
+}
+
+func TestReplace_WaitsForFirstLoadBalancer(t *testing.T) {
+	life(t, 2, nil, nil, func(t *testing.T, w *fixture, _ *process) {
+		w.cloud.SetLoadBalancerPace(stockPace)
+		w.service("new", nil)
+		pass(5 * time.Second)
+		w.change("new", annotate("replace", "1"))
+		if pass(time.Minute); w.creates() != 1 {
+			t.Errorf("got %d creates before the first one has finished", w.creates())
+		}
+	})
+}
+
+// The owner is gone, and somebody has taken the load balancer over under a name of their own.
+func TestRepair_RenamedSharedIsKept(t *testing.T) {
+	life(t, 2, nil, nil, func(t *testing.T, w *fixture, _ *process) {
+		w.share("api", nil, tcp(81))
+		w.settle(time.Minute)
+		id := w.balancer("web").ID
+		w.delete("web")
+		pass(time.Minute)
+		w.cloud.EditLoadBalancer(id, simulator.Attributes{"name": "ours"})
+		w.failFailover(id)
+		if pass(10 * time.Minute); !w.exists(id) {
+			t.Error("the load balancer was replaced")
+		}
+	})
+}

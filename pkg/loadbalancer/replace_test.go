@@ -147,6 +147,17 @@ func TestReplace_FailedRequestChangesNothing(t *testing.T) {
 		"ovn lacks the ranges":     {change: restrictClients, arrange: toOVN, why: "cannot be enforced"},
 		"ovn gets no monitor":      {change: local, arrange: toOVN, why: "enable-health-monitor"},
 		"another internal address": {change: internal, arrange: edit("load-balancer-ip", "10.0.9.9"), why: "address would change"},
+		"another internal subnet": {change: internal, why: "would change", arrange: func(w *fixture) {
+			_, front := w.routedFront()
+			w.change("web", annotate("subnet-id", front))
+		}},
+		"another VIP port": {why: "VIP port would change", arrange: func(w *fixture) {
+			w.change("web", annotate("port-id", w.cloud.AddPort(simulator.PortSpec{Name: "mine", NetworkID: w.cloud.Nodes.ID})))
+		}},
+		"the nodes no longer see the clients": {change: annotate("lb-provider", "ovn"), why: "no longer limit its clients", arrange: func(w *fixture) {
+			w.openNodePorts("10.0.0.0/16")
+			w.change("web", annotate("lb-provider", "amphora"))
+		}},
 		"a listener made by hand": {why: "port TCP/6443", arrange: func(w *fixture) {
 			w.cloud.AddListener(w.balancer("web").ID, simulator.Attributes{"protocol": "TCP", "protocol_port": 6443})
 		}},
@@ -174,8 +185,9 @@ func TestReplace_FailedRequestChangesNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			life(t, 2, nil, tt.change, func(t *testing.T, w *fixture, _ *process) {
-				id, address, ports := w.balancer("web").ID, w.shows("web"), len(w.cloud.Ports())
+				id, address := w.balancer("web").ID, w.shows("web")
 				tt.arrange(w)
+				ports := len(w.cloud.Ports())
 				w.change("web", annotate("replace", "1"))
 				pass(10 * time.Minute)
 				w.wantCondition("web", "False LoadBalancerNotReplaced", tt.why)
