@@ -123,7 +123,8 @@ func resultOf(members []tree.Member) checkResult {
 func (results checkResults) failing(old checkResults) (ports []tree.Key) {
 	for port, result := range results {
 		before, served := old[port]
-		if result == allFail && (old == nil || served && before != allFail) {
+		mayServe := served && before != allFail
+		if result == allFail && (old == nil || mayServe) {
 			ports = append(ports, port)
 		}
 	}
@@ -143,8 +144,8 @@ func (a *assessment) portToLose(old, next checkResults) *tree.Key {
 		ports := lists.Map(desired.Balancer.Listeners, func(l tree.Listener) tree.Key { return l.Key() })
 		gains := slices.ContainsFunc(ports, func(port tree.Key) bool { return next[port] == somePass })
 		loses := slices.ContainsFunc(lost, func(port tree.Key) bool { return slices.Contains(ports, port) })
-		silent := a.evidence.Traffic == repair.Silent
-		if gains && (a.evidence.NoMembers || silent && !loses) {
+		onlyOthersLose := a.evidence.Traffic == repair.Silent && !loses
+		if gains && (a.evidence.NoMembers || onlyOthersLose) {
 			return nil
 		}
 	}
