@@ -66,7 +66,7 @@ func (o roundResult) onlyKept() bool {
 	if seen == nil || seen.broken == nil {
 		return false
 	}
-	_, several := o.err.(interface{ Unwrap() []error }) //nolint:errorlint // cloud.Join returns a single error as it is
+	_, several := o.err.(interface{ Unwrap() []error }) // cloud.Join returns a single error as it is
 	return seen.servesDespiteError() && !several && errors.Is(o.err, seen.broken)
 }
 

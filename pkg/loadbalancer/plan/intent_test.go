@@ -46,7 +46,7 @@ type wantedPort struct {
 func (in *intent) desired() tree.Desired {
 	name := blue.BalancerName(in.service)
 	d := tree.Desired{
-		Cluster: blue, Service: in.service, BalancerName: name, Gone: in.gone, Recreate: in.recreate, //nolint:staticcheck // deprecated, and still honored
+		Cluster: blue, Service: in.service, BalancerName: name, Gone: in.gone, Recreate: in.recreate,
 		Capabilities: tree.Capabilities{Version: tree.Version{Major: 2, Minor: 27}, Provider: in.provider},
 		Shared:       in.shared, KeepFloatingIP: in.keep, CascadeDelete: !in.stepwise, Serial: in.serial,
 	}

@@ -35,8 +35,8 @@ func (v *view) steps() []step.Step {
 		opening = v.planFloatingIP()
 	}
 	if v.needsCreate() {
-		if v.desired.ReplacementListeners != nil { //nolint:staticcheck // deprecated, and still honored
-			v.desired.Balancer.Listeners = v.desired.ReplacementListeners //nolint:staticcheck // deprecated, and still honored
+		if v.desired.ReplacementListeners != nil {
+			v.desired.Balancer.Listeners = v.desired.ReplacementListeners
 		}
 		return slices.Concat(first, closing, v.makeBalancer(), v.updateRules(), opening, v.describePort(), v.ensureSecurityGroup(), v.makeParts(), v.pruneSecurityGroups(), last)
 	}

@@ -81,7 +81,7 @@ func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balanc
 // MarkFloatingIPs returns the steps that come before the Service's own load balancer is replaced. They mark the floating
 // IPs of another controller, which only that load balancer ties to the Service.
 func MarkFloatingIPs(desired tree.Desired, actual tree.Actual) []step.Step {
-	desired.Recreate, actual.Unresponsive = true, true //nolint:staticcheck // it makes the view end the load balancer
+	desired.Recreate, actual.Unresponsive = true, true
 	return newView(desired, actual).vacate()
 }
 

@@ -104,7 +104,7 @@ func (v *view) needsCreate() bool { return v.balancer == nil || v.recreate() }
 // recreate reports whether the load balancer is to be deleted and recreated: it
 // is in ERROR, this Service's own, and serves no other Service.
 func (v *view) recreate() bool {
-	allowed := v.desired.Recreate && !v.desired.Gone //nolint:staticcheck // deprecated, and still honored
+	allowed := v.desired.Recreate && !v.desired.Gone
 	alone := v.actual.Owned && len(v.others) == 0
 	return v.needsRepair() && allowed && alone
 }

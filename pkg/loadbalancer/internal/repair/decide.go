@@ -138,13 +138,13 @@ func Decide(e Evidence) Verdict {
 	why, wanted := e.cause()
 	automatic := e.State == Broken && why != UserRequest
 	// A failover keeps all parts and addresses, so it does not wait for the end of the grace period.
-	failsOver := automatic && e.CanFailOver && (wanted || e.Traffic == Quiet)
-	testsFirst := e.Untested && !e.Unsafe && !e.NoMembers
+	worthFailover := automatic && (wanted || e.Traffic == Quiet)
+	failsOver := worthFailover && e.CanFailOver
 	downtimeAllowed := why == UserRequest || why == NoMembersLeft || why == NoTraffic
 	switch {
 	case automatic && e.Disabled && why != HasTraffic:
 		return Verdict{Keep, TurnedOff}
-	case failsOver && testsFirst && e.Replacement != Ready:
+	case failsOver && e.awaitsTest():
 		return Verdict{Build, reasonToTest(why, wanted)}
 	case failsOver && e.Replacement == Absent:
 		return Verdict{FailOver, MayBeDown}
@@ -163,6 +163,13 @@ func Decide(e Evidence) Verdict {
 	default:
 		return Verdict{Recreate, why}
 	}
+}
+
+// awaitsTest reports whether a failover has to wait until a new load balancer is ready.
+func (e Evidence) awaitsTest() bool {
+	mayForward := !e.NoMembers
+	canBuild := !e.Unsafe && e.Replacement != Ready
+	return e.Untested && mayForward && canBuild
 }
 
 func reasonToTest(why Reason, wanted bool) Reason {
