@@ -2,6 +2,7 @@ package spec
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -50,7 +51,7 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 	}
 	r.ports = indexPorts(in.Service)
 	var pods map[string][]pod
-	if UsesPodMembers(in.Service) {
+	if slices.ContainsFunc(in.Service.Spec.Ports, func(port v1.ServicePort) bool { return !byNode(port) }) {
 		pods = podsByPort(in.Endpoints)
 	}
 	intent.ports, intent.poolKeys = make([]portIntent, 0, len(in.Service.Spec.Ports)), map[string]tree.Key{}
