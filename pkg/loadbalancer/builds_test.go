@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"underlay/internal/owner"
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -45,6 +46,7 @@ func (f *fixture) hangCreates(during time.Duration) {
 }
 
 func TestBuilds_RequestLeavesBrokenZone(t *testing.T) {
+	skip.Slow(t)
 	for name, change := range map[string][]string{
 		"another zone":     {"availability-zone", "az2"},
 		"another provider": {"availability-zone", "", "lb-provider", "ovn"},
@@ -65,6 +67,7 @@ func TestBuilds_RequestLeavesBrokenZone(t *testing.T) {
 }
 
 func TestBuilds_RepairOvertakesHangingRequest(t *testing.T) {
+	skip.Slow(t)
 	inZones(t, []string{"web"}, func(t *testing.T, w *fixture) {
 		old, slow := w.balancer("web").ID, stockPace
 		slow.Create = 4 * time.Minute // longer than the repair's turn
@@ -84,6 +87,7 @@ func TestBuilds_RepairOvertakesHangingRequest(t *testing.T) {
 
 // Both fail at first. The request must not be forgotten while the repair goes on failing.
 func TestBuilds_RequestAndRepairAlternate(t *testing.T) {
+	skip.Slow(t)
 	inZones(t, []string{"web"}, func(t *testing.T, w *fixture) {
 		w.cloud.SetZoneBootFault("az1", simulator.BootWithoutAgent)
 		w.cloud.SetZoneBootFault("az2", simulator.BootWithoutHost)
@@ -98,6 +102,7 @@ func TestBuilds_RequestAndRepairAlternate(t *testing.T) {
 }
 
 func TestBuilds_RequestOvertakesStuckRepair(t *testing.T) {
+	skip.Slow(t)
 	inZones(t, []string{"web"}, func(t *testing.T, w *fixture) {
 		w.failFailover(w.balancer("web").ID)
 		w.hangCreates(30 * time.Minute)
@@ -123,6 +128,7 @@ func TestBuilds_RejectedRequestIsReportedDuringRepair(t *testing.T) {
 }
 
 func TestBuilds_FailingRequestLetsOthersRepair(t *testing.T) {
+	skip.Slow(t)
 	for name, tt := range map[string]struct {
 		quota int
 		limit time.Duration
@@ -172,6 +178,7 @@ func TestBuilds_SlowCreateDoesNotHoldOthers(t *testing.T) {
 }
 
 func TestBuilds_ServicesTakeTurns(t *testing.T) {
+	skip.Slow(t)
 	names := []string{"a", "b", "c", "d"}
 	inZones(t, names, func(t *testing.T, w *fixture) {
 		w.cloud.FailLoadBalancerCreates(1000)
@@ -199,6 +206,7 @@ func TestBuilds_ServicesTakeTurns(t *testing.T) {
 
 // Octavia loses every request, so the load balancers stay in PENDING_CREATE and cannot be deleted.
 func TestBuilds_UnusedAreLimited(t *testing.T) {
+	skip.Slow(t)
 	inZones(t, []string{"web"}, func(t *testing.T, w *fixture) {
 		w.cloud.AddLoadBalancerZone("az3")
 		for i, step := range []struct {
@@ -229,6 +237,7 @@ func (f *fixture) downtimeAt(address string, during time.Duration) (down time.Du
 
 // The trial starts, the old load balancer is deleted, and the next creates fail.
 func TestBuilds_PromptAfterDeletion(t *testing.T) {
+	skip.Slow(t)
 	refuse := func(status int) func(*fixture) {
 		return func(w *fixture) {
 			w.cloud.AddFault(simulator.Fault{Match: "POST /v2/lbaas/loadbalancers", Times: 3, Kind: simulator.FailBefore, Status: status})
@@ -296,6 +305,7 @@ func TestBuilds_DeletedDoesNotWaitForOthers(t *testing.T) {
 }
 
 func TestBuilds_PaceFollowsUrgency(t *testing.T) {
+	skip.Slow(t)
 	for name, tt := range map[string]struct {
 		damage      func(w *fixture, id string)
 		least, most int

@@ -9,6 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -40,6 +41,7 @@ func requestReplacement(w *fixture, _ string) { w.change("web", annotate("replac
 
 // The old load balancer forwards, and new amphorae start but reach no node.
 func TestCandidateHealth_OldOneStaysUntilMembersPass(t *testing.T) {
+	skip.Slow(t)
 	for name, tt := range map[string]struct {
 		change func(*v1.Service)
 		damage func(w *fixture, id string)
@@ -71,6 +73,7 @@ func TestCandidateHealth_OldOneStaysUntilMembersPass(t *testing.T) {
 }
 
 func TestCandidateHealth_ComparedByPort(t *testing.T) {
+	skip.Slow(t)
 	every := func(string) bool { return true }
 	replaceNodes := func(w *fixture, id string) { w.failFailover(id); w.join(2); w.leave(0); w.leave(1) }
 	for name, tt := range map[string]struct {

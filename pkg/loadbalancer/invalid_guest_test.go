@@ -9,10 +9,12 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
 
 func TestInvalidGuest_DoesNotHoldUpRepair(t *testing.T) {
+	skip.Slow(t)
 	misspelled := annotate("class", "misspelled")
 	badRanges := func(s *v1.Service) {
 		s.Spec.LoadBalancerSourceRanges = nil
@@ -125,6 +127,7 @@ func TestInvalidGuest_DoesNotLead(t *testing.T) {
 
 // Octavia refuses the guest's listener on every new load balancer.
 func TestRepair_GoesOnWithoutRefusedGuest(t *testing.T) {
+	skip.Slow(t)
 	for name, tt := range map[string]struct {
 		damage   func(w *fixture, id string)
 		replaced bool

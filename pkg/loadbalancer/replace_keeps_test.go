@@ -9,6 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/skip"
 	"underlay/pkg/loadbalancer/cloudapi"
 	simulator "underlay/sandbox/openstack"
 )
@@ -24,6 +25,7 @@ func (f *fixture) shownIPv6(name string) string {
 }
 
 func TestReplace_SLAACAddress(t *testing.T) {
+	skip.Slow(t)
 	inError := func(w *fixture, id string) { w.cloud.SetLoadBalancerStatus(id, "ERROR"); requestReplacement(w, id) }
 	for name, tt := range map[string]struct {
 		damage  func(w *fixture, id string)
@@ -61,6 +63,7 @@ func TestReplace_SLAACAddress(t *testing.T) {
 }
 
 func TestReplace_FulfilledValueDoesNotTriggerAgain(t *testing.T) {
+	skip.Slow(t)
 	for name, tt := range map[string]struct {
 		change func(*v1.Service)
 		// forget removes one of the two places that remember the values.
@@ -108,6 +111,7 @@ func TestReplace_FulfilledValueDoesNotTriggerAgain(t *testing.T) {
 }
 
 func TestReplace_GuestKeepsEarlierID(t *testing.T) {
+	skip.Slow(t)
 	for name, change := range map[string]func(*v1.Service){"public": nil, "internal": internal} {
 		t.Run(name, func(t *testing.T) {
 			life(t, 2, nil, change, func(t *testing.T, w *fixture, _ *process) {
@@ -143,6 +147,7 @@ func TestReplace_GuestKeepsEarlierID(t *testing.T) {
 }
 
 func TestReplace_KeepsQoSPolicy(t *testing.T) {
+	skip.Slow(t)
 	for name, tt := range map[string]struct {
 		options []fixtureOption
 		change  func(*v1.Service)
