@@ -51,7 +51,7 @@ func TestShutOffNode_Drained(t *testing.T) {
 }
 
 // A compute host stops with a node and the amphora. Octavia fails the amphora over after a minute, unless it is locked.
-func TestShutOffNode_LeavesFailoverToOctavia(t *testing.T) {
+func TestShutOffNode_DoesNotBlockFailover(t *testing.T) {
 	taint := func(key string) func(*fixture) {
 		return func(w *fixture) { w.setTaints(0, v1.TaintNodeUnreachable, key) }
 	}
