@@ -57,10 +57,11 @@ nav:
       - explanation/volumes.md
   - Pod networking:
       - explanation/overlay-or-not.md
+      - Cilium, Calico or flannel: how-to/keep-your-cni-plugin.md
       - how-to/turn-on-pod-routes.md
       - Node configuration: how-to/configure-nodes.md
       - On-link routes: how-to/route-on-the-link.md
-      - how-to/route-by-the-network-plugin.md
+      - Native routing on one subnet: how-to/route-by-the-network-plugin.md
       - how-to/move-from-flannel.md
       - how-to/raise-the-route-limit.md
       - how-to/share-a-router.md
