@@ -53,3 +53,19 @@ func TestJoin_NoTaint(t *testing.T) {
 		}
 	})
 }
+
+// TestJoin_InSameSecond: the API server rounds creationTimestamp down to seconds, so a list of servers from that second
+// can be older than the Node. Each failure doubles the framework's delay, and so does each update of the Node meanwhile.
+func TestJoin_InSameSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newLifecycle(t, nil)
+		second := func(n *v1.Node) { n.CreationTimestamp = metav1.NewTime(time.Now().Truncate(time.Second)) }
+		for _, name := range []string{"n1", "n2"} {
+			time.Sleep(300 * time.Millisecond)
+			s := w.cloud.Boot(name)
+			if _, err := w.inst.InstanceMetadata(w.ctx, w.node(name, tainted, systemUUID(s.ID), second)); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	})
+}

@@ -34,7 +34,8 @@ func newerList(node *v1.Node) time.Duration {
 	if node.CreationTimestamp.IsZero() {
 		return recheckAge
 	}
-	return min(recheckAge, max(0, time.Since(node.CreationTimestamp.Time)))
+	registered := node.CreationTimestamp.Add(time.Second) // at the latest: the timestamp is rounded down to seconds
+	return min(recheckAge, max(0, time.Since(registered)))
 }
 
 // readServers reads and indexes the shared server list.
