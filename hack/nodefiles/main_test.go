@@ -89,6 +89,17 @@ func TestIgnition_Valid(t *testing.T) {
 	}
 }
 
+// Users pass these files to Terraform's templatefile.
+func TestCloudInit_NoTerraformSyntax(t *testing.T) {
+	for _, name := range nodes {
+		for _, opening := range []string{"${", "%{"} {
+			if strings.Contains(string(file(t, name+".cloud-config")), opening) {
+				t.Errorf("%s has %s", name, opening)
+			}
+		}
+	}
+}
+
 func TestCloudInit_Valid(t *testing.T) {
 	skip.Program(t, "cloud-init", "cloud-init", "cloud-init")
 	for _, name := range append(nodes, credentials) {
@@ -230,12 +241,12 @@ func TestNodeFiles_Owners(t *testing.T) {
 		t.Fatal(err)
 	}
 	var config struct {
-		Commands [][]string `json:"runcmd"`
+		Commands []string `json:"runcmd"`
 	}
 	if err := yaml.Unmarshal(written, &config); err != nil {
 		t.Fatal(err)
 	}
-	want := [][]string{{"install", "-d", "-m", "0700", "-o", "7", "-g", "8", "/a"}, {"chown", "7:8", "/a/b"}}
+	want := []string{"install -d -m 0700 -o 7 -g 8 /a", "chown 7:8 /a/b"}
 	if diff := cmp.Diff(want, config.Commands[:2]); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

@@ -3,9 +3,13 @@ package nodeconfig
 import (
 	"encoding/base64"
 	"fmt"
+	"regexp"
 	"strconv"
+	"strings"
 
 	"sigs.k8s.io/yaml"
+
+	"underlay/internal/lists"
 )
 
 // mergeParts lets several parts of one user data add up. By itself cloud-init keeps only the
@@ -24,7 +28,7 @@ func (n Node) CloudInit(writer string) ([]byte, error) {
 		}
 		files = append(files, written)
 	}
-	text, err := yaml.Marshal(object{"write_files": files, "runcmd": n.commands(), "merge_how": mergeParts})
+	text, err := yaml.Marshal(object{"write_files": files, "runcmd": lists.Map(n.commands(), shellLine), "merge_how": mergeParts})
 	if err != nil {
 		return nil, fmt.Errorf("encode the cloud-config: %w", err)
 	}
@@ -53,6 +57,19 @@ func (n Node) commands() [][]string {
 		}
 	}
 	return append(commands, []string{"sh", "-c", restartRunning})
+}
+
+// plainWord matches what a shell does not interpret.
+var plainWord = regexp.MustCompile(`^[\w./:-]+$`)
+
+// shellLine returns a command as one string. runcmd also takes lists, but Cluster API's preKubeadmCommands does not.
+func shellLine(command []string) string {
+	return strings.Join(lists.Map(command, func(word string) string {
+		if plainWord.MatchString(word) {
+			return word
+		}
+		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}), " ")
 }
 
 // checkAtExit makes cloud-init report an error. All commands of all parts are one script, of which only the last

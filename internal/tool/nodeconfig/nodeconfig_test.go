@@ -170,6 +170,37 @@ func TestCloudInit_SameFiles(t *testing.T) {
 	}
 }
 
+// Cluster API's preKubeadmCommands takes only strings.
+func TestCloudInit_CommandsAreStrings(t *testing.T) {
+	text, err := Node{Files: []Entry{{Path: "/etc/it's $HOME", User: 7}}}.CloudInit("a test")
+	check(t, err)
+	var config struct {
+		Commands []string `json:"runcmd"`
+	}
+	check(t, yaml.Unmarshal(text, &config))
+	if want := `chown 7:0 '/etc/it'\''s $HOME'`; config.Commands[0] != want {
+		t.Errorf("got %q, want %s first", config.Commands, want)
+	}
+}
+
+func TestUserData_FitsNova(t *testing.T) {
+	s := dualStack()
+	s.Image, s.OnLink, s.CloudConf = "example.org/ccm:v1", &OnLink{}, strings.Repeat("#", 1000)
+	node, err := Build(s)
+	check(t, err)
+	cloudInit, err := node.CloudInit("a test")
+	check(t, err)
+	ignitionText, err := node.Ignition()
+	check(t, err)
+	for format, text := range map[string][]byte{"cloud-init": cloudInit, "Ignition": ignitionText} {
+		size := base64.StdEncoding.EncodedLen(len(text))
+		t.Logf("%s: %d bytes in base64", format, size)
+		if size > maxUserData {
+			t.Errorf("%s: Nova takes only %d bytes", format, maxUserData)
+		}
+	}
+}
+
 func TestIgnition_Valid(t *testing.T) {
 	node := controlPlane(t)
 	text, err := node.Ignition()

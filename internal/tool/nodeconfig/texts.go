@@ -107,7 +107,7 @@ func Manifests() (map[string]string, error) {
 	}
 	manifests := map[string]string{}
 	for _, name := range []string{
-		"containerd.conf", "containerd.toml", "kubelet.conf", "kubelet.env",
+		"containerd.conf", "containerd.toml", "kubelet.conf", "kubelet.env", "pods-cidr.service", "pods-cidr.sh",
 		"masquerade.nft", "nftables.conf", "pods-masquerade.service", "pods.conflist.template", "sysctl.conf",
 	} {
 		manifests[name] = texts[name]

@@ -4,6 +4,7 @@ for folder in /etc /var/lib /usr/share /opt; do
   mount --bind "$ROOT$folder" $folder
 done
 mount -t tmpfs none /run
+TESTDATA=$PWD/testdata
 cd /etc/systemd/system
 
 # unit FILE KEY runs the commands of a unit or a drop-in.
@@ -117,4 +118,39 @@ start_systemd() {
     exec unshare --cgroup --mount sh -ec "mount -t cgroup2 none /sys/fs/cgroup; exec /lib/systemd/systemd --user --log-target=console --unit=$1"
   ) &
   trap 'echo 1 >"$group/cgroup.kill"; within 20 find "$group" -type d -delete 2>/dev/null' EXIT
+}
+
+# start_api CIDRS... serves the Node with each of these pod CIDRs in turn, and gives the kubelet a certificate for it.
+start_api() {
+  openssl req -config /dev/null -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=system:node:node-1 \
+    -addext subjectAltName=IP:127.0.0.1 -keyout /run/key.pem -out /run/cert.pem 2>/dev/null
+  cat /run/cert.pem /run/key.pem >/run/client.pem
+  python3 "$TESTDATA/api.py" "$@" &
+  within 20 test -e /run/api.ready
+  cat >/etc/kubernetes/kubelet.conf <<KUBECONFIG
+clusters:
+- cluster:
+    certificate-authority-data: $(base64 -w0 /run/cert.pem)
+    server: https://127.0.0.1:6443
+users:
+- user:
+    client-certificate: /run/client.pem
+    client-key: /run/client.pem
+KUBECONFIG
+}
+
+# follow_cidr runs the unit that starts with the kubelet.
+follow_cidr() {
+  RUNTIME_DIRECTORY=$(mktemp -d -p /run) unit pods-cidr.service ExecStart
+}
+
+# loaded_ranges prints the subnets that containerd has in memory, by the CRI call Status.
+loaded_ranges() {
+  printf '\0\0\0\0\2\10\1' | curl -s --http2-prior-knowledge --unix-socket /run/containerd/containerd.sock \
+    -H 'content-type: application/grpc' --data-binary @- http://localhost/runtime.v1.RuntimeService/Status | grep -ao 'subnet[^}]*'
+}
+
+# has_loaded CIDR succeeds if containerd gives new pods addresses in it.
+has_loaded() {
+  loaded_ranges | grep -qF "$1"
 }
