@@ -174,7 +174,7 @@ func (f *nodeFacts) serverHop() Hop {
 	case named != "" && named != s.ID:
 		return broken(hopServer, evidence+", and the provider ID names "+named,
 			"The machine was rebuilt under the name of the old node. The provider ID is immutable: the node has to register again.",
-			text.Commandf("kubectl drain --ignore-daemonsets --delete-emptydir-data %s", f.node.Name), text.Commandf("kubectl delete node %s", f.node.Name), restartKubelet).degradedIf(true).losslessIf(true)
+			f.registerAgain()...).degradedIf(true).losslessIf(true)
 	}
 	return ok(hopServer, evidence)
 }

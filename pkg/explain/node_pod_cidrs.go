@@ -67,9 +67,23 @@ func (f *nodeFacts) externalOverlap(cidr netip.Prefix) Hop {
 	}
 	return broken(hopRoute, cidr.String()+" overlaps "+*overlap+" of the external network",
 		"A route for this pod CIDR cuts everything behind the router off from hosts of its external network, so the controller manager writes none.",
-		"# give the cluster a CIDR outside the external network; until then, give the node another pod CIDR:",
-		text.Commandf("kubectl drain --ignore-daemonsets --delete-emptydir-data %s", f.node.Name), text.Commandf("kubectl delete node %s", f.node.Name),
-		"# on the node: rm -f /etc/cni/net.d/10-containerd-net.conflist", restartKubelet)
+		append([]text.Command{"# give the cluster a CIDR outside the external network; until then, give the node another pod CIDR:"}, f.registerAgain()...)...)
+}
+
+// renderedCNIFile is what containerd makes of the CNI template.
+const renderedCNIFile = "/etc/cni/net.d/10-containerd-net.conflist"
+
+// registerAgain returns the steps that replace the Node object, which changes its pod CIDRs. A drain leaves the pods of
+// DaemonSets, which would keep their addresses. Only nodes without pods-cidr.service need the file removed, but the API
+// does not show which those are.
+func (f *nodeFacts) registerAgain() []text.Command {
+	return []text.Command{
+		text.Commandf("kubectl drain --ignore-daemonsets --delete-emptydir-data %s", f.node.Name),
+		text.Commandf("kubectl delete node %s", f.node.Name),
+		text.Commandf("kubectl delete pods --all-namespaces --field-selector spec.nodeName=%s", f.node.Name),
+		"# on the node: rm -f " + renderedCNIFile,
+		restartKubelet,
+	}
 }
 
 // strayPods describes the node's running pods whose addresses are outside its pod CIDRs. It finds none without pod
@@ -100,9 +114,11 @@ func (f *nodeFacts) podAddressesHop(strays []string) Hop {
 	cidrs := strings.Join(lists.Map(podCIDRs(f.node), netip.Prefix.String), ", ")
 	return broken(hopPodAddresses, "outside "+cidrs+": "+joinTruncated(strays),
 		"Routes and address pairs carry only the node's pod CIDR, so other nodes reach these pods only through a tunnel. "+
-			"The network plugin hands out addresses by itself, or the node has the CNI configuration of an earlier pod CIDR, "+
-			"or that of another package, such as podman.",
+			"The network plugin hands out addresses by itself, the pods or the CNI configuration are from before the node registered again, "+
+			"or the node has the CNI configuration of another package, such as podman.",
 		"# Cilium needs ipam.mode=kubernetes, Calico the IPAM HostLocal: docs/how-to/route-by-the-network-plugin.md",
-		"# with the CNI template: drain the node, remove every file in /etc/cni/net.d, and reboot",
+		"# if the node registered again and "+renderedCNIFile+" has the old pod CIDR: remove that file, and restart the kubelet",
+		"# if that file has the new pod CIDR: delete these pods, so that their replacements get new addresses",
+		"# if another package's file precedes it: drain the node, remove every file in /etc/cni/net.d, and reboot",
 		"# with a tunnel, pod routes are not needed: turn them off").asWarning()
 }

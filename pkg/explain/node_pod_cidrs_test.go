@@ -36,6 +36,7 @@ func TestNode_PodCIDRs(t *testing.T) {
 	}{
 		"a pod in another node's CIDR":   {change: runPod("10.244.1.5", false), state: explain.Degraded, says: "outside 10.244.0.0/24: 10.244.1.5"},
 		"a pod outside the cluster CIDR": {change: runPod("172.30.0.5", false), state: explain.Degraded, says: "ipam.mode=kubernetes"},
+		"a pod of an earlier pod CIDR":   {change: runPod("10.244.7.5", false), state: explain.Degraded, says: "delete these pods"},
 		"a pod in the node's CIDR":       {change: runPod("10.244.0.5", false)},
 		"a pod in the host's network":    {change: runPod("192.168.8.5", true)},
 		"a wrong flag":                   {change: func(*cluster) {}, wrongFlag: true, says: "--cluster-cidr"},
