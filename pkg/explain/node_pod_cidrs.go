@@ -116,7 +116,7 @@ func (f *nodeFacts) podAddressesHop(strays []string) Hop {
 		"Routes and address pairs carry only the node's pod CIDR, so other nodes reach these pods only through a tunnel. "+
 			"The network plugin hands out addresses by itself, the pods or the CNI configuration are from before the node registered again, "+
 			"or the node has the CNI configuration of another package, such as podman.",
-		"# Cilium needs ipam.mode=kubernetes, Calico the IPAM HostLocal: docs/how-to/route-by-the-network-plugin.md",
+		"# Cilium needs ipam.mode=kubernetes, Calico the IPAM HostLocal: docs/how-to/keep-your-cni-plugin.md",
 		"# if the node registered again and "+renderedCNIFile+" has the old pod CIDR: remove that file, and restart the kubelet",
 		"# if that file has the new pod CIDR: delete these pods, so that their replacements get new addresses",
 		"# if another package's file precedes it: drain the node, remove every file in /etc/cni/net.d, and reboot",
