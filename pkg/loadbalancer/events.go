@@ -72,8 +72,12 @@ func logOtherClusterName(ctx context.Context, reported *reported, seen *observat
 }
 
 func (c *Controller) recordNotice(service *v1.Service, reason, message string) {
+	topic := message
+	if reason == spec.PodsOutsidePodCIDR {
+		topic = "" // the message names pods, and changes with each that comes or goes
+	}
 	if i := slices.IndexFunc(signals.Events, func(e telemetry.Event) bool { return e.Reason == reason }); i >= 0 {
-		c.events.Event(service, signals.Events[i], message, message)
+		c.events.Event(service, signals.Events[i], topic, message)
 	}
 }
 

@@ -83,6 +83,10 @@ var (
 	EndpointsLeftOut = warning(telemetry.Event{Reason: "EndpointsLeftOut",
 		Meaning: "Endpoints that are neither pods nor nodes get no traffic, because `restrict` in cloud.conf includes `members`.",
 		Advice:  "Remove them from the EndpointSlices, and use a separate load balancer for external servers."})
+	PodsOutsidePodCIDR = warning(telemetry.Event{Reason: "PodsOutsidePodCIDR",
+		Meaning: "The load balancer sends directly to pods whose addresses are outside the pod CIDRs of their nodes, so pod routes do not lead to them. The pods stay members.",
+		Advice: "[Make the network plugin use the nodes' pod CIDRs](../how-to/keep-your-cni-plugin.md), or enable `allocateLoadBalancerNodePorts`. " +
+			"Ignore the warning if you route these addresses yourself."})
 	NoMembers = warning(telemetry.Event{Reason: "NoMembers",
 		Meaning: "The Service or port has no backends. All nodes are excluded or lack an address of its IP family, or there is no NodePort and pod backends are unavailable.",
 		Advice:  "Check `node-selector` and the nodes' labels and addresses. Enable `allocateLoadBalancerNodePorts` if you use `ovn` or have no pod routes."})

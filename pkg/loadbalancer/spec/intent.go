@@ -86,6 +86,8 @@ type Intent struct {
 	// If nodes is empty, whyNoNodes is the cause, and anyNodeInitialized counts the excluded nodes too.
 	whyNoNodes         string
 	anyNodeInitialized bool
+	// unroutedPods include those that restrict leaves out.
+	unroutedPods []unroutedPod
 	// affinitySeconds is 0 without session affinity.
 	affinitySeconds int
 	// lastApplied is what the last reconcile has stored, and applied what this one is going to store.
@@ -174,6 +176,7 @@ func (r *reader) intent(in Input) Intent {
 	w.hasRanges = len(w.ranges.value) > 0
 	w.internetRanges = strings.Join(lists.Map(lists.Filter(w.ranges.value, IPv6Internet), netip.Prefix.String), ",")
 	w.prefersFamilies = ptr.Deref(in.Service.Spec.IPFamilyPolicy, "") == v1.IPFamilyPolicyPreferDualStack
+	w.unroutedPods = findUnroutedPods(in)
 	in.Endpoints = w.endpoints(in)
 	w.readPorts(r, in, class)
 	w.prometheus = s.prometheus(in.Service)

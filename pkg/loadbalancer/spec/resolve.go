@@ -54,6 +54,7 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r.listeners()
 	r.noticeManualSettings()
 	r.noticeMisplacedMembers()
+	r.noticeUnroutedPods()
 	r.floatingIP()
 	r.holdBackCreation()
 	r.checkRestrictions()

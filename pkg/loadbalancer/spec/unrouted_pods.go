@@ -1,0 +1,94 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	discovery "k8s.io/api/discovery/v1"
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/lists"
+)
+
+// unroutedPod is a ready pod whose address is neither in a pod CIDR of its node nor one of the node's own. No pod route
+// leads to it.
+type unroutedPod struct {
+	pod
+	node *node
+}
+
+// findUnroutedPods returns those that serve a port without a NodePort, sorted by address. An endpoint without a node
+// name may be a server outside the cluster, and is not checked. Neither is one whose node is not known or has no
+// addresses yet.
+func findUnroutedPods(in Input) (all []unroutedPod) {
+	if !in.PodRoutes || !UsesPodMembers(in.Service) {
+		return nil
+	}
+	nodes := make(map[string]*node, len(in.Nodes))
+	for _, n := range lists.Filter(in.Nodes, initialized) {
+		nodes[n.Name] = new(newNode(n))
+	}
+	for _, s := range in.Endpoints {
+		if !servesPortWithoutNodePort(s, in.Service) {
+			continue
+		}
+		for _, e := range lists.Pointers(s.Endpoints) {
+			p, serves := newPod(e, 0)
+			ready := serves && p.weight > 0
+			if n := nodes[ptr.Deref(e.NodeName, "")]; ready && n != nil && !n.receives(p.Address) {
+				all = append(all, unroutedPod{p, n})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b unroutedPod) int { return cmp.Or(a.Compare(b.Target), cmp.Compare(a.node.name, b.node.name)) })
+	return slices.CompactFunc(all, func(a, b unroutedPod) bool { return a.Target == b.Target })
+}
+
+func servesPortWithoutNodePort(s *discovery.EndpointSlice, service *v1.Service) bool {
+	return slices.ContainsFunc(service.Spec.Ports, func(port v1.ServicePort) bool {
+		return !byNode(port) && slices.ContainsFunc(s.Ports, func(p discovery.EndpointPort) bool { return ptr.Deref(p.Name, "") == port.Name })
+	})
+}
+
+// receives reports whether a canonical address is the node's own, or in one of its pod CIDRs.
+func (n node) receives(address string) bool {
+	ip, _ := netip.ParseAddr(address)
+	return slices.Contains(n.addresses, address) || slices.ContainsFunc(n.podCIDRs, func(text string) bool {
+		cidr, err := netip.ParsePrefix(text)
+		return err == nil && cidr.Contains(ip)
+	})
+}
+
+// noticeUnroutedPods adds one notice for all such pods in the members' IP families. It is only advice, and the pods stay
+// members: an administrator's routes, BGP or Neutron ports of their own may make them reachable.
+func (r *resolver) noticeUnroutedPods() {
+	if len(r.unroutedPods) == 0 || !r.reachesPods() {
+		return
+	}
+	var families []v1.IPFamily
+	for _, p := range lists.Pointers(r.ports) {
+		if p.servedByPods {
+			families = append(families, r.memberFamilies(p)...)
+		}
+	}
+	pods := lists.Filter(r.unroutedPods, func(p unroutedPod) bool { return slices.Contains(families, p.family) })
+	if len(pods) == 0 {
+		return
+	}
+	allocate := ""
+	if slices.ContainsFunc(pods, func(p unroutedPod) bool { return len(p.node.podCIDRs) == 0 }) {
+		allocate = "run kube-controller-manager with --allocate-node-cidrs, "
+	}
+	r.advise(PodsOutsidePodCIDR, "pod addresses are outside the pod CIDRs of their nodes, so the load balancer cannot reach them through pod routes: %s. "+
+		"To fix this, %smake the network plugin use the nodes' pod CIDRs (Cilium: ipam.mode=kubernetes; Calico: host-local IPAM) and recreate the pods, "+
+		"or set spec.allocateLoadBalancerNodePorts to true",
+		strings.Join(lists.Abridged(lists.Map(pods, unroutedPod.describe), 3), ", "), allocate)
+}
+
+func (p unroutedPod) describe() string {
+	return fmt.Sprintf("%s on node %s (%s)", p.Address, p.node.name, cmp.Or(strings.Join(p.node.podCIDRs, ", "), "no pod CIDR"))
+}
