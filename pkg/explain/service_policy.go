@@ -37,6 +37,7 @@ func (f *serviceFacts) policyHop(m *backends) Hop {
 	pods := f.podsByName()
 	for _, port := range f.service.Spec.Ports {
 		sources := &policySources{all: f.podSources(port, m)}
+		sources.areNodes = len(sources.all) > 0 && port.NodePort != 0 && !f.local()
 		for _, t := range f.targets(port) {
 			if pod := pods[endpointName(t.Endpoint)]; pod != nil && t.ready() && !pod.Spec.HostNetwork {
 				hops = append(hops, f.podPolicyHop(pod, keyOf(port).Transport, t.Port, sources))
@@ -76,6 +77,8 @@ func (f *serviceFacts) podSources(port v1.ServicePort, m *backends) (all []netip
 // policySources are the sources of one port's connections.
 type policySources struct {
 	all []netip.Prefix
+	// areNodes: they are the addresses of the nodes, which forward the connections.
+	areNodes bool
 	// admitted counts those that a list of rules admits. Most pods have the same rules.
 	admitted snapshot.Memo[string, int]
 }
@@ -104,25 +107,42 @@ func (f *serviceFacts) podPolicyHop(pod *v1.Pod, transport tree.Protocol, port i
 		return ok(hopPolicy, "none selects the pods")
 	}
 	key := tree.Key{Transport: transport, Port: port}
-	show := text.Commandf("kubectl -n %s describe networkpolicy %s", pod.Namespace, names[0])
-	advice := text.Commandf("# add an ingress rule for the port %s, from those who may connect", key)
-	if len(sources) > 0 && sources[0].Bits() > 0 {
-		advice = text.Commandf("# add an ingress rule for the port %s with the ipBlock %s", key, f.widened(sources[0]))
-	}
+	fix := append([]text.Command{text.Commandf("kubectl -n %s describe networkpolicy %s", pod.Namespace, names[0])}, f.policyAdvice(key, from)...)
 	admitted := from.admitted.Get(strings.Join(rules, " "), func() int {
 		return len(lists.Filter(sources, func(source netip.Prefix) bool { return blocksAdmit(peers, source) }))
 	})
 	switch {
 	case len(peers) == 0:
 		return broken(hopPolicy, joinTruncated(names)+": nobody may connect to "+key.String(),
-			"A NetworkPolicy isolates the pods, and no rule allows their port. A network plugin that enforces policies drops the connections.", show, advice)
+			"A NetworkPolicy isolates the pods, and no rule allows their port. A network plugin that enforces policies drops the connections.", fix...)
+	case admitted == len(sources) && f.ipBlockMayMiss(from):
+		return unchecked(hopPolicy, joinTruncated(names)+" allows the nodes by an ipBlock, which matches no node with Cilium; there, allow "+key.String()+" in a rule without a from list")
 	case admitted == len(sources):
 		return ok(hopPolicy, joinTruncated(names)+": only for some clients")
 	case admitted == 0 && !f.config.Route.Present && !f.local():
 		return unchecked(hopPolicy, joinTruncated(names)+" allows only some sources, and the network plugin chooses that of the load balancer's connections")
 	}
 	return broken(hopPolicy, joinTruncated(names)+": "+step.Count(len(sources)-admitted, "source")+" of the load balancer's connections may not connect to "+key.String(),
-		"A NetworkPolicy allows others, but not the addresses with which connections from the load balancer arrive.", show, advice).degradedIf(admitted > 0)
+		"A NetworkPolicy allows others, but not the addresses with which connections from the load balancer arrive.", fix...).degradedIf(admitted > 0)
+}
+
+// policyAdvice describes the rule that admits a port's connections with any network plugin.
+func (f *serviceFacts) policyAdvice(key tree.Key, from *policySources) []text.Command {
+	if len(from.all) == 0 {
+		return []text.Command{text.Commandf("# add an ingress rule for the port %s, from those who may connect", key)}
+	}
+	advice := []text.Command{text.Commandf("# add an ingress rule with the port %s and no from list, which allows all sources", key)}
+	if source := from.all[0]; source.Bits() > 0 && !f.ipBlockMayMiss(from) {
+		advice = append(advice, text.Commandf("# you can limit it to the sources of the connections, such as the ipBlock %s", f.widened(source)))
+	}
+	return advice
+}
+
+// ipBlockMayMiss reports whether an ipBlock may fail to match sources that it contains. Cilium matches no node by its
+// address, and policyCIDRMatchMode does not cover every address with which a node forwards.
+// Source: Cilium 1.20, Documentation/network/kubernetes/policy.rst.
+func (f *serviceFacts) ipBlockMayMiss(from *policySources) bool {
+	return from.areNodes && (f.proxy.cilium.runs || f.proxy.cilium.unknown)
 }
 
 // widened returns the subnet of a node's address; any other prefix is returned as it is.

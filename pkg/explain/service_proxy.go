@@ -22,6 +22,8 @@ type proxy struct {
 	name, app, namespace string
 	// pods has a pod of it on each node, a ready one if possible. Without any, the cluster runs it in another way.
 	pods map[string]*v1.Pod
+	// cilium may also run beside kube-proxy.
+	cilium cilium
 }
 
 // appLabel is the label by which kubeadm, most distributions and the network plugins mark their agents.
@@ -30,7 +32,7 @@ const appLabel = "k8s-app"
 const kubeProxy = "kube-proxy"
 
 // replacements are the network plugins that can replace kube-proxy, by their value of appLabel.
-var replacements = map[string]string{"cilium": "Cilium", "calico-node": "Calico", "kube-router": "kube-router"}
+var replacements = map[string]string{ciliumApp: "Cilium", "calico-node": "Calico", "kube-router": "kube-router"}
 
 // proxy finds the pods of kube-proxy or, in a cluster without any, those of a replacement.
 func (s *tracer) proxy(ctx context.Context) *proxy {
@@ -43,7 +45,9 @@ func (s *tracer) proxy(ctx context.Context) *proxy {
 		if s.read.Namespace != metav1.NamespaceAll || found.Err != nil {
 			found = s.read.PodsWithOneOf(ctx, metav1.NamespaceSystem, appLabel, apps)
 		}
-		return proxyOf(Pointers(found.Value))
+		p := proxyOf(Pointers(found.Value))
+		p.cilium = s.cilium(ctx, found)
+		return p
 	})
 }
 

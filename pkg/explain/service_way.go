@@ -23,6 +23,8 @@ type way struct {
 	// entries are the nodes that pass connections on. direct: the load balancer sends to the pods itself.
 	entries []*nodeFacts
 	direct  bool
+	// answering are the addresses of the members that pass health checks.
+	answering sets.Set[string]
 	// checked has the hop of each flow at a port, since many pods share them.
 	checked map[portFlow]Hop
 	// These spare each pod a look at every entry.
@@ -100,7 +102,7 @@ func (ba *backends) families(key tree.Key) sets.Set[netip.Prefix] {
 }
 
 func (f *serviceFacts) wayOf(port v1.ServicePort, m *backends) *way {
-	w := &way{serviceFacts: f, port: port, direct: f.served() && port.NodePort == 0, checked: map[portFlow]Hop{}}
+	w := &way{serviceFacts: f, port: port, direct: f.served() && port.NodePort == 0, answering: m.answeringAt(keyOf(port)), checked: map[portFlow]Hop{}}
 	if f.served() {
 		w.entries = f.hostsOf(m, func(b *backend) bool { return b.key == keyOf(port) && b.node != nil })
 	} else {
@@ -139,6 +141,8 @@ func (w *way) to(host *nodeFacts, pod netip.Prefix, port int) Hop {
 		add(host.pairsHop([]netip.Prefix{pod}), host.quotaHop())
 	case host.owns(pod.Addr().String()): // it is in the node's network
 		routed = true
+	case w.config.Route.Present && w.direct:
+		add(w.toUnroutedPod(host, pod))
 	case w.config.Route.Present:
 		add(unchecked(hopWay, "the address of a pod is not in the pod CIDR of its node: see underlay explain node "+host.node.Name))
 	case host.configAssumed:
@@ -152,7 +156,7 @@ func (w *way) to(host *nodeFacts, pod netip.Prefix, port int) Hop {
 		add(host.exchange())
 		hops = append(hops, w.entriesExchange(host))
 	}
-	return worst(hops...)
+	return worst(append(hops, w.directReturn(host, pod))...)
 }
 
 // inHopOfNodes reports whether the hop of the nodes has checked a pod's node already.
