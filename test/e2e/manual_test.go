@@ -25,8 +25,6 @@ import (
 // kindsOfOthers configure programs whose definitions the tests do not have.
 var kindsOfOthers = []schema.GroupKind{
 	{Group: "operator.tigera.io", Kind: "Installation"},
-	{Group: "helm.cattle.io", Kind: "HelmChartConfig"},
-	{Kind: "KubeFlannelCNIConfig"}, // of Talos
 }
 
 // TestManual_Applies: the API server admits each manifest of the manual, and knows all its fields. test/docs checks the
