@@ -70,6 +70,7 @@ func TestService_PodsOutsidePodCIDR(t *testing.T) {
 		"a default route":            {false, routed("0.0.0.0/1", gateway), explain.Degraded, want{}},
 		"a Neutron port for a pod":   {false, onPort("trunk:subport"), explain.None, want{cause: "on a Neutron port"}},
 		"the address of a DHCP port": {false, onPort("network:dhcp"), explain.Degraded, outside},
+		"the address of a VIP":       {false, onPort("Octavia"), explain.Degraded, outside},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
