@@ -102,6 +102,10 @@ func TestService_DirectServerReturn(t *testing.T) {
 		"Local":                      {settings: replaces + "bpf-lb-mode=dsr", kind: local},
 		"pods as members":            {settings: replaces + "bpf-lb-mode=dsr", kind: direct},
 		"the ConfigMap is forbidden": {settings: replaces + "bpf-lb-mode=dsr", arrange: func(w *cluster) { w.forbidOutsideShop("configmaps") }},
+		"Local, one port without NodePort": {settings: replaces + "bpf-lb-mode=dsr", kind: func(s *v1.Service) {
+			local(s)
+			s.Spec.Ports[0].NodePort, s.Spec.AllocateLoadBalancerNodePorts = 0, new(false)
+		}},
 		"port security is off": {settings: replaces + "bpf-lb-mode=dsr", arrange: func(w *cluster) {
 			for _, server := range w.servers {
 				w.cloud.SetPortSecurity(server.PortIDs[0], false)
