@@ -42,7 +42,21 @@ func (l *Lab) provisioned(controlPlane bool) (files []machine.File, kubelet []st
 		files = append(files, machine.File{Path: f.Path, Content: content, Mode: os.FileMode(*f.Mode), UID: number(f.User.ID)})
 	}
 	kubelet, err = kubeletFlags(config, files)
-	return files, kubelet, err
+	return append(files, unitFiles(config)...), kubelet, err
+}
+
+// unitFiles returns the units and their drop-ins as files.
+func unitFiles(config types.Config) []machine.File {
+	var files []machine.File
+	for _, unit := range config.Systemd.Units {
+		if unit.Contents != nil {
+			files = append(files, machine.File{Path: machine.UnitFolder + unit.Name, Content: []byte(*unit.Contents), Mode: 0o644})
+		}
+		for _, d := range unit.Dropins {
+			files = append(files, machine.File{Path: machine.UnitFolder + unit.Name + ".d/" + d.Name, Content: []byte(*d.Contents), Mode: 0o644})
+		}
+	}
+	return files
 }
 
 // kubeadmDropin is what kubeadm's packages add to the kubelet's unit: it begins the

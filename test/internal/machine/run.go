@@ -47,7 +47,8 @@ func Run(ctx context.Context, text []byte) error {
 	if err := errors.Join(configureNetwork(ctx, spec), reachCloud(ctx, spec)); err != nil {
 		return err
 	}
-	containerd, err := start(ctx, Program{Name: "containerd"})
+	services := newUnits(spec.Files)
+	containerd, err := start(ctx, services, Program{Name: "containerd"})
 	if err != nil {
 		return err
 	}
@@ -56,13 +57,13 @@ func Run(ctx context.Context, text []byte) error {
 	}
 	running := []*kube.Process{containerd}
 	for _, program := range spec.Programs {
-		process, err := start(ctx, program)
+		process, err := start(ctx, services, program)
 		if err != nil {
 			return err
 		}
 		running = append(running, process)
 	}
-	return watch(ctx, running)
+	return watch(ctx, services, running)
 }
 
 // reachCloud opens what leads to the cloud, and to what the cloud tells the machine.
@@ -75,7 +76,10 @@ func reachCloud(ctx context.Context, spec Spec) error {
 	return serveMetadata(ctx, spec.Metadata)
 }
 
-func start(ctx context.Context, program Program) (*kube.Process, error) {
+func start(ctx context.Context, services *units, program Program) (*kube.Process, error) {
+	if err := services.startWantedBy(ctx, program.Name); err != nil {
+		return nil, err
+	}
 	process, err := kube.StartProcess(ctx, kube.ProcessSpec{
 		Name: program.Name, Path: program.Name, Args: program.Args, LogFile: "/var/log/" + program.Name + ".log",
 	})
@@ -156,14 +160,14 @@ func execute(ctx context.Context, args ...string) error {
 // watch is what the first process does from then on: it buries those whose parents
 // have gone, and starts again what ends, as systemd does with Restart=always.
 // kube-proxy counts on that: it ends when the addresses of its node change.
-func watch(ctx context.Context, running []*kube.Process) error {
+func watch(ctx context.Context, services *units, running []*kube.Process) error {
 	for {
 		for i, process := range running {
 			if process.Running() || stopped(process.Spec.Name) {
 				continue
 			}
 			fmt.Fprintf(os.Stderr, "%s has ended: %v\n", process.Spec.Name, process.Err())
-			again, err := start(ctx, Program{Name: process.Spec.Name, Args: process.Spec.Args})
+			again, err := start(ctx, services, Program{Name: process.Spec.Name, Args: process.Spec.Args})
 			if err != nil {
 				return err
 			}
