@@ -116,7 +116,7 @@ func (a *assessment) classify(p pair, r Route, desired *Desired, actual *Actual,
 		left[p].written = append(left[p].written, r)
 		a.countOwn(p, actual)
 	case contested:
-		a.contested = append(a.contested, contestedRoute{desired.PodCIDRs[p.prefix], r, actual.holders(p)[0].ID})
+		a.contested = append(a.contested, contestedRoute{desired.PodCIDRs[p.prefix], r, actual.receivers(p)[0].ID})
 	case others:
 	}
 }

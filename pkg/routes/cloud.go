@@ -2,6 +2,7 @@ package routes
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
 	"underlay/internal/neutron"
@@ -81,6 +82,15 @@ type RouterAPI interface {
 	// SetRoutes replaces the whole list if the router still has this revision
 	// (If-Match), else cloud.ErrBusy. One call.
 	SetRoutes(ctx context.Context, routerID string, revision int, routes []Route) (Router, error)
+}
+
+// LookupAPI is an optional part of Cloud. Without it, only the shared port list shows the next hops of other routes, and
+// the nodes of deleted servers keep their routes on a full router.
+type LookupAPI interface {
+	// PortsWithAddresses lists the visible ports of any project that have one of the addresses. One call for each 40.
+	PortsWithAddresses(ctx context.Context, addresses []netip.Addr) ([]Port, error)
+	// ServerDeleted reports whether Nova answers that the server does not exist. One call.
+	ServerDeleted(ctx context.Context, id string) (bool, error)
 }
 
 // PortAPI is the cloud API for managing address pairs.

@@ -56,16 +56,20 @@ type Controller struct {
 	initializing     initializingNodes
 	corrections      corrections
 	triggers         chan struct{} // signaled when nodes have changed
+	observed         chan struct{} // signaled after an observation
 	listed           chan struct{} // closed by the first ListRoutes
 	listedOnce       sync.Once
 	awaitsNodes      sync.Once     // logs that discovery waits
-	observeMu        keylock.Mutex // one observation at a time; guards found, external, announced and explained
+	observeMu        keylock.Mutex // one observation at a time; guards the fields from found to serverAnswers
 	found            string        // the router found on the nodes' subnets
 	external         externalNetwork
 	announced        string
 	explained        map[string]bool
-	recordedRouterID atomic.Value // the id of the router that the ledger names, a string
-	portsStale       atomic.Bool  // a port in the cached list no longer exists
+	hops             nextHops
+	conflicts        conflictHistory
+	serverAnswers    map[string]serverAnswer // by nodeFingerprint
+	recordedRouterID atomic.Value            // the id of the router that the ledger names, a string
+	portsStale       atomic.Bool             // a port in the cached list no longer exists
 	scope            atomic.Pointer[neutron.Scope]
 	latest           atomic.Pointer[view]
 }
@@ -93,6 +97,7 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 		events:      telemetry.NewDedupRecorder(events, telemetry.EventLifetime),
 		gate:        o.Gate,
 		triggers:    make(chan struct{}, 1),
+		observed:    make(chan struct{}, 1),
 		listed:      make(chan struct{}),
 	}
 	c.pairs = newPortPairs(api, pairHooks{exhausted: c.recordPairLimit, removing: c.sightings.forget, written: c.notePairsWritten})
@@ -123,7 +128,7 @@ func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider
 		look = cached
 	}
 	v, err := c.observe(ctx, look)
-	if err == nil && look == cached && v != nil && !v.inSync() {
+	if err == nil && v != nil && v.needsRouter() {
 		v, err = c.observe(ctx, freshRouter) // writes are based on the router's current state
 	}
 	if err != nil {
@@ -133,7 +138,7 @@ func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider
 	if v == nil {
 		return nil, nil
 	}
-	c.recordContested(v)
+	c.recordForeignRoutes(v)
 	c.recordWarnings(v)
 	c.noteRouter(ctx, v)
 	if slices.ContainsFunc(v.assessment.leftovers, func(l leftover) bool { return !inside(l.prefix, c.ranges) }) {

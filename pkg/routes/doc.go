@@ -7,12 +7,15 @@
 //
 //	spec.go            nodes and ports → what is needed (pure)
 //	working_routes.go  what works already overrides the rules for new routes (pure)
+//	conflicts.go       withholds a route that would take traffic from another cluster (pure)
+//	next_hops.go       looks up the ports behind the routes of others
 //	owner.go           who owns a route
 //	assess.go          what is needed, compared with what exists (pure)
 //	plan.go            the comparison as steps (pure)
 //	observe.go         what exists, in as few calls as Neutron allows
 //	table.go           writes to the router: group commit, a ledger ahead of it
 //	room.go            which nodes get the room on a full router (pure)
+//	deleted_servers.go nodes whose routes make room on a full router
 //	partial_writes.go  isolates the routes that Neutron rejects, in few calls
 //	pairs.go           writes to ports: group commit port by port
 //	pair_repair.go     checks the address pairs of all ports once a minute

@@ -50,8 +50,8 @@ var (
 	}
 	eventForeignNextHop = telemetry.Event{
 		Reason: "ForeignNextHop", Type: v1.EventTypeWarning, Object: "Node",
-		Meaning: "A second route sends part of the node's pod traffic to a port outside the cluster. Underlay keeps it because it may be intentional.",
-		Advice:  "Remove that route, or use a different cluster CIDR.",
+		Meaning: "The router sends addresses of the node's pod CIDR to a port outside the cluster. A node without a route gets none and stays unavailable. A node with a route loses part of its pod traffic.",
+		Advice:  "[Use a different cluster CIDR, or remove that route](../how-to/share-a-router.md#overlapping-pod-cidrs) if it is unused.",
 	}
 )
 
@@ -153,12 +153,22 @@ func (c *Controller) recordWarnings(v *view) {
 	}
 }
 
-// recordContested waits for nodes that are being initialized: a port that seems to belong to no node may be theirs.
-func (c *Controller) recordContested(v *view) {
+// recordForeignRoutes waits for nodes that are being initialized: a port that seems to belong to no node may be theirs.
+func (c *Controller) recordForeignRoutes(v *view) {
 	if len(v.desired.early) > 0 && c.initializing.any(c.nodes()) {
 		return
 	}
+	withheld := map[pair]bool{}
+	for _, t := range v.desired.conflicts {
+		withheld[t.route] = true
+		if !t.removed {
+			c.recordEvent(v.nodes[t.node], eventForeignNextHop, fmt.Sprint(t.cidr, t.route), conflictMessage(t.cidr, t.describe(v.actual.Router.ID)))
+		}
+	}
 	for _, t := range v.assessment.contested {
+		if p, _ := t.route.canonical(); withheld[p] {
+			continue
+		}
 		c.recordEvent(v.nodes[t.node], eventForeignNextHop, fmt.Sprint(t.route), fmt.Sprintf(
 			"Router %s also routes %s to %s, an address of port %s, which belongs to no node; pods of this node lose traffic to it",
 			v.actual.Router.ID, t.route.Destination, t.route.NextHop, t.portID))

@@ -102,7 +102,7 @@ func (g *Gate) markUnavailable(ctx context.Context, node *v1.Node) error {
 		return nil
 	}
 	if i < 0 {
-		marked, err := g.patch(ctx, node, conditionPatch(node, v1.ConditionTrue, noRouteCreated, "The node's pod routes do not exist yet"), "status")
+		marked, err := g.patch(ctx, node, conditionPatch(node, v1.ConditionTrue, noRouteCreated, waitingMessage(node, nil)), "status")
 		if err != nil {
 			return err
 		}

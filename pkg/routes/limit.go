@@ -92,6 +92,13 @@ func (l *routeLimit) room(count int) (int, error) {
 	return max(l.count-count, 0), l.refusal.Err
 }
 
+// known reports whether the router has refused a route that is still missing.
+func (l *routeLimit) known() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.refusal.Err != nil
+}
+
 // probing reports whether the limit is old enough to be tested with one route.
 func (l *routeLimit) probing() bool {
 	l.mu.Lock()

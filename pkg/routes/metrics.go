@@ -54,7 +54,7 @@ var observed = []struct {
 	{telemetry.Metric{
 		Name: "underlay_routes_contested", Type: "gauge",
 		Meaning: "Foreign routes for a pod CIDR of this cluster.",
-		Advice:  "Above 0: a node loses packets; see the event ForeignNextHop.",
+		Advice:  "Above 0: a node loses packets or gets no route; see the event ForeignNextHop.",
 	}, func(v *view) float64 { return float64(len(v.assessment.contested)) }},
 	{telemetry.Metric{
 		Name: "underlay_router_routes", Type: "gauge",

@@ -89,6 +89,7 @@ func (m *model) desired() Desired {
 	actual := m.actual()
 	desired := spec(m.nodes, m.cluster, "", actual.ports, actual.attached)
 	desired.keepWorking(&actual)
+	desired.withholdConflicting(&actual)
 	return desired
 }
 

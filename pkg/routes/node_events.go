@@ -53,9 +53,11 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 	}
 }
 
-func (c *Controller) trigger() {
+func (c *Controller) trigger() { signal(c.triggers) }
+
+func signal(pending chan<- struct{}) {
 	select {
-	case c.triggers <- struct{}{}:
+	case pending <- struct{}{}:
 	default: // a signal is already pending
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -56,6 +57,10 @@ type view struct {
 	wanted   map[pair]string           // → node
 	ensure   map[string][]netip.Prefix // by port: all prefixes that it must allow
 	wasOpen  map[types.UID]bool        // this process has seen the node open
+	// serverDeleted is the result of findDeletedServers.
+	serverDeleted map[string]bool
+	// routerFresh is true if this observation has read the router.
+	routerFresh bool
 }
 
 func newView(nodes []*v1.Node, desired Desired, actual Actual) *view {
@@ -83,11 +88,14 @@ func newView(nodes []*v1.Node, desired Desired, actual Actual) *view {
 	return v
 }
 
-// inSync reports whether nothing has to change.
+// inSync reports whether nothing has to change, and no node waits for a change of the router.
 func (v *view) inSync() bool {
-	return len(v.assessment.leftovers)+len(v.assessment.unrecorded)+len(v.assessment.obsolete) == 0 &&
+	return len(v.assessment.leftovers)+len(v.assessment.unrecorded)+len(v.assessment.obsolete)+len(v.desired.conflicts) == 0 &&
 		!slices.ContainsFunc(v.assessment.states, func(s state) bool { return !s.healthy() })
 }
+
+// needsRouter reports whether the view calls for writes, but has the router only as last seen.
+func (v *view) needsRouter() bool { return !v.routerFresh && !v.inSync() }
 
 func (v *view) has(key nodeCIDR) bool {
 	_, want := v.wants[key]
@@ -127,14 +135,9 @@ func (c *Controller) observeUntil(ctx context.Context, l freshness, enough func(
 	if err := c.widenPorts(ctx, s); err != nil {
 		return nil, err
 	}
-	v := s.view(c.ranges)
-	if refreshed, err := c.refresh(ctx, s, v); err != nil {
+	v, err := c.refresh(ctx, s)
+	if err != nil {
 		return nil, err
-	} else if refreshed {
-		if err := c.widenPorts(ctx, s); err != nil {
-			return nil, err
-		}
-		v = s.view(c.ranges)
 	}
 	c.explained = v.unexplained()
 	if v.portListUnusable() {
@@ -145,7 +148,10 @@ func (c *Controller) observeUntil(ctx context.Context, l freshness, enough func(
 		return nil, err
 	}
 	v.noteOpenNodes(c.latest.Load())
+	v.serverDeleted = c.findDeletedServers(ctx, v)
+	c.conflicts = c.conflicts.next(v.desired.conflicts)
 	logForeign(ctx, c.latest.Swap(v), v)
+	signal(c.observed)
 	c.sightings.observe(v)
 	record(v)
 	c.resetStaleState(s, v)
@@ -177,6 +183,10 @@ type snapshot struct {
 	attached  attachment
 	external  externalNetwork
 	router    Router
+	// routerFresh and portsFresh are true if the router and the ports were read for this snapshot.
+	routerFresh, portsFresh bool
+	hops                    nextHops
+	conflicts               conflictHistory
 }
 
 func (s *snapshot) routerReachesNodes() bool {
@@ -189,14 +199,17 @@ func (s *snapshot) view(ranges []netip.Prefix) *view {
 	desired := spec(s.nodes, ranges, s.region, s.ports, attached)
 	actual := Actual{
 		Router: s.router, PairsOnly: s.pairsOnly, FilterPorts: s.features.AddressPairs, Written: s.written,
-		attached: attached, ports: s.ports,
+		attached: attached, ports: s.ports, hops: s.hops, earlier: s.conflicts.current(s.router),
 	}
 	desired.keepWorking(&actual)
-	return newView(s.nodes, desired, actual)
+	desired.withholdConflicting(&actual)
+	v := newView(s.nodes, desired, actual)
+	v.routerFresh = s.routerFresh
+	return v
 }
 
 func (c *Controller) readSnapshot(ctx context.Context, l freshness) (*snapshot, error) {
-	s := &snapshot{nodes: c.nodes(), region: c.region, pairsOnly: c.pairsOnly}
+	s := &snapshot{nodes: c.nodes(), region: c.region, pairsOnly: c.pairsOnly, routerFresh: l.router, hops: c.hops, conflicts: c.conflicts}
 	var err error
 	if s.features, err = c.routers.Features(ctx); err != nil {
 		return nil, fmt.Errorf("list Neutron extensions: %w", err)
@@ -268,24 +281,72 @@ func (c *Controller) listPorts(ctx context.Context, maxAge time.Duration) (*port
 	return indexPorts(ports), nil
 }
 
-// refresh rereads cached data that does not match the nodes. It reads the port list for nodes that are missing from it,
-// and before pairs are removed from ports that may have been deleted with their servers. It reads the router's subnets
-// for nodes that are on none of them.
-func (c *Controller) refresh(ctx context.Context, s *snapshot, v *view) (refreshed bool, err error) {
-	if c.needsNewPorts(v) {
-		if s.ports, err = c.listPorts(ctx, 0); err != nil {
-			return false, err
+// refresh returns the view of the snapshot, after rereading the cached data that it casts doubt on. Each read may give a
+// reason for the following ones.
+func (c *Controller) refresh(ctx context.Context, s *snapshot) (*view, error) {
+	v := s.view(c.ranges)
+	for _, read := range []func(context.Context, *snapshot, *view) (bool, error){
+		c.refreshPorts, c.refreshRouter, c.refreshSubnets, c.refreshPorts, c.refreshNextHops,
+	} {
+		refreshed, err := read(ctx, s, v)
+		if err == nil && refreshed {
+			err = c.widenPorts(ctx, s)
+			v = s.view(c.ranges)
 		}
-		refreshed = true
-	}
-	if !c.pairsOnly && slices.ContainsFunc(v.desired.Problems, func(p Problem) bool { return !p.Early }) {
-		var fresh bool
-		if s.attached, fresh, err = c.attachments.read(ctx, s.router.ID, freshCacheTTL); err != nil {
-			return false, err
+		if err != nil {
+			return nil, err
 		}
-		refreshed = refreshed || fresh
 	}
-	return refreshed, nil
+	return v, nil
+}
+
+// refreshPorts reads the port list for nodes that are missing from it, and before pairs are removed from ports that may
+// have been deleted with their servers. It does so once for a snapshot.
+func (c *Controller) refreshPorts(ctx context.Context, s *snapshot, v *view) (refreshed bool, err error) {
+	if s.portsFresh || !c.needsNewPorts(v) {
+		return false, nil
+	}
+	var wg sync.WaitGroup
+	var routerErr error
+	if len(v.desired.unknown) > 0 { // a new node will need the router too, and should not wait for one read after the other
+		wg.Go(func() { _, routerErr = c.readRouterOnce(ctx, s) })
+	}
+	ports, err := c.listPorts(ctx, 0)
+	wg.Wait()
+	s.ports, s.portsFresh = ports, true
+	return true, cmp.Or(err, routerErr)
+}
+
+// refreshRouter reads the router before a new route is written: another cluster may have just added a conflicting one.
+func (c *Controller) refreshRouter(ctx context.Context, s *snapshot, v *view) (refreshed bool, err error) {
+	if len(v.assessment.unwritten) == 0 {
+		return false, nil
+	}
+	return c.readRouterOnce(ctx, s)
+}
+
+// readRouterOnce reads the router, unless that was done for the snapshot.
+func (c *Controller) readRouterOnce(ctx context.Context, s *snapshot) (refreshed bool, err error) {
+	if s.pairsOnly || s.routerFresh {
+		return false, nil
+	}
+	s.router, err = c.readRouter(ctx, s.router.ID, s, freshRouter)
+	s.routerFresh = true
+	return true, err
+}
+
+// refreshSubnets reads the router's subnets for nodes that get no route, and for next hops of other routes that are on
+// none of the known subnets.
+func (c *Controller) refreshSubnets(ctx context.Context, s *snapshot, v *view) (refreshed bool, err error) {
+	doubted := slices.ContainsFunc(v.desired.Problems, func(p Problem) bool { return !p.Early })
+	for p := range v.desired.foreignRoutes {
+		doubted = doubted || !s.attached.reaches(p.hop)
+	}
+	if s.pairsOnly || !doubted {
+		return false, nil
+	}
+	s.attached, refreshed, err = c.attachments.read(ctx, s.router.ID, freshCacheTTL)
+	return refreshed, err
 }
 
 // needsNewPorts reports whether the port list has to be read again. A mismatch that the last read did not resolve waits

@@ -25,8 +25,8 @@ const (
 //	the destination is exactly a pod CIDR of one of our nodes,
 //	  that node identifies its server,
 //	  the next hop lies on a subnet of the router,
-//	  and no port that we can see holds it                        → ours
-//	  and a port that we can see holds it                         → contested
+//	  and a port holds it                                         → contested
+//	  and no port holds it, where we would see one                → ours
 //	anything else                                                 → others
 func (a *Actual) ownerOf(p pair, desired *Desired) ownership {
 	if !desired.manages(p.prefix) || desired.Unroutable[p.prefix] {
@@ -44,10 +44,13 @@ func (a *Actual) ownerOf(p pair, desired *Desired) ownership {
 	if node, podCIDR := desired.PodCIDRs[p.prefix]; !podCIDR || desired.early[node] || !a.attached.reaches(p.hop) {
 		return others
 	}
-	if len(a.holders(p)) > 0 {
+	switch {
+	case len(a.receivers(p)) > 0:
 		return contested
+	case a.seesPortsAt(p.hop):
+		return ours
 	}
-	return ours
+	return others
 }
 
 // holders are the visible ports that hold the next hop on a subnet of the router.

@@ -19,11 +19,15 @@ const (
 	drainTime = 10 * time.Second
 )
 
-// Run repairs address pairs and reconciles changed nodes until ctx ends, then waits for writes in flight.
+// Run repairs address pairs, reconciles changed nodes and tells waiting nodes why, until ctx ends. It then waits for
+// writes in flight.
 func (c *Controller) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	all.Go(func() { c.watchPairs(ctx) })
 	all.Go(func() { c.watchNodes(ctx) })
+	if c.gate != nil {
+		all.Go(func() { c.watchMessages(ctx) })
+	}
 	if c.pairsOnly {
 		all.Go(func() { c.removeFormerRoutes(ctx) })
 	}

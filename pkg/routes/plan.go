@@ -24,6 +24,8 @@ type Actual struct {
 
 	attached attachment
 	ports    *portIndex
+	hops     nextHops
+	earlier  conflictHistory
 }
 
 // filters reports whether the port drops what its address pairs do not allow.

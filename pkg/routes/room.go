@@ -19,9 +19,11 @@ const (
 	opensWithRoom
 	// staysClosed: another route of the node cannot be written now.
 	staysClosed
+	// hasNoServer: the node's server is deleted, so it gives up its routes first.
+	hasNoServer
 )
 
-// applicant is a node that lacks routes.
+// applicant is a node that lacks routes, or has routes that it cannot use.
 type applicant struct {
 	node    *v1.Node
 	urgency urgency
@@ -52,6 +54,10 @@ func (v *view) applicants(present map[pair]bool, add []pair) applicants {
 		}
 	}
 	var all applicants
+	for node, routes := range v.routesOfDeletedServers(present) {
+		delete(byNode, node)
+		all = append(all, &applicant{node: v.nodes[node], urgency: hasNoServer, has: routes})
+	}
 	for _, a := range byNode {
 		switch missing := len(a.node.Spec.PodCIDRs) - len(a.has); {
 		case missing == 0:
@@ -85,7 +91,7 @@ func (all applicants) sort(add []pair) {
 func (all applicants) displaced(room int) []pair {
 	var taken []pair
 	last := len(all) - 1
-	for i := 0; i <= last && all[i].urgency != staysClosed; i++ {
+	for i := 0; i <= last && all[i].urgency < staysClosed; i++ {
 		var offered []pair
 		for room+len(offered) < len(all[i].needs) {
 			if last == i || all[last].urgency == mayHavePods {

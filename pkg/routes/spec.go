@@ -65,12 +65,20 @@ type Desired struct {
 	// warnings and pools are set by keepWorking.
 	warnings []Warning
 	pools    map[podcidr.Pool]bool
+	// conflicts and foreignRoutes are set by withholdConflicting. foreignRoutes are the routes of others whose next hop
+	// decides something, each with whether the router still has it.
+	conflicts     []conflict
+	foreignRoutes map[pair]bool
+	// hadRoute are the nodes whose condition says that their routes existed.
+	hadRoute map[string]bool
+	// portless are the nodes that name a server and have no visible port.
+	portless map[string]bool
 	// early are the nodes that are being initialized and do not identify their server yet.
 	early map[string]bool
 	// visible counts the nodes with a visible port.
 	visible int
 	// unknown holds a key for each node that the port list does not explain;
-	// the key changes with the node's addresses, and when it is initialized.
+	// the key is its nodeFingerprint.
 	unknown map[string]bool
 }
 
@@ -84,6 +92,8 @@ func spec(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *p
 		Unroutable:   map[netip.Prefix]bool{},
 		Foreign:      map[string]bool{},
 		candidates:   make(map[nodeCIDR][]DesiredRoute, len(nodes)),
+		hadRoute:     make(map[string]bool, len(nodes)),
+		portless:     map[string]bool{},
 		early:        map[string]bool{},
 		unknown:      map[string]bool{},
 	}
@@ -115,10 +125,13 @@ func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attach
 	case early:
 		d.early[node.Name] = true
 	case !namesServer(node, region):
-		d.addForeign(node, internal)
+		d.addForeign(node)
 		return
+	default:
+		d.portless[node.Name] = true
 	}
-	explained := d.addAddresses(node, internal, own)
+	d.hadRoute[node.Name] = HadRoute(node)
+	explained := d.addAddresses(node, internal, own) && !hasUnlistedServer(node, ports)
 	for _, cidr := range node.Spec.PodCIDRs {
 		want, err := d.want(node, cidr, internal, own, ports, attached)
 		if err != nil {
@@ -132,19 +145,24 @@ func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attach
 	}
 	identifiable := !early || len(nodeidentity.Of(node).FromSystemUUID) > 0 || namesServer(node, region)
 	if !explained && identifiable && len(node.Spec.PodCIDRs) > 0 {
-		d.addUnknown(node, internal)
+		d.addUnknown(node)
 	}
 }
 
-func (d *Desired) addUnknown(node *v1.Node, internal []netip.Addr) {
-	d.unknown[fmt.Sprint(node.Name, node.UID, node.Spec.PodCIDRs, internal, Uninitialized(node))] = true
+// hasUnlistedServer reports whether the node's system UUID names a server without ports in the list. The kubelet may
+// have moved to a server that is newer than the list.
+func hasUnlistedServer(node *v1.Node, ports *portIndex) bool {
+	ids := nodeidentity.Of(node).FromSystemUUID
+	return len(ids) > 0 && !slices.ContainsFunc(ids, func(id string) bool { return len(ports.byDevice[id]) > 0 })
 }
 
+func (d *Desired) addUnknown(node *v1.Node) { d.unknown[node.Name+" "+nodeFingerprint(node)] = true }
+
 // addForeign protects the routes for the node's pod CIDRs. The node is unknown too: its port may be newer than the list.
-func (d *Desired) addForeign(node *v1.Node, internal []netip.Addr) {
+func (d *Desired) addForeign(node *v1.Node) {
 	for _, cidr := range node.Spec.PodCIDRs {
 		d.Foreign[node.Name] = true
-		d.addUnknown(node, internal)
+		d.addUnknown(node)
 		if prefix, err := neutron.ParsePrefix(cidr); err == nil && d.PodCIDRs[prefix] == "" {
 			d.PodCIDRs[prefix], d.Unroutable[prefix] = node.Name, true
 		}
@@ -211,13 +229,14 @@ func (d *Desired) want(node *v1.Node, cidr string, internal []netip.Addr, own []
 
 // checkUnused returns an error if the router reaches addresses in the prefix directly.
 func checkUnused(prefix netip.Prefix, ports *portIndex, attached attachment) error {
+	const registerAgain = "register the node again so that it gets another pod CIDR (docs/how-to/routes-do-not-work.md#register-a-node-again)"
 	if external, found := attached.external.overlap(prefix); found {
 		return fmt.Errorf("it overlaps %s of the router's external network, which a route would cut off; "+
-			"give the cluster a CIDR outside that network, or delete the node so that it gets another pod CIDR", external)
+			"give the cluster a CIDR outside that network, or %s", external, registerAgain)
 	}
 	if what := attached.inUse(prefix, ports); what != "" {
 		return fmt.Errorf("%s of the router's network has addresses in it, which a route would cut off; "+
-			"remove it, or delete the node so that it gets another pod CIDR", what)
+			"remove it, or %s", what, registerAgain)
 	}
 	return nil
 }

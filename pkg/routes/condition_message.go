@@ -1,0 +1,63 @@
+package routes
+
+import (
+	"context"
+	"errors"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/klog/v2"
+
+	"underlay/internal/text"
+)
+
+// The framework leaves the message of NetworkUnavailable alone while status and reason stay the same. So the message can
+// say what a node waits for.
+
+// waitingMessage returns the message for a node that waits for its routes. v may be nil.
+func waitingMessage(node *v1.Node, v *view) string {
+	if len(node.Spec.PodCIDRs) == 0 {
+		return "The node has no pod CIDR, so it cannot get pod routes. If this lasts, check that kube-controller-manager runs with " +
+			"--allocate-node-cidrs=true and that its --cluster-cidr has a free range"
+	}
+	for _, cidr := range node.Spec.PodCIDRs {
+		var conflict conflictError
+		if v != nil && errors.As(v.problems[nodeCIDR{node.Name, cidr}], &conflict) {
+			return conflictMessage(cidr, conflict.Error())
+		}
+	}
+	return "The node's pod routes do not exist yet"
+}
+
+func conflictMessage(cidr, cause string) string {
+	return "Pod CIDR " + cidr + " gets no route: " + cause
+}
+
+// watchMessages updates the messages after each observation until ctx ends. It runs apart from the reconciles, so that
+// no route waits for the API server.
+func (c *Controller) watchMessages(ctx context.Context) {
+	for {
+		select {
+		case <-c.observed:
+		case <-ctx.Done():
+			return
+		}
+		v := c.latest.Load()
+		for _, node := range c.nodes() {
+			if err := c.gate.setMessage(ctx, node, waitingMessage(node, v)); err != nil && ctx.Err() == nil {
+				klog.FromContext(ctx).V(2).Info("Cannot update the message of the node's condition; the next reconcile retries", "node", node.Name, "reason", err)
+			}
+		}
+	}
+}
+
+// setMessage changes the message of a node that a route controller has marked unavailable, and nothing else.
+func (g *Gate) setMessage(ctx context.Context, node *v1.Node, message string) error {
+	condition, message := networkCondition(node), text.Message(message)
+	waits := condition.Status == v1.ConditionTrue && condition.Reason == noRouteCreated
+	if !waits || condition.Message == message {
+		return nil
+	}
+	condition.Message = message
+	_, err := g.patch(ctx, node, conditionalPatch(node, "status", object{"conditions": []v1.NodeCondition{condition}}), "status")
+	return err
+}
