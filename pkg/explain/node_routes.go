@@ -251,6 +251,9 @@ func (f *nodeFacts) shadowingSubnets(r *neutron.RouterState, cidr, target netip.
 }
 
 func (f *nodeFacts) missingRoute(cidr netip.Prefix) Hop {
+	if conflict, found := f.conflictHop(cidr); found {
+		return conflict
+	}
 	r, evidence := f.router(), "none for "+cidr.String()
 	var fix []text.Command
 	for _, route := range f.table(r).To(cidr) {

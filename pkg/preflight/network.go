@@ -200,20 +200,15 @@ func (p *project) podRoutes() Result {
 	}
 	detours := p.detours(r)
 	const raise = "# docs/how-to/raise-the-route-limit.md"
-	room, taken := (limit-len(r.Routes))/max(len(p.ClusterCIDRs), 1), 0
-	for _, route := range r.Routes {
-		if p.overlap(route.Destination).IsValid() && !strings.HasSuffix(route.Destination, "/0") {
-			taken++
-		}
-	}
+	room := (limit - len(r.Routes)) / max(len(p.ClusterCIDRs), 1)
+	taken, anyTaken := p.takenRoutes(r)
 	switch {
 	case limit >= 0 && room <= 0 && known == "the quota":
 		return result(Fails, fmt.Sprintf("the router has %s, and the quota is %d", step.Count(len(r.Routes), "route"), limit), raise)
 	case len(detours) > 0:
 		return detours[0]
-	case taken > 0:
-		return result(Warning, fmt.Sprintf("the router already has %s for the cluster CIDR", step.Count(taken, "route")),
-			"# unless they are this cluster's, choose another --cluster-cidr", text.Commandf("openstack router show -c routes %s", r.ID))
+	case anyTaken:
+		return taken
 	case limit < 0:
 		return result(OK, "the router's routes have no limit"+p.outsideNote(r))
 	case room <= 0:

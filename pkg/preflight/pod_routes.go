@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/internal/text"
@@ -86,4 +87,17 @@ func (p *project) detours(r *router) (all []Result) {
 		}
 	}
 	return all
+}
+
+// takenRoutes returns a warning if the router has routes for parts of the cluster CIDRs. They may be this cluster's own.
+// A route for a whole cluster CIDR or more does not count, since pod routes override it.
+func (p *project) takenRoutes(r *router) (Result, bool) {
+	taken := lists.Filter(r.Routes, func(route neutron.Route) bool {
+		to, _ := netip.ParsePrefix(route.Destination) // an invalid one overlaps nothing
+		cluster := p.overlap(route.Destination)
+		return cluster.IsValid() && to.Bits() > cluster.Bits()
+	})
+	return result(Warning,
+		fmt.Sprintf("the router already has %s for the cluster CIDR; a node whose pod CIDR overlaps another cluster's route stays unavailable", step.Count(len(taken), "route")),
+		"# unless they are this cluster's, choose another --cluster-cidr", text.Commandf("openstack router show -c routes %s", r.ID)), len(taken) > 0
 }

@@ -1,0 +1,44 @@
+package explain
+
+import (
+	"net/netip"
+	"slices"
+
+	"underlay/internal/neutron"
+	"underlay/pkg/routes"
+)
+
+// conflictHop returns the finding for a pod CIDR that gets no route because that would conflict with the route of another
+// server. It returns false if there is no such route.
+func (f *nodeFacts) conflictHop(cidr netip.Prefix) (Hop, bool) {
+	r := f.router()
+	competing := f.table(r).Competing(cidr, f.clusterCIDRs)
+	if routes.HadRoute(f.node) {
+		competing = f.table(r).To(cidr)
+	}
+	at := slices.IndexFunc(competing, func(route neutron.TableRoute) bool { return f.servesOthers(r, route) })
+	if at < 0 {
+		return Hop{}, false
+	}
+	route := competing[at]
+	return broken(hopRoute, route.To.String()+" leads to "+route.NextHop+", which is not a node",
+		"The router already sends addresses of the node's pod CIDR to a port outside the cluster, probably a node of another cluster. "+
+			"The two routes would conflict, so the node gets none.",
+		"# use a cluster CIDR that no other cluster on the router uses: docs/how-to/share-a-router.md",
+		"# or, only if that route is no longer needed:", f.routeFix.Remove(r.ID, route.Route)), true
+}
+
+// servesOthers reports whether a route leads to a port that accepts its packets and belongs to no node. For a port that
+// is not visible, the controller manager's event decides.
+func (f *nodeFacts) servesOthers(r *neutron.RouterState, route neutron.TableRoute) bool {
+	address := canonical(route.NextHop)
+	for _, port := range f.portIndex.WithAddress(address) {
+		interfaces := f.portIndex.InterfacesOn(subnetOf(port, address))
+		if !slices.ContainsFunc(interfaces, func(p *neutron.Port) bool { return p.DeviceID == r.ID }) {
+			continue
+		}
+		ofNode := slices.ContainsFunc(f.peers, func(p peer) bool { return p.port.DeviceID == port.DeviceID })
+		return !ofNode && port.CarriesPartOf(route.To)
+	}
+	return latestMessage(f.warnings.Value, "ForeignNextHop") != ""
+}
