@@ -141,9 +141,9 @@ func (n *node) startPod() {
 	n.addresses = append(n.addresses, address)
 }
 
-// follow does what a section of route-by-the-network-plugin.md says, and starts a pod after every command.
+// follow does what a section of turn-on-pod-routes.md says, and starts a pod after every command.
 func (n *node) follow(heading string, selected plugin) {
-	for _, line := range slices.Concat(guide.Blocks(n.t, "route-by-the-network-plugin.md", heading)...) {
+	for _, line := range slices.Concat(guide.Blocks(n.t, "turn-on-pod-routes.md", heading)...) {
 		begins := func(prefix string) bool { return strings.HasPrefix(line, prefix) }
 		switch {
 		case begins("#"), begins("kubectl drain"), begins("kubectl uncordon"):
@@ -181,9 +181,9 @@ func TestChangePlugin_NoAddressTwice(t *testing.T) {
 			n := newNode(t)
 			n.boot()
 			n.startPod()
-			n.follow("From pod routes to native routing", selected)
+			n.follow("Add a CNI plugin", selected)
 			n.want(selected.network)
-			n.follow("From native routing to pod routes", selected)
+			n.follow("Remove a CNI plugin", selected)
 			n.want("pods")
 		})
 	}
@@ -212,6 +212,6 @@ func TestMoveFromFlannel_NoAddressTwice(t *testing.T) {
 	n.startPod()
 	n.want(flannel.network)
 
-	n.follow("From pod routes to native routing", calico) // 05-pods.conflist must not stay in front of it
+	n.follow("Add a CNI plugin", calico) // 05-pods.conflist must not stay in front of it
 	n.want(calico.network)
 }
