@@ -37,7 +37,7 @@ var (
 	eventReplaced = declare(telemetry.Event{
 		Reason: "NodeServerReplaced", Type: v1.EventTypeWarning, Object: "Node",
 		Meaning: "The server was recreated under the same name, so the provider ID is stale. The Node uses the new server's addresses and routes.",
-		Advice: "Drain and delete the Node, remove /etc/cni/net.d/10-containerd-net.conflist from the server, and restart the kubelet. " +
+		Advice: "Drain and delete the Node, delete its remaining pods, remove /etc/cni/net.d/10-containerd-net.conflist from the server, and restart the kubelet. " +
 			"In the future, delete the Node before you recreate its server.",
 	})
 	eventNoAddress = declare(telemetry.Event{
