@@ -114,7 +114,7 @@ func (f *serviceFacts) wayOf(port v1.ServicePort, m *backends) *way {
 
 // to checks the way to one pod.
 func (w *way) to(host *nodeFacts, pod netip.Prefix, port int) Hop {
-	if !w.direct && !slices.ContainsFunc(w.entries, func(n *nodeFacts) bool { return n != host }) {
+	if w.staysOn(host) {
 		return ok(hopWay)
 	}
 	hops := []Hop{ok(hopWay)}
@@ -157,6 +157,11 @@ func (w *way) to(host *nodeFacts, pod netip.Prefix, port int) Hop {
 		hops = append(hops, w.entriesExchange(host))
 	}
 	return worst(append(hops, w.directReturn(host, pod))...)
+}
+
+// staysOn reports whether connections reach the pods of a node only through its own NodePort.
+func (w *way) staysOn(host *nodeFacts) bool {
+	return !w.direct && !slices.ContainsFunc(w.entries, func(n *nodeFacts) bool { return n != host })
 }
 
 // inHopOfNodes reports whether the hop of the nodes has checked a pod's node already.
