@@ -84,6 +84,8 @@ type Options struct {
 	ClusterDNS bool
 	// CoreDNS makes pods ask the Service at CoreDNSAddress, and gives them their node's name servers as kubeadm does.
 	CoreDNS bool
+	// SecondSubnet attaches another network to the router. The cloud must move packets.
+	SecondSubnet bool
 	// NodeGrace replaces the constant of that name, unless it is 0.
 	NodeGrace time.Duration
 }
@@ -104,6 +106,8 @@ type Lab struct {
 	Network tenant.Network
 	// Hosts is the cloud as its operator sees it; nil but with Options.OnAgents.
 	Hosts *hosts.Hosts
+
+	second tenant.Network // of Options.SecondSubnet
 
 	server      *http.Server  // of the simulated cloud
 	loopbackURL string        // its Keystone, from here
@@ -164,6 +168,11 @@ func (l *Lab) openNetwork(ctx context.Context) error {
 	}
 	if l.Network, err = l.Cloud.MakeNetworkOn(ctx, "kubernetes", nodeSubnet, routerID); err != nil {
 		return err
+	}
+	if l.opts.SecondSubnet {
+		if l.second, err = l.Cloud.MakeNetworkOn(ctx, "kubernetes-2", secondSubnet, l.Network.RouterID); err != nil {
+			return err
+		}
 	}
 	if err := l.openDoor(ctx); err != nil {
 		return err
@@ -232,7 +241,7 @@ func (l *Lab) Close(ctx context.Context) error {
 	}
 	problems = append(problems, l.stopDisks(ctx))
 	if l.Cloud != nil {
-		problems = append(problems, l.Cloud.RemoveNetwork(ctx, l.Network))
+		problems = append(problems, l.Cloud.DetachAndRemove(ctx, l.second), l.Cloud.RemoveNetwork(ctx, l.Network))
 		l.Cloud = nil
 	}
 	if l.server != nil {

@@ -49,6 +49,13 @@ type MachineSpec struct {
 	// OtherNetwork leaves out what manifests/node does for pods, and containerd's
 	// template: somebody else gives the pods their network.
 	OtherNetwork bool
+	// NoKubeProxy leaves Services to the network plugin.
+	NoKubeProxy bool
+	// CgroupNamespace makes the machine's group the root of cgroup v2 for its processes. Cilium attaches programs there,
+	// which would otherwise apply to the sockets of the whole computer.
+	CgroupNamespace bool
+	// SecondSubnet puts it into the network of Options.SecondSubnet.
+	SecondSubnet bool
 	// Images are archives of further container images.
 	Images []string
 	// Registry is the address of one with plain HTTP, from which the machine may pull.
@@ -63,7 +70,11 @@ const isolation = syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEW
 // Add boots a server in the cloud and the machine for it. The machine joins the
 // cluster by itself.
 func (l *Lab) Add(ctx context.Context, spec MachineSpec) (*Machine, error) {
-	server, err := l.Cloud.BootIn(ctx, spec.Name, l.Network.ID, spec.Zone)
+	network := l.Network
+	if spec.SecondSubnet {
+		network = l.second
+	}
+	server, err := l.Cloud.BootIn(ctx, spec.Name, network.ID, spec.Zone)
 	if err != nil {
 		return nil, err
 	}
@@ -101,30 +112,45 @@ func (l *Lab) Add(ctx context.Context, spec MachineSpec) (*Machine, error) {
 		Task: machineTask, Name: "machine", Dir: m.Dir, Namespaces: isolation,
 		Spec: machine.Spec{
 			Name: spec.Name, Dir: m.Dir, Cgroup: m.cgroup, UUID: server.ID,
-			Relays: l.opts.Relays, Address: netip.PrefixFrom(address, nodeSubnet.Bits()), Gateway: l.Network.Gateway,
+			Relays: l.opts.Relays, Address: netip.PrefixFrom(address, network.Subnet.Bits()), Gateway: network.Gateway,
 			Disks: m.disks, Metadata: metadata,
 			Binaries: map[string]string{"kubelet": l.opts.Binaries[kube.Kubelet], "kube-proxy": l.opts.Binaries[kube.Proxy]},
 			Images:   images, Files: slices.Concat(files, bootstrap, spec.Files), // a later one replaces an earlier one
-			Programs: programs(spec.Name, flags),
+			Programs: slices.DeleteFunc(programs(spec.Name, flags), func(p machine.Program) bool { return spec.NoKubeProxy && p.Name == kube.Proxy }),
 		},
+	}
+	if spec.CgroupNamespace {
+		if m.boot.Cgroup, err = machine.UnifiedGroup(m.cgroup); err != nil {
+			return nil, fmt.Errorf("boot %s: %w", spec.Name, err)
+		}
 	}
 	if err := m.start(ctx); err != nil {
 		return nil, err
 	}
-	if l.opts.MovesPackets() {
-		if spec.OtherNetwork {
-			if err := l.disableOffloads(ctx, server.ID); err != nil {
-				return nil, err
-			}
-		}
-		return m, l.takeInterface(ctx, server.ID, m.process.PID())
+	return m, l.connect(ctx, m, spec)
+}
+
+// connect gives a machine its network interface, which it waits for before it starts any program.
+func (l *Lab) connect(ctx context.Context, m *Machine, spec MachineSpec) error {
+	if !l.opts.MovesPackets() {
+		return plug(ctx, l.router.PID(), m.process.PID(), m.Port, machine.Interface)
 	}
-	return m, plug(ctx, l.router.PID(), m.process.PID(), server.Port, machine.Interface)
+	if spec.OtherNetwork {
+		if err := l.disableOffloads(ctx, m.ID); err != nil {
+			return err
+		}
+	}
+	return l.takeInterface(ctx, m.ID, m.process.PID())
 }
 
 func (m *Machine) start(ctx context.Context) (err error) {
 	if m.process, err = reexec.Start(ctx, m.boot); err != nil {
 		return err
+	}
+	if m.boot.Cgroup != "" {
+		if err := machine.MoveToLeaf(m.boot.Cgroup, m.process.PID()); err != nil {
+			return err
+		}
 	}
 	return os.WriteFile(filepath.Join(m.Dir, MachinePID), []byte(strconv.Itoa(m.process.PID())), 0o644)
 }

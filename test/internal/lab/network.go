@@ -24,6 +24,8 @@ var (
 	apiAddress = netip.MustParsePrefix("10.100.0.1/30")
 	uplink     = netip.MustParsePrefix("10.100.0.2/30")
 	nodeSubnet = netip.MustParsePrefix("192.168.11.0/24")
+	// secondSubnet is that of Options.SecondSubnet.
+	secondSubnet = netip.MustParsePrefix("192.168.12.0/24")
 	// ClusterCIDR is where pod CIDRs come from.
 	ClusterCIDR = netip.MustParsePrefix("10.244.0.0/16")
 )

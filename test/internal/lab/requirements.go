@@ -20,7 +20,7 @@ import (
 // have them.
 var commands = []struct{ name, debian string }{
 	{"containerd", "containerd"}, {"containerd-shim-runc-v2", "containerd"}, {"ctr", "containerd"}, {"runc", "runc"},
-	{"ip", "iproute2"}, {"nft", "nftables"}, {"iptables", "iptables"}, {"nsenter", "util-linux"}, {"sysctl", "procps"},
+	{"ip", "iproute2"}, {"nft", "nftables"}, {"iptables", "iptables"}, {"nsenter", "util-linux"}, {"sysctl", "procps"}, {"curl", "curl"},
 }
 
 // Lacks says what this computer lacks for a lab; nothing when it can have one.

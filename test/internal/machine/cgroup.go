@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -55,6 +56,31 @@ func MakeCgroup(name string) error {
 		return handDown(all[0], name)
 	}
 	return fillCpusets(name)
+}
+
+// UnifiedGroup returns the folder of a group in the hierarchy of cgroup v2.
+func UnifiedGroup(name string) (string, error) {
+	all, err := hierarchies()
+	if err != nil {
+		return "", err
+	}
+	for _, hierarchy := range all {
+		var status unix.Statfs_t
+		if unix.Statfs(hierarchy, &status) == nil && status.Type == unix.CGROUP2_SUPER_MAGIC {
+			return filepath.Join(hierarchy, name), nil
+		}
+	}
+	return "", fmt.Errorf("cgroup v2 is not mounted in %s", cgroups)
+}
+
+// MoveToLeaf moves a process from a group of cgroup v2 into a group below it. A group with processes cannot pass its
+// controllers on to those of the pods.
+func MoveToLeaf(group string, pid int) error {
+	leaf := filepath.Join(group, "system")
+	if err := os.MkdirAll(leaf, 0o755); err != nil {
+		return fmt.Errorf("make control group: %w", err)
+	}
+	return os.WriteFile(filepath.Join(leaf, "cgroup.procs"), []byte(strconv.Itoa(pid)), 0o644)
 }
 
 // controllers are those that the kubelet wants in its root group, as far as the

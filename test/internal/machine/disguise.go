@@ -15,24 +15,26 @@ import (
 // /etc/machine-id in the end.
 const firmwareUUID = "sys/class/dmi/id/product_uuid"
 
-// kernelTunables are what the kubelet demands of the kernel and sets by itself
-// where it finds otherwise (pkg/kubelet/cm/container_manager_linux.go). They are
-// the whole computer's, so a machine sees files in their place that say what the
-// kubelet wants to read, and the real ones stay as they are.
-var kernelTunables = map[string]string{
+// KernelTunables are the files in /proc/sys that the kubelet (pkg/kubelet/cm/container_manager_linux.go) and Cilium
+// (pkg/datapath/loader/base.go) write. They belong to the whole computer, so a machine sees other files in their place,
+// with the values that those programs want.
+var KernelTunables = map[string]string{
 	"vm/overcommit_memory":      "1",
 	"vm/panic_on_oom":           "0",
 	"kernel/panic":              "10",
 	"kernel/panic_on_oops":      "1",
 	"kernel/keys/root_maxkeys":  "1000000",
 	"kernel/keys/root_maxbytes": "25000000",
+
+	"kernel/unprivileged_bpf_disabled": "1", // cannot be reset without a reboot
+	"kernel/timer_migration":           "0",
 }
 
 // disguise covers what would tell the machine about the computer it runs on, or
 // let it change that.
 func disguise(spec Spec, root string) error {
 	covers := map[string]string{}
-	for name, value := range kernelTunables {
+	for name, value := range KernelTunables {
 		covers["proc/sys/"+name] = value
 	}
 	covers[firmwareUUID] = spec.UUID

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -29,6 +30,8 @@ type Module struct {
 	Main []byte
 	// Cgo is for programs with parts in C. They are linked statically.
 	Cgo bool
+	// Tags are further build tags.
+	Tags []string
 }
 
 // Build returns the path of the binary of a main package. It builds it unless the cache has one of
@@ -40,7 +43,7 @@ func (m Module) Build(ctx context.Context, pkg, ldflags string, say func(string)
 		return "", fmt.Errorf("build %s: %w", name, err)
 	}
 	defer release()
-	inputs := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %t%s", m.Mod, m.Sum, pkg, ldflags, m.Cgo, m.Main))
+	inputs := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %t%s%s", m.Mod, m.Sum, pkg, ldflags, m.Cgo, m.Main, strings.Join(m.Tags, ",")))
 	target := filepath.Join(dir, fmt.Sprintf("bin-%x", inputs[:6]), name)
 	if _, err := os.Stat(target); err == nil {
 		return target, nil
@@ -113,10 +116,11 @@ func (m Module) open() (dir string, release func(), err error) {
 // run returns the output of the go command. Without cgo it builds in the same variant as the
 // Makefile, so that packages which this project needs as well are compiled once.
 func (m Module) run(ctx context.Context, dir string, args ...string) ([]byte, error) {
-	cgo, flags := "0", "-mod=readonly -buildvcs=false "+gocommand.Variant
+	cgo, flags, tags := "0", "-mod=readonly -buildvcs=false "+gocommand.Variant, []string{"grpcnotrace"}
 	if m.Cgo {
-		cgo, flags = "1", flags+" -tags=osusergo,netgo"
+		cgo, tags = "1", []string{"osusergo", "netgo"}
 	}
+	flags += " -tags=" + strings.Join(append(tags, m.Tags...), ",") // the last -tags replaces the others
 	env := []string{"CGO_ENABLED=" + cgo, "GOFLAGS=" + flags, "GOWORK=off"}
 	cmd, clear := gocommand.New(ctx, env, args...)
 	defer clear()

@@ -72,6 +72,9 @@ type Child struct {
 	Spec any
 	// Namespaces are CLONE_NEW* flags.
 	Namespaces uintptr
+	// Cgroup, unless it is "", is the folder of a cgroup v2 group. The child starts in it, with a cgroup namespace whose
+	// root it is.
+	Cgroup string
 }
 
 // Start starts a child.
@@ -87,9 +90,22 @@ func Start(ctx context.Context, child Child) (*kube.Process, error) {
 	if err := os.WriteFile(file, spec, 0o600); err != nil {
 		return nil, fmt.Errorf("start %s: %w", child.Name, err)
 	}
+	var cgroup *os.File
+	if child.Cgroup != "" {
+		if cgroup, err = os.Open(child.Cgroup); err != nil {
+			return nil, fmt.Errorf("start %s: %w", child.Name, err)
+		}
+		defer func() { _ = cgroup.Close() }()
+	}
 	return kube.StartProcess(ctx, kube.ProcessSpec{
 		Name: child.Name, Path: "/proc/self/exe", LogFile: filepath.Join(child.Dir, child.Name+".log"),
-		Env:        []string{taskVariable + "=" + child.Task, specVariable + "=" + file},
-		Attributes: func(attributes *syscall.SysProcAttr) { attributes.Cloneflags |= child.Namespaces },
+		Env: []string{taskVariable + "=" + child.Task, specVariable + "=" + file},
+		Attributes: func(attributes *syscall.SysProcAttr) {
+			attributes.Cloneflags |= child.Namespaces
+			if cgroup != nil {
+				attributes.Cloneflags |= syscall.CLONE_NEWCGROUP
+				attributes.UseCgroupFD, attributes.CgroupFD = true, int(cgroup.Fd())
+			}
+		},
 	})
 }

@@ -99,21 +99,29 @@ func (c *Client) AddIPv6(ctx context.Context, created *Network, subnet netip.Pre
 // RemoveNetwork removes what MakeNetwork made, as far as it came. Nothing may be
 // left on it but routes.
 func (c *Client) RemoveNetwork(ctx context.Context, created Network) error {
-	router := "/v2.0/routers/" + created.RouterID
+	if err := c.DetachAndRemove(ctx, created); err != nil || created.RouterID == "" {
+		return err
+	}
+	if err := c.call(ctx, http.MethodDelete, network, "/v2.0/routers/"+created.RouterID, nil, nil); err != nil {
+		return fmt.Errorf("delete the router: %w", err)
+	}
+	return nil
+}
+
+// DetachAndRemove is RemoveNetwork, but keeps the router, without its routes.
+func (c *Client) DetachAndRemove(ctx context.Context, created Network) error {
 	if created.RouterID != "" {
 		if err := c.SetRoutes(ctx, created.RouterID, nil); err != nil {
 			return err
 		}
+		detach := "/v2.0/routers/" + created.RouterID + "/remove_router_interface"
 		for _, subnet := range []string{created.SubnetID, created.IPv6SubnetID} {
 			if subnet == "" {
 				continue
 			}
-			if err := c.call(ctx, http.MethodPut, network, router+"/remove_router_interface", object{"subnet_id": subnet}, nil); err != nil && !IsNotFound(err) {
+			if err := c.call(ctx, http.MethodPut, network, detach, object{"subnet_id": subnet}, nil); err != nil && !IsNotFound(err) {
 				return fmt.Errorf("detach the router: %w", err)
 			}
-		}
-		if err := c.call(ctx, http.MethodDelete, network, router, nil, nil); err != nil {
-			return fmt.Errorf("delete the router: %w", err)
 		}
 	}
 	if created.ID == "" {
