@@ -182,7 +182,7 @@ clean: ## Remove what was built here, but not the Kubernetes cache
 
 # Each part of test-full runs alone too. Its lists run beside each other; the parts of the first take turns at one test bed.
 # test-unit plays the explorer's fixed histories. With TIME, it also searches for new ones.
-PARTS := test-on-amphorae test-l3agent test-verify test-dns test-handover test-onlink test-on-ml2 test-on-ceph test-on-ovn \
+PARTS := test-on-amphorae test-cilium test-l3agent test-verify test-dns test-handover test-onlink test-on-ml2 test-on-ceph test-on-ovn \
 	| test-disks test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed test-oidc \
 	test test-short test-plain test-darwin test-unit test-race test-guests test-node-config \
 	$(if $(TIME),| explore) \
@@ -193,12 +193,12 @@ ALONE := test-servers
 
 # FULL=yes needs no micromamba, and uses the cloud of openstack.env where the shell names one.
 NO_MICROMAMBA = $(shell command -v micromamba >/dev/null || echo test-ingress test-kubernetes test-servers)
-ON_TESTBEDS   = $(filter test-on-% test-l3agent test-verify test-dns test-handover test-onlink test-servers,$(PARTS))
+ON_TESTBEDS   = $(filter test-on-% test-cilium test-l3agent test-verify test-dns test-handover test-onlink test-servers,$(PARTS))
 ON_CLOUD      = test-openstack test-contract test-nodes $(if $(UNDERLAY_OPENSTACK_NAMESPACES),test-ovn) test-dataplane
 WITH_CLOUD    = $(filter-out $(ON_TESTBEDS),$(PARTS:test-on-ovn=$(ON_CLOUD)))
 
 test-full: ## Install what the tests below need, and run them (PARTS=)
-	hack/packages buildah:buildah busybox:busybox chromium:chromium curl:curl dropbear:dropbear-bin gpg:gpg gpg-agent:gpg-agent nc.openbsd:netcat-openbsd \
+	hack/packages buildah:buildah busybox:busybox chromium:chromium dropbear:dropbear-bin gpg:gpg gpg-agent:gpg-agent nc.openbsd:netcat-openbsd \
 		qemu-system-x86_64:qemu-system-x86 ssh:openssh-client systemd-analyze:systemd wget:wget
 	CI=true hack/parts '$(filter-out $(ALONE),$(PARTS))' $(filter $(ALONE),$(PARTS))
 
@@ -268,7 +268,7 @@ explore: ## Search for histories that break a promise (TIME=30m, SEED=)
 ##@ Tests on real nodes and disks (root)
 
 test-nodes: ## Kubelets, pods and packets; uses openstack.env if it is read
-	$(LAB) -p 1 -timeout 90m -skip 'Release_|Flannel|OVN|L3Agent|Amphora|Verify_Snapshots' ./test/nodes ./test/internal/cmd/nodesctl
+	$(LAB) -p 1 -timeout 90m -skip 'Release_|Flannel|Cilium|OVN|L3Agent|Amphora|Verify_Snapshots' ./test/nodes ./test/internal/cmd/nodesctl
 
 test-node-config: ## The output of node-config with containerd 1.7 and 2.x
 	$(NO_CLOUD) $(LAB) ./test/nodeconfig
@@ -318,6 +318,10 @@ test-services: ## Load balancers by Kubernetes' own suite (CASES=pattern)
 
 test-ingress: ## Traefik behind a real amphora (needs micromamba)
 	$(WITH_AMPHORAE) $(LAB) -run '^TestIngress_' ./test/nodes
+
+test-cilium: ## The real Cilium on routes, and its migration from VXLAN
+	hack/packages clang-19:clang-19 bpftool:bpftool
+	$(WITH_AMPHORAE) $(LAB) -timeout 120m -run '^TestCilium_' ./test/nodes
 
 test-verify: ## underlay verify against real faults
 	$(TESTBED) -with l3agent run $(LAB) -timeout 60m -run '^TestVerify_L3Agent' ./test/nodes

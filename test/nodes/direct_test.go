@@ -27,13 +27,7 @@ func TestDirectRouting(t *testing.T) {
 	w.log("ports drop the pods' packets")
 
 	conf, _, _ := strings.Cut(w.Account.CloudConf(""), "[Route]")
-	file := filepath.Join(t.TempDir(), "cloud.conf")
-	if err := os.WriteFile(file, []byte(conf+"[Route]\naddress-pairs-only=true\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	w.kubectl("-n", "kube-system", "delete", "secret", "cloud-config")
-	w.kubectl("-n", "kube-system", "create", "secret", "generic", "cloud-config", "--from-file=cloud.conf="+file)
-	w.kubectl("-n", "kube-system", "rollout", "restart", "daemonset/openstack-cloud-controller-manager")
+	w.replaceCloudConf(conf + "[Route]\naddress-pairs-only=true\n")
 	w.untilPaired(names...)
 	w.reach(pods)
 	w.log("pods reach each other")
@@ -60,6 +54,37 @@ func TestDirectRouting(t *testing.T) {
 	w.step("a NetworkPolicy tells the pods of another node apart", func(w *testLab) { networkPolicy(w, pods[0], pods[1]) })
 }
 
+// TestFlannel_OnRoutes runs flannel with the settings of docs/how-to/keep-your-cni-plugin.md.
+func TestFlannel_OnRoutes(t *testing.T) {
+	needNodes(t)
+	w := newLab(t, "alloc")
+	manifest, err := flannel.Manifest(flannel.Alloc)
+	w.must(err)
+	if args := w.guideCode("flannel", "yaml")[0]; !strings.Contains(string(manifest), args) {
+		t.Fatalf("the manifest lacks the guide's %s", args)
+	}
+	names := []string{"node-1", "node-2"}
+	w.startOnFlannel(flannel.Alloc, names)
+	w.replaceCloudConf(w.CloudConf())
+	w.untilRouted(names...)
+	w.deployWeb()
+	pods := w.pods(names...)
+	w.reach(pods)
+	w.step("packets of the full MTU pass", func(w *testLab) { fullMTU(w, pods) })
+	w.step("pods reach a Service", func(w *testLab) { throughServices(w, pods) })
+	w.step("the condition is Underlay's", conditionOfRoutes)
+}
+
+// replaceCloudConf restarts the controller manager's DaemonSet with another cloud.conf.
+func (l *testLab) replaceCloudConf(conf string) {
+	l.t.Helper()
+	file := filepath.Join(l.t.TempDir(), "cloud.conf")
+	l.must(os.WriteFile(file, []byte(conf), 0o600))
+	l.kubectl("-n", "kube-system", "delete", "secret", "cloud-config")
+	l.kubectl("-n", "kube-system", "create", "secret", "generic", "cloud-config", "--from-file=cloud.conf="+file)
+	l.kubectl("-n", "kube-system", "rollout", "restart", "daemonset/openstack-cloud-controller-manager")
+}
+
 const onlyFriends = `apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: only-friends}
@@ -74,6 +99,10 @@ spec:
 func networkPolicy(w *testLab, stranger, server pod) {
 	w.apply(kuberouter.Manifest)
 	w.kubectl("-n", "kube-system", "rollout", "status", "daemonset/kube-router", "--timeout=120s")
+	enforcesPolicy(w, stranger, server)
+}
+
+func enforcesPolicy(w *testLab, stranger, server pod) {
 	friend := w.addPod("friend", "friend", stranger.Node)
 	w.works(stranger, server)
 	w.apply(onlyFriends)

@@ -24,6 +24,7 @@ import (
 	"testing"
 
 	"underlay/internal/testing/skip"
+	"underlay/test/internal/cilium"
 	"underlay/test/internal/flannel"
 	"underlay/test/internal/kuberouter"
 	"underlay/test/internal/lab"
@@ -88,6 +89,9 @@ func outside(ctx context.Context, m *testing.M) int {
 	if withPolicies() {
 		lacks = append(lacks, kuberouter.Lacks()...)
 	}
+	if onCilium() {
+		lacks = append(lacks, cilium.Lacks()...)
+	}
 	if withTraefik() {
 		lacks = append(lacks, traefik.Lacks()...)
 	}
@@ -105,9 +109,15 @@ func outside(ctx context.Context, m *testing.M) int {
 }
 
 // What takes long to build is built for the tests that need it.
-func onFlannel() bool    { return chosen("TestMoveFromFlannel") || chosen("TestDirectRouting") }
+func onFlannel() bool {
+	return slices.ContainsFunc([]string{"TestMoveFromFlannel", "TestFlannel_OnRoutes", "TestDirectRouting"}, chosen)
+}
 func withPolicies() bool { return chosen("TestDirectRouting") }
 func withTraefik() bool  { return chosen("TestIngress_Amphora") }
+
+func onCilium() bool {
+	return slices.ContainsFunc([]string{"TestCilium_KubeProxy", "TestCilium_NoKubeProxy", "TestCilium_MigrateKubeProxy", "TestCilium_MigrateNoKubeProxy"}, chosen)
+}
 
 func withReleasedDriver() bool { return chosen("TestVerify_Snapshots") && onCeph() }
 
@@ -116,7 +126,7 @@ func onVolumes() bool {
 }
 
 func withTool() bool {
-	return slices.ContainsFunc([]string{"TestVerify_L3Agent_HA", "TestVerify_L3Agent_Distributed", "TestVerify_OVN", "TestVerify_Snapshots", "TestOnLink_OVNKubelets", "TestDNS_L3Agent"}, chosen)
+	return onCilium() || slices.ContainsFunc([]string{"TestVerify_L3Agent_HA", "TestVerify_L3Agent_Distributed", "TestVerify_OVN", "TestVerify_Snapshots", "TestOnLink_OVNKubelets", "TestDNS_L3Agent"}, chosen)
 }
 
 // chosen reports whether -run and -skip leave a test in.

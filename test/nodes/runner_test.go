@@ -25,6 +25,7 @@ import (
 	"underlay/test/internal/flannel"
 	"underlay/test/internal/kuberouter"
 	"underlay/test/internal/lab"
+	"underlay/test/internal/machine"
 	"underlay/test/internal/project"
 	"underlay/test/internal/traefik"
 )
@@ -101,6 +102,9 @@ func build(ctx context.Context, dir string) (lab.Options, error) {
 	if err == nil && chosen("TestDNS_L3Agent") {
 		err = coredns.BuildImage(ctx, dir, say)
 	}
+	if err == nil && onCilium() {
+		err = buildCilium(ctx, dir, say)
+	}
 	if err == nil && withTraefik() {
 		err = traefik.BuildImage(ctx, dir)
 	}
@@ -172,13 +176,10 @@ func linkFiles(from, to string) error {
 	return nil
 }
 
-// tunables are the settings of the whole computer that a kubelet changes.
-var tunables = []string{"vm/overcommit_memory", "vm/panic_on_oom", "kernel/panic", "kernel/panic_on_oops", "kernel/keys/root_maxkeys", "kernel/keys/root_maxbytes"}
-
 // hostState is what a test that leaks would change on this computer.
 func hostState() (map[string]string, error) {
 	state := map[string]string{}
-	for _, name := range tunables {
+	for name := range machine.KernelTunables {
 		content, err := os.ReadFile("/proc/sys/" + name)
 		if err != nil && !os.IsNotExist(err) {
 			return nil, err
@@ -192,7 +193,25 @@ func hostState() (map[string]string, error) {
 		}
 		state["ip "+what] = string(out)
 	}
-	return state, nil
+	var err error
+	state["the BPF programs of the root control group"], err = rootCgroupPrograms()
+	return state, err
+}
+
+// rootCgroupPrograms lists the BPF programs that apply to every socket. Only Cilium attaches any.
+func rootCgroupPrograms() (string, error) {
+	if !onCilium() {
+		return "", nil
+	}
+	root, err := machine.UnifiedGroup("/")
+	if err != nil {
+		return "", err
+	}
+	out, err := exec.Command("bpftool", "cgroup", "show", root).Output()
+	if err != nil {
+		return "", fmt.Errorf("list the BPF programs of %s: %w", root, err)
+	}
+	return string(out), nil
 }
 
 func unchanged(before map[string]string) error {

@@ -14,9 +14,11 @@ import (
 	kube "underlay/sandbox/kubernetes"
 )
 
-// watchLimit is how many datagrams in a row a pod may lose of another one, at 20 a
-// second.
-const watchLimit = 5
+// watchLimit is how many datagrams in a row a pod may lose of another one. It sends one every watchInterval.
+const (
+	watchLimit    = 5
+	watchInterval = 50 * time.Millisecond
+)
 
 // watch is a program in each pod that asks all other pods all the time
 // (test/internal/probe).
@@ -39,6 +41,8 @@ type seen struct {
 	RunBegan                                             time.Time
 }
 
+func (s seen) gap() time.Duration { return time.Duration(s.LongestRun) * watchInterval }
+
 // startWatch starts a watcher in each pod.
 func (l *testLab) startWatch(pods []pod) *watch {
 	l.t.Helper()
@@ -57,7 +61,7 @@ func (wa *watch) follow(pods []pod) {
 		}
 		var peers []string
 		for _, to := range pods {
-			if to != from {
+			if wa.asks(from, to) {
 				peers = append(peers, to.IP)
 			}
 		}
@@ -65,6 +69,11 @@ func (wa *watch) follow(pods []pod) {
 			wa.w.t.Fatalf("the watcher in %s has ended: %v: %s", from.Name, err, wa.watchers[from.Name].output.String())
 		}
 	}
+}
+
+// asks leaves out a pod's own node, which answers datagrams from another address than the one that was asked.
+func (wa *watch) asks(from, to pod) bool {
+	return to != from && to.IP != wa.w.machine(from.Node).Address
 }
 
 func (wa *watch) start(in pod) *watcher {
@@ -85,6 +94,19 @@ func (wa *watch) start(in pod) *watcher {
 // end stops all watchers and judges what they saw.
 func (wa *watch) end() {
 	wa.w.t.Helper()
+	wa.endWithin(tolerance{gap: watchLimit * watchInterval})
+}
+
+// tolerance is what a change may cost each path.
+type tolerance struct {
+	gap     time.Duration
+	refused int // new connections that fail
+}
+
+// endWithin is end for a change that may interrupt a path. It returns the longest interruption.
+func (wa *watch) endWithin(limit tolerance) time.Duration {
+	wa.w.t.Helper()
+	wa.follow(wa.pods) // kubectl cannot close an input that it has not written to for a minute
 	sum := seen{}
 	for _, from := range wa.pods {
 		watcher := wa.watchers[from.Name]
@@ -98,25 +120,26 @@ func (wa *watch) end() {
 			wa.w.t.Fatalf("the watcher in %s said %q: %v", from.Name, text, err)
 		}
 		for _, to := range wa.pods {
-			if to == from {
+			if !wa.asks(from, to) {
 				continue
 			}
 			got := peers[to.IP]
-			wa.judge(from, to, got)
+			wa.judge(from, to, got, limit)
 			sum.Sent, sum.Lost, sum.LongestRun = sum.Sent+got.Sent, sum.Lost+got.Lost, max(sum.LongestRun, got.LongestRun)
 			sum.Connects, sum.Refused, sum.Exchanges = sum.Connects+got.Connects, sum.Refused+got.Refused, sum.Exchanges+got.Exchanges
 		}
 	}
 	wa.w.log(fmt.Sprintf("of %d datagrams %d were lost, at most %d in a row; of %d new connections %d failed; %d exchanges on those that stayed open",
 		sum.Sent, sum.Lost, sum.LongestRun, sum.Connects, sum.Refused, sum.Exchanges))
+	return sum.gap()
 }
 
-func (wa *watch) judge(from, to pod, got seen) {
+func (wa *watch) judge(from, to pod, got seen, limit tolerance) {
 	wa.w.t.Helper()
 	if got.Sent == 0 || got.Connects == 0 || got.Exchanges == 0 {
 		wa.w.t.Errorf("%s did not watch %s: %+v", from.Name, to.Name, got)
 	}
-	if got.LongestRun > watchLimit || got.Refused > 0 || got.Broken != "" {
+	if got.gap() > limit.gap || got.Refused > limit.refused || got.Broken != "" {
 		wa.w.t.Errorf("%s on %s lost %s on %s for a time, from %.1f s on: %+v", from.Name, from.Node, to.Name, to.Node, got.RunBegan.Sub(wa.w.began).Seconds(), got)
 	}
 }

@@ -56,7 +56,7 @@ var targets = map[string]string{
 	"test/internal/cmd/nodesctl":    "test-nodes",
 	"test/internal/helm":            "test-install",
 	"test/nodeconfig":               "test-node-config",
-	"test/nodes":                    "test-on-ovn test-l3agent test-verify test-dns test-ingress test-onlink test-release",
+	"test/nodes":                    "test-on-ovn test-l3agent test-verify test-dns test-cilium test-ingress test-onlink test-release",
 	"test/oidc":                     "test-oidc",
 	"test/openstack/l3agent":        "test-l3agent",
 	"test/openstack/onlink":         "test-onlink",

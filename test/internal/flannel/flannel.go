@@ -64,6 +64,7 @@ var manifest string
 const (
 	VXLAN       = "vxlan"
 	HostGateway = "host-gw" // routes between the nodes, without a tunnel
+	Alloc       = "alloc"   // neither: the router has the routes
 )
 
 // Manifest is what deploys flannel with a backend on a lab's nodes. The image has nothing but
@@ -73,9 +74,13 @@ func Manifest(backend string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read flannel's manifest: %w", err)
 	}
+	args := "--ip-masq, --kube-subnet-mgr"
+	if backend == Alloc {
+		args += ", --set-node-network-unavailable=false"
+	}
 	var text bytes.Buffer
 	err = parsed.Execute(&text, map[string]string{
-		"Image": imageRef, "Backend": backend, "Network": lab.ClusterCIDR.String(), "Plugins": lab.PluginFolder(),
+		"Image": imageRef, "Backend": backend, "Args": args, "Network": lab.ClusterCIDR.String(), "Plugins": lab.PluginFolder(),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("write flannel's manifest: %w", err)

@@ -78,7 +78,7 @@ spec:
       containers:
         - name: kube-flannel
           image: {{.Image}}
-          args: [--ip-masq, --kube-subnet-mgr]
+          args: [{{.Args}}]
           securityContext:
             privileged: false
             capabilities: {add: [NET_ADMIN, NET_RAW]}

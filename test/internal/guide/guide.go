@@ -57,3 +57,32 @@ func Block(t testing.TB, page, heading, containing string) string {
 	t.Fatalf("%s has no code with %q under %q", page, containing, heading)
 	return ""
 }
+
+// Code returns the blocks of one language between a heading of the page at a path and the next heading, as they are
+// written. It ends the test if there is none.
+func Code(t testing.TB, page, heading, language string) []string {
+	t.Helper()
+	content, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var blocks []string
+	inSection, inBlock, wanted := false, false, false
+	for line := range strings.Lines(string(content)) {
+		switch {
+		case strings.HasPrefix(line, "```"):
+			inBlock = !inBlock
+			if wanted = inSection && strings.TrimSpace(line) == "```"+language; wanted {
+				blocks = append(blocks, "")
+			}
+		case wanted:
+			blocks[len(blocks)-1] += line
+		case !inBlock && strings.HasPrefix(line, "#"):
+			inSection = strings.Trim(line, "# \n") == heading
+		}
+	}
+	if len(blocks) == 0 {
+		t.Fatalf("%s has no %s code under %q", page, language, heading)
+	}
+	return blocks
+}
