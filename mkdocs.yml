@@ -28,6 +28,7 @@ nav:
       - Application credentials: how-to/create-a-credential.md
       - Installation: how-to/deploy.md
       - how-to/deploy-volumes.md
+      - how-to/use-the-tool.md
       - Kustomize and static pods: how-to/deploy-without-helm.md
       - Terraform, Cluster API, k3s and others: how-to/live-with-a-provisioner.md
       - how-to/use-a-proxy.md
@@ -35,7 +36,6 @@ nav:
       - Migrate from upstream: how-to/move-to-underlay.md
       - how-to/switch-to-underlays-manifests.md
       - explanation/compatibility.md
-      - explanation/differences.md
   - Load balancers:
       - how-to/expose-a-service.md
       - Security groups (firewall): how-to/admit-load-balancers.md
@@ -88,12 +88,10 @@ nav:
       - how-to/load-balancers-do-not-work.md
       - how-to/volumes-do-not-work.md
       - how-to/routes-do-not-work.md
-      - how-to/use-the-tool.md
       - how-to/find-what-is-broken.md
       - how-to/verify-a-cluster.md
       - explanation/logs-and-output.md
   - Reference:
-      - Overview: reference/README.md
       - Service annotations: reference/annotations.md
       - cloud.conf: reference/cloud-conf.md
       - StorageClass parameters: reference/volume-parameters.md
@@ -107,7 +105,6 @@ nav:
       - Stuck volume states: reference/volume-states.md
       - reference/distributions.md
       - explanation/terms.md
-      - explanation/promises.md
       - CCM performance: explanation/scale.md
       - explanation/volumes-cost.md
       - explanation/recovery-times.md
@@ -120,7 +117,6 @@ nav:
           - States of volumes: developing/volume-decisions.md
           - Routes and nodes: developing/design-of-routes.md
           - CLI output: developing/design-of-the-tool.md
-          - Regression tests: developing/rarer-failures.md
       - Decisions:
           - Overview: adr/README.md
           - adr/0001-observe-plan-apply.md

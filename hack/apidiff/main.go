@@ -28,6 +28,7 @@ var releases = []release{
 	{commit: "006ab963ee0e1df361a7c97863a76db7396da8a7", unstable: "underlay/pkg/loadbalancer/"},
 	{commit: "ebc20bb06dfbc5df7bd1066336a21d976f86325b", moved: map[string]string{"internal/tool/snapshot": "internal/snapshot"}},
 	{commit: "6c221a4fdd49146d2b59710a936c1b97a850a594"},
+	{commit: "28dc150499e10cee48029fc85a8bedb5ca91af73"},
 }
 
 var errNoHistory = errors.New("the exported Go names were NOT checked")

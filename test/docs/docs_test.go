@@ -250,7 +250,7 @@ func TestPathsExist(t *testing.T) {
 
 // TestIndexes_Complete: every page of a folder is linked from its index.
 func TestIndexes_Complete(t *testing.T) {
-	for _, index := range []string{"docs/README.md", "docs/adr/README.md", "docs/reference/README.md"} {
+	for _, index := range []string{"docs/README.md", "docs/adr/README.md"} {
 		content, err := os.ReadFile(filepath.Join(root, index))
 		if err != nil {
 			t.Fatal(err)
@@ -259,8 +259,8 @@ func TestIndexes_Complete(t *testing.T) {
 		for _, p := range pages(t) {
 			within, err := filepath.Rel(folder, p.path)
 			inside := err == nil && !strings.HasPrefix(within, "..") && p.path != index
-			if folder == "docs" && strings.Count(within, "/") == 1 && (strings.HasPrefix(within, "adr/") || strings.HasPrefix(within, "reference/")) && filepath.Base(within) != "README.md" {
-				continue // those folders have their own index
+			if folder == "docs" && strings.HasPrefix(within, "adr/") && filepath.Base(within) != "README.md" {
+				continue // that folder has its own index
 			}
 			if inside && !strings.Contains(string(content), "("+within+")") {
 				t.Errorf("%s does not link %s", index, within)

@@ -29,7 +29,7 @@ func TestFailures_EachHasATest(t *testing.T) {
 // TestUsersPages_NameNoTestsOrCommits: a user has releases. A command that measures a figure may select tests.
 func TestUsersPages_NameNoTestsOrCommits(t *testing.T) {
 	forUsers := regexp.MustCompile(`^(README|CHANGELOG|SECURITY|charts/|docs/(how-to|explanation|reference|tutorial)/)`)
-	named := regexp.MustCompile("`Test[A-Z]\\w+`|27f3a70|0ab5aaf|006ab96|ebc20bb|6c221a4")
+	named := regexp.MustCompile("`Test[A-Z]\\w+`|27f3a70|0ab5aaf|006ab96|ebc20bb|6c221a4|28dc150")
 	for _, p := range pages(t) {
 		if found := named.FindString(strings.Join(p.prose, "\n")); found != "" && forUsers.MatchString(p.path) {
 			t.Errorf("%s names %s", p.path, found)

@@ -31,10 +31,13 @@ const fourth = "ebc20bb06dfbc5df7bd1066336a21d976f86325b"
 // fifth is the commit of 0.4.0.
 const fifth = "6c221a4fdd49146d2b59710a936c1b97a850a594"
 
+// sixth is the commit of 0.5.0.
+const sixth = "28dc150499e10cee48029fc85a8bedb5ca91af73"
+
 // eachRelease runs a subtest for each released commit.
 func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
 	t.Helper()
-	for _, commit := range []string{baseline, second, third, fourth, fifth} {
+	for _, commit := range []string{baseline, second, third, fourth, fifth, sixth} {
 		t.Run(commit[:7], func(t *testing.T) { test(t, commit) })
 	}
 }
