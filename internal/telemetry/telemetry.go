@@ -12,6 +12,8 @@ type Event struct {
 	Reason, Type, Object string
 	// Meaning is what happened, Advice what the reader should do.
 	Meaning, Advice string
+	// Until is the state in which the cause of a Warning on a Service, Node or PVC has ended.
+	Until State
 }
 
 // Metric declares one Prometheus metric.
