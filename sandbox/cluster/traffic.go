@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"underlay/internal/lists"
 	kube "underlay/sandbox/kubernetes"
 	simulator "underlay/sandbox/openstack"
 )
@@ -19,22 +20,40 @@ type traffic struct {
 	work    sync.WaitGroup
 
 	mu        sync.Mutex
-	addresses map[string]string // addresses of listeners, by their ids
-	pods      map[string]string // addresses of web servers, by those of members
+	addresses map[endpoint]string // addresses on this machine
+	pods      map[string]string   // addresses of web servers, by those of members
 	servers   []*http.Server
+}
+
+// endpoint is where clients in the cloud reach a listener. A load balancer that is recreated or replaced has the same
+// endpoints, and therefore the same addresses on this machine.
+type endpoint struct {
+	networkID, address string
+	protocol           string
+	port               int
+}
+
+// endpointOf prefers the floating IP to the VIP.
+func (t *traffic) endpointOf(b simulator.LoadBalancerState, l simulator.ListenerState) endpoint {
+	for _, ip := range t.cluster.Cloud.FloatingIPs() {
+		if ip.PortID == b.VIPPortID {
+			return endpoint{ip.NetworkID, ip.Address, l.Protocol, l.Port}
+		}
+	}
+	return endpoint{b.VIPNetworkID, b.VIPAddress, l.Protocol, l.Port}
 }
 
 // ProxyTraffic makes the load balancers of the simulated cloud forward traffic until Close.
 func (cl *Cluster) ProxyTraffic(ctx context.Context) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	t := &traffic{cluster: cl, stop: stop, addresses: map[string]string{}, pods: map[string]string{}}
+	t := &traffic{cluster: cl, stop: stop, addresses: map[endpoint]string{}, pods: map[string]string{}}
 	cl.mu.Lock()
 	cl.traffic = t
 	cl.mu.Unlock()
 	t.work.Go(func() {
 		cl.Cloud.ProxyTraffic(ctx, simulator.Traffic{
-			Listen: func(_ simulator.LoadBalancerState, l simulator.ListenerState) string {
-				return t.localAddress(ctx, l.ID)
+			Listen: func(b simulator.LoadBalancerState, l simulator.ListenerState) string {
+				return t.localAddress(ctx, t.endpointOf(b, l))
 			},
 			Member: func(m simulator.MemberState) string { return t.pod(ctx, m.Address) },
 		})
@@ -42,7 +61,7 @@ func (cl *Cluster) ProxyTraffic(ctx context.Context) {
 }
 
 // LocalAddress returns where a listener of the simulated cloud can be reached on this machine, or
-// "".
+// "". The address depends only on the listener's port and on the floating IP or, without one, the VIP.
 func (cl *Cluster) LocalAddress(listenerID string) string {
 	cl.mu.Lock()
 	t := cl.traffic
@@ -50,22 +69,28 @@ func (cl *Cluster) LocalAddress(listenerID string) string {
 	if t == nil {
 		return ""
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.addresses[listenerID]
+	for _, b := range cl.Cloud.LoadBalancers() {
+		if l := lists.First(b.Listeners, func(l simulator.ListenerState) bool { return l.ID == listenerID }); l != nil {
+			at := t.endpointOf(b, *l)
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			return t.addresses[at]
+		}
+	}
+	return ""
 }
 
-func (t *traffic) localAddress(ctx context.Context, id string) string {
+func (t *traffic) localAddress(ctx context.Context, at endpoint) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.addresses[id] == "" {
+	if t.addresses[at] == "" {
 		ports, err := kube.FreePorts(ctx, 1)
 		if err != nil {
 			return "" // it is asked again soon
 		}
-		t.addresses[id] = fmt.Sprintf("127.0.0.1:%d", ports[0])
+		t.addresses[at] = fmt.Sprintf("127.0.0.1:%d", ports[0])
 	}
-	return t.addresses[id]
+	return t.addresses[at]
 }
 
 // pod returns the address of the web server behind a member. It is started for the first request.

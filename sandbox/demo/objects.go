@@ -25,6 +25,12 @@ func (d *demo) openSecurityGroup() {
 	d.cluster.Cloud.AllowIngress(simulator.IngressSpec{From: netip.MustParsePrefix(sandbox.DefaultSubnet), Protocol: "tcp", PortMin: 30000, PortMax: 32767})
 }
 
+// addFlavors lets the user resize the load balancer.
+func (d *demo) addFlavors() {
+	d.cluster.Cloud.AddLoadBalancerFlavor("small", "amphora")
+	d.cluster.Cloud.AddLoadBalancerFlavor("large", "amphora")
+}
+
 // describeController stores the flags and the cloud.conf of the controller manager in a Deployment without replicas.
 func (d *demo) describeController(ctx context.Context) error {
 	const secret = "cloud-config"

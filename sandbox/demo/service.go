@@ -35,8 +35,8 @@ type serviceState struct {
 	addresses string
 	// members are the addresses of the first pool's members, by node.
 	members map[string]string
-	// localAddress is where the load balancer can be reached on this machine.
-	localAddress string
+	// url is where the Service's address can be reached on this machine.
+	url string
 }
 
 // serve creates the Service. An existing one belongs to the user, and is an error.
@@ -65,8 +65,8 @@ func (d *demo) readService(ctx context.Context) (serviceState, error) {
 	if err != nil && !apierrors.IsNotFound(err) {
 		return now, fmt.Errorf("read Service %s: %w", serviceName, err)
 	}
+	var addresses []string
 	if err == nil {
-		var addresses []string
 		for _, ingress := range s.Status.LoadBalancer.Ingress {
 			addresses = append(addresses, ingress.IP)
 		}
@@ -76,15 +76,24 @@ func (d *demo) readService(ctx context.Context) (serviceState, error) {
 		if strings.HasSuffix(b.Name, "_"+metav1.NamespaceDefault+"_"+serviceName) {
 			now.add(b, d.cluster)
 		}
+		if len(b.Listeners) > 0 && d.hasAddress(b, addresses) {
+			if local := d.cluster.LocalAddress(b.Listeners[0].ID); local != "" {
+				now.url = "http://" + local + "/"
+			}
+		}
 	}
 	return now, nil
 }
 
+// hasAddress reports whether one of the addresses is the VIP or the floating IP of a load balancer.
+func (d *demo) hasAddress(b simulator.LoadBalancerState, addresses []string) bool {
+	return slices.Contains(addresses, b.VIPAddress) || slices.ContainsFunc(d.cluster.Cloud.FloatingIPs(), func(ip simulator.FloatingIPState) bool {
+		return ip.PortID == b.VIPPortID && slices.Contains(addresses, ip.Address)
+	})
+}
+
 func (s *serviceState) add(b simulator.LoadBalancerState, world *sandbox.Cluster) {
 	s.balancer, s.status = b.Name, b.ProvisioningStatus
-	if len(b.Listeners) > 0 {
-		s.localAddress = world.LocalAddress(b.Listeners[0].ID)
-	}
 	if len(b.Pools) > 0 {
 		for _, m := range b.Pools[0].Members {
 			s.members[world.NodeAt(m.Address)] = fmt.Sprintf("%s:%d", m.Address, m.Port)
@@ -104,6 +113,8 @@ func (s *serviceState) problem(o sandbox.Observation) string {
 		return "Service " + serviceName + " has no address"
 	case s.status != "ACTIVE":
 		return "load balancer " + s.balancer + " is " + s.status
+	case s.url == "":
+		return "load balancer " + s.balancer + " does not accept connections yet"
 	case !slices.Equal(members, nodes):
 		return fmt.Sprintf("the members of load balancer %s are %v, not %v", s.balancer, members, nodes)
 	}
@@ -129,6 +140,7 @@ func serviceChanges(before, after serviceState) []change {
 		say("member", withNode(before.members[node], node), withNode(after.members[node], node))
 	}
 	say("address", before.addresses, after.addresses)
+	say("URL", before.url, after.url)
 	return all
 }
 
@@ -175,7 +187,7 @@ func (d *demo) showServiceChanges(ctx context.Context, began time.Time) error {
 
 // fetchPage fetches the page from the load balancer, like a user.
 func (d *demo) fetchPage(ctx context.Context) error {
-	url := "http://" + d.shownService.localAddress + "/"
+	url := d.shownService.url
 	d.screen.Line("")
 	d.screen.Note("# " + d.shownService.addresses + ":80 is reached on this machine as")
 	d.screen.Line("   " + d.screen.Paint(report.InkFaint, "$ curl "+url))
@@ -185,7 +197,7 @@ func (d *demo) fetchPage(ctx context.Context) error {
 		if page, err = fetch(ctx, url); err == nil && page != "" {
 			break
 		}
-		select { // the door opens within a moment
+		select { // the local port opens within a moment
 		case <-ctx.Done():
 			return errors.Join(fmt.Errorf("fetch the page of Service %s: %w", serviceName, ctx.Err()), err)
 		case <-time.After(100 * time.Millisecond):

@@ -78,6 +78,7 @@ func (d *demo) start(ctx context.Context) error {
 			return "", err
 		}
 		d.openSecurityGroup()
+		d.addFlavors()
 		return d.screen.Paint(link, d.cluster.URL+"/") + "  live page", nil
 	})
 	if err != nil {

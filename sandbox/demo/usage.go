@@ -116,7 +116,7 @@ func (d *demo) showUsage(ctx context.Context, awaitTool func() (string, error)) 
 		d.screen.Prose("       ", report.InkFaint, try[1])
 	}
 	d.screen.Line("")
-	d.screen.Line("   Service    " + d.screen.Paint(link, "http://"+d.shownService.localAddress+"/") + "  " + d.shownService.addresses + ":80, as reached from here")
+	d.screen.Line("   Service    " + d.screen.Paint(link, d.shownService.url) + "  " + d.shownService.addresses + ":80, as reached from here")
 	d.screen.Line("   Live page  " + d.screen.Paint(link, d.cluster.URL+"/"))
 	d.screen.Line("   Logs       " + d.cluster.LogDir())
 	d.screen.Line("")

@@ -23,7 +23,7 @@ var latencyProfiles = map[string]simulator.LatencyProfile{
 	},
 }
 
-// seedDemo creates the demo seed: a network behind a router, and servers with a route for their
+// seedDemo creates the demo seed: a network behind a router, load balancer flavors, and servers with a route for their
 // pods as long as the router accepts more.
 func (o *Options) seedDemo(cloud *simulator.Cloud) (routerID string) {
 	public := cloud.AddNetwork(simulator.NetworkSpec{Name: "public", Subnets: []string{"172.24.4.0/24"}, External: true})
@@ -35,6 +35,8 @@ func (o *Options) seedDemo(cloud *simulator.Cloud) (routerID string) {
 	routerID = cloud.AddRouter(simulator.RouterSpec{
 		Name: "kubernetes-router", SubnetIDs: nodes.SubnetIDs, ExternalNetworkID: public.ID,
 	})
+	cloud.AddLoadBalancerFlavor("small", "amphora")
+	cloud.AddLoadBalancerFlavor("large", "amphora")
 	room := o.MaxRoutes
 	if o.RouteQuota > 0 {
 		room = o.RouteQuota

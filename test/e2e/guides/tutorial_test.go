@@ -74,7 +74,10 @@ func TestTutorial(t *testing.T) {
 		{"3. Inspect the cluster", func(context.Context) bool { return strings.Count(routes(), "10.244.") == 3 }},
 		{"4. Delete a route", func(context.Context) bool { return strings.Contains(routes(), own) }},
 		{"5. Add your own route", func(context.Context) bool { return strings.Contains(routes(), foreign) }},
-		{"6. Remove a node", func(context.Context) bool {
+		{"6. Resize the load balancer", func(context.Context) bool {
+			return strings.Contains(shell(t, source+"\nkubectl get events --field-selector reason=LoadBalancerReplaced"), "service/web")
+		}},
+		{"7. Remove a node", func(context.Context) bool {
 			now := routes()
 			return !strings.Contains(now, own) && strings.Contains(now, foreign)
 		}},
