@@ -45,8 +45,9 @@ type observation struct {
 	parts   retry.Parts
 	notices []spec.Notice
 	// invalid is why the Service cannot have what it asks for; certain is what is known of that all the same.
-	invalid error
-	certain plan.Certain
+	invalid    error
+	certain    plan.Certain
+	references references
 	// denied is what it asks for and others have a claim to.
 	denied error
 	// project are all load balancers, without their parts.

@@ -93,7 +93,7 @@ func (seen *observation) explainRepair(history *buildHistory) {
 	}
 	switch {
 	case seen.health.Broken && (seen.ours() || seen.health.Unresponsive):
-		seen.broken = fmt.Errorf("load balancer %s %s. %s%s", b.Label(), seen.brokenState(), a.action(), a.nextStep(history))
+		seen.broken = fmt.Errorf("load balancer %s %s. %s%s", b.Label(), seen.brokenState(), a.action(), a.nextStep(seen.references.explain(history.err)))
 	case !seen.actual.Owned && seen.query.Request() != "":
 		notReplaced(true, "annotation %s has no effect, because the Service does not own load balancer %s; set it on the owner, or remove it", spec.Replace, b.ID)
 	case a.unchecked != nil:
@@ -103,7 +103,7 @@ func (seen *observation) explainRepair(history *buildHistory) {
 	case a.leads && a.atStandbyLimit():
 		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced yet. %s", b.ID, a.tooManyUnused())
 	case a.leads && a.Action != repair.Keep && history.err != nil:
-		notReplaced(!a.evidence.Requested, "load balancer %s still serves. %s. %s%s", b.ID, a.action(), lastAttempt(history.err), a.howToCancel())
+		notReplaced(!a.evidence.Requested, "load balancer %s still serves. %s. %s%s", b.ID, a.action(), lastAttempt(seen.references.explain(history.err)), a.howToCancel())
 	case a.leads && a.awaitsDeletion(history):
 		old := a.holderOfAddress()
 		notReplaced(true, "load balancer %s serves, but cannot get the private address %s back while the unused load balancer %s is %s. If that lasts, ask your OpenStack administrator to delete it",
@@ -152,7 +152,7 @@ func lastAttempt(err error) string {
 }
 
 // nextStep returns further sentences about a broken load balancer: what happens next, and what the user can do.
-func (a *assessment) nextStep(history *buildHistory) string {
+func (a *assessment) nextStep(lastFailure error) string {
 	const askOperators = ". Ask your OpenStack administrator to repair it"
 	bp := a.blueprint
 	switch {
@@ -160,8 +160,8 @@ func (a *assessment) nextStep(history *buildHistory) string {
 		return askOperators
 	case a.atStandbyLimit():
 		return ". " + a.tooManyUnused()
-	case a.Action != repair.Keep && history.err != nil:
-		return ". " + lastAttempt(history.err)
+	case a.Action != repair.Keep && lastFailure != nil:
+		return ". " + lastAttempt(lastFailure)
 	case a.Action != repair.Keep:
 		return ""
 	case bp.harm != nil:

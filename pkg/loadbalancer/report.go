@@ -32,7 +32,7 @@ func (c *Controller) reportServing(ctx context.Context, r *reconcile, end roundR
 
 	var patch servicePatch
 	if end.seen != nil {
-		end.err = end.seen.explainUsedVIPs(end.err)
+		end.err = end.seen.references.explain(end.seen.explainUsedVIPs(end.err))
 		res.status = patch.show(rec, end.seen, end.err)
 	}
 	if r.showsLack(end) {

@@ -42,6 +42,7 @@ func (c *Controller) resolve(ctx context.Context, seen *observation, set *certif
 	facts.StoredCertificates = seen.actual.Certificates
 	facts.Certificates = set.Choose(ctx, in.Cluster, seen.intent.Secrets(), b, listErr)
 
+	seen.references = references{in.Service.Annotations, facts}
 	seen.intent = seen.intent.Recording(facts)
 	confined := false
 	if seen.exposed() {

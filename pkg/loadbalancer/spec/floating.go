@@ -193,11 +193,11 @@ func (r *resolver) floatingSubnets(intent *tree.DesiredFloatingIP) {
 	case choice.id != "":
 		intent.SubnetIDs = []string{choice.id}
 		if s := r.facts.subnet(choice.id); s != nil && s.NetworkID != network && intent.Address == "" {
-			r.rejectFloatingIP(intent, Problem{floatSubnetID, choice.id, "is not a subnet of network " + network, "choose a subnet of that network, or set floating-network-id"})
+			r.rejectSubnetChoice(intent, Problem{floatSubnetID, choice.id, "is not a subnet of network " + network, "choose a subnet of that network, or set floating-network-id"})
 		}
 	case choice != selector{} && intent.Address == "":
 		if intent.SubnetIDs = choice.match(r.facts.subnetsIn(network, v1.IPv4Protocol)); len(intent.SubnetIDs) == 0 {
-			r.rejectFloatingIP(intent, Problem{choice.from(), "", "no IPv4 subnet of network " + network + " has " + choice.String(), "correct the subnet selection in the class, the annotations or cloud.conf"})
+			r.rejectSubnetChoice(intent, Problem{choice.from(), "", "no IPv4 subnet of network " + network + " has " + choice.String(), "correct the subnet selection in the class, the annotations or cloud.conf"})
 		}
 	}
 	for _, id := range intent.SubnetIDs {
@@ -205,6 +205,15 @@ func (r *resolver) floatingSubnets(intent *tree.DesiredFloatingIP) {
 			intent.CIDRs = append(intent.CIDRs, s.CIDR)
 		}
 	}
+}
+
+// rejectSubnetChoice is rejectFloatingIP for a choice that matches no subnet. If the annotated network is not external,
+// that is the mistake.
+func (r *resolver) rejectSubnetChoice(intent *tree.DesiredFloatingIP, p Problem) {
+	if named := r.floating.network; named.key != "" && len(r.facts.ExternalNetworks) > 0 && !r.facts.externalNetwork(intent.NetworkID) {
+		p = Problem{named.key, intent.NetworkID, "is not an external network", "choose one from `openstack network list --external`"}
+	}
+	r.rejectFloatingIP(intent, p)
 }
 
 // rejectFloatingIP records why no floating IP can be created. That is a problem only while
