@@ -24,32 +24,32 @@ var (
 		Advice:  "None. Set router-id in cloud.conf to pin the router.",
 	}
 	eventRouterChanged = telemetry.Event{
-		Reason: "RouterChanged", Type: v1.EventTypeWarning, Object: "Node",
+		Reason: "RouterChanged", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
 		Meaning: "Pod routes now use a different router. The old routes are kept, because subnets may still use that router. Reported on the first node by name.",
 		Advice:  "Once the old router is unused, [remove its pod routes](../how-to/share-a-router.md#add-or-remove-static-routes).",
 	}
 	eventRoutesBlocked = telemetry.Event{
-		Reason: "RoutesBlocked", Type: v1.EventTypeWarning, Object: "Node",
+		Reason: "RoutesBlocked", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.NetworkAvailable,
 		Meaning: "No routes can be added because the router is missing, ambiguous or inaccessible. Reported on each waiting node, or else the first node by name.",
 		Advice:  "Follow the message. Existing routes are not affected.",
 	}
 	eventRouteLimit = telemetry.Event{
-		Reason: "RouteLimitReached", Type: v1.EventTypeWarning, Object: "Node",
+		Reason: "RouteLimitReached", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Routed,
 		Meaning: "The node's route cannot be added because the router is full.",
 		Advice:  "[Raise the route limit](../how-to/raise-the-route-limit.md) or use on-link routes.",
 	}
 	eventPairLimit = telemetry.Event{
-		Reason: "AddressPairLimitReached", Type: v1.EventTypeWarning, Object: "Node",
+		Reason: "AddressPairLimitReached", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Routed,
 		Meaning: "The node's port has reached Neutron's limit for allowed address pairs, so it drops pod traffic.",
 		Advice:  "Remove unused pairs from the port, allow one range that covers the cluster CIDR, raise max_allowed_address_pair in neutron.conf, or turn port security off on the port.",
 	}
 	eventRouteInDoubt = telemetry.Event{
-		Reason: "RouteInDoubt", Type: v1.EventTypeWarning, Object: "Node",
+		Reason: "RouteInDoubt", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
 		Meaning: "The node keeps its route, although its pod CIDR is outside --cluster-cidr or overlaps a subnet or another Node's CIDR, or its port is not visible.",
 		Advice:  "In the first case, use the same --cluster-cidr as kube-controller-manager. In the others, fix the cause, because a lost route would not be restored.",
 	}
 	eventForeignNextHop = telemetry.Event{
-		Reason: "ForeignNextHop", Type: v1.EventTypeWarning, Object: "Node",
+		Reason: "ForeignNextHop", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Routed,
 		Meaning: "The router sends addresses of the node's pod CIDR to a port outside the cluster. A node without a route gets none and stays unavailable. A node with a route loses part of its pod traffic.",
 		Advice:  "[Use a different cluster CIDR, or remove that route](../how-to/share-a-router.md#overlapping-pod-cidrs) if it is unused.",
 	}

@@ -13,12 +13,12 @@ import (
 
 var (
 	eventPairRestored = telemetry.Event{
-		Reason: "AddressPairRestored", Type: v1.EventTypeWarning, Object: "Node",
+		Reason: "AddressPairRestored", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
 		Meaning: "Underlay restored a deleted allowed address pair. Pod traffic was dropped in the meantime.",
 		Advice:  "Check your [Terraform or Cluster API settings](../how-to/live-with-a-provisioner.md).",
 	}
 	eventRouteRestored = telemetry.Event{
-		Reason: "RouteRestored", Type: v1.EventTypeWarning, Object: "Node",
+		Reason: "RouteRestored", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
 		Meaning: "Underlay restored a deleted route. The node's pods were unreachable in the meantime.",
 		Advice:  "Check for tools that overwrite the router's routes, and for clusters with overlapping CIDRs.",
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 var eventTurnedOff = telemetry.Event{
-	Reason: "PodRoutesOff", Type: v1.EventTypeWarning, Object: "Node",
+	Reason: "PodRoutesOff", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.RoutesConfigured,
 	Meaning: "The cluster has pod routes, but `--cluster-cidr` or the `[Route]` section is missing now, for example after a `helm upgrade` without the earlier values. New nodes get no route. Recorded on each node without a route, else on the node whose name sorts first.",
 	Advice:  "Restore the setting. If you no longer use pod routes, set `--configure-cloud-routes=false`.",
 }

@@ -13,12 +13,12 @@ import (
 // The events of the controller; each says what it means.
 var (
 	Gone = telemetry.Event{
-		Reason: "LoadBalancerGone", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "LoadBalancerGone", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Synced,
 		Meaning: "The load balancer was deleted outside Kubernetes. Underlay recreates it and reuses the floating IP if possible.",
 		Advice:  "Find out who deleted it.",
 	}
 	AddressChanged = telemetry.Event{
-		Reason: "LoadBalancerAddressChanged", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "LoadBalancerAddressChanged", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Expired,
 		Meaning: "Another port took the private or IPv6 address while the load balancer was being recreated.",
 		Advice:  "Update your clients. Use `port-id` to reserve an address.",
 	}
@@ -28,14 +28,14 @@ var (
 		Advice:  "If you no longer need the address, release it with the command in the message.",
 	}
 	NameTaken = telemetry.Event{
-		Reason: "LoadBalancerNameTaken", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "LoadBalancerNameTaken", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Expired,
 		Meaning: "A load balancer with this name has another or an unknown owner, so the Service gets a new one.",
 		Advice: "Use a unique `--cluster-name`. " +
 			"If the load balancer belongs to this cluster, stop the cloud controller manager and run `openstack loadbalancer set --tag underlay_cluster_UID --tag underlay_unwatched ID` with the UID of `kube-system`. " +
 			"Set `loadbalancer.openstack.org/load-balancer-id` to that ID and restart. Underlay then deletes the new load balancer.",
 	}
 	Failed = telemetry.Event{
-		Reason: "LoadBalancerFailed", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "LoadBalancerFailed", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Synced,
 		Meaning: "The load balancer is in ERROR or accepts no updates. It may still forward traffic.",
 		Advice:  "Check `SyncLoadBalancerFailed`, and see [Troubleshooting](../how-to/load-balancers-do-not-work.md#loadbalancerfailed-load-balancer-is-in-error).",
 	}
@@ -45,7 +45,7 @@ var (
 		Advice:  "Update any manifests that contain the old `load-balancer-id`.",
 	}
 	NotReplaced = telemetry.Event{
-		Reason: "LoadBalancerNotReplaced", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "LoadBalancerNotReplaced", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Synced,
 		Meaning: "A replacement failed or would break the Service. The current load balancer is kept.",
 		Advice:  "Fix the cause, or remove `loadbalancer.openstack.org/replace` to stop retrying.",
 	}
@@ -55,23 +55,23 @@ var (
 		Advice:  "Use annotations to change them.",
 	}
 	AdoptionPaused = telemetry.Event{
-		Reason: "LoadBalancerAdoptionPaused", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "LoadBalancerAdoptionPaused", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Expired,
 		Meaning: "Adoption is paused while another load balancer is in ERROR, because tagging could break this one too. It still works and receives updates.",
 		Advice:  "Ask your OpenStack administrator to repair the failed load balancer and check the other amphorae.",
 	}
 	Incomplete = telemetry.Event{
-		Reason: "LoadBalancerIncomplete", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "LoadBalancerIncomplete", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Synced,
 		Meaning: "Parts of an ACTIVE load balancer are in ERROR, or have been in PENDING_CREATE for over two minutes. Underlay updates or recreates them. " +
 			"Known causes are a failed amphora and provider bugs from Wallaby to early Zed releases. The event also reports a QoS policy that could not be copied to a replacement.",
 		Advice: "If this recurs, ask your OpenStack administrator to check the provider's log.",
 	}
 	MembersRefused = telemetry.Event{
-		Reason: "LoadBalancerMembersRefused", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "LoadBalancerMembersRefused", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Synced,
 		Meaning: "Octavia rejected some members. The accepted ones receive traffic, and obsolete ones are still removed.",
 		Advice:  "Depending on the message, raise the member quota, narrow `node-selector` or correct `member-subnet-id`.",
 	}
 	Unhealthy = telemetry.Event{
-		Reason: "LoadBalancerUnhealthy", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "LoadBalancerUnhealthy", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Online,
 		Meaning: "The operating status changed to DEGRADED, ERROR or OFFLINE. DEGRADED is expected with `externalTrafficPolicy: Local` and is not reported then.",
 		Advice:  "[Check the members](../how-to/load-balancers-do-not-work.md#loadbalancerunhealthy-degraded-or-error).",
 	}
@@ -81,17 +81,17 @@ var (
 		Advice:  "Change the Service instead of its load balancer.",
 	}
 	GroupRestored = telemetry.Event{
-		Reason: "SecurityGroupRestored", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "SecurityGroupRestored", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Expired,
 		Meaning: "Underlay restored a managed security group or rule that was removed. Traffic may have been blocked in the meantime.",
 		Advice:  "Check your [Terraform settings](../how-to/live-with-a-provisioner.md), and exclude `lb-sg-` groups from cleanup scripts.",
 	}
 	NotSynced = telemetry.Event{
-		Reason: "SyncLoadBalancerFailed", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "SyncLoadBalancerFailed", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Synced,
 		Meaning: "Part of the Service's configuration could not be applied. The rest keeps working.",
 		Advice:  "See [Troubleshooting load balancers](../how-to/load-balancers-do-not-work.md).",
 	}
 	Exposed = telemetry.Event{
-		Reason: "InternalServiceBesideFloatingIP", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "InternalServiceBesideFloatingIP", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Private,
 		Meaning: "An internal Service shares a load balancer that has a floating IP. If possible, access is limited to the project's subnets, pods and private source ranges. " +
 			"Otherwise, the message says that the Service is exposed.",
 		Advice: "Remove `loadbalancer.openstack.org/load-balancer-id` from this Service or, if it is the owner, from the others. " +
@@ -103,17 +103,17 @@ var (
 		Advice:  "None.",
 	}
 	CertificateExpires = telemetry.Event{
-		Reason: "CertificateExpires", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "CertificateExpires", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Expired,
 		Meaning: "The certificate expires soon and has no usable replacement. This is reported once, when two weeks or a fifth of its lifetime remain, whichever is shorter.",
 		Advice:  "Renew the certificate. If the Secret is already up to date, check for `CertificateNotUsed`.",
 	}
 	CertificateLeft = telemetry.Event{
-		Reason: "CertificateLeft", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "CertificateLeft", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Expired,
 		Meaning: "Underlay is not allowed to delete an unused certificate from Barbican. The Service is not affected.",
 		Advice:  "Run the command in the message, and add the [access rules for TLS](../how-to/create-a-credential.md#access-rules).",
 	}
 	PodsWait = telemetry.Event{
-		Reason: "PodsWaitForLoadBalancer", Type: v1.EventTypeWarning, Object: "Service",
+		Reason: "PodsWaitForLoadBalancer", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.PodsAdmitted,
 		Meaning: "Pods have waited more than a minute for the `loadbalancer.openstack.org/member` readiness gate, which blocks rolling updates.",
 		Advice:  "Fix the cause in the message. Remove the gate from pods that must become ready without the load balancer.",
 	}

@@ -25,23 +25,23 @@ const followMessage = "Apply the fix in the message. The request is retried auto
 
 var (
 	eventOrphan = telemetry.Event{
-		Reason: "VolumeAttachmentOrphaned", Type: "Warning", Object: "PersistentVolumeClaim",
+		Reason: "VolumeAttachmentOrphaned", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Expired,
 		Meaning: "Cinder still showed the volume as attached to a server that no longer exists in Nova. The attachment is removed, and the volume can be used elsewhere.",
 		Advice:  "None. If it happens often, ask your OpenStack administrator why servers are deleted without detaching their volumes.",
 	}
 	eventHeld = telemetry.Event{
-		Reason: "VolumeHeld", Type: "Warning", Object: "PersistentVolumeClaim",
+		Reason: "VolumeHeld", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Attached,
 		Meaning: "A server keeps the volume, so that it can neither be detached nor used elsewhere: the server is locked or in a state in which Nova detaches no volumes, " +
 			"its hypervisor does not answer, its guest does not release the disk, or Nova and Cinder disagree about the attachment.",
 		Advice: followMessage + " Until then no other server may write to the volume.",
 	}
 	eventNotAttached = telemetry.Event{
-		Reason: "VolumeNotAttached", Type: "Warning", Object: "PersistentVolumeClaim",
+		Reason: "VolumeNotAttached", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Attached,
 		Meaning: "The volume cannot be attached to the node of its Pod without intervention. The cause is the status of the volume or the node's server.",
 		Advice:  followMessage,
 	}
 	eventNotCreated = telemetry.Event{
-		Reason: "VolumeNotCreated", Type: "Warning", Object: "PersistentVolumeClaim",
+		Reason: "VolumeNotCreated", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Bound,
 		Meaning: "The volume cannot be created without intervention: a quota is used up, Cinder keeps failing, or the volume or its source stays in a status for too long.",
 		Advice:  followMessage,
 	}
@@ -51,12 +51,12 @@ var (
 		Advice:  followMessage,
 	}
 	eventNotGrown = telemetry.Event{
-		Reason: "VolumeNotExtended", Type: "Warning", Object: "PersistentVolumeClaim",
+		Reason: "VolumeNotExtended", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Resized,
 		Meaning: "The volume cannot be resized without intervention. The data and the old size are unchanged.",
 		Advice:  followMessage,
 	}
 	eventNotModified = telemetry.Event{
-		Reason: "VolumeNotModified", Type: "Warning", Object: "PersistentVolumeClaim",
+		Reason: "VolumeNotModified", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Modified,
 		Meaning: "The volume cannot get the type or the metadata of its VolumeAttributesClass without intervention.",
 		Advice:  followMessage,
 	}
@@ -71,17 +71,17 @@ var (
 		Advice:  followMessage,
 	}
 	eventZoneHasNoNode = telemetry.Event{
-		Reason: "VolumeZoneHasNoNode", Type: "Warning", Object: "PersistentVolumeClaim",
+		Reason: "VolumeZoneHasNoNode", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Schedulable,
 		Meaning: "The parameter `availability` of the StorageClass has put the volume into a zone that none of the nodes for the PVC is in. Its Pod stays Pending until a node is there.",
 		Advice:  "If volumes attach across zones, set `ignore-volume-az=true` in `[BlockStorage]`, and create the PVC again. Otherwise correct the StorageClass, or add a node in that zone.",
 	}
 	eventInOtherZone = telemetry.Event{
-		Reason: "VolumeInOtherZone", Type: "Warning", Object: "PersistentVolumeClaim",
+		Reason: "VolumeInOtherZone", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Expired,
 		Meaning: "The volume is not in the zone that Kubernetes preferred, because its source is in another zone or Cinder does not offer that zone. Its Pod can only run in the volume's zone.",
 		Advice:  "None, if the Pod runs. Otherwise restore a backup, which works in every zone.",
 	}
 	eventRestoreUncertain = telemetry.Event{
-		Reason: "RestoredDataUncertain", Type: "Warning", Object: "PersistentVolumeClaim",
+		Reason: "RestoredDataUncertain", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Expired,
 		Meaning: "A backup is restored under conditions in which Cinder's Ceph backup driver can return wrong data without an error. The message names the condition.",
 		Advice:  "Check the restored data before you rely on it. If the message names an access rule, add it to the driver's credentials.",
 	}
@@ -96,7 +96,7 @@ var (
 		Advice:  "None.",
 	}
 	eventUnknownParameter = telemetry.Event{
-		Reason: "UnknownParameter", Type: "Warning", Object: "PersistentVolumeClaim, VolumeSnapshot or VolumeGroupSnapshotContent",
+		Reason: "UnknownParameter", Type: "Warning", Object: "PersistentVolumeClaim, VolumeSnapshot or VolumeGroupSnapshotContent", Until: telemetry.Expired,
 		Meaning: "The driver does not recognize a parameter or a PVC annotation. The message suggests the correct name. " +
 			"The volume or snapshot is created without it; only a VolumeAttributesClass is refused.",
 		Advice: "Correct the name. Parameters are immutable, so recreate the object that has them. Existing volumes are not affected.",
