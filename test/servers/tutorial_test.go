@@ -5,7 +5,6 @@ package servers_test
 import (
 	"flag"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -77,6 +76,7 @@ func newLab(t *testing.T, offer func(*testing.T, programs)) *lab {
 	t.Cleanup(release)
 	l := &lab{operator: newOperator(t, built, name), page: readTutorial(t), cloud: login(t, testbed.User, name)}
 	serveOutside(t, l.outside, l.cloud)
+	l.restartCrashedServers()
 	t.Cleanup(func() { l.afterFailure(l.page.destroy) })
 	return l
 }
@@ -210,8 +210,7 @@ func (l *lab) rebootHard() {
 	const bootIDs = `kubectl --kubeconfig kubeconfig --request-timeout 20s get nodes -o 'jsonpath={..bootID}'`
 	before := strings.Fields(l.until("the nodes name their boots", bootIDs))
 	for _, server := range list(l.t, l.cloud, "compute", "/servers", "servers") {
-		reboot := map[string]map[string]string{"reboot": {"type": "HARD"}}
-		must(l.t, l.cloud.Do(l.t.Context(), http.MethodPost, "compute", "/servers/"+server.ID+"/action", reboot, nil))
+		must(l.t, l.rebootServer(l.t.Context(), server.ID))
 	}
 	l.until("both nodes have booted again", "ids=$("+bootIDs+`); grep -vE '`+strings.Join(before, "|")+`' <<<"$ids"`)
 	l.until("all pods are ready", "kubectl --kubeconfig kubeconfig wait --for=condition=Ready --timeout=1m pods --all --all-namespaces")
