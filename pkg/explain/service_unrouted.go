@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/util/sets"
-
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/text"
@@ -14,7 +12,7 @@ import (
 )
 
 // toUnroutedPod checks the way from the load balancer to a pod outside the pod CIDRs of its node. Pod routes do not
-// lead there, but the cluster may have another way.
+// lead there, but the cluster may have another way, so only failed health checks make this more than a warning.
 func (w *way) toUnroutedPod(host *nodeFacts, pod netip.Prefix) Hop {
 	address := pod.Addr().String()
 	if w.hasPortOfItsOwn(address) {
@@ -30,11 +28,16 @@ func (w *way) toUnroutedPod(host *nodeFacts, pod netip.Prefix) Hop {
 		}
 	}
 	h := unroutedPodHop(host, address)
-	if w.answering.Has(address) { // Octavia also shows a new member as ONLINE, until its checks have failed
+	switch w.health[address] {
+	case tree.Unhealthy:
+		h.Evidence += " and fails its health checks"
+		return h
+	case tree.Online: // Octavia also shows a new member as ONLINE, until its checks have failed
 		h.Evidence += ", but passes its health checks"
-		return h.asWarning()
+	default:
 	}
-	return h
+	h.Cause += " The pods are reachable only if they are routed in another way, such as BGP."
+	return h.asWarning()
 }
 
 func unroutedPodHop(host *nodeFacts, address string) Hop {
@@ -73,12 +76,12 @@ func (f *nodeFacts) bestRoute(address netip.Prefix) *neutron.TableRoute {
 	return &routes[len(routes)-1]
 }
 
-// answeringAt returns the addresses of a port's members that pass health checks.
-func (ba *backends) answeringAt(key tree.Key) sets.Set[string] {
-	all := sets.New[string]()
+// healthAt returns the operating status of a port's members that have health checks, by address.
+func (ba *backends) healthAt(key tree.Key) map[string]tree.Operating {
+	all := map[string]tree.Operating{}
 	for _, b := range Pointers(ba.all) {
-		if b.key == key && b.monitored && b.member.Operating == tree.Online {
-			all.Insert(b.member.Address)
+		if b.key == key && b.monitored {
+			all[b.member.Address] = b.member.Operating
 		}
 	}
 	return all

@@ -52,17 +52,17 @@ func TestService_PodsOutsidePodCIDR(t *testing.T) {
 		state     explain.State
 		want      want
 	}{
-		"all pods":                   {false, func(w *cluster) { w.readdressPods(pod, "10.0.1.17") }, explain.Broken, outside},
+		"all pods":                   {false, func(w *cluster) { w.readdressPods(pod, "10.0.1.17") }, explain.Degraded, want{"node to pod", "such as BGP", "ipam.mode=kubernetes"}},
 		"one pod":                    {false, func(w *cluster) { w.readdressPods(pod) }, explain.Degraded, outside},
 		"health checks pass":         {true, func(w *cluster) { w.readdressPods(pod, "10.0.1.17") }, explain.Degraded, outside},
 		"health checks fail":         {true, func(w *cluster) { w.readdressPods(pod, "10.0.1.17"); w.members("ERROR") }, explain.Broken, outside},
-		"in each other's CIDR":       {false, func(w *cluster) { w.readdressPods("10.244.1.9", "10.244.0.9") }, explain.Broken, outside},
+		"in each other's CIDR":       {false, func(w *cluster) { w.readdressPods("10.244.1.9", "10.244.0.9") }, explain.Degraded, outside},
 		"another's CIDR, and a pair": {false, func(w *cluster) { w.readdressPods("10.244.1.9"); allowPair(w, "10.244.0.0/16") }, explain.Degraded, outside},
 		"another node's address":     {false, func(w *cluster) { w.readdressPods(w.servers[1].Addresses[0]) }, explain.Degraded, outside},
 		"a node without pod CIDR": {false, func(w *cluster) {
 			w.changeNode(func(n *v1.Node) { n.Spec.PodCIDR, n.Spec.PodCIDRs = "", nil })
-			w.routes()
-		}, explain.Broken, want{"node to pod", "pod CIDRs", "--allocate-node-cidrs"}},
+			w.readdressPods(pod)
+		}, explain.Degraded, want{"node to pod", "pod CIDRs", "--allocate-node-cidrs"}},
 		"host network":               {false, func(w *cluster) { w.readdressPods(ownNode(w)) }, explain.OK, want{}},
 		"an administrator's route":   {false, routed(pool, ownNode), explain.OK, want{}},
 		"a route without a pair":     {false, func(w *cluster) { w.readdressPods(pod); w.route(pool, ownNode(w)) }, explain.Degraded, outside},
@@ -81,9 +81,15 @@ func TestService_PodsOutsidePodCIDR(t *testing.T) {
 				w.service(direct)
 				tt.arrange(w)
 				chain := w.web()
-				at := slices.IndexFunc(chain.Hops, func(h explain.Hop) bool { return h.Hop == "node to pod" })
+				isWay := func(h explain.Hop) bool { return h.Hop == "node to pod" }
+				at := slices.IndexFunc(chain.Hops, isWay)
 				if got := chain.Hops[at].State; got != tt.state {
 					t.Errorf("got %s, want %s in\n%s", got, tt.state, show(chain))
+				}
+				survey, err := w.reader().Survey(t.Context(), "shop")
+				w.must(err)
+				if outages := survey.Services[0].Outages; slices.ContainsFunc(outages, isWay) != (tt.state == explain.Broken) {
+					t.Errorf("got the outages %v with the state %s", outages, tt.state)
 				}
 				if tt.want != (want{}) {
 					w.check(chain, nil, tt.want)

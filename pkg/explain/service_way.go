@@ -23,8 +23,8 @@ type way struct {
 	// entries are the nodes that pass connections on. direct: the load balancer sends to the pods itself.
 	entries []*nodeFacts
 	direct  bool
-	// answering are the addresses of the members that pass health checks.
-	answering sets.Set[string]
+	// health has the results of the members' health checks, by address.
+	health map[string]tree.Operating
 	// checked has the hop of each flow at a port, since many pods share them.
 	checked map[portFlow]Hop
 	// These spare each pod a look at every entry.
@@ -102,7 +102,7 @@ func (ba *backends) families(key tree.Key) sets.Set[netip.Prefix] {
 }
 
 func (f *serviceFacts) wayOf(port v1.ServicePort, m *backends) *way {
-	w := &way{serviceFacts: f, port: port, direct: f.served() && port.NodePort == 0, answering: m.answeringAt(keyOf(port)), checked: map[portFlow]Hop{}}
+	w := &way{serviceFacts: f, port: port, direct: f.served() && port.NodePort == 0, health: m.healthAt(keyOf(port)), checked: map[portFlow]Hop{}}
 	if f.served() {
 		w.entries = f.hostsOf(m, func(b *backend) bool { return b.key == keyOf(port) && b.node != nil })
 	} else {
