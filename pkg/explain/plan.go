@@ -71,7 +71,7 @@ func (s *tracer) dryRun(ctx context.Context, service *v1.Service) (previews, err
 	}
 	var unreadSecrets sync.Map // the error, by namespace
 	options := loadbalancer.Options{
-		Config: s.Config.LoadBalancer, Classes: s.Config.LoadBalancerClasses, ClusterCIDRs: s.ClusterCIDRs, ClusterName: s.ClusterName, Certificates: s.Cloud,
+		Config: s.Config.LoadBalancer, Classes: s.Config.LoadBalancerClasses, ClusterCIDRs: s.ClusterCIDRs, ClusterName: s.ClusterName, Certificates: dryRunCloud{s.Cloud, s.read},
 		Secrets: func(ctx context.Context, namespace, name string) (*v1.Secret, error) {
 			secret, err := secrets.Get(ctx, s.Kubernetes, namespace, name)
 			if err != nil {

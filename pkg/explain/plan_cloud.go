@@ -68,3 +68,10 @@ func (c dryRunCloud) SecurityGroups(ctx context.Context, name string) ([]tree.Se
 	}
 	return owned(c.read.GroupsNamed(ctx, name))
 }
+
+// StoredCertificates implements cloudapi.Certificates.
+func (c dryRunCloud) StoredCertificates(ctx context.Context, name string) ([]tree.Certificate, error) {
+	return owned(snapshot.Optional(ctx, c.read, "certificates "+name, func(ctx context.Context) ([]tree.Certificate, error) {
+		return c.Cloud.StoredCertificates(ctx, name)
+	}))
+}

@@ -30,7 +30,7 @@ func (c *Cloud) Explain(err error) error {
 	case errors.As(err, &untrusted):
 		return fmt.Errorf("%s\nname the cloud's CA in %s: ca-file in cloud.conf, cacert in clouds.yaml, or OS_CACERT", cloud.Text(answer), source)
 	case errors.Is(err, cloud.ErrUnavailable) && answer.Status == 0:
-		return fmt.Errorf("%s\nthe cloud is down, or only the cluster reaches this address: try --os-cloud NAME with a public one", cloud.Text(answer))
+		return fmt.Errorf("%s\nthis OpenStack API is down, or only the cluster can reach its address: try --os-cloud NAME with a public endpoint", cloud.Text(answer))
 	}
 	return err
 }

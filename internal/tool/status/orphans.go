@@ -42,32 +42,36 @@ func readProject(ctx context.Context, read *snapshot.Snapshot) (p leftovers.Proj
 	return p, true, errors.Join(unlessAbsent(pools.Err), unlessAbsent(addresses.Err), unlessAbsent(groups.Err))
 }
 
-// readOrphans returns those of a namespace, or for "" all. A cloud without Octavia has none.
-func readOrphans(ctx context.Context, reader *explain.Reader, read *snapshot.Snapshot, namespace string) ([]Orphan, error) {
-	all := []Orphan{}
+// readOrphans fills in the orphans. A cloud without Octavia has none.
+func (s *reading) readOrphans(ctx context.Context) error {
+	reader, read, r := s.reader, s.read, &s.report
+	r.Orphans = []Orphan{}
 	if !reader.Config.LoadBalancer.Enabled || absent(read.Balancers(ctx, "").Err) {
-		return all, nil
+		return nil
 	}
 	project, known, unread := readProject(ctx, read)
 	if !known {
-		return all, unread
+		return unread
 	}
-	certificates := snapshot.Once(ctx, read, "certificates", func(ctx context.Context) ([]tree.Certificate, error) {
+	certificates := snapshot.Optional(ctx, read, "all certificates", func(ctx context.Context) ([]tree.Certificate, error) {
 		return reader.Cloud.StoredCertificates(ctx, "")
 	})
+	if err := unlessAbsent(certificates.Err); err != nil && !errors.Is(err, cloud.ErrNotFound) {
+		r.CertificatesNotChecked = cloud.Text(err)
+	}
 	// A Service is created before its objects, so the Services are read again, after the cloud.
 	services, err := connect.ListServices(ctx, reader.Kubernetes)
 	if err != nil {
-		return all, fmt.Errorf("look for orphans: %w", err)
+		return fmt.Errorf("look for orphans: %w", err)
 	}
 	cluster := owner.Cluster{Name: reader.ClusterName, UID: read.ClusterUID(ctx).Value, Alias: explain.Alias(services)}
 	orphans, _ := leftovers.FindOrphans(project, certificates.Value, leftovers.Running{Cluster: cluster, Services: services})
 	for _, orphan := range orphans {
-		if inNamespace(orphan.Service, namespace) {
-			all = append(all, Orphan(orphan))
+		if inNamespace(orphan.Service, s.namespace) {
+			r.Orphans = append(r.Orphans, Orphan(orphan))
 		}
 	}
-	return all, unread
+	return unread
 }
 
 // absent reports whether an error says that the cloud or the credential lacks a feature.

@@ -164,7 +164,7 @@ func (s *reading) readPaths(ctx context.Context) error {
 	var noSurvey, noOrphans error
 	snapshot.Together(
 		func() { noSurvey = s.survey(ctx) },
-		func() { s.report.Orphans, noOrphans = readOrphans(ctx, s.reader, s.read, s.namespace) },
+		func() { noOrphans = s.readOrphans(ctx) },
 	)
 	return errors.Join(noSurvey, noOrphans, s.failures(ctx))
 }

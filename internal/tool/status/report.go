@@ -29,6 +29,8 @@ type Report struct {
 	Events []explain.Warning `json:"warningEvents,omitempty"`
 	// NotChecked names the hops of explain that could not be read.
 	NotChecked []string `json:"notChecked,omitempty"`
+	// CertificatesNotChecked is the error of Barbican, without which Orphans has no certificates.
+	CertificatesNotChecked string `json:"certificatesNotChecked,omitempty"`
 }
 
 // Unknown is the status of what could not be read.

@@ -32,6 +32,10 @@ func (r *Report) show(out io.Writer, p *report.Page, target connect.Options) {
 	showOutages(out, narrow, p.Paint("Warnings", color.FgYellow, color.Bold), lists.Filter(r.Warnings, r.hasOtherCause))
 	explaincmd.ShowWarnings(out, narrow, r.Events, explaincmd.KindService)
 	showNotChecked(out, narrow, r.NotChecked, target)
+	if r.CertificatesNotChecked != "" {
+		report.Line(out, "")
+		narrow.Print(out, "Orphaned certificates are not listed, because the request to Barbican failed: %s", r.CertificatesNotChecked)
+	}
 }
 
 func (r *Report) showCannotStart(out io.Writer, p *report.Page) {

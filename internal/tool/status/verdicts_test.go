@@ -201,3 +201,19 @@ func TestVolumes_WithoutAny(t *testing.T) {
 		t.Errorf("got %v, %v and %d calls", got, err, len(w.Cloud.Calls()))
 	}
 }
+
+func TestStatus_BarbicanDown(t *testing.T) {
+	for _, kind := range []simulator.FaultKind{simulator.DropBefore, simulator.FailBefore, simulator.Hang} {
+		t.Run(kind.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := &living{tooltest.NewBubbleLiving(t)}
+				w.Monitored()
+				w.Healthy()
+				w.Cloud.AddFault(simulator.Fault{Match: "GET */secrets", Kind: kind})
+				if got := w.text(w.options()); !strings.Contains(got, "4/4") || !strings.Contains(got, "Barbican") || strings.Contains(got, "Not checked") {
+					t.Errorf("got\n%s", got)
+				}
+			})
+		})
+	}
+}
