@@ -287,3 +287,20 @@ func TestDriver_Crashes(t *testing.T) {
 		})
 	}
 }
+
+func TestService_ClassWithoutController(t *testing.T) {
+	for name, tt := range map[string]struct {
+		age  time.Duration
+		want want
+	}{
+		"new":     {time.Second, want{cause: "has assigned an address yet"}},
+		"pending": {time.Hour, want{"load balancer", "no other controller has given", "remove loadBalancerClass"}},
+	} {
+		inCluster(t, name, func(_ *testing.T, w *cluster) {
+			s := newService("web")
+			s.Spec.LoadBalancerClass, s.CreationTimestamp = new("service.k8s.aws/nlb"), metav1.NewTime(time.Now().Add(-tt.age))
+			w.create(s, w.pods("web", 1), w.pod("web", 0))
+			w.check(w.web(), nil, tt.want)
+		})
+	}
+}

@@ -41,12 +41,7 @@ func troubleOf(p *v1.Pod) podTrouble {
 	for _, c := range Pointers(containers) {
 		switch waits := c.State.Waiting; {
 		case crashes(c):
-			logs := text.Commandf("kubectl -n %s logs %s -c %s --tail=20", p.Namespace, p.Name, c.Name)
-			evidence := "crashes"
-			if waits != nil {
-				evidence += " (" + waits.Reason + ")"
-			}
-			return podTrouble{evidence, "The container " + c.Name + " crashes" + lastExit(c) + ".", []text.Command{logs}, true}
+			return crashOf(p, c)
 		case waits != nil && !slices.Contains([]string{"", "ContainerCreating", "PodInitializing"}, waits.Reason):
 			if slices.Contains(imageErrors, waits.Reason) {
 				describe = append(describe, "# correct the image name, push the image, or set imagePullSecrets")
@@ -79,13 +74,25 @@ func crashes(c *v1.ContainerStatus) bool {
 	return backsOff || c.State.Terminated != nil && c.State.Terminated.ExitCode != 0
 }
 
-// lastExit says how a container has ended; "" if that is not known.
-func lastExit(c *v1.ContainerStatus) string {
-	exit := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
-	if exit == nil {
-		return ""
+// crashOf returns the trouble of a pod whose container crashes.
+func crashOf(p *v1.Pod, c *v1.ContainerStatus) podTrouble {
+	t := podTrouble{evidence: "crashes", cause: "The container " + c.Name + " crashes", own: true}
+	if c.State.Waiting != nil {
+		t.evidence += " (" + c.State.Waiting.Reason + ")"
 	}
-	return fmt.Sprintf(" with exit code %d (%s)", exit.ExitCode, cmp.Or(exit.Reason, "Error"))
+	if exit := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated); exit != nil {
+		t.cause += fmt.Sprintf(" with exit code %d (%s)", exit.ExitCode, cmp.Or(exit.Reason, "Error"))
+		line := exitError(exit.Message)
+		if line != "" && exit.Reason != "OOMKilled" { // the log of a killed program does not have the cause
+			t.cause += ". Its last error was: " + line
+		}
+		if flagError.MatchString(line) {
+			t.fix = []text.Command{"# correct the flag in the args of the container, or in the Helm values that set them"}
+		}
+	}
+	t.cause = sentence(t.cause)
+	t.fix = append(t.fix, text.Commandf("kubectl -n %s logs %s -c %s --tail=20", p.Namespace, p.Name, c.Name))
+	return t
 }
 
 func withMessage(reason, message string) string {

@@ -70,6 +70,8 @@ func (f *serviceFacts) notServed() Hop {
 		return unchecked(hopBalancer, "the Service is of type NodePort, and the way of its clients to the nodes is not known")
 	case s.Spec.Type != v1.ServiceTypeLoadBalancer:
 		return none(hopBalancer, "the Service is of type "+cmp.Or(string(s.Spec.Type), "ClusterIP"))
+	case s.Spec.LoadBalancerClass != nil && len(s.Status.LoadBalancer.Ingress) == 0:
+		return f.unservedClassHop(*s.Spec.LoadBalancerClass)
 	case s.Spec.LoadBalancerClass != nil:
 		return unchecked(hopBalancer, "another controller serves the class "+*s.Spec.LoadBalancerClass)
 	case len(s.Status.LoadBalancer.Ingress) > 0:
@@ -79,6 +81,18 @@ func (f *serviceFacts) notServed() Hop {
 	}
 	return broken(hopBalancer, "none: load balancers are off", "cloud.conf has enabled=false in [LoadBalancer].",
 		"# set enabled=true in [LoadBalancer] of cloud.conf, then:", f.controller.restart())
+}
+
+// unservedClassHop is the hop of a Service that has a loadBalancerClass and no address.
+func (f *serviceFacts) unservedClassHop(class string) Hop {
+	evidence := "no controller for the loadBalancerClass " + class + " has assigned an address"
+	if f.now.Sub(f.service.CreationTimestamp.Time) < time.Minute {
+		return waiting(hopBalancer, evidence+" yet")
+	}
+	return broken(hopBalancer, evidence,
+		"Underlay ignores Services that set spec.loadBalancerClass, and no other controller has given this Service an address.",
+		"# to use Underlay, remove loadBalancerClass from the manifest and recreate the Service, because the field is immutable",
+		"# to keep the class, check that its controller is running and look for its events:", f.kubectl("describe"))
 }
 
 func (f *serviceFacts) log() text.Command { return f.controller.log(f.service.Name) }
