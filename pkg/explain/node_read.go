@@ -10,6 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
@@ -23,12 +24,13 @@ import (
 // nodeFacts holds the data used to check the path of a node.
 type nodeFacts struct {
 	*network
-	config        *config.Config
-	configAssumed bool
-	routesDropped string
-	controller    program
-	node          *v1.Node
-	warnings      result[[]v1.Event]
+	config         *config.Config
+	configAssumed  bool
+	routesDropped  string
+	routesDisabled bool
+	controller     program
+	node           *v1.Node
+	warnings       result[[]v1.Event]
 	// servers are the node's: one, none, or several of its name.
 	servers result[[]instances.Server]
 	// own are its ports.
@@ -69,16 +71,17 @@ func (s *tracer) nodeChain(ctx context.Context, node *v1.Node) *Chain {
 		func() { edit = s.configHops(ctx) },
 		func() { strays = s.strayPods(ctx, node) },
 	)
-	// The event is outdated once routes are managed again. An overview has a hop for it.
-	showRoutesOff := !s.Config.Route.Present || s.RoutesDropped != "" && !s.ofAll
-	warnings := lists.Filter(recentWarnings(f.warnings.Value, s.now), func(w Warning) bool { return w.Reason != "PodRoutesOff" || showRoutesOff })
+	warnings := recentWarnings(withoutEnded(f.warnings.Value, f.reached), s.now)
+	if s.ofAll && s.RoutesDropped != "" { // an overview has a hop that says the same
+		warnings = lists.Filter(warnings, func(w Warning) bool { return w.Reason != "PodRoutesOff" })
+	}
 	return f.chain(controller, edit, strays).warn(warnings, f.warnings.Err)
 }
 
 // node reads the facts of a node. many: so it does for other nodes.
 func (s *tracer) node(ctx context.Context, node *v1.Node, many bool) *nodeFacts {
 	return s.nodes.Get(node.Name, func() *nodeFacts {
-		f := &nodeFacts{config: s.Config, configAssumed: s.ConfigAssumed, routesDropped: s.RoutesDropped, controller: s.controller(), node: node}
+		f := &nodeFacts{config: s.Config, configAssumed: s.ConfigAssumed, routesDropped: s.RoutesDropped, routesDisabled: s.RoutesDisabled, controller: s.controller(), node: node}
 		f.machine, f.forwarding, f.exchange = sync.OnceValue(f.machineHop), sync.OnceValue(f.routerHop), sync.OnceValue(f.groupsHop)
 		snapshot.Together(
 			func() { f.network = s.network(ctx) },
@@ -216,4 +219,30 @@ func (r *Reader) SeesPodRoutes(ctx context.Context) bool {
 		s.readRouters(ctx, f)
 		return slices.ContainsFunc(podCIDRs(node), f.hasRoute)
 	})
+}
+
+// PodRoutesRemoved reports whether the cloud is known to have none of the routes that the controller manager has
+// written, as after a move to an overlay network. With address-pairs-only, it looks for the address pairs instead.
+func (r *Reader) PodRoutesRemoved(ctx context.Context) bool {
+	s := r.traceAll(metav1.NamespaceAll)
+	written, err := routes.NewConfigMapLedger(r.Kubernetes).Load(ctx)
+	nodes, ports := s.read.Nodes(ctx), s.read.PortIndex(ctx)
+	if cmp.Or(err, nodes.Err, ports.Err) != nil {
+		return false
+	}
+	if s.Config.Route.AddressPairsOnly {
+		return !slices.ContainsFunc(written, func(route routes.Route) bool {
+			return slices.ContainsFunc(ports.Value.WithAddress(route.NextHop), func(p *neutron.Port) bool { return p.Carries(prefixOf(route.Destination)) })
+		})
+	}
+	routers := sets.New[*neutron.RouterState]()
+	for _, node := range Pointers(nodes.Value) {
+		f := &nodeFacts{config: s.Config, node: node}
+		if s.readRouters(ctx, f); f.routers.Err != nil {
+			return false
+		}
+		routers.Insert(f.routers.Value...)
+	}
+	isOurs := func(route neutron.Route) bool { return slices.Contains(written, routes.Route(route)) }
+	return !slices.ContainsFunc(routers.UnsortedList(), func(r *neutron.RouterState) bool { return slices.ContainsFunc(r.Routes, isOurs) })
 }

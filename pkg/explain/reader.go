@@ -53,6 +53,8 @@ type Reader struct {
 	// RoutesDropped is the missing setting for which it no longer writes the pod routes that the cluster has, or "".
 	// Route.Present stays true then, because the nodes still need their routes.
 	RoutesDropped string
+	// RoutesDisabled: a flag turns its pod routes off.
+	RoutesDisabled bool
 	// ServicesOff is why its flags turn load balancers off, or "".
 	ServicesOff string
 	// ClusterName and ClusterCIDRs are its flags. Without the CIDRs, fixes name those of the nodes.

@@ -7,17 +7,14 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 
 	"underlay/internal/lists"
 	"underlay/internal/snapshot"
 	"underlay/internal/telemetry"
 	"underlay/internal/text"
 	"underlay/pkg/instances"
-	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
-	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/routes"
 	"underlay/pkg/volumes/controller"
 )
@@ -94,32 +91,18 @@ func (s *tracer) otherWarnings(ctx context.Context) ([]Warning, error) {
 // currentWarnings returns the Service's warnings. For those about its settings, the dry run says what holds now.
 func (f *serviceFacts) currentWarnings() (all []Warning) {
 	dryRunTells := f.preview.Err == nil && f.preview.Value.Err == nil
-	for _, w := range recentWarnings(f.warnings.Value, f.now) {
+	for _, w := range recentWarnings(withoutEnded(f.warnings.Value, f.reached), f.now) {
 		switch {
 		case dryRunTells && declares(spec.Events, w.Reason):
 			for _, notice := range lists.Filter(f.preview.Value.Warnings, func(n spec.Notice) bool { return n.Reason == w.Reason }) {
 				w.Message = text.Message(oneLine(notice.Message))
 				all = append(all, w)
 			}
-		case !f.ended(w):
+		default:
 			all = append(all, w)
 		}
 	}
 	return all
-}
-
-// ended reports whether the Service shows that the cause of a warning is over.
-func (f *serviceFacts) ended(w Warning) bool {
-	switch w.Reason {
-	case signals.NotSynced.Reason, signals.Failed.Reason, signals.Incomplete.Reason, signals.MembersRefused.Reason:
-		ready := meta.FindStatusCondition(f.service.Status.Conditions, loadbalancer.ConditionReady)
-		return ready != nil && ready.Status == "True" && !ready.LastTransitionTime.Time.Before(w.LastSeen)
-	case signals.Unhealthy.Reason:
-		return f.balancer.Value != nil && f.balancer.Value.Operating == tree.Online
-	case signals.PodsWait.Reason:
-		return f.waiting.Err == nil && len(f.waiting.Value) == 0
-	}
-	return false
 }
 
 // syncFails reports whether the controller manager has failed for the Service, and has not recovered.
@@ -127,17 +110,7 @@ func (f *serviceFacts) syncFails() bool {
 	return slices.ContainsFunc(f.currentWarnings(), func(w Warning) bool { return w.Reason == signals.NotSynced.Reason })
 }
 
-// currentWarnings returns those of the claim whose cause may last.
+// currentWarnings returns the PVC's warnings.
 func (f *claimFacts) currentWarnings() []Warning {
-	return lists.Filter(recentWarnings(f.claimEvents.Value, f.now), func(w Warning) bool {
-		switch w.Reason {
-		case "VolumeNotCreated":
-			return !f.bound()
-		case "VolumeNotAttached":
-			return f.attachment.Value == nil || !f.attachment.Value.Status.Attached
-		case "VolumeNotExtended":
-			return f.grows()
-		}
-		return true
-	})
+	return recentWarnings(withoutEnded(f.claimEvents.Value, f.reached), f.now)
 }

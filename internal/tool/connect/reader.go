@@ -23,6 +23,7 @@ func (s *Cluster) Reader() *explain.Reader {
 	if m := setup.Manager; m != nil {
 		r.Lease = m.Lease()
 		r.NoElection = r.Lease == nil
+		r.RoutesDisabled = m.Settings.RoutesOff() != ""
 	}
 	conf.Route.Present = setup.ExpectsRoutes() || setup.RoutesDropped
 	if setup.RoutesDropped {
@@ -64,10 +65,13 @@ func CloudNotChecked(unopened error) error {
 	return errors.New("OpenStack was not checked: " + cause)
 }
 
-// SettleRoutes lets the router say whether there are pod routes, if only a cloud.conf that cannot be read would.
+// SettleRoutes lets the router say whether there are pod routes, if the controller manager's settings leave that open.
 func (s *Cluster) SettleRoutes(ctx context.Context, reader *explain.Reader) {
 	if s.Setup.RoutesUnknown() {
 		reader.Config.Route.Present = reader.SeesPodRoutes(ctx)
+	}
+	if reader.RoutesDropped != "" && reader.PodRoutesRemoved(ctx) {
+		reader.Config.Route.Present, reader.RoutesDropped = false, ""
 	}
 }
 
