@@ -54,7 +54,7 @@ func (a *Admission) Hop() Hop {
 		}
 	}
 	if len(hops) == 0 {
-		return unchecked(hopGroups, "no member is on a visible port")
+		return unchecked(hopGroups, "the ports of the members are not visible to these credentials")
 	}
 	h := inParallel(hops)
 	if h.Faulty() {

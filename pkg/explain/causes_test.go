@@ -42,12 +42,12 @@ func withoutOwnGroup(t *testing.T) *cluster {
 func TestService_FullQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := withoutOwnGroup(t)
-		w.check(w.web(), nil, want{"security groups", "quota of security groups is used up (1 of 1)", "openstack quota show"})
+		w.check(w.web(), nil, want{"security groups", "quota for security groups is exhausted (1 of 1)", "openstack quota show"})
 		if fix := strings.Join(w.web().BrokenHop().Fix, "\n"); strings.Contains(fix, "rule create") {
 			t.Errorf("it advises a rule by hand:\n%s", fix)
 		}
 		w.cloud.SetQuota(w.cloud.ProjectID(), "security_group", 2)
-		w.check(w.web(), nil, want{"security groups", "lets the load balancer in", "rule create"})
+		w.check(w.web(), nil, want{"security groups", "allows traffic from the load balancer", "rule create"})
 	})
 }
 
@@ -133,11 +133,11 @@ func TestService_ReplacementOfKubeProxy(t *testing.T) {
 		pods []runtime.Object
 		want want
 	}{
-		"Cilium runs":    {both("kube-system", "cilium", v1.ConditionTrue), want{cause: "2 nodes Ready, Cilium too"}},
+		"Cilium runs":    {both("kube-system", "cilium", v1.ConditionTrue), want{cause: "2 nodes Ready and running Cilium"}},
 		"Cilium crashes": {both("kube-system", "cilium", v1.ConditionFalse), want{"kube-proxy", "Cilium", "kubectl -n kube-system logs cilium-0"}},
 		"Calico crashes": {both("calico-system", "calico-node", v1.ConditionFalse), want{"kube-proxy", "Calico", "kubectl -n calico-system logs calico-node-0"}},
 		"beside kube-proxy": {
-			append(both("kube-system", "cilium", v1.ConditionFalse), both("kube-system", "kube-proxy", v1.ConditionTrue)...), want{cause: "kube-proxy too"},
+			append(both("kube-system", "cilium", v1.ConditionFalse), both("kube-system", "kube-proxy", v1.ConditionTrue)...), want{cause: "running kube-proxy"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -180,7 +180,7 @@ func TestService_OnlyMetricsPortDeclared(t *testing.T) {
 				pod.Spec.Containers[0].Ports = []v1.ContainerPort{{ContainerPort: 9090}}
 				change(pod)
 				w.create(pod)
-				w.check(w.web(), nil, want{cause: "targetPort cannot be compared"})
+				w.check(w.web(), nil, want{cause: "targetPort was not verified"})
 			})
 		})
 	}
@@ -225,10 +225,10 @@ func TestClaim_StuckGrowth(t *testing.T) {
 				Manager: "kubectl", Operation: metav1.ManagedFieldsOperationUpdate, APIVersion: "v1", FieldsType: "FieldsV1", Time: new(metav1.Now()),
 				FieldsV1: metav1.NewFieldsV1(`{"f:spec":{"f:resources":{"f:requests":{"f:storage":{}}}}}`),
 			}}
-		}, want{cause: "it is growing"}},
+		}, want{cause: "resize is in progress"}},
 		"Cinder refuses":   {condition(v1.PersistentVolumeClaimControllerResizeError, 0, "limit reached: gigabytes"), want{"volume", "gigabytes", "openstack quota show"}},
 		"the node refuses": {condition(v1.PersistentVolumeClaimNodeResizeError, 0, "resize2fs failed"), want{"volume", "resize2fs failed", "run=csi-node"}},
-		"it grows":         {condition(v1.PersistentVolumeClaimResizing, time.Minute, ""), want{cause: "it is growing"}},
+		"it grows":         {condition(v1.PersistentVolumeClaimResizing, time.Minute, ""), want{cause: "resize is in progress"}},
 		"it grows forever": {condition(v1.PersistentVolumeClaimResizing, 20*time.Minute, ""), want{"volume", "more than ten minutes", "logs"}},
 		"the kubelet does not act": {
 			condition(v1.PersistentVolumeClaimFileSystemResizePending, 20*time.Minute, ""), want{"volume", "filesystem", "run=csi-node"},

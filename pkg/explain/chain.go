@@ -101,7 +101,7 @@ func (c *Chain) blame() {
 	at := first(c.Hops, func(h *Hop) bool { return h.State == Affected && h.Cause != "" })
 	if at == nil && c.first(Degraded, Waiting, Unknown) == nil {
 		if at = c.first(Affected); at != nil {
-			at.Cause, at.Fix = "No API shows why this hop fails.", []string{verifyCommand}
+			at.Cause, at.Fix = "The APIs do not show why this check fails.", []string{verifyCommand}
 		}
 	}
 	if at != nil {

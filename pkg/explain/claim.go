@@ -51,16 +51,16 @@ func (f *claimFacts) describe() text.Command {
 func (f *claimFacts) claimHop() Hop {
 	pv := f.persistent.Value
 	if pv.Status.Phase == v1.VolumeFailed {
-		return broken(hopClaim, "none: the volume is Failed", cmp.Or(pv.Status.Message, "Kubernetes could not reclaim the volume."), f.describe(), f.driver.log(pv.Name))
+		return broken(hopClaim, "the PersistentVolume has no PVC and is Failed", cmp.Or(pv.Status.Message, "Kubernetes could not reclaim the volume."), f.describe(), f.driver.log(pv.Name))
 	}
-	return none(hopClaim, "none: the volume is "+cmp.Or(string(pv.Status.Phase), "not bound"))
+	return none(hopClaim, "the PersistentVolume has no PVC and is "+cmp.Or(string(pv.Status.Phase), "not bound"))
 }
 
 // makeDefault makes the class of Cinder the default, if there is just one.
 func (f *claimFacts) makeDefault() text.Command {
 	own := where(f.classes, func(c *storage.StorageClass) bool { return c.Provisioner == block.DriverName }).Value
 	if len(own) != 1 {
-		return "# give one of them the annotation storageclass.kubernetes.io/is-default-class=true"
+		return "# annotate one StorageClass with storageclass.kubernetes.io/is-default-class=true"
 	}
 	return text.Commandf("kubectl annotate storageclass %s storageclass.kubernetes.io/is-default-class=true --overwrite", own[0].Name)
 }
@@ -88,20 +88,20 @@ func (f *claimFacts) classHop() Hop {
 	class := f.class()
 	switch {
 	case class != nil && class.Provisioner != block.DriverName && class.Provisioner != "kubernetes.io/cinder":
-		return none(hopClass, name+" of "+class.Provisioner+", which is not Cinder's driver")
+		return none(hopClass, name+" uses the provisioner "+class.Provisioner+", not Cinder")
 	case class != nil:
 		return ok(hopClass, name)
 	case f.bound() || f.claim.Spec.VolumeName != "":
-		return ok(hopClass, cmp.Or(name, "none")+", which a PVC with a volume does not need")
+		return ok(hopClass, cmp.Or(name, "no StorageClass")+" (not needed, because the PVC already has a volume)")
 	case f.classes.Err != nil:
 		return unknown(hopClass, f.classes.Err)
 	case name == "" && f.claim.Spec.StorageClassName != nil:
-		return broken(hopClass, "none", "The PVC has an empty storageClassName, so it gets no default StorageClass and waits for a PersistentVolume without a StorageClass.",
+		return broken(hopClass, "the PVC has no StorageClass", "The PVC has an empty storageClassName, so it gets no default StorageClass and waits for a PersistentVolume without a StorageClass.",
 			"kubectl get storageclass", "# create such a PersistentVolume, or delete the PVC and create it with a StorageClass")
 	case name == "":
-		return broken(hopClass, "none", "The PVC names no StorageClass, and the cluster has no default one.", "kubectl get storageclass", f.makeDefault())
+		return broken(hopClass, "the PVC has no StorageClass", "The PVC does not set storageClassName, and the cluster has no default StorageClass.", "kubectl get storageclass", f.makeDefault())
 	}
-	return broken(hopClass, name+" does not exist", "The PVC names a StorageClass that does not exist, and cannot be changed.", "kubectl get storageclass",
+	return broken(hopClass, name+" does not exist", "The PVC refers to a StorageClass that does not exist, and storageClassName is immutable.", "kubectl get storageclass",
 		"# create that StorageClass, or delete the PVC and create it with another one")
 }
 
@@ -124,16 +124,16 @@ func (f *claimFacts) topologyHop() Hop {
 	})
 	listZones := text.Commandf("kubectl get nodes -L %s", block.TopologyZone)
 	if where != "" && found == 0 {
-		return broken(hopTopology, "no node in "+where, "No node matches the topology of the volume, and a volume cannot change its zone. "+
+		return broken(hopTopology, "there is no node in "+where, "No node matches the topology of the volume, and a volume cannot change its zone. "+
 			"If Nova has that zone too and volumes attach across zones, new PVCs need ignore-volume-az=true in [BlockStorage].",
-			listZones, "# add a node there, set ignore-volume-az, or restore a backup in the zone of the nodes")
+			listZones, "# add a node in that zone, set ignore-volume-az, or restore a backup in the zone of the nodes")
 	}
 	if why := f.unschedulable(); why != "" {
 		return broken(hopTopology, "the pod cannot be scheduled", why,
 			listZones, "kubectl get csinodes -o yaml | grep -E 'name:|count:|topologyKeys'", f.describe())
 	}
 	if where == "" {
-		return ok(hopTopology, "any node")
+		return ok(hopTopology, "any node can use the volume")
 	}
 	return ok(hopTopology, fmt.Sprintf("%s in %s", step.Count(found, "node"), where))
 }
@@ -210,21 +210,21 @@ func (f *claimFacts) volumeHop() Hop {
 	case f.persistent.Err != nil:
 		return unknown(hopVolume, f.persistent.Err)
 	case f.foreign():
-		return unchecked(hopVolume, "it is not Cinder's")
+		return unchecked(hopVolume, "this is not a Cinder volume")
 	case !f.bound():
 		return f.noVolume()
 	case f.volume.Err != nil:
 		return unknown(hopVolume, f.volume.Err)
 	case f.volume.Value == nil:
 		return broken(hopVolume, id+" does not exist", "The volume was deleted in Cinder, or belongs to another project. Its data is gone, unless there is a backup or a snapshot.",
-			"openstack volume backup list", "openstack volume snapshot list", "# then delete the PVC and its PersistentVolume, and restore one of them")
+			"openstack volume backup list", "openstack volume snapshot list", "# then delete the PVC and its PersistentVolume, and restore a backup or snapshot")
 	}
 	v := f.volume.Value
 	evidence := fmt.Sprintf("%s, %s, %d GiB", v.ID, v.Status, v.SizeGiB)
 	switch {
 	case strings.HasPrefix(string(v.Status), "error"):
 		return broken(hopVolume, evidence, "The last operation on the volume failed in Cinder. Usually only your OpenStack administrator can reset the state.",
-			"openstack --os-volume-api-version 3.3 volume message list", "# administrator: after inspecting the volume,", text.Commandf("openstack volume set --state %s %s", idleStatus(v), v.ID))
+			"openstack --os-volume-api-version 3.3 volume message list", "# an administrator can run this after inspecting the volume:", text.Commandf("openstack volume set --state %s %s", idleStatus(v), v.ID))
 	case f.claim != nil && f.claim.Status.Phase == v1.ClaimLost:
 		return broken(hopVolume, evidence, "The PVC is Lost: its PersistentVolume is bound to another PVC, or was handed over to another cluster.",
 			text.Commandf("kubectl describe pv %s", f.persistent.Value.Name))
@@ -232,7 +232,7 @@ func (f *claimFacts) volumeHop() Hop {
 		return f.sizeHop(evidence)
 	case slices.Contains(briefStatuses, v.Status) && !v.UpdatedAt.IsZero() && f.now.Sub(v.UpdatedAt) > stuckAfter:
 		return broken(hopVolume, evidence, "The volume has had this status for more than ten minutes, and cannot be attached or detached.",
-			text.Commandf("openstack volume show %s", v.ID), f.driver.log(v.ID), "# give the ID to your OpenStack administrator")
+			text.Commandf("openstack volume show %s", v.ID), f.driver.log(v.ID), "# send this ID to your OpenStack administrator")
 	}
 	return waiting(hopVolume, evidence+": a Cinder operation is in progress")
 }
@@ -254,13 +254,13 @@ func (f *claimFacts) noVolume() Hop {
 		return broken(hopVolume, "PersistentVolume "+f.claim.Spec.VolumeName+" does not exist", "The PVC's PersistentVolume was deleted. The volume may still be in Cinder.",
 			text.Commandf("openstack volume list --name %s", f.claim.Spec.VolumeName), f.describe())
 	case f.classHop().State == Broken || f.topologyHop().State == Broken:
-		return affected(hopVolume, "none yet", "")
+		return affected(hopVolume, "the volume has not been created", "")
 	case why != "":
-		return broken(hopVolume, "none yet", why, append(quotaFix(why), f.describe(), f.driver.log(f.name))...)
+		return broken(hopVolume, "the volume has not been created", why, append(quotaFix(why), f.describe(), f.driver.log(f.name))...)
 	case waitsForPod && len(f.pods.Value) == 0:
-		return waiting(hopVolume, "none yet: it is created when a pod that uses the PVC is scheduled")
+		return waiting(hopVolume, "the volume will be created when a pod that uses the PVC is scheduled")
 	case f.now.Sub(f.claim.CreationTimestamp.Time) < time.Minute:
-		return waiting(hopVolume, "none yet: the PVC is new")
+		return waiting(hopVolume, "the PVC is new, and its volume does not exist yet")
 	}
-	return broken(hopVolume, "none yet", "The PVC is not being provisioned: the CSI controller is not running, or waits for a pod that is not scheduled.", f.driver.pods(), f.describe())
+	return broken(hopVolume, "the volume has not been created", "The PVC is not being provisioned: the CSI controller is not running, or is waiting for a pod that is not scheduled.", f.driver.pods(), f.describe())
 }

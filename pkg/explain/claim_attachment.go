@@ -25,34 +25,34 @@ func (f *claimFacts) attachmentHop() Hop {
 		case f.node() == "":
 			return none(hopAttachment, "no pod needs the volume")
 		case a != nil && a.Status.Attached && a.DeletionTimestamp == nil:
-			return broken(hopAttachment, "none, though Kubernetes has the volume on "+a.Spec.NodeName, "The volume was detached manually. csi-attacher attaches it again, but only a new pod mounts it.",
+			return broken(hopAttachment, "the volume is detached, but Kubernetes shows it as attached to "+a.Spec.NodeName, "The volume was detached manually. csi-attacher attaches it again, but the pod must be recreated to mount it.",
 				f.deletePods()...)
 		}
-		return affected(hopAttachment, "none yet", "")
+		return affected(hopAttachment, "the volume is not attached yet", "")
 	}
 	node := f.target
 	var others []string
 	for _, a := range v.Attachments {
 		if node != nil && slices.Contains(serverIDs(node), a.ServerID) {
-			return ok(hopAttachment, "to "+node.Name+" as "+cmp.Or(a.Device, "a disk"))
+			return ok(hopAttachment, "attached to "+node.Name+" as "+cmp.Or(a.Device, "a disk"))
 		}
 		others = append(others, a.ServerID)
 	}
 	holder := f.holder(others[0])
 	if node == nil {
-		return ok(hopAttachment, "to "+holder+", and no pod needs the volume")
+		return ok(hopAttachment, "attached to "+holder+", and no pod needs the volume")
 	}
 	if v.Multiattach {
-		return affected(hopAttachment, "not yet to "+node.Name, "")
+		return affected(hopAttachment, "not yet attached to "+node.Name, "")
 	}
 	if f.holderGone {
-		return broken(hopAttachment, "to "+holder+", which does not exist", "A deleted server has left its attachment in Cinder.",
-			"# as a user with a password, since Cinder refuses this to an application credential:",
+		return broken(hopAttachment, "attached to "+holder+", which does not exist", "The server was deleted, but Cinder still has its attachment.",
+			"# log in with a password first, because Cinder rejects this request from an application credential:",
 			text.Commandf("openstack --os-volume-api-version 3.44 volume attachment delete %s", v.Attachments[0].ID))
 	}
-	return broken(hopAttachment, "to "+holder+", not to "+node.Name, "The volume can be attached to only one server at a time, and is attached to another one.",
+	return broken(hopAttachment, "attached to "+holder+" instead of "+node.Name, "The volume can be attached to only one server at a time, and is attached to another one.",
 		text.Commandf("kubectl get volumeattachments | grep %s", f.persistent.Value.Name),
-		"# if no pod there uses it any more:", text.Commandf("openstack server remove volume %s %s", others[0], v.ID))
+		"# if no pod on that server still uses the volume:", text.Commandf("openstack server remove volume %s %s", others[0], v.ID))
 }
 
 // holder returns the name of a server's node, or describes the server if it is not a node.
@@ -89,9 +89,9 @@ func (f *claimFacts) checkServer() Hop {
 	case f.nodes.Err != nil || f.server.Err != nil:
 		return unknown(hopServer, cmp.Or(f.nodes.Err, f.server.Err))
 	case node == nil:
-		return broken(hopServer, "node "+name+" does not exist", "The node was removed while it had the volume. Kubernetes detaches it within six minutes.", "kubectl get volumeattachments")
+		return broken(hopServer, "node "+name+" does not exist", "The node was removed while the volume was attached. Kubernetes detaches the volume within six minutes.", "kubectl get volumeattachments")
 	case s == nil:
-		return broken(hopServer, "the server of node "+name+" does not exist", "The server was deleted. Underlay puts the node out of service, and Kubernetes then frees the volume.",
+		return broken(hopServer, "the server of node "+name+" does not exist", "The server was deleted. Underlay adds the out-of-service taint to the node, and Kubernetes then detaches the volume.",
 			text.Commandf("underlay explain node %s", name), "kubectl get volumeattachments")
 	case hypervisor.IsDown(s.HostStatus):
 		serves := running(s) && nodestate.Ready(node)
@@ -99,13 +99,13 @@ func (f *claimFacts) checkServer() Hop {
 	case !running(s) || !nodestate.Ready(node):
 		state := s.Status
 		if !nodestate.Ready(node) {
-			state += ", the node not Ready"
+			state += ", and the node is not Ready"
 		}
 		if nodestate.OutOfService(node) && !running(s) {
 			return broken(hopServer, name+": "+state, "The server is not running."+failoverNote(node, s),
 				text.Commandf("underlay explain node %s", name), "kubectl get volumeattachments")
 		}
-		return broken(hopServer, name+": "+state, "The server is not running, or its kubelet is not reporting. Its pods and volumes stay there until it is back, or out of service."+failoverNote(node, s)+hiddenHypervisorNote(s),
+		return broken(hopServer, name+": "+state, "The server is not running, or its kubelet is not reporting. Its pods and volumes stay on the node until it recovers or gets the out-of-service taint."+failoverNote(node, s)+hiddenHypervisorNote(s),
 			append([]text.Command{text.Commandf("underlay explain node %s", name)}, outOfService(name, s.Status)...)...)
 	}
 	return ok(hopServer, name+": "+s.ID+", "+s.Status)
@@ -131,7 +131,7 @@ func (f *claimFacts) requestHop() Hop {
 	case a == nil && f.node() == "":
 		return none(hopRequest, "no pod needs the volume")
 	case a == nil:
-		return affected(hopRequest, "none for "+f.node(), "kube-controller-manager has not requested an attachment to the pod's node.", f.describe())
+		return affected(hopRequest, "there is no VolumeAttachment for "+f.node(), "kube-controller-manager has not requested an attachment to the pod's node.", f.describe())
 	}
 	log := f.driver.log(f.volume.Value.ID)
 	show := text.Commandf("kubectl describe volumeattachment %s", a.Name)
@@ -169,7 +169,7 @@ func (f *claimFacts) mountHop() Hop {
 		}
 	}
 	if len(waitingPods) == 0 {
-		return ok(hopMount, joinTruncated(started)+" running")
+		return ok(hopMount, "mounted by "+joinTruncated(started))
 	}
 	log := f.nodePlugin.log(VolumeID(f.persistent.Value))
 	describe := text.Commandf("kubectl -n %s describe pod %s", f.namespace, waitingPods[0])
@@ -181,14 +181,14 @@ func (f *claimFacts) mountHop() Hop {
 	})
 	switch v := f.volume.Value; {
 	case holder != nil && away != nil && attached && v != nil && !v.Multiattach: // Kubernetes says so in one event, which expires
-		return broken(hopMount, away.Name+" is on "+away.Spec.NodeName+", and "+holder.Name+" has the volume on "+f.node(), "The volume can be on one node at a time, and pods on two nodes use it.",
-			text.Commandf("kubectl -n %s get pod %s %s -o wide", f.namespace, holder.Name, away.Name), "# stop one of them. A Deployment with such a volume needs the strategy Recreate").degradedIf(len(started) > 0)
+		return broken(hopMount, away.Name+" is on "+away.Spec.NodeName+", but "+holder.Name+" uses the volume on "+f.node(), "The volume can be attached to only one node at a time, but pods on two nodes use it.",
+			text.Commandf("kubectl -n %s get pod %s %s -o wide", f.namespace, holder.Name, away.Name), "# stop one of the pods. A Deployment with such a volume needs the Recreate strategy").degradedIf(len(started) > 0)
 	case failed != "" && attached:
-		return broken(hopMount, joinTruncated(waitingPods)+" cannot mount it", failed, describe, log)
+		return broken(hopMount, joinTruncated(waitingPods)+" cannot mount the volume", failed, describe, log)
 	case f.podEvents.Err != nil:
 		return unknown(hopMount, f.podEvents.Err)
 	case latestMessage(f.podEvents.Value, "FailedAttachVolume") != "" || !attached:
-		return affected(hopMount, joinTruncated(waitingPods)+" waits for the volume", latestMessage(f.podEvents.Value, "FailedAttachVolume"), describe)
+		return affected(hopMount, "waiting for the volume: "+joinTruncated(waitingPods), latestMessage(f.podEvents.Value, "FailedAttachVolume"), describe)
 	}
-	return waiting(hopMount, joinTruncated(waitingPods)+" is starting")
+	return waiting(hopMount, "still starting: "+joinTruncated(waitingPods))
 }

@@ -15,7 +15,7 @@ func (f *claimFacts) sizeHop(evidence string) Hop {
 	if !f.grows() {
 		return ok(hopVolume, evidence)
 	}
-	evidence += ", and the PVC asks for " + f.claim.Spec.Resources.Requests.Storage().String()
+	evidence += ", but the PVC requests " + f.claim.Spec.Resources.Requests.Storage().String()
 	controllerLog, nodeLog := f.driver.log(f.volume.Value.ID), f.nodePlugin.log(f.volume.Value.ID)
 	stuck := func(why string, fix ...text.Command) Hop {
 		return broken(hopVolume, evidence, why, slices.Concat(quotaFix(why), []text.Command{f.describe()}, fix)...).asWarning()
@@ -29,15 +29,15 @@ func (f *claimFacts) sizeHop(evidence string) Hop {
 	mounted := first(f.pods.Value, func(p *v1.Pod) bool { return p.Status.Phase == v1.PodRunning }) != nil
 	switch onNode, inCinder := f.awaitsNode(), f.condition(v1.PersistentVolumeClaimResizing); {
 	case onNode != nil && !mounted:
-		return ok(hopVolume, evidence+": the filesystem grows when a pod mounts it")
+		return ok(hopVolume, evidence+": the filesystem will be resized when a pod mounts it")
 	case onNode != nil && f.now.Sub(onNode.LastTransitionTime.Time) > stuckAfter:
-		return stuck("The volume was resized more than ten minutes ago, but its filesystem was not: the CSI node plugin does not run, or fails.", f.nodePlugin.pods(), nodeLog)
+		return stuck("The volume was resized more than ten minutes ago, but its filesystem was not: the CSI node plugin is not running or is failing.", f.nodePlugin.pods(), nodeLog)
 	case onNode == nil && inCinder != nil && f.now.Sub(inCinder.LastTransitionTime.Time) > stuckAfter:
-		return stuck("The volume has been growing for more than ten minutes: the CSI controller has stopped, or Cinder refuses.", f.driver.pods(), controllerLog)
+		return stuck("The resize has been in progress for more than ten minutes: the CSI controller has stopped, or Cinder rejects the request.", f.driver.pods(), controllerLog)
 	case onNode == nil && inCinder == nil && f.now.Sub(f.lastEdit()) > time.Minute:
-		return stuck("The volume is not resized: csi-resizer, a container of the CSI controller, is not running.", f.driver.pods())
+		return stuck("The resize has not started: csi-resizer, a container of the CSI controller, is not running.", f.driver.pods())
 	}
-	return waiting(hopVolume, evidence+": it is growing")
+	return waiting(hopVolume, evidence+": the resize is in progress")
 }
 
 // grows reports whether the claim has its volume, and asks for more.

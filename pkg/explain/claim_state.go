@@ -21,19 +21,19 @@ func (f *claimFacts) bindingHop() Hop {
 	ref, describe := pv.Spec.ClaimRef, text.Commandf("kubectl describe pv %s", pv.Name)
 	if ref == nil || f.isClaim(ref) {
 		if why := latestMessage(f.claimEvents.Value, "VolumeMismatch", "FailedBinding"); why != "" && ref == nil {
-			return broken(hopClaim, "Pending: "+pv.Name+" does not fit", why, describe, "# delete the PVC, and create it with the StorageClass, size and access modes of the volume")
+			return broken(hopClaim, "the PVC is Pending, because "+pv.Name+" does not match it", why, describe, "# delete the PVC, and create it with the StorageClass, size and access modes of the volume")
 		}
-		return waiting(hopClaim, "Pending: it is being bound to "+pv.Name)
+		return waiting(hopClaim, "the PVC is being bound to "+pv.Name)
 	}
-	evidence := fmt.Sprintf("Pending: %s is %s", pv.Name, pv.Status.Phase)
+	evidence := fmt.Sprintf("the PVC is Pending, and %s is %s", pv.Name, pv.Status.Phase)
 	switch {
 	case pv.Status.Phase != v1.VolumeReleased:
 		return broken(hopClaim, evidence, "The PersistentVolume belongs to another PVC, "+ref.Namespace+"/"+ref.Name+".", describe)
 	case pv.Spec.PersistentVolumeReclaimPolicy != v1.PersistentVolumeReclaimRetain:
 		return broken(hopClaim, evidence, "The PersistentVolume is being deleted, since its PVC was deleted.", describe)
 	}
-	return broken(hopClaim, evidence, "The PersistentVolume is Released: its claimRef still names a deleted PVC, so no other PVC gets it.",
-		"# this gives the volume, with its data, to the new PVC:", f.giveVolume(ref))
+	return broken(hopClaim, evidence, "The PersistentVolume is Released: its claimRef still refers to a deleted PVC, so no other PVC can bind to it.",
+		"# this binds the volume, with its data, to the new PVC:", f.giveVolume(ref))
 }
 
 func (f *claimFacts) isClaim(ref *v1.ObjectReference) bool {
@@ -59,12 +59,12 @@ func (f *claimFacts) deletionHop() Hop {
 	users := lists.Map(where(f.pods, stays).Value, func(p v1.Pod) string { return p.Name })
 	pv := f.persistent.Value
 	if len(users) == 0 || pv == nil {
-		return waiting(hopClaim, "it is being deleted")
+		return waiting(hopClaim, "the PVC is being deleted")
 	}
-	evidence := "it was deleted, and stays only for " + joinTruncated(users)
+	evidence := "the PVC is being deleted, but is still used by " + joinTruncated(users)
 	if pv.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimRetain {
 		return waiting(hopClaim, evidence+"; its volume is retained")
 	}
-	return broken(hopClaim, evidence, "The PVC was deleted, which cannot be undone. When its last pod ends, the volume and its data are deleted too.",
+	return broken(hopClaim, evidence, "The PVC was deleted, which cannot be undone. When its last pod terminates, the volume and its data are deleted too.",
 		"# to keep the volume for a new PVC:", text.Commandf("kubectl patch pv %s -p %s", pv.Name, `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)).asWarning()
 }

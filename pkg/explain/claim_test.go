@@ -108,7 +108,7 @@ func TestClaim_EveryHop(t *testing.T) {
 		damage func(w *cluster, d *disk)
 		want   want
 	}{
-		"no class":                {func(_ *cluster, d *disk) { d.unbound(); d.claim.Spec.StorageClassName = nil }, want{"class", "no default one", "annotate storageclass fast "}},
+		"no class":                {func(_ *cluster, d *disk) { d.unbound(); d.claim.Spec.StorageClassName = nil }, want{"class", "no default StorageClass", "annotate storageclass fast "}},
 		"a class that is no more": {func(_ *cluster, d *disk) { d.unbound(); d.class = nil }, want{"class", "does not exist", "kubectl get storageclass"}},
 
 		"no node in the zone": {func(_ *cluster, d *disk) {
@@ -153,7 +153,7 @@ func TestClaim_EveryHop(t *testing.T) {
 		}, want{"attachment", "attached to another one", "openstack server remove volume "}},
 
 		"the server is shut off":   {func(w *cluster, _ *disk) { w.cloud.SetServerStatus(w.servers[0].ID, "SHUTOFF") }, want{"server", "--node-failover-grace-period", "out-of-service=nodeshutdown"}},
-		"the node has failed over": {func(w *cluster, _ *disk) { w.failOver() }, want{"server", "Underlay has put", "volumeattachments"}},
+		"the node has failed over": {func(w *cluster, _ *disk) { w.failOver() }, want{"server", "Underlay has added", "volumeattachments"}},
 		"the node is removed": {func(_ *cluster, d *disk) {
 			d.attachment.Spec.NodeName = "worker-7"
 			d.attached = false

@@ -265,6 +265,12 @@ func (cl *cluster) deletePods() {
 // serve does what the controller manager does for a Service.
 func (cl *cluster) serve(s *v1.Service) {
 	cl.t.Helper()
+	cl.must(cl.ensure(s))
+}
+
+// ensure is serve for a Service that may fail.
+func (cl *cluster) ensure(s *v1.Service) error {
+	cl.t.Helper()
 	var nodes []*v1.Node
 	found, err := cl.kube.CoreV1().Nodes().List(cl.t.Context(), metav1.ListOptions{})
 	if err != nil {
@@ -280,10 +286,10 @@ func (cl *cluster) serve(s *v1.Service) {
 			return endpoints.List(ctx, cl.kube, s)
 		}})
 	status, err := controller.EnsureLoadBalancer(klog.NewContext(cl.t.Context(), logr.Discard()), "blue", s, nodes)
-	if err != nil {
-		cl.t.Fatal(err)
+	if err == nil {
+		cl.change(s.Name, func(s *v1.Service) { s.Status.LoadBalancer = *status })
 	}
-	cl.change(s.Name, func(s *v1.Service) { s.Status.LoadBalancer = *status })
+	return err
 }
 
 // change edits a Service.

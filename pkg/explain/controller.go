@@ -70,7 +70,7 @@ func (p program) selection() text.Command {
 // pods lists the program's pods.
 func (p program) pods() text.Command {
 	if p.workload == nil {
-		return text.Commandf("# no pod of %s was found in this cluster", p.name)
+		return text.Commandf("# %s has no pod in this cluster", p.name)
 	}
 	return text.Commandf("kubectl -n %s get pods %s -o wide", p.workload.Meta.Namespace, p.selection())
 }
@@ -103,9 +103,9 @@ func (p program) restart() text.Command {
 func (p program) start() []text.Command {
 	switch w := p.workload; {
 	case w == nil:
-		return []text.Command{text.Commandf("# start %s: no pod of it was found in this cluster", p.name)}
+		return []text.Command{text.Commandf("# start %s, which has no pod in this cluster", p.name)}
 	case w.Wanted == 0 && w.Kind == migration.DaemonSet:
-		return []text.Command{"# no node matches its node selector and tolerations:", p.describe()}
+		return []text.Command{"# no node matches the node selector and tolerations of the DaemonSet:", p.describe()}
 	case w.Wanted == 0:
 		return []text.Command{text.Commandf("kubectl -n %s scale %s --replicas=1", w.Meta.Namespace, p.object())}
 	}
@@ -134,7 +134,7 @@ func (s *tracer) checkController(ctx context.Context) Hop {
 	if !s.NoElection {
 		leases = s.read.Leases(ctx, wanted.Namespace)
 	}
-	lease, name := first(leases.Value, func(l *coordination.Lease) bool { return l.Name == wanted.Name }), "lease "+wanted.Namespace+"/"+wanted.Name
+	lease, name := first(leases.Value, func(l *coordination.Lease) bool { return l.Name == wanted.Name }), "Lease "+wanted.Namespace+"/"+wanted.Name
 	switch {
 	case lease != nil && ptr.Deref(lease.Spec.HolderIdentity, "") == "":
 		return stopped(name + " has no holder")
@@ -142,7 +142,7 @@ func (s *tracer) checkController(ctx context.Context) Hop {
 		return stopped(fmt.Sprintf("%s was last renewed %s ago", name, s.now.Sub(lease.Spec.RenewTime.Time).Round(time.Second)))
 	case lease != nil:
 		host, _, _ := strings.Cut(*lease.Spec.HolderIdentity, "_")
-		return ok(hopController, "runs on "+host)
+		return ok(hopController, "running on "+host)
 	case p.workload != nil && p.workload.Wanted == 0:
 		return stopped(p.workload.String() + " has no pods")
 	case leases.Err != nil:
@@ -153,9 +153,9 @@ func (s *tracer) checkController(ctx context.Context) Hop {
 			return unread(hopController, pods.Err)
 		}
 		if at := first(pods.Value, podReady); at != nil {
-			return ok(hopController, "runs on "+at.Spec.NodeName)
+			return ok(hopController, "running on "+at.Spec.NodeName)
 		}
-		return stopped("no pod of " + p.workload.String() + " is ready")
+		return stopped(p.workload.String() + " has no ready pod")
 	case p.workload != nil && !s.NoElection:
 		return stopped(name + " does not exist")
 	}

@@ -26,9 +26,9 @@ func (s *tracer) driverControllerHop(ctx context.Context) Hop {
 	}
 	switch w := p.workload; {
 	case w == nil:
-		return unchecked(hopDriver, "no pod of the CSI controller was found")
+		return unchecked(hopDriver, "no CSI controller pod was found")
 	case w.Ready > 0:
-		return ok(hopDriver, fmt.Sprintf("controller: %d of %d ready", w.Ready, w.Wanted))
+		return ok(hopDriver, fmt.Sprintf("%d of %d controller pods ready", w.Ready, w.Wanted))
 	case w.Wanted == 0:
 		return broken(hopDriver, w.String()+" has no pods", driverStopped, p.start()...)
 	}
@@ -37,22 +37,22 @@ func (s *tracer) driverControllerHop(ctx context.Context) Hop {
 	case pods.Err != nil:
 		return unread(hopDriver, pods.Err)
 	case first(pods.Value, podReady) != nil: // the workload's status follows
-		return ok(hopDriver, "controller: ready")
+		return ok(hopDriver, "the controller is ready")
 	case pod != nil:
 		return s.driverPodHop(pod, driverStopped)
 	case s.now.Sub(p.workload.Meta.CreationTimestamp.Time) < startTime:
-		return waiting(hopDriver, p.workload.String()+" is new")
+		return waiting(hopDriver, p.workload.String()+" was just created")
 	}
 	return broken(hopDriver, p.workload.String()+" has no pods", driverStopped, p.describe(), p.pods())
 }
 
 func (s *tracer) nodePluginHop(ctx context.Context, node string) Hop {
-	const effect = "The CSI node plugin is not ready, so its node cannot mount or unmount volumes. Mounted ones keep working."
+	const effect = "The CSI node plugin is not ready, so its node cannot mount or unmount volumes. Mounted volumes keep working."
 	p := s.driverNode()
 	if p.workload == nil {
 		return ok(hopDriver)
 	}
-	healthy := ok(hopDriver, fmt.Sprintf("nodes: %d of %d ready", p.workload.Ready, p.workload.Wanted))
+	healthy := ok(hopDriver, fmt.Sprintf("%d of %d node plugins ready", p.workload.Ready, p.workload.Wanted))
 	if p.workload.Ready >= p.workload.Wanted {
 		return healthy
 	}

@@ -170,10 +170,10 @@ func TestPod_StatusHasReason(t *testing.T) {
 		"crashes with exit code 137 (OOMKilled)": func(p *v1.Pod) {
 			stuck(p, "CrashLoopBackOff").Status.ContainerStatuses[0].LastTerminationState.Terminated = &v1.ContainerStateTerminated{ExitCode: 137, Reason: "OOMKilled"}
 		},
-		"readiness probe does not succeed": func(p *v1.Pod) {
+		"readiness probe fails": func(p *v1.Pod) {
 			stuck(p, "").Status.ContainerStatuses[0].State = v1.ContainerState{Running: &v1.ContainerStateRunning{}}
 		},
-		"all have NodePorts": func(p *v1.Pod) {
+		"all Services use NodePorts": func(p *v1.Pod) {
 			p.Spec.ReadinessGates = []v1.PodReadinessGate{{ConditionType: readiness.Gate}}
 			p.Status.Conditions = []v1.PodCondition{{Type: v1.PodReady, Status: v1.ConditionFalse, Reason: "ReadinessGatesNotReady"}}
 		},
@@ -246,7 +246,7 @@ func TestClaim_EverydayStates(t *testing.T) {
 		"deleted with its pod": {func(_ *cluster, d *disk) {
 			deleted(d, v1.PersistentVolumeReclaimDelete)
 			d.pod.DeletionTimestamp, d.pod.Finalizers = new(metav1.Now()), []string{"example.org/wait"}
-		}, want{cause: "it is being deleted"}},
+		}, want{cause: "PVC is being deleted"}},
 	} {
 		inCluster(t, name, func(t *testing.T, w *cluster) {
 			d := w.disk()
@@ -265,7 +265,7 @@ func TestDriver_Crashes(t *testing.T) {
 		claim        want
 		cluster      string
 	}{
-		"the controller":       {1, "worker-1", "CrashLoopBackOff", want{"CSI driver", "No pod of the CSI controller", "logs csi-x -c main"}, "crashes"},
+		"the controller":       {1, "worker-1", "CrashLoopBackOff", want{"CSI driver", "No CSI controller pod", "logs csi-x -c main"}, "crashes"},
 		"the node of the pod":  {2, "worker-0", "CrashLoopBackOff", want{"CSI driver", "node plugin is not ready", "logs csi-node-x -c main"}, "crashes"},
 		"another node":         {2, "worker-1", "ErrImagePull", want{}, "ErrImagePull"},
 		"a pod that is coming": {1, "worker-1", "ContainerCreating", want{cause: "has not started"}, ""},
@@ -303,4 +303,16 @@ func TestService_ClassWithoutController(t *testing.T) {
 			w.check(w.web(), nil, tt.want)
 		})
 	}
+}
+
+func TestService_SubnetAsFloatingNetwork(t *testing.T) {
+	inCluster(t, "the cause has the fix", func(_ *testing.T, w *cluster) {
+		s := newService("web")
+		s.Annotations = map[string]string{spec.Prefix + "floating-network-id": w.cloud.Port(w.servers[0].PortIDs[0]).FixedIPs[0].SubnetID}
+		w.create(s, w.pods("web", 1), w.pod("web", 0))
+		w.warn("shop", "Service", "web", "SyncLoadBalancerFailed", fmt.Sprint(w.ensure(s)))
+		for _, part := range []string{"floating-network-id", "is a subnet", "openstack network list --external"} {
+			w.check(w.web(), nil, want{hop: "address", cause: part})
+		}
+	})
 }

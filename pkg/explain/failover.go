@@ -15,9 +15,9 @@ func failoverNote(node *v1.Node, server *instances.Server) string {
 	case server.Status != "SHUTOFF":
 		return ""
 	case taint != nil && taint.Value == instances.OutOfServiceValue:
-		return " Underlay has put the node out of service, so its pods and volumes move to other nodes. It returns to service when the server is started."
+		return " Underlay has added the out-of-service taint, so the node's pods and volumes move to other nodes. The taint is removed when the server is started."
 	case taint != nil:
-		return " The node was put out of service manually. Remove that taint when the server runs again."
+		return " The out-of-service taint was added manually. Remove it when the server runs again."
 	case server.Locked:
 		return " The server is locked, so its volumes cannot move to other nodes."
 	default:

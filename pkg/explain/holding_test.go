@@ -58,7 +58,7 @@ func TestService_InternalBehindFloatingIP(t *testing.T) {
 		}
 		chain, err = w.reader().Service(t.Context(), "shop", "web")
 		w.check(chain, err, want{hop: "plan"}) // it detaches the floating IP
-		if !strings.Contains(chain.Hops[0].Evidence, "behind floating IP "+address) {
+		if !strings.Contains(chain.Hops[0].Evidence, "has floating IP "+address) {
 			t.Errorf("got\n%s", show(chain))
 		}
 	})

@@ -8,9 +8,9 @@ import (
 
 // hypervisorDownHop is the hop of a server whose host_status shows that its hypervisor is down.
 func hypervisorDownHop(evidence string, s *instances.Server) Hop {
-	return broken(hopServer, evidence+", its hypervisor is down",
+	return broken(hopServer, evidence+", but its hypervisor is down",
 		"Nova cannot reach the hypervisor, so it cannot stop the server, or attach or detach volumes. The server may still be running. To recover, "+hypervisor.Advice(s.ID)+".",
-		"# for the cloud operator, after the host is powered off:", text.Commandf("openstack server evacuate %s", s.ID))
+		"# your OpenStack administrator can run this after the host is powered off:", text.Commandf("openstack server evacuate %s", s.ID))
 }
 
 // hiddenHypervisorNote returns a sentence, after a space, for a silent node whose server Nova shows as running. It returns

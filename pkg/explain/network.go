@@ -154,7 +154,7 @@ func (n *network) table(r *neutron.RouterState) *neutron.RouteTable {
 	return n.tables.Get(r, func() *neutron.RouteTable { return neutron.NewRouteTable(r.Routes) })
 }
 
-const unseenGroups = "a security group of another project, an address group, or a rule with protocol 0 decides"
+const unseenGroups = "the result depends on another project's security group, an address group, or a rule with protocol 0"
 
 // managed reports whether the group is one of a Service.
 func managed(g *tree.SecurityGroup) bool { return strings.HasPrefix(g.Name, owner.SecurityGroupPrefix) }
@@ -204,7 +204,7 @@ func (n *network) disabledHop(hop, portID, networkID string) Hop {
 	case n.disabledPorts.Value.Has(portID):
 		return broken(hop, "port "+portID+" is disabled", "The port was disabled.", text.Commandf("openstack port set --enable %s", portID))
 	case n.disabledNetworks.Value.Has(networkID):
-		return broken(hop, "network "+networkID+" is disabled", "The network was disabled. Depending on the cloud that stops all packets, or DHCP.",
+		return broken(hop, "network "+networkID+" is disabled", "The network was disabled. Depending on the cloud, this stops either all traffic or only DHCP.",
 			text.Commandf("openstack network set --enable %s", networkID))
 	}
 	if err := cmp.Or(n.disabledPorts.Err, n.disabledNetworks.Err); err != nil {
@@ -219,10 +219,10 @@ func routerName(r *neutron.RouterState) string { return "router " + cmp.Or(text.
 func (n *network) forwardingHop(r *neutron.RouterState, subnetID string, address netip.Prefix) Hop {
 	switch {
 	case r.Disabled:
-		return broken(hopRouter, routerName(r)+" is disabled", "The router was disabled, and forwards nothing.", text.Commandf("openstack router set --enable %s", r.ID))
+		return broken(hopRouter, routerName(r)+" is disabled", "The router was disabled, so it forwards no traffic.", text.Commandf("openstack router set --enable %s", r.ID))
 	case r.Failed:
-		return broken(hopRouter, routerName(r)+" is in ERROR", "Neutron could not set the router up.",
-			text.Commandf("openstack router show %s", r.ID), "# give the ID to your OpenStack administrator")
+		return broken(hopRouter, routerName(r)+" is in ERROR", "Neutron could not set up the router.",
+			text.Commandf("openstack router show %s", r.ID), "# send this ID to your OpenStack administrator")
 	}
 	hops := []Hop{ok(hopRouter, routerName(r))}
 	own := ""
@@ -232,7 +232,7 @@ func (n *network) forwardingHop(r *neutron.RouterState, subnetID string, address
 			if h := n.disabledHop(hopRouter, p.ID, p.NetworkID); h.Faulty() {
 				hops = append(hops, h)
 			} else if !p.Active {
-				hops = append(hops, unchecked(hopRouter, "port "+p.ID+" of "+routerName(r)+" is DOWN: no agent runs the router, or this cloud does not report on such ports"))
+				hops = append(hops, unchecked(hopRouter, "port "+p.ID+" of "+routerName(r)+" is DOWN: no agent runs the router, or this cloud does not report the status of router ports"))
 			}
 		}
 	}
@@ -242,7 +242,7 @@ func (n *network) forwardingHop(r *neutron.RouterState, subnetID string, address
 	}
 	for _, route := range n.table(r).Around(address, prefixOf(subnet.CIDR).Bits()+1) {
 		if prefixOf(route.NextHop) != address {
-			hops = append(hops, broken(hopRouter, route.To.String()+" leads to "+route.NextHop, "A route on the router takes the packets for an address of its own subnet elsewhere.", n.routeFix.Remove(r.ID, route.Route)))
+			hops = append(hops, broken(hopRouter, "the route for "+route.To.String()+" points to "+route.NextHop, "A static route diverts traffic for an address in one of the router's own subnets.", n.routeFix.Remove(r.ID, route.Route)))
 		}
 	}
 	return worst(append(hops, n.gatewayHop(subnet, own))...)
@@ -258,31 +258,31 @@ func (n *network) gatewayHop(subnet *tree.Subnet, own string) Hop {
 	case subnet.Gateway != "" && slices.ContainsFunc(n.portIndex.WithAddress(subnet.Gateway), isGateway):
 		return unchecked(hopRouter, "the gateway of "+subnet.CIDR+" is another device, "+subnet.Gateway)
 	}
-	return broken(hopRouter, "the gateway of "+subnet.CIDR+" is "+cmp.Or(subnet.Gateway, "none")+", and the router has "+own,
-		"The subnet's gateway is not the router, so only ports with routes of their own reach it.", setGateway(subnet, own)...).degradedIf(true)
+	return broken(hopRouter, "the gateway of "+subnet.CIDR+" is "+cmp.Or(subnet.Gateway, "not set")+", but the router's address is "+own,
+		"The subnet's gateway is not the router, so only servers with their own routes can use the router.", setGateway(subnet, own)...).degradedIf(true)
 }
 
 // setGateway has the ports of a subnet send to an address. DHCP agents take a default host route only where there is no
 // gateway (neutron/agent/linux/dhcp.py).
 func setGateway(subnet *tree.Subnet, address string) []text.Command {
 	return []text.Command{
-		"# Neutron refuses a gateway inside an allocation pool. Then a host route serves:",
+		"# Neutron refuses a gateway inside an allocation pool. In that case, this adds a host route instead:",
 		text.Commandf("openstack subnet set --gateway %s %s || openstack subnet set --gateway none --host-route destination=0.0.0.0/0,gateway=%s %s", address, subnet.ID, address, subnet.ID),
-		"# servers follow when they renew their DHCP lease",
+		"# servers pick up the change when they renew their DHCP lease",
 	}
 }
 
 func removeHostRoute(subnet *tree.Subnet, route neutron.Route) []text.Command {
 	return []text.Command{
 		text.Commandf("openstack subnet unset --host-route destination=%s,gateway=%s %s", route.Destination, route.NextHop, subnet.ID),
-		"# servers follow when they renew their DHCP lease",
+		"# servers pick up the change when they renew their DHCP lease",
 	}
 }
 
 // addInterface connects a subnet to a router, which is "" if it is not known.
 func addInterface(routerID, subnetID string) []text.Command {
 	if routerID == "" {
-		return []text.Command{"openstack router list", text.Commandf("# add the subnet %s to one of them with: openstack router add subnet", subnetID)}
+		return []text.Command{"openstack router list", text.Commandf("# add the subnet %s to one of these routers with: openstack router add subnet", subnetID)}
 	}
 	return []text.Command{text.Commandf("openstack router add subnet %s %s", routerID, subnetID)}
 }

@@ -100,25 +100,25 @@ func (f *nodeFacts) kubeletHop() Hop {
 	name := f.node.Name
 	if f.uninitialized() {
 		why := latestMessage(f.warnings.Value, "NodeServerNotFound", "NodeServerAmbiguous", "NodeWithoutAddress", "NodeIPNotOnServer")
-		return affected(hopKubelet, "tainted as uninitialized",
-			cmp.Or(why, "The controller manager has not initialized the node: it is not running, or the cloud refuses its calls."),
+		return affected(hopKubelet, "the node has the uninitialized taint",
+			cmp.Or(why, "The controller manager has not initialized the node: it is not running, or OpenStack rejects its requests."),
 			f.log())
 	}
 	if !nodestate.Ready(f.node) {
 		c := nodestate.ReadyCondition(f.node)
-		why := cmp.Or(c.Message, c.Reason, string(c.Status), "no condition Ready")
+		why := cmp.Or(c.Message, c.Reason, string(c.Status), "the Ready condition is missing")
 		if note := hiddenHypervisorNote(f.server()); nodestate.Unreachable(f.node) && note != "" {
 			why = strings.TrimSuffix(why, ".") + "." + note
 		}
-		return affected(hopKubelet, "not Ready", "Kubernetes reports for the node: "+why,
+		return affected(hopKubelet, "the node is not Ready", "Kubernetes reports: "+why,
 			text.Commandf("kubectl describe node %s", name), f.console(), "# on the node: journalctl -u kubelet --since -15min")
 	}
 	if f.node.Spec.ProviderID == "" {
-		return broken(hopKubelet, "Ready, without a provider ID",
-			"The kubelet runs without --cloud-provider=external, so the node is not initialized: it has no instance type and zone labels, and is not removed when its server is deleted.",
+		return broken(hopKubelet, "the node is Ready, but has no provider ID",
+			"The kubelet runs without --cloud-provider=external, so the node is not initialized: it has no instance type or zone labels, and is not removed when its server is deleted.",
 			text.Commandf("kubectl taint nodes %s node.cloudprovider.kubernetes.io/uninitialized=true:NoSchedule", name)).degradedIf(true).losslessIf(true)
 	}
-	return ok(hopKubelet, "Ready, initialized")
+	return ok(hopKubelet, "Ready and initialized")
 }
 
 func (f *nodeFacts) server() *instances.Server {
@@ -150,20 +150,20 @@ func (f *nodeFacts) serverHop() Hop {
 	case f.foreign():
 		return unchecked(hopServer, "the node is in another cloud or region")
 	case len(found) == 0 && named != "":
-		return broken(hopServer, named+" does not exist", "The server was deleted, or belongs to another project than that of cloud.conf. Underlay removes a node whose server is gone, unless many are gone at once.",
-			text.Commandf("openstack server list --name %s", f.node.Name), "# if it is deleted:", text.Commandf("kubectl delete node %s", f.node.Name))
+		return broken(hopServer, named+" does not exist", "The server was deleted, or is not in the project that cloud.conf specifies. Underlay removes a node whose server is gone, unless many servers disappear at once.",
+			text.Commandf("openstack server list --name %s", f.node.Name), "# if the server was deleted:", text.Commandf("kubectl delete node %s", f.node.Name))
 	case len(found) == 0:
-		return broken(hopServer, "none of that name", "No server of the project has the node's system UUID or its name.",
-			text.Commandf("openstack server list --name %s", f.node.Name), "# give server and node the same name, or correct project and region in cloud.conf")
+		return broken(hopServer, "no server has the node's name", "No server in the project has the node's system UUID or its name.",
+			text.Commandf("openstack server list --name %s", f.node.Name), "# give the server and the node the same name, or correct the project and region in cloud.conf")
 	case len(found) > 1:
-		return broken(hopServer, step.Count(len(found), "server")+" of that name", "The name does not identify the node's server uniquely.",
-			text.Commandf("openstack server list --name %s", f.node.Name), "# rename the others, or start the kubelet with --provider-id=openstack:///UUID")
+		return broken(hopServer, step.Count(len(found), "server")+" have the node's name", "The name does not identify the node's server uniquely.",
+			text.Commandf("openstack server list --name %s", f.node.Name), "# rename the other servers, or start the kubelet with --provider-id=openstack:///UUID")
 	}
 	s := f.server()
 	evidence := s.ID + ", " + s.Status
 	switch {
 	case s.Status == "UNKNOWN":
-		return Hop{Hop: hopServer, State: Unknown, Evidence: evidence + ": Nova's cell does not answer"}
+		return Hop{Hop: hopServer, State: Unknown, Evidence: evidence + ": its Nova cell is not responding"}
 	case hypervisor.IsDown(s.HostStatus):
 		serves := running(s) && nodestate.Ready(f.node)
 		return hypervisorDownHop(evidence, s).degradedIf(serves).losslessIf(serves)
@@ -172,7 +172,7 @@ func (f *nodeFacts) serverHop() Hop {
 		return broken(hopServer, evidence, "The server is not running, or is in a state in which it cannot act as a node."+failoverNote(f.node, s),
 			text.Commandf("openstack server %s %s", cmp.Or(fix, "show"), s.ID))
 	case named != "" && named != s.ID:
-		return broken(hopServer, evidence+", and the provider ID names "+named,
+		return broken(hopServer, evidence+", but the provider ID refers to "+named,
 			"The machine was rebuilt under the name of the old node. The provider ID is immutable: the node has to register again.",
 			f.registerAgain()...).degradedIf(true).losslessIf(true)
 	}
@@ -184,9 +184,9 @@ func (f *nodeFacts) addressesHop() Hop {
 	s := f.server()
 	if len(own) == 0 {
 		if s == nil || f.uninitialized() && len(s.Addresses) > 0 {
-			return affected(hopAddresses, "the node shows none yet", "")
+			return affected(hopAddresses, "the node has no InternalIP address yet", "")
 		}
-		return broken(hopAddresses, "the node shows none", cmp.Or(latestMessage(f.warnings.Value, "NodeWithoutAddress"), "The server has no address that is usable as a node address."),
+		return broken(hopAddresses, "the node has no InternalIP address", cmp.Or(latestMessage(f.warnings.Value, "NodeWithoutAddress"), "The server has no address that is usable as a node address."),
 			text.Commandf("openstack server show -c addresses %s", s.ID), "# check internal-network-name and public-network-name in [Networking] of cloud.conf")
 	}
 	if s == nil {
@@ -196,10 +196,10 @@ func (f *nodeFacts) addressesHop() Hop {
 		switch {
 		case f.has(s, address):
 		case len(s.Addresses) == 0:
-			return affected(hopAddresses, "the server has none", "")
+			return affected(hopAddresses, "the server has no address", "")
 		default:
 			return broken(hopAddresses, address+" does not belong to the server",
-				"The node shows an address that its server does not have: the address has changed, or the kubelet has another --node-ip.",
+				"The node shows an address that its server does not have: the address has changed, or the kubelet has the wrong --node-ip.",
 				text.Commandf("openstack server show -c addresses %s", s.ID), restartKubelet, f.log())
 		}
 	}
@@ -221,7 +221,7 @@ func (f *nodeFacts) portHop() Hop {
 	}
 	s := f.server()
 	if s == nil {
-		return none(hopPort, "no server")
+		return none(hopPort, "no server found")
 	}
 	own := internalIPs(f.node)
 	var port *instances.Port
@@ -234,7 +234,7 @@ func (f *nodeFacts) portHop() Hop {
 	case port == nil && len(f.ports.Value) == 0:
 		return Hop{Hop: hopPort, State: Unknown, Evidence: "could not be read: no port is visible to these credentials"}
 	case port == nil:
-		return broken(hopPort, "the server has none", "The server was detached from its network.", f.reattach(s)...)
+		return broken(hopPort, "the server has no port", "The server was detached from its network.", f.reattach(s)...)
 	}
 	hops := []Hop{f.checkPort(s, port)}
 	for _, cidr := range podCIDRs(f.node) {
@@ -251,10 +251,10 @@ func (f *nodeFacts) checkPort(s *instances.Server, port *instances.Port) Hop {
 	case disabled.Faulty():
 		return disabled
 	case !port.Active && s.Status != "ACTIVE":
-		return affected(hopPort, port.ID+" is down", "")
+		return affected(hopPort, "port "+port.ID+" is DOWN", "")
 	case !port.Active:
-		return broken(hopPort, port.ID+" is down", "The network agent of the server's host has not connected the port. Only ports of bare-metal servers may be down and work.",
-			"# if the node does not answer, this connects it again, and restarts it:", text.Commandf("openstack server reboot --hard %s", s.ID))
+		return broken(hopPort, "port "+port.ID+" is DOWN", "The network agent on the server's host has not connected the port. Only the ports of bare-metal servers can work while they are DOWN.",
+			"# if the node is unreachable, this reboots it and reconnects the port:", text.Commandf("openstack server reboot --hard %s", s.ID))
 	}
 	return ok(hopPort, port.ID)
 }
@@ -271,27 +271,27 @@ func (f *nodeFacts) reattach(s *instances.Server) []text.Command {
 			return []text.Command{text.Commandf("openstack server add fixed ip --fixed-ip-address %s %s %s", address, s.ID, subnets[0].NetworkID)}
 		}
 	}
-	return []text.Command{text.Commandf("openstack server show %s", s.ID), "# attach it to the network of the other nodes"}
+	return []text.Command{text.Commandf("openstack server show %s", s.ID), "# attach the server to the network of the other nodes"}
 }
 
 func (f *nodeFacts) networkHop() Hop {
 	at := slices.IndexFunc(f.node.Status.Conditions, func(c v1.NodeCondition) bool { return c.Type == v1.NodeNetworkUnavailable })
 	if at < 0 {
-		return ok(hopNetwork, "not set")
+		return ok(hopNetwork, "the condition is not set")
 	}
 	c := f.node.Status.Conditions[at]
 	evidence := cmp.Or(c.Reason, string(c.Status))
 	if c.Status != v1.ConditionTrue {
-		return ok(hopNetwork, "no: "+evidence)
+		return ok(hopNetwork, "False: "+evidence)
 	}
 	if c.Reason != "NoRouteCreated" || f.configAssumed {
-		return affected(hopNetwork, "yes: "+evidence, "The node's network is not set up: "+cmp.Or(c.Message, evidence), text.Commandf("kubectl describe node %s", f.node.Name))
+		return affected(hopNetwork, "the condition is True: "+evidence, "The node's network is not set up: "+cmp.Or(c.Message, evidence), text.Commandf("kubectl describe node %s", f.node.Name))
 	}
 	if !f.config.Route.Present || f.routesDropped != "" {
-		return affected(hopNetwork, "yes: "+evidence, "Pod routes were turned off, and without them no controller resets the condition: no pod is scheduled here.",
+		return affected(hopNetwork, "the condition is True: "+evidence, "Pod routes were turned off, so no controller resets the condition, and no pods are scheduled on this node.",
 			text.Commandf("kubectl patch node %s --subresource=status --patch %s", f.node.Name,
 				`{"status":{"conditions":[{"type":"NetworkUnavailable","status":"False"}]}}`))
 	}
-	return affected(hopNetwork, "yes: "+evidence, "The route exists, but the condition still blocks scheduling: the controller manager is not running, or is not allowed to update it.",
+	return affected(hopNetwork, "the condition is True: "+evidence, "The route exists, but the condition still blocks scheduling: the controller manager is not running, or is not allowed to update it.",
 		f.log())
 }

@@ -29,10 +29,10 @@ func (f *nodeFacts) egressHop() Hop {
 	r := f.router()
 	evidence := routerName(r) + " has enable_snat=false"
 	if slices.ContainsFunc(r.GatewayIPs, func(ip neutron.FixedIP) bool { return isPrivateIPv4(ip.Address) }) {
-		return unchecked(hopEgress, evidence+", so nodes and pods reach the outside only if its external network routes their subnet")
+		return unchecked(hopEgress, evidence+", so nodes and pods can reach external addresses only if the external network routes their subnet")
 	}
 	return broken(hopEgress, evidence,
-		"With enable_snat=false, packets leave the router with the private addresses of nodes and pods. No reply comes back, unless the cloud routes their subnet.",
-		"# by default only your OpenStack administrator may do this:",
+		"With enable_snat=false, packets leave the router with the private addresses of nodes and pods. Replies are lost unless the cloud routes their subnet.",
+		"# by default, only your OpenStack administrator can do this:",
 		text.Commandf("openstack router set --external-gateway %s --enable-snat %s", r.GatewayNetworkID, r.ID)).asAside()
 }

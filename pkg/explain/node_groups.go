@@ -12,11 +12,11 @@ import (
 
 // The causes of what security groups refuse within the cluster.
 const (
-	causeNoGroup     = "The node's port has no security group but those of Services, so it drops what other nodes and their pods send."
-	causeNodesIn     = "No security group of the node allows the other nodes. They pass connections to its pods with their own address."
-	causePodsIn      = "No security group of the node allows the pods of other nodes."
-	causeRemoteGroup = "Only a rule with a remote group allows the pods of other nodes. With OVN such a rule does not match the addresses of pods."
-	causeOut         = "No security group of the node lets packets out to other nodes and their pods."
+	causeNoGroup     = "Apart from those of Services, the node's port has no security group, so it drops traffic from other nodes and their pods."
+	causeNodesIn     = "No security group of the node allows traffic from the other nodes, which use their own addresses when they forward connections to its pods."
+	causePodsIn      = "No security group of the node allows traffic from pods on other nodes."
+	causeRemoteGroup = "Only a rule with a remote group allows traffic from pods on other nodes. With OVN, such a rule does not match pod addresses."
+	causeOut         = "No security group of the node allows egress traffic to other nodes and their pods."
 )
 
 // groupsHop checks whether the node's ports exchange packets with the other nodes and, with pod routes, with their pods.
@@ -27,7 +27,7 @@ func (f *nodeFacts) groupsHop() Hop {
 	var hops []Hop
 	for _, self := range f.entrances() {
 		if f.filters[self.port.ID].Open {
-			hops = append(hops, ok(hopGroups, "port security is off: nothing is filtered"))
+			hops = append(hops, ok(hopGroups, "port security is off, so traffic is not filtered"))
 			continue
 		}
 		hops = append(hops, f.exchangeHop(self))
@@ -111,9 +111,9 @@ func (f *nodeFacts) exchangeHop(self *peer) Hop {
 	isOther := func(p *peer) bool { return p.node.Name != self.node.Name }
 	if len(self.port.SecurityGroupIDs) == 0 && !slices.ContainsFunc(f.neighbors(self), isOther) {
 		in := neutron.Flow{Direction: neutron.Ingress, Protocol: "tcp", Ports: neutron.AllPorts, Remote: self.subnet}
-		return broken(hopGroups, "the port has none", causeNoGroup, f.allow(self.port, in, self.subnet)...)
+		return broken(hopGroups, "the port has no security group", causeNoGroup, f.allow(self.port, in, self.subnet)...)
 	}
-	evidence := "they allow the other nodes"
+	evidence := "traffic is allowed from the other nodes"
 	if f.config.Route.Present {
 		evidence += " and their pods"
 	}
@@ -141,7 +141,7 @@ func (f *nodeFacts) nodeToNode(self, other *peer, direction string) Hop {
 	case v == neutron.Unseen:
 		return unchecked(hopGroups, unseenGroups)
 	case !f.routed() && own.MayTunnel(between):
-		return unchecked(hopGroups, "the nodes may use only some ports of each other, and those of the network plugin are not known")
+		return unchecked(hopGroups, "only some ports are open between the nodes, and the ports that the network plugin needs are unknown")
 	}
 	return f.refusal(hopGroups, self, failed, other.subnet, causeNodesIn).degradedIf(f.routed() && !f.bare[self.port.ID])
 }
@@ -179,7 +179,7 @@ func (n *network) refusal(hop string, at *peer, f neutron.Flow, source netip.Pre
 		}
 	}
 	if n.bare[at.port.ID] {
-		evidence, cause = "port "+at.port.ID+" has none", causeNoGroup
+		evidence, cause = "port "+at.port.ID+" has no security group for cluster traffic", causeNoGroup
 	}
 	return broken(hop, evidence, cause, n.allow(at.port, f, source)...)
 }

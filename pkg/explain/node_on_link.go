@@ -44,17 +44,17 @@ func (f *nodeFacts) onLinkHop(targets []netip.Prefix) Hop {
 func (f *nodeFacts) onLinkTo(cidr netip.Prefix) Hop {
 	switch far := f.majorityElsewhere(cidr); {
 	case len(far) > 0: // the fault is with the smaller side
-		return broken(hopRoute, "on another network than "+joinTruncated(far),
-			"On-link routes reach only the nodes of one network.",
-			"# move the node to the network of the others, or use routes on the router: docs/how-to/route-on-the-link.md")
+		return broken(hopRoute, "the node is on a different network from "+joinTruncated(far),
+			"On-link routes work only between nodes on the same network.",
+			"# move the node to the network of the other nodes, or use routes on the router: docs/how-to/route-on-the-link.md")
 	case f.strictARP && cidr.Addr().Is4():
-		return broken(hopRoute, "kube-proxy has strictARP",
-			"With strictARP a node does not answer ARP for its pods' gateway, which is the next hop of the on-link routes.",
+		return broken(hopRoute, "kube-proxy has strictARP enabled",
+			"With strictARP, a node does not answer ARP requests for its pods' gateway, which is the next hop of the on-link routes.",
 			"# set strictARP to false:", "kubectl -n kube-system edit configmap kube-proxy",
 			"kubectl -n kube-system rollout restart daemonset kube-proxy",
 			"# then on each node: sudo sysctl -w net.ipv4.conf.all.arp_ignore=0")
 	}
-	return none(hopRoute, "on-link: "+cidr.String()+" via "+cidr.Addr().Next().String()+", if the nodes have their routes")
+	return none(hopRoute, "on-link route for "+cidr.String()+" via "+cidr.Addr().Next().String()+", if the nodes have their routes")
 }
 
 // link has the nodes with an address on a network, and the names of those without. Nodes without a known port are in

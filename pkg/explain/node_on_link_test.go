@@ -62,7 +62,7 @@ func TestNode_OnLinkOtherNetwork(t *testing.T) {
 		for node, blamed := range map[string]bool{"worker-0": true, "worker-1": false} {
 			chain, err := w.reader().Node(t.Context(), node)
 			w.must(err)
-			if strings.Contains(show(chain), "on another network than") != blamed {
+			if strings.Contains(show(chain), "on a different network from") != blamed {
 				t.Errorf("%s: want blamed %t, got %s", node, blamed, show(chain))
 			}
 		}

@@ -25,7 +25,7 @@ func (f *nodeFacts) outsideNote(cidr netip.Prefix) string {
 	if !f.outsideClusterCIDRs(cidr) {
 		return ""
 	}
-	return "it is outside the controller manager's --cluster-cidr, which should be that of kube-controller-manager"
+	return "this pod CIDR is outside the controller manager's --cluster-cidr, which should match that of kube-controller-manager"
 }
 
 // likeRoutedCIDR reports whether another node has a route for a pod CIDR of the same pool. The controller manager then
@@ -66,8 +66,8 @@ func (f *nodeFacts) externalOverlap(cidr netip.Prefix) Hop {
 		return ok(hopRoute)
 	}
 	return broken(hopRoute, cidr.String()+" overlaps "+*overlap+" of the external network",
-		"A route for this pod CIDR cuts everything behind the router off from hosts of its external network, so the controller manager writes none.",
-		append([]text.Command{"# give the cluster a CIDR outside the external network; until then, give the node another pod CIDR:"}, f.registerAgain()...)...)
+		"A route for this pod CIDR would make hosts on the external network unreachable through the router, so the controller manager does not add one.",
+		append([]text.Command{"# give the cluster a CIDR outside the external network. Until then, give the node another pod CIDR:"}, f.registerAgain()...)...)
 }
 
 // renderedCNIFile is what containerd makes of the CNI template.
@@ -112,13 +112,13 @@ func (s *tracer) strayPods(ctx context.Context, node *v1.Node) []string {
 // podAddressesHop only warns, since a network plugin with a tunnel works with any addresses.
 func (f *nodeFacts) podAddressesHop(strays []string) Hop {
 	cidrs := strings.Join(lists.Map(podCIDRs(f.node), netip.Prefix.String), ", ")
-	return broken(hopPodAddresses, "outside "+cidrs+": "+joinTruncated(strays),
-		"Routes and address pairs carry only the node's pod CIDR, so other nodes reach these pods only through a tunnel. "+
-			"The network plugin hands out addresses by itself, the pods or the CNI configuration are from before the node registered again, "+
+	return broken(hopPodAddresses, "these addresses are outside the pod CIDR "+cidrs+": "+joinTruncated(strays),
+		"Routes and allowed address pairs cover only the node's pod CIDR, so other nodes reach these pods only through a tunnel. "+
+			"Either the network plugin assigns its own addresses, or the pods or the CNI configuration date from before the node registered again, "+
 			"or the node has the CNI configuration of another package, such as podman.",
-		"# Cilium needs ipam.mode=kubernetes, Calico the IPAM HostLocal: docs/how-to/keep-your-cni-plugin.md",
+		"# Cilium needs ipam.mode=kubernetes, and Calico needs HostLocal IPAM: docs/how-to/keep-your-cni-plugin.md",
 		"# if the node registered again and "+renderedCNIFile+" has the old pod CIDR: remove that file, and restart the kubelet",
 		"# if that file has the new pod CIDR: delete these pods, so that their replacements get new addresses",
-		"# if another package's file precedes it: drain the node, remove every file in /etc/cni/net.d, and reboot",
-		"# with a tunnel, pod routes are not needed: turn them off").asWarning()
+		"# if a file from another package sorts before it: drain the node, remove every file in /etc/cni/net.d, and reboot",
+		"# if the network plugin uses a tunnel: turn off pod routes, which it does not need").asWarning()
 }

@@ -34,13 +34,13 @@ func TestNode_PodCIDRs(t *testing.T) {
 		state     explain.State // of the hop to repair
 		says      string
 	}{
-		"a pod in another node's CIDR":   {change: runPod("10.244.1.5", false), state: explain.Degraded, says: "outside 10.244.0.0/24: 10.244.1.5"},
+		"a pod in another node's CIDR":   {change: runPod("10.244.1.5", false), state: explain.Degraded, says: "outside the pod CIDR 10.244.0.0/24: 10.244.1.5"},
 		"a pod outside the cluster CIDR": {change: runPod("172.30.0.5", false), state: explain.Degraded, says: "ipam.mode=kubernetes"},
 		"a pod of an earlier pod CIDR":   {change: runPod("10.244.7.5", false), state: explain.Degraded, says: "delete these pods"},
 		"a pod in the node's CIDR":       {change: runPod("10.244.0.5", false)},
 		"a pod in the host's network":    {change: runPod("192.168.8.5", true)},
 		"a wrong flag":                   {change: func(*cluster) {}, wrongFlag: true, says: "--cluster-cidr"},
-		"a wrong flag, and a lost route": {change: loseRoute, wrongFlag: true, state: explain.Broken, says: "writes it within a minute"},
+		"a wrong flag, and a lost route": {change: loseRoute, wrongFlag: true, state: explain.Broken, says: "adds one within a minute"},
 		"a wrong flag, and no routes":    {change: func(w *cluster) { w.routes() }, wrongFlag: true, state: explain.Broken, says: "so it gets no route"},
 		"the external subnet":            {change: moveOutside, state: explain.Broken, says: "of the external network"},
 		"the external subnet, routed": {state: explain.Degraded, says: "of the external network", change: func(w *cluster) {

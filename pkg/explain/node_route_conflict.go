@@ -21,9 +21,9 @@ func (f *nodeFacts) conflictHop(cidr netip.Prefix) (Hop, bool) {
 		return Hop{}, false
 	}
 	route := competing[at]
-	return broken(hopRoute, route.To.String()+" leads to "+route.NextHop+", which is not a node",
-		"The router already sends addresses of the node's pod CIDR to a port outside the cluster, probably a node of another cluster. "+
-			"The two routes would conflict, so the node gets none.",
+	return broken(hopRoute, "the route for "+route.To.String()+" points to "+route.NextHop+", which is not a node",
+		"The router already sends traffic for the node's pod CIDR to a port outside the cluster, probably a node of another cluster. "+
+			"The two routes would conflict, so the node gets no route.",
 		"# use a cluster CIDR that no other cluster on the router uses: docs/how-to/share-a-router.md",
 		"# or, only if that route is no longer needed:", f.routeFix.Remove(r.ID, route.Route)), true
 }

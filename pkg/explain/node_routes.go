@@ -79,7 +79,7 @@ func (f *nodeFacts) routerHop() Hop {
 	case f.routers.Err != nil:
 		return unread(hopRouter, f.routers.Err)
 	case r == nil:
-		return none(hopRouter, "none found")
+		return none(hopRouter, "no router found")
 	}
 	var hops []Hop
 	for _, p := range f.peersOf[f.node.Name] {
@@ -95,18 +95,18 @@ func (f *nodeFacts) routerHop() Hop {
 		}
 		evidence := routerName(r) + " has no interface on subnet " + subnet
 		if others := f.attached[subnet]; len(others) > 0 {
-			hops = append(hops, broken(hopRouter, evidence, "The nodes' subnet is on another router than that of cloud.conf.",
+			hops = append(hops, broken(hopRouter, evidence, "The nodes' subnet is attached to a different router from the one in cloud.conf.",
 				text.Commandf("# set router-id=%s in [Route] of cloud.conf, then:", others[0]), f.controller.restart()))
 			continue
 		}
-		hops = append(hops, broken(hopRouter, evidence, "The router was taken off the nodes' subnet.", append(addInterface(r.ID, subnet), f.addRoute(r.ID, cidr))...))
+		hops = append(hops, broken(hopRouter, evidence, "The nodes' subnet was detached from the router.", append(addInterface(r.ID, subnet), f.addRoute(r.ID, cidr))...))
 	}
 	if len(hops) == 0 {
 		return ok(hopRouter, routerName(r))
 	}
 	h := worst(hops...)
 	if h.State == OK && r.GatewayNetworkID == "" {
-		h.Evidence += ", without a way to the outside"
+		h.Evidence += ", which has no external gateway"
 	}
 	return h
 }
@@ -143,7 +143,7 @@ func (f *nodeFacts) routesOff(hop string) Hop {
 func routesDroppedHop(hop, evidence, reason string) Hop {
 	return broken(hop, evidence, "The cluster has pod routes, but the controller manager no longer manages them: "+reason+
 		". Pods on new nodes cannot reach other nodes. A helm upgrade without the earlier values causes this.",
-		"# with Helm, set cluster.cidr again; otherwise restore --cluster-cidr and [Route]",
+		"# with Helm, set cluster.cidr again. Otherwise, restore --cluster-cidr and [Route]",
 		"# if you no longer use pod routes, set --configure-cloud-routes=false")
 }
 
@@ -174,9 +174,9 @@ func (f *nodeFacts) routeHop(targets []netip.Prefix) Hop {
 func (f *nodeFacts) noRouter() Hop {
 	switch named := f.config.Route.RouterID; {
 	case f.foreignRouter != "":
-		return broken(hopRoute, "the router is not this project's", "No route can be written: "+f.foreignRouter+".", "openstack router list", "openstack subnet list --long")
+		return broken(hopRoute, "the router belongs to another project", "Routes cannot be added: "+f.foreignRouter+".", "openstack router list", "openstack subnet list --long")
 	case named != "":
-		return broken(hopRoute, "router "+named+" does not exist", "The project has no router with the router-id of cloud.conf.",
+		return broken(hopRoute, "router "+named+" does not exist", "The project has no router with the router-id in cloud.conf.",
 			"openstack router list", "# correct router-id in [Route] of cloud.conf, then:", f.controller.restart())
 	case len(f.own) == 0:
 		return affected(hopRoute, "no router found", "")
@@ -187,7 +187,7 @@ func (f *nodeFacts) noRouter() Hop {
 			fix = append(append(fix, addInterface(f.spareRouter, subnet)...), f.addRoute(f.spareRouter, cidr))
 		}
 	}
-	return broken(hopRoute, "no router on the node's subnet", "Pod packets cross a router, and the subnet of the node has none.", fix...)
+	return broken(hopRoute, "the node's subnet has no router", "Pod routes need a router, but none is attached to the node's subnet.", fix...)
 }
 
 // cidrOf returns the node's pod CIDR that has the target. It is not valid if there is none.
@@ -209,16 +209,16 @@ func (f *nodeFacts) routeTo(target netip.Prefix) Hop {
 		}
 		return f.missingRoute(cidr)
 	}
-	hops := []Hop{ok(hopRoute, cidr.String()+" on "+routerName(r), f.outsideNote(cidr)), external.asWarning()}
+	hops := []Hop{ok(hopRoute, routerName(r)+" has a route for "+cidr.String(), f.outsideNote(cidr)), external.asWarning()}
 	for _, route := range f.delivery(cidr).Astray {
 		switch to := route.To; {
 		case !to.Overlaps(target):
 		case to == cidr:
-			hops = append(hops, broken(hopRoute, cidr.String()+" also leads to "+route.NextHop,
+			hops = append(hops, broken(hopRoute, "a second route for "+cidr.String()+" points to "+route.NextHop,
 				"The route has a second next hop, and the router sends some or all packets there.", f.routeFix.Remove(r.ID, route.Route)).degradedIf(true))
 		default:
-			hops = append(hops, broken(hopRoute, to.String()+" leads to "+route.NextHop,
-				"A route with a longer prefix takes packets for the node's pods elsewhere.", f.routeFix.Remove(r.ID, route.Route)).degradedIf(!within(target, to)))
+			hops = append(hops, broken(hopRoute, "the route for "+to.String()+" points to "+route.NextHop,
+				"A route with a longer prefix diverts traffic for the node's pods.", f.routeFix.Remove(r.ID, route.Route)).degradedIf(!within(target, to)))
 		}
 	}
 	return worst(append(hops, f.shadowingSubnets(r, cidr, target)...)...)
@@ -233,15 +233,15 @@ func (f *nodeFacts) shadowingSubnets(r *neutron.RouterState, cidr, target netip.
 				continue
 			}
 			if to := prefixOf(subnet.CIDR); within(to, cidr) && to.Overlaps(target) {
-				hops = append(hops, broken(hopRoute, "the router has the subnet "+subnet.CIDR, "A subnet of the router has addresses of the node's pods, and gets their packets.",
-					"# this cuts that subnet off from the router:", text.Commandf("openstack router remove subnet %s %s", r.ID, subnet.ID)).degradedIf(!within(target, to)))
+				hops = append(hops, broken(hopRoute, "the router is attached to the subnet "+subnet.CIDR, "A subnet on the router overlaps the node's pod CIDR and receives the traffic for its pods.",
+					"# this detaches that subnet from the router:", text.Commandf("openstack router remove subnet %s %s", r.ID, subnet.ID)).degradedIf(!within(target, to)))
 			}
 			if !f.peerSubnets.Has(subnet.ID) {
 				continue
 			}
 			for _, route := range neutron.RoutesInto(subnet.HostRoutes, target) {
 				if !sameAddress(route.NextHop, ip.Address) && !f.owns(route.NextHop) {
-					hops = append(hops, broken(hopRoute, "a host route sends "+route.To.String()+" to "+route.NextHop, "The nodes' subnet has a host route that takes packets for pods past the router.",
+					hops = append(hops, broken(hopRoute, "a host route sends "+route.To.String()+" to "+route.NextHop, "The nodes' subnet has a host route that makes pod traffic bypass the router.",
 						removeHostRoute(subnet, route.Route)...).degradedIf(true))
 				}
 			}
@@ -254,10 +254,10 @@ func (f *nodeFacts) missingRoute(cidr netip.Prefix) Hop {
 	if conflict, found := f.conflictHop(cidr); found {
 		return conflict
 	}
-	r, evidence := f.router(), "none for "+cidr.String()
+	r, evidence := f.router(), "there is no route for "+cidr.String()
 	var fix []text.Command
 	for _, route := range f.table(r).To(cidr) {
-		evidence = cidr.String() + " leads to " + route.NextHop
+		evidence = "the route for " + cidr.String() + " points to " + route.NextHop
 		fix = append(fix, f.routeFix.Remove(r.ID, route.Route))
 	}
 	serverGone := f.server() == nil && f.servers.Err == nil
@@ -270,13 +270,13 @@ func (f *nodeFacts) missingRoute(cidr netip.Prefix) Hop {
 	}
 	if f.outsideClusterCIDRs(cidr) && !f.likeRoutedCIDR(cidr) {
 		return broken(hopRoute, evidence, "The node's pod CIDR is outside the controller manager's --cluster-cidr, so it gets no route.",
-			"# give it the --cluster-cidr of kube-controller-manager", f.controller.pods())
+			"# set --cluster-cidr to the same value as for kube-controller-manager", f.controller.pods())
 	}
 	add, why := f.addRoute(r.ID, cidr), latestMessage(f.warnings.Value, "FailedToCreateRoute", "RoutesBlocked", "ForeignNextHop")
 	if fix = append(fix, add); add == "" || why != "" {
 		fix = append(fix, f.log())
 	}
-	return broken(hopRoute, evidence, cmp.Or(why, "The router has no route to the node's pods, so they receive no packets from other nodes. A controller manager that runs writes it within a minute."), fix...)
+	return broken(hopRoute, evidence, cmp.Or(why, "The router has no route to the node's pods, so they receive no packets from other nodes. If the controller manager is running, it adds one within a minute."), fix...)
 }
 
 // blockingPort is the port of the node that drops the packets of a pod CIDR or of a pod in it, or nil.
@@ -296,26 +296,26 @@ func (f *nodeFacts) pairsHop(targets []netip.Prefix) Hop {
 	case f.ports.Err != nil:
 		return unknown(hopPairs, f.ports.Err)
 	case len(targets) == 0:
-		return none(hopPairs, "no pod CIDR")
+		return none(hopPairs, "the node has no pod CIDR")
 	case len(f.own) == 0:
 		return none(hopPairs, "no port found")
 	case !slices.ContainsFunc(f.own, func(p routes.Port) bool { return p.PortSecurity }):
-		return ok(hopPairs, "none needed: port security is off")
+		return ok(hopPairs, "not needed, because port security is off")
 	}
 	var hops []Hop
 	for _, target := range targets {
 		port, cidr := f.blockingPort(target), f.cidrOf(target).String()
 		switch {
 		case port == nil && !f.routed(): // else the hop of the route has the note
-			hops = append(hops, ok(hopPairs, cidr+" allowed", f.outsideNote(f.cidrOf(target))))
+			hops = append(hops, ok(hopPairs, cidr+" is allowed", f.outsideNote(f.cidrOf(target))))
 		case port == nil:
-			hops = append(hops, ok(hopPairs, cidr+" allowed"))
+			hops = append(hops, ok(hopPairs, cidr+" is allowed"))
 		case f.uninitialized() || latestMessage(f.warnings.Value, "AddressPairLimitReached") != "":
 			hops = append(hops, affected(hopPairs, cidr+" is not allowed on port "+port.ID, ""))
 		case f.routesDropped != "":
 			hops = append(hops, routesDroppedHop(hopPairs, cidr+" is not allowed on port "+port.ID, f.routesDropped))
 		default:
-			hops = append(hops, broken(hopPairs, cidr+" is not allowed on port "+port.ID, "Without an address pair Neutron drops the packets of the node's pods. A controller manager that runs writes it within a minute.",
+			hops = append(hops, broken(hopPairs, cidr+" is not allowed on port "+port.ID, "Without an allowed address pair, Neutron drops the packets of the node's pods. If the controller manager is running, it adds one within a minute.",
 				text.Commandf("openstack port set --allowed-address ip-address=%s %s", cidr, port.ID)))
 		}
 	}
@@ -344,15 +344,15 @@ func (f *nodeFacts) quotaHop() Hop {
 	case !f.config.Route.Present:
 		return f.routesOff(hopQuota)
 	case f.full():
-		return broken(hopQuota, fmt.Sprintf("%s on %s, and no room for this node's", step.Count(len(r.Routes), "route"), routerName(r)),
-			cmp.Or(latestMessage(f.warnings.Value, "RouteLimitReached"), fmt.Sprintf("Neutron allows %d routes per router, unless your OpenStack administrator raises that.", defaultRouteLimit)),
-			text.Commandf("openstack router show -c routes %s", r.ID), "# remove unused routes, or ask your OpenStack administrator to raise max_routes in neutron.conf, from 2026.2 on the quota router_route",
-			"# or do without routes on the router, by underlay node-config --on-link: docs/how-to/route-on-the-link.md")
+		return broken(hopQuota, fmt.Sprintf("the limit of %s is reached on %s", step.Count(len(r.Routes), "route"), routerName(r)),
+			cmp.Or(latestMessage(f.warnings.Value, "RouteLimitReached"), fmt.Sprintf("Neutron allows %d routes per router, unless your OpenStack administrator raises the limit.", defaultRouteLimit)),
+			text.Commandf("openstack router show -c routes %s", r.ID), "# remove unused routes, or ask your OpenStack administrator to raise max_routes in neutron.conf, or the router_route quota in OpenStack 2026.2 and later",
+			"# or avoid routes on the router with underlay node-config --on-link: docs/how-to/route-on-the-link.md")
 	case port != nil && pairs != "":
-		return broken(hopQuota, fmt.Sprintf("port %s has %s, and no room", port.ID, step.Count(len(port.AddressPairs), "address pair")), pairs,
+		return broken(hopQuota, fmt.Sprintf("port %s has reached its limit of %s", port.ID, step.Count(len(port.AddressPairs), "address pair")), pairs,
 			text.Commandf("openstack port show -c allowed_address_pairs %s", port.ID), "# remove unused pairs, or ask your OpenStack administrator to raise max_allowed_address_pair")
 	case f.config.Route.UsesOnLink():
-		return none(hopQuota, "on-link routes need no room on the router")
+		return none(hopQuota, "on-link routes do not count toward the router's limit")
 	case r == nil:
 		return none(hopQuota, "no router found")
 	}

@@ -96,11 +96,11 @@ func TestNode_EveryHop(t *testing.T) {
 
 		"the server is deleted":  {func(w *cluster) { w.cloud.DeleteServer(w.servers[0].ID) }, want{"server", "was deleted", "kubectl delete node worker-0"}},
 		"the server is shut off": {func(w *cluster) { w.cloud.SetServerStatus(w.servers[0].ID, "SHUTOFF") }, want{"server", "is not running", "openstack server start "}},
-		"it has failed over":     {(*cluster).failOver, want{"server", "Underlay has put the node out of service", "openstack server start "}},
+		"it has failed over":     {(*cluster).failOver, want{"server", "Underlay has added the out-of-service taint", "openstack server start "}},
 		"no server has the name": {func(w *cluster) {
 			w.cloud.DeleteServer(w.servers[0].ID)
 			w.changeNode(func(n *v1.Node) { taint(n); n.Spec.ProviderID = "" })
-		}, want{"server", "No server of the project", "openstack server list --name worker-0"}},
+		}, want{"server", "No server in the project", "openstack server list --name worker-0"}},
 		"two servers have the name": {func(w *cluster) {
 			w.cloud.Boot("worker-0")
 			w.changeNode(func(n *v1.Node) { taint(n); n.Spec.ProviderID = "" })
@@ -139,7 +139,7 @@ func TestNode_EveryHop(t *testing.T) {
 			w.conf.Route.RouterID = ""
 			w.routes()
 			w.cloud.DetachSubnet(w.cloud.RouterID, w.cloud.Nodes.SubnetIDs[0])
-		}, want{"route", "has none", "openstack router add subnet"}},
+		}, want{"route", "none is attached", "openstack router add subnet"}},
 
 		"no address pair": {func(w *cluster) { w.cloud.SetAddressPairs(w.servers[0].PortIDs[0]) }, want{"address pairs", "drops", "openstack port set --allowed-address ip-address=10.244.0.0/24 "}},
 
@@ -177,9 +177,9 @@ func TestNode_EveryHop(t *testing.T) {
 		"its interface is removed": {func(w *cluster) {
 			w.routes()
 			w.cloud.DetachSubnet(w.cloud.RouterID, w.cloud.Nodes.SubnetIDs[0])
-		}, want{"router", "was taken off", "openstack router add subnet "}},
-		"cloud.conf names another router": {func(w *cluster) { w.conf.Route.RouterID = w.cloud.AddRouter(simulator.RouterSpec{Name: "other"}) }, want{"router", "another router", "rollout restart deployment/ccm"}},
-		"a route for the node's address":  {func(w *cluster) { w.route(w.servers[0].Addresses[0]+"/32", "192.168.11.200") }, want{"router", "its own subnet", "router remove route"}},
+		}, want{"router", "was detached", "openstack router add subnet "}},
+		"cloud.conf names another router": {func(w *cluster) { w.conf.Route.RouterID = w.cloud.AddRouter(simulator.RouterSpec{Name: "other"}) }, want{"router", "different router", "rollout restart deployment/ccm"}},
+		"a route for the node's address":  {func(w *cluster) { w.route(w.servers[0].Addresses[0]+"/32", "192.168.11.200") }, want{"router", "own subnets", "router remove route"}},
 		"the port is disabled":            {func(w *cluster) { w.disable("port", w.servers[0].PortIDs[0]) }, want{"port", "was disabled", "openstack port set --enable "}},
 		"the network is disabled":         {func(w *cluster) { w.disable("network", w.cloud.Nodes.ID) }, want{"port", "was disabled", "openstack network set --enable "}},
 		"a longer prefix":                 {func(w *cluster) { w.route("10.244.0.0/25", "192.168.11.200") }, want{"route", "longer prefix", "remove route --route destination=10.244.0.0/25,gateway=192.168.11.200 "}},
@@ -187,7 +187,7 @@ func TestNode_EveryHop(t *testing.T) {
 		"a shorter prefix":                {func(w *cluster) { w.route("10.244.0.0/16", "192.168.11.200") }, want{}},
 		"a subnet of the router has its pods": {func(w *cluster) {
 			w.cloud.AttachSubnet(w.cloud.RouterID, w.cloud.AddNetwork(simulator.NetworkSpec{Name: "other", Subnets: []string{"10.244.0.128/25"}}).SubnetIDs[0])
-		}, want{"route", "A subnet of the router", "router remove subnet"}},
+		}, want{"route", "A subnet on the router", "router remove subnet"}},
 		"a host route": {func(w *cluster) {
 			w.edit("subnet", w.cloud.Nodes.SubnetIDs[0], "host_routes", []map[string]string{{"destination": "10.0.0.0/8", "nexthop": "192.168.11.200"}})
 		}, want{"route", "host route", "subnet unset --host-route destination=10.0.0.0/8,"}},
@@ -203,9 +203,9 @@ func TestNode_EveryHop(t *testing.T) {
 		"nothing allows pods": {func(w *cluster) {
 			w.revoke(func(r simulator.SecurityRuleState) bool { return r.Direction == "ingress" })
 			w.allow(tree.RuleMatch{RemotePrefix: nodeCIDR})
-		}, want{"security groups", "allows the pods", "--ingress --ethertype IPv4 --protocol any --remote-ip 10.244.0.0/23 "}},
-		"nothing allows nodes": {func(w *cluster) { w.revoke(byGroup) }, want{"security groups", "allows the other nodes", "--remote-ip " + nodeCIDR}},
-		"nothing gets out":     {func(w *cluster) { w.revoke(isEgress) }, want{"security groups", "lets packets out", "--egress"}},
+		}, want{"security groups", "allows traffic from pods", "--ingress --ethertype IPv4 --protocol any --remote-ip 10.244.0.0/23 "}},
+		"nothing allows nodes": {func(w *cluster) { w.revoke(byGroup) }, want{"security groups", "allows traffic from the other nodes", "--remote-ip " + nodeCIDR}},
+		"nothing gets out":     {func(w *cluster) { w.revoke(isEgress) }, want{"security groups", "allows egress traffic", "--egress"}},
 		"several rules allow the pods": {func(w *cluster) {
 			w.revoke(forPods)
 			for _, protocol := range []string{"tcp", "udp"} {
@@ -214,14 +214,14 @@ func TestNode_EveryHop(t *testing.T) {
 				w.allow(tree.RuleMatch{Protocol: protocol, RemotePrefix: "10.244.1.128/25", PortMin: 1000, PortMax: 65535})
 			}
 		}, want{}},
-		"an overlay without a rule": {func(w *cluster) { w.conf.Route.Present = false; w.revoke(byGroup) }, want{"security groups", "allows the other nodes", "--remote-ip " + nodeCIDR}},
+		"an overlay without a rule": {func(w *cluster) { w.conf.Route.Present = false; w.revoke(byGroup) }, want{"security groups", "allows traffic from the other nodes", "--remote-ip " + nodeCIDR}},
 		"an overlay with one port": {func(w *cluster) {
 			w.conf.Route.Present = false
 			w.revoke(byGroup)
 			w.allow(tree.RuleMatch{Protocol: "udp", PortMin: 8472, PortMax: 8472, RemoteGroupID: w.group})
-		}, want{cause: "those of the network plugin are not known"}},
+		}, want{cause: "the network plugin needs are unknown"}},
 
-		"the controller manager is stopped": {(*cluster).stopController, want{"controller manager", "does not run", "kubectl -n cloud get pods -l run=ccm"}},
+		"the controller manager is stopped": {(*cluster).stopController, want{"controller manager", "is not running", "kubectl -n cloud get pods -l run=ccm"}},
 		"a node of another cloud": {func(w *cluster) {
 			w.changeNode(func(n *v1.Node) { n.Spec.ProviderID = "aws:///eu-west-1a/i-1" })
 			w.cloud.DeleteServer(w.servers[0].ID)
@@ -261,7 +261,7 @@ func TestNode_OutsideClusterCIDR(t *testing.T) {
 		r := w.reader()
 		r.ClusterCIDRs = []netip.Prefix{netip.MustParsePrefix("10.100.0.0/16")}
 		chain, err := r.Node(t.Context(), "worker-0")
-		w.check(chain, err, want{"route", "outside the controller manager's --cluster-cidr", "# give it the"})
+		w.check(chain, err, want{"route", "outside the controller manager's --cluster-cidr", "# set --cluster-cidr"})
 	})
 }
 

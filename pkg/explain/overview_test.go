@@ -136,20 +136,20 @@ func TestControllerManager_Lease(t *testing.T) {
 		change func(*cluster, *explain.Reader)
 		want   want
 	}{
-		"renewed": {renewed(time.Second), want{cause: "runs on control-0"}},
-		"expired": {renewed(time.Minute), want{"controller manager", "does not run", "--tail=20"}},
+		"renewed": {renewed(time.Second), want{cause: "running on control-0"}},
+		"expired": {renewed(time.Minute), want{"controller manager", "is not running", "--tail=20"}},
 		"this machine's clock is ahead": {func(w *cluster, r *explain.Reader) {
 			renewed(time.Hour)(w, r)
 			w.create(&coordination.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "kube-scheduler"}, Spec: coordination.LeaseSpec{RenewTime: &metav1.MicroTime{Time: time.Now().Add(-time.Hour)}}})
-		}, want{cause: "runs on"}},
-		"it never ran":         {func(_ *cluster, r *explain.Reader) { r.Lease = other }, want{"controller manager", "does not run", "get pods"}},
-		"it runs elsewhere":    {func(_ *cluster, r *explain.Reader) { r.Lease, r.Workloads = other, nil }, want{cause: "not checked: there is no lease cloud/other"}},
-		"no election, no pod":  {func(_ *cluster, r *explain.Reader) { r.NoElection = true }, want{"controller manager", "does not run", "get pods"}},
-		"it is scaled to zero": {func(w *cluster, r *explain.Reader) { w.stopController(); r.Workloads[0].Wanted = 0 }, want{"controller manager", "does not run", "kubectl -n cloud scale deployment/ccm --replicas=1"}},
+		}, want{cause: "running on"}},
+		"it never ran":         {func(_ *cluster, r *explain.Reader) { r.Lease = other }, want{"controller manager", "is not running", "get pods"}},
+		"it runs elsewhere":    {func(_ *cluster, r *explain.Reader) { r.Lease, r.Workloads = other, nil }, want{cause: "not checked: there is no Lease cloud/other"}},
+		"no election, no pod":  {func(_ *cluster, r *explain.Reader) { r.NoElection = true }, want{"controller manager", "is not running", "get pods"}},
+		"it is scaled to zero": {func(w *cluster, r *explain.Reader) { w.stopController(); r.Workloads[0].Wanted = 0 }, want{"controller manager", "is not running", "kubectl -n cloud scale deployment/ccm --replicas=1"}},
 		"a static pod": {func(w *cluster, r *explain.Reader) {
 			w.stopController()
 			r.Workloads[0].Kind, r.Workloads[0].Selector, r.Workloads[0].Nodes = migration.StaticPod, nil, []string{"control-0"}
-		}, want{"controller manager", "does not run", "kubectl -n cloud logs ccm-control-0 -c main"}},
+		}, want{"controller manager", "is not running", "kubectl -n cloud logs ccm-control-0 -c main"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -35,7 +35,7 @@ import (
 
 const planCommand = "underlay plan"
 
-var errConfigAssumed = errors.New("the cloud.conf of the controller manager is not known")
+var errConfigAssumed = errors.New("the controller manager's cloud.conf could not be read")
 
 // previews are those of a dry run, by the namespace and name of their Service.
 type previews map[string]result[loadbalancer.Preview]
@@ -121,7 +121,7 @@ func (s *tracer) whyNotDelete(ctx context.Context, service *v1.Service) error {
 	if planner := s.planner.Load(); planner != nil {
 		return planner.CheckDeletion(ctx, service)
 	}
-	return errors.New("it is not known what the controller manager would create")
+	return errors.New("it is unknown whether the controller manager can recreate it")
 }
 
 func isReadError(err error) bool {
@@ -172,17 +172,17 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 	var h Hop
 	switch {
 	case f.preview.Err != nil && first(path, func(h *Hop) bool { return h.State == Unknown }) != nil:
-		return none(hopPlan, "not made")
+		return none(hopPlan, "skipped, because another check could not be completed")
 	case errors.Is(f.preview.Err, errConfigAssumed):
 		return unchecked(hopPlan, errConfigAssumed.Error())
 	case f.preview.Err != nil:
-		return uncheckedByError(hopPlan, "it", f.preview.Err)
+		return uncheckedByError(hopPlan, "the current configuration", f.preview.Err)
 	case f.keptByAnother():
-		return ok(hopPlan, "the load balancer has no mark of Underlay; underlay migrate shows what that would change")
+		return ok(hopPlan, "another controller manages the load balancer; underlay migrate shows what Underlay would change")
 	case p.Err != nil:
-		h = broken(hopPlan, "the Service is not kept up to date", "The Service cannot have what it asks for: "+cloud.Text(p.Err), f.kubectl("describe"), f.kubectl("edit"))
+		h = broken(hopPlan, "changes to the Service are not being applied", "The Service's configuration cannot be applied: "+cloud.Text(p.Err), f.kubectl("describe"), f.kubectl("edit"))
 	case f.onlyGroupLeaves(steps):
-		return waiting(hopPlan, "a former member keeps the security group for 45 seconds, for open connections")
+		return waiting(hopPlan, "a removed member keeps the security group for 45 seconds, so that open connections can finish")
 	case p.Repair != "" && len(steps) > 0 && f.isProvisioning():
 		return waiting(hopPlan, p.Repair)
 	case p.Repair != "" && len(steps) > 0:
@@ -190,11 +190,11 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 	case len(steps) > 0:
 		h = f.driftHop(steps)
 	case p.HeldBack != nil:
-		h = broken(hopPlan, "a setting is held back", "The Service has a value that cannot be read: "+cloud.Text(p.HeldBack), f.kubectl("describe"), f.kubectl("edit"))
+		h = broken(hopPlan, "an invalid setting was not applied", "The Service has an invalid value: "+cloud.Text(p.HeldBack), f.kubectl("describe"), f.kubectl("edit"))
 	case len(p.Steps) > 0:
-		return ok(hopPlan, "no step would change where packets go")
+		return ok(hopPlan, "the pending changes do not affect traffic")
 	default:
-		return ok(hopPlan, "nothing would change")
+		return ok(hopPlan, "no changes are pending")
 	}
 	return planFinding(h, path, p.Err != nil)
 }
@@ -227,8 +227,8 @@ func planFinding(h Hop, path []Hop, refused bool) Hop {
 	return h.asWarning()
 }
 
-const causeDrift = "The cloud differs from what the Service and cloud.conf ask for. A controller manager that runs repairs that within 90 seconds, " +
-	"but applies an edit of cloud.conf only when it restarts."
+const causeDrift = "The OpenStack resources differ from what the Service and cloud.conf specify. If the controller manager is running, it corrects them within 90 seconds, " +
+	"but it applies changes to cloud.conf only when it restarts."
 
 // isProvisioning reports whether a running controller manager is changing the load balancer, and has had no failure.
 func (f *serviceFacts) isProvisioning() bool {
@@ -248,9 +248,9 @@ func (f *serviceFacts) onlyGroupLeaves(steps []step.Step) bool {
 
 func describeSteps(steps []step.Step) string {
 	if len(steps) == 1 {
-		return "it would " + steps[0].String()
+		return "1 change is pending: " + steps[0].String()
 	}
-	return fmt.Sprintf("it would %s, and take %s", steps[0], step.Count(len(steps)-1, "more step"))
+	return fmt.Sprintf("%d changes are pending, starting with: %s", len(steps), steps[0])
 }
 
 // routePlanHop shows the routes and address pairs that the controller manager would remove. Those that it would add are
@@ -299,5 +299,5 @@ func (s *tracer) routePlanHop(ctx context.Context) Hop {
 	if len(fix) == 0 {
 		return ok(hopPlan)
 	}
-	return broken(hopPlan, "it would remove "+joinTruncated(evidence), "Routes or address pairs are left that no node needs. A controller manager that runs removes them within a minute.", fix...).asWarning()
+	return broken(hopPlan, "no longer needed: "+joinTruncated(evidence), "Some routes or allowed address pairs do not belong to any node. If the controller manager is running, it removes them within a minute.", fix...).asWarning()
 }

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/finding"
 	"underlay/internal/snapshot"
 	"underlay/internal/text"
 )
@@ -59,7 +59,7 @@ func (s *tracer) nodeOfPod(ctx context.Context, pod *v1.Pod) (Hop, *Chain) {
 func (s *tracer) claimOfPod(ctx context.Context, pod *v1.Pod, name string) (Hop, *Chain) {
 	switch chain, err := s.claimChain(ctx, pod.Namespace, name); {
 	case errors.Is(err, ErrNoObject):
-		return broken(hopClaim, name+" does not exist", "The pod names a PVC that does not exist.", text.Commandf("kubectl -n %s get pvc", pod.Namespace)), nil
+		return broken(hopClaim, name+" does not exist", "The pod refers to a PVC that does not exist.", text.Commandf("kubectl -n %s get pvc", pod.Namespace)), nil
 	case err != nil:
 		return unread(hopClaim, err), nil
 	default:
@@ -72,14 +72,14 @@ func (c *Chain) asHop(hop, name string, show text.Command) Hop {
 	at := cmp.Or(c.BrokenHop(), c.first(Unknown), c.first(Waiting))
 	switch {
 	case at == nil && len(c.Unchecked) > 0:
-		return unchecked(hop, strings.Join(c.Unchecked, ", ")+" of "+name)
+		return unchecked(hop, finding.Labels(c.Unchecked)+" of "+name)
 	case at == nil:
 		return ok(hop, name)
 	}
 	h := *at
-	h.Hop, h.Evidence = hop, name+", at "+at.Hop+": "+at.Evidence
+	h.Hop, h.Evidence = hop, name+" ("+finding.Label(at.Hop)+"): "+at.Evidence
 	if h.Faulty() {
-		h.Fix = append(slices.Clone(at.Fix), "# to see all hops:", string(show))
+		h.Fix = append(slices.Clone(at.Fix), "# to see all checks:", string(show))
 	}
 	return h
 }
@@ -88,14 +88,14 @@ func (c *Chain) asHop(hop, name string, show text.Command) Hop {
 func podHop(p *v1.Pod, path []Hop, now time.Time) Hop {
 	switch {
 	case p.Status.Phase == v1.PodSucceeded:
-		return none(hopPod, "it has completed")
+		return none(hopPod, "the pod has completed")
 	case p.DeletionTimestamp != nil:
-		return waiting(hopPod, "it is being deleted")
+		return waiting(hopPod, "the pod is being deleted")
 	case podReady(p):
 		return ok(hopPod, "ready", p.Status.PodIP)
 	}
 	trouble := troubleOf(p)
-	evidence := "it " + trouble.evidence
+	evidence := "the pod " + trouble.evidence
 	switch {
 	case trouble.own:
 		return broken(hopPod, evidence, trouble.cause, trouble.fix...)

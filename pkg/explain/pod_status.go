@@ -53,20 +53,20 @@ func troubleOf(p *v1.Pod) podTrouble {
 	probed := first(p.Status.ContainerStatuses, func(c *v1.ContainerStatus) bool { return c.State.Running != nil && !c.Ready })
 	switch gate := closedGate(p); {
 	case p.Status.Phase == v1.PodFailed:
-		return podTrouble{"has failed", "The pod has ended: " + withMessage(cmp.Or(p.Status.Reason, "Failed"), p.Status.Message), describe, true}
+		return podTrouble{"has failed", "The pod has terminated: " + withMessage(cmp.Or(p.Status.Reason, "Failed"), p.Status.Message), describe, true}
 	case scheduled.Status == v1.ConditionFalse:
 		return podTrouble{evidence: "is not scheduled", cause: "The pod is not scheduled: " + withMessage(scheduled.Reason, scheduled.Message), fix: describe}
 	case probed != nil:
-		return podTrouble{evidence: "fails its probe", cause: "The container " + probed.Name + " runs, and its startup or readiness probe does not succeed.", fix: describe}
+		return podTrouble{evidence: "fails its probe", cause: "The container " + probed.Name + " is running, but its startup or readiness probe fails.", fix: describe}
 	case gate == readiness.Gate:
-		return podTrouble{evidence: "waits for its readiness gate", fix: describe, cause: "The readiness gate " + string(gate) + " is closed. It opens when a load balancer has the pod " +
-			"as a member, and never in a cluster whose Services all have NodePorts: there, remove the gate from the pod template."}
+		return podTrouble{evidence: "is waiting for its readiness gate", fix: describe, cause: "The readiness gate " + string(gate) + " is not satisfied. It becomes true when the pod is a member " +
+			"of a load balancer. That never happens if all Services use NodePorts. In that case, remove the gate from the pod template."}
 	case gate != "":
-		return podTrouble{evidence: "waits for its readiness gate", cause: "The readiness gate " + string(gate) + " is closed.", fix: describe}
+		return podTrouble{evidence: "is waiting for its readiness gate", cause: "The readiness gate " + string(gate) + " is not satisfied.", fix: describe}
 	case p.Status.Phase == v1.PodPending:
-		return podTrouble{evidence: "has not started", cause: "The containers have not started. The events of the pod say what it waits for.", fix: describe}
+		return podTrouble{evidence: "has not started", cause: "The containers have not started. The pod's events show what it is waiting for.", fix: describe}
 	}
-	return podTrouble{evidence: "is not ready", cause: "Its readiness probes fail, or its node does not report.", fix: describe}
+	return podTrouble{evidence: "is not ready", cause: "The pod's readiness probes fail, or its node is not reporting.", fix: describe}
 }
 
 func crashes(c *v1.ContainerStatus) bool {
@@ -76,7 +76,7 @@ func crashes(c *v1.ContainerStatus) bool {
 
 // crashOf returns the trouble of a pod whose container crashes.
 func crashOf(p *v1.Pod, c *v1.ContainerStatus) podTrouble {
-	t := podTrouble{evidence: "crashes", cause: "The container " + c.Name + " crashes", own: true}
+	t := podTrouble{evidence: "is crashing", cause: "The container " + c.Name + " crashes", own: true}
 	if c.State.Waiting != nil {
 		t.evidence += " (" + c.State.Waiting.Reason + ")"
 	}

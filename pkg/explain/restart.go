@@ -34,7 +34,7 @@ func (s *tracer) driverConfigHops(ctx context.Context) []Hop {
 	return s.driverEdit.get(func() []Hop {
 		events := s.read.Events(ctx, "CSIDriver", metav1.NamespaceDefault, block.DriverName)
 		return editHops(hopDriverConfig, standingWarning(events.Value, s.now), s.driverController().restart(),
-			"# the nodes may have a copy of these keys: helm upgrade renews it, and with the manifests it is node.conf", s.driverNode().restart())
+			"# the node plugins may have their own copy of these settings. helm upgrade updates it. Without Helm, edit node.conf", s.driverNode().restart())
 	})
 }
 
@@ -43,9 +43,9 @@ func editHops(hop string, warning *v1.Event, restart ...text.Command) []Hop {
 	case warning == nil:
 		return nil
 	case warning.Reason == confwatch.Faulty.Reason:
-		return []Hop{broken(hop, "an edit has left a mistake", oneLine(warning.Message)+".", "# correct it in a copy, then replace the file:", "underlay config check cloud.conf").asWarning()}
+		return []Hop{broken(hop, "the updated file has a problem", oneLine(warning.Message)+".", "# correct a copy of the file and check it before you replace the original:", "underlay config check cloud.conf").asWarning()}
 	}
-	return []Hop{broken(hop, "an edit is not in effect", oneLine(warning.Message)+".", restart...).asWarning()}
+	return []Hop{broken(hop, "a change takes effect only after a restart", oneLine(warning.Message)+".", restart...).asWarning()}
 }
 
 // standingWarning returns the latest warning about an edit that its process has not ended, or nil. events have the latest

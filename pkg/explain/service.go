@@ -46,7 +46,7 @@ func (f *serviceFacts) chain() *Chain {
 			f.nodesHop(m), f.groupsHop(m), f.unlessScaledToZero(f.nodePortsHop(m)), f.proxyHop(m), f.wayHop(m), f.policyHop(m), f.podsHop(m),
 		}
 	case f.service.Spec.Type == v1.ServiceTypeExternalName:
-		hops = []Hop{unchecked(hopAddress, "the Service is only another name for "+f.service.Spec.ExternalName)}
+		hops = []Hop{unchecked(hopAddress, "the Service is a DNS alias for "+f.service.Spec.ExternalName)}
 	default:
 		hops = []Hop{f.notServed(), f.wayHop(m), f.policyHop(m), f.podsHop(m)}
 	}
@@ -67,19 +67,19 @@ func (f *serviceFacts) served() bool {
 func (f *serviceFacts) notServed() Hop {
 	switch s := f.service; {
 	case s.Spec.Type == v1.ServiceTypeNodePort:
-		return unchecked(hopBalancer, "the Service is of type NodePort, and the way of its clients to the nodes is not known")
+		return unchecked(hopBalancer, "the Service is of type NodePort, and the path from its clients to the nodes is unknown")
 	case s.Spec.Type != v1.ServiceTypeLoadBalancer:
 		return none(hopBalancer, "the Service is of type "+cmp.Or(string(s.Spec.Type), "ClusterIP"))
 	case s.Spec.LoadBalancerClass != nil && len(s.Status.LoadBalancer.Ingress) == 0:
 		return f.unservedClassHop(*s.Spec.LoadBalancerClass)
 	case s.Spec.LoadBalancerClass != nil:
-		return unchecked(hopBalancer, "another controller serves the class "+*s.Spec.LoadBalancerClass)
+		return unchecked(hopBalancer, "another controller implements the loadBalancerClass "+*s.Spec.LoadBalancerClass)
 	case len(s.Status.LoadBalancer.Ingress) > 0:
-		return unchecked(hopBalancer, "load balancers are off, so its address is another controller's")
+		return unchecked(hopBalancer, "load balancers are disabled in Underlay, so another controller assigned the address")
 	case f.config.LoadBalancer.Enabled:
-		return broken(hopBalancer, "none: load balancers are off", "The controller manager keeps no load balancers: "+f.off+".", "# change that in its arguments", f.controller.pods())
+		return broken(hopBalancer, "load balancers are disabled", "The controller manager does not manage load balancers: "+f.off+".", "# change that flag in the arguments of the controller manager", f.controller.pods())
 	}
-	return broken(hopBalancer, "none: load balancers are off", "cloud.conf has enabled=false in [LoadBalancer].",
+	return broken(hopBalancer, "load balancers are disabled", "cloud.conf has enabled=false in [LoadBalancer].",
 		"# set enabled=true in [LoadBalancer] of cloud.conf, then:", f.controller.restart())
 }
 
@@ -129,7 +129,7 @@ func (f *serviceFacts) controllerProblem(reasons ...string) (cause string, fix [
 	case warning != "":
 		return warning, f.byController()
 	case f.preview.Value.Err != nil && f.preview.Err == nil:
-		return "The Service cannot have what it asks for: " + cloud.Text(f.preview.Value.Err), f.byController()
+		return "The Service's configuration cannot be applied: " + cloud.Text(f.preview.Value.Err), f.byController()
 	case len(f.edit) > 0: // the dry run has the edited settings
 		return f.edit[0].Cause, commands(f.edit[0].Fix)
 	}

@@ -68,11 +68,11 @@ func (f *serviceFacts) noAddress() Hop {
 	b := f.balancer
 	switch {
 	case b.Err != nil:
-		return affected(hopAddress, "the Service has none", "")
+		return affected(hopAddress, "the Service has no address", "")
 	case b.Value == nil || b.Value.Provisioning != tree.Active || f.service.DeletionTimestamp != nil:
-		return affected(hopAddress, "the Service has none yet", "")
+		return affected(hopAddress, "the Service has no address yet", "")
 	}
-	h := f.waitsForController(hopAddress, "the Service has none, and its load balancer has "+b.Value.VIP.Address,
+	h := f.waitsForController(hopAddress, "the Service has no address, but its load balancer has "+b.Value.VIP.Address,
 		"The controller manager has not written the address to the Service: it is not running, or its requests are rejected.", "NoFloatingNetwork")
 	h.State = Affected // perhaps by the router
 	return h
@@ -92,18 +92,18 @@ func (f *serviceFacts) ipHop(address string) Hop {
 		return unknown(hopAddress, f.balancer.Err) // it may be the VIP
 	}
 	if at < 0 && len(vips) == 0 {
-		return affected(hopAddress, address+" leads nowhere", "")
+		return affected(hopAddress, address+" does not point to a load balancer", "")
 	}
 	if at < 0 {
-		return f.waitsForController(hopAddress, address+": the project has no such floating IP",
-			"The floating IP was deleted, or moved to another project. The controller manager gives the Service another one within minutes, if it runs.")
+		return f.waitsForController(hopAddress, "the project has no floating IP "+address,
+			"The floating IP was deleted, or moved to another project. If the controller manager is running, it assigns a new one within minutes.")
 	}
 	ip := &f.floating.Value[at]
 	if f.balancer.Err != nil && ip.PortID != "" {
-		return ok(hopAddress, "floating IP "+address+" on "+ip.FixedIP)
+		return ok(hopAddress, "floating IP "+address+" points to "+ip.FixedIP)
 	}
 	if len(vips) == 0 || f.vipPortGone.Value {
-		return affected(hopAddress, "floating IP "+address+" leads nowhere", "")
+		return affected(hopAddress, "floating IP "+address+" does not point to a load balancer", "")
 	}
 	public := f.balancer.Value.Public()
 	attach := text.Commandf("openstack floating ip set --port %s --fixed-ip-address %s %s", public.PortID, public.Address, ip.ID)
@@ -112,31 +112,31 @@ func (f *serviceFacts) ipHop(address string) Hop {
 	}
 	switch {
 	case !slices.ContainsFunc(vips, isVIP) && (f.internal() || f.service.DeletionTimestamp != nil): // to attach it would publish the Service
-		return f.waitsForController(hopAddress, "floating IP "+address+" does not lead to the load balancer", "The Service shows an address that it is not to have any more.")
+		return f.waitsForController(hopAddress, "floating IP "+address+" does not point to the load balancer", "The Service's status still shows an address that it should no longer have.")
 	case !slices.ContainsFunc(vips, isVIP) && f.refusesFloatingIP(public):
 		return affected(hopAddress, "floating IP "+address+" cannot be associated with the load balancer", "")
 	case ip.PortID == "":
 		return broken(hopAddress, "floating IP "+address+" is not associated with a port", "The floating IP was disassociated from the load balancer.", attach)
 	case !slices.ContainsFunc(vips, func(v tree.VIP) bool { return v.PortID == ip.PortID }):
-		return broken(hopAddress, "floating IP "+address+" is on port "+ip.PortID, "That port does not belong to the load balancer.", "# this takes it from that port:", attach)
+		return broken(hopAddress, "floating IP "+address+" is associated with port "+ip.PortID, "That port does not belong to the load balancer.", "# this moves the floating IP away from that port:", attach)
 	case !slices.ContainsFunc(vips, isVIP):
-		return broken(hopAddress, "floating IP "+address+" leads to "+ip.FixedIP, "That address of the VIP port is not the load balancer's.", attach)
+		return broken(hopAddress, "floating IP "+address+" points to "+ip.FixedIP, "That address is on the VIP port, but the load balancer does not use it.", attach)
 	}
-	return ok(hopAddress, "floating IP "+address+" on "+cmp.Or(ip.FixedIP, public.Address))
+	return ok(hopAddress, "floating IP "+address+" points to "+cmp.Or(ip.FixedIP, public.Address))
 }
 
 // vipAddressHop checks a VIP in the Service's status. That of an internal Service may have a floating IP all the same.
 func (f *serviceFacts) vipAddressHop(address string) Hop {
 	h := f.holding
 	if h.FloatingIP == "" {
-		return ok(hopAddress, address+", the VIP itself")
+		return ok(hopAddress, address+" (the load balancer's VIP)")
 	}
-	evidence := address + ", internal, but behind floating IP " + h.FloatingIP
+	evidence := address + " is internal, but has floating IP " + h.FloatingIP
 	if !h.Open {
-		return ok(hopAddress, evidence+" and limited to some clients")
+		return ok(hopAddress, evidence+", which only some clients can use")
 	}
 	return broken(hopAddress, evidence, "The Service is internal, but can be reached from outside at "+h.FloatingIP+".",
-		"# if it shares its load balancer, give it one of its own. Its events say how:",
+		"# if the Service shares a load balancer, give it a separate one. Its events explain how:",
 		f.kubectl("describe")).asWarning()
 }
 
@@ -151,18 +151,18 @@ func (f *serviceFacts) nameHop(name string) Hop {
 	case found.Err != nil && !noSuchName(found.Err):
 		return Hop{Hop: hopAddress, State: Unknown, Evidence: name + " " + reason(found.Err)}
 	case found.Err != nil || len(found.Value) == 0:
-		h := broken(hopAddress, name+" has no address", "The name "+name+" does not resolve from this machine.", fix, text.Commandf("getent ahosts %s", name))
+		h := broken(hopAddress, name+" does not resolve", "The name "+name+" does not resolve from this machine.", fix, text.Commandf("getent ahosts %s", name))
 		if !slices.ContainsFunc(f.service.Status.LoadBalancer.Ingress, func(i v1.LoadBalancerIngress) bool { return i.Hostname == name }) {
 			return h.asWarning() // a name of external-dns may be known elsewhere only
 		}
 		return h
 	case len(own) == 0:
-		return ok(hopAddress, name+" has "+joined(found.Value))
+		return ok(hopAddress, name+" resolves to "+joined(found.Value))
 	case !slices.ContainsFunc(found.Value, func(a netip.Addr) bool { return slices.Contains(own, a.Unmap().String()) }):
-		h := broken(hopAddress, name+" leads to "+joined(found.Value), "The name does not lead to the load balancer, unless a proxy in front of it does.", fix, text.Commandf("getent ahosts %s", name))
+		h := broken(hopAddress, name+" resolves to "+joined(found.Value), "The name does not resolve to the load balancer. This is expected only if there is a proxy in front of it.", fix, text.Commandf("getent ahosts %s", name))
 		return h.asWarning()
 	}
-	return ok(hopAddress, name+" leads there")
+	return ok(hopAddress, name+" resolves to this address")
 }
 
 // anyOf names the addresses of a load balancer in a comment.

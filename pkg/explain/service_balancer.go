@@ -21,7 +21,7 @@ func (f *serviceFacts) missingHop(hop string) Hop {
 	if f.balancer.Err != nil {
 		return unknown(hop, f.balancer.Err)
 	}
-	return none(hop, "no load balancer")
+	return none(hop, "there is no load balancer")
 }
 
 func (f *serviceFacts) vipHop() Hop {
@@ -49,7 +49,7 @@ func (f *serviceFacts) whenActive(fix ...text.Command) []text.Command {
 		return fix
 	}
 	return []text.Command{
-		text.Commandf("# Octavia refuses the repair while the load balancer is %s. When it is ACTIVE:", b.Provisioning),
+		text.Commandf("# Octavia rejects changes while the load balancer is %s. When it is ACTIVE, run:", b.Provisioning),
 		text.Commandf("underlay explain %s -n %s", "svc/"+f.service.Name, f.service.Namespace),
 	}
 }
@@ -64,13 +64,13 @@ func (f *serviceFacts) rebuild() []text.Command {
 	remove := text.Commandf("openstack loadbalancer delete --cascade %s", b.ID)
 	switch {
 	case f.irreplaceable != nil && b.Provider == tree.OVN: // it has no failover
-		return []text.Command{text.Commandf("# only a new load balancer helps, but do not delete this one yet: %s", f.irreplaceable)}
+		return []text.Command{text.Commandf("# the Service needs a new load balancer, but do not delete this one yet: %s", f.irreplaceable)}
 	case f.irreplaceable != nil:
-		return []text.Command{failover, text.Commandf("# most clouds allow that only to administrators. Do not delete the load balancer: %s", f.irreplaceable)}
+		return []text.Command{failover, text.Commandf("# on most clouds, only administrators can run that command. Do not delete the load balancer: %s", f.irreplaceable)}
 	case b.Provider == tree.OVN:
-		return []text.Command{"# the Service gets a new load balancer:", remove}
+		return []text.Command{"# delete the load balancer, and Underlay creates a new one:", remove}
 	}
-	return []text.Command{failover, "# most clouds allow that only to administrators. Else the Service gets a new one after:", "# " + remove}
+	return []text.Command{failover, "# on most clouds, only administrators can run that command. Otherwise, delete the load balancer, and Underlay creates a new one:", "# " + remove}
 }
 
 func (f *serviceFacts) vipPortHop(vip tree.VIP) Hop {
@@ -79,9 +79,9 @@ func (f *serviceFacts) vipPortHop(vip tree.VIP) Hop {
 	case port == nil && cmp.Or(f.ports.Err, f.vipPortGone.Err) != nil:
 		return unknown(hopVIP, cmp.Or(f.ports.Err, f.vipPortGone.Err))
 	case port == nil:
-		return ok(hopVIP, vip.Address+" on a port of another project")
+		return ok(hopVIP, vip.Address+" (the port belongs to another project)")
 	case subnetOf(port, vip.Address) == "":
-		return broken(hopVIP, "port "+port.ID+" has lost the address "+vip.Address, "The addresses of the port were changed.",
+		return broken(hopVIP, "port "+port.ID+" no longer has the address "+vip.Address, "The addresses of the port were changed.",
 			text.Commandf("openstack port set --fixed-ip ip-address=%s %s", vip.Address, port.ID))
 	}
 	bound := port.ID
@@ -100,18 +100,18 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 		return f.noBalancer()
 	}
 	evidence := fmt.Sprintf("%s, %s, %s", b.ID, b.Provisioning, b.Operating)
-	failover := []text.Command{text.Commandf("openstack loadbalancer failover --wait %s", b.ID), "# if that is denied, give the ID to your OpenStack administrator"}
+	failover := []text.Command{text.Commandf("openstack loadbalancer failover --wait %s", b.ID), "# if that is denied, send this ID to your OpenStack administrator"}
 	if b.Provider == tree.OVN {
-		failover = []text.Command{text.Commandf("openstack loadbalancer status show %s", b.ID), "# give the ID to your OpenStack administrator"}
+		failover = []text.Command{text.Commandf("openstack loadbalancer status show %s", b.ID), "# send this ID to your OpenStack administrator"}
 	}
 	switch {
 	case b.Provisioning.Pending() && f.stuck(b.UpdatedAt):
-		return broken(hopBalancer, evidence+" since "+b.UpdatedAt, "An Octavia operation has been pending for more than ten minutes and blocks all changes. Only your OpenStack administrator can end that.",
-			text.Commandf("openstack loadbalancer show %s", b.ID), "# give the ID to your OpenStack administrator")
+		return broken(hopBalancer, evidence+" since "+b.UpdatedAt, "An Octavia operation has been pending for more than ten minutes and blocks all changes. Only your OpenStack administrator can reset it.",
+			text.Commandf("openstack loadbalancer show %s", b.ID), "# send this ID to your OpenStack administrator")
 	case f.service.DeletionTimestamp != nil:
 		return f.deletionHop(b.ID)
 	case b.Provisioning == tree.Failed:
-		return broken(hopBalancer, evidence, "The last operation on it failed in Octavia, whose logs have the reason."+f.repairVerdict(), failover...)
+		return broken(hopBalancer, evidence, "The last operation on the load balancer failed. Octavia's logs show the reason."+f.repairVerdict(), failover...)
 	case b.Provisioning.Pending():
 		return waiting(hopBalancer, evidence+": an Octavia operation is in progress")
 	case b.AdminUp != nil && !*b.AdminUp:
@@ -149,14 +149,14 @@ func (f *serviceFacts) operatingHop(m *backends, evidence string, failover []tex
 	case m.failing():
 		return affected(hopBalancer, evidence, "")
 	case b.Operating == tree.Degraded && alone && limited && !slices.ContainsFunc(m.all, func(b backend) bool { return b.member.Operating == tree.Unhealthy }):
-		return broken(hopBalancer, evidence, "No member fails, so a listener is at its limit of connections, and further clients wait.",
-			text.Commandf("openstack loadbalancer stats show %s", b.ID), "# raise the annotation loadbalancer.openstack.org/connection-limit").asAside()
+		return broken(hopBalancer, evidence, "All members are healthy, so a listener has reached its connection limit, and new clients have to wait.",
+			text.Commandf("openstack loadbalancer stats show %s", b.ID), "# raise the limit in the annotation loadbalancer.openstack.org/connection-limit").asAside()
 	case (b.Operating == tree.Offline || b.Operating == tree.Unhealthy && alone) && f.awaitsHeartbeat():
-		return waiting(hopBalancer, evidence+": it has just changed, and its next heartbeat is still to come")
+		return waiting(hopBalancer, evidence+": the load balancer has just changed, and Octavia is waiting for its next heartbeat")
 	case b.Operating == tree.Offline:
-		return affected(hopBalancer, evidence, "Octavia's health manager receives no heartbeats from it: its amphorae are gone, or cannot reach Octavia.", failover...)
+		return affected(hopBalancer, evidence, "Octavia's health manager receives no heartbeats from the load balancer: its amphorae no longer exist or cannot reach Octavia.", failover...)
 	case b.Operating == tree.Unhealthy && alone:
-		return affected(hopBalancer, evidence, "Octavia reports that it does not work, though no member fails.", failover...)
+		return affected(hopBalancer, evidence, "Octavia reports that the load balancer is not working, although no member is unhealthy.", failover...)
 	}
 	return ok(hopBalancer, evidence)
 }
@@ -174,12 +174,12 @@ func (f *serviceFacts) deletionHop(id string) Hop {
 	if !f.running.Faulty() && f.now.Sub(f.service.DeletionTimestamp.Time) < time.Minute {
 		return waiting(hopBalancer, evidence)
 	}
-	return f.waitsForController(hopBalancer, evidence, "The Service stays until the controller manager has deleted its load balancer.", "DeleteLoadBalancerFailed")
+	return f.waitsForController(hopBalancer, evidence, "The Service is not removed until the controller manager has deleted its load balancer.", "DeleteLoadBalancerFailed")
 }
 
 // noBalancer finds the reason in the Service, else in its events.
 func (f *serviceFacts) noBalancer() Hop {
-	evidence := "none yet"
+	evidence := "the load balancer has not been created"
 	if id := f.holding.MissingID; id != "" {
 		evidence = id + " does not exist"
 	}
@@ -194,7 +194,7 @@ func (f *serviceFacts) noBalancer() Hop {
 		return broken(hopBalancer, evidence, "The Service's configuration is invalid: "+strings.Join(strings.Fields(invalid.Error()), " "),
 			f.kubectl("edit"))
 	case f.holding.Refused != nil:
-		return broken(hopBalancer, evidence, "The Service is refused: "+f.holding.Refused.Error(), f.kubectl("edit"))
+		return broken(hopBalancer, evidence, "The Service was rejected: "+f.holding.Refused.Error(), f.kubectl("edit"))
 	case !failed && f.now.Sub(f.service.CreationTimestamp.Time) < time.Minute:
 		return waiting(hopBalancer, evidence+": the Service is new")
 	}

@@ -40,7 +40,7 @@ func (cl *cluster) forbidOutsideShop(resource string) {
 func TestService_NetworkPolicyWithCilium(t *testing.T) {
 	nodePorts := func(*v1.Service) {}
 	allowNodes := func(w *cluster) { w.policy("web", fromBlock(nodeCIDR)) }
-	doubted := want{cause: "not checked: web allows the nodes by an ipBlock"}
+	doubted := want{cause: "not checked: web allows the nodes with an ipBlock"}
 	for name, tt := range map[string]struct {
 		kind    func(*v1.Service)
 		arrange func(*cluster)
@@ -55,8 +55,8 @@ func TestService_NetworkPolicyWithCilium(t *testing.T) {
 		"no load balancer": {nodePorts, func(w *cluster) {
 			allowNodes(w)
 			w.change("web", func(s *v1.Service) { s.Spec.Type = v1.ServiceTypeNodePort })
-		}, want{cause: "only for some clients"}},
-		"no rule":          {nodePorts, func(w *cluster) { w.policy("deny") }, want{"NetworkPolicy", "isolates", "the port TCP/8080 and no from list"}},
+		}, want{cause: "only some clients"}},
+		"no rule":          {nodePorts, func(w *cluster) { w.policy("deny") }, want{"NetworkPolicy", "isolates", "port TCP/8080 without a from list"}},
 		"the advised rule": {nodePorts, func(w *cluster) { w.policy("web", toPorts(intstr.FromInt32(8080), intstr.FromInt32(8443))) }, want{}},
 	} {
 		t.Run(name, func(t *testing.T) {

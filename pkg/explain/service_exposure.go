@@ -46,13 +46,13 @@ func (f *serviceFacts) unwantedAtListener(l *tree.Listener) Hop {
 			allowed = []netip.Prefix{everywhere(address)}
 		}
 		for _, p := range allowed {
-			evidence := fmt.Sprintf("%s allows %s at %s", l.Key(), p, vip.Address)
+			evidence := fmt.Sprintf("%s allows clients from %s on %s", l.Key(), p, vip.Address)
 			switch {
 			case !sameFamily(p, address):
 			case f.confinedAt(vip) && spec.IPv6Internet(p):
 				return broken(hopListeners, evidence, causeGlobalAddress, "# list the clients in spec.loadBalancerSourceRanges, or ::/0 for all:", f.kubectl("edit")).asWarning()
 			case l.Settings.AllowedCIDRs == nil && !neutron.Covered(p, f.clientsAt(address)):
-				return broken(hopListeners, evidence, "The listener allows clients outside the Service's source ranges: this Octavia has no allowed CIDRs.",
+				return broken(hopListeners, evidence, "The listener allows clients outside the Service's source ranges: this version of Octavia does not support allowed CIDRs.",
 					f.kubectl("describe")).asWarning()
 			}
 		}
@@ -61,8 +61,8 @@ func (f *serviceFacts) unwantedAtListener(l *tree.Listener) Hop {
 }
 
 const (
-	causeGlobalAddress = "The Service is internal, but anybody may connect to its global IPv6 address, which needs no floating IP."
-	causeOpenNodes     = "Clients that the Service does not allow get in. With the provider ovn only the security groups of the nodes keep them out, and groups add up."
+	causeGlobalAddress = "The Service is internal, but anyone can connect to its global IPv6 address, which is reachable without a floating IP."
+	causeOpenNodes     = "Clients outside the Service's source ranges can connect. With the ovn provider, only the nodes' security groups can block them, and a rule in any group is enough to allow them."
 )
 
 // unwantedAtNodes checks whether the ports of the nodes admit clients that the Service does not. They see the clients'
@@ -101,10 +101,10 @@ func (f *serviceFacts) unwantedAtPort(port *neutron.Port, in neutron.Flow, wante
 	case verdict == neutron.Unseen:
 		return unchecked(hopGroups, unseenGroups)
 	case rule == nil:
-		return broken(hopGroups, "port "+port.ID+" has no port security", causeOpenNodes,
-			text.Commandf("openstack port show %s", port.ID), "# turn port security on, with groups that allow the cluster's own traffic").asWarning()
+		return broken(hopGroups, "port "+port.ID+" has port security turned off", causeOpenNodes,
+			text.Commandf("openstack port show %s", port.ID), "# turn on port security, with security groups that allow traffic within the cluster").asWarning()
 	default:
-		return broken(hopGroups, fmt.Sprintf("rule %s allows %s to %s", rule.ID, rule.Remote, in), causeOpenNodes,
+		return broken(hopGroups, fmt.Sprintf("rule %s allows traffic from %s to %s", rule.ID, rule.Remote, in), causeOpenNodes,
 			showRules(rule.GroupID), "# narrow or delete the rule once no other Service depends on it").asWarning()
 	}
 }

@@ -20,12 +20,12 @@ func flowTo(transport tree.Protocol, port int, from netip.Prefix) neutron.Flow {
 // groupsHop checks whether the ports of the members' nodes let the load balancer in.
 func (f *serviceFacts) groupsHop(m *backends) Hop {
 	if len(m.all) == 0 {
-		return none(hopGroups, "no member found")
+		return none(hopGroups, "no members found")
 	}
 	if err := cmp.Or(f.ports.Err, f.groups.Err, f.subnets.Err, f.nodes.Err); err != nil {
 		allAnswer := m.answering() && !m.failing()
 		if allAnswer && !f.local() && f.balancer.Value.Provider != tree.OVN {
-			return ok(hopGroups, "the members answer, so they let the load balancer in")
+			return ok(hopGroups, "the members pass their health checks, so traffic from the load balancer is allowed")
 		}
 		return unknown(hopGroups, err)
 	}
@@ -48,11 +48,11 @@ func (f *serviceFacts) groupsHop(m *backends) Hop {
 	}
 	switch {
 	case len(hops) == 0 && len(f.peers) == 0 && len(f.hostsOf(m, func(*backend) bool { return true })) > 0:
-		return Hop{Hop: hopGroups, State: Unknown, Evidence: "could not be read: no port of the nodes is visible to these credentials"}
+		return Hop{Hop: hopGroups, State: Unknown, Evidence: "could not be read: the nodes' ports are not visible to these credentials"}
 	case len(hops) == 0:
-		return none(hopGroups, "no member that should answer")
+		return none(hopGroups, "no member is expected to receive traffic")
 	case open:
-		return worst(ok(hopGroups, "port security is off: nothing is filtered"), f.unwantedAtNodes(m))
+		return worst(ok(hopGroups, "port security is off, so traffic is not filtered"), f.unwantedAtNodes(m))
 	}
 	h := inParallel(hops)
 	if h.Faulty() {
@@ -109,7 +109,7 @@ func (f *serviceFacts) sources(b *backend) []netip.Prefix {
 }
 
 func (f *serviceFacts) memberGroupsHop(b *backend, at *peer) Hop {
-	hops := []Hop{ok(hopGroups, "they let the load balancer in")}
+	hops := []Hop{ok(hopGroups, "traffic from the load balancer is allowed")}
 	for _, source := range f.sources(b) {
 		hops = append(hops, f.admission(b, at, flowTo(b.key.Transport, b.member.Port, source)))
 	}
@@ -143,20 +143,20 @@ func (f *serviceFacts) admission(b *backend, at *peer, in neutron.Flow) Hop {
 	case v == neutron.Unseen:
 		return unchecked(hopGroups, unseenGroups)
 	case v == neutron.Partly && proxy && !b.fails():
-		return unchecked(hopGroups, "they allow a part of "+in.Remote.String()+", and the load balancer's own address there is not visible")
+		return unchecked(hopGroups, "only part of "+in.Remote.String()+" is allowed, and the load balancer's source address in that subnet is not visible")
 	case v == neutron.Partly && in.Remote.Bits() == 0 && own.AdmitsPublic(in):
-		return ok(hopGroups, "only for some clients")
+		return ok(hopGroups, "only some clients are allowed")
 	}
-	evidence := fmt.Sprintf("nothing from %s gets to %s", in.Remote, in)
+	evidence := fmt.Sprintf("no rule allows traffic from %s to %s", in.Remote, in)
 	switch {
 	case failed.Direction == neutron.Egress:
-		evidence = fmt.Sprintf("the groups are stateless, and no reply gets to %s", in.Remote)
+		evidence = fmt.Sprintf("the security groups are stateless, and no rule allows replies to %s", in.Remote)
 	case v == neutron.Partly:
-		evidence = fmt.Sprintf("only a part of %s gets to %s", in.Remote, in)
+		evidence = fmt.Sprintf("only part of %s can reach %s", in.Remote, in)
 	}
-	cause := "No security group on the port of the node lets the load balancer in."
+	cause := "No security group on the node's port allows traffic from the load balancer."
 	if !proxy {
-		cause = "No security group on the port of the node lets the clients in. The provider ovn keeps their addresses."
+		cause = "No security group on the node's port allows traffic from the clients. The ovn provider preserves their source addresses."
 	}
 	name := owner.SecurityGroupName(owner.Service{Namespace: f.service.Namespace, Name: f.service.Name, UID: string(f.service.UID)})
 	if g := f.groupsByName[name]; g != nil {
@@ -182,8 +182,8 @@ func (f *serviceFacts) vipGroupsHop(vip tree.VIP, port *tree.Port) Hop {
 		in.RemoteGroups = own.RemoteGroups() // a client may be in any group
 		switch v, _ := own.Check(in); v {
 		case neutron.Refused:
-			hops = append(hops, broken(hopVIP, "port "+port.ID+" allows nobody to "+key.String(), "No security group of the VIP has a rule for this port of the Service.",
-				showRules(ids[0]), "# add a rule there for the clients that may connect"))
+			hops = append(hops, broken(hopVIP, "port "+port.ID+" allows no traffic to "+key.String(), "No security group of the VIP has a rule for this port of the Service.",
+				showRules(ids[0]), "# add a rule to this security group for the clients that need access"))
 		case neutron.Unseen:
 			hops = append(hops, unchecked(hopVIP, unseenGroups))
 		default:

@@ -20,17 +20,17 @@ func (f *serviceFacts) membersHop(m *backends) Hop {
 	case b.Provisioning.Pending() && len(m.missing) > 0:
 		return waiting(hopMembers, joinTruncated(m.missing)+" will be added")
 	case len(m.all) == 0 && len(m.missing) == 0 && f.cannotHaveMembers():
-		return affected(hopMembers, "none", "")
+		return affected(hopMembers, "the load balancer has no members", "")
 	}
 	if h := worst(f.memberSetHop(m), f.memberSettingsHop(m)); h.State != OK {
 		return h.degradedIf(m.serving()).losslessIf(f.othersServe(m))
 	}
 	if silent := m.names((*backend).fails); len(silent) > 0 {
-		evidence := joinTruncated(silent) + ": no answer to health checks"
+		evidence := "health checks fail for " + joinTruncated(silent)
 		if slices.ContainsFunc(m.all, func(b backend) bool { return b.fails() && b.node != nil }) { // the hop of the NodePorts has the cause
 			return affected(hopMembers, evidence, "").degradedIf(m.serving())
 		}
-		return f.silence(hopMembers, evidence, "The pods do not answer the health checks of Octavia, though nothing on the way is known to stop them.", m)
+		return f.silence(hopMembers, evidence, "The pods do not respond to Octavia's health checks, although the APIs show nothing that blocks them.", m)
 	}
 	total := len(m.names(func(*backend) bool { return true }))
 	answer := len(m.names(func(b *backend) bool { return b.member.Operating == tree.Online }))
@@ -38,9 +38,9 @@ func (f *serviceFacts) membersHop(m *backends) Hop {
 	case !slices.ContainsFunc(m.all, func(b backend) bool { return b.monitored }):
 		return ok(hopMembers, step.Count(total, "member")+", without a health monitor")
 	case f.local():
-		return ok(hopMembers, fmt.Sprintf("%d of %d answer; only those with a pod have to", answer, total))
+		return ok(hopMembers, fmt.Sprintf("%d of %d healthy; only nodes with a pod are expected to be healthy", answer, total))
 	}
-	return ok(hopMembers, fmt.Sprintf("%d of %d answer", answer, total))
+	return ok(hopMembers, fmt.Sprintf("%d of %d healthy", answer, total))
 }
 
 // cannotHaveMembers reports whether there is no pool, or no pod that could be a member.
@@ -53,7 +53,7 @@ func (f *serviceFacts) cannotHaveMembers() bool {
 // memberSetHop checks whether the members are the nodes or pods that serve.
 func (f *serviceFacts) memberSetHop(m *backends) Hop {
 	byController := func(evidence string) Hop {
-		return f.waitsForController(hopMembers, evidence, "The controller manager adds and removes members within seconds, if it runs.", "LoadBalancerMembersRefused", "NoMembers")
+		return f.waitsForController(hopMembers, evidence, "The members are out of date. If the controller manager is running, it updates them within seconds.", "LoadBalancerMembersRefused", "NoMembers")
 	}
 	stray := m.names(func(b *backend) bool { return b.stray && b.chosen() })
 	empty := first(f.keys(), func(key *tree.Key) bool {
@@ -63,17 +63,17 @@ func (f *serviceFacts) memberSetHop(m *backends) Hop {
 	noMemberHasPod := len(m.all) > 0 && !slices.ContainsFunc(m.all, func(b backend) bool { return b.expected })
 	switch {
 	case len(m.missing) > 0:
-		return byController(joinTruncated(m.missing) + " missing")
+		return byController("missing from the pool: " + joinTruncated(m.missing))
 	case empty != nil:
-		h := byController("none for " + empty.String())
+		h := byController("the pool for " + empty.String() + " has no members")
 		if why := first(f.preview.Value.Warnings, isAboutMembers); why != nil {
-			return broken(hopMembers, h.Evidence, "The pool cannot have members: "+why.Message+".", f.kubectl("describe"))
+			return broken(hopMembers, h.Evidence, "No members can be added: "+why.Message+".", f.kubectl("describe"))
 		}
 		return h
 	case len(stray) > 0 && hasPods:
-		return byController(joinTruncated(stray) + ": no node or pod of the Service")
+		return byController("these members are neither nodes nor pods of the Service: " + joinTruncated(stray))
 	case f.local() && hasPods && noMemberHasPod:
-		return broken(hopMembers, "none has a pod", "With externalTrafficPolicy Local, a node passes connections only to its own pods, and the pods run on nodes that are no members.",
+		return broken(hopMembers, "no member node runs a pod of the Service", "With externalTrafficPolicy Local, a node forwards connections only to its own pods, but the pods run on nodes that are not members.",
 			f.listPods(), "kubectl get nodes -L node.kubernetes.io/exclude-from-external-load-balancers")
 	}
 	return ok(hopMembers)
@@ -91,19 +91,19 @@ func (f *serviceFacts) memberSettingsHop(m *backends) Hop {
 		if len(fix) == 0 {
 			return ok(hopMembers)
 		}
-		return broken(hopMembers, joinTruncated(m.names(has))+what, cause, f.whenActive(fix...)...)
+		return broken(hopMembers, what+joinTruncated(m.names(has)), cause, f.whenActive(fix...)...)
 	}
 	offline := m.names(func(b *backend) bool {
 		return b.takes() && b.member.Operating == tree.Offline && b.member.Provisioning == tree.Active
 	})
 	h := worst(
-		fault(" in ERROR", "Octavia could not add these members: check their subnet, or a quota. The controller manager adds them again when they are gone.", "delete",
+		fault("members in ERROR: ", "Octavia could not add these members: check their subnet and your quota. After you delete them, the controller manager adds them again.", "delete",
 			func(b *backend) bool { return b.member.Provisioning == tree.Failed }),
-		fault(" disabled", "These members were disabled.", "set --enable", func(b *backend) bool { return b.member.Disabled && !b.stray }),
-		fault(": weight 0", "Members with the weight 0 get no new connections.", "set --weight 1", func(b *backend) bool { return b.drained() && !b.leaving && !b.stray }),
+		fault("disabled members: ", "These members were disabled.", "set --enable", func(b *backend) bool { return b.member.Disabled && !b.stray }),
+		fault("members with weight 0: ", "Members with weight 0 receive no new connections.", "set --weight 1", func(b *backend) bool { return b.drained() && !b.leaving && !b.stray }),
 	)
 	if h.State == OK && len(offline) > 0 && f.balancer.Value.Provisioning == tree.Active {
-		return unchecked(hopMembers, "Octavia has no report on "+joinTruncated(offline))
+		return unchecked(hopMembers, "Octavia has no health status for "+joinTruncated(offline))
 	}
 	return h
 }

@@ -22,7 +22,7 @@ func (f *serviceFacts) nodesHop(m *backends) Hop {
 		}
 	}
 	if len(hops) == 0 {
-		return none(hopNodes, "no node that should answer")
+		return none(hopNodes, "no node is expected to receive traffic")
 	}
 	h := inParallel(hops)
 	if h.State == OK {
@@ -54,7 +54,7 @@ func (f *serviceFacts) approachHop(b *backend) Hop {
 		balancer.Provider != tree.OVN && b.monitored && b.member.Operating == tree.Online {
 		return ok(hopNodes)
 	}
-	const unseen = "the load balancer is in another subnet than the nodes, and no router is seen to join them"
+	const unseen = "the load balancer and the nodes are in different subnets, and no visible router connects them"
 	for _, id := range sources {
 		g := f.gateways[id]
 		switch {
@@ -67,9 +67,9 @@ func (f *serviceFacts) approachHop(b *backend) Hop {
 	}
 	fix := []text.Command{f.annotate("member-subnet-id", subnet)}
 	if balancer.Provider == tree.OVN {
-		fix = []text.Command{"# the provider ovn needs both on one router. Else delete the Service, and create it with this annotation:", text.Commandf("# loadbalancer.openstack.org/subnet-id: %s", subnet)}
+		fix = []text.Command{"# with the ovn provider, attach both subnets to the same router, or recreate the Service with this annotation:", text.Commandf("# loadbalancer.openstack.org/subnet-id: %s", subnet)}
 	}
-	return broken(hopNodes, "no way from "+f.cidr(sources[0]).String()+" to "+at.subnet.String(), "No router joins the subnet of the load balancer and that of the nodes.", fix...)
+	return broken(hopNodes, "there is no route from "+f.cidr(sources[0]).String()+" to "+at.subnet.String(), "No router connects the load balancer's subnet to the nodes' subnet.", fix...)
 }
 
 func hasRouteTo(all []neutron.Route, to *peer) bool {

@@ -29,7 +29,7 @@ func (f *serviceFacts) listenersHop() Hop {
 		hops = append(hops, f.listenerHop(key))
 	}
 	if len(hops) == 0 {
-		return none(hopListeners, "the Service has no port")
+		return none(hopListeners, "the Service has no ports")
 	}
 	return inParallel(hops)
 }
@@ -40,16 +40,16 @@ func (f *serviceFacts) listenerHop(key tree.Key) Hop {
 	case l == nil && b.Provisioning.Pending():
 		return waiting(hopListeners, key.String()+" does not exist yet")
 	case l == nil:
-		return f.waitsForController(hopListeners, "none for "+key.String(),
-			"The load balancer has no listener for this port of the Service. The controller manager creates it within minutes, if it runs.", "LoadBalancerIncomplete")
+		return f.waitsForController(hopListeners, "there is no listener for "+key.String(),
+			"The load balancer has no listener for this port of the Service. If the controller manager is running, it creates one within minutes.", "LoadBalancerIncomplete")
 	case f.foreign(l):
-		return broken(hopListeners, key.String()+" belongs to "+cmp.Or(strings.Join(servicesOf(l), ", "), "no Service"), "Another Service that shares the load balancer has this port.",
+		return broken(hopListeners, key.String()+" belongs to "+cmp.Or(strings.Join(servicesOf(l), ", "), "an unknown owner"), "Another Service that shares the load balancer already uses this port.",
 			"# choose another port:", f.kubectl("edit"))
 	case l.Provisioning == tree.Failed || l.Provisioning == tree.PendingCreate && b.Provisioning == tree.Active:
-		return broken(hopListeners, fmt.Sprintf("%s is %s", key, l.Provisioning), "Octavia accepted the listener and did not create it. Underlay recreates it within minutes; if it stays so, delete it.",
+		return broken(hopListeners, fmt.Sprintf("the listener for %s is in %s", key, l.Provisioning), "Octavia accepted the listener but did not create it. Underlay recreates it within minutes. If that does not happen, delete it.",
 			f.whenActive(text.Commandf("openstack loadbalancer listener delete --wait %s", l.ID))...)
 	case l.Settings.AdminUp != nil && !*l.Settings.AdminUp:
-		return broken(hopListeners, key.String()+" is disabled", "The listener was disabled.", f.whenActive(text.Commandf("openstack loadbalancer listener set --enable --wait %s", l.ID))...)
+		return broken(hopListeners, "the listener for "+key.String()+" is disabled", "The listener was disabled.", f.whenActive(text.Commandf("openstack loadbalancer listener set --enable --wait %s", l.ID))...)
 	}
 	if h := worst(f.allowedHop(l), f.unwantedAtListener(l), f.clientProtocolHop(l), f.timeoutsHop(l), f.certificateHop(l)); h.State != OK || l.L7Policies == 0 {
 		return h
@@ -72,7 +72,7 @@ func (f *serviceFacts) allowedHop(l *tree.Listener) Hop {
 	}
 	if len(f.clients()) == 0 && slices.Equal(spec.NotedClients(f.service, l.Key()), l.Settings.AllowedCIDRs) {
 		return broken(hopListeners, l.Key().String()+" allows only "+joinTruncated(l.Settings.AllowedCIDRs),
-			"The listener was adopted and limited by hand, and keeps that limit. The Service does not show it.",
+			"The listener had manually set allowed CIDRs when Underlay adopted it. They still apply, but the Service does not list them.",
 			"# list these clients in spec.loadBalancerSourceRanges:", f.kubectl("edit")).asWarning()
 	}
 	fix := text.Command("openstack loadbalancer listener set --wait")
@@ -83,7 +83,7 @@ func (f *serviceFacts) allowedHop(l *tree.Listener) Hop {
 		fix = "openstack loadbalancer listener unset --wait --allowed-cidrs"
 	}
 	return broken(hopListeners, l.Key().String()+" allows only "+joinTruncated(l.Settings.AllowedCIDRs),
-		"The listener shuts out clients that the Service allows. A limit belongs into the Service's loadBalancerSourceRanges: the controller manager undoes any other.",
+		"The listener blocks clients that the Service allows. To restrict clients, use the Service's loadBalancerSourceRanges, because the controller manager reverts manual changes.",
 		f.whenActive(text.Commandf("%s %s", fix, l.ID))...).degradedIf(slices.ContainsFunc(wanted, func(p netip.Prefix) bool { return neutron.Covered(p, allowed) }))
 }
 
@@ -110,20 +110,20 @@ func (f *serviceFacts) certificateHop(l *tree.Listener) Hop {
 	case !asked:
 		return ok(hopListeners, name+" with a certificate")
 	case seen.Err != nil:
-		return ok(hopListeners, name+" with a certificate that cannot be read from here")
+		return ok(hopListeners, name+" with a certificate that cannot be read from this machine")
 	case f.now.After(seen.Value.until):
-		return broken(hopListeners, fmt.Sprintf("%s: the certificate of %s expired on %s", name, seen.Value.name, seen.Value.until.Format(time.DateOnly)),
-			"Clients refuse the expired certificate.", f.renew()...)
+		return broken(hopListeners, fmt.Sprintf("%s: the certificate for %s expired on %s", name, seen.Value.name, seen.Value.until.Format(time.DateOnly)),
+			"Clients reject the expired certificate.", f.renew()...)
 	}
-	return ok(hopListeners, fmt.Sprintf("%s, certificate of %s until %s", name, seen.Value.name, seen.Value.until.Format(time.DateOnly)))
+	return ok(hopListeners, fmt.Sprintf("%s, with a certificate for %s that is valid until %s", name, seen.Value.name, seen.Value.until.Format(time.DateOnly)))
 }
 
 // renew says where the load balancer takes its certificate from.
 func (f *serviceFacts) renew() []text.Command {
 	if spec.HasCertificates(spec.Input{Service: f.service}) {
-		return append([]text.Command{"# renew it in the Secret that the annotation tls-secrets names. If it is new there, see why it is not used:"}, f.byController()...)
+		return append([]text.Command{"# renew the certificate in the Secret from the tls-secrets annotation. If the Secret is up to date, find out why it is not used:"}, f.byController()...)
 	}
-	return []text.Command{"# store the renewed certificate, and name it in the annotation loadbalancer.openstack.org/default-tls-container-ref:", f.kubectl("edit")}
+	return []text.Command{"# store the renewed certificate, and put its reference in the annotation loadbalancer.openstack.org/default-tls-container-ref:", f.kubectl("edit")}
 }
 
 // foreign reports whether the listener is not the Service's.
@@ -151,7 +151,7 @@ func (f *serviceFacts) poolsHop(m *backends) Hop {
 		}
 	}
 	if len(hops) == 0 {
-		return none(hopPools, "no listener")
+		return none(hopPools, "there are no listeners")
 	}
 	h := inParallel(hops)
 	if h.State == OK {
@@ -164,14 +164,14 @@ func (f *serviceFacts) poolHop(l *tree.Listener, m *backends) Hop {
 	key, p := l.Key(), f.pool(l)
 	switch {
 	case p == nil && f.balancer.Value.Provisioning.Pending():
-		return waiting(hopPools, key.String()+" has none yet")
+		return waiting(hopPools, "the listener for "+key.String()+" has no pool yet")
 	case p == nil:
-		return f.waitsForController(hopPools, key.String()+" has none", "The listener has no pool, so it refuses every connection. The controller manager creates one within minutes, if it runs.")
+		return f.waitsForController(hopPools, "the listener for "+key.String()+" has no pool", "The listener has no pool, so it refuses every connection. If the controller manager is running, it creates one within minutes.")
 	case p.Provisioning == tree.Failed || p.Provisioning == tree.PendingCreate && f.balancer.Value.Provisioning == tree.Active:
-		return broken(hopPools, fmt.Sprintf("the pool of %s is %s", key, p.Provisioning), "Octavia accepted the pool and did not create it. Underlay recreates it within minutes; if it stays so, delete it.",
+		return broken(hopPools, fmt.Sprintf("the pool for %s is in %s", key, p.Provisioning), "Octavia accepted the pool but did not create it. Underlay recreates it within minutes. If that does not happen, delete it.",
 			f.whenActive(text.Commandf("openstack loadbalancer pool delete --wait %s", p.ID))...)
 	case p.Settings.AdminUp != nil && !*p.Settings.AdminUp:
-		return broken(hopPools, "the pool of "+key.String()+" is disabled", "The pool was disabled.", f.whenActive(text.Commandf("openstack loadbalancer pool set --enable --wait %s", p.ID))...)
+		return broken(hopPools, "the pool for "+key.String()+" is disabled", "The pool was disabled.", f.whenActive(text.Commandf("openstack loadbalancer pool set --enable --wait %s", p.ID))...)
 	}
 	return worst(f.monitorHop(key, p, m), f.memberProtocolHop(l, p))
 }
@@ -190,17 +190,17 @@ func (f *serviceFacts) monitorHop(key tree.Key, p *tree.Pool, m *backends) Hop {
 	blind := checksByUDP || wouldCheckByUDP
 	switch {
 	case monitor != nil && monitor.Provisioning == tree.Failed:
-		return broken(hopPools, "the health monitor of "+key.String()+" is ERROR", "Octavia could not apply the health monitor. Underlay creates another one when this one is gone.",
+		return broken(hopPools, "the health monitor for "+key.String()+" is in ERROR", "Octavia could not apply the health monitor. After you delete it, Underlay creates a new one.",
 			f.whenActive(text.Commandf("openstack loadbalancer healthmonitor delete --wait %s", monitor.ID))...).degradedIf(true).losslessIf(len(idle) == 0)
 	case monitor != nil && monitor.Disabled:
-		return broken(hopPools, "the health monitor of "+key.String()+" is disabled", "The health monitor was disabled, so members that do not answer get connections, too.",
+		return broken(hopPools, "the health monitor for "+key.String()+" is disabled", "The health monitor was disabled, so unhealthy members also receive connections.",
 			f.whenActive(text.Commandf("openstack loadbalancer healthmonitor set --enable --wait %s", monitor.ID))...).asAside().losslessIf(len(idle) == 0)
 	case blind && len(idle) > 0:
-		return broken(hopPools, key.String()+" is also sent to "+joinTruncated(idle)+", without a pod", "With externalTrafficPolicy Local, only nodes with a pod answer, and this load balancer cannot tell them from the others.",
-			"# run a pod on every node. Else, if the pods need not see the addresses of clients:",
+		return broken(hopPools, key.String()+" is also sent to nodes without a pod: "+joinTruncated(idle), "With externalTrafficPolicy Local, only nodes with a pod respond, and this load balancer cannot detect which nodes those are.",
+			"# run a pod on every node or, if the pods do not need the client source IP, run:",
 			text.Commandf("%s --patch %s", f.kubectl("patch"), `{"spec":{"externalTrafficPolicy":"Cluster"}}`)).asAside()
 	case p.MonitorID == "" && len(idle) > 0:
-		return broken(hopPools, "no health monitor for "+key.String()+", and no pod on "+joinTruncated(idle), "With externalTrafficPolicy Local, only nodes with a pod answer, and the load balancer needs a health monitor to find them.",
+		return broken(hopPools, key.String()+" has no health monitor, and there is no pod on "+joinTruncated(idle), "With externalTrafficPolicy Local, only nodes with a pod respond, and the load balancer needs a health monitor to find them.",
 			f.annotate("enable-health-monitor", "true")).asAside()
 	}
 	return ok(hopPools, described)
@@ -216,7 +216,7 @@ func (f *serviceFacts) monitor(p *tree.Pool) (*tree.Monitor, string) {
 		return nil, "no health monitor"
 	}
 	if m := first(f.monitors, func(m *tree.Monitor) bool { return m.ID == p.MonitorID && m.Delay != nil }); m != nil {
-		return m, fmt.Sprintf("health monitor %s every %d s", m.Type, *m.Delay)
+		return m, fmt.Sprintf("%s health check every %d s", m.Type, *m.Delay)
 	}
 	return nil, "health monitor " + p.MonitorID
 }

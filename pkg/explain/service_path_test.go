@@ -108,19 +108,19 @@ func TestService_Path(t *testing.T) {
 
 		"a listener allows one address": {damage: func(w *cluster) {
 			w.cloud.EditLoadBalancer(w.balancer().Listeners[0].ID, simulator.Attributes{"allowed_cidrs": []any{"10.9.9.9/32"}})
-		}, want: want{"listeners", "shuts out", "unset --wait --allowed-cidrs"}},
+		}, want: want{"listeners", "blocks clients", "unset --wait --allowed-cidrs"}},
 		"a listener allows others than the Service": {kind: limited, damage: func(w *cluster) {
 			w.cloud.EditLoadBalancer(w.balancer().Listeners[0].ID, simulator.Attributes{"allowed_cidrs": []any{"10.9.9.9/32"}})
-		}, want: want{"listeners", "shuts out", "--allowed-cidr 198.51.100.0/24 "}},
+		}, want: want{"listeners", "blocks clients", "--allowed-cidr 198.51.100.0/24 "}},
 		"a listener allows more than the Service": {kind: limited, damage: func(w *cluster) {
 			w.cloud.EditLoadBalancer(w.balancer().Listeners[0].ID, simulator.Attributes{"allowed_cidrs": []any{"0.0.0.0/0"}})
-		}, want: want{"plan", "differs", "underlay plan"}},
+		}, want: want{"plan", "differ from", "underlay plan"}},
 		"a listener has no limit": {damage: func(w *cluster) {
 			w.cloud.EditLoadBalancer(w.balancer().Listeners[0].ID, simulator.Attributes{"allowed_cidrs": []any{}})
 		}},
 		"a connection limit": {damage: func(w *cluster) {
 			w.change("web", func(s *v1.Service) { s.Annotations["loadbalancer.openstack.org/connection-limit"] = "7" })
-		}, want: want{"plan", "differs", "underlay plan"}},
+		}, want: want{"plan", "differ from", "underlay plan"}},
 		"an invalid annotation": {damage: func(w *cluster) {
 			w.change("web", func(s *v1.Service) { s.Annotations["loadbalancer.openstack.org/connection-limit"] = "many" })
 		}, want: want{"plan", "connection-limit", "edit service web"}},
@@ -139,18 +139,18 @@ func TestService_Path(t *testing.T) {
 		}},
 		"a member is no node": {damage: func(w *cluster) {
 			w.cloud.AddMember(w.balancer().Pools[0].ID, simulator.Attributes{"address": "192.168.11.200", "protocol_port": 30080})
-		}, want: want{"members", "adds and removes", "logs"}},
+		}, want: want{"members", "out of date", "logs"}},
 		"a server is shut off": {damage: func(w *cluster) { w.cloud.SetServerStatus(w.servers[1].ID, "SHUTOFF") }, want: want{"nodes", "not running", "server start"}},
 		"a port is disabled":   {damage: func(w *cluster) { w.disable("port", w.servers[1].PortIDs[0]) }, want: want{"nodes", "was disabled", "port set --enable"}},
 
-		"no rule for NodePorts":         {conf: unmanaged, damage: nothing, want: want{"security groups", "lets the load balancer in", "--dst-port 30080 --remote-ip " + nodeCIDR}},
+		"no rule for NodePorts":         {conf: unmanaged, damage: nothing, want: want{"security groups", "allows traffic from the load balancer", "--dst-port 30080 --remote-ip " + nodeCIDR}},
 		"a rule for NodePorts":          {conf: unmanaged, damage: forNodePorts(nodeCIDR)},
-		"a rule for half of the subnet": {conf: unmanaged, damage: forNodePorts("192.168.8.0/22"), want: want{cause: "own address there is not visible"}},
-		"OVN and only the subnet":       {conf: "lb-provider=ovn lb-method=SOURCE_IP_PORT create-monitor=true", damage: forNodePorts(nodeCIDR), want: want{"security groups", "keeps their addresses", "--remote-ip 0.0.0.0/0"}},
-		"OVN and some clients":          {conf: "lb-provider=ovn lb-method=SOURCE_IP_PORT", damage: forNodePorts("198.51.100.0/24"), want: want{cause: "only for some clients"}},
-		"OVN, internal, without a rule": {conf: "lb-provider=ovn lb-method=SOURCE_IP_PORT", kind: private, damage: nothing, want: want{"security groups", "in", "--remote-ip " + nodeCIDR}},
+		"a rule for half of the subnet": {conf: unmanaged, damage: forNodePorts("192.168.8.0/22"), want: want{cause: "source address in that subnet is not visible"}},
+		"OVN and only the subnet":       {conf: "lb-provider=ovn lb-method=SOURCE_IP_PORT create-monitor=true", damage: forNodePorts(nodeCIDR), want: want{"security groups", "preserves their source addresses", "--remote-ip 0.0.0.0/0"}},
+		"OVN and some clients":          {conf: "lb-provider=ovn lb-method=SOURCE_IP_PORT", damage: forNodePorts("198.51.100.0/24"), want: want{cause: "only some clients"}},
+		"OVN, internal, without a rule": {conf: "lb-provider=ovn lb-method=SOURCE_IP_PORT", kind: private, damage: nothing, want: want{"security groups", "allows traffic from", "--remote-ip " + nodeCIDR}},
 		"OVN with source ranges":        {conf: ovn, kind: limited, damage: nothing},
-		"OVN, ranges and open nodes":    {conf: ovn, kind: limited, damage: forNodePorts("0.0.0.0/0"), want: want{"security groups", "does not allow get in", "rule list"}},
+		"OVN, ranges and open nodes":    {conf: ovn, kind: limited, damage: forNodePorts("0.0.0.0/0"), want: want{"security groups", "source ranges can connect", "rule list"}},
 		"OVN, ranges and the subnet":    {conf: ovn, kind: limited, damage: forNodePorts(nodeCIDR)},
 		"stateless groups": {conf: unmanaged, damage: func(w *cluster) {
 			g, err := w.client.CreateSecurityGroup(w.t.Context(), "stateless", "", true)
@@ -160,7 +160,7 @@ func TestService_Path(t *testing.T) {
 			w.setGroups(1, g.ID)
 			w.allow(tree.RuleMatch{})
 			w.revoke(isEgress)
-		}, want: want{"security groups", "lets the load balancer in", "--egress --ethertype IPv4 --protocol tcp --dst-port 32768:60999"}},
+		}, want: want{"security groups", "allows traffic from the load balancer", "--egress --ethertype IPv4 --protocol tcp --dst-port 32768:60999"}},
 
 		"no routes":                   {damage: noRoutes, want: want{"node to pod", "no route", "destination=10.244.1.0/24,"}},
 		"no routes, Local":            {kind: local, damage: noRoutes},
@@ -169,18 +169,18 @@ func TestService_Path(t *testing.T) {
 		"a route shadows a pod":       {damage: func(w *cluster) { w.route("10.244.0.0/25", "192.168.11.200") }, want: want{"node to pod", "longer prefix", "remove route"}},
 		"a route shadows no pod":      {damage: func(w *cluster) { w.route("10.244.0.128/25", "192.168.11.200") }},
 		"no address pair":             {damage: func(w *cluster) { w.cloud.SetAddressPairs(w.servers[1].PortIDs[0]) }, want: want{"node to pod", "address pair", "--allowed-address"}},
-		"nodes do not allow nodes":    {damage: func(w *cluster) { w.revoke(byGroup) }, want: want{"node to pod", "allows the other nodes", "--protocol any --remote-ip " + nodeCIDR}},
-		"nodes send nothing":          {damage: func(w *cluster) { w.revoke(isEgress) }, want: want{"node to pod", "lets packets out", "--egress"}},
-		"an overlay without a rule":   {damage: func(w *cluster) { w.conf.Route.Present = false; w.revoke(byGroup) }, want: want{"node to pod", "allows the other nodes", "--remote-ip"}},
+		"nodes do not allow nodes":    {damage: func(w *cluster) { w.revoke(byGroup) }, want: want{"node to pod", "allows traffic from the other nodes", "--protocol any --remote-ip " + nodeCIDR}},
+		"nodes send nothing":          {damage: func(w *cluster) { w.revoke(isEgress) }, want: want{"node to pod", "allows egress traffic", "--egress"}},
+		"an overlay without a rule":   {damage: func(w *cluster) { w.conf.Route.Present = false; w.revoke(byGroup) }, want: want{"node to pod", "allows traffic from the other nodes", "--remote-ip"}},
 		"direct":                      {kind: direct, damage: nothing},
-		"direct, a pod is no member":  {kind: direct, damage: func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Pools[0].Members[0].ID) }, want: want{"members", "adds and removes", "logs"}},
-		"direct, the pods are silent": {kind: direct, damage: func(w *cluster) { w.members("ERROR") }, want: want{"members", "do not answer", "underlay verify"}},
+		"direct, a pod is no member":  {kind: direct, damage: func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Pools[0].Members[0].ID) }, want: want{"members", "out of date", "logs"}},
+		"direct, the pods are silent": {kind: direct, damage: func(w *cluster) { w.members("ERROR") }, want: want{"members", "do not respond", "underlay verify"}},
 		"direct with OVN":             {conf: ovn, kind: direct, damage: nothing, want: want{"members", "cannot reach pods", "describe"}},
 		"Local, and the pods are on excluded nodes": {kind: local, damage: func(w *cluster) {
 			w.changeNode(func(n *v1.Node) { n.Labels[v1.LabelNodeExcludeBalancers] = "" })
 			w.setPods(func(slice *discovery.EndpointSlice) { slice.Endpoints = slice.Endpoints[:1] })
 			w.serve(kubetest.Get(w.t, w.kube.CoreV1().Services("shop"), "web"))
-		}, want: want{"members", "no members", "exclude-from"}},
+		}, want: want{"members", "not members", "exclude-from"}},
 
 		"a targetPort that no pod has": {damage: func(w *cluster) { w.retarget(9999) }, want: want{"pods", "targetPort", `"value":8080`}},
 		"a targetPort that a probe uses": {damage: func(w *cluster) {
@@ -189,7 +189,7 @@ func TestService_Path(t *testing.T) {
 				p.Spec.Containers[0].ReadinessProbe = &v1.Probe{ProbeHandler: v1.ProbeHandler{TCPSocket: &v1.TCPSocketAction{Port: intstr.FromInt32(9999)}}}
 			})
 		}},
-		"pods that declare no port": {damage: func(w *cluster) { w.changePods(func(p *v1.Pod) { p.Spec.Containers[0].Ports = nil }) }, want: want{cause: "cannot be compared"}},
+		"pods that declare no port": {damage: func(w *cluster) { w.changePods(func(p *v1.Pod) { p.Spec.Containers[0].Ports = nil }) }, want: want{cause: "was not verified"}},
 		"a port for metrics is not offered": {damage: func(w *cluster) {
 			w.retarget(9999)
 			w.changePods(func(p *v1.Pod) { p.Spec.Containers[0].Ports[0].Name = "metrics" })
@@ -202,20 +202,20 @@ func TestService_Path(t *testing.T) {
 		}},
 		"it allows the Service's": {damage: func(w *cluster) { w.policy("web", toPorts(intstr.FromInt32(80), intstr.FromInt32(443))) }, want: want{"NetworkPolicy", "no rule allows", "TCP/8080"}},
 		"it allows the nodes":     {damage: func(w *cluster) { w.policy("web", fromBlock(nodeCIDR)) }},
-		"it allows all but nodes": {damage: func(w *cluster) { w.policy("web", fromBlock("0.0.0.0/0", "192.168.0.0/16")) }, want: want{"NetworkPolicy", "allows others", "ipBlock " + nodeCIDR}},
+		"it allows all but nodes": {damage: func(w *cluster) { w.policy("web", fromBlock("0.0.0.0/0", "192.168.0.0/16")) }, want: want{"NetworkPolicy", "allows some sources", "ipBlock " + nodeCIDR}},
 		"it allows clients, OVN":  {conf: ovn, kind: local, damage: func(w *cluster) { w.policy("web", fromBlock("198.51.100.0/24")) }},
 		"it is only for what leaves": {damage: func(w *cluster) {
 			w.create(&networking.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "out"}, Spec: networking.NetworkPolicySpec{PolicyTypes: []networking.PolicyType{networking.PolicyTypeEgress}}})
 		}},
 
-		"the controller manager is stopped":   {damage: (*cluster).stopController, want: want{"controller manager", "does not run", "-l run=ccm"}},
-		"it is stopped, and nodes are silent": {damage: func(w *cluster) { w.stopController(); w.members("ERROR") }, want: want{"NodePorts", "no answer", "underlay verify"}},
+		"the controller manager is stopped":   {damage: (*cluster).stopController, want: want{"controller manager", "is not running", "-l run=ccm"}},
+		"it is stopped, and nodes are silent": {damage: func(w *cluster) { w.stopController(); w.members("ERROR") }, want: want{"NodePorts", "no response", "underlay verify"}},
 		"it is stopped, and the Service deleted": {damage: func(w *cluster) {
 			w.stopController()
 			w.change("web", func(s *v1.Service) {
 				s.Finalizers, s.DeletionTimestamp = []string{"example.org/hold"}, new(metav1.Now())
 			})
-		}, want: want{"load balancer", "does not run", "-l run=ccm"}},
+		}, want: want{"load balancer", "is not running", "-l run=ccm"}},
 		"the deletion does not end": {damage: func(w *cluster) {
 			w.change("web", func(s *v1.Service) {
 				s.Finalizers, s.DeletionTimestamp = []string{"example.org/hold"}, new(metav1.Now())
@@ -260,7 +260,7 @@ func TestService_DualStack(t *testing.T) {
 		}
 		w.revoke(func(r simulator.SecurityRuleState) bool { return r.EtherType == "IPv6" && byGroup(r) })
 		chain, err := w.reader().Service(t.Context(), "shop", "web")
-		w.check(chain, err, want{"node to pod", "allows the other nodes", "--ethertype IPv6 --protocol any --remote-ip fd00:1::/64"})
+		w.check(chain, err, want{"node to pod", "allows traffic from the other nodes", "--ethertype IPv6 --protocol any --remote-ip fd00:1::/64"})
 		w.route("fd00:244::/80", w.servers[1].Addresses[1])
 		chain, err = w.reader().Node(t.Context(), "worker-0")
 		w.check(chain, err, want{"route", "longer prefix", "destination=fd00:244::/80,"})
@@ -327,6 +327,6 @@ func TestService_NotedAllowedCIDRs(t *testing.T) {
 			s.Annotations["loadbalancer.openstack.org/load-balancer-settings"] = record
 		})
 		chain, err := w.reader().Service(t.Context(), "shop", "web")
-		w.check(chain, err, want{"listeners", "keeps that limit", "edit service web"})
+		w.check(chain, err, want{"listeners", "They still apply", "edit service web"})
 	})
 }

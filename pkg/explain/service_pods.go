@@ -24,20 +24,20 @@ func (f *serviceFacts) byPods() bool { return spec.UsesPodMembers(f.service) }
 // no connections.
 func (f *serviceFacts) nodePortsHop(m *backends) Hop {
 	if !slices.ContainsFunc(f.service.Spec.Ports, func(p v1.ServicePort) bool { return p.NodePort != 0 }) {
-		return none(hopNodePorts, "the load balancer sends to the pods")
+		return none(hopNodePorts, "not used, because the load balancer sends traffic directly to the pods")
 	}
 	var ports, stale []string
 	for _, p := range f.service.Spec.Ports {
 		ports = append(ports, fmt.Sprint(p.NodePort))
 		for i := range m.all {
 			if b := &m.all[i]; p.NodePort != 0 && b.key == keyOf(p) && b.member.Port != int(p.NodePort) {
-				stale = append(stale, fmt.Sprintf("%s is sent to %d, and its NodePort is %d", b.key, b.member.Port, p.NodePort))
+				stale = append(stale, fmt.Sprintf("%s is sent to port %d, but its NodePort is %d", b.key, b.member.Port, p.NodePort))
 			}
 		}
 	}
 	evidence := strings.Join(ports, ", ")
 	if len(stale) > 0 {
-		return f.waitsForController(hopNodePorts, stale[0], "The members use a different NodePort than the Service. The controller manager corrects them within seconds, if it runs.").
+		return f.waitsForController(hopNodePorts, stale[0], "The members use a different NodePort than the Service. If the controller manager is running, it corrects them within seconds.").
 			degradedIf(len(stale) < len(m.all))
 	}
 	silent := m.names(func(b *backend) bool { return b.fails() && b.node != nil })
@@ -45,13 +45,13 @@ func (f *serviceFacts) nodePortsHop(m *backends) Hop {
 	case f.members.Err != nil || len(m.all) == 0:
 		return none(hopNodePorts, evidence+"; no members found")
 	case len(silent) > 0:
-		return f.silence(hopNodePorts, evidence+": "+joinTruncated(silent)+" silent",
-			"The health checks of Octavia get no answer, though security groups let them in. On the node, kube-proxy or a firewall refuses them, or the pods do not answer.",
+		return f.silence(hopNodePorts, evidence+": no response from "+joinTruncated(silent),
+			"Octavia's health checks get no response, although the security groups allow them. Either kube-proxy or a firewall on the node rejects them, or the pods do not respond.",
 			m, f.proxy.list())
 	case !m.answering():
-		return ok(hopNodePorts, evidence+"; no health monitor probes them")
+		return ok(hopNodePorts, evidence+"; not probed by a health monitor")
 	}
-	return ok(hopNodePorts, evidence+", according to Octavia's health checks")
+	return ok(hopNodePorts, evidence+"; Octavia's health checks pass")
 }
 
 // selectsNoPod reports whether the Service has a selector, and all pods that match it are leaving or have ended.
@@ -69,7 +69,7 @@ func (f *serviceFacts) scaledToZero() bool {
 // unlessScaledToZero returns a hop that fails for want of pods as one with nothing to check, if no pod is wanted.
 func (f *serviceFacts) unlessScaledToZero(h Hop) Hop {
 	if h.State == Affected && f.scaledToZero() {
-		return none(h.Hop, h.Evidence+"; no pod is wanted")
+		return none(h.Hop, h.Evidence+"; the workload is scaled to zero")
 	}
 	return h
 }
@@ -78,7 +78,7 @@ func (f *serviceFacts) unlessScaledToZero(h Hop) Hop {
 func (f *serviceFacts) podsHop(m *backends) Hop {
 	if f.endpoints.Err != nil {
 		if m.answering() && !m.failing() {
-			return ok(hopPods, "the members answer, so pods do")
+			return ok(hopPods, "the members pass their health checks, so the pods are responding")
 		}
 		return unknown(hopPods, f.endpoints.Err)
 	}
@@ -96,23 +96,23 @@ func (f *serviceFacts) podsHop(m *backends) Hop {
 	case found == 0 && f.scaledToZero():
 		return none(hopPods, f.workloads.Value[0].Kind+" "+f.workloads.Value[0].Name+" is scaled to zero")
 	case found == 0 && s.Namespace == v1.NamespaceDefault && s.Name == "kubernetes":
-		return unchecked(hopPods, "the API server answers, but publishes no endpoints for this Service")
+		return unchecked(hopPods, "the API server is responding, but publishes no endpoints for this Service")
 	case found == 0 && selector == "":
-		return broken(hopPods, "none", "The Service has no selector and no endpoints.",
+		return broken(hopPods, "the Service has no endpoints", "The Service has no selector and no endpoints.",
 			text.Commandf("kubectl -n %s get endpointslices -l kubernetes.io/service-name=%s", s.Namespace, s.Name))
 	case found == 0 && total == 0 && first(f.pods.Value, podReady) != nil:
-		return worst(f.targetPortsHop(m, ""), broken(hopPods, "ready pods, and no endpoints",
-			"The pods have no address in the Service's IP family, or kube-controller-manager does not run.", list, f.kubectl("describe")))
+		return worst(f.targetPortsHop(m, ""), broken(hopPods, "pods are ready, but the Service has no endpoints",
+			"The pods have no address in the Service's IP family, or kube-controller-manager is not running.", list, f.kubectl("describe")))
 	case found == 0 && total == 0 && len(f.pods.Value) == 0:
-		evidence := "none"
+		evidence := "no pod matches the selector"
 		if err := f.workloads.Err; err != nil {
-			evidence += "; whether they are scaled to zero " + reason(err)
+			evidence += "; the workload may be scaled to zero, but its replica count " + reason(err)
 		}
 		return broken(hopPods, evidence, "No pod has the labels "+selector+".", list, text.Commandf("kubectl -n %s get pods --show-labels", s.Namespace))
 	case found == 0:
 		return f.noneReady(fmt.Sprintf("0 of %d ready", max(total, len(f.pods.Value))), selector)
 	case len(published) > 0:
-		return broken(hopPods, fmt.Sprintf("%d of %d ready", found-len(published), total), "Pods that are not ready get connections, since the Service has publishNotReadyAddresses.",
+		return broken(hopPods, fmt.Sprintf("%d of %d ready", found-len(published), total), "Pods that are not ready receive connections, because the Service sets publishNotReadyAddresses.",
 			list, text.Commandf("kubectl -n %s describe pod %s", s.Namespace, endpointName(published[0]))).degradedIf(true)
 	}
 	return f.targetPortsHop(m, fmt.Sprintf("%d of %d ready", found, total))
@@ -142,7 +142,7 @@ func (f *serviceFacts) waitingHop(found, total int) Hop {
 		return waiting(hopPods, evidence)
 	}
 	return affected(hopPods, evidence,
-		"The readiness gate "+string(readiness.Gate)+" of the pods opens when the load balancer has them as members. The event PodsWaitForLoadBalancer says why it has not.",
+		"The readiness gate "+string(readiness.Gate)+" becomes true when the pods are members of the load balancer. The PodsWaitForLoadBalancer event explains why they are not.",
 		f.kubectl("describe"), f.log()).degradedIf(found > 0)
 }
 

@@ -29,7 +29,7 @@ func (f *serviceFacts) policyHop(m *backends) Hop {
 	case f.policies.Err != nil:
 		return unread(hopPolicy, f.policies.Err)
 	case len(f.policies.Value) == 0:
-		return ok(hopPolicy, "the namespace has none")
+		return ok(hopPolicy, "the namespace has no NetworkPolicy")
 	case cmp.Or(f.pods.Err, f.endpoints.Err) != nil:
 		return unread(hopPolicy, cmp.Or(f.pods.Err, f.endpoints.Err))
 	}
@@ -45,7 +45,7 @@ func (f *serviceFacts) policyHop(m *backends) Hop {
 		}
 	}
 	if len(hops) == 0 {
-		return none(hopPolicy, "no pod to reach")
+		return none(hopPolicy, "there are no ready pods to check")
 	}
 	return inParallel(hops)
 }
@@ -99,12 +99,12 @@ func (f *serviceFacts) podPolicyHop(pod *v1.Pod, transport tree.Protocol, port i
 			}
 			rules = append(rules, fmt.Sprint(policy.Name, "/", number))
 			if peers = append(peers, rule.From...); len(rule.From) == 0 {
-				return ok(hopPolicy, policy.Name+" allows everybody")
+				return ok(hopPolicy, policy.Name+" allows all sources")
 			}
 		}
 	}
 	if len(names) == 0 {
-		return ok(hopPolicy, "none selects the pods")
+		return ok(hopPolicy, "no NetworkPolicy selects the pods")
 	}
 	key := tree.Key{Transport: transport, Port: port}
 	fix := append([]text.Command{text.Commandf("kubectl -n %s describe networkpolicy %s", pod.Namespace, names[0])}, f.policyAdvice(key, from)...)
@@ -113,27 +113,27 @@ func (f *serviceFacts) podPolicyHop(pod *v1.Pod, transport tree.Protocol, port i
 	})
 	switch {
 	case len(peers) == 0:
-		return broken(hopPolicy, joinTruncated(names)+": nobody may connect to "+key.String(),
+		return broken(hopPolicy, joinTruncated(names)+": no ingress rule allows "+key.String(),
 			"A NetworkPolicy isolates the pods, and no rule allows their port. A network plugin that enforces policies drops the connections.", fix...)
 	case admitted == len(sources) && f.ipBlockMayMiss(from):
-		return unchecked(hopPolicy, joinTruncated(names)+" allows the nodes by an ipBlock, which matches no node with Cilium; there, allow "+key.String()+" in a rule without a from list")
+		return unchecked(hopPolicy, joinTruncated(names)+" allows the nodes with an ipBlock, which Cilium does not match against nodes; with Cilium, allow "+key.String()+" in a rule without a from list")
 	case admitted == len(sources):
-		return ok(hopPolicy, joinTruncated(names)+": only for some clients")
+		return ok(hopPolicy, joinTruncated(names)+": only some clients are allowed")
 	case admitted == 0 && !f.config.Route.Present && !f.local():
-		return unchecked(hopPolicy, joinTruncated(names)+" allows only some sources, and the network plugin chooses that of the load balancer's connections")
+		return unchecked(hopPolicy, joinTruncated(names)+" allows only some sources, and the source address of load balancer traffic depends on the network plugin")
 	}
-	return broken(hopPolicy, joinTruncated(names)+": "+step.Count(len(sources)-admitted, "source")+" of the load balancer's connections may not connect to "+key.String(),
-		"A NetworkPolicy allows others, but not the addresses with which connections from the load balancer arrive.", fix...).degradedIf(admitted > 0)
+	return broken(hopPolicy, joinTruncated(names)+": load balancer traffic to "+key.String()+" is blocked from "+step.Count(len(sources)-admitted, "source"),
+		"A NetworkPolicy allows some sources, but not the source addresses of traffic from the load balancer.", fix...).degradedIf(admitted > 0)
 }
 
 // policyAdvice describes the rule that admits a port's connections with any network plugin.
 func (f *serviceFacts) policyAdvice(key tree.Key, from *policySources) []text.Command {
 	if len(from.all) == 0 {
-		return []text.Command{text.Commandf("# add an ingress rule for the port %s, from those who may connect", key)}
+		return []text.Command{text.Commandf("# add an ingress rule for port %s that allows the intended clients", key)}
 	}
-	advice := []text.Command{text.Commandf("# add an ingress rule with the port %s and no from list, which allows all sources", key)}
+	advice := []text.Command{text.Commandf("# add an ingress rule for port %s without a from list, which allows all sources", key)}
 	if source := from.all[0]; source.Bits() > 0 && !f.ipBlockMayMiss(from) {
-		advice = append(advice, text.Commandf("# you can limit it to the sources of the connections, such as the ipBlock %s", f.widened(source)))
+		advice = append(advice, text.Commandf("# you can limit the rule to the sources of this traffic, such as the ipBlock %s", f.widened(source)))
 	}
 	return advice
 }

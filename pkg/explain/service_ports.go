@@ -48,16 +48,16 @@ func (f *serviceFacts) targetPortHop(index int, m *backends) Hop {
 	noEndpoints := len(f.endpoints.Value) > 0 && len(readyEndpoints(f.endpoints.Value)) == 0
 	switch {
 	case !served && len(f.service.Spec.Selector) == 0:
-		return broken(hopPods, "no endpoint has the port "+cmp.Or(port.Name, "without a name"), "The ports of the EndpointSlices need the names of the Service's ports.",
+		return broken(hopPods, "no endpoint has a port named "+strconv.Quote(port.Name), "The port names in the EndpointSlices must match those in the Service.",
 			text.Commandf("kubectl -n %s describe endpointslices -l kubernetes.io/service-name=%s", f.service.Namespace, f.service.Name))
 	case !served && port.TargetPort.Type != intstr.String && noEndpoints:
 		return ok(hopPods)
 	case !served:
-		return broken(hopPods, "none has the targetPort "+port.TargetPort.String(), "No container has the port that targetPort names.", f.retarget(index, Pointers(f.pods.Value))...)
+		return broken(hopPods, "no pod has the targetPort "+port.TargetPort.String(), "No container has a port with the name in targetPort.", f.retarget(index, Pointers(f.pods.Value))...)
 	case port.TargetPort.Type == intstr.String:
 		return ok(hopPods)
 	case f.pods.Err != nil:
-		return uncheckedByError(hopPods, "targetPort", f.pods.Err)
+		return uncheckedByError(hopPods, "the container ports", f.pods.Err)
 	}
 	return f.declaredPortHop(index, pods, m)
 }
@@ -76,9 +76,9 @@ func (f *serviceFacts) declaredPortHop(index int, pods []*v1.Pod, m *backends) H
 	case len(without) == 0:
 		return ok(hopPods)
 	case len(without) < len(pods):
-		return broken(hopPods, fmt.Sprintf("%s without %s/%d", joinTruncated(distinct(without)), key.Transport, number),
-			"The Service also selects pods that do not declare its targetPort. Unless they listen there all the same, they refuse their share of the connections.",
-			text.Commandf("%s --show-labels", f.listPods()), "# add a label to the selector of the Service that only the right pods have").degradedIf(true)
+		return broken(hopPods, fmt.Sprintf("%s/%d is not declared by %s", key.Transport, number, joinTruncated(distinct(without))),
+			"The Service also selects pods that do not declare its targetPort. Unless they listen on it anyway, they refuse their share of the connections.",
+			text.Commandf("%s --show-labels", f.listPods()), "# narrow the selector of the Service with a label that only the intended pods have").degradedIf(true)
 	}
 	var declared []string
 	forClients := false
@@ -88,12 +88,12 @@ func (f *serviceFacts) declaredPortHop(index int, pods []*v1.Pod, m *backends) H
 	}
 	switch {
 	case len(declared) == 0:
-		return ok(hopPods, "they declare no ports, so targetPort cannot be compared")
+		return ok(hopPods, "targetPort was not verified, because the pods declare no ports")
 	case !forClients:
-		return ok(hopPods, "they declare only ports for metrics or probes, so targetPort cannot be compared")
+		return ok(hopPods, "targetPort was not verified, because the pods declare only ports for metrics or probes")
 	}
-	cause := "No container declares the Service's targetPort. Unless the pods listen there all the same, they refuse every connection."
-	return broken(hopPods, fmt.Sprintf("targetPort is %s/%d, and they declare %s", key.Transport, number, joinTruncated(declared)), cause, f.retarget(index, pods)...).
+	cause := "No container declares the Service's targetPort. Unless the pods listen on it anyway, they refuse every connection."
+	return broken(hopPods, fmt.Sprintf("targetPort is %s/%d, but the pods declare %s", key.Transport, number, joinTruncated(declared)), cause, f.retarget(index, pods)...).
 		degradedIf(slices.ContainsFunc(m.all, func(b backend) bool {
 			return b.key == key && b.monitored && b.member.Operating == tree.Online && !f.local()
 		}))
@@ -143,9 +143,9 @@ func (f *serviceFacts) retarget(index int, pods []*v1.Pod) []text.Command {
 	if len(free) != 1 || isPrivate(pods[0], free[0]) {
 		return []text.Command{
 			text.Commandf("kubectl -n %s get pods -l %s -o custom-columns='NAME:.metadata.name,PORTS:.spec.containers[*].ports'", f.service.Namespace, labels.Set(f.service.Spec.Selector)),
-			"# set targetPort of the Service to the port on which they serve",
+			"# set targetPort of the Service to the port that the pods listen on",
 		}
 	}
 	patch := fmt.Sprintf(`[{"op":"add","path":"/spec/ports/%d/targetPort","value":%d}]`, index, free[0].ContainerPort)
-	return []text.Command{text.Commandf("# if %s is the port on which they serve:", free[0].ContainerPort), text.Commandf("%s --type json --patch %s", f.kubectl("patch"), patch)}
+	return []text.Command{text.Commandf("# if %s is the port that the pods listen on:", free[0].ContainerPort), text.Commandf("%s --type json --patch %s", f.kubectl("patch"), patch)}
 }

@@ -38,8 +38,8 @@ func (f *serviceFacts) clientProtocolHop(l *tree.Listener) Hop {
 	if l.Protocol != tree.HTTP || port.Port != httpsPort && port.Name != "https" && ptr.Deref(port.AppProtocol, "") != "https" {
 		return ok(hopListeners)
 	}
-	return broken(hopListeners, l.Key().String()+" has the protocol HTTP", "The listener expects plain HTTP on a port for HTTPS, so every TLS handshake fails.",
-		"# this passes TLS on to the pods, without X-Forwarded headers:", f.annotatePort(l, "protocol", "https"))
+	return broken(hopListeners, l.Key().String()+" uses the HTTP protocol", "The listener expects plain HTTP on an HTTPS port, so every TLS handshake fails.",
+		"# this passes TLS through to the pods, without X-Forwarded headers:", f.annotatePort(l, "protocol", "https"))
 }
 
 // timeoutsHop finds timeouts for data that were meant as seconds. 0 stands for the cloud's default.
@@ -61,8 +61,8 @@ func (f *serviceFacts) timeoutsHop(l *tree.Listener) Hop {
 			name = ofPort
 		}
 		hops = append(hops, broken(hopListeners, fmt.Sprintf("%s has a %s of %d ms", l.Key(), timeout.name, timeout.milliseconds),
-			"The timeouts are in milliseconds, so the listener closes every connection that pauses for less than a second.",
-			"# if seconds were meant:", f.annotate(name, strconv.Itoa(timeout.milliseconds*second))).asAside())
+			"The timeouts are in milliseconds, so the listener closes connections that are idle for even a fraction of a second.",
+			"# if you meant seconds:", f.annotate(name, strconv.Itoa(timeout.milliseconds*second))).asAside())
 	}
 	return worst(hops...)
 }
@@ -77,7 +77,7 @@ func (f *serviceFacts) memberProtocolHop(l *tree.Listener, p *tree.Pool) Hop {
 		return ok(hopPools)
 	}
 	return broken(hopPools, l.Key().String()+" sends plain HTTP to targetPort "+target.String(), "The load balancer sends requests without TLS to a port at which pods usually expect TLS.",
-		"# if they do:", f.annotatePort(l, "tls-to-members", "true"))
+		"# if the pods expect TLS:", f.annotatePort(l, "tls-to-members", "true"))
 }
 
 // silence is the hop of members that fail their health checks although nothing is known to stop them.
@@ -86,8 +86,8 @@ func (f *serviceFacts) silence(hop, evidence, cause string, m *backends, fix ...
 	try := text.Commandf("# from another node: curl --max-time 3 -v %s", "telnet://"+b.member.String())
 	monitor, _ := f.monitor(f.pool(f.listener(b.key)))
 	if monitor != nil && monitor.URLPath != nil && ptr.Deref(b.member.MonitorPort, 0) == 0 && slices.Contains([]string{"HTTP", "HTTPS"}, monitor.Type) {
-		cause = "The members do not answer " + ptr.Deref(monitor.HTTPMethod, "GET") + " " + *monitor.URLPath + " with the status " + ptr.Deref(monitor.ExpectedCodes, "200") +
-			", or a firewall on the node refuses the check. The request is HTTP/1.0 without a Host header."
+		cause = "The members do not respond to " + ptr.Deref(monitor.HTTPMethod, "GET") + " " + *monitor.URLPath + " with status " + ptr.Deref(monitor.ExpectedCodes, "200") +
+			", or a firewall on the node rejects the check. The request is HTTP/1.0 without a Host header."
 		try = text.Commandf("# from another node: curl --max-time 3 -ik --http1.0 -H Host: %s", strings.ToLower(monitor.Type)+"://"+b.member.String()+*monitor.URLPath)
 	}
 	return affected(hop, evidence, cause, slices.Concat([]text.Command{try}, fix, []text.Command{verifyCommand})...).degradedIf(m.serving()).losslessIf(f.othersServe(m))

@@ -81,11 +81,11 @@ func (p *proxy) list() text.Command {
 // causes returns why a node fails whose pod of the program is not ready, and why one fails that has none.
 func (p *proxy) causes() (notReady, missing string) {
 	if p.app == kubeProxy {
-		return "Without kube-proxy a node cannot forward traffic to the pods.",
-			"The node has no pod of kube-proxy, as others do. Unless the network plugin replaces it there, nothing forwards traffic to the pods."
+		return "Without kube-proxy, a node cannot forward traffic to the pods.",
+			"Unlike other nodes, this node has no kube-proxy pod. Unless the network plugin replaces it there, nothing forwards traffic to the pods."
 	}
-	replaces := "The cluster has no pod of kube-proxy, so " + p.name + " probably replaces it. "
-	return replaces + "A node whose agent is not ready learns of no new Service or pod, and forwards nothing after a restart.",
+	replaces := "The cluster has no kube-proxy pods, so " + p.name + " probably replaces it. "
+	return replaces + "A node whose agent is not ready does not learn about new Services or pods, and forwards no traffic after a restart.",
 		replaces + "A node without its agent forwards no traffic to the pods."
 }
 
@@ -96,7 +96,7 @@ func (f *serviceFacts) proxyHop(m *backends) Hop {
 	}
 	hosts := f.hostsOf(m, func(*backend) bool { return true })
 	if len(hosts) == 0 {
-		return none(hopProxy, "no node that should answer")
+		return none(hopProxy, "no node is expected to receive traffic")
 	}
 	var down []string
 	for _, host := range hosts {
@@ -105,7 +105,7 @@ func (f *serviceFacts) proxyHop(m *backends) Hop {
 		}
 	}
 	if len(down) > 0 {
-		h := affected(hopProxy, joinTruncated(down)+" not Ready", "The kubelet of the node is not reporting, so the state of its pods is unknown.", text.Commandf("underlay explain node %s", down[0]))
+		h := affected(hopProxy, "nodes that are not Ready: "+joinTruncated(down), "The node's kubelet is not reporting, so the state of its pods is unknown.", text.Commandf("underlay explain node %s", down[0]))
 		if h.node = down[0]; slices.ContainsFunc(down, func(name string) bool { return f.hosts[name].machine().State != Broken }) {
 			h.State = Broken
 		}
@@ -147,11 +147,11 @@ func (f *serviceFacts) proxyPodsHop(hosts []*nodeFacts) Hop {
 	notReady, missing := p.causes()
 	switch {
 	case len(failing) > 0:
-		return broken(hopProxy, joinTruncated(failing)+" not ready", notReady,
+		return broken(hopProxy, "pods that are not ready: "+joinTruncated(failing), notReady,
 			text.Commandf("kubectl -n %s describe pod %s", p.namespace, failing[0]), text.Commandf("kubectl -n %s logs %s", p.namespace, failing[0])).degradedIf(serves)
 	case len(without) > 0:
-		return broken(hopProxy, "none on "+joinTruncated(without), missing,
-			"# compare its node selector and tolerations with the node:", text.Commandf("kubectl -n %s describe daemonset -l %s", p.namespace, appLabel+"="+p.app)).degradedIf(serves)
+		return broken(hopProxy, p.name+" has no pod on "+joinTruncated(without), missing,
+			"# compare the node selector and tolerations of the DaemonSet with the node:", text.Commandf("kubectl -n %s describe daemonset -l %s", p.namespace, appLabel+"="+p.app)).degradedIf(serves)
 	}
-	return ok(hopProxy, ", "+p.name+" too")
+	return ok(hopProxy, " and running "+p.name)
 }

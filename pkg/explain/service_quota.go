@@ -44,7 +44,7 @@ func (f *serviceFacts) fullQuota(resources ...string) string {
 		quota, known := f.quotas.Value[resource]
 		limited := known && quota.Limit >= 0
 		if limited && demand[resource] > 0 && quota.Used+demand[resource] > quota.Limit {
-			return fmt.Sprintf("The project's quota of %s is used up (%d of %d), so the controller manager cannot create what the Service needs.",
+			return fmt.Sprintf("The project's quota for %s is exhausted (%d of %d), so the controller manager cannot create what the Service needs.",
 				quotaNames[resource], quota.Used, quota.Limit)
 		}
 	}
@@ -86,5 +86,5 @@ func quotaCommands(project string) []text.Command {
 	if project != "" {
 		fix = append(fix, text.Commandf("openstack loadbalancer quota show %s", project))
 	}
-	return append(fix, "# delete what is not used, or ask your OpenStack administrator for more")
+	return append(fix, "# delete unused resources, or ask your OpenStack administrator to raise the quota")
 }

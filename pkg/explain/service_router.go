@@ -49,7 +49,7 @@ func (f *serviceFacts) routerOf(vip tree.VIP) Hop {
 	case floating != nil:
 		return worst(h, f.disabledOutside(floating), f.repliesHop(r, address), f.hostRoutesHop(r, vip))
 	case pending && r.GatewayNetworkID == "":
-		return worst(h, broken(hopRouter, routerName(r)+" has no gateway", "The router is not connected to an external network, so the Service can have no floating IP.", f.connect(r)...))
+		return worst(h, broken(hopRouter, routerName(r)+" has no external gateway", "The router is not connected to an external network, so the Service cannot get a floating IP.", f.connect(r)...))
 	}
 	return h.degradedIf(h.partial || address.Addr().IsPrivate() && !pending) // clients in the VIP's subnet need no router
 }
@@ -59,12 +59,12 @@ func (f *serviceFacts) routerOf(vip tree.VIP) Hop {
 func (f *serviceFacts) withoutRouter(vip tree.VIP, floating, needed bool) Hop {
 	switch g := f.gateways[vip.SubnetID]; {
 	case floating || g.hidden && prefixOf(vip.Address).Addr().IsPrivate():
-		return unchecked(hopRouter, "these credentials see no router of the VIP's subnet")
+		return unchecked(hopRouter, "no router on the VIP's subnet is visible to these credentials")
 	case needed && !g.hidden:
-		return broken(hopRouter, "none on the subnet of "+vip.Address,
-			"The subnet of the load balancer has no router, so it can have no floating IP and reaches no other subnet.", addInterface(g.spare, vip.SubnetID)...)
+		return broken(hopRouter, "there is no router on the subnet of "+vip.Address,
+			"The load balancer's subnet has no router, so the load balancer cannot get a floating IP or reach other subnets.", addInterface(g.spare, vip.SubnetID)...)
 	}
-	return none(hopRouter, "none on the subnet of "+vip.Address)
+	return none(hopRouter, "there is no router on the subnet of "+vip.Address)
 }
 
 // detachedIP returns the floating IP in the Service's status if it has no port; else nil.
@@ -92,7 +92,7 @@ func (f *serviceFacts) connect(r *neutron.RouterState) []text.Command {
 	if id != "" {
 		return []text.Command{text.Commandf("openstack router set --external-gateway %s %s", id, r.ID)}
 	}
-	return []text.Command{"openstack network list --external", text.Commandf("# connect the router %s to one of them with: openstack router set --external-gateway", r.ID)}
+	return []text.Command{"openstack network list --external", text.Commandf("# connect the router %s to one of these networks with: openstack router set --external-gateway", r.ID)}
 }
 
 // disabledOutside checks the network of a floating IP.
@@ -112,8 +112,8 @@ func (f *serviceFacts) repliesHop(r *neutron.RouterState, vip netip.Prefix) Hop 
 		leadsThere := func(p *neutron.Port) bool { return p.OfRouter() && slices.ContainsFunc(p.FixedIPs, hasNextHop) }
 		if slices.ContainsFunc(f.portIndex.OfDevice(r.ID), leadsThere) {
 			exists := len(f.portIndex.WithAddress(canonical(route.NextHop))) > 0
-			hops = append(hops, broken(hopRouter, route.To.String()+" leads to "+route.NextHop,
-				"A route on the router takes the replies to clients back into the project, where they are lost unless that device passes them on.", f.routeFix.Remove(r.ID, route.Route)).degradedIf(exists))
+			hops = append(hops, broken(hopRouter, "the route for "+route.To.String()+" points to "+route.NextHop,
+				"A static route sends replies for clients to a device inside the project. They are lost unless that device forwards them.", f.routeFix.Remove(r.ID, route.Route)).degradedIf(exists))
 		}
 	}
 	return worst(hops...)
@@ -130,7 +130,7 @@ func (f *serviceFacts) hostRoutesHop(r *neutron.RouterState, vip tree.VIP) Hop {
 	for _, route := range subnet.HostRoutes {
 		if to := prefixOf(route.Destination); to.IsValid() && to.Bits() <= 1 && subnetOf(own, route.NextHop) == "" {
 			hops = append(hops, broken(hopRouter, "a host route sends "+to.String()+" to "+route.NextHop,
-				"A host route of the subnet takes the replies to clients past the router, where they are lost unless that device passes them on.", removeHostRoute(subnet, route)...).degradedIf(true))
+				"A host route of the subnet sends replies for clients to a device other than the router. They are lost unless that device forwards them.", removeHostRoute(subnet, route)...).degradedIf(true))
 		}
 	}
 	return worst(hops...)

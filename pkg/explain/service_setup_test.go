@@ -59,7 +59,7 @@ func TestService_Setups(t *testing.T) {
 		want    want
 	}{
 		"subnet-id on another router":      {func(w *cluster) { w.apart("") }, want{"nodes", "No router", "member-subnet-id="}},
-		"subnet-id on another router, OVN": {func(w *cluster) { w.apart("", ovn...) }, want{"nodes", "No router", "# the provider ovn"}},
+		"subnet-id on another router, OVN": {func(w *cluster) { w.apart("", ovn...) }, want{"nodes", "No router", "# with the ovn provider"}},
 		"subnet-id on the nodes' router":   {func(w *cluster) { w.apart(w.cloud.RouterID) }, want{}},
 		"the fix of subnet-id": {func(w *cluster) {
 			w.apart("")
@@ -88,7 +88,7 @@ func TestService_Setups(t *testing.T) {
 		"the connection limit": {func(w *cluster) {
 			w.service(annotated("connection-limit", "10"))
 			w.cloud.SetLoadBalancerOperatingStatus(w.balancer().ID, "DEGRADED")
-		}, want{"load balancer", "limit of connections", "stats show"}},
+		}, want{"load balancer", "connection limit", "stats show"}},
 		"a wrong path of the HTTP check": {func(w *cluster) {
 			w.service(annotated("health-monitor-http-path", "/healthy"))
 			w.members("ERROR")
@@ -98,9 +98,9 @@ func TestService_Setups(t *testing.T) {
 			w.service(local, func(s *v1.Service) { s.Spec.Ports[0].Protocol = v1.ProtocolUDP })
 			w.changePods(func(p *v1.Pod) { p.Spec.Containers[0].Ports[0].Protocol = v1.ProtocolUDP })
 			w.setPods(func(slice *discovery.EndpointSlice) { slice.Endpoints = slice.Endpoints[:1] })
-		}, want{"pools", "cannot tell", "externalTrafficPolicy"}},
+		}, want{"pools", "cannot detect", "externalTrafficPolicy"}},
 
-		"kube-proxy on one node of two": {func(w *cluster) { w.service(); w.readyKubeProxy(0) }, want{"kube-proxy", "no pod of kube-proxy", "describe daemonset"}},
+		"kube-proxy on one node of two": {func(w *cluster) { w.service(); w.readyKubeProxy(0) }, want{"kube-proxy", "no kube-proxy pod", "describe daemonset"}},
 		"kube-proxy on both":            {func(w *cluster) { w.service(); w.readyKubeProxy(0); w.readyKubeProxy(1) }, want{}},
 		"another proxy": {func(w *cluster) {
 			w.service(func(s *v1.Service) { s.Labels = map[string]string{"service.kubernetes.io/service-proxy-name": "other"} })

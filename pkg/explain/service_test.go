@@ -148,7 +148,7 @@ func TestService_EveryHop(t *testing.T) {
 		"DNS leads elsewhere": {func(w *cluster) {
 			w.names["shop.example.org"] = "198.51.100.7"
 			w.change("web", func(s *v1.Service) { s.Annotations["external-dns.alpha.kubernetes.io/hostname"] = "shop.example.org" })
-		}, want{"address", "does not lead to the load balancer", "to 192.168."}},
+		}, want{"address", "does not resolve to the load balancer", "to 192.168."}},
 		"the VIP port is deleted": {func(w *cluster) { w.cloud.DeletePort(w.balancer().VIPPortID) }, want{"VIP port", "VIP port was deleted", "openstack loadbalancer failover "}},
 		"the VIP port has lost its address": {func(w *cluster) { w.cloud.SetPortFixedIPs(w.balancer().VIPPortID, "192.168.9.99") },
 			want{"VIP port", "were changed", "openstack port set --fixed-ip ip-address=192.168."}},
@@ -163,7 +163,7 @@ func TestService_EveryHop(t *testing.T) {
 			w.change("web", func(s *v1.Service) { s.Annotations["loadbalancer.openstack.org/class"] = "gold" })
 		}, want{"load balancer", "is not a class", "kubectl -n shop edit service web"}},
 		"the load balancer is in ERROR": {func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().ID, "ERROR") },
-			want{"load balancer", "failed in Octavia", "openstack loadbalancer failover "}},
+			want{"load balancer", "on the load balancer failed", "openstack loadbalancer failover "}},
 		"the load balancer is stuck": {func(w *cluster) {
 			w.cloud.SetLoadBalancerStatus(w.balancer().ID, "PENDING_UPDATE")
 			time.Sleep(time.Hour)
@@ -173,8 +173,8 @@ func TestService_EveryHop(t *testing.T) {
 			w.cloud.SetLoadBalancerOperatingStatus(w.balancer().ID, "OFFLINE")
 			time.Sleep(time.Minute)
 		}, want{"load balancer", "health manager", "failover"}},
-		"ERROR from before a change": {func(w *cluster) { w.cloud.SetLoadBalancerOperatingStatus(w.balancer().ID, "ERROR") }, want{cause: "still to come"}},
-		"no heartbeat yet":           {func(w *cluster) { w.cloud.SetLoadBalancerOperatingStatus(w.balancer().ID, "OFFLINE") }, want{cause: "still to come"}},
+		"ERROR from before a change": {func(w *cluster) { w.cloud.SetLoadBalancerOperatingStatus(w.balancer().ID, "ERROR") }, want{cause: "next heartbeat"}},
+		"no heartbeat yet":           {func(w *cluster) { w.cloud.SetLoadBalancerOperatingStatus(w.balancer().ID, "OFFLINE") }, want{cause: "next heartbeat"}},
 
 		"a listener is deleted":  {func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Listeners[0].ID) }, want{"listeners", "no listener", "logs"}},
 		"a listener is disabled": {func(w *cluster) { edit(w, w.balancer().Listeners[0].ID, off) }, want{"listeners", "listener was disabled", "listener set --enable "}},
@@ -190,8 +190,8 @@ func TestService_EveryHop(t *testing.T) {
 		"all members are taken away": {func(w *cluster) {
 			w.cloud.SetMembers(w.balancer().Pools[0].ID)
 			w.cloud.SetMembers(w.balancer().Pools[1].ID)
-		}, want{"members", "controller manager adds", "logs"}},
-		"a member is taken away": {func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Pools[0].Members[0].ID) }, want{"members", "controller manager adds", "logs"}},
+		}, want{"members", "out of date", "logs"}},
+		"a member is taken away": {func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Pools[0].Members[0].ID) }, want{"members", "out of date", "logs"}},
 		"a member is disabled":   {func(w *cluster) { edit(w, w.balancer().Pools[0].Members[0].ID, off) }, want{"members", "members were disabled", "member set --enable "}},
 		"a member is in ERROR":   {func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().Pools[0].Members[0].ID, "ERROR") }, want{"members", "could not add", "member delete "}},
 
@@ -200,7 +200,7 @@ func TestService_EveryHop(t *testing.T) {
 			for _, server := range w.servers {
 				w.must(w.client.SetPortGroups(w.t.Context(), server.PortIDs[0], w.revision(server.PortIDs[0]), nil))
 			}
-		}, want{"security groups", "lets the load balancer in", "openstack port set --security-group "}},
+		}, want{"security groups", "allows traffic from the load balancer", "openstack port set --security-group "}},
 		"a rule is deleted": {func(w *cluster) {
 			groups, err := w.client.SecurityGroups(w.t.Context(), "")
 			w.must(err)
@@ -212,11 +212,11 @@ func TestService_EveryHop(t *testing.T) {
 				}
 			}
 			w.members("ERROR")
-		}, want{"security groups", "lets the load balancer in", "--protocol tcp --dst-port 30080 --remote-ip 192.168.8.0/21"}},
+		}, want{"security groups", "allows traffic from the load balancer", "--protocol tcp --dst-port 30080 --remote-ip 192.168.8.0/21"}},
 
 		"another NodePort":              {func(w *cluster) { w.change("web", func(s *v1.Service) { s.Spec.Ports[0].NodePort = 31111 }) }, want{"NodePorts", "different NodePort", "logs"}},
-		"the NodePorts are silent":      {func(w *cluster) { w.members("ERROR") }, want{"NodePorts", "no answer", "curl"}},
-		"one node's NodePort is silent": {func(w *cluster) { w.cloud.SetMemberOperatingStatus(w.balancer().Pools[0].Members[0].ID, "ERROR") }, want{"NodePorts", "no answer", "curl"}},
+		"the NodePorts are silent":      {func(w *cluster) { w.members("ERROR") }, want{"NodePorts", "no response", "curl"}},
+		"one node's NodePort is silent": {func(w *cluster) { w.cloud.SetMemberOperatingStatus(w.balancer().Pools[0].Members[0].ID, "ERROR") }, want{"NodePorts", "no response", "curl"}},
 
 		"kube-proxy does not run": {func(w *cluster) {
 			w.members("ERROR")
@@ -327,7 +327,7 @@ func TestService_ExpiredCertificate(t *testing.T) {
 		w := newCluster(t, 2)
 		w.service()
 		w.cloud.EditLoadBalancer(w.balancer().Listeners[1].ID, simulator.Attributes{"protocol": "TERMINATED_HTTPS"})
-		unasked := want{"plan", "differs", "underlay plan"} // the Service does not ask for TLS
+		unasked := want{"plan", "differ from", "underlay plan"} // the Service does not ask for TLS
 		chain, err := w.reader().Service(t.Context(), "shop", "web")
 		w.check(chain, err, unasked)
 		for _, tt := range []struct {

@@ -16,7 +16,7 @@ import (
 func (w *way) toUnroutedPod(host *nodeFacts, pod netip.Prefix) Hop {
 	address := pod.Addr().String()
 	if w.hasPortOfItsOwn(address) {
-		return unchecked(hopWay, address+" is on a Neutron port that is not its node's")
+		return unchecked(hopWay, address+" is on a Neutron port that does not belong to the pod's node")
 	}
 	if _, port := host.nextHop(pod); port != nil && port.Carries(pod) {
 		switch route := host.bestRoute(pod); {
@@ -24,7 +24,7 @@ func (w *way) toUnroutedPod(host *nodeFacts, pod netip.Prefix) Hop {
 		case host.owns(route.NextHop):
 			return ok(hopWay)
 		case w.nodeAt[canonical(route.NextHop)] == nil:
-			return unchecked(hopWay, "the route for "+route.To.String()+" leads to "+route.NextHop+", which is not a node")
+			return unchecked(hopWay, "the route for "+route.To.String()+" points to "+route.NextHop+", which is not a node")
 		}
 	}
 	h := unroutedPodHop(host, address)
@@ -44,10 +44,10 @@ func unroutedPodHop(host *nodeFacts, address string) Hop {
 	cidrs := podCIDRs(host.node)
 	evidence, allocate := address+" is outside the pod CIDR "+strings.Join(lists.Map(cidrs, netip.Prefix.String), ", "), text.Command("")
 	if len(cidrs) == 0 {
-		evidence, allocate = "no pod CIDR for "+address, "# run kube-controller-manager with --allocate-node-cidrs and --cluster-cidr"
+		evidence, allocate = "the node of "+address+" has no pod CIDR", "# run kube-controller-manager with --allocate-node-cidrs and --cluster-cidr"
 	}
 	return broken(hopWay, evidence,
-		"The load balancer sends directly to the pods, but pod routes lead only to each node's pod CIDRs. "+
+		"The load balancer sends traffic directly to the pods, but pod routes cover only each node's pod CIDRs. "+
 			"The network plugin assigns other addresses, as Cilium and Calico do by default.",
 		allocate,
 		"# set ipam.mode=kubernetes for Cilium, or host-local IPAM for Calico, and recreate the pods: docs/how-to/keep-your-cni-plugin.md",

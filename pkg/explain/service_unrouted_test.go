@@ -27,7 +27,7 @@ func (cl *cluster) readdressPods(addresses ...string) {
 
 func TestService_PodsOutsidePodCIDR(t *testing.T) {
 	const pod, pool = "10.0.0.17", "10.0.0.0/24"
-	outside := want{"node to pod", "lead only to each node's pod CIDRs", "ipam.mode=kubernetes"}
+	outside := want{"node to pod", "cover only each node's pod CIDRs", "ipam.mode=kubernetes"}
 	allowPair := func(w *cluster, cidr string) {
 		w.cloud.SetAddressPairs(w.servers[0].PortIDs[0], simulator.AddressPairState{IPAddress: "10.244.0.0/24"}, simulator.AddressPairState{IPAddress: cidr})
 	}

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
+	"underlay/internal/finding"
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/snapshot"
@@ -49,7 +50,7 @@ type portFlow struct {
 func (f *serviceFacts) wayHop(m *backends) Hop {
 	switch {
 	case f.served() && f.local() && !f.byPods():
-		return none(hopWay, "each node serves only its own pods")
+		return none(hopWay, "not used, because each node forwards traffic only to its own pods")
 	case f.endpoints.Err != nil:
 		return uncheckedByError(hopWay, "the pods", f.endpoints.Err)
 	case f.nodes.Err != nil:
@@ -67,16 +68,16 @@ func (f *serviceFacts) wayHop(m *backends) Hop {
 			case host != nil:
 				hops, hosts = append(hops, w.to(host, address, t.Port)), append(hosts, host.node.Name)
 			case f.served():
-				hops = append(hops, unchecked(hopWay, t.Address+" is on no node of the cluster"))
+				hops = append(hops, unchecked(hopWay, t.Address+" is not on a node of this cluster"))
 			}
 		}
 	}
 	if len(hops) == 0 {
-		return none(hopWay, "no pod to reach")
+		return none(hopWay, "there are no ready pods to check")
 	}
 	h := inParallel(hops)
 	if h.State == OK {
-		h.Evidence = "open to the pods on " + step.Count(len(distinct(hosts)), "node")
+		h.Evidence = "pods are reachable on " + step.Count(len(distinct(hosts)), "node")
 		switch {
 		case f.config.Route.UsesOnLink():
 			h.Evidence += ", if the nodes have their on-link routes"
@@ -84,7 +85,7 @@ func (f *serviceFacts) wayHop(m *backends) Hop {
 			h.Evidence += ", if the network plugin works"
 		}
 		if !f.served() && ptr.Deref(f.service.Spec.InternalTrafficPolicy, "") == v1.ServiceInternalTrafficPolicyLocal {
-			h.Evidence += "; with internalTrafficPolicy Local, only for clients on these"
+			h.Evidence += "; with internalTrafficPolicy Local, only for clients on those nodes"
 		}
 	}
 	return h
@@ -121,7 +122,7 @@ func (w *way) to(host *nodeFacts, pod netip.Prefix, port int) Hop {
 	add := func(all ...Hop) {
 		for _, h := range all {
 			if h.State == Unknown && !snapshot.TimedOut(host.routers.Err) { // the path of a Service needs no right to read routers
-				h = unchecked(hopWay, h.Hop+" "+h.Evidence)
+				h = unchecked(hopWay, "the "+finding.Label(h.Hop)+" "+h.Evidence)
 			}
 			hops = append(hops, host.lift(hopWay, h))
 		}

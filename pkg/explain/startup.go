@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	managerStopped = "The controller manager does not run. What exists keeps working, but nothing is created, changed or repaired."
-	driverStopped  = "No pod of the CSI controller is ready, so volumes may not be created, attached or resized. Mounted ones keep working."
+	managerStopped = "The controller manager is not running. Existing load balancers and routes keep working, but nothing is created, changed or repaired."
+	driverStopped  = "No CSI controller pod is ready, so volumes may not be created, attached or resized. Mounted volumes keep working."
 )
 
 // StartupFailures returns why the controller manager or the CSI controller cannot start. Of the Reader it needs only
@@ -82,7 +82,7 @@ func (s *tracer) configProblem(ctx context.Context, p program) (cause string, fi
 		}
 	}
 	if _, report, err := running.Config(ctx); err == nil && report.Err() != nil {
-		return sentence("Its cloud.conf is invalid: " + oneLine(report.Err().Error())),
+		return sentence("The cloud.conf file is invalid: " + oneLine(report.Err().Error())),
 			[]text.Command{text.Commandf("# correct it in %s", running.Where(ctx, running.ConfigFiles()[0])), p.restart()}
 	}
 	return "", nil

@@ -15,10 +15,10 @@ func unknown(hop string, err error) Hop {
 	h := Hop{Hop: hop, State: Unknown, Evidence: reason(err)}
 	switch {
 	case snapshot.TimedOut(err):
-		h.Cause, h.Fix = "An API did not answer in time.", []string{"# run this command again with a longer time, such as --timeout 30s for one path, or 10m for a cluster"}
+		h.Cause, h.Fix = "An API request timed out.", []string{"# run this command again with a longer timeout, such as --timeout 30s for one resource or 10m for a cluster"}
 	case cloud.Unauthenticated(err) && errors.Is(err, cloud.ErrDenied) && !cloud.Forbidden(err):
-		h.Cause = "Keystone refuses the credentials: they are wrong, expired or deleted. A controller manager that has the same can change nothing either."
-		h.Fix = []string{"openstack application credential list", "# write valid ones into cloud.conf, or use others here with --os-cloud"}
+		h.Cause = "Keystone rejects the credentials: they are wrong, expired or deleted. If the controller manager uses the same credentials, it cannot make changes either."
+		h.Fix = []string{"openstack application credential list", "# put valid credentials in cloud.conf, or run this command with --os-cloud to use different ones"}
 	}
 	return h
 }
@@ -26,7 +26,7 @@ func unknown(hop string, err error) Hop {
 // unread is unknown for a read that needs more rights than status. Without these the hop is only not checked.
 func unread(hop string, err error) Hop {
 	if apierrors.IsForbidden(err) || cloud.Forbidden(err) {
-		return uncheckedByError(hop, "it", err)
+		return uncheckedByError(hop, "the required resources", err)
 	}
 	return unknown(hop, err)
 }
@@ -43,9 +43,9 @@ func reason(err error) string {
 	var status apierrors.APIStatus
 	switch {
 	case snapshot.TimedOut(err):
-		return "could not be read: no answer in time"
+		return "could not be read: the request timed out"
 	case apierrors.IsForbidden(err) && errors.As(err, &status) && status.Status().Details != nil:
-		return fmt.Sprintf("could not be read: the kubeconfig's user may not list %s", status.Status().Details.Kind)
+		return fmt.Sprintf("could not be read: you do not have permission to list %s", status.Status().Details.Kind)
 	}
 	var cloudErr *cloud.Error
 	if cloud.Unauthenticated(err) && errors.As(err, &cloudErr) { // the same for every call

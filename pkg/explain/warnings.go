@@ -55,7 +55,7 @@ func recentWarnings(events []v1.Event, now time.Time) (all []Warning) {
 // warn adds the warnings that no hop has as its cause, each once. unread is why they are not known.
 func (c *Chain) warn(warnings []Warning, unread error) *Chain {
 	if unread != nil {
-		c.Hops, c.Unchecked = append(c.Hops, uncheckedByError(hopEvents, "they", unread)), append(c.Unchecked, hopEvents)
+		c.Hops, c.Unchecked = append(c.Hops, uncheckedByError(hopEvents, "the events", unread)), append(c.Unchecked, hopEvents)
 		c.Hops[len(c.Hops)-1].Fix = []string{}
 	}
 	for _, w := range warnings {

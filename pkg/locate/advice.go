@@ -24,11 +24,11 @@ func (c *Cloud) Explain(err error) error {
 	case errors.Is(err, cloud.ErrDenied) && answer.Login:
 		return fmt.Errorf("log in with the credentials of %s: %s\ncorrect that, or use other credentials with --os-cloud NAME", source, cloud.Text(answer))
 	case errors.Is(err, cloud.ErrDenied) && strings.HasSuffix(answer.Request, "/auth/tokens"):
-		return fmt.Errorf("log in with the credentials of %s: %s\nthey are wrong, expired or deleted: replace them there, or use others with --os-cloud NAME", source, cloud.Text(answer))
+		return fmt.Errorf("log in with the credentials of %s: %s\nthe credentials are wrong, expired or deleted: replace them, or use different ones with --os-cloud NAME", source, cloud.Text(answer))
 	case errors.As(err, &untrusted) && c.UnreadCA != "":
-		return fmt.Errorf("%s\nca-file %s cannot be read from here: copy it, and name the copy in OS_CACERT", cloud.Text(answer), c.UnreadCA)
+		return fmt.Errorf("%s\nca-file %s cannot be read from this machine: copy it here, and set OS_CACERT to the copy", cloud.Text(answer), c.UnreadCA)
 	case errors.As(err, &untrusted):
-		return fmt.Errorf("%s\nname the cloud's CA in %s: ca-file in cloud.conf, cacert in clouds.yaml, or OS_CACERT", cloud.Text(answer), source)
+		return fmt.Errorf("%s\nspecify the cloud's CA in %s: ca-file in cloud.conf, cacert in clouds.yaml, or OS_CACERT", cloud.Text(answer), source)
 	case errors.Is(err, cloud.ErrUnavailable) && answer.Status == 0:
 		return fmt.Errorf("%s\nthis OpenStack API is down, or only the cluster can reach its address: try --os-cloud NAME with a public endpoint", cloud.Text(answer))
 	}

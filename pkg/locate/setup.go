@@ -132,7 +132,7 @@ func (s *Setup) findCloud(ctx context.Context, o opener) (*Cloud, error) {
 			return cloud, nil
 		}
 	}
-	return nil, fmt.Errorf("find the cloud: %w\npass a copy of cloud.conf with --cloud-config FILE,\nor name credentials: --os-cloud NAME, OS_CLOUD or an openrc", missing)
+	return nil, fmt.Errorf("find the cloud: %w\npass a copy of cloud.conf with --cloud-config FILE,\nor provide credentials with --os-cloud NAME, OS_CLOUD or an openrc file", missing)
 }
 
 // noManager returns why there is no controller manager to read.
@@ -140,7 +140,7 @@ func (s *Setup) noManager() error {
 	if s.Unsearched != nil {
 		return fmt.Errorf("the controller manager was not found: %w", brief(s.Unsearched))
 	}
-	return errors.New("no controller manager runs in this cluster")
+	return errors.New("no controller manager is running in this cluster")
 }
 
 // findVolumes returns the cloud of the CSI driver: its credentials may be the only ones that Cinder accepts.
@@ -169,7 +169,7 @@ func (s *Setup) settle(ctx context.Context, client kubernetes.Interface) {
 		s.VolumeCluster = known(s.Driver.Settings.Given["cluster"])
 	}
 	if s.RoutesOff = s.routesOff(running); s.RoutesOff == "" && s.hasOverlay(ctx, client, running) {
-		s.RoutesOff = "with --allocate-node-cidrs they need a router-id in [Route]"
+		s.RoutesOff = "with --allocate-node-cidrs, pod routes need a router-id in [Route]"
 	}
 	if s.ServicesOff = running.ServicesOff(); !s.Cloud.Config.LoadBalancer.Enabled {
 		s.ServicesOff = "cloud.conf turns load balancers off"

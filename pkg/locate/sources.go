@@ -24,7 +24,7 @@ func (s *Setup) Sources(context string) string {
 		}
 	}
 	if len(others) > 0 {
-		parts = append(parts, "not "+strings.Join(others, " or ")+" (choose with --controller-manager)")
+		parts = append(parts, "ignoring "+strings.Join(others, " and ")+" (select one with --controller-manager)")
 	}
 	return "Using " + strings.Join(parts, "; ") + "."
 }
@@ -46,14 +46,14 @@ func (c *Cloud) Source() string {
 		source += " of the CSI driver (" + c.Assumed + ")"
 	}
 	if c.UnreadCA != "" {
-		source += ", with OS_CACERT or this machine's CAs for " + c.UnreadCA
+		source += ", with OS_CACERT or this machine's CAs instead of " + c.UnreadCA
 	}
 	return source
 }
 
 // flagSources says where name and CIDRs are from; together if that is the same place.
 func (s *Setup) flagSources() []string {
-	name := "name " + s.ClusterName
+	name := "cluster name " + s.ClusterName
 	nameFrom, cidrFrom := "by default", "from the flags"
 	switch {
 	case s.flags.ClusterName != "":
@@ -63,7 +63,7 @@ func (s *Setup) flagSources() []string {
 	case s.Manager == nil && s.Cloud.Assumed == "":
 		nameFrom += " (" + s.noManager().Error() + ")"
 	case s.Manager != nil:
-		nameFrom += " (that of " + s.Manager.String() + " cannot be read)"
+		nameFrom += " (the flags of " + s.Manager.String() + " cannot be read)"
 	}
 	if len(s.ClusterCIDRs) == 0 {
 		return []string{name + " " + nameFrom}

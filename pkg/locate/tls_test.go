@@ -16,7 +16,7 @@ func TestFind_CAInPod(t *testing.T) {
 	server := httptest.NewTLSServer(cloud)
 	defer server.Close()
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	for file, want := range map[string]string{"/etc/config/ca.pem": "", "/etc/ssl/certs/ca-certificates.crt": "name the copy in OS_CACERT"} {
+	for file, want := range map[string]string{"/etc/config/ca.pem": "", "/etc/ssl/certs/ca-certificates.crt": "set OS_CACERT to the copy"} {
 		client := kubetest.NewAPI(deployment("ccm", managerPod(inSecret)), secret(cloud.CloudConf(server.URL)+"ca-file="+file+"\n", "ca.pem", string(ca)))
 		s, err := locate.Find(t.Context(), client, locate.Flags{}, machine("", nil, nil))
 		if err != nil {

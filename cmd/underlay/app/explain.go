@@ -28,12 +28,12 @@ each problem with the commands that fix it. Without a name, it lists all
 problems in the cluster or in --namespace, starting with the most serious.
 
   Service  address, router, VIP port, load balancer, listeners, pools, members,
-           nodes, security groups, NodePorts, kube-proxy, node to pod,
-           NetworkPolicy, pods, plan, controller manager
+           nodes, security groups, NodePorts, kube-proxy, pod network,
+           NetworkPolicy, pods, configuration, controller manager
   Node     kubelet, server, addresses, port, router, route, address pairs,
            security groups, NetworkUnavailable, quota, controller manager
-  PVC, PV  class, topology, volume, attachment, server, VolumeAttachment, mount,
-           CSI driver
+  PVC, PV  StorageClass, topology, volume, attachment, server, VolumeAttachment,
+           mount, CSI driver
   Pod      node, each PVC, pod
 
 Additional hops appear when relevant, such as a cloud.conf change that requires
@@ -53,6 +53,8 @@ broken), "broken", "affected" (it fails because of another hop), "unknown" (a
 request failed) or "none" (not checked). With --output json, "broken" is the hop
 to repair or "", and "unchecked" lists the hops that could not be checked. Each
 hop has "hop", "state", "evidence", "cause" and "fix", a list of shell lines.
+Four hops have other names in JSON: "node to pod" (pod network), "plan"
+(configuration), "class" (StorageClass) and "claim" (PVC).
 
 Exit code: 0 success; 1 a request failed; with --exit-code, 2 something is
 broken or degraded.`
@@ -72,7 +74,7 @@ func NewExplainCommand() *cobra.Command {
 		Args: cobra.MaximumNArgs(2),
 		PreRunE: func(_ *cobra.Command, args []string) error {
 			if o.allNamespaces && len(args) > 0 {
-				return errors.New("--all-namespaces takes no name: give the object's namespace with -n")
+				return errors.New("--all-namespaces cannot be used with a name: specify the resource's namespace with -n")
 			}
 			return errors.Join(explain.CheckTarget(args), o.check())
 		},

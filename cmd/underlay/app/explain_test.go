@@ -34,7 +34,7 @@ func TestStatusAndExplain_CommandLine(t *testing.T) {
 }
 
 func TestExplain_ChecksArgumentsFirst(t *testing.T) {
-	for args, want := range map[string]string{"explain svc/web -o x": `unknown output format "x"`, "explain job web-0": "unsupported kind job", "explain web -A": "takes no name"} {
+	for args, want := range map[string]string{"explain svc/web -o x": `unknown output format "x"`, "explain job web-0": "unsupported kind job", "explain web -A": "cannot be used with a name"} {
 		if code, out := run(t, strings.Fields(args)...); code != 1 || !strings.Contains(out, want) {
 			t.Errorf("%s: got exit code %d and\n%s", args, code, out)
 		}

@@ -35,7 +35,7 @@ cannot get a route; 2 changes are pending.`,
 	o.flags(cmd)
 	o.allNamespacesFlag(cmd)
 	o.patienceFlag(cmd)
-	cmd.Flags().Lookup("namespace").Usage = "Show only the Services of this namespace, and the routes. Default: all."
-	cmd.Flags().BoolVar(&o.routes, "configure-cloud-routes", false, "The controller manager's --configure-cloud-routes, if set. With it, routes need no [Route] section.")
+	cmd.Flags().Lookup("namespace").Usage = "Show only the Services in this namespace. Routes are always shown. Default: all."
+	cmd.Flags().BoolVar(&o.routes, "configure-cloud-routes", false, "Override the controller manager's --configure-cloud-routes. If true, pod routes do not need a [Route] section.")
 	return cmd
 }

@@ -30,7 +30,8 @@ checks that failed to run or were not permitted.
 A member is healthy if it is not in ERROR and is ONLINE or NO_MONITOR. A route
 is "ok" if it points only to its node, and "off" if pod routes are disabled. A
 volume is "gone" if it does not exist in Cinder. A status is "unknown" if the
-request for it failed.
+request for it failed. If Barbican is unavailable, orphaned certificates are
+skipped with a note.
 
 Exit code: 0 success; 1 a request failed.`,
 		Example: "  underlay status\n  underlay status --context prod -n shop",
@@ -42,7 +43,7 @@ Exit code: 0 success; 1 a request failed.`,
 	o.flags(cmd)
 	o.allNamespacesFlag(cmd)
 	o.patienceFlag(cmd)
-	cmd.Flags().Lookup("namespace").Usage = "Show only the Services and volumes of this namespace. Default: all."
+	cmd.Flags().Lookup("namespace").Usage = "Show only the Services and volumes in this namespace. Default: all."
 	return cmd
 }
 

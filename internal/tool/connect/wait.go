@@ -26,7 +26,7 @@ const slowNotice = 5 * time.Second
 type silentError struct{ after time.Duration }
 
 func (e silentError) Error() string {
-	return fmt.Sprintf("the cloud did not answer for %s: try again, or wait longer with --timeout %s", e.after, 4*e.after)
+	return fmt.Sprintf("OpenStack did not respond for %s: try again, or wait longer with --timeout %s", e.after, 4*e.after)
 }
 
 // Waiter ends reads that get no answers. Those that get some may take as long as they need.
@@ -52,7 +52,9 @@ func (w *Waiter) Run(ctx context.Context, read func(context.Context) error) erro
 	end := time.AfterFunc(w.patience, func() { cancel(silentError{w.patience}) })
 	notice := time.AfterFunc(slowNotice, func() {
 		if ctx.Err() == nil {
-			w.noticed.Do(func() { report.Line(w.stderr, "Waiting for the cloud, up to %s (--timeout).", w.patience) })
+			w.noticed.Do(func() {
+				report.Line(w.stderr, "Waiting up to %s for OpenStack to respond (see --timeout).", w.patience)
+			})
 		}
 	})
 	defer end.Stop()

@@ -25,7 +25,7 @@ func TestWaiter_EndsSilentRead(t *testing.T) {
 			<-ctx.Done()
 			return ctx.Err()
 		})
-		if err == nil || !strings.Contains(err.Error(), "did not answer for 1m0s") || !strings.Contains(stderr.String(), "Waiting for the cloud") {
+		if err == nil || !strings.Contains(err.Error(), "did not respond for 1m0s") || !strings.Contains(stderr.String(), "Waiting up to") {
 			t.Errorf("got %v and %q", err, &stderr)
 		}
 	})

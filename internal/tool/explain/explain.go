@@ -98,7 +98,7 @@ func (o *Options) withTimeout(ctx context.Context) (context.Context, context.Can
 func (o *Options) printChains(out io.Writer, chains []*explain.Chain) error {
 	chain, stderr := chains[0], o.Target.Remarks()
 	for _, other := range chains[1:] {
-		report.NarrowPage(stderr).Hang(stderr, "", "At the same address, "+headline(other))
+		report.NarrowPage(stderr).Hang(stderr, "", "Another resource has the same address. "+headline(other))
 	}
 	for _, hop := range chain.Hops {
 		o.Target.SuggestAll(hop.Fix)

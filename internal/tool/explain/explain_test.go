@@ -104,7 +104,7 @@ func TestExplain_MarksBrokenHop(t *testing.T) {
 	w.Cloud.SetLoadBalancerStatus(w.Cloud.LoadBalancers()[0].ID, "ERROR")
 	code, out := w.explain("text", "svc/web", "-n", "shop")
 	for _, want := range []string{
-		"Service shop/web is broken at: load balancer\n", "\n> broken    load balancer    ", "\n  unknown   pods", "\nCause: The last operation on it failed in Octavia", "\nFix:\n  openstack loadbalancer failover ",
+		"Service shop/web is broken. Failed check: load balancer\n", "\n> broken    load balancer    ", "\n  unknown   pods", "\nCause: The last operation on the load balancer failed", "\nFix:\n  openstack loadbalancer failover ",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
@@ -132,7 +132,7 @@ func TestExplain_Rights(t *testing.T) {
 	w.AllowOnly("list nodes", "list services", "list persistentvolumes", "get namespaces")
 	w.Cloud.ResetCalls()
 	for _, name := range []string{"svc/shop/web", "no/blue-0"} {
-		if code, out := w.explain("text", name); code != 0 || !strings.Contains(out, ": no fault was found. Not checked: ") {
+		if code, out := w.explain("text", name); code != 0 || !strings.Contains(out, ": no problem was found. Not checked: ") {
 			t.Errorf("%s: got exit code %d and\n%s", name, code, out)
 		}
 	}
@@ -163,8 +163,8 @@ func TestExplain_CloudTimeout(t *testing.T) {
 		o := Options{Target: w.Target(), Timeout: time.Second}
 		var out bytes.Buffer
 		err := Explain(klog.NewContext(t.Context(), logr.Discard()), &out, []string{"svc/shop/web"}, o)
-		if report.ExitCode(err) != 1 || !strings.Contains(out.String(), "could not be read: no answer in time") ||
-			strings.Count(out.String(), "no answer in time") != 1 || !strings.Contains(out.String(), "--timeout 30s") {
+		if report.ExitCode(err) != 1 || !strings.Contains(out.String(), "could not be read: the request timed out") ||
+			strings.Count(out.String(), "the request timed out") != 1 || !strings.Contains(out.String(), "--timeout 30s") {
 			t.Errorf("got %v and\n%s", err, out.String())
 		}
 	})
@@ -175,7 +175,7 @@ func TestExplain_ClusterAndExitCode(t *testing.T) {
 	w.Monitored()
 	w.Healthy()
 	for _, args := range [][]string{{"--exit-code"}, {"shop/web", "--exit-code"}, {"blue-0", "--exit-code"}} {
-		if code, out := w.explain("text", args...); code != 0 || !strings.Contains(out, ": nothing is broken that the APIs show\n") || !strings.Contains(out, "underlay verify") {
+		if code, out := w.explain("text", args...); code != 0 || !strings.Contains(out, ": nothing is broken, according to the APIs\n") || !strings.Contains(out, "underlay verify") {
 			t.Errorf("%v, healthy: got exit code %d and\n%s", args, code, out)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/fatih/color"
 
@@ -19,7 +18,7 @@ import (
 
 const (
 	// allClear ends the first line of a result without a fault. Packets can be lost all the same.
-	allClear = ": nothing is broken that the APIs show"
+	allClear = ": nothing is broken, according to the APIs"
 )
 
 // showChain prints a line for each hop, marks the one to repair, and prints each cause with its fix.
@@ -28,7 +27,7 @@ func showChain(out io.Writer, p *report.Page, c *explain.Chain, target connect.O
 	report.Line(out, "")
 	states, hops := 0, 0
 	for _, hop := range c.Hops {
-		states, hops = max(states, len(hop.State)), max(hops, len(hop.Hop))
+		states, hops = max(states, len(hop.State)), max(hops, len(finding.Label(hop.Hop)))
 	}
 	at := c.BrokenHop()
 	for i := range c.Hops {
@@ -37,14 +36,14 @@ func showChain(out io.Writer, p *report.Page, c *explain.Chain, target connect.O
 			mark = ">"
 		}
 		if same := slices.IndexFunc(c.Hops[:i], func(h explain.Hop) bool { return h.Evidence == evidence }); same >= 0 && hop.State == explain.Unknown {
-			evidence = "as " + c.Hops[same].Hop
+			evidence = "same error as for " + finding.Label(c.Hops[same].Hop)
 		}
-		p.State(out, fmt.Sprintf("%s %-*s  %-*s  ", mark, states, hop.State, hops, hop.Hop), string(hop.State), evidence)
+		p.State(out, fmt.Sprintf("%s %-*s  %-*s  ", mark, states, hop.State, hops, finding.Label(hop.Hop)), string(hop.State), evidence)
 	}
 	for i, fault := range faults(c) {
 		report.Line(out, "")
 		if i > 0 {
-			p.Hang(out, "", "Also at: "+fault.Check, color.Bold)
+			p.Hang(out, "", "Another failed check: "+finding.Label(fault.Check), color.Bold)
 		}
 		p.Fix(out, "", fault.Cause, fault.Fix)
 	}
@@ -58,7 +57,7 @@ func showChain(out io.Writer, p *report.Page, c *explain.Chain, target connect.O
 // showUnseen follows a result without a fault.
 func showUnseen(out io.Writer, p *report.Page, target connect.Options) {
 	report.Line(out, "")
-	p.Hang(out, "", "No API shows a route that a router has not applied, a firewall on a node or an MTU that is too large. To test with packets:", color.Faint)
+	p.Hang(out, "", "The APIs do not reveal unapplied routes, node firewalls or MTU problems. To test with real traffic, run:", color.Faint)
 	p.Command(out, "  ", target.Suggest("underlay verify"))
 }
 
@@ -88,15 +87,15 @@ func headline(c *explain.Chain) string {
 	waits := slices.IndexFunc(c.Hops, func(h explain.Hop) bool { return h.State == explain.Waiting })
 	switch at := c.BrokenHop(); {
 	case at != nil:
-		return name + " is " + string(at.State) + " at: " + at.Hop
+		return name + " is " + string(at.State) + ". Failed check: " + finding.Label(at.Hop)
 	case len(c.Unread()) > 0:
-		return name + ": no readable hop is broken. Could not read: " + strings.Join(c.Unread(), ", ")
+		return name + ": no problem was found, but requests failed for: " + finding.Labels(c.Unread())
 	case waits >= 0:
-		return name + " is waiting at: " + c.Hops[waits].Hop
+		return name + " is waiting for an operation to finish: " + finding.Label(c.Hops[waits].Hop)
 	case len(c.Unchecked) > 0:
-		return name + ": no fault was found" + butWarnings(c.Warnings) + ". Not checked: " + strings.Join(c.Unchecked, ", ")
+		return name + ": no problem was found" + butWarnings(c.Warnings) + ". Not checked: " + finding.Labels(c.Unchecked)
 	case len(c.Warnings) > 0:
-		return name + ": no fault was found" + butWarnings(c.Warnings)
+		return name + ": no problem was found" + butWarnings(c.Warnings)
 	}
 	return name + allClear
 }
@@ -131,15 +130,15 @@ func overviewHeadline(name string, o *explain.Overview) string {
 	found := slices.DeleteFunc(slices.Clone(o.Findings), func(f explain.Finding) bool { return f.State != explain.Broken && f.State != explain.Degraded })
 	switch {
 	case len(found) == 1:
-		return name + " has 1 fault"
+		return name + " has 1 problem"
 	case len(found) > 1:
-		return fmt.Sprintf("%s has %d faults, the worst first", name, len(found))
+		return fmt.Sprintf("%s has %d problems, listed by severity", name, len(found))
 	case o.Has(explain.Unknown, explain.None):
-		return name + ": no fault was found, but not all could be checked"
+		return name + ": no problem was found, but some checks were skipped"
 	case len(o.Warnings) > 0:
-		return name + ": no fault was found" + butWarnings(o.Warnings)
+		return name + ": no problem was found" + butWarnings(o.Warnings)
 	case len(o.Findings) > 0:
-		return name + ": no fault was found, and a change is in progress"
+		return name + ": no problem was found, and a change is in progress"
 	}
 	return name + allClear
 }

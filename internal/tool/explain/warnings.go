@@ -43,6 +43,6 @@ func ShowWarnings(out io.Writer, p *report.Page, all []explain.Warning, service 
 	}
 	if more := len(found) - mostWarnings; more > 0 {
 		report.Line(out, "")
-		p.Print(out, "--output json has %s.", step.Count(more, "more warning"))
+		p.Print(out, "Use --output json to see %s.", step.Count(more, "more warning"))
 	}
 }

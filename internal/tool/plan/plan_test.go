@@ -99,7 +99,7 @@ func TestPlan_RemovalsAndUnroutable(t *testing.T) {
 
 func TestPlan_OmissionsAndProblems(t *testing.T) {
 	w := tooltest.NewLiving(t)
-	if _, out := runPlan(w, func(o *Options) { o.Target.ClusterCIDRs = nil }); !strings.Contains(out, "Routes were left out") {
+	if _, out := runPlan(w, func(o *Options) { o.Target.ClusterCIDRs = nil }); !strings.Contains(out, "Pod routes were skipped") {
 		t.Errorf("without --cluster-cidr: got\n%s", out)
 	}
 	if _, out := runPlan(w, func(o *Options) { o.Target.ConfigureRoutes = nil }); !strings.Contains(out, "no [Route] section") {
@@ -116,7 +116,7 @@ func TestPlan_OmissionsAndProblems(t *testing.T) {
 	if _, err := w.Kube.CoreV1().Services("shop").Update(t.Context(), service, metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if code, out := runPlan(w); code != 1 || !strings.Contains(out, "connection-limit") || !strings.Contains(out, "1 Service cannot be served.") {
+	if code, out := runPlan(w); code != 1 || !strings.Contains(out, "connection-limit") || !strings.Contains(out, "1 Service cannot be configured as specified.") {
 		t.Errorf("an annotation that means nothing: got exit code %d and\n%s", code, out)
 	}
 }
@@ -133,7 +133,7 @@ func TestPlan_ServedService(t *testing.T) {
 		s.Annotations["loadbalancer.openstack.org/port-id"] = "5d8c5c1e-8f1e-4a39-9a56-0f6ad4c7f1b2"
 	})
 	code, out := runPlan(w)
-	if code != 0 || strings.Contains(out, "cannot be served") || !strings.Contains(out, "Note: ") {
+	if code != 0 || strings.Contains(out, "cannot be configured") || !strings.Contains(out, "Note: ") {
 		t.Errorf("got exit code %d and\n%s", code, out)
 	}
 }

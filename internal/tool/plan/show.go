@@ -20,7 +20,7 @@ func (f *Changes) show(out io.Writer, p *report.Page) {
 	}
 	switch {
 	case f.RoutesOff != "":
-		report.Line(out, "%s", p.Paint("Routes were left out: "+f.RoutesOff+".", color.Faint))
+		report.Line(out, "%s", p.Paint("Pod routes were skipped: "+f.RoutesOff+".", color.Faint))
 	case len(f.Routes)+len(f.Unrouted)+len(f.RouteWarnings) > 0:
 		report.Line(out, "%s", p.Paint("Routes", color.Bold))
 		list(f.Routes)
@@ -32,7 +32,7 @@ func (f *Changes) show(out io.Writer, p *report.Page) {
 		}
 	}
 	if f.ServicesOff != "" {
-		report.Line(out, "%s", p.Paint("Load balancers were left out: "+f.ServicesOff+".", color.Faint))
+		report.Line(out, "%s", p.Paint("Load balancers were skipped: "+f.ServicesOff+".", color.Faint))
 	}
 	for _, s := range f.Services {
 		if len(s.Steps) == 0 && s.Err == nil && len(s.Notices) == 0 {
@@ -48,7 +48,7 @@ func (f *Changes) show(out io.Writer, p *report.Page) {
 		}
 	}
 	if f.assumed != "" {
-		p.Hang(out, "", "The controller manager may have other settings, and do otherwise: "+f.assumed+". Pass its file with --cloud-config.", color.FgYellow)
+		p.Hang(out, "", "This plan assumes settings that may differ from the controller manager's: "+f.assumed+". Pass its cloud.conf with --cloud-config.", color.FgYellow)
 	}
 	report.Line(out, "%s", f.summary())
 }
@@ -59,7 +59,7 @@ func (f *Changes) summary() string {
 		text = step.Count(n, "step") + " would be taken. Nothing was changed."
 	}
 	if n := f.errorCount(); n > 0 {
-		text += fmt.Sprintf(" %s cannot be served.", step.Count(n, "Service"))
+		text += fmt.Sprintf(" %s cannot be configured as specified.", step.Count(n, "Service"))
 	}
 	if n := len(f.Unrouted); n > 0 {
 		text += fmt.Sprintf(" %s cannot be routed.", step.Count(n, "pod CIDR"))

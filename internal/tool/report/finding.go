@@ -48,9 +48,9 @@ func (p *Page) Fix(out io.Writer, indent, cause string, fix []text.Command) {
 func (p *Page) Findings(out io.Writer, all []finding.Finding) {
 	for i, f := range lists.Pointers(all) {
 		number := fmt.Sprintf("%d. ", i+1)
-		lead := number + f.Check + ": "
+		lead := number + finding.Label(f.Check) + ": "
 		if f.State != "" {
-			lead = number + f.State + " at " + f.Check + ": "
+			lead = number + finding.Label(f.Check) + " (" + f.State + "): "
 		}
 		Line(out, "")
 		p.State(out, lead, f.State, strings.Join(f.Evidence, "; "))
@@ -60,7 +60,7 @@ func (p *Page) Findings(out io.Writer, all []finding.Finding) {
 		}
 		fix := f.Fix
 		if more := len(fix) - mostFixLines; more > 1 {
-			fix = append(fix[:mostFixLines:mostFixLines], text.Commandf("# --output json has %s more lines", more))
+			fix = append(fix[:mostFixLines:mostFixLines], text.Commandf("# use --output json to see %s more lines", more))
 		}
 		p.Fix(out, indent, f.Cause, fix)
 	}

@@ -20,11 +20,19 @@ func TestPage_Findings(t *testing.T) {
 	var out bytes.Buffer
 	(&report.Page{}).Findings(&out, []finding.Finding{long, {Check: "router", Evidence: []string{"not checked"}}})
 	for _, want := range []string{
-		"\n1. broken at route: none\n   Affects: n0, n1, n2, n3, n4, n5 and 8 more\n   Cause: It was removed.\n   Fix:\n     add 0\n",
-		"     add 11\n     # --output json has 2 more lines\n\n2. router: not checked\n",
+		"\n1. route (broken): none\n   Affects: n0, n1, n2, n3, n4, n5 and 8 more\n   Cause: It was removed.\n   Fix:\n     add 0\n",
+		"     add 11\n     # use --output json to see 2 more lines\n\n2. router: not checked\n",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, &out)
 		}
+	}
+}
+
+func TestFindings_UseLabels(t *testing.T) {
+	var out strings.Builder
+	(&report.Page{}).Findings(&out, []finding.Finding{{Check: "claim", State: "broken", Evidence: []string{"data does not exist"}}})
+	if want := "\n1. PVC (broken): data does not exist\n"; out.String() != want {
+		t.Errorf("got %q, want %q", &out, want)
 	}
 }

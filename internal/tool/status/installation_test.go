@@ -79,7 +79,7 @@ func TestManagerCannotStart_ComesFirst(t *testing.T) {
 				for _, out := range w.withoutFlags() {
 					first, _, _ := strings.Cut(out, " 2. ")
 					first, _, _ = strings.Cut(first, "SERVICE")
-					misleads := strings.Contains(out, "--cloud-config") || strings.Contains(out, "at kubelet")
+					misleads := strings.Contains(out, "--cloud-config") || strings.Contains(out, "kubelet (")
 					if !strings.Contains(first, c.reason) || !strings.Contains(first, c.fix) || misleads {
 						t.Errorf("got %s", out)
 					}

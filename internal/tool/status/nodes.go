@@ -24,7 +24,7 @@ type Node struct {
 }
 
 // marks are the words for the hops that can lose packets behind a route that leads to the node.
-var marks = map[string]string{"port": "port down", "router": "router fails", "route": "shadowed", "address pairs": "no address pair"}
+var marks = map[string]string{"port": "port down", "router": "router failure", "route": "conflicting route", "address pairs": "no address pair"}
 
 func newNode(found explain.RouteSurvey) Node {
 	n := Node{Node: found.Node.Name, Ready: nodestate.Ready(found.Node)}

@@ -88,7 +88,7 @@ func TestStatus_PartsInError(t *testing.T) {
 	}
 	got, text := w.statusOf("shop/web")
 	want := []string{"listener TCP/80", "pool of TCP/80", "health monitor of TCP/80", "1 member of TCP/80"}
-	if !slices.Equal(got.Failed, want) || got.Provisioning != "ACTIVE" || got.Healthy != 3 || !strings.Contains(text, "parts in ERROR") || strings.Contains(text, "ONLINE") {
+	if !slices.Equal(got.Failed, want) || got.Provisioning != "ACTIVE" || got.Healthy != 3 || !strings.Contains(text, "components in ERROR") || strings.Contains(text, "ONLINE") {
 		t.Errorf("got %+v and\n%s", got, text)
 	}
 }

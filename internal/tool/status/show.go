@@ -52,7 +52,7 @@ func showNotChecked(out io.Writer, p *report.Page, hops []string, target connect
 		return
 	}
 	report.Line(out, "")
-	p.Print(out, "Not checked: %s. To see which read has failed or needs a permission:", strings.Join(hops, ", "))
+	p.Print(out, "Not checked: %s. To see which requests failed or were not permitted, run:", finding.Labels(hops))
 	p.Command(out, "  ", target.Suggest("underlay explain"))
 }
 
@@ -70,7 +70,7 @@ func (o Outage) printable() finding.Finding {
 
 func showServices(out io.Writer, p *report.Page, all []Service) {
 	if len(all) == 0 {
-		report.Line(out, "No Service of type LoadBalancer.")
+		report.Line(out, "No Services of type LoadBalancer were found.")
 		return
 	}
 	t := &report.Table{Head: []string{"SERVICE", "ADDRESSES", "LISTENERS", "MEMBERS", "LOAD BALANCER"}}
@@ -90,12 +90,12 @@ func (s *Service) showRemarks(out io.Writer, p *report.Page) {
 		p.Hang(out, lead, s.Refused, report.InkError...)
 	}
 	if len(s.Failed) > 0 {
-		p.Hang(out, lead, "in ERROR: "+strings.Join(s.Failed, ", "), report.InkError...)
+		p.Hang(out, lead, "these components are in ERROR: "+strings.Join(s.Failed, ", "), report.InkError...)
 	}
 	if s.Exposed {
-		p.Hang(out, lead, "internal, but can be reached from outside at "+s.FloatingIP, report.InkError...)
+		p.Hang(out, lead, "the Service is internal, but can be reached from outside at "+s.FloatingIP, report.InkError...)
 	} else if s.FloatingIP != "" {
-		p.Hang(out, lead, "internal, behind floating IP "+s.FloatingIP+" and limited to some clients", report.InkWarning...)
+		p.Hang(out, lead, "the Service is internal, but has floating IP "+s.FloatingIP+", which only some clients can use", report.InkWarning...)
 	}
 }
 
@@ -124,21 +124,21 @@ func (s *Service) statusCell() report.Cell {
 	case s.Provisioning == Unknown:
 		return report.Cell{Text: Unknown, Ink: report.InkWarning}
 	case s.Balancer == "" && s.Refused != "":
-		return report.Cell{Text: "refused", Ink: report.InkError}
+		return report.Cell{Text: "rejected", Ink: report.InkError}
 	case s.Balancer == "" && len(s.Faults) > 0 && len(s.Addresses) > 0:
-		return report.Cell{Text: "gone", Ink: report.InkError}
+		return report.Cell{Text: "missing", Ink: report.InkError}
 	case s.Balancer == "":
-		return report.Cell{Text: "none yet", Ink: report.InkWarning}
+		return report.Cell{Text: "not created", Ink: report.InkWarning}
 	case s.Provisioning == "ERROR":
 		return report.Cell{Text: "ERROR", Ink: report.InkError}
 	case s.Provisioning != "ACTIVE":
 		return report.Cell{Text: s.Provisioning + ", " + s.Operating, Ink: report.InkWarning}
 	case len(s.Failed) > 0:
-		return report.Cell{Text: "parts in ERROR", Ink: report.InkError}
+		return report.Cell{Text: "components in ERROR", Ink: report.InkError}
 	case s.ScaledToZero && len(s.Faults) == 0:
 		return report.Plain("scaled to zero")
 	case s.Operating == "ERROR":
-		return report.Cell{Text: "members fail", Ink: report.InkError}
+		return report.Cell{Text: "unhealthy members", Ink: report.InkError}
 	case slices.ContainsFunc(s.Faults, func(f Fault) bool { return f.State == explain.Broken }):
 		return report.Cell{Text: "not serving", Ink: report.InkError}
 	case len(s.Faults) > 0:
@@ -152,7 +152,7 @@ func (s *Service) statusCell() report.Cell {
 
 func showNodes(out io.Writer, p *report.Page, all []Node) {
 	if len(all) == 0 {
-		report.Line(out, "No node.")
+		report.Line(out, "No nodes were found.")
 		return
 	}
 	t := &report.Table{Head: []string{"NODE", "READY", "POD CIDR", "ROUTE"}}
@@ -182,7 +182,7 @@ func (n *Node) routeCell() report.Cell {
 	case n.OK:
 		return report.Cell{Text: "ok, via " + n.NextHop, Ink: report.InkOK}
 	case n.NextHop != "":
-		return report.Cell{Text: "wrong, via " + n.NextHop, Ink: report.InkError}
+		return report.Cell{Text: "wrong next hop " + n.NextHop, Ink: report.InkError}
 	default:
 		return report.Cell{Text: "none", Ink: report.InkWarning}
 	}
@@ -200,13 +200,13 @@ func showOrphans(out io.Writer, p *report.Page, all []Orphan, target connect.Opt
 	if len(all) == 0 {
 		return
 	}
-	t := &report.Table{Head: []string{"ORPHAN", "OF SERVICE", "NAME", "ID"}}
+	t := &report.Table{Head: []string{"ORPHAN", "SERVICE", "NAME", "ID"}}
 	for _, o := range all {
 		t.Add(report.Cell{Text: o.Kind, Ink: report.InkWarning}, report.Plain(cmp.Or(o.Service, "-")), report.Plain(o.Name), report.Cell{Text: o.ID, Untruncated: true})
 	}
 	report.Line(out, "")
 	t.Write(out, p)
-	p.Print(out, "%s without a Service. Create the Service again, or run:", step.Count(len(all), "object"))
+	p.Print(out, "Found %s whose Service no longer exists. Recreate the Service, or clean up with:", step.Count(len(all), "resource"))
 	p.Command(out, "  ", target.Suggest("underlay cleanup --orphans"))
 }
 
@@ -215,7 +215,7 @@ func showVolumes(out io.Writer, p *report.Page, all []Volume) {
 		return
 	}
 	report.Line(out, "")
-	t := &report.Table{Head: []string{"VOLUME", "CLAIM", "SIZE", "STATUS", "ATTACHED TO"}}
+	t := &report.Table{Head: []string{"VOLUME", "PVC", "SIZE", "STATUS", "ATTACHED TO"}}
 	for i := range all {
 		one := &all[i]
 		t.Add(report.Plain(one.Name), report.Plain(cmp.Or(one.Claim, "-")), report.Plain(one.size()), one.statusCell(), report.Plain(orDash(one.AttachedTo)))

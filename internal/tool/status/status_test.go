@@ -33,7 +33,7 @@ func TestStatus_ServicesAndNodes(t *testing.T) {
 		}
 		return text.String()
 	}
-	if out := status("text"); !strings.Contains(out, "none yet") {
+	if out := status("text"); !strings.Contains(out, "not created") {
 		t.Errorf("before there is a load balancer: got\n%s", out)
 	}
 	w.Monitored()
@@ -137,7 +137,7 @@ func TestStatus_NotServing(t *testing.T) {
 			w.Cloud.EditLoadBalancer(w.Cloud.LoadBalancers()[0].Listeners[0].ID, simulator.Attributes{"admin_state_up": false})
 			return nil
 		},
-		"shadowed, via": func(w *living) error {
+		"conflicting route, via": func(w *living) error {
 			foreign := simulator.RouteState{Destination: "10.244.0.128/25", NextHop: "192.168.11.99"}
 			w.Cloud.SetRoutes(w.Stack.Router, append(w.Cloud.Router(w.Stack.Router).Routes, foreign))
 			return nil

@@ -61,7 +61,7 @@ func TestStatus_VerdictsOfExplain(t *testing.T) {
 				w.must(cloud.DeleteSecurityGroup(w.T.Context(), own.ID))
 				w.Cloud.SetQuota(w.Cloud.ProjectID(), "security_group", 1)
 			},
-			outages: "security groups", shows: []string{"not serving", "quota of security groups is used up"},
+			outages: "security groups", shows: []string{"not serving", "quota for security groups is exhausted"},
 		},
 		"one member of each port fails": {
 			damage: func(w *living) {
@@ -152,7 +152,7 @@ func TestStatus_NamesWhatIsNotChecked(t *testing.T) {
 	}
 	w.AllowOnly("list nodes", "list services", "list persistentvolumes", "get namespaces")
 	_, note, _ := strings.Cut(w.text(w.options()), "Not checked")
-	if !strings.Contains(note, "node to pod") || !strings.Contains(note, "underlay explain") {
+	if !strings.Contains(note, "pod network") || !strings.Contains(note, "underlay explain") {
 		t.Errorf("with few rights: got %q", note)
 	}
 }
