@@ -51,6 +51,7 @@ spec:
         - name: cinder-csi-plugin
           image: registry.example.org/underlay/cinder-csi-plugin:v0.5.0
           imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
           command: [/bin/cinder-csi-plugin]
           args:
             - --endpoint=unix:///csi/csi.sock
@@ -96,6 +97,7 @@ spec:
         - name: csi-provisioner
           image: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
           imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
           args:
             - --csi-address=/csi/csi.sock
             - --leader-election
@@ -124,6 +126,7 @@ spec:
         - name: csi-attacher
           image: registry.k8s.io/sig-storage/csi-attacher:v4.13.0
           imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
           args:
             - --csi-address=/csi/csi.sock
             - --leader-election
@@ -149,6 +152,7 @@ spec:
         - name: csi-resizer
           image: registry.k8s.io/sig-storage/csi-resizer:v2.3.0
           imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
           args:
             - --csi-address=/csi/csi.sock
             - --leader-election
@@ -174,6 +178,7 @@ spec:
         - name: csi-snapshotter
           image: registry.k8s.io/sig-storage/csi-snapshotter:v8.7.0
           imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
           args:
             - --csi-address=/csi/csi.sock
             - --leader-election

@@ -36,6 +36,7 @@ spec:
         - name: cinder-csi-plugin
           image: registry.example.org/underlay/cinder-csi-plugin:v0.5.0
           imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
           command: [/bin/cinder-csi-plugin]
           args:
             - --endpoint=unix:///csi/csi.sock

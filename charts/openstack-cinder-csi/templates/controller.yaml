@@ -84,6 +84,7 @@ spec:
         - name: cinder-csi-plugin
           image: {{ quote .Installed.image }}
           imagePullPolicy: {{ .Values.csi.plugin.image.pullPolicy }}
+          terminationMessagePolicy: FallbackToLogsOnError
           command: [/bin/cinder-csi-plugin]
           args:
             {{- toYaml $args | nindent 12 }}
@@ -127,6 +128,7 @@ spec:
         - name: csi-{{ .name }}
           image: {{ include "openstack-cinder-csi.sidecarImage" (list $ .name) | quote }}
           imagePullPolicy: {{ $sidecar.image.pullPolicy }}
+          terminationMessagePolicy: FallbackToLogsOnError
           args:
             {{- toYaml .args | nindent 12 }}
           {{- with $sidecar.extraEnv }}

@@ -96,6 +96,7 @@ spec:
         - name: cinder-csi-plugin
           image: {{ quote .Installed.image }}
           imagePullPolicy: {{ .Values.csi.plugin.image.pullPolicy }}
+          terminationMessagePolicy: FallbackToLogsOnError
           command: [/bin/cinder-csi-plugin]
           args:
             {{- toYaml $args | nindent 12 }}

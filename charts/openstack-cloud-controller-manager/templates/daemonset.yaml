@@ -172,6 +172,7 @@ spec:
         - name: openstack-cloud-controller-manager
           image: {{ quote .Installed.image }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
+          terminationMessagePolicy: FallbackToLogsOnError
           command: [/bin/openstack-cloud-controller-manager]
           args:
             {{- toYaml $args | nindent 12 }}

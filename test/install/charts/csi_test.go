@@ -145,7 +145,7 @@ func describe(pod v1.PodSpec, environment map[string]string) map[string]any {
 		}
 		all[c.Name] = map[string]any{
 			"image": c.Image, "args": arguments(c, environment), "probe": probe, "mounts": mounts, "security": c.SecurityContext, "resources": c.Resources,
-			"policy": c.ImagePullPolicy, "command": c.Command,
+			"policy": c.ImagePullPolicy, "command": c.Command, "termination message": c.TerminationMessagePolicy,
 		}
 	}
 	return all

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	cloudproviderapi "k8s.io/cloud-provider/api"
@@ -91,6 +92,27 @@ func closedContainer(t *testing.T, c v1.Container) {
 		}
 		if mount.SubPath != "" {
 			t.Errorf("%s: a subPath never follows a changed Secret", mount.MountPath)
+		}
+	}
+}
+
+// TestContainers_LogIsTerminationMessage: the status of a pod then says why its program exited, such as a wrong flag.
+// test/install/charts compares the charts with these manifests.
+func TestContainers_LogIsTerminationMessage(t *testing.T) {
+	pods := []v1.PodSpec{pod(t, "daemonset"), pod(t, "static-pod")}
+	for _, object := range render(t, "csi") {
+		switch workload := object.(type) {
+		case *appsv1.Deployment:
+			pods = append(pods, workload.Spec.Template.Spec)
+		case *appsv1.DaemonSet:
+			pods = append(pods, workload.Spec.Template.Spec)
+		}
+	}
+	for _, spec := range pods {
+		for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
+			if c.TerminationMessagePolicy != v1.TerminationMessageFallbackToLogsOnError {
+				t.Errorf("%s: got %q", c.Name, c.TerminationMessagePolicy)
+			}
 		}
 	}
 }

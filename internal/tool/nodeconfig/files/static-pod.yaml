@@ -25,6 +25,7 @@ spec:
     - name: openstack-cloud-controller-manager
       image: registry.example.org/underlay/openstack-cloud-controller-manager:v0.5.0
       imagePullPolicy: IfNotPresent
+      terminationMessagePolicy: FallbackToLogsOnError
       command: [/bin/openstack-cloud-controller-manager]
       args:
         - --cloud-config=/etc/config/cloud.conf
