@@ -72,6 +72,9 @@ hosted:
 
 # StorageClasses. Kubernetes does not allow a change of their parameters and binding mode.
 storageClass:
+  # Create the classes cinder and cinder-retain if they do not exist, regardless of enabled. They create a volume in the
+  # zone of its first Pod. Helm never changes or deletes them.
+  createCinder: false
   # Create the classes csi-cinder-sc-delete and csi-cinder-sc-retain. They create a volume immediately, before a Pod
   # that uses it is scheduled.
   enabled: true

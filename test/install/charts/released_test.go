@@ -18,6 +18,7 @@ const (
 	thirdRelease  = "006ab963ee0e1df361a7c97863a76db7396da8a7"
 	fourthRelease = "ebc20bb06dfbc5df7bd1066336a21d976f86325b"
 	fifthRelease  = "6c221a4fdd49146d2b59710a936c1b97a850a594"
+	sixthRelease  = "28dc150499e10cee48029fc85a8bedb5ca91af73"
 )
 
 // asReleased returns the release with its chart as a commit has it.
@@ -121,6 +122,14 @@ func TestReleased_UpgradeAndBack(t *testing.T) {
 		{
 			fifthRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nclusterID: 20240131"),
 			[]string{"registry.test/csi:v1", `value: "20240131"`},
+		},
+		{
+			sixthRelease, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {name: blue, cidr: 10.244.0.0/16}"),
+			[]string{"registry.test/ccm:v1", "value: blue", "--cluster-cidr=10.244.0.0/16"},
+		},
+		{
+			sixthRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nstorageClass: {delete: {isDefault: true}}"),
+			[]string{"registry.test/csi:v1", "is-default-class", "csi-cinder-sc-retain"},
 		},
 	} {
 		t.Run(test.commit[:7]+" "+test.release.Name, func(t *testing.T) {

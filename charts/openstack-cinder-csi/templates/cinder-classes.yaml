@@ -1,0 +1,36 @@
+{{- /*
+The classes of manifests/csi/storage-classes.yaml. Each is a hook that is rendered only while the class is missing, so
+it is never an object of the release: Helm would refuse an existing class, and delete one that the user has replaced.
+Argo CD cannot see what exists and recreates hooks on every sync, so it gets ordinary objects that it must not delete.
+*/ -}}
+{{- include "openstack-cinder-csi.defaults" . -}}
+{{- if and (eq (toString .Values.storageClass.createCinder) "true") (ne .Values.hosted.cluster "management") -}}
+{{- $custom := list -}}
+{{- range regexSplit "(?m)^---" (toString .Values.storageClass.custom) -1 -}}
+  {{- $object := fromYaml . -}}
+  {{- range get $object "items" | default (list $object) -}}
+    {{- if eq (get . "kind") "StorageClass" }}{{ $custom = append $custom (dig "metadata" "name" "" .) }}{{ end -}}
+  {{- end -}}
+{{- end -}}
+{{- range $name, $policy := dict "cinder" "Delete" "cinder-retain" "Retain" }}
+{{- if not (or (has $name $custom) (lookup "storage.k8s.io/v1" "StorageClass" "" $name)) }}
+---
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata:
+  name: {{ $name }}
+  annotations:
+    {{- if $.Installed.blind }}
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    {{- else }}
+    helm.sh/hook: post-install,post-upgrade
+    {{- /* The default policy would first delete a class that has appeared since the lookup. */}}
+    helm.sh/hook-delete-policy: hook-failed
+    {{- end }}
+provisioner: cinder.csi.openstack.org
+reclaimPolicy: {{ $policy }}
+volumeBindingMode: WaitForFirstConsumer
+allowVolumeExpansion: true
+{{- end }}
+{{- end }}
+{{- end }}
