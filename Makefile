@@ -22,7 +22,7 @@ INSTALLED   := underlay openstack-cloud-controller-manager $(if $(filter Linux l
 PLUGINS     := kubectl-underlay kubectl_complete-underlay
 COMPLETIONS := bash:bash-completion/completions/underlay zsh:zsh/site-functions/_underlay fish:fish/vendor_completions.d/underlay.fish
 
-# Build and labs share one variant of every dependency, as does internal/gocommand. grpcnotrace drops
+# Builds, images, releases and labs share one variant of every dependency, as does internal/gocommand. grpcnotrace drops
 # templates for which the linker would keep every exported method. Binaries are stripped, and need no DWARF.
 VARIANT            := -tags=grpcnotrace -gcflags=all=-dwarf=false
 export CGO_ENABLED ?= 0
@@ -136,7 +136,7 @@ $(BIN)/.built $(BIN)/underlay $(BIN)/cinder-csi-plugin: go.mod go.sum $(shell fi
 push: ## Push the images to REGISTRY (ONLY=, ARCH=, IMAGE_FLAGS=-h)
 	@go run ./hack/image -push $(IMAGE_ARGS)
 
-RELEASE_ARGS = -version "$(VERSION)" -registry "$(REGISTRY)" -ldflags "$(LDFLAGS)" \
+RELEASE_ARGS = -version "$(VERSION)" -registry "$(REGISTRY)" -only "$(ONLY)" -ldflags "$(LDFLAGS)" \
 	$(if $(PLATFORMS),-platforms "$(PLATFORMS)") $(RELEASE_FLAGS)
 
 release: ## Write a release to dist/ (REGISTRY=, RELEASE_FLAGS=-h)

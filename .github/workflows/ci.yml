@@ -27,4 +27,4 @@ jobs:
       # CI=true would fail the tests that need root on Debian. .ci/run has those.
       - run: env -u CI make test
       - run: env -u CI make test-short
-      - run: make release PLATFORMS=linux/amd64
+      - run: make release PLATFORMS=linux/amd64 RELEASE_FLAGS=-complete

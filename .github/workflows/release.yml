@@ -35,7 +35,7 @@ jobs:
       - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
         env:
           TOKEN: ${{ github.token }}
-      - run: make publish REGISTRY="ghcr.io/$GITHUB_REPOSITORY" TAG="$GITHUB_REF_NAME"
+      - run: make publish REGISTRY="ghcr.io/$GITHUB_REPOSITORY" TAG="$GITHUB_REF_NAME" RELEASE_FLAGS=-trimpath
       - run: make attach TAG="$GITHUB_REF_NAME"
         env:
           GH_TOKEN: ${{ github.token }}

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -26,8 +27,10 @@ type job struct {
 	refs          map[string]string
 	architectures []string
 	sources, out  string
-	push          bool
-	insecure      bool
+	// needsDriver makes it an error if the driver's image cannot be built for every architecture.
+	needsDriver bool
+	push        bool
+	insecure    bool
 	// system is the root of the Linux that runs this, or "".
 	system string
 	// authorities are trusted beside the public ones.
@@ -35,12 +38,12 @@ type job struct {
 	// compile builds a program into a file.
 	compile func(ctx context.Context, program, architecture, binary string) error
 	// license adds the licences of what was compiled.
-	license  func(context.Context, oci.Image) (oci.Image, error)
-	progress io.Writer
+	license            func(context.Context, oci.Image) (oci.Image, error)
+	progress, warnings io.Writer
 }
 
 func main() {
-	j := job{progress: os.Stdout, authorities: localAuthorities()}
+	j := job{progress: os.Stdout, warnings: os.Stderr, authorities: localAuthorities()}
 	if runtime.GOOS == "linux" {
 		j.system = "/"
 	}
@@ -88,6 +91,7 @@ func (j *job) choose(only, architectures string) error {
 		}
 		j.refs = map[string]string{only: ref}
 	}
+	j.needsDriver = only == oci.DriverName
 	switch {
 	case architectures != "":
 		j.architectures = strings.Split(architectures, ",")
@@ -99,13 +103,13 @@ func (j *job) choose(only, architectures string) error {
 	return nil
 }
 
-// run finds out what would fail before it compiles, which takes minutes.
+// run finds out what would fail before it compiles, which takes minutes. It ends by naming what it could not build.
 func (j *job) run(ctx context.Context) error {
 	targets, err := j.targets()
 	if err != nil {
 		return err
 	}
-	packages, err := j.packages(ctx)
+	packages, err := j.packages(ctx, targets[oci.DriverName])
 	if err != nil {
 		return err
 	}
@@ -114,30 +118,44 @@ func (j *job) run(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(work) }()
+	architectures := map[string][]string{oci.ControllerName: j.architectures, oci.DriverName: slices.Sorted(maps.Keys(packages.Found))}
 	for _, program := range slices.Sorted(maps.Keys(j.refs)) {
 		var images []oci.Image
-		for _, architecture := range j.architectures {
-			j.printf("Building %s for linux/%s\n", program, architecture)
-			binary := filepath.Join(work, program+"-"+architecture)
-			if err := j.compile(ctx, program, architecture, binary); err != nil {
-				return fmt.Errorf("build %s for %s: %w", program, architecture, err)
-			}
-			image := oci.Controller(j.refs[program], binary, architecture)
-			if program == oci.DriverName {
-				if image, err = packages[architecture].Driver(j.refs[program], binary); err != nil {
-					return err
-				}
-			}
-			if image, err = j.license(ctx, image); err != nil {
+		for _, architecture := range architectures[program] {
+			image, err := j.build(ctx, program, architecture, work, packages.Found[architecture])
+			if err != nil {
 				return err
 			}
-			images = append(images, image.Trusting(j.authorities))
+			images = append(images, image)
+		}
+		if len(images) == 0 {
+			continue
 		}
 		if err := j.deliver(ctx, program, targets[program], images); err != nil {
 			return err
 		}
 	}
+	if !packages.Complete() {
+		j.warn(packages.Advice(j.refs[oci.DriverName]))
+	}
 	return nil
+}
+
+// build compiles a program into the folder work, and returns its image. Only the driver needs packages.
+func (j *job) build(ctx context.Context, program, architecture, work string, packages *oci.Debian) (image oci.Image, err error) {
+	j.printf("Building %s for linux/%s\n", program, architecture)
+	binary := filepath.Join(work, program+"-"+architecture)
+	if err := j.compile(ctx, program, architecture, binary); err != nil {
+		return image, fmt.Errorf("build %s for %s: %w", program, architecture, err)
+	}
+	image = oci.Controller(j.refs[program], binary, architecture)
+	if program == oci.DriverName {
+		if image, err = packages.Driver(j.refs[program], binary); err != nil {
+			return image, err
+		}
+	}
+	image, err = j.license(ctx, image)
+	return image.Trusting(j.authorities), err
 }
 
 // targets returns where each image is pushed, if it is, after asking the registry whether it may.
@@ -152,32 +170,50 @@ func (j *job) targets() (map[string]oci.Target, error) {
 			return nil, err
 		}
 		if err := target.Check(); err != nil {
-			return nil, fmt.Errorf("%w\nLog in with docker login or podman login; for plain HTTP add IMAGE_FLAGS=-insecure", err)
+			return nil, fmt.Errorf("%w\n%s; for plain HTTP add IMAGE_FLAGS=-insecure", err, oci.LoginAdvice)
 		}
 		targets[program] = target
 	}
 	return targets, nil
 }
 
-// packages returns those of the driver's image for each architecture, if that image is built.
-func (j *job) packages(ctx context.Context) (map[string]*oci.Debian, error) {
-	packages := map[string]*oci.Debian{}
-	if _, wanted := j.refs[oci.DriverName]; !wanted {
-		return packages, nil
+// packages returns those of the driver's image, if that image is built.
+func (j *job) packages(ctx context.Context, target oci.Target) (oci.DriverPackages, error) {
+	ref, wanted := j.refs[oci.DriverName]
+	if !wanted {
+		return oci.DriverPackages{}, nil
 	}
-	for _, architecture := range j.architectures {
-		j.printf("Fetching Debian's filesystem programs for %s\n", architecture)
-		debian, err := oci.FetchDebian(ctx, j.sources, architecture)
-		if err != nil && ctx.Err() == nil && j.sources == "" && j.system != "" && architecture == runtime.GOARCH {
-			j.printf("Warning: %v\nTaking the filesystem programs of this machine instead\n", err)
-			debian, err = oci.Installed(j.system, architecture)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%w\nONLY=%s builds the other image alone", err, oci.ControllerName)
-		}
-		packages[architecture] = debian
+	j.printf("Fetching Debian's filesystem programs for %s\n", strings.Join(j.architectures, " and "))
+	packages, err := oci.FetchDriverPackages(ctx, j.sources, j.architectures)
+	if err != nil {
+		return packages, err
 	}
-	return packages, nil
+	if j.sources == "" && j.system != "" {
+		j.useInstalled(packages)
+	}
+	if j.needsDriver && !packages.Complete() {
+		return packages, errors.New(packages.Advice(ref))
+	}
+	if j.push {
+		err = packages.KeepPublished(ctx, target)
+	}
+	return packages, err
+}
+
+// useInstalled takes this machine's programs if the packages for its architecture are missing.
+func (j *job) useInstalled(packages oci.DriverPackages) {
+	reason, missing := packages.Missing[runtime.GOARCH]
+	if !missing {
+		return
+	}
+	installed, err := oci.Installed(j.system, runtime.GOARCH)
+	if err != nil {
+		packages.Missing[runtime.GOARCH] = errors.Join(reason, err)
+		return
+	}
+	j.warn(fmt.Sprintf("%v\nTaking the filesystem programs of this machine instead", reason))
+	packages.Found[runtime.GOARCH] = installed
+	delete(packages.Missing, runtime.GOARCH)
 }
 
 func (j *job) deliver(ctx context.Context, program string, target oci.Target, images []oci.Image) error {
@@ -192,12 +228,18 @@ func (j *job) deliver(ctx context.Context, program string, target oci.Target, im
 	archive := filepath.Join(j.out, program+".tar")
 	err := oci.WriteFile(archive, images...)
 	if err == nil {
-		j.printf("Wrote %s for linux/%s\n  %s\n", archive, strings.Join(j.architectures, " and linux/"), j.refs[program])
+		var platforms []string
+		for _, image := range images {
+			platforms = append(platforms, "linux/"+image.Architecture)
+		}
+		j.printf("Wrote %s for %s\n  %s\n", archive, strings.Join(platforms, " and "), j.refs[program])
 	}
 	return err
 }
 
 func (j *job) printf(format string, args ...any) { _, _ = fmt.Fprintf(j.progress, format, args...) }
+
+func (j *job) warn(text string) { _, _ = fmt.Fprintln(j.warnings, "Warning:", text) }
 
 func compiler(ldflags string) func(ctx context.Context, program, architecture, binary string) error {
 	return func(ctx context.Context, program, architecture, binary string) error {

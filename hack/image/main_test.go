@@ -56,7 +56,7 @@ func newJob(t *testing.T, password string) (*job, *[]string) {
 	var compiled []string
 	return &job{
 		refs: map[string]string{oci.ControllerName: host + "/team/ccm:v1", oci.DriverName: host + "/team/csi:v1"},
-		out:  filepath.Join(t.TempDir(), "bin"), progress: io.Discard,
+		out:  filepath.Join(t.TempDir(), "bin"), progress: io.Discard, warnings: &strings.Builder{},
 		compile: func(_ context.Context, program, architecture, binary string) error {
 			compiled = append(compiled, program+" "+architecture)
 			return os.WriteFile(binary, []byte(program+architecture), 0o600)
@@ -131,21 +131,63 @@ func TestPush_RefusedBeforeCompiling(t *testing.T) {
 	}
 }
 
-// TestOnly_ControllerNeedsNoDebian: as on macOS.
-func TestOnly_ControllerNeedsNoDebian(t *testing.T) {
-	j, compiled := newJob(t, "")
+// TestImage_WithoutApt: as on macOS.
+func TestImage_WithoutApt(t *testing.T) {
+	for only, warns := range map[string]bool{"": true, oci.ControllerName: false} {
+		j, _ := newJob(t, "")
+		t.Setenv("PATH", t.TempDir())
+		check(t, j.choose(only, ""))
+		check(t, j.run(t.Context()))
+		if written, _ := os.ReadDir(j.out); len(written) != 1 || written[0].Name() != oci.ControllerName+".tar" {
+			t.Errorf("ONLY=%s: got %v", only, written)
+		}
+		if got := fmt.Sprint(j.warnings); strings.Contains(got, "Containerfile.csi -t ") != warns {
+			t.Errorf("ONLY=%s: got the warning %q", only, got)
+		}
+	}
+}
+
+func TestPush_WithoutApt(t *testing.T) {
+	j, compiled := newJob(t, "right")
 	t.Setenv("PATH", t.TempDir())
+	j.push = true
 	check(t, j.choose("", ""))
-	if err := j.run(t.Context()); err == nil || !strings.Contains(err.Error(), "ONLY="+oci.ControllerName) || len(*compiled) > 0 {
-		t.Errorf("both images: got %v after compiling %q", err, *compiled)
-	}
-	check(t, j.choose(oci.ControllerName, ""))
 	check(t, j.run(t.Context()))
-	if written, _ := os.ReadDir(j.out); len(written) != 1 || written[0].Name() != oci.ControllerName+".tar" {
-		t.Errorf("got %v", written)
+	pulled(t, j.refs[oci.ControllerName])
+	if diff := cmp.Diff([]string{oci.ControllerName + " amd64", oci.ControllerName + " arm64"}, *compiled); diff != "" {
+		t.Errorf("compiled (-want +got):\n%s", diff)
 	}
+	if got := fmt.Sprint(j.warnings); !strings.Contains(got, "not built for linux/amd64, linux/arm64") || strings.Count(got, "apt-get") != 1 {
+		t.Errorf("got the warning %q", got)
+	}
+}
+
+// TestPush_OneArchitectureMissing: the driver's image is pushed for the other one, but never over an existing tag.
+func TestPush_OneArchitectureMissing(t *testing.T) {
+	j, compiled := newJob(t, "right")
+	j.push, j.sources = true, debiantest.Sources(t)
+	check(t, j.choose("", ""))
+	check(t, j.run(t.Context()))
+	pulled(t, j.refs[oci.DriverName])
+	if got := fmt.Sprint(j.warnings); len(*compiled) != 3 || !strings.Contains(got, "is not built for") {
+		t.Errorf("compiled %q, with the warning %q", *compiled, got)
+	}
+	*compiled = nil
+	check(t, j.run(t.Context()))
+	if got := fmt.Sprint(j.warnings); len(*compiled) != 2 || !strings.Contains(got, "already has this tag") {
+		t.Errorf("again: compiled %q, with the warning %q", *compiled, got)
+	}
+	*compiled = nil
+	check(t, j.choose(oci.DriverName, ""))
+	if err := j.run(t.Context()); err == nil || !strings.Contains(err.Error(), "is not built for") || len(*compiled) > 0 {
+		t.Errorf("with ONLY: got %v after compiling %q", err, *compiled)
+	}
+}
+
+func TestOnly_UnknownImage(t *testing.T) {
+	j, _ := newJob(t, "")
 	if err := j.choose("ccm", ""); err == nil || !strings.Contains(err.Error(), oci.DriverName) {
-		t.Errorf("an unknown image: got %v, want the names", err)
+		t.Errorf("got %v, want the names", err)
 	}
 }
 

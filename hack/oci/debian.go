@@ -47,7 +47,7 @@ func DebianLacks(sourcesFile string) []string {
 // sourcesFile is an apt sources.list; "" is Debian's own archive. It installs nothing and needs no root.
 func FetchDebian(ctx context.Context, sourcesFile, architecture string) (*Debian, error) {
 	if lacks := DebianLacks(sourcesFile); len(lacks) > 0 {
-		return nil, fmt.Errorf("the image of %s needs %s: see manifests/image/README.md", DriverName, strings.Join(lacks, " and "))
+		return nil, fmt.Errorf("%w: this needs %s", ErrUnavailable, strings.Join(lacks, " and "))
 	}
 	sources := []byte(debianSources)
 	cache, err := os.UserCacheDir()
@@ -62,7 +62,7 @@ func FetchDebian(ctx context.Context, sourcesFile, architecture string) (*Debian
 	dir := filepath.Join(cache, "underlay", "debian", fmt.Sprintf("%s-%s-%x", time.Now().UTC().Format(time.DateOnly), architecture, key[:4]))
 	if _, err := os.Stat(dir); err != nil {
 		if err := fill(ctx, dir, sources, architecture, wanted); err != nil {
-			return nil, fmt.Errorf("fetch Debian packages for %s: %w", architecture, err)
+			return nil, fmt.Errorf("linux/%s: %w", architecture, err)
 		}
 	}
 	packages, err := filepath.Glob(filepath.Join(dir, "trees", "*"))
@@ -131,11 +131,12 @@ func download(ctx context.Context, dir string, sources []byte, architecture stri
 	} {
 		options = append(options, "--option", setting)
 	}
-	if _, err := run(ctx, "apt-get", append(options, "update")...); err != nil {
-		return err
+	for _, command := range [][]string{{"update"}, append([]string{"install"}, wanted...)} {
+		if _, err := run(ctx, "apt-get", slices.Concat(options, command)...); err != nil {
+			return fmt.Errorf("%w: %w", ErrUnavailable, err)
+		}
 	}
-	_, err := run(ctx, "apt-get", slices.Concat(options, []string{"install"}, wanted)...)
-	return err
+	return nil
 }
 
 // unpack writes the files of each package to trees/NAME, and its description to controls/NAME.

@@ -1,6 +1,8 @@
 package oci_test
 
 import (
+	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -59,8 +61,31 @@ func TestFetchDebian_Cache(t *testing.T) {
 
 func TestFetchDebian_WithoutApt(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
-	if _, err := oci.FetchDebian(t.Context(), "", "arm64"); err == nil || !strings.Contains(err.Error(), "needs the program apt-get") {
+	if _, err := oci.FetchDebian(t.Context(), "", "arm64"); !errors.Is(err, oci.ErrUnavailable) || !strings.Contains(err.Error(), "needs the program apt-get") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// TestFetchDriverPackages_Failures: these are errors, and not packages that this machine cannot get.
+func TestFetchDriverPackages_Failures(t *testing.T) {
+	sources, empty := debiantest.Sources(t), filepath.Join(t.TempDir(), "sources.list")
+	check(t, os.WriteFile(empty, []byte("deb [trusted=yes] copy:"+t.TempDir()+" ./\n"), 0o600))
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	interrupted, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	architectures := []string{runtime.GOARCH}
+	if _, err := oci.FetchDriverPackages(interrupted, sources, architectures); !errors.Is(err, context.Canceled) {
+		t.Errorf("interrupted: got %v", err)
+	}
+	if _, err := oci.FetchDriverPackages(t.Context(), sources+".misspelt", architectures); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("without the file: got %v", err)
+	}
+	if _, err := oci.FetchDriverPackages(t.Context(), empty, architectures); err == nil || !strings.Contains(err.Error(), "provide no packages") {
+		t.Errorf("with an empty mirror: got %v", err)
+	}
+	t.Setenv("PATH", t.TempDir())
+	if packages, err := oci.FetchDriverPackages(t.Context(), sources, architectures); err != nil || packages.Complete() {
+		t.Errorf("with a mirror but without apt-get: got %v, %v", packages, err)
 	}
 }
 

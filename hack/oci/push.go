@@ -13,6 +13,9 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 )
 
+// LoginAdvice says how to store the credentials that a Target uses.
+const LoginAdvice = "Log in with docker login, podman login or helm registry login --registry-config ~/.docker/config.json"
+
 // Target is a tag in a registry. Requests use what `docker login` or `podman login` has stored.
 type Target struct{ tag name.Tag }
 
@@ -40,6 +43,18 @@ func (t Target) Check() error {
 		return fmt.Errorf("reach %s: %w", t.tag.Context(), err)
 	}
 	return nil
+}
+
+// Exists reports whether the registry has the tag.
+func (t Target) Exists(ctx context.Context) (bool, error) {
+	_, err := remote.Head(t.tag, loggedIn(ctx)...)
+	switch {
+	case IsRefusal(err): // some registries deny requests for a repository that does not exist yet
+		return false, nil
+	case err != nil:
+		return false, fmt.Errorf("look for %s: %w", t.tag, err)
+	}
+	return true, nil
 }
 
 // IsRefusal reports whether an error of Check is the registry's answer about the name or the user, and no outage.

@@ -46,6 +46,21 @@ func (r *release) compile(ctx context.Context, system, architecture string, comm
 	return build.Run()
 }
 
+// sourceFiles returns what the archives copy from the source tree. The paths stay, so that the manual's commands work
+// in an unpacked archive.
+func sourceFiles() ([]file, error) {
+	rules, _ := filepath.Glob("manifests/examples/access-rules*.json") // the pattern is well-formed
+	var files []file
+	for _, name := range append(rules, "LICENSE", "manifests/examples/cloud.conf", "manifests/csi/storage-classes.yaml") {
+		content, err := os.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, file{name: name, content: content, mode: 0o644})
+	}
+	return files, nil
+}
+
 // binaries builds the commands for a platform and archives them.
 func (r *release) binaries(ctx context.Context, platform string, completions []file) error {
 	system, architecture, _ := strings.Cut(platform, "/")
@@ -53,12 +68,11 @@ func (r *release) binaries(ctx context.Context, platform string, completions []f
 		return err
 	}
 	name := fmt.Sprintf("underlay-%s-%s-%s", r.version, system, architecture)
-	license, err := os.ReadFile("LICENSE")
+	copied, err := sourceFiles()
 	if err != nil {
 		return err
 	}
-	files := append(slices.Clone(completions),
-		file{name: "LICENSE", content: license, mode: 0o644},
+	files := append(slices.Concat(completions, copied),
 		file{name: "README.md", content: []byte(strings.ReplaceAll(archiveReadme, "VERSION", r.version)), mode: 0o644},
 		file{name: "kubectl-underlay", link: "underlay", mode: 0o755},
 		file{name: "kubectl_complete-underlay", link: "underlay", mode: 0o755},

@@ -22,7 +22,7 @@ const (
 // versions are the lines of a Chart.yaml with the chart's version and that of its image.
 var versions = regexp.MustCompile(`(?m)^(version|appVersion):.*$`)
 
-// charts packages all charts of a folder as `helm package` does, with the release's
+// charts packages the release's charts in a folder as `helm package` does, with the release's
 // version, and with its registry in place of the example's.
 func (r *release) charts(folder string) error {
 	found, err := filepath.Glob(filepath.Join(folder, "*", "Chart.yaml"))
@@ -31,11 +31,14 @@ func (r *release) charts(folder string) error {
 	}
 	for _, description := range found {
 		chart := filepath.Dir(description)
+		name := filepath.Base(chart)
+		if !r.hasChart(name) {
+			continue
+		}
 		files, err := r.chart(chart)
 		if err != nil {
 			return err
 		}
-		name := filepath.Base(chart)
 		archiveName := fmt.Sprintf("%s-%s.tgz", name, r.chartVersion())
 		if err := r.archive(archiveName, name, files); err != nil {
 			return err

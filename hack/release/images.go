@@ -8,26 +8,23 @@ import (
 	"underlay/hack/oci"
 )
 
-// images writes both images, each for every architecture and for all of them. Without
-// packages of Debian there is only that of the controller manager.
+// images writes the images, each for every architecture that it can be built for, and for all of them.
 func (r *release) images(ctx context.Context, architectures []string) error {
 	var controllers, drivers []oci.Image
 	for _, architecture := range architectures {
-		controllers = append(controllers, oci.Controller(r.ref(oci.ControllerName), r.binary("linux", architecture, oci.ControllerName), architecture))
+		if r.wants(oci.ControllerName) {
+			controllers = append(controllers, oci.Controller(r.ref(oci.ControllerName), r.binary("linux", architecture, oci.ControllerName), architecture))
+		}
+		if debian := r.packages.Found[architecture]; debian != nil {
+			driver, err := debian.Driver(r.ref(oci.DriverName), r.binary("linux", architecture, oci.DriverName))
+			if err != nil {
+				return err
+			}
+			drivers = append(drivers, driver)
+		}
 	}
 	if err := r.image(ctx, oci.ControllerName, controllers); err != nil {
 		return err
-	}
-	for _, architecture := range architectures {
-		debian, err := oci.FetchDebian(ctx, r.sources, architecture)
-		if err != nil {
-			return fmt.Errorf("the release lacks an image: %w", err)
-		}
-		driver, err := debian.Driver(r.ref(oci.DriverName), r.binary("linux", architecture, oci.DriverName))
-		if err != nil {
-			return err
-		}
-		drivers = append(drivers, driver)
 	}
 	return r.image(ctx, oci.DriverName, drivers)
 }

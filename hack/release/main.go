@@ -1,7 +1,8 @@
 // Command release writes to a folder what a release has: the binaries as archives,
 // the container images, the Helm charts, the release notes and the checksums of all.
 // With -publish it also pushes the images and the charts to a registry.
-// The same commit gives the same bytes, with the same Go and the same packages of Debian.
+// Without Debian's packages it leaves out the CSI driver's image and chart, and says so.
+// With -trimpath, the same commit gives the same bytes, with the same Go and the same packages of Debian.
 package main
 
 import (
@@ -9,6 +10,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -31,6 +33,14 @@ type release struct {
 	registry string
 	// publish pushes the images and the charts to the registry, which with insecure may speak plain HTTP.
 	publish, insecure bool
+	// only is the one program that gets an image and a chart, or "" for both.
+	only string
+	// complete makes it an error if the driver's image cannot be built for every architecture.
+	complete bool
+	// packages are those of the driver's image.
+	packages oci.DriverPackages
+	// warnings gets the parts that the release lacks.
+	warnings io.Writer
 	// flat: the registry takes no folder of charts.
 	flat bool
 	// build are the arguments of go build.
@@ -49,7 +59,7 @@ type release struct {
 }
 
 func newRelease() *release {
-	return &release{built: map[string][]oci.Image{}, packaged: map[string]oci.Chart{}}
+	return &release{warnings: os.Stderr, built: map[string][]oci.Image{}, packaged: map[string]oci.Chart{}}
 }
 
 // imageArchitectures are those of the platforms for which there are images.
@@ -68,11 +78,17 @@ func main() {
 	ldflags := flag.String("ldflags", "", "The -ldflags of go build.")
 	flag.StringVar(&r.sources, "sources", "", "An apt sources.list for the packages of the images, such as one with a mirror or a snapshot. Default: Debian's own.")
 	platforms := flag.String("platforms", "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64", "For what to build, as OS/ARCHITECTURE.")
-	trimpath := flag.Bool("trimpath", true, "Leave the folders of this machine out of the binaries. Without, tests are quicker: they have built the same.")
+	flag.StringVar(&r.only, "only", "", "Release one image and its chart: "+oci.ControllerName+" or "+oci.DriverName+".")
+	flag.BoolVar(&r.complete, "complete", false, "Fail if the CSI driver's image cannot be built. -tag implies this.")
+	trimpath := flag.Bool("trimpath", false, "Leave this machine's paths out of the binaries, to make them reproducible. This compiles all packages again.")
 	flag.Parse()
 	// The name of a git repository may have capitals, and that of an image may not.
 	r.registry = strings.ToLower(strings.TrimSuffix(r.registry, "/"))
-	r.build = []string{fmt.Sprintf("-trimpath=%t", *trimpath), "-buildvcs=false", "-ldflags", *ldflags}
+	// Unless asked to, add no flag that changes the compiled packages: make build and make push share them.
+	r.build = []string{"-buildvcs=false", "-ldflags", *ldflags}
+	if *trimpath {
+		r.build = append(r.build, "-trimpath")
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := r.run(ctx, *tag, strings.Split(*platforms, ","))
 	stop()
@@ -82,12 +98,9 @@ func main() {
 	}
 }
 
-// run writes the release and, if asked to, publishes it. A release that lacks a part is not published.
+// run writes the release and, if asked to, publishes it. It ends by naming what it could not build.
 func (r *release) run(ctx context.Context, tag string, platforms []string) error {
-	if err := r.checkTag(tag); err != nil {
-		return err
-	}
-	notes, err := notesOf("CHANGELOG.md", r.version)
+	notes, err := r.prepare(ctx, tag, imageArchitectures(platforms))
 	if err != nil {
 		return err
 	}
@@ -95,19 +108,48 @@ func (r *release) run(ctx context.Context, tag string, platforms []string) error
 		return err
 	}
 	defer func() { _ = os.RemoveAll(r.work) }()
-	if !r.publish {
-		return r.write(ctx, platforms, notes)
-	}
-	if err := r.checkPublishable(ctx, imageArchitectures(platforms)); err != nil {
+	if err := r.write(ctx, platforms, notes); err != nil {
 		return err
 	}
-	if err := r.write(ctx, platforms, notes+r.installation()); err != nil {
-		return err
+	if r.publish {
+		if err := r.push(ctx); err != nil {
+			return err
+		}
 	}
-	return r.push(ctx)
+	if !r.packages.Complete() {
+		_, _ = fmt.Fprintln(r.warnings, "Warning:", r.missingParts())
+	}
+	return nil
 }
 
-// write makes everything that this machine can, and returns what it cannot.
+// prepare finds what would stop the release, before the minutes of compiling, and returns the release notes.
+func (r *release) prepare(ctx context.Context, tag string, architectures []string) (string, error) {
+	if err := errors.Join(r.checkTag(tag), r.checkOnly()); err != nil {
+		return "", err
+	}
+	notes, err := notesOf("CHANGELOG.md", r.version)
+	if err != nil {
+		return "", err
+	}
+	if r.publish {
+		if err := r.checkPublishable(architectures); err != nil {
+			return "", err
+		}
+	}
+	needsDriver := r.complete || tag != "" || r.only == oci.DriverName
+	if err := r.fetchPackages(ctx, architectures, needsDriver); err != nil {
+		return "", err
+	}
+	if r.publish {
+		notes += r.installation()
+	}
+	if !r.packages.Complete() {
+		notes += "\n### Missing from this release\n\n```\n" + r.missingParts() + "\n```\n"
+	}
+	return notes, nil
+}
+
+// write builds the files of the release.
 func (r *release) write(ctx context.Context, platforms []string, notes string) error {
 	if err := errors.Join(os.MkdirAll(r.out, 0o755), removeReleased(r.out)); err != nil {
 		return err
@@ -124,7 +166,9 @@ func (r *release) write(ctx context.Context, platforms []string, notes string) e
 			return fmt.Errorf("build for %s: %w", platform, err)
 		}
 	}
-	missing := r.images(ctx, imageArchitectures(platforms))
+	if err := r.images(ctx, imageArchitectures(platforms)); err != nil {
+		return err
+	}
 	if err := r.charts("charts"); err != nil {
 		return fmt.Errorf("package the charts: %w", err)
 	}
@@ -135,7 +179,7 @@ func (r *release) write(ctx context.Context, platforms []string, notes string) e
 		return err
 	}
 	r.wrote("RELEASE_NOTES.md")
-	return errors.Join(missing, r.checksums())
+	return r.checksums()
 }
 
 // wrote notes a file of the release, and says that it is there.

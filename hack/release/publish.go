@@ -39,48 +39,44 @@ func (r *release) checkTag(tag string) error {
 	return fmt.Errorf("the tag is %s, but the version is %s: set the version in internal/version, and tag that commit", tag, r.version)
 }
 
-// checkPublishable finds what would stop a publication, before the minutes of compiling.
-func (r *release) checkPublishable(ctx context.Context, architectures []string) error {
+// checkPublishable returns an error unless the registry takes the images and the charts.
+func (r *release) checkPublishable(architectures []string) error {
 	if len(architectures) == 0 {
 		return errors.New("the charts would have no images: add linux/amd64 or linux/arm64 to PLATFORMS")
 	}
-	if err := r.checkPush(r.ref(oci.ControllerName), r.ref(oci.DriverName)); err != nil {
+	if err := r.checkPush(r.ref); err != nil {
 		return err
 	}
-	if err := r.placeCharts(); err != nil {
-		return err
-	}
-	for _, architecture := range architectures {
-		if _, err := oci.FetchDebian(ctx, r.sources, architecture); err != nil {
-			return err
-		}
-	}
-	return nil
+	return r.placeCharts()
 }
 
 // placeCharts puts the charts beside the images if the registry takes them only there.
 func (r *release) placeCharts() error {
-	inFolder := r.checkPush(r.chartRef(controllerChart), r.chartRef(driverChart))
+	chartRef := func(program string) string { return r.chartRef(chartOfProgram[program]) }
+	inFolder := r.checkPush(chartRef)
 	if !oci.IsRefusal(inFolder) {
 		return inFolder
 	}
 	r.flat = true
-	if r.checkPush(r.chartRef(controllerChart), r.chartRef(driverChart)) != nil {
+	if r.checkPush(chartRef) != nil {
 		return inFolder
 	}
 	fmt.Fprintf(os.Stderr, "Note: the registry refuses %s/%s/NAME, so the charts go to %s.\n", r.registry, chartFolder, r.chartRepository("NAME"))
 	return nil
 }
 
-// checkPush returns an error unless the registry takes each of the names.
-func (r *release) checkPush(refs ...string) error {
-	for _, ref := range refs {
-		target, err := oci.NewTarget(ref, r.insecure)
+// checkPush returns an error unless the registry takes the name that refOf gives each wanted program.
+func (r *release) checkPush(refOf func(program string) string) error {
+	for _, program := range []string{oci.ControllerName, oci.DriverName} {
+		if !r.wants(program) {
+			continue
+		}
+		target, err := oci.NewTarget(refOf(program), r.insecure)
 		if err != nil {
 			return err
 		}
 		if err := target.Check(); err != nil {
-			return fmt.Errorf("%w\nLog in with docker login or podman login; for plain HTTP add RELEASE_FLAGS=-insecure", err)
+			return fmt.Errorf("%w\n%s; for plain HTTP add RELEASE_FLAGS=-insecure", err, oci.LoginAdvice)
 		}
 	}
 	return nil
@@ -115,25 +111,35 @@ func (r *release) push(ctx context.Context) error {
 
 // installation is the section of the release notes that says where the release is: no page of the tree knows that.
 func (r *release) installation() string {
-	install := func(release, chart, values string) string {
-		return fmt.Sprintf("helm -n kube-system upgrade --install %s oci://%s --version %s -f %s", release, r.chartRepository(chart), r.chartVersion(), values)
-	}
-	return strings.Join([]string{
+	lines := []string{
 		"",
 		"### Install",
 		"",
-		"The last two commands are for Cinder volumes only. To upgrade, run only the `helm` commands, with your existing values files.",
+		"The archives `underlay-*.tar.gz` have the CLI, and in `manifests/examples` a `cloud.conf` and the access rules for its credential.",
+		"`sha256sum --check --ignore-missing " + checksumsName + "` checks them. Store your `cloud.conf` in a Secret:",
 		"",
 		"```",
 		"kubectl -n kube-system create secret generic cloud-config --from-file=cloud.conf",
-		"echo 'cluster: {name: kubernetes}' > values.yaml",
-		install("openstack-ccm", controllerChart, "values.yaml"),
-		"echo 'secret: {enabled: true}' > csi-values.yaml",
-		install("cinder-csi", driverChart, "csi-values.yaml"),
 		"```",
 		"",
-		fmt.Sprintf("The images are `%s` and `%s`.", r.ref(oci.ControllerName), r.ref(oci.DriverName)),
-		"The tool is in the archives `underlay-*.tar.gz`; `sha256sum --check --ignore-missing " + checksumsName + "` checks them.",
-		"",
-	}, "\n")
+	}
+	for _, part := range []struct{ title, program, release, file, values string }{
+		{"the cloud controller manager", oci.ControllerName, "openstack-ccm", "values.yaml", "cluster: {name: kubernetes}"},
+		{"the CSI driver for Cinder volumes", oci.DriverName, "cinder-csi", "csi-values.yaml", "{secret: {enabled: true}, storageClass: {createCinder: true}}"},
+	} {
+		chart := chartOfProgram[part.program]
+		if !r.hasChart(chart) {
+			continue
+		}
+		lines = append(lines,
+			fmt.Sprintf("Install %s, whose image is `%s`:", part.title, r.ref(part.program)),
+			"",
+			"```",
+			fmt.Sprintf("echo '%s' > %s", part.values, part.file),
+			fmt.Sprintf("helm -n kube-system upgrade --install %s oci://%s --version %s -f %s", part.release, r.chartRepository(chart), r.chartVersion(), part.file),
+			"```",
+			"",
+		)
+	}
+	return strings.Join(append(lines, "To upgrade, run only the `helm` commands, with your existing values files.", ""), "\n")
 }

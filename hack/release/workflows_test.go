@@ -80,3 +80,12 @@ func TestDependabot_EveryModuleAndTool(t *testing.T) {
 		}
 	}
 }
+
+// TestWorkflows_ReleaseIsComplete: without these arguments, a missing image would only be a warning in the log.
+func TestWorkflows_ReleaseIsComplete(t *testing.T) {
+	for name, want := range map[string]string{"release.yml": `make publish .* TAG=\S+ RELEASE_FLAGS=-trimpath`, "ci.yml": `make release .* RELEASE_FLAGS=-complete`} {
+		if !regexp.MustCompile(want).MatchString(workflows(t)[name]) {
+			t.Errorf("%s lacks %s", name, want)
+		}
+	}
+}

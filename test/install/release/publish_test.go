@@ -88,6 +88,9 @@ func TestPublish_ToLoopback(t *testing.T) {
 			if !strings.Contains(output, "secretName: ") || strings.Contains(output, "example name") {
 				t.Errorf("%s: got %s", command[0], output)
 			}
+			if strings.Contains(args, "cinder-csi") && !strings.Contains(output, "  name: cinder\n") {
+				t.Errorf("%s creates no class cinder", command[0])
+			}
 		}
 	})
 }

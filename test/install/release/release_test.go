@@ -40,6 +40,13 @@ func TestARelease(t *testing.T) {
 			}
 		})
 	}
+	t.Run("it has the access rules and the StorageClasses", func(t *testing.T) {
+		for _, name := range []string{"manifests/examples/access-rules.json", "manifests/examples/access-rules-csi.json", "manifests/csi/storage-classes.yaml"} {
+			if read(t, filepath.Join(unpacked, name)) != read(t, "../../../"+name) {
+				t.Errorf("%s differs from that of the source tree", name)
+			}
+		}
+	})
 	t.Run("bash completes", func(t *testing.T) {
 		// What bash calls for `underlay con` and Tab, with nothing else installed.
 		output := run(t, unpacked, "bash", "--norc", "-ec", `PATH=$PWD:$PATH; . completions/underlay.bash
@@ -97,7 +104,7 @@ func runMake(t *testing.T, args ...string) string {
 	t.Helper()
 	skip.Lab(t)
 	out := t.TempDir()
-	flags := "-trimpath=false -out " + out + " -sources " + debiantest.Sources(t)
+	flags := "-complete -out " + out + " -sources " + debiantest.Sources(t)
 	cmd := exec.CommandContext(t.Context(), "make", append(args, "PLATFORMS=linux/"+runtime.GOARCH, "RELEASE_FLAGS="+flags)...)
 	cmd.Dir = "../../.."
 	// The caller may be a make with settings of its own, and test with cgo.
