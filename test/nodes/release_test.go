@@ -12,23 +12,22 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/registry"
 
-	"underlay/hack/oci/debiantest"
 	"underlay/internal/version"
 	kube "underlay/sandbox/kubernetes"
+	"underlay/test/internal/guide"
 	"underlay/test/internal/helm"
 	"underlay/test/internal/lab"
 )
 
 // buildRelease runs make release for this machine, into the lab's folder, and builds helm.
 func buildRelease(ctx context.Context, options lab.Options) error {
-	flags := "-trimpath=false -platforms linux/" + runtime.GOARCH + " -out " + options.Dir
+	flags := "-platforms linux/" + runtime.GOARCH + " -out " + options.Dir
 	if out, err := exec.CommandContext(ctx, "make", "-C", options.Root, "release", "RELEASE_FLAGS="+flags).CombinedOutput(); err != nil {
 		return fmt.Errorf("make release: %w\n%s", err, out)
 	}
@@ -37,7 +36,7 @@ func buildRelease(ctx context.Context, options lab.Options) error {
 }
 
 // TestRelease_OnNodes installs the files of a release without a registry, and then with the commands of the README,
-// which publish to a registry and install the chart from there. Each time, the release's underlay verify passes.
+// which push the image to a registry. Each time, the release's underlay verify passes.
 func TestRelease_OnNodes(t *testing.T) {
 	needNodes(t)
 	w := newLab(t, "release")
@@ -82,22 +81,17 @@ func TestRelease_OnNodes(t *testing.T) {
 		w.shell(home, "helm -n kube-system uninstall openstack-ccm --wait --cascade foreground; kubectl -n kube-system delete secret cloud-config")
 	})
 	w.step("the commands of the README", func(w *testLab) {
-		readme, err := os.ReadFile(filepath.Join(built.Root, "README.md"))
-		commands := regexp.MustCompile("(?s)```\n(make publish .*?)\n```").FindSubmatch(readme)
-		if err != nil || commands == nil {
-			w.t.Fatalf("the README has no commands that begin with make publish: %v", err)
-		}
-		// The lab has no way to Debian's archive, so the driver's image, which no node runs, gets stand-ins.
-		flags := "-trimpath=false -insecure -out " + w.t.TempDir() + " -sources " + debiantest.Sources(w.t)
+		commands := guide.BlocksOf(w.t, filepath.Join(built.Root, "README.md"), "Install")[1]
 		inLab := strings.NewReplacer(
-			"make publish", "make -C "+built.Root+" publish RELEASE_FLAGS='"+flags+"'",
-			"linux/amd64", "linux/"+runtime.GOARCH,
+			"make push", "make -C "+built.Root+" push IMAGE_FLAGS=-insecure",
+			"ARCH=amd64", "ARCH="+runtime.GOARCH,
 			"registry.example.com", images,
+			" charts/", " "+built.Root+"/charts/",
 		)
-		w.shell(home, inLab.Replace(string(commands[1]))+" --plain-http"+routes)
+		w.shell(home, inLab.Replace(strings.Join(commands, "\n"))+routes)
 		running := w.shell(home, "kubectl -n kube-system get daemonset/openstack-cloud-controller-manager -o jsonpath='{..image}'")
 		if !strings.HasPrefix(running, images+"/") {
-			w.t.Errorf("the published chart runs %s, want an image of %s", running, images)
+			w.t.Errorf("the chart runs %s, want an image of %s", running, images)
 		}
 		verify(w)
 	})

@@ -15,7 +15,7 @@ imagePullSecrets: []
 
 # The Kubernetes cluster.
 cluster:
-  # The cluster name, which is part of load balancer names. Do not change it for a running cluster.
+  # The cluster name, which is part of load balancer names. It should be unique in the OpenStack project.
   name: kubernetes
   # The cluster CIDR of kube-controller-manager, such as 10.244.0.0/16, or two comma-separated CIDRs for dual-stack.
   # Setting it enables pod routes. Leave it empty with an overlay network.
