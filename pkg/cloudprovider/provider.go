@@ -130,6 +130,7 @@ func New(cfg *config.Config, client *openstack.Client, kube kubernetes.Interface
 			ClusterCIDRs:     decision.CIDRs,
 			Region:           cfg.Global.Region,
 			Gate:             p.gate,
+			ClusterID:        identityOf(kube),
 		})
 	}
 	if p.endpoints, err = p.watchPods(); err != nil {

@@ -106,6 +106,7 @@ func (c *Client) router(ctx context.Context, op session.Operation, id string,
 		Revision  int    `json:"revision_number"`
 		Routes    []struct{ Destination, NextHop string }
 		Gateway   externalGateway `json:"external_gateway_info"`
+		Tags      []string
 	}
 	result := request(ctx, neutron)
 	if err := result.ExtractIntoStructPtr(&resp, "router"); err != nil {
@@ -113,6 +114,7 @@ func (c *Client) router(ctx context.Context, op session.Operation, id string,
 	}
 	router := routes.Router{ID: resp.ID, Name: resp.Name, ProjectID: resp.ProjectID, Revision: resp.Revision}
 	router.GatewayNetworkID, router.GatewayIPs = resp.Gateway.NetworkID, resp.Gateway.addresses()
+	router.Tags = append(router.Tags, resp.Tags...)
 	for _, route := range resp.Routes {
 		router.Routes = append(router.Routes, routes.Route{Destination: route.Destination, NextHop: route.NextHop})
 	}

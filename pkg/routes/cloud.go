@@ -28,6 +28,8 @@ type Router struct {
 	// GatewayNetworkID is the external network, or "". GatewayIPs are the router's addresses there.
 	GatewayNetworkID string
 	GatewayIPs       []FixedIP
+	// Tags is nil if the router has none.
+	Tags []string
 }
 
 // Interface is one address of the router on one subnet: next hops may be on that subnet.

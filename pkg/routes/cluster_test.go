@@ -48,6 +48,8 @@ type cluster struct {
 	dual      bool
 	routerID  string // as configured
 	pairsOnly bool
+	clusterID func(context.Context) (string, error)
+	login     []string // more lines of [Global]
 	through   func(http.RoundTripper) http.RoundTripper
 }
 
@@ -164,7 +166,7 @@ func (c *cluster) client() *openstack.Client {
 	if c.through != nil {
 		transport = c.through(transport)
 	}
-	return cloudtest.Client(c.t, c.cloud, openstack.New, openstack.Options{Transport: transport})
+	return cloudtest.Client(c.t, c.cloud, openstack.New, openstack.Options{Transport: transport}, c.login...)
 }
 
 // start runs a controller manager of which only routes are on.
@@ -185,7 +187,7 @@ func (c *cluster) start() *process {
 	p.controller = routes.New(client, list, routes.NewConfigMapLedger(c.kube), p.events, routes.Options{
 		RouterID: c.routerID, AddressPairsOnly: c.pairsOnly, Region: "RegionOne",
 		ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix(clusterCIDR4), netip.MustParsePrefix(clusterCIDR6)},
-		Gate:         routes.NewGate(c.kube),
+		Gate:         routes.NewGate(c.kube), ClusterID: c.clusterID,
 	})
 	if _, err := nodes.Informer().AddEventHandler(p.controller.NodeHandler()); err != nil {
 		c.t.Fatal(err)

@@ -31,6 +31,9 @@ type Options struct {
 	Region string
 	// Gate marks a node's network available as soon as its routes exist; nil leaves that to the framework.
 	Gate *Gate
+	// ClusterID reads the UID of the kube-system namespace, with which Run tags the router. If it is nil, the router is
+	// not tagged.
+	ClusterID func(context.Context) (string, error)
 }
 
 // Controller keeps one route per pod CIDR on the router and the address pairs that let the nodes' ports carry pod
@@ -52,11 +55,13 @@ type Controller struct {
 	attachments *attachmentCache
 	events      *telemetry.DedupRecorder
 	gate        *Gate
+	tagger      *routerTagger // nil: the router is not tagged
 
 	initializing     initializingNodes
 	corrections      corrections
 	triggers         chan struct{} // signaled when nodes have changed
 	observed         chan struct{} // signaled after an observation
+	tagDue           chan struct{} // signaled after an observation, and after a write of routes
 	listed           chan struct{} // closed by the first ListRoutes
 	listedOnce       sync.Once
 	awaitsNodes      sync.Once     // logs that discovery waits
@@ -98,6 +103,7 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 		gate:        o.Gate,
 		triggers:    make(chan struct{}, 1),
 		observed:    make(chan struct{}, 1),
+		tagDue:      make(chan struct{}, 1),
 		listed:      make(chan struct{}),
 	}
 	c.pairs = newPortPairs(api, pairHooks{exhausted: c.recordPairLimit, removing: c.sightings.forget, written: c.notePairsWritten})
@@ -108,8 +114,14 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 		limited:       c.recordRouteLimit,
 		countRoutes:   c.countRoutes,
 		removing:      c.sightings.forget,
-		written:       c.noteRoutesWritten,
+		written: func(ctx context.Context, routerID string, added []pair) {
+			c.noteRoutesWritten(ctx, routerID, added)
+			signal(c.tagDue)
+		},
 	})
+	if tags, can := api.(tagAPI); can && o.ClusterID != nil && !o.AddressPairsOnly {
+		c.tagger = &routerTagger{api: tags, table: c.table, clusterID: o.ClusterID}
+	}
 	return c
 }
 

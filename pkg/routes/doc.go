@@ -20,6 +20,7 @@
 //	pairs.go           writes to ports: group commit port by port
 //	pair_repair.go     checks the address pairs of all ports once a minute
 //	node_events.go     routes a new node at once, ahead of the framework
+//	router_tag.go      tags the router with the cluster ID, for underlay cleanup
 //	gate.go            keeps pods off a node whose routes do not exist yet
 //	condition.go       shares NetworkUnavailable with network plugins
 package routes

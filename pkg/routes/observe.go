@@ -152,6 +152,7 @@ func (c *Controller) observeUntil(ctx context.Context, l freshness, enough func(
 	c.conflicts = c.conflicts.next(v.desired.conflicts)
 	logForeign(ctx, c.latest.Swap(v), v)
 	signal(c.observed)
+	signal(c.tagDue)
 	c.sightings.observe(v)
 	record(v)
 	c.resetStaleState(s, v)

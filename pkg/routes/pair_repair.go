@@ -19,14 +19,17 @@ const (
 	drainTime = 10 * time.Second
 )
 
-// Run repairs address pairs, reconciles changed nodes and tells waiting nodes why, until ctx ends. It then waits for
-// writes in flight.
+// Run repairs address pairs, reconciles changed nodes, tells waiting nodes why and tags the router, until ctx ends. It
+// then waits for writes in flight.
 func (c *Controller) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	all.Go(func() { c.watchPairs(ctx) })
 	all.Go(func() { c.watchNodes(ctx) })
 	if c.gate != nil {
 		all.Go(func() { c.watchMessages(ctx) })
+	}
+	if c.tagger != nil {
+		all.Go(func() { c.watchTag(ctx, c.tagger) })
 	}
 	if c.pairsOnly {
 		all.Go(func() { c.removeFormerRoutes(ctx) })

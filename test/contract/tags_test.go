@@ -46,6 +46,14 @@ var tagCases = []contractCase{
 			t.Errorf("revision after the same tag: got %d, was %d", got, first)
 		}
 	}},
+	{"tags/a router gains and loses one, and keeps the others", func(t *testing.T, c *cloud) {
+		path, long := routersPath+"/"+c.make(t, "router", obj{"name": "r"}), strings.Repeat("x", 89)
+		c.call(t, http.MethodPut, "network", path+"/tags/a", nil).want(t, http.StatusCreated)
+		c.call(t, http.MethodPut, "network", path+"/tags/"+long, nil).want(t, http.StatusCreated)
+		c.call(t, http.MethodDelete, "network", path+"/tags/a", nil).want(t, http.StatusNoContent)
+		c.call(t, http.MethodDelete, "network", path+"/tags/a", nil).want(t, http.StatusNotFound, "TagNotFound")
+		c.call(t, http.MethodGet, "network", path, nil).want(t, http.StatusOK).field(t, "router.tags", []string{long})
+	}},
 	{"tags/are read, emptied and added to", func(t *testing.T, c *cloud) {
 		path := portsPath + "/" + c.make(t, "port", obj{"network_id": c.lan(t).network}) + "/tags"
 		c.call(t, http.MethodPut, "network", path, obj{"tags": []string{"a"}}).want(t, http.StatusOK)

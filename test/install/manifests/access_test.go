@@ -115,6 +115,7 @@ func TestAccessRules_AllowNoOtherCalls(t *testing.T) {
 		},
 		"network": {
 			"POST /v2.0/ports", "DELETE /v2.0/ports/id", "DELETE /v2.0/routers/id", "PUT /v2.0/routers/id/remove_router_interface",
+			"PUT /v2.0/routers/id/tags", "DELETE /v2.0/routers/id/tags",
 			"PUT /v2.0/networks/id", "DELETE /v2.0/floatingips/id/port_forwardings/id", "POST /v2.0/default-security-group-rules",
 		},
 		"load-balancer": {"PUT /v2.0/octavia/amphorae/id/failover", "POST /v2.0/lbaas/l7policies", "PUT /v2.0/lbaas/quotas/id"},
@@ -222,6 +223,8 @@ func callsOf(client *openstack.Client, router string, subnets []string, server s
 			_, err := client.RemoveRoutes(ctx, router, route)
 			return err
 		},
+		"AddRouterTag":    func(ctx context.Context) error { return client.AddRouterTag(ctx, router, "a") },
+		"RemoveRouterTag": func(ctx context.Context) error { return client.RemoveRouterTag(ctx, router, "b") },
 		"SetRoutes": func(ctx context.Context) error {
 			actual, err := client.Router(ctx, router)
 			if err != nil {

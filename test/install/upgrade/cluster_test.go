@@ -168,11 +168,15 @@ func changes(call simulator.Call) bool {
 	return call.Method != http.MethodGet && call.Service != "identity"
 }
 
-// writes are the calls since the last change of builds that have changed something in the cloud.
+// writes are the calls since the last change of builds that have changed something in the cloud. The first tag on the
+// router is left out, because releases before 0.6.0 added none.
 func (w *cluster) writes() []string {
 	var all []string
+	tagged := false
 	for _, call := range w.Cloud.Calls() {
-		if changes(call) {
+		if !tagged && call.Method == http.MethodPut && strings.Contains(call.Path, "/tags/underlay_routes_") {
+			tagged = true
+		} else if changes(call) {
 			all = append(all, call.Method+" "+call.Path)
 		}
 	}

@@ -100,6 +100,7 @@ var scenarios = []struct {
 	run  func(*testing.T, *suite)
 }{
 	{"cold start", coldStart},
+	{"the router is tagged", tagged},
 	{"nothing to do", idle},
 	{"a node joins", join},
 	{"a node leaves", leave},
@@ -107,6 +108,7 @@ var scenarios = []struct {
 	{"routes of others stay", foreign},
 	{"a route removed by hand is back within a minute", routeDrift},
 	{"a pair removed by hand is back within a minute", pairDrift},
+	{"the tag names a current node", tagged},
 	{"a restart writes nothing", restart},
 }
 
@@ -165,7 +167,7 @@ func (s *suite) within(t *testing.T, most budget) {
 		most.checks += int(took / s.pace.monitor)
 	}
 	var got budget
-	tries := 0
+	tries, tagCalls := 0, 0
 	seen := map[string]int{}
 	for _, call := range s.on.proxy.Calls() {
 		seen[fmt.Sprintf("%s %d", call.Pattern, call.Status)]++
@@ -175,6 +177,9 @@ func (s *suite) within(t *testing.T, most budget) {
 			most.reads += 3 // the pass is repeated, and reads servers, ports and the router again
 		case call.Status == http.StatusPreconditionFailed:
 			most.reads++ // others wrote, so that there is more to read
+		case isTagCall(call):
+			tagCalls++
+			most.reads++ // the router, for its new revision
 		case call.Pattern == "GET /servers/{id}":
 			got.checks++
 		case call.Method == http.MethodGet:
@@ -193,6 +198,9 @@ func (s *suite) within(t *testing.T, most budget) {
 	t.Logf("%.0f s, calls: %v", took.Seconds(), seen)
 	if processes := len(s.Controllers()); tries > processes {
 		t.Errorf("the atomic calls were tried %d times by %d processes, want once by each", tries, processes)
+	}
+	if tagCalls > maxTagCalls {
+		t.Errorf("got %d calls for the router's tag, want at most %d", tagCalls, maxTagCalls)
 	}
 	if got.router > most.router || got.port > most.port || got.reads > most.reads || got.checks > most.checks {
 		t.Errorf("got %+v, want at most %+v", got, most)
@@ -340,6 +348,9 @@ func restart(t *testing.T, s *suite) {
 	s.Settled(time.Minute)
 	s.Alive(c)
 	s.within(t, budget{reads: 6})
+	if slices.ContainsFunc(s.on.proxy.Calls(), isTagCall) {
+		t.Error("the router was tagged again")
+	}
 }
 
 // killed has the product die without a word when a third of the ports are written and

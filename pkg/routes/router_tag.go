@@ -1,0 +1,169 @@
+package routes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/klog/v2"
+
+	"underlay/internal/backoff"
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/internal/poll"
+)
+
+const (
+	// tagRetryFirst and tagRetryLimit bound the pause after a failed attempt to tag the router.
+	tagRetryFirst = 10 * time.Second
+	tagRetryLimit = 10 * time.Minute
+	// maxOtherTags is how many tags of other clusters a router may have before those of deleted clusters are removed.
+	// Neutron allows 50 tags, which the router's owner needs too.
+	maxOtherTags = 10
+)
+
+// tagAPI is an optional part of Cloud. Without it, the router is not tagged.
+type tagAPI interface {
+	AddRouterTag(ctx context.Context, routerID, tag string) error
+	RemoveRouterTag(ctx context.Context, routerID, tag string) error
+	ServerDeleted(ctx context.Context, id string) (bool, error)
+}
+
+// routerTagger adds the cluster's owner.RouterTag to the router, by which underlay cleanup identifies the routes. It
+// replaces the tag only when the server that the tag names is no longer a node. A tag that someone else removes is not
+// added again before the next start, so it does not compete with a tool that replaces all tags.
+type routerTagger struct {
+	api       tagAPI
+	table     *table
+	clusterID func(context.Context) (string, error)
+
+	cluster string // the result of clusterID
+	// routerID and server are those of the tag that was last found or added.
+	routerID, server string
+}
+
+// watchTag checks the tag whenever the routes were observed or written, until ctx ends or the tag is refused. Routes
+// do not depend on the tag, so only the first failure is logged.
+func (c *Controller) watchTag(ctx context.Context, tagger *routerTagger) {
+	failures := 0
+	for {
+		select {
+		case <-c.tagDue:
+		case <-ctx.Done():
+			return
+		}
+		err := tagger.sync(ctx, c.latest.Load())
+		if err == nil || ctx.Err() != nil {
+			failures = 0
+			continue
+		}
+		refused := isTagRefused(err)
+		if failures == 0 || refused {
+			klog.FromContext(ctx).Info("Cannot tag the router with the cluster ID. Routes are not affected, but underlay cleanup may need --router "+
+				"while the servers exist. To add the tag, fix the cause and restart the controller manager", "reason", err)
+		}
+		if refused || poll.Sleep(ctx, backoff.Delay(tagRetryFirst, tagRetryLimit, failures)) != nil {
+			return
+		}
+		failures++
+	}
+}
+
+// isTagRefused reports whether Neutron or Kubernetes would refuse another attempt too. A denial by access rules does
+// not count: it costs no request, and ends when the credential is rotated.
+func isTagRefused(err error) bool {
+	if denial, ok := errors.AsType[*cloud.Error](err); ok && denial.Barred {
+		return false
+	}
+	return isPermanent(err) || errors.Is(err, cloud.ErrNotFound) || apierrors.IsForbidden(err)
+}
+
+// sync makes no call if the tag is known to be current.
+func (t *routerTagger) sync(ctx context.Context, v *view) error {
+	router, err := t.table.seen(ctx)
+	if err != nil {
+		return nil //nolint:nilerr // the next observation reports it
+	}
+	nodes, newest := v.nodeServers(router)
+	if current := t.routerID == router.ID && nodes[t.server] != nil; current || newest == "" {
+		return nil
+	}
+	if t.cluster == "" {
+		if t.cluster, err = t.clusterID(ctx); err != nil || t.cluster == "" {
+			return err
+		}
+	}
+	tags := owner.RouterTags(router.Tags)
+	wanted := owner.RouterTag{Cluster: t.cluster, Server: newest}
+	if valid := lists.First(tags, func(tag owner.RouterTag) bool { return tag.Cluster == t.cluster && nodes[tag.Server] != nil }); valid != nil {
+		wanted = *valid
+	}
+	// Another cluster's tag that names one of these nodes is from before the server was reused, or the ID changed.
+	outdated := lists.Filter(tags, func(tag owner.RouterTag) bool {
+		return tag != wanted && (tag.Cluster == t.cluster || nodes[tag.Server] != nil)
+	})
+	if err := t.write(ctx, router, wanted, outdated); err != nil {
+		return err
+	}
+	t.routerID, t.server = router.ID, wanted.Server
+	return nil
+}
+
+// write removes tags first, which makes room on a router that has as many tags as Neutron allows.
+func (t *routerTagger) write(ctx context.Context, router Router, wanted owner.RouterTag, outdated []owner.RouterTag) error {
+	missing := !slices.Contains(router.Tags, wanted.String())
+	if !missing && len(outdated) == 0 {
+		return nil
+	}
+	for _, tag := range outdated {
+		if err := t.api.RemoveRouterTag(ctx, router.ID, tag.String()); err != nil {
+			return fmt.Errorf("remove an outdated tag: %w", err)
+		}
+	}
+	if missing {
+		if err := t.api.AddRouterTag(ctx, router.ID, wanted.String()); err != nil {
+			return err
+		}
+		klog.FromContext(ctx).Info("Tagged the router with the cluster ID", "router", router.ID, "tag", wanted.String())
+		t.prune(ctx, router)
+	}
+	_, _ = t.table.read(ctx) // the router has a new revision; if this fails, the next write of routes reads it
+	return nil
+}
+
+// prune removes the tags that name a deleted server, if the router has many. Such a tag identifies no route. Failures
+// are left to the next cluster that tags the router.
+func (t *routerTagger) prune(ctx context.Context, router Router) {
+	others := lists.Filter(owner.RouterTags(router.Tags), func(tag owner.RouterTag) bool { return tag.Cluster != t.cluster })
+	if len(others) <= maxOtherTags {
+		return
+	}
+	for _, tag := range others {
+		if deleted, err := t.api.ServerDeleted(ctx, tag.Server); err == nil && deleted {
+			_ = t.api.RemoveRouterTag(ctx, router.ID, tag.String())
+		}
+	}
+}
+
+// nodeServers returns the nodes that need routes, by the IDs of their servers, and the server of the newest node that
+// has a route on the router, or "". A rolling replacement of nodes removes the newest one last.
+func (v *view) nodeServers(router Router) (nodes map[string]*v1.Node, newest string) {
+	nodes = make(map[string]*v1.Node, len(v.nodes))
+	present := pairsOf(router)
+	for _, w := range v.desired.Wants {
+		port, node := v.actual.ports.byID[w.PortID], v.nodes[w.Node]
+		if port == nil || port.DeviceID == "" {
+			continue
+		}
+		nodes[port.DeviceID] = node
+		if present[w.pair()] && (newest == "" || !node.CreationTimestamp.Before(&nodes[newest].CreationTimestamp)) {
+			newest = port.DeviceID
+		}
+	}
+	return nodes, newest
+}
